@@ -27,10 +27,10 @@ func main() {
 	debug.SetGCPercent(-1) // worlds are small; memory is cheaper than time
 	debug.SetMemoryLimit(256 << 20)
 	if *scripts != "" {
-		os.Exit(play(*scripts))
+		os.Exit(playTranscripts(*scripts))
 	}
 	if *one > 0 {
-		os.Exit(single(*one, *trace, *shrink))
+		os.Exit(runSeed(*one, *trace, *shrink))
 	}
 
 	c := simulation.Campaign{
@@ -42,15 +42,15 @@ func main() {
 		Stop:      *stop,
 		Print:     func(line string) { fmt.Println(line) },
 	}
-	tally := c.Run()
-	fmt.Println(tally)
-	if tally.Failed > 0 {
+	summary := c.Run()
+	fmt.Println(summary)
+	if summary.Failed > 0 {
 		os.Exit(1)
 	}
 }
 
-// single runs one seed, and prints its trace or its script.
-func single(seed uint64, trace bool, shrink int) int {
+// runSeed runs one seed, and prints its trace or its script.
+func runSeed(seed uint64, trace bool, shrink int) int {
 	opts := simulation.Options{Seed: seed, Noise: true, Codec: 16}
 	script := simulation.Draw(seed)
 	traced := opts
@@ -77,10 +77,10 @@ func single(seed uint64, trace bool, shrink int) int {
 	return 0
 }
 
-// play prints the scripts whose output differs from the recorded one, and returns 1. If
+// playTranscripts prints the scripts whose output differs from the recorded one, and returns 1. If
 // the only failures are panics it returns 2: a mutant that just crashes has tested no rule.
-func play(pattern string) int {
-	differ, panicked, err := simulation.Differ(pattern)
+func playTranscripts(pattern string) int {
+	differ, panicked, err := simulation.CheckTranscripts(pattern)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 2

@@ -14,31 +14,31 @@ import (
 // is zero) while the daemon runs and the node lease is renewed; the simulation
 // computes only its end.
 
-// lastArm is the remaining lease time at which an address is re-armed for the last time.
-const lastArm = 1200 * time.Millisecond
+// lastRearm is the remaining lease time at which an address is re-armed for the last time.
+const lastRearm = 1200 * time.Millisecond
 
-// graceOf is the length of a lease, without the margin for drift.
-func graceOf(t config.Timing) time.Duration {
-	return t.Deadtime + 3*t.Keepalive + max(100*time.Millisecond, 4*slowestStore)
+// leaseGrace is the length of a lease, without the margin for drift.
+func leaseGrace(t config.Timing) time.Duration {
+	return t.Deadtime + 3*t.Keepalive + max(100*time.Millisecond, 4*maxStoreLatency)
 }
 
 // grace is the longest grace that a node may be using.
-func (w *World) grace() time.Duration { return graceOf(w.timing.Timing) }
+func (w *World) grace() time.Duration { return leaseGrace(w.timing.Timing) }
 
 // setTiming adopts the core's timing, as the driver does. If the grace is too short for lifetimes
 // in whole seconds, addresses are re-armed for 1 s until the lease expires.
 func (n *node) setTiming(t protocol.Timing) {
 	n.timing = t
-	n.short = n.short || t.Grace < 2*lastArm
+	n.shortLease = n.shortLease || t.Grace < 2*lastRearm
 	n.setAddressTimer()
 }
 
-// armedLast returns how long before the lease expires the daemon stops re-arming addresses.
-func (n *node) armedLast() time.Duration {
-	if n.short {
+// rearmCutoff returns how long before the lease expires the daemon stops re-arming addresses.
+func (n *node) rearmCutoff() time.Duration {
+	if n.shortLease {
 		return 0
 	}
-	return lastArm
+	return lastRearm
 }
 
 // lifetime draws when the kernel removes an address armed for so many seconds.
@@ -50,10 +50,10 @@ func (w *World) lifetime(seconds int64) time.Duration {
 // setLifetime sets the kind of lifetime of a group's addresses, and confirms it
 // to the core once the kernel has it.
 func (n *node) setLifetime(e protocol.SetLifetime) {
-	life := n.daemon.life
-	n.w.push(n.w.between(time.Millisecond, 10*time.Millisecond), event{kind: evOn, node: n, fn: func() {
+	generation := n.daemon.generation
+	n.w.push(n.w.between(time.Millisecond, 10*time.Millisecond), event{kind: evNodeFunc, node: n, fn: func() {
 		d := n.daemon
-		if d == nil || d.life != life {
+		if d == nil || d.generation != generation {
 			return
 		}
 		d.lifetimes[e.Group] = e.Kind
@@ -64,10 +64,10 @@ func (n *node) setLifetime(e protocol.SetLifetime) {
 
 func (n *node) setNodeLease(until clock.Instant) {
 	if !n.leaseValid() {
-		n.lapsed = n.w.now
+		n.leaseExpiredAt = n.w.now
 	}
 	n.nodeLease = until
-	n.short = n.timing.Grace < 2*lastArm
+	n.shortLease = n.timing.Grace < 2*lastRearm
 	n.setAddressTimer()
 }
 
@@ -77,15 +77,15 @@ func (n *node) leaseLeft() time.Duration { return n.clock.until(n.w.now, n.nodeL
 // leaseValid reports whether the node's lease is valid now.
 func (n *node) leaseValid() bool { return !n.nodeLease.IsZero() && !n.clocks().Reached(n.nodeLease) }
 
-// lapsedWithin reports whether the node lease has ended, now or within the last d.
-func (n *node) lapsedWithin(d time.Duration) bool {
-	return !n.leaseValid() || n.lapsed > 0 && n.w.now-n.lapsed < d
+// leaseExpiredWithin reports whether the node lease has ended, now or within the last d.
+func (n *node) leaseExpiredWithin(d time.Duration) bool {
+	return !n.leaseValid() || n.leaseExpiredAt > 0 && n.w.now-n.leaseExpiredAt < d
 }
 
 // stopRearming sets the expiry of the node's addresses when its daemon stops
 // re-arming them.
 func (n *node) stopRearming() {
-	if !n.powered || n.stopped || n.daemon == nil || n.daemon.paused {
+	if !n.powered || n.suspended || n.daemon == nil || n.daemon.paused {
 		return
 	}
 	w := n.w
@@ -96,36 +96,36 @@ func (n *node) stopRearming() {
 		ago := w.between(0, n.timing.Keepalive)
 		if r.lifetime == protocol.LifetimeDaemon {
 			// Re-armed as if the node lease had just been renewed.
-			r.expires = max(w.now-ago+w.lifetime(max(int64(n.timing.Grace/lastArm), 1)), w.now+1)
+			r.expires = max(w.now-ago+w.lifetime(max(int64(n.timing.Grace/lastRearm), 1)), w.now+1)
 			continue
 		}
 		left := n.leaseLeft()
 		armed := w.now - ago
 		seconds := int64(1)
 		switch {
-		case left+ago >= lastArm:
-			seconds = int64((left + ago) / lastArm)
-		case n.short && left+ago > 0:
-		case n.short:
+		case left+ago >= lastRearm:
+			seconds = int64((left + ago) / lastRearm)
+		case n.shortLease && left+ago > 0:
+		case n.shortLease:
 			armed = w.now + left
 		default:
-			armed = w.now + left - lastArm
+			armed = w.now + left - lastRearm
 		}
 		r.expires = max(armed+w.lifetime(seconds), w.now+1)
 	}
-	n.timerAt()
+	n.scheduleAddressCheck()
 }
 
-func (r *resource) isRunningAddress() bool { return r.def.Address && r.state == truthRunning }
+func (r *resource) isRunningAddress() bool { return r.def.Address && r.state == stateRunning }
 
 // setAddressTimer re-arms the addresses, if the daemon runs and may do so.
 func (n *node) setAddressTimer() {
-	if !n.awake() {
-		n.timerAt()
+	if !n.responsive() {
+		n.scheduleAddressCheck()
 		return
 	}
 	left := n.leaseLeft()
-	last := n.armedLast()
+	last := n.rearmCutoff()
 	for _, r := range n.resources {
 		if !r.isRunningAddress() {
 			continue
@@ -143,11 +143,11 @@ func (n *node) setAddressTimer() {
 			r.expires = n.w.now + n.w.lifetime(1)
 		}
 	}
-	n.timerAt()
+	n.scheduleAddressCheck()
 }
 
-// timerAt schedules addressCheck for the next possible change.
-func (n *node) timerAt() {
+// scheduleAddressCheck schedules expireAddresses for the next possible change.
+func (n *node) scheduleAddressCheck() {
 	var next time.Duration
 	sooner := func(t time.Duration) {
 		if next == 0 || t < next {
@@ -161,31 +161,31 @@ func (n *node) timerAt() {
 		if r.expires > 0 {
 			sooner(r.expires)
 		} else if r.lifetime == protocol.LifetimeNodeLease {
-			sooner(n.w.now + max(n.leaseLeft()-n.armedLast(), 0) + time.Microsecond)
+			sooner(n.w.now + max(n.leaseLeft()-n.rearmCutoff(), 0) + time.Microsecond)
 		}
 	}
-	if next == 0 || n.wakeFor != 0 && n.wakeFor <= next {
+	if next == 0 || n.addressCheckAt != 0 && n.addressCheckAt <= next {
 		return
 	}
 	next = max(next, n.w.now)
-	n.wakeFor = next
-	n.w.push(next-n.w.now, event{kind: evAddress, node: n, life: uint64(n.boots)})
+	n.addressCheckAt = next
+	n.w.push(next-n.w.now, event{kind: evAddress, node: n, generation: uint64(n.boots)})
 }
 
-// addressCheck removes expired addresses.
-func (n *node) addressCheck(e *event) {
-	if e.life != uint64(n.boots) || !n.powered {
+// expireAddresses removes expired addresses.
+func (n *node) expireAddresses(e *event) {
+	if e.generation != uint64(n.boots) || !n.powered {
 		return
 	}
-	if n.wakeFor <= n.w.now {
-		n.wakeFor = 0 // the event is late if the machine was suspended
+	if n.addressCheckAt <= n.w.now {
+		n.addressCheckAt = 0 // the event is late if the machine was suspended
 	}
 	for _, r := range n.resources {
 		if r.isRunningAddress() && r.expires > 0 && r.expires <= n.w.now {
 			n.w.tracef("%s kernel removes %s", n.name, r.key)
 			n.w.rules.checkAddressExpiry(r)
-			n.w.rules.died(r)
-			r.set(truthStopped)
+			n.w.rules.onResourceDied(r)
+			r.set(stateStopped)
 			n.suspect(r)
 		}
 	}

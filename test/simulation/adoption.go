@@ -15,13 +15,13 @@ import (
 // I22: a group that another manager runs completely on one node is not stopped without a cause, and no group
 // starts while it is known to run unadopted elsewhere. Once adopted, it counts for I1 like any other group.
 
-// inheritance tracks the adoption of a group that another manager has started.
-type inheritance struct {
-	on      *node            // the node that runs all of it and should adopt it; nil: none
-	version int              // of the group's definition then
-	found   map[*node]string // the nodes where the log records it as found running, with the log's lineage
-	foundAt time.Duration    // of the newest such entry
-	adopted time.Duration
+// adoptionState tracks the adoption of a group that another manager has started.
+type adoptionState struct {
+	adopter   *node            // the node that runs all of it and should adopt it; nil: none
+	version   int              // of the group's definition then
+	found     map[*node]string // the nodes where the log records it as found running, with the log's lineage
+	foundAt   time.Duration    // of the newest such entry
+	adoptedAt time.Duration
 }
 
 // foreign lets another manager start a group, or some of its resources.
@@ -48,16 +48,16 @@ func (c *command) foreign() error {
 			c.w.tracef("another manager starts %s on %s", r.key, n.name)
 			r.foreign = true
 			r.unarmed = true
-			r.set(truthRunning)
+			r.set(stateRunning)
 			r.lifetime = protocol.LifetimeForever
 		}
 	}
-	if g.left.on == nil && len(c.words) == 0 && n.hasPartOf(def.Name) && !n.lacksPartOf(&def) {
-		g.left.on = n
-		g.left.version = g.version
+	if g.adoption.adopter == nil && len(c.words) == 0 && n.hasPartOf(def.Name) && !n.missesDependencyOf(&def) {
+		g.adoption.adopter = n
+		g.adoption.version = g.version
 	}
-	if slices.ContainsFunc(c.w.nodes, func(other *node) bool { return other != g.left.on && other.rivals(&def) }) {
-		g.left.version = -1
+	if slices.ContainsFunc(c.w.nodes, func(other *node) bool { return other != g.adoption.adopter && other.conflictsWithAdoption(&def) }) {
+		g.adoption.version = -1
 	}
 	return nil
 }
@@ -73,12 +73,12 @@ func (w *World) foreignGroups() map[string]bool {
 	return groups
 }
 
-func (n *node) lacksPartOf(def *config.Group) bool {
+func (n *node) missesDependencyOf(def *config.Group) bool {
 	return slices.ContainsFunc(def.Resources, func(res config.Resource) bool { return n.faultsOf(def.Name + "/" + res.Name).unable })
 }
 
-// rivals reports whether the node runs an address or storage of the group, or the whole group.
-func (n *node) rivals(def *config.Group) bool {
+// conflictsWithAdoption reports whether the node runs an address or storage of the group, or the whole group.
+func (n *node) conflictsWithAdoption(def *config.Group) bool {
 	whole := n.hasPartOf(def.Name)
 	for _, res := range def.Resources {
 		r := n.resource(def.Name, res)
@@ -90,8 +90,8 @@ func (n *node) rivals(def *config.Group) bool {
 	return whole
 }
 
-// noted tracks the log entries about adoptions, as soon as any node has applied them.
-func (r *rules) noted(at *node, notice api.Notice) {
+// onNotice tracks the log entries about adoptions, as soon as any node has applied them.
+func (r *rules) onNotice(at *node, notice api.Notice) {
 	g := r.groups[notice.Group]
 	n := r.w.byName[notice.Node]
 	if g == nil || notice.Index == 0 {
@@ -99,52 +99,52 @@ func (r *rules) noted(at *node, notice api.Notice) {
 	}
 	switch notice.Kind {
 	case api.NoticeFoundRunning:
-		if g.left.found == nil {
-			g.left.found = map[*node]string{}
+		if g.adoption.found == nil {
+			g.adoption.found = map[*node]string{}
 		}
-		if _, known := g.left.found[n]; !known && !g.started {
-			g.left.found[n] = at.lineage()
-			g.left.foundAt = r.w.now
+		if _, known := g.adoption.found[n]; !known && !g.started {
+			g.adoption.found[n] = at.lineage()
+			g.adoption.foundAt = r.w.now
 		}
 	case api.NoticeUnadopted:
-		for other := range g.left.found {
+		for other := range g.adoption.found {
 			if other != n {
-				g.left.found[other] = ""
+				g.adoption.found[other] = ""
 			}
 		}
 	case api.NoticeGrant:
 		if !g.started && n != nil {
-			r.firstGrant(g, n)
+			r.onFirstGrant(g, n)
 		}
 	}
 }
 
-func (r *rules) firstGrant(g *groupTruth, n *node) {
+func (r *rules) onFirstGrant(g *groupState, n *node) {
 	g.started = true
-	if n != g.left.on {
-		g.left.on = nil // its report came too late
+	if n != g.adoption.adopter {
+		g.adoption.adopter = nil // its report came too late
 	}
-	if g.left.found[n] != "" {
-		g.left.found[n] = ""
-	} else if g.left.on == nil {
+	if g.adoption.found[n] != "" {
+		g.adoption.found[n] = ""
+	} else if g.adoption.adopter == nil {
 		// With a node that should adopt it, the entry may have arrived in a snapshot, which causes no notice.
 		return
 	}
-	g.left.adopted = r.w.now
+	g.adoption.adoptedAt = r.w.now
 	g.ran[n] = true
 	for _, p := range n.resources {
 		if p.group == g.name {
 			p.foreign = false
 		}
 	}
-	r.recount(g.name)
+	r.checkSingleOwner(g.name)
 }
 
 // checkBesideForeign checks a start against I22.
 func (r *rules) checkBesideForeign(o *operation) {
 	g := r.group(o.op.Group)
 	for _, other := range r.w.nodes {
-		lineage := g.left.found[other]
+		lineage := g.adoption.found[other]
 		recorded := lineage != "" && lineage == o.n.lineage()
 		if other == o.n || !recorded || other.falselyOffAt != 0 {
 			continue
@@ -155,27 +155,27 @@ func (r *rules) checkBesideForeign(o *operation) {
 	}
 }
 
-// checkInheritedStop checks I22 at the first stop of a group that was found running completely on one node.
-func (r *rules) checkInheritedStop(o *operation) {
+// checkAdoptedStop checks I22 at the first stop of a group that was found running completely on one node.
+func (r *rules) checkAdoptedStop(o *operation) {
 	n := o.n
 	w := r.w
 	g := r.group(o.op.Group)
-	if g.left.on != n {
+	if g.adoption.adopter != n {
 		return
 	}
-	g.left.on = nil
+	g.adoption.adopter = nil
 
-	if r.hasCauseToStop(g, n) || !o.r.present() || !r.prerequisitesAreInherited(g) {
+	if r.hasCauseToStop(g, n) || !o.r.present() || !r.prerequisitesAreAdopted(g) {
 		return
 	}
-	if g.left.adopted > 0 && (g.def.AutoFailback || r.disturbedSince(n, g.left.adopted)) {
+	if g.adoption.adoptedAt > 0 && (g.def.AutoFailback || r.disturbedSince(n, g.adoption.adoptedAt)) {
 		return
 	}
-	if g.def.AutoFailback && g.left.found[n] != "" {
+	if g.def.AutoFailback && g.adoption.found[n] != "" {
 		return // no refusal was noted, and an entry that a fork has applied comes without a notice
 	}
-	_, recorded := g.left.found[n]
-	entryMayBeMissing := !recorded || n.ended < g.left.foundAt+w.timing.Deadtime
+	_, recorded := g.adoption.found[n]
+	entryMayBeMissing := !recorded || n.endedAt < g.adoption.foundAt+w.timing.Deadtime
 	if entryMayBeMissing && !n.daemon.firstLease {
 		return // without that entry, the daemon cannot tell that its predecessor had no grant
 	}
@@ -183,9 +183,9 @@ func (r *rules) checkInheritedStop(o *operation) {
 }
 
 // hasCauseToStop reports whether a fault, an order or the configuration may stop a group that n should adopt.
-func (r *rules) hasCauseToStop(g *groupTruth, n *node) bool {
+func (r *rules) hasCauseToStop(g *groupState, n *node) bool {
 	faulty := slices.ContainsFunc(r.w.nodes, func(v *node) bool {
-		if v.disk.filled > 0 || v.disk.lost > 0 {
+		if v.disk.filledAt > 0 || v.disk.lostAt > 0 {
 			return true
 		}
 		return slices.ContainsFunc(g.def.Resources, func(res config.Resource) bool {
@@ -195,30 +195,30 @@ func (r *rules) hasCauseToStop(g *groupTruth, n *node) bool {
 	if faulty || len(g.failedAt) > 0 || n.falselyOffAt > 0 || g.overlap {
 		return true
 	}
-	if g.left.version != g.version || r.orderedAt > 0 {
+	if g.adoption.version != g.version || r.orderedAt > 0 {
 		return true
 	}
-	return len(g.def.Needs) > 0 || r.w.unguarded(n, &g.def) || hasRival(n.inForce(), g.name)
+	return len(g.def.Needs) > 0 || r.w.missesWatchdog(n, &g.def) || hasHardAntiAffinity(n.activeConfig(), g.name)
 }
 
 // disturbedSince reports whether n is leaving, or there was a fault, a lease expiry or a daemon exit since then.
 func (r *rules) disturbedSince(n *node, since time.Duration) bool {
 	elapsed := r.w.now - since
-	if n.daemon.leaving || !r.quiet(elapsed) || n.lapsedWithin(elapsed) {
+	if n.daemon.leaving || !r.faultFreeFor(elapsed) || n.leaseExpiredWithin(elapsed) {
 		return true
 	}
-	return slices.ContainsFunc(r.w.nodes, func(v *node) bool { return v.ended > since-r.graceWithDrift() })
+	return slices.ContainsFunc(r.w.nodes, func(v *node) bool { return v.endedAt > since-r.graceWithDrift() })
 }
 
 // adoptions lets another manager run some groups before the cluster is formed, or before they are added.
-func (d *draw) adoptions(seed uint64) {
-	d.r = newRandom(seed, 27)
+func (d *generator) adoptions(seed uint64) {
+	d.random = newRandom(seed, 27)
 	if d.chance(0.7) {
 		return
 	}
 	booted := map[string]time.Duration{}
 	last := time.Duration(0)
-	for _, a := range d.s.Actions[:len(d.nodes)] {
+	for _, a := range d.script.Actions[:len(d.nodes)] {
 		booted[strings.TrimPrefix(a.Line, "boot ")] = a.At
 		last = max(last, a.At)
 	}
@@ -231,21 +231,21 @@ func (d *draw) adoptions(seed uint64) {
 	d.set++
 	if d.chance(0.3) { // one daemon comes later
 		n := pick(d, d.nodes...)
-		d.do(booted[n], "kill %s", n)
-		d.do(booted[n]+d.lasts(), "restart %s", n)
+		d.add(booted[n], "kill %s", n)
+		d.add(booted[n]+d.faultDuration(), "restart %s", n)
 	}
 	d.set++
 	if d.chance(0.5) {
-		at := d.upTo(d.s.Length)
-		d.do(at, "%s", d.group("old", 7))
+		at := d.upTo(d.script.Length)
+		d.add(at, "%s", d.group("old", 7))
 		d.foreign("old", func(string) time.Duration { return at }, at)
-		d.do(at, "apply %s", pick(d, d.nodes...))
+		d.add(at, "apply %s", pick(d, d.nodes...))
 	}
 }
 
 // foreign draws what runs of a group: all of it, a part, or that and more on another node. Often something
 // happens to a node soon after the probes.
-func (d *draw) foreign(name string, at func(node string) time.Duration, probed time.Duration) {
+func (d *generator) foreign(name string, at func(node string) time.Duration, probed time.Duration) {
 	var members []string
 	for _, key := range d.keys {
 		if member, ok := strings.CutPrefix(key, name+"/"); ok {
@@ -254,31 +254,31 @@ func (d *draw) foreign(name string, at func(node string) time.Duration, probed t
 	}
 	n := pick(d, d.workers...)
 	other := pick(d, d.workers...)
-	d.do(at(n), "foreign %s %s %s", n, name, pick(d, "", "", "", pick(d, members...)))
+	d.add(at(n), "foreign %s %s %s", n, name, pick(d, "", "", "", pick(d, members...)))
 	if other != n && d.chance(0.4) {
-		d.do(at(other), "foreign %s %s %s", other, name, pick(d, "", pick(d, members...)))
+		d.add(at(other), "foreign %s %s %s", other, name, pick(d, "", pick(d, members...)))
 	}
 	if d.chance(0.5) {
 		return
 	}
 	if d.chance(0.5) { // each entry takes longer, so the fault falls between two of them
-		d.do(probed, "slowdisk %s %s", other, d.k/4)
-		d.do(probed+2*d.dead, "slowdisk %s 0s", other)
+		d.add(probed, "slowdisk %s %s", other, d.keepalive/4)
+		d.add(probed+2*d.deadtime, "slowdisk %s 0s", other)
 	}
-	when := probed + d.upTo(pick(d, 100*time.Millisecond, d.k, 3*d.k))
+	when := probed + d.upTo(pick(d, 100*time.Millisecond, d.keepalive, 3*d.keepalive))
 	fault := pick(d, [2]string{"kill", "restart"}, [2]string{"leave", "restart"}, [2]string{"crash", "boot"}, [2]string{"cut", "heal"})
 	who := pick(d, n, n, pick(d, d.nodes...))
-	d.do(when, "%s %s", fault[0], who)
-	d.do(when+d.lasts(), "%s %s", fault[1], who)
+	d.add(when, "%s %s", fault[0], who)
+	d.add(when+d.faultDuration(), "%s %s", fault[1], who)
 }
 
-// foundOnSilent reports whether a group waits for an unresponsive node on which it was found running.
-func (r *rules) foundOnSilent(why api.Reason) bool {
-	return why.Code == placement.ReasonFound && !r.w.byName[why.Node].awake()
+// awaitsOfflineNode reports whether a group waits for an unresponsive node on which it was found running.
+func (r *rules) awaitsOfflineNode(reason api.Reason) bool {
+	return reason.Code == placement.ReasonFound && !r.w.byName[reason.Node].responsive()
 }
 
 // unawareOfAdoption reports whether the node has yet to apply the entry that adopted the group.
-func (n *node) unawareOfAdoption(g *groupTruth) bool {
+func (n *node) unawareOfAdoption(g *groupState) bool {
 	owner, grant := n.ownerOf(g.name)
-	return g.left.adopted > 0 && (owner == "" || n.daemon.status().Index < grant)
+	return g.adoption.adoptedAt > 0 && (owner == "" || n.daemon.status().Index < grant)
 }

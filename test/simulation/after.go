@@ -35,7 +35,7 @@ func (r *rules) checkAfter(o *operation) {
 	if o.op.Action == api.Start && (!o.op.Resource.Address || g.version == 1) {
 		g.startedAt[o.n.name+" "+o.op.Resource.Name] = r.w.now
 	}
-	if !r.everAfter || !r.reportsAreTrue() {
+	if !r.hadPrerequisites || !r.reportsAreCurrent() {
 		return
 	}
 	if o.op.Action == api.Start {
@@ -50,29 +50,29 @@ func (r *rules) reactionTime() time.Duration {
 	return 2*r.w.timing.Deadtime + 2*r.graceWithDrift() + time.Second
 }
 
-// reportsAreTrue reports whether the coordinator's view of every node must be up to date.
-func (r *rules) reportsAreTrue() bool {
+// reportsAreCurrent reports whether the coordinator's view of every node must be up to date.
+func (r *rules) reportsAreCurrent() bool {
 	d := r.reactionTime()
-	return r.quiet(d) && !slices.ContainsFunc(r.w.machines(), func(n *node) bool { return n.reportMayBeStale(d) })
+	return r.faultFreeFor(d) && !slices.ContainsFunc(r.w.machines(), func(n *node) bool { return n.reportMayBeStale(d) })
 }
 
 // reportMayBeStale reports whether anything within the last d may have kept the node's state from the coordinator.
 func (n *node) reportMayBeStale(d time.Duration) bool {
 	w := n.w
 	switch {
-	case n.falselyOffAt > 0 || w.recent(n.lapsed, d):
+	case n.falselyOffAt > 0 || w.recent(n.leaseExpiredAt, d):
 		return true
-	case n.disk.full || w.recent(n.disk.freed, d):
+	case n.disk.full || w.recent(n.disk.freedAt, d):
 		return true
-	case w.recent(n.ended, d) && slices.ContainsFunc(n.resources, (*resource).present):
+	case w.recent(n.endedAt, d) && slices.ContainsFunc(n.resources, (*resource).present):
 		return true
-	case n.adopts && !n.upFor(d):
+	case n.quickRestart && !n.upFor(d):
 		return true
 	}
-	return n.daemon != nil && n.inForce().Digest() != w.digest()
+	return n.daemon != nil && n.activeConfig().Digest() != w.digest()
 }
 
-func (g *groupTruth) failedWithin(now, d time.Duration) bool {
+func (g *groupState) failedWithin(now, d time.Duration) bool {
 	for _, at := range g.failedAt {
 		if now-at < d {
 			return true
@@ -82,14 +82,14 @@ func (g *groupTruth) failedWithin(now, d time.Duration) bool {
 }
 
 func (r *rules) checkPrerequisites(o *operation) {
-	def, _ := o.n.inForce().Group(o.op.Group)
+	def, _ := o.n.activeConfig().Group(o.op.Group)
 	for _, name := range def.After {
-		first := r.group(name)
+		prerequisite := r.group(name)
 		knownToRun := func(n *node) bool {
-			if first.version > 1 { // any of its definitions may be in force
+			if prerequisite.version > 1 { // any of its definitions may be in force
 				return slices.ContainsFunc(n.resources, func(p *resource) bool { return p.group == name && (p.knownRunning || p.unchecked) })
 			}
-			return !slices.ContainsFunc(first.def.Resources, func(res config.Resource) bool {
+			return !slices.ContainsFunc(prerequisite.def.Resources, func(res config.Resource) bool {
 				p := n.byKey[name+"/"+res.Name]
 				return p == nil || !p.knownRunning && !p.unchecked
 			})
@@ -97,7 +97,7 @@ func (r *rules) checkPrerequisites(o *operation) {
 		if slices.ContainsFunc(r.w.machines(), knownToRun) {
 			continue
 		}
-		if !first.failedWithin(r.w.now, time.Second) && !r.anyLeaving() {
+		if !prerequisite.failedWithin(r.w.now, time.Second) && !r.anyLeaving() {
 			r.w.violate("I25", "%s starts %s/%s, though %s does not run", o.n.name, def.Name, o.op.Resource.Name, name)
 		}
 	}
@@ -107,34 +107,34 @@ func (r *rules) anyLeaving() bool {
 	return slices.ContainsFunc(r.w.nodes, func(n *node) bool { return n.daemon != nil && n.daemon.leaving })
 }
 
-// onPurpose reports whether a stop can have no other cause than an order, a shutdown or a failback.
-func (r *rules) onPurpose(o *operation) bool {
+// isPlannedStop reports whether a stop can have no other cause than an order, a shutdown or a failback.
+func (r *rules) isPlannedStop(o *operation) bool {
 	w := r.w
 	n := o.n
 	g := r.group(o.op.Group)
 	p := n.byKey[g.name+"/"+o.op.Resource.Name]
-	if p == nil || !p.knownRunning || p.state != truthRunning || !n.leaseValid() {
+	if p == nil || !p.knownRunning || p.state != stateRunning || !n.leaseValid() {
 		return false
 	}
-	needsChanged := len(g.def.Needs) > 0 && n.failingChanged > 0
-	if g.overlap || w.recent(g.overlapped, lookback) || needsChanged {
+	needsChanged := len(g.def.Needs) > 0 && n.failingChangedAt > 0
+	if g.overlap || w.recent(g.overlapEndedAt, lookback) || needsChanged {
 		return false
 	}
 	if r.everFrozen && g.failedAt[n.name] > 0 && w.now-r.orderedAt < lookback {
 		return false // a resource that died during maintenance is recovered when that ends
 	}
 	for _, other := range r.groups {
-		if other.failedWithin(w.now, lookback) || len(other.stuck) > 0 {
+		if other.failedWithin(w.now, lookback) || len(other.failedStops) > 0 {
 			return false
 		}
 	}
 	return !slices.ContainsFunc(n.resources, func(p *resource) bool {
-		return p.group == g.name && (*n.faultsOf(p.key) != resourceFaults{} || w.recent(p.carrierBack, lookback))
+		return p.group == g.name && (*n.faultsOf(p.key) != resourceFaults{} || w.recent(p.carrierRestoredAt, lookback))
 	})
 }
 
 func (r *rules) checkDependents(o *operation) {
-	if !r.onPurpose(o) {
+	if !r.isPlannedStop(o) {
 		return
 	}
 	blocked := func(g api.GroupStatus) bool { return g.State == api.GroupBlocked }
@@ -148,7 +148,7 @@ func (r *rules) checkDependents(o *operation) {
 			if m.daemon == nil || !p.knownPresent() || r.group(p.group).version > 1 {
 				continue
 			}
-			if slices.ContainsFunc(prerequisites(o.n.inForce(), p.group), isStopping) {
+			if slices.ContainsFunc(prerequisites(o.n.activeConfig(), p.group), isStopping) {
 				r.w.violate("I25", "%s stops %s/%s on purpose, while %s still runs on %s", o.n.name, o.op.Group, o.op.Resource.Name, p.key, m.name)
 				return
 			}
@@ -156,26 +156,26 @@ func (r *rules) checkDependents(o *operation) {
 	}
 }
 
-// prerequisiteExplains reports whether the state of a prerequisite explains a stop of the group (I8).
-func (r *rules) prerequisiteExplains(inForce *config.Cluster, g *groupTruth) bool {
+// prerequisiteExplainsStop reports whether the state of a prerequisite explains a stop of the group (I8).
+func (r *rules) prerequisiteExplainsStop(inForce *config.Cluster, g *groupState) bool {
 	w := r.w
 	return slices.ContainsFunc(prerequisites(&w.file, g.name), func(def config.Group) bool {
-		first := r.group(def.Name)
+		prerequisite := r.group(def.Name)
 		i := slices.IndexFunc(w.nodes, func(n *node) bool { return n.runs(&def) })
-		if i < 0 || w.now-first.operatedAt < lookback || !r.quiet(lookback) {
+		if i < 0 || w.now-prerequisite.operatedAt < lookback || !r.faultFreeFor(lookback) {
 			return true
 		}
-		if first.version > 1 || first.startedSince(g) {
+		if prerequisite.version > 1 || prerequisite.startedSince(g) {
 			return true
 		}
 
 		// The dependent stops first, so any cause to stop the prerequisite counts too.
 		n := w.nodes[i]
-		slowRestart := !n.upFor(lookback) && n.started-n.ended > w.timing.Deadtime-2*w.timing.Keepalive
+		slowRestart := !n.upFor(lookback) && n.startedAt-n.endedAt > w.timing.Deadtime-2*w.timing.Keepalive
 		if n.daemon == nil || slowRestart {
 			return true
 		}
-		if r.stopExpected(n, first) || r.unhealthy(n, first) || r.mayMakeRoom(inForce, first) {
+		if r.stopExpected(n, prerequisite) || r.unhealthy(n, prerequisite) || r.mayBeDisplaced(inForce, prerequisite) {
 			return true
 		}
 		failsBack := def.AutoFailback && def.Nodes[0] != n.name
@@ -185,27 +185,27 @@ func (r *rules) prerequisiteExplains(inForce *config.Cluster, g *groupTruth) boo
 
 // startedSince reports whether g was started later than its dependent. The dependent's restart is then still
 // pending, because its stop had to wait for a dependent of its own.
-func (g *groupTruth) startedSince(dependent *groupTruth) bool {
-	newest := func(of *groupTruth) time.Duration {
+func (g *groupState) startedSince(dependent *groupState) bool {
+	newest := func(of *groupState) time.Duration {
 		return slices.Max(append(slices.Collect(maps.Values(of.startedAt)), 0))
 	}
 	return newest(g) > newest(dependent)
 }
 
-// prerequisitesAreInherited reports whether all prerequisites are to be adopted too, and have no cause to stop (I22).
-func (r *rules) prerequisitesAreInherited(g *groupTruth) bool {
+// prerequisitesAreAdopted reports whether all prerequisites are to be adopted too, and have no cause to stop (I22).
+func (r *rules) prerequisitesAreAdopted(g *groupState) bool {
 	w := r.w
 	return !slices.ContainsFunc(prerequisites(&w.file, g.name), func(def config.Group) bool {
-		first := r.group(def.Name)
-		n := first.left.on
+		prerequisite := r.group(def.Name)
+		n := prerequisite.adoption.adopter
 		switch {
-		case n == nil || !n.runs(&def) || !n.awake() || n.ended > 0:
+		case n == nil || !n.runs(&def) || !n.responsive() || n.endedAt > 0:
 			return true
-		case first.left.version != first.version || len(first.failedAt) > 0:
+		case prerequisite.adoption.version != prerequisite.version || len(prerequisite.failedAt) > 0:
 			return true
 		case def.AutoFailback || len(def.Needs) > 0:
 			return true
-		case w.unguarded(n, &def) || hasRival(&w.file, def.Name):
+		case w.missesWatchdog(n, &def) || hasHardAntiAffinity(&w.file, def.Name):
 			return true
 		}
 		return slices.ContainsFunc(w.nodes, func(v *node) bool { return v.hasFault(&def) })
@@ -232,7 +232,7 @@ func (w *World) checkStartOrder(s *api.Status, gs *api.GroupStatus, def *config.
 		}
 		blocks := func(res config.Resource) bool { return res.OnFailure == config.FailBlock }
 		prerequisite := w.rules.group(first.Name)
-		if prerequisite.overlapped > 0 && len(g.failedAt) > 0 && slices.ContainsFunc(def.Resources, blocks) {
+		if prerequisite.overlapEndedAt > 0 && len(g.failedAt) > 0 && slices.ContainsFunc(def.Resources, blocks) {
 			continue // a known limit: it was blocked in a partition, and the heal has dropped its pending restart
 		}
 		for _, res := range first.Resources {
@@ -251,16 +251,16 @@ func (w *World) dropUnknownPrerequisites() {
 	for i, g := range w.file.Groups {
 		if slices.ContainsFunc(g.After, unknown) {
 			w.file.Groups[i].After = slices.DeleteFunc(slices.Clone(g.After), unknown)
-			w.rules.configured(&config.Cluster{Groups: w.file.Groups[i : i+1]})
+			w.rules.onConfigured(&config.Cluster{Groups: w.file.Groups[i : i+1]})
 		}
 	}
 }
 
-// after gives some groups prerequisites, and draws planned stops of those, during the faults and after them.
-func (d *draw) after(seed uint64) {
-	d.r = newRandom(seed, 70)
+// prerequisites gives some groups prerequisites, and draws planned stops of those, during the faults and after them.
+func (d *generator) prerequisites(seed uint64) {
+	d.random = newRandom(seed, 70)
 	var names []string
-	for _, line := range d.s.Setup {
+	for _, line := range d.script.Setup {
 		if words := strings.Fields(line); words[0] == "group" {
 			names = append(names, words[1])
 		}
@@ -275,56 +275,56 @@ func (d *draw) after(seed uint64) {
 	if len(names) > 2 {
 		d.addOption(names[2], " after="+pick(d, names[0], names[1], names[1], names[0]+","+names[1]))
 	}
-	for range d.r.IntN(4) {
+	for range d.random.IntN(4) {
 		d.set++
-		d.stopOnPurpose(d.upTo(d.s.Length), names)
+		d.plannedStop(d.upTo(d.script.Length), names)
 	}
 	if d.ended() || d.chance(0.5) {
 		return
 	}
 	at := d.afterFaults()
-	for range 1 + d.r.IntN(3) {
+	for range 1 + d.random.IntN(3) {
 		d.set++
-		d.stopOnPurpose(at, names)
+		d.plannedStop(at, names)
 		at += pick(d, 50*time.Millisecond, time.Second, 20*time.Second)
 	}
 }
 
 // addOption adds an option to each definition of a group.
-func (d *draw) addOption(group, option string) {
-	for i, line := range d.s.Setup {
+func (d *generator) addOption(group, option string) {
+	for i, line := range d.script.Setup {
 		if strings.HasPrefix(line, "group "+group+" ") {
-			d.s.Setup[i] += option
+			d.script.Setup[i] += option
 		}
 	}
-	for i, a := range d.s.Actions {
+	for i, a := range d.script.Actions {
 		if strings.HasPrefix(a.Line, "group "+group+" ") {
-			d.s.Actions[i].Line += option
+			d.script.Actions[i].Line += option
 		}
 	}
 }
 
-func (d *draw) stopOnPurpose(at time.Duration, names []string) {
+func (d *generator) plannedStop(at time.Duration, names []string) {
 	n := pick(d, d.workers...)
 	other := pick(d, d.workers...)
 	first := pick(d, names[:len(names)-1]...)
-	switch d.r.IntN(6) {
+	switch d.random.IntN(6) {
 	case 0:
-		d.do(at, "order %s stop %s", n, first)
+		d.add(at, "order %s stop %s", n, first)
 		if d.chance(0.8) {
-			d.do(at+d.lasts(), "order %s start %s", n, first)
+			d.add(at+d.faultDuration(), "order %s start %s", n, first)
 		}
 	case 1:
-		d.do(at, "order %s restart %s", n, first)
+		d.add(at, "order %s restart %s", n, first)
 	case 2:
-		d.do(at, "order %s move %s %s", n, first, other)
+		d.add(at, "order %s move %s %s", n, first, other)
 	case 3:
-		d.do(at, "order %s standby %s", n, other)
-		d.do(at+d.lasts(), "order %s online %s", n, other)
+		d.add(at, "order %s standby %s", n, other)
+		d.add(at+d.faultDuration(), "order %s online %s", n, other)
 	case 4:
-		d.do(at, "leave %s", n)
-		d.do(at+d.lasts(), "rejoin %s", n)
+		d.add(at, "leave %s", n)
+		d.add(at+d.faultDuration(), "rejoin %s", n)
 	default:
-		d.do(at, "die %s %s", n, pick(d, d.keys...))
+		d.add(at, "die %s %s", n, pick(d, d.keys...))
 	}
 }

@@ -10,12 +10,12 @@ import (
 	"haven/config"
 )
 
-// truth is the actual state of a resource.
-type truth uint8
+// actualState is the actual state of a resource.
+type actualState uint8
 
 const (
-	truthStopped truth = iota
-	truthRunning
+	stateStopped actualState = iota
+	stateRunning
 )
 
 // resource is a resource on one node, in one boot.
@@ -24,7 +24,7 @@ type resource struct {
 	key   string // GROUP/RESOURCE
 	group string
 	def   config.Resource // as last started or probed
-	state truth
+	state actualState
 	// op is the Start or Stop in progress. stuck is an abandoned one that cannot
 	// be killed and may still complete.
 	op    *operation
@@ -34,13 +34,13 @@ type resource struct {
 	lifetime protocol.Lifetime // kind of lifetime of an address
 
 	// The current daemon's knowledge.
-	knownRunning   bool // known to run
-	unchecked      bool // the last check was Unable: if started here, it counts as running
-	falselyRunning bool // its status has reported "running" regardless of the actual state
-	stopUnable     bool // the last stop was Unable: if started here, the stop has failed
-	changed        time.Duration
-	carrierBack    time.Duration // when its soft fault last ended
-	watched        finding       // of an address; zero: no Suspect will come
+	knownRunning      bool // known to run
+	unchecked         bool // the last check was Unable: if started here, it counts as running
+	falselyRunning    bool // its status has reported "running" regardless of the actual state
+	stopUnable        bool // the last stop was Unable: if started here, the stop has failed
+	changedAt         time.Duration
+	carrierRestoredAt time.Duration // when its soft fault last ended
+	lastMonitor       monitorResult // of an address; zero: no Suspect will come
 
 	foreign bool // another manager has started it, and it has not been adopted
 	unarmed bool // its address still has the lifetime that the other manager gave it
@@ -53,8 +53,8 @@ type resource struct {
 	distrust api.Outcome
 }
 
-// script reports whether the agent is a script, whose status may be unusable.
-func (r *resource) script() bool {
+// isScript reports whether the agent is a script, whose status may be unusable.
+func (r *resource) isScript() bool {
 	return !r.def.Address && !r.def.Exclusive && r.def.Agent != "ipvs" && r.def.Replication == ""
 }
 
@@ -70,7 +70,7 @@ type resourceFaults struct {
 	alwaysRunning                    bool          // its status is always "running", even after a stop
 	late                             bool          // its starts miss their deadline
 	unable                           bool          // the node lacks a prerequisite: every operation returns Unable
-	short                            bool          // the node has a shortage: no operation of it has a result
+	shortage                         bool          // the node has a shortage: no operation of it has a result
 	addressTaken                     bool          // a machine outside the cluster has the address
 }
 
@@ -81,7 +81,7 @@ func (f *resourceFaults) anyButNoStatus() bool { return *f != resourceFaults{noS
 func (n *node) reportShortage() {
 	var s api.Shortage
 	for _, t := range n.faults {
-		if t.short {
+		if t.shortage {
 			s = api.Shortage{Text: "has no free file descriptor", Fix: "raise the limit"}
 		}
 	}
@@ -94,7 +94,7 @@ func (n *node) reportShortage() {
 // present reports whether the resource runs, is being started, or an unkillable
 // start may still complete.
 func (r *resource) present() bool {
-	if r.state == truthRunning {
+	if r.state == stateRunning {
 		return true
 	}
 	starting := r.op != nil && r.op.op.Action == api.Start && r.op.outcome != api.Contested
@@ -105,21 +105,21 @@ func (r *resource) present() bool {
 // knownPresent reports whether the resource is present, and the daemon has seen it run or is operating on it.
 func (r *resource) knownPresent() bool { return r.present() && (r.knownRunning || r.op != nil) }
 
-func (r *resource) set(t truth) {
+func (r *resource) set(t actualState) {
 	if r.state == t {
 		return
 	}
 	r.state = t
-	r.ran = r.ran || t == truthRunning
-	r.foreign = r.foreign && t == truthRunning
-	r.unarmed = r.unarmed && t == truthRunning
+	r.ran = r.ran || t == stateRunning
+	r.foreign = r.foreign && t == stateRunning
+	r.unarmed = r.unarmed && t == stateRunning
 	r.expires = 0
 	r.lifetime = protocol.LifetimeNodeLease
-	r.changed = r.n.w.now
+	r.changedAt = r.n.w.now
 	if s := r.server(); s != nil {
-		s.follows(r)
+		s.syncWithResource(r)
 	}
-	r.n.w.rules.recount(r.group)
+	r.n.w.rules.checkSingleOwner(r.group)
 	if r.def.Address {
 		r.n.networkChanged()
 	}
@@ -146,41 +146,41 @@ func (n *node) faultsOf(key string) *resourceFaults {
 // operation is one call of an agent. It is a process group of its own: it
 // survives the daemon and pauses with the machine.
 type operation struct {
-	op        protocol.Operation
-	n         *node
-	boot      int
-	life      uint64 // of the daemon that issued it
-	r         *resource
-	begun     bool
-	ended     bool
-	cancelled bool
-	at        time.Duration // when it began
-	due       time.Duration // when it ends, unless killed
-	outcome   api.Outcome
-	effect    truth // the resource's state afterwards
-	reason    string
+	op         protocol.Operation
+	n          *node
+	boot       int
+	generation uint64 // of the daemon that issued it
+	r          *resource
+	begun      bool
+	ended      bool
+	cancelled  bool
+	at         time.Duration // when it began
+	due        time.Duration // when it ends, unless killed
+	outcome    api.Outcome
+	effect     actualState // the resource's state afterwards
+	reason     string
 }
 
 func (n *node) operate(op protocol.Operation) {
-	o := &operation{op: op, n: n, boot: n.boots, life: n.daemon.life}
-	n.w.rules.ordered(o)
+	o := &operation{op: op, n: n, boot: n.boots, generation: n.daemon.generation}
+	n.w.rules.checkOperation(o)
 	n.daemon.ops = append(n.daemon.ops, o)
 	n.w.push(n.w.between(200*time.Microsecond, 2*time.Millisecond), event{kind: evBegin, node: n, op: o})
 }
 
-// alive reports whether the daemon that issued the operation still runs.
-func (o *operation) alive() bool {
-	return o.n.daemon != nil && o.n.daemon.life == o.life && o.n.boots == o.boot
+// daemonAlive reports whether the daemon that issued the operation still runs.
+func (o *operation) daemonAlive() bool {
+	return o.n.daemon != nil && o.n.daemon.generation == o.generation && o.n.boots == o.boot
 }
 
 func (o *operation) begin() {
 	n := o.n
 	w := o.n.w
-	if o.ended || !o.alive() {
+	if o.ended || !o.daemonAlive() {
 		return
 	}
 	if o.cancelled {
-		o.answer(api.Failed, "cancelled")
+		o.deliverResult(api.Failed, "cancelled")
 		return
 	}
 	if n.daemon.paused {
@@ -190,11 +190,11 @@ func (o *operation) begin() {
 	}
 	now := n.clocks()
 	if !o.op.Before.IsZero() && now.Reached(o.op.Before) {
-		o.answer(api.Late, "the right to begin had ended")
+		o.deliverResult(api.Late, "the right to begin had ended")
 		return
 	}
-	if n.faultsOf(o.op.Group + "/" + o.op.Resource.Name).short {
-		w.after(time.Second, func() { o.answer(api.NoResult, "too many open files") })
+	if n.faultsOf(o.op.Group + "/" + o.op.Resource.Name).shortage {
+		w.after(time.Second, func() { o.deliverResult(api.NoResult, "too many open files") })
 		return
 	}
 
@@ -203,9 +203,9 @@ func (o *operation) begin() {
 	o.begun = true
 	o.at = w.now
 	if o.op.Action == api.Start {
-		tooLateToArm := o.op.Resource.Address && !n.short && n.leaseLeft() < lastArm
+		tooLateToArm := o.op.Resource.Address && !n.shortLease && n.leaseLeft() < lastRearm
 		if n.faultsOf(r.key).late || tooLateToArm {
-			o.answer(api.Late, "too little time is left to arm the address's lifetime")
+			o.deliverResult(api.Late, "too little time is left to arm the address's lifetime")
 			return
 		}
 		r.def = o.op.Resource
@@ -213,7 +213,7 @@ func (o *operation) begin() {
 	if w.opts.Notes != nil {
 		w.opts.Notes(fmt.Sprintf("%8.3f   %s begins %s of %s", w.now.Seconds(), n.name, o.op.Action, r.key))
 	}
-	w.rules.begins(o)
+	w.rules.onOperationBegin(o)
 	if w.violation != nil {
 		return
 	}
@@ -222,7 +222,7 @@ func (o *operation) begin() {
 		o.outcome = api.Unfinished
 		o.effect = r.state
 		o.reason = "an earlier " + string(r.stuck.op.Action) + " is still alive"
-		o.ends(min(o.op.Timeout, 50*time.Millisecond))
+		o.scheduleFinish(min(o.op.Timeout, 50*time.Millisecond))
 		return
 	}
 
@@ -244,16 +244,16 @@ func (o *operation) beginStart(r *resource, t *resourceFaults) {
 		n.daemon.hasStarted = true
 	}
 	if s := r.server(); s != nil {
-		s.noteStart()
+		s.recordStart()
 	}
 	r.op = o
 	r.distrustStatus()
 	o.outcome = api.Running
-	o.effect = truthRunning
+	o.effect = stateRunning
 	if t.noStatus {
 		o.outcome = api.Unmonitored
 	}
-	took := o.took(10*time.Millisecond, 800*time.Millisecond)
+	took := o.drawDuration(10*time.Millisecond, 800*time.Millisecond)
 	switch {
 	case t.unable:
 		o.outcome = api.Unable
@@ -261,50 +261,50 @@ func (o *operation) beginStart(r *resource, t *resourceFaults) {
 		o.reason = "its program is missing"
 	case t.hangStart:
 		o.outcome = api.Failed
-		o.effect = truthStopped
+		o.effect = stateStopped
 		o.reason = "the start hangs"
 		if t.unkillable {
 			o.outcome = api.Unfinished
 		}
 		took = o.op.Timeout
-	case n.contested(o):
+	case n.hasAddressConflict(o):
 		o.outcome = api.Contested
 		o.effect = r.state
 		o.reason = "another machine answers for it"
 	case t.failStart:
 		o.outcome = api.Failed
-		o.effect = truthStopped
+		o.effect = stateStopped
 		o.reason = "the start fails"
-	case r.state == truthRunning:
-		took = o.took(5*time.Millisecond, 50*time.Millisecond)
+	case r.state == stateRunning:
+		took = o.drawDuration(5*time.Millisecond, 50*time.Millisecond)
 	case r.server() != nil:
 		took += r.server().beginPromotion(o)
 	}
-	w.rules.recount(r.group)
-	if o.effect == truthRunning && t.dieAfter > 0 {
+	w.rules.checkSingleOwner(r.group)
+	if o.effect == stateRunning && t.dieAfter > 0 {
 		boot := o.n.boots
 		w.after(took+t.dieAfter, func() {
 			sameBoot := n.boots == boot && n.powered
 			repaired := n.faultsOf(r.key).dieAfter <= 0
-			if sameBoot && r.state == truthRunning && !repaired {
+			if sameBoot && r.state == stateRunning && !repaired {
 				r.die(false)
 			}
 		})
 	}
-	o.ends(took)
+	o.scheduleFinish(took)
 }
 
-// contested reports whether the probe for a duplicate address is answered.
-func (n *node) contested(o *operation) bool {
+// hasAddressConflict reports whether the probe for a duplicate address is answered.
+func (n *node) hasAddressConflict(o *operation) bool {
 	if !o.op.Resource.Address || o.op.Uncontested {
 		return false
 	}
 	return n.faultsOf(o.r.key).addressTaken || slices.ContainsFunc(n.w.nodes, func(other *node) bool {
-		if other == n || !other.powered || other.stopped {
+		if other == n || !other.powered || other.suspended {
 			return false
 		}
 		r := other.byKey[o.r.key]
-		return r != nil && r.state == truthRunning && n.w.net.directBothWays(n, other)
+		return r != nil && r.state == stateRunning && n.w.net.directBothWays(n, other)
 	})
 }
 
@@ -312,8 +312,8 @@ func (o *operation) beginStop(r *resource, t *resourceFaults) {
 	r.op = o
 	r.distrustStatus()
 	o.outcome = api.Stopped
-	o.effect = truthStopped
-	took := o.took(10*time.Millisecond, 600*time.Millisecond)
+	o.effect = stateStopped
+	took := o.drawDuration(10*time.Millisecond, 600*time.Millisecond)
 	switch {
 	case t.unable:
 		o.outcome = api.Unable
@@ -323,11 +323,11 @@ func (o *operation) beginStop(r *resource, t *resourceFaults) {
 		o.outcome = api.Failed
 		o.effect = r.state
 		o.reason = "its status still says that it runs"
-	case r.state == truthStopped:
-		took = o.took(5*time.Millisecond, 50*time.Millisecond)
+	case r.state == stateStopped:
+		took = o.drawDuration(5*time.Millisecond, 50*time.Millisecond)
 	case t.hangStop:
 		o.outcome = api.Failed
-		o.effect = truthRunning
+		o.effect = stateRunning
 		o.reason = "the stop hangs"
 		if t.unkillable {
 			o.outcome = api.Unfinished
@@ -335,25 +335,25 @@ func (o *operation) beginStop(r *resource, t *resourceFaults) {
 		took = o.op.Timeout
 	case t.failStop:
 		o.outcome = api.Failed
-		o.effect = truthRunning
+		o.effect = stateRunning
 		o.reason = "the stop fails"
 	case t.slowStop > 0:
 		took = min(t.slowStop, o.op.Timeout)
 	}
-	o.ends(took)
+	o.scheduleFinish(took)
 }
 
 // beginCheck begins a probe or monitor. Its outcome is determined when it ends.
 func (o *operation) beginCheck(r *resource, t *resourceFaults) {
-	took := o.took(5*time.Millisecond, 100*time.Millisecond)
+	took := o.drawDuration(5*time.Millisecond, 100*time.Millisecond)
 	if t.hangMonitor {
 		took = o.op.Timeout
 	}
-	o.ends(took)
+	o.scheduleFinish(took)
 }
 
-// took draws a duration; addresses are quick.
-func (o *operation) took(lo, hi time.Duration) time.Duration {
+// drawDuration draws a duration; addresses are quick.
+func (o *operation) drawDuration(lo, hi time.Duration) time.Duration {
 	if !o.n.w.opts.Noise {
 		return lo
 	}
@@ -364,7 +364,7 @@ func (o *operation) took(lo, hi time.Duration) time.Duration {
 	return min(lo+time.Duration(o.n.w.agentRandom.Int64N(int64(max(hi-lo, 1)))), o.op.Timeout)
 }
 
-func (o *operation) ends(after time.Duration) {
+func (o *operation) scheduleFinish(after time.Duration) {
 	if o.op.Timeout <= 0 {
 		o.n.w.violate("contract", "%s: %s of %s/%s without a timeout", o.n.name, o.op.Action, o.op.Group, o.op.Resource.Name)
 		return
@@ -392,8 +392,8 @@ func (o *operation) finish() {
 	default:
 		o.finishCheck()
 	}
-	w.rules.ends(o)
-	o.answer(o.outcome, o.reason)
+	w.rules.onOperationEnd(o)
+	o.deliverResult(o.outcome, o.reason)
 }
 
 // finishCheck determines the outcome of a probe or monitor.
@@ -401,19 +401,19 @@ func (o *operation) finishCheck() {
 	r := o.r
 	w := o.n.w
 	t := o.n.faultsOf(r.key)
-	if o.op.Cleaned && t.noStatus && r.stuck == nil && r.state == truthRunning {
+	if o.op.Cleaned && t.noStatus && r.stuck == nil && r.state == stateRunning {
 		// An operator who orders a cleanup has stopped the resource by hand.
 		w.tracef("an operator stops %s on %s", r.key, o.n.name)
-		r.set(truthStopped)
+		r.set(stateStopped)
 	}
 	switch {
-	case o.op.NoStatus && o.op.Resource.Check != nil && r.state == truthStopped:
+	case o.op.NoStatus && o.op.Resource.Check != nil && r.state == stateStopped:
 		o.outcome = api.Failed
 		o.reason = "its check fails"
 	case o.op.NoStatus:
 		o.outcome = api.Unmonitored
 	default:
-		found := r.find()
+		found := r.monitor()
 		o.outcome = found.outcome
 		o.reason = found.reason
 		r.falselyRunning = r.falselyRunning || t.alwaysRunning && o.outcome == api.Running
@@ -424,27 +424,27 @@ func (o *operation) finishCheck() {
 	}
 }
 
-// find returns what the resource's agent would report now.
-func (r *resource) find() finding {
+// monitor returns what the resource's agent would report now.
+func (r *resource) monitor() monitorResult {
 	switch t := r.n.faultsOf(r.key); {
 	case r.stuck != nil:
-		return finding{api.Unfinished, "an earlier " + string(r.stuck.op.Action) + " is still alive"}
+		return monitorResult{api.Unfinished, "an earlier " + string(r.stuck.op.Action) + " is still alive"}
 	case t.unable:
-		return finding{api.Unable, "its program is missing"}
+		return monitorResult{api.Unable, "its program is missing"}
 	case t.alwaysRunning:
-		return finding{outcome: api.Running}
+		return monitorResult{outcome: api.Running}
 	case t.hangMonitor:
-		return finding{api.Failed, "the monitor hangs"}
-	case r.state == truthStopped && t.soft && r.def.Address:
-		return finding{api.Stopped, "its interface has no carrier"} // as it would say if it ran here
-	case t.noStatus || r.state == truthStopped:
-		return finding{outcome: api.Stopped}
+		return monitorResult{api.Failed, "the monitor hangs"}
+	case r.state == stateStopped && t.soft && r.def.Address:
+		return monitorResult{api.Stopped, "its interface has no carrier"} // as it would say if it ran here
+	case t.noStatus || r.state == stateStopped:
+		return monitorResult{outcome: api.Stopped}
 	case t.failMonitor || r.server() != nil && r.server().hung:
-		return finding{api.Failed, "it runs badly"}
+		return monitorResult{api.Failed, "it runs badly"}
 	case t.soft:
-		return finding{api.Soft, "its monitor warns"}
+		return monitorResult{api.Soft, "its monitor warns"}
 	}
-	return finding{outcome: api.Running}
+	return monitorResult{outcome: api.Running}
 }
 
 // distrustProbe overrides a probe's "stopped" if the result of the last start or stop is uncertain.
@@ -463,18 +463,18 @@ func (o *operation) distrustProbe() {
 }
 
 // applyEffect applies the operation's effect.
-func (o *operation) applyEffect(effect truth) {
+func (o *operation) applyEffect(effect actualState) {
 	r := o.r
 	w := o.n.w
 	if r.op == o {
 		r.op = nil
 	}
-	if o.op.Action == api.Stop && r.def.Address && r.state == truthStopped {
-		effect = truthStopped // it has expired meanwhile, and a stop that fails does not add it again
+	if o.op.Action == api.Stop && r.def.Address && r.state == stateStopped {
+		effect = stateStopped // it has expired meanwhile, and a stop that fails does not add it again
 	}
 	if r.state != effect {
 		switch {
-		case effect == truthRunning:
+		case effect == stateRunning:
 			w.tracef("%s starts %s", o.n.name, r.key)
 		case o.op.Action == api.Stop:
 			w.tracef("%s stops %s", o.n.name, r.key)
@@ -485,9 +485,9 @@ func (o *operation) applyEffect(effect truth) {
 	}
 	before := r.state
 	r.set(effect)
-	w.rules.recount(r.group)
-	if effect == truthRunning && r.def.Address && before != effect {
-		if !o.n.awake() {
+	w.rules.checkSingleOwner(r.group)
+	if effect == stateRunning && r.def.Address && before != effect {
+		if !o.n.responsive() {
 			// Added by a process that outlived its daemon: it is not re-armed.
 			r.expires = w.now + w.lifetime(1)
 		}
@@ -495,8 +495,8 @@ func (o *operation) applyEffect(effect truth) {
 	}
 }
 
-// unkillableFor is the longest lifetime of an unkillable operation.
-const unkillableFor = time.Minute
+// maxUnkillableTime is the longest lifetime of an unkillable operation.
+const maxUnkillableTime = time.Minute
 
 // abandon leaves an operation that cannot be killed behind; it may complete, or
 // end without effect, much later.
@@ -509,9 +509,9 @@ func (o *operation) abandon() {
 	r.stuck = o
 	w.tracef("%s %s of %s cannot be killed", o.n.name, o.op.Action, r.key)
 	boot := o.n.boots
-	late := unkillableFor / 2
+	late := maxUnkillableTime / 2
 	if w.opts.Noise {
-		late = time.Second + time.Duration(w.agentRandom.Int64N(int64(unkillableFor-time.Second)))
+		late = time.Second + time.Duration(w.agentRandom.Int64N(int64(maxUnkillableTime-time.Second)))
 	}
 	w.after(late, func() {
 		if o.n.boots != boot || !o.n.powered || r.stuck != o {
@@ -520,24 +520,24 @@ func (o *operation) abandon() {
 		r.stuck = nil
 		if o.op.Action == api.Start {
 			w.tracef("%s late start of %s completes", o.n.name, r.key)
-			r.set(truthRunning)
+			r.set(stateRunning)
 		} else {
 			w.tracef("%s late stop of %s completes", o.n.name, r.key)
-			r.set(truthStopped)
+			r.set(stateStopped)
 		}
-		w.rules.recount(r.group)
+		w.rules.checkSingleOwner(r.group)
 	})
 }
 
-// answer delivers the result to the daemon that started the operation.
-func (o *operation) answer(outcome api.Outcome, reason string) {
+// deliverResult delivers the result to the daemon that started the operation.
+func (o *operation) deliverResult(outcome api.Outcome, reason string) {
 	if o.ended {
 		return
 	}
 	o.ended = true
 	o.outcome = outcome
 	o.reason = reason
-	if !o.alive() {
+	if !o.daemonAlive() {
 		return
 	}
 	d := o.n.daemon
@@ -545,21 +545,21 @@ func (o *operation) answer(outcome api.Outcome, reason string) {
 		d.ops = slices.Delete(d.ops, i, i+1)
 	}
 	if o.r != nil {
-		o.r.noteResult(o)
-		o.r.noteWatched(o)
+		o.r.recordResult(o)
+		o.r.recordMonitor(o)
 	}
 	o.n.deliver(protocol.Result{ID: o.op.ID, Action: o.op.Action, Outcome: outcome, Reason: reason})
 }
 
 // distrustStatus marks the result of a script's start or stop as unknown.
 func (r *resource) distrustStatus() {
-	if r.script() {
+	if r.isScript() {
 		r.distrust = api.Unfinished
 	}
 }
 
-// noteResult records what the daemon now knows of the resource.
-func (r *resource) noteResult(o *operation) {
+// recordResult records what the daemon now knows of the resource.
+func (r *resource) recordResult(o *operation) {
 	if (o.outcome == api.Stopped || o.outcome == api.Blind) && o.op.Action != api.Monitor {
 		r.ran = false
 	}
@@ -603,51 +603,51 @@ func (n *node) cancel(id uint64) {
 		if o.ended || o.n.boots != o.boot || !o.n.powered {
 			return
 		}
-		o.end("cancelled")
+		o.kill("cancelled")
 	})
 }
 
-// end kills what the operation started, if it can be killed.
-func (o *operation) end(why string) {
+// kill kills what the operation started, if it can be killed.
+func (o *operation) kill(reason string) {
 	switch {
 	case o.ended:
 	case !o.begun:
-		o.answer(api.Failed, why)
+		o.deliverResult(api.Failed, reason)
 	case o.op.Action != api.Start && o.op.Action != api.Stop:
-		o.answer(api.Failed, why)
+		o.deliverResult(api.Failed, reason)
 	case o.outcome == api.Unfinished && o.r.stuck == nil:
-		o.reason = why
+		o.reason = reason
 		o.abandon()
-		o.n.w.rules.ends(o)
-		o.answer(api.Unfinished, "it cannot be killed")
+		o.n.w.rules.onOperationEnd(o)
+		o.deliverResult(api.Unfinished, "it cannot be killed")
 	case o.r.stuck != nil:
-		o.answer(api.Unfinished, "it cannot be killed")
+		o.deliverResult(api.Unfinished, "it cannot be killed")
 	default:
 		effect := o.r.state
 		if o.n.w.opts.Noise && o.n.w.agentRandom.IntN(2) == 0 {
 			effect = o.effect
 		}
 		o.outcome = api.Failed
-		o.reason = why
+		o.reason = reason
 		o.applyEffect(effect)
-		o.n.w.rules.ends(o)
-		o.answer(api.Failed, why)
+		o.n.w.rules.onOperationEnd(o)
+		o.deliverResult(api.Failed, reason)
 	}
 }
 
-// endPredecessor ends the operations the previous daemon of this boot left
+// endOrphanedOperations ends the operations the previous daemon of this boot left
 // running: some complete just then, the rest are killed.
-func (n *node) endPredecessor() {
+func (n *node) endOrphanedOperations() {
 	for _, r := range n.resources {
 		r.knownRunning = false
 		r.unchecked = false
 		r.stopUnable = false
-		r.watched = finding{}
+		r.lastMonitor = monitorResult{}
 		if o := r.op; o != nil && o.boot == n.boots {
 			if n.w.opts.Noise && n.w.agentRandom.IntN(3) == 0 && o.outcome != api.Unfinished {
 				o.finish()
 			} else {
-				o.end("ended by the next daemon")
+				o.kill("ended by the next daemon")
 			}
 		}
 	}
@@ -656,15 +656,15 @@ func (n *node) endPredecessor() {
 // die ends a running resource from outside. With silent only a monitor, or the watch
 // of an address, finds out; otherwise the daemon is notified at once.
 func (r *resource) die(silent bool) {
-	if r.state != truthRunning || r.op != nil {
+	if r.state != stateRunning || r.op != nil {
 		return
 	}
 	r.n.w.tracef("%s %s dies", r.n.name, r.key)
-	r.n.w.rules.died(r)
+	r.n.w.rules.onResourceDied(r)
 	if s := r.server(); s != nil {
-		s.end()
+		s.terminate()
 	}
-	r.set(truthStopped)
+	r.set(stateStopped)
 	if !silent {
 		r.n.suspect(r)
 	}

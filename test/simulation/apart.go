@@ -12,8 +12,8 @@ import (
 	"haven/config"
 )
 
-// apart parses the value of apart=db,mail:5.
-func apart(value string) (all []config.Apart, err error) {
+// parseApart parses the value of apart=db,mail:5.
+func parseApart(value string) (all []config.Apart, err error) {
 	for _, word := range strings.Split(value, ",") {
 		name, weight, soft := strings.Cut(word, ":")
 		a := config.Apart{Group: name}
@@ -48,8 +48,8 @@ func mustBeApart(c *config.Cluster, a, b string) bool {
 	return hard
 }
 
-// hasRival reports whether some group must be apart from this one.
-func hasRival(c *config.Cluster, group string) bool {
+// hasHardAntiAffinity reports whether some group must be apart from this one.
+func hasHardAntiAffinity(c *config.Cluster, group string) bool {
 	return slices.ContainsFunc(c.Groups, func(g config.Group) bool { return mustBeApart(c, group, g.Name) })
 }
 
@@ -59,19 +59,19 @@ func hasRival(c *config.Cluster, group string) bool {
 // without the daemon's knowledge does not count.
 func (r *rules) checkApart(o *operation) {
 	for _, p := range o.n.resources {
-		if p.knownPresent() && p.group != o.op.Group && mustBeApart(o.n.inForce(), o.op.Group, p.group) {
+		if p.knownPresent() && p.group != o.op.Group && mustBeApart(o.n.activeConfig(), o.op.Group, p.group) {
 			r.w.violate("I23", "%s starts %s/%s beside %s", o.n.name, o.op.Group, o.op.Resource.Name, p.key)
 			return
 		}
 	}
 }
 
-// mayMakeRoom reports whether g may have to move because of a group that is linked to it by anti-affinities.
-func (r *rules) mayMakeRoom(inForce *config.Cluster, g *groupTruth) bool {
+// mayBeDisplaced reports whether g may have to move because of a group that is linked to it by anti-affinities.
+func (r *rules) mayBeDisplaced(inForce *config.Cluster, g *groupState) bool {
 	w := r.w
 	set := []string{g.name}
 	for i := 0; i < len(set); i++ {
-		for _, name := range r.names() {
+		for _, name := range r.groupNames() {
 			now, _ := areApart(inForce, set[i], name)
 			next, _ := areApart(&w.file, set[i], name)
 			if (now || next) && !slices.Contains(set, name) {
@@ -82,7 +82,7 @@ func (r *rules) mayMakeRoom(inForce *config.Cluster, g *groupTruth) bool {
 	if len(set) == 1 {
 		return false
 	}
-	return !r.quiet(lookback) || slices.ContainsFunc(set, r.placementMayChange)
+	return !r.faultFreeFor(lookback) || slices.ContainsFunc(set, r.placementMayChange)
 }
 
 // placementMayChange reports whether anything has happened that may move the group.
@@ -95,14 +95,14 @@ func (r *rules) placementMayChange(group string) bool {
 		if !n.upFor(lookback) || n.hasFault(&g.def) || len(g.failedAt) > 0 {
 			return true
 		}
-		needsChanged := len(g.def.Needs) > 0 && n.failingChanged > 0
-		return needsChanged || r.w.recent(n.repaired, lookback) || r.stopExpected(n, g)
+		needsChanged := len(g.def.Needs) > 0 && n.failingChangedAt > 0
+		return needsChanged || r.w.recent(n.repairedAt, lookback) || r.stopExpected(n, g)
 	})
 }
 
-// checkApartAtRest checks that no two groups that must be apart have one owner.
-func (w *World) checkApartAtRest(s *api.Status) *Violation {
-	file := w.inForceBy(s)
+// checkApartSettled checks that no two groups that must be apart have one owner.
+func (w *World) checkApartSettled(s *api.Status) *Violation {
+	file := w.activeConfigOf(s)
 	for i, a := range s.Groups {
 		for _, b := range s.Groups[:i] {
 			if a.Owner != "" && a.Owner == b.Owner && mustBeApart(file, a.Name, b.Name) {
@@ -114,17 +114,17 @@ func (w *World) checkApartAtRest(s *api.Status) *Violation {
 	return nil
 }
 
-func (w *World) inForceBy(s *api.Status) *config.Cluster {
-	if c, ok := w.ops.newest[s.Digest]; ok {
+func (w *World) activeConfigOf(s *api.Status) *config.Cluster {
+	if c, ok := w.ops.configs[s.Digest]; ok {
 		return &c
 	}
 	return &w.file
 }
 
-// crowdedOut reports whether the groups listed before this one leave no node for it. It tries every arrangement.
-func (w *World) crowdedOut(s *api.Status, group string) bool {
-	file := w.inForceBy(s)
-	if !hasRival(file, group) {
+// isDisplaced reports whether the groups listed before this one leave no node for it. It tries every arrangement.
+func (w *World) isDisplaced(s *api.Status, group string) bool {
+	file := w.activeConfigOf(s)
+	if !hasHardAntiAffinity(file, group) {
 		return false
 	}
 	var names []string
@@ -153,10 +153,10 @@ func (w *World) crowdedOut(s *api.Status, group string) bool {
 	}
 	for _, gs := range s.Groups {
 		def, _ := file.Group(gs.Name)
-		_, can := w.locate(s, &gs, def)
-		held := slices.DeleteFunc(slices.Clone(can), func(n string) bool { return n != gs.Moved })
+		_, eligible := w.locate(s, &gs, def)
+		held := slices.DeleteFunc(slices.Clone(eligible), func(n string) bool { return n != gs.Moved })
 		down := !gs.Wanted || !w.prerequisitesRun(&def) || hasReason(&gs, placement.ReasonHalted)
-		runs := !down && (admits(gs.Name, held) || admits(gs.Name, can))
+		runs := !down && (admits(gs.Name, held) || admits(gs.Name, eligible))
 		if gs.Name == group {
 			return !runs && !down
 		}
@@ -168,9 +168,9 @@ func (w *World) crowdedOut(s *api.Status, group string) bool {
 
 // checkStrictStart checks a start against the results that its daemon has.
 func (r *rules) checkStrictStart(o *operation) {
-	def, _ := o.n.inForce().Group(o.op.Group)
+	def, _ := o.n.activeConfig().Group(o.op.Group)
 	for _, need := range def.Needs {
-		check, _ := o.n.inForce().ServiceCheck(need.Check)
+		check, _ := o.n.activeConfig().ServiceCheck(need.Check)
 		if need.Strict && check.AppliesTo(o.n.name) && !o.n.daemon.checkResults[need.Check] {
 			r.w.violate("I24", "%s starts %s/%s, but check %s has not passed there", o.n.name, def.Name, o.op.Resource.Name, need.Check)
 		}
@@ -185,9 +185,9 @@ func (r *rules) watchStrict(def *config.Group, limit time.Duration) {
 		return fails && n.upFor(limit) && n.runs(def) && !n.hasFault(def)
 	})
 	if wrong {
-		_, g := r.wanted(def)
+		_, g := r.statusIfShouldRun(def)
 		running := g != nil && g.State == api.GroupRunning
-		wrong = running && r.quiet(limit+2*r.graceWithDrift()) && !hasReason(g, placement.ReasonFrozen)
+		wrong = running && r.faultFreeFor(limit+2*r.graceWithDrift()) && !hasReason(g, placement.ReasonFrozen)
 	}
 	lasts := w.trueFor(&r.group(def.Name).strictUnmetSince, wrong)
 	if lasts > limit {
@@ -205,19 +205,19 @@ func (w *World) dropApart() {
 	}
 }
 
-// apart keeps some groups apart, from the beginning or by a later configuration, and makes some needs strict.
-func (d *draw) apart(seed uint64) {
-	d.r = newRandom(seed, 71)
+// antiAffinities keeps some groups apart, from the beginning or by a later configuration, and makes some needs strict.
+func (d *generator) antiAffinities(seed uint64) {
+	d.random = newRandom(seed, 71)
 	some := d.chance(0.5)
 	strict := d.chance(0.3)
 	var earlier []string
 	hard := 0
-	for i, line := range d.s.Setup {
+	for i, line := range d.script.Setup {
 		if !strings.HasPrefix(line, "group ") {
 			continue
 		}
 		if strict && d.chance(0.7) {
-			d.s.Setup[i] = strings.Replace(line, "needs=proxy", "needs=proxy:strict", 1)
+			d.script.Setup[i] = strings.Replace(line, "needs=proxy", "needs=proxy:strict", 1)
 		}
 		var from []string
 		for _, other := range earlier {
@@ -241,13 +241,13 @@ func (d *draw) apart(seed uint64) {
 }
 
 // addToMost adds an option to most definitions of a group: that in a line of the setup, and the later ones.
-func (d *draw) addToMost(line int, group, option string) {
+func (d *generator) addToMost(line int, group, option string) {
 	if d.chance(0.85) {
-		d.s.Setup[line] += option
+		d.script.Setup[line] += option
 	}
-	for i, a := range d.s.Actions {
+	for i, a := range d.script.Actions {
 		if strings.HasPrefix(a.Line, "group "+group+" ") && d.chance(0.8) {
-			d.s.Actions[i].Line += option
+			d.script.Actions[i].Line += option
 		}
 	}
 }

@@ -53,12 +53,12 @@ func (c *command) check() error {
 	return err
 }
 
-// needs parses the value of needs=proxy,replica:5,primary:strict.
-func needs(value string) (all []config.Need, err error) {
+// parseNeeds parses the value of needs=proxy,replica:5,primary:strict.
+func parseNeeds(value string) (all []config.Need, err error) {
 	for _, word := range strings.Split(value, ",") {
-		name, weight, heavy := strings.Cut(word, ":")
+		name, weight, hasSuffix := strings.Cut(word, ":")
 		need := config.Need{Check: name, Strict: weight == "strict"}
-		if heavy && !need.Strict {
+		if hasSuffix && !need.Strict {
 			need.Weight, err = strconv.Atoi(weight)
 			if err != nil {
 				return nil, err
@@ -72,7 +72,7 @@ func needs(value string) (all []config.Need, err error) {
 // service makes a checked service fail, or work again: service NODE… CHECK
 // fails|works.
 func (c *command) service() error {
-	nodes, err := c.nodesBut(2)
+	nodes, err := c.leadingNodes(2)
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (n *node) setFailing(check string, failing bool) {
 		return
 	}
 	n.failing[check] = failing
-	n.failingChanged = n.w.now
+	n.failingChangedAt = n.w.now
 	n.checkLater(check, n.w.between(checkDelay, 2*checkDelay))
 }
 
@@ -102,7 +102,7 @@ func (n *node) checkLater(check string, after time.Duration) {
 	if d == nil {
 		return
 	}
-	n.w.push(after, event{kind: evOn, node: n, fn: func() {
+	n.w.push(after, event{kind: evNodeFunc, node: n, fn: func() {
 		if n.daemon != d {
 			return
 		}
@@ -123,7 +123,7 @@ func (n *node) startChecks() {
 	if d == nil || len(n.w.file.Checks) == 0 && len(d.checking) == 0 {
 		return
 	}
-	for _, check := range n.inForce().ChecksOn(n.name) {
+	for _, check := range n.activeConfig().ChecksOn(n.name) {
 		if !d.checking[check.Name] {
 			d.checking[check.Name] = true
 			n.checkLater(check.Name, n.w.between(checkDelay, time.Second))
@@ -131,8 +131,8 @@ func (n *node) startChecks() {
 	}
 }
 
-// lacks returns what this node is missing to run a group, or "".
-func (n *node) lacks(g *config.Group) (text string) {
+// missingDependency returns what this node is missing to run a group, or "".
+func (n *node) missingDependency(g *config.Group) (text string) {
 	for _, r := range g.Resources {
 		if n.faultsOf(g.Name + "/" + r.Name).unable {
 			text = r.Name + ": its program is missing"
@@ -153,7 +153,7 @@ func (n *node) reinspect() {
 // configuration need, as the driver does.
 func (n *node) inspect() {
 	d := n.daemon
-	if d == nil || len(n.w.ops.newest) < 2 {
+	if d == nil || len(n.w.ops.configs) < 2 {
 		return
 	}
 	digest := d.status().Digest
@@ -161,12 +161,12 @@ func (n *node) inspect() {
 		return
 	}
 	d.inspected = digest
-	n.w.push(5*time.Millisecond, event{kind: evOn, node: n, fn: func() {
+	n.w.push(5*time.Millisecond, event{kind: evNodeFunc, node: n, fn: func() {
 		if n.daemon != d || d.inspected != digest {
 			return
 		}
-		for _, g := range n.inForce().Groups {
-			ev := protocol.Inspected{Digest: digest, Group: g.Name, Missing: n.lacks(&g)}
+		for _, g := range n.activeConfig().Groups {
+			ev := protocol.Inspected{Digest: digest, Group: g.Name, Missing: n.missingDependency(&g)}
 			if n.daemon == d {
 				n.deliver(ev)
 			}
@@ -206,11 +206,11 @@ func (r *rules) watchNeeds() {
 			}
 		}
 		r.watchStrict(def, limit)
-		where := r.better(def)
+		where := r.betterNode(def)
 		if where != "" && slices.ContainsFunc(w.nodes, func(n *node) bool { return n.hangsInStop(def) }) {
 			where = "" // it may start nowhere before that stop has ended
 		}
-		misplaced := where != "" && r.quiet(limit+2*r.graceWithDrift()) && w.now-r.orderedAt >= limit+r.graceWithDrift()
+		misplaced := where != "" && r.faultFreeFor(limit+2*r.graceWithDrift()) && w.now-r.orderedAt >= limit+r.graceWithDrift()
 		lasts := w.trueFor(&g.needsUnmetSince, misplaced)
 		if lasts > limit {
 			w.violate("I15", "%s has not run on a node that meets its needs for %s, but could be on %s", def.Name, lasts, where)
@@ -226,15 +226,15 @@ func (n *node) hangsInStop(def *config.Group) bool {
 	})
 }
 
-// better returns a node that the group should move to, if it runs on none that
+// betterNode returns a node that the group should move to, if it runs on none that
 // meets its needs.
-func (r *rules) better(def *config.Group) string {
+func (r *rules) betterNode(def *config.Group) string {
 	if len(def.Needs) == 0 {
 		return ""
 	}
 	var able []*node
 	for _, n := range r.w.nodes {
-		if !slices.Contains(def.Nodes, n.name) || !n.awake() || !n.needsMet(def) {
+		if !slices.Contains(def.Nodes, n.name) || !n.responsive() || !n.needsMet(def) {
 			continue
 		}
 		if n.runs(def) {
@@ -247,13 +247,13 @@ func (r *rules) better(def *config.Group) string {
 	if len(able) == 0 {
 		return ""
 	}
-	_, g := r.wanted(def)
+	_, g := r.statusIfShouldRun(def)
 	if g == nil || g.Pinned != "" {
 		return ""
 	}
 	if owner := r.w.byName[g.Owner]; owner != nil {
-		suitable := owner.awake() && owner.needsMet(def)
-		if suitable || owner.lacksPartOf(def) {
+		suitable := owner.responsive() && owner.needsMet(def)
+		if suitable || owner.missesDependencyOf(def) {
 			return "" // it is starting there, has failed, or its state is unknown
 		}
 	}
@@ -261,8 +261,8 @@ func (r *rules) better(def *config.Group) string {
 		return ""
 	}
 	for _, n := range slices.Backward(able) {
-		excludes := func(why api.Reason) bool {
-			return (why.Node == n.name || why.Node == "") && slices.Contains(excludingReasons, why.Code)
+		excludes := func(reason api.Reason) bool {
+			return (reason.Node == n.name || reason.Node == "") && slices.Contains(excludingReasons, reason.Code)
 		}
 		if !slices.ContainsFunc(g.Why, excludes) {
 			return n.name
@@ -272,13 +272,13 @@ func (r *rules) better(def *config.Group) string {
 }
 
 // forbidsAnyStart reports whether a reason holds on every node, as when the group is not known to have stopped elsewhere.
-func (r *rules) forbidsAnyStart(why api.Reason) bool {
-	switch why.Code {
+func (r *rules) forbidsAnyStart(reason api.Reason) bool {
+	switch reason.Code {
 	case placement.ReasonWaitingStop, placement.ReasonWaitingFencing, placement.ReasonWaitingAfter,
 		placement.ReasonFencing, placement.ReasonBlocked, placement.ReasonHalted, placement.ReasonFrozen:
 		return true
 	}
-	return r.foundOnSilent(why)
+	return r.awaitsOfflineNode(reason)
 }
 
 // hasReason reports whether code is among the reasons for the group's placement.
@@ -290,14 +290,14 @@ func hasReason(g *api.GroupStatus, code placement.ReasonCode) bool {
 func (n *node) runs(def *config.Group) bool {
 	return !slices.ContainsFunc(def.Resources, func(res config.Resource) bool {
 		p := n.byKey[def.Name+"/"+res.Name]
-		return p == nil || p.state != truthRunning
+		return p == nil || p.state != stateRunning
 	})
 }
 
 // trueFor returns how long a polled condition has been true. since holds its
 // start.
-func (w *World) trueFor(since *time.Duration, so bool) time.Duration {
-	if !so {
+func (w *World) trueFor(since *time.Duration, condition bool) time.Duration {
+	if !condition {
 		*since = 0
 		return 0
 	}
@@ -307,9 +307,9 @@ func (w *World) trueFor(since *time.Duration, so bool) time.Duration {
 	return w.now - *since
 }
 
-// wanted returns the coordinator's status of a group that should run. It
+// statusIfShouldRun returns the coordinator's status of a group that should run. It
 // returns nil if the group should not, or no decision is possible now.
-func (r *rules) wanted(def *config.Group) (*api.Status, *api.GroupStatus) {
+func (r *rules) statusIfShouldRun(def *config.Group) (*api.Status, *api.GroupStatus) {
 	s := r.w.quorateStatus()
 	if s == nil || s.LogUnwritable != "" || s.Maintenance {
 		return nil, nil
@@ -328,7 +328,7 @@ func (r *rules) wanted(def *config.Group) (*api.Status, *api.GroupStatus) {
 // quorateStatus returns the status of a coordinator with quorum, or nil.
 func (w *World) quorateStatus() *api.Status {
 	for _, n := range slices.Backward(w.nodes) {
-		if n.awake() {
+		if n.responsive() {
 			if s := n.daemon.status(); s.Coordinator == n.name && s.Quorum {
 				return s
 			}
@@ -338,48 +338,48 @@ func (w *World) quorateStatus() *api.Status {
 }
 
 // needs makes some groups depend on checks, and lets their services fail.
-func (d *draw) needs(seed uint64) {
-	d.r = newRandom(seed, 9)
+func (d *generator) needs(seed uint64) {
+	d.random = newRandom(seed, 9)
 	if d.chance(0.65) {
 		return
 	}
 	all := []string{"proxy", "replica"}
 	some := false
-	for i, line := range d.s.Setup {
+	for i, line := range d.script.Setup {
 		if strings.HasPrefix(line, "group ") && d.chance(0.7) {
-			d.s.Setup[i] += " needs=" + pick(d, "proxy", "proxy", "proxy,replica:5", "proxy,replica", "replica:1")
+			d.script.Setup[i] += " needs=" + pick(d, "proxy", "proxy", "proxy,replica:5", "proxy,replica", "replica:1")
 			some = true
 		}
 	}
 	if !some {
 		return
 	}
-	d.s.Setup = slices.Insert(d.s.Setup, 1, "check proxy", "check replica")
-	for range 1 + d.r.IntN(12) {
+	d.script.Setup = slices.Insert(d.script.Setup, 1, "check proxy", "check replica")
+	for range 1 + d.random.IntN(12) {
 		d.set++
-		at := d.upTo(d.s.Length)
+		at := d.upTo(d.script.Length)
 		n := pick(d, d.workers...)
 		check := pick(d, all...)
 		if d.chance(0.2) {
 			n = strings.Join(d.workers, " ")
 		}
-		d.do(at, "service %s %s fails", n, check)
+		d.add(at, "service %s %s fails", n, check)
 		if d.chance(0.9) {
-			d.do(at+pick(d, d.lasts(), d.dead/4, time.Duration(1+d.r.IntN(60))*time.Second), "service %s %s works", n, check)
+			d.add(at+pick(d, d.faultDuration(), d.deadtime/4, time.Duration(1+d.random.IntN(60))*time.Second), "service %s %s works", n, check)
 		}
 	}
 }
 
 // weights lets some groups that have needs follow the weights of their nodes.
-func (d *draw) weights(seed uint64) {
-	d.r = newRandom(seed, 72)
-	for i, line := range d.s.Setup {
+func (d *generator) weights(seed uint64) {
+	d.random = newRandom(seed, 72)
+	for i, line := range d.script.Setup {
 		if strings.HasPrefix(line, "group ") && strings.Contains(line, " needs=") {
-			d.s.Setup[i] += pick(d, "", "", " move_by_weight", " move_by_weight", " preference=3", " preference=3 move_by_weight",
+			d.script.Setup[i] += pick(d, "", "", " move_by_weight", " move_by_weight", " preference=3", " preference=3 move_by_weight",
 				" preference=10 move_by_weight")
 		}
 	}
 }
 
-// movesByItself reports whether a healthy group may leave its node for a better one.
-func movesByItself(g config.Group) bool { return g.AutoFailback || g.MoveByWeight }
+// movesAutomatically reports whether a healthy group may leave its node for a better one.
+func movesAutomatically(g config.Group) bool { return g.AutoFailback || g.MoveByWeight }

@@ -16,7 +16,7 @@ type nodeClock struct {
 	bootRate  int64 // parts per million faster than true time
 	rawRate   int64
 	suspended bool  // suspended: RAW is stopped
-	hidden    bool  // both are stopped, by a hypervisor
+	stopped   bool  // both are stopped, by a hypervisor
 	wall      int64 // milliseconds fast
 }
 
@@ -31,7 +31,7 @@ func (c *nodeClock) read(now time.Duration) clock.Instant {
 }
 
 func (c *nodeClock) readings(now time.Duration) (boot, raw time.Duration) {
-	if c.hidden {
+	if c.stopped {
 		return c.boot, c.raw
 	}
 	d := now - c.base
@@ -43,8 +43,8 @@ func (c *nodeClock) readings(now time.Duration) (boot, raw time.Duration) {
 	return boot, raw
 }
 
-// change rebases the clocks, so that a rate or the sleep can be altered.
-func (c *nodeClock) change(now time.Duration) {
+// rebase rebases the clocks, so that a rate or the sleep can be altered.
+func (c *nodeClock) rebase(now time.Duration) {
 	c.boot, c.raw = c.readings(now)
 	c.base = now
 }
@@ -55,7 +55,7 @@ func (c *nodeClock) restart(now time.Duration) {
 	c.boot = 10 * time.Second
 	c.raw = 10 * time.Second
 	c.suspended = false
-	c.hidden = false
+	c.stopped = false
 }
 
 // until returns the true time until either clock reaches the deadline; zero or

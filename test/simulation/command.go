@@ -84,12 +84,12 @@ import (
 //	settle                                  endfaults, and check that the cluster comes to rest
 //	settlewithout NODE…                     all faults end, but these stay off: the others do without them
 func (w *World) Do(line string) error {
-	words, err := split(line)
+	words, err := splitWords(line)
 	if err != nil || len(words) == 0 {
 		return err
 	}
 	c := &command{w: w, words: words[1:]}
-	do, ok := vocabulary[words[0]]
+	do, ok := commands[words[0]]
 	if !ok {
 		return fmt.Errorf("unknown command %q", words[0])
 	}
@@ -104,10 +104,10 @@ type command struct {
 	words []string
 }
 
-var vocabulary map[string]func(*command) error
+var commands map[string]func(*command) error
 
 func init() {
-	vocabulary = map[string]func(*command) error{
+	commands = map[string]func(*command) error{
 		"cluster": (*command).cluster,
 		"group":   (*command).group,
 		"timing":  (*command).retime,
@@ -118,18 +118,18 @@ func init() {
 		"director": (*command).director,
 
 		"alter":   (*command).alter,
-		"boot":    each(func(n *node) error { n.w.rules.disturb(); return n.powerOn() }),
-		"crash":   each(func(n *node) error { n.w.rules.expectFailover(n); n.w.rules.disturb(); return n.crash() }),
-		"kill":    each((*node).kill),
-		"restart": each((*node).startDaemon),
-		"rejoin":  each((*node).startDaemon),
-		"leave":   each(func(n *node) error { return n.leave() }),
+		"boot":    forEachNode(func(n *node) error { n.w.rules.recordDisturbance(); return n.powerOn() }),
+		"crash":   forEachNode(func(n *node) error { n.w.rules.expectFailover(n); n.w.rules.recordDisturbance(); return n.crash() }),
+		"kill":    forEachNode((*node).kill),
+		"restart": forEachNode((*node).startDaemon),
+		"rejoin":  forEachNode((*node).startDaemon),
+		"leave":   forEachNode(func(n *node) error { return n.leave() }),
 		"pause":   timedFault(func(n *node) error { n.pause(); return nil }, (*node).resume),
-		"resume":  each(func(n *node) error { n.w.rules.disturb(); n.resume(); return nil }),
+		"resume":  forEachNode(func(n *node) error { n.w.rules.recordDisturbance(); n.resume(); return nil }),
 		"suspend": timedFault(func(n *node) error { return n.suspend(true) }, (*node).wakeup),
 		"halt":    timedFault(func(n *node) error { return n.suspend(false) }, (*node).wakeup),
 		"migrate": timedFault((*node).migrate, (*node).wakeup),
-		"wakeup":  each(func(n *node) error { n.w.rules.disturb(); n.wakeup(); return nil }),
+		"wakeup":  forEachNode(func(n *node) error { n.w.rules.recordDisturbance(); n.wakeup(); return nil }),
 		"drift":   (*command).drift,
 		"slew":    (*command).slew,
 		"wallclock": func(c *command) error {
@@ -155,16 +155,16 @@ func init() {
 			if err != nil {
 				return err
 			}
-			c.w.rules.disturb()
-			n.disk.slow, err = c.duration(0)
+			c.w.rules.recordDisturbance()
+			n.disk.extraLatency, err = c.duration(0)
 			return err
 		},
-		"full":      each(func(n *node) error { n.disk.fill(n.w.now); return nil }),
-		"freespace": each(func(n *node) error { n.freeSpace(); return nil }),
-		"replace":   each((*node).replace),
+		"full":      forEachNode(func(n *node) error { n.disk.fill(n.w.now); return nil }),
+		"freespace": forEachNode(func(n *node) error { n.freeSpace(); return nil }),
+		"replace":   forEachNode((*node).replace),
 		"clone":     (*command).clone,
 		"arp":       (*command).arp,
-		"backup":    each((*node).backUp),
+		"backup":    forEachNode((*node).backUp),
 		"restore": func(c *command) error {
 			n, err := c.node()
 			if err != nil {
@@ -210,8 +210,8 @@ func init() {
 	}
 }
 
-// each returns a command that calls do for each named node.
-func each(do func(*node) error) func(*command) error {
+// forEachNode returns a command that calls do for each named node.
+func forEachNode(do func(*node) error) func(*command) error {
 	return func(c *command) error {
 		nodes, err := c.nodes()
 		if err != nil {
@@ -237,7 +237,7 @@ func timedFault(begin func(*node) error, end func(*node)) func(*command) error {
 		if err != nil {
 			return err
 		}
-		c.w.rules.disturb()
+		c.w.rules.recordDisturbance()
 		if err := begin(n); err != nil {
 			return err
 		}
@@ -245,7 +245,7 @@ func timedFault(begin func(*node) error, end func(*node)) func(*command) error {
 			boots := n.boots
 			c.w.after(d, func() {
 				if n.boots == boots {
-					c.w.rules.disturb()
+					c.w.rules.recordDisturbance()
 					end(n)
 				}
 			})
@@ -285,8 +285,8 @@ func (c *command) nodes() ([]*node, error) {
 	return nodes, nil
 }
 
-// nodesBut parses node names, and leaves the given number of words at the end unread.
-func (c *command) nodesBut(last int) ([]*node, error) {
+// leadingNodes parses node names, and leaves the given number of words at the end unread.
+func (c *command) leadingNodes(last int) ([]*node, error) {
 	if len(c.words) < last {
 		return nil, fmt.Errorf("too few arguments")
 	}
@@ -297,10 +297,10 @@ func (c *command) nodesBut(last int) ([]*node, error) {
 	return nodes, err
 }
 
-func (c *command) duration(none time.Duration) (time.Duration, error) {
+func (c *command) duration(fallback time.Duration) (time.Duration, error) {
 	word := c.next()
 	if word == "" {
-		return none, nil
+		return fallback, nil
 	}
 	return time.ParseDuration(word)
 }
@@ -310,7 +310,7 @@ func (c *command) probability(p *float64) error {
 	if err != nil || f < 0 || f > 1 {
 		return fmt.Errorf("expected a probability between 0 and 1")
 	}
-	c.w.rules.disturb()
+	c.w.rules.recordDisturbance()
 	*p = f
 	return nil
 }
@@ -323,9 +323,9 @@ func (c *command) run() error {
 	return err
 }
 
-// split cuts a line into words; double quotes hold words together, also after
+// splitWords cuts a line into words; double quotes hold words together, also after
 // a key: x="a b".
-func split(line string) ([]string, error) {
+func splitWords(line string) ([]string, error) {
 	var words []string
 	var word strings.Builder
 	in, quoted := false, false
@@ -433,7 +433,7 @@ func (c *command) reload() error {
 	if err != nil {
 		return err
 	}
-	if !n.awake() {
+	if !n.responsive() {
 		return fmt.Errorf("the daemon of %s does not run", n.name)
 	}
 	c.w.reload(n, c.next() == "force")
@@ -449,7 +449,7 @@ func (c *command) apply() error {
 	if n.daemon == nil {
 		return fmt.Errorf("the daemon of %s does not run", n.name)
 	}
-	if err := c.w.refused(); err != nil {
+	if err := c.w.validateFile(); err != nil {
 		return err
 	}
 	c.w.apply(n, c.next() == "dry")
@@ -491,8 +491,8 @@ func (c *command) operator() error {
 func (w *World) powerOnAll() {
 	for _, n := range w.nodes {
 		switchedOff := !n.powered && !n.supplyCut && n.boots > 0
-		if switchedOff && !slices.Contains(w.away, n) && w.violation == nil {
-			w.rules.disturb()
+		if switchedOff && !slices.Contains(w.offline, n) && w.violation == nil {
+			w.rules.recordDisturbance()
 			_ = n.powerOn()
 		}
 	}

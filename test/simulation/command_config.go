@@ -113,11 +113,11 @@ func (w *World) distributeFile() {
 	for _, n := range w.nodes {
 		n.file = w.file
 	}
-	w.ops.newest[w.file.Digest()] = w.file
+	w.ops.configs[w.file.Digest()] = w.file
 }
 
-// exclusives lists the agents that manage exclusive storage.
-var exclusives = []string{"drbddisk", "Filesystem", "LVM"}
+// storageAgents lists the agents that manage exclusive storage.
+var storageAgents = []string{"drbddisk", "Filesystem", "LVM"}
 
 //nolint:gocyclo // one case for each option
 func (c *command) group() error {
@@ -167,9 +167,9 @@ func (c *command) group() error {
 		case "after":
 			g.After = strings.Split(value, ",")
 		case "apart":
-			g.Apart, err = apart(value)
+			g.Apart, err = parseApart(value)
 		case "needs":
-			g.Needs, err = needs(value)
+			g.Needs, err = parseNeeds(value)
 		default:
 			err = setResourceOption(&sample, key, value)
 		}
@@ -205,7 +205,7 @@ func (c *command) group() error {
 			created.separate = db.separate
 		}
 	}
-	w.limited[name] = only
+	w.explicitNodes[name] = only
 	w.putGroup(g)
 	return nil
 }
@@ -256,7 +256,7 @@ func addResources(g *config.Group, words []string, sample config.Resource, copie
 		if r.MonitorInterval == 0 && (!r.Address || r.Check != nil) {
 			r.MonitorInterval = 10 * time.Second
 		}
-		r.Exclusive = slices.Contains(exclusives, r.Agent)
+		r.Exclusive = slices.Contains(storageAgents, r.Agent)
 		if r.Agent == "Filesystem" {
 			r.Claims = r.Args[:min(len(r.Args), 2)]
 		}
@@ -279,7 +279,7 @@ func (w *World) putGroup(g config.Group) {
 	}
 	w.file.Groups = groups
 	w.dropApart()
-	w.rules.configured(&config.Cluster{Groups: []config.Group{g}})
+	w.rules.onConfigured(&config.Cluster{Groups: []config.Group{g}})
 	w.updateDirectors()
 	if !w.started() {
 		w.distributeFile()
@@ -302,12 +302,12 @@ func (c *command) ungroup() error {
 	c.w.dropApart()
 	g := c.w.rules.group(name)
 	g.version++
-	g.dropped = c.w.now
+	g.removedAt = c.w.now
 	return nil
 }
 
 func (c *command) file() error {
-	if err := c.w.refused(); err != nil && c.w.started() {
+	if err := c.w.validateFile(); err != nil && c.w.started() {
 		return err // an operator does not copy an invalid file
 	}
 	if len(c.words) == 0 {
@@ -318,6 +318,6 @@ func (c *command) file() error {
 	for _, n := range nodes {
 		n.file = c.w.file
 	}
-	c.w.ops.newest[c.w.file.Digest()] = c.w.file
+	c.w.ops.configs[c.w.file.Digest()] = c.w.file
 	return err
 }

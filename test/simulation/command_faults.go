@@ -33,7 +33,7 @@ func (n *node) replace() error {
 			return fmt.Errorf("%s has no copy of the store of %s: the cluster could never decide again", peer.name, n.name)
 		}
 	}
-	n.disk = disk{life: n.disk.life + 1, lost: n.ended}
+	n.disk = disk{generation: n.disk.generation + 1, lostAt: n.endedAt}
 	n.w.tracef("%s gets an empty disk", n.name)
 	return nil
 }
@@ -59,7 +59,7 @@ func (c *command) drift() error {
 		return err
 	}
 	raw, err := strconv.ParseInt(c.next(), 10, 64)
-	n.clock.change(c.w.now)
+	n.clock.rebase(c.w.now)
 	n.clock.bootRate = boot
 	n.clock.rawRate = raw
 	return err
@@ -74,7 +74,7 @@ func (c *command) slew() error {
 	if err != nil {
 		return err
 	}
-	n.clock.change(c.w.now)
+	n.clock.rebase(c.w.now)
 	n.clock.bootRate = ppm
 	return nil
 }
@@ -83,7 +83,7 @@ func (c *command) slew() error {
 // there is only one, from everybody.
 func (c *command) links(cut bool) error {
 	net := &c.w.net
-	c.w.rules.disturb()
+	c.w.rules.recordDisturbance()
 	if len(c.words) == 0 {
 		if cut {
 			return fmt.Errorf("which nodes?")
@@ -161,13 +161,13 @@ func (c *command) eachPath(set func(from, to *node)) error {
 }
 
 func (c *command) mtu() error {
-	most, err := strconv.Atoi(c.next())
-	if err != nil || most < 0 {
+	size, err := strconv.Atoi(c.next())
+	if err != nil || size < 0 {
 		return fmt.Errorf("how many bytes?")
 	}
-	c.w.rules.disturb()
+	c.w.rules.recordDisturbance()
 	net := &c.w.net
-	net.mtu = most
+	net.mtu = size
 	net.mtuTo = nil
 	net.mtuDelay = 0
 	return c.options(func(key, value string) (err error) {
@@ -184,7 +184,7 @@ func (c *command) mtu() error {
 }
 
 func (c *command) delay() error {
-	c.w.rules.disturb()
+	c.w.rules.recordDisturbance()
 	d, err := c.duration(0)
 	if err != nil {
 		return err
@@ -247,11 +247,11 @@ func (c *command) fail() error {
 		case word == "late":
 			t.late = true
 		case word == "short":
-			t.short = true
+			t.shortage = true
 			defer n.reportShortage()
 		case word == "unable":
 			t.unable = true
-			if r := n.byKey[key]; r != nil && r.def.Address && r.state == truthRunning {
+			if r := n.byKey[key]; r != nil && r.def.Address && r.state == stateRunning {
 				r.die(false) // its interface is gone
 			}
 			defer n.reinspect()
@@ -285,10 +285,10 @@ func (n *node) repairResource(key string) {
 		}
 		unable := n.faults[k].unable
 		if r := n.byKey[k]; r != nil && n.faults[k].soft {
-			r.carrierBack = n.w.now
+			r.carrierRestoredAt = n.w.now
 		}
 		if unable {
-			n.repaired = n.w.now
+			n.repairedAt = n.w.now
 		}
 		delete(n.faults, k)
 		if group, resource, _ := strings.Cut(k, "/"); unable {
@@ -311,7 +311,7 @@ func (c *command) die() error {
 		return err
 	}
 	r := n.byKey[c.next()]
-	if r == nil || r.state != truthRunning {
+	if r == nil || r.state != stateRunning {
 		return fmt.Errorf("the resource does not run on that node")
 	}
 	r.die(c.next() == "silently")

@@ -18,16 +18,16 @@ import (
 func (w *World) apply(n *node, dry bool) *issuedOrder {
 	file := w.file
 	digest := file.Digest()
-	w.ops.newest[digest] = file
-	var lacks []api.MissingDependency
+	w.ops.configs[digest] = file
+	var missing []api.MissingDependency
 	for _, g := range file.Groups {
 		for _, node := range g.Nodes {
-			if text := w.byName[node].lacks(&g); dry && text != "" {
-				lacks = append(lacks, api.MissingDependency{Group: g.Name, Node: node, Text: text})
+			if text := w.byName[node].missingDependency(&g); dry && text != "" {
+				missing = append(missing, api.MissingDependency{Group: g.Name, Node: node, Text: text})
 			}
 		}
 	}
-	if w.onlyRetimes(n.inForce()) {
+	if w.changesOnlyTiming(n.activeConfig()) {
 		// A change of timing must not excuse a stop or a delay, as other orders do.
 		orderedAt := w.rules.orderedAt
 		defer func() { w.rules.orderedAt = orderedAt }()
@@ -40,7 +40,7 @@ func (w *World) apply(n *node, dry bool) *issuedOrder {
 		Base:                n.daemon.configured,
 		Force:               true,
 		DryRun:              dry,
-		MissingDependencies: lacks,
+		MissingDependencies: missing,
 	})
 }
 
@@ -74,7 +74,7 @@ func (w *World) setPolicy(c *config.Cluster, key, value string) (err error) {
 	default:
 		return fmt.Errorf("unknown option")
 	}
-	w.given[key] = true
+	w.explicit[key] = true
 	return err
 }
 
@@ -82,7 +82,7 @@ func (w *World) setPolicy(c *config.Cluster, key, value string) (err error) {
 func (c *command) alter() error {
 	w := c.w
 	err := c.options(func(key, value string) error { return w.setPolicy(&w.file, key, value) })
-	w.changed()
+	w.onPolicyChanged()
 	return err
 }
 
@@ -95,27 +95,27 @@ func (c *command) unfence() error {
 		return fmt.Errorf("there is no device %q", name)
 	}
 	w.file.Fencing = slices.Delete(slices.Clone(w.file.Fencing), i, i+1)
-	w.changed()
+	w.onPolicyChanged()
 	return nil
 }
 
-// changed records a change of quorum, watchdog or fencing in the operator's
+// onPolicyChanged records a change of quorum, watchdog or fencing in the operator's
 // file.
-func (w *World) changed() {
-	w.complete()
-	w.ops.newest[w.file.Digest()] = w.file
-	w.rules.fencing.altered = true
+func (w *World) onPolicyChanged() {
+	w.applyDefaults()
+	w.ops.configs[w.file.Digest()] = w.file
+	w.rules.fencing.configChanged = true
 }
 
-// refused returns the first error that `haven configure verify` finds in the
+// validateFile returns the first error that `haven configure verify` finds in the
 // newest file.
-func (w *World) refused() error {
+func (w *World) validateFile() error {
 	file := w.file
-	mistakes, _ := haventoml.Validate(&file, config.Nowhere)
+	errs, _ := haventoml.Validate(&file, config.Nowhere)
 	more, _ := haventoml.DefaultRequires(&file, config.Nowhere)
-	mistakes = append(mistakes, more...)
-	if len(mistakes) > 0 {
-		return fmt.Errorf("the file is refused: %s", mistakes[0].What)
+	errs = append(errs, more...)
+	if len(errs) > 0 {
+		return fmt.Errorf("the file is refused: %s", errs[0].What)
 	}
 	return nil
 }
@@ -124,12 +124,12 @@ func (w *World) refused() error {
 func (n *node) followConfiguration(e protocol.Configured) {
 	w := n.w
 	if e.Public { // n.file stays complete; setCredentials takes its public part
-		if n.wanted() && e.Digest == w.file.Public().Digest() {
+		if n.inNewestFile() && e.Digest == w.file.Public().Digest() {
 			n.file = w.file
 		}
 		return
 	}
-	file, ok := w.ops.newest[e.Digest]
+	file, ok := w.ops.configs[e.Digest]
 	if !ok || e.Text != sourceOf(e.Digest) {
 		w.violate("contract", "%s has the text %q as configuration %s, which was never offered", n.name, e.Text, e.Digest)
 		return
@@ -144,9 +144,9 @@ func (n *node) followConfiguration(e protocol.Configured) {
 	if !slices.Contains(e.Earlier, own) || own == e.Pending || keepEdit {
 		return
 	}
-	life := n.daemon.life
-	w.push(w.between(time.Millisecond, 20*time.Millisecond), event{kind: evOn, node: n, fn: func() {
-		if n.runsDaemon(life) && n.daemon.configured == e.Digest && n.file.Digest() == own {
+	generation := n.daemon.generation
+	w.push(w.between(time.Millisecond, 20*time.Millisecond), event{kind: evNodeFunc, node: n, fn: func() {
+		if n.runsDaemon(generation) && n.daemon.configured == e.Digest && n.file.Digest() == own {
 			n.file = file
 			n.fileBase = e.Digest
 			w.tracef("%s has the new configuration in its file", n.name)
@@ -165,21 +165,21 @@ func (n *node) setMembers(nodes []config.Node) {
 // knows reports whether the node accepts other as a peer.
 func (n *node) knows(other *node) bool { return !n.nonMembers[other.nodeName()] }
 
-// listed reports whether the node appears in its own file or store, and has not
+// isMember reports whether the node appears in its own file or store, and has not
 // been removed from the cluster.
-func (n *node) listed() bool {
+func (n *node) isMember() bool {
 	if n.disk.removed {
 		return false
 	}
 	if _, ok := n.file.Node(n.nodeName()); ok {
 		return true
 	}
-	_, err := cluster.New(protocol.Options{Node: n.nodeName(), Stored: n.contents()}, n.clocks())
+	_, err := cluster.New(protocol.Options{Node: n.nodeName(), Stored: n.readStore()}, n.clocks())
 	return err == nil
 }
 
-// wanted reports whether the node is in the operator's newest file.
-func (n *node) wanted() bool {
+// inNewestFile reports whether the node is in the operator's newest file.
+func (n *node) inNewestFile() bool {
 	return slices.ContainsFunc(n.w.file.Nodes, func(m config.Node) bool { return m.Name == n.nodeName() })
 }
 
@@ -207,7 +207,7 @@ func (c *command) addNode() error {
 	} else if n.powered {
 		return fmt.Errorf("%s was removed and is still on", name)
 	} else {
-		n.disk = disk{life: n.disk.life + 1, lost: n.ended} // it is reinstalled
+		n.disk = disk{generation: n.disk.generation + 1, lostAt: n.endedAt} // it is reinstalled
 	}
 	n.witness = def.Witness
 	for l := range w.net.links {
@@ -218,15 +218,15 @@ func (c *command) addNode() error {
 	if !def.Witness {
 		w.file.Groups = slices.Clone(w.file.Groups)
 		for i, g := range w.file.Groups {
-			if !w.limited[g.Name] {
+			if !w.explicitNodes[g.Name] {
 				w.file.Groups[i].Nodes = append(slices.Clone(g.Nodes), name)
 				w.rules.group(g.Name).version++
 			}
 		}
 	}
 	n.file = w.file
-	w.ops.newest[w.file.Digest()] = w.file
-	w.rules.fencing.altered = true
+	w.ops.configs[w.file.Digest()] = w.file
+	w.rules.fencing.configChanged = true
 	return nil
 }
 
@@ -264,8 +264,8 @@ func (c *command) removeNode() error {
 		return fmt.Errorf("no voter, or no node that can run groups, would be left")
 	}
 	w.file = file
-	w.ops.newest[file.Digest()] = file
-	w.rules.fencing.altered = true
+	w.ops.configs[file.Digest()] = file
+	w.rules.fencing.configChanged = true
 	return nil
 }
 
@@ -284,7 +284,7 @@ func (c *command) rename() error {
 	if err != nil {
 		return err
 	}
-	if !at.awake() {
+	if !at.responsive() {
 		return fmt.Errorf("the daemon of %s does not run", at.name)
 	}
 
@@ -296,7 +296,7 @@ func (c *command) rename() error {
 		}
 	}
 	digest := file.Digest()
-	c.w.ops.newest[digest] = file
+	c.w.ops.configs[digest] = file
 	c.w.order(at, api.Order{Verb: api.OrderConfig, Config: &file, Digest: digest, Source: sourceOf(digest),
 		Base: at.daemon.configured, Force: true})
 	return nil

@@ -12,7 +12,7 @@ import (
 // storageCopy is the state of a node's copy of replicated storage. The zero value is a good copy.
 type storageCopy struct {
 	protocol.CopyState
-	mute bool // it does not answer
+	unresponsive bool // it does not answer
 }
 
 func (c *command) copyState() error {
@@ -36,7 +36,7 @@ func (c *command) copyState() error {
 		case "unreported":
 			reported = false
 		case "mute":
-			s.mute = true
+			s.unresponsive = true
 		default:
 			err = fmt.Errorf("unknown data state %q", word)
 		}
@@ -56,7 +56,7 @@ func (c *command) copyState() error {
 
 func (n *node) reportCopy(key string) {
 	group, resource, _ := strings.Cut(key, "/")
-	if s := n.daemon.copies[key]; !s.mute {
+	if s := n.daemon.copies[key]; !s.unresponsive {
 		n.deliver(protocol.CopyReported{Group: group, Resource: resource, CopyState: s.CopyState, Sample: n.daemon.sample})
 	}
 }

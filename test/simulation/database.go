@@ -35,16 +35,16 @@ type server struct {
 	keptAside  int    // how often it has set data aside
 
 	running bool
-	booted  time.Duration // until then it is starting
+	readyAt time.Duration // until then it is starting
 	job     *job
 
 	// As the primary.
-	promotion int  // zero: it takes no writes
-	overtaken bool // another node had a later grant and was promoted, before this promotion ended
-	mode      config.Replication
-	waitFor   []string
-	confirmed uint64 // up to here no commit waits any more
-	streams   []*stream
+	promotion  int  // zero: it takes no writes
+	superseded bool // another node had a later grant and was promoted, before this promotion ended
+	mode       config.Replication
+	waitFor    []string
+	confirmed  uint64 // up to here no commit waits any more
+	streams    []*stream
 
 	source *server // as a replica
 
@@ -63,11 +63,11 @@ type serverFaults struct {
 
 // stream is a replication connection, as the primary sees it.
 type stream struct {
-	replica  *server
-	began    uint64        // the primary's position when the replica connected
-	sent     []sentWrites  // in flight
-	received uint64        // the position that the replica has acknowledged
-	heard    time.Duration // time of the replica's last response
+	replica       *server
+	startPosition uint64        // the primary's position when the replica connected
+	sent          []sentWrites  // in flight
+	received      uint64        // the position that the replica has acknowledged
+	lastResponse  time.Duration // time of the replica's last response
 }
 
 type sentWrites struct {
@@ -76,8 +76,8 @@ type sentWrites struct {
 }
 
 const (
-	// flowEvery is how often clients write to a database, and its servers talk to each other.
-	flowEvery = 100 * time.Millisecond
+	// replicationInterval is how often clients write to a database, and its servers talk to each other.
+	replicationInterval = 100 * time.Millisecond
 	// streamTimeout is when a primary drops an unresponsive replica. An asynchronous primary that requires
 	// replicas accepts no writes without any, so a contested promotion waits that long.
 	streamTimeout = time.Second
@@ -89,12 +89,12 @@ func (w *World) database(group string) *database {
 	if db == nil {
 		db = &database{w: w, group: group}
 		w.databases[group] = db
-		w.after(flowEvery, db.tick)
+		w.after(replicationInterval, db.tick)
 	}
 	return db
 }
 
-func (db *database) on(n *node) *server {
+func (db *database) serverOn(n *node) *server {
 	for len(db.servers) <= n.id {
 		s := &server{db: db, n: db.w.nodes[len(db.servers)], identity: "A"}
 		if db.separate || db.writes.promotions > 0 && s.n.boots == 0 {
@@ -111,16 +111,16 @@ func (db *database) newIdentity() string {
 }
 
 func (db *database) tick() {
-	db.w.after(flowEvery, db.tick)
-	db.on(db.w.nodes[len(db.w.nodes)-1])
+	db.w.after(replicationInterval, db.tick)
+	db.serverOn(db.w.nodes[len(db.w.nodes)-1])
 	if def, _ := db.w.file.Group(db.group); !hasDatabase(&def) {
 		db.writes.dropped = true
 	}
 	for _, s := range db.servers {
-		s.flow()
+		s.replicate()
 	}
 	for _, s := range db.servers {
-		s.tend()
+		s.reconcile()
 	}
 }
 
@@ -129,11 +129,11 @@ func hasDatabase(def *config.Group) bool {
 	return ok
 }
 
-// works reports whether the server runs and answers.
-func (s *server) works() bool { return s.running && !s.hung && !s.n.stopped }
+// responsive reports whether the server runs and answers.
+func (s *server) responsive() bool { return s.running && !s.hung && !s.n.suspended }
 
-// leads reports whether it is a primary that works.
-func (s *server) leads() bool { return s.promotion > 0 && s.works() }
+// isActivePrimary reports whether it is a primary that works.
+func (s *server) isActivePrimary() bool { return s.promotion > 0 && s.responsive() }
 
 // reaches reports whether two servers can connect. Replication traffic is never relayed.
 func (s *server) reaches(o *server) bool {
@@ -142,18 +142,18 @@ func (s *server) reaches(o *server) bool {
 
 // canFollow reports whether the server's history is a prefix of the primary's.
 func (s *server) canFollow(primary *server) bool {
-	return s.identity == primary.identity && !s.damaged && primary.history.lacks(s.history) == 0
+	return s.identity == primary.identity && !s.damaged && primary.history.countMissing(s.history) == 0
 }
 
-// flow lets a primary replicate, acknowledge what it may, and take the next write.
-func (s *server) flow() {
-	if !s.leads() {
+// replicate lets a primary replicate, acknowledge what it may, and take the next write.
+func (s *server) replicate() {
+	if !s.isActivePrimary() {
 		return
 	}
 	w := s.db.w
-	s.streams = slices.DeleteFunc(s.streams, func(st *stream) bool { return w.now-st.heard >= streamTimeout })
+	s.streams = slices.DeleteFunc(s.streams, func(st *stream) bool { return w.now-st.lastResponse >= streamTimeout })
 	for _, r := range s.db.servers {
-		if s.feeds(r) {
+		if s.canStreamTo(r) {
 			s.send(r)
 		}
 	}
@@ -166,11 +166,11 @@ func (s *server) flow() {
 	s.acknowledge()
 }
 
-func (s *server) feeds(r *server) bool {
-	if r.source != s || s.db.w.now < r.booted {
+func (s *server) canStreamTo(r *server) bool {
+	if r.source != s || s.db.w.now < r.readyAt {
 		return false
 	}
-	return r.works() && r.reaches(s) && r.canFollow(s)
+	return r.responsive() && r.reaches(s) && r.canFollow(s)
 }
 
 func (s *server) streamTo(r *server) *stream {
@@ -185,11 +185,11 @@ func (s *server) send(r *server) {
 	w := s.db.w
 	st := s.streamTo(r)
 	if st == nil {
-		st = &stream{replica: r, began: s.history.position()}
+		st = &stream{replica: r, startPosition: s.history.position()}
 		s.streams = append(s.streams, st)
 	}
 	st.sent = append(st.sent, sentWrites{w.now, s.history.position()})
-	st.heard = w.now
+	st.lastResponse = w.now
 	if !r.slowApply {
 		r.applied = r.history.position()
 	}
@@ -201,11 +201,11 @@ func (s *server) send(r *server) {
 		arrived++
 	}
 	if arrived > 0 {
-		r.history.take(s.history, max(st.sent[arrived-1].position, r.history.position()))
+		r.history.setPrefix(s.history, max(st.sent[arrived-1].position, r.history.position()))
 		st.sent = slices.Delete(st.sent, 0, arrived)
 	}
 	st.received = r.history.position()
-	r.incomplete = r.incomplete && st.received < st.began
+	r.incomplete = r.incomplete && st.received < st.startPosition
 }
 
 func (s *server) waitsFor(st *stream) bool {
@@ -229,16 +229,16 @@ func (s *server) acknowledge() {
 	}
 }
 
-// follows keeps the server in step with its resource, whose "running" means "is the primary".
-func (s *server) follows(r *resource) {
+// syncWithResource keeps the server in step with its resource, whose "running" means "is the primary".
+func (s *server) syncWithResource(r *resource) {
 	switch {
-	case r.state == truthRunning && !s.running && !r.foreign:
-		r.state = truthStopped // a start that could not be killed has found no server
-	case r.state == truthRunning:
+	case r.state == stateRunning && !s.running && !r.foreign:
+		r.state = stateStopped // a start that could not be killed has found no server
+	case r.state == stateRunning:
 		s.promote(r)
 	case s.promotion > 0:
 		s.demote()
-		s.booted = s.db.w.now + s.slowBoot
+		s.readyAt = s.db.w.now + s.slowBoot
 	}
 }
 
@@ -255,24 +255,24 @@ func (s *server) promote(r *resource) {
 		s.waitFor = nil
 	}
 	s.db.checkPromoted(s, r.foreign)
-	s.flow()
+	s.replicate()
 }
 
 // demote fails the commits that wait, gives the replicas a moment to receive the rest, and stops the server.
 func (s *server) demote() {
 	for _, st := range s.streams {
-		if r := st.replica; s.works() && s.feeds(r) && r.lag+s.db.w.net.delay < streamTimeout {
-			r.history.take(s.history, s.history.position())
+		if r := st.replica; s.responsive() && s.canStreamTo(r) && r.lag+s.db.w.net.delay < streamTimeout {
+			r.history.setPrefix(s.history, s.history.position())
 		}
 	}
-	s.db.writes.demoted(s)
-	s.end()
+	s.db.writes.recordDemotion(s)
+	s.terminate()
 }
 
-// end terminates the server's processes.
-func (s *server) end() {
+// terminate terminates the server's processes.
+func (s *server) terminate() {
 	if s.db.volatile && s.source != nil {
-		s.history.take(s.history, min(s.applied, s.history.position()))
+		s.history.setPrefix(s.history, min(s.applied, s.history.position()))
 		s.incomplete = true
 	}
 	if s.source != nil {
@@ -293,14 +293,14 @@ func (r *resource) server() *server {
 	if r.def.Replication == "" {
 		return nil
 	}
-	return r.n.w.database(r.group).on(r.n)
+	return r.n.w.database(r.group).serverOn(r.n)
 }
 
 // endServers is called when the node loses its power.
 func (n *node) endServers() {
 	for _, db := range n.w.databases {
-		db.on(n).abortJob()
-		db.on(n).end()
+		db.serverOn(n).abortJob()
+		db.serverOn(n).terminate()
 	}
 }
 
@@ -308,16 +308,16 @@ func (n *node) endServers() {
 func (s *server) kill() {
 	s.abortJob()
 	primary := s.promotion > 0
-	s.end()
+	s.terminate()
 	r := s.resource()
 	if r != nil && r.op != nil && r.op.outcome == api.Running {
 		r.op.outcome = api.Failed
-		r.op.effect = truthStopped
+		r.op.effect = stateStopped
 		r.op.reason = "the server has ended"
 	}
 	if primary {
-		s.db.w.rules.died(r)
-		r.set(truthStopped)
+		s.db.w.rules.onResourceDied(r)
+		r.set(stateStopped)
 		s.n.suspect(r)
 	}
 }
@@ -332,7 +332,7 @@ func (c *command) database() error {
 	if db == nil {
 		return fmt.Errorf("that group has no database")
 	}
-	s := db.on(n)
+	s := db.serverOn(n)
 	word, value, _ := strings.Cut(c.next(), "=")
 	if s == db.writes.primary && (word == "kill" || word == "hang") {
 		db.writes.demotedAt = 0 // it may not answer the election
@@ -343,7 +343,7 @@ func (c *command) database() error {
 	case "hang":
 		s.hung = s.running
 		if s.promotion > 0 {
-			c.w.rules.died(s.resource())
+			c.w.rules.onResourceDied(s.resource())
 		}
 	case "cut":
 		s.cut = true
@@ -362,7 +362,7 @@ func (c *command) database() error {
 		s.incomplete = false
 		s.damaged = false
 	case "copy":
-		err = s.copyAnew()
+		err = s.reinitialize()
 	default:
 		err = fmt.Errorf("unknown word %q", word)
 	}

@@ -14,14 +14,14 @@ import (
 // databaseAgent is the part of a daemon that reconciles the node's server with its task. It works
 // asynchronously, and completes a task even if the next one has arrived.
 type databaseAgent struct {
-	of       *daemon
-	mode     config.Replication
-	task     replication.Task // the newest
-	done     replication.Task // the last one that it has carried out
-	mark     uint64           // the primary's position then
-	busy     bool
-	due      bool // send a report even if nothing has changed
-	reported replication.Report
+	daemon    *daemon
+	mode      config.Replication
+	task      replication.Task // the newest
+	done      replication.Task // the last one that it has carried out
+	mark      uint64           // the primary's position then
+	busy      bool
+	reportDue bool // send a report even if nothing has changed
+	reported  replication.Report
 
 	start promotionOrder // the newest
 }
@@ -40,13 +40,13 @@ type job struct{ role replication.Role }
 const maxLag = 10 * time.Second
 
 func (n *node) replicate(e protocol.Replicate) {
-	s := n.w.database(e.Group).on(n)
+	s := n.w.database(e.Group).serverOn(n)
 	a := &s.agent
-	if a.of != n.daemon {
-		*a = databaseAgent{of: n.daemon, start: a.start}
+	if a.daemon != n.daemon {
+		*a = databaseAgent{daemon: n.daemon, start: a.start}
 	}
 	if e.Gone {
-		a.of = nil
+		a.daemon = nil
 		return
 	}
 	if n.w.opts.Notes != nil {
@@ -54,27 +54,27 @@ func (n *node) replicate(e protocol.Replicate) {
 	}
 	a.task = e.Task
 	a.mode = e.Resource.Replication
-	a.due = true
-	s.tend()
+	a.reportDue = true
+	s.reconcile()
 }
 
-// tend lets the agent take its next step, if there is one.
-func (s *server) tend() {
+// reconcile lets the agent take its next step, if there is one.
+func (s *server) reconcile() {
 	w := s.db.w
 	a := &s.agent
 	d := s.n.daemon
-	if d == nil || a.of != d || a.busy || !s.n.awake() {
+	if d == nil || a.daemon != d || a.busy || !s.n.responsive() {
 		return
 	}
-	if !a.due && s.converged() && sameReport(s.report(), a.reported) {
+	if !a.reportDue && s.converged() && sameReport(s.report(), a.reported) {
 		return
 	}
 
 	task := a.task
 	mode := a.mode
-	due := a.due
+	due := a.reportDue
 	a.busy = true
-	a.due = false
+	a.reportDue = false
 	took := w.between(2*time.Millisecond, 40*time.Millisecond)
 	if w.opts.Noise && w.agentRandom.IntN(20) == 0 {
 		took *= 20
@@ -83,19 +83,19 @@ func (s *server) tend() {
 	finish = func() {
 		switch {
 		case s.n.daemon != d:
-		case !s.n.awake():
-			w.after(flowEvery, finish)
-		case a.of != d:
+		case !s.n.responsive():
+			w.after(replicationInterval, finish)
+		case a.daemon != d:
 			a.busy = false
 		default:
-			s.carryOut(task, mode)
+			s.execute(task, mode)
 			a.busy = false
 			if r := s.report(); due || !sameReport(r, a.reported) {
 				a.reported = r
 				s.n.deliver(protocol.DatabaseReported{Group: s.db.group, Report: r})
 			}
-			if a.due {
-				s.tend()
+			if a.reportDue {
+				s.reconcile()
 			}
 		}
 	}
@@ -122,8 +122,8 @@ func (s *server) converged() bool {
 	return true
 }
 
-// carryOut does what can be done now for a task. Only a start promotes a server, and only a stop demotes it.
-func (s *server) carryOut(task replication.Task, mode config.Replication) {
+// execute does what can be done now for a task. Only a start promotes a server, and only a stop demotes it.
+func (s *server) execute(task replication.Task, mode config.Replication) {
 	a := &s.agent
 	r := s.resource()
 	operationPending := r != nil && (r.op != nil || r.stuck != nil)
@@ -143,7 +143,7 @@ func (s *server) carryOut(task replication.Task, mode config.Replication) {
 		}
 		s.acknowledge()
 	case s.hung && task.Duty == replication.Detach && s.source != nil:
-		s.end() // nothing else keeps it from acknowledging more
+		s.terminate() // nothing else keeps it from acknowledging more
 		return
 	case s.hung || s.job != nil || s.damaged:
 	case task.Duty == replication.Detach:
@@ -161,34 +161,34 @@ func (s *server) follow(n *node) {
 		s.source = nil
 		return
 	}
-	primary := s.db.on(n)
+	primary := s.db.serverOn(n)
 	if s.source == nil {
 		s.applied = s.history.position()
 	}
 	s.source = primary
-	available := primary.leads() && s.reaches(primary)
+	available := primary.isActivePrimary() && s.reaches(primary)
 	if s.identity != primary.identity || !available || s.canFollow(primary) {
 		return
 	}
 	s.source = nil
-	s.begin(replication.RoleRewind, primary, func() {
-		s.db.w.tracef("%s rewinds %s by %d writes", s.n.name, s.db.group, primary.history.lacks(s.history))
-		s.history.take(s.history, s.history.shared(primary.history))
+	s.startJob(replication.RoleRewind, primary, func() {
+		s.db.w.tracef("%s rewinds %s by %d writes", s.n.name, s.db.group, primary.history.countMissing(s.history))
+		s.history.setPrefix(s.history, s.history.commonPrefix(primary.history))
 	})
 }
 
-// copyAnew is `haven database copy`.
-func (s *server) copyAnew() error {
+// reinitialize is `haven database copy`.
+func (s *server) reinitialize() error {
 	a := &s.agent
-	following := s.n.awake() && a.of == s.n.daemon && a.task.Duty == replication.Follow
+	following := s.n.responsive() && a.daemon == s.n.daemon && a.task.Duty == replication.Follow
 	if !following || s.promotion > 0 || s.job != nil {
 		return fmt.Errorf("the server of %s is not to be a replica now", s.n.name)
 	}
-	primary := s.db.on(s.db.w.byName[a.task.Primary.Member()])
-	if !primary.leads() || !s.reaches(primary) {
+	primary := s.db.serverOn(s.db.w.byName[a.task.Primary.Member()])
+	if !primary.isActivePrimary() || !s.reaches(primary) {
 		return fmt.Errorf("%s reaches no primary", s.n.name)
 	}
-	s.begin(replication.RoleCopying, primary, func() {
+	s.startJob(replication.RoleCopying, primary, func() {
 		s.db.w.tracef("%s has a new copy of %s", s.n.name, s.db.group)
 		s.identity = primary.identity
 		s.history = slices.Clone(primary.history)
@@ -197,10 +197,10 @@ func (s *server) copyAnew() error {
 	return nil
 }
 
-// begin stops the server and runs a job. An interrupted job leaves the data damaged.
-func (s *server) begin(role replication.Role, primary *server, finish func()) {
+// startJob stops the server and runs a job. An interrupted job leaves the data damaged.
+func (s *server) startJob(role replication.Role, primary *server, finish func()) {
 	w, j := s.db.w, &job{role}
-	s.end()
+	s.terminate()
 	s.job = j
 	s.keptAside++
 	w.after(w.between(500*time.Millisecond, 2*time.Second), func() {
@@ -208,7 +208,7 @@ func (s *server) begin(role replication.Role, primary *server, finish func()) {
 			return
 		}
 		s.job = nil
-		s.damaged = !primary.leads() || !s.reaches(primary) || s.n.stopped
+		s.damaged = !primary.isActivePrimary() || !s.reaches(primary) || s.n.suspended
 		if !s.damaged {
 			finish()
 		}
@@ -232,9 +232,9 @@ func (s *server) role() replication.Role {
 		return replication.RoleUnknown
 	case s.promotion > 0:
 		return replication.RolePrimary
-	case s.db.w.now < s.booted:
+	case s.db.w.now < s.readyAt:
 		return replication.RoleStarting
-	case s.source != nil && s.source.leads() && s.source.feeds(s):
+	case s.source != nil && s.source.isActivePrimary() && s.source.canStreamTo(s):
 		return replication.RoleReplica
 	}
 	return replication.RoleDetached
@@ -243,7 +243,7 @@ func (s *server) role() replication.Role {
 func (s *server) report() replication.Report {
 	a := &s.agent
 	r := replication.Report{Index: a.done.Index, Engine: "Model 1", Role: s.role()}
-	if s.works() {
+	if s.responsive() {
 		r.Identity = s.identity
 	}
 	if s.keptAside > 0 {
@@ -253,7 +253,7 @@ func (s *server) report() replication.Report {
 	case s.damaged && s.job == nil:
 		r.Trouble = "the server needs a new copy of the data"
 		r.Remedy = "haven database copy " + s.db.group
-	case s.source != nil && s.source.leads() && s.source.identity != s.identity:
+	case s.source != nil && s.source.isActivePrimary() && s.source.identity != s.identity:
 		r.Trouble = "the server has another database than the primary"
 		r.Remedy = "haven database copy " + s.db.group
 	case s.incomplete:
@@ -261,7 +261,7 @@ func (s *server) report() replication.Report {
 	case a.done.Duty == replication.Detach && (r.Role == replication.RoleDetached || r.Role == replication.RoleStarting):
 		r.Position = replication.Position{Known: true, Offset: s.history.position(), Unit: replication.Transactions}
 	}
-	if a.done.Duty == replication.Lead && s.leads() {
+	if a.done.Duty == replication.Lead && s.isActivePrimary() {
 		r.Replicas = s.replicas()
 	} else if a.done.Duty == replication.Lead {
 		r.Index = 0
@@ -271,13 +271,13 @@ func (s *server) report() replication.Report {
 
 func (s *server) replicas() (all []replication.Replica) {
 	w := s.db.w
-	file, ok := w.ops.newest[s.n.daemon.configured]
+	file, ok := w.ops.configs[s.n.daemon.configured]
 	if !ok {
 		file = s.n.file
 	}
 	def, _ := file.Group(s.db.group)
 	for _, name := range def.Nodes {
-		st := s.streamTo(s.db.on(w.byName[name]))
+		st := s.streamTo(s.db.serverOn(w.byName[name]))
 		if st == nil {
 			continue
 		}
@@ -287,7 +287,7 @@ func (s *server) replicas() (all []replication.Replica) {
 		}
 		r := replication.Replica{Node: name, Lag: lag, KeepsUp: lag < 2*time.Second, CaughtUp: st.received >= s.agent.mark}
 		if s.mode == config.Asynchronous {
-			r.KeepsUp = lag <= maxLag && st.received >= st.began
+			r.KeepsUp = lag <= maxLag && st.received >= st.startPosition
 			r.CaughtUp = r.KeepsUp
 		}
 		all = append(all, r)
@@ -295,8 +295,8 @@ func (s *server) replicas() (all []replication.Replica) {
 	return all
 }
 
-// noteStart is called when a start of the primary role begins, however that ends.
-func (s *server) noteStart() {
+// recordStart is called when a start of the primary role begins, however that ends.
+func (s *server) recordStart() {
 	_, grant := s.n.ownerOf(s.db.group)
 	s.agent.start = promotionOrder{waitFor: s.agent.task.WaitFor, lineage: s.n.lineage(), grant: grant}
 }
@@ -304,10 +304,10 @@ func (s *server) noteStart() {
 // beginPromotion prepares a start of the primary role, and returns how much longer it takes.
 func (s *server) beginPromotion(o *operation) (longer time.Duration) {
 	a := &s.agent
-	promotable := a.of == s.n.daemon && a.task.Duty == replication.Lead && s.works()
+	promotable := a.daemon == s.n.daemon && a.task.Duty == replication.Lead && s.responsive()
 	if s.promotion == 0 && !promotable {
 		o.outcome = api.Failed
-		o.effect = truthStopped
+		o.effect = stateStopped
 		o.reason = "the server cannot be promoted now"
 		return 0
 	}

@@ -45,7 +45,7 @@ func (c *command) director() error {
 	w.ops.directorsChangedAt = w.now
 	w.updateDirectors()
 	if w.started() {
-		w.ops.newest[w.file.Digest()] = w.file
+		w.ops.configs[w.file.Digest()] = w.file
 	} else {
 		w.distributeFile()
 	}
@@ -75,7 +75,7 @@ func (w *World) serverFacts(o *api.Order, at time.Duration) map[string]string {
 		return facts
 	}
 	for _, d := range w.file.Directors {
-		for _, s := range servers(d) {
+		for _, s := range serverAddresses(d) {
 			directorMatches := o.Director == "" || o.Director == d.Name
 			serverMatches := o.Server == s.String() || o.Server == s.Addr().String()
 			if directorMatches && serverMatches {
@@ -86,10 +86,10 @@ func (w *World) serverFacts(o *api.Order, at time.Duration) map[string]string {
 	return facts
 }
 
-// shownServerFacts reads the same facts from a status.
-func (w *World) shownServerFacts(s *api.Status, facts map[string]string) {
+// addServerFacts reads the same facts from a status.
+func (w *World) addServerFacts(s *api.Status, facts map[string]string) {
 	for _, d := range w.file.Directors {
-		for _, server := range servers(d) {
+		for _, server := range serverAddresses(d) {
 			key := "server " + d.Name + " " + server.String()
 			facts[key] = string(api.OrderEnable)
 			if o, ok := s.ServerOrders.Of(d.Name, server); ok {
@@ -99,7 +99,7 @@ func (w *World) shownServerFacts(s *api.Status, facts map[string]string) {
 	}
 }
 
-func servers(d config.Director) []netip.AddrPort {
+func serverAddresses(d config.Director) []netip.AddrPort {
 	var all []netip.AddrPort
 	for _, r := range d.Servers {
 		port := r.Address.Port()

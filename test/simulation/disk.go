@@ -14,54 +14,54 @@ import (
 // disk is the store of a node. Transactions are written one after the other;
 // each is atomic.
 type disk struct {
-	stored   protocol.Stored
-	aside    []protocol.Stored // set aside when the node joined another lineage
-	queue    []protocol.Store
-	life     uint64        // of the queue: incremented when a crash empties it
-	slow     time.Duration // a transaction takes this much longer
-	full     bool          // writes fail
-	filled   time.Duration // since when
-	freed    time.Duration // when space was last freed
-	reported string        // the fault last reported to the core
-	lost     time.Duration // when the last daemon on the replaced disk ended; zero: never replaced
-	removed  bool          // a daemon has ended because the node was removed, so none starts any more
-	backup   *protocol.Stored
-	alone    bool // the backup may be of a last voter, which decides alone at boot
-	restored bool // a backup has been put back
-	obsolete bool // a backup from another lineage was put back, which is worth no more than an empty disk
+	stored       protocol.Stored
+	archived     []protocol.Stored // set aside when the node joined another lineage
+	queue        []protocol.Store
+	generation   uint64        // of the queue: incremented when a crash empties it
+	extraLatency time.Duration // a transaction takes this much longer
+	full         bool          // writes fail
+	filledAt     time.Duration // since when
+	freedAt      time.Duration // when space was last freed
+	reported     string        // the fault last reported to the core
+	lostAt       time.Duration // when the last daemon on the replaced disk ended; zero: never replaced
+	removed      bool          // a daemon has ended because the node was removed, so none starts any more
+	backup       *protocol.Stored
+	alone        bool // the backup may be of a last voter, which decides alone at boot
+	restored     bool // a backup has been put back
+	obsolete     bool // a backup from another lineage was put back, which is worth no more than an empty disk
 }
 
 // lineage returns the lineage of the node's store, or "" if the store is empty.
 func (n *node) lineage() string { return n.disk.stored.Identity.Lineage }
 
-// usualStore and slowestStore bound a transaction on a healthy disk. The cores
-// get slowestStore as the 99th percentile.
+// minStoreLatency and maxStoreLatency bound a transaction on a healthy disk. The cores
+// get maxStoreLatency as the 99th percentile.
 const (
-	usualStore   = 400 * time.Microsecond
-	slowestStore = 3 * time.Millisecond
+	minStoreLatency = 400 * time.Microsecond
+	maxStoreLatency = 3 * time.Millisecond
 )
 
-// retryStore is the pause before a failed transaction is retried.
-const retryStore = time.Second
+// storeRetryInterval is the pause before a failed transaction is retried.
+const storeRetryInterval = time.Second
 
 // fill fills the disk: daemons can read but not write.
 func (d *disk) fill(now time.Duration) {
 	if !d.full {
 		d.full = true
-		d.filled = now
+		d.filledAt = now
 	}
 }
 
 // freeSpace undoes fill. Faults and orders since then may take effect only now.
 func (n *node) freeSpace() {
 	if r := &n.w.rules; n.disk.full {
-		if r.disturbedAt >= n.disk.filled {
-			r.disturb()
+		if r.disturbedAt >= n.disk.filledAt {
+			r.recordDisturbance()
 		}
-		if r.orderedAt >= n.disk.filled {
+		if r.orderedAt >= n.disk.filledAt {
 			r.orderedAt = n.w.now
 		}
-		n.disk.freed = n.w.now
+		n.disk.freedAt = n.w.now
 	}
 	n.disk.full = false
 }
@@ -69,8 +69,8 @@ func (n *node) freeSpace() {
 // write queues a transaction. The core may use the memory again, so everything
 // is copied.
 func (n *node) write(s protocol.Store) {
-	s.Snapshot = clip(s.Snapshot)
-	s.HardState = clip(s.HardState)
+	s.Snapshot = cloneSlice(s.Snapshot)
+	s.HardState = cloneSlice(s.HardState)
 	if s.Identity != nil {
 		id := *s.Identity
 		s.Identity = &id
@@ -81,7 +81,7 @@ func (n *node) write(s protocol.Store) {
 	}
 	entries := make([]protocol.Entry, len(s.Entries))
 	for i, e := range s.Entries {
-		entries[i] = protocol.Entry{Index: e.Index, Data: clip(e.Data)}
+		entries[i] = protocol.Entry{Index: e.Index, Data: cloneSlice(e.Data)}
 	}
 	s.Entries = entries
 	n.disk.queue = append(n.disk.queue, s)
@@ -91,29 +91,29 @@ func (n *node) write(s protocol.Store) {
 }
 
 func (n *node) writeNext() {
-	d := n.w.between(usualStore, slowestStore) + n.disk.slow
-	n.w.push(d, event{kind: evStored, node: n, life: n.disk.life})
+	d := n.w.between(minStoreLatency, maxStoreLatency) + n.disk.extraLatency
+	n.w.push(d, event{kind: evStored, node: n, generation: n.disk.generation})
 }
 
-// diskIs reports a change of the disk's state to the core.
-func (n *node) diskIs(fault string) {
+// reportDiskFault reports a change of the disk's state to the core.
+func (n *node) reportDiskFault(fault string) {
 	if n.disk.reported != fault {
 		n.disk.reported = fault
 		n.deliver(protocol.DiskState{Fault: fault})
 	}
 }
 
-// stored completes the first transaction in the queue.
-func (n *node) stored(e *event) {
-	if e.life != n.disk.life {
+// completeWrite completes the first transaction in the queue.
+func (n *node) completeWrite(e *event) {
+	if e.generation != n.disk.generation {
 		return
 	}
 	if n.postpone(e) {
 		return
 	}
 	if n.disk.full {
-		n.w.push(retryStore, event{kind: evStored, node: n, life: n.disk.life})
-		n.diskIs("no space left on device")
+		n.w.push(storeRetryInterval, event{kind: evStored, node: n, generation: n.disk.generation})
+		n.reportDiskFault("no space left on device")
 		return
 	}
 	if n.w.atWrite(n) {
@@ -121,14 +121,14 @@ func (n *node) stored(e *event) {
 	}
 	s := n.disk.queue[0]
 	n.disk.queue = n.disk.queue[1:]
-	n.apply(&s)
+	n.applyTransaction(&s)
 	if n.w.atWrite(n) {
 		return
 	}
 	if len(n.disk.queue) > 0 {
 		n.writeNext()
 	} else {
-		n.diskIs("")
+		n.reportDiskFault("")
 	}
 	n.deliver(protocol.Saved{Seq: s.Seq})
 }
@@ -138,7 +138,7 @@ func (n *node) stored(e *event) {
 func (n *node) interruptWrites() {
 	q := n.disk.queue
 	n.disk.queue = nil
-	n.disk.life++
+	n.disk.generation++
 	n.disk.reported = ""
 	if len(q) == 0 || n.disk.full {
 		return
@@ -148,17 +148,17 @@ func (n *node) interruptWrites() {
 		k = n.w.random.IntN(len(q) + 1)
 	}
 	for i := range q[:k] {
-		n.apply(&q[i])
+		n.applyTransaction(&q[i])
 	}
 }
 
-// apply executes a transaction, in the order that protocol.Store specifies.
-func (n *node) apply(s *protocol.Store) {
+// applyTransaction executes a transaction, in the order that protocol.Store specifies.
+func (n *node) applyTransaction(s *protocol.Store) {
 	st := &n.disk.stored
 	if s.Aside {
 		old := *st
-		old.Entries = clip(st.Entries)
-		n.disk.aside = append(n.disk.aside, old)
+		old.Entries = cloneSlice(st.Entries)
+		n.disk.archived = append(n.disk.archived, old)
 	}
 	if s.Reset {
 		st.Snapshot = nil
@@ -197,17 +197,17 @@ func (n *node) apply(s *protocol.Store) {
 		}
 		st.Entries = append([]protocol.Entry(nil), st.Entries[drop:]...)
 	}
-	n.w.rules.applied(n, s)
+	n.w.rules.checkCommitted(n, s)
 }
 
-// contents returns a copy of the store, as a starting daemon reads it.
-func (n *node) contents() protocol.Stored {
+// readStore returns a copy of the store, as a starting daemon reads it.
+func (n *node) readStore() protocol.Stored {
 	st := n.disk.stored
-	st.Snapshot = clip(st.Snapshot)
-	st.HardState = clip(st.HardState)
+	st.Snapshot = cloneSlice(st.Snapshot)
+	st.HardState = cloneSlice(st.HardState)
 	entries := make([]protocol.Entry, len(st.Entries))
 	for i, e := range st.Entries {
-		entries[i] = protocol.Entry{Index: e.Index, Data: clip(e.Data)}
+		entries[i] = protocol.Entry{Index: e.Index, Data: cloneSlice(e.Data)}
 	}
 	if len(entries) > 0 {
 		st.Entries = entries
@@ -219,7 +219,7 @@ func (n *node) contents() protocol.Stored {
 
 // backUp makes a backup of the store, as it is on the disk.
 func (n *node) backUp() error {
-	st := n.contents()
+	st := n.readStore()
 	if st.Identity.Lineage == "" {
 		return fmt.Errorf("%s has no store to back up", n.name)
 	}
@@ -239,12 +239,12 @@ func (n *node) restore() error {
 	n.disk.obsolete = n.disk.obsolete || n.disk.backup.Identity.Lineage != n.lineage()
 	n.disk.stored = *n.disk.backup
 	n.disk.restored = true
-	n.disk.stored = n.contents() // the backup can be put back again
+	n.disk.stored = n.readStore() // the backup can be put back again
 	delete(n.w.rules.checked, n)
-	n.w.rules.disturb()
+	n.w.rules.recordDisturbance()
 	if !known {
-		_, last := endOf(&n.disk.stored)
-		n.w.rules.forget(n.lineage(), last)
+		_, last := lastEntry(&n.disk.stored)
+		n.w.rules.allowLossAfter(n.lineage(), last)
 	}
 	return nil
 }
@@ -269,7 +269,7 @@ func (n *node) knownToOthers() bool {
 			continue
 		}
 		have++
-		if peer.daemon == nil && peer.askedToLeave >= peer.started {
+		if peer.daemon == nil && peer.leaveRequestedAt >= peer.startedAt {
 			return false // it has given up its vote
 		}
 		if peer.daemon == nil {
@@ -289,12 +289,12 @@ func (n *node) knownToOthers() bool {
 
 // olderLog reports whether a log ends before another one.
 func olderLog(a, b *protocol.Stored) bool {
-	termA, indexA := endOf(a)
-	termB, indexB := endOf(b)
+	termA, indexA := lastEntry(a)
+	termB, indexB := lastEntry(b)
 	return termA < termB || termA == termB && indexA < indexB
 }
 
-func endOf(st *protocol.Stored) (term, index uint64) {
+func lastEntry(st *protocol.Stored) (term, index uint64) {
 	if len(st.Entries) > 0 {
 		var e raftpb.Entry
 		_ = proto.Unmarshal(st.Entries[len(st.Entries)-1].Data, &e)

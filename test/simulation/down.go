@@ -12,19 +12,19 @@ import (
 
 // ---- I16
 
-// recoveryTime is how long a group may stay down once the cause has passed.
-const recoveryTime = 5 * time.Second
+// recoveryTimeout is how long a group may stay down once the cause has passed.
+const recoveryTimeout = 5 * time.Second
 
-// electionTime is how long the election of a primary may wait for a server that does not answer.
-const electionTime = 5 * time.Second
+// electionTimeout is how long the election of a primary may wait for a server that does not answer.
+const electionTimeout = 5 * time.Second
 
 // watchDown periodically checks that no group is down that a node could run.
 func (r *rules) watchDown() {
 	w := r.w
 	w.after(250*time.Millisecond, r.watchDown)
 	w.watchTiming()
-	reaction := 2*w.timing.Deadtime + 2*r.graceWithDrift() + recoveryTime // time to detect a silent node and react
-	quiet := r.quiet(reaction) && !slices.ContainsFunc(w.nodes, func(n *node) bool { return w.recent(n.ended, reaction) })
+	reaction := 2*w.timing.Deadtime + 2*r.graceWithDrift() + recoveryTimeout // time to detect a silent node and react
+	quiet := r.faultFreeFor(reaction) && !slices.ContainsFunc(w.nodes, func(n *node) bool { return w.recent(n.endedAt, reaction) })
 	for i := range w.file.Groups {
 		def := &w.file.Groups[i]
 		g := r.group(def.Name)
@@ -32,11 +32,11 @@ func (r *rules) watchDown() {
 		if quiet {
 			where = r.idleCandidate(def)
 		}
-		limit := recoveryTime
+		limit := recoveryTimeout
 		if hasDatabase(def) {
-			limit += electionTime
+			limit += electionTimeout
 		}
-		lasts := w.trueFor(&g.down, where != "")
+		lasts := w.trueFor(&g.downSince, where != "")
 		if lasts > limit {
 			w.violate("I16", "%s has been down for %s, but could run on %s", def.Name, lasts, where)
 		}
@@ -54,7 +54,7 @@ func (r *rules) idleCandidate(def *config.Group) string {
 	if len(able) == 0 {
 		return ""
 	}
-	s, g := r.wanted(def)
+	s, g := r.statusIfShouldRun(def)
 	if g == nil {
 		return ""
 	}
@@ -75,8 +75,8 @@ func (r *rules) idleCandidate(def *config.Group) string {
 		if len(g.Failures) > 0 && slices.ContainsFunc(s.Groups, rival) {
 			continue // a retry does not displace a group that must be apart
 		}
-		excludes := func(why api.Reason) bool {
-			return why.Node == n.name && why.Excludes() && !slices.Contains(disproved, why.Code)
+		excludes := func(reason api.Reason) bool {
+			return reason.Node == n.name && reason.Excludes() && !slices.Contains(disproved, reason.Code)
 		}
 		if !slices.ContainsFunc(g.Why, excludes) {
 			return n.name
@@ -86,22 +86,22 @@ func (r *rules) idleCandidate(def *config.Group) string {
 }
 
 // keepsDown reports whether a reason means that the group should be down, or that another node must stop it first.
-func (r *rules) keepsDown(why api.Reason) bool {
-	switch why.Code {
+func (r *rules) keepsDown(reason api.Reason) bool {
+	switch reason.Code {
 	case placement.ReasonFencing, placement.ReasonBlocked, placement.ReasonHalted, placement.ReasonFrozen:
 		return true
 	}
-	return strings.HasPrefix(string(why.Code), "waiting-") || r.foundOnSilent(why)
+	return strings.HasPrefix(string(reason.Code), "waiting-") || r.awaitsOfflineNode(reason)
 }
 
 // candidates returns the nodes that could run the group and have been up longer than
 // up.
 func (r *rules) candidates(def *config.Group, up time.Duration) (able []*node) {
 	for _, n := range r.w.nodes {
-		if !slices.Contains(def.Nodes, n.name) || !n.awake() || !n.upFor(up) {
+		if !slices.Contains(def.Nodes, n.name) || !n.responsive() || !n.upFor(up) {
 			continue
 		}
-		if n.needsMet(def) && !r.w.unguarded(n, def) && !n.hasFault(def) {
+		if n.needsMet(def) && !r.w.missesWatchdog(n, def) && !n.hasFault(def) {
 			able = append(able, n)
 		}
 	}
@@ -133,8 +133,8 @@ func (n *node) hasFault(def *config.Group) bool {
 	})
 }
 
-// failsOverAtOnce reports whether a group has only addresses, waits for no other group, and is neither blocked nor in maintenance.
-func failsOverAtOnce(def *config.Group, g *api.GroupStatus) bool {
+// failsOverImmediately reports whether a group has only addresses, waits for no other group, and is neither blocked nor in maintenance.
+func failsOverImmediately(def *config.Group, g *api.GroupStatus) bool {
 	independent := len(def.After)+len(g.Apart) == 0
 	held := g.State == api.GroupBlocked || hasReason(g, placement.ReasonFrozen)
 	return def.AddressesOnly() && independent && !held
@@ -145,24 +145,24 @@ func failsOverAtOnce(def *config.Group, g *api.GroupStatus) bool {
 func (r *rules) expectFailover(dead *node) {
 	w := r.w
 	since := r.w.now
-	calm := w.timing.Deadtime + 2*r.graceWithDrift()
+	window := w.timing.Deadtime + 2*r.graceWithDrift()
 	survivorsCanDecide := len(w.voters()) >= 3 || w.file.TwoNode == config.Takeover
-	if !r.quiet(calm) || !r.othersSteady(dead, calm) || !survivorsCanDecide {
+	if !r.faultFreeFor(window) || !r.othersSteady(dead, window) || !survivorsCanDecide {
 		return
 	}
 	// The last voter to stand for election does so that much after deadtime.
 	limit := w.timing.Deadtime + max(time.Second, time.Duration(len(w.voters()))*w.timing.Keepalive/4)
 	for i := range w.file.Groups {
 		def := &w.file.Groups[i]
-		_, g := r.wanted(def)
-		if g == nil || !failsOverAtOnce(def, g) || !dead.runs(def) {
+		_, g := r.statusIfShouldRun(def)
+		if g == nil || !failsOverImmediately(def, g) || !dead.runs(def) {
 			continue
 		}
 		eligible := func(n *node) bool {
-			excludes := func(why api.Reason) bool { return why.Node == n.name && why.Excludes() }
+			excludes := func(reason api.Reason) bool { return reason.Node == n.name && reason.Excludes() }
 			return n != dead && !slices.ContainsFunc(g.Why, excludes)
 		}
-		if !slices.ContainsFunc(r.candidates(def, calm), eligible) {
+		if !slices.ContainsFunc(r.candidates(def, window), eligible) {
 			continue
 		}
 		// A change to "fencing" counts at once, any other with the next grant: an
@@ -176,7 +176,7 @@ func (r *rules) expectFailover(dead *node) {
 			startedOrFailed := func(n *node) bool {
 				return n.runs(&addresses) || n != dead && r.group(def.Name).failedAt[n.name] > since
 			}
-			if r.disturbedAt == since && r.othersSteady(dead, calm) && !slices.ContainsFunc(w.nodes, startedOrFailed) {
+			if r.disturbedAt == since && r.othersSteady(dead, window) && !slices.ContainsFunc(w.nodes, startedOrFailed) {
 				w.violate("I16", "%s is still down %s after %s lost power", def.Name, limit, dead.name)
 			}
 		})
@@ -188,7 +188,7 @@ func (r *rules) expectFailover(dead *node) {
 func (r *rules) othersSteady(dead *node, calm time.Duration) bool {
 	w := r.w
 	return w.now-r.orderedAt >= calm && !slices.ContainsFunc(w.nodes, func(n *node) bool {
-		unsteady := !n.upFor(calm) || n.disk.full || w.now-n.failingChanged < calm
+		unsteady := !n.upFor(calm) || n.disk.full || w.now-n.failingChangedAt < calm
 		return n != dead && unsteady
 	})
 }

@@ -12,12 +12,12 @@ import (
 // Draw generates a random script from a seed. Each stage after the basic faults
 // uses its own random stream, so adding one does not change the others' draws.
 func Draw(seed uint64) *Script {
-	d := &draw{r: newRandom(seed, 3), s: &Script{}, database: seed%DatabaseEvery == 0}
+	d := &generator{random: newRandom(seed, 3), script: &Script{}, database: seed%DatabaseEvery == 0}
 	d.cluster(seed)
 	d.groups()
 	d.at = 0
 	for _, n := range d.nodes {
-		d.do(d.upTo(2*time.Second), "boot %s", n)
+		d.add(d.upTo(2*time.Second), "boot %s", n)
 	}
 	d.faults()
 	d.databases(seed)
@@ -26,96 +26,96 @@ func Draw(seed uint64) *Script {
 	d.policies(seed)
 	d.needs(seed)
 	d.weights(seed)
-	d.apart(seed)
-	d.lacking(seed)
-	d.lying(seed)
+	d.antiAffinities(seed)
+	d.missingDependencies(seed)
+	d.falseStatus(seed)
 	d.interfaces(seed)
 	d.disks(seed)
 	d.mtu(seed)
 	d.replays(seed)
 	d.backups(seed)
-	d.losses(seed)
+	d.voterLosses(seed)
 	d.edits(seed)
 	d.timings(seed)
-	d.majority(seed)
+	d.majorityLoss(seed)
 	d.replacement(seed)
 	d.adoptions(seed)
-	d.after(seed)
-	d.statusless(seed) // last: it depends on the repair commands
-	slices.SortStableFunc(d.s.Actions, func(a, b Action) int { return cmp.Compare(a.At, b.At) })
-	return d.s
+	d.prerequisites(seed)
+	d.unusableStatus(seed) // last: it depends on the repair commands
+	slices.SortStableFunc(d.script.Actions, func(a, b Action) int { return cmp.Compare(a.At, b.At) })
+	return d.script
 }
 
 func newRandom(seed, of uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, of)) }
 
-// draw holds the state of Draw: the script so far, and what later stages need to know of the cluster.
-type draw struct {
-	r   *rand.Rand
-	s   *Script
-	at  time.Duration // when the next fault begins
-	set int           // Action.Set of the next actions
+// generator holds the state of Draw: the script so far, and what later stages need to know of the cluster.
+type generator struct {
+	random *rand.Rand
+	script *Script
+	at     time.Duration // when the next fault begins
+	set    int           // Action.Set of the next actions
 
-	nodes   []string // all
-	workers []string // those that run groups
-	voters  int
-	alone   bool // two voters, takeover
-	links   int
-	names   []string // of groups
-	keys    []string // GROUP/RESOURCE
-	lines   []string // of groups
-	k, dead time.Duration
+	nodes               []string // all
+	workers             []string // those that run groups
+	voters              int
+	takeover            bool // two voters, takeover
+	links               int
+	names               []string // of groups
+	keys                []string // GROUP/RESOURCE
+	lines               []string // of groups
+	keepalive, deadtime time.Duration
 
-	fencing     bool // there are fence devices
-	devices     []string
-	watchdog    bool // there are watchdogs
-	required    bool // and they are required
-	selfFencing bool // they are fence devices
-	stop        bool // no_quorum = "stop"
-	pings       bool // there are ping hosts
+	fencing           bool // there are fence devices
+	devices           []string
+	watchdog          bool // there are watchdogs
+	watchdogRequired  bool // and they are required
+	selfFencing       bool // they are fence devices
+	stopWithoutQuorum bool // no_quorum = "stop"
+	pings             bool // there are ping hosts
 
 	database  bool // the first group has one
 	keptApart bool // some groups have an anti-affinity
 	replaced  bool // no further disk may be replaced
-	grown     bool // a node has been added or removed
+	resized   bool // a node has been added or removed
 }
 
-// do appends a command to the script.
-func (d *draw) do(at time.Duration, format string, args ...any) {
+// add appends a command to the script.
+func (d *generator) add(at time.Duration, format string, args ...any) {
 	line := fmt.Sprintf(format, args...)
 	for _, verb := range []string{"order", "apply", "reload"} { // a witness would refuse them
 		if rest, ok := strings.CutPrefix(line, verb+" w1"); ok {
 			line = verb + " n2" + rest
 		}
 	}
-	d.s.Actions = append(d.s.Actions, Action{At: at.Round(time.Millisecond), Line: line, Set: d.set})
+	d.script.Actions = append(d.script.Actions, Action{At: at.Round(time.Millisecond), Line: line, Set: d.set})
 }
 
 // ended reports whether the script has its last command, after which no stage may add more.
-func (d *draw) ended() bool {
-	return slices.ContainsFunc(d.s.Actions, func(a Action) bool { return strings.HasPrefix(a.Line, "settlewithout ") })
+func (d *generator) ended() bool {
+	return slices.ContainsFunc(d.script.Actions, func(a Action) bool { return strings.HasPrefix(a.Line, "settlewithout ") })
 }
 
 // afterFaults begins a set that ends all faults, and returns a time at which the cluster is likely to be at rest.
-func (d *draw) afterFaults() time.Duration {
+func (d *generator) afterFaults() time.Duration {
 	d.set++
-	at := d.s.Length
-	for _, a := range d.s.Actions {
+	at := d.script.Length
+	for _, a := range d.script.Actions {
 		at = max(at, a.At)
 	}
-	d.do(at+time.Second, "endfaults")
-	return at + time.Second + time.Minute + 6*d.dead
+	d.add(at+time.Second, "endfaults")
+	return at + time.Second + time.Minute + 6*d.deadtime
 }
 
-func (d *draw) chance(p float64) bool { return d.r.Float64() < p }
+func (d *generator) chance(p float64) bool { return d.random.Float64() < p }
 
 // upTo draws a duration in [0, limit).
-func (d *draw) upTo(limit time.Duration) time.Duration {
-	return time.Duration(d.r.Int64N(int64(limit)))
+func (d *generator) upTo(limit time.Duration) time.Duration {
+	return time.Duration(d.random.Int64N(int64(limit)))
 }
 
-func pick[T any](d *draw, from ...T) T { return from[d.r.IntN(len(from))] }
+func pick[T any](d *generator, from ...T) T { return from[d.random.IntN(len(from))] }
 
-func (d *draw) cluster(seed uint64) {
+func (d *generator) cluster(seed uint64) {
 	two, extra := d.shape()
 	line := fmt.Sprintf("cluster seed=%d nodes=%s%s two_node=%s", seed, strings.Join(d.workers, ","), extra, two)
 	d.nodes = append(slices.Clone(d.workers), d.nodes...)
@@ -128,11 +128,11 @@ func (d *draw) cluster(seed uint64) {
 		d.links = 2
 	}
 	line += fmt.Sprintf(" links=%d", d.links)
-	if d.chance(0.25) && (d.alone || two == "fence") {
+	if d.chance(0.25) && (d.takeover || two == "fence") {
 		line += " boot_alone=" + two
 	}
 	if d.chance(0.3) {
-		line += fmt.Sprintf(" failback_delay=%ds", 1+d.r.IntN(20))
+		line += fmt.Sprintf(" failback_delay=%ds", 1+d.random.IntN(20))
 	}
 	line += d.quorumOptions()
 	if d.chance(0.15) {
@@ -140,9 +140,9 @@ func (d *draw) cluster(seed uint64) {
 		line += " ping=10.0.0.254"
 	}
 	if d.chance(0.4) {
-		line += fmt.Sprintf(" snapshots=%d", 2+d.r.IntN(40))
+		line += fmt.Sprintf(" snapshots=%d", 2+d.random.IntN(40))
 	}
-	d.s.Setup = append(d.s.Setup, line)
+	d.script.Setup = append(d.script.Setup, line)
 	if d.fencing {
 		d.fences()
 	}
@@ -153,7 +153,7 @@ func (d *draw) cluster(seed uint64) {
 
 // shape draws the nodes and whether they have fencing and watchdogs. It returns
 // the value of two_node, and the option for a witness or learner.
-func (d *draw) shape() (two, extra string) {
+func (d *generator) shape() (two, extra string) {
 	two = "takeover"
 	many := func(n int) {
 		for i := range n {
@@ -161,10 +161,10 @@ func (d *draw) shape() (two, extra string) {
 		}
 		d.voters = n
 	}
-	switch x := d.r.Float64(); {
+	switch x := d.random.Float64(); {
 	case x < 0.20:
 		many(2)
-		d.alone = true
+		d.takeover = true
 	case x < 0.25:
 		many(2)
 		two = "stop"
@@ -188,14 +188,14 @@ func (d *draw) shape() (two, extra string) {
 	case x < 0.80:
 		many(3)
 	case x < 0.90:
-		many(4 + d.r.IntN(4))
+		many(4 + d.random.IntN(4))
 	case x < 0.97:
 		many(3)
 		extra = " learner=n4"
 		d.nodes = []string{"n4"}
 	default:
 		many(2)
-		d.alone = true
+		d.takeover = true
 		extra = " learner=n3"
 		d.nodes = []string{"n3"}
 	}
@@ -209,37 +209,37 @@ func (d *draw) shape() (two, extra string) {
 }
 
 // timingOptions draws a profile, or keepalive and deadtime.
-func (d *draw) timingOptions() (line string) {
-	switch x := d.r.Float64(); {
+func (d *generator) timingOptions() (line string) {
+	switch x := d.random.Float64(); {
 	case x < 0.58:
-		d.k = 500 * time.Millisecond
-		d.dead = 2 * time.Second
+		d.keepalive = 500 * time.Millisecond
+		d.deadtime = 2 * time.Second
 		line += " profile=normal"
 	case x < 0.78:
-		d.k = 50 * time.Millisecond
-		d.dead = 200 * time.Millisecond
+		d.keepalive = 50 * time.Millisecond
+		d.deadtime = 200 * time.Millisecond
 		line += " profile=fast"
 	case x < 0.86:
-		d.k = 2 * time.Second
-		d.dead = 30 * time.Second
+		d.keepalive = 2 * time.Second
+		d.deadtime = 30 * time.Second
 		line += " profile=classic"
 	default:
-		d.k = time.Duration(100+d.r.IntN(900)) * time.Millisecond
-		d.dead = d.k * time.Duration(3+d.r.IntN(8))
-		if d.k < 250*time.Millisecond { // heartbeats far more often than deadtime needs
-			d.dead *= 4
+		d.keepalive = time.Duration(100+d.random.IntN(900)) * time.Millisecond
+		d.deadtime = d.keepalive * time.Duration(3+d.random.IntN(8))
+		if d.keepalive < 250*time.Millisecond { // heartbeats far more often than deadtime needs
+			d.deadtime *= 4
 		}
-		line += fmt.Sprintf(" keepalive=%s deadtime=%s", d.k, d.dead)
+		line += fmt.Sprintf(" keepalive=%s deadtime=%s", d.keepalive, d.deadtime)
 	}
 	return line
 }
 
 // quorumOptions draws the options watchdog and no_quorum.
-func (d *draw) quorumOptions() (line string) {
-	d.stop = d.chance(0.5)
+func (d *generator) quorumOptions() (line string) {
+	d.stopWithoutQuorum = d.chance(0.5)
 	if d.watchdog {
-		d.required = d.chance(0.7)
-		if d.required {
+		d.watchdogRequired = d.chance(0.7)
+		if d.watchdogRequired {
 			line += " watchdog=required"
 		} else {
 			line += " watchdog=automatic"
@@ -249,12 +249,12 @@ func (d *draw) quorumOptions() (line string) {
 		}
 		// The nodes' own watchdogs are the fence devices: this needs
 		// no_quorum=stop.
-		d.selfFencing = d.required && d.voters > 2 && d.chance(0.3)
+		d.selfFencing = d.watchdogRequired && d.voters > 2 && d.chance(0.3)
 		d.fencing = d.fencing || d.selfFencing
-		d.stop = d.stop || d.selfFencing
+		d.stopWithoutQuorum = d.stopWithoutQuorum || d.selfFencing
 	}
 	switch {
-	case d.stop:
+	case d.stopWithoutQuorum:
 		line += " no_quorum=stop"
 	case d.fencing && d.chance(0.8):
 		line += " no_quorum=freeze"
@@ -267,8 +267,8 @@ func (d *draw) quorumOptions() (line string) {
 }
 
 // watchdogTimes draws a timeout, and for every other one a stop time.
-func (d *draw) watchdogTimes() string {
-	n := d.r.IntN(30 * 60)
+func (d *generator) watchdogTimes() string {
+	n := d.random.IntN(30 * 60)
 	times := fmt.Sprintf(",%ds", 2+n%30)
 	if stop := n / 30; stop >= 30 {
 		times += fmt.Sprintf(",%ds", stop-28)
@@ -277,26 +277,26 @@ func (d *draw) watchdogTimes() string {
 }
 
 // watchdogQuirks gives some nodes no watchdog, or an unusual one.
-func (d *draw) watchdogQuirks() {
+func (d *generator) watchdogQuirks() {
 	for _, n := range d.nodes {
-		switch d.r.IntN(12) {
+		switch d.random.IntN(12) {
 		case 0:
-			d.s.Setup = append(d.s.Setup, fmt.Sprintf("watchdog %s none", n))
+			d.script.Setup = append(d.script.Setup, fmt.Sprintf("watchdog %s none", n))
 		case 1:
-			d.s.Setup = append(d.s.Setup, fmt.Sprintf("watchdog %s pauses", n))
+			d.script.Setup = append(d.script.Setup, fmt.Sprintf("watchdog %s pauses", n))
 		case 2, 3:
-			d.s.Setup = append(d.s.Setup, fmt.Sprintf("watchdog %s round=%ds", n, 2+d.r.IntN(20)))
+			d.script.Setup = append(d.script.Setup, fmt.Sprintf("watchdog %s round=%ds", n, 2+d.random.IntN(20)))
 		}
 	}
 }
 
 // fences draws fence devices for every node that runs groups.
-func (d *draw) fences() {
+func (d *generator) fences() {
 	add := func(name, targets string, level int, more string) {
 		line := fmt.Sprintf("fence %s targets=%s level=%d", name, targets, level)
 		if !strings.Contains(more, "agent=") {
 			d.devices = append(d.devices, name)
-			line += fmt.Sprintf(" latency=%s timeout=%ds", time.Duration(200+d.r.IntN(2800))*time.Millisecond, 7+d.r.IntN(20))
+			line += fmt.Sprintf(" latency=%s timeout=%ds", time.Duration(200+d.random.IntN(2800))*time.Millisecond, 7+d.random.IntN(20))
 			if d.chance(0.3) {
 				line += " retries=1"
 			}
@@ -304,7 +304,7 @@ func (d *draw) fences() {
 				line += " action=off"
 			}
 		}
-		d.s.Setup = append(d.s.Setup, line+more)
+		d.script.Setup = append(d.script.Setup, line+more)
 	}
 	all := strings.Join(d.workers, ",")
 	if d.selfFencing {
@@ -325,7 +325,7 @@ func (d *draw) fences() {
 	} else {
 		add("pdu", all, 1, "")
 	}
-	switch d.r.IntN(8) {
+	switch d.random.IntN(8) {
 	case 0:
 		add("hand", all, 3, " agent=manual")
 	case 1:
@@ -335,17 +335,17 @@ func (d *draw) fences() {
 	}
 }
 
-func (d *draw) groups() {
-	for i := range 1 + d.r.IntN(3) {
+func (d *generator) groups() {
+	for i := range 1 + d.random.IntN(3) {
 		name := pick(d, "web", "nfs", "db", "mail") + fmt.Sprint(i+1)
 		d.names = append(d.names, name)
 		line := d.group(name, i)
 		d.lines = append(d.lines, line)
-		d.s.Setup = append(d.s.Setup, line)
+		d.script.Setup = append(d.script.Setup, line)
 	}
 }
 
-func (d *draw) group(name string, i int) string {
+func (d *generator) group(name string, i int) string {
 	members, storage := d.resources(i)
 	options := ""
 	if d.database && i == 0 {
@@ -368,8 +368,8 @@ func (d *draw) group(name string, i int) string {
 	if d.fencing {
 		requires = append(requires, "fencing", "fencing")
 	}
-	storageProtected := !storage || d.required && d.voters > 2
-	if !d.alone && d.stop && storageProtected {
+	storageProtected := !storage || d.watchdogRequired && d.voters > 2
+	if !d.takeover && d.stopWithoutQuorum && storageProtected {
 		requires = append(requires, "quorum", "quorum")
 	}
 	if storage && len(requires) > 1 && d.chance(0.9) {
@@ -380,12 +380,12 @@ func (d *draw) group(name string, i int) string {
 }
 
 // groupOptions draws the options that fit any group.
-func (d *draw) groupOptions() (line string) {
+func (d *generator) groupOptions() (line string) {
 	if d.chance(0.3) {
 		line += " auto_failback"
 	}
 	if d.chance(0.4) {
-		line += fmt.Sprintf(" limit=%d", 1+d.r.IntN(3))
+		line += fmt.Sprintf(" limit=%d", 1+d.random.IntN(3))
 	}
 	if d.chance(0.15) {
 		line += " on_failure=" + pick(d, "move", "stop", "block")
@@ -393,7 +393,7 @@ func (d *draw) groupOptions() (line string) {
 		line += " on_failure=fence"
 	}
 	if d.chance(0.3) {
-		line += fmt.Sprintf(" failure_timeout=%ds", 30+d.r.IntN(300))
+		line += fmt.Sprintf(" failure_timeout=%ds", 30+d.random.IntN(300))
 	}
 	if d.chance(0.3) {
 		line += " hooks"
@@ -402,9 +402,9 @@ func (d *draw) groupOptions() (line string) {
 }
 
 // resources draws the resources of group number i.
-func (d *draw) resources(i int) (members []string, storage bool) {
+func (d *generator) resources(i int) (members []string, storage bool) {
 	address := fmt.Sprintf("10.0.9.%d", i+1)
-	switch d.r.IntN(7) {
+	switch d.random.IntN(7) {
 	case 0, 1:
 		members = []string{address}
 		if d.chance(0.3) {

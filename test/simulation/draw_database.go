@@ -10,7 +10,7 @@ import (
 const DatabaseEvery = 4
 
 // databaseGroup draws the resources and the options of a group with a database.
-func (d *draw) databaseGroup(address string) (members []string, options string) {
+func (d *generator) databaseGroup(address string) (members []string, options string) {
 	members = pick(d,
 		[]string{"primary::db", address},
 		[]string{"primary::db", address},
@@ -22,35 +22,35 @@ func (d *draw) databaseGroup(address string) (members []string, options string) 
 }
 
 // databases draws faults of the servers and their replication, often with the loss of a node or a move close by.
-func (d *draw) databases(seed uint64) {
-	d.r = newRandom(seed, 80)
+func (d *generator) databases(seed uint64) {
+	d.random = newRandom(seed, 80)
 	if !d.database {
 		return
 	}
 	for _, n := range d.workers {
 		if strings.Contains(d.lines[0], " separate") {
-			d.do(10*time.Second+6*d.dead, "database %s %s copy", n, d.names[0])
+			d.add(10*time.Second+6*d.deadtime, "database %s %s copy", n, d.names[0])
 		}
 	}
-	for range 2 + d.r.IntN(10) {
+	for range 2 + d.random.IntN(10) {
 		d.set++
-		d.at = 5*time.Second + d.upTo(d.s.Length-5*time.Second)
+		d.at = 5*time.Second + d.upTo(d.script.Length-5*time.Second)
 		d.serverFault(pick(d, d.workers...))
-		for range d.r.IntN(3) {
-			d.at += d.upTo(pick(d, 50*time.Millisecond, 1500*time.Millisecond, 3*d.dead))
-			if d.at < d.s.Length {
-				fault := pick(d, d.power, d.cut, d.daemon, d.serverFault, d.moveDatabase)
+		for range d.random.IntN(3) {
+			d.at += d.upTo(pick(d, 50*time.Millisecond, 1500*time.Millisecond, 3*d.deadtime))
+			if d.at < d.script.Length {
+				fault := pick(d, d.powerCut, d.cut, d.daemonCrash, d.serverFault, d.moveDatabase)
 				fault(pick(d, d.workers...))
 			}
 		}
 	}
 }
 
-func (d *draw) serverFault(n string) {
-	do := func(at time.Duration, what string) { d.do(at, "database %s %s %s", n, d.names[0], what) }
+func (d *generator) serverFault(n string) {
+	do := func(at time.Duration, what string) { d.add(at, "database %s %s %s", n, d.names[0], what) }
 	lag := fmt.Sprintf("lag=%s", pick(d, 300*time.Millisecond, 1500*time.Millisecond, 4*time.Second, 15*time.Second))
 	what := pick(d, "kill", "kill", "kill", "hang", "cut", "cut", lag, lag, "slow-apply", pick(d, "kill", "copy", "wipe"))
-	end := d.at + pick(d, time.Second, d.lasts(), 30*time.Second)
+	end := d.at + pick(d, time.Second, d.faultDuration(), 30*time.Second)
 	do(d.at, what)
 	do(end, "ok")
 	if what == "wipe" {
@@ -58,7 +58,7 @@ func (d *draw) serverFault(n string) {
 	}
 }
 
-func (d *draw) moveDatabase(n string) {
-	d.do(d.at, "order %s move %s %s%s", pick(d, d.nodes...), d.names[0], n, pick(d, "", "", "", "", "", " force"))
-	d.do(d.at+d.lasts(), "order %s clear %s", pick(d, d.nodes...), d.names[0])
+func (d *generator) moveDatabase(n string) {
+	d.add(d.at, "order %s move %s %s%s", pick(d, d.nodes...), d.names[0], n, pick(d, "", "", "", "", "", " force"))
+	d.add(d.at+d.faultDuration(), "order %s clear %s", pick(d, d.nodes...), d.names[0])
 }

@@ -20,7 +20,7 @@ type fenceDevice struct {
 
 // deviceMode is how a device responds to a calling node.
 type deviceMode struct {
-	word string // ok, fails, times-out, late, dead or lies
+	kind string // ok, fails, times-out, late, dead or lies
 	late time.Duration
 }
 
@@ -30,7 +30,7 @@ func (d *fenceDevice) mode(by *node) deviceMode {
 			return m
 		}
 	}
-	return deviceMode{word: "ok"}
+	return deviceMode{kind: "ok"}
 }
 
 // unpowered reports whether the device itself has no power.
@@ -42,63 +42,63 @@ func (d *fenceDevice) unpowered(w *World) bool {
 // fenceOp is a Fence in progress. Its agents run on the fencing node, but a
 // device completes a command even if that node dies.
 type fenceOp struct {
-	w          *World
-	by         *node
-	boot       int
-	life       uint64
-	effect     protocol.Fence
-	target     *node
-	targetBoot int // boot of the target when fencing was ordered
-	ordered    time.Duration
-	levels     [][]config.FenceDevice
-	level      int
-	place      int // of the device within the level
-	tries      int
-	acted      int  // devices of this level that have cut their supply
-	irregular  bool // a device misbehaved, or the node has just booted: I13 does not apply
-	race       bool // one of two nodes fences the other
-	reasons    []string
+	w           *World
+	by          *node
+	boot        int
+	generation  uint64
+	effect      protocol.Fence
+	target      *node
+	targetBoot  int // boot of the target when fencing was ordered
+	orderedAt   time.Duration
+	levels      [][]config.FenceDevice
+	level       int
+	deviceIndex int // of the device within the level
+	tries       int
+	acted       int  // devices of this level that have cut their supply
+	irregular   bool // a device misbehaved, or the node has just booted: I13 does not apply
+	race        bool // one of two nodes fences the other
+	reasons     []string
 }
 
 // fence executes a Fence effect.
 func (n *node) fence(e protocol.Fence) {
 	w := n.w
-	s := &fenceOp{
-		w:       w,
-		by:      n,
-		boot:    n.boots,
-		life:    n.daemon.life,
-		effect:  e,
-		target:  w.byName[e.Target],
-		ordered: w.now,
+	op := &fenceOp{
+		w:          w,
+		by:         n,
+		boot:       n.boots,
+		generation: n.daemon.generation,
+		effect:     e,
+		target:     w.byName[e.Target],
+		orderedAt:  w.now,
 	}
 	w.tracef("%s fences %s", n.name, e.Target)
-	w.rules.checkFence(s)
+	w.rules.checkFence(op)
 	if w.violation != nil {
 		return
 	}
-	s.targetBoot = s.target.boots
+	op.targetBoot = op.target.boots
 	for _, d := range e.Devices {
-		if l := len(s.levels) - 1; l >= 0 && s.levels[l][0].Level == d.Level {
-			s.levels[l] = append(s.levels[l], d)
+		if l := len(op.levels) - 1; l >= 0 && op.levels[l][0].Level == d.Level {
+			op.levels[l] = append(op.levels[l], d)
 		} else {
-			s.levels = append(s.levels, []config.FenceDevice{d})
+			op.levels = append(op.levels, []config.FenceDevice{d})
 		}
 	}
-	w.fences.pending = append(w.fences.pending, s)
-	s.later(w.between(200*time.Microsecond, 5*time.Millisecond), func() {
+	w.fences.pending = append(w.fences.pending, op)
+	op.later(w.between(200*time.Microsecond, 5*time.Millisecond), func() {
 		if n.clocks().Reached(e.Before) {
-			s.answer(false, "the right to begin had ended")
+			op.answer(false, "the right to begin had ended")
 			return
 		}
-		s.call()
+		op.call()
 	})
 }
 
 // later calls fn after d, unless the fencing node has lost power. It waits
 // while that node is suspended.
 func (f *fenceOp) later(d time.Duration, fn func()) {
-	f.w.push(d, event{kind: evOn, node: f.by, fn: func() {
+	f.w.push(d, event{kind: evNodeFunc, node: f.by, fn: func() {
 		if f.by.powered && f.by.boots == f.boot {
 			fn()
 		}
@@ -108,74 +108,74 @@ func (f *fenceOp) later(d time.Duration, fn func()) {
 // call asks the next device.
 func (f *fenceOp) call() {
 	w := f.w
-	if !f.by.runsDaemon(f.life) {
+	if !f.by.runsDaemon(f.generation) {
 		return // the daemon that would call the next one is gone
 	}
-	def := f.levels[f.level][f.place]
+	def := f.levels[f.level][f.deviceIndex]
 	d := w.fences.device(def.Name)
 	if def.Agent == config.FenceManual {
-		f.later(time.Millisecond, func() { f.failed(def.Name + " waits for the operator") })
+		f.later(time.Millisecond, func() { f.onFailure(def.Name + " waits for the operator") })
 		return
 	}
 	if def.Agent == config.FenceWatchdog {
-		f.later(time.Millisecond, func() { f.failed(def.Name + " is decided by the cluster") })
+		f.later(time.Millisecond, func() { f.onFailure(def.Name + " is decided by the cluster") })
 		return
 	}
 	m := d.mode(f.by)
 	took := w.between(d.latency, 2*d.latency)
 	if d.unpowered(w) {
-		m.word = "dead"
+		m.kind = "dead"
 	}
-	if m.word != "ok" {
+	if m.kind != "ok" {
 		f.irregular = true
 	}
 	if took > def.Timeout {
 		took = def.Timeout
-		m.word = "times-out"
+		m.kind = "times-out"
 	}
-	switch m.word {
+	switch m.kind {
 	case "dead":
-		f.later(def.Timeout, func() { f.failed(def.Name + " does not answer") })
+		f.later(def.Timeout, func() { f.onFailure(def.Name + " does not answer") })
 	case "fails":
-		f.later(took, func() { f.failed(def.Name + " refuses") })
+		f.later(took, func() { f.onFailure(def.Name + " refuses") })
 	case "times-out":
 		if w.opts.Noise && w.random.IntN(2) == 0 {
-			w.after(w.between(0, 2*def.Timeout), func() { f.act(def, false) })
+			w.after(w.between(0, 2*def.Timeout), func() { f.cutSupply(def, false) })
 		}
-		f.later(def.Timeout, func() { f.failed(def.Name + " timed out") })
+		f.later(def.Timeout, func() { f.onFailure(def.Name + " timed out") })
 	case "late":
-		turn := w.fences.turn
+		turn := w.fences.generation
 		alone := len(f.levels[f.level]) == 1
 		w.after(took+m.late, func() {
 			switch {
-			case turn != w.fences.turn: // the device has been repaired meanwhile
+			case turn != w.fences.generation: // the device has been repaired meanwhile
 			case alone: // long after the attempt, perhaps in a later boot of the target
-				w.cutOff(f, def, false)
+				w.switchOff(f, def, false)
 			default:
-				f.act(def, false)
+				f.cutSupply(def, false)
 			}
 		})
-		f.later(took, func() { f.failed(def.Name + " reports an error") })
+		f.later(took, func() { f.onFailure(def.Name + " reports an error") })
 	case "lies":
 		f.target.falselyOffAt = w.now
-		f.later(took, func() { f.succeeded(true) })
+		f.later(took, func() { f.onSuccess(true) })
 	default:
 		f.later(took/2, func() {
 			// From here on the device does it by itself.
-			w.after(took/4, func() { f.act(def, true) })
+			w.after(took/4, func() { f.cutSupply(def, true) })
 			f.later(took-took/2, func() {
-				if f.acted == f.place+1 && (f.place+1 < len(f.levels[f.level]) || !f.target.powered) {
-					f.succeeded(false)
+				if f.acted == f.deviceIndex+1 && (f.deviceIndex+1 < len(f.levels[f.level]) || !f.target.powered) {
+					f.onSuccess(false)
 				} else {
-					f.failed(def.Name + " still shows it on")
+					f.onFailure(def.Name + " still shows it on")
 				}
 			})
 		})
 	}
 }
 
-// act cuts one supply; with the last one of its level the target is off.
-func (f *fenceOp) act(def config.FenceDevice, sound bool) {
+// cutSupply cuts one supply; with the last one of its level the target is off.
+func (f *fenceOp) cutSupply(def config.FenceDevice, regular bool) {
 	isDevice := func(d config.FenceDevice) bool { return d.Name == def.Name }
 	if f.level >= len(f.levels) || !slices.ContainsFunc(f.levels[f.level], isDevice) {
 		return // another level has been tried since
@@ -184,27 +184,27 @@ func (f *fenceOp) act(def config.FenceDevice, sound bool) {
 	if f.acted < len(f.levels[f.level]) {
 		return
 	}
-	f.w.cutOff(f, def, sound)
+	f.w.switchOff(f, def, regular)
 }
 
-// cutOff switches the target off, even if it has rebooted since the request.
-func (w *World) cutOff(s *fenceOp, def config.FenceDevice, sound bool) {
-	n := s.target
-	n.power++ // cancels a pending boot
+// switchOff switches the target off, even if it has rebooted since the request.
+func (w *World) switchOff(op *fenceOp, def config.FenceDevice, regular bool) {
+	n := op.target
+	n.powerGeneration++ // cancels a pending boot
 	if n.powered {
 		w.tracef("%s is switched off by %s", n.name, def.Name)
-		w.rules.fencedOff(s, sound)
-		w.rules.disturb()
+		w.rules.checkFenceRace(op, regular)
+		w.rules.recordDisturbance()
 		_ = n.powerOff()
-		if !sound && def.Action != "off" {
+		if !regular && def.Action != "off" {
 			// No agent is waiting: the device power-cycles the node by itself.
 			n.bootLater(w.between(3*time.Second, 20*time.Second))
 		}
 	}
 }
 
-func (f *fenceOp) failed(reason string) {
-	def := f.levels[f.level][f.place]
+func (f *fenceOp) onFailure(reason string) {
+	def := f.levels[f.level][f.deviceIndex]
 	f.tries++
 	if f.tries <= def.Retries && def.Agent != config.FenceManual && def.Agent != config.FenceWatchdog {
 		f.call()
@@ -212,7 +212,7 @@ func (f *fenceOp) failed(reason string) {
 	}
 	f.reasons = append(f.reasons, reason)
 	f.tries = 0
-	f.place = 0
+	f.deviceIndex = 0
 	f.acted = 0
 	f.level++
 	if f.level < len(f.levels) {
@@ -222,16 +222,16 @@ func (f *fenceOp) failed(reason string) {
 	f.answer(false, strings.Join(f.reasons, ", "))
 }
 
-// succeeded continues with the next device of the level, or powers the target
+// onSuccess continues with the next device of the level, or powers the target
 // on.
-func (f *fenceOp) succeeded(lie bool) {
+func (f *fenceOp) onSuccess(lie bool) {
 	level := f.levels[f.level]
 	if lie {
 		f.acted++
 	}
-	f.place++
+	f.deviceIndex++
 	f.tries = 0
-	if f.place < len(level) {
+	if f.deviceIndex < len(level) {
 		f.call()
 		return
 	}
@@ -245,7 +245,7 @@ func (f *fenceOp) succeeded(lie bool) {
 func (f *fenceOp) answer(off bool, reason string) {
 	w := f.w
 	w.fences.pending = slices.DeleteFunc(w.fences.pending, func(o *fenceOp) bool { return o == f })
-	if !f.by.runsDaemon(f.life) {
+	if !f.by.runsDaemon(f.generation) {
 		return
 	}
 	if off {
@@ -259,11 +259,11 @@ func (f *fenceOp) answer(off bool, reason string) {
 // bootLater switches the machine on again, unless something else is done to
 // its power meanwhile.
 func (n *node) bootLater(after time.Duration) {
-	n.power++
-	turn := n.power
+	n.powerGeneration++
+	generation := n.powerGeneration
 	n.w.after(after, func() {
-		if n.power == turn && !n.powered && n.w.violation == nil {
-			n.w.rules.disturb()
+		if n.powerGeneration == generation && !n.powered && n.w.violation == nil {
+			n.w.rules.recordDisturbance()
 			_ = n.powerOn()
 		}
 	})
@@ -271,9 +271,9 @@ func (n *node) bootLater(after time.Duration) {
 
 // fences holds all devices and the fencing in progress.
 type fences struct {
-	devices []*fenceDevice
-	pending []*fenceOp
-	turn    int // incremented when the operator repairs all devices
+	devices    []*fenceDevice
+	pending    []*fenceOp
+	generation int // incremented when the operator repairs all devices
 }
 
 func (f *fences) device(name string) *fenceDevice {
@@ -289,7 +289,7 @@ func (f *fences) device(name string) *fenceDevice {
 
 // repair ends the faults of all devices and cancels their late actions.
 func (f *fences) repair() {
-	f.turn++
+	f.generation++
 	for _, d := range f.devices {
 		clear(d.modes)
 	}
@@ -297,7 +297,7 @@ func (f *fences) repair() {
 
 // checkDevices has a daemon check its devices from time to time.
 func (n *node) checkDevices() {
-	life := n.daemon.life
+	generation := n.daemon.generation
 	for _, def := range n.file.Fencing {
 		noAgent := def.Agent == config.FenceManual || def.Agent == config.FenceWatchdog
 		onlyFencesSelf := len(def.Targets) == 1 && def.Targets[0] == n.name
@@ -306,15 +306,15 @@ func (n *node) checkDevices() {
 		}
 		d := n.w.fences.device(def.Name)
 		var check func()
-		again := func(after time.Duration) { n.w.push(after, event{kind: evOn, node: n, fn: check}) }
+		again := func(after time.Duration) { n.w.push(after, event{kind: evNodeFunc, node: n, fn: check}) }
 		check = func() {
-			if !n.runsDaemon(life) {
+			if !n.runsDaemon(generation) {
 				return
 			}
 			m := d.mode(n)
 			took := n.w.between(d.latency/2, d.latency)
 			h := protocol.FenceHealth{Device: def.Name, OK: true, Took: took}
-			if d.unpowered(n.w) || m.word == "dead" || m.word == "fails" || m.word == "times-out" {
+			if d.unpowered(n.w) || m.kind == "dead" || m.kind == "fails" || m.kind == "times-out" {
 				h.OK = false
 				h.Reason = "it does not answer"
 			}
@@ -379,30 +379,30 @@ func (c *command) fence() error {
 	}
 	w.file.Fencing = append(slices.Clone(w.file.Fencing), def)
 	if w.started() {
-		w.changed()
+		w.onPolicyChanged()
 		return nil
 	}
-	w.complete()
+	w.applyDefaults()
 	w.distributeFile()
 	return nil
 }
 
-// complete fills in the dependent defaults, as package config does.
-func (w *World) complete() {
+// applyDefaults fills in the dependent defaults, as package config does.
+func (w *World) applyDefaults() {
 	f := &w.file
-	if !w.given["two_node"] {
+	if !w.explicit["two_node"] {
 		f.TwoNode = config.Takeover
 		if len(f.Fencing) > 0 {
 			f.TwoNode = config.TwoNodeFence
 		}
 	}
-	if !w.given["no_quorum"] {
+	if !w.explicit["no_quorum"] {
 		f.NoQuorum = config.QuorumStop
 		if slices.ContainsFunc(f.Fencing, func(d config.FenceDevice) bool { return d.Agent != config.FenceWatchdog }) {
 			f.NoQuorum = config.QuorumFreeze
 		}
 	}
-	if !w.given["fence_delay"] && len(f.Fencing) > 0 {
+	if !w.explicit["fence_delay"] && len(f.Fencing) > 0 {
 		f.FenceDelay = f.Deadtime + 10*time.Second
 	}
 }
@@ -416,16 +416,16 @@ func (c *command) device() error {
 	if i < 0 {
 		return fmt.Errorf("there is no device %q", name)
 	}
-	m := deviceMode{word: c.next()}
-	if late, ok := strings.CutPrefix(m.word, "late="); ok {
+	m := deviceMode{kind: c.next()}
+	if late, ok := strings.CutPrefix(m.kind, "late="); ok {
 		d, err := time.ParseDuration(late)
 		if err != nil {
 			return err
 		}
 		m = deviceMode{"late", d}
 	}
-	if !slices.Contains([]string{"ok", "fails", "times-out", "late", "dead", "lies"}, m.word) {
-		return fmt.Errorf("a device is ok, fails, times-out, late=D, dead or lies; not %q", m.word)
+	if !slices.Contains([]string{"ok", "fails", "times-out", "late", "dead", "lies"}, m.kind) {
+		return fmt.Errorf("a device is ok, fails, times-out, late=D, dead or lies; not %q", m.kind)
 	}
 	if len(c.words) == 0 {
 		clear(w.fences.devices[i].modes)

@@ -21,8 +21,8 @@ func allHooks(takes string) (config.GroupHooks, error) {
 	return config.GroupHooks{Start: sleep, Stop: sleep, Standby: sleep, Failed: sleep, Shutdown: sleep}, err
 }
 
-// keptRoles returns what the previous daemon of this boot has kept.
-func (n *node) keptRoles() []protocol.Role { return slices.Collect(maps.Values(n.roles)) }
+// savedRoles returns what the previous daemon of this boot has kept.
+func (n *node) savedRoles() []protocol.Role { return slices.Collect(maps.Values(n.roles)) }
 
 // runHook runs a hook, and checks that it is the only one of its group.
 func (n *node) runHook(d *daemon, h protocol.RunHook) {
@@ -59,7 +59,7 @@ func (w *World) awaitRoles() {
 // wrongRole describes a node whose last hook does not fit its role for a running group, or returns "".
 func (w *World) wrongRole() string {
 	for _, n := range w.nodes {
-		if !n.awake() || n.witness {
+		if !n.responsive() || n.witness {
 			continue
 		}
 		s := n.daemon.status()

@@ -6,10 +6,10 @@ import (
 	"path/filepath"
 )
 
-// Differ plays the transcripts that match a pattern of filepath.Glob, and returns
+// CheckTranscripts plays the transcripts that match a pattern of filepath.Glob, and returns
 // the names of those whose output differs or that break a rule. Those in which a core
 // panics are returned separately.
-func Differ(pattern string) (differ, panicked []string, err error) {
+func CheckTranscripts(pattern string) (differ, panicked []string, err error) {
 	files, err := filepath.Glob(pattern)
 	if err != nil {
 		return nil, nil, fmt.Errorf("list transcripts %s: %w", pattern, err)

@@ -95,7 +95,7 @@ func (w *World) hops(from, to *node) int {
 		return 0
 	}
 	for _, via := range w.nodes {
-		canRelay := via != from && via != to && via.awake()
+		canRelay := via != from && via != to && via.responsive()
 		if canRelay && w.net.direct(from.id, via.id) && w.net.direct(via.id, to.id) {
 			return 2
 		}
@@ -112,7 +112,7 @@ func (w *World) send(from *node, to string, m *protocol.Message) {
 	if !dest.knows(from) {
 		if w.hops(from, dest) == 1 {
 			notify := func() { dest.deliver(protocol.UnknownSender{Node: from.nodeName()}) }
-			w.push(time.Millisecond, event{kind: evOn, node: dest, fn: notify})
+			w.push(time.Millisecond, event{kind: evNodeFunc, node: dest, fn: notify})
 		}
 		return
 	}
@@ -178,8 +178,8 @@ func (w *World) transit(from, to *node, hops int) time.Duration {
 // copyMessage copies a message as the network would. Most go through a quick
 // copy; the codec is used often enough to find what it would lose.
 func (w *World) copyMessage(m *protocol.Message) *protocol.Message {
-	w.clone++
-	if w.opts.Codec > 1 && w.clone%uint64(w.opts.Codec) != 0 {
+	w.messageCount++
+	if w.opts.Codec > 1 && w.messageCount%uint64(w.opts.Codec) != 0 {
 		c := *m
 		c.Format = protocol.MessageFormat
 		deepCopy(&c)
@@ -202,35 +202,35 @@ func (w *World) copyMessage(m *protocol.Message) *protocol.Message {
 // deepCopy copies everything a message points to, since nodes must not share
 // memory. The exception is a view, which is large and immutable.
 func deepCopy(m *protocol.Message) {
-	m.Raft = clip(m.Raft)
+	m.Raft = cloneSlice(m.Raft)
 	if m.Heartbeat != nil {
 		b := *m.Heartbeat
-		b.Announce = clip(b.Announce)
+		b.Announce = cloneSlice(b.Announce)
 		m.Heartbeat = &b
 	}
 	if m.Answer != nil {
 		a := *m.Answer
-		a.Ask = clip(a.Ask)
-		a.DuplicateNodes = clip(a.DuplicateNodes)
-		a.Dropped = clip(a.Dropped)
-		a.Fencings = clip(a.Fencings)
-		a.Groups = clip(a.Groups)
+		a.Ask = cloneSlice(a.Ask)
+		a.DuplicateNodes = cloneSlice(a.DuplicateNodes)
+		a.Dropped = cloneSlice(a.Dropped)
+		a.Fencings = cloneSlice(a.Fencings)
+		a.Groups = cloneSlice(a.Groups)
 		for i := range a.Groups {
-			a.Groups[i].Resources = clip(a.Groups[i].Resources)
-			a.Groups[i].Failures = clip(a.Groups[i].Failures)
+			a.Groups[i].Resources = cloneSlice(a.Groups[i].Resources)
+			a.Groups[i].Failures = cloneSlice(a.Groups[i].Failures)
 		}
 		m.Answer = &a
 	}
 	if m.Echo != nil {
 		e := *m.Echo
-		e.Grants = clip(e.Grants)
+		e.Grants = cloneSlice(e.Grants)
 		m.Echo = &e
 	}
 	if m.Hello != nil {
 		h := *m.Hello
 		m.Hello = &h
 	}
-	m.PublicState = clip(m.PublicState)
+	m.PublicState = cloneSlice(m.PublicState)
 	m.Handover = copyJSON(m.Handover)
 	m.Form = copyJSON(m.Form)
 	m.Welcome = copyJSON(m.Welcome)
@@ -240,8 +240,8 @@ func deepCopy(m *protocol.Message) {
 	m.Introduction = copyJSON(m.Introduction)
 }
 
-// clip copies a slice; an empty one comes out nil, as with JSON's omitempty.
-func clip[T any](s []T) []T {
+// cloneSlice copies a slice; an empty one comes out nil, as with JSON's omitempty.
+func cloneSlice[T any](s []T) []T {
 	if len(s) == 0 {
 		return nil
 	}

@@ -24,79 +24,79 @@ type node struct {
 	exactCopy      bool  // it has the original's hardware identity
 	twinHasAddress bool  // packets for this node go to its twin
 
-	powered      bool
-	supplyCut    bool          // its supply is cut: nothing but `boot` brings it back
-	power        int           // incremented on every power action
-	falselyOffAt time.Duration // when it was last falsely reported as off
-	recovered    int64         // the newest Status.Recovered that it has had
-	unmet        bool          // it was falsely reported as off, and lost power again before it reached the others
-	clock        nodeClock
-	boots        int // number of boots; the boot ID derives from it
-	starts       int
-	askedToLeave time.Duration // when a daemon was last asked to leave
-	repaired     time.Duration // when a missing program last came back
-	fencing      *fenceOp      // the last fencing that it has requested
+	powered          bool
+	supplyCut        bool          // its supply is cut: nothing but `boot` brings it back
+	powerGeneration  int           // incremented on every power action
+	falselyOffAt     time.Duration // when it was last falsely reported as off
+	recovered        int64         // the newest Status.Recovered that it has had
+	stillIsolated    bool          // it was falsely reported as off, and lost power again before it reached the others
+	clock            nodeClock
+	boots            int // number of boots; the boot ID derives from it
+	starts           int
+	leaveRequestedAt time.Duration // when a daemon was last asked to leave
+	repairedAt       time.Duration // when a missing program last came back
+	fencing          *fenceOp      // the last fencing that it has requested
 
-	// stopped: the machine does not run, though its clocks may (suspended, or
+	// suspended: the machine does not run, though its clocks may (suspended, or
 	// paused by its hypervisor in a way the guest can see). Its events wait in
 	// deferred.
-	stopped  bool
-	deferred []event
+	suspended bool
+	deferred  []event
 
 	daemon   *daemon // nil: not running
 	file     config.Cluster
 	fileBase string // the digest of the configuration that file is an edit of
 	disk     disk
 
-	watchdog       watchdog
-	noPing         bool            // it reaches none of the ping hosts
-	failing        map[string]bool // checks whose service truly fails here
-	failingChanged time.Duration   // when that last changed
-	nonMembers     map[string]bool // names that its membership layer does not talk to
+	watchdog         watchdog
+	pingFails        bool            // it reaches none of the ping hosts
+	failing          map[string]bool // checks whose service truly fails here
+	failingChangedAt time.Duration   // when that last changed
+	nonMembers       map[string]bool // names that its membership layer does not talk to
 
-	nodeLease clock.Instant            // the last NodeLease of this boot
-	roles     map[string]protocol.Role // the last KeepRole of this boot, by group
-	timing    protocol.Timing          // the last such effect
-	short     bool                     // its lease is too short for whole seconds
-	wakeFor   time.Duration            // when the next evAddress is due; zero: none
+	nodeLease      clock.Instant            // the last NodeLease of this boot
+	roles          map[string]protocol.Role // the last KeepRole of this boot, by group
+	timing         protocol.Timing          // the last such effect
+	shortLease     bool                     // its lease is too short for whole seconds
+	addressCheckAt time.Duration            // when the next evAddress is due; zero: none
 
 	resources []*resource // in the order they were first touched in this boot
 	byKey     map[string]*resource
 	faults    map[string]*resourceFaults // by GROUP/RESOURCE; outlives boots
 
-	resumedAt time.Duration // when the daemon or the machine last resumed
-	started   time.Duration // when the daemon last started
-	ended     time.Duration // when it last ended
-	adopts    bool          // the daemon restarted fast enough to keep its groups
-	lapsed    time.Duration // the last moment known at which it had no node lease
+	resumedAt      time.Duration // when the daemon or the machine last resumed
+	startedAt      time.Duration // when the daemon last started
+	endedAt        time.Duration // when it last ended
+	quickRestart   bool          // the daemon restarted fast enough to keep its groups
+	leaseExpiredAt time.Duration // the last moment known at which it had no node lease
 }
 
 // daemon is one run of havend: a core and what drives it.
 type daemon struct {
 	firstLease bool // no earlier daemon of this boot has had a node lease
 
-	core    Core
-	cached  *api.Status // cached until the next step
-	life    uint64      // tells this run from others on the same node
-	start   string
-	begun   time.Duration
-	paused  bool // SIGSTOP, or starved of the processor
-	queue   []protocol.Event
-	wakeDue bool // a Wake fell due while paused
+	core       Core
+	cached     *api.Status // cached until the next step
+	generation uint64      // tells this run from others on the same node
+	start      string
+	startedAt  time.Duration
+	paused     bool // SIGSTOP, or starved of the processor
+	queue      []protocol.Event
+	wakeDue    bool // a Wake fell due while paused
 
 	wakeAt  time.Duration // when the core wants a Tick
 	wakeSet time.Duration // time of the queued evWake; zero: none
 
-	hasStarted   bool                         // it has started a resource, so it has been admitted to the cluster
-	feeds        bool                         // it has opened the watchdog
-	shortage     api.Shortage                 // as last delivered
-	pinged       string                       // last reported state of the ping hosts: up or down
-	lifetimes    map[string]protocol.Lifetime // by group
-	configured   string                       // digest of the configuration in force, once there is a log
-	inspected    string                       // digest of the last inspected configuration
-	checking     map[string]bool              // checks that have begun
-	checkResults map[string]bool              // their last reported results
-	hooks        map[string]bool              // groups that have a hook running
+	hasStarted    bool                         // it has started a resource, so it has been admitted to the cluster
+	feedsWatchdog bool                         // it has opened the watchdog
+	shortage      api.Shortage                 // as last delivered
+	pingState     string                       // last reported state of the ping hosts: up or down
+	lifetimes     map[string]protocol.Lifetime // by group
+	configured    string                       // digest of the configuration in force, once there is a log
+	inspected     string                       // digest of the last inspected configuration
+	checking      map[string]bool              // checks that have begun
+	checkResults  map[string]bool              // their last reported results
+	hooks         map[string]bool              // groups that have a hook running
 
 	copies map[string]storageCopy // by GROUP/RESOURCE
 	sample int64                  // of the newest SampleCopies
@@ -104,10 +104,10 @@ type daemon struct {
 	ops            []*operation // in progress, by ID
 	networkChanged bool         // a check of its addresses is pending
 	leaving        bool
-	exited         string
+	exitReason     string
 	spin           int // steps at this moment
 	spinAt         time.Duration
-	coord          string
+	coordinator    string
 
 	sent   protocol.Message // the last message of a witness; see forge
 	answer protocol.Answer  // the last answer of a witness
@@ -125,14 +125,14 @@ func (d *daemon) status() *api.Status {
 	return d.cached
 }
 
-// awake reports whether the daemon is running and not paused.
-func (n *node) awake() bool {
-	return n.powered && !n.stopped && n.daemon != nil && !n.daemon.paused
+// responsive reports whether the daemon is running and not paused.
+func (n *node) responsive() bool {
+	return n.powered && !n.suspended && n.daemon != nil && !n.daemon.paused
 }
 
 // runsDaemon reports whether the daemon of that generation is still the node's current one.
 func (n *node) runsDaemon(generation uint64) bool {
-	return n.daemon != nil && n.daemon.life == generation
+	return n.daemon != nil && n.daemon.generation == generation
 }
 
 func (n *node) clocks() clock.Instant { return n.clock.read(n.w.now) }
@@ -144,20 +144,20 @@ func (n *node) powerOn() error {
 	}
 	n.powered = true
 	n.supplyCut = false
-	n.power++
+	n.powerGeneration++
 	n.boots++
 	n.clock.restart(n.w.now)
 	n.nodeLease = clock.Instant{}
-	n.wakeFor = 0
+	n.addressCheckAt = 0
 	n.roles = map[string]protocol.Role{}
 	n.resources = nil
 	n.byKey = map[string]*resource{}
 	n.w.tracef("%s boots", n.name)
-	if n.w.ops.confirmedOff(n) || n.unmet || n.missesRecovery() {
+	if n.w.ops.confirmedOff(n) || n.stillIsolated || n.missesRecovery() {
 		n.falselyOffAt = n.w.now
-		n.w.ops.apart = true
+		n.w.ops.causedSplit = true
 	}
-	if !n.listed() {
+	if !n.isMember() {
 		return nil // its daemon has no configuration to start with
 	}
 	return n.startDaemon()
@@ -169,7 +169,7 @@ func (n *node) crash() error {
 		return fmt.Errorf("%s is off already", n.name)
 	}
 	n.supplyCut = true
-	n.power++
+	n.powerGeneration++
 	n.w.tracef("%s loses power", n.name)
 	if !n.powered {
 		return nil
@@ -182,30 +182,30 @@ func (n *node) powerOff() error {
 	if !n.powered {
 		return fmt.Errorf("%s is off already", n.name)
 	}
-	n.power++
+	n.powerGeneration++
 	n.watchdog.open = false
-	n.watchdog.turn++
+	n.watchdog.generation++
 	n.endDaemon()
 	n.endServers()
 	for _, r := range n.resources {
-		r.state = truthStopped
+		r.state = stateStopped
 		r.op = nil
 		r.stuck = nil
 	}
 	gone := n.resources
 	n.powered = false
-	n.stopped = false
+	n.suspended = false
 	n.deferred = nil
-	n.clock.change(n.w.now)
+	n.clock.rebase(n.w.now)
 	n.clock.suspended = false
-	n.clock.hidden = false
+	n.clock.stopped = false
 	n.nodeLease = clock.Instant{}
 	n.resources = nil
 	n.byKey = map[string]*resource{}
 	for _, r := range gone {
-		n.w.rules.recount(r.group)
+		n.w.rules.checkSingleOwner(r.group)
 	}
-	n.w.rules.powerLost(n)
+	n.w.rules.onPowerLost(n)
 	return nil
 }
 
@@ -215,14 +215,14 @@ func (n *node) startDaemon() error {
 	if !n.powered || n.daemon != nil {
 		return fmt.Errorf("the daemon of %s cannot be started: powered %t, running %t", n.name, n.powered, n.daemon != nil)
 	}
-	if n.stopped {
+	if n.suspended {
 		return fmt.Errorf("the daemon of %s cannot be started: the machine is suspended", n.name)
 	}
-	if !n.listed() {
+	if !n.isMember() {
 		return fmt.Errorf("the daemon of %s cannot be started: it is no node", n.name)
 	}
 
-	n.endPredecessor()
+	n.endOrphanedOperations()
 	n.setMembers(n.file.Nodes)
 	n.starts++
 	w := n.w
@@ -234,11 +234,11 @@ func (n *node) startDaemon() error {
 		Config:        n.file,
 		Digest:        n.file.Digest(),
 		Source:        sourceOf(n.file.Digest()),
-		Stored:        n.contents(),
+		Stored:        n.readStore(),
 		NodeLease:     n.nodeLease,
-		Roles:         n.keptRoles(),
+		Roles:         n.savedRoles(),
 		WatchdogOpen:  n.watchdog.open,
-		StoreDelay:    int64(slowestStore),
+		StoreDelay:    int64(maxStoreLatency),
 		SnapshotEvery: w.snapshots,
 		Random: func(k int) []byte {
 			b := make([]byte, k)
@@ -248,7 +248,7 @@ func (n *node) startDaemon() error {
 			return b
 		},
 	}
-	n.equip(&opts)
+	n.setCredentials(&opts)
 	core, err := w.opts.New(opts, n.clocks())
 	if err != nil {
 		w.violate("start", "the daemon of %s does not start: %v", n.name, err)
@@ -257,9 +257,9 @@ func (n *node) startDaemon() error {
 
 	n.daemon = &daemon{
 		core:         core,
-		life:         w.seq,
+		generation:   w.seq,
 		start:        opts.Start,
-		begun:        w.now,
+		startedAt:    w.now,
 		firstLease:   n.nodeLease.IsZero(),
 		lifetimes:    map[string]protocol.Lifetime{},
 		inspected:    n.file.Digest(),
@@ -270,14 +270,14 @@ func (n *node) startDaemon() error {
 	}
 	// A quick restart must go unnoticed: running groups are adopted. (Its vote is
 	// held back for the promise, and an election must still fit into the grace.)
-	quickRestart := n.starts > 1 && n.leaseValid() && w.now-n.ended <= 2*n.timing.Keepalive
-	wasEstablished := n.adopts || n.ended-n.started > time.Minute
-	n.adopts = quickRestart && wasEstablished
-	n.started = w.now
+	quickRestart := n.starts > 1 && n.leaseValid() && w.now-n.endedAt <= 2*n.timing.Keepalive
+	wasEstablished := n.quickRestart || n.endedAt-n.startedAt > time.Minute
+	n.quickRestart = quickRestart && wasEstablished
+	n.startedAt = w.now
 	n.resumedAt = w.now
 
 	w.tracef("%s daemon starts", n.name)
-	w.rules.daemonStarted(n)
+	w.rules.onDaemonStarted(n)
 	n.setAddressTimer()
 	if len(n.file.Ping) > 0 {
 		n.pingLater(w.between(time.Second, 2*time.Second))
@@ -307,8 +307,8 @@ func (n *node) endDaemon() {
 	n.interruptWrites()
 	n.stopRearming()
 	n.daemon = nil
-	n.ended = n.w.now
-	n.w.rules.daemonEnded(n)
+	n.endedAt = n.w.now
+	n.w.rules.onDaemonEnded(n)
 }
 
 // pause stops the daemon from being scheduled; resume undoes that.
@@ -319,7 +319,7 @@ func (n *node) pause() {
 	n.w.tracef("%s daemon paused", n.name)
 	n.stopRearming()
 	n.daemon.paused = true
-	n.recountAll()
+	n.checkOwners()
 }
 
 func (n *node) resume() {
@@ -328,42 +328,42 @@ func (n *node) resume() {
 	}
 	n.w.tracef("%s daemon resumes", n.name)
 	n.daemon.paused = false
-	n.resumed()
+	n.deliverBacklog()
 }
 
 // suspend stops the whole machine. With sleep only CLOCK_BOOTTIME keeps
 // counting; without it, both clocks do.
 func (n *node) suspend(sleep bool) error {
-	if !n.powered || n.stopped {
-		return fmt.Errorf("%s cannot be suspended: powered %t, suspended %t", n.name, n.powered, n.stopped)
+	if !n.powered || n.suspended {
+		return fmt.Errorf("%s cannot be suspended: powered %t, suspended %t", n.name, n.powered, n.suspended)
 	}
 	n.w.tracef("%s suspended", n.name)
 	n.stopRearming()
-	n.clock.change(n.w.now)
+	n.clock.rebase(n.w.now)
 	n.clock.suspended = sleep
-	n.stopped = true
-	n.recountAll()
+	n.suspended = true
+	n.checkOwners()
 	return nil
 }
 
 // migrate simulates a pause by the hypervisor, which stops all clocks of the machine.
 func (n *node) migrate() error {
 	err := n.suspend(true)
-	n.clock.hidden = err == nil
+	n.clock.stopped = err == nil
 	return err
 }
 
 func (n *node) wakeup() {
-	if !n.powered || !n.stopped {
+	if !n.powered || !n.suspended {
 		return
 	}
 	slept := n.w.now - n.clock.base
 	n.w.tracef("%s resumes", n.name)
 	asleep := n.clock.suspended
-	n.clock.change(n.w.now)
+	n.clock.rebase(n.w.now)
 	n.clock.suspended = false
-	n.clock.hidden = false
-	n.stopped = false
+	n.clock.stopped = false
+	n.suspended = false
 	n.resumeWatchdog(slept)
 	if asleep {
 		for _, r := range n.resources {
@@ -374,20 +374,20 @@ func (n *node) wakeup() {
 	}
 	waiting := n.deferred
 	n.deferred = nil
-	n.resumed()
+	n.deliverBacklog()
 	for _, e := range waiting {
 		n.w.push(n.w.between(100*time.Microsecond, 3*time.Millisecond), e)
 	}
 }
 
-// resumed delivers the events that piled up during a pause. The timer and the
+// deliverBacklog delivers the events that piled up during a pause. The timer and the
 // queue race, as in the real driver.
-func (n *node) resumed() {
+func (n *node) deliverBacklog() {
 	n.resumedAt = n.w.now
-	n.recountAll()
+	n.checkOwners()
 	n.setAddressTimer()
 	d := n.daemon
-	if d == nil || d.paused || n.stopped {
+	if d == nil || d.paused || n.suspended {
 		return
 	}
 	if d.wakeDue && (!n.w.opts.Noise || n.w.random.IntN(2) == 0) {
@@ -409,7 +409,7 @@ func (n *node) resumed() {
 // postpone defers an event if the machine is stopped, and reports whether it
 // did.
 func (n *node) postpone(e *event) bool {
-	if !n.stopped {
+	if !n.suspended {
 		return false
 	}
 	n.deferred = append(n.deferred, *e)
@@ -419,9 +419,9 @@ func (n *node) postpone(e *event) bool {
 // socketBuffer is how many packets wait for a daemon that does not read them.
 const socketBuffer = 256
 
-// packet handles an arriving message.
-func (n *node) packet(e *event) {
-	if !n.powered || n.stopped || n.daemon == nil {
+// receivePacket handles an arriving message.
+func (n *node) receivePacket(e *event) {
+	if !n.powered || n.suspended || n.daemon == nil {
 		return
 	}
 	if n.daemon.paused && len(n.daemon.queue) >= socketBuffer {
@@ -436,16 +436,16 @@ func (n *node) deliver(ev protocol.Event) {
 	if d == nil {
 		return
 	}
-	if d.paused || n.stopped {
+	if d.paused || n.suspended {
 		d.queue = append(d.queue, ev)
 		return
 	}
 	n.step(ev)
 }
 
-func (n *node) woken(e *event) {
+func (n *node) handleWake(e *event) {
 	d := n.daemon
-	if d == nil || d.life != e.life || d.wakeSet != e.at {
+	if d == nil || d.generation != e.generation || d.wakeSet != e.at {
 		return
 	}
 	d.wakeSet = 0
@@ -453,7 +453,7 @@ func (n *node) woken(e *event) {
 		n.setWake()
 		return
 	}
-	if d.paused || n.stopped {
+	if d.paused || n.suspended {
 		d.wakeDue = true
 		return
 	}
@@ -466,7 +466,7 @@ func (n *node) setWake() {
 	if d.wakeSet != 0 && d.wakeSet <= d.wakeAt {
 		return
 	}
-	n.w.push(d.wakeAt-n.w.now, event{kind: evWake, node: n, life: d.life})
+	n.w.push(d.wakeAt-n.w.now, event{kind: evWake, node: n, generation: d.generation})
 	d.wakeSet = max(d.wakeAt, n.w.now)
 }
 
@@ -484,37 +484,37 @@ func (n *node) step(ev protocol.Event) {
 		return
 	}
 	w.steps++
-	w.rules.before(n, ev)
+	w.rules.beforeStep(n, ev)
 	woke := false
 	d.cached = nil
 	for _, e := range d.core.Step(ev, n.clocks()) {
 		if _, ok := e.(protocol.Wake); ok {
 			woke = true
 		}
-		n.carryOut(d, e)
+		n.execute(d, e)
 	}
-	if !woke && d.exited == "" {
+	if !woke && d.exitReason == "" {
 		w.violate("contract", "%s: a step for %T returned no Wake", n.name, ev)
 		return
 	}
-	if d.exited != "" {
-		w.tracef("%s daemon exits: %s", n.name, d.exited)
-		w.rules.exits(n, d.exited)
+	if d.exitReason != "" {
+		w.tracef("%s daemon exits: %s", n.name, d.exitReason)
+		w.rules.checkExit(n, d.exitReason)
 		n.endDaemon()
 		return
 	}
 	n.setWake()
 }
 
-// carryOut performs one effect of the core of daemon d.
+// execute performs one effect of the core of daemon d.
 //
 //nolint:gocyclo // one case for each effect
-func (n *node) carryOut(d *daemon, e protocol.Effect) {
+func (n *node) execute(d *daemon, e protocol.Effect) {
 	w := n.w
 	switch e := e.(type) {
 	case protocol.Send:
-		w.rules.sends(n, &e)
-		w.rules.keepsSecrets(n, &e)
+		w.rules.checkSend(n, &e)
+		w.rules.checkWitnessTraffic(n, &e)
 		w.send(n, e.To, &e.Message)
 	case protocol.Store:
 		n.write(e)
@@ -537,11 +537,11 @@ func (n *node) carryOut(d *daemon, e protocol.Effect) {
 	case protocol.Fence:
 		n.fence(e)
 	case protocol.Arm:
-		n.arm(e.Watchdog)
+		n.armWatchdog(e.Watchdog)
 	case protocol.Feed:
 		n.feedWatchdog(e.Until)
 	case protocol.Disarm:
-		n.disarm()
+		n.disarmWatchdog()
 	case protocol.Configured:
 		n.followConfiguration(e)
 	case protocol.Timing:
@@ -553,8 +553,8 @@ func (n *node) carryOut(d *daemon, e protocol.Effect) {
 	case protocol.Reply:
 		w.ops.reply(w, n, e.ID, e.Result)
 	case protocol.Note:
-		w.rules.noted(n, e.Note)
-		n.note(e.Note)
+		w.rules.onNotice(n, e.Note)
+		n.recordNotice(e.Note)
 	case protocol.Wake:
 		d.wakeAt = w.now + max(unscale(e.After, n.clock.bootRate), 0) + w.between(0, time.Millisecond)
 	case protocol.DropInput:
@@ -563,13 +563,13 @@ func (n *node) carryOut(d *daemon, e protocol.Effect) {
 			return message
 		})
 	case protocol.Exit:
-		d.exited = e.Reason
+		d.exitReason = e.Reason
 		n.disk.removed = e.Removed
-		if d.exited == "" {
-			d.exited = "no reason given"
+		if d.exitReason == "" {
+			d.exitReason = "no reason given"
 		}
 	case protocol.Changed:
-		n.changed()
+		n.traceCoordinator()
 		n.watchRecovery()
 		n.startChecks()
 		n.inspect()
@@ -578,8 +578,8 @@ func (n *node) carryOut(d *daemon, e protocol.Effect) {
 	}
 }
 
-func (n *node) note(note api.Notice) {
-	if field := missingIn(note); field != "" {
+func (n *node) recordNotice(note api.Notice) {
+	if field := missingNoticeField(note); field != "" {
 		n.w.violate("contract", "%s: a notice of kind %s has no %s", n.name, note.Kind, field)
 	}
 	if n.w.opts.Trace == nil {
@@ -593,8 +593,8 @@ func (n *node) note(note api.Notice) {
 	n.w.log = append(n.w.log, line)
 }
 
-// missingIn names a field that alerts or the history need in a notice of its kind, if it is empty.
-func missingIn(n api.Notice) string {
+// missingNoticeField names a field that alerts or the history need in a notice of its kind, if it is empty.
+func missingNoticeField(n api.Notice) string {
 	switch n.Kind {
 	case api.NoticeLate, api.NoticeSilent, api.NoticeReturned, api.NoticeCrashLoop, api.NoticeTwin:
 		if n.Peer == "" {
@@ -612,14 +612,14 @@ func missingIn(n api.Notice) string {
 	return ""
 }
 
-// changed traces when the node becomes coordinator.
-func (n *node) changed() {
+// traceCoordinator traces when the node becomes coordinator.
+func (n *node) traceCoordinator() {
 	if n.w.opts.Trace == nil {
 		return
 	}
 	d := n.daemon
 	s := d.status()
-	if s.Coordinator != d.coord {
+	if s.Coordinator != d.coordinator {
 		if s.Coordinator == n.name {
 			alone := ""
 			if s.Alone {
@@ -627,12 +627,12 @@ func (n *node) changed() {
 			}
 			n.w.tracef("%s is coordinator%s", n.name, alone)
 		}
-		d.coord = s.Coordinator
+		d.coordinator = s.Coordinator
 	}
 }
 
-func (n *node) recountAll() {
+func (n *node) checkOwners() {
 	for _, r := range n.resources {
-		n.w.rules.recount(r.group)
+		n.w.rules.checkSingleOwner(r.group)
 	}
 }

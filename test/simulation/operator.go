@@ -14,11 +14,11 @@ import (
 
 // operators records the orders given and their results.
 type operators struct {
-	count  int
-	orders []*issuedOrder
-	byID   map[string]*issuedOrder
-	newest map[string]config.Cluster // configurations by digest
-	apart  bool                      // an operator has caused both of two nodes to run alone, see confirmedOff
+	count       int
+	orders      []*issuedOrder
+	byID        map[string]*issuedOrder
+	configs     map[string]config.Cluster // configurations by digest
+	causedSplit bool                      // an operator has caused both of two nodes to run alone, see confirmedOff
 
 	confirmed bool  // a node has been confirmed to be off
 	recovered int64 // the newest Status.Recovered of any node
@@ -47,28 +47,28 @@ type issuedOrder struct {
 // succeeded reports whether the order has been answered with success.
 func (o *issuedOrder) succeeded() bool { return o.answered && o.result.Code == api.CodeOK }
 
-// done reports whether the order is durable: stored by a majority, or by a lone
+// durable reports whether the order is durable: stored by a majority, or by a lone
 // node that has made sure that the other is off.
-func (o *issuedOrder) done(w *World) bool {
+func (o *issuedOrder) durable(w *World) bool {
 	if !o.succeeded() || o.order.DryRun {
 		return false
 	}
 	if o.forgotten || o.recovered < w.ops.recovered {
 		return false
 	}
-	return !o.result.Alone || w.surelyAlone()
+	return !o.result.Alone || w.aloneImpliesFenced()
 }
 
-// surelyAlone reports whether a node that continues without its peer has always
+// aloneImpliesFenced reports whether a node that continues without its peer has always
 // made sure that the peer is off.
-func (w *World) surelyAlone() bool {
+func (w *World) aloneImpliesFenced() bool {
 	fencesFirst := w.file.TwoNode == config.TwoNodeFence && w.file.BootAlone == config.BootWait
-	return fencesFirst && !w.ops.apart && !w.rules.fencing.altered
+	return fencesFirst && !w.ops.causedSplit && !w.rules.fencing.configChanged
 }
 
 func (ops *operators) init() {
 	ops.byID = map[string]*issuedOrder{}
-	ops.newest = map[string]config.Cluster{}
+	ops.configs = map[string]config.Cluster{}
 }
 
 // order gives an order at a node.
@@ -76,12 +76,12 @@ func (w *World) order(n *node, o api.Order) *issuedOrder {
 	w.ops.count++
 	o.ID = fmt.Sprintf("order-%d", w.ops.count)
 	o.By = "operator"
-	g := &issuedOrder{order: o, node: n.name, at: w.now}
-	w.ops.orders = append(w.ops.orders, g)
-	w.ops.byID[o.ID] = g
+	issued := &issuedOrder{order: o, node: n.name, at: w.now}
+	w.ops.orders = append(w.ops.orders, issued)
+	w.ops.byID[o.ID] = issued
 	w.rules.orderedAt = w.now
 	if o.Verb == api.OrderCleanup {
-		g.failed = w.rules.cleaned(o.Group, n)
+		issued.failed = w.rules.clearFailedStops(o.Group, n)
 	}
 	switch o.Verb {
 	case api.OrderFence:
@@ -90,15 +90,15 @@ func (w *World) order(n *node, o api.Order) *issuedOrder {
 		}
 	case api.OrderConfirm:
 		w.ops.confirmed = true
-		g.lineage = n.lineage()
-		_, g.last = endOf(&n.disk.stored)
+		issued.lineage = n.lineage()
+		_, issued.last = lastEntry(&n.disk.stored)
 	case api.OrderReady, api.OrderManage:
-		w.rules.thawedBy(&o)
+		w.rules.endFreeze(&o)
 	case api.OrderMaintenance, api.OrderUnmanage:
 		w.rules.everFrozen = true
 	}
 	n.deliver(protocol.Ordered{Order: o})
-	return g
+	return issued
 }
 
 // reload gives the node's daemon its file again, as `haven configure reload` does.
@@ -120,32 +120,32 @@ func (w *World) reload(n *node, force bool) *issuedOrder {
 		o.Base = n.daemon.configured
 		o.Force = true
 	}
-	g := &issuedOrder{order: o, reload: true, node: n.name, at: w.now}
-	w.ops.newest[digest] = n.file
-	w.ops.orders = append(w.ops.orders, g)
-	w.ops.byID[id] = g
+	issued := &issuedOrder{order: o, reload: true, node: n.name, at: w.now}
+	w.ops.configs[digest] = n.file
+	w.ops.orders = append(w.ops.orders, issued)
+	w.ops.byID[id] = issued
 	w.rules.orderedAt = w.now
 	n.deliver(protocol.Reload{Order: o})
-	return g
+	return issued
 }
 
 func (ops *operators) reply(w *World, n *node, id string, result api.OrderResult) {
-	g := ops.byID[id]
-	if g == nil || g.node != n.name {
+	issued := ops.byID[id]
+	if issued == nil || issued.node != n.name {
 		w.violate("contract", "%s answers order %q, which it never received", n.name, id)
 		return
 	}
-	if g.answered {
+	if issued.answered {
 		w.violate("contract", "%s answers order %s twice", n.name, id)
 		return
 	}
-	g.answered = true
-	g.result = result
-	g.took = w.now - g.at
-	g.recovered = n.daemon.core.Status().Recovered
-	w.rules.answered(n, g)
+	issued.answered = true
+	issued.result = result
+	issued.took = w.now - issued.at
+	issued.recovered = n.daemon.core.Status().Recovered
+	w.rules.onReply(n, issued)
 	if w.opts.Trace != nil {
-		text := fmt.Sprintf("%s answers %s: %d %s", n.name, g.words(), result.Code, result.Text)
+		text := fmt.Sprintf("%s answers %s: %d %s", n.name, issued.commandLine(), result.Code, result.Text)
 		if result.Alone {
 			text += " (alone)"
 		}
@@ -158,26 +158,26 @@ func (ops *operators) reply(w *World, n *node, id string, result api.OrderResult
 		}
 	}
 	committed := result.Code == api.CodeOK && result.Index > 0
-	if g.order.Verb == api.OrderConfig && !g.order.DryRun && committed {
-		w.rules.offered[g.order.Digest] = result.Index
+	if issued.order.Verb == api.OrderConfig && !issued.order.DryRun && committed {
+		w.rules.offered[issued.order.Digest] = result.Index
 	}
-	if g.done(w) && result.Index > 0 {
+	if issued.durable(w) && result.Index > 0 {
 		lineage := n.lineage()
 		w.rules.acked[lineage] = max(w.rules.acked[lineage], result.Index)
-		if g.order.Verb == api.OrderMaintenance || g.order.Verb == api.OrderUnmanage {
-			w.rules.froze(n, g)
+		if issued.order.Verb == api.OrderMaintenance || issued.order.Verb == api.OrderUnmanage {
+			w.rules.recordFreeze(n, issued)
 		}
 	}
 }
 
-// answered withdraws the expectations that an order's result has invalidated.
-func (r *rules) answered(n *node, g *issuedOrder) {
-	ok := g.result.Code == api.CodeOK
+// onReply withdraws the expectations that an order's result has invalidated.
+func (r *rules) onReply(n *node, issued *issuedOrder) {
+	ok := issued.result.Code == api.CodeOK
 	switch {
-	case g.order.Verb == api.OrderCleanup && !ok && !r.w.stored(g.order.ID):
-		r.uncleaned(g.order.Group, g.failed)
-	case g.order.Verb == api.OrderConfirm && ok && g.result.Alone && n.disk.restored:
-		r.forget(g.lineage, g.last) // the operator has told it not to wait for the only node that knows more
+	case issued.order.Verb == api.OrderCleanup && !ok && !r.w.isOrderStored(issued.order.ID):
+		r.restoreFailedStops(issued.order.Group, issued.failed)
+	case issued.order.Verb == api.OrderConfirm && ok && issued.result.Alone && n.disk.restored:
+		r.allowLossAfter(issued.lineage, issued.last) // the operator has told it not to wait for the only node that knows more
 	}
 }
 
@@ -185,22 +185,22 @@ func (r *rules) answered(n *node, g *issuedOrder) {
 // only peer continued alone, and n now boots while the two cannot communicate.
 // The reply to that order warns against this.
 func (ops *operators) confirmedOff(n *node) bool {
-	return slices.ContainsFunc(ops.orders, func(g *issuedOrder) bool {
-		if g.order.Verb != api.OrderConfirm || g.order.Node != n.name || g.at < n.ended {
+	return slices.ContainsFunc(ops.orders, func(issued *issuedOrder) bool {
+		if issued.order.Verb != api.OrderConfirm || issued.order.Node != n.name || issued.at < n.endedAt {
 			return false
 		}
-		withoutPeer := g.result.Alone || g.result.Index == 0 // index 0: the cluster is formed without n
-		if !g.succeeded() || !withoutPeer {
+		withoutPeer := issued.result.Alone || issued.result.Index == 0 // index 0: the cluster is formed without n
+		if !issued.succeeded() || !withoutPeer {
 			return false
 		}
-		by := n.w.byName[g.node]
-		unresponsive := by.powered && !by.awake()
+		by := n.w.byName[issued.node]
+		unresponsive := by.powered && !by.responsive()
 		return !n.w.connected(n, by) || n.w.net.mtu > 0 || unresponsive
 	})
 }
 
-// words formats the order as a script command.
-func (o *issuedOrder) words() string {
+// commandLine formats the order as a script command.
+func (o *issuedOrder) commandLine() string {
 	words := []string{string(o.order.Verb)}
 	for _, word := range []string{o.order.Group, o.order.Resource, o.order.Node, o.order.Server, o.order.Director} {
 		if word != "" {
@@ -213,8 +213,8 @@ func (o *issuedOrder) words() string {
 	return strings.Join(words, " ")
 }
 
-// effects returns the lasting facts that an order establishes.
-func (o *issuedOrder) effects(w *World) map[string]string {
+// facts returns the lasting facts that an order establishes.
+func (o *issuedOrder) facts(w *World) map[string]string {
 	order := &o.order
 	switch order.Verb {
 	case api.OrderStart, api.OrderRestart, api.OrderMove:
@@ -262,11 +262,11 @@ func (o *issuedOrder) effects(w *World) map[string]string {
 	return nil
 }
 
-// lost describes an acknowledged order that the status contradicts (I6), or returns "". Each fact must match the
+// findLostOrder describes an acknowledged order that the status contradicts (I6), or returns "". Each fact must match the
 // newest acknowledged order, a concurrent or later one, or one whose outcome is unknown.
 //
 // boot_alone = "takeover" or "fence" is the operator's explicit choice that can lose orders.
-func (w *World) lost(s *api.Status) string {
+func (w *World) findLostOrder(s *api.Status) string {
 	if w.file.BootAlone != config.BootWait {
 		return ""
 	}
@@ -275,39 +275,39 @@ func (w *World) lost(s *api.Status) string {
 		value string
 	}
 	facts := map[string]fact{}
-	for _, g := range w.ops.orders {
-		if !g.done(w) || g.result.Index == 0 {
+	for _, issued := range w.ops.orders {
+		if !issued.durable(w) || issued.result.Index == 0 {
 			continue
 		}
-		for key, value := range g.effects(w) {
-			if f, ok := facts[key]; !ok || f.last.result.Index < g.result.Index {
-				facts[key] = fact{g, value}
+		for key, value := range issued.facts(w) {
+			if f, ok := facts[key]; !ok || f.last.result.Index < issued.result.Index {
+				facts[key] = fact{issued, value}
 			}
 		}
 	}
-	shown := shownBy(s, w)
+	shown := statusFacts(s, w)
 	for _, key := range slices.Sorted(maps.Keys(facts)) {
 		f := facts[key]
 		now, ok := shown[key]
 		if !ok || now == f.value {
 			continue
 		}
-		if o := f.last.order; o.Group != "" && f.last.at < w.rules.group(o.Group).dropped {
+		if o := f.last.order; o.Group != "" && f.last.at < w.rules.group(o.Group).removedAt {
 			continue // orders are dropped with their group, even if the name is reused
 		}
-		excused := slices.ContainsFunc(w.ops.orders, func(g *issuedOrder) bool {
-			mayBeNewer := !g.done(w) || g.result.Index == 0 || g.at+g.took >= f.last.at
-			return mayBeNewer && g.effects(w)[key] == now
+		excused := slices.ContainsFunc(w.ops.orders, func(issued *issuedOrder) bool {
+			mayBeNewer := !issued.durable(w) || issued.result.Index == 0 || issued.at+issued.took >= f.last.at
+			return mayBeNewer && issued.facts(w)[key] == now
 		})
 		if !excused {
-			return fmt.Sprintf("%q, acknowledged by %s in entry %d, is lost: %s is %s", f.last.words(), f.last.node, f.last.result.Index, key, now)
+			return fmt.Sprintf("%q, acknowledged by %s in entry %d, is lost: %s is %s", f.last.commandLine(), f.last.node, f.last.result.Index, key, now)
 		}
 	}
 	return ""
 }
 
-// shownBy reads the same facts from a status.
-func shownBy(s *api.Status, w *World) map[string]string {
+// statusFacts reads the same facts from a status.
+func statusFacts(s *api.Status, w *World) map[string]string {
 	facts := map[string]string{"config": s.Digest, "maintenance ": fmt.Sprint(s.Maintenance)}
 	for _, g := range s.Groups {
 		facts["wanted "+g.Name] = fmt.Sprint(g.Wanted)
@@ -324,6 +324,6 @@ func shownBy(s *api.Status, w *World) map[string]string {
 			facts["maintenance "+n.Name] = fmt.Sprint(n.Maintenance)
 		}
 	}
-	w.shownServerFacts(s, facts)
+	w.addServerFacts(s, facts)
 	return facts
 }

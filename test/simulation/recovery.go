@@ -20,7 +20,7 @@ func (n *node) watchRecovery() {
 		return
 	}
 	w.ops.recovered = n.recovered
-	w.ops.apart = true
+	w.ops.causedSplit = true
 	for _, other := range w.nodes {
 		if other.powered && other != n && w.ops.confirmedSinceOff(other) {
 			other.falselyOffAt = w.now
@@ -32,7 +32,7 @@ func (n *node) watchRecovery() {
 func (ops *operators) confirmedSinceOff(n *node) bool {
 	return slices.ContainsFunc(ops.orders, func(g *issuedOrder) bool {
 		forRecovery := len(g.result.Missing) > 0 || g.result.Recovered
-		return g.order.Node == n.name && g.at >= n.ended && forRecovery
+		return g.order.Node == n.name && g.at >= n.endedAt && forRecovery
 	})
 }
 
@@ -44,56 +44,56 @@ func (n *node) missesRecovery() bool {
 		return false
 	}
 	isSurvivor := func(o *node) bool {
-		return o.awake() && o.recovered == w.ops.recovered && o.upFor(w.file.Deadtime)
+		return o.responsive() && o.recovered == w.ops.recovered && o.upFor(w.file.Deadtime)
 	}
 	return w.net.faulty() || !slices.ContainsFunc(w.nodes, isSurvivor)
 }
 
-// majority crashes a majority at once, and has an operator confirm that. The lost machines return later,
+// majorityLoss crashes a majority at once, and has an operator confirm that. The lost machines return later,
 // in half of the cases partitioned from the survivors.
-func (d *draw) majority(seed uint64) {
-	d.r = newRandom(seed, 43)
+func (d *generator) majorityLoss(seed uint64) {
+	d.random = newRandom(seed, 43)
 	if d.voters < 3 || d.chance(0.6) || d.ended() {
 		return
 	}
 	d.set++
-	at := d.s.Length + time.Second
-	d.do(at, "endfaults")
-	at += 30*time.Second + 4*d.dead
+	at := d.script.Length + time.Second
+	d.add(at, "endfaults")
+	at += 30*time.Second + 4*d.deadtime
 	nodes := slices.Clone(d.nodes)
-	d.r.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
-	left := 1 + d.r.IntN(d.voters/2)
+	d.random.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	left := 1 + d.random.IntN(d.voters/2)
 	survivors := nodes[:left]
 	lost := nodes[left:]
 	if d.chance(0.4) { // the others decide without it
-		d.do(at, "%s %s", pick(d, "cut", "crash"), survivors[0])
-		at += d.lasts()
-		d.do(at, "order %s %s %s", lost[0], pick(d, "stop", "restart", "move"), pick(d, d.names...))
+		d.add(at, "%s %s", pick(d, "cut", "crash"), survivors[0])
+		at += d.faultDuration()
+		d.add(at, "order %s %s %s", lost[0], pick(d, "stop", "restart", "move"), pick(d, d.names...))
 		at += time.Second
 	}
-	d.do(at, "crash %s", strings.Join(lost, " "))
-	d.do(at, "heal")
-	d.do(at, "boot %s", survivors[0])
-	at += 3*d.dead + d.lasts()
+	d.add(at, "crash %s", strings.Join(lost, " "))
+	d.add(at, "heal")
+	d.add(at, "boot %s", survivors[0])
+	at += 3*d.deadtime + d.faultDuration()
 	for _, n := range lost {
-		d.do(at, "operator confirm %s %s", n, pick(d, survivors...))
+		d.add(at, "operator confirm %s %s", n, pick(d, survivors...))
 		at += pick(d, time.Millisecond, time.Second)
 	}
 	if n := pick(d, survivors...); d.chance(0.3) { // cut off half way
-		d.do(at, "kill %s", n)
-		d.do(at+d.k, "restart %s", n)
+		d.add(at, "kill %s", n)
+		d.add(at+d.keepalive, "restart %s", n)
 	}
-	at += 3*d.dead + d.lasts()
+	at += 3*d.deadtime + d.faultDuration()
 	if d.chance(0.5) {
 		for _, n := range survivors {
-			d.do(at, "cut %s %s", n, strings.Join(lost, " "))
+			d.add(at, "cut %s %s", n, strings.Join(lost, " "))
 		}
 	}
 	for _, n := range lost {
-		d.do(at, "boot %s", n)
-		at += pick(d, 0, time.Second, d.lasts())
+		d.add(at, "boot %s", n)
+		at += pick(d, 0, time.Second, d.faultDuration())
 	}
-	d.s.Length = at + 3*d.dead + d.lasts()
+	d.script.Length = at + 3*d.deadtime + d.faultDuration()
 }
 
 // confirmEmptyMajority has an operator recover from the remaining stores, if they are no majority. One lost disk
@@ -101,11 +101,11 @@ func (d *draw) majority(seed uint64) {
 func (w *World) confirmEmptyMajority() {
 	voters := w.voters()
 	empty := slices.DeleteFunc(slices.Clone(voters), func(n *node) bool { return n.lineage() != "" })
-	if 2*len(empty) < len(voters) || !slices.ContainsFunc(empty, func(n *node) bool { return n.disk.lost > 0 }) {
+	if 2*len(empty) < len(voters) || !slices.ContainsFunc(empty, func(n *node) bool { return n.disk.lostAt > 0 }) {
 		return
 	}
 	for _, at := range w.nodes {
-		if w.violation != nil || !at.awake() || at.witness || w.quorateStatus() != nil {
+		if w.violation != nil || !at.responsive() || at.witness || w.quorateStatus() != nil {
 			continue
 		}
 		s := at.daemon.status()
@@ -116,6 +116,6 @@ func (w *World) confirmEmptyMajority() {
 		for _, n := range empty {
 			w.order(at, api.Order{Verb: api.OrderConfirm, Node: n.name})
 		}
-		_ = w.awaitRest(w.settleTime())
+		_ = w.awaitSettled(w.settleTimeout())
 	}
 }

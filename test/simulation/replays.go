@@ -24,14 +24,14 @@ type lastHeard struct {
 }
 
 type recordedPacket struct {
-	from, to *node
-	msg      *protocol.Message
-	taken    uint64 // the generation of the daemon that has received it; 0: none
+	from, to   *node
+	msg        *protocol.Message
+	receivedBy uint64 // the generation of the daemon that has received it; 0: none
 }
 
 const (
-	replayWindow = 3 * time.Second
-	tapeSize     = 8192 // packets; a receiver drops older ones too
+	replayWindow       = 3 * time.Second
+	maxRecordedPackets = 8192 // packets; a receiver drops older ones too
 )
 
 // recordPacket saves a packet and may replay an old one.
@@ -44,29 +44,29 @@ func (w *World) recordPacket(from, to *node, m *protocol.Message, arrives bool) 
 		r.heard = map[[2]*node]lastHeard{}
 	}
 	if arrives && to.daemon != nil {
-		r.heard[[2]*node{from, to}] = lastHeard{m.Boot, m.Start, to.daemon.life, w.now}
+		r.heard[[2]*node{from, to}] = lastHeard{m.Boot, m.Start, to.daemon.generation, w.now}
 	}
 	fresh := recordedPacket{from: from, to: to, msg: w.copyMessage(m)}
 	if arrives && to.daemon != nil {
-		fresh.taken = to.daemon.life
+		fresh.receivedBy = to.daemon.generation
 	}
-	if len(r.packets) < tapeSize {
+	if len(r.packets) < maxRecordedPackets {
 		r.packets = append(r.packets, fresh)
 	} else {
-		r.packets[w.random.IntN(tapeSize)] = fresh
+		r.packets[w.random.IntN(maxRecordedPackets)] = fresh
 	}
 	if w.random.Float64() >= r.probability {
 		return
 	}
 	old := &r.packets[w.random.IntN(len(r.packets))]
 	to = old.to
-	if !to.powered || to.daemon == nil || to.daemon.life == old.taken {
+	if !to.powered || to.daemon == nil || to.daemon.generation == old.receivedBy {
 		return
 	}
 	l := r.heard[[2]*node{old.from, to}]
-	sameDaemons := l.by == to.daemon.life && l.boot == old.msg.Boot && l.start == old.msg.Start
+	sameDaemons := l.by == to.daemon.generation && l.boot == old.msg.Boot && l.start == old.msg.Start
 	if sameDaemons && w.now-l.at < replayWindow {
-		old.taken = to.daemon.life
+		old.receivedBy = to.daemon.generation
 		w.push(w.transit(old.from, to, 1), event{kind: evPacket, node: to, msg: w.copyMessage(old.msg)})
 	}
 }

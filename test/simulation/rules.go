@@ -53,7 +53,7 @@ import (
 // does not keep to its interface.
 type rules struct {
 	w      *World
-	groups map[string]*groupTruth
+	groups map[string]*groupState
 
 	log      map[string]map[uint64][]byte // lineage, index: committed entries
 	echoed   map[string]uint64            // lineage: newest term echoed
@@ -61,12 +61,12 @@ type rules struct {
 	acked    map[string]uint64            // lineage: newest index of an acknowledged order
 	checked  map[*node]*checkedLog
 
-	fencing    fenceRules
-	offered    map[string]uint64       // digest: entry of the newest order that offered it
-	frozen     []*freeze               // maintenance orders in force
-	touched    map[string][]*operation // by group: its starts and stops during the command change
-	everAfter  bool                    // some group has had prerequisites
-	everFrozen bool                    // maintenance was ordered at some time
+	fencing          fenceRules
+	offered          map[string]uint64       // digest: entry of the newest order that offered it
+	frozen           []*freeze               // maintenance orders in force
+	changeOps        map[string][]*operation // by group: its starts and stops during the command change
+	hadPrerequisites bool                    // some group has had prerequisites
+	everFrozen       bool                    // maintenance was ordered at some time
 
 	disturbedAt time.Duration // the last time anything was broken or healed
 	aloneAt     time.Duration // the last time a group was on two nodes and one of more than two decided alone
@@ -80,31 +80,31 @@ type checkedLog struct {
 	upto    uint64
 }
 
-// groupTruth is the actual state and history of a group.
-type groupTruth struct {
-	name    string
-	def     config.Group
-	strict  bool          // it requires "quorum" or "fencing", since its last start
-	fenced  bool          // it requires "fencing"
-	version int           // how often the definition changed
-	dropped time.Duration // when the operator last took it out of the file
+// groupState is the actual state and history of a group.
+type groupState struct {
+	name            string
+	def             config.Group
+	strict          bool          // it requires "quorum" or "fencing", since its last start
+	requiresFencing bool          // it requires "fencing"
+	version         int           // how often the definition changed
+	removedAt       time.Duration // when the operator last took it out of the file
 
 	splitBrain bool // some definition has accepted split brain
 
-	started bool // it has had an owner
-	left    inheritance
+	started  bool // it has had an owner
+	adoption adoptionState
 
-	overlap bool          // it is on several nodes
-	since   time.Duration // when the overlap began
-	turn    uint64        // number of the overlap, to detect stale timers
-	where   string        // the nodes of the overlap, for messages
-	// overlapped is when the last overlap ended.
-	overlapped time.Duration
-	keptBoth   time.Duration // when maintenance was last the cause of one
+	overlap      bool          // it is on several nodes
+	overlapSince time.Duration // when the overlap began
+	overlapID    uint64        // number of the overlap, to detect stale timers
+	overlapNodes string        // the nodes of the overlap, for messages
+	// overlapEndedAt is when the last overlap ended.
+	overlapEndedAt  time.Duration
+	frozenOverlapAt time.Duration // when maintenance was last the cause of one
 
-	ran   map[*node]bool        // where it was started, or monitored by its owner, in the present boot
-	stuck map[*node]*failedStop // where it could not be stopped
-	clean time.Duration         // time of the last cleanup
+	ran         map[*node]bool        // where it was started, or monitored by its owner, in the present boot
+	failedStops map[*node]*failedStop // where it could not be stopped
+	cleanedAt   time.Duration         // time of the last cleanup
 
 	failedAt map[string]time.Duration // node: when something failed there last
 	starts   []time.Duration          // of the first resource, lately
@@ -112,17 +112,17 @@ type groupTruth struct {
 	operatedAt time.Duration            // when a start or stop was last ordered
 	startedAt  map[string]time.Duration // "NODE RESOURCE": its last start
 
-	written  map[*node]time.Duration // how long clients have written to each since the newest start
-	hidden   bool                    // since then, a node has served it out of their reach
-	measured time.Duration           // when that was last counted
-	serving  []*node                 // since then
+	written        map[*node]time.Duration // how long clients have written to each since the newest start
+	wasUnreachable bool                    // since then, a node has served it out of their reach
+	measuredAt     time.Duration           // when that was last counted
+	serving        []*node                 // since then
 
-	missing          time.Duration // total time in which no node ran all of it
-	missed           time.Duration // start of the current outage; zero: none
+	downtime         time.Duration // total time in which no node ran all of it
+	outageSince      time.Duration // start of the current outage; zero: none
 	complete         bool
 	needsUnmetSince  time.Duration // since when its needs are unmet, although another node meets them
 	strictUnmetSince time.Duration // since when it runs where a strict check fails
-	down             time.Duration // since when it is down, although it could run
+	downSince        time.Duration // since when it is down, although it could run
 }
 
 // failedStop is a stop that failed, or a start that cannot be killed.
@@ -133,61 +133,61 @@ type failedStop struct {
 
 // lostBy reports whether the node cannot know of the failure: it has lost its disk since,
 // and has formed a cluster alone.
-func (f *failedStop) lostBy(n *node) bool { return n.disk.lost > f.at && n.daemon.status().Alone }
+func (f *failedStop) lostBy(n *node) bool { return n.disk.lostAt > f.at && n.daemon.status().Alone }
 
 func (r *rules) init(w *World) {
 	r.w = w
-	r.groups = map[string]*groupTruth{}
+	r.groups = map[string]*groupState{}
 	r.log = map[string]map[uint64][]byte{}
 	r.echoed = map[string]uint64{}
 	r.echoedBy = map[string]string{}
 	r.acked = map[string]uint64{}
 	r.checked = map[*node]*checkedLog{}
 	r.offered = map[string]uint64{}
-	r.fencing = fenceRules{ordered: map[*node]bool{}, justified: map[*node]bool{}, killed: map[*node]*fencedNode{}}
+	r.fencing = fenceRules{ordered: map[*node]bool{}, justified: map[*node]bool{}, fenced: map[*node]*fencedNode{}}
 }
 
-func (r *rules) group(name string) *groupTruth {
+func (r *rules) group(name string) *groupState {
 	g := r.groups[name]
 	if g == nil {
-		g = &groupTruth{
+		g = &groupState{
 			name: name, ran: map[*node]bool{}, written: map[*node]time.Duration{}, failedAt: map[string]time.Duration{},
-			stuck: map[*node]*failedStop{}, startedAt: map[string]time.Duration{},
+			failedStops: map[*node]*failedStop{}, startedAt: map[string]time.Duration{},
 		}
 		r.groups[name] = g
 	}
 	return g
 }
 
-// configured records the group definitions of the operator's file.
-func (r *rules) configured(c *config.Cluster) {
+// onConfigured records the group definitions of the operator's file.
+func (r *rules) onConfigured(c *config.Cluster) {
 	for _, def := range c.Groups {
 		g := r.group(def.Name)
 		g.def = def
 		g.splitBrain = g.splitBrain || def.SplitBrain
 		g.version++
-		r.everAfter = r.everAfter || len(def.After) > 0
+		r.hadPrerequisites = r.hadPrerequisites || len(def.After) > 0
 		if g.version == 1 {
-			g.require(def.Requires)
+			g.setRequires(def.Requires)
 		}
 	}
 }
 
-// require sets the group's value of requires.
-func (g *groupTruth) require(value config.Requires) {
+// setRequires sets the group's value of requires.
+func (g *groupState) setRequires(value config.Requires) {
 	g.strict = value == config.RequiresQuorum || value == config.RequiresFencing
-	g.fenced = value == config.RequiresFencing
+	g.requiresFencing = value == config.RequiresFencing
 }
 
-// regranted is called at a start. If no node has any of the group's resources,
+// updateRequires is called at a start. If no node has any of the group's resources,
 // the grant is new and carries the configuration's value of requires.
-func (r *rules) regranted(o *operation) {
+func (r *rules) updateRequires(o *operation) {
 	g := r.group(o.op.Group)
 	if g.version == 1 {
 		return
 	}
 	st := o.n.daemon.status()
-	def, ok := o.n.inForce().Group(g.name)
+	def, ok := o.n.activeConfig().Group(g.name)
 	if !ok {
 		return
 	}
@@ -196,7 +196,7 @@ func (r *rules) regranted(o *operation) {
 	if !known || i < 0 || st.Groups[i].Grant <= since {
 		// The grant's value is unknown: assume the weaker one.
 		g.strict = g.strict && def.Requires != config.RequiresNothing
-		g.fenced = g.fenced && def.Requires == config.RequiresFencing
+		g.requiresFencing = g.requiresFencing && def.Requires == config.RequiresFencing
 		return
 	}
 	for _, n := range r.w.nodes {
@@ -204,15 +204,15 @@ func (r *rules) regranted(o *operation) {
 			return
 		}
 	}
-	g.require(def.Requires)
+	g.setRequires(def.Requires)
 }
 
-// disturb records that a fault has begun or ended.
-func (r *rules) disturb() { r.disturbedAt = r.w.now }
+// recordDisturbance records that a fault has begun or ended.
+func (r *rules) recordDisturbance() { r.disturbedAt = r.w.now }
 
-// quiet reports whether nothing has been wrong with the network, disks and the
+// faultFreeFor reports whether nothing has been wrong with the network, disks and the
 // scheduling for at least d.
-func (r *rules) quiet(d time.Duration) bool {
+func (r *rules) faultFreeFor(d time.Duration) bool {
 	if r.w.now-r.disturbedAt < d || r.w.net.faulty() {
 		return false
 	}
@@ -220,9 +220,9 @@ func (r *rules) quiet(d time.Duration) bool {
 		if n.receiver() != n {
 			return false // its twin gets its packets
 		}
-		paused := n.stopped || n.daemon != nil && n.daemon.paused
-		writesBlocked := n.disk.full && (r.disturbedAt >= n.disk.filled || n.started >= n.disk.filled)
-		if paused || n.disk.slow > 0 || writesBlocked {
+		paused := n.suspended || n.daemon != nil && n.daemon.paused
+		writesBlocked := n.disk.full && (r.disturbedAt >= n.disk.filledAt || n.startedAt >= n.disk.filledAt)
+		if paused || n.disk.extraLatency > 0 || writesBlocked {
 			return false
 		}
 	}
@@ -231,8 +231,8 @@ func (r *rules) quiet(d time.Duration) bool {
 
 // ---- operations
 
-// ordered checks an operation before it begins.
-func (r *rules) ordered(o *operation) {
+// checkOperation checks an operation before it begins.
+func (r *rules) checkOperation(o *operation) {
 	op := &o.op
 	for _, other := range o.n.daemon.ops {
 		if other.op.ID == op.ID {
@@ -256,7 +256,7 @@ func (r *rules) ordered(o *operation) {
 		owner, _ := o.n.ownerOf(op.Group)
 		g.ran[o.n] = owner == o.n.nodeName()
 	}
-	r.inOrder(o)
+	r.checkResourceOrder(o)
 	r.checkAfter(o)
 }
 
@@ -283,13 +283,13 @@ func (n *node) ownerOf(group string) (owner string, grant uint64) {
 	return n.name, 0
 }
 
-// inOrder checks I3 against the core's knowledge when it orders an operation,
+// checkResourceOrder checks I3 against the core's knowledge when it orders an operation,
 // not when the operation begins.
-func (r *rules) inOrder(o *operation) {
+func (r *rules) checkResourceOrder(o *operation) {
 	n := o.n
 	w := r.w
 	g := r.group(o.op.Group)
-	at := g.place(o.op.Resource.Name)
+	at := g.indexOf(o.op.Resource.Name)
 	if at < 0 || g.version != 1 {
 		return
 	}
@@ -299,7 +299,7 @@ func (r *rules) inOrder(o *operation) {
 		return
 	}
 	known := func(def config.Resource) *resource { return n.byKey[g.name+"/"+def.Name] }
-	from, to := g.neighbours(at)
+	from, to := g.concurrentRange(at)
 	switch o.op.Action {
 	case api.Start:
 		for _, before := range g.def.Resources[:from] {
@@ -310,16 +310,16 @@ func (r *rules) inOrder(o *operation) {
 		}
 	case api.Stop:
 		// When the lease expires, addresses stop first; and a cleanup lets that sequence continue.
-		lapsed := n.lapsedWithin(g.def.StopBudget() + 2*time.Second)
+		expired := n.leaseExpiredWithin(g.def.StopBudget() + 2*time.Second)
 		for _, after := range g.def.Resources[to:] {
 			p := known(after)
-			if p == nil || !p.knownRunning || p.state != truthRunning {
+			if p == nil || !p.knownRunning || p.state != stateRunning {
 				continue
 			}
-			if lapsed && after.Address {
+			if expired && after.Address {
 				continue
 			}
-			if o.op.Resource.Address && (lapsed || p.changed < n.lapsed) {
+			if o.op.Resource.Address && (expired || p.changedAt < n.leaseExpiredAt) {
 				continue
 			}
 			w.violate("I3", "%s stops %s while the later resource %s still runs", n.name, name, after.Name)
@@ -339,29 +339,29 @@ func (r *resource) batchPending() bool {
 	})
 }
 
-func (r *rules) begins(o *operation) {
-	r.touches(o)
+func (r *rules) onOperationBegin(o *operation) {
+	r.recordChange(o)
 	switch o.op.Action {
 	case api.Start:
-		if g := r.group(o.op.Group); g.place(o.op.Resource.Name) == 0 {
+		if g := r.group(o.op.Group); g.indexOf(o.op.Resource.Name) == 0 {
 			r.measure(g)
 			clear(g.written)
-			g.hidden = false
+			g.wasUnreachable = false
 		}
-		r.regranted(o)
-		r.beginsStart(o)
+		r.updateRequires(o)
+		r.checkStart(o)
 		r.checkBesideForeign(o)
-		r.guardedBy(o.n, r.group(o.op.Group))
+		r.checkWatchdogArmed(o.n, r.group(o.op.Group))
 		r.checkFrozen(o)
 	case api.Stop:
-		r.checkInheritedStop(o)
+		r.checkAdoptedStop(o)
 		r.checkStopCause(o)
 		r.checkKeptCopy(o)
 		r.checkFrozen(o)
 	}
 }
 
-func (r *rules) beginsStart(o *operation) {
+func (r *rules) checkStart(o *operation) {
 	n := o.n
 	w := r.w
 	g := r.group(o.op.Group)
@@ -389,20 +389,20 @@ func (r *rules) beginsStart(o *operation) {
 		return
 	}
 	for _, other := range w.nodes {
-		if f := g.stuck[other]; f != nil && f.known && other != n && !f.lostBy(n) {
+		if f := g.failedStops[other]; f != nil && f.known && other != n && !f.lostBy(n) {
 			w.violate("I9", "%s starts %s, which could not be stopped on %s", n.name, name, other.name)
 			return
 		}
 	}
 }
 
-// place returns the resource's index in the group, or -1.
-func (g *groupTruth) place(resource string) int {
+// indexOf returns the resource's index in the group, or -1.
+func (g *groupState) indexOf(resource string) int {
 	return slices.IndexFunc(g.def.Resources, func(r config.Resource) bool { return r.Name == resource })
 }
 
-// neighbours returns the range of resources that may start or stop concurrently with the one at that index.
-func (g *groupTruth) neighbours(at int) (from, to int) {
+// concurrentRange returns the range of resources that may start or stop concurrently with the one at that index.
+func (g *groupState) concurrentRange(at int) (from, to int) {
 	all := g.def.Resources
 	ordered := func(r config.Resource) bool { return !r.Address || r.Check != nil }
 	if ordered(all[at]) {
@@ -419,15 +419,15 @@ func (g *groupTruth) neighbours(at int) (from, to int) {
 	return from, len(all)
 }
 
-// startsAMinute is the limit of I10. It is more than any sensible cluster needs for one group.
-const startsAMinute = 40
+// maxStartsPerMinute is the limit of I10. It is more than any sensible cluster needs for one group.
+const maxStartsPerMinute = 40
 
-func (r *rules) count(g *groupTruth) {
+func (r *rules) checkStartRate(g *groupState) {
 	g.starts = append(g.starts, r.w.now)
 	for r.w.now-g.starts[0] > time.Minute {
 		g.starts = g.starts[1:]
 	}
-	if len(g.starts) > startsAMinute {
+	if len(g.starts) > maxStartsPerMinute {
 		r.w.violate("I10", "%s has been started %d times within a minute", g.name, len(g.starts))
 	}
 }
@@ -443,12 +443,12 @@ func (r *rules) checkStopCause(o *operation) {
 	if o.r.foreign || r.stopExpected(n, g) {
 		return
 	}
-	if r.prerequisiteExplains(n.inForce(), g) || r.mayMakeRoom(n.inForce(), g) {
+	if r.prerequisiteExplainsStop(n.activeConfig(), g) || r.mayBeDisplaced(n.activeConfig(), g) {
 		return
 	}
 	independent := r.mustKeepRunning(n, g)
-	interrupted := !n.adopts && (!n.upFor(lookback) || w.now-n.resumedAt < lookback)
-	if !independent && (!r.quiet(lookback) || interrupted) {
+	interrupted := !n.quickRestart && (!n.upFor(lookback) || w.now-n.resumedAt < lookback)
+	if !independent && (!r.faultFreeFor(lookback) || interrupted) {
 		return
 	}
 	if r.unhealthy(n, g) {
@@ -460,54 +460,54 @@ func (r *rules) checkStopCause(o *operation) {
 	if !independent && r.quorumAtRisk(n) {
 		return
 	}
-	why := "the group is healthy, and there was no failure and no order"
+	reason := "the group is healthy, and there was no failure and no order"
 	if !n.leaseValid() {
-		why = "its lease has lapsed, though a majority was up"
+		reason = "its lease has lapsed, though a majority was up"
 	}
-	w.violate("I8", "%s stops %s/%s: %s", n.name, g.name, o.op.Resource.Name, why)
+	w.violate("I8", "%s stops %s/%s: %s", n.name, g.name, o.op.Resource.Name, reason)
 }
 
 // mustKeepRunning reports whether the group must stay on the node, whatever happens to the others or the network.
-func (r *rules) mustKeepRunning(n *node, g *groupTruth) bool {
-	if !r.survivesLapse(n, g) || !n.owns(g.name) {
+func (r *rules) mustKeepRunning(n *node, g *groupState) bool {
+	if !r.survivesLeaseExpiry(n, g) || !n.owns(g.name) {
 		return false
 	}
-	nodeHealthy := r.steady(n, lookback) && n.disk.slow == 0
+	nodeHealthy := r.steady(n, lookback) && n.disk.extraLatency == 0
 	return nodeHealthy && r.orderedAt == 0 && !g.def.AutoFailback
 }
 
 // stopExpected reports whether an order or a decision of the cluster explains a
 // stop of the group on the node.
-func (r *rules) stopExpected(n *node, g *groupTruth) bool {
+func (r *rules) stopExpected(n *node, g *groupState) bool {
 	w := r.w
 	movedTemporarily := func(s api.GroupStatus) bool { return s.Name == g.name && s.Home != "" }
 	switch {
 	case g.version != 1 || n.daemon.leaving:
 		return true
-	case w.recent(n.askedToLeave, w.timing.Deadtime) && n.ended >= n.askedToLeave:
+	case w.recent(n.leaveRequestedAt, w.timing.Deadtime) && n.endedAt >= n.leaveRequestedAt:
 		return true // the previous daemon has announced its leave
 	case w.recent(r.orderedAt, lookback):
 		return true
 	case slices.ContainsFunc(n.daemon.status().Groups, movedTemporarily):
 		return true // a temporary move ends by itself
-	case g.overlap || w.recent(g.overlapped, lookback):
+	case g.overlap || w.recent(g.overlapEndedAt, lookback):
 		return true // one of two has to give way
 	case n.falselyOffAt > 0:
 		return true
-	case slices.ContainsFunc(w.nodes, func(v *node) bool { return w.recent(v.disk.freed, lookback) }):
+	case slices.ContainsFunc(w.nodes, func(v *node) bool { return w.recent(v.disk.freedAt, lookback) }):
 		return true // decisions delayed by a full disk take effect now
 	case len(g.def.Needs) > 0:
 		// A service that it needs may have failed here, or be better elsewhere.
-		return movesByItself(g.def) || w.now-n.failingChanged < lookback || !n.needsMet(&g.def)
+		return movesAutomatically(g.def) || w.now-n.failingChangedAt < lookback || !n.needsMet(&g.def)
 	}
 	return false
 }
 
 // unhealthy reports whether the group has failed lately, or is not known to run
 // well on the node.
-func (r *rules) unhealthy(n *node, g *groupTruth) bool {
+func (r *rules) unhealthy(n *node, g *groupState) bool {
 	w := r.w
-	if g.stuck[n] != nil {
+	if g.failedStops[n] != nil {
 		return true // a new daemon tries the failed stop again
 	}
 	for name, at := range g.failedAt {
@@ -526,13 +526,13 @@ func (r *rules) unhealthy(n *node, g *groupTruth) bool {
 func (n *node) resourceMayBeUnhealthy(group string, def config.Resource) bool {
 	p := n.byKey[group+"/"+def.Name]
 	switch {
-	case p == nil || p.state != truthRunning:
+	case p == nil || p.state != stateRunning:
 		return true
-	case !n.adopts && !p.knownRunning:
+	case !n.quickRestart && !p.knownRunning:
 		return true
-	case n.adopts && n.w.now-p.changed < lookback:
+	case n.quickRestart && n.w.now-p.changedAt < lookback:
 		return true
-	case def.Address && n.w.recent(p.carrierBack, time.Second):
+	case def.Address && n.w.recent(p.carrierRestoredAt, time.Second):
 		return true // the move may have been decided just before
 	}
 	faults := n.faultsOf(p.key)
@@ -548,7 +548,7 @@ func (r *rules) quorumAtRisk(n *node) bool {
 	votes := w.voters()
 	up, away := 0, 0
 	for _, v := range votes {
-		online := v.upFor(lookback) || v.daemon != nil && v.adopts
+		online := v.upFor(lookback) || v.daemon != nil && v.quickRestart
 		// A node with a full disk answers its coordinator but cannot elect another.
 		cannotElect := v.disk.full && r.coordinatorLost(n, lookback)
 		if online && !cannotElect {
@@ -565,7 +565,7 @@ func (r *rules) quorumAtRisk(n *node) bool {
 		return false
 	}
 	// A daemon does not continue without a peer that it has never heard, or if it cannot store that decision.
-	return !w.alonePossible() || n.adopts || n.disk.full
+	return !w.mayContinueWithoutPeer() || n.quickRestart || n.disk.full
 }
 
 // coordinatorLost reports whether the latest coordinator of the node's lineage
@@ -576,17 +576,17 @@ func (r *rules) coordinatorLost(n *node, d time.Duration) bool {
 	return last != nil && !last.upFor(d)
 }
 
-// ends is called when an operation has ended, before its Result is delivered.
-func (r *rules) ends(o *operation) {
+// onOperationEnd is called when an operation has ended, before its Result is delivered.
+func (r *rules) onOperationEnd(o *operation) {
 	g := r.group(o.op.Group)
-	if o.op.Action == api.Start && o.outcome != api.Contested && g.place(o.op.Resource.Name) == 0 {
-		r.count(g)
+	if o.op.Action == api.Start && o.outcome != api.Contested && g.indexOf(o.op.Resource.Name) == 0 {
+		r.checkStartRate(g)
 	}
 	if o.outcome == api.Unable && o.op.Action == api.Stop && r.mayHaveRun(o) && !o.r.def.Address {
 		r.justifyFencing(g, o.n, true)
 	}
 	if o.op.Action == api.Monitor && o.outcome == api.Stopped {
-		r.foundStopped(o.r)
+		r.onFoundStopped(o.r)
 	}
 	if !o.failed() {
 		return
@@ -595,11 +595,11 @@ func (r *rules) ends(o *operation) {
 	g.failedAt[o.n.name] = r.w.now
 	r.justifyFencing(g, o.n, o.op.Action == api.Stop || o.outcome == api.Unfinished)
 	blocksGroup := o.op.Action == api.Stop && !o.cancelled || o.outcome == api.Unfinished
-	if blocksGroup && o.alive() {
+	if blocksGroup && o.daemonAlive() {
 		f := &failedStop{at: r.w.now}
-		g.stuck[o.n] = f
-		r.watch(g, o.n, f)
-		r.recount(g.name)
+		g.failedStops[o.n] = f
+		r.watchFailedStop(g, o.n, f)
+		r.checkSingleOwner(g.name)
 	}
 }
 
@@ -609,17 +609,17 @@ func (r *rules) mayHaveRun(o *operation) bool {
 		return true // its start is on record, and the daemon cannot see that it has died
 	}
 	// After maintenance or a restart, the daemon cannot know that the group's start never got that far.
-	return (r.everFrozen || o.n.adopts) && o.n.hasPartOf(o.op.Group)
+	return (r.everFrozen || o.n.quickRestart) && o.n.hasPartOf(o.op.Group)
 }
 
-// foundStopped notes a failure that a monitor shows only now.
-func (r *rules) foundStopped(p *resource) {
+// onFoundStopped notes a failure that a monitor shows only now.
+func (r *rules) onFoundStopped(p *resource) {
 	if p.unchecked && p.ran { // it has died while its program was missing
 		r.group(p.group).failedAt[p.n.name] = r.w.now
 	}
 	if p.falselyRunning {
 		p.falselyRunning = false
-		r.died(p) // that is how it looks when a status stops lying
+		r.onResourceDied(p) // that is how it looks when a status stops lying
 	}
 }
 
@@ -634,66 +634,66 @@ func (o *operation) failed() bool {
 	return o.outcome == api.Failed || o.outcome == api.Unfinished
 }
 
-// watch makes a failed stop count for I9 once it has had five quiet seconds to
+// watchFailedStop makes a failed stop count for I9 once it has had five quiet seconds to
 // get into the log. Without a coordinator it cannot, and then a later probe may
 // rightly find that nothing is left.
-func (r *rules) watch(g *groupTruth, n *node, f *failedStop) {
+func (r *rules) watchFailedStop(g *groupState, n *node, f *failedStop) {
 	quiet := 5*time.Second + r.w.timing.Deadtime
 	r.w.after(quiet, func() {
-		f.known = g.stuck[n] == f && r.quiet(quiet) && n.upFor(quiet) && r.w.quorateStatus() != nil
+		f.known = g.failedStops[n] == f && r.faultFreeFor(quiet) && n.upFor(quiet) && r.w.quorateStatus() != nil
 	})
 }
 
-// cleaned clears a group's failed stops and returns them, in case the order is
+// clearFailedStops clears a group's failed stops and returns them, in case the order is
 // refused. An unreachable node does not retry, so its stop stays failed.
-func (r *rules) cleaned(group string, at *node) (before map[*node]*failedStop) {
+func (r *rules) clearFailedStops(group string, at *node) (before map[*node]*failedStop) {
 	g := r.group(group)
-	before = g.stuck
-	g.stuck = map[*node]*failedStop{}
+	before = g.failedStops
+	g.failedStops = map[*node]*failedStop{}
 	for n := range before {
 		if n != at && !r.w.connected(at, n) {
-			g.stuck[n] = &failedStop{}
+			g.failedStops[n] = &failedStop{}
 		}
 	}
-	g.clean = r.w.now
-	r.recount(group)
+	g.cleanedAt = r.w.now
+	r.checkSingleOwner(group)
 	return before
 }
 
-// uncleaned restores the failed stops after a refused cleanup.
-func (r *rules) uncleaned(group string, before map[*node]*failedStop) {
+// restoreFailedStops restores the failed stops after a refused cleanup.
+func (r *rules) restoreFailedStops(group string, before map[*node]*failedStop) {
 	for n, f := range before {
 		left := n.hasPartOf(group) // it may have booted since
-		if g := r.group(group); g.stuck[n] == nil && left {
-			g.stuck[n] = f
+		if g := r.group(group); g.failedStops[n] == nil && left {
+			g.failedStops[n] = f
 		}
 	}
-	r.recount(group)
+	r.checkSingleOwner(group)
 }
 
-func (r *rules) died(p *resource) {
+func (r *rules) onResourceDied(p *resource) {
 	r.group(p.group).failedAt[p.n.name] = r.w.now
 	r.justifyFencing(r.group(p.group), p.n, false)
 }
 
 // ---- power and daemons
 
-func (r *rules) powerLost(n *node) {
-	for _, name := range r.names() {
-		delete(r.groups[name].stuck, n)
+func (r *rules) onPowerLost(n *node) {
+	for _, name := range r.groupNames() {
+		delete(r.groups[name].failedStops, n)
 		delete(r.groups[name].ran, n)
-		if left := &r.groups[name].left; left.on == n {
-			left.on = nil
+		if adoption := &r.groups[name].adoption; adoption.adopter == n {
+			adoption.adopter = nil
 		}
 	}
 	unreachable := func(other *node) bool { return other != n && !r.w.connected(n, other) }
-	n.unmet = n.falselyOffAt > 0 && slices.ContainsFunc(r.w.nodes, unreachable)
+	n.stillIsolated = n.falselyOffAt > 0 && slices.ContainsFunc(r.w.nodes, unreachable)
 	n.falselyOffAt = 0
 	delete(r.fencing.justified, n)
 	delete(r.fencing.ordered, n)
 }
 
-func (r *rules) names() []string {
+func (r *rules) groupNames() []string {
 	names := make([]string, 0, len(r.groups))
 	for name := range r.groups {
 		names = append(names, name)
@@ -702,23 +702,23 @@ func (r *rules) names() []string {
 	return names
 }
 
-func (r *rules) daemonStarted(n *node) { n.recountAll() }
+func (r *rules) onDaemonStarted(n *node) { n.checkOwners() }
 
-func (r *rules) daemonEnded(n *node) { n.recountAll() }
+func (r *rules) onDaemonEnded(n *node) { n.checkOwners() }
 
-// before is called for each event before a core gets it.
-func (r *rules) before(n *node, ev protocol.Event) {
+// beforeStep is called for each event before a core gets it.
+func (r *rules) beforeStep(n *node, ev protocol.Event) {
 	if _, ok := ev.(protocol.Leave); ok {
 		n.daemon.leaving = true
-		n.askedToLeave = r.w.now
+		n.leaveRequestedAt = r.w.now
 	}
 }
 
-// exits checks that a leaving daemon has stopped everything, except groups with
+// checkExit checks that a leaving daemon has stopped everything, except groups with
 // a failed stop. Such a resource may be dead: without its program it cannot be
 // checked.
-func (r *rules) exits(n *node, reason string) {
-	if !n.daemon.leaving && n.wanted() && !n.mayBeReplaced() {
+func (r *rules) checkExit(n *node, reason string) {
+	if !n.daemon.leaving && n.inNewestFile() && !n.mayBeReplaced() {
 		r.w.violate("contract", "%s exits without a request to leave: %s", n.name, reason)
 		return
 	}
@@ -728,7 +728,7 @@ func (r *rules) exits(n *node, reason string) {
 		if !p.present() || p.foreign || n.unawareOfAdoption(g) {
 			continue
 		}
-		stopFailed := g.stuck[n] != nil || held || p.stuck != nil
+		stopFailed := g.failedStops[n] != nil || held || p.stuck != nil
 		if !stopFailed && !r.everFrozen {
 			r.w.violate("contract", "%s exits while %s runs there", n.name, p.key)
 		}

@@ -20,22 +20,22 @@ type writeRules struct {
 	ackedAt      time.Duration // when that last grew
 	lost         uint64        // how many acknowledged writes promotions have cost
 
-	promotions int
-	primary    *server        // the one that was promoted last
-	order      promotionOrder // of its promotion
-	identity   string         // of its database
-	began      history        // its history when it was promoted
-	demotedAt  time.Duration  // when it was stopped on purpose, in good health; zero: it was not
-	excused    int            // the newest promotion that was allowed to lose writes
+	promotions     int
+	primary        *server        // the one that was promoted last
+	order          promotionOrder // of its promotion
+	identity       string         // of its database
+	initialHistory history        // its history when it was promoted
+	demotedAt      time.Duration  // when it was stopped on purpose, in good health; zero: it was not
+	excused        int            // the newest promotion that was allowed to lose writes
 
 	dropped bool // it has been out of the file, and the log may have forgotten it
 }
 
-func (r *writeRules) demoted(s *server) {
+func (r *writeRules) recordDemotion(s *server) {
 	w := s.db.w
 	at, failed := w.rules.group(s.db.group).failedAt[s.n.name]
 	failedRecently := failed && w.now-at <= lookback
-	if s == r.primary && s.works() && !failedRecently {
+	if s == r.primary && s.responsive() && !failedRecently {
 		r.demotedAt = w.now
 	}
 }
@@ -46,8 +46,8 @@ func (db *database) checkPromoted(s *server, foreign bool) {
 	r := &db.writes
 	r.promotions++
 	s.promotion = r.promotions
-	s.overtaken = !foreign && s.agent.start.overtakenBy(r.order)
-	if s.overtaken {
+	s.superseded = !foreign && s.agent.start.supersededBy(r.order)
+	if s.superseded {
 		return // harmless, as long as it acknowledges nothing
 	}
 	r.identity = s.identity
@@ -55,45 +55,45 @@ func (db *database) checkPromoted(s *server, foreign bool) {
 		return
 	}
 	r.order = s.agent.start
-	has := s.history.shared(r.acknowledged)
-	lacks := r.acknowledged.position() - has
+	has := s.history.commonPrefix(r.acknowledged)
+	missing := r.acknowledged.position() - has
 	switch {
-	case db.mayLose(s):
+	case db.lossAccepted(s):
 		r.excused = r.promotions
 	case has < r.promised:
 		w.violate("I26", "%s promotes its server of %s, which lacks %d acknowledged writes", s.n.name, db.group, r.promised-has)
-	case lacks > 0 && db.planned():
-		w.violate("I26", "%s loses %d acknowledged writes in a planned move from %s to %s", db.group, lacks, r.primary.n.name, s.n.name)
+	case missing > 0 && db.isSwitchover():
+		w.violate("I26", "%s loses %d acknowledged writes in a planned move from %s to %s", db.group, missing, r.primary.n.name, s.n.name)
 	}
-	if lacks > 0 {
-		w.tracef("%s loses %d acknowledged writes", db.group, lacks)
+	if missing > 0 {
+		w.tracef("%s loses %d acknowledged writes", db.group, missing)
 	}
-	r.acknowledged.take(r.acknowledged, has)
-	r.lost += lacks
+	r.acknowledged.setPrefix(r.acknowledged, has)
+	r.lost += missing
 	r.promised = min(r.promised, has)
 	r.primary = s
-	r.began = slices.Clone(s.history)
+	r.initialHistory = slices.Clone(s.history)
 	r.demotedAt = 0
 }
 
-// overtakenBy reports whether another start has the later grant.
-func (o promotionOrder) overtakenBy(other promotionOrder) bool {
+// supersededBy reports whether another start has the later grant.
+func (o promotionOrder) supersededBy(other promotionOrder) bool {
 	return o.lineage == other.lineage && o.grant < other.grant
 }
 
-// planned reports whether the last primary was stopped in good health, and has been reachable ever since.
-func (db *database) planned() bool {
+// isSwitchover reports whether the last primary was stopped in good health, and has been reachable ever since.
+func (db *database) isSwitchover() bool {
 	w := db.w
 	r := &db.writes
-	if r.demotedAt <= 0 || !r.primary.works() || r.primary.history.lacks(r.acknowledged) != 0 {
+	if r.demotedAt <= 0 || !r.primary.responsive() || r.primary.history.countMissing(r.acknowledged) != 0 {
 		return false
 	}
 	since := w.now - r.demotedAt + w.rules.graceWithDrift()
-	return r.primary.n.upFor(since) && w.rules.quiet(since)
+	return r.primary.n.upFor(since) && w.rules.faultFreeFor(since)
 }
 
-// mayLose reports whether an operator has accepted that a promotion of this server loses writes.
-func (db *database) mayLose(s *server) bool {
+// lossAccepted reports whether an operator has accepted that a promotion of this server loses writes.
+func (db *database) lossAccepted(s *server) bool {
 	w := db.w
 	forced := slices.ContainsFunc(w.ops.orders, func(o *issuedOrder) bool {
 		forcedMove := o.order.Verb == api.OrderMove && o.order.Force
@@ -108,32 +108,32 @@ func (db *database) unprotected() bool {
 	if db.writes.dropped {
 		return true
 	}
-	return w.rules.group(db.group).splitBrain || w.ops.apart || w.file.BootAlone != config.BootWait
+	return w.rules.group(db.group).splitBrain || w.ops.causedSplit || w.file.BootAlone != config.BootWait
 }
 
 // checkAcknowledged is called when a primary has acknowledged more writes.
 func (db *database) checkAcknowledged(s *server) {
 	w := db.w
 	r := &db.writes
-	isCurrent := s == r.primary && !s.overtaken
+	isCurrent := s == r.primary && !s.superseded
 	switch {
-	case s.resource().foreign, s.overtaken && r.excused > 0:
+	case s.resource().foreign, s.superseded && r.excused > 0:
 	case r.primary == nil || isCurrent || db.adopted(s):
 		r.primary = s
 		r.ackedAt = w.now
-		r.acknowledged.take(s.history, s.confirmed)
+		r.acknowledged.setPrefix(s.history, s.confirmed)
 		if s.mode != config.Asynchronous {
 			r.promised = s.confirmed
 		}
 	case s.promotion < r.excused || db.unprotected():
-	case s.history.shared(r.began) < s.confirmed:
+	case s.history.commonPrefix(r.initialHistory) < s.confirmed:
 		w.violate("I26", "%s acknowledges a write to %s after %s has been promoted", s.n.name, db.group, r.primary.n.name)
 	}
 }
 
 // adopted reports whether a primary has come from another manager, and none has been promoted since.
 func (db *database) adopted(s *server) bool {
-	return s.promotion == db.writes.promotions && !s.overtaken
+	return s.promotion == db.writes.promotions && !s.superseded
 }
 
 // electable reports whether the log and the servers that are present prove that a node has every acknowledged write.
@@ -143,7 +143,7 @@ func (w *World) electable(gs *api.GroupStatus, n *node) bool {
 	if db == nil || st == nil {
 		return true
 	}
-	s := db.on(n)
+	s := db.serverOn(n)
 	if gs.Owner == n.name && s.promotion > 0 {
 		return true
 	}
@@ -153,7 +153,7 @@ func (w *World) electable(gs *api.GroupStatus, n *node) bool {
 	outdated := func(r api.Reason) bool { return r.Node == n.name && r.Code == placement.ReasonOlder }
 	inSync := func(o api.DatabaseServer) bool { return o.InSync && o.Node == n.name }
 	switch {
-	case !s.tellsPosition() || otherDatabase:
+	case !s.reportsPosition() || otherDatabase:
 		return false
 	case w.logMayBeLost() && slices.ContainsFunc(gs.Why, outdated):
 		return false
@@ -161,7 +161,7 @@ func (w *World) electable(gs *api.GroupStatus, n *node) bool {
 		return st.Primary != "" || !db.hasNewerCopy(s)
 	case st.Primary == "" || !slices.ContainsFunc(st.Servers, inSync):
 		return false
-	case primary != nil && s.hasAllOf(db.on(primary)):
+	case primary != nil && s.hasAllOf(db.serverOn(primary)):
 		return true
 	}
 	return db.replicasDecide(st, s)
@@ -170,47 +170,47 @@ func (w *World) electable(gs *api.GroupStatus, n *node) bool {
 // hasNewerCopy reports whether another server has more of the same database. Another manager may have written to it.
 func (db *database) hasNewerCopy(s *server) bool {
 	return slices.ContainsFunc(db.w.nodes, func(n *node) bool {
-		o := db.on(n)
+		o := db.serverOn(n)
 		return o.hasAllOf(s) && !s.hasAllOf(o)
 	})
 }
 
 // logMayBeLost reports whether a store is gone that may have had a newer record of a database. Only an operator can know.
 func (w *World) logMayBeLost() bool {
-	return w.ops.recovered > 0 || slices.ContainsFunc(w.nodes, func(n *node) bool { return n.disk.lost > 0 || n.disk.obsolete })
+	return w.ops.recovered > 0 || slices.ContainsFunc(w.nodes, func(n *node) bool { return n.disk.lostAt > 0 || n.disk.obsolete })
 }
 
 // replicasDecide reports whether a server is behind none of the replicas that the log counts on, and that is enough.
 func (db *database) replicasDecide(st *api.DatabaseStatus, s *server) bool {
 	primary := db.w.byName[st.Primary]
-	if primary != nil && db.on(primary).tellsPosition() && st.Replication == config.Asynchronous {
+	if primary != nil && db.serverOn(primary).reportsPosition() && st.Replication == config.Asynchronous {
 		return false
 	}
-	return !slices.ContainsFunc(st.Servers, func(o api.DatabaseServer) bool { return o.InSync && !s.hasAllOf(db.on(db.w.byName[o.Node])) })
+	return !slices.ContainsFunc(st.Servers, func(o api.DatabaseServer) bool { return o.InSync && !s.hasAllOf(db.serverOn(db.w.byName[o.Node])) })
 }
 
-func (s *server) tellsPosition() bool {
-	return s.n.powered && s.n.wanted() && !s.damaged && !s.incomplete
+func (s *server) reportsPosition() bool {
+	return s.n.powered && s.n.inNewestFile() && !s.damaged && !s.incomplete
 }
 
 func (s *server) hasAllOf(o *server) bool {
-	return o.tellsPosition() && o.identity == s.identity && s.history.position() >= o.history.position()
+	return o.reportsPosition() && o.identity == s.identity && s.history.position() >= o.history.position()
 }
 
-// checkWhole checks a database that runs at rest: it acknowledges writes, and each other server is a replica, or names a remedy.
-func (w *World) checkWhole(first *api.Status, gs *api.GroupStatus) *Violation {
+// checkDatabase checks a database that runs at rest: it acknowledges writes, and each other server is a replica, or names a remedy.
+func (w *World) checkDatabase(status *api.Status, gs *api.GroupStatus) *Violation {
 	db := w.databases[gs.Name]
 	if db == nil || gs.Database == nil {
 		return nil
 	}
-	primary := db.on(w.byName[gs.Owner])
+	primary := db.serverOn(w.byName[gs.Owner])
 	replicas, inSync := 0, 0
 	for _, shown := range gs.Database.Servers {
-		s := db.on(w.byName[shown.Node])
+		s := db.serverOn(w.byName[shown.Node])
 		switch {
 		case s == primary || !s.n.powered || shown.Remedy != "":
 		case primary.streamTo(s) == nil || !shown.Connected:
-			return w.notWhole("the server of %s on %s is no replica of %s, and %s names no remedy", gs.Name, s.n.name, gs.Owner, first.Node)
+			return w.databaseViolation("the server of %s on %s is no replica of %s, and %s names no remedy", gs.Name, s.n.name, gs.Owner, status.Node)
 		case shown.InSync:
 			inSync++
 			fallthrough
@@ -222,27 +222,27 @@ func (w *World) checkWhole(first *api.Status, gs *api.GroupStatus) *Violation {
 	writable := replicas > 0 || primary.mode != config.Strict
 	switch {
 	case replicas > 0 && inSync == 0:
-		return w.notWhole("%s has %d replicas, and none is in sync", gs.Name, replicas)
+		return w.databaseViolation("%s has %d replicas, and none is in sync", gs.Name, replicas)
 	case w.now-db.writes.ackedAt > 3*time.Second && !db.unprotected() && writable:
-		return w.notWhole("%s acknowledges no writes on %s, and waits for %v", gs.Name, gs.Owner, primary.waitFor)
+		return w.databaseViolation("%s acknowledges no writes on %s, and waits for %v", gs.Name, gs.Owner, primary.waitFor)
 	}
 	return nil
 }
 
-func (w *World) notWhole(format string, args ...any) *Violation {
-	v := w.notAtRest(format, args...)
+func (w *World) databaseViolation(format string, args ...any) *Violation {
+	v := w.notSettled(format, args...)
 	v.Rule = "I26"
 	return v
 }
 
-// mendDatabases has an operator run the remedies that the status names.
-func (w *World) mendDatabases() {
+// repairDatabases has an operator run the remedies that the status names.
+func (w *World) repairDatabases() {
 	for _, group := range slices.Sorted(maps.Keys(w.databases)) {
 		for _, s := range w.databases[group].servers {
 			if s.agent.reported.Remedy == "" || w.violation != nil {
 				continue
 			}
-			if err := s.copyAnew(); err == nil {
+			if err := s.reinitialize(); err == nil {
 				w.Run(3 * time.Second)
 			}
 		}

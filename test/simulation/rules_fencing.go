@@ -12,19 +12,19 @@ import (
 
 // fenceRules is the state of the fencing rules.
 type fenceRules struct {
-	ordered   map[*node]bool        // an operator has ordered it fenced; until it is off
-	justified map[*node]bool        // a failure in this boot justifies fencing it
-	killed    map[*node]*fencedNode // by the latest successful fencing
-	altered   bool                  // an operator has changed the nodes, quorum, watchdog or fencing
+	ordered       map[*node]bool        // an operator has ordered it fenced; until it is off
+	justified     map[*node]bool        // a failure in this boot justifies fencing it
+	fenced        map[*node]*fencedNode // by the latest successful fencing
+	configChanged bool                  // an operator has changed the nodes, quorum, watchdog or fencing
 }
 
 // fenceExpected reports whether an order or a failure justifies fencing the node.
 func (r *rules) fenceExpected(n *node) bool { return r.fencing.ordered[n] || r.fencing.justified[n] }
 
 type fencedNode struct {
-	by    *fenceOp
-	at    time.Duration
-	sound bool
+	by      *fenceOp
+	at      time.Duration
+	regular bool
 }
 
 // checkFence checks a Fence before it is carried out (I12).
@@ -49,15 +49,15 @@ func (r *rules) checkFence(op *fenceOp) {
 			return
 		}
 	}
-	op.irregular = op.irregular || op.outOfTurn()
+	op.irregular = op.irregular || op.delayCountsFromStart()
 	n.fencing = op
-	calm := 3*w.timing.Deadtime + 5*time.Second
+	window := 3*w.timing.Deadtime + 5*time.Second
 	if r.neverRan(op) {
 		w.violate("I12", "%s fences %s for a group that has not run there in this boot: %s", n.name, e.Target, e.Reason)
 		return
 	}
-	bothHealthy := op.target.awake() && r.steady(op.target, calm) && r.steady(n, calm)
-	if bothHealthy && r.quiet(calm) && !r.fenceExpected(op.target) {
+	bothHealthy := op.target.responsive() && r.steady(op.target, window) && r.steady(n, window)
+	if bothHealthy && r.faultFreeFor(window) && !r.fenceExpected(op.target) {
 		w.violate("I12", "%s fences %s, which answers and has had no failure: %s", n.name, e.Target, e.Reason)
 		return
 	}
@@ -69,7 +69,7 @@ func (r *rules) checkFence(op *fenceOp) {
 func (r *rules) neverRan(op *fenceOp) bool {
 	name := op.effect.Group
 	g, n := r.groups[name], op.target
-	if g == nil || g.stuck[n] == nil || g.ran[n] || n.hasPartOf(name) {
+	if g == nil || g.failedStops[n] == nil || g.ran[n] || n.hasPartOf(name) {
 		return false
 	}
 	return slices.ContainsFunc(op.by.daemon.status().Nodes, func(ns api.NodeStatus) bool { return ns.Boot == n.bootID() })
@@ -81,18 +81,18 @@ func (r *rules) checkFenceQuorum(op *fenceOp) {
 	w := r.w
 	e := &op.effect
 	voters := w.voters()
-	votes := n.votes()
+	votes := n.knownVoters()
 	op.race = len(voters) == 2 || len(votes) == 2
 	if len(votes) > 0 {
 		voters = slices.DeleteFunc(voters, func(v *node) bool { return !slices.Contains(votes, v.name) })
 	}
-	if len(voters) < 3 || r.fencing.altered || w.now-r.disturbedAt < 2*r.graceWithDrift() {
+	if len(voters) < 3 || r.fencing.configChanged || w.now-r.disturbedAt < 2*r.graceWithDrift() {
 		return
 	}
 	reached := 0
 	for _, v := range voters {
-		justLeft := v.daemon == nil && w.recent(v.ended, 2*r.graceWithDrift())
-		reachable := v.awake() && w.connected(n, v)
+		justLeft := v.daemon == nil && w.recent(v.endedAt, 2*r.graceWithDrift())
+		reachable := v.responsive() && w.connected(n, v)
 		if v == n || justLeft || reachable {
 			reached++
 		}
@@ -102,16 +102,16 @@ func (r *rules) checkFenceQuorum(op *fenceOp) {
 	}
 }
 
-// outOfTurn reports whether the delay has counted from the daemon's own start, not from a silence that both nodes have
+// delayCountsFromStart reports whether the delay has counted from the daemon's own start, not from a silence that both nodes have
 // noticed: after a boot alone, or because the previous daemon died while it fenced.
-func (op *fenceOp) outOfTurn() bool {
+func (op *fenceOp) delayCountsFromStart() bool {
 	n := op.by
 	w := op.w
 	if w.file.BootAlone == config.BootFence && !n.upFor(w.timing.Initdead+3*w.file.FenceDelay) {
 		return true
 	}
 	last := n.fencing
-	predecessorFenced := last != nil && last.boot == op.boot && last.life != op.life
+	predecessorFenced := last != nil && last.boot == op.boot && last.generation != op.generation
 	return predecessorFenced && !n.upFor(w.timing.Deadtime+4*w.file.FenceDelay)
 }
 
@@ -120,28 +120,28 @@ func (r *rules) steady(n *node, d time.Duration) bool {
 	return n.upFor(d) && r.w.now-n.resumedAt > d
 }
 
-// fencedOff checks I13 just before fencing cuts a node's power.
-func (r *rules) fencedOff(s *fenceOp, sound bool) {
+// checkFenceRace checks I13 just before fencing cuts a node's power.
+func (r *rules) checkFenceRace(op *fenceOp, regular bool) {
 	w := r.w
-	sound = sound && !s.irregular && !r.fenceExpected(s.target)
-	k := r.fencing.killed[s.by]
-	r.fencing.killed[s.target] = &fencedNode{s, w.now, sound}
-	if k == nil || !sound || !k.sound {
+	regular = regular && !op.irregular && !r.fenceExpected(op.target)
+	previous := r.fencing.fenced[op.by]
+	r.fencing.fenced[op.target] = &fencedNode{op, w.now, regular}
+	if previous == nil || !regular || !previous.regular {
 		return
 	}
-	mutual := k.by.by == s.target && k.at >= s.ordered
-	withinDelay := max(w.now-s.ordered, w.now-k.by.ordered) <= w.file.FenceDelay-w.file.Deadtime
-	race := s.race && k.by.race && w.file.TwoNode == config.TwoNodeFence
+	mutual := previous.by.by == op.target && previous.at >= op.orderedAt
+	withinDelay := max(w.now-op.orderedAt, w.now-previous.by.orderedAt) <= w.file.FenceDelay-w.file.Deadtime
+	race := op.race && previous.by.race && w.file.TwoNode == config.TwoNodeFence
 	if !mutual || !withinDelay || !race {
 		return
 	}
 	// Both nodes lost the same fence race.
-	w.violate("I13", "%s and %s have fenced each other: ordered %s and %s ago", s.by.name, s.target.name, w.now-s.ordered, w.now-k.by.ordered)
+	w.violate("I13", "%s and %s have fenced each other: ordered %s and %s ago", op.by.name, op.target.name, w.now-op.orderedAt, w.now-previous.by.orderedAt)
 }
 
 // justifyFencing records a failure that may justify fencing the node. For a changed
 // group any failure does, since another definition may be in force.
-func (r *rules) justifyFencing(g *groupTruth, n *node, stop bool) {
+func (r *rules) justifyFencing(g *groupState, n *node, stop bool) {
 	if !g.ran[n] && !n.hasPartOf(g.name) {
 		return // no node is fenced for a group that never ran there
 	}
@@ -155,49 +155,49 @@ func (r *rules) justifyFencing(g *groupTruth, n *node, stop bool) {
 // daemon was running, and nothing depended on it or its stop time was not over.
 func (r *rules) checkReset(n *node) {
 	w := r.w
-	while := n.watchdog.timeout + 3*time.Second + 2*w.timing.Keepalive
-	if !n.awake() || !r.steady(n, while) || r.fenceExpected(n) || n.falselyOffAt > 0 {
+	window := n.watchdog.timeout + 3*time.Second + 2*w.timing.Keepalive
+	if !n.responsive() || !r.steady(n, window) || r.fenceExpected(n) || n.falselyOffAt > 0 {
 		return
 	}
-	if n.leaseValid() && w.now-n.lapsed > while && n.upFor(while+r.graceWithDrift()) {
+	if n.leaseValid() && w.now-n.leaseExpiredAt > window && n.upFor(window+r.graceWithDrift()) {
 		w.violate("I14", "%s is reset by its watchdog, though its daemon was running and its lease was valid", n.name)
 		return
 	}
 	fedUntil := n.nodeLease.Add(w.file.Watchdog.EffectiveStopTime())
 	withinStopTime := !n.leaseValid() && !n.clocks().Reached(fedUntil)
-	if n.daemon.hasStarted && !r.fencing.altered && withinStopTime {
+	if n.daemon.hasStarted && !r.fencing.configChanged && withinStopTime {
 		w.violate("I14", "%s is reset by its watchdog before its stop time is over", n.name)
 		return
 	}
 	for _, p := range n.resources {
-		if r.group(p.group).stuck[n] != nil {
+		if r.group(p.group).failedStops[n] != nil {
 			return // the daemon cannot know that it is gone, and the other nodes count on the reset
 		}
-		if r.survivesLapse(n, r.group(p.group)) && p.stuck == nil && p.op == nil {
+		if r.survivesLeaseExpiry(n, r.group(p.group)) && p.stuck == nil && p.op == nil {
 			continue
 		}
-		if p.present() || w.now-p.changed < while {
+		if p.present() || w.now-p.changedAt < window {
 			return
 		}
 	}
 	w.violate("I14", "%s is reset by its watchdog, though its daemon was running and no resource had to stop", n.name)
 }
 
-// guardedBy checks that storage does not start without a required watchdog
+// checkWatchdogArmed checks that storage does not start without a required watchdog
 // (I14).
-func (r *rules) guardedBy(n *node, g *groupTruth) {
+func (r *rules) checkWatchdogArmed(n *node, g *groupState) {
 	w := r.w
-	if g.version != 1 || n.watchdog.open && n.daemon.feeds {
+	if g.version != 1 || n.watchdog.open && n.daemon.feedsWatchdog {
 		return
 	}
 	exclusive := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Exclusive })
-	if exclusive && n.inForce().Watchdog.Mode == config.WatchdogRequired {
+	if exclusive && n.activeConfig().Watchdog.Mode == config.WatchdogRequired {
 		w.violate("I14", "%s starts %s, which has storage, without a watchdog", n.name, g.name)
 	}
 }
 
-// survivesLapse reports whether the group keeps running when the node is cut off.
-func (r *rules) survivesLapse(n *node, g *groupTruth) bool {
+// survivesLeaseExpiry reports whether the group keeps running when the node is cut off.
+func (r *rules) survivesLeaseExpiry(n *node, g *groupState) bool {
 	f := &r.w.file
 	if r.frozenAt(n, g) != nil {
 		return true
@@ -208,7 +208,7 @@ func (r *rules) survivesLapse(n *node, g *groupTruth) bool {
 		}
 	}
 	switch {
-	case f.NoQuorum == config.QuorumStop || r.fencing.altered || g.version != 1:
+	case f.NoQuorum == config.QuorumStop || r.fencing.configChanged || g.version != 1:
 		return false
 	case g.def.Requires == config.RequiresFencing, f.TwoNode == config.TwoNodeFence && len(f.Voters()) == 2:
 		return true
@@ -220,23 +220,23 @@ func (r *rules) survivesLapse(n *node, g *groupTruth) bool {
 
 // freeze is an acknowledged maintenance or unmanage order.
 type freeze struct {
-	group   string // empty: of every group
-	node    string // empty: on every node
-	at      time.Duration
-	index   uint64
-	lineage string
-	owners  map[string]string // of the groups, then
-	unsure  bool              // the reply warned that an owner may not have received it
+	group       string // empty: of every group
+	node        string // empty: on every node
+	at          time.Duration
+	index       uint64
+	lineage     string
+	owners      map[string]string // of the groups, then
+	unconfirmed bool              // the reply warned that an owner may not have received it
 }
 
-func (f *freeze) covers(g *groupTruth, n *node) bool {
+func (f *freeze) covers(g *groupState, n *node) bool {
 	coversGroup := f.group == "" || f.group == g.name
 	coversNode := f.node == "" || f.node == n.name
 	return coversGroup && coversNode
 }
 
 // pins reports whether the order keeps the group on n, which owned it when maintenance began.
-func (f *freeze) pins(g *groupTruth, n *node) bool {
+func (f *freeze) pins(g *groupState, n *node) bool {
 	return f.covers(g, n) && f.owners[g.name] == n.name
 }
 
@@ -245,8 +245,8 @@ func (f *freeze) appliedBy(n *node) bool {
 	return n.daemon != nil && n.daemon.status().Index >= f.index
 }
 
-// frozenByItself reports whether the node shows maintenance of any kind.
-func (n *node) frozenByItself() bool {
+// showsMaintenance reports whether the node shows maintenance of any kind.
+func (n *node) showsMaintenance() bool {
 	if n.daemon == nil {
 		return false
 	}
@@ -261,23 +261,23 @@ func (n *node) owns(group string) bool {
 	return owner == n.name
 }
 
-// froze records an acknowledged maintenance order.
-func (r *rules) froze(n *node, g *issuedOrder) {
-	o := &g.order
+// recordFreeze records an acknowledged maintenance order.
+func (r *rules) recordFreeze(n *node, issued *issuedOrder) {
+	o := &issued.order
 	f := &freeze{
-		group:   o.Group,
-		node:    o.Node,
-		at:      r.w.now,
-		index:   g.result.Index,
-		lineage: n.lineage(),
-		unsure:  g.result.NotPermanent,
+		group:       o.Group,
+		node:        o.Node,
+		at:          r.w.now,
+		index:       issued.result.Index,
+		lineage:     n.lineage(),
+		unconfirmed: issued.result.NotPermanent,
 	}
 	for _, other := range r.w.ops.orders {
 		if other.order.Verb != api.OrderReady && other.order.Verb != api.OrderManage {
 			continue
 		}
-		concurrent := !other.answered || other.at+other.took >= g.at
-		mayCommitLate := other.result.Code != api.CodeOK && other.at+time.Minute > g.at
+		concurrent := !other.answered || other.at+other.took >= issued.at
+		mayCommitLate := other.result.Code != api.CodeOK && other.at+time.Minute > issued.at
 		if concurrent || mayCommitLate {
 			return // the order of the two is unknown
 		}
@@ -289,26 +289,26 @@ func (r *rules) froze(n *node, g *issuedOrder) {
 	r.frozen = append(r.frozen, f)
 }
 
-// thawedBy is called when an order that ends maintenance is given.
-func (r *rules) thawedBy(o *api.Order) {
+// endFreeze is called when an order that ends maintenance is given.
+func (r *rules) endFreeze(o *api.Order) {
 	r.frozen = slices.DeleteFunc(r.frozen, func(f *freeze) bool { return f.group == o.Group && f.node == o.Node })
 }
 
-// leftover reports whether the operation stops the remains of a group that had
+// stopsLeftover reports whether the operation stops the remains of a group that had
 // another owner when maintenance began. A machine that was suspended does that
 // when it resumes, and it does not violate the order.
-func (f *freeze) leftover(o *operation, g *groupTruth) bool {
+func (f *freeze) stopsLeftover(o *operation, g *groupState) bool {
 	owner := f.owners[g.name]
 	ownedElsewhere := owner != "" && owner != o.n.name
 	if o.op.Action != api.Stop || f.node != "" || !ownedElsewhere {
 		return false
 	}
-	return o.n.lapsedWithin(g.def.StopBudget() + 2*time.Second)
+	return o.n.leaseExpiredWithin(g.def.StopBudget() + 2*time.Second)
 }
 
 // frozenAt returns the maintenance order that covers the group on the node, if
 // the node has received it.
-func (r *rules) frozenAt(n *node, g *groupTruth) *freeze {
+func (r *rules) frozenAt(n *node, g *groupState) *freeze {
 	for _, f := range r.frozen {
 		if f.covers(g, n) && g.version == 1 && f.lineage == n.lineage() && f.appliedBy(n) {
 			return f
@@ -325,7 +325,7 @@ func (r *rules) checkFrozen(o *operation) {
 	if len(r.frozen) == 0 || n.daemon.leaving {
 		return
 	}
-	if f := r.frozenAt(n, g); f != nil && o.at-f.at > 50*time.Millisecond && !f.leftover(o, g) {
+	if f := r.frozenAt(n, g); f != nil && o.at-f.at > 50*time.Millisecond && !f.stopsLeftover(o, g) {
 		w.violate("I11", "%s begins %s of %s/%s, which has been in maintenance for %s", n.name, o.op.Action, g.name, o.op.Resource.Name, w.now-f.at)
 		return
 	}
@@ -360,8 +360,8 @@ func (r *rules) checkAddressExpiry(p *resource) {
 		}
 	}
 	for _, f := range r.frozen {
-		protected := f.pins(g, n) && p.changed < f.at && f.lineage == n.lineage()
-		if protected && (!f.unsure || f.appliedBy(n)) {
+		protected := f.pins(g, n) && p.changedAt < f.at && f.lineage == n.lineage()
+		if protected && (!f.unconfirmed || f.appliedBy(n)) {
 			r.w.violate("I11", "the kernel of %s removes %s, which has been in maintenance for %s", n.name, p.key, r.w.now-f.at)
 			return
 		}

@@ -12,8 +12,8 @@ import (
 
 // I4 to I6: the log and its coordinator.
 
-// applied compares what is committed on a disk with what is committed elsewhere.
-func (r *rules) applied(n *node, s *protocol.Store) {
+// checkCommitted compares what is committed on a disk with what is committed elsewhere.
+func (r *rules) checkCommitted(n *node, s *protocol.Store) {
 	st := &n.disk.stored
 	c := r.checked[n]
 	if c == nil || c.lineage != st.Identity.Lineage || s.Reset {
@@ -55,8 +55,8 @@ func (r *rules) applied(n *node, s *protocol.Store) {
 	c.upto = commit
 }
 
-// stored reports whether some disk has the entry of an order. It may then be carried out, whatever the answer was.
-func (w *World) stored(order string) bool {
+// isOrderStored reports whether some disk has the entry of an order. It may then be carried out, whatever the answer was.
+func (w *World) isOrderStored(order string) bool {
 	for _, n := range w.nodes {
 		for _, e := range n.disk.stored.Entries {
 			if bytes.Contains(e.Data, []byte(`"`+order+`"`)) {
@@ -67,16 +67,16 @@ func (w *World) stored(order string) bool {
 	return false
 }
 
-// forget allows all entries after last to be lost.
-func (r *rules) forget(lineage string, last uint64) {
+// allowLossAfter allows all entries after last to be lost.
+func (r *rules) allowLossAfter(lineage string, last uint64) {
 	for index := range r.log[lineage] {
 		if index > last {
 			delete(r.log[lineage], index)
 		}
 	}
 	r.acked[lineage] = min(r.acked[lineage], last)
-	for _, g := range r.w.ops.orders {
-		g.forgotten = g.forgotten || g.result.Index > last
+	for _, issued := range r.w.ops.orders {
+		issued.forgotten = issued.forgotten || issued.result.Index > last
 	}
 }
 
@@ -91,8 +91,8 @@ func sameEntry(a, b []byte) bool {
 	return x.GetTerm() == y.GetTerm() && x.GetType() == y.GetType() && bytes.Equal(x.GetData(), y.GetData())
 }
 
-// sends checks the sender of an outgoing message, and I5 if it is an echo.
-func (r *rules) sends(n *node, e *protocol.Send) {
+// checkSend checks the sender of an outgoing message, and I5 if it is an echo.
+func (r *rules) checkSend(n *node, e *protocol.Send) {
 	m := &e.Message
 	if m.From != n.nodeName() || m.Boot != n.bootID() || m.Start != n.daemon.start {
 		r.w.violate("contract", "%s sends a message as %s, boot %s, start %s", n.name, m.From, m.Boot, m.Start)
@@ -118,14 +118,14 @@ func (r *rules) sends(n *node, e *protocol.Send) {
 	if term > newest {
 		r.echoed[m.Lineage] = term
 		r.echoedBy[m.Lineage] = n.name
-		r.elected(n, m.Lineage)
+		r.checkNewCoordinator(n, m.Lineage)
 	}
 }
 
-// elected checks that a new coordinator has all acknowledged orders (I6).
-func (r *rules) elected(n *node, lineage string) {
+// checkNewCoordinator checks that a new coordinator has all acknowledged orders (I6).
+func (r *rules) checkNewCoordinator(n *node, lineage string) {
 	if r.w.opts.Trace != nil {
-		n.changed()
+		n.traceCoordinator()
 	}
 	if acked := r.acked[lineage]; acked > 0 {
 		// It may have switched to another lineage in the same step.

@@ -56,7 +56,7 @@ func (s *Script) Play(w *World) {
 
 // perform executes a command and treats a panic as a violation.
 func (w *World) perform(line string) {
-	defer w.catch()
+	defer w.recoverPanic()
 	w.tracef("> %s", line)
 	_ = w.Do(line)
 }

@@ -26,33 +26,33 @@ func (w *World) endFaults() {
 	w.net.mtu = 0
 	w.net.replays.probability = 0
 	for _, n := range w.nodes {
-		n.disk.slow = 0
+		n.disk.extraLatency = 0
 		n.freeSpace()
 		n.wakeup()
 		n.resume()
 		n.repair()
 		for _, db := range w.databases {
-			db.on(n).serverFaults = serverFaults{}
+			db.serverOn(n).serverFaults = serverFaults{}
 		}
-		n.pingChanged(true)
+		n.setPingReachable(true)
 		for _, check := range w.file.Checks {
 			n.setFailing(check.Name, false)
 		}
-		if n.watchdog.none && !n.powered {
-			n.watchdog.none = false
+		if n.watchdog.missing && !n.powered {
+			n.watchdog.missing = false
 		}
 	}
 	for _, n := range w.nodes {
 		switch {
 		case w.violation != nil:
 			return
-		case !n.powered && (n.boots > 0 || n.wanted()):
+		case !n.powered && (n.boots > 0 || n.inNewestFile()):
 			_ = n.powerOn()
-		case n.powered && n.daemon == nil && n.listed():
+		case n.powered && n.daemon == nil && n.isMember():
 			_ = n.startDaemon()
 		}
 	}
-	w.rules.disturb()
+	w.rules.recordDisturbance()
 }
 
 // repair ends all resource faults of a node. An unusable status is permanent,
@@ -74,9 +74,9 @@ func (net *network) heal() {
 	}
 }
 
-// settleTime is how long a cluster may take to come to rest once nothing is
+// settleTimeout is how long a cluster may take to come to rest once nothing is
 // wrong any more.
-func (w *World) settleTime() time.Duration {
+func (w *World) settleTimeout() time.Duration {
 	budget := time.Duration(0)
 	for _, g := range w.file.Groups {
 		b := time.Duration(0)
@@ -97,7 +97,7 @@ func (w *World) settleTime() time.Duration {
 	if w.file.Watchdog.Enabled() {
 		watchdog = budget + w.file.Watchdog.EffectiveStopTime() + max(w.file.Watchdog.Timeout, defaultWatchdogTimeout) + time.Minute
 	}
-	return w.timing.Initdead + 6*w.rules.graceWithDrift() + w.healTime() + 2*budget + 20*time.Second + fencing + watchdog
+	return w.timing.Initdead + 6*w.rules.graceWithDrift() + w.healTimeout() + 2*budget + 20*time.Second + fencing + watchdog
 }
 
 // Settle ends all faults, waits, cleans up after failures and checks that the
@@ -105,24 +105,24 @@ func (w *World) settleTime() time.Duration {
 // at rest.
 func (w *World) Settle() {
 	w.endFaults()
-	_ = w.awaitRest(w.settleTime() + unkillableFor)
+	_ = w.awaitSettled(w.settleTimeout() + maxUnkillableTime)
 	w.confirmEmptyPeer()
 	w.confirmEmptyMajority()
 	w.endMaintenance()
 	_ = w.member() // draws a random number, on which the recorded transcripts depend
 	w.reloadDropped()
-	w.retire()
-	for _, group := range w.rules.names() { // those that were removed as well
+	w.retireRemovedNodes()
+	for _, group := range w.rules.groupNames() { // those that were removed as well
 		w.cleanup(group)
 	}
-	if trouble := w.awaitRest(w.settleTime()); trouble != nil {
-		w.violate(trouble.Rule, "%s", trouble.Text)
+	if violation := w.awaitSettled(w.settleTimeout()); violation != nil {
+		w.violate(violation.Rule, "%s", violation.Text)
 		return
 	}
 	// It must stay at rest, apart from failbacks.
 	w.Run(5*w.timing.Deadtime + 10*time.Second)
-	if trouble := w.awaitRest(w.settleTime()); trouble != nil {
-		w.violate(trouble.Rule, "after the cluster had settled: %s", trouble.Text)
+	if violation := w.awaitSettled(w.settleTimeout()); violation != nil {
+		w.violate(violation.Rule, "after the cluster had settled: %s", violation.Text)
 	}
 	w.awaitRoles()
 }
@@ -130,51 +130,51 @@ func (w *World) Settle() {
 // SettleWithout ends all faults but leaves some nodes without power, and checks that
 // the others come to rest without them: fencing succeeds now, and without
 // fencing the operator confirms that they are off.
-func (w *World) SettleWithout(away []*node) {
+func (w *World) SettleWithout(offline []*node) {
 	w.endFaults()
-	_ = w.awaitRest(w.settleTime() + unkillableFor)
+	_ = w.awaitSettled(w.settleTimeout() + maxUnkillableTime)
 	w.confirmEmptyPeer()
 	w.confirmEmptyMajority()
 	if n := w.member(); n != nil && n.daemon.status().LogID == "" {
 		w.reloadDropped() // a cluster forms only when all nodes have read the same file
 	}
-	w.away = away
-	for _, n := range away {
+	w.offline = offline
+	for _, n := range offline {
 		_ = n.crash()
 	}
-	w.rules.disturb()
-	_ = w.awaitRest(w.settleTime() + unkillableFor)
+	w.rules.recordDisturbance()
+	_ = w.awaitSettled(w.settleTimeout() + maxUnkillableTime)
 	w.Run(2*w.timing.Deadtime + 2*time.Second)
-	for _, n := range away {
+	for _, n := range offline {
 		w.confirm(n)
 	}
 	w.endMaintenance()
 	_ = w.member() // draws a random number, on which the recorded transcripts depend
-	for _, group := range w.rules.names() {
+	for _, group := range w.rules.groupNames() {
 		w.cleanup(group)
 	}
-	if trouble := w.awaitRest(w.settleTime()); trouble != nil {
-		w.violate(trouble.Rule, "without %s: %s", away[0].name, trouble.Text)
+	if violation := w.awaitSettled(w.settleTimeout()); violation != nil {
+		w.violate(violation.Rule, "without %s: %s", offline[0].name, violation.Text)
 	}
-	w.away = nil
+	w.offline = nil
 }
 
 // confirmEmptyPeer has an operator unblock two nodes under two_node = "stop", when one has
 // an empty disk and the other has restarted since that disk was lost, or when one has an obsolete backup.
 func (w *World) confirmEmptyPeer() {
 	for _, n := range w.nodes {
-		if w.violation != nil || !n.awake() {
+		if w.violation != nil || !n.responsive() {
 			continue
 		}
-		storeLost := n.disk.lost != 0 || n.disk.obsolete
+		storeLost := n.disk.lostAt != 0 || n.disk.obsolete
 		if !storeLost || n.daemon.status().LogID != "" {
 			continue
 		}
 		blocked := func(peer *node) bool {
-			if !peer.awake() || peer.daemon.begun < n.disk.lost || peer.daemon.status().LogID == "" {
+			if !peer.responsive() || peer.daemon.startedAt < n.disk.lostAt || peer.daemon.status().LogID == "" {
 				return false
 			}
-			return peer.inForce().TwoNode == config.StopAlone && len(peer.inForce().Voters()) == 2
+			return peer.activeConfig().TwoNode == config.StopAlone && len(peer.activeConfig().Voters()) == 2
 		}
 		if !slices.ContainsFunc(w.nodes, blocked) {
 			continue
@@ -182,8 +182,8 @@ func (w *World) confirmEmptyPeer() {
 		_ = n.crash()
 		w.confirm(n)
 		_ = n.powerOn()
-		w.rules.disturb()
-		_ = w.awaitRest(w.settleTime())
+		w.rules.recordDisturbance()
+		_ = w.awaitSettled(w.settleTimeout())
 	}
 }
 
@@ -193,7 +193,7 @@ func (w *World) confirmEmptyPeer() {
 func (w *World) confirm(n *node) {
 	for range 3 {
 		for _, at := range w.nodes {
-			if !at.awake() || at.witness || w.violation != nil {
+			if !at.responsive() || at.witness || w.violation != nil {
 				continue
 			}
 			answer := w.order(at, api.Order{Verb: api.OrderConfirm, Node: n.name})
@@ -206,14 +206,14 @@ func (w *World) confirm(n *node) {
 	}
 }
 
-// unguarded reports whether a group cannot start on a node because it has no watchdog.
-func (w *World) unguarded(n *node, g *config.Group) bool {
-	if !n.watchdog.none && (n.daemon == nil || n.daemon.feeds) {
+// missesWatchdog reports whether a group cannot start on a node because it has no watchdog.
+func (w *World) missesWatchdog(n *node, g *config.Group) bool {
+	if !n.watchdog.missing && (n.daemon == nil || n.daemon.feedsWatchdog) {
 		return false
 	}
 	f := &w.file
 	if n.daemon != nil {
-		f = n.inForce()
+		f = n.activeConfig()
 	}
 	storage := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive })
 	isWatchdog := func(d config.FenceDevice) bool { return d.Agent == config.FenceWatchdog }
@@ -253,12 +253,12 @@ func (w *World) endMaintenance() {
 	}
 }
 
-// retire switches off the machines that are no longer configured, and confirms
+// retireRemovedNodes switches off the machines that are no longer configured, and confirms
 // that where they are still listed.
-func (w *World) retire() {
+func (w *World) retireRemovedNodes() {
 	retired := false
 	for _, n := range w.nodes {
-		if n.wanted() || n.boots == 0 || w.violation != nil {
+		if n.inNewestFile() || n.boots == 0 || w.violation != nil {
 			continue
 		}
 		_ = n.crash()
@@ -272,7 +272,7 @@ func (w *World) retire() {
 		}
 	}
 	if retired {
-		_ = w.awaitRest(w.settleTime())
+		_ = w.awaitSettled(w.settleTimeout())
 	}
 }
 
@@ -280,52 +280,52 @@ func (w *World) retire() {
 // a losing half has taken is dropped at the heal, and the operator has to give
 // it again.
 func (w *World) reloadDropped() {
-	if n := w.member(); n != nil && w.violation == nil && w.rules.fencing.altered && n.daemon.status().LogID != "" {
-		if force := n.daemon.status().Digest; force != w.file.Digest() && w.refused() != nil {
-			w.undo(w.ops.newest[force])
-		} else if force != w.file.Digest() {
+	if n := w.member(); n != nil && w.violation == nil && w.rules.fencing.configChanged && n.daemon.status().LogID != "" {
+		if active := n.daemon.status().Digest; active != w.file.Digest() && w.validateFile() != nil {
+			w.revertFile(w.ops.configs[active])
+		} else if active != w.file.Digest() {
 			w.apply(n, false)
-			_ = w.awaitRest(w.settleTime())
+			_ = w.awaitSettled(w.settleTimeout())
 		}
 		return
 	}
 	for _, n := range w.nodes {
-		if w.violation == nil && n.awake() && n.daemon.status().Digest != n.file.Digest() {
+		if w.violation == nil && n.responsive() && n.daemon.status().Digest != n.file.Digest() {
 			w.reload(n, true)
 			w.Run(2*w.timing.Deadtime + 2*time.Second)
 		}
 	}
 }
 
-// undo reverts the operator's file to the configuration in force. A machine
+// revertFile reverts the operator's file to the configuration in force. A machine
 // that the newer file dropped gets that file and is switched on.
-func (w *World) undo(file config.Cluster) {
+func (w *World) revertFile(file config.Cluster) {
 	w.file = file
-	w.mayUse(&file)
+	w.allowTiming(&file)
 	for _, n := range w.nodes {
-		if _, named := n.file.Node(n.nodeName()); n.wanted() && (!named || n.disk.removed) {
+		if _, named := n.file.Node(n.nodeName()); n.inNewestFile() && (!named || n.disk.removed) {
 			n.file = file
 			if n.disk.removed {
-				n.disk = disk{life: n.disk.life + 1, lost: n.ended}
+				n.disk = disk{generation: n.disk.generation + 1, lostAt: n.endedAt}
 			}
 			if !n.powered {
 				_ = n.powerOn()
 			}
 		}
 	}
-	_ = w.awaitRest(w.settleTime())
+	_ = w.awaitSettled(w.settleTimeout())
 }
 
-// awaitRest waits until the cluster is at rest. After limit it returns the remaining
+// awaitSettled waits until the cluster is at rest. After limit it returns the remaining
 // violation.
-func (w *World) awaitRest(limit time.Duration) (violation *Violation) {
+func (w *World) awaitSettled(limit time.Duration) (violation *Violation) {
 	for end := w.now + limit; w.now < end && w.violation == nil; {
 		w.Run(min(w.timing.Deadtime+2*time.Second, end-w.now))
 		w.powerOnAll()
 		w.rejoin()
-		w.mendDatabases()
-		violation = w.checkRest()
-		if violation == nil && !w.stuck() {
+		w.repairDatabases()
+		violation = w.checkSettled()
+		if violation == nil && !w.hasStuckOperation() {
 			return nil
 		}
 	}
@@ -337,19 +337,19 @@ func (w *World) awaitRest(limit time.Duration) (violation *Violation) {
 func (w *World) rejoin() {
 	for _, n := range w.nodes {
 		if n.daemon == nil && n.disk.removed && n.mayBeReplaced() {
-			n.disk = disk{life: n.disk.life + 1, lost: n.ended}
+			n.disk = disk{generation: n.disk.generation + 1, lostAt: n.endedAt}
 		}
-		canStart := n.powered && n.daemon == nil && n.listed()
-		if canStart && !slices.Contains(w.away, n) && w.violation == nil {
-			w.rules.disturb()
+		canStart := n.powered && n.daemon == nil && n.isMember()
+		if canStart && !slices.Contains(w.offline, n) && w.violation == nil {
+			w.rules.recordDisturbance()
 			_ = n.startDaemon()
 		}
 	}
 }
 
-// stuck reports whether an unkillable operation is still running. Its end will
+// hasStuckOperation reports whether an unkillable operation is still running. Its end will
 // change the state.
-func (w *World) stuck() bool {
+func (w *World) hasStuckOperation() bool {
 	return slices.ContainsFunc(w.nodes, func(n *node) bool {
 		return slices.ContainsFunc(n.resources, func(r *resource) bool { return r.stuck != nil })
 	})
@@ -359,7 +359,7 @@ func (w *World) cleanup(group string) {
 	var answer *issuedOrder
 	// Fencing that was in progress when the faults ended may still take a node
 	// down.
-	for limit := w.now + w.settleTime(); w.now < limit; {
+	for limit := w.now + w.settleTimeout(); w.now < limit; {
 		w.powerOnAll()
 		w.rejoin()
 		n := w.anyNode()
@@ -371,7 +371,7 @@ func (w *World) cleanup(group string) {
 		for w.now < end && !answer.answered && w.violation == nil {
 			w.Run(w.timing.Keepalive)
 		}
-		accepted := answer.done(w) || w.away != nil && answer.succeeded()
+		accepted := answer.durable(w) || w.offline != nil && answer.succeeded()
 		groupRemoved := answer.result.Code == api.CodeNoSuch
 		if w.violation != nil || accepted || groupRemoved {
 			return
@@ -383,7 +383,7 @@ func (w *World) cleanup(group string) {
 }
 
 // acceptsOrders reports whether an operator can give orders at the node.
-func (n *node) acceptsOrders() bool { return n.awake() && n.wanted() && !n.witness }
+func (n *node) acceptsOrders() bool { return n.responsive() && n.inNewestFile() && !n.witness }
 
 // anyNode draws a node that accepts orders. It returns nil if there is none.
 func (w *World) anyNode() *node {
@@ -414,35 +414,35 @@ func (w *World) member() *node {
 	return n
 }
 
-// checkRest checks I7, and I6 for every node's status.
-func (w *World) checkRest() *Violation {
-	away := func(n *node) bool { return n != nil && slices.Contains(w.away, n) }
-	first, trouble := w.agreedStatus()
-	if trouble != nil {
-		return trouble
+// checkSettled checks I7, and I6 for every node's status.
+func (w *World) checkSettled() *Violation {
+	offline := func(n *node) bool { return n != nil && slices.Contains(w.offline, n) }
+	first, violation := w.agreedStatus()
+	if violation != nil {
+		return violation
 	}
 	voters := 0
 	for _, ns := range first.Nodes {
 		if ns.Voter {
 			voters++
 		}
-		if n := w.byName[ns.Name]; away(n) {
+		if n := w.byName[ns.Name]; offline(n) {
 			continue
 		}
 		if ns.State != api.NodeOnline && ns.State != api.NodeStandby {
-			return w.notAtRest("%s shows %s as %s", first.Node, ns.Name, ns.State)
+			return w.notSettled("%s shows %s as %s", first.Node, ns.Name, ns.State)
 		}
 	}
-	if first.Digest == w.file.Digest() && w.away == nil && voters != len(w.file.Voters()) {
-		return w.notAtRest("%d nodes have a vote, want %d", voters, len(w.file.Voters()))
+	if first.Digest == w.file.Digest() && w.offline == nil && voters != len(w.file.Voters()) {
+		return w.notSettled("%d nodes have a vote, want %d", voters, len(w.file.Voters()))
 	}
 	for _, gs := range first.Groups {
-		if trouble := w.checkGroup(first, &gs); trouble != nil {
-			return trouble
+		if violation := w.checkGroup(first, &gs); violation != nil {
+			return violation
 		}
 	}
-	if trouble := w.checkApartAtRest(first); trouble != nil {
-		return trouble
+	if violation := w.checkApartSettled(first); violation != nil {
+		return violation
 	}
 	// Nothing else may run, except after a failed stop of a group whose
 	// configuration was dropped in a heal: there is no group to clean up. Nor is there one
@@ -451,14 +451,14 @@ func (w *World) checkRest() *Violation {
 		for _, r := range n.resources {
 			configured := slices.ContainsFunc(first.Groups, func(g api.GroupStatus) bool { return g.Name == r.group })
 			if r.present() && !r.foreign && w.rules.group(r.group).failedAt[n.name] == 0 && !configured {
-				return w.notAtRest("%s runs on %s, but its group has been removed", r.key, n.name)
+				return w.notSettled("%s runs on %s, but its group has been removed", r.key, n.name)
 			}
 		}
 	}
 	return nil
 }
 
-func (w *World) notAtRest(format string, args ...any) *Violation {
+func (w *World) notSettled(format string, args ...any) *Violation {
 	return &Violation{Rule: "I7", At: w.now, Text: fmt.Sprintf(format, args...)}
 }
 
@@ -467,78 +467,78 @@ func (w *World) notAtRest(format string, args ...any) *Violation {
 func (w *World) agreedStatus() (*api.Status, *Violation) {
 	var first *api.Status
 	for _, n := range w.nodes {
-		if n.daemon == nil || !n.wanted() {
+		if n.daemon == nil || !n.inNewestFile() {
 			continue
 		}
 		s := n.daemon.status()
 		switch {
 		case s.Coordinator == "":
-			return nil, w.notAtRest("%s knows no coordinator: %s", n.name, s.Waiting)
+			return nil, w.notSettled("%s knows no coordinator: %s", n.name, s.Waiting)
 		case !s.Quorum:
-			return nil, w.notAtRest("%s has no quorum", n.name)
+			return nil, w.notSettled("%s has no quorum", n.name)
 		case s.Stalled || len(s.Behind) > 0:
-			return nil, w.notAtRest("%s says that the log does not move: %+v", n.name, s.Lag)
+			return nil, w.notSettled("%s says that the log does not move: %+v", n.name, s.Lag)
 		case s.Timing != nil:
-			return nil, w.notAtRest("%s says that the timing is still changing: %+v", n.name, *s.Timing)
+			return nil, w.notSettled("%s says that the timing is still changing: %+v", n.name, *s.Timing)
 		case s.Recovered != w.ops.recovered:
 			return nil, &Violation{Rule: "I21", At: w.now, Text: n.name + " follows a lineage from before the newest recovery"}
 		case first == nil:
 			first = s
 		case s.Coordinator != first.Coordinator || s.Term != first.Term || s.LogID != first.LogID:
-			return nil, w.notAtRest("%s follows %s (term %d, lineage %s), %s follows %s (term %d, lineage %s)",
+			return nil, w.notSettled("%s follows %s (term %d, lineage %s), %s follows %s (term %d, lineage %s)",
 				first.Node, first.Coordinator, first.Term, first.LogID, n.name, s.Coordinator, s.Term, s.LogID)
 		case s.Digest != first.Digest:
-			return nil, w.notAtRest("%s has configuration %s in force, %s has %s", first.Node, first.Digest, n.name, s.Digest)
+			return nil, w.notSettled("%s has configuration %s in force, %s has %s", first.Node, first.Digest, n.name, s.Digest)
 		}
-		if lost := w.lost(s); lost != "" {
+		if lost := w.findLostOrder(s); lost != "" {
 			return nil, &Violation{Rule: "I6", At: w.now, Text: fmt.Sprintf("in the status of %s: %s", n.name, lost)}
 		}
 	}
 	if first == nil {
-		return nil, w.notAtRest("no daemon runs")
+		return nil, w.notSettled("no daemon runs")
 	}
 	return first, nil
 }
 
-func (w *World) checkGroup(first *api.Status, gs *api.GroupStatus) *Violation {
-	def, ok := w.definition(first.Digest, gs.Name)
+func (w *World) checkGroup(status *api.Status, gs *api.GroupStatus) *Violation {
+	def, ok := w.definition(status.Digest, gs.Name)
 	if !ok {
-		return w.notAtRest("%s shows a group %s that is not in the configuration in force", first.Node, gs.Name)
+		return w.notSettled("%s shows a group %s that is not in the configuration in force", status.Node, gs.Name)
 	}
-	if address := w.unwatched(&def); address != "" {
-		return w.notAtRest("%s/%s has not been monitored since it last changed", gs.Name, address)
+	if address := w.unmonitoredAddress(&def); address != "" {
+		return w.notSettled("%s/%s has not been monitored since it last changed", gs.Name, address)
 	}
-	on, can := w.locate(first, gs, def)
+	on, eligible := w.locate(status, gs, def)
 	var texts []string
 	for _, r := range gs.Why {
 		texts = append(texts, r.Node+" "+string(r.Code)+": "+r.Text)
 	}
 	reasons := strings.Join(texts, "; ")
 	whole := fmt.Sprintf("(%d of %d)", len(def.Resources), len(def.Resources))
-	runnable := gs.Wanted && len(can) > 0 && w.prerequisitesRun(&def)
+	runnable := gs.Wanted && len(eligible) > 0 && w.prerequisitesRun(&def)
 	switch {
-	case !runnable || w.crowdedOut(first, gs.Name) || hasReason(gs, placement.ReasonHalted):
+	case !runnable || w.isDisplaced(status, gs.Name) || hasReason(gs, placement.ReasonHalted):
 		if len(on) > 0 {
-			return w.notAtRest("%s should not run (wanted %t, possible on %v) but is on %s", gs.Name, gs.Wanted, can, strings.Join(on, ", "))
+			return w.notSettled("%s should not run (wanted %t, possible on %v) but is on %s", gs.Name, gs.Wanted, eligible, strings.Join(on, ", "))
 		}
 	case len(on) != 1 || !strings.HasSuffix(on[0], whole):
-		return w.notAtRest("%s should run on exactly one of %v, but is on [%s]: %s shows it as %s on %q: %s",
-			gs.Name, can, strings.Join(on, ", "), first.Node, gs.State, gs.Owner, reasons)
+		return w.notSettled("%s should run on exactly one of %v, but is on [%s]: %s shows it as %s on %q: %s",
+			gs.Name, eligible, strings.Join(on, ", "), status.Node, gs.State, gs.Owner, reasons)
 	case !strings.HasPrefix(on[0], gs.Owner+" ") || gs.State != api.GroupRunning:
-		return w.notAtRest("%s runs on %s, but %s shows it as %s on %q", gs.Name, on[0], first.Node, gs.State, gs.Owner)
+		return w.notSettled("%s runs on %s, but %s shows it as %s on %q", gs.Name, on[0], status.Node, gs.State, gs.Owner)
 	case len(gs.Elsewhere) > 0:
-		return w.notAtRest("%s shows %s of %s on %s too", first.Node, gs.Elsewhere[0].Name, gs.Name, gs.Elsewhere[0].Node)
-	case !slices.Contains(can, gs.Owner):
-		return w.notAtRest("%s runs on %s, though it may run on %v only", gs.Name, gs.Owner, can)
+		return w.notSettled("%s shows %s of %s on %s too", status.Node, gs.Elsewhere[0].Name, gs.Name, gs.Elsewhere[0].Node)
+	case !slices.Contains(eligible, gs.Owner):
+		return w.notSettled("%s runs on %s, though it may run on %v only", gs.Name, gs.Owner, eligible)
 	default:
-		return cmp.Or(w.checkWhole(first, gs), w.checkStartOrder(first, gs, &def))
+		return cmp.Or(w.checkDatabase(status, gs), w.checkStartOrder(status, gs, &def))
 	}
 	return nil
 }
 
 // locate returns where the group runs, as "n1 (2 of 3)", and the nodes that may
 // run it.
-func (w *World) locate(first *api.Status, gs *api.GroupStatus, def config.Group) (on, can []string) {
+func (w *World) locate(status *api.Status, gs *api.GroupStatus, def config.Group) (on, eligible []string) {
 	for _, n := range w.nodes {
 		running := 0
 		for _, r := range n.resources {
@@ -550,22 +550,22 @@ func (w *World) locate(first *api.Status, gs *api.GroupStatus, def config.Group)
 			on = append(on, fmt.Sprintf("%s (%d of %d)", n.name, running, len(def.Resources)))
 		}
 		banned := slices.ContainsFunc(gs.Bans, func(b api.Ban) bool { return b.Node == n.name })
-		standby := slices.ContainsFunc(first.Nodes, func(s api.NodeStatus) bool { return s.Name == n.name && s.Standby })
+		standby := slices.ContainsFunc(status.Nodes, func(s api.NodeStatus) bool { return s.Name == n.name && s.Standby })
 		// A group keeps running if it started before a watchdog was required.
-		stays := w.rules.fencing.altered && n.name == gs.Owner && running == len(def.Resources)
-		if !slices.Contains(def.Nodes, n.name) || banned || standby || slices.Contains(w.away, n) {
+		stays := w.rules.fencing.configChanged && n.name == gs.Owner && running == len(def.Resources)
+		if !slices.Contains(def.Nodes, n.name) || banned || standby || slices.Contains(w.offline, n) {
 			continue
 		}
-		if (stays || !w.unguarded(n, &def)) && w.electable(gs, n) {
-			can = append(can, n.name)
+		if (stays || !w.missesWatchdog(n, &def)) && w.electable(gs, n) {
+			eligible = append(eligible, n.name)
 		}
 	}
-	return on, can
+	return on, eligible
 }
 
 // definition returns a group of the configuration with that digest.
 func (w *World) definition(digest, group string) (config.Group, bool) {
-	c, ok := w.ops.newest[digest]
+	c, ok := w.ops.configs[digest]
 	if !ok {
 		c = w.file
 	}

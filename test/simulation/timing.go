@@ -12,24 +12,24 @@ import (
 // change it is the longest that a node may be using.
 type auditedTiming struct {
 	config.Timing
-	Initdead time.Duration
-	short    bool          // a node may have a grace that is too short for whole seconds
-	doubted  time.Duration // the last time that a node was using another timing than the file's
+	Initdead   time.Duration
+	shortLease bool          // a node may have a grace that is too short for whole seconds
+	differedAt time.Duration // the last time that a node was using another timing than the file's
 }
 
 func (w *World) timingOf(c *config.Cluster) auditedTiming {
-	return auditedTiming{Timing: c.Timing(), Initdead: c.Initdead, short: graceOf(c.Timing()) < 2*lastArm, doubted: w.now}
+	return auditedTiming{Timing: c.Timing(), Initdead: c.Initdead, shortLease: leaseGrace(c.Timing()) < 2*lastRearm, differedAt: w.now}
 }
 
-// mayUse makes the rules allow for the timing of a configuration.
-func (w *World) mayUse(c *config.Cluster) {
+// allowTiming makes the rules allow for the timing of a configuration.
+func (w *World) allowTiming(c *config.Cluster) {
 	t := &w.timing
 	o := w.timingOf(c)
 	t.Keepalive = max(t.Keepalive, o.Keepalive)
 	t.Deadtime = max(t.Deadtime, o.Deadtime)
 	t.Initdead = max(t.Initdead, o.Initdead)
-	t.short = t.short || o.short
-	t.doubted = w.now
+	t.shortLease = t.shortLease || o.shortLease
+	t.differedAt = w.now
 }
 
 // watchTiming reverts to the file's timing once all daemons use it, and every lease and heal that began
@@ -41,18 +41,18 @@ func (w *World) watchTiming() {
 	settled := protocol.Timing{
 		Keepalive: w.file.Keepalive,
 		Deadtime:  w.file.Deadtime,
-		Grace:     w.file.Timing().Grace(max(config.Slack, 4*slowestStore)),
+		Grace:     w.file.Timing().Grace(max(config.Slack, 4*maxStoreLatency)),
 	}
 	for _, n := range w.nodes {
 		if n.daemon == nil {
 			continue
 		}
-		if c := n.inForce(); c.Timing() != w.file.Timing() || n.timing != settled || n.daemon.status().Timing != nil {
-			w.mayUse(c)
-			w.mayUse(&config.Cluster{Keepalive: n.timing.Keepalive, Deadtime: n.timing.Deadtime})
+		if c := n.activeConfig(); c.Timing() != w.file.Timing() || n.timing != settled || n.daemon.status().Timing != nil {
+			w.allowTiming(c)
+			w.allowTiming(&config.Cluster{Keepalive: n.timing.Keepalive, Deadtime: n.timing.Deadtime})
 		}
 	}
-	if w.now-w.timing.doubted > w.healTime()+w.grace() {
+	if w.now-w.timing.differedAt > w.healTimeout()+w.grace() {
 		w.timing = w.timingOf(&w.file)
 	}
 }
@@ -109,17 +109,17 @@ func (c *command) retime() error {
 		return err
 	})
 	completeTiming(f)
-	if !w.given["fence_delay"] && len(f.Fencing) > 0 {
+	if !w.explicit["fence_delay"] && len(f.Fencing) > 0 {
 		f.FenceDelay = f.Deadtime + 10*time.Second
 	}
 	w.retimed = true
-	w.ops.newest[f.Digest()] = *f
-	w.mayUse(f)
+	w.ops.configs[f.Digest()] = *f
+	w.allowTiming(f)
 	return err
 }
 
-// onlyRetimes reports whether the operator's file differs from a configuration in nothing but its timing.
-func (w *World) onlyRetimes(old *config.Cluster) bool {
+// changesOnlyTiming reports whether the operator's file differs from a configuration in nothing but its timing.
+func (w *World) changesOnlyTiming(old *config.Cluster) bool {
 	f := w.file
 	f.Profile = old.Profile
 	f.Keepalive = old.Keepalive
@@ -132,18 +132,18 @@ func (w *World) onlyRetimes(old *config.Cluster) bool {
 
 // timings changes keepalive and deadtime, with a fault at some point of the change, and often a
 // second change before the first has ended.
-func (d *draw) timings(seed uint64) {
-	d.r = newRandom(seed, 41)
+func (d *generator) timings(seed uint64) {
+	d.random = newRandom(seed, 41)
 	if d.chance(0.6) {
 		return
 	}
-	first := config.Timing{Keepalive: d.k, Deadtime: d.dead}
-	for range 1 + d.r.IntN(2) {
+	first := config.Timing{Keepalive: d.keepalive, Deadtime: d.deadtime}
+	for range 1 + d.random.IntN(2) {
 		d.set++
-		at := 5*time.Second + d.upTo(d.s.Length-5*time.Second)
+		at := 5*time.Second + d.upTo(d.script.Length-5*time.Second)
 		next := d.retime(at, d.timing())
-		grace := max(graceOf(first), graceOf(next))
-		for range d.r.IntN(3) {
+		grace := max(leaseGrace(first), leaseGrace(next))
+		for range d.random.IntN(3) {
 			d.duringChange(at, grace)
 		}
 		if d.chance(0.3) {
@@ -158,39 +158,39 @@ func (d *draw) timings(seed uint64) {
 	}
 }
 
-func (d *draw) timing() config.Timing {
-	k := time.Duration(100+d.r.IntN(1400)) * time.Millisecond
-	p := pick(d, profiles["fast"], profiles["normal"], profiles["classic"], [2]time.Duration{k, k * time.Duration(3+d.r.IntN(12))})
+func (d *generator) timing() config.Timing {
+	k := time.Duration(100+d.random.IntN(1400)) * time.Millisecond
+	p := pick(d, profiles["fast"], profiles["normal"], profiles["classic"], [2]time.Duration{k, k * time.Duration(3+d.random.IntN(12))})
 	return config.Timing{Keepalive: p[0], Deadtime: p[1]}
 }
 
-func (d *draw) retime(at time.Duration, t config.Timing) config.Timing {
-	d.do(at, "timing keepalive=%s deadtime=%s", t.Keepalive, t.Deadtime)
-	d.do(at+time.Millisecond, "apply %s", pick(d, d.nodes...))
+func (d *generator) retime(at time.Duration, t config.Timing) config.Timing {
+	d.add(at, "timing keepalive=%s deadtime=%s", t.Keepalive, t.Deadtime)
+	d.add(at+time.Millisecond, "apply %s", pick(d, d.nodes...))
 	return t
 }
 
 // pointOfChange draws a time since a change began: between its steps, which take milliseconds, or
 // while it waits for leases to run out.
-func (d *draw) pointOfChange(grace time.Duration) time.Duration {
+func (d *generator) pointOfChange(grace time.Duration) time.Duration {
 	return 2*time.Millisecond + d.upTo(pick(d, 30*time.Millisecond, 100*time.Millisecond, 300*time.Millisecond, grace))
 }
 
 // duringChange draws a fault that begins just before a change, or at some point of it.
-func (d *draw) duringChange(change, grace time.Duration) {
+func (d *generator) duringChange(change, grace time.Duration) {
 	d.at = change + d.pointOfChange(grace)
 	if d.chance(0.2) {
 		d.at = max(change-d.pointOfChange(grace), 5*time.Second)
 	}
 	n := pick(d, d.nodes...)
 	isolate := func(n string) {
-		d.do(d.at, "cut %s", n)
-		d.do(d.at+2*grace+d.lasts(), "heal %s", n)
+		d.add(d.at, "cut %s", n)
+		d.add(d.at+2*grace+d.faultDuration(), "heal %s", n)
 	}
 	leave := func(n string) {
-		d.do(d.at, "leave %s", n)
-		d.do(d.at+d.upTo(2*grace), "restart %s", n)
+		d.add(d.at, "leave %s", n)
+		d.add(d.at+d.upTo(2*grace), "restart %s", n)
 	}
-	fault := pick(d, d.power, d.daemon, d.oneway, d.lossy, d.cut, isolate, leave)
+	fault := pick(d, d.powerCut, d.daemonCrash, d.oneWayCut, d.packetLoss, d.cut, isolate, leave)
 	fault(n)
 }

@@ -90,7 +90,7 @@ func (p *player) printf(format string, args ...any) {
 
 func (p *player) command(line string) {
 	w := p.w
-	words, _ := split(line)
+	words, _ := splitWords(line)
 	query := map[string]func([]string) error{
 		"status":   p.status,
 		"why":      p.why,
@@ -103,7 +103,7 @@ func (p *player) command(line string) {
 	}[words[0]]
 	var err error
 	func() {
-		defer w.catch()
+		defer w.recoverPanic()
 		switch {
 		case w.violation != nil && words[0] != "owners": // skip everything after a violation
 		case query != nil:
@@ -134,7 +134,7 @@ func (p *player) state(words []string) (*api.Status, error) {
 		return n.daemon.status(), nil
 	}
 	for _, n := range p.w.nodes {
-		if n.awake() {
+		if n.responsive() {
 			return n.daemon.status(), nil
 		}
 	}
@@ -314,7 +314,7 @@ func (p *player) log(words []string) error {
 
 func (p *player) history(words []string) error {
 	for _, n := range p.w.nodes {
-		if !n.awake() {
+		if !n.responsive() {
 			continue
 		}
 		h, ok := n.daemon.core.(interface{ History() []api.Notice })
@@ -338,12 +338,12 @@ func (p *player) outage(words []string) error {
 		return fmt.Errorf("which group?")
 	}
 	g := p.w.rules.group(words[0])
-	d := g.missing
-	if g.missed > 0 {
-		d += p.w.now - g.missed
-		g.missed = p.w.now
+	d := g.downtime
+	if g.outageSince > 0 {
+		d += p.w.now - g.outageSince
+		g.outageSince = p.w.now
 	}
-	g.missing = 0
+	g.downtime = 0
 	p.printf("%s was away for %s", words[0], d.Round(10*time.Millisecond))
 	return nil
 }
@@ -379,13 +379,13 @@ func (p *player) data(words []string) error {
 		if n.witness {
 			continue
 		}
-		s := db.on(n)
+		s := db.serverOn(n)
 		line := fmt.Sprintf("%s %s at %d", n.name, cmp.Or(s.role(), "hung"), s.history.position())
 		if s.promotion > 0 && len(s.waitFor) > 0 {
 			line += ", waits for " + strings.Join(s.waitFor, " or ")
 		}
-		if lacks := s.history.lacks(db.writes.acknowledged); lacks > 0 {
-			line += fmt.Sprintf(", lacks %d acknowledged", lacks)
+		if missing := s.history.countMissing(db.writes.acknowledged); missing > 0 {
+			line += fmt.Sprintf(", lacks %d acknowledged", missing)
 		}
 		p.printf("%s", line)
 	}

@@ -25,7 +25,7 @@ func (c *command) clone() error {
 		original:  n,
 		witness:   n.witness,
 		file:      n.file,
-		disk:      disk{stored: n.contents()},
+		disk:      disk{stored: n.readStore()},
 		byKey:     map[string]*resource{},
 		faults:    map[string]*resourceFaults{},
 		failing:   map[string]bool{},
@@ -41,7 +41,7 @@ func (c *command) arp() error {
 	if err != nil {
 		return err
 	}
-	c.w.rules.disturb()
+	c.w.rules.recordDisturbance()
 	c.w.byName[n.nodeName()].twinHasAddress = n.original != nil
 	return nil
 }
@@ -87,28 +87,28 @@ func (w *World) machines() []*node {
 // mayBeReplaced reports whether an operator has given the machine's name to another one.
 func (n *node) mayBeReplaced() bool {
 	return slices.ContainsFunc(n.w.ops.orders, func(o *issuedOrder) bool {
-		return o.order.Verb == api.OrderReplace && o.order.Node == n.nodeName() && o.at > n.disk.lost
+		return o.order.Verb == api.OrderReplace && o.order.Node == n.nodeName() && o.at > n.disk.lostAt
 	})
 }
 
 // replacement has a new machine take the name of a dead one, with a fault at some point of that.
-func (d *draw) replacement(seed uint64) {
-	d.r = newRandom(seed, 44)
+func (d *generator) replacement(seed uint64) {
+	d.random = newRandom(seed, 44)
 	if d.replaced || d.chance(0.8) || d.ended() {
 		return
 	}
 	at := d.afterFaults()
 	n := pick(d, d.nodes...)
 	other := pick(d, slices.DeleteFunc(slices.Clone(d.workers), func(o string) bool { return o == n })...)
-	d.do(at, "crash %s", n)
-	at += 3*d.dead + d.lasts()
-	d.do(at, "operator confirm %s %s", n, other)
+	d.add(at, "crash %s", n)
+	at += 3*d.deadtime + d.faultDuration()
+	d.add(at, "operator confirm %s %s", n, other)
 	at += time.Second
-	d.do(at, "order %s replace %s", other, n)
-	soon := at + d.upTo(pick(d, 20*time.Millisecond, 3*d.k))
-	d.do(soon, "%s %s", pick(d, "crash", "kill", "cut", "pause"), pick(d, d.nodes...))
-	at += pick(d, 10*time.Millisecond, time.Second, d.lasts())
-	d.do(at, "replace %s", n)
-	d.do(at, "boot %s", n)
-	d.s.Length = max(at, soon) + d.lasts()
+	d.add(at, "order %s replace %s", other, n)
+	soon := at + d.upTo(pick(d, 20*time.Millisecond, 3*d.keepalive))
+	d.add(soon, "%s %s", pick(d, "crash", "kill", "cut", "pause"), pick(d, d.nodes...))
+	at += pick(d, 10*time.Millisecond, time.Second, d.faultDuration())
+	d.add(at, "replace %s", n)
+	d.add(at, "boot %s", n)
+	d.script.Length = max(at, soon) + d.faultDuration()
 }

@@ -12,17 +12,17 @@ import (
 // Addresses have no monitor interval. As in package resources, a daemon remembers how the last monitor of each
 // address ended. After a change of the network it sends a Suspect for the groups where one would end differently.
 
-// finding is the result of a monitor operation.
-type finding struct {
+// monitorResult is the result of a monitor operation.
+type monitorResult struct {
 	outcome api.Outcome
 	reason  string
 }
 
-// noteWatched is called when an operation has ended.
-func (r *resource) noteWatched(o *operation) {
-	r.watched = finding{}
+// recordMonitor is called when an operation has ended.
+func (r *resource) recordMonitor(o *operation) {
+	r.lastMonitor = monitorResult{}
 	if r.def.Address && o.op.Action == api.Monitor {
-		r.watched = finding{o.outcome, o.reason}
+		r.lastMonitor = monitorResult{o.outcome, o.reason}
 	}
 }
 
@@ -37,8 +37,8 @@ func (n *node) networkChanged() {
 		d.networkChanged = false
 		var groups []string
 		for _, r := range n.resources {
-			if n.daemon == d && r.watched != (finding{}) && r.watched != r.find() {
-				r.watched = finding{}
+			if n.daemon == d && r.lastMonitor != (monitorResult{}) && r.lastMonitor != r.monitor() {
+				r.lastMonitor = monitorResult{}
 				if !slices.Contains(groups, r.group) {
 					groups = append(groups, r.group)
 				}
@@ -50,14 +50,14 @@ func (n *node) networkChanged() {
 	})
 }
 
-// unwatched returns an address of the group whose state on a node the core might not learn, or "".
-func (w *World) unwatched(def *config.Group) string {
+// unmonitoredAddress returns an address of the group whose state on a node the core might not learn, or "".
+func (w *World) unmonitoredAddress(def *config.Group) string {
 	for _, n := range w.nodes {
-		if n.daemon == nil || !n.wanted() || !slices.Contains(def.Nodes, n.name) {
+		if n.daemon == nil || !n.inNewestFile() || !slices.Contains(def.Nodes, n.name) {
 			continue
 		}
 		for _, res := range def.Resources {
-			if r := n.byKey[def.Name+"/"+res.Name]; res.Address && (r == nil || r.watched != r.find()) {
+			if r := n.byKey[def.Name+"/"+res.Name]; res.Address && (r == nil || r.lastMonitor != r.monitor()) {
 				return res.Name + " on " + n.name
 			}
 		}

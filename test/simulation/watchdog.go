@@ -13,29 +13,29 @@ import (
 // watchdog resets its machine when it is not fed. It counts in hardware, at the
 // machine's own rate.
 type watchdog struct {
-	none   bool          // the machine has none
-	round  time.Duration // the driver rounds timeouts up to multiples of this
-	pauses bool          // it pauses with the machine
+	missing bool          // the machine has none
+	round   time.Duration // the driver rounds timeouts up to multiples of this
+	pauses  bool          // it pauses with the machine
 
-	open    bool
-	timeout time.Duration
-	fed     time.Duration // true time
-	until   clock.Instant // the newest Feed of the daemon that feeds it
-	turn    uint64        // incremented when it is opened or closed
+	open       bool
+	timeout    time.Duration
+	fedAt      time.Duration // true time
+	until      clock.Instant // the newest Feed of the daemon that feeds it
+	generation uint64        // incremented when it is opened or closed
 }
 
 // defaultWatchdogTimeout is the driver's default.
 const defaultWatchdogTimeout = 15 * time.Second
 
-// arm opens the watchdog, feeds it once and answers.
-func (n *node) arm(c config.Watchdog) {
+// armWatchdog opens the watchdog, feeds it once and answers.
+func (n *node) armWatchdog(c config.Watchdog) {
 	g := &n.watchdog
 	d := n.daemon
-	if g.none {
+	if g.missing {
 		n.deliverSoon(protocol.WatchdogArmed{Reason: "there is no " + c.Device})
 		return
 	}
-	d.feeds = true
+	d.feedsWatchdog = true
 	timeout := c.Timeout
 	if timeout <= 0 {
 		timeout = defaultWatchdogTimeout
@@ -50,39 +50,39 @@ func (n *node) arm(c config.Watchdog) {
 	// Reopening does not postpone the reset if feeding had already ended
 	// (watchdog.Options.Inherited).
 	if !g.open || !n.clocks().Reached(g.until) {
-		g.fed = n.w.now
+		g.fedAt = n.w.now
 	}
 	g.open = true
 	g.timeout = timeout
-	g.turn++
+	g.generation++
 	n.deliverSoon(protocol.WatchdogArmed{Timeout: timeout})
-	n.watchdogLater(min(timeout/4, max(g.fed+unscale(timeout, n.clock.rawRate)-n.w.now, 0)))
+	n.scheduleWatchdogTick(min(timeout/4, max(g.fedAt+unscale(timeout, n.clock.rawRate)-n.w.now, 0)))
 }
 
 // feedWatchdog handles a Feed: the daemon may feed from now until the deadline.
 func (n *node) feedWatchdog(until clock.Instant) {
 	g := &n.watchdog
-	if !g.open || !n.daemon.feeds {
+	if !g.open || !n.daemon.feedsWatchdog {
 		n.w.violate("contract", "%s feeds a watchdog it has not opened", n.name)
 		return
 	}
 	g.until = until
 	if !n.clocks().Reached(until) {
-		g.fed = n.w.now
+		g.fedAt = n.w.now
 	}
 }
 
-// disarm closes the watchdog cleanly.
-func (n *node) disarm() {
+// disarmWatchdog closes the watchdog cleanly.
+func (n *node) disarmWatchdog() {
 	if n.watchdog.open {
 		n.w.tracef("%s closes its watchdog", n.name)
 	}
 	n.watchdog.open = false
-	n.watchdog.turn++
+	n.watchdog.generation++
 }
 
-func (n *node) watchdogLater(d time.Duration) {
-	n.w.push(d, event{kind: evWatchdog, node: n, life: n.watchdog.turn})
+func (n *node) scheduleWatchdogTick(d time.Duration) {
+	n.w.push(d, event{kind: evWatchdog, node: n, generation: n.watchdog.generation})
 }
 
 // watchdogTick feeds the watchdog if the daemon may, or resets the machine when it
@@ -90,21 +90,21 @@ func (n *node) watchdogLater(d time.Duration) {
 func (n *node) watchdogTick(e *event) {
 	g := &n.watchdog
 	w := n.w
-	paused := n.stopped && g.pauses
-	if !n.powered || !g.open || e.life != g.turn || paused {
+	paused := n.suspended && g.pauses
+	if !n.powered || !g.open || e.generation != g.generation || paused {
 		return
 	}
-	if n.awake() && n.daemon.feeds && !n.clocks().Reached(g.until) {
-		g.fed = w.now
+	if n.responsive() && n.daemon.feedsWatchdog && !n.clocks().Reached(g.until) {
+		g.fedAt = w.now
 	}
-	left := g.fed + unscale(g.timeout, n.clock.rawRate) - w.now
+	left := g.fedAt + unscale(g.timeout, n.clock.rawRate) - w.now
 	if left > 0 {
-		n.watchdogLater(min(left, g.timeout/4))
+		n.scheduleWatchdogTick(min(left, g.timeout/4))
 		return
 	}
 	w.tracef("%s is reset by its watchdog", n.name)
 	w.rules.checkReset(n)
-	w.rules.disturb()
+	w.rules.recordDisturbance()
 	_ = n.powerOff()
 	n.bootLater(w.between(10*time.Second, 30*time.Second))
 }
@@ -112,16 +112,16 @@ func (n *node) watchdogTick(e *event) {
 // resumeWatchdog credits a pause to a watchdog that paused with its machine.
 func (n *node) resumeWatchdog(pause time.Duration) {
 	if n.watchdog.open && n.watchdog.pauses {
-		n.watchdog.fed += pause
-		n.watchdogLater(0)
+		n.watchdog.fedAt += pause
+		n.scheduleWatchdogTick(0)
 	}
 }
 
 // deliverSoon gives the daemon an event a moment later, unless it has restarted.
 func (n *node) deliverSoon(ev protocol.Event) {
-	life := n.daemon.life
-	n.w.push(n.w.between(time.Millisecond, 10*time.Millisecond), event{kind: evOn, node: n, fn: func() {
-		if n.runsDaemon(life) {
+	generation := n.daemon.generation
+	n.w.push(n.w.between(time.Millisecond, 10*time.Millisecond), event{kind: evNodeFunc, node: n, fn: func() {
+		if n.runsDaemon(generation) {
 			n.deliver(ev)
 		}
 	}})
@@ -143,9 +143,9 @@ func (c *command) watchdog() error {
 				return err
 			}
 		case word == "none":
-			n.watchdog.none = true
+			n.watchdog.missing = true
 		case word == "ok":
-			n.watchdog.none = false
+			n.watchdog.missing = false
 		case word == "pauses":
 			n.watchdog.pauses = true
 		default:
@@ -155,39 +155,39 @@ func (c *command) watchdog() error {
 	return nil
 }
 
-// dampening is how long a change of ping reachability must last to be reported.
-const dampening = 5 * time.Second
+// pingDampening is how long a change of ping reachability must last to be reported.
+const pingDampening = 5 * time.Second
 
-// pingChanged sets whether the node reaches the ping hosts.
-func (n *node) pingChanged(ok bool) {
-	if n.noPing == !ok {
+// setPingReachable sets whether the node reaches the ping hosts.
+func (n *node) setPingReachable(ok bool) {
+	if n.pingFails == !ok {
 		return
 	}
 	n.w.rules.measureAll()
-	n.noPing = !ok
+	n.pingFails = !ok
 	if n.daemon == nil || len(n.file.Ping) == 0 {
 		return
 	}
-	n.pingLater(dampening)
+	n.pingLater(pingDampening)
 }
 
 // pingLater reports the ping state after a delay, unless it has changed
 // meanwhile.
 func (n *node) pingLater(after time.Duration) {
-	life := n.daemon.life
-	was := n.noPing
-	n.w.push(after, event{kind: evOn, node: n, fn: func() {
-		if !n.runsDaemon(life) || n.noPing != was {
+	generation := n.daemon.generation
+	was := n.pingFails
+	n.w.push(after, event{kind: evNodeFunc, node: n, fn: func() {
+		if !n.runsDaemon(generation) || n.pingFails != was {
 			return
 		}
 		word := "up"
 		if was {
 			word = "down"
 		}
-		if n.daemon.pinged == word {
+		if n.daemon.pingState == word {
 			return
 		}
-		n.daemon.pinged = word
+		n.daemon.pingState = word
 		ev := protocol.Pinged{OK: !was}
 		if was {
 			ev.Reason = "none of the ping hosts answers"
@@ -197,7 +197,7 @@ func (n *node) pingLater(after time.Duration) {
 }
 
 func (c *command) ping() error {
-	nodes, err := c.nodesBut(1)
+	nodes, err := c.leadingNodes(1)
 	if err != nil {
 		return err
 	}
@@ -206,7 +206,7 @@ func (c *command) ping() error {
 		return fmt.Errorf("expected up or down")
 	}
 	for _, n := range nodes {
-		n.pingChanged(word == "up")
+		n.setPingReachable(word == "up")
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ func TestWhatIfHolds(t *testing.T) {
 			script[i], _, _ = strings.Cut(line, " power=") // no node can know that a device shares its power supply
 			w.perform(script[i])
 		}
-		d := &draw{r: newRandom(seed, 100)}
+		d := &generator{random: newRandom(seed, 100)}
 		for _, line := range disturbances(w, d) {
 			script = append(script, line)
 			w.perform(line)
@@ -35,8 +35,8 @@ func TestWhatIfHolds(t *testing.T) {
 }
 
 // disturbances draws commands that change where groups may run, and then let the cluster come to rest.
-func disturbances(w *World, d *draw) (lines []string) {
-	for range d.r.IntN(3) {
+func disturbances(w *World, d *generator) (lines []string) {
+	for range d.random.IntN(3) {
 		g := pick(d, w.file.Groups...)
 		n, key := pick(d, g.Nodes...), g.Name+"/"+g.Resources[0].Name
 		lines = append(lines, strings.Split(strings.NewReplacer("NODE", n, "GROUP", g.Name, "KEY", key).Replace(pick(d,
@@ -51,7 +51,7 @@ func disturbances(w *World, d *draw) (lines []string) {
 // predictAndCut returns how the prediction for the loss of a node was wrong, or "".
 func predictAndCut(w *World, lost *node) string {
 	s := w.quorateStatus()
-	if w.violation != nil || s == nil || !lost.awake() {
+	if w.violation != nil || s == nil || !lost.responsive() {
 		return ""
 	}
 	asked := w.order(w.byName[s.Coordinator], api.Order{Verb: api.OrderWhatIf, Node: lost.name})

@@ -19,8 +19,8 @@ import (
 
 func nodeKey(number byte) key.Key { return key.FromSecret([key.Size]byte{number}) }
 
-// equip gives a starting daemon the keys and the part of the configuration that its role allows.
-func (n *node) equip(opts *protocol.Options) {
+// setCredentials gives a starting daemon the keys and the part of the configuration that its role allows.
+func (n *node) setCredentials(opts *protocol.Options) {
 	opts.Sealer = n.w.keys
 	if n.witness {
 		public := n.file.Public()
@@ -38,14 +38,14 @@ func (c *command) rotate() error {
 	return nil
 }
 
-// private matches the JSON of everything that may hold a password or a command, and what agents say here.
-var private = []string{
+// secretMarkers matches the JSON of everything that may hold a password or a command, and what agents say here.
+var secretMarkers = []string{
 	`"args"`, `"params"`, `"source"`, `"targets"`, `"verb"`, `::`,
 	`the start fails`, `the stop fails`, `is missing`,
 }
 
-// keepsSecrets checks I19 for a message.
-func (r *rules) keepsSecrets(from *node, e *protocol.Send) {
+// checkWitnessTraffic checks I19 for a message.
+func (r *rules) checkWitnessTraffic(from *node, e *protocol.Send) {
 	m := &e.Message
 	if from.witness {
 		from.daemon.sent = *m
@@ -68,7 +68,7 @@ func (r *rules) keepsSecrets(from *node, e *protocol.Send) {
 	} else if plain == nil {
 		plain, _ = json.Marshal(m) // the codec is checked elsewhere
 	}
-	for _, word := range private {
+	for _, word := range secretMarkers {
 		if len(word) > 4 || m.View != nil { // a short one occurs in sealed text by chance
 			if bytes.Contains(plain, []byte(word)) {
 				r.w.violate("I19", "%s tells the witness %s something private: %s", from.name, e.To, word)
@@ -101,7 +101,7 @@ func (c *command) forge() error {
 
 func (n *node) forge(m *protocol.Message, victim *node, kind, group string) error {
 	marshal := func(m proto.Message) []byte { b, _ := proto.Marshal(m); return b }
-	term, last := endOf(&victim.disk.stored)
+	term, last := lastEntry(&victim.disk.stored)
 	order := &api.Order{ID: "forged", Verb: api.OrderStop, Group: group, By: "thief"}
 	payload := map[string]any{"k": "order", "p": map[string]any{"o": order}}
 	record, _ := json.Marshal(map[string]any{"v": 2, "rs": []any{payload}})

@@ -64,29 +64,29 @@ type World struct {
 	opts  Options
 	now   time.Duration // true time since the world began
 	seq   uint64
-	queue heap
+	queue eventQueue
 
-	random      *rand.Rand // of network, disks and nodes
-	agentRandom *rand.Rand // of agents
-	clone       uint64     // messages sent, for Options.Codec
+	random       *rand.Rand // of network, disks and nodes
+	agentRandom  *rand.Rand // of agents
+	messageCount uint64     // messages sent, for Options.Codec
 
-	file      config.Cluster // the newest file the operator wrote
-	digest    func() string  // of the file; kept during a Run, since only commands change the file
-	timing    auditedTiming
-	retimed   bool // the timing in the file has been changed
-	nodes     []*node
-	byName    map[string]*node
-	given     map[string]bool // options that the script has set explicitly
-	snapshots uint64          // applied entries between snapshots; 0: the default
-	limited   map[string]bool // groups with an explicit list of nodes
-	net       network
-	fences    fences
-	databases map[string]*database // by group
-	away      []*node              // nodes that stay off during SettleWithout
-	ops       operators
-	rules     rules
-	keys      *key.Ring // of all nodes
-	rotations byte
+	file          config.Cluster // the newest file the operator wrote
+	digest        func() string  // of the file; kept during a Run, since only commands change the file
+	timing        auditedTiming
+	retimed       bool // the timing in the file has been changed
+	nodes         []*node
+	byName        map[string]*node
+	explicit      map[string]bool // options that the script has set explicitly
+	snapshots     uint64          // applied entries between snapshots; 0: the default
+	explicitNodes map[string]bool // groups with an explicit list of nodes
+	net           network
+	fences        fences
+	databases     map[string]*database // by group
+	offline       []*node              // nodes that stay off during SettleWithout
+	ops           operators
+	rules         rules
+	keys          *key.Ring // of all nodes
+	rotations     byte
 
 	// atWrite is called just before and just after a transaction reaches the disk,
 	// before the core is notified. It returns true if it has cut the node's power.
@@ -106,13 +106,13 @@ func NewWorld(opts Options) *World {
 		opts.New = realCore
 	}
 	w := &World{
-		opts:      opts,
-		byName:    map[string]*node{},
-		given:     map[string]bool{},
-		limited:   map[string]bool{},
-		databases: map[string]*database{},
-		keys:      key.NewRing(key.Keys{nodeKey(0)}),
-		atWrite:   func(*node) bool { return false },
+		opts:          opts,
+		byName:        map[string]*node{},
+		explicit:      map[string]bool{},
+		explicitNodes: map[string]bool{},
+		databases:     map[string]*database{},
+		keys:          key.NewRing(key.Keys{nodeKey(0)}),
+		atWrite:       func(*node) bool { return false },
 	}
 	w.digest = w.file.Digest
 	w.seed()
@@ -142,28 +142,28 @@ func (w *World) Violation() *Violation { return w.violation }
 // event is an entry in the queue. The common kinds carry their arguments in
 // fields; the rest are functions.
 type event struct {
-	at   time.Duration
-	seq  uint64
-	kind kind
-	node *node
-	life uint64
-	msg  *protocol.Message
-	op   *operation
-	fn   func()
+	at         time.Duration
+	seq        uint64
+	kind       eventKind
+	node       *node
+	generation uint64
+	msg        *protocol.Message
+	op         *operation
+	fn         func()
 }
 
-type kind uint8
+type eventKind uint8
 
 const (
-	evFunc     kind = iota // run fn
-	evPacket               // msg arrives at node
-	evWake                 // the daemon asked to be woken
-	evStored               // the first transaction of the node's disk is done
-	evBegin                // an operation begins
-	evEnd                  // an operation ends
-	evAddress              // check the lifetimes of the node's addresses
-	evWatchdog             // check the node's watchdog
-	evOn                   // run fn once the node's machine is not suspended
+	evFunc     eventKind = iota // run fn
+	evPacket                    // msg arrives at node
+	evWake                      // the daemon asked to be woken
+	evStored                    // the first transaction of the node's disk is done
+	evBegin                     // an operation begins
+	evEnd                       // an operation ends
+	evAddress                   // check the lifetimes of the node's addresses
+	evWatchdog                  // check the node's watchdog
+	evNodeFunc                  // run fn once the node's machine is not suspended
 )
 
 func (w *World) push(after time.Duration, e event) {
@@ -181,38 +181,38 @@ func (w *World) after(d time.Duration, fn func()) { w.push(d, event{fn: fn}) }
 
 // Run advances the simulation by d, or until a rule is broken.
 func (w *World) Run(d time.Duration) {
-	defer w.catch()
+	defer w.recoverPanic()
 	w.digest = sync.OnceValue(w.file.Digest)
 	defer func() { w.digest = w.file.Digest }()
 	end := w.now + d
 	for w.violation == nil && len(w.queue) > 0 && w.queue[0].at <= end {
 		e := w.queue.pop()
 		w.now = e.at
-		w.happen(&e)
+		w.dispatch(&e)
 	}
 	if w.violation == nil {
 		w.now = end
 	}
 }
 
-// catch turns a panic of a core into a violation; call it with defer.
-func (w *World) catch() {
+// recoverPanic turns a panic of a core into a violation; call it with defer.
+func (w *World) recoverPanic() {
 	if r := recover(); r != nil {
 		w.violate("panic", "%v\n%s", r, debug.Stack())
 	}
 }
 
-func (w *World) happen(e *event) {
+func (w *World) dispatch(e *event) {
 	n := e.node
 	switch e.kind {
 	case evFunc:
 		e.fn()
 	case evPacket:
-		n.packet(e)
+		n.receivePacket(e)
 	case evWake:
-		n.woken(e)
+		n.handleWake(e)
 	case evStored:
-		n.stored(e)
+		n.completeWrite(e)
 	case evBegin:
 		if !n.postpone(e) {
 			e.op.begin()
@@ -223,11 +223,11 @@ func (w *World) happen(e *event) {
 		}
 	case evAddress:
 		if !n.postpone(e) {
-			n.addressCheck(e)
+			n.expireAddresses(e)
 		}
 	case evWatchdog:
 		n.watchdogTick(e)
-	case evOn:
+	case evNodeFunc:
 		if !n.postpone(e) {
 			e.fn()
 		}
@@ -280,11 +280,11 @@ func (w *World) find(name string) (*node, error) {
 // formatTime formats a true time: 1h2m3.456s.
 func formatTime(d time.Duration) string { return d.Round(time.Millisecond).String() }
 
-// heap is a binary heap of events, earliest first; events of one moment keep
+// eventQueue is a binary heap of events, earliest first; events of one moment keep
 // the order in which they were made.
-type heap []event
+type eventQueue []event
 
-func (h *heap) push(e event) {
+func (h *eventQueue) push(e event) {
 	q := append(*h, e)
 	i := len(q) - 1
 	for i > 0 {
@@ -299,7 +299,7 @@ func (h *heap) push(e event) {
 	*h = q
 }
 
-func (h *heap) pop() event {
+func (h *eventQueue) pop() event {
 	q := *h
 	top := q[0]
 	last := len(q) - 1

@@ -8,7 +8,7 @@ import (
 	"haven/cluster/protocol"
 )
 
-func ran(n *node, key string) bool { return n.byKey[key] != nil && n.byKey[key].state == truthRunning }
+func ran(n *node, key string) bool { return n.byKey[key] != nil && n.byKey[key].state == stateRunning }
 
 func received(f *fake) (n int) {
 	for _, ev := range f.seen {
@@ -252,7 +252,7 @@ func TestAStartThatComesTooLateIsNotBegun(t *testing.T) {
 func TestALateStart(t *testing.T) {
 	w, _ := fakes(t, owner(time.Hour), "cluster nodes=n1,n2", `group web "n1 nfs" start=2s`, "fail n1 web/nfs hang-start unkillable", "boot n1", "run 10s")
 	n := w.byName["n1"]
-	if r := n.byKey["web/nfs"]; r.state == truthRunning || !r.present() {
+	if r := n.byKey["web/nfs"]; r.state == stateRunning || !r.present() {
 		t.Error("while its start hangs, the resource must be present but not running")
 	}
 	w.Run(time.Minute)

@@ -73,7 +73,7 @@ func cutAt(t *testing.T, nodes string, others, moment int) (cut bool, acknowledg
 		}
 		for _, v := range victims {
 			if v.powered {
-				w.rules.disturb()
+				w.rules.recordDisturbance()
 				_ = v.powerOff()
 			}
 		}
@@ -84,7 +84,7 @@ func cutAt(t *testing.T, nodes string, others, moment int) (cut bool, acknowledg
 	w.atWrite = func(*node) bool { return false }
 	do("run 1s")
 	for _, g := range w.ops.orders {
-		if g.done(w) {
+		if g.durable(w) {
 			acknowledged++
 		}
 	}
