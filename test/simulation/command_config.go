@@ -321,3 +321,40 @@ func (c *command) file() error {
 	c.w.ops.configs[c.w.file.Digest()] = c.w.file
 	return err
 }
+
+// dropUnknownPrerequisites takes removed groups out of after in the operator's file.
+func (w *World) dropUnknownPrerequisites() {
+	unknown := func(name string) bool { _, ok := w.file.Group(name); return !ok }
+	for i, g := range w.file.Groups {
+		if slices.ContainsFunc(g.After, unknown) {
+			w.file.Groups[i].After = slices.DeleteFunc(slices.Clone(g.After), unknown)
+			w.rules.onConfigured(&config.Cluster{Groups: w.file.Groups[i : i+1]})
+		}
+	}
+}
+
+// parseApart parses the value of apart=db,mail:5.
+func parseApart(value string) (all []config.Apart, err error) {
+	for _, word := range strings.Split(value, ",") {
+		name, weight, soft := strings.Cut(word, ":")
+		a := config.Apart{Group: name}
+		if soft {
+			a.Weight, err = strconv.Atoi(weight)
+			if err != nil {
+				return nil, err
+			}
+		}
+		all = append(all, a)
+	}
+	return all, nil
+}
+
+// dropApart removes the anti-affinities with groups that are no longer in the operator's file.
+func (w *World) dropApart() {
+	for i, g := range w.file.Groups {
+		gone := func(a config.Apart) bool { _, there := w.file.Group(a.Group); return !there }
+		if w.started() && slices.ContainsFunc(g.Apart, gone) {
+			w.file.Groups[i].Apart = slices.DeleteFunc(slices.Clone(g.Apart), gone)
+		}
+	}
+}

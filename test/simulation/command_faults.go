@@ -317,3 +317,41 @@ func (c *command) die() error {
 	r.die(c.next() == "silently")
 	return nil
 }
+
+// foreign lets another manager start a group, or some of its resources.
+func (c *command) foreign() error {
+	n, err := c.node()
+	if err != nil {
+		return err
+	}
+	def, ok := c.w.file.Group(c.next())
+	if !ok || !n.powered {
+		return fmt.Errorf("there is no such group, or %s is off", n.name)
+	}
+	g := c.w.rules.group(def.Name)
+	if g.started && !slices.Contains(c.words, "again") {
+		return fmt.Errorf("%s has had an owner", def.Name)
+	}
+	for _, res := range def.Resources {
+		r := n.resource(def.Name, res)
+		// A resource without a usable status cannot be detected, so it counts only once Haven has started it.
+		// A resource that the node cannot run has not been started by the other manager either.
+		faults := n.faultsOf(r.key)
+		selected := len(c.words) == 0 || slices.Contains(c.words, res.Name)
+		if selected && !faults.noStatus && !faults.unable {
+			c.w.tracef("another manager starts %s on %s", r.key, n.name)
+			r.foreign = true
+			r.unarmed = true
+			r.set(stateRunning)
+			r.lifetime = protocol.LifetimeForever
+		}
+	}
+	if g.adoption.adopter == nil && len(c.words) == 0 && n.hasPartOf(def.Name) && !n.missesDependencyOf(&def) {
+		g.adoption.adopter = n
+		g.adoption.version = g.version
+	}
+	if slices.ContainsFunc(c.w.nodes, func(other *node) bool { return other != g.adoption.adopter && other.conflictsWithAdoption(&def) }) {
+		g.adoption.version = -1
+	}
+	return nil
+}

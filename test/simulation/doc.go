@@ -7,35 +7,37 @@
 //
 // The parts:
 //
-//	world.go      the queue of events and the run loop
-//	core.go       the core under test
-//	clock.go      a node's two clocks: drift, slew, suspend
-//	network.go    packets: delay, loss, doubles, cuts, relaying
-//	replays.go    replayed packets
-//	disk.go       the store of a node: transactions, slowness, power cuts
-//	node.go       power, daemon, freezes; the driver of a core
-//	agent.go      resources as they truly are, and the operations on them
-//	address.go    the kernel lifetime of addresses
-//	database*.go  the servers of replicated databases, their clients and their agent
-//	history.go    the writes that such a server has
-//	copies.go     what replicated storage says of its copies
-//	checks.go     checked services
-//	fencing.go    fence devices
-//	watchdog.go   watchdogs and ping hosts
-//	operator.go   orders and their results
-//	configuration.go, director.go
-//	              changes of the configuration, and orders about real servers
-//	rules*.go     what must always hold in the simulated world
-//	after.go      groups that run after others
-//	down.go       no group is down longer than its cause
-//	settle.go     what must hold some time after the last fault
-//	command*.go   the commands of a script
-//	script.go     a repeatable run
-//	draw*.go      a script drawn from a seed
-//	campaign.go   many seeds, several at once
-//	shrink.go     the shortest script that still fails
-//	transcript.go scripts with their expected output, for tests
-//	library.go    plays many of these, for the mutants
+//	world.go          the event queue and the run loop
+//	core.go           the core under test
+//	node.go           power, the daemon and pauses; the driver of a core
+//	clock.go          a node's two clocks: drift, slew, suspend
+//	network.go        packets: delay, loss, duplicates, partitions, relaying
+//	replays.go        replay attacks
+//	disk.go           a node's store: transactions, latency, power cuts, backups
+//	agent.go          the actual state of resources, and the operations on them
+//	address*.go       the kernel lifetime and the monitoring of virtual IPs
+//	database*.go      replicated databases: servers, clients and the agent
+//	storage.go        replicated storage
+//	checks.go         service checks and missing dependencies
+//	hooks.go          the hooks of groups
+//	fencing.go        fence devices
+//	watchdog.go       watchdogs
+//	ping.go           ping hosts
+//	twin.go           cloned machines
+//	witness.go        witnesses, and attacks from them
+//	operator.go       orders and their results
+//	recovery.go       recovery from a lost majority
+//	configuration.go  configuration changes
+//	timing.go         changes of keepalive and deadtime
+//	director.go       virtual services and orders about real servers
+//	rules*.go         the invariants; rules.go lists them all
+//	settle.go         what must hold some time after the last fault
+//	command*.go       the commands of a script
+//	script.go         a repeatable run
+//	draw*.go          generates a random script from a seed
+//	campaign.go       runs many seeds in parallel
+//	shrink.go         finds the shortest script that still fails
+//	transcript*.go    scripts with their expected output, for tests and mutants
 //
 // The rules check the simulated world, not a core's view of it. They must catch
 // a core that believes its group stopped while the kernel still has the

@@ -52,3 +52,72 @@ func (d *generator) voterLosses(seed uint64) {
 
 // voteLossDelay is a little longer than an absent node keeps its vote.
 const voteLossDelay = 65 * time.Second
+
+// majorityLoss crashes a majority at once, and has an operator confirm that. The lost machines return later,
+// in half of the cases partitioned from the survivors.
+func (d *generator) majorityLoss(seed uint64) {
+	d.random = newRandom(seed, 43)
+	if d.voters < 3 || d.chance(0.6) || d.ended() {
+		return
+	}
+	d.set++
+	at := d.script.Length + time.Second
+	d.add(at, "endfaults")
+	at += 30*time.Second + 4*d.deadtime
+	nodes := slices.Clone(d.nodes)
+	d.random.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	left := 1 + d.random.IntN(d.voters/2)
+	survivors := nodes[:left]
+	lost := nodes[left:]
+	if d.chance(0.4) { // the others decide without it
+		d.add(at, "%s %s", pick(d, "cut", "crash"), survivors[0])
+		at += d.faultDuration()
+		d.add(at, "order %s %s %s", lost[0], pick(d, "stop", "restart", "move"), pick(d, d.names...))
+		at += time.Second
+	}
+	d.add(at, "crash %s", strings.Join(lost, " "))
+	d.add(at, "heal")
+	d.add(at, "boot %s", survivors[0])
+	at += 3*d.deadtime + d.faultDuration()
+	for _, n := range lost {
+		d.add(at, "operator confirm %s %s", n, pick(d, survivors...))
+		at += pick(d, time.Millisecond, time.Second)
+	}
+	if n := pick(d, survivors...); d.chance(0.3) { // cut off half way
+		d.add(at, "kill %s", n)
+		d.add(at+d.keepalive, "restart %s", n)
+	}
+	at += 3*d.deadtime + d.faultDuration()
+	if d.chance(0.5) {
+		for _, n := range survivors {
+			d.add(at, "cut %s %s", n, strings.Join(lost, " "))
+		}
+	}
+	for _, n := range lost {
+		d.add(at, "boot %s", n)
+		at += pick(d, 0, time.Second, d.faultDuration())
+	}
+	d.script.Length = at + 3*d.deadtime + d.faultDuration()
+}
+
+// replacement has a new machine take the name of a dead one, with a fault at some point of that.
+func (d *generator) replacement(seed uint64) {
+	d.random = newRandom(seed, 44)
+	if d.replaced || d.chance(0.8) || d.ended() {
+		return
+	}
+	at := d.afterFaults()
+	n := pick(d, d.nodes...)
+	other := pick(d, slices.DeleteFunc(slices.Clone(d.workers), func(o string) bool { return o == n })...)
+	d.add(at, "crash %s", n)
+	at += 3*d.deadtime + d.faultDuration()
+	d.add(at, "operator confirm %s %s", n, other)
+	at += time.Second
+	d.add(at, "order %s replace %s", other, n)
+	soon := at + d.upTo(pick(d, 20*time.Millisecond, 3*d.keepalive))
+	d.add(soon, "%s %s", pick(d, "crash", "kill", "cut", "pause"), pick(d, d.nodes...))
+	at += pick(d, 10*time.Millisecond, time.Second, d.faultDuration())
+	d.add(at, "replace %s", n)
+	d.add(at, "boot %s", n)
+	d.script.Length = max(at, soon) + d.faultDuration()
+}

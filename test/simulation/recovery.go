@@ -2,8 +2,6 @@ package simulation
 
 import (
 	"slices"
-	"strings"
-	"time"
 
 	"haven/cluster/api"
 )
@@ -47,53 +45,6 @@ func (n *node) missesRecovery() bool {
 		return o.responsive() && o.recovered == w.ops.recovered && o.upFor(w.file.Deadtime)
 	}
 	return w.net.faulty() || !slices.ContainsFunc(w.nodes, isSurvivor)
-}
-
-// majorityLoss crashes a majority at once, and has an operator confirm that. The lost machines return later,
-// in half of the cases partitioned from the survivors.
-func (d *generator) majorityLoss(seed uint64) {
-	d.random = newRandom(seed, 43)
-	if d.voters < 3 || d.chance(0.6) || d.ended() {
-		return
-	}
-	d.set++
-	at := d.script.Length + time.Second
-	d.add(at, "endfaults")
-	at += 30*time.Second + 4*d.deadtime
-	nodes := slices.Clone(d.nodes)
-	d.random.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
-	left := 1 + d.random.IntN(d.voters/2)
-	survivors := nodes[:left]
-	lost := nodes[left:]
-	if d.chance(0.4) { // the others decide without it
-		d.add(at, "%s %s", pick(d, "cut", "crash"), survivors[0])
-		at += d.faultDuration()
-		d.add(at, "order %s %s %s", lost[0], pick(d, "stop", "restart", "move"), pick(d, d.names...))
-		at += time.Second
-	}
-	d.add(at, "crash %s", strings.Join(lost, " "))
-	d.add(at, "heal")
-	d.add(at, "boot %s", survivors[0])
-	at += 3*d.deadtime + d.faultDuration()
-	for _, n := range lost {
-		d.add(at, "operator confirm %s %s", n, pick(d, survivors...))
-		at += pick(d, time.Millisecond, time.Second)
-	}
-	if n := pick(d, survivors...); d.chance(0.3) { // cut off half way
-		d.add(at, "kill %s", n)
-		d.add(at+d.keepalive, "restart %s", n)
-	}
-	at += 3*d.deadtime + d.faultDuration()
-	if d.chance(0.5) {
-		for _, n := range survivors {
-			d.add(at, "cut %s %s", n, strings.Join(lost, " "))
-		}
-	}
-	for _, n := range lost {
-		d.add(at, "boot %s", n)
-		at += pick(d, 0, time.Second, d.faultDuration())
-	}
-	d.script.Length = at + 3*d.deadtime + d.faultDuration()
 }
 
 // confirmEmptyMajority has an operator recover from the remaining stores, if they are no majority. One lost disk

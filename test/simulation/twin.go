@@ -3,7 +3,6 @@ package simulation
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"haven/cluster/api"
 )
@@ -89,26 +88,4 @@ func (n *node) mayBeReplaced() bool {
 	return slices.ContainsFunc(n.w.ops.orders, func(o *issuedOrder) bool {
 		return o.order.Verb == api.OrderReplace && o.order.Node == n.nodeName() && o.at > n.disk.lostAt
 	})
-}
-
-// replacement has a new machine take the name of a dead one, with a fault at some point of that.
-func (d *generator) replacement(seed uint64) {
-	d.random = newRandom(seed, 44)
-	if d.replaced || d.chance(0.8) || d.ended() {
-		return
-	}
-	at := d.afterFaults()
-	n := pick(d, d.nodes...)
-	other := pick(d, slices.DeleteFunc(slices.Clone(d.workers), func(o string) bool { return o == n })...)
-	d.add(at, "crash %s", n)
-	at += 3*d.deadtime + d.faultDuration()
-	d.add(at, "operator confirm %s %s", n, other)
-	at += time.Second
-	d.add(at, "order %s replace %s", other, n)
-	soon := at + d.upTo(pick(d, 20*time.Millisecond, 3*d.keepalive))
-	d.add(soon, "%s %s", pick(d, "crash", "kill", "cut", "pause"), pick(d, d.nodes...))
-	at += pick(d, 10*time.Millisecond, time.Second, d.faultDuration())
-	d.add(at, "replace %s", n)
-	d.add(at, "boot %s", n)
-	d.script.Length = max(at, soon) + d.faultDuration()
 }

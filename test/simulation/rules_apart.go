@@ -3,30 +3,11 @@ package simulation
 import (
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
-	"time"
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
 )
-
-// parseApart parses the value of apart=db,mail:5.
-func parseApart(value string) (all []config.Apart, err error) {
-	for _, word := range strings.Split(value, ",") {
-		name, weight, soft := strings.Cut(word, ":")
-		a := config.Apart{Group: name}
-		if soft {
-			a.Weight, err = strconv.Atoi(weight)
-			if err != nil {
-				return nil, err
-			}
-		}
-		all = append(all, a)
-	}
-	return all, nil
-}
 
 // areApart reports whether two groups have an anti-affinity, and whether it is mandatory (has no weight).
 func areApart(c *config.Cluster, a, b string) (found, hard bool) {
@@ -53,7 +34,7 @@ func hasHardAntiAffinity(c *config.Cluster, group string) bool {
 	return slices.ContainsFunc(c.Groups, func(g config.Group) bool { return mustBeApart(c, group, g.Name) })
 }
 
-// ---- I23
+// I23: groups with a mandatory anti-affinity (`apart`) never share a node.
 
 // checkApart checks a start against the configuration that its node knows. A resource that runs
 // without the daemon's knowledge does not count.
@@ -162,92 +143,4 @@ func (w *World) isDisplaced(s *api.Status, group string) bool {
 		}
 	}
 	return false
-}
-
-// ---- I24
-
-// checkStrictStart checks a start against the results that its daemon has.
-func (r *rules) checkStrictStart(o *operation) {
-	def, _ := o.n.activeConfig().Group(o.op.Group)
-	for _, need := range def.Needs {
-		check, _ := o.n.activeConfig().ServiceCheck(need.Check)
-		if need.Strict && check.AppliesTo(o.n.name) && !o.n.daemon.checkResults[need.Check] {
-			r.w.violate("I24", "%s starts %s/%s, but check %s has not passed there", o.n.name, def.Name, o.op.Resource.Name, need.Check)
-		}
-	}
-}
-
-// watchStrict checks that a group stops within limit where a strict check fails.
-func (r *rules) watchStrict(def *config.Group, limit time.Duration) {
-	w := r.w
-	wrong := slices.ContainsFunc(w.nodes, func(n *node) bool {
-		fails := slices.ContainsFunc(def.Needs, func(need config.Need) bool { return need.Strict && n.failing[need.Check] })
-		return fails && n.upFor(limit) && n.runs(def) && !n.hasFault(def)
-	})
-	if wrong {
-		_, g := r.statusIfShouldRun(def)
-		running := g != nil && g.State == api.GroupRunning
-		wrong = running && r.faultFreeFor(limit+2*r.graceWithDrift()) && !hasReason(g, placement.ReasonFrozen)
-	}
-	lasts := w.trueFor(&r.group(def.Name).strictUnmetSince, wrong)
-	if lasts > limit {
-		w.violate("I24", "%s has run for %s where a strict check fails", def.Name, lasts)
-	}
-}
-
-// dropApart removes the anti-affinities with groups that are no longer in the operator's file.
-func (w *World) dropApart() {
-	for i, g := range w.file.Groups {
-		gone := func(a config.Apart) bool { _, there := w.file.Group(a.Group); return !there }
-		if w.started() && slices.ContainsFunc(g.Apart, gone) {
-			w.file.Groups[i].Apart = slices.DeleteFunc(slices.Clone(g.Apart), gone)
-		}
-	}
-}
-
-// antiAffinities keeps some groups apart, from the beginning or by a later configuration, and makes some needs strict.
-func (d *generator) antiAffinities(seed uint64) {
-	d.random = newRandom(seed, 71)
-	some := d.chance(0.5)
-	strict := d.chance(0.3)
-	var earlier []string
-	hard := 0
-	for i, line := range d.script.Setup {
-		if !strings.HasPrefix(line, "group ") {
-			continue
-		}
-		if strict && d.chance(0.7) {
-			d.script.Setup[i] = strings.Replace(line, "needs=proxy", "needs=proxy:strict", 1)
-		}
-		var from []string
-		for _, other := range earlier {
-			switch {
-			case !some || d.chance(0.2):
-			case d.chance(0.3) || hard == 2 && len(d.workers) == 2:
-				// A third mandatory one would not fit on two nodes, and the file would be rejected.
-				from = append(from, other+pick(d, ":3", ":10"))
-			default:
-				from = append(from, other)
-				hard++
-			}
-		}
-		name := strings.Fields(line)[1]
-		earlier = append(earlier, name)
-		if len(from) > 0 {
-			d.keptApart = true
-			d.addToMost(i, name, " apart="+strings.Join(from, ","))
-		}
-	}
-}
-
-// addToMost adds an option to most definitions of a group: that in a line of the setup, and the later ones.
-func (d *generator) addToMost(line int, group, option string) {
-	if d.chance(0.85) {
-		d.script.Setup[line] += option
-	}
-	for i, a := range d.script.Actions {
-		if strings.HasPrefix(a.Line, "group "+group+" ") && d.chance(0.8) {
-			d.script.Actions[i].Line += option
-		}
-	}
 }

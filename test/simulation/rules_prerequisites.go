@@ -3,7 +3,6 @@ package simulation
 import (
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"haven/cluster/api"
@@ -243,88 +242,4 @@ func (w *World) checkStartOrder(s *api.Status, gs *api.GroupStatus, def *config.
 		}
 	}
 	return nil
-}
-
-// dropUnknownPrerequisites takes removed groups out of after in the operator's file.
-func (w *World) dropUnknownPrerequisites() {
-	unknown := func(name string) bool { _, ok := w.file.Group(name); return !ok }
-	for i, g := range w.file.Groups {
-		if slices.ContainsFunc(g.After, unknown) {
-			w.file.Groups[i].After = slices.DeleteFunc(slices.Clone(g.After), unknown)
-			w.rules.onConfigured(&config.Cluster{Groups: w.file.Groups[i : i+1]})
-		}
-	}
-}
-
-// prerequisites gives some groups prerequisites, and draws planned stops of those, during the faults and after them.
-func (d *generator) prerequisites(seed uint64) {
-	d.random = newRandom(seed, 70)
-	var names []string
-	for _, line := range d.script.Setup {
-		if words := strings.Fields(line); words[0] == "group" {
-			names = append(names, words[1])
-		}
-	}
-	if len(names) < 2 || d.chance(0.6) {
-		return
-	}
-	if d.chance(0.4) && !d.keptApart {
-		slices.Reverse(names) // with apart, a prerequisite must be listed first
-	}
-	d.addOption(names[1], " after="+names[0])
-	if len(names) > 2 {
-		d.addOption(names[2], " after="+pick(d, names[0], names[1], names[1], names[0]+","+names[1]))
-	}
-	for range d.random.IntN(4) {
-		d.set++
-		d.plannedStop(d.upTo(d.script.Length), names)
-	}
-	if d.ended() || d.chance(0.5) {
-		return
-	}
-	at := d.afterFaults()
-	for range 1 + d.random.IntN(3) {
-		d.set++
-		d.plannedStop(at, names)
-		at += pick(d, 50*time.Millisecond, time.Second, 20*time.Second)
-	}
-}
-
-// addOption adds an option to each definition of a group.
-func (d *generator) addOption(group, option string) {
-	for i, line := range d.script.Setup {
-		if strings.HasPrefix(line, "group "+group+" ") {
-			d.script.Setup[i] += option
-		}
-	}
-	for i, a := range d.script.Actions {
-		if strings.HasPrefix(a.Line, "group "+group+" ") {
-			d.script.Actions[i].Line += option
-		}
-	}
-}
-
-func (d *generator) plannedStop(at time.Duration, names []string) {
-	n := pick(d, d.workers...)
-	other := pick(d, d.workers...)
-	first := pick(d, names[:len(names)-1]...)
-	switch d.random.IntN(6) {
-	case 0:
-		d.add(at, "order %s stop %s", n, first)
-		if d.chance(0.8) {
-			d.add(at+d.faultDuration(), "order %s start %s", n, first)
-		}
-	case 1:
-		d.add(at, "order %s restart %s", n, first)
-	case 2:
-		d.add(at, "order %s move %s %s", n, first, other)
-	case 3:
-		d.add(at, "order %s standby %s", n, other)
-		d.add(at+d.faultDuration(), "order %s online %s", n, other)
-	case 4:
-		d.add(at, "leave %s", n)
-		d.add(at+d.faultDuration(), "rejoin %s", n)
-	default:
-		d.add(at, "die %s %s", n, pick(d, d.keys...))
-	}
 }

@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -143,77 +142,4 @@ func keptResources(old, next []config.Resource) []config.Resource {
 		return nil
 	}
 	return next[:same]
-}
-
-// edits changes running groups one resource at a time, during the faults and after the cluster has settled.
-func (d *generator) edits(seed uint64) {
-	d.random = newRandom(seed, 40)
-	lines := slices.DeleteFunc(slices.Clone(d.script.Setup), func(line string) bool { return !strings.HasPrefix(line, "group ") })
-	at := 5*time.Second + d.upTo(d.script.Length-5*time.Second)
-	for range pick(d, 0, 0, 0, 1, 2, 4) {
-		d.set++
-		n := pick(d, d.workers...)
-		d.edit(at, lines)
-		d.add(at, "apply %s", pick(d, d.nodes...))
-		soon := at + d.upTo(pick(d, 20*time.Millisecond, time.Second))
-		switch d.random.IntN(6) {
-		case 0:
-			d.isolateAround(at)
-		case 1:
-			d.add(soon, "cut %s", n)
-			d.add(soon+d.faultDuration(), "heal %s", n)
-		case 2:
-			d.add(soon, "kill %s", n)
-			d.add(soon+pick(d, 10*time.Millisecond, d.faultDuration()), "restart %s", n)
-		}
-		at = min(pick(d, soon, at+d.faultDuration()), d.script.Length)
-	}
-	if d.chance(0.7) || d.ended() {
-		return
-	}
-	at = slices.MaxFunc(d.script.Actions, func(a, b Action) int { return cmp.Compare(a.At, b.At) }).At
-	at = max(at, d.script.Length) + time.Millisecond
-	d.set++
-	d.add(at, "settle")
-	for range 1 + d.random.IntN(4) {
-		d.edit(at, lines)
-		d.add(at, "change %s", pick(d, d.nodes...))
-	}
-}
-
-// edit changes one of the lines, which are group commands, and puts it into the operator's file.
-func (d *generator) edit(at time.Duration, lines []string) {
-	k := d.random.IntN(len(lines))
-	parts := strings.SplitN(lines[k], "\"", 3)
-	node, rest, _ := strings.Cut(parts[1], " ")
-	words := strings.Fields(rest)
-	i := d.random.IntN(len(words))
-	j := d.random.IntN(len(words) + 1)
-	number := len(d.script.Actions)
-	address := fmt.Sprintf("10.9.%d.%d", number/250, number%250+1)
-	service := fmt.Sprintf("service%d", number)
-	switch d.random.IntN(8) {
-	case 0, 1:
-		words = slices.Insert(words, j, address)
-	case 2:
-		words = slices.Insert(words, j, service)
-	case 3:
-		words[i] = pick(d, address, service)
-	case 4:
-		if len(words) > 1 {
-			words = slices.Delete(words, i, i+1)
-		}
-	case 5:
-		j = max(i-1, 0)
-		words[i], words[j] = words[j], words[i]
-	case 6:
-		if !strings.Contains(words[i], ".") && !strings.HasPrefix(words[i], "ipvs") {
-			words[i] += "::more"
-		}
-	default:
-		node = pick(d, d.workers...)
-		parts[2] += pick(d, " start=6s", " monitor=7s", " limit=4")
-	}
-	lines[k] = fmt.Sprintf("%s\"%s %s\"%s", parts[0], node, strings.Join(words, " "), parts[2])
-	d.add(at, "%s", lines[k])
 }

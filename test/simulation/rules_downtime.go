@@ -10,7 +10,7 @@ import (
 	"haven/config"
 )
 
-// ---- I16
+// I16: a group that is down runs again soon after the cause has passed.
 
 // recoveryTimeout is how long a group may stay down once the cause has passed.
 const recoveryTimeout = 5 * time.Second

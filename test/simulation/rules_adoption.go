@@ -1,14 +1,11 @@
 package simulation
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
-	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -22,44 +19,6 @@ type adoptionState struct {
 	found     map[*node]string // the nodes where the log records it as found running, with the log's lineage
 	foundAt   time.Duration    // of the newest such entry
 	adoptedAt time.Duration
-}
-
-// foreign lets another manager start a group, or some of its resources.
-func (c *command) foreign() error {
-	n, err := c.node()
-	if err != nil {
-		return err
-	}
-	def, ok := c.w.file.Group(c.next())
-	if !ok || !n.powered {
-		return fmt.Errorf("there is no such group, or %s is off", n.name)
-	}
-	g := c.w.rules.group(def.Name)
-	if g.started && !slices.Contains(c.words, "again") {
-		return fmt.Errorf("%s has had an owner", def.Name)
-	}
-	for _, res := range def.Resources {
-		r := n.resource(def.Name, res)
-		// A resource without a usable status cannot be detected, so it counts only once Haven has started it.
-		// A resource that the node cannot run has not been started by the other manager either.
-		faults := n.faultsOf(r.key)
-		selected := len(c.words) == 0 || slices.Contains(c.words, res.Name)
-		if selected && !faults.noStatus && !faults.unable {
-			c.w.tracef("another manager starts %s on %s", r.key, n.name)
-			r.foreign = true
-			r.unarmed = true
-			r.set(stateRunning)
-			r.lifetime = protocol.LifetimeForever
-		}
-	}
-	if g.adoption.adopter == nil && len(c.words) == 0 && n.hasPartOf(def.Name) && !n.missesDependencyOf(&def) {
-		g.adoption.adopter = n
-		g.adoption.version = g.version
-	}
-	if slices.ContainsFunc(c.w.nodes, func(other *node) bool { return other != g.adoption.adopter && other.conflictsWithAdoption(&def) }) {
-		g.adoption.version = -1
-	}
-	return nil
 }
 
 // foreignGroups returns the groups of which another manager runs a part.
@@ -208,68 +167,6 @@ func (r *rules) disturbedSince(n *node, since time.Duration) bool {
 		return true
 	}
 	return slices.ContainsFunc(r.w.nodes, func(v *node) bool { return v.endedAt > since-r.graceWithDrift() })
-}
-
-// adoptions lets another manager run some groups before the cluster is formed, or before they are added.
-func (d *generator) adoptions(seed uint64) {
-	d.random = newRandom(seed, 27)
-	if d.chance(0.7) {
-		return
-	}
-	booted := map[string]time.Duration{}
-	last := time.Duration(0)
-	for _, a := range d.script.Actions[:len(d.nodes)] {
-		booted[strings.TrimPrefix(a.Line, "boot ")] = a.At
-		last = max(last, a.At)
-	}
-	for _, name := range d.names {
-		d.set++
-		if d.chance(0.7) {
-			d.foreign(name, func(n string) time.Duration { return booted[n] }, last)
-		}
-	}
-	d.set++
-	if d.chance(0.3) { // one daemon comes later
-		n := pick(d, d.nodes...)
-		d.add(booted[n], "kill %s", n)
-		d.add(booted[n]+d.faultDuration(), "restart %s", n)
-	}
-	d.set++
-	if d.chance(0.5) {
-		at := d.upTo(d.script.Length)
-		d.add(at, "%s", d.group("old", 7))
-		d.foreign("old", func(string) time.Duration { return at }, at)
-		d.add(at, "apply %s", pick(d, d.nodes...))
-	}
-}
-
-// foreign draws what runs of a group: all of it, a part, or that and more on another node. Often something
-// happens to a node soon after the probes.
-func (d *generator) foreign(name string, at func(node string) time.Duration, probed time.Duration) {
-	var members []string
-	for _, key := range d.keys {
-		if member, ok := strings.CutPrefix(key, name+"/"); ok {
-			members = append(members, member)
-		}
-	}
-	n := pick(d, d.workers...)
-	other := pick(d, d.workers...)
-	d.add(at(n), "foreign %s %s %s", n, name, pick(d, "", "", "", pick(d, members...)))
-	if other != n && d.chance(0.4) {
-		d.add(at(other), "foreign %s %s %s", other, name, pick(d, "", pick(d, members...)))
-	}
-	if d.chance(0.5) {
-		return
-	}
-	if d.chance(0.5) { // each entry takes longer, so the fault falls between two of them
-		d.add(probed, "slowdisk %s %s", other, d.keepalive/4)
-		d.add(probed+2*d.deadtime, "slowdisk %s 0s", other)
-	}
-	when := probed + d.upTo(pick(d, 100*time.Millisecond, d.keepalive, 3*d.keepalive))
-	fault := pick(d, [2]string{"kill", "restart"}, [2]string{"leave", "restart"}, [2]string{"crash", "boot"}, [2]string{"cut", "heal"})
-	who := pick(d, n, n, pick(d, d.nodes...))
-	d.add(when, "%s %s", fault[0], who)
-	d.add(when+d.faultDuration(), "%s %s", fault[1], who)
 }
 
 // awaitsOfflineNode reports whether a group waits for an unresponsive node on which it was found running.
