@@ -366,7 +366,8 @@ func (o *operation) drawDuration(lo, hi time.Duration) time.Duration {
 
 func (o *operation) scheduleFinish(after time.Duration) {
 	if o.op.Timeout <= 0 {
-		o.n.w.violate("contract", "%s: %s of %s/%s without a timeout", o.n.name, o.op.Action, o.op.Group, o.op.Resource.Name)
+		o.n.w.violate("contract", "%s: %s of %s/%s without a timeout",
+			o.n.name, o.op.Action, o.op.Group, o.op.Resource.Name)
 		return
 	}
 	o.due = o.n.w.now + after

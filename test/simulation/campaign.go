@@ -111,7 +111,8 @@ func (c *Campaign) Run() *Summary {
 		}
 		if time.Since(printed) > 10*time.Second {
 			printed = time.Now()
-			print(fmt.Sprintf("%d of %d seeds, %d failed, %.0f simulated hours, %.0f a minute", t.Seeds, c.Seeds, t.Failed, t.Hours, t.Rate()))
+			print(fmt.Sprintf("%d of %d seeds, %d failed, %.0f simulated hours, %.0f a minute",
+				t.Seeds, c.Seeds, t.Failed, t.Hours, t.Rate()))
 		}
 	}
 	t.Took = time.Since(begun)

@@ -18,8 +18,15 @@ const checkDelay = 200 * time.Millisecond
 func (c *command) check() error {
 	w := c.w
 	s := config.ServiceCheck{
-		Name:        c.next(),
-		HealthCheck: config.HealthCheck{Type: config.CheckTCP, Port: 8404, Interval: time.Second, Timeout: time.Second, Fall: 1, Rise: 1},
+		Name: c.next(),
+		HealthCheck: config.HealthCheck{
+			Type:     config.CheckTCP,
+			Port:     8404,
+			Interval: time.Second,
+			Timeout:  time.Second,
+			Fall:     1,
+			Rise:     1,
+		},
 	}
 	if _, there := w.file.ServiceCheck(s.Name); there || s.Name == "" {
 		return fmt.Errorf("a check needs a unique name")

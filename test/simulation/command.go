@@ -36,7 +36,7 @@ import (
 //
 //	boot NODE…        crash NODE…           power on, power cut
 //	operator poweron                        switches on nodes that are off but have power
-//	operator confirm NODE [AT]              confirms that a node is off, if it truly is
+//	operator confirm NODE [AT]              confirms that a node is off, if it actually is
 //	device DEVICE ok|fails|times-out|late=D|dead|lies [NODE…]   towards these nodes only
 //	watchdog NODE ok|none|round=D|pauses    the machine's; one that pauses stands still with it
 //	ping NODE… up|down                      whether it reaches the ping hosts
@@ -117,9 +117,13 @@ func init() {
 
 		"director": (*command).director,
 
-		"alter":   (*command).alter,
-		"boot":    forEachNode(func(n *node) error { n.w.rules.recordDisturbance(); return n.powerOn() }),
-		"crash":   forEachNode(func(n *node) error { n.w.rules.expectFailover(n); n.w.rules.recordDisturbance(); return n.crash() }),
+		"alter": (*command).alter,
+		"boot":  forEachNode(func(n *node) error { n.w.rules.recordDisturbance(); return n.powerOn() }),
+		"crash": forEachNode(func(n *node) error {
+			n.w.rules.expectFailover(n)
+			n.w.rules.recordDisturbance()
+			return n.crash()
+		}),
 		"kill":    forEachNode((*node).kill),
 		"restart": forEachNode((*node).startDaemon),
 		"rejoin":  forEachNode((*node).startDaemon),

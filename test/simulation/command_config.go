@@ -297,7 +297,9 @@ func (c *command) ungroup() error {
 	if _, ok := c.w.file.Group(name); !ok {
 		return fmt.Errorf("there is no group %q", name)
 	}
-	c.w.file.Groups = slices.DeleteFunc(slices.Clone(c.w.file.Groups), func(g config.Group) bool { return g.Name == name })
+	c.w.file.Groups = slices.DeleteFunc(slices.Clone(c.w.file.Groups), func(g config.Group) bool {
+		return g.Name == name
+	})
 	c.w.dropUnknownPrerequisites()
 	c.w.dropApart()
 	g := c.w.rules.group(name)

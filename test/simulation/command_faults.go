@@ -30,7 +30,8 @@ func (n *node) replace() error {
 	}
 	for _, peer := range n.w.voters() {
 		if len(n.w.voters()) == 2 && peer != n && !peer.hasLogOf(n) {
-			return fmt.Errorf("%s has no copy of the store of %s: the cluster could never decide again", peer.name, n.name)
+			return fmt.Errorf("%s has no copy of the store of %s: the cluster could never decide again",
+				peer.name, n.name)
 		}
 	}
 	n.disk = disk{generation: n.disk.generation + 1, lostAt: n.endedAt}

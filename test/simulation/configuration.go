@@ -131,7 +131,8 @@ func (n *node) followConfiguration(e protocol.Configured) {
 	}
 	file, ok := w.ops.configs[e.Digest]
 	if !ok || e.Text != sourceOf(e.Digest) {
-		w.violate("contract", "%s has the text %q as configuration %s, which was never offered", n.name, e.Text, e.Digest)
+		w.violate("contract", "%s has the text %q as configuration %s, which was never offered",
+			n.name, e.Text, e.Digest)
 		return
 	}
 	changed := n.daemon.configured != "" && n.daemon.configured != e.Digest
@@ -158,7 +159,9 @@ func (n *node) followConfiguration(e protocol.Configured) {
 func (n *node) setMembers(nodes []config.Node) {
 	n.nonMembers = map[string]bool{}
 	for name, other := range n.w.byName {
-		n.nonMembers[name] = other.id != n.id && !slices.ContainsFunc(nodes, func(m config.Node) bool { return m.Name == name })
+		n.nonMembers[name] = other.id != n.id && !slices.ContainsFunc(nodes, func(m config.Node) bool {
+			return m.Name == name
+		})
 	}
 }
 
@@ -257,7 +260,9 @@ func (c *command) removeNode() error {
 	}
 	file.Fencing = slices.Clone(file.Fencing)
 	for i := range file.Fencing {
-		file.Fencing[i].Targets = slices.DeleteFunc(slices.Clone(file.Fencing[i].Targets), func(t string) bool { return t == name })
+		file.Fencing[i].Targets = slices.DeleteFunc(slices.Clone(file.Fencing[i].Targets), func(t string) bool {
+			return t == name
+		})
 	}
 	file.Fencing = slices.DeleteFunc(file.Fencing, func(d config.FenceDevice) bool { return len(d.Targets) == 0 })
 	if !slices.ContainsFunc(file.Nodes, func(n config.Node) bool { return !n.Witness }) || len(file.Voters()) == 0 {

@@ -38,7 +38,9 @@ func (c *command) director() error {
 			d.Servers = append(d.Servers, config.RealServer{Address: a, Forward: config.ForwardNAT, Weight: 1})
 		}
 	}
-	w.file.Directors = slices.DeleteFunc(slices.Clone(w.file.Directors), func(old config.Director) bool { return old.Name == name })
+	w.file.Directors = slices.DeleteFunc(slices.Clone(w.file.Directors), func(old config.Director) bool {
+		return old.Name == name
+	})
 	if len(d.Servers) > 0 {
 		w.file.Directors = append(w.file.Directors, d)
 	}

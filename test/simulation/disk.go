@@ -186,7 +186,8 @@ func (n *node) applyTransaction(s *protocol.Store) {
 		st.Entries = append(st.Entries[:keep], s.Entries...)
 		for i := 1; i < len(st.Entries); i++ {
 			if st.Entries[i].Index != st.Entries[i-1].Index+1 {
-				n.w.violate("store", "%s stores entry %d after entry %d", n.name, st.Entries[i].Index, st.Entries[i-1].Index)
+				n.w.violate("store", "%s stores entry %d after entry %d",
+					n.name, st.Entries[i].Index, st.Entries[i-1].Index)
 			}
 		}
 	}

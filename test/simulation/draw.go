@@ -92,7 +92,9 @@ func (d *generator) add(at time.Duration, format string, args ...any) {
 
 // ended reports whether the script has its last command, after which no stage may add more.
 func (d *generator) ended() bool {
-	return slices.ContainsFunc(d.script.Actions, func(a Action) bool { return strings.HasPrefix(a.Line, "settlewithout ") })
+	return slices.ContainsFunc(d.script.Actions, func(a Action) bool {
+		return strings.HasPrefix(a.Line, "settlewithout ")
+	})
 }
 
 // afterFaults begins a set that ends all faults, and returns a time at which the cluster is likely to be at rest.
@@ -296,7 +298,8 @@ func (d *generator) fences() {
 		line := fmt.Sprintf("fence %s targets=%s level=%d", name, targets, level)
 		if !strings.Contains(more, "agent=") {
 			d.devices = append(d.devices, name)
-			line += fmt.Sprintf(" latency=%s timeout=%ds", time.Duration(200+d.random.IntN(2800))*time.Millisecond, 7+d.random.IntN(20))
+			line += fmt.Sprintf(" latency=%s timeout=%ds",
+				time.Duration(200+d.random.IntN(2800))*time.Millisecond, 7+d.random.IntN(20))
 			if d.chance(0.3) {
 				line += " retries=1"
 			}

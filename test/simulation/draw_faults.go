@@ -9,7 +9,8 @@ import (
 // faultDuration draws the duration of a fault. It favours durations close to the protocol's timeouts.
 func (d *generator) faultDuration() time.Duration {
 	g := d.deadtime + 3*d.keepalive + 100*time.Millisecond
-	base := pick(d, d.deadtime/3, d.deadtime-d.keepalive, d.deadtime, d.deadtime+d.keepalive, g, g+d.deadtime, 3*g, 10*d.deadtime)
+	base := pick(d, d.deadtime/3, d.deadtime-d.keepalive, d.deadtime, d.deadtime+d.keepalive, g,
+		g+d.deadtime, 3*g, 10*d.deadtime)
 	return time.Duration(float64(base) * (0.8 + 0.5*d.random.Float64()))
 }
 
@@ -198,7 +199,8 @@ func (d *generator) agentFault(n string) {
 		}
 		return
 	}
-	how := pick(d, "start", "start", "stop", "monitor", "hang-start", "hang-stop", "hang-monitor", "hang-start unkillable", "hang-stop unkillable",
+	how := pick(d, "start", "start", "stop", "monitor", "hang-start", "hang-stop", "hang-monitor",
+		"hang-start unkillable", "hang-stop unkillable",
 		fmt.Sprintf("dies=%ds", 1+d.random.IntN(20)))
 	if d.chance(0.2) {
 		for _, n := range d.workers {
@@ -337,7 +339,8 @@ func (d *generator) deviceFault(n string) {
 		return
 	}
 	name := pick(d, d.devices...)
-	how := pick(d, "fails", "times-out", "times-out", "dead", fmt.Sprintf("late=%s", time.Duration(1+d.random.IntN(30))*time.Second))
+	how := pick(d, "fails", "times-out", "times-out", "dead", fmt.Sprintf("late=%s",
+		time.Duration(1+d.random.IntN(30))*time.Second))
 	if d.chance(0.3) {
 		how += " " + n
 	}

@@ -64,7 +64,8 @@ func (d *generator) foreign(name string, at func(node string) time.Duration, pro
 		d.add(probed+2*d.deadtime, "slowdisk %s 0s", other)
 	}
 	when := probed + d.upTo(pick(d, 100*time.Millisecond, d.keepalive, 3*d.keepalive))
-	fault := pick(d, [2]string{"kill", "restart"}, [2]string{"leave", "restart"}, [2]string{"crash", "boot"}, [2]string{"cut", "heal"})
+	fault := pick(d, [2]string{"kill", "restart"}, [2]string{"leave", "restart"},
+		[2]string{"crash", "boot"}, [2]string{"cut", "heal"})
 	who := pick(d, n, n, pick(d, d.nodes...))
 	d.add(when, "%s %s", fault[0], who)
 	d.add(when+d.faultDuration(), "%s %s", fault[1], who)
@@ -218,7 +219,8 @@ func (d *generator) needs(seed uint64) {
 		}
 		d.add(at, "service %s %s fails", n, check)
 		if d.chance(0.9) {
-			d.add(at+pick(d, d.faultDuration(), d.deadtime/4, time.Duration(1+d.random.IntN(60))*time.Second), "service %s %s works", n, check)
+			d.add(at+pick(d, d.faultDuration(), d.deadtime/4, time.Duration(1+d.random.IntN(60))*time.Second),
+				"service %s %s works", n, check)
 		}
 	}
 }
@@ -228,7 +230,8 @@ func (d *generator) weights(seed uint64) {
 	d.random = newRandom(seed, 72)
 	for i, line := range d.script.Setup {
 		if strings.HasPrefix(line, "group ") && strings.Contains(line, " needs=") {
-			d.script.Setup[i] += pick(d, "", "", " move_by_weight", " move_by_weight", " preference=3", " preference=3 move_by_weight",
+			d.script.Setup[i] += pick(d, "", "", " move_by_weight", " move_by_weight", " preference=3",
+				" preference=3 move_by_weight",
 				" preference=10 move_by_weight")
 		}
 	}
@@ -237,7 +240,9 @@ func (d *generator) weights(seed uint64) {
 // edits changes running groups one resource at a time, during the faults and after the cluster has settled.
 func (d *generator) edits(seed uint64) {
 	d.random = newRandom(seed, 40)
-	lines := slices.DeleteFunc(slices.Clone(d.script.Setup), func(line string) bool { return !strings.HasPrefix(line, "group ") })
+	lines := slices.DeleteFunc(slices.Clone(d.script.Setup), func(line string) bool {
+		return !strings.HasPrefix(line, "group ")
+	})
 	at := 5*time.Second + d.upTo(d.script.Length-5*time.Second)
 	for range pick(d, 0, 0, 0, 1, 2, 4) {
 		d.set++

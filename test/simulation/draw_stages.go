@@ -14,7 +14,8 @@ func (d *generator) servers(seed uint64) {
 	if d.chance(0.7) {
 		return
 	}
-	d.script.Setup = append(d.script.Setup, `director www "10.0.9.1:80 10.0.8.1 10.0.8.2:80"`, `director tls "10.0.9.1:443 10.0.8.1 10.0.8.3"`)
+	d.script.Setup = append(d.script.Setup, `director www "10.0.9.1:80 10.0.8.1 10.0.8.2:80"`,
+		`director tls "10.0.9.1:443 10.0.8.1 10.0.8.3"`)
 	for range 1 + d.random.IntN(8) {
 		d.set++
 		where := pick(d, "10.0.8.1", "10.0.8.1:80", "10.0.8.1:80 www", "10.0.8.1 tls", "10.0.8.2", "10.0.8.3:443 tls")
@@ -145,7 +146,8 @@ func (d *generator) interfaces(seed uint64) {
 	for range 1 + d.random.IntN(5) {
 		d.set++
 		begin := d.upTo(d.script.Length)
-		end := begin + pick(d, 10*time.Millisecond, time.Second, d.faultDuration(), time.Duration(d.random.IntN(60))*time.Second)
+		end := begin + pick(d, 10*time.Millisecond, time.Second, d.faultDuration(),
+			time.Duration(d.random.IntN(60))*time.Second)
 		key := pick(d, addresses...)
 		how := pick(d, "soft", "soft", "address-taken")
 		for _, n := range pick(d, d.workers, []string{pick(d, d.workers...)}) {
@@ -169,7 +171,8 @@ func (d *generator) disks(seed uint64) {
 		begin := d.upTo(d.script.Length)
 		for _, n := range on {
 			d.add(begin, "full %s", n)
-			d.add(begin+pick(d, time.Second, d.faultDuration(), time.Duration(d.random.IntN(300))*time.Second), "freespace %s", n)
+			d.add(begin+pick(d, time.Second, d.faultDuration(),
+				time.Duration(d.random.IntN(300))*time.Second), "freespace %s", n)
 		}
 	}
 }
@@ -289,7 +292,8 @@ func (d *generator) isolateAround(change time.Duration) {
 	end := max(begin, change) + d.faultDuration() + time.Duration(d.random.IntN(180))*time.Second
 	if d.chance(0.6) {
 		for _, key := range d.keys {
-			d.add(begin, "fail %s %s %s", n, key, pick(d, "hang-stop", "stop", "hang-stop", "stop", "slow-stop=3s", "slow-stop=12s"))
+			d.add(begin, "fail %s %s %s",
+				n, key, pick(d, "hang-stop", "stop", "hang-stop", "stop", "slow-stop=3s", "slow-stop=12s"))
 			d.add(end, "repair %s %s", n, key)
 		}
 	}

@@ -36,7 +36,8 @@ func (d *generator) timings(seed uint64) {
 
 func (d *generator) timing() config.Timing {
 	k := time.Duration(100+d.random.IntN(1400)) * time.Millisecond
-	p := pick(d, profiles["fast"], profiles["normal"], profiles["classic"], [2]time.Duration{k, k * time.Duration(3+d.random.IntN(12))})
+	p := pick(d, profiles["fast"], profiles["normal"], profiles["classic"],
+		[2]time.Duration{k, k * time.Duration(3+d.random.IntN(12))})
 	return config.Timing{Keepalive: p[0], Deadtime: p[1]}
 }
 

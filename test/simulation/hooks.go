@@ -75,7 +75,8 @@ func (w *World) wrongRole() string {
 				wantHook = config.HookStart
 			}
 			if role.Started != owns || role.LastHook != wantHook {
-				return fmt.Sprintf("%s runs on %s, but the last hook on %s was %q", g.Name, g.Owner, n.name, role.LastHook)
+				return fmt.Sprintf("%s runs on %s, but the last hook on %s was %q",
+					g.Name, g.Owner, n.name, role.LastHook)
 			}
 		}
 	}

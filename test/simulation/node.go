@@ -50,7 +50,7 @@ type node struct {
 
 	watchdog         watchdog
 	pingFails        bool            // it reaches none of the ping hosts
-	failing          map[string]bool // checks whose service truly fails here
+	failing          map[string]bool // checks whose service actually fails here
 	failingChangedAt time.Duration   // when that last changed
 	nonMembers       map[string]bool // names that its membership layer does not talk to
 
@@ -213,7 +213,8 @@ func (n *node) powerOff() error {
 // daemon.
 func (n *node) startDaemon() error {
 	if !n.powered || n.daemon != nil {
-		return fmt.Errorf("the daemon of %s cannot be started: powered %t, running %t", n.name, n.powered, n.daemon != nil)
+		return fmt.Errorf("the daemon of %s cannot be started: powered %t, running %t",
+			n.name, n.powered, n.daemon != nil)
 	}
 	if n.suspended {
 		return fmt.Errorf("the daemon of %s cannot be started: the machine is suspended", n.name)

@@ -262,8 +262,8 @@ func (o *issuedOrder) facts(w *World) map[string]string {
 	return nil
 }
 
-// findLostOrder describes an acknowledged order that the status contradicts (I6), or returns "". Each fact must match the
-// newest acknowledged order, a concurrent or later one, or one whose outcome is unknown.
+// findLostOrder describes an acknowledged order that the status contradicts (I6), or returns "". Each fact must
+// match the newest acknowledged order, a concurrent or later one, or one whose outcome is unknown.
 //
 // boot_alone = "takeover" or "fence" is the operator's explicit choice that can lose orders.
 func (w *World) findLostOrder(s *api.Status) string {
@@ -300,7 +300,8 @@ func (w *World) findLostOrder(s *api.Status) string {
 			return mayBeNewer && issued.facts(w)[key] == now
 		})
 		if !excused {
-			return fmt.Sprintf("%q, acknowledged by %s in entry %d, is lost: %s is %s", f.last.commandLine(), f.last.node, f.last.result.Index, key, now)
+			return fmt.Sprintf("%q, acknowledged by %s in entry %d, is lost: %s is %s",
+				f.last.commandLine(), f.last.node, f.last.result.Index, key, now)
 		}
 	}
 	return ""

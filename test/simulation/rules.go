@@ -247,7 +247,8 @@ func (r *rules) checkOperation(o *operation) {
 		r.checkApart(o)
 		r.checkStrictStart(o)
 		if owner, grant := o.n.ownerOf(op.Group); owner != o.n.nodeName() {
-			r.w.violate("I2", "%s orders the start of %s/%s, but its newest grant (entry %d) belongs to %q", o.n.name, op.Group, op.Resource.Name, grant, owner)
+			r.w.violate("I2", "%s orders the start of %s/%s, but its newest grant (entry %d) belongs to %q",
+				o.n.name, op.Group, op.Resource.Name, grant, owner)
 		}
 	}
 	g := r.group(op.Group)
@@ -295,7 +296,8 @@ func (r *rules) checkResourceOrder(o *operation) {
 	}
 	name := o.op.Group + "/" + o.op.Resource.Name
 	if len(o.op.Earlier) != at {
-		w.violate("contract", "%s orders %s of %s and names %d earlier resources, not %d", n.name, o.op.Action, name, len(o.op.Earlier), at)
+		w.violate("contract", "%s orders %s of %s and names %d earlier resources, not %d",
+			n.name, o.op.Action, name, len(o.op.Earlier), at)
 		return
 	}
 	known := func(def config.Resource) *resource { return n.byKey[g.name+"/"+def.Name] }
@@ -512,7 +514,9 @@ func (r *rules) unhealthy(n *node, g *groupState) bool {
 	}
 	for name, at := range g.failedAt {
 		// A group that is to stop after a failure does so wherever it is by then.
-		halts := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.OnFailure == config.FailStop })
+		halts := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool {
+			return d.OnFailure == config.FailStop
+		})
 		if w.now-at < 2*lookback && (name == n.name || halts) {
 			return true
 		}

@@ -33,7 +33,9 @@ func (w *World) foreignGroups() map[string]bool {
 }
 
 func (n *node) missesDependencyOf(def *config.Group) bool {
-	return slices.ContainsFunc(def.Resources, func(res config.Resource) bool { return n.faultsOf(def.Name + "/" + res.Name).unable })
+	return slices.ContainsFunc(def.Resources, func(res config.Resource) bool {
+		return n.faultsOf(def.Name + "/" + res.Name).unable
+	})
 }
 
 // conflictsWithAdoption reports whether the node runs an address or storage of the group, or the whole group.
@@ -109,7 +111,8 @@ func (r *rules) checkBesideForeign(o *operation) {
 			continue
 		}
 		if slices.ContainsFunc(other.resources, func(p *resource) bool { return p.group == g.name && p.foreign && p.present() }) {
-			r.w.violate("I22", "%s starts %s, which %s is known to run for another manager", o.n.name, o.r.key, other.name)
+			r.w.violate("I22", "%s starts %s, which %s is known to run for another manager",
+				o.n.name, o.r.key, other.name)
 		}
 	}
 }

@@ -11,7 +11,8 @@ import (
 	"haven/config"
 )
 
-// I18: a new configuration changes exactly what its dry run predicts, and never stops the unchanged prefix of a group's resources.
+// I18: a new configuration changes exactly what its dry run predicts, and never stops the unchanged prefix of a
+// group's resources.
 
 // changeTimeout is longer than a change takes on a cluster without faults.
 const changeTimeout = 15 * time.Second
@@ -67,7 +68,9 @@ func (c *command) change() error {
 		}
 		// A failback, the end of a timed move and the result of a check may come at any time.
 		moves := func(g config.Group) bool { return movesAutomatically(g) || returns[g.Name] }
-		newNeed := slices.ContainsFunc(next.Needs, func(need config.Need) bool { return !slices.Contains(old.Needs, need) })
+		newNeed := slices.ContainsFunc(next.Needs, func(need config.Need) bool {
+			return !slices.Contains(old.Needs, need)
+		})
 		mayMove := newNeed || slices.ContainsFunc(append(prerequisites(&w.file, name), old, next), moves)
 		if !mayMove && predicted[name].What != api.TransitionWait {
 			w.checkDryRun(name, predicted[name], touched[name])
@@ -84,7 +87,8 @@ func (r *rules) recordChange(o *operation) {
 	}
 	r.changeOps[o.op.Group] = append(r.changeOps[o.op.Group], o)
 	if !sameResource(o.op.Resource, o.r.def) {
-		r.w.violate("I18", "%s stops %s with %v, but has started it with %v", o.n.name, o.r.key, o.op.Resource.Args, o.r.def.Args)
+		r.w.violate("I18", "%s stops %s with %v, but has started it with %v",
+			o.n.name, o.r.key, o.op.Resource.Args, o.r.def.Args)
 	}
 }
 
@@ -123,7 +127,9 @@ func (w *World) checkPrefixKept(old, next config.Group, t api.Transition, ops []
 		return
 	}
 	line := slices.DeleteFunc(slices.Clone(next.Resources), func(r config.Resource) bool {
-		return r.Address && !slices.ContainsFunc(old.Resources, func(x config.Resource) bool { return x.Name == r.Name })
+		return r.Address && !slices.ContainsFunc(old.Resources, func(x config.Resource) bool {
+			return x.Name == r.Name
+		})
 	})
 	for _, r := range keptResources(old.Resources, line) {
 		if slices.ContainsFunc(ops, func(o *operation) bool { return o.op.Action == api.Stop && o.op.Resource.Name == r.Name }) {
@@ -132,7 +138,8 @@ func (w *World) checkPrefixKept(old, next config.Group, t api.Transition, ops []
 	}
 }
 
-// keptResources returns the common prefix of two resource lists. Nothing is kept if a database is to start: its election may choose another node.
+// keptResources returns the common prefix of two resource lists. Nothing is kept if a database is to start: its
+// election may choose another node.
 func keptResources(old, next []config.Resource) []config.Resource {
 	same := 0
 	for same < min(len(next), len(old)) && sameResource(next[same], old[same]) {

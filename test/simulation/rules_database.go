@@ -61,9 +61,11 @@ func (db *database) checkPromoted(s *server, foreign bool) {
 	case db.lossAccepted(s):
 		r.excused = r.promotions
 	case has < r.promised:
-		w.violate("I26", "%s promotes its server of %s, which lacks %d acknowledged writes", s.n.name, db.group, r.promised-has)
+		w.violate("I26", "%s promotes its server of %s, which lacks %d acknowledged writes",
+			s.n.name, db.group, r.promised-has)
 	case missing > 0 && db.isSwitchover():
-		w.violate("I26", "%s loses %d acknowledged writes in a planned move from %s to %s", db.group, missing, r.primary.n.name, s.n.name)
+		w.violate("I26", "%s loses %d acknowledged writes in a planned move from %s to %s",
+			db.group, missing, r.primary.n.name, s.n.name)
 	}
 	if missing > 0 {
 		w.tracef("%s loses %d acknowledged writes", db.group, missing)
@@ -102,7 +104,8 @@ func (db *database) lossAccepted(s *server) bool {
 	return forced || db.unprotected()
 }
 
-// unprotected reports whether the cluster may have had two logs, or has lost the end of its log, by an operator's choice.
+// unprotected reports whether the cluster may have had two logs, or has lost the end of its log, by an
+// operator's choice.
 func (db *database) unprotected() bool {
 	w := db.w
 	if db.writes.dropped {
@@ -127,7 +130,8 @@ func (db *database) checkAcknowledged(s *server) {
 		}
 	case s.promotion < r.excused || db.unprotected():
 	case s.history.commonPrefix(r.initialHistory) < s.confirmed:
-		w.violate("I26", "%s acknowledges a write to %s after %s has been promoted", s.n.name, db.group, r.primary.n.name)
+		w.violate("I26", "%s acknowledges a write to %s after %s has been promoted",
+			s.n.name, db.group, r.primary.n.name)
 	}
 }
 
@@ -175,9 +179,12 @@ func (db *database) hasNewerCopy(s *server) bool {
 	})
 }
 
-// logMayBeLost reports whether a store is gone that may have had a newer record of a database. Only an operator can know.
+// logMayBeLost reports whether a store is gone that may have had a newer record of a database. Only an operator
+// can know.
 func (w *World) logMayBeLost() bool {
-	return w.ops.recovered > 0 || slices.ContainsFunc(w.nodes, func(n *node) bool { return n.disk.lostAt > 0 || n.disk.obsolete })
+	return w.ops.recovered > 0 || slices.ContainsFunc(w.nodes, func(n *node) bool {
+		return n.disk.lostAt > 0 || n.disk.obsolete
+	})
 }
 
 // replicasDecide reports whether a server is behind none of the replicas that the log counts on, and that is enough.
@@ -186,7 +193,9 @@ func (db *database) replicasDecide(st *api.DatabaseStatus, s *server) bool {
 	if primary != nil && db.serverOn(primary).reportsPosition() && st.Replication == config.Asynchronous {
 		return false
 	}
-	return !slices.ContainsFunc(st.Servers, func(o api.DatabaseServer) bool { return o.InSync && !s.hasAllOf(db.serverOn(db.w.byName[o.Node])) })
+	return !slices.ContainsFunc(st.Servers, func(o api.DatabaseServer) bool {
+		return o.InSync && !s.hasAllOf(db.serverOn(db.w.byName[o.Node]))
+	})
 }
 
 func (s *server) reportsPosition() bool {
@@ -197,7 +206,8 @@ func (s *server) hasAllOf(o *server) bool {
 	return o.reportsPosition() && o.identity == s.identity && s.history.position() >= o.history.position()
 }
 
-// checkDatabase checks a database that runs at rest: it acknowledges writes, and each other server is a replica, or names a remedy.
+// checkDatabase checks a database that runs at rest: it acknowledges writes, and each other server is a
+// replica, or names a remedy.
 func (w *World) checkDatabase(status *api.Status, gs *api.GroupStatus) *Violation {
 	db := w.databases[gs.Name]
 	if db == nil || gs.Database == nil {
@@ -210,7 +220,8 @@ func (w *World) checkDatabase(status *api.Status, gs *api.GroupStatus) *Violatio
 		switch {
 		case s == primary || !s.n.powered || shown.Remedy != "":
 		case primary.streamTo(s) == nil || !shown.Connected:
-			return w.databaseViolation("the server of %s on %s is no replica of %s, and %s names no remedy", gs.Name, s.n.name, gs.Owner, status.Node)
+			return w.databaseViolation("the server of %s on %s is no replica of %s, and %s names no remedy",
+				gs.Name, s.n.name, gs.Owner, status.Node)
 		case shown.InSync:
 			inSync++
 			fallthrough
@@ -224,7 +235,8 @@ func (w *World) checkDatabase(status *api.Status, gs *api.GroupStatus) *Violatio
 	case replicas > 0 && inSync == 0:
 		return w.databaseViolation("%s has %d replicas, and none is in sync", gs.Name, replicas)
 	case w.now-db.writes.ackedAt > 3*time.Second && !db.unprotected() && writable:
-		return w.databaseViolation("%s acknowledges no writes on %s, and waits for %v", gs.Name, gs.Owner, primary.waitFor)
+		return w.databaseViolation("%s acknowledges no writes on %s, and waits for %v",
+			gs.Name, gs.Owner, primary.waitFor)
 	}
 	return nil
 }

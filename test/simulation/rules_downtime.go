@@ -24,7 +24,9 @@ func (r *rules) watchDown() {
 	w.after(250*time.Millisecond, r.watchDown)
 	w.watchTiming()
 	reaction := 2*w.timing.Deadtime + 2*r.graceWithDrift() + recoveryTimeout // time to detect a silent node and react
-	quiet := r.faultFreeFor(reaction) && !slices.ContainsFunc(w.nodes, func(n *node) bool { return w.recent(n.endedAt, reaction) })
+	quiet := r.faultFreeFor(reaction) && !slices.ContainsFunc(w.nodes, func(n *node) bool {
+		return w.recent(n.endedAt, reaction)
+	})
 	for i := range w.file.Groups {
 		def := &w.file.Groups[i]
 		g := r.group(def.Name)
@@ -113,13 +115,16 @@ func (r *rules) candidates(def *config.Group, up time.Duration) (able []*node) {
 func (n *node) busyWith(def *config.Group) bool {
 	return slices.ContainsFunc(n.resources, func(p *resource) bool {
 		if p.group != def.Name {
-			return p.present() && slices.ContainsFunc(def.Resources, func(res config.Resource) bool { return res.Name == p.def.Name })
+			return p.present() && slices.ContainsFunc(def.Resources, func(res config.Resource) bool {
+				return res.Name == p.def.Name
+			})
 		}
 		return p.stuck != nil || p.op != nil
 	})
 }
 
-// keepsAddressOf reports whether another manager has an address of the group on a node where no daemon can take it away.
+// keepsAddressOf reports whether another manager has an address of the group on a node where no daemon can take
+// it away.
 func (n *node) keepsAddressOf(def *config.Group) bool {
 	return n.daemon == nil && slices.ContainsFunc(n.resources, func(p *resource) bool {
 		return p.group == def.Name && p.foreign && p.def.Address && p.present()
@@ -133,7 +138,8 @@ func (n *node) hasFault(def *config.Group) bool {
 	})
 }
 
-// failsOverImmediately reports whether a group has only addresses, waits for no other group, and is neither blocked nor in maintenance.
+// failsOverImmediately reports whether a group has only addresses, waits for no other group, and is neither
+// blocked nor in maintenance.
 func failsOverImmediately(def *config.Group, g *api.GroupStatus) bool {
 	independent := len(def.After)+len(g.Apart) == 0
 	held := g.State == api.GroupBlocked || hasReason(g, placement.ReasonFrozen)
@@ -171,7 +177,9 @@ func (r *rules) expectFailover(dead *node) {
 			continue
 		}
 		addresses := *def
-		addresses.Resources = slices.DeleteFunc(slices.Clone(def.Resources), func(res config.Resource) bool { return !res.Address })
+		addresses.Resources = slices.DeleteFunc(slices.Clone(def.Resources), func(res config.Resource) bool {
+			return !res.Address
+		})
 		w.after(limit, func() {
 			startedOrFailed := func(n *node) bool {
 				return n.runs(&addresses) || n != dead && r.group(def.Name).failedAt[n.name] > since

@@ -40,12 +40,14 @@ func (r *rules) checkFence(op *fenceOp) {
 		w.violate("I12", "%s fences itself", n.name)
 		return
 	case len(e.Devices) == 0 || e.Before.IsZero():
-		w.violate("contract", "%s fences %s without a device or without a deadline: %d devices, deadline %v", n.name, e.Target, len(e.Devices), e.Before)
+		w.violate("contract", "%s fences %s without a device or without a deadline: %d devices, deadline %v",
+			n.name, e.Target, len(e.Devices), e.Before)
 		return
 	}
 	for i, d := range e.Devices {
 		if !slices.Contains(d.Targets, e.Target) || i > 0 && d.Level < e.Devices[i-1].Level {
-			w.violate("contract", "%s fences %s with %s: the device is not for that target, or the levels are out of order", n.name, e.Target, d.Name)
+			w.violate("contract", "%s fences %s with %s: the device is not for that target, or the levels are out of order",
+				n.name, e.Target, d.Name)
 			return
 		}
 	}
@@ -72,7 +74,9 @@ func (r *rules) neverRan(op *fenceOp) bool {
 	if g == nil || g.failedStops[n] == nil || g.ran[n] || n.hasPartOf(name) {
 		return false
 	}
-	return slices.ContainsFunc(op.by.daemon.status().Nodes, func(ns api.NodeStatus) bool { return ns.Boot == n.bootID() })
+	return slices.ContainsFunc(op.by.daemon.status().Nodes, func(ns api.NodeStatus) bool {
+		return ns.Boot == n.bootID()
+	})
 }
 
 // checkFenceQuorum checks that a minority does not fence, and marks fence races.
@@ -98,12 +102,13 @@ func (r *rules) checkFenceQuorum(op *fenceOp) {
 		}
 	}
 	if reached*2 <= len(voters) {
-		w.violate("I12", "%s fences %s, though it has reached only %d of %d voters for %s", n.name, e.Target, reached, len(voters), w.now-r.disturbedAt)
+		w.violate("I12", "%s fences %s, though it has reached only %d of %d voters for %s",
+			n.name, e.Target, reached, len(voters), w.now-r.disturbedAt)
 	}
 }
 
-// delayCountsFromStart reports whether the delay has counted from the daemon's own start, not from a silence that both nodes have
-// noticed: after a boot alone, or because the previous daemon died while it fenced.
+// delayCountsFromStart reports whether the delay has counted from the daemon's own start, not from a silence
+// that both nodes have noticed: after a boot alone, or because the previous daemon died while it fenced.
 func (op *fenceOp) delayCountsFromStart() bool {
 	n := op.by
 	w := op.w
@@ -136,7 +141,8 @@ func (r *rules) checkFenceRace(op *fenceOp, regular bool) {
 		return
 	}
 	// Both nodes lost the same fence race.
-	w.violate("I13", "%s and %s have fenced each other: ordered %s and %s ago", op.by.name, op.target.name, w.now-op.orderedAt, w.now-previous.by.orderedAt)
+	w.violate("I13", "%s and %s have fenced each other: ordered %s and %s ago",
+		op.by.name, op.target.name, w.now-op.orderedAt, w.now-previous.by.orderedAt)
 }
 
 // justifyFencing records a failure that may justify fencing the node. For a changed
@@ -326,7 +332,8 @@ func (r *rules) checkFrozen(o *operation) {
 		return
 	}
 	if f := r.frozenAt(n, g); f != nil && o.at-f.at > 50*time.Millisecond && !f.stopsLeftover(o, g) {
-		w.violate("I11", "%s begins %s of %s/%s, which has been in maintenance for %s", n.name, o.op.Action, g.name, o.op.Resource.Name, w.now-f.at)
+		w.violate("I11", "%s begins %s of %s/%s, which has been in maintenance for %s",
+			n.name, o.op.Action, g.name, o.op.Resource.Name, w.now-f.at)
 		return
 	}
 	if o.op.Action != api.Start {
@@ -362,7 +369,8 @@ func (r *rules) checkAddressExpiry(p *resource) {
 	for _, f := range r.frozen {
 		protected := f.pins(g, n) && p.changedAt < f.at && f.lineage == n.lineage()
 		if protected && (!f.unconfirmed || f.appliedBy(n)) {
-			r.w.violate("I11", "the kernel of %s removes %s, which has been in maintenance for %s", n.name, p.key, r.w.now-f.at)
+			r.w.violate("I11", "the kernel of %s removes %s, which has been in maintenance for %s",
+				n.name, p.key, r.w.now-f.at)
 			return
 		}
 	}

@@ -48,14 +48,16 @@ func (r *rules) checkCommitted(n *node, s *protocol.Store) {
 			continue
 		}
 		if !bytes.Equal(known, e.Data) && !sameEntry(known, e.Data) {
-			r.w.violate("I4", "%s: committed entry %d of lineage %.8s differs from the one committed earlier", n.name, e.Index, c.lineage)
+			r.w.violate("I4", "%s: committed entry %d of lineage %.8s differs from the one committed earlier",
+				n.name, e.Index, c.lineage)
 			return
 		}
 	}
 	c.upto = commit
 }
 
-// isOrderStored reports whether some disk has the entry of an order. It may then be carried out, whatever the answer was.
+// isOrderStored reports whether some disk has the entry of an order. It may then be carried out, whatever the
+// answer was.
 func (w *World) isOrderStored(order string) bool {
 	for _, n := range w.nodes {
 		for _, e := range n.disk.stored.Entries {
@@ -108,7 +110,8 @@ func (r *rules) checkSend(n *node, e *protocol.Send) {
 	term := m.Echo.Term
 	newest := r.echoed[m.Lineage]
 	if term < newest {
-		r.w.violate("I5", "%s echoes in term %d of lineage %.8s, though term %d has been echoed", n.name, term, m.Lineage, newest)
+		r.w.violate("I5", "%s echoes in term %d of lineage %.8s, though term %d has been echoed",
+			n.name, term, m.Lineage, newest)
 		return
 	}
 	if who, ok := r.echoedBy[m.Lineage]; ok && term == newest && who != n.name {
@@ -130,7 +133,8 @@ func (r *rules) checkNewCoordinator(n *node, lineage string) {
 	if acked := r.acked[lineage]; acked > 0 {
 		// It may have switched to another lineage in the same step.
 		if s := n.daemon.status(); s.Index < acked && strings.HasPrefix(lineage, s.LogID) && s.LogID != "" {
-			r.w.violate("I6", "%s coordinates with %d entries applied, though an order in entry %d was acknowledged", n.name, s.Index, acked)
+			r.w.violate("I6", "%s coordinates with %d entries applied, though an order in entry %d was acknowledged",
+				n.name, s.Index, acked)
 		}
 	}
 }

@@ -23,7 +23,9 @@ var excludingReasons = []placement.ReasonCode{
 // needsMet reports whether all services that the group requires work on the
 // node.
 func (n *node) needsMet(def *config.Group) bool {
-	return !slices.ContainsFunc(def.Needs, func(need config.Need) bool { return need.Weight == 0 && n.failing[need.Check] })
+	return !slices.ContainsFunc(def.Needs, func(need config.Need) bool {
+		return need.Weight == 0 && n.failing[need.Check]
+	})
 }
 
 // watchNeeds periodically checks that each group is on a node that meets its
@@ -48,7 +50,8 @@ func (r *rules) watchNeeds() {
 		misplaced := where != "" && r.faultFreeFor(limit+2*r.graceWithDrift()) && w.now-r.orderedAt >= limit+r.graceWithDrift()
 		lasts := w.trueFor(&g.needsUnmetSince, misplaced)
 		if lasts > limit {
-			w.violate("I15", "%s has not run on a node that meets its needs for %s, but could be on %s", def.Name, lasts, where)
+			w.violate("I15", "%s has not run on a node that meets its needs for %s, but could be on %s",
+				def.Name, lasts, where)
 		}
 	}
 }
@@ -106,7 +109,8 @@ func (r *rules) betterNode(def *config.Group) string {
 	return ""
 }
 
-// forbidsAnyStart reports whether a reason holds on every node, as when the group is not known to have stopped elsewhere.
+// forbidsAnyStart reports whether a reason holds on every node, as when the group is not known to have stopped
+// elsewhere.
 func (r *rules) forbidsAnyStart(reason api.Reason) bool {
 	switch reason.Code {
 	case placement.ReasonWaitingStop, placement.ReasonWaitingFencing, placement.ReasonWaitingAfter,
@@ -121,7 +125,7 @@ func hasReason(g *api.GroupStatus, code placement.ReasonCode) bool {
 	return slices.ContainsFunc(g.Why, func(reason api.Reason) bool { return reason.Code == code })
 }
 
-// runs reports whether all of the group truly runs on the node.
+// runs reports whether all of the group actually runs on the node.
 func (n *node) runs(def *config.Group) bool {
 	return !slices.ContainsFunc(def.Resources, func(res config.Resource) bool {
 		p := n.byKey[def.Name+"/"+res.Name]
@@ -181,7 +185,8 @@ func (r *rules) checkStrictStart(o *operation) {
 	for _, need := range def.Needs {
 		check, _ := o.n.activeConfig().ServiceCheck(need.Check)
 		if need.Strict && check.AppliesTo(o.n.name) && !o.n.daemon.checkResults[need.Check] {
-			r.w.violate("I24", "%s starts %s/%s, but check %s has not passed there", o.n.name, def.Name, o.op.Resource.Name, need.Check)
+			r.w.violate("I24", "%s starts %s/%s, but check %s has not passed there",
+				o.n.name, def.Name, o.op.Resource.Name, need.Check)
 		}
 	}
 }
@@ -190,7 +195,9 @@ func (r *rules) checkStrictStart(o *operation) {
 func (r *rules) watchStrict(def *config.Group, limit time.Duration) {
 	w := r.w
 	wrong := slices.ContainsFunc(w.nodes, func(n *node) bool {
-		fails := slices.ContainsFunc(def.Needs, func(need config.Need) bool { return need.Strict && n.failing[need.Check] })
+		fails := slices.ContainsFunc(def.Needs, func(need config.Need) bool {
+			return need.Strict && n.failing[need.Check]
+		})
 		return fails && n.upFor(limit) && n.runs(def) && !n.hasFault(def)
 	})
 	if wrong {

@@ -48,7 +48,9 @@ func (g *groupState) countsAsRunningOn(n *node) bool {
 
 // hasAddressOf reports whether the node has an address of the group.
 func (n *node) hasAddressOf(g *groupState) bool {
-	return slices.ContainsFunc(n.resources, func(r *resource) bool { return r.group == g.name && r.def.Address && r.present() })
+	return slices.ContainsFunc(n.resources, func(r *resource) bool {
+		return r.group == g.name && r.def.Address && r.present()
+	})
 }
 
 // hasPartOf reports whether any resource of the group is present on the node.
@@ -168,7 +170,9 @@ func (n *node) reachable(g *groupState) bool {
 			}
 		}
 	}
-	cutOff := n.pingFails && len(n.file.Ping) > 0 && slices.ContainsFunc(g.serving, func(o *node) bool { return !o.pingFails })
+	cutOff := n.pingFails && len(n.file.Ping) > 0 && slices.ContainsFunc(g.serving, func(o *node) bool {
+		return !o.pingFails
+	})
 	return (down == 0 || down < addresses) && !cutOff
 }
 
@@ -220,7 +224,8 @@ func (r *rules) checkKeptCopy(o *operation) {
 			continue
 		}
 		if lost, kept := g.written[n], g.written[other]; lost > kept+tolerance {
-			r.w.violate("I17", "%s stops %s and loses %d acknowledged writes, to keep %d of %s", n.name, g.name, lost/writeInterval, kept/writeInterval, other.name)
+			r.w.violate("I17", "%s stops %s and loses %d acknowledged writes, to keep %d of %s",
+				n.name, g.name, lost/writeInterval, kept/writeInterval, other.name)
 		}
 	}
 }

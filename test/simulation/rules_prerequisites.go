@@ -52,7 +52,9 @@ func (r *rules) reactionTime() time.Duration {
 // reportsAreCurrent reports whether the coordinator's view of every node must be up to date.
 func (r *rules) reportsAreCurrent() bool {
 	d := r.reactionTime()
-	return r.faultFreeFor(d) && !slices.ContainsFunc(r.w.machines(), func(n *node) bool { return n.reportMayBeStale(d) })
+	return r.faultFreeFor(d) && !slices.ContainsFunc(r.w.machines(), func(n *node) bool {
+		return n.reportMayBeStale(d)
+	})
 }
 
 // reportMayBeStale reports whether anything within the last d may have kept the node's state from the coordinator.
@@ -86,7 +88,9 @@ func (r *rules) checkPrerequisites(o *operation) {
 		prerequisite := r.group(name)
 		knownToRun := func(n *node) bool {
 			if prerequisite.version > 1 { // any of its definitions may be in force
-				return slices.ContainsFunc(n.resources, func(p *resource) bool { return p.group == name && (p.knownRunning || p.unchecked) })
+				return slices.ContainsFunc(n.resources, func(p *resource) bool {
+					return p.group == name && (p.knownRunning || p.unchecked)
+				})
 			}
 			return !slices.ContainsFunc(prerequisite.def.Resources, func(res config.Resource) bool {
 				p := n.byKey[name+"/"+res.Name]
@@ -148,7 +152,8 @@ func (r *rules) checkDependents(o *operation) {
 				continue
 			}
 			if slices.ContainsFunc(prerequisites(o.n.activeConfig(), p.group), isStopping) {
-				r.w.violate("I25", "%s stops %s/%s on purpose, while %s still runs on %s", o.n.name, o.op.Group, o.op.Resource.Name, p.key, m.name)
+				r.w.violate("I25", "%s stops %s/%s on purpose, while %s still runs on %s",
+					o.n.name, o.op.Group, o.op.Resource.Name, p.key, m.name)
 				return
 			}
 		}

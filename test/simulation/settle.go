@@ -488,7 +488,8 @@ func (w *World) agreedStatus() (*api.Status, *Violation) {
 			return nil, w.notSettled("%s follows %s (term %d, lineage %s), %s follows %s (term %d, lineage %s)",
 				first.Node, first.Coordinator, first.Term, first.LogID, n.name, s.Coordinator, s.Term, s.LogID)
 		case s.Digest != first.Digest:
-			return nil, w.notSettled("%s has configuration %s in force, %s has %s", first.Node, first.Digest, n.name, s.Digest)
+			return nil, w.notSettled("%s has configuration %s in force, %s has %s",
+				first.Node, first.Digest, n.name, s.Digest)
 		}
 		if lost := w.findLostOrder(s); lost != "" {
 			return nil, &Violation{Rule: "I6", At: w.now, Text: fmt.Sprintf("in the status of %s: %s", n.name, lost)}
@@ -519,15 +520,18 @@ func (w *World) checkGroup(status *api.Status, gs *api.GroupStatus) *Violation {
 	switch {
 	case !runnable || w.isDisplaced(status, gs.Name) || hasReason(gs, placement.ReasonHalted):
 		if len(on) > 0 {
-			return w.notSettled("%s should not run (wanted %t, possible on %v) but is on %s", gs.Name, gs.Wanted, eligible, strings.Join(on, ", "))
+			return w.notSettled("%s should not run (wanted %t, possible on %v) but is on %s",
+				gs.Name, gs.Wanted, eligible, strings.Join(on, ", "))
 		}
 	case len(on) != 1 || !strings.HasSuffix(on[0], whole):
 		return w.notSettled("%s should run on exactly one of %v, but is on [%s]: %s shows it as %s on %q: %s",
 			gs.Name, eligible, strings.Join(on, ", "), status.Node, gs.State, gs.Owner, reasons)
 	case !strings.HasPrefix(on[0], gs.Owner+" ") || gs.State != api.GroupRunning:
-		return w.notSettled("%s runs on %s, but %s shows it as %s on %q", gs.Name, on[0], status.Node, gs.State, gs.Owner)
+		return w.notSettled("%s runs on %s, but %s shows it as %s on %q",
+			gs.Name, on[0], status.Node, gs.State, gs.Owner)
 	case len(gs.Elsewhere) > 0:
-		return w.notSettled("%s shows %s of %s on %s too", status.Node, gs.Elsewhere[0].Name, gs.Name, gs.Elsewhere[0].Node)
+		return w.notSettled("%s shows %s of %s on %s too",
+			status.Node, gs.Elsewhere[0].Name, gs.Name, gs.Elsewhere[0].Node)
 	case !slices.Contains(eligible, gs.Owner):
 		return w.notSettled("%s runs on %s, though it may run on %v only", gs.Name, gs.Owner, eligible)
 	default:
@@ -550,7 +554,9 @@ func (w *World) locate(status *api.Status, gs *api.GroupStatus, def config.Group
 			on = append(on, fmt.Sprintf("%s (%d of %d)", n.name, running, len(def.Resources)))
 		}
 		banned := slices.ContainsFunc(gs.Bans, func(b api.Ban) bool { return b.Node == n.name })
-		standby := slices.ContainsFunc(status.Nodes, func(s api.NodeStatus) bool { return s.Name == n.name && s.Standby })
+		standby := slices.ContainsFunc(status.Nodes, func(s api.NodeStatus) bool {
+			return s.Name == n.name && s.Standby
+		})
 		// A group keeps running if it started before a watchdog was required.
 		stays := w.rules.fencing.configChanged && n.name == gs.Owner && running == len(def.Resources)
 		if !slices.Contains(def.Nodes, n.name) || banned || standby || slices.Contains(w.offline, n) {

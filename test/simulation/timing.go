@@ -18,7 +18,12 @@ type auditedTiming struct {
 }
 
 func (w *World) timingOf(c *config.Cluster) auditedTiming {
-	return auditedTiming{Timing: c.Timing(), Initdead: c.Initdead, shortLease: leaseGrace(c.Timing()) < 2*lastRearm, differedAt: w.now}
+	return auditedTiming{
+		Timing:     c.Timing(),
+		Initdead:   c.Initdead,
+		shortLease: leaseGrace(c.Timing()) < 2*lastRearm,
+		differedAt: w.now,
+	}
 }
 
 // allowTiming makes the rules allow for the timing of a configuration.

@@ -19,11 +19,11 @@ import (
 //
 //	status NODE         what `haven status` would say there
 //	why GROUP [NODE]    the reasons for its placement
-//	owners              where everything truly runs
+//	owners              where everything actually runs
 //	log [WORD…]         what the cores noted since the last log, with these words in it
 //	failures GROUP      counted failures
 //	history [WORD…]     what the log of the first running node tells, with these words in it
-//	data GROUP          what the servers of its database truly do and have
+//	data GROUP          what the servers of its database actually do and have
 //	outage GROUP        its downtime since the last such query
 //
 // Each event is printed in the block in which it happens, with the seconds
@@ -224,7 +224,8 @@ func (p *player) nodes(s *api.Status) {
 		p.printf("twins: %s", strings.Join(s.DuplicateNodes, ", "))
 	}
 	if s.Stalled || len(s.Behind) > 0 {
-		p.printf("stalled: %t; behind: %s; can be lost: %d", s.Stalled, strings.Join(s.Behind, ", "), s.FailureTolerance)
+		p.printf("stalled: %t; behind: %s; can be lost: %d",
+			s.Stalled, strings.Join(s.Behind, ", "), s.FailureTolerance)
 	}
 }
 
@@ -262,9 +263,11 @@ func (p *player) failures(words []string) error {
 					fatal = ", fatal"
 				}
 				if f.Until > 0 {
-					fatal += fmt.Sprintf(", forgotten after %v", (time.Duration(f.Until-f.Timestamp) * time.Millisecond).Round(time.Second))
+					fatal += fmt.Sprintf(", forgotten after %v",
+						(time.Duration(f.Until-f.Timestamp) * time.Millisecond).Round(time.Second))
 				}
-				p.printf("%s on %s: %s failed, %d of %d%s: %s", f.Resource, f.Node, f.Action, f.Count, f.Limit, fatal, f.Reason)
+				p.printf("%s on %s: %s failed, %d of %d%s: %s",
+					f.Resource, f.Node, f.Action, f.Count, f.Limit, fatal, f.Reason)
 			}
 		}
 	}
@@ -353,7 +356,8 @@ func (p *player) database(db *api.DatabaseStatus) {
 	if db == nil {
 		return
 	}
-	p.printf("  %s, primary %s, exposure %s", db.Replication, cmp.Or(db.Primary, "none"), cmp.Or(db.Exposure, "unknown"))
+	p.printf("  %s, primary %s, exposure %s",
+		db.Replication, cmp.Or(db.Primary, "none"), cmp.Or(db.Exposure, "unknown"))
 	for _, s := range db.Servers {
 		line := fmt.Sprintf("    %s %s", s.Node, cmp.Or(s.Role, "unknown"))
 		if s.InSync {

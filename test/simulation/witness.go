@@ -15,7 +15,8 @@ import (
 	"haven/config/key"
 )
 
-// A witness has neither the node key nor the whole file. I19 checks what it receives, and forge simulates an attacker who controls it.
+// A witness has neither the node key nor the whole file. I19 checks what it receives, and forge simulates an
+// attacker who controls it.
 
 func nodeKey(number byte) key.Key { return key.FromSecret([key.Size]byte{number}) }
 
@@ -91,7 +92,14 @@ func (c *command) forge() error {
 		return fmt.Errorf("%s is not a running witness", thief.name)
 	}
 	sent := thief.daemon.sent
-	m := protocol.Message{From: sent.From, Boot: sent.Boot, Start: sent.Start, Count: sent.Count + 1, Lineage: sent.Lineage, Parent: sent.Parent}
+	m := protocol.Message{
+		From:    sent.From,
+		Boot:    sent.Boot,
+		Start:   sent.Start,
+		Count:   sent.Count + 1,
+		Lineage: sent.Lineage,
+		Parent:  sent.Parent,
+	}
 	if err := thief.forge(&m, victim, c.next(), c.next()); err != nil {
 		return err
 	}
