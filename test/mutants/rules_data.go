@@ -5,7 +5,7 @@ var dataMutants = []mutant{
 	{
 		rule:   "what was seen of a copy before it was written alone says nothing",
 		script: "story-newest-data", file: "internal/local/newest_data.go",
-		old:  "lr.peerUpToDateAt, lr.skipNextCopyState = 0, true",
+		old:  "lr.peerUpToDateAt = 0\n\t\t\tlr.skipNextCopyState = true",
 		new:  "_ = lr",
 		also: []edit{{"internal/coordinator/newest_data.go", "r.PeerUpToDateAt >= known.Index", "r.PeerUpToDateAt > 0"}},
 	},
@@ -135,8 +135,8 @@ var dataMutants = []mutant{
 	{
 		rule:   "promotion: a promotion knows that the old primary may still run",
 		script: "story-database-asynchronous", file: "internal/local/operate.go",
-		old: "= g.Database.Uncontested, false",
-		new: "= true, false",
+		old: "= g.Database.Uncontested",
+		new: "= true",
 	},
 	{
 		rule:   "promotion: an election does not wait for a node in maintenance",

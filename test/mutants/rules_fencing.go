@@ -164,8 +164,8 @@ var fencingMutants = []mutant{
 	{
 		rule:   "a watchdog that fences guards all but addresses (1)",
 		script: "attack-01-failed-stop-where-the-watchdog-fences", file: "internal/local/watchdog.go",
-		old: "(state.HasStorage(*g) || strict || fencesNode)",
-		new: "(state.HasStorage(*g) || strict)",
+		old: "strict || fencesNode",
+		new: "strict",
 	},
 	{
 		rule:   "no reset is assumed of a node that may not know of it (11)",

@@ -131,8 +131,8 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a removed node stops its groups before it ends",
 		script: "story-removed-node-was-cut-off", file: "internal/local/leave.go",
-		old: "if ln.Running() != \"\" || ln.KeptRunning() != \"\" {\n\t\treturn false",
-		new: "if false {\n\t\treturn false",
+		old: " && ln.runsNothing()",
+		new: "",
 	},
 	{
 		rule:   "a node that was added again ignores its earlier removal",

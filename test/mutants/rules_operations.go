@@ -53,14 +53,14 @@ var operationsMutants = []mutant{
 	{
 		rule:   "a stage has ended only with its last result",
 		script: "story-neighbouring-addresses", file: "internal/local/batch.go",
-		old: "if b.left--; b.left > 0 {",
-		new: "if b.left--; b.left > 1 {",
+		old: "if b.left > 0 {",
+		new: "if b.left > 1 {",
 	},
 	{
 		rule:   "a failed address leaves its neighbours running",
 		script: "story-neighbouring-addresses", file: "internal/local/operate.go",
-		old: "if needed && !ln.advanceDown(lg, to) {",
-		new: "if needed && !ln.advanceDown(lg, i+1) {",
+		old: "ln.advanceDown(lg, to)",
+		new: "ln.advanceDown(lg, i+1)",
 	},
 	{
 		rule:   "the failed starts of a stage are one failure",
@@ -83,13 +83,13 @@ var operationsMutants = []mutant{
 	{
 		rule:   "an address is monitored after each probe, start and stop",
 		script: "story-addresses-without-monitors", file: "internal/local/results.go",
-		old: "lr.failing, lr.watched = false, false",
-		new: "lr.failing = false",
+		old: "lr.watched = false",
+		new: "",
 	},
 	{
 		rule:   "a change of the network has a group's addresses monitored",
 		script: "story-addresses-without-monitors", file: "internal/local/monitor.go",
-		old: ` || resource == "" && lr.def.Address`,
+		old: ` || ev.Resource == "" && lr.def.Address`,
 		new: "",
 	},
 	{
@@ -101,8 +101,8 @@ var operationsMutants = []mutant{
 	{
 		rule:   "only an address moves for a soft failure",
 		script: "story-soft-failures", file: "internal/local/report.go",
-		old: "rep.Soft || lr.def.Address",
-		new: "true",
+		old: `lr.soft != "" && lr.def.Address`,
+		new: `lr.soft != ""`,
 	},
 	{
 		rule:   "a soft failure about an interface outlives the stop",
@@ -167,14 +167,14 @@ var operationsMutants = []mutant{
 	{
 		rule:   "... and is not monitored there either",
 		script: "story-no-status", file: "internal/local/results.go",
-		old: "ev.Reason, ev.Outcome == api.Unmonitored, false",
-		new: "ev.Reason, ev.Outcome == api.Unmonitored && ev.Action == api.Start, false",
+		old: "lr.noStatus = ev.Outcome == api.Unmonitored",
+		new: "lr.noStatus = ev.Outcome == api.Unmonitored && ev.Action == api.Start",
 	},
 	{
 		rule:   "what has no usable status is monitored by its check",
 		script: "story-check-without-status", file: "internal/local/monitor.go",
-		old: "lr.noStatus && lr.def.Check == nil && !lr.suspect",
-		new: "lr.noStatus && !lr.suspect",
+		old: "lr.noStatus && lr.def.Check == nil",
+		new: "lr.noStatus",
 	},
 	{
 		rule:   "a changed check is in force at once",
@@ -215,7 +215,7 @@ var operationsMutants = []mutant{
 	{
 		rule:   "a node that has just begun does not know what was started here before",
 		script: "attack-23-restarted-without-its-program", file: "internal/local/results.go",
-		old: "&& !ln.Options.NodeLease.IsZero() && ln.mayHaveStarted(lg, lr) {",
+		old: "&& ln.inheritedLease() && ln.mayHaveStarted(lg, lr) {",
 		new: "&& false {",
 	},
 	{
@@ -227,7 +227,7 @@ var operationsMutants = []mutant{
 	{
 		rule:   "a name with two definitions is not monitored (11)",
 		script: "attack-11-line-with-one-name-twice", file: "internal/local/monitor.go",
-		old: "lr.ambiguous, ",
+		old: " || lr.ambiguous",
 		new: "",
 	},
 	{
@@ -251,14 +251,14 @@ var operationsMutants = []mutant{
 	{
 		rule:   "what was missing before a maintenance and still is does not run",
 		script: "story-lacks-after-maintenance", file: "internal/local/results.go",
-		old: "lr.lacks != \"\" || lr.def.Address || ",
-		new: "lr.def.Address || ",
+		old: `lr.lacks != "" || lr.def.Address`,
+		new: "lr.def.Address",
 	},
 	{
 		rule:   "of an address that is not here the kernel knows, after a restart too",
 		script: "story-address-unable-after-a-restart", file: "internal/local/results.go",
-		old: "lr.def.Address || !seen",
-		new: "!seen",
+		old: " || lr.def.Address {",
+		new: " {",
 	},
 	{
 		rule:   "... and when it is started again",
@@ -269,14 +269,14 @@ var operationsMutants = []mutant{
 	{
 		rule:   "nothing runs from before a reboot",
 		script: "story-lacks-after-a-reboot", file: "internal/local/results.go",
-		old: "!g.MayRunOn(ln.Self) || ns != nil && ns.Boot != ln.Options.Boot {",
-		new: "!g.MayRunOn(ln.Self) || ns == nil {",
+		old: "ns != nil && ns.Boot != ln.Options.Boot {",
+		new: "ns == nil {",
 	},
 	{
 		rule:   "what was started and cannot be asked runs on",
 		script: "story-lacks-while-running", file: "internal/local/results.go",
-		old: "lr.state, lr.reason, lr.soft, lr.unprobed = api.ResourceRunning, \"\", protocol.CannotCheck",
-		new: "lr.state, lr.reason, lr.soft, lr.unprobed = api.ResourceFailed, \"\", protocol.CannotCheck",
+		old: "stops nothing\n\t\tlr.state = api.ResourceRunning",
+		new: "stops nothing\n\t\tlr.state = api.ResourceFailed",
 	},
 	{
 		rule:   "a start that comes too late is no failure",
@@ -293,8 +293,8 @@ var operationsMutants = []mutant{
 	{
 		rule:   "a planned move waits for the hooks of the old owner",
 		script: "story-hooks", file: "internal/local/hooks.go",
-		old: "h.busy() && (h.handingOver || ln.Leaving || h.told == config.HookStart)",
-		new: "false",
+		old: "h.busy() && delaysHandover",
+		new: "false && delaysHandover",
 	},
 	{
 		rule:   "a move does not wait for the hooks of a silent node",

@@ -11,8 +11,8 @@ var ownerMutants = []mutant{
 	{
 		rule:   "a resource that was stopped does not count as started when its program is missing later",
 		script: "story-former-owner-lacks-a-program", file: "internal/local/results.go",
-		old: `lr.began = "", false`,
-		new: `lr.began = "", lr.began`,
+		old: "lr.began = false",
+		new: "",
 	},
 	{
 		rule:   "adoption: a node leaves alone what it finds",
@@ -59,7 +59,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "adoption: an old store does not make a group foreign",
 		script: "attack-adoption-old-store", file: "internal/local/adoption.go",
-		old: "lg.Foreign || ln.Options.NodeLease.IsZero() ||",
+		old: "lg.Foreign || !ln.inheritedLease() ||",
 		new: "lg.Foreign || true ||",
 	},
 	{
@@ -95,7 +95,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "adoption: what another manager has run on a standby is watched",
 		script: "story-interference", file: "internal/local/monitor.go",
-		old: "standby = standby || lr.state == api.ResourceStopped && ln.watchesStopped(lg, lr)",
+		old: " || ln.watchesStopped(lg, lr)",
 		new: "",
 	},
 	{
@@ -180,7 +180,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "what is in maintenance does not lapse (9)",
 		script: "attack-09-maintenance", file: "internal/local/lifetime.go",
-		old: "\tif frozen, _ := ln.frozen(lg); frozen {\n\t\treturn true\n\t}\n\tif ln.SurvivedFencing()",
+		old: "\tif ln.isFrozen(lg) {\n\t\treturn true\n\t}\n\tif ln.SurvivedFencing()",
 		new: "\tif ln.SurvivedFencing()",
 		also: []edit{
 			{"internal/local/lifetime.go", "if lg.policy.Frozen || lg.policy.SurvivesLeaseExpiry &&", "if lg.policy.SurvivesLeaseExpiry &&"},

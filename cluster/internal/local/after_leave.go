@@ -10,37 +10,50 @@ import (
 )
 
 // A node that shuts down stops its groups without waiting for the log. A prerequisite is the exception: it runs until
-// the coordinator releases it, which that does when the dependents have stopped on whatever node.
+// the coordinator releases it, which happens once its dependents have stopped, wherever they run.
 
 // keepsForDependents reports whether this node, which is leaving, still runs a group for the sake of its dependents.
-// It starts nothing for that, and gives up when they have had time to stop. Without a lease it waits only for those here.
+// It starts nothing for them, and gives up when they have had time to stop. Without a lease it waits only for the
+// dependents on this node.
 func (ln *Node) keepsForDependents(lg *localGroup) bool {
-	if !ln.Leave.Asked || !ln.isIn() || ln.consensus.Removed() || !lg.all(api.ResourceRunning) {
+	if !ln.Leave.Asked || !ln.isIn() || ln.consensus.Removed() {
 		return false
 	}
+	if !lg.all(api.ResourceRunning) {
+		return false
+	}
+
 	s := ln.consensus.Log.State
 	g := s.Groups[lg.name]
-	if g == nil || g.Owner != ln.Self || len(s.Dependents(g)) == 0 || ln.Lapsed && !slices.ContainsFunc(config.Reachable(s.Dependents, g), ln.isStopping) {
+	if g == nil || g.Owner != ln.Self || len(s.Dependents(g)) == 0 {
 		return false
 	}
-	// Each step takes a decision, and perhaps an election.
-	return !ln.MaybeElapsed(ln.Leave.Began, s.DependentsStopTime(g, 2*ln.consensus.Deadtime()+2*time.Second, map[*state.Group]time.Duration{}))
+	if ln.Lapsed && !slices.ContainsFunc(config.Reachable(s.Dependents, g), ln.isStopping) {
+		return false
+	}
+
+	// Each level of dependents takes a decision, and perhaps an election.
+	perLevel := 2*ln.consensus.Deadtime() + 2*time.Second
+	timeout := s.DependentsStopTime(g, perLevel, map[*state.Group]time.Duration{})
+	return !ln.MaybeElapsed(ln.Leave.Began, timeout)
 }
 
 // isStopping reports whether this node, which is leaving, has yet to stop a group, and can.
 func (ln *Node) isStopping(g *state.Group) bool {
 	lg := ln.Groups[g.Spec.Name]
-	if lg == nil || lg.Op == 0 && !lg.hooks.stopping() && (lg.allStopped() || lg.any(api.ResourceStopFailed)) {
+	if lg == nil || ln.isFrozen(lg) {
 		return false
 	}
-	frozen, _ := ln.frozen(lg)
-	return !frozen
+	if lg.Op != 0 || lg.hooks.stopping() {
+		return true
+	}
+	return !lg.allStopped() && !lg.any(api.ResourceStopFailed)
 }
 
 // KeepsAnyForDependents reports whether keepsForDependents holds for some group.
 func (ln *Node) KeepsAnyForDependents() bool {
 	for lg := range ln.Index.Active.All() {
-		if frozen, _ := ln.frozen(lg); !frozen && ln.keepsForDependents(lg) {
+		if !ln.isFrozen(lg) && ln.keepsForDependents(lg) {
 			return true
 		}
 	}

@@ -9,13 +9,14 @@ import (
 	"haven/config"
 )
 
-// Addresses that are neighbours in a line do not depend on each other. So they are probed, started and
-// stopped together, and one that fails leaves the others alone. Such neighbours are a stage; any other
-// resource is a stage by itself. The stages of a group start from left to right, and stop in reverse.
+// Adjacent addresses in a group do not depend on each other. So they are probed, started and stopped together, and one
+// that fails does not affect the others. Such a run of addresses is a stage; any other resource is a stage by itself.
+// The stages of a group start in order, and stop in reverse.
 
-// stage returns the bounds of the stage that has the i-th resource: from is its first, to is past its last.
+// stage returns the half-open range of the stage that contains the i-th resource.
 func (lg *localGroup) stage(i int) (from, to int) {
-	from, to = i, i+1
+	from = i
+	to = i + 1
 	if lg.resources[i].def.PlainAddress() {
 		for from > 0 && lg.resources[from-1].def.PlainAddress() {
 			from--
@@ -27,7 +28,7 @@ func (lg *localGroup) stage(i int) (from, to int) {
 	return from, to
 }
 
-// where returns the indexes of the matching resources among those from from up to to.
+// where returns the indexes of the matching resources in the range [from, to).
 func (lg *localGroup) where(from, to int, matches func(*localResource) bool) (found []int) {
 	for i := from; i < to; i++ {
 		if matches(lg.resources[i]) {
@@ -37,12 +38,12 @@ func (lg *localGroup) where(from, to int, matches func(*localResource) bool) (fo
 	return found
 }
 
-// inState returns a test for where.
+// inState returns a predicate that matches the resources in any of the given states.
 func inState(states ...api.ResourceState) func(*localResource) bool {
 	return func(lr *localResource) bool { return slices.Contains(states, lr.state) }
 }
 
-// batch is operations with one action that begin together. Their results count when the last has come.
+// batch is a set of operations with one action that begin together. Their results are handled when the last arrives.
 // So a group advances and is reported once for each stage, and not once for each address.
 type batch struct {
 	group     *localGroup
@@ -54,17 +55,30 @@ type batch struct {
 	cancelled bool
 }
 
-// begin emits an operation for each of the members, and returns the ID of the first. prepare completes an operation.
+// begin emits an operation for each member, and returns the ID of the first. prepare fills in each operation.
 func (ln *Node) begin(lg *localGroup, a api.Action, members []int, prepare func(*localResource, *protocol.Operation)) uint64 {
-	b := &batch{group: lg, action: a, first: ln.OpSeq + 1, results: make([]protocol.Result, len(members)), left: len(members)}
+	b := &batch{
+		group:   lg,
+		action:  a,
+		first:   ln.OpSeq + 1,
+		results: make([]protocol.Result, len(members)),
+		left:    len(members),
+	}
 	for _, i := range members {
 		lr := lg.resources[i]
 		b.members = append(b.members, lr)
 		ln.OpSeq++
 		ln.batches[ln.OpSeq] = b
-		op := protocol.Operation{ID: ln.OpSeq, Action: a, Group: lg.name, Resource: lr.def, Earlier: lg.def.Resources[:i:i], Timeout: timeoutOf(&lr.def, a)}
+		op := protocol.Operation{
+			ID:       ln.OpSeq,
+			Action:   a,
+			Group:    lg.name,
+			Resource: lr.def,
+			Earlier:  lg.def.Resources[:i:i],
+			Timeout:  timeoutOf(&lr.def, a),
+		}
 		prepare(lr, &op)
-		ln.Emit(protocol.Operate{op})
+		ln.Emit(protocol.Operate{Operation: op})
 	}
 	return b.first
 }
@@ -79,7 +93,7 @@ func timeoutOf(r *config.Resource, a api.Action) time.Duration {
 	return r.MonitorTimeout
 }
 
-// cancel cancels what is still under way of the batch that has this operation.
+// cancel cancels the unfinished operations of the batch that contains the given one.
 func (ln *Node) cancel(id uint64) {
 	b := ln.batches[id]
 	if b.cancelled {
@@ -100,7 +114,8 @@ func (ln *Node) collect(ev protocol.Result) *batch {
 		return nil
 	}
 	b.results[ev.ID-b.first] = ev
-	if b.left--; b.left > 0 {
+	b.left--
+	if b.left > 0 {
 		return nil
 	}
 	for _, result := range b.results {

@@ -6,12 +6,13 @@ import (
 	"haven/cluster/protocol"
 )
 
-// sampled returns GroupReport.Sampled.
+// sampled returns GroupReport.Sampled: the number of the oldest sample among the group's replicated resources.
 func (lg *localGroup) sampled() (number int64) {
 	first := true
 	for _, lr := range lg.resources {
 		if state.ReportsCopies(lr.def) && (first || lr.sampled < number) {
-			number, first = lr.sampled, false
+			number = lr.sampled
+			first = false
 		}
 	}
 	return number
@@ -35,20 +36,25 @@ func (ln *Node) CopyReported(ev protocol.CopyReported) {
 		if lr.copyState == ev.CopyState {
 			continue
 		}
-		say := func(kind api.NoticeKind, before, now, begins, ends string) {
-			switch {
-			case before == "" && now != "":
-				ln.Note(api.LevelWarn, kind, lg.name, lr.def.Name, "%s/%s "+begins+": %s", lg.name, lr.def.Name, now)
-			case before != "" && now == "":
-				ln.Note(api.LevelInfo, kind, lg.name, lr.def.Name, "%s/%s "+ends, lg.name, lr.def.Name)
-			}
-		}
-		if lr.state == api.ResourceRunning {
-			say(api.NoticePinned, lr.copyState.Sole, ev.CopyState.Sole, "must stay here", "may leave this node again")
-		} else {
-			say(api.NoticeUnfit, lr.copyState.Unfit, ev.CopyState.Unfit, "cannot start here", "could start here again")
-		}
+		ln.logCopyChange(lg, lr, ev.CopyState)
 		lr.copyState = ev.CopyState
 		ln.InvalidateGroup(lg.name)
+	}
+}
+
+// logCopyChange logs when a copy's new state pins the group to this node or keeps it away, and when that ends.
+func (ln *Node) logCopyChange(lg *localGroup, lr *localResource, next protocol.CopyState) {
+	logChange := func(kind api.NoticeKind, before, now, begins, ends string) {
+		switch {
+		case before == "" && now != "":
+			ln.noteResource(api.LevelWarn, kind, lg, lr, " "+begins+": "+now)
+		case before != "" && now == "":
+			ln.noteResource(api.LevelInfo, kind, lg, lr, " "+ends)
+		}
+	}
+	if lr.state == api.ResourceRunning {
+		logChange(api.NoticePinned, lr.copyState.Sole, next.Sole, "must stay here", "may leave this node again")
+	} else {
+		logChange(api.NoticeUnfit, lr.copyState.Unfit, next.Unfit, "cannot start here", "could start here again")
 	}
 }

@@ -25,11 +25,22 @@ type executor struct {
 // fenceCall is a fencing attempt that this node executes. It waits for permission, calls the
 // devices, and keeps the result until the log has it.
 type fenceCall struct {
-	index   uint64
-	askedAt clock.Instant
-	Op      uint64 // Fence under way; 0: not begun
+	index   uint64        // of the entry that assigns it
+	askedAt clock.Instant // when this node began to ask for permission
+	Op      uint64        // ID of the running Fence effect, or 0
 	Done    bool
 	Result  protocol.FenceReport
+}
+
+// waiting reports whether the attempt has not begun.
+func (c *fenceCall) waiting() bool { return c.Op == 0 && !c.Done }
+
+// stale reports whether the log no longer asks for the attempt. A running attempt is never stale. target may be nil.
+func (c *fenceCall) stale(target *state.Node) bool {
+	if c.Op != 0 {
+		return false
+	}
+	return target == nil || target.Fencing == nil || target.Fencing.Index != c.index
 }
 
 // permit is the newest fencing entry that a coordinator has confirmed, and the send time of
@@ -54,55 +65,84 @@ func (x *executor) ExecuteFencing() {
 		if ns == nil || ns.Fencing == nil || ns.Fencing.Executor != ln.Self {
 			continue
 		}
+
 		call := x.Calls[target]
 		if call == nil {
 			call = &fenceCall{index: ns.Fencing.Index, askedAt: ln.Now}
 			x.Calls[target] = call
 			ln.consensus.ContactNow(true)
 		}
-		if call.Op != 0 || call.Done || ln.consensus.FencingPeer() || ln.Lapsed || ln.Leaving || !ln.isIn() {
+		if !call.waiting() || !x.mayFence() {
 			continue
 		}
 		if p := x.permits[target]; p.index != call.index || p.sent.Boot < call.askedAt.Boot {
 			ln.consensus.ContactNow(false)
 			continue
 		}
-		if cfg := ln.consensus.QuorumConfig(); cfg.UsesTwoNodeFencing() && slices.Contains(cfg.Voters(), target) && ln.consensus.FenceIntent().Target != target {
-			// With two nodes, a restarted daemon could not ask any other node for the result.
-			it := protocol.FenceIntent{Target: target, TargetBoot: ns.Fencing.Boot, Boot: ln.Options.Boot}
-			ln.consensus.StoreFenceIntent(it)
+
+		if x.needsIntent(target) {
+			intent := protocol.FenceIntent{Target: target, TargetBoot: ns.Fencing.Boot, Boot: ln.Options.Boot}
+			ln.consensus.StoreFenceIntent(intent)
 			return
 		}
-		ln.OpSeq++
-		call.Op = ln.OpSeq
-		ln.Emit(protocol.Fence{
-			ID: call.Op, Target: target,
-			Devices: slices.DeleteFunc(ln.consensus.Log.State.DevicesOf(target), func(d config.FenceDevice) bool { return !state.Callable(d) }),
-			Before:  ln.nodeLease, Reason: ns.Fencing.Cause, Group: ns.Fencing.Group,
-		})
-		ln.Note(api.LevelWarn, api.NoticeFencing, "", "", "fencing %s: %s", target, ns.Fencing.Cause)
+		x.begin(call, target, ns)
 	}
+}
+
+// mayFence reports whether this node is in a state to begin an attempt.
+func (x *executor) mayFence() bool {
+	ln := x.local
+	if ln.consensus.FencingPeer() {
+		return false
+	}
+	return !ln.Lapsed && !ln.Leaving && ln.isIn()
+}
+
+// needsIntent reports whether the intent to fence the target has yet to be stored. With two nodes, a restarted daemon
+// could not ask any other node for the result.
+func (x *executor) needsIntent(target string) bool {
+	cfg := x.local.consensus.QuorumConfig()
+	isPeer := cfg.UsesTwoNodeFencing() && slices.Contains(cfg.Voters(), target)
+	return isPeer && x.local.consensus.FenceIntent().Target != target
+}
+
+// begin has the driver call the target's fence devices.
+func (x *executor) begin(call *fenceCall, target string, ns *state.Node) {
+	ln := x.local
+	devices := ln.consensus.Log.State.DevicesOf(target)
+	devices = slices.DeleteFunc(devices, func(d config.FenceDevice) bool { return !state.Callable(d) })
+
+	ln.OpSeq++
+	call.Op = ln.OpSeq
+	ln.Emit(protocol.Fence{
+		ID:      call.Op,
+		Target:  target,
+		Devices: devices,
+		Before:  ln.nodeLease,
+		Reason:  ns.Fencing.Cause,
+		Group:   ns.Fencing.Group,
+	})
+	ln.Note(api.LevelWarn, api.NoticeFencing, "", "", "fencing %s: %s", target, ns.Fencing.Cause)
 }
 
 // dropOldAttempts forgets the attempts that the log no longer asks for, unless they are running.
 func (x *executor) dropOldAttempts(s *state.State) {
 	for target, call := range x.Calls {
-		if ns := s.Nodes[target]; call.Op == 0 && (ns == nil || ns.Fencing == nil || ns.Fencing.Index != call.index) ||
-			call.Done && (ns == nil || state.FenceIndex(ns) != call.index) {
+		if call.stale(s.Nodes[target]) {
 			delete(x.Calls, target)
 			x.local.Invalidate()
 		}
 	}
 }
 
-// permitted records the permissions to fence that came with an echo; see Node.contacted.
+// permitted records the permissions to fence that came with an echo; see Node.Contacted.
 func (x *executor) permitted(sent clock.Instant, index func(protocol.Permission) (uint64, bool)) {
 	for target, call := range x.Calls {
-		if call.Op != 0 || call.Done {
+		if !call.waiting() {
 			continue
 		}
 		if i, ok := index(protocol.Permission{Fence: target}); ok && sent.Boot >= x.permits[target].sent.Boot {
-			x.permits[target] = permit{i, sent}
+			x.permits[target] = permit{index: i, sent: sent}
 			x.local.Stale = true
 		}
 	}
@@ -113,7 +153,8 @@ func (x *executor) FenceEnded(ev protocol.FenceResult) {
 	ln := x.local
 	for _, call := range x.Calls {
 		if call.Op == ev.ID {
-			call.Op, call.Done = 0, true
+			call.Op = 0
+			call.Done = true
 			call.Result = protocol.FenceReport{Index: call.index, Off: ev.Off, Reason: ev.Reason}
 			if ln.consensus.Lead == nil {
 				ln.consensus.ContactNow(true) // report it at once
@@ -150,13 +191,12 @@ func (ln *Node) SurvivedFencing() bool {
 
 // StopIfFenced stops all groups on a node that counts as fenced but is still running.
 func (ln *Node) StopIfFenced() {
-	x := &ln.Executor
 	if !ln.SurvivedFencing() {
-		x.warnedFenced = false
+		ln.Executor.warnedFenced = false
 		return
 	}
-	if !x.warnedFenced {
-		x.warnedFenced = true
+	if !ln.Executor.warnedFenced {
+		ln.Executor.warnedFenced = true
 		ln.Note(api.LevelError, api.NoticeFencing, "", "", "this node counts as fenced and still runs: it stops all its groups; check the fence devices of %s", ln.Self)
 		ln.Invalidate()
 	}
@@ -173,23 +213,37 @@ func (x *executor) FenceChecked(ev protocol.FenceHealth) {
 	ln := x.local
 	old, known := x.devices[ev.Device]
 	d := api.DeviceStatus{Name: ev.Device, State: api.CheckOK}
-	if !ev.OK {
-		d.State, d.Reason = api.CheckFailed, ev.Reason
-	} else if cfg := ln.consensus.QuorumConfig(); cfg.UsesTwoNodeFencing() && cfg.Deadtime+ev.Took > cfg.FenceDelay && !x.warnedSlow {
-		x.warnedSlow = true
-		ln.Note(api.LevelWarn, api.NoticeFencing, "", "",
-			"fence device %s takes %v: with fence_delay %v both nodes may be fenced; it should be at least deadtime plus the device's time",
-			ev.Device, ev.Took.Round(time.Millisecond), ln.consensus.KnownState().RaceUnit())
+	if ev.OK {
+		x.warnIfSlow(ev)
+	} else {
+		d.State = api.CheckFailed
+		d.Reason = ev.Reason
 	}
 	x.devices[ev.Device] = d
-	if !known || old.State != d.State {
-		ln.Invalidate()
-		if !ev.OK {
-			ln.Note(api.LevelError, api.NoticeFencing, "", "", "fence device %s does not work from here: %s", ev.Device, ev.Reason)
-		} else if known {
-			ln.Note(api.LevelInfo, api.NoticeFencing, "", "", "fence device %s works again", ev.Device)
-		}
+	if known && old.State == d.State {
+		return
 	}
+
+	ln.Invalidate()
+	if !ev.OK {
+		ln.Note(api.LevelError, api.NoticeFencing, "", "", "fence device %s does not work from here: %s", ev.Device, ev.Reason)
+	} else if known {
+		ln.Note(api.LevelInfo, api.NoticeFencing, "", "", "fence device %s works again", ev.Device)
+	}
+}
+
+// warnIfSlow warns, once, if a device is too slow for fence_delay to decide a fence race between two nodes.
+func (x *executor) warnIfSlow(ev protocol.FenceHealth) {
+	ln := x.local
+	cfg := ln.consensus.QuorumConfig()
+	tooSlow := cfg.UsesTwoNodeFencing() && cfg.Deadtime+ev.Took > cfg.FenceDelay
+	if !tooSlow || x.warnedSlow {
+		return
+	}
+	x.warnedSlow = true
+	ln.Note(api.LevelWarn, api.NoticeFencing, "", "",
+		"fence device %s takes %v: with fence_delay %v both nodes may be fenced; it should be at least deadtime plus the device's time",
+		ev.Device, ev.Took.Round(time.Millisecond), ln.consensus.KnownState().RaceUnit())
 }
 
 // DeviceStatus returns the health of each configured fence device, as seen from this node.
@@ -200,7 +254,9 @@ func (ln *Node) DeviceStatus() []api.DeviceStatus {
 		if known, ok := ln.Executor.devices[d.Name]; ok {
 			st = known
 		}
-		st.Name, st.Agent, st.Targets = d.Name, d.Agent, d.Targets
+		st.Name = d.Name
+		st.Agent = d.Agent
+		st.Targets = d.Targets
 		out = append(out, st)
 	}
 	return out

@@ -11,15 +11,15 @@ import (
 // at once, so no state shows it. This node therefore counts the rounds.
 
 const (
-	interferenceRounds = 3           // fewer may be an operator's, or the last of a manager that ends
-	interferenceLasts  = time.Minute // after the last round
+	interferenceRounds = 3           // fewer may be an operator's doing, or the last acts of a manager that is exiting
+	interferenceLasts  = time.Minute // how long the rounds count after the last one
 )
 
 // rounds counts how often a change of one resource was undone.
 type rounds struct {
 	count   int
 	last    clock.Instant
-	removes bool
+	removes bool // the other manager removes the resource; otherwise it starts it
 }
 
 // undone counts a round. Whoever brings back a part of the group may bring back the rest, so all of it is watched.
@@ -28,7 +28,8 @@ func (ln *Node) undone(lg *localGroup, lr *localResource, removes bool) {
 	if r.removes != removes {
 		*r = rounds{removes: removes}
 	}
-	r.count, r.last = r.count+1, ln.Now
+	r.count++
+	r.last = ln.Now
 	if !removes {
 		lg.watchUntil = ln.Now.Add(interferenceLasts)
 	}
@@ -46,7 +47,8 @@ func (ln *Node) forgetRounds(lg *localGroup) {
 
 // watchesStopped reports whether a stopped resource is monitored, because another manager has run its group here lately.
 func (ln *Node) watchesStopped(lg *localGroup, lr *localResource) bool {
-	return !lg.watchUntil.IsZero() && !ln.Now.Reached(lg.watchUntil) && lr.def.MonitorInterval > 0 && !ln.mayKeep(lg)
+	watching := !lg.watchUntil.IsZero() && !ln.Now.Reached(lg.watchUntil)
+	return watching && lr.def.MonitorInterval > 0 && !ln.mayKeep(lg)
 }
 
 // interferenceOf returns GroupReport.Interference.

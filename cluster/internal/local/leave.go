@@ -9,13 +9,14 @@ import (
 	"haven/internal/clock"
 )
 
-// leaveProgress is the progress of an orderly shutdown.
+// leaveProgress is the progress of an orderly shutdown. The node stops its groups, and then waits for the coordinator
+// to record its leave in the log, so that the other nodes do not take it for failed.
 type leaveProgress struct {
-	Asked bool // by the operator or a shutdown; otherwise this node has been removed
-	Began clock.Instant
-	Since clock.Instant // since when it waits for its goodbye
-	Out   clock.Instant // when its goodbye was applied here
-	Index uint64        // the entry that holds it
+	Asked bool          // by the operator or a system shutdown; otherwise this node has been removed
+	Began clock.Instant // start of the shutdown
+	Since clock.Instant // start of the timeout for the leave entry
+	Out   clock.Instant // when the leave entry was applied here
+	Index uint64        // the applied index at that time
 }
 
 // Coordinator is what a node that shuts down asks of the coordinator that it runs itself.
@@ -27,55 +28,69 @@ type Coordinator interface {
 }
 
 // BeginLeave begins an orderly shutdown: the groups stop, and AdvanceLeave ends the daemon.
+// requested is false if the cause is this node's removal. It returns false if a shutdown is already under way.
 func (ln *Node) BeginLeave(asked bool) (first bool) {
 	ln.Leave.Asked = ln.Leave.Asked || asked
 	if ln.Leaving {
 		return false
 	}
 	ln.Leaving = true
-	ln.Leave.Began, ln.Leave.Since = ln.Now, ln.Now
+	ln.Leave.Began = ln.Now
+	ln.Leave.Since = ln.Now
 	ln.Invalidate()
-	if pinned := ln.PinnedHere(); len(pinned) > 0 && asked {
+	if !asked {
+		return true
+	}
+
+	if pinned := ln.PinnedHere(); len(pinned) > 0 {
 		ln.Note(api.LevelWarn, api.NoticeLeaving, "", "",
 			"leaving: groups are stopped and handed over, but until %s is back no other node can run %s", ln.Self, strings.Join(pinned, ", "))
-	} else if asked {
+	} else {
 		ln.Note(api.LevelInfo, api.NoticeLeaving, "", "", "leaving: groups are stopped and handed over")
 	}
 	return true
 }
 
-// AdvanceLeave ends the daemon once all groups have stopped and the other nodes know of the
-// goodbye, or a goodbye is impossible.
+// AdvanceLeave ends the daemon once all groups have stopped and the other nodes know of the leave, or cannot be told.
+// coordinator is nil unless this node is the coordinator.
 func (ln *Node) AdvanceLeave(coordinator Coordinator) {
-	if !ln.Leaving || ln.Exited || ln.consensus.DiskBusy() && !ln.consensus.DiskBehind() {
+	if !ln.Leaving || ln.Exited {
 		return
 	}
-	l := &ln.Leave
+	if ln.consensus.DiskBusy() && !ln.consensus.DiskBehind() {
+		return
+	}
 	if !ln.Index.Hooking.Empty() {
-		l.Since = ln.Now // each hook has its own timeout
+		ln.Leave.Since = ln.Now // each hook has its own timeout
 		return
 	}
-	if ln.consensus.Removed() && ln.endRemoved() || !l.Asked {
+
+	// A removed node stays while anything runs here, so that the other nodes hear it and warn.
+	if ln.consensus.Removed() && ln.runsNothing() {
+		ln.endRemoved()
 		return
 	}
-	still, log := ln.Running(), ln.consensus.Log
-	if ln.tooEarlyForGoodbye(still != "", coordinator) {
-		l.Since = ln.Now
+	if ln.Leave.Asked {
+		ln.advanceRequestedLeave(coordinator)
 	}
-	if still != "" {
-		ln.leaveWithoutGoodbye(still)
+}
+
+func (ln *Node) advanceRequestedLeave(coordinator Coordinator) {
+	running := ln.Running()
+	if ln.tooEarlyForGoodbye(running != "", coordinator) {
+		ln.Leave.Since = ln.Now
+	}
+	if running != "" {
+		ln.leaveWithoutGoodbye(running)
 		return
 	}
-	switch kept := ln.KeptRunning(); {
-	case kept != "":
-		if ln.Idle() {
-			ln.Watchdog.Disarm()
-			why := "is in maintenance or unmanaged"
-			if ln.Groups[kept].Foreign {
-				why = "is not adopted yet"
-			}
-			ln.exit("it leaves without a goodbye: " + kept + " " + why + ", and keeps running")
-		}
+	if frozen := ln.KeptRunning(); frozen != "" {
+		ln.exitWithFrozenGroup(frozen)
+		return
+	}
+
+	log := ln.consensus.Log
+	switch {
 	case !log.HasState():
 		ln.exit("nothing runs here; there was no cluster to say goodbye to")
 	case log.SoleVoter():
@@ -87,24 +102,35 @@ func (ln *Node) AdvanceLeave(coordinator Coordinator) {
 	}
 }
 
-// leaveAfterGoodbye ends the daemon whose goodbye is in the log. A coordinator waits until another node has applied it.
+// exitWithFrozenGroup ends the daemon once no operation is under way, and leaves the group running.
+func (ln *Node) exitWithFrozenGroup(name string) {
+	if !ln.Idle() {
+		return
+	}
+	ln.Watchdog.Disarm()
+	reason := "is in maintenance or unmanaged"
+	if ln.Groups[name].Foreign {
+		reason = "is not adopted yet"
+	}
+	ln.exit("it leaves without a goodbye: " + name + " " + reason + ", and keeps running")
+}
+
+// leaveAfterGoodbye ends the daemon whose leave is in the log. A coordinator waits until another node has applied it.
 func (ln *Node) leaveAfterGoodbye(coordinator Coordinator) {
 	l := &ln.Leave
 	if l.Out.IsZero() {
-		l.Out, l.Index = ln.Now, ln.consensus.Log.Applied
+		l.Out = ln.Now
+		l.Index = ln.consensus.Log.Applied
 	}
-	if coordinator == nil || coordinator.AppliedByPeers(l.Index) || ln.SurelyElapsed(l.Out, ln.consensus.Deadtime()) {
+	known := coordinator == nil || coordinator.AppliedByPeers(l.Index)
+	if known || ln.SurelyElapsed(l.Out, ln.consensus.Deadtime()) {
 		ln.consensus.SendLeave()
 		ln.exit("goodbye said")
 	}
 }
 
-// endRemoved ends the daemon of a removed node once nothing runs here, and reports whether it did.
-// Until then the daemon stays: the other nodes hear it and warn.
-func (ln *Node) endRemoved() bool {
-	if ln.Running() != "" || ln.KeptRunning() != "" {
-		return false
-	}
+// endRemoved ends the daemon of a removed node on which nothing runs.
+func (ln *Node) endRemoved() {
 	ln.Watchdog.Disarm()
 	reason := ln.Self + " has been removed from the cluster " + ln.consensus.Config().Name
 	if ln.consensus.Replaced() {
@@ -113,17 +139,17 @@ func (ln *Node) endRemoved() bool {
 	ln.Note(api.LevelInfo, api.NoticeLeft, "", "", "%s, and has stopped everything", reason)
 	ln.Emit(protocol.Exit{Reason: reason, Removed: true})
 	ln.Exited = true
-	return true
 }
 
 // leaveWithoutGoodbye exits after a timeout if there is no quorum, or if a group cannot be
-// stopped; still is that group's name. The other nodes then see this one as silent.
+// stopped; running is that group's name. The other nodes then see this one as silent.
 func (ln *Node) leaveWithoutGoodbye(still string) {
 	limit := 2 * time.Second
 	if !ln.consensus.Log.HasState() || !ln.consensus.Log.State.Maintenance {
-		// Wait for an election too. In maintenance the other daemons may have left without a word, and no group waits for a goodbye.
+		// Wait for an election too. In maintenance the other daemons may have exited unannounced, and no group waits for the leave entry.
 		limit += 2 * ln.consensus.Deadtime()
 	}
+
 	for lg := range ln.Index.Active.All() {
 		if lg.Op != 0 {
 			return // a stop under way has its own timeout
@@ -132,18 +158,20 @@ func (ln *Node) leaveWithoutGoodbye(still string) {
 	if still != "" && !ln.Blocked() {
 		return
 	}
-	if ln.SurelyElapsed(ln.Leave.Since, limit) {
-		if still != "" {
-			ln.exit("it leaves without a goodbye: " + still + " could not be stopped and may still be running here")
-			return
-		}
-		ln.exit("it leaves without a goodbye: no coordinator confirmed it")
+	if !ln.SurelyElapsed(ln.Leave.Since, limit) {
+		return
 	}
+
+	if still != "" {
+		ln.exit("it leaves without a goodbye: " + still + " could not be stopped and may still be running here")
+		return
+	}
+	ln.exit("it leaves without a goodbye: no coordinator confirmed it")
 }
 
 // exit ends the daemon. The watchdog stays armed if a group may still run here.
 func (ln *Node) exit(reason string) {
-	if ln.Running() == "" && ln.KeptRunning() == "" {
+	if ln.runsNothing() {
 		ln.Watchdog.Disarm()
 	}
 	ln.Note(api.LevelInfo, api.NoticeLeft, "", "", "%s leaves: %s", ln.Self, reason)
@@ -151,8 +179,17 @@ func (ln *Node) exit(reason string) {
 	ln.Exited = true
 }
 
-// tooEarlyForGoodbye reports whether the time for the goodbye has not begun: this node is still stopping what runs, or
-// another one needs its vote.
+// tooEarlyForGoodbye reports whether the timeout for the leave entry must not begin yet: this node is still stopping
+// its groups, or another node needs its vote.
 func (ln *Node) tooEarlyForGoodbye(runs bool, coordinator Coordinator) bool {
-	return runs && (!ln.Lapsed && !ln.Blocked() || ln.KeepsAnyForDependents()) || coordinator != nil && coordinator.VoteNeeded(ln.Self)
+	if runs {
+		stopping := !ln.Lapsed && !ln.Blocked()
+		if stopping || ln.KeepsAnyForDependents() {
+			return true
+		}
+	}
+	return coordinator != nil && coordinator.VoteNeeded(ln.Self)
 }
+
+// runsNothing reports whether all groups, frozen or not, are known to be stopped here.
+func (ln *Node) runsNothing() bool { return ln.Running() == "" && ln.KeptRunning() == "" }

@@ -3,11 +3,16 @@ package local
 import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
-	"haven/internal/clock"
 )
 
-// frozen reports whether this node must not start or stop a group, because it is in
-// maintenance, unmanaged, or not adopted yet. InMaintenance means that it must not monitor the group either.
+// isFrozen reports whether this node must neither start nor stop a group, because it is in maintenance, unmanaged, or
+// not adopted yet.
+func (ln *Node) isFrozen(lg *localGroup) bool {
+	frozen, _ := ln.frozen(lg)
+	return frozen
+}
+
+// frozen reports whether a group is frozen, and whether it is in maintenance, where it is not monitored either.
 func (ln *Node) frozen(lg *localGroup) (frozen, inMaintenance bool) {
 	if !ln.consensus.Log.HasState() {
 		// Between two lineages, the last known policy applies.
@@ -19,7 +24,8 @@ func (ln *Node) frozen(lg *localGroup) (frozen, inMaintenance bool) {
 		return s.Maintenance, s.Maintenance
 	}
 	ns := s.Nodes[ln.Self]
-	inMaintenance = s.Maintenance || g.Maintenance || ns != nil && ns.Maintenance
+	nodeMaintenance := ns != nil && ns.Maintenance
+	inMaintenance = s.Maintenance || g.Maintenance || nodeMaintenance
 	return inMaintenance || g.Unmanaged || lg.Foreign, inMaintenance
 }
 
@@ -28,7 +34,7 @@ func (ln *Node) thaw(lg *localGroup, inMaintenance bool) {
 	if lg.inMaintenance && !inMaintenance {
 		for _, lr := range lg.resources {
 			if lr.state != api.ResourceStopFailed {
-				lr.state, lr.reason, lr.next = api.ResourceUnknown, "", clock.Instant{}
+				lr.reprobe()
 			}
 		}
 		ln.InvalidateGroup(lg.name)
@@ -43,7 +49,8 @@ func (ln *Node) recheckFailed(lg *localGroup) bool {
 	waits := false
 	for _, lr := range lg.resources {
 		if lr.failedUnmanaged && lr.state == api.ResourceRunning {
-			lr.suspect, waits = lr.suspect || lr.monitor == 0, true
+			lr.suspect = lr.suspect || lr.monitor == 0
+			waits = true
 		}
 	}
 	return waits
@@ -56,9 +63,10 @@ func (ln *Node) rememberPolicy(lg *localGroup) {
 	}
 	lg.policy.Frozen, lg.policy.InMaintenance = ln.frozen(lg)
 	lg.policy.SurvivesLeaseExpiry = ln.survivesLapse(lg)
-	// A group left by the previous daemon may stay if it survives the lapse. So may one that
-	// is unmanaged or in maintenance.
-	if lg.policy.Frozen || lg.policy.SurvivesLeaseExpiry && !lg.operated && !ln.Options.NodeLease.IsZero() {
+
+	// A group left by the previous daemon may stay if it needs no lease. So may one that is frozen.
+	inherited := !lg.operated && ln.inheritedLease()
+	if lg.policy.Frozen || lg.policy.SurvivesLeaseExpiry && inherited {
 		lg.lapsed = false
 	}
 }
@@ -66,14 +74,14 @@ func (ln *Node) rememberPolicy(lg *localGroup) {
 // survivesLapse reports whether a group keeps running when the node lease ends, because no other node
 // may take it over without fencing or an operator's order.
 func (ln *Node) survivesLapse(lg *localGroup) bool {
-	if frozen, _ := ln.frozen(lg); frozen {
+	if ln.isFrozen(lg) {
 		return true
 	}
 	if ln.SurvivedFencing() {
 		return false
 	}
 	if !ln.consensus.Log.HasState() || ln.consensus.Rejoining() {
-		return lg.policy.SurvivesLeaseExpiry // until the winner has taken this node in
+		return lg.policy.SurvivesLeaseExpiry // until the winning lineage has admitted this node
 	}
 	g := ln.consensus.Log.State.Groups[lg.name]
 	if g == nil || g.Owner != ln.Self {
@@ -82,21 +90,21 @@ func (ln *Node) survivesLapse(lg *localGroup) bool {
 	return g.SurvivesLeaseExpiry(ln.consensus.QuorumConfig(), ln.Self)
 }
 
-// Lifetimes sets the kernel lifetime of each group's addresses in advance; at the lapse it
-// would be too late.
+// Lifetimes sets the kernel lifetime of each group's addresses in advance; when the lease expires it would be too late.
 func (ln *Node) Lifetimes() {
 	if !ln.consensus.Log.HasState() {
 		return
 	}
 	for _, lg := range ln.advanced {
 		want := protocol.LifetimeNodeLease
-		if frozen, _ := ln.frozen(lg); frozen {
+		if ln.isFrozen(lg) {
 			want = protocol.LifetimeForever
 		} else if ln.survivesLapse(lg) {
 			want = protocol.LifetimeDaemon
 		}
 		if want != lg.lifetime {
-			lg.lifetime, lg.lifetimeSet = want, false
+			lg.lifetime = want
+			lg.lifetimeSet = false
 			ln.Index.permanent.set(lg, want == protocol.LifetimeForever)
 			ln.Emit(protocol.SetLifetime{Group: lg.name, Kind: want})
 			ln.InvalidateGroup(lg.name)
@@ -105,6 +113,7 @@ func (ln *Node) Lifetimes() {
 	}
 }
 
+// LifetimeIsSet records that the kernel has the lifetime that was last requested.
 func (ln *Node) LifetimeIsSet(ev protocol.LifetimeSet) {
 	if lg := ln.Groups[ev.Group]; lg != nil && lg.lifetime == ev.Lifetime && !lg.lifetimeSet {
 		lg.lifetimeSet = true

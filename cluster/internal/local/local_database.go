@@ -15,12 +15,12 @@ import (
 type localDatabase struct {
 	resource config.Resource
 	task     replication.Task   // the newest one
-	entry    uint64             // that task follows from
+	entry    uint64             // index of the log entry from which task follows
 	report   replication.Report // the newest one
-	// elected means that this daemon has told the server's position, and has not started it since. Only then may it
-	// start it: after a crash, a boot or a stop the server may have less than the election has seen.
+	// elected means that this daemon has reported the server's position, and has not started it since. Only then may it
+	// start it: after a crash, a boot or a stop the server may have less data than the election has seen.
 	elected bool
-	former  *state.Database
+	former  *state.Database // the record of an abandoned lineage, until this node has joined the next
 }
 
 // replicate gives the server a new task if the log or the group's state calls for one.
@@ -30,7 +30,9 @@ func (ln *Node) replicate(lg *localGroup) {
 		return
 	}
 	g := ln.loggedGroup(lg)
-	ok = ok && (g == nil || slices.Contains(g.Spec.Nodes, ln.Self) || !lg.allStopped())
+	if g != nil && !slices.Contains(g.Spec.Nodes, ln.Self) && lg.allStopped() {
+		ok = false // this node no longer belongs to the group
+	}
 	if lg.database != nil && (!ok || !state.SameDatabase(lg.database.resource, res)) {
 		ln.dropDatabase(lg)
 	}
@@ -40,29 +42,42 @@ func (ln *Node) replicate(lg *localGroup) {
 	if lg.database == nil {
 		lg.database = new(localDatabase)
 	}
-	db := lg.database
+
 	if g != nil {
 		// The log's parameters count at once, also in maintenance: its record promises what they say.
 		if logged, _ := g.Spec.Database(); state.SameDatabase(logged, res) {
 			res = logged
 		}
 	}
+	ln.assignTask(lg, g, res)
+}
+
+// assignTask sends the server its task, unless nothing has changed. g may be nil.
+func (ln *Node) assignTask(lg *localGroup, g *state.Group, res config.Resource) {
+	db := lg.database
 	task, entry := ln.taskOf(lg, g, res)
-	if task.Index = db.task.Index; entry == db.entry && reflect.DeepEqual(task, db.task) && reflect.DeepEqual(res, db.resource) {
+	task.Index = db.task.Index // so that the comparison ignores it
+	if entry == db.entry && reflect.DeepEqual(task, db.task) && reflect.DeepEqual(res, db.resource) {
 		return
 	}
+
 	db.elected = task.Duty == replication.Lead && (db.elected || db.hasAnswered(g.Database.Position))
-	// The entry alone would not do: a node has several duties under one, and another lineage has other entries.
+	// The entry's index is not unique enough: a node has several duties under one entry, and another lineage has other entries.
 	ln.tasks = max(ln.tasks+1, entry)
 	task.Index = ln.tasks
-	db.resource, db.task, db.entry = res, task, entry
+	db.resource = res
+	db.task = task
+	db.entry = entry
 	ln.Emit(protocol.Replicate{Group: lg.name, Resource: res, Task: task})
 }
 
 // hasAnswered reports whether the server is detached, and still has the position for which it is promoted.
 func (db *localDatabase) hasAnswered(p replication.Position) bool {
-	now := db.report.Position
-	return db.task.Duty == replication.Detach && db.report.Index == db.task.Index && (!p.Known || now.Known && now.Offset >= p.Offset)
+	if db.task.Duty != replication.Detach || db.report.Index != db.task.Index {
+		return false
+	}
+	current := db.report.Position
+	return !p.Known || current.Known && current.Offset >= p.Offset
 }
 
 // loggedGroup returns the log's state of a group, or nil.
@@ -73,7 +88,7 @@ func (ln *Node) loggedGroup(lg *localGroup) *state.Group {
 	return ln.consensus.Log.State.Groups[lg.name]
 }
 
-// dropDatabase leaves a server to itself.
+// dropDatabase stops managing the group's database server.
 func (ln *Node) dropDatabase(lg *localGroup) {
 	if lg.database != nil {
 		ln.Emit(protocol.Replicate{Group: lg.name, Resource: lg.database.resource, Gone: true})
@@ -90,14 +105,17 @@ func (ln *Node) taskOf(lg *localGroup, g *state.Group, res config.Resource) (t r
 	if logged, _ := g.Spec.Database(); g.Removed || !state.SameDatabase(logged, res) {
 		return t, 0
 	}
+
 	t = replication.Task{Primary: d.Primary, Identity: d.Identity, WaitFor: d.WaitFor, InSync: d.InSync}
 	_, inMaintenance := ln.frozen(lg)
 	// Once the other manager has stopped all that was found, the election needs this server's position.
-	frozen := inMaintenance || g.Unmanaged || lg.Foreign && !lg.allStopped()
+	foreignRunning := lg.Foreign && !lg.allStopped()
+	frozen := inMaintenance || g.Unmanaged || foreignRunning
 	switch {
 	case d.Primary.Is(ln.Self) && !d.Electing:
 		t.Duty = replication.Lead
-	case frozen, lg.databaseResource().state != api.ResourceStopped: // a primary ends by a stop, after the later resources
+	case frozen, lg.databaseResource().state != api.ResourceStopped:
+		// Only watch. A primary is demoted by its stop, after the later resources have stopped.
 	case d.Electing && !ln.Leaving:
 		t.Duty = replication.Detach
 	case !d.Electing && len(d.MayHaveDiverged) == 0 && slices.Contains(g.Spec.Nodes, d.Primary.Member()):
@@ -117,7 +135,10 @@ func (lg *localGroup) databaseResource() *localResource {
 // spent reports whether the group's database does not run, and needs a new election to start.
 func (lg *localGroup) spent() bool {
 	lr := lg.databaseResource()
-	return lr != nil && (lg.database == nil || !lg.database.elected) && inState(api.ResourceFailed, api.ResourceStopping, api.ResourceStopped)(lr)
+	if lr == nil || lg.database != nil && lg.database.elected {
+		return false
+	}
+	return lr.state == api.ResourceFailed || lr.state == api.ResourceStopping || lr.state == api.ResourceStopped
 }
 
 // DatabaseReported records the state of this node's server.
@@ -135,8 +156,10 @@ func (ln *Node) reportDatabase(lg *localGroup) *protocol.DatabaseReport {
 		return nil
 	}
 	r := &protocol.DatabaseReport{Report: db.report, PrimaryEnded: db.task.Duty == replication.Lead && lg.spent()}
-	if r.Index = db.entry; db.report.Index != db.task.Index || db.task.Duty == replication.Watch {
-		r.Index, r.Position = 0, replication.Position{}
+	r.Index = db.entry
+	if db.report.Index != db.task.Index || db.task.Duty == replication.Watch {
+		r.Index = 0
+		r.Position = replication.Position{}
 	}
 	if ln.isIn() {
 		db.former = nil
@@ -154,12 +177,14 @@ func (ln *Node) RememberDatabases() {
 	}
 	s, _ := l.StateAtEnd(func(*state.State) bool { return true })
 	for _, lg := range ln.sorted() {
-		if ln.replicate(lg); s == nil || s.Groups[lg.name] == nil || lg.database == nil {
+		ln.replicate(lg)
+		if s == nil || s.Groups[lg.name] == nil || lg.database == nil {
 			continue
 		}
-		// A node that was never taken in between two lineages still knows most from the first.
-		if d, db := s.Groups[lg.name].Database, lg.database; db.former == nil || d.Version.After(db.former.Version) {
-			db.former = &d
+		// A node that never joined the lineage that it now gives up may know more from the one before.
+		record := s.Groups[lg.name].Database
+		if db := lg.database; db.former == nil || record.Version.After(db.former.Version) {
+			db.former = &record
 		}
 	}
 }

@@ -13,22 +13,22 @@ import (
 )
 
 // localGroup is the state of one group on this node. It follows the newest entry about the
-// group and this node's lease, and starts, stops or probes one stage at a time (batch.go).
+// group and this node's lease, and starts, stops or probes one stage at a time.
 type localGroup struct {
 	name      string
-	def       config.Group // the definition being acted on; see follow
+	def       config.Group // the definition being acted on; see updateDefinition
 	resources []*localResource
 
-	Op             uint64 // the first of the starts, stops or probes under way; 0: none
-	cancelled      bool   // the last of those were cancelled
-	addressMonitor uint64 // the same for the monitors of its plain addresses
+	Op             uint64 // first ID of the running batch of starts, stops or probes, or 0
+	cancelled      bool   // the last such batch was cancelled
+	addressMonitor uint64 // first ID of the running batch of monitors of plain addresses, or 0
 
 	ranAsOwner bool // this daemon has run it as its owner
 	operated   bool // this daemon has started or stopped one of its resources
 
-	wasAdoptable bool // the last answer of adoptable
-	Foreign      bool // it was found here, and is left alone until the log decides (adoption.go)
-	unbound      bool // that is over, but the kernel may still keep its addresses for ever
+	wasAdoptable bool // the last result of adoptable
+	Foreign      bool // it was found running, and is left alone until the log decides on its adoption
+	unbound      bool // it is no longer foreign, but its addresses may still have no kernel lifetime
 
 	watchUntil clock.Instant // see watchesStopped
 
@@ -72,8 +72,8 @@ type localResource struct {
 	state             api.ResourceState
 	reason            string
 	soft              string             // a soft failure, which causes no restart
-	unchecked         bool               // soft, if it is set, is that the status cannot be checked
-	began             bool               // this daemon started it, or an abandoned lineage records a start; a stop ends that
+	unchecked         bool               // the soft failure is that the status cannot be checked
+	began             bool               // started by this daemon or in an abandoned lineage, and not stopped since
 	grant             uint64             // the grant of its last start
 	lacks             string             // the missing program, interface or device, or ""
 	lackCount         int                // how often that has been seen in a row
@@ -81,26 +81,26 @@ type localResource struct {
 	sampled           int64              // see GroupReport.Sampled
 	peerUpToDateAt    uint64             // see CopyReport
 	skipNextCopyState bool               // the next CopyReported may be too old to prove that the peer is up to date
-	monitor           uint64             // Monitor under way
-	next              clock.Instant
-	contestedSince    clock.Instant // when a start first found it on another machine
-	noStatus          bool          // it has no usable status
-	cleaned           bool          // it has not been probed since an operator's cleanup
-	watched           bool          // its last monitor had a clear answer, which for an address holds until a Suspect
-	suspect           bool          // a Suspect came: monitor at once
-	unprobed          bool          // it was started here, and the probe could not check its status
+	monitor           uint64             // ID of the running monitor, or 0
+	next              clock.Instant      // when the next monitor or probe is due
+	contestedSince    clock.Instant      // when a start first found it on another machine
+	noStatus          bool               // it has no usable status
+	cleaned           bool               // it has not been probed since an operator's cleanup
+	watched           bool               // its last monitor had a clear answer, which for an address holds until a Suspect
+	suspect           bool               // a Suspect came: monitor at once
+	unprobed          bool               // it was started here, and the probe could not check its status
 
 	failing         bool // its last monitor failed, and it has not been stopped or probed since
 	failedUnmanaged bool // its monitor failed while it was unmanaged
 
-	rounds rounds // see interference.go
+	rounds rounds // how often another manager has undone its start or stop
 
-	blind   bool // its probe was Blind
+	blind   bool // its probe could not tell whether it runs (api.Blind)
 	foreign bool // its monitor began while the group could be adopted
 	adopted bool // it is blind, the rest of the group was adopted, and it has not been started since
 
-	trimmed bool // it is in GroupState.Trimmed
-	added   bool // it is in GroupState.Added
+	trimmed bool // it is in state.Group.Trimmed
+	added   bool // it is in state.Group.Added
 	ran     bool // this daemon has started it or found it running
 	// ambiguous means that an old and a new definition have its name, until both are stopped. The driver
 	// knows resources by their names, so a monitor of one would overlap the stop of the other.
@@ -113,6 +113,18 @@ func (lr *localResource) define(def config.Resource) {
 	lr.def = def
 }
 
+// reprobe discards the resource's state, so that it is probed at once.
+func (lr *localResource) reprobe() {
+	lr.state = api.ResourceUnknown
+	lr.reason = ""
+	lr.next = clock.Instant{}
+}
+
+// noteResource logs a notice about a resource. text is appended to "group/resource".
+func (ln *Node) noteResource(level api.NoticeLevel, kind api.NoticeKind, lg *localGroup, lr *localResource, text string) {
+	ln.Note(level, kind, lg.name, lr.def.Name, "%s/%s%s", lg.name, lr.def.Name, text)
+}
+
 func newLocalGroup(g config.Group, lapsed bool) *localGroup {
 	lg := &localGroup{name: g.Name, def: g, lapsed: lapsed}
 	uses := make(map[string]int, len(g.Resources))
@@ -120,7 +132,8 @@ func newLocalGroup(g config.Group, lapsed bool) *localGroup {
 		uses[res.Name]++
 	}
 	for _, res := range g.Resources {
-		lg.resources = append(lg.resources, &localResource{def: res, state: api.ResourceUnknown, ambiguous: uses[res.Name] > 1})
+		lr := &localResource{def: res, state: api.ResourceUnknown, ambiguous: uses[res.Name] > 1}
+		lg.resources = append(lg.resources, lr)
 	}
 	return lg
 }
@@ -135,72 +148,117 @@ func (ln *Node) SyncGroups() {
 	s := ln.consensus.Log.State
 	if ln.listed != ln.Changes.Common { // only such a change can add a group
 		ln.listed = ln.Changes.Common
-		for name, g := range s.Groups {
-			if ln.Groups[name] != nil || !slices.Contains(g.Spec.Nodes, ln.Self) && !g.MayRunOn(ln.Self) {
-				continue
-			}
-			def := g.Definition(ln.Self)
-			if !g.GrantedTo(ln.Self) {
-				def.Resources = append(slices.Clone(def.Resources), slices.DeleteFunc(slices.Clone(g.Old), func(old config.Resource) bool {
-					return slices.ContainsFunc(def.Resources, func(r config.Resource) bool { return state.SameResource(r, old) }) // an owner's grant has it too
-				})...)
-			}
-			ln.Groups[name], ln.order = newLocalGroup(def, ln.Lapsed), nil
-			ln.enqueue(ln.Groups[name])
-		}
+		ln.addGroups(s)
 	}
+
 	known := len(ln.Groups)
-	ln.changedSince(&ln.Index.synced, func(lg *localGroup) {
-		g := s.Groups[lg.name]
-		if g == nil {
-			if lg.allStopped() && lg.idle() && !lg.hooks.owes() {
-				ln.forget(lg)
-			}
-			return
-		}
-		if lg.follow(g, ln.Self) {
-			ln.enqueue(lg)
-			ln.Stale = true
-		}
-		// Drop the failures that the log has, including those from a snapshot.
-		if len(lg.failures) > 0 {
-			stored := g.Reported[ln.Self+" "+ln.Options.Start]
-			lg.failures = slices.DeleteFunc(lg.failures, func(f api.FailureReport) bool { return f.Number <= stored })
-		}
-		ln.reindex(lg)
-	})
+	ln.changedSince(&ln.Index.synced, func(lg *localGroup) { ln.syncGroup(lg, s.Groups[lg.name]) })
 	if len(ln.Groups) < known {
 		ln.advanced = slices.DeleteFunc(ln.advanced, ln.isForgotten)
 	}
 }
 
-// follow applies a new definition and an operator's cleanup. Changed resources take effect
-// only after the old ones have stopped. It reports whether it has replaced them.
-func (lg *localGroup) follow(g *state.Group, node string) (replaced bool) {
-	switch def, granted := g.Definition(node), g.GrantedTo(node); {
-	case state.SameResources(lg.def.Resources, def.Resources):
+// addGroups creates the localGroups that are missing.
+func (ln *Node) addGroups(s *state.State) {
+	for name, g := range s.Groups {
+		if ln.Groups[name] != nil || !slices.Contains(g.Spec.Nodes, ln.Self) && !g.MayRunOn(ln.Self) {
+			continue
+		}
+		def := g.Definition(ln.Self)
+		if !g.GrantedTo(ln.Self) {
+			def.Resources = withOldResources(def.Resources, g.Old)
+		}
+
+		lg := newLocalGroup(def, ln.Lapsed)
+		ln.Groups[name] = lg
+		ln.order = nil
+		ln.enqueue(lg)
+	}
+}
+
+// withOldResources returns current plus the resources of earlier definitions that it does not have. They may still
+// run, so they must be probed and stopped too.
+func withOldResources(current, old []config.Resource) []config.Resource {
+	all := slices.Clone(current)
+	for _, res := range old {
+		if !containsResource(current, res) {
+			all = append(all, res)
+		}
+	}
+	return all
+}
+
+func containsResource(list []config.Resource, res config.Resource) bool {
+	return slices.ContainsFunc(list, func(r config.Resource) bool { return state.SameResource(r, res) })
+}
+
+// syncGroup updates one group from the log. g is nil if the log no longer has it.
+func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
+	if g == nil {
+		if lg.allStopped() && lg.idle() && !lg.hooks.owes() {
+			ln.forget(lg)
+		}
+		return
+	}
+
+	replaced := lg.updateDefinition(g, ln.Self)
+	lg.markLine(g, ln.Self)
+	lg.applyCleanup(g)
+	if replaced {
+		ln.enqueue(lg)
+		ln.Stale = true
+	}
+
+	// Drop the failures that the log has, including those from a snapshot.
+	if len(lg.failures) > 0 {
+		stored := g.Reported[ln.Self+" "+ln.Options.Start]
+		lg.failures = slices.DeleteFunc(lg.failures, func(f api.FailureReport) bool { return f.Number <= stored })
+	}
+	ln.reindex(lg)
+}
+
+// updateDefinition applies the log's definition of the group. Changed resources take effect only after the old ones
+// have stopped. It reports whether it has replaced them.
+func (lg *localGroup) updateDefinition(g *state.Group, node string) (replaced bool) {
+	def := g.Definition(node)
+	if state.SameResources(lg.def.Resources, def.Resources) {
 		lg.def = def
 		for i, lr := range lg.resources {
 			lr.define(def.Resources[i])
 		}
-	case (granted || lg.allStopped() && lg.idle()) && lg.takeLine(def):
-		replaced = true
-	case !lg.operated && lg.idle() && granted:
+		return false
+	}
+
+	granted := g.GrantedTo(node)
+	if granted || lg.allStopped() && lg.idle() {
+		replaced = lg.takeLine(def)
+	}
+	if replaced {
+		return true
+	}
+
+	if !lg.operated && lg.idle() && granted {
 		// This daemon has not acted on the group yet, and knew an old definition from a
 		// snapshot. The running resources were granted under the current one.
-		fresh := newLocalGroup(def, lg.lapsed)
-		lg.def, lg.resources, replaced = fresh.def, fresh.resources, true
+		lg.def = def
+		lg.resources = newLocalGroup(def, lg.lapsed).resources
+		return true
 	}
-	lg.markLine(g, node)
-	if g.Cleaned > lg.cleaned {
-		lg.cleaned = g.Cleaned
-		for _, lr := range lg.resources {
-			if lr.state == api.ResourceStopFailed || lr.state == api.ResourceBlocked || lr.state == api.ResourceFailed {
-				lr.state, lr.reason, lr.cleaned, lr.next = api.ResourceUnknown, "", true, clock.Instant{}
-			}
+	return false
+}
+
+// applyCleanup carries out an operator's cleanup: the failed resources are probed again.
+func (lg *localGroup) applyCleanup(g *state.Group) {
+	if g.Cleaned <= lg.cleaned {
+		return
+	}
+	lg.cleaned = g.Cleaned
+	for _, lr := range lg.resources {
+		if lr.state == api.ResourceStopFailed || lr.state == api.ResourceBlocked || lr.state == api.ResourceFailed {
+			lr.reprobe()
+			lr.cleaned = true
 		}
 	}
-	return replaced
 }
 
 func (lg *localGroup) resource(name string) *localResource {
@@ -227,12 +285,19 @@ func (lg *localGroup) any(state api.ResourceState) bool {
 	return slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.state == state })
 }
 
-// expire handles the end of the node lease, and reports whether anything must be stopped.
-func (lg *localGroup) expire() bool {
-	lg.permitIndex, lg.awaitsPermit = 0, false
-	if lg.allStopped() && lg.Op == 0 {
-		return false
+// active reports whether the group is not known to be stopped.
+func (lg *localGroup) active() bool { return lg.Op != 0 || !lg.allStopped() }
+
+// expire handles the expiry of the node lease: whatever runs of the group must stop.
+func (lg *localGroup) expire() {
+	lg.dropPermit()
+	if lg.active() {
+		lg.lapsed = true
 	}
-	lg.lapsed = true
-	return true
+}
+
+// dropPermit discards the permission to start, and any request for one.
+func (lg *localGroup) dropPermit() {
+	lg.permitIndex = 0
+	lg.awaitsPermit = false
 }

@@ -29,7 +29,8 @@ type groupIndex struct {
 
 // reindex must follow each change of the states of a group's resources.
 func (ln *Node) reindex(lg *localGroup) {
-	x, active := &ln.Index, lg.Op != 0 || !lg.allStopped()
+	x := &ln.Index
+	active := lg.active()
 	x.asking.set(lg, lg.awaitsPermit)
 	x.unprobed.set(lg, lg.any(api.ResourceUnknown))
 	x.Active.set(lg, active)
@@ -55,13 +56,15 @@ func (ln *Node) isForgotten(lg *localGroup) bool { return ln.Groups[lg.name] != 
 // enqueue has the next operate advance a group.
 func (ln *Node) enqueue(lg *localGroup) {
 	if !lg.queued {
-		lg.queued, ln.Index.queue = true, append(ln.Index.queue, lg)
+		lg.queued = true
+		ln.Index.queue = append(ln.Index.queue, lg)
 	}
 }
 
 // changedSince yields the groups that a change after *seen may affect, and updates *seen.
 func (ln *Node) changedSince(seen *uint64, yield func(*localGroup)) {
-	all, since := ln.Changes.AllSince(*seen), *seen
+	since := *seen
+	all := ln.Changes.AllSince(since)
 	*seen = ln.Changes.Newest
 	if all {
 		for _, lg := range ln.sorted() {
@@ -76,7 +79,7 @@ func (ln *Node) changedSince(seen *uint64, yield func(*localGroup)) {
 	}
 }
 
-// takeDue appends the groups that are queued, have changed or whose time has come, by name.
+// takeDue appends to due the groups that are queued, have changed or whose timer has fired, and sorts it by name.
 func (ln *Node) takeDue(due []*localGroup) []*localGroup {
 	x := &ln.Index
 	ln.changedSince(&x.operated, ln.enqueue)
@@ -90,8 +93,10 @@ func (ln *Node) takeDue(due []*localGroup) []*localGroup {
 			ln.enqueue(lg)
 		}
 	}
+
 	for _, lg := range x.queue {
-		if lg.queued = false; !ln.isForgotten(lg) {
+		lg.queued = false
+		if !ln.isForgotten(lg) {
 			due = append(due, lg)
 		}
 	}
@@ -106,6 +111,7 @@ type groupSet struct {
 	places map[*localGroup]*list.Element
 }
 
+// set adds or removes a group. A group that is a member already keeps its place.
 func (s *groupSet) set(lg *localGroup, member bool) {
 	switch place := s.places[lg]; {
 	case place != nil && !member:
@@ -122,15 +128,21 @@ func (s *groupSet) set(lg *localGroup, member bool) {
 // All yields the members. The caller must not change the set meanwhile.
 func (s *groupSet) All() iter.Seq[*localGroup] {
 	return func(yield func(*localGroup) bool) {
-		for e := s.order.Front(); e != nil && yield(e.Value.(*localGroup)); e = e.Next() {
+		for e := s.order.Front(); e != nil; e = e.Next() {
+			if !yield(e.Value.(*localGroup)) {
+				return
+			}
 		}
 	}
 }
 
-// backward is all in reverse.
+// backward yields the members, the newest first.
 func (s *groupSet) backward() iter.Seq[*localGroup] {
 	return func(yield func(*localGroup) bool) {
-		for e := s.order.Back(); e != nil && yield(e.Value.(*localGroup)); e = e.Prev() {
+		for e := s.order.Back(); e != nil; e = e.Prev() {
+			if !yield(e.Value.(*localGroup)) {
+				return
+			}
 		}
 	}
 }
@@ -148,7 +160,8 @@ func (t *timers) set(lg *localGroup, due time.Duration) {
 	if lg.due != 0 {
 		heap.Remove(t, lg.timer)
 	}
-	if lg.due = due; due != 0 {
+	lg.due = due
+	if due != 0 {
 		heap.Push(t, lg)
 	}
 }
@@ -164,7 +177,8 @@ func (t timers) Swap(i, j int) {
 
 func (t *timers) Push(x any) {
 	lg := x.(*localGroup)
-	lg.timer, *t = len(*t), append(*t, lg)
+	lg.timer = len(*t)
+	*t = append(*t, lg)
 }
 
 func (t *timers) Pop() any {

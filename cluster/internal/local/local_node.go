@@ -12,60 +12,72 @@ import (
 )
 
 // Node manages this node: its lease, its groups, the fencing it executes, and its watchdog.
-// It acts on the entries that the replica has applied, and answers the coordinator.
+// It acts on the entries that consensus has applied, and answers the coordinator. It is not safe for concurrent use.
 type Node struct {
 	*step.Context
 	consensus *consensus.Member
 
 	nodeLease   clock.Instant // this node may run its groups until then
-	leaseTiming state.Timing  // under which that was set
-	Lapsed      bool          // the node lease has ended
-	Paused      clock.Instant // end of the newest pause
+	leaseTiming state.Timing  // the timing under which the lease was last renewed
+	Lapsed      bool          // also set before the first lease
+	Paused      clock.Instant // when the daemon last resumed after not being scheduled
 
-	Groups         map[string]*localGroup
-	hadLog         bool          // this daemon has had a log, so it knows the groups that may run here
-	order          []*localGroup // see sorted
-	Index          groupIndex
-	batches        map[uint64]*batch             // under way, by the ID of each operation
-	asked          bool                          // a group has decided to start, and operate has not asked for permission yet
-	listed         uint64                        // the change at which groups was last completed
-	advanced       []*localGroup                 // groups that the last operate did not skip
-	failSeq        int64                         // numbers the failures of all groups
-	tasks          uint64                        // numbers the tasks of all databases
-	report         uint64                        // version of reports
-	wholeSince     uint64                        // oldest version that a report may build on
-	inspections    map[string]protocol.Inspected // by group, newest
-	roles          map[string]protocol.Role      // of the previous daemon, by group, until beginHooks takes them
+	Groups map[string]*localGroup
+	order  []*localGroup // see sortedGroups
+	Index  groupIndex
+	hadLog bool                     // this daemon has had a log, so it knows the groups that may run here
+	listed uint64                   // the change at which addGroups last ran
+	roles  map[string]protocol.Role // of the previous daemon, by group, until beginHooks takes them
+
+	batches  map[uint64]*batch // under way, by the ID of each operation
+	advanced []*localGroup     // groups that the last operate did not skip
+	asked    bool              // a group has decided to start, and operate has not asked for permission yet
+	failSeq  int64             // numbers the failures of all groups
+	tasks    uint64            // numbers the tasks of all databases
+
+	report         uint64
+	wholeSince     uint64                        // oldest version that an incremental report may build on
+	inspections    map[string]protocol.Inspected // the newest, by group
 	checks         []protocol.CheckReport        // in the order of their first results
 	ReportedChecks []protocol.CheckReport        // as in the newest report
-	sentTo         answerState
+	sentTo         answerState                   // use currentAnswers
 
-	Hardware  *api.Hardware  // nil until Identified
-	NoPing    bool           // this node reaches none of the ping hosts
-	File      api.FileStatus // as the driver has last reported it
-	Key       api.KeyStatus  // the same
-	NoAddress string         // the same; see AddressState
-	Leave     leaveProgress
+	// The condition of this machine, as the driver has last reported it.
+	Hardware  *api.Hardware // nil until protocol.Identified
+	NoPing    bool          // this node reaches none of the ping hosts
+	NoAddress string        // see protocol.AddressState
+	File      api.FileStatus
+	Key       api.KeyStatus
+	Shortage  api.Shortage
 
-	Shortage api.Shortage // as the driver has last reported it
-
-	// Each part has its own state, which only its own methods change.
+	Leave    leaveProgress
 	Executor executor
 	Watchdog watchdog
 }
 
-func New(s *step.Context, r *consensus.Member) *Node {
+// New returns the Node of a starting daemon. It has no groups until SyncGroups is called.
+func New(ctx *step.Context, member *consensus.Member) *Node {
+	// Groups left by the previous daemon may run until its lease expires. Without a lease, none may run.
+	lease := ctx.Options.NodeLease
 	ln := &Node{
-		Context: s, consensus: r,
-		// Groups left by the previous daemon may run until its lease ends. Without a node lease, none
-		// may run.
-		nodeLease: s.Options.NodeLease, Lapsed: s.Options.NodeLease.IsZero() || s.Now.Reached(s.Options.NodeLease),
-		wholeSince: 1, Groups: map[string]*localGroup{}, batches: map[uint64]*batch{}, inspections: map[string]protocol.Inspected{},
+		Context:     ctx,
+		consensus:   member,
+		nodeLease:   lease,
+		Lapsed:      lease.IsZero() || ctx.Now.Reached(lease),
+		wholeSince:  1,
+		Groups:      map[string]*localGroup{},
+		roles:       map[string]protocol.Role{},
+		batches:     map[uint64]*batch{},
+		inspections: map[string]protocol.Inspected{},
 	}
-	ln.Executor = executor{local: ln, Calls: map[string]*fenceCall{}, permits: map[string]permit{}, devices: map[string]api.DeviceStatus{}}
+	ln.Executor = executor{
+		local:   ln,
+		Calls:   map[string]*fenceCall{},
+		permits: map[string]permit{},
+		devices: map[string]api.DeviceStatus{},
+	}
 	ln.Watchdog = watchdog{local: ln}
-	ln.roles = map[string]protocol.Role{}
-	for _, role := range s.Options.Roles {
+	for _, role := range ctx.Options.Roles {
 		ln.roles[role.Group] = role
 	}
 	return ln
@@ -86,7 +98,7 @@ func (ln *Node) sorted() []*localGroup {
 func (ln *Node) PinnedHere() []string {
 	var pinned []string
 	for _, lg := range ln.sorted() {
-		if frozen, _ := ln.frozen(lg); frozen || lg.allStopped() {
+		if ln.isFrozen(lg) || lg.allStopped() {
 			continue
 		}
 		var rep protocol.GroupReport
@@ -116,17 +128,17 @@ func (ln *Node) Blocked() bool {
 // Running names a managed group that is not known to be stopped, or returns "".
 func (ln *Node) Running() string {
 	for lg := range ln.Index.Active.All() {
-		if frozen, _ := ln.frozen(lg); !frozen || lg.Op != 0 {
+		if !ln.isFrozen(lg) || lg.Op != 0 {
 			return lg.name
 		}
 	}
 	return ""
 }
 
-// KeptRunning names a group that runs here and is in maintenance or unmanaged.
+// KeptRunning names a frozen group that runs here, or returns "".
 func (ln *Node) KeptRunning() string {
 	for lg := range ln.Index.Active.All() {
-		if frozen, _ := ln.frozen(lg); frozen && !lg.allStopped() {
+		if ln.isFrozen(lg) && !lg.allStopped() {
 			return lg.name
 		}
 	}
@@ -136,11 +148,11 @@ func (ln *Node) KeptRunning() string {
 // Idle reports whether no operation is under way here.
 func (ln *Node) Idle() bool { return len(ln.batches) == 0 }
 
-// probed reports whether every resource has been probed and the watchdog's state is known. A
-// node is taken in only then; otherwise a group would start on whichever node found out
-// first.
+// probed reports whether every resource has been probed and the watchdog's state is known. A node is admitted only
+// then; otherwise a group would start on whichever node found out first.
 func (ln *Node) probed() bool {
-	if ln.Watchdog.pending() || ln.Options.AwaitHardware && ln.Hardware == nil || ln.leaseTooLong() {
+	awaitsHardware := ln.Options.AwaitHardware && ln.Hardware == nil
+	if ln.Watchdog.pending() || awaitsHardware || ln.leaseTooLong() {
 		return false
 	}
 	for lg := range ln.Index.unprobed.All() {
@@ -153,17 +165,21 @@ func (ln *Node) probed() bool {
 
 // probeOverdue reports whether the other groups no longer wait for this one's probes, which may hang.
 // The group itself is still reported as unknown, so it starts nowhere else. That is not enough for a
-// node that is to be taken in with a new boot or from another lineage: that entry says what it runs.
+// node that joins with a new boot or from another lineage: its join entry says what it runs.
 func (ln *Node) probeOverdue(lg *localGroup) bool {
 	if !ln.consensus.Log.HasState() || ln.consensus.Rejoining() || lg.probing.IsZero() {
 		return false
 	}
 	ns := ln.consensus.Log.State.Nodes[ln.Self]
-	return ns != nil && ns.Joined && ns.Boot == ln.Options.Boot && ln.SurelyElapsed(lg.probing, ln.consensus.Deadtime())
+	joinedInThisBoot := ns != nil && ns.Joined && ns.Boot == ln.Options.Boot
+	return joinedInThisBoot && ln.SurelyElapsed(lg.probing, ln.consensus.Deadtime())
 }
 
-// isIn reports whether the log has taken in this start of the daemon. Until then no group is
+// isIn reports whether the log has admitted this run of the daemon. Until then no group is
 // stopped for lack of a grant, because the coordinator has not decided about it yet.
 func (ln *Node) isIn() bool {
-	return ln.consensus.Log != nil && !ln.consensus.Rejoining() && ln.consensus.Log.State.Nodes[ln.Self].HasJoined(ln.Options.Boot, ln.Options.Start)
+	if ln.consensus.Log == nil || ln.consensus.Rejoining() {
+		return false
+	}
+	return ln.consensus.Log.State.Nodes[ln.Self].HasJoined(ln.Options.Boot, ln.Options.Start)
 }

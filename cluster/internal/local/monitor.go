@@ -15,11 +15,15 @@ import (
 func (ln *Node) monitor(lg *localGroup) {
 	var addresses []int
 	for i, lr := range lg.resources {
-		switch {
-		case lr.def.PlainAddress() && lg.addressMonitor != 0, !ln.monitorDue(lg, lr):
-		case lr.def.PlainAddress():
+		if lr.def.PlainAddress() && lg.addressMonitor != 0 {
+			continue
+		}
+		if !ln.monitorDue(lg, lr) {
+			continue
+		}
+		if lr.def.PlainAddress() {
 			addresses = append(addresses, i)
-		default:
+		} else {
 			ln.beginMonitors(lg, []int{i})
 		}
 	}
@@ -35,24 +39,39 @@ func (ln *Node) monitor(lg *localGroup) {
 // An address needs no interval. It is monitored after each probe, start and stop until the answer is
 // clear. From then on the driver sends a Suspect when the answer changes.
 func (ln *Node) monitorDue(lg *localGroup, lr *localResource) bool {
-	standby := lr.state == api.ResourceStopped && !lr.trimmed && (lr.def.Address || lr.lacks != "")
-	standby = standby || lr.state == api.ResourceStopped && ln.watchesStopped(lg, lr)
-	switch {
-	case lr.state != api.ResourceRunning && !standby, lr.monitor != 0, lr.ambiguous, standby && (lg.Op != 0 || lg.awaitsPermit):
+	if !ln.wantsMonitor(lg, lr) || lr.monitor != 0 || lr.ambiguous {
 		return false
-	case lr.noStatus && lr.def.Check == nil && !lr.suspect:
-		return false
-	case lr.suspect:
+	}
+	if lr.suspect {
 		return true
 	}
-	return (lr.def.MonitorInterval > 0 || lr.lacks != "" || lr.def.Address && !lr.watched) && ln.timeFor(lr.next)
+	if lr.noStatus && lr.def.Check == nil {
+		return false
+	}
+
+	unsettledAddress := lr.def.Address && !lr.watched
+	periodic := lr.def.MonitorInterval > 0 || lr.lacks != "" || unsettledAddress
+	return periodic && ln.timeFor(lr.next)
+}
+
+// wantsMonitor reports whether a resource is monitored in its current state.
+func (ln *Node) wantsMonitor(lg *localGroup, lr *localResource) bool {
+	if lr.state != api.ResourceStopped {
+		return lr.state == api.ResourceRunning
+	}
+	affectsPlacement := !lr.trimmed && (lr.def.Address || lr.lacks != "")
+	wanted := affectsPlacement || ln.watchesStopped(lg, lr)
+	return wanted && lg.Op == 0 && !lg.awaitsPermit
 }
 
 func (ln *Node) beginMonitors(lg *localGroup, members []int) uint64 {
 	return ln.begin(lg, api.Monitor, members, func(lr *localResource, op *protocol.Operation) {
-		lr.monitor, lr.suspect, lr.next = op.ID, false, ln.Now.Add(lr.interval())
+		lr.monitor = op.ID
+		lr.suspect = false
+		lr.next = ln.Now.Add(lr.interval())
 		lr.foreign = ln.adoptable(lg)
-		op.Idle, op.NoStatus = lr.state == api.ResourceStopped, lr.noStatus
+		op.Idle = lr.state == api.ResourceStopped
+		op.NoStatus = lr.noStatus
 		if lr.def.Check != nil {
 			// Its check must not probe an address that is not here yet.
 			op.Earlier = slices.DeleteFunc(slices.Clone(op.Earlier), func(r config.Resource) bool { return lg.resource(r.Name).arriving() })
@@ -77,9 +96,11 @@ func (ln *Node) cancelMonitors(lg *localGroup, members []int) (none bool) {
 	return none
 }
 
-// recheckMin and recheckMax bound the interval at which a missing program or device is
-// checked again. A Suspect event skips the wait.
-const recheckMin, recheckMax = time.Second, 10 * time.Second
+// Bounds of the interval at which a missing program or device is checked again. A Suspect event skips the wait.
+const (
+	recheckMin = time.Second
+	recheckMax = 10 * time.Second
+)
 
 // interval is the time to the next monitor.
 func (lr *localResource) interval() time.Duration {
@@ -89,8 +110,8 @@ func (lr *localResource) interval() time.Duration {
 	return cmp.Or(lr.def.MonitorInterval, recheckMax)
 }
 
-// setLacks records what this node lacks for a resource; "" clears it. A lack keeps the group
-// off the node, but is not a failure.
+// setLacks records which program, interface or device of a resource is missing on this node; "" clears it. That keeps
+// the group off the node, but is not a failure.
 func (ln *Node) setLacks(lg *localGroup, lr *localResource, reason string) {
 	if reason == "" {
 		lr.lackCount = 0
@@ -100,11 +121,12 @@ func (ln *Node) setLacks(lg *localGroup, lr *localResource, reason string) {
 	if lr.lacks == reason {
 		return
 	}
+
 	switch {
 	case lr.lacks == "":
-		ln.Note(api.LevelWarn, api.NoticeLacks, lg.name, lr.def.Name, "%s/%s cannot run here: %s", lg.name, lr.def.Name, reason)
+		ln.noteResource(api.LevelWarn, api.NoticeLacks, lg, lr, " cannot run here: "+reason)
 	case reason == "":
-		ln.Note(api.LevelInfo, api.NoticeLacks, lg.name, lr.def.Name, "%s/%s could run here again", lg.name, lr.def.Name)
+		ln.noteResource(api.LevelInfo, api.NoticeLacks, lg, lr, " could run here again")
 	}
 	lr.lacks = reason
 	ln.InvalidateGroup(lg.name)
@@ -112,19 +134,21 @@ func (ln *Node) setLacks(lg *localGroup, lr *localResource, reason string) {
 
 // Suspected has a resource monitored at once; with no name, all addresses of the group.
 func (ln *Node) Suspected(ev protocol.Suspect) {
-	lg, resource := ln.Groups[ev.Group], ev.Resource
+	lg := ln.Groups[ev.Group]
 	if lg == nil {
 		return
 	}
 	for _, lr := range lg.resources {
-		if lr.def.Name == resource || resource == "" && lr.def.Address {
-			lr.suspect = true
-			if ev.Restored {
-				ln.undone(lg, lr, true)
-			}
-			if !lr.def.PlainAddress() || lg.addressMonitor == 0 { // otherwise its turn comes when that has ended
-				ln.enqueue(lg)
-			}
+		matches := lr.def.Name == ev.Resource || ev.Resource == "" && lr.def.Address
+		if !matches {
+			continue
+		}
+		lr.suspect = true
+		if ev.Restored {
+			ln.undone(lg, lr, true)
+		}
+		if !lr.def.PlainAddress() || lg.addressMonitor == 0 { // otherwise its turn comes after the running batch
+			ln.enqueue(lg)
 		}
 	}
 }
@@ -136,16 +160,19 @@ func (ln *Node) monitorsEnded(b *batch) {
 		lg.addressMonitor = 0
 	}
 	ln.RevisitGroup(lg.name)
+
 	for k, ev := range b.results {
 		lr := b.members[k]
-		lr.monitor, lr.watched = 0, false
+		lr.monitor = 0
+		lr.watched = false
 		if b.cancelled {
-			lr.suspect = lr.suspect || lr.def.Address // no Suspect tells of the same change again
+			lr.suspect = lr.suspect || lr.def.Address // no second Suspect comes for the same change
 			continue
 		}
 		before := lr.state
 		ln.monitored(lg, lr, ev)
-		lr.watched = lr.state == before && !lr.failing && (ev.Outcome == api.Running || ev.Outcome == api.Soft || ev.Outcome == api.Stopped)
+		conclusive := ev.Outcome == api.Running || ev.Outcome == api.Soft || ev.Outcome == api.Stopped
+		lr.watched = conclusive && lr.state == before && !lr.failing
 	}
 }
 
@@ -155,19 +182,29 @@ func (ln *Node) monitored(lg *localGroup, lr *localResource, ev protocol.Result)
 		lr.suspect = true
 		return
 	}
-	if ev.Reason == "" && ev.Outcome != api.Stopped && ev.Outcome != api.Running && ev.Outcome != api.Unmonitored {
+	needsReason := ev.Outcome != api.Stopped && ev.Outcome != api.Running && ev.Outcome != api.Unmonitored
+	if needsReason && ev.Reason == "" {
 		ev.Reason = "the monitor found it " + string(ev.Outcome)
 	}
+
 	if lr.unprobed && ev.Outcome != api.Unable {
 		// Probe again: only a probe uses the record of the start, such as that the status is
 		// unusable.
-		lr.unprobed, lr.soft, lr.state, lr.next = false, "", api.ResourceUnknown, clock.Instant{}
+		lr.unprobed = false
+		lr.soft = ""
+		lr.state = api.ResourceUnknown
+		lr.next = clock.Instant{}
 		ln.InvalidateGroup(lg.name)
 		return
 	}
-	if lr.state == api.ResourceUnknown || ln.monitoredForeign(lg, lr, ev) {
+	if lr.state == api.ResourceUnknown {
 		return
 	}
+	handled := ln.monitoredForeign(lg, lr, ev)
+	if handled {
+		return
+	}
+
 	lr.failedUnmanaged = false
 	switch lr.state {
 	case api.ResourceStopped:
@@ -179,19 +216,24 @@ func (ln *Node) monitored(lg *localGroup, lr *localResource, ev protocol.Result)
 
 // monitoredStopped handles the monitor result of a resource that should not be running.
 func (ln *Node) monitoredStopped(lg *localGroup, lr *localResource, ev protocol.Result) {
-	lacks := ""
+	missing := ""
 	if ev.Outcome == api.Unable {
-		lacks = ev.Reason
+		missing = ev.Reason
 	}
-	if ln.setLacks(lg, lr, lacks); lacks != "" {
+	ln.setLacks(lg, lr, missing)
+	if missing != "" {
 		lr.next = ln.Now.Add(lr.interval())
 	}
+
 	soft := ""
 	switch ev.Outcome {
 	case api.Running, api.Soft:
-		lr.state, lr.suspect = api.ResourceRunning, lr.suspect || lr.def.Address // its link may be down
+		lr.state = api.ResourceRunning
+		if lr.def.Address {
+			lr.suspect = true // its link may be down
+		}
 		ln.InvalidateGroup(lg.name)
-		ln.Note(api.LevelWarn, api.NoticeFound, lg.name, lr.def.Name, "%s/%s runs here and was not started by Haven", lg.name, lr.def.Name)
+		ln.noteResource(api.LevelWarn, api.NoticeFound, lg, lr, " runs here and was not started by Haven")
 		ln.undone(lg, lr, false)
 	case api.Stopped:
 		if lr.def.Address || !ln.watchesStopped(lg, lr) {
@@ -224,7 +266,8 @@ func (ln *Node) monitoredRunning(lg *localGroup, lr *localResource, ev protocol.
 		soft = ev.Reason
 	case ev.Outcome == api.Stopped && lr.def.Address && ln.lifetimeEnded(lg, lr):
 		// The kernel expired the address. Restart it without counting a failure.
-		lr.state, lr.reason = api.ResourceFailed, "its kernel lifetime had ended"
+		lr.state = api.ResourceFailed
+		lr.reason = "its kernel lifetime had ended"
 		ln.InvalidateGroup(lg.name)
 	default:
 		if ev.Reason == "" {
@@ -233,8 +276,9 @@ func (ln *Node) monitoredRunning(lg *localGroup, lr *localResource, ev protocol.
 		if lr.reason != ev.Reason {
 			ln.NoteFailure(api.NoticeFailed, lg.name, lr.def.Name, "%s/%s: %s", ev.Reason)
 		}
-		lr.reason, lr.failing = ev.Reason, true
-		if frozen, _ := ln.frozen(lg); frozen || lr.def.OnFailure == config.FailIgnore {
+		lr.reason = ev.Reason
+		lr.failing = true
+		if ln.isFrozen(lg) || lr.def.OnFailure == config.FailIgnore {
 			lr.failedUnmanaged = lr.def.OnFailure != config.FailIgnore
 			ln.InvalidateGroup(lg.name)
 			return // only shown in the status
@@ -251,10 +295,11 @@ func (ln *Node) monitoredRunning(lg *localGroup, lr *localResource, ev protocol.
 // setSoft records and logs a soft failure; "" clears it.
 func (ln *Node) setSoft(lg *localGroup, lr *localResource, soft string, unchecked bool) {
 	if soft != lr.soft {
-		lr.soft, lr.unchecked = soft, unchecked
+		lr.soft = soft
+		lr.unchecked = unchecked
 		ln.InvalidateGroup(lg.name)
 		if soft != "" {
-			ln.Note(api.LevelWarn, api.NoticeSoft, lg.name, lr.def.Name, "%s/%s: %s", lg.name, lr.def.Name, soft)
+			ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": "+soft)
 		}
 	}
 }
@@ -262,8 +307,12 @@ func (ln *Node) setSoft(lg *localGroup, lr *localResource, soft string, unchecke
 // lifetimeEnded reports whether a missing address may have expired in the kernel: the node lease was
 // about to end, or this daemon was not scheduled.
 func (ln *Node) lifetimeEnded(lg *localGroup, lr *localResource) bool {
-	if !ln.Paused.IsZero() && ln.Now.Longest(ln.Paused) <= max(lr.def.MonitorInterval, lr.def.MonitorTimeout)+time.Second {
+	window := max(lr.def.MonitorInterval, lr.def.MonitorTimeout) + time.Second
+	if !ln.Paused.IsZero() && ln.Now.Longest(ln.Paused) <= window {
 		return true
 	}
-	return lg.lifetime == protocol.LifetimeNodeLease && ln.Now.Longest(ln.consensus.Follow.Contact) > 2*ln.consensus.Keepalive()
+	if lg.lifetime != protocol.LifetimeNodeLease {
+		return false
+	}
+	return ln.Now.Longest(ln.consensus.Follow.Contact) > 2*ln.consensus.Keepalive()
 }

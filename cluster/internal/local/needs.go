@@ -10,28 +10,49 @@ import (
 
 // Checked records the result of a check.
 func (ln *Node) Checked(ev protocol.Checked) {
-	i := slices.IndexFunc(ln.checks, func(r protocol.CheckReport) bool { return r.Check == ev.Check })
+	r := ln.checkResult(ev.Check)
 	switch {
-	case i < 0:
-		ln.checks = append(ln.checks, protocol.CheckReport{Check: ev.Check, OK: ev.OK, Reason: ev.Reason, Since: ln.Now.Wall})
+	case r == nil:
+		first := protocol.CheckReport{Check: ev.Check, OK: ev.OK, Reason: ev.Reason, Since: ln.Now.Wall}
+		ln.checks = append(ln.checks, first)
 		if !ev.OK {
-			ln.Note(api.LevelWarn, api.NoticeCheck, "", "", "check %s fails: %s", ev.Check, ev.Reason)
+			ln.logCheck(ev)
 		}
-	case ln.checks[i].OK == ev.OK && ln.checks[i].Reason == ev.Reason:
-		return
-	default:
-		r := &ln.checks[i]
-		if r.OK != ev.OK {
-			r.OK, r.Since = ev.OK, ln.Now.Wall
-			if ev.OK {
-				ln.Note(api.LevelInfo, api.NoticeCheck, "", "", "check %s passes again", ev.Check)
-			} else {
-				ln.Note(api.LevelWarn, api.NoticeCheck, "", "", "check %s fails: %s", ev.Check, ev.Reason)
-			}
-		}
+	case r.OK != ev.OK:
+		r.OK = ev.OK
 		r.Reason = ev.Reason
+		r.Since = ln.Now.Wall
+		ln.logCheck(ev)
+	case r.Reason != ev.Reason:
+		r.Reason = ev.Reason
+	default:
+		return
 	}
 	ln.Invalidate()
+}
+
+func (ln *Node) logCheck(ev protocol.Checked) {
+	if ev.OK {
+		ln.Note(api.LevelInfo, api.NoticeCheck, "", "", "check %s passes again", ev.Check)
+	} else {
+		ln.Note(api.LevelWarn, api.NoticeCheck, "", "", "check %s fails: %s", ev.Check, ev.Reason)
+	}
+}
+
+// checkResult returns the newest result of a check, or nil.
+func (ln *Node) checkResult(name string) *protocol.CheckReport {
+	for i := range ln.checks {
+		if ln.checks[i].Check == name {
+			return &ln.checks[i]
+		}
+	}
+	return nil
+}
+
+// runsCheck reports whether a check applies to this node.
+func (ln *Node) runsCheck(name string) bool {
+	check, _ := ln.consensus.Config().ServiceCheck(name)
+	return check.AppliesTo(ln.Self)
 }
 
 // checkReports returns the results of the checks that are still configured.
@@ -48,7 +69,10 @@ func (ln *Node) checkReports() []protocol.CheckReport {
 func (ln *Node) lacksStrictNeed(lg *localGroup) bool {
 	def, _ := ln.consensus.Log.State.Configured(lg.name)
 	return slices.ContainsFunc(def.Needs, func(need config.Need) bool {
-		check, _ := ln.consensus.Config().ServiceCheck(need.Check)
-		return need.Strict && check.AppliesTo(ln.Self) && !slices.ContainsFunc(ln.checks, func(r protocol.CheckReport) bool { return r.Check == need.Check && r.OK })
+		if !need.Strict || !ln.runsCheck(need.Check) {
+			return false
+		}
+		result := ln.checkResult(need.Check)
+		return result == nil || !result.OK
 	})
 }

@@ -15,7 +15,8 @@ func (ln *Node) NewestApplied(group, resource, node string) {
 	}
 	for _, lr := range lg.resources {
 		if lr.def.Name == resource {
-			lr.peerUpToDateAt, lr.skipNextCopyState = 0, true
+			lr.peerUpToDateAt = 0
+			lr.skipNextCopyState = true
 		}
 	}
 }
@@ -26,7 +27,8 @@ func (ln *Node) notePeerCopy(lr *localResource, upToDate bool) {
 	case lr.peerUpToDateAt == 0 && !lr.skipNextCopyState && !upToDate:
 		return
 	case lr.skipNextCopyState || !upToDate:
-		lr.peerUpToDateAt, lr.skipNextCopyState = 0, false
+		lr.peerUpToDateAt = 0
+		lr.skipNextCopyState = false
 	case lr.peerUpToDateAt == 0 && ln.consensus.Log != nil:
 		lr.peerUpToDateAt = ln.consensus.Log.Applied
 	default:
@@ -37,6 +39,10 @@ func (ln *Node) notePeerCopy(lr *localResource, upToDate bool) {
 
 // copyOf returns the resource's CopyReport; ok is false if it is empty.
 func (lr *localResource) copyOf() (r protocol.CopyReport, ok bool) {
-	r = protocol.CopyReport{Resource: lr.def.Name, Sole: lr.copyState.Sole != "" && lr.state == api.ResourceRunning, PeerUpToDateAt: lr.peerUpToDateAt}
+	r = protocol.CopyReport{
+		Resource:       lr.def.Name,
+		Sole:           lr.copyState.Sole != "" && lr.state == api.ResourceRunning,
+		PeerUpToDateAt: lr.peerUpToDateAt,
+	}
 	return r, r.Sole || r.PeerUpToDateAt > 0
 }

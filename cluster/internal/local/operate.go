@@ -14,33 +14,48 @@ import (
 	"haven/internal/clock"
 )
 
-// mayKeep reports whether the group may keep running here.
+// mayKeep reports whether the group may keep running here. During a shutdown it may schedule a wake-up.
 func (ln *Node) mayKeep(lg *localGroup) bool {
-	if lg.lapsed || ln.Leaving && !ln.keepsForDependents(lg) || ln.SurvivedFencing() || ln.consensus.Displaced() {
+	if lg.lapsed || ln.Leaving && !ln.keepsForDependents(lg) {
 		return false
 	}
+	if ln.SurvivedFencing() || ln.consensus.Displaced() {
+		return false
+	}
+
+	// Until this daemon has joined, the lease decides.
 	if !ln.consensus.Log.HasState() {
 		return !ln.Lapsed || ln.survivesLapse(lg)
 	}
 	if !ln.isIn() {
-		return !ln.Lapsed || (ln.consensus.Rejoining() || !ln.Options.NodeLease.IsZero()) && ln.survivesLapse(lg)
+		ranBefore := ln.consensus.Rejoining() || ln.inheritedLease()
+		return !ln.Lapsed || ranBefore && ln.survivesLapse(lg)
 	}
+
 	g := ln.consensus.Log.State.Groups[lg.name]
-	return g != nil && g.Owner == ln.Self &&
-		(state.SameResources(g.Spec.Resources, lg.def.Resources) || state.SameResources(g.Definition(ln.Self).Resources, lg.def.Resources))
+	if g == nil || g.Owner != ln.Self {
+		return false
+	}
+	return state.SameResources(g.Spec.Resources, lg.def.Resources) ||
+		state.SameResources(g.Definition(ln.Self).Resources, lg.def.Resources)
 }
+
+// hasLost reports whether this node has to give the group up, whatever its state.
+func (ln *Node) hasLost(lg *localGroup) bool { return lg.lapsed || ln.Leaving || ln.ownedElsewhere(lg) }
 
 // restarts returns the names of the resources that are expected to start here again if they stop now.
 func (ln *Node) restarts(lg *localGroup) map[string]bool {
-	if ln.exhausted(lg) || lg.lapsed || ln.Leaving || ln.ownedElsewhere(lg) {
+	if ln.exhausted(lg) || ln.hasLost(lg) {
 		return nil
 	}
 	again := lg.def.Resources
 	if g := ln.consensus.Log.State.Groups[lg.name]; !ln.mayKeep(lg) || len(g.Trimmed) > 0 {
-		if again = g.Spec.Resources; !g.Restart && !g.Changed {
+		if !g.Restart && !g.Changed {
 			return nil
 		}
+		again = g.Spec.Resources
 	}
+
 	names := map[string]bool{}
 	for _, r := range again {
 		names[r.Name] = true
@@ -57,13 +72,14 @@ func (ln *Node) ownedElsewhere(lg *localGroup) bool {
 	return g != nil && g.Owner != "" && g.Owner != ln.Self
 }
 
-// mayStart reports whether the next stage may start, and requests permission if necessary.
-// Permission is an echo that names the current grant and answers a request sent after the
-// decision to start.
+// mayStart requests permission to start the next stage, and reports whether it has arrived. Permission is an echo
+// that names the current grant and answers a request sent after the decision to start. It is good for one stage.
 func (ln *Node) mayStart(lg *localGroup) bool {
 	if !lg.awaitsPermit {
 		ln.Index.asking.set(lg, false) // it goes to the end
-		lg.awaitsPermit, lg.askedAt, ln.asked = true, ln.Now, true
+		lg.awaitsPermit = true
+		lg.askedAt = ln.Now
+		ln.asked = true
 	}
 	g := ln.consensus.Log.State.Groups[lg.name]
 	if ln.Watchdog.lacking(g) {
@@ -80,7 +96,7 @@ func (ln *Node) mayStart(lg *localGroup) bool {
 func (ln *Node) wantedPermits() []protocol.Permission {
 	var ask []protocol.Permission
 	for _, target := range step.SortedKeys(ln.Executor.Calls) {
-		if call := ln.Executor.Calls[target]; call.Op == 0 && !call.Done {
+		if ln.Executor.Calls[target].waiting() {
 			ask = append(ask, protocol.Permission{Fence: target})
 		}
 	}
@@ -95,28 +111,14 @@ func (ln *Node) wantedPermits() []protocol.Permission {
 // Operate starts the next operations of the groups that have changed or whose time has come. It
 // then asks for all their permissions at once.
 func (ln *Node) Operate() {
-	const never = time.Duration(math.MaxInt64)
-	wake := ln.Wake
 	ln.advanced = ln.takeDue(ln.advanced[:0])
 	for _, lg := range ln.advanced {
-		effects := len(ln.Effects)
-		ln.Wake = never
-		ln.advance(lg)
-		if len(ln.Effects) > effects {
-			ln.enqueue(lg) // what it has begun may have consequences
-		}
-		ln.advanceHooks(lg)
-		ln.reindex(lg)
-		due := time.Duration(0)
-		if ln.Wake != never {
-			due = ln.Now.Boot + ln.Wake
-		}
-		ln.Index.timers.set(lg, due)
+		ln.advanceAndSchedule(lg)
 	}
-	ln.Wake = wake
 	if len(ln.Index.timers) > 0 {
 		ln.WakeIn(ln.Index.timers[0].due - ln.Now.Boot)
 	}
+
 	if ln.asked {
 		ln.asked = false
 		ln.consensus.ContactNow(true)
@@ -127,6 +129,29 @@ func (ln *Node) Operate() {
 	if ln.consensus.Log != nil {
 		ln.SyncGroups()
 	}
+}
+
+// advanceAndSchedule advances a group and its hooks. The earliest wake-up that they ask for becomes the group's own
+// timer, so that no other group is visited when it fires.
+func (ln *Node) advanceAndSchedule(lg *localGroup) {
+	const never = time.Duration(math.MaxInt64)
+	outerWake := ln.Wake
+	ln.Wake = never
+
+	effects := len(ln.Effects)
+	ln.advance(lg)
+	if len(ln.Effects) > effects {
+		ln.enqueue(lg) // what it has begun may have consequences
+	}
+	ln.advanceHooks(lg)
+	ln.reindex(lg)
+
+	var due time.Duration
+	if ln.Wake != never {
+		due = ln.Now.Boot + ln.Wake
+	}
+	ln.Index.timers.set(lg, due)
+	ln.Wake = outerWake
 }
 
 // advance starts the next operation of one group: a probe, a start, a stop or monitors.
@@ -142,14 +167,17 @@ func (ln *Node) advance(lg *localGroup) {
 		}
 		return
 	}
+
 	frozen, inMaintenance := ln.frozen(lg)
 	ln.thaw(lg, inMaintenance)
-	if ln.probe(lg) {
+	probing := ln.probe(lg)
+	if probing {
 		return
 	}
 	if lg.allStopped() {
 		lg.lapsed = false
 	}
+
 	if frozen {
 		lg.awaitsPermit = false
 		if !inMaintenance {
@@ -161,12 +189,15 @@ func (ln *Node) advance(lg *localGroup) {
 		}
 		return
 	}
+
 	if ln.mayKeep(lg) {
-		if !ln.recheckFailed(lg) {
+		rechecking := ln.recheckFailed(lg)
+		if !rechecking {
 			ln.advanceUp(lg)
 		}
 	} else {
-		lg.awaitsPermit, lg.retry = false, clock.Instant{}
+		lg.awaitsPermit = false
+		lg.retry = clock.Instant{}
 		for _, lr := range lg.resources {
 			lr.contestedSince = clock.Instant{}
 		}
@@ -180,7 +211,7 @@ func (ln *Node) advance(lg *localGroup) {
 // a slow probe.
 func (ln *Node) probe(lg *localGroup) bool {
 	i := -1
-	if !ln.Options.NodeLease.IsZero() {
+	if ln.inheritedLease() {
 		i = slices.IndexFunc(lg.resources, func(lr *localResource) bool { return lr.state == api.ResourceUnknown && lr.def.Address })
 	}
 	if i < 0 {
@@ -190,17 +221,19 @@ func (ln *Node) probe(lg *localGroup) bool {
 		lg.probing = clock.Instant{}
 		return false
 	}
+
 	if lg.probing.IsZero() {
 		lg.probing = ln.Now
 	}
 	from, to := lg.stage(i)
-	ln.run(lg, api.Probe, lg.where(from, to, func(lr *localResource) bool {
+	due := lg.where(from, to, func(lr *localResource) bool {
 		return lr.state == api.ResourceUnknown && ln.timeFor(lr.next) && lr.monitor == 0
-	}))
+	})
+	ln.run(lg, api.Probe, due)
 	return true
 }
 
-// timeFor reports whether the time has come, and otherwise has the group advanced again then.
+// timeFor reports whether t has been reached. If not, it schedules a wake-up for the group that is being advanced.
 func (ln *Node) timeFor(t clock.Instant) bool {
 	wait := t.Boot - ln.Now.Boot
 	if wait > 0 {
@@ -209,7 +242,7 @@ func (ln *Node) timeFor(t clock.Instant) bool {
 	return wait <= 0
 }
 
-// CancelStarts cancels running and planned starts, whose permission is void.
+// CancelStarts cancels running and planned starts, whose permission is stale.
 func (ln *Node) CancelStarts() {
 	for _, lg := range ln.sorted() {
 		lg.awaitsPermit = false
@@ -223,14 +256,14 @@ func (ln *Node) cancelStart(lg *localGroup) {
 	}
 }
 
-// advanceDown stops stages from right to left, down to the resource with the index first, and reports
-// whether they are all stopped. After a lapse all addresses go first, because another node may take them
-// over. A resource that cannot be stopped keeps the earlier stages running, since it may depend on them.
+// advanceDown stops stages in reverse order, down to the resource with the index first, and reports whether they are
+// all stopped. After a lease expiry all addresses go first, because another node may take them over. A resource that
+// cannot be stopped keeps the earlier stages running, since it may depend on them.
 func (ln *Node) advanceDown(lg *localGroup, first int) (stopped bool) {
 	return ln.stopWhere(lg, first, func(lr *localResource) bool { return lr.state != api.ResourceStopped })
 }
 
-// stopWhere is advanceDown for the resources that are left to stop.
+// stopWhere is advanceDown for the resources that match mustStop.
 func (ln *Node) stopWhere(lg *localGroup, first int, left func(*localResource) bool) (stopped bool) {
 	var members []int
 	if lg.lapsed {
@@ -245,22 +278,31 @@ func (ln *Node) stopWhere(lg *localGroup, first int, left func(*localResource) b
 	if members == nil {
 		return true
 	}
+
 	// Even on_failure = "block" does not let a node keep a group it has lost.
-	lost := lg.lapsed || ln.Leaving || ln.ownedElsewhere(lg)
+	lost := ln.hasLost(lg)
 	members = slices.DeleteFunc(members, func(i int) bool {
-		state := lg.resources[i].state
-		return state == api.ResourceStopFailed || state == api.ResourceBlocked && !lost
+		current := lg.resources[i].state
+		return current == api.ResourceStopFailed || current == api.ResourceBlocked && !lost
 	})
-	if ln.cancelMonitors(lg, members) {
-		ln.run(lg, api.Stop, members)
-	}
+	ln.stop(lg, members)
 	return false
 }
 
-// advanceUp stops what is trimmed, and starts the rest from left to right.
+// stop stops the resources with these indexes. If any is being monitored, it only cancels the monitors; the group is
+// advanced again when they have ended.
+func (ln *Node) stop(lg *localGroup, members []int) {
+	idle := ln.cancelMonitors(lg, members)
+	if idle {
+		ln.run(lg, api.Stop, members)
+	}
+}
+
+// advanceUp stops the trimmed resources, and starts the others in order.
 func (ln *Node) advanceUp(lg *localGroup) {
 	lg.ranAsOwner = lg.ranAsOwner || ln.isIn()
-	if !ln.stopWhere(lg, 0, func(lr *localResource) bool { return lr.trimmed && lr.state != api.ResourceStopped }) {
+	trimmed := ln.stopWhere(lg, 0, func(lr *localResource) bool { return lr.trimmed && lr.state != api.ResourceStopped })
+	if !trimmed {
 		lg.awaitsPermit = false
 		return
 	}
@@ -268,6 +310,7 @@ func (ln *Node) advanceUp(lg *localGroup) {
 		ln.completeStage(lg, i)
 		return
 	}
+
 	lg.awaitsPermit = false
 	if lg.since == 0 {
 		lg.since = consensus.BeforeThisDaemon
@@ -280,24 +323,28 @@ func (ln *Node) advanceUp(lg *localGroup) {
 // missing reports whether the resource should run on the owner, and does not.
 func (lr *localResource) missing() bool { return lr.state != api.ResourceRunning && !lr.trimmed }
 
-// completeStage starts what does not run of the stage that has the i-th resource. A failed resource is
-// restarted together with the later stages only.
+// completeStage brings up the stage that contains the i-th resource. A failed resource is restarted together with the
+// later stages; the earlier ones keep running.
 func (ln *Node) completeStage(lg *localGroup, i int) {
 	from, to := lg.stage(i)
 	stage := lg.resources[from:to]
 	if slices.ContainsFunc(stage, inState(api.ResourceStopFailed, api.ResourceBlocked)) {
 		return
 	}
+
 	needed := slices.ContainsFunc(stage, func(lr *localResource) bool { return lr.missing() && !lr.arriving() })
-	if needed && !ln.advanceDown(lg, to) {
-		return // later stages depend on this one
+	if needed {
+		// The later stages depend on this one.
+		laterStopped := ln.advanceDown(lg, to)
+		if !laterStopped {
+			return
+		}
 	}
 	if failed := lg.where(from, to, inState(api.ResourceFailed)); failed != nil {
-		if ln.cancelMonitors(lg, failed) {
-			ln.run(lg, api.Stop, failed)
-		}
+		ln.stop(lg, failed)
 		return
 	}
+
 	if ln.exhausted(lg) || slices.ContainsFunc(stage, func(lr *localResource) bool { return lr.lacks != "" }) {
 		lg.awaitsPermit = false
 		return // the coordinator takes the group away
@@ -306,28 +353,47 @@ func (ln *Node) completeStage(lg *localGroup, i int) {
 		lg.awaitsPermit = false
 		return
 	}
+
 	stopped := lg.where(from, to, func(lr *localResource) bool { return lr.state == api.ResourceStopped && !lr.trimmed })
-	if ln.timeFor(lg.retry) && !ln.Lapsed && ln.isIn() && ln.cancelMonitors(lg, stopped) && ln.mayStart(lg) {
-		ln.run(lg, api.Start, stopped)
+	ln.start(lg, stopped)
+}
+
+// start starts the resources with these indexes, once their monitors have ended and the coordinator permits it.
+func (ln *Node) start(lg *localGroup, members []int) {
+	if !ln.timeFor(lg.retry) || ln.Lapsed || !ln.isIn() {
+		return
+	}
+	idle := ln.cancelMonitors(lg, members)
+	if !idle {
+		return
+	}
+	permitted := ln.mayStart(lg)
+	if permitted {
+		ln.run(lg, api.Start, members)
 	}
 }
 
-// exhausted reports whether failures or an order forbid another start on this node. It also
-// counts the failures that are not in the log yet.
+// exhausted reports whether failures or an order forbid another start on this node.
 func (ln *Node) exhausted(lg *localGroup) bool {
 	if ln.consensus.Log == nil {
 		return true
 	}
 	g := ln.consensus.Log.State.Groups[lg.name]
-	if g == nil || g.FailedOn(ln.Self) != nil || len(g.Blocks) > 0 || !g.Wanted || g.Halted != "" {
+	if g == nil || !g.Wanted || g.Halted != "" {
 		return true
 	}
+	return g.FailedOn(ln.Self) != nil || len(g.Blocks) > 0 || ln.pendingFailuresExclude(lg, g)
+}
+
+// pendingFailuresExclude reports whether the failures that are not in the log yet will exclude this node.
+func (ln *Node) pendingFailuresExclude(lg *localGroup, g *state.Group) bool {
 	count := map[string]int{}
 	for _, f := range g.Failures {
 		if f.Node == ln.Self {
 			count[f.Resource] = f.Count
 		}
 	}
+
 	for _, f := range lg.failures {
 		res := lg.resource(f.Resource)
 		count[f.Resource]++
@@ -358,31 +424,44 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 			lg.since = 0
 		}
 		for _, lr := range lg.resources {
-			lr.adopted = false // the rest no longer vouches for it
+			lr.adopted = false // it counted as running only because the rest ran
 		}
 	}
+
 	lg.Op = ln.begin(lg, a, members, func(lr *localResource, op *protocol.Operation) {
 		switch a {
 		case api.Probe:
 			op.Cleaned = lr.cleaned
 			op.Foreign = ln.adoptable(lg)
 		case api.Start:
-			lr.state, lr.began = api.ResourceStarting, true
-			op.Before = ln.nodeLease
-			op.Adopt = lr.adopted
-			if g := ln.consensus.Log.State.Groups[lg.name]; g != nil {
-				op.Uncontested = g.HandedOver && lr.grant != g.Index // only the first start; later, another machine may have the address
-				lr.grant = g.Index
-				if lr.def.Replication != "" {
-					op.Uncontested, lg.database.elected = g.Database.Uncontested, false
-				}
-			}
+			ln.prepareStart(lg, lr, op)
 		case api.Stop:
-			lr.state, op.Restart = api.ResourceStopping, lr.def.Address && restarts[lr.def.Name]
+			lr.state = api.ResourceStopping
+			op.Restart = lr.def.Address && restarts[lr.def.Name]
 		}
 		if a != api.Stop {
 			lr.soft = "" // a stop keeps it, or the group would return to an interface that is still down
 		}
 	})
 	ln.InvalidateGroup(lg.name)
+}
+
+// prepareStart marks a resource as starting, and fills in its operation.
+func (ln *Node) prepareStart(lg *localGroup, lr *localResource, op *protocol.Operation) {
+	lr.state = api.ResourceStarting
+	lr.began = true
+	op.Before = ln.nodeLease
+	op.Adopt = lr.adopted
+
+	g := ln.consensus.Log.State.Groups[lg.name]
+	if g == nil {
+		return
+	}
+	// Only the first start under a grant is uncontested. Later, another machine may have the address.
+	op.Uncontested = g.HandedOver && lr.grant != g.Index
+	lr.grant = g.Index
+	if lr.def.Replication != "" {
+		op.Uncontested = g.Database.Uncontested
+		lg.database.elected = false
+	}
 }

@@ -15,25 +15,32 @@ func (ln *Node) RenewReport() bool {
 	for _, lg := range ln.advanced {
 		ln.consensus.RecordServing(lg.name, lg.serves(), ln.NoPing && len(ln.consensus.Config().Ping) > 0)
 		if rep := ln.reportOf(lg); !protocol.SameReport(&rep, &lg.Reported) {
-			lg.Reported, lg.version, renewed = rep, ln.report+1, true
-			ln.Index.reported.set(lg, false)
+			lg.Reported = rep
+			lg.version = ln.report + 1
+			renewed = true
+			ln.Index.reported.set(lg, false) // move it to the end
 			ln.Index.reported.set(lg, true)
 		}
 	}
+
 	checks := ln.checkReports()
 	if !renewed && slices.Equal(checks, ln.ReportedChecks) {
 		return false
 	}
 	ln.ReportedChecks = checks
 	ln.report++
-	ln.Changed, ln.Stale = true, true
+	ln.Changed = true
+	ln.Stale = true
 	return true
 }
 
-// ReportAnew makes the next version of the report a whole one. Only that can tell that a group is gone.
-func (ln *Node) ReportAnew() { ln.wholeSince, ln.Stale = ln.report+1, true }
+// ReportAnew makes the next report a full one. An incremental report cannot tell that a group is gone.
+func (ln *Node) ReportAnew() {
+	ln.wholeSince = ln.report + 1
+	ln.Stale = true
+}
 
-// ReportSince returns the report for a coordinator that has version base.
+// ReportSince returns what has changed in the report after version base; 0 asks for all of it.
 func (ln *Node) ReportSince(base uint64) protocol.Report {
 	if base < ln.wholeSince {
 		base = 0
@@ -42,6 +49,7 @@ func (ln *Node) ReportSince(base uint64) protocol.Report {
 	if base == ln.report {
 		return r
 	}
+
 	r.Checks = ln.ReportedChecks
 	var changed []*localGroup // a GroupReport is too large to be copied while a slice grows
 	for lg := range ln.Index.reported.backward() {
@@ -59,40 +67,68 @@ func (ln *Node) ReportSince(base uint64) protocol.Report {
 
 func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 	s := ln.consensus.Log.State
-	rep := protocol.GroupReport{Group: lg.name, State: ln.stateOf(lg), Since: lg.since, Failures: slices.Clone(lg.failures), Foreign: lg.Foreign || lg.unbound,
-		Permanent: lg.lifetime == protocol.LifetimeForever && lg.lifetimeSet && !ln.consensus.DiskBusy()}
+	rep := protocol.GroupReport{
+		Group:     lg.name,
+		State:     ln.stateOf(lg),
+		Since:     lg.since,
+		Failures:  slices.Clone(lg.failures),
+		Foreign:   lg.Foreign || lg.unbound,
+		Permanent: lg.lifetime == protocol.LifetimeForever && lg.lifetimeSet && !ln.consensus.DiskBusy(),
+	}
 	if g := s.Groups[lg.name]; g != nil {
-		rep.Index, rep.Trimmed = g.Index, lg.trimDone(g, ln.Self)
+		rep.Index = g.Index
+		rep.Trimmed = lg.trimDone(g, ln.Self)
 	}
 	if ln.consensus.Rejoining() {
 		served := ln.consensus.ServedSinceSplit(ln.Self, ln.consensus.Follow.From, rep)
-		rep.Served, rep.Unpinged, rep.OwnedAlone = served.Total, served.Unpinged, ln.consensus.Rejoin().OwnedAlone[lg.name]
+		rep.Served = served.Total
+		rep.Unpinged = served.Unpinged
+		rep.OwnedAlone = ln.consensus.Rejoin().OwnedAlone[lg.name]
 	}
 	if inspection, ok := ln.inspections[lg.name]; ok && inspection.Digest == s.Digest {
-		rep.Inspection, rep.InspectedDigest, rep.Taken = cmp.Or(inspection.Missing, protocol.InspectionOK), inspection.Digest, inspection.Taken
+		rep.Inspection = cmp.Or(inspection.Missing, protocol.InspectionOK)
+		rep.InspectedDigest = inspection.Digest
+		rep.Taken = inspection.Taken
 	}
+
 	ln.reportHooks(lg, &rep)
-	rep.Database, rep.Sampled = ln.reportDatabase(lg), lg.sampled()
+	rep.Database = ln.reportDatabase(lg)
+	rep.Sampled = lg.sampled()
 	rep.Interference = ln.interferenceOf(lg)
+
 	rep.Resources = make([]api.ResourceStatus, 0, len(lg.resources))
 	for _, lr := range lg.resources {
-		why := lr.reason
-		if lr.lacks != "" {
-			why, rep.Missing = lr.lacks, cmp.Or(rep.Missing, lr.def.Name+": "+lr.lacks)
+		if lr.lacks != "" && rep.Missing == "" {
+			rep.Missing = lr.def.Name + ": " + lr.lacks
 		}
-		if lr.soft != "" {
-			why, rep.Soft = lr.soft, rep.Soft || lr.def.Address
+		if lr.soft != "" && lr.def.Address {
+			rep.Soft = true
 		}
 		rep.MergeCopyState(lr.def.Name, lr.copyState)
-		if y, ok := lr.copyOf(); ok {
-			rep.Copies = append(rep.Copies, y)
+		if copyReport, ok := lr.copyOf(); ok {
+			rep.Copies = append(rep.Copies, copyReport)
 		}
-		rep.Resources = append(rep.Resources, api.ResourceStatus{Name: lr.def.Name, Agent: lr.def.Agent, Node: ln.Self, State: lr.state, Reason: why,
-			Unchecked: lr.soft != "" && lr.unchecked, Detail: lr.copyState.Detail, Check: lr.checkState(lg.inMaintenance),
-			Unmonitored: lr.noStatus && lr.def.Check == nil && lr.state == api.ResourceRunning,
-			Changing:    lr.state != api.ResourceRunning && (lr.arriving() || lr.trimmed && lr.def.Address)})
+		rep.Resources = append(rep.Resources, lr.status(ln.Self, lg.inMaintenance))
 	}
 	return rep
+}
+
+// status returns the resource's part of its group's report.
+func (lr *localResource) status(node string, inMaintenance bool) api.ResourceStatus {
+	running := lr.state == api.ResourceRunning
+	addedOrRemoved := lr.arriving() || lr.trimmed && lr.def.Address
+	return api.ResourceStatus{
+		Name:        lr.def.Name,
+		Agent:       lr.def.Agent,
+		Node:        node,
+		State:       lr.state,
+		Reason:      cmp.Or(lr.soft, lr.lacks, lr.reason),
+		Unchecked:   lr.soft != "" && lr.unchecked,
+		Detail:      lr.copyState.Detail,
+		Check:       lr.checkState(inMaintenance),
+		Unmonitored: running && lr.noStatus && lr.def.Check == nil,
+		Changing:    !running && addedOrRemoved,
+	}
 }
 
 // checkState returns ResourceStatus.Check.
@@ -101,6 +137,7 @@ func (lr *localResource) checkState(inMaintenance bool) api.CheckState {
 	case lr.def.Check == nil:
 		return ""
 	case inMaintenance:
+		return api.CheckUnknown
 	case lr.failing:
 		return api.CheckFailed
 	case lr.state == api.ResourceRunning && lr.soft == "":
@@ -112,11 +149,13 @@ func (lr *localResource) checkState(inMaintenance bool) api.CheckState {
 // stateOf returns the state to report. A stopped group with an old definition is unknown,
 // because its new resources are not probed yet.
 func (ln *Node) stateOf(lg *localGroup) api.GroupState {
-	result, g := lg.state(!lg.Foreign && ln.mayKeep(lg)), ln.consensus.Log.State.Groups[lg.name]
+	result := lg.state(!lg.Foreign && ln.mayKeep(lg))
+	g := ln.consensus.Log.State.Groups[lg.name]
 	switch {
 	case g == nil && lg.Foreign:
-		return api.GroupUnknown // between two logs: whether it is whole depends on the line in the next one
+		return api.GroupUnknown // between two logs: whether all of it runs depends on the next one's definition
 	case g == nil:
+		return result
 	case result == api.GroupStopped && !state.SameResources(lg.def.Resources, g.Spec.Resources):
 		return api.GroupUnknown
 	case lg.Foreign && lg.whole() && state.SameResources(lg.def.Resources, g.Spec.Resources):
@@ -133,7 +172,7 @@ func (lg *localGroup) state(keeps bool) api.GroupState {
 		return api.GroupBlocked
 	case lg.any(api.ResourceUnknown):
 		return api.GroupUnknown
-	case lg.Op == 0 && lg.allStopped() && !keeps:
+	case !lg.active() && !keeps:
 		return api.GroupStopped
 	case lg.all(api.ResourceRunning):
 		if keeps {
@@ -142,7 +181,7 @@ func (lg *localGroup) state(keeps bool) api.GroupState {
 		return api.GroupStopping
 	case lg.any(api.ResourceFailed) && lg.Op == 0:
 		return api.GroupFailed
-	case lg.allStopped() && lg.Op == 0:
+	case !lg.active():
 		return api.GroupStopped
 	case keeps:
 		return api.GroupStarting
@@ -150,7 +189,7 @@ func (lg *localGroup) state(keeps bool) api.GroupState {
 	return api.GroupStopping
 }
 
-// Inspected records what this node lacks for a group.
+// Inspected records what an inspection has found missing on this node for a group.
 func (ln *Node) Inspected(ev protocol.Inspected) {
 	if ln.inspections[ev.Group] != ev {
 		ln.inspections[ev.Group] = ev

@@ -8,7 +8,6 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
-	"haven/config"
 	"haven/internal/clock"
 )
 
@@ -19,50 +18,61 @@ func (ln *Node) Result(ev protocol.Result) {
 	if b == nil {
 		return
 	}
-	lg := b.group
 	if b.action == api.Monitor {
 		ln.monitorsEnded(b)
 	} else {
-		lg.Op, lg.cancelled = 0, b.cancelled
-		ln.InvalidateGroup(lg.name)
-		for k, ev := range b.results {
-			if lr := b.members[k]; ev.Outcome == api.NoResult && !ln.cannotWait(lg, ev.Action) {
-				ln.repeat(lr, ev)
-			} else {
-				ln.ended(lg, lr, ev)
-				lr.ran = lr.ran || lr.state == api.ResourceRunning
-			}
-		}
+		ln.batchEnded(b)
 	}
-	ln.reindex(lg)
+	ln.reindex(b.group)
+}
+
+// batchEnded handles the results of a batch of probes, starts or stops.
+func (ln *Node) batchEnded(b *batch) {
+	lg := b.group
+	lg.Op = 0
+	lg.cancelled = b.cancelled
+	ln.InvalidateGroup(lg.name)
+
+	for k, ev := range b.results {
+		lr := b.members[k]
+		if ev.Outcome == api.NoResult && !ln.cannotWait(lg, ev.Action) {
+			ln.repeat(lr, ev)
+			continue
+		}
+		ln.ended(lg, lr, ev)
+		lr.ran = lr.ran || lr.state == api.ResourceRunning
+	}
 }
 
 // ended handles the result of a probe, start or stop.
 func (ln *Node) ended(lg *localGroup, lr *localResource, ev protocol.Result) {
-	seen := ev.Action == api.Stop && !lr.unprobed && !lr.noStatus // its status has called for the stop, whoever has started it
-	lr.reason, lr.noStatus, lr.cleaned, lr.failedUnmanaged, lr.unprobed = ev.Reason, ev.Outcome == api.Unmonitored, false, false, false
-	lr.failing, lr.watched = false, false
-	lr.blind, lr.adopted = ev.Outcome == api.Blind, false
-	if ev.Action == api.Probe && ev.Outcome == api.Unable && !lr.def.Address && !ln.Options.NodeLease.IsZero() && ln.mayHaveStarted(lg, lr) {
+	// A stop that follows from a usable status proves that the resource was there, whoever started it.
+	seen := ev.Action == api.Stop && !lr.unprobed && !lr.noStatus
+	lr.recordResult(ev)
+
+	inconclusiveProbe := ev.Action == api.Probe && ev.Outcome == api.Unable && !lr.def.Address
+	if inconclusiveProbe && ln.inheritedLease() && ln.mayHaveStarted(lg, lr) {
 		// The previous daemon may have started it, under an entry that this one has not
 		// applied yet. Probe again later.
-		lr.state, lr.next = api.ResourceUnknown, ln.Now.Add(ln.consensus.Keepalive())
+		lr.state = api.ResourceUnknown
+		lr.next = ln.Now.Add(ln.consensus.Keepalive())
 		return
 	}
-	if ev.Outcome == api.Unable && (ev.Action == api.Start || lr.lacks != "" || lr.def.Address || !seen && !ln.started(lg, lr)) {
-		// The resource cannot be running: it was never started or seen, or was stopped when the lack
-		// was first noticed, or is an address, which the kernel would show.
-		lr.state, lr.reason = api.ResourceStopped, ""
+	if ev.Outcome == api.Unable && ln.cannotBeRunning(lg, lr, ev.Action, seen) {
+		lr.state = api.ResourceStopped
+		lr.reason = ""
 		ln.setLacks(lg, lr, ev.Reason)
 		lr.next = ln.Now.Add(lr.interval())
 		return
 	}
+
 	ln.setLacks(lg, lr, "")
 	if ev.Outcome == api.Unfinished {
 		lr.state = api.ResourceStopFailed
 		ln.fail(lg, lr, api.FailureReport{Action: ev.Action, Block: true, Reason: ev.Reason})
 		return
 	}
+
 	switch ev.Action {
 	case api.Probe:
 		ln.probeEnded(lg, lr, ev)
@@ -74,31 +84,59 @@ func (ln *Node) ended(lg *localGroup, lr *localResource, ev protocol.Result) {
 	}
 	if lr.def.Address {
 		// Monitor it soon, but not while other addresses still move, and not in a loop with a program that puts it back.
-		lr.next, lr.suspect = ln.Now.Add(recheckMin), false
+		lr.next = ln.Now.Add(recheckMin)
+		lr.suspect = false
 	}
+}
+
+// recordResult replaces what earlier operations have found out about the resource.
+func (lr *localResource) recordResult(ev protocol.Result) {
+	lr.reason = ev.Reason
+	lr.noStatus = ev.Outcome == api.Unmonitored
+	lr.blind = ev.Outcome == api.Blind
+	lr.cleaned = false
+	lr.failedUnmanaged = false
+	lr.unprobed = false
+	lr.failing = false
+	lr.watched = false
+	lr.adopted = false
+}
+
+// cannotBeRunning reports whether a resource is known to be stopped although its agent was unable to run.
+func (ln *Node) cannotBeRunning(lg *localGroup, lr *localResource, action api.Action, seen bool) bool {
+	// It was stopped before this start, or when the problem was first noticed. The kernel would show an address.
+	if action == api.Start || lr.lacks != "" || lr.def.Address {
+		return true
+	}
+	return !seen && !ln.started(lg, lr)
 }
 
 func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
 	switch ev.Outcome {
 	case api.Running, api.Soft, api.Unmonitored:
-		lr.state, lr.reason = api.ResourceRunning, ""
+		lr.state = api.ResourceRunning
+		lr.reason = ""
 		lr.next = ln.Now
 		if lr.noStatus {
-			ln.Note(api.LevelInfo, api.NoticeFound, lg.name, lr.def.Name, "%s/%s counts as running here: %s", lg.name, lr.def.Name, ev.Reason)
+			ln.noteResource(api.LevelInfo, api.NoticeFound, lg, lr, " counts as running here: "+ev.Reason)
 			return
 		}
-		ln.Note(api.LevelInfo, api.NoticeFound, lg.name, lr.def.Name, "%s/%s is running here already", lg.name, lr.def.Name)
+		ln.noteResource(api.LevelInfo, api.NoticeFound, lg, lr, " is running here already")
 	case api.Stopped, api.Blind:
-		lr.state, lr.reason = api.ResourceStopped, ""
+		lr.state = api.ResourceStopped
+		lr.reason = ""
 	case api.Unable: // it was started here, and an unknown state stops nothing
-		lr.state, lr.reason, lr.soft, lr.unprobed = api.ResourceRunning, "", protocol.CannotCheck+ev.Reason, true
+		lr.state = api.ResourceRunning
+		lr.reason = ""
+		lr.soft = protocol.CannotCheck + ev.Reason
+		lr.unprobed = true
 		lr.unchecked = true
 		lr.next = ln.Now.Add(recheckMin)
-		ln.Note(api.LevelWarn, api.NoticeSoft, lg.name, lr.def.Name, "%s/%s: %s", lg.name, lr.def.Name, lr.soft)
+		ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": "+lr.soft)
 	default:
 		// Its state is unknown, so stop it first.
 		lr.state = api.ResourceFailed
-		ln.Note(api.LevelWarn, api.NoticeProbeFailed, lg.name, lr.def.Name, "%s/%s: the probe failed: %s", lg.name, lr.def.Name, ev.Reason)
+		ln.noteResource(api.LevelWarn, api.NoticeProbeFailed, lg, lr, ": the probe failed: "+ev.Reason)
 	}
 }
 
@@ -114,8 +152,8 @@ func (ln *Node) startEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		lr.state = api.ResourceStopped
 		if lr.contestedSince.IsZero() {
 			lr.contestedSince = ln.Now
-			ln.Note(api.LevelInfo, api.NoticeContested, lg.name, lr.def.Name,
-				"%s/%s: another machine answers for it; retrying until the previous owner must have released it", lg.name, lr.def.Name)
+			ln.noteResource(api.LevelInfo, api.NoticeContested, lg, lr,
+				": another machine answers for it; retrying until the previous owner must have released it")
 		}
 		lg.retry = ln.Now.Add(ln.consensus.Keepalive() / 4)
 		if ln.MaybeElapsed(lr.contestedSince, ln.consensus.LongestGrace()+addressTail) {
@@ -127,10 +165,11 @@ func (ln *Node) startEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		lr.state = api.ResourceFailed
 		lg.retry = ln.Now.Add(ln.consensus.Keepalive() / 4)
 	case api.Running, api.Unmonitored, api.Soft:
-		lr.state, lr.reason = api.ResourceRunning, ""
+		lr.state = api.ResourceRunning
+		lr.reason = ""
 		lr.contestedSince = clock.Instant{}
 		lr.next = ln.Now.Add(lr.def.MonitorInterval)
-		ln.Note(api.LevelInfo, api.NoticeStarted, lg.name, lr.def.Name, "%s/%s started", lg.name, lr.def.Name)
+		ln.noteResource(api.LevelInfo, api.NoticeStarted, lg, lr, " started")
 	default:
 		lr.state = api.ResourceFailed
 		if lg.cancelled || lg.lapsed || ln.Leaving {
@@ -141,7 +180,7 @@ func (ln *Node) startEnded(lg *localGroup, lr *localResource, ev protocol.Result
 	}
 }
 
-// failStart queues a failed start. One is enough to exclude this node, so its neighbours add none to the log.
+// failStart queues a failed start. One is enough to exclude this node, so the rest of its stage adds none to the log.
 func (ln *Node) failStart(lg *localGroup, lr *localResource, reason string) {
 	if !slices.ContainsFunc(lg.failures, func(f api.FailureReport) bool { return f.Fatal }) {
 		ln.fail(lg, lr, api.FailureReport{Action: api.Start, Fatal: true, Reason: reason})
@@ -151,8 +190,9 @@ func (ln *Node) failStart(lg *localGroup, lr *localResource, reason string) {
 func (ln *Node) stopEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
 	if ev.Outcome == api.Stopped {
 		lr.state = api.ResourceStopped
-		lr.reason, lr.began = "", false
-		ln.Note(api.LevelInfo, api.NoticeStopped, lg.name, lr.def.Name, "%s/%s stopped", lg.name, lr.def.Name)
+		lr.reason = ""
+		lr.began = false
+		ln.noteResource(api.LevelInfo, api.NoticeStopped, lg, lr, " stopped")
 		return
 	}
 	// After a failed stop the resource may still run, so the group is blocked everywhere.
@@ -164,8 +204,9 @@ func (ln *Node) stopEnded(lg *localGroup, lr *localResource, ev protocol.Result)
 // fail queues a failure for the next report.
 func (ln *Node) fail(lg *localGroup, lr *localResource, f api.FailureReport) {
 	ln.failSeq++
-	f.Number, f.Resource = ln.failSeq, lr.def.Name
-	f.NeverRan = !lg.ranAsOwner && ln.Options.NodeLease.IsZero() // no previous daemon of this boot had a node lease
+	f.Number = ln.failSeq
+	f.Resource = lr.def.Name
+	f.NeverRan = !lg.ranAsOwner && !ln.inheritedLease()
 	if f.Reason == "" {
 		f.Reason = "no reason given"
 	}
@@ -179,13 +220,16 @@ func (ln *Node) started(lg *localGroup, lr *localResource) bool {
 	return ln.consensus.Log == nil || lr.began || ln.startedBy(ln.consensus.Log.State, lg, lr)
 }
 
-// startedBy is the part of started that the log's state s can tell.
+// startedBy reports whether the state s records a start of the resource on this node, in its current boot.
 func (ln *Node) startedBy(s *state.State, lg *localGroup, lr *localResource) bool {
 	g := s.Groups[lg.name]
-	if ns := s.Nodes[ln.Self]; g == nil || !g.MayRunOn(ln.Self) || ns != nil && ns.Boot != ln.Options.Boot {
+	if g == nil || !g.MayRunOn(ln.Self) {
 		return false
 	}
-	return g.Granted == nil || slices.ContainsFunc(slices.Concat(g.Granted, g.Old), func(res config.Resource) bool { return state.SameResource(res, lr.def) })
+	if ns := s.Nodes[ln.Self]; ns != nil && ns.Boot != ln.Options.Boot {
+		return false
+	}
+	return g.Granted == nil || containsResource(g.Granted, lr.def) || containsResource(g.Old, lr.def)
 }
 
 // mayHaveStarted reports whether an entry that is stored but not yet applied grants the
@@ -196,7 +240,7 @@ func (ln *Node) mayHaveStarted(lg *localGroup, lr *localResource) bool {
 		return false
 	}
 	s, err := log.StateAtEnd(func(s *state.State) bool { return !ln.startedBy(s, lg, lr) })
-	return s == nil && err == nil
+	return s == nil && err == nil // the replay stopped early, at such an entry
 }
 
 // RememberStarts copies the recorded starts from the log, because the next lineage will not

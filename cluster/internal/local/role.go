@@ -6,36 +6,37 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
-	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
 )
 
-// This file decides which hooks of a group are due; hooks.go runs them. It compares what is true on this
-// node with what the hooks have been told, so a restarted daemon catches up by the same rules.
+// This file decides which hooks of a group are due; advanceHooks runs them. It compares the group's state on this node
+// with the hooks that have been queued, so a restarted daemon catches up by the same rules.
 
-// rolePatience is how long a node that may be about to get a group holds back standby and failed.
-// People demote a database in them.
+// rolePatience is how long a node that may be about to get a group delays the standby and failed hooks. They are not
+// harmless: operators use them to demote a database.
 const rolePatience = 10 * time.Second
 
-// followRole queues the hooks that tell of this node's present role for the group.
+// followRole queues the hooks for this node's current role in the group.
 func (ln *Node) followRole(lg *localGroup) {
-	if frozen, _ := ln.frozen(lg); frozen || lg.any(api.ResourceUnknown) {
+	if ln.isFrozen(lg) || lg.any(api.ResourceUnknown) {
 		return
 	}
-	var g *state.Group
-	if ln.consensus.Log.HasState() {
-		g = ln.consensus.Log.State.Groups[lg.name]
-	}
+
+	g := ln.loggedGroup(lg)
 	h := lg.hooks
 	owns := g != nil && ln.isIn() && ln.mayKeep(lg)
-	switch i := slices.IndexFunc(lg.resources, inState(api.ResourceStopFailed, api.ResourceBlocked)); {
-	case i >= 0:
-		h.tell(config.HookFailed, lg.resources[i].def.Name+" is blocked: "+lg.resources[i].reason)
+	blocked := slices.IndexFunc(lg.resources, inState(api.ResourceStopFailed, api.ResourceBlocked))
+	switch {
+	case blocked >= 0:
+		lr := lg.resources[blocked]
+		h.tell(config.HookFailed, lr.def.Name+" is blocked: "+lr.reason)
 	case owns && lg.since != 0 && !slices.ContainsFunc(lg.resources, (*localResource).missing):
 		ln.followRunningRole(lg, g)
-	case lg.Op != 0 || !lg.allStopped():
-	case owns && !ln.Lapsed && !ln.exhausted(lg): // it is about to start, or its resources are restarted in place
+	case lg.active():
+	// It is starting or stopping. Wait for the outcome.
+	case owns && !ln.Lapsed && !ln.exhausted(lg):
+		// It is about to start, or its resources are restarted in place.
 		if h.started && lg.since == 0 {
 			h.tell(config.HookStop, "it has stopped, and starts here again")
 		}
@@ -48,15 +49,18 @@ func (ln *Node) followRole(lg *localGroup) {
 
 // followRunningRole is followRole for a group that runs here.
 func (ln *Node) followRunningRole(lg *localGroup, g *state.Group) {
-	h, why := lg.hooks, ln.whyOwnerChanged(g, "it runs here")
 	if ln.lacksStrictNeed(lg) {
 		return // it was adopted before the first result
 	}
+
+	h := lg.hooks
+	reason := ln.whyOwnerChanged(g, "it runs here")
 	if h.told == config.HookStart && h.done.Regained != g.Regained {
-		h.told, why = "", "it has also run on the other side of a partition"
+		h.told = ""
+		reason = "it has also run on the other side of a partition"
 	}
 	h.done.Regained = g.Regained
-	h.tell(config.HookStart, why)
+	h.tell(config.HookStart, reason)
 }
 
 // followStoppedRole is followRole for a group that is stopped here, and is not to start. g may be nil.
@@ -68,6 +72,7 @@ func (ln *Node) followStoppedRole(lg *localGroup, g *state.Group) {
 		h.tell(config.HookStop, ln.whyStopped(g, fault))
 		h.handingOver = fault == "" && !ln.Lapsed
 	}
+
 	if g != nil && (g.Removed || !slices.Contains(g.Spec.Nodes, ln.Self)) {
 		h.skipTo(config.HookStop) // it has no role any more
 		return
@@ -76,30 +81,38 @@ func (ln *Node) followStoppedRole(lg *localGroup, g *state.Group) {
 		h.tell(config.HookShutdown, ln.whyStopped(g, ""))
 		return
 	}
-	if g != nil && !ln.consensus.Log.Pristine() && (known || h.told != config.HookFailed) {
+	if g == nil || ln.consensus.Log.Pristine() {
+		return
+	}
+	if known || h.told != config.HookFailed {
 		ln.tellStandbyOrFailed(h, g, fault, known, gaveUp)
 	}
 }
 
-// tellStandbyOrFailed queues the hook of a node that goes on without the group. fault and known are the results of fault.
+// tellStandbyOrFailed queues the hook of a node that does not have the group. fault and known come from Node.fault.
 func (ln *Node) tellStandbyOrFailed(h *hookQueue, g *state.Group, fault string, known, gaveUp bool) {
-	hook, why := config.HookFailed, fault
+	hook, reason := config.HookFailed, fault
 	if fault == "" {
-		hook, why = config.HookStandby, ln.whyStopped(g, "")
+		hook = config.HookStandby
+		reason = ln.whyStopped(g, "")
 	}
-	// A node that has just given the group up does not get it back, except in a restart.
-	settled := h.told == config.HookStandby || gaveUp && (ln.Lapsed || !g.Restart && !g.Changed)
-	if h.told != hook && (settled || !ln.holdsBack(h, !known || ln.mayGet(g))) {
-		h.tell(hook, why)
+	if h.told == hook {
+		return
 	}
-}
 
-// holdsBack reports whether a role that is in doubt has to wait longer.
-func (ln *Node) holdsBack(h *hookQueue, doubt bool) bool {
-	if h.idleSince.IsZero() {
-		h.idleSince = ln.Now
+	// A node that has just given the group up does not get it back, except in a restart.
+	restarting := !ln.Lapsed && (g.Restart || g.Changed)
+	settled := h.told == config.HookStandby || gaveUp && !restarting
+	if !settled {
+		if h.idleSince.IsZero() {
+			h.idleSince = ln.Now
+		}
+		uncertain := !known || ln.mayGet(g)
+		if uncertain && !ln.timeFor(h.idleSince.Add(rolePatience)) {
+			return
+		}
 	}
-	return doubt && !ln.timeFor(h.idleSince.Add(rolePatience))
+	h.tell(hook, reason)
 }
 
 // mayGet reports whether this node may get the group within moments, as far as the log tells.
@@ -107,19 +120,25 @@ func (ln *Node) mayGet(g *state.Group) bool {
 	switch {
 	case !ln.isIn():
 		return true
-	case !g.Wanted, g.Halted != "", g.Banned(ln.Self), g.FailedOn(ln.Self) != nil, ln.consensus.Log.State.Nodes[ln.Self].Standby:
+	case !g.Wanted, g.Halted != "":
 		return false
-	case g.Owner == "", g.Owner == ln.Self, g.Moved == ln.Self, ln.consensus.Lead != nil && !ln.consensus.Hears(g.Owner):
+	case g.Banned(ln.Self), g.FailedOn(ln.Self) != nil, ln.consensus.Log.State.Nodes[ln.Self].Standby:
+		return false
+	case g.Owner == "", g.Owner == ln.Self, g.Moved == ln.Self:
+		return true
+	case ln.consensus.Lead != nil && !ln.consensus.Hears(g.Owner):
 		return true
 	}
+
+	failsBackSoon := g.Spec.AutoFailback && g.Moved == "" && ln.consensus.Config().FailbackDelay < rolePatience
 	rank := slices.Index(g.Preferred(), ln.Self)
-	return g.Spec.AutoFailback && g.Moved == "" && ln.consensus.Config().FailbackDelay < rolePatience &&
-		rank >= 0 && rank < slices.Index(g.Spec.Nodes, g.Owner) && ln.failingNeed(g) == ""
+	outranksOwner := rank >= 0 && rank < slices.Index(g.Spec.Nodes, g.Owner)
+	return failsBackSoon && outranksOwner && ln.failingNeed(g) == ""
 }
 
 // fault returns the failure or the failing check that keeps the group off this node, or "". known is
 // false while a check has no result yet.
-func (ln *Node) fault(lg *localGroup, g *state.Group) (why string, known bool) {
+func (ln *Node) fault(lg *localGroup, g *state.Group) (reason string, known bool) {
 	if g == nil {
 		return "", true
 	}
@@ -132,17 +151,21 @@ func (ln *Node) fault(lg *localGroup, g *state.Group) (why string, known bool) {
 	if g.Halted != "" && slices.ContainsFunc(g.Failures, func(f api.Failure) bool { return f.Node == ln.Self }) {
 		return g.Halted, true
 	}
-	why = ln.failingNeed(g)
-	return why, why != "" || !slices.ContainsFunc(g.Spec.Needs, func(n config.Need) bool {
-		check, _ := ln.consensus.Config().ServiceCheck(n.Check)
-		return n.Weight == 0 && check.AppliesTo(ln.Self) && !slices.ContainsFunc(ln.checks, func(r protocol.CheckReport) bool { return r.Check == n.Check })
+	if failing := ln.failingNeed(g); failing != "" {
+		return failing, true
+	}
+
+	awaitsResult := slices.ContainsFunc(g.Spec.Needs, func(n config.Need) bool {
+		return n.Weight == 0 && ln.runsCheck(n.Check) && ln.checkResult(n.Check) == nil
 	})
+	return "", !awaitsResult
 }
 
 // failingNeed describes a needed check without a weight that fails here, or returns "".
 func (ln *Node) failingNeed(g *state.Group) string {
 	for _, r := range ln.checks {
-		if !r.OK && slices.ContainsFunc(g.Spec.Needs, func(n config.Need) bool { return n.Check == r.Check && n.Weight == 0 }) {
+		requires := func(n config.Need) bool { return n.Check == r.Check && n.Weight == 0 }
+		if !r.OK && slices.ContainsFunc(g.Spec.Needs, requires) {
 			return "check " + r.Check + " fails: " + r.Reason
 		}
 	}
@@ -169,7 +192,8 @@ func (ln *Node) whyOwnerChanged(g *state.Group, otherwise string) string {
 	for _, n := range slices.Backward(ln.consensus.Log.State.History) {
 		if n.Index == g.Index && n.Group == g.Spec.Name && n.Others == "" {
 			return n.Text
-		} else if n.Index < g.Index {
+		}
+		if n.Index < g.Index {
 			break
 		}
 	}

@@ -7,13 +7,16 @@ import "haven/cluster/api"
 func (lg *localGroup) serves() bool {
 	var storage, addressed, carrier bool
 	for _, lr := range lg.resources {
-		switch running := lr.state == api.ResourceRunning; {
+		running := lr.state == api.ResourceRunning
+		switch {
 		case lr.def.Address:
-			addressed, carrier = true, carrier || running && lr.soft == ""
+			addressed = true
+			carrier = carrier || running && lr.soft == ""
 		case lr.def.Exclusive || lr.def.Replicated:
-			if storage = true; !running {
+			if !running {
 				return false
 			}
+			storage = true
 		}
 	}
 	return storage && (carrier || !addressed)

@@ -6,12 +6,10 @@ import (
 	"haven/cluster/protocol"
 )
 
-// A node that is short of descriptors, processes, memory or room in /run cannot run its agents. That is
-// no failure of a resource: the node keeps what runs, repeats what it could not do, and gets nothing new
-// while another node can take it.
-
-// repeat handles a probe, start or stop without a result. The next advance begins it again, if it is
-// still wanted.
+// repeat handles a probe, start or stop without a result. The next advance retries it, if it is still wanted.
+//
+// A node that is short of descriptors, processes, memory or space in /run cannot run its agents. That is not a failure
+// of a resource: the node keeps what runs, and gets no new group while another node can take it.
 func (ln *Node) repeat(lr *localResource, ev protocol.Result) {
 	lr.reason = ev.Reason
 	switch ev.Action {

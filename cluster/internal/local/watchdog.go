@@ -15,7 +15,7 @@ import (
 type watchdog struct {
 	local *Node
 
-	asked          bool
+	asked          bool          // the Arm effect has been emitted
 	timeout        time.Duration // 0 if not armed
 	reason         string        // why it is not armed
 	fed            clock.Instant // as in the last Feed effect
@@ -27,9 +27,15 @@ type watchdog struct {
 // is if it has storage, requires quorum or fencing, or if the watchdog is the node's fence
 // device: a fenced node must run nothing.
 func guarded(g *config.Group, inForce config.Requires, fencesNode bool) bool {
-	strict := g.Requires == config.RequiresQuorum || g.Requires == config.RequiresFencing ||
-		inForce == config.RequiresQuorum || inForce == config.RequiresFencing
-	return !g.AddressesOnly() && (state.HasStorage(*g) || strict || fencesNode)
+	if g.AddressesOnly() {
+		return false
+	}
+	strict := needsProofOfStop(g.Requires) || needsProofOfStop(inForce)
+	return state.HasStorage(*g) || strict || fencesNode
+}
+
+func needsProofOfStop(r config.Requires) bool {
+	return r == config.RequiresQuorum || r == config.RequiresFencing
 }
 
 // Update arms the watchdog before any exclusive resource can start, and then extends the time
@@ -38,16 +44,18 @@ func (w *watchdog) Update() {
 	ln := w.local
 	cfg := ln.consensus.Config()
 	if w.timeout == 0 {
-		n, _ := cfg.Node(ln.Self)
 		// A watchdog that the previous daemon armed is still running, so take it over at once.
-		if !w.asked && (ln.Options.WatchdogOpen || cfg.Watchdog.Enabled() && !n.Witness && ln.consensus.Log.HasState()) {
+		wanted := ln.Options.WatchdogOpen || w.configured(cfg) && ln.consensus.Log.HasState()
+		if wanted && !w.asked {
 			w.asked = true
 			ln.Emit(protocol.Arm{Watchdog: cfg.Watchdog})
 		}
 		return
 	}
+
 	until := w.feedUntil(cfg)
-	if w.feedingStopped = w.feedingStopped || w.mustSelfFence(cfg); w.feedingStopped {
+	w.feedingStopped = w.feedingStopped || w.mustSelfFence(cfg)
+	if w.feedingStopped {
 		until = ln.Now
 	}
 	// A later deadline can wait. An earlier one cannot: the other nodes are about to rely on it.
@@ -55,6 +63,12 @@ func (w *watchdog) Update() {
 		w.fed = until
 		ln.Emit(protocol.Feed{Until: until})
 	}
+}
+
+// configured reports whether this node should have a watchdog.
+func (w *watchdog) configured(cfg *config.Cluster) bool {
+	n, _ := cfg.Node(w.local.Self)
+	return cfg.Watchdog.Enabled() && !n.Witness
 }
 
 // feedUntil returns the end of the node lease plus the stop time while a guarded group runs.
@@ -66,22 +80,23 @@ func (w *watchdog) feedUntil(cfg *config.Cluster) clock.Instant {
 	if ln.nodeLease.IsZero() {
 		return alive // no node lease in this boot, so no node relies on a reset
 	}
-	if !ln.hadLog && len(ln.Groups) == 0 && !ln.Options.NodeLease.IsZero() {
+	if !ln.hadLog && len(ln.Groups) == 0 && ln.inheritedLease() {
 		return ln.nodeLease // the store is gone, so the previous daemon's groups are unknown
 	}
+
 	for lg := range ln.Index.services.All() {
 		inForce := lg.def.Requires
 		if ln.consensus.Log != nil && ln.consensus.Log.State.Groups[lg.name] != nil {
 			inForce = ln.consensus.Log.State.Groups[lg.name].Requires
 		}
-		if guarded(&lg.def, inForce, fencesNode) && (!lg.allStopped() || lg.Op != 0) && !ln.survivesLapse(lg) {
+		if guarded(&lg.def, inForce, fencesNode) && lg.active() && !ln.survivesLapse(lg) {
 			return ln.nodeLease.Add(w.stopTime())
 		}
 	}
 	return alive
 }
 
-// stopTime is stop_time on this node. A daemon that the log has not taken in uses the shortest: its store or
+// stopTime is stop_time on this node. A daemon that has not joined yet uses the minimum: its store or
 // its file may have a longer one for which no coordinator waits any more.
 func (w *watchdog) stopTime() time.Duration {
 	if !w.local.isIn() {
@@ -120,7 +135,8 @@ func (w *watchdog) Disarm() {
 // Armed records the result of an Arm effect, and reports it to the coordinator at once.
 func (w *watchdog) Armed(ev protocol.WatchdogArmed) {
 	ln := w.local
-	w.timeout, w.reason = ev.Timeout, ev.Reason
+	w.timeout = ev.Timeout
+	w.reason = ev.Reason
 	if ev.Timeout == 0 {
 		if ln.consensus.Config().Watchdog.Mode == config.WatchdogRequired {
 			ln.Note(api.LevelError, api.NoticeWatchdog, "", "", "the watchdog cannot be armed: %s; groups with storage do not start here", ev.Reason)
@@ -137,10 +153,7 @@ func (w *watchdog) Armed(ev protocol.WatchdogArmed) {
 
 // pending reports whether this node does not know yet whether it has a watchdog.
 func (w *watchdog) pending() bool {
-	ln := w.local
-	cfg := ln.consensus.Config()
-	n, _ := cfg.Node(ln.Self)
-	return cfg.Watchdog.Enabled() && !n.Witness && w.timeout == 0 && w.reason == ""
+	return w.configured(w.local.consensus.Config()) && w.timeout == 0 && w.reason == ""
 }
 
 // lacking reports whether a group must not start here for lack of a watchdog. Other nodes rely
