@@ -347,11 +347,13 @@ func (c *command) foreign() error {
 			r.lifetime = protocol.LifetimeForever
 		}
 	}
-	if g.adoption.adopter == nil && len(c.words) == 0 && n.hasPartOf(def.Name) && !n.missesDependencyOf(&def) {
+	complete := len(c.words) == 0 && n.hasPartOf(def.Name) && !n.missesDependencyOf(&def)
+	if g.adoption.adopter == nil && complete {
 		g.adoption.adopter = n
 		g.adoption.version = g.version
 	}
-	if slices.ContainsFunc(c.w.nodes, func(other *node) bool { return other != g.adoption.adopter && other.conflictsWithAdoption(&def) }) {
+	conflicts := func(other *node) bool { return other != g.adoption.adopter && other.conflictsWithAdoption(&def) }
+	if slices.ContainsFunc(c.w.nodes, conflicts) {
 		g.adoption.version = -1
 	}
 	return nil

@@ -40,7 +40,7 @@ type issuedOrder struct {
 	lineage string // of the node's store when it got the order,
 	last    uint64 // and its last entry
 
-	forgotten bool  // see rules.forget
+	forgotten bool  // see rules.allowLossAfter
 	recovered int64 // Status.Recovered of the node when it answered
 }
 

@@ -644,7 +644,8 @@ func (o *operation) failed() bool {
 func (r *rules) watchFailedStop(g *groupState, n *node, f *failedStop) {
 	quiet := 5*time.Second + r.w.timing.Deadtime
 	r.w.after(quiet, func() {
-		f.known = g.failedStops[n] == f && r.faultFreeFor(quiet) && n.upFor(quiet) && r.w.quorateStatus() != nil
+		stillFailed := g.failedStops[n] == f
+		f.known = stillFailed && r.faultFreeFor(quiet) && n.upFor(quiet) && r.w.quorateStatus() != nil
 	})
 }
 

@@ -280,7 +280,9 @@ func (w *World) retireRemovedNodes() {
 // a losing half has taken is dropped at the heal, and the operator has to give
 // it again.
 func (w *World) reloadDropped() {
-	if n := w.member(); n != nil && w.violation == nil && w.rules.fencing.configChanged && n.daemon.status().LogID != "" {
+	n := w.member()
+	canApply := n != nil && w.violation == nil
+	if canApply && w.rules.fencing.configChanged && n.daemon.status().LogID != "" {
 		if active := n.daemon.status().Digest; active != w.file.Digest() && w.validateFile() != nil {
 			w.revertFile(w.ops.configs[active])
 		} else if active != w.file.Digest() {
