@@ -4,7 +4,7 @@ package main
 var fencingMutants = []mutant{
 	{
 		rule:   "only addresses surely lapse without a watchdog (1)",
-		script: "attack-01-surely-lapsed", file: "internal/coordinator/watchdog.go",
+		script: "attack-01-surely-lapsed", file: "internal/coordinator/fencing.go",
 		old: "if ns == nil || ns.Watchdog == 0 {",
 		new: "if ns == nil {",
 	},
@@ -84,13 +84,13 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "stop time: the others also wait for the watchdog's timeout (1)",
-		script: "attack-01-watchdog", file: "internal/coordinator/watchdog.go",
+		script: "attack-01-watchdog", file: "internal/coordinator/fencing.go",
 		old: "c.consensus.LongestGrace()+stopTime+ns.Watchdog)",
 		new: "c.consensus.LongestGrace()+stopTime)",
 	},
 	{
 		rule:   "stop time: the others wait for it (1)",
-		script: "attack-01-stop-time-lengthened", file: "internal/coordinator/watchdog.go",
+		script: "attack-01-stop-time-lengthened", file: "internal/coordinator/fencing.go",
 		old: "c.consensus.LongestGrace()+stopTime+ns.Watchdog)",
 		new: "c.consensus.LongestGrace()+0*stopTime+ns.Watchdog)",
 	},
@@ -108,7 +108,7 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "stop time: a shortened one counts for a node that may not know (1)",
-		script: "attack-01-stop-time-shortened", file: "internal/coordinator/watchdog.go",
+		script: "attack-01-stop-time-shortened", file: "internal/coordinator/fencing.go",
 		old: "EffectiveStopTime(), ns.OldStopTime.Length)",
 		new: "EffectiveStopTime(), 0)",
 	},
@@ -120,7 +120,7 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "stop time: a shortened one counts until the node has applied the entry (1)",
-		script: "attack-01-stop-time-not-applied", file: "internal/coordinator/maintenance.go",
+		script: "attack-01-stop-time-not-applied", file: "internal/coordinator/admission.go",
 		old: "if index == 0 || p.applied < index && node != c.Self {",
 		new: "if index == 0 {",
 	},
@@ -147,7 +147,7 @@ var fencingMutants = []mutant{
 		script: "story-watchdog-missing", file: "internal/local/watchdog.go",
 		old:  "\tif w.timeout > 0 {\n\t\treturn ns == nil || ns.Watchdog != w.timeout\n\t}\n\treturn cfg",
 		new:  "\tif ns == nil || ns != nil {\n\t\treturn false\n\t}\n\treturn cfg",
-		also: []edit{{"internal/coordinator/facts.go", "&& state.NeedsWatchdog(&g.Spec, node, cfg)", "&& false"}},
+		also: []edit{{"internal/coordinator/placer.go", "&& state.NeedsWatchdog(&g.Spec, node, cfg)", "&& false"}},
 	},
 	{
 		rule:   "a node fenced by its watchdog must have been reset",
@@ -271,21 +271,21 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "reset: a node that is about to be reset gets no group",
-		script: "story-resetting-node-gets-nothing", file: "internal/coordinator/facts.go",
+		script: "story-resetting-node-gets-nothing", file: "internal/coordinator/placer.go",
 		old: "c.log.State.Node(node).ResetBoot == p.boot",
 		new: "false",
 	},
 	{
 		rule:   "reset: only one node for one cause",
-		script: "story-failed-stop-resets", file: "internal/coordinator/watchdog.go",
+		script: "story-failed-stop-resets", file: "internal/coordinator/fencing.go",
 		old: "s.WhyNotFenced(g, node) == \"\" && ",
 		new: "",
 	},
 	{
 		rule:   "reset: not at the cost of the quorum",
-		script: "story-failed-stop-keeps-quorum", file: "internal/coordinator/watchdog.go",
-		old: " && c.KeepsQuorumWithout(node)",
-		new: "",
+		script: "story-failed-stop-keeps-quorum", file: "internal/coordinator/fencing.go",
+		old: `"" && c.KeepsQuorumWithout(node)`,
+		new: `""`,
 	},
 	{
 		rule:   "a witness fences no node",

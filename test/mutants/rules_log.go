@@ -35,7 +35,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "timing: a step waits for a silent node (29)",
-		script: "attack-29-shortened-while-cut-off", file: "internal/coordinator/timing.go",
+		script: "attack-29-shortened-while-cut-off", file: "internal/coordinator/configuration.go",
 		old: "return !ns.Joined || confirmed",
 		new: "return !ns.Joined || c.isSilent(node) || confirmed",
 	},
@@ -89,7 +89,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "timing: a coordinator steps down by the deadtime in use",
-		script: "story-timing-changed", file: "internal/coordinator/beats.go",
+		script: "story-timing-changed", file: "internal/coordinator/heartbeat.go",
 		old: "ls.unchecked >= c.consensus.Deadtime()",
 		new: "ls.unchecked >= 4*c.consensus.HeartbeatInterval()",
 	},
@@ -288,25 +288,25 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a coordinator that cannot write lets others decide",
-		script: "story-disk-full-coordinator", file: "internal/coordinator/disk.go",
+		script: "story-disk-full-coordinator", file: "internal/coordinator/log_health.go",
 		old: "\tif writable > len(c.log.State.Voters)/2 && c.consensus.HasOtherNodeVoter(c.Self) {\n\t\tc.Note",
 		new: "\tif false {\n\t\tc.Note",
 	},
 	{
 		rule:   "a coordinator that cannot write stays where nobody else could",
-		script: "story-disk-full-coordinator", file: "internal/coordinator/disk.go",
+		script: "story-disk-full-coordinator", file: "internal/coordinator/log_health.go",
 		old: "node != c.Self && stays && c.canWrite(node) && c.log.Match(id) >= c.testIndex",
 		new: "node != c.Self && stays",
 	},
 	{
 		rule:   "a coordinator that cannot write does not count on a node that is leaving",
-		script: "story-disk-full-and-leaving", file: "internal/coordinator/disk.go",
+		script: "story-disk-full-and-leaving", file: "internal/coordinator/log_health.go",
 		old: "stays := c.Leaving || !c.isLeaving(node)",
 		new: "stays := true",
 	},
 	{
 		rule:   "a coordinator that cannot write and leaves lets others decide that leave too",
-		script: "story-disk-full-and-leaving", file: "internal/coordinator/disk.go",
+		script: "story-disk-full-and-leaving", file: "internal/coordinator/log_health.go",
 		old: "stays := c.Leaving || !c.isLeaving(node)",
 		new: "stays := !c.isLeaving(node)",
 	},
@@ -403,7 +403,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a witness gets only the public part of a view",
-		script: "attack-witness-stolen", file: "internal/coordinator/view_sending.go",
+		script: "attack-witness-stolen", file: "internal/coordinator/publish.go",
 		old: "out = out.Public()",
 		new: "_ = out",
 	},

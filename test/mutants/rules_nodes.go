@@ -94,13 +94,13 @@ var nodesMutants = []mutant{
 	},
 	{
 		rule:   "a machine that is heard is not replaced",
-		script: "story-replace-a-machine", file: "internal/coordinator/replacement.go",
+		script: "story-replace-a-machine", file: "internal/coordinator/orders.go",
 		old: "if c.checkConfirm(o) != nil || recently && !c.isOut(o.Node) {",
 		new: "if recently && false {",
 	},
 	{
 		rule:   "a machine that may still run a group is not replaced",
-		script: "attack-replaced-owner-still-runs", file: "internal/coordinator/replacement.go",
+		script: "attack-replaced-owner-still-runs", file: "internal/coordinator/orders.go",
 		old: "return (had || byHand) && !stopped",
 		new: "return (had || byHand) && !stopped && false",
 	},
@@ -152,7 +152,7 @@ var nodesMutants = []mutant{
 		old: "if c.lead.Deaf && !c.lead.Resigned && !c.lease.isDeaf() {",
 		new: "if c.lead.Deaf {",
 		also: []edit{
-			{"internal/coordinator/beats.go", "\tc.consensus.SetDeaf(false)\n\tls.markVotersActive()", "\tc.consensus.SetDeaf(ls.isDeaf())\n\tls.markVotersActive()"},
+			{"internal/coordinator/heartbeat.go", "\tc.consensus.SetDeaf(false)\n\tls.markVotersActive()", "\tc.consensus.SetDeaf(ls.isDeaf())\n\tls.markVotersActive()"},
 			{"internal/consensus/raft_ready.go", "m.Log.raw.ReportSnapshot(msg.GetTo(), raft.SnapshotFailure)", ""},
 		},
 	},
@@ -224,7 +224,7 @@ var nodesMutants = []mutant{
 	},
 	{
 		rule:   "twins: a boot on other hardware blocks the groups of the previous one",
-		script: "attack-twin-of-a-silent-owner", file: "internal/coordinator/twins.go",
+		script: "attack-twin-of-a-silent-owner", file: "internal/coordinator/presence.go",
 		old: "if !c.isReplaced(node) {",
 		new: "if true {",
 	},
@@ -254,7 +254,7 @@ var nodesMutants = []mutant{
 	},
 	{
 		rule:   "a cluster that has kept a daemon or a group has not been down",
-		script: "story-total-outage", file: "internal/coordinator/outage.go",
+		script: "story-total-outage", file: "internal/coordinator/admission.go",
 		old: "p == Present && !slices.Contains(ad.coldStarted, n)",
 		new: "slices.Contains(ad.coldStarted, \"\")",
 	},
@@ -296,7 +296,7 @@ var nodesMutants = []mutant{
 	},
 	{
 		rule:   "the log of a witness is sealed anew for a new key",
-		script: "story-witness-and-a-new-key", file: "internal/coordinator/brief.go",
+		script: "story-witness-and-a-new-key", file: "internal/coordinator/publish.go",
 		old: "idle && p.witness.Key != protocol.KeyMark(r.Options.Sealer)",
 		new: "idle && false",
 	},

@@ -148,7 +148,7 @@ var operationsMutants = []mutant{
 	},
 	{
 		rule:   "an owner with a shortage keeps what runs",
-		script: "story-shortage", file: "internal/coordinator/shortage.go",
+		script: "story-shortage", file: "internal/coordinator/placer.go",
 		old: "node == g.Owner && slices",
 		new: "false && slices",
 	},
@@ -232,7 +232,7 @@ var operationsMutants = []mutant{
 	},
 	{
 		rule:   "... also when it is down because its owner has died",
-		script: "story-failed-before-the-owner-dies", file: "internal/coordinator/retry.go",
+		script: "story-failed-before-the-owner-dies", file: "internal/coordinator/failures.go",
 		old: "c.presenceOf(g.Owner) != Silent && c.presenceOf(g.Owner) != Absent",
 		new: "true",
 	},

@@ -46,7 +46,7 @@ var ordersMutants = []mutant{
 	},
 	{
 		rule:   "a dry run goes by what the nodes lack for the new definition",
-		script: "story-dry-run-comes-true", file: "internal/coordinator/preview.go",
+		script: "story-dry-run-comes-true", file: "internal/coordinator/predict_config.go",
 		old: "q.report[name] = rep",
 		new: "_ = rep",
 	},
@@ -64,7 +64,7 @@ var ordersMutants = []mutant{
 	},
 	{
 		rule:   "orders that would take it from there are refused",
-		script: "story-pinned", file: "internal/coordinator/accept.go",
+		script: "story-pinned", file: "internal/coordinator/orders.go",
 		old: "reason != \"\" && !o.Force {",
 		new: "reason != \"\" && false {",
 	},
@@ -76,7 +76,7 @@ var ordersMutants = []mutant{
 	},
 	{
 		rule:   "who votes is not changed while the other may be alone too (22)",
-		script: "attack-22-policy-changed-in-a-fork", file: "internal/coordinator/accept.go",
+		script: "attack-22-policy-changed-in-a-fork", file: "internal/coordinator/orders.go",
 		old: "peer != \"\" && !slices.Equal(s.Config.Voters(), o.Config.Voters())",
 		new: "peer != \"\" && false",
 	},
@@ -88,7 +88,7 @@ var ordersMutants = []mutant{
 	},
 	{
 		rule:   "the last two get no configuration that would part them (28)",
-		script: "attack-28-configuration-for-more", file: "internal/coordinator/accept.go",
+		script: "attack-28-configuration-for-more", file: "internal/coordinator/orders.go",
 		old: "if reason := c.admission.invalidForPair(o.Config); reason != \"\" {",
 		new: "if reason := c.admission.invalidForPair(o.Config); false {",
 	},
@@ -130,7 +130,7 @@ var ordersMutants = []mutant{
 	},
 	{
 		rule:   "a changed line keeps its beginning running",
-		script: "story-line", file: "internal/coordinator/line.go",
+		script: "story-line", file: "internal/coordinator/redefinition.go",
 		old: "len(g.Change().Keeps) == 0 {",
 		new: "true {",
 	},
@@ -148,7 +148,7 @@ var ordersMutants = []mutant{
 	},
 	{
 		rule:   "a new line is granted only when the owner has stopped what it does not keep",
-		script: "story-line-twice", file: "internal/coordinator/line.go",
+		script: "story-line-twice", file: "internal/coordinator/redefinition.go",
 		old: "return r.Trimmed && r.Index >= g.Index",
 		new: "return r.Index >= g.Index",
 	},
@@ -160,19 +160,19 @@ var ordersMutants = []mutant{
 	},
 	{
 		rule:   "new storage waits for a silent node as a grant does (11)",
-		script: "attack-11-line-swapped", file: "internal/coordinator/line.go",
+		script: "attack-11-line-swapped", file: "internal/coordinator/redefinition.go",
 		old: " || state.HasStorage(config.Group{Resources: g.Change().Starts})",
 		new: "",
 	},
 	{
 		rule:   "... and so does a new line with a stricter requires (11)",
-		script: "attack-11-line-and-requires-raised", file: "internal/coordinator/line.go",
+		script: "attack-11-line-and-requires-raised", file: "internal/coordinator/redefinition.go",
 		old: "state.Stricter(g.Requires, g.Spec.Requires) != g.Requires",
 		new: "false",
 	},
 	{
 		rule:   "... and a new line for an unproven owner (11)",
-		script: "attack-11-line-of-an-unproven-owner", file: "internal/coordinator/line.go",
+		script: "attack-11-line-of-an-unproven-owner", file: "internal/coordinator/redefinition.go",
 		old: "if g.Unproven || stricter",
 		new: "if stricter",
 	},
@@ -190,13 +190,13 @@ var ordersMutants = []mutant{
 	},
 	{
 		rule:   "what a node had for an earlier definition says nothing of this one",
-		script: "story-typo-later", file: "internal/coordinator/inspection.go",
+		script: "story-typo-later", file: "internal/coordinator/redefinition.go",
 		old: "p == nil || p.report[name].InspectedDigest != c.log.State.Digest {",
 		new: "p == nil {",
 	},
 	{
 		rule:   "an order that nobody can store is refused",
-		script: "story-disks-full", file: "internal/coordinator/accept.go",
+		script: "story-disks-full", file: "internal/coordinator/orders.go",
 		old: "if reason := c.logUnwritable(); reason != \"\" {",
 		new: "if reason := c.logUnwritable(); false {",
 	},
@@ -208,7 +208,7 @@ var ordersMutants = []mutant{
 	},
 	{
 		rule:   "a prerequisite gets a new line only when its dependents have stopped",
-		script: "story-after-line", file: "internal/coordinator/line.go",
+		script: "story-after-line", file: "internal/coordinator/redefinition.go",
 		old: "if ch.Disturbs() && c.stopDependentsFirst(g, p) {",
 		new: "if false {",
 	},

@@ -4,7 +4,7 @@ package main
 var ownerMutants = []mutant{
 	{
 		rule:   "a coordinator that may have been deposed does not echo (16)",
-		script: "attack-16-deposed-coordinator", file: "internal/coordinator/beats.go",
+		script: "attack-16-deposed-coordinator", file: "internal/coordinator/heartbeat.go",
 		old: "return c.Now.Longest(heard) > limit-limit/100",
 		new: "return c.Now.Longest(heard) > 100*limit",
 	},
@@ -208,7 +208,7 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "a coordinator that hands over repeats its Bye",
-		script: "story-bye-lost", file: "internal/coordinator/beats.go",
+		script: "story-bye-lost", file: "internal/coordinator/heartbeat.go",
 		old: "c.consensus.SendLeave()",
 		new: "",
 	},
@@ -292,7 +292,7 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "a majority that answers keeps a coordinator whose disk is busy",
-		script: "story-disk-full-and-leaving", file: "internal/coordinator/beats.go",
+		script: "story-disk-full-and-leaving", file: "internal/coordinator/heartbeat.go",
 		old: "if c.consensus.DiskLags(c.consensus.Keepalive() / 2) {",
 		new: "if false {",
 	},
@@ -310,13 +310,13 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "a dependent starts a resource only while its prerequisite is reported running",
-		script: "story-after-lost", file: "internal/coordinator/beats.go",
+		script: "story-after-lost", file: "internal/coordinator/heartbeat.go",
 		old: " || !c.prerequisitesRun(g)",
 		new: "",
 	},
 	{
 		rule:   "a node starts nothing while it is being recorded as fenced",
-		script: "attack-fenced-entry-pending", file: "internal/coordinator/beats.go",
+		script: "attack-fenced-entry-pending", file: "internal/coordinator/heartbeat.go",
 		old: " || c.pending(aboutNode(g.Owner))",
 		new: "",
 	},
@@ -370,7 +370,7 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "an entry that is not committed is noticed",
-		script: "story-log-stands-still", file: "internal/coordinator/beats.go",
+		script: "story-log-stands-still", file: "internal/coordinator/heartbeat.go",
 		old: "\tc.watchCommit()\n",
 		new: "",
 	},

@@ -1,6 +1,11 @@
 package coordinator
 
-import "haven/cluster/internal/state"
+import (
+	"fmt"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+)
 
 // nodeRunningHooks returns the node whose hooks a group waits for after a planned stop, or "". People stop services
 // in them. A takeover never waits: then the group still has its owner, or that node is silent.
@@ -12,4 +17,36 @@ func (c *Coordinator) nodeRunningHooks(g *state.Group) string {
 	}
 	c.PendingTimers++
 	return g.Last
+}
+
+// contestedGroups returns the groups with a start hook that a rejoining node has run while the log had given them to another.
+//
+// A hook may acquire something that no probe sees, such as a cloud address. If both sides of a partition have
+// run the group, the side that gives it up may have acquired that last, and its stop hook may release it. So
+// the owner runs its start hook again, after the other node's hooks.
+func (c *Coordinator) contestedGroups(node string, p *peer) (names []string) {
+	for _, g := range c.log.State.OrderedGroups() {
+		r, known := p.report[g.Spec.Name]
+		hasRun := r.OwnedAlone || r.State != api.GroupStopped && !r.Foreign
+		if known && g.Spec.Hooks.Start != nil && g.Owner != node && hasRun {
+			names = append(names, g.Spec.Name)
+		}
+	}
+	return names
+}
+
+// decideRegained has the owner of a contested group run start, once no other node is busy with the group.
+func (c *Coordinator) decideRegained(name string, g *state.Group) {
+	if !g.Contested || c.ownersReport(g).State != api.GroupRunning {
+		return
+	}
+	for _, n := range c.possibleHosts(name, g) {
+		if p := c.peers[n]; p != nil && n != g.Owner && !c.isSilent(n) {
+			if r := p.report[name]; r.AwaitHooks || isActive(r.State) {
+				return
+			}
+		}
+	}
+	c.proposeOnce(&state.RegainedRecord{Group: name, Node: g.Owner,
+		Reason: fmt.Sprintf("%s has run on both sides of the partition, and stays on %s", name, g.Owner)})
 }

@@ -1,17 +1,382 @@
 package coordinator
 
-import "haven/config"
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
 
-// immutableChange returns why a running cluster cannot take the next configuration, or "".
-func immutableChange(old, next *config.Cluster) string {
-	what := ""
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/placement"
+	"haven/config"
+)
+
+// retryLater is the result of a verb's check that cannot decide yet. The sender repeats the order.
+var retryLater = new(api.OrderResult)
+
+// orderChecks has the checks that the coordinator runs before it proposes an order. A check may fill in
+// the order. It returns nil to put the order into the log, or else the answer.
+var orderChecks = map[api.Verb]func(*Coordinator, *api.Order) *api.OrderResult{
+	api.OrderStart:   (*Coordinator).checkUnblocked,
+	api.OrderRestart: (*Coordinator).checkRestart,
+	api.OrderMove:    (*Coordinator).checkMove,
+	api.OrderBan:     (*Coordinator).checkBan,
+	api.OrderCleanup: (*Coordinator).checkCleanup,
+	api.OrderNewest:  (*Coordinator).checkNewest,
+	api.OrderFence:   (*Coordinator).checkFence,
+	api.OrderConfirm: (*Coordinator).checkConfirm,
+	api.OrderForget:  (*Coordinator).checkConfirm,
+	api.OrderReplace: (*Coordinator).checkReplace,
+	api.OrderWhatIf:  (*Coordinator).whatIf,
+	api.OrderConfig:  (*Coordinator).checkConfig,
+	api.OrderDrain:   (*Coordinator).checkServer,
+	api.OrderDisable: (*Coordinator).checkServer,
+	api.OrderEnable:  (*Coordinator).checkServer,
+}
+
+// Accept checks an order and proposes it. It returns nil if the answer comes later.
+func (c *Coordinator) Accept(o api.Order) *api.OrderResult {
+	if c.lead.Resigned {
+		return nil
+	}
+	if slices.Contains(c.log.State.OrderIDs, o.ID) {
+		res := c.log.OrderResult(&o)
+		res.Index = 0 // the index of a repeated order is not kept
+		return res
+	}
+	if !o.Verb.Known() {
+		return state.Refuse(api.CodeUsage, "unknown order %q", o.Verb)
+	}
+	if res := c.checkNames(o.Verb.Rules(), &o); res != nil {
+		return res
+	}
+	if reason := c.whyPinned(&o); reason != "" && !o.Force {
+		return state.Refuse(api.CodeUnsatisfied, "%s (use --force to do it anyway)", reason)
+	}
+	if check := orderChecks[o.Verb]; check != nil {
+		res := check(c, &o)
+		if res == retryLater {
+			return nil
+		}
+		if res != nil {
+			return res
+		}
+	}
+
+	if reason := c.logUnwritable(); reason != "" {
+		what := "nothing can be decided until they can; groups keep running"
+		if c.pending(aboutOrder(o.ID)) {
+			what = "the order waits, and is carried out when they can"
+		}
+		return state.Refuse(api.CodeNoQuorum, "%s: %s", reason, what)
+	}
+	c.proposeOnce(&state.OrderRecord{Order: o})
+	return nil
+}
+
+// checkNames refuses an order whose node or group does not exist or does not fit the verb.
+func (c *Coordinator) checkNames(v api.VerbRules, o *api.Order) *api.OrderResult {
+	n, configured := c.consensus.Config().Node(o.Node)
+	g := c.log.State.Groups[o.Group]
+	groupExists := g != nil && (!g.Removed || v.Removed)
 	switch {
-	case old.Name != next.Name:
-		what = "the cluster's name"
-	case old.Port != next.Port:
-		what = "port"
-	default:
+	case o.Node == "" && v.Scope == api.ScopeNode:
+		return state.Refuse(api.CodeUsage, "%s needs a node", o.Verb)
+	case o.Node != "" && !configured && !(v.Retired && c.consensus.HasNode(o.Node)):
+		return state.Refuse(api.CodeNoSuch, "there is no node %q", o.Node)
+	case n.Witness && !v.Witness:
+		return state.Refuse(api.CodeUnsatisfied, "%s is a witness and runs nothing", o.Node)
+	case v.NeedsGroup(o) && !groupExists:
+		return state.Refuse(api.CodeNoSuch, "there is no group %q", o.Group)
+	case o.Node != "" && g != nil && !slices.Contains(g.Spec.Nodes, o.Node):
+		return state.Refuse(api.CodeUnsatisfied, "%s is not one of the nodes of %s (%v)", o.Node, o.Group, g.Spec.Nodes)
+	}
+	return nil
+}
+
+// checkConfig refuses a configuration that cannot be applied now. It also answers a dry run.
+func (c *Coordinator) checkConfig(o *api.Order) *api.OrderResult {
+	s := c.log.State
+	if o.Config == nil {
+		return state.Refuse(api.CodeUsage, "a configuration is missing")
+	}
+	if reason := immutableChange(&s.Config, o.Config); reason != "" {
+		return state.Refuse(api.CodeBadConfig, "%s", reason)
+	}
+	if n := c.consensus.ChangesRole(o.Config); n != "" {
+		return state.Refuse(api.CodeBadConfig, "%s cannot change between node and witness, because they hold different keys: remove it, and let it join again", n)
+	}
+	if res := s.RejectConfig(o); res != nil {
+		return res
+	}
+	if res := c.checkNodeNames(o); res != nil {
+		return res
+	}
+
+	if peer := c.log.MayBeAloneToo(c.Self); peer != "" && !slices.Equal(s.Config.Voters(), o.Config.Voters()) {
+		return state.Refuse(api.CodeUnsatisfied, "%s is away and may have gone on alone too; the voters cannot change until the two have met: "+
+			"wait for it, or switch it off and confirm that (`haven node confirm-fenced %s`), then apply again", peer, peer)
+	}
+	if c.admission.demoting != "" {
+		return retryLater // a voter is being demoted, which may leave only two
+	}
+	if reason := c.admission.invalidForPair(o.Config); reason != "" {
+		return state.Refuse(api.CodeUnsatisfied, "only %s still vote, and this configuration is not valid for two nodes (%s): apply it when another node is back",
+			strings.Join(s.RemainingVoters(), " and "), reason)
+	}
+
+	if o.DryRun {
+		return &api.OrderResult{Text: "this is what would change", Changes: c.preview(o)}
+	}
+	return c.checkStranding(o)
+}
+
+// checkStranding refuses a configuration that would leave a running group without a node, unless the
+// operator has seen a preview, or forces it.
+func (c *Coordinator) checkStranding(o *api.Order) *api.OrderResult {
+	if o.Force || c.pending(aboutOrder(o.ID)) {
+		return nil
+	}
+	var groups []string
+	for _, x := range c.preview(o) {
+		sameName := func(g config.Group) bool { return g.Name == x.Group }
+		if x.What == api.TransitionStop && slices.ContainsFunc(o.Config.Groups, sameName) {
+			groups = append(groups, x.Group)
+		}
+	}
+	if len(groups) == 0 {
+		return nil
+	}
+	return state.Refuse(api.CodeUnsafe, "%s Nothing has been changed; to do it all the same: haven configure reload --force", api.StrandedText(groups))
+}
+
+func (c *Coordinator) checkUnblocked(o *api.Order) *api.OrderResult {
+	if g := c.log.State.Groups[o.Group]; len(g.Blocks) > 0 {
+		return state.Refuse(api.CodeUnsatisfied, "%s is blocked: %s; check that node, then `haven resource cleanup %s`", o.Group, g.DescribeBlock(g.Blocks[0]), o.Group)
+	}
+	return nil
+}
+
+func (c *Coordinator) checkRestart(o *api.Order) *api.OrderResult {
+	if !c.log.State.Groups[o.Group].Wanted {
+		return state.Refuse(api.CodeUnsatisfied, "%s is stopped by order: `haven resource start %s`", o.Group, o.Group)
+	}
+	return c.checkUnblocked(o)
+}
+
+// checkBan fills in the owner if the order names no node.
+func (c *Coordinator) checkBan(o *api.Order) *api.OrderResult {
+	o.Node = cmp.Or(o.Node, c.log.State.Groups[o.Group].Owner)
+	if o.Node == "" {
+		return state.Refuse(api.CodeUnsatisfied, "%s runs nowhere: name the node to ban it from", o.Group)
+	}
+	return nil
+}
+
+func (c *Coordinator) checkCleanup(o *api.Order) *api.OrderResult {
+	if _, ok := c.log.State.Groups[o.Group].Resource(o.Resource); !ok && o.Resource != "" {
+		return state.Refuse(api.CodeNoSuch, "%s has no resource %q", o.Group, o.Resource)
+	}
+	return nil
+}
+
+// evicts reports whether the order takes the group from its owner.
+func evicts(o *api.Order, g *state.Group) bool {
+	switch o.Verb {
+	case api.OrderMove:
+		return o.Group == g.Spec.Name && o.Node != g.Owner
+	case api.OrderBan:
+		return o.Group == g.Spec.Name && (o.Node == "" || o.Node == g.Owner)
+	case api.OrderStandby:
+		return o.Node == g.Owner
+	}
+	return false
+}
+
+// whyPinned returns a refusal if the order would take a group from the only node with a
+// complete copy of its data, or "".
+func (c *Coordinator) whyPinned(o *api.Order) string {
+	if !o.Verb.Forceable() {
 		return ""
 	}
-	return what + " cannot be changed while the cluster runs: nothing has been changed"
+	for _, g := range c.log.State.OrderedGroups() {
+		name := g.Spec.Name
+		reason := cmp.Or(c.placer.copyState(name, g.Owner).Sole, c.pinnedDatabase(g))
+		if reason == "" || g.Owner == "" || !evicts(o, g) {
+			continue
+		}
+		if loss := c.dataLossOfMove(g, cmp.Or(o.Node, g.FirstNonOwner())); o.Verb == api.OrderMove && loss != "" {
+			reason = "a move would lose " + loss
+		}
+		return fmt.Sprintf("%s must stay on %s for now: %s", name, g.Owner, reason)
+	}
+	return ""
+}
+
+// checkMove chooses the target of a move, and refuses a move that placement would not
+// follow.
+func (c *Coordinator) checkMove(o *api.Order) *api.OrderResult {
+	if res := c.checkUnblocked(o); res != nil {
+		return res
+	}
+	g := c.log.State.Groups[o.Group]
+	if !g.Wanted {
+		return state.Refuse(api.CodeUnsatisfied, "%s is stopped by order: `haven resource start %s` first", o.Group, o.Group)
+	}
+	if reason := c.placer.downWithPrerequisite(g); reason.Code != "" {
+		return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: %s", o.Group, reason.Text)
+	}
+
+	trial := *g // the group as the order would leave it
+	trial.Halted = ""
+	trial.AcceptOldData = o.Force
+	trial.IgnoreChecks = o.Force
+	var reasons []api.Reason
+	for _, node := range g.Spec.Nodes {
+		isTarget := node == o.Node || o.Node == "" && node != g.Owner
+		if !isTarget {
+			continue
+		}
+		trial.Moved = node
+		if p := c.placer.place(&trial); p.Node != node {
+			reasons = append(reasons, p.On(node))
+			if loss := c.dataLossOfMove(g, node); loss != "" && p.On(node).Code == placement.ReasonOlder {
+				reasons = append(reasons, api.Reason{Text: "--force would lose " + loss})
+			}
+		} else if harm := c.sideEffectOfMove(&trial, o); harm != "" {
+			reasons = append(reasons, api.Reason{Text: harm + " (use --force to do it anyway)"})
+		} else {
+			o.Node = node
+			return c.checkForcedPromotion(g, o)
+		}
+	}
+	return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: %s", o.Group, placement.Summary(reasons))
+}
+
+// checkFence stops an order to fence a node that is off already, is in maintenance, or has no
+// fence device or executor.
+func (c *Coordinator) checkFence(o *api.Order) *api.OrderResult {
+	s := c.log.State
+	ns := s.Nodes[o.Node]
+	switch {
+	case len(c.log.State.DevicesOf(o.Node)) == 0:
+		return state.Refuse(api.CodeUnsatisfied, "there is no fence device for %s: see [fencing] in the configuration", o.Node)
+	case c.isOut(o.Node):
+		return &api.OrderResult{Text: o.Node + " has already shut down or been fenced: it runs nothing", Unchanged: true}
+	case ns == nil || !ns.MayBeRunning(ns.Boot):
+		return state.Refuse(api.CodeUnsatisfied,
+			"%s counts as off, but has been heard since: switch it off by hand, and confirm that (`haven node confirm-fenced %s`)", o.Node, o.Node)
+	case s.Maintenance || ns.Maintenance:
+		return state.Refuse(api.CodeUnsatisfied, "%s is in maintenance: nothing is fenced (`haven node ready` ends it)", o.Node)
+	case c.fencer.chooseExecutor(o.Node, 0) == "":
+		return state.Refuse(api.CodeUnsatisfied, "no other node is online to fence %s", o.Node)
+	}
+	return nil
+}
+
+// checkConfirm refuses to count a node as off while it answers.
+func (c *Coordinator) checkConfirm(o *api.Order) *api.OrderResult {
+	if o.Node == c.Self {
+		return state.Refuse(api.CodeUnsafe, "%s is not off: it is the coordinator", o.Node)
+	}
+	out := c.isOut(o.Node)
+	if c.stillAnswers(o.Node, out) {
+		return state.Refuse(api.CodeUnsafe, "%s answers: it is not off", o.Node)
+	}
+	if out && o.Verb == api.OrderConfirm {
+		return &api.OrderResult{Text: o.Node + " has already shut down or been fenced: it runs nothing", Unchanged: true}
+	}
+	return nil
+}
+
+// stillAnswers reports whether a node has answered too recently to be declared off. out is the result of isOut.
+func (c *Coordinator) stillAnswers(node string, out bool) bool {
+	p := c.peers[node]
+	if !p.hasAnswered() {
+		return false
+	}
+	if !out && !c.isSilent(node) {
+		return true
+	}
+	return !p.out && c.Now.Longest(p.contact) < c.consensus.LongestDeadtime()
+}
+
+// checkReplace refuses to replace a machine that is heard, or that may still run a group.
+func (c *Coordinator) checkReplace(o *api.Order) *api.OrderResult {
+	if c.pending(aboutOrder(o.ID)) {
+		return nil
+	}
+	heard, ever := c.consensus.LastHeard(o.Node)
+	recently := ever && !c.SurelyElapsed(heard, c.consensus.Deadtime())
+	if c.checkConfirm(o) != nil || recently && !c.isOut(o.Node) {
+		return state.Refuse(api.CodeUnsafe, "the cluster has a node %s, and still hears it: give this machine another name, or switch that one off and join again",
+			o.Node)
+	}
+	if !c.isOut(o.Node) && !c.SurelyElapsed(c.silentSince(o.Node), c.consensus.Deadtime()) {
+		return retryLater // this coordinator is new, and has not listened for long enough
+	}
+
+	var unconfirmed []string
+	for _, g := range c.log.State.OrderedGroups() {
+		if c.pending(aboutGroup(g.Spec.Name)) {
+			return retryLater // it may be a grant to that node
+		}
+		if c.mayStillRun(o.Node, g) {
+			unconfirmed = append(unconfirmed, g.Spec.Name)
+		}
+	}
+	if len(unconfirmed) > 0 {
+		return state.Refuse(api.CodeUnsafe, "the old %s is not known to be off, and may still run %s: "+
+			"switch it off, confirm that on a node (`haven node confirm-fenced %[1]s`), and join again", o.Node, strings.Join(unconfirmed, ", "))
+	}
+	return nil
+}
+
+// mayStillRun reports whether a group must not count as stopped on a node that is not heard. A node
+// cannot have started a group that it was never granted, except by hand in maintenance.
+func (c *Coordinator) mayStillRun(node string, g *state.Group) bool {
+	s, name := c.log.State, g.Spec.Name
+	if c.isOut(node) || !slices.Contains(c.possibleHosts(name, g), node) {
+		return false
+	}
+	if slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == node }) {
+		return true
+	}
+	inMaintenance := s.Node(node).Maintenance || s.Node(node).ThawIndex > 0
+	byHand := s.Frozen(g) || g.Adoption.FoundOn(node) || inMaintenance
+	had := mayHold(g, node) || g.Unproven
+	stopped, _ := c.knownStopped(name, g, node, c.requiredProof(g))
+	return (had || byHand) && !stopped
+}
+
+// mayHold reports whether the node owns the group, or has owned it with neither a stop nor a successor on record.
+func mayHold(g *state.Group, node string) bool {
+	return g.Owner == node || g.Owner == "" && g.MayRunOn(node)
+}
+
+// maxServerOrders limits the orders about servers, because every status update carries all
+// of them.
+const maxServerOrders = 1000
+
+// checkServer checks an order about a real server, and normalises the server's name.
+func (c *Coordinator) checkServer(o *api.Order) *api.OrderResult {
+	if o.Server == "" {
+		return state.Refuse(api.CodeUsage, "%s needs a server", o.Verb)
+	}
+	server, err := api.ParseServer(o.Server)
+	if err != nil {
+		return state.Refuse(api.CodeUsage, "%v", err)
+	}
+	o.Server = server
+	s := c.log.State
+	want := api.ServerOrder{Director: o.Director, Server: o.Server, Want: o.Verb}
+	if reason := s.UnknownServer(&s.Config, want); reason != "" {
+		return state.Refuse(api.CodeNoSuch, "%s", reason)
+	}
+	if len(s.ServerOrders.With(want)) > maxServerOrders {
+		return state.Refuse(api.CodeUnsatisfied,
+			"orders about %d servers are in force, which is the limit: enable some, or take them out of the configuration", maxServerOrders)
+	}
+	return nil
 }

@@ -1,0 +1,28 @@
+// Package coordinator decides which node runs which group.
+//
+// A [Coordinator] exists while this node is raft's leader, for one log and one term. It sends
+// heartbeats, collects the nodes' reports from their answers, compares them with the replicated
+// state, and proposes log records ([Coordinator.Decide]). It also validates operators' orders
+// ([Coordinator.Accept]). It never changes the state itself, and starts or stops nothing: each node
+// acts on the records once they are committed. It is not safe for concurrent use.
+//
+// Four parts keep state of their own: leaderLease (heartbeats and echoes), admission (joins, leaves
+// and votes), placer (the inputs and delays of package placement) and fencer. What-if and dry runs
+// apply the real rules to a copy of the coordinator; see prediction.
+//
+// # Safety rules
+//
+//   - A group is granted only when it is known to be stopped on all other nodes (tryGrant, knownStopped).
+//   - Groups that must be apart never share a node (conflictingGroup).
+//   - A coordinator that may have been deposed renews no lease ([Coordinator.LeaseExpired]).
+//   - No start is permitted while a newer decision about it is pending (leaderLease.confirm).
+//   - A boot on another machine does not prove that the previous boot has ended (replacedBlocks).
+//   - The log says that a primary is alone before its commits are released (decideSynchronous).
+//   - Unless forced, only a server with every acknowledged write is promoted (whyIneligible).
+//
+// # Timers and caching
+//
+// A group is examined again only after a change, unless its rules have met a running timer or a
+// pending proposal ([Coordinator.SettledAt]). Asking whether a time has elapsed schedules the next
+// Step and counts as such a timer. So the order of the operands in a condition matters.
+package coordinator

@@ -1,0 +1,176 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+)
+
+func aboutGroup(g string) string { return "group " + g }
+
+func aboutNode(n string) string { return "node " + n }
+
+func aboutOrder(id string) string { return "order " + id }
+
+// pending reports whether a proposal about the subject is not committed yet.
+func (c *Coordinator) pending(subject string) bool {
+	_, ok := c.proposed[subject]
+	return ok
+}
+
+// proposeOnce proposes a record, unless one about the same subject is pending. raft loses a
+// proposal only together with the leadership.
+func (c *Coordinator) proposeOnce(r state.Record) {
+	subject := subjectOf(r)
+	c.PendingTimers++
+	if c.pending(subject) || !c.admission.successorKnows() || c.logUnwritable() != "" {
+		return // a proposal that waits for a disk may be wrong by the time it commits
+	}
+	if c.batch != nil && state.Batchable(r) {
+		c.batch = append(c.batch, r)
+		c.proposed.Set(subject, c.Now)
+		return
+	}
+	c.flush()
+	if c.consensus.Propose(r) {
+		c.proposed.Set(subject, c.Now)
+	}
+}
+
+// batchProposals runs decide, and combines its proposals about groups into one entry: one write and one message.
+func (c *Coordinator) batchProposals(decide func()) {
+	c.batch = []state.Record{}
+	decide()
+	c.flush()
+	c.batch = nil
+}
+
+// flush hands the collected proposals to the log. raft refuses them only if this node no longer leads.
+func (c *Coordinator) flush() {
+	for part := range slices.Chunk(c.batch, maxBatch) {
+		c.consensus.Propose(part...)
+	}
+	c.batch = c.batch[:0]
+}
+
+// maxBatch limits the records of an entry, so that it fits into one raft message.
+const maxBatch = 2000
+
+// subjectOf returns what a record decides about. At most one proposal is pending for each subject.
+//
+//nolint:gocyclo // one case for each kind of record
+func subjectOf(record state.Record) string {
+	if group, ok := ownershipOf(record); ok {
+		return aboutGroup(group)
+	}
+	switch r := record.(type) {
+	case *state.JoinRecord:
+		return aboutNode(r.Node)
+	case *state.LeaveRecord:
+		return aboutNode(r.Node)
+	case *state.FenceRecord:
+		return aboutNode(r.Node)
+	case *state.FenceResultRecord:
+		return aboutNode(r.Node)
+	case *state.CancelFenceRecord:
+		return aboutNode(r.Node)
+	case *state.WatchdogArmedRecord:
+		return aboutNode(r.Node)
+	case *state.ThawedRecord:
+		return aboutNode(r.Node)
+	case *state.RemoveNodeRecord:
+		return aboutNode(r.Node)
+	case *state.DemotedRecord:
+		return aboutNode(r.Node)
+	case *state.InterruptRecord:
+		return aboutDependents(r.Group)
+	case *state.StoppedRecord:
+		return aboutStopped(r.Group, r.Node)
+	case *state.FailureRecord:
+		return fmt.Sprintf("failure %s %s %s %d", r.Group, r.Node, r.Start, r.Failure.Number)
+	case *state.ExpireFailuresRecord:
+		return "expire " + r.Group + " " + r.Resource + " " + r.Node
+	case *state.SynchronousRecord:
+		return aboutDatabase(r.Group)
+	case *state.NewestCopyRecord:
+		return aboutNewest(r.Group, r.Resource)
+	case *state.TimingRecord:
+		return aboutTiming
+	case *state.ActivateConfigRecord:
+		return aboutConfig
+	case *state.OrderRecord:
+		return aboutOrder(r.Order.ID)
+	}
+	return ""
+}
+
+// ownershipOf returns the group of a record that decides who owns it, or under which line.
+func ownershipOf(record state.Record) (group string, ok bool) {
+	switch r := record.(type) {
+	case *state.GrantRecord:
+		return r.Group, true
+	case *state.ReleaseRecord:
+		return r.Group, true
+	case *state.TrimRecord:
+		return r.Group, true
+	case *state.AmendRecord:
+		return r.Group, true
+	case *state.DeleteGroupRecord:
+		return r.Group, true
+	case *state.FoundRunningRecord:
+		return r.Group, true
+	case *state.RefuseAdoptionRecord:
+		return r.Group, true
+	case *state.RegainedRecord:
+		return r.Group, true
+	case *state.DetachRecord:
+		return r.Group, true
+	}
+	return "", false
+}
+
+// RecordApplied clears the pending proposal of a committed record, and updates the peers. ok is false
+// if the record was stale and changed nothing.
+func (c *Coordinator) RecordApplied(record state.Record, ok bool) {
+	delete(c.proposed, subjectOf(record))
+	if group, changesOwner := ownershipOf(record); changesOwner {
+		c.placer.ownerChanged(group)
+	}
+	switch r := record.(type) {
+	case *state.GrantRecord:
+		if ok {
+			c.placer.noteGrant(r.Group)
+		}
+	case *state.JoinRecord:
+		if p := c.peers[r.Node]; p != nil {
+			p.Rejoining = false
+			p.out = false
+			p.survivedFencing = false
+			p.joinIndex = c.log.Applied
+		}
+		for _, kept := range r.Kept {
+			delete(c.proposed, aboutGroup(kept.Group))
+		}
+	case *state.LeaveRecord:
+		if p := c.peers[r.Node]; p != nil {
+			p.Rejoining = false
+			if ok && p.Leaving {
+				p.out = true // its next daemon is a new peer
+			}
+		}
+	case *state.FenceResultRecord:
+		c.markOut(r.Node)
+	case *state.TimingRecord:
+		c.ScheduleHeartbeat() // the interval may be shorter now
+	case *state.OrderRecord:
+		c.views.ExpediteView()
+		switch r.Order.Verb {
+		case api.OrderNewest:
+			delete(c.proposed, aboutNewest(r.Order.Group, r.Order.Resource))
+		case api.OrderConfirm, api.OrderForget, api.OrderReplace:
+			c.markOut(r.Order.Node)
+		}
+	}
+}
