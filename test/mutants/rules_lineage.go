@@ -23,7 +23,7 @@ var lineageMutants = []mutant{
 	{
 		rule:   "recovery: the survivor with the newest log goes on",
 		script: "story-majority-lost-two-survivors", file: "internal/consensus/recovery.go",
-		old: "better := end.Before(own) ||",
+		old: "better := bestEnd.Before(nodeEnd) ||",
 		new: "better := best == \"\" ||",
 	},
 	{
@@ -77,7 +77,7 @@ var lineageMutants = []mutant{
 	{
 		rule:   "where only the daemon has restarted the groups run (8)",
 		script: "attack-08-fence-back-at-a-restart", file: "internal/consensus/two_node.go",
-		old: "\tcase f.Hello.JoinedThisBoot:\n",
+		old: "\tcase last.Hello.JoinedThisBoot:\n",
 		new: "\tcase false:\n",
 	},
 	{
@@ -258,8 +258,8 @@ var lineageMutants = []mutant{
 	{
 		rule:   "a copy that has stopped since the split has still served",
 		script: "story-stopped-copy", file: "internal/consensus/serving_times.go",
-		old: "!runs && (!two || on != m.Self)",
-		new: "!runs || !two && false",
+		old: "!runs && (!ofTwo || on != m.Self)",
+		new: "!runs || !ofTwo && false",
 	},
 	{
 		rule:   "a group that runs nowhere after a heal keeps the copy that served longer",
@@ -294,7 +294,7 @@ var lineageMutants = []mutant{
 	{
 		rule:   "two first states do not wait for each other",
 		script: "story-two-first-states", file: "internal/consensus/formation.go",
-		old: "other && f.Hello.Index == 0",
+		old: "other && last.Hello.Index == 0",
 		new: "other",
 	},
 	{

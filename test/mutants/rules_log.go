@@ -7,7 +7,7 @@ var logMutants = []mutant{
 		script: "story-bye-overtakes-a-beat", file: "internal/consensus/elections.go",
 		old:  "return e.answered.IsZero() || m.Now.Shortest(e.answered) >= promise",
 		new:  "return true",
-		also: []edit{{"internal/consensus/elections.go", "if !m.SurelyElapsed(e.heard, m.promiseDuration()) {", "if !m.SurelyElapsed(e.heard, k) {"}},
+		also: []edit{{"internal/consensus/elections.go", "if !m.SurelyElapsed(e.heard, m.promiseDuration()) {", "if !m.SurelyElapsed(e.heard, keepalive) {"}},
 	},
 	{
 		rule:   "a restarted daemon holds its vote back",
@@ -327,7 +327,7 @@ var logMutants = []mutant{
 		script: "story-bye-overtakes-a-beat", file: "internal/consensus/messages.go",
 		old:  "return msg.Count <= seq.count",
 		new:  "return false",
-		also: []edit{{"internal/consensus/following.go", "if b.Sent.Boot <= max(f.Heartbeat.Boot, f.Deaf.Boot) {", "if false {"}},
+		also: []edit{{"internal/consensus/following.go", "if hb.Sent.Boot <= max(f.Heartbeat.Boot, f.Deaf.Boot) {", "if false {"}},
 	},
 	{
 		rule:   "a node that lacks what is decided is not elected (27)",
@@ -356,8 +356,8 @@ var logMutants = []mutant{
 	{
 		rule:   "a node that lacks something forgets a silent coordinator all the same (27)",
 		script: "attack-27-silent-coordinator", file: "internal/consensus/elections.go",
-		old: "\tk := m.Keepalive()\n",
-		new: "\tif e.unelectable(l.end()) {\n\t\treturn\n\t}\n\tk := m.Keepalive()\n",
+		old: "\tkeepalive := m.Keepalive()\n",
+		new: "\tif e.unelectable(l.end()) {\n\t\treturn\n\t}\n\tkeepalive := m.Keepalive()\n",
 	},
 	{
 		rule:   "a node that may have a vote and not know it forgets a silent coordinator (15)",

@@ -137,8 +137,8 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a node that was added again ignores its earlier removal",
 		script: "attack-11-removed-and-added-again", file: "internal/consensus/removal.go",
-		old: "case before && own.Index >= msg.Removal.Index && m.HasNode(m.Self):",
-		new: "case before && own.Index == 0:",
+		old: "case removedBefore && own.Index >= msg.Removal.Index && m.HasNode(m.Self):",
+		new: "case removedBefore && own.Index == 0:",
 	},
 	{
 		rule:   "a coordinator that hears again is not deposed for the silence before",

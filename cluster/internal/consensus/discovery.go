@@ -85,14 +85,14 @@ func (d *discovery) sendHello(node string) {
 		h.Origin = m.former.Origin()
 	}
 
-	if f, ok := d.hellos[node]; ok && f.Lineage != m.identity.Lineage && f.Lineage != "" && m.Log != nil {
-		h.Descendant = slices.Contains(m.Log.State.Ancestors, f.Lineage)
+	if last, ok := d.hellos[node]; ok && last.Lineage != m.identity.Lineage && last.Lineage != "" && m.Log != nil {
+		h.Descendant = slices.Contains(m.Log.State.Ancestors, last.Lineage)
 		if m.Active() {
-			h.Meet = f.Lineage
-			h.MeetStart = f.Start
+			h.Meet = last.Lineage
+			h.MeetStart = last.Start
 		}
 		if m.Active() && !m.IsWitness(node) { // a witness leads no lineage, and could name any number of them
-			h.LedFor = m.Lead.ledAtMeeting(f.Lineage, m.Now)
+			h.LedFor = m.Lead.ledAtMeeting(last.Lineage, m.Now)
 		}
 	}
 	h.Superseded = m.Log.superseded(d.hellos[node].Lineage)
@@ -106,14 +106,14 @@ func (d *discovery) answerOutsider(msg *protocol.Message) {
 	if msg.Lineage == m.identity.Lineage {
 		return
 	}
-	f := d.hellos[msg.From]
-	if f.Lineage != msg.Lineage {
-		f = LastHello{Lineage: msg.Lineage, Boot: msg.Boot, Start: msg.Start}
-		d.hellos[msg.From] = f
+	last := d.hellos[msg.From]
+	if last.Lineage != msg.Lineage {
+		last = LastHello{Lineage: msg.Lineage, Boot: msg.Boot, Start: msg.Start}
+		d.hellos[msg.From] = last
 	}
-	if f.at.IsZero() || m.Now.Longest(f.at) >= m.Keepalive()/8 {
-		f.at = m.Now
-		d.hellos[msg.From] = f
+	if last.at.IsZero() || m.Now.Longest(last.at) >= m.Keepalive()/8 {
+		last.at = m.Now
+		d.hellos[msg.From] = last
 		d.sendHello(msg.From)
 	}
 }

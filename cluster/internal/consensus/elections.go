@@ -65,12 +65,12 @@ func (e *election) setPreviousLeader(leader string) { e.leader = leader }
 
 // promise restarts the election timer at a coordinator's Heartbeat, and promises its sender not to vote for a
 // while (mayVote).
-func (e *election) promise(beat *protocol.Message) {
+func (e *election) promise(heartbeat *protocol.Message) {
 	e.heard = e.member.Now
-	e.leader = beat.From
+	e.leader = heartbeat.From
 	e.answered = e.member.Now
-	e.promisedTo = beat.From
-	e.promiseSeq = messageSeq{beat.Boot, beat.Start, beat.Count}
+	e.promisedTo = heartbeat.From
+	e.promiseSeq = messageSeq{heartbeat.Boot, heartbeat.Start, heartbeat.Count}
 }
 
 // checkCaughtUp records that this node has applied everything that the newest heartbeat announced. It
@@ -217,7 +217,7 @@ func (e *election) campaignAlone() {
 func (e *election) campaignByRank() {
 	m := e.member
 	l := m.Log
-	k := m.Keepalive()
+	keepalive := m.Keepalive()
 	pace := m.Pace()
 	rank := time.Duration(m.Config().Rank(m.Self))
 	if rank < 0 { // it is no longer configured
@@ -251,7 +251,7 @@ func (e *election) campaignByRank() {
 		return
 	}
 	if !e.mayVote() {
-		m.WakeIn(k / 4)
+		m.WakeIn(keepalive / 4)
 		return
 	}
 

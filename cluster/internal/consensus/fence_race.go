@@ -182,9 +182,9 @@ func (fr *fenceRace) fenceAfterDelay(peer string) {
 }
 
 // storeIntent stores the intent and calls then. The zero value deletes it.
-func (fr *fenceRace) storeIntent(it protocol.FenceIntent, then func()) {
-	fr.member.disk.storeThen(protocol.Store{Intent: &it}, func() {
-		fr.intent = it
+func (fr *fenceRace) storeIntent(intent protocol.FenceIntent, then func()) {
+	fr.member.disk.storeThen(protocol.Store{Intent: &intent}, func() {
+		fr.intent = intent
 		then()
 	})
 }
@@ -223,9 +223,9 @@ func (fr *fenceRace) handleResult(ev protocol.FenceResult) {
 // bootedSince reports whether the peer has been heard in another boot than the one that was
 // to be fenced. If so, it is not off.
 func (fr *fenceRace) bootedSince(peer string) bool {
-	meant := fr.intent.TargetBoot
+	target := fr.intent.TargetBoot
 	heard := fr.member.lastMessage[peer].boot
-	return meant != "" && heard != "" && heard != meant
+	return target != "" && heard != "" && heard != target
 }
 
 // end ends the race, because the peer answers or is off.

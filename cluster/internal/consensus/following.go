@@ -39,54 +39,54 @@ func (f *Following) hasResigned(node string, term uint64) bool {
 // handleHeartbeat handles a coordinator's heartbeat, and reports whether to answer it. The answer is a
 // promise not to vote for a while (mayVote).
 func (m *Member) handleHeartbeat(msg *protocol.Message, late bool) bool {
-	b := msg.Heartbeat
+	hb := msg.Heartbeat
 	term := m.Log.Term()
-	if b.Term < term || m.Lead != nil {
+	if hb.Term < term || m.Lead != nil {
 		return false // the sender is deposed and does not know it yet
 	}
 	f := m.Follow
-	if b.RaftID != m.Log.ID {
+	if hb.RaftID != m.Log.ID {
 		m.handleRaftIDMismatch(msg)
 		return false
 	}
-	if b.Term != f.Term || msg.From != f.From {
-		if b.Term < f.Term {
+	if hb.Term != f.Term || msg.From != f.From {
+		if hb.Term < f.Term {
 			return false
 		}
-		f = &Following{Term: b.Term, From: msg.From, Contact: f.Contact}
+		f = &Following{Term: hb.Term, From: msg.From, Contact: f.Contact}
 		m.Follow = f
 		m.Invalidate()
 	}
-	if b.Sent.Boot <= max(f.Heartbeat.Boot, f.Deaf.Boot) {
+	if hb.Sent.Boot <= max(f.Heartbeat.Boot, f.Deaf.Boot) {
 		return false // a duplicate or late heartbeat does not prove that the coordinator is alive
 	}
 	if late && f.resigned {
 		return false // sent before the Leave; a new promise would delay the election by deadtime
 	}
 
-	f.leaderApplied = b.Applied
-	if b.Stalled != f.Lag.Stalled || !slices.Equal(b.Behind, f.Lag.Behind) {
-		f.Lag = b.Lag
+	f.leaderApplied = hb.Applied
+	if hb.Stalled != f.Lag.Stalled || !slices.Equal(hb.Behind, f.Lag.Behind) {
+		f.Lag = hb.Lag
 		m.Invalidate()
 	}
 	m.election.checkCaughtUp()
-	if b.Deaf {
-		f.Deaf = b.Sent
+	if hb.Deaf {
+		f.Deaf = hb.Sent
 		return true // answer, but promise nothing, and let the election timer run
 	}
 
-	f.Heartbeat = b.Sent
+	f.Heartbeat = hb.Sent
 	f.receivedAt = m.Now
 	f.resigned = false
 	m.election.promise(msg)
-	if b.Term > term {
+	if hb.Term > term {
 		m.Invalidate() // raft has not heard of the term yet: only the promise counts
 	}
-	if b.Sample != f.sample {
-		f.sample = b.Sample
-		m.Emit(protocol.SampleCopies{Number: b.Sample})
+	if hb.Sample != f.sample {
+		f.sample = hb.Sample
+		m.Emit(protocol.SampleCopies{Number: hb.Sample})
 	}
-	for _, g := range b.Announce {
+	for _, g := range hb.Announce {
 		m.Emit(protocol.Announce{Group: g})
 	}
 	return true

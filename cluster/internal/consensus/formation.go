@@ -29,14 +29,14 @@ func (fm *formation) tryCreate() {
 	}
 	delay := m.Options.StoreDelay
 	for _, v := range voters[1:] {
-		f, ok := m.discovery.hellos[v]
-		if !ok || f.Lineage != "" || m.Now.Longest(f.at) > 2*m.Deadtime() {
+		last, ok := m.discovery.hellos[v]
+		if !ok || last.Lineage != "" || m.Now.Longest(last.at) > 2*m.Deadtime() {
 			return
 		}
-		if f.Hello.Digest != m.digestFor(v) {
+		if last.Hello.Digest != m.digestFor(v) {
 			return
 		}
-		delay = max(delay, f.Hello.StoreDelay)
+		delay = max(delay, last.Hello.StoreDelay)
 	}
 	fm.create(delay)
 }
@@ -119,17 +119,17 @@ func (fm *formation) resendForms() {
 		if v == m.Self {
 			continue
 		}
-		f, ok := m.discovery.hellos[v]
-		if !ok || m.Now.Longest(f.at) > 2*m.Deadtime() {
+		last, ok := m.discovery.hellos[v]
+		if !ok || m.Now.Longest(last.at) > 2*m.Deadtime() {
 			return
 		}
-		other := f.Lineage != "" && f.Lineage != m.identity.Lineage
-		mayHaveDecisions := f.Hello.Index > 1 || other && f.Hello.Index == 0
+		other := last.Lineage != "" && last.Lineage != m.identity.Lineage
+		mayHaveDecisions := last.Hello.Index > 1 || other && last.Hello.Index == 0
 		if mayHaveDecisions {
 			return
 		}
-		shared = shared || f.Lineage == m.identity.Lineage
-		if other || f.Hello.Digest != m.digestFor(v) {
+		shared = shared || last.Lineage == m.identity.Lineage
+		if other || last.Hello.Digest != m.digestFor(v) {
 			differs = v
 		}
 	}

@@ -308,12 +308,12 @@ func (hl *healer) forgetAbandoned() { hl.abandoned = nil }
 // node has joined.
 func (hl *healer) resumeAbandoned() {
 	m := hl.member
-	l := hl.abandoned
-	if l == nil || m.writePending() {
+	old := hl.abandoned
+	if old == nil || m.writePending() {
 		return
 	}
-	heard := l.at
-	if h := m.heard[l.to]; h.Boot > heard.Boot {
+	heard := old.at
+	if h := m.heard[old.to]; h.Boot > heard.Boot {
 		heard = h
 	}
 	if !m.SurelyElapsed(heard, m.Deadtime()) {
@@ -321,10 +321,10 @@ func (hl *healer) resumeAbandoned() {
 	}
 
 	m.Note(api.LevelWarn, api.NoticeHeal, "", "",
-		"%s fell silent before this node had joined: this node goes back to its own log", l.to)
-	m.Log = l.log
-	m.identity = l.id
-	m.heardInLineage = l.heard
+		"%s fell silent before this node had joined: this node goes back to its own log", old.to)
+	m.Log = old.log
+	m.identity = old.id
+	m.heardInLineage = old.heard
 	hl.abandoned = nil
 	hl.Rejoin = Rejoin{}
 	m.unfollow()

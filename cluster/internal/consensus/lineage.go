@@ -63,8 +63,8 @@ func (hl *healer) hasNoDecisions() bool {
 	if !m.Log.Pristine() || m.Active() || m.Follow.From != "" {
 		return false
 	}
-	for _, f := range m.discovery.hellos {
-		if f.Lineage == m.identity.Lineage && f.Hello.Index > 1 {
+	for _, last := range m.discovery.hellos {
+		if last.Lineage == m.identity.Lineage && last.Hello.Index > 1 {
 			return false
 		}
 	}

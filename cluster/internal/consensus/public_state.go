@@ -59,8 +59,8 @@ func (m *Member) handlePublicState(msg *protocol.Message, late bool) {
 		w.Key = old.Witness.Key
 	}
 
-	news := s.History
-	for _, n := range news {
+	notices := s.History
+	for _, n := range notices {
 		if n.Index > old.Witness.StateIndex {
 			s.AppendHistory(n)
 			m.Emit(protocol.Note{Note: n})

@@ -110,22 +110,22 @@ func (rc *recovery) isDue() bool {
 func (rc *recovery) bestSurvivor() (best string) {
 	m := rc.member
 	cfg := m.Config()
-	var end api.Position
-	votes := -1
+	var bestEnd api.Position
+	bestVotes := -1
 	for _, n := range cfg.Nodes {
-		own := m.Log.end()
+		nodeEnd := m.Log.end()
 		if n.Name != m.Self {
 			h, ok := rc.leaderlessHello(n.Name)
-			own = h.Hello.End()
-			if !ok || h.Lineage != m.identity.Lineage || own.Index == 0 {
+			nodeEnd = h.Hello.End()
+			if !ok || h.Lineage != m.identity.Lineage || nodeEnd.Index == 0 {
 				continue
 			}
 		}
-		better := end.Before(own) || end == own && n.Votes > votes
+		better := bestEnd.Before(nodeEnd) || bestEnd == nodeEnd && n.Votes > bestVotes
 		if better && !n.Witness {
 			best = n.Name
-			end = own
-			votes = n.Votes
+			bestEnd = nodeEnd
+			bestVotes = n.Votes
 		}
 	}
 	return best

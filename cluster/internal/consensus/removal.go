@@ -115,7 +115,7 @@ func (rm *removal) update() {
 func (rm *removal) accept(msg *protocol.Message) bool {
 	m := rm.member
 	s := m.KnownState()
-	own, before := s.LastRemoval(m.Self)
+	own, removedBefore := s.LastRemoval(m.Self)
 	switch {
 	case s == nil: // it may be a new machine that is about to be added
 		m.setWaitReason("%s says that %s has been removed from the cluster: apply a configuration with this node there",
@@ -131,7 +131,7 @@ func (rm *removal) accept(msg *protocol.Message) bool {
 		if m.ownID() == 0 || m.ownID() >= msg.Removal.Below {
 			return false // this is the new machine
 		}
-	case before && own.Index >= msg.Removal.Index && m.HasNode(m.Self):
+	case removedBefore && own.Index >= msg.Removal.Index && m.HasNode(m.Self):
 		return false // it has been added again since
 	case m.Lead == nil && m.InContact() && msg.From != m.Follow.From:
 		return false // its coordinator knows better

@@ -86,9 +86,9 @@ func (st *servingTimes) noteTogether(msg *protocol.Message) {
 // time counts. A group that has stopped since counts only between two nodes.
 func (m *Member) ServedSinceSplit(on, other string, report protocol.GroupReport) (s ServingTime) {
 	st := &m.servingTimes
-	met, known := st.lastTogether[other]
+	splitAt, known := st.lastTogether[other]
 	if !known { // they were split before this daemon started
-		met = st.splitAt
+		splitAt = st.splitAt
 	}
 	until := m.Awake
 	wall := m.Now.Wall
@@ -96,25 +96,25 @@ func (m *Member) ServedSinceSplit(on, other string, report protocol.GroupReport)
 		until = m.healer.abandonedAt
 		wall = m.healer.abandonedWall
 	}
-	if until-met < time.Millisecond {
+	if until-splitAt < time.Millisecond {
 		return s
 	}
 
 	// Only two nodes know when they were split: followers do not talk to each other.
 	runs := report.Since != 0
-	two := m.Log.Alone() && (m.Log.State.AbsentPeer == m.Self || m.Log.State.AbsentPeer == other)
-	if !runs && (!two || on != m.Self) {
+	ofTwo := m.Log.Alone() && (m.Log.State.AbsentPeer == m.Self || m.Log.State.AbsentPeer == other)
+	if !runs && (!ofTwo || on != m.Self) {
 		return s
 	}
 	if on != m.Self {
-		return ServingTime{Total: max(min((until-met).Milliseconds(), wall-report.Since), 0)}
+		return ServingTime{Total: max(min((until-splitAt).Milliseconds(), wall-report.Since), 0)}
 	}
 
 	if report.Since == BeforeThisDaemon {
-		s.Total = max(m.Started.Boot-met, 0).Milliseconds()
+		s.Total = max(m.Started.Boot-splitAt, 0).Milliseconds()
 	}
 	for _, x := range st.spans[report.Group] {
-		ms := max(min(x.to, until)-max(x.from, met), 0).Milliseconds()
+		ms := max(min(x.to, until)-max(x.from, splitAt), 0).Milliseconds()
 		s.Total += ms
 		if x.unpinged {
 			s.Unpinged += ms

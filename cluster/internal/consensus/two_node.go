@@ -228,8 +228,8 @@ func (m *Member) mustHear(peer string) bool {
 		return false // the peer follows this node's log
 	}
 
-	f, heard := m.RecentHello(peer)
-	rival := heard && f.Hello.Alone && f.Lineage != m.identity.Lineage
+	last, heard := m.RecentHello(peer)
+	rival := heard && last.Hello.Alone && last.Lineage != m.identity.Lineage
 	fencesAtBoot := cfg.UsesTwoNodeFencing() && cfg.BootAlone == config.BootFence
 	uncertainAfterBoot := !m.joinedThisBoot() && (rival || fencesAtBoot)
 	if !m.identity.RivalSeen && !uncertainAfterBoot {
@@ -239,15 +239,15 @@ func (m *Member) mustHear(peer string) bool {
 	switch {
 	case !heard:
 		return true
-	case f.Lineage == "":
+	case last.Lineage == "":
 		return false // the peer's store is empty
-	case f.Hello.Lead || f.Hello.Voters == 0:
+	case last.Hello.Lead || last.Hello.Voters == 0:
 		return true // the peer is a coordinator and the two will meet, or it has sent no Hello yet
-	case f.Hello.JoinedThisBoot:
+	case last.Hello.JoinedThisBoot:
 		return true // only the peer's daemon restarted: its groups run, and it will decide again
 	}
 	// Both sole voters have just booted and run nothing, so the rank decides.
-	return f.Hello.Alone && cfg.Rank(peer) < cfg.Rank(m.Self)
+	return last.Hello.Alone && cfg.Rank(peer) < cfg.Rank(m.Self)
 }
 
 // joinedThisBoot reports whether the log has admitted this node during its current boot.
