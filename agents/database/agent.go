@@ -80,7 +80,11 @@ const defaultMaxLag = 10 * time.Second
 
 var params = []agents.Param{
 	{Name: "unit", Required: true, Doc: "the server's systemd unit"},
-	{Name: "replication", Default: string(config.Synchronous), Doc: "synchronous, strict or asynchronous; Redis and Valkey have only the last"},
+	{
+		Name:    "replication",
+		Default: string(config.Synchronous),
+		Doc:     "synchronous, strict or asynchronous; Redis and Valkey have only the last",
+	},
 	{Name: "max_lag", Default: "10s", Doc: "asynchronous only: a replica that is further behind is not promoted"},
 	{Name: "dialect", Doc: "the kind of server, if the name of the unit does not tell"},
 }
@@ -92,7 +96,12 @@ func (a *Agent) Metadata(r config.Resource) agents.Metadata {
 		Summary: "the primary of a replicated database; on the group's other nodes its server runs as a replica",
 		Usage:   "primary::unit",
 		Params:  params,
-		Timing:  agents.Timing{Start: 10 * time.Minute, Stop: 30 * time.Second, Monitor: 30 * time.Second, Interval: 2 * time.Second},
+		Timing: agents.Timing{
+			Start:    10 * time.Minute,
+			Stop:     30 * time.Second,
+			Monitor:  30 * time.Second,
+			Interval: 2 * time.Second,
+		},
 	}
 	if r.Agent != "" {
 		def, _ := a.parseDefinition(r) // Check reports mistakes

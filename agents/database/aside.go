@@ -136,7 +136,8 @@ func checkMove(from, to directory) error {
 		return err
 	}
 	if free, err := freeSpace(to.path(".")); err == nil && free < need+need/10 {
-		return fmt.Errorf("it has %s, and only %s are free there: make room, or move the data away by hand", formatSize(need), formatSize(free))
+		return fmt.Errorf("it has %s, and only %s are free there: make room, or move the data away by hand",
+			formatSize(need), formatSize(free))
 	}
 	return nil
 }

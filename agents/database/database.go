@@ -114,7 +114,13 @@ func (d *database) server() serverHandle {
 	}
 
 	def, _ := d.parseDefinition(d.assigned.resource) // it has been checked
-	current := serverHandle{Server: old.Server, definition: def, peers: peers(c, d.assigned.group), cluster: c, serial: d.assigned.serial}
+	current := serverHandle{
+		Server:     old.Server,
+		definition: def,
+		peers:      peers(c, d.assigned.group),
+		cluster:    c,
+		serial:     d.assigned.serial,
+	}
 	if old.Server == nil || !maps.Equal(old.params, def.params) || !reflect.DeepEqual(old.peers, current.peers) {
 		go closeServer(old.Server)
 		current.Server = d.open(def, current.peers, d.unit, d.password)
@@ -293,8 +299,8 @@ func (d *database) mayWrite(s observation) bool {
 	return m == markWritable
 }
 
-// runCancelable returns f's result, or the context's cause as soon as that is done. In that case f is left running in the
-// background, because it may be blocked on a hung disk.
+// runCancelable returns f's result, or the context's cause as soon as that is done. In that case f is left running in
+// the background, because it may be blocked on a hung disk.
 func runCancelable[T any](ctx context.Context, f func(context.Context) (T, error)) (T, error) {
 	type result struct {
 		value T

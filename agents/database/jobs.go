@@ -212,7 +212,8 @@ func (rc *reconciler) killStalledJob(ctx context.Context, o jobStatus) {
 	if err := rc.jobUnit.Kill(ctx); err != nil {
 		return
 	}
-	rc.log.Warn("the database server no longer gets data from its former primary: that is broken off", "how", o.Role, "primary", o.Primary)
+	rc.log.Warn("the database server no longer gets data from its former primary: that is broken off",
+		"how", o.Role, "primary", o.Primary)
 	if o.Role == replication.RoleCopying {
 		o.Ended = true
 		_ = writeJSON(rc.runtimeFile("outcome"), o) // otherwise the status names the command

@@ -89,8 +89,8 @@ func (rc *reconciler) lead(ctx context.Context) time.Duration {
 	return rc.reportReplicas(server, position, connected)
 }
 
-// confirmPrimary probes the server, resets the report, and reports whether the server is the primary. A primary that is too
-// busy to respond still counts.
+// confirmPrimary probes the server, resets the report, and reports whether the server is the primary. A primary that is
+// too busy to respond still counts.
 func (rc *reconciler) confirmPrimary(ctx context.Context) bool {
 	rc.report = replication.Report{}
 	s := rc.observe(ctx)

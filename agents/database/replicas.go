@@ -79,7 +79,9 @@ func (rs *replicaTracker) lagAt(now time.Time, offset uint64) (age time.Duration
 
 // evaluate returns the report on the nodes that are connected. waitFor lists the replicas that commits wait for.
 // pollSoon means that the next poll may change the report.
-func (rs *replicaTracker) evaluate(now time.Time, nodes []string, connected []Replica, waitFor []string) (report []replication.Replica, pollSoon bool) {
+func (rs *replicaTracker) evaluate(
+	now time.Time, nodes []string, connected []Replica, waitFor []string,
+) (report []replication.Replica, pollSoon bool) {
 	if rs.known == nil {
 		rs.known = map[string]*trackedReplica{}
 	}

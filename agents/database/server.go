@@ -72,21 +72,21 @@ type Server interface {
 	// Boot starts a stopped server read-only, replicating from nobody. superseded means that another
 	// node has become the primary, so that writes which still wait for their acknowledgement may be dropped.
 	Boot(ctx context.Context, superseded bool) error
-	// Detach ends the replication for good, also across a restart, and returns the final position. It returns ErrStarting
-	// while that is still growing, and ErrIncomplete if the server may have lost what it had acknowledged.
+	// Detach ends the replication for good, also across a restart, and returns the final position. It returns
+	// ErrStarting while that is still growing, and ErrIncomplete if the server may have lost what it had acknowledged.
 	// wasPrimary means that this node had the primary last, or that none has had it yet.
 	Detach(ctx context.Context, wasPrimary bool) (replication.Position, error)
-	// Promote applies all that a detached server has received, and then makes it writable. WaitFor(waitFor) is in effect
-	// from the first write. contested means that the former primary may still be running. If the server restarts by
-	// itself, it is read-only again.
+	// Promote applies all that a detached server has received, and then makes it writable. WaitFor(waitFor) is in
+	// effect from the first write. contested means that the former primary may still be running. If the server restarts
+	// by itself, it is read-only again.
 	Promote(ctx context.Context, waitFor []string, contested bool) error
-	// WaitFor makes a primary's commits wait for any one of these nodes, or for none, and returns when that is in effect.
-	// It also keeps the replication account usable. Only this method may ever let a waiting commit succeed.
+	// WaitFor makes a primary's commits wait for any one of these nodes, or for none, and returns when that is in
+	// effect. It also keeps the replication account usable. Only this method may ever let a waiting commit succeed.
 	WaitFor(ctx context.Context, nodes []string) error
 	// Replicas returns a primary's position, and then its connected replicas.
 	Replicas(ctx context.Context) (position uint64, replicas []Replica, err error)
-	// Demote ends all writes; waiting commits fail. It then gives the nodes in drain a moment to catch up. It leaves the
-	// server stopped, or read-only and detached. After an error the caller kills the server.
+	// Demote ends all writes; waiting commits fail. It then gives the nodes in drain a moment to catch up. It leaves
+	// the server stopped, or read-only and detached. After an error the caller kills the server.
 	Demote(ctx context.Context, drain []string) error
 	// Follow makes a read-only server a replica of primary, at its first address. It returns ErrForeign, ErrDiverged or
 	// ErrNeedsCopy if that cannot work. It is called repeatedly, and changes nothing if the server already follows.
@@ -94,7 +94,8 @@ type Server interface {
 	// Rewind undoes a stopped server's divergent writes, after saving them in the new directory aside.
 	// It returns ErrNeedsCopy if it cannot. Unless the error also wraps ErrUnchanged, the data counts as damaged.
 	Rewind(ctx context.Context, primary Peer, aside string, progress Progress) error
-	// Copy fills the empty or missing data directory of a stopped server from the primary, and leaves the server stopped.
+	// Copy fills the empty or missing data directory of a stopped server from the primary, and leaves the server
+	// stopped.
 	Copy(ctx context.Context, primary Peer, progress Progress) error
 	// Settings returns the settings that are unsuitable for failover. It reads files, and needs no running server.
 	Settings(ctx context.Context) ([]Setting, error)
@@ -102,10 +103,11 @@ type Server interface {
 	Directories(ctx context.Context) ([]string, error)
 }
 
-// OfflinePositioner is a Server that knows its position while it is stopped. An election then need not wait for its boot.
+// OfflinePositioner is a Server that knows its position while it is stopped. An election then need not wait for its
+// boot.
 type OfflinePositioner interface {
-	// OfflinePosition returns the position that Detach will return after the next Boot. It is Known only if the server was a
-	// primary and has shut down cleanly.
+	// OfflinePosition returns the position that Detach will return after the next Boot. It is Known only if the server
+	// was a primary and has shut down cleanly.
 	OfflinePosition(ctx context.Context) replication.Position
 }
 

@@ -59,7 +59,8 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) (warnings []st
 		todo = append(todo, "systemctl disable "+def.unit+", or it starts before the cluster knows its role")
 	}
 	if len(todo) > 0 {
-		warnings = append(warnings, fmt.Sprintf("run haven database prepare %s, which does this: %s", g.Name, strings.Join(todo, "; ")))
+		warnings = append(warnings, fmt.Sprintf("run haven database prepare %s, which does this: %s",
+			g.Name, strings.Join(todo, "; ")))
 	}
 	return warnings
 }

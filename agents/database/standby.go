@@ -254,7 +254,8 @@ func (rc *reconciler) confirmFollowing(ctx context.Context, s observation) time.
 	return stepInterval
 }
 
-// primaryPeer returns the node to follow. Its first address is the one that has worked so far, unless that link is down.
+// primaryPeer returns the node to follow. Its first address is the one that has worked so far, unless that link is
+// down.
 func (rc *reconciler) primaryPeer() (Peer, error) {
 	p, err := rc.peer(rc.task.Primary.Member())
 	if err != nil {

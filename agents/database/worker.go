@@ -110,7 +110,8 @@ func (w *worker) reachPrimary(ctx context.Context) (err error) {
 		}
 		_ = process.Pause(ctx, pollInterval) // the loop checks the context
 	}
-	return fmt.Errorf("the primary cannot be reached: %w; run haven database prepare on %s, and check the firewall", errors.Join(err, ctx.Err()), p.Node)
+	return fmt.Errorf("the primary cannot be reached: %w; run haven database prepare on %s, and check the firewall",
+		errors.Join(err, ctx.Err()), p.Node)
 }
 
 func (w *worker) stopServer(ctx context.Context) error {
@@ -227,7 +228,8 @@ func (w *worker) copy(ctx context.Context) error {
 	}
 }
 
-// clearDataDir leaves the data directory empty, and marked as unfinished. It deletes only what an earlier copy has written.
+// clearDataDir leaves the data directory empty, and marked as unfinished. It deletes only what an earlier copy has
+// written.
 func (w *worker) clearDataDir(ctx context.Context) (u unfinishedMarker, err error) {
 	old := w.readUnfinished()
 	wasCopying := old != nil && old.Role == replication.RoleCopying

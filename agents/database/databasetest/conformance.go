@@ -92,8 +92,8 @@ func (l *scenario) writeAsync(n *Node, row int) <-chan error {
 	return answer
 }
 
-// writeBlocked writes a row that must wait for the replica, which is detached. On a busy machine the commit may not have begun
-// at the return: the test then proves less, but does not fail.
+// writeBlocked writes a row that must wait for the replica, which is detached. On a busy machine the commit may not
+// have begun at the return: the test then proves less, but does not fail.
 func (l *scenario) writeBlocked(row int) <-chan error {
 	l.t.Helper()
 	answer := l.writeAsync(l.primary, row)

@@ -138,8 +138,8 @@ func (n *Node) WriteFile(name, text string) {
 	n.must(os.WriteFile(n.Path(name), []byte(text), 0o644))
 }
 
-// MakeOwnedDir creates a directory at a path of the distribution if there is none, chowns it recursively to Service.User, and
-// returns its Path.
+// MakeOwnedDir creates a directory at a path of the distribution if there is none, chowns it recursively to
+// Service.User, and returns its Path.
 func (n *Node) MakeOwnedDir(name string) string {
 	n.t.Helper()
 	as, err := credential(n.Service.User)

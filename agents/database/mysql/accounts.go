@@ -13,7 +13,8 @@ import (
 // a per-node account, and the primary has such accounts only for the replicas that may acknowledge. The others
 // replicate with the shared account.
 
-// sharedAccount is the account that all nodes share. They also use it to query each other's positions and to make a copy.
+// sharedAccount is the account that all nodes share. They also use it to query each other's positions and to make a
+// copy.
 const sharedAccount = "haven"
 
 var nodeAccountPattern = database.LazyRegexp(`^` + sharedAccount + `_\d+$`)

@@ -51,9 +51,9 @@ func (s *server) acknowledge(ctx context.Context, before map[string]string, repl
 	return counted, err
 }
 
-// requestBinlog sends COM_BINLOG_DUMP as a semi-synchronous replica does, and disconnects: the server would respond only
-// at the next commit. The driver has no such command, so this writes to the socket. The session must be a local one,
-// which has no TLS, and is unusable afterwards.
+// requestBinlog sends COM_BINLOG_DUMP as a semi-synchronous replica does, and disconnects: the server would respond
+// only at the next commit. The driver has no such command, so this writes to the socket. The session must be a local
+// one, which has no TLS, and is unusable afterwards.
 func (c *session) requestBinlog(ctx context.Context, file string, offset uint32) error {
 	const (
 		binlogDump  = 0x12

@@ -71,7 +71,8 @@ func (s *server) start(ctx context.Context, o *options, as login, flags ...strin
 	return connectErr
 }
 
-// startTruncating starts the server in the replica role. It keeps a copy of each binary log that the recovery truncates.
+// startTruncating starts the server in the replica role. It keeps a copy of each binary log that the recovery
+// truncates.
 func (s *server) startTruncating(ctx context.Context, o *options, logs, flags []string) error {
 	aside := database.NewAsidePath(o.dataDir())
 	if err := os.Mkdir(aside, 0o700); err != nil {
@@ -126,7 +127,8 @@ func (o *options) crashedLogs() []string {
 		return nil
 	}
 	defer last.Close()
-	// The magic number has 4 bytes, and the flags of the first event are at 17. The lowest is LOG_EVENT_BINLOG_IN_USE_F.
+	// The magic number has 4 bytes, and the flags of the first event are at 17. The lowest is
+	// LOG_EVENT_BINLOG_IN_USE_F.
 	var flags [1]byte
 	if _, err := last.ReadAt(flags[:], 4+17); err != nil || flags[0]&1 == 0 {
 		return nil

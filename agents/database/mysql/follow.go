@@ -85,8 +85,8 @@ func (st status) pointsAtAny(p database.Peer, hosts ...string) bool {
 	return false
 }
 
-// queryPrimary reads the primary's state. It fails if the primary is not promoted yet: it may still be applying, so nothing
-// can be compared with it.
+// queryPrimary reads the primary's state. It fails if the primary is not promoted yet: it may still be applying, so
+// nothing can be compared with it.
 func (s *server) queryPrimary(ctx context.Context, primary database.Peer, port uint16) (from source, err error) {
 	from = source{Peer: primary, address: endpoint(primary, 0, port), account: sharedAccount}
 	c, err := s.connectRemote(ctx, from.address)
@@ -211,8 +211,8 @@ func (s *server) withDiskFullGuard(ctx context.Context, c *session, do func() er
 	return err
 }
 
-// ensureCompatible returns an error unless the server's transactions are a subset of the primary's. A replica that predates Haven
-// gets the primary's identity.
+// ensureCompatible returns an error unless the server's transactions are a subset of the primary's. A replica that
+// predates Haven gets the primary's identity.
 func (s *server) ensureCompatible(ctx context.Context, c *session, st status, h transactions, from source) error {
 	identity, err := c.identity(ctx)
 	switch {
@@ -259,13 +259,14 @@ func (st status) permanentError(thread string) error {
 		permanent = number == "1236" || number == "13114" // the primary does not have what comes next
 	}
 	if permanent && st.slave["slave_"+thread+"_running"] == "No" {
-		return fmt.Errorf("%w: replication has stopped with error %s: %s", database.ErrNeedsCopy, number, st.slave["last_"+thread+"_error"])
+		return fmt.Errorf("%w: replication has stopped with error %s: %s",
+			database.ErrNeedsCopy, number, st.slave["last_"+thread+"_error"])
 	}
 	return nil
 }
 
-// adjustServerID lets a former primary fetch its own transactions that Boot has truncated. MariaDB silently skips those with
-// its server_id. So until its next start it gets an ID that none of the missing transactions has. These may have
+// adjustServerID lets a former primary fetch its own transactions that Boot has truncated. MariaDB silently skips those
+// with its server_id. So until its next start it gets an ID that none of the missing transactions has. These may have
 // several of its earlier IDs, because a session keeps the server_id that it began with.
 func (c *session) adjustServerID(ctx context.Context, h transactions, from source) error {
 	if !c.maria {
@@ -336,7 +337,8 @@ func (c *session) awaitStream(ctx context.Context, startPosition uint64, from so
 		return done, errors.Join(err, st.permanentError("io"), st.permanentError("sql"))
 	})
 	if err == nil && !last.isStreaming() {
-		return fmt.Errorf("replication from %s has not begun: %s%s", from.Node, last.slave["last_io_error"], last.slave["last_sql_error"])
+		return fmt.Errorf("replication from %s has not begun: %s%s",
+			from.Node, last.slave["last_io_error"], last.slave["last_sql_error"])
 	}
 	return err
 }

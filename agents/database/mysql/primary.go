@@ -56,7 +56,8 @@ func (s *server) WaitFor(ctx context.Context, nodes []string) error {
 // errNotPrimary keeps a server that has restarted from being taken for a primary without replicas.
 var errNotPrimary = errors.New("the server is read-only")
 
-// configurePrimary sets up the identity, the accounts and semi-synchronous replication on a promoted or adopted primary.
+// configurePrimary sets up the identity, the accounts and semi-synchronous replication on a promoted or adopted
+// primary.
 func (s *server) configurePrimary(ctx context.Context, c *session, st status, waitFor []string) error {
 	if s.Replication == config.Asynchronous {
 		waitFor = nil

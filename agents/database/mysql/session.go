@@ -117,7 +117,8 @@ func (s *server) connectAs(ctx context.Context, o *options, as login) (*session,
 		}
 	}
 	if isAccessDenied(err) {
-		return nil, fmt.Errorf("%w; let root log in by the socket, or put its password into the section [client] of %s", err, loginFile)
+		return nil, fmt.Errorf("%w; let root log in by the socket, or put its password into the section [client] of %s",
+			err, loginFile)
 	}
 	if err != nil {
 		return nil, err
@@ -254,7 +255,8 @@ func (c *session) variables(ctx context.Context, query string) (map[string]strin
 	return pairs, err
 }
 
-// withoutSuperReadOnly lets do write although MySQL's super_read_only may be on. Ordinary accounts stay locked out meanwhile.
+// withoutSuperReadOnly lets do write although MySQL's super_read_only may be on. Ordinary accounts stay locked out
+// meanwhile.
 func (c *session) withoutSuperReadOnly(ctx context.Context, do func() error) error {
 	vars, err := c.variables(ctx, "show global variables like 'super_read_only'")
 	if err != nil {

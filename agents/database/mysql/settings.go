@@ -64,7 +64,8 @@ func (s *server) Settings(ctx context.Context) (problems []database.Setting, err
 		problems = append(problems, database.Setting{Reason: r.reason, File: o.lastFile, Line: r.line, Restart: !r.atBoot})
 	}
 	if len(problems) > 0 && !o.inSection[o.lastFile] {
-		problems = slices.Insert(problems, 0, database.Setting{Reason: "the settings need a section", File: o.lastFile, Line: "[mysqld]"})
+		section := database.Setting{Reason: "the settings need a section", File: o.lastFile, Line: "[mysqld]"}
+		problems = slices.Insert(problems, 0, section)
 	}
 
 	filters := []string{

@@ -23,7 +23,8 @@ func (s *server) ensureAccount(ctx context.Context, c *session) error {
 		return err
 	}
 	rows, err := c.rows(ctx, fmt.Sprintf(`select rolcanlogin and rolreplication and rolpassword = %s
-		and has_function_privilege(oid, 'pg_read_binary_file(text)', 'execute') from pg_authid where rolname = '%s'`, quoteLiteral(secret), account))
+		and has_function_privilege(oid, 'pg_read_binary_file(text)', 'execute') from pg_authid where rolname = '%s'`,
+		quoteLiteral(secret), account))
 	if err != nil {
 		return err
 	}

@@ -44,7 +44,8 @@ func (s *server) Boot(ctx context.Context, superseded bool) error {
 	}
 
 	// Some servers can start as a primary, but not as a standby: see errNoHotStandby and limits. A clean shutdown fixes
-	// that. It extends the WAL, so it is not for a replica, whose position would then claim writes that it does not have.
+	// that. It extends the WAL, so it is not for a replica, whose position would then claim writes that it does not
+	// have.
 	s.Log.Info("starting PostgreSQL once more", "reason", err)
 	if err := s.stop(ctx, l, nil); err != nil {
 		return err
@@ -108,8 +109,8 @@ func (s *server) start(ctx context.Context, l *layout, crashedPrimary bool) erro
 	return err
 }
 
-// recoverSingleUser runs the server in single-user mode, which replays its WAL and shuts down. It accepts no clients, and
-// removes no WAL.
+// recoverSingleUser runs the server in single-user mode, which replays its WAL and shuts down. It accepts no clients,
+// and removes no WAL.
 func (s *server) recoverSingleUser(ctx context.Context, l *layout, settings ...string) error {
 	args := []string{"--single", "-D", l.data}
 	settings = append(settings, "config_file="+l.config, "wal_keep_size=1TB", "hot_standby=off", "recovery_end_command=")
@@ -123,7 +124,8 @@ func (s *server) recoverSingleUser(ctx context.Context, l *layout, settings ...s
 	return errors.Join(err, l.writeStandbySignal())
 }
 
-// limits are the settings that must not be lower on a standby than on the server that wrote its WAL (PostgreSQL, "Hot Standby").
+// limits are the settings that must not be lower on a standby than on the server that wrote its WAL (PostgreSQL, "Hot
+// Standby").
 var limits = []struct{ name, inControlData, byDefault string }{
 	{"max_connections", "max_connections", "100"},
 	{"max_worker_processes", "max_worker_processes", "8"},

@@ -61,7 +61,8 @@ func (s *server) watchCopy(ctx context.Context, primary database.Peer, name stri
 	}
 	defer c.close()
 	for process.Pause(ctx, 250*time.Millisecond) == nil {
-		rows, err := c.rows(ctx, `select backup_streamed, backup_total from pg_stat_progress_basebackup join pg_stat_activity using (pid)
+		rows, err := c.rows(ctx, `select backup_streamed, backup_total
+			from pg_stat_progress_basebackup join pg_stat_activity using (pid)
 			where backup_streamed > 0 and application_name = `+quoteLiteral(name))
 		if err != nil {
 			return

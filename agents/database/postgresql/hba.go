@@ -101,7 +101,8 @@ func (s *server) checkHBA(l *layout) (problems []database.Setting, err error) {
 			reason := "pg_hba.conf does not let " + who + " log in"
 			problems = append(problems, database.Setting{Reason: reason, File: file, Line: line})
 		} else {
-			reason := fmt.Sprintf("line %d of pg_hba.conf does not let %s log in; put this before it: %s", refusal, who, line)
+			reason := fmt.Sprintf("line %d of pg_hba.conf does not let %s log in; put this before it: %s",
+				refusal, who, line)
 			problems = append(problems, database.Setting{Reason: reason, File: file})
 		}
 	}
@@ -117,7 +118,8 @@ func (s *server) checkHBA(l *layout) (problems []database.Setting, err error) {
 			rewind, _ := firstRule(rules, "postgres", account, a)
 			refusing := slices.DeleteFunc([]hbaRule{stream, rewind}, hbaRule.acceptsPassword)
 			if len(refusing) > 0 {
-				line := fmt.Sprintf("host replication,postgres %s %s scram-sha-256", account, netip.PrefixFrom(a, a.BitLen()))
+				line := fmt.Sprintf("host replication,postgres %s %s scram-sha-256",
+					account, netip.PrefixFrom(a, a.BitLen()))
 				refusal := max(refusing[0].line, refusing[len(refusing)-1].line)
 				add(fmt.Sprintf("the replica on %s (%s)", p.Node, a), line, refusal)
 			}

@@ -95,8 +95,8 @@ func (l *layout) newestHistory() (history, error) {
 	return l.history(c.Timeline)
 }
 
-// commonPrefix returns how many timelines two histories have in common according to their files, and the position at which
-// either of them first leaves the last common timeline. That position is at most end.
+// commonPrefix returns how many timelines two histories have in common according to their files, and the position at
+// which either of them first leaves the last common timeline. That position is at most end.
 func (h history) commonPrefix(other history, end uint64) (shared int, fork uint64) {
 	for shared < min(len(h), len(other)) && h[shared] == other[shared] {
 		shared++

@@ -13,7 +13,8 @@ import (
 	"haven/cluster/replication"
 )
 
-// Dialect knows Debian's units (postgresql@15-main), Red Hat's (postgresql) and those of postgresql.org's RPMs (postgresql-16).
+// Dialect knows Debian's units (postgresql@15-main), Red Hat's (postgresql) and those of postgresql.org's RPMs
+// (postgresql-16).
 var Dialect = database.Dialect{
 	Units: []string{"postgresql@*", "postgresql", "postgresql-[0-9]*"},
 	Open:  func(i database.Instance) database.Server { return &server{Instance: i} },
@@ -21,7 +22,8 @@ var Dialect = database.Dialect{
 
 type server struct {
 	database.Instance
-	// port is the last configured port. It is remembered because a copy removes settings that are in the data directory.
+	// port is the last configured port. It is remembered because a copy removes settings that are in the data
+	// directory.
 	port atomic.Uint32
 
 	mu     sync.Mutex

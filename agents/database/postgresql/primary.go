@@ -12,7 +12,8 @@ import (
 	"haven/internal/process"
 )
 
-// Promote implements database.Server. A former primary that still runs has lost its replicas, so contested changes nothing.
+// Promote implements database.Server. A former primary that still runs has lost its replicas, so contested changes
+// nothing.
 func (s *server) Promote(ctx context.Context, waitFor []string, _ bool) error {
 	c, err := s.connect(ctx)
 	if err != nil {
@@ -120,9 +121,9 @@ func (s *server) WaitFor(ctx context.Context, nodes []string) error {
 	return s.ensureAccount(ctx, c)
 }
 
-// enableSyncCommits makes commits wait, and returns once they do. A reload is not enough: commits check a flag in shared
-// memory, which the checkpointer sets some time later. No view shows the flag, and a fast replica hides its effect.
-// So this briefly names a standby that does not exist, and watches a commit of its own.
+// enableSyncCommits makes commits wait, and returns once they do. A reload is not enough: commits check a flag in
+// shared memory, which the checkpointer sets some time later. No view shows the flag, and a fast replica hides its
+// effect. So this briefly names a standby that does not exist, and watches a commit of its own.
 func (s *server) enableSyncCommits(ctx context.Context, c *session) error {
 	probe, err := c.connect(ctx)
 	if err != nil {

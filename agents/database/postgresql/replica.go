@@ -14,11 +14,12 @@ import (
 // stepTimeout limits each wait in Detach and Follow. After it they return an error, and are retried.
 var stepTimeout = 2 * time.Second
 
-// terminateConflictsSQL terminates the readers' transactions if replay is waiting for one, which it would otherwise do for
-// max_standby_streaming_delay.
+// terminateConflictsSQL terminates the readers' transactions if replay is waiting for one, which it would otherwise do
+// for max_standby_streaming_delay.
 const terminateConflictsSQL = `select pg_terminate_backend(pid) from pg_stat_activity
-	where backend_type = 'client backend' and xact_start is not null and application_name <> '` + agentAppName + `' and exists (select from pg_stat_activity
-		where backend_type = 'startup' and (wait_event_type = 'Lock' or wait_event like 'RecoveryConflict%' or wait_event = 'BufferPin'))`
+	where backend_type = 'client backend' and xact_start is not null and application_name <> '` + agentAppName + `'
+	and exists (select from pg_stat_activity where backend_type = 'startup'
+		and (wait_event_type = 'Lock' or wait_event like 'RecoveryConflict%' or wait_event = 'BufferPin'))`
 
 // standbyStatus is the state of a server in recovery.
 type standbyStatus struct {
@@ -35,8 +36,11 @@ var errPrimary = errors.New("PostgreSQL is a primary, or is becoming one")
 func (c *session) standbyStatus(ctx context.Context) (standbyStatus, error) {
 	promoting := exists(c.dataPath("promote"))
 	// Idle is read first: the positions are then final.
-	r, err := c.row(ctx, `select exists (select from pg_stat_activity where backend_type = 'startup' and wait_event = 'RecoveryRetrieveRetryInterval'),
-		(select pid from pg_stat_activity where backend_type = 'walreceiver'), exists (select from pg_stat_wal_receiver where status = 'streaming'),
+	r, err := c.row(ctx, `select
+		exists (select from pg_stat_activity
+			where backend_type = 'startup' and wait_event = 'RecoveryRetrieveRetryInterval'),
+		(select pid from pg_stat_activity where backend_type = 'walreceiver'),
+		exists (select from pg_stat_wal_receiver where status = 'streaming'),
 		pg_last_wal_receive_lsn() - '0/0', pg_last_wal_replay_lsn() - '0/0',
 		pg_is_in_recovery(), case when pg_is_in_recovery() then pg_is_wal_replay_paused() end`)
 	if err != nil {
@@ -62,8 +66,8 @@ func (s *server) Detach(ctx context.Context, _ bool) (replication.Position, erro
 		return replication.Position{}, err
 	}
 	defer c.close()
-	// A server streams only when it has replayed its own WAL. So if it has received more than it has replayed, that is the end of its WAL.
-	// After a restart only the replay finds the end.
+	// A server streams only when it has replayed its own WAL. So if it has received more than it has replayed, that is
+	// the end of its WAL. After a restart only the replay finds the end.
 	st, err := s.detach(ctx, c, func(st standbyStatus) bool { return st.idle || st.received > st.replayed })
 	if err != nil {
 		return replication.Position{}, err
@@ -144,8 +148,8 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 		}
 	}
 
-	// A server that cannot follow reports no error. It looks like a replica, and may even acknowledge WAL that it cannot
-	// replay.
+	// A server that cannot follow reports no error. It looks like a replica, and may even acknowledge WAL that it
+	// cannot replay.
 	if err := s.checkCanFollow(ctx, c.layout, primary, st.replayed); err != nil {
 		permanent := errors.Is(err, database.ErrForeign) || errors.Is(err, database.ErrDiverged) ||
 			errors.Is(err, database.ErrNeedsCopy)

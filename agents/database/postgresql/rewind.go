@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// checkpointedSQL is true on a primary that has had a checkpoint since its promotion. Before version 16 pg_rewind takes
-	// the timeline from that checkpoint.
+	// checkpointedSQL is true on a primary that has had a checkpoint since its promotion. Before version 16 pg_rewind
+	// takes the timeline from that checkpoint.
 	checkpointedSQL = "(pg_control_checkpoint()).timeline_id = ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int"
 	// rewindAppName is the application_name by which a rewind asks the primary for that checkpoint. Its account is not
 	// allowed to run CHECKPOINT.
@@ -51,7 +51,8 @@ func (s *server) prepareRewind(ctx context.Context, primary database.Peer) (*lay
 		return nil, nil, err
 	}
 	if !hints && !checksums {
-		return nil, nil, fmt.Errorf("%w: it cannot be rewound, because it has run without wal_log_hints", database.ErrNeedsCopy)
+		return nil, nil, fmt.Errorf("%w: it cannot be rewound, because it has run without wal_log_hints",
+			database.ErrNeedsCopy)
 	}
 
 	c, err := s.connectTo(ctx, primary, false)
@@ -70,7 +71,9 @@ func (s *server) prepareRewind(ctx context.Context, primary database.Peer) (*lay
 	return l, up, err
 }
 
-func (s *server) rewind(ctx context.Context, l *layout, up *upstream, primary database.Peer, aside string, progress database.Progress) error {
+func (s *server) rewind(
+	ctx context.Context, l *layout, up *upstream, primary database.Peer, aside string, progress database.Progress,
+) error {
 	progress("saving the WAL that "+primary.Node+" has not", 0, 0)
 	own, err := s.forkTimeline(ctx, l, up.history.newest())
 	if err != nil {
@@ -234,8 +237,9 @@ func (l *layout) preserveSettings(f func() error) error {
 	return errors.Join(err, l.writeStandbySignal())
 }
 
-// dropSegments removes what is left of the abandoned timelines: pg_rewind keeps the segment of the fork under the name of the newest.
-// A later promotion can make a timeline of that number, and the server would then replay its old WAL as that timeline's.
+// dropSegments removes what is left of the abandoned timelines: pg_rewind keeps the segment of the fork under the name
+// of the newest. A later promotion can make a timeline of that number, and the server would then replay its old WAL as
+// that timeline's.
 func (l *layout) dropSegments(abandoned history, up *upstream) (err error) {
 	for _, t := range abandoned {
 		first := "Z" // sorts after all segment names
@@ -263,7 +267,8 @@ func (s *server) catchUp(ctx context.Context, l *layout, primary database.Peer) 
 	name := firstSegment().FindString(string(label))
 	onAnyTimeline := "????????" + name[min(len(name), 8):]
 	if found, _ := filepath.Glob(l.dataPath("pg_wal", onAnyTimeline)); len(found) == 0 {
-		return fmt.Errorf("%s no longer has the WAL segment %s; a greater wal_keep_size keeps it longer", primary.Node, name)
+		return fmt.Errorf("%s no longer has the WAL segment %s; a greater wal_keep_size keeps it longer",
+			primary.Node, name)
 	}
 	if err := s.saveRole(l, s.replicaRole(l, primary, agentAppName)); err != nil { // under this name it releases no commit
 		return err

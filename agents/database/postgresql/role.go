@@ -19,16 +19,17 @@ type role struct {
 	standbys string // synchronous_standby_names
 }
 
-// noStandby is a value of synchronous_standby_names that makes commits wait forever. Every standby has it, so one that is
-// promoted manually acknowledges nothing. It also sets the flag in shared memory that makes commits wait long before a
-// promotion; that flag cannot be checked on a standby.
+// noStandby is a value of synchronous_standby_names that makes commits wait forever. Every standby has it, so one that
+// is promoted manually acknowledges nothing. It also sets the flag in shared memory that makes commits wait long before
+// a promotion; that flag cannot be checked on a standby.
 const noStandby = `"(none)"`
 
 var detachedRole = role{standbys: noStandby}
 
 const (
 	roleFile = "conf.d/zz-haven.conf"
-	// passwordFile has the password while the server follows. In primary_conninfo it would reach the log at each reload.
+	// passwordFile has the password while the server follows. In primary_conninfo it would reach the log at each
+	// reload.
 	passwordFile = "haven.pgpass"
 )
 
@@ -116,8 +117,8 @@ func (s *server) writeRoleFiles(l *layout, r role) error {
 	return s.ensurePrecedence(l, own)
 }
 
-// ensurePrecedence ensures that no other file overrides Haven's. It removes these settings from postgresql.auto.conf, which
-// the server reads last, and includes Haven's file at the end of postgresql.conf if it must.
+// ensurePrecedence ensures that no other file overrides Haven's. It removes these settings from postgresql.auto.conf,
+// which the server reads last, and includes Haven's file at the end of postgresql.conf if it must.
 func (s *server) ensurePrecedence(l *layout, own map[string]string) error {
 	text, _ := l.owner.read(l.autoFile())
 	var rest string

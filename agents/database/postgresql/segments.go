@@ -39,8 +39,8 @@ func (l *layout) removeUnfinishedSegments() error {
 
 var errUnwritten = errors.New("nothing has been written there")
 
-// checkPageBefore returns errUnwritten if the page that leads up to a position is missing from a segment. The file may be
-// a recycled one, so this checks the address in the page header (xlog_internal.h).
+// checkPageBefore returns errUnwritten if the page that leads up to a position is missing from a segment. The file may
+// be a recycled one, so this checks the address in the page header (xlog_internal.h).
 func checkPageBefore(file string, position, size uint64) error {
 	const addressAt = 8 // offset of xlp_pageaddr
 	if position%size == 0 {

@@ -164,7 +164,8 @@ var (
 	checksumsOn = database.LazyRegexp(`(?m)^Data page checksum version: +[1-9]`)
 )
 
-// rewindSupport reports whether the data was last written with wal_log_hints, and whether it has checksums. pg_rewind needs either.
+// rewindSupport reports whether the data was last written with wal_log_hints, and whether it has checksums. pg_rewind
+// needs either.
 func (s *server) rewindSupport(ctx context.Context, l *layout) (hints, checksums bool, err error) {
 	out, err := s.run(ctx, l, "pg_controldata", l.data)
 	return hintsOn().MatchString(out), checksumsOn().MatchString(out), err

@@ -35,8 +35,8 @@ func (s *server) Demote(ctx context.Context, drain []string) error {
 	return s.stop(ctx, l, l.walSenders(ctx, drain))
 }
 
-// OfflinePosition implements database.OfflinePositioner. After a clean shutdown a primary's WAL ends with its checkpoint record
-// (xlogrecord.h).
+// OfflinePosition implements database.OfflinePositioner. After a clean shutdown a primary's WAL ends with its
+// checkpoint record (xlogrecord.h).
 func (s *server) OfflinePosition(context.Context) (p replication.Position) {
 	l, err := s.locate()
 	if err != nil {

@@ -22,7 +22,8 @@ type upstream struct {
 	segmentSize uint64
 }
 
-// connectUpstream connects to a primary that has the same database as the local server. It waits briefly for a promotion.
+// connectUpstream connects to a primary that has the same database as the local server. It waits briefly for a
+// promotion.
 func (s *server) connectUpstream(ctx context.Context, l *layout, primary database.Peer) (*upstream, error) {
 	c, err := s.connectTo(ctx, primary, true)
 	if err != nil {
@@ -57,7 +58,8 @@ func (up *upstream) identify(ctx context.Context, l *layout) error {
 		return err
 	}
 	if r.number(0) != own.Identity {
-		return fmt.Errorf("%w: its system identifier is %d, and that on %s %s", database.ErrForeign, own.Identity, up.node, r[0])
+		return fmt.Errorf("%w: its system identifier is %d, and that on %s %s",
+			database.ErrForeign, own.Identity, up.node, r[0])
 	}
 
 	id := uint32(r.number(1))
@@ -111,13 +113,15 @@ func (up *upstream) findFork(ctx context.Context, l *layout, own history, end ui
 	case same:
 		return shared, fork, nil
 	case last == 0:
-		return 0, 0, fmt.Errorf("%w: it and the server on %s have each written to timeline %d", database.ErrNeedsCopy, up.node, own[0].id)
+		return 0, 0, fmt.Errorf("%w: it and the server on %s have each written to timeline %d",
+			database.ErrNeedsCopy, up.node, own[0].id)
 	}
 	return last, own[last].begin, nil
 }
 
-// walMatchesBefore compares the WAL just before a position on the first timeline of h. Records have checksums and timestamps,
-// so a page is enough. It returns ErrNeedsCopy if the primary has removed the segment at which a replica would resume.
+// walMatchesBefore compares the WAL just before a position on the first timeline of h. Records have checksums and
+// timestamps, so a page is enough. It returns ErrNeedsCopy if the primary has removed the segment at which a replica
+// would resume.
 func (up *upstream) walMatchesBefore(ctx context.Context, l *layout, h history, position uint64) (bool, error) {
 	from := max(position-walPageSize, position-position%up.segmentSize, h[0].begin)
 	if from == position && position == up.end {
@@ -134,7 +138,8 @@ func (up *upstream) walMatchesBefore(ctx context.Context, l *layout, h history, 
 
 	theirs, err := up.readWAL(ctx, id, from, max(position-from, 1))
 	if hasCode(err, undefinedFile) {
-		return false, fmt.Errorf("%w: %s no longer has the WAL from %s on; a greater wal_keep_size keeps it longer", database.ErrNeedsCopy, up.node, lsn(from))
+		return false, fmt.Errorf("%w: %s no longer has the WAL from %s on; a greater wal_keep_size keeps it longer",
+			database.ErrNeedsCopy, up.node, lsn(from))
 	}
 	if err != nil || from == position {
 		return true, err

@@ -252,8 +252,8 @@ func (c *conf) checkStartsDetached() (problems []database.Setting) {
 	return append(problems, database.Setting{Reason: reason, File: c.path, Line: "include " + own.path})
 }
 
-// checkReachable checks that the server listens for the other nodes. Opening a server without a password to the network is left
-// to the operator.
+// checkReachable checks that the server listens for the other nodes. Opening a server without a password to the network
+// is left to the operator.
 func (s *server) checkReachable(c *conf) []database.Setting {
 	listens := slices.ContainsFunc(c.bindAddresses(), func(b netip.Addr) bool {
 		return slices.ContainsFunc(s.self().Addresses, func(a netip.Addr) bool {

@@ -18,8 +18,8 @@ import (
 const (
 	// A replica acknowledges once a second, and the server counts whole seconds. So 1 would cause spurious refusals.
 	maxReplicaLag = 2
-	// selfFenceDelay is how long that can take after the last acknowledgement: one more second for the rounding, and one until
-	// the server checks.
+	// selfFenceDelay is how long that can take after the last acknowledgement: one more second for the rounding, and
+	// one until the server checks.
 	selfFenceDelay = (maxReplicaLag+2)*time.Second + 250*time.Millisecond
 )
 
@@ -105,7 +105,8 @@ func (s *server) connectedReplicas(i info, maxLag uint64) (replicas []database.R
 	return replicas
 }
 
-// Demote implements database.Server. The server keeps its data in memory and its history, so that it follows its successor without a new copy.
+// Demote implements database.Server. The server keeps its data in memory and its history, so that it follows its
+// successor without a new copy.
 func (s *server) Demote(ctx context.Context, drain []string) error {
 	return s.withClient(ctx, func(c *client, i info) error {
 		if !i.isPrimary() {

@@ -133,8 +133,8 @@ func (s *server) Detach(ctx context.Context, wasPrimary bool) (p replication.Pos
 	return p, err
 }
 
-// primaryRunFile holds the run_id of the last server process that was the cluster's primary. After its demotion nothing else
-// distinguishes it from one that has just started.
+// primaryRunFile holds the run_id of the last server process that was the cluster's primary. After its demotion nothing
+// else distinguishes it from one that has just started.
 func (s *server) primaryRunFile() string { return filepath.Join(s.Dir, "led") }
 
 func (s *server) hasBeenPrimary(i info) bool {
