@@ -71,7 +71,10 @@ func failureGraceFor(ctx context.Context) time.Duration {
 
 // conclusive reports whether another probe would add no information.
 func (s observation) conclusive() bool {
-	return s.err == nil || s.mainExited() || errors.Is(s.err, ErrBusy) || errors.Is(s.err, errUnitStateUnknown)
+	if s.err == nil || s.mainExited() {
+		return true
+	}
+	return errors.Is(s.err, ErrBusy) || errors.Is(s.err, errUnitStateUnknown)
 }
 
 // detectHang keeps probing an unresponsive server. It returns the last observation, and an error if the server hangs.

@@ -42,10 +42,11 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 		}
 
 		from, err := s.queryPrimary(ctx, primary, st.port())
+		followsOther := st.isReceiving() && !st.pointsAt(primary) && isHavenAccount(st.slave["master_user"])
 		switch {
 		case follows && (err != nil || from.account == sharedAccount): // it may not acknowledge yet
 			return nil
-		case err != nil && st.isReceiving() && !st.pointsAt(primary) && isHavenAccount(st.slave["master_user"]):
+		case err != nil && followsOther:
 			return errors.Join(err, c.stopReceiving(ctx)) // it must not acknowledge the commits of a former primary
 		case err != nil:
 			return err
