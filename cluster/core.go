@@ -93,7 +93,7 @@ func (c *Core) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 	c.Now = now
 	c.Wake = c.consensus.HeartbeatInterval()
 	// A node that was paused beyond its lease must lapse before it does anything else.
-	c.local.CheckLapse()
+	c.local.CheckLease()
 	if now.Longest(c.last) > c.consensus.PauseThreshold() {
 		c.pausedFor(now.Longest(c.last))
 		if _, old := ev.(protocol.Received); old {
@@ -248,7 +248,7 @@ func (c *Core) received(m *protocol.Message) {
 			c.coordinator.HandleAnswer(m)
 		}
 	case m.Echo != nil:
-		c.local.Echoed(m)
+		c.local.HandleEcho(m)
 	case m.Forward != nil:
 		c.forwarded(m, late)
 	case m.View != nil:

@@ -97,7 +97,7 @@ func (c *Core) EntryApplied(entry state.Entry) {
 	for _, record := range entry.Records {
 		switch r := record.(type) {
 		case *state.NewestCopyRecord:
-			c.local.NewestApplied(r.Group, r.Resource, r.Node)
+			c.local.NewestCopyApplied(r.Group, r.Resource, r.Node)
 		case *state.OrderRecord:
 			c.followOrder(&r.Order)
 		}
@@ -107,7 +107,7 @@ func (c *Core) EntryApplied(entry state.Entry) {
 // followOrder does this node's part of a committed order.
 func (c *Core) followOrder(o *api.Order) {
 	if o.Verb == api.OrderNewest {
-		c.local.NewestApplied(o.Group, o.Resource, o.Node)
+		c.local.NewestCopyApplied(o.Group, o.Resource, o.Node)
 	}
 	c.orderApplied(o)
 }
@@ -159,7 +159,7 @@ func (c *Core) ContactNow(urgent bool) {
 
 // reportChanges tells the coordinator at once when something here has changed.
 func (c *Core) reportChanges() {
-	if c.consensus.Log == nil || !c.local.RenewReport() {
+	if c.consensus.Log == nil || !c.local.UpdateReport() {
 		return
 	}
 	if c.coordinator != nil {

@@ -61,8 +61,8 @@ var dataMutants = []mutant{
 	{
 		rule:   "promotion: a server that was found, and has stopped since, answers the election",
 		script: "story-database-found-and-gone", file: "internal/local/local_database.go",
-		old: "lg.Foreign && !lg.allStopped()",
-		new: "lg.Foreign",
+		old: "lg.foreign && !lg.allStopped()",
+		new: "lg.foreign",
 	},
 	{
 		rule:   "promotion: strict commits never stop waiting",
@@ -116,14 +116,14 @@ var dataMutants = []mutant{
 	{
 		rule:   "promotion: one start for each election",
 		script: "story-database-killed", file: "internal/local/operate.go",
-		old:  " || lg.spent() {",
+		old:  " || lg.needsElection() {",
 		new:  " {",
 		also: []edit{{"internal/coordinator/decide.go", "c.ownersReport(g).Database.NeedsElection() ||", ""}},
 	},
 	{
 		rule:   "promotion: an old log gives no task",
 		script: "story-database-old-log", file: "internal/local/local_database.go",
-		old: "if g == nil || !ln.isIn() {",
+		old: "if g == nil || !ln.hasJoined() {",
 		new: "if g == nil {",
 	},
 	{

@@ -11,7 +11,7 @@ var fencingMutants = []mutant{
 	{
 		rule:   "without its store a node does not know what it runs",
 		script: "attack-10-store-taken-away", file: "internal/local/watchdog.go",
-		old: "if !ln.hadLog && len(ln.Groups) == 0 && ",
+		old: "if !ln.hadLog && len(ln.groups) == 0 && ",
 		new: "if false && ",
 	},
 	{
@@ -127,13 +127,13 @@ var fencingMutants = []mutant{
 	{
 		rule:   "stop time: a node that applies a shorter one takes back its deadline (1)",
 		script: "attack-01-stop-time-applied", file: "internal/local/watchdog.go",
-		old: " || until.Boot < w.fed.Boot {",
+		old: " || until.Boot < w.fedUntil.Boot {",
 		new: " || w.feedingStopped {",
 	},
 	{
 		rule:   "stop time: a daemon that is not taken in uses the shortest (1)",
 		script: "attack-01-stop-time-in-an-old-store", file: "internal/local/watchdog.go",
-		old: "if !w.local.isIn() {",
+		old: "if !w.local.hasJoined() {",
 		new: "if w.local.consensus.Log == nil {",
 	},
 	{
@@ -206,8 +206,8 @@ var fencingMutants = []mutant{
 	{
 		rule:   "... but a daemon that has had it does",
 		script: "story-forgotten-with-a-watchdog", file: "internal/local/watchdog.go",
-		old: "if !ln.hadLog && len(ln.Groups) == 0 && ",
-		new: "if (!ln.consensus.Log.HasState()) && len(ln.Groups) == 0 && ",
+		old: "if !ln.hadLog && len(ln.groups) == 0 && ",
+		new: "if (!ln.consensus.Log.HasState()) && len(ln.groups) == 0 && ",
 	},
 	{
 		rule:   "no node is fenced for what never ran there",

@@ -234,7 +234,7 @@ var lineageMutants = []mutant{
 	{
 		rule:   "a copy without a carrier does not serve",
 		script: "story-unplugged-copy", file: "internal/local/serving_times.go",
-		old: "running && lr.soft == \"\"",
+		old: "running && lr.softFailure == \"\"",
 		new: "running",
 	},
 	{

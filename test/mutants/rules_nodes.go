@@ -315,7 +315,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a node does not exit while it keeps a prerequisite",
 		script: "story-after-shutdown-limits", file: "internal/local/leave.go",
-		old: " || ln.KeepsAnyForDependents()",
+		old: " || ln.keepsAnyForDependents()",
 		new: "",
 	},
 }

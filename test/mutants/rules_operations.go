@@ -17,7 +17,7 @@ var operationsMutants = []mutant{
 	{
 		rule:   "a start needs an echo that names the newest grant (23)",
 		script: "attack-23-term-change-in-mid-start", file: "internal/local/operate.go",
-		old: "if lg.permitIndex == g.Index && lg.permitted.Boot >= lg.askedAt.Boot {",
+		old: "if lg.permitIndex == g.Index && lg.permitSent.Boot >= lg.askedAt.Boot {",
 		new: "if g != nil {",
 	},
 	{
@@ -53,8 +53,8 @@ var operationsMutants = []mutant{
 	{
 		rule:   "a stage has ended only with its last result",
 		script: "story-neighbouring-addresses", file: "internal/local/batch.go",
-		old: "if b.left > 0 {",
-		new: "if b.left > 1 {",
+		old: "if b.pending > 0 {",
+		new: "if b.pending > 1 {",
 	},
 	{
 		rule:   "a failed address leaves its neighbours running",
@@ -77,7 +77,7 @@ var operationsMutants = []mutant{
 	{
 		rule:   "after a lapse all addresses go first",
 		script: "story-lapse-stops-addresses-first", file: "internal/local/operate.go",
-		old: "return lr.def.Address && left(lr)",
+		old: "return lr.def.Address && mustStop(lr)",
 		new: "return false",
 	},
 	{
@@ -101,14 +101,14 @@ var operationsMutants = []mutant{
 	{
 		rule:   "only an address moves for a soft failure",
 		script: "story-soft-failures", file: "internal/local/report.go",
-		old: `lr.soft != "" && lr.def.Address`,
-		new: `lr.soft != ""`,
+		old: "lr.softFailure != \"\" && lr.def.Address",
+		new: "lr.softFailure != \"\"",
 	},
 	{
 		rule:   "a soft failure about an interface outlives the stop",
 		script: "story-soft-failures", file: "internal/local/operate.go",
-		old: "if a != api.Stop {\n\t\t\tlr.soft",
-		new: "if true {\n\t\t\tlr.soft",
+		old: "if a != api.Stop {\n\t\t\tlr.softFailure",
+		new: "if true {\n\t\t\tlr.softFailure",
 	},
 	{
 		rule:   "other groups do not wait for a probe that hangs",
@@ -203,13 +203,13 @@ var operationsMutants = []mutant{
 	{
 		rule:   "a node starts nothing beside a group that must be apart",
 		script: "attack-apart-heal", file: "internal/local/operate.go",
-		old: `ln.besideApart(lg) || `,
+		old: "ln.conflictingGroupActive(lg) || ",
 		new: ``,
 	},
 	{
 		rule:   "an owner starts nothing before its strict checks pass",
 		script: "attack-strict-owner", file: "internal/local/operate.go",
-		old: ` || ln.lacksStrictNeed(lg)`,
+		old: " || ln.strictCheckUnmet(lg)",
 		new: ``,
 	},
 	{
@@ -221,8 +221,8 @@ var operationsMutants = []mutant{
 	{
 		rule:   "an address that is added restarts nothing",
 		script: "story-line", file: "internal/local/operate.go",
-		old: "lr.missing() && !lr.arriving()",
-		new: "lr.missing()",
+		old: "lr.needsStart() && !lr.startsLate()",
+		new: "lr.needsStart()",
 	},
 	{
 		rule:   "a name with two definitions is not monitored (11)",
@@ -281,14 +281,14 @@ var operationsMutants = []mutant{
 	{
 		rule:   "a start that comes too late is no failure",
 		script: "story-late-starts", file: "internal/local/results.go",
-		old: "\tcase api.Late:\n\t\tlr.state = api.ResourceFailed\n\t\tlg.retry = ln.Now.Add(ln.consensus.Keepalive() / 4)\n",
+		old: "\tcase api.Late:\n\t\tlr.state = api.ResourceFailed\n\t\tlg.retryAt = ln.Now.Add(ln.consensus.Keepalive() / 4)\n",
 		new: "",
 	},
 	{
 		rule:   "a report has all changes since the one that was confirmed",
 		script: "story-reports-lost", file: "internal/local/report.go",
 		old: "lg.version <= base",
-		new: "lg.version <= base || base > 0 && lg.version < ln.report",
+		new: "lg.version <= base || base > 0 && lg.version < ln.reportVersion",
 	},
 	{
 		rule:   "a planned move waits for the hooks of the old owner",
@@ -305,13 +305,13 @@ var operationsMutants = []mutant{
 	{
 		rule:   "a node that is about to get a group holds back its standby hook",
 		script: "story-hooks", file: "internal/local/role.go",
-		old: "!known || ln.mayGet(g)",
+		old: "!known || ln.mayGetSoon(g)",
 		new: "!known",
 	},
 	{
 		rule:   "a restarted daemon knows which hooks have run",
 		script: "story-hooks", file: "internal/local/hooks.go",
-		old: "ok && !lg.hookless",
+		old: "ok && !lg.ranWithoutHooks",
 		new: "ok && false",
 	},
 	{

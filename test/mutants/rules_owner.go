@@ -11,13 +11,13 @@ var ownerMutants = []mutant{
 	{
 		rule:   "a resource that was stopped does not count as started when its program is missing later",
 		script: "story-former-owner-lacks-a-program", file: "internal/local/results.go",
-		old: "lr.began = false",
+		old: "lr.started = false",
 		new: "",
 	},
 	{
 		rule:   "adoption: a node leaves alone what it finds",
 		script: "story-adoption-waits", file: "internal/local/lifetime.go",
-		old: " || lg.Foreign, inMaintenance",
+		old: " || lg.foreign, inMaintenance",
 		new: ", inMaintenance",
 	},
 	{
@@ -59,19 +59,19 @@ var ownerMutants = []mutant{
 	{
 		rule:   "adoption: an old store does not make a group foreign",
 		script: "attack-adoption-old-store", file: "internal/local/adoption.go",
-		old: "lg.Foreign || !ln.inheritedLease() ||",
-		new: "lg.Foreign || true ||",
+		old: "lg.foreign || !ln.inheritedLease() ||",
+		new: "lg.foreign || true ||",
 	},
 	{
 		rule:   "adoption: what is found between two logs is left alone",
 		script: "story-adoption-during-heal", file: "internal/local/adoption.go",
 		old: "return lg.wasAdoptable",
-		new: "return lg.Foreign",
+		new: "return lg.foreign",
 	},
 	{
 		rule:   "adoption: what is found between two logs is not stopped",
 		script: "story-adoption-during-heal", file: "internal/local/lifetime.go",
-		old: "lg.policy.Frozen || lg.Foreign,",
+		old: "lg.policy.Frozen || lg.foreign,",
 		new: "lg.policy.Frozen,",
 	},
 	{
@@ -184,7 +184,7 @@ var ownerMutants = []mutant{
 		new: "\tif ln.SurvivedFencing()",
 		also: []edit{
 			{"internal/local/lifetime.go", "if lg.policy.Frozen || lg.policy.SurvivesLeaseExpiry &&", "if lg.policy.SurvivesLeaseExpiry &&"},
-			{"internal/local/operate.go", "\tif frozen {\n\t\tlg.awaitsPermit = false", "\tif frozen && !lg.lapsed {\n\t\tlg.awaitsPermit = false"},
+			{"internal/local/operate.go", "\tif frozen {\n\t\tlg.awaitsPermit = false", "\tif frozen && !lg.leaseExpired {\n\t\tlg.awaitsPermit = false"},
 		},
 	},
 	{
@@ -323,7 +323,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "a lapse before a group was found does not stop it",
 		script: "story-adoption-after-lapse", file: "internal/local/adoption.go",
-		old: "lg.lapsed = false",
+		old: "lg.leaseExpired = false",
 		new: "",
 	},
 	{
@@ -335,25 +335,25 @@ var ownerMutants = []mutant{
 	{
 		rule:   "a found resource whose program is gone is not taken for stopped",
 		script: "attack-adoption-program-missing", file: "internal/local/results.go",
-		old: "!seen && !ln.started(lg, lr)",
-		new: "(!seen || true) && !ln.started(lg, lr)",
+		old: "!seen && !ln.startRecorded(lg, lr)",
+		new: "(!seen || true) && !ln.startRecorded(lg, lr)",
 	},
 	{
 		rule:   "a found script without a status is stopped with the rest of its group",
 		script: "story-adoption-no-status", file: "internal/local/adoption.go",
-		old: "\t\tlg.presumeWhole()\n",
+		old: "\t\tlg.presumeFullyRunning()\n",
 		new: "",
 	},
 	{
 		rule:   "a found group has no state between two logs",
 		script: "story-adoption-between-logs", file: "internal/local/report.go",
-		old: "case g == nil && lg.Foreign:",
+		old: "case g == nil && lg.foreign:",
 		new: "case false:",
 	},
 	{
 		rule:   "a shutdown does not wait for hooks that were removed",
 		script: "story-hooks-removed-while-one-runs", file: "internal/local/hooks.go",
-		old: "ln.Index.Hooking.set(lg, false)",
+		old: "ln.index.runningHooks.set(lg, false)",
 		new: "",
 	},
 	{

@@ -245,8 +245,8 @@ var placementMutants = []mutant{
 	{
 		rule:   "a shutdown waits for dependents only for a time",
 		script: "story-after-shutdown-limits", file: "internal/local/after_leave.go",
-		old: "return !ln.MaybeElapsed(ln.Leave.Began,",
-		new: "return true || !ln.MaybeElapsed(ln.Leave.Began,",
+		old: "return !ln.MaybeElapsed(ln.leave.began,",
+		new: "return true || !ln.MaybeElapsed(ln.leave.began,",
 	},
 	{
 		rule:   "a prerequisite that may be adopted stops no dependent",

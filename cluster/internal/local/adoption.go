@@ -20,19 +20,19 @@ func (ln *Node) adoptable(lg *localGroup) bool {
 	if ln.SurvivedFencing() || ln.consensus.Displaced() || ln.consensus.Removed() {
 		return false
 	}
-	if lg.Foreign || !ln.inheritedLease() || g.Adoption.FoundOn(ln.Self) {
+	if lg.foreign || !ln.inheritedLease() || g.Adoption.FoundOn(ln.Self) {
 		return true
 	}
 
 	// The previous daemon may have had a grant. Only an up-to-date log rules that out.
-	return ln.isIn() || ln.consensus.InContact() && ln.consensus.AppliedAllKnown()
+	return ln.hasJoined() || ln.consensus.InContact() && ln.consensus.AppliedAllKnown()
 }
 
-// followAdoption marks a group as foreign when it is found running, and clears the mark when the log has decided.
-func (ln *Node) followAdoption(lg *localGroup) {
+// updateAdoption marks a group as foreign when it is found running, and clears the mark when the log has decided.
+func (ln *Node) updateAdoption(lg *localGroup) {
 	adoptable := ln.adoptable(lg)
 	lg.wasAdoptable = adoptable
-	if lg.Foreign == adoptable {
+	if lg.foreign == adoptable {
 		return
 	}
 	if !adoptable {
@@ -42,29 +42,29 @@ func (ln *Node) followAdoption(lg *localGroup) {
 
 	log := ln.consensus.Log
 	recorded := log.HasState() && log.State.Groups[lg.name].Adoption.FoundOn(ln.Self)
-	lg.Foreign = recorded || slices.ContainsFunc(lg.resources, func(lr *localResource) bool {
+	lg.foreign = recorded || slices.ContainsFunc(lg.resources, func(lr *localResource) bool {
 		return lr.state != api.ResourceStopped && lr.state != api.ResourceUnknown
 	})
 }
 
 // endAdoption takes control of a foreign group: as its owner, or in order to stop it.
 func (ln *Node) endAdoption(lg *localGroup) {
-	lg.Foreign = false
-	lg.unbound = true
-	lg.lapsed = false // a lease that expired before the group was found does not count
+	lg.foreign = false
+	lg.lifetimePending = true
+	lg.leaseExpired = false // a lease that expired before the group was found does not count
 	ln.InvalidateGroup(lg.name)
-	if ln.Lapsed && !ln.survivesLapse(lg) {
-		lg.expire() // CheckLapse has spared it
+	if ln.leaseExpired && !ln.survivesLeaseExpiry(lg) {
+		lg.expire() // CheckLease has spared it
 	}
 
 	g := ln.consensus.Log.State.Groups[lg.name]
 	if g == nil || g.Owner != ln.Self {
-		lg.watchUntil = ln.Now.Add(interferenceLasts)
-		lg.presumeWhole()
+		lg.watchUntil = ln.Now.Add(interferenceWindow)
+		lg.presumeFullyRunning()
 		return
 	}
 	// After a boot, the grant may be an old one that the store did not know to be committed.
-	if lg.whole() && ln.mayKeep(lg) {
+	if lg.fullyRunning() && ln.mayKeep(lg) {
 		ln.Emit(protocol.Announce{Group: lg.name})
 		for _, lr := range lg.resources {
 			lr.adopted = lr.state == api.ResourceStopped
@@ -72,16 +72,16 @@ func (ln *Node) endAdoption(lg *localGroup) {
 	}
 }
 
-// whole reports whether all of the group runs here, as far as probes can tell.
-func (lg *localGroup) whole() bool {
-	return lg.any(api.ResourceRunning) && !slices.ContainsFunc(lg.resources, func(lr *localResource) bool {
+// fullyRunning reports whether all of the group runs here, as far as probes can tell.
+func (lg *localGroup) fullyRunning() bool {
+	return lg.anyIn(api.ResourceRunning) && !slices.ContainsFunc(lg.resources, func(lr *localResource) bool {
 		return lr.state != api.ResourceRunning && (lr.state != api.ResourceStopped || !lr.blind)
 	})
 }
 
-// presumeWhole counts the scripts without a usable status as running if all the rest runs, so that they are stopped too.
-func (lg *localGroup) presumeWhole() {
-	if !lg.whole() {
+// presumeFullyRunning counts the scripts without a usable status as running if all the rest runs, so that they are stopped too.
+func (lg *localGroup) presumeFullyRunning() {
+	if !lg.fullyRunning() {
 		return
 	}
 	for _, lr := range lg.resources {
@@ -92,10 +92,10 @@ func (lg *localGroup) presumeWhole() {
 	}
 }
 
-// monitoredForeign handles a monitor that began while the group was adoptable and that found a change. It reports
+// foreignMonitorEnded handles a monitor that began while the group was adoptable and that found a change. It reports
 // whether this is such a monitor. What the other manager does is not a failure. But it may have moved the whole group,
 // so all resources are probed again.
-func (ln *Node) monitoredForeign(lg *localGroup, lr *localResource, ev protocol.Result) bool {
+func (ln *Node) foreignMonitorEnded(lg *localGroup, lr *localResource, ev protocol.Result) bool {
 	runs := ev.Outcome == api.Running || ev.Outcome == api.Soft || ev.Outcome == api.Unmonitored
 	unchanged := runs == (lr.state == api.ResourceRunning)
 	inconclusive := ev.Outcome == api.Unable && !lr.def.Address
@@ -110,7 +110,7 @@ func (ln *Node) monitoredForeign(lg *localGroup, lr *localResource, ev protocol.
 	for _, other := range lg.resources {
 		if other.state == api.ResourceRunning || other.state == api.ResourceStopped {
 			other.state = api.ResourceUnknown
-			other.next = ln.Now.Add(recheckMin)
+			other.next = ln.Now.Add(minRecheckInterval)
 		}
 	}
 	if ev.Outcome == api.Failed {

@@ -16,10 +16,10 @@ import (
 // It starts nothing for them, and gives up when they have had time to stop. Without a lease it waits only for the
 // dependents on this node.
 func (ln *Node) keepsForDependents(lg *localGroup) bool {
-	if !ln.Leave.Asked || !ln.isIn() || ln.consensus.Removed() {
+	if !ln.leave.requested || !ln.hasJoined() || ln.consensus.Removed() {
 		return false
 	}
-	if !lg.all(api.ResourceRunning) {
+	if !lg.allIn(api.ResourceRunning) {
 		return false
 	}
 
@@ -28,31 +28,31 @@ func (ln *Node) keepsForDependents(lg *localGroup) bool {
 	if g == nil || g.Owner != ln.Self || len(s.Dependents(g)) == 0 {
 		return false
 	}
-	if ln.Lapsed && !slices.ContainsFunc(config.Reachable(s.Dependents, g), ln.isStopping) {
+	if ln.leaseExpired && !slices.ContainsFunc(config.Reachable(s.Dependents, g), ln.isStopping) {
 		return false
 	}
 
 	// Each level of dependents takes a decision, and perhaps an election.
 	perLevel := 2*ln.consensus.Deadtime() + 2*time.Second
 	timeout := s.DependentsStopTime(g, perLevel, map[*state.Group]time.Duration{})
-	return !ln.MaybeElapsed(ln.Leave.Began, timeout)
+	return !ln.MaybeElapsed(ln.leave.began, timeout)
 }
 
 // isStopping reports whether this node, which is leaving, has yet to stop a group, and can.
 func (ln *Node) isStopping(g *state.Group) bool {
-	lg := ln.Groups[g.Spec.Name]
+	lg := ln.groups[g.Spec.Name]
 	if lg == nil || ln.isFrozen(lg) {
 		return false
 	}
-	if lg.Op != 0 || lg.hooks.stopping() {
+	if lg.op != 0 || lg.hooks.stopping() {
 		return true
 	}
-	return !lg.allStopped() && !lg.any(api.ResourceStopFailed)
+	return !lg.allStopped() && !lg.anyIn(api.ResourceStopFailed)
 }
 
-// KeepsAnyForDependents reports whether keepsForDependents holds for some group.
-func (ln *Node) KeepsAnyForDependents() bool {
-	for lg := range ln.Index.Active.All() {
+// keepsAnyForDependents reports whether keepsForDependents holds for some group.
+func (ln *Node) keepsAnyForDependents() bool {
+	for lg := range ln.index.active.all() {
 		if !ln.isFrozen(lg) && ln.keepsForDependents(lg) {
 			return true
 		}

@@ -2,11 +2,11 @@ package local
 
 import "slices"
 
-// besideApart reports whether any part of a group that must be apart from this one may run here. That includes what
+// conflictingGroupActive reports whether any part of a group that must be apart from this one may run here. That includes what
 // its hooks have started: after a failure or a heal, no grant waits for them.
-func (ln *Node) besideApart(lg *localGroup) bool {
+func (ln *Node) conflictingGroupActive(lg *localGroup) bool {
 	return slices.ContainsFunc(ln.consensus.Log.State.ApartFrom(lg.name), func(name string) bool {
-		other := ln.Groups[name]
+		other := ln.groups[name]
 		return other != nil && (other.active() || other.hooks.stopping())
 	})
 }

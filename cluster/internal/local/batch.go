@@ -28,8 +28,8 @@ func (lg *localGroup) stage(i int) (from, to int) {
 	return from, to
 }
 
-// where returns the indexes of the matching resources in the range [from, to).
-func (lg *localGroup) where(from, to int, matches func(*localResource) bool) (found []int) {
+// indexesWhere returns the indexes of the matching resources in the range [from, to).
+func (lg *localGroup) indexesWhere(from, to int, matches func(*localResource) bool) (found []int) {
 	for i := from; i < to; i++ {
 		if matches(lg.resources[i]) {
 			found = append(found, i)
@@ -51,18 +51,18 @@ type batch struct {
 	first     uint64 // the ID of the first operation; the others follow
 	members   []*localResource
 	results   []protocol.Result
-	left      int // results still to come
+	pending   int // results still to come
 	cancelled bool
 }
 
-// begin emits an operation for each member, and returns the ID of the first. prepare fills in each operation.
-func (ln *Node) begin(lg *localGroup, a api.Action, members []int, prepare func(*localResource, *protocol.Operation)) uint64 {
+// beginBatch emits an operation for each member, and returns the ID of the first. prepare fills in each operation.
+func (ln *Node) beginBatch(lg *localGroup, a api.Action, members []int, prepare func(*localResource, *protocol.Operation)) uint64 {
 	b := &batch{
 		group:   lg,
 		action:  a,
 		first:   ln.OpSeq + 1,
 		results: make([]protocol.Result, len(members)),
-		left:    len(members),
+		pending: len(members),
 	}
 	for _, i := range members {
 		lr := lg.resources[i]
@@ -93,8 +93,8 @@ func timeoutOf(r *config.Resource, a api.Action) time.Duration {
 	return r.MonitorTimeout
 }
 
-// cancel cancels the unfinished operations of the batch that contains the given one.
-func (ln *Node) cancel(id uint64) {
+// cancelBatch cancels the unfinished operations of the batch that contains the given one.
+func (ln *Node) cancelBatch(id uint64) {
 	b := ln.batches[id]
 	if b.cancelled {
 		return
@@ -107,15 +107,15 @@ func (ln *Node) cancel(id uint64) {
 	}
 }
 
-// collect records a result. It returns its batch if that is now complete, or else nil.
-func (ln *Node) collect(ev protocol.Result) *batch {
+// collectResult records a result. It returns its batch if that is now complete, or else nil.
+func (ln *Node) collectResult(ev protocol.Result) *batch {
 	b := ln.batches[ev.ID]
 	if b == nil || b.results[ev.ID-b.first].ID != 0 {
 		return nil
 	}
 	b.results[ev.ID-b.first] = ev
-	b.left--
-	if b.left > 0 {
+	b.pending--
+	if b.pending > 0 {
 		return nil
 	}
 	for _, result := range b.results {

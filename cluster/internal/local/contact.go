@@ -10,23 +10,23 @@ import (
 // answerState is what this node has sent to one coordinator.
 type answerState struct {
 	to           *consensus.Following
-	LastSent     clock.Instant // newest answer sent
+	lastSent     clock.Instant // newest answer sent
 	ackedVersion uint64        // newest report version that the coordinator has confirmed
 	durableIndex uint64        // newest applied entry that would survive a crash
 }
 
-// AnswerState returns the state for the current coordinator.
-func (ln *Node) AnswerState() *answerState {
-	if ln.sentTo.to != ln.consensus.Follow {
-		ln.sentTo = answerState{to: ln.consensus.Follow}
+// currentAnswers returns the state for the current coordinator.
+func (ln *Node) currentAnswers() *answerState {
+	if ln.answers.to != ln.consensus.Follow {
+		ln.answers = answerState{to: ln.consensus.Follow}
 	}
-	return &ln.sentTo
+	return &ln.answers
 }
 
 // Answer replies to the coordinator's newest heartbeat, with this node's report and its requests for permission.
 func (ln *Node) Answer() {
 	f := ln.consensus.Follow
-	last := ln.AnswerState()
+	last := ln.currentAnswers()
 	if f.From == "" {
 		return
 	}
@@ -50,28 +50,28 @@ func (ln *Node) Answer() {
 	if applied := ln.consensus.Log.KnownIndex(); applied > last.durableIndex {
 		a.AppliedInMemory = applied
 	}
-	last.LastSent = ln.Now
+	last.lastSent = ln.Now
 	ln.consensus.Send(f.From, protocol.Message{Answer: a})
 }
 
 // Condition returns what this node tells the coordinator about itself, apart from its groups.
 func (ln *Node) Condition() protocol.Condition {
 	var hardware api.Hardware
-	if !ln.isIn() && ln.Hardware != nil {
-		hardware = *ln.Hardware
+	if !ln.hasJoined() && ln.hardware != nil {
+		hardware = *ln.hardware
 	}
 	return protocol.Condition{
 		DuplicateNodes:   ln.consensus.DuplicateNodes(),
 		Hardware:         hardware,
-		Probed:           ln.probed(),
-		Fencings:         ln.Executor.fenceReports(),
-		Watchdog:         ln.Watchdog.timeout,
-		NoPing:           ln.NoPing,
+		Probed:           ln.readyToJoin(),
+		Fencings:         ln.executor.fenceReports(),
+		Watchdog:         ln.watchdog.timeout,
+		NoPing:           ln.noPing,
 		Disk:             ln.consensus.DiskState(),
-		File:             ln.File,
-		NoAddress:        ln.NoAddress,
-		Shortage:         ln.Shortage,
-		Key:              ln.Key,
+		File:             ln.file,
+		NoAddress:        ln.noAddress,
+		Shortage:         ln.shortage,
+		Key:              ln.key,
 		Timing:           ln.confirmedTiming(),
 		Leaving:          ln.Leaving,
 		Overruled:        ln.consensus.Rejoin().Overruled,
@@ -81,9 +81,9 @@ func (ln *Node) Condition() protocol.Condition {
 	}
 }
 
-// Echoed handles an echo from the coordinator. The lease then lasts until one grace after the echoed send time. The
+// HandleEcho handles an echo from the coordinator. The lease then lasts until one grace after the echoed send time. The
 // time of receipt never counts.
-func (ln *Node) Echoed(m *protocol.Message) {
+func (ln *Node) HandleEcho(m *protocol.Message) {
 	e := m.Echo
 	f := ln.consensus.Follow
 	fromCoordinator := ln.consensus.Lead == nil && e.Term == f.Term && m.From == f.From
@@ -94,9 +94,9 @@ func (ln *Node) Echoed(m *protocol.Message) {
 		return // meant for a previous daemon
 	}
 
-	ln.AnswerState().ackedVersion = e.Version
+	ln.currentAnswers().ackedVersion = e.Version
 	if e.Stay {
-		ln.Leave.Since = ln.Now
+		ln.leave.waitingSince = ln.Now
 	}
 	index := map[protocol.Permission]uint64{}
 	for _, g := range e.Grants {
@@ -116,14 +116,14 @@ func (ln *Node) Contacted(sent clock.Instant, index func(protocol.Permission) (u
 		ln.renewLease(sent)
 	}
 
-	ln.Executor.permitted(sent, index)
-	for lg := range ln.Index.asking.All() {
+	ln.executor.recordPermits(sent, index)
+	for lg := range ln.index.awaitingPermit.all() {
 		if sent.Boot < lg.askedAt.Boot {
 			break // this one and the rest have asked later
 		}
-		if i, ok := index(protocol.Permission{Start: lg.name}); ok && sent.Boot >= lg.permitted.Boot {
+		if i, ok := index(protocol.Permission{Start: lg.name}); ok && sent.Boot >= lg.permitSent.Boot {
 			lg.permitIndex = i
-			lg.permitted = sent
+			lg.permitSent = sent
 			ln.Stale = true
 			ln.enqueue(lg)
 		}
@@ -136,10 +136,10 @@ func (ln *Node) renewLease(sent clock.Instant) {
 	if until.Boot > ln.nodeLease.Boot {
 		ln.nodeLease = until
 		ln.Emit(protocol.NodeLease{Until: until})
-		ln.leaseRenewed()
+		ln.confirmTiming()
 	}
-	if ln.Lapsed && !ln.Now.Reached(ln.nodeLease) {
-		ln.Lapsed = false
+	if ln.leaseExpired && !ln.Now.Reached(ln.nodeLease) {
+		ln.leaseExpired = false
 		ln.Invalidate()
 		ln.Note(api.LevelInfo, api.NoticeContact, "", "", "in contact with a coordinator")
 	}
@@ -148,10 +148,10 @@ func (ln *Node) renewLease(sent clock.Instant) {
 // inheritedLease reports whether a previous daemon had a lease in this boot, and so may have started groups.
 func (ln *Node) inheritedLease() bool { return !ln.Options.NodeLease.IsZero() }
 
-// CheckLapse stops this node's groups if its lease has expired. Every step must call it first. A later contact does
+// CheckLease stops this node's groups if its lease has expired. Every step must call it first. A later contact does
 // not undo the expiry: the groups stop, and may then start again.
-func (ln *Node) CheckLapse() {
-	if ln.Lapsed {
+func (ln *Node) CheckLease() {
+	if ln.leaseExpired {
 		return
 	}
 	if !ln.Now.Reached(ln.nodeLease) {
@@ -159,11 +159,11 @@ func (ln *Node) CheckLapse() {
 		return
 	}
 
-	ln.Lapsed = true
+	ln.leaseExpired = true
 	ln.Invalidate()
 	var stopping, kept bool
-	for _, lg := range ln.sorted() {
-		if ln.survivesLapse(lg) {
+	for _, lg := range ln.sortedGroups() {
+		if ln.survivesLeaseExpiry(lg) {
 			lg.dropPermit()
 			kept = kept || !lg.allStopped()
 			continue

@@ -6,8 +6,8 @@ import (
 	"haven/cluster/protocol"
 )
 
-// sampled returns GroupReport.Sampled: the number of the oldest sample among the group's replicated resources.
-func (lg *localGroup) sampled() (number int64) {
+// oldestSample returns GroupReport.Sampled: the number of the oldest sample among the group's replicated resources.
+func (lg *localGroup) oldestSample() (number int64) {
 	first := true
 	for _, lr := range lg.resources {
 		if state.ReportsCopies(lr.def) && (first || lr.sampled < number) {
@@ -18,9 +18,9 @@ func (lg *localGroup) sampled() (number int64) {
 	return number
 }
 
-// CopyReported records and logs the state of this node's copy of a resource's data.
-func (ln *Node) CopyReported(ev protocol.CopyReported) {
-	lg := ln.Groups[ev.Group]
+// handleCopyReport records and logs the state of this node's copy of a resource's data.
+func (ln *Node) handleCopyReport(ev protocol.CopyReported) {
+	lg := ln.groups[ev.Group]
 	if lg == nil {
 		return
 	}

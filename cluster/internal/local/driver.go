@@ -11,27 +11,27 @@ import (
 func (ln *Node) Handle(ev protocol.Event) {
 	switch ev := ev.(type) {
 	case protocol.Result:
-		ln.Result(ev)
+		ln.handleResult(ev)
 	case protocol.HookEnded:
-		ln.HookEnded(ev)
+		ln.hookEnded(ev)
 	case protocol.Checked:
-		ln.Checked(ev)
+		ln.handleCheck(ev)
 	case protocol.Inspected:
-		ln.Inspected(ev)
+		ln.handleInspection(ev)
 	case protocol.Suspect:
-		ln.Suspected(ev)
+		ln.handleSuspect(ev)
 	case protocol.CopyReported:
-		ln.CopyReported(ev)
+		ln.handleCopyReport(ev)
 	case protocol.DatabaseReported:
-		ln.DatabaseReported(ev)
+		ln.handleDatabaseReport(ev)
 	case protocol.LifetimeSet:
-		ln.LifetimeIsSet(ev)
+		ln.handleLifetimeSet(ev)
 	case protocol.FenceResult:
-		ln.Executor.FenceEnded(ev)
+		ln.executor.handleResult(ev)
 	case protocol.FenceHealth:
-		ln.Executor.FenceChecked(ev)
+		ln.executor.handleHealth(ev)
 	case protocol.WatchdogArmed:
-		ln.Watchdog.Armed(ev)
+		ln.watchdog.handleArmed(ev)
 	default:
 		ln.handleCondition(ev)
 	}
@@ -41,17 +41,17 @@ func (ln *Node) Handle(ev protocol.Event) {
 func (ln *Node) handleCondition(ev protocol.Event) {
 	switch ev := ev.(type) {
 	case protocol.AddressState:
-		ln.NoAddress = ev.Missing
+		ln.noAddress = ev.Missing
 	case protocol.KeyChecked:
-		ln.Key = ev.Key
+		ln.key = ev.Key
 	case protocol.FileChecked:
-		ln.File = ev.File
+		ln.file = ev.File
 	case protocol.ShortageChanged:
-		ln.Shortage = api.Shortage(ev)
+		ln.shortage = api.Shortage(ev)
 	case protocol.Identified:
-		ln.Hardware = &ev.Hardware
+		ln.hardware = &ev.Hardware
 	case protocol.Pinged:
-		ln.NoPing = !ev.OK
+		ln.noPing = !ev.OK
 	default:
 		return
 	}
@@ -59,61 +59,61 @@ func (ln *Node) handleCondition(ev protocol.Event) {
 }
 
 // Reconcile begins the fencing attempts and operations that the log and the lease call for.
-// RenewReport must follow, because it looks only at the groups that the last Reconcile has advanced.
+// UpdateReport must follow, because it looks only at the groups that the last Reconcile has advanced.
 func (ln *Node) Reconcile() {
-	ln.Executor.ExecuteFencing()
-	ln.Operate()
-	ln.Lifetimes()
+	ln.executor.run()
+	ln.operate()
+	ln.updateLifetimes()
 }
 
 // LogOpened must be called when this node switches to another log. It then sends a full report.
 func (ln *Node) LogOpened() {
-	ln.ReportAnew()
+	ln.forceFullReport()
 	ln.SyncGroups()
 }
 
 // LineageAbandoned must be called before this node gives up its log. Permissions to start become
 // stale, and what only that log knows about this node's resources is kept for the next one.
 func (ln *Node) LineageAbandoned() {
-	ln.CancelStarts()
-	ln.RememberStarts()
-	ln.RememberDatabases()
-	ln.ReportAnew()
+	ln.cancelStarts()
+	ln.rememberStarts()
+	ln.rememberDatabases()
+	ln.forceFullReport()
 }
 
 // RecordPause notes that the daemon was not scheduled until now. Its addresses may have expired meanwhile.
-func (ln *Node) RecordPause() { ln.Paused = ln.Now }
+func (ln *Node) RecordPause() { ln.resumedAt = ln.Now }
 
 // UpdateWatchdog arms the watchdog, and sets the time until which the driver may feed it. Every step must call it.
-func (ln *Node) UpdateWatchdog() { ln.Watchdog.Update() }
+func (ln *Node) UpdateWatchdog() { ln.watchdog.update() }
 
 // LastAnswer returns when this node last answered the current coordinator, or zero.
-func (ln *Node) LastAnswer() clock.Instant { return ln.AnswerState().LastSent }
+func (ln *Node) LastAnswer() clock.Instant { return ln.currentAnswers().lastSent }
 
 // FenceAttempt returns this node's attempt to fence a node for the log, or nil.
 func (ln *Node) FenceAttempt(target string) *consensus.FenceAttempt {
-	call := ln.Executor.Calls[target]
+	call := ln.executor.calls[target]
 	if call == nil {
 		return nil
 	}
 	return &consensus.FenceAttempt{
-		Running:   call.Op != 0,
-		Succeeded: call.Done && call.Result.Off,
-		Reason:    call.Result.Reason,
+		Running:   call.op != 0,
+		Succeeded: call.done && call.result.Off,
+		Reason:    call.result.Reason,
 	}
 }
 
 // GroupReport returns a group as it is in the newest report, and whether it is there.
 func (ln *Node) GroupReport(name string) (protocol.GroupReport, bool) {
-	lg := ln.Groups[name]
+	lg := ln.groups[name]
 	if lg == nil {
 		return protocol.GroupReport{}, false
 	}
-	return lg.Reported, lg.Reported.Group != ""
+	return lg.reported, lg.reported.Group != ""
 }
 
 // CheckReports returns the checks as they are in the newest report. Callers must not modify the slice.
-func (ln *Node) CheckReports() []protocol.CheckReport { return ln.ReportedChecks }
+func (ln *Node) CheckReports() []protocol.CheckReport { return ln.reportedChecks }
 
 // CurrentShortage returns what this machine is short of for running its agents.
-func (ln *Node) CurrentShortage() api.Shortage { return ln.Shortage }
+func (ln *Node) CurrentShortage() api.Shortage { return ln.shortage }

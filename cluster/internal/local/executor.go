@@ -15,7 +15,7 @@ import (
 // executor carries out the fencing that the log assigns to this node.
 type executor struct {
 	local        *Node
-	Calls        map[string]*fenceCall // by target
+	calls        map[string]*fenceCall // by target
 	permits      map[string]permit     // by target
 	devices      map[string]api.DeviceStatus
 	warnedSlow   bool // has logged that fence_delay is too short for a device
@@ -27,17 +27,17 @@ type executor struct {
 type fenceCall struct {
 	index   uint64        // of the entry that assigns it
 	askedAt clock.Instant // when this node began to ask for permission
-	Op      uint64        // ID of the running Fence effect, or 0
-	Done    bool
-	Result  protocol.FenceReport
+	op      uint64        // ID of the running Fence effect, or 0
+	done    bool
+	result  protocol.FenceReport
 }
 
 // waiting reports whether the attempt has not begun.
-func (c *fenceCall) waiting() bool { return c.Op == 0 && !c.Done }
+func (c *fenceCall) waiting() bool { return c.op == 0 && !c.done }
 
 // stale reports whether the log no longer asks for the attempt. A running attempt is never stale. target may be nil.
 func (c *fenceCall) stale(target *state.Node) bool {
-	if c.Op != 0 {
+	if c.op != 0 {
 		return false
 	}
 	return target == nil || target.Fencing == nil || target.Fencing.Index != c.index
@@ -50,26 +50,26 @@ type permit struct {
 	sent  clock.Instant
 }
 
-// ExecuteFencing runs the attempts that the log assigns to this node. Like a start, each
+// run runs the attempts that the log assigns to this node. Like a start, each
 // needs an echo that names its entry and answers a request sent after the decision. So a
 // node that was paused, or follows a deposed coordinator, does not fence.
-func (x *executor) ExecuteFencing() {
+func (x *executor) run() {
 	ln := x.local
 	if !ln.consensus.Log.HasState() {
 		return
 	}
 	s := ln.consensus.Log.State
-	x.dropOldAttempts(s)
+	x.dropStaleAttempts(s)
 	for _, target := range ln.consensus.NodeNames() {
 		ns := s.Nodes[target]
 		if ns == nil || ns.Fencing == nil || ns.Fencing.Executor != ln.Self {
 			continue
 		}
 
-		call := x.Calls[target]
+		call := x.calls[target]
 		if call == nil {
 			call = &fenceCall{index: ns.Fencing.Index, askedAt: ln.Now}
-			x.Calls[target] = call
+			x.calls[target] = call
 			ln.consensus.ContactNow(true)
 		}
 		if !call.waiting() || !x.mayFence() {
@@ -95,7 +95,7 @@ func (x *executor) mayFence() bool {
 	if ln.consensus.FencingPeer() {
 		return false
 	}
-	return !ln.Lapsed && !ln.Leaving && ln.isIn()
+	return !ln.leaseExpired && !ln.Leaving && ln.hasJoined()
 }
 
 // needsIntent reports whether the intent to fence the target has yet to be stored. With two nodes, a restarted daemon
@@ -113,9 +113,9 @@ func (x *executor) begin(call *fenceCall, target string, ns *state.Node) {
 	devices = slices.DeleteFunc(devices, func(d config.FenceDevice) bool { return !state.Callable(d) })
 
 	ln.OpSeq++
-	call.Op = ln.OpSeq
+	call.op = ln.OpSeq
 	ln.Emit(protocol.Fence{
-		ID:      call.Op,
+		ID:      call.op,
 		Target:  target,
 		Devices: devices,
 		Before:  ln.nodeLease,
@@ -125,19 +125,19 @@ func (x *executor) begin(call *fenceCall, target string, ns *state.Node) {
 	ln.Note(api.LevelWarn, api.NoticeFencing, "", "", "fencing %s: %s", target, ns.Fencing.Cause)
 }
 
-// dropOldAttempts forgets the attempts that the log no longer asks for, unless they are running.
-func (x *executor) dropOldAttempts(s *state.State) {
-	for target, call := range x.Calls {
+// dropStaleAttempts forgets the attempts that the log no longer asks for, unless they are running.
+func (x *executor) dropStaleAttempts(s *state.State) {
+	for target, call := range x.calls {
 		if call.stale(s.Nodes[target]) {
-			delete(x.Calls, target)
+			delete(x.calls, target)
 			x.local.Invalidate()
 		}
 	}
 }
 
-// permitted records the permissions to fence that came with an echo; see Node.Contacted.
-func (x *executor) permitted(sent clock.Instant, index func(protocol.Permission) (uint64, bool)) {
-	for target, call := range x.Calls {
+// recordPermits records the permissions to fence that came with an echo; see Node.Contacted.
+func (x *executor) recordPermits(sent clock.Instant, index func(protocol.Permission) (uint64, bool)) {
+	for target, call := range x.calls {
 		if !call.waiting() {
 			continue
 		}
@@ -148,14 +148,14 @@ func (x *executor) permitted(sent clock.Instant, index func(protocol.Permission)
 	}
 }
 
-// FenceEnded records the result of a Fence effect.
-func (x *executor) FenceEnded(ev protocol.FenceResult) {
+// handleResult records the result of a Fence effect.
+func (x *executor) handleResult(ev protocol.FenceResult) {
 	ln := x.local
-	for _, call := range x.Calls {
-		if call.Op == ev.ID {
-			call.Op = 0
-			call.Done = true
-			call.Result = protocol.FenceReport{Index: call.index, Off: ev.Off, Reason: ev.Reason}
+	for _, call := range x.calls {
+		if call.op == ev.ID {
+			call.op = 0
+			call.done = true
+			call.result = protocol.FenceReport{Index: call.index, Off: ev.Off, Reason: ev.Reason}
 			if ln.consensus.Lead == nil {
 				ln.consensus.ContactNow(true) // report it at once
 			}
@@ -168,12 +168,12 @@ func (x *executor) FenceEnded(ev protocol.FenceResult) {
 // fenceReports returns this node's running and finished attempts, for the coordinator.
 func (x *executor) fenceReports() []protocol.FenceReport {
 	var out []protocol.FenceReport
-	for _, target := range step.SortedKeys(x.Calls) {
-		switch call := x.Calls[target]; {
-		case call.Op != 0:
+	for _, target := range step.SortedKeys(x.calls) {
+		switch call := x.calls[target]; {
+		case call.op != 0:
 			out = append(out, protocol.FenceReport{Index: call.index, Begun: true})
-		case call.Done:
-			out = append(out, call.Result)
+		case call.done:
+			out = append(out, call.result)
 		}
 	}
 	return out
@@ -192,24 +192,24 @@ func (ln *Node) SurvivedFencing() bool {
 // StopIfFenced stops all groups on a node that counts as fenced but is still running.
 func (ln *Node) StopIfFenced() {
 	if !ln.SurvivedFencing() {
-		ln.Executor.warnedFenced = false
+		ln.executor.warnedFenced = false
 		return
 	}
-	if !ln.Executor.warnedFenced {
-		ln.Executor.warnedFenced = true
+	if !ln.executor.warnedFenced {
+		ln.executor.warnedFenced = true
 		ln.Note(api.LevelError, api.NoticeFencing, "", "", "this node counts as fenced and still runs: it stops all its groups; check the fence devices of %s", ln.Self)
 		ln.Invalidate()
 	}
-	for lg := range ln.Index.Active.All() {
-		if !lg.lapsed {
-			lg.lapsed = true
+	for lg := range ln.index.active.all() {
+		if !lg.leaseExpired {
+			lg.leaseExpired = true
 			ln.Invalidate()
 		}
 	}
 }
 
-// FenceChecked records the health of a fence device.
-func (x *executor) FenceChecked(ev protocol.FenceHealth) {
+// handleHealth records the health of a fence device.
+func (x *executor) handleHealth(ev protocol.FenceHealth) {
 	ln := x.local
 	old, known := x.devices[ev.Device]
 	d := api.DeviceStatus{Name: ev.Device, State: api.CheckOK}
@@ -251,7 +251,7 @@ func (ln *Node) DeviceStatus() []api.DeviceStatus {
 	var out []api.DeviceStatus
 	for _, d := range ln.consensus.Config().Fencing {
 		st := api.DeviceStatus{State: api.CheckUnknown}
-		if known, ok := ln.Executor.devices[d.Name]; ok {
+		if known, ok := ln.executor.devices[d.Name]; ok {
 			st = known
 		}
 		st.Name = d.Name

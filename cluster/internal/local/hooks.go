@@ -20,10 +20,10 @@ type hookQueue struct {
 	full    bool // a warning about the full queue has been logged
 
 	// The role as it will be once the queue is empty.
-	told    config.Hook
-	started bool
+	lastQueued config.Hook
+	started    bool
 
-	idleSince   clock.Instant // since when the group is stopped here with no hook queued; see rolePatience
+	idleSince   clock.Instant // since when the group is stopped here with no hook queued; see roleHookDelay
 	handingOver bool          // the group has been stopped on purpose, and the hooks for that have not ended
 }
 
@@ -33,8 +33,8 @@ type queuedHook struct {
 	skipped bool // it only changes the Role
 }
 
-// tell queues a hook, unless it was the last one.
-func (h *hookQueue) tell(hook config.Hook, reason string) {
+// enqueue queues a hook, unless it was the last one.
+func (h *hookQueue) enqueue(hook config.Hook, reason string) {
 	h.put(queuedHook{hook: hook, reason: reason})
 }
 
@@ -42,11 +42,11 @@ func (h *hookQueue) tell(hook config.Hook, reason string) {
 func (h *hookQueue) skipTo(hook config.Hook) { h.put(queuedHook{hook: hook, skipped: true}) }
 
 func (h *hookQueue) put(q queuedHook) {
-	if h.told == q.hook {
+	if h.lastQueued == q.hook {
 		return
 	}
 	h.waiting = append(h.waiting, q)
-	h.told = q.hook
+	h.lastQueued = q.hook
 	h.idleSince = clock.Instant{}
 	switch q.hook {
 	case config.HookStart:
@@ -59,8 +59,8 @@ func (h *hookQueue) put(q queuedHook) {
 // busy reports whether a hook runs or waits. h may be nil.
 func (h *hookQueue) busy() bool { return h != nil && len(h.waiting) > 0 }
 
-// owes reports whether a hook runs or waits, or the stop hook is still to come. h may be nil.
-func (h *hookQueue) owes() bool { return h.busy() || h != nil && h.started }
+// unfinished reports whether a hook runs or waits, or the stop hook is still to come. h may be nil.
+func (h *hookQueue) unfinished() bool { return h.busy() || h != nil && h.started }
 
 // stopping reports whether what the start hook began may still run, because the stop hook has not ended. h may be nil.
 func (h *hookQueue) stopping() bool { return h.busy() && h.done.Started }
@@ -72,8 +72,8 @@ func (ln *Node) advanceHooks(lg *localGroup) {
 			ln.Emit(protocol.KeepRole{Role: protocol.Role{Group: lg.name}})
 		}
 		lg.hooks = nil
-		lg.hookless = lg.hookless || ln.isIn()
-		ln.Index.Hooking.set(lg, false) // the hooks may have been removed while the last one ran
+		lg.ranWithoutHooks = lg.ranWithoutHooks || ln.hasJoined()
+		ln.index.runningHooks.set(lg, false) // the hooks may have been removed while the last one ran
 		return
 	}
 
@@ -82,7 +82,7 @@ func (ln *Node) advanceHooks(lg *localGroup) {
 	}
 	h := lg.hooks
 	if len(h.waiting) < maxQueuedHooks {
-		ln.followRole(lg)
+		ln.updateRole(lg)
 	} else if !h.full {
 		h.full = true
 		ln.Note(api.LevelWarn, api.NoticeHook, lg.name, "", "%d hooks of group %s wait: until there is room, only its newest role counts", len(h.waiting), lg.name)
@@ -95,27 +95,27 @@ func (ln *Node) advanceHooks(lg *localGroup) {
 		h.handingOver = false
 		h.full = false
 	}
-	ln.Index.Hooking.set(lg, h.busy())
+	ln.index.runningHooks.set(lg, h.busy())
 }
 
 // beginHooks creates the queue, and resumes from the previous daemon's role. Hooks that are added to a group later do not run for past events.
 func (ln *Node) beginHooks(lg *localGroup) {
 	h := &hookQueue{done: protocol.Role{Group: lg.name}}
 	lg.hooks = h
-	if kept, ok := ln.roles[lg.name]; ok && !lg.hookless {
+	if kept, ok := ln.roles[lg.name]; ok && !lg.ranWithoutHooks {
 		h.done = kept
-		h.told = kept.LastHook
+		h.lastQueued = kept.LastHook
 		h.started = kept.Started
 	}
 	delete(ln.roles, lg.name)
-	if !lg.hookless {
+	if !lg.ranWithoutHooks {
 		return
 	}
 
-	if lg.since != 0 {
+	if lg.runningSince != 0 {
 		h.skipTo(config.HookStart)
 	}
-	ln.followRole(lg)
+	ln.updateRole(lg)
 	for i := range h.waiting {
 		h.waiting[i].skipped = true
 	}
@@ -155,9 +155,9 @@ func (ln *Node) finishHook(h *hookQueue) {
 	ln.Emit(protocol.KeepRole{Role: h.done})
 }
 
-// HookEnded records the result of a hook. It changes nothing else: a failing hook moves no group.
-func (ln *Node) HookEnded(ev protocol.HookEnded) {
-	lg := ln.Groups[ev.Group]
+// hookEnded records the result of a hook. It changes nothing else: a failing hook moves no group.
+func (ln *Node) hookEnded(ev protocol.HookEnded) {
+	lg := ln.groups[ev.Group]
 	if lg == nil || lg.hooks == nil || !lg.hooks.running {
 		return
 	}
@@ -183,7 +183,7 @@ func (ln *Node) reportHooks(lg *localGroup, rep *protocol.GroupReport) {
 	if h == nil {
 		return
 	}
-	delaysHandover := h.handingOver || ln.Leaving || h.told == config.HookStart
+	delaysHandover := h.handingOver || ln.Leaving || h.lastQueued == config.HookStart
 	rep.HookFailures = h.done.Failures
 	rep.AwaitHooks = h.busy() && delaysHandover
 }

@@ -12,35 +12,35 @@ import (
 
 const (
 	interferenceRounds = 3           // fewer may be an operator's doing, or the last acts of a manager that is exiting
-	interferenceLasts  = time.Minute // how long the rounds count after the last one
+	interferenceWindow = time.Minute // how long the rounds count after the last one
 )
 
-// rounds counts how often a change of one resource was undone.
-type rounds struct {
+// interference counts how often a change of one resource was undone.
+type interference struct {
 	count   int
 	last    clock.Instant
 	removes bool // the other manager removes the resource; otherwise it starts it
 }
 
-// undone counts a round. Whoever brings back a part of the group may bring back the rest, so all of it is watched.
-func (ln *Node) undone(lg *localGroup, lr *localResource, removes bool) {
-	r := &lr.rounds
+// recordInterference counts a round. Whoever brings back a part of the group may bring back the rest, so all of it is watched.
+func (ln *Node) recordInterference(lg *localGroup, lr *localResource, removes bool) {
+	r := &lr.interference
 	if r.removes != removes {
-		*r = rounds{removes: removes}
+		*r = interference{removes: removes}
 	}
 	r.count++
 	r.last = ln.Now
 	if !removes {
-		lg.watchUntil = ln.Now.Add(interferenceLasts)
+		lg.watchUntil = ln.Now.Add(interferenceWindow)
 	}
 	ln.InvalidateGroup(lg.name)
 }
 
-// forgetRounds forgets the rounds when no more come.
-func (ln *Node) forgetRounds(lg *localGroup) {
+// expireInterference forgets the rounds when no more come.
+func (ln *Node) expireInterference(lg *localGroup) {
 	for _, lr := range lg.resources {
-		if lr.rounds.count > 0 && ln.timeFor(lr.rounds.last.Add(interferenceLasts)) {
-			lr.rounds = rounds{}
+		if lr.interference.count > 0 && ln.isDue(lr.interference.last.Add(interferenceWindow)) {
+			lr.interference = interference{}
 		}
 	}
 }
@@ -54,8 +54,8 @@ func (ln *Node) watchesStopped(lg *localGroup, lr *localResource) bool {
 // interferenceOf returns GroupReport.Interference.
 func (ln *Node) interferenceOf(lg *localGroup) (all []api.Interference) {
 	for _, lr := range lg.resources {
-		if lr.rounds.count >= interferenceRounds {
-			all = append(all, api.Interference{Node: ln.Self, Resource: lr.def.Name, Removes: lr.rounds.removes})
+		if lr.interference.count >= interferenceRounds {
+			all = append(all, api.Interference{Node: ln.Self, Resource: lr.def.Name, Removes: lr.interference.removes})
 		}
 	}
 	return all

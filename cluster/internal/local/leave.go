@@ -12,11 +12,11 @@ import (
 // leaveProgress is the progress of an orderly shutdown. The node stops its groups, and then waits for the coordinator
 // to record its leave in the log, so that the other nodes do not take it for failed.
 type leaveProgress struct {
-	Asked bool          // by the operator or a system shutdown; otherwise this node has been removed
-	Began clock.Instant // start of the shutdown
-	Since clock.Instant // start of the timeout for the leave entry
-	Out   clock.Instant // when the leave entry was applied here
-	Index uint64        // the applied index at that time
+	requested    bool          // by the operator or a system shutdown; otherwise this node has been removed
+	began        clock.Instant // start of the shutdown
+	waitingSince clock.Instant // start of the timeout for the leave entry
+	appliedAt    clock.Instant // when the leave entry was applied here
+	index        uint64        // the applied index at that time
 }
 
 // Coordinator is what a node that shuts down asks of the coordinator that it runs itself.
@@ -29,20 +29,20 @@ type Coordinator interface {
 
 // BeginLeave begins an orderly shutdown: the groups stop, and AdvanceLeave ends the daemon.
 // requested is false if the cause is this node's removal. It returns false if a shutdown is already under way.
-func (ln *Node) BeginLeave(asked bool) (first bool) {
-	ln.Leave.Asked = ln.Leave.Asked || asked
+func (ln *Node) BeginLeave(requested bool) (first bool) {
+	ln.leave.requested = ln.leave.requested || requested
 	if ln.Leaving {
 		return false
 	}
 	ln.Leaving = true
-	ln.Leave.Began = ln.Now
-	ln.Leave.Since = ln.Now
+	ln.leave.began = ln.Now
+	ln.leave.waitingSince = ln.Now
 	ln.Invalidate()
-	if !asked {
+	if !requested {
 		return true
 	}
 
-	if pinned := ln.PinnedHere(); len(pinned) > 0 {
+	if pinned := ln.pinnedGroups(); len(pinned) > 0 {
 		ln.Note(api.LevelWarn, api.NoticeLeaving, "", "",
 			"leaving: groups are stopped and handed over, but until %s is back no other node can run %s", ln.Self, strings.Join(pinned, ", "))
 	} else {
@@ -60,31 +60,31 @@ func (ln *Node) AdvanceLeave(coordinator Coordinator) {
 	if ln.consensus.DiskBusy() && !ln.consensus.DiskBehind() {
 		return
 	}
-	if !ln.Index.Hooking.Empty() {
-		ln.Leave.Since = ln.Now // each hook has its own timeout
+	if !ln.index.runningHooks.empty() {
+		ln.leave.waitingSince = ln.Now // each hook has its own timeout
 		return
 	}
 
 	// A removed node stays while anything runs here, so that the other nodes hear it and warn.
 	if ln.consensus.Removed() && ln.runsNothing() {
-		ln.endRemoved()
+		ln.exitRemoved()
 		return
 	}
-	if ln.Leave.Asked {
+	if ln.leave.requested {
 		ln.advanceRequestedLeave(coordinator)
 	}
 }
 
 func (ln *Node) advanceRequestedLeave(coordinator Coordinator) {
-	running := ln.Running()
-	if ln.tooEarlyForGoodbye(running != "", coordinator) {
-		ln.Leave.Since = ln.Now
+	running := ln.firstActiveGroup()
+	if ln.tooEarlyToLeave(running != "", coordinator) {
+		ln.leave.waitingSince = ln.Now
 	}
 	if running != "" {
-		ln.leaveWithoutGoodbye(running)
+		ln.exitWithoutLeaveEntry(running)
 		return
 	}
-	if frozen := ln.KeptRunning(); frozen != "" {
+	if frozen := ln.firstFrozenGroup(); frozen != "" {
 		ln.exitWithFrozenGroup(frozen)
 		return
 	}
@@ -96,42 +96,42 @@ func (ln *Node) advanceRequestedLeave(coordinator Coordinator) {
 	case log.SoleVoter():
 		ln.exit("everything is stopped; this node is the last voter and needs no goodbye")
 	case log.State.Nodes[ln.Self] == nil || log.State.Nodes[ln.Self].Joined:
-		ln.leaveWithoutGoodbye("")
+		ln.exitWithoutLeaveEntry("")
 	default:
-		ln.leaveAfterGoodbye(coordinator)
+		ln.exitAfterLeaveEntry(coordinator)
 	}
 }
 
 // exitWithFrozenGroup ends the daemon once no operation is under way, and leaves the group running.
 func (ln *Node) exitWithFrozenGroup(name string) {
-	if !ln.Idle() {
+	if !ln.idle() {
 		return
 	}
-	ln.Watchdog.Disarm()
+	ln.watchdog.disarm()
 	reason := "is in maintenance or unmanaged"
-	if ln.Groups[name].Foreign {
+	if ln.groups[name].foreign {
 		reason = "is not adopted yet"
 	}
 	ln.exit("it leaves without a goodbye: " + name + " " + reason + ", and keeps running")
 }
 
-// leaveAfterGoodbye ends the daemon whose leave is in the log. A coordinator waits until another node has applied it.
-func (ln *Node) leaveAfterGoodbye(coordinator Coordinator) {
-	l := &ln.Leave
-	if l.Out.IsZero() {
-		l.Out = ln.Now
-		l.Index = ln.consensus.Log.Applied
+// exitAfterLeaveEntry ends the daemon whose leave is in the log. A coordinator waits until another node has applied it.
+func (ln *Node) exitAfterLeaveEntry(coordinator Coordinator) {
+	l := &ln.leave
+	if l.appliedAt.IsZero() {
+		l.appliedAt = ln.Now
+		l.index = ln.consensus.Log.Applied
 	}
-	known := coordinator == nil || coordinator.AppliedByPeers(l.Index)
-	if known || ln.SurelyElapsed(l.Out, ln.consensus.Deadtime()) {
+	known := coordinator == nil || coordinator.AppliedByPeers(l.index)
+	if known || ln.SurelyElapsed(l.appliedAt, ln.consensus.Deadtime()) {
 		ln.consensus.SendLeave()
 		ln.exit("goodbye said")
 	}
 }
 
-// endRemoved ends the daemon of a removed node on which nothing runs.
-func (ln *Node) endRemoved() {
-	ln.Watchdog.Disarm()
+// exitRemoved ends the daemon of a removed node on which nothing runs.
+func (ln *Node) exitRemoved() {
+	ln.watchdog.disarm()
 	reason := ln.Self + " has been removed from the cluster " + ln.consensus.Config().Name
 	if ln.consensus.Replaced() {
 		reason += ", where another machine has its name now"
@@ -141,29 +141,29 @@ func (ln *Node) endRemoved() {
 	ln.Exited = true
 }
 
-// leaveWithoutGoodbye exits after a timeout if there is no quorum, or if a group cannot be
+// exitWithoutLeaveEntry exits after a timeout if there is no quorum, or if a group cannot be
 // stopped; running is that group's name. The other nodes then see this one as silent.
-func (ln *Node) leaveWithoutGoodbye(still string) {
-	limit := 2 * time.Second
+func (ln *Node) exitWithoutLeaveEntry(running string) {
+	timeout := 2 * time.Second
 	if !ln.consensus.Log.HasState() || !ln.consensus.Log.State.Maintenance {
 		// Wait for an election too. In maintenance the other daemons may have exited unannounced, and no group waits for the leave entry.
-		limit += 2 * ln.consensus.Deadtime()
+		timeout += 2 * ln.consensus.Deadtime()
 	}
 
-	for lg := range ln.Index.Active.All() {
-		if lg.Op != 0 {
+	for lg := range ln.index.active.all() {
+		if lg.op != 0 {
 			return // a stop under way has its own timeout
 		}
 	}
-	if still != "" && !ln.Blocked() {
+	if running != "" && !ln.hasFailedStop() {
 		return
 	}
-	if !ln.SurelyElapsed(ln.Leave.Since, limit) {
+	if !ln.SurelyElapsed(ln.leave.waitingSince, timeout) {
 		return
 	}
 
-	if still != "" {
-		ln.exit("it leaves without a goodbye: " + still + " could not be stopped and may still be running here")
+	if running != "" {
+		ln.exit("it leaves without a goodbye: " + running + " could not be stopped and may still be running here")
 		return
 	}
 	ln.exit("it leaves without a goodbye: no coordinator confirmed it")
@@ -172,19 +172,19 @@ func (ln *Node) leaveWithoutGoodbye(still string) {
 // exit ends the daemon. The watchdog stays armed if a group may still run here.
 func (ln *Node) exit(reason string) {
 	if ln.runsNothing() {
-		ln.Watchdog.Disarm()
+		ln.watchdog.disarm()
 	}
 	ln.Note(api.LevelInfo, api.NoticeLeft, "", "", "%s leaves: %s", ln.Self, reason)
 	ln.Emit(protocol.Exit{Reason: reason})
 	ln.Exited = true
 }
 
-// tooEarlyForGoodbye reports whether the timeout for the leave entry must not begin yet: this node is still stopping
+// tooEarlyToLeave reports whether the timeout for the leave entry must not begin yet: this node is still stopping
 // its groups, or another node needs its vote.
-func (ln *Node) tooEarlyForGoodbye(runs bool, coordinator Coordinator) bool {
+func (ln *Node) tooEarlyToLeave(runs bool, coordinator Coordinator) bool {
 	if runs {
-		stopping := !ln.Lapsed && !ln.Blocked()
-		if stopping || ln.KeepsAnyForDependents() {
+		stopping := !ln.leaseExpired && !ln.hasFailedStop()
+		if stopping || ln.keepsAnyForDependents() {
 			return true
 		}
 	}
@@ -192,4 +192,4 @@ func (ln *Node) tooEarlyForGoodbye(runs bool, coordinator Coordinator) bool {
 }
 
 // runsNothing reports whether all groups, frozen or not, are known to be stopped here.
-func (ln *Node) runsNothing() bool { return ln.Running() == "" && ln.KeptRunning() == "" }
+func (ln *Node) runsNothing() bool { return ln.firstActiveGroup() == "" && ln.firstFrozenGroup() == "" }

@@ -8,15 +8,15 @@ import (
 // isFrozen reports whether this node must neither start nor stop a group, because it is in maintenance, unmanaged, or
 // not adopted yet.
 func (ln *Node) isFrozen(lg *localGroup) bool {
-	frozen, _ := ln.frozen(lg)
+	frozen, _ := ln.freezeState(lg)
 	return frozen
 }
 
-// frozen reports whether a group is frozen, and whether it is in maintenance, where it is not monitored either.
-func (ln *Node) frozen(lg *localGroup) (frozen, inMaintenance bool) {
+// freezeState reports whether a group is frozen, and whether it is in maintenance, where it is not monitored either.
+func (ln *Node) freezeState(lg *localGroup) (frozen, inMaintenance bool) {
 	if !ln.consensus.Log.HasState() {
 		// Between two lineages, the last known policy applies.
-		return lg.policy.Frozen || lg.Foreign, lg.policy.InMaintenance
+		return lg.policy.Frozen || lg.foreign, lg.policy.InMaintenance
 	}
 	s := ln.consensus.Log.State
 	g := s.Groups[lg.name]
@@ -26,7 +26,7 @@ func (ln *Node) frozen(lg *localGroup) (frozen, inMaintenance bool) {
 	ns := s.Nodes[ln.Self]
 	nodeMaintenance := ns != nil && ns.Maintenance
 	inMaintenance = s.Maintenance || g.Maintenance || nodeMaintenance
-	return inMaintenance || g.Unmanaged || lg.Foreign, inMaintenance
+	return inMaintenance || g.Unmanaged || lg.foreign, inMaintenance
 }
 
 // thaw has a group probed again when its maintenance ends.
@@ -61,19 +61,19 @@ func (ln *Node) rememberPolicy(lg *localGroup) {
 	if !ln.consensus.Log.HasState() || ln.consensus.Rejoining() {
 		return
 	}
-	lg.policy.Frozen, lg.policy.InMaintenance = ln.frozen(lg)
-	lg.policy.SurvivesLeaseExpiry = ln.survivesLapse(lg)
+	lg.policy.Frozen, lg.policy.InMaintenance = ln.freezeState(lg)
+	lg.policy.SurvivesLeaseExpiry = ln.survivesLeaseExpiry(lg)
 
 	// A group left by the previous daemon may stay if it needs no lease. So may one that is frozen.
 	inherited := !lg.operated && ln.inheritedLease()
 	if lg.policy.Frozen || lg.policy.SurvivesLeaseExpiry && inherited {
-		lg.lapsed = false
+		lg.leaseExpired = false
 	}
 }
 
-// survivesLapse reports whether a group keeps running when the node lease ends, because no other node
+// survivesLeaseExpiry reports whether a group keeps running when the node lease ends, because no other node
 // may take it over without fencing or an operator's order.
-func (ln *Node) survivesLapse(lg *localGroup) bool {
+func (ln *Node) survivesLeaseExpiry(lg *localGroup) bool {
 	if ln.isFrozen(lg) {
 		return true
 	}
@@ -90,8 +90,8 @@ func (ln *Node) survivesLapse(lg *localGroup) bool {
 	return g.SurvivesLeaseExpiry(ln.consensus.QuorumConfig(), ln.Self)
 }
 
-// Lifetimes sets the kernel lifetime of each group's addresses in advance; when the lease expires it would be too late.
-func (ln *Node) Lifetimes() {
+// updateLifetimes sets the kernel lifetime of each group's addresses in advance; when the lease expires it would be too late.
+func (ln *Node) updateLifetimes() {
 	if !ln.consensus.Log.HasState() {
 		return
 	}
@@ -99,23 +99,23 @@ func (ln *Node) Lifetimes() {
 		want := protocol.LifetimeNodeLease
 		if ln.isFrozen(lg) {
 			want = protocol.LifetimeForever
-		} else if ln.survivesLapse(lg) {
+		} else if ln.survivesLeaseExpiry(lg) {
 			want = protocol.LifetimeDaemon
 		}
 		if want != lg.lifetime {
 			lg.lifetime = want
 			lg.lifetimeSet = false
-			ln.Index.permanent.set(lg, want == protocol.LifetimeForever)
+			ln.index.permanent.set(lg, want == protocol.LifetimeForever)
 			ln.Emit(protocol.SetLifetime{Group: lg.name, Kind: want})
 			ln.InvalidateGroup(lg.name)
 		}
-		lg.unbound = lg.unbound && !lg.lifetimeSet
+		lg.lifetimePending = lg.lifetimePending && !lg.lifetimeSet
 	}
 }
 
-// LifetimeIsSet records that the kernel has the lifetime that was last requested.
-func (ln *Node) LifetimeIsSet(ev protocol.LifetimeSet) {
-	if lg := ln.Groups[ev.Group]; lg != nil && lg.lifetime == ev.Lifetime && !lg.lifetimeSet {
+// handleLifetimeSet records that the kernel has the lifetime that was last requested.
+func (ln *Node) handleLifetimeSet(ev protocol.LifetimeSet) {
+	if lg := ln.groups[ev.Group]; lg != nil && lg.lifetime == ev.Lifetime && !lg.lifetimeSet {
 		lg.lifetimeSet = true
 		ln.InvalidateGroup(lg.name)
 	}

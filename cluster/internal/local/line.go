@@ -11,8 +11,8 @@ import (
 // The resources of a running group can change. The log first trims those that have to go, and the owner stops them.
 // The log then amends the grant, and the owner starts those that were added.
 
-// markLine notes which resources the log has trimmed or added on this node.
-func (lg *localGroup) markLine(g *state.Group, node string) {
+// markChanges notes which resources the log has trimmed or added on this node.
+func (lg *localGroup) markChanges(g *state.Group, node string) {
 	granted := g.Owner == node && len(g.Trimmed)+len(g.Added) > 0 && state.SameResources(lg.def.Resources, g.Granted)
 	for _, lr := range lg.resources {
 		lr.trimmed = granted && slices.Contains(g.Trimmed, lr.def.Name)
@@ -20,28 +20,30 @@ func (lg *localGroup) markLine(g *state.Group, node string) {
 	}
 }
 
-// arriving reports whether the resource has yet to start in a group that already runs: it is an address that a new
+// startsLate reports whether the resource has yet to start in a group that already runs: it is an address that a new
 // definition has added, or a script that an adoption could not probe. The later resources keep running while it starts.
-func (lr *localResource) arriving() bool { return lr.added && !lr.ran || lr.adopted }
+func (lr *localResource) startsLate() bool { return lr.added && !lr.ran || lr.adopted }
 
-// gone reports whether the resource is stopped, and none of its monitors is under way.
-func (lr *localResource) gone() bool { return lr.state == api.ResourceStopped && lr.monitor == 0 }
+// fullyStopped reports whether the resource is stopped, and none of its monitors is under way.
+func (lr *localResource) fullyStopped() bool {
+	return lr.state == api.ResourceStopped && lr.monitor == 0
+}
 
 // trimDone reports whether all resources that the log has trimmed for a new definition are stopped.
 func (lg *localGroup) trimDone(g *state.Group, node string) bool {
 	if g.Owner != node || !g.TrimmedForLine || !state.SameResources(lg.def.Resources, g.Granted) {
 		return false
 	}
-	return !slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.trimmed && !lr.gone() })
+	return !slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.trimmed && !lr.fullyStopped() })
 }
 
-// takeLine replaces the definition, and reports whether it could: the resources that the new one does not keep must
+// replaceResources replaces the definition, and reports whether it could: the resources that the new one does not keep must
 // have stopped. Resources that are new to this node are probed next.
-func (lg *localGroup) takeLine(def config.Group) bool {
+func (lg *localGroup) replaceResources(def config.Group) bool {
 	keep := state.UnchangedResources(lg.def.Resources, def.Resources)
 	before := map[string]*localResource{}
 	for _, lr := range slices.Backward(lg.resources) {
-		if (!keep[lr.def.Name] || lr.ambiguous) && !lr.gone() {
+		if (!keep[lr.def.Name] || lr.ambiguous) && !lr.fullyStopped() {
 			return false
 		}
 		before[lr.def.Name] = lr

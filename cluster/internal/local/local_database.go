@@ -23,8 +23,8 @@ type localDatabase struct {
 	former  *state.Database // the record of an abandoned lineage, until this node has joined the next
 }
 
-// replicate gives the server a new task if the log or the group's state calls for one.
-func (ln *Node) replicate(lg *localGroup) {
+// updateDatabase gives the server a new task if the log or the group's state calls for one.
+func (ln *Node) updateDatabase(lg *localGroup) {
 	res, ok := lg.def.Database()
 	if !ok && lg.database == nil {
 		return
@@ -61,18 +61,18 @@ func (ln *Node) assignTask(lg *localGroup, g *state.Group, res config.Resource) 
 		return
 	}
 
-	db.elected = task.Duty == replication.Lead && (db.elected || db.hasAnswered(g.Database.Position))
+	db.elected = task.Duty == replication.Lead && (db.elected || db.detachedAt(g.Database.Position))
 	// The entry's index is not unique enough: a node has several duties under one entry, and another lineage has other entries.
-	ln.tasks = max(ln.tasks+1, entry)
-	task.Index = ln.tasks
+	ln.taskSeq = max(ln.taskSeq+1, entry)
+	task.Index = ln.taskSeq
 	db.resource = res
 	db.task = task
 	db.entry = entry
 	ln.Emit(protocol.Replicate{Group: lg.name, Resource: res, Task: task})
 }
 
-// hasAnswered reports whether the server is detached, and still has the position for which it is promoted.
-func (db *localDatabase) hasAnswered(p replication.Position) bool {
+// detachedAt reports whether the server is detached, and still has the position for which it is promoted.
+func (db *localDatabase) detachedAt(p replication.Position) bool {
 	if db.task.Duty != replication.Detach || db.report.Index != db.task.Index {
 		return false
 	}
@@ -98,7 +98,7 @@ func (ln *Node) dropDatabase(lg *localGroup) {
 
 // taskOf returns the task of this node's server without its Index, and the entry that it follows from. g may be nil.
 func (ln *Node) taskOf(lg *localGroup, g *state.Group, res config.Resource) (t replication.Task, entry uint64) {
-	if g == nil || !ln.isIn() { // an old record could release commits, or rewind the newest data
+	if g == nil || !ln.hasJoined() { // an old record could release commits, or rewind the newest data
 		return t, 0
 	}
 	d := &g.Database
@@ -107,9 +107,9 @@ func (ln *Node) taskOf(lg *localGroup, g *state.Group, res config.Resource) (t r
 	}
 
 	t = replication.Task{Primary: d.Primary, Identity: d.Identity, WaitFor: d.WaitFor, InSync: d.InSync}
-	_, inMaintenance := ln.frozen(lg)
+	_, inMaintenance := ln.freezeState(lg)
 	// Once the other manager has stopped all that was found, the election needs this server's position.
-	foreignRunning := lg.Foreign && !lg.allStopped()
+	foreignRunning := lg.foreign && !lg.allStopped()
 	frozen := inMaintenance || g.Unmanaged || foreignRunning
 	switch {
 	case d.Primary.Is(ln.Self) && !d.Electing:
@@ -132,8 +132,8 @@ func (lg *localGroup) databaseResource() *localResource {
 	return nil
 }
 
-// spent reports whether the group's database does not run, and needs a new election to start.
-func (lg *localGroup) spent() bool {
+// needsElection reports whether the group's database does not run, and needs a new election to start.
+func (lg *localGroup) needsElection() bool {
 	lr := lg.databaseResource()
 	if lr == nil || lg.database != nil && lg.database.elected {
 		return false
@@ -141,9 +141,9 @@ func (lg *localGroup) spent() bool {
 	return lr.state == api.ResourceFailed || lr.state == api.ResourceStopping || lr.state == api.ResourceStopped
 }
 
-// DatabaseReported records the state of this node's server.
-func (ln *Node) DatabaseReported(ev protocol.DatabaseReported) {
-	if lg := ln.Groups[ev.Group]; lg != nil && lg.database != nil {
+// handleDatabaseReport records the state of this node's server.
+func (ln *Node) handleDatabaseReport(ev protocol.DatabaseReported) {
+	if lg := ln.groups[ev.Group]; lg != nil && lg.database != nil {
 		lg.database.report = ev.Report
 		ln.InvalidateGroup(lg.name)
 	}
@@ -155,29 +155,29 @@ func (ln *Node) reportDatabase(lg *localGroup) *protocol.DatabaseReport {
 	if db == nil {
 		return nil
 	}
-	r := &protocol.DatabaseReport{Report: db.report, PrimaryEnded: db.task.Duty == replication.Lead && lg.spent()}
+	r := &protocol.DatabaseReport{Report: db.report, PrimaryEnded: db.task.Duty == replication.Lead && lg.needsElection()}
 	r.Index = db.entry
 	if db.report.Index != db.task.Index || db.task.Duty == replication.Watch {
 		r.Index = 0
 		r.Position = replication.Position{}
 	}
-	if ln.isIn() {
+	if ln.hasJoined() {
 		db.former = nil
 	}
 	r.Former = db.former
 	return r
 }
 
-// RememberDatabases keeps the records of a lineage that is given up, for the next one. Entries that
+// rememberDatabases keeps the records of a lineage that is given up, for the next one. Entries that
 // are not applied yet count, because a previous daemon may have acted on them.
-func (ln *Node) RememberDatabases() {
+func (ln *Node) rememberDatabases() {
 	l := ln.consensus.Log
 	if !l.HasState() || len(l.State.Databases()) == 0 {
 		return
 	}
 	s, _ := l.StateAtEnd(func(*state.State) bool { return true })
-	for _, lg := range ln.sorted() {
-		ln.replicate(lg)
+	for _, lg := range ln.sortedGroups() {
+		ln.updateDatabase(lg)
 		if s == nil || s.Groups[lg.name] == nil || lg.database == nil {
 			continue
 		}

@@ -19,51 +19,51 @@ type localGroup struct {
 	def       config.Group // the definition being acted on; see updateDefinition
 	resources []*localResource
 
-	Op             uint64 // first ID of the running batch of starts, stops or probes, or 0
+	op             uint64 // first ID of the running batch of starts, stops or probes, or 0
 	cancelled      bool   // the last such batch was cancelled
 	addressMonitor uint64 // first ID of the running batch of monitors of plain addresses, or 0
 
 	ranAsOwner bool // this daemon has run it as its owner
 	operated   bool // this daemon has started or stopped one of its resources
 
-	wasAdoptable bool // the last result of adoptable
-	Foreign      bool // it was found running, and is left alone until the log decides on its adoption
-	unbound      bool // it is no longer foreign, but its addresses may still have no kernel lifetime
+	wasAdoptable    bool // the last result of adoptable
+	foreign         bool // it was found running, and is left alone until the log decides on its adoption
+	lifetimePending bool // it is no longer foreign, but its addresses may still have no kernel lifetime
 
 	watchUntil clock.Instant // see watchesStopped
 
-	probing clock.Instant // since when it waits for probes; zero: it does not
+	probingSince clock.Instant // since when it waits for probes; zero: it does not
 
-	lapsed bool // the node lease ended, and the group has not fully stopped since
+	leaseExpired bool // the node lease ended, and the group has not fully stopped since
 
 	// Permission to start: the newest grant that a coordinator has confirmed, and the send
 	// time of that request. It counts only if sent at or after askedAt.
 	permitIndex  uint64
-	permitted    clock.Instant
+	permitSent   clock.Instant
 	awaitsPermit bool
 	askedAt      clock.Instant // when this node decided to start
 
-	retry clock.Instant // when a start that was contested or late is retried
+	retryAt clock.Instant // when a start that was contested or late is retried
 
 	policy        state.KeepPolicy
 	inMaintenance bool              // it was in maintenance at the last advance
 	lifetime      protocol.Lifetime // of its addresses, as wanted
 	lifetimeSet   bool              // the kernel has it
 
-	failures []api.FailureReport // not yet in the log
-	cleaned  uint64              // newest cleanup carried out
-	since    int64               // running since, ignoring restarts, in Unix milliseconds, or BeforeThisDaemon
+	failures     []api.FailureReport // not yet in the log
+	cleaned      uint64              // newest cleanup carried out
+	runningSince int64               // running since, ignoring restarts, in Unix milliseconds, or BeforeThisDaemon
 
 	database *localDatabase // nil if it has none
 
-	hooks    *hookQueue // nil if it has none
-	hookless bool       // this daemon has been in the cluster while the group had none
+	hooks           *hookQueue // nil if it has none
+	ranWithoutHooks bool       // this daemon has been in the cluster while the group had none
 
-	queued   bool                 // it is in groupIndex.queue
-	due      time.Duration        // when it must be advanced again, on CLOCK_BOOTTIME; 0: never
-	timer    int                  // then its place in groupIndex.timers
-	Reported protocol.GroupReport // as last reported
-	version  uint64               // of the report in which it changed last
+	queued     bool                 // it is in groupIndex.queue
+	due        time.Duration        // when it must be advanced again, on CLOCK_BOOTTIME; 0: never
+	timerIndex int                  // then its place in groupIndex.timers
+	reported   protocol.GroupReport // as last reported
+	version    uint64               // of the report in which it changed last
 }
 
 // localResource is the state of one resource on this node.
@@ -71,16 +71,16 @@ type localResource struct {
 	def               config.Resource
 	state             api.ResourceState
 	reason            string
-	soft              string             // a soft failure, which causes no restart
+	softFailure       string             // a soft failure, which causes no restart
 	unchecked         bool               // the soft failure is that the status cannot be checked
-	began             bool               // started by this daemon or in an abandoned lineage, and not stopped since
+	started           bool               // started by this daemon or in an abandoned lineage, and not stopped since
 	grant             uint64             // the grant of its last start
 	lacks             string             // the missing program, interface or device, or ""
-	lackCount         int                // how often that has been seen in a row
+	missingCount      int                // how often that has been seen in a row
 	copyState         protocol.CopyState // of this node's copy of its data
 	sampled           int64              // see GroupReport.Sampled
 	peerUpToDateAt    uint64             // see CopyReport
-	skipNextCopyState bool               // the next CopyReported may be too old to prove that the peer is up to date
+	skipNextCopyState bool               // the next handleCopyReport may be too old to prove that the peer is up to date
 	monitor           uint64             // ID of the running monitor, or 0
 	next              clock.Instant      // when the next monitor or probe is due
 	contestedSince    clock.Instant      // when a start first found it on another machine
@@ -93,7 +93,7 @@ type localResource struct {
 	failing         bool // its last monitor failed, and it has not been stopped or probed since
 	failedUnmanaged bool // its monitor failed while it was unmanaged
 
-	rounds rounds // how often another manager has undone its start or stop
+	interference interference // how often another manager has undone its start or stop
 
 	blind   bool // its probe could not tell whether it runs (api.Blind)
 	foreign bool // its monitor began while the group could be adopted
@@ -125,8 +125,8 @@ func (ln *Node) noteResource(level api.NoticeLevel, kind api.NoticeKind, lg *loc
 	ln.Note(level, kind, lg.name, lr.def.Name, "%s/%s%s", lg.name, lr.def.Name, text)
 }
 
-func newLocalGroup(g config.Group, lapsed bool) *localGroup {
-	lg := &localGroup{name: g.Name, def: g, lapsed: lapsed}
+func newLocalGroup(g config.Group, leaseExpired bool) *localGroup {
+	lg := &localGroup{name: g.Name, def: g, leaseExpired: leaseExpired}
 	uses := make(map[string]int, len(g.Resources))
 	for _, res := range g.Resources {
 		uses[res.Name]++
@@ -146,14 +146,14 @@ func (ln *Node) SyncGroups() {
 	}
 	ln.hadLog = true
 	s := ln.consensus.Log.State
-	if ln.listed != ln.Changes.Common { // only such a change can add a group
-		ln.listed = ln.Changes.Common
+	if ln.groupsAddedAt != ln.Changes.Common { // only such a change can add a group
+		ln.groupsAddedAt = ln.Changes.Common
 		ln.addGroups(s)
 	}
 
-	known := len(ln.Groups)
-	ln.changedSince(&ln.Index.synced, func(lg *localGroup) { ln.syncGroup(lg, s.Groups[lg.name]) })
-	if len(ln.Groups) < known {
+	known := len(ln.groups)
+	ln.forEachChanged(&ln.index.synced, func(lg *localGroup) { ln.syncGroup(lg, s.Groups[lg.name]) })
+	if len(ln.groups) < known {
 		ln.advanced = slices.DeleteFunc(ln.advanced, ln.isForgotten)
 	}
 }
@@ -161,7 +161,7 @@ func (ln *Node) SyncGroups() {
 // addGroups creates the localGroups that are missing.
 func (ln *Node) addGroups(s *state.State) {
 	for name, g := range s.Groups {
-		if ln.Groups[name] != nil || !slices.Contains(g.Spec.Nodes, ln.Self) && !g.MayRunOn(ln.Self) {
+		if ln.groups[name] != nil || !slices.Contains(g.Spec.Nodes, ln.Self) && !g.MayRunOn(ln.Self) {
 			continue
 		}
 		def := g.Definition(ln.Self)
@@ -169,9 +169,9 @@ func (ln *Node) addGroups(s *state.State) {
 			def.Resources = withOldResources(def.Resources, g.Old)
 		}
 
-		lg := newLocalGroup(def, ln.Lapsed)
-		ln.Groups[name] = lg
-		ln.order = nil
+		lg := newLocalGroup(def, ln.leaseExpired)
+		ln.groups[name] = lg
+		ln.sortedCache = nil
 		ln.enqueue(lg)
 	}
 }
@@ -195,14 +195,14 @@ func containsResource(list []config.Resource, res config.Resource) bool {
 // syncGroup updates one group from the log. g is nil if the log no longer has it.
 func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 	if g == nil {
-		if lg.allStopped() && lg.idle() && !lg.hooks.owes() {
+		if lg.allStopped() && lg.idle() && !lg.hooks.unfinished() {
 			ln.forget(lg)
 		}
 		return
 	}
 
 	replaced := lg.updateDefinition(g, ln.Self)
-	lg.markLine(g, ln.Self)
+	lg.markChanges(g, ln.Self)
 	lg.applyCleanup(g)
 	if replaced {
 		ln.enqueue(lg)
@@ -231,7 +231,7 @@ func (lg *localGroup) updateDefinition(g *state.Group, node string) (replaced bo
 
 	granted := g.GrantedTo(node)
 	if granted || lg.allStopped() && lg.idle() {
-		replaced = lg.takeLine(def)
+		replaced = lg.replaceResources(def)
 	}
 	if replaced {
 		return true
@@ -241,7 +241,7 @@ func (lg *localGroup) updateDefinition(g *state.Group, node string) (replaced bo
 		// This daemon has not acted on the group yet, and knew an old definition from a
 		// snapshot. The running resources were granted under the current one.
 		lg.def = def
-		lg.resources = newLocalGroup(def, lg.lapsed).resources
+		lg.resources = newLocalGroup(def, lg.leaseExpired).resources
 		return true
 	}
 	return false
@@ -270,29 +270,29 @@ func (lg *localGroup) resource(name string) *localResource {
 	return nil
 }
 
-func (lg *localGroup) all(state api.ResourceState) bool {
+func (lg *localGroup) allIn(state api.ResourceState) bool {
 	return !slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.state != state })
 }
 
 // idle reports whether no operation of the group is under way.
 func (lg *localGroup) idle() bool {
-	return lg.Op == 0 && !slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.monitor != 0 })
+	return lg.op == 0 && !slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.monitor != 0 })
 }
 
-func (lg *localGroup) allStopped() bool { return lg.all(api.ResourceStopped) }
+func (lg *localGroup) allStopped() bool { return lg.allIn(api.ResourceStopped) }
 
-func (lg *localGroup) any(state api.ResourceState) bool {
+func (lg *localGroup) anyIn(state api.ResourceState) bool {
 	return slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.state == state })
 }
 
 // active reports whether the group is not known to be stopped.
-func (lg *localGroup) active() bool { return lg.Op != 0 || !lg.allStopped() }
+func (lg *localGroup) active() bool { return lg.op != 0 || !lg.allStopped() }
 
 // expire handles the expiry of the node lease: whatever runs of the group must stop.
 func (lg *localGroup) expire() {
 	lg.dropPermit()
 	if lg.active() {
-		lg.lapsed = true
+		lg.leaseExpired = true
 	}
 }
 

@@ -17,23 +17,23 @@ type groupIndex struct {
 	queue            []*localGroup // for the next operate, whether or not they change
 	timers           timers
 
-	asking    groupSet // await permission to start, in the order of askedAt
-	unprobed  groupSet // have a resource of unknown state
-	Active    groupSet // are not known to be stopped
-	services  groupSet // the active ones that are more than addresses
-	permanent groupSet // their addresses are not to expire
-	Hooking   groupSet // have a hook that runs
-	reported  groupSet // have a report, in the order of its version
-	diskBusy  bool     // as at the last operate
+	awaitingPermit groupSet // await permission to start, in the order of askedAt
+	unprobed       groupSet // have a resource of unknown state
+	active         groupSet // are not known to be stopped
+	services       groupSet // the active ones that are more than addresses
+	permanent      groupSet // their addresses are not to expire
+	runningHooks   groupSet // have a hook that runs
+	reported       groupSet // have a report, in the order of its version
+	diskBusy       bool     // as at the last operate
 }
 
 // reindex must follow each change of the states of a group's resources.
 func (ln *Node) reindex(lg *localGroup) {
-	x := &ln.Index
+	x := &ln.index
 	active := lg.active()
-	x.asking.set(lg, lg.awaitsPermit)
-	x.unprobed.set(lg, lg.any(api.ResourceUnknown))
-	x.Active.set(lg, active)
+	x.awaitingPermit.set(lg, lg.awaitsPermit)
+	x.unprobed.set(lg, lg.anyIn(api.ResourceUnknown))
+	x.active.set(lg, active)
 	x.services.set(lg, active && !lg.def.AddressesOnly())
 }
 
@@ -42,38 +42,38 @@ func (ln *Node) forget(lg *localGroup) {
 	lg.awaitsPermit = false
 	ln.dropDatabase(lg)
 	ln.reindex(lg)
-	ln.Index.permanent.set(lg, false)
-	ln.Index.reported.set(lg, false)
-	ln.Index.timers.set(lg, 0)
-	delete(ln.Groups, lg.name)
-	ln.order = nil
-	ln.ReportAnew()
+	ln.index.permanent.set(lg, false)
+	ln.index.reported.set(lg, false)
+	ln.index.timers.set(lg, 0)
+	delete(ln.groups, lg.name)
+	ln.sortedCache = nil
+	ln.forceFullReport()
 }
 
 // isForgotten reports whether forget has dropped the group.
-func (ln *Node) isForgotten(lg *localGroup) bool { return ln.Groups[lg.name] != lg }
+func (ln *Node) isForgotten(lg *localGroup) bool { return ln.groups[lg.name] != lg }
 
 // enqueue has the next operate advance a group.
 func (ln *Node) enqueue(lg *localGroup) {
 	if !lg.queued {
 		lg.queued = true
-		ln.Index.queue = append(ln.Index.queue, lg)
+		ln.index.queue = append(ln.index.queue, lg)
 	}
 }
 
-// changedSince yields the groups that a change after *seen may affect, and updates *seen.
-func (ln *Node) changedSince(seen *uint64, yield func(*localGroup)) {
+// forEachChanged yields the groups that a change after *seen may affect, and updates *seen.
+func (ln *Node) forEachChanged(seen *uint64, yield func(*localGroup)) {
 	since := *seen
 	all := ln.Changes.AllSince(since)
 	*seen = ln.Changes.Newest
 	if all {
-		for _, lg := range ln.sorted() {
+		for _, lg := range ln.sortedGroups() {
 			yield(lg)
 		}
 		return
 	}
 	for name := range ln.Changes.GroupsSince(since) {
-		if lg := ln.Groups[name]; lg != nil {
+		if lg := ln.groups[name]; lg != nil {
 			yield(lg)
 		}
 	}
@@ -81,15 +81,15 @@ func (ln *Node) changedSince(seen *uint64, yield func(*localGroup)) {
 
 // takeDue appends to due the groups that are queued, have changed or whose timer has fired, and sorts it by name.
 func (ln *Node) takeDue(due []*localGroup) []*localGroup {
-	x := &ln.Index
-	ln.changedSince(&x.operated, ln.enqueue)
+	x := &ln.index
+	ln.forEachChanged(&x.operated, ln.enqueue)
 	for len(x.timers) > 0 && x.timers[0].due <= ln.Now.Boot {
 		ln.enqueue(x.timers[0])
 		x.timers.set(x.timers[0], 0)
 	}
 	if busy := ln.consensus.DiskBusy(); busy != x.diskBusy { // see GroupReport.Permanent
 		x.diskBusy = busy
-		for lg := range x.permanent.All() {
+		for lg := range x.permanent.all() {
 			ln.enqueue(lg)
 		}
 	}
@@ -125,8 +125,8 @@ func (s *groupSet) set(lg *localGroup, member bool) {
 	}
 }
 
-// All yields the members. The caller must not change the set meanwhile.
-func (s *groupSet) All() iter.Seq[*localGroup] {
+// all yields the members. The caller must not change the set meanwhile.
+func (s *groupSet) all() iter.Seq[*localGroup] {
 	return func(yield func(*localGroup) bool) {
 		for e := s.order.Front(); e != nil; e = e.Next() {
 			if !yield(e.Value.(*localGroup)) {
@@ -147,7 +147,7 @@ func (s *groupSet) backward() iter.Seq[*localGroup] {
 	}
 }
 
-func (s *groupSet) Empty() bool { return len(s.places) == 0 }
+func (s *groupSet) empty() bool { return len(s.places) == 0 }
 
 // timers is a heap of the groups that wait for a time, the earliest first.
 type timers []*localGroup
@@ -158,7 +158,7 @@ func (t *timers) set(lg *localGroup, due time.Duration) {
 		return
 	}
 	if lg.due != 0 {
-		heap.Remove(t, lg.timer)
+		heap.Remove(t, lg.timerIndex)
 	}
 	lg.due = due
 	if due != 0 {
@@ -172,12 +172,12 @@ func (t timers) Less(i, j int) bool { return t[i].due < t[j].due }
 
 func (t timers) Swap(i, j int) {
 	t[i], t[j] = t[j], t[i]
-	t[i].timer, t[j].timer = i, j
+	t[i].timerIndex, t[j].timerIndex = i, j
 }
 
 func (t *timers) Push(x any) {
 	lg := x.(*localGroup)
-	lg.timer = len(*t)
+	lg.timerIndex = len(*t)
 	*t = append(*t, lg)
 }
 

@@ -17,42 +17,42 @@ type Node struct {
 	*step.Context
 	consensus *consensus.Member
 
-	nodeLease   clock.Instant // this node may run its groups until then
-	leaseTiming state.Timing  // the timing under which the lease was last renewed
-	Lapsed      bool          // also set before the first lease
-	Paused      clock.Instant // when the daemon last resumed after not being scheduled
+	nodeLease    clock.Instant // this node may run its groups until then
+	leaseTiming  state.Timing  // the timing under which the lease was last renewed
+	leaseExpired bool          // also set before the first lease
+	resumedAt    clock.Instant // when the daemon last resumed after not being scheduled
 
-	Groups map[string]*localGroup
-	order  []*localGroup // see sortedGroups
-	Index  groupIndex
-	hadLog bool                     // this daemon has had a log, so it knows the groups that may run here
-	listed uint64                   // the change at which addGroups last ran
-	roles  map[string]protocol.Role // of the previous daemon, by group, until beginHooks takes them
+	groups        map[string]*localGroup
+	sortedCache   []*localGroup // see sortedGroups
+	index         groupIndex
+	hadLog        bool                     // this daemon has had a log, so it knows the groups that may run here
+	groupsAddedAt uint64                   // the change at which addGroups last ran
+	roles         map[string]protocol.Role // of the previous daemon, by group, until beginHooks takes them
 
-	batches  map[uint64]*batch // under way, by the ID of each operation
-	advanced []*localGroup     // groups that the last operate did not skip
-	asked    bool              // a group has decided to start, and operate has not asked for permission yet
-	failSeq  int64             // numbers the failures of all groups
-	tasks    uint64            // numbers the tasks of all databases
+	batches          map[uint64]*batch // under way, by the ID of each operation
+	advanced         []*localGroup     // groups that the last operate did not skip
+	newPermitRequest bool              // a group has decided to start, and operate has not asked for permission yet
+	failSeq          int64             // numbers the failures of all groups
+	taskSeq          uint64            // numbers the tasks of all databases
 
-	report         uint64
-	wholeSince     uint64                        // oldest version that an incremental report may build on
-	inspections    map[string]protocol.Inspected // the newest, by group
-	checks         []protocol.CheckReport        // in the order of their first results
-	ReportedChecks []protocol.CheckReport        // as in the newest report
-	sentTo         answerState                   // use currentAnswers
+	reportVersion    uint64
+	oldestReportBase uint64                        // oldest version that an incremental report may build on
+	inspections      map[string]protocol.Inspected // the newest, by group
+	checks           []protocol.CheckReport        // in the order of their first results
+	reportedChecks   []protocol.CheckReport        // as in the newest report
+	answers          answerState                   // use currentAnswers
 
 	// The condition of this machine, as the driver has last reported it.
-	Hardware  *api.Hardware // nil until protocol.Identified
-	NoPing    bool          // this node reaches none of the ping hosts
-	NoAddress string        // see protocol.AddressState
-	File      api.FileStatus
-	Key       api.KeyStatus
-	Shortage  api.Shortage
+	hardware  *api.Hardware // nil until protocol.Identified
+	noPing    bool          // this node reaches none of the ping hosts
+	noAddress string        // see protocol.AddressState
+	file      api.FileStatus
+	key       api.KeyStatus
+	shortage  api.Shortage
 
-	Leave    leaveProgress
-	Executor executor
-	Watchdog watchdog
+	leave    leaveProgress
+	executor executor
+	watchdog watchdog
 }
 
 // New returns the Node of a starting daemon. It has no groups until SyncGroups is called.
@@ -60,44 +60,44 @@ func New(ctx *step.Context, member *consensus.Member) *Node {
 	// Groups left by the previous daemon may run until its lease expires. Without a lease, none may run.
 	lease := ctx.Options.NodeLease
 	ln := &Node{
-		Context:     ctx,
-		consensus:   member,
-		nodeLease:   lease,
-		Lapsed:      lease.IsZero() || ctx.Now.Reached(lease),
-		wholeSince:  1,
-		Groups:      map[string]*localGroup{},
-		roles:       map[string]protocol.Role{},
-		batches:     map[uint64]*batch{},
-		inspections: map[string]protocol.Inspected{},
+		Context:          ctx,
+		consensus:        member,
+		nodeLease:        lease,
+		leaseExpired:     lease.IsZero() || ctx.Now.Reached(lease),
+		oldestReportBase: 1,
+		groups:           map[string]*localGroup{},
+		roles:            map[string]protocol.Role{},
+		batches:          map[uint64]*batch{},
+		inspections:      map[string]protocol.Inspected{},
 	}
-	ln.Executor = executor{
+	ln.executor = executor{
 		local:   ln,
-		Calls:   map[string]*fenceCall{},
+		calls:   map[string]*fenceCall{},
 		permits: map[string]permit{},
 		devices: map[string]api.DeviceStatus{},
 	}
-	ln.Watchdog = watchdog{local: ln}
+	ln.watchdog = watchdog{local: ln}
 	for _, role := range ctx.Options.Roles {
 		ln.roles[role.Group] = role
 	}
 	return ln
 }
 
-// sorted returns the groups by name. Callers must not modify the slice.
-func (ln *Node) sorted() []*localGroup {
-	if ln.order == nil {
-		for _, name := range step.SortedKeys(ln.Groups) {
-			ln.order = append(ln.order, ln.Groups[name])
+// sortedGroups returns the groups by name. Callers must not modify the slice.
+func (ln *Node) sortedGroups() []*localGroup {
+	if ln.sortedCache == nil {
+		for _, name := range step.SortedKeys(ln.groups) {
+			ln.sortedCache = append(ln.sortedCache, ln.groups[name])
 		}
 	}
-	return ln.order
+	return ln.sortedCache
 }
 
-// PinnedHere lists the running groups whose only complete copy of the data is here, with
+// pinnedGroups lists the running groups whose only complete copy of the data is here, with
 // reasons.
-func (ln *Node) PinnedHere() []string {
+func (ln *Node) pinnedGroups() []string {
 	var pinned []string
-	for _, lg := range ln.sorted() {
+	for _, lg := range ln.sortedGroups() {
 		if ln.isFrozen(lg) || lg.allStopped() {
 			continue
 		}
@@ -115,29 +115,29 @@ func (ln *Node) PinnedHere() []string {
 	return pinned
 }
 
-// Blocked reports whether a stop has failed on this node.
-func (ln *Node) Blocked() bool {
-	for lg := range ln.Index.Active.All() {
-		if lg.any(api.ResourceStopFailed) {
+// hasFailedStop reports whether a stop has failed on this node.
+func (ln *Node) hasFailedStop() bool {
+	for lg := range ln.index.active.all() {
+		if lg.anyIn(api.ResourceStopFailed) {
 			return true
 		}
 	}
 	return false
 }
 
-// Running names a managed group that is not known to be stopped, or returns "".
-func (ln *Node) Running() string {
-	for lg := range ln.Index.Active.All() {
-		if !ln.isFrozen(lg) || lg.Op != 0 {
+// firstActiveGroup names a managed group that is not known to be stopped, or returns "".
+func (ln *Node) firstActiveGroup() string {
+	for lg := range ln.index.active.all() {
+		if !ln.isFrozen(lg) || lg.op != 0 {
 			return lg.name
 		}
 	}
 	return ""
 }
 
-// KeptRunning names a frozen group that runs here, or returns "".
-func (ln *Node) KeptRunning() string {
-	for lg := range ln.Index.Active.All() {
+// firstFrozenGroup names a frozen group that runs here, or returns "".
+func (ln *Node) firstFrozenGroup() string {
+	for lg := range ln.index.active.all() {
 		if ln.isFrozen(lg) && !lg.allStopped() {
 			return lg.name
 		}
@@ -145,17 +145,17 @@ func (ln *Node) KeptRunning() string {
 	return ""
 }
 
-// Idle reports whether no operation is under way here.
-func (ln *Node) Idle() bool { return len(ln.batches) == 0 }
+// idle reports whether no operation is under way here.
+func (ln *Node) idle() bool { return len(ln.batches) == 0 }
 
-// probed reports whether every resource has been probed and the watchdog's state is known. A node is admitted only
+// readyToJoin reports whether every resource has been probed and the watchdog's state is known. A node is admitted only
 // then; otherwise a group would start on whichever node found out first.
-func (ln *Node) probed() bool {
-	awaitsHardware := ln.Options.AwaitHardware && ln.Hardware == nil
-	if ln.Watchdog.pending() || awaitsHardware || ln.leaseTooLong() {
+func (ln *Node) readyToJoin() bool {
+	awaitsHardware := ln.Options.AwaitHardware && ln.hardware == nil
+	if ln.watchdog.pending() || awaitsHardware || ln.leaseTooLong() {
 		return false
 	}
-	for lg := range ln.Index.unprobed.All() {
+	for lg := range ln.index.unprobed.all() {
 		if !ln.probeOverdue(lg) {
 			return false
 		}
@@ -167,17 +167,17 @@ func (ln *Node) probed() bool {
 // The group itself is still reported as unknown, so it starts nowhere else. That is not enough for a
 // node that joins with a new boot or from another lineage: its join entry says what it runs.
 func (ln *Node) probeOverdue(lg *localGroup) bool {
-	if !ln.consensus.Log.HasState() || ln.consensus.Rejoining() || lg.probing.IsZero() {
+	if !ln.consensus.Log.HasState() || ln.consensus.Rejoining() || lg.probingSince.IsZero() {
 		return false
 	}
 	ns := ln.consensus.Log.State.Nodes[ln.Self]
 	joinedInThisBoot := ns != nil && ns.Joined && ns.Boot == ln.Options.Boot
-	return joinedInThisBoot && ln.SurelyElapsed(lg.probing, ln.consensus.Deadtime())
+	return joinedInThisBoot && ln.SurelyElapsed(lg.probingSince, ln.consensus.Deadtime())
 }
 
-// isIn reports whether the log has admitted this run of the daemon. Until then no group is
+// hasJoined reports whether the log has admitted this run of the daemon. Until then no group is
 // stopped for lack of a grant, because the coordinator has not decided about it yet.
-func (ln *Node) isIn() bool {
+func (ln *Node) hasJoined() bool {
 	if ln.consensus.Log == nil || ln.consensus.Rejoining() {
 		return false
 	}

@@ -51,7 +51,7 @@ func (ln *Node) monitorDue(lg *localGroup, lr *localResource) bool {
 
 	unsettledAddress := lr.def.Address && !lr.watched
 	periodic := lr.def.MonitorInterval > 0 || lr.lacks != "" || unsettledAddress
-	return periodic && ln.timeFor(lr.next)
+	return periodic && ln.isDue(lr.next)
 }
 
 // wantsMonitor reports whether a resource is monitored in its current state.
@@ -61,11 +61,11 @@ func (ln *Node) wantsMonitor(lg *localGroup, lr *localResource) bool {
 	}
 	affectsPlacement := !lr.trimmed && (lr.def.Address || lr.lacks != "")
 	wanted := affectsPlacement || ln.watchesStopped(lg, lr)
-	return wanted && lg.Op == 0 && !lg.awaitsPermit
+	return wanted && lg.op == 0 && !lg.awaitsPermit
 }
 
 func (ln *Node) beginMonitors(lg *localGroup, members []int) uint64 {
-	return ln.begin(lg, api.Monitor, members, func(lr *localResource, op *protocol.Operation) {
+	return ln.beginBatch(lg, api.Monitor, members, func(lr *localResource, op *protocol.Operation) {
 		lr.monitor = op.ID
 		lr.suspect = false
 		lr.next = ln.Now.Add(lr.interval())
@@ -74,7 +74,7 @@ func (ln *Node) beginMonitors(lg *localGroup, members []int) uint64 {
 		op.NoStatus = lr.noStatus
 		if lr.def.Check != nil {
 			// Its check must not probe an address that is not here yet.
-			op.Earlier = slices.DeleteFunc(slices.Clone(op.Earlier), func(r config.Resource) bool { return lg.resource(r.Name).arriving() })
+			op.Earlier = slices.DeleteFunc(slices.Clone(op.Earlier), func(r config.Resource) bool { return lg.resource(r.Name).startsLate() })
 		}
 	})
 }
@@ -82,7 +82,7 @@ func (ln *Node) beginMonitors(lg *localGroup, members []int) uint64 {
 // cancelMonitor cancels a running monitor of the resource.
 func (ln *Node) cancelMonitor(lr *localResource) {
 	if lr.monitor != 0 {
-		ln.cancel(lr.monitor)
+		ln.cancelBatch(lr.monitor)
 	}
 }
 
@@ -98,25 +98,25 @@ func (ln *Node) cancelMonitors(lg *localGroup, members []int) (none bool) {
 
 // Bounds of the interval at which a missing program or device is checked again. A Suspect event skips the wait.
 const (
-	recheckMin = time.Second
-	recheckMax = 10 * time.Second
+	minRecheckInterval = time.Second
+	maxRecheckInterval = 10 * time.Second
 )
 
 // interval is the time to the next monitor.
 func (lr *localResource) interval() time.Duration {
 	if lr.lacks != "" {
-		return min(recheckMin<<min(lr.lackCount, 5), recheckMax)
+		return min(minRecheckInterval<<min(lr.missingCount, 5), maxRecheckInterval)
 	}
-	return cmp.Or(lr.def.MonitorInterval, recheckMax)
+	return cmp.Or(lr.def.MonitorInterval, maxRecheckInterval)
 }
 
-// setLacks records which program, interface or device of a resource is missing on this node; "" clears it. That keeps
+// setMissing records which program, interface or device of a resource is missing on this node; "" clears it. That keeps
 // the group off the node, but is not a failure.
-func (ln *Node) setLacks(lg *localGroup, lr *localResource, reason string) {
+func (ln *Node) setMissing(lg *localGroup, lr *localResource, reason string) {
 	if reason == "" {
-		lr.lackCount = 0
+		lr.missingCount = 0
 	} else {
-		lr.lackCount++
+		lr.missingCount++
 	}
 	if lr.lacks == reason {
 		return
@@ -132,9 +132,9 @@ func (ln *Node) setLacks(lg *localGroup, lr *localResource, reason string) {
 	ln.InvalidateGroup(lg.name)
 }
 
-// Suspected has a resource monitored at once; with no name, all addresses of the group.
-func (ln *Node) Suspected(ev protocol.Suspect) {
-	lg := ln.Groups[ev.Group]
+// handleSuspect has a resource monitored at once; with no name, all addresses of the group.
+func (ln *Node) handleSuspect(ev protocol.Suspect) {
+	lg := ln.groups[ev.Group]
 	if lg == nil {
 		return
 	}
@@ -145,7 +145,7 @@ func (ln *Node) Suspected(ev protocol.Suspect) {
 		}
 		lr.suspect = true
 		if ev.Restored {
-			ln.undone(lg, lr, true)
+			ln.recordInterference(lg, lr, true)
 		}
 		if !lr.def.PlainAddress() || lg.addressMonitor == 0 { // otherwise its turn comes after the running batch
 			ln.enqueue(lg)
@@ -170,14 +170,14 @@ func (ln *Node) monitorsEnded(b *batch) {
 			continue
 		}
 		before := lr.state
-		ln.monitored(lg, lr, ev)
+		ln.monitorEnded(lg, lr, ev)
 		conclusive := ev.Outcome == api.Running || ev.Outcome == api.Soft || ev.Outcome == api.Stopped
 		lr.watched = conclusive && lr.state == before && !lr.failing
 	}
 }
 
-// monitored handles the result of a monitor.
-func (ln *Node) monitored(lg *localGroup, lr *localResource, ev protocol.Result) {
+// monitorEnded handles the result of a monitor.
+func (ln *Node) monitorEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
 	if ev.Outcome == api.NoResult {
 		lr.suspect = true
 		return
@@ -191,7 +191,7 @@ func (ln *Node) monitored(lg *localGroup, lr *localResource, ev protocol.Result)
 		// Probe again: only a probe uses the record of the start, such as that the status is
 		// unusable.
 		lr.unprobed = false
-		lr.soft = ""
+		lr.softFailure = ""
 		lr.state = api.ResourceUnknown
 		lr.next = clock.Instant{}
 		ln.InvalidateGroup(lg.name)
@@ -200,7 +200,7 @@ func (ln *Node) monitored(lg *localGroup, lr *localResource, ev protocol.Result)
 	if lr.state == api.ResourceUnknown {
 		return
 	}
-	handled := ln.monitoredForeign(lg, lr, ev)
+	handled := ln.foreignMonitorEnded(lg, lr, ev)
 	if handled {
 		return
 	}
@@ -208,19 +208,19 @@ func (ln *Node) monitored(lg *localGroup, lr *localResource, ev protocol.Result)
 	lr.failedUnmanaged = false
 	switch lr.state {
 	case api.ResourceStopped:
-		ln.monitoredStopped(lg, lr, ev)
+		ln.stoppedMonitorEnded(lg, lr, ev)
 	case api.ResourceRunning:
-		ln.monitoredRunning(lg, lr, ev)
+		ln.runningMonitorEnded(lg, lr, ev)
 	}
 }
 
-// monitoredStopped handles the monitor result of a resource that should not be running.
-func (ln *Node) monitoredStopped(lg *localGroup, lr *localResource, ev protocol.Result) {
+// stoppedMonitorEnded handles the monitor result of a resource that should not be running.
+func (ln *Node) stoppedMonitorEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
 	missing := ""
 	if ev.Outcome == api.Unable {
 		missing = ev.Reason
 	}
-	ln.setLacks(lg, lr, missing)
+	ln.setMissing(lg, lr, missing)
 	if missing != "" {
 		lr.next = ln.Now.Add(lr.interval())
 	}
@@ -234,17 +234,17 @@ func (ln *Node) monitoredStopped(lg *localGroup, lr *localResource, ev protocol.
 		}
 		ln.InvalidateGroup(lg.name)
 		ln.noteResource(api.LevelWarn, api.NoticeFound, lg, lr, " runs here and was not started by Haven")
-		ln.undone(lg, lr, false)
+		ln.recordInterference(lg, lr, false)
 	case api.Stopped:
 		if lr.def.Address || !ln.watchesStopped(lg, lr) {
 			soft = ev.Reason
 		}
 	}
-	ln.setSoft(lg, lr, soft, false)
+	ln.setSoftFailure(lg, lr, soft, false)
 }
 
-// monitoredRunning handles the monitor result of a resource that should be running.
-func (ln *Node) monitoredRunning(lg *localGroup, lr *localResource, ev protocol.Result) {
+// runningMonitorEnded handles the monitor result of a resource that should be running.
+func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
 	soft := ""
 	lr.failing = false
 	switch {
@@ -252,7 +252,7 @@ func (ln *Node) monitoredRunning(lg *localGroup, lr *localResource, ev protocol.
 		// The kernel confirms that the address is gone and cannot be here now. That is not a
 		// failure.
 		lr.state = api.ResourceStopped
-		ln.setLacks(lg, lr, ev.Reason)
+		ln.setMissing(lg, lr, ev.Reason)
 		lr.next = ln.Now.Add(lr.interval())
 		return
 	case ev.Outcome == api.Unable:
@@ -283,19 +283,19 @@ func (ln *Node) monitoredRunning(lg *localGroup, lr *localResource, ev protocol.
 			ln.InvalidateGroup(lg.name)
 			return // only shown in the status
 		}
-		ln.fail(lg, lr, api.FailureReport{Action: api.Monitor, Reason: ev.Reason})
+		ln.queueFailure(lg, lr, api.FailureReport{Action: api.Monitor, Reason: ev.Reason})
 		lr.state = api.ResourceFailed
 		if lr.def.OnFailure == config.FailBlock || lr.def.OnFailure == config.FailFence {
 			lr.state = api.ResourceBlocked
 		}
 	}
-	ln.setSoft(lg, lr, soft, ev.Outcome == api.Unable)
+	ln.setSoftFailure(lg, lr, soft, ev.Outcome == api.Unable)
 }
 
-// setSoft records and logs a soft failure; "" clears it.
-func (ln *Node) setSoft(lg *localGroup, lr *localResource, soft string, unchecked bool) {
-	if soft != lr.soft {
-		lr.soft = soft
+// setSoftFailure records and logs a soft failure; "" clears it.
+func (ln *Node) setSoftFailure(lg *localGroup, lr *localResource, soft string, unchecked bool) {
+	if soft != lr.softFailure {
+		lr.softFailure = soft
 		lr.unchecked = unchecked
 		ln.InvalidateGroup(lg.name)
 		if soft != "" {
@@ -308,7 +308,7 @@ func (ln *Node) setSoft(lg *localGroup, lr *localResource, soft string, unchecke
 // about to end, or this daemon was not scheduled.
 func (ln *Node) lifetimeEnded(lg *localGroup, lr *localResource) bool {
 	window := max(lr.def.MonitorInterval, lr.def.MonitorTimeout) + time.Second
-	if !ln.Paused.IsZero() && ln.Now.Longest(ln.Paused) <= window {
+	if !ln.resumedAt.IsZero() && ln.Now.Longest(ln.resumedAt) <= window {
 		return true
 	}
 	if lg.lifetime != protocol.LifetimeNodeLease {

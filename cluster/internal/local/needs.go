@@ -8,8 +8,8 @@ import (
 	"haven/config"
 )
 
-// Checked records the result of a check.
-func (ln *Node) Checked(ev protocol.Checked) {
+// handleCheck records the result of a check.
+func (ln *Node) handleCheck(ev protocol.Checked) {
 	r := ln.checkResult(ev.Check)
 	switch {
 	case r == nil:
@@ -55,8 +55,8 @@ func (ln *Node) runsCheck(name string) bool {
 	return check.AppliesTo(ln.Self)
 }
 
-// checkReports returns the results of the checks that are still configured.
-func (ln *Node) checkReports() []protocol.CheckReport {
+// configuredChecks returns the results of the checks that are still configured.
+func (ln *Node) configuredChecks() []protocol.CheckReport {
 	cfg := ln.consensus.Config()
 	return slices.DeleteFunc(slices.Clone(ln.checks), func(r protocol.CheckReport) bool {
 		_, configured := cfg.ServiceCheck(r.Check)
@@ -64,9 +64,9 @@ func (ln *Node) checkReports() []protocol.CheckReport {
 	})
 }
 
-// lacksStrictNeed reports whether a strict check of the group has not passed on this node. The node keeps its
+// strictCheckUnmet reports whether a strict check of the group has not passed on this node. The node keeps its
 // grant over a reboot, and would otherwise start the group before the coordinator has a result.
-func (ln *Node) lacksStrictNeed(lg *localGroup) bool {
+func (ln *Node) strictCheckUnmet(lg *localGroup) bool {
 	def, _ := ln.consensus.Log.State.Configured(lg.name)
 	return slices.ContainsFunc(def.Needs, func(need config.Need) bool {
 		if !need.Strict || !ln.runsCheck(need.Check) {

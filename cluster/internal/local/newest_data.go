@@ -5,11 +5,11 @@ import (
 	"haven/cluster/protocol"
 )
 
-// NewestApplied handles an entry that names the node with the newest data. That node
+// NewestCopyApplied handles an entry that names the node with the newest data. That node
 // discards its earlier observations, and also the next one, which may have begun before the
 // entry.
-func (ln *Node) NewestApplied(group, resource, node string) {
-	lg := ln.Groups[group]
+func (ln *Node) NewestCopyApplied(group, resource, node string) {
+	lg := ln.groups[group]
 	if node != ln.Self || lg == nil {
 		return
 	}
@@ -37,8 +37,8 @@ func (ln *Node) notePeerCopy(lr *localResource, upToDate bool) {
 	ln.Invalidate()
 }
 
-// copyOf returns the resource's CopyReport; ok is false if it is empty.
-func (lr *localResource) copyOf() (r protocol.CopyReport, ok bool) {
+// copyReport returns the resource's CopyReport; ok is false if it is empty.
+func (lr *localResource) copyReport() (r protocol.CopyReport, ok bool) {
 	r = protocol.CopyReport{
 		Resource:       lr.def.Name,
 		Sole:           lr.copyState.Sole != "" && lr.state == api.ResourceRunning,

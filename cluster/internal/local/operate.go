@@ -16,7 +16,7 @@ import (
 
 // mayKeep reports whether the group may keep running here. During a shutdown it may schedule a wake-up.
 func (ln *Node) mayKeep(lg *localGroup) bool {
-	if lg.lapsed || ln.Leaving && !ln.keepsForDependents(lg) {
+	if lg.leaseExpired || ln.Leaving && !ln.keepsForDependents(lg) {
 		return false
 	}
 	if ln.SurvivedFencing() || ln.consensus.Displaced() {
@@ -25,11 +25,11 @@ func (ln *Node) mayKeep(lg *localGroup) bool {
 
 	// Until this daemon has joined, the lease decides.
 	if !ln.consensus.Log.HasState() {
-		return !ln.Lapsed || ln.survivesLapse(lg)
+		return !ln.leaseExpired || ln.survivesLeaseExpiry(lg)
 	}
-	if !ln.isIn() {
+	if !ln.hasJoined() {
 		ranBefore := ln.consensus.Rejoining() || ln.inheritedLease()
-		return !ln.Lapsed || ranBefore && ln.survivesLapse(lg)
+		return !ln.leaseExpired || ranBefore && ln.survivesLeaseExpiry(lg)
 	}
 
 	g := ln.consensus.Log.State.Groups[lg.name]
@@ -41,11 +41,13 @@ func (ln *Node) mayKeep(lg *localGroup) bool {
 }
 
 // hasLost reports whether this node has to give the group up, whatever its state.
-func (ln *Node) hasLost(lg *localGroup) bool { return lg.lapsed || ln.Leaving || ln.ownedElsewhere(lg) }
+func (ln *Node) hasLost(lg *localGroup) bool {
+	return lg.leaseExpired || ln.Leaving || ln.ownedElsewhere(lg)
+}
 
-// restarts returns the names of the resources that are expected to start here again if they stop now.
-func (ln *Node) restarts(lg *localGroup) map[string]bool {
-	if ln.exhausted(lg) || ln.hasLost(lg) {
+// expectedRestarts returns the names of the resources that are expected to start here again if they stop now.
+func (ln *Node) expectedRestarts(lg *localGroup) map[string]bool {
+	if ln.startForbidden(lg) || ln.hasLost(lg) {
 		return nil
 	}
 	again := lg.def.Resources
@@ -72,20 +74,20 @@ func (ln *Node) ownedElsewhere(lg *localGroup) bool {
 	return g != nil && g.Owner != "" && g.Owner != ln.Self
 }
 
-// mayStart requests permission to start the next stage, and reports whether it has arrived. Permission is an echo
+// acquireStartPermit requests permission to start the next stage, and reports whether it has arrived. Permission is an echo
 // that names the current grant and answers a request sent after the decision to start. It is good for one stage.
-func (ln *Node) mayStart(lg *localGroup) bool {
+func (ln *Node) acquireStartPermit(lg *localGroup) bool {
 	if !lg.awaitsPermit {
-		ln.Index.asking.set(lg, false) // it goes to the end
+		ln.index.awaitingPermit.set(lg, false) // it goes to the end
 		lg.awaitsPermit = true
 		lg.askedAt = ln.Now
-		ln.asked = true
+		ln.newPermitRequest = true
 	}
 	g := ln.consensus.Log.State.Groups[lg.name]
-	if ln.Watchdog.lacking(g) {
+	if ln.watchdog.blocksStart(g) {
 		return false
 	}
-	if lg.permitIndex == g.Index && lg.permitted.Boot >= lg.askedAt.Boot {
+	if lg.permitIndex == g.Index && lg.permitSent.Boot >= lg.askedAt.Boot {
 		lg.awaitsPermit = false
 		return true
 	}
@@ -95,12 +97,12 @@ func (ln *Node) mayStart(lg *localGroup) bool {
 // wantedPermits returns the starts and fencing attempts that wait for permission.
 func (ln *Node) wantedPermits() []protocol.Permission {
 	var ask []protocol.Permission
-	for _, target := range step.SortedKeys(ln.Executor.Calls) {
-		if ln.Executor.Calls[target].waiting() {
+	for _, target := range step.SortedKeys(ln.executor.calls) {
+		if ln.executor.calls[target].waiting() {
 			ask = append(ask, protocol.Permission{Fence: target})
 		}
 	}
-	for lg := range ln.Index.asking.All() {
+	for lg := range ln.index.awaitingPermit.all() {
 		if lg.awaitsPermit {
 			ask = append(ask, protocol.Permission{Start: lg.name})
 		}
@@ -108,22 +110,22 @@ func (ln *Node) wantedPermits() []protocol.Permission {
 	return ask
 }
 
-// Operate starts the next operations of the groups that have changed or whose time has come. It
+// operate starts the next operations of the groups that have changed or whose time has come. It
 // then asks for all their permissions at once.
-func (ln *Node) Operate() {
+func (ln *Node) operate() {
 	ln.advanced = ln.takeDue(ln.advanced[:0])
 	for _, lg := range ln.advanced {
 		ln.advanceAndSchedule(lg)
 	}
-	if len(ln.Index.timers) > 0 {
-		ln.WakeIn(ln.Index.timers[0].due - ln.Now.Boot)
+	if len(ln.index.timers) > 0 {
+		ln.WakeIn(ln.index.timers[0].due - ln.Now.Boot)
 	}
 
-	if ln.asked {
-		ln.asked = false
+	if ln.newPermitRequest {
+		ln.newPermitRequest = false
 		ln.consensus.ContactNow(true)
 	}
-	if !ln.Index.asking.Empty() && !ln.Lapsed && ln.isIn() {
+	if !ln.index.awaitingPermit.empty() && !ln.leaseExpired && ln.hasJoined() {
 		ln.consensus.ContactNow(false)
 	}
 	if ln.consensus.Log != nil {
@@ -150,32 +152,32 @@ func (ln *Node) advanceAndSchedule(lg *localGroup) {
 	if ln.Wake != never {
 		due = ln.Now.Boot + ln.Wake
 	}
-	ln.Index.timers.set(lg, due)
+	ln.index.timers.set(lg, due)
 	ln.Wake = outerWake
 }
 
 // advance starts the next operation of one group: a probe, a start, a stop or monitors.
 func (ln *Node) advance(lg *localGroup) {
-	ln.followAdoption(lg)
-	ln.forgetRounds(lg)
+	ln.updateAdoption(lg)
+	ln.expireInterference(lg)
 	ln.rememberPolicy(lg)
-	ln.replicate(lg)
-	if lg.Op != 0 {
+	ln.updateDatabase(lg)
+	if lg.op != 0 {
 		// Cancel a running start if the node lease has ended, or the group has another owner.
-		if lg.lapsed || ln.ownedElsewhere(lg) {
+		if lg.leaseExpired || ln.ownedElsewhere(lg) {
 			ln.cancelStart(lg)
 		}
 		return
 	}
 
-	frozen, inMaintenance := ln.frozen(lg)
+	frozen, inMaintenance := ln.freezeState(lg)
 	ln.thaw(lg, inMaintenance)
 	probing := ln.probe(lg)
 	if probing {
 		return
 	}
 	if lg.allStopped() {
-		lg.lapsed = false
+		lg.leaseExpired = false
 	}
 
 	if frozen {
@@ -197,7 +199,7 @@ func (ln *Node) advance(lg *localGroup) {
 		}
 	} else {
 		lg.awaitsPermit = false
-		lg.retry = clock.Instant{}
+		lg.retryAt = clock.Instant{}
 		for _, lr := range lg.resources {
 			lr.contestedSince = clock.Instant{}
 		}
@@ -218,23 +220,23 @@ func (ln *Node) probe(lg *localGroup) bool {
 		i = slices.IndexFunc(lg.resources, func(lr *localResource) bool { return lr.state == api.ResourceUnknown })
 	}
 	if i < 0 {
-		lg.probing = clock.Instant{}
+		lg.probingSince = clock.Instant{}
 		return false
 	}
 
-	if lg.probing.IsZero() {
-		lg.probing = ln.Now
+	if lg.probingSince.IsZero() {
+		lg.probingSince = ln.Now
 	}
 	from, to := lg.stage(i)
-	due := lg.where(from, to, func(lr *localResource) bool {
-		return lr.state == api.ResourceUnknown && ln.timeFor(lr.next) && lr.monitor == 0
+	due := lg.indexesWhere(from, to, func(lr *localResource) bool {
+		return lr.state == api.ResourceUnknown && ln.isDue(lr.next) && lr.monitor == 0
 	})
 	ln.run(lg, api.Probe, due)
 	return true
 }
 
-// timeFor reports whether t has been reached. If not, it schedules a wake-up for the group that is being advanced.
-func (ln *Node) timeFor(t clock.Instant) bool {
+// isDue reports whether t has been reached. If not, it schedules a wake-up for the group that is being advanced.
+func (ln *Node) isDue(t clock.Instant) bool {
 	wait := t.Boot - ln.Now.Boot
 	if wait > 0 {
 		ln.WakeIn(wait)
@@ -242,17 +244,17 @@ func (ln *Node) timeFor(t clock.Instant) bool {
 	return wait <= 0
 }
 
-// CancelStarts cancels running and planned starts, whose permission is stale.
-func (ln *Node) CancelStarts() {
-	for _, lg := range ln.sorted() {
+// cancelStarts cancels running and planned starts, whose permission is stale.
+func (ln *Node) cancelStarts() {
+	for _, lg := range ln.sortedGroups() {
 		lg.awaitsPermit = false
 		ln.cancelStart(lg)
 	}
 }
 
 func (ln *Node) cancelStart(lg *localGroup) {
-	if lg.Op != 0 && ln.batches[lg.Op].action == api.Start {
-		ln.cancel(lg.Op)
+	if lg.op != 0 && ln.batches[lg.op].action == api.Start {
+		ln.cancelBatch(lg.op)
 	}
 }
 
@@ -264,15 +266,15 @@ func (ln *Node) advanceDown(lg *localGroup, first int) (stopped bool) {
 }
 
 // stopWhere is advanceDown for the resources that match mustStop.
-func (ln *Node) stopWhere(lg *localGroup, first int, left func(*localResource) bool) (stopped bool) {
+func (ln *Node) stopWhere(lg *localGroup, first int, mustStop func(*localResource) bool) (stopped bool) {
 	var members []int
-	if lg.lapsed {
-		members = lg.where(first, len(lg.resources), func(lr *localResource) bool { return lr.def.Address && left(lr) })
+	if lg.leaseExpired {
+		members = lg.indexesWhere(first, len(lg.resources), func(lr *localResource) bool { return lr.def.Address && mustStop(lr) })
 	}
 	for i := len(lg.resources) - 1; i >= first && members == nil; i-- {
-		if left(lg.resources[i]) {
+		if mustStop(lg.resources[i]) {
 			from, to := lg.stage(i)
-			members = lg.where(from, to, left)
+			members = lg.indexesWhere(from, to, mustStop)
 		}
 	}
 	if members == nil {
@@ -300,28 +302,28 @@ func (ln *Node) stop(lg *localGroup, members []int) {
 
 // advanceUp stops the trimmed resources, and starts the others in order.
 func (ln *Node) advanceUp(lg *localGroup) {
-	lg.ranAsOwner = lg.ranAsOwner || ln.isIn()
+	lg.ranAsOwner = lg.ranAsOwner || ln.hasJoined()
 	trimmed := ln.stopWhere(lg, 0, func(lr *localResource) bool { return lr.trimmed && lr.state != api.ResourceStopped })
 	if !trimmed {
 		lg.awaitsPermit = false
 		return
 	}
-	if i := slices.IndexFunc(lg.resources, (*localResource).missing); i >= 0 {
+	if i := slices.IndexFunc(lg.resources, (*localResource).needsStart); i >= 0 {
 		ln.completeStage(lg, i)
 		return
 	}
 
 	lg.awaitsPermit = false
-	if lg.since == 0 {
-		lg.since = consensus.BeforeThisDaemon
+	if lg.runningSince == 0 {
+		lg.runningSince = consensus.BeforeThisDaemon
 		if lg.operated {
-			lg.since = ln.Now.Wall
+			lg.runningSince = ln.Now.Wall
 		}
 	}
 }
 
-// missing reports whether the resource should run on the owner, and does not.
-func (lr *localResource) missing() bool { return lr.state != api.ResourceRunning && !lr.trimmed }
+// needsStart reports whether the resource should run on the owner, and does not.
+func (lr *localResource) needsStart() bool { return lr.state != api.ResourceRunning && !lr.trimmed }
 
 // completeStage brings up the stage that contains the i-th resource. A failed resource is restarted together with the
 // later stages; the earlier ones keep running.
@@ -332,7 +334,7 @@ func (ln *Node) completeStage(lg *localGroup, i int) {
 		return
 	}
 
-	needed := slices.ContainsFunc(stage, func(lr *localResource) bool { return lr.missing() && !lr.arriving() })
+	needed := slices.ContainsFunc(stage, func(lr *localResource) bool { return lr.needsStart() && !lr.startsLate() })
 	if needed {
 		// The later stages depend on this one.
 		laterStopped := ln.advanceDown(lg, to)
@@ -340,41 +342,41 @@ func (ln *Node) completeStage(lg *localGroup, i int) {
 			return
 		}
 	}
-	if failed := lg.where(from, to, inState(api.ResourceFailed)); failed != nil {
+	if failed := lg.indexesWhere(from, to, inState(api.ResourceFailed)); failed != nil {
 		ln.stop(lg, failed)
 		return
 	}
 
-	if ln.exhausted(lg) || slices.ContainsFunc(stage, func(lr *localResource) bool { return lr.lacks != "" }) {
+	if ln.startForbidden(lg) || slices.ContainsFunc(stage, func(lr *localResource) bool { return lr.lacks != "" }) {
 		lg.awaitsPermit = false
 		return // the coordinator takes the group away
 	}
-	if ln.besideApart(lg) || ln.lacksStrictNeed(lg) || lg.spent() {
+	if ln.conflictingGroupActive(lg) || ln.strictCheckUnmet(lg) || lg.needsElection() {
 		lg.awaitsPermit = false
 		return
 	}
 
-	stopped := lg.where(from, to, func(lr *localResource) bool { return lr.state == api.ResourceStopped && !lr.trimmed })
+	stopped := lg.indexesWhere(from, to, func(lr *localResource) bool { return lr.state == api.ResourceStopped && !lr.trimmed })
 	ln.start(lg, stopped)
 }
 
 // start starts the resources with these indexes, once their monitors have ended and the coordinator permits it.
 func (ln *Node) start(lg *localGroup, members []int) {
-	if !ln.timeFor(lg.retry) || ln.Lapsed || !ln.isIn() {
+	if !ln.isDue(lg.retryAt) || ln.leaseExpired || !ln.hasJoined() {
 		return
 	}
 	idle := ln.cancelMonitors(lg, members)
 	if !idle {
 		return
 	}
-	permitted := ln.mayStart(lg)
+	permitted := ln.acquireStartPermit(lg)
 	if permitted {
 		ln.run(lg, api.Start, members)
 	}
 }
 
-// exhausted reports whether failures or an order forbid another start on this node.
-func (ln *Node) exhausted(lg *localGroup) bool {
+// startForbidden reports whether failures or an order forbid another start on this node.
+func (ln *Node) startForbidden(lg *localGroup) bool {
 	if ln.consensus.Log == nil {
 		return true
 	}
@@ -419,16 +421,16 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 	lg.operated = lg.operated || a != api.Probe
 	var restarts map[string]bool
 	if a == api.Stop {
-		restarts = ln.restarts(lg)
+		restarts = ln.expectedRestarts(lg)
 		if !ln.mayKeep(lg) {
-			lg.since = 0
+			lg.runningSince = 0
 		}
 		for _, lr := range lg.resources {
 			lr.adopted = false // it counted as running only because the rest ran
 		}
 	}
 
-	lg.Op = ln.begin(lg, a, members, func(lr *localResource, op *protocol.Operation) {
+	lg.op = ln.beginBatch(lg, a, members, func(lr *localResource, op *protocol.Operation) {
 		switch a {
 		case api.Probe:
 			op.Cleaned = lr.cleaned
@@ -440,7 +442,7 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 			op.Restart = lr.def.Address && restarts[lr.def.Name]
 		}
 		if a != api.Stop {
-			lr.soft = "" // a stop keeps it, or the group would return to an interface that is still down
+			lr.softFailure = "" // a stop keeps it, or the group would return to an interface that is still down
 		}
 	})
 	ln.InvalidateGroup(lg.name)
@@ -449,7 +451,7 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 // prepareStart marks a resource as starting, and fills in its operation.
 func (ln *Node) prepareStart(lg *localGroup, lr *localResource, op *protocol.Operation) {
 	lr.state = api.ResourceStarting
-	lr.began = true
+	lr.started = true
 	op.Before = ln.nodeLease
 	op.Adopt = lr.adopted
 

@@ -9,50 +9,50 @@ import (
 	"haven/cluster/protocol"
 )
 
-// RenewReport updates this node's report, and returns whether it has changed.
-func (ln *Node) RenewReport() bool {
-	renewed := ln.report < ln.wholeSince
+// UpdateReport updates this node's report, and returns whether it has changed.
+func (ln *Node) UpdateReport() bool {
+	renewed := ln.reportVersion < ln.oldestReportBase
 	for _, lg := range ln.advanced {
-		ln.consensus.RecordServing(lg.name, lg.serves(), ln.NoPing && len(ln.consensus.Config().Ping) > 0)
-		if rep := ln.reportOf(lg); !protocol.SameReport(&rep, &lg.Reported) {
-			lg.Reported = rep
-			lg.version = ln.report + 1
+		ln.consensus.RecordServing(lg.name, lg.serves(), ln.noPing && len(ln.consensus.Config().Ping) > 0)
+		if rep := ln.reportOf(lg); !protocol.SameReport(&rep, &lg.reported) {
+			lg.reported = rep
+			lg.version = ln.reportVersion + 1
 			renewed = true
-			ln.Index.reported.set(lg, false) // move it to the end
-			ln.Index.reported.set(lg, true)
+			ln.index.reported.set(lg, false) // move it to the end
+			ln.index.reported.set(lg, true)
 		}
 	}
 
-	checks := ln.checkReports()
-	if !renewed && slices.Equal(checks, ln.ReportedChecks) {
+	checks := ln.configuredChecks()
+	if !renewed && slices.Equal(checks, ln.reportedChecks) {
 		return false
 	}
-	ln.ReportedChecks = checks
-	ln.report++
+	ln.reportedChecks = checks
+	ln.reportVersion++
 	ln.Changed = true
 	ln.Stale = true
 	return true
 }
 
-// ReportAnew makes the next report a full one. An incremental report cannot tell that a group is gone.
-func (ln *Node) ReportAnew() {
-	ln.wholeSince = ln.report + 1
+// forceFullReport makes the next report a full one. An incremental report cannot tell that a group is gone.
+func (ln *Node) forceFullReport() {
+	ln.oldestReportBase = ln.reportVersion + 1
 	ln.Stale = true
 }
 
 // ReportSince returns what has changed in the report after version base; 0 asks for all of it.
 func (ln *Node) ReportSince(base uint64) protocol.Report {
-	if base < ln.wholeSince {
+	if base < ln.oldestReportBase {
 		base = 0
 	}
-	r := protocol.Report{Version: ln.report, Base: base}
-	if base == ln.report {
+	r := protocol.Report{Version: ln.reportVersion, Base: base}
+	if base == ln.reportVersion {
 		return r
 	}
 
-	r.Checks = ln.ReportedChecks
+	r.Checks = ln.reportedChecks
 	var changed []*localGroup // a GroupReport is too large to be copied while a slice grows
-	for lg := range ln.Index.reported.backward() {
+	for lg := range ln.index.reported.backward() {
 		if lg.version <= base {
 			break
 		}
@@ -60,7 +60,7 @@ func (ln *Node) ReportSince(base uint64) protocol.Report {
 	}
 	r.Groups = slices.Grow(r.Groups, len(changed))
 	for _, lg := range slices.Backward(changed) {
-		r.Groups = append(r.Groups, lg.Reported)
+		r.Groups = append(r.Groups, lg.reported)
 	}
 	return r
 }
@@ -70,9 +70,9 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 	rep := protocol.GroupReport{
 		Group:     lg.name,
 		State:     ln.stateOf(lg),
-		Since:     lg.since,
+		Since:     lg.runningSince,
 		Failures:  slices.Clone(lg.failures),
-		Foreign:   lg.Foreign || lg.unbound,
+		Foreign:   lg.foreign || lg.lifetimePending,
 		Permanent: lg.lifetime == protocol.LifetimeForever && lg.lifetimeSet && !ln.consensus.DiskBusy(),
 	}
 	if g := s.Groups[lg.name]; g != nil {
@@ -93,7 +93,7 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 
 	ln.reportHooks(lg, &rep)
 	rep.Database = ln.reportDatabase(lg)
-	rep.Sampled = lg.sampled()
+	rep.Sampled = lg.oldestSample()
 	rep.Interference = ln.interferenceOf(lg)
 
 	rep.Resources = make([]api.ResourceStatus, 0, len(lg.resources))
@@ -101,11 +101,11 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 		if lr.lacks != "" && rep.Missing == "" {
 			rep.Missing = lr.def.Name + ": " + lr.lacks
 		}
-		if lr.soft != "" && lr.def.Address {
+		if lr.softFailure != "" && lr.def.Address {
 			rep.Soft = true
 		}
 		rep.MergeCopyState(lr.def.Name, lr.copyState)
-		if copyReport, ok := lr.copyOf(); ok {
+		if copyReport, ok := lr.copyReport(); ok {
 			rep.Copies = append(rep.Copies, copyReport)
 		}
 		rep.Resources = append(rep.Resources, lr.status(ln.Self, lg.inMaintenance))
@@ -116,14 +116,14 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 // status returns the resource's part of its group's report.
 func (lr *localResource) status(node string, inMaintenance bool) api.ResourceStatus {
 	running := lr.state == api.ResourceRunning
-	addedOrRemoved := lr.arriving() || lr.trimmed && lr.def.Address
+	addedOrRemoved := lr.startsLate() || lr.trimmed && lr.def.Address
 	return api.ResourceStatus{
 		Name:        lr.def.Name,
 		Agent:       lr.def.Agent,
 		Node:        node,
 		State:       lr.state,
-		Reason:      cmp.Or(lr.soft, lr.lacks, lr.reason),
-		Unchecked:   lr.soft != "" && lr.unchecked,
+		Reason:      cmp.Or(lr.softFailure, lr.lacks, lr.reason),
+		Unchecked:   lr.softFailure != "" && lr.unchecked,
 		Detail:      lr.copyState.Detail,
 		Check:       lr.checkState(inMaintenance),
 		Unmonitored: running && lr.noStatus && lr.def.Check == nil,
@@ -140,7 +140,7 @@ func (lr *localResource) checkState(inMaintenance bool) api.CheckState {
 		return api.CheckUnknown
 	case lr.failing:
 		return api.CheckFailed
-	case lr.state == api.ResourceRunning && lr.soft == "":
+	case lr.state == api.ResourceRunning && lr.softFailure == "":
 		return api.CheckOK
 	}
 	return api.CheckUnknown
@@ -149,16 +149,16 @@ func (lr *localResource) checkState(inMaintenance bool) api.CheckState {
 // stateOf returns the state to report. A stopped group with an old definition is unknown,
 // because its new resources are not probed yet.
 func (ln *Node) stateOf(lg *localGroup) api.GroupState {
-	result := lg.state(!lg.Foreign && ln.mayKeep(lg))
+	result := lg.state(!lg.foreign && ln.mayKeep(lg))
 	g := ln.consensus.Log.State.Groups[lg.name]
 	switch {
-	case g == nil && lg.Foreign:
+	case g == nil && lg.foreign:
 		return api.GroupUnknown // between two logs: whether all of it runs depends on the next one's definition
 	case g == nil:
 		return result
 	case result == api.GroupStopped && !state.SameResources(lg.def.Resources, g.Spec.Resources):
 		return api.GroupUnknown
-	case lg.Foreign && lg.whole() && state.SameResources(lg.def.Resources, g.Spec.Resources):
+	case lg.foreign && lg.fullyRunning() && state.SameResources(lg.def.Resources, g.Spec.Resources):
 		return api.GroupRunning
 	}
 	return result
@@ -168,18 +168,18 @@ func (ln *Node) stateOf(lg *localGroup) api.GroupState {
 // resource is known to be stopped, and no start, stop or probe is running.
 func (lg *localGroup) state(keeps bool) api.GroupState {
 	switch {
-	case lg.any(api.ResourceStopFailed), lg.any(api.ResourceBlocked):
+	case lg.anyIn(api.ResourceStopFailed), lg.anyIn(api.ResourceBlocked):
 		return api.GroupBlocked
-	case lg.any(api.ResourceUnknown):
+	case lg.anyIn(api.ResourceUnknown):
 		return api.GroupUnknown
 	case !lg.active() && !keeps:
 		return api.GroupStopped
-	case lg.all(api.ResourceRunning):
+	case lg.allIn(api.ResourceRunning):
 		if keeps {
 			return api.GroupRunning
 		}
 		return api.GroupStopping
-	case lg.any(api.ResourceFailed) && lg.Op == 0:
+	case lg.anyIn(api.ResourceFailed) && lg.op == 0:
 		return api.GroupFailed
 	case !lg.active():
 		return api.GroupStopped
@@ -189,8 +189,8 @@ func (lg *localGroup) state(keeps bool) api.GroupState {
 	return api.GroupStopping
 }
 
-// Inspected records what an inspection has found missing on this node for a group.
-func (ln *Node) Inspected(ev protocol.Inspected) {
+// handleInspection records what an inspection has found missing on this node for a group.
+func (ln *Node) handleInspection(ev protocol.Inspected) {
 	if ln.inspections[ev.Group] != ev {
 		ln.inspections[ev.Group] = ev
 		ln.InvalidateGroup(ev.Group)

@@ -11,10 +11,10 @@ import (
 	"haven/internal/clock"
 )
 
-// Result handles the result of an operation.
-func (ln *Node) Result(ev protocol.Result) {
+// handleResult handles the result of an operation.
+func (ln *Node) handleResult(ev protocol.Result) {
 	ev.Reason = strings.TrimPrefix(ev.Reason, string(ev.Action)+": ") // messages name the action themselves
-	b := ln.collect(ev)
+	b := ln.collectResult(ev)
 	if b == nil {
 		return
 	}
@@ -29,23 +29,23 @@ func (ln *Node) Result(ev protocol.Result) {
 // batchEnded handles the results of a batch of probes, starts or stops.
 func (ln *Node) batchEnded(b *batch) {
 	lg := b.group
-	lg.Op = 0
+	lg.op = 0
 	lg.cancelled = b.cancelled
 	ln.InvalidateGroup(lg.name)
 
 	for k, ev := range b.results {
 		lr := b.members[k]
 		if ev.Outcome == api.NoResult && !ln.cannotWait(lg, ev.Action) {
-			ln.repeat(lr, ev)
+			ln.retryLater(lr, ev)
 			continue
 		}
-		ln.ended(lg, lr, ev)
+		ln.operationEnded(lg, lr, ev)
 		lr.ran = lr.ran || lr.state == api.ResourceRunning
 	}
 }
 
-// ended handles the result of a probe, start or stop.
-func (ln *Node) ended(lg *localGroup, lr *localResource, ev protocol.Result) {
+// operationEnded handles the result of a probe, start or stop.
+func (ln *Node) operationEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
 	// A stop that follows from a usable status proves that the resource was there, whoever started it.
 	seen := ev.Action == api.Stop && !lr.unprobed && !lr.noStatus
 	lr.recordResult(ev)
@@ -61,15 +61,15 @@ func (ln *Node) ended(lg *localGroup, lr *localResource, ev protocol.Result) {
 	if ev.Outcome == api.Unable && ln.cannotBeRunning(lg, lr, ev.Action, seen) {
 		lr.state = api.ResourceStopped
 		lr.reason = ""
-		ln.setLacks(lg, lr, ev.Reason)
+		ln.setMissing(lg, lr, ev.Reason)
 		lr.next = ln.Now.Add(lr.interval())
 		return
 	}
 
-	ln.setLacks(lg, lr, "")
+	ln.setMissing(lg, lr, "")
 	if ev.Outcome == api.Unfinished {
 		lr.state = api.ResourceStopFailed
-		ln.fail(lg, lr, api.FailureReport{Action: ev.Action, Block: true, Reason: ev.Reason})
+		ln.queueFailure(lg, lr, api.FailureReport{Action: ev.Action, Block: true, Reason: ev.Reason})
 		return
 	}
 
@@ -84,7 +84,7 @@ func (ln *Node) ended(lg *localGroup, lr *localResource, ev protocol.Result) {
 	}
 	if lr.def.Address {
 		// Monitor it soon, but not while other addresses still move, and not in a loop with a program that puts it back.
-		lr.next = ln.Now.Add(recheckMin)
+		lr.next = ln.Now.Add(minRecheckInterval)
 		lr.suspect = false
 	}
 }
@@ -108,7 +108,7 @@ func (ln *Node) cannotBeRunning(lg *localGroup, lr *localResource, action api.Ac
 	if action == api.Start || lr.lacks != "" || lr.def.Address {
 		return true
 	}
-	return !seen && !ln.started(lg, lr)
+	return !seen && !ln.startRecorded(lg, lr)
 }
 
 func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
@@ -128,11 +128,11 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 	case api.Unable: // it was started here, and an unknown state stops nothing
 		lr.state = api.ResourceRunning
 		lr.reason = ""
-		lr.soft = protocol.CannotCheck + ev.Reason
+		lr.softFailure = protocol.CannotCheck + ev.Reason
 		lr.unprobed = true
 		lr.unchecked = true
-		lr.next = ln.Now.Add(recheckMin)
-		ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": "+lr.soft)
+		lr.next = ln.Now.Add(minRecheckInterval)
+		ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": "+lr.softFailure)
 	default:
 		// Its state is unknown, so stop it first.
 		lr.state = api.ResourceFailed
@@ -140,9 +140,9 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 	}
 }
 
-// addressTail is how long an address may outlast its node's lease: the rest of the kernel
+// addressExpiryMargin is how long an address may outlast its node's lease: the rest of the kernel
 // lifetime, plus a stop.
-const addressTail = 5 * time.Second
+const addressExpiryMargin = 5 * time.Second
 
 // startEnded handles the result of a start. A failure excludes this node, unless the start was
 // late or cancelled. A contested address is retried first.
@@ -155,15 +155,15 @@ func (ln *Node) startEnded(lg *localGroup, lr *localResource, ev protocol.Result
 			ln.noteResource(api.LevelInfo, api.NoticeContested, lg, lr,
 				": another machine answers for it; retrying until the previous owner must have released it")
 		}
-		lg.retry = ln.Now.Add(ln.consensus.Keepalive() / 4)
-		if ln.MaybeElapsed(lr.contestedSince, ln.consensus.LongestGrace()+addressTail) {
+		lg.retryAt = ln.Now.Add(ln.consensus.Keepalive() / 4)
+		if ln.MaybeElapsed(lr.contestedSince, ln.consensus.LongestGrace()+addressExpiryMargin) {
 			lr.state = api.ResourceFailed
 			lr.contestedSince = clock.Instant{}
 			ln.failStart(lg, lr, ev.Reason)
 		}
 	case api.Late:
 		lr.state = api.ResourceFailed
-		lg.retry = ln.Now.Add(ln.consensus.Keepalive() / 4)
+		lg.retryAt = ln.Now.Add(ln.consensus.Keepalive() / 4)
 	case api.Running, api.Unmonitored, api.Soft:
 		lr.state = api.ResourceRunning
 		lr.reason = ""
@@ -172,7 +172,7 @@ func (ln *Node) startEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		ln.noteResource(api.LevelInfo, api.NoticeStarted, lg, lr, " started")
 	default:
 		lr.state = api.ResourceFailed
-		if lg.cancelled || lg.lapsed || ln.Leaving {
+		if lg.cancelled || lg.leaseExpired || ln.Leaving {
 			return // cancelled, so not a failure
 		}
 		ln.NoteFailure(api.NoticeStartFailed, lg.name, lr.def.Name, "%s/%s: start failed: %s", ev.Reason)
@@ -183,7 +183,7 @@ func (ln *Node) startEnded(lg *localGroup, lr *localResource, ev protocol.Result
 // failStart queues a failed start. One is enough to exclude this node, so the rest of its stage adds none to the log.
 func (ln *Node) failStart(lg *localGroup, lr *localResource, reason string) {
 	if !slices.ContainsFunc(lg.failures, func(f api.FailureReport) bool { return f.Fatal }) {
-		ln.fail(lg, lr, api.FailureReport{Action: api.Start, Fatal: true, Reason: reason})
+		ln.queueFailure(lg, lr, api.FailureReport{Action: api.Start, Fatal: true, Reason: reason})
 	}
 }
 
@@ -191,18 +191,18 @@ func (ln *Node) stopEnded(lg *localGroup, lr *localResource, ev protocol.Result)
 	if ev.Outcome == api.Stopped {
 		lr.state = api.ResourceStopped
 		lr.reason = ""
-		lr.began = false
+		lr.started = false
 		ln.noteResource(api.LevelInfo, api.NoticeStopped, lg, lr, " stopped")
 		return
 	}
 	// After a failed stop the resource may still run, so the group is blocked everywhere.
 	lr.state = api.ResourceStopFailed
 	ln.NoteFailure(api.NoticeStopFailed, lg.name, lr.def.Name, "%s/%s: stop failed: %s", ev.Reason)
-	ln.fail(lg, lr, api.FailureReport{Action: api.Stop, Block: true, Reason: ev.Reason})
+	ln.queueFailure(lg, lr, api.FailureReport{Action: api.Stop, Block: true, Reason: ev.Reason})
 }
 
-// fail queues a failure for the next report.
-func (ln *Node) fail(lg *localGroup, lr *localResource, f api.FailureReport) {
+// queueFailure queues a failure for the next report.
+func (ln *Node) queueFailure(lg *localGroup, lr *localResource, f api.FailureReport) {
 	ln.failSeq++
 	f.Number = ln.failSeq
 	f.Resource = lr.def.Name
@@ -214,14 +214,14 @@ func (ln *Node) fail(lg *localGroup, lr *localResource, f api.FailureReport) {
 	ln.InvalidateGroup(lg.name)
 }
 
-// started reports whether a start of the resource here is on record: the resource was granted
+// startRecorded reports whether a start of the resource here is on record: the resource was granted
 // to this node in its current boot, and no stop has been recorded since.
-func (ln *Node) started(lg *localGroup, lr *localResource) bool {
-	return ln.consensus.Log == nil || lr.began || ln.startedBy(ln.consensus.Log.State, lg, lr)
+func (ln *Node) startRecorded(lg *localGroup, lr *localResource) bool {
+	return ln.consensus.Log == nil || lr.started || ln.startRecordedIn(ln.consensus.Log.State, lg, lr)
 }
 
-// startedBy reports whether the state s records a start of the resource on this node, in its current boot.
-func (ln *Node) startedBy(s *state.State, lg *localGroup, lr *localResource) bool {
+// startRecordedIn reports whether the state s records a start of the resource on this node, in its current boot.
+func (ln *Node) startRecordedIn(s *state.State, lg *localGroup, lr *localResource) bool {
 	g := s.Groups[lg.name]
 	if g == nil || !g.MayRunOn(ln.Self) {
 		return false
@@ -236,19 +236,19 @@ func (ln *Node) startedBy(s *state.State, lg *localGroup, lr *localResource) boo
 // resource to this node. The previous daemon may have acted on it.
 func (ln *Node) mayHaveStarted(lg *localGroup, lr *localResource) bool {
 	log := ln.consensus.Log
-	if log == nil || log.Applied == log.Last() || ln.started(lg, lr) {
+	if log == nil || log.Applied == log.Last() || ln.startRecorded(lg, lr) {
 		return false
 	}
-	s, err := log.StateAtEnd(func(s *state.State) bool { return !ln.startedBy(s, lg, lr) })
+	s, err := log.StateAtEnd(func(s *state.State) bool { return !ln.startRecordedIn(s, lg, lr) })
 	return s == nil && err == nil // the replay stopped early, at such an entry
 }
 
-// RememberStarts copies the recorded starts from the log, because the next lineage will not
+// rememberStarts copies the recorded starts from the log, because the next lineage will not
 // have them.
-func (ln *Node) RememberStarts() {
-	for _, lg := range ln.Groups {
+func (ln *Node) rememberStarts() {
+	for _, lg := range ln.groups {
 		for _, lr := range lg.resources {
-			lr.began = ln.started(lg, lr)
+			lr.started = ln.startRecorded(lg, lr)
 		}
 	}
 }

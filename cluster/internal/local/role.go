@@ -13,64 +13,64 @@ import (
 // This file decides which hooks of a group are due; advanceHooks runs them. It compares the group's state on this node
 // with the hooks that have been queued, so a restarted daemon catches up by the same rules.
 
-// rolePatience is how long a node that may be about to get a group delays the standby and failed hooks. They are not
+// roleHookDelay is how long a node that may be about to get a group delays the standby and failed hooks. They are not
 // harmless: operators use them to demote a database.
-const rolePatience = 10 * time.Second
+const roleHookDelay = 10 * time.Second
 
-// followRole queues the hooks for this node's current role in the group.
-func (ln *Node) followRole(lg *localGroup) {
-	if ln.isFrozen(lg) || lg.any(api.ResourceUnknown) {
+// updateRole queues the hooks for this node's current role in the group.
+func (ln *Node) updateRole(lg *localGroup) {
+	if ln.isFrozen(lg) || lg.anyIn(api.ResourceUnknown) {
 		return
 	}
 
 	g := ln.loggedGroup(lg)
 	h := lg.hooks
-	owns := g != nil && ln.isIn() && ln.mayKeep(lg)
+	owns := g != nil && ln.hasJoined() && ln.mayKeep(lg)
 	blocked := slices.IndexFunc(lg.resources, inState(api.ResourceStopFailed, api.ResourceBlocked))
 	switch {
 	case blocked >= 0:
 		lr := lg.resources[blocked]
-		h.tell(config.HookFailed, lr.def.Name+" is blocked: "+lr.reason)
-	case owns && lg.since != 0 && !slices.ContainsFunc(lg.resources, (*localResource).missing):
-		ln.followRunningRole(lg, g)
+		h.enqueue(config.HookFailed, lr.def.Name+" is blocked: "+lr.reason)
+	case owns && lg.runningSince != 0 && !slices.ContainsFunc(lg.resources, (*localResource).needsStart):
+		ln.updateRunningRole(lg, g)
 	case lg.active():
 	// It is starting or stopping. Wait for the outcome.
-	case owns && !ln.Lapsed && !ln.exhausted(lg):
+	case owns && !ln.leaseExpired && !ln.startForbidden(lg):
 		// It is about to start, or its resources are restarted in place.
-		if h.started && lg.since == 0 {
-			h.tell(config.HookStop, "it has stopped, and starts here again")
+		if h.started && lg.runningSince == 0 {
+			h.enqueue(config.HookStop, "it has stopped, and starts here again")
 		}
 	default:
-		ln.followStoppedRole(lg, g)
+		ln.updateStoppedRole(lg, g)
 		return
 	}
 	h.idleSince = clock.Instant{}
 }
 
-// followRunningRole is followRole for a group that runs here.
-func (ln *Node) followRunningRole(lg *localGroup, g *state.Group) {
-	if ln.lacksStrictNeed(lg) {
+// updateRunningRole is updateRole for a group that runs here.
+func (ln *Node) updateRunningRole(lg *localGroup, g *state.Group) {
+	if ln.strictCheckUnmet(lg) {
 		return // it was adopted before the first result
 	}
 
 	h := lg.hooks
-	reason := ln.whyOwnerChanged(g, "it runs here")
-	if h.told == config.HookStart && h.done.Regained != g.Regained {
-		h.told = ""
+	reason := ln.ownerChangeReason(g, "it runs here")
+	if h.lastQueued == config.HookStart && h.done.Regained != g.Regained {
+		h.lastQueued = ""
 		reason = "it has also run on the other side of a partition"
 	}
 	h.done.Regained = g.Regained
-	h.tell(config.HookStart, reason)
+	h.enqueue(config.HookStart, reason)
 }
 
-// followStoppedRole is followRole for a group that is stopped here, and is not to start. g may be nil.
-func (ln *Node) followStoppedRole(lg *localGroup, g *state.Group) {
+// updateStoppedRole is updateRole for a group that is stopped here, and is not to start. g may be nil.
+func (ln *Node) updateStoppedRole(lg *localGroup, g *state.Group) {
 	h := lg.hooks
 	fault, known := ln.fault(lg, g)
 	gaveUp := h.started && lg.ranAsOwner
 	if h.started {
-		h.tell(config.HookStop, ln.whyStopped(g, fault))
-		h.handingOver = fault == "" && !ln.Lapsed
+		h.enqueue(config.HookStop, ln.stopReason(g, fault))
+		h.handingOver = fault == "" && !ln.leaseExpired
 	}
 
 	if g != nil && (g.Removed || !slices.Contains(g.Spec.Nodes, ln.Self)) {
@@ -78,47 +78,47 @@ func (ln *Node) followStoppedRole(lg *localGroup, g *state.Group) {
 		return
 	}
 	if ln.Leaving {
-		h.tell(config.HookShutdown, ln.whyStopped(g, ""))
+		h.enqueue(config.HookShutdown, ln.stopReason(g, ""))
 		return
 	}
 	if g == nil || ln.consensus.Log.Pristine() {
 		return
 	}
-	if known || h.told != config.HookFailed {
-		ln.tellStandbyOrFailed(h, g, fault, known, gaveUp)
+	if known || h.lastQueued != config.HookFailed {
+		ln.queueStandbyOrFailed(h, g, fault, known, gaveUp)
 	}
 }
 
-// tellStandbyOrFailed queues the hook of a node that does not have the group. fault and known come from Node.fault.
-func (ln *Node) tellStandbyOrFailed(h *hookQueue, g *state.Group, fault string, known, gaveUp bool) {
+// queueStandbyOrFailed queues the hook of a node that does not have the group. fault and known come from Node.fault.
+func (ln *Node) queueStandbyOrFailed(h *hookQueue, g *state.Group, fault string, known, gaveUp bool) {
 	hook, reason := config.HookFailed, fault
 	if fault == "" {
 		hook = config.HookStandby
-		reason = ln.whyStopped(g, "")
+		reason = ln.stopReason(g, "")
 	}
-	if h.told == hook {
+	if h.lastQueued == hook {
 		return
 	}
 
 	// A node that has just given the group up does not get it back, except in a restart.
-	restarting := !ln.Lapsed && (g.Restart || g.Changed)
-	settled := h.told == config.HookStandby || gaveUp && !restarting
+	restarting := !ln.leaseExpired && (g.Restart || g.Changed)
+	settled := h.lastQueued == config.HookStandby || gaveUp && !restarting
 	if !settled {
 		if h.idleSince.IsZero() {
 			h.idleSince = ln.Now
 		}
-		uncertain := !known || ln.mayGet(g)
-		if uncertain && !ln.timeFor(h.idleSince.Add(rolePatience)) {
+		uncertain := !known || ln.mayGetSoon(g)
+		if uncertain && !ln.isDue(h.idleSince.Add(roleHookDelay)) {
 			return
 		}
 	}
-	h.tell(hook, reason)
+	h.enqueue(hook, reason)
 }
 
-// mayGet reports whether this node may get the group within moments, as far as the log tells.
-func (ln *Node) mayGet(g *state.Group) bool {
+// mayGetSoon reports whether this node may get the group within moments, as far as the log tells.
+func (ln *Node) mayGetSoon(g *state.Group) bool {
 	switch {
-	case !ln.isIn():
+	case !ln.hasJoined():
 		return true
 	case !g.Wanted, g.Halted != "":
 		return false
@@ -130,7 +130,7 @@ func (ln *Node) mayGet(g *state.Group) bool {
 		return true
 	}
 
-	failsBackSoon := g.Spec.AutoFailback && g.Moved == "" && ln.consensus.Config().FailbackDelay < rolePatience
+	failsBackSoon := g.Spec.AutoFailback && g.Moved == "" && ln.consensus.Config().FailbackDelay < roleHookDelay
 	rank := slices.Index(g.Preferred(), ln.Self)
 	outranksOwner := rank >= 0 && rank < slices.Index(g.Spec.Nodes, g.Owner)
 	return failsBackSoon && outranksOwner && ln.failingNeed(g) == ""
@@ -145,7 +145,7 @@ func (ln *Node) fault(lg *localGroup, g *state.Group) (reason string, known bool
 	if f := g.FailedOn(ln.Self); f != nil {
 		return f.Resource + " has failed: " + f.Reason, true
 	}
-	if n := len(lg.failures); n > 0 && ln.exhausted(lg) {
+	if n := len(lg.failures); n > 0 && ln.startForbidden(lg) {
 		return lg.failures[n-1].Resource + " has failed: " + lg.failures[n-1].Reason, true
 	}
 	if g.Halted != "" && slices.ContainsFunc(g.Failures, func(f api.Failure) bool { return f.Node == ln.Self }) {
@@ -172,23 +172,23 @@ func (ln *Node) failingNeed(g *state.Group) string {
 	return ""
 }
 
-// whyStopped explains why the group does not run here. g may be nil.
-func (ln *Node) whyStopped(g *state.Group, fault string) string {
+// stopReason explains why the group does not run here. g may be nil.
+func (ln *Node) stopReason(g *state.Group, fault string) string {
 	switch {
 	case fault != "":
 		return fault
 	case ln.Leaving:
 		return ln.Self + " is shutting down"
-	case g == nil, ln.Lapsed:
+	case g == nil, ln.leaseExpired:
 		return ln.Self + " has no contact with a coordinator"
 	case g.Owner != "" && g.Owner != ln.Self:
 		return g.Owner + " has the group"
 	}
-	return ln.whyOwnerChanged(g, "no node has the group")
+	return ln.ownerChangeReason(g, "no node has the group")
 }
 
-// whyOwnerChanged returns what the history says of the group's newest grant or release.
-func (ln *Node) whyOwnerChanged(g *state.Group, otherwise string) string {
+// ownerChangeReason returns what the history says of the group's newest grant or release.
+func (ln *Node) ownerChangeReason(g *state.Group, otherwise string) string {
 	for _, n := range slices.Backward(ln.consensus.Log.State.History) {
 		if n.Index == g.Index && n.Group == g.Spec.Name && n.Others == "" {
 			return n.Text

@@ -11,7 +11,7 @@ func (lg *localGroup) serves() bool {
 		switch {
 		case lr.def.Address:
 			addressed = true
-			carrier = carrier || running && lr.soft == ""
+			carrier = carrier || running && lr.softFailure == ""
 		case lr.def.Exclusive || lr.def.Replicated:
 			if !running {
 				return false

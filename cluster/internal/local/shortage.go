@@ -6,11 +6,11 @@ import (
 	"haven/cluster/protocol"
 )
 
-// repeat handles a probe, start or stop without a result. The next advance retries it, if it is still wanted.
+// retryLater handles a probe, start or stop without a result. The next advance retries it, if it is still wanted.
 //
 // A node that is short of descriptors, processes, memory or space in /run cannot run its agents. That is not a failure
 // of a resource: the node keeps what runs, and gets no new group while another node can take it.
-func (ln *Node) repeat(lr *localResource, ev protocol.Result) {
+func (ln *Node) retryLater(lr *localResource, ev protocol.Result) {
 	lr.reason = ev.Reason
 	switch ev.Action {
 	case api.Start:

@@ -1,8 +1,8 @@
 package local
 
-// leaseRenewed is called when an echo has extended the lease. That confirms the timing in use: either a longer lease
+// confirmTiming is called when an echo has extended the lease. That confirms the timing in use: either a longer lease
 // has begun, or the shorter one now outlasts every earlier lease.
-func (ln *Node) leaseRenewed() {
+func (ln *Node) confirmTiming() {
 	timing := ln.consensus.Timing()
 	if timing == ln.leaseTiming {
 		return

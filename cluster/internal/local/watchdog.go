@@ -15,10 +15,10 @@ import (
 type watchdog struct {
 	local *Node
 
-	asked          bool          // the Arm effect has been emitted
+	armRequested   bool          // the Arm effect has been emitted
 	timeout        time.Duration // 0 if not armed
 	reason         string        // why it is not armed
-	fed            clock.Instant // as in the last Feed effect
+	fedUntil       clock.Instant // as in the last Feed effect
 	feedingStopped bool          // feeding has stopped, to force a reset
 }
 
@@ -38,16 +38,16 @@ func needsProofOfStop(r config.Requires) bool {
 	return r == config.RequiresQuorum || r == config.RequiresFencing
 }
 
-// Update arms the watchdog before any exclusive resource can start, and then extends the time
+// update arms the watchdog before any exclusive resource can start, and then extends the time
 // for which the driver may feed it.
-func (w *watchdog) Update() {
+func (w *watchdog) update() {
 	ln := w.local
 	cfg := ln.consensus.Config()
 	if w.timeout == 0 {
 		// A watchdog that the previous daemon armed is still running, so take it over at once.
 		wanted := ln.Options.WatchdogOpen || w.configured(cfg) && ln.consensus.Log.HasState()
-		if wanted && !w.asked {
-			w.asked = true
+		if wanted && !w.armRequested {
+			w.armRequested = true
 			ln.Emit(protocol.Arm{Watchdog: cfg.Watchdog})
 		}
 		return
@@ -59,8 +59,8 @@ func (w *watchdog) Update() {
 		until = ln.Now
 	}
 	// A later deadline can wait. An earlier one cannot: the other nodes are about to rely on it.
-	if until.Boot > w.fed.Boot+ln.consensus.Keepalive()/4 || until.Boot < w.fed.Boot {
-		w.fed = until
+	if until.Boot > w.fedUntil.Boot+ln.consensus.Keepalive()/4 || until.Boot < w.fedUntil.Boot {
+		w.fedUntil = until
 		ln.Emit(protocol.Feed{Until: until})
 	}
 }
@@ -80,16 +80,16 @@ func (w *watchdog) feedUntil(cfg *config.Cluster) clock.Instant {
 	if ln.nodeLease.IsZero() {
 		return alive // no node lease in this boot, so no node relies on a reset
 	}
-	if !ln.hadLog && len(ln.Groups) == 0 && ln.inheritedLease() {
+	if !ln.hadLog && len(ln.groups) == 0 && ln.inheritedLease() {
 		return ln.nodeLease // the store is gone, so the previous daemon's groups are unknown
 	}
 
-	for lg := range ln.Index.services.All() {
+	for lg := range ln.index.services.all() {
 		inForce := lg.def.Requires
 		if ln.consensus.Log != nil && ln.consensus.Log.State.Groups[lg.name] != nil {
 			inForce = ln.consensus.Log.State.Groups[lg.name].Requires
 		}
-		if guarded(&lg.def, inForce, fencesNode) && lg.active() && !ln.survivesLapse(lg) {
+		if guarded(&lg.def, inForce, fencesNode) && lg.active() && !ln.survivesLeaseExpiry(lg) {
 			return ln.nodeLease.Add(w.stopTime())
 		}
 	}
@@ -99,7 +99,7 @@ func (w *watchdog) feedUntil(cfg *config.Cluster) clock.Instant {
 // stopTime is stop_time on this node. A daemon that has not joined yet uses the minimum: its store or
 // its file may have a longer one for which no coordinator waits any more.
 func (w *watchdog) stopTime() time.Duration {
-	if !w.local.isIn() {
+	if !w.local.hasJoined() {
 		return config.MinStopTime
 	}
 	return w.local.consensus.Log.State.Config.Watchdog.EffectiveStopTime()
@@ -124,16 +124,16 @@ func (w *watchdog) mustSelfFence(cfg *config.Cluster) bool {
 	return ns.Fencing != nil && ns.Fencing.EvenIfOnline
 }
 
-// Disarm closes the watchdog: the daemon ends, and nothing here depends on it.
-func (w *watchdog) Disarm() {
+// disarm closes the watchdog: the daemon ends, and nothing here depends on it.
+func (w *watchdog) disarm() {
 	if w.timeout > 0 {
 		w.timeout = 0
 		w.local.Emit(protocol.Disarm{})
 	}
 }
 
-// Armed records the result of an Arm effect, and reports it to the coordinator at once.
-func (w *watchdog) Armed(ev protocol.WatchdogArmed) {
+// handleArmed records the result of an Arm effect, and reports it to the coordinator at once.
+func (w *watchdog) handleArmed(ev protocol.WatchdogArmed) {
 	ln := w.local
 	w.timeout = ev.Timeout
 	w.reason = ev.Reason
@@ -143,7 +143,7 @@ func (w *watchdog) Armed(ev protocol.WatchdogArmed) {
 		} else if ln.consensus.Config().Watchdog.Enabled() {
 			ln.Note(api.LevelWarn, api.NoticeWatchdog, "", "", "there is no watchdog: %s", ev.Reason)
 		}
-		w.asked = true // the next daemon tries again
+		w.armRequested = true // the next daemon tries again
 	} else {
 		ln.Note(api.LevelInfo, api.NoticeWatchdog, "", "", "the watchdog is armed: it resets this machine %v after this daemon stops feeding it", ev.Timeout)
 	}
@@ -156,9 +156,9 @@ func (w *watchdog) pending() bool {
 	return w.configured(w.local.consensus.Config()) && w.timeout == 0 && w.reason == ""
 }
 
-// lacking reports whether a group must not start here for lack of a watchdog. Other nodes rely
+// blocksStart reports whether a group must not start here for lack of a watchdog. Other nodes rely
 // on the timeout in the log, so the start also waits for that entry.
-func (w *watchdog) lacking(g *state.Group) bool {
+func (w *watchdog) blocksStart(g *state.Group) bool {
 	ln := w.local
 	cfg := ln.consensus.Config()
 	if !state.NeedsWatchdog(&g.Spec, ln.Self, cfg) {
@@ -168,5 +168,5 @@ func (w *watchdog) lacking(g *state.Group) bool {
 	if w.timeout > 0 {
 		return ns == nil || ns.Watchdog != w.timeout
 	}
-	return cfg.Watchdog.Mode == config.WatchdogRequired || w.asked && w.reason == ""
+	return cfg.Watchdog.Mode == config.WatchdogRequired || w.armRequested && w.reason == ""
 }
