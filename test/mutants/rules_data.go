@@ -4,7 +4,7 @@ package main
 var dataMutants = []mutant{
 	{
 		rule:   "what was seen of a copy before it was written alone says nothing",
-		script: "story-newest-data", file: "internal/local/newest_data.go",
+		script: "story-newest-data", file: "internal/local/copy_state.go",
 		old:  "lr.peerUpToDateAt = 0\n\t\t\tlr.skipNextCopyState = true",
 		new:  "_ = lr",
 		also: []edit{{"internal/coordinator/replicated_storage.go", "r.PeerUpToDateAt >= known.Index", "r.PeerUpToDateAt > 0"}},
@@ -60,7 +60,7 @@ var dataMutants = []mutant{
 	},
 	{
 		rule:   "promotion: a server that was found, and has stopped since, answers the election",
-		script: "story-database-found-and-gone", file: "internal/local/local_database.go",
+		script: "story-database-found-and-gone", file: "internal/local/database.go",
 		old: "lg.foreign && !lg.allStopped()",
 		new: "lg.foreign",
 	},
@@ -122,7 +122,7 @@ var dataMutants = []mutant{
 	},
 	{
 		rule:   "promotion: an old log gives no task",
-		script: "story-database-old-log", file: "internal/local/local_database.go",
+		script: "story-database-old-log", file: "internal/local/database.go",
 		old: "if g == nil || !ln.hasJoined() {",
 		new: "if g == nil {",
 	},

@@ -60,7 +60,7 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "a node that was fenced and lives stops everything",
-		script: "story-fenced-and-alive", file: "internal/local/executor.go",
+		script: "story-fenced-and-alive", file: "internal/local/fencing.go",
 		old: "return ns != nil && ns.FencedBoot != \"\" && ns.FencedBoot == ln.Options.Boot",
 		new: "return ns == nil",
 	},

@@ -233,7 +233,7 @@ var lineageMutants = []mutant{
 	},
 	{
 		rule:   "a copy without a carrier does not serve",
-		script: "story-unplugged-copy", file: "internal/local/serving_times.go",
+		script: "story-unplugged-copy", file: "internal/local/copy_state.go",
 		old: "running && lr.softFailure == \"\"",
 		new: "running",
 	},

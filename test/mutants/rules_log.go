@@ -41,7 +41,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "timing: a node confirms a step only when its old lease is covered (29)",
-		script: "attack-29-cut-off-with-the-old-lease", file: "internal/local/timing.go",
+		script: "attack-29-cut-off-with-the-old-lease", file: "internal/local/lease.go",
 		old: "l.State.Timing == ln.leaseTiming {\n\t\treturn ln.leaseTiming.Index",
 		new: "true {\n\t\treturn l.State.Timing.Index",
 	},
@@ -65,7 +65,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "timing: a node with a lease from before the change is not taken in (29)",
-		script: "attack-29-long-lease-of-a-node-that-was-out", file: "internal/local/local_node.go",
+		script: "attack-29-long-lease-of-a-node-that-was-out", file: "internal/local/node.go",
 		old: " || ln.leaseTooLong()",
 		new: "",
 	},

@@ -16,13 +16,13 @@ var operationsMutants = []mutant{
 	},
 	{
 		rule:   "a start needs an echo that names the newest grant (23)",
-		script: "attack-23-term-change-in-mid-start", file: "internal/local/operate.go",
+		script: "attack-23-term-change-in-mid-start", file: "internal/local/heartbeat.go",
 		old: "if lg.permitIndex == g.Index && lg.permitSent.Boot >= lg.askedAt.Boot {",
 		new: "if g != nil {",
 	},
 	{
 		rule:   "that echo names the grant acted on (23)",
-		script: "story-removed-after-a-previous-owner", file: "internal/local/operate.go",
+		script: "story-removed-after-a-previous-owner", file: "internal/local/heartbeat.go",
 		old: "lg.permitIndex == g.Index && ",
 		new: "g != nil && ",
 	},
@@ -112,7 +112,7 @@ var operationsMutants = []mutant{
 	},
 	{
 		rule:   "other groups do not wait for a probe that hangs",
-		script: "story-slow-probe", file: "internal/local/local_node.go",
+		script: "story-slow-probe", file: "internal/local/node.go",
 		old: "if !ln.probeOverdue(lg) {",
 		new: "if lg != nil {",
 	},
@@ -124,9 +124,9 @@ var operationsMutants = []mutant{
 	},
 	{
 		rule:   "a stop without a result is no stop",
-		script: "story-shortage", file: "internal/local/shortage.go",
-		old: "lr.state = api.ResourceFailed",
-		new: "lr.state = api.ResourceStopped",
+		script: "story-shortage", file: "internal/local/results.go",
+		old: "lr.state = api.ResourceFailed // it may still run",
+		new: "lr.state = api.ResourceStopped // it may still run",
 	},
 	{
 		rule:   "a stop without a result blocks nothing",
@@ -154,7 +154,7 @@ var operationsMutants = []mutant{
 	},
 	{
 		rule:   "what an owner has of an earlier definition is asked for after a restart (11)",
-		script: "attack-11-adopted-with-the-old-definition", file: "internal/local/local_group.go",
+		script: "attack-11-adopted-with-the-old-definition", file: "internal/local/sync.go",
 		old: "if !g.GrantedTo(ln.Self) {",
 		new: "if g.Owner != ln.Self {",
 	},
@@ -178,7 +178,7 @@ var operationsMutants = []mutant{
 	},
 	{
 		rule:   "a changed check is in force at once",
-		script: "story-check-without-status", file: "internal/local/local_group.go",
+		script: "story-check-without-status", file: "internal/local/group.go",
 		old: "lr.suspect || !reflect.DeepEqual(",
 		new: "lr.suspect && !reflect.DeepEqual(",
 	},
@@ -190,7 +190,7 @@ var operationsMutants = []mutant{
 	},
 	{
 		rule:   "what a node may still run it asks for, though it is no longer to run it (11)",
-		script: "attack-11-restarted-where-it-may-not-run", file: "internal/local/local_group.go",
+		script: "attack-11-restarted-where-it-may-not-run", file: "internal/local/sync.go",
 		old: "!slices.Contains(g.Spec.Nodes, ln.Self) && !g.MayRunOn(ln.Self)",
 		new: "!slices.Contains(g.Spec.Nodes, ln.Self) && g.Owner != ln.Self",
 	},
@@ -304,7 +304,7 @@ var operationsMutants = []mutant{
 	},
 	{
 		rule:   "a node that is about to get a group holds back its standby hook",
-		script: "story-hooks", file: "internal/local/role.go",
+		script: "story-hooks", file: "internal/local/hook_roles.go",
 		old: "!known || ln.mayGetSoon(g)",
 		new: "!known",
 	},

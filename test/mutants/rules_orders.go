@@ -136,7 +136,7 @@ var ordersMutants = []mutant{
 	},
 	{
 		rule:   "... but once it has run, its failure restarts what follows",
-		script: "story-line", file: "internal/local/line.go",
+		script: "story-line", file: "internal/local/definition.go",
 		old: "lr.added && !lr.ran",
 		new: "lr.added",
 	},

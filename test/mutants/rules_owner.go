@@ -16,7 +16,7 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "adoption: a node leaves alone what it finds",
-		script: "story-adoption-waits", file: "internal/local/lifetime.go",
+		script: "story-adoption-waits", file: "internal/local/maintenance.go",
 		old: " || lg.foreign, inMaintenance",
 		new: ", inMaintenance",
 	},
@@ -70,7 +70,7 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "adoption: what is found between two logs is not stopped",
-		script: "story-adoption-during-heal", file: "internal/local/lifetime.go",
+		script: "story-adoption-during-heal", file: "internal/local/maintenance.go",
 		old: "lg.policy.Frozen || lg.foreign,",
 		new: "lg.policy.Frozen,",
 	},
@@ -103,7 +103,7 @@ var ownerMutants = []mutant{
 		script: "attack-04-slow-disk", file: "internal/coordinator/grant.go",
 		old:  "return p.Probed && r.State == api.GroupStopped && r.Index >= g.Index && node != g.Owner, true",
 		new:  "return p.Probed && r.State == api.GroupStopped, true",
-		also: []edit{{"internal/local/operate.go", "lg.permitIndex == g.Index && ", "g != nil && "}},
+		also: []edit{{"internal/local/heartbeat.go", "lg.permitIndex == g.Index && ", "g != nil && "}},
 	},
 	{
 		rule:   "no grant before the others are known to have stopped",
@@ -125,13 +125,13 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "a cut-off owner lapses",
-		script: "story-watchdog-fencing-cut-off", file: "internal/local/contact.go",
+		script: "story-watchdog-fencing-cut-off", file: "internal/local/lease.go",
 		old: "\tif !ln.Now.Reached(ln.nodeLease) {\n\t\tln.WakeIn(",
 		new: "\tif true {\n\t\tln.WakeIn(",
 	},
 	{
 		rule:   "grants hold from the own send time, not from receipt (6)",
-		script: "attack-06-slow-echo", file: "internal/local/contact.go",
+		script: "attack-06-slow-echo", file: "internal/local/lease.go",
 		old: "until := sent.Add(ln.consensus.Grace())",
 		new: "until := ln.Now.Add(ln.consensus.Grace())",
 	},
@@ -179,17 +179,17 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "what is in maintenance does not lapse (9)",
-		script: "attack-09-maintenance", file: "internal/local/lifetime.go",
+		script: "attack-09-maintenance", file: "internal/local/lease.go",
 		old: "\tif ln.isFrozen(lg) {\n\t\treturn true\n\t}\n\tif ln.SurvivedFencing()",
 		new: "\tif ln.SurvivedFencing()",
 		also: []edit{
-			{"internal/local/lifetime.go", "if lg.policy.Frozen || lg.policy.SurvivesLeaseExpiry &&", "if lg.policy.SurvivesLeaseExpiry &&"},
+			{"internal/local/lease.go", "if lg.policy.Frozen || lg.policy.SurvivesLeaseExpiry &&", "if lg.policy.SurvivesLeaseExpiry &&"},
 			{"internal/local/operate.go", "\tif frozen {\n\t\tlg.awaitsPermit = false", "\tif frozen && !lg.leaseExpired {\n\t\tlg.awaitsPermit = false"},
 		},
 	},
 	{
 		rule:   "addresses in maintenance outlive the daemon",
-		script: "story-maintenance", file: "internal/local/lifetime.go",
+		script: "story-maintenance", file: "internal/local/lease.go",
 		old:  "\t\t\twant = protocol.LifetimeForever\n",
 		new:  "\t\t\twant = protocol.LifetimeNodeLease\n",
 		also: []edit{{"internal/local/report.go", "lg.lifetime == protocol.LifetimeForever && lg.lifetimeSet", "true"}},

@@ -64,7 +64,7 @@ var placementMutants = []mutant{
 	},
 	{
 		rule:   "apart: nor while the other group's hook stop runs",
-		script: "attack-apart-hooks", file: "internal/local/apart.go",
+		script: "attack-apart-hooks", file: "internal/local/operate.go",
 		old: ` || other.hooks.stopping()`,
 		new: ``,
 	},
@@ -244,7 +244,7 @@ var placementMutants = []mutant{
 	},
 	{
 		rule:   "a shutdown waits for dependents only for a time",
-		script: "story-after-shutdown-limits", file: "internal/local/after_leave.go",
+		script: "story-after-shutdown-limits", file: "internal/local/leave_dependents.go",
 		old: "return !ln.MaybeElapsed(ln.leave.began,",
 		new: "return true || !ln.MaybeElapsed(ln.leave.began,",
 	},

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
@@ -193,3 +194,58 @@ func (ln *Node) tooEarlyToLeave(runs bool, coordinator Coordinator) bool {
 
 // runsNothing reports whether all groups, frozen or not, are known to be stopped here.
 func (ln *Node) runsNothing() bool { return ln.firstActiveGroup() == "" && ln.firstFrozenGroup() == "" }
+
+// pinnedGroups lists the running groups whose only complete copy of the data is here, with
+// reasons.
+func (ln *Node) pinnedGroups() []string {
+	var pinned []string
+	for _, lg := range ln.sortedGroups() {
+		if ln.isFrozen(lg) || lg.allStopped() {
+			continue
+		}
+		var rep protocol.GroupReport
+		for _, lr := range lg.resources {
+			rep.MergeCopyState(lr.def.Name, lr.copyState)
+		}
+		if g := ln.loggedGroup(lg); g != nil && g.Owner == ln.Self && rep.CopyState.Sole == "" {
+			rep.CopyState.Sole = g.WhyPrimaryAlone()
+		}
+		if rep.CopyState.Sole != "" {
+			pinned = append(pinned, fmt.Sprintf("%s (%s)", lg.name, rep.CopyState.Sole))
+		}
+	}
+	return pinned
+}
+
+// hasFailedStop reports whether a stop has failed on this node.
+func (ln *Node) hasFailedStop() bool {
+	for lg := range ln.index.active.all() {
+		if lg.anyIn(api.ResourceStopFailed) {
+			return true
+		}
+	}
+	return false
+}
+
+// firstActiveGroup names a managed group that is not known to be stopped, or returns "".
+func (ln *Node) firstActiveGroup() string {
+	for lg := range ln.index.active.all() {
+		if !ln.isFrozen(lg) || lg.op != 0 {
+			return lg.name
+		}
+	}
+	return ""
+}
+
+// firstFrozenGroup names a frozen group that runs here, or returns "".
+func (ln *Node) firstFrozenGroup() string {
+	for lg := range ln.index.active.all() {
+		if ln.isFrozen(lg) && !lg.allStopped() {
+			return lg.name
+		}
+	}
+	return ""
+}
+
+// idle reports whether no operation is under way here.
+func (ln *Node) idle() bool { return len(ln.batches) == 0 }

@@ -8,7 +8,6 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/consensus"
 	"haven/cluster/internal/state"
-	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
@@ -72,42 +71,6 @@ func (ln *Node) ownedElsewhere(lg *localGroup) bool {
 	}
 	g := ln.consensus.Log.State.Groups[lg.name]
 	return g != nil && g.Owner != "" && g.Owner != ln.Self
-}
-
-// acquireStartPermit requests permission to start the next stage, and reports whether it has arrived. Permission is an echo
-// that names the current grant and answers a request sent after the decision to start. It is good for one stage.
-func (ln *Node) acquireStartPermit(lg *localGroup) bool {
-	if !lg.awaitsPermit {
-		ln.index.awaitingPermit.set(lg, false) // it goes to the end
-		lg.awaitsPermit = true
-		lg.askedAt = ln.Now
-		ln.newPermitRequest = true
-	}
-	g := ln.consensus.Log.State.Groups[lg.name]
-	if ln.watchdog.blocksStart(g) {
-		return false
-	}
-	if lg.permitIndex == g.Index && lg.permitSent.Boot >= lg.askedAt.Boot {
-		lg.awaitsPermit = false
-		return true
-	}
-	return false
-}
-
-// wantedPermits returns the starts and fencing attempts that wait for permission.
-func (ln *Node) wantedPermits() []protocol.Permission {
-	var ask []protocol.Permission
-	for _, target := range step.SortedKeys(ln.executor.calls) {
-		if ln.executor.calls[target].waiting() {
-			ask = append(ask, protocol.Permission{Fence: target})
-		}
-	}
-	for lg := range ln.index.awaitingPermit.all() {
-		if lg.awaitsPermit {
-			ask = append(ask, protocol.Permission{Start: lg.name})
-		}
-	}
-	return ask
 }
 
 // operate starts the next operations of the groups that have changed or whose time has come. It
@@ -466,4 +429,13 @@ func (ln *Node) prepareStart(lg *localGroup, lr *localResource, op *protocol.Ope
 		op.Uncontested = g.Database.Uncontested
 		lg.database.elected = false
 	}
+}
+
+// conflictingGroupActive reports whether any part of a group that must be apart from this one may run here. That includes what
+// its hooks have started: after a failure or a heal, no grant waits for them.
+func (ln *Node) conflictingGroupActive(lg *localGroup) bool {
+	return slices.ContainsFunc(ln.consensus.Log.State.ApartFrom(lg.name), func(name string) bool {
+		other := ln.groups[name]
+		return other != nil && (other.active() || other.hooks.stopping())
+	})
 }

@@ -196,3 +196,18 @@ func (ln *Node) handleInspection(ev protocol.Inspected) {
 		ln.InvalidateGroup(ev.Group)
 	}
 }
+
+// GroupReport returns a group as it is in the newest report, and whether it is there.
+func (ln *Node) GroupReport(name string) (protocol.GroupReport, bool) {
+	lg := ln.groups[name]
+	if lg == nil {
+		return protocol.GroupReport{}, false
+	}
+	return lg.reported, lg.reported.Group != ""
+}
+
+// CheckReports returns the checks as they are in the newest report. Callers must not modify the slice.
+func (ln *Node) CheckReports() []protocol.CheckReport { return ln.reportedChecks }
+
+// CurrentShortage returns what this machine is short of for running its agents.
+func (ln *Node) CurrentShortage() api.Shortage { return ln.shortage }

@@ -170,3 +170,6 @@ func (w *watchdog) blocksStart(g *state.Group) bool {
 	}
 	return cfg.Watchdog.Mode == config.WatchdogRequired || w.armRequested && w.reason == ""
 }
+
+// UpdateWatchdog arms the watchdog, and sets the time until which the driver may feed it. Every step must call it.
+func (ln *Node) UpdateWatchdog() { ln.watchdog.update() }

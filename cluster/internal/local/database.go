@@ -80,14 +80,6 @@ func (db *localDatabase) detachedAt(p replication.Position) bool {
 	return !p.Known || current.Known && current.Offset >= p.Offset
 }
 
-// loggedGroup returns the log's state of a group, or nil.
-func (ln *Node) loggedGroup(lg *localGroup) *state.Group {
-	if !ln.consensus.Log.HasState() {
-		return nil
-	}
-	return ln.consensus.Log.State.Groups[lg.name]
-}
-
 // dropDatabase stops managing the group's database server.
 func (ln *Node) dropDatabase(lg *localGroup) {
 	if lg.database != nil {

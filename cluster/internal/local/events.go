@@ -2,9 +2,7 @@ package local
 
 import (
 	"haven/cluster/api"
-	"haven/cluster/internal/consensus"
 	"haven/cluster/protocol"
-	"haven/internal/clock"
 )
 
 // Handle takes an event about this machine or its resources. It ignores all other events.
@@ -83,37 +81,3 @@ func (ln *Node) LineageAbandoned() {
 
 // RecordPause notes that the daemon was not scheduled until now. Its addresses may have expired meanwhile.
 func (ln *Node) RecordPause() { ln.resumedAt = ln.Now }
-
-// UpdateWatchdog arms the watchdog, and sets the time until which the driver may feed it. Every step must call it.
-func (ln *Node) UpdateWatchdog() { ln.watchdog.update() }
-
-// LastAnswer returns when this node last answered the current coordinator, or zero.
-func (ln *Node) LastAnswer() clock.Instant { return ln.currentAnswers().lastSent }
-
-// FenceAttempt returns this node's attempt to fence a node for the log, or nil.
-func (ln *Node) FenceAttempt(target string) *consensus.FenceAttempt {
-	call := ln.executor.calls[target]
-	if call == nil {
-		return nil
-	}
-	return &consensus.FenceAttempt{
-		Running:   call.op != 0,
-		Succeeded: call.done && call.result.Off,
-		Reason:    call.result.Reason,
-	}
-}
-
-// GroupReport returns a group as it is in the newest report, and whether it is there.
-func (ln *Node) GroupReport(name string) (protocol.GroupReport, bool) {
-	lg := ln.groups[name]
-	if lg == nil {
-		return protocol.GroupReport{}, false
-	}
-	return lg.reported, lg.reported.Group != ""
-}
-
-// CheckReports returns the checks as they are in the newest report. Callers must not modify the slice.
-func (ln *Node) CheckReports() []protocol.CheckReport { return ln.reportedChecks }
-
-// CurrentShortage returns what this machine is short of for running its agents.
-func (ln *Node) CurrentShortage() api.Shortage { return ln.shortage }

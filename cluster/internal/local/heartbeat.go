@@ -3,6 +3,7 @@ package local
 import (
 	"haven/cluster/api"
 	"haven/cluster/internal/consensus"
+	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
 )
@@ -130,54 +131,41 @@ func (ln *Node) Contacted(sent clock.Instant, index func(protocol.Permission) (u
 	}
 }
 
-// renewLease extends the lease to one grace after a send time that the coordinator has echoed.
-func (ln *Node) renewLease(sent clock.Instant) {
-	until := sent.Add(ln.consensus.Grace())
-	if until.Boot > ln.nodeLease.Boot {
-		ln.nodeLease = until
-		ln.Emit(protocol.NodeLease{Until: until})
-		ln.confirmTiming()
+// LastAnswer returns when this node last answered the current coordinator, or zero.
+func (ln *Node) LastAnswer() clock.Instant { return ln.currentAnswers().lastSent }
+
+// acquireStartPermit requests permission to start the next stage, and reports whether it has arrived. Permission is an echo
+// that names the current grant and answers a request sent after the decision to start. It is good for one stage.
+func (ln *Node) acquireStartPermit(lg *localGroup) bool {
+	if !lg.awaitsPermit {
+		ln.index.awaitingPermit.set(lg, false) // it goes to the end
+		lg.awaitsPermit = true
+		lg.askedAt = ln.Now
+		ln.newPermitRequest = true
 	}
-	if ln.leaseExpired && !ln.Now.Reached(ln.nodeLease) {
-		ln.leaseExpired = false
-		ln.Invalidate()
-		ln.Note(api.LevelInfo, api.NoticeContact, "", "", "in contact with a coordinator")
+	g := ln.consensus.Log.State.Groups[lg.name]
+	if ln.watchdog.blocksStart(g) {
+		return false
 	}
+	if lg.permitIndex == g.Index && lg.permitSent.Boot >= lg.askedAt.Boot {
+		lg.awaitsPermit = false
+		return true
+	}
+	return false
 }
 
-// inheritedLease reports whether a previous daemon had a lease in this boot, and so may have started groups.
-func (ln *Node) inheritedLease() bool { return !ln.Options.NodeLease.IsZero() }
-
-// CheckLease stops this node's groups if its lease has expired. Every step must call it first. A later contact does
-// not undo the expiry: the groups stop, and may then start again.
-func (ln *Node) CheckLease() {
-	if ln.leaseExpired {
-		return
-	}
-	if !ln.Now.Reached(ln.nodeLease) {
-		ln.WakeIn(max(min(ln.nodeLease.Boot-ln.Now.Boot, ln.nodeLease.Raw-ln.Now.Raw), 0))
-		return
-	}
-
-	ln.leaseExpired = true
-	ln.Invalidate()
-	var stopping, kept bool
-	for _, lg := range ln.sortedGroups() {
-		if ln.survivesLeaseExpiry(lg) {
-			lg.dropPermit()
-			kept = kept || !lg.allStopped()
-			continue
+// wantedPermits returns the starts and fencing attempts that wait for permission.
+func (ln *Node) wantedPermits() []protocol.Permission {
+	var ask []protocol.Permission
+	for _, target := range step.SortedKeys(ln.executor.calls) {
+		if ln.executor.calls[target].waiting() {
+			ask = append(ask, protocol.Permission{Fence: target})
 		}
-		lg.expire()
-		stopping = stopping || lg.active()
 	}
-
-	if stopping {
-		ln.Note(api.LevelError, api.NoticeLapse, "", "",
-			"no contact with a coordinator for %v: this node stops its groups, because another node may start them", ln.consensus.Grace())
+	for lg := range ln.index.awaitingPermit.all() {
+		if lg.awaitsPermit {
+			ask = append(ask, protocol.Permission{Start: lg.name})
+		}
 	}
-	if kept {
-		ln.Note(api.LevelError, api.NoticeLapse, "", "",
-			"no contact with a coordinator for %v: groups that cannot be taken over without fencing keep running; no group is started", ln.consensus.Grace())
-	}
+	return ask
 }

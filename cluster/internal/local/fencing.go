@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/internal/consensus"
 	"haven/cluster/internal/state"
 	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
@@ -260,4 +261,17 @@ func (ln *Node) DeviceStatus() []api.DeviceStatus {
 		out = append(out, st)
 	}
 	return out
+}
+
+// FenceAttempt returns this node's attempt to fence a node for the log, or nil.
+func (ln *Node) FenceAttempt(target string) *consensus.FenceAttempt {
+	call := ln.executor.calls[target]
+	if call == nil {
+		return nil
+	}
+	return &consensus.FenceAttempt{
+		Running:   call.op != 0,
+		Succeeded: call.done && call.result.Off,
+		Reason:    call.result.Reason,
+	}
 }

@@ -1,8 +1,6 @@
 package local
 
 import (
-	"fmt"
-
 	"haven/cluster/api"
 	"haven/cluster/internal/consensus"
 	"haven/cluster/internal/state"
@@ -93,61 +91,6 @@ func (ln *Node) sortedGroups() []*localGroup {
 	return ln.sortedCache
 }
 
-// pinnedGroups lists the running groups whose only complete copy of the data is here, with
-// reasons.
-func (ln *Node) pinnedGroups() []string {
-	var pinned []string
-	for _, lg := range ln.sortedGroups() {
-		if ln.isFrozen(lg) || lg.allStopped() {
-			continue
-		}
-		var rep protocol.GroupReport
-		for _, lr := range lg.resources {
-			rep.MergeCopyState(lr.def.Name, lr.copyState)
-		}
-		if g := ln.loggedGroup(lg); g != nil && g.Owner == ln.Self && rep.CopyState.Sole == "" {
-			rep.CopyState.Sole = g.WhyPrimaryAlone()
-		}
-		if rep.CopyState.Sole != "" {
-			pinned = append(pinned, fmt.Sprintf("%s (%s)", lg.name, rep.CopyState.Sole))
-		}
-	}
-	return pinned
-}
-
-// hasFailedStop reports whether a stop has failed on this node.
-func (ln *Node) hasFailedStop() bool {
-	for lg := range ln.index.active.all() {
-		if lg.anyIn(api.ResourceStopFailed) {
-			return true
-		}
-	}
-	return false
-}
-
-// firstActiveGroup names a managed group that is not known to be stopped, or returns "".
-func (ln *Node) firstActiveGroup() string {
-	for lg := range ln.index.active.all() {
-		if !ln.isFrozen(lg) || lg.op != 0 {
-			return lg.name
-		}
-	}
-	return ""
-}
-
-// firstFrozenGroup names a frozen group that runs here, or returns "".
-func (ln *Node) firstFrozenGroup() string {
-	for lg := range ln.index.active.all() {
-		if ln.isFrozen(lg) && !lg.allStopped() {
-			return lg.name
-		}
-	}
-	return ""
-}
-
-// idle reports whether no operation is under way here.
-func (ln *Node) idle() bool { return len(ln.batches) == 0 }
-
 // readyToJoin reports whether every resource has been probed and the watchdog's state is known. A node is admitted only
 // then; otherwise a group would start on whichever node found out first.
 func (ln *Node) readyToJoin() bool {
@@ -182,4 +125,12 @@ func (ln *Node) hasJoined() bool {
 		return false
 	}
 	return ln.consensus.Log.State.Nodes[ln.Self].HasJoined(ln.Options.Boot, ln.Options.Start)
+}
+
+// loggedGroup returns the log's state of a group, or nil.
+func (ln *Node) loggedGroup(lg *localGroup) *state.Group {
+	if !ln.consensus.Log.HasState() {
+		return nil
+	}
+	return ln.consensus.Log.State.Groups[lg.name]
 }

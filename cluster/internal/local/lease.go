@@ -1,0 +1,156 @@
+package local
+
+import (
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
+)
+
+// renewLease extends the lease to one grace after a send time that the coordinator has echoed.
+func (ln *Node) renewLease(sent clock.Instant) {
+	until := sent.Add(ln.consensus.Grace())
+	if until.Boot > ln.nodeLease.Boot {
+		ln.nodeLease = until
+		ln.Emit(protocol.NodeLease{Until: until})
+		ln.confirmTiming()
+	}
+	if ln.leaseExpired && !ln.Now.Reached(ln.nodeLease) {
+		ln.leaseExpired = false
+		ln.Invalidate()
+		ln.Note(api.LevelInfo, api.NoticeContact, "", "", "in contact with a coordinator")
+	}
+}
+
+// inheritedLease reports whether a previous daemon had a lease in this boot, and so may have started groups.
+func (ln *Node) inheritedLease() bool { return !ln.Options.NodeLease.IsZero() }
+
+// CheckLease stops this node's groups if its lease has expired. Every step must call it first. A later contact does
+// not undo the expiry: the groups stop, and may then start again.
+func (ln *Node) CheckLease() {
+	if ln.leaseExpired {
+		return
+	}
+	if !ln.Now.Reached(ln.nodeLease) {
+		ln.WakeIn(max(min(ln.nodeLease.Boot-ln.Now.Boot, ln.nodeLease.Raw-ln.Now.Raw), 0))
+		return
+	}
+
+	ln.leaseExpired = true
+	ln.Invalidate()
+	var stopping, kept bool
+	for _, lg := range ln.sortedGroups() {
+		if ln.survivesLeaseExpiry(lg) {
+			lg.dropPermit()
+			kept = kept || !lg.allStopped()
+			continue
+		}
+		lg.expire()
+		stopping = stopping || lg.active()
+	}
+
+	if stopping {
+		ln.Note(api.LevelError, api.NoticeLapse, "", "",
+			"no contact with a coordinator for %v: this node stops its groups, because another node may start them", ln.consensus.Grace())
+	}
+	if kept {
+		ln.Note(api.LevelError, api.NoticeLapse, "", "",
+			"no contact with a coordinator for %v: groups that cannot be taken over without fencing keep running; no group is started", ln.consensus.Grace())
+	}
+}
+
+// rememberPolicy updates the group's KeepPolicy from the log.
+func (ln *Node) rememberPolicy(lg *localGroup) {
+	if !ln.consensus.Log.HasState() || ln.consensus.Rejoining() {
+		return
+	}
+	lg.policy.Frozen, lg.policy.InMaintenance = ln.freezeState(lg)
+	lg.policy.SurvivesLeaseExpiry = ln.survivesLeaseExpiry(lg)
+
+	// A group left by the previous daemon may stay if it needs no lease. So may one that is frozen.
+	inherited := !lg.operated && ln.inheritedLease()
+	if lg.policy.Frozen || lg.policy.SurvivesLeaseExpiry && inherited {
+		lg.leaseExpired = false
+	}
+}
+
+// survivesLeaseExpiry reports whether a group keeps running when the node lease ends, because no other node
+// may take it over without fencing or an operator's order.
+func (ln *Node) survivesLeaseExpiry(lg *localGroup) bool {
+	if ln.isFrozen(lg) {
+		return true
+	}
+	if ln.SurvivedFencing() {
+		return false
+	}
+	if !ln.consensus.Log.HasState() || ln.consensus.Rejoining() {
+		return lg.policy.SurvivesLeaseExpiry // until the winning lineage has admitted this node
+	}
+	g := ln.consensus.Log.State.Groups[lg.name]
+	if g == nil || g.Owner != ln.Self {
+		return false
+	}
+	return g.SurvivesLeaseExpiry(ln.consensus.QuorumConfig(), ln.Self)
+}
+
+// updateLifetimes sets the kernel lifetime of each group's addresses in advance; when the lease expires it would be too late.
+func (ln *Node) updateLifetimes() {
+	if !ln.consensus.Log.HasState() {
+		return
+	}
+	for _, lg := range ln.advanced {
+		want := protocol.LifetimeNodeLease
+		if ln.isFrozen(lg) {
+			want = protocol.LifetimeForever
+		} else if ln.survivesLeaseExpiry(lg) {
+			want = protocol.LifetimeDaemon
+		}
+		if want != lg.lifetime {
+			lg.lifetime = want
+			lg.lifetimeSet = false
+			ln.index.permanent.set(lg, want == protocol.LifetimeForever)
+			ln.Emit(protocol.SetLifetime{Group: lg.name, Kind: want})
+			ln.InvalidateGroup(lg.name)
+		}
+		lg.lifetimePending = lg.lifetimePending && !lg.lifetimeSet
+	}
+}
+
+// handleLifetimeSet records that the kernel has the lifetime that was last requested.
+func (ln *Node) handleLifetimeSet(ev protocol.LifetimeSet) {
+	if lg := ln.groups[ev.Group]; lg != nil && lg.lifetime == ev.Lifetime && !lg.lifetimeSet {
+		lg.lifetimeSet = true
+		ln.InvalidateGroup(lg.name)
+	}
+}
+
+// confirmTiming is called when an echo has extended the lease. That confirms the timing in use: either a longer lease
+// has begun, or the shorter one now outlasts every earlier lease.
+func (ln *Node) confirmTiming() {
+	timing := ln.consensus.Timing()
+	if timing == ln.leaseTiming {
+		return
+	}
+	ln.leaseTiming = timing
+	if ln.confirmedTiming() == 0 {
+		return
+	}
+
+	ln.Invalidate()
+	if ln.consensus.Lead == nil {
+		ln.Answer()
+	}
+}
+
+// confirmedTiming returns the log index of the step of a timing change that this node confirms, or 0.
+func (ln *Node) confirmedTiming() uint64 {
+	if l := ln.consensus.Log; l.HasState() && l.State.TimingIsChanging() && l.State.Timing == ln.leaseTiming {
+		return ln.leaseTiming.Index
+	}
+	return 0
+}
+
+// leaseTooLong reports whether this node's lease lasts longer than a coordinator would wait. A timing change does not
+// wait for an offline node, which may thus have a lease from before. It is not admitted until that has run down.
+func (ln *Node) leaseTooLong() bool {
+	return !ln.nodeLease.IsZero() && !ln.SurelyElapsed(ln.nodeLease.Add(-ln.consensus.LongestGrace()), 0)
+}

@@ -1,0 +1,54 @@
+package local
+
+import "haven/cluster/api"
+
+// isFrozen reports whether this node must neither start nor stop a group, because it is in maintenance, unmanaged, or
+// not adopted yet.
+func (ln *Node) isFrozen(lg *localGroup) bool {
+	frozen, _ := ln.freezeState(lg)
+	return frozen
+}
+
+// freezeState reports whether a group is frozen, and whether it is in maintenance, where it is not monitored either.
+func (ln *Node) freezeState(lg *localGroup) (frozen, inMaintenance bool) {
+	if !ln.consensus.Log.HasState() {
+		// Between two lineages, the last known policy applies.
+		return lg.policy.Frozen || lg.foreign, lg.policy.InMaintenance
+	}
+	s := ln.consensus.Log.State
+	g := s.Groups[lg.name]
+	if g == nil {
+		return s.Maintenance, s.Maintenance
+	}
+	ns := s.Nodes[ln.Self]
+	nodeMaintenance := ns != nil && ns.Maintenance
+	inMaintenance = s.Maintenance || g.Maintenance || nodeMaintenance
+	return inMaintenance || g.Unmanaged || lg.foreign, inMaintenance
+}
+
+// thaw has a group probed again when its maintenance ends.
+func (ln *Node) thaw(lg *localGroup, inMaintenance bool) {
+	if lg.inMaintenance && !inMaintenance {
+		for _, lr := range lg.resources {
+			if lr.state != api.ResourceStopFailed {
+				lr.reprobe()
+			}
+		}
+		ln.InvalidateGroup(lg.name)
+	}
+	lg.inMaintenance = inMaintenance
+}
+
+// recheckFailed monitors at once the resources that failed while unmanaged, and reports
+// whether there are any. Until the result they count as running and nothing is started; then
+// on_failure applies as usual.
+func (ln *Node) recheckFailed(lg *localGroup) bool {
+	waits := false
+	for _, lr := range lg.resources {
+		if lr.failedUnmanaged && lr.state == api.ResourceRunning {
+			lr.suspect = lr.suspect || lr.monitor == 0
+			waits = true
+		}
+	}
+	return waits
+}
