@@ -5,20 +5,20 @@ import (
 	"slices"
 )
 
-// Groups that are to be apart are planned in two passes, both in order of priority. admit says which
-// groups run, and on which nodes each would be content. settle then picks one of those nodes for each.
-// Throughout, every admitted group has a node that no group apart from it has (room.go).
+// Groups that are to be apart (anti-colocation) are planned in two passes, both in order of priority. admit decides
+// which groups run, and which nodes are acceptable for each. settle then picks one of those nodes for each. Throughout,
+// every admitted group has a node that no group apart from it has; tryAssign keeps it so.
 
 // member is a group of a plan.
 type member struct {
 	*choice
-	priority int       // 0 is first
-	hard     []*member // the groups that must be apart from it, by priority
-	soft     []weighted
+	priority int        // 0 is first
+	hard     []*member  // the groups that must be apart from it, by priority
+	soft     []weighted // the groups that should be apart from it
 	decision Decision
 
-	nodes  []string // where it would be content; one node, once it is settled
-	at     string   // one of nodes, for now; empty: it is not admitted
+	nodes  []string // its acceptable nodes; only one, once it is settled
+	at     string   // one of nodes, tentatively; empty: it is not admitted
 	locked bool     // a search must not move it
 }
 
@@ -28,13 +28,16 @@ type weighted struct {
 	weight int
 }
 
-// link makes the members of a plan. Of two entries for one pair the stronger counts.
+// link creates the members of a plan, and links those that are to be apart. Of two entries for one pair the stronger counts.
 func link(groups []Group) []*member {
-	members, position := make([]*member, len(groups)), map[string]int{}
+	members := make([]*member, len(groups))
+	position := map[string]int{}
 	for i := range groups {
-		members[i], position[groups[i].Name] = &member{choice: new(choice).begin(&groups[i]), priority: i}, i
+		members[i] = &member{choice: new(choice).begin(&groups[i]), priority: i}
+		position[groups[i].Name] = i
 	}
-	weights := map[[2]int]int{}
+
+	weights := map[[2]int]int{} // 0 is the strongest: the pair must be apart
 	var pairs [][2]int
 	for i := range groups {
 		for _, a := range groups[i].Apart {
@@ -44,18 +47,23 @@ func link(groups []Group) []*member {
 			}
 			pair := [2]int{min(i, j), max(i, j)}
 			if w, twice := weights[pair]; !twice {
-				pairs, weights[pair] = append(pairs, pair), a.Weight
+				pairs = append(pairs, pair)
+				weights[pair] = a.Weight
 			} else if w != 0 && (a.Weight == 0 || a.Weight > w) {
 				weights[pair] = a.Weight
 			}
 		}
 	}
+
 	slices.SortFunc(pairs, func(a, b [2]int) int { return slices.Compare(a[:], b[:]) })
 	for _, pair := range pairs {
-		if a, b, w := members[pair[0]], members[pair[1]], weights[pair]; w == 0 {
-			a.hard, b.hard = append(a.hard, b), append(b.hard, a)
+		a, b := members[pair[0]], members[pair[1]]
+		if w := weights[pair]; w == 0 {
+			a.hard = append(a.hard, b)
+			b.hard = append(b.hard, a)
 		} else {
-			a.soft, b.soft = append(a.soft, weighted{b, w}), append(b.soft, weighted{a, w})
+			a.soft = append(a.soft, weighted{b, w})
+			b.soft = append(b.soft, weighted{a, w})
 		}
 	}
 	return members
@@ -64,98 +72,147 @@ func link(groups []Group) []*member {
 // admit lets the group run if there is room beside the groups before it, wherever those have to go for that.
 func (m *member) admit() {
 	if !m.Fixed {
-		for i := range m.options {
-			o := &m.options[i]
-			if why := m.occupied(o.Node); o.eligible() && why != "" {
-				o.exclude(Reason{Node: o.Node, Code: ReasonApart, Text: why})
-			} else if o.eligible() && !m.put(o.Node) {
-				o.out, o.taken = true, true
-			}
-		}
+		m.excludeTakenNodes()
 	}
 	m.at = ""
 	m.narrow()
-	if m.decision = m.decide(); m.Fixed || m.decision.Node == "" || m.waitsForEarlier() {
+	m.decision = m.decide()
+	if m.Fixed || m.decision.Node == "" {
 		return
 	}
+	if other := m.undecidedEarlier(); other != nil {
+		m.decision = m.waitFor(other.decision.Wait)
+		text := "it waits until " + other.Name + " has a node, which is listed first and must be apart from it"
+		m.decision.Reasons = append(m.decision.Reasons, Reason{Code: ReasonWaitingApart, Text: text})
+		return
+	}
+
 	m.nodes = m.content()
-	if !m.put(m.decision.Node) || !slices.Contains(m.nodes, m.at) && !slices.ContainsFunc(m.nodes, m.put) {
-		m.at, m.decision = "", m.waitFor("") // the search has given up
+	assigned := m.put(m.decision.Node)
+	if assigned && !slices.Contains(m.nodes, m.at) {
+		assigned = m.tryAssignAny()
+	}
+	if !assigned { // the search has given up
+		m.at = ""
+		m.decision = m.waitFor("")
+	}
+}
+
+// excludeTakenNodes excludes the nodes that the fixed and the admitted groups cannot vacate.
+func (m *member) excludeTakenNodes() {
+	for i := range m.options {
+		o := &m.options[i]
+		if !o.eligible() {
+			continue
+		}
+		if reason := m.occupied(o.Node); reason != "" {
+			o.exclude(Reason{Node: o.Node, Code: ReasonApart, Text: reason})
+			continue
+		}
+		fits := m.put(o.Node)
+		if !fits {
+			o.out = true
+			o.taken = true
+		}
 	}
 }
 
 // occupied returns why a group that cannot be moved keeps this one off a node, or "". It stops nothing that runs.
 func (m *member) occupied(node string) string {
+	if node == m.Owner && m.Running {
+		return ""
+	}
 	for _, other := range m.hard {
-		if other.Fixed && slices.Contains(other.Occupies, node) && !(node == m.Owner && m.Running) {
+		if other.Fixed && slices.Contains(other.Occupies, node) {
 			return fmt.Sprintf("%s must be apart from it, may run on %s, and is blocked or in maintenance", other.Name, node)
 		}
 	}
 	return ""
 }
 
-// waitsForEarlier keeps a group without an owner from starting on a node that an earlier group is about to choose.
-func (m *member) waitsForEarlier() bool {
+// undecidedEarlier returns an earlier group that has yet to choose its node, or nil. A group without an owner waits for
+// it, so that it does not start on the node that the other is about to take.
+func (m *member) undecidedEarlier() *member {
+	if m.Owner != "" {
+		return nil
+	}
 	for _, other := range m.hard {
-		if m.Owner == "" && other.priority < m.priority && other.decision.Wait != "" && !other.Fixed {
-			m.decision = m.waitFor(other.decision.Wait)
-			m.decision.Reasons = append(m.decision.Reasons, Reason{Code: ReasonWaitingApart,
-				Text: "it waits until " + other.Name + " has a node, which is listed first and must be apart from it"})
-			return true
+		if other.priority < m.priority && other.decision.Wait != "" && !other.Fixed {
+			return other
 		}
 	}
-	return false
+	return nil
 }
 
-// content returns the nodes to which the group may be sent for the sake of another one. That is never
-// against a move by hand, nor to a link that is down, nor to a worse copy of its data than necessary.
+// content returns the nodes to which the group may be moved to make room for another one. That never overrides a manual
+// move, and never picks a link that is down or a worse copy of the data than necessary.
 func (c *choice) content() (nodes []string) {
 	holder := c.find(c.Holder())
 	if c.find(c.Moved).eligible() {
 		return []string{c.Moved}
-	} else if holder.eligible() && c.pinned(holder) {
+	}
+	if holder.eligible() && c.pinned(holder) {
 		return []string{holder.Node}
 	}
-	linked := c.any(func(o *option) bool { return !o.LinkDown })
-	works := func(o *option) bool { return o.eligible() && !(linked && o.LinkDown) }
+
+	anyLinkUp := c.any(func(o *option) bool { return !o.LinkDown })
+	usable := func(o *option) bool { return o.eligible() && (!o.LinkDown || !anyLinkUp) }
 	for _, o := range c.ranked() {
-		if works(o) && (o == holder || !c.any(func(x *option) bool { return works(x) && x.Copy.better(o.Copy) })) {
+		hasBetterCopy := func(other *option) bool { return usable(other) && other.Copy.better(o.Copy) }
+		if usable(o) && (o == holder || !c.any(hasBetterCopy)) {
 			nodes = append(nodes, o.Node)
 		}
 	}
 	return nodes
 }
 
-// settle gives an admitted group its node, such that the later ones still have room. It sends one of
-// those away from where it runs only if it must, or if it insists on that node.
+// settle gives an admitted group its node, such that the later groups still have room. It displaces one of those only
+// if it must, or if it insists on that node.
 func (m *member) settle(later []*member) {
 	if m.at == "" {
 		return
 	}
 	m.keep(m.reachable())
 	m.weigh()
-	if m.decision = m.decide(); len(m.hard) > 0 && !m.insists() {
+	m.decision = m.decide()
+	if len(m.hard) > 0 && !m.insists() {
 		m.keep(m.undisturbing(later))
 		m.decision = m.decide()
 	}
-	if node := m.decision.Node; node != "" {
-		if !m.put(node) {
-			m.decision = m.choose(m.find(m.at), ReasonFirst, "it has room there") // the search has given up
-		}
-		m.nodes = []string{m.at}
+	if m.decision.Node == "" {
+		return
 	}
+
+	assigned := m.put(m.decision.Node)
+	if !assigned { // the search has given up
+		m.decision = m.choose(m.find(m.at), ReasonFirst, "it has room there")
+	}
+	m.nodes = []string{m.at}
 }
 
 // reachable returns those of the group's nodes on which it leaves room for all other admitted groups.
+// It changes the tentative assignments.
 func (m *member) reachable() []string {
-	at := m.at // a search that gives up cannot take this one away
-	return slices.DeleteFunc(slices.Clone(m.nodes), func(node string) bool { return !m.put(node) && node != at })
+	current := m.at // known to be feasible, even if a search gives up
+	var feasible []string
+	for _, node := range m.nodes {
+		fits := m.put(node)
+		if fits || node == current {
+			feasible = append(feasible, node)
+		}
+	}
+	return feasible
 }
 
-// undisturbing is reachable, with as many of the later groups as possible left where they run.
+// undisturbing is feasibleNodes, with as many of the later groups as possible left where they run.
 func (m *member) undisturbing(later []*member) []string {
 	for _, other := range later {
-		if nodes := other.nodes; slices.Contains(nodes, other.Owner) && other.put(other.Owner) {
+		nodes := other.nodes
+		if !slices.Contains(nodes, other.Owner) {
+			continue
+		}
+		stays := other.put(other.Owner)
+		if stays { // pin it there until this function returns
 			other.nodes = []string{other.Owner}
 			defer func() { other.nodes = nodes }()
 		}
@@ -163,13 +220,18 @@ func (m *member) undisturbing(later []*member) []string {
 	return m.reachable()
 }
 
-// keep takes out all nodes but these. A holder that the group leaves for a reason of its own stays in, so
-// that decide gives that reason.
+// keep excludes all nodes but these. A holder that the group leaves for a reason of its own stays eligible, so that
+// decide gives that reason.
 func (m *member) keep(nodes []string) {
 	for i := range m.options {
 		o := &m.options[i]
-		if taken := slices.Contains(m.nodes, o.Node); o.eligible() && !slices.Contains(nodes, o.Node) && (taken || o.Node != m.Holder()) {
-			o.out, o.taken = true, taken
+		if !o.eligible() || slices.Contains(nodes, o.Node) {
+			continue
+		}
+		taken := slices.Contains(m.nodes, o.Node)
+		if taken || o.Node != m.Holder() {
+			o.out = true
+			o.taken = taken
 		}
 	}
 }
@@ -177,7 +239,11 @@ func (m *member) keep(nodes []string) {
 // insists reports whether the group wants the node of its decision even if a later group has to leave it.
 func (m *member) insists() bool {
 	o := m.find(m.decision.Node)
-	return o != nil && (o.Node == m.Owner || m.decision.On(o.Node).Code == ReasonFailback || m.AutoFailback && o.position < m.Preferred)
+	if o == nil {
+		return false
+	}
+	preferred := m.AutoFailback && o.position < m.Preferred
+	return o.Node == m.Owner || m.decision.On(o.Node).Code == ReasonFailback || preferred
 }
 
 // weigh lowers the rank of the nodes that have a group which should be apart.
@@ -188,7 +254,8 @@ func (m *member) weigh() {
 			if slices.Contains(other.Follows, m.Name) || !other.staysOn(o.Node, m) {
 				continue
 			}
-			o.weight, o.lower = o.weight+other.weight, fmt.Sprintf("%s is on %s, and should be apart from it", other.Name, o.Node)
+			o.weight += other.weight
+			o.lower = fmt.Sprintf("%s is on %s, and should be apart from it", other.Name, o.Node)
 			if o.eligible() && o.reason.Code == ReasonReady {
 				o.reason.Text = fmt.Sprintf("%s could run it, but ranks lower: %s", o.Node, o.lower)
 			}
@@ -220,17 +287,20 @@ func (m *member) taker(node string) *member {
 	return nil
 }
 
-// explain names the groups for which this one does without a node.
+// explain adds to the decision which of the group's nodes go to other groups, and why.
 func (m *member) explain() {
 	d := &m.decision
 	for i := range m.options {
-		o, other := &m.options[i], m.taker(m.options[i].Node)
+		o := &m.options[i]
+		other := m.taker(o.Node)
 		if other == nil {
 			continue
 		}
-		if d.Taken = append(d.Taken, o.Node); other.priority > m.priority {
+		d.Taken = append(d.Taken, o.Node)
+		if other.priority > m.priority {
 			d.Outranked = append(d.Outranked, o.Node)
 		}
+
 		r := Reason{Node: o.Node, Code: ReasonApart}
 		switch {
 		case !o.taken && d.Reasons[i].Code == ReasonReady:
@@ -243,10 +313,13 @@ func (m *member) explain() {
 		case o.Node == m.Holder():
 			r.Text = fmt.Sprintf("it leaves %s to %s, which must be apart from it", o.Node, other.Name)
 		default:
-			r.Code, r.Text = ReasonReady, fmt.Sprintf("%s could run it, but is left to %s, which must be apart from it", o.Node, other.Name)
+			r.Code = ReasonReady
+			r.Text = fmt.Sprintf("%s could run it, but is left to %s, which must be apart from it", o.Node, other.Name)
 		}
-		if d.Reasons[i] = r; o.Node == m.Owner {
-			d.YieldsTo, d.Wait = other.Name, "" // the other group cannot wait until this one knows where to go
+		d.Reasons[i] = r
+		if o.Node == m.Owner {
+			d.YieldsTo = other.Name
+			d.Wait = "" // the other group cannot wait until this one knows where to go
 		}
 	}
 }
@@ -265,12 +338,25 @@ func (m *member) postpone() bool {
 	if m.decision.YieldsTo == "" || slices.ContainsFunc(m.hard, shares) || !m.taker(m.Owner).inDoubt() {
 		return false
 	}
+
 	d := &m.decision
-	d.Reasons[m.find(m.Owner).position] = Reason{Node: m.Owner, Code: ReasonOwner,
-		Text: fmt.Sprintf("it stays until %s, which must be apart from it, can start here", d.YieldsTo)}
+	text := fmt.Sprintf("it stays until %s, which must be apart from it, can start here", d.YieldsTo)
+	d.Reasons[m.find(m.Owner).position] = Reason{Node: m.Owner, Code: ReasonOwner, Text: text}
 	if o := m.find(d.Node); o != nil {
 		d.Reasons[o.position] = o.reason
 	}
-	d.Node, d.YieldsTo = m.Owner, ""
+	d.Node = m.Owner
+	d.YieldsTo = ""
 	return true
+}
+
+// postponeFirst postpones the first move that has to wait, and reports whether there was one.
+func postponeFirst(members []*member) bool {
+	for _, m := range members {
+		postponed := m.postpone()
+		if postponed {
+			return true
+		}
+	}
+	return false
 }

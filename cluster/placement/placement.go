@@ -2,7 +2,7 @@
 //
 // It works from values alone: it has no clock and no log, and changes none of its arguments. So a
 // decision, a dry run and a prediction get the same answer from the same facts. The answer is a
-// preference. Whether a group may start there yet is decided by the grant, in package cluster.
+// preference. Whether a group may start there yet is decided by the coordinator's grant.
 package placement
 
 import (
@@ -21,11 +21,11 @@ type Group struct {
 	Down  Reason
 	Owner string // the node that has the grant, if any
 	Last  string // the previous owner
-	Moved string // the target of a move by hand
+	Moved string // the target of a manual move
 	// HolderAwaited means that the node of Holder has not answered yet. It need not be a candidate.
 	HolderAwaited bool
-	AutoFailback  bool        // it leaves a node for a lighter or a preferred one
-	MoveByWeight  bool        // it leaves a node for a lighter one
+	AutoFailback  bool        // it moves to a node with a lower weight, or to a preferred one
+	MoveByWeight  bool        // it moves to a node with a lower weight
 	Preferred     int         // how many of the first Candidates are preferred nodes
 	Candidates    []Candidate // the group's nodes, in their order
 
@@ -86,20 +86,21 @@ const RankUnknown = math.MaxInt
 // better reports whether a failover prefers this copy to another.
 func (c CopyState) better(than CopyState) bool { return c.Rank < than.Rank }
 
-// Standing ranks the server of a database for a promotion. Only the best of the eligible nodes stay
-// eligible, so it outranks the last owner and failback. It is zero while the group has an owner.
+// Standing ranks the server of a database for a promotion, like Pacemaker's promotion score. Only the best of the eligible
+// nodes stay eligible, so it outranks the last owner and failback. It is zero while the group has an owner.
 type Standing struct {
 	Class    int    // counts first; the highest is best
 	Position uint64 // the highest is best
 	Failed   bool   // it has just failed as the primary
 }
 
-// below returns why s ranks below another node's standing, or "".
+// below returns why the other server ranks above this one, or "" if it does not.
 func (s Standing) below(o Standing) string {
+	tied := s.Class == o.Class && s.Position == o.Position
 	switch {
 	case s.Class < o.Class && !s.Failed:
 		return "was chosen by hand"
-	case s.Class < o.Class, s.Class == o.Class && s.Position == o.Position && s.Failed && !o.Failed:
+	case s.Class < o.Class, tied && s.Failed && !o.Failed:
 		return "has not just failed"
 	case s.Class == o.Class && s.Position < o.Position:
 		return "has a higher position"
@@ -115,8 +116,8 @@ type Fitness struct {
 	Pending string // a check without a result yet
 	Soon    bool   // that result is expected at any moment
 	Weight  int    // sum for the failing checks that only lower the node's rank
-	Lower   string // one of them, and why
-	Failing bool   // there is one; otherwise Weight comes from the group's preference
+	Lower   string // describes one cause of Weight
+	Failing bool   // a check with a weight fails; otherwise Weight comes from the group's preference
 }
 
 // Decision is where a group ought to run, and why.
@@ -139,6 +140,7 @@ func Plan(groups []Group) []Decision {
 	if len(groups) == 1 {
 		return []Decision{new(Planner).Place(&groups[0])}
 	}
+
 	members := link(groups)
 	for _, m := range members {
 		m.admit()
@@ -149,8 +151,11 @@ func Plan(groups []Group) []Decision {
 	for _, m := range members {
 		m.explain()
 	}
-	for slices.ContainsFunc(members, (*member).postpone) { // a group that stays may hold up others
+	// A group that stays may hold up others, so repeat until nothing changes.
+	for changed := true; changed; {
+		changed = postponeFirst(members)
 	}
+
 	decisions := make([]Decision, len(groups))
 	for i, m := range members {
 		decisions[i] = m.decision
@@ -158,8 +163,8 @@ func Plan(groups []Group) []Decision {
 	return decisions
 }
 
-// Planner looks at one group after the other in the same memory, so that a takeover of many groups does not keep the
-// garbage collector busy. No result depends on an earlier call. The zero value is ready; it is not safe for concurrent use.
+// Planner reuses its memory from one group to the next, so that a failover of many groups does not keep the garbage
+// collector busy. No result depends on an earlier call. The zero value is ready; it is not safe for concurrent use.
 type Planner struct{ choice choice }
 
 // Place is Plan for a group that is apart from no other.
@@ -178,20 +183,26 @@ func (p *Planner) FailbackTargets(g *Group) (targets []int) {
 	c := p.choice.begin(g)
 	holder := c.find(g.Holder())
 	if !g.WithOthers { // else it depends on the other groups
-		if c.narrow(); !holder.eligible() || c.find(g.Moved).eligible() || c.pinned(holder) {
+		c.narrow()
+		if !holder.eligible() || c.find(g.Moved).eligible() || c.pinned(holder) {
 			return nil
 		}
 	}
+
 	for i := range c.options {
-		if o := &c.options[i]; o.eligible() && (g.WithOthers && o != holder || c.outranks(o, holder)) {
+		o := &c.options[i]
+		if !o.eligible() {
+			continue
+		}
+		if g.WithOthers && o != holder || c.outranks(o, holder) {
 			targets = append(targets, i)
 		}
 	}
 	return targets
 }
 
-// Why explains the decision. If the new node is merely the next in line, it returns why the group
-// cannot stay on before.
+// Why returns the main reason for the decision. If the new node is merely the next in line, that is why the group
+// cannot stay on the node before.
 func (d Decision) Why(before string) string {
 	var here, there Reason
 	for _, r := range d.Reasons {

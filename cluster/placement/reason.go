@@ -72,8 +72,8 @@ const (
 func (r Reason) Excludes() bool {
 	switch r.Code {
 	case ReasonSilent, ReasonNotIn, ReasonStandby, ReasonBanned, ReasonFailed, ReasonMaintenance, ReasonNoPing,
-		ReasonNoWatchdog, ReasonUnfit, ReasonOlder, ReasonLacks, ReasonNeeds, ReasonDisk, ReasonShortage, ReasonBehind, ReasonResetting,
-		ReasonStrict, ReasonApart, ReasonStanding:
+		ReasonNoWatchdog, ReasonUnfit, ReasonOlder, ReasonLacks, ReasonNeeds, ReasonDisk, ReasonShortage,
+		ReasonBehind, ReasonResetting, ReasonStrict, ReasonApart, ReasonStanding:
 		return true
 	}
 	return false
@@ -113,7 +113,7 @@ const (
 	ReasonRemoved          ReasonCode = "removed"           // from the configuration
 	ReasonFrozen           ReasonCode = "frozen"            // in maintenance, or unmanaged
 	ReasonOldDefinition    ReasonCode = "old-definition"    // its new definition could run nowhere
-	ReasonOldLine          ReasonCode = "old-line"          // its owner is about to get its new line
+	ReasonOldLine          ReasonCode = "old-line"          // its owner is about to get its new list of resources
 	ReasonAfterStopped     ReasonCode = "after-stopped"     // it runs after a group that is stopped by order
 	ReasonWaitingAfter     ReasonCode = "waiting-after"     // it starts when a group that it runs after runs
 	ReasonInterrupted      ReasonCode = "interrupted"       // it is to stop, because a group that it runs after stops or has failed

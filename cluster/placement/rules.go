@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// choice is the decision about one group while it is being made. narrow takes nodes out, and decide
+// choice is the decision about one group while it is being made. narrow excludes nodes, and decide
 // picks one of the rest.
 type choice struct {
 	*Group
@@ -21,7 +21,7 @@ type option struct {
 	position int // among the candidates
 	out      bool
 	reason   Reason
-	taken    bool   // it is out because of a group that must be apart
+	taken    bool   // it is ruled out because of a group that must be apart
 	weight   int    // by how much it ranks lower, for checks and for groups that should be apart
 	lower    string // one cause of that
 }
@@ -29,23 +29,27 @@ type option struct {
 // eligible reports whether the node may still be chosen. o may be nil.
 func (o *option) eligible() bool { return o != nil && !o.out }
 
-func (o *option) exclude(why Reason) { o.out, o.reason = true, why }
+func (o *option) exclude(reason Reason) {
+	o.out = true
+	o.reason = reason
+}
 
 // answers reports whether the node is present.
 func (o *option) answers() bool {
 	return !slices.Contains([]ReasonCode{ReasonSilent, ReasonNotIn, ReasonAwaited}, o.Excluded.Code)
 }
 
-// begin makes c the choice for a group. It takes out the nodes that must not run that, even if none remains.
+// begin makes c the choice for a group. It excludes the nodes that must not run the group, even if none remains.
 func (c *choice) begin(g *Group) *choice {
 	n := len(g.Candidates)
 	*c = choice{Group: g, options: slices.Grow(c.options[:0], n)[:n]}
 	for i := range g.Candidates {
 		o := &c.options[i]
 		*o = option{Candidate: &g.Candidates[i], position: i}
-		o.weight, o.lower = o.Checks.Weight, o.Checks.Lower
-		if why := c.forbids(o); why.Code != "" {
-			o.exclude(why)
+		o.weight = o.Checks.Weight
+		o.lower = o.Checks.Lower
+		if reason := c.forbids(o); reason.Code != "" {
+			o.exclude(reason)
 		} else {
 			o.reason = Reason{Node: o.Node, Code: ReasonReady, Text: o.Node + " could run it"}
 			if o.Checks.Failing {
@@ -56,8 +60,8 @@ func (c *choice) begin(g *Group) *choice {
 	return c
 }
 
-// forbids returns why a node must not run the group. Neither the state of its data nor a result that is
-// still to come takes anything from an owner. A strict check does, even from the only complete copy: a stop loses no data.
+// forbids returns why a node must not run the group, or a zero Reason. Neither the state of its data nor a pending check
+// excludes the owner. A failing strict check does, even if it has the only complete copy: a stop loses no data.
 func (c *choice) forbids(o *option) Reason {
 	switch {
 	case o.Excluded.Code != "":
@@ -65,11 +69,13 @@ func (c *choice) forbids(o *option) Reason {
 	case o.Checks.Strict.Code == ReasonStrict:
 		return o.Checks.Strict
 	case o.Node == c.Owner:
+		return Reason{}
 	case o.Copy.Unfit != "":
 		return ReasonOn(o.Node, ReasonUnfit, "its data", o.Copy.Unfit)
 	case o.OldData != "":
-		return Reason{Node: o.Node, Code: ReasonOlder, Text: fmt.Sprintf(
-			"its data on %s may be old: %s (`haven resource move %s %[1]s --force`, only if the newer data is lost for good)", o.Node, o.OldData, c.Name)}
+		const format = "its data on %s may be old: %s " +
+			"(`haven resource move %s %[1]s --force`, only if the newer data is lost for good)"
+		return Reason{Node: o.Node, Code: ReasonOlder, Text: fmt.Sprintf(format, o.Node, o.OldData, c.Name)}
 	case o.Checks.Strict.Code != "":
 		return o.Checks.Strict
 	}
@@ -99,9 +105,10 @@ func (c *choice) any(meets func(*option) bool) bool {
 // pinned reports whether the node is the owner, and has the only complete copy of the data.
 func (c *choice) pinned(o *option) bool { return o.Node == c.Owner && o.Copy.Sole != "" }
 
-// narrow takes out the nodes that get the group only as a last resort, if another one remains.
+// narrow excludes the nodes that get the group only as a last resort, if another one remains.
 func (c *choice) narrow() {
-	if c.avoidFailingChecks(); c.wait != "" {
+	c.avoidFailingChecks()
+	if c.wait != "" {
 		return
 	}
 	if h := c.find(c.Holder()); h != nil && h.out && h.answers() {
@@ -117,20 +124,25 @@ func (c *choice) avoidLowerStandings() {
 	for i := range c.options {
 		o := &c.options[i]
 		for k := 0; k < len(c.options) && !o.out; k++ {
-			if other := &c.options[k]; !other.out && o.Standing != other.Standing && o.Standing.below(other.Standing) != "" {
-				o.exclude(Reason{Node: o.Node, Code: ReasonStanding,
-					Text: fmt.Sprintf("the server on %s ranks above the one on %s: it %s", other.Node, o.Node, o.Standing.below(other.Standing))})
+			other := &c.options[k]
+			if other.out || o.Standing == other.Standing {
+				continue
+			}
+			if reason := o.Standing.below(other.Standing); reason != "" {
+				text := fmt.Sprintf("the server on %s ranks above the one on %s: it %s", other.Node, o.Node, reason)
+				o.exclude(Reason{Node: o.Node, Code: ReasonStanding, Text: text})
 			}
 		}
 	}
 }
 
-// avoidFailingChecks leaves a node where a needed check fails only if one fails on every eligible node.
+// avoidFailingChecks excludes the nodes where a needed check fails, unless one fails on every eligible node.
 // An address without its service is no worse than no address, and a broken check must not cause an
 // outage. A group without an owner waits for a first result.
 func (c *choice) avoidFailingChecks() {
 	passes := func(o *option) bool {
-		return o.Checks.Fails.Code == "" && (o.Checks.Pending == "" || o.Node == c.Owner) || c.pinned(o)
+		pending := o.Checks.Pending != "" && o.Node != c.Owner
+		return o.Checks.Fails.Code == "" && !pending || c.pinned(o)
 	}
 	some := c.any(passes)
 	for i := range c.options {
@@ -138,7 +150,8 @@ func (c *choice) avoidFailingChecks() {
 		if o.out || passes(o) {
 			continue
 		}
-		if o.reason = o.Checks.Fails; o.reason.Code == "" {
+		o.reason = o.Checks.Fails
+		if o.reason.Code == "" {
 			o.reason = ReasonPending(o.Node, o.Checks.Pending)
 			if !some && c.Owner == "" {
 				c.wait = o.Node
@@ -168,14 +181,17 @@ func (c *choice) avoidFailedDisks() {
 		return
 	}
 	for i := range c.options {
-		if o := &c.options[i]; o.eligible() && o.Disk != "" && o.Node != c.Owner && o.Node != c.Moved {
-			o.exclude(Reason{Node: o.Node, Code: ReasonDisk, Text: fmt.Sprintf("%s cannot write the cluster's log: %s", o.Node, o.Disk)})
+		o := &c.options[i]
+		exempt := o.Node == c.Owner || o.Node == c.Moved
+		if o.eligible() && o.Disk != "" && !exempt {
+			text := fmt.Sprintf("%s cannot write the cluster's log: %s", o.Node, o.Disk)
+			o.exclude(Reason{Node: o.Node, Code: ReasonDisk, Text: text})
 		}
 	}
 }
 
-// decide picks among the eligible nodes: the target of a move, else the holder unless a better node
-// calls the group away, else the best of the others.
+// decide picks among the eligible nodes: the target of a manual move, else the holder unless there is a reason to leave
+// it for a better node, else the best of the others.
 func (c *choice) decide() Decision {
 	moved, holder := c.find(c.Moved), c.find(c.Holder())
 	switch {
@@ -184,7 +200,8 @@ func (c *choice) decide() Decision {
 	case c.wait != "":
 		return c.waitFor(c.wait)
 	case moved.eligible():
-		return c.choose(moved, ReasonMoved, fmt.Sprintf("moved to %s by hand (`haven resource clear %s`)", c.Moved, c.Name))
+		text := fmt.Sprintf("moved to %s by hand (`haven resource clear %s`)", c.Moved, c.Name)
+		return c.choose(moved, ReasonMoved, text)
 	case c.HolderAwaited:
 		return c.waitFor(c.Holder())
 	case !holder.eligible():
@@ -192,11 +209,12 @@ func (c *choice) decide() Decision {
 	case c.pinned(holder):
 		return c.choose(holder, ReasonPinned, "it must stay here for now: "+holder.Copy.Sole)
 	}
+
 	if o := c.withLink(holder); o != nil {
 		return c.choose(o, ReasonLink, "its interface is up here, and down on "+holder.Node)
 	}
-	if o, why := c.failback(holder); o != nil {
-		return c.choose(o, ReasonFailback, why)
+	if o, reason := c.failback(holder); o != nil {
+		return c.choose(o, ReasonFailback, reason)
 	}
 	if o := c.betterCopy(holder); o != nil && c.Owner == "" {
 		return c.choose(o, ReasonBest, "its data is newer there than on "+holder.Node)
@@ -235,7 +253,8 @@ func (c *choice) betterCopy(than *option) *option {
 	}
 	var best *option
 	for _, o := range c.ranked() {
-		if o.eligible() && o.Copy.better(cmp.Or(best, than).Copy) && (than.LinkDown || !o.LinkDown) {
+		losesLink := o.LinkDown && !than.LinkDown
+		if o.eligible() && !losesLink && o.Copy.better(cmp.Or(best, than).Copy) {
 			best = o
 		}
 	}
@@ -256,9 +275,15 @@ func (c *choice) failback(holder *option) (*option, string) {
 		return nil, ""
 	}
 	for _, o := range c.ranked() {
+		if o.out || !c.outranks(o, holder) || !o.FailbackReady {
+			continue
+		}
+		losesLink := o.LinkDown && !holder.LinkDown
+		if losesLink || c.betterCopy(o) != nil {
+			continue
+		}
+
 		switch {
-		case o.out || !c.outranks(o, holder) || !o.FailbackReady || o.LinkDown && !holder.LinkDown:
-		case c.betterCopy(o) != nil:
 		case o.weight == holder.weight:
 			return o, "preferred node, and auto_failback is on"
 		case c.MoveByWeight:
@@ -270,7 +295,9 @@ func (c *choice) failback(holder *option) (*option, string) {
 	return nil, ""
 }
 
+// whyStays explains why the group stays on its holder.
 func (c *choice) whyStays(holder *option) string {
+	ranksHigher := func(o *option) bool { return o.weight < holder.weight }
 	switch {
 	case c.Owner == "":
 		return "it ran here last"
@@ -278,7 +305,7 @@ func (c *choice) whyStays(holder *option) string {
 		return holder.Checks.Fails.Text + "; checks also fail wherever else it could run"
 	case holder.weight > holder.Checks.Weight && holder.lower != holder.Checks.Lower:
 		return "it runs here, although " + holder.lower
-	case holder.Checks.Failing && !c.followsWeights() && c.any(func(o *option) bool { return o.weight < holder.weight }):
+	case holder.Checks.Failing && !c.followsWeights() && c.any(ranksHigher):
 		return "it runs here, although " + holder.lower + "; a weight moves it only with auto_failback or move_by_weight"
 	}
 	return "it runs here and has no reason to move"
@@ -294,12 +321,15 @@ func (c *choice) placeAnew() Decision {
 		case first == nil && (o.Excluded.Code == ReasonAwaited || soon):
 			return c.waitFor(o.Node)
 		case o.out:
+			continue
 		case first == nil:
-			first, best = o, o
+			first = o
+			best = o
 		case o.Copy.better(best.Copy):
 			best = o
 		}
 	}
+
 	switch {
 	case first == nil:
 		return c.waitFor("")
@@ -320,6 +350,7 @@ func (c *choice) waitFor(node string) Decision {
 	return d
 }
 
+// choose returns the decision for a node, with the given reason.
 func (c *choice) choose(o *option, code ReasonCode, text string) Decision {
 	d := c.waitFor("")
 	d.Node, d.Reasons[o.position] = o.Node, Reason{Node: o.Node, Code: code, Text: text}

@@ -2,28 +2,30 @@ package replication
 
 import "slices"
 
-// Election is what is known when a new primary is chosen. The former one must be out, and each
+// Election is what is known when a new primary is chosen. The former primary must be out of service, and each
 // answer must come from a server that has detached since. Then no write is acknowledged any more.
 type Election struct {
-	Primary  Machine // the node that had the primary last
-	Identity string  // of the database; empty: any
-	InSync   []string
-	// Lossless demands all that Primary is known to have. Set it if that was acknowledged without a replica, and may not be lost.
+	Primary  Machine  // the node that had the primary last
+	Identity string   // of the database; empty: any
+	InSync   []string // see Set
+	// Lossless demands every write that Primary is known to have. Set it if writes were acknowledged without a replica, and must not be lost.
 	Lossless bool
-	// Asynchronous means that a failure may cost writes. Then it is enough to have all that Primary has left.
+	// Asynchronous means that a failure may cost writes. Then it is enough to have all that Primary still has.
 	Asynchronous bool
 	Answers      map[string]Report // by node
 }
 
-// Objection is why a server must not be promoted. The zero value means that it may be.
+// Objection is the reason why a server must not be promoted, or Eligible.
 type Objection int
 
+// The results of Election.WhyIneligible.
 const (
-	NotInSync  Objection = iota + 1 // the log does not count on it
-	Foreign                         // it has another database
-	NoPosition                      // it has not told its position
-	Behind                          // the other node has writes that it lacks
-	Uncompared                      // the other node may have such writes
+	Eligible   Objection = iota // it has every acknowledged write
+	NotInSync                   // the log does not list it as in sync
+	Foreign                     // it has another database
+	NoPosition                  // it has not reported its position
+	Behind                      // the other node has writes that it is missing
+	Uncompared                  // the other node may have such writes
 )
 
 // Position returns a node's position, if that is one in the history of this database.
@@ -34,11 +36,11 @@ func (e *Election) Position(node string) Position {
 	return Position{}
 }
 
-// Objection returns why a server may lack an acknowledged write, and which other node may have that.
+// Objection returns why a server may be missing an acknowledged write, and which other node may have that write.
 //
 // A server has them all if it is not behind the former primary. It also has them if it is behind no
 // node of InSync, because each write is on one of these.
-func (e *Election) Objection(node string) (why Objection, other string) {
+func (e *Election) Objection(node string) (reason Objection, other string) {
 	own, primary := e.Position(node), e.Position(e.Primary.Member())
 	switch {
 	case !e.Primary.Is(node) && !slices.Contains(e.InSync, node):
@@ -48,20 +50,21 @@ func (e *Election) Objection(node string) (why Objection, other string) {
 	case !own.Known:
 		return NoPosition, ""
 	case primary.Known && own.Offset >= primary.Offset && e.ahead(primary) == "": // else the primary has lost writes
-		return 0, ""
+		return Eligible, ""
 	case e.Lossless && own.Offset < primary.Offset:
 		return Behind, e.Primary.String()
 	}
+
 	if n := e.ahead(own); n != "" {
 		return Behind, n
 	}
 	if e.Asynchronous && primary.Known && own.Offset >= primary.Offset {
-		return 0, ""
+		return Eligible, ""
 	}
 	if i := slices.IndexFunc(e.InSync, func(n string) bool { return !e.Position(n).Known }); i >= 0 {
 		return Uncompared, e.InSync[i]
 	}
-	return 0, ""
+	return Eligible, ""
 }
 
 // ahead returns a node of InSync that has more than p, or "".
@@ -75,12 +78,15 @@ func (e *Election) ahead(p Position) string {
 }
 
 // After returns the set of a new primary: the other candidates that have exactly what it has. It is
-// empty if there is an objection to the winner.
+// empty if the winner is not eligible.
 func (e *Election) After(winner string) Set {
-	if why, _ := e.Objection(winner); why != 0 {
+	if reason, _ := e.Objection(winner); reason != Eligible {
 		return Set{}
 	}
-	equal := slices.DeleteFunc(append([]string{e.Primary.Member()}, e.InSync...), func(n string) bool { return n == winner || e.Position(n) != e.Position(winner) })
+	candidates := append([]string{e.Primary.Member()}, e.InSync...)
+	equal := slices.DeleteFunc(candidates, func(n string) bool {
+		return n == winner || e.Position(n) != e.Position(winner)
+	})
 	slices.Sort(equal)
 	return Set{WaitFor: equal, InSync: equal}
 }

@@ -1,5 +1,5 @@
-// Package replication has what the core and the agent of a replicated database tell each other, and the two rules
-// that lose no acknowledged write: how the replicas in sync change (Set), and which server may be promoted (Election).
+// Package replication defines the messages between the core and the agent of a replicated database, and the two rules
+// that protect acknowledged writes: how the set of synchronous replicas changes (Set), and which server may be promoted (Election).
 //
 // The cluster's log says which node is the primary, which replicas its commits wait for, and which
 // of them are in sync. Each node's core turns that into a Task. The agent brings the local server
@@ -21,7 +21,7 @@ const (
 	// Follow runs the server as a replica of Task.Primary.
 	Follow Duty = "follow"
 	// Detach runs the server read-only, replicating from nobody, and asks for its position. From
-	// that report until the next Task the server acknowledges nothing, and its position stands still.
+	// that report until the next Task the server acknowledges nothing, and its position does not change.
 	Detach Duty = "detach"
 )
 
@@ -51,7 +51,7 @@ const (
 	RoleReplica  Role = "replica"   // it receives a primary's writes
 	RoleDetached Role = "detached"  // it is read-only, and receives nothing
 	RoleCopying  Role = "copying"   // it gets a new copy of the data
-	RoleRewind   Role = "rewinding" // it takes back what the primary never got
+	RoleRewind   Role = "rewinding" // it discards the writes that the primary never got
 )
 
 // Report is the state of one node's server. It is sent when it changes, so nothing in it changes with every write.
@@ -69,7 +69,7 @@ type Report struct {
 	// Replicas is set only under Lead. It has the replicas that are connected, in the order of the group's nodes.
 	Replicas []Replica `json:"s,omitempty"`
 	// Trouble says why the server cannot do its duty, or could not be promoted. Remedy is a command
-	// that mends it on this node; empty if none is known, or if it passes by itself.
+	// that fixes it on this node; empty if none is known, or if the problem is transient.
 	Trouble string `json:"t,omitempty"`
 	Remedy  string `json:"m,omitempty"`
 	// Progress is one line about a copy or a rewind that is running.

@@ -5,7 +5,7 @@ import "slices"
 // Set says which replicas have a primary's acknowledged writes. Both lists are sorted.
 //
 // Every acknowledged write is on the primary and, unless InSync is empty, on a node of InSync. So
-// while InSync is not empty, each WaitFor that can be in force in the server is a part of it, and not empty.
+// while InSync is not empty, each WaitFor that can be in force in the server is a non-empty subset of it.
 type Set struct {
 	WaitFor []string `json:"wait_for,omitempty"`
 	InSync  []string `json:"in_sync,omitempty"`
@@ -19,7 +19,7 @@ func (s Set) Equal(o Set) bool {
 // Alone reports whether only the primary is known to have the newest writes.
 func (s Set) Alone() bool { return len(s.InSync) == 0 }
 
-// Current reports whether a replica is counted on and keeps up.
+// Current reports whether a replica is in sync, and commits still wait for it.
 func (s Set) Current(node string) bool {
 	return slices.Contains(s.InSync, node) && slices.Contains(s.WaitFor, node)
 }
@@ -40,12 +40,15 @@ func (s Set) Next(replicas []Replica, able func(node string) bool, strict bool) 
 		if r.KeepsUp && able(r.Node) {
 			wanted = append(wanted, r.Node)
 		}
-		caughtUp = caughtUp || r.CaughtUp && slices.Contains(s.WaitFor, r.Node)
+		if r.CaughtUp && slices.Contains(s.WaitFor, r.Node) {
+			caughtUp = true
+		}
 	}
 	if wanted == nil {
 		wanted = all
 	}
 	slices.Sort(wanted)
+
 	switch {
 	case wanted == nil && strict:
 		return s
@@ -56,5 +59,8 @@ func (s Set) Next(replicas []Replica, able func(node string) bool, strict bool) 
 	case wanted == nil || s.Alone():
 		return Set{WaitFor: wanted}
 	}
-	return Set{WaitFor: wanted, InSync: slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.InSync, wanted))))}
+
+	inSync := slices.Concat(s.InSync, wanted)
+	slices.Sort(inSync)
+	return Set{WaitFor: wanted, InSync: slices.Compact(inSync)}
 }

@@ -26,7 +26,7 @@ var dataMutants = []mutant{
 		rule:   "promotion: the log counts on a replica before that can release a commit",
 		script: "story-database-set-grows", file: "replication/set.go",
 		old: "slices.Concat(s.InSync, wanted)",
-		new: "s.InSync",
+		new: "slices.Clone(s.InSync)",
 	},
 	{
 		rule:   "promotion: the log drops a replica only when another has caught up",
@@ -189,8 +189,8 @@ var dataMutants = []mutant{
 	{
 		rule:   "ranks: no failback to a worse copy",
 		script: "story-ranks-before-preference", file: "placement/rules.go",
-		old: "case c.betterCopy(o) != nil:",
-		new: "case false:",
+		old: " || c.betterCopy(o) != nil",
+		new: "",
 	},
 	{
 		rule:   "a node that boots alone doubts its record of a database",

@@ -77,8 +77,8 @@ var placementMutants = []mutant{
 	{
 		rule:   "apart: the group listed first wins",
 		script: "story-apart", file: "placement/apart.go",
-		old: `o.eligible() && !m.put(o.Node)`,
-		new: `false`,
+		old: "fits := m.put(o.Node)",
+		new: "fits := true",
 	},
 	{
 		rule:   "apart: a group makes room for a later one",
@@ -113,8 +113,8 @@ var placementMutants = []mutant{
 	{
 		rule:   "apart: a weight lowers a node's rank",
 		script: "story-apart-weight", file: "placement/apart.go",
-		old: `o.weight+other.weight`,
-		new: `o.weight`,
+		old: "o.weight += other.weight",
+		new: "",
 	},
 	{
 		rule:   "apart: a move that stops another group needs force",
@@ -179,8 +179,8 @@ var placementMutants = []mutant{
 	{
 		rule:   "an owner without a check result keeps what it runs",
 		script: "attack-15-needs-restarted", file: "placement/rules.go",
-		old: `(o.Checks.Pending == "" || o.Node == c.Owner)`,
-		new: `o.Checks.Pending == ""`,
+		old: `o.Checks.Pending != "" && o.Node != c.Owner`,
+		new: `o.Checks.Pending != ""`,
 	},
 	{
 		rule:   "a service that comes and goes calls nothing back at once (15)",
