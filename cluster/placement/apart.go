@@ -17,9 +17,9 @@ type member struct {
 	soft     []weighted // the groups that should be apart from it
 	decision Decision
 
-	nodes  []string // its acceptable nodes; only one, once it is settled
-	at     string   // one of nodes, tentatively; empty: it is not admitted
-	locked bool     // a search must not move it
+	nodes    []string // its acceptable nodes; only one, once it is settled
+	assigned string   // one of nodes, tentatively; empty: it is not admitted
+	locked   bool     // a search must not move it
 }
 
 // weighted is a group that should be apart, and by how much its node ranks lower.
@@ -28,12 +28,12 @@ type weighted struct {
 	weight int
 }
 
-// link creates the members of a plan, and links those that are to be apart. Of two entries for one pair the stronger counts.
-func link(groups []Group) []*member {
+// newMembers creates the members of a plan, and links those that are to be apart. Of two entries for one pair the stronger counts.
+func newMembers(groups []Group) []*member {
 	members := make([]*member, len(groups))
 	position := map[string]int{}
 	for i := range groups {
-		members[i] = &member{choice: new(choice).begin(&groups[i]), priority: i}
+		members[i] = &member{choice: new(choice).reset(&groups[i]), priority: i}
 		position[groups[i].Name] = i
 	}
 
@@ -74,7 +74,7 @@ func (m *member) admit() {
 	if !m.Fixed {
 		m.excludeTakenNodes()
 	}
-	m.at = ""
+	m.assigned = ""
 	m.narrow()
 	m.decision = m.decide()
 	if m.Fixed || m.decision.Node == "" {
@@ -87,13 +87,13 @@ func (m *member) admit() {
 		return
 	}
 
-	m.nodes = m.content()
-	assigned := m.put(m.decision.Node)
-	if assigned && !slices.Contains(m.nodes, m.at) {
+	m.nodes = m.acceptableNodes()
+	assigned := m.tryAssign(m.decision.Node)
+	if assigned && !slices.Contains(m.nodes, m.assigned) {
 		assigned = m.tryAssignAny()
 	}
 	if !assigned { // the search has given up
-		m.at = ""
+		m.assigned = ""
 		m.decision = m.waitFor("")
 	}
 }
@@ -105,20 +105,20 @@ func (m *member) excludeTakenNodes() {
 		if !o.eligible() {
 			continue
 		}
-		if reason := m.occupied(o.Node); reason != "" {
+		if reason := m.whyOccupied(o.Node); reason != "" {
 			o.exclude(Reason{Node: o.Node, Code: ReasonApart, Text: reason})
 			continue
 		}
-		fits := m.put(o.Node)
+		fits := m.tryAssign(o.Node)
 		if !fits {
-			o.out = true
+			o.ruledOut = true
 			o.taken = true
 		}
 	}
 }
 
-// occupied returns why a group that cannot be moved keeps this one off a node, or "". It stops nothing that runs.
-func (m *member) occupied(node string) string {
+// whyOccupied returns why a group that cannot be moved keeps this one off a node, or "". It stops nothing that runs.
+func (m *member) whyOccupied(node string) string {
 	if node == m.Owner && m.Running {
 		return ""
 	}
@@ -144,9 +144,9 @@ func (m *member) undecidedEarlier() *member {
 	return nil
 }
 
-// content returns the nodes to which the group may be moved to make room for another one. That never overrides a manual
+// acceptableNodes returns the nodes to which the group may be moved to make room for another one. That never overrides a manual
 // move, and never picks a link that is down or a worse copy of the data than necessary.
-func (c *choice) content() (nodes []string) {
+func (c *choice) acceptableNodes() (nodes []string) {
 	holder := c.find(c.Holder())
 	if c.find(c.Moved).eligible() {
 		return []string{c.Moved}
@@ -155,11 +155,11 @@ func (c *choice) content() (nodes []string) {
 		return []string{holder.Node}
 	}
 
-	anyLinkUp := c.any(func(o *option) bool { return !o.LinkDown })
+	anyLinkUp := c.anyEligible(func(o *option) bool { return !o.LinkDown })
 	usable := func(o *option) bool { return o.eligible() && (!o.LinkDown || !anyLinkUp) }
 	for _, o := range c.ranked() {
 		hasBetterCopy := func(other *option) bool { return usable(other) && other.Copy.better(o.Copy) }
-		if usable(o) && (o == holder || !c.any(hasBetterCopy)) {
+		if usable(o) && (o == holder || !c.anyEligible(hasBetterCopy)) {
 			nodes = append(nodes, o.Node)
 		}
 	}
@@ -169,34 +169,34 @@ func (c *choice) content() (nodes []string) {
 // settle gives an admitted group its node, such that the later groups still have room. It displaces one of those only
 // if it must, or if it insists on that node.
 func (m *member) settle(later []*member) {
-	if m.at == "" {
+	if m.assigned == "" {
 		return
 	}
-	m.keep(m.reachable())
-	m.weigh()
+	m.restrictTo(m.feasibleNodes())
+	m.addApartWeights()
 	m.decision = m.decide()
 	if len(m.hard) > 0 && !m.insists() {
-		m.keep(m.undisturbing(later))
+		m.restrictTo(m.leastDisruptiveNodes(later))
 		m.decision = m.decide()
 	}
 	if m.decision.Node == "" {
 		return
 	}
 
-	assigned := m.put(m.decision.Node)
+	assigned := m.tryAssign(m.decision.Node)
 	if !assigned { // the search has given up
-		m.decision = m.choose(m.find(m.at), ReasonFirst, "it has room there")
+		m.decision = m.choose(m.find(m.assigned), ReasonFirst, "it has room there")
 	}
-	m.nodes = []string{m.at}
+	m.nodes = []string{m.assigned}
 }
 
-// reachable returns those of the group's nodes on which it leaves room for all other admitted groups.
+// feasibleNodes returns those of the group's nodes on which it leaves room for all other admitted groups.
 // It changes the tentative assignments.
-func (m *member) reachable() []string {
-	current := m.at // known to be feasible, even if a search gives up
+func (m *member) feasibleNodes() []string {
+	current := m.assigned // known to be feasible, even if a search gives up
 	var feasible []string
 	for _, node := range m.nodes {
-		fits := m.put(node)
+		fits := m.tryAssign(node)
 		if fits || node == current {
 			feasible = append(feasible, node)
 		}
@@ -204,25 +204,25 @@ func (m *member) reachable() []string {
 	return feasible
 }
 
-// undisturbing is feasibleNodes, with as many of the later groups as possible left where they run.
-func (m *member) undisturbing(later []*member) []string {
+// leastDisruptiveNodes is feasibleNodes, with as many of the later groups as possible left where they run.
+func (m *member) leastDisruptiveNodes(later []*member) []string {
 	for _, other := range later {
 		nodes := other.nodes
 		if !slices.Contains(nodes, other.Owner) {
 			continue
 		}
-		stays := other.put(other.Owner)
+		stays := other.tryAssign(other.Owner)
 		if stays { // pin it there until this function returns
 			other.nodes = []string{other.Owner}
 			defer func() { other.nodes = nodes }()
 		}
 	}
-	return m.reachable()
+	return m.feasibleNodes()
 }
 
-// keep excludes all nodes but these. A holder that the group leaves for a reason of its own stays eligible, so that
+// restrictTo excludes all nodes but these. A holder that the group leaves for a reason of its own stays eligible, so that
 // decide gives that reason.
-func (m *member) keep(nodes []string) {
+func (m *member) restrictTo(nodes []string) {
 	for i := range m.options {
 		o := &m.options[i]
 		if !o.eligible() || slices.Contains(nodes, o.Node) {
@@ -230,7 +230,7 @@ func (m *member) keep(nodes []string) {
 		}
 		taken := slices.Contains(m.nodes, o.Node)
 		if taken || o.Node != m.Holder() {
-			o.out = true
+			o.ruledOut = true
 			o.taken = taken
 		}
 	}
@@ -246,8 +246,8 @@ func (m *member) insists() bool {
 	return o.Node == m.Owner || m.decision.On(o.Node).Code == ReasonFailback || preferred
 }
 
-// weigh lowers the rank of the nodes that have a group which should be apart.
-func (m *member) weigh() {
+// addApartWeights lowers the rank of the nodes that have a group which should be apart.
+func (m *member) addApartWeights() {
 	for i := range m.options {
 		o := &m.options[i]
 		for _, other := range m.soft {
@@ -255,9 +255,9 @@ func (m *member) weigh() {
 				continue
 			}
 			o.weight += other.weight
-			o.lower = fmt.Sprintf("%s is on %s, and should be apart from it", other.Name, o.Node)
+			o.weightReason = fmt.Sprintf("%s is on %s, and should be apart from it", other.Name, o.Node)
 			if o.eligible() && o.reason.Code == ReasonReady {
-				o.reason.Text = fmt.Sprintf("%s could run it, but ranks lower: %s", o.Node, o.lower)
+				o.reason.Text = fmt.Sprintf("%s could run it, but ranks lower: %s", o.Node, o.weightReason)
 			}
 		}
 	}
@@ -279,9 +279,9 @@ func (m *member) staysOn(node string, chooser *member) bool {
 	return m.Holder() == node && slices.Contains(m.nodes, node)
 }
 
-// taker returns the first group that must be apart from this one and is planned for a node, or nil.
-func (m *member) taker(node string) *member {
-	if i := slices.IndexFunc(m.hard, func(other *member) bool { return other.at == node }); i >= 0 && node != "" {
+// conflictOn returns the first group that must be apart from this one and is planned for a node, or nil.
+func (m *member) conflictOn(node string) *member {
+	if i := slices.IndexFunc(m.hard, func(other *member) bool { return other.assigned == node }); i >= 0 && node != "" {
 		return m.hard[i]
 	}
 	return nil
@@ -292,7 +292,7 @@ func (m *member) explain() {
 	d := &m.decision
 	for i := range m.options {
 		o := &m.options[i]
-		other := m.taker(o.Node)
+		other := m.conflictOn(o.Node)
 		if other == nil {
 			continue
 		}
@@ -324,9 +324,9 @@ func (m *member) explain() {
 	}
 }
 
-// inDoubt reports whether the group cannot start yet, or may still get another node.
-func (m *member) inDoubt() bool {
-	return m.Held || m.decision.Node != m.at || slices.ContainsFunc(m.Candidates, func(c Candidate) bool {
+// uncertain reports whether the group cannot start yet, or may still get another node.
+func (m *member) uncertain() bool {
+	return m.Held || m.decision.Node != m.assigned || slices.ContainsFunc(m.Candidates, func(c Candidate) bool {
 		return c.Excluded.Code == ReasonAwaited || c.Excluded.Code == "" && c.Checks.Pending != ""
 	})
 }
@@ -335,7 +335,7 @@ func (m *member) inDoubt() bool {
 // back, and this group would have stopped for nothing. It reports whether it has changed the decision.
 func (m *member) postpone() bool {
 	shares := func(other *member) bool { return other.Owner == m.Owner }
-	if m.decision.YieldsTo == "" || slices.ContainsFunc(m.hard, shares) || !m.taker(m.Owner).inDoubt() {
+	if m.decision.YieldsTo == "" || slices.ContainsFunc(m.hard, shares) || !m.conflictOn(m.Owner).uncertain() {
 		return false
 	}
 

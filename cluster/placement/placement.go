@@ -53,14 +53,14 @@ func (g *Group) followsWeights() bool { return g.AutoFailback || g.MoveByWeight 
 type Candidate struct {
 	Node string
 	// Excluded says why the node must not run the group, if it has a Code.
-	Excluded Reason
-	Copy     CopyState // of its copy of the group's data
-	OldData  string    // why another node's copy may be newer, or empty
-	Checks   Fitness
-	Shortage string // what it is short of, if it would have to start the group
-	Disk     string // why it cannot write the cluster's log, or empty
-	LinkDown bool   // it has a soft failure, such as no carrier
-	Standing Standing
+	Excluded      Reason
+	Copy          CopyState // of its copy of the group's data
+	OldData       string    // why another node's copy may be newer, or empty
+	Checks        Fitness
+	Shortage      string // what it is short of, if it would have to start the group
+	Disk          string // why it cannot write the cluster's log, or empty
+	LinkDown      bool   // it has a soft failure, such as no carrier
+	PromotionRank PromotionRank
 	// FailbackReady means that its failback_delay is over. It is read only for the nodes of Planner.FailbackTargets.
 	FailbackReady bool
 }
@@ -86,16 +86,16 @@ const RankUnknown = math.MaxInt
 // better reports whether a failover prefers this copy to another.
 func (c CopyState) better(than CopyState) bool { return c.Rank < than.Rank }
 
-// Standing ranks the server of a database for a promotion, like Pacemaker's promotion score. Only the best of the eligible
+// PromotionRank ranks the server of a database for a promotion, like Pacemaker's promotion score. Only the best of the eligible
 // nodes stay eligible, so it outranks the last owner and failback. It is zero while the group has an owner.
-type Standing struct {
+type PromotionRank struct {
 	Class    int    // counts first; the highest is best
 	Position uint64 // the highest is best
 	Failed   bool   // it has just failed as the primary
 }
 
-// below returns why the other server ranks above this one, or "" if it does not.
-func (s Standing) below(o Standing) string {
+// whyBelow returns why the other server ranks above this one, or "" if it does not.
+func (s PromotionRank) whyBelow(o PromotionRank) string {
 	tied := s.Class == o.Class && s.Position == o.Position
 	switch {
 	case s.Class < o.Class && !s.Failed:
@@ -141,7 +141,7 @@ func Plan(groups []Group) []Decision {
 		return []Decision{new(Planner).Place(&groups[0])}
 	}
 
-	members := link(groups)
+	members := newMembers(groups)
 	for _, m := range members {
 		m.admit()
 	}
@@ -169,7 +169,7 @@ type Planner struct{ choice choice }
 
 // Place is Plan for a group that is apart from no other.
 func (p *Planner) Place(g *Group) Decision {
-	c := p.choice.begin(g)
+	c := p.choice.reset(g)
 	c.narrow()
 	return c.decide()
 }
@@ -180,7 +180,7 @@ func (p *Planner) FailbackTargets(g *Group) (targets []int) {
 	if !g.followsWeights() {
 		return nil
 	}
-	c := p.choice.begin(g)
+	c := p.choice.reset(g)
 	holder := c.find(g.Holder())
 	if !g.WithOthers { // else it depends on the other groups
 		c.narrow()
@@ -201,9 +201,9 @@ func (p *Planner) FailbackTargets(g *Group) (targets []int) {
 	return targets
 }
 
-// Why returns the main reason for the decision. If the new node is merely the next in line, that is why the group
+// MainReason returns the main reason for the decision. If the new node is merely the next in line, that is why the group
 // cannot stay on the node before.
-func (d Decision) Why(before string) string {
+func (d Decision) MainReason(before string) string {
 	var here, there Reason
 	for _, r := range d.Reasons {
 		switch r.Node {
@@ -229,9 +229,9 @@ func (d Decision) On(node string) Reason {
 
 // Summary joins the texts of reasons.
 func Summary(reasons []Reason) string {
-	var t []string
+	var texts []string
 	for _, r := range reasons {
-		t = append(t, r.Text)
+		texts = append(texts, r.Text)
 	}
-	return strings.Join(t, "; ")
+	return strings.Join(texts, "; ")
 }

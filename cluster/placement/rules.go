@@ -10,59 +10,59 @@ import (
 // picks one of the rest.
 type choice struct {
 	*Group
-	options []option // one for each candidate
-	wait    string   // the node whose first check result the group waits for
-	away    string   // the failing check for which the holder must give the group away
+	options       []option // one for each candidate
+	wait          string   // the node whose first check result the group waits for
+	holderFailure string   // the failing check for which the holder must give the group away
 }
 
 // option is a candidate with what the rules have made of it.
 type option struct {
 	*Candidate
-	position int // among the candidates
-	out      bool
-	reason   Reason
-	taken    bool   // it is ruled out because of a group that must be apart
-	weight   int    // by how much it ranks lower, for checks and for groups that should be apart
-	lower    string // one cause of that
+	position     int // among the candidates
+	ruledOut     bool
+	reason       Reason
+	taken        bool   // it is ruled out because of a group that must be apart
+	weight       int    // by how much it ranks lower, for checks and for groups that should be apart
+	weightReason string // one cause of that
 }
 
 // eligible reports whether the node may still be chosen. o may be nil.
-func (o *option) eligible() bool { return o != nil && !o.out }
+func (o *option) eligible() bool { return o != nil && !o.ruledOut }
 
 func (o *option) exclude(reason Reason) {
-	o.out = true
+	o.ruledOut = true
 	o.reason = reason
 }
 
-// answers reports whether the node is present.
-func (o *option) answers() bool {
+// present reports whether the node is present.
+func (o *option) present() bool {
 	return !slices.Contains([]ReasonCode{ReasonSilent, ReasonNotIn, ReasonAwaited}, o.Excluded.Code)
 }
 
-// begin makes c the choice for a group. It excludes the nodes that must not run the group, even if none remains.
-func (c *choice) begin(g *Group) *choice {
+// reset makes c the choice for a group. It excludes the nodes that must not run the group, even if none remains.
+func (c *choice) reset(g *Group) *choice {
 	n := len(g.Candidates)
 	*c = choice{Group: g, options: slices.Grow(c.options[:0], n)[:n]}
 	for i := range g.Candidates {
 		o := &c.options[i]
 		*o = option{Candidate: &g.Candidates[i], position: i}
 		o.weight = o.Checks.Weight
-		o.lower = o.Checks.Lower
-		if reason := c.forbids(o); reason.Code != "" {
+		o.weightReason = o.Checks.Lower
+		if reason := c.whyForbidden(o); reason.Code != "" {
 			o.exclude(reason)
 		} else {
 			o.reason = Reason{Node: o.Node, Code: ReasonReady, Text: o.Node + " could run it"}
 			if o.Checks.Failing {
-				o.reason.Text += ", but ranks lower: " + o.lower
+				o.reason.Text += ", but ranks lower: " + o.weightReason
 			}
 		}
 	}
 	return c
 }
 
-// forbids returns why a node must not run the group, or a zero Reason. Neither the state of its data nor a pending check
+// whyForbidden returns why a node must not run the group, or a zero Reason. Neither the state of its data nor a pending check
 // excludes the owner. A failing strict check does, even if it has the only complete copy: a stop loses no data.
-func (c *choice) forbids(o *option) Reason {
+func (c *choice) whyForbidden(o *option) Reason {
 	switch {
 	case o.Excluded.Code != "":
 		return o.Excluded
@@ -92,8 +92,8 @@ func (c *choice) find(node string) *option {
 	return nil
 }
 
-// any reports whether a node that is still eligible meets a condition.
-func (c *choice) any(meets func(*option) bool) bool {
+// anyEligible reports whether a node that is still eligible meets a condition.
+func (c *choice) anyEligible(meets func(*option) bool) bool {
 	for i := range c.options {
 		if o := &c.options[i]; o.eligible() && meets(o) {
 			return true
@@ -111,24 +111,24 @@ func (c *choice) narrow() {
 	if c.wait != "" {
 		return
 	}
-	if h := c.find(c.Holder()); h != nil && h.out && h.answers() {
-		c.away = h.Checks.Fails.Text
+	if h := c.find(c.Holder()); h != nil && h.ruledOut && h.present() {
+		c.holderFailure = h.Checks.Fails.Text
 	}
 	c.avoidShortages()
 	c.avoidFailedDisks()
-	c.avoidLowerStandings()
+	c.avoidLowerRanks()
 }
 
-// avoidLowerStandings leaves only the best servers of a database.
-func (c *choice) avoidLowerStandings() {
+// avoidLowerRanks leaves only the best servers of a database.
+func (c *choice) avoidLowerRanks() {
 	for i := range c.options {
 		o := &c.options[i]
-		for k := 0; k < len(c.options) && !o.out; k++ {
+		for k := 0; k < len(c.options) && !o.ruledOut; k++ {
 			other := &c.options[k]
-			if other.out || o.Standing == other.Standing {
+			if other.ruledOut || o.PromotionRank == other.PromotionRank {
 				continue
 			}
-			if reason := o.Standing.below(other.Standing); reason != "" {
+			if reason := o.PromotionRank.whyBelow(other.PromotionRank); reason != "" {
 				text := fmt.Sprintf("the server on %s ranks above the one on %s: it %s", other.Node, o.Node, reason)
 				o.exclude(Reason{Node: o.Node, Code: ReasonStanding, Text: text})
 			}
@@ -144,27 +144,27 @@ func (c *choice) avoidFailingChecks() {
 		pending := o.Checks.Pending != "" && o.Node != c.Owner
 		return o.Checks.Fails.Code == "" && !pending || c.pinned(o)
 	}
-	some := c.any(passes)
+	anyPasses := c.anyEligible(passes)
 	for i := range c.options {
 		o := &c.options[i]
-		if o.out || passes(o) {
+		if o.ruledOut || passes(o) {
 			continue
 		}
 		o.reason = o.Checks.Fails
 		if o.reason.Code == "" {
 			o.reason = ReasonPending(o.Node, o.Checks.Pending)
-			if !some && c.Owner == "" {
+			if !anyPasses && c.Owner == "" {
 				c.wait = o.Node
 				return
 			}
 		}
-		o.out = some
+		o.ruledOut = anyPasses
 	}
 }
 
 // avoidShortages lets a node that may be unable to run its agents start the group only as a last resort.
 func (c *choice) avoidShortages() {
-	if !c.any(func(o *option) bool { return o.Shortage == "" }) {
+	if !c.anyEligible(func(o *option) bool { return o.Shortage == "" }) {
 		return
 	}
 	for i := range c.options {
@@ -177,7 +177,7 @@ func (c *choice) avoidShortages() {
 // avoidFailedDisks lets a node that cannot write the cluster's log keep the group, and get it only by
 // order or as a last resort.
 func (c *choice) avoidFailedDisks() {
-	if !c.any(func(o *option) bool { return o.Disk == "" }) {
+	if !c.anyEligible(func(o *option) bool { return o.Disk == "" }) {
 		return
 	}
 	for i := range c.options {
@@ -205,7 +205,7 @@ func (c *choice) decide() Decision {
 	case c.HolderAwaited:
 		return c.waitFor(c.Holder())
 	case !holder.eligible():
-		return c.placeAnew()
+		return c.placeWithoutHolder()
 	case c.pinned(holder):
 		return c.choose(holder, ReasonPinned, "it must stay here for now: "+holder.Copy.Sole)
 	}
@@ -248,7 +248,7 @@ func (c *choice) withLink(holder *option) *option {
 // betterCopy returns the first node with the best copy of the data, if that is better than this node's; or nil.
 // A node whose link is down would only give the group back.
 func (c *choice) betterCopy(than *option) *option {
-	if !c.any(func(o *option) bool { return o.Copy.better(than.Copy) }) {
+	if !c.anyEligible(func(o *option) bool { return o.Copy.better(than.Copy) }) {
 		return nil // the usual case needs no sorting
 	}
 	var best *option
@@ -275,7 +275,7 @@ func (c *choice) failback(holder *option) (*option, string) {
 		return nil, ""
 	}
 	for _, o := range c.ranked() {
-		if o.out || !c.outranks(o, holder) || !o.FailbackReady {
+		if o.ruledOut || !c.outranks(o, holder) || !o.FailbackReady {
 			continue
 		}
 		losesLink := o.LinkDown && !holder.LinkDown
@@ -287,9 +287,9 @@ func (c *choice) failback(holder *option) (*option, string) {
 		case o.weight == holder.weight:
 			return o, "preferred node, and auto_failback is on"
 		case c.MoveByWeight:
-			return o, holder.lower + ", and move_by_weight is on"
+			return o, holder.weightReason + ", and move_by_weight is on"
 		default:
-			return o, holder.lower + ", and auto_failback is on"
+			return o, holder.weightReason + ", and auto_failback is on"
 		}
 	}
 	return nil, ""
@@ -303,24 +303,24 @@ func (c *choice) whyStays(holder *option) string {
 		return "it ran here last"
 	case holder.Checks.Fails.Code != "":
 		return holder.Checks.Fails.Text + "; checks also fail wherever else it could run"
-	case holder.weight > holder.Checks.Weight && holder.lower != holder.Checks.Lower:
-		return "it runs here, although " + holder.lower
-	case holder.Checks.Failing && !c.followsWeights() && c.any(ranksHigher):
-		return "it runs here, although " + holder.lower + "; a weight moves it only with auto_failback or move_by_weight"
+	case holder.weight > holder.Checks.Weight && holder.weightReason != holder.Checks.Lower:
+		return "it runs here, although " + holder.weightReason
+	case holder.Checks.Failing && !c.followsWeights() && c.anyEligible(ranksHigher):
+		return "it runs here, although " + holder.weightReason + "; a weight moves it only with auto_failback or move_by_weight"
 	}
 	return "it runs here and has no reason to move"
 }
 
-// placeAnew picks the first eligible node of those with the best copy of the data. It waits for a
+// placeWithoutHolder picks the first eligible node of those with the best copy of the data. It waits for a
 // better node that is about to be ready.
-func (c *choice) placeAnew() Decision {
+func (c *choice) placeWithoutHolder() Decision {
 	var first, best *option
 	for _, o := range c.ranked() {
 		soon := c.Owner == "" && o.Checks.Soon && o.reason.Code == ReasonCheckPending
 		switch {
 		case first == nil && (o.Excluded.Code == ReasonAwaited || soon):
 			return c.waitFor(o.Node)
-		case o.out:
+		case o.ruledOut:
 			continue
 		case first == nil:
 			first = o
@@ -335,8 +335,8 @@ func (c *choice) placeAnew() Decision {
 		return c.waitFor("")
 	case first != best:
 		return c.choose(best, ReasonBest, "its data is newer there than on "+first.Node)
-	case c.away != "":
-		return c.choose(first, ReasonChecksPass, c.away)
+	case c.holderFailure != "":
+		return c.choose(first, ReasonChecksPass, c.holderFailure)
 	}
 	return c.choose(first, ReasonFirst, "first of its nodes that can run it")
 }

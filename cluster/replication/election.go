@@ -15,17 +15,17 @@ type Election struct {
 	Answers      map[string]Report // by node
 }
 
-// Objection is the reason why a server must not be promoted, or Eligible.
-type Objection int
+// Ineligibility is the reason why a server must not be promoted, or Eligible.
+type Ineligibility int
 
 // The results of Election.WhyIneligible.
 const (
-	Eligible   Objection = iota // it has every acknowledged write
-	NotInSync                   // the log does not list it as in sync
-	Foreign                     // it has another database
-	NoPosition                  // it has not reported its position
-	Behind                      // the other node has writes that it is missing
-	Uncompared                  // the other node may have such writes
+	Eligible   Ineligibility = iota // it has every acknowledged write
+	NotInSync                       // the log does not list it as in sync
+	Foreign                         // it has another database
+	NoPosition                      // it has not reported its position
+	Behind                          // the other node has writes that it is missing
+	Uncompared                      // the other node may have such writes
 )
 
 // Position returns a node's position, if that is one in the history of this database.
@@ -36,11 +36,11 @@ func (e *Election) Position(node string) Position {
 	return Position{}
 }
 
-// Objection returns why a server may be missing an acknowledged write, and which other node may have that write.
+// WhyIneligible returns why a server may be missing an acknowledged write, and which other node may have that write.
 //
 // A server has them all if it is not behind the former primary. It also has them if it is behind no
 // node of InSync, because each write is on one of these.
-func (e *Election) Objection(node string) (reason Objection, other string) {
+func (e *Election) WhyIneligible(node string) (reason Ineligibility, other string) {
 	own, primary := e.Position(node), e.Position(e.Primary.Member())
 	switch {
 	case !e.Primary.Is(node) && !slices.Contains(e.InSync, node):
@@ -49,13 +49,13 @@ func (e *Election) Objection(node string) (reason Objection, other string) {
 		return Foreign, ""
 	case !own.Known:
 		return NoPosition, ""
-	case primary.Known && own.Offset >= primary.Offset && e.ahead(primary) == "": // else the primary has lost writes
+	case primary.Known && own.Offset >= primary.Offset && e.nodeAhead(primary) == "": // else the primary has lost writes
 		return Eligible, ""
 	case e.Lossless && own.Offset < primary.Offset:
 		return Behind, e.Primary.String()
 	}
 
-	if n := e.ahead(own); n != "" {
+	if n := e.nodeAhead(own); n != "" {
 		return Behind, n
 	}
 	if e.Asynchronous && primary.Known && own.Offset >= primary.Offset {
@@ -67,8 +67,8 @@ func (e *Election) Objection(node string) (reason Objection, other string) {
 	return Eligible, ""
 }
 
-// ahead returns a node of InSync that has more than p, or "".
-func (e *Election) ahead(p Position) string {
+// nodeAhead returns a node of InSync that has more than p, or "".
+func (e *Election) nodeAhead(p Position) string {
 	for _, n := range e.InSync {
 		if q := e.Position(n); q.Known && q.Offset > p.Offset {
 			return n
@@ -80,7 +80,7 @@ func (e *Election) ahead(p Position) string {
 // After returns the set of a new primary: the other candidates that have exactly what it has. It is
 // empty if the winner is not eligible.
 func (e *Election) After(winner string) Set {
-	if reason, _ := e.Objection(winner); reason != Eligible {
+	if reason, _ := e.WhyIneligible(winner); reason != Eligible {
 		return Set{}
 	}
 	candidates := append([]string{e.Primary.Member()}, e.InSync...)

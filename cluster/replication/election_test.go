@@ -22,7 +22,7 @@ func TestObjection(t *testing.T) {
 		positions    offsets
 		lossless     bool
 		node         string
-		want         Objection
+		want         Ineligibility
 		other        string
 	}{
 		{name: "the only replica in sync", inSync: "b", positions: offsets{"b": 5}, node: "b"},
@@ -41,7 +41,7 @@ func TestObjection(t *testing.T) {
 	} {
 		e := election(c.inSync, c.positions)
 		e.Lossless = c.lossless
-		if why, other := e.Objection(c.node); why != c.want || other != c.other {
+		if why, other := e.WhyIneligible(c.node); why != c.want || other != c.other {
 			t.Errorf("%s: got %d %q, want %d %q", c.name, why, other, c.want, c.other)
 		}
 	}
@@ -50,13 +50,13 @@ func TestObjection(t *testing.T) {
 func TestAsynchronousWaitsForNoReplicaIfThePrimaryHasLess(t *testing.T) {
 	e := election("b c", offsets{"a": 4, "b": 5})
 	e.Asynchronous = true
-	for node, want := range map[string]Objection{"a": Behind, "b": 0, "c": NoPosition} {
-		if why, _ := e.Objection(node); why != want {
+	for node, want := range map[string]Ineligibility{"a": Behind, "b": 0, "c": NoPosition} {
+		if why, _ := e.WhyIneligible(node); why != want {
 			t.Errorf("%s: got %d, want %d", node, why, want)
 		}
 	}
 	delete(e.Answers, "a")
-	if why, _ := e.Objection("b"); why != Uncompared {
+	if why, _ := e.WhyIneligible("b"); why != Uncompared {
 		t.Errorf("without the primary: got %d", why)
 	}
 }
@@ -64,8 +64,8 @@ func TestAsynchronousWaitsForNoReplicaIfThePrimaryHasLess(t *testing.T) {
 func TestAnotherDatabaseHasNoPosition(t *testing.T) {
 	e := election("b c", offsets{"b": 5})
 	e.Answers["c"] = Report{Identity: "y", Position: Position{Known: true}}
-	for node, want := range map[string]Objection{"b": Uncompared, "c": Foreign} {
-		if why, _ := e.Objection(node); why != want {
+	for node, want := range map[string]Ineligibility{"b": Uncompared, "c": Foreign} {
+		if why, _ := e.WhyIneligible(node); why != want {
 			t.Errorf("%s: got %d, want %d", node, why, want)
 		}
 	}

@@ -91,14 +91,14 @@ var dataMutants = []mutant{
 	{
 		rule:   "promotion: a replica that is behind another is not promoted",
 		script: "story-database-position", file: "replication/election.go",
-		old:  "if n := e.ahead(own); n != \"\" {",
-		new:  "if n := e.ahead(own); false {",
-		also: []edit{{"placement/rules.go", "\tc.avoidLowerStandings()\n", ""}},
+		old:  "if n := e.nodeAhead(own); n != \"\" {",
+		new:  "if n := e.nodeAhead(own); false {",
+		also: []edit{{"placement/rules.go", "\tc.avoidLowerRanks()\n", ""}},
 	},
 	{
 		rule:   "promotion: the position outranks a failback",
 		script: "story-database-position", file: "placement/rules.go",
-		old: "\tc.avoidLowerStandings()\n",
+		old: "\tc.avoidLowerRanks()\n",
 		new: "",
 	},
 	{

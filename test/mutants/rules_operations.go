@@ -245,13 +245,13 @@ var operationsMutants = []mutant{
 	{
 		rule:   "what a node lacks is looked for again",
 		script: "story-lacks", file: "internal/local/monitor.go",
-		old: "(lr.def.Address || lr.lacks != \"\")",
+		old: "(lr.def.Address || lr.missing != \"\")",
 		new: "lr.def.Address",
 	},
 	{
 		rule:   "what was missing before a maintenance and still is does not run",
 		script: "story-lacks-after-maintenance", file: "internal/local/results.go",
-		old: `lr.lacks != "" || lr.def.Address`,
+		old: "lr.missing != \"\" || lr.def.Address",
 		new: "lr.def.Address",
 	},
 	{

@@ -77,19 +77,19 @@ var placementMutants = []mutant{
 	{
 		rule:   "apart: the group listed first wins",
 		script: "story-apart", file: "placement/apart.go",
-		old: "fits := m.put(o.Node)",
+		old: "fits := m.tryAssign(o.Node)",
 		new: "fits := true",
 	},
 	{
 		rule:   "apart: a group makes room for a later one",
 		script: "story-apart-room", file: "placement/apart.go",
-		old: `m.nodes = m.content()`,
+		old: "m.nodes = m.acceptableNodes()",
 		new: `m.nodes = []string{m.decision.Node}`,
 	},
 	{
 		rule:   "apart: a takeover displaces nothing without need",
 		script: "story-apart-room", file: "placement/apart.go",
-		old: `m.keep(m.undisturbing(later))`,
+		old: "m.restrictTo(m.leastDisruptiveNodes(later))",
 		new: ``,
 	},
 	{
@@ -167,14 +167,14 @@ var placementMutants = []mutant{
 	{
 		rule:   "a group leaves a node where something fails that it needs",
 		script: "story-needs-everywhere", file: "placement/rules.go",
-		old: `o.out = some`,
-		new: `o.out = false`,
+		old: "o.ruledOut = anyPasses",
+		new: "o.ruledOut = false",
 	},
 	{
 		rule:   "where a check fails everywhere the group stays",
 		script: "story-needs-everywhere", file: "placement/rules.go",
-		old: `o.out = some`,
-		new: `o.out = true`,
+		old: "o.ruledOut = anyPasses",
+		new: "o.ruledOut = true",
 	},
 	{
 		rule:   "an owner without a check result keeps what it runs",

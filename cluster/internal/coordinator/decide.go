@@ -204,7 +204,7 @@ func (c *Coordinator) whyReleased(name string, g *state.Group, p placement.Decis
 	case p.Node == "":
 		return fmt.Sprintf("%s can run nowhere: %s", name, placement.Summary(p.Reasons))
 	default:
-		return fmt.Sprintf("%s goes from %s to %s: %s", name, g.Owner, p.Node, p.Why(g.Owner))
+		return fmt.Sprintf("%s goes from %s to %s: %s", name, g.Owner, p.Node, p.MainReason(g.Owner))
 	}
 	return ""
 }

@@ -43,7 +43,7 @@ func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision
 		return
 	}
 
-	reason := fmt.Sprintf("%s starts on %s: %s", name, p.Node, p.Why(g.Last))
+	reason := fmt.Sprintf("%s starts on %s: %s", name, p.Node, p.MainReason(g.Last))
 	if g.Owner != "" {
 		reason = fmt.Sprintf("%s is taken over from %s by %s: %s", name, g.Owner, p.Node, c.takeoverReason(g.Owner))
 	} else if adopted {

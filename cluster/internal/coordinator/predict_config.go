@@ -130,7 +130,7 @@ func (c prediction) predictGroup(g *state.Group) api.Transition {
 	case released && to == "":
 		return transition(api.TransitionStop, "", "%s stops on %s: %s", name, from, placement.Summary(p.Reasons))
 	case released && to != from:
-		return transition(api.TransitionMove, to, "%s goes from %s to %s: %s", name, from, to, cmp.Or(p.Why(from), placement.Summary(p.Reasons)))
+		return transition(api.TransitionMove, to, "%s goes from %s to %s: %s", name, from, to, cmp.Or(p.MainReason(from), placement.Summary(p.Reasons)))
 	case released:
 		return transition(api.TransitionRestart, to, "%s is stopped on %s and started again: its resources change", name, from)
 	case p.Node != "" && p.Node != from && len(g.Blocks) == 0:

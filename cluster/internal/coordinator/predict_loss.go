@@ -162,7 +162,7 @@ func (l *loss) predictBystander(g *state.Group) api.Transition {
 		x.After = &config.Wait{Min: l.resumes.Min, Max: l.resumes.Max + g.Spec.StopBudget(), Fencing: l.resumes.Fencing}
 		return x
 	case p.Node != "" && p.Node != owner:
-		return transition(api.TransitionMove, p.Node, "would start on %s: %s", p.Node, p.Why(owner))
+		return transition(api.TransitionMove, p.Node, "would start on %s: %s", p.Node, p.MainReason(owner))
 	}
 	return transition(api.TransitionStay, owner, "would stay on %s", owner)
 }

@@ -101,7 +101,7 @@ func (pl *placer) replicasSuffice(g *state.Group) bool {
 // whyIneligible returns why a node's server must not be promoted, or "". It is the rule that loses no acknowledged write.
 func (pl *placer) whyIneligible(g *state.Group, b *ballot, node string) string {
 	d := &g.Database
-	reason, other := b.Objection(node)
+	reason, other := b.WhyIneligible(node)
 	switch {
 	case g.ForcedTo(node) && b.Answers[node].Index == b.entry:
 		return ""
@@ -145,7 +145,7 @@ func (pl *placer) describeDatabase(g *state.Group, out *placement.Group) {
 
 		lags := func(r replication.Replica) bool { return r.Node == candidate.Node && r.Lag > 0 }
 		if g.Owner == "" {
-			candidate.Standing = promotionRank(g, b, candidate.Node)
+			candidate.PromotionRank = promotionRank(g, b, candidate.Node)
 		} else if candidate.Node == g.Owner {
 			candidate.Copy.Sole = cmp.Or(candidate.Copy.Sole, pl.coordinator.pinnedDatabase(g))
 		} else if slices.ContainsFunc(replicas, lags) {
@@ -156,16 +156,16 @@ func (pl *placer) describeDatabase(g *state.Group, out *placement.Group) {
 }
 
 // promotionRank ranks a server for a promotion. A move may pass over writes that were never acknowledged.
-func promotionRank(g *state.Group, b *ballot, node string) placement.Standing {
+func promotionRank(g *state.Group, b *ballot, node string) placement.PromotionRank {
 	res, _ := g.Spec.Database()
 	failed := g.Database.Failed && g.Database.Primary.Is(node)
 	switch {
 	case g.ForcedTo(node), node == g.Moved && !failed && res.Replication != config.Asynchronous:
-		return placement.Standing{Class: 1}
+		return placement.PromotionRank{Class: 1}
 	case failed && g.AvoidsPrimary():
-		return placement.Standing{Class: -1, Failed: true}
+		return placement.PromotionRank{Class: -1, Failed: true}
 	}
-	return placement.Standing{Position: b.Position(node).Offset, Failed: failed}
+	return placement.PromotionRank{Position: b.Position(node).Offset, Failed: failed}
 }
 
 // explainIneligible turns the result of whyIneligible into a Reason that names the possible fixes.
@@ -180,7 +180,7 @@ func (pl *placer) explainIneligible(g *state.Group, b *ballot, node, cause strin
 		reason.Text += fmt.Sprintf(" (on %s: `%s`)", node, r.Remedy)
 	}
 	if g.Owner == "" || c.presenceOf(g.Owner) != Present {
-		_, other := b.Objection(node)
+		_, other := b.WhyIneligible(node)
 		if other != "" && c.presenceOf(other) == Present && pl.whyIneligible(g, b, other) == "" {
 			reason.Text += fmt.Sprintf("; it catches up when %s runs on %s", name, other)
 		}
@@ -239,7 +239,7 @@ func describePromotion(g *state.Group, b *ballot, node string) string {
 		text += fmt.Sprintf(", %s behind %s", state.FormatDistance(own, old), b.Primary)
 	}
 	res, _ := g.Spec.Database()
-	if reason, _ := b.Objection(node); reason != 0 || len(g.Database.MayHaveDiverged) > 0 {
+	if reason, _ := b.WhyIneligible(node); reason != 0 || len(g.Database.MayHaveDiverged) > 0 {
 		text += ", by force"
 	} else if old.Offset > own.Offset && res.Replication != config.Asynchronous {
 		text += ", with every acknowledged write"

@@ -75,7 +75,7 @@ type localResource struct {
 	unchecked         bool               // the soft failure is that the status cannot be checked
 	started           bool               // started by this daemon or in an abandoned lineage, and not stopped since
 	grant             uint64             // the grant of its last start
-	lacks             string             // the missing program, interface or device, or ""
+	missing           string             // the missing program, interface or device, or ""
 	missingCount      int                // how often that has been seen in a row
 	copyState         protocol.CopyState // of this node's copy of its data
 	sampled           int64              // see GroupReport.Sampled

@@ -50,7 +50,7 @@ func (ln *Node) monitorDue(lg *localGroup, lr *localResource) bool {
 	}
 
 	unsettledAddress := lr.def.Address && !lr.watched
-	periodic := lr.def.MonitorInterval > 0 || lr.lacks != "" || unsettledAddress
+	periodic := lr.def.MonitorInterval > 0 || lr.missing != "" || unsettledAddress
 	return periodic && ln.isDue(lr.next)
 }
 
@@ -59,7 +59,7 @@ func (ln *Node) wantsMonitor(lg *localGroup, lr *localResource) bool {
 	if lr.state != api.ResourceStopped {
 		return lr.state == api.ResourceRunning
 	}
-	affectsPlacement := !lr.trimmed && (lr.def.Address || lr.lacks != "")
+	affectsPlacement := !lr.trimmed && (lr.def.Address || lr.missing != "")
 	wanted := affectsPlacement || ln.watchesStopped(lg, lr)
 	return wanted && lg.op == 0 && !lg.awaitsPermit
 }
@@ -104,7 +104,7 @@ const (
 
 // interval is the time to the next monitor.
 func (lr *localResource) interval() time.Duration {
-	if lr.lacks != "" {
+	if lr.missing != "" {
 		return min(minRecheckInterval<<min(lr.missingCount, 5), maxRecheckInterval)
 	}
 	return cmp.Or(lr.def.MonitorInterval, maxRecheckInterval)
@@ -118,17 +118,17 @@ func (ln *Node) setMissing(lg *localGroup, lr *localResource, reason string) {
 	} else {
 		lr.missingCount++
 	}
-	if lr.lacks == reason {
+	if lr.missing == reason {
 		return
 	}
 
 	switch {
-	case lr.lacks == "":
+	case lr.missing == "":
 		ln.noteResource(api.LevelWarn, api.NoticeLacks, lg, lr, " cannot run here: "+reason)
 	case reason == "":
 		ln.noteResource(api.LevelInfo, api.NoticeLacks, lg, lr, " could run here again")
 	}
-	lr.lacks = reason
+	lr.missing = reason
 	ln.InvalidateGroup(lg.name)
 }
 

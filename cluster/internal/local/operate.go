@@ -310,7 +310,7 @@ func (ln *Node) completeStage(lg *localGroup, i int) {
 		return
 	}
 
-	if ln.startForbidden(lg) || slices.ContainsFunc(stage, func(lr *localResource) bool { return lr.lacks != "" }) {
+	if ln.startForbidden(lg) || slices.ContainsFunc(stage, func(lr *localResource) bool { return lr.missing != "" }) {
 		lg.awaitsPermit = false
 		return // the coordinator takes the group away
 	}

@@ -98,8 +98,8 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 
 	rep.Resources = make([]api.ResourceStatus, 0, len(lg.resources))
 	for _, lr := range lg.resources {
-		if lr.lacks != "" && rep.Missing == "" {
-			rep.Missing = lr.def.Name + ": " + lr.lacks
+		if lr.missing != "" && rep.Missing == "" {
+			rep.Missing = lr.def.Name + ": " + lr.missing
 		}
 		if lr.softFailure != "" && lr.def.Address {
 			rep.Soft = true
@@ -122,7 +122,7 @@ func (lr *localResource) status(node string, inMaintenance bool) api.ResourceSta
 		Agent:       lr.def.Agent,
 		Node:        node,
 		State:       lr.state,
-		Reason:      cmp.Or(lr.softFailure, lr.lacks, lr.reason),
+		Reason:      cmp.Or(lr.softFailure, lr.missing, lr.reason),
 		Unchecked:   lr.softFailure != "" && lr.unchecked,
 		Detail:      lr.copyState.Detail,
 		Check:       lr.checkState(inMaintenance),

@@ -105,7 +105,7 @@ func (lr *localResource) recordResult(ev protocol.Result) {
 // cannotBeRunning reports whether a resource is known to be stopped although its agent was unable to run.
 func (ln *Node) cannotBeRunning(lg *localGroup, lr *localResource, action api.Action, seen bool) bool {
 	// It was stopped before this start, or when the problem was first noticed. The kernel would show an address.
-	if action == api.Start || lr.lacks != "" || lr.def.Address {
+	if action == api.Start || lr.missing != "" || lr.def.Address {
 		return true
 	}
 	return !seen && !ln.startRecorded(lg, lr)

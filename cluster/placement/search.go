@@ -2,21 +2,21 @@ package placement
 
 import "slices"
 
-// searchSteps limits one search for room. Fitting groups onto nodes is list colouring, which can take
+// maxSearchSteps limits one search for room. Fitting groups onto nodes is list colouring, which can take
 // exponential time. This is enough to try all orders of seven groups. A search that gives up finds no room.
-const searchSteps = 20000
+const maxSearchSteps = 20000
 
-// put assigns the group to a node, and moves the conflicting groups to others of their nodes. If there is
+// tryAssign assigns the group to a node, and moves the conflicting groups to others of their nodes. If there is
 // no such arrangement, it changes nothing and returns false.
-func (m *member) put(node string) bool {
-	steps := searchSteps
-	return m.move(node, nil, &steps)
+func (m *member) tryAssign(node string) bool {
+	steps := maxSearchSteps
+	return m.search(node, nil, &steps)
 }
 
 // tryAssignAny assigns the group to the first of its acceptable nodes that has room, and reports whether there is one.
 func (m *member) tryAssignAny() bool {
 	for _, node := range m.nodes {
-		assigned := m.put(node)
+		assigned := m.tryAssign(node)
 		if assigned {
 			return true
 		}
@@ -24,11 +24,11 @@ func (m *member) tryAssignAny() bool {
 	return false
 }
 
-// move is one level of the backtracking search of tryAssign. evicted holds the groups that have lost their nodes and
+// search is one level of the backtracking search of tryAssign. evicted holds the groups that have lost their nodes and
 // still need new ones; steps is the remaining budget.
-func (m *member) move(node string, evicted []*member, steps *int) bool {
+func (m *member) search(node string, evicted []*member, steps *int) bool {
 	for _, other := range m.hard {
-		if other.at != node {
+		if other.assigned != node {
 			continue
 		}
 		if other.locked {
@@ -43,13 +43,13 @@ func (m *member) move(node string, evicted []*member, steps *int) bool {
 		return false
 	}
 
-	before := m.at
-	m.at = node
+	before := m.assigned
+	m.assigned = node
 	m.locked = true
 	found := reassign(evicted, steps)
 	m.locked = false
 	if !found {
-		m.at = before
+		m.assigned = before
 	}
 	return found
 }
@@ -60,7 +60,7 @@ func reassign(evicted []*member, steps *int) bool {
 		return true
 	}
 	for _, node := range evicted[0].nodes {
-		found := evicted[0].move(node, evicted[1:], steps)
+		found := evicted[0].search(node, evicted[1:], steps)
 		if found {
 			return true
 		}
