@@ -44,7 +44,7 @@ var mutants = []mutant{
 	},
 	{
 		name: "removed-node-boots-alone", only: "remove", seed: 1, wantError: "two owners|is without quorum",
-		replacements: []replacement{{"cluster/internal/state/record_node.go", "s.rememberRemoval(*ns.Retired, at.index)", ""}},
+		replacements: []replacement{{"cluster/internal/state/removal.go", "s.recordRemoval(*ns.Retired, at.index)", ""}},
 	},
 	{
 		name: "blocked-log", only: "log-blocked", seed: 1, wantError: "two owners|all nodes said OK",
