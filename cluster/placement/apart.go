@@ -28,7 +28,8 @@ type weighted struct {
 	weight int
 }
 
-// newMembers creates the members of a plan, and links those that are to be apart. Of two entries for one pair the stronger counts.
+// newMembers creates the members of a plan, and links those that are to be apart. Of two entries for one pair the
+// stronger counts.
 func newMembers(groups []Group) []*member {
 	members := make([]*member, len(groups))
 	position := map[string]int{}
@@ -144,8 +145,8 @@ func (m *member) undecidedEarlier() *member {
 	return nil
 }
 
-// acceptableNodes returns the nodes to which the group may be moved to make room for another one. That never overrides a manual
-// move, and never picks a link that is down or a worse copy of the data than necessary.
+// acceptableNodes returns the nodes to which the group may be moved to make room for another one. That never overrides
+// a manual move, and never picks a link that is down or a worse copy of the data than necessary.
 func (c *choice) acceptableNodes() (nodes []string) {
 	holder := c.find(c.Holder())
 	if c.find(c.Moved).eligible() {
@@ -220,8 +221,8 @@ func (m *member) leastDisruptiveNodes(later []*member) []string {
 	return m.feasibleNodes()
 }
 
-// restrictTo excludes all nodes but these. A holder that the group leaves for a reason of its own stays eligible, so that
-// decide gives that reason.
+// restrictTo excludes all nodes but these. A holder that the group leaves for a reason of its own stays eligible, so
+// that decide gives that reason.
 func (m *member) restrictTo(nodes []string) {
 	for i := range m.options {
 		o := &m.options[i]

@@ -32,10 +32,12 @@ type Group struct {
 	// WithOthers means that it is planned with other groups. The fields below count only then.
 	WithOthers bool
 	Apart      []config.Apart // an entry counts for both groups; one for a group outside the plan is ignored
-	// Follows names the groups whose place it adapts to. A weight between it and one of those counts only for this group.
+	// Follows names the groups whose place it adapts to. A weight between it and one of those counts only for this
+	// group.
 	Follows []string
 	Running bool // it may be running on its owner
-	// Held means that it cannot start anywhere yet, because a silent node may still run it, or a group that it runs after.
+	// Held means that it cannot start anywhere yet, because a silent node may still run it, or a group that it runs
+	// after.
 	Held bool
 	// Fixed means that nothing moves it, because it is blocked or in maintenance, or runs after a group that
 	// is down. Whatever its priority, it keeps the nodes of Occupies, and needs no others.
@@ -86,8 +88,8 @@ const RankUnknown = math.MaxInt
 // better reports whether a failover prefers this copy to another.
 func (c CopyState) better(than CopyState) bool { return c.Rank < than.Rank }
 
-// PromotionRank ranks the server of a database for a promotion, like Pacemaker's promotion score. Only the best of the eligible
-// nodes stay eligible, so it outranks the last owner and failback. It is zero while the group has an owner.
+// PromotionRank ranks the server of a database for a promotion, like Pacemaker's promotion score. Only the best of the
+// eligible nodes stay eligible, so it outranks the last owner and failback. It is zero while the group has an owner.
 type PromotionRank struct {
 	Class    int    // counts first; the highest is best
 	Position uint64 // the highest is best
@@ -201,8 +203,8 @@ func (p *Planner) FailbackTargets(g *Group) (targets []int) {
 	return targets
 }
 
-// MainReason returns the main reason for the decision. If the new node is merely the next in line, that is why the group
-// cannot stay on the node before.
+// MainReason returns the main reason for the decision. If the new node is merely the next in line, that is why the
+// group cannot stay on the node before.
 func (d Decision) MainReason(before string) string {
 	var here, there Reason
 	for _, r := range d.Reasons {

@@ -34,7 +34,7 @@ func (o *option) exclude(reason Reason) {
 	o.reason = reason
 }
 
-// present reports whether the node is present.
+// present reports whether the node has joined and answers.
 func (o *option) present() bool {
 	return !slices.Contains([]ReasonCode{ReasonSilent, ReasonNotIn, ReasonAwaited}, o.Excluded.Code)
 }
@@ -60,8 +60,8 @@ func (c *choice) reset(g *Group) *choice {
 	return c
 }
 
-// whyForbidden returns why a node must not run the group, or a zero Reason. Neither the state of its data nor a pending check
-// excludes the owner. A failing strict check does, even if it has the only complete copy: a stop loses no data.
+// whyForbidden returns why a node must not run the group, or a zero Reason. Neither the state of its data nor a pending
+// check excludes the owner. A failing strict check does, even if it has the only complete copy: a stop loses no data.
 func (c *choice) whyForbidden(o *option) Reason {
 	switch {
 	case o.Excluded.Code != "":

@@ -8,7 +8,8 @@ type Election struct {
 	Primary  Machine  // the node that had the primary last
 	Identity string   // of the database; empty: any
 	InSync   []string // see Set
-	// Lossless demands every write that Primary is known to have. Set it if writes were acknowledged without a replica, and must not be lost.
+	// Lossless demands every write that Primary is known to have. Set it if writes were acknowledged without a replica,
+	// and must not be lost.
 	Lossless bool
 	// Asynchronous means that a failure may cost writes. Then it is enough to have all that Primary still has.
 	Asynchronous bool

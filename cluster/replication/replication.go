@@ -1,5 +1,6 @@
 // Package replication defines the messages between the core and the agent of a replicated database, and the two rules
-// that protect acknowledged writes: how the set of synchronous replicas changes (Set), and which server may be promoted (Election).
+// that protect acknowledged writes: how the set of synchronous replicas changes (Set), and which server may be promoted
+// (Election).
 //
 // The cluster's log says which node is the primary, which replicas its commits wait for, and which
 // of them are in sync. Each node's core turns that into a Task. The agent brings the local server
@@ -62,7 +63,8 @@ type Report struct {
 	Index  uint64 `json:"i,omitempty"`
 	Engine string `json:"e,omitempty"` // for people: "PostgreSQL 15"
 	Role   Role   `json:"r,omitempty"`
-	// Identity is the same for all copies of one database, and differs between databases; empty if there is no such thing.
+	// Identity is the same for all copies of one database, and differs between databases; empty if there is no such
+	// thing.
 	Identity string `json:"d,omitempty"`
 	// Position is set only under Detach, and only if the server could be promoted.
 	Position Position `json:"p,omitzero"`

@@ -79,7 +79,8 @@ func (lg *localGroup) fullyRunning() bool {
 	})
 }
 
-// presumeFullyRunning counts the scripts without a usable status as running if all the rest runs, so that they are stopped too.
+// presumeFullyRunning counts the scripts without a usable status as running if all the rest runs, so that they are
+// stopped too.
 func (lg *localGroup) presumeFullyRunning() {
 	if !lg.fullyRunning() {
 		return

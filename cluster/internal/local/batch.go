@@ -56,7 +56,9 @@ type batch struct {
 }
 
 // beginBatch emits an operation for each member, and returns the ID of the first. prepare fills in each operation.
-func (ln *Node) beginBatch(lg *localGroup, a api.Action, members []int, prepare func(*localResource, *protocol.Operation)) uint64 {
+func (ln *Node) beginBatch(
+	lg *localGroup, a api.Action, members []int, prepare func(*localResource, *protocol.Operation),
+) uint64 {
 	b := &batch{
 		group:   lg,
 		action:  a,

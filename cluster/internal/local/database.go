@@ -62,7 +62,8 @@ func (ln *Node) assignTask(lg *localGroup, g *state.Group, res config.Resource) 
 	}
 
 	db.elected = task.Duty == replication.Lead && (db.elected || db.detachedAt(g.Database.Position))
-	// The entry's index is not unique enough: a node has several duties under one entry, and another lineage has other entries.
+	// The entry's index is not unique enough: a node has several duties under one entry, and another lineage has other
+	// entries.
 	ln.taskSeq = max(ln.taskSeq+1, entry)
 	task.Index = ln.taskSeq
 	db.resource = res

@@ -37,8 +37,8 @@ func (lg *localGroup) trimDone(g *state.Group, node string) bool {
 	return !slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.trimmed && !lr.fullyStopped() })
 }
 
-// replaceResources replaces the definition, and reports whether it could: the resources that the new one does not keep must
-// have stopped. Resources that are new to this node are probed next.
+// replaceResources replaces the definition, and reports whether it could: the resources that the new one does not keep
+// must have stopped. Resources that are new to this node are probed next.
 func (lg *localGroup) replaceResources(def config.Group) bool {
 	keep := state.UnchangedResources(lg.def.Resources, def.Resources)
 	before := map[string]*localResource{}

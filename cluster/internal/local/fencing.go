@@ -198,7 +198,8 @@ func (ln *Node) StopIfFenced() {
 	}
 	if !ln.executor.warnedFenced {
 		ln.executor.warnedFenced = true
-		ln.Note(api.LevelError, api.NoticeFencing, "", "", "this node counts as fenced and still runs: it stops all its groups; check the fence devices of %s", ln.Self)
+		ln.Note(api.LevelError, api.NoticeFencing, "", "",
+			"this node counts as fenced and still runs: it stops all its groups; check the fence devices of %s", ln.Self)
 		ln.Invalidate()
 	}
 	for lg := range ln.index.active.all() {
@@ -227,7 +228,8 @@ func (x *executor) handleHealth(ev protocol.FenceHealth) {
 
 	ln.Invalidate()
 	if !ev.OK {
-		ln.Note(api.LevelError, api.NoticeFencing, "", "", "fence device %s does not work from here: %s", ev.Device, ev.Reason)
+		ln.Note(api.LevelError, api.NoticeFencing, "", "",
+			"fence device %s does not work from here: %s", ev.Device, ev.Reason)
 	} else if known {
 		ln.Note(api.LevelInfo, api.NoticeFencing, "", "", "fence device %s works again", ev.Device)
 	}

@@ -134,8 +134,8 @@ func (ln *Node) Contacted(sent clock.Instant, index func(protocol.Permission) (u
 // LastAnswer returns when this node last answered the current coordinator, or zero.
 func (ln *Node) LastAnswer() clock.Instant { return ln.currentAnswers().lastSent }
 
-// acquireStartPermit requests permission to start the next stage, and reports whether it has arrived. Permission is an echo
-// that names the current grant and answers a request sent after the decision to start. It is good for one stage.
+// acquireStartPermit requests permission to start the next stage, and reports whether it has arrived. Permission is an
+// echo that names the current grant and answers a request sent after the decision to start. It is good for one stage.
 func (ln *Node) acquireStartPermit(lg *localGroup) bool {
 	if !lg.awaitsPermit {
 		ln.index.awaitingPermit.set(lg, false) // it goes to the end

@@ -85,7 +85,8 @@ func (ln *Node) advanceHooks(lg *localGroup) {
 		ln.updateRole(lg)
 	} else if !h.full {
 		h.full = true
-		ln.Note(api.LevelWarn, api.NoticeHook, lg.name, "", "%d hooks of group %s wait: until there is room, only its newest role counts", len(h.waiting), lg.name)
+		ln.Note(api.LevelWarn, api.NoticeHook, lg.name, "",
+			"%d hooks of group %s wait: until there is room, only its newest role counts", len(h.waiting), lg.name)
 	}
 
 	for h.busy() && !h.running {
@@ -98,7 +99,8 @@ func (ln *Node) advanceHooks(lg *localGroup) {
 	ln.index.runningHooks.set(lg, h.busy())
 }
 
-// beginHooks creates the queue, and resumes from the previous daemon's role. Hooks that are added to a group later do not run for past events.
+// beginHooks creates the queue, and resumes from the previous daemon's role. Hooks that are added to a group later do
+// not run for past events.
 func (ln *Node) beginHooks(lg *localGroup) {
 	h := &hookQueue{done: protocol.Role{Group: lg.name}}
 	lg.hooks = h
@@ -164,7 +166,9 @@ func (ln *Node) hookEnded(ev protocol.HookEnded) {
 
 	h := lg.hooks
 	hook := h.waiting[0].hook
-	h.done.Failures = slices.DeleteFunc(slices.Clone(h.done.Failures), func(f api.HookFailure) bool { return f.Hook == hook })
+	h.done.Failures = slices.DeleteFunc(slices.Clone(h.done.Failures), func(f api.HookFailure) bool {
+		return f.Hook == hook
+	})
 	if ev.Failure == "" {
 		ln.Note(api.LevelInfo, api.NoticeHook, lg.name, "", "hook %s of group %s has run", hook, lg.name)
 	} else {

@@ -50,11 +50,13 @@ func (ln *Node) CheckLease() {
 
 	if stopping {
 		ln.Note(api.LevelError, api.NoticeLapse, "", "",
-			"no contact with a coordinator for %v: this node stops its groups, because another node may start them", ln.consensus.Grace())
+			"no contact with a coordinator for %v: this node stops its groups, because another node may start them",
+			ln.consensus.Grace())
 	}
 	if kept {
 		ln.Note(api.LevelError, api.NoticeLapse, "", "",
-			"no contact with a coordinator for %v: groups that cannot be taken over without fencing keep running; no group is started", ln.consensus.Grace())
+			"no contact with a coordinator for %v: groups that cannot be taken over without fencing keep running; no group is started",
+			ln.consensus.Grace())
 	}
 }
 
@@ -92,7 +94,8 @@ func (ln *Node) survivesLeaseExpiry(lg *localGroup) bool {
 	return g.SurvivesLeaseExpiry(ln.consensus.QuorumConfig(), ln.Self)
 }
 
-// updateLifetimes sets the kernel lifetime of each group's addresses in advance; when the lease expires it would be too late.
+// updateLifetimes sets the kernel lifetime of each group's addresses in advance; when the lease expires it would be too
+// late.
 func (ln *Node) updateLifetimes() {
 	if !ln.consensus.Log.HasState() {
 		return

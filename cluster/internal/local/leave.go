@@ -24,7 +24,7 @@ type leaveProgress struct {
 type Coordinator interface {
 	// VoteNeeded reports whether another node still needs this node's vote to finish its own shutdown.
 	VoteNeeded(node string) bool
-	// AppliedByPeers reports whether another node has applied the entry with this node's leave.
+	// AppliedByPeers reports whether other nodes are in contact, and all of them have applied the entry.
 	AppliedByPeers(index uint64) bool
 }
 
@@ -45,7 +45,8 @@ func (ln *Node) BeginLeave(requested bool) (first bool) {
 
 	if pinned := ln.pinnedGroups(); len(pinned) > 0 {
 		ln.Note(api.LevelWarn, api.NoticeLeaving, "", "",
-			"leaving: groups are stopped and handed over, but until %s is back no other node can run %s", ln.Self, strings.Join(pinned, ", "))
+			"leaving: groups are stopped and handed over, but until %s is back no other node can run %s",
+			ln.Self, strings.Join(pinned, ", "))
 	} else {
 		ln.Note(api.LevelInfo, api.NoticeLeaving, "", "", "leaving: groups are stopped and handed over")
 	}
@@ -116,7 +117,7 @@ func (ln *Node) exitWithFrozenGroup(name string) {
 	ln.exit("it leaves without a goodbye: " + name + " " + reason + ", and keeps running")
 }
 
-// exitAfterLeaveEntry ends the daemon whose leave is in the log. A coordinator waits until another node has applied it.
+// exitAfterLeaveEntry ends the daemon whose leave is in the log. A coordinator waits until the others have applied it.
 func (ln *Node) exitAfterLeaveEntry(coordinator Coordinator) {
 	l := &ln.leave
 	if l.appliedAt.IsZero() {
@@ -147,7 +148,8 @@ func (ln *Node) exitRemoved() {
 func (ln *Node) exitWithoutLeaveEntry(running string) {
 	timeout := 2 * time.Second
 	if !ln.consensus.Log.HasState() || !ln.consensus.Log.State.Maintenance {
-		// Wait for an election too. In maintenance the other daemons may have exited unannounced, and no group waits for the leave entry.
+		// Wait for an election too. In maintenance the other daemons may have exited unannounced, and no group waits
+		// for the leave entry.
 		timeout += 2 * ln.consensus.Deadtime()
 	}
 

@@ -74,7 +74,9 @@ func (ln *Node) beginMonitors(lg *localGroup, members []int) uint64 {
 		op.NoStatus = lr.noStatus
 		if lr.def.Check != nil {
 			// Its check must not probe an address that is not here yet.
-			op.Earlier = slices.DeleteFunc(slices.Clone(op.Earlier), func(r config.Resource) bool { return lg.resource(r.Name).startsLate() })
+			op.Earlier = slices.DeleteFunc(slices.Clone(op.Earlier), func(r config.Resource) bool {
+				return lg.resource(r.Name).startsLate()
+			})
 		}
 	})
 }

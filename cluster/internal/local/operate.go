@@ -177,7 +177,9 @@ func (ln *Node) advance(lg *localGroup) {
 func (ln *Node) probe(lg *localGroup) bool {
 	i := -1
 	if ln.inheritedLease() {
-		i = slices.IndexFunc(lg.resources, func(lr *localResource) bool { return lr.state == api.ResourceUnknown && lr.def.Address })
+		i = slices.IndexFunc(lg.resources, func(lr *localResource) bool {
+			return lr.state == api.ResourceUnknown && lr.def.Address
+		})
 	}
 	if i < 0 {
 		i = slices.IndexFunc(lg.resources, func(lr *localResource) bool { return lr.state == api.ResourceUnknown })
@@ -232,7 +234,9 @@ func (ln *Node) advanceDown(lg *localGroup, first int) (stopped bool) {
 func (ln *Node) stopWhere(lg *localGroup, first int, mustStop func(*localResource) bool) (stopped bool) {
 	var members []int
 	if lg.leaseExpired {
-		members = lg.indexesWhere(first, len(lg.resources), func(lr *localResource) bool { return lr.def.Address && mustStop(lr) })
+		members = lg.indexesWhere(first, len(lg.resources), func(lr *localResource) bool {
+			return lr.def.Address && mustStop(lr)
+		})
 	}
 	for i := len(lg.resources) - 1; i >= first && members == nil; i-- {
 		if mustStop(lg.resources[i]) {
@@ -266,7 +270,9 @@ func (ln *Node) stop(lg *localGroup, members []int) {
 // advanceUp stops the trimmed resources, and starts the others in order.
 func (ln *Node) advanceUp(lg *localGroup) {
 	lg.ranAsOwner = lg.ranAsOwner || ln.hasJoined()
-	trimmed := ln.stopWhere(lg, 0, func(lr *localResource) bool { return lr.trimmed && lr.state != api.ResourceStopped })
+	trimmed := ln.stopWhere(lg, 0, func(lr *localResource) bool {
+		return lr.trimmed && lr.state != api.ResourceStopped
+	})
 	if !trimmed {
 		lg.awaitsPermit = false
 		return
@@ -319,7 +325,9 @@ func (ln *Node) completeStage(lg *localGroup, i int) {
 		return
 	}
 
-	stopped := lg.indexesWhere(from, to, func(lr *localResource) bool { return lr.state == api.ResourceStopped && !lr.trimmed })
+	stopped := lg.indexesWhere(from, to, func(lr *localResource) bool {
+		return lr.state == api.ResourceStopped && !lr.trimmed
+	})
 	ln.start(lg, stopped)
 }
 
@@ -431,8 +439,8 @@ func (ln *Node) prepareStart(lg *localGroup, lr *localResource, op *protocol.Ope
 	}
 }
 
-// conflictingGroupActive reports whether any part of a group that must be apart from this one may run here. That includes what
-// its hooks have started: after a failure or a heal, no grant waits for them.
+// conflictingGroupActive reports whether any part of a group that must be apart from this one may run here. That
+// includes what its hooks have started: after a failure or a heal, no grant waits for them.
 func (ln *Node) conflictingGroupActive(lg *localGroup) bool {
 	return slices.ContainsFunc(ln.consensus.Log.State.ApartFrom(lg.name), func(name string) bool {
 		other := ln.groups[name]

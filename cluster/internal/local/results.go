@@ -83,7 +83,8 @@ func (ln *Node) operationEnded(lg *localGroup, lr *localResource, ev protocol.Re
 		ln.stopEnded(lg, lr, ev)
 	}
 	if lr.def.Address {
-		// Monitor it soon, but not while other addresses still move, and not in a loop with a program that puts it back.
+		// Monitor it soon, but not while other addresses still move, and not in a loop with a program that puts it
+		// back.
 		lr.next = ln.Now.Add(minRecheckInterval)
 		lr.suspect = false
 	}

@@ -139,13 +139,15 @@ func (w *watchdog) handleArmed(ev protocol.WatchdogArmed) {
 	w.reason = ev.Reason
 	if ev.Timeout == 0 {
 		if ln.consensus.Config().Watchdog.Mode == config.WatchdogRequired {
-			ln.Note(api.LevelError, api.NoticeWatchdog, "", "", "the watchdog cannot be armed: %s; groups with storage do not start here", ev.Reason)
+			ln.Note(api.LevelError, api.NoticeWatchdog, "", "",
+				"the watchdog cannot be armed: %s; groups with storage do not start here", ev.Reason)
 		} else if ln.consensus.Config().Watchdog.Enabled() {
 			ln.Note(api.LevelWarn, api.NoticeWatchdog, "", "", "there is no watchdog: %s", ev.Reason)
 		}
 		w.armRequested = true // the next daemon tries again
 	} else {
-		ln.Note(api.LevelInfo, api.NoticeWatchdog, "", "", "the watchdog is armed: it resets this machine %v after this daemon stops feeding it", ev.Timeout)
+		ln.Note(api.LevelInfo, api.NoticeWatchdog, "", "",
+			"the watchdog is armed: it resets this machine %v after this daemon stops feeding it", ev.Timeout)
 	}
 	ln.consensus.ContactNow(true)
 	ln.Invalidate()
