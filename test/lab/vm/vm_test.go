@@ -43,7 +43,7 @@ func TestScriptsHaveOutputAndExitCode(t *testing.T) {
 		{`printf 'a\000b\377'`, "a\x00b\xff", 0},
 		{"kill -9 $$", "", 137},
 		{"cat; pwd", "/\n", 0},
-		{"sleep 1000 & echo left it", "left it\n", 0}, // does not keep the call open
+		{"tail --pid=$PPID -f /dev/null & echo left it", "left it\n", 0}, // does not keep the call open; ends with the tests
 		{"head -c 3000000 /dev/zero", strings.Repeat("\x00", 3000000), 0},
 	} {
 		out, code, err := c.run(t.Context(), test.script)
