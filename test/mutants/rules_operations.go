@@ -149,8 +149,8 @@ var operationsMutants = []mutant{
 	{
 		rule:   "an owner with a shortage keeps what runs",
 		script: "story-shortage", file: "internal/coordinator/placer.go",
-		old: "node == g.Owner && slices",
-		new: "false && slices",
+		old: "p != nil && node == g.Owner &&",
+		new: "false &&",
 	},
 	{
 		rule:   "what an owner has of an earlier definition is asked for after a restart (11)",

@@ -203,8 +203,8 @@ var ownerMutants = []mutant{
 	{
 		rule:   "a new grant has the value of requires that is configured (11)",
 		script: "attack-11-requires-lowered-and-booted", file: "internal/coordinator/grant.go",
-		old: "Requires: g.Spec.Requires, Uncontested",
-		new: "Requires: g.Requires, Uncontested",
+		old: "Requires: g.Spec.Requires,",
+		new: "Requires: g.Requires,",
 	},
 	{
 		rule:   "a coordinator that hands over repeats its Bye",

@@ -87,19 +87,27 @@ func (ad *admission) proposeArmed(node string, p *peer) {
 	if p.Watchdog > 0 {
 		reason = fmt.Sprintf("%s has armed its watchdog (%v)", node, p.Watchdog)
 	}
-	ad.coordinator.proposeOnce(&state.WatchdogArmedRecord{Node: node, Boot: p.boot, Watchdog: p.Watchdog, Reason: reason})
+	ad.coordinator.proposeOnce(&state.WatchdogArmedRecord{
+		Node: node, Boot: p.boot, Watchdog: p.Watchdog,
+		Reason: reason,
+	})
 }
 
 // proposeJoin proposes the record that admits a node, with its groups if it comes from
 // another lineage.
 func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 	c := ad.coordinator
-	r := &state.JoinRecord{Node: node, Boot: p.boot, Start: p.start, Reason: node + " has joined", Dropped: p.Dropped, AbandonedLineage: p.AbandonedLineage}
-	r.Hardware, r.Blocks = p.Hardware, c.replacedBlocks(node, ns)
+	r := &state.JoinRecord{
+		Node: node, Boot: p.boot, Start: p.start,
+		Reason: node + " has joined", Dropped: p.Dropped, AbandonedLineage: p.AbandonedLineage,
+	}
+	r.Hardware = p.Hardware
+	r.Blocks = c.replacedBlocks(node, ns)
 	switch {
 	case p.Rejoining:
 		r.Reason = node + " has rejoined after a partition"
-		r.Kept, r.Blocks = c.keptGroups(node, p), append(r.Blocks, blocksOf(node, p)...)
+		r.Kept = c.keptGroups(node, p)
+		r.Blocks = append(r.Blocks, blocksOf(node, p)...)
 		r.Contested = c.contestedGroups(node, p)
 	case ns.Joined && ns.Boot == p.boot:
 		r.Reason = node + ": its daemon was restarted"
@@ -257,7 +265,8 @@ func (ad *admission) sendWelcome(node string, w welcome, from consensus.LastHell
 	if w.sent.IsZero() || c.SurelyElapsed(w.sent, c.consensus.Keepalive()/2) {
 		w.sent = c.Now
 		ad.welcomed[node] = w
-		c.consensus.Send(node, protocol.Message{Welcome: &protocol.Welcome{RaftID: w.id, Boot: from.Boot, Start: w.start}})
+		c.consensus.Send(node,
+			protocol.Message{Welcome: &protocol.Welcome{RaftID: w.id, Boot: from.Boot, Start: w.start}})
 	}
 }
 
@@ -317,7 +326,7 @@ func (c *Coordinator) VotersChanged() {
 	ad.resigned = 0
 	if !c.log.State.IsVoter(c.log.ID) {
 		ad.resigned = c.log.Applied
-		c.ScheduleHeartbeat() // the answers to a beat show which nodes have applied it
+		c.ScheduleHeartbeat() // the answers to a heartbeat show which nodes have applied it
 	}
 }
 

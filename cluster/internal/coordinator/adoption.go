@@ -11,7 +11,8 @@ import (
 	"haven/cluster/protocol"
 )
 
-// stillReportsForeign reports whether a node still reports a group as foreign, and so outside its lease, after the adoption has ended.
+// stillReportsForeign reports whether a node still reports a group as foreign, and so outside its lease, after
+// the adoption has ended.
 func (c *Coordinator) stillReportsForeign(node string, p *peer) bool {
 	for name, r := range p.report {
 		if g := c.log.State.Groups[name]; r.Foreign && g != nil && !g.Adoption.OpenTo(node) {
@@ -28,8 +29,10 @@ func (c *Coordinator) noteFound(name string, g *state.Group) {
 	}
 	for _, n := range c.possibleHosts(name, g) {
 		if c.runsForeign(n, g) && !g.Adoption.FoundOn(n) {
-			c.proposeOnce(&state.FoundRunningRecord{Group: name, Node: n,
-				Reason: fmt.Sprintf("%s is found on %s, and left as it is until all its nodes have reported", name, n)})
+			c.proposeOnce(&state.FoundRunningRecord{
+				Group: name, Node: n,
+				Reason: fmt.Sprintf("%s is found on %s, and left as it is until all its nodes have reported", name, n),
+			})
 		}
 	}
 }
@@ -67,7 +70,8 @@ func (c *Coordinator) decideAdoption(name string, g *state.Group) bool {
 		c.proposeOnce(unadopted)
 	case len(finders) > 1:
 		others := slices.DeleteFunc(finders, func(n string) bool { return n == node })
-		unadopted.Node, unadopted.Reason = node, fmt.Sprintf("%s runs whole on %s: its parts on %s are stopped", name, node, strings.Join(others, " and "))
+		unadopted.Node = node
+		unadopted.Reason = fmt.Sprintf("%s runs whole on %s: its parts on %s are stopped", name, node, strings.Join(others, " and "))
 		c.proposeOnce(unadopted)
 	case len(g.Blocks) == 0:
 		c.tryGrant(name, g, placement.Decision{Node: node})
@@ -151,16 +155,17 @@ func (c *Coordinator) placeAsOwner(g *state.Group, node string) placement.Decisi
 	return c.placer.place(&owned)
 }
 
-// mustYield reports whether g is to leave a node on which it is found beside a group that it must be apart from. Neither is
-// granted beside the other, so one has to go: one that belongs elsewhere; a dependent, since the other one's stop may wait
-// for it; or else the one that is listed later.
+// mustYield reports whether g is to leave a node on which it is found beside a group that it must be apart
+// from. Neither is granted beside the other, so one has to go: one that belongs elsewhere; a dependent, since
+// the other one's stop may wait for it; or else the one that is listed later.
 func (c *Coordinator) mustYield(g, other *state.Group, node string) bool {
 	stays := func(g *state.Group) bool { return c.placeAsOwner(g, node).Node == node && len(g.Spec.After) == 0 }
 	position := c.log.State.GroupPositions()
 	return !stays(g) || stays(other) && position[other.Spec.Name] < position[g.Spec.Name]
 }
 
-// foundBeside returns a group that must be apart from g and was found running completely on the node, or "". A partly running one is stopped anyway.
+// foundBeside returns a group that must be apart from g and was found running completely on the node, or "". A
+// partly running one is stopped anyway.
 func (c *Coordinator) foundBeside(g *state.Group, node string) string {
 	for _, other := range c.log.State.ApartFrom(g.Spec.Name) {
 		o := c.log.State.Groups[other]
@@ -175,7 +180,10 @@ func (c *Coordinator) foundBeside(g *state.Group, node string) string {
 func (c *Coordinator) explainAdoption(name string, g *state.Group) (reasons []api.Reason) {
 	for _, n := range g.Adoption.Found {
 		if ok, _ := c.knownStopped(name, g, n, ""); !ok {
-			reasons = append(reasons, api.Reason{Node: n, Code: placement.ReasonFound, Text: "it was found on " + n + ", and is left as it is"})
+			reasons = append(reasons, api.Reason{
+				Node: n, Code: placement.ReasonFound,
+				Text: "it was found on " + n + ", and is left as it is",
+			})
 		}
 	}
 	if reasons == nil {
@@ -184,9 +192,15 @@ func (c *Coordinator) explainAdoption(name string, g *state.Group) (reasons []ap
 	unreported := c.awaitedProbes(name, g)
 	for _, n := range c.possibleHosts(name, g) {
 		if slices.Contains(unreported, n) {
-			reasons = append(reasons, api.Reason{Node: n, Code: placement.ReasonAwaited, Text: "waiting for " + n + " to report"})
+			reasons = append(reasons, api.Reason{
+				Node: n, Code: placement.ReasonAwaited,
+				Text: "waiting for " + n + " to report",
+			})
 		} else if ok, _ := c.knownStopped(name, g, n, c.requiredProof(g)); !ok && !g.Adoption.FoundOn(n) {
-			reasons = append(reasons, api.Reason{Node: n, Code: placement.ReasonWaitingStop, Text: n + " is not known to have stopped it"})
+			reasons = append(reasons, api.Reason{
+				Node: n, Code: placement.ReasonWaitingStop,
+				Text: n + " is not known to have stopped it",
+			})
 		}
 	}
 	return reasons

@@ -49,7 +49,8 @@ func (pl *placer) fitness(g *state.Group, node string) (f placement.Fitness) {
 		} else {
 			since := pl.noResult.Start(key, c.Now)
 			if !c.SurelyElapsed(since, check.Interval+check.Timeout+time.Second) {
-				f.Pending, f.Soon = need.Check, !c.SurelyElapsed(since, firstResultTimeout)
+				f.Pending = need.Check
+				f.Soon = !c.SurelyElapsed(since, firstResultTimeout)
 				if need.Strict && f.Strict.Code == "" {
 					f.Strict = placement.ReasonPending(node, need.Check)
 				}
@@ -107,7 +108,9 @@ func (pl *placer) servesReaders(g *state.Group, node string) bool {
 		if db == nil || node == db.Owner {
 			return !pl.fitness(g, cmp.Or(g.Owner, g.Last)).Failing
 		}
-		return !slices.ContainsFunc(c.databaseReport(db, db.Owner).Replicas, func(r replication.Replica) bool { return r.Node == node })
+		return !slices.ContainsFunc(c.databaseReport(db, db.Owner).Replicas, func(r replication.Replica) bool {
+			return r.Node == node
+		})
 	})
 }
 

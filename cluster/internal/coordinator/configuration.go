@@ -31,7 +31,7 @@ func (ad *admission) decideConfiguration() {
 
 	// A coordinator that is no longer configured hands over; its successor moves its groups
 	// and removes it. No proposal may be pending, because its messages would count as
-	// heartbeats after the Bye.
+	// heartbeats after the resignation.
 	if !s.IsLosingVote(c.Self) || !c.consensus.HasOtherNodeVoter(c.Self) || c.lead.Resigned {
 		return
 	}
@@ -184,8 +184,10 @@ func (c *Coordinator) timingChange() *api.TimingChange {
 	if !s.TimingIsChanging() {
 		return nil
 	}
-	return &api.TimingChange{Keepalive: s.Config.Keepalive.Milliseconds(), Deadtime: s.Config.Deadtime.Milliseconds(),
-		DeadtimeInUse: c.consensus.LongestDeadtime().Milliseconds(), WaitsFor: c.timingWaitsFor()}
+	return &api.TimingChange{
+		Keepalive: s.Config.Keepalive.Milliseconds(), Deadtime: s.Config.Deadtime.Milliseconds(),
+		DeadtimeInUse: c.consensus.LongestDeadtime().Milliseconds(), WaitsFor: c.timingWaitsFor(),
+	}
 }
 
 // previewTiming says when the timing of the next configuration would count, if it is another one.
@@ -194,11 +196,15 @@ func (c *Coordinator) previewTiming(next *config.Cluster) []api.Transition {
 	if s.Config.Timing() == goal {
 		return nil
 	}
-	text := fmt.Sprintf("%s replace %s, and no group is touched; they count as soon as every node has confirmed them", goal, s.Config.Timing())
+	text := fmt.Sprintf("%s replace %s, and no group is touched; they count as soon as every node has confirmed them",
+		goal, s.Config.Timing())
 	if left := c.consensus.LongestGrace() - goal.Grace(c.consensus.Slack()); left >= time.Second {
-		text += fmt.Sprintf(", in about %s: the present leases must run out first", config.FormatDuration(left.Round(time.Second)))
+		text += fmt.Sprintf(", in about %s: the present leases must run out first",
+			config.FormatDuration(left.Round(time.Second)))
 	}
-	away := slices.DeleteFunc(step.SortedKeys(s.Nodes), func(node string) bool { return !s.Nodes[node].Joined || !c.isSilent(node) })
+	away := slices.DeleteFunc(step.SortedKeys(s.Nodes), func(node string) bool {
+		return !s.Nodes[node].Joined || !c.isSilent(node)
+	})
 	if len(away) > 0 {
 		text += fmt.Sprintf("; but not before %s is back, or confirmed to be off", strings.Join(away, " and "))
 	}

@@ -60,22 +60,29 @@ type Coordinator struct {
 	fencer    fencer
 }
 
-// New returns the coordinator for the term that r has just won.
+// New returns the coordinator for the term that member has just won.
 func New(member *consensus.Member, local LocalNode, views ViewSource) *Coordinator {
 	c := &Coordinator{
 		Context: member.Context, lead: member.Lead, consensus: member, log: member.Log, local: local, views: views,
-		since: member.Now, previousLeader: member.PreviousLeader(), peers: map[string]*peer{}, seen: map[string]Presence{}, stopping: map[string]stoppingAt{},
+		since: member.Now, previousLeader: member.PreviousLeader(), peers: map[string]*peer{},
+		seen: map[string]Presence{}, stopping: map[string]stoppingAt{},
 	}
 	c.lease = leaderLease{coordinator: c, next: member.Now, announce: map[string]int{}}
 	c.admission = admission{coordinator: c, welcomed: map[string]welcome{}}
-	c.placer = placer{coordinator: c, failovers: map[string][]clock.Instant{}, retries: map[string]*retryState{}, samplings: map[string]sampling{}}
+	c.placer = placer{
+		coordinator: c, failovers: map[string][]clock.Instant{}, retries: map[string]*retryState{},
+		samplings: map[string]sampling{},
+	}
 	c.fencer = fencer{coordinator: c}
 	if c.previousLeader == c.Self {
 		c.previousLeader = ""
 	}
 	c.previousHeard, _ = member.LastHeard(c.previousLeader)
 	own := local.ReportSince(0)
-	me := &peer{boot: c.Options.Boot, start: c.Options.Start, version: own.Version, report: map[string]protocol.GroupReport{}}
+	me := &peer{
+		boot: c.Options.Boot, start: c.Options.Start, version: own.Version,
+		report: map[string]protocol.GroupReport{},
+	}
 	for _, g := range own.Groups {
 		me.report[g.Group] = g
 	}
@@ -86,7 +93,8 @@ func New(member *consensus.Member, local LocalNode, views ViewSource) *Coordinat
 
 // DiscountPause keeps a pause of this node from counting as silence of the others.
 func (c *Coordinator) DiscountPause(later func(clock.Instant) clock.Instant) {
-	c.since, c.previousHeard = later(c.since), later(c.previousHeard)
+	c.since = later(c.since)
+	c.previousHeard = later(c.previousHeard)
 	for _, p := range c.peers {
 		p.silentSince = later(p.silentSince)
 	}

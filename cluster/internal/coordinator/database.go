@@ -50,9 +50,11 @@ func (c *Coordinator) formerDatabases(node string, p *peer, kept []state.KeptGro
 			continue
 		}
 		former := *known
-		former.Diverged, all[g.Spec.Name] = nil, &former
+		former.Diverged = nil
+		all[g.Spec.Name] = &former
 		if winner, diverged := c.keptCopy(g, node, p, kept); winner == node && former.Primary.Is(node) {
-			former.Diverged, former.Version = &diverged, g.Database.Version.Next()
+			former.Diverged = &diverged
+			former.Version = g.Database.Version.Next()
 		} else if winner != "" && winner != node {
 			former.Diverged = &diverged
 			former.Version = state.Version{}
@@ -85,11 +87,13 @@ func (c *Coordinator) primaryReport(g *state.Group) replication.Report {
 
 // inSyncNow reports whether the log counts on a replica, and the primary sees that it keeps up.
 func (c *Coordinator) inSyncNow(g *state.Group, node string) bool {
-	return g.Database.Current(node) && slices.ContainsFunc(c.primaryReport(g).Replicas, func(x replication.Replica) bool { return x.Node == node && x.KeepsUp })
+	return g.Database.Current(node) && slices.ContainsFunc(c.primaryReport(g).Replicas, func(x replication.Replica) bool {
+		return x.Node == node && x.KeepsUp
+	})
 }
 
-// decideSynchronous updates the recorded set of synchronous replicas to those that the primary sees. It does so in maintenance too,
-// or a lost replica would stop all writes.
+// decideSynchronous updates the recorded set of synchronous replicas to those that the primary sees. It does
+// so in maintenance too, or a lost replica would stop all writes.
 func (c *Coordinator) decideSynchronous(name string, g *state.Group) {
 	res, ok := g.Spec.Database()
 	d := &g.Database
@@ -107,9 +111,14 @@ func (c *Coordinator) decideSynchronous(name string, g *state.Group) {
 		return
 	}
 
-	replicas := slices.DeleteFunc(slices.Clone(r.Replicas), func(x replication.Replica) bool { return !slices.Contains(g.Spec.Nodes, x.Node) })
+	replicas := slices.DeleteFunc(slices.Clone(r.Replicas), func(x replication.Replica) bool {
+		return !slices.Contains(g.Spec.Nodes, x.Node)
+	})
 	eligible := func(node string) bool { return !c.placer.whyExcluded(g, node).Excludes() }
-	next := state.Database{Index: d.Index, Identity: d.Identity, Set: d.Next(replicas, eligible, res.Replication == config.Strict)}
+	next := state.Database{
+		Index: d.Index, Identity: d.Identity,
+		Set: d.Next(replicas, eligible, res.Replication == config.Strict),
+	}
 	if r.Identity != "" && r.Identity != d.Identity {
 		next.Identity = r.Identity
 		next.InSync = nil
@@ -118,14 +127,17 @@ func (c *Coordinator) decideSynchronous(name string, g *state.Group) {
 		return
 	}
 	if !next.Equal(d.Set) || next.Identity != d.Identity {
-		c.proposeOnce(&state.SynchronousRecord{Group: name, Resource: res.Name, Node: g.Owner,
-			Prev: d.Index, Identity: next.Identity, Set: next.Set,
-			Reason: describeSet(name, g.Owner, d.Set, next.Set)})
+		c.proposeOnce(&state.SynchronousRecord{
+			Group: name, Resource: res.Name, Node: g.Owner, Prev: d.Index, Identity: next.Identity,
+			Set:    next.Set,
+			Reason: describeSet(name, g.Owner, d.Set, next.Set),
+		})
 	}
 }
 
-// ownerReceives reports whether the owner has answered a beat since asked; if that is zero, it asks now. A primary that can send and not
-// receive loses its replicas too. It would never learn that it is alone, and no replica could take over.
+// ownerReceives reports whether the owner has answered a heartbeat since asked; if that is zero, it asks now.
+// A primary that can send and not receive loses its replicas too. It would never learn that it is alone, and
+// no replica could take over.
 func (c *Coordinator) ownerReceives(g *state.Group, asked clock.Instant) bool {
 	if asked.IsZero() {
 		asked = c.Now
@@ -139,23 +151,29 @@ func (c *Coordinator) ownerReceives(g *state.Group, asked clock.Instant) bool {
 	return c.peers[g.Owner].answered.Boot >= asked.Boot
 }
 
-// How long after a promotion commits wait for replicas that are still starting, as PostgreSQL's former primary is after a move.
+// How long after a promotion commits wait for replicas that are still starting, as PostgreSQL's former primary
+// is after a move.
 const (
 	replicaStartTimeout = 400 * time.Millisecond
-	// replicaStartTimeoutBeforeRunning applies until the whole group runs. If a later resource fails, the group can go back only to a replica in sync.
+	// replicaStartTimeoutBeforeRunning applies until the whole group runs. If a later resource fails, the
+	// group can go back only to a replica in sync.
 	replicaStartTimeoutBeforeRunning = 5 * time.Second
 )
 
-// replicasStarting reports whether the record is that of the promotion, and all replicas that it counts on are starting.
+// replicasStarting reports whether the record is that of the promotion, and all replicas that it counts on are
+// starting.
 func (c *Coordinator) replicasStarting(g *state.Group) bool {
 	d := &g.Database
 	if !d.Primary.Is(g.Owner) || d.Index != g.Index || d.Alone() {
 		return false
 	}
-	return !slices.ContainsFunc(d.InSync, func(n string) bool { return c.databaseReport(g, n).Role != replication.RoleStarting })
+	return !slices.ContainsFunc(d.InSync, func(n string) bool {
+		return c.databaseReport(g, n).Role != replication.RoleStarting
+	})
 }
 
-// awaitReplicaStart lets a new primary continue without replicas that take too long to start. That needs no report on them: an empty set promises nothing.
+// awaitReplicaStart lets a new primary continue without replicas that take too long to start. That needs no
+// report on them: an empty set promises nothing.
 func (c *Coordinator) awaitReplicaStart(g *state.Group, res config.Resource) {
 	d, name := &g.Database, g.Spec.Name
 	wait := replicaStartTimeoutBeforeRunning
@@ -164,9 +182,11 @@ func (c *Coordinator) awaitReplicaStart(g *state.Group, res config.Resource) {
 	}
 	since := c.placer.elections.Start(name, c.Now)
 	if c.SurelyElapsed(since, wait) && c.primaryReport(g).Role == replication.RolePrimary {
-		c.proposeOnce(&state.SynchronousRecord{Group: name, Resource: res.Name, Node: g.Owner,
-			Prev: d.Index, Identity: d.Identity,
-			Reason: fmt.Sprintf("%s takes writes for %s while the server on %s starts", g.Owner, name, phrase.And(d.InSync))})
+		c.proposeOnce(&state.SynchronousRecord{
+			Group: name, Resource: res.Name, Node: g.Owner, Prev: d.Index, Identity: d.Identity,
+			Reason: fmt.Sprintf("%s takes writes for %s while the server on %s starts", g.Owner, name,
+				phrase.And(d.InSync)),
+		})
 	}
 }
 

@@ -17,7 +17,7 @@ func (c *Coordinator) Decide() {
 	if !c.lead.Active || c.consensus.DiskBusy() {
 		return
 	}
-	// An entry proposed without quorum might commit when it is no longer true. After a Bye, a
+	// An entry proposed without quorum might commit when it is no longer true. After a resignation, a
 	// new entry would count as a heartbeat.
 	if c.logUnwritable() != "" || c.lease.isDeaf() || c.lead.Resigned {
 		return

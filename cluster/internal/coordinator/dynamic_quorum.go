@@ -109,7 +109,8 @@ func (ad *admission) spareVoters() int {
 			present++
 		}
 	}
-	if two := c.consensus.QuorumConfig(); len(two.Voters()) == 2 && two.TwoNode != config.StopAlone && len(s.Voters) <= 2 {
+	cfg := c.consensus.QuorumConfig()
+	if len(cfg.Voters()) == 2 && cfg.TwoNode != config.StopAlone && len(s.Voters) <= 2 {
 		return present - 1
 	}
 	return present - len(s.Voters)/2 - 1

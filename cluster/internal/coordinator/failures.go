@@ -42,8 +42,10 @@ func (c *Coordinator) decideFailures(name string, g *state.Group) {
 			if !ok {
 				reason = "with the resource"
 			}
-			r := &state.ExpireFailuresRecord{Group: name, Node: f.Node, Resource: f.Resource,
-				Reason: fmt.Sprintf("%s/%s: failures on %s are forgotten %s", name, f.Resource, f.Node, reason)}
+			r := &state.ExpireFailuresRecord{
+				Group: name, Node: f.Node, Resource: f.Resource,
+				Reason: fmt.Sprintf("%s/%s: failures on %s are forgotten %s", name, f.Resource, f.Node, reason),
+			}
 			c.proposeOnce(r)
 		}
 	}
@@ -122,8 +124,10 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 	retry.due = 0
 	for _, f := range g.Failures {
 		if f.Node == node {
-			r := &state.ExpireFailuresRecord{Group: name, Node: node, Resource: f.Resource,
-				Reason: name + " is retried on " + node + ": it runs nowhere, and failed there longest ago"}
+			r := &state.ExpireFailuresRecord{
+				Group: name, Node: node, Resource: f.Resource,
+				Reason: name + " is retried on " + node + ": it runs nowhere, and failed there longest ago",
+			}
 			c.proposeOnce(r)
 		}
 	}

@@ -41,8 +41,11 @@ func (f *fencer) expireFencedNode(name string, g *state.Group) {
 	if !c.SurelyElapsed(since, fencedNodeExpiry) {
 		return
 	}
-	r := &state.ExpireFailuresRecord{Group: name, Node: g.FencedNode,
-		Reason: fmt.Sprintf("%s has run for %v since %s was fenced for it: the cause is assumed to be gone", name, fencedNodeExpiry, g.FencedNode)}
+	r := &state.ExpireFailuresRecord{
+		Group: name, Node: g.FencedNode,
+		Reason: fmt.Sprintf("%s has run for %v since %s was fenced for it: the cause is assumed to be gone", name,
+			fencedNodeExpiry, g.FencedNode),
+	}
 	c.proposeOnce(r)
 }
 
@@ -96,8 +99,11 @@ func (f *fencer) decideFencing(node string) {
 	}
 	if f.resetByWatchdog(node, ns) {
 		group, _ := s.MustFence(node)
-		c.proposeOnce(&state.FenceResultRecord{Node: node, Boot: ns.Boot, Prev: state.FenceIndex(ns), Off: true, EvenIfOnline: group != "", Group: group,
-			Reason: "its watchdog must have reset it"})
+		c.proposeOnce(&state.FenceResultRecord{
+			Node: node, Boot: ns.Boot, Prev: state.FenceIndex(ns), Off: true, EvenIfOnline: group != "",
+			Group:  group,
+			Reason: "its watchdog must have reset it",
+		})
 		return
 	}
 
@@ -114,7 +120,10 @@ func (f *fencer) decideFencing(node string) {
 		job = &state.FenceJob{Cause: reason, EvenIfOnline: evenIfOnline}
 	} else if !job.EvenIfOnline && node != c.Self && !c.isSilent(node) && !f.attemptStarted(job) {
 		// A running attempt is not cancelled; its result counts.
-		c.proposeOnce(&state.CancelFenceRecord{Node: node, Prev: job.Index, Reason: node + " answers again: it is not fenced"})
+		c.proposeOnce(&state.CancelFenceRecord{
+			Node: node, Prev: job.Index,
+			Reason: node + " answers again: it is not fenced",
+		})
 		return
 	}
 	f.nextAttempt(node, ns, job)
@@ -129,7 +138,10 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 	// The loss of an executor may leave a majority that needs the target.
 	reconsider := job.Executor == "" || job.EvenIfOnline && !c.isSilent(node)
 	if reconsider && job.Index > 0 && job.By == "" && !f.stillNeeded(node, job) {
-		c.proposeOnce(&state.CancelFenceRecord{Node: node, Prev: job.Index, Reason: node + " is not fenced: fencing is no longer needed"})
+		c.proposeOnce(&state.CancelFenceRecord{
+			Node: node, Prev: job.Index,
+			Reason: node + " is not fenced: fencing is no longer needed",
+		})
 		return
 	}
 	if job.Executor == "" && !f.fenceable(node) {
@@ -171,7 +183,8 @@ func (f *fencer) followAttempt(node string, job *state.FenceJob) bool {
 		}
 	}
 	executor := c.log.State.Nodes[job.Executor]
-	return executor != nil && executor.Joined && executor.Start == job.Start && c.presenceOf(job.Executor) <= Present
+	sameDaemon := executor != nil && executor.Joined && executor.Start == job.Start
+	return sameDaemon && c.presenceOf(job.Executor) <= Present
 }
 
 // resetsItself reports whether a node will stop feeding its watchdog when it applies the
@@ -233,7 +246,9 @@ func (c *Coordinator) KeepsQuorumWithout(node string) bool {
 // attemptStarted reports whether the executor has reported that it started the attempt.
 func (f *fencer) attemptStarted(job *state.FenceJob) bool {
 	p := f.coordinator.peers[job.Executor]
-	return p != nil && slices.ContainsFunc(p.Fencings, func(r protocol.FenceReport) bool { return r.Index == job.Index })
+	return p != nil && slices.ContainsFunc(p.Fencings, func(r protocol.FenceReport) bool {
+		return r.Index == job.Index
+	})
 }
 
 // stillNeeded reports whether fencing should be retried: the node still has a resource that

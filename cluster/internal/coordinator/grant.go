@@ -49,8 +49,11 @@ func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision
 	} else if adopted {
 		reason = fmt.Sprintf("%s is adopted on %s: it runs there already, and nowhere else", name, p.Node)
 	}
-	grant := &state.GrantRecord{Group: name, Node: p.Node, Prev: g.Index, Adopted: adopted,
-		Requires: g.Spec.Requires, Uncontested: uncontested, HandedOver: uncontested && c.releasedRecently(name, g), Reason: reason}
+	grant := &state.GrantRecord{
+		Group: name, Node: p.Node, Prev: g.Index, Adopted: adopted, Requires: g.Spec.Requires,
+		Uncontested: uncontested, HandedOver: uncontested && c.releasedRecently(name, g),
+		Reason: reason,
+	}
 	if !g.HasDatabase() || c.elect(g, p, grant) {
 		c.proposeOnce(grant)
 	}
@@ -60,7 +63,8 @@ func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision
 // used to contain one of the resources. uncontested means that no answer rests on silence.
 // Silent nodes that stand in the way are marked for fencing.
 func (c *Coordinator) stoppedOnOthers(name string, g *state.Group, target string, requires config.Requires) (safe, uncontested bool) {
-	safe, uncontested = true, true
+	safe = true
+	uncontested = true
 	ask := func(of string, o *state.Group, node string, requires config.Requires) {
 		ok, confirmed := c.knownStopped(of, o, node, requires)
 		if !ok && (!confirmed || of != name) {

@@ -10,23 +10,23 @@ import (
 	"haven/internal/clock"
 )
 
-// leaderLease sends the coordinator's beats, and echoes the answers for as long as no other
+// leaderLease sends the coordinator's heartbeats, and echoes the answers for as long as no other
 // coordinator can have been elected.
 type leaderLease struct {
 	coordinator *Coordinator
-	next        clock.Instant  // when the next beat is due
-	sent        clock.Instant  // newest beat
-	unchecked   time.Duration  // the intervals of the beats since raft has checked its quorum
-	announce    map[string]int // by group: beats that still ask the owner to announce it
+	next        clock.Instant  // when the next heartbeat is due
+	sent        clock.Instant  // newest heartbeat
+	unchecked   time.Duration  // the intervals of the heartbeats since raft has checked its quorum
+	announce    map[string]int // by group: heartbeats that still ask the owner to announce it
 }
 
 // LastHeartbeat returns when the newest heartbeat was sent.
 func (c *Coordinator) LastHeartbeat() clock.Instant { return c.lease.sent }
 
-// ScheduleHeartbeat makes the next beat due.
+// ScheduleHeartbeat makes the next heartbeat due.
 func (c *Coordinator) ScheduleHeartbeat() { c.lease.next = c.Now }
 
-// announceAgain has the next three beats ask a group's owner to announce its addresses.
+// announceAgain has the next three heartbeats ask a group's owner to announce its addresses.
 func (ls *leaderLease) announceAgain(group string) { ls.announce[group] = 3 }
 
 // Heartbeat sends the heartbeat, once per keepalive.
@@ -54,7 +54,8 @@ func (c *Coordinator) Heartbeat() {
 	}
 	c.log.Tick()
 
-	// Count from now on both clocks. If each kept its own schedule they would drift apart, and beats come early and late in turn.
+	// Count from now on both clocks. If each kept its own schedule they would drift apart, and heartbeats come
+	// early and late in turn.
 	wait := c.consensus.HeartbeatInterval()
 	if late := c.Now.Boot - ls.next.Boot; late > 0 && late < wait { // if later still: no burst to catch up
 		wait -= late
@@ -63,7 +64,7 @@ func (c *Coordinator) Heartbeat() {
 	c.WakeIn(max(ls.next.Boot-c.Now.Boot, time.Millisecond))
 
 	if c.lead.Resigned {
-		// It waits for a successor; raft steps down if there is none in time. The first Bye may be lost,
+		// It waits for a successor; raft steps down if there is none in time. The first resignation may be lost,
 		// and without any message the successor would take this node for silent.
 		c.consensus.SendLeave()
 		return
@@ -87,7 +88,10 @@ func (c *Coordinator) SendHeartbeats() {
 	announced := ls.takeAnnouncements()
 	lag := c.lagStatus()
 	for _, node := range c.consensus.OtherNodes() {
-		b := &protocol.Heartbeat{Term: c.lead.Term, Sent: c.Now, Applied: c.log.Applied, View: c.views.ViewVersion(), Deaf: c.lead.Deaf, Lag: lag, Sample: c.placer.sample}
+		b := &protocol.Heartbeat{
+			Term: c.lead.Term, Sent: c.Now, Applied: c.log.Applied, View: c.views.ViewVersion(),
+			Deaf: c.lead.Deaf, Lag: lag, Sample: c.placer.sample,
+		}
 		if ns := c.log.State.Nodes[node]; ns != nil {
 			b.RaftID = ns.RaftID
 		}
@@ -103,11 +107,11 @@ func (c *Coordinator) SendHeartbeats() {
 			c.Emit(protocol.Announce{Group: g.Spec.Name})
 		}
 	}
-	// The coordinator answers its own beat like any other node.
+	// The coordinator answers its own heartbeat like any other node.
 	ls.echoLocally()
 }
 
-// takeAnnouncements returns the groups that their owners must announce with this beat.
+// takeAnnouncements returns the groups that their owners must announce with this heartbeat.
 func (ls *leaderLease) takeAnnouncements() (groups []*state.Group) {
 	if len(ls.announce) == 0 {
 		return nil
@@ -124,7 +128,7 @@ func (ls *leaderLease) takeAnnouncements() (groups []*state.Group) {
 	return groups
 }
 
-// heardMajority returns the send time of the newest beat that a majority has answered in
+// heardMajority returns the send time of the newest heartbeat that a majority has answered in
 // this term, or zero.
 func (ls *leaderLease) heardMajority() clock.Instant {
 	c := ls.coordinator
@@ -147,8 +151,8 @@ func (ls *leaderLease) heardMajority() clock.Instant {
 }
 
 // isDeaf reports whether no majority has answered for two keepalives. A coordinator that
-// sends but cannot receive renews no node leases, so its beats must not delay an election. Until
-// it hears a majority again, its beats only ask for answers, and raft sends nothing.
+// sends but cannot receive renews no node leases, so its heartbeats must not delay an election. Until
+// it hears a majority again, its heartbeats only ask for answers, and raft sends nothing.
 func (ls *leaderLease) isDeaf() bool {
 	c := ls.coordinator
 	hearing := 0
@@ -172,8 +176,8 @@ func (ls *leaderLease) hears(node string) bool {
 }
 
 // endDeafness ends deafness. Raft sent no heartbeats meanwhile and would step down at its
-// next quorum check, so it is given the answers to the beats. Otherwise a standby that was
-// away for less than deadtime would make the coordinator's groups restart. A beat goes out
+// next quorum check, so it is given the answers to the heartbeats. Otherwise a standby that was
+// away for less than deadtime would make the coordinator's groups restart. A heartbeat goes out
 // at once, because only its answers renew node leases.
 func (ls *leaderLease) endDeafness() {
 	c := ls.coordinator
@@ -183,7 +187,7 @@ func (ls *leaderLease) endDeafness() {
 	c.Invalidate()
 }
 
-// markVotersActive marks the voters that answer beats as active in raft.
+// markVotersActive marks the voters that answer heartbeats as active in raft.
 func (ls *leaderLease) markVotersActive() {
 	c := ls.coordinator
 	for _, id := range c.log.State.Voters {
@@ -194,7 +198,7 @@ func (ls *leaderLease) markVotersActive() {
 }
 
 // LeaseExpired reports whether another coordinator may have been elected. A voter refuses to
-// vote for its promise after the newest beat it answered, so no election can succeed while a
+// vote for its promise after the newest heartbeat it answered, so no election can succeed while a
 // majority's answers are younger than that. One percent covers clock drift. Every echo
 // checks this.
 func (c *Coordinator) LeaseExpired() bool {
@@ -213,10 +217,13 @@ func (ls *leaderLease) echo(node string, p *peer, a *protocol.Answer) {
 	if c.LeaseExpired() || c.lead.Resigned {
 		return
 	}
-	e := &protocol.Echo{Term: c.lead.Term, Boot: p.boot, Start: p.start, Sent: a.Sent, Version: p.version, Stay: p.Leaving && c.VoteNeeded(node)}
+	e := &protocol.Echo{
+		Term: c.lead.Term, Boot: p.boot, Start: p.start, Sent: a.Sent, Version: p.version,
+		Stay: p.Leaving && c.VoteNeeded(node),
+	}
 	for _, g := range a.Ask {
 		if i, ok := ls.confirm(g); ok {
-			e.Grants = append(e.Grants, protocol.GrantIndex{g, i})
+			e.Grants = append(e.Grants, protocol.GrantIndex{For: g, Index: i})
 		}
 	}
 	c.consensus.Send(node, protocol.Message{Echo: e})
@@ -249,7 +256,7 @@ func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 }
 
 // echoLocally is the echo for the coordinator's own node. Its lease and its permissions to
-// start count from the newest beat that a majority has answered.
+// start count from the newest heartbeat that a majority has answered.
 func (ls *leaderLease) echoLocally() {
 	c := ls.coordinator
 	if !c.lead.Active || c.LeaseExpired() || c.lead.Resigned {

@@ -19,7 +19,8 @@ func (c *Coordinator) nodeRunningHooks(g *state.Group) string {
 	return g.Last
 }
 
-// contestedGroups returns the groups with a start hook that a rejoining node has run while the log had given them to another.
+// contestedGroups returns the groups with a start hook that a rejoining node has run while the log had given
+// them to another.
 //
 // A hook may acquire something that no probe sees, such as a cloud address. If both sides of a partition have
 // run the group, the side that gives it up may have acquired that last, and its stop hook may release it. So
@@ -47,6 +48,8 @@ func (c *Coordinator) decideRegained(name string, g *state.Group) {
 			}
 		}
 	}
-	c.proposeOnce(&state.RegainedRecord{Group: name, Node: g.Owner,
-		Reason: fmt.Sprintf("%s has run on both sides of the partition, and stays on %s", name, g.Owner)})
+	c.proposeOnce(&state.RegainedRecord{
+		Group: name, Node: g.Owner,
+		Reason: fmt.Sprintf("%s has run on both sides of the partition, and stays on %s", name, g.Owner),
+	})
 }

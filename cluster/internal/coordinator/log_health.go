@@ -11,7 +11,7 @@ import (
 
 // HandOverIfDiskFails hands over when this coordinator cannot write, but only if others can take over:
 // a majority without it has stored a test entry and is not leaving. Otherwise, for example
-// when all disks are full, it stays. Beats and echoes need no disk, so all groups keep
+// when all disks are full, it stays. Heartbeats and echoes need no disk, so all groups keep
 // running.
 func (c *Coordinator) HandOverIfDiskFails() {
 	if c.consensus.DiskState().Fault == "" {
@@ -34,7 +34,8 @@ func (c *Coordinator) HandOverIfDiskFails() {
 		}
 	}
 	if writable > len(c.log.State.Voters)/2 && c.consensus.HasOtherNodeVoter(c.Self) {
-		c.Note(api.LevelWarn, api.NoticeCoordinator, "", "", "handing over to another coordinator: this node cannot write the cluster's log")
+		c.Note(api.LevelWarn, api.NoticeCoordinator, "", "",
+			"handing over to another coordinator: this node cannot write the cluster's log")
 		c.consensus.SendLeave()
 	}
 }
@@ -84,7 +85,7 @@ func (c *Coordinator) logUnwritable() string {
 	return "too many nodes cannot write the cluster's log (" + strings.Join(faults, "; ") + ")"
 }
 
-// Heartbeats are short, and need no disk. So a node can answer every beat while the log does
+// Heartbeats are short, and need no disk. So a node can answer every heartbeat while the log does
 // not reach it, and the cluster would look healthy until it has to decide something.
 
 // lagLimit is how long an entry or a view may take, unless four keepalives are longer.
@@ -117,7 +118,7 @@ func (l *lagTracker) observe(has, newest uint64, now clock.Instant, keepalive ti
 	return l.late != was
 }
 
-// behind reports whether a node answers beats, but does not get the log or the view in time.
+// behind reports whether a node answers heartbeats, but does not get the log or the view in time.
 func (p *peer) behind() bool { return p.logLag.late || p.viewLag.late }
 
 // watchLag compares what a node has, as of its answer, with what it should have.
@@ -145,7 +146,7 @@ func (c *Coordinator) watchLag(node string, p *peer, a *protocol.Answer) {
 	}
 }
 
-// watchCommit notices an entry that no majority stores. It is called with each beat. Lost
+// watchCommit notices an entry that no majority stores. It is called with each heartbeat. Lost
 // voters and failed disks are reported separately.
 func (c *Coordinator) watchCommit() {
 	committed := c.log.Committed()
@@ -157,7 +158,9 @@ func (c *Coordinator) watchCommit() {
 	}
 	c.Invalidate()
 	if c.commitLag.late {
-		c.Note(api.LevelError, api.NoticeStalled, "", "", "nothing can be decided: no majority has stored entry %d of the cluster's log; see haven status", committed+1)
+		c.Note(api.LevelError, api.NoticeStalled, "", "",
+			"nothing can be decided: no majority has stored entry %d of the cluster's log; see haven status",
+			committed+1)
 	} else {
 		c.Note(api.LevelWarn, api.NoticeStalled, "", "", "the cluster's log moves again")
 	}

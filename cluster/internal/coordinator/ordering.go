@@ -25,7 +25,10 @@ func (pl *placer) downWithPrerequisite(g *state.Group) api.Reason {
 		return api.Reason{}
 	}
 	if first := c.log.State.StoppedWith(g); first != "" {
-		reason := api.Reason{Code: placement.ReasonAfterStopped, Text: "it runs after " + first + ", which is stopped by order"}
+		reason := api.Reason{
+			Code: placement.ReasonAfterStopped,
+			Text: "it runs after " + first + ", which is stopped by order",
+		}
 		return reason.Until("haven resource start %s", first)
 	}
 	for _, first := range config.Reachable(c.log.State.Prerequisites, g) {
@@ -34,7 +37,10 @@ func (pl *placer) downWithPrerequisite(g *state.Group) api.Reason {
 			return !r.Excludes() || r.Code == placement.ReasonFailed
 		}
 		if c.whyDown(first) != "" && (first.Halted != "" || !slices.ContainsFunc(first.Spec.Nodes, usable)) {
-			return api.Reason{Code: placement.ReasonWaitingAfter, Text: "it runs after " + first.Spec.Name + ", which can run nowhere"}
+			return api.Reason{
+				Code: placement.ReasonWaitingAfter,
+				Text: "it runs after " + first.Spec.Name + ", which can run nowhere",
+			}
 		}
 	}
 	return api.Reason{}
@@ -59,7 +65,8 @@ func (c *Coordinator) decideDependents(g *state.Group) {
 	}
 }
 
-// ownersReport returns what the owner has reported under the group's newest entry. It is zero if there is no such report.
+// ownersReport returns what the owner has reported under the group's newest entry. It is zero if there is no
+// such report.
 func (c *Coordinator) ownersReport(g *state.Group) protocol.GroupReport {
 	if g.Owner == "" || c.presenceOf(g.Owner) != Present && !c.isLeaving(g.Owner) {
 		return protocol.GroupReport{}
@@ -93,7 +100,9 @@ func (c *Coordinator) whyDown(g *state.Group) string {
 // mayBeAdopted reports whether a group that has never had an owner is found on a node, or a node has yet to probe it.
 func (c *Coordinator) mayBeAdopted(g *state.Group) bool {
 	name := g.Spec.Name
-	return len(c.awaitedProbes(name, g)) > 0 || slices.ContainsFunc(c.possibleHosts(name, g), func(n string) bool { return c.runsForeign(n, g) })
+	return len(c.awaitedProbes(name, g)) > 0 || slices.ContainsFunc(c.possibleHosts(name, g), func(n string) bool {
+		return c.runsForeign(n, g)
+	})
 }
 
 // reportedRunning reports whether the owner has said that it runs all of the group, and no newer entry is pending.
@@ -103,7 +112,9 @@ func (c *Coordinator) reportedRunning(g *state.Group) bool {
 
 // prerequisitesRun reports whether the owner of a group may start a resource of it.
 func (c *Coordinator) prerequisitesRun(g *state.Group) bool {
-	return !slices.ContainsFunc(c.log.State.Prerequisites(g), func(first *state.Group) bool { return !c.reportedRunning(first) })
+	return !slices.ContainsFunc(c.log.State.Prerequisites(g), func(first *state.Group) bool {
+		return !c.reportedRunning(first)
+	})
 }
 
 // awaitedPrerequisite returns the prerequisite that a grant of g has to wait for, or nil. Running is not enough if the
@@ -160,7 +171,8 @@ func (c *Coordinator) whyStopped(g *state.Group, p placement.Decision) string {
 	return ""
 }
 
-// stopDependentsFirst begins to stop the dependents of g that may still run. It reports whether there are any, in which case g must not stop yet.
+// stopDependentsFirst begins to stop the dependents of g that may still run. It reports whether there are any,
+// in which case g must not stop yet.
 func (c *Coordinator) stopDependentsFirst(g *state.Group, p placement.Decision) bool {
 	stops := c.pendingStops(g, p)
 	if len(stops) == 0 {
@@ -206,7 +218,9 @@ func (c *Coordinator) pendingStops(g *state.Group, p placement.Decision) (all []
 			continue
 		}
 		if node, active := c.activeOn(d); active {
-			all = append(all, pendingStop{group: d, node: node, frozen: s.Frozen(d), silent: node != "" && c.isSilent(node)})
+			all = append(all, pendingStop{
+				group: d, node: node, frozen: s.Frozen(d), silent: node != "" && c.isSilent(node),
+			})
 		}
 	}
 	return all

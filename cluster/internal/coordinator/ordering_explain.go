@@ -15,11 +15,17 @@ import (
 func (c *Coordinator) explainAfter(g *state.Group, p placement.Decision) (reasons []api.Reason) {
 	switch {
 	case g.Interrupted != "" && c.ownersReport(g).State != "":
-		reasons = append(reasons, api.Reason{Code: placement.ReasonInterrupted, Text: "it is to be stopped: " + g.Interrupted})
+		reasons = append(reasons, api.Reason{
+			Code: placement.ReasonInterrupted,
+			Text: "it is to be stopped: " + g.Interrupted,
+		})
 	case p.Node == "" || c.ownersReport(g).State == api.GroupRunning:
 	default:
 		if first := c.awaitedPrerequisite(g); first != nil {
-			reasons = append(reasons, api.Reason{Code: placement.ReasonWaitingAfter, Text: "it runs after " + first.Spec.Name + ", which " + c.whyAwaited(first)})
+			reasons = append(reasons, api.Reason{
+				Code: placement.ReasonWaitingAfter,
+				Text: "it runs after " + first.Spec.Name + ", which " + c.whyAwaited(first),
+			})
 		}
 	}
 	if len(c.log.State.Dependents(g)) == 0 || c.whyStopped(g, p) == "" {
@@ -47,12 +53,17 @@ func (c *Coordinator) whyAwaited(first *state.Group) string {
 
 func (c *Coordinator) explainPendingStop(stop pendingStop) api.Reason {
 	name := stop.group.Spec.Name
-	r := api.Reason{Code: placement.ReasonWaitingDependent, Text: fmt.Sprintf("%s runs after it, and must stop on %s first", name, stop.node)}
+	r := api.Reason{
+		Code: placement.ReasonWaitingDependent,
+		Text: fmt.Sprintf("%s runs after it, and must stop on %s first", name, stop.node),
+	}
 	switch blocks := stop.group.Blocks; {
 	case stop.frozen:
-		r.Code, r.Text = placement.ReasonHeldUp, r.Text+", but "+c.log.State.FrozenBy(stop.group)
+		r.Code = placement.ReasonHeldUp
+		r.Text = r.Text + ", but " + c.log.State.FrozenBy(stop.group)
 	case len(blocks) > 0 && !blocks[0].Fence:
-		r.Code, r.Text = placement.ReasonHeldUp, r.Text+", but "+stop.group.DescribeBlock(blocks[0])
+		r.Code = placement.ReasonHeldUp
+		r.Text = r.Text + ", but " + stop.group.DescribeBlock(blocks[0])
 		return r.Until("haven resource cleanup %s", name)
 	case len(blocks) > 0:
 		r.Text += ", but " + stop.group.DescribeBlock(blocks[0])
@@ -96,13 +107,18 @@ func (l *loss) startsAfter(g *state.Group, x api.Transition, first *state.Group,
 	own := *cmp.Or(x.After, &l.resumes)
 	theirs := *cmp.Or(prior.After, &l.resumes)
 	step := l.consensus.Keepalive() + l.consensus.Slack()
-	stopped := l.resumes.Max + g.Spec.StopBudget() + l.log.State.DependentsStopTime(g, step, map[*state.Group]time.Duration{})
-	w := config.Wait{Min: own.Min, Fencing: max(own.Fencing, theirs.Fencing),
-		Max: max(own.Max, theirs.Max+first.Spec.StartBudget(), stopped) + step}
+	stopped := l.resumes.Max + g.Spec.StopBudget() + l.log.State.DependentsStopTime(g, step,
+		map[*state.Group]time.Duration{})
+	w := config.Wait{
+		Min: own.Min, Fencing: max(own.Fencing, theirs.Fencing),
+		Max: max(own.Max, theirs.Max+first.Spec.StartBudget(), stopped) + step,
+	}
 	if x.To == g.Owner {
-		x = transition(api.TransitionRestart, x.To, "would stop on %s, and start there again when %s runs: %s", x.To, first.Spec.Name, prior.Text)
+		x = transition(api.TransitionRestart, x.To,
+			"would stop on %s, and start there again when %s runs: %s", x.To, first.Spec.Name, prior.Text)
 	} else {
-		x = transition(api.TransitionMove, x.To, "would start on %s when %s runs: %s", x.To, first.Spec.Name, prior.Text)
+		x = transition(api.TransitionMove, x.To,
+			"would start on %s when %s runs: %s", x.To, first.Spec.Name, prior.Text)
 	}
 	x.After = &w
 	return x
@@ -127,11 +143,14 @@ func (c prediction) predictInOrder(g *state.Group, known map[*state.Group]api.Tr
 		restarts := first.Owner == "" || prior.StopsAndStarts() || disturbed
 		switch {
 		case down && g.Owner == "":
-			x = transition(api.TransitionNowhere, "", "%s starts nowhere: it runs after %s, which does not run", name, first.Spec.Name)
+			x = transition(api.TransitionNowhere, "",
+				"%s starts nowhere: it runs after %s, which does not run", name, first.Spec.Name)
 		case down:
-			x = transition(api.TransitionStop, "", "%s stops on %s: it runs after %s, and %s", name, g.Owner, first.Spec.Name, prior.Text)
+			x = transition(api.TransitionStop, "",
+				"%s stops on %s: it runs after %s, and %s", name, g.Owner, first.Spec.Name, prior.Text)
 		case restarts && g.Owner != "" && !x.StopsAndStarts():
-			x = transition(api.TransitionRestart, g.Owner, "%s is stopped on %s, and started again after %s", name, g.Owner, first.Spec.Name)
+			x = transition(api.TransitionRestart, g.Owner,
+				"%s is stopped on %s, and started again after %s", name, g.Owner, first.Spec.Name)
 		}
 	}
 	if x.What != "" {

@@ -105,7 +105,8 @@ func (c *Coordinator) checkConfig(o *api.Order) *api.OrderResult {
 		return state.Refuse(api.CodeBadConfig, "%s", reason)
 	}
 	if n := c.consensus.ChangesRole(o.Config); n != "" {
-		return state.Refuse(api.CodeBadConfig, "%s cannot change between node and witness, because they hold different keys: remove it, and let it join again", n)
+		return state.Refuse(api.CodeBadConfig,
+			"%s cannot change between node and witness, because they hold different keys: remove it, and let it join again", n)
 	}
 	if res := s.RejectConfig(o); res != nil {
 		return res
@@ -115,14 +116,17 @@ func (c *Coordinator) checkConfig(o *api.Order) *api.OrderResult {
 	}
 
 	if peer := c.log.MayBeAloneToo(c.Self); peer != "" && !slices.Equal(s.Config.Voters(), o.Config.Voters()) {
-		return state.Refuse(api.CodeUnsatisfied, "%s is away and may have gone on alone too; the voters cannot change until the two have met: "+
-			"wait for it, or switch it off and confirm that (`haven node confirm-fenced %s`), then apply again", peer, peer)
+		return state.Refuse(api.CodeUnsatisfied,
+			"%s is away and may have gone on alone too; the voters cannot change until the two have met: "+
+				"wait for it, or switch it off and confirm that (`haven node confirm-fenced %s`), then apply again", peer,
+			peer)
 	}
 	if c.admission.demoting != "" {
 		return retryLater // a voter is being demoted, which may leave only two
 	}
 	if reason := c.admission.invalidForPair(o.Config); reason != "" {
-		return state.Refuse(api.CodeUnsatisfied, "only %s still vote, and this configuration is not valid for two nodes (%s): apply it when another node is back",
+		return state.Refuse(api.CodeUnsatisfied,
+			"only %s still vote, and this configuration is not valid for two nodes (%s): apply it when another node is back",
 			strings.Join(s.RemainingVoters(), " and "), reason)
 	}
 
@@ -148,12 +152,14 @@ func (c *Coordinator) checkStranding(o *api.Order) *api.OrderResult {
 	if len(groups) == 0 {
 		return nil
 	}
-	return state.Refuse(api.CodeUnsafe, "%s Nothing has been changed; to do it all the same: haven configure reload --force", api.StrandedText(groups))
+	return state.Refuse(api.CodeUnsafe,
+		"%s Nothing has been changed; to do it all the same: haven configure reload --force", api.StrandedText(groups))
 }
 
 func (c *Coordinator) checkUnblocked(o *api.Order) *api.OrderResult {
 	if g := c.log.State.Groups[o.Group]; len(g.Blocks) > 0 {
-		return state.Refuse(api.CodeUnsatisfied, "%s is blocked: %s; check that node, then `haven resource cleanup %s`", o.Group, g.DescribeBlock(g.Blocks[0]), o.Group)
+		return state.Refuse(api.CodeUnsatisfied, "%s is blocked: %s; check that node, then `haven resource cleanup %s`",
+			o.Group, g.DescribeBlock(g.Blocks[0]), o.Group)
 	}
 	return nil
 }
@@ -222,7 +228,8 @@ func (c *Coordinator) checkMove(o *api.Order) *api.OrderResult {
 	}
 	g := c.log.State.Groups[o.Group]
 	if !g.Wanted {
-		return state.Refuse(api.CodeUnsatisfied, "%s is stopped by order: `haven resource start %s` first", o.Group, o.Group)
+		return state.Refuse(api.CodeUnsatisfied,
+			"%s is stopped by order: `haven resource start %s` first", o.Group, o.Group)
 	}
 	if reason := c.placer.downWithPrerequisite(g); reason.Code != "" {
 		return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: %s", o.Group, reason.Text)
@@ -261,14 +268,18 @@ func (c *Coordinator) checkFence(o *api.Order) *api.OrderResult {
 	ns := s.Nodes[o.Node]
 	switch {
 	case len(c.log.State.DevicesOf(o.Node)) == 0:
-		return state.Refuse(api.CodeUnsatisfied, "there is no fence device for %s: see [fencing] in the configuration", o.Node)
+		return state.Refuse(api.CodeUnsatisfied,
+			"there is no fence device for %s: see [fencing] in the configuration", o.Node)
 	case c.isOut(o.Node):
-		return &api.OrderResult{Text: o.Node + " has already shut down or been fenced: it runs nothing", Unchanged: true}
+		return &api.OrderResult{
+			Text: o.Node + " has already shut down or been fenced: it runs nothing", Unchanged: true,
+		}
 	case ns == nil || !ns.MayBeRunning(ns.Boot):
 		return state.Refuse(api.CodeUnsatisfied,
 			"%s counts as off, but has been heard since: switch it off by hand, and confirm that (`haven node confirm-fenced %s`)", o.Node, o.Node)
 	case s.Maintenance || ns.Maintenance:
-		return state.Refuse(api.CodeUnsatisfied, "%s is in maintenance: nothing is fenced (`haven node ready` ends it)", o.Node)
+		return state.Refuse(api.CodeUnsatisfied,
+			"%s is in maintenance: nothing is fenced (`haven node ready` ends it)", o.Node)
 	case c.fencer.chooseExecutor(o.Node, 0) == "":
 		return state.Refuse(api.CodeUnsatisfied, "no other node is online to fence %s", o.Node)
 	}
@@ -285,7 +296,9 @@ func (c *Coordinator) checkConfirm(o *api.Order) *api.OrderResult {
 		return state.Refuse(api.CodeUnsafe, "%s answers: it is not off", o.Node)
 	}
 	if out && o.Verb == api.OrderConfirm {
-		return &api.OrderResult{Text: o.Node + " has already shut down or been fenced: it runs nothing", Unchanged: true}
+		return &api.OrderResult{
+			Text: o.Node + " has already shut down or been fenced: it runs nothing", Unchanged: true,
+		}
 	}
 	return nil
 }
@@ -310,7 +323,8 @@ func (c *Coordinator) checkReplace(o *api.Order) *api.OrderResult {
 	heard, ever := c.consensus.LastHeard(o.Node)
 	recently := ever && !c.SurelyElapsed(heard, c.consensus.Deadtime())
 	if c.checkConfirm(o) != nil || recently && !c.isOut(o.Node) {
-		return state.Refuse(api.CodeUnsafe, "the cluster has a node %s, and still hears it: give this machine another name, or switch that one off and join again",
+		return state.Refuse(api.CodeUnsafe,
+			"the cluster has a node %s, and still hears it: give this machine another name, or switch that one off and join again",
 			o.Node)
 	}
 	if !c.isOut(o.Node) && !c.SurelyElapsed(c.silentSince(o.Node), c.consensus.Deadtime()) {
@@ -328,7 +342,8 @@ func (c *Coordinator) checkReplace(o *api.Order) *api.OrderResult {
 	}
 	if len(unconfirmed) > 0 {
 		return state.Refuse(api.CodeUnsafe, "the old %s is not known to be off, and may still run %s: "+
-			"switch it off, confirm that on a node (`haven node confirm-fenced %[1]s`), and join again", o.Node, strings.Join(unconfirmed, ", "))
+			"switch it off, confirm that on a node (`haven node confirm-fenced %[1]s`), and join again", o.Node,
+			strings.Join(unconfirmed, ", "))
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ type peer struct {
 	boot, start     string
 	count           uint64
 	contact         clock.Instant // receipt of the newest answer
-	answered        clock.Instant // send time of the newest own beat it answered
+	answered        clock.Instant // send time of the newest own heartbeat it answered
 	silentSince     clock.Instant // start of its silence: answered, shifted by pauses of this node
 	applied         uint64        // newest entry that it has applied and stored
 	appliedInMemory uint64        // newest entry that it acts on
@@ -45,7 +45,7 @@ type peer struct {
 // hasAnswered reports whether the node has answered in this term. p may be nil.
 func (p *peer) hasAnswered() bool { return p != nil && !p.contact.IsZero() }
 
-// HandleAnswer handles an answer to a beat of this term, and echoes it at once.
+// HandleAnswer handles an answer to a heartbeat of this term, and echoes it at once.
 func (c *Coordinator) HandleAnswer(m *protocol.Message) {
 	a := m.Answer
 	if !c.lead.Active || a.Term != c.lead.Term {
@@ -96,7 +96,7 @@ func (c *Coordinator) sender(m *protocol.Message) *peer {
 
 	fresh := &peer{boot: m.Boot, start: m.Start, report: map[string]protocol.GroupReport{}}
 	if p != nil {
-		fresh.silentSince = p.silentSince // the first beat that a new daemon answers may be a replayed one
+		fresh.silentSince = p.silentSince // the first heartbeat that a new daemon answers may be a replayed one
 	}
 	if sameBoot {
 		past := func(t clock.Instant) bool { return c.Now.Longest(t) > time.Minute }
@@ -122,7 +122,8 @@ func (c *Coordinator) recordContact(p *peer, m *protocol.Message) {
 	fenced := ns != nil && !ns.Joined && ns.FencedBoot == m.Boot
 	if fenced && p.out && !p.survivedFencing {
 		p.survivedFencing = true
-		c.Note(api.LevelError, api.NoticeFencing, "", "", "%s counts as fenced and still answers: check its fence devices", m.From)
+		c.Note(api.LevelError, api.NoticeFencing, "", "",
+			"%s counts as fenced and still answers: check its fence devices", m.From)
 		c.Invalidate()
 	}
 

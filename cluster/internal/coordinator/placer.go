@@ -75,7 +75,10 @@ func (pl *placer) whyUnfit(g *state.Group, node string) api.Reason {
 		return api.Reason{}
 	}
 	if p.boot != "" && c.log.State.Node(node).ResetBoot == p.boot {
-		return api.Reason{Node: node, Code: placement.ReasonResetting, Text: node + " cannot stop storage, and its watchdog is about to reset it"}
+		return api.Reason{
+			Node: node, Code: placement.ReasonResetting,
+			Text: node + " cannot stop storage, and its watchdog is about to reset it",
+		}
 	}
 	state := p.report[g.Spec.Name].State // lags one step behind a probe
 	missing := pl.missingOn(g, node, p)
@@ -100,7 +103,10 @@ func (pl *placer) missingWatchdog(g *state.Group, node string) api.Reason {
 	cfg := c.consensus.Config()
 	required := cfg.Watchdog.Mode == config.WatchdogRequired && state.NeedsWatchdog(&g.Spec, node, cfg)
 	if required && c.peers[node].Watchdog == 0 {
-		return api.Reason{Node: node, Code: placement.ReasonNoWatchdog, Text: node + " has no armed watchdog (see its log)"}
+		return api.Reason{
+			Node: node, Code: placement.ReasonNoWatchdog,
+			Text: node + " has no armed watchdog (see its log)",
+		}
 	}
 	return api.Reason{}
 }
@@ -108,7 +114,10 @@ func (pl *placer) missingWatchdog(g *state.Group, node string) api.Reason {
 // whyNoNewGroups returns why a node gets no further group, though it keeps those that it owns.
 func (pl *placer) whyNoNewGroups(node string, p *peer) api.Reason {
 	if p.logLag.late {
-		return api.Reason{Node: node, Code: placement.ReasonBehind, Text: node + " does not keep up with the cluster's log, and would not learn of the group"}
+		return api.Reason{
+			Node: node, Code: placement.ReasonBehind,
+			Text: node + " does not keep up with the cluster's log, and would not learn of the group",
+		}
 	}
 	if len(pl.coordinator.consensus.Config().Ping) > 0 && p.NoPing && !pl.pingHostsDown() {
 		return api.Reason{Node: node, Code: placement.ReasonNoPing, Text: node + " reaches none of the ping hosts"}
@@ -238,7 +247,8 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 	for _, node := range g.Spec.Nodes {
 		out.Candidates = append(out.Candidates, placement.Candidate{
 			Node: node, Excluded: pl.whyExcluded(g, node), Copy: pl.rankedCopy(g, node), OldData: g.WhyOutdated(node),
-			Checks: pl.fitness(g, node), Shortage: pl.shortage(g, node), Disk: c.diskFault(node), LinkDown: pl.hasSoftFailure(g, node),
+			Checks: pl.fitness(g, node), Shortage: pl.shortage(g, node), Disk: c.diskFault(node),
+			LinkDown: pl.hasSoftFailure(g, node),
 		})
 	}
 	if g.HasDatabase() {
@@ -269,12 +279,15 @@ func (pl *placer) whyExcluded(g *state.Group, node string) api.Reason {
 	case ns != nil && ns.Standby:
 		return no(placement.ReasonStandby, "%s is in standby", node).Until("haven node online %s", node)
 	case g.Banned(node):
-		return no(placement.ReasonBanned, "banned from %s by hand", node).Until("haven resource clear %s %s", g.Spec.Name, node)
+		return no(placement.ReasonBanned,
+			"banned from %s by hand", node).Until("haven resource clear %s %s", g.Spec.Name, node)
 	case f != nil && f.Fatal:
 		what := fmt.Sprintf("%s of %s failed", f.Action, f.Resource)
-		return placement.ReasonOn(node, placement.ReasonFailed, what, f.Reason).Until("haven resource cleanup %s", g.Spec.Name)
+		return placement.ReasonOn(node, placement.ReasonFailed, what, f.Reason).Until("haven resource cleanup %s",
+			g.Spec.Name)
 	case f != nil:
-		return no(placement.ReasonFailed, "%s failed %d times on %s, limit %d: %s", f.Resource, f.Count, node, f.Limit, f.Reason).
+		return no(placement.ReasonFailed,
+			"%s failed %d times on %s, limit %d: %s", f.Resource, f.Count, node, f.Limit, f.Reason).
 			Until("haven resource cleanup %s", g.Spec.Name)
 	}
 	return pl.whyUnfit(g, node)
@@ -293,7 +306,8 @@ func (pl *placer) shortage(g *state.Group, node string) string {
 // mayBeRunning reports whether the node is the owner, and runs the group or has not said yet whether it does.
 func (pl *placer) mayBeRunning(g *state.Group, node string) bool {
 	p := pl.coordinator.peers[node]
-	return p != nil && node == g.Owner && slices.Contains([]api.GroupState{api.GroupRunning, api.GroupUnknown, ""}, p.report[g.Spec.Name].State)
+	return p != nil && node == g.Owner &&
+		slices.Contains([]api.GroupState{api.GroupRunning, api.GroupUnknown, ""}, p.report[g.Spec.Name].State)
 }
 
 // noteShortage logs a change of a node's shortage. The coordinator does it, because that node may be
@@ -304,7 +318,8 @@ func (c *Coordinator) noteShortage(node string, p *peer) {
 	case p.Shortage.Text == "":
 		c.NotePeer(api.LevelWarn, api.NoticeShortage, node, "the shortage on %s is over", node)
 	default:
-		c.NotePeer(api.LevelError, api.NoticeShortage, node, "%s %s; on that node: %s", node, p.Shortage.Text, p.Shortage.Fix)
+		c.NotePeer(api.LevelError, api.NoticeShortage, node,
+			"%s %s; on that node: %s", node, p.Shortage.Text, p.Shortage.Fix)
 	}
 	p.notedShortage = p.Shortage
 }

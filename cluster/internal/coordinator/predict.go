@@ -31,7 +31,8 @@ func (c *Coordinator) predictWithout(node string) prediction {
 	w.lead = &lead
 	w.assumption = assumption{lost: node, actual: c}
 	w.placer = c.placer.copyFor(&w)
-	w.admission, w.fencer = admission{coordinator: &w}, fencer{coordinator: &w, toFence: map[string]string{}}
+	w.admission = admission{coordinator: &w}
+	w.fencer = fencer{coordinator: &w, toFence: map[string]string{}}
 	if p := c.peers[node]; p != nil {
 		last := *p
 		last.contact = c.Now
@@ -65,7 +66,8 @@ func (c prediction) advanceUntil(rule func() bool) (time.Duration, bool) {
 // whatIf predicts what happens to each group if a node loses power now. It changes nothing.
 func (c *Coordinator) whatIf(o *api.Order) *api.OrderResult {
 	if c.presenceOf(o.Node) != Present {
-		return state.Refuse(api.CodeUnsatisfied, "%s is not online: haven status --why shows where the groups run without it", o.Node)
+		return state.Refuse(api.CodeUnsatisfied,
+			"%s is not online: haven status --why shows where the groups run without it", o.Node)
 	}
 	res := &api.OrderResult{Text: "nothing has been done: this is what would happen", Node: o.Node}
 	l := c.predictLoss(o.Node)

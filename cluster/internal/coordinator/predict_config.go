@@ -65,7 +65,8 @@ func (c *Coordinator) previewNodes(next *config.Cluster) (changes []api.Transiti
 		if _, stays := next.Node(n.Name); !stays {
 			changes = append(changes, api.Transition{
 				What: api.TransitionLeave, From: n.Name,
-				Text: fmt.Sprintf("%s leaves the cluster once it has stopped everything, said goodbye or been fenced", n.Name),
+				Text: fmt.Sprintf("%s leaves the cluster once it has stopped everything, said goodbye or been fenced",
+					n.Name),
 			})
 		}
 	}
@@ -77,7 +78,8 @@ func (c *Coordinator) previewNodes(next *config.Cluster) (changes []api.Transiti
 func (c *Coordinator) predictWithState(s *state.State, missing []api.MissingDependency) prediction {
 	w := c.predictWithout("")
 	l, r := *c.log, *c.consensus
-	l.State, r.Log = s, &l
+	l.State = s
+	r.Log = &l
 	w.log = &l
 	w.consensus = &r
 	w.peers = map[string]*peer{}
@@ -96,7 +98,8 @@ func (c *Coordinator) predictWithState(s *state.State, missing []api.MissingDepe
 			rep.Inspection = protocol.InspectionOK
 			rep.InspectedDigest = s.Digest
 			rep.Taken = false
-			if i := slices.IndexFunc(missing, func(x api.MissingDependency) bool { return x.Group == name && x.Node == node }); i >= 0 {
+			applies := func(x api.MissingDependency) bool { return x.Group == name && x.Node == node }
+			if i := slices.IndexFunc(missing, applies); i >= 0 {
 				rep.Inspection = missing[i].Text
 			}
 			q.report[name] = rep
@@ -130,19 +133,25 @@ func (c prediction) predictGroup(g *state.Group) api.Transition {
 	case released && to == "":
 		return transition(api.TransitionStop, "", "%s stops on %s: %s", name, from, placement.Summary(p.Reasons))
 	case released && to != from:
-		return transition(api.TransitionMove, to, "%s goes from %s to %s: %s", name, from, to, cmp.Or(p.MainReason(from), placement.Summary(p.Reasons)))
+		return transition(api.TransitionMove, to,
+			"%s goes from %s to %s: %s", name, from, to, cmp.Or(p.MainReason(from), placement.Summary(p.Reasons)))
 	case released:
-		return transition(api.TransitionRestart, to, "%s is stopped on %s and started again: its resources change", name, from)
+		return transition(api.TransitionRestart, to,
+			"%s is stopped on %s and started again: its resources change", name, from)
 	case p.Node != "" && p.Node != from && len(g.Blocks) == 0:
-		return transition(api.TransitionMove, to, "%s is taken over from %s by %s as soon as that is safe", name, from, to)
+		return transition(api.TransitionMove, to,
+			"%s is taken over from %s by %s as soon as that is safe", name, from, to)
 	case old != "":
-		return transition(api.TransitionStay, from, "%s keeps its old definition on %s, because no node can run the new one: %s", name, from, old)
+		return transition(api.TransitionStay, from,
+			"%s keeps its old definition on %s, because no node can run the new one: %s", name, from, old)
 	case g.Redefined() && len(g.Blocks) > 0:
-		return transition(api.TransitionWait, from, "%s gets its new line after `haven resource cleanup %[1]s`: %s", name, g.DescribeBlock(g.Blocks[0]))
+		return transition(api.TransitionWait, from,
+			"%s gets its new line after `haven resource cleanup %[1]s`: %s", name, g.DescribeBlock(g.Blocks[0]))
 	case g.Redefined():
 		return transition(api.TransitionChange, from, "%s gets its new line on %s", name, from)
 	case check != "":
-		return transition(api.TransitionWait, from, "%s stays on %s if check %s passes there; otherwise it may move", name, from, check)
+		return transition(api.TransitionWait, from,
+			"%s stays on %s if check %s passes there; otherwise it may move", name, from, check)
 	}
 	return api.Transition{}
 }
@@ -155,13 +164,16 @@ func (c prediction) predictStart(g *state.Group, p placement.Decision) api.Trans
 	case len(g.Blocks) > 0:
 		return transition(api.TransitionNowhere, "", "%s starts nowhere: %s", name, g.DescribeBlock(g.Blocks[0]))
 	case p.Node != "" && g.Adoption.Open: // a dry run probes nothing
-		return transition(api.TransitionStart, p.Node, "%s starts on %s, or is adopted where it runs already", name, p.Node)
+		return transition(api.TransitionStart, p.Node,
+			"%s starts on %s, or is adopted where it runs already", name, p.Node)
 	case p.Node != "":
 		return transition(api.TransitionStart, p.Node, "%s starts on %s", name, p.Node)
 	case p.Wait != "":
-		return transition(api.TransitionWait, p.Wait, "%s waits for %s before it starts: %s", name, p.Wait, placement.Summary(p.Reasons))
+		return transition(api.TransitionWait, p.Wait,
+			"%s waits for %s before it starts: %s", name, p.Wait, placement.Summary(p.Reasons))
 	case g.NextRetry(p, c.placer.retries[name].count()) != "":
-		return transition(api.TransitionNowhere, "", "%s has failed, and starts at its next retry, or at once after `haven resource cleanup %[1]s`", name)
+		return transition(api.TransitionNowhere, "",
+			"%s has failed, and starts at its next retry, or at once after `haven resource cleanup %[1]s`", name)
 	default:
 		return transition(api.TransitionNowhere, "", "%s starts nowhere: %s", name, placement.Summary(p.Reasons))
 	}

@@ -122,9 +122,11 @@ func (l *loss) predictYield(g *state.Group, p placement.Decision) api.Transition
 	taker := l.log.State.Groups[p.YieldsTo]
 	switch {
 	case taker.Owner == l.lost && l.predictOrphan(taker).What == api.TransitionWait:
-		return transition(api.TransitionStay, g.Owner, "would stay on %s until %s, which must be apart from it, can start there", g.Owner, p.YieldsTo)
+		return transition(api.TransitionStay, g.Owner,
+			"would stay on %s until %s, which must be apart from it, can start there", g.Owner, p.YieldsTo)
 	case p.Node == "":
-		return transition(api.TransitionStop, "", "would stop on %s: %s", g.Owner, placement.Summary(l.omitLostNode(p).Reasons))
+		return transition(api.TransitionStop, "",
+			"would stop on %s: %s", g.Owner, placement.Summary(l.omitLostNode(p).Reasons))
 	}
 	return transition(api.TransitionMove, p.Node, "would start on %s: %s", p.Node, p.On(g.Owner).Text)
 }
@@ -153,11 +155,13 @@ func (l *loss) predictBystander(g *state.Group) api.Transition {
 	case p.YieldsTo != "":
 		return l.predictYield(g, p)
 	case l.noQuorum != "" && stopsOnExpiry:
-		return transition(api.TransitionStop, "", "would stop on %s after %s: without %s %s", owner, grace, l.lost, l.noQuorum)
+		return transition(api.TransitionStop, "",
+			"would stop on %s after %s: without %s %s", owner, grace, l.lost, l.noQuorum)
 	case l.lostOff && stopsOnExpiry && l.resumes.Operator:
 		return l.startsOn(owner, l.resumes, "")
 	case l.lostOff && stopsOnExpiry:
-		x := transition(api.TransitionRestart, owner, "would stop on %s after %s, unless %s is fenced by then, and start again after %s",
+		x := transition(api.TransitionRestart, owner,
+			"would stop on %s after %s, unless %s is fenced by then, and start again after %s",
 			owner, grace, l.lost, l.resumes)
 		x.After = &config.Wait{Min: l.resumes.Min, Max: l.resumes.Max + g.Spec.StopBudget(), Fencing: l.resumes.Fencing}
 		return x
@@ -181,9 +185,12 @@ func (l *loss) predictOrphan(g *state.Group) api.Transition {
 	case s.Frozen(g):
 		return transition(api.TransitionStop, "", "would run nowhere until %s is back: %s", l.lost, s.FrozenBy(g))
 	case l.noQuorum != "":
-		return transition(api.TransitionStop, "", "would run nowhere until %s is back: without it %s", l.lost, l.noQuorum)
+		return transition(api.TransitionStop, "",
+			"would run nowhere until %s is back: without it %s", l.lost, l.noQuorum)
 	case slices.ContainsFunc(g.Blocks, outlastsLoss):
-		return transition(api.TransitionStop, "", "would run nowhere: %s (check that node, then `haven resource cleanup %s`)", g.DescribeBlock(g.Blocks[0]), g.Spec.Name)
+		return transition(api.TransitionStop, "",
+			"would run nowhere: %s (check that node, then `haven resource cleanup %s`)", g.DescribeBlock(g.Blocks[0]),
+			g.Spec.Name)
 	case p.Node == "" && p.Wait == "" && len(p.Reasons) == 0:
 		return transition(api.TransitionStop, "", "would run nowhere: it has no other node")
 	case p.Node == "" && p.Wait == "":
@@ -230,7 +237,8 @@ func (l *loss) predictFailover(g *state.Group, target string) api.Transition {
 			ok = !w.Operator
 		}
 		if !ok {
-			return transition(api.TransitionWait, target, "would wait, and then start on %s: %s is not known to have stopped it", target, n)
+			return transition(api.TransitionWait, target,
+				"would wait, and then start on %s: %s is not known to have stopped it", target, n)
 		}
 		others.Max = max(others.Max, w.Max)
 		others.Fencing = max(others.Fencing, w.Fencing)
@@ -266,7 +274,8 @@ func (l *loss) predictFailover(g *state.Group, target string) api.Transition {
 func (l *loss) startsOn(node string, w config.Wait, note string) api.Transition {
 	x := transition(api.TransitionMove, node, "would start on %s after %s%s", node, w, note)
 	if w.Operator {
-		x = transition(api.TransitionWait, node, "would wait, and start on %s when you have made sure that %s is off%s: haven node confirm-fenced %[2]s",
+		x = transition(api.TransitionWait, node,
+			"would wait, and start on %s when you have made sure that %s is off%s: haven node confirm-fenced %[2]s",
 			node, l.lost, note)
 	}
 	x.After = &w
@@ -281,7 +290,8 @@ func (l *loss) timeFromLoss(d time.Duration) config.Wait {
 		w.Min = w.Min + d - d/50
 		w.Max = w.Max + d
 	} else if d > 0 {
-		w.Min, w.Max = max(w.Min, d-d/50-l.consensus.Keepalive()), max(w.Max, d+l.consensus.Slack())
+		w.Min = max(w.Min, d-d/50-l.consensus.Keepalive())
+		w.Max = max(w.Max, d+l.consensus.Slack())
 	}
 	return w
 }

@@ -54,7 +54,7 @@ func (c *Coordinator) presenceOf(node string) Presence {
 	return Awaited
 }
 
-// silentSince is the start of a node's silence: the send time of the newest beat it has
+// silentSince is the start of a node's silence: the send time of the newest heartbeat it has
 // answered in this term. A node that can send but not receive counts as silent, because its
 // lease cannot be renewed. The leader whose silence caused the election is counted from its
 // last heartbeat; every other node is given a full deadtime to answer the new coordinator.
@@ -73,7 +73,9 @@ func (c *Coordinator) silentSince(node string) clock.Instant {
 // isSilent reports whether a node has not answered for deadtime, on any link or relayed by
 // another node. A node that this daemon has never heard gets initdead.
 func (c *Coordinator) isSilent(node string) bool {
-	defer func(timers int) { c.PendingTimers = timers }(c.PendingTimers) // no need to disable caching: UpdatePresence reports the change
+	// These timers need not disable caching: UpdatePresence reports the change.
+	defer func(timers int) { c.PendingTimers = timers }(c.PendingTimers)
+
 	if c.actual != nil {
 		return node == c.lost || c.actual.isSilent(node)
 	}
@@ -156,7 +158,8 @@ func (c *Coordinator) noteCrashLoop(node string, p *peer) {
 	p.crashLooping = crashLooping
 	c.Invalidate()
 	if crashLooping {
-		c.NotePeer(api.LevelError, api.NoticeCrashLoop, node, "the daemon of %s keeps restarting: %d times within a minute", node, len(p.starts))
+		c.NotePeer(api.LevelError, api.NoticeCrashLoop, node,
+			"the daemon of %s keeps restarting: %d times within a minute", node, len(p.starts))
 	}
 }
 
@@ -168,14 +171,16 @@ func (c *Coordinator) noteSilence(node string, p *peer) {
 	if joined && wasOnTime && c.MaybeElapsed(p.contact, c.consensus.Warntime()) {
 		p.isLate = true
 		p.lateCount++
-		c.NotePeer(api.LevelWarn, api.NoticeLate, node, "%s has been silent for %v (warntime)", node, c.consensus.Warntime())
+		c.NotePeer(api.LevelWarn, api.NoticeLate, node,
+			"%s has been silent for %v (warntime)", node, c.consensus.Warntime())
 	}
 	if c.isSilent(node) && !p.wasSilent {
 		p.wasSilent = true
 		c.Invalidate()
 		c.placer.noteSilent(node)
 		if joined {
-			c.NotePeer(api.LevelError, api.NoticeSilent, node, "%s is silent: no heartbeat for %v on any link", node, c.consensus.LongestDeadtime())
+			c.NotePeer(api.LevelError, api.NoticeSilent, node,
+				"%s is silent: no heartbeat for %v on any link", node, c.consensus.LongestDeadtime())
 		}
 	}
 }

@@ -33,7 +33,12 @@ type ballot struct {
 // ballot collects the answers to an election, or predicts them.
 func (pl *placer) ballot(g *state.Group) *ballot {
 	c, d := pl.coordinator, &g.Database
-	b := &ballot{Election: replication.Election{Primary: d.Primary, Identity: d.Identity, InSync: d.InSync, Answers: map[string]replication.Report{}}}
+	b := &ballot{
+		Election: replication.Election{
+			Primary: d.Primary, Identity: d.Identity, InSync: d.InSync,
+			Answers: map[string]replication.Report{},
+		},
+	}
 	res, _ := g.Spec.Database()
 	b.Asynchronous = res.Replication == config.Asynchronous
 	b.Lossless = g.NeedsPrimary()
@@ -46,7 +51,9 @@ func (pl *placer) ballot(g *state.Group) *ballot {
 		case b.complete && r.Index == d.Index:
 			b.Answers[n] = r
 		case !b.complete && (presence == Present || presence == Awaited):
-			b.Answers[n] = replication.Report{Identity: cmp.Or(d.Identity, r.Identity), Position: replication.Position{Known: true}}
+			b.Answers[n] = replication.Report{
+				Identity: cmp.Or(d.Identity, r.Identity), Position: replication.Position{Known: true},
+			}
 		}
 	}
 
@@ -89,7 +96,8 @@ func (pl *placer) awaitedAnswer(g *state.Group) string {
 // ownerChanged restarts the wait for answers.
 func (pl *placer) ownerChanged(group string) { delete(pl.elections, group) }
 
-// replicasSuffice reports whether the replicas can decide an election among themselves. A failed primary may take long to answer.
+// replicasSuffice reports whether the replicas can decide an election among themselves. A failed primary may
+// take long to answer.
 func (pl *placer) replicasSuffice(g *state.Group) bool {
 	d := &g.Database
 	return !slices.ContainsFunc(d.InSync, func(n string) bool {
@@ -98,7 +106,8 @@ func (pl *placer) replicasSuffice(g *state.Group) bool {
 	})
 }
 
-// whyIneligible returns why a node's server must not be promoted, or "". It is the rule that loses no acknowledged write.
+// whyIneligible returns why a node's server must not be promoted, or "". It is the rule that loses no
+// acknowledged write.
 func (pl *placer) whyIneligible(g *state.Group, b *ballot, node string) string {
 	d := &g.Database
 	reason, other := b.WhyIneligible(node)
@@ -184,7 +193,8 @@ func (pl *placer) explainIneligible(g *state.Group, b *ballot, node, cause strin
 		if other != "" && c.presenceOf(other) == Present && pl.whyIneligible(g, b, other) == "" {
 			reason.Text += fmt.Sprintf("; it catches up when %s runs on %s", name, other)
 		}
-		reason.Text += fmt.Sprintf(" (`haven resource move %s %s --force`, only if the newer data is lost for good)", name, node)
+		reason.Text += fmt.Sprintf(" (`haven resource move %s %s --force`, only if the newer data is lost for good)",
+			name, node)
 	}
 	return reason
 }
@@ -197,7 +207,8 @@ func (c *Coordinator) elect(g *state.Group, p placement.Decision, r *state.Grant
 	if !d.Electing && !r.Adopted {
 		detach := &state.DetachRecord{Group: name, Resource: res.Name, Node: g.Owner, Prev: g.Index}
 		if g.Owner != "" {
-			detach.Reason = fmt.Sprintf("%s is taken from %s, and its replicas compare their positions: %s", name, g.Owner, c.takeoverReason(g.Owner))
+			detach.Reason = fmt.Sprintf("%s is taken from %s, and its replicas compare their positions: %s", name,
+				g.Owner, c.takeoverReason(g.Owner))
 		}
 		c.proposeOnce(detach)
 		return false
@@ -222,7 +233,9 @@ func (c *Coordinator) elect(g *state.Group, p placement.Decision, r *state.Grant
 		r.Reason += describePromotion(g, b, r.Node)
 	}
 	if res.Replication == config.Strict && len(r.Promotion.WaitFor) == 0 {
-		r.Promotion.WaitFor = slices.DeleteFunc(slices.Sorted(slices.Values(g.Spec.Nodes)), func(n string) bool { return n == r.Node })
+		r.Promotion.WaitFor = slices.DeleteFunc(slices.Sorted(slices.Values(g.Spec.Nodes)), func(n string) bool {
+			return n == r.Node
+		})
 	}
 	return true
 }
@@ -315,7 +328,8 @@ func (c *Coordinator) checkForcedPromotion(g *state.Group, o *api.Order) *api.Or
 	rebuilding := role == replication.RoleCopying || role == replication.RoleRewind
 	isReplica := role == replication.RoleReplica || role == replication.RoleDetached
 	if rebuilding || runs && !isReplica {
-		return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: the server on %s cannot be promoted now, for it is %s (`haven database status %[1]s`)",
+		return state.Refuse(api.CodeUnsatisfied,
+			"%s cannot be moved: the server on %s cannot be promoted now, for it is %s (`haven database status %[1]s`)",
 			o.Group, o.Node, cmp.Or(string(role), "not answering"))
 	}
 	o.Loses = c.dataLossOfMove(g, o.Node)

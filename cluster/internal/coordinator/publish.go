@@ -24,7 +24,8 @@ func (c *Coordinator) sendPublicState(node string, p *peer) {
 	}
 	idle := l.Applied == l.Last() && p.applied == l.Applied
 	needsResealing := idle && p.witness.Key != protocol.KeyMark(r.Options.Sealer)
-	needsCompaction := l.Applied >= p.witness.Snapshot+r.SnapshotEvery() && l.Match(l.State.Node(node).RaftID) >= l.Applied
+	needsCompaction := l.Applied >= p.witness.Snapshot+r.SnapshotEvery() &&
+		l.Match(l.State.Node(node).RaftID) >= l.Applied
 	whole := needsResealing || needsCompaction
 	p.publicStateSent = l.Applied
 	if whole || p.witness.StateIndex != l.Applied {

@@ -42,7 +42,8 @@ func (pl *placer) noteNewGroup(name string, g *state.Group) {
 	}
 }
 
-// ageNewGroups ends the time that noteNewGroup has begun. Only the oldest group needs a timer, so the others can be settled.
+// ageNewGroups ends the time that noteNewGroup has begun. Only the oldest group needs a timer, so the others
+// can be settled.
 func (pl *placer) ageNewGroups() {
 	c := pl.coordinator
 	for ; len(pl.newGroups) > 0; pl.newGroups = pl.newGroups[1:] {
@@ -154,7 +155,10 @@ func (c *Coordinator) decideLine(name string, g *state.Group, p placement.Decisi
 	if len(ch.Starts) > 0 {
 		reason += ", which starts " + phrase.And(api.NamesOf(ch.Starts))
 	}
-	c.proposeOnce(&state.AmendRecord{Group: name, Node: g.Owner, Prev: g.Index, Uncontested: uncontested, Reason: reason})
+	c.proposeOnce(&state.AmendRecord{
+		Group: name, Node: g.Owner, Prev: g.Index, Uncontested: uncontested,
+		Reason: reason,
+	})
 }
 
 // hasTrimmed reports whether the owner is known to run nothing that the line in force does not keep.

@@ -34,7 +34,8 @@ type sampling struct {
 	since  clock.Instant
 }
 
-// rankedCopy is copyState for placement: a copy is the worst if its node has not reported it, or not in time when asked.
+// rankedCopy is copyState for placement: a copy is the worst if its node has not reported it, or not in time
+// when asked.
 func (pl *placer) rankedCopy(g *state.Group, node string) protocol.CopyState {
 	c := pl.coordinator
 	copyState := pl.copyState(g.Spec.Name, node)
@@ -66,7 +67,9 @@ func (pl *placer) awaitsRanks(g *state.Group, p placement.Decision) bool {
 	if !slices.ContainsFunc(g.Spec.Resources, state.ReportsCopies) || p.Node == g.Moved {
 		return false
 	}
-	candidates := slices.DeleteFunc(slices.Clone(p.Reasons), func(r api.Reason) bool { return r.Node == "" || r.Excludes() })
+	candidates := slices.DeleteFunc(slices.Clone(p.Reasons), func(r api.Reason) bool {
+		return r.Node == "" || r.Excludes()
+	})
 	if len(candidates) < 2 {
 		return false
 	}
@@ -81,7 +84,7 @@ func (pl *placer) awaitsRanks(g *state.Group, p placement.Decision) bool {
 	return slices.ContainsFunc(candidates, matters) && !c.SurelyElapsed(pl.samplings[name].since, sampleTimeout)
 }
 
-// askForRanks asks with the next beat, which is due at once. One request serves all groups of a step.
+// askForRanks asks with the next heartbeat, which is due at once. One request serves all groups of a step.
 func (pl *placer) askForRanks(g *state.Group) {
 	c := pl.coordinator
 	if pl.sampledAt != c.Now {
@@ -102,7 +105,8 @@ func (c *Coordinator) checkNewest(o *api.Order) *api.OrderResult {
 		return state.Refuse(api.CodeNoSuch, "%s has no resource %q", o.Group, o.Resource)
 	}
 	if r.Replication != "" {
-		return state.Refuse(api.CodeUnsatisfied, "%s/%s is a database: only the coordinator says where its newest data is", o.Group, o.Resource)
+		return state.Refuse(api.CodeUnsatisfied,
+			"%s/%s is a database: only the coordinator says where its newest data is", o.Group, o.Resource)
 	}
 	if cmp.Or(g.Owner, g.Last) != o.Node { // the previous owner may still write while it stops
 		return state.Refuse(api.CodeUnsatisfied, "%s does not have %s", o.Node, o.Group)

@@ -43,7 +43,8 @@ func (c *Coordinator) keptCopy(g *state.Group, node string, p *peer, kept []stat
 	return ours, api.DivergedCopy{Node: node, Served: joinerTime, Kept: ownerTime}
 }
 
-// proposeDiverged records which copy of replicated storage is kept. No other node gets the group until the copies are in sync.
+// proposeDiverged records which copy of replicated storage is kept. No other node gets the group until the
+// copies are in sync.
 func (c *Coordinator) proposeDiverged(node string, p *peer, kept []state.KeptGroup) {
 	for _, g := range c.log.State.OrderedGroups() {
 		name := g.Spec.Name
@@ -65,10 +66,13 @@ func (c *Coordinator) proposeDiverged(node string, p *peer, kept []state.KeptGro
 			if n := g.NewestOf(r.Name); n != nil && !moves { // the change of owner clears the record
 				known = n.Index
 			}
-			c.proposeOnce(&state.NewestCopyRecord{Group: name, Resource: r.Name, Node: winner, Prev: known, Diverged: &diverged,
+			c.proposeOnce(&state.NewestCopyRecord{
+				Group: name, Resource: r.Name, Node: winner, Prev: known, Diverged: &diverged,
 				Reason: fmt.Sprintf("%s and %s have both written %s/%s: the copy of %s is kept, which has served for %s since they parted; "+
 					"%s has served for %s, and all its writes since then are only in its own copy",
-					node, cmp.Or(g.Owner, c.Self), name, r.Name, winner, state.FormatMillis(diverged.Kept), diverged.Node, state.FormatMillis(diverged.Served))})
+					node, cmp.Or(g.Owner, c.Self), name, r.Name, winner, state.FormatMillis(diverged.Kept),
+					diverged.Node, state.FormatMillis(diverged.Served)),
+			})
 		}
 	}
 }
@@ -78,8 +82,11 @@ func (c *Coordinator) proposeDiverged(node string, p *peer, kept []state.KeptGro
 func (c *Coordinator) proposeSoleWriter(g *state.Group, node string) {
 	for _, r := range g.Spec.Resources {
 		if name := g.Spec.Name; state.ReportsCopies(r) && g.NewestOf(r.Name) == nil {
-			c.proposeOnce(&state.NewestCopyRecord{Group: name, Resource: r.Name, Node: node,
-				Reason: fmt.Sprintf("%s has written %s/%s while the nodes were apart, and alone has its newest data", node, name, r.Name)})
+			c.proposeOnce(&state.NewestCopyRecord{
+				Group: name, Resource: r.Name, Node: node,
+				Reason: fmt.Sprintf("%s has written %s/%s while the nodes were apart, and alone has its newest data",
+					node, name, r.Name),
+			})
 		}
 	}
 }

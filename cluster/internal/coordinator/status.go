@@ -18,12 +18,16 @@ import (
 func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 	name := out.Name
 	p := c.placer.place(g)
-	out.Why, out.Pinned = c.withLinkProblems(g, p.Reasons), cmp.Or(out.Pinned, c.pinnedDatabase(g))
+	out.Why = c.withLinkProblems(g, p.Reasons)
+	out.Pinned = cmp.Or(out.Pinned, c.pinnedDatabase(g))
 	if reason := c.placer.keepsOldDefinition(name, g); reason != "" {
-		out.Why = append(out.Why, api.Reason{Code: placement.ReasonOldDefinition, Cause: reason,
-			Text: "it keeps its old definition, because no node can run the new one: " + reason})
+		out.Why = append(out.Why, api.Reason{
+			Code: placement.ReasonOldDefinition, Cause: reason,
+			Text: "it keeps its old definition, because no node can run the new one: " + reason,
+		})
 	} else if g.Redefined() {
-		out.Why = append(out.Why, api.Reason{Code: placement.ReasonOldLine, Text: g.Owner + " does not have its new line yet"})
+		out.Why = append(out.Why,
+			api.Reason{Code: placement.ReasonOldLine, Text: g.Owner + " does not have its new line yet"})
 	}
 	for _, n := range g.Spec.Nodes {
 		if c.presenceOf(n) == Present && c.placer.inspectionOf(name, n) == "" {
@@ -89,13 +93,15 @@ func (c *Coordinator) explainWaits(out *api.GroupStatus, g *state.Group, p place
 // explainFormerHolders returns the nodes where another group may still run a resource that g has.
 func (c *Coordinator) explainFormerHolders(g *state.Group) (reasons []api.Reason) {
 	c.eachFormerHolder(g.Spec.Name, g, func(other string, o *state.Group, node string, requires config.Requires) {
-		c.PendingTimers++ // a change of that group does not touch this one
+		c.PendingTimers++ // a change of that group does not invalidate this one
 		if ok, _ := c.knownStopped(other, o, node, requires); ok {
 			return
 		}
-		text := fmt.Sprintf("%s is not known to have stopped the old line of %s, which has a resource of this group", node, other)
+		text := fmt.Sprintf("%s is not known to have stopped the old line of %s, which has a resource of this group",
+			node, other)
 		if o.Removed {
-			text = fmt.Sprintf("%s is not known to have stopped %s, which is removed and has a resource of this group", node, other)
+			text = fmt.Sprintf("%s is not known to have stopped %s, which is removed and has a resource of this group",
+				node, other)
 		}
 		reasons = append(reasons, api.Reason{Node: node, Code: placement.ReasonWaitingStop, Text: text})
 	})

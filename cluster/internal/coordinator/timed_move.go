@@ -29,7 +29,10 @@ func (c *Coordinator) decideReturn(name string, g *state.Group) {
 		return
 	}
 
-	o := api.Order{ID: "end of move " + key, Verb: api.OrderClear, Group: name, Node: cmp.Or(g.Moved, move.Home), By: "haven", Ends: move.Index}
+	o := api.Order{
+		ID: "end of move " + key, Verb: api.OrderClear, Group: name,
+		Node: cmp.Or(g.Moved, move.Home), By: "haven", Ends: move.Index,
+	}
 	if move.Home != "" && g.Owner != move.Home && g.Moved != move.Home {
 		back := o
 		back.Verb = api.OrderMove
@@ -53,11 +56,16 @@ func (c *Coordinator) undoDrill(name string, g *state.Group) bool {
 	case move.Stopped == "":
 		return false
 	case !move.Noticed && g.Owner == move.Home:
-		o := api.Order{ID: fmt.Sprintf("end of drill %s %d", name, move.Index), Verb: api.OrderRestart, Group: name, By: "haven", Ends: move.Index}
+		o := api.Order{
+			ID: fmt.Sprintf("end of drill %s %d", name, move.Index), Verb: api.OrderRestart, Group: name,
+			By: "haven", Ends: move.Index,
+		}
 		c.proposeOnce(&state.OrderRecord{Order: o})
 	case slices.ContainsFunc(g.Failures, func(f api.Failure) bool { return f.Resource == move.Stopped && f.Node == move.Home }):
-		r := &state.ExpireFailuresRecord{Group: name, Node: move.Home, Resource: move.Stopped,
-			Reason: fmt.Sprintf("%s/%s: the failure on %s is forgotten: it was a drill", name, move.Stopped, move.Home)}
+		r := &state.ExpireFailuresRecord{
+			Group: name, Node: move.Home, Resource: move.Stopped,
+			Reason: fmt.Sprintf("%s/%s: the failure on %s is forgotten: it was a drill", name, move.Stopped, move.Home),
+		}
 		c.proposeOnce(r)
 	default:
 		return false

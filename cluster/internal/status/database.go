@@ -26,16 +26,22 @@ func databaseStatus(g *state.Group, reports map[string]protocol.GroupReport) *ap
 	}
 	primary := reportOf(d.Primary.Member())
 	leads := d.Primary.Is(g.Owner) && primary.Role == replication.RolePrimary
-	out := &api.DatabaseStatus{Resource: res.Name, Engine: primary.Engine, Replication: res.Replication, Primary: d.Primary.String(), SplitBrain: g.Spec.SplitBrain}
+	out := &api.DatabaseStatus{
+		Resource: res.Name, Engine: primary.Engine, Replication: res.Replication,
+		Primary: d.Primary.String(), SplitBrain: g.Spec.SplitBrain,
+	}
 
 	waits := res.Replication == config.Strict && len(d.WaitFor) > 0
 	for _, n := range g.Spec.Nodes {
 		r := reportOf(n)
-		server := api.DatabaseServer{Node: n, Role: r.Role, InSync: d.Current(n) || !leads && slices.Contains(d.InSync, n),
-			Trouble: r.Trouble, Remedy: r.Remedy, Progress: r.Progress, KeptAside: r.KeptAside}
+		server := api.DatabaseServer{
+			Node: n, Role: r.Role, InSync: d.Current(n) || !leads && slices.Contains(d.InSync, n),
+			Trouble: r.Trouble, Remedy: r.Remedy, Progress: r.Progress, KeptAside: r.KeptAside,
+		}
 		i := slices.IndexFunc(primary.Replicas, func(x replication.Replica) bool { return x.Node == n })
 		if leads && i >= 0 {
-			server.Connected, server.Lag = true, primary.Replicas[i].Lag.Milliseconds()
+			server.Connected = true
+			server.Lag = primary.Replicas[i].Lag.Milliseconds()
 			waits = waits && !slices.Contains(d.WaitFor, n)
 		}
 		out.Engine = cmp.Or(out.Engine, r.Engine)

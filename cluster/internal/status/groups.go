@@ -34,11 +34,14 @@ func (rep *Reporter) unknownGroups(reason api.Reason) []api.GroupStatus {
 func (rep *Reporter) groupStatus(g *state.Group, unknown []api.Reason) api.GroupStatus {
 	name := g.Spec.Name
 	st := rep.consensus.Log.State
-	out := api.GroupStatus{Name: name, Line: g.Spec.Text, Owner: g.Owner, Grant: g.Index, Wanted: g.Wanted && !g.Removed,
-		Requires: string(g.Spec.Requires), Moved: g.Moved, Bans: slices.Clone(g.Bans),
-		Failures: slices.Clone(g.Failures), Maintenance: g.Maintenance, Unmanaged: g.Unmanaged,
-		Needs: slices.Clone(g.Spec.Needs), HasServices: !g.Spec.AddressesOnly(),
-		Apart: st.ApartFrom(name), After: g.Spec.After, StoppedWith: st.StoppedWith(g)}
+	out := api.GroupStatus{
+		Name: name, Line: g.Spec.Text, Owner: g.Owner, Grant: g.Index,
+		Wanted: g.Wanted && !g.Removed, Requires: string(g.Spec.Requires), Moved: g.Moved,
+		Bans: slices.Clone(g.Bans), Failures: slices.Clone(g.Failures), Maintenance: g.Maintenance,
+		Unmanaged: g.Unmanaged, Needs: slices.Clone(g.Spec.Needs),
+		HasServices: !g.Spec.AddressesOnly(), Apart: st.ApartFrom(name), After: g.Spec.After,
+		StoppedWith: st.StoppedWith(g),
+	}
 	if g.Owner != "" {
 		out.Requires = string(g.Requires)
 	}
@@ -60,7 +63,8 @@ func (rep *Reporter) groupStatus(g *state.Group, unknown []api.Reason) api.Group
 		rep.coordinator.ExplainPlacement(&out, g)
 	}
 	if st.Frozen(g) {
-		out.Why = append(out.Why, api.Reason{Code: placement.ReasonFrozen, Text: "it is not touched: " + st.FrozenBy(g)})
+		out.Why = append(out.Why,
+			api.Reason{Code: placement.ReasonFrozen, Text: "it is not touched: " + st.FrozenBy(g)})
 	}
 	if unknown == nil {
 		for _, n := range rep.coordinator.FencingTargets(g) {
@@ -124,7 +128,8 @@ func (rep *Reporter) explainBlocks(out *api.GroupStatus, g *state.Group) {
 			out.Why = append(out.Why, g.BlockReason(b, placement.ReasonFencing, "; "+b.Node+" is fenced for it"))
 			continue
 		}
-		out.Why = append(out.Why, g.BlockReason(b, placement.ReasonBlocked, " (check that node, then `haven resource cleanup "+name+"`)"))
+		out.Why = append(out.Why,
+			g.BlockReason(b, placement.ReasonBlocked, " (check that node, then `haven resource cleanup "+name+"`)"))
 		if b.Fence {
 			out.Why = append(out.Why, api.Reason{Node: b.Node, Code: placement.ReasonNotFenced, Text: obstacle})
 		}
@@ -140,7 +145,8 @@ func (rep *Reporter) OutlivesDaemon(g *state.Group) bool {
 	return rep.view != nil && slices.ContainsFunc(rep.view.Groups, permanent)
 }
 
-// hookFailures returns the hook failures in a node's report that still count: the hook exists, and no cleanup has come since.
+// hookFailures returns the hook failures in a node's report that still count: the hook exists, and no cleanup
+// has come since.
 func hookFailures(g *state.Group, node string, rep protocol.GroupReport) (failures []api.HookFailure) {
 	for _, f := range rep.HookFailures {
 		f.Node = node
@@ -187,7 +193,8 @@ func mergeReports(g *api.GroupStatus, reports map[string]protocol.GroupReport) {
 func fencingReason(node string, job *api.FencingStatus) api.Reason {
 	text := fmt.Sprintf("%s has to be fenced first (%s)", node, job.State)
 	if job.Reason != "" {
-		text += fmt.Sprintf(": %s; if you have made sure that it is off: `haven node confirm-fenced %s`", job.Reason, node)
+		text += fmt.Sprintf(": %s; if you have made sure that it is off: `haven node confirm-fenced %s`", job.Reason,
+			node)
 	}
 	return api.Reason{Node: node, Code: placement.ReasonWaitingFencing, Text: text}
 }

@@ -15,16 +15,21 @@ func (rep *Reporter) nodeStatus(n config.Node) api.NodeStatus {
 	ns := st.Nodes[n.Name]
 	out := api.NodeStatus{Name: n.Name, Witness: n.Witness}
 	if ns != nil {
-		out.Voter, out.Learner = st.IsVoter(ns.RaftID), slices.Contains(st.Learners, ns.RaftID)
+		out.Voter = st.IsVoter(ns.RaftID)
+		out.Learner = slices.Contains(st.Learners, ns.RaftID)
 		out.Boot = ns.Boot
 		out.Standby = ns.Standby
 		out.Maintenance = ns.Maintenance
-		out.Fenced, out.Watchdog = ns.FencedBoot != "" && !ns.Joined, ns.Watchdog.Milliseconds()
+		out.Fenced = ns.FencedBoot != "" && !ns.Joined
+		out.Watchdog = ns.Watchdog.Milliseconds()
 		out.Fencing = rep.fencingStatus(n.Name, ns)
 		out.Forgotten = ns.Forgotten && !ns.Joined
 	}
 	if n.Name == rep.step.Self {
-		out.DiskFault, out.DiskLow, out.Shortage = rep.consensus.DiskState().Fault, rep.consensus.DiskState().Low, rep.local.CurrentShortage()
+		disk := rep.consensus.DiskState()
+		out.DiskFault = disk.Fault
+		out.DiskLow = disk.Low
+		out.Shortage = rep.local.CurrentShortage()
 	}
 
 	p := coordinator.Absent
@@ -85,7 +90,10 @@ func (rep *Reporter) checkStatuses(cfg *config.Cluster) []api.CheckStatus {
 func (rep *Reporter) fencingStatus(node string, ns *state.Node) *api.FencingStatus {
 	if ns != nil && ns.Fencing != nil {
 		job := ns.Fencing
-		out := &api.FencingStatus{State: api.FencingWanted, Why: job.Cause, Executor: job.Executor, Tries: job.Tries, Reason: job.LastError, By: job.By}
+		out := &api.FencingStatus{
+			State: api.FencingWanted, Why: job.Cause, Executor: job.Executor, Tries: job.Tries,
+			Reason: job.LastError, By: job.By,
+		}
 		switch {
 		case job.Executor != "":
 			out.State = api.FencingRunning

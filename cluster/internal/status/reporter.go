@@ -52,9 +52,13 @@ func (rep *Reporter) Status() *api.Status {
 			s.Waiting, s.Unheard = rep.obstacleToQuorum()
 		}
 		if v := rep.view; v != nil {
-			s.Version, s.Groups = v.Version, rep.withOwnGrants(v.Groups)
+			s.Version = v.Version
+			s.Groups = rep.withOwnGrants(v.Groups)
 		} else {
-			s.Groups = rep.unknownGroups(api.Reason{Code: placement.ReasonAwaited, Text: "the coordinator has just been elected"})
+			s.Groups = rep.unknownGroups(api.Reason{
+				Code: placement.ReasonAwaited,
+				Text: "the coordinator has just been elected",
+			})
 		}
 		return s
 	}
@@ -70,7 +74,10 @@ func (rep *Reporter) Status() *api.Status {
 		}
 		return s
 	}
-	s.Groups = rep.unknownGroups(api.Reason{Code: placement.ReasonNoCoordinator, Text: "no coordinator is in contact with this node: " + rep.WaitingFor()})
+	s.Groups = rep.unknownGroups(api.Reason{
+		Code: placement.ReasonNoCoordinator,
+		Text: "no coordinator is in contact with this node: " + rep.WaitingFor(),
+	})
 	return s
 }
 
@@ -133,7 +140,8 @@ func (rep *Reporter) Quorate() bool {
 func (rep *Reporter) buildStatus() *api.Status {
 	cfg := rep.consensus.Config()
 	s := &api.Status{Cluster: cfg.Name, Node: rep.step.Self, Digest: rep.consensus.ConfigDigest()}
-	s.DuplicateNodes, s.Removed = rep.consensus.DuplicateNodes(), rep.consensus.RemovedButRunning()
+	s.DuplicateNodes = rep.consensus.DuplicateNodes()
+	s.Removed = rep.consensus.RemovedButRunning()
 	if !rep.consensus.Log.HasState() {
 		s.Waiting, s.Unheard = rep.obstacleToQuorum()
 		for _, n := range cfg.Nodes {
@@ -141,7 +149,8 @@ func (rep *Reporter) buildStatus() *api.Status {
 			if rep.consensus.Hears(n.Name) {
 				state = api.NodePending
 			}
-			s.Nodes = append(s.Nodes, api.NodeStatus{Name: n.Name, State: state, Witness: n.Witness, Voter: n.Votes > 0})
+			s.Nodes = append(s.Nodes,
+				api.NodeStatus{Name: n.Name, State: state, Witness: n.Witness, Voter: n.Votes > 0})
 		}
 		return s
 	}
