@@ -23,10 +23,10 @@ var ErrNeedsFile = errors.New("neither the store nor the file has a configuratio
 // event and the time, and returns effects. See the package comment for the driver's duties.
 // It is not safe for concurrent use.
 //
-// Core connects three machines: replica (the log and elections), coordinator (decisions) and
-// LocalNode (this node's groups).
+// Core connects three state machines: consensus (the log and elections), coordinator (decisions) and
+// local (this node's groups).
 type Core struct {
-	*step.Context
+	step        *step.Context
 	consensus   *consensus.Member
 	local       *local.Node
 	coordinator *coordinator.Coordinator // not nil while this node's raft leads
@@ -35,7 +35,7 @@ type Core struct {
 	stepped       bool          // Step has been called
 	last          clock.Instant // time of the previous Step
 	nextReconcile clock.Instant // next deadline of reconcile
-	lastOutlook   string        // outlook at the end of the last Step
+	lastOutlook   string        // as at the end of the last Step
 	pauses        int
 	noted         clock.Instant // when a pause was last logged
 
@@ -47,9 +47,10 @@ type Core struct {
 // unreadable, or with ErrNeedsFile. The first effects come with the first Step.
 func New(o protocol.Options, now clock.Instant) (*Core, error) {
 	s := &step.Context{Options: o, Self: o.Node, Now: now, Started: now, Awake: now.Boot, Changes: step.NewChanges()}
-	c := &Core{Context: s, last: now, waiting: map[string]*waitingOrder{}}
+	c := &Core{step: s, last: now, waiting: map[string]*waitingOrder{}}
 	var err error
-	if c.consensus, err = consensus.New(s, c); err != nil {
+	c.consensus, err = consensus.New(s, observer{c})
+	if err != nil {
 		return nil, err
 	}
 	s.Changes.Related = c.consensus.Related
@@ -59,7 +60,10 @@ func New(o protocol.Options, now clock.Instant) (*Core, error) {
 	if err := c.replay(); err != nil {
 		return nil, err
 	}
-	if _, listed := o.Config.Node(o.Node); !listed && !(c.consensus.Formed() && c.consensus.HasNode(c.Self)) {
+
+	_, inFile := o.Config.Node(o.Node)
+	inStore := c.consensus.Formed() && c.consensus.HasNode(c.step.Self)
+	if !inFile && !inStore {
 		return nil, fmt.Errorf("start the core of %q: %w", o.Node, ErrNeedsFile)
 	}
 	return c, nil
@@ -69,12 +73,15 @@ func New(o protocol.Options, now clock.Instant) (*Core, error) {
 // except for the notices: those were logged when they happened, and are in History.
 func (c *Core) replay() error {
 	c.consensus.ProcessReady()
-	for _, e := range c.Effects {
+	for _, e := range c.step.Effects {
 		if exit, ok := e.(protocol.Exit); ok {
 			return errors.New(exit.Reason)
 		}
 	}
-	c.Effects = slices.DeleteFunc(c.Effects, func(e protocol.Effect) bool { _, ok := e.(protocol.Note); return ok })
+	c.step.Effects = slices.DeleteFunc(c.step.Effects, func(e protocol.Effect) bool {
+		_, isNote := e.(protocol.Note)
+		return isNote
+	})
 	return nil
 }
 
@@ -82,17 +89,18 @@ func (c *Core) replay() error {
 // next Step. now must never go back.
 func (c *Core) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 	if c.stepped {
-		c.Effects, c.Changed = c.Effects[:0], false
+		c.step.Effects = c.step.Effects[:0]
+		c.step.Changed = false
 	} else {
 		c.stepped = true
 		c.consensus.StartWriteTimer(now)
 	}
-	if c.Exited {
-		return c.Effects
+	if c.step.Exited {
+		return c.step.Effects
 	}
-	c.Now = now
-	c.Wake = c.consensus.HeartbeatInterval()
-	// A node that was paused beyond its lease must lapse before it does anything else.
+	c.step.Now = now
+	c.step.Wake = c.consensus.HeartbeatInterval()
+	// A node that was paused beyond its lease must expire it before it does anything else.
 	c.local.CheckLease()
 	if now.Longest(c.last) > c.consensus.PauseThreshold() {
 		c.pausedFor(now.Longest(c.last))
@@ -100,27 +108,28 @@ func (c *Core) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 			ev = protocol.Tick{}
 		}
 	} else {
-		c.Awake += now.Boot - c.last.Boot
+		c.step.Awake += now.Boot - c.last.Boot
 	}
 	c.last = now
 
 	c.dispatch(ev)
-	if c.Exited {
-		return c.Effects // the log is damaged: do nothing more
+	if c.step.Exited {
+		return c.step.Effects // the log is damaged: do nothing more
 	}
 	c.runMachines()
-	c.WakeIn(c.consensus.HeartbeatInterval()) // it may be shorter now
+	c.step.WakeIn(c.consensus.HeartbeatInterval()) // it may be shorter now
 	if o := c.status.QuorumSummary(); o != c.lastOutlook {
-		c.lastOutlook, c.Changed = o, true
+		c.lastOutlook = o
+		c.step.Changed = true
 	}
-	if c.Changed {
-		c.Emit(protocol.Changed{})
+	if c.step.Changed {
+		c.step.Emit(protocol.Changed{})
 	}
-	c.Emit(protocol.Wake{After: max(c.Wake, time.Millisecond/4)})
-	return c.Effects
+	c.step.Emit(protocol.Wake{After: max(c.step.Wake, time.Millisecond/4)})
+	return c.step.Effects
 }
 
-// dispatch hands an event to the machine that handles it.
+// dispatch hands an event to the machine that handles it. The frequent events usually change nothing.
 func (c *Core) dispatch(ev protocol.Event) {
 	switch ev := ev.(type) {
 	case protocol.Tick:
@@ -131,8 +140,13 @@ func (c *Core) dispatch(ev protocol.Event) {
 	case protocol.Saved:
 		c.consensus.StoreSaved(ev.Seq)
 	default:
-		c.Stale = true
+		c.step.Stale = true
+		c.dispatchChange(ev)
 	}
+}
+
+// dispatchChange handles the events after which the core has to reconcile.
+func (c *Core) dispatchChange(ev protocol.Event) {
 	switch ev := ev.(type) {
 	case protocol.Batch:
 		for _, one := range ev {
@@ -181,15 +195,15 @@ func (c *Core) runMachines() {
 // reconcile makes decisions and starts operations. Most events are heartbeats that change
 // nothing, so it runs only after a change or at a deadline.
 func (c *Core) reconcile() {
-	if !c.Stale && !c.Now.Reached(c.nextReconcile) {
-		c.WakeIn(min(c.nextReconcile.Boot-c.Now.Boot, c.nextReconcile.Raw-c.Now.Raw))
+	if !c.step.Stale && !c.step.Now.Reached(c.nextReconcile) {
+		c.step.WakeIn(min(c.nextReconcile.Boot-c.step.Now.Boot, c.nextReconcile.Raw-c.step.Now.Raw))
 		return
 	}
-	outer := c.Wake
-	c.Wake = time.Minute
+	outer := c.step.Wake
+	c.step.Wake = time.Minute
 	for range 4 { // each round reacts to the previous one; four are plenty
-		c.Stale = false
-		before := len(c.Effects)
+		c.step.Stale = false
+		before := len(c.step.Effects)
 		if c.coordinator != nil {
 			c.coordinator.UpdatePresence()
 			c.coordinator.HandOverIfDiskFails()
@@ -201,32 +215,32 @@ func (c *Core) reconcile() {
 		c.local.Reconcile()
 		c.reportChanges()
 		c.consensus.ProcessReady()
-		if len(c.Effects) == before && !c.Stale {
+		if len(c.step.Effects) == before && !c.step.Stale {
 			break
 		}
 	}
-	c.nextReconcile = c.Now.Add(c.Wake)
-	c.Wake = min(c.Wake, outer)
+	c.nextReconcile = c.step.Now.Add(c.step.Wake)
+	c.step.Wake = min(c.step.Wake, outer)
 }
 
 // pausedFor handles a time in which this daemon was not scheduled, so its knowledge is out
 // of date. The pause does not count as silence of other nodes. A coordinator whose leader lease
-// expired meanwhile echoes again only after a majority has answered a new beat.
+// expired meanwhile echoes again only after a majority has answered a new heartbeat.
 func (c *Core) pausedFor(d time.Duration) {
 	c.pauses++
 	c.local.RecordPause()
-	if c.noted.IsZero() || c.Now.Longest(c.noted) >= time.Minute {
-		c.Note(api.LevelWarn, api.NoticePaused, "", "",
+	if c.noted.IsZero() || c.step.Now.Longest(c.noted) >= time.Minute {
+		c.step.Note(api.LevelWarn, api.NoticePaused, "", "",
 			"this node was not scheduled for %v: queued messages are dropped (%d times since the start; logged once a minute)",
 			d.Round(time.Millisecond), c.pauses)
-		c.noted = c.Now
+		c.noted = c.step.Now
 	}
-	c.Emit(protocol.DropInput{})
+	c.step.Emit(protocol.DropInput{})
 	later := func(t clock.Instant) clock.Instant {
 		if t.IsZero() {
 			return t
 		}
-		return clock.Instant{Boot: min(t.Boot+d, c.Now.Boot), Raw: min(t.Raw+d, c.Now.Raw), Wall: t.Wall}
+		return clock.Instant{Boot: min(t.Boot+d, c.step.Now.Boot), Raw: min(t.Raw+d, c.step.Now.Raw), Wall: t.Wall}
 	}
 	c.consensus.DiscountPause(later)
 	if c.coordinator != nil {

@@ -9,9 +9,9 @@ func (c *Core) startLeaving(requested bool) {
 		return
 	}
 	for _, id := range c.waitingIDs() {
-		c.reply(id, api.OrderResult{Code: api.CodeAgain, Text: c.Self + " is shutting down: give the order on another node"})
+		c.reply(id, api.OrderResult{Code: api.CodeAgain, Text: c.step.Self + " is shutting down: give the order on another node"})
 	}
-	c.ContactNow(true)
+	c.contactNow(true)
 }
 
 // leaveStep ends the daemon once its shutdown is complete.

@@ -7,7 +7,7 @@ import (
 )
 
 // NewAddresses returns, by group, the addresses that a running group is about to get and that no grant has yet. Whoever
-// answers for one is outside the cluster. An inspection reports that as a lack, so the group keeps its old line.
+// answers for one is outside the cluster. An inspection reports that as a problem, so the group keeps its old line.
 func (c *Core) NewAddresses() (all map[string][]config.Resource) {
 	if !c.consensus.Log.HasState() {
 		return nil
@@ -19,7 +19,8 @@ func (c *Core) NewAddresses() (all map[string][]config.Resource) {
 			continue
 		}
 		if all == nil {
-			all, granted = map[string][]config.Resource{}, s.GrantedAddresses()
+			all = map[string][]config.Resource{}
+			granted = s.GrantedAddresses()
 		}
 		for _, r := range g.Spec.Resources {
 			if a, ok := r.ServiceAddress(); ok && !granted[a] {

@@ -8,40 +8,43 @@ import (
 	"haven/internal/clock"
 )
 
-// Core implements observer, and passes the replica's events to the local node and the coordinator.
+// observer implements consensus.Observer: it passes the events of the log to the local node and the
+// coordinator. It is a type of its own so that a driver cannot call these methods.
+type observer struct{ *Core }
 
 // Won is called when this node becomes raft's leader.
-func (c *Core) Won() {
+func (c observer) Won() {
 	c.coordinator = coordinator.New(c.consensus, c.local, c.status)
 	c.status.SetCoordinator(c.coordinator)
-	c.Invalidate()
+	c.step.Invalidate()
 	if c.consensus.TryActivate() {
 		c.activate() // after resumeAbandoned: this node already led that log
 	}
 }
 
 // Lost is called when this node stops leading, or gives up its log.
-func (c *Core) Lost() {
+func (c observer) Lost() {
 	c.coordinator = nil
 	c.status.SetCoordinator(nil)
 }
 
 // SteppedDown is called after Lost if raft has ended the leadership.
-func (c *Core) SteppedDown() { c.status.DropView() }
+func (c observer) SteppedDown() { c.status.DropView() }
 
 // Removed is called when this node learns that it was removed from the cluster.
-func (c *Core) Removed() { c.startLeaving(false) }
+func (c observer) Removed() { c.startLeaving(false) }
 
-// activate lets the coordinator beat, echo and decide, once every earlier entry is applied.
+// activate lets the coordinator send heartbeats and decide, once every earlier entry is applied.
 func (c *Core) activate() {
 	c.coordinator.ScheduleHeartbeat()
-	c.Note(api.LevelInfo, api.NoticeCoordinator, "", "", "coordinator of term %d", c.consensus.Lead.Term)
-	c.Invalidate()
+	c.step.Note(api.LevelInfo, api.NoticeCoordinator, "", "", "coordinator of term %d", c.consensus.Lead.Term)
+	c.step.Invalidate()
 }
 
 // Applied is called when the applied index has moved.
-func (c *Core) Applied() {
-	c.Changed, c.Stale = true, true
+func (c observer) Applied() {
+	c.step.Changed = true
+	c.step.Stale = true
 	c.local.SyncGroups()
 	if c.consensus.TryActivate() {
 		c.activate()
@@ -49,7 +52,7 @@ func (c *Core) Applied() {
 }
 
 // RecordApplied is called for each committed record, on every node.
-func (c *Core) RecordApplied(record state.Record, ok bool) {
+func (c observer) RecordApplied(record state.Record, ok bool) {
 	c.invalidateFor(record)
 	if c.coordinator != nil {
 		c.coordinator.RecordApplied(record, ok)
@@ -60,40 +63,40 @@ func (c *Core) RecordApplied(record state.Record, ok bool) {
 func (c *Core) invalidateFor(record state.Record) {
 	switch r := record.(type) {
 	case *state.GrantRecord:
-		c.InvalidateGroup(r.Group)
+		c.step.InvalidateGroup(r.Group)
 		if c.consensus.Log.State.AwaitsThaw() {
-			c.Invalidate() // it may have ended an adoption, and a node's silence counts for none of its groups
+			c.step.Invalidate() // it may have ended an adoption, and a node's silence counts for none of its groups
 		}
 	case *state.FailureRecord:
-		c.InvalidateGroup(r.Group)
+		c.step.InvalidateGroup(r.Group)
 		if r.Reset {
-			c.Invalidate() // the node is unfit for its other groups too
+			c.step.Invalidate() // the node is unfit for its other groups too
 		}
 	case *state.ReleaseRecord:
-		c.InvalidateGroup(r.Group)
+		c.step.InvalidateGroup(r.Group)
 	case *state.TrimRecord:
-		c.InvalidateGroup(r.Group)
+		c.step.InvalidateGroup(r.Group)
 	case *state.AmendRecord:
-		c.InvalidateGroup(r.Group)
+		c.step.InvalidateGroup(r.Group)
 	case *state.InterruptRecord:
-		c.InvalidateGroup(r.Group)
+		c.step.InvalidateGroup(r.Group)
 	case *state.StoppedRecord:
-		c.InvalidateGroup(r.Group)
+		c.step.InvalidateGroup(r.Group)
 	case *state.ExpireFailuresRecord:
-		c.InvalidateGroup(r.Group)
+		c.step.InvalidateGroup(r.Group)
 	case *state.NewestCopyRecord:
-		c.InvalidateGroup(r.Group)
+		c.step.InvalidateGroup(r.Group)
 	case *state.SynchronousRecord:
-		c.InvalidateGroup(r.Group)
+		c.step.InvalidateGroup(r.Group)
 	case *state.DetachRecord:
-		c.InvalidateGroup(r.Group)
+		c.step.InvalidateGroup(r.Group)
 	default:
-		c.Invalidate()
+		c.step.Invalidate()
 	}
 }
 
 // EntryApplied is called for each committed entry, on every node.
-func (c *Core) EntryApplied(entry state.Entry) {
+func (c observer) EntryApplied(entry state.Entry) {
 	for _, record := range entry.Records {
 		switch r := record.(type) {
 		case *state.NewestCopyRecord:
@@ -113,46 +116,50 @@ func (c *Core) followOrder(o *api.Order) {
 }
 
 // VotersChanged is called for each committed change of voters.
-func (c *Core) VotersChanged() {
-	c.Invalidate()
+func (c observer) VotersChanged() {
+	c.step.Invalidate()
 	if c.coordinator != nil {
 		c.coordinator.VotersChanged()
 	}
 }
 
 // Opened is called when this node switches to another log. It then sends a full report.
-func (c *Core) Opened() {
+func (c observer) Opened() {
 	c.local.LogOpened()
 }
 
-// LineageAbandoned is called when this node abandons its lineage. Permissions to start become void,
+// LineageAbandoned is called when this node abandons its lineage. Permissions to start expire,
 // and waiting orders must be sent again.
-func (c *Core) LineageAbandoned() {
+func (c observer) LineageAbandoned() {
 	c.status.DropView()
 	c.local.LineageAbandoned()
 	for _, w := range c.waiting {
-		w.sent, w.stored = clock.Instant{}, 0
+		w.sent = clock.Instant{}
+		w.stored = 0
 	}
 }
 
 // FenceAttempt returns this node's attempt to fence a node for the log, or nil.
-func (c *Core) FenceAttempt(node string) *consensus.FenceAttempt {
+func (c observer) FenceAttempt(node string) *consensus.FenceAttempt {
 	return c.local.FenceAttempt(node)
 }
 
-// ContactNow sends an answer, or on the coordinator a beat, ahead of time. Unless urgent, it does
+// ContactNow is called when the coordinator, or its followers, should hear from this node.
+func (c observer) ContactNow(urgent bool) { c.contactNow(urgent) }
+
+// contactNow sends an answer, or on the coordinator a heartbeat, ahead of time. Unless urgent, it does
 // so at most twice per keepalive.
-func (c *Core) ContactNow(urgent bool) {
-	last := c.local.LastAnswer()
-	if c.coordinator != nil {
-		last = c.coordinator.LastHeartbeat()
+func (c *Core) contactNow(urgent bool) {
+	due := func(last clock.Instant) bool {
+		return urgent || c.step.SurelyElapsed(last, c.consensus.Keepalive()/2)
 	}
-	switch {
-	case c.coordinator != nil && c.consensus.Lead.Resigned, c.coordinator == nil && c.consensus.Follow.From == "":
-	case !urgent && !c.SurelyElapsed(last, c.consensus.Keepalive()/2):
-	case c.coordinator != nil:
-		c.coordinator.SendHeartbeats()
-	default:
+	if c.coordinator != nil {
+		if !c.consensus.Lead.Resigned && due(c.coordinator.LastHeartbeat()) {
+			c.coordinator.SendHeartbeats()
+		}
+		return
+	}
+	if c.consensus.Follow.From != "" && due(c.local.LastAnswer()) {
 		c.local.Answer()
 	}
 }
@@ -165,6 +172,6 @@ func (c *Core) reportChanges() {
 	if c.coordinator != nil {
 		c.coordinator.LocalReportChanged()
 	} else {
-		c.ContactNow(true)
+		c.contactNow(true)
 	}
 }

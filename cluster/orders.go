@@ -28,64 +28,89 @@ type waitingOrder struct {
 // ordered takes an operator's order. The reply comes when this node has applied the order, so
 // a majority has stored it. An order that reaches the log twice is carried out once.
 func (c *Core) ordered(o api.Order) {
-	if c.consensus.IsWitness(c.Self) {
+	if c.consensus.IsWitness(c.step.Self) {
 		c.reply(o.ID, c.refuseOnWitness())
 		return
 	}
-	if c.Leaving {
-		c.reply(o.ID, api.OrderResult{Code: api.CodeAgain, Text: c.Self + " is shutting down: give the order on another node"})
+	if c.step.Leaving {
+		c.reply(o.ID, api.OrderResult{Code: api.CodeAgain, Text: c.step.Self + " is shutting down: give the order on another node"})
 		return
 	}
-	c.waiting[o.ID] = &waitingOrder{order: o, since: c.Now}
+	c.waiting[o.ID] = &waitingOrder{order: o, since: c.step.Now}
 }
 
 func (c *Core) reply(id string, r api.OrderResult) {
 	delete(c.waiting, id)
-	c.Emit(protocol.Reply{ID: id, Result: r})
+	c.step.Emit(protocol.Reply{ID: id, Result: r})
 }
 
-// orders submits waiting orders to the coordinator, retries them, and times them out.
+// orders submits pending orders to the coordinator, retries them, and times them out.
 func (c *Core) orders() {
 	for _, id := range c.waitingIDs() {
 		w := c.waiting[id]
 		if w.stored > 0 {
-			where, ok := c.permanent(&w.order)
-			late := !ok && c.SurelyElapsed(w.since, orderTimeout)
-			if ok || late {
-				res := &api.OrderResult{Text: "done", Bare: true, Index: w.stored, Node: w.order.Node, Alone: c.consensus.Log.Alone(), NotPermanent: late}
-				if res.Alone {
-					res.Warn(consensus.StoredHere)
-				}
-				if late {
-					res.Warn("; but the addresses of " + where + " are not known to be permanent: do not stop its daemon yet")
-				}
-				c.reply(id, *res)
+			c.replyWhenPermanent(w)
+			continue
+		}
+		if w.order.Verb == api.OrderConfirm && c.leader() == "" {
+			handled := c.confirmAlone(id, w)
+			if handled {
+				continue
 			}
-			continue
 		}
-		if w.order.Verb == api.OrderConfirm && c.leader() == "" && c.confirmAlone(id, w) {
-			continue
-		}
-		if c.SurelyElapsed(w.since, orderTimeout) {
+		if c.step.SurelyElapsed(w.since, orderTimeout) {
 			c.reply(id, c.noCoordinator())
 			continue
 		}
-		if !w.sent.IsZero() && !c.SurelyElapsed(w.sent, c.consensus.Deadtime()) {
-			continue
-		}
-		switch to := c.leader(); {
-		case c.consensus.Active():
-			w.sent = c.Now
-			if res := c.coordinator.Accept(w.order); res != nil {
-				c.reply(id, *res)
-			}
-			c.consensus.ProcessReady()
-		case c.consensus.Log != nil && to != "" && to != c.Self:
-			w.sent = c.Now
-			o := w.order
-			c.consensus.Send(to, protocol.Message{Forward: &o})
+		if w.sent.IsZero() || c.step.SurelyElapsed(w.sent, c.consensus.Deadtime()) {
+			c.submit(w)
 		}
 	}
+}
+
+// submit hands an order to the coordinator, if there is one.
+func (c *Core) submit(w *waitingOrder) {
+	if c.consensus.Active() {
+		w.sent = c.step.Now
+		if res := c.coordinator.Accept(w.order); res != nil {
+			c.reply(w.order.ID, *res)
+		}
+		c.consensus.ProcessReady()
+		return
+	}
+	if leader := c.leader(); leader != "" && leader != c.step.Self {
+		c.forward(w, leader)
+	}
+}
+
+func (c *Core) forward(w *waitingOrder, to string) {
+	w.sent = c.step.Now
+	order := w.order
+	c.consensus.Send(to, protocol.Message{Forward: &order})
+}
+
+// replyWhenPermanent answers a committed maintenance or unmanage order once its virtual IPs no longer
+// expire, because the operator may stop the daemon next. After orderTimeout it answers with a warning.
+func (c *Core) replyWhenPermanent(w *waitingOrder) {
+	where, ok := c.permanent(&w.order)
+	if !ok && !c.step.SurelyElapsed(w.since, orderTimeout) {
+		return
+	}
+	res := api.OrderResult{
+		Text:         "done",
+		Bare:         true,
+		Index:        w.stored,
+		Node:         w.order.Node,
+		Alone:        c.consensus.Log.Alone(),
+		NotPermanent: !ok,
+	}
+	if res.Alone {
+		res.Warn(consensus.StoredHere)
+	}
+	if res.NotPermanent {
+		res.Warn("; but the addresses of " + where + " are not known to be permanent: do not stop its daemon yet")
+	}
+	c.reply(w.order.ID, res)
 }
 
 // leader is the node that leads, as far as this one knows.
@@ -126,7 +151,7 @@ func (c *Core) forwarded(m *protocol.Message, late bool) {
 		return // the sender tries again
 	}
 	if late && c.consensus.Log.State.OrderedAfter(m.Applied.Index) {
-		// It may be the recording of an order that was lost long ago, and would undo a newer one.
+		// It may be a replay of an order that was lost long ago, and would undo a newer one.
 		// A sender that still waits tries again.
 		return
 	}
@@ -181,8 +206,9 @@ func (c *Core) configuring() bool {
 	return false
 }
 
-// confirmAlone handles confirm-fenced without a coordinator: one of two nodes goes on alone,
-// a cluster is formed without the node, or it recovers from a lost majority. It reports whether it has dealt with the order.
+// confirmAlone handles confirm-fenced without a coordinator: one of two nodes continues without
+// its peer, a cluster is formed without the node, or it recovers from quorum loss. It reports whether it has
+// handled the order.
 func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 	if c.consensus.DiskBehind() {
 		c.reply(id, api.OrderResult{Code: api.CodeNoQuorum, Text: c.status.WaitingFor()})
@@ -199,17 +225,15 @@ func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 	return true
 }
 
-// confirmLost handles confirm-fenced if the majority is lost, here or on the survivor that goes on.
+// confirmLost handles confirm-fenced after quorum loss, here or on the survivor that recovers the log.
 func (c *Core) confirmLost(id string, w *waitingOrder) bool {
 	to := c.consensus.ConfirmLost(&w.order, func(res api.OrderResult) {
 		if c.waiting[id] != nil {
 			c.reply(id, res)
 		}
 	})
-	if to != "" && (w.sent.IsZero() || c.SurelyElapsed(w.sent, c.consensus.Keepalive())) {
-		w.sent = c.Now
-		o := w.order
-		c.consensus.Send(to, protocol.Message{Forward: &o})
+	if to != "" && (w.sent.IsZero() || c.step.SurelyElapsed(w.sent, c.consensus.Keepalive())) {
+		c.forward(w, to)
 	}
 	return c.waiting[id] == nil
 }
@@ -223,7 +247,9 @@ func (c *Core) permanent(o *api.Order) (string, bool) {
 	s := c.consensus.Log.State
 	for _, g := range s.OrderedGroups() {
 		name := g.Spec.Name
-		if g.Owner == "" || o.Group != "" && o.Group != name || o.Node != "" && o.Node != g.Owner {
+		otherGroup := o.Group != "" && o.Group != name
+		otherNode := o.Node != "" && o.Node != g.Owner
+		if g.Owner == "" || otherGroup || otherNode {
 			continue
 		}
 		if !c.status.OutlivesDaemon(g) {

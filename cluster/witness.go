@@ -16,5 +16,5 @@ func (c *Core) refuseOnWitness() api.OrderResult {
 		}
 	}
 	return *state.Refuse(api.CodeNoPermission, "%s is a witness, which gives no orders and changes no configuration: run this command on %s",
-		c.Self, strings.Join(nodes, " or "))
+		c.step.Self, strings.Join(nodes, " or "))
 }

@@ -180,8 +180,8 @@ var logMutants = []mutant{
 	{
 		rule:   "an order whose lineage is given up is not acknowledged",
 		script: "attack-09-maintenance-in-a-split", file: "observer.go",
-		old: "w.sent, w.stored = clock.Instant{}, 0",
-		new: "w.sent = clock.Instant{}",
+		old: "w.stored = 0",
+		new: "",
 	},
 	{
 		rule:   "a node that has left the configuration is asked for nothing (11)",
@@ -234,8 +234,8 @@ var logMutants = []mutant{
 	{
 		rule:   "a log that was abandoned can decide again (14)",
 		script: "attack-14-winner-dies", file: "observer.go",
-		old: "c.Invalidate()\n\tif c.consensus.TryActivate() {",
-		new: "c.Invalidate()\n\tif false {",
+		old: "c.step.Invalidate()\n\tif c.consensus.TryActivate() {",
+		new: "c.step.Invalidate()\n\tif false {",
 	},
 	{
 		rule:   "what another group has given up is no longer waited for (11)",
@@ -319,8 +319,8 @@ var logMutants = []mutant{
 	{
 		rule:   "what was concluded about a group ends with a change of it",
 		script: "story-failure-of-what-is-gone", file: "observer.go",
-		old: "case *state.ExpireFailuresRecord:\n\t\tc.InvalidateGroup(r.Group)\n",
-		new: "case *state.ExpireFailuresRecord:\n\t\tc.Changed, c.Stale = true, true\n",
+		old: "case *state.ExpireFailuresRecord:\n\t\tc.step.InvalidateGroup(r.Group)\n",
+		new: "case *state.ExpireFailuresRecord:\n\t\tc.step.Changed, c.step.Stale = true, true\n",
 	},
 	{
 		rule:   "an overtaken message is no heartbeat (26)",

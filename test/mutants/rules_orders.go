@@ -11,8 +11,8 @@ var ordersMutants = []mutant{
 	{
 		rule:   "an order is acknowledged when it is committed",
 		script: "attack-08-acknowledged-and-dead", file: "orders.go",
-		old: "\t\t\tif res := c.coordinator.Accept(w.order); res != nil {\n\t\t\t\tc.reply(id, *res)\n\t\t\t}",
-		new: "\t\t\tif res := c.coordinator.Accept(w.order); res != nil {\n\t\t\t\tc.reply(id, *res)\n\t\t\t} else {\n\t\t\t\tc.reply(id, api.OrderResult{Index: c.consensus.Log.Last()})\n\t\t\t}",
+		old: "\t\tif res := c.coordinator.Accept(w.order); res != nil {\n\t\t\tc.reply(w.order.ID, *res)\n\t\t}",
+		new: "\t\tif res := c.coordinator.Accept(w.order); res != nil {\n\t\t\tc.reply(w.order.ID, *res)\n\t\t} else {\n\t\t\tc.reply(w.order.ID, api.OrderResult{Index: c.consensus.Log.Last()})\n\t\t}",
 	},
 	{
 		rule:   "a node leaves only stopped, gone or fenced (11)",
@@ -203,7 +203,7 @@ var ordersMutants = []mutant{
 	{
 		rule:   "a witness takes no order",
 		script: "attack-witness-stolen", file: "orders.go",
-		old: "if c.consensus.IsWitness(c.Self) {",
+		old: "if c.consensus.IsWitness(c.step.Self) {",
 		new: "if false {",
 	},
 	{
