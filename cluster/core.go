@@ -33,13 +33,13 @@ type Core struct {
 	status      *status.Reporter
 
 	stepped       bool          // Step has been called
-	last          clock.Instant // time of the previous Step
+	lastStep      clock.Instant // time of the previous Step
 	nextReconcile clock.Instant // next deadline of reconcile
-	lastOutlook   string        // as at the end of the last Step
+	quorumSummary string        // as at the end of the last Step
 	pauses        int
-	noted         clock.Instant // when a pause was last logged
+	pauseLogged   clock.Instant // when a pause was last logged
 
-	waiting map[string]*waitingOrder // orders given here, not answered yet
+	pending map[string]*pendingOrder // orders given here, not answered yet
 }
 
 // New creates the Core of a starting daemon, and replays the stored log: Status, Config, Members
@@ -47,7 +47,7 @@ type Core struct {
 // unreadable, or with ErrNeedsFile. The first effects come with the first Step.
 func New(o protocol.Options, now clock.Instant) (*Core, error) {
 	s := &step.Context{Options: o, Self: o.Node, Now: now, Started: now, Awake: now.Boot, Changes: step.NewChanges()}
-	c := &Core{step: s, last: now, waiting: map[string]*waitingOrder{}}
+	c := &Core{step: s, lastStep: now, pending: map[string]*pendingOrder{}}
 	var err error
 	c.consensus, err = consensus.New(s, observer{c})
 	if err != nil {
@@ -102,15 +102,15 @@ func (c *Core) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 	c.step.Wake = c.consensus.HeartbeatInterval()
 	// A node that was paused beyond its lease must expire it before it does anything else.
 	c.local.CheckLease()
-	if now.Longest(c.last) > c.consensus.PauseThreshold() {
-		c.pausedFor(now.Longest(c.last))
+	if now.Longest(c.lastStep) > c.consensus.PauseThreshold() {
+		c.handlePause(now.Longest(c.lastStep))
 		if _, old := ev.(protocol.Received); old {
 			ev = protocol.Tick{}
 		}
 	} else {
-		c.step.Awake += now.Boot - c.last.Boot
+		c.step.Awake += now.Boot - c.lastStep.Boot
 	}
-	c.last = now
+	c.lastStep = now
 
 	c.dispatch(ev)
 	if c.step.Exited {
@@ -118,8 +118,8 @@ func (c *Core) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 	}
 	c.runMachines()
 	c.step.WakeIn(c.consensus.HeartbeatInterval()) // it may be shorter now
-	if o := c.status.QuorumSummary(); o != c.lastOutlook {
-		c.lastOutlook = o
+	if o := c.status.QuorumSummary(); o != c.quorumSummary {
+		c.quorumSummary = o
 		c.step.Changed = true
 	}
 	if c.step.Changed {
@@ -134,7 +134,7 @@ func (c *Core) dispatch(ev protocol.Event) {
 	switch ev := ev.(type) {
 	case protocol.Tick:
 	case protocol.Received:
-		c.received(&ev.Message)
+		c.handleMessage(&ev.Message)
 	case protocol.UnknownSender:
 		c.consensus.NoteStranger(ev.Node)
 	case protocol.Saved:
@@ -153,7 +153,7 @@ func (c *Core) dispatchChange(ev protocol.Event) {
 			c.dispatch(one)
 		}
 	case protocol.Ordered:
-		c.ordered(ev.Order)
+		c.handleOrder(ev.Order)
 	case protocol.Reload:
 		c.reload(ev.Order)
 	case protocol.FileRead:
@@ -180,10 +180,10 @@ func (c *Core) runMachines() {
 	c.local.StopIfFenced()
 	c.consensus.AnnounceMembers()
 	c.reconcile()
-	c.orders()
+	c.advanceOrders()
 	c.consensus.SeekQuorum()
 	c.local.UpdateWatchdog()
-	c.leaveStep()
+	c.advanceLeave()
 	c.consensus.ProcessReady()
 	c.consensus.AnnounceSettings()
 	c.status.RefreshView()
@@ -223,17 +223,17 @@ func (c *Core) reconcile() {
 	c.step.Wake = min(c.step.Wake, outer)
 }
 
-// pausedFor handles a time in which this daemon was not scheduled, so its knowledge is out
+// handlePause handles a time in which this daemon was not scheduled, so its knowledge is out
 // of date. The pause does not count as silence of other nodes. A coordinator whose leader lease
 // expired meanwhile echoes again only after a majority has answered a new heartbeat.
-func (c *Core) pausedFor(d time.Duration) {
+func (c *Core) handlePause(d time.Duration) {
 	c.pauses++
 	c.local.RecordPause()
-	if c.noted.IsZero() || c.step.Now.Longest(c.noted) >= time.Minute {
+	if c.pauseLogged.IsZero() || c.step.Now.Longest(c.pauseLogged) >= time.Minute {
 		c.step.Note(api.LevelWarn, api.NoticePaused, "", "",
 			"this node was not scheduled for %v: queued messages are dropped (%d times since the start; logged once a minute)",
 			d.Round(time.Millisecond), c.pauses)
-		c.noted = c.step.Now
+		c.pauseLogged = c.step.Now
 	}
 	c.step.Emit(protocol.DropInput{})
 	later := func(t clock.Instant) clock.Instant {
@@ -248,13 +248,13 @@ func (c *Core) pausedFor(d time.Duration) {
 	}
 }
 
-// received hands a message to the machine that handles it. Consensus sees it first, and drops what must not count.
-func (c *Core) received(m *protocol.Message) {
+// handleMessage hands a message to the machine that handles it. Consensus sees it first, and drops what must not count.
+func (c *Core) handleMessage(m *protocol.Message) {
 	m, late := c.consensus.Receive(m)
 	switch {
 	case m == nil:
 	case m.Refusal != nil:
-		c.refused(m)
+		c.handleRefusal(m)
 	case m.Heartbeat != nil:
 		c.local.Answer()
 	case m.Answer != nil:
@@ -264,7 +264,7 @@ func (c *Core) received(m *protocol.Message) {
 	case m.Echo != nil:
 		c.local.HandleEcho(m)
 	case m.Forward != nil:
-		c.forwarded(m, late)
+		c.handleForward(m, late)
 	case m.View != nil:
 		c.status.HandleView(m)
 	}

@@ -2,20 +2,20 @@ package cluster
 
 import "haven/cluster/api"
 
-// startLeaving begins an orderly shutdown: the groups stop, and leaveStep ends the daemon.
+// startLeaving begins an orderly shutdown: the groups stop, and advanceLeave ends the daemon.
 func (c *Core) startLeaving(requested bool) {
 	first := c.local.BeginLeave(requested)
 	if !first {
 		return
 	}
-	for _, id := range c.waitingIDs() {
+	for _, id := range c.pendingIDs() {
 		c.reply(id, api.OrderResult{Code: api.CodeAgain, Text: c.step.Self + " is shutting down: give the order on another node"})
 	}
 	c.contactNow(true)
 }
 
-// leaveStep ends the daemon once its shutdown is complete.
-func (c *Core) leaveStep() {
+// advanceLeave ends the daemon once its shutdown is complete.
+func (c *Core) advanceLeave() {
 	if c.coordinator == nil {
 		c.local.AdvanceLeave(nil) // a nil pointer would not be a nil interface
 		return

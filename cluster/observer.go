@@ -133,9 +133,9 @@ func (c observer) Opened() {
 func (c observer) LineageAbandoned() {
 	c.status.DropView()
 	c.local.LineageAbandoned()
-	for _, w := range c.waiting {
+	for _, w := range c.pending {
 		w.sent = clock.Instant{}
-		w.stored = 0
+		w.index = 0
 	}
 }
 

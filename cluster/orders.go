@@ -10,6 +10,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/internal/consensus"
+	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
 )
@@ -17,17 +18,17 @@ import (
 // orderTimeout is how long an order waits for a coordinator before it fails.
 const orderTimeout = 8 * time.Second
 
-// waitingOrder is an order given on this node that is not in the log yet.
-type waitingOrder struct {
-	order  api.Order
-	since  clock.Instant
-	sent   clock.Instant
-	stored uint64 // its entry, if the reply still waits for permanent addresses
+// pendingOrder is an order given on this node that is not in the log yet.
+type pendingOrder struct {
+	order api.Order
+	since clock.Instant
+	sent  clock.Instant
+	index uint64 // its entry, if the reply still waits for permanent addresses
 }
 
-// ordered takes an operator's order. The reply comes when this node has applied the order, so
+// handleOrder takes an operator's order. The reply comes when this node has applied the order, so
 // a majority has stored it. An order that reaches the log twice is carried out once.
-func (c *Core) ordered(o api.Order) {
+func (c *Core) handleOrder(o api.Order) {
 	if c.consensus.IsWitness(c.step.Self) {
 		c.reply(o.ID, c.refuseOnWitness())
 		return
@@ -36,24 +37,24 @@ func (c *Core) ordered(o api.Order) {
 		c.reply(o.ID, api.OrderResult{Code: api.CodeAgain, Text: c.step.Self + " is shutting down: give the order on another node"})
 		return
 	}
-	c.waiting[o.ID] = &waitingOrder{order: o, since: c.step.Now}
+	c.pending[o.ID] = &pendingOrder{order: o, since: c.step.Now}
 }
 
 func (c *Core) reply(id string, r api.OrderResult) {
-	delete(c.waiting, id)
+	delete(c.pending, id)
 	c.step.Emit(protocol.Reply{ID: id, Result: r})
 }
 
-// orders submits pending orders to the coordinator, retries them, and times them out.
-func (c *Core) orders() {
-	for _, id := range c.waitingIDs() {
-		w := c.waiting[id]
-		if w.stored > 0 {
+// advanceOrders submits pending orders to the coordinator, retries them, and times them out.
+func (c *Core) advanceOrders() {
+	for _, id := range c.pendingIDs() {
+		w := c.pending[id]
+		if w.index > 0 {
 			c.replyWhenPermanent(w)
 			continue
 		}
 		if w.order.Verb == api.OrderConfirm && c.leader() == "" {
-			handled := c.confirmAlone(id, w)
+			handled := c.confirmWithoutCoordinator(id, w)
 			if handled {
 				continue
 			}
@@ -69,7 +70,7 @@ func (c *Core) orders() {
 }
 
 // submit hands an order to the coordinator, if there is one.
-func (c *Core) submit(w *waitingOrder) {
+func (c *Core) submit(w *pendingOrder) {
 	if c.consensus.Active() {
 		w.sent = c.step.Now
 		if res := c.coordinator.Accept(w.order); res != nil {
@@ -83,7 +84,7 @@ func (c *Core) submit(w *waitingOrder) {
 	}
 }
 
-func (c *Core) forward(w *waitingOrder, to string) {
+func (c *Core) forward(w *pendingOrder, to string) {
 	w.sent = c.step.Now
 	order := w.order
 	c.consensus.Send(to, protocol.Message{Forward: &order})
@@ -91,15 +92,15 @@ func (c *Core) forward(w *waitingOrder, to string) {
 
 // replyWhenPermanent answers a committed maintenance or unmanage order once its virtual IPs no longer
 // expire, because the operator may stop the daemon next. After orderTimeout it answers with a warning.
-func (c *Core) replyWhenPermanent(w *waitingOrder) {
-	where, ok := c.permanent(&w.order)
+func (c *Core) replyWhenPermanent(w *pendingOrder) {
+	where, ok := c.addressesPermanent(&w.order)
 	if !ok && !c.step.SurelyElapsed(w.since, orderTimeout) {
 		return
 	}
 	res := api.OrderResult{
 		Text:         "done",
 		Bare:         true,
-		Index:        w.stored,
+		Index:        w.index,
 		Node:         w.order.Node,
 		Alone:        c.consensus.Log.Alone(),
 		NotPermanent: !ok,
@@ -121,13 +122,13 @@ func (c *Core) leader() string {
 	return c.consensus.Log.Leader()
 }
 
-// waitingIDs returns the ids of the waiting orders, oldest first.
-func (c *Core) waitingIDs() []string {
-	if len(c.waiting) == 0 {
+// pendingIDs returns the ids of the waiting orders, oldest first.
+func (c *Core) pendingIDs() []string {
+	if len(c.pending) == 0 {
 		return nil // the usual case; this runs in every Step
 	}
-	return slices.SortedFunc(maps.Keys(c.waiting), func(a, b string) int {
-		return cmp.Or(cmp.Compare(c.waiting[a].since.Boot, c.waiting[b].since.Boot), strings.Compare(a, b))
+	return slices.SortedFunc(maps.Keys(c.pending), func(a, b string) int {
+		return cmp.Or(cmp.Compare(c.pending[a].since.Boot, c.pending[b].since.Boot), strings.Compare(a, b))
 	})
 }
 
@@ -139,9 +140,9 @@ func (c *Core) noCoordinator() api.OrderResult {
 		"; the order may still be carried out if it was already stored (see `haven history`)"}
 }
 
-// forwarded handles an order from another node. It replies only if the order does not go into
+// handleForward handles an order from another node. It replies only if the order does not go into
 // the log.
-func (c *Core) forwarded(m *protocol.Message, late bool) {
+func (c *Core) handleForward(m *protocol.Message, late bool) {
 	if o := m.Forward; o.Verb == api.OrderConfirm && c.leader() == "" && !late {
 		c.consensus.ConfirmLost(o, func(res api.OrderResult) {
 			c.consensus.Send(m.From, protocol.Message{Refusal: &api.Refusal{ID: o.ID, Result: res}})
@@ -160,21 +161,21 @@ func (c *Core) forwarded(m *protocol.Message, late bool) {
 	}
 }
 
-func (c *Core) refused(m *protocol.Message) {
-	if _, ok := c.waiting[m.Refusal.ID]; ok {
+func (c *Core) handleRefusal(m *protocol.Message) {
+	if _, ok := c.pending[m.Refusal.ID]; ok {
 		c.reply(m.Refusal.ID, m.Refusal.Result)
 	}
 }
 
 // orderApplied answers the order if it was given here.
 func (c *Core) orderApplied(o *api.Order) {
-	w, ok := c.waiting[o.ID]
+	w, ok := c.pending[o.ID]
 	if !ok {
 		return
 	}
 	switch o.Verb {
 	case api.OrderMaintenance, api.OrderUnmanage:
-		w.stored = c.consensus.Log.Applied // answered when addresses are permanent
+		w.index = c.consensus.Log.Applied // answered when addresses are permanent
 	default:
 		c.reply(o.ID, *c.consensus.Log.OrderResult(o))
 	}
@@ -189,16 +190,16 @@ func (c *Core) reload(o api.Order) {
 		c.reply(o.ID, api.OrderResult{Text: "the file is loaded; there is no cluster yet"})
 	case r.Log.OfWitness() && o.Config.Public().Digest() == r.Config().Digest():
 		c.reply(o.ID, api.OrderResult{Text: "nothing has changed for this witness; groups and the like are changed on a node", Unchanged: true})
-	case o.Digest == r.Log.State.Digest && !o.Force && !c.configuring():
+	case o.Digest == r.Log.State.Digest && !o.Force && !c.hasPendingConfig():
 		c.reply(o.ID, *r.Log.State.RejectConfig(&o))
 	default:
-		c.ordered(o)
+		c.handleOrder(o)
 	}
 }
 
-// configuring reports whether another configuration offered here is pending.
-func (c *Core) configuring() bool {
-	for _, w := range c.waiting {
+// hasPendingConfig reports whether another configuration offered here is pending.
+func (c *Core) hasPendingConfig() bool {
+	for _, w := range c.pending {
 		if w.order.Verb == api.OrderConfig {
 			return true
 		}
@@ -206,10 +207,10 @@ func (c *Core) configuring() bool {
 	return false
 }
 
-// confirmAlone handles confirm-fenced without a coordinator: one of two nodes continues without
+// confirmWithoutCoordinator handles confirm-fenced without a coordinator: one of two nodes continues without
 // its peer, a cluster is formed without the node, or it recovers from quorum loss. It reports whether it has
 // handled the order.
-func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
+func (c *Core) confirmWithoutCoordinator(id string, w *pendingOrder) bool {
 	if c.consensus.DiskBehind() {
 		c.reply(id, api.OrderResult{Code: api.CodeNoQuorum, Text: c.status.WaitingFor()})
 		return true
@@ -219,28 +220,28 @@ func (c *Core) confirmAlone(id string, w *waitingOrder) bool {
 	}
 	accepted := c.consensus.ConfirmFenced(&w.order, func(res api.OrderResult) { c.reply(id, res) })
 	if !accepted {
-		return c.confirmLost(id, w)
+		return c.confirmAfterQuorumLoss(id, w)
 	}
-	delete(c.waiting, id) // the reply may wait for the disk, and must not time out
+	delete(c.pending, id) // the reply may wait for the disk, and must not time out
 	return true
 }
 
-// confirmLost handles confirm-fenced after quorum loss, here or on the survivor that recovers the log.
-func (c *Core) confirmLost(id string, w *waitingOrder) bool {
+// confirmAfterQuorumLoss handles confirm-fenced after quorum loss, here or on the survivor that recovers the log.
+func (c *Core) confirmAfterQuorumLoss(id string, w *pendingOrder) bool {
 	to := c.consensus.ConfirmLost(&w.order, func(res api.OrderResult) {
-		if c.waiting[id] != nil {
+		if c.pending[id] != nil {
 			c.reply(id, res)
 		}
 	})
 	if to != "" && (w.sent.IsZero() || c.step.SurelyElapsed(w.sent, c.consensus.Keepalive())) {
 		c.forward(w, to)
 	}
-	return c.waiting[id] == nil
+	return c.pending[id] == nil
 }
 
-// permanent reports whether the addresses of all groups under a maintenance or unmanage order
+// addressesPermanent reports whether the addresses of all groups under a maintenance or unmanage order
 // are known to outlive their owners' daemons. If not, it names one such group.
-func (c *Core) permanent(o *api.Order) (string, bool) {
+func (c *Core) addressesPermanent(o *api.Order) (string, bool) {
 	if c.consensus.Log == nil {
 		return "its groups", false
 	}
@@ -257,4 +258,16 @@ func (c *Core) permanent(o *api.Order) (string, bool) {
 		}
 	}
 	return "", true
+}
+
+// refuseOnWitness is the answer to every order that is given on a witness.
+func (c *Core) refuseOnWitness() api.OrderResult {
+	var nodes []string
+	for _, n := range c.consensus.Config().Nodes {
+		if !n.Witness {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	return *state.Refuse(api.CodeNoPermission, "%s is a witness, which gives no orders and changes no configuration: run this command on %s",
+		c.step.Self, strings.Join(nodes, " or "))
 }

@@ -1,9 +1,11 @@
 package cluster
 
 import (
+	"net/netip"
 	"slices"
 
 	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -31,3 +33,33 @@ func (c *Core) Members() []config.Node { return c.consensus.Endpoints() }
 
 // Digest returns the digest of Config. Status.Digest is the coordinator's, and may be newer.
 func (c *Core) Digest() string { return c.consensus.ConfigDigest() }
+
+// NewAddresses returns, by group, the addresses that a running group is about to get and that no grant has yet. Whoever
+// answers for one is outside the cluster. An inspection reports that as a problem, so the group keeps its old line.
+func (c *Core) NewAddresses() (all map[string][]config.Resource) {
+	if !c.consensus.Log.HasState() {
+		return nil
+	}
+	s := c.consensus.Log.State
+	var granted map[netip.Addr]bool
+	for name, g := range s.Groups {
+		if !g.Redefined() {
+			continue
+		}
+		if all == nil {
+			all = map[string][]config.Resource{}
+			granted = s.GrantedAddresses()
+		}
+		for _, r := range g.Spec.Resources {
+			if a, ok := r.ServiceAddress(); ok && !granted[a] {
+				all[name] = append(all[name], r)
+			}
+		}
+	}
+	return all
+}
+
+// Timing returns the times that the driver must use now; see the effect Timing.
+func (c *Core) Timing() protocol.Timing {
+	return c.consensus.DriverTiming()
+}

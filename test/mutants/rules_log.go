@@ -138,7 +138,7 @@ var logMutants = []mutant{
 	{
 		rule:   "what was queued while not scheduled is dropped (6)",
 		script: "attack-12-pause-before-fencing", file: "core.go",
-		old: "if now.Longest(c.last) > c.consensus.PauseThreshold() {",
+		old: "if now.Longest(c.lastStep) > c.consensus.PauseThreshold() {",
 		new: "if false {",
 	},
 	{
@@ -180,7 +180,7 @@ var logMutants = []mutant{
 	{
 		rule:   "an order whose lineage is given up is not acknowledged",
 		script: "attack-09-maintenance-in-a-split", file: "observer.go",
-		old: "w.stored = 0",
+		old: "w.index = 0",
 		new: "",
 	},
 	{
