@@ -118,14 +118,14 @@ func TestSecurity(t *testing.T) {
 // starts with a function, the row's other identifiers must appear in that function.
 func TestNamedCode(t *testing.T) {
 	least := map[string]int{
-		"CONTRIBUTING.md": 15, "walkthrough.md": 60,
+		"ARCHITECTURE.md": 15, "extending.md": 15, "walkthrough.md": 60,
 		"log.md": 20, "one-owner.md": 20, "quorum.md": 20, "groups.md": 20, "changes.md": 20, "daemon.md": 20, "databases.md": 5,
 	}
 	pages, err := filepath.Glob(root + "/docs/internals/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, path := range append(pages, root+"/CONTRIBUTING.md") {
+	for _, path := range append(pages, root+"/CONTRIBUTING.md", root+"/ARCHITECTURE.md") {
 		page := filepath.Base(path)
 		text, err := os.ReadFile(path)
 		if err != nil {

@@ -23,7 +23,6 @@ var readsWords = map[string]string{
 	"agents/drbd/status_v9.go":        "drbdsetup",
 	"agents/filesystem/start.go":      "mount",
 	"agents/script/script.go":         "a script's status",
-	"test/simulation/draw_faults.go":  "the lines of a script",
 	"cmd/haven/history/since.go":      "what an operator types",
 	"config/ldirectord/pattern.go":    "package regexp",
 	"config/haventoml/load.go":        "the TOML decoder",

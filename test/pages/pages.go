@@ -1,7 +1,7 @@
 // Package pages reads the Markdown pages of the repository, for the tests that keep them true.
 //
 // Its own tests check what holds for every page: links, the index, the width of prose, the
-// configurations, and that a test runs each command of a how-to. CONTRIBUTING.md has the rules.
+// configurations, and that a test runs each command of a how-to. docs/internals/extending.md has the rules.
 package pages
 
 import (
