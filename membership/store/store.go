@@ -144,7 +144,7 @@ func (s *Store) checkLayout(tx *bbolt.Tx) error {
 func (s *Store) olderFormatError(format int) error {
 	return fmt.Errorf("%s: %w: its format is %d, this program needs %d; "+
 		"with the previous version, wait until haven status is OK and each group runs on the first node of its line; "+
-		"then stop havend on all nodes, move this file away on each, and start this version; orders and the history are lost",
+		"then stop havend on all nodes, move this file away on each, and start this version; orders such as standby are lost",
 		s.path, ErrOlderFormat, format, protocol.StoreFormat)
 }
 
