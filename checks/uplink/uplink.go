@@ -101,7 +101,7 @@ func (m *Monitor) run(ctx context.Context, hosts []string) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 
-	var loggedError string
+	logged := map[string]bool{} // IPv4 and IPv6 may fail with different errors
 	pingAll()
 	for {
 		select {
@@ -118,8 +118,8 @@ func (m *Monitor) run(ctx context.Context, hosts []string) {
 				continue
 			}
 			r.host.err = r.err
-			if errors.Is(r.err, checks.ErrPingSocket) && r.err.Error() != loggedError {
-				loggedError = r.err.Error()
+			if errors.Is(r.err, checks.ErrPingSocket) && !logged[r.err.Error()] {
+				logged[r.err.Error()] = true
 				m.options.Log.Error("ping hosts cannot be pinged", "error", r.err)
 			}
 		}

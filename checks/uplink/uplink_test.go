@@ -3,6 +3,8 @@ package uplink
 import (
 	"context"
 	"errors"
+	"fmt"
+	"log/slog"
 	"net/netip"
 	"os"
 	"slices"
@@ -12,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"haven/checks"
 	"haven/cluster/protocol"
 	"haven/test/namespace"
 )
@@ -119,7 +122,7 @@ func TestOneThatAnswersIsEnough(t *testing.T) {
 	})
 }
 
-func TestNobodyAnswersFromTheNew(t *testing.T) {
+func TestNobodyAnswersFromTheStart(t *testing.T) {
 	in(t, func(w *fakeNetwork, p *Monitor) {
 		p.Configure([]string{"10.0.0.1", "fd00::1"})
 		time.Sleep(20500 * time.Millisecond)
@@ -244,4 +247,25 @@ func next(t *testing.T, reported <-chan protocol.Pinged) protocol.Pinged {
 		t.Fatal("nothing reported within 20 s")
 		return protocol.Pinged{}
 	}
+}
+
+func TestEachSocketErrorIsLoggedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		m := New(Options{
+			Deliver: func(protocol.Pinged) {},
+			Log:     slog.New(slog.NewTextHandler(&log, nil)),
+			ping: func(_ context.Context, to netip.Addr) error {
+				return fmt.Errorf("%w: IPv6 %t", checks.ErrPingSocket, to.Is6())
+			},
+		})
+		m.Configure([]string{"10.0.0.1", "fd00::1"})
+		time.Sleep(10 * time.Second)
+		m.Close()
+		synctest.Wait()
+
+		if lines := strings.Count(log.String(), "\n"); lines != 2 {
+			t.Errorf("%d lines in the log, want 2:\n%s", lines, log.String())
+		}
+	})
 }
