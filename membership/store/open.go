@@ -21,7 +21,7 @@ import (
 // a read-only file system; Flush then returns the error.
 //
 // Errors: ErrInUse (naming the process if /proc/locks shows it),
-// ErrNewerFormat, ErrDamaged, and file system errors.
+// ErrNewerFormat, ErrOlderFormat, ErrDamaged, and file system errors.
 func Open(dir string) (*Store, protocol.Stored, error) {
 	s := &Store{dir: dir, path: filepath.Join(dir, FileName)}
 	if err := s.open(); err != nil {
@@ -56,6 +56,11 @@ func Peek(dir, scratch string) (stored protocol.Stored, err error) {
 		if err == nil {
 			return stored, s.Close()
 		}
+	}
+
+	if older, ok := errors.AsType[olderFormatError](err); ok {
+		older.path = filepath.Join(dir, FileName) // the operator has to move the store away, not its copy
+		return stored, older
 	}
 	return stored, fmt.Errorf("read a copy of the store in %s: %w", dir, err)
 }

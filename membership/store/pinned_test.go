@@ -79,6 +79,10 @@ func TestOlderStoreIsRefusedAndKept(t *testing.T) {
 	if !errors.Is(err, ErrOlderFormat) || !strings.Contains(err.Error(), "stop havend on all nodes") {
 		t.Errorf("got %v, want ErrOlderFormat with the steps to take", err)
 	}
+	_, err = Peek(filepath.Dir(path), t.TempDir())
+	if !errors.Is(err, ErrOlderFormat) || !strings.HasPrefix(err.Error(), path+": ") {
+		t.Errorf("Peek: got %v, want ErrOlderFormat for %s", err, path)
+	}
 	if !bytes.Equal(before, pinned.Read(t, path)) {
 		t.Error("the file has changed")
 	}

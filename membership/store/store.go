@@ -129,7 +129,7 @@ func (s *Store) checkLayout(tx *bbolt.Tx) error {
 			return s.damagedError("file header", err)
 		}
 		if decoded.Format < protocol.StoreFormat {
-			return s.olderFormatError(decoded.Format)
+			return olderFormatError{path: s.path, format: decoded.Format}
 		}
 	}
 	for _, name := range [][]byte{bucketMeta, bucketState, bucketLog, bucketScratch} {
@@ -140,12 +140,21 @@ func (s *Store) checkLayout(tx *bbolt.Tx) error {
 	return nil
 }
 
-// olderFormatError begins its advice with the data, because only the store knows which copy is the newest.
-func (s *Store) olderFormatError(format int) error {
-	return fmt.Errorf("%s: %w: its format is %d, this program needs %d; "+
+// olderFormatError is ErrOlderFormat with the steps to take.
+type olderFormatError struct {
+	path   string
+	format int
+}
+
+func (olderFormatError) Unwrap() error { return ErrOlderFormat }
+
+// Error begins its advice with the data, because only the store knows which copy is the newest.
+func (e olderFormatError) Error() string {
+	return fmt.Sprintf("%s: %v: its format is %d, this program needs %d; "+
 		"with the previous version, wait until haven status is OK and each group runs on the first node of its line; "+
-		"then stop havend on all nodes, move this file away on each, and start this version; orders such as standby are lost",
-		s.path, ErrOlderFormat, format, protocol.StoreFormat)
+		"then stop the groups, stop havend on all nodes and witnesses, move this file away on each, and start this version; "+
+		"orders such as standby are lost",
+		e.path, ErrOlderFormat, e.format, protocol.StoreFormat)
 }
 
 func (s *Store) newerFormatError(format int) error {

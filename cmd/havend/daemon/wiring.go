@@ -32,6 +32,8 @@ func (d *daemon) initCore(lease clock.Instant) error {
 	switch {
 	case errors.Is(err, store.ErrInUse):
 		return err
+	case errors.Is(err, store.ErrOlderFormat), errors.Is(err, store.ErrNewerFormat):
+		return startup.TemporaryError{What: "cannot use its store", Cause: err}
 	case errors.Is(err, store.ErrDamaged):
 		err = fmt.Errorf("%w; if another node has the cluster's log, move that file away: this node then fetches it", err)
 		return startup.TemporaryError{What: "waits for its store", Cause: err}
