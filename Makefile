@@ -1,8 +1,10 @@
-# Haven needs Go 1.26 and make. `make demo` and `make test` need nothing
+# Haven needs Go 1.26, make and git. `make demo` and `make test` need nothing
 # else, not even root. They leave nothing behind.
 
 ifneq ($(shell uname -s),Linux)
-$(error Haven builds and runs on Linux only. Try it in a container: docker run --rm -it --init -v "$$PWD":/haven -w /haven golang:1.26 make demo)
+$(info To try Haven in a container, run:)
+$(info docker run --rm -it --init -v "$$PWD":/haven -w /haven golang:1.26 make demo)
+$(error Haven builds and runs on Linux only)
 endif
 
 VERSION := $(shell scripts/version)

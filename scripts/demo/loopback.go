@@ -26,7 +26,7 @@ prefers n1, group web2 (another) prefers n2.`,
 	crash:  "n1 crashes: its daemon and its web service are killed.",
 	reboot: "n1 starts again.",
 	closing: "Everything is gone again: processes and files.\n" +
-		"For the demo with a virtual IP, run sudo bin/demo, or use docker run --privileged.",
+		"For the demo with a virtual IP, run sudo bin/demo; a container needs docker run --privileged.",
 }
 
 // newLoopbackDemo prepares the demo that needs no privilege. A service listens at the same

@@ -88,7 +88,7 @@ func (d *demo) start() error {
 }
 
 func (d *demo) startClients() error {
-	d.printTitle("The client fetches a page of both every 10 ms, each time over a new connection.")
+	d.printTitle("The client fetches a page from each group every 10 ms, over a new connection.")
 	d.clients = map[string]*client{}
 	for _, group := range []string{"web1", "web2"} {
 		d.clients[group] = startClient(d.cluster, "http://"+d.services[group]+"/")
@@ -109,6 +109,7 @@ func (d *demo) stopClients() {
 
 func (d *demo) crash() error {
 	d.printTitle(d.text.crash)
+	fmt.Println("   n2 takes over after deadtime, which is 500ms here and 2s by default.")
 	crashedAt := d.cluster.Crash("n1")
 	return d.reportDowntime(crashedAt, "n2")
 }
@@ -140,7 +141,7 @@ func (d *demo) move() error {
 	if code != 0 {
 		return fmt.Errorf("the move ended with code %d", code)
 	}
-	fmt.Printf("   The command took %s.\n", round(elapsed))
+	fmt.Printf("   The command took %s: --wait checks that the service stays up for 2s.\n", round(elapsed))
 	return d.reportDowntime(began, "n1")
 }
 
@@ -153,7 +154,7 @@ func (d *demo) reportDowntime(since time.Time, newOwner string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("   web1 was away for %s (web2: longest wait %s). Now: %q\n\n",
+	fmt.Printf("   web1 was down for %s (web2 kept answering, at most %s apart). Now: %q\n\n",
 		round(d.clients["web1"].outage(since)), round(d.clients["web2"].outage(since)), page)
 	return d.printStatus(newOwner)
 }
