@@ -136,7 +136,7 @@ func (c *Core) dispatch(ev protocol.Event) {
 	case protocol.Received:
 		c.handleMessage(&ev.Message)
 	case protocol.UnknownSender:
-		c.consensus.NoteStranger(ev.Node)
+		c.consensus.NoteNonMember(ev.Node)
 	case protocol.Saved:
 		c.consensus.StoreSaved(ev.Seq)
 	default:

@@ -10,14 +10,14 @@ import (
 	"haven/test/simulation"
 )
 
-// beatTimer measures the longest time between two beats of a core.
-type beatTimer struct {
+// heartbeatTimer measures the longest time between two beats of a core.
+type heartbeatTimer struct {
 	*cluster.Core
 	last    time.Duration
 	longest *time.Duration
 }
 
-func (b *beatTimer) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
+func (b *heartbeatTimer) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 	effects := b.Core.Step(ev, now)
 	for _, e := range effects {
 		if send, ok := e.(protocol.Send); ok && send.Message.Heartbeat != nil {
@@ -30,14 +30,14 @@ func (b *beatTimer) Step(ev protocol.Event, now clock.Instant) []protocol.Effect
 	return effects
 }
 
-// TestBeatsKeepTheirInterval: a machine's two clocks drift apart. That must not use up a part of deadtime.
-func TestBeatsKeepTheirInterval(t *testing.T) {
+// TestHeartbeatsKeepTheirInterval: a machine's two clocks drift apart. That must not use up a part of deadtime.
+func TestHeartbeatsKeepTheirInterval(t *testing.T) {
 	const keepalive = 500 * time.Millisecond
 	for seed := range uint64(8) {
 		var longest time.Duration
 		w := simulation.NewWorld(simulation.Options{Seed: seed, Noise: true, New: func(o protocol.Options, now clock.Instant) (simulation.Core, error) {
 			core, err := cluster.New(o, now)
-			return &beatTimer{Core: core, longest: &longest}, err
+			return &heartbeatTimer{Core: core, longest: &longest}, err
 		}})
 		do(t, w, "cluster nodes=n1,n2,n3 profile=normal", `group web "n1 10.0.0.100"`, "boot all", "run 10s")
 		longest = 0

@@ -33,9 +33,9 @@ type Applied struct {
 	Diff     []config.Change `json:"diff,omitempty"`   // in the configuration; Changes is what becomes of the groups
 	Mistakes config.Problems `json:"mistakes,omitempty"`
 	Warnings config.Problems `json:"warnings,omitempty"`
-	// Lacks lists the groups that some node cannot run at present. Until the file is in force, it
+	// MissingDependencies lists the groups that some node cannot run at present. Until the file is in force, it
 	// covers only the node that checked the file.
-	Lacks []api.MissingDependency `json:"lacks,omitempty"`
+	MissingDependencies []api.MissingDependency `json:"lacks,omitempty"`
 }
 
 // Reloaded is the answer to a reload.

@@ -39,7 +39,7 @@ func BenchmarkAddresses(b *testing.B) {
 				},
 			})
 			defer m.Close()
-			beat := func() { m.SetNodeLease(now().Add(3500 * time.Millisecond)) }
+			renewLease := func() { m.SetNodeLease(now().Add(3500 * time.Millisecond)) }
 			all := func(action api.Action, want api.Outcome) {
 				for i := range n {
 					r := config.Resource{Name: "ip", Agent: fmt.Sprintf("10.9.%d.%d/16", 1+i/250, 1+i%250), Address: true}
@@ -60,12 +60,12 @@ func BenchmarkAddresses(b *testing.B) {
 			}
 			keep := func(seconds int) {
 				for range 2 * seconds {
-					beat()
+					renewLease()
 					time.Sleep(500 * time.Millisecond)
 				}
 			}
 			for b.Loop() {
-				beat()
+				renewLease()
 				measure("cpu-ms/start", 1, func() { all(api.Start, api.Running) })
 				keep(10) // until the announcements are over
 				measure("cpu-ms/s", seconds, func() { keep(seconds) })

@@ -48,30 +48,30 @@ func TestLeaseIsNeverOverrun(t *testing.T) {
 		var gone time.Duration // the latest moment at which the kernel removes it
 		var sure time.Duration // the earliest
 		k.setLease(instant.Add(right))
-		lapse := instant.Boot + right
+		leaseEnd := instant.Boot + right
 		renewals := rapid.IntRange(0, 10).Draw(t, "renewals")
-		for instant.Boot < lapse {
+		for instant.Boot < leaseEnd {
 			life, err := k.lifetime()
 			if err == nil {
 				gone, sure = instant.Boot+life*6/5, instant.Boot+life
-				if gone > lapse {
-					t.Fatalf("armed %s with %s left", life, lapse-instant.Boot)
+				if gone > leaseEnd {
+					t.Fatalf("armed %s with %s left", life, leaseEnd-instant.Boot)
 				}
 			}
 			late := time.Duration(rapid.IntRange(0, 90).Draw(t, "late ms")) * time.Millisecond
-			next := instant.Boot + renewalDelay(lapse-instant.Boot, k.short) + late
-			if sure < min(next, lapse-minExpiry/3) && lapse-instant.Boot > minExpiry {
-				t.Fatalf("may be gone at %s before the next arming, %s before the lapse", sure-instant.Boot, lapse-sure)
+			next := instant.Boot + renewalDelay(leaseEnd-instant.Boot, k.short) + late
+			if sure < min(next, leaseEnd-minExpiry/3) && leaseEnd-instant.Boot > minExpiry {
+				t.Fatalf("may be gone at %s before the next arming, %s before the lease expiry", sure-instant.Boot, leaseEnd-sure)
 			}
 			instant = clock.Instant{Boot: next, Raw: next}
-			if renewals > 0 && instant.Boot < lapse && rapid.Bool().Draw(t, "renew") {
+			if renewals > 0 && instant.Boot < leaseEnd && rapid.Bool().Draw(t, "renew") {
 				renewals--
 				k.setLease(instant.Add(right))
-				lapse = instant.Boot + right
+				leaseEnd = instant.Boot + right
 			}
 		}
-		if lapse-gone > 150*time.Millisecond {
-			t.Fatalf("the last arming ends %s before the lapse", lapse-gone)
+		if leaseEnd-gone > 150*time.Millisecond {
+			t.Fatalf("the last arming ends %s before the lease expiry", leaseEnd-gone)
 		}
 	})
 }

@@ -204,7 +204,7 @@ func (m *Manager) execute(
 	}
 	outcome, reason = m.applyDirtyMark(op, outcome, reason)
 	if outcome == api.Stopped && op.Foreign && report.Inconclusive {
-		return api.Blind, reason
+		return api.Undetectable, reason
 	}
 	if outcome == api.Failed && call.Lifetime != nil {
 		if _, err := call.Lifetime(); err != nil {
@@ -225,7 +225,7 @@ func (m *Manager) track(op protocol.Operation, a agents.Agent, call *agents.Call
 		if waiter, ok := a.(agents.Waiter); ok && outcome != api.Unmonitored {
 			m.watch(key, waiter, call)
 		}
-	case api.Stopped, api.Blind:
+	case api.Stopped, api.Undetectable:
 		if op.Action == api.Probe {
 			m.renewer.release(key)
 		}

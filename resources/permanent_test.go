@@ -115,12 +115,12 @@ func TestNewAddressHasTheGroupsLifetime(t *testing.T) {
 // the daemon lives, and goes soon after.
 func TestLifetimeOfTheDaemon(t *testing.T) {
 	b := lab(t, slow)
-	lapse := now().Add(1500 * time.Millisecond)
-	b.SetNodeLease(lapse)
+	leaseEnd := now().Add(1500 * time.Millisecond)
+	b.SetNodeLease(leaseEnd)
 	b.want(api.Running, api.Start, vip)
 	b.set(protocol.LifetimeDaemon)
 	never(t, 5*time.Second, func() bool { return !present(t) })
-	if !now().Reached(lapse) {
+	if !now().Reached(leaseEnd) {
 		t.Fatal("the right to it has not lapsed")
 	}
 	if s, _ := lasts(t); s < 1 || s > 3 {
@@ -130,7 +130,7 @@ func TestLifetimeOfTheDaemon(t *testing.T) {
 	until(t, 10*time.Second, "put back", func() bool { return present(t) })
 	// Nothing is newly started.
 	if res := b.do(protocol.Operation{Action: api.Start, Resource: vip}); res.Outcome != api.Late || !strings.Contains(res.Reason, "lapsed") {
-		t.Errorf("started after the lapse: %s (%s)", res.Outcome, res.Reason)
+		t.Errorf("started after the lease expiry: %s (%s)", res.Outcome, res.Reason)
 	}
 	b.Close()
 	until(t, 4500*time.Millisecond, "taken by the kernel after 1.2 times 3 s at most", func() bool { return !present(t) })

@@ -99,14 +99,14 @@ func TestLeaseExpires(t *testing.T) {
 	deadline := now().Add(span)
 	b.SetNodeLease(deadline)
 	b.want(api.Running, api.Start, vip)
-	until(t, span+500*time.Millisecond, "gone at the lapse", func() bool { return !present(t) }) // the kernel's worker is late on a busy machine
+	until(t, span+500*time.Millisecond, "gone at the lease expiry", func() bool { return !present(t) }) // the kernel's worker is late on a busy machine
 	early := deadline.Boot - now().Boot
 	if early > time.Second { // a quarter of that on an idle machine
-		t.Errorf("gone %s before the lapse", early)
+		t.Errorf("gone %s before the lease expiry", early)
 	}
 	res := b.do(protocol.Operation{Action: api.Start, Resource: vip})
 	if res.Outcome != api.Late || !strings.Contains(res.Reason, "right to hold addresses") {
-		t.Errorf("started after the lapse: %s (%s)", res.Outcome, res.Reason)
+		t.Errorf("started after the lease expiry: %s (%s)", res.Outcome, res.Reason)
 	}
 	never(t, 300*time.Millisecond, func() bool { return present(t) })
 	// A new right revives nothing: another node may have the address by now. The
@@ -140,10 +140,10 @@ func TestShortLease(t *testing.T) {
 			t.Fatalf("gone while its right was renewed, %s after the last time\n%s", gap, b.log)
 		}
 	}
-	lapse := now().Add(350 * time.Millisecond)
+	leaseEnd := now().Add(350 * time.Millisecond)
 	var seen time.Duration // when it was last seen, after the lease has expired
 	until(t, 3*time.Second, "gone", func() bool {
-		elapsed := now().Longest(lapse)
+		elapsed := now().Longest(leaseEnd)
 		if !present(t) {
 			return true
 		}
@@ -151,7 +151,7 @@ func TestShortLease(t *testing.T) {
 		return false
 	})
 	if seen > 1900*time.Millisecond { // 1.2 s, plus the kernel worker's delay on a busy machine
-		t.Errorf("still there %s after the lapse", seen)
+		t.Errorf("still there %s after the lease expiry", seen)
 	}
 }
 

@@ -75,7 +75,7 @@ func (s *standbys) end(key string, action api.Action, outcome api.Outcome) {
 	x.operations--
 	before := x.stopped && !x.missed
 	switch outcome {
-	case api.Stopped, api.Blind:
+	case api.Stopped, api.Undetectable:
 		x.stopped = true
 		x.running = false
 	case api.Running, api.Soft, api.Unmonitored:

@@ -75,7 +75,7 @@ func (w *worker) run(ctx context.Context) error {
 	if err := w.reachPrimary(ctx); err != nil {
 		return err
 	}
-	w.progress("stopping the server", 0, 0)
+	w.reportProgress("stopping the server", 0, 0)
 	if err := w.stopServer(ctx); err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (w *worker) reachPrimary(ctx context.Context) (err error) {
 	if port == 0 {
 		return nil
 	}
-	w.progress("connecting to "+p.Node, 0, 0)
+	w.reportProgress("connecting to "+p.Node, 0, 0)
 	dialer := net.Dialer{Timeout: queryTimeout}
 	began := time.Now()
 	for time.Since(began) < connectTimeout && ctx.Err() == nil {
@@ -133,8 +133,8 @@ func (w *worker) stopServer(ctx context.Context) error {
 	return nil
 }
 
-// progress implements Progress. Within one step it updates the file at most once a second.
-func (w *worker) progress(step string, done, total uint64) {
+// reportProgress implements Progress. Within one step it updates the file at most once a second.
+func (w *worker) reportProgress(step string, done, total uint64) {
 	text := step
 	if total >= 1<<20 {
 		text += fmt.Sprintf(": %s of %s (%d %%)", formatSize(done), formatSize(total), min(100*done/total, 100))
@@ -188,7 +188,7 @@ func (w *worker) rewind(ctx context.Context) error {
 	if err := w.setUnfinished(unfinishedMarker{Role: replication.RoleRewind, Aside: aside}); err != nil {
 		return err
 	}
-	err = w.server.Rewind(ctx, w.job.Primary, to.path(""), w.progress)
+	err = w.server.Rewind(ctx, w.job.Primary, to.path(""), w.reportProgress)
 	if err != nil && !errors.Is(err, ErrUnchanged) {
 		return err
 	}
@@ -239,7 +239,7 @@ func (w *worker) clearDataDir(ctx context.Context) (u unfinishedMarker, err erro
 		u = unfinishedMarker{Role: replication.RoleCopying, Aside: NewAsidePath(w.data)}
 	}
 	if u.Filling.IsZero() {
-		w.progress("moving the old data to "+u.Aside, 0, 0)
+		w.reportProgress("moving the old data to "+u.Aside, 0, 0)
 		if err := moveAside(ctx, w.Runner, w.data, u.Aside, func() error { return w.setUnfinished(u) }); err != nil {
 			return u, fmt.Errorf("move the old data to %s: %w", u.Aside, err)
 		}
@@ -262,7 +262,7 @@ func (w *worker) fetchData(ctx context.Context) error {
 		if statErr == nil && total > free {
 			cancel(fmt.Errorf("it needs %s, and only %s are free in %s", formatSize(total), formatSize(free), w.data))
 		}
-		w.progress(step, done, total)
+		w.reportProgress(step, done, total)
 	})
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

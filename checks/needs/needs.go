@@ -39,9 +39,9 @@ type View interface {
 	// Config returns the active configuration, or nil if it is not known yet. The pointer
 	// changes only with the configuration.
 	Config() (c *config.Cluster, digest string)
-	// Attended reports whether an operator may be working on this node, so that no unit must be
+	// InMaintenanceOrStandby reports whether an operator may be working on this node, so that no unit must be
 	// started: during node or cluster maintenance, and in standby.
-	Attended() bool
+	InMaintenanceOrStandby() bool
 	// Changed returns a channel that is closed when the other results may have changed.
 	Changed() <-chan struct{}
 }
@@ -74,7 +74,7 @@ func Run(ctx context.Context, o Options, v View) {
 		changed := v.Changed()
 		if c, _ := v.Config(); c != nil {
 			s.applyConfig(c)
-			s.syncTasks(ctx, v.Attended())
+			s.syncTasks(ctx, v.InMaintenanceOrStandby())
 		}
 		s.report(false)
 		if reasons == nil && len(s.checks) > 0 {
@@ -132,10 +132,10 @@ func (r *runner) applyConfig(c *config.Cluster) {
 }
 
 // syncTasks starts and stops the background tasks that keep units and watch interfaces.
-func (r *runner) syncTasks(ctx context.Context, attended bool) {
+func (r *runner) syncTasks(ctx context.Context, startsSuspended bool) {
 	wanted := map[string]func(context.Context){}
 	for _, c := range r.checks {
-		if unit := c.Everywhere; unit != "" && !attended {
+		if unit := c.Everywhere; unit != "" && !startsSuspended {
 			wanted["unit "+unit] = func(ctx context.Context) { r.o.KeepRunning(ctx, unit) }
 		}
 		if c.Type == config.CheckInterface {

@@ -59,7 +59,7 @@ func (s *fixture) Config() (*config.Cluster, string) {
 	return s.config, ""
 }
 
-func (s *fixture) Attended() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.attended }
+func (s *fixture) InMaintenanceOrStandby() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.attended }
 
 func (s *fixture) Changed() <-chan struct{} {
 	s.mu.Lock()

@@ -67,38 +67,38 @@ const (
 
 // What a node observes of its resources.
 const (
-	NoticeStarted     NoticeKind = "started"
-	NoticeStopped     NoticeKind = "stopped" // from the log: all of Group has stopped
-	NoticeProbeFailed NoticeKind = "probe"
-	NoticeStartFailed NoticeKind = "start"
-	NoticeStopFailed  NoticeKind = "stop"
-	NoticeFailed      NoticeKind = "failed"    // found by a monitor
-	NoticeSoft        NoticeKind = "soft"      // a failure that causes no restart
-	NoticeFound       NoticeKind = "found"     // it runs, and this daemon has not started it
-	NoticeContested   NoticeKind = "contested" // another machine answers for the address
-	NoticeLacks       NoticeKind = "lacks"     // a program, interface or device is missing, or back
-	NoticePinned      NoticeKind = "pinned"    // it has the only complete copy of the data, or no longer has
-	NoticeUnfit       NoticeKind = "unfit"     // its copy of the data is unusable, or no longer
-	NoticeHook        NoticeKind = "hook"      // a hook of Group has run, or too many wait
-	NoticeHookFailed  NoticeKind = "hook-failed"
+	NoticeStarted           NoticeKind = "started"
+	NoticeStopped           NoticeKind = "stopped" // from the log: all of Group has stopped
+	NoticeProbeFailed       NoticeKind = "probe"
+	NoticeStartFailed       NoticeKind = "start"
+	NoticeStopFailed        NoticeKind = "stop"
+	NoticeFailed            NoticeKind = "failed"    // found by a monitor
+	NoticeSoft              NoticeKind = "soft"      // a failure that causes no restart
+	NoticeFound             NoticeKind = "found"     // it runs, and this daemon has not started it
+	NoticeContested         NoticeKind = "contested" // another machine answers for the address
+	NoticeMissingDependency NoticeKind = "lacks"     // a program, interface or device is missing, or back
+	NoticePinned            NoticeKind = "pinned"    // it has the only complete copy of the data, or no longer has
+	NoticeUnfit             NoticeKind = "unfit"     // its copy of the data is unusable, or no longer
+	NoticeHook              NoticeKind = "hook"      // a hook of Group has run, or too many wait
+	NoticeHookFailed        NoticeKind = "hook-failed"
 )
 
 // What a node observes of a Peer.
 const (
-	NoticeLate      NoticeKind = "late"       // silent for warntime
-	NoticeSilent    NoticeKind = "silent"     // silent for deadtime
-	NoticeReturned  NoticeKind = "returned"   // it answers again
-	NoticeShortage  NoticeKind = "shortage"   // it has a Shortage, or no longer
-	NoticeCrashLoop NoticeKind = "crash-loop" // its daemon keeps restarting
-	NoticeTwin      NoticeKind = "twin"       // two machines have its name; it may be this node
-	NoticeBehind    NoticeKind = "behind"     // it answers, but does not keep up with the log
-	NoticeCaughtUp  NoticeKind = "caught-up"  // it does again
+	NoticeLate          NoticeKind = "late"       // silent for warntime
+	NoticeSilent        NoticeKind = "silent"     // silent for deadtime
+	NoticeReturned      NoticeKind = "returned"   // it answers again
+	NoticeShortage      NoticeKind = "shortage"   // it has a Shortage, or no longer
+	NoticeCrashLoop     NoticeKind = "crash-loop" // its daemon keeps restarting
+	NoticeDuplicateNode NoticeKind = "twin"       // two machines have its name; it may be this node
+	NoticeBehind        NoticeKind = "behind"     // it answers, but does not keep up with the log
+	NoticeCaughtUp      NoticeKind = "caught-up"  // it does again
 )
 
 // What a node observes of itself and the cluster.
 const (
 	NoticeContact       NoticeKind = "contact"     // it has contact with a coordinator
-	NoticeLapse         NoticeKind = "lapse"       // its lease has expired
+	NoticeLeaseExpired  NoticeKind = "lapse"       // its lease has expired
 	NoticeCoordinator   NoticeKind = "coordinator" // it becomes the coordinator, or stops being it
 	NoticeWaiting       NoticeKind = "waiting"     // something keeps it from having a cluster
 	NoticeAlone         NoticeKind = "alone"       // it continues without its peer
@@ -119,11 +119,11 @@ const (
 
 // What a daemon concludes from its status (control/health).
 const (
-	NoticeUp       NoticeKind = "up"       // all of Group runs on Node
-	NoticeDown     NoticeKind = "down"     // it no longer does
-	NoticeDeserted NoticeKind = "deserted" // no node is left to run groups
-	NoticeProblem  NoticeKind = "problem"  // a problem lasts: of Group, of Peer, or else in the status of Node
-	NoticeResolved NoticeKind = "resolved" // its problems are over
+	NoticeUp         NoticeKind = "up"       // all of Group runs on Node
+	NoticeDown       NoticeKind = "down"     // it no longer does
+	NoticeNoNodeLeft NoticeKind = "deserted" // no node is left to run groups
+	NoticeProblem    NoticeKind = "problem"  // a problem lasts: of Group, of Peer, or else in the status of Node
+	NoticeResolved   NoticeKind = "resolved" // its problems are over
 
 	NoticePromoted     NoticeKind = "promoted"      // Node has the primary of Group's database now
 	NoticePrimaryAlone NoticeKind = "primary-alone" // that primary has been without a replica in sync for a while

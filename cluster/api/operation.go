@@ -41,9 +41,9 @@ const (
 	// Unable means that this node is missing a program, interface or device that the resource
 	// needs. Nothing was done. The check is repeated until it passes.
 	Unable Outcome = "unable"
-	// Blind is Stopped for a Foreign probe that cannot see what another manager has started. Such a
+	// Undetectable is Stopped for a Foreign probe that cannot see what another manager has started. Such a
 	// resource does not keep its group from being adopted.
-	Blind Outcome = "blind"
+	Undetectable Outcome = "blind"
 	// Unmonitored is a successful start of a resource without a usable status. The resource
 	// counts as running, and only its check can find a failure.
 	Unmonitored Outcome = "unmonitored"

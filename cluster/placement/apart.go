@@ -176,7 +176,7 @@ func (m *member) settle(later []*member) {
 	m.restrictTo(m.feasibleNodes())
 	m.addApartWeights()
 	m.decision = m.decide()
-	if len(m.hard) > 0 && !m.insists() {
+	if len(m.hard) > 0 && !m.mayDisplace() {
 		m.restrictTo(m.leastDisruptiveNodes(later))
 		m.decision = m.decide()
 	}
@@ -237,8 +237,8 @@ func (m *member) restrictTo(nodes []string) {
 	}
 }
 
-// insists reports whether the group wants the node of its decision even if a later group has to leave it.
-func (m *member) insists() bool {
+// mayDisplace reports whether the group wants the node of its decision even if a later group has to leave it.
+func (m *member) mayDisplace() bool {
 	o := m.find(m.decision.Node)
 	if o == nil {
 		return false

@@ -38,33 +38,33 @@ func (r Reason) Until(format string, a ...any) Reason {
 
 func (r Reason) hint() string { return " (`" + r.Command + "`)" }
 
-// Brief returns Text without Command.
-func (r Reason) Brief() string { return strings.TrimSuffix(r.Text, r.hint()) }
+// ShortText returns Text without Command.
+func (r Reason) ShortText() string { return strings.TrimSuffix(r.Text, r.hint()) }
 
 // ReasonCode is the kind of a Reason.
 type ReasonCode string
 
 // Reasons against a node. Excludes lists each of them.
 const (
-	ReasonSilent      ReasonCode = "silent"
-	ReasonNotIn       ReasonCode = "not-in" // it left, was fenced, or never joined
-	ReasonStandby     ReasonCode = "standby"
-	ReasonBanned      ReasonCode = "banned"
-	ReasonFailed      ReasonCode = "failed" // the group failed there too often
-	ReasonMaintenance ReasonCode = "maintenance"
-	ReasonNoPing      ReasonCode = "no-ping"
-	ReasonNoWatchdog  ReasonCode = "no-watchdog"
-	ReasonUnfit       ReasonCode = "unfit"     // its copy of the data is unusable
-	ReasonOlder       ReasonCode = "older"     // another node has newer data
-	ReasonStanding    ReasonCode = "standing"  // another node's server of the database ranks higher
-	ReasonLacks       ReasonCode = "lacks"     // a program, interface or device is missing
-	ReasonNeeds       ReasonCode = "needs"     // a check that the group needs fails
-	ReasonStrict      ReasonCode = "strict"    // the same for a strict need: the node is not even a last resort
-	ReasonApart       ReasonCode = "apart"     // a group that must be apart from it has the node
-	ReasonDisk        ReasonCode = "disk"      // it cannot write the cluster's log
-	ReasonShortage    ReasonCode = "shortage"  // it may be unable to run its agents
-	ReasonBehind      ReasonCode = "behind"    // it does not keep up with the cluster's log
-	ReasonResetting   ReasonCode = "resetting" // its watchdog is about to reset it
+	ReasonSilent            ReasonCode = "silent"
+	ReasonNotIn             ReasonCode = "not-in" // it left, was fenced, or never joined
+	ReasonStandby           ReasonCode = "standby"
+	ReasonBanned            ReasonCode = "banned"
+	ReasonFailed            ReasonCode = "failed" // the group failed there too often
+	ReasonMaintenance       ReasonCode = "maintenance"
+	ReasonNoPing            ReasonCode = "no-ping"
+	ReasonNoWatchdog        ReasonCode = "no-watchdog"
+	ReasonUnfit             ReasonCode = "unfit"     // its copy of the data is unusable
+	ReasonOlder             ReasonCode = "older"     // another node has newer data
+	ReasonPromotionRank     ReasonCode = "standing"  // another node's server of the database ranks higher
+	ReasonMissingDependency ReasonCode = "lacks"     // a program, interface or device is missing
+	ReasonNeeds             ReasonCode = "needs"     // a check that the group needs fails
+	ReasonStrict            ReasonCode = "strict"    // the same for a strict need: the node is not even a last resort
+	ReasonApart             ReasonCode = "apart"     // a group that must be apart from it has the node
+	ReasonDisk              ReasonCode = "disk"      // it cannot write the cluster's log
+	ReasonShortage          ReasonCode = "shortage"  // it may be unable to run its agents
+	ReasonBehind            ReasonCode = "behind"    // it does not keep up with the cluster's log
+	ReasonResetting         ReasonCode = "resetting" // its watchdog is about to reset it
 )
 
 // Excludes reports whether the reason keeps the group off its node until something
@@ -72,8 +72,8 @@ const (
 func (r Reason) Excludes() bool {
 	switch r.Code {
 	case ReasonSilent, ReasonNotIn, ReasonStandby, ReasonBanned, ReasonFailed, ReasonMaintenance, ReasonNoPing,
-		ReasonNoWatchdog, ReasonUnfit, ReasonOlder, ReasonLacks, ReasonNeeds, ReasonDisk, ReasonShortage,
-		ReasonBehind, ReasonResetting, ReasonStrict, ReasonApart, ReasonStanding:
+		ReasonNoWatchdog, ReasonUnfit, ReasonOlder, ReasonMissingDependency, ReasonNeeds, ReasonDisk, ReasonShortage,
+		ReasonBehind, ReasonResetting, ReasonStrict, ReasonApart, ReasonPromotionRank:
 		return true
 	}
 	return false

@@ -130,7 +130,7 @@ func (c *choice) avoidLowerRanks() {
 			}
 			if reason := o.PromotionRank.whyBelow(other.PromotionRank); reason != "" {
 				text := fmt.Sprintf("the server on %s ranks above the one on %s: it %s", other.Node, o.Node, reason)
-				o.exclude(Reason{Node: o.Node, Code: ReasonStanding, Text: text})
+				o.exclude(Reason{Node: o.Node, Code: ReasonPromotionRank, Text: text})
 			}
 		}
 	}

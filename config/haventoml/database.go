@@ -8,8 +8,8 @@ import (
 	"haven/config/internal/services"
 )
 
-// reads expands reads = "DATABASE", the shorthand for a group that follows a database's read replicas.
-func (t table) reads(c *config.Cluster, g *config.Group) {
+// expandReads expands reads = "DATABASE", the shorthand for a group that follows a database's read replicas.
+func (t table) expandReads(c *config.Cluster, g *config.Group) {
 	database := t.text("reads", "", "db")
 	if database == "" {
 		return

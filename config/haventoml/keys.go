@@ -120,7 +120,7 @@ var resourceKeys = section[config.Resource]{
 		comparedBy(diffParams),
 	timeoutKey("start", func(r *config.Resource) *time.Duration { return &r.StartTimeout }),
 	timeoutKey("stop", func(r *config.Resource) *time.Duration { return &r.StopTimeout }),
-	custom[config.Resource]{name: "monitor", parse: table.monitor, format: formatMonitor, compare: diffMonitor},
+	custom[config.Resource]{name: "monitor", parse: table.readMonitor, format: formatMonitor, compare: diffMonitor},
 	custom[config.Resource]{
 		name:    "check",
 		parse:   table.resourceCheck,

@@ -444,7 +444,7 @@ func (f *fileReader) readGroups(c *config.Cluster, failback bool) []config.Group
 		g.AutoFailback = failback
 		g.RequiresExplicit = nested.has("requires")
 		groupKeys.fill(nested, &g)
-		nested.reads(c, &g)
+		nested.expandReads(c, &g)
 		if nested.has("nodes") {
 			f.restrictNodes(nested, &g, c.Nodes)
 		}

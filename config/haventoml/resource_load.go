@@ -162,7 +162,7 @@ func (t table) timeout(key string, known ...string) time.Duration {
 	return sub.duration("timeout", 0)
 }
 
-func (t table) monitor(r *config.Resource) {
+func (t table) readMonitor(r *config.Resource) {
 	r.MonitorTimeout = t.timeout("monitor", "timeout", "interval")
 	if _, ok := t.values["monitor"].(map[string]any); ok {
 		sub, _ := t.subtable("monitor", "")

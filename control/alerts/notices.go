@@ -150,7 +150,7 @@ func (s *Notices) event(n api.Notice) (e Event, ok bool) {
 		return e, false
 	}
 	switch n.Kind {
-	case api.NoticeUp, api.NoticeDown, api.NoticeDeserted, api.NoticeProblem, api.NoticeResolved:
+	case api.NoticeUp, api.NoticeDown, api.NoticeNoNodeLeft, api.NoticeProblem, api.NoticeResolved:
 		return s.fromHealth(n, e)
 	case api.NoticePromoted, api.NoticePrimaryAlone, api.NoticeInSync, api.NoticeKeptAside:
 		return e, s.coordinator == s.node || s.coordinator == "" // every node concludes the same
@@ -167,13 +167,13 @@ func (s *Notices) event(n api.Notice) (e Event, ok bool) {
 	case api.NoticeReturned:
 		e.Node = n.Peer
 		s.escalateReturn(&e)
-	case api.NoticeTwin, api.NoticeShortage, api.NoticeBehind, api.NoticeCaughtUp:
+	case api.NoticeDuplicateNode, api.NoticeShortage, api.NoticeBehind, api.NoticeCaughtUp:
 		e.Node = n.Peer
 	case api.NoticeLate:
 		// Either it is harmless, or a "lost" event follows.
 		e.Level = config.AlertInfo
 		e.Node = n.Peer
-	case api.NoticeLapse:
+	case api.NoticeLeaseExpired:
 		e.Kind = config.AlertQuorum
 		e.What = "lost"
 		s.quorumLost = true
@@ -215,7 +215,7 @@ func (s *Notices) fromHealth(n api.Notice, e Event) (Event, bool) {
 			e.What = "outage"
 		}
 		return e, s.coordinator == s.node
-	case api.NoticeDeserted:
+	case api.NoticeNoNodeLeft:
 		e.Kind = config.AlertGroup
 		return e, responsible
 	}

@@ -28,8 +28,8 @@ func (a *assessment) unadopted(g api.GroupStatus) bool {
 	return true
 }
 
-// interference reports another manager that works against Haven.
-func (a *assessment) interference(g api.GroupStatus) {
+// assessInterference reports another manager that works against Haven.
+func (a *assessment) assessInterference(g api.GroupStatus) {
 	for _, x := range g.Interference {
 		fix := fmt.Sprintf("stop and disable what else manages it on %s, such as keepalived, Heartbeat or Pacemaker; this clears a minute later", x.Node)
 		if x.Removes {

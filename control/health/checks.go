@@ -10,9 +10,9 @@ import (
 	"haven/config"
 )
 
-// check rates a failing check by its effect on the groups that need it. A check without effect is
+// assessCheck rates a failing check by its effect on the groups that need it. A check without effect is
 // not reported.
-func (a *assessment) check(c api.CheckStatus) {
+func (a *assessment) assessCheck(c api.CheckStatus) {
 	if c.State != api.CheckFailed || !a.status.Quorum {
 		return
 	}

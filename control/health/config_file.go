@@ -7,15 +7,15 @@ import (
 	"haven/cluster/api"
 )
 
-// file reports a node whose file is not the configuration in force.
-func (a *assessment) file(n api.NodeStatus) {
+// assessConfigFile reports a node whose file is not the configuration in force.
+func (a *assessment) assessConfigFile(n api.NodeStatus) {
 	if text, fix := ExplainFile(n.Name, n.File); text != "" {
 		a.add(Warn, text, fix)
 	}
 }
 
-// addresses reports a node that lacks one of its own addresses. Its daemon may still use a former one.
-func (a *assessment) addresses(n api.NodeStatus) {
+// assessAddresses reports a node that lacks one of its own addresses. Its daemon may still use a former one.
+func (a *assessment) assessAddresses(n api.NodeStatus) {
 	if n.NoAddress != "" {
 		a.add(Warn, fmt.Sprintf("node %s does not have its address %s: after the next start of its daemon that link would be down", n.Name, n.NoAddress),
 			fmt.Sprintf("give %s that address, also for its next boot; or correct [nodes] in the file, and apply it",

@@ -24,9 +24,9 @@ type serverFault struct {
 	transient bool // it should end by itself within seconds, as after a move
 }
 
-// database reports what keeps a running database from having a primary with all replicas in sync.
+// assessDatabase reports what keeps a running database from having a primary with all replicas in sync.
 // A primary without a replica is reported together with the first cause, so that one fault makes one problem.
-func (a *assessment) database(g api.GroupStatus) {
+func (a *assessment) assessDatabase(g api.GroupStatus) {
 	d := g.Database
 	if d == nil || g.State != api.GroupRunning || !a.status.Quorum {
 		return

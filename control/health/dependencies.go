@@ -67,10 +67,10 @@ func stopBlocker(x api.GroupStatus) *api.Reason {
 	return nil
 }
 
-func (a *assessment) blockedByDependent(g api.GroupStatus) {
+func (a *assessment) assessBlockingDependent(g api.GroupStatus) {
 	if w := stopBlocker(g); w != nil {
 		a.add(Warn, fmt.Sprintf("group %s waits to be stopped%s: %s",
-			g.Name, phrase.On(g.Owner), w.Brief()), cmp.Or(w.Command, "haven status --why"))
+			g.Name, phrase.On(g.Owner), w.ShortText()), cmp.Or(w.Command, "haven status --why"))
 	}
 }
 

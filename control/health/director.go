@@ -11,8 +11,8 @@ import (
 // maxServersListed is how many servers a problem names.
 const maxServersListed = 3
 
-// director reports the problems of a director. It ignores drained, disabled and unchecked servers.
-func (a *assessment) director(d status.Director) {
+// assessDirector reports the problems of a director. It ignores drained, disabled and unchecked servers.
+func (a *assessment) assessDirector(d status.Director) {
 	fix := "haven ipvs status " + d.Name
 	if d.Trouble != "" {
 		a.add(Warn, fmt.Sprintf("director %s on %s: %s", d.Name, a.status.Node, d.Trouble), fix)

@@ -2,8 +2,8 @@ package health
 
 import "fmt"
 
-// disks reports faults of the disks on which the nodes keep the cluster's log.
-func (a *assessment) disks() {
+// assessDisks reports faults of the disks on which the nodes keep the cluster's log.
+func (a *assessment) assessDisks() {
 	const fix = "free disk space on that node, or check its disk (df -h, dmesg); Haven retries every second"
 	if reason := a.status.LogUnwritable; reason != "" {
 		a.add(Crit, "nothing can be decided, but running groups keep running: "+reason, fix)

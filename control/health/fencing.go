@@ -14,7 +14,7 @@ func (a *assessment) fencingOf(name string) *api.FencingStatus {
 	return n.Fencing
 }
 
-func (a *assessment) device(d api.DeviceStatus) {
+func (a *assessment) assessFenceDevice(d api.DeviceStatus) {
 	if d.State != api.CheckFailed {
 		return
 	}
@@ -26,8 +26,8 @@ func (a *assessment) device(d api.DeviceStatus) {
 		"check the device, the network to it, and its parameters in [fencing."+d.Name+"]")
 }
 
-// fencing reports a node that has to be fenced.
-func (a *assessment) fencing(n api.NodeStatus) {
+// assessFencing reports a node that has to be fenced.
+func (a *assessment) assessFencing(n api.NodeStatus) {
 	if n.Fencing == nil {
 		return
 	}
@@ -35,7 +35,7 @@ func (a *assessment) fencing(n api.NodeStatus) {
 	if n.Fencing.Why != "" {
 		text += " (" + n.Fencing.Why + ")"
 	}
-	if waiting := a.waitingFor(n.Name); len(waiting) > 0 {
+	if waiting := a.groupsAwaitingFencing(n.Name); len(waiting) > 0 {
 		text += "; these groups cannot start until it is off: " + strings.Join(waiting, ", ")
 	}
 	if n.Fencing.Tries == 0 && n.Fencing.State != api.FencingFailed {
@@ -45,8 +45,8 @@ func (a *assessment) fencing(n api.NodeStatus) {
 	a.add(Crit, text, fmt.Sprintf("if you have made sure that it is off: haven node confirm-fenced %s; otherwise Haven keeps retrying", n.Name))
 }
 
-// waitingFor are the groups that cannot start before a node is off.
-func (a *assessment) waitingFor(name string) []string {
+// groupsAwaitingFencing are the groups that cannot start before a node is off.
+func (a *assessment) groupsAwaitingFencing(name string) []string {
 	var names []string
 	for _, g := range a.status.Groups {
 		if !g.ShouldRun() || g.State == api.GroupRunning {

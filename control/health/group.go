@@ -12,20 +12,20 @@ import (
 	"haven/internal/phrase"
 )
 
-func (a *assessment) group(g api.GroupStatus) {
-	a.diverged(g)
-	a.interference(g)
+func (a *assessment) assessGroup(g api.GroupStatus) {
+	a.assessDiverged(g)
+	a.assessInterference(g)
 	unmanaged, undo := a.unmanagedReason(g)
 	if unmanaged == "" && a.unadopted(g) {
 		return
 	}
-	a.strayResources(g, unmanaged, undo)
-	a.database(g)
+	a.assessStrayResources(g, unmanaged, undo)
+	a.assessDatabase(g)
 	if unmanaged != "" {
-		a.unmanagedFailures(g, unmanaged, undo)
+		a.assessUnmanagedFailures(g, unmanaged, undo)
 		return
 	}
-	a.blockedByDependent(g)
+	a.assessBlockingDependent(g)
 	switch {
 	case g.State == api.GroupBlocked && a.fencingOf(blockedOn(g)) != nil:
 		// Reported with the node: fencing it ends the block.
@@ -46,20 +46,20 @@ func (a *assessment) group(g api.GroupStatus) {
 		a.problems[len(a.problems)-1].Retry = g.NextTry
 	case !g.ShouldRun():
 	case g.State == api.GroupRunning:
-		a.missingRequirements(g)
-		a.noFailover(g)
-		a.degraded(g)
+		a.assessMissingRequirements(g)
+		a.assessFailover(g)
+		a.assessDegraded(g)
 	case g.State == api.GroupStarting || g.State == api.GroupStopping:
 		a.add(Warn, fmt.Sprintf("group %s is %s%s", g.Name, g.State, phrase.On(g.Owner)), "")
 	case NotFormed(a.status), !a.status.Quorum:
 		// The missing quorum is reported already.
 	default:
-		a.notRunning(g)
+		a.assessNotRunning(g)
 	}
 }
 
-// degraded reports the faulty resources of a running group.
-func (a *assessment) degraded(g api.GroupStatus) {
+// assessDegraded reports the faulty resources of a running group.
+func (a *assessment) assessDegraded(g api.GroupStatus) {
 	for _, r := range g.Resources {
 		if r.State == api.ResourceFailed || r.Reason != "" {
 			fix := "fix the cause" + phrase.On(r.Node)
@@ -77,8 +77,8 @@ func (a *assessment) degraded(g api.GroupStatus) {
 	}
 }
 
-// notRunning reports a wanted group that waits for a node.
-func (a *assessment) notRunning(g api.GroupStatus) {
+// assessNotRunning reports a wanted group that waits for a node.
+func (a *assessment) assessNotRunning(g api.GroupStatus) {
 	fix := cmp.Or(electionFix(a.status, g), eligibilityFix(g))
 	g.Why = slices.DeleteFunc(slices.Clone(g.Why), func(w api.Reason) bool {
 		return w.Code == placement.ReasonWaitingFencing // reported with the node
@@ -93,8 +93,8 @@ func (a *assessment) notRunning(g api.GroupStatus) {
 	a.add(Crit, text, fix)
 }
 
-// diverged reports copies of the data with writes that the surviving copy does not have.
-func (a *assessment) diverged(g api.GroupStatus) {
+// assessDiverged reports copies of the data with writes that the surviving copy does not have.
+func (a *assessment) assessDiverged(g api.GroupStatus) {
 	for _, p := range g.Diverged {
 		span := func(ms int64) time.Duration {
 			return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond)
@@ -105,8 +105,8 @@ func (a *assessment) diverged(g api.GroupStatus) {
 	}
 }
 
-// missingRequirements reports nodes that lack something that a running group needs.
-func (a *assessment) missingRequirements(g api.GroupStatus) {
+// assessMissingRequirements reports nodes that lack something that a running group needs.
+func (a *assessment) assessMissingRequirements(g api.GroupStatus) {
 	warn := func(text, fix string) { a.add(Warn, "group "+g.Name+" "+text, fix) }
 	if i := slices.IndexFunc(g.Why, func(w api.Reason) bool { return w.Code == placement.ReasonOldDefinition }); i >= 0 {
 		warn("keeps its old definition, because no node can run the new one: "+g.Why[i].Cause,
@@ -117,7 +117,7 @@ func (a *assessment) missingRequirements(g api.GroupStatus) {
 		warn("still runs with its old line"+phrase.On(g.Owner),
 			"if that lasts, haven status --why names the node that it waits for")
 	}
-	for _, p := range mergeReasons(g.Why, placement.ReasonLacks) {
+	for _, p := range mergeReasons(g.Why, placement.ReasonMissingDependency) {
 		p.what = "cannot run" // the group is the subject here
 		warn(p.String(), "fix the cause: Haven notices that automatically")
 	}
@@ -127,9 +127,9 @@ func (a *assessment) missingRequirements(g api.GroupStatus) {
 	}
 }
 
-// noFailover reports a running group that would not fail over because of a fault that is not reported
+// assessFailover reports a running group that would not fail over because of a fault that is not reported
 // elsewhere. If an order or the configuration is the cause, only the summary mentions it.
-func (a *assessment) noFailover(g api.GroupStatus) {
+func (a *assessment) assessFailover(g api.GroupStatus) {
 	i := slices.IndexFunc(g.Why, func(w api.Reason) bool {
 		return w.Code == placement.ReasonNoWatchdog || isDataReason(w)
 	})
@@ -160,9 +160,9 @@ func GroupsWithoutFailover(s api.Status) string {
 	return strings.Join(names, ", ")
 }
 
-// strayResources reports resources found on nodes other than the owner. Those nodes stop them
+// assessStrayResources reports resources found on nodes other than the owner. Those nodes stop them
 // automatically, unless an order forbids it.
-func (a *assessment) strayResources(g api.GroupStatus, unmanaged, undo string) {
+func (a *assessment) assessStrayResources(g api.GroupStatus, unmanaged, undo string) {
 	if len(g.Elsewhere) == 0 || g.State == api.GroupBlocked { // a blocked group reports its failed stop
 		return
 	}
@@ -204,8 +204,8 @@ func (a *assessment) addUnmanaged(l Level, text, undo string) {
 	a.problems[len(a.problems)-1].namesMaintenance = a.status.Maintenance
 }
 
-// unmanagedFailures reports failures that Haven does not recover from because of maintenance or unmanage.
-func (a *assessment) unmanagedFailures(g api.GroupStatus, reason, undo string) {
+// assessUnmanagedFailures reports failures that Haven does not recover from because of maintenance or unmanage.
+func (a *assessment) assessUnmanagedFailures(g api.GroupStatus, reason, undo string) {
 	if owner, ok := findNode(a.status, g.Owner); ok && !Present(owner) && a.status.Quorum {
 		a.addUnmanaged(Warn, fmt.Sprintf("group %s is not taken over from %s, which is %s: %s",
 			g.Name, g.Owner, owner.State, reason), undo)
@@ -219,8 +219,8 @@ func (a *assessment) unmanagedFailures(g api.GroupStatus, reason, undo string) {
 			g.Name, g.State, phrase.On(g.Owner), reasonSuffix(g), reason), undo)
 }
 
-// failures reports past failures, unless the group itself is reported as down.
-func (a *assessment) failures(g api.GroupStatus) {
+// assessFailures reports past failures, unless the group itself is reported as down.
+func (a *assessment) assessFailures(g api.GroupStatus) {
 	down := g.State != api.GroupRunning && g.ShouldRun()
 	if down || g.State == api.GroupBlocked || g.State == api.GroupFailed {
 		return

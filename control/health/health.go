@@ -58,45 +58,45 @@ type Problem struct {
 // not problems. The worst problems come first.
 func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	a := &assessment{status: s, links: links}
-	a.duplicateNodes()
-	a.stuck()
-	a.removed()
-	a.quorum()
-	a.disks()
-	a.shortages()
-	a.lag()
+	a.assessDuplicateNodes()
+	a.assessStuck()
+	a.assessRemoval()
+	a.assessQuorum()
+	a.assessDisks()
+	a.assessShortages()
+	a.assessLag()
 
 	for _, n := range s.Nodes {
 		a.subject = subject{node: n.Name}
-		a.fencing(n) // before the groups that wait for it
+		a.assessFencing(n) // before the groups that wait for it
 	}
 	for _, g := range s.Groups {
 		a.subject = subject{group: g.Name}
-		a.group(g)
+		a.assessGroup(g)
 	}
 	for _, c := range s.Checks {
-		a.check(c)
+		a.assessCheck(c)
 	}
 	for _, n := range s.Nodes {
 		a.subject = subject{node: n.Name}
-		a.node(n)
-		a.orphans(n)
+		a.assessNode(n)
+		a.assessOrphans(n)
 	}
 
 	a.subject = subject{}
-	a.alone()
+	a.assessRunningAlone()
 	for _, d := range s.Devices {
-		a.device(d)
+		a.assessFenceDevice(d)
 	}
 	for _, g := range s.Groups {
 		a.subject = subject{group: g.Name}
-		a.failures(g)
-		a.hooks(g)
+		a.assessFailures(g)
+		a.assessHooks(g)
 	}
 
 	a.subject = subject{}
 	for _, d := range directors {
-		a.director(d)
+		a.assessDirector(d)
 	}
 	for _, l := range DownLinks(s, links) {
 		what, fix := l.Explain()
@@ -108,8 +108,8 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 		a.add(Warn, fmt.Sprintf("link %d to %s is down (%s - %s)%s", l.Link, l.Peer, l.Local, l.Remote, what), fix)
 	}
 
-	a.reducedMTU()
-	a.timing(s)
+	a.assessMTU()
+	a.assessTiming(s)
 	if s.Pending != "" {
 		text := "configuration " + s.Pending + " is stored and not in force yet: it waits for every new voter, and for a majority of all"
 		if missing := MissingVoters(s); len(missing) > 0 {
@@ -119,10 +119,10 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	}
 	for _, n := range s.Nodes {
 		a.subject = subject{node: n.Name}
-		a.file(n)
-		a.addresses(n)
+		a.assessConfigFile(n)
+		a.assessAddresses(n)
 	}
-	a.keys(s)
+	a.assessKeys(s)
 	return Verdict{}.With(s, a.problems)
 }
 
@@ -160,8 +160,8 @@ func (a *assessment) add(l Level, text, fix string) {
 // unit returns the systemd unit of the daemon that has made the status.
 func (a *assessment) unit() string { return cmp.Or(a.status.Unit, "havend") }
 
-// removed reports nodes that have been removed, but whose daemons have not ended.
-func (a *assessment) removed() {
+// assessRemoval reports nodes that have been removed, but whose daemons have not ended.
+func (a *assessment) assessRemoval() {
 	for _, name := range a.status.Removed {
 		if name == a.status.Node {
 			a.add(Crit, fmt.Sprintf("%s has been removed from the cluster%s: its daemon ends when everything has stopped", name, a.runsHere()),
@@ -173,15 +173,15 @@ func (a *assessment) removed() {
 	}
 }
 
-// duplicateNodes reports names that two machines use. It comes first: other problems may follow from it.
-func (a *assessment) duplicateNodes() {
+// assessDuplicateNodes reports names that two machines use. It comes first: other problems may follow from it.
+func (a *assessment) assessDuplicateNodes() {
 	for _, name := range a.status.DuplicateNodes {
 		a.add(Crit, fmt.Sprintf("two machines are called %s, and only one of them is part of the cluster", name),
 			"switch the copy off; haven status on the machine that is ignored says so")
 	}
 }
 
-func (a *assessment) stuck() {
+func (a *assessment) assessStuck() {
 	if s := a.status; s.Stuck > 0 {
 		a.add(Crit, fmt.Sprintf("the daemon of %s has been stuck for %s: it sends no heartbeats, and the rest of this status is as old",
 			s.Node, phrase.Duration(time.Duration(s.Stuck)*time.Millisecond)), "on "+s.Node+": systemctl kill --kill-who=main --signal=ABRT "+a.unit())

@@ -6,8 +6,8 @@ import (
 	"haven/cluster/api"
 )
 
-// hooks reports the hooks of a group whose last run has failed.
-func (a *assessment) hooks(g api.GroupStatus) {
+// assessHooks reports the hooks of a group whose last run has failed.
+func (a *assessment) assessHooks(g api.GroupStatus) {
 	for _, f := range g.HookFailures {
 		a.add(Warn, fmt.Sprintf("hook %s of group %s has failed on %s: %s", f.Hook, g.Name, f.Node, f.Reason),
 			fmt.Sprintf("on %s: fix the hook, and do by hand what it has left undone; then: haven resource cleanup %s",

@@ -7,9 +7,9 @@ import (
 	"haven/cluster/api"
 )
 
-// keys reports an unfinished rotation, and the key files of other nodes. The daemon reports its own
+// assessKeys reports an unfinished rotation, and the key files of other nodes. The daemon reports its own
 // key file itself, in more detail.
-func (a *assessment) keys(s api.Status) {
+func (a *assessment) assessKeys(s api.Status) {
 	var changing []string
 	for _, n := range s.Nodes {
 		a.subject = subject{node: n.Name}

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// lag reports a stalled log, and the nodes that lag behind it.
-func (a *assessment) lag() {
+// assessLag reports a stalled log, and the nodes that lag behind it.
+func (a *assessment) assessLag() {
 	s := a.status
 	if s.Stalled && s.LogUnwritable == "" {
 		fix := fmt.Sprintf("on %s: haven doctor; if it finds nothing: systemctl restart havend", s.Coordinator)

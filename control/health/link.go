@@ -112,8 +112,8 @@ func DownLinks(s api.Status, links []Link) []Link {
 	return down
 }
 
-// reducedMTU reports links that lose large packets. It merges peers with the same limits.
-func (a *assessment) reducedMTU() {
+// assessMTU reports links that lose large packets. It merges peers with the same limits.
+func (a *assessment) assessMTU() {
 	var reported []Link
 	for _, l := range a.links {
 		alike := func(o Link) bool { return o.Link == l.Link && o.PathMTU == l.PathMTU && o.MTU == l.MTU }

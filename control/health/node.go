@@ -139,20 +139,20 @@ func Present(n api.NodeStatus) bool {
 	return false
 }
 
-// orphans reports resources that no longer belong to a group, so that nothing prevents a second start.
-func (a *assessment) orphans(n api.NodeStatus) {
+// assessOrphans reports resources that no longer belong to a group, so that nothing prevents a second start.
+func (a *assessment) assessOrphans(n api.NodeStatus) {
 	if len(n.Leftovers) > 0 {
 		a.add(Crit, fmt.Sprintf("%s could not be stopped on %s, and the configuration in force has no such group: do not start it elsewhere",
 			phrase.And(n.Leftovers), n.Name), fmt.Sprintf("on %s: stop it by hand, then: haven node renew", n.Name))
 	}
 }
 
-func (a *assessment) node(n api.NodeStatus) {
+func (a *assessment) assessNode(n api.NodeStatus) {
 	if n.NoPing {
 		a.add(Warn, fmt.Sprintf("node %s reaches none of the ping hosts: it takes no group over", n.Name),
 			"check its network: the switch, the gateway, ping in the configuration")
 	}
-	a.clock(n)
+	a.assessClock(n)
 	switch {
 	case n.Fencing != nil:
 		return // reported already
@@ -178,7 +178,7 @@ func (a *assessment) node(n api.NodeStatus) {
 		}
 		a.addAbsent(n, text, "on that node: journalctl -u havend -n 50; its groups keep running")
 	case api.NodeOffline:
-		a.offline(n)
+		a.assessOffline(n)
 	case api.NodeLeft:
 		a.addAbsent(n, fmt.Sprintf("node %s has shut down",
 			n.Name), "power it on; if only its daemon was stopped, run on it: systemctl start havend")
@@ -193,8 +193,8 @@ func (a *assessment) node(n api.NodeStatus) {
 	}
 }
 
-// clock reports a node whose clock differs from the coordinator's.
-func (a *assessment) clock(n api.NodeStatus) {
+// assessClock reports a node whose clock differs from the coordinator's.
+func (a *assessment) assessClock(n api.NodeStatus) {
 	if n.ClockAhead != 0 && Present(n) {
 		way := "ahead of"
 		if n.ClockAhead < 0 {
@@ -221,8 +221,8 @@ func (a *assessment) rejectedNode(n api.NodeStatus) bool {
 	return true
 }
 
-// offline reports a silent node, with the cause if it is known.
-func (a *assessment) offline(n api.NodeStatus) {
+// assessOffline reports a silent node, with the cause if it is known.
+func (a *assessment) assessOffline(n api.NodeStatus) {
 	text := fmt.Sprintf("node %s is offline", n.Name)
 	if n.Silent > 0 {
 		text += ", silent for " + phrase.Duration(time.Duration(n.Silent)*time.Millisecond)

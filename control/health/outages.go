@@ -63,7 +63,7 @@ func (o *Outages) Observe(s *api.Status, now time.Time, tolerated time.Duration)
 	was := o.noNodesLeft
 	o.noNodesLeft = noNodesLeft(s)
 	if o.noNodesLeft && !was {
-		notices = append(notices, api.Notice{Timestamp: now.UnixMilli(), Level: api.LevelError, Kind: api.NoticeDeserted,
+		notices = append(notices, api.Notice{Timestamp: now.UnixMilli(), Level: api.LevelError, Kind: api.NoticeNoNodeLeft,
 			Text: "no node is left to run the groups: each one is shutting down or away"})
 	}
 	return notices

@@ -13,7 +13,7 @@ import (
 // knows.
 func NotFormed(s api.Status) bool { return s.Waiting != "" && s.Index == 0 }
 
-func (a *assessment) quorum() {
+func (a *assessment) assessQuorum() {
 	switch s := a.status; {
 	case slices.Contains(s.Removed, s.Node): // reported already
 	case NotFormed(s):
@@ -129,7 +129,7 @@ func (a *assessment) silenceCauses(nodes []string) string {
 	return strings.Join(known, "; ")
 }
 
-func (a *assessment) alone() {
+func (a *assessment) assessRunningAlone() {
 	if s := a.status; s.Alone && s.Coordinator != "" {
 		a.add(Warn, fmt.Sprintf("%s decides alone: orders are stored on it only", s.Coordinator), "")
 	}

@@ -78,7 +78,7 @@ func mergeReasons(reasons []api.Reason, codes ...placement.ReasonCode) []clause 
 // describeReason formats a reason as a phrase that names its node once. It
 // omits the command in brackets.
 func describeReason(w api.Reason) string {
-	text := w.Brief()
+	text := w.ShortText()
 	if w.Node == "" || strings.Contains(text, w.Node) {
 		return text
 	}
@@ -107,7 +107,7 @@ func eligibilityFix(g api.GroupStatus) string {
 			command = "haven check"
 		case placement.ReasonWaitingAfter:
 			return "it starts by itself when the groups run that it runs after: " + strings.Join(g.After, ", ")
-		case placement.ReasonLacks:
+		case placement.ReasonMissingDependency:
 			command = "fix the cause: the group then starts automatically"
 		}
 		if command != "" && !slices.Contains(commands, command) {

@@ -8,9 +8,9 @@ import (
 	"haven/internal/phrase"
 )
 
-// shortages reports the nodes that cannot run their agents. It is critical if a group is down and
+// assessShortages reports the nodes that cannot run their agents. It is critical if a group is down and
 // waits for such a node.
-func (a *assessment) shortages() {
+func (a *assessment) assessShortages() {
 	for _, n := range a.status.Nodes {
 		if n.Shortage.Text == "" {
 			continue

@@ -29,8 +29,8 @@ func TimingChange(s api.Status) (text string, away []string) {
 		config.FormatDuration(time.Duration(t.DeadtimeInUse)*time.Millisecond)), away
 }
 
-// timing warns of a change of timing that does not end by itself.
-func (a *assessment) timing(s api.Status) {
+// assessTiming warns of a change of timing that does not end by itself.
+func (a *assessment) assessTiming(s api.Status) {
 	if s.Timing == nil {
 		return
 	}

@@ -90,7 +90,7 @@ func lastAbout(events []event, group string) int {
 // eventText is the record's own text, unless that explains how Haven works inside.
 func eventText(r control.Record) string {
 	switch r.Kind {
-	case api.NoticeLapse:
+	case api.NoticeLeaseExpired:
 		return r.Node + " has lost contact with the majority"
 	case api.NoticeOut:
 		return r.Node + " has shut down"

@@ -80,7 +80,7 @@ func timelinesOf(s *api.Status, groups []*api.GroupStatus, records []control.Rec
 	for i := range records {
 		n := &records[i].Notice
 		begin = min(begin, n.Timestamp)
-		if n.Index > 0 || n.Kind == api.NoticeLapse {
+		if n.Index > 0 || n.Kind == api.NoticeLeaseExpired {
 			known = max(known, n.Timestamp)
 		}
 		if mayStop(s, n) {
@@ -189,14 +189,14 @@ func (t *timeline) apply(s *api.Status, n *api.Notice) {
 		t.enter(running, n.Node, n.Timestamp)
 	case api.NoticeUp:
 		t.markUnplannedStop(n.Timestamp)
-		t.up(n)
+		t.markRunning(n)
 	case api.NoticeOutage:
 		t.resume(n)
 	case api.NoticeOrder:
-		t.order(n.Timestamp, mayStop(s, n))
+		t.applyOrder(n.Timestamp, mayStop(s, n))
 	case api.NoticeForget:
 		t.ordered = true
-		t.order(n.Timestamp, true)
+		t.applyOrder(n.Timestamp, true)
 	case api.NoticeIn:
 		t.downSince = 0
 	}
@@ -210,8 +210,8 @@ func (t *timeline) markUnplannedStop(at int64) {
 	}
 }
 
-// order follows an operator's order. One that stops the group ends its outage.
-func (t *timeline) order(at int64, stops bool) {
+// applyOrder follows an operator's order. One that stops the group ends its outage.
+func (t *timeline) applyOrder(at int64, stops bool) {
 	t.markUnplannedStop(at)
 	if last := t.last(); stops && last.phase == outage {
 		if at-last.from < clockSkew { // that was the stop itself
@@ -226,8 +226,8 @@ func (t *timeline) order(at int64, stops bool) {
 	}
 }
 
-// up records that the group runs. An outage that the node has measured overrides the times of the decisions.
-func (t *timeline) up(n *api.Notice) {
+// markRunning records that the group runs. An outage that the node has measured overrides the times of the decisions.
+func (t *timeline) markRunning(n *api.Notice) {
 	switch last := len(t.periods) - 1; {
 	case t.downSince > 0 && t.last().phase == clusterDown:
 		return // seen before the outage, whose start is an estimate: this node has not rejoined yet

@@ -16,7 +16,7 @@ import (
 	"haven/control/internal/wire"
 )
 
-func (s *Server) testAlerts(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveTestAlerts(w http.ResponseWriter, r *http.Request) {
 	var t control.AlertTest
 	if !decode(w, r, &t) {
 		return
@@ -32,7 +32,7 @@ func (s *Server) testAlerts(w http.ResponseWriter, r *http.Request) {
 // maxApplySize is the size limit of an ApplyRequest as JSON, in bytes: the largest file, with some escaping.
 const maxApplySize = 2*config.MaxFileSize + 64<<10
 
-func (s *Server) apply(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveApply(w http.ResponseWriter, r *http.Request) {
 	var a control.ApplyRequest
 	if !decodeUpTo(w, r, &a, maxApplySize) {
 		return
@@ -41,7 +41,7 @@ func (s *Server) apply(w http.ResponseWriter, r *http.Request) {
 	s.respondToOrder(w, r, applied, err, "apply "+a.File)
 }
 
-func (s *Server) database(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveDatabase(w http.ResponseWriter, r *http.Request) {
 	var request control.DatabaseRequest
 	if !decode(w, r, &request) {
 		return
@@ -59,7 +59,7 @@ func (s *Server) database(w http.ResponseWriter, r *http.Request) {
 	s.respond(w, answer, err)
 }
 
-func (s *Server) diagnose(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveDiagnose(w http.ResponseWriter, r *http.Request) {
 	d, ok := s.daemon.(Diagnoser)
 	if !ok {
 		s.respond(w, nil, errors.New("this daemon does not support haven doctor"))
@@ -76,14 +76,14 @@ func (s *Server) inviter(w http.ResponseWriter) (Inviter, bool) {
 	return d, ok
 }
 
-func (s *Server) invite(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveInvite(w http.ResponseWriter, r *http.Request) {
 	if d, ok := s.inviter(w); ok {
 		invitation, err := d.Invite(r.Context(), requester(r.Context()), r.FormValue("witness") == "true")
 		s.respond(w, invitation, err)
 	}
 }
 
-func (s *Server) leave(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveLeave(w http.ResponseWriter, r *http.Request) {
 	if d, ok := s.inviter(w); ok {
 		result, err := d.Leave(r.Context(), requester(r.Context()))
 		s.respondToOrder(w, r, result, err, "leave")
@@ -100,7 +100,7 @@ func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	s.metrics.ServeHTTP(w, r)
 }
 
-func (s *Server) outdate(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveOutdate(w http.ResponseWriter, r *http.Request) {
 	var o control.OutdateRequest
 	if !decode(w, r, &o) {
 		return
@@ -120,7 +120,7 @@ func (s *Server) outdate(w http.ResponseWriter, r *http.Request) {
 	s.respond(w, out, err)
 }
 
-func (s *Server) rotateKey(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveRotateKey(w http.ResponseWriter, r *http.Request) {
 	d, ok := s.daemon.(KeyRotator)
 	if !ok {
 		writeError(w, http.StatusNotFound, api.CodeUsage, "this daemon cannot replace the key")
@@ -149,7 +149,7 @@ func (s *Server) rotateKey(w http.ResponseWriter, r *http.Request) {
 	send(control.RotateEvent{Error: refusal})
 }
 
-func (s *Server) order(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveOrder(w http.ResponseWriter, r *http.Request) {
 	var o api.Order
 	if !decode(w, r, &o) {
 		return
@@ -188,22 +188,22 @@ func orderTarget(o api.Order) string {
 	return "the cluster"
 }
 
-func (s *Server) reload(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveReload(w http.ResponseWriter, r *http.Request) {
 	result, err := s.daemon.Reload(r.Context(), requester(r.Context()), r.FormValue("force") == "true")
 	s.respondToOrder(w, r, result, err, "reload")
 }
 
-func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveRestore(w http.ResponseWriter, r *http.Request) {
 	result, err := s.daemon.Restore(r.Context(), r.FormValue("node"))
 	s.respondToOrder(w, r, result, err, "restore")
 }
 
-func (s *Server) configuration(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveConfiguration(w http.ResponseWriter, r *http.Request) {
 	c, err := s.daemon.Configuration(r.Context())
 	s.respond(w, c, err)
 }
 
-func (s *Server) agents(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveAgents(w http.ResponseWriter, r *http.Request) {
 	list, err := s.daemon.Agents(r.Context())
 	if list == nil {
 		list = []control.AgentSummary{}
@@ -211,12 +211,12 @@ func (s *Server) agents(w http.ResponseWriter, r *http.Request) {
 	s.respond(w, list, err)
 }
 
-func (s *Server) agent(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveAgent(w http.ResponseWriter, r *http.Request) {
 	info, err := s.daemon.Agent(r.Context(), r.PathValue("name"))
 	s.respond(w, info, err)
 }
 
-func (s *Server) testAgent(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveTestAgent(w http.ResponseWriter, r *http.Request) {
 	var call control.AgentCall
 	if !decode(w, r, &call) {
 		return

@@ -16,7 +16,7 @@ import (
 	"haven/internal/process"
 )
 
-func (s *Server) profile(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveProfile(w http.ResponseWriter, r *http.Request) {
 	length, err := time.ParseDuration(r.FormValue("for"))
 	if err != nil || length <= 0 || length > control.MaxProfileTime {
 		writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("cannot record for %q: expected up to %v",

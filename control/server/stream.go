@@ -14,7 +14,7 @@ import (
 // handleStreams adds the routes that follow the status and the journal.
 func (s *Server) handleStreams(mux *http.ServeMux, encode encoder) {
 	mux.HandleFunc("GET /v1/status/watch", func(w http.ResponseWriter, r *http.Request) { s.watchStatus(w, r, encode) })
-	mux.HandleFunc("GET /v1/events", func(w http.ResponseWriter, r *http.Request) { s.events(w, r, encode) })
+	mux.HandleFunc("GET /v1/events", func(w http.ResponseWriter, r *http.Request) { s.serveEvents(w, r, encode) })
 }
 
 // watchStatus sends the current Report, and a new one after each change. A slow reader skips to the newest.
@@ -35,9 +35,9 @@ func (s *Server) watchStatus(w http.ResponseWriter, r *http.Request, encode enco
 	}
 }
 
-// events streams the journal, starting after ?after=SEQ
+// serveEvents streams the journal, starting after ?after=SEQ
 // or the Last-Event-ID of a reconnecting browser.
-func (s *Server) events(w http.ResponseWriter, r *http.Request, encode encoder) {
+func (s *Server) serveEvents(w http.ResponseWriter, r *http.Request, encode encoder) {
 	text := r.FormValue("after")
 	if text == "" {
 		text = r.Header.Get("Last-Event-ID")

@@ -114,7 +114,7 @@ func findFalseAlarm(logs string) (warnings int, alarm error) {
 				continue
 			}
 			fallthrough
-		case api.NoticeSilent, api.NoticeLapse, api.NoticeFailed, api.NoticeStartFailed:
+		case api.NoticeSilent, api.NoticeLeaseExpired, api.NoticeFailed, api.NoticeStartFailed:
 			return warnings, fmt.Errorf("a false alarm on %s: %s", n.node, n.line)
 		}
 	}

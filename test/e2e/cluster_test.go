@@ -32,8 +32,8 @@ const (
 	// quiet is how long a test checks that nothing changes. It is longer than a lapse plus
 	// a failover.
 	quiet = 4 * time.Second
-	// lapse is longer than a node's grants hold without an echo.
-	lapse = 3 * time.Second
+	// leaseExpiry is longer than a node's grants hold without an echo.
+	leaseExpiry = 3 * time.Second
 	// overlap is the longest that two nodes may answer for an address after a
 	// daemon died or froze: the kernel's lifetime of the address, and a tick.
 	overlap = 3300 * time.Millisecond

@@ -22,7 +22,7 @@ func TestDaemonPausedAndResumed(t *testing.T) {
 		paused := time.Now()
 		c.must(c.Daemon("n1").Pause())
 		c.soon("n2 takes over, the address expires on n1, and the lapse is over", func() error {
-			if c.Lab.Node("n1").HasAddress(vip) || !c.Lab.Node("n2").HasAddress(vip) || time.Since(paused) < lapse {
+			if c.Lab.Node("n1").HasAddress(vip) || !c.Lab.Node("n2").HasAddress(vip) || time.Since(paused) < leaseExpiry {
 				return fmt.Errorf("not yet")
 			}
 			return c.Runs("n2", "web", "n2")

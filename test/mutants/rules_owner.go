@@ -83,7 +83,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "adoption: a part is not adopted",
 		script: "story-adoption", file: "internal/local/adoption.go",
-		old: "(lr.state != api.ResourceStopped || !lr.blind)",
+		old: "(lr.state != api.ResourceStopped || !lr.undetectable)",
 		new: "lr.state != api.ResourceStopped",
 	},
 	{

@@ -95,7 +95,7 @@ var placementMutants = []mutant{
 	{
 		rule:   "apart: a failback swaps two groups",
 		script: "story-apart-failback", file: "placement/apart.go",
-		old: `&& !m.insists() {`,
+		old: "&& !m.mayDisplace() {",
 		new: `{`,
 	},
 	{

@@ -421,7 +421,7 @@ func (o *operation) finishCheck() {
 	}
 	o.distrustProbe()
 	if o.op.Foreign && o.outcome == api.Stopped && t.noStatus {
-		o.outcome = api.Blind
+		o.outcome = api.Undetectable
 	}
 }
 
@@ -561,7 +561,7 @@ func (r *resource) distrustStatus() {
 
 // recordResult records what the daemon now knows of the resource.
 func (r *resource) recordResult(o *operation) {
-	if (o.outcome == api.Stopped || o.outcome == api.Blind) && o.op.Action != api.Monitor {
+	if (o.outcome == api.Stopped || o.outcome == api.Undetectable) && o.op.Action != api.Monitor {
 		r.ran = false
 	}
 	switch {

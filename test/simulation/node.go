@@ -597,7 +597,7 @@ func (n *node) recordNotice(note api.Notice) {
 // missingNoticeField names a field that alerts or the history need in a notice of its kind, if it is empty.
 func missingNoticeField(n api.Notice) string {
 	switch n.Kind {
-	case api.NoticeLate, api.NoticeSilent, api.NoticeReturned, api.NoticeCrashLoop, api.NoticeTwin:
+	case api.NoticeLate, api.NoticeSilent, api.NoticeReturned, api.NoticeCrashLoop, api.NoticeDuplicateNode:
 		if n.Peer == "" {
 			return "Peer"
 		}

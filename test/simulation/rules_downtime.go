@@ -71,7 +71,7 @@ func (r *rules) idleCandidate(def *config.Group) string {
 	}
 
 	// candidates has checked the actual state behind these reasons, so they excuse nothing.
-	disproved := []placement.ReasonCode{placement.ReasonFailed, placement.ReasonLacks, placement.ReasonNeeds}
+	disproved := []placement.ReasonCode{placement.ReasonFailed, placement.ReasonMissingDependency, placement.ReasonNeeds}
 	for _, n := range able {
 		rival := func(o api.GroupStatus) bool { return o.Owner == n.name && slices.Contains(g.Apart, o.Name) }
 		if len(g.Failures) > 0 && slices.ContainsFunc(s.Groups, rival) {

@@ -15,7 +15,7 @@ import (
 var excludingReasons = []placement.ReasonCode{
 	placement.ReasonSilent, placement.ReasonNotIn, placement.ReasonAwaited, placement.ReasonMaintenance, placement.ReasonStandby,
 	placement.ReasonBanned, placement.ReasonFailed, placement.ReasonNoWatchdog, placement.ReasonNoPing, placement.ReasonUnfit,
-	placement.ReasonOlder, placement.ReasonLacks, placement.ReasonWaitingStop, placement.ReasonWaitingFencing,
+	placement.ReasonOlder, placement.ReasonMissingDependency, placement.ReasonWaitingStop, placement.ReasonWaitingFencing,
 	placement.ReasonFencing, placement.ReasonBlocked, placement.ReasonShortage, placement.ReasonResetting,
 	placement.ReasonApart, placement.ReasonWaitingApart,
 }

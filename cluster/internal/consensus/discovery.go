@@ -99,9 +99,9 @@ func (d *discovery) sendHello(node string) {
 	m.Send(node, protocol.Message{Hello: h})
 }
 
-// answerOutsider answers any other message from another lineage with a Hello, so that both
+// answerOtherLineage answers any other message from another lineage with a Hello, so that both
 // sides learn of each other.
-func (d *discovery) answerOutsider(msg *protocol.Message) {
+func (d *discovery) answerOtherLineage(msg *protocol.Message) {
 	m := d.member
 	if msg.Lineage == m.identity.Lineage {
 		return

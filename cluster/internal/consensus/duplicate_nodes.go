@@ -165,11 +165,11 @@ func (t *duplicateNodes) update() {
 		switch {
 		case t.has(node):
 		case node == m.Self:
-			m.NotePeer(api.LevelError, api.NoticeTwin, node,
+			m.NotePeer(api.LevelError, api.NoticeDuplicateNode, node,
 				"two machines are called %s, and %s listens to the other one: this one runs nothing; switch one of them off",
 				node, t.lastSender)
 		default:
-			m.NotePeer(api.LevelError, api.NoticeTwin, node,
+			m.NotePeer(api.LevelError, api.NoticeDuplicateNode, node,
 				"two machines are called %s: the one that came later is ignored; switch one of them off", node)
 		}
 	}

@@ -36,7 +36,7 @@ func (m *Member) Receive(msg *protocol.Message) (forCaller *protocol.Message, la
 
 	if m.Log == nil || msg.Lineage != m.identity.Lineage {
 		if !late { // a replayed message would make a dead node seem about to join
-			m.discovery.answerOutsider(msg)
+			m.discovery.answerOtherLineage(msg)
 		}
 		return nil, late
 	}

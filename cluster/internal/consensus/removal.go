@@ -46,8 +46,8 @@ func (rm *removal) exitTimeout() time.Duration { return 2 * rm.member.Deadtime()
 // this node is noticed only after each exitTimeout, by its next probe.
 func (rm *removal) retention() time.Duration { return rm.exitTimeout() + 2*time.Second }
 
-// NoteStranger records a packet from a node that is no member. It matters only if that node was removed.
-func (m *Member) NoteStranger(node string) {
+// NoteNonMember records a packet from a node that is no member. It matters only if that node was removed.
+func (m *Member) NoteNonMember(node string) {
 	rm := &m.removal
 	if _, ok := rm.lookup(node); !ok {
 		return
@@ -72,7 +72,7 @@ func (rm *removal) rejectRemoved(msg *protocol.Message) bool {
 	}
 	old, ok := rm.lookup(msg.From)
 	if ok && msg.Removal == nil {
-		m.NoteStranger(msg.From)
+		m.NoteNonMember(msg.From)
 		s := m.KnownState()
 		reply := &protocol.Removal{Origin: s.Origin(), Index: old.Index, Recovered: s.Recovered}
 		m.Send(msg.From, protocol.Message{Removal: reply})

@@ -83,7 +83,7 @@ func (pl *placer) whyUnfit(g *state.Group, node string) api.Reason {
 	state := p.report[g.Spec.Name].State // lags one step behind a probe
 	missing := pl.missingOn(g, node, p)
 	if missing != "" && (node != g.Owner || state != api.GroupRunning) {
-		return placement.ReasonOn(node, placement.ReasonLacks, "it cannot run", missing)
+		return placement.ReasonOn(node, placement.ReasonMissingDependency, "it cannot run", missing)
 	}
 	notKnownStopped := !p.Probed || state == api.GroupRunning || state == api.GroupUnknown || state == ""
 	runs := node == g.Owner && notKnownStopped

@@ -225,7 +225,7 @@ func (c *Coordinator) elect(g *state.Group, p placement.Decision, r *state.Grant
 			r.Promotion.Set = b.After(r.Node)
 		}
 		code := p.On(g.Last).Code
-		lastOwnerLost := code == placement.ReasonOlder || code == placement.ReasonStanding
+		lastOwnerLost := code == placement.ReasonOlder || code == placement.ReasonPromotionRank
 		if lastOwnerLost && p.On(r.Node).Code == placement.ReasonFirst {
 			// Placement's own reason tells how to force a promotion, which does not belong in the history.
 			r.Reason = fmt.Sprintf("%s starts on %s: %s", name, r.Node, d.WhyNotReelected(g.Last))

@@ -75,7 +75,7 @@ func (ln *Node) endAdoption(lg *localGroup) {
 // fullyRunning reports whether all of the group runs here, as far as probes can tell.
 func (lg *localGroup) fullyRunning() bool {
 	return lg.anyIn(api.ResourceRunning) && !slices.ContainsFunc(lg.resources, func(lr *localResource) bool {
-		return lr.state != api.ResourceRunning && (lr.state != api.ResourceStopped || !lr.blind)
+		return lr.state != api.ResourceRunning && (lr.state != api.ResourceStopped || !lr.undetectable)
 	})
 }
 

@@ -95,9 +95,9 @@ type localResource struct {
 
 	interference interference // how often another manager has undone its start or stop
 
-	blind   bool // its probe could not tell whether it runs (api.Blind)
-	foreign bool // its monitor began while the group could be adopted
-	adopted bool // it is blind, the rest of the group was adopted, and it has not been started since
+	undetectable bool // its probe could not tell whether it runs (api.Blind)
+	foreign      bool // its monitor began while the group could be adopted
+	adopted      bool // it is blind, the rest of the group was adopted, and it has not been started since
 
 	trimmed bool // it is in state.Group.Trimmed
 	added   bool // it is in state.Group.Added

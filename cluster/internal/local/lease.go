@@ -49,12 +49,12 @@ func (ln *Node) CheckLease() {
 	}
 
 	if stopping {
-		ln.Note(api.LevelError, api.NoticeLapse, "", "",
+		ln.Note(api.LevelError, api.NoticeLeaseExpired, "", "",
 			"no contact with a coordinator for %v: this node stops its groups, because another node may start them",
 			ln.consensus.Grace())
 	}
 	if kept {
-		ln.Note(api.LevelError, api.NoticeLapse, "", "",
+		ln.Note(api.LevelError, api.NoticeLeaseExpired, "", "",
 			"no contact with a coordinator for %v: groups that cannot be taken over without fencing keep running; no group is started",
 			ln.consensus.Grace())
 	}

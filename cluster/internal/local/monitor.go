@@ -126,9 +126,9 @@ func (ln *Node) setMissing(lg *localGroup, lr *localResource, reason string) {
 
 	switch {
 	case lr.missing == "":
-		ln.noteResource(api.LevelWarn, api.NoticeLacks, lg, lr, " cannot run here: "+reason)
+		ln.noteResource(api.LevelWarn, api.NoticeMissingDependency, lg, lr, " cannot run here: "+reason)
 	case reason == "":
-		ln.noteResource(api.LevelInfo, api.NoticeLacks, lg, lr, " could run here again")
+		ln.noteResource(api.LevelInfo, api.NoticeMissingDependency, lg, lr, " could run here again")
 	}
 	lr.missing = reason
 	ln.InvalidateGroup(lg.name)

@@ -94,7 +94,7 @@ func (ln *Node) operationEnded(lg *localGroup, lr *localResource, ev protocol.Re
 func (lr *localResource) recordResult(ev protocol.Result) {
 	lr.reason = ev.Reason
 	lr.noStatus = ev.Outcome == api.Unmonitored
-	lr.blind = ev.Outcome == api.Blind
+	lr.undetectable = ev.Outcome == api.Undetectable
 	lr.cleaned = false
 	lr.failedUnmanaged = false
 	lr.unprobed = false
@@ -123,7 +123,7 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 			return
 		}
 		ln.noteResource(api.LevelInfo, api.NoticeFound, lg, lr, " is running here already")
-	case api.Stopped, api.Blind:
+	case api.Stopped, api.Undetectable:
 		lr.state = api.ResourceStopped
 		lr.reason = ""
 	case api.Unable: // it was started here, and an unknown state stops nothing

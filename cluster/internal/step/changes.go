@@ -34,8 +34,8 @@ func (c *changes) ToAll() {
 	c.Common = c.Newest
 }
 
-// to records a change of a group, which counts for the related groups too.
-func (c *changes) to(group string) {
+// markGroup records a change of a group, which counts for the related groups too.
+func (c *changes) markGroup(group string) {
 	c.Newest++
 	for _, other := range c.Related(group) {
 		c.mark(c.Topic(other))

@@ -48,7 +48,7 @@ func (s *Context) InvalidateGroup(name string) {
 // RevisitGroup is InvalidateGroup for a change that the status does not show.
 func (s *Context) RevisitGroup(name string) {
 	s.Stale = true
-	s.Changes.to(name)
+	s.Changes.markGroup(name)
 }
 
 // Emit adds an effect to the result of the current Step.

@@ -135,7 +135,7 @@ func apply(ctx context.Context, env *cli.Env, client *control.Client, a control.
 	if result.Code == api.CodeOK && !result.Unchanged {
 		result.OrderResult = awaitInForce(ctx, env, client, result, timeout)
 		if result.Code == api.CodeOK {
-			result.Lacks = awaitPrerequisites(ctx, env, client, result.Diff)
+			result.MissingDependencies = awaitPrerequisites(ctx, env, client, result.Diff)
 		}
 		if result.Code == api.CodeOK && changesTiming(preview) {
 			result.OrderResult = awaitTimingChange(ctx, env, client, result.OrderResult)
@@ -158,10 +158,10 @@ func risks(file string, a control.Applied) (texts []string) {
 			}
 			continue
 		}
-		i := slices.IndexFunc(a.Lacks, func(l api.MissingDependency) bool { return l.Group == x.Group })
+		i := slices.IndexFunc(a.MissingDependencies, func(l api.MissingDependency) bool { return l.Group == x.Group })
 		if i >= 0 && x.From != "" {
 			texts = append(texts, fmt.Sprintf("Group %s is running, but as defined in %s it could not run on %s: %s",
-				x.Group, file, a.Lacks[i].Node, a.Lacks[i].Text))
+				x.Group, file, a.MissingDependencies[i].Node, a.MissingDependencies[i].Text))
 		}
 	}
 	if len(stopped) > 0 {
@@ -225,7 +225,7 @@ func printApplyResult(env *cli.Env, a control.Applied) error {
 		env.Printf("nothing has been done: --dry-run\n")
 	default:
 		env.Printf("%s\n", a.Text)
-		for _, l := range a.Lacks {
+		for _, l := range a.MissingDependencies {
 			fmt.Fprintf(env.Err, "warning: %s: %s\n", l.Group, l.Text)
 		}
 	}

@@ -43,7 +43,7 @@ func applying(x *clitest.Fixture, changes []api.Transition, after ...func(s *api
 			return out, nil
 		}
 		if strings.Contains(a.Text, "ngnix") {
-			out.Lacks = []api.MissingDependency{{Group: "web", Node: "n1", Text: `ngnix: agent "ngnix": no such agent; did you mean nginx?`}}
+			out.MissingDependencies = []api.MissingDependency{{Group: "web", Node: "n1", Text: `ngnix: agent "ngnix": no such agent; did you mean nginx?`}}
 		}
 		out.Changed = true
 		out.Diff = []config.Change{
@@ -53,7 +53,7 @@ func applying(x *clitest.Fixture, changes []api.Transition, after ...func(s *api
 		if len(changes) > 0 && changes[0].What == api.TransitionStop {
 			out.Diff = append(out.Diff, config.Change{Kind: config.ChangeRemoved, Group: "web", What: "group web removed: it is stopped"})
 		}
-		for _, l := range out.Lacks {
+		for _, l := range out.MissingDependencies {
 			out.Diff = append(out.Diff, config.Change{Kind: config.ChangeChanged, Group: l.Group, What: "group " + l.Group + " changed"})
 		}
 		out.OrderResult = api.OrderResult{Text: "done", Index: 300, Changes: changes}

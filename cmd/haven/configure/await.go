@@ -36,7 +36,7 @@ func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Clien
 				continue
 			}
 			for _, w := range g.Why {
-				if w.Code == placement.ReasonLacks || w.Code == placement.ReasonOldDefinition {
+				if w.Code == placement.ReasonMissingDependency || w.Code == placement.ReasonOldDefinition {
 					missing = append(missing, api.MissingDependency{Group: g.Name, Node: w.Node, Text: w.Text})
 				}
 			}

@@ -21,7 +21,7 @@ func TestApplySaysHowLong(t *testing.T) {
 }
 
 func TestRiskEndsWithQuestion(t *testing.T) {
-	a := control.Applied{Lacks: []api.MissingDependency{{Group: "web", Node: "n1", Text: "did you mean nginx?"}}}
+	a := control.Applied{MissingDependencies: []api.MissingDependency{{Group: "web", Node: "n1", Text: "did you mean nginx?"}}}
 	a.Changes = []api.Transition{{Group: "web", What: "restart", From: "n2"}}
 	if got := risks("haven.toml", a); len(got) != 1 || !strings.HasSuffix(got[0], "nginx?") {
 		t.Errorf("got %q", got)

@@ -15,9 +15,9 @@ import (
 	"haven/internal/phrase"
 )
 
-// database prints the two lines that haven status has for a database.
-func (t *statusText) database(d health.Database) {
-	t.line("        %s: %s", d.Kind(), d.Risk())
+// writeDatabase prints the two lines that haven status has for a database.
+func (t *statusText) writeDatabase(d health.Database) {
+	t.writeLine("        %s: %s", d.Kind(), d.Risk())
 	var servers []string
 	for _, x := range d.Servers {
 		text := x.Node + " " + x.RoleText()
@@ -31,7 +31,7 @@ func (t *statusText) database(d health.Database) {
 		}
 		servers = append(servers, text)
 	}
-	t.line("        %s", strings.Join(servers, ", "))
+	t.writeLine("        %s", strings.Join(servers, ", "))
 }
 
 // statusText renders haven status: a verdict, then the layout of crm_mon.
@@ -45,29 +45,29 @@ type statusText struct {
 // PrintVerdict prints a level and its problems as haven status does.
 func PrintVerdict(env *cli.Env, h health.Verdict) {
 	t := statusText{env: env}
-	t.verdict(h)
+	t.writeVerdict(h)
 	env.Printf("%s", t.b.String())
 }
 
-func (t *statusText) line(format string, a ...any) { fmt.Fprintf(&t.b, format+"\n", a...) }
+func (t *statusText) writeLine(format string, a ...any) { fmt.Fprintf(&t.b, format+"\n", a...) }
 
 func (t *statusText) render(r control.Report) string {
-	t.verdict(r.Health)
+	t.writeVerdict(r.Health)
 	if r.OnWitness() && len(r.Health.Problems) > 0 {
-		t.line("  This is a witness. Commands that change the cluster work only on a node.")
+		t.writeLine("  This is a witness. Commands that change the cluster work only on a node.")
 	}
 	if t.groupsOnly {
-		t.groups(r.Status)
-		t.failures(r.Status)
+		t.writeGroups(r.Status)
+		t.writeFailures(r.Status)
 		return t.b.String()
 	}
-	t.summary(r)
-	t.nodes(r.Status)
-	t.devices(r.Status)
-	t.groups(r.Status)
-	t.failures(r.Status)
-	t.activeOrders(r.Status)
-	t.links(r)
+	t.writeSummary(r)
+	t.writeNodes(r.Status)
+	t.writeDevices(r.Status)
+	t.writeGroups(r.Status)
+	t.writeFailures(r.Status)
+	t.writeActiveOrders(r.Status)
+	t.writeLinks(r)
 	return t.b.String()
 }
 
@@ -77,28 +77,28 @@ func knowsGroups(s *api.Status) bool { return len(s.Groups) > 0 || s.Quorum || !
 // levelColors are the terminal's escape sequences for green, yellow and bold red.
 var levelColors = map[health.Level]string{health.OK: "\x1b[32m", health.Warn: "\x1b[33m", health.Crit: "\x1b[1;31m"}
 
-// verdict prints the level and the problems, worst first.
-func (t *statusText) verdict(h health.Verdict) {
+// writeVerdict prints the level and the problems, worst first.
+func (t *statusText) writeVerdict(h health.Verdict) {
 	word := h.Level.String()
 	if t.env.Color {
 		word = levelColors[h.Level] + word + "\x1b[0m"
 	}
 	if len(h.Problems) == 0 {
-		t.line("%s: %s", word, h.Summary)
+		t.writeLine("%s: %s", word, h.Summary)
 		return
 	}
-	t.line("%s: %s", word, h.Problems[0].Text)
-	t.problemDetails(h.Problems[0])
+	t.writeLine("%s: %s", word, h.Problems[0].Text)
+	t.writeProblemDetails(h.Problems[0])
 	for rest := h.Problems[1:]; len(rest) > 0; {
 		x := rest[0]
 		n := countSameFix(rest)
-		t.line("  also: %s", x.Text)
+		t.writeLine("  also: %s", x.Text)
 		if n > 5 {
-			t.line("    and %d more groups with this remedy; haven status GROUP shows each", n-1)
+			t.writeLine("    and %d more groups with this remedy; haven status GROUP shows each", n-1)
 		} else {
 			n = 1
 		}
-		t.problemDetails(x)
+		t.writeProblemDetails(x)
 		rest = rest[n:]
 	}
 }
@@ -117,34 +117,34 @@ func countSameFix(problems []health.Problem) int {
 	return len(problems)
 }
 
-// problemDetails prints when a problem began, when Haven retries, and the remedy.
-func (t *statusText) problemDetails(x health.Problem) {
+// writeProblemDetails prints when a problem began, when Haven retries, and the remedy.
+func (t *statusText) writeProblemDetails(x health.Problem) {
 	if x.Since > 0 {
-		t.line("    since: %s", t.env.FormatTime(x.Since))
+		t.writeLine("    since: %s", t.env.FormatTime(x.Since))
 	}
 	if x.Retry > 0 {
-		t.line("    next retry: %s", t.env.FormatTime(x.Retry))
+		t.writeLine("    next retry: %s", t.env.FormatTime(x.Retry))
 	}
 	if x.Fix != "" {
-		t.line("    do: %s", x.Fix)
+		t.writeLine("    do: %s", x.Fix)
 	}
 }
 
-func (t *statusText) summary(r control.Report) {
-	t.line("")
-	t.line("Cluster Summary:")
-	t.line("  * Cluster: %s", r.Cluster)
+func (t *statusText) writeSummary(r control.Report) {
+	t.writeLine("")
+	t.writeLine("Cluster Summary:")
+	t.writeLine("  * Cluster: %s", r.Cluster)
 	switch {
 	case health.NotFormed(r.Status):
-		t.line("  * Coordinator: NONE - there is no cluster yet")
+		t.writeLine("  * Coordinator: NONE - there is no cluster yet")
 	case r.Coordinator == "" || !r.Quorum:
-		t.line("  * Coordinator: %s - partition WITHOUT quorum", cmp.Or(r.Coordinator, "NONE"))
+		t.writeLine("  * Coordinator: %s - partition WITHOUT quorum", cmp.Or(r.Coordinator, "NONE"))
 	case r.Alone:
-		t.line("  * Coordinator: %s - ALONE, its peer is away", r.Coordinator)
+		t.writeLine("  * Coordinator: %s - ALONE, its peer is away", r.Coordinator)
 	default:
-		t.line("  * Coordinator: %s - partition with quorum", r.Coordinator)
+		t.writeLine("  * Coordinator: %s - partition with quorum", r.Coordinator)
 	}
-	t.line("  * Seen from %s at %s (log %d, term %d)", r.Node, t.env.FormatTime(r.Timestamp), r.Index, r.Term)
+	t.writeLine("  * Seen from %s at %s (log %d, term %d)", r.Node, t.env.FormatTime(r.Timestamp), r.Index, r.Term)
 	witnesses := 0
 	for _, n := range r.Nodes {
 		if n.Witness {
@@ -166,26 +166,26 @@ func (t *statusText) summary(r control.Report) {
 			nodes += " without losing quorum, but there is no failover for " + names + ": haven what-if says why"
 		}
 	}
-	t.line("  * %s", nodes)
-	t.groupCounts(r)
+	t.writeLine("  * %s", nodes)
+	t.writeGroupCounts(r)
 	if r.Pending != "" {
-		t.line("  * Configuration: %s is in force; %s is PENDING", r.Digest, r.Pending)
+		t.writeLine("  * Configuration: %s is in force; %s is PENDING", r.Digest, r.Pending)
 	}
 	if r.Timing != nil {
 		text, _ := health.TimingChange(r.Status)
-		t.line("  * Timing: %s", text)
+		t.writeLine("  * Timing: %s", text)
 	}
 	if r.FileDiffers() {
-		t.line("  * Configuration: the file on %s differs from the configuration in force", r.Node)
+		t.writeLine("  * Configuration: the file on %s differs from the configuration in force", r.Node)
 	}
 	if r.Maintenance {
-		t.line("")
-		t.line("  *** The whole cluster is in MAINTENANCE: nothing is started, stopped or monitored ***")
+		t.writeLine("")
+		t.writeLine("  *** The whole cluster is in MAINTENANCE: nothing is started, stopped or monitored ***")
 	}
 }
 
-// groupCounts prints the summary's line about groups and resources.
-func (t *statusText) groupCounts(r control.Report) {
+// writeGroupCounts prints the summary's line about groups and resources.
+func (t *statusText) writeGroupCounts(r control.Report) {
 	resources := 0
 	stopped := 0
 	blocked := 0
@@ -213,12 +213,12 @@ func (t *statusText) groupCounts(r control.Report) {
 	} else if len(notes) > 0 {
 		text += " (" + strings.Join(notes, ", ") + ")"
 	}
-	t.line("  * %s", text)
+	t.writeLine("  * %s", text)
 }
 
-func (t *statusText) nodes(s api.Status) {
-	t.line("")
-	t.line("Node List:")
+func (t *statusText) writeNodes(s api.Status) {
+	t.writeLine("")
+	t.writeLine("Node List:")
 	list := func(title string, witness bool) {
 		var names []string
 		for _, n := range s.Nodes {
@@ -227,13 +227,13 @@ func (t *statusText) nodes(s api.Status) {
 			}
 		}
 		if len(names) > 0 {
-			t.line("  * %s: [ %s ]", title, strings.Join(names, " "))
+			t.writeLine("  * %s: [ %s ]", title, strings.Join(names, " "))
 		}
 	}
 
 	for _, n := range s.Nodes {
 		if state := health.NodeState(n); state != "" {
-			t.line("  * Node %s: %s%s", n.Name, state, witnessSuffix(n))
+			t.writeLine("  * Node %s: %s%s", n.Name, state, witnessSuffix(n))
 		}
 	}
 	list("Online", false)
@@ -246,17 +246,17 @@ func (t *statusText) nodes(s api.Status) {
 		}
 	}
 	if len(armed) > 0 {
-		t.line("  * Watchdog armed: [ %s ]", strings.Join(armed, " "))
+		t.writeLine("  * Watchdog armed: [ %s ]", strings.Join(armed, " "))
 	}
 }
 
-// devices prints the results of this node's checks of the fence devices.
-func (t *statusText) devices(s api.Status) {
+// writeDevices prints the results of this node's checks of the fence devices.
+func (t *statusText) writeDevices(s api.Status) {
 	if len(s.Devices) == 0 {
 		return
 	}
-	t.line("")
-	t.line("Fence Devices (as seen from %s):", s.Node)
+	t.writeLine("")
+	t.writeLine("Fence Devices (as seen from %s):", s.Node)
 	for _, d := range s.Devices {
 		state := string(d.State)
 		switch d.State {
@@ -271,7 +271,7 @@ func (t *statusText) devices(s api.Status) {
 		if d.Reason != "" {
 			state += " - " + d.Reason
 		}
-		t.line("  * %s (%s) for %s:  %s", d.Name, d.Agent, strings.Join(d.Targets, ", "), state)
+		t.writeLine("  * %s (%s) for %s:  %s", d.Name, d.Agent, strings.Join(d.Targets, ", "), state)
 	}
 }
 
@@ -282,15 +282,15 @@ func witnessSuffix(n api.NodeStatus) string {
 	return ""
 }
 
-func (t *statusText) groups(s api.Status) {
-	t.line("")
+func (t *statusText) writeGroups(s api.Status) {
+	t.writeLine("")
 	if !t.groupsOnly {
-		t.line("Full List of Groups:")
+		t.writeLine("Full List of Groups:")
 	}
 	if !knowsGroups(&s) {
-		t.line("  * not known: a witness hears of them from the coordinator")
+		t.writeLine("  * not known: a witness hears of them from the coordinator")
 	} else if len(s.Groups) == 0 {
-		t.line("  * none configured")
+		t.writeLine("  * none configured")
 	}
 
 	for _, g := range s.Groups {
@@ -298,21 +298,21 @@ func (t *statusText) groups(s api.Status) {
 		if g.Line != "" { // a witness does not know it
 			title += " (" + shorten(g.Line, 60) + ")"
 		}
-		t.line("  * Group %s:%s", title, groupFlags(g))
+		t.writeLine("  * Group %s:%s", title, groupFlags(g))
 		for _, r := range g.Resources {
-			t.line("    * %s (%s):  %s", r.Name, displayAgent(g, r), resourceState(g, r))
+			t.writeLine("    * %s (%s):  %s", r.Name, displayAgent(g, r), resourceState(g, r))
 			if r.Detail != "" {
-				t.line("        %s", r.Detail)
+				t.writeLine("        %s", r.Detail)
 			}
 			if g.Database != nil && g.Database.Resource == r.Name {
-				t.database(health.DatabaseOf(s, g))
+				t.writeDatabase(health.DatabaseOf(s, g))
 			}
 		}
 		for _, r := range g.Elsewhere {
-			t.line("    * %s (%s):  %s AS WELL", r.Name, displayAgent(g, r), resourceState(g, r))
+			t.writeLine("    * %s (%s):  %s AS WELL", r.Name, displayAgent(g, r), resourceState(g, r))
 		}
 		if t.why {
-			t.reasons(g)
+			t.writeReasons(g)
 		}
 	}
 }
@@ -395,19 +395,19 @@ func resourceState(g api.GroupStatus, r api.ResourceStatus) string {
 	return text
 }
 
-func (t *statusText) reasons(g api.GroupStatus) {
-	t.line("    why: %s", explainRequires(g.Requires))
+func (t *statusText) writeReasons(g api.GroupStatus) {
+	t.writeLine("    why: %s", explainRequires(g.Requires))
 	if g.Database != nil {
-		t.line("      but only to a replica that is in sync")
+		t.writeLine("      but only to a replica that is in sync")
 	}
 	if len(g.After) > 0 {
-		t.line("      it runs only after %s", phrase.And(g.After))
+		t.writeLine("      it runs only after %s", phrase.And(g.After))
 	}
 	for _, w := range g.Why {
 		if w.Node == "" {
-			t.line("      %s", w.Text)
+			t.writeLine("      %s", w.Text)
 		} else {
-			t.line("      %s: %s", w.Node, strings.TrimPrefix(w.Text, w.Node+" "))
+			t.writeLine("      %s: %s", w.Node, strings.TrimPrefix(w.Text, w.Node+" "))
 		}
 	}
 }
@@ -425,22 +425,22 @@ func explainRequires(word string) string {
 	return "requires " + word
 }
 
-func (t *statusText) failures(s api.Status) {
+func (t *statusText) writeFailures(s api.Status) {
 	title := "Failures:"
 	for _, g := range s.Groups {
 		for _, f := range g.Failures {
 			if title != "" {
-				t.line("")
-				t.line("%s", title)
+				t.writeLine("")
+				t.writeLine("%s", title)
 				title = ""
 			}
 			verdict := fmt.Sprintf("fail-count=%d limit=%d", f.Count, f.Limit)
 			if f.Excludes() && g.NextTry == 0 && g.Owner != f.Node {
 				verdict += fmt.Sprintf("; %s gets %s only as a last resort until %s", f.Node, g.Name, t.failureExpiry(f))
 			}
-			t.line("  * %s/%s on %s: %s", g.Name, f.Resource, f.Node, verdict)
-			t.line("    %s at %s: %s", f.Action, t.env.FormatTime(f.Timestamp), f.Reason)
-			t.line("    to clear: haven resource cleanup %s/%s", g.Name, f.Resource)
+			t.writeLine("  * %s/%s on %s: %s", g.Name, f.Resource, f.Node, verdict)
+			t.writeLine("    %s at %s: %s", f.Action, t.env.FormatTime(f.Timestamp), f.Reason)
+			t.writeLine("    to clear: haven resource cleanup %s/%s", g.Name, f.Resource)
 		}
 	}
 }
@@ -453,33 +453,33 @@ func (t *statusText) failureExpiry(f api.Failure) string {
 	return t.env.FormatTime(f.Until) + ", or a cleanup"
 }
 
-// activeOrders prints the operators' orders still in force, each with its undo command.
-func (t *statusText) activeOrders(s api.Status) {
+// writeActiveOrders prints the operators' orders still in force, each with its undo command.
+func (t *statusText) writeActiveOrders(s api.Status) {
 	for i, h := range health.ActiveOrders(s) {
 		if i == 0 {
-			t.line("")
-			t.line("Ordered by hand:")
+			t.writeLine("")
+			t.writeLine("Ordered by hand:")
 		}
 		by := ""
 		if h.By != "" {
 			by = fmt.Sprintf(" by %s at %s", h.By, t.env.FormatTime(h.Timestamp))
 		}
-		t.line("  * %s%s%s", h.Text, by, h.Expiry)
+		t.writeLine("  * %s%s%s", h.Text, by, h.Expiry)
 		if h.Undo != "" {
-			t.line("    undo: %s", h.Undo)
+			t.writeLine("    undo: %s", h.Undo)
 		}
 	}
 }
 
-func (t *statusText) links(r control.Report) {
+func (t *statusText) writeLinks(r control.Report) {
 	down := health.DownLinks(r.Status, r.Links)
 	if len(down) == 0 {
 		return
 	}
-	t.line("")
-	t.line("Links that are down:")
+	t.writeLine("")
+	t.writeLine("Links that are down:")
 	for _, l := range down {
-		t.line("  * %s to %s, link %d: %s - %s, last heard %s",
+		t.writeLine("  * %s to %s, link %d: %s - %s, last heard %s",
 			r.Node, l.Peer, l.Link, l.Local, l.Remote, t.env.FormatTime(l.LastHeard))
 	}
 }

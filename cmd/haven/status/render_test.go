@@ -32,7 +32,7 @@ func TestWatchFitsTheTerminal(t *testing.T) {
 func TestManyProblemsWithOneRemedy(t *testing.T) {
 	problems := slices.Repeat([]health.Problem{{Group: "g", Text: "no carrier", Fix: "plug it in"}}, 100)
 	text := statusText{env: &cli.Env{}}
-	text.verdict(health.Verdict{Problems: append(problems, health.Problem{Text: "disk full"})})
+	text.writeVerdict(health.Verdict{Problems: append(problems, health.Problem{Text: "disk full"})})
 	if got := text.b.String(); strings.Count(got, "\n") != 6 || !strings.Contains(got, "98 more groups") || !strings.Contains(got, "disk full") {
 		t.Error(got)
 	}

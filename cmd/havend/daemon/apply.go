@@ -153,7 +153,7 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 			cf.self.node, r.Loaded.Source.Files[0]), nil
 	}
 	for _, p := range r.MissingPrerequisites {
-		out.Lacks = append(out.Lacks, api.MissingDependency{Group: p.Group, Node: r.Node, Text: p.Resource + ": " + p.Text})
+		out.MissingDependencies = append(out.MissingDependencies, api.MissingDependency{Group: p.Group, Node: r.Node, Text: p.Resource + ": " + p.Text})
 	}
 	out.Digest = configfile.DigestFor(r.Loaded, r.Node)
 	if out.Digest != in.digest {
@@ -173,7 +173,7 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 		return out, nil
 	}
 	if o.DryRun {
-		o.MissingDependencies = append(unmet, out.Lacks...)
+		o.MissingDependencies = append(unmet, out.MissingDependencies...)
 		// The order does not get these: the core would treat them as a problem of this node only.
 		for _, x := range cf.manager.Duplicates(ctx, &in.config, o.Config) {
 			if _, known := in.config.Group(x.Group); !known {
@@ -182,7 +182,7 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 						"otherwise choose another address, or remove it there first"})
 				continue
 			}
-			out.Lacks = append(out.Lacks, x)
+			out.MissingDependencies = append(out.MissingDependencies, x)
 			out.Warnings = append(out.Warnings, config.Problem{What: "group " + x.Group + " cannot start with this line on any node: " + x.Text,
 				Fix: "choose another address, or remove it from that machine first"})
 		}

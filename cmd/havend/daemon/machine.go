@@ -10,8 +10,8 @@ import (
 	"haven/control/health"
 )
 
-// machineTimeout is how long a status waits for the key file.
-const machineTimeout = 200 * time.Millisecond
+// inspectMachineTimeout is how long a status waits for the key file.
+const inspectMachineTimeout = 200 * time.Millisecond
 
 // machineWatch caches the result of inspectMachine, which may hang on a file.
 type machineWatch struct {
@@ -20,13 +20,13 @@ type machineWatch struct {
 	running  chan struct{} // closed when the inspection under way ends; nil: there is none
 }
 
-// check starts inspect unless it is still running, and returns its result. After machineTimeout it returns
+// check starts inspect unless it is still running, and returns its result. After inspectMachineTimeout it returns
 // the previous result.
 func (w *machineWatch) check(inspect func() []health.Problem) []health.Problem {
 	done := w.start(inspect)
 	select {
 	case <-done:
-	case <-time.After(machineTimeout):
+	case <-time.After(inspectMachineTimeout):
 	}
 
 	w.mu.Lock()

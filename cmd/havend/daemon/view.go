@@ -50,8 +50,8 @@ func (v *view) Frozen(group string) bool {
 	return frozenGroups(v.status.Load(), v.self.node)(group)
 }
 
-// Attended reports whether an operator may be working on this node (needs.View).
-func (v *view) Attended() bool {
+// InMaintenanceOrStandby reports whether an operator may be working on this node (needs.View).
+func (v *view) InMaintenanceOrStandby() bool {
 	s := v.status.Load()
 	return s.Maintenance || slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool {
 		return n.Name == v.self.node && (n.Maintenance || n.Standby)
