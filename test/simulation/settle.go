@@ -149,7 +149,6 @@ func (w *World) SettleWithout(offline []*node) {
 		w.confirm(n)
 	}
 	w.endMaintenance()
-	_ = w.member() // draws a random number, on which the recorded transcripts depend
 	for _, group := range w.rules.groupNames() {
 		w.cleanup(group)
 	}
