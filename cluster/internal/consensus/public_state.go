@@ -59,7 +59,9 @@ func (m *Member) handlePublicState(msg *protocol.Message, late bool) {
 		w.Key = old.Witness.Key
 	}
 
+	// The message has only the notices that the witness has not confirmed yet.
 	notices := s.History
+	s.History = old.History
 	for _, n := range notices {
 		if n.Index > old.Witness.StateIndex {
 			s.AppendHistory(n)
