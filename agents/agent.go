@@ -106,7 +106,7 @@ func Key(group, resource string) string {
 func (c *Call) Key() string { return Key(c.Group, c.Resource.Name) }
 
 // Outcome is the state in which an operation found or left a resource. The values equal
-// those of cluster.Outcome.
+// those of api.Outcome.
 type Outcome string
 
 // The outcomes of an operation.

@@ -174,7 +174,7 @@ func ftpPassive(d *dialogue) (uint16, error) {
 	return 0, fmt.Errorf("the answer to PASV is %s: no port is in it", excerpt([]byte(r.text)))
 }
 
-// epsvPort is the port of "229 … (|||6446|)"; any printable character may stand for the bar.
+// epsvPort returns the port of "229 … (|||6446|)"; any printable character may stand for the bar.
 func epsvPort(text string) (uint16, bool) {
 	_, rest, ok := strings.Cut(text, "(")
 	if !ok {
@@ -191,7 +191,7 @@ func epsvPort(text string) (uint16, bool) {
 	return parsePort(rest[3 : len(rest)-1])
 }
 
-// pasvPort is the port of "227 … (h1,h2,h3,h4,p1,p2)"; some servers leave out the brackets.
+// pasvPort returns the port of "227 … (h1,h2,h3,h4,p1,p2)"; some servers leave out the brackets.
 func pasvPort(text string) (uint16, bool) {
 	text = strings.TrimPrefix(text, "227")
 	if i := strings.IndexAny(text, "0123456789"); i >= 0 {

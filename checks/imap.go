@@ -71,7 +71,7 @@ func checkIMAP(d *dialogue, login, pass string) error {
 	return nil
 }
 
-// imapStatus is the word after the tag, in capitals; empty if the line has another tag.
+// imapStatus returns the word after the tag, in capitals; empty if the line has another tag.
 func imapStatus(line, tag string) string {
 	rest, ok := strings.CutPrefix(line, tag+" ")
 	if !ok {

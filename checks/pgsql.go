@@ -177,7 +177,7 @@ func readPgMessage(r *bufio.Reader) (kind byte, body []byte, err error) {
 	return head[0], b.Bytes(), nil
 }
 
-// pgError is the SQLSTATE and the message of an ErrorResponse.
+// pgError returns the SQLSTATE and the message of an ErrorResponse.
 func pgError(body []byte) (code, message string) {
 	code = "no code"
 	for len(body) > 0 && body[0] != 0 {

@@ -28,10 +28,10 @@ type Result struct {
 // NoWeight means that a result requests no weight.
 const NoWeight = -1
 
-// passed is the result of a server that works.
+// passed returns the result of a server that works.
 func passed() Result { return Result{OK: true, Weight: NoWeight} }
 
-// failed is the result of a server that does not.
+// failed returns the result of a server that does not.
 func failed(format string, args ...any) Result {
 	return Result{Reason: fmt.Sprintf(format, args...), Weight: NoWeight}
 }

@@ -188,7 +188,7 @@ func readSIP(r *bufio.Reader) (sipResponse, error) {
 	return a, nil
 }
 
-// sipStatus is the code of a status line: SIP/2.0 200 OK.
+// sipStatus returns the code of a status line: SIP/2.0 200 OK.
 func sipStatus(line string) (int, bool) {
 	rest, ok := strings.CutPrefix(line, "SIP/2.0 ")
 	digits, _, _ := strings.Cut(rest, " ")

@@ -8,7 +8,7 @@ import (
 // Stats holds an engine's counters since New.
 type Stats struct {
 	Targets int
-	Running int    // probes under way
+	Running int    // probes in progress
 	Waiting int    // probes that are due but wait for a slot
 	Probes  uint64 // probes started, including retries
 	Failed  uint64
@@ -45,7 +45,7 @@ func (h *Histogram) add(d time.Duration) {
 	h.buckets[bucket(d)]++
 }
 
-// bucket is the first whose bound is not below d.
+// bucket returns the first whose bound is not below d.
 func bucket(d time.Duration) int {
 	if d <= firstBucketBound {
 		return 0
@@ -53,7 +53,7 @@ func bucket(d time.Duration) int {
 	return min(int(math.Ceil(math.Log2(float64(d)/float64(firstBucketBound))*bucketsPerDoubling)), buckets-1)
 }
 
-// bound is the longest time that counts in bucket i.
+// bound returns the longest time that counts in bucket i.
 func bound(i int) time.Duration {
 	return time.Duration(float64(firstBucketBound) * math.Exp2(float64(i)/bucketsPerDoubling))
 }

@@ -27,7 +27,7 @@ func (c entryCounter) Step(ev protocol.Event, now clock.Instant) []protocol.Effe
 }
 
 // TestFullDisksAreNotFlooded: a node with a full disk acknowledges no entry, perhaps for hours.
-// An entry can be a whole configuration. Sent again with every beat, it would delay the
+// An entry can be a whole configuration. Sent again with every heartbeat, it would delay the
 // heartbeats until groups stop.
 func TestFullDisksAreNotFlooded(t *testing.T) {
 	for _, story := range []string{

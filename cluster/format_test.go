@@ -65,7 +65,7 @@ func TestUnknownKindsAreVoid(t *testing.T) {
 	})
 }
 
-// A node of a pair does not go on alone if it cannot read the last entry of its log. Its
+// A node of a pair does not continue alone if it cannot read the last entry of its log. Its
 // peer may have acted on that entry.
 func TestUnreadableLastEntryPreventsRunningAlone(t *testing.T) {
 	for _, c := range []struct {

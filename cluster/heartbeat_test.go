@@ -10,7 +10,7 @@ import (
 	"haven/test/simulation"
 )
 
-// heartbeatTimer measures the longest time between two beats of a core.
+// heartbeatTimer measures the longest time between two heartbeats of a core.
 type heartbeatTimer struct {
 	*cluster.Core
 	last    time.Duration
@@ -42,7 +42,7 @@ func TestHeartbeatsKeepTheirInterval(t *testing.T) {
 		do(t, w, "cluster nodes=n1,n2,n3 profile=normal", `group web "n1 10.0.0.100"`, "boot all", "run 10s")
 		longest = 0
 		if do(t, w, "run 5m"); longest == 0 || longest > keepalive+keepalive/50 {
-			t.Errorf("seed %d: the longest time between two beats is %v, want about %v", seed, longest, keepalive)
+			t.Errorf("seed %d: the longest time between two heartbeats is %v, want about %v", seed, longest, keepalive)
 		}
 	}
 }

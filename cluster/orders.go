@@ -114,7 +114,7 @@ func (c *Core) replyWhenPermanent(w *pendingOrder) {
 	c.reply(w.order.ID, res)
 }
 
-// leader is the node that leads, as far as this one knows.
+// leader returns the node that leads, as far as this one knows.
 func (c *Core) leader() string {
 	if c.consensus.Log == nil {
 		return ""
@@ -260,7 +260,7 @@ func (c *Core) addressesPermanent(o *api.Order) (string, bool) {
 	return "", true
 }
 
-// refuseOnWitness is the answer to every order that is given on a witness.
+// refuseOnWitness returns the answer to every order that is given on a witness.
 func (c *Core) refuseOnWitness() api.OrderResult {
 	var nodes []string
 	for _, n := range c.consensus.Config().Nodes {

@@ -24,7 +24,7 @@ func (c *Core) History() []api.Notice {
 	return slices.Clip(c.consensus.Log.State.History) // no notice in it is ever changed
 }
 
-// Config is the configuration in force: the stored one, or this node's file
+// Config returns the active configuration: the stored one, or this node's file
 // while there is no cluster.
 func (c *Core) Config() config.Cluster { return *c.consensus.Config() }
 
@@ -35,7 +35,8 @@ func (c *Core) Members() []config.Node { return c.consensus.Endpoints() }
 func (c *Core) Digest() string { return c.consensus.ConfigDigest() }
 
 // NewAddresses returns, by group, the addresses that a running group is about to get and that no grant has yet. Whoever
-// answers for one is outside the cluster. An inspection reports that as a problem, so the group keeps its old line.
+// answers for one is outside the cluster. An inspection reports that as a problem, so the group keeps its old
+// resources.
 func (c *Core) NewAddresses() (all map[string][]config.Resource) {
 	if !c.consensus.Log.HasState() {
 		return nil

@@ -45,12 +45,12 @@ type Group struct {
 	RequiresExplicit bool `json:"-"`
 }
 
-// StopBudget is the longest time that the timeouts allow for an orderly stop of the group.
+// StopBudget returns the longest time that the timeouts allow for an orderly stop of the group.
 func (g *Group) StopBudget() time.Duration {
 	return g.budget(func(r *Resource) time.Duration { return r.StopTimeout })
 }
 
-// StartBudget is the longest time that the timeouts allow for a start of the group.
+// StartBudget returns the longest time that the timeouts allow for a start of the group.
 func (g *Group) StartBudget() time.Duration {
 	return g.budget(func(r *Resource) time.Duration { return r.StartTimeout })
 }

@@ -49,7 +49,7 @@ func (s *ServiceCheck) AppliesTo(node string) bool {
 	return len(s.Nodes) == 0 || slices.Contains(s.Nodes, node)
 }
 
-// BaseWeight is the weight that a node has by its place in the line, before any check fails.
+// BaseWeight returns the weight that a node has by its place in the line, before any check fails.
 func (g *Group) BaseWeight(node string) int {
 	if g.Preference == 0 {
 		return 0

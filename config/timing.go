@@ -24,14 +24,14 @@ func (t Timing) String() string {
 // voter. The cluster measures commits when it forms, and uses a larger value if needed.
 const Slack = 100 * time.Millisecond
 
-// Pace is the time given to a step of an election, and to a busy machine
+// Pace returns the time given to a step of an election, and to a busy machine
 // before it counts as paused. It is keepalive, but at least 250 ms or deadtime/8, whichever is
 // less: frequent heartbeats do not mean that the machines always answer at once.
 func (t Timing) Pace() time.Duration {
 	return max(t.Keepalive, min(t.Deadtime/8, 250*time.Millisecond))
 }
 
-// Grace is the length of a lease: how long a node may keep running its groups without contact. It is
+// Grace returns the length of a lease: how long a node may keep running its groups without contact. It is
 // long enough to replace a dead coordinator: deadtime until the election, three times the pace plus
 // slack for the election and the first entry, and one percent for clock drift.
 func (t Timing) Grace(slack time.Duration) time.Duration {

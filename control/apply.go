@@ -29,7 +29,7 @@ type Applied struct {
 	Changed  bool            `json:"changed"` // something is, or would be, different
 	DryRun   bool            `json:"dry_run,omitempty"`
 	Digest   string          `json:"digest,omitempty"` // of the file
-	Base     string          `json:"base,omitempty"`   // of the configuration in force before
+	Base     string          `json:"base,omitempty"`   // of the active configuration before
 	Diff     []config.Change `json:"diff,omitempty"`   // in the configuration; Changes is what becomes of the groups
 	Mistakes config.Problems `json:"mistakes,omitempty"`
 	Warnings config.Problems `json:"warnings,omitempty"`
@@ -56,12 +56,12 @@ func (c *Client) Reload(ctx context.Context, force bool) (Reloaded, error) {
 	return call[Reloaded](ctx, c, wire.OrderTimeout, http.MethodPost, "/v1/reload?force="+strconv.FormatBool(force), nil)
 }
 
-// Restore puts the configuration in force back into the file of a node; empty: of the daemon's own.
+// Restore puts the active configuration back into the file of a node; empty: of the daemon's own.
 func (c *Client) Restore(ctx context.Context, node string) (api.OrderResult, error) {
 	return call[api.OrderResult](ctx, c, wire.OrderTimeout, http.MethodPost, "/v1/restore?node="+url.QueryEscape(node), nil)
 }
 
-// Configuration returns the configuration in force and the node's file.
+// Configuration returns the active configuration and the node's file.
 func (c *Client) Configuration(ctx context.Context) (Configuration, error) {
 	return call[Configuration](ctx, c, wire.QueryTimeout, http.MethodGet, "/v1/config", nil)
 }

@@ -16,12 +16,12 @@ import (
 // Invitation holds the token and the address that a new machine needs to join: see package invitation.
 type Invitation struct {
 	Token   string `json:"token"`
-	Address string `json:"address"` // of the node that has made it, with its port unless that is the usual one
+	Address string `json:"address"` // of the inviting node, with its port unless that is the default
 	Until   int64  `json:"until"`   // Unix milliseconds
 }
 
 // CheckLeave returns an error if the cluster would not have quorum once the node has left. voters
-// are those of the configuration in force.
+// are those of the active configuration.
 func CheckLeave(s *api.Status, voters []string, node string) error {
 	var online int
 	var offline []string

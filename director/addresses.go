@@ -10,7 +10,7 @@ import (
 	"haven/internal/network"
 )
 
-// FirstInterface is the interface of this machine that has the node's first address.
+// FirstInterface returns the interface of this machine that has the node's first address.
 func FirstInterface(c *config.Cluster, node string) (string, error) {
 	n, _ := c.Node(node)
 	if len(n.Addresses) == 0 {

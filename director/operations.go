@@ -54,7 +54,7 @@ func (d *Directors) errorOfUnits(err error, units ...*unit) error {
 	return errorOfServices(err, services)
 }
 
-// services are those of all the unit's directors.
+// services returns the virtual services of all the unit's directors.
 func (u *unit) services() []config.Virtual {
 	var all []config.Virtual
 	for _, def := range u.Directors {
@@ -265,7 +265,7 @@ func (d *Directors) Stop(ctx context.Context, group, resource string) error {
 	return errorOfServices(err, leave)
 }
 
-// foreignServices are the services in the table that no unit has.
+// foreignServices returns the services in the table that no unit has.
 func (d *Directors) foreignServices() []config.Virtual {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -331,7 +331,7 @@ func (d *Directors) present() (func(netip.Addr) bool, error) {
 	return present, err
 }
 
-// addresses are the unit's virtual ones.
+// addresses returns the unit's virtual IPs.
 func (u *unit) addresses() []netip.Addr {
 	var all []netip.Addr
 	for _, def := range u.Directors {

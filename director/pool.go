@@ -127,7 +127,7 @@ func (p *pool) targets() []checks.Target {
 	return all
 }
 
-// firstResultTimeout is how long to wait for the first check results. After that, a
+// firstResultTimeout returns how long to wait for the first check results. After that, a
 // server without a result also counts as down for the fallback.
 func (p *pool) firstResultTimeout() time.Duration {
 	var longest time.Duration

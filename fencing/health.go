@@ -17,7 +17,7 @@ import (
 type monitor struct {
 	device    config.FenceDevice
 	stop      context.CancelFunc
-	interrupt context.CancelFunc // of the check under way; nil: there is none
+	interrupt context.CancelFunc // of the check in progress; nil: there is none
 	ended     chan struct{}      // closed at the end of that check
 }
 

@@ -109,7 +109,7 @@ func (m *agentMetadata) hasAction(action string) bool {
 	return slices.ContainsFunc(m.Actions, func(a agentAction) bool { return a.Name == action })
 }
 
-// plug is the parameter that names the target at the device: plug, which
+// plug returns the parameter that names the target at the device: plug, which
 // older agents call port. If ok is false, the device has one target only.
 func (m *agentMetadata) plug() (p agentParam, ok bool) {
 	p, ok = m.param("plug")

@@ -100,7 +100,7 @@ func (s *mtuSearch) recordAck(size int) {
 	}
 }
 
-// pathMTU is the largest packet known to arrive; 0: not measured yet.
+// pathMTU returns the largest packet known to arrive; 0: not measured yet.
 func (s *mtuSearch) pathMTU() int {
 	if s.done() || s.smallestLost != 0 && s.largest > minPacket {
 		return s.largest

@@ -32,11 +32,11 @@ func (t *transport) isSilent(p *peer, nanoseconds int64) bool {
 // SetKeepalive updates Options.Keepalive, which must be positive. It never blocks.
 func (m *Membership) SetKeepalive(d time.Duration) { m.transport.keepalive.Store(int64(d)) }
 
-// silenceLimit is how long a peer may be quiet before it counts as silent, in
+// silenceLimit returns how long a peer may be quiet before it counts as silent, in
 // nanoseconds.
 func (t *transport) silenceLimit() int64 { return t.keepalive.Load() * 5 / 4 }
 
-// idleLimit is how long a link may be quiet, in nanoseconds: an idle link carries
+// idleLimit returns how long a link may be quiet, in nanoseconds: an idle link carries
 // only probes.
 func (t *transport) idleLimit() int64 { return max(t.keepalive.Load(), int64(probeInterval)) * 5 / 4 }
 
@@ -56,7 +56,7 @@ func (t *transport) needsRelay(p *peer) bool {
 	return since != 0 && t.now()-since < 3*t.keepalive.Load()
 }
 
-// relaySilenceLimit is how recently a node must have been heard to relay through
+// relaySilenceLimit returns how recently a node must have been heard to relay through
 // it: three keepalives, but no less than three link probes, because not all
 // pairs of nodes exchange heartbeats.
 func (t *transport) relaySilenceLimit() int64 {

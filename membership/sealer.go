@@ -58,7 +58,7 @@ func (s *sealer) ciphers(to string) ciphers {
 	return c
 }
 
-// overhead is what a frame adds to its body.
+// overhead returns what a frame adds to its body.
 func (s *sealer) overhead() int { return fixedHeaderSize + len(s.names) + ageSize + trailerSize }
 
 // begin appends the head of a new frame to b, which must be empty; the caller

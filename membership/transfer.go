@@ -16,7 +16,7 @@ import (
 // of chunks is in flight, and the window is halved when a chunk is lost or the
 // round trip grows. The transfers to one node take turns, chunk by chunk.
 const (
-	maxTransfers    = 32              // to one node, under way or waiting
+	maxTransfers    = 32              // to one node, in progress or waiting
 	transferTimeout = 5 * time.Second // without any acknowledgement from the node
 
 	minWindow     = 2 // chunks
@@ -182,7 +182,7 @@ func (t *transport) chunkSize(p *peer) int {
 	return max(p.packetLimit()-ipUDPHeaderSize-2*t.sealer.overhead()-1-len(p.name)-chunkHeaderSize, minFragment)
 }
 
-// startNext starts a waiting transfer, if none of its topic is under way. It returns nil if there is none.
+// startNext starts a waiting transfer, if none of its topic is in progress. It returns nil if there is none.
 func (o *outgoing) startNext() *transfer {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -153,7 +153,7 @@ func (*fakeExpiring) Watch(ctx context.Context, _ func()) error {
 
 func (*fakeExpiring) Announce(context.Context, ...config.Resource) error { return nil }
 
-// TestRenewalsFollowTime: neither fast beats nor new addresses make the others be renewed more often.
+// TestRenewalsFollowTime: neither fast heartbeats nor new addresses make the others be renewed more often.
 func TestRenewalsFollowTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()

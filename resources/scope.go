@@ -269,7 +269,7 @@ func (s *scope) Run(ctx context.Context, c process.Command) (process.Output, err
 	return out.output(-1), s.overrunError(ctx, killed)
 }
 
-// overrunError is the error of an operation that had to be killed.
+// overrunError returns the error of an operation that had to be killed.
 func (s *scope) overrunError(ctx context.Context, killed error) error {
 	var left *unkillableError
 	if errors.As(killed, &left) {

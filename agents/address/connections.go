@@ -254,7 +254,7 @@ func diagRequest(kind, flags int, family uint8, id socketID) *nl.NetlinkRequest 
 	return req
 }
 
-// localAddressFilter is the attribute that makes the kernel list only sockets with a local address in p:
+// localAddressFilter returns the attribute that makes the kernel list only sockets with a local address in p:
 // a struct inet_diag_bc_op with its inet_diag_hostcond. A jump beyond the end rejects a socket.
 func localAddressFilter(family uint8, p netip.Prefix) []byte {
 	const (

@@ -28,7 +28,7 @@ var (
 	unknownMAC = make(net.HardwareAddr, 6)
 )
 
-// arp is the body of an ARP packet for Ethernet and IPv4 (RFC 826).
+// arp returns the body of an ARP packet for Ethernet and IPv4 (RFC 826).
 func arp(operation uint16, senderMAC net.HardwareAddr, sender netip.Addr, targetMAC net.HardwareAddr, target netip.Addr) []byte {
 	b := make([]byte, 0, 28)
 	b = binary.BigEndian.AppendUint16(b, 1) // Ethernet
@@ -50,13 +50,13 @@ func parseARPSender(b []byte) (net.HardwareAddr, netip.Addr, bool) {
 	return net.HardwareAddr(b[8:14]), netip.AddrFrom4([4]byte(b[14:18])), true
 }
 
-// solicitation is the IPv6 packet that probes for a duplicate (RFC 4861, 4.3; RFC 4862, 5.4.2).
+// solicitation returns the IPv6 packet that probes for a duplicate (RFC 4861, 4.3; RFC 4862, 5.4.2).
 func solicitation(target netip.Addr) []byte {
 	icmp := append([]byte{neighbourSolicitation, 7: 0}, target.AsSlice()...)
 	return icmpv6(netip.IPv6Unspecified(), solicitedNode(target), icmp)
 }
 
-// advertisement is the IPv6 packet that tells all nodes where an address is (RFC 4861, 4.4).
+// advertisement returns the IPv6 packet that tells all nodes where an address is (RFC 4861, 4.4).
 func advertisement(target netip.Addr, mac net.HardwareAddr, router bool) []byte {
 	flags := byte(overrideFlag)
 	if router {
@@ -108,7 +108,7 @@ func parseAdvertisement(b []byte) (netip.Addr, bool) {
 	return netip.AddrFrom16([16]byte(b[48:64])), true
 }
 
-// solicitedNode is the multicast group that an address listens to (RFC 4291, 2.7.1).
+// solicitedNode returns the multicast group that an address listens to (RFC 4291, 2.7.1).
 func solicitedNode(a netip.Addr) netip.Addr {
 	b := [16]byte{0xff, 0x02, 11: 1, 12: 0xff}
 	full := a.As16()
@@ -116,7 +116,7 @@ func solicitedNode(a netip.Addr) netip.Addr {
 	return netip.AddrFrom16(b)
 }
 
-// multicastMAC is the Ethernet address of an IPv6 multicast group (RFC 2464, 7).
+// multicastMAC returns the Ethernet address of an IPv6 multicast group (RFC 2464, 7).
 func multicastMAC(a netip.Addr) net.HardwareAddr {
 	b := a.As16()
 	return net.HardwareAddr{0x33, 0x33, b[12], b[13], b[14], b[15]}

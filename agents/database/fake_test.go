@@ -33,7 +33,7 @@ type fake struct {
 	replicas []Replica
 	settings []Setting
 	dirs     []string
-	deadDisk chan struct{} // a look at the disk waits for it
+	deadDisk chan struct{} // a disk check waits for it
 	calls    []string      // those that change something
 	reports  []replication.Report
 	jobRuns  bool

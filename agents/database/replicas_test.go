@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// TestReplicas gives one look every half second, each a letter. The primary writes all the time, except at i.
+// TestReplicas gives one sample every half second, each a letter. The primary writes all the time, except at i.
 //
-//	.  the replica has everything   l  it is one look behind   s  it stands still   c  it creeps   -  it is not connected
+//	.  the replica has everything   l  it is one sample behind   s  it stands still   c  it creeps   -  it is not connected
 //
 // The answers: K it keeps up, o it does not, - it is not in the report.
 func TestReplicas(t *testing.T) {

@@ -72,7 +72,7 @@ type Server interface {
 	// Boot starts a stopped server read-only, replicating from nobody. superseded means that another
 	// node has become the primary, so that writes which still wait for their acknowledgement may be dropped.
 	Boot(ctx context.Context, superseded bool) error
-	// Detach ends the replication for good, also across a restart, and returns the final position. It returns
+	// Detach ends the replication permanently, also across a restart, and returns the final position. It returns
 	// ErrStarting while that is still growing, and ErrIncomplete if the server may have lost what it had acknowledged.
 	// wasPrimary means that this node had the primary last, or that none has had it yet.
 	Detach(ctx context.Context, wasPrimary bool) (replication.Position, error)

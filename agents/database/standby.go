@@ -15,7 +15,7 @@ const (
 	// supersedeDelay is how long a primary that has crashed stays down if a replica may take over. Once that has
 	// happened, its start can drop the writes that were never acknowledged, and it needs no rewind.
 	supersedeDelay = 2 * time.Second
-	// bootTimeout is how long a boot is waited for. A recovery may go on after that.
+	// bootTimeout is how long a boot is waited for. A recovery may continue after that.
 	bootTimeout = time.Minute
 	// maxBootBackoff caps the exponential backoff between two boots.
 	maxBootBackoff = time.Minute

@@ -543,7 +543,7 @@ func parseSeconds(v string) (int, bool) {
 	return n, err == nil && n >= 0
 }
 
-// Fencing is the policy of the resource: dont-care (the default), resource-only
+// Fencing returns the policy of the resource: dont-care (the default), resource-only
 // or resource-and-stonith.
 func (r *ConfResource) Fencing() string {
 	policy, _ := r.fencing()

@@ -45,7 +45,7 @@ type PeerVolume struct {
 	Replication string `json:"replication"` // Established, SyncSource, SyncTarget, … or Off
 	Disk        string `json:"disk"`
 	Client      bool   `json:"client,omitempty"`
-	Sync        *Sync  `json:"sync,omitempty"` // a resynchronisation or verification that is under way
+	Sync        *Sync  `json:"sync,omitempty"` // a resynchronisation or verification that is in progress
 }
 
 // Sync is the progress of a resynchronisation.

@@ -2,7 +2,7 @@ package script
 
 import "os"
 
-// hostname is the node's name as Heartbeat gives it to scripts.
+// hostname returns the node's name as Heartbeat gives it to scripts.
 func hostname() string {
 	name, err := os.Hostname()
 	if err != nil {

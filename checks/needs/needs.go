@@ -20,7 +20,7 @@ import (
 // Options holds the dependencies of Run. All fields are required.
 type Options struct {
 	Node string
-	// Deliver receives a cluster.Checked for a check's first result, and whenever the result or
+	// Deliver receives a protocol.Checked for a check's first result, and whenever the result or
 	// its reason changes.
 	Deliver func(protocol.Event)
 	// Programs runs the checks of type exec.

@@ -8,7 +8,7 @@ import (
 // DatabaseStatus is the replicated database of a group.
 type DatabaseStatus struct {
 	Resource    string             `json:"resource"`
-	Engine      string             `json:"engine,omitempty"` // for people: "PostgreSQL 15"
+	Engine      string             `json:"engine,omitempty"` // for display: "PostgreSQL 15"
 	Replication config.Replication `json:"replication"`
 	// Primary is the node that has the primary, or had it last; empty before the first promotion.
 	Primary string `json:"primary,omitempty"`

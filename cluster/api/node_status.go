@@ -41,7 +41,7 @@ type NodeStatus struct {
 	Shortage Shortage `json:"shortage,omitzero"`
 	// Key is zero if it has one key, which its key file has too, or the node is offline.
 	Key KeyStatus `json:"key,omitzero"`
-	// File is zero if its file is the configuration in force, or the node is offline.
+	// File is zero if its file is the active configuration, or the node is offline.
 	File FileStatus `json:"file,omitzero"`
 	// NoAddress lists its addresses in [nodes] that its machine does not have, with commas between them.
 	NoAddress string `json:"no_address,omitempty"`
@@ -65,13 +65,13 @@ const (
 	KeyFileChanged  KeyFileState = "changed" // it fits the keys in use
 )
 
-// FileStatus says how a node's configuration file differs from the configuration in force.
+// FileStatus says how a node's configuration file differs from the active configuration.
 type FileStatus struct {
 	State   FileState `json:"state"`
 	Path    string    `json:"path"`
 	Reason  string    `json:"reason,omitempty"`  // the error, in FileBroken and FileUnwritten
 	Refused string    `json:"refused,omitempty"` // why a reload of this file has changed nothing
-	// ByHand means that Haven cannot write the file: this node, or the configuration in force, uses
+	// ByHand means that Haven cannot write the file: this node, or the active configuration, uses
 	// heartbeat's files.
 	ByHand bool `json:"by_hand,omitempty"`
 }
@@ -79,7 +79,7 @@ type FileStatus struct {
 // FileState is what a node has found in its configuration file.
 type FileState string
 
-// The states of a file that is not the configuration in force.
+// The states of a file that is not the active configuration.
 const (
 	FileEarlier   FileState = "earlier"   // an earlier configuration of the cluster
 	FileEdited    FileState = "edited"    // a configuration that the cluster does not know

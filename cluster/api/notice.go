@@ -1,6 +1,6 @@
 package api
 
-// Notice is one event for the log and the history. Text is for people; programs go by the other fields.
+// Notice is one event for the log and the history. Text is human-readable; programs use the other fields.
 type Notice struct {
 	Timestamp int64       `json:"timestamp"` // Unix milliseconds
 	Level     NoticeLevel `json:"level"`
@@ -43,8 +43,8 @@ const (
 	NoticeFoundRunning NoticeKind = "found-running" // Node has found Group running, and leaves it unmanaged
 	NoticeUnadopted    NoticeKind = "unadopted"     // Group was found running, and is stopped on all nodes but Node
 	NoticeRegained     NoticeKind = "regained"      // Group has stopped on the other side of a healed partition
-	NoticeTrim         NoticeKind = "trim"          // Node stops a part of Group for its new line
-	NoticeAmend        NoticeKind = "amend"         // Node has the new line of Group
+	NoticeTrim         NoticeKind = "trim"          // Node stops a part of Group for its new resource list
+	NoticeAmend        NoticeKind = "amend"         // Node has the new resource list of Group
 	NoticeIn           NoticeKind = "in"            // Node has joined
 	NoticeOut          NoticeKind = "out"           // Node has left
 	NoticeFailure      NoticeKind = "failure"       // a failure of Resource is counted

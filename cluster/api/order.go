@@ -8,7 +8,7 @@ import (
 	"haven/config"
 )
 
-// Verb is what an operator orders.
+// Verb is the kind of an Order.
 type Verb string
 
 // The verbs, each with its arguments.
@@ -30,7 +30,7 @@ const (
 	OrderManage      Verb = "manage"      // GROUP: undo unmanage
 	OrderFence       Verb = "fence"       // NODE: make sure that it is off
 	OrderConfirm     Verb = "confirm"     // NODE: the operator has made sure that it is off
-	OrderForget      Verb = "forget"      // NODE: it is lost for good, and loses its vote
+	OrderForget      Verb = "forget"      // NODE: it is lost permanently, and loses its vote
 	OrderReplace     Verb = "replace"     // NODE, from haven join: a new machine takes its name
 	OrderNewest      Verb = "newest"      // GROUP RESOURCE NODE, from DRBD's handler: only this copy is written now
 
@@ -41,7 +41,7 @@ const (
 	OrderEnable  Verb = "enable"  // SERVER [DIRECTOR]: undo drain and disable
 )
 
-// Order is an operator's order. Orders with the same ID are applied once.
+// Order is an operator's command to the cluster, such as a move. Orders with the same ID are applied once.
 type Order struct {
 	ID       string `json:"id"`
 	Verb     Verb   `json:"verb"`
@@ -63,12 +63,12 @@ type Order struct {
 	// Force lets a group leave the only complete copy of its data. A move then also ignores
 	// failing checks and an older copy. A configuration may then be an earlier one, or cancel a pending one.
 	Force bool `json:"force,omitempty"`
-	// Loses is what a forced move of a database loses. Only a coordinator sets it.
+	// Loses describes the data that a forced move of a database discards. Only a coordinator sets it.
 	Loses string `json:"loses,omitempty"`
 	// For is how long a move lasts: then the group goes back to where it ran. 0: until clear.
 	// With a Resource the move is for a drill, which stops that resource. The coordinator restarts it if necessary.
 	For time.Duration `json:"for,omitempty"`
-	// Ends is the entry of the timed move that this order ends. Only a coordinator sets it.
+	// Ends is the log index of the timed move that this order ends. Only a coordinator sets it.
 	Ends uint64 `json:"ends,omitempty"`
 	// DryRun asks only what a new configuration would change.
 	DryRun bool `json:"dry_run,omitempty"`
@@ -109,7 +109,7 @@ const (
 // OrderResult is the answer to an order.
 type OrderResult struct {
 	Code  Code   `json:"code"`            // CodeOK: a majority has stored the order
-	Text  string `json:"text"`            // a sentence for people
+	Text  string `json:"text"`            // a human-readable sentence
 	Index uint64 `json:"index,omitempty"` // the log entry that holds the order
 	Node  string `json:"node,omitempty"`  // the node chosen for a move or ban
 	// Bare means that Text, apart from Caveat, says only that the order is stored.
@@ -124,7 +124,7 @@ type OrderResult struct {
 	Alone bool `json:"alone,omitempty"`
 	// Unchanged means that the order had nothing to change.
 	Unchanged bool `json:"unchanged,omitempty"`
-	// InForce means that a new configuration has come into force at once, and was not pending.
+	// InForce means that a new configuration has become active at once, and was not pending.
 	InForce bool `json:"in_force,omitempty"`
 	// Missing lists the lost voters that have yet to be confirmed, and Recovered means that the cluster
 	// continues now, although its majority is lost.
@@ -157,7 +157,7 @@ type Refusal struct {
 	Result OrderResult `json:"r"`
 }
 
-// StrandedText is the warning of every command that would leave these groups without a node.
+// StrandedText returns the warning of every command that would leave these groups without a node.
 func StrandedText(groups []string) string {
 	them := "them"
 	if len(groups) == 1 {

@@ -47,7 +47,7 @@ func ParseServer(text string) (string, error) {
 	return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port()).String(), nil
 }
 
-// ServerName is how orders name a server.
+// ServerName returns how orders name a server.
 func ServerName(s netip.AddrPort) string {
 	if s.Port() == 0 {
 		return s.Addr().Unmap().String()
@@ -55,7 +55,7 @@ func ServerName(s netip.AddrPort) string {
 	return netip.AddrPortFrom(s.Addr().Unmap(), s.Port()).String()
 }
 
-// addressOf is the server's address without its port.
+// addressOf returns the server's address without its port.
 func addressOf(server string) string {
 	if ap, err := netip.ParseAddrPort(server); err == nil {
 		return ap.Addr().String()

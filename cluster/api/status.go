@@ -20,7 +20,7 @@ type Status struct {
 	// without a coordinator.
 	FailureTolerance int    `json:"failure_tolerance"`
 	LogID            string `json:"log_id"`            // the first eight digits of the lineage
-	Digest           string `json:"digest"`            // of the configuration in force
+	Digest           string `json:"digest"`            // of the active configuration
 	Waiting          string `json:"waiting,omitempty"` // why there is no coordinator
 	// Stuck is for how long this daemon's loop has not run, in milliseconds, if that is longer than deadtime.
 	// The rest of the status is as old. The daemon fills it in.
@@ -52,7 +52,7 @@ type Status struct {
 	ServerOrders ServerOrders `json:"server_orders,omitempty"`
 	// Pending is the digest of a configuration that is stored but not in force yet.
 	Pending string `json:"pending,omitempty"`
-	// Timing is a change of keepalive and deadtime that is under way, or nil.
+	// Timing is a change of keepalive and deadtime that is in progress, or nil.
 	Timing *TimingChange `json:"timing,omitempty"`
 	// Devices has the results of this node's checks of the fence devices.
 	Devices []DeviceStatus `json:"devices,omitempty"`
@@ -82,7 +82,7 @@ func (s *Status) OnWitness() bool {
 	return slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.Name == s.Node && n.Witness })
 }
 
-// FileDiffers reports whether this node's file is not the configuration in force.
+// FileDiffers reports whether this node's file is not the active configuration.
 func (s Status) FileDiffers() bool {
 	return slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.Name == s.Node && n.File.State != "" })
 }
@@ -113,7 +113,7 @@ type OrderOrigin struct {
 	Timestamp int64  `json:"timestamp"`
 }
 
-// OrderKey is the key of an order in Status.OrderedBy: the verb and the group, or the node if there
+// OrderKey returns the key of an order in Status.OrderedBy: the verb and the group, or the node if there
 // is no group.
 func OrderKey(v Verb, group, node string) string {
 	return strings.TrimSpace(string(v) + " " + cmp.Or(group, node))
@@ -128,7 +128,7 @@ type Lag struct {
 	Stalled bool `json:"stalled,omitempty"`
 }
 
-// TimingChange is a change of keepalive and deadtime that is under way.
+// TimingChange is a change of keepalive and deadtime that is in progress.
 type TimingChange struct {
 	Keepalive int64 `json:"keepalive_ms"` // as configured
 	Deadtime  int64 `json:"deadtime_ms"`  // as configured

@@ -13,7 +13,7 @@ type Transition struct {
 	What  TransitionKind `json:"what"`
 	From  string         `json:"from,omitempty"`
 	To    string         `json:"to,omitempty"`
-	Text  string         `json:"text"` // a sentence for people
+	Text  string         `json:"text"` // a human-readable sentence
 	// After is the wait between the loss of From and the start on To.
 	After *config.Wait `json:"after,omitempty"`
 	// Within is the longest time until the group runs again, by the timeouts: After, the fencing and
@@ -45,7 +45,7 @@ const (
 	TransitionLeave   TransitionKind = "leave"
 )
 
-// Steps returns a line for people for each of Stops, Starts and Keeps that is not empty.
+// Steps returns a human-readable line for each of Stops, Starts and Keeps that is not empty.
 func (t *Transition) Steps() (lines []string) {
 	add := func(verb string, names []string) {
 		if len(names) > 0 {

@@ -78,7 +78,7 @@ type CopyState struct {
 	Sole string `json:"s,omitempty"`
 	// PeerUpToDate means that another node is known to have a complete copy.
 	PeerUpToDate bool `json:"w,omitempty"`
-	// Detail is one line for people.
+	// Detail is one human-readable line.
 	Detail string `json:"d,omitempty"`
 }
 

@@ -77,7 +77,7 @@ type (
 	// Disarm closes the watchdog cleanly, once no group depends on it.
 	Disarm struct{}
 
-	// Configured names the configuration in force, so that the driver can keep this node's file
+	// Configured names the active configuration, so that the driver can keep this node's file
 	// up to date. It comes when the node has a log, and after each change.
 	Configured struct {
 		Digest  string
@@ -91,7 +91,7 @@ type (
 		PublicConfig *config.Cluster
 	}
 
-	// Members sets the nodes to talk to: those of the configuration in force, of a pending
+	// Members sets the nodes to talk to: those of the active configuration, of a pending
 	// one, and removed ones that have to be told.
 	Members struct {
 		Nodes []config.Node
@@ -101,7 +101,7 @@ type (
 	}
 
 	// Timing sets the times for the driver's own timers. They differ from those of the configuration
-	// while a change is under way. It comes in the first Step, and after each change.
+	// while a change is in progress. It comes in the first Step, and after each change.
 	Timing struct{ Keepalive, Deadtime, Grace time.Duration }
 
 	// Announce announces a group's addresses again, to update the neighbours' ARP and NDP caches.

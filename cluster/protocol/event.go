@@ -100,7 +100,7 @@ type (
 	// KeyChecked reports a change of this node's KeyStatus.
 	KeyChecked struct{ Key api.KeyStatus }
 
-	// FileChecked reports a change of how this node's file relates to the configuration in force.
+	// FileChecked reports a change of how this node's file relates to the active configuration.
 	FileChecked struct{ File api.FileStatus }
 
 	// FenceResult is the end of a Fence. Off means that the target has been seen off since the

@@ -12,7 +12,7 @@ type (
 	RunHook struct {
 		Group   string
 		Hook    config.Hook
-		Reason  string // a sentence for people
+		Reason  string // a human-readable sentence
 		Command []string
 		User    string // empty: root
 		Timeout time.Duration

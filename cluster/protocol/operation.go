@@ -9,7 +9,7 @@ import (
 )
 
 // Operation is one call of an agent. The core has at most one Start, Stop or
-// Probe of a group under way at a time, except that addresses go together; a Monitor never overlaps a Start or a
+// Probe of a group in progress at a time, except that addresses go together; a Monitor never overlaps a Start or a
 // Stop of the same resource.
 type Operation struct {
 	ID       uint64          `json:"id"` // unique within this start of the daemon
@@ -39,7 +39,7 @@ type Operation struct {
 	// Foreign means that the group may be adopted. A Probe then also looks where only another manager
 	// would have put the resource.
 	Foreign bool `json:"foreign,omitempty"`
-	// Adopt means that the probe was Blind, and the rest of the group has been adopted. So the resource
+	// Adopt means that the probe returned Undetectable, and the rest of the group has been adopted. So the resource
 	// may run already, and so do the later ones.
 	Adopt bool `json:"adopt,omitempty"`
 	// Cleaned means that an operator has cleaned up after a failed start or stop, so a probe

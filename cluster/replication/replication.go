@@ -61,7 +61,7 @@ type Report struct {
 	// in the server, and Replicas was read after that. For Detach it is this node's answer: a Position,
 	// or that none is to be had soon. A later report with the same Index may add the Position.
 	Index  uint64 `json:"i,omitempty"`
-	Engine string `json:"e,omitempty"` // for people: "PostgreSQL 15"
+	Engine string `json:"e,omitempty"` // for display: "PostgreSQL 15"
 	Role   Role   `json:"r,omitempty"`
 	// Identity is the same for all copies of one database, and differs between databases; empty if there is no such
 	// thing.
@@ -91,6 +91,7 @@ type Position struct {
 // Unit is what a Position counts.
 type Unit string
 
+// The units of a Position.
 const (
 	Bytes        Unit = "bytes"
 	Transactions Unit = "transactions"

@@ -52,7 +52,7 @@ func (a *DependencyWait) String() string {
 		phrase.Or(a.Groups), a.Wait, phrase.And(a.Groups), config.RoundedDuration(a.Starts))
 }
 
-// delayLimit is the longest one-way delay d between two nodes with which the death of a
+// delayLimit returns the longest one-way delay d between two nodes with which the death of a
 // coordinator stops no groups: 2k + 2ρ + 10 ms + 7d + 3F ≤ 3p + E, with ρ = p/4 and F = E/4; and d
 // ≤ ρ, or two nodes stand for election at once. Here k is keepalive, p is Pace, and E is Slack.
 func delayLimit(c *config.Cluster) time.Duration {

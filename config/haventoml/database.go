@@ -87,7 +87,7 @@ func (v *validator) validateDatabase(g *config.Group) {
 	}
 }
 
-// twoPrimariesFix is the fix for TwoPrimaries.
+// twoPrimariesFix returns the fix for TwoPrimaries.
 func (v *validator) twoPrimariesFix(g *config.Group) string {
 	accept := fmt.Sprintf(`if you accept two primaries, split_brain = "accepted" in group %q`, g.Name)
 	if len(v.cluster.Voters()) != 2 {

@@ -213,7 +213,7 @@ func parents(path []string) []string {
 	return all
 }
 
-// headerDepth is how many parts a table's header can have.
+// headerDepth returns how many parts a table's header can have.
 func headerDepth(path []string) int {
 	switch path[0] {
 	case "groups":

@@ -9,7 +9,7 @@ import (
 	"haven/config/internal/tomltext"
 )
 
-// subjectKey is the key that holds the Subject of a check of the given type. With other
+// subjectKey returns the key that holds the Subject of a check of the given type. With other
 // types, unit names the unit that Haven keeps running.
 func subjectKey(kind config.CheckType) row[config.ServiceCheck] {
 	return custom[config.ServiceCheck]{name: string(kind), format: func(s *config.ServiceCheck) string {

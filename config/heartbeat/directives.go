@@ -20,7 +20,7 @@ type directive struct {
 	note       string                // why it is ignored or refused
 	fix        string                // a suggested correction
 	isDisabled func(arg string) bool // matches the one accepted value of a refused directive
-	set        setter                // called per argument, or per line if whole
+	set        setter                // called per argument, or per line if wholeLine
 }
 
 // Directives returns the sorted names of all known ha.cf directives, and how Haven treats each.

@@ -350,7 +350,7 @@ func (cf *haCF) addLink(l *link) error {
 	return nil
 }
 
-// addPeer is the setter of ucast and ucast6.
+// addPeer returns the setter of ucast and ucast6.
 func addPeer(media string) setter {
 	return func(cf *haCF, args []string, p config.Place) error {
 		if len(args) != 2 {
@@ -367,7 +367,7 @@ func addPeer(media string) setter {
 	}
 }
 
-// addMulticast is the setter of mcast and mcast6: interface, multicast group, port,
+// addMulticast returns the setter of mcast and mcast6: interface, multicast group, port,
 // ttl, loop.
 func addMulticast(media string) setter {
 	return func(cf *haCF, args []string, p config.Place) error {

@@ -20,7 +20,7 @@ type pingNode struct {
 	place config.Place
 }
 
-// addPing is the setter of ping and ping6.
+// addPing returns the setter of ping and ping6.
 func addPing(ipv6 bool) setter {
 	return func(cf *haCF, args []string, p config.Place) error {
 		cf.pings = append(cf.pings, pingNode{args[0], args, ipv6, p})

@@ -28,7 +28,7 @@ const (
 	Dir         = "/etc/ha.d"
 )
 
-// Bounds of a file, beyond config.MaxFile.
+// Bounds of a file, beyond config.MaxFileSize.
 const (
 	maxServers     = 1024  // of one virtual service, with ranges expanded
 	maxTotal       = 16384 // of all of them

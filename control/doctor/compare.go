@@ -80,7 +80,7 @@ func (m *Machine) services(withStorage bool) (names []string) {
 	return names
 }
 
-// packageOf is the package that a unit's file belongs to.
+// packageOf returns the package that a unit's file belongs to.
 func (m *Machine) packageOf(ctx context.Context, unit string) (name, version string) {
 	if unit == "" {
 		return "", ""

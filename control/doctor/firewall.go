@@ -47,7 +47,7 @@ func (p packet) droppingRule() string {
 	return " with: " + strings.Join(strings.Fields(p.rule), " ")
 }
 
-// source is what a remedy allows: the link's network, or a peer behind a router.
+// source returns what a remedy allows: the link's network, or a peer behind a router.
 func (p packet) source() string {
 	if p.from.IsValid() && !p.to.Contains(p.from) {
 		return p.from.String()

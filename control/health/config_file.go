@@ -7,7 +7,7 @@ import (
 	"haven/cluster/api"
 )
 
-// assessConfigFile reports a node whose file is not the configuration in force.
+// assessConfigFile reports a node whose file is not the active configuration.
 func (a *assessment) assessConfigFile(n api.NodeStatus) {
 	if text, fix := ExplainFile(n.Name, n.File); text != "" {
 		a.add(Warn, text, fix)
@@ -24,7 +24,7 @@ func (a *assessment) assessAddresses(n api.NodeStatus) {
 }
 
 // ExplainFile returns what is wrong with a node's configuration file, and the remedy. Both are
-// empty if the file is the configuration in force.
+// empty if the file is the active configuration.
 func ExplainFile(node string, f api.FileStatus) (text, fix string) {
 	fix = "haven configure restore " + node
 	if f.ByHand {

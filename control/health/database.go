@@ -185,7 +185,7 @@ func noteUnmanaged(s api.Status, g api.GroupStatus, n api.NodeStatus, x api.Data
 	return f
 }
 
-// serverLogHint is where to look when a server has a fault without a known remedy.
+// serverLogHint returns where to look when a server has a fault without a known remedy.
 func serverLogHint(g api.GroupStatus, x api.DatabaseServer) string {
 	return fmt.Sprintf("on %s: haven doctor; then read the log of %s there",
 		x.Node, cmp.Or(g.Database.Engine, "the server"))
@@ -232,7 +232,7 @@ func electionFix(s api.Status, g api.GroupStatus) string {
 	return cmp.Or(stalePrimaryFix(s, g), candidateFix(s, g))
 }
 
-// candidateFix is the remedy that makes the last primary, or a replica that is in sync, fit for a promotion.
+// candidateFix returns the remedy that makes the last primary, or a replica that is in sync, fit for a promotion.
 func candidateFix(s api.Status, g api.GroupStatus) string {
 	primary := cmp.Or(g.Database.Primary, g.Database.Servers[0].Node) // the initial primary is on the first node
 	var offline []string
@@ -299,7 +299,7 @@ func stalePrimaryFix(s api.Status, g api.GroupStatus) string {
 	return "bring " + phrase.And(offline) + " back" + forceMoveHint(g, g.Database.Primary)
 }
 
-// forceMoveHint is the last resort after a remedy: to accept the data of node.
+// forceMoveHint returns the last resort after a remedy: to accept the data of node.
 func forceMoveHint(g api.GroupStatus, node string) string {
 	return fmt.Sprintf("; only if the newest writes are lost for good: haven resource move %s %s --force", g.Name, node)
 }

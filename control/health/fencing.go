@@ -45,7 +45,7 @@ func (a *assessment) assessFencing(n api.NodeStatus) {
 	a.add(Crit, text, fmt.Sprintf("if you have made sure that it is off: haven node confirm-fenced %s; otherwise Haven keeps retrying", n.Name))
 }
 
-// groupsAwaitingFencing are the groups that cannot start before a node is off.
+// groupsAwaitingFencing returns the groups that cannot start before a node is off.
 func (a *assessment) groupsAwaitingFencing(name string) []string {
 	var names []string
 	for _, g := range a.status.Groups {

@@ -41,7 +41,7 @@ func failed(code api.Code, format string, a ...any) Progress {
 	return Progress{Final: true, Code: code, Text: fmt.Sprintf(format, a...)}
 }
 
-// runningProgress is the progress of a running group. The grant shows whether it started after the order.
+// runningProgress returns the progress of a running group. The grant shows whether it started after the order.
 func (g *Goal) runningProgress(x api.GroupStatus) Progress {
 	v := afterHooks(x, done("group %s runs%s", x.Name, phrase.On(x.Owner)))
 	v.Fresh = x.HasServices && x.Grant > g.accepted.Index
@@ -129,7 +129,7 @@ func (g *Goal) checkRunning(x api.GroupStatus) Progress {
 	return g.notRunningProgress(x)
 }
 
-// notRunningProgress is the progress of a group that does not run yet. It is final if no node is eligible.
+// notRunningProgress returns the progress of a group that does not run yet. It is final if no node is eligible.
 func (g *Goal) notRunningProgress(x api.GroupStatus) Progress {
 	if excludedEverywhere(x) {
 		return failed(api.CodeUnsatisfied, "group %s does not run: no node can run it%s", x.Name, reasonSuffix(x))

@@ -65,7 +65,7 @@ func describeNeededVotes(need, missing int) string {
 	return "it is needed"
 }
 
-// quorumFix is the remedy for lost quorum: which voters must return, and how many.
+// quorumFix returns the remedy for lost quorum: which voters must return, and how many.
 func (a *assessment) quorumFix() string {
 	reachable, votes := 0, 0
 	var missing []string

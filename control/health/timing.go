@@ -10,7 +10,7 @@ import (
 	"haven/config"
 )
 
-// TimingChange describes the change of keepalive and deadtime that is under way in s; s.Timing must
+// TimingChange describes the change of keepalive and deadtime that is in progress in s; s.Timing must
 // not be nil. away lists the nodes that it waits for and that are not in contact.
 func TimingChange(s api.Status) (text string, away []string) {
 	t := s.Timing

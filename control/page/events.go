@@ -87,7 +87,7 @@ func lastAbout(events []event, group string) int {
 	return -1
 }
 
-// eventText is the record's own text, unless that explains how Haven works inside.
+// eventText returns the record's own text, unless that explains how Haven works inside.
 func eventText(r control.Record) string {
 	switch r.Kind {
 	case api.NoticeLeaseExpired:

@@ -22,7 +22,7 @@ type Daemon interface {
 	// Reload is Apply for the node's own file. Unless forced, it refuses a file that would undo a
 	// newer change.
 	Reload(ctx context.Context, by string, force bool) (control.Reloaded, error)
-	// Restore puts the configuration in force back into the file of a node; empty: of this one.
+	// Restore puts the active configuration back into the file of a node; empty: of this one.
 	Restore(ctx context.Context, node string) (api.OrderResult, error)
 	// Apply checks a configuration file and offers it to the cluster, or does a dry run. Mistakes in
 	// the file are reported in Applied, not as an error.
@@ -32,7 +32,7 @@ type Daemon interface {
 	// Directors returns this node's virtual services and real servers. The node checks them even while
 	// the group runs elsewhere.
 	Directors() []status.Director
-	// Configuration returns the configuration in force and this node's file.
+	// Configuration returns the active configuration and this node's file.
 	Configuration(ctx context.Context) (control.Configuration, error)
 	// Agents lists the agents available on this node, sorted by name.
 	Agents(ctx context.Context) ([]control.AgentSummary, error)

@@ -71,7 +71,7 @@ func (j *Journal) has(n api.Notice) bool {
 
 func (j *Journal) slot(seq uint64) int { return int((seq - 1) % uint64(j.size)) }
 
-// Records are the records kept, oldest first.
+// Records returns the records kept, oldest first.
 func (j *Journal) Records() []control.Record {
 	j.mu.Lock()
 	defer j.mu.Unlock()

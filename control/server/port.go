@@ -133,7 +133,7 @@ func (l *Port) Addr() net.Addr {
 	return l.bound
 }
 
-// Close closes the port and its connections for good.
+// Close closes the port and its connections permanently.
 func (l *Port) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -47,7 +47,7 @@ func VirtualIPs(g *config.Group) []VirtualIP {
 	return all
 }
 
-// resolveTimeout limits all look-ups of names together.
+// resolveTimeout limits all lookups of names together.
 const resolveTimeout = 3 * time.Second
 
 // findAddresses gives each node an address on each link. The sources are, in order of precedence: the

@@ -137,7 +137,7 @@ func TestPasswords(t *testing.T) {
 	}
 }
 
-// If one daemon of a pair does not start, the other one must not go on alone.
+// If one daemon of a pair does not start, the other one must not continue alone.
 func TestFailedStartStopsTheOtherDaemon(t *testing.T) {
 	c := pair(nil, nil).Cluster
 	c.BootAlone = config.BootTakeover

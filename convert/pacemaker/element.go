@@ -95,7 +95,7 @@ func (e *element) consume() {
 	}
 }
 
-// String names the element for people.
+// String names the element in messages.
 func (e *element) String() string {
 	return strings.TrimSpace(e.kind + " " + cmp.Or(e.attrs["uname"], e.attrs["id"]))
 }

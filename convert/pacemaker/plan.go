@@ -10,7 +10,7 @@ import (
 // buildPlan returns the handover from Pacemaker, and the rollback.
 //
 // In maintenance mode Pacemaker neither starts nor stops anything, also when it ends. Its unit has KillMode=process, so
-// services that its agents have started go on in its control group. The drop-ins that it has written for
+// services that its agents have started keep running in its control group. The drop-ins that it has written for
 // units are below /run. They set Restart=no, as Haven's do, and the way back needs them. So they stay until
 // the next boot.
 func (c *converter) buildPlan() changeover.Plan {

@@ -211,7 +211,7 @@ type attribute struct {
 	value []byte
 }
 
-// attributes are those after a message's header.
+// attributes returns the netlink attributes after a message's header.
 func attributes(message []byte) ([]attribute, error) {
 	if len(message) < nl.SizeofGenlmsg {
 		return nil, fmt.Errorf("a netlink message of %d bytes is too short", len(message))

@@ -28,7 +28,7 @@ var settings = []setting{
 // settingsDir shows the network namespace of the thread that opens it.
 const settingsDir = "/proc/sys/net/ipv4/conf/"
 
-// sysctl is the name that sysctl(8) takes.
+// sysctl returns the name that sysctl(8) takes.
 func (s setting) sysctl() string {
 	return "net.ipv4.conf." + strings.ReplaceAll(s.name, "/", ".")
 }

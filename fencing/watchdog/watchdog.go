@@ -136,7 +136,7 @@ func start(o Options, d device) (*Watchdog, error) {
 // String returns the device's identity and path.
 func (w *Watchdog) String() string { return w.device.String() }
 
-// Timeout is how long after the newest feed it resets the machine, as read back
+// Timeout returns how long after the newest feed it resets the machine, as read back
 // from the device.
 func (w *Watchdog) Timeout() time.Duration { return w.timeout }
 

@@ -15,12 +15,12 @@ type Instant struct {
 	Wall int64         `json:"wall"` // Unix milliseconds; for display, never for timeouts
 }
 
-// Longest is the most time that can have passed since then.
+// Longest returns the most time that can have passed since then.
 func (t Instant) Longest(since Instant) time.Duration {
 	return max(t.Boot-since.Boot, t.Raw-since.Raw)
 }
 
-// Shortest is the least time that has surely passed since then, less one
+// Shortest returns the least time that has surely passed since then, less one
 // percent for clocks that run at different rates.
 func (t Instant) Shortest(since Instant) time.Duration {
 	d := min(t.Boot-since.Boot, t.Raw-since.Raw)

@@ -116,20 +116,20 @@ func (i Instance) MakeDir() error {
 	return os.Chown(i.Dir, 0, 0)
 }
 
-// Config is the path of its haven.toml.
+// Config returns the path of its haven.toml.
 func (i Instance) Config() string { return filepath.Join(i.configDir(), "haven.toml") }
 
-// Key is the path of its key file.
+// Key returns the path of its key file.
 func (i Instance) Key() string { return filepath.Join(i.configDir(), "key") }
 
-// Listen is the path of a file that may hold the default of havend --listen.
+// Listen returns the path of a file that may hold the default of havend --listen.
 func (i Instance) Listen() string { return filepath.Join(i.configDir(), "listen") }
 
-// SetupMarker is the path of a file that exists while init or join makes it a node. The command keeps it
+// SetupMarker returns the path of a file that exists while init or join makes it a node. The command keeps it
 // locked, so an unlocked file was left by an interrupted command.
 func (i Instance) SetupMarker() string { return filepath.Join(i.configDir(), "unfinished") }
 
-// Log is the path of its log, if haven join has started it without systemd.
+// Log returns the path of its log, if haven join has started it without systemd.
 func (i Instance) Log() string { return filepath.Join(i.Dir, "log") }
 
 // HasStore reports whether it has a cluster's log, from which its daemon starts without a file.
@@ -138,7 +138,7 @@ func (i Instance) HasStore() bool {
 	return err == nil
 }
 
-// StateDir is the directory of its copy of the cluster's log.
+// StateDir returns the directory of its copy of the cluster's log.
 func (i Instance) StateDir() string {
 	if i.IsDefault() {
 		return "/var/lib/haven"
@@ -146,7 +146,7 @@ func (i Instance) StateDir() string {
 	return filepath.Join(i.Dir, "state")
 }
 
-// RunDir is the directory of its runtime files. They record the boot ID, so it need not be emptied at boot.
+// RunDir returns the directory of its runtime files. They record the boot ID, so it need not be emptied at boot.
 func (i Instance) RunDir() string {
 	switch {
 	case i.IsDefault():
@@ -157,5 +157,5 @@ func (i Instance) RunDir() string {
 	return filepath.Join(i.Dir, "run")
 }
 
-// Socket is the path of its control socket.
+// Socket returns the path of its control socket.
 func (i Instance) Socket() string { return filepath.Join(i.RunDir(), "haven.sock") }

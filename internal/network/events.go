@@ -36,7 +36,7 @@ const (
 )
 
 // Subscribe calls changed after each change, until cancel is called; one call may still follow. The view
-// already shows the change. changed must return at once, and may only use the view's look-ups.
+// already shows the change. changed must return at once, and may only use the view's lookups.
 func (v *View) Subscribe(changed func(Change)) (cancel func()) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// tables holds interfaces and addresses. Look-ups hand out its values, so they are replaced, never modified.
+// tables holds interfaces and addresses. Lookups hand out its values, so they are replaced, never modified.
 type tables struct {
 	interfaces map[int]*Interface
 	names      map[string]*Interface

@@ -2,7 +2,7 @@
 // addresses and routes. It speaks rtnetlink(7).
 //
 // A [View] reads interfaces and addresses once, and then follows the kernel's events. If events are lost,
-// it reads them again. So a look-up costs no system call, and may be a moment behind the kernel.
+// it reads them again. So a lookup costs no system call, and may be a moment behind the kernel.
 // Call [View.Sync] first if a decision depends on the answer.
 //
 // Routes are not kept, because a router has a million. [View.RouteTo] asks the kernel for one.
@@ -20,7 +20,7 @@ import (
 )
 
 // View is the network of one network namespace. Its three sockets stay open, so it also works while the
-// process has no free descriptor. All methods are safe for concurrent use. Look-ups never wait for the kernel.
+// process has no free descriptor. All methods are safe for concurrent use. Lookups never wait for the kernel.
 type View struct {
 	// The locks in the order in which they are taken: reading, that of a socket, mu.
 	reading sync.Mutex // held while events are read and applied

@@ -37,7 +37,7 @@ type Options struct {
 	Node    string
 	Keys    *key.Ring // a guest gets those in use when it is admitted
 	Listen  config.Listen
-	// Configuration returns the configuration in force.
+	// Configuration returns the active configuration.
 	Configuration func() *config.Cluster
 	// Admit starts or stops accepting guests. It is called with the Host locked.
 	Admit func(open bool)

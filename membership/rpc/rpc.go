@@ -40,7 +40,7 @@ const CodeRefused = 1
 type Request struct {
 	From string // the calling node
 	Arg  string // its meaning depends on the method
-	// Untrusted is set for a caller without the node key. Only the handlers of open methods see that.
+	// Untrusted is set for a caller without the node key. Only the handlers of open methods get such calls.
 	Untrusted bool
 }
 

@@ -27,9 +27,9 @@ const (
 	// blink is the longest outage allowed without a failover. It is shorter than any
 	// failover, and long enough for a busy machine.
 	blink = deadtime - keepalive
-	// soon is the timeout for anything that takes a deadtime, a lapse or an election.
+	// soon is the timeout for anything that takes a deadtime, a lease expiry or an election.
 	soon = 30 * time.Second
-	// quiet is how long a test checks that nothing changes. It is longer than a lapse plus
+	// quiet is how long a test checks that nothing changes. It is longer than a lease expiry plus
 	// a failover.
 	quiet = 4 * time.Second
 	// leaseExpiry is longer than a node's grants hold without an echo.

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// The owner's daemon is paused past its lapse. The kernel removes the address and another
+// The owner's daemon is paused past the end of its lease. The kernel removes the address and another
 // node takes over. After the daemon resumes, only one owner remains.
 func TestDaemonPausedAndResumed(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
@@ -21,7 +21,7 @@ func TestDaemonPausedAndResumed(t *testing.T) {
 		c.holder(watch, "n1", time.Time{})
 		paused := time.Now()
 		c.must(c.Daemon("n1").Pause())
-		c.soon("n2 takes over, the address expires on n1, and the lapse is over", func() error {
+		c.soon("n2 takes over, the address expires on n1, and the lease has expired", func() error {
 			if c.Lab.Node("n1").HasAddress(vip) || !c.Lab.Node("n2").HasAddress(vip) || time.Since(paused) < leaseExpiry {
 				return fmt.Errorf("not yet")
 			}

@@ -116,7 +116,7 @@ func TestInitJoinLeave(t *testing.T) {
 		}
 		return nil
 	})
-	// Its start fails after the other node has taken it in. It is a node then, and keeps its files.
+	// Its start fails after the other node has admitted it. It is a node then, and keeps its files.
 	does("n2", `cat >/run/broken <<'END'
 rm /run/broken
 systemctl start

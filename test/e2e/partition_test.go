@@ -118,7 +118,7 @@ func TestAllLinksCutAndHealed(t *testing.T) {
 			return c.Runs("n2", "web", "n2")
 		})
 		if shape.name != twoNodes.name {
-			// The node without quorum stops the group at its lapse.
+			// The node without quorum stops the group when its lease expires.
 			c.soon("n1 stops the group", func() error { return c.only("n2", vip, "web") })
 		}
 		before := map[string]int{"n1": c.count("n1", "web", "started"), "n2": c.count("n2", "web", "started")}

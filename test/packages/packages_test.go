@@ -1,3 +1,4 @@
+// Package packages tests the release artifacts: the packages, the archives and the container image.
 package packages
 
 import (

@@ -48,7 +48,7 @@ func (s *series) extend(now clock.Instant, gap time.Duration) {
 	s.last = now
 }
 
-// holdTime is how long after its last message a boot counts as up. A daemon that gets no heartbeats sends
+// holdTime returns how long after its last message a boot counts as up. A daemon that gets no heartbeats sends
 // its first Hello after 1.5 keepalives. The hold time ends before deadtime, so no reboot makes a node
 // silent, and it ends long before a real machine has booted.
 func (t *duplicateNodes) holdTime() time.Duration {
@@ -60,7 +60,7 @@ func (t *duplicateNodes) outlastsReboot(s *series) bool {
 	return !s.first.IsZero() && s.last.Shortest(s.first) > 2*t.holdTime()
 }
 
-// retention is how long a duplicate counts as present after its last message. The two machines share an
+// retention returns how long a duplicate counts as present after its last message. The two machines share an
 // address, so each of them gets only some of the packets.
 func (t *duplicateNodes) retention() time.Duration { return 10 * t.member.Deadtime() }
 

@@ -24,7 +24,7 @@ type fenceRace struct {
 type raceProgress struct {
 	since  clock.Instant // start of the delay before fencing; zero: not started
 	stored bool          // the intent is on disk
-	op     uint64        // Fence under way
+	op     uint64        // Fence in progress
 	tries  int           // failed attempts
 	reason string
 }

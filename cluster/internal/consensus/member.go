@@ -148,7 +148,7 @@ type FenceAttempt struct {
 	Reason    string // as the fence agent has reported it
 }
 
-// KnownState is the state of this node's log or, between two logs, of the former one. It is nil if
+// KnownState returns the state of this node's log or, between two logs, of the former one. It is nil if
 // this daemon has never had a cluster.
 func (m *Member) KnownState() *state.State {
 	if m.Log != nil && len(m.Log.State.Config.Nodes) > 0 {
@@ -157,7 +157,7 @@ func (m *Member) KnownState() *state.State {
 	return m.former
 }
 
-// Config is the configuration in force. The node's own file counts only until there is a cluster:
+// Config returns the active configuration. The node's own file counts only until there is a cluster:
 // later it may be old, broken or another cluster's.
 func (m *Member) Config() *config.Cluster {
 	if s := m.KnownState(); s != nil {
@@ -174,7 +174,7 @@ func (m *Member) ConfigDigest() string {
 	return m.fileDigest
 }
 
-// foundingDigest is the digest of the configuration with which this node would form a cluster.
+// foundingDigest returns the digest of the configuration with which this node would form a cluster.
 func (m *Member) foundingDigest() string {
 	if m.former != nil {
 		return m.former.Digest

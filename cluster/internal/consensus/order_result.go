@@ -11,7 +11,7 @@ import (
 // StoredHere is the warning in the result of an order while the log is Alone.
 const StoredHere = "; stored on this node only, because the other one is away"
 
-// OrderResult is the answer to an order that is in the log.
+// OrderResult returns the answer to an order that is in the log.
 func (l *Log) OrderResult(o *api.Order) *api.OrderResult {
 	res := &api.OrderResult{Text: "done", Bare: true, Index: l.Applied, Node: o.Node, Alone: l.Alone()}
 	if o.Verb == api.OrderMove && o.Node != "" {

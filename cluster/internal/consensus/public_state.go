@@ -15,7 +15,7 @@ import (
 // OfWitness reports whether the entries of this log are sealed. l may be nil.
 func (l *Log) OfWitness() bool { return l != nil && l.State.Witness != nil }
 
-// KnownIndex is the newest entry whose effect this node knows.
+// KnownIndex returns the newest entry whose effect this node knows.
 func (l *Log) KnownIndex() uint64 {
 	if l.OfWitness() {
 		return min(l.Applied, l.State.Witness.StateIndex)

@@ -217,7 +217,7 @@ func (l *Log) Term() uint64 { return l.raw.BasicStatus().HardState.GetTerm() }
 // hasLeader reports whether raft knows a leader.
 func (l *Log) hasLeader() bool { return l.raw.BasicStatus().Lead != raft.None }
 
-// Leader is the node that raft believes to lead, if it is known.
+// Leader returns the node that raft believes to lead, if it is known.
 func (l *Log) Leader() string {
 	if !l.hasLeader() {
 		return ""
@@ -225,7 +225,7 @@ func (l *Log) Leader() string {
 	return l.State.NodeByID(l.raw.BasicStatus().Lead)
 }
 
-// Committed is the newest entry that raft knows to be stored by a majority.
+// Committed returns the newest entry that raft knows to be stored by a majority.
 func (l *Log) Committed() uint64 { return l.raw.BasicStatus().HardState.GetCommit() }
 
 // propose offers an entry. It is lost together with the leadership.
@@ -252,7 +252,7 @@ func (l *Log) AnsweredBy(id, term uint64) {
 	_ = l.raw.Step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: new(id), To: new(l.ID), Term: new(term)})
 }
 
-// Match is how far a follower is known to have stored the log.
+// Match returns how far a follower is known to have stored the log.
 func (l *Log) Match(id uint64) (index uint64) {
 	l.raw.WithProgress(func(x uint64, _ raft.ProgressType, pr tracker.Progress) {
 		if x == id {

@@ -12,7 +12,7 @@ import (
 	"haven/internal/clock"
 )
 
-// When a majority is lost for good, no node can decide, and none can tell that from being cut off.
+// When a majority is lost permanently, no node can decide, and none can tell that from being cut off.
 // Only an operator knows. Once every lost voter is confirmed, the best survivor makes itself the only
 // voter of a new lineage. That lineage overrules all that come from before, whatever majority they have.
 

@@ -39,10 +39,10 @@ func (rm *removal) lookup(node string) (state.RemovedNode, bool) {
 	return old, ok && node != m.Self && !m.roster.accepts(node)
 }
 
-// exitTimeout is how long a removed node is talked to after its last packet, and how long it may take to end.
+// exitTimeout returns how long a removed node is talked to after its last packet, and how long it may take to end.
 func (rm *removal) exitTimeout() time.Duration { return 2 * rm.member.Deadtime() }
 
-// retention is how long a removed node counts as running after its last packet. One that does not know
+// retention returns how long a removed node counts as running after its last packet. One that does not know
 // this node is noticed only after each exitTimeout, by its next probe.
 func (rm *removal) retention() time.Duration { return rm.exitTimeout() + 2*time.Second }
 

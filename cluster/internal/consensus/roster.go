@@ -37,7 +37,7 @@ func (m *Member) OtherNodes() []string {
 // HasNode reports whether name is one of Nodes.
 func (m *Member) HasNode(name string) bool { return slices.Contains(m.roster.current().names, name) }
 
-// Nodes returns the members: the nodes of the configuration in force and of a pending one, and removed
+// Nodes returns the members: the nodes of the active configuration and of a pending one, and removed
 // nodes that have not left yet. Callers must not modify the slice.
 func (m *Member) Nodes() []config.Node { return m.roster.current().nodes }
 

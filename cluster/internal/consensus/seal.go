@@ -30,7 +30,7 @@ func (m *Member) unsealProto(sealed []byte, place string, into proto.Message) er
 	return proto.Unmarshal(plain, into)
 }
 
-// entryPlace is the place of an entry that follows one of the given term. In raft, index and term
+// entryPlace returns the place of an entry that follows one of the given term. In raft, index and term
 // identify an entry and all before it. So only a log that a coordinator once had can be put together.
 func entryPlace(index, afterTerm uint64) string {
 	return fmt.Sprintf("entry %d after term %d", index, afterTerm)

@@ -58,39 +58,40 @@ func (m *Member) learnTiming(msg *protocol.Message) {
 	}
 }
 
-// HeartbeatInterval is how often this node sends heartbeats or Hellos.
+// HeartbeatInterval returns how often this node sends heartbeats or Hellos.
 func (m *Member) HeartbeatInterval() time.Duration {
 	return m.Timing().Of(state.UseHeartbeats).Keepalive
 }
 
-// Keepalive is the longest time between two heartbeats of any coordinator.
+// Keepalive returns the longest time between two heartbeats of any coordinator.
 func (m *Member) Keepalive() time.Duration { return m.Timing().Of(state.UseSilence).Keepalive }
 
-// Deadtime is the silence after which this node gives up on its coordinator, or on its only peer.
+// Deadtime returns the silence after which this node gives up on its coordinator, or on its only peer.
 func (m *Member) Deadtime() time.Duration { return m.Timing().Of(state.UseSilence).Deadtime }
 
-// promiseDuration is how long a voter refuses its vote after it has answered a heartbeat.
+// promiseDuration returns how long a voter refuses its vote after it has answered a heartbeat.
 func (m *Member) promiseDuration() time.Duration { return m.Timing().Of(state.UseSilence).Promise }
 
-// Pace is the time allowed for one step of an election.
+// Pace returns the time allowed for one step of an election.
 func (m *Member) Pace() time.Duration { return m.Timing().Of(state.UseSilence).Pace() }
 
-// PauseThreshold is the longest time between two Steps that does not count as a pause.
+// PauseThreshold returns the longest time between two Steps that does not count as a pause.
 func (m *Member) PauseThreshold() time.Duration { return m.Pace() * 5 / 4 }
 
-// Grace is how long this node's lease lasts after its newest echoed send time.
+// Grace returns how long this node's lease lasts after its newest echoed send time.
 func (m *Member) Grace() time.Duration { return m.Timing().Of(state.UseLease).Grace(m.Slack()) }
 
-// LongestGrace is the longest grace that any node may be using.
+// LongestGrace returns the longest grace that any node may be using.
 func (m *Member) LongestGrace() time.Duration { return m.Timing().Of(state.UseWait).Grace(m.Slack()) }
 
-// LongestDeadtime is the longest deadtime that any node may be using. After it, a coordinator counts a node as silent.
+// LongestDeadtime returns the longest deadtime that any node may be using. After it, a coordinator counts a node as
+// silent.
 func (m *Member) LongestDeadtime() time.Duration { return m.Timing().Of(state.UseWait).Deadtime }
 
-// Initdead is the deadtime of a node that this daemon has never heard.
+// Initdead returns the deadtime of a node that this daemon has never heard.
 func (m *Member) Initdead() time.Duration { return max(m.Config().Initdead, m.LongestDeadtime()) }
 
-// Warntime is the silence after which a node is late. The configured one may not fit the heartbeats yet.
+// Warntime returns the silence after which a node is late. The configured one may not fit the heartbeats yet.
 func (m *Member) Warntime() time.Duration {
 	if !m.Timing().Is(m.Config()) {
 		return m.LongestDeadtime() / 2
@@ -98,7 +99,7 @@ func (m *Member) Warntime() time.Duration {
 	return m.Config().Warntime
 }
 
-// Slack is the allowance for an election's own work. It is four commits of the slowest
+// Slack returns the allowance for an election's own work. It is four commits of the slowest
 // voter's store, and at least 100 ms. The commit time is the 99th percentile, measured when
 // the cluster was formed.
 func (m *Member) Slack() time.Duration {

@@ -178,7 +178,7 @@ func (c *Coordinator) timingWaitsFor() []string {
 	})
 }
 
-// timingChange returns the change that is under way, or nil.
+// timingChange returns the change that is in progress, or nil.
 func (c *Coordinator) timingChange() *api.TimingChange {
 	s := c.log.State
 	if !s.TimingIsChanging() {

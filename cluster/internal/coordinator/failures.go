@@ -133,5 +133,5 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 	}
 }
 
-// retryBackoff is the pause before the next retry, after that many.
+// retryBackoff returns the pause before the next retry, given the number of earlier ones.
 func retryBackoff(tries int) time.Duration { return min(retryMin<<min(tries, 6), retryMax) }

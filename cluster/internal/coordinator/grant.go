@@ -25,7 +25,7 @@ func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision
 	}
 	if q := c.peers[p.Node]; q.appliedInMemory < c.log.State.ConfigIndex && p.Node != c.Self {
 		c.PendingTimers++
-		return // it does not know the configuration in force
+		return // it does not know the active configuration
 	}
 
 	safe, uncontested := c.stoppedOnOthers(name, g, p.Node, c.requiredProof(g))
@@ -61,7 +61,7 @@ func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision
 
 // stoppedOnOthers applies knownStopped to every node but the target, and to other groups that
 // used to contain one of the resources. uncontested means that no answer rests on silence.
-// Silent nodes that stand in the way are marked for fencing.
+// Silent nodes that block the grant are marked for fencing.
 func (c *Coordinator) stoppedOnOthers(name string, g *state.Group, target string, requires config.Requires) (safe, uncontested bool) {
 	safe = true
 	uncontested = true
@@ -168,7 +168,7 @@ func (c *Coordinator) possibleHosts(name string, g *state.Group) []string {
 }
 
 // knownStopped reports whether a group is known not to run on a node, and
-// whether the node itself has said so (sure). One of these must hold:
+// whether the node itself has said so (confirmed). One of these must hold:
 //
 //	(a) it has answered "stopped" in its present boot and daemon start, knowing
 //	    the group's newest entry: it will begin nothing under an older one;
@@ -206,7 +206,7 @@ func (c *Coordinator) knownStopped(name string, g *state.Group, node string, req
 	return false, false
 }
 
-// surelyExpired is rule (c): since lastRenewal the lease has ended, and then the time in which the
+// surelyExpired is rule (c) of knownStopped: since lastRenewal the lease has ended, and then the time in which the
 // resources go even if the daemon cannot stop them. The kernel removes addresses; for anything else
 // the watchdog resets the node. So stop timeouts do not count. Without a watchdog, only addresses
 // are sure to go.

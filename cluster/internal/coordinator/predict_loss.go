@@ -270,7 +270,7 @@ func (l *loss) predictFailover(g *state.Group, target string) api.Transition {
 	return starts(config.Wait{Operator: true}, "")
 }
 
-// startsOn is the start of a group on a node after a wait.
+// startsOn returns the start of a group on a node after a wait.
 func (l *loss) startsOn(node string, w config.Wait, note string) api.Transition {
 	x := transition(api.TransitionMove, node, "would start on %s after %s%s", node, w, note)
 	if w.Operator {

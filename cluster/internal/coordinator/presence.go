@@ -22,7 +22,7 @@ const (
 	Absent                  // it is leaving, has left or been fenced, or has never joined
 )
 
-// presenceOf is the presence of a node for placement.
+// presenceOf returns the presence of a node for placement.
 func (c *Coordinator) presenceOf(node string) Presence {
 	s := c.log.State
 	ns := s.Nodes[node]
@@ -54,7 +54,7 @@ func (c *Coordinator) presenceOf(node string) Presence {
 	return Awaited
 }
 
-// silentSince is the start of a node's silence: the send time of the newest heartbeat it has
+// silentSince returns the start of a node's silence: the send time of the newest heartbeat it has
 // answered in this term. A node that can send but not receive counts as silent, because its
 // lease cannot be renewed. The leader whose silence caused the election is counted from its
 // last heartbeat; every other node is given a full deadtime to answer the new coordinator.

@@ -58,7 +58,7 @@ func (pl *placer) ballot(g *state.Group) *ballot {
 	}
 
 	if d.Primary.IsZero() && len(g.Spec.Nodes) > 0 {
-		// The first node of the line has the data. Only a copy of the same database can have more.
+		// The group's preferred node has the data. Only a copy of the same database can have more.
 		b.Primary = replication.On(g.Spec.Nodes[0])
 		b.Identity = b.Answers[b.Primary.Member()].Identity
 		for _, n := range g.Spec.Nodes[1:] {

@@ -106,7 +106,7 @@ func subjectOf(record state.Record) string {
 	return ""
 }
 
-// ownershipOf returns the group of a record that decides who owns it, or under which line.
+// ownershipOf returns the group of a record that decides who owns it, or under which resource list.
 func ownershipOf(record state.Record) (group string, ok bool) {
 	switch r := record.(type) {
 	case *state.GrantRecord:

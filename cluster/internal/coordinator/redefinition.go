@@ -107,7 +107,7 @@ func (pl *placer) awaitsInspection(name, node string) bool {
 	return !c.SurelyElapsed(pl.redefined.Start(key, c.Now), inspectionTimeout)
 }
 
-// changesInPlace reports whether the owner can keep a part of the group running under the new line.
+// changesInPlace reports whether the owner can keep a part of the group running under the new resource list.
 // An owner that is away is not asked to stop either: the group fails over, or waits for it.
 func (c *Coordinator) changesInPlace(g *state.Group) bool {
 	if !g.Redefined() || g.Restart || len(g.Change().Keeps) == 0 {
@@ -122,7 +122,7 @@ func (c *Coordinator) changesInPlace(g *state.Group) bool {
 	return c.presenceOf(g.Owner) != Present || c.placer.whyUnfit(&stopped, g.Owner).Code == ""
 }
 
-// decideLine takes the next step towards the new line of a group that stays on its owner.
+// decideLine takes the next step towards the new resource list of a group that stays on its owner.
 func (c *Coordinator) decideLine(name string, g *state.Group, p placement.Decision) {
 	if !c.changesInPlace(g) || c.presenceOf(g.Owner) != Present {
 		return
@@ -161,7 +161,7 @@ func (c *Coordinator) decideLine(name string, g *state.Group, p placement.Decisi
 	})
 }
 
-// hasTrimmed reports whether the owner is known to run nothing that the line in force does not keep.
+// hasTrimmed reports whether the owner is known to run nothing that the resource list in force does not keep.
 func (c *Coordinator) hasTrimmed(g *state.Group) bool {
 	if !g.TrimmedForLine || c.presenceOf(g.Owner) != Present {
 		return false
@@ -170,7 +170,7 @@ func (c *Coordinator) hasTrimmed(g *state.Group) bool {
 	return r.Trimmed && r.Index >= g.Index
 }
 
-// requiredInPlace returns what must hold of a silent node before the owner gets a new line. The grant has
+// requiredInPlace returns what must hold of a silent node before the owner gets a new resource list. The grant has
 // shown already that the group does not run there, and no node starts anything without one. So silence is
 // enough, unless that proof is missing, is for a weaker condition, or does not cover new storage.
 func (c *Coordinator) requiredInPlace(g *state.Group) config.Requires {

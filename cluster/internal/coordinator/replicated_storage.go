@@ -13,7 +13,7 @@ import (
 	"haven/internal/clock"
 )
 
-// copyState is what a node has reported of its copies of a group's data.
+// copyState returns what a node has reported of its copies of a group's data.
 func (pl *placer) copyState(group, node string) protocol.CopyState {
 	if p := pl.coordinator.peers[node]; p != nil {
 		return p.report[group].CopyState

@@ -133,7 +133,7 @@ func (c *Coordinator) linkProblem(g *state.Group, node string) string {
 	return ""
 }
 
-// ownerlessState is the state of a stopped group that should run and has no owner.
+// ownerlessState returns the state of a stopped group that should run and has no owner.
 func (c *Coordinator) ownerlessState(name string, g *state.Group, p placement.Decision) api.GroupState {
 	switch {
 	case c.placer.isNew(name, g, p):

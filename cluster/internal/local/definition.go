@@ -24,7 +24,7 @@ func (lg *localGroup) markChanges(g *state.Group, node string) {
 // definition has added, or a script that an adoption could not probe. The later resources keep running while it starts.
 func (lr *localResource) startsLate() bool { return lr.added && !lr.ran || lr.adopted }
 
-// fullyStopped reports whether the resource is stopped, and none of its monitors is under way.
+// fullyStopped reports whether the resource is stopped, and none of its monitors is in progress.
 func (lr *localResource) fullyStopped() bool {
 	return lr.state == api.ResourceStopped && lr.monitor == 0
 }

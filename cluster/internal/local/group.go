@@ -95,7 +95,7 @@ type localResource struct {
 
 	interference interference // how often another manager has undone its start or stop
 
-	undetectable bool // its probe could not tell whether it runs (api.Blind)
+	undetectable bool // its probe could not tell whether it runs (api.Undetectable)
 	foreign      bool // its monitor began while the group could be adopted
 	adopted      bool // it is blind, the rest of the group was adopted, and it has not been started since
 
@@ -151,7 +151,7 @@ func (lg *localGroup) allIn(state api.ResourceState) bool {
 	return !slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.state != state })
 }
 
-// idle reports whether no operation of the group is under way.
+// idle reports whether no operation of the group is in progress.
 func (lg *localGroup) idle() bool {
 	return lg.op == 0 && !slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.monitor != 0 })
 }

@@ -29,7 +29,7 @@ type Coordinator interface {
 }
 
 // BeginLeave begins an orderly shutdown: the groups stop, and AdvanceLeave ends the daemon.
-// requested is false if the cause is this node's removal. It returns false if a shutdown is already under way.
+// requested is false if the cause is this node's removal. It returns false if a shutdown is already in progress.
 func (ln *Node) BeginLeave(requested bool) (first bool) {
 	ln.leave.requested = ln.leave.requested || requested
 	if ln.Leaving {
@@ -104,7 +104,7 @@ func (ln *Node) advanceRequestedLeave(coordinator Coordinator) {
 	}
 }
 
-// exitWithFrozenGroup ends the daemon once no operation is under way, and leaves the group running.
+// exitWithFrozenGroup ends the daemon once no operation is in progress, and leaves the group running.
 func (ln *Node) exitWithFrozenGroup(name string) {
 	if !ln.idle() {
 		return
@@ -155,7 +155,7 @@ func (ln *Node) exitWithoutLeaveEntry(running string) {
 
 	for lg := range ln.index.active.all() {
 		if lg.op != 0 {
-			return // a stop under way has its own timeout
+			return // a stop in progress has its own timeout
 		}
 	}
 	if running != "" && !ln.hasFailedStop() {
@@ -249,5 +249,5 @@ func (ln *Node) firstFrozenGroup() string {
 	return ""
 }
 
-// idle reports whether no operation is under way here.
+// idle reports whether no operation is in progress here.
 func (ln *Node) idle() bool { return len(ln.batches) == 0 }

@@ -104,7 +104,7 @@ const (
 	maxRecheckInterval = 10 * time.Second
 )
 
-// interval is the time to the next monitor.
+// interval returns the time to the next monitor.
 func (lr *localResource) interval() time.Duration {
 	if lr.missing != "" {
 		return min(minRecheckInterval<<min(lr.missingCount, 5), maxRecheckInterval)

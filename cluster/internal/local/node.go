@@ -27,7 +27,7 @@ type Node struct {
 	groupsAddedAt uint64                   // the change at which addGroups last ran
 	roles         map[string]protocol.Role // of the previous daemon, by group, until beginHooks takes them
 
-	batches          map[uint64]*batch // under way, by the ID of each operation
+	batches          map[uint64]*batch // in progress, by the ID of each operation
 	advanced         []*localGroup     // groups that the last operate did not skip
 	newPermitRequest bool              // a group has decided to start, and operate has not asked for permission yet
 	failSeq          int64             // numbers the failures of all groups

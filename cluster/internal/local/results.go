@@ -188,6 +188,7 @@ func (ln *Node) failStart(lg *localGroup, lr *localResource, reason string) {
 	}
 }
 
+// stopEnded handles the result of a stop. Any outcome but Stopped blocks the group.
 func (ln *Node) stopEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
 	if ev.Outcome == api.Stopped {
 		lr.state = api.ResourceStopped

@@ -28,7 +28,7 @@ func (ln *Node) SyncGroups() {
 	}
 }
 
-// addGroups creates the localGroups that are missing.
+// addGroups creates a localGroup for each group that has none.
 func (ln *Node) addGroups(s *state.State) {
 	for name, g := range s.Groups {
 		if ln.groups[name] != nil || !slices.Contains(g.Spec.Nodes, ln.Self) && !g.MayRunOn(ln.Self) {

@@ -13,7 +13,7 @@ import (
 // Group is the replicated state of one group.
 type Group struct {
 	// Index is the newest entry about who owns the group: a grant, a release, a
-	// heal, or a step towards a new line. It is the id of the grant.
+	// heal, or a step towards a new resource list. It is the id of the grant.
 	Index uint64 `json:"index"`
 	Owner string `json:"owner,omitempty"`
 	Last  string `json:"last,omitempty"` // the previous owner, which placement prefers
@@ -39,7 +39,7 @@ type Group struct {
 	Wanted  bool   `json:"wanted"`            // false after OrderStop, and once it is Removed
 	Halted  string `json:"halted,omitempty"`  // the failure that stopped it (on_failure = "stop")
 	Restart bool   `json:"restart,omitempty"` // all of it is to be stopped and started again
-	Changed bool   `json:"changed,omitempty"` // its line has changed since the grant
+	Changed bool   `json:"changed,omitempty"` // its resource list has changed since the grant
 	// Interrupted says which prerequisite has stopped since the grant, or is about to. The group must stop too.
 	Interrupted string `json:"interrupted,omitempty"`
 	// Granted lists the resources as of the grant. The owner runs these until the release.
@@ -48,8 +48,8 @@ type Group struct {
 	// GrantedAsDefined stands for Granted in a snapshot; see forSnapshot.
 	GrantedAsDefined bool `json:"granted_as_defined,omitempty"`
 
-	// Trimmed names the resources of Granted that the owner has to stop for a new line (TrimRecord).
-	// TrimmedForLine means that the line has not changed again since.
+	// Trimmed names the resources of Granted that the owner has to stop for a new resource list (TrimRecord).
+	// TrimmedForLine means that the resource list has not changed again since.
 	Trimmed        []string `json:"trimmed,omitempty"`
 	TrimmedForLine bool     `json:"trimmed_for_line,omitempty"`
 	// Added names the addresses that were granted to the owner while the group was running.
@@ -116,7 +116,7 @@ func (g *Group) release(index uint64) {
 	g.TrimmedForLine = false
 }
 
-// grantLine lets a node run the line in force.
+// grantLine lets a node run the resource list in force.
 func (g *Group) grantLine(index uint64, node string, requires config.Requires, uncontested bool) {
 	g.Index = index
 	g.Owner = node
@@ -136,8 +136,9 @@ func (g *Group) grantLine(index uint64, node string, requires config.Requires, u
 	g.markMayRunOn(node)
 }
 
-// keepOn makes a node the owner of a group that it has run in another lineage. The log does not know under which line.
-// The node stops the group unless that is the one in force, or the one of the last grant while a change is due.
+// keepOn makes a node the owner of a group that it has run in another lineage. The log does not know under which
+// resource list. The node stops the group unless that is the one in force, or the one of the last grant while a change
+// is due.
 func (g *Group) keepOn(index uint64, node string) {
 	g.Index = index
 	g.Owner = node
@@ -164,7 +165,7 @@ func (g *Group) EffectiveRequires() config.Requires {
 	return g.Requires
 }
 
-// Redefined reports whether the owner has a grant for another line than the one in force.
+// Redefined reports whether the owner has a grant for another resource list than the one in force.
 func (g *Group) Redefined() bool {
 	return g.Changed && g.Owner != "" && g.Granted != nil
 }
@@ -244,7 +245,7 @@ func containsResource(r config.Resource, list []config.Resource) bool {
 	})
 }
 
-// SameResources reports whether two lines are the same. Timeouts and policies may differ.
+// SameResources reports whether two resource lists are the same. Timeouts and policies may differ.
 func SameResources(a, b []config.Resource) bool { return slices.EqualFunc(a, b, SameResource) }
 
 // SameResource reports whether two resources have the same name, agent, arguments and parameters.
@@ -268,7 +269,7 @@ func (g *Group) MayRunOn(node string) bool {
 }
 
 // PossibleOn returns the definition with every resource that may be active on a node. An owner starts
-// nothing of a line that it has not been granted.
+// nothing of a resource list that it has not been granted.
 func (g *Group) PossibleOn(node string) config.Group {
 	all := g.WithOldResources()
 	if node == g.Owner && g.Redefined() && !g.Unproven {

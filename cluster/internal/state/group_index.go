@@ -68,7 +68,7 @@ func (s *State) OrderedGroups() []*Group { return s.index().order }
 // which UsedToContain can be true. Usually there are none.
 func (s *State) FormerHolders() []*Group { return s.index().former }
 
-// Configured returns the definition of a group in the configuration in force.
+// Configured returns the definition of a group in the active configuration.
 func (s *State) Configured(name string) (config.Group, bool) {
 	if i, ok := s.index().position[name]; ok {
 		return s.Config.Groups[i], true

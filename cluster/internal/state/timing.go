@@ -115,7 +115,7 @@ func (s *State) EffectiveTiming() Timing {
 	return s.Timing
 }
 
-// TimingIsChanging reports whether a change of timing is under way.
+// TimingIsChanging reports whether a change of timing is in progress.
 func (s *State) TimingIsChanging() bool { return !s.EffectiveTiming().Is(&s.Config) }
 
 // keepTiming is called before a configuration comes into force. The timing in use stays as it is.

@@ -41,7 +41,7 @@ type localServer struct {
 	inForce bool
 }
 
-// localDatabase finds the group in the configuration in force, or else in this node's file.
+// localDatabase finds the group in the active configuration, or else in this node's file.
 func localDatabase(ctx context.Context, env *cli.Env, client *control.Client, args []string) (db localServer, err error) {
 	if os.Geteuid() != 0 {
 		return db, cli.Errorf(api.CodeNoPermission, "only root can change a database server")

@@ -155,12 +155,12 @@ func (d *drill) isMonitored(resource string) bool {
 	})
 }
 
-// detectionTimeout is the time within which the monitor must have found the stopped service.
+// detectionTimeout returns the time within which the monitor must have found the stopped service.
 func (d *drill) detectionTimeout() time.Duration {
 	return d.resource.MonitorInterval + d.resource.MonitorTimeout
 }
 
-// failbackDelay is the time from the order until the failback. It must not end before the failure is noticed.
+// failbackDelay returns the time from the order until the failback. It must not end before the failure is noticed.
 func (d *drill) failbackDelay() time.Duration {
 	if d.opts.How == byService {
 		return max(d.opts.Stay, d.resource.StopTimeout+d.detectionTimeout()+detectionMargin)

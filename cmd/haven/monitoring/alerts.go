@@ -67,7 +67,7 @@ Exit codes: 0 all sent, 1 at least one failed, 105 there is no such alert.`,
 	}
 }
 
-// completeAlert offers an alert of the configuration in force as the only argument.
+// completeAlert offers an alert of the active configuration as the only argument.
 func completeAlert(env *cli.Env) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {

@@ -50,7 +50,7 @@ func enableAndStart(ctx context.Context, unit string) error {
 	return systemctl(ctx, "start", unit)
 }
 
-// disableDaemon stops the daemon for good, and returns when it has ended.
+// disableDaemon stops the daemon permanently, and returns when it has ended.
 func disableDaemon(ctx context.Context, env *cli.Env) error {
 	unit := env.Instance.Unit()
 	if unit == "" {

@@ -103,7 +103,7 @@ func cleanUp(ctx context.Context, env *cli.Env, name, node string) error {
 	return nil
 }
 
-// leaveAsWitness only cleans up, and only if the witness has no cluster: its nodes may be gone for good,
+// leaveAsWitness only cleans up, and only if the witness has no cluster: its nodes may be gone permanently,
 // or may have taken it out while it was away. To a cluster that still counts on it, that is a lost disk.
 func leaveAsWitness(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, s *api.Status) error {
 	if s.Quorum {

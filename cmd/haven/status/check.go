@@ -112,7 +112,7 @@ func explainUnknownCheck(s api.Status, node string) string {
 	return "no result yet"
 }
 
-// checkNames are the names of the checks, each once.
+// checkNames returns the names of the checks, each once.
 func checkNames(s api.Status) []string {
 	var names []string
 	for _, x := range s.AllChecks() {

@@ -71,7 +71,7 @@ func awaitDaemon(ctx context.Context, socket string, old int) error {
 	})
 }
 
-// Stop stops the daemon for good, and returns when it has ended.
+// Stop stops the daemon permanently, and returns when it has ended.
 func Stop(ctx context.Context, i instance.Instance) error {
 	pid, _ := lockHolder(i, supervisorLock)
 	sendSignal(pid, signalStop)

@@ -19,7 +19,7 @@ import (
 // So the status, the history, the alerts and the other nodes never get a password or a terminal escape
 // sequence. The zero value is ready to use, and it is safe for concurrent use.
 type Censor struct {
-	hide atomic.Pointer[func(string) string] // hides the passwords of the configuration in force
+	hide atomic.Pointer[func(string) string] // hides the passwords of the active configuration
 }
 
 // Configure sets the configuration whose passwords are hidden. It reads password files, and so may block.

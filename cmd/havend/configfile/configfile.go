@@ -26,7 +26,7 @@ import (
 	"haven/internal/process"
 )
 
-// pollInterval is how often the file is compared with the configuration in force, and a failed
+// pollInterval is how often the file is compared with the active configuration, and a failed
 // write is retried.
 const pollInterval = time.Second
 
@@ -41,7 +41,7 @@ type Options struct {
 	StateDir           string
 }
 
-// File keeps this node's file in sync with the configuration in force, and reports what is really on
+// File keeps this node's file in sync with the active configuration, and reports what is really on
 // the disk. Only Run accesses the disk, so a disk that hangs blocks nothing else. It is safe for concurrent use.
 type File struct {
 	options Options
@@ -82,7 +82,7 @@ func New(o Options, node string, log *slog.Logger, report func(api.FileStatus)) 
 	return f
 }
 
-// SetActive sets the configuration in force. It does not block.
+// SetActive sets the active configuration. It does not block.
 func (f *File) SetActive(c protocol.Configured) {
 	if c.Public {
 		c.Text = haventoml.WitnessFile(c.PublicConfig)
@@ -94,7 +94,7 @@ func (f *File) SetActive(c protocol.Configured) {
 	}
 }
 
-// Active returns the configuration in force. It is zero while there is no cluster.
+// Active returns the active configuration. It is zero while there is no cluster.
 func (f *File) Active() protocol.Configured { return *f.configured.Load() }
 
 // Status returns the result of the last check.

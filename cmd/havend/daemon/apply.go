@@ -212,7 +212,7 @@ func (cf *configurator) read(ctx context.Context, files standard.Source) (*stand
 // onlyStale is the argument of methodRestore that leaves an operator's edits alone.
 const onlyStale = "stale"
 
-// Restore puts the configuration in force back into a node's file.
+// Restore puts the active configuration back into a node's file.
 func (cf *configurator) Restore(ctx context.Context, node string) (api.OrderResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
@@ -248,7 +248,7 @@ func (cf *configurator) handleRestore(ctx context.Context, r rpc.Request) rpc.Re
 	return rpc.Reply{Text: text}
 }
 
-// Configuration returns the configuration in force, and the one in this node's file.
+// Configuration returns the active configuration, and the one in this node's file.
 func (cf *configurator) Configuration(context.Context) (control.Configuration, error) {
 	f := cf.view.active.Load()
 	c := control.Configuration{InForce: f.config, Digest: f.digest, Source: cf.settings.ConfigFile}

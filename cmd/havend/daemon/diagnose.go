@@ -124,7 +124,7 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 	m.Node = d.self.node
 	m.Links = slices.DeleteFunc(d.Links(), func(l health.Link) bool { return d.isExpectedOffline(l.Peer) })
 
-	// What counts is the configuration in force, whatever the file has. Only heartbeat's files are not stored.
+	// What counts is the active configuration, whatever the file has. Only heartbeat's files are not stored.
 	source := standard.Source{File: d.settings.ConfigFile, Text: d.file.Active().Text}
 	if source.Text == "" {
 		source.Heartbeat = d.settings.HeartbeatDir

@@ -101,7 +101,7 @@ func (x *directorSet) run(ctx context.Context) {
 	x.engine.Close()
 }
 
-// configureDirectors gives the directors the configuration in force and the operators' orders, until
+// configureDirectors gives the directors the active configuration and the operators' orders, until
 // ctx ends. This could block the loop: it searches for files, and needs a lock that is held during writes.
 func (x *directorSet) configureDirectors(ctx context.Context) {
 	var seen *activeConfig
@@ -143,7 +143,7 @@ func runHook(ctx context.Context, dir, boot string, argv []string) error {
 	return resources.HookError(programs.Run(ctx, process.Command{Path: argv[0], Args: argv[1:]}))
 }
 
-// units are the directors that this node may run.
+// units returns the directors that this node may run.
 func (x *directorSet) units(c *config.Cluster) []director.Unit {
 	return director.Units(c, x.self.node, x.ldirectordFile)
 }

@@ -78,7 +78,7 @@ func (ad *admission) Invite(_ context.Context, by string, witness bool) (control
 	return control.Invitation{Token: token, Address: address, Until: until.UnixMilli()}, nil
 }
 
-// configText returns the text of the configuration in force, and its digest. It fails unless the cluster
+// configText returns the text of the active configuration, and its digest. It fails unless the cluster
 // can change it.
 func (ad *admission) configText() (text, digest string, err error) {
 	if ad.settings.HeartbeatDir != "" {

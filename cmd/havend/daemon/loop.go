@@ -15,7 +15,7 @@ import (
 	"haven/internal/clock/sysclock"
 )
 
-// configure gives the parts the configuration in force. None of these calls waits.
+// configure gives the parts the active configuration. None of these calls waits.
 func (d *daemon) configure() {
 	d.view.newAddresses.Store(new(d.core.NewAddresses())) // first: a new configuration is inspected at once
 	c := d.core.Config()

@@ -17,7 +17,7 @@ const inspectMachineTimeout = 200 * time.Millisecond
 type machineWatch struct {
 	mu       sync.Mutex
 	problems []health.Problem
-	running  chan struct{} // closed when the inspection under way ends; nil: there is none
+	running  chan struct{} // closed when the inspection in progress ends; nil: there is none
 }
 
 // check starts inspect unless it is still running, and returns its result. After inspectMachineTimeout it returns
@@ -63,7 +63,7 @@ func (d *daemon) logMachineProblems() {
 	}
 }
 
-// inspectMachine returns where the key file and the host name differ from what the daemon runs with.
+// inspectMachine returns problems if the key file or the host name differ from those that the daemon uses.
 func (d *daemon) inspectMachine() (found []health.Problem) {
 	s, node := d.settings, d.self.node
 	found = d.keys.inspectKeys()

@@ -16,7 +16,7 @@ import (
 type replacement struct {
 	old, next  config.Node
 	by         string
-	text, base string // the configuration in force, and its digest
+	text, base string // the active configuration, and its digest
 }
 
 // replace gives a dead node's name to a joining machine: it retires the old machine, changes the addresses if

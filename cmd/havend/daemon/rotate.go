@@ -128,7 +128,7 @@ func (k *keyManager) witnessesUseNewKey(st *api.Status) bool {
 	return !slices.ContainsFunc(st.Nodes, func(n api.NodeStatus) bool { return n.SealedWith != "" && n.SealedWith != mark })
 }
 
-// callKeeper is rotation.Rotation.Call.
+// callKeeper sends one step of a rotation to a machine's rotation.Keeper. It implements rotation.Rotation.Call.
 func (k *keyManager) callKeeper(
 	ctx context.Context, machine string, r rotation.Request,
 ) (answer rotation.Answer, err error) {
@@ -145,7 +145,7 @@ func (k *keyManager) callKeeper(
 	return answer, err
 }
 
-// handleRotate handles methodRotate.
+// handleRotate passes a step of a key rotation (methodRotate) to this node's rotation.Keeper.
 func (k *keyManager) handleRotate(_ context.Context, r rpc.Request) rpc.Reply {
 	var request rotation.Request
 	if err := json.Unmarshal([]byte(r.Arg), &request); err != nil {

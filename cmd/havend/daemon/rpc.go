@@ -18,7 +18,7 @@ const (
 	// methodInspect asks what the node lacks for a new configuration. The argument is an inspection as
 	// JSON, and the reply's text its findings.
 	methodInspect = "inspect"
-	// methodRestore has the node put the configuration in force into its file. With the argument
+	// methodRestore has the node put the active configuration into its file. With the argument
 	// onlyStale it does so only if the file is missing or an earlier configuration.
 	methodRestore = "restore"
 	// methodEnded reports the caller's fatal error, which is the argument. Unlike after a goodbye, its

@@ -8,7 +8,7 @@ import (
 	"haven/config/redact"
 )
 
-// watchSecrets tells the censor the passwords of the configuration in force. It reads their files again
+// watchSecrets tells the censor the passwords of the active configuration. It reads their files again
 // every minute, because they may change without a reload.
 func (d *daemon) watchSecrets(ctx context.Context) {
 	refresh := time.NewTicker(time.Minute)

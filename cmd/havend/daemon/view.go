@@ -17,7 +17,7 @@ type activeConfig struct {
 	digest string
 }
 
-// view is what the loop publishes for all other goroutines: the status and the configuration in force.
+// view is what the loop publishes for all other goroutines: the status and the active configuration.
 // It implements resources.View and needs.View, and is safe for concurrent use.
 type view struct {
 	self *identity
@@ -34,7 +34,7 @@ type view struct {
 // deadtime returns the deadtime in use, which differs from the configured one during a change.
 func (v *view) deadtime() time.Duration { return time.Duration(v.deadtimeInUse.Load()) }
 
-// Config returns the configuration in force and its digest, or nil before the first status.
+// Config returns the active configuration and its digest, or nil before the first status.
 func (v *view) Config() (*config.Cluster, string) {
 	if f := v.active.Load(); f != nil {
 		return &f.config, f.digest

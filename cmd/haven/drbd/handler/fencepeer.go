@@ -290,7 +290,7 @@ func failureSuffix(s *api.FencingStatus) string {
 	return "; " + s.Reason
 }
 
-// owner is the node that runs a group, or is to run it.
+// owner returns the node that runs a group, or is to run it.
 func owner(r control.Report, group string) string {
 	for _, g := range r.Groups {
 		if g.Name == group {
