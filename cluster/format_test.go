@@ -22,17 +22,21 @@ func TestNewerFormatsAreNamed(t *testing.T) {
 	if _, err := state.Unmarshal([]byte(`{"format":9,"lineage":["a","b"]}`)); err == nil || !strings.Contains(err.Error(), "format 9 is newer") {
 		t.Errorf("a state: %v", err)
 	}
-	if _, err := state.UnmarshalEntry(7, []byte(`{"rs":"grant","v":9}`)); err == nil || !strings.Contains(err.Error(), "entry 7 of the cluster's log was written by a newer Haven (format 9") {
+	if _, err := state.UnmarshalEntry(7, []byte(`{"rs":"grant","v":9}`)); err == nil ||
+		!strings.Contains(err.Error(), "entry 7 of the cluster's log was written by a newer Haven (format 9") {
 		t.Errorf("an entry: %v", err)
 	}
 	if _, err := protocol.DecodeMessage([]byte(`{"f":9,"from":["n1"]}`)); !errors.Is(err, protocol.ErrNewerFormat) {
 		t.Errorf("a message: %v", err)
 	}
-	if _, err := consensus.DecodePublicState(consensus.MustMarshal(&pb.Snapshot{Data: []byte(`{"format":9}`)})); err == nil || !strings.Contains(err.Error(), "format 9 is newer") {
+	if _, err := consensus.DecodePublicState(consensus.MustMarshal(&pb.Snapshot{Data: []byte(`{"format":9}`)})); err == nil ||
+		!strings.Contains(err.Error(), "format 9 is newer") {
 		t.Errorf("a brief: %v", err)
 	}
-	if _, err := New(protocol.Options{Node: "n1", Boot: "boot", Start: "1", Config: config.Cluster{Name: "one", Keepalive: time.Second, Deadtime: 3 * time.Second,
-		Nodes: []config.Node{{Name: "n1", Votes: 1}}}, Stored: protocol.Stored{Identity: protocol.Identity{Format: 9, Node: "n1"}}}, clock.Instant{}); err == nil ||
+	if _, err := New(protocol.Options{Node: "n1", Boot: "boot", Start: "1",
+		Config: config.Cluster{Name: "one", Keepalive: time.Second, Deadtime: 3 * time.Second,
+			Nodes: []config.Node{{Name: "n1", Votes: 1}}}, Stored: protocol.Stored{Identity: protocol.Identity{Format: 9, Node: "n1"}}},
+		clock.Instant{}); err == nil ||
 		!strings.Contains(err.Error(), "newer Haven (format 9") {
 		t.Errorf("a store: %v", err)
 	}
@@ -76,12 +80,13 @@ func TestUnreadableLastEntryPreventsRunningAlone(t *testing.T) {
 			TwoNode: config.Takeover, BootAlone: config.BootTakeover, NoQuorum: config.QuorumStop,
 			Nodes: []config.Node{{Name: "n1", Votes: 1}, {Name: "n2", Votes: 1}}}
 		end := consensus.MustMarshal(&pb.Entry{Term: proto.Uint64(1), Index: proto.Uint64(2), Data: []byte(c.end)})
-		core, err := New(protocol.Options{Node: "n1", Boot: "boot", Start: "1", Config: cfg, Random: func(n int) []byte { return make([]byte, n) }, Stored: protocol.Stored{
-			Identity:  protocol.Identity{Format: protocol.StoreFormat, Node: "n1", Lineage: "old", RaftID: 1},
-			Snapshot:  consensus.MustMarshal(consensus.MakeSnapshot(1, 1, state.New(cfg, "digest", "old"))),
-			HardState: consensus.MustMarshal(&pb.HardState{Term: proto.Uint64(1), Commit: proto.Uint64(1), Vote: proto.Uint64(0)}),
-			Entries:   []protocol.Entry{{Index: 2, Data: end}},
-		}}, clock.Instant{Boot: time.Minute, Raw: time.Minute})
+		core, err := New(protocol.Options{Node: "n1", Boot: "boot", Start: "1", Config: cfg,
+			Random: func(n int) []byte { return make([]byte, n) }, Stored: protocol.Stored{
+				Identity:  protocol.Identity{Format: protocol.StoreFormat, Node: "n1", Lineage: "old", RaftID: 1},
+				Snapshot:  consensus.MustMarshal(consensus.MakeSnapshot(1, 1, state.New(cfg, "digest", "old"))),
+				HardState: consensus.MustMarshal(&pb.HardState{Term: proto.Uint64(1), Commit: proto.Uint64(1), Vote: proto.Uint64(0)}),
+				Entries:   []protocol.Entry{{Index: 2, Data: end}},
+			}}, clock.Instant{Boot: time.Minute, Raw: time.Minute})
 		if err != nil {
 			t.Fatal(err)
 		}

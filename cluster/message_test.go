@@ -42,9 +42,10 @@ func lone(t testing.TB, alone bool) (*Core, clock.Instant) {
 			for _, e := range c.Step(ev, now) {
 				switch e := e.(type) {
 				case protocol.Store:
-					queue = append(queue, protocol.Saved{e.Seq})
+					queue = append(queue, protocol.Saved{Seq: e.Seq})
 				case protocol.Operate:
-					out := map[api.Action]api.Outcome{api.Probe: api.Stopped, api.Start: api.Running, api.Stop: api.Stopped, api.Monitor: api.Running}[e.Operation.Action]
+					out := map[api.Action]api.Outcome{api.Probe: api.Stopped, api.Start: api.Running,
+						api.Stop: api.Stopped, api.Monitor: api.Running}[e.Operation.Action]
 					queue = append(queue, protocol.Result{ID: e.Operation.ID, Action: e.Operation.Action, Outcome: out})
 				}
 			}
@@ -74,11 +75,13 @@ func FuzzReceived(f *testing.F) {
 			Lineage: lineage,
 			Answer: &protocol.Answer{
 				Term: 1, Condition: protocol.Condition{Probed: true},
-				Ask:    []protocol.Permission{{Start: "web"}, {}, {Fence: "n2"}},
-				Report: protocol.Report{Version: 1, Groups: []protocol.GroupReport{{Group: "web", State: "running", Failures: []api.FailureReport{{Number: 1}}}}},
+				Ask: []protocol.Permission{{Start: "web"}, {}, {Fence: "n2"}},
+				Report: protocol.Report{Version: 1, Groups: []protocol.GroupReport{{Group: "web",
+					State: "running", Failures: []api.FailureReport{{Number: 1}}}}},
 			},
 		})
-		add(protocol.Message{Lineage: lineage, Echo: &protocol.Echo{Term: 1, Boot: "b1", Start: "s1", Grants: []protocol.GrantIndex{{protocol.Permission{Start: "web"}, 3}}}})
+		add(protocol.Message{Lineage: lineage,
+			Echo: &protocol.Echo{Term: 1, Boot: "b1", Start: "s1", Grants: []protocol.GrantIndex{{For: protocol.Permission{Start: "web"}, Index: 3}}}})
 		add(protocol.Message{Lineage: lineage, Hello: &protocol.Hello{Lead: true, Alone: true, Empty: lineage == "", Meet: zero, LedFor: 1 << 60}})
 		add(protocol.Message{Lineage: lineage, Form: &protocol.Form{Lineage: "x", Digest: "d", Initial: []byte("x")}})
 		add(protocol.Message{Lineage: lineage, Welcome: &protocol.Welcome{RaftID: 7, Boot: "b1", Start: "s1"}})

@@ -16,7 +16,8 @@ func TestInterfaceFromGroup(t *testing.T) {
 	a, c := New(), call("10.8.0.1/24/wg0")
 	after := func(agent string) (lacks, warnings string) {
 		c.Earlier = []config.Resource{{Name: agent, Agent: agent}}
-		return a.MissingPrerequisite(t.Context(), c), strings.Join(a.Verify(nil, &config.Group{Resources: []config.Resource{c.Earlier[0], c.Resource}}, 1), "\n")
+		return a.MissingPrerequisite(t.Context(), c),
+			strings.Join(a.Verify(nil, &config.Group{Resources: []config.Resource{c.Earlier[0], c.Resource}}, 1), "\n")
 	}
 	if lacks, warnings := after("Filesystem"); !strings.Contains(lacks, "no interface wg0") || warnings != "" {
 		t.Errorf("after storage: lacks %q, warns %q", lacks, warnings)

@@ -253,7 +253,8 @@ func TestResults(t *testing.T) {
 			{"done", "inactive", state{Type: "simple", ExecMainCode: 1}, agents.Failed, []string{"it is inactive afterwards", "main process exit code 0"}},
 			{"done", "inactive", state{Type: "oneshot"}, agents.Unmonitored, []string{"RemainAfterExit=yes"}},
 			{"done", "active", state{Type: "oneshot", RemainAfterExit: true}, agents.Running, nil},
-			{"failed", "failed", state{Type: "oneshot", Result: "exit-code", ExecMainCode: 1, ExecMainStatus: 1}, agents.Failed, []string{"main process exit code 1"}},
+			{"failed", "failed", state{Type: "oneshot", Result: "exit-code", ExecMainCode: 1, ExecMainStatus: 1},
+				agents.Failed, []string{"main process exit code 1"}},
 		} {
 			c.s.ID = web
 			w.put(&unit{state: c.s, start: func(w *fakeSystemd, u *unit, job uint32) {

@@ -57,10 +57,11 @@ func (s *starts) take() string {
 func TestKeep(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
 		s := starts{began: time.Now()}
-		u := w.put(&unit{state: state{ID: web, Type: "notify", Result: "exit-code", ExecMainCode: 1, ExecMainStatus: 3}, start: func(w *fakeSystemd, u *unit, job uint32) {
-			s.add()
-			w.end(u, job, "failed", "failed")
-		}})
+		u := w.put(&unit{state: state{ID: web, Type: "notify", Result: "exit-code", ExecMainCode: 1, ExecMainStatus: 3},
+			start: func(w *fakeSystemd, u *unit, job uint32) {
+				s.add()
+				w.end(u, job, "failed", "failed")
+			}})
 		release := w.keep(t)
 		time.Sleep(200 * time.Second)
 		if got := s.take(); got != "[0 1 3 7 15 31 63 123 183]" {

@@ -89,7 +89,7 @@ escaped{text="a \"b\"} 2,\n\\n",le="+Inf"} 1.5e+09
 undefined NaN
 `
 	text += x.Show(t, "--json metrics")
-	x.Socket = controltest.Serve(t, clitest.InvitingDaemon{x.Daemon}, x.Journal)
+	x.Socket = controltest.Serve(t, clitest.InvitingDaemon{Daemon: x.Daemon}, x.Journal)
 	text += x.Show(t, "--json invite")
 	balancer := clitest.DirectorFixture(t, clitest.Balanced(), clitest.Pool())
 	balancer.Daemon.OrderFunc = x.Daemon.OrderFunc

@@ -116,7 +116,7 @@ func (d *document) syntaxProblem(err error) config.Problem {
 	}
 	begin := max(0, min(pe.Position.Start, len(d.text)))
 	end := max(begin, min(begin+pe.Position.Len, len(d.text)))
-	p := d.place(tomltext.Span{begin, end})
+	p := d.place(tomltext.Span{Begin: begin, End: end})
 	if p.Line != pe.Position.Line && pe.Position.Line >= 1 && pe.Position.Line <= len(d.lines) {
 		p = config.Place{File: d.file, Line: pe.Position.Line, Excerpt: strings.TrimSuffix(d.lines[pe.Position.Line-1], "\r")}
 	}

@@ -284,7 +284,8 @@ var fixtures = []fixture{
 		programs: map[string]string{show(timeServices...): unitText("systemd-timesyncd", "inactive", "disabled")}},
 	{name: "a clock service without a server", check: "clock", cause: "has not synchronised", fix: "UDP port 123",
 		programs: map[string]string{"timedatectl show --property=NTPSynchronized": "NTPSynchronized=no\n"}},
-	{name: "no clock service in a container", files: map[string]string{"/run/systemd/container": "lxc"}, programs: map[string]string{show(timeServices...): ""}},
+	{name: "no clock service in a container", files: map[string]string{"/run/systemd/container": "lxc"},
+		programs: map[string]string{show(timeServices...): ""}},
 
 	{name: "no alerts", check: "silence", cause: "failures are not reported", fix: "haven alerts test", change: func(m *Machine) { m.Cluster.Alerts = nil }},
 }

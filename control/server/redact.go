@@ -18,7 +18,8 @@ const withheld = "…"
 // secret until it is listed here. States and codes have types of their own, and are kept.
 var (
 	// Names, addresses, digests, and Haven's own advice.
-	publicFields = strings.Fields(`After Agent Apart Behind Boot By Check Cluster Command Coordinator Digest Director DownReason Engine Executor Fallback Fix Flags
+	publicFields = strings.Fields(`After Agent Apart Behind Boot By Check Cluster Command Coordinator Digest
+		Director DownReason Engine Executor Fallback Fix Flags
 		From Group Home Interface Keeps KeptAside Leftovers Local LogID Lost Missing Moved Name NoAddress Node
 		Ordered OrderedBy Others Owner Path Peer Pending Primary Protocol Remedy Remote Removed Requires Resource Scheduler SealedWith
 		Server Starts State Stops Targets To StoppedWith DuplicateNodes Unheard Uninspected Unit WaitsFor`)

@@ -46,9 +46,10 @@ func buildPlan(source *heartbeat.Partial, c *config.Cluster) changeover.Plan {
 	steps = slices.Concat(steps, start, adoptionSteps(c, source.AutoFailback))
 	if source.RunsDopd && changeover.UsesAgent(c, "drbddisk") {
 		steps = append(steps, changeover.Step{
-			Nodes:       all,
-			Description: "dopd has ended with Heartbeat. Replace drbd-peer-outdater in drbd.conf with " + heartbeat.DRBDHandlers + ". This fails while it is there.",
-			Commands:    []string{"! drbdadm dump all | grep peer-outdater", "drbdadm adjust all"},
+			Nodes: all,
+			Description: "dopd has ended with Heartbeat. Replace drbd-peer-outdater in drbd.conf with " +
+				heartbeat.DRBDHandlers + ". This fails while it is there.",
+			Commands: []string{"! drbdadm dump all | grep peer-outdater", "drbdadm adjust all"},
 		})
 	}
 	return changeover.Plan{Steps: steps, Rollback: rollbackSteps(c, end)}

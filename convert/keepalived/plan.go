@@ -164,7 +164,8 @@ func (h *planner) startKeepalived() []changeover.Step {
 		Description: "Wait until keepalived has the addresses, and take them off lo.",
 		Nodes:       all,
 		Commands: []string{
-			fmt.Sprintf(`[ ! -e %[1]s ] || for ip in $(cat %[1]s); do timeout 60 sh -c "until ip -o address show to $ip | grep -v ': lo '; do sleep 0.5; done"; `+
+			fmt.Sprintf(`[ ! -e %[1]s ] || for ip in $(cat %[1]s); do `+
+				`timeout 60 sh -c "until ip -o address show to $ip | grep -v ': lo '; do sleep 0.5; done"; `+
 				"ip address flush dev lo to $ip; done", parkedAddressesFile),
 		},
 	}, last)

@@ -74,7 +74,8 @@ virtual=10.0.0.102:5060
 			return err.Error(), nil
 		}
 		c := Convert(f)
-		return haventoml.FormatFragment(&config.Cluster{Directors: c.Directors, Alerts: c.Alerts}) + strings.Join(append(c.Resources, c.Unsupported...), "\n"), f.Warnings
+		return haventoml.FormatFragment(&config.Cluster{Directors: c.Directors, Alerts: c.Alerts}) +
+			strings.Join(append(c.Resources, c.Unsupported...), "\n"), f.Warnings
 	},
 		"/alive:,",    // the comma is optional
 		"service=sip", // implied by the port
@@ -84,12 +85,14 @@ virtual=10.0.0.102:5060
 // TestLocalUser: Convert turns the recipient root into root@localhost and reports it. A
 // file used in place keeps root.
 func TestLocalUser(t *testing.T) {
-	f, err := ldirectord.Parse("ldirectord.cf", []byte("quiescent=no\nemailalert=root,ops@example.org\nvirtual=10.0.0.100:80\n    real=10.0.0.21:80 gate\n"), nil)
+	f, err := ldirectord.Parse("ldirectord.cf",
+		[]byte("quiescent=no\nemailalert=root,ops@example.org\nvirtual=10.0.0.100:80\n    real=10.0.0.21:80 gate\n"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := Convert(f)
-	if got := strings.Join(c.Alerts[0].Email, " "); got != "root@localhost ops@example.org" || !strings.Contains(strings.Join(c.Unsupported, "\n"), "root@localhost") {
+	if got := strings.Join(c.Alerts[0].Email, " "); got != "root@localhost ops@example.org" ||
+		!strings.Contains(strings.Join(c.Unsupported, "\n"), "root@localhost") {
 		t.Errorf("%s %q", got, c.Unsupported)
 	}
 	if got := strings.Join(f.Alerts("")[0].Email, " "); got != "root ops@example.org" {

@@ -138,7 +138,8 @@ func (c *converter) orderMembers(l *havenGroup) {
 		}
 	}
 	if len(unordered) > 0 {
-		c.warn(named.element, fmt.Sprintf("group %s starts %s, which no constraint asks for; a failure restarts the later ones too", l.Name, phrase.And(unordered)),
+		c.warn(named.element, fmt.Sprintf("group %s starts %s, which no constraint asks for; a failure restarts the later ones too",
+			l.Name, phrase.And(unordered)),
 			"see that the order of the line is right")
 	}
 	if len(l.members) == 1 && named.isPromotable() {

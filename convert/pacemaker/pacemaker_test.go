@@ -316,7 +316,8 @@ func TestUnknownParameter(t *testing.T) {
 	machine.Need(t, "/usr/lib/ocf/resource.d/heartbeat/IPaddr2")
 	cib, corosync := example{resources: resource("vip", "ocf:heartbeat:IPaddr2", params("ip=10.0.0.100", "netmask=24"))}.files(t)
 	made := convert(t, cib, corosync, standard.New(standard.Options{Programs: resources.Programs{Purpose: "meta-data"}}))
-	if len(made.Unsupported) != 1 || !strings.Contains(made.Unsupported[0], "parameter netmask of vip") || made.Cluster.Groups[0].Resources[0].Agent != "IPaddr2" {
+	if len(made.Unsupported) != 1 || !strings.Contains(made.Unsupported[0], "parameter netmask of vip") ||
+		made.Cluster.Groups[0].Resources[0].Agent != "IPaddr2" {
 		t.Errorf("left out: %q\n%s", made.Unsupported, haventoml.Format(&made.Cluster))
 	}
 }

@@ -48,7 +48,8 @@ var fencingMutants = []mutant{
 		new: "\tif node != c.Self {\n\t\treturn f.toFence",
 		also: []edit{
 			{"internal/coordinator/grant.go", "mustBeOff && node != c.Self && c.isSilent(node)\n", "mustBeOff && node != c.Self\n"},
-			{"internal/coordinator/fencing.go", "} else if !job.EvenIfOnline && node != c.Self && !c.isSilent(node) && !f.attemptStarted(job) {", "} else if false {"},
+			{"internal/coordinator/fencing.go", "} else if !job.EvenIfOnline && node != c.Self && !c.isSilent(node) && !f.attemptStarted(job) {",
+				"} else if false {"},
 			{"internal/coordinator/fencing.go", "!ns.Fencing.EvenIfOnline && (target == c.Self || !c.isSilent(target)) {", "false {"},
 		},
 	},

@@ -318,7 +318,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "what was concluded about a group ends with a change of it",
-		script: "story-failure-of-what-is-gone", file: "observer.go",
+		script: "story-apart-broken-first", file: "observer.go",
 		old: "case *state.ExpireFailuresRecord:\n\t\tc.step.InvalidateGroup(r.Group)\n",
 		new: "case *state.ExpireFailuresRecord:\n\t\tc.step.Changed, c.step.Stale = true, true\n",
 	},

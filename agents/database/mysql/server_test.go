@@ -58,7 +58,8 @@ func fixture(unit, base, program, more string) databasetest.Fixture {
 		n.WriteFile("/etc/mysql/my.cnf", fmt.Sprintf("[mysqld]\nbasedir = %s\ndatadir = %s\nsocket = %s/mysqld.sock\ntmpdir = %[3]s\n"+
 			"bind-address = %s\nport = %d\ninnodb_buffer_pool_size = 16M\nperformance_schema = OFF\nskip-name-resolve\n"+
 			"user = %s\nmax_connections = 20\n%s!includedir %s\n",
-			base, n.MakeOwnedDir("/var/lib/mysql"), n.MakeOwnedDir("/run/mysqld"), n.Address.Addr(), n.Address.Port(), me.Username, more, n.MakeOwnedDir("/etc/mysql/conf.d")))
+			base, n.MakeOwnedDir("/var/lib/mysql"), n.MakeOwnedDir("/run/mysqld"), n.Address.Addr(),
+			n.Address.Port(), me.Username, more, n.MakeOwnedDir("/etc/mysql/conf.d")))
 		n.Service.Command = []string{"sh", "-c", "exec " + program + " --defaults-file=" + file + " $MYSQLD_OPTS"}
 		s := &server{n.Instance}
 		prepare(t, s)

@@ -97,7 +97,8 @@ func install(t testing.TB, n *databasetest.Node, debian, withData bool) {
 	n.WriteFile(etc+"/pg_ident.conf", "")
 	n.WriteFile(etc+"/pg_hba.conf", "local all all peer\nhost replication,postgres haven 127.0.0.0/8 scram-sha-256\nhost all all 127.0.0.0/8 trust\n")
 	n.Instance.Unit, n.Service.StopSignal = unit, syscall.SIGINT
-	n.Service.Command = []string{postgres, "-D", n.MakeOwnedDir(etc), "-p", strconv.Itoa(int(n.Address.Port())), "-k", n.MakeOwnedDir("run"), "-h", n.Address.Addr().String()}
+	n.Service.Command = []string{postgres, "-D", n.MakeOwnedDir(etc), "-p", strconv.Itoa(int(n.Address.Port())),
+		"-k", n.MakeOwnedDir("run"), "-h", n.Address.Addr().String()}
 }
 
 func TestMain(m *testing.M) {

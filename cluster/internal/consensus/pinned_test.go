@@ -20,7 +20,8 @@ func TestPinnedSeals(t *testing.T) {
 	sealed := m.sealRaft(&pb.Message{Type: pb.MsgApp.Enum(), LogTerm: new(uint64(2)), Commit: new(uint64(8)),
 		Entries: []*pb.Entry{{Term: new(uint64(3)), Index: new(uint64(8)), Data: []byte("entry")}}})
 	snapshot := &pb.Snapshot{Data: []byte("state"), Metadata: &pb.SnapshotMetadata{Term: new(uint64(2)), Index: new(uint64(7))}}
-	today, _ := json.Marshal(protocol.Handover{Snapshot: m.seal(MustMarshal(snapshot), "snapshot"), Entries: protocol.SealedList{sealed.GetEntries()[0].GetData()}})
+	today, _ := json.Marshal(protocol.Handover{Snapshot: m.seal(MustMarshal(snapshot), "snapshot"),
+		Entries: protocol.SealedList{sealed.GetEntries()[0].GetData()}})
 	for _, line := range pinned.Samples(t, "handover.txt", []string{string(today)}) {
 		var h protocol.Handover
 		if err := json.Unmarshal([]byte(line), &h); err != nil {

@@ -18,7 +18,7 @@ func TestInvite(t *testing.T) {
 	if text, code := x.Haven(t, "invite"); code == 0 || !strings.Contains(text, "does not support invitations") {
 		t.Errorf("a daemon without invitations: exit code %d, %s", code, text)
 	}
-	x.Socket = controltest.Serve(t, clitest.InvitingDaemon{x.Daemon}, x.Journal)
+	x.Socket = controltest.Serve(t, clitest.InvitingDaemon{Daemon: x.Daemon}, x.Journal)
 	for _, c := range []struct{ args, want string }{
 		{"invite", "on the next machine, before 04:00: haven join 10.0.0.11\ntoken: K7\n"},
 		{"--json invite", `{"token":"K7","address":"10.0.0.11","until":1773460800000}` + "\n"},
@@ -38,7 +38,7 @@ func TestInvite(t *testing.T) {
 func TestJoinJSON(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
 	var out strings.Builder
-	env := &cli.Env{Out: &out, Err: &out, JSON: true, Socket: controltest.Serve(t, clitest.InvitingDaemon{x.Daemon}, x.Journal)}
+	env := &cli.Env{Out: &out, Err: &out, JSON: true, Socket: controltest.Serve(t, clitest.InvitingDaemon{Daemon: x.Daemon}, x.Journal)}
 	out.WriteString("$ haven --json init\n")
 	if err := setup.Invite(t.Context(), env, &setup.JoinResult{Cluster: "office", Node: "n1", Changed: true}, false); err != nil {
 		t.Fatal(err)
