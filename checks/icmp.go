@@ -24,16 +24,20 @@ const icmpWriteTimeout = 100 * time.Millisecond
 // ErrPingSocket is wrapped by the error of a ping for which no socket can be opened.
 var ErrPingSocket = errors.New("open a socket for pings")
 
-// Ping sends one echo request over the socket of the ping checks, and waits for the reply. It fails at once if
+// hostPings has the sockets of Ping. They are apart from those of the checks: requests to many dead servers
+// fill a socket's send buffer while they wait for ARP, and that must not look like a lost uplink.
+var hostPings pinger
+
+// Ping sends one echo request, and waits for the reply. It fails at once if
 // the request cannot be sent, and with the error of ctx if that ends first.
 func Ping(ctx context.Context, to netip.Addr) error {
 	v6 := to.Is6()
-	round, replies, err := pings.register(v6)
+	round, replies, err := hostPings.register(v6)
 	if err != nil {
 		return err
 	}
-	defer pings.unregister(v6, round)
-	if err := pings.send(v6, netip.Addr{}, to, round); err != nil {
+	defer hostPings.unregister(v6, round)
+	if err := hostPings.send(v6, netip.Addr{}, to, round); err != nil {
 		return cmp.Or(errors.Unwrap(err), err) // without the prefix "ping:"
 	}
 	for {
