@@ -67,6 +67,9 @@ func FromCopy(dir, path, boot string) *Store {
 	if s.state.Identity.Lineage == "" {
 		return nil
 	}
+	if s.state.Identity.Format != protocol.StoreFormat {
+		return nil // under this version's file header, neither version could read it
+	}
 	return s
 }
 

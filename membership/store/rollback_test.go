@@ -168,3 +168,16 @@ func TestDamagedFileIsRewrittenFromTheCopy(t *testing.T) {
 		t.Errorf("the rewritten store has %+v", stored)
 	}
 }
+
+func TestCopyOfAnotherFormatIsNotTaken(t *testing.T) {
+	dir, copied := t.TempDir(), filepath.Join(t.TempDir(), "store")
+	s, _, _ := recovered(t, dir, copied, "b1")
+	older := &protocol.Identity{Format: protocol.StoreFormat - 1, Node: "n1", Lineage: "l1"}
+	if err := s.Save(protocol.Store{Identity: older}); err != nil {
+		t.Fatal(err)
+	}
+	s.Close()
+	if FromCopy(dir, copied, "b1") != nil {
+		t.Error("the copy was taken")
+	}
+}
