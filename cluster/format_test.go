@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/json"
 	"errors"
 	"strings"
 	"testing"
@@ -39,6 +40,17 @@ func TestNewerFormatsAreNamed(t *testing.T) {
 		clock.Instant{}); err == nil ||
 		!strings.Contains(err.Error(), "newer Haven (format 9") {
 		t.Errorf("a store: %v", err)
+	}
+}
+
+// A node that is upgraded alone stores the older coordinator's snapshot, and does not start until that is gone.
+func TestOlderSnapshotSaysToMoveTheStore(t *testing.T) {
+	older, err := json.Marshal(&state.State{Format: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := state.Unmarshal(older); err == nil || !strings.Contains(err.Error(), "move haven.db away") {
+		t.Errorf("got %v, want the advice to move the store away", err)
 	}
 }
 

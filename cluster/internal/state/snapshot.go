@@ -34,8 +34,10 @@ func Unmarshal(b []byte) (*State, error) {
 			"install the newer version again", s.Format, snapshotFormat)
 	}
 	if s.Format > 0 && s.Format < snapshotFormat {
+		// It came from an older coordinator, and is stored by now: upgrading that node does not remove it here.
 		return nil, fmt.Errorf("read stored state: format %d is older than this program reads (%d): "+
-			"install the same version on all nodes", s.Format, snapshotFormat)
+			"it came from a node with an older Haven; stop havend here, upgrade all nodes as the changelog says, "+
+			"and move haven.db away here once more", s.Format, snapshotFormat)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read stored state: %w", err)
