@@ -20,6 +20,7 @@ type run struct {
 	*drill
 	onStage  func(Stage)
 	statuses <-chan api.Status
+	latest   *api.GroupStatus // from the last of statuses; nil before the first
 	began    time.Time
 	stage    string // the last one reported
 	result   Result
@@ -179,6 +180,9 @@ func (r *run) await(ctx context.Context, what string, done func(api.GroupStatus)
 	defer progress.Stop()
 
 	var since time.Time // when done became true
+	if r.latest != nil && done(*r.latest) {
+		since = time.Now() // it happened during the previous wait, and the status may not change again
+	}
 	for {
 		select {
 		case <-ctx.Done():
@@ -191,7 +195,8 @@ func (r *run) await(ctx context.Context, what string, done func(api.GroupStatus)
 			if i < 0 {
 				return control.Errorf(api.CodeNoSuch, "there is no group %s any longer", name)
 			}
-			if !done(s.Groups[i]) {
+			r.latest = &s.Groups[i]
+			if !done(*r.latest) {
 				since = time.Time{}
 			} else if since.IsZero() {
 				since = time.Now()
