@@ -3,6 +3,8 @@ package checks
 import (
 	"net/netip"
 	"testing"
+
+	"haven/test/machine"
 )
 
 // FuzzReply parses arbitrary bytes, which any host may send in place of a reply.
@@ -22,7 +24,7 @@ func FuzzReply(f *testing.F) {
 func TestBrokenPingSocketIsReplaced(t *testing.T) {
 	var p pinger
 	if _, _, err := p.register(false); err != nil {
-		t.Skip(err)
+		machine.Skip(t, machine.Privilege, err)
 	}
 	broken := p.family(false).socket
 	broken.Close()

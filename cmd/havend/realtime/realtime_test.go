@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"haven/test/machine"
 )
 
 // The niceness of an autogroup applies to a whole session, so the daemon changes it only if it is alone there.
@@ -52,7 +54,7 @@ func TestAutogroupOfOtherProgramsIsNotRaised(t *testing.T) {
 func TestWholeExecutableIsLocked(t *testing.T) {
 	err := lockExecutable()
 	if errors.Is(err, syscall.ENOMEM) || errors.Is(err, syscall.EPERM) {
-		t.Skip("needs a higher RLIMIT_MEMLOCK")
+		machine.Skip(t, machine.Privilege, "needs a higher RLIMIT_MEMLOCK")
 	}
 	executable, linkErr := os.Readlink("/proc/self/exe")
 	smaps, readErr := os.ReadFile("/proc/self/smaps")
