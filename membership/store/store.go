@@ -153,7 +153,7 @@ func (e olderFormatError) Error() string {
 	return fmt.Sprintf("%s: %v: its format is %d, this program needs %d; "+
 		"with the previous version, wait until haven status is OK and each group runs on the first node of its line; "+
 		"then stop the groups, stop havend on all nodes and witnesses, move this file away on each, and start this version; "+
-		"orders such as standby are lost",
+		"standby, bans and manual moves are reset",
 		e.path, ErrOlderFormat, e.format, protocol.StoreFormat)
 }
 

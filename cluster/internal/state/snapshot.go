@@ -34,10 +34,10 @@ func Unmarshal(b []byte) (*State, error) {
 			"install the newer version again", s.Format, snapshotFormat)
 	}
 	if s.Format > 0 && s.Format < snapshotFormat {
-		// It came from an older coordinator, and is stored by now: upgrading that node does not remove it here.
+		// The snapshot of the older coordinator is already on disk here, so upgrading that node is not enough.
 		return nil, fmt.Errorf("read stored state: format %d is older than this program reads (%d): "+
 			"it came from a node with an older Haven; stop havend here, upgrade all nodes as the changelog says, "+
-			"and move haven.db away here once more", s.Format, snapshotFormat)
+			"and move haven.db away on this node again", s.Format, snapshotFormat)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read stored state: %w", err)
