@@ -7,7 +7,6 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
-	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
 	"haven/config"
 )
@@ -90,7 +89,7 @@ func (rm *removal) update() {
 		return !ok || m.Now.Longest(s.last) > rm.retention()
 	})
 	if len(rm.heard) > 0 { // rare; this runs in every Step
-		for _, node := range step.SortedKeys(rm.heard) {
+		for _, node := range slices.Sorted(maps.Keys(rm.heard)) {
 			s := rm.heard[node]
 			if m.Now.Longest(s.last) <= rm.exitTimeout() {
 				old, _ := rm.lookup(node)

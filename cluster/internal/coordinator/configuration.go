@@ -10,7 +10,6 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/consensus"
 	"haven/cluster/internal/state"
-	"haven/cluster/internal/step"
 	"haven/config"
 )
 
@@ -171,7 +170,7 @@ func (c *Coordinator) decideTiming() {
 // ones: such a node may be running groups, or deciding alone, by the timing that it knows.
 func (c *Coordinator) timingWaitsFor() []string {
 	s := c.log.State
-	return slices.DeleteFunc(step.SortedKeys(s.Nodes), func(node string) bool {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.Nodes)), func(node string) bool {
 		ns, p := s.Nodes[node], c.peers[node]
 		confirmed := p != nil && ns.HasJoined(p.boot, p.start) && p.Timing == s.Timing.Index
 		return !ns.Joined || confirmed
@@ -202,7 +201,7 @@ func (c *Coordinator) previewTiming(next *config.Cluster) []api.Transition {
 		text += fmt.Sprintf(", in about %s: the present leases must run out first",
 			config.FormatDuration(left.Round(time.Second)))
 	}
-	away := slices.DeleteFunc(step.SortedKeys(s.Nodes), func(node string) bool {
+	away := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Nodes)), func(node string) bool {
 		return !s.Nodes[node].Joined || !c.isSilent(node)
 	})
 	if len(away) > 0 {

@@ -252,7 +252,7 @@ func describePromotion(g *state.Group, b *ballot, node string) string {
 		text += fmt.Sprintf(", %s behind %s", state.FormatDistance(own, old), b.Primary)
 	}
 	res, _ := g.Spec.Database()
-	if reason, _ := b.WhyIneligible(node); reason != 0 || len(g.Database.MayHaveDiverged) > 0 {
+	if reason, _ := b.WhyIneligible(node); reason != replication.Eligible || len(g.Database.MayHaveDiverged) > 0 {
 		text += ", by force"
 	} else if old.Offset > own.Offset && res.Replication != config.Asynchronous {
 		text += ", with every acknowledged write"

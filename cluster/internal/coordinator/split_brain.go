@@ -3,12 +3,12 @@ package coordinator
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"haven/cluster/api"
 	"haven/cluster/internal/consensus"
 	"haven/cluster/internal/state"
-	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
 )
 
@@ -131,7 +131,7 @@ func (c *Coordinator) mayKeep(g *state.Group, node string) bool {
 // the log it gave up.
 func blocksOf(node string, p *peer) []state.GroupBlock {
 	var out []state.GroupBlock
-	for _, name := range step.SortedKeys(p.report) {
+	for _, name := range slices.Sorted(maps.Keys(p.report)) {
 		for _, res := range p.report[name].Resources {
 			if res.State == api.ResourceStopFailed || res.State == api.ResourceBlocked {
 				block := api.BlockingFailure{Node: node, Resource: res.Name, Reason: res.Reason}

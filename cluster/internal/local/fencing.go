@@ -1,13 +1,13 @@
 package local
 
 import (
+	"maps"
 	"slices"
 	"time"
 
 	"haven/cluster/api"
 	"haven/cluster/internal/consensus"
 	"haven/cluster/internal/state"
-	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
@@ -169,7 +169,7 @@ func (x *executor) handleResult(ev protocol.FenceResult) {
 // fenceReports returns this node's running and finished attempts, for the coordinator.
 func (x *executor) fenceReports() []protocol.FenceReport {
 	var out []protocol.FenceReport
-	for _, target := range step.SortedKeys(x.calls) {
+	for _, target := range slices.Sorted(maps.Keys(x.calls)) {
 		switch call := x.calls[target]; {
 		case call.op != 0:
 			out = append(out, protocol.FenceReport{Index: call.index, Begun: true})

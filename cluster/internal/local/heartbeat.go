@@ -1,9 +1,11 @@
 package local
 
 import (
+	"maps"
+	"slices"
+
 	"haven/cluster/api"
 	"haven/cluster/internal/consensus"
-	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
 )
@@ -157,7 +159,7 @@ func (ln *Node) acquireStartPermit(lg *localGroup) bool {
 // wantedPermits returns the starts and fencing attempts that wait for permission.
 func (ln *Node) wantedPermits() []protocol.Permission {
 	var ask []protocol.Permission
-	for _, target := range step.SortedKeys(ln.executor.calls) {
+	for _, target := range slices.Sorted(maps.Keys(ln.executor.calls)) {
 		if ln.executor.calls[target].waiting() {
 			ask = append(ask, protocol.Permission{Fence: target})
 		}

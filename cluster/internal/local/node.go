@@ -1,6 +1,9 @@
 package local
 
 import (
+	"maps"
+	"slices"
+
 	"haven/cluster/api"
 	"haven/cluster/internal/consensus"
 	"haven/cluster/internal/state"
@@ -84,7 +87,7 @@ func New(ctx *step.Context, member *consensus.Member) *Node {
 // sortedGroups returns the groups by name. Callers must not modify the slice.
 func (ln *Node) sortedGroups() []*localGroup {
 	if ln.sortedCache == nil {
-		for _, name := range step.SortedKeys(ln.groups) {
+		for _, name := range slices.Sorted(maps.Keys(ln.groups)) {
 			ln.sortedCache = append(ln.sortedCache, ln.groups[name])
 		}
 	}

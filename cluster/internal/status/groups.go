@@ -7,7 +7,6 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
-	"haven/cluster/internal/step"
 	"haven/cluster/placement"
 	"haven/cluster/protocol"
 )
@@ -92,7 +91,7 @@ func (rep *Reporter) addResourceStatuses(out *api.GroupStatus, g *state.Group, a
 	mergeReports(out, reports)
 	out.Database = databaseStatus(g, reports)
 	if g.Spec.Hooks.Any() {
-		for _, node := range step.SortedKeys(reports) {
+		for _, node := range slices.Sorted(maps.Keys(reports)) {
 			out.HookFailures = append(out.HookFailures, hookFailures(g, node, reports[node])...)
 			out.AwaitHooks = out.AwaitHooks || reports[node].AwaitHooks
 		}
