@@ -1,7 +1,7 @@
 // Command play plays scenarios (package scenario) in a lab: real systemd in
 // containers, virtual machines, or network namespaces.
 //
-//	play [-lab systemd|kernel|namespaces] [-keep] [-havend FILE -haven FILE -unit FILE] [-next DIR] [SCENARIO…]
+//	play [-lab systemd|kernel|namespaces] [-keep] [-failures N] [-havend FILE -haven FILE -unit FILE] [-next DIR] [SCENARIO…]
 //
 // A SCENARIO is a file, or the name of one in test/scenarios. The default is
 // all that the lab can play. They run one after the other, each in a fresh lab.
@@ -67,6 +67,7 @@ func run(ctx context.Context) error {
 	haven := flag.String("haven", "bin/haven", "the command line")
 	unit := flag.String("unit", "etc/systemd/havend.service", "the daemon's unit")
 	next := flag.String("next", "", "directory with the havend and haven that upgrade installs; default: the same programs")
+	failures := flag.Int("failures", 1, "end a scenario after this many failed steps")
 	list := flag.Bool("list", false, "only list what would be played")
 	flag.Parse()
 
@@ -92,7 +93,7 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	player := &scenario.Player{Programs: programs, Out: os.Stdout}
+	player := &scenario.Player{Programs: programs, Out: os.Stdout, MaxFailures: *failures}
 	if *next != "" {
 		upgrade, err := scenario.ReadPrograms(filepath.Join(*next, "havend"), filepath.Join(*next, "haven"), *unit)
 		if err != nil {

@@ -46,6 +46,9 @@ type Player struct {
 	Out io.Writer
 	// Repository is the directory in which `copy` finds its files; empty: the working directory.
 	Repository string
+	// MaxFailures is the number of failed steps that ends a scenario; 0 means 1. With more, one run of a
+	// slow lab shows several faults.
+	MaxFailures int
 
 	built map[Program][]byte
 }
@@ -70,6 +73,7 @@ func (p *Player) Play(ctx context.Context, s *Scenario, l Lab) error {
 	}
 
 	pb.lastAction = time.Now()
+	var failures config.Problems
 	for _, step := range s.Steps {
 		fmt.Fprintf(p.Out, "%8.2f  %s", time.Since(pb.began).Seconds(), step.summary())
 		begin := time.Now()
@@ -80,17 +84,24 @@ func (p *Player) Play(ctx context.Context, s *Scenario, l Lab) error {
 		if note != "" {
 			fmt.Fprintf(p.Out, "\n          => %s", note)
 		}
-		if err != nil {
-			fmt.Fprintln(p.Out, "  FAILED")
-			err = config.Problems{{
-				Place: config.Place{File: s.File, Line: step.Line, Excerpt: step.Text},
-				What:  err.Error(),
-			}}
-			fmt.Fprintln(p.Out, err)
-			pb.printDiagnostics()
-			return err
+		if err == nil {
+			fmt.Fprintln(p.Out)
+			continue
 		}
-		fmt.Fprintln(p.Out)
+
+		failure := config.Problems{{
+			Place: config.Place{File: s.File, Line: step.Line, Excerpt: step.Text},
+			What:  err.Error(),
+		}}
+		fmt.Fprintf(p.Out, "  FAILED\n%v\n", failure)
+		failures = append(failures, failure...)
+		if len(failures) >= p.MaxFailures || ctx.Err() != nil {
+			break
+		}
+	}
+	if len(failures) > 0 {
+		pb.printDiagnostics()
+		return failures
 	}
 
 	fmt.Fprintf(p.Out, "%8.2f  done\n", time.Since(pb.began).Seconds())
