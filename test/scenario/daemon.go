@@ -72,10 +72,13 @@ status) supervised ;;
 esac
 `
 
+// WithoutBoot is a shell filter for the journal of one boot. It drops the messages of the early boot.
+const WithoutBoot = `tac | sed '/ systemd\[1\]: Reached target sysinit.target/q' | tac`
+
 // printLogs prints a host's logs after a failure.
 const printLogs = `if command -v journalctl >/dev/null && ` + hasSystemd + `; then
 	systemctl --no-pager --failed --no-legend --plain list-units
-	journalctl -b --no-pager -o short-precise -n 250
+	journalctl -b --no-pager -o short-precise -n 250 | ` + WithoutBoot + `
 else
 	tail -n 250 /var/log/havend.log
 fi 2>&1`

@@ -53,7 +53,7 @@ func fatal(what string, err error) {
 }
 
 // runInit is process 1 of a machine without systemd. It mounts file systems,
-// starts the server and reaps orphans.
+// applies sysctl.d, starts the server and reaps orphans.
 func runInit() error {
 	for _, m := range []struct{ kind, dir, options string }{
 		{"devpts", "/dev/pts", "gid=5,mode=620,ptmxmode=666"},
@@ -65,6 +65,11 @@ func runInit() error {
 		if err := unix.Mount(m.kind, m.dir, m.kind, unix.MS_NOSUID, m.options); err != nil {
 			return fmt.Errorf("mount %s: %w", m.dir, err)
 		}
+	}
+
+	// Debian's defaults are stricter than the kernel's. fs.protected_regular, for one, affects NFS clients.
+	if out, err := exec.Command("/sbin/sysctl", "--system", "--ignore").CombinedOutput(); err != nil {
+		return fmt.Errorf("apply sysctl.d: %w: %s", err, out)
 	}
 
 	attributes := &os.ProcAttr{Dir: "/", Env: environment, Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}}
