@@ -1,20 +1,20 @@
 package address
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
 
 	"github.com/vishvananda/netlink/nl"
-	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
 	"haven/config"
 	"haven/internal/network"
+	"haven/internal/tcp"
 )
 
 // A client that waits for an answer sends nothing, so it would never learn that its connection has
@@ -26,9 +26,6 @@ const (
 	// nfsPort is exempt from resets. NFS clients retransmit their requests anyway, whereas after a reset
 	// they back off for seconds before they reconnect.
 	nfsPort = 2049
-	// openStates are the TCP states in which the peer may still wait for data.
-	openStates = 1<<unix.BPF_TCP_ESTABLISHED | 1<<unix.BPF_TCP_SYN_SENT | 1<<unix.BPF_TCP_SYN_RECV |
-		1<<unix.BPF_TCP_FIN_WAIT1 | 1<<unix.BPF_TCP_CLOSE_WAIT
 )
 
 // resetConnections resets the connections of an address on the interface with that index, unless they
@@ -143,34 +140,31 @@ func (r *resetter) run() {
 // at once must not reach this node, or it would wait as before. So an address that has connections
 // first loses its local route, without which it can send but not receive.
 func resetAll(batch []*resetRequest) error {
-	k := sockets{}
-	defer k.close()
-	found, err := k.connections(batch)
+	table, err := tcp.OpenTable()
+	if err != nil {
+		return err
+	}
+	defer table.Close()
+	found, err := connectionsToReset(table, batch)
 	if err != nil || len(found) == 0 {
 		return err
 	}
 	for _, c := range found {
 		if !c.request.closed {
 			c.request.closed = true
-			_ = k.deleteLocalRoute(c.request) // in a VRF it is in another table; the resets are still of use
+			_ = deleteLocalRoute(c.request) // in a VRF it is in another table; the resets are still of use
 		}
 	}
-	found, err = k.connections(batch) // includes connections that were accepted meanwhile
+	found, err = connectionsToReset(table, batch) // includes connections that were accepted meanwhile
 	if err != nil {
 		return err
 	}
 
 	for _, c := range found[:min(len(found), maxResets)] {
-		req := diagRequest(nl.SOCK_DESTROY, unix.NLM_F_ACK, c.family, c.id)
-		err := k.execute(unix.NETLINK_INET_DIAG, req, nil)
-		switch {
-		case err == nil:
-			c.request.count++
-		case errors.Is(err, unix.ENOENT), errors.Is(err, unix.ESTALE):
-		// The connection is already closed.
-		default:
-			return fmt.Errorf("reset a connection to %s: %w", c.request.ip, err)
+		if err := table.Destroy(c.socket); err != nil {
+			return err
 		}
+		c.request.count++
 	}
 	if len(found) > maxResets {
 		return fmt.Errorf("only %d are reset, so as not to delay the move", maxResets)
@@ -178,97 +172,31 @@ func resetAll(batch []*resetRequest) error {
 	return nil
 }
 
-// socketID is the kernel's struct inet_diag_sockid.
-type socketID [48]byte
-
-func (id *socketID) port() uint16 { return binary.BigEndian.Uint16(id[:]) }
-func (id *socketID) index() int   { return int(binary.NativeEndian.Uint32(id[36:])) }
-
-func (id *socketID) local(family uint8) netip.Addr {
-	if family == unix.AF_INET {
-		return netip.AddrFrom4([4]byte(id[4:]))
-	}
-	return netip.AddrFrom16([16]byte(id[4:])).Unmap() // an IPv6 socket accepts IPv4 too
-}
-
 type connection struct {
-	family  uint8
-	id      socketID
+	socket  tcp.Socket
 	request *resetRequest
 }
 
-// connections lists the open TCP connections of the addresses. It ends soon after maxResets.
-func (k sockets) connections(batch []*resetRequest) (found []connection, err error) {
+// connectionsToReset lists the open connections of the addresses. It ends soon after maxResets.
+func connectionsToReset(table *tcp.Table, batch []*resetRequest) ([]connection, error) {
 	byAddress := map[netip.Addr][]*resetRequest{}
-	var ipv4, all []netip.Addr
 	for _, x := range batch {
 		byAddress[x.ip] = append(byAddress[x.ip], x)
-		all = append(all, netip.AddrFrom16(x.ip.As16()))
-		if x.ip.Is4() {
-			ipv4 = append(ipv4, x.ip)
-		}
 	}
-	for family, addresses := range map[uint8][]netip.Addr{unix.AF_INET: ipv4, unix.AF_INET6: all} {
-		if len(addresses) == 0 {
-			continue
-		}
-		req := diagRequest(nl.SOCK_DIAG_BY_FAMILY, unix.NLM_F_DUMP, family, socketID{})
-		req.AddRawData(localAddressFilter(family, commonPrefix(addresses)))
-		err := k.execute(unix.NETLINK_INET_DIAG, req, func(m []byte) bool { // struct inet_diag_msg
-			if len(m) < 4+len(socketID{}) {
-				return true
+	var found []connection
+	err := table.Each(slices.Collect(maps.Keys(byAddress)), tcp.Open, func(s tcp.Socket) bool {
+		for _, x := range byAddress[s.Local.Addr()] {
+			sameLink := !config.IsIPv6LinkLocal(x.ip) || s.Interface == x.index
+			if s.Local.Port() != nfsPort && sameLink {
+				found = append(found, connection{s, x})
 			}
-			id := socketID(m[4:])
-			for _, x := range byAddress[id.local(m[0])] {
-				if id.port() != nfsPort && (!config.IsIPv6LinkLocal(x.ip) || id.index() == x.index) {
-					found = append(found, connection{m[0], id, x})
-				}
-			}
-			return len(found) <= maxResets
-		})
-		if err != nil && !errors.Is(err, nl.ErrDumpInterrupted) {
-			return nil, fmt.Errorf("list connections: %w", err)
 		}
-	}
-	return found, nil
+		return len(found) <= maxResets
+	})
+	return found, err
 }
 
-// commonPrefix returns the smallest network with all the addresses, which are of one family.
-func commonPrefix(addresses []netip.Addr) netip.Prefix {
-	p := netip.PrefixFrom(addresses[0], addresses[0].BitLen())
-	for _, a := range addresses {
-		for !p.Contains(a) {
-			p = netip.PrefixFrom(p.Addr(), p.Bits()-1)
-		}
-	}
-	return p
-}
-
-// diagRequest is a request with a struct inet_diag_req_v2.
-func diagRequest(kind, flags int, family uint8, id socketID) *nl.NetlinkRequest {
-	req := nl.NewNetlinkRequest(kind, flags)
-	body := []byte{family, unix.IPPROTO_TCP, 0, 0}
-	body = binary.NativeEndian.AppendUint32(body, openStates)
-	body = append(body, id[:]...)
-	req.AddRawData(body)
-	return req
-}
-
-// localAddressFilter returns the attribute that makes the kernel list only sockets with a local address in p:
-// a struct inet_diag_bc_op with its inet_diag_hostcond. A jump beyond the end rejects a socket.
-func localAddressFilter(family uint8, p netip.Prefix) []byte {
-	const (
-		requestBytecode = 1 // INET_DIAG_REQ_BYTECODE
-		sourceCondition = 7 // INET_DIAG_BC_S_COND
-	)
-	address := p.Addr().AsSlice()
-	size := 12 + len(address)
-	b := binary.NativeEndian.AppendUint16([]byte{sourceCondition, byte(size)}, uint16(size+4))
-	b = append(b, family, byte(p.Bits()), 0, 0, 0xff, 0xff, 0xff, 0xff) // any port
-	return nl.NewRtAttr(requestBytecode, append(b, address...)).Serialize()
-}
-
-func (k sockets) deleteLocalRoute(x *resetRequest) error {
+func deleteLocalRoute(x *resetRequest) error {
 	m := unix.RtMsg{
 		Family:  unix.AF_INET6,
 		Dst_len: uint8(x.ip.BitLen()),
@@ -283,29 +211,6 @@ func (k sockets) deleteLocalRoute(x *resetRequest) error {
 	req.AddData(&nl.RtMsg{RtMsg: m})
 	req.AddData(nl.NewRtAttr(unix.RTA_DST, x.ip.AsSlice()))
 	req.AddData(nl.NewRtAttr(unix.RTA_OIF, nl.Uint32Attr(uint32(x.index))))
-	return k.execute(unix.NETLINK_ROUTE, req, nil)
-}
-
-// sockets are the netlink sockets of one pass, by protocol.
-type sockets map[int]*nl.SocketHandle
-
-func (k sockets) execute(protocol int, req *nl.NetlinkRequest, each func([]byte) bool) error {
-	if k[protocol] == nil {
-		s, err := nl.GetNetlinkSocketAt(netns.None(), netns.None(), protocol)
-		if err != nil {
-			return err
-		}
-		k[protocol] = &nl.SocketHandle{Socket: s}
-		if err := s.SetReceiveTimeout(&unix.Timeval{Sec: 1}); err != nil {
-			return err
-		}
-	}
-	req.Sockets = k
-	return req.ExecuteIter(protocol, 0, each)
-}
-
-func (k sockets) close() {
-	for _, s := range k {
-		s.Close()
-	}
+	_, err := req.Execute(unix.NETLINK_ROUTE, 0)
+	return err
 }

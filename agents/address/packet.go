@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/netip"
 
+	"haven/internal/network"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -80,20 +82,8 @@ func icmpv6(source, destination netip.Addr, icmp []byte) []byte {
 	pseudo := append([]byte{}, packet[8:40]...)
 	pseudo = binary.BigEndian.AppendUint32(pseudo, uint32(len(icmp)))
 	pseudo = append(pseudo, 0, 0, 0, unix.IPPROTO_ICMPV6)
-	binary.BigEndian.PutUint16(icmp[2:], checksum(append(pseudo, icmp...)))
+	binary.BigEndian.PutUint16(icmp[2:], network.Checksum(append(pseudo, icmp...)))
 	return append(packet, icmp...)
-}
-
-// checksum computes the RFC 1071 checksum. b must have an even length.
-func checksum(b []byte) uint16 {
-	var sum uint32
-	for i := 0; i+1 < len(b); i += 2 {
-		sum += uint32(binary.BigEndian.Uint16(b[i:]))
-	}
-	for sum > 0xffff {
-		sum = sum>>16 + sum&0xffff
-	}
-	return ^uint16(sum)
 }
 
 // parseAdvertisement returns the target address of a neighbour advertisement.

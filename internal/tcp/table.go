@@ -1,0 +1,168 @@
+// Package tcp lists and destroys this host's TCP sockets, and wakes the peers of connections that
+// another host has left behind.
+//
+// It builds its own sock_diag(7) messages: package netlink can neither filter a dump in the kernel nor
+// destroy an IPv6 socket.
+package tcp
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/netip"
+
+	"github.com/vishvananda/netlink/nl"
+	"github.com/vishvananda/netns"
+	"golang.org/x/sys/unix"
+)
+
+// Connection is the two ends of a TCP connection. IPv4 addresses are not mapped into IPv6.
+type Connection struct {
+	Local  netip.AddrPort `json:"local"`
+	Remote netip.AddrPort `json:"remote"`
+}
+
+// Socket is this host's end of a connection.
+type Socket struct {
+	Connection
+	Interface int // index of the interface that it is bound to; 0: none
+
+	family uint8
+	id     socketID
+}
+
+// States is a set of TCP states.
+type States uint32
+
+const (
+	// Open are the states in which the peer may still wait for data.
+	Open States = 1<<unix.BPF_TCP_ESTABLISHED | 1<<unix.BPF_TCP_SYN_SENT | 1<<unix.BPF_TCP_SYN_RECV |
+		1<<unix.BPF_TCP_FIN_WAIT1 | 1<<unix.BPF_TCP_CLOSE_WAIT
+	// Closing are the states in which both ends have closed, and an acknowledgement is outstanding.
+	Closing States = 1<<unix.BPF_TCP_LAST_ACK | 1<<unix.BPF_TCP_CLOSING
+)
+
+// Table is the kernel's table of TCP sockets. Each request has a timeout of a second. It is not safe
+// for concurrent use.
+type Table struct {
+	handle *nl.SocketHandle
+}
+
+// OpenTable opens the table. The error is EPROTONOSUPPORT if the kernel has no sock_diag.
+func OpenTable() (*Table, error) {
+	s, err := nl.GetNetlinkSocketAt(netns.None(), netns.None(), unix.NETLINK_INET_DIAG)
+	if err != nil {
+		return nil, fmt.Errorf("list connections: %w", err)
+	}
+	if err := s.SetReceiveTimeout(&unix.Timeval{Sec: 1}); err != nil {
+		s.Close()
+		return nil, fmt.Errorf("list connections: %w", err)
+	}
+	return &Table{handle: &nl.SocketHandle{Socket: s}}, nil
+}
+
+// Close releases the table.
+func (t *Table) Close() { t.handle.Close() }
+
+// Each calls visit for the sockets in those states that have one of the local addresses, which need no
+// longer exist. If visit returns false, the rest of that address family is skipped.
+func (t *Table) Each(local []netip.Addr, states States, visit func(Socket) bool) error {
+	wanted := map[netip.Addr]bool{}
+	byFamily := map[uint8][]netip.Addr{}
+	for _, a := range local {
+		wanted[a] = true
+		// An IPv6 socket accepts IPv4 too.
+		byFamily[unix.AF_INET6] = append(byFamily[unix.AF_INET6], netip.AddrFrom16(a.As16()))
+		if a.Is4() {
+			byFamily[unix.AF_INET] = append(byFamily[unix.AF_INET], a)
+		}
+	}
+
+	for family, addresses := range byFamily {
+		req := diagRequest(nl.SOCK_DIAG_BY_FAMILY, unix.NLM_F_DUMP, family, states, socketID{})
+		req.AddRawData(localAddressFilter(family, commonPrefix(addresses)))
+		err := t.execute(req, func(message []byte) bool {
+			s, ok := parseSocket(message)
+			if !ok || !wanted[s.Local.Addr()] {
+				return true
+			}
+			return visit(s)
+		})
+		if err != nil && !errors.Is(err, nl.ErrDumpInterrupted) {
+			return fmt.Errorf("list connections: %w", err)
+		}
+	}
+	return nil
+}
+
+// Destroy aborts a socket, as ss --kill does, unless it is gone already. The peer gets a reset if this host
+// still has the local address. The error is EOPNOTSUPP without CONFIG_INET_DIAG_DESTROY.
+func (t *Table) Destroy(s Socket) error {
+	err := t.execute(diagRequest(nl.SOCK_DESTROY, unix.NLM_F_ACK, s.family, Open|Closing, s.id), nil)
+	if err == nil || errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ESTALE) {
+		return nil
+	}
+	return fmt.Errorf("reset a connection to %s: %w", s.Local.Addr(), err)
+}
+
+func (t *Table) execute(req *nl.NetlinkRequest, each func([]byte) bool) error {
+	req.Sockets = map[int]*nl.SocketHandle{unix.NETLINK_INET_DIAG: t.handle}
+	return req.ExecuteIter(unix.NETLINK_INET_DIAG, 0, each)
+}
+
+// socketID is the kernel's struct inet_diag_sockid.
+type socketID [48]byte
+
+// parseSocket parses a struct inet_diag_msg.
+func parseSocket(message []byte) (Socket, bool) {
+	if len(message) < 4+len(socketID{}) {
+		return Socket{}, false
+	}
+	s := Socket{family: message[0], id: socketID(message[4:])}
+	end := func(address, port []byte) netip.AddrPort {
+		a := netip.AddrFrom16([16]byte(address)).Unmap()
+		if s.family == unix.AF_INET {
+			a = netip.AddrFrom4([4]byte(address))
+		}
+		return netip.AddrPortFrom(a, binary.BigEndian.Uint16(port))
+	}
+	s.Local = end(s.id[4:], s.id[0:])
+	s.Remote = end(s.id[20:], s.id[2:])
+	s.Interface = int(binary.NativeEndian.Uint32(s.id[36:]))
+	return s, true
+}
+
+// commonPrefix returns the smallest network with all the addresses, which are of one family.
+func commonPrefix(addresses []netip.Addr) netip.Prefix {
+	p := netip.PrefixFrom(addresses[0], addresses[0].BitLen())
+	for _, a := range addresses {
+		for !p.Contains(a) {
+			p = netip.PrefixFrom(p.Addr(), p.Bits()-1)
+		}
+	}
+	return p
+}
+
+// diagRequest is a request with a struct inet_diag_req_v2.
+func diagRequest(kind, flags int, family uint8, states States, id socketID) *nl.NetlinkRequest {
+	req := nl.NewNetlinkRequest(kind, flags)
+	body := []byte{family, unix.IPPROTO_TCP, 0, 0}
+	body = binary.NativeEndian.AppendUint32(body, uint32(states))
+	body = append(body, id[:]...)
+	req.AddRawData(body)
+	return req
+}
+
+// localAddressFilter returns the attribute that makes the kernel list only sockets with a local address in p:
+// a struct inet_diag_bc_op with its inet_diag_hostcond. A jump beyond the end rejects a socket.
+func localAddressFilter(family uint8, p netip.Prefix) []byte {
+	const (
+		requestBytecode = 1 // INET_DIAG_REQ_BYTECODE
+		sourceCondition = 7 // INET_DIAG_BC_S_COND
+	)
+	address := p.Addr().AsSlice()
+	size := 12 + len(address)
+	b := binary.NativeEndian.AppendUint16([]byte{sourceCondition, byte(size)}, uint16(size+4))
+	b = append(b, family, byte(p.Bits()), 0, 0, 0xff, 0xff, 0xff, 0xff) // any port
+	return nl.NewRtAttr(requestBytecode, append(b, address...)).Serialize()
+}
