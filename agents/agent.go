@@ -72,6 +72,8 @@ type Call struct {
 	// Earlier are the resources of the group that come before this one. A start or
 	// stop may find them running; the later ones are stopped. Addresses next to an address may be in any state.
 	Earlier []config.Resource
+	// Later are the resources that come after this one. It is set for Start, Stop and Monitor.
+	Later []config.Resource
 	// Uncontested is true if no other node can have the resource, so an address needs no
 	// duplicate detection.
 	Uncontested bool

@@ -87,6 +87,7 @@ func Complete(c *config.Cluster, reg *Registry) []Problem {
 		}
 	}
 	problems = append(problems, reg.sharedResources(c)...)
+	problems = append(problems, reg.sharedNFSServers(c)...)
 	if !reg.options.Witness {
 		problems = append(problems, reg.verify(c)...)
 	}

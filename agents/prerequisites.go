@@ -92,7 +92,7 @@ func (c *Call) InterfaceCreators() (creators []config.Resource) {
 // nor devices.
 var providesNothing = []string{
 	"Delay", "MailTo", "answer", "exec", "ipvs", "ldirectord", "realserver",
-	config.SyncAgent, config.DummyAgent, config.RouteAgent, config.SourceAgent, config.OCFSourceAgent,
+	config.NFSAgent, config.SyncAgent, config.DummyAgent, config.RouteAgent, config.SourceAgent, config.OCFSourceAgent,
 }
 
 // systemDirs lists the directories of locally installed software.
@@ -104,9 +104,7 @@ func mayProvide(r config.Resource, path string) bool {
 	for _, v := range r.Params {
 		words = append(words, v)
 	}
-	if unit, ok := strings.CutSuffix(r.Agent, ".mount"); ok { // systemd-escape(1)
-		words = append(words, "/"+strings.NewReplacer("-", "/", `\x2d`, "-").Replace(strings.TrimPrefix(unit, "systemd:")))
-	}
+	words = append(words, r.MountPoint())
 	for _, w := range words {
 		i := strings.IndexByte(w, '/')
 		isPath := i == 0 || i > 0 && w[i-1] == '=' // a directory, or parameter=directory

@@ -142,6 +142,9 @@ func (r *Registry) findUnqualified(name string) (Found, error) {
 			return f, fmt.Errorf("%w; write route::TO::VIA", err)
 		}
 	}
+	if errors.Is(err, ErrNotFound) && name == config.NFSName {
+		return f, fmt.Errorf("%w; for Haven's own NFS server, write %s", err, config.ExportForm)
+	}
 	if errors.Is(err, ErrNotFound) && r.options.OCF != nil {
 		return r.findWrappedOCF(name, err)
 	}
@@ -327,6 +330,9 @@ type Info struct {
 
 // Info describes the agent that a name resolves to. Its errors are those of Find.
 func (r *Registry) Info(name string) (Info, error) {
+	if name == config.NFSName {
+		name = config.NFSAgent
+	}
 	f, err := r.Find(name)
 	if err != nil {
 		return Info{}, err

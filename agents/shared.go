@@ -44,7 +44,8 @@ func (reg *Registry) sharedResources(c *config.Cluster) []Problem {
 			current := groupResource{group: g, resource: r, file: reg.agentIdentity(r.Agent)}
 			earlier := seen
 			seen = append(seen, current)
-			if current.file == "" && !r.Exclusive {
+			independent := current.file == "" && !r.Exclusive
+			if independent || IsNFSServer(r.Agent) { // see sharedNFSServers
 				continue
 			}
 			i := slices.IndexFunc(earlier, current.conflictsWith)

@@ -17,7 +17,7 @@ const AgentNameFix = "the name of an agent or of a script in resource.d or init.
 // address, `10.0.0.100/24/eth0`. Empty arguments are dropped, as in Heartbeat. An IPv6 address
 // keeps its own `::`, which Heartbeat split. NewGroup later makes the name unique.
 func ParseWord(word string) (Resource, []WordProblem) {
-	r := Resource{OnFailure: FailRestart, FailureLimit: DefaultFailureLimit, FailureTimeout: DefaultFailureTimeout}
+	r := newResource()
 	invalid := func(what, fix string) (Resource, []WordProblem) {
 		r.Name = word
 		r.Agent = word
@@ -83,6 +83,11 @@ func ParseWord(word string) (Resource, []WordProblem) {
 		r.Name = ResourceName(r.Args[0])
 	}
 	return r, AddressProblems(word, r.Args[0])
+}
+
+// newResource returns a resource with the default failure policy.
+func newResource() Resource {
+	return Resource{OnFailure: FailRestart, FailureLimit: DefaultFailureLimit, FailureTimeout: DefaultFailureTimeout}
 }
 
 // IsAddressAgent reports whether the agent manages one IP address.
@@ -232,15 +237,18 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 			continue
 		}
 		seen[word] = true
+		if isExportWord(word) {
+			errs = append(errs, g.addExport(word, line, defined)...)
+			continue
+		}
 		r, ok := defined[word]
 		if !ok {
-			if base, _, found := strings.Cut(word, "::"); found {
-				if _, ok := defined[base]; ok {
-					errs = append(errs, WordProblem{
-						Word: word, What: fmt.Sprintf("%q gives arguments to [resources.%s]", word, base),
-						Fix: fmt.Sprintf("write %q in the line and args = […] in [resources.%s]", base, base),
-					})
-				}
+			base, _, _ := strings.Cut(word, "::")
+			if _, ok := defined[base]; ok {
+				errs = append(errs, WordProblem{
+					Word: word, What: fmt.Sprintf("%q gives arguments to [resources.%s]", word, base),
+					Fix: fmt.Sprintf("write %q in the line and args = […] in [resources.%s]", base, base),
+				})
 			}
 			var bad []WordProblem
 			r, bad = ParseWord(word)
@@ -275,6 +283,23 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 		used[r.Name] = true
 	}
 	return g, errs
+}
+
+// ResourceWords returns the word in the line of each resource. All exports together have the word NFSName.
+func (g *Group) ResourceWords() []string {
+	_, resources, _ := strings.Cut(g.Text, " ")
+	var words []string
+	hasExports := false
+	for word := range strings.FieldsSeq(resources) {
+		switch {
+		case !isExportWord(word):
+			words = append(words, word)
+		case !hasExports:
+			hasExports = true
+			words = append(words, NFSName)
+		}
+	}
+	return words
 }
 
 // preferredNodes parses the first word of the named group's line.

@@ -2,6 +2,7 @@ package config
 
 import (
 	"net/netip"
+	"path/filepath"
 	"strings"
 	"time"
 )
@@ -28,6 +29,8 @@ type Resource struct {
 	Agent  string            `json:"agent"`          // as written: IPaddr2, systemd:nfs-server, ocf:heartbeat:mysql
 	Args   []string          `json:"args,omitempty"` // the words after ::
 	Params map[string]string `json:"params,omitempty"`
+	// Exports are the directories of an NFSAgent. Unlike Args and Params, they change without a restart.
+	Exports []Export `json:"exports,omitempty"`
 
 	StartTimeout    time.Duration `json:"start_timeout,omitempty"`
 	StopTimeout     time.Duration `json:"stop_timeout,omitempty"`
@@ -91,6 +94,24 @@ func (r *Resource) ServiceAddress() (netip.Addr, bool) {
 		a = a.WithZone(nic)
 	}
 	return a, ok
+}
+
+// MountPoint returns the directory of a Filesystem, of any provider, or of a mount unit; otherwise "".
+func (r *Resource) MountPoint() string {
+	agent := r.Agent[strings.LastIndexByte(r.Agent, ':')+1:]
+	if unit, ok := strings.CutSuffix(agent, ".mount"); ok { // systemd-escape(1)
+		return filepath.Clean("/" + strings.NewReplacer("-", "/", `\x2d`, "-").Replace(unit))
+	}
+	if agent != "Filesystem" {
+		return ""
+	}
+	if dir, ok := r.Param("directory"); ok {
+		return filepath.Clean(dir)
+	}
+	if len(r.Args) > 1 {
+		return filepath.Clean(r.Args[1])
+	}
+	return ""
 }
 
 // Param returns a parameter, or the value of an argument key=value.

@@ -31,7 +31,8 @@ func (m *Manager) operate(
 	}
 
 	call := &agents.Call{
-		Group: op.Group, Resource: op.Resource, Earlier: op.Earlier, Uncontested: op.Uncontested, Restart: op.Restart,
+		Group: op.Group, Resource: op.Resource, Earlier: op.Earlier, Later: op.Later,
+		Uncontested: op.Uncontested, Restart: op.Restart,
 		Probe: op.Action == api.Probe, Idle: op.Idle, Foreign: op.Foreign, Adopt: op.Adopt, Log: m.options.Log,
 	}
 	found, err := m.findAgent(ctx, op)

@@ -176,7 +176,11 @@ func (m *Manager) callStandby(ctx context.Context, s standbyResource, permits fu
 		return false, nil
 	}
 	defer leave()
-	return true, do(ctx, a, call)
+	err = do(ctx, a, call)
+	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
+		return false, nil // an operation has interrupted it
+	}
+	return true, err
 }
 
 func (m *Manager) standbyFile(key string) string {

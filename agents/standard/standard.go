@@ -14,6 +14,7 @@ import (
 	"haven/agents/ipvs"
 	"haven/agents/ldirectord"
 	"haven/agents/mailto"
+	"haven/agents/nfs"
 	"haven/agents/ocf"
 	realserveragent "haven/agents/realserver"
 	"haven/agents/route"
@@ -70,6 +71,7 @@ func New(o Options) *agents.Registry {
 			&ipvs.Sync{},
 			&mailto.Agent{Dummy: delay.Dummy{Dir: filepath.Join(o.Dir, "mailto")}},
 			&ldirectord.Agent{Dir: o.HeartbeatDir, Script: o.ldirectordScriptFinder(&scripts)},
+			nfs.New(filepath.Join(o.Dir, "nfs")),
 			&realserveragent.Agent{Host: loopback},
 			routes,
 			source,

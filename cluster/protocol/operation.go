@@ -20,7 +20,8 @@ type Operation struct {
 	// them running; the later ones are stopped. Addresses next to an address may be in any state.
 	// The slice is shared, and must not be changed.
 	Earlier []config.Resource `json:"earlier,omitempty"`
-	Timeout time.Duration     `json:"timeout"` // after it, all processes of the operation are killed
+	Later   []config.Resource `json:"later,omitempty"` // those that come after it; shared too
+	Timeout time.Duration     `json:"timeout"`         // after it, all processes of the operation are killed
 
 	// Before is the end of the node lease. A Start that has not begun by then fails without calling
 	// the agent. It is zero for other actions.

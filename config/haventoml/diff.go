@@ -230,12 +230,27 @@ func diffLine(a, b *config.Group) []string {
 func diffResource(a, b *config.Resource) []string {
 	return slices.Concat(
 		resourceKeys.diff(a, b, ""),
+		diffExports(a.Exports, b.Exports),
 		diffValue("address", a.Address, b.Address),
 		diffValue("exclusive", a.Exclusive, b.Exclusive),
 		diffValue("a copy on each node", a.Replicated, b.Replicated),
 		diffValue("replication", a.Replication, b.Replication),
 		diffValue("harmless without the group's addresses", a.WithAddress, b.WithAddress),
 	)
+}
+
+// diffExports lists the exports that were added or removed. A changed one is both.
+func diffExports(a, b []config.Export) []string {
+	all, changes := matchByName(a, b, config.Export.String, "order of exports")
+	for _, v := range all {
+		switch {
+		case v.old == nil:
+			changes = append(changes, v.name+" added")
+		case v.new == nil:
+			changes = append(changes, v.name+" removed")
+		}
+	}
+	return changes
 }
 
 // diffParams compares a resource's parameters without printing secrets.

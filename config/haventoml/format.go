@@ -117,10 +117,7 @@ func (w *writer) writeGroup(c *config.Cluster, g *config.Group) {
 func (w *writer) writeResources(c *config.Cluster) {
 	defined := map[string]*config.Resource{}
 	for _, g := range c.Groups {
-		if g.Text == "" {
-			continue
-		}
-		for i, word := range strings.Fields(g.Text)[1:] {
+		for i, word := range g.ResourceWords() {
 			if i < len(g.Resources) && needsOwnTable(word, &g.Resources[i]) {
 				defined[word] = &g.Resources[i]
 			}
@@ -155,6 +152,10 @@ func needsOwnTable(word string, r *config.Resource) bool {
 	plain.Replication = r.Replication
 	plain.Claims = r.Claims
 	plain.WithAddress = r.WithAddress
+	if len(r.Exports) > 0 { // they are in the line
+		plain.Agent = r.Agent
+		plain.Exports = r.Exports
+	}
 	if r.Name != word { // an address, whose timeouts are its agent's
 		plain.StartTimeout = r.StartTimeout
 		plain.StopTimeout = r.StopTimeout

@@ -438,7 +438,7 @@ func (f *fileReader) readGroups(c *config.Cluster, failback bool) []config.Group
 		for _, m := range errs {
 			f.errs = append(f.errs, m.At(where))
 		}
-		for _, word := range strings.Fields(line) {
+		for _, word := range g.ResourceWords() {
 			delete(used, word)
 		}
 		g.AutoFailback = failback

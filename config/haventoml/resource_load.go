@@ -17,7 +17,7 @@ import (
 func (f *fileReader) reportUnused(names map[string]bool, groups []config.Group) {
 	var words []string
 	for _, g := range groups {
-		words = append(words, strings.Fields(g.Text)[1:]...)
+		words = append(words, g.ResourceWords()...)
 	}
 	tables, _ := f.values["resources"].(map[string]any)
 	for _, name := range slices.Sorted(maps.Keys(names)) {
@@ -99,6 +99,9 @@ func (f *fileReader) readResource(name string, t table) config.Resource {
 		if !singleWord || invalid {
 			t.fail(t.at("agent"), fmt.Sprintf("%q is not the name of an agent", r.Agent), config.AgentNameFix)
 		}
+	}
+	if r.Agent == config.NFSName && len(r.Args) > 0 && strings.HasPrefix(r.Args[0], "/") {
+		t.fail(t.at("args"), "an export belongs in the group's line", config.NFSName+"::"+strings.Join(r.Args, "::"))
 	}
 	if config.IsAddressAgent(r.Agent) {
 		r.Name = config.ResourceName(name)

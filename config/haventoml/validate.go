@@ -394,10 +394,10 @@ func (v *validator) validateLinkLocal(where config.Place, a netip.Addr, links ma
 
 // wordOf returns the word in the group's line that a resource came from.
 func wordOf(g *config.Group, r *config.Resource) string {
-	words := strings.Fields(g.Text)
+	words := g.ResourceWords()
 	for i := range g.Resources {
-		if g.Resources[i].Name == r.Name && i+1 < len(words) {
-			return words[i+1]
+		if g.Resources[i].Name == r.Name && i < len(words) {
+			return words[i]
 		}
 	}
 	return ""

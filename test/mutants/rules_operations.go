@@ -179,8 +179,8 @@ var operationsMutants = []mutant{
 	{
 		rule:   "a changed check is in force at once",
 		script: "story-check-without-status", file: "internal/local/group.go",
-		old: "lr.suspect || !reflect.DeepEqual(",
-		new: "lr.suspect && !reflect.DeepEqual(",
+		old: "lr.suspect || !reflect.DeepEqual(lr.def.Check",
+		new: "lr.suspect && !reflect.DeepEqual(lr.def.Check",
 	},
 	{
 		rule:   "an operator who has cleaned up is believed",

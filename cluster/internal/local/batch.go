@@ -77,6 +77,7 @@ func (ln *Node) beginBatch(
 			Group:    lg.name,
 			Resource: lr.def,
 			Earlier:  lg.def.Resources[:i:i],
+			Later:    lg.def.Resources[i+1:],
 			Timeout:  timeoutOf(&lr.def, a),
 		}
 		prepare(lr, &op)

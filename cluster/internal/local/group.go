@@ -110,6 +110,7 @@ type localResource struct {
 // define gives the resource its newest options. A monitor puts a changed check into force.
 func (lr *localResource) define(def config.Resource) {
 	lr.suspect = lr.suspect || !reflect.DeepEqual(lr.def.Check, def.Check)
+	lr.suspect = lr.suspect || !reflect.DeepEqual(lr.def.Exports, def.Exports) // the monitor applies them
 	lr.def = def
 }
 

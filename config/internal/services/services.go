@@ -32,7 +32,7 @@ var wellKnownServices = []struct {
 	{"dovecot", "", []int{110, 143, 993, 995}},
 	{"slapd", "", []int{389, 636}},
 	{"vsftpd proftpd", "", []int{21}},
-	{"nfs-server nfs-kernel-server nfsserver", "nfsd", []int{2049}},
+	{"nfs nfs-server nfs-kernel-server nfsserver", "nfsd", []int{2049}},
 	{"smbd smb", "smbd", []int{445}},
 }
 
@@ -80,16 +80,8 @@ func isOnEveryNode(g *config.Group, address *config.Resource) bool {
 
 // mounts reports whether path is on a file system that the resource mounts.
 func mounts(r *config.Resource, path string) bool {
-	dir := ""
-	if name, unit := strings.CutSuffix(Name(r.Agent), ".mount"); unit {
-		dir = "/" + strings.NewReplacer("-", "/", `\x2d`, "-").Replace(name)
-	} else if Name(r.Agent) == "Filesystem" {
-		dir = r.Params["directory"]
-		if len(r.Args) > 1 {
-			dir = r.Args[1]
-		}
-	}
-	return dir != "" && strings.HasPrefix(filepath.Clean(path), filepath.Clean(dir)+"/")
+	dir := r.MountPoint()
+	return dir != "" && strings.HasPrefix(filepath.Clean(path), dir+"/")
 }
 
 // commandOf returns the command line of an exec resource, or "".

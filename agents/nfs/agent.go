@@ -1,0 +1,200 @@
+// Package nfs is the agent of the kernel's NFS server. It makes a failover look like a quick reboot of
+// one server, from which clients of NFS 3 and 4 recover their open files and locks (RFC 8881, 8.4.2;
+// statd(8)). For that, these must be the same on all nodes:
+//
+//   - file handles, which contain the export's fsid (exports.go);
+//   - the server's name, and its lists of the clients that may reclaim (state.go).
+//
+// The agent runs nfsd and its helper daemons itself (server.go, daemons.go), in place of the distribution's
+// units (host.go). Threads, versions, the lease time and the helpers' ports still come from nfs.conf(5).
+// Once the virtual IP is up, it tells the clients of the restart (clients.go).
+package nfs
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/agents"
+	"haven/config"
+	"haven/internal/atomicfile"
+	"haven/internal/process"
+)
+
+// Agent runs the node's NFS server, for one group at a time. The server survives a restart of the daemon.
+type Agent struct {
+	dir  string
+	root string // prepended to the system's paths; tests change it
+
+	volumeBusy chan struct{} // a semaphore; see withVolume
+}
+
+var (
+	_ agents.Agent               = (*Agent)(nil)
+	_ agents.PrerequisiteChecker = (*Agent)(nil)
+	_ agents.Standby             = (*Agent)(nil)
+	_ agents.Verifier            = (*Agent)(nil)
+	_ agents.Waiter              = (*Agent)(nil)
+)
+
+// New returns the agent. dir is its run directory, which must be empty after a boot.
+func New(dir string) *Agent {
+	return &Agent{dir: dir, root: "/", volumeBusy: make(chan struct{}, 1)}
+}
+
+// Metadata describes the agent.
+func (*Agent) Metadata(config.Resource) agents.Metadata {
+	return agents.Metadata{
+		Name:    config.NFSAgent,
+		Summary: "the kernel's NFS server and its exports; clients keep their open files and locks",
+		Usage:   config.ExportForm,
+		Timing:  agents.Timing{Start: time.Minute, Stop: time.Minute, Monitor: 20 * time.Second, Interval: 10 * time.Second},
+	}
+}
+
+// Check requires exports, which package config has validated, and nothing else.
+func (*Agent) Check(r config.Resource) error {
+	if len(r.Exports) == 0 || len(r.Args) > 0 || len(r.Params) > 0 {
+		return fmt.Errorf("nfs takes neither args nor params; write each export in the group's line as %s", config.ExportForm)
+	}
+	return nil
+}
+
+// Verify warns of what would cost clients their data or their locks in a failover.
+func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
+	var warnings []string
+	if len(virtualIPs(g.Resources[i+1:])) == 0 {
+		warnings = append(warnings, "no virtual IP follows the exports, so clients get errors or long delays in a failover: "+
+			"put it at the end of the line")
+	}
+	for _, e := range g.Resources[i].Exports {
+		if slices.Contains(e.Options, "async") {
+			warnings = append(warnings, fmt.Sprintf(
+				"%s is exported with async, so a failover can lose acknowledged writes: remove the option", e.Directory))
+		}
+		wholeVolume := config.VolumeOf(e.Directory, g.Resources[:i]) == e.Directory
+		if wholeVolume && slices.Contains(e.Options, "no_root_squash") {
+			warnings = append(warnings, fmt.Sprintf(
+				"with no_root_squash, clients can change the server's own file %s: export a subdirectory",
+				filepath.Join(e.Directory, imageName)))
+		}
+	}
+	if err := a.checkClientMounts(); err != nil {
+		warnings = append(warnings, err.Error())
+	}
+	return warnings
+}
+
+// virtualIPs returns the addresses that the resources bring up.
+func virtualIPs(resources []config.Resource) []netip.Addr {
+	var addresses []netip.Addr
+	for _, r := range resources {
+		if address, ok := r.ServiceAddress(); ok {
+			addresses = append(addresses, address)
+		}
+	}
+	return addresses
+}
+
+// server is the record of a start. It exists from before the first change until the end of the stop.
+type server struct {
+	Group     string                `json:"group"`
+	Since     uint64                `json:"since"`              // of the start, in process.Ticks
+	Addresses []netip.Addr          `json:"addresses"`          // the group's virtual IPs
+	Volumes   []string              `json:"volumes"`            // the group's mount points, without symbolic links
+	Image     string                `json:"image,omitempty"`    // the file with the recovery state
+	Version3  bool                  `json:"version3,omitempty"` // nfs.conf enables NFS 3
+	Daemons   map[string]process.ID `json:"daemons,omitempty"`  // by program; set when the start is complete
+}
+
+func (a *Agent) recordFile() string { return filepath.Join(a.dir, "server.json") }
+
+// load returns the record. Its Group is empty if no server is started.
+func (a *Agent) load() (server, error) {
+	var s server
+	b, err := os.ReadFile(a.recordFile())
+	if errors.Is(err, os.ErrNotExist) {
+		return s, nil
+	}
+	if err != nil {
+		return s, err
+	}
+	if err := json.Unmarshal(b, &s); err != nil {
+		return s, fmt.Errorf("read %s: %w", a.recordFile(), err)
+	}
+	return s, nil
+}
+
+func (a *Agent) save(s server) error {
+	b, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(a.recordFile(), b, 0o600)
+}
+
+var errVolumeBusy = errors.New("the exported file system does not respond")
+
+// withVolume calls f, which accesses the group's file systems. That blocks for as long as DRBD has frozen them,
+// so f is abandoned when ctx ends. Only one runs at a time, or blocked threads would pile up.
+func (a *Agent) withVolume(ctx context.Context, f func() error) error {
+	select {
+	case a.volumeBusy <- struct{}{}:
+	case <-ctx.Done():
+		return errVolumeBusy
+	}
+	if ctx.Err() != nil { // the server may have been stopped
+		<-a.volumeBusy
+		return errVolumeBusy
+	}
+
+	done := make(chan error, 1)
+	go func() {
+		done <- f()
+		<-a.volumeBusy
+	}()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return errVolumeBusy
+	}
+}
+
+// path returns the location of a file of the system.
+func (a *Agent) path(elements ...string) string {
+	return filepath.Join(a.root, filepath.Join(elements...))
+}
+
+// read returns the content of a small file of the system, or "" if it cannot be read.
+func (a *Agent) read(file string) string {
+	b, _ := os.ReadFile(a.path(file))
+	return strings.TrimSpace(string(b))
+}
+
+// run runs a program that must succeed.
+func run(ctx context.Context, c *agents.Call, program string, args ...string) error {
+	path := cmp.Or(process.Find(program), program)
+	_, err := process.RunChecked(ctx, c.Runner, process.Command{Path: path, Args: args})
+	return err
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+func removeIfExists(path string) error {
+	if !exists(path) {
+		return nil
+	}
+	return os.Remove(path)
+}

@@ -1,0 +1,211 @@
+package nfs
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"haven/agents"
+	"haven/config"
+	"haven/internal/atomicfile"
+	"haven/internal/exports"
+)
+
+const (
+	// exportsLink points to the agent's exports, so that an administrator's exportfs -r keeps them. The file itself
+	// is in the run directory: a node that boots after a power cut must not export its empty mount points.
+	exportsLink = "/etc/exports.d/haven.exports"
+	// exportTable has the active exports; see exportfs(8).
+	exportTable = "/var/lib/nfs/etab"
+	// nobody is the default user and group of a client's root; see exports(5).
+	nobody = 65534
+)
+
+func (a *Agent) exportsFile() string { return filepath.Join(a.dir, "exports") }
+
+// appliedFile has the fingerprint after the last successful exportfs.
+func (a *Agent) appliedFile() string { return filepath.Join(a.dir, "exports.applied") }
+
+// formatExports returns the text of an exports(5) file.
+func formatExports(list []config.Export) string {
+	var text strings.Builder
+	text.WriteString("# Written by Haven. To change it, run haven configure group.\n")
+	for _, e := range list {
+		options := []string{"rw", "sync", "no_subtree_check"} // later options override these
+		if e.Option("fsid") == "" {
+			options = append(options, "fsid="+fsid(e.Directory))
+		}
+		options = append(options, e.Options...)
+		for _, client := range e.Clients {
+			fmt.Fprintf(&text, "%s %s(%s)\n", e.Directory, client, strings.Join(options, ","))
+		}
+	}
+	return text.String()
+}
+
+// fsid returns the UUID that identifies an export in file handles. By default that can depend on the device
+// number, which differs between nodes. Mounted clients rely on this function never changing.
+func fsid(directory string) string {
+	sum := sha256.Sum256([]byte(directory))
+	return fmt.Sprintf("%x-%x-%x-%x-%x", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
+}
+
+func (a *Agent) activeExports() []exports.Entry { return exports.Parse(a.read(exportTable)) }
+
+// fingerprint changes with the configured exports, and with the active ones.
+func (a *Agent) fingerprint(list []config.Export) []byte {
+	sum := sha256.Sum256([]byte(formatExports(list) + a.read(exportTable)))
+	return sum[:]
+}
+
+// applyExports makes the configured exports the active ones in one step, so that clients of unchanged ones
+// notice nothing. If some are faulty, it applies the others and returns an error.
+func (a *Agent) applyExports(ctx context.Context, c *agents.Call, s server) error {
+	var usable []config.Export
+	var faulty error
+	for _, e := range c.Resource.Exports {
+		err := a.withVolume(ctx, func() error { return prepareDirectory(e, s.Volumes) })
+		switch {
+		case errors.Is(err, errVolumeBusy):
+			return err
+		case err != nil:
+			faulty = fmt.Errorf("export %s: %w", e.Directory, err)
+		default:
+			usable = append(usable, e)
+		}
+	}
+
+	if err := atomicfile.Write(a.exportsFile(), []byte(formatExports(usable)), 0o644); err != nil {
+		return err
+	}
+	if err := a.linkExports(); err != nil {
+		return err
+	}
+	if err := run(ctx, c, "exportfs", "-r"); err != nil {
+		return err
+	}
+	if faulty != nil {
+		return faulty
+	}
+	return atomicfile.Write(a.appliedFile(), a.fingerprint(usable), 0o600)
+}
+
+func (a *Agent) linkExports() error {
+	link := a.path(exportsLink)
+	if target, _ := os.Readlink(link); target == a.exportsFile() {
+		return nil
+	}
+	if err := os.MkdirAll(filepath.Dir(link), 0o755); err != nil {
+		return err
+	}
+	return os.Symlink(a.exportsFile(), link)
+}
+
+// prepareDirectory checks that an export is on one of the volumes. If its directory is missing, it is created
+// so that root on a client can write to it.
+func prepareDirectory(e config.Export, volumes []string) error {
+	existing := e.Directory
+	for !exists(existing) {
+		existing = filepath.Dir(existing)
+	}
+	// A client of an enclosing export can replace the directory with a link to /etc.
+	resolved, err := filepath.EvalSymlinks(existing)
+	if err != nil {
+		return err
+	}
+	contains := func(volume string) bool { return strings.HasPrefix(resolved+"/", volume+"/") }
+	if !slices.ContainsFunc(volumes, contains) {
+		return fmt.Errorf("it leads to %s, which is not on a file system of the group", resolved)
+	}
+	if existing == e.Directory {
+		return nil
+	}
+
+	parent, err := os.OpenRoot(resolved)
+	if err != nil {
+		return err
+	}
+	defer parent.Close()
+	name := strings.TrimPrefix(e.Directory, existing+"/")
+	if err := parent.MkdirAll(name, 0o755); err != nil {
+		return err
+	}
+	dir, err := parent.Open(name)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	if err := dir.Chown(anonymousID(e, "anonuid"), anonymousID(e, "anongid")); err != nil {
+		return err
+	}
+	return dir.Sync() // or a power cut could make the clients' handles stale
+}
+
+// anonymousID returns the user or group ID that a client's root has in the export.
+func anonymousID(e config.Export, option string) int {
+	if slices.Contains(e.Options, "no_root_squash") && !slices.Contains(e.Options, "all_squash") {
+		return 0
+	}
+	if id, err := strconv.Atoi(e.Option(option)); err == nil {
+		return id
+	}
+	return nobody
+}
+
+// checkExports applies the exports if they were changed, in the configuration or with exportfs. It returns
+// an error for one that clients cannot use, now or after a failover.
+func (a *Agent) checkExports(ctx context.Context, c *agents.Call, s server) error {
+	applied, _ := os.ReadFile(a.appliedFile())
+	if !bytes.Equal(applied, a.fingerprint(c.Resource.Exports)) {
+		if err := a.applyExports(ctx, c, s); err != nil {
+			return err
+		}
+		c.Log.Info("applied the NFS exports", "group", c.Group)
+	}
+	return a.withVolume(ctx, func() error { return compareExports(c.Resource.Exports, a.activeExports()) })
+}
+
+// compareExports returns an error unless exactly the configured directories exist and are exported.
+func compareExports(configured []config.Export, active []exports.Entry) error {
+	wanted := map[string]bool{}
+	for _, e := range configured {
+		dir, err := filepath.EvalSymlinks(e.Directory) // as exportfs does
+		if err != nil {
+			return fmt.Errorf("export %s: %w", e.Directory, err)
+		}
+		if !slices.ContainsFunc(active, func(x exports.Entry) bool { return x.Path == dir }) {
+			return fmt.Errorf("%s is not exported; exportfs -rv shows why", e.Directory)
+		}
+		wanted[dir] = true
+	}
+	for _, x := range active {
+		if !wanted[x.Path] {
+			return fmt.Errorf("%s is exported by this node's own files, and would not fail over: "+
+				"remove it from /etc/exports or /etc/exports.d, and run exportfs -r", x.Path)
+		}
+	}
+	return nil
+}
+
+// withdrawExports does what exportfs -ua does, but without resolving names: a stop must not depend on DNS.
+func (a *Agent) withdrawExports() error {
+	errs := []error{
+		removeIfExists(a.exportsFile()),
+		removeIfExists(a.path(exportsLink)),
+		os.WriteFile(a.path(exportTable), nil, 0o644),
+	}
+	// The kernel's cache of exports keeps their file systems busy.
+	now := fmt.Appendf(nil, "%d\n", time.Now().Unix())
+	for _, cache := range []string{"auth.unix.ip", "nfsd.fh", "nfsd.export"} {
+		errs = append(errs, os.WriteFile(a.path("/proc/net/rpc", cache, "flush"), now, 0))
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,203 @@
+package nfs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"haven/agents"
+	"haven/config"
+	"haven/internal/atomicfile"
+	"haven/internal/process"
+)
+
+// Debian starts its own NFS server at the installation, at each boot and at each upgrade. The kernel has only
+// one, so the agent stops those units, and makes systemd skip them while its own server runs.
+
+// statdUnit also serves the node's own NFS 3 mounts.
+const statdUnit = "rpc-statd.service"
+
+var (
+	serverUnits   = []string{"nfs-server.service", "nfs-mountd.service", "nfs-idmapd.service", "nfsdcld.service"}
+	replacedUnits = slices.Concat(serverUnits, []string{statdUnit})
+)
+
+const runtimeUnitDir = "/run/systemd/system"
+
+// MissingPrerequisite reports a missing package or kernel module, or another NFS server that is in use.
+func (a *Agent) MissingPrerequisite(context.Context, *agents.Call) string {
+	const nfsPackage = "nfs-kernel-server (nfs-utils on Red Hat)"
+	for _, need := range []struct{ program, in string }{
+		{"rpc.nfsd", nfsPackage}, {"exportfs", nfsPackage}, {clientTracker, nfsPackage}, {mountDaemon, nfsPackage},
+		{idMapper, nfsPackage}, {statusMonitor, nfsPackage}, {"mkfs.ext4", "e2fsprogs"}, {"unshare", "util-linux"},
+	} {
+		if process.Find(need.program) == "" {
+			return fmt.Sprintf("%s is not on this node: install %s", need.program, need.in)
+		}
+	}
+	for _, module := range a.unloadedModules() {
+		if !agents.KernelModuleAvailable(a.root, module) {
+			return fmt.Sprintf("this node's kernel has no module %s", module)
+		}
+	}
+	if err := a.checkForeignServer(); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+// checkForeignServer returns an error if a server that Haven has not started exports something. It may have
+// clients, and is never stopped.
+func (a *Agent) checkForeignServer() error {
+	if exists(a.recordFile()) || !a.nfsdRuns() {
+		return nil
+	}
+	active := a.activeExports()
+	if len(active) == 0 || exists(a.recordFile()) { // a start may have begun meanwhile
+		return nil
+	}
+	return fmt.Errorf("this node's own NFS server exports %s, and the kernel has only one server: "+
+		"remove the export from /etc/exports, and run exportfs -r", active[0].Path)
+}
+
+// HasStandby returns true: see Standby.
+func (*Agent) HasStandby(config.Resource) bool { return true }
+
+// Standby does all of a start that needs no storage, to shorten the failover.
+func (a *Agent) Standby(ctx context.Context, c *agents.Call) error {
+	if a.MissingPrerequisite(ctx, c) != "" {
+		return nil // it is in the status already
+	}
+	if err := a.prepareHost(ctx, c); err != nil {
+		return err
+	}
+	if a.checkClientMounts() != nil {
+		return a.stopUnits(ctx, c, serverUnits)
+	}
+	return a.stopUnits(ctx, c, replacedUnits)
+}
+
+// Retire does nothing. What Standby leaves has no effect on a node without a server, and ends with a reboot.
+func (*Agent) Retire(context.Context, *agents.Call) error { return nil }
+
+// prepareHost provides what the server needs from the kernel and from systemd. On a prepared node it runs no program.
+func (a *Agent) prepareHost(ctx context.Context, c *agents.Call) error {
+	if err := os.MkdirAll(a.pipeDir(), 0o755); err != nil {
+		return err
+	}
+	if modules := a.unloadedModules(); len(modules) > 0 {
+		if err := run(ctx, c, "modprobe", append([]string{"-a"}, modules...)...); err != nil {
+			return err
+		}
+	}
+	if err := mountOnce("nfsd", a.path(nfsdDir)); err != nil {
+		return err
+	}
+	if err := mountOnce("rpc_pipefs", a.pipeDir()); err != nil {
+		return err
+	}
+	if !exists(a.path(runtimeUnitDir)) {
+		return nil // no systemd
+	}
+	if err := a.guardUnits(ctx, c); err != nil {
+		return err
+	}
+	return a.startRPCBind(ctx, c)
+}
+
+func (a *Agent) unloadedModules() []string {
+	return slices.DeleteFunc([]string{"nfsd", "loop"}, func(name string) bool { return exists(a.path("/sys/module", name)) })
+}
+
+// mountOnce mounts a file system of the kernel, unless it is there.
+func mountOnce(fstype, dir string) error {
+	if entries, _ := os.ReadDir(dir); len(entries) > 0 {
+		return nil
+	}
+	err := unix.Mount(fstype, dir, fstype, 0, "")
+	if err != nil && !errors.Is(err, unix.EBUSY) {
+		return fmt.Errorf("mount %s on %s: %w", fstype, dir, err)
+	}
+	return nil
+}
+
+// guardUnits makes systemd skip the distribution's units while the agent's server runs. With a mask,
+// an upgrade of the package could fail, and the units would be unusable after the group is gone.
+func (a *Agent) guardUnits(ctx context.Context, c *agents.Call) error {
+	done := filepath.Join(a.dir, "units-guarded")
+	if exists(done) {
+		return nil
+	}
+	dropIn := fmt.Sprintf("# Written by Haven: skip this unit while a group runs the NFS server.\n[Unit]\nConditionPathExists=!%s\n",
+		a.recordFile())
+	for _, unit := range replacedUnits {
+		dir := a.path(runtimeUnitDir, unit+".d")
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			return err
+		}
+		if err := atomicfile.Write(filepath.Join(dir, "haven-nfs.conf"), []byte(dropIn), 0o644); err != nil {
+			return err
+		}
+	}
+	if err := run(ctx, c, "systemctl", "daemon-reload"); err != nil {
+		return err
+	}
+	return os.WriteFile(done, nil, 0o644)
+}
+
+// stopUnits stops the units if any is active.
+func (a *Agent) stopUnits(ctx context.Context, c *agents.Call, units []string) error {
+	// systemd keeps this link for journald. Asking systemd itself would delay every failover.
+	isActive := func(unit string) bool { return exists(a.path("/run/systemd/units", "invocation:"+unit)) }
+	if !slices.ContainsFunc(units, isActive) {
+		return nil
+	}
+	c.Log.Info("stopping the distribution's NFS server, which exports nothing", "group", c.Group)
+	return run(ctx, c, "systemctl", append([]string{"stop"}, units...)...)
+}
+
+// startRPCBind starts rpcbind, unless the administrator has masked it to serve only NFS 4.
+func (a *Agent) startRPCBind(ctx context.Context, c *agents.Call) error {
+	units := []string{"rpcbind.socket", "rpcbind.service"}
+	isMasked := func(unit string) bool {
+		target, _ := os.Readlink(a.path("/etc/systemd/system", unit))
+		return target == os.DevNull
+	}
+	if slices.ContainsFunc(units, isMasked) || rpcbind.ping(ctx) == nil {
+		return nil
+	}
+	return run(ctx, c, "systemctl", append([]string{"start"}, units...)...)
+}
+
+// checkClientMounts returns an error if this node is an NFS 3 client with locking. Its lockd then keeps
+// running, and begins no grace period when the server starts.
+func (a *Agent) checkClientMounts() error {
+	for line := range strings.Lines(a.read("/proc/self/mounts")) {
+		fields := strings.Fields(line)
+		if len(fields) < 4 || fields[2] != "nfs" {
+			continue
+		}
+		options := strings.Split(fields[3], ",")
+		if slices.Contains(options, "vers=3") && !slices.Contains(options, "nolock") {
+			return fmt.Errorf("this node mounts %s with NFS 3, so NFS 3 clients lose their locks in a failover to it: "+
+				"mount it with vers=4 or nolock", fields[1])
+		}
+	}
+	return nil
+}
+
+// releaseLockd follows a stop on a node whose lockd keeps running. The clients' locks would block the unmount.
+func (a *Agent) releaseLockd(ctx context.Context, c *agents.Call, s server) error {
+	var errs []error
+	for _, volume := range s.Volumes {
+		errs = append(errs, os.WriteFile(a.path(unlockFile), []byte(volume+"\n"), 0))
+	}
+	errs = append(errs, run(ctx, c, "systemctl", "start", "--no-block", statdUnit))
+	return errors.Join(errs...)
+}

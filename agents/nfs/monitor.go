@@ -1,0 +1,117 @@
+package nfs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+
+	"haven/agents"
+	"haven/internal/process"
+)
+
+// Monitor calls the server as a client would, and applies changed exports. A server that is gone has failed.
+// One that is silent is only reported: its threads may all be waiting for a slow or frozen disk.
+func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
+	s, err := a.load()
+	if err != nil {
+		return agents.Fail("%w", err)
+	}
+	if s.Group != c.Group {
+		return agents.Report{Outcome: agents.Stopped}
+	}
+
+	// A monitor that reaches its timeout would count as failed.
+	ctx, cancel := context.WithTimeout(ctx, process.Remaining(ctx)/2)
+	defer cancel()
+	err = a.checkServer(ctx, s)
+	if errors.Is(err, errDown) {
+		return agents.Fail("%w", err)
+	}
+	if err == nil && !c.Probe {
+		err = cmp.Or(a.updateAddresses(c, s), a.checkExports(ctx, c, s), a.checkImage(ctx, s), a.checkClientMounts())
+	}
+	if err != nil {
+		return agents.Report{Outcome: agents.Soft, Reason: err.Error()}
+	}
+	if a.lockdInGrace() {
+		return agents.Report{Outcome: agents.Running, Reason: "grace period: new locks wait while NFS 3 clients reclaim theirs"}
+	}
+	return agents.Report{Outcome: agents.Running}
+}
+
+// errDown means that a part of the server is certainly gone, and not just slow.
+var errDown = errors.New("is down")
+
+// checkServer checks the helper daemons, and calls each RPC service that clients need.
+func (a *Agent) checkServer(ctx context.Context, s server) error {
+	if s.Daemons == nil {
+		return fmt.Errorf("the server %w: its start was interrupted", errDown)
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Daemons)) {
+		if s.Daemons[name].Exited() {
+			return fmt.Errorf("%s %w; see journalctl -t %[1]s", name, errDown)
+		}
+	}
+
+	if !s.Version3 {
+		return nfs4.ping(ctx)
+	}
+	for _, service := range []service{nfs3, mountd, lockd, statd} {
+		if err := service.ping(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// updateAddresses records a virtual IP that was added to the running group.
+func (a *Agent) updateAddresses(c *agents.Call, s server) error {
+	addresses := virtualIPs(slices.Concat(c.Earlier, c.Later))
+	if len(addresses) == 0 || slices.Equal(addresses, s.Addresses) {
+		return nil
+	}
+	s.Addresses = addresses
+	return a.save(s)
+}
+
+// checkImage reports that the next owner would find no recovery state.
+func (a *Agent) checkImage(ctx context.Context, s server) error {
+	return a.withVolume(ctx, func() error {
+		_, err := os.Lstat(s.Image)
+		if errors.Is(err, os.ErrNotExist) {
+			return fmt.Errorf("%s was deleted, so clients will lose their locks at the next failover; "+
+				"when they hold none, run haven resource restart %s", s.Image, s.Group)
+		}
+		return err
+	})
+}
+
+// Wait returns when a helper daemon has exited. Meanwhile it helps the clients to recover, which needs the
+// virtual IP and so cannot be a part of the start.
+func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
+	s, err := a.load()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var work sync.WaitGroup
+	defer work.Wait()
+	defer cancel()
+
+	work.Go(func() { a.recoverClients(ctx, c.Log.With("group", c.Group), s) })
+	exited := make(chan error, len(s.Daemons))
+	for _, id := range s.Daemons {
+		work.Go(func() { exited <- id.Wait(ctx) })
+	}
+	select {
+	case err := <-exited:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

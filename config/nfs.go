@@ -1,0 +1,220 @@
+package config
+
+import (
+	"fmt"
+	"net/netip"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const (
+	// NFSName begins each export in a group's line, and names the one resource that serves them all.
+	NFSName = "nfs"
+	// NFSAgent is the agent of that resource. It has a prefix because a bare nfs is an init script or a unit,
+	// as in many haresources files.
+	NFSAgent = "native:nfs"
+	// ExportForm is the syntax of an export in a group's line.
+	ExportForm = "nfs::DIRECTORY::CLIENTS[::OPTIONS]"
+)
+
+// Export is a directory that an NFS server offers to some clients; see exports(5).
+type Export struct {
+	Directory string   `json:"directory"`         // absolute and clean
+	Clients   []string `json:"clients"`           // addresses, networks, host names with wildcards, or @netgroups
+	Options   []string `json:"options,omitempty"` // as written; the agent adds its defaults
+}
+
+// String returns the export as a word of a group's line.
+func (e Export) String() string {
+	word := NFSName + "::" + e.Directory + "::" + strings.Join(e.Clients, ",")
+	if len(e.Options) > 0 {
+		word += "::" + strings.Join(e.Options, ",")
+	}
+	return word
+}
+
+// Option returns the value of an option NAME=VALUE, or "" if it is not set. The last one counts.
+func (e Export) Option(name string) string {
+	for _, option := range slices.Backward(e.Options) {
+		if value, ok := strings.CutPrefix(option, name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+// isExportWord reports whether a word of a group's line is meant as an export.
+func isExportWord(word string) bool {
+	return strings.HasPrefix(word, NFSName+"::") && strings.Contains(word, "/")
+}
+
+// parseExport parses a word of ExportForm. It is strict, because exportfs(8) drops a running export
+// whose new line it cannot parse.
+func parseExport(word string) (Export, error) {
+	directory, rest, _ := strings.Cut(strings.TrimPrefix(word, NFSName+"::"), "::")
+	e := Export{Directory: filepath.Clean(directory)}
+	if !filepath.IsAbs(directory) || !exportDirectory.MatchString(e.Directory) {
+		return Export{}, fmt.Errorf(`%q is not an absolute directory without ", # and \`, directory)
+	}
+	if rest == "" {
+		return Export{}, fmt.Errorf("the export %s has no clients", directory)
+	}
+
+	// An IPv6 address has "::" too, so options are only what cannot be a part of the clients.
+	e.Clients = strings.Split(rest, ",")
+	last := strings.LastIndex(rest, "::")
+	if last >= 0 && checkExportClients(e.Clients) != nil {
+		e.Clients = strings.Split(rest[:last], ",")
+		e.Options = strings.Split(rest[last+len("::"):], ",")
+	}
+	if err := checkExportClients(e.Clients); err != nil {
+		return Export{}, err
+	}
+	for _, option := range e.Options {
+		if err := checkExportOption(option); err != nil {
+			return Export{}, err
+		}
+	}
+	return e, nil
+}
+
+var (
+	exportDirectory = regexp.MustCompile(`^[^"#\\[:cntrl:] ]*[^"#\\[:cntrl:] :]$`)
+	exportHostName  = regexp.MustCompile(`^@?[\w*?][\w*?.-]*$`)
+)
+
+func checkExportClients(clients []string) error {
+	for _, client := range clients {
+		if slices.Contains(exportFlags, client) {
+			return fmt.Errorf("%q is an export option, not a client", client)
+		}
+		if !isExportClient(client) {
+			return fmt.Errorf("%q is not an address, a network, a host name or *", client)
+		}
+	}
+	return nil
+}
+
+func isExportClient(client string) bool {
+	if _, err := netip.ParsePrefix(client); err == nil {
+		return true
+	}
+	if a, err := netip.ParseAddr(client); err == nil {
+		return a.Zone() == ""
+	}
+	// Wildcards match host names only, so 10.0.0.* is a mistake.
+	numeric := client != "*" && strings.Trim(client, "0123456789.*?") == ""
+	return !numeric && exportHostName.MatchString(client)
+}
+
+// exportFlags are the options of exports(5) that have no value.
+var exportFlags = []string{
+	"rw", "ro", "sync", "async", "secure", "insecure", "wdelay", "no_wdelay", "hide", "nohide", "crossmnt", "nocrossmnt",
+	"root_squash", "no_root_squash", "all_squash", "no_all_squash", "subtree_check", "no_subtree_check",
+	"secure_locks", "insecure_locks", "auth_nlm", "no_auth_nlm", "acl", "no_acl", "pnfs", "no_pnfs",
+	"nordirplus", "security_label",
+}
+
+// exportSettings has the valid values of the other options.
+var exportSettings = map[string]*regexp.Regexp{
+	"anonuid": regexp.MustCompile(`^\d{1,10}$`),
+	"anongid": regexp.MustCompile(`^\d{1,10}$`),
+	"fsid":    regexp.MustCompile(`^(root|0|[1-9]\d{0,8}|([[:xdigit:]]{4}[-:]?){7}[[:xdigit:]]{4})$`),
+	"sec":     regexp.MustCompile(`^(sys|none|krb5[ip]?)(:(sys|none|krb5[ip]?))*$`),
+}
+
+func checkExportOption(option string) error {
+	if slices.Contains(exportFlags, option) {
+		return nil
+	}
+	name, value, _ := strings.Cut(option, "=")
+	if valid, ok := exportSettings[name]; ok {
+		if !valid.MatchString(value) {
+			return fmt.Errorf("%q is not a valid value of the export option %s", value, name)
+		}
+		return nil
+	}
+	if suggestion := Nearest(option, exportFlags); suggestion != "" {
+		return fmt.Errorf("unknown export option %q; did you mean %q?", option, suggestion)
+	}
+	return fmt.Errorf("unknown export option %q", option)
+}
+
+// addExport adds a word of ExportForm to the group's NFS server, which the first one creates. The other
+// arguments are those of NewGroup.
+func (g *Group) addExport(word string, line int, defined map[string]Resource) []WordProblem {
+	invalid := func(what, fix string) []WordProblem { return []WordProblem{{Word: word, What: what, Fix: fix}} }
+
+	if !slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Agent == NFSAgent }) {
+		g.Resources = append(g.Resources, newNFSServer(line, defined))
+	}
+	server := &g.Resources[len(g.Resources)-1]
+	if server.Agent != NFSAgent {
+		return invalid(fmt.Sprintf("the exports of group %q are not next to each other", g.Name),
+			"first the file systems, then all exports, then the virtual IP")
+	}
+
+	e, err := parseExport(word)
+	if err != nil {
+		return invalid(err.Error(), ExportForm+", as in nfs::/srv/nfs/export::10.0.0.0/24,10.0.1.5::ro")
+	}
+	if VolumeOf(e.Directory, g.Resources) == "" {
+		return invalid(
+			fmt.Sprintf("%s is not on a file system that group %q mounts, so its data would not fail over", e.Directory, g.Name),
+			"Filesystem::DEVICE::DIRECTORY before the export, and an export at or below that directory")
+	}
+	for _, other := range server.Exports {
+		if err := e.checkAgainst(other); err != nil {
+			return invalid(err.Error(), "for each directory, each client once and one fsid of its own")
+		}
+	}
+	server.Exports = append(server.Exports, e)
+	return nil
+}
+
+// newNFSServer returns a server without exports. [resources.nfs] may set its timeouts and failure policy.
+func newNFSServer(line int, defined map[string]Resource) Resource {
+	server := defined[NFSName]
+	if server.Agent != NFSName && server.Agent != NFSAgent {
+		server = newResource()
+		server.Name = NFSName
+		server.Line = line
+	}
+	server.Agent = NFSAgent
+	return server
+}
+
+// checkAgainst returns an error if one server cannot have both exports.
+func (e Export) checkAgainst(other Export) error {
+	fsid := e.Option("fsid")
+	sameFSID := fsid == other.Option("fsid")
+	if e.Directory != other.Directory {
+		if fsid != "" && sameFSID {
+			return fmt.Errorf("%s and %s both have fsid=%s", other.Directory, e.Directory, fsid)
+		}
+		return nil
+	}
+	if !sameFSID {
+		return fmt.Errorf("the exports of %s differ in their fsid", e.Directory)
+	}
+	for _, client := range e.Clients {
+		if slices.Contains(other.Clients, client) {
+			return fmt.Errorf("%s is exported to %s twice", e.Directory, client)
+		}
+	}
+	return nil
+}
+
+// VolumeOf returns the innermost of the resources' mount points that contains a clean path, or "".
+func VolumeOf(path string, resources []Resource) string {
+	volume := ""
+	for _, r := range resources {
+		dir := r.MountPoint()
+		if len(dir) > len(volume) && strings.HasPrefix(path+"/", dir+"/") {
+			volume = dir
+		}
+	}
+	return volume
+}
