@@ -78,4 +78,8 @@ type Configuration struct {
 	// read, File is nil and FileError has the reason.
 	File      *config.Cluster `json:"file,omitempty"`
 	FileError string          `json:"file_error,omitempty"`
+	// FileState says how Source differs from the configuration in force; empty if it does not.
+	FileState api.FileState `json:"file_state,omitempty"`
+	// FileText is the text of Source if it differs from Text in comments and layout only; otherwise empty.
+	FileText string `json:"file_text,omitempty"`
 }

@@ -19,18 +19,18 @@ const settleTime = 2 * time.Second
 // for two seconds.
 func (c *Client) Wait(ctx context.Context, o api.Order, accepted api.OrderResult) (api.OrderResult, error) {
 	goal := health.NewGoal(o, accepted)
-	progress := "no status received yet"
+	progress := health.Progress{Text: "no status received yet"}
 	watch, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var settle *time.Timer // ends the watch once the goal has held for settleTime; nil while it is not reached
 	for report, err := range c.Watch(watch) {
 		if err != nil && settle != nil && watch.Err() != nil {
-			return accepted.WithOutcome(api.CodeOK, progress), nil
+			return accepted.WithOutcome(progress.Code, progress.Text), nil
 		}
 		if err != nil {
 			var e *Error
 			if errors.As(err, &e) && e.Code == api.CodeTimeout {
-				return accepted.WithOutcome(api.CodeTimeout, progress), nil
+				return accepted.WithOutcome(api.CodeTimeout, progress.Text), nil
 			}
 			if e != nil {
 				err = &Error{Code: e.Code, Text: e.Text + " (the order is stored: " + accepted.Text + ")"}
@@ -49,7 +49,7 @@ func (c *Client) Wait(ctx context.Context, o api.Order, accepted api.OrderResult
 			}
 		}
 		if v.Final || settle == nil {
-			progress = v.Text
+			progress = v
 		}
 	}
 	return accepted, &Error{Code: api.CodeDisconnected, Text: "the daemon's stream ended"}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"haven/config"
 	"haven/config/internal/tomltext"
@@ -21,74 +22,72 @@ func InitialFile(cluster, node string, addresses []string, service string) strin
 }
 
 // AddNode adds a line to [nodes] in the text of a haven.toml and leaves the rest unchanged. It
-// fails if [nodes] has another layout or the result is invalid.
+// fails if the name is taken or the result is invalid.
 func AddNode(text string, n config.Node) (string, error) {
-	doc := newDocument("", text)
-	end := -1
-	for _, e := range doc.entries {
-		if len(e.Path) == 2 && e.Path[0] == "nodes" && e.Parts == 1 && !e.Header {
-			end = e.Value.End
-		}
+	if _, ok := tomltext.Find(text, "nodes", n.Name); ok {
+		return "", fmt.Errorf("[nodes] has %s already", n.Name)
 	}
-	if end < 0 {
-		return "", fmt.Errorf("there is no [nodes] with a line for each node: add %s by hand and apply the file", n.Name)
-	}
-	if i := strings.IndexByte(text[end:], '\n'); i >= 0 {
-		end += i
-	} else {
-		end = len(text)
-	}
-	return verifyEdit(text[:end]+"\n"+formatNode(n).String()+text[end:], n.Name, true)
+	return verifyEdit(tomltext.Set(text, formatNode(n).value, "nodes", n.Name))
 }
 
-// RewriteNode replaces the definition of a node in the text of a haven.toml, and keeps its place and
-// its comment. It fails like AddNode.
+// RewriteNode replaces the line of a node in the text of a haven.toml, and keeps its place and
+// its comment. It fails if there is no such line or the result is invalid.
 func RewriteNode(text string, n config.Node) (string, error) {
-	e, ok := nodeEntry(text, n.Name)
-	if !ok {
+	if e, ok := tomltext.Find(text, "nodes", n.Name); !ok || e.Header {
 		return "", fmt.Errorf("there is no [nodes] with a line for %s: change it by hand and apply the file", n.Name)
 	}
-	return verifyEdit(text[:e.Value.Begin]+formatNode(n).value+text[e.Value.End:], n.Name, true)
+	return verifyEdit(tomltext.Set(text, formatNode(n).value, "nodes", n.Name))
 }
 
-// nodeEntry finds a node's line in [nodes].
-func nodeEntry(text, name string) (tomltext.Entry, bool) {
-	for _, e := range newDocument("", text).entries {
-		if slices.Equal(e.Path, []string{"nodes", name}) && e.Parts == 1 && !e.Header {
-			return e, true
-		}
-	}
-	return tomltext.Entry{}, false
-}
-
-// RemoveNode removes a node's line from the text of a haven.toml. It fails like AddNode.
+// RemoveNode removes a node from the text of a haven.toml. It fails if there is none or the result is invalid.
 func RemoveNode(text, name string) (string, error) {
-	e, ok := nodeEntry(text, name)
-	if !ok {
-		return "", fmt.Errorf("there is no [nodes] with a line for %s: remove it by hand and apply the file", name)
+	if _, ok := tomltext.Find(text, "nodes", name); !ok {
+		return "", fmt.Errorf("[nodes] has no %s", name)
 	}
-	begin := strings.LastIndexByte(text[:e.Key.Begin], '\n') + 1
-	end := e.Value.End
-	if j := strings.IndexByte(text[end:], '\n'); j >= 0 {
-		end += j + 1
-	} else {
-		end = len(text)
-	}
-	return verifyEdit(text[:begin]+text[end:], name, false)
+	return verifyEdit(tomltext.Delete(text, "nodes", name))
 }
 
-// verifyEdit parses the edited text and verifies that the node is present or absent.
-func verifyEdit(text, node string, wantPresent bool) (string, error) {
-	loaded, err := Parse("haven.toml", []byte(text))
-	if err != nil {
+func verifyEdit(text string) (string, error) {
+	if _, err := Parse("haven.toml", []byte(text)); err != nil {
 		return "", err
 	}
-	if _, ok := loaded.Cluster.Node(node); ok != wantPresent {
-		return "",
-			fmt.Errorf("[nodes] has a layout that cannot be edited automatically: do it by hand for %s, and apply the file",
-				node)
-	}
 	return text, nil
+}
+
+// SetGroup adds a group to the text of a valid haven.toml, or replaces its line and keeps its other keys.
+// Parse checks the result.
+func SetGroup(text, name, line string) string {
+	if _, isTable := tomltext.Find(text, "groups", name, "line"); isTable {
+		return tomltext.Set(text, tomltext.Quote(line), "groups", name, "line")
+	}
+	return tomltext.Set(text, tomltext.Quote(line), "groups", name)
+}
+
+// RemoveGroup removes a group from text, the haven.toml of c. It also removes each [resources.NAME] that only this
+// group has used, and returns their names. Parse checks the result.
+func RemoveGroup(text string, c *config.Cluster, name string) (edited string, resources []string) {
+	group, _ := c.Group(name)
+	for word := range strings.FieldsSeq(group.Text) {
+		shared := slices.ContainsFunc(c.Groups, func(g config.Group) bool {
+			return g.Name != name && slices.Contains(strings.Fields(g.Text), word)
+		})
+		if without := tomltext.Delete(text, "resources", word); !shared && without != text {
+			text = without
+			resources = append(resources, word)
+		}
+	}
+	return tomltext.Delete(text, "groups", name), resources
+}
+
+// RequireWatchdog makes the watchdog required in the text of a valid haven.toml. A timeout in the text stays.
+func RequireWatchdog(text string, timeout time.Duration) string {
+	if _, ok := tomltext.Find(text, "watchdog", "mode"); ok {
+		text = tomltext.Set(text, tomltext.Quote(string(config.WatchdogRequired)), "watchdog", "mode")
+	}
+	if _, ok := tomltext.Find(text, "watchdog", "timeout"); ok {
+		return text
+	}
+	return tomltext.Set(text, quoteDuration(timeout), "watchdog", "timeout")
 }
 
 // WithTiming adds a profile and a deadtime to the result of InitialFile. An empty one is left out.

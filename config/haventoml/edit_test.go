@@ -47,8 +47,7 @@ func TestAddAndDropNode(t *testing.T) {
 func TestAddAndDropNodeRefuse(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
 		{"its name is taken", commented, "n2"},
-		{"an inline table", "cluster = \"a\"\nnodes = { n1 = [\"10.0.0.11\"] }\n", ""},
-		{"one table per node", "cluster = \"a\"\n[nodes.n1]\naddresses = [\"10.0.0.11\"]\n", "by hand"},
+		{"its address is taken", "cluster = \"a\"\n[nodes.n1]\naddresses = [\"10.0.0.19\"]\n", "10.0.0.19"},
 	} {
 		text, err := AddNode(c.text, config.Node{Name: "n2", Addresses: []string{"10.0.0.19"}, Votes: 1})
 		if err == nil || !strings.Contains(err.Error(), c.want) {

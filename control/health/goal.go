@@ -28,7 +28,7 @@ func NewGoal(o api.Order, accepted api.OrderResult) *Goal {
 // Progress is the result of comparing one status with a Goal.
 type Progress struct {
 	Final bool     // the goal is reached, or cannot be
-	Fresh bool     // reached by a service that has just started, and may still exit
+	Fresh bool     // it may not last: a service that has just started may still exit
 	Code  api.Code // if Final: api.CodeOK, or why the goal cannot be reached
 	Text  string   // the new state, the failure, or what is pending
 }
@@ -74,6 +74,9 @@ func (g *Goal) Evaluate(s api.Status) Progress {
 	}
 
 	i := slices.IndexFunc(s.Groups, func(x api.GroupStatus) bool { return x.Name == g.order.Group })
+	if i < 0 && g.order.Verb == api.OrderConfig {
+		return done("group %s is removed", g.order.Group)
+	}
 	if i < 0 {
 		return failed(api.CodeNoSuch, "there is no group %s any longer", g.order.Group)
 	}
@@ -113,8 +116,32 @@ func (g *Goal) checkPlacement(group api.GroupStatus) Progress {
 		return g.checkCleared(group)
 	case api.OrderCleanup:
 		return g.checkCleanup(group)
+	case api.OrderConfig:
+		return g.checkConfigured(group)
 	}
 	return g.checkRunning(group)
+}
+
+// checkConfigured is the goal of a configuration for one group: it runs with its new line, unless an order
+// prevents that. A removed group is no longer wanted, and leaves the status once it has stopped.
+func (g *Goal) checkConfigured(x api.GroupStatus) Progress {
+	switch {
+	case hasReason(x, placement.ReasonFrozen):
+		return done("group %s is in maintenance or unmanaged: it is not touched until that ends", x.Name)
+	case !x.Wanted:
+		return g.checkStopped(x)
+	case len(x.Uninspected) > 0:
+		return pending("group %s is being checked on %s", x.Name, phrase.And(x.Uninspected))
+	case hasReason(x, placement.ReasonOldDefinition):
+		return failed(api.CodeUnsatisfied, "group %s keeps its old line: no node can run the new one", x.Name)
+	case hasReason(x, placement.ReasonOldLine):
+		return pending("group %s does not run with its new line yet", x.Name)
+	}
+	progress := g.checkSettled(x)
+	if progress.Code == api.CodeUnsatisfied {
+		progress.Fresh = true // the nodes may still be arming a watchdog, or connecting their storage
+	}
+	return progress
 }
 
 // checkRunning is the goal of start and restart. Only a newer grant proves a restart.

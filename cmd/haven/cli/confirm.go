@@ -35,7 +35,16 @@ func (env *Env) confirmUnless(ctx context.Context, given bool, option, word, tex
 		return Errorf(api.CodeUnsafe,
 			"%s\nnothing has been done: standard input is not a terminal; use %s to skip the confirmation", text, option)
 	}
-	fmt.Fprintf(env.Err, "%s\nType %s to continue: ", text, word)
+	line, err := env.Ask(ctx, fmt.Sprintf("%s\nType %s to continue: ", text, word))
+	if err == nil && line != word {
+		return Errorf(api.CodeError, "%q is not %q: nothing has been done", line, word)
+	}
+	return err
+}
+
+// Ask prints a prompt, and returns the line that the operator types, trimmed. It fails if ctx ends first.
+func (env *Env) Ask(ctx context.Context, prompt string) (string, error) {
+	fmt.Fprint(env.Err, prompt)
 	typed := make(chan string, 1)
 	go func() { // a read from a terminal cannot be cancelled
 		line, _ := bufio.NewReader(env.In).ReadString('\n')
@@ -43,12 +52,9 @@ func (env *Env) confirmUnless(ctx context.Context, given bool, option, word, tex
 	}()
 	select {
 	case line := <-typed:
-		if line != word {
-			return Errorf(api.CodeError, "%q is not %q: nothing has been done", line, word)
-		}
-		return nil
+		return line, nil
 	case <-ctx.Done():
 		fmt.Fprintln(env.Err)
-		return Errorf(api.CodeError, "interrupted: nothing has been done")
+		return "", Errorf(api.CodeError, "interrupted: nothing has been done")
 	}
 }

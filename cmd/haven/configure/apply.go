@@ -17,12 +17,45 @@ import (
 	"haven/internal/process"
 )
 
+// applyFlags are the options of the commands that apply a configuration.
+type applyFlags struct {
+	confirm          cli.ConfirmFlags
+	dryRun, exitCode bool
+	from, to         string // digests; empty: any
+	timeout          time.Duration
+}
+
+// defaultTimeout is the default of --timeout.
+const defaultTimeout = time.Minute
+
+// addTo adds the flags to cmd, and returns cmd.
+func (f *applyFlags) addTo(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().BoolVarP(&f.dryRun, "dry-run", "n", false, "only show what would happen")
+	cmd.Flags().StringVar(&f.from, "from", "", "only if this configuration is in force")
+	cmd.Flags().StringVar(&f.to, "to", "", "only if the result is this configuration")
+	cmd.Flags().BoolVar(&f.exitCode, "exit-code", false, "exit with 2 if something changed, otherwise with 0")
+	cmd.Flags().DurationVar(&f.timeout, "timeout", defaultTimeout, "how long to wait; then exit code 124")
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if f.timeout <= 0 {
+			return cli.Usagef("--timeout %v: expected a duration above 0, such as 30s", f.timeout)
+		}
+		return nil
+	}
+	return f.confirm.AddTo(cmd)
+}
+
+// An applier applies configurations for one command.
+type applier struct {
+	applyFlags
+	env    *cli.Env
+	client *control.Client
+	verb   string   // of haven configure
+	args   []string // as typed
+}
+
 func applyCommand(env *cli.Env) *cobra.Command {
-	var f cli.ConfirmFlags
-	var dryRun, exitCode bool
-	var from, to string
-	var timeout time.Duration
-	cmd := f.AddTo(&cobra.Command{
+	var flags applyFlags
+	return flags.addTo(&cobra.Command{
 		Use:   "apply FILE",
 		Short: "Apply a configuration file to every node",
 		Long: `Checks a file (- is standard input), shows the changes and their effect on the groups, and
@@ -43,9 +76,6 @@ With --exit-code a change gives exit code 2, also with --dry-run.
   haven configure apply haven.toml`,
 		Args: cli.RangeArgs(1, 1, "which file?"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if timeout <= 0 {
-				return cli.Usagef("--timeout %v: expected a duration above 0, such as 30s", timeout)
-			}
 			file, text, err := readFile(env, args[0])
 			if err != nil {
 				return err
@@ -53,20 +83,14 @@ With --exit-code a change gives exit code 2, also with --dry-run.
 
 			client := env.Dial()
 			defer client.Close()
-			a := control.ApplyRequest{File: file, Text: text, DryRun: dryRun, Base: from}
-			changed, err := apply(cmd.Context(), env, client, a, args[0], to, &f, timeout)
-			if err == nil && changed && exitCode {
-				return cli.ExitCode(codeChanged)
+			ap := applier{applyFlags: flags, env: env, client: client, verb: "apply", args: args}
+			result, err := ap.apply(cmd.Context(), control.ApplyRequest{File: file, Text: text, Base: flags.from})
+			if err != nil {
+				return err
 			}
-			return err
+			return ap.finish(result)
 		},
 	})
-	cmd.Flags().BoolVarP(&dryRun, "dry-run", "n", false, "only show what would happen")
-	cmd.Flags().StringVar(&from, "from", "", "only if this configuration is in force")
-	cmd.Flags().StringVar(&to, "to", "", "only if FILE is this configuration")
-	cmd.Flags().BoolVar(&exitCode, "exit-code", false, "exit with 2 if something changed, otherwise with 0")
-	cmd.Flags().DurationVar(&timeout, "timeout", time.Minute, "how long to wait until it is in force; then exit code 124")
-	return cmd
 }
 
 // codeChanged is the exit code of `configure apply --exit-code` after a change.
@@ -92,56 +116,78 @@ func readFile(env *cli.Env, name string) (file, text string, err error) {
 	return name, string(b), nil
 }
 
-// apply shows a dry run, then applies the file. It reports whether anything changed, or would
-// change. If to is not empty, the file must have that digest. arg is the file as it was typed.
-func apply(ctx context.Context, env *cli.Env, client *control.Client, a control.ApplyRequest, arg, to string,
-	f *cli.ConfirmFlags,
-	timeout time.Duration) (changed bool, err error) {
-	request := a
-	a.DryRun = true
-	preview, err := client.Apply(ctx, a)
+// apply shows a dry run, then applies the file and waits until it is in force. A refusal by the cluster is
+// a result, which finish prints.
+func (ap *applier) apply(ctx context.Context, request control.ApplyRequest) (control.Applied, error) {
+	env, client := ap.env, ap.client
+	request.DryRun = true
+	preview, err := client.Apply(ctx, request)
 	if err != nil {
-		return false, err
+		return preview, err
 	}
-	if preview.Code == api.CodeOK && to != "" && preview.Digest != to {
-		return false, cli.Errorf(api.CodeAgain,
-			"%s has changed: it is configuration %s now, not %s; review it again: haven configure apply --dry-run %[1]s",
-			a.File, preview.Digest, to)
+	if preview.Code == api.CodeOK && ap.to != "" && preview.Digest != ap.to {
+		return preview, cli.Errorf(api.CodeAgain, "%s has changed: it is configuration %s now, not %s; review it again: %s",
+			request.File, preview.Digest, ap.to, ap.commandLine("--dry-run"))
 	}
 	if !env.JSON {
-		printPreview(env, a.File, preview, request.DryRun)
+		printPreview(env, request.File, preview, ap.dryRun)
 	}
-	if preview.Code != api.CodeOK || request.DryRun {
-		preview.DryRun = request.DryRun
-		err := printApplyResult(env, preview)
-		if err == nil && preview.Changed && !env.JSON {
-			env.Printf("to apply exactly this: haven configure apply --from %s --to %s %s\n",
-				preview.Base, preview.Digest, process.Quote(arg))
-		}
-		return preview.Changed, err
+	if preview.Code != api.CodeOK || ap.dryRun {
+		preview.DryRun = ap.dryRun
+		return preview, nil
 	}
-	if texts := risks(a.File, preview); len(texts) > 0 {
-		if err := env.Confirm(ctx, f, "yes", strings.Join(texts, "\n")); err != nil {
-			return false, err
+	if texts := risks(request.File, preview); len(texts) > 0 {
+		if err := env.Confirm(ctx, &ap.confirm, "yes", strings.Join(texts, "\n")); err != nil {
+			return preview, err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+
+	ctx, cancel := context.WithTimeout(ctx, ap.timeout)
 	defer cancel()
+	request.DryRun = false
 	request.Base = preview.Base
 	result, err := client.Apply(ctx, request)
-	if err != nil {
-		return false, err
+	if err != nil || result.Code != api.CodeOK || result.Unchanged {
+		return result, err
 	}
-	if result.Code == api.CodeOK && !result.Unchanged {
-		result.OrderResult = awaitInForce(ctx, env, client, result, timeout)
-		if result.Code == api.CodeOK {
-			result.MissingDependencies = awaitPrerequisites(ctx, env, client, result.Diff)
-		}
-		if result.Code == api.CodeOK && changesTiming(preview) {
-			result.OrderResult = awaitTimingChange(ctx, env, client, result.OrderResult)
-		}
+	result.OrderResult = awaitInForce(ctx, env, client, result, ap.timeout)
+	if result.Code == api.CodeOK {
+		result.MissingDependencies = awaitPrerequisites(ctx, env, client, result.Diff)
 	}
-	return result.Changed, printApplyResult(env, result)
+	if result.Code == api.CodeOK && changesTiming(preview) {
+		result.OrderResult = awaitTimingChange(ctx, env, client, result.OrderResult)
+	}
+	return result, nil
+}
+
+// finish prints the final result, and returns the command's exit code.
+func (ap *applier) finish(result control.Applied) error {
+	if err := printApplyResult(ap.env, result); err != nil || !result.Changed {
+		return err
+	}
+	if result.DryRun {
+		ap.progress("to apply exactly this: %s", ap.commandLine("--from", result.Base, "--to", result.Digest))
+	}
+	if ap.exitCode {
+		return cli.ExitCode(codeChanged)
+	}
+	return nil
+}
+
+// commandLine returns this command with other options, quoted for a shell.
+func (ap *applier) commandLine(options ...string) string {
+	words := append([]string{"haven", "configure", ap.verb}, options...)
+	for _, arg := range ap.args {
+		words = append(words, process.Quote(arg))
+	}
+	return strings.Join(words, " ")
+}
+
+// progress prints a line, unless the output is JSON.
+func (ap *applier) progress(format string, args ...any) {
+	if !ap.env.JSON {
+		ap.env.Printf(format+"\n", args...)
+	}
 }
 
 // risks lists the effects that need confirmation: running groups that would stop, or that could
@@ -225,6 +271,8 @@ func printApplyResult(env *cli.Env, a control.Applied) error {
 		env.Printf("nothing has been done: --dry-run\n")
 	default:
 		env.Printf("%s\n", a.Text)
+	}
+	if a.Changed && !a.DryRun && !env.JSON {
 		for _, l := range a.MissingDependencies {
 			fmt.Fprintf(env.Err, "warning: %s: %s\n", l.Group, l.Text)
 		}

@@ -1,4 +1,4 @@
-// Package configure implements haven configure: verify, show, diff, apply, reload and restore.
+// Package configure implements haven configure: verify, show, diff, apply, group, delete, reload and restore.
 package configure
 
 import (
@@ -21,7 +21,8 @@ func Command(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "configure",
 		Short: "Check, show, compare and apply the cluster's configuration",
-	}, verifyCommand(env), showConfigCommand(env), diffCommand(env), applyCommand(env), reloadCommand(env), restoreCommand(env))
+	}, verifyCommand(env), showConfigCommand(env), diffCommand(env), applyCommand(env), groupCommand(env),
+		deleteCommand(env), reloadCommand(env), restoreCommand(env))
 }
 
 // printWarnings prints a configuration's warnings to standard error.

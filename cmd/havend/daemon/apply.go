@@ -249,9 +249,11 @@ func (cf *configurator) handleRestore(ctx context.Context, r rpc.Request) rpc.Re
 }
 
 // Configuration returns the active configuration, and the one in this node's file.
-func (cf *configurator) Configuration(context.Context) (control.Configuration, error) {
+func (cf *configurator) Configuration(ctx context.Context) (control.Configuration, error) {
+	cf.file.Sync(ctx) // it may have been edited a moment ago
 	f := cf.view.active.Load()
 	c := control.Configuration{InForce: f.config, Digest: f.digest, Source: cf.settings.ConfigFile}
+	c.FileState = cf.file.Status().State
 	in := cf.file.Active()
 	if in.Public {
 		c.Digest = in.Digest
@@ -272,6 +274,9 @@ func (cf *configurator) Configuration(context.Context) (control.Configuration, e
 	c.File = &src.Loaded.Cluster
 	if configfile.DigestFor(src.Loaded, cf.self.node) == c.Digest {
 		c.File = &f.config // includes the defaults filled in when it was applied
+		if text := src.Loaded.Source.Text; text != c.Text {
+			c.FileText = text
+		}
 	}
 	return c, nil
 }

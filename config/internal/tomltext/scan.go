@@ -1,5 +1,5 @@
 // Package tomltext works on TOML as text: it finds the positions of keys and values, which the decoder does not
-// report, and quotes keys and strings.
+// report, edits them in place, and quotes keys and strings.
 package tomltext
 
 import (
@@ -26,6 +26,7 @@ type Span struct{ Begin, End int }
 func Scan(text string) []Entry {
 	var entries []Entry
 	s := scanner{text: text, found: func(e Entry) { entries = append(entries, e) }}
+	s.take("\ufeff") // a byte order mark
 	s.run()
 	return entries
 }

@@ -1,0 +1,91 @@
+package configure
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/config"
+	"haven/control"
+)
+
+// An editor returns a changed copy of text, the haven.toml of c.
+type editor func(text string, c *config.Cluster) (string, error)
+
+// catchUpTimeout bounds the wait for this node to learn of a configuration that the coordinator has in force.
+const catchUpTimeout = 2 * time.Second
+
+// edit applies a change to the configuration in force. If another change comes first, the cluster refuses this one,
+// and it is made again on top of the other: neither is lost.
+func (ap *applier) edit(ctx context.Context, change editor) (control.Applied, error) {
+	deadline := time.Now().Add(ap.timeout)
+	for {
+		request, err := ap.prepare(ctx, change)
+		if err != nil {
+			return control.Applied{}, err
+		}
+		result, err := ap.apply(ctx, request)
+		mayRetry := err == nil && result.Code == api.CodeAgain && ap.from == "" && time.Now().Before(deadline)
+		if !mayRetry || !ap.isSuperseded(ctx, request.Base) {
+			return result, err
+		}
+		ap.progress("another change has come into force meanwhile; trying again on top of it")
+	}
+}
+
+// isSuperseded reports whether a configuration other than digest is in force on this node within catchUpTimeout.
+func (ap *applier) isSuperseded(ctx context.Context, digest string) bool {
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	for report, err := range ap.client.Watch(ctx) {
+		if err != nil {
+			break
+		}
+		if report.Digest != digest {
+			return true
+		}
+	}
+	return false
+}
+
+// prepare returns the request that applies a change to the configuration in force, and to no other.
+func (ap *applier) prepare(ctx context.Context, change editor) (control.ApplyRequest, error) {
+	report, err := ap.client.Status(ctx)
+	if err != nil {
+		return control.ApplyRequest{}, err
+	}
+	current, err := ap.client.Configuration(ctx)
+	if err != nil {
+		return control.ApplyRequest{}, err
+	}
+	if err := checkEditable(&report.Status, &current); err != nil {
+		return control.ApplyRequest{}, err
+	}
+	// A new comment is no change to the cluster, so only this node's file has it.
+	text, err := change(cmp.Or(current.FileText, current.Text), &current.InForce)
+	return control.ApplyRequest{File: current.Source, Text: text, Base: cmp.Or(ap.from, current.Digest)}, err
+}
+
+// checkEditable returns an error if this node has no text to edit, or an edit would bypass someone's work.
+func checkEditable(s *api.Status, c *control.Configuration) error {
+	switch {
+	case s.OnWitness():
+		return cli.Errorf(api.CodeNoPermission, "a witness cannot change the configuration: run this on another node")
+	case c.Heartbeat:
+		return cli.Errorf(api.CodeError, "this cluster runs from Heartbeat's files in %s: "+
+			"edit them on every node, then run haven configure reload", c.Source)
+	case s.Pending != "":
+		return cli.Errorf(api.CodeAgain,
+			"configuration %s is pending, and this would cancel it: nothing has been changed; see haven status", s.Pending)
+	case c.FileState == api.FileEdited, c.FileState == api.FileBroken:
+		return cli.Errorf(api.CodeUnsafe, "%s has edits that are not applied: nothing has been changed\n"+
+			"haven configure diff shows them; apply them with haven configure reload, "+
+			"or discard them with haven configure restore", c.Source)
+	case c.Text == "" && c.FileText == "":
+		return cli.Errorf(api.CodeAgain,
+			"this node does not have the text of the configuration in force: nothing has been changed; see haven status")
+	}
+	return nil
+}

@@ -1,0 +1,146 @@
+package configure
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/config"
+	"haven/config/haventoml"
+	"haven/control"
+)
+
+func groupCommand(env *cli.Env) *cobra.Command {
+	var flags applyFlags
+	var watchdog bool
+	cmd := flags.addTo(&cobra.Command{
+		Use:   `group NAME "LINE"`,
+		Short: "Add a group, or change its line",
+		Long: `Sets a group's line: the preferred node, then the resources in start order. The group's other
+keys and the file's comments stay. The result is checked, shown and applied to every node as by
+haven configure apply. Then the command waits until the group runs, and fails if it does not.
+
+It refuses (exit code 107) while this node's file has edits that are not applied.
+If the group has storage that only a watchdog can protect, it offers to enable that.`,
+		Example: `  haven configure group web "n1 10.0.0.100/24 nginx"
+  haven configure group --dry-run web "n1 10.0.0.100/24 10.0.0.101/24 nginx"`,
+		Args:              cli.RangeArgs(2, 2, "which group, and which line?"),
+		ValidArgsFunction: env.CompleteGroup,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			client := env.Dial()
+			defer client.Close()
+			ap := applier{applyFlags: flags, env: env, client: client, verb: "group", args: args}
+			return ap.setGroup(cmd.Context(), args[0], args[1], watchdog)
+		},
+	})
+	AddWatchdogFlag(cmd, &watchdog)
+	return cmd
+}
+
+func deleteCommand(env *cli.Env) *cobra.Command {
+	var flags applyFlags
+	return flags.addTo(&cobra.Command{
+		Use:   "delete NAME",
+		Short: "Stop a group and remove it from the configuration",
+		Long: `Removes a group, and each [resources.NAME] that no other group uses. The result is checked,
+shown and applied to every node as by haven configure apply. Then the command waits until the
+group has stopped. Its data is not touched.
+
+It asks for confirmation, unless --force, if the group is running. It refuses while another
+group refers to this one, or this node's file has edits that are not applied.`,
+		Example:           "  haven configure delete web",
+		Args:              cli.RangeArgs(1, 1, "which group?"),
+		ValidArgsFunction: env.CompleteGroup,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			client := env.Dial()
+			defer client.Close()
+			ap := applier{applyFlags: flags, env: env, client: client, verb: "delete", args: args}
+			return ap.deleteGroup(cmd.Context(), args[0])
+		},
+	})
+}
+
+func (ap *applier) setGroup(ctx context.Context, name, line string, watchdog bool) error {
+	setLine := func(text string, _ *config.Cluster) (string, error) {
+		return haventoml.SetGroup(text, name, line), nil
+	}
+	change, err := ap.protect(ctx, setLine, watchdog)
+	if err != nil {
+		return err
+	}
+	return ap.editGroup(ctx, name, change)
+}
+
+func (ap *applier) deleteGroup(ctx context.Context, name string) error {
+	return ap.editGroup(ctx, name, func(text string, c *config.Cluster) (string, error) {
+		if err := checkDeletable(c, name); err != nil {
+			return "", err
+		}
+		text, resources := haventoml.RemoveGroup(text, c, name)
+		for _, resource := range resources {
+			ap.progress("[resources.%s] goes with the group: no other group uses it", resource)
+		}
+		return text, nil
+	})
+}
+
+// checkDeletable returns an error if there is no such group, or another one refers to it.
+func checkDeletable(c *config.Cluster, name string) error {
+	var names []string
+	for _, g := range c.Groups {
+		names = append(names, g.Name)
+		apart := slices.ContainsFunc(g.Apart, func(a config.Apart) bool { return a.Group == name })
+		if apart || slices.Contains(g.After, name) {
+			return cli.Errorf(api.CodeBadConfig, "group %s names %s in after or apart: nothing has been changed; "+
+				"remove it there first, or delete %[1]s", g.Name, name)
+		}
+	}
+	if !slices.Contains(names, name) {
+		return cli.Errorf(api.CodeNoSuch, "there is no group %s: the configuration has %s",
+			name, cmp.Or(strings.Join(names, ", "), "none"))
+	}
+	return nil
+}
+
+// editGroup applies a change, waits for its effect on the group, and prints the result.
+func (ap *applier) editGroup(ctx context.Context, name string, change editor) error {
+	result, err := ap.edit(ctx, change)
+	if err != nil {
+		return err
+	}
+	if len(result.Mistakes) > 0 {
+		result.Text = "the configuration would have mistakes: nothing has been changed" // the file has none
+	}
+	if result.Code == api.CodeOK && !result.DryRun {
+		result.OrderResult, err = ap.awaitGroup(ctx, name, result)
+		if err != nil {
+			return err
+		}
+	}
+	return ap.finish(result)
+}
+
+// awaitGroup waits until a configuration in force has had its effect on a group, and adds the outcome to the result.
+func (ap *applier) awaitGroup(ctx context.Context, name string, applied control.Applied) (api.OrderResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, ap.timeout)
+	defer cancel()
+	if applied.Changed {
+		ap.progress("waiting for group %s", name)
+	}
+	outcome, err := ap.client.Wait(ctx, api.Order{Verb: api.OrderConfig, Group: name}, applied.OrderResult)
+	switch outcome.Code {
+	case api.CodeOK:
+		outcome.Text = applied.Text + "\n" + outcome.Text
+	case api.CodeTimeout:
+		outcome.Text = fmt.Sprintf("%s, but after %v %s; see haven status", applied.Text, ap.timeout, outcome.Text)
+	default:
+		outcome.Text = applied.Text + ", but " + outcome.Text
+	}
+	return outcome, err
+}

@@ -1,0 +1,192 @@
+package configure
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/config"
+	"haven/config/haventoml"
+	"haven/control"
+	"haven/control/health"
+	"haven/internal/phrase"
+)
+
+// watchdogTimeout is the timeout of the offered watchdog, and sbd's default too. Every failover waits for it,
+// and the drivers' own defaults are 30 or 60 s.
+const watchdogTimeout = 5 * time.Second
+
+// armTimeout bounds the wait for the nodes to arm their watchdogs.
+const armTimeout = 20 * time.Second
+
+const watchdogOffer = `Storage needs fencing or a watchdog, and this cluster has neither. A watchdog resets a node
+that hangs, or that is cut off and cannot stop its storage. Without a hardware watchdog, softdog is used.`
+
+const tooFewVotes = `storage needs fencing, or a watchdog and three votes: add a witness (haven invite --witness)
+and repeat this command with --watchdog, or add a [fencing.NAME] for each node`
+
+// AddWatchdogFlag adds --watchdog to cmd, which accepts the offer of a watchdog in advance.
+func AddWatchdogFlag(cmd *cobra.Command, accepted *bool) {
+	cmd.Flags().BoolVar(accepted, "watchdog", false, "enable the watchdog without asking, if there is no fence device")
+}
+
+// OfferWatchdog offers the watchdog to a cluster that cannot protect storage yet. Unless the offer is accepted in
+// advance, it asks at a terminal, and otherwise prints a hint. It fails if the offer is accepted and the watchdog
+// is not armed on every running node afterwards. With --json it prints nothing to standard output.
+func OfferWatchdog(ctx context.Context, env *cli.Env, client *control.Client, accepted bool) error {
+	current, err := client.Configuration(ctx)
+	if err != nil {
+		return err
+	}
+	ap := applier{applyFlags: applyFlags{timeout: defaultTimeout}, env: env, client: client}
+	switch c := &current.InForce; {
+	case len(c.Fencing) > 0:
+		return nil
+	case len(c.Voters()) < 3 && accepted:
+		return cli.Errorf(api.CodeBadConfig, "the watchdog is not enabled; %s", tooFewVotes)
+	case len(c.Voters()) < 3:
+		fmt.Fprintf(env.Err, "warning: %s\n", tooFewVotes)
+		return nil
+	case !lacksWatchdog(c) && accepted:
+		return ap.awaitArmed(ctx)
+	case !lacksWatchdog(c):
+		return nil
+	}
+
+	accepted, err = ap.askForWatchdog(ctx, accepted)
+	if err != nil {
+		return err
+	}
+	if !accepted {
+		fmt.Fprintln(env.Err, "To enable it, add --watchdog to this command or to haven configure group.")
+		return nil
+	}
+	return ap.enableWatchdog(ctx)
+}
+
+// lacksWatchdog reports whether a required watchdog is all that c lacks to protect storage.
+func lacksWatchdog(c *config.Cluster) bool {
+	return len(c.Fencing) == 0 && len(c.Voters()) >= 3 && c.Watchdog.Mode != config.WatchdogRequired
+}
+
+func addWatchdog(text string, _ *config.Cluster) (string, error) {
+	return haventoml.RequireWatchdog(text, watchdogTimeout), nil
+}
+
+// protect enables the watchdog if that is accepted in advance, and offers it if a change is only valid with it.
+// It returns the change that is left to apply.
+func (ap *applier) protect(ctx context.Context, change editor, accepted bool) (editor, error) {
+	current, err := ap.client.Configuration(ctx)
+	if err != nil || !lacksWatchdog(&current.InForce) {
+		return change, err
+	}
+	if !accepted {
+		if valid, err := ap.isValid(ctx, change); err != nil || valid {
+			return change, err
+		}
+	}
+	both := func(text string, c *config.Cluster) (string, error) {
+		return change(haventoml.RequireWatchdog(text, watchdogTimeout), c)
+	}
+	valid, err := ap.isValid(ctx, both)
+	switch {
+	case err != nil:
+		return nil, err
+	case !valid && accepted:
+		return both, nil // applying it shows the mistakes, and changes nothing
+	case !valid:
+		return change, nil
+	}
+
+	accepted, err = ap.askForWatchdog(ctx, accepted)
+	if err != nil {
+		return nil, err
+	}
+	ap.args = append(slices.Clone(ap.args), "--watchdog")
+	switch {
+	case !accepted:
+		return nil, cli.Errorf(api.CodeBadConfig, "nothing has been changed; to enable the watchdog too: %s",
+			ap.commandLine())
+	case ap.dryRun || ap.from != "" || ap.to != "":
+		return both, nil // the digests describe a single step
+	}
+	// The watchdog comes first, or the group would start on whichever node has armed its own first.
+	return change, ap.enableWatchdog(ctx)
+}
+
+// isValid reports whether the configuration has no mistakes after a change.
+func (ap *applier) isValid(ctx context.Context, change editor) (bool, error) {
+	request, err := ap.prepare(ctx, change)
+	if err != nil {
+		return false, err
+	}
+	request.DryRun = true
+	preview, err := ap.client.Apply(ctx, request)
+	return len(preview.Mistakes) == 0, err
+}
+
+// askForWatchdog makes the offer unless it is accepted already. Without a terminal the answer is no.
+func (ap *applier) askForWatchdog(ctx context.Context, accepted bool) (bool, error) {
+	if accepted {
+		return true, nil
+	}
+	fmt.Fprintln(ap.env.Err, watchdogOffer)
+	if !ap.env.Interactive || ap.dryRun {
+		return false, nil
+	}
+	answer, err := ap.env.Ask(ctx, "Enable the watchdog? [y/N] ")
+	return strings.EqualFold(answer, "y") || strings.EqualFold(answer, "yes"), err
+}
+
+// enableWatchdog adds [watchdog] to the configuration, and waits until it is armed.
+func (ap *applier) enableWatchdog(ctx context.Context) error {
+	result, err := ap.edit(ctx, addWatchdog)
+	if err != nil {
+		return err
+	}
+	if result.Code != api.CodeOK {
+		return cli.Errorf(result.Code, "enable the watchdog: %s", result.Text)
+	}
+	return ap.awaitArmed(ctx)
+}
+
+// awaitArmed waits until every running node but the witness has armed its watchdog.
+func (ap *applier) awaitArmed(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, armTimeout)
+	defer cancel()
+	var armed, unarmed []string
+	for report, err := range ap.client.Watch(ctx) {
+		if err != nil && len(unarmed) == 0 {
+			return err
+		}
+		if err != nil {
+			break
+		}
+		armed, unarmed = watchdogStates(report.Nodes)
+		if len(unarmed) == 0 {
+			ap.progress("the watchdog is armed on %s", phrase.And(armed))
+			return nil
+		}
+	}
+	return cli.Errorf(api.CodeTimeout, "the watchdog is enabled but not armed on %s, so storage does not start there; "+
+		"run haven doctor there", phrase.And(unarmed))
+}
+
+func watchdogStates(nodes []api.NodeStatus) (armed, unarmed []string) {
+	for _, n := range nodes {
+		switch {
+		case n.Witness || !health.Present(n):
+		case n.Watchdog > 0:
+			armed = append(armed, n.Name)
+		default:
+			unarmed = append(unarmed, n.Name)
+		}
+	}
+	return armed, unarmed
+}
