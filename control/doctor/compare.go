@@ -41,6 +41,7 @@ var comparisons = []comparison{
 func collectFacts(ctx context.Context, m *Machine) map[string]string {
 	known := map[string]string{}
 	bootFacts(m, known)
+	exportFacts(m, known)
 	imageFacts(ctx, m, known)
 	if at := m.automaticRebootTime(); at != "" {
 		known["automatic reboot"] = at
@@ -128,6 +129,7 @@ func Compare(all []control.Diagnosis, received []int64) {
 		all[0].Findings = append(all[0].Findings, finding)
 	}
 	checkSwitchSTP(all)
+	compareExports(all)
 	first := map[string]control.Diagnosis{} // the first node with each fact
 	for i, e := range all {
 		skew := time.Duration(received[i]-e.Timestamp) * time.Millisecond

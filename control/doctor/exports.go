@@ -1,0 +1,175 @@
+package doctor
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"slices"
+	"strings"
+
+	"haven/agents"
+	"haven/config"
+	"haven/control"
+	"haven/control/health"
+	"haven/internal/exports"
+)
+
+const (
+	// factExports is followed by a group's name. Its value is an exportTable in JSON.
+	factExports = "exports:"
+	// agentExports is written by the nfs agent, on the owner only.
+	agentExports = "/etc/exports.d/haven.exports"
+)
+
+// exportTable maps "DIRECTORY to CLIENT" to the export's normalized options.
+type exportTable map[string]string
+
+// exportFacts adds this node's exports for each of its groups that runs the distribution's NFS server.
+func exportFacts(m *Machine, known map[string]string) {
+	if m.Cluster == nil {
+		return
+	}
+	for _, g := range m.Cluster.Groups {
+		if !slices.Contains(g.Nodes, m.Node) || !slices.ContainsFunc(g.Resources, isDistributionNFS) {
+			continue
+		}
+		hasStorage := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive })
+		if hasStorage && m.hasDanglingExports() {
+			continue // they may be on the group's storage, and move with it
+		}
+		files, err := exports.Read(m.Root)
+		if err != nil {
+			continue
+		}
+		delete(files, agentExports)
+		text, _ := json.Marshal(newExportTable(files)) // strings cannot fail
+		known[factExports+g.Name] = string(text)
+	}
+}
+
+// isDistributionNFS reports whether a resource is an NFS server that takes its exports from /etc/exports.
+func isDistributionNFS(r config.Resource) bool {
+	return agents.IsNFSServer(r.Agent) && r.Agent != config.NFSAgent
+}
+
+// hasDanglingExports reports whether an exports file, or their directory, is a link to something missing.
+func (m *Machine) hasDanglingExports() bool {
+	paths := append(m.glob("/etc/exports.d/*.exports"), "/etc/exports", "/etc/exports.d")
+	return slices.ContainsFunc(paths, func(path string) bool {
+		_, linkErr := os.Lstat(m.Root + path)
+		_, targetErr := os.Stat(m.Root + path)
+		return path != agentExports && linkErr == nil && targetErr != nil
+	})
+}
+
+func newExportTable(files map[string][]exports.Entry) exportTable {
+	table := exportTable{}
+	for _, file := range slices.Sorted(maps.Keys(files)) {
+		for _, entry := range files[file] {
+			export := entry.Path + " to " + normalizeClient(entry.Client)
+			if _, duplicate := table[export]; !duplicate { // exportfs keeps the first
+				table[export] = normalizeOptions(entry.Options)
+			}
+		}
+	}
+	return table
+}
+
+// normalizeClient writes host names in lower case, and netmasks as prefix lengths.
+func normalizeClient(client string) string {
+	if strings.HasPrefix(client, "@") {
+		return client // netgroups are case-sensitive
+	}
+	address, mask, _ := strings.Cut(client, "/")
+	if ones, bits := net.IPMask(net.ParseIP(mask).To4()).Size(); bits > 0 {
+		return fmt.Sprintf("%s/%d", address, ones)
+	}
+	return strings.ToLower(client)
+}
+
+// exportDefaults maps each default option of exports(5) to the option that it cancels.
+var exportDefaults = map[string]string{
+	"ro": "rw", "sync": "async", "secure": "insecure", "wdelay": "no_wdelay", "hide": "nohide",
+	"nocrossmnt": "crossmnt", "no_subtree_check": "subtree_check", "secure_locks": "insecure_locks",
+	"root_squash": "no_root_squash", "no_all_squash": "all_squash", "acl": "no_acl", "no_pnfs": "pnfs",
+	"anonuid=65534": "anonuid", "anongid=65534": "anongid", "sec=sys": "sec",
+}
+
+// normalizeOptions returns the effective options that are not defaults, sorted.
+func normalizeOptions(options []string) string {
+	written := strings.Join(options, ",")
+	if strings.Count(written, "sec=") > 1 {
+		return written // the order says which security flavor an option applies to
+	}
+	effective := map[string]string{}
+	for _, option := range options {
+		if cancelled, isDefault := exportDefaults[option]; isDefault {
+			delete(effective, cancelled)
+			continue
+		}
+		name, _, _ := strings.Cut(option, "=")
+		effective[name] = option
+	}
+	if effective["rw"] == "" {
+		effective["ro"] = "ro" // clearer in a message than its absence
+	}
+	return strings.Join(slices.Sorted(maps.Values(effective)), ",")
+}
+
+// nodeExports is the export table of one node.
+type nodeExports struct {
+	node  string
+	table exportTable
+}
+
+// differences describes the exports in which two nodes differ.
+func (a nodeExports) differences(b nodeExports) []string {
+	const missing = "the NFS export of %s is on %s, but missing on %s"
+	var found []string
+	for export, options := range a.table {
+		other, ok := b.table[export]
+		if !ok {
+			found = append(found, fmt.Sprintf(missing, export, a.node, b.node))
+		} else if other != options {
+			found = append(found, fmt.Sprintf("the NFS export of %s has (%s) on %s, but (%s) on %s",
+				export, options, a.node, other, b.node))
+		}
+	}
+	for export := range b.table {
+		if _, ok := a.table[export]; !ok {
+			found = append(found, fmt.Sprintf(missing, export, b.node, a.node))
+		}
+	}
+	return found
+}
+
+// compareExports finds exports that differ between the nodes of a group.
+func compareExports(all []control.Diagnosis) {
+	var causes []string
+	first := map[string]nodeExports{} // by fact
+	for _, diagnosis := range all {
+		for fact, text := range diagnosis.Facts {
+			current := nodeExports{node: diagnosis.Node}
+			if !strings.HasPrefix(fact, factExports) || json.Unmarshal([]byte(text), &current.table) != nil {
+				continue
+			}
+			if reference, ok := first[fact]; ok {
+				causes = append(causes, reference.differences(current)...)
+			} else {
+				first[fact] = current
+			}
+		}
+	}
+	slices.Sort(causes)
+	for _, cause := range slices.Compact(causes) {
+		all[0].Findings = append(all[0].Findings, control.Finding{
+			Check:   "exports",
+			Level:   health.Crit,
+			Symptom: "after a failover NFS clients get stale file handles, or are denied access",
+			Cause:   cause,
+			Fix:     "make /etc/exports and /etc/exports.d the same on both; then exportfs -r where the group runs",
+		})
+	}
+}
