@@ -34,7 +34,8 @@ type Agent struct {
 	Dir  string   // holds the records of started mounts
 	Path []string // search path for mount and other programs
 
-	missing sync.Map // servers and paths that starts found missing, by definition.key
+	missing  sync.Map // servers and paths that starts found missing, by definition.key
+	checkers sync.Map // each *checker that has outlived its monitor, by Call.Key
 }
 
 var (
@@ -64,7 +65,8 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 			{Name: "options", Doc: "comma-separated mount options"},
 			{Name: "fsck", Default: "auto",
 				Doc: "auto: ext2, ext3 and ext4 are checked by e2fsck -p, which skips a clean file system; force: checked in full; no"},
-			{Name: "check", Default: "mounted", Doc: "monitor depth: mounted, readable (10) or writable (20)"},
+			{Name: "check", Default: "mounted",
+				Doc: "writable: the monitor tests writing even where that takes a visible file, as on NFS and CIFS"},
 			{Name: "kill", Default: "yes", Doc: "no: a stop ends no processes; it waits for them, and fails at its timeout"},
 			{Name: "stop_wait", Default: "5s",
 				Doc: "time between SIGTERM and SIGKILL for processes that hold the mount; at most half of the stop timeout unless given"},

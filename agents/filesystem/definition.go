@@ -23,15 +23,6 @@ const (
 	kindCluster             // a device that many nodes may mount: a cluster file system
 )
 
-// checkLevel is the depth of a monitor.
-type checkLevel int
-
-const (
-	checkMounted checkLevel = iota
-	checkReadable
-	checkWritable
-)
-
 // definition is a parsed and validated resource.
 type definition struct {
 	device, directory string
@@ -39,7 +30,7 @@ type definition struct {
 	options           []string
 	kind              kind
 	fsck              string // auto, force or no
-	check             checkLevel
+	namedFile         bool   // check = writable: where the monitor cannot write a file without a name, it writes a named one
 	kill              bool
 	stopWait          time.Duration
 	mountID           int // mount ID of the last start; 0: unknown
@@ -109,14 +100,11 @@ func (d *definition) set(name, v string) (err error) {
 		}
 	case "check":
 		switch v {
-		case "mounted", "0":
-			d.check = checkMounted
-		case "readable", "10":
-			d.check = checkReadable
+		case "mounted", "0", "readable", "10":
 		case "writable", "20":
-			d.check = checkWritable
+			d.namedFile = true
 		default:
-			err = errors.New("want mounted, readable or writable")
+			err = errors.New("want mounted or writable")
 		}
 	case "kill":
 		switch v {
@@ -261,6 +249,14 @@ func (d *definition) subvolume() string {
 		}
 	}
 	return ""
+}
+
+// wantsFsck reports whether a start runs e2fsck, provided that the device holds ext2, ext3 or ext4.
+func (d *definition) wantsFsck() bool {
+	if d.kind != kindStorage {
+		return false
+	}
+	return d.fsck == "force" || d.fsck == "auto" && !d.readOnly()
 }
 
 // readOnly reports whether the mount is meant to be read-only.

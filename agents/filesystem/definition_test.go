@@ -20,34 +20,34 @@ func TestDefinition(t *testing.T) {
 	for _, c := range []struct {
 		args   string // as in a line, without the name
 		params map[string]string
-		want   string // device directory fstype options fsck level kill wait exclusive
+		want   string // device directory fstype options fsck namedFile kill wait exclusive
 		wrong  string
 	}{
-		{args: "/dev/drbd0::/srv", want: "/dev/drbd0 /srv  [] auto 0 true 5s true"},
-		{args: "/dev/drbd0::/srv/::ext4::noatime,ro", want: "/dev/drbd0 /srv ext4 [noatime ro] auto 0 true 5s true"},
-		{args: "-Ldata::/srv::auto", want: "LABEL=data /srv  [] auto 0 true 5s true"},
-		{args: "/dev/drbd0::/srv::none", want: "/dev/drbd0 /srv  [] auto 0 true 5s true"},
-		{args: "-U 12-34::/srv::xfs", want: "UUID=12-34 /srv xfs [] auto 0 true 5s true"},
-		{args: `LABEL="my data"::/srv`, want: "LABEL=my data /srv  [] auto 0 true 5s true"},
-		{args: "PARTUUID=1::/srv", want: "PARTUUID=1 /srv  [] auto 0 true 5s true"},
-		{args: "filer:/export::/srv", want: "filer:/export /srv  [] auto 0 true 5s false"},
-		{args: "filer:/export::/srv::nfs4::vers=4.2", want: "filer:/export /srv nfs4 [vers=4.2] auto 0 true 5s false"},
-		{args: "//filer/share::/srv::cifs::credentials=/etc/c", want: "//filer/share /srv cifs [credentials=/etc/c] auto 0 true 5s false"},
-		{args: "//filer/share::/srv", want: "//filer/share /srv  [] auto 0 true 5s false"},
-		{args: "tmpfs::/srv::tmpfs::size=1m", want: "tmpfs /srv tmpfs [size=1m] auto 0 true 5s false"},
-		{args: "/srv/www::/var/www::none::bind", want: "/srv/www /var/www  [bind] auto 0 true 5s false"},
-		{args: "/srv/www::/var/www::bind", want: "/srv/www /var/www  [bind] auto 0 true 5s false"},
-		{args: "/srv/www::/var/www::none::rbind,ro", want: "/srv/www /var/www  [rbind ro] auto 0 true 5s false"},
-		{args: "/dev/sdb::/srv::gfs2", want: "/dev/sdb /srv gfs2 [] auto 0 true 5s false"},
-		{args: "pool/data::/srv::zfs", want: "pool/data /srv zfs [] auto 0 true 5s true"},
-		{args: "user@host:/x::/srv::fuse.sshfs", want: "user@host:/x /srv fuse.sshfs [] auto 0 true 5s false"},
+		{args: "/dev/drbd0::/srv", want: "/dev/drbd0 /srv  [] auto false true 5s true"},
+		{args: "/dev/drbd0::/srv/::ext4::noatime,ro", want: "/dev/drbd0 /srv ext4 [noatime ro] auto false true 5s true"},
+		{args: "-Ldata::/srv::auto", want: "LABEL=data /srv  [] auto false true 5s true"},
+		{args: "/dev/drbd0::/srv::none", want: "/dev/drbd0 /srv  [] auto false true 5s true"},
+		{args: "-U 12-34::/srv::xfs", want: "UUID=12-34 /srv xfs [] auto false true 5s true"},
+		{args: `LABEL="my data"::/srv`, want: "LABEL=my data /srv  [] auto false true 5s true"},
+		{args: "PARTUUID=1::/srv", want: "PARTUUID=1 /srv  [] auto false true 5s true"},
+		{args: "filer:/export::/srv", want: "filer:/export /srv  [] auto false true 5s false"},
+		{args: "filer:/export::/srv::nfs4::vers=4.2", want: "filer:/export /srv nfs4 [vers=4.2] auto false true 5s false"},
+		{args: "//filer/share::/srv::cifs::credentials=/etc/c", want: "//filer/share /srv cifs [credentials=/etc/c] auto false true 5s false"},
+		{args: "//filer/share::/srv", want: "//filer/share /srv  [] auto false true 5s false"},
+		{args: "tmpfs::/srv::tmpfs::size=1m", want: "tmpfs /srv tmpfs [size=1m] auto false true 5s false"},
+		{args: "/srv/www::/var/www::none::bind", want: "/srv/www /var/www  [bind] auto false true 5s false"},
+		{args: "/srv/www::/var/www::bind", want: "/srv/www /var/www  [bind] auto false true 5s false"},
+		{args: "/srv/www::/var/www::none::rbind,ro", want: "/srv/www /var/www  [rbind ro] auto false true 5s false"},
+		{args: "/dev/sdb::/srv::gfs2", want: "/dev/sdb /srv gfs2 [] auto false true 5s false"},
+		{args: "pool/data::/srv::zfs", want: "pool/data /srv zfs [] auto false true 5s true"},
+		{args: "user@host:/x::/srv::fuse.sshfs", want: "user@host:/x /srv fuse.sshfs [] auto false true 5s false"},
 		{params: map[string]string{"device": "[2001:db8::1]:/x", "directory": "/srv", "fstype": "nfs"},
-			want: "[2001:db8::1]:/x /srv nfs [] auto 0 true 5s false"},
+			want: "[2001:db8::1]:/x /srv nfs [] auto false true 5s false"},
 		{params: map[string]string{"device": "/dev/x", "directory": "/srv", "fsck": "no", "check": "writable", "kill": "no", "stop_wait": "50s"},
-			want: "/dev/x /srv  [] no 2 false 50s true"},
+			want: "/dev/x /srv  [] no true false 50s true"},
 		{params: map[string]string{"device": "/dev/x", "directory": "/srv", "run_fsck": "force", "OCF_CHECK_LEVEL": "10", "force_unmount": "false"},
-			want: "/dev/x /srv  [] force 1 false 5s true"},
-		{args: "/dev/x::/srv", params: map[string]string{"check": "20", "device": "/dev/x"}, want: "/dev/x /srv  [] auto 2 true 5s true"},
+			want: "/dev/x /srv  [] force false false 5s true"},
+		{args: "/dev/x::/srv", params: map[string]string{"check": "20", "device": "/dev/x"}, want: "/dev/x /srv  [] auto true true 5s true"},
 
 		{args: "/dev/x", wrong: "no device or no directory"},
 		{wrong: "no device or no directory"},
@@ -65,7 +65,7 @@ func TestDefinition(t *testing.T) {
 		{args: "/dev/x::/a::ext4::-o ro", wrong: "as for mount -o"},
 		{args: "/dev/x::/a", params: map[string]string{"device": "/dev/y"}, wrong: "device is given twice"},
 		{args: "/dev/x::/a", params: map[string]string{"chek": "1"}, wrong: "unknown parameter; known: device"},
-		{args: "/dev/x::/a", params: map[string]string{"check": "30"}, wrong: "want mounted, readable or writable"},
+		{args: "/dev/x::/a", params: map[string]string{"check": "30"}, wrong: "want mounted or writable"},
 		{args: "/dev/x::/a", params: map[string]string{"kill": "9"}, wrong: "want yes or no"},
 		{args: "/dev/x::/a", params: map[string]string{"stop_wait": "-1s"}, wrong: "must not be negative"},
 		{args: "/dev/x::/a", params: map[string]string{"fsck": "maybe"}, wrong: "want auto, force or no"},
@@ -87,7 +87,7 @@ func TestDefinition(t *testing.T) {
 			continue
 		}
 		got := strings.Join([]string{d.device, d.directory, d.fstype, "[" + strings.Join(d.options, " ") + "]", d.fsck,
-			string('0' + rune(d.check)), text(d.kill), d.stopWait.String(), text(d.exclusive())}, " ")
+			text(d.namedFile), text(d.kill), d.stopWait.String(), text(d.exclusive())}, " ")
 		if got != c.want {
 			t.Errorf("%s %v: %s, want %s", c.args, c.params, got, c.want)
 		}
@@ -253,7 +253,8 @@ func TestBoundNFS(t *testing.T) {
 	}
 	c := &agents.Call{
 		Resource: config.Resource{Args: []string{dir + "/x/www", dir + "/bound", "none", "bind"}}, Runner: kernel,
-		Log: slog.New(slog.DiscardHandler),
+		Probe: true, // only the mount table is simulated
+		Log:   slog.New(slog.DiscardHandler),
 	}
 	want := func(what string, operation func(context.Context, *agents.Call) agents.Report, state agents.Outcome, mounts int) {
 		t.Helper()

@@ -61,12 +61,7 @@ func (a *Agent) locate(ctx context.Context, c *agents.Call, d definition, mounts
 	case kindNetwork, kindMemory:
 		return device{path: d.device}, nil
 	case kindBind:
-		source, _, _ := safefile.Resolve(d.device) // Start refuses an unsafe link
-		dev, part, ok := mounts.location(source)
-		if !ok {
-			return device{}, fmt.Errorf("find %s: this process sees no root", source)
-		}
-		return device{path: d.device, devs: []string{dev}, names: []string{part}}, nil
+		return locateBind(d, mounts)
 	}
 
 	path := d.device
@@ -113,6 +108,26 @@ func (a *Agent) locate(ctx context.Context, c *agents.Call, d definition, mounts
 		x.addBtrfsMembers(a.Sys)
 	}
 	return x, nil
+}
+
+// locateBind resolves the source of a bind mount.
+func locateBind(d definition, mounts mountTable) (device, error) {
+	// Do not access the source of an existing mount without need: its file system may hang.
+	x, err := locateBindSource(d, d.device, mounts)
+	if err != nil || slices.ContainsFunc(mounts.at(d.directory), func(m mount) bool { return x.matches(d, m) }) {
+		return x, err
+	}
+	source, _, _ := safefile.Resolve(d.device) // Start refuses an unsafe link
+	return locateBindSource(d, source, mounts)
+}
+
+// locateBindSource finds the source of a bind mount, a path without symbolic links, in the mount table.
+func locateBindSource(d definition, source string, mounts mountTable) (device, error) {
+	dev, part, ok := mounts.location(source)
+	if !ok {
+		return device{}, fmt.Errorf("find %s: this process sees no root", source)
+	}
+	return device{path: d.device, devs: []string{dev}, names: []string{part}}, nil
 }
 
 // addBtrfsMembers adds the other devices of the same btrfs, since a mount may name any of them.

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"haven/agents/filesystem"
 	"haven/cluster/api"
 	"haven/config"
 	"haven/test/machine"
@@ -52,7 +53,7 @@ func TestDisk(t *testing.T) {
 	device, _ := disk(t)
 	b := newFixture(t)
 	dir := place(t)
-	r := fs(device, dir, "ext4", "noatime", "check", "writable")
+	r := fs(device, dir, "ext4", "noatime")
 	b.want(api.Probe, r, api.Stopped)
 	b.want(api.Start, r, api.Running)
 	b.want(api.Start, r, api.Running)
@@ -66,7 +67,7 @@ func TestDisk(t *testing.T) {
 		t.Error("the holder is alive")
 	}
 	b.want(api.Monitor, r, api.Stopped)
-	b.want(api.Start, fs(device, dir, "xfs", ""), api.Failed, device+" holds ext4, and fstype says xfs")
+	b.want(api.Start, fs(device, dir, "xfs", ""), api.Failed, "wrong fs type")
 	b.want(api.Start, fs(device, dir, "strangefs", ""), api.Failed, "this kernel has no such file system")
 	for _, same := range []config.Resource{fs("LABEL="+label, dir, "", ""), fs("-U"+run(t, "blkid", "-s", "UUID", "-o", "value", device), dir, "auto", "ro")} {
 		b.want(api.Start, same, api.Running)
@@ -110,7 +111,10 @@ func TestTypes(t *testing.T) {
 			device, _ := diskOf(t, 320<<20, mkfs...)
 			b := newFixture(t)
 			dir := place(t)
-			r := fs(device, dir, fstype, "", "check", "writable", "stop_wait", "100ms")
+			r := fs(device, dir, fstype, "", "stop_wait", "100ms")
+			if fstype != "ext2" {
+				b.want(api.Start, fs(device, dir, "ext4", ""), api.Failed, "holds "+fstype+", and fstype says ext4")
+			}
 			b.want(api.Probe, r, api.Stopped)
 			b.want(api.Start, r, api.Running)
 			b.want(api.Monitor, r, api.Running)
@@ -140,7 +144,7 @@ func TestSubvolumes(t *testing.T) {
 	run(t, "btrfs", "subvolume", "create", top+"/a")
 	run(t, "btrfs", "subvolume", "create", top+"/b")
 	run(t, "umount", top)
-	first, second := fs(device, place(t), "btrfs", "subvol=a"), fs(device, place(t), "btrfs", "subvol=/b", "check", "writable")
+	first, second := fs(device, place(t), "btrfs", "subvol=a"), fs(device, place(t), "btrfs", "subvol=/b")
 	first.Name, second.Name = "first", "second"
 	onFirst, onSecond := first.Params["directory"], second.Params["directory"]
 
@@ -194,7 +198,7 @@ func TestImage(t *testing.T) {
 	_, image := disk(t)
 	b := newFixture(t)
 	dir := place(t)
-	r := fs(image, dir, "ext4", "loop", "check", "readable")
+	r := fs(image, dir, "ext4", "loop")
 	b.want(api.Probe, r, api.Stopped)
 	b.want(api.Start, r, api.Running)
 	b.want(api.Monitor, r, api.Running)
@@ -213,8 +217,7 @@ func TestErrors(t *testing.T) {
 	if err := os.WriteFile("/sys/fs/ext4/"+strings.TrimPrefix(device, "/dev/")+"/trigger_fs_error", []byte("test"), 0o200); err != nil {
 		t.Fatal(err)
 	}
-	b.want(api.Monitor, r, api.Failed, "read-only: the kernel has found errors")
-	b.want(api.Start, r, api.Failed, "read-only")
+	b.want(api.Monitor, r, api.Failed, "read-only")
 	b.want(api.Stop, r, api.Stopped)
 	if state := run(t, "dumpe2fs", "-h", device); !strings.Contains(state, "with errors") {
 		t.Fatalf("no errors to repair: %s", state)
@@ -347,25 +350,26 @@ func TestHangingDisk(t *testing.T) {
 		t.Skip("too slow for -short")
 	}
 	device, _ := disk(t)
-	b := newFixture(t)
+	fake := t.TempDir()
+	b := newFixture(t, func(a *filesystem.Agent) { a.Path = append([]string{fake}, a.Path...) })
 	dir := place(t)
-	r := fs(device, dir, "ext4", "", "check", "writable", "stop_wait", "100ms")
+	r := fs(device, dir, "ext4", "")
 	b.want(api.Start, r, api.Running)
+	if err := os.WriteFile(fake+"/umount", []byte("#!/bin/sh\nexec touch "+dir+"/file\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
 	run(t, "fsfreeze", "-f", dir)
 	thaw := func() { _ = exec.Command("fsfreeze", "-u", dir).Run() }
 	t.Cleanup(thaw)
-	x := b.do(api.Monitor, r, time.Second)
-	if x.Outcome != api.Unfinished || !strings.Contains(x.Reason, "still alive after SIGKILL") || !strings.Contains(x.Reason, "(dd, state D)") {
-		t.Errorf("monitor: %s: %s", x.Outcome, x.Reason)
-	}
-	if x = b.do(api.Stop, r, time.Second); x.Outcome != api.Unfinished {
+	x := b.do(api.Stop, r, time.Second)
+	if x.Outcome != api.Unfinished || !strings.Contains(x.Reason, "(touch, state D)") {
 		t.Errorf("stop: %s: %s", x.Outcome, x.Reason)
 	}
+	os.Remove(fake + "/umount")
 	b.restart()
 	if err := b.manager.KillOrphans()(""); err == nil || !strings.Contains(err.Error(), "still alive after SIGKILL") {
 		t.Errorf("the next daemon has ended it: %v", err)
 	}
-	b.want(api.Probe, r, api.Running) // a monitor cannot change that
 	if x = b.do(api.Stop, r, time.Second); x.Outcome != api.Unfinished {
 		t.Errorf("stop of the next daemon: %s: %s", x.Outcome, x.Reason)
 	}

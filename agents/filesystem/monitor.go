@@ -3,7 +3,10 @@ package filesystem
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -12,8 +15,8 @@ import (
 	"haven/internal/process"
 )
 
-// Monitor checks that the mount matches the definition and, depending on the check
-// parameter, that it is readable and writable.
+// Monitor checks that the mount matches the definition, and that the file system works. An I/O error or a read-only
+// state is Failed; a full or frozen file system is Soft. A probe only reads the mount table.
 func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	d, err := a.loadDefinition(c)
 	if err != nil {
@@ -32,19 +35,10 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	mounts := here.mounts.at(d.directory)
 	if slices.ContainsFunc(mounts, func(m mount) bool { return x.matches(d, m) }) {
 		r := a.checkMount(d, x, here.mounts)
-		if r.Outcome != agents.Running {
+		if r.Outcome != agents.Running || c.Probe || c.Idle {
 			return r
 		}
-		if d.check >= checkReadable && !c.Probe {
-			if err := a.checkIO(ctx, c, d, x); err != nil {
-				return agents.Fail("%w", err)
-			}
-		}
-		if x.missing != nil {
-			reason := fmt.Sprintf("it is mounted, but its device cannot be found any more: %v", x.missing)
-			return agents.Report{Outcome: agents.Soft, Reason: reason}
-		}
-		return r
+		return a.checkHealth(ctx, c, d, x, mounts[len(mounts)-1])
 	}
 
 	if i := slices.IndexFunc(mounts, d.isOccupiedBy); i >= 0 {
@@ -99,49 +93,52 @@ func (a *Agent) checkMount(d definition, x device, t mountTable) agents.Report {
 	return agents.Report{Outcome: agents.Running}
 }
 
-// statusFile is the test file for check = writable.
-const statusFile = ".haven-check"
+// checkHealth checks the file system of the resource's mount m.
+func (a *Agent) checkHealth(ctx context.Context, c *agents.Call, d definition, x device, m mount) agents.Report {
+	check := ioCheck{
+		Directory: d.directory,
+		MountID:   m.id,
+		Device:    a.blockDevice(x, m),
+		Bind:      d.kind == kindBind,
+		ReadOnly:  d.readOnly() || slices.Contains(readOnlyTypes, m.fstype),
+		Network:   d.kind == kindNetwork || slices.Contains(networkTypes, m.fstype),
+		SoftMount: hasOption(m.superOptions, "soft"),
+		NamedFile: d.namedFile,
+	}
+	r := a.checkIO(ctx, c, check)
+	switch {
+	case r.Outcome != agents.Running:
+		return r
+	case x.missing != nil:
+		return warning("it is mounted, but its device cannot be found any more: %v", x.missing)
+	case !a.hasRecordedErrors(check.Device):
+		return r
+	case d.wantsFsck():
+		return warning("the file system on %s has errors (see dmesg): haven resource restart %s runs e2fsck",
+			d.directory, c.Group)
+	}
+	return warning("the file system on %s has errors (see dmesg): run e2fsck while %s is unmounted",
+		d.directory, check.Device)
+}
 
-// checkIO tests reading and writing. It runs programs, so that hung I/O does not block a thread
-// of the daemon.
-func (a *Agent) checkIO(ctx context.Context, c *agents.Call, d definition, x device) error {
-	type step struct {
-		what, program string
-		args          []string
+// blockDevice returns the path of the block device that a mount depends on. It is empty if there is none, or if a
+// btrfs has several and may survive the loss of one.
+func (a *Agent) blockDevice(x device, m mount) string {
+	if x.block && len(x.names) == 1 {
+		return filepath.Join("/dev", x.names[0])
 	}
-	var steps []step
-	if x.block {
-		// Read the device itself, because directories are cached.
-		steps = append(steps, step{
-			"read the device " + x.path, "dd",
-			[]string{"if=" + x.path, "of=/dev/null", "bs=4096", "count=1", "iflag=direct", "status=none"},
-		})
+	link, err := os.Readlink(filepath.Join(a.Sys, "dev/block", m.dev))
+	if err != nil {
+		return ""
 	}
-	if d.kind == kindNetwork {
-		steps = append(steps, step{"ask the server of " + d.directory, "stat", []string{"-f", d.directory}})
-	}
-	steps = append(steps, step{"read " + d.directory, "find", []string{d.directory, "-maxdepth", "0", "-empty"}})
-	if d.check >= checkWritable {
-		file := d.directory + "/" + statusFile
-		steps = append(steps,
-			step{"write " + file, "dd", []string{"if=/dev/zero", "of=" + file, "bs=4096", "count=1", "conv=fsync", "status=none"}},
-			step{"remove " + file, "rm", []string{"-f", file}})
-	}
+	return filepath.Join("/dev", filepath.Base(link))
+}
 
-	for _, s := range steps {
-		path, err := a.findProgram(s.program)
-		if err != nil {
-			return err
-		}
-		out, err := c.Runner.Run(ctx, process.Command{Path: path, Args: s.args})
-		if err != nil {
-			return fmt.Errorf("%s: %w", s.what, err)
-		}
-		if out.Exit != 0 {
-			return fmt.Errorf("%s: %s", s.what, out.Tail())
-		}
-	}
-	return nil
+// hasRecordedErrors reports whether an ext4 has found errors since its last e2fsck. With errors=continue, the default
+// of mkfs, it stays writable.
+func (a *Agent) hasRecordedErrors(device string) bool {
+	count, err := os.ReadFile(filepath.Join(a.Sys, "fs/ext4", filepath.Base(device), "errors_count"))
+	return err == nil && strings.TrimSpace(string(count)) != "0"
 }
 
 // Wait returns when the current mount is unmounted or hidden. See proc_pid_mounts(5) for the

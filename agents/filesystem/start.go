@@ -224,10 +224,14 @@ func (a *Agent) describeUsage(d definition, x device) (string, error) {
 
 // fsck checks ext2, ext3 and ext4. e2fsck -p replays the journal, and runs a full check only
 // if the kernel found errors or a periodic check is due. xfs and btrfs recover when mounted,
-// and network file systems on their server.
+// and network file systems on their server. If d has no type, fsck sets the detected one.
 func (a *Agent) fsck(ctx context.Context, c *agents.Call, d *definition, x device) error {
 	if d.kind != kindStorage || !filepath.IsAbs(x.path) {
 		return nil
+	}
+	mayBeExt := d.fstype == "" || slices.Contains(extTypes, d.fstype)
+	if !mayBeExt {
+		return nil // the kernel refuses a device of another type
 	}
 	found, err := a.detectType(ctx, c, x)
 	if err != nil {
@@ -236,13 +240,16 @@ func (a *Agent) fsck(ctx context.Context, c *agents.Call, d *definition, x devic
 	if typesConflict(d.fstype, found) {
 		return fmt.Errorf("%s holds %s, and fstype says %s", d.device, found, d.fstype)
 	}
+	if d.fstype == "" && slices.Contains(diskTypes, found) {
+		d.fstype = found // mount need not detect it again, and needs no scope: see mayLeaveProcess
+	}
 
 	ext := slices.Contains(extTypes, found)
 	if found == "" {
 		ext = slices.Contains(extTypes, d.fstype)
 	}
 	switch {
-	case d.fsck == "no", !ext && d.fsck == "auto", slices.Contains(d.options, "ro") && d.fsck == "auto":
+	case !d.wantsFsck(), !ext && d.fsck == "auto":
 		return nil
 	case !ext:
 		return fmt.Errorf("fsck = force: %s holds %q, and only ext2, ext3 and ext4 are checked", d.device, found)

@@ -16,6 +16,10 @@ import (
 	"haven/internal/process"
 )
 
+// firstRetry is the pause before the second attempt to unmount. The kernel releases a loop device and the NFS server's
+// files a moment after their stop, so that attempt comes before the slow search for holders.
+const firstRetry = 5 * time.Millisecond
+
 // Stop unmounts the file system and all mounts on or below it. Processes that keep it busy
 // get SIGTERM, and SIGKILL after stop_wait, until the unmount succeeds or the context ends.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
@@ -33,8 +37,10 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("stop: %w", err)
 	}
 
+	a.stopChecker(ctx, c)
+
 	s := stopper{agent: a, call: c, def: d, device: x, started: time.Now(), signalled: map[process.ID]syscall.Signal{}}
-	for wait := 10 * time.Millisecond; ; wait = min(2*wait, time.Second) {
+	for wait := firstRetry; ; wait = min(2*wait, time.Second) {
 		done, err := s.unmount(ctx)
 		switch {
 		case done:
@@ -44,6 +50,10 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 			return s.failure(ctx, err)
 		case err != nil:
 			s.lastErr = err
+		}
+		if wait == firstRetry {
+			_ = process.Pause(ctx, wait) // the next round checks the context
+			continue
 		}
 		if err := s.signalHolders(ctx, wait); err != nil {
 			return agents.Fail("stop: %w", err)

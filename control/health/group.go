@@ -66,7 +66,9 @@ func (a *assessment) assessDegraded(g api.GroupStatus) {
 			// A move would only shift a database's load, and would stall on a node that cannot run the agent.
 			isDatabase := g.Database != nil && g.Database.Resource == r.Name
 			n, _ := findNode(a.status, r.Node)
-			if !isDatabase && !r.Unchecked && n.Shortage.Text == "" {
+			// A full file system stays full, and a frozen one cannot be unmounted, which gets the node fenced.
+			isFilesystem := r.Agent == "Filesystem"
+			if !isDatabase && !isFilesystem && !r.Unchecked && n.Shortage.Text == "" {
 				fix += "; or: haven resource move " + g.Name
 			}
 			if r.Agent == "drbddisk" { // its other copy may be unusable
