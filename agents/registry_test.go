@@ -321,7 +321,8 @@ func TestNativeMetadata(t *testing.T) {
 			t.Fatal(err)
 		}
 		m := info.Metadata
-		if m.Summary == "" || strings.Contains(m.Summary, "\n") || m.Usage == "" || len(m.Params) == 0 && m.Name != config.DummyAgent {
+		takesParams := m.Name != config.DummyAgent && m.Name != config.NFSAgent
+		if m.Summary == "" || strings.Contains(m.Summary, "\n") || m.Usage == "" || len(m.Params) == 0 && takesParams {
 			t.Errorf("%s: %+v", name, m)
 		}
 		for _, p := range m.Params {

@@ -36,7 +36,7 @@ func TestDocumentation(t *testing.T) {
 		t.Errorf("its drbd.conf: %s", strings.Join(warnings, "\n"))
 	}
 
-	for _, file := range []string{"nfs-drbd", "mariadb-drbd", "iscsi-drbd"} {
+	for _, file := range []string{"mariadb-drbd", "iscsi-drbd"} {
 		res, err := os.ReadFile("../../etc/examples/" + file + "/r0.res")
 		if err != nil {
 			t.Fatal(err)

@@ -183,6 +183,12 @@ var operationsMutants = []mutant{
 		new: "lr.suspect && !reflect.DeepEqual(lr.def.Check",
 	},
 	{
+		rule:   "changed exports are applied at once",
+		script: "story-export-changed", file: "internal/local/group.go",
+		old: "lr.suspect || !reflect.DeepEqual(lr.def.Exports",
+		new: "lr.suspect && !reflect.DeepEqual(lr.def.Exports",
+	},
+	{
 		rule:   "an operator who has cleaned up is believed",
 		script: "story-no-status", file: "internal/local/operate.go",
 		old: "op.Cleaned = lr.cleaned",

@@ -248,6 +248,10 @@ func addResources(g *config.Group, words []string, sample config.Resource, copie
 			r.Args = strings.Split(args, "::")
 			r.Name = agent
 		}
+		if r.Agent == config.NFSName && len(r.Args) > 0 { // nfs::DIRECTORY
+			r.Exports = []config.Export{{Directory: r.Args[0]}}
+			r.Args = nil
+		}
 		if _, err := netip.ParseAddr(word); err == nil {
 			r.Agent = "IPaddr2"
 			r.Args = []string{word}

@@ -1,0 +1,234 @@
+package nfs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"haven/agents"
+	"haven/config"
+	"haven/internal/exports"
+	"haven/internal/process"
+)
+
+// The real server runs in test/scenarios/nfs-*.txt.
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wantError(t *testing.T, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Errorf("got %v, want an error with %q", err, text)
+	}
+}
+
+func write(t *testing.T, path, text string) {
+	t.Helper()
+	must(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	must(t, os.WriteFile(path, []byte(text), 0o644))
+}
+
+func newAgent(t *testing.T) *Agent {
+	a := New(t.TempDir())
+	a.root = t.TempDir()
+	return a
+}
+
+// fakeExportfs activates the linked exports.
+type fakeExportfs struct {
+	process.Spawner
+	t     *testing.T
+	agent *Agent
+	runs  int
+}
+
+func (f *fakeExportfs) Run(context.Context, process.Command) (process.Output, error) {
+	f.runs++
+	write(f.t, f.agent.path(exportTable), f.agent.read(exportsLink))
+	return process.Output{}, nil
+}
+
+func TestFormatExports(t *testing.T) {
+	_, got, _ := strings.Cut(formatExports([]config.Export{
+		{Directory: "/srv/nfs/export", Clients: []string{"*"}},
+		{Directory: "/srv/b", Clients: []string{"a", "fd00::/64"}, Options: []string{"ro", "fsid=7"}},
+	}), "\n")
+	// A change of the first fsid would make every client's file handles stale.
+	const want = `/srv/nfs/export *(rw,sync,no_subtree_check,fsid=2f122311-4b99-6805-931d-aff3d05b602c)
+/srv/b a(rw,sync,no_subtree_check,ro,fsid=7)
+/srv/b fd00::/64(rw,sync,no_subtree_check,ro,fsid=7)
+`
+	if got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
+
+func TestExportsFollowTheConfiguration(t *testing.T) {
+	a := newAgent(t)
+	volume, err := filepath.EvalSymlinks(t.TempDir())
+	must(t, err)
+	exportfs := &fakeExportfs{t: t, agent: a}
+	c := &agents.Call{Runner: exportfs, Log: slog.New(slog.DiscardHandler)}
+	add := func(name string) {
+		c.Resource.Exports = append(c.Resource.Exports, config.Export{
+			Directory: filepath.Join(volume, name), Clients: []string{"*"},
+			Options: []string{fmt.Sprint("anonuid=", os.Getuid()), fmt.Sprint("anongid=", os.Getgid())},
+		})
+	}
+	check := func(runs, active int) error {
+		t.Helper()
+		err := a.checkExports(t.Context(), c, server{Volumes: []string{volume}})
+		if exportfs.runs != runs || len(a.activeExports()) != active {
+			t.Errorf("%d runs of exportfs, want %d; active: %v", exportfs.runs, runs, a.activeExports())
+		}
+		return err
+	}
+
+	add("a")
+	must(t, check(1, 1))
+	must(t, check(1, 1))
+	add("b/c")
+	must(t, check(2, 2))
+
+	write(t, a.path(exportTable), "") // exportfs -ua
+	must(t, check(3, 2))
+
+	must(t, os.Remove(filepath.Join(volume, "b/c")))
+	wantError(t, check(3, 2), "no such file")
+
+	must(t, os.Symlink(t.TempDir(), filepath.Join(volume, "a/link")))
+	add("a/link/escaped")
+	wantError(t, check(4, 2), "not on a file system of the group")
+
+	wantError(t, compareExports(nil, []exports.Entry{{Path: "/opt"}}), "would not fail over")
+}
+
+func TestForeignServer(t *testing.T) {
+	a := newAgent(t)
+	write(t, a.path(exportTable), "/opt *(ro)\n") // left by a power cut
+	must(t, a.checkForeignServer())
+	write(t, a.path(threadsFile), "8\n")
+	wantError(t, a.checkForeignServer(), "exports /opt")
+	must(t, a.save(server{Group: "nfs"}))
+	must(t, a.checkForeignServer())
+}
+
+func TestServerOfAnotherGroupIsLeftAlone(t *testing.T) {
+	a := newAgent(t)
+	must(t, a.save(server{Group: "a"}))
+	other := &agents.Call{Group: "b"}
+	got := []agents.Outcome{
+		a.Monitor(t.Context(), other).Outcome,
+		a.Start(t.Context(), other).Outcome,
+		a.Stop(t.Context(), other).Outcome,
+		a.Monitor(t.Context(), &agents.Call{Group: "a"}).Outcome, // its start was interrupted
+	}
+	if want := []agents.Outcome{agents.Stopped, agents.Failed, agents.Stopped, agents.Failed}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestVerify(t *testing.T) {
+	for _, c := range []struct{ words, mounts, want string }{
+		{"nfs::/srv/a::*::no_root_squash 10.0.0.1", "nas:/ /home nfs rw,vers=3,nolock 0 0", ""},
+		{"nfs::/srv/a::*", "", "no virtual IP follows"},
+		{"nfs::/srv/a::*::async 10.0.0.1", "", "can lose acknowledged writes"},
+		{"nfs::/srv::*::no_root_squash 10.0.0.1", "", "export a subdirectory"},
+		{"nfs::/srv::* 10.0.0.1", "nas:/ /home nfs rw,vers=3 0 0", "mounts /home with NFS 3"},
+	} {
+		a := newAgent(t)
+		write(t, a.path("/proc/self/mounts"), c.mounts)
+		g, _ := config.NewGroup("nfs", "n1 Filesystem::/dev/sdb::/srv "+c.words, 1, nil, nil)
+		got := strings.Join(a.Verify(nil, &g, 1), "\n")
+		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", c.words, got, c.want)
+		}
+	}
+}
+
+func TestFrozenVolumeBlocksOneThread(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := New("")
+		thaw := make(chan error)
+		var calls atomic.Int32
+		for range 3 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			wantError(t, a.withVolume(ctx, func() error { calls.Add(1); return <-thaw }), "does not respond")
+			cancel()
+		}
+		close(thaw)
+		must(t, a.withVolume(t.Context(), func() error { return nil }))
+		if calls.Load() != 1 {
+			t.Errorf("%d calls", calls.Load())
+		}
+	})
+}
+
+// A client stays on the list through any number of failovers, until a grace period has run to its end.
+func TestLockClientsOutliveAnInterruptedGracePeriod(t *testing.T) {
+	a := newAgent(t)
+	s := a.state()
+	write(t, s.path(monitoredDir+"/c1"), "0100007f 000186b5 00000003 00000010 00ff 10.0.0.7 haven-x\n")
+	want := func(clients ...string) {
+		t.Helper()
+		must(t, s.retainLockClients())
+		if got, err := s.lockClients(); err != nil || !slices.Equal(got, clients) {
+			t.Errorf("got %v, %v; want %v", got, err, clients)
+		}
+	}
+	want("10.0.0.7")
+
+	write(t, a.path(lockdGraceFile), "N\n\x00")
+	if !a.lockdInGrace() {
+		t.Error("the grace period is not recognized")
+	}
+	write(t, a.path(lockdGraceFile), "Y\n\x00")
+	write(t, a.path(threadsFile), "0\n")
+	a.notifyLockClients(t.Context(), nil, nil, nil, 1)
+	want("10.0.0.7")
+
+	write(t, a.path(threadsFile), "8\n")
+	a.notifyLockClients(t.Context(), nil, nil, nil, 1)
+	want()
+}
+
+func TestOnlyARefusedConnectionIsDown(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	silent := service{name: "nfsd", port: uint16(listener.Addr().(*net.TCPAddr).Port)}
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	if err := silent.ping(ctx); err == nil || errors.Is(err, errDown) {
+		t.Errorf("a silent server: %v", err)
+	}
+	must(t, listener.Close())
+	if err := silent.ping(t.Context()); !errors.Is(err, errDown) {
+		t.Errorf("no server: %v", err)
+	}
+}
+
+func FuzzParsePort(f *testing.F) {
+	f.Add("fd00::1", uint16(2049))
+	f.Fuzz(func(t *testing.T, host string, port uint16) {
+		parsePort([]byte(host))
+		got, ok := parsePort(appendString(nil, fmt.Sprintf("%s.%d.%d", host, port>>8, port&0xff)))
+		if got != port || ok != (port != 0) {
+			t.Errorf("got %d, %v", got, ok)
+		}
+	})
+}
