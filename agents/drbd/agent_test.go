@@ -31,7 +31,7 @@ func (h *host) operate(f func(context.Context, *agents.Call) agents.Report, limi
 
 func TestStart(t *testing.T) {
 	primaryNow := func(h *host) map[string]func() process.Output {
-		return map[string]func() process.Output{"drbdadm primary r0": h.becomes("proc/connected")}
+		return map[string]func() process.Output{"drbdsetup primary 0": h.becomes("proc/connected")}
 	}
 	for _, c := range []struct {
 		name      string
@@ -43,20 +43,20 @@ func TestStart(t *testing.T) {
 		atLeast   time.Duration
 		atMost    time.Duration
 	}{
-		{name: "up to date, peer there", recording: "proc/secondary", steps: primaryNow, state: agents.Running, asks: "drbdadm primary r0"},
+		{name: "up to date, peer there", recording: "proc/secondary", steps: primaryNow, state: agents.Running, asks: "drbdsetup primary 0"},
 		{name: "already primary", recording: "proc/connected", state: agents.Running},
-		{name: "peer away", recording: "proc/waiting", state: agents.Running, reason: "new data is on this node only", asks: "drbdadm primary r0",
+		{name: "peer away", recording: "proc/waiting", state: agents.Running, reason: "new data is on this node only", asks: "drbdsetup primary 0",
 			steps: func(h *host) map[string]func() process.Output {
-				return map[string]func() process.Output{"drbdadm primary r0": h.becomes("proc/alone")}
+				return map[string]func() process.Output{"drbdsetup primary 0": h.becomes("proc/alone")}
 			}},
-		{name: "not up: brought up, connects at once", recording: "proc/down", state: agents.Running, asks: "drbdadm up r0; drbdadm primary r0",
+		{name: "not up: brought up, connects at once", recording: "proc/down", state: agents.Running, asks: "drbdadm up r0; drbdsetup primary 0",
 			steps: func(h *host) map[string]func() process.Output {
-				return map[string]func() process.Output{"drbdadm up r0": h.becomes("proc/secondary"), "drbdadm primary r0": h.becomes("proc/connected")}
+				return map[string]func() process.Output{"drbdadm up r0": h.becomes("proc/secondary"), "drbdsetup primary 0": h.becomes("proc/connected")}
 			}},
 		{name: "no module: brought up, the peer stays away", recording: "", state: agents.Running,
-			asks: "drbdadm up r0; drbdadm primary r0", atLeast: 5 * time.Second, atMost: 7 * time.Second,
+			asks: "drbdadm up r0; drbdsetup primary 0", atLeast: 5 * time.Second, atMost: 7 * time.Second,
 			steps: func(h *host) map[string]func() process.Output {
-				return map[string]func() process.Output{"drbdadm up r0": h.becomes("proc/waiting"), "drbdadm primary r0": h.becomes("proc/alone")}
+				return map[string]func() process.Output{"drbdadm up r0": h.becomes("proc/waiting"), "drbdsetup primary 0": h.becomes("proc/alone")}
 			}},
 		{name: "cannot be brought up", recording: "proc/down", state: agents.Failed,
 			reason: "No valid meta-data signature found", asks: "drbdadm up r0; drbdadm adjust r0",
@@ -66,26 +66,26 @@ func TestStart(t *testing.T) {
 						"Command 'drbdsetup-84 attach 0 /dev/vdb /dev/vdb internal' terminated with exit code 10\n"),
 					"drbdadm adjust r0": refuses(1, "0: Failure: (119) No valid meta-data signature found.\n")}
 			}},
-		{name: "brought up slowly", recording: "proc/down", state: agents.Running, asks: "drbdadm up r0; drbdadm adjust r0; drbdadm primary r0",
+		{name: "brought up slowly", recording: "proc/down", state: agents.Running, asks: "drbdadm up r0; drbdadm adjust r0; drbdsetup primary 0",
 			steps: func(h *host) map[string]func() process.Output {
 				return map[string]func() process.Output{"drbdadm up r0": refuses(20,
 					"Command 'drbdsetup-84 connect r0 ipv4:10.77.2.11:7788 ipv4:10.77.2.12:7788 --protocol=C' did not terminate within 5 seconds\n"),
-					"drbdadm adjust r0": h.becomes("proc/secondary"), "drbdadm primary r0": h.becomes("proc/connected")}
+					"drbdadm adjust r0": h.becomes("proc/secondary"), "drbdsetup primary 0": h.becomes("proc/connected")}
 			}},
 		{name: "outdated", recording: "proc/outdated", state: agents.Failed, reason: "its data is Outdated: the newer data is on n2", atMost: time.Second},
 		{name: "new on both", recording: "proc/new", state: agents.Failed, reason: "once: drbdadm primary --force r0", atMost: time.Second},
 		{name: "resynchronisation that takes too long", recording: "proc/target", state: agents.Failed,
 			reason: "9.9 %, 109 MiB/s, 14m2s left; it can become Primary afterwards", atMost: time.Second},
 		{name: "consistent, peer away: comes later", recording: "proc/consistent", state: agents.Running,
-			asks: "drbdadm primary r0", atLeast: time.Second, atMost: 3 * time.Second,
+			asks: "drbdsetup primary 0", atLeast: time.Second, atMost: 3 * time.Second,
 			steps: func(h *host) map[string]func() process.Output {
-				return map[string]func() process.Output{"drbdadm primary r0": h.becomes("proc/alone")}
+				return map[string]func() process.Output{"drbdsetup primary 0": h.becomes("proc/alone")}
 			}},
 		{name: "the handler does not answer", recording: "proc/consistent", state: agents.Failed,
 			reason: "(-7) Refusing to be Primary while peer is not outdated (DRBD's fence-peer handler has not confirmed that n2 is outdated or fenced",
 			steps: func(*host) map[string]func() process.Output {
 				return map[string]func() process.Output{
-					"drbdadm primary r0": refuses(17, "0: State change failed: (-7) Refusing to be Primary while peer is not outdated\n"+
+					"drbdsetup primary 0": refuses(17, "0: State change failed: (-7) Refusing to be Primary while peer is not outdated\n"+
 						"Command 'drbdsetup-84 primary 0' terminated with exit code 17\n"),
 				}
 			}, atLeast: 50 * time.Second},
@@ -131,26 +131,26 @@ func TestStartBeforePeerContact(t *testing.T) {
 		}
 	})
 	h = newHost(t, "proc/waiting")
-	h.answers(map[string]func() process.Output{"drbdadm primary r0": h.becomes("proc/alone")})
+	h.answers(map[string]func() process.Output{"drbdsetup primary 0": h.becomes("proc/alone")})
 	a = h.agent()
 	if r, took := h.operate(a.Start, 60*time.Second); r.Outcome != agents.Running || took < 5*time.Second || took > 7*time.Second {
 		t.Errorf("got %+v after %v", r, took)
 	}
 	// A copy that was Primary here is the newest.
 	h.record("proc/waiting")
-	h.answers(map[string]func() process.Output{"drbdadm primary r0": h.becomes("proc/alone")})
+	h.answers(map[string]func() process.Output{"drbdsetup primary 0": h.becomes("proc/alone")})
 	if r, took := h.operate(a.Start, 60*time.Second); r.Outcome != agents.Running || took > time.Second {
 		t.Errorf("once more: got %+v after %v", r, took)
 	}
 	// A StandAlone peer never connects, and the wait must not use up a short start timeout.
 	h = newHost(t, "proc/waiting")
 	h.put("/proc/drbd", strings.Replace(recorded(t, "proc/waiting"), "cs:WFConnection", "cs:StandAlone", 1), 0o644)
-	h.answers(map[string]func() process.Output{"drbdadm primary r0": h.becomes("proc/alone")})
+	h.answers(map[string]func() process.Output{"drbdsetup primary 0": h.becomes("proc/alone")})
 	if r, took := h.operate(h.agent().Start, 60*time.Second); r.Outcome != agents.Running || took > time.Second {
 		t.Errorf("StandAlone: got %+v after %v", r, took)
 	}
 	h = newHost(t, "proc/waiting")
-	h.answers(map[string]func() process.Output{"drbdadm primary r0": h.becomes("proc/alone")})
+	h.answers(map[string]func() process.Output{"drbdsetup primary 0": h.becomes("proc/alone")})
 	if r, took := h.operate(h.agent().Start, 6*time.Second); r.Outcome != agents.Running || took < 3*time.Second {
 		t.Errorf("a short start: got %+v after %v", r, took)
 	}
@@ -176,7 +176,7 @@ func TestStartBeforePeerContact(t *testing.T) {
 func TestStartAfterDeath(t *testing.T) {
 	h := newHost(t, "proc/secondary")
 	tries := 0
-	h.answers(map[string]func() process.Output{"drbdadm primary r0": func() process.Output {
+	h.answers(map[string]func() process.Output{"drbdsetup primary 0": func() process.Output {
 		if tries++; tries < 3 {
 			return refuses(11,
 				"0: State change failed: (-1) Multiple primaries not allowed by config\nCommand 'drbdsetup-84 primary 0' terminated with exit code 11\n")()
@@ -192,7 +192,7 @@ func TestStartAfterDeath(t *testing.T) {
 func TestStartWaits(t *testing.T) {
 	h := newHost(t, "")
 	h.put("/proc/drbd", strings.NewReplacer("0:14:02", "0:00:05").Replace(recorded(t, "proc/target")), 0o644)
-	h.answers(map[string]func() process.Output{"drbdadm primary r0": h.becomes("proc/connected")})
+	h.answers(map[string]func() process.Output{"drbdsetup primary 0": h.becomes("proc/connected")})
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 		defer cancel()
@@ -367,11 +367,9 @@ func TestMonitorV9(t *testing.T) {
 		reason    string
 	}{
 		{"connected", agents.Running, ""},
-		{"tiebreaker", agents.Running, ""},
 		{"target", agents.Stopped, ""},
 		{"source", agents.Soft, "r0: n2 is being brought up to date, more than 20 % done"},
 		{"alone", agents.Soft, "r0: not connected to n2 (Connecting)"},
-		{"noquorum", agents.Failed, "r0: DRBD has no quorum"},
 	} {
 		h := newHost(t, "nine/version")
 		h.do = func(command string) process.Output {
@@ -397,9 +395,7 @@ func TestSplitBrain(t *testing.T) {
 	h.put("/dev/kmsg", log, 0o644)
 	r, _ := h.operate(h.agent().Monitor, 10*time.Second)
 	want := "SPLIT BRAIN: this node and n2 have both written while disconnected, and DRBD refuses to reconnect them. " +
-		"To keep this node's data and discard the changes of n2, on n2: drbdadm secondary r0; drbdadm disconnect r0; " +
-		"drbdadm connect --discard-my-data r0; then on this node: drbdadm connect r0 (\"unknown connection\" from disconnect: " +
-		"it was not connected; an error of connect: it is connecting already)"
+		"To keep this node's data and discard the changes of n2: haven drbd resync r0 n2"
 	if r.Outcome != agents.Soft || !strings.Contains(r.Reason, want) {
 		t.Errorf("got %s: %s", r.Outcome, r.Reason)
 	}
@@ -424,14 +420,8 @@ func TestSplitBrain(t *testing.T) {
 		Peers: []Peer{{Name: "n2", Connection: "StandAlone"}},
 	}
 	h.put("/dev/kmsg", "1,9,88,-;drbd r0/0 drbd0 n2: Split-Brain detected but unresolved, dropping connection!\n", 0o644)
-	if got := h.kernel().splitBrainAdvice(&s); !strings.Contains(got,
-		"On the node whose changes are to be discarded: drbdadm secondary r0; drbdadm disconnect r0; "+
-			"drbdadm connect --discard-my-data r0; then on the node whose data is to be kept: drbdadm connect r0") {
+	if got := h.kernel().splitBrainAdvice(&s); !strings.Contains(got, "haven drbd resync r0 NODE") {
 		t.Errorf("got %s", got)
-	}
-	s.Version = "8.3.11"
-	if got := h.kernel().splitBrainAdvice(&s); !strings.Contains(got, "drbdadm -- --discard-my-data connect r0") {
-		t.Errorf("8.3: got %s", got)
 	}
 }
 
@@ -589,5 +579,23 @@ func TestAddressWasAway(t *testing.T) {
 				t.Errorf("did %q, want %q", h.asks, want)
 			}
 		})
+	}
+}
+
+// TestOutOfSync: the findings of drbdadm verify are reported, and the backlog of a resync is not mistaken for them.
+func TestOutOfSync(t *testing.T) {
+	for recording, want := range map[string]bool{"connected": true, "secondary": true, "alone": false, "detached": false} {
+		h := newHost(t, "")
+		h.put("/proc/drbd", strings.Replace(recorded(t, "proc/"+recording), "oos:", "oos:4", 1), 0o644)
+		all, err := h.kernel().Status(t.Context(), "r0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		problems := strings.Join(h.kernel().Problems(&all[0]), "; ")
+		for _, text := range []string{problems, all[0].String()} {
+			if strings.Contains(text, "KiB out of sync") != want {
+				t.Errorf("%s: %s", recording, text)
+			}
+		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"haven/config"
 )
 
 // Conf holds the parts of drbd.conf that matter to a cluster. The parser accepts the
@@ -448,6 +450,29 @@ func (c *Conf) Resource(name string) (ConfResource, bool) {
 	return ConfResource{}, false
 }
 
+// NodeOf returns the cluster node that "on HOST" stands for. DRBD knows a machine by uname -n, which need not be its
+// node name, so the short name and the host's addresses count too. Without a match it returns host.
+func (r *ConfResource) NodeOf(c *config.Cluster, host string) string {
+	short, _, _ := strings.Cut(host, ".")
+	for _, name := range []string{host, short, strings.ToLower(host)} {
+		if _, ok := c.Node(name); ok {
+			return name
+		}
+	}
+	i := slices.IndexFunc(r.Hosts, func(h ConfHost) bool { return slices.Contains(h.Names, host) })
+	if i < 0 {
+		return host
+	}
+	for _, n := range c.Nodes {
+		for _, text := range n.Addresses {
+			if a, err := netip.ParseAddr(text); err == nil && slices.Contains(r.Hosts[i].Addresses, a) {
+				return n.Name
+			}
+		}
+	}
+	return host
+}
+
 // peer returns the other host of a two-host resource; empty if unknown.
 func (c *Conf) peer(resource, host string) string {
 	r, ok := c.Resource(resource)
@@ -535,12 +560,6 @@ func (r *ConfResource) fencing() (policy string, at statement) {
 		}
 	}
 	return "dont-care", statement{}
-}
-
-// parseSeconds reads a number; ok is false for anything else.
-func parseSeconds(v string) (int, bool) {
-	n, err := strconv.Atoi(strings.TrimSuffix(v, "s"))
-	return n, err == nil && n >= 0
 }
 
 // Fencing returns the policy of the resource: dont-care (the default), resource-only

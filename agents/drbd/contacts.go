@@ -18,7 +18,7 @@ func (c *peerContacts) observe(s *Status) bool {
 	switch {
 	case !s.Configured:
 		delete(c.connected, s.Resource)
-	case s.Primary() || s.connectedToDiskPeer():
+	case s.Primary() || s.anyConnected():
 		if c.connected == nil {
 			c.connected = map[string]bool{}
 		}

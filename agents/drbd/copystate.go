@@ -32,7 +32,7 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 	out.PeerUpToDate = len(all) > 0
 	for i := range all {
 		contacted := a.contacts.observe(&all[i])
-		s := all[i].copyState(contacted)
+		s := all[i].CopyState(contacted)
 		out.Rank = max(out.Rank, s.Rank)
 		out.PeerUpToDate = out.PeerUpToDate && s.PeerUpToDate
 		name := all[i].Resource + ": "
@@ -50,12 +50,12 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 	return out
 }
 
-// copyState rates one resource. A copy that has not contacted its peer since it came up may be
+// CopyState rates one resource. A copy that has not contacted its peer since it came up may be
 // older than its disk state suggests.
-func (s *Status) copyState(contacted bool) agents.CopyState {
+func (s *Status) CopyState(contacted bool) agents.CopyState {
 	out := agents.CopyState{Detail: s.String()}
 	if !s.Configured {
-		out.Rank = 1 // the disk state is unknown until a start brings it up
+		out.Rank = 1 // the disk state is unknown until it is up
 		return out
 	}
 	_, good := s.upToDatePeer()
@@ -66,8 +66,8 @@ func (s *Status) copyState(contacted bool) agents.CopyState {
 	}
 
 	// Decide as a start would after all its waits.
-	decision, reason := s.decidePromotion(settleTimeout, 0, true, 0)
-	if decision == promoteNever {
+	decision, reason := s.DecidePromotion(settleTimeout, 0, true, 0)
+	if decision == PromoteNever {
 		out.Unfit = reason
 	}
 	mayBeStale := !contacted && len(s.Peers) > 0
@@ -95,7 +95,7 @@ func (s *Status) noFailoverReason() string {
 			reasons = append(reasons, fmt.Sprintf("%s is not connected (%s), %s", p.name(), p.Connection, text))
 		case syncing && !v.isSyncTarget():
 			reasons = append(reasons, fmt.Sprintf("%s is still being brought up to date: %s", p.name(), progress(&v)))
-		case !p.isClient():
+		default:
 			reasons = append(reasons, fmt.Sprintf("the copy on %s is %s", p.name(), p.diskState()))
 		}
 	}
@@ -129,6 +129,9 @@ func (s *Status) String() string {
 			fmt.Fprintf(&b, "; %s: %s, %s, it is brought up to date: %s", p.name(), p.Role, p.diskState(), progress(&v))
 		default:
 			fmt.Fprintf(&b, "; %s: %s, %s%s", p.name(), p.Role, p.diskState(), p.verification())
+		}
+		if kib := s.mismatch(p); kib > 0 {
+			fmt.Fprintf(&b, ", %d KiB out of sync", kib)
 		}
 	}
 	if s.Suspended != "" {

@@ -3,6 +3,7 @@ package drbd
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -10,17 +11,14 @@ import (
 	"haven/config"
 )
 
-// TestDocumentation checks the pages on DRBD against the agent: no problem is reported
-// for their drbd.conf, the old words are recognised, and the codes and times match.
+// TestDocumentation checks the reference against the agent: no problem is reported
+// for its drbd.conf, the old words are recognised, and the codes and times match.
 func TestDocumentation(t *testing.T) {
-	text := ""
-	for _, page := range []string{"how-to/drbd.md", "how-to/drbd-split-brain.md", "reference/drbd.md"} {
-		b, err := os.ReadFile("../../docs/" + page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		text += string(b)
+	page, err := os.ReadFile("../../docs/reference/drbd.md")
+	if err != nil {
+		t.Fatal(err)
 	}
+	text := string(page)
 	_, conf, ok := strings.Cut(text, "```drbd\n")
 	conf, _, ok2 := strings.Cut(conf, "```")
 	if !ok || !ok2 {
@@ -31,13 +29,16 @@ func TestDocumentation(t *testing.T) {
 		Fencing: []config.FenceDevice{{Name: "ipmi"}}}
 	h := newHost(t, "")
 	h.put("/etc/drbd.conf", conf, 0o644)
-	h.put("/etc/systemd/system/multi-user.target.wants/drbd.service", "", 0o644)
 	if warnings := verified(t, h, c, "drbddisk::r0 Filesystem::/dev/drbd0::/export::xfs"); len(warnings) > 0 {
 		t.Errorf("its drbd.conf: %s", strings.Join(warnings, "\n"))
 	}
 
-	for _, file := range []string{"mariadb-drbd", "iscsi-drbd"} {
-		res, err := os.ReadFile("../../etc/examples/" + file + "/r0.res")
+	examples, _ := filepath.Glob("../../etc/examples/*/*.res")
+	if len(examples) == 0 {
+		t.Fatal("no example has a resource file")
+	}
+	for _, file := range examples {
+		res, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -71,13 +72,6 @@ func TestDocumentation(t *testing.T) {
 	for _, code := range []int{PeerInconsistent, PeerOutdated, PeerDown, PeerPrimary, PeerFenced, PeerUnknown} {
 		if !strings.Contains(text, fmt.Sprintf("\n| %d | ", code)) {
 			t.Errorf("code %d is not in it", code)
-		}
-	}
-	s := Status{Resource: "r0", Version: "8.4.11"}
-	k := Kernel{}
-	for _, command := range k.discardCommands(&s) {
-		if !strings.Contains(text, "\n"+command+"\n") {
-			t.Errorf("%s is not in it", command)
 		}
 	}
 	if staleCopyDelay[consistent] != time.Second || !strings.Contains(text, "after 1 s it asks the kernel") {

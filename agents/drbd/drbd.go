@@ -1,5 +1,5 @@
 // Package drbd is the agent that makes this node Primary of a DRBD 8.4 or 9 resource, like
-// the drbddisk script under Heartbeat.
+// the drbddisk script under Heartbeat. On the other nodes it keeps the resource up as Secondary.
 //
 // It runs drbdadm and reads /proc/drbd (8.4, drbd(8)) or drbdsetup status (9, drbdsetup(8)).
 // All state comes from the kernel, except for that in contacts.go. The package also serves
@@ -8,6 +8,7 @@
 package drbd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -152,7 +153,9 @@ func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 		known = []string{"none"}
 	}
 	problem := strings.TrimSpace("drbd.conf has no resource " + name)
-	return fmt.Sprintf("drbddisk: %s; it has: %s", problem, strings.Join(known, ", "))
+	fix := fmt.Sprintf("if its peer has it: haven drbd resync %s %s; if it is new: haven drbd create %[1]s DEVICE",
+		cmp.Or(name, "RESOURCE"), k.hostname())
+	return fmt.Sprintf("drbddisk: %s; it has: %s; %s", problem, strings.Join(known, ", "), fix)
 }
 
 func (a *Agent) kernel(c *agents.Call) *Kernel { return &Kernel{Runner: c.Runner, Root: a.Root} }
@@ -172,7 +175,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("start: drbd.conf has no resource for this node: drbdadm dump")
 	}
 	for _, s := range all {
-		if err := a.promote(ctx, k, s, d.connectWait); err != nil {
+		if err := a.promote(ctx, c, s, d.connectWait); err != nil {
 			return agents.Fail("start: %w", err)
 		}
 	}
@@ -225,11 +228,11 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	var primaries, others, reasons []string
 	for _, s := range all {
 		a.contacts.observe(&s)
-		if err := k.reconnect(ctx, c, &s); err != nil {
-			c.Log.Warn("cannot reconnect DRBD to its peer", "group", c.Group, "resource", s.Resource, "error", err)
-		}
 		state, text := s.health()
 		if s.Primary() {
+			if err := k.keepUp(ctx, c.Log, &s); err != nil {
+				c.Log.Warn("cannot reconnect DRBD to its peer", "group", c.Group, "resource", s.Resource, "error", err)
+			}
 			text += splitBrainSuffix(k, &s)
 			primaries = append(primaries, s.Resource)
 		} else {

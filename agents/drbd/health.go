@@ -1,6 +1,7 @@
 package drbd
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -19,9 +20,6 @@ func (s *Status) health() (agents.Outcome, string) {
 		if d.Role != primary {
 			return agents.Failed, fmt.Sprintf("volume %d (/dev/drbd%d) is %s while others are Primary", d.Volume, d.Minor, d.Role)
 		}
-		if d.NoQuorum {
-			return agents.Failed, "DRBD has no quorum: this node may not write"
-		}
 	}
 
 	good, reachable := s.upToDatePeer()
@@ -35,11 +33,11 @@ func (s *Status) health() (agents.Outcome, string) {
 	case disk == upToDate:
 	case !reachable:
 		return agents.Failed, fmt.Sprintf("this node's disk is %s and no peer with good data is connected: nothing can be read or written", disk)
-	case diskStateRank(disk) > diskStateRank(inconsistent) && !s.isClient():
+	case diskStateRank(disk) > diskStateRank(inconsistent):
 		warn("THIS NODE'S DISK IS GONE (%s): everything is read from and written to %s alone. "+
-			"Check journalctl -k, fix the disk, then drbdadm attach %s; or move the group to %s",
-			disk, good.name(), s.Resource, good.name())
-	case diskStateRank(disk) <= diskStateRank(inconsistent):
+			"Check journalctl -k, move the group to %s, fix or replace the disk, then: %s",
+			disk, good.name(), good.name(), s.resyncCommand(s.host))
+	default:
 		warn("this node's disk is %s; missing blocks are read from %s", disk, good.name())
 	}
 	if s.Suspended != "" {
@@ -55,7 +53,7 @@ func (s *Status) checkPeers(warn func(format string, args ...any)) {
 		p := &s.Peers[i]
 		v, syncing := p.syncing()
 		switch {
-		case !p.Connected() && s.Suspended != "" && !p.isClient():
+		case !p.Connected() && s.Suspended != "":
 			warn("not connected to %s (%s). When you have made sure that it is off: "+
 				"haven node confirm-fenced %[1]s, and if writes stay frozen: drbdadm resume-io %[3]s", p.name(), p.Connection, s.Resource)
 		case !p.Connected():
@@ -64,7 +62,12 @@ func (s *Status) checkPeers(warn func(format string, args ...any)) {
 			warn("being brought up to date from %s, %s", p.name(), coarseProgress(&v))
 		case syncing:
 			warn("%s is being brought up to date, %s; until then its copy cannot take over", p.name(), coarseProgress(&v))
-		case p.diskState() != upToDate && !p.isClient():
+		case p.diskState() == diskless:
+			warn("the copy on %s is Diskless: it cannot take over. When its disk is fixed or replaced: %s",
+				p.name(), s.resyncCommand(p.Name))
+		case s.mismatch(p) > 0:
+			warn("%s", s.mismatchAdvice(p))
+		case p.diskState() != upToDate:
 			warn("the copy on %s is %s: it cannot take over", p.name(), p.diskState())
 		}
 		if p.Role == primary {
@@ -73,23 +76,24 @@ func (s *Status) checkPeers(warn func(format string, args ...any)) {
 	}
 }
 
-// isClient reports whether the node is intentionally diskless.
-func (s *Status) isClient() bool {
-	for _, d := range s.Volumes {
-		if !d.Client {
-			return false
-		}
-	}
-	return len(s.Volumes) > 0
+// resyncCommand returns the command that overwrites a node's copy. If node is empty, the operator must choose one.
+func (s *Status) resyncCommand(node string) string {
+	return fmt.Sprintf("haven drbd resync %s %s", s.Resource, cmp.Or(node, "NODE"))
 }
 
-func (p *Peer) isClient() bool {
-	for _, v := range p.Volumes {
-		if !v.Client {
-			return false
-		}
+// mismatchAdvice reports the blocks that drbdadm verify has found out of sync. DRBD cannot tell which copy is right.
+func (s *Status) mismatchAdvice(p *Peer) string {
+	return fmt.Sprintf("drbdadm verify found %d KiB out of sync with %s. Check both disks, then overwrite the bad copy: %s",
+		s.mismatch(p), p.name(), s.resyncCommand(""))
+}
+
+// downAdvice explains why a resource may be down.
+func (k *Kernel) downAdvice(s *Status) string {
+	if k.history(s).diskFailed {
+		return "it is down after a disk error: see journalctl -k; when the disk is fixed or replaced: " + s.resyncCommand(s.host)
 	}
-	return len(p.Volumes) > 0
+	return "it is down: this node receives no data. Haven brings it up if a group has it, except in maintenance; " +
+		"journalctl -u havend shows any error. If this node's disk is new: " + s.resyncCommand(s.host)
 }
 
 // coarseProgress describes resync progress in steps of 10 %, because every change of a monitor's
@@ -130,16 +134,19 @@ func (k *Kernel) Problems(s *Status) []string {
 	state, text := s.health()
 	switch {
 	case !s.Configured:
-		all = append(all, "it is down: this node receives no data: drbdadm up "+s.Resource)
+		all = append(all, k.downAdvice(s))
 	case state == agents.Soft || state == agents.Failed:
 		all = append(all, text)
 	case !s.Primary():
-		if st := s.copyState(true); st.Unfit != "" {
+		if st := s.CopyState(true); st.Unfit != "" {
 			all = append(all, st.Unfit)
 			break
 		}
 		for i := range s.Peers {
-			if p := &s.Peers[i]; !p.Connected() {
+			switch p := &s.Peers[i]; {
+			case s.mismatch(p) > 0:
+				all = append(all, s.mismatchAdvice(p))
+			case !p.Connected():
 				all = append(all, fmt.Sprintf("not connected to %s (%s): its writes are not replicated to this node", p.name(), p.Connection))
 			}
 		}

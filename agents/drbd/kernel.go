@@ -24,7 +24,7 @@ var errNoPrograms = errors.New("drbdadm is not on this node: install drbd-utils"
 
 // findProgram finds one of DRBD's programs. Distributions have them in different places.
 func (k *Kernel) findProgram(name string) (string, error) {
-	for _, dir := range []string{"/usr/sbin", "/sbin", "/usr/local/sbin"} {
+	for _, dir := range []string{"/usr/sbin", "/sbin", "/usr/local/sbin", "/lib/drbd"} {
 		path := filepath.Join(dir, name)
 		if info, err := os.Stat(k.path(path)); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o111 != 0 {
 			return path, nil
@@ -41,6 +41,15 @@ func (k *Kernel) path(p string) string {
 		return p
 	}
 	return filepath.Join(k.Root, p)
+}
+
+// hostname returns this node's name in drbd.conf, which is that of uname -n.
+func (k *Kernel) hostname() string {
+	if b, err := os.ReadFile(k.path("/proc/sys/kernel/hostname")); err == nil {
+		return strings.TrimSpace(string(b))
+	}
+	name, _ := os.Hostname()
+	return name
 }
 
 // run runs a DRBD program. A non-zero exit code yields a *commandError with the kernel's or the
@@ -154,7 +163,7 @@ func (k *Kernel) Status(ctx context.Context, names ...string) ([]Status, error) 
 	if version == "" {
 		all := make([]Status, len(names))
 		for i, name := range names {
-			all[i].Resource = name
+			all[i] = Status{Resource: name, host: k.hostname()}
 		}
 		return all, nil
 	}
@@ -170,7 +179,7 @@ func (k *Kernel) statusV8(ctx context.Context, version string, devices []device,
 	if err != nil {
 		conf = nil
 	}
-	host, _ := os.Hostname()
+	host := k.hostname()
 	var all []Status
 	for _, name := range names {
 		minors, ok := conf.minors(name, host)
@@ -180,7 +189,10 @@ func (k *Kernel) statusV8(ctx context.Context, version string, devices []device,
 				return nil, err
 			}
 		}
-		all = append(all, assembleStatus(name, version, conf.peer(name, host), minors, devices))
+		s := assembleStatus(name, version, conf.peer(name, host), minors, devices)
+		s.host = host
+		s.minors = minors
+		all = append(all, s)
 	}
 	return all, nil
 }
@@ -227,14 +239,19 @@ func (k *Kernel) statusV9(ctx context.Context, version string, names []string) (
 		if i := slices.IndexFunc(found, func(f Status) bool { return f.Resource == name }); i >= 0 {
 			s = found[i]
 		}
+		s.host = k.hostname()
 		all = append(all, s)
 	}
 	return all, nil
 }
 
-// up brings a resource up as configured, loading the module if needed. If drbdadm up times
+// Up brings a resource up as configured, loading the module if needed. If drbdadm up times
 // out or finds the resource partly up, drbdadm adjust completes it.
-func (k *Kernel) up(ctx context.Context, name string) error {
+func (k *Kernel) Up(ctx context.Context, name string) error {
+	if version, _, _ := k.version(); version == "" {
+		// drbdadm needs the module to choose between the syntax of DRBD 8 and 9. It reports a missing one itself.
+		_, _ = k.run(ctx, false, "modprobe", "drbd")
+	}
 	_, err := k.run(ctx, false, "drbdadm", "up", name)
 	if err == nil || ctx.Err() != nil {
 		return err
@@ -245,15 +262,13 @@ func (k *Kernel) up(ctx context.Context, name string) error {
 	return nil
 }
 
-// promote makes one attempt to become Primary.
-func (k *Kernel) promote(ctx context.Context, name string) error {
-	_, err := k.run(ctx, false, "drbdadm", "primary", name)
-	return err
-}
-
-// demote makes one attempt to become Secondary, which fails while the device is open. It
-// uses drbdsetup, so that an error in drbd.conf cannot prevent a stop.
-func (k *Kernel) demote(ctx context.Context, s *Status) error {
+// setRole makes one attempt to become "primary" or "secondary". It uses drbdsetup, which is faster than drbdadm
+// and works despite an error in drbd.conf.
+func (k *Kernel) setRole(ctx context.Context, s *Status, role string) error {
+	program := "drbdsetup"
+	if _, err := k.findProgram("drbdsetup-84"); err == nil && strings.HasPrefix(s.Version, "8.4.") {
+		program = "drbdsetup-84" // drbdsetup would only execute it
+	}
 	objects := []string{s.Resource}
 	if strings.HasPrefix(s.Version, "8.") { // in DRBD 8 each device has its own role
 		objects = nil
@@ -262,7 +277,7 @@ func (k *Kernel) demote(ctx context.Context, s *Status) error {
 		}
 	}
 	for _, object := range objects {
-		if _, err := k.run(ctx, false, "drbdsetup", "secondary", object); err != nil {
+		if _, err := k.run(ctx, false, program, role, object); err != nil {
 			return err
 		}
 	}

@@ -16,6 +16,7 @@ type device struct {
 	role       [2]string // of this node and the peer
 	disk       [2]string // of this node and the peer
 	suspended  bool
+	outOfSync  int64 // KiB
 	sync       *Sync
 }
 
@@ -93,12 +94,15 @@ func parsePair(s string, old [2]string) [2]string {
 	return [2]string{own, peer}
 }
 
-// parseProgress reads the lines of a resynchronisation or verification:
+// parseProgress reads the counter oos, and the lines of a resynchronisation or verification:
 //
 //	[=====>..............] sync'ed: 32.1% (44544/65536)K
 //	finish: 0:00:42 speed: 1,044 (1,044) want: 250 K/sec
 func (d *device) parseProgress(fields []string) {
 	for i, f := range fields {
+		if kib, ok := strings.CutPrefix(f, "oos:"); ok {
+			d.outOfSync, _ = strconv.ParseInt(kib, 10, 64)
+		}
 		switch f {
 		case "sync'ed:", "verified:":
 			if i+1 < len(fields) {
@@ -163,7 +167,7 @@ func assembleStatus(resource, version, peer string, minors []int, devices []devi
 			if d.suspended {
 				s.Suspended = "the peer is not known to be fenced or outdated, or no copy of the data can be reached"
 			}
-			v := PeerVolume{Volume: i, Replication: "Off", Disk: d.disk[1], Sync: d.sync}
+			v := PeerVolume{Volume: i, Replication: "Off", Disk: d.disk[1], OutOfSync: d.outOfSync, Sync: d.sync}
 			this := Peer{Connection: d.connection}
 			if this.Connected() {
 				v.Replication = d.connection

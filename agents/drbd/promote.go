@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"haven/agents"
 	"haven/internal/phrase"
 	"haven/internal/process"
 )
@@ -14,8 +15,8 @@ import (
 // Waits for transient states.
 const (
 	settleTimeout = 3 * time.Second // for a connection that is just being made or lost
-	minBackoff    = 250 * time.Millisecond
-	maxBackoff    = time.Second
+	minBackoff    = 10 * time.Millisecond
+	maxBackoff    = 500 * time.Millisecond
 	// deadlineMargin is reserved before the deadline to report the reason.
 	deadlineMargin = time.Second
 )
@@ -25,24 +26,25 @@ const (
 // promoted are not listed.
 var staleCopyDelay = map[string]time.Duration{consistent: time.Second}
 
-// promoteDecision is the decision whether to promote a resource.
-type promoteDecision int
+// PromoteDecision is the decision whether to promote a resource.
+type PromoteDecision int
 
+// The results of DecidePromotion.
 const (
-	promoteNow   promoteDecision = iota // ask the kernel
-	promoteLater                        // waiting may help
-	promoteNever                        // only by hand
+	PromoteNow   PromoteDecision = iota // ask the kernel
+	PromoteLater                        // waiting may help
+	PromoteNever                        // only by hand
 )
 
-// decidePromotion decides whether to promote now, given the elapsed and the remaining time. If the
+// DecidePromotion decides whether to promote now, given the elapsed and the remaining time. If the
 // copy has not contacted its peer since it came up, the peer may have newer data, so it waits up
 // to connectWait for a connection.
-func (s *Status) decidePromotion(elapsed, remaining time.Duration, contacted bool, connectWait time.Duration) (promoteDecision, string) {
+func (s *Status) DecidePromotion(elapsed, remaining time.Duration, contacted bool, connectWait time.Duration) (PromoteDecision, string) {
 	disk := s.diskState()
 	for i := range s.Peers {
 		p := &s.Peers[i]
 		if p.inTransition() && elapsed < settleTimeout {
-			return promoteLater, fmt.Sprintf("the connection to %s is %s", p.name(), p.Connection)
+			return PromoteLater, fmt.Sprintf("the connection to %s is %s", p.name(), p.Connection)
 		}
 		v, syncing := p.syncing()
 		if !syncing || !v.isSyncTarget() || disk == upToDate {
@@ -50,15 +52,15 @@ func (s *Status) decidePromotion(elapsed, remaining time.Duration, contacted boo
 		}
 		text := fmt.Sprintf("this node's copy is %s, and is being brought up to date from %s: %s", disk, p.name(), progress(&v))
 		if v.syncEndsWithin(remaining) {
-			return promoteLater, text
+			return PromoteLater, text
 		}
-		return promoteNever, text + "; it can become Primary afterwards"
+		return PromoteNever, text + "; it can become Primary afterwards"
 	}
 
-	mayConnect := slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection != standAlone && !p.isClient() })
-	mayBeStale := !contacted && !s.connectedToDiskPeer()
+	mayConnect := slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection != standAlone })
+	mayBeStale := !contacted && !s.anyConnected()
 	if mayBeStale && mayConnect && elapsed < connectWait {
-		return promoteLater, fmt.Sprintf("no connection to %s yet, whose data may be newer", s.peerNames())
+		return PromoteLater, fmt.Sprintf("no connection to %s yet, whose data may be newer", s.peerNames())
 	}
 	return s.diskDecision(elapsed)
 }
@@ -72,33 +74,35 @@ func (v *PeerVolume) syncEndsWithin(d time.Duration) bool {
 }
 
 // diskDecision decides by the state of this node's disk, once there is no peer to wait for.
-func (s *Status) diskDecision(elapsed time.Duration) (promoteDecision, string) {
+func (s *Status) diskDecision(elapsed time.Duration) (PromoteDecision, string) {
 	disk := s.diskState()
 	switch {
 	case disk == "Attaching" || disk == "Negotiating":
 		if elapsed < settleTimeout {
-			return promoteLater, "its disk is " + disk
+			return PromoteLater, "its disk is " + disk
 		}
-		return promoteNever, fmt.Sprintf("its disk stays %s: check journalctl -k", disk)
+		return PromoteNever, fmt.Sprintf("its disk stays %s: check journalctl -k", disk)
 	case disk == upToDate, disk == consistent:
 		if !s.anyConnected() && elapsed < staleCopyDelay[disk] {
-			return promoteLater, fmt.Sprintf("its disk is %s and %s is unreachable: a better copy is preferred", disk, s.peerNames())
+			return PromoteLater, fmt.Sprintf("its disk is %s and %s is unreachable: a better copy is preferred", disk, s.peerNames())
 		}
-		return promoteNow, ""
+		return PromoteNow, ""
 	case disk == outdated:
-		return promoteNever, fmt.Sprintf("its data is Outdated: the newer data is on %s. Bring that node back; "+
+		return PromoteNever, fmt.Sprintf("its data is Outdated: the newer data is on %s. Bring that node back; "+
 			"only if it and its newer data are lost for good: drbdadm primary --force %s",
 			s.peerNames(), s.Resource)
 	case disk == inconsistent && s.bothInconsistent():
-		return promoteNever, fmt.Sprintf("neither copy is known to be the good one (Inconsistent on both nodes): "+
-			"a new resource, or one that lost its metadata. On the node whose data is to be kept, once: drbdadm primary --force %s",
+		return PromoteNever, fmt.Sprintf("neither copy is known to be the good one (Inconsistent on both nodes): "+
+			"if it is new, finish it with haven drbd create %s DEVICE. "+
+			"If it has lost its metadata, on the node whose data is to be kept, once: drbdadm primary --force %[1]s",
 			s.Resource)
 	case disk == inconsistent:
-		return promoteNever, fmt.Sprintf("its data is Inconsistent, a mixture of old and new: a resynchronisation was interrupted. "+
+		return PromoteNever, fmt.Sprintf("its data is Inconsistent, a mixture of old and new: a resynchronisation was interrupted. "+
 			"Bring %s back and let it finish; only if that node is lost for good: drbdadm primary --force %s, then check the filesystem",
 			s.peerNames(), s.Resource)
 	}
-	return promoteNever, fmt.Sprintf("this node has no disk for it (%s): see journalctl -k; when the disk is fixed: drbdadm attach %s", disk, s.Resource)
+	return PromoteNever, fmt.Sprintf("this node has no disk for it (%s): see journalctl -k; when the disk is fixed or replaced: %s",
+		disk, s.resyncCommand(s.host))
 }
 
 func (s *Status) bothInconsistent() bool {
@@ -112,17 +116,19 @@ func (s *Status) bothInconsistent() bool {
 
 // promote makes the node Primary of one resource. It retries, because DRBD detects a dead
 // peer only by an unanswered ping, which each attempt sends (drbdsetup(8), ping-timeout).
-func (a *Agent) promote(ctx context.Context, k *Kernel, s Status, connectWait time.Duration) error {
+func (a *Agent) promote(ctx context.Context, c *agents.Call, s Status, connectWait time.Duration) error {
 	if s.Primary() {
 		return nil
 	}
 	began := time.Now()
+	k := a.kernel(c)
 	connectWait = min(connectWait, process.Remaining(ctx)/2) // leave half of a short timeout for the promotion
-	if !s.Configured {
-		if err := k.up(ctx, s.Resource); err != nil {
-			return fmt.Errorf("%s was not up, and could not be brought up: %w", s.Resource, err)
+	a.contacts.observe(&s)
+	if err := k.keepUp(ctx, c.Log, &s); err != nil {
+		if !s.Configured {
+			return err
 		}
-		a.contacts.observe(&s)
+		c.Log.Warn("cannot repair a DRBD resource before its promotion", "resource", s.Resource, "error", err)
 	}
 
 	tries := 0
@@ -135,26 +141,26 @@ func (a *Agent) promote(ctx context.Context, k *Kernel, s Status, connectWait ti
 		case current[0].Primary():
 			return nil
 		case !current[0].Configured:
-			return fmt.Errorf("%s is not up although drbdadm up succeeded: journalctl -k", s.Resource)
+			return fmt.Errorf("%s is down: see haven drbd status", s.Resource)
 		}
 
 		contacted := a.contacts.observe(&current[0])
-		decision, reason := current[0].decidePromotion(time.Since(began), process.Remaining(ctx)-deadlineMargin, contacted, connectWait)
+		decision, reason := current[0].DecidePromotion(time.Since(began), process.Remaining(ctx)-deadlineMargin, contacted, connectWait)
 		switch decision {
-		case promoteNever:
+		case PromoteNever:
 			return fmt.Errorf("%s is not made Primary: %s%s", s.Resource, reason, splitBrainSuffix(k, &current[0]))
-		case promoteLater:
+		case PromoteLater:
 			lastReason = reason
-		case promoteNow:
+		case PromoteNow:
 			tries++
-			err := k.promote(ctx, s.Resource)
+			err := k.setRole(ctx, &current[0], "primary")
 			switch {
 			case err == nil:
 				current, err = k.Status(ctx, s.Resource)
 				if err == nil && current[0].Primary() {
 					return nil
 				}
-				lastReason = "drbdadm primary succeeded, but it is not Primary"
+				lastReason = "drbdsetup primary succeeded, but it is not Primary"
 			case ctx.Err() == nil:
 				lastReason = err.Error() + promoteHint(err.Error(), &current[0])
 			case lastReason == "": // timed out, and there is no better reason to report
@@ -191,7 +197,7 @@ func demote(ctx context.Context, k *Kernel, s Status) error {
 	lastReason := ""
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		tries++
-		err := k.demote(ctx, &s)
+		err := k.setRole(ctx, &s, "secondary")
 		if err != nil && (ctx.Err() == nil || lastReason == "") {
 			lastReason = err.Error()
 		}

@@ -17,6 +17,9 @@ type Status struct {
 	Suspended  string `json:"suspended,omitempty"` // why writes are frozen; empty: they are not
 	Volumes    []Disk `json:"volumes,omitempty"`   // this node's own
 	Peers      []Peer `json:"peers,omitempty"`
+
+	host   string // this node's name in drbd.conf
+	minors []int  // with DRBD 8; also those of a resource that is down
 }
 
 // Disk is this node's copy of one volume.
@@ -25,10 +28,6 @@ type Disk struct {
 	Minor  int    `json:"minor"`
 	Role   string `json:"role"`
 	State  string `json:"state"` // UpToDate, Consistent, Outdated, Inconsistent, Diskless, …
-	// NoQuorum is true if DRBD 9 has lost quorum for this volume.
-	NoQuorum bool `json:"no_quorum,omitempty"`
-	// Client is true if the node is intentionally diskless (DRBD 9).
-	Client bool `json:"client,omitempty"`
 }
 
 // Peer is another node of the resource, as seen from this one.
@@ -44,8 +43,8 @@ type PeerVolume struct {
 	Volume      int    `json:"volume"`
 	Replication string `json:"replication"` // Established, SyncSource, SyncTarget, … or Off
 	Disk        string `json:"disk"`
-	Client      bool   `json:"client,omitempty"`
-	Sync        *Sync  `json:"sync,omitempty"` // a resynchronisation or verification that is in progress
+	OutOfSync   int64  `json:"out_of_sync,omitempty"` // KiB that DRBD knows to differ from this node's copy
+	Sync        *Sync  `json:"sync,omitempty"`        // a resynchronisation or verification that is in progress
 }
 
 // Sync is the progress of a resynchronisation.
@@ -93,9 +92,6 @@ func (s *Status) Primary() bool { return s.Role == primary }
 func (s *Status) diskState() string {
 	worst := ""
 	for _, d := range s.Volumes {
-		if d.Client {
-			continue
-		}
 		if worst == "" || diskStateRank(d.State) > diskStateRank(worst) {
 			worst = d.State
 		}
@@ -154,9 +150,6 @@ func (p *Peer) name() string {
 func (p *Peer) diskState() string {
 	worst := ""
 	for _, v := range p.Volumes {
-		if v.Client {
-			continue
-		}
 		if worst == "" || diskStateRank(v.Disk) > diskStateRank(worst) {
 			worst = v.Disk
 		}
@@ -193,6 +186,20 @@ func (p *Peer) verification() string {
 	return ""
 }
 
+// mismatch returns how many KiB drbdadm verify has found to differ. Both nodes count them, and DRBD still calls both
+// copies UpToDate. In any other state the same counter holds the backlog of a resync.
+func (s *Status) mismatch(p *Peer) (kib int64) {
+	if s.diskState() != upToDate {
+		return 0
+	}
+	for _, v := range p.Volumes {
+		if v.Replication == established && v.Disk == upToDate {
+			kib += v.OutOfSync
+		}
+	}
+	return kib
+}
+
 // isSyncTarget reports whether this node is the target of a resync from the peer.
 func (v *PeerVolume) isSyncTarget() bool {
 	switch v.Replication {
@@ -222,11 +229,6 @@ func (s *Status) peerNames() string {
 		return "the peer"
 	}
 	return strings.Join(names, ", ")
-}
-
-// connectedToDiskPeer reports whether a peer with a disk is connected.
-func (s *Status) connectedToDiskPeer() bool {
-	return slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connected() && !p.isClient() })
 }
 
 func (s *Status) anyConnected() bool {

@@ -70,13 +70,13 @@ func TestVolumes(t *testing.T) {
 			{Volume: 0, Replication: "Established", Disk: "UpToDate"},
 			{Volume: 1, Replication: "VerifyS", Disk: "UpToDate", Sync: &Sync{Percent: 41.9, Left: time.Second, Speed: 27376}},
 		}}}}
-	if d := cmp.Diff(want, got); d != "" {
+	if d := cmp.Diff(want, got, cmp.AllowUnexported(Status{})); d != "" {
 		t.Error(d)
 	}
 	if state, why := got.health(); state != agents.Running || why != "" {
 		t.Errorf("while it is verified it is %s: %s", state, why)
 	}
-	if st := got.copyState(true); st.Sole != "" ||
+	if st := got.CopyState(true); st.Sole != "" ||
 		st.Detail != "Primary, UpToDate; n2: Secondary, UpToDate, the two copies are compared: 41.9 %, 26 MiB/s, 1s left" {
 		t.Errorf("while it is verified its copy state is %+v", st)
 	}
@@ -96,8 +96,6 @@ func TestParseV9(t *testing.T) {
 		"alone":      "Primary, UpToDate; n2: Connecting",
 		"standalone": "Primary, UpToDate; n2: StandAlone",
 		"outdated":   "Secondary, Outdated; n2: Connecting",
-		"noquorum":   "Primary, UpToDate; n2: Connecting; writes are frozen: DRBD has no quorum",
-		"tiebreaker": "Primary, UpToDate; n2: Secondary, UpToDate; w1: Secondary, DUnknown",
 	} {
 		all, err := parseV9([]byte(recorded(t, "nine/"+name+".json")), "9.2.14")
 		if err != nil || len(all) != 1 {
@@ -181,16 +179,16 @@ func check(t *testing.T, s *Status) {
 	if (state == "stopped") != !s.Primary() && s.Configured {
 		t.Errorf("health %s of %+v", state, s)
 	}
-	if v, why := s.decidePromotion(time.Hour, 0, true, time.Second); v == promoteNow {
+	if v, why := s.DecidePromotion(time.Hour, 0, true, time.Second); v == PromoteNow {
 		if d := s.diskState(); d != upToDate && d != consistent {
 			t.Errorf("ready with disk %s", d)
 		}
 	} else if why == "" {
 		t.Errorf("no reason for not promoting %+v", s)
-	} else if v == promoteLater {
+	} else if v == PromoteLater {
 		t.Errorf("waits for ever: %s", why)
 	}
-	if st := s.copyState(true); s.Configured && st.Unfit == "" && !s.Primary() && s.diskState() != upToDate && st.Rank == 0 {
+	if st := s.CopyState(true); s.Configured && st.Unfit == "" && !s.Primary() && s.diskState() != upToDate && st.Rank == 0 {
 		t.Errorf("copy state %+v of %+v", st, s)
 	}
 }

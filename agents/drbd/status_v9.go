@@ -15,13 +15,10 @@ type resourceV9 struct {
 	User      bool   `json:"suspended-user"`
 	NoData    bool   `json:"suspended-no-data"`
 	Fencing   bool   `json:"suspended-fencing"`
-	Quorum    bool   `json:"suspended-quorum"`
 	Devices   []struct {
 		Volume int    `json:"volume"`
 		Minor  int    `json:"minor"`
 		Disk   string `json:"disk-state"`
-		Client bool   `json:"client"`
-		Quorum *bool  `json:"quorum"` // not in the first versions
 	} `json:"devices"`
 	Connections []struct {
 		Name       string `json:"name"`
@@ -31,7 +28,7 @@ type resourceV9 struct {
 			Volume      int      `json:"volume"`
 			Replication string   `json:"replication-state"`
 			Disk        string   `json:"peer-disk-state"`
-			Client      bool     `json:"peer-client"`
+			OutOfSync   int64    `json:"out-of-sync"`
 			Details     bool     `json:"has-sync-details"`
 			Verifying   bool     `json:"has-online-verify-details"`
 			InSync      float64  `json:"percent-in-sync"`
@@ -58,15 +55,12 @@ func parseV9(b []byte, version string) ([]Status, error) {
 	for _, r := range reports {
 		s := Status{Resource: r.Name, Version: version, Configured: true, Role: r.Role, Suspended: r.suspendReason()}
 		for _, d := range r.Devices {
-			s.Volumes = append(s.Volumes, Disk{
-				Volume: d.Volume, Minor: d.Minor, Role: r.Role, State: d.Disk, Client: d.Client,
-				NoQuorum: d.Quorum != nil && !*d.Quorum,
-			})
+			s.Volumes = append(s.Volumes, Disk{Volume: d.Volume, Minor: d.Minor, Role: r.Role, State: d.Disk})
 		}
 		for _, c := range r.Connections {
 			p := Peer{Name: c.Name, Connection: c.Connection, Role: c.Role}
 			for _, v := range c.Volumes {
-				pv := PeerVolume{Volume: v.Volume, Replication: v.Replication, Disk: v.Disk, Client: v.Client}
+				pv := PeerVolume{Volume: v.Volume, Replication: v.Replication, Disk: v.Disk, OutOfSync: v.OutOfSync}
 				if v.Details || v.Verifying {
 					sync := Sync{Percent: v.InSync}
 					if v.Done != nil {
@@ -94,9 +88,6 @@ func parseV9(b []byte, version string) ([]Status, error) {
 // suspendReason explains why I/O is suspended; empty if it is not.
 func (r *resourceV9) suspendReason() string {
 	var reasons []string
-	if r.Quorum {
-		reasons = append(reasons, "DRBD has no quorum")
-	}
 	if r.Fencing {
 		reasons = append(reasons, "the peer is not known to be fenced or outdated")
 	}
@@ -107,7 +98,7 @@ func (r *resourceV9) suspendReason() string {
 		reasons = append(reasons, "drbdadm suspend-io was run")
 	}
 	if len(reasons) == 0 && r.Suspended {
-		return "DRBD gives no reason"
+		return "see drbdsetup status"
 	}
 	return strings.Join(reasons, " and ")
 }

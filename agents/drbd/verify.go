@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -33,10 +32,6 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 	if first {
 		v.checkFilesystems(i)
 		v.checkFiles()
-		if !k.startsAtBoot() {
-			v.warn("nothing on this node brings DRBD up at boot, so the standby receives no data: " +
-				"systemctl enable drbd (with wfc-timeout, see /usr/share/doc/haven/how-to/drbd.md)")
-		}
 	}
 	return v.warnings
 }
@@ -119,6 +114,7 @@ func (v *verifier) checkResources() {
 		v.checkHosts(&r)
 		v.checkFencing(&r)
 		v.checkOptions(&r)
+		v.checkUnsupported(&r)
 		v.checkObsoleteKeywords(&r)
 	}
 }
@@ -148,14 +144,14 @@ func (v *verifier) checkHosts(r *ConfResource) {
 			floating = true
 			continue
 		}
-		named = append(named, h.Names...)
 		for _, name := range h.Names {
-			node, ok := v.cluster.Node(name)
+			node, ok := v.cluster.Node(r.NodeOf(v.cluster, name))
 			if !ok {
-				v.warn(`%s: resource %s has "on %s", which is not a node of the cluster (%s); DRBD looks for a node's own uname -n`,
+				v.warn(`%s: resource %s has "on %s", which matches no node of the cluster (%s) by name or address`,
 					position(h.File, h.Line), r.Name, name, strings.Join(nodes, ", "))
 				continue
 			}
+			named = append(named, node.Name)
 			v.checkAddresses(r, &h, &node)
 		}
 	}
@@ -163,6 +159,7 @@ func (v *verifier) checkHosts(r *ConfResource) {
 	if len(r.Hosts) == 0 {
 		v.warn(`%s: resource %s has no "on HOST" section`, position(r.File, r.Line), r.Name)
 	} else if !floating {
+		v.checkOwnHost(r)
 		for _, n := range v.group.Nodes {
 			if !slices.Contains(named, n) {
 				v.warn(`%s: group %s may run on %s, but resource %s has no "on %s": limit the group with nodes = […], or add the node to drbd.conf`,
@@ -173,6 +170,16 @@ func (v *verifier) checkHosts(r *ConfResource) {
 	for _, other := range v.conf.Resources {
 		if other.Name == r.Name && position(other.File, other.Line) != position(r.File, r.Line) {
 			v.warn("resource %s is there twice: %s and %s", r.Name, position(r.File, r.Line), position(other.File, other.Line))
+		}
+	}
+}
+
+// checkOwnHost warns if drbd.conf has this machine's address under a name other than its host name.
+func (v *verifier) checkOwnHost(r *ConfResource) {
+	host := v.kernel.hostname()
+	for _, h := range r.Hosts {
+		if slices.ContainsFunc(h.Addresses, isLocal) && !slices.Contains(h.Names, host) {
+			v.warn(`%s: DRBD finds this node's section by uname -n: write "on %s"`, position(h.File, h.Line), host)
 		}
 	}
 }
@@ -302,13 +309,34 @@ func (v *verifier) checkFencing(r *ConfResource) {
 	}
 
 	v.checkHandlers(r, handler, hs)
-	usesFencing := hasHandler || policy != "dont-care"
-	if quorum, s, ok := r.option("options", "quorum"); ok && quorum != "off" && usesFencing {
-		v.warn("%s: quorum %s together with a fencing policy or handler: use only one of them; with two copies, use fencing", s.position(), quorum)
+}
+
+// checkUnsupported warns about the features of DRBD 9 that duplicate Haven's witness and conflict with it.
+func (v *verifier) checkUnsupported(r *ConfResource) {
+	if quorum, s, ok := r.option("options", "quorum"); ok && quorum != "off" {
+		v.warn("%s: quorum %s is not supported: without quorum DRBD freezes I/O, and the group cannot stop: "+
+			"remove it, and use a witness and the fence-peer handler", s.position(), quorum)
+	}
+	if s, ok := findDiskless(r.body); ok {
+		v.warn("%s: disk none: a diskless tiebreaker is not supported, and its loss can freeze all writes: "+
+			"remove that host from resource %s, and make it a witness of the cluster", s.position(), r.Name)
 	}
 }
 
-// checkOptions warns about options that can lose data or block a boot.
+// findDiskless returns the first "disk none" at any depth of a block.
+func findDiskless(block []statement) (statement, bool) {
+	for _, s := range block {
+		if s.word(0) == "disk" && s.word(1) == "none" {
+			return s, true
+		}
+		if inner, ok := findDiskless(s.block); ok {
+			return inner, true
+		}
+	}
+	return statement{}, false
+}
+
+// checkOptions warns about options that can lose data.
 func (v *verifier) checkOptions(r *ConfResource) {
 	if s, ok := r.flag("net", "allow-two-primaries"); ok {
 		v.warn("%s: allow-two-primaries: DRBD then lets both nodes write, which destroys a file system such as ext4 or xfs: "+
@@ -331,7 +359,6 @@ func (v *verifier) checkOptions(r *ConfResource) {
 		v.warn("%s: resource %s: DRBD 9 makes a node Primary by itself when its device is opened: options { auto-promote no; }", place, r.Name)
 	}
 	v.checkSplitBrainPolicies(r)
-	v.checkBootTimeout(r)
 }
 
 // checkHandlers warns about handlers that are missing or belong to another cluster manager.
@@ -403,20 +430,6 @@ func (v *verifier) checkSplitBrainPolicies(r *ConfResource) {
 	}
 }
 
-// checkBootTimeout warns if a booting node would wait for its peer forever.
-func (v *verifier) checkBootTimeout(r *ConfResource) {
-	value, s, ok := r.option("startup", "wfc-timeout")
-	if n, number := parseSeconds(value); ok && number && n > 0 {
-		return
-	}
-	place := position(r.File, r.Line)
-	if ok {
-		place = s.position()
-	}
-	v.warn("%s: resource %s has no wfc-timeout: where DRBD is brought up by its init script, a node that boots alone waits for its peer for ever: "+
-		"startup { wfc-timeout 15; degr-wfc-timeout 15; outdated-wfc-timeout 15; }", place, r.Name)
-}
-
 // movedOptions maps the "syncer" options to their places since 8.4 (drbd.conf(5)). DRBD 8.4 still
 // accepts the old form, DRBD 9 does not.
 var movedOptions = map[string]string{
@@ -479,15 +492,4 @@ func (v *verifier) checkObsoleteKeywords(r *ConfResource) {
 			}
 		}
 	}
-}
-
-// startsAtBoot reports whether something brings DRBD up when this node boots:
-// its init script, or a unit.
-func (k *Kernel) startsAtBoot() bool {
-	for _, pattern := range []string{"/etc/rc?.d/S??drbd", "/etc/systemd/system/*.wants/drbd*", "/etc/systemd/system/*.requires/drbd*"} {
-		if found, _ := filepath.Glob(k.path(pattern)); len(found) > 0 {
-			return true
-		}
-	}
-	return false
 }

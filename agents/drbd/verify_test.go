@@ -50,15 +50,12 @@ func pairOf(a, b string) *config.Cluster {
 func TestVerifyPublished(t *testing.T) {
 	h := newHost(t, "")
 	h.put("/etc/drbd.conf", recorded(t, "conf/published.conf"), 0o644)
-	h.put("/etc/rc3.d/S70drbd", "", 0o755)
 	got := verified(t, h, pairOf("manager", "manager_bak"), "192.168.0.3 drbddisk::r0 Filesystem::/dev/drbd0::/export::xfs nfs")
 	want := []string{
 		`drbddisk: /etc/drbd.conf:7: resource r0 has no fencing policy: when only the replication fails, ` +
 			`the standby does not know that its copy is out of date, and becomes Primary with old data when this node dies: ` +
 			`fencing resource-and-stonith in disk { } (DRBD 9: net { }), and handlers { fence-peer "/usr/bin/haven drbd fence-peer"; ` +
 			`after-resync-target "/usr/bin/haven drbd unfence-peer"; }`,
-		`drbddisk: /etc/drbd.conf:7: resource r0 has no wfc-timeout: where DRBD is brought up by its init script, ` +
-			`a node that boots alone waits for its peer for ever: startup { wfc-timeout 15; degr-wfc-timeout 15; outdated-wfc-timeout 15; }`,
 		`drbddisk: /etc/drbd.conf:5: syncer { } is from DRBD 8.3 and before; DRBD 8.4 still accepts it, DRBD 9 does not: write disk { resync-rate 300M; }`,
 		`drbddisk: /etc/drbd.conf:17: syncer { } is from DRBD 8.3 and before; ` +
 			`DRBD 8.4 still accepts it, DRBD 9 does not: write disk { resync-rate 300M; } disk { al-extents 257; }`,
@@ -84,7 +81,6 @@ func TestVerifyPublished(t *testing.T) {
 const good = `global { usage-count no; }
 common {
 	handlers { fence-peer "/usr/bin/haven drbd fence-peer"; after-resync-target "/usr/bin/haven drbd unfence-peer"; }
-	startup { wfc-timeout 15; degr-wfc-timeout 15; }
 	disk { fencing resource-and-stonith; on-io-error detach; }
 	net { protocol C; after-sb-0pri discard-zero-changes; }
 }
@@ -104,9 +100,15 @@ func TestVerify(t *testing.T) {
 	}{
 		{name: "good", old: "#", new: "#"},
 		{name: "no such resource", line: "drbddisk::r1", want: "drbd.conf has no resource r1; it has: r0"},
-		{name: "a host that is no node", old: "on n2 {", new: "on n2.example.com {",
-			want: `has "on n2.example.com", which is not a node of the cluster (n1, n2)`},
-		{name: "a node that is no host", old: "on n2 {", new: "on n4 {", want: `group g may run on n2, but resource r0 has no "on n2"`},
+		{name: "a host name with a domain", old: "on n2 {", new: "on n2.example.com {"},
+		{name: "a host name unlike its node's", old: "on n2 {", new: "on bravo {"},
+		{name: "a host that is no node", old: "n2 { address 10.0.0.12", new: "n4 { address 10.0.0.14",
+			want: `has "on n4", which matches no node of the cluster (n1, n2)`},
+		{name: "a node that is no host", old: "n2 { address 10.0.0.12", new: "n4 { address 10.0.0.14",
+			want: `group g may run on n2, but resource r0 has no "on n2"`},
+		{name: "not this machine's host name", old: "n2 { address 10.0.0.12", new: "n4 { address 127.0.0.1", want: "by uname -n"},
+		{name: "a tiebreaker", old: "on n2 {", new: "on w1 { volume 0 { disk none; } } on n2 {",
+			want: "a diskless tiebreaker is not supported"},
 		{name: "another's address", old: "10.0.0.12", new: "10.0.0.11", want: "has address 10.0.0.11 for n2, but that is an address of node n1"},
 		{name: "a network of its own", old: "10.0.0.12", new: "172.16.0.12", want: "replicates over 172.16.0.12 on n2, a network that is not a cluster link"},
 		{name: "the wrong device", line: "drbddisk::r0 Filesystem::/dev/drbd1::/srv", want: "Filesystem mounts /dev/drbd1, which is not a device in drbd.conf"},
@@ -135,11 +137,10 @@ func TestVerify(t *testing.T) {
 		{name: "data thrown away", old: "after-sb-0pri discard-zero-changes", new: "after-sb-1pri discard-secondary",
 			want: "after-sb-1pri discard-secondary discards one node's writes without asking"},
 		{name: "least changes", old: "discard-zero-changes", new: "discard-least-changes", want: "after-sb-0pri discard-least-changes discards"},
-		{name: "quorum as well", old: "net {", new: "options { quorum majority; }\n	net {",
-			want: "quorum majority together with a fencing policy or handler"},
-		{name: "at boot", old: "wfc-timeout 15; degr", new: "become-primary-on both; wfc-timeout 15; degr",
+		{name: "quorum", old: "net {", new: "options { quorum majority; }\n	net {",
+			want: "quorum majority is not supported"},
+		{name: "at boot", old: "net {", new: "startup { become-primary-on both; } net {",
 			want: "become-primary-on makes a node Primary at boot"},
-		{name: "waits for ever", old: "wfc-timeout 15; degr", new: "degr", want: "has no wfc-timeout"},
 		{name: "pass_on", old: "on-io-error detach", new: "on-io-error pass_on", want: "on-io-error pass_on: a disk error reaches the file system"},
 		{name: "usage", old: "usage-count no", new: "usage-count ask", want: "usage-count ask: drbdadm reports to a server"},
 		{name: "no braces", old: "global { usage-count no; }", new: "global { usage-count no; } }", want: "/etc/drbd.conf:1: this } closes nothing"},
@@ -155,7 +156,6 @@ func TestVerify(t *testing.T) {
 		}
 		h.put("/etc/drbd.conf", "include \"drbd.d/global_common.conf\";\ninclude \"drbd.d/*.res\";\n", 0o644)
 		h.put("/etc/drbd.conf", strings.Replace(good, c.old, c.new, 1), 0o644)
-		h.put("/etc/systemd/system/multi-user.target.wants/drbd.service", "", 0o644)
 		got := verified(t, h, pairOf("n1", "n2"), c.line)
 		switch {
 		case c.want == "" && len(got) > 0:
@@ -170,9 +170,6 @@ func TestVerify(t *testing.T) {
 func TestVerifyNode(t *testing.T) {
 	h := newHost(t, "")
 	h.put("/etc/drbd.conf", good, 0o644)
-	if got := strings.Join(verified(t, h, pairOf("n1", "n2"), "drbddisk::r0"), "\n"); !strings.Contains(got, "nothing on this node brings DRBD up at boot") {
-		t.Errorf("got %s", got)
-	}
 	c := pairOf("n1", "n2")
 	c.Groups = []config.Group{{Name: "other", Resources: []config.Resource{{Name: "d", Agent: "drbddisk", Args: []string{"r0"}}}}}
 	if got := strings.Join(verified(t, h, c, "drbddisk"), "\n"); !strings.Contains(got, "without a name it manages every resource of drbd.conf (r0)") {

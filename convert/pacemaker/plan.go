@@ -67,8 +67,8 @@ func (c *converter) corosyncUnits() string {
 	return "corosync"
 }
 
-// drbdSteps returns the steps that give DRBD to Haven, and back. Pacemaker's agent brought DRBD up. drbdadm reads
-// the handlers each time that it calls one.
+// drbdSteps returns the steps that give DRBD to Haven, and back. drbdadm reads the handlers each time
+// that it calls one.
 func (c *converter) drbdSteps(nodes []string) (steps, rollback []changeover.Step) {
 	if !changeover.UsesAgent(&c.Cluster, "drbddisk") {
 		return nil, nil
@@ -77,12 +77,12 @@ func (c *converter) drbdSteps(nodes []string) (steps, rollback []changeover.Step
 		`-e "s,[^\"[:space:]]*crm-unfence-peer[^\";]*,$(command -v haven) drbd unfence-peer," ` +
 		`-e "s,[^\"[:space:]]*(crm|stonith_admin)-fence-peer[^\";]*,$(command -v haven) drbd fence-peer,"`
 	const restore = `for f in /etc/drbd.conf.pacemaker /etc/drbd.d/*.pacemaker; do [ ! -e "$f" ] || mv "$f" "${f%.pacemaker}"; done`
-	steps = []changeover.Step{{Description: "Let DRBD call Haven instead of Pacemaker, and come up at boot.", Nodes: nodes,
-		Commands: []string{replace, "drbdadm dump >/dev/null", "systemctl enable drbd"}}}
+	steps = []changeover.Step{{Description: "Let DRBD call Haven instead of Pacemaker.", Nodes: nodes,
+		Commands: []string{replace, "drbdadm dump >/dev/null"}}}
 	rollback = []changeover.Step{{
 		Description: "Give DRBD back to Pacemaker.",
 		Nodes:       nodes,
-		Commands:    []string{restore, "systemctl disable drbd"},
+		Commands:    []string{restore},
 	}}
 	return steps, rollback
 }

@@ -45,13 +45,9 @@ func Kernel(t testing.TB, recording string) *drbd.Kernel {
 	}
 	put("/usr/sbin/drbdadm", "", 0o755)
 	put("/usr/sbin/drbdsetup", "", 0o755)
-	host, err := os.Hostname()
-	if err != nil {
-		t.Fatal(err)
-	}
-	put("/etc/drbd.conf", fmt.Sprintf(
-		"resource r0 { disk { fencing resource-and-stonith; } device /dev/drbd0; on %s { address 10.0.0.11:7788; } on n2 { address 10.0.0.12:7788; } }\n",
-		host), 0o644)
+	put("/proc/sys/kernel/hostname", "n1\n", 0o644)
+	put("/etc/drbd.conf", "resource r0 { disk { fencing resource-and-stonith; } device /dev/drbd0; "+
+		"on n1 { address 10.0.0.11:7788; } on n2 { address 10.0.0.12:7788; } }\n", 0o644)
 	k := &drbd.Kernel{Root: root}
 	if strings.HasPrefix(recording, "nine/") {
 		put("/proc/drbd", Recording(t, "nine/version"), 0o644)

@@ -90,11 +90,7 @@ func printDRBD(env *cli.Env, s *drbd.Status, trouble []string) {
 	env.Printf("%s\n", head)
 	var rows [][]string
 	for _, d := range s.Volumes {
-		disk := d.State
-		if d.Client {
-			disk += " (on purpose)"
-		}
-		rows = append(rows, []string{"  this node", fmt.Sprintf("/dev/drbd%d", d.Minor), disk})
+		rows = append(rows, []string{"  this node", fmt.Sprintf("/dev/drbd%d", d.Minor), d.State})
 	}
 
 	for _, p := range s.Peers {

@@ -14,7 +14,7 @@ func TestDRBDStatus(t *testing.T) {
 	var b strings.Builder
 	for _, recording := range []string{
 		"proc/connected", "proc/source", "proc/target", "proc/alone", "proc/outdated", "proc/new", "proc/standalone",
-		"proc/detached", "proc/down", "", "nine/source.json", "nine/noquorum.json", "nine/tiebreaker.json",
+		"proc/detached", "proc/down", "", "nine/source.json",
 	} {
 		x := clitest.NewFixture(t, clitest.Office())
 		x.Drbd = drbdtest.Kernel(t, recording)

@@ -9,7 +9,6 @@ resource r0 {
 		fence-peer "/usr/bin/haven drbd fence-peer";
 		after-resync-target "/usr/bin/haven drbd unfence-peer";
 	}
-	startup { wfc-timeout 15; degr-wfc-timeout 15; outdated-wfc-timeout 15; }   # limits the wait for the peer at boot
 	disk { fencing resource-and-stonith; on-io-error detach; }
 
 	net {

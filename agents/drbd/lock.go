@@ -1,0 +1,55 @@
+package drbd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"haven/internal/process"
+)
+
+const (
+	lockDir = "/run/haven/drbd"
+	// lockTimeout exceeds the time that the agent may take to bring a resource up.
+	lockTimeout = time.Minute
+)
+
+var errLocked = errors.New("another command is working on it")
+
+// Lock keeps the agent from bringing a resource up, attaching or connecting it on this node, until unlock is
+// called or the process exits. It waits up to a minute for another holder.
+func (k *Kernel) Lock(ctx context.Context, resource string) (unlock func(), err error) {
+	_, waitErr := process.Await(ctx, lockTimeout, func() (bool, error) {
+		unlock, err = k.tryLock(resource)
+		return !errors.Is(err, errLocked), nil
+	})
+	return unlock, errors.Join(err, waitErr)
+}
+
+// tryLock is like Lock, but fails with errLocked instead of waiting.
+func (k *Kernel) tryLock(resource string) (unlock func(), err error) {
+	if !isValidName(resource) {
+		return nil, fmt.Errorf("%q is not a valid DRBD resource name", resource)
+	}
+	dir := k.path(lockDir)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, fmt.Errorf("lock %s: %w", resource, err)
+	}
+	f, err := os.OpenFile(filepath.Join(dir, resource+".lock"), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("lock %s: %w", resource, err)
+	}
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		f.Close()
+		if errors.Is(err, unix.EWOULDBLOCK) {
+			err = errLocked
+		}
+		return nil, fmt.Errorf("lock %s: %w", resource, err)
+	}
+	return func() { f.Close() }, nil
+}

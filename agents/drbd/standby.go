@@ -1,0 +1,134 @@
+package drbd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"time"
+
+	"haven/agents"
+	"haven/config"
+	"haven/internal/network"
+)
+
+// interruptGrace is how long drbdadm may continue after an operation has interrupted Standby. After a boot that
+// operation is often the start, which would only have to repeat the work.
+const interruptGrace = 3 * time.Second
+
+var _ agents.Standby = (*Agent)(nil)
+
+// HasStandby returns true: a Secondary must stay connected too.
+func (*Agent) HasStandby(config.Resource) bool { return true }
+
+// Standby keeps this node's copy up, attached and connected, so that it receives the Primary's writes.
+func (a *Agent) Standby(ctx context.Context, c *agents.Call) error {
+	d, err := parseDefinition(c.Resource)
+	if err != nil {
+		return err
+	}
+	if a.MissingPrerequisite(ctx, c) != "" {
+		return nil // the status reports it
+	}
+	k := a.kernel(c)
+	all, err := k.Status(ctx, d.names...)
+	if err != nil {
+		return err
+	}
+
+	graceful, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(interruptGrace, cancel) })
+	defer stop()
+	var errs []error
+	for i := range all {
+		errs = append(errs, k.keepUp(graceful, c.Log, &all[i]))
+	}
+	return errors.Join(errs...)
+}
+
+// Retire does nothing.
+func (*Agent) Retire(context.Context, *agents.Call) error { return nil }
+
+// keepUp repairs a resource that is down, Diskless or StandAlone, unless a command has locked it.
+func (k *Kernel) keepUp(ctx context.Context, log *slog.Logger, s *Status) error {
+	if s.diskState() != diskless && !s.isStandAlone() {
+		return nil
+	}
+	unlock, err := k.tryLock(s.Resource)
+	if errors.Is(err, errLocked) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer unlock()
+
+	current, err := k.Status(ctx, s.Resource) // the previous holder of the lock may have changed it
+	if err != nil {
+		return err
+	}
+	s = &current[0]
+	command, reason := s.repair(k.history(s), k.hasAddress)
+	switch command {
+	case "":
+		return nil
+	case "up":
+		err = k.Up(ctx, s.Resource)
+	default:
+		_, err = k.run(ctx, false, "drbdadm", command, s.Resource)
+	}
+	if err != nil {
+		return fmt.Errorf("%s %s: %w; see haven drbd status", s.Resource, reason, err)
+	}
+	log.Info("ran drbdadm "+command, "resource", s.Resource, "reason", "it "+reason)
+	return nil
+}
+
+// repair returns the drbdadm command that the resource needs, if any, and why. A failed disk would fail again,
+// a split brain needs a decision, and a manual detach or disconnect is deliberate: those are left to the operator.
+func (s *Status) repair(h history, hasAddress func(*Status) bool) (command, reason string) {
+	switch {
+	case !s.Configured && h.diskFailed:
+		return "", ""
+	case !s.Configured:
+		return "up", "was down"
+	case h.cause == causeSplitBrain:
+		return "", ""
+	case s.diskState() == diskless && h.neverDetached && !h.diskFailed && !s.Primary():
+		return "adjust", "came up without its disk" // unlike attach, it skips the volumes that have one
+	case !s.isStandAlone():
+		return "", ""
+	case h.cause == causeNeverConnected:
+		return "connect", "came up without a connection"
+	case h.cause == causeRejected:
+		return "connect", "was disconnected by a failed handshake"
+	case h.cause == causeNoAddress && hasAddress(s):
+		return "connect", "was disconnected because this node's address was missing"
+	}
+	return "", ""
+}
+
+// isStandAlone reports whether DRBD has stopped trying to connect to a peer.
+func (s *Status) isStandAlone() bool {
+	return slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection == standAlone })
+}
+
+// hasAddress reports whether this node has the address that drbd.conf gives the resource here.
+func (k *Kernel) hasAddress(s *Status) bool {
+	conf, err := k.Conf()
+	if err != nil {
+		return false
+	}
+	r, _ := conf.Resource(s.Resource)
+	return slices.ContainsFunc(r.Hosts, func(h ConfHost) bool {
+		return slices.Contains(h.Names, s.host) && slices.ContainsFunc(h.Addresses, isLocal)
+	})
+}
+
+func isLocal(a netip.Addr) bool {
+	local, _ := network.IsLocal(a)
+	return local
+}
