@@ -43,6 +43,9 @@ type GroupStatus struct {
 	// Stranded says which node the running group cannot do without, and why; empty if it would
 	// survive the loss of any one.
 	Stranded string `json:"stranded,omitempty"`
+	// Newest names, for each resource with replicated storage, the node that alone has its newest data, or had it
+	// before its machine was replaced.
+	Newest map[string]string `json:"newest,omitempty"`
 	// Diverged lists copies of its data that were written during a partition, and have changes
 	// that the owner's copy lacks.
 	Diverged []DivergedCopy `json:"diverged,omitempty"`

@@ -160,6 +160,7 @@ func (g GroupStatus) public() GroupStatus {
 		Pinned:       redact(g.Pinned),
 		Stranded:     redact(g.Stranded),
 		Apart:        g.Apart,
+		Newest:       maps.Clone(g.Newest),
 		Diverged:     g.Diverged,
 		Permanent:    g.Permanent,
 		Bans:         g.Bans,

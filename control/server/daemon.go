@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"encoding/json"
 
 	"haven/cluster/api"
 	"haven/control"
@@ -67,6 +68,12 @@ type Inviter interface {
 type Outdater interface {
 	// Outdate asks the node until it answers, at most until ctx ends.
 	Outdate(ctx context.Context, o control.OutdateRequest) (control.Outdated, error)
+}
+
+// VolumeManager is a Daemon that supports haven drbd create, resync and grow.
+type VolumeManager interface {
+	// Volume asks the node until it answers, at most until ctx ends.
+	Volume(ctx context.Context, r control.VolumeRequest) (json.RawMessage, error)
 }
 
 // KeyRotator is a Daemon that supports haven key rotate.

@@ -120,6 +120,20 @@ func (s *Server) serveOutdate(w http.ResponseWriter, r *http.Request) {
 	s.respond(w, out, err)
 }
 
+func (s *Server) serveVolume(w http.ResponseWriter, r *http.Request) {
+	var request control.VolumeRequest
+	if !decode(w, r, &request) {
+		return
+	}
+	d, ok := s.daemon.(VolumeManager)
+	if !ok {
+		writeError(w, http.StatusNotFound, api.CodeUsage, "this daemon cannot manage DRBD volumes")
+		return
+	}
+	reply, err := d.Volume(r.Context(), request)
+	s.respond(w, reply, err)
+}
+
 func (s *Server) serveRotateKey(w http.ResponseWriter, r *http.Request) {
 	d, ok := s.daemon.(KeyRotator)
 	if !ok {

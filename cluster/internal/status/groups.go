@@ -47,7 +47,11 @@ func (rep *Reporter) groupStatus(g *state.Group, unknown []api.Reason) api.Group
 	if g.TimedMove != nil {
 		out.Home = g.TimedMove.Home
 	}
+	if len(g.Newest) > 0 {
+		out.Newest = map[string]string{}
+	}
 	for _, n := range g.Newest {
+		out.Newest[n.Resource] = n.Holder.Node
 		if n.Diverged != nil {
 			out.Diverged = append(out.Diverged, *n.Diverged)
 		}

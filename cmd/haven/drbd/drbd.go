@@ -1,4 +1,4 @@
-// Package drbd implements haven drbd: status, and the commands that DRBD calls as handlers.
+// Package drbd implements haven drbd: status, create, resync, grow, and the commands that DRBD calls as handlers.
 package drbd
 
 import (
@@ -24,8 +24,9 @@ const statusTimeout = 10 * time.Second
 func Command(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "drbd",
-		Short: "Show this node's DRBD status; handlers for drbd.conf",
-	}, drbdStatusCommand(env), fencePeerCommand(env), unfencePeerCommand(env))
+		Short: "Create, resync, grow and inspect DRBD volumes",
+	}, drbdStatusCommand(env), createCommand(env), resyncCommand(env), growCommand(env),
+		fencePeerCommand(env), unfencePeerCommand(env))
 }
 
 func kernel(env *cli.Env) *drbd.Kernel {

@@ -29,6 +29,7 @@ var _ interface {
 	server.Inviter
 	server.KeyRotator
 	server.Outdater
+	server.VolumeManager
 } = controlAPI{}
 
 func (d *daemon) newControlAPI() controlAPI {

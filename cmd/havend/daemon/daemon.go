@@ -22,6 +22,7 @@ import (
 
 	"haven/agents"
 	"haven/agents/database"
+	"haven/agents/drbd/volume"
 	"haven/agents/systemd"
 	"haven/checks/uplink"
 	"haven/cluster"
@@ -89,6 +90,7 @@ type daemon struct {
 	keys         *keyManager
 	configurator *configurator
 	admission    *admission
+	volumes      *volume.Server
 	reporter     *reporter
 	machine      machineWatch
 	report       func() control.Report // what `haven status` gets

@@ -10,6 +10,9 @@ const (
 	// methodOutdate has the node outdate its copy of the DRBD resource in the argument. The reply's
 	// code is an exit code of the fence-peer handler.
 	methodOutdate = "outdate"
+	// methodVolume has the node observe or change its copy of a DRBD resource. The argument is a volume.Request
+	// as JSON, and on success the reply's text a volume.Reply.
+	methodVolume = "volume"
 	// methodLeave has the node remove the caller from the configuration. The argument is the operator.
 	methodLeave = "leave"
 	// methodDiagnose has the node diagnose its machine, with the files for a report if the argument is
@@ -40,6 +43,7 @@ func (d *daemon) newEndpoint(node string) *rpc.Endpoint {
 		Open: []string{methodEnded, methodKeyIDs},
 		Handlers: map[string]rpc.Handler{
 			methodOutdate:  d.handleOutdate,
+			methodVolume:   d.handleVolume,
 			methodLeave:    d.admission.handleLeave,
 			methodDiagnose: d.handleDiagnose,
 			methodInspect:  d.configurator.handleInspect,

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"haven/agents/drbd/volume"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/cmd/havend/configfile"
@@ -169,5 +170,7 @@ func (d *daemon) makeServices() {
 
 	d.keys.keeper = d.keys.newKeeper()
 	d.admission.host = d.newHost()
+	programs := resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "drbd"}
+	d.volumes = volume.NewServer(programs, d.settings.StateDir, d.log)
 	d.peers.rpc = d.newEndpoint(d.self.node)
 }

@@ -44,6 +44,7 @@ const (
 	DatabaseTimeout  = 30 * time.Second               // includes the wait for an election in progress
 	DiagnoseTimeout  = 25 * time.Second               // for all nodes
 	OutdateTimeout   = 20 * time.Second               // for another node's DRBD to answer
+	VolumeTimeout    = 25 * time.Second               // for a node to examine its disk
 	RotateTimeout    = 3 * time.Minute
 )
 

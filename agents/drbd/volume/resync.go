@@ -1,0 +1,147 @@
+package volume
+
+import (
+	"cmp"
+	"fmt"
+
+	"haven/config"
+)
+
+// Resync is the goal that one node has a copy of its peer's data.
+type Resync struct {
+	Cluster *config.Cluster
+	Target  string // the node whose copy is overwritten
+	// Newest is the node that alone has the newest data, by the cluster's record; empty if there is none.
+	Newest string
+}
+
+func (g Resync) decide(s *situation) (decision, error) {
+	source, target := s.copies[0], s.copies[1]
+	if source.Node == g.Target {
+		source, target = target, source
+	}
+	if source.Device.State == "" && source.Disk.Metadata == usedMetadata {
+		return do(source, bringUp), nil // only the kernel can tell the state of its data
+	}
+	if !source.Device.isComplete() {
+		return decision{}, fmt.Errorf("%s has no complete copy of %s to resync from (it is %s): "+
+			"%s may have the only up-to-date copy",
+			source.Node, s.resource, cmp.Or(source.Device.State, "down"), target.Node)
+	}
+
+	switch {
+	case !target.isAttached():
+		return g.attach(s, source, target)
+	case !target.ownsDisk():
+		return decision{}, fmt.Errorf("%s still uses %s for %s. To replace it while %s is UpToDate, "+
+			"first run on %[1]s: drbdadm detach %[3]s", target.Node, target.File.Disk, s.resource, source.Node)
+	case needsOverwrite(s, source, target):
+		return g.overwrite(s, source, target)
+	}
+	return reconnect(s, source, target), nil
+}
+
+// reconnect connects the nodes, and waits until no block differs.
+func reconnect(s *situation, source, target *Copy) decision {
+	if target.Device.StandAlone {
+		return do(target, bringUp)
+	}
+	// The source may be StandAlone, or still try the address of a machine that has been replaced.
+	if !source.Device.Connected && !s.hasTaken(source, bringUp) || source.Device.StandAlone {
+		return do(source, bringUp)
+	}
+	if d := s.awaitSync(); d.wait != "" {
+		return d
+	}
+	if target.Device.Sync != "" || source.Device.Sync != "" || source.Device.OutOfSync || target.Device.OutOfSync {
+		return decision{wait: "waiting for DRBD: " + cmp.Or(target.Device.Sync, "blocks are out of sync")}
+	}
+	return decision{}
+}
+
+// needsOverwrite reports whether the target has attached data that DRBD does not replace by itself.
+func needsOverwrite(s *situation, source, target *Copy) bool {
+	switch {
+	case s.hasTaken(target, discardChanges), s.hasTaken(target, invalidate), s.hasTaken(target, createMetadata):
+		return false
+	case target.Device.Connected: // then only drbdadm verify finds differences
+		isIdle := target.Device.State == upToDate && target.Device.Sync == "" && source.Device.Sync == ""
+		return isIdle && (source.Device.OutOfSync || target.Device.OutOfSync)
+	case target.Disk.Metadata == freshMetadata:
+		return target.content() != ""
+	case s.hasTaken(target, bringUp) && !source.Device.StandAlone && !target.Device.StandAlone:
+		return false // it is about to connect
+	}
+	return target.Device.isComplete() || target.Disk.isUnrelatedTo(&source.Disk)
+}
+
+// overwrite decides how to replace the data on an attached disk.
+func (g Resync) overwrite(s *situation, source, target *Copy) (decision, error) {
+	if target.Device.Primary {
+		return decision{}, fmt.Errorf("%s is Primary of %s, so its copy is in use and is not overwritten. "+
+			"To keep its data: haven drbd resync %[2]s %[3]s. To discard it, first stop its group",
+			target.Node, s.resource, source.Node)
+	}
+	reason := fmt.Sprintf("has a copy of %s: whatever differs from that of %s would be lost", s.resource, source.Node)
+	if question := s.unconfirmed(target, cmp.Or(g.staleSource(source), reason)); question != nil {
+		return decision{confirm: question}, nil
+	}
+
+	switch {
+	case !target.Device.Connected && target.Disk.isUnrelatedTo(&source.Disk):
+		return do(target, wipe), target.checkDisk(source.Device.Size)
+	case source.Device.Primary:
+		return do(target, discardChanges), nil
+	}
+	// Between Secondaries DRBD may choose the other direction in spite of --discard-my-data.
+	return do(target, invalidate), nil
+}
+
+// staleSource returns why the source lacks writes that the target had, or "".
+func (g Resync) staleSource(source *Copy) string {
+	if g.Newest != g.Target && source.Device.State != outdated {
+		return ""
+	}
+	return "is known as the only up-to-date copy: it would get the OLDER data of " + source.Node
+}
+
+// attach decides for a target that is down or diskless.
+func (g Resync) attach(s *situation, source, target *Copy) (decision, error) {
+	if source.File.Disk == "" {
+		return decision{}, unsupportedLayout(s.resource)
+	}
+	if err := target.checkDisk(source.Device.Size); err != nil {
+		return decision{}, err
+	}
+	files, err := filesWithDisk(source, target)
+	if err == nil && !target.isDefined() {
+		err = replaceAddress(&files, g.Cluster, source, target)
+	}
+	if err != nil {
+		return decision{}, err
+	}
+
+	stale := g.staleSource(source)
+	content := target.content()
+	question := s.unconfirmed(target, cmp.Or(stale, "is not blank ("+content+"): its data would be lost"))
+	isOwnCopy := target.ownsDisk() && target.Disk.Metadata == usedMetadata && !target.Disk.isUnrelatedTo(&source.Disk)
+	switch {
+	case question != nil && isOwnCopy && stale == "" && !s.hasTaken(target, bringUp):
+		return do(target, bringUp), nil // DRBD sends what it has missed, and discards nothing
+	case question != nil && (content != "" || stale != ""):
+		return decision{confirm: question}, nil
+	case content != "":
+		return do(target, wipe), nil
+	case files[0] != source.File.Text:
+		return doWith(source, writeFile, files[0]), nil
+	case files[1] != target.File.Text:
+		return doWith(target, writeFile, files[1]), nil
+	case target.Disk.Metadata == noMetadata:
+		return do(target, createMetadata), nil
+	}
+	return do(target, bringUp), nil
+}
+
+func unsupportedLayout(resource string) error {
+	return fmt.Errorf("%s has several volumes or external metadata: use drbdadm for this", resource)
+}

@@ -1,0 +1,107 @@
+package drbd
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"haven/agents/drbd"
+	"haven/agents/drbd/volume"
+	"haven/cmd/haven/cli"
+	"haven/cmd/haven/configure"
+)
+
+func createCommand(env *cli.Env) *cobra.Command {
+	var filesystem string
+	var watchdog bool
+	var confirmed []string
+	cmd := &cobra.Command{
+		Use:   "create RESOURCE [NODE:]DEVICE...",
+		Short: "Create a replicated volume from a blank disk on each of two nodes",
+		Example: `  haven drbd create r0 /dev/vg0/r0 --fs ext4
+  haven drbd create r1 n1:/dev/vg0/r1 n3:/dev/vg1/r1 --fs xfs`,
+		Long: `Run it on one node. It checks both nodes, then writes /etc/drbd.d/RESOURCE.res, creates the
+metadata and makes the file system, without an initial sync. Name the nodes if their
+devices differ, or if the cluster has more than two.
+
+A disk with a signature is overwritten only after a confirmation, and one in use never.
+After an interruption, repeat the command. It leaves a finished volume as it is.`,
+		Args:              cli.RangeArgs(2, 3, "which resource, on which device?"),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !slices.Contains(volume.Filesystems, filesystem) {
+				return cli.Usagef("--fs must be one of %s", strings.Join(volume.Filesystems, ", "))
+			}
+			return withSession(cmd.Context(), env, args[0], confirmed, func(s *session) error {
+				return s.create(cmd.Context(), args[1:], filesystem, watchdog)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&filesystem, "fs", "ext4", "the file system's `TYPE`: ext4, xfs or none")
+	cmd.RegisterFlagCompletionFunc("fs", cobra.FixedCompletions(volume.Filesystems, cli.NoFiles))
+	configure.AddWatchdogFlag(cmd, &watchdog)
+	addOverwriteFlag(cmd, &confirmed)
+	return cmd
+}
+
+func (s *session) create(ctx context.Context, devices []string, filesystem string, watchdog bool) error {
+	nodes, err := s.assignDisks(devices)
+	if err != nil {
+		return err
+	}
+	result, err := s.run(ctx, nodes, volume.Create{Cluster: &s.cluster, Filesystem: filesystem})
+	if err != nil {
+		return err
+	}
+	first := result.Copies[0]
+	if !result.Changed {
+		s.printf("It existed already (file system: %s); nothing has been changed.\n",
+			cmp.Or(strings.Join(first.Disk.Signatures, ", "), volume.NoFilesystem))
+	}
+	if err := configure.OfferWatchdog(ctx, s.env, s.client, watchdog); err != nil {
+		return err
+	}
+	s.printNextCommand(nodes, first)
+	return nil
+}
+
+// assignDisks reads the arguments DEVICE, or NODE:DEVICE twice, and returns the nodes.
+func (s *session) assignDisks(devices []string) ([]string, error) {
+	all := s.storageNodes()
+	if len(devices) == 1 && len(all) == 2 && strings.HasPrefix(devices[0], "/") {
+		devices = []string{all[0] + ":" + devices[0], all[1] + ":" + devices[0]}
+	}
+	var nodes []string
+	for _, word := range devices {
+		node, disk, _ := strings.Cut(word, ":")
+		if slices.Contains(all, node) && disk != "" {
+			nodes = append(nodes, node)
+			s.command.Disks[node] = disk
+		}
+	}
+	if len(s.command.Disks) != 2 {
+		return nil, cli.Usagef("name two nodes and their disks, each as NODE:/dev/DEVICE; the nodes are %s",
+			strings.Join(all, ", "))
+	}
+	return nodes, nil
+}
+
+// printNextCommand shows how to give the volume to a group, unless one has it.
+func (s *session) printNextCommand(nodes []string, c *volume.Copy) {
+	name := s.command.Resource
+	if _, _, ok := drbd.GroupOf(&s.cluster, name); ok {
+		return
+	}
+	line := nodes[0] + " drbddisk::" + name
+	if slices.Contains(c.Disk.Signatures, "ext4") || slices.Contains(c.Disk.Signatures, "xfs") {
+		line += " Filesystem::" + c.DevicePath() + "::/srv/" + name
+	}
+	s.printf("Next, put it into a group, with your service and a virtual IP at the end of the line:\n  %s %q\n",
+		s.env.CommandLine("configure group "+name), line)
+	if len(s.storageNodes()) > 2 {
+		s.printf("Then limit the group to the nodes with a copy: nodes = [%q, %q]\n", nodes[0], nodes[1])
+	}
+}

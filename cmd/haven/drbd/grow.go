@@ -1,0 +1,45 @@
+package drbd
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"haven/agents/drbd/volume"
+	"haven/cmd/haven/cli"
+)
+
+func growCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:     "grow RESOURCE",
+		Short:   "Grow a volume and its file system online, after both disks have been enlarged",
+		Example: "  haven drbd grow r0",
+		Long: `Run it on any node, while the volume's group runs. It grows the DRBD device to the smaller
+of the two disks, grows a mounted ext4 or xfs, and waits for the resync of the new space.
+Until that ends, the standby cannot take over. After an interruption, repeat the command.`,
+		Args:              cli.RangeArgs(1, 1, "which resource?"),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return withSession(cmd.Context(), env, args[0], nil, func(s *session) error {
+				return s.grow(cmd.Context())
+			})
+		},
+	}
+}
+
+func (s *session) grow(ctx context.Context) error {
+	byHost, err := s.locate(ctx)
+	if err != nil {
+		return err
+	}
+	result, err := s.run(ctx, slices.Collect(maps.Values(byHost)), volume.Grow{})
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(result.Copies[:], (*volume.Copy).CanGrowFilesystem) {
+		s.printf("No ext4 or xfs is mounted from it: grow its content yourself, on the Primary.\n")
+	}
+	return nil
+}

@@ -1,0 +1,77 @@
+package drbd
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"haven/agents/drbd"
+	"haven/agents/drbd/volume"
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+)
+
+func resyncCommand(env *cli.Env) *cobra.Command {
+	var confirmed []string
+	cmd := &cobra.Command{
+		Use:   "resync RESOURCE NODE[:DEVICE]",
+		Short: "Overwrite a node's copy with its peer's: new disk, new machine or split brain",
+		Example: `  haven drbd resync r0 n2
+  haven drbd resync r0 n2:/dev/vg1/r0
+  haven drbd resync r0 n2 --overwrite n2:/dev/vg0/r0`,
+		Long: `Run it on any node. NODE is the one whose copy is replaced; add DEVICE if its new disk has
+another path. A new machine gets the resource file from its peer. It also repairs the blocks
+that drbdadm verify has found out of sync. A healthy copy is left as it is.
+
+Data is discarded only after a confirmation, and never that of a Primary. The command
+waits until both copies are UpToDate. After an interruption, repeat it.`,
+		Args: cli.RangeArgs(2, 2, "which resource, and which node's copy is to be overwritten?"),
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+			if len(args) == 0 {
+				return nil, cli.NoFiles
+			}
+			return env.CompleteNode(cmd, args[1:], word)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return withSession(cmd.Context(), env, args[0], confirmed, func(s *session) error {
+				return s.resync(cmd.Context(), args[1])
+			})
+		},
+	}
+	addOverwriteFlag(cmd, &confirmed)
+	return cmd
+}
+
+func (s *session) resync(ctx context.Context, word string) error {
+	byHost, err := s.locate(ctx)
+	if err != nil {
+		return err
+	}
+	nodes := slices.Sorted(maps.Values(byHost))
+	target, disk, _ := strings.Cut(word, ":")
+	if !slices.Contains(nodes, target) {
+		target = cmp.Or(byHost[target], target) // haven drbd status shows host names
+	}
+	if !slices.Contains(nodes, target) {
+		return cli.Errorf(api.CodeNoSuch, "%s is not on %s, but on %s",
+			s.command.Resource, target, strings.Join(nodes, " and "))
+	}
+	s.command.Disks[target] = disk
+	_, err = s.run(ctx, nodes, volume.Resync{Cluster: &s.cluster, Target: target, Newest: s.newestCopy()})
+	return err
+}
+
+// newestCopy returns the node that alone has the resource's newest data, or "".
+func (s *session) newestCopy() string {
+	group, resource, _ := drbd.GroupOf(&s.cluster, s.command.Resource)
+	for _, g := range s.status.Groups {
+		if g.Name == group.Name {
+			return g.Newest[resource.Name]
+		}
+	}
+	return ""
+}
