@@ -30,7 +30,8 @@ func (g Create) decide(s *situation) (decision, error) {
 			return decision{}, fmt.Errorf("%s already exists on %s with another disk (%s): choose another name",
 				s.resource, c.Node, c.File.Path)
 		}
-		if c.isDefined() && (c.Disk.Metadata == usedMetadata || c.Device.isComplete() || c.Device.Primary) {
+		mayHaveData := c.Disk.Metadata == usedMetadata || c.Device.isComplete() || c.Device.Primary
+		if c.isDefined() && mayHaveData {
 			exists = true
 		}
 	}
@@ -112,8 +113,8 @@ func (g Create) complete(s *situation) (decision, error) {
 	for _, c := range s.copies {
 		isPrepared := c.Disk.Metadata == freshMetadata && c.content() == ""
 		hasCopy := c.isDefined() && (c.isAttached() || c.Disk.Metadata == usedMetadata || isPrepared)
-		isBroken := c.Device.State == diskless || c.Device.StandAlone
-		if !hasCopy || isBroken && !first.Formatting {
+		isBroken := !first.Formatting && (c.Device.State == diskless || c.Device.StandAlone)
+		if !hasCopy || isBroken {
 			return decision{}, fmt.Errorf("%s already exists, but does not replicate on %s: "+
 				"see haven drbd status there, and haven drbd resync --help", s.resource, c.Node)
 		}
@@ -142,7 +143,7 @@ func (g Create) resumeFormat(s *situation) (decision, error) {
 	group, _, inGroup := drbd.GroupOf(g.Cluster, s.resource)
 	if hasData && !first.Disk.PartialXFS {
 		if inGroup || first.Device.Mount != "" {
-			return decision{}, nil // its role is no longer this command's business
+			return doWith(first, finishFormat, keepRole), nil
 		}
 		return do(first, finishFormat), nil
 	}

@@ -18,7 +18,8 @@ const (
 	lastPort  = 7999
 )
 
-// fileTemplate is a resource file. docs/reference/drbd.md has the reasons for its settings.
+// fileTemplate is a resource file. With DRBD's default rates a resync can stay at 250 KiB/s. Without
+// socket-check-timeout, every connection attempt would pause for ping-timeout.
 const fileTemplate = `# Written by haven drbd create. After an edit on both nodes, run on each: drbdadm adjust %[1]s
 resource "%[1]s" {
 	device /dev/drbd%[2]d minor %[2]d;

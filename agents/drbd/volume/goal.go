@@ -36,9 +36,12 @@ type Overwrite struct {
 type Step struct {
 	Node   string `json:"-"`
 	Action Action `json:"action"`
-	// Arg is the text of the resource file, or the type of the file system.
+	// Arg is the text of the resource file, the type of the file system, or keepRole.
 	Arg string `json:"arg,omitempty"`
 }
+
+// keepRole tells finishFormat not to demote a volume that is in use by now.
+const keepRole = "keep-role"
 
 // Action is the kind of a step.
 type Action string
@@ -139,7 +142,8 @@ func (s *situation) next(goal Goal) (decision, error) {
 		}
 		// If the peer has lost power during mkfs, DRBD has frozen the writes until it is back.
 		peer := s.copies[1-i]
-		if c.Busy == format && peer.ownsDisk() && peer.Disk.Metadata == usedMetadata && peer.Device.State == "" {
+		isPeerDown := peer.ownsDisk() && peer.Disk.Metadata == usedMetadata && peer.Device.State == ""
+		if c.Busy == format && isPeerDown {
 			return do(peer, bringUp), nil
 		}
 		return decision{wait: c.busyText()}, nil

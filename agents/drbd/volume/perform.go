@@ -40,6 +40,9 @@ func (m *system) perform(ctx context.Context, resource string, c *Copy, step Ste
 	case format:
 		return m.format(ctx, resource, c, step.Arg)
 	case finishFormat:
+		if step.Arg == keepRole {
+			return removeSynced(m.formatMarker(resource))
+		}
 		return m.finishFormat(ctx, resource)
 	case discardChanges:
 		return m.runDisconnected(ctx, resource, c, "connect", "--discard-my-data")

@@ -53,7 +53,8 @@ func reconnect(s *situation, source, target *Copy) decision {
 	if d := s.awaitSync(); d.wait != "" {
 		return d
 	}
-	if target.Device.Sync != "" || source.Device.Sync != "" || source.Device.OutOfSync || target.Device.OutOfSync {
+	isSyncing := target.Device.Sync != "" || source.Device.Sync != ""
+	if isSyncing || source.Device.OutOfSync || target.Device.OutOfSync {
 		return decision{wait: "waiting for DRBD: " + cmp.Or(target.Device.Sync, "blocks are out of sync")}
 	}
 	return decision{}

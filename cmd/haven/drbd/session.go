@@ -112,7 +112,8 @@ func (s *session) storageNodes() []string {
 // isDown reports whether a call to the node would only time out.
 func (s *session) isDown(node string) bool {
 	return slices.ContainsFunc(s.status.Nodes, func(n api.NodeStatus) bool {
-		return n.Name == node && (n.State == api.NodeOffline || n.State == api.NodeLeft || n.State == api.NodeFenced)
+		down := n.State == api.NodeOffline || n.State == api.NodeLeft || n.State == api.NodeFenced
+		return n.Name == node && down
 	})
 }
 
