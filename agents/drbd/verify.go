@@ -298,7 +298,9 @@ func (v *verifier) checkFencing(r *ConfResource) {
 
 	// If fencing or quorum lets the peer take over, an isolated owner must stop acknowledging
 	// writes until the outcome is known.
-	peerMayTakeOver := len(v.cluster.Fencing) > 0 || v.group.Requires == config.RequiresQuorum
+	// The default of requires is set only after this check.
+	quorumByDefault := !v.group.RequiresExplicit && !v.group.SplitBrain && len(v.cluster.Voters()) >= 3
+	peerMayTakeOver := len(v.cluster.Fencing) > 0 || v.group.Requires == config.RequiresQuorum || quorumByDefault
 	switch {
 	case policy == "resource-and-stonith" && !peerMayTakeOver:
 		v.warn("%s: fencing resource-and-stonith, but the cluster has no [fencing]: "+

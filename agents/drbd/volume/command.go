@@ -143,12 +143,12 @@ func (c *Command) take(ctx context.Context, s *situation, step Step) error {
 		own, peer = peer, own
 	}
 	if peer.Busy == "" {
-		if err := c.send(ctx, peer, Step{Action: claim}); err != nil {
+		if err := c.send(ctx, peer, own.Node, Step{Action: claim}); err != nil {
 			return err
 		}
 	}
 	c.Progress(own.Node + ": " + descriptions[step.Action])
-	if err := c.send(ctx, own, step); err != nil {
+	if err := c.send(ctx, own, peer.Node, step); err != nil {
 		return err
 	}
 	s.taken = append(s.taken, step)
@@ -156,7 +156,7 @@ func (c *Command) take(ctx context.Context, s *situation, step Step) error {
 }
 
 // send has a node take a step, and waits for its end.
-func (c *Command) send(ctx context.Context, seen *Copy, step Step) error {
+func (c *Command) send(ctx context.Context, seen *Copy, peer string, step Step) error {
 	request := Request{Resource: c.Resource, Disk: seen.Disk.Path, ID: rand.Text(), Step: step, Seen: *seen}
 	began := time.Now()
 	for {
@@ -171,6 +171,18 @@ func (c *Command) send(ctx context.Context, seen *Copy, step Step) error {
 		}
 		c.Progress(fmt.Sprintf("%s: still %s (%v)",
 			seen.Node, descriptions[step.Action], time.Since(began).Round(time.Second)))
+		if step.Action != format {
+			continue
+		}
+
+		// Without the peer mkfs does not end; see situation.next.
+		other, err := c.observeNode(ctx, peer, "")
+		if err != nil {
+			return err
+		}
+		if other.Busy == "" && other.Device.State == "" {
+			return errChanged
+		}
 	}
 }
 

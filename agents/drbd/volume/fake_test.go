@@ -13,8 +13,9 @@ import (
 
 func testCluster() *config.Cluster {
 	return &config.Cluster{Deadtime: 2 * time.Second, Nodes: []config.Node{
-		{Name: "n1", Addresses: []string{"10.0.0.11"}},
-		{Name: "n2", Addresses: []string{"10.0.0.12"}},
+		{Name: "n1", Addresses: []string{"10.0.0.11"}, Votes: 1},
+		{Name: "n2", Addresses: []string{"10.0.0.12"}, Votes: 1},
+		{Name: "w1", Witness: true, Votes: 1},
 	}}
 }
 

@@ -37,7 +37,6 @@ func TestFileHasNoWarnings(t *testing.T) {
 		}
 		group := config.Group{
 			Nodes:     []string{"n1", "n2"},
-			Requires:  config.RequiresQuorum,
 			Resources: []config.Resource{{Agent: "drbddisk", Args: []string{"r0"}}},
 		}
 		agent := drbd.Agent{Root: root}

@@ -3,6 +3,7 @@ package volume
 import (
 	"fmt"
 	"slices"
+	"time"
 )
 
 // Goal is [Create], [Resync] or [Grow].
@@ -76,7 +77,9 @@ var descriptions = map[Action]string{
 	growFilesystem: "growing the file system",
 }
 
-func (c *Copy) busyText() string { return c.Node + ": another command is " + descriptions[c.Busy] }
+func (c *Copy) busyText() string {
+	return fmt.Sprintf("%s: an earlier step is still %s (%v)", c.Node, descriptions[c.Busy], c.BusyFor.Round(time.Second))
+}
 
 func do(c *Copy, action Action) decision { return doWith(c, action, "") }
 

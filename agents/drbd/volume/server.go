@@ -81,6 +81,7 @@ type Server struct {
 type job struct {
 	id     string
 	action Action
+	began  time.Time
 	done   chan struct{}
 	err    error // valid once done is closed
 }
@@ -125,7 +126,7 @@ func (s *Server) Serve(ctx context.Context, r Request) (Reply, error) {
 	}
 
 	if j.id == r.Seen.Revision && !j.isRunning() {
-		j = &job{id: r.ID, action: r.Step.Action, done: make(chan struct{})}
+		j = &job{id: r.ID, action: r.Step.Action, began: time.Now(), done: make(chan struct{})}
 		go func() {
 			defer close(j.done)
 			j.err = s.take(context.WithoutCancel(ctx), r)
@@ -148,7 +149,7 @@ func (s *Server) Serve(ctx context.Context, r Request) (Reply, error) {
 
 func (s *Server) observe(ctx context.Context, latest *job, r Request) (Copy, error) {
 	if latest.isRunning() {
-		return Copy{Busy: latest.action}, nil
+		return Copy{Busy: latest.action, BusyFor: time.Since(latest.began)}, nil
 	}
 	unlock, err := s.machine.lock(ctx, r.Resource)
 	if err != nil {

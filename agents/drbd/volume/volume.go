@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Copy is what one node has of a resource.
@@ -20,8 +21,10 @@ type Copy struct {
 	Node string `json:"-"`
 	// Revision changes with every step on either node, and when the daemon restarts.
 	Revision string `json:"revision"`
-	// Busy is the step that the node is taking, for any resource. If it is set, the fields below are not.
-	Busy Action `json:"busy,omitempty"`
+	// Busy is the step that the node is taking, for any resource, and BusyFor its duration so far. If they are
+	// set, the other fields are not.
+	Busy    Action        `json:"busy,omitempty"`
+	BusyFor time.Duration `json:"busy_for,omitempty"`
 
 	Host Host `json:"host"`
 	File File `json:"file"`
