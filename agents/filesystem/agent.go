@@ -30,7 +30,7 @@ import (
 type Agent struct {
 	Proc string   // a proc(5)
 	Sys  string   // a sysfs(5)
-	Etc  string   // where fstab is
+	Etc  string   // where fstab and e2fsck.conf are
 	Dir  string   // holds the records of started mounts
 	Path []string // search path for mount and other programs
 

@@ -198,7 +198,7 @@ func (c ioCheck) readDevice() error {
 // crash, and does not change the directory's times.
 func (c ioCheck) write(root int) error {
 	if !c.Network { // a server may export read-only on purpose
-		err := writeBlock(root, ".", unix.O_TMPFILE)
+		err := writeUnnamed(root)
 		if !isAny(err, refusedErrors) {
 			return err
 		}
@@ -206,26 +206,55 @@ func (c ioCheck) write(root int) error {
 	if !c.NamedFile {
 		return nil
 	}
+	return writeNamed(root)
+}
 
+// testFileSize is too large for a file system to keep the data in the inode.
+const testFileSize = 4096
+
+// writeUnnamed writes a file without a name through to the device.
+//
+// It commits the journal only after the file is gone. An fsync of the file would leave an orphan inode on the disk
+// until the next commit, for e2fsck to find after an error.
+func writeUnnamed(root int) error {
+	file, err := unix.Openat(root, ".", unix.O_TMPFILE|unix.O_EXCL|unix.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = unix.Write(file, make([]byte, testFileSize))
+	if err == nil {
+		err = unix.SyncFileRange(file, 0, 0, unix.SYNC_FILE_RANGE_WRITE_AND_WAIT)
+	}
+	unix.Close(file)
+	if err != nil {
+		return err
+	}
+
+	directory, err := unix.Openat(root, ".", unix.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(directory)
+	return unix.Fsync(directory)
+}
+
+// writeNamed writes, syncs and removes an ordinary file.
+func writeNamed(root int) error {
 	host, err := os.Hostname() // other nodes may test the same directory
 	if err != nil {
 		return err
 	}
 	name := ".haven-check-" + host
-	_ = unix.Unlinkat(root, name, 0) // left by a crash
-	err = writeBlock(root, name, unix.O_CREAT)
-	_ = unix.Unlinkat(root, name, 0) // if this fails, so does the next write
-	return err
-}
+	remove := func() { _ = unix.Unlinkat(root, name, 0) } // if it fails, so does the next O_EXCL
 
-// writeBlock creates a file, and waits until a block of it is on the device.
-func writeBlock(directory int, name string, flags int) error {
-	file, err := unix.Openat(directory, name, flags|unix.O_EXCL|unix.O_WRONLY, 0o600)
+	remove() // a crash may have left it
+	file, err := unix.Openat(root, name, unix.O_CREAT|unix.O_EXCL|unix.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
+	defer remove()
 	defer unix.Close(file)
-	if _, err := unix.Write(file, make([]byte, 4096)); err != nil {
+	if _, err := unix.Write(file, make([]byte, testFileSize)); err != nil {
 		return err
 	}
 	return unix.Fsync(file)

@@ -93,11 +93,42 @@ func TestShutdown(t *testing.T) {
 	})
 }
 
+// triggerError makes an ext4 behave as if it had found corruption.
+func (v volume) triggerError() {
+	v.t.Helper()
+	if err := os.WriteFile("/sys/fs/ext4/"+filepath.Base(v.device)+"/trigger_fs_error", []byte("test"), 0); err != nil {
+		v.t.Fatal(err)
+	}
+}
+
+// Databases keep deleted temporary files open. Those must not prevent the recovery.
+func TestErrorsWithOrphans(t *testing.T) {
+	v := startVolume(t, "ext4", "errors=remount-ro")
+	hold(t, "open", v.point+"/a")
+	hold(t, "open", v.point+"/b")
+	run(t, "sh", "-c", `cd "$0"; echo data | tee a b kept; rm a b; sync -f .`, v.point)
+	v.triggerError()
+	v.monitor(api.Failed, "read-only")
+	v.remount()
+	v.monitor(api.Running)
+	run(t, "grep", "data", v.point+"/kept")
+	v.want(api.Stop, v.resource, api.Stopped)
+	run(t, "e2fsck", "-f", "-n", v.device)
+}
+
+func TestMonitorLeavesNoOrphan(t *testing.T) {
+	v := startVolume(t, "ext4", "errors=remount-ro")
+	v.triggerError()
+	v.want(api.Stop, v.resource, api.Stopped)
+	output := run(t, "sh", "-c", `LC_ALL=C e2fsck -p "$0" || test $? = 1`, v.device)
+	if strings.Contains(output, "Deleted inode") || strings.Contains(output, "orphaned") {
+		t.Error(output)
+	}
+}
+
 func TestErrorsWhileWritable(t *testing.T) {
 	v := startVolume(t, "ext4", "errors=continue")
-	if err := os.WriteFile("/sys/fs/ext4/"+filepath.Base(v.device)+"/trigger_fs_error", []byte("test"), 0); err != nil {
-		t.Fatal(err)
-	}
+	v.triggerError()
 	// The kernel counts the error in the background.
 	_, _ = process.Await(t.Context(), 10*time.Second, func() (bool, error) {
 		return v.do(api.Monitor, v.resource, time.Minute).Outcome != api.Running, nil

@@ -268,6 +268,19 @@ func typesConflict(configured, detected string) bool {
 	return slices.Contains(diskTypes, configured) && slices.Contains(diskTypes, detected)
 }
 
+// releaseOrphans lets e2fsck -p release files that were deleted but still open, as it does after a crash. On a file
+// system with errors it skips the orphan list, then finds the list's inodes, and would ask an operator about them.
+// These are the codes of that finding and its question; any other problem still stops it. See e2fsck.conf(5).
+const releaseOrphans = `
+[problems]
+0x010036 = {
+	preen_ok = true
+}
+0x010037 = {
+	preen_ok = true
+}
+`
+
 // e2fsck runs e2fsck -p. A missing e2fsck is an error only with fsck = force.
 func (a *Agent) e2fsck(ctx context.Context, c *agents.Call, d *definition, x device) error {
 	e2fsck, err := a.findProgram("e2fsck", "fsck.ext4")
@@ -282,7 +295,13 @@ func (a *Agent) e2fsck(ctx context.Context, c *agents.Call, d *definition, x dev
 	if d.fsck == "force" {
 		args = []string{"-p", "-f", x.path}
 	}
-	out, err := c.Runner.Run(ctx, process.Command{Path: e2fsck, Args: args})
+	settings, _ := os.ReadFile(filepath.Join(a.Etc, "e2fsck.conf")) // optional
+	out, err := c.Runner.Run(ctx, process.Command{
+		Path:  e2fsck,
+		Args:  args,
+		Env:   []string{"E2FSCK_CONFIG=/proc/self/fd/0"},
+		Stdin: string(settings) + releaseOrphans,
+	})
 	switch {
 	case err != nil:
 		return fmt.Errorf("check %s (e2fsck -p; a longer start_timeout lets it finish): %w", x.path, err)
