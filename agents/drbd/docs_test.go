@@ -69,7 +69,7 @@ func TestDocumentation(t *testing.T) {
 		t.Errorf("%d old words", rows)
 	}
 
-	for _, code := range []int{PeerInconsistent, PeerOutdated, PeerDown, PeerPrimary, PeerFenced, PeerUnknown} {
+	for _, code := range []int{PeerInconsistent, PeerOutdated, PeerDown, PeerFenced, PeerUnknown} {
 		if !strings.Contains(text, fmt.Sprintf("\n| %d | ", code)) {
 			t.Errorf("code %d is not in it", code)
 		}

@@ -20,7 +20,7 @@ const (
 	PeerInconsistent = 3 // its data cannot be used
 	PeerOutdated     = 4 // it has been outdated: it will not become Primary
 	PeerDown         = 5 // it cannot be reached, and does not run
-	PeerPrimary      = 6 // it is Primary: the calling node must give up
+	PeerPrimary      = 6 // it is Primary; the handler then waits, and never exits with this
 	PeerFenced       = 7 // it has been fenced
 	PeerUnknown      = 1 // like any other code: state unknown; DRBD does not proceed
 )

@@ -132,3 +132,24 @@ func isLocal(a netip.Addr) bool {
 	local, _ := network.IsLocal(a)
 	return local
 }
+
+// DisconnectSecondary disconnects the resources of a drbddisk definition that are Secondary here. Call it before the
+// machine shuts down: the Primary then continues at once, instead of freezing its writes until a timeout.
+func (k *Kernel) DisconnectSecondary(ctx context.Context, r config.Resource) error {
+	d, err := parseDefinition(r)
+	if err != nil {
+		return err
+	}
+	all, err := k.Status(ctx, d.names...)
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for _, s := range all {
+		if !s.Primary() && s.anyConnected() {
+			_, err := k.run(ctx, false, "drbdadm", "disconnect", s.Resource)
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}

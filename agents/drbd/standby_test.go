@@ -74,3 +74,13 @@ func TestStandbyRespectsLock(t *testing.T) {
 		t.Errorf("unlocked: ran %q: %v", h.asks, err)
 	}
 }
+
+func TestDisconnectSecondary(t *testing.T) {
+	for recording, want := range map[string]int{"proc/secondary": 1, "proc/connected": 0, "proc/down": 0} {
+		h := newHost(t, recording)
+		h.answers(map[string]func() process.Output{"drbdadm disconnect r0": h.becomes("proc/outdated")})
+		if err := h.kernel().DisconnectSecondary(t.Context(), h.call().Resource); err != nil || len(h.asks) != want {
+			t.Errorf("%s: ran %q: %v", recording, h.asks, err)
+		}
+	}
+}

@@ -131,7 +131,13 @@ func (t *session) read(ctx context.Context, unit string, method func(bus, contex
 	return s, nil
 }
 
-// isShuttingDown reports whether this machine is going down.
+// ShuttingDown reports whether this machine is going down. It is false if systemd does not answer.
+func (u *Units) ShuttingDown(ctx context.Context) bool {
+	t := u.session()
+	defer t.close()
+	return t.isShuttingDown(ctx)
+}
+
 func (t *session) isShuttingDown(ctx context.Context) bool {
 	s, err := t.peek(ctx, "shutdown.target")
 	return err == nil && s.Job != 0

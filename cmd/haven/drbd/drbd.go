@@ -124,14 +124,14 @@ func fencePeerCommand(env *cli.Env) *cobra.Command {
 		Long: `DRBD calls it when a Primary has lost its peer, and before a node becomes Primary without
 it. The cluster answers: it asks the peer's daemon to outdate its copy, or waits until the
 peer is fenced. Where drbd.conf says resource-and-stonith and the group requires fencing,
-a peer that has fallen silent is ordered to be fenced. No file is ever changed; where the
-peer is off, the cluster remembers that this node alone has the newest data.
+a peer that has fallen silent is ordered to be fenced. In every case the
+cluster first records that this node alone has the newest data.
 
 While a Primary's writes are frozen and its peer is away, the handler waits without a time
 limit. Writes resume after "haven node confirm-fenced PEER".
 
 Exit codes, for DRBD: 3 the peer's copy is inconsistent, 4 the peer is outdated, 5 it is
-down, 6 it is Primary, 7 it has been fenced; any other: not known, DRBD does not go on.`,
+down, 7 it has been fenced; any other: not known, DRBD does not go on.`,
 		Args:              cli.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {

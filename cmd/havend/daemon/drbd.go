@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"haven/agents/drbd"
+	"haven/agents/systemd"
 	"haven/cluster/api"
 	"haven/control"
 	"haven/membership/rpc"
@@ -34,6 +37,36 @@ func (d *daemon) Outdate(ctx context.Context, o control.OutdateRequest) (control
 		}
 	}
 	return control.Outdated{Code: got.Code, Text: got.Text}, err
+}
+
+// disconnectTimeout limits how long DRBD delays a shutdown.
+const disconnectTimeout = 10 * time.Second
+
+// disconnectDRBD disconnects this node's Secondaries if the machine is shutting down. If only the daemon stops,
+// replication continues.
+func (d *daemon) disconnectDRBD() {
+	cfg, _ := d.view.Config()
+	if cfg == nil || !usesDRBD(cfg, d.self.node) || !systemd.Supervised("havend.service") {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), disconnectTimeout)
+	defer cancel()
+	if !new(systemd.Units).ShuttingDown(ctx) {
+		return
+	}
+
+	k := drbd.Kernel{Runner: resources.Programs{Purpose: "drbd"}}
+	for _, g := range cfg.Groups {
+		for _, r := range g.Resources {
+			if r.Agent != "drbddisk" || !slices.Contains(g.Nodes, d.self.node) {
+				continue
+			}
+			if err := k.DisconnectSecondary(ctx, r); err != nil {
+				d.log.Warn("cannot disconnect DRBD before the shutdown: the Primary's writes may stall briefly",
+					"group", g.Name, "resource", r.Name, "error", err)
+			}
+		}
+	}
 }
 
 // handleOutdate handles methodOutdate.

@@ -80,6 +80,8 @@ func (d *daemon) parts() []part {
 	return []part{
 		// Stops last, so that the reason for the shutdown is still sent.
 		{"alerts", d.reporter.startAlerts},
+		// Stops after the watchdog, which must not wait for DRBD.
+		{"DRBD", func(context.Context) (func(), error) { return d.disconnectDRBD, nil }},
 		// A watchdog armed by the previous daemon resets this machine unless it is fed soon. During
 		// shutdown it is fed for as long as the core allows.
 		{"watchdog", d.startWatchdog},

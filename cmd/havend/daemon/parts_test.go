@@ -12,6 +12,7 @@ import (
 func TestOrderOfParts(t *testing.T) {
 	order := []string{
 		"alerts",
+		"DRBD",
 		"watchdog",
 		"pings",
 		"membership",

@@ -20,7 +20,7 @@ import (
 const DefaultTimeout = 25 * time.Second
 
 const (
-	pollInterval       = 300 * time.Millisecond
+	pollInterval       = 100 * time.Millisecond
 	frozenPollInterval = time.Second      // while writes stay frozen
 	statusTimeout      = 10 * time.Second // of a query to DRBD
 )
@@ -30,8 +30,8 @@ const (
 // writes are frozen, FencePeer waits until ctx ends.
 func (h Handler) FencePeer(ctx context.Context, call Call, limit time.Duration) drbd.Answer {
 	conf, _ := h.Kernel.Conf()
-	r, ok := conf.Resource(call.Resource)
-	f := fencePeer{Handler: h, Call: call, stonith: ok && r.Fencing() == "resource-and-stonith"}
+	r, _ := conf.Resource(call.Resource)
+	f := fencePeer{Handler: h, Call: call, conf: r, stonith: r.Fencing() == "resource-and-stonith"}
 	a := f.run(ctx, limit)
 	h.Log(fmt.Sprintf("%s: fence-peer %s answers %d: %s", call.Resource, call.Peer, a.Code, a.Text))
 	return a
@@ -41,8 +41,10 @@ func (h Handler) FencePeer(ctx context.Context, call Call, limit time.Duration) 
 type fencePeer struct {
 	Handler
 	Call
-	stonith bool // drbd.conf wants the peer fenced, not just outdated
-	ordered bool // fencing has been ordered
+	conf     drbd.ConfResource
+	recorded bool // the log says that only this node has the newest data
+	stonith  bool // drbd.conf wants the peer fenced, not just outdated
+	ordered  bool // fencing has been ordered
 }
 
 // run polls until there is an answer. Any doubt gives exit code 1: DRBD then keeps writes frozen
@@ -82,6 +84,12 @@ func (f *fencePeer) writesFrozen(ctx context.Context, before bool) bool {
 	return before
 }
 
+// reconnected reports whether DRBD has its peer back, and so will ignore the answer.
+func (f *fencePeer) reconnected(ctx context.Context) bool {
+	all, err := f.Kernel.Status(ctx, f.Resource)
+	return err == nil && len(all[0].Peers) == 1 && all[0].Peers[0].Connected()
+}
+
 // isSecondary reports whether DRBD asks because this node is to become Primary.
 func (f *fencePeer) isSecondary(ctx context.Context) bool {
 	all, err := f.Kernel.Status(ctx, f.Resource)
@@ -111,6 +119,10 @@ func (f *fencePeer) wait(ctx context.Context, limit time.Duration) drbd.Answer {
 func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
 	defer cancel()
+	if f.reconnected(ctx) {
+		// Continuing would outdate or fence a peer that has all writes.
+		return "", drbd.Answer{Code: drbd.PeerUnknown, Text: "DRBD has reconnected, and needs no answer"}, true
+	}
 	report, err := f.Client.Status(ctx)
 	if err != nil {
 		return "this node's havend: " + err.Error(), a, false
@@ -120,32 +132,17 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 	if err != nil {
 		return "this node's havend: " + err.Error(), a, false
 	}
-	d := decide(report, &configuration.InForce, f.Call, f.stonith && !f.ordered)
-	switch d.next {
-	case stepAnswer:
-		if d.answer.Code == drbd.PeerDown || d.answer.Code == drbd.PeerFenced {
-			return f.recordNewest(ctx, report.Node, &configuration.InForce, d.answer)
+	f.Peer = f.conf.NodeOf(&configuration.InForce, f.Peer)
+	d := Decide(report, &configuration.InForce, f.Call, f.stonith && !f.ordered)
+	switch d.Next {
+	case StepAnswer:
+		if d.Answer.Code == drbd.PeerDown || d.Answer.Code == drbd.PeerFenced {
+			return f.recordNewest(ctx, report.Node, &configuration.InForce, d.Answer)
 		}
-		return "", d.answer, true
-	case stepOutdate:
-		g, _, found := drbd.GroupOf(&configuration.InForce, f.Resource)
-		notOwner := found && owner(report, g.Name) != report.Node
-		if notOwner && f.isSecondary(ctx) {
-			return fmt.Sprintf("this node does not own group %s, and the copy on %s may be newer", g.Name, f.Peer), a, false
-		}
-		got, err := f.outdatePeer(ctx)
-		if err != nil {
-			return err.Error(), a, false
-		}
-		switch got.Code {
-		case drbd.PeerInconsistent, drbd.PeerOutdated, drbd.PeerPrimary:
-			return "", drbd.Answer{Code: got.Code, Text: f.Peer + ": " + got.Text}, true
-		case drbd.PeerDown:
-			return f.recordNewest(ctx, report.Node, &configuration.InForce,
-				drbd.Answer{Code: got.Code, Text: f.Peer + ": " + got.Text})
-		}
-		return f.Peer + ": " + got.Text, a, false
-	case stepFence:
+		return "", d.Answer, true
+	case StepOutdate:
+		return f.outdate(ctx, report, &configuration.InForce)
+	case StepFence:
 		f.ordered = true
 		f.Log(fmt.Sprintf("%s: %s is silent and drbd.conf says resource-and-stonith: fencing it", f.Resource, f.Peer))
 		result, err := f.Client.Order(ctx, api.Order{Verb: api.OrderFence, Node: f.Peer})
@@ -157,12 +154,47 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 			return "fence " + f.Peer + ": " + result.Text, a, false
 		}
 	}
-	return d.text, a, false
+	return d.Text, a, false
+}
+
+// outdate handles a peer that is in contact with the cluster. Its results are those of poll.
+func (f *fencePeer) outdate(ctx context.Context, report control.Report, in *config.Cluster) (text string, a drbd.Answer, ok bool) {
+	g, _, found := drbd.GroupOf(in, f.Resource)
+	notOwner := found && owner(report, g.Name) != report.Node
+	if notOwner && f.isSecondary(ctx) {
+		return fmt.Sprintf("this node does not own group %s, and the copy on %s may be newer", g.Name, f.Peer), a, false
+	}
+	if found && !f.recorded {
+		// Ask the log first: a former owner must not outdate its successor's copy.
+		text, a, ok = f.recordNewest(ctx, report.Node, in, drbd.Answer{})
+		if !f.recorded {
+			return text, a, ok
+		}
+	}
+
+	got, err := f.outdatePeer(ctx)
+	if err != nil {
+		if g.Requires != config.RequiresQuorum {
+			return err.Error(), a, false
+		}
+		// Perhaps only other nodes reach the peer. The record is enough, as for a silent one.
+		got = control.Outdated{Code: drbd.PeerDown, Text: err.Error()}
+	}
+	answer := drbd.Answer{Code: got.Code, Text: f.Peer + ": " + got.Text}
+	switch got.Code {
+	case drbd.PeerInconsistent, drbd.PeerOutdated:
+		return "", answer, true
+	case drbd.PeerDown:
+		return f.recordNewest(ctx, report.Node, in, answer)
+	}
+	// A peer that is Primary is a former owner, which will stop or be reset. With drbd.PeerPrimary, DRBD would
+	// outdate this node's copy, and leave none that can start.
+	return answer.Text, a, false
 }
 
 // recordNewest records in the cluster that only this node has the newest data, before the peer misses
-// any write. The peer cannot outdate its own copy, and must not start with it if it returns while
-// this node is off.
+// any write. Every answer that lets DRBD continue depends on it: this node's status may be from before a pause,
+// but the log accepts the record only from the latest owner. It also keeps the peer from starting with its old copy.
 func (f *fencePeer) recordNewest(ctx context.Context, node string, in *config.Cluster, known drbd.Answer) (text string,
 	a drbd.Answer, ok bool) {
 	g, r, found := drbd.GroupOf(in, f.Resource)
@@ -174,6 +206,7 @@ func (f *fencePeer) recordNewest(ctx context.Context, node string, in *config.Cl
 	case err != nil:
 		return "this node's havend: " + err.Error(), a, false
 	case result.Code == api.CodeOK:
+		f.recorded = true
 		if known.Code == drbd.PeerDown {
 			// The log entry outdates the peer's copy. After exit code 5 DRBD promotes only an UpToDate disk,
 			// not a Consistent one, which came up without its peer.
@@ -211,44 +244,49 @@ func (f *fencePeer) outdatePeer(ctx context.Context) (control.Outdated, error) {
 	return f.Client.Outdate(ctx, control.OutdateRequest{Node: f.Peer, Resource: f.Resource})
 }
 
-// step is the handler's next step.
-type step int
+// Step is the handler's next step.
+type Step int
 
+// The results of Decide.
 const (
-	stepWait    step = iota // the cluster does not know yet
-	stepAnswer              // there is an answer
-	stepOutdate             // the peer is in contact and can outdate its own copy
-	stepFence               // the peer is silent and not being fenced yet
+	StepWait    Step = iota // the cluster does not know yet
+	StepAnswer              // there is an answer
+	StepOutdate             // the peer is in contact and can outdate its own copy
+	StepFence               // the peer is silent and not being fenced yet
 )
 
-type decision struct {
-	next   step
-	answer drbd.Answer
-	text   string // why the handler waits
+// Decision is the next step with its details.
+type Decision struct {
+	Next   Step
+	Answer drbd.Answer // for StepAnswer
+	Text   string      // why the handler waits
 }
 
-// decide derives the next step from the cluster's view of the peer.
-func decide(r control.Report, in *config.Cluster, p Call, mayFence bool) decision {
-	known := func(code int, format string, args ...any) decision {
-		return decision{next: stepAnswer, answer: drbd.Answer{Code: code, Text: fmt.Sprintf(format, args...)}}
+// Decide derives the next step from the cluster's view of the peer. It is pure. The caller must succeed with
+// api.OrderNewest before it outdates the peer or lets DRBD continue.
+func Decide(r control.Report, in *config.Cluster, p Call, mayFence bool) Decision {
+	known := func(code int, format string, args ...any) Decision {
+		return Decision{Next: StepAnswer, Answer: drbd.Answer{Code: code, Text: fmt.Sprintf(format, args...)}}
 	}
-	wait := func(format string, args ...any) decision {
-		return decision{text: fmt.Sprintf(format, args...)}
+	wait := func(format string, args ...any) Decision {
+		return Decision{Text: fmt.Sprintf(format, args...)}
 	}
 
 	i := slices.IndexFunc(r.Nodes, func(n api.NodeStatus) bool { return n.Name == p.Peer })
 	if i < 0 {
 		return known(drbd.PeerUnknown,
-			"%s is not a node of the cluster: \"on %s\" in drbd.conf has to be a node's name", p.Peer, p.Peer)
+			"%s is not a node of the cluster: \"on %s\" in drbd.conf needs a node's name or address", p.Peer, p.Peer)
 	}
 	n := r.Nodes[i]
 	g, _, found := drbd.GroupOf(in, p.Resource)
+	current := owner(r, g.Name) // empty while the last owner stops, which may still need to write
 	switch {
-	case health.Present(n):
-		// This needs no coordinator: the peer answers for itself.
-		return decision{next: stepOutdate}
 	case !r.Quorum:
 		return wait("there is no coordinator, so the state of %s is unknown; see haven status", p.Peer)
+	case current != "" && current != r.Node:
+		return wait("%s owns group %s, and its copy may be newer", current, g.Name)
+	case health.Present(n):
+		return Decision{Next: StepOutdate}
 	case n.Fenced:
 		return known(drbd.PeerFenced, "%s has been fenced, or confirmed to be off, and is not back", p.Peer)
 	case n.State == api.NodeLeft:
@@ -265,12 +303,9 @@ func decide(r control.Report, in *config.Cluster, p Call, mayFence bool) decisio
 	case g.Requires == config.RequiresNothing:
 		return known(drbd.PeerDown, "%s is silent, and group %s requires nothing more: it counts as down", p.Peer, g.Name)
 	case g.Requires == config.RequiresQuorum:
-		if owner(r, g.Name) == r.Node {
-			return known(drbd.PeerDown,
-				"%s is silent, and this node has group %s by the majority's decision: %s may run it no longer",
-				p.Peer, g.Name, p.Peer)
-		}
-		return wait("%s is silent, and this node does not own group %s", p.Peer, g.Name)
+		return known(drbd.PeerDown,
+			"%s is silent, and this node has group %s by the majority's decision: %s may run it no longer",
+			p.Peer, g.Name, p.Peer)
 	case !mayFence:
 		return wait("%s is silent and has not been fenced; group %s requires fencing. "+
 			"When you have made sure that it is off: haven node confirm-fenced %s",
@@ -279,7 +314,7 @@ func decide(r control.Report, in *config.Cluster, p Call, mayFence bool) decisio
 		return wait("%s is silent, and there is no fence device for it. When you have made sure that it is off: "+
 			"haven node confirm-fenced %s", p.Peer, p.Peer)
 	}
-	return decision{next: stepFence, text: fmt.Sprintf("%s is being fenced", p.Peer)}
+	return Decision{Next: StepFence, Text: fmt.Sprintf("%s is being fenced", p.Peer)}
 }
 
 // failureSuffix returns the reason why fencing failed, as a suffix for a message.

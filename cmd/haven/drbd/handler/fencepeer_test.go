@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,7 +56,7 @@ func drbdCluster(requires config.Requires) (api.Status, config.Cluster) {
 		},
 		Groups: []api.GroupStatus{{Name: "nfs", State: "running", Owner: "n1", Wanted: true, Requires: string(requires)}},
 	}
-	var c config.Cluster
+	c := config.Cluster{Nodes: []config.Node{{Name: "n1"}, {Name: "n2"}}}
 	c.Groups = []config.Group{
 		{Name: "nfs", Nodes: []string{"n1", "n2"}, Requires: requires,
 			Resources: []config.Resource{{Name: "drbddisk", Agent: "drbddisk", Args: []string{"r0"}}}},
@@ -77,45 +78,47 @@ func TestDecide(t *testing.T) {
 		requires config.Requires
 		change   func(s *api.Status, c *config.Cluster)
 		mayFence bool
-		next     step
+		next     Step
 		code     int
 	}{
-		{"online", "fencing", nil, true, stepOutdate, 0},
-		{"online, and no coordinator", "fencing", func(s *api.Status, _ *config.Cluster) { s.Quorum = false }, true, stepOutdate, 0},
-		{"silent, and no coordinator", "nothing", func(s *api.Status, _ *config.Cluster) { markOffline(s); s.Quorum = false }, true, stepWait, 0},
+		{"online", "fencing", nil, true, StepOutdate, 0},
+		{"online, and no coordinator", "fencing", func(s *api.Status, _ *config.Cluster) { s.Quorum = false }, true, StepWait, 0},
+		{"online, and the new owner", "quorum", func(s *api.Status, _ *config.Cluster) { s.Groups[0].Owner = "n2" }, true, StepWait, 0},
+		{"silent while this node stops", "quorum", func(s *api.Status, _ *config.Cluster) { markOffline(s); s.Groups[0].Owner = "" }, true, StepAnswer, 5},
+		{"silent, and no coordinator", "nothing", func(s *api.Status, _ *config.Cluster) { markOffline(s); s.Quorum = false }, true, StepWait, 0},
 		{"fenced, and no coordinator", "fencing",
-			func(s *api.Status, _ *config.Cluster) { markOffline(s).Fenced = true; s.Quorum = false }, true, stepWait, 0},
-		{"fenced", "fencing", func(s *api.Status, _ *config.Cluster) { n := markOffline(s); n.State, n.Fenced = "fenced", true }, true, stepAnswer, 7},
-		{"left", "fencing", func(s *api.Status, _ *config.Cluster) { markOffline(s).State = "left" }, true, stepAnswer, 5},
-		{"booting", "fencing", func(s *api.Status, _ *config.Cluster) { markOffline(s).State = "pending" }, true, stepWait, 0},
+			func(s *api.Status, _ *config.Cluster) { markOffline(s).Fenced = true; s.Quorum = false }, true, StepWait, 0},
+		{"fenced", "fencing", func(s *api.Status, _ *config.Cluster) { n := markOffline(s); n.State, n.Fenced = "fenced", true }, true, StepAnswer, 7},
+		{"left", "fencing", func(s *api.Status, _ *config.Cluster) { markOffline(s).State = "left" }, true, StepAnswer, 5},
+		{"booting", "fencing", func(s *api.Status, _ *config.Cluster) { markOffline(s).State = "pending" }, true, StepWait, 0},
 		{"silent", "fencing", func(s *api.Status, c *config.Cluster) {
 			markOffline(s)
 			c.Fencing = []config.FenceDevice{{Name: "x", Targets: []string{"n2"}}}
-		}, true, stepFence, 0},
-		{"silent, no device", "fencing", func(s *api.Status, _ *config.Cluster) { markOffline(s) }, true, stepWait, 0},
+		}, true, StepFence, 0},
+		{"silent, no device", "fencing", func(s *api.Status, _ *config.Cluster) { markOffline(s) }, true, StepWait, 0},
 		{"silent, resource-only", "fencing", func(s *api.Status, c *config.Cluster) {
 			markOffline(s)
 			c.Fencing = []config.FenceDevice{{Name: "x", Targets: []string{"n2"}}}
-		}, false, stepWait, 0},
+		}, false, StepWait, 0},
 		{"being fenced", "fencing", func(s *api.Status, c *config.Cluster) {
 			markOffline(s).Fencing = &api.FencingStatus{State: "in-progress", Why: "nfs requires fencing"}
 			c.Fencing = []config.FenceDevice{{Name: "x", Targets: []string{"n2"}}}
-		}, true, stepWait, 0},
-		{"takeover", "nothing", func(s *api.Status, _ *config.Cluster) { markOffline(s) }, true, stepAnswer, 5},
-		{"majority, and it is ours", "quorum", func(s *api.Status, _ *config.Cluster) { markOffline(s) }, true, stepAnswer, 5},
-		{"majority, and it is not ours", "quorum", func(s *api.Status, _ *config.Cluster) { markOffline(s); s.Groups[0].Owner = "n2" }, true, stepWait, 0},
-		{"no group has it", "nothing", func(s *api.Status, c *config.Cluster) { markOffline(s); c.Groups = nil }, true, stepAnswer, 1},
-		{"peer is not a cluster node", "nothing", func(s *api.Status, _ *config.Cluster) { s.Nodes = s.Nodes[:1] }, true, stepAnswer, 1},
+		}, true, StepWait, 0},
+		{"takeover", "nothing", func(s *api.Status, _ *config.Cluster) { markOffline(s) }, true, StepAnswer, 5},
+		{"majority, and it is ours", "quorum", func(s *api.Status, _ *config.Cluster) { markOffline(s) }, true, StepAnswer, 5},
+		{"majority, and it is not ours", "quorum", func(s *api.Status, _ *config.Cluster) { markOffline(s); s.Groups[0].Owner = "n2" }, true, StepWait, 0},
+		{"no group has it", "nothing", func(s *api.Status, c *config.Cluster) { markOffline(s); c.Groups = nil }, true, StepAnswer, 1},
+		{"peer is not a cluster node", "nothing", func(s *api.Status, _ *config.Cluster) { s.Nodes = s.Nodes[:1] }, true, StepAnswer, 1},
 	} {
 		s, in := drbdCluster(c.requires)
 		if c.change != nil {
 			c.change(&s, &in)
 		}
-		d := decide(control.Report{Status: s}, &in, Call{"r0", "n2"}, c.mayFence)
-		if d.next != c.next || d.answer.Code != c.code {
+		d := Decide(control.Report{Status: s}, &in, Call{"r0", "n2"}, c.mayFence)
+		if d.Next != c.next || d.Answer.Code != c.code {
 			t.Errorf("%s: %+v, want next %d, code %d", c.name, d, c.next, c.code)
 		}
-		if d.next != stepOutdate && d.text+d.answer.Text == "" {
+		if d.Next != StepOutdate && d.Text+d.Answer.Text == "" {
 			t.Errorf("%s: no reason is given", c.name)
 		}
 	}
@@ -143,24 +146,41 @@ func TestFencePeer(t *testing.T) {
 			return control.Outdated{Code: code, Text: "says so"}, nil
 		}
 	}
+	forbidden := func(context.Context, control.OutdateRequest) (control.Outdated, error) {
+		t.Error("the peer was asked to outdate its copy")
+		return control.Outdated{Code: 4}, nil
+	}
+	unreachable := func(context.Context, control.OutdateRequest) (control.Outdated, error) {
+		return control.Outdated{}, errors.New("no answer")
+	}
 	eight := map[string]string{"DRBD_RESOURCE": "r0", "DRBD_PEER": "n2", "DRBD_PEERS": "n2", "DRBD_MINOR": "0"}
 	for _, c := range []struct {
-		name    string
-		env     map[string]string
-		outdate outdated
-		change  func(s *api.Status)
-		limit   time.Duration
-		refused api.OrderResult // result of OrderNewest
-		code    int
-		text    string
-		alone   bool // the log must record that only this node has the newest data
+		name      string
+		env       map[string]string
+		outdate   outdated
+		recording string
+		requires  config.Requires
+		change    func(s *api.Status)
+		limit     time.Duration
+		refused   api.OrderResult // result of OrderNewest
+		code      int
+		text      string
+		alone     bool // the log must record that only this node has the newest data
 	}{
-		{name: "outdated", env: eight, outdate: answer(4), code: 4, text: "r0: fence-peer n2 answers 4: n2: says so"},
+		{name: "outdated", env: eight, outdate: answer(4), alone: true, code: 4, text: "r0: fence-peer n2 answers 4: n2: says so"},
 		{name: "DRBD 9", env: map[string]string{"DRBD_RESOURCE": "r0", "DRBD_MY_NODE_ID": "0",
-			"DRBD_PEER_NODE_ID": "1", "DRBD_NODE_ID_0": "n1", "DRBD_NODE_ID_1": "n2"}, outdate: answer(4), code: 4},
-		{name: "8.3", env: map[string]string{"DRBD_RESOURCE": "r0", "DRBD_PEERS": "n2"}, outdate: answer(3), code: 3},
-		{name: "primary", env: eight, outdate: answer(6), code: 6},
-		{name: "state unknown", env: eight, outdate: answer(1), limit: 500 * time.Millisecond, code: 1, text: "not known in time: n2: says so"},
+			"DRBD_PEER_NODE_ID": "1", "DRBD_NODE_ID_0": "n1", "DRBD_NODE_ID_1": "n2"}, outdate: answer(4), alone: true, code: 4},
+		{name: "8.3", env: map[string]string{"DRBD_RESOURCE": "r0", "DRBD_PEERS": "n2"}, outdate: answer(3), alone: true, code: 3},
+		{name: "primary", env: eight, outdate: answer(6), alone: true, limit: 500 * time.Millisecond, code: 1},
+		{name: "a host name with a domain", env: map[string]string{"DRBD_RESOURCE": "r0", "DRBD_PEER": "n2.example.com"},
+			outdate: answer(4), alone: true, code: 4},
+		{name: "status from before a pause", env: eight, outdate: forbidden, alone: true,
+			refused: api.OrderResult{Code: 113, Text: "n1 does not have nfs"}, code: 1},
+		{name: "reconnected", env: eight, recording: "proc/connected", outdate: forbidden, code: 1, text: "has reconnected"},
+		{name: "only others reach it", env: eight, requires: "quorum", outdate: unreachable, alone: true, code: 4},
+		{name: "only others reach it, with fencing", env: eight, outdate: unreachable, alone: true, limit: 500 * time.Millisecond, code: 1},
+		{name: "state unknown", env: eight, outdate: answer(1), alone: true,
+			limit: 500 * time.Millisecond, code: 1, text: "not known in time: n2: says so"},
 		{name: "silent", env: eight, change: func(s *api.Status) { markOffline(s) },
 			limit: 500 * time.Millisecond, code: 1, text: "haven node confirm-fenced n2"},
 		{name: "fenced", env: eight, change: func(s *api.Status) { markOffline(s).Fenced = true }, code: 7, alone: true},
@@ -179,12 +199,12 @@ func TestFencePeer(t *testing.T) {
 			for k, v := range c.env {
 				t.Setenv(k, v)
 			}
-			s, in := drbdCluster("fencing")
+			s, in := drbdCluster(cmp.Or(c.requires, "fencing"))
 			if c.change != nil {
 				c.change(&s)
 			}
 			x := newScene(t, s)
-			x.drbd = drbdtest.Kernel(t, "proc/alone")
+			x.drbd = drbdtest.Kernel(t, cmp.Or(c.recording, "proc/alone"))
 			x.daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) { return control.Configuration{InForce: in}, nil }
 			remembered := false
 			x.daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
