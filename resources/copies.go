@@ -17,8 +17,8 @@ const (
 	copyTimeout = 5 * time.Second
 	// copyInterval is the normal interval between CopyState calls.
 	copyInterval = 3 * time.Second
-	// soleCopyInterval applies while only this node has the newest data. No other node can take over
-	// until this one reports that a peer has caught up.
+	// soleCopyInterval applies while only one node has the newest data. The other cannot take over
+	// until both report that it has caught up.
 	soleCopyInterval = time.Second
 )
 
@@ -28,6 +28,7 @@ const (
 func (m *Manager) reportCopies(ctx context.Context, v View) {
 	var seen *config.Cluster
 	var replicated []config.Group
+	wasSole := map[string]bool{} // by resource
 	for ctx.Err() == nil {
 		changed := v.Changed()
 		if c, _ := v.Config(); c != seen {
@@ -43,9 +44,15 @@ func (m *Manager) reportCopies(ctx context.Context, v View) {
 				if ctx.Err() != nil {
 					return
 				}
-				if s.Sole != "" {
+				if s.Sole != "" || s.Unfit != "" {
 					wait = soleCopyInterval
 				}
+				key := agents.Key(g.Name, r.Name)
+				if wasSole[key] && s.Sole == "" {
+					// The resync has ended: do not show the monitor's warning for the rest of its interval.
+					m.options.Deliver(protocol.Suspect{Group: g.Name, Resource: r.Name})
+				}
+				wasSole[key] = s.Sole != ""
 				// Report it even if unchanged: the core may not have known the group before. But without a free
 				// descriptor the state cannot be read, and a healthy copy would look bad.
 				if ok && process.CheckDescriptors() == nil {

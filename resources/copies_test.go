@@ -36,9 +36,14 @@ func TestReportCopies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := &fakeReplicated{}
 		var reports []string // read when the loop has ended
+		monitors := 0
 		m := &Manager{options: Options{
 			Node: "n1", Registry: agents.NewRegistry(agents.Options{Natives: []agents.Agent{j, &fakeAgent{}}}),
 			Deliver: func(e protocol.Event) {
+				if _, ok := e.(protocol.Suspect); ok {
+					monitors++
+					return
+				}
 				ev := e.(protocol.CopyReported)
 				reports = append(reports, ev.Group+"/"+ev.Resource+" "+ev.CopyState.Sole)
 			},
@@ -69,6 +74,9 @@ func TestReportCopies(t *testing.T) {
 		<-done
 		if len(reports) != len(j.asked) || reports[0] != "nfs/drbddisk n2 is away" || reports[len(reports)-1] != "nfs/drbddisk " {
 			t.Errorf("told %q", reports)
+		}
+		if monitors != 1 {
+			t.Errorf("the end of the resync triggered %d monitors", monitors)
 		}
 		if len(j.asked) < 19 || len(j.asked) > 22 || j.asked[0] != "nfs/drbddisk" {
 			t.Errorf("asked %d times: %q", len(j.asked), j.asked)

@@ -230,10 +230,10 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		a.contacts.observe(&s)
 		state, text := s.health()
 		if s.Primary() {
+			text += splitBrainSuffix(k, &s)
 			if err := k.keepUp(ctx, c.Log, &s); err != nil {
 				c.Log.Warn("cannot reconnect DRBD to its peer", "group", c.Group, "resource", s.Resource, "error", err)
 			}
-			text += splitBrainSuffix(k, &s)
 			primaries = append(primaries, s.Resource)
 		} else {
 			others = append(others, s.Resource)

@@ -15,9 +15,13 @@ func (k *Kernel) splitBrainAdvice(s *Status) string {
 		if !disconnected {
 			continue
 		}
-		if k.history(s).cause == causeSplitBrain {
+		cause := k.history(s).cause
+		if cause == causeSplitBrain {
 			return fmt.Sprintf("SPLIT BRAIN: this node and %s have both written while disconnected, and DRBD refuses to reconnect them. %s",
 				p.name(), s.splitBrainRecovery(p))
+		}
+		if p.Connection == standAlone && cause != causeUnknown {
+			return "Haven tries to reconnect it; if this lasts, see journalctl -k"
 		}
 		if p.Connection == standAlone {
 			return fmt.Sprintf("after a drbdadm disconnect, run drbdadm connect %s; if the connection drops again, it is a split brain. %s",

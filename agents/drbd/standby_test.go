@@ -84,3 +84,16 @@ func TestDisconnectSecondary(t *testing.T) {
 		}
 	}
 }
+
+// TestTwoPrimariesMet: when a paused owner resumes, DRBD disconnects its successor. That is no reason to discard data.
+func TestTwoPrimariesMet(t *testing.T) {
+	h := newHost(t, "proc/standalone")
+	h.put("/dev/kmsg", logUp+logRejected, 0o644)
+	h.answers(map[string]func() process.Output{"drbdadm connect r0": func() process.Output {
+		h.put("/dev/kmsg", logUp+logRejected+logConnecting, 0o644)
+		return h.becomes("proc/alone")()
+	}})
+	if r := h.agent().Monitor(t.Context(), h.call()); len(h.asks) != 1 || strings.Contains(r.Reason, "resync") {
+		t.Errorf("ran %q: %s", h.asks, r.Reason)
+	}
+}
