@@ -106,7 +106,7 @@ func TestErrorsWithOrphans(t *testing.T) {
 	v := startVolume(t, "ext4", "errors=remount-ro")
 	hold(t, "open", v.point+"/a")
 	hold(t, "open", v.point+"/b")
-	run(t, "sh", "-c", `cd "$0"; echo data | tee a b kept; rm a b; sync -f .`, v.point)
+	run(t, "sh", "-c", `cd "$0"; echo data | tee a b kept; rm a b; fsfreeze -f .; fsfreeze -u .`, v.point)
 	v.triggerError()
 	v.monitor(api.Failed, "read-only")
 	v.remount()
@@ -114,6 +114,15 @@ func TestErrorsWithOrphans(t *testing.T) {
 	run(t, "grep", "data", v.point+"/kept")
 	v.want(api.Stop, v.resource, api.Stopped)
 	run(t, "e2fsck", "-f", "-n", v.device)
+}
+
+// The monitor's own write puts a superblock without errors into the journal.
+func TestErrorsForceFullCheck(t *testing.T) {
+	v := startVolume(t, "ext4", "errors=remount-ro")
+	v.triggerError()
+	v.remount()
+	v.want(api.Stop, v.resource, api.Stopped)
+	run(t, "sh", "-c", `LC_ALL=C dumpe2fs -h "$0" | grep '^Mount count: *1$'`, v.device) // a full check resets it
 }
 
 func TestMonitorLeavesNoOrphan(t *testing.T) {

@@ -281,7 +281,7 @@ const releaseOrphans = `
 }
 `
 
-// e2fsck runs e2fsck -p. A missing e2fsck is an error only with fsck = force.
+// e2fsck runs e2fsck -p, unless the file system is clean. A missing e2fsck is an error only with fsck = force.
 func (a *Agent) e2fsck(ctx context.Context, c *agents.Call, d *definition, x device) error {
 	e2fsck, err := a.findProgram("e2fsck", "fsck.ext4")
 	if err != nil {
@@ -291,8 +291,16 @@ func (a *Agent) e2fsck(ctx context.Context, c *agents.Call, d *definition, x dev
 		c.Log.Warn("mounting a file system without checking it", "group", c.Group, "resource", c.Resource.Name, "error", err)
 		return nil
 	}
+	state, err := a.readExtState(ctx, c, x)
+	if err != nil {
+		return err
+	}
+	if state == extClean && d.fsck != "force" {
+		return nil
+	}
 	args := []string{"-p", x.path}
-	if d.fsck == "force" {
+	// The journal may hold a superblock from before the errors. e2fsck 1.47.0 would replay it, and skip the check.
+	if state == extErrors || d.fsck == "force" {
 		args = []string{"-p", "-f", x.path}
 	}
 	settings, _ := os.ReadFile(filepath.Join(a.Etc, "e2fsck.conf")) // optional
