@@ -112,9 +112,9 @@ func (g Create) complete(s *situation) (decision, error) {
 	first := s.copies[0]
 	for _, c := range s.copies {
 		isPrepared := c.Disk.Metadata == freshMetadata && c.content() == ""
-		hasCopy := c.isDefined() && (c.isAttached() || c.Disk.Metadata == usedMetadata || isPrepared)
+		hasCopy := c.isAttached() || c.Disk.Metadata == usedMetadata || isPrepared
 		isBroken := !first.Formatting && (c.Device.State == diskless || c.Device.StandAlone)
-		if !hasCopy || isBroken {
+		if !c.isDefined() || !hasCopy || isBroken {
 			return decision{}, fmt.Errorf("%s already exists, but does not replicate on %s: "+
 				"see haven drbd status there, and haven drbd resync --help", s.resource, c.Node)
 		}

@@ -3,6 +3,7 @@ package daemon
 import (
 	"testing"
 
+	"haven/agents/drbd/volume"
 	"haven/membership/rotation"
 	"haven/test/pinned"
 )
@@ -10,6 +11,7 @@ import (
 // The calls between daemons.
 func TestPinned(t *testing.T) {
 	pinned.JSON(t, map[string]any{"inspection": inspection{}, "findings": findings{},
-		"rotate": rotation.Request{}, "rotated": rotation.Answer{}})
+		"rotate": rotation.Request{}, "rotated": rotation.Answer{},
+		"volume": volume.Request{}, "volume-reply": volume.Reply{}})
 	pinned.Kinds(t, "methods.txt", append(pinned.Constants(t, "method"), "restore "+onlyStale))
 }
