@@ -27,6 +27,7 @@ type NodeStatus struct {
 	Fenced   bool           `json:"fenced,omitempty"`
 	Fencing  *FencingStatus `json:"fencing,omitempty"`     // it is to be fenced
 	Watchdog int64          `json:"watchdog_ms,omitempty"` // armed, with this timeout
+	Softdog  bool           `json:"softdog,omitempty"`     // it has reported that its watchdog is softdog
 	NoPing   bool           `json:"no_ping,omitempty"`     // it reaches none of the ping hosts
 	// Leftovers lists the resources, as GROUP/RESOURCE, that could not be stopped there and whose group is
 	// not in the log. Their configuration was dropped when a partition healed.

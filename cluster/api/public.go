@@ -112,6 +112,7 @@ func (n NodeStatus) public() NodeStatus {
 		Maintenance: n.Maintenance,
 		Fenced:      n.Fenced,
 		Watchdog:    n.Watchdog,
+		Softdog:     n.Softdog,
 		NoPing:      n.NoPing,
 		Leftovers:   n.Leftovers,
 		Forgotten:   n.Forgotten,

@@ -123,6 +123,7 @@ type (
 	// no watchdog, and Reason says why.
 	WatchdogArmed struct {
 		Timeout time.Duration
+		Softdog bool // it is the kernel's software watchdog
 		Reason  string
 	}
 

@@ -49,6 +49,7 @@ type Condition struct {
 	Probed         bool           `json:"p"`            // all resources have been probed, or are overdue
 	Fencings       []FenceReport  `json:"o,omitempty"`  // this node's fencing attempts, until the log has their results
 	Watchdog       time.Duration  `json:"w,omitempty"`  // timeout of the armed watchdog, or 0
+	Softdog        bool           `json:"sd,omitempty"` // that watchdog is softdog
 	NoPing         bool           `json:"k,omitempty"`  // this node reaches none of the ping hosts
 	Timing         uint64         `json:"tm,omitempty"` // the step of a change of timing that it confirms
 	Leaving        bool           `json:"x,omitempty"`
@@ -78,7 +79,7 @@ func (c *Condition) Differs(d *Condition) bool {
 		return true
 	case c.NoPing != d.NoPing, c.NoAddress != d.NoAddress, !slices.Equal(c.DuplicateNodes, d.DuplicateNodes):
 		return true
-	case c.Disk != d.Disk, c.Shortage != d.Shortage, c.File != d.File, c.Key != d.Key:
+	case c.Disk != d.Disk, c.Shortage != d.Shortage, c.File != d.File, c.Key != d.Key, c.Softdog != d.Softdog:
 		return true
 	}
 	return false

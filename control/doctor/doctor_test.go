@@ -312,7 +312,10 @@ func bridge(stp, madeBy string) map[string]string {
 	}
 }
 
-func guarded(m *Machine) { m.Cluster.Watchdog.Mode = config.WatchdogAutomatic }
+func guarded(m *Machine) {
+	m.Cluster.Watchdog.Device = config.DefaultWatchdog
+	m.Cluster.Watchdog.Mode = config.WatchdogAutomatic
+}
 
 func thirdCard(m *Machine) {
 	m.Interfaces = append(m.Interfaces, Interface{"eth2", []netip.Prefix{netip.MustParsePrefix("10.0.0.51/24")}})

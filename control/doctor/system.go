@@ -137,12 +137,12 @@ func checkNameResolution(ctx context.Context, m *Machine) (found []cause) {
 
 // checkWatchdog finds a watchdog device that is missing or held by systemd.
 func checkWatchdog(ctx context.Context, m *Machine) []cause {
-	if m.Cluster == nil || !m.Cluster.Watchdog.Enabled() {
+	if m.Cluster == nil || !m.Cluster.Watchdog.Enabled() || m.Cluster.IsWitness(m.Node) {
 		return nil
 	}
 	devices := m.glob("/sys/class/watchdog/*")
-	if len(devices) == 0 {
-		return oneCause("modprobe softdog; echo softdog > /etc/modules-load.d/haven.conf; then haven node renew",
+	if len(devices) == 0 && len(m.glob(m.Cluster.Watchdog.Device)) == 0 { // sysfs lacks old drivers and sockets
+		return oneCause(`havend loads softdog if mode = "required"; modprobe softdog shows why that fails; then haven node renew`,
 			"this machine has no watchdog")
 	}
 	text, _ := m.Run(ctx, "systemctl", "show", "--property=RuntimeWatchdogUSec")

@@ -75,7 +75,7 @@ func (g *Goal) Evaluate(s api.Status) Progress {
 
 	i := slices.IndexFunc(s.Groups, func(x api.GroupStatus) bool { return x.Name == g.order.Group })
 	if i < 0 && g.order.Verb == api.OrderConfig {
-		return done("group %s is removed", g.order.Group)
+		return done("group %s is stopped and removed", g.order.Group)
 	}
 	if i < 0 {
 		return failed(api.CodeNoSuch, "there is no group %s any longer", g.order.Group)
@@ -90,7 +90,9 @@ func (g *Goal) Evaluate(s api.Status) Progress {
 			group.Name, phrase.On(blockedOn(group)), reasonSuffix(group), group.Name)
 	}
 	progress := g.checkPlacement(group)
-	progress = g.checkPromotion(s, group, progress)
+	if g.order.Verb != api.OrderConfig { // a new database gets its replicas by later commands
+		progress = g.checkPromotion(s, group, progress)
+	}
 	return g.withDependencies(s, group, progress)
 }
 

@@ -15,11 +15,12 @@ import (
 
 // GuardOptions configures a Guard. All fields are required.
 type GuardOptions struct {
-	Mark    string               // path of the Mark file
-	Boot    string               // boot id
-	Deliver func(protocol.Event) // takes WatchdogArmed; it must not wait
-	Now     func() clock.Instant
-	Log     *slog.Logger
+	Mark     string               // path of the Mark file
+	Boot     string               // boot id
+	Deliver  func(protocol.Event) // takes WatchdogArmed; it must not wait
+	Now      func() clock.Instant
+	Log      *slog.Logger
+	Programs process.Runner // runs udevadm and modprobe
 }
 
 // Guard carries out the core's watchdog effects. Opening and closing a device
@@ -88,10 +89,10 @@ func (g *Guard) Arm(c config.Watchdog) { g.arm(c, false) }
 func (g *Guard) arm(c config.Watchdog, isRetry bool) {
 	g.work <- func() {
 		if w := g.current(); w != nil {
-			g.options.Deliver(protocol.WatchdogArmed{Timeout: w.Timeout()})
+			g.options.Deliver(protocol.WatchdogArmed{Timeout: w.Timeout(), Softdog: w.isSoftdog()})
 			return
 		}
-		w, err := g.openDevice(c)
+		w, err := g.openConfigured(c)
 		if process.IsShortage(err) {
 			time.AfterFunc(time.Second, func() { g.arm(c, true) })
 		}
@@ -101,7 +102,7 @@ func (g *Guard) arm(c config.Watchdog, isRetry bool) {
 			}
 			return
 		}
-		g.options.Deliver(protocol.WatchdogArmed{Timeout: w.Timeout()})
+		g.options.Deliver(protocol.WatchdogArmed{Timeout: w.Timeout(), Softdog: w.isSoftdog()})
 	}
 }
 
@@ -123,6 +124,19 @@ func (g *Guard) takeOver() {
 	if g.until.IsZero() {
 		w.Feed(until)
 	}
+}
+
+// openConfigured opens the configured device. If a watchdog is required, the default device stands for the best one
+// that this machine has or can load. There is no choice if the previous daemon has left one counting.
+func (g *Guard) openConfigured(c config.Watchdog) (*Watchdog, error) {
+	if g.armed != nil || c.Device != config.DefaultWatchdog || c.Mode != config.WatchdogRequired {
+		return g.openDevice(c)
+	}
+	open := func(device string) (*Watchdog, error) {
+		c.Device = device
+		return g.openDevice(c)
+	}
+	return finder{root: "/", programs: g.options.Programs, log: g.options.Log, open: open}.openBest()
 }
 
 func (g *Guard) openDevice(c config.Watchdog) (*Watchdog, error) {

@@ -136,6 +136,11 @@ func start(o Options, d device) (*Watchdog, error) {
 // String returns the device's identity and path.
 func (w *Watchdog) String() string { return w.device.String() }
 
+func (w *Watchdog) isSoftdog() bool {
+	h, ok := w.device.(*hardware)
+	return ok && namesSoftdog(h.identity)
+}
+
 // Timeout returns how long after the newest feed it resets the machine, as read back
 // from the device.
 func (w *Watchdog) Timeout() time.Duration { return w.timeout }

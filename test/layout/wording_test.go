@@ -26,6 +26,7 @@ var readsWords = map[string]string{
 	"cmd/haven/history/since.go":      "what an operator types",
 	"config/ldirectord/pattern.go":    "package regexp",
 	"config/haventoml/load.go":        "the TOML decoder",
+	"fencing/watchdog/discover.go":    "the kernel",
 	"control/doctor/addresses.go":     "networkctl",
 	"control/doctor/firewall.go":      "ufw",
 	"control/doctor/firewalld.go":     "firewall-cmd",

@@ -168,6 +168,7 @@ func (c *Coordinator) DescribeNode(out *api.NodeStatus) Presence {
 
 	out.Late = p.lateCount
 	out.NoPing = p.NoPing
+	out.Softdog = p.Softdog
 	out.ClockAhead = p.clockAhead
 	out.Leftovers = p.leftovers(c.log.State)
 	if current == Present {

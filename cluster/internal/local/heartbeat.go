@@ -69,6 +69,7 @@ func (ln *Node) Condition() protocol.Condition {
 		Probed:           ln.readyToJoin(),
 		Fencings:         ln.executor.fenceReports(),
 		Watchdog:         ln.watchdog.timeout,
+		Softdog:          ln.watchdog.softdog,
 		NoPing:           ln.noPing,
 		Disk:             ln.consensus.DiskState(),
 		File:             ln.file,

@@ -17,6 +17,7 @@ type watchdog struct {
 
 	armRequested   bool          // the Arm effect has been emitted
 	timeout        time.Duration // 0 if not armed
+	softdog        bool          // only for the status
 	reason         string        // why it is not armed
 	fedUntil       clock.Instant // as in the last Feed effect
 	feedingStopped bool          // feeding has stopped, to force a reset
@@ -136,6 +137,7 @@ func (w *watchdog) disarm() {
 func (w *watchdog) handleArmed(ev protocol.WatchdogArmed) {
 	ln := w.local
 	w.timeout = ev.Timeout
+	w.softdog = ev.Softdog
 	w.reason = ev.Reason
 	if ev.Timeout == 0 {
 		if ln.consensus.Config().Watchdog.Mode == config.WatchdogRequired {

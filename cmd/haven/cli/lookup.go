@@ -3,9 +3,11 @@ package cli
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"haven/cluster/api"
 	"haven/control"
+	"haven/internal/phrase"
 )
 
 // GroupsOn returns the groups that a node runs, or ran when it was last heard.
@@ -17,6 +19,21 @@ func GroupsOn(s api.Status, node string) []string {
 		}
 	}
 	return names
+}
+
+// ArmedWatchdogs describes each node that has an armed watchdog, as "n1 (5s)" or "n1 (softdog, 5s)".
+func ArmedWatchdogs(nodes []api.NodeStatus) (armed []string) {
+	for _, n := range nodes {
+		if n.Watchdog == 0 {
+			continue
+		}
+		detail := phrase.Duration(time.Duration(n.Watchdog) * time.Millisecond)
+		if n.Softdog {
+			detail = "softdog, " + detail
+		}
+		armed = append(armed, n.Name+" ("+detail+")")
+	}
+	return armed
 }
 
 // FindGroup resolves GROUP or GROUP/RESOURCE. Groups from a haresources file are named after

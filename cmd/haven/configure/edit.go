@@ -9,6 +9,7 @@ import (
 	"haven/cmd/haven/cli"
 	"haven/config"
 	"haven/control"
+	"haven/internal/process"
 )
 
 // An editor returns a changed copy of text, the haven.toml of c.
@@ -56,7 +57,7 @@ func (ap *applier) prepare(ctx context.Context, change editor) (control.ApplyReq
 	if err != nil {
 		return control.ApplyRequest{}, err
 	}
-	current, err := ap.client.Configuration(ctx)
+	current, err := ap.configuration(ctx)
 	if err != nil {
 		return control.ApplyRequest{}, err
 	}
@@ -66,6 +67,15 @@ func (ap *applier) prepare(ctx context.Context, change editor) (control.ApplyReq
 	// A new comment is no change to the cluster, so only this node's file has it.
 	text, err := change(cmp.Or(current.FileText, current.Text), &current.InForce)
 	return control.ApplyRequest{File: current.Source, Text: text, Base: cmp.Or(ap.from, current.Digest)}, err
+}
+
+// configuration returns the configuration in force. Its text is missing for a moment while a new one comes into force.
+func (ap *applier) configuration(ctx context.Context) (current control.Configuration, err error) {
+	_, err = process.Await(ctx, catchUpTimeout, func() (bool, error) {
+		current, err = ap.client.Configuration(ctx)
+		return current.Heartbeat || current.Text != "" || current.FileText != "", err
+	})
+	return current, err
 }
 
 // checkEditable returns an error if this node has no text to edit, or an edit would bypass someone's work.

@@ -160,7 +160,7 @@ func (ap *applier) enableWatchdog(ctx context.Context) error {
 func (ap *applier) awaitArmed(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, armTimeout)
 	defer cancel()
-	var armed, unarmed []string
+	var unarmed []string
 	for report, err := range ap.client.Watch(ctx) {
 		if err != nil && len(unarmed) == 0 {
 			return err
@@ -168,9 +168,9 @@ func (ap *applier) awaitArmed(ctx context.Context) error {
 		if err != nil {
 			break
 		}
-		armed, unarmed = watchdogStates(report.Nodes)
+		unarmed = unarmedNodes(report.Nodes)
 		if len(unarmed) == 0 {
-			ap.progress("the watchdog is armed on %s", phrase.And(armed))
+			ap.progress("the watchdog is armed on %s", phrase.And(cli.ArmedWatchdogs(report.Nodes)))
 			return nil
 		}
 	}
@@ -178,15 +178,11 @@ func (ap *applier) awaitArmed(ctx context.Context) error {
 		"run haven doctor there", phrase.And(unarmed))
 }
 
-func watchdogStates(nodes []api.NodeStatus) (armed, unarmed []string) {
+func unarmedNodes(nodes []api.NodeStatus) (names []string) {
 	for _, n := range nodes {
-		switch {
-		case n.Witness || !health.Present(n):
-		case n.Watchdog > 0:
-			armed = append(armed, n.Name)
-		default:
-			unarmed = append(unarmed, n.Name)
+		if !n.Witness && health.Present(n) && n.Watchdog == 0 {
+			names = append(names, n.Name)
 		}
 	}
-	return armed, unarmed
+	return names
 }

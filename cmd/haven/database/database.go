@@ -69,9 +69,8 @@ func localDatabase(ctx context.Context, env *cli.Env, client *control.Client, ar
 	switch groups := databaseGroups(db.cluster, node, args); len(groups) {
 	case 0:
 		return db, control.NotFound("this node has no database group %s: "+
-			"first add a line such as db = \"%s primary::UNIT ADDRESS/BITS\" to %s, "+
-			"and run haven configure reload",
-			strings.Join(append(args, "yet"), " "), db.cluster.Nodes[0].Name, env.Instance.Config())
+			`first add one: haven configure group db "%s primary::UNIT ADDRESS/BITS"`,
+			strings.Join(append(args, "yet"), " "), db.cluster.Nodes[0].Name)
 	case 1:
 		db.group = groups[0]
 	default:

@@ -45,6 +45,7 @@ Exit codes: 0 no findings, 1 warnings, 2 a failover or the next boot will cause 
 			if env.JSON {
 				env.PrintJSON(all)
 			} else {
+				printWatchdogs(cmd.Context(), env)
 				printDiagnoses(env, all, alone)
 			}
 			if level := worstLevel(all); level != health.OK {
@@ -52,6 +53,19 @@ Exit codes: 0 no findings, 1 warnings, 2 a failover or the next boot will cause 
 			}
 			return nil
 		},
+	}
+}
+
+// printWatchdogs says which watchdogs are armed. softdog is no finding: many machines have nothing better.
+func printWatchdogs(ctx context.Context, env *cli.Env) {
+	client := env.Dial()
+	defer client.Close()
+	report, err := client.Status(ctx)
+	if err != nil {
+		return // the diagnosis reports a daemon that does not answer
+	}
+	if armed := cli.ArmedWatchdogs(report.Nodes); len(armed) > 0 {
+		env.Printf("watchdog armed: %s\n", strings.Join(armed, " "))
 	}
 }
 

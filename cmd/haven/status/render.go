@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
@@ -238,14 +237,7 @@ func (t *statusText) writeNodes(s api.Status) {
 	}
 	list("Online", false)
 	list("Witness online", true)
-	var armed []string
-	for _, n := range s.Nodes {
-		if n.Watchdog > 0 {
-			armed = append(armed,
-				fmt.Sprintf("%s (%s)", n.Name, phrase.Duration(time.Duration(n.Watchdog)*time.Millisecond)))
-		}
-	}
-	if len(armed) > 0 {
+	if armed := cli.ArmedWatchdogs(s.Nodes); len(armed) > 0 {
 		t.writeLine("  * Watchdog armed: [ %s ]", strings.Join(armed, " "))
 	}
 }

@@ -24,7 +24,6 @@ type bootSpec struct {
 	Hosts      string          `json:"hosts"` // /etc/hosts
 	Interfaces []interfaceSpec `json:"interfaces"`
 	Drivers    []string        `json:"drivers"` // files below /drivers, in order
-	Modules    []string        `json:"modules"` // loaded from the root disk later
 	Systemd    bool            `json:"systemd"` // as process 1; otherwise this program
 }
 
@@ -250,10 +249,8 @@ func installGuest(spec bootSpec) error {
 
 	const units = "/run/systemd/system"
 	wants := units + "/sysinit.target.wants"
-	for _, dir := range []string{wants, "/run/modules-load.d"} {
-		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return err
-		}
+	if err := os.MkdirAll(wants, 0o755); err != nil {
+		return err
 	}
 
 	// Trigger udev only for the devices that units wait for. Ports, processors
@@ -263,10 +260,6 @@ ExecStart=
 ExecStart=-udevadm trigger --type=devices --action=add --subsystem-match=block --subsystem-match=net --subsystem-match=misc
 `
 	if err := writeUnit(units+"/systemd-udev-trigger.service.d/lab.conf", trigger); err != nil {
-		return err
-	}
-	modules := strings.Join(spec.Modules, "\n") + "\n"
-	if err := os.WriteFile("/run/modules-load.d/haven-lab.conf", []byte(modules), 0o644); err != nil {
 		return err
 	}
 

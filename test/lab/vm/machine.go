@@ -140,7 +140,7 @@ func (m *Machine) start() (_ *qemuProcess, err error) {
 		return nil, errors.New("it is already on")
 	}
 
-	spec := bootSpec{Name: m.name, Hosts: m.lab.topology.EtcHosts(), Modules: []string{"softdog"}, Systemd: !m.client}
+	spec := bootSpec{Name: m.name, Hosts: m.lab.topology.EtcHosts(), Systemd: !m.client}
 	files := []*os.File{} // for QEMU, from descriptor 3 on
 	defer func() {
 		for _, f := range files {
