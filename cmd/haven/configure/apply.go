@@ -51,6 +51,8 @@ type applier struct {
 	client *control.Client
 	verb   string   // of haven configure
 	args   []string // as typed
+	// interim hides the warnings, such as that there are no groups: the step that adds the group shows those that remain.
+	interim bool
 }
 
 func applyCommand(env *cli.Env) *cobra.Command {
@@ -128,6 +130,9 @@ func (ap *applier) apply(ctx context.Context, request control.ApplyRequest) (con
 	if preview.Code == api.CodeOK && ap.to != "" && preview.Digest != ap.to {
 		return preview, cli.Errorf(api.CodeAgain, "%s has changed: it is configuration %s now, not %s; review it again: %s",
 			request.File, preview.Digest, ap.to, ap.commandLine("--dry-run"))
+	}
+	if ap.interim {
+		preview.Warnings = nil
 	}
 	if !env.JSON {
 		printPreview(env, request.File, preview, ap.dryRun)

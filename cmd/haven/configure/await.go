@@ -32,7 +32,8 @@ func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Clien
 		missing = nil
 		var pendingNodes []string
 		for _, g := range report.Groups {
-			if !slices.ContainsFunc(diff, func(d config.Change) bool { return d.Group == g.Name }) {
+			defines := func(d config.Change) bool { return d.Group == g.Name && d.Kind != config.ChangeRemoved }
+			if !slices.ContainsFunc(diff, defines) {
 				continue
 			}
 			for _, w := range g.Why {

@@ -77,6 +77,7 @@ func (c *editedCluster) apply(_ context.Context, _ string, a control.ApplyReques
 		}
 		out.Mistakes, _ = haventoml.DefaultRequires(&file.Cluster, file.At)
 		out.Digest = file.Digest
+		out.Warnings = file.Warnings
 	}
 	switch {
 	case len(out.Mistakes) > 0:
@@ -165,6 +166,9 @@ func TestOfferWatchdog(t *testing.T) {
 		client := control.Dial(c.Socket)
 		err := configure.OfferWatchdog(t.Context(), env, client, test.accepted)
 		client.Close()
+		if strings.Contains(out.String(), "no groups") {
+			t.Errorf("%s: a warning that the next command makes obsolete:\n%s", test.name, &out)
+		}
 		enabled := c.current.InForce.Watchdog.Enabled()
 		if (err != nil) != test.fails || enabled != test.enabled || !strings.Contains(out.String(), test.want) {
 			t.Errorf("%s: enabled: %v, error: %v\n%s", test.name, enabled, err, &out)

@@ -146,7 +146,9 @@ func (ap *applier) askForWatchdog(ctx context.Context, accepted bool) (bool, err
 
 // enableWatchdog adds [watchdog] to the configuration, and waits until it is armed.
 func (ap *applier) enableWatchdog(ctx context.Context) error {
-	result, err := ap.edit(ctx, addWatchdog)
+	step := *ap
+	step.interim = true
+	result, err := step.edit(ctx, addWatchdog)
 	if err != nil {
 		return err
 	}
