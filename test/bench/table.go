@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"haven/test/lab"
+	"haven/test/sample"
 )
 
 // table prints one line per measurement as soon as it is known.
@@ -90,7 +91,7 @@ func (want limits) verdict(values []time.Duration) string {
 		text = "none "
 	}
 	highest := slices.Max(values)
-	medianMissed := want.median > 0 && median(values) > want.median
+	medianMissed := want.median > 0 && sample.Median(values) > want.median
 	highestMissed := want.highest > 0 && highest > want.highest
 	zeroMissed := want.zero && highest > 0
 	return formatVerdict(text, medianMissed || highestMissed || zeroMissed)
@@ -115,22 +116,17 @@ func (t *table) print(name string, values, keepalived []float64, format, verdict
 	show := func(v float64) string { return fmt.Sprintf(format, v) }
 	var theirs, theirWorst, ratio string
 	if len(keepalived) > 0 {
-		theirs = show(median(keepalived))
+		theirs = show(sample.Median(keepalived))
 		theirWorst = show(slices.Max(keepalived))
-		if median(keepalived) > 0 {
-			ratio = fmt.Sprintf("%.2f", median(values)/median(keepalived))
+		if sample.Median(keepalived) > 0 {
+			ratio = fmt.Sprintf("%.2f", sample.Median(values)/sample.Median(keepalived))
 		}
 	}
-	t.line(name, len(values), show(median(values)), show(slices.Max(values)), theirs, theirWorst, ratio, verdict)
+	t.line(name, len(values), show(sample.Median(values)), show(slices.Max(values)), theirs, theirWorst, ratio, verdict)
 }
 
 func (t *table) line(cells ...any) {
 	fmt.Println(strings.TrimRight(fmt.Sprintf("%-58s %4v %10s %10s %11s %10s %6s  %s", cells...), " "))
-}
-
-func median[T time.Duration | float64](values []T) T {
-	sorted := slices.Sorted(slices.Values(values))
-	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
 func inMilliseconds(times []time.Duration) (values []float64) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"haven/internal/process"
+	"haven/test/sample"
 )
 
 // measurement is a row of the benchmark.
@@ -78,17 +79,17 @@ func (m measurement) row(ours, theirs outages) string {
 	missed := false
 	if m.target > 0 {
 		wanted = fmt.Sprintf("at most %v", m.target)
-		missed = median(group) > m.target
+		missed = sample.Median(group) > m.target
 	}
 	if len(patroni) > 0 {
-		ratio = fmt.Sprintf("%.2f", float64(median(direct))/float64(median(patroni)))
-		missed = missed || median(direct) >= median(patroni)
+		ratio = fmt.Sprintf("%.2f", float64(sample.Median(direct))/float64(sample.Median(patroni)))
+		missed = missed || sample.Median(direct) >= sample.Median(patroni)
 	}
 	if missed {
 		wanted += " MISSED"
 	}
 	return fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%s",
-		m.name, medianAndWorst(group), medianAndWorst(direct), medianAndWorst(patroni), ratio, wanted)
+		m.name, sample.MedianAndWorst(group), sample.MedianAndWorst(direct), sample.MedianAndWorst(patroni), ratio, wanted)
 }
 
 // measure plays the faults on a site, and closes it.

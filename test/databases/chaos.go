@@ -10,6 +10,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"haven/test/sample"
 )
 
 // tally accumulates the results of one kind of fault.
@@ -155,22 +157,9 @@ func printTallies(database string, tallies map[string]*tally) {
 				remedies = append(remedies, fmt.Sprintf("%d × %s", t.remedies[command], command))
 			}
 			fmt.Fprintf(table, "%s\t%d\t%s\t%d\t%s\n",
-				f.name, len(t.outages), medianAndWorst(t.outages), t.lost, strings.Join(remedies, ", "))
+				f.name, len(t.outages), sample.MedianAndWorst(t.outages), t.lost, strings.Join(remedies, ", "))
 		}
 	}
 	table.Flush()
 	fmt.Print(&text)
-}
-
-func median(times []time.Duration) time.Duration {
-	sorted := slices.Sorted(slices.Values(times))
-	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
-}
-
-// medianAndWorst is two cells of a table.
-func medianAndWorst(times []time.Duration) string {
-	if len(times) == 0 {
-		return "-\t-"
-	}
-	return fmt.Sprintf("%.2f s\t%.2f s", median(times).Seconds(), slices.Max(times).Seconds())
 }

@@ -20,8 +20,8 @@ import (
 // haven manages a site's database, as the group db.
 type haven struct {
 	*site
-	recommended map[remedy.Command]time.Time // the commands that the status recommends, and since when
-	remedies    []string                     // that have been run
+	operator remedy.Operator
+	remedies []string // that have been run
 }
 
 // setUp is the scenario that makes the cluster as its user does. Timing is the default.
@@ -67,7 +67,7 @@ func openHaven(ctx context.Context, o options, e *engine, nodes int) (*haven, er
 	if o.verbose {
 		fmt.Print(&out)
 	}
-	h := &haven{site: s}
+	h := &haven{site: s, operator: remedy.Operator{Delay: time.Second}}
 	s.manager = h
 	return h, nil
 }
@@ -128,23 +128,9 @@ func (h *haven) healthyPrimary(ctx context.Context) (p primary, err error) {
 	return p, nil
 }
 
-// operatorDelay is how long the status must recommend a command before the simulated operator runs it.
-const operatorDelay = time.Second
-
 // applyFixes runs the commands after "do:", but none with --force.
 func (h *haven) applyFixes(ctx context.Context) {
-	advised := map[remedy.Command]time.Time{}
-	before := h.recommended
-	h.recommended = advised
-	for _, c := range h.recommendedFixes(ctx) {
-		since, known := before[c]
-		if !known {
-			since = time.Now()
-		}
-		if time.Since(since) < operatorDelay {
-			advised[c] = since
-			continue
-		}
+	for _, c := range h.operator.Due(h.recommendedFixes(ctx)) {
 		h.remedies = append(h.remedies, c.Kind())
 		if err := h.run(ctx, c.Node, c.Line); err != nil {
 			h.logf("%v", err) // whether it has helped shows in the status

@@ -22,6 +22,7 @@ import (
 	"text/tabwriter"
 
 	"haven/test/lab/nspawn"
+	"haven/test/sample"
 	"haven/test/scenario"
 )
 
@@ -79,7 +80,7 @@ func compare(ctx context.Context, runs int) error {
 	for _, m := range measurements {
 		a, b := ours[m.name], theirs[m.name]
 		fmt.Fprintf(table, "%s, %s\t%d\t%.1f\t%.1f\t%.1f\t%.1f\t%.2f\n", m.name, m.unit, runs,
-			median(a), slices.Max(a), median(b), slices.Max(b), median(a)/median(b))
+			sample.Median(a), slices.Max(a), sample.Median(b), slices.Max(b), sample.Median(a)/sample.Median(b))
 	}
 	return table.Flush()
 }
@@ -122,9 +123,4 @@ func measure(ctx context.Context, m manager, runs int) (values map[string][]floa
 		}
 	}
 	return values, nil
-}
-
-func median(values []float64) float64 {
-	sorted := slices.Sorted(slices.Values(values))
-	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
