@@ -21,7 +21,7 @@ export ARCHES ?= amd64 arm64 arm
 SEEDS ?= 300        # clusters that `make sim` plays through
 FUZZTIME ?= 50000x   # inputs per fuzz target; or a time, such as 10s
 RUNS ?= 20          # of each measurement of `make bench`
-ONLY ?=             # a regular expression: only these measurements, or faults of a database
+ONLY ?=             # a regular expression: only these measurements, or kinds of faults
 SIZES ?= 1,30,250,1000 # numbers of groups; `make bench-busy` takes the largest
 STARTS ?= 20        # how often `make bench-busy` starts a cluster,
 BUSY ?= 10m         # and how long it watches the last one
@@ -172,6 +172,11 @@ bench-pacemaker: build ## failovers and memory beside Pacemaker with Corosync, e
 	@go build $(GOFLAGS_BUILD) -o bin/bench-pacemaker ./test/bench/pacemaker
 	@bin/bench-pacemaker -runs $(strip $(if $(filter file,$(origin RUNS)),5,$(RUNS)))
 
+.PHONY: bench-nfs
+bench-nfs: build ## an NFS client's stall beside Pacemaker, both on DRBD in the kernel lab, RUNS of each fault, as root (ONLY=Haven)
+	@go build $(GOFLAGS_BUILD) -o bin/nfs ./test/nfs
+	@bin/nfs -bench $(strip $(if $(filter file,$(origin RUNS)),3,$(RUNS))) -only '$(strip $(ONLY))'
+
 .PHONY: chaos
 chaos: build ## random faults on real daemons for CHAOS, audited from outside; SEED=n STEPS=n replays a failed cluster
 	@go build $(GOFLAGS_BUILD) -o bin/chaos ./test/chaos
@@ -191,6 +196,11 @@ chaos-life-mutants: ## takes fixes out of the daemon one at a time: chaos-life h
 chaos-databases: build ## FAULTS faults on a real DATABASE while a client writes, as root: is a row lost? (SEED=n, ONLY=kind)
 	@go build $(GOFLAGS_BUILD) -o bin/databases ./test/databases
 	@printf '%s\n' $(DATABASE) | xargs -P 0 -n 1 bin/databases -faults $(strip $(FAULTS)) -seed $(strip $(SEED)) -only '$(strip $(ONLY))' -database
+
+.PHONY: chaos-nfs
+chaos-nfs: build ## FAULTS=20 faults on NFS over DRBD in the kernel lab, as root: is a write or a lock lost? (SEED=n, ONLY=kind)
+	@go build $(GOFLAGS_BUILD) -o bin/nfs ./test/nfs
+	@bin/nfs -faults $(strip $(if $(filter file,$(origin FAULTS)),20,$(FAULTS))) -seed $(strip $(SEED)) -only '$(strip $(ONLY))'
 
 .PHONY: keepalived-pairs
 keepalived-pairs: build ## the same faults on pairs of real keepalived, and on what they are converted to, as root (PAIR=name chooses)

@@ -169,6 +169,18 @@ func (l *Lab) Host(name string) (scenario.Host, error) {
 // Namespace is where the bridges of the links are: link1, link2, …
 func (l *Lab) Namespace() netns.NsHandle { return l.network.ns }
 
+// Dial connects to a TCP port of a machine, from the first address of its link. address is numeric: 10.77.1.14:80.
+func (l *Lab) Dial(ctx context.Context, address string) (conn net.Conn, err error) {
+	err = inThread(func() (err error) {
+		if err := netns.Set(l.network.ns); err != nil {
+			return err
+		}
+		conn, err = new(net.Dialer).DialContext(ctx, "tcp4", address)
+		return err
+	})
+	return conn, err
+}
+
 // Close implements scenario.Lab.
 func (l *Lab) Close() error {
 	l.closeOnce.Do(func() {

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+func at(second int64) time.Time { return time.Unix(second, 0) }
+
+func TestAStallCountsFromTheLastSuccess(t *testing.T) {
+	p := progress{ends: []time.Time{at(0), at(20), at(21), at(28), at(29)}}
+	if stall, end := p.stall(at(22)); stall != 7*time.Second || !end.Equal(at(28)) {
+		t.Errorf("got %v until %v", stall, end)
+	}
+}
+
+func TestALateAnswerIsNoProgress(t *testing.T) {
+	var p progress
+	p.record(at(1))
+	if p.checkSince(at(2)) == nil {
+		t.Error("an operation from before the fault counts")
+	}
+	p.record(at(3))
+	if err := p.checkSince(at(2)); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestStagesAddUpToTheStall(t *testing.T) {
+	// The node's clock is 1000 s ahead.
+	const journal = `1090.000000 n2 havend[1]: operation ended action=stop group=nfs resource=r0 outcome=stopped reason= took=1s
+1102.500000 n2 havend[1]: fencing ended target=n1 why=it is silent off=true reason= took=500ms
+1104.000000 n2 havend[1]: operation ended action=start group=nfs resource=r0 outcome=running reason= took=1.25s
+1104.500000 n2 havend[1]: operation ended action=monitor group=nfs resource=r0 outcome=running reason= took=9ms
+1110.000000000`
+	operations, err := parseOperations(journal, at(110))
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := fmt.Sprint(breakDown(operations, at(100), 5*time.Second, time.Second))
+	want := "[detection: 2.00 s; fencing: 0.50 s; start r0: 1.25 s; between these steps: 0.25 s; the client's reconnect: 1.00 s;]"
+	if got != want {
+		t.Errorf("got %s\nwant %s", got, want)
+	}
+}

@@ -1,0 +1,45 @@
+package main
+
+import (
+	"fmt"
+	"regexp"
+	"testing"
+
+	"haven/control/health"
+	"haven/test/scenario"
+)
+
+func TestSetUpsParse(t *testing.T) {
+	for _, text := range []string{havenWithWatchdog, havenWithFenceDevice, pacemakerSetUp} {
+		if _, err := scenario.Parse("the set-up", text); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestTwentyFaultsHaveEachKindTwice(t *testing.T) {
+	queue, err := drawFaults(7, 20, regexp.MustCompile(""))
+	if err != nil {
+		t.Fatal(err)
+	}
+	counts := map[string]int{}
+	for _, f := range queue {
+		counts[f.name]++
+	}
+	for _, f := range faults {
+		if counts[f.name] < 2 {
+			t.Errorf("%s comes %d times", f.name, counts[f.name])
+		}
+	}
+}
+
+func TestAdviceIsConfirmedButNotForced(t *testing.T) {
+	got := advice("n1", []health.Problem{
+		{Fix: "replace the disk, then: haven drbd resync r0 n2"},
+		{Fix: "haven drbd resync r0 n2"},
+		{Fix: "haven resource move nfs n2 --force"},
+	})
+	if want := "[{n1 haven drbd resync r0 n2 --overwrite n2:/dev/vg0/r0}]"; fmt.Sprint(got) != want {
+		t.Errorf("got %v, want %s", got, want)
+	}
+}
