@@ -67,9 +67,9 @@ func SetGroup(text, name, line string) string {
 // group has used, and returns their names. Parse checks the result.
 func RemoveGroup(text string, c *config.Cluster, name string) (edited string, resources []string) {
 	group, _ := c.Group(name)
-	for word := range strings.FieldsSeq(group.Text) {
+	for _, word := range group.ResourceWords() {
 		shared := slices.ContainsFunc(c.Groups, func(g config.Group) bool {
-			return g.Name != name && slices.Contains(strings.Fields(g.Text), word)
+			return g.Name != name && slices.Contains(g.ResourceWords(), word)
 		})
 		if without := tomltext.Delete(text, "resources", word); !shared && without != text {
 			text = without

@@ -5,9 +5,7 @@ import (
 	"testing"
 )
 
-// The exports are several words but one resource, so later words must still find their tables.
-func TestFormatKeepsExportsAndTables(t *testing.T) {
-	loaded, err := Parse("haven.toml", []byte(`cluster = "c"
+const nfsWithTables = `cluster = "c"
 [nodes]
 n1 = ["10.0.0.11"]
 [groups]
@@ -19,7 +17,11 @@ params = { device = "/dev/sdb", directory = "/srv" }
 failure_limit = 7
 [resources.cron]
 failure_limit = 8
-`))
+`
+
+// The exports are several words but one resource, so later words must still find their tables.
+func TestFormatKeepsExportsAndTables(t *testing.T) {
+	loaded, err := Parse("haven.toml", []byte(nfsWithTables))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,5 +35,19 @@ failure_limit = 8
 	}
 	if got := diffExports(server.Exports[:1], server.Exports); !slices.Equal(got, []string{"nfs::/srv/b::*::ro added"}) {
 		t.Errorf("diff: %q", got)
+	}
+}
+
+func TestRemoveGroupWithExports(t *testing.T) {
+	loaded, err := Parse("haven.toml", []byte(nfsWithTables))
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, removed := RemoveGroup(nfsWithTables, &loaded.Cluster, "files")
+	if !slices.Equal(removed, []string{"data", "nfs", "cron"}) {
+		t.Errorf("removed %q", removed)
+	}
+	if _, err := Parse("haven.toml", []byte(text)); err != nil {
+		t.Error(err)
 	}
 }
