@@ -9,6 +9,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
+	"haven/config"
 	"haven/internal/phrase"
 )
 
@@ -67,8 +68,9 @@ func (a *assessment) assessDegraded(g api.GroupStatus) {
 			isDatabase := g.Database != nil && g.Database.Resource == r.Name
 			n, _ := findNode(a.status, r.Node)
 			// A full file system stays full, and a frozen one cannot be unmounted, which gets the node fenced.
-			isFilesystem := r.Agent == "Filesystem"
-			if !isDatabase && !isFilesystem && !r.Unchecked && n.Shortage.Text == "" {
+			// An NFS server is silent on a frozen one, and its faulty exports would move with it.
+			isStorage := r.Agent == "Filesystem" || r.Agent == config.NFSAgent
+			if !isDatabase && !isStorage && !r.Unchecked && n.Shortage.Text == "" {
 				fix += "; or: haven resource move " + g.Name
 			}
 			if r.Agent == "drbddisk" { // its other copy may be unusable

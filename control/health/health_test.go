@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"haven/cluster/api"
+	"haven/config"
 )
 
 func TestDescribeReason(t *testing.T) {
@@ -32,6 +33,18 @@ func TestNoMoveWithoutAStop(t *testing.T) {
 		}}}, nil)
 		if len(h.Problems) != 1 || strings.Contains(h.Problems[0].Fix, "move") == unchecked {
 			t.Errorf("unchecked %v: got %+v", unchecked, h)
+		}
+	}
+}
+
+func TestNoMoveOfFrozenStorage(t *testing.T) {
+	for _, agent := range []string{"Filesystem", config.NFSAgent} {
+		r := api.ResourceStatus{Name: "r", Agent: agent, Node: "n1", State: api.ResourceRunning, Reason: "no answer"}
+		h := Assess(api.Status{Node: "n1", Quorum: true, Index: 1, Groups: []api.GroupStatus{{
+			Name: "files", State: "running", Owner: "n1", Wanted: true, Resources: []api.ResourceStatus{r},
+		}}}, nil)
+		if len(h.Problems) != 1 || strings.Contains(h.Problems[0].Fix, "move") {
+			t.Errorf("%s: got %+v", agent, h)
 		}
 	}
 }
