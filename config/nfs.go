@@ -45,6 +45,14 @@ func (e Export) Option(name string) string {
 	return ""
 }
 
+// fsid returns the option fsid, in which root means 0.
+func (e Export) fsid() string {
+	if fsid := e.Option("fsid"); fsid != "root" {
+		return fsid
+	}
+	return "0"
+}
+
 // isExportWord reports whether a word of a group's line is meant as an export.
 func isExportWord(word string) bool {
 	return strings.HasPrefix(word, NFSName+"::") && strings.Contains(word, "/")
@@ -71,6 +79,11 @@ func parseExport(word string) (Export, error) {
 	}
 	if err := checkExportClients(e.Clients); err != nil {
 		return Export{}, err
+	}
+	for i, client := range e.Clients {
+		if slices.Contains(e.Clients[:i], client) {
+			return Export{}, fmt.Errorf("%s is exported to %s twice", e.Directory, client)
+		}
 	}
 	for _, option := range e.Options {
 		if err := checkExportOption(option); err != nil {
@@ -188,8 +201,8 @@ func newNFSServer(line int, defined map[string]Resource) Resource {
 
 // checkAgainst returns an error if one server cannot have both exports.
 func (e Export) checkAgainst(other Export) error {
-	fsid := e.Option("fsid")
-	sameFSID := fsid == other.Option("fsid")
+	fsid := e.fsid()
+	sameFSID := fsid == other.fsid()
 	if e.Directory != other.Directory {
 		if fsid != "" && sameFSID {
 			return fmt.Errorf("%s and %s both have fsid=%s", other.Directory, e.Directory, fsid)
