@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"haven/internal/phrase"
 	"haven/internal/process"
 	"haven/internal/safefile"
 )
@@ -137,7 +138,7 @@ func checkMove(from, to directory) error {
 	}
 	if free, err := freeSpace(to.path(".")); err == nil && free < need+need/10 {
 		return fmt.Errorf("it has %s, and only %s are free there: make room, or move the data away by hand",
-			formatSize(need), formatSize(free))
+			phrase.Size(need), phrase.Size(free))
 	}
 	return nil
 }

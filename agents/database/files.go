@@ -7,6 +7,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"haven/internal/phrase"
 )
 
 // maxFileSize limits ReadFile, in bytes.
@@ -47,7 +49,7 @@ func ReadFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	if info.Size() > maxFileSize {
-		return nil, fmt.Errorf("%s is longer than %s", path, formatSize(maxFileSize))
+		return nil, fmt.Errorf("%s is longer than %s", path, phrase.Size(maxFileSize))
 	}
 	return io.ReadAll(io.LimitReader(f, info.Size())) // the files of /proc have no size, and may have no end
 }

@@ -17,6 +17,7 @@ import (
 	"haven/agents/systemd"
 	"haven/cluster/replication"
 	"haven/internal/atomicfile"
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -137,9 +138,9 @@ func (w *worker) stopServer(ctx context.Context) error {
 func (w *worker) reportProgress(step string, done, total uint64) {
 	text := step
 	if total >= 1<<20 {
-		text += fmt.Sprintf(": %s of %s (%d %%)", formatSize(done), formatSize(total), min(100*done/total, 100))
+		text += fmt.Sprintf(": %s of %s (%d %%)", phrase.Size(done), phrase.Size(total), min(100*done/total, 100))
 	} else if done >= 1<<20 {
-		text += ": " + formatSize(done)
+		text += ": " + phrase.Size(done)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -148,13 +149,6 @@ func (w *worker) reportProgress(step string, done, total uint64) {
 		w.writtenAt = time.Now()
 		_ = writeJSON(w.runtimeFile("outcome"), w.status) // the job does not depend on it
 	}
-}
-
-func formatSize(bytes uint64) string {
-	if bytes >= 10<<30 {
-		return fmt.Sprintf("%d GiB", bytes>>30)
-	}
-	return fmt.Sprintf("%d MiB", bytes>>20)
 }
 
 // setUnfinished writes the marker and syncs it.
@@ -260,7 +254,7 @@ func (w *worker) fetchData(ctx context.Context) error {
 	free, statErr := freeSpace(w.data)
 	err := w.server.Copy(ctx, w.job.Primary, func(step string, done, total uint64) {
 		if statErr == nil && total > free {
-			cancel(fmt.Errorf("it needs %s, and only %s are free in %s", formatSize(total), formatSize(free), w.data))
+			cancel(fmt.Errorf("it needs %s, and only %s are free in %s", phrase.Size(total), phrase.Size(free), w.data))
 		}
 		w.reportProgress(step, done, total)
 	})

@@ -22,7 +22,7 @@ import (
 const (
 	// exportsLink points to the agent's exports, so that an administrator's exportfs -r keeps them. The file itself
 	// is in the run directory: a node that boots after a power cut must not export its empty mount points.
-	exportsLink = "/etc/exports.d/haven.exports"
+	exportsLink = exports.HavenFile
 	// exportTable has the active exports; see exportfs(8).
 	exportTable = "/var/lib/nfs/etab"
 	// nobody is the default user and group of a client's root; see exports(5).

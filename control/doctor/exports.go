@@ -16,12 +16,8 @@ import (
 	"haven/internal/exports"
 )
 
-const (
-	// factExports is followed by a group's name. Its value is an exportTable in JSON.
-	factExports = "exports:"
-	// agentExports is written by the nfs agent, on the owner only.
-	agentExports = "/etc/exports.d/haven.exports"
-)
+// factExports is followed by a group's name. Its value is an exportTable in JSON.
+const factExports = "exports:"
 
 // exportTable maps "DIRECTORY to CLIENT" to the export's normalized options.
 type exportTable map[string]string
@@ -43,7 +39,7 @@ func exportFacts(m *Machine, known map[string]string) {
 		if err != nil {
 			continue
 		}
-		delete(files, agentExports)
+		delete(files, exports.HavenFile)
 		text, _ := json.Marshal(newExportTable(files)) // strings cannot fail
 		known[factExports+g.Name] = string(text)
 	}
@@ -60,7 +56,7 @@ func (m *Machine) hasDanglingExports() bool {
 	return slices.ContainsFunc(paths, func(path string) bool {
 		_, linkErr := os.Lstat(m.Root + path)
 		_, targetErr := os.Stat(m.Root + path)
-		return path != agentExports && linkErr == nil && targetErr != nil
+		return path != exports.HavenFile && linkErr == nil && targetErr != nil
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"haven/config"
 	"haven/control"
+	"haven/internal/exports"
 )
 
 func nfsMachine(t *testing.T, node string, files map[string]string) *Machine {
@@ -46,7 +47,7 @@ func TestExports(t *testing.T) {
 		{"/a h(fsid=1)", "/a h(fsid=2)", "/a to h has (fsid=1,ro) on n1, but (fsid=2,ro) on n2"},
 		{"/a h(sec=krb5,rw,sec=sys)", "/a h(rw)", "/a to h has (sec=krb5,rw,sec=sys) on n1, but (rw) on n2"},
 	} {
-		n1 := nfsMachine(t, "n1", map[string]string{"/etc/exports": c.n1, agentExports: "/native h"})
+		n1 := nfsMachine(t, "n1", map[string]string{"/etc/exports": c.n1, exports.HavenFile: "/native h"})
 		n2 := nfsMachine(t, "n2", map[string]string{"/etc/exports.d/a.exports": c.n2})
 		outsider := nfsMachine(t, "n3", nil)
 		if got := exportFindings(outsider, n1, n2); got != c.want {

@@ -36,7 +36,12 @@ func WriteSynced(path string, data []byte, mode fs.FileMode, uid, gid int) error
 	if err != nil {
 		return err
 	}
-	dir, err := os.Open(filepath.Dir(path))
+	return SyncDir(filepath.Dir(path))
+}
+
+// SyncDir returns when a directory's new, renamed and removed entries are on the disk.
+func SyncDir(path string) error {
+	dir, err := os.Open(path)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,9 @@ import (
 	"strings"
 )
 
+// HavenFile is where exportfs finds the exports of Haven's own NFS server, while that runs.
+const HavenFile = "/etc/exports.d/haven.exports"
+
 // Entry exports one directory to one client specification.
 type Entry struct {
 	// Path is the directory, unquoted and cleaned. Symbolic links are not resolved.

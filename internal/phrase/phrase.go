@@ -80,3 +80,12 @@ func QuotedAnd(names []string) string {
 	}
 	return And(quoted)
 }
+
+// Size returns a number of bytes in whole MiB, or from 10 GiB on in whole GiB.
+func Size[N int | int64 | uint64](bytes N) string {
+	mebibytes := bytes >> 20
+	if mebibytes < 10<<10 {
+		return fmt.Sprintf("%d MiB", mebibytes)
+	}
+	return fmt.Sprintf("%d GiB", mebibytes>>10)
+}

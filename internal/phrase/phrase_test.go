@@ -12,6 +12,8 @@ func TestPhrases(t *testing.T) {
 		{Count(2, "witness"), "2 witnesses"},
 		{Count(3, "try"), "3 tries"},
 		{Count(2, "key"), "2 keys"},
+		{Size(int64(10<<30 - 1)), "10239 MiB"},
+		{Size(int64(10 << 30)), "10 GiB"},
 		{Times(1), "once"},
 		{Times(2), "2 times"},
 		{And(nil), ""},

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/cluster/protocol"
+	"haven/internal/atomicfile"
 )
 
 // Open opens the store in a directory, or creates it, and reads all
@@ -143,7 +144,7 @@ func create(path string, content protocol.Stored, count uint64) error {
 	if err := os.Rename(tempPath, path); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(path))
+	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
 // openFile opens the bbolt file. bbolt panics, or reads past the end of its

@@ -1,6 +1,10 @@
 package volume
 
-import "fmt"
+import (
+	"fmt"
+
+	"haven/internal/phrase"
+)
 
 // Grow is the goal that the DRBD device, and a mounted ext4 or xfs on it, fill the smaller of the two disks.
 type Grow struct{}
@@ -31,8 +35,8 @@ func (Grow) decide(s *situation) (decision, error) {
 	}
 	if larger.Disk.Size >= smaller.Disk.Size+minGrowth && !s.hasTaken(primary, resize) {
 		return decision{}, fmt.Errorf("%s already fills %s on %s (%s): enlarge that disk too; the one on %s has %s",
-			s.resource, smaller.Disk.Path, smaller.Node, FormatSize(smaller.Disk.Size),
-			larger.Node, FormatSize(larger.Disk.Size))
+			s.resource, smaller.Disk.Path, smaller.Node, phrase.Size(smaller.Disk.Size),
+			larger.Node, phrase.Size(larger.Disk.Size))
 	}
 	return s.awaitSync(), nil
 }

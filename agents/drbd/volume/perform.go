@@ -197,12 +197,7 @@ func removeSynced(path string) error {
 	if err != nil {
 		return err
 	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return dir.Sync()
+	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
 func (m *system) run(ctx context.Context, name string, args ...string) error {

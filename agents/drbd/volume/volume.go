@@ -162,14 +162,6 @@ func (d *Disk) isUnrelatedTo(other *Disk) bool {
 	return !overlaps(d.Generations, other.Generations)
 }
 
-// FormatSize formats bytes as MiB or GiB.
-func FormatSize(size int64) string {
-	if size < 10<<30 {
-		return fmt.Sprintf("%d MiB", size>>20)
-	}
-	return fmt.Sprintf("%d GiB", size>>30)
-}
-
 // Names end up in paths, command lines and drbd.conf, so they are restricted to what is harmless in all three.
 var (
 	validName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_.-]{0,63}$`)

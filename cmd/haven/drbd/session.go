@@ -15,6 +15,7 @@ import (
 	"haven/cmd/haven/cli"
 	"haven/config"
 	"haven/control"
+	"haven/internal/phrase"
 )
 
 // session connects a run of create, resync or grow to the daemon and the terminal.
@@ -170,6 +171,6 @@ func (s *session) run(ctx context.Context, nodes []string, goal volume.Goal) (vo
 
 	first := result.Copies[0]
 	s.printf("%s is UpToDate on %s and %s: %s, %s\n",
-		s.command.Resource, nodes[0], nodes[1], first.DevicePath(), volume.FormatSize(first.Device.Size))
+		s.command.Resource, nodes[0], nodes[1], first.DevicePath(), phrase.Size(first.Device.Size))
 	return result, nil
 }
