@@ -94,7 +94,7 @@ func parsePair(s string, old [2]string) [2]string {
 	return [2]string{own, peer}
 }
 
-// parseProgress reads the counter oos, and the lines of a resynchronisation or verification:
+// parseProgress reads the counter oos, and the lines of a resync or verification:
 //
 //	[=====>..............] sync'ed: 32.1% (44544/65536)K
 //	finish: 0:00:42 speed: 1,044 (1,044) want: 250 K/sec
@@ -174,7 +174,7 @@ func assembleStatus(resource, version, peer string, minors []int, devices []devi
 				if d.connection == "Connected" {
 					v.Replication = established
 				}
-				// Volumes share the connection but resynchronise separately.
+				// Volumes share the connection but resync separately.
 				this.Connection = "Connected"
 			}
 			if p.Connection == "" || !this.Connected() {

@@ -44,10 +44,10 @@ type PeerVolume struct {
 	Replication string `json:"replication"` // Established, SyncSource, SyncTarget, … or Off
 	Disk        string `json:"disk"`
 	OutOfSync   int64  `json:"out_of_sync,omitempty"` // KiB that DRBD knows to differ from this node's copy
-	Sync        *Sync  `json:"sync,omitempty"`        // a resynchronisation or verification that is in progress
+	Sync        *Sync  `json:"sync,omitempty"`        // a resync or verification that is in progress
 }
 
-// Sync is the progress of a resynchronisation.
+// Sync is the progress of a resync.
 type Sync struct {
 	Percent float64       `json:"percent"`
 	Left    time.Duration `json:"left,omitempty"`  // nanoseconds; 0: not known

@@ -47,7 +47,8 @@ func reconnect(s *situation, source, target *Copy) decision {
 		return do(target, bringUp)
 	}
 	// The source may be StandAlone, or still try the address of a machine that has been replaced.
-	if !source.Device.Connected && !s.hasTaken(source, bringUp) || source.Device.StandAlone {
+	mayHaveOldAddress := !source.Device.Connected && !s.hasTaken(source, bringUp)
+	if source.Device.StandAlone || mayHaveOldAddress {
 		return do(source, bringUp)
 	}
 	if d := s.awaitSync(); d.wait != "" {
@@ -133,14 +134,21 @@ func (g Resync) attach(s *situation, source, target *Copy) (decision, error) {
 		return decision{confirm: question}, nil
 	case content != "":
 		return do(target, wipe), nil
-	case files[0] != source.File.Text:
-		return doWith(source, writeFile, files[0]), nil
-	case files[1] != target.File.Text:
-		return doWith(target, writeFile, files[1]), nil
-	case target.Disk.Metadata == noMetadata:
-		return do(target, createMetadata), nil
 	}
-	return do(target, bringUp), nil
+	return attachBlank(source, target, files), nil
+}
+
+// attachBlank returns the next step for a target with a blank disk. files are those of filesWithDisk.
+func attachBlank(source, target *Copy, files [2]string) decision {
+	switch {
+	case files[0] != source.File.Text:
+		return doWith(source, writeFile, files[0])
+	case files[1] != target.File.Text:
+		return doWith(target, writeFile, files[1])
+	case target.Disk.Metadata == noMetadata:
+		return do(target, createMetadata)
+	}
+	return do(target, bringUp)
 }
 
 func unsupportedLayout(resource string) error {

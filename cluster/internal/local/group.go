@@ -107,10 +107,10 @@ type localResource struct {
 	ambiguous bool
 }
 
-// define gives the resource its newest options. A monitor puts a changed check into force.
+// define gives the resource its newest options. A monitor puts a changed check or changed exports into force.
 func (lr *localResource) define(def config.Resource) {
 	lr.suspect = lr.suspect || !reflect.DeepEqual(lr.def.Check, def.Check)
-	lr.suspect = lr.suspect || !reflect.DeepEqual(lr.def.Exports, def.Exports) // the monitor applies them
+	lr.suspect = lr.suspect || !reflect.DeepEqual(lr.def.Exports, def.Exports)
 	lr.def = def
 }
 

@@ -41,7 +41,7 @@ After an interruption, repeat the command. It leaves a finished volume as it is.
 		},
 	}
 	cmd.Flags().StringVar(&filesystem, "fs", "ext4", "the file system's `TYPE`: ext4, xfs or none")
-	cmd.RegisterFlagCompletionFunc("fs", cobra.FixedCompletions(volume.Filesystems, cli.NoFiles))
+	_ = cmd.RegisterFlagCompletionFunc("fs", cobra.FixedCompletions(volume.Filesystems, cli.NoFiles)) // the flag exists
 	configure.AddWatchdogFlag(cmd, &watchdog)
 	addOverwriteFlag(cmd, &confirmed)
 	return cmd

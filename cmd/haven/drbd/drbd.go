@@ -39,7 +39,7 @@ func kernel(env *cli.Env) *drbd.Kernel {
 func drbdStatusCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "status [RESOURCE]",
-		Short:   "Show this node's DRBD resources: roles, disks, connections, resynchronisation",
+		Short:   "Show this node's DRBD resources: roles, disks, connections, resync",
 		Example: "  haven drbd status",
 		Long: `Shows the kernel's state of this node's DRBD resources (DRBD 8.4 or 9), with any problems
 and their remedies. It needs root, but no daemon.

@@ -39,7 +39,7 @@ func withSession(ctx context.Context, env *cli.Env, resource string, confirmed [
 		return err
 	}
 	if report.OnWitness() {
-		return cli.Errorf(api.CodeNoPermission, "a witness has no power over the nodes: run this on a node")
+		return cli.Errorf(api.CodeNoPermission, "a witness cannot manage DRBD volumes: run this on another node")
 	}
 	configuration, err := client.Configuration(ctx)
 	if err != nil {
@@ -60,7 +60,7 @@ func withSession(ctx context.Context, env *cli.Env, resource string, confirmed [
 
 func addOverwriteFlag(cmd *cobra.Command, confirmed *[]string) {
 	cmd.Flags().StringArrayVar(confirmed, "overwrite", nil, "confirm that the data on `NODE:DEVICE` is to be destroyed")
-	cmd.RegisterFlagCompletionFunc("overwrite", cobra.NoFileCompletions)
+	_ = cmd.RegisterFlagCompletionFunc("overwrite", cobra.NoFileCompletions) // the flag exists
 }
 
 // printf prints text for people; with --json to standard error.
