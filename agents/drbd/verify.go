@@ -289,7 +289,7 @@ func (v *verifier) checkFencing(r *ConfResource) {
 	case policy == "dont-care" && !v.group.SplitBrain:
 		v.warn(`%s: resource %s has no fencing policy: when only the replication fails, the standby does not know that its copy is out of date, `+
 			`and becomes Primary with old data when this node dies: fencing resource-and-stonith in %s, `+
-			`and handlers { fence-peer "/usr/bin/haven drbd fence-peer"; after-resync-target "/usr/bin/haven drbd unfence-peer"; }`,
+			`and handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`,
 			position(r.File, r.Line), r.Name, v.fencingSection())
 	case policy != "dont-care" && !hasHandler:
 		v.warn(`%s: fencing %s without a fence-peer handler: the peer can never be outdated, and a failover with this peer away is refused: `+

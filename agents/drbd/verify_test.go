@@ -54,8 +54,7 @@ func TestVerifyPublished(t *testing.T) {
 	want := []string{
 		`drbddisk: /etc/drbd.conf:7: resource r0 has no fencing policy: when only the replication fails, ` +
 			`the standby does not know that its copy is out of date, and becomes Primary with old data when this node dies: ` +
-			`fencing resource-and-stonith in disk { } (DRBD 9: net { }), and handlers { fence-peer "/usr/bin/haven drbd fence-peer"; ` +
-			`after-resync-target "/usr/bin/haven drbd unfence-peer"; }`,
+			`fencing resource-and-stonith in disk { } (DRBD 9: net { }), and handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`,
 		`drbddisk: /etc/drbd.conf:5: syncer { } is from DRBD 8.3 and before; DRBD 8.4 still accepts it, DRBD 9 does not: write disk { resync-rate 300M; }`,
 		`drbddisk: /etc/drbd.conf:17: syncer { } is from DRBD 8.3 and before; ` +
 			`DRBD 8.4 still accepts it, DRBD 9 does not: write disk { resync-rate 300M; } disk { al-extents 257; }`,

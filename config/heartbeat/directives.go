@@ -253,8 +253,8 @@ var obsoleteDaemons = map[string]string{
 	"ha_logd":  noteLogging,
 }
 
-// DRBDHandlers names, for messages, the handlers in drbd.conf that replace Heartbeat's dopd.
-const DRBDHandlers = `the handlers "haven drbd fence-peer" and "haven drbd unfence-peer" (/usr/share/doc/haven/how-to/drbd.md)`
+// DRBDHandler names, for messages, the handler in drbd.conf that replaces Heartbeat's dopd.
+const DRBDHandler = `the handler "haven drbd fence-peer" (/usr/share/doc/haven/reference/drbd.md)`
 
 // setRespawn handles Heartbeat's own programs. Other commands become systemd units in a conversion.
 // Otherwise they are refused, because nothing would start them.
@@ -271,7 +271,7 @@ func setRespawn(cf *haCF, args []string, p config.Place) error {
 	case name == "dopd":
 		cf.runsDopd = true
 		cf.warn(p, "dopd ends with Heartbeat; Haven itself records which copy of DRBD is outdated",
-			"in drbd.conf, "+DRBDHandlers+" instead of drbd-peer-outdater")
+			"in drbd.conf, "+DRBDHandler+" instead of drbd-peer-outdater")
 	case obsoleteDaemons[name] != "":
 		cf.reportIgnored(p, "respawn of "+name, obsoleteDaemons[name])
 	case cf.partial:

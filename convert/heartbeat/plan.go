@@ -48,7 +48,7 @@ func buildPlan(source *heartbeat.Partial, c *config.Cluster) changeover.Plan {
 		steps = append(steps, changeover.Step{
 			Nodes: all,
 			Description: "dopd has ended with Heartbeat. Replace drbd-peer-outdater in drbd.conf with " +
-				heartbeat.DRBDHandlers + ". This fails while it is there.",
+				heartbeat.DRBDHandler + ". This fails while it is there.",
 			Commands: []string{"! drbdadm dump all | grep peer-outdater", "drbdadm adjust all"},
 		})
 	}

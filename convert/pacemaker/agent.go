@@ -115,7 +115,7 @@ func (c *converter) convertDRBD(p *primitive, r *config.Resource) {
 	delete(r.Params, "drbd_resource")
 	c.dropParams(p, r)
 	c.warn(p.element, fmt.Sprintf("%s becomes drbddisk, which promotes and demotes, and keeps the Secondary up", p.id),
-		"on its nodes: Haven's handlers in place of crm-fence-peer.sh and crm-unfence-peer.sh (/usr/share/doc/haven/how-to/drbd.md)")
+		"on its nodes: Haven's handlers in place of crm-fence-peer.sh and crm-unfence-peer.sh (/usr/share/doc/haven/reference/drbd.md)")
 }
 
 // convertOCF chooses the native agent if that understands all parameters. Otherwise the OCF agent stays,

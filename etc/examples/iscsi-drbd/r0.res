@@ -7,7 +7,6 @@ resource r0 {
 	# Before a node writes without its peer, DRBD asks Haven whether that is safe.
 	handlers {
 		fence-peer "/usr/bin/haven drbd fence-peer";
-		after-resync-target "/usr/bin/haven drbd unfence-peer";
 	}
 	disk { fencing resource-and-stonith; on-io-error detach; }
 
