@@ -83,7 +83,7 @@ func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
 		wholeVolume := config.VolumeOf(e.Directory, g.Resources[:i]) == e.Directory
 		if wholeVolume && slices.Contains(e.Options, "no_root_squash") {
 			warnings = append(warnings, fmt.Sprintf(
-				"with no_root_squash, clients can change the server's own file %s: export a subdirectory",
+				"with no_root_squash, clients can delete the server's own file %s: export a subdirectory",
 				filepath.Join(e.Directory, imageName)))
 		}
 	}
@@ -107,10 +107,13 @@ func virtualIPs(resources []config.Resource) []netip.Addr {
 // server is the record of a start. It exists from before the first change until the end of the stop.
 type server struct {
 	Group     string                `json:"group"`
-	Since     uint64                `json:"since"`              // of the start, in process.Ticks
-	Addresses []netip.Addr          `json:"addresses"`          // the group's virtual IPs
-	Volumes   []string              `json:"volumes"`            // the group's mount points, without symbolic links
-	Image     string                `json:"image,omitempty"`    // the file with the recovery state
+	Since     uint64                `json:"since"`           // of the start, in process.Ticks
+	Addresses []netip.Addr          `json:"addresses"`       // the group's virtual IPs
+	Volumes   []string              `json:"volumes"`         // the group's mount points, without symbolic links
+	Image     string                `json:"image,omitempty"` // the file with the recovery state
+	Restart   restartState          `json:"restart"`
+	Threads   string                `json:"threads,omitempty"`  // their number, when the server last got its name
+	Ports     []uint16              `json:"ports,omitempty"`    // see serverPorts
 	Version3  bool                  `json:"version3,omitempty"` // nfs.conf enables NFS 3
 	Daemons   map[string]process.ID `json:"daemons,omitempty"`  // by program; set when the start is complete
 }

@@ -113,9 +113,15 @@ func TestExportsFollowTheConfiguration(t *testing.T) {
 
 	must(t, os.Symlink(t.TempDir(), filepath.Join(volume, "a/link")))
 	add("a/link/escaped")
-	wantError(t, check(4, 2), "not on a file system of the group")
+	wantError(t, check(4, 2), "is a symbolic link")
 
-	wantError(t, compareExports(nil, []exports.Entry{{Path: "/opt"}}), "would not fail over")
+	c.Resource.Exports = c.Resource.Exports[:2]
+	must(t, check(4, 2))
+	must(t, os.Remove(filepath.Join(volume, "b/c")))
+	must(t, os.Symlink(volume, filepath.Join(volume, "b/c")))
+	wantError(t, check(5, 1), "is a symbolic link")
+
+	wantError(t, compareExports(nil, []exports.Entry{{Path: "/opt"}}, nil), "would not fail over")
 }
 
 func TestForeignServer(t *testing.T) {
@@ -179,32 +185,26 @@ func TestFrozenVolumeBlocksOneThread(t *testing.T) {
 	})
 }
 
-// A client stays on the list through any number of failovers, until a grace period has run to its end.
-func TestLockClientsOutliveAnInterruptedGracePeriod(t *testing.T) {
+// A client stays on the list until a running server has ended its grace period without it.
+func TestLockClientsAreKept(t *testing.T) {
 	a := newAgent(t)
-	s := a.state()
-	write(t, s.path(monitoredDir+"/c1"), "0100007f 000186b5 00000003 00000010 00ff 10.0.0.7 haven-x\n")
-	want := func(clients ...string) {
+	record := a.state().path(monitoredDir + "/c1")
+	want := func(threads, graceEnded string, hosts ...string) {
 		t.Helper()
-		must(t, s.retainLockClients())
-		if got, err := s.lockClients(); err != nil || !slices.Equal(got, clients) {
-			t.Errorf("got %v, %v; want %v", got, err, clients)
+		write(t, a.path(threadsFile), threads+"\n")
+		write(t, a.path(lockdGraceFile), graceEnded+"\n\x00")
+		_ = a.updateClients(false) // this kernel may lack sock_diag
+		if got := a.state().clients().Locking; !slices.Equal(got, hosts) {
+			t.Errorf("got %v, want %v", got, hosts)
 		}
 	}
-	want("10.0.0.7")
 
-	write(t, a.path(lockdGraceFile), "N\n\x00")
-	if !a.lockdInGrace() {
-		t.Error("the grace period is not recognized")
-	}
-	write(t, a.path(lockdGraceFile), "Y\n\x00")
-	write(t, a.path(threadsFile), "0\n")
-	a.notifyLockClients(t.Context(), nil, nil, nil, 1)
-	want("10.0.0.7")
-
-	write(t, a.path(threadsFile), "8\n")
-	a.notifyLockClients(t.Context(), nil, nil, nil, 1)
-	want()
+	write(t, record, "0100007f 000186b5 00000003 00000010 00ff 10.0.0.7 haven-x\n")
+	want("8", "Y", "10.0.0.7")
+	must(t, os.Remove(record)) // by rpc.nfsd 0
+	want("0", "Y", "10.0.0.7")
+	want("8", "N", "10.0.0.7")
+	want("8", "Y")
 }
 
 func TestOnlyARefusedConnectionIsDown(t *testing.T) {

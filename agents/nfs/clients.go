@@ -1,8 +1,8 @@
 package nfs
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"net/netip"
 	"slices"
@@ -24,34 +24,15 @@ const (
 	notifyTimeout = 2 * time.Second
 )
 
-// recoverClients tells the previous server's clients of the restart, and keeps the list of connections
+// recoverClients tells the previous server's clients of the restart, and keeps the list of clients
 // for the next server, until ctx ends. Repeating that after a restart of the daemon does no harm.
 func (a *Agent) recoverClients(ctx context.Context, log *slog.Logger, s server) {
-	var connections []tcp.Connection
-	var lockClients []string
-	var stateNumber uint32
-	err := a.withVolume(ctx, func() (err error) {
-		connections = a.state().connections()
-		lockClients, err = a.state().lockClients()
-		if err != nil {
-			return err
-		}
-		stateNumber, err = a.state().stateNumber()
-		return err
-	})
-	if ctx.Err() != nil {
-		return
-	}
-	if err != nil {
-		log.Warn("cannot read the list of NFS 3 clients; they lose their locks", "error", err)
-	}
-
 	awaitAddress(ctx, s.Addresses)
 	var work sync.WaitGroup
-	work.Go(func() { a.trackConnections(ctx, log, connections) })
-	if len(lockClients) > 0 {
-		a.notifyLockClients(ctx, log, lockClients, s.Addresses, stateNumber)
+	for _, client := range s.Restart.Clients.Locking {
+		work.Go(func() { a.notifyClient(ctx, log, s, client) })
 	}
+	a.trackClients(ctx, log, s.Restart.Clients.Connections)
 	work.Wait()
 }
 
@@ -64,60 +45,68 @@ func awaitAddress(ctx context.Context, addresses []netip.Addr) {
 	_, _ = process.Await(ctx, time.Minute, func() (bool, error) { return slices.ContainsFunc(addresses, isUp), nil })
 }
 
-// trackConnections tickles the previous connections, and saves the current ones whenever they change.
-// Without a tickle a client waits for its next retransmission, or a minute if it expects a reply.
-func (a *Agent) trackConnections(ctx context.Context, log *slog.Logger, previous []tcp.Connection) {
-	saved := previous
+// trackClients tickles the previous connections, and saves the clients whenever they change. Without a tickle
+// a client waits for its next retransmission, or a minute if it expects a reply.
+func (a *Agent) trackClients(ctx context.Context, log *slog.Logger, previous []tcp.Connection) {
 	warned := false
 	for round := 0; ; round++ {
-		if round == tickleRounds {
-			previous = nil
-		}
-		for _, connection := range previous {
-			_ = connection.Tickle() // its virtual IP may not be up yet
+		tickling := round < tickleRounds
+		if tickling {
+			for _, connection := range previous {
+				_ = connection.Tickle() // its virtual IP may not be up yet
+			}
 		}
 		if process.Pause(ctx, clientInterval) != nil {
 			return
 		}
 
-		list, err := a.connectionsWith(previous)
-		if err == nil && !slices.Equal(list, saved) {
-			err = a.withVolume(ctx, func() error { return a.state().saveConnections(list) })
-		}
-		if err == nil {
-			saved = list
-		} else if !warned && ctx.Err() == nil {
+		err := a.withVolume(ctx, func() error { return a.updateClients(tickling) })
+		if err != nil && !warned && ctx.Err() == nil {
 			warned = true
-			log.Warn("cannot save the list of NFS connections; clients may be slow to notice a failover", "error", err)
+			log.Warn("cannot save the list of NFS clients; they may be slow to notice a failover", "error", err)
 		}
 	}
 }
 
-// connectionsWith returns the clients' current connections and the given ones, sorted.
-func (a *Agent) connectionsWith(others []tcp.Connection) ([]tcp.Connection, error) {
+// updateClients saves the current clients. With keepConnections, the saved connections stay on the list.
+func (a *Agent) updateClients(keepConnections bool) error {
 	s, err := a.load() // the group may have got another virtual IP
 	if err != nil {
-		return nil, err
+		return err
 	}
-	list := slices.Clone(others)
-	err = eachSocket(s.Addresses, func(_ *tcp.Table, socket tcp.Socket) error {
-		list = append(list, socket.Connection)
+	kept := a.state().clients()
+	if !keepConnections {
+		kept.Connections = nil
+	}
+	// A client whose reclaim a second failover interrupts must be notified again. One that has missed a whole
+	// grace period must not, because another client may have held its lock since.
+	if !a.lockdInGrace() {
+		kept.Locking = nil
+	}
+
+	var current clients
+	current.Locking, err = a.state().monitoredClients()
+	if err != nil {
+		return err
+	}
+	socketErr := s.eachSocket(func(_ *tcp.Table, socket tcp.Socket) error {
+		current.Connections = append(current.Connections, socket.Connection)
 		return nil
 	})
-	slices.SortFunc(list, func(x, y tcp.Connection) int {
-		return cmp.Or(x.Remote.Compare(y.Remote), x.Local.Compare(y.Local))
-	})
-	return slices.Compact(list), err
+	if !a.nfsdRuns() {
+		return nil // its end has erased the records, and cut the grace period short
+	}
+	return errors.Join(socketErr, a.state().saveClients(kept.with(current)))
 }
 
 // destroyConnections removes the sockets that a stopped server leaves behind. Clients reuse their port, so after
 // a move and back an old socket would match their new connection, and both ends would ignore each other for minutes.
-func destroyConnections(addresses []netip.Addr) error {
-	return eachSocket(addresses, (*tcp.Table).Destroy)
+func (s server) destroyConnections() error {
+	return s.eachSocket((*tcp.Table).Destroy)
 }
 
-// eachSocket calls f for each NFS connection to one of the addresses, until it fails.
-func eachSocket(addresses []netip.Addr, f func(*tcp.Table, tcp.Socket) error) error {
+// eachSocket calls f for each connection to the server's ports on a virtual IP, until it fails.
+func (s server) eachSocket(f func(*tcp.Table, tcp.Socket) error) error {
 	table, err := tcp.OpenTable()
 	if err != nil {
 		return err
@@ -125,8 +114,8 @@ func eachSocket(addresses []netip.Addr, f func(*tcp.Table, tcp.Socket) error) er
 	defer table.Close()
 
 	var sockets []tcp.Socket
-	err = table.Each(addresses, tcp.Open|tcp.Closing, func(socket tcp.Socket) bool {
-		if socket.Local.Port() == nfsPort {
+	err = table.Each(s.Addresses, tcp.Open|tcp.Closing, func(socket tcp.Socket) bool {
+		if slices.Contains(s.Ports, socket.Local.Port()) {
 			sockets = append(sockets, socket)
 		}
 		return true
@@ -142,62 +131,39 @@ func eachSocket(addresses []netip.Addr, f func(*tcp.Table, tcp.Socket) error) er
 	return nil
 }
 
-// saveClients brings the lists of clients up to date before a stop.
-func (a *Agent) saveClients() error {
-	if err := a.state().retainLockClients(); err != nil {
-		return err
+// serverPorts returns the TCP ports of nfsd and lockd. A reclaim would queue behind a lock request that is stuck.
+func serverPorts(ctx context.Context) []uint16 {
+	ports := []uint16{nfsPort}
+	for _, local := range []peer{{network: "tcp", host: "127.0.0.1"}, {network: "tcp6", host: "::1"}} {
+		if port, err := local.portOf(ctx, lockd); err == nil {
+			ports = append(ports, port)
+		}
 	}
-	list, err := a.connectionsWith(a.state().connections())
-	if err != nil {
-		return err
-	}
-	return a.state().saveConnections(list)
+	return ports
 }
 
-// notifyLockClients asks NFS 3 clients to reclaim their locks, and returns at the end of the grace period. It replaces
-// sm-notify(8), which forgets a client once it is notified, before it has reclaimed.
-func (a *Agent) notifyLockClients(ctx context.Context, log *slog.Logger, clients []string, addresses []netip.Addr, stateNumber uint32) {
-	grace, endGrace := context.WithCancel(ctx)
-	var work sync.WaitGroup
-	for _, client := range clients {
-		work.Go(func() {
-			notified := notifyFromAll(grace, client, addresses, stateNumber)
-			if !notified && ctx.Err() == nil {
-				log.Warn("an NFS 3 client has lost any locks it held: its rpcbind and rpc.statd did not answer over UDP "+
-					"during the grace period", "client", client)
-			}
-		})
-	}
-	for a.lockdInGrace() && ctx.Err() == nil {
-		_ = process.Pause(ctx, clientInterval)
-	}
-	endGrace()
-	work.Wait()
-
-	if ctx.Err() != nil || !a.nfsdRuns() {
-		return // the grace period was cut short
-	}
-	if err := a.withVolume(ctx, a.state().forgetLockClients); err != nil {
-		log.Warn("cannot update the list of NFS 3 clients", "error", err)
-	}
-}
-
-// notifyFromAll notifies a client from each virtual IP, because statd does not record which one it has mounted.
-// It retries until ctx ends, and reports whether any notification has arrived.
-func notifyFromAll(ctx context.Context, client string, addresses []netip.Addr, stateNumber uint32) bool {
-	pending := addresses
-	for len(pending) > 0 && ctx.Err() == nil {
+// notifyClient asks an NFS 3 client to reclaim its locks, and retries during the grace period. It does so from each
+// virtual IP, because statd does not record which one the client has mounted.
+func (a *Agent) notifyClient(ctx context.Context, log *slog.Logger, s server, client string) {
+	pending := s.Addresses
+	var lastErr error
+	for len(pending) > 0 && a.lockdInGrace() {
 		var failed []netip.Addr
 		for _, address := range pending {
 			attempt, cancel := context.WithTimeout(ctx, notifyTimeout)
-			err := notifyRestart(attempt, client, address, stateNumber)
+			err := notifyRestart(attempt, client, address, s.Restart.StateNumber)
 			cancel()
 			if err != nil {
+				lastErr = err
 				failed = append(failed, address)
 			}
 		}
 		pending = failed
-		_ = process.Pause(ctx, clientInterval)
+		if process.Pause(ctx, clientInterval) != nil {
+			return
+		}
 	}
-	return len(pending) < len(addresses)
+	if lastErr != nil && len(pending) == len(s.Addresses) {
+		log.Warn("cannot notify an NFS 3 client over UDP; it has lost any locks it held", "client", client, "error", lastErr)
+	}
 }

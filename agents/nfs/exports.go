@@ -2,6 +2,7 @@ package nfs
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -116,20 +117,14 @@ func prepareDirectory(e config.Export, volumes []string) error {
 	for !exists(existing) {
 		existing = filepath.Dir(existing)
 	}
-	// A client of an enclosing export can replace the directory with a link to /etc.
-	resolved, err := filepath.EvalSymlinks(existing)
-	if err != nil {
+	if err := checkLocation(existing, volumes); err != nil {
 		return err
-	}
-	contains := func(volume string) bool { return strings.HasPrefix(resolved+"/", volume+"/") }
-	if !slices.ContainsFunc(volumes, contains) {
-		return fmt.Errorf("it leads to %s, which is not on a file system of the group", resolved)
 	}
 	if existing == e.Directory {
 		return nil
 	}
 
-	parent, err := os.OpenRoot(resolved)
+	parent, err := os.OpenRoot(existing)
 	if err != nil {
 		return err
 	}
@@ -149,6 +144,30 @@ func prepareDirectory(e config.Export, volumes []string) error {
 	return dir.Sync() // or a power cut could make the clients' handles stale
 }
 
+var errMisplaced = errors.New("it is not exported")
+
+// checkLocation returns errMisplaced unless a directory is on one of the volumes, with no symbolic link below the
+// mount point. exportfs follows links, and a client of an enclosing export could make one to /etc.
+func checkLocation(directory string, volumes []string) error {
+	link := ""
+	onVolume := false
+	for dir := directory; dir != "/"; dir = filepath.Dir(dir) {
+		if resolved, _ := filepath.EvalSymlinks(dir); slices.Contains(volumes, resolved) {
+			if link != "" {
+				return fmt.Errorf("%w, because %s is a symbolic link", errMisplaced, link)
+			}
+			onVolume = true
+		}
+		if _, err := os.Readlink(dir); err == nil {
+			link = dir
+		}
+	}
+	if !onVolume {
+		return fmt.Errorf("%w, because it is not on a file system of the group", errMisplaced)
+	}
+	return nil
+}
+
 // anonymousID returns the user or group ID that a client's root has in the export.
 func anonymousID(e config.Export, option string) int {
 	if slices.Contains(e.Options, "no_root_squash") && !slices.Contains(e.Options, "all_squash") {
@@ -164,25 +183,27 @@ func anonymousID(e config.Export, option string) int {
 // an error for one that clients cannot use, now or after a failover.
 func (a *Agent) checkExports(ctx context.Context, c *agents.Call, s server) error {
 	applied, _ := os.ReadFile(a.appliedFile())
-	if !bytes.Equal(applied, a.fingerprint(c.Resource.Exports)) {
+	compare := func() error { return compareExports(c.Resource.Exports, a.activeExports(), s.Volumes) }
+	changed := !bytes.Equal(applied, a.fingerprint(c.Resource.Exports))
+	if changed || errors.Is(a.withVolume(ctx, compare), errMisplaced) {
 		if err := a.applyExports(ctx, c, s); err != nil {
 			return err
 		}
 		c.Log.Info("applied the NFS exports", "group", c.Group)
 	}
-	return a.withVolume(ctx, func() error { return compareExports(c.Resource.Exports, a.activeExports()) })
+	return a.withVolume(ctx, compare)
 }
 
 // compareExports returns an error unless exactly the configured directories exist and are exported.
-func compareExports(configured []config.Export, active []exports.Entry) error {
+func compareExports(configured []config.Export, active []exports.Entry, volumes []string) error {
 	wanted := map[string]bool{}
 	for _, e := range configured {
 		dir, err := filepath.EvalSymlinks(e.Directory) // as exportfs does
-		if err != nil {
+		if err := cmp.Or(checkLocation(e.Directory, volumes), err); err != nil {
 			return fmt.Errorf("export %s: %w", e.Directory, err)
 		}
 		if !slices.ContainsFunc(active, func(x exports.Entry) bool { return x.Path == dir }) {
-			return fmt.Errorf("%s is not exported; exportfs -rv shows why", e.Directory)
+			return fmt.Errorf("exportfs has ignored %s: check that its clients' names resolve", e.Directory)
 		}
 		wanted[dir] = true
 	}

@@ -14,6 +14,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/atomicfile"
+	"haven/internal/exports"
 	"haven/internal/process"
 )
 
@@ -25,13 +26,14 @@ const statdUnit = "rpc-statd.service"
 
 var (
 	serverUnits   = []string{"nfs-server.service", "nfs-mountd.service", "nfs-idmapd.service", "nfsdcld.service"}
+	rpcbindUnits  = []string{"rpcbind.socket", "rpcbind.service"}
 	replacedUnits = slices.Concat(serverUnits, []string{statdUnit})
 )
 
 const runtimeUnitDir = "/run/systemd/system"
 
 // MissingPrerequisite reports a missing package or kernel module, or another NFS server that is in use.
-func (a *Agent) MissingPrerequisite(context.Context, *agents.Call) string {
+func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string {
 	const nfsPackage = "nfs-kernel-server (nfs-utils on Red Hat)"
 	for _, need := range []struct{ program, in string }{
 		{"rpc.nfsd", nfsPackage}, {"exportfs", nfsPackage}, {clientTracker, nfsPackage}, {mountDaemon, nfsPackage},
@@ -45,6 +47,9 @@ func (a *Agent) MissingPrerequisite(context.Context, *agents.Call) string {
 		if !agents.KernelModuleAvailable(a.root, module) {
 			return fmt.Sprintf("this node's kernel has no module %s", module)
 		}
+	}
+	if a.isRPCBindMasked() && wantsVersion3(ctx, c) {
+		return "rpcbind is masked, and NFS 3 needs it: systemctl unmask rpcbind.socket rpcbind, or nfsconf --set nfsd vers3 n"
 	}
 	if err := a.checkForeignServer(); err != nil {
 		return err.Error()
@@ -77,10 +82,24 @@ func (a *Agent) Standby(ctx context.Context, c *agents.Call) error {
 	if err := a.prepareHost(ctx, c); err != nil {
 		return err
 	}
+	if a.hasOwnExports() {
+		return nil // the distribution's server may be about to serve them
+	}
 	if a.checkClientMounts() != nil {
 		return a.stopUnits(ctx, c, serverUnits)
 	}
 	return a.stopUnits(ctx, c, replacedUnits)
+}
+
+// hasOwnExports reports whether the node's files have exports, or cannot be read.
+func (a *Agent) hasOwnExports() bool {
+	files, err := exports.Read(a.root)
+	for _, entries := range files {
+		if len(entries) > 0 {
+			return true
+		}
+	}
+	return err != nil
 }
 
 // Retire does nothing. What Standby leaves has no effect on a node without a server, and ends with a reboot.
@@ -88,15 +107,16 @@ func (*Agent) Retire(context.Context, *agents.Call) error { return nil }
 
 // prepareHost provides what the server needs from the kernel and from systemd. On a prepared node it runs no program.
 func (a *Agent) prepareHost(ctx context.Context, c *agents.Call) error {
-	if err := os.MkdirAll(a.pipeDir(), 0o755); err != nil {
-		return err
-	}
 	if modules := a.unloadedModules(); len(modules) > 0 {
 		if err := run(ctx, c, "modprobe", append([]string{"-a"}, modules...)...); err != nil {
 			return err
 		}
 	}
 	if err := mountOnce("nfsd", a.path(nfsdDir)); err != nil {
+		return err
+	}
+	// The last unmount of that file system stops the server, and an upgrade of nfs-common remounts it.
+	if err := mountOnce("nfsd", filepath.Join(a.dir, "nfsd")); err != nil {
 		return err
 	}
 	if err := mountOnce("rpc_pipefs", a.pipeDir()); err != nil {
@@ -119,6 +139,9 @@ func (a *Agent) unloadedModules() []string {
 func mountOnce(fstype, dir string) error {
 	if entries, _ := os.ReadDir(dir); len(entries) > 0 {
 		return nil
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
 	}
 	err := unix.Mount(fstype, dir, fstype, 0, "")
 	if err != nil && !errors.Is(err, unix.EBUSY) {
@@ -164,15 +187,28 @@ func (a *Agent) stopUnits(ctx context.Context, c *agents.Call, units []string) e
 
 // startRPCBind starts rpcbind, unless the administrator has masked it to serve only NFS 4.
 func (a *Agent) startRPCBind(ctx context.Context, c *agents.Call) error {
-	units := []string{"rpcbind.socket", "rpcbind.service"}
-	isMasked := func(unit string) bool {
-		target, _ := os.Readlink(a.path("/etc/systemd/system", unit))
-		return target == os.DevNull
-	}
-	if slices.ContainsFunc(units, isMasked) || rpcbind.ping(ctx) == nil {
+	if a.isRPCBindMasked() || rpcbind.ping(ctx) == nil {
 		return nil
 	}
-	return run(ctx, c, "systemctl", append([]string{"start"}, units...)...)
+	return run(ctx, c, "systemctl", append([]string{"start"}, rpcbindUnits...)...)
+}
+
+func (a *Agent) isRPCBindMasked() bool {
+	return slices.ContainsFunc(rpcbindUnits, func(unit string) bool {
+		target, _ := os.Readlink(a.path("/etc/systemd/system", unit))
+		return target == os.DevNull
+	})
+}
+
+// wantsVersion3 reports whether nfs.conf is known to leave NFS 3 on.
+func wantsVersion3(ctx context.Context, c *agents.Call) bool {
+	path := process.Find("nfsconf")
+	if path == "" || c.Runner == nil {
+		return false
+	}
+	out, err := c.Runner.Run(ctx, process.Command{Path: path, Args: []string{"--get", "nfsd", "vers3"}, SeparateStdout: true})
+	value := strings.ToLower(strings.TrimSpace(out.Stdout))
+	return err == nil && !slices.Contains([]string{"n", "no", "f", "false", "off", "0"}, value)
 }
 
 // checkClientMounts returns an error if this node is an NFS 3 client with locking. Its lockd then keeps

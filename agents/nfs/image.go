@@ -3,6 +3,7 @@ package nfs
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -53,24 +54,36 @@ func isImage(path string) bool {
 	if err := unix.Lstat(path, &info); err != nil {
 		return false
 	}
-	return info.Mode&unix.S_IFMT == unix.S_IFREG && info.Uid == 0 && info.Size == imageSize
+	onlyRootWrites := info.Uid == 0 && info.Mode&0o022 == 0
+	return info.Mode&unix.S_IFMT == unix.S_IFREG && onlyRootWrites && info.Size == imageSize
 }
 
-// mountState mounts the image, after creating it if necessary.
-func (a *Agent) mountState(ctx context.Context, c *agents.Call, image string) error {
+// openState mounts the image, after creating it if necessary, and prepares the state for a new server.
+func (a *Agent) openState(ctx context.Context, c *agents.Call, image string) (restartState, error) {
+	open := func() (restartState, error) {
+		if err := mountImage(ctx, image, a.state().dir); err != nil {
+			return restartState{}, err
+		}
+		return a.state().beginRestart()
+	}
+
 	if isImage(image) {
-		err := mountImage(ctx, image, a.state().dir)
-		if !errors.Is(err, errDamaged) {
-			return err
+		restart, err := open()
+		damaged := errors.Is(err, errDamaged) || errors.Is(err, unix.EUCLEAN) || errors.Is(err, unix.EBADMSG)
+		if !damaged {
+			return restart, err
 		}
 		// Otherwise no node could start the server.
 		c.Log.Warn("replacing the damaged recovery state of the NFS server; clients lose their locks",
 			"group", c.Group, "file", image, "error", err)
+		if err := errors.Join(a.unmountState(ctx), os.Remove(image)); err != nil {
+			return restartState{}, err
+		}
 	}
 	if err := a.createImage(ctx, c, image); err != nil {
-		return fmt.Errorf("create it with %d MiB: %w", imageSize>>20, err)
+		return restartState{}, fmt.Errorf("create it with %d MiB: %w", imageSize>>20, err)
 	}
-	return mountImage(ctx, image, a.state().dir)
+	return open()
 }
 
 // createImage creates an empty file system.
@@ -86,6 +99,11 @@ func (a *Agent) createImage(ctx context.Context, c *agents.Call, image string) e
 	content, err := os.ReadFile(sparse)
 	if err != nil {
 		return err
+	}
+	if exists(image) { // a client's file or directory
+		if err := os.Rename(image, image+"."+rand.Text()); err != nil {
+			return err
+		}
 	}
 	return atomicfile.WriteSynced(image, content, 0o600, 0, 0)
 }
@@ -119,8 +137,8 @@ func mountImage(ctx context.Context, image, dir string) error {
 	}
 	// With these options a change is on the disk within a second, even without fsync.
 	const flags = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC | unix.MS_NOATIME
-	err = unix.Mount(device.Name(), dir, "ext4", flags, "commit=1,nodelalloc")
-	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EUCLEAN) || errors.Is(err, unix.EBADMSG) {
+	err = unix.Mount(device.Name(), dir, "ext4", flags, "commit=1,nodelalloc,errors=remount-ro")
+	if errors.Is(err, unix.EINVAL) {
 		return fmt.Errorf("%w: %w", errDamaged, err)
 	}
 	return err

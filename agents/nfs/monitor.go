@@ -6,9 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"sync"
+
+	"golang.org/x/sys/unix"
 
 	"haven/agents"
 	"haven/internal/process"
@@ -33,7 +34,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("%w", err)
 	}
 	if err == nil && !c.Probe {
-		err = cmp.Or(a.updateAddresses(c, s), a.checkExports(ctx, c, s), a.checkImage(ctx, s), a.checkClientMounts())
+		err = cmp.Or(a.followChanges(ctx, c, s), a.checkExports(ctx, c, s), a.checkState(ctx, s), a.checkClientMounts())
 	}
 	if err != nil {
 		return agents.Report{Outcome: agents.Soft, Reason: err.Error()}
@@ -69,25 +70,46 @@ func (a *Agent) checkServer(ctx context.Context, s server) error {
 	return nil
 }
 
-// updateAddresses records a virtual IP that was added to the running group.
-func (a *Agent) updateAddresses(c *agents.Call, s server) error {
+// followChanges records a virtual IP that was added to the running group. It also restores the server's name after
+// an administrator has changed the number of threads.
+func (a *Agent) followChanges(ctx context.Context, c *agents.Call, s server) error {
+	changed := false
 	addresses := virtualIPs(slices.Concat(c.Earlier, c.Later))
-	if len(addresses) == 0 || slices.Equal(addresses, s.Addresses) {
+	if len(addresses) > 0 && !slices.Equal(addresses, s.Addresses) {
+		s.Addresses = addresses
+		changed = true
+	}
+	if threads := a.read(threadsFile); threads != s.Threads && a.nfsdRuns() {
+		if err := runNFSD(ctx, c, s.Restart.Name, threads); err != nil {
+			return err
+		}
+		s.Threads = threads
+		changed = true
+	}
+	if !changed {
 		return nil
 	}
-	s.Addresses = addresses
 	return a.save(s)
 }
 
-// checkImage reports that the next owner would find no recovery state.
-func (a *Agent) checkImage(ctx context.Context, s server) error {
+// checkState returns an error if the next owner would not find all clients in the recovery state.
+func (a *Agent) checkState(ctx context.Context, s server) error {
 	return a.withVolume(ctx, func() error {
-		_, err := os.Lstat(s.Image)
-		if errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("%s was deleted, so clients will lose their locks at the next failover; "+
-				"when they hold none, run haven resource restart %s", s.Image, s.Group)
+		var usage unix.Statfs_t
+		err := unix.Statfs(a.state().dir, &usage)
+		var problem string
+		switch {
+		case !isImage(s.Image):
+			problem = "was deleted, or its owner or mode has changed"
+		case err != nil || usage.Flags&unix.ST_RDONLY != 0:
+			problem = "has I/O errors"
+		case usage.Bavail == 0 || usage.Ffree == 0:
+			problem = "is full"
+		default:
+			return nil
 		}
-		return err
+		return fmt.Errorf("the recovery state %s %s, so clients may lose their locks in a failover; "+
+			"when they hold none, run haven resource restart %s", s.Image, problem, s.Group)
 	})
 }
 

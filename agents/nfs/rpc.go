@@ -46,7 +46,7 @@ const (
 
 // peer is a host that answers calls.
 type peer struct {
-	network string // tcp, udp or udp6; Go and rpcbind use the same names
+	network string // tcp, udp, tcp6 or udp6; Go and rpcbind use the same names
 	host    string
 	source  net.Addr // nil: any
 }
@@ -108,6 +108,10 @@ func (p peer) portOf(ctx context.Context, s service) (uint16, error) {
 	args = appendString(args, p.network)
 	args = appendNumbers(args, 0, 0) // no address, no owner
 	result, err := p.call(ctx, rpcbind, procedureGetAddr, args)
+	if errors.Is(err, errDown) {
+		// An upgrade of its package stops it for a while. That says nothing about the service.
+		return 0, errors.New("rpcbind is not running, and NFS 3 needs it: systemctl start rpcbind")
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -129,7 +133,7 @@ func (p peer) exchange(ctx context.Context, address string, request []byte) ([]b
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
 
-	stream := p.network == "tcp"
+	stream := strings.HasPrefix(p.network, "tcp")
 	if stream {
 		request = append(appendNumbers(nil, lastFragment|uint32(len(request))), request...)
 	}

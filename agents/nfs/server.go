@@ -67,21 +67,20 @@ func (a *Agent) start(ctx context.Context, c *agents.Call) error {
 		return errors.New("nfsd was already running, without the clients' recovery state")
 	}
 
-	var restart restartState
-	err := a.withVolume(ctx, func() (err error) {
-		s.Image, err = findImage(c)
-		if err != nil {
-			return err
-		}
-		if err := a.mountState(ctx, c, s.Image); err != nil {
-			return fmt.Errorf("mount the recovery state %s: %w", s.Image, err)
-		}
-		restart, err = a.state().beginRestart()
-		return err
-	})
+	image, err := findImage(c)
 	if err != nil {
 		return err
 	}
+	var restart restartState
+	err = a.withVolume(ctx, func() (err error) {
+		restart, err = a.openState(ctx, c, image)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("open the recovery state %s: %w", image, err)
+	}
+	s.Image = image
+	s.Restart = restart
 
 	// Exports come before nfsd, which would answer "stale file handle" without them. One faulty export
 	// must not take the others down; the monitor reports it.
@@ -96,6 +95,8 @@ func (a *Agent) start(ctx context.Context, c *agents.Call) error {
 	if err := a.startNFSD(ctx, c, restart); err != nil {
 		return err
 	}
+	s.Threads = a.read(threadsFile)
+	s.Ports = serverPorts(ctx)
 	s.Version3 = a.servesVersion("3")
 	if err := a.checkServer(ctx, s); err != nil {
 		return err
@@ -119,10 +120,7 @@ func mountPoints(resources []config.Resource) []string {
 
 // startNFSD starts the kernel's threads.
 func (a *Agent) startNFSD(ctx context.Context, c *agents.Call, restart restartState) error {
-	// The kernel takes the server's scope and owner from the host name of the process that starts it. If they
-	// change, clients do not reclaim (RFC 8881, 2.10.4).
-	const script = `echo "$0" >/proc/sys/kernel/hostname && exec rpc.nfsd`
-	if err := run(ctx, c, "unshare", "--uts", "sh", "-c", script, restart.name); err != nil {
+	if err := runNFSD(ctx, c, restart.Name); err != nil {
 		return fmt.Errorf("start nfsd: %w", err)
 	}
 
@@ -133,10 +131,17 @@ func (a *Agent) startNFSD(ctx context.Context, c *agents.Call, restart restartSt
 	}
 
 	// lockd's grace period delays the locks of all versions, and does not end early by itself.
-	if !restart.hasLockClients && a.lockdInGrace() {
+	if len(restart.Clients.Locking) == 0 && a.lockdInGrace() {
 		return os.WriteFile(a.path(lockdGraceFile), []byte("Y"), 0)
 	}
 	return nil
+}
+
+// runNFSD runs rpc.nfsd under the server's name. The kernel takes the server's scope and owner from the host name of
+// whoever sets the number of threads. If they change, clients do not reclaim (RFC 8881, 2.10.4).
+func runNFSD(ctx context.Context, c *agents.Call, name string, args ...string) error {
+	const script = `echo "$0" >/proc/sys/kernel/hostname && exec rpc.nfsd "$@"`
+	return run(ctx, c, "unshare", append([]string{"--uts", "sh", "-c", script, name}, args...)...)
 }
 
 // nfsdRuns reports whether the kernel's server has threads.
@@ -176,7 +181,7 @@ func (a *Agent) stop(ctx context.Context, c *agents.Call, s server) error {
 		}
 	}
 	if s.Daemons != nil {
-		optional("save the list of clients", a.withVolume(ctx, a.saveClients))
+		optional("save the list of clients", a.withVolume(ctx, func() error { return a.updateClients(true) }))
 	}
 
 	if err := a.stopNFSD(ctx, c, s); err != nil {
@@ -185,7 +190,7 @@ func (a *Agent) stop(ctx context.Context, c *agents.Call, s server) error {
 	if err := a.killDaemons(ctx, s); err != nil {
 		return err
 	}
-	optional("close the clients' connections", destroyConnections(s.Addresses))
+	optional("close the clients' connections", s.destroyConnections())
 	optional("withdraw the exports", a.withdrawExports())
 	if err := a.withVolume(ctx, func() error { return a.unmountState(ctx) }); err != nil {
 		return err

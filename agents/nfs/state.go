@@ -1,11 +1,12 @@
 package nfs
 
 import (
+	"bytes"
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
-	"io/fs"
 	mathrand "math/rand/v2"
 	"os"
 	"path/filepath"
@@ -24,15 +25,12 @@ type state struct {
 
 // The files of the state.
 const (
-	nameFile        = "name"             // the server's identity
-	connectionsFile = "connections.json" // the clients' TCP connections
+	nameFile        = "name" // the server's identity
+	clientsFile     = "clients.json"
 	trackerDir      = "nfsdcld"
 	statdDir        = "statd"
 	stateNumberFile = "statd/state" // changes with each restart; see sm-notify(8)
 	monitoredDir    = "statd/sm"    // statd's records of the clients that have locked since the start
-	// reclaimingDir has the records of earlier starts until a grace period has run to its end. A client that is
-	// interrupted by a second failover is so notified again.
-	reclaimingDir = "reclaiming"
 )
 
 func (a *Agent) state() state { return state{dir: filepath.Join(a.dir, "state")} }
@@ -41,8 +39,9 @@ func (s state) path(name string) string { return filepath.Join(s.dir, name) }
 
 // restartState is what a starting server needs to know of its predecessors.
 type restartState struct {
-	name           string
-	hasLockClients bool // NFS 3 clients may want to reclaim locks
+	Name        string  `json:"name"`
+	StateNumber uint32  `json:"state_number"`
+	Clients     clients `json:"clients"`
 }
 
 // beginRestart prepares the state for a new server, and initializes an empty one.
@@ -51,14 +50,16 @@ func (s state) beginRestart() (restartState, error) {
 	if err != nil {
 		return restartState{}, err
 	}
-	if err := s.retainLockClients(); err != nil {
+	monitored, err := s.monitoredClients()
+	if err != nil {
 		return restartState{}, err
 	}
-	if err := s.resetStatd(); err != nil {
+	known := s.clients().with(clients{Locking: monitored})
+	if err := s.saveClients(known); err != nil {
 		return restartState{}, err
 	}
-	clients, err := s.lockClients()
-	return restartState{name: name, hasLockClients: len(clients) > 0}, err
+	number := s.nextStateNumber()
+	return restartState{Name: name, StateNumber: number, Clients: known}, s.resetStatd(number)
 }
 
 // serverName returns the server's identity. It is random, because a client takes two servers of one name
@@ -72,38 +73,14 @@ func (s state) serverName() (string, error) {
 	return string(name), atomicfile.WriteSynced(s.path(nameFile), name, 0o644, os.Getuid(), os.Getgid())
 }
 
-// retainLockClients takes over statd's records, which statd deletes when lockd stops.
-func (s state) retainLockClients() error {
-	root, err := os.OpenRoot(s.dir) // statd's user must not redirect root with a link
-	if err != nil {
+// resetStatd deletes statd's records and sets the state number. It gives the files to statd's user, whose ID
+// differs between nodes.
+func (s state) resetStatd(number uint32) error {
+	if err := os.RemoveAll(s.path(monitoredDir)); err != nil {
 		return err
 	}
-	defer root.Close()
-	for _, dir := range []string{monitoredDir, reclaimingDir} {
-		if err := root.MkdirAll(dir, 0o700); err != nil {
-			return err
-		}
-	}
-	records, err := fs.ReadDir(root.FS(), monitoredDir)
-	if err != nil {
+	if err := os.MkdirAll(s.path(monitoredDir), 0o700); err != nil {
 		return err
-	}
-	for _, record := range records {
-		if !record.Type().IsRegular() {
-			continue
-		}
-		if err := root.Rename(filepath.Join(monitoredDir, record.Name()), filepath.Join(reclaimingDir, record.Name())); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// resetStatd advances the state number, and gives the files to statd's user, whose ID differs between nodes.
-func (s state) resetStatd() error {
-	number, err := s.stateNumber()
-	if err != nil {
-		number = mathrand.Uint32N(1<<30) | 1 // clients may remember the numbers of a lost state
 	}
 	uid, gid := statdUser()
 	for _, dir := range []string{statdDir, monitoredDir} {
@@ -111,18 +88,17 @@ func (s state) resetStatd() error {
 			return err
 		}
 	}
-	next := binary.NativeEndian.AppendUint32(nil, number+2) // odd means up
-	return atomicfile.WriteSynced(s.path(stateNumberFile), next, 0o644, uid, gid)
+	content := binary.NativeEndian.AppendUint32(nil, number)
+	return atomicfile.WriteSynced(s.path(stateNumberFile), content, 0o644, uid, gid)
 }
 
-func (s state) stateNumber() (uint32, error) {
-	b, err := os.ReadFile(s.path(stateNumberFile))
-	if err != nil {
-		return 0, err
+// nextStateNumber returns an odd number, which means "up", that no client has seen.
+func (s state) nextStateNumber() uint32 {
+	b, _ := os.ReadFile(s.path(stateNumberFile))
+	if len(b) != 4 {
+		return mathrand.Uint32N(1<<30) | 1 // clients may remember the numbers of a lost state
 	}
-	var number uint32
-	_, err = binary.Decode(b, binary.NativeEndian, &number)
-	return number, err
+	return binary.NativeEndian.Uint32(b) + 2
 }
 
 // statdUser returns the distribution's user for statd, which runs as the owner of its directory.
@@ -136,45 +112,66 @@ func statdUser() (uid, gid int) {
 	return os.Getuid(), os.Getgid()
 }
 
-// lockClients returns the NFS 3 clients that may reclaim locks: addresses, or names if lockd is set to use them.
-func (s state) lockClients() ([]string, error) {
-	files, err := os.ReadDir(s.path(reclaimingDir))
+// monitoredClients returns the clients in statd's records: addresses, or names if lockd is set to use them.
+func (s state) monitoredClients() ([]string, error) {
+	files, err := os.ReadDir(s.path(monitoredDir))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
-	var clients []string
+	var hosts []string
 	for _, file := range files {
-		records, err := os.ReadFile(filepath.Join(s.path(reclaimingDir), file.Name()))
-		if err != nil {
+		if !file.Type().IsRegular() {
+			continue
+		}
+		records, err := os.ReadFile(filepath.Join(s.path(monitoredDir), file.Name()))
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, err
 		}
 		for line := range strings.Lines(string(records)) {
 			// Five fields describe lockd's callback. The client and the server follow.
 			if fields := strings.Fields(line); len(fields) == 7 {
-				clients = append(clients, fields[5])
+				hosts = append(hosts, fields[5])
 			}
 		}
 	}
-	slices.Sort(clients)
-	return slices.Compact(clients), nil
+	return hosts, nil
 }
 
-// forgetLockClients follows the end of a grace period. A client that has missed it must not be invited to reclaim
-// later, because another one may have held its lock in between.
-func (s state) forgetLockClients() error { return os.RemoveAll(s.path(reclaimingDir)) }
-
-// connections returns the saved connections. They only speed up the recovery, so a damaged list counts as empty.
-func (s state) connections() []tcp.Connection {
-	var list []tcp.Connection
-	b, _ := os.ReadFile(s.path(connectionsFile))
-	_ = json.Unmarshal(b, &list)
-	return list
+// clients is whom the next server must tell of its start.
+type clients struct {
+	Connections []tcp.Connection `json:"connections,omitempty"`
+	// Locking are the NFS 3 clients that may hold locks. statd's own records are not enough: it deletes them when
+	// lockd stops, and lacks the clients that have yet to reclaim.
+	Locking []string `json:"locking,omitempty"`
 }
 
-func (s state) saveConnections(list []tcp.Connection) error {
+// with returns the sorted union.
+func (c clients) with(other clients) clients {
+	connections := slices.Concat(c.Connections, other.Connections)
+	slices.SortFunc(connections, func(x, y tcp.Connection) int {
+		return cmp.Or(x.Remote.Compare(y.Remote), x.Local.Compare(y.Local))
+	})
+	locking := slices.Concat(c.Locking, other.Locking)
+	slices.Sort(locking)
+	return clients{Connections: slices.Compact(connections), Locking: slices.Compact(locking)}
+}
+
+// clients returns the saved clients. A damaged list counts as empty, so that the server can start.
+func (s state) clients() clients {
+	var saved clients
+	b, _ := os.ReadFile(s.path(clientsFile))
+	_ = json.Unmarshal(b, &saved)
+	return saved
+}
+
+// saveClients writes the list, if it has changed.
+func (s state) saveClients(list clients) error {
 	b, err := json.Marshal(list)
 	if err != nil {
 		return err
 	}
-	return atomicfile.Write(s.path(connectionsFile), b, 0o600)
+	if old, _ := os.ReadFile(s.path(clientsFile)); bytes.Equal(old, b) {
+		return nil
+	}
+	return atomicfile.Write(s.path(clientsFile), b, 0o600)
 }
