@@ -98,21 +98,10 @@ func (c *Core) invalidateFor(record state.Record) {
 // EntryApplied is called for each committed entry, on every node.
 func (c observer) EntryApplied(entry state.Entry) {
 	for _, record := range entry.Records {
-		switch r := record.(type) {
-		case *state.NewestCopyRecord:
-			c.local.NewestCopyApplied(r.Group, r.Resource, r.Node)
-		case *state.OrderRecord:
-			c.followOrder(&r.Order)
+		if r, ok := record.(*state.OrderRecord); ok {
+			c.orderApplied(&r.Order)
 		}
 	}
-}
-
-// followOrder does this node's part of a committed order.
-func (c *Core) followOrder(o *api.Order) {
-	if o.Verb == api.OrderNewest {
-		c.local.NewestCopyApplied(o.Group, o.Resource, o.Node)
-	}
-	c.orderApplied(o)
 }
 
 // VotersChanged is called for each committed change of voters.

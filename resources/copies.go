@@ -44,7 +44,7 @@ func (m *Manager) reportCopies(ctx context.Context, v View) {
 				if ctx.Err() != nil {
 					return
 				}
-				if s.Sole != "" || s.Unfit != "" {
+				if s.Sole != "" || s.Unfit != "" || s.ServesPeer {
 					wait = soleCopyInterval
 				}
 				key := agents.Key(g.Name, r.Name)

@@ -3,6 +3,7 @@ package drbd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"haven/agents"
@@ -35,6 +36,7 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 		s := all[i].CopyState(contacted)
 		out.Rank = max(out.Rank, s.Rank)
 		out.PeerUpToDate = out.PeerUpToDate && s.PeerUpToDate
+		out.ServesPeer = out.ServesPeer || s.ServesPeer
 		name := all[i].Resource + ": "
 		if s.Unfit != "" {
 			unfit = append(unfit, name+s.Unfit)
@@ -60,8 +62,13 @@ func (s *Status) CopyState(contacted bool) agents.CopyState {
 	}
 	_, good := s.upToDatePeer()
 	out.PeerUpToDate = good && s.diskState() == upToDate
+	out.ServesPeer = s.diskState() == upToDate && slices.ContainsFunc(s.Peers, func(p Peer) bool {
+		return p.Connected() && p.Role == primary && diskStateRank(p.diskState()) >= diskStateRank(inconsistent)
+	})
 	if s.Primary() {
-		out.Sole = s.noFailoverReason()
+		if s.diskState() == upToDate { // otherwise the newest data is on the peer, even if that is gone
+			out.Sole = s.noFailoverReason()
+		}
 		return out
 	}
 

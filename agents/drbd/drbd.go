@@ -228,7 +228,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	var primaries, others, reasons []string
 	for _, s := range all {
 		a.contacts.observe(&s)
-		state, text := s.health()
+		state, text := s.Health()
 		if s.Primary() {
 			text += splitBrainSuffix(k, &s)
 			if err := k.keepUp(ctx, c.Log, &s); err != nil {

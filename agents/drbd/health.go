@@ -8,8 +8,8 @@ import (
 	"haven/agents"
 )
 
-// health returns a monitor's outcome and reason.
-func (s *Status) health() (agents.Outcome, string) {
+// Health returns a monitor's outcome and reason.
+func (s *Status) Health() (agents.Outcome, string) {
 	switch {
 	case !s.Configured:
 		return agents.Stopped, "it is not up"
@@ -131,7 +131,7 @@ func progress(v *PeerVolume) string {
 // A healthy Secondary has none.
 func (k *Kernel) Problems(s *Status) []string {
 	var all []string
-	state, text := s.health()
+	state, text := s.Health()
 	switch {
 	case !s.Configured:
 		all = append(all, k.downAdvice(s))

@@ -73,7 +73,7 @@ func TestVolumes(t *testing.T) {
 	if d := cmp.Diff(want, got, cmp.AllowUnexported(Status{})); d != "" {
 		t.Error(d)
 	}
-	if state, why := got.health(); state != agents.Running || why != "" {
+	if state, why := got.Health(); state != agents.Running || why != "" {
 		t.Errorf("while it is verified it is %s: %s", state, why)
 	}
 	if st := got.CopyState(true); st.Sole != "" ||
@@ -110,7 +110,7 @@ func TestParseV9(t *testing.T) {
 		`"has-online-verify-details": false`, `"has-online-verify-details": true`).Replace(recorded(t, "nine/source.json"))
 	if all, err := parseV9([]byte(verified), "9.2.14"); err != nil || len(all) != 1 {
 		t.Errorf("a verification: %v, %v", all, err)
-	} else if state, why := all[0].health(); state != agents.Running || why != "" || !strings.Contains(all[0].String(), "the two copies are compared: 23.2 %") {
+	} else if state, why := all[0].Health(); state != agents.Running || why != "" || !strings.Contains(all[0].String(), "the two copies are compared: 23.2 %") {
 		t.Errorf("while it is verified it is %s: %s: %s", state, why, &all[0])
 	}
 	for _, text := range []string{"", "[\n]\n", "# No currently configured DRBD found.\n"} {
@@ -175,7 +175,7 @@ func FuzzParseV9(f *testing.F) {
 func check(t *testing.T, s *Status) {
 	t.Helper()
 	_ = s.String()
-	state, _ := s.health()
+	state, _ := s.Health()
 	if (state == "stopped") != !s.Primary() && s.Configured {
 		t.Errorf("health %s of %+v", state, s)
 	}

@@ -76,6 +76,8 @@ type CopyState struct {
 	// Sole says why no other node could take over now, or is empty. While it is set, an order
 	// needs --force to move the group.
 	Sole string `json:"s,omitempty"`
+	// ServesPeer means that another node runs the resource without a usable disk, and writes to this copy alone.
+	ServesPeer bool `json:"p,omitempty"`
 	// PeerUpToDate means that another node is known to have a complete copy.
 	PeerUpToDate bool `json:"w,omitempty"`
 	// Detail is one human-readable line.

@@ -122,7 +122,12 @@ type CopyReport struct {
 	Resource string `json:"r"`
 	// Sole means that the resource runs here and no other copy is complete.
 	Sole bool `json:"s,omitempty"`
-	// PeerUpToDateAt is this node's applied index when it saw another complete copy, or 0.
+	// ServesPeer is that of CopyState.
+	ServesPeer bool `json:"p,omitempty"`
+	// After is the index of the record of the newest copy that the node knew before it asked the storage, or 0.
+	// The report says nothing about any other record.
+	After uint64 `json:"a,omitempty"`
+	// PeerUpToDateAt is After if the node has seen another complete copy, and otherwise 0.
 	PeerUpToDateAt uint64 `json:"w,omitempty"`
 }
 

@@ -164,7 +164,7 @@ func readCore(file string) (string, error) {
 func writeOverlay(dir string, sources map[string]string) (string, error) {
 	replace := map[string]string{}
 	for _, file := range slices.Sorted(maps.Keys(sources)) {
-		path := filepath.Join(dir, strings.ReplaceAll(file, "/", "-"))
+		path := filepath.Join(dir, "cluster-"+strings.ReplaceAll(file, "/", "-"))
 		if err := os.WriteFile(path, []byte(sources[file]), 0o644); err != nil {
 			return "", err
 		}

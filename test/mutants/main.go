@@ -23,14 +23,19 @@ import (
 type mutant struct {
 	rule   string // which rule is taken away; no two are equal
 	script string // in cluster/testdata, without .txt: it goes differently without the rule
-	file   string // in cluster/
+	file   string // relative to cluster/
 	old    string // must occur exactly once in file, in the body of a function
 	new    string
+	// breaks names the invariant that the script must then break. If it is empty, another transcript is enough.
+	breaks string
 	// crashes says that the rule prevents a panic. For other mutants a panic does not count.
 	crashes bool
 	// also lists further edits, for rules that are enforced in several places.
 	also []edit
 }
+
+// lostWrite is the invariant that replicated storage loses no acknowledged write.
+const lostWrite = "I27"
 
 // edit is one replacement.
 type edit struct{ file, old, new string }
@@ -76,7 +81,7 @@ func run(out io.Writer, mutants []mutant, seeds uint64) error {
 
 	var missed []error
 	for _, m := range mutants {
-		sim := simulator{program, m.rule}
+		sim := simulator{program, m.rule, m.breaks}
 		result := m.script
 		err := sim.checkDetected(m.script)
 		expectedCrash := m.crashes && errors.Is(err, errCrash)
@@ -94,7 +99,10 @@ func run(out io.Writer, mutants []mutant, seeds uint64) error {
 }
 
 // simulator is test/sim without one rule; with all of them if rule is empty.
-type simulator struct{ program, rule string }
+type simulator struct {
+	program, rule string
+	breaks        string // see mutant
+}
 
 // cpuLimitScript ends a simulator that a mutant has sent into an endless loop. It counts seconds of processor time,
 // because .ci/run gives the mutants only idle processors, and there may be none for minutes.
@@ -119,7 +127,7 @@ var errCrash = errors.New("the core panics") // as the simulator prints it
 
 // play returns the scripts that match a pattern and fail.
 func (s simulator) play(pattern string) ([]string, error) {
-	out, code, err := s.run("-scripts", "cluster/testdata/"+pattern+".txt")
+	out, code, err := s.run("-scripts", "cluster/testdata/"+pattern+".txt", "-breaks", s.breaks)
 	if scripts, ok := strings.CutPrefix(out, errCrash.Error()); ok {
 		return nil, fmt.Errorf("%w%s", errCrash, strings.TrimRight(scripts, "\n"))
 	}
@@ -156,7 +164,11 @@ var failurePattern = regexp.MustCompile(`(?m)^seed (\d+): rule (\S+) broken`)
 
 // search runs random clusters, and says which is the first to break a rule.
 func (s simulator) search(seeds uint64) string {
-	out, code, err := s.run("-seeds", fmt.Sprint(seeds), "-stop", "1", "-shrink", "0")
+	args := []string{"-seeds", fmt.Sprint(seeds), "-stop", "1", "-shrink", "0"}
+	if s.breaks == lostWrite {
+		args = append(args, "-storage")
+	}
+	out, code, err := s.run(args...)
 	switch hit := failurePattern.FindStringSubmatch(out); {
 	case err != nil:
 		return err.Error()

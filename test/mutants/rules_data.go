@@ -3,11 +3,22 @@ package main
 // dataMutants are about replicated storage and databases.
 var dataMutants = []mutant{
 	{
-		rule:   "what was seen of a copy before it was written alone says nothing",
-		script: "story-newest-data", file: "internal/local/copy_state.go",
-		old:  "lr.peerUpToDateAt = 0\n\t\t\tlr.skipNextCopyState = true",
-		new:  "_ = lr",
-		also: []edit{{"internal/coordinator/replicated_storage.go", "r.PeerUpToDateAt >= known.Index", "r.PeerUpToDateAt > 0"}},
+		rule:   "newest: the order is checked again when it is applied",
+		script: "story-newest-races-grant", file: "internal/state/orders.go",
+		old: "o.group.RejectNewest(o.Order); res != nil",
+		new: "o.group.RejectNewest(o.Order); false",
+	},
+	{
+		rule:   "newest: a grant is checked again when it is applied",
+		script: "story-newest-races-grant", file: "internal/state/grant.go",
+		old: "if !r.Adopted && r.Node != g.Owner &&",
+		new: "if false &&",
+	},
+	{
+		rule:   "ranks: no failback to a node that has just been late",
+		script: "story-drbd-slow-status", file: "internal/coordinator/replicated_storage.go",
+		old: "pl.noteLateSamples(g, candidates)",
+		new: "",
 	},
 	{
 		rule:   "promotion: the log says that the primary is alone before its commits are released",

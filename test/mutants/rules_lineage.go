@@ -27,12 +27,6 @@ var lineageMutants = []mutant{
 		new: "better := best == \"\" ||",
 	},
 	{
-		rule:   "recovery: a lost node may have newer data",
-		script: "story-majority-lost-old-data", file: "internal/state/fork.go",
-		old: "if len(gone) == 0 {",
-		new: "if true {",
-	},
-	{
 		rule:   "recovery: an owner that has lapsed has no grant",
 		script: "story-majority-lost-owner-lapsed", file: "internal/state/fork.go",
 		old: " && (s.Frozen(g) || g.SurvivesLeaseExpiry(s.QuorumConfig(), g.Owner))",
@@ -129,12 +123,6 @@ var lineageMutants = []mutant{
 		new: "len(m.Log.State.Voters) > 1",
 	},
 	{
-		rule:   "a node that was off and meets nobody presumes that its copies are old",
-		script: "story-old-copy-boots-alone", file: "internal/consensus/two_node.go",
-		old: "s.PresumeNewest(l.Last()+1, peer)",
-		new: "_ = l",
-	},
-	{
 		rule:   "a node that has heard another lineage decide does not decide by its own (22)",
 		script: "attack-22-both-saw-a-rival", file: "internal/consensus/heal.go",
 		old: "if !m.Active() && m.Log.SoleVoter() {",
@@ -164,18 +152,6 @@ var lineageMutants = []mutant{
 		old:  "(rival || fencesAtBoot)",
 		new:  "fencesAtBoot",
 		also: []edit{{"internal/consensus/two_node.go", "\trival := ", "\t_ = "}},
-	},
-	{
-		rule:   "... and a node that has an empty store even more",
-		script: "story-old-copy-empty-store", file: "internal/state/fork.go",
-		old: "\t\tif n != node {\n\t\t\ts.PresumeNewest(1, n)",
-		new: "\t\tif n != node {\n\t\t\t_ = n",
-	},
-	{
-		rule:   "... also when an operator says that the other is off",
-		script: "story-old-copy-confirmed", file: "internal/state/fork.go",
-		old: "\t\tif confirmedOff[n] {\n\t\t\ts.PresumeNewest(1, n)",
-		new: "\t\tif confirmedOff[n] {\n\t\t\t_ = n",
 	},
 	{
 		rule:   "a node that waits for the other does not say that it will decide (22)",

@@ -124,12 +124,6 @@ var ordersMutants = []mutant{
 		new: "func(_ protocol.Store, then func()) { then() }(protocol.Store{}, func() {",
 	},
 	{
-		rule:   "another name of its group makes no new copy of an old one",
-		script: "story-old-copy-renamed", file: "internal/state/configuration.go",
-		old: "\t\t\tg.inheritNewest(copies)\n",
-		new: "",
-	},
-	{
 		rule:   "a changed line keeps its beginning running",
 		script: "story-line", file: "internal/coordinator/redefinition.go",
 		old: "len(g.Change().Keeps) == 0 {",

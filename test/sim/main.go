@@ -17,9 +17,11 @@ func main() {
 	seeds := flag.Uint64("seeds", 200, "how many seeds to run")
 	from := flag.Uint64("from", 1, "the first seed")
 	databases := flag.Bool("databases", false, "run only seeds that have a database")
+	storage := flag.Bool("storage", false, "run only seeds that have replicated storage")
 	one := flag.Uint64("seed", 0, "run only this seed and print its script")
 	trace := flag.Bool("trace", false, "with -seed: print everything that happens")
 	scripts := flag.String("scripts", "", "instead of seeds, play the scripts that match this pattern, and name those that fail")
+	breaks := flag.String("breaks", "", "with -scripts: a script fails only if it breaks this invariant, such as I27")
 	workers := flag.Int("workers", 0, "how many at once; 0: one a processor")
 	shrink := flag.Int("shrink", 400, "how many runs a search for the shortest script may take; 0: print the whole script")
 	stop := flag.Int("stop", 5, "give up after so many failing seeds; 0: never")
@@ -27,22 +29,28 @@ func main() {
 	debug.SetGCPercent(-1) // worlds are small; memory is cheaper than time
 	debug.SetMemoryLimit(256 << 20)
 	if *scripts != "" {
-		os.Exit(playTranscripts(*scripts))
+		os.Exit(playTranscripts(*scripts, *breaks))
 	}
 	if *one > 0 {
 		os.Exit(runSeed(*one, *trace, *shrink))
 	}
 
 	c := simulation.Campaign{
-		From:      *from,
-		Seeds:     *seeds,
-		Databases: *databases,
-		Workers:   *workers,
-		Shrink:    *shrink,
-		Stop:      *stop,
-		Print:     func(line string) { fmt.Println(line) },
+		From:    *from,
+		Seeds:   *seeds,
+		Workers: *workers,
+		Shrink:  *shrink,
+		Stop:    *stop,
+		Print:   func(line string) { fmt.Println(line) },
+	}
+	switch {
+	case *databases:
+		c.Only = simulation.HasDatabase
+	case *storage:
+		c.Only = simulation.HasVolume
 	}
 	summary := c.Run()
+	fmt.Println(&summary.Storage)
 	fmt.Println(summary)
 	if summary.Failed > 0 {
 		os.Exit(1)
@@ -79,8 +87,8 @@ func runSeed(seed uint64, trace bool, shrink int) int {
 
 // playTranscripts prints the scripts whose output differs from the recorded one, and returns 1. If
 // the only failures are panics it returns 2: a mutant that just crashes has tested no rule.
-func playTranscripts(pattern string) int {
-	differ, panicked, err := simulation.CheckTranscripts(pattern)
+func playTranscripts(pattern, rule string) int {
+	differ, panicked, err := simulation.CheckTranscripts(pattern, rule)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 2

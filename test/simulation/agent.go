@@ -119,6 +119,9 @@ func (r *resource) set(t actualState) {
 	if s := r.server(); s != nil {
 		s.syncWithResource(r)
 	}
+	if c := r.volumeCopy(); c != nil {
+		c.primary = t == stateRunning
+	}
 	r.n.w.rules.checkSingleOwner(r.group)
 	if r.def.Address {
 		r.n.networkChanged()
@@ -379,6 +382,9 @@ func (o *operation) finish() {
 	if o.ended || o.n.boots != o.boot || !o.n.powered || !o.begun {
 		return
 	}
+	if o.waitsForVolume() {
+		return
+	}
 	r := o.r
 	w := o.n.w
 	switch o.op.Action {
@@ -444,6 +450,8 @@ func (r *resource) monitor() monitorResult {
 		return monitorResult{api.Failed, "it runs badly"}
 	case t.soft:
 		return monitorResult{api.Soft, "its monitor warns"}
+	case r.volumeCopy() != nil:
+		return r.volumeCopy().monitor()
 	}
 	return monitorResult{outcome: api.Running}
 }
@@ -519,10 +527,12 @@ func (o *operation) abandon() {
 			return
 		}
 		r.stuck = nil
-		if o.op.Action == api.Start {
+		switch {
+		case r.volumeCopy() != nil: // its role changes only with the kernel's consent
+		case o.op.Action == api.Start:
 			w.tracef("%s late start of %s completes", o.n.name, r.key)
 			r.set(stateRunning)
-		} else {
+		default:
 			w.tracef("%s late stop of %s completes", o.n.name, r.key)
 			r.set(stateStopped)
 		}
@@ -625,7 +635,7 @@ func (o *operation) kill(reason string) {
 		o.deliverResult(api.Unfinished, "it cannot be killed")
 	default:
 		effect := o.r.state
-		if o.n.w.opts.Noise && o.n.w.agentRandom.IntN(2) == 0 {
+		if o.n.w.opts.Noise && o.n.w.agentRandom.IntN(2) == 0 && o.r.volumeCopy() == nil {
 			effect = o.effect
 		}
 		o.outcome = api.Failed
@@ -647,9 +657,8 @@ func (n *node) endOrphanedOperations() {
 		if o := r.op; o != nil && o.boot == n.boots {
 			if n.w.opts.Noise && n.w.agentRandom.IntN(3) == 0 && o.outcome != api.Unfinished {
 				o.finish()
-			} else {
-				o.kill("ended by the next daemon")
 			}
+			o.kill("ended by the next daemon") // unless it has finished
 		}
 	}
 }

@@ -10,10 +10,10 @@ import (
 // Campaign runs one simulated cluster for each of many seeds, several at once.
 type Campaign struct {
 	From, Seeds uint64
-	Databases   bool // only seeds that have a database count
-	Workers     int  // parallel runs; zero: one per processor
-	Shrink      int  // how many runs a search for the shortest script may take; 0: none
-	Stop        int  // give up after so many failing seeds; 0: never
+	Only        func(seed uint64) bool // which seeds count, such as HasVolume; nil: all
+	Workers     int                    // parallel runs; zero: one per processor
+	Shrink      int                    // how many runs a search for the shortest script may take; 0: none
+	Stop        int                    // give up after so many failing seeds; 0: never
 	// Print receives each violation with its script, and a progress line every
 	// ten seconds. Calls do not overlap. It may be nil.
 	Print func(string)
@@ -27,6 +27,7 @@ type Summary struct {
 	Took          time.Duration
 	First         *Violation // of the lowest failing seed
 	Seed          uint64     // that seed
+	Storage       StorageTally
 }
 
 // Rate returns the simulated hours per real minute.
@@ -41,11 +42,12 @@ func (s *Summary) String() string {
 // Run plays Seeds seeds, starting at From, and returns when all have finished.
 func (c *Campaign) Run() *Summary {
 	type result struct {
-		seed   uint64
-		hours  float64
-		steps  uint64
-		broken *Violation
-		script *Script
+		seed    uint64
+		hours   float64
+		steps   uint64
+		broken  *Violation
+		script  *Script
+		storage StorageTally
 	}
 	print := c.Print
 	if print == nil {
@@ -66,6 +68,7 @@ func (c *Campaign) Run() *Summary {
 				script := Draw(seed)
 				w := script.Run(opts)
 				r := result{seed: seed, hours: w.Now().Hours(), steps: w.Steps(), broken: w.Violation(), script: script}
+				r.storage = w.storage
 				if r.broken != nil && c.Shrink > 0 {
 					r.script = Shrink(script, opts, r.broken.Rule, c.Shrink)
 				}
@@ -75,14 +78,14 @@ func (c *Campaign) Run() *Summary {
 	}
 	go func() {
 		defer close(todo)
-		step := uint64(1)
-		if c.Databases {
-			step = DatabaseEvery
-		}
-		for i := range c.Seeds {
-			seed := ((c.From+step-1)/step + i) * step
+		seed := c.From
+		for range c.Seeds {
+			for c.Only != nil && !c.Only(seed) {
+				seed++
+			}
 			select {
 			case todo <- seed:
+				seed++
 			case <-quit:
 				return
 			}
@@ -97,6 +100,7 @@ func (c *Campaign) Run() *Summary {
 		t.Seeds++
 		t.Hours += r.hours
 		t.Steps += r.steps
+		t.Storage.add(r.storage)
 		t.Took = time.Since(begun)
 		if r.broken != nil {
 			t.Failed++

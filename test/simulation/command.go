@@ -22,11 +22,13 @@ import (
 //	fence DEVICE targets=n1,n2 [agent=manual|watchdog|…] [level=N] [action=reboot|off] [timeout=D] [retries=N]
 //	        [monitor=D] [check=TYPE] [latency=D of a call] [power=NODE whose supply it shares]
 //	group NAME "PREFERRED RESOURCE…" [requires=nothing|quorum|fencing] [auto_failback] [move_by_weight] [nodes=…] [limit=N]
-//	        [on_failure=…] [failure_timeout=D] [start=D stop=D monitor=D] [copies: each node has its own of the storage]
+//	        [on_failure=…] [failure_timeout=D] [start=D stop=D monitor=D] [copies: drbddisk is replicated, see copystate]
 //	        [preference=WEIGHT] [needs=CHECK[:WEIGHT|:strict],…] [apart=GROUP[:WEIGHT],…] [after=GROUP,…]
 //	        [hooks[=D that each takes; beyond 30s they fail]]
 //	        with a resource primary::UNIT: [replication=synchronous|strict|asynchronous] [volatile: a replica that restarts
 //	        loses what it has not applied] [separate: each server begins with its own database, not with a copy]
+//	volume NAME NODE NODE [handlers] [dedicated: partitions spare its link] [timeout=D] [resync=D]
+//	                                        DRBD with data and clients, for a later group with drbddisk::NAME
 //	director NAME "VIRTUAL SERVER…"         ADDRESS:PORT each, servers also without the port; no servers: it is removed
 //	check NAME [nodes=… interval=D timeout=D replica=GROUP]   of a service that runs on all nodes, see needs
 //	ungroup NAME   addnode NODE [witness|learner]   removenode NODE   unfence DEVICE
@@ -36,6 +38,7 @@ import (
 //
 //	boot NODE…        crash NODE…           power on, power cut
 //	operator poweron                        switches on nodes that are off but have power
+//	operator repair                         replaces the failed disks of volumes, and resolves their split brains
 //	operator confirm NODE [AT]              confirms that a node is off, if it actually is
 //	device DEVICE ok|fails|times-out|late=D|dead|lies [NODE…]   towards these nodes only
 //	watchdog NODE ok|none|round=D|pauses    the machine's; one that pauses stands still with it
@@ -72,7 +75,9 @@ import (
 //	                                        drain, disable, enable SERVER [DIRECTOR]
 //	fail NODE GROUP/RESOURCE start|stop|monitor|hang-start|hang-stop|hang-monitor|unkillable|
 //	                         no-status|soft|unable|short|late|always-running|address-taken|dies=D|slow-stop=D
-//	copystate NODE GROUP/RESOURCE [rank=N] [unfit] [sole] [peer-uptodate]   the state of its copy of the data;
+//	drbd NODE VOLUME cut|heal|slow-status=D   the replication link alone; the age of the agent's reports
+//	drbd NODE VOLUME disk-error|new-disk|resync   detached until a reboot; blank; `haven drbd resync`
+//	copystate NODE GROUP/RESOURCE [rank=N] [unfit] [sole] [peer-uptodate]   of storage that is no volume;
 //	        [unreported: until the node is asked] [mute: even then]
 //	database NODE GROUP kill|hang|cut|lag=D|slow-apply|slow-boot=D|ok   its server, or the replication alone; ok ends these faults
 //	database NODE GROUP wipe|copy           its data is lost, and an empty database made; `haven database copy`
@@ -197,6 +202,8 @@ func init() {
 		"order":      (*command).order,
 		"fail":       (*command).fail,
 		"copystate":  (*command).copyState,
+		"volume":     (*command).volume,
+		"drbd":       (*command).drbd,
 		"database":   (*command).database,
 		"foreign":    (*command).foreign,
 		"repair":     (*command).repair,
@@ -485,8 +492,10 @@ func (c *command) operator() error {
 		w.order(at, api.Order{Verb: api.OrderConfirm, Node: n.name})
 	case "poweron":
 		w.powerOnAll()
+	case "repair":
+		w.repairVolumes()
 	default:
-		return fmt.Errorf("an operator knows confirm and poweron, not %q", what)
+		return fmt.Errorf("an operator knows confirm, poweron and repair, not %q", what)
 	}
 	return nil
 }

@@ -190,7 +190,7 @@ func (c *command) group() error {
 			return fmt.Errorf("there is no node %q", n)
 		}
 	}
-	addResources(&g, line[1:], sample, copies)
+	w.addResources(&g, line[1:], sample, copies)
 	if hasDatabase(&g) {
 		mayDiverge := w.file.TwoNode == config.Takeover
 		if len(w.file.Voters()) != 2 {
@@ -238,7 +238,7 @@ func setResourceOption(r *config.Resource, key, value string) (err error) {
 
 // addResources parses the resources of a group's line. sample holds their
 // common settings.
-func addResources(g *config.Group, words []string, sample config.Resource, copies bool) {
+func (w *World) addResources(g *config.Group, words []string, sample config.Resource, copies bool) {
 	for _, word := range words {
 		r := sample
 		r.Name = word
@@ -267,7 +267,8 @@ func addResources(g *config.Group, words []string, sample config.Resource, copie
 		if r.Agent != "primary" {
 			r.Replication = ""
 		}
-		r.Replicated = copies && r.Agent == "drbddisk" || r.Replication != ""
+		setByHand := copies && r.Agent == "drbddisk"
+		r.Replicated = setByHand || r.Replication != "" || w.volumeOf(r) != nil
 		g.SplitBrain = g.SplitBrain || r.Exclusive && g.Requires == config.RequiresNothing
 		g.Resources = append(g.Resources, r)
 	}

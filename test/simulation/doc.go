@@ -17,7 +17,8 @@
 //	agent.go          the actual state of resources, and the operations on them
 //	address*.go       the kernel lifetime and the monitoring of virtual IPs
 //	database*.go      replicated databases: servers, clients and the agent
-//	storage.go        replicated storage
+//	drbd*.go          replicated storage: the kernel, the agent and the fence-peer handler
+//	storage.go        copy states that a script sets by hand
 //	checks.go         service checks and missing dependencies
 //	hooks.go          the hooks of groups
 //	fencing.go        fence devices

@@ -12,13 +12,26 @@ import (
 // Draw generates a random script from a seed. Each stage after the basic faults
 // uses its own random stream, so adding one does not change the others' draws.
 func Draw(seed uint64) *Script {
-	d := &generator{random: newRandom(seed, 3), script: &Script{}, database: seed%DatabaseEvery == 0}
-	d.cluster(seed)
-	d.groups()
-	d.at = 0
+	d := &generator{random: newRandom(seed, 3), script: &Script{}, database: HasDatabase(seed), volume: HasVolume(seed)}
+	if d.volume {
+		d.drawWithVolume(seed)
+	} else {
+		d.drawAllStages(seed)
+	}
+	slices.SortStableFunc(d.script.Actions, func(a, b Action) int { return cmp.Compare(a.At, b.At) })
+	return d.script
+}
+
+func (d *generator) bootAll() {
 	for _, n := range d.nodes {
 		d.add(d.upTo(2*time.Second), "boot %s", n)
 	}
+}
+
+func (d *generator) drawAllStages(seed uint64) {
+	d.cluster(seed)
+	d.groups()
+	d.bootAll()
 	d.faults()
 	d.databases(seed)
 	d.servers(seed)
@@ -42,8 +55,6 @@ func Draw(seed uint64) *Script {
 	d.adoptions(seed)
 	d.prerequisites(seed)
 	d.unusableStatus(seed) // last: it depends on the repair commands
-	slices.SortStableFunc(d.script.Actions, func(a, b Action) int { return cmp.Compare(a.At, b.At) })
-	return d.script
 }
 
 func newRandom(seed, of uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, of)) }
@@ -74,6 +85,7 @@ type generator struct {
 	pings             bool // there are ping hosts
 
 	database  bool // the first group has one
+	volume    bool // the first group is on one
 	keptApart bool // some groups have an anti-affinity
 	replaced  bool // no further disk may be replaced
 	resized   bool // a node has been added or removed
@@ -100,12 +112,17 @@ func (d *generator) ended() bool {
 // afterFaults begins a set that ends all faults, and returns a time at which the cluster is likely to be at rest.
 func (d *generator) afterFaults() time.Duration {
 	d.set++
-	at := d.script.Length
+	at := max(d.script.Length, d.lastAction())
+	d.add(at+time.Second, "endfaults")
+	return at + time.Second + time.Minute + 6*d.deadtime
+}
+
+// lastAction returns the time of the latest action so far.
+func (d *generator) lastAction() (at time.Duration) {
 	for _, a := range d.script.Actions {
 		at = max(at, a.At)
 	}
-	d.add(at+time.Second, "endfaults")
-	return at + time.Second + time.Minute + 6*d.deadtime
+	return at
 }
 
 func (d *generator) chance(p float64) bool { return d.random.Float64() < p }

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// DatabaseEvery selects the seeds whose cluster has a database: the multiples of this number.
-const DatabaseEvery = 4
+// HasDatabase reports whether the seed's cluster has a database. Every fourth one has.
+func HasDatabase(seed uint64) bool { return seed%4 == 0 }
 
 // databaseGroup draws the resources and the options of a group with a database.
 func (d *generator) databaseGroup(address string) (members []string, options string) {
@@ -39,7 +39,7 @@ func (d *generator) databases(seed uint64) {
 		for range d.random.IntN(3) {
 			d.at += d.upTo(pick(d, 50*time.Millisecond, 1500*time.Millisecond, 3*d.deadtime))
 			if d.at < d.script.Length {
-				fault := pick(d, d.powerCut, d.cut, d.daemonCrash, d.serverFault, d.moveDatabase)
+				fault := pick(d, d.powerCut, d.cut, d.daemonCrash, d.serverFault, d.moveFirstGroup)
 				fault(pick(d, d.workers...))
 			}
 		}
@@ -58,7 +58,7 @@ func (d *generator) serverFault(n string) {
 	}
 }
 
-func (d *generator) moveDatabase(n string) {
+func (d *generator) moveFirstGroup(n string) {
 	d.add(d.at, "order %s move %s %s%s", pick(d, d.nodes...), d.names[0], n, pick(d, "", "", "", "", "", " force"))
 	d.add(d.at+d.faultDuration(), "order %s clear %s", pick(d, d.nodes...), d.names[0])
 }

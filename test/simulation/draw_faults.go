@@ -63,8 +63,11 @@ func (d *generator) faults() {
 			}
 		}
 	}
-	d.at = 5*time.Second + 6*d.deadtime
+	d.at += 5*time.Second + 6*d.deadtime
 	gap := pick(d, 2*d.deadtime, 8*d.deadtime, 40*d.deadtime)
+	if d.volume {
+		gap = min(gap, 20*time.Second) // the bursts have taken long already
+	}
 	for range 2 + d.random.IntN(24) {
 		if len(on) == 0 {
 			break
@@ -80,7 +83,7 @@ func (d *generator) faults() {
 			d.add(at, "operator poweron")
 		}
 	}
-	d.script.Length = d.at + 2*d.deadtime
+	d.script.Length = max(d.script.Length, d.at+2*d.deadtime)
 	away := pick(d, d.nodes...)
 	if d.chance(0.25) && !d.resized && !strings.Contains(d.script.Setup[0], "two_node=stop") {
 		d.set++
@@ -256,6 +259,10 @@ func (d *generator) order(at string) {
 
 // reload changes a group, adds one or removes one, and reloads one node.
 func (d *generator) reload(n string) {
+	if d.volume {
+		d.editVolumeGroup(n)
+		return
+	}
 	i := d.random.IntN(len(d.names))
 	switch d.random.IntN(3) {
 	case 0:
@@ -278,6 +285,10 @@ func (d *generator) reload(n string) {
 
 // apply offers a changed configuration to the whole cluster.
 func (d *generator) apply(n string) {
+	if d.volume {
+		d.editVolumeGroup(n)
+		return
+	}
 	i := d.random.IntN(len(d.names))
 	switch d.random.IntN(4) {
 	case 0:
@@ -300,7 +311,7 @@ func (d *generator) apply(n string) {
 
 // resize adds or removes a node, once a run.
 func (d *generator) resize(n string) {
-	if d.resized || d.voters < 3 {
+	if d.resized || d.voters < 3 || d.volume {
 		return
 	}
 	d.resized = true

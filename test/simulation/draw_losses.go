@@ -118,6 +118,9 @@ func (d *generator) replacement(seed uint64) {
 	d.add(soon, "%s %s", pick(d, "crash", "kill", "cut", "pause"), pick(d, d.nodes...))
 	at += pick(d, 10*time.Millisecond, time.Second, d.faultDuration())
 	d.add(at, "replace %s", n)
+	if d.volume {
+		d.add(at, "drbd %s data new-disk", n)
+	}
 	d.add(at, "boot %s", n)
 	d.script.Length = max(at, soon) + d.faultDuration()
 }

@@ -47,6 +47,7 @@ type node struct {
 	file     config.Cluster
 	fileBase string // the digest of the configuration that file is an edit of
 	disk     disk
+	copies   []*volumeCopy
 
 	watchdog         watchdog
 	pingFails        bool            // it reaches none of the ping hosts
@@ -187,6 +188,9 @@ func (n *node) powerOff() error {
 	n.watchdog.generation++
 	n.endDaemon()
 	n.endServers()
+	for _, c := range n.copies {
+		c.powerOff()
+	}
 	for _, r := range n.resources {
 		r.state = stateStopped
 		r.op = nil
@@ -287,6 +291,9 @@ func (n *node) startDaemon() error {
 	n.deliver(protocol.Identified{Hardware: api.Hardware{UUID: n.hardware()}})
 	n.startChecks()
 	n.reportShortage()
+	for _, c := range n.copies {
+		c.agent = copyAgent{latency: c.agent.latency}
+	}
 	n.sampleCopies(0)
 	return nil
 }

@@ -48,6 +48,7 @@ import (
 //	I26 a database loses no write that was acknowledged synchronously, and none at all in a planned move; a primary
 //	    acknowledges nothing new once the next one is promoted; at rest each server replicates, or names a remedy.
 //	    Only an operator can accept a loss: by a forced move, split_brain, boot_alone, or a node that is confirmed to be off
+//	I27 no node serves replicated storage without a write that was acknowledged; rules_volume.go has the exemptions
 //
 // and "contract", "codec", "store", "start", "spin", "panic" for a core that
 // does not keep to its interface.

@@ -133,6 +133,9 @@ func (n *node) keepsAddressOf(def *config.Group) bool {
 
 // hasFault reports whether a resource of the group has a fault on the node.
 func (n *node) hasFault(def *config.Group) bool {
+	if c := n.copyOf(def.Resources...); c != nil && c.mayBeRefused() {
+		return true
+	}
 	return slices.ContainsFunc(def.Resources, func(res config.Resource) bool {
 		return *n.faultsOf(def.Name + "/" + res.Name) != resourceFaults{}
 	})

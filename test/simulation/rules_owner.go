@@ -103,6 +103,10 @@ func (r *rules) beginOverlap(g *groupState, on []*node) {
 		for _, n := range on {
 			if n.resumedAt == r.w.now && n.watchdog.open {
 				resetDelay = n.watchdog.timeout
+			} else if dog := &n.watchdog; dog.open && r.w.recent(dog.resumedAt, dog.timeout) {
+				// The other node starts just after the pause, and not during it. The deadline is the same.
+				resumed = true
+				resetDelay = dog.resumedAt + dog.timeout - r.w.now
 			}
 		}
 		endsByItself := g.def.AddressesOnly() || resetDelay != 0

@@ -34,6 +34,10 @@ func (w *World) endFaults() {
 		for _, db := range w.databases {
 			db.serverOn(n).serverFaults = serverFaults{}
 		}
+		for _, c := range n.copies {
+			c.v.linkCut = false
+			c.agent.latency = 0
+		}
 		n.setPingReachable(true)
 		for _, check := range w.file.Checks {
 			n.setFailing(check.Name, false)
@@ -325,6 +329,7 @@ func (w *World) awaitSettled(limit time.Duration) (violation *Violation) {
 		w.powerOnAll()
 		w.rejoin()
 		w.repairDatabases()
+		w.repairVolumes()
 		violation = w.checkSettled()
 		if violation == nil && !w.hasStuckOperation() {
 			return nil
@@ -536,7 +541,7 @@ func (w *World) checkGroup(status *api.Status, gs *api.GroupStatus) *Violation {
 	case !slices.Contains(eligible, gs.Owner):
 		return w.notSettled("%s runs on %s, though it may run on %v only", gs.Name, gs.Owner, eligible)
 	default:
-		return cmp.Or(w.checkDatabase(status, gs), w.checkStartOrder(status, gs, &def))
+		return cmp.Or(w.checkDatabase(status, gs), w.checkVolume(gs, &def), w.checkStartOrder(status, gs, &def))
 	}
 	return nil
 }
@@ -563,7 +568,8 @@ func (w *World) locate(status *api.Status, gs *api.GroupStatus, def config.Group
 		if !slices.Contains(def.Nodes, n.name) || banned || standby || slices.Contains(w.offline, n) {
 			continue
 		}
-		if (stays || !w.missesWatchdog(n, &def)) && w.electable(gs, n) {
+		hasData := w.electable(gs, n) && !n.waitsForPeerCopy(gs, &def)
+		if (stays || !w.missesWatchdog(n, &def)) && hasData {
 			eligible = append(eligible, n.name)
 		}
 	}

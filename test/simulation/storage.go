@@ -9,7 +9,8 @@ import (
 	"haven/cluster/protocol"
 )
 
-// storageCopy is the state of a node's copy of replicated storage. The zero value is a good copy.
+// storageCopy is a copy's state as a script sets it, for what a volume cannot show: more than two copies, any rank,
+// and storage that does not answer. It has no data. The zero value is a good copy.
 type storageCopy struct {
 	protocol.CopyState
 	unresponsive bool // it does not answer
@@ -63,10 +64,13 @@ func (n *node) reportCopy(key string) {
 
 // sampleCopies has the daemon report all its copies, after the time that its storage takes to answer.
 func (n *node) sampleCopies(number int64) {
+	for _, c := range n.copies {
+		c.agent.sample = number
+	}
 	d := n.daemon
 	for _, g := range n.file.Groups {
 		for _, r := range g.Resources {
-			if !r.Replicated || r.Replication != "" {
+			if !r.Replicated || r.Replication != "" || n.w.volumeOf(r) != nil {
 				continue
 			}
 			n.w.after(n.w.between(10*time.Millisecond, 100*time.Millisecond), func() {

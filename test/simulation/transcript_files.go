@@ -8,8 +8,8 @@ import (
 
 // CheckTranscripts plays the transcripts that match a pattern of filepath.Glob, and returns
 // the names of those whose output differs or that break a rule. Those in which a core
-// panics are returned separately.
-func CheckTranscripts(pattern string) (differ, panicked []string, err error) {
+// panics are returned separately. If rule is not empty, only a violation of that rule counts.
+func CheckTranscripts(pattern, rule string) (differ, panicked []string, err error) {
 	files, err := filepath.Glob(pattern)
 	if err != nil {
 		return nil, nil, fmt.Errorf("list transcripts %s: %w", pattern, err)
@@ -26,6 +26,7 @@ func CheckTranscripts(pattern string) (differ, panicked []string, err error) {
 		switch {
 		case w.Violation() != nil && w.Violation().Rule == "panic":
 			panicked = append(panicked, filepath.Base(file))
+		case rule != "" && (w.Violation() == nil || w.Violation().Rule != rule):
 		case got != string(text) || w.Violation() != nil:
 			differ = append(differ, filepath.Base(file))
 		}

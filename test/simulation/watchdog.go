@@ -20,6 +20,7 @@ type watchdog struct {
 	open       bool
 	timeout    time.Duration
 	fedAt      time.Duration // true time
+	resumedAt  time.Duration // when it last continued after a pause
 	until      clock.Instant // the newest Feed of the daemon that feeds it
 	generation uint64        // incremented when it is opened or closed
 }
@@ -113,6 +114,7 @@ func (n *node) watchdogTick(e *event) {
 func (n *node) resumeWatchdog(pause time.Duration) {
 	if n.watchdog.open && n.watchdog.pauses {
 		n.watchdog.fedAt += pause
+		n.watchdog.resumedAt = n.w.now
 		n.scheduleWatchdogTick(0)
 	}
 }

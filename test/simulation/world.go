@@ -82,7 +82,9 @@ type World struct {
 	net           network
 	fences        fences
 	databases     map[string]*database // by group
-	offline       []*node              // nodes that stay off during SettleWithout
+	volumes       []*volume
+	storage       StorageTally
+	offline       []*node // nodes that stay off during SettleWithout
 	ops           operators
 	rules         rules
 	keys          *key.Ring // of all nodes

@@ -21,12 +21,12 @@ func (l *Log) OrderResult(o *api.Order) *api.OrderResult {
 	if o.Loses != "" {
 		res.Warn("; this loses " + o.Loses)
 	}
+	if i := slices.IndexFunc(l.State.Refused, func(r api.Refusal) bool { return r.ID == o.ID }); i >= 0 {
+		refusal := l.State.Refused[i].Result
+		return &refusal
+	}
 	switch o.Verb {
 	case api.OrderConfig:
-		if i := slices.IndexFunc(l.State.Refused, func(r api.Refusal) bool { return r.ID == o.ID }); i >= 0 {
-			refusal := l.State.Refused[i].Result
-			return &refusal
-		}
 		res.InForce = l.State.Digest == o.Digest
 	case api.OrderDrain, api.OrderDisable, api.OrderEnable:
 		res.Bare = false

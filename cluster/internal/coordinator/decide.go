@@ -211,6 +211,9 @@ func (c *Coordinator) whyReleased(name string, g *state.Group, p placement.Decis
 
 // needsRestart reports whether a restart is ordered, or the group's new definition cannot be applied in place.
 func (c *Coordinator) needsRestart(g *state.Group) bool {
+	if g.Changed && g.GainsOldCopy() {
+		return true
+	}
 	return g.Restart || g.Changed && !c.changesInPlace(g)
 }
 

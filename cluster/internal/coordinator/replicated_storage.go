@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -27,11 +26,16 @@ func (pl *placer) copyState(group, node string) protocol.CopyState {
 // that has a choice, all nodes therefore sample their copies again, once the group is known to run nowhere.
 const sampleTimeout = 2 * time.Second
 
+// lateSampleDelay is how long a running group does not fail back to a node that has missed sampleTimeout. The group
+// would stop, the node would be late again, and so on for as long as its storage is slow.
+const lateSampleDelay = 10 * time.Minute
+
 // sampling is the coordinator's request for new ranks, for one group.
 type sampling struct {
 	index  uint64 // of the group then
 	number int64  // see SampleCopies
 	since  clock.Instant
+	late   []string // the nodes that have not answered within sampleTimeout
 }
 
 // rankedCopy is copyState for placement: a copy is the worst if its node has not reported it, or not in time
@@ -45,6 +49,9 @@ func (pl *placer) rankedCopy(g *state.Group, node string) protocol.CopyState {
 	s, asked := pl.samplings[g.Spec.Name]
 	outstanding := asked && s.index == g.Index && !pl.hasSampled(g, node)
 	overdue := outstanding && c.SurelyElapsed(s.since, sampleTimeout)
+	if g.Owner != "" && slices.Contains(s.late, node) {
+		overdue = overdue || !c.SurelyElapsed(s.since, lateSampleDelay)
+	}
 	if p := c.peers[node]; p == nil || p.report[g.Spec.Name].Sampled == 0 || overdue {
 		copyState.Rank = placement.RankUnknown
 	}
@@ -76,12 +83,25 @@ func (pl *placer) awaitsRanks(g *state.Group, p placement.Decision) bool {
 	if s, asked := pl.samplings[name]; !asked || s.index != g.Index {
 		pl.askForRanks(g)
 	}
+	pl.noteLateSamples(g, candidates)
 	best := func(node string) bool { return pl.rankedCopy(g, node).Rank == 0 }
 
 	// Once the chosen node is known to have the best rank, a node that lost despite the best rank cannot overtake it.
 	settled := pl.hasSampled(g, p.Node) && best(p.Node)
 	matters := func(r api.Reason) bool { return !pl.hasSampled(g, r.Node) && !(settled && best(r.Node)) }
 	return slices.ContainsFunc(candidates, matters) && !c.SurelyElapsed(pl.samplings[name].since, sampleTimeout)
+}
+
+// noteLateSamples records the candidates that have missed sampleTimeout.
+func (pl *placer) noteLateSamples(g *state.Group, candidates []api.Reason) {
+	s := pl.samplings[g.Spec.Name]
+	s.late = nil
+	for _, r := range candidates {
+		if !pl.hasSampled(g, r.Node) && pl.coordinator.SurelyElapsed(s.since, sampleTimeout) {
+			s.late = append(s.late, r.Node)
+		}
+	}
+	pl.samplings[g.Spec.Name] = s
 }
 
 // askForRanks asks with the next heartbeat, which is due at once. One request serves all groups of a step.
@@ -108,13 +128,7 @@ func (c *Coordinator) checkNewest(o *api.Order) *api.OrderResult {
 		return state.Refuse(api.CodeUnsatisfied,
 			"%s/%s is a database: only the coordinator says where its newest data is", o.Group, o.Resource)
 	}
-	if cmp.Or(g.Owner, g.Last) != o.Node { // the previous owner may still write while it stops
-		return state.Refuse(api.CodeUnsatisfied, "%s does not have %s", o.Node, o.Group)
-	}
-	if n := g.NewestOf(o.Resource); n != nil && !n.Holder.Is(o.Node) {
-		return state.Refuse(api.CodeUnsatisfied, "%s alone has the newest data of %s/%s", n.Holder, o.Group, o.Resource)
-	}
-	return nil
+	return g.RejectNewest(o)
 }
 
 func aboutNewest(group, resource string) string { return "newest " + group + "/" + resource }
@@ -128,18 +142,33 @@ func (c *Coordinator) decideNewest(name string, g *state.Group) {
 			continue
 		}
 		for _, r := range p.report[name].Copies {
-			record := &state.NewestCopyRecord{Group: name, Resource: r.Resource}
-			switch known := g.NewestOf(r.Resource); {
-			case known == nil && r.Sole && g.Owner == n:
-				record.Node = n
-				record.Reason = fmt.Sprintf("%s alone has the newest data of %s/%s from now on", n, name, r.Resource)
-			case known != nil && known.Holder.Is(n) && r.PeerUpToDateAt >= known.Index:
-				record.Prev = known.Index
-				record.Reason = fmt.Sprintf("%s/%s has a second complete copy again", name, r.Resource)
-			default:
-				continue
+			if record := newestRecord(g, n, r); record != nil {
+				c.proposeOnce(record)
 			}
-			c.proposeOnce(record)
 		}
 	}
+}
+
+// newestRecord returns the record that follows from a node's report, or nil.
+func newestRecord(g *state.Group, node string, r protocol.CopyReport) *state.NewestCopyRecord {
+	known := g.NewestOf(r.Resource)
+	if known != nil && r.After != known.Index {
+		return nil // the report may be older than the record
+	}
+	name := g.Spec.Name
+	record := &state.NewestCopyRecord{Group: name, Resource: r.Resource, Prev: g.NewestIndex(r.Resource)}
+	isHolder := known != nil && known.Holder.Is(node)
+	writtenAlone := r.Sole && g.Owner == node || r.ServesPeer
+	// A resync can end and the other copy fail between two reports, so the holder can change directly.
+	replaceable := known == nil || known.Diverged == nil && !known.Presumed
+	switch {
+	case isHolder && r.PeerUpToDateAt > 0:
+		record.Reason = fmt.Sprintf("%s/%s has a second complete copy again", name, r.Resource)
+	case !isHolder && writtenAlone && replaceable:
+		record.Node = node
+		record.Reason = fmt.Sprintf("%s alone has the newest data of %s/%s from now on", node, name, r.Resource)
+	default:
+		return nil
+	}
+	return record
 }

@@ -28,7 +28,7 @@ func (ln *Node) handleCopyReport(ev protocol.CopyReported) {
 		if lr.def.Name != ev.Resource {
 			continue
 		}
-		ln.notePeerCopy(lr, ev.CopyState.PeerUpToDate)
+		ln.dateCopyState(lg, lr)
 		if number := max(ev.Sample, 1); number != lr.sampled {
 			lr.sampled = number
 			ln.RevisitGroup(lg.name)
@@ -59,46 +59,31 @@ func (ln *Node) logCopyChange(lg *localGroup, lr *localResource, next protocol.C
 	}
 }
 
-// NewestCopyApplied handles an entry that names the node with the newest data. That node
-// discards its earlier observations, and also the next one, which may have begun before the
-// entry.
-func (ln *Node) NewestCopyApplied(group, resource, node string) {
-	lg := ln.groups[group]
-	if node != ln.Self || lg == nil {
-		return
+// dateCopyState notes which record of the newest copy is older than the state that has just arrived. That is the one
+// known at the previous report: the storage may have been asked before a later record was made.
+func (ln *Node) dateCopyState(lg *localGroup, lr *localResource) {
+	if lr.copyStateAfter != lr.newestAtReport {
+		lr.copyStateAfter = lr.newestAtReport
+		ln.InvalidateGroup(lg.name)
 	}
-	for _, lr := range lg.resources {
-		if lr.def.Name == resource {
-			lr.peerUpToDateAt = 0
-			lr.skipNextCopyState = true
-		}
+	lr.newestAtReport = 0
+	if g := ln.loggedGroup(lg); g != nil {
+		lr.newestAtReport = g.NewestIndex(lr.def.Name)
 	}
 }
 
-// notePeerCopy records whether another node has a complete copy of the resource's data.
-func (ln *Node) notePeerCopy(lr *localResource, upToDate bool) {
-	switch {
-	case lr.peerUpToDateAt == 0 && !lr.skipNextCopyState && !upToDate:
-		return
-	case lr.skipNextCopyState || !upToDate:
-		lr.peerUpToDateAt = 0
-		lr.skipNextCopyState = false
-	case lr.peerUpToDateAt == 0 && ln.consensus.Log != nil:
-		lr.peerUpToDateAt = ln.consensus.Log.Applied
-	default:
-		return
-	}
-	ln.Invalidate()
-}
-
-// copyReport returns the resource's CopyReport; ok is false if it is empty.
+// copyReport returns the resource's CopyReport; ok is false if it could change no record.
 func (lr *localResource) copyReport() (r protocol.CopyReport, ok bool) {
 	r = protocol.CopyReport{
-		Resource:       lr.def.Name,
-		Sole:           lr.copyState.Sole != "" && lr.state == api.ResourceRunning,
-		PeerUpToDateAt: lr.peerUpToDateAt,
+		Resource:   lr.def.Name,
+		Sole:       lr.copyState.Sole != "" && lr.state == api.ResourceRunning,
+		ServesPeer: lr.copyState.ServesPeer,
+		After:      lr.copyStateAfter,
 	}
-	return r, r.Sole || r.PeerUpToDateAt > 0
+	if lr.copyState.PeerUpToDate {
+		r.PeerUpToDateAt = r.After
+	}
+	return r, r.Sole || r.ServesPeer || r.PeerUpToDateAt > 0
 }
 
 // serves reports whether the group has storage that runs and, if it has addresses, one with a

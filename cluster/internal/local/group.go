@@ -68,27 +68,27 @@ type localGroup struct {
 
 // localResource is the state of one resource on this node.
 type localResource struct {
-	def               config.Resource
-	state             api.ResourceState
-	reason            string
-	softFailure       string             // a soft failure, which causes no restart
-	unchecked         bool               // the soft failure is that the status cannot be checked
-	started           bool               // started by this daemon or in an abandoned lineage, and not stopped since
-	grant             uint64             // the grant of its last start
-	missing           string             // the missing program, interface or device, or ""
-	missingCount      int                // how often that has been seen in a row
-	copyState         protocol.CopyState // of this node's copy of its data
-	sampled           int64              // see GroupReport.Sampled
-	peerUpToDateAt    uint64             // see CopyReport
-	skipNextCopyState bool               // the next handleCopyReport may be too old to prove that the peer is up to date
-	monitor           uint64             // ID of the running monitor, or 0
-	next              clock.Instant      // when the next monitor or probe is due
-	contestedSince    clock.Instant      // when a start first found it on another machine
-	noStatus          bool               // it has no usable status
-	cleaned           bool               // it has not been probed since an operator's cleanup
-	watched           bool               // its last monitor had a clear answer, which for an address holds until a Suspect
-	suspect           bool               // a Suspect came: monitor at once
-	unprobed          bool               // it was started here, and the probe could not check its status
+	def            config.Resource
+	state          api.ResourceState
+	reason         string
+	softFailure    string             // a soft failure, which causes no restart
+	unchecked      bool               // the soft failure is that the status cannot be checked
+	started        bool               // started by this daemon or in an abandoned lineage, and not stopped since
+	grant          uint64             // the grant of its last start
+	missing        string             // the missing program, interface or device, or ""
+	missingCount   int                // how often that has been seen in a row
+	copyState      protocol.CopyState // of this node's copy of its data
+	sampled        int64              // see GroupReport.Sampled
+	copyStateAfter uint64             // see CopyReport.After
+	newestAtReport uint64             // index of the record of the newest copy when copyState arrived
+	monitor        uint64             // ID of the running monitor, or 0
+	next           clock.Instant      // when the next monitor or probe is due
+	contestedSince clock.Instant      // when a start first found it on another machine
+	noStatus       bool               // it has no usable status
+	cleaned        bool               // it has not been probed since an operator's cleanup
+	watched        bool               // its last monitor had a clear answer, which for an address holds until a Suspect
+	suspect        bool               // a Suspect came: monitor at once
+	unprobed       bool               // it was started here, and the probe could not check its status
 
 	failing         bool // its last monitor failed, and it has not been stopped or probed since
 	failedUnmanaged bool // its monitor failed while it was unmanaged

@@ -126,8 +126,7 @@ func (s *State) recoverGroup(g *Group, r Recovery) {
 	for _, res := range g.Spec.Resources {
 		known := g.NewestOf(res.Name)
 		if ReportsCopies(res) && (known == nil || r.Survives(known.Holder.Member())) {
-			g.setNewest(r.Index, res.Name, cmp.Or(g.Owner, gone[0]))
-			g.NewestOf(res.Name).Presumed = true
+			g.presumeNewest(r.Index, res.Name, cmp.Or(g.Owner, gone[0]))
 		}
 	}
 }

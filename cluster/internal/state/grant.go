@@ -29,6 +29,9 @@ func (r *GrantRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if len(g.Blocks) > 0 || s.ownsApart(r.Group, r.Node) || !g.mayPromote(r) {
 		return api.Notice{}, false
 	}
+	if !r.Adopted && r.Node != g.Owner && g.NewerCopyThan(r.Node) != nil {
+		return api.Notice{}, false // that was recorded after the grant had been proposed
+	}
 
 	moved := g.Moved
 	if r.Adopted {

@@ -72,6 +72,7 @@ func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 	joined := !ns.Joined || ns.Boot != r.Boot
 	if ns.Boot != r.Boot {
 		s.applyReboot(r.Node, r.Boot, ns)
+		s.releaseOutdated(index, r.Node)
 	}
 	s.supersedeLineage(r.AbandonedLineage)
 	ns.FencedBoot = ""

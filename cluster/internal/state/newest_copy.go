@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -15,7 +16,7 @@ import (
 // node gets the group until that node reports a second complete copy, or an operator forces
 // a move.
 //
-// There are two sources: the owner's report (CopyReport), and DRBD's handler, which asks
+// There are two sources: the nodes' reports (CopyReport), and DRBD's handler, which asks
 // before it allows writes without the peer (OrderNewest).
 
 // NewestCopy says which node alone has the newest data of a resource.
@@ -25,9 +26,15 @@ type NewestCopy struct {
 	Index    uint64              `json:"index"` // the entry that says so
 	// Presumed means that this is an assumption, not a report (PresumeNewest).
 	Presumed bool `json:"presumed,omitempty"`
+	// Disputed means that the assumption has replaced a record for another node. Either copy may be the newer
+	// one, so none starts before the storage has compared them.
+	Disputed bool `json:"disputed,omitempty"`
 	// Diverged is another copy that was also written during a partition.
 	Diverged *api.DivergedCopy `json:"diverged,omitempty"`
 }
+
+// outdates reports whether a node's copy may lack writes.
+func (n NewestCopy) outdates(node string) bool { return !n.Holder.Is(node) || n.Disputed }
 
 // NewestCopyRecord says that only Node has the newest data of Resource. It is a no-op if another entry has made
 // the report obsolete.
@@ -45,14 +52,13 @@ func (r *NewestCopyRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if g == nil {
 		return api.Notice{}, false
 	}
-	var known uint64
-	if n := g.NewestOf(r.Resource); n != nil {
-		known = n.Index
-	}
-	if known != r.Prev {
+	if g.NewestIndex(r.Resource) != r.Prev {
 		return api.Notice{}, false
 	}
 	g.setNewest(at.index, r.Resource, r.Node)
+	if g.ForcedTo(g.Owner) {
+		g.AcceptOldData = false // a move to the owner needs no grant, and has accepted no later loss
+	}
 	if n := g.NewestOf(r.Resource); n != nil {
 		n.Diverged = r.Diverged
 	}
@@ -65,6 +71,18 @@ func (r *NewestCopyRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	return n, true
 }
 
+// RejectNewest returns why the node of an OrderNewest may not write alone, or nil. It is asked again when the order
+// is applied, because a grant may come between.
+func (g *Group) RejectNewest(o *api.Order) *api.OrderResult {
+	if cmp.Or(g.Owner, g.Last) != o.Node { // the previous owner may still write while it stops
+		return Refuse(api.CodeUnsatisfied, "%s does not have %s", o.Node, o.Group)
+	}
+	if n := g.NewestOf(o.Resource); n != nil && !n.Holder.Is(o.Node) {
+		return Refuse(api.CodeUnsatisfied, "%s alone has the newest data of %s/%s", n.Holder, o.Group, o.Resource)
+	}
+	return nil
+}
+
 // NewestOf returns the record of a resource, or nil if no node alone has its newest data.
 func (g *Group) NewestOf(resource string) *NewestCopy {
 	i := slices.IndexFunc(g.Newest, func(n NewestCopy) bool { return n.Resource == resource })
@@ -74,9 +92,36 @@ func (g *Group) NewestOf(resource string) *NewestCopy {
 	return &g.Newest[i]
 }
 
+// NewestIndex returns the index of a resource's record, or 0 if it has none.
+func (g *Group) NewestIndex(resource string) uint64 {
+	if n := g.NewestOf(resource); n != nil {
+		return n.Index
+	}
+	return 0
+}
+
+// releaseOutdated takes from a node that has rebooted the groups whose newest data is elsewhere. An owner whose disk
+// has failed writes to its peer's. The old disk may work again now, and placement does not check an owner's data.
+func (s *State) releaseOutdated(index uint64, node string) {
+	for _, g := range s.Groups {
+		if g.Owner == node && g.NewerCopyThan(node) != nil {
+			g.release(index)
+		}
+	}
+}
+
+// GainsOldCopy reports whether the group's new definition adds storage whose newest data is not on the owner.
+// The group must then be placed again.
+func (g *Group) GainsOldCopy() bool {
+	return slices.ContainsFunc(g.Newest, func(n NewestCopy) bool {
+		r, _ := g.Resource(n.Resource)
+		return n.outdates(g.Owner) && !containsResource(r, g.Granted)
+	})
+}
+
 // NewerCopyThan returns the record that makes a node's copy outdated, or nil.
 func (g *Group) NewerCopyThan(node string) *NewestCopy {
-	i := slices.IndexFunc(g.Newest, func(n NewestCopy) bool { return !n.Holder.Is(node) })
+	i := slices.IndexFunc(g.Newest, func(n NewestCopy) bool { return n.outdates(node) })
 	if i < 0 || g.ForcedTo(node) {
 		return nil
 	}
@@ -153,11 +198,20 @@ func (s *State) PresumeNewest(index uint64, peer string) {
 		g.markMayHaveDiverged(peer)
 		for _, r := range g.Spec.Resources {
 			if ReportsCopies(r) && slices.Contains(g.Spec.Nodes, peer) {
-				g.setNewest(index, r.Name, peer)
-				g.NewestOf(r.Name).Presumed = true
+				g.presumeNewest(index, r.Name, peer)
 			}
 		}
 	}
+}
+
+// presumeNewest records that a node may have written a resource without this log's knowledge.
+func (g *Group) presumeNewest(index uint64, resource, node string) {
+	known := g.NewestOf(resource)
+	disputed := known != nil && (known.Disputed || !known.Holder.Is(node))
+	g.setNewest(index, resource, node)
+	n := g.NewestOf(resource)
+	n.Presumed = true
+	n.Disputed = disputed
 }
 
 // WhyOutdated returns why another node may have newer data of the group than this one, or "".
@@ -165,6 +219,8 @@ func (g *Group) WhyOutdated(node string) string {
 	switch n := g.NewerCopyThan(node); {
 	case n == nil:
 		return ""
+	case n.Disputed && n.Holder.Is(node):
+		return fmt.Sprintf("another node had the newest data of %s, and the copies have not been in sync since", n.Resource)
 	case n.Presumed:
 		return fmt.Sprintf("%s may have written %s while %s was off", n.Holder, n.Resource, node)
 	default:

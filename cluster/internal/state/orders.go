@@ -162,6 +162,10 @@ func (s *State) cleanUpGroup(o *appliedOrder) {
 }
 
 func (s *State) claimNewest(o *appliedOrder) {
+	if res := o.group.RejectNewest(o.Order); res != nil {
+		s.refuse(o, res)
+		return
+	}
 	o.group.setNewest(o.index, o.Resource, o.Node)
 	o.notice.Text = fmt.Sprintf("%s goes on alone with the data of %s/%s", o.Node, o.Group, o.Resource)
 }
@@ -177,11 +181,16 @@ func (s *State) onlineNode(o *appliedOrder) {
 	o.notice.Text = o.Node + ": online" + ended
 }
 
+// refuse records that an order has become invalid between its proposal and its entry.
+func (s *State) refuse(o *appliedOrder, res *api.OrderResult) {
+	s.Refused = slices.DeleteFunc(s.Refused, func(r api.Refusal) bool { return !slices.Contains(s.OrderIDs, r.ID) })
+	s.Refused = append(s.Refused, api.Refusal{ID: o.ID, Result: *res})
+	o.noOp = true
+}
+
 func (s *State) offerConfig(o *appliedOrder) {
 	if res := s.RejectConfig(o.Order); res != nil {
-		s.Refused = slices.DeleteFunc(s.Refused, func(r api.Refusal) bool { return !slices.Contains(s.OrderIDs, r.ID) })
-		s.Refused = append(s.Refused, api.Refusal{ID: o.ID, Result: *res})
-		o.noOp = true
+		s.refuse(o, res)
 		return
 	}
 	s.offer(o.index, o.Order)

@@ -51,7 +51,9 @@ func (rep *Reporter) groupStatus(g *state.Group, unknown []api.Reason) api.Group
 		out.Newest = map[string]string{}
 	}
 	for _, n := range g.Newest {
-		out.Newest[n.Resource] = n.Holder.Node
+		if !n.Disputed {
+			out.Newest[n.Resource] = n.Holder.Node
+		}
 		if n.Diverged != nil {
 			out.Diverged = append(out.Diverged, *n.Diverged)
 		}

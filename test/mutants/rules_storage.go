@@ -1,0 +1,158 @@
+package main
+
+// Replicated storage. Each of these must break an invariant, and not only change a transcript.
+var storageMutants = []mutant{
+	{
+		rule:   "storage: an old copy is not started",
+		script: "story-drbd-without-handlers", breaks: lostWrite, file: "placement/rules.go",
+		old:  `case o.OldData != "":`,
+		new:  "case false:",
+		also: []edit{{"internal/state/grant.go", "if !r.Adopted && r.Node != g.Owner &&", "if false &&"}},
+	},
+	{
+		rule:   "storage: a former owner may not write alone",
+		script: "story-drbd-paused-owner", breaks: lostWrite, file: "internal/state/newest_copy.go",
+		old:  "if cmp.Or(g.Owner, g.Last) != o.Node {",
+		new:  "if false {",
+		also: []edit{{"internal/state/newest_copy.go", "n != nil && !n.Holder.Is(o.Node)", "false"}},
+	},
+	{
+		rule:   "storage: the record makes every other copy old",
+		script: "story-drbd-without-handlers", breaks: lostWrite, file: "internal/state/newest_copy.go",
+		old: "if i < 0 || g.ForcedTo(node) {",
+		new: "if true {",
+	},
+	{
+		rule:   "storage: the agent tells that a Primary has the only good copy",
+		script: "story-drbd-without-handlers", breaks: lostWrite, file: "../agents/drbd/copystate.go",
+		old: "out.Sole = s.noFailoverReason()",
+		new: "_ = out",
+	},
+	{
+		rule:   "storage: the owner reports that it writes alone",
+		script: "story-drbd-without-handlers", breaks: lostWrite, file: "internal/local/copy_state.go",
+		old: `lr.copyState.Sole != "" && lr.state == api.ResourceRunning`,
+		new: "false",
+	},
+	{
+		rule:   "storage: the owner's report is recorded",
+		script: "story-drbd-without-handlers", breaks: lostWrite, file: "internal/coordinator/replicated_storage.go",
+		old: "r.Sole && g.Owner == node || r.ServesPeer",
+		new: "r.ServesPeer",
+	},
+	{
+		rule:   "storage: the handler's order is recorded",
+		script: "story-drbd-old-copy", breaks: lostWrite, file: "internal/state/orders.go",
+		old: "o.group.setNewest(o.index, o.Resource, o.Node)",
+		new: "_ = o",
+	},
+	{
+		rule:   "storage: a report from before the record does not end it",
+		script: "story-drbd-late-report", breaks: lostWrite, file: "internal/local/copy_state.go",
+		old: "lr.copyStateAfter,",
+		new: "lr.newestAtReport,",
+	},
+	{
+		rule:   "storage: the agent tells that a Primary without a disk writes here",
+		script: "story-drbd-failed-disk", breaks: lostWrite, file: "../agents/drbd/copystate.go",
+		old: "return p.Connected() && p.Role == primary &&",
+		new: "return false &&",
+	},
+	{
+		rule:   "storage: the copy that a Primary without a disk writes is the newest",
+		script: "story-drbd-failed-disk", breaks: lostWrite, file: "internal/coordinator/replicated_storage.go",
+		old: "g.Owner == node || r.ServesPeer",
+		new: "g.Owner == node",
+	},
+	{
+		rule:   "storage: an owner that reboots with an old copy loses the group",
+		script: "story-drbd-failed-disk", breaks: lostWrite, file: "internal/state/join.go",
+		old: "s.releaseOutdated(index, r.Node)",
+		new: "",
+	},
+	{
+		rule:   "storage: the newest copy can change without two complete ones",
+		script: "story-drbd-disks-fail-in-turn", breaks: lostWrite, file: "internal/coordinator/replicated_storage.go",
+		old: "known == nil || known.Diverged == nil && !known.Presumed",
+		new: "known == nil",
+	},
+	{
+		rule:   "storage: a Primary without a disk does not have the only good copy",
+		script: "story-drbd-disks-fail-in-turn", breaks: lostWrite, file: "../agents/drbd/copystate.go",
+		old: "if s.diskState() == upToDate { //",
+		new: "if true { //",
+	},
+	{
+		rule:   "storage: a forced move accepts no later loss",
+		script: "story-drbd-forced-once", breaks: lostWrite, file: "internal/state/newest_copy.go",
+		old: "if g.ForcedTo(g.Owner) {",
+		new: "if false {",
+	},
+	{
+		rule:   "storage: the record survives a move to another group",
+		script: "story-drbd-old-copy-edited", breaks: lostWrite, file: "internal/state/configuration.go",
+		old: "g.redefine(index, def)\n\t\tg.inheritNewest(copies)",
+		new: "g.redefine(index, def)",
+	},
+	{
+		rule:   "storage: a running group does not gain an old copy",
+		script: "story-drbd-old-copy-edited", breaks: lostWrite, file: "internal/coordinator/decide.go",
+		old: "g.GainsOldCopy()",
+		new: "false",
+	},
+	{
+		rule:   "storage: the record outlives a replaced machine",
+		script: "story-drbd-replaced-machine", breaks: lostWrite, file: "internal/state/replacement.go",
+		old: "g.NewestOf(r.Name).Holder.Lost = true",
+		new: "g.Newest = nil",
+	},
+	{
+		rule:   "storage: the record survives an edit of the line",
+		script: "story-drbd-old-copy-edited", breaks: lostWrite, file: "internal/state/newest_copy.go",
+		old:  "g.Newest = append(g.Newest, n)",
+		new:  "",
+		also: []edit{{"internal/state/newest_copy.go", "g.Newest = append(g.Newest, k.NewestCopy)", ""}},
+	},
+	{
+		rule:   "storage: a presumption does not make an old copy the newest",
+		script: "story-drbd-newest-boots-alone", breaks: lostWrite, file: "internal/state/newest_copy.go",
+		old: "n.Disputed = disputed",
+		new: "_ = disputed",
+	},
+	{
+		rule:   "storage: a presumption ends when the copies are in sync",
+		script: "story-drbd-after-recovery", breaks: "I7", file: "internal/local/copy_state.go",
+		old: "g != nil {\n\t\tlr.newestAtReport",
+		new: "g != nil && (len(g.Newest) == 0 || !g.Newest[0].Presumed) {\n\t\tlr.newestAtReport",
+	},
+	{
+		rule:   "storage: a lost node may have newer data",
+		script: "story-majority-lost-old-data", breaks: lostWrite, file: "internal/state/fork.go",
+		old: "if len(gone) == 0 {",
+		new: "if true {",
+	},
+	{
+		rule:   "storage: a node that was off and meets nobody presumes that its copies are old",
+		script: "story-old-copy-boots-alone", breaks: lostWrite, file: "internal/consensus/two_node.go",
+		old: "s.PresumeNewest(l.Last()+1, peer)",
+		new: "_ = l",
+	},
+	{
+		rule:   "storage: ... and a node that has an empty store even more",
+		script: "story-old-copy-empty-store", breaks: lostWrite, file: "internal/state/fork.go",
+		old: "\t\tif n != node {\n\t\t\ts.PresumeNewest(1, n)",
+		new: "\t\tif n != node {\n\t\t\t_ = n",
+	},
+	{
+		rule:   "storage: ... also when an operator says that the other is off",
+		script: "story-old-copy-confirmed", breaks: lostWrite, file: "internal/state/fork.go",
+		old: "\t\tif confirmedOff[n] {\n\t\t\ts.PresumeNewest(1, n)",
+		new: "\t\tif confirmedOff[n] {\n\t\t\t_ = n",
+	},
+	{
+		rule:   "storage: another name of its group makes no new copy of an old one",
+		script: "story-old-copy-renamed", breaks: lostWrite, file: "internal/state/configuration.go",
+		old: "\t\t\tg.inheritNewest(copies)\n",
+		new: "",
+	},
+}

@@ -1,0 +1,148 @@
+package simulation
+
+import (
+	"time"
+
+	"haven/agents"
+	"haven/agents/drbd"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+)
+
+// The agent's side of a volume. The decisions are those of package drbd; only the loops around them are modelled.
+
+// Intervals of resources/copies.go, and the default of the agent's connect_wait.
+const (
+	copyInterval     = 3 * time.Second
+	soleCopyInterval = time.Second
+	connectWait      = 5 * time.Second
+)
+
+// copyAgent is what a daemon keeps about its copy.
+type copyAgent struct {
+	latency time.Duration // a fault: a state is this old when the core gets it
+
+	contacted bool  // the copy has been connected or Primary
+	sample    int64 // of the newest SampleCopies
+	sampled   int64 // the same, when the state was last read
+	pending   *protocol.CopyReported
+	dueAt     time.Duration // of the pending report, or else of the next reading
+}
+
+// status returns what the agent reads from the kernel.
+func (c *volumeCopy) status() *drbd.Status {
+	peer := drbd.Peer{Name: c.peer.n.name, Connection: "WFConnection", Role: "Unknown"}
+	remote := drbd.PeerVolume{Replication: "Off", Disk: c.peerDisk}
+	if c.connected {
+		peer.Connection = "Connected"
+		peer.Role = c.peer.role()
+		remote.Replication = "Established"
+	}
+	if target := c.v.syncTarget; target != nil {
+		remote.Replication = "SyncSource"
+		if target == c {
+			remote.Replication = "SyncTarget"
+		}
+		remote.Sync = &drbd.Sync{Left: c.v.syncLeft.Truncate(time.Second) + time.Second}
+	}
+	peer.Volumes = []drbd.PeerVolume{remote}
+	s := &drbd.Status{
+		Resource:   c.v.name,
+		Version:    "8.4.11",
+		Configured: true,
+		Role:       c.role(),
+		Volumes:    []drbd.Disk{{Role: c.role(), State: c.diskState()}},
+		Peers:      []drbd.Peer{peer},
+	}
+	if c.frozen() {
+		s.Suspended = "fencing"
+	}
+	return s
+}
+
+func (c *volumeCopy) role() string {
+	if c.primary {
+		return "Primary"
+	}
+	return "Secondary"
+}
+
+// observeContact reports whether the daemon has ever seen the copy connected or Primary.
+func (c *volumeCopy) observeContact() bool {
+	c.agent.contacted = c.agent.contacted || c.primary || c.connected
+	return c.agent.contacted
+}
+
+// report reads the copy's state when that is due, and delivers it at a later tick.
+func (c *volumeCopy) report() {
+	a, now := &c.agent, c.v.w.now
+	asked := a.pending == nil && a.sample != a.sampled
+	if !c.n.responsive() || now < a.dueAt && !asked {
+		return
+	}
+	a.dueAt = now + copyInterval
+	if report := a.pending; report != nil {
+		a.pending = nil
+		if report.CopyState.Sole != "" || report.CopyState.ServesPeer {
+			a.dueAt = now + soleCopyInterval
+		}
+		c.n.deliver(*report)
+		return
+	}
+	a.sampled = a.sample
+	if g, r, found := drbd.GroupOf(c.n.activeConfig(), c.v.name); found {
+		state := protocol.CopyState(c.status().CopyState(c.observeContact()))
+		a.pending = &protocol.CopyReported{Group: g.Name, Resource: r.Name, CopyState: state, Sample: a.sample}
+		a.dueAt = now + a.latency
+	}
+}
+
+// monitor is the monitor of a Primary.
+func (c *volumeCopy) monitor() monitorResult {
+	switch outcome, reason := c.status().Health(); outcome {
+	case agents.Failed:
+		return monitorResult{api.Failed, reason}
+	case agents.Soft:
+		return monitorResult{api.Soft, reason}
+	}
+	return monitorResult{outcome: api.Running}
+}
+
+// volumeCopy returns the copy that the resource promotes, or nil.
+func (r *resource) volumeCopy() *volumeCopy { return r.n.copyOf(r.def) }
+
+// waitsForVolume is called when an operation would end. It reports whether a promotion or demotion takes longer,
+// and otherwise sets its result.
+func (o *operation) waitsForVolume() bool {
+	c := o.r.volumeCopy()
+	if c == nil {
+		return false
+	}
+	elapsed := o.n.w.now - o.at
+	remaining := o.op.Timeout - elapsed - volumeTick
+	var obstacle string
+	switch {
+	case o.op.Action == api.Stop && o.outcome == api.Stopped && c.blocked():
+		obstacle = "its writes are frozen"
+	case o.op.Action == api.Start && o.outcome == api.Running && !c.primary:
+		wait := min(connectWait, o.op.Timeout/2)
+		decision, _ := c.status().DecidePromotion(elapsed, remaining, c.observeContact(), wait)
+		if decision == drbd.PromoteNow && c.requestPrimary() {
+			return false
+		}
+		if decision == drbd.PromoteNever {
+			remaining = 0
+		}
+		obstacle = "it is not made Primary"
+	default:
+		return false
+	}
+	if remaining > 0 {
+		o.scheduleFinish(volumeTick)
+		return true
+	}
+	o.outcome = api.Failed
+	o.effect = o.r.state
+	o.reason = obstacle
+	return false
+}

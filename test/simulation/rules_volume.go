@@ -1,0 +1,320 @@
+package simulation
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/agents/drbd"
+	"haven/cluster/api"
+	"haven/cluster/placement"
+	"haven/config"
+)
+
+// I27: replicated storage loses no acknowledged write.
+
+// exemption is a documented reason for which writes may be lost.
+type exemption string
+
+const (
+	exemptForced      exemption = "forced move"
+	exemptOverwritten exemption = "overwritten by an operator"
+	exemptSplitBrain  exemption = "split_brain accepted"
+	exemptFalselyOff  exemption = "false confirmation"
+	exemptRemoved     exemption = "removed from the configuration"
+	exemptUnreported  exemption = "not reported yet"
+	exemptPaused      exemption = "paused without handlers"
+	exemptNoDisk      exemption = "paused, and the other disk has failed"
+)
+
+// StorageTally counts what I27 has checked, and what it has exempted.
+type StorageTally struct {
+	Writes    int // acknowledged; the rule is checked at each
+	Takeovers int // a node has served after the other one
+	Degraded  int // those takeovers at which the copies were not in sync
+
+	exempted map[exemption]int // lost writes
+}
+
+func (t *StorageTally) add(o StorageTally) {
+	t.Writes += o.Writes
+	t.Takeovers += o.Takeovers
+	t.Degraded += o.Degraded
+	for why, count := range o.exempted {
+		t.addExempted(why, count)
+	}
+}
+
+func (t *StorageTally) addExempted(why exemption, count int) {
+	if t.exempted == nil {
+		t.exempted = map[exemption]int{}
+	}
+	t.exempted[why] += count
+}
+
+// Exempted returns how many acknowledged writes were lost for a documented reason.
+func (t *StorageTally) Exempted() (sum int) {
+	for _, count := range t.exempted {
+		sum += count
+	}
+	return sum
+}
+
+// String returns a line with the totals, and one for each reason of an exemption.
+func (t *StorageTally) String() string {
+	lines := []string{fmt.Sprintf("I27 checked %d writes and %d takeovers (%d with one copy), and exempted %d writes",
+		t.Writes, t.Takeovers, t.Degraded, t.Exempted())}
+	for _, why := range slices.Sorted(maps.Keys(t.exempted)) {
+		lines = append(lines, fmt.Sprintf("%8d %s", t.exempted[why], why))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// volumeAudit is what clients know of a volume.
+type volumeAudit struct {
+	acknowledged writeSet // without those whose loss was exempted
+	server       *volumeCopy
+	inSyncAt     time.Duration
+	accepted     exemption // why the copies may differ since then, by an operator's choice
+}
+
+// copyAudit is what I27 knows of one copy.
+type copyAudit struct {
+	servedAt time.Duration
+
+	// These end when the copies are in sync again.
+	protected      bool          // the cluster must know by now that this copy is written alone
+	reportingSince time.Duration // since when nothing keeps its node from reporting that
+	overtaken      bool          // the peer was Primary while this node was a paused Primary
+}
+
+// checkAcknowledged checks that a node which acknowledges a write has all earlier ones on the disk that it reads.
+func (c *volumeCopy) checkAcknowledged(disk *volumeCopy) {
+	v, w := c.v, c.v.w
+	if missing := disk.data.countMissing(&v.audit.acknowledged); missing > 0 {
+		why := disk.whyMayLackWrites()
+		if why == "" {
+			w.violate("I27", "%s serves %s without %d acknowledged writes", c.n.name, v.name, missing)
+			return
+		}
+		if !c.peer.primary || w.now-c.audit.servedAt > volumeTick {
+			w.tracef("%s serves %s without %d acknowledged writes: %s", c.n.name, v.name, missing, why)
+		}
+		v.exempt(why, &disk.data)
+	}
+	w.storage.Writes++
+	if v.audit.server == c.peer && w.now-c.audit.servedAt > volumeTick {
+		w.storage.Takeovers++
+		if !v.inSync() {
+			w.storage.Degraded++
+		}
+	}
+	v.audit.acknowledged.add(v.lastWrite)
+	v.audit.server = c
+	c.audit.servedAt = w.now
+}
+
+// exempt gives up the acknowledged writes that are not among those kept. The rule still holds for all others.
+func (v *volume) exempt(why exemption, kept *writeSet) {
+	if lost := kept.countMissing(&v.audit.acknowledged); lost > 0 {
+		v.w.storage.addExempted(why, lost)
+		v.audit.acknowledged.keepOnly(kept)
+	}
+}
+
+// whyMayLackWrites returns why the copy may be served without the writes that only its peer has, or "".
+func (c *volumeCopy) whyMayLackWrites() exemption {
+	switch {
+	case c.forced():
+		return exemptForced
+	case c.v.audit.accepted != "":
+		return c.v.audit.accepted
+	case !c.peer.audit.protected:
+		return exemptUnreported
+	case !c.v.handlers && (c.audit.overtaken || c.peer.audit.overtaken):
+		return exemptPaused
+	case c.audit.overtaken && c.connected && c.peer.detached:
+		return exemptNoDisk
+	}
+	return ""
+}
+
+// forced reports whether an operator has forced a move to this copy, which has not served since.
+func (c *volumeCopy) forced() bool {
+	w := c.v.w
+	since := max(c.audit.servedAt, c.v.audit.inSyncAt-lookback)
+	return slices.ContainsFunc(w.ops.orders, func(o *issuedOrder) bool {
+		forcedHere := o.order.Verb == api.OrderMove && o.order.Force && o.order.Node == c.n.name
+		if !forcedHere || o.at < since || o.result.Code == api.CodeUnsatisfied {
+			return false
+		}
+		return c.n.copyOf(w.rules.group(o.order.Group).def.Resources...) == c
+	})
+}
+
+// observe keeps track of the exemptions. They all end when the copies are in sync.
+func (v *volume) observe() {
+	if v.inSync() {
+		v.audit.inSyncAt = v.w.now
+		v.audit.accepted = ""
+		for _, c := range v.copies {
+			c.audit = copyAudit{servedAt: c.audit.servedAt}
+		}
+		return
+	}
+	g, _, configured := drbd.GroupOf(&v.w.file, v.name)
+	for _, c := range v.copies {
+		switch {
+		case !configured:
+			v.audit.accepted = exemptRemoved
+		case c.n.falselyOffAt > 0 && c.isSplitFromPeer():
+			v.audit.accepted = exemptFalselyOff
+		case g.SplitBrain && c.primary && c.isSplitFromPeer():
+			v.audit.accepted = exemptSplitBrain
+		}
+		if c.primary && c.n.suspended && c.peer.primary {
+			c.audit.overtaken = true
+		}
+		c.audit.protected = c.audit.protected || c.hadTimeToReport()
+	}
+}
+
+// isSplitFromPeer reports whether both machines are on, and their daemons may not act as one cluster.
+func (c *volumeCopy) isSplitFromPeer() bool {
+	a, b := c.n, c.peer.n
+	if !a.powered || !b.powered {
+		return false
+	}
+	bothPrimary := c.primary && c.peer.primary
+	inContact := a.responsive() && b.responsive() && a.leaseValid()
+	return bothPrimary || !inContact || a.w.net.faulty()
+}
+
+// hadTimeToReport reports whether the copy has been written alone for so long that the log must say so, even though
+// DRBD has called no handler.
+func (c *volumeCopy) hadTimeToReport() bool {
+	w := c.v.w
+	server := c.v.audit.server
+	served := server != nil && w.now-server.audit.servedAt <= volumeTick
+	written := served && (server == c || !server.upToDate())
+	canReport := c.n.responsive() && c.n.leaseValid() && c.agent.latency == 0
+	slowNetwork := w.net.loss > 0 || w.net.delay > 0 || w.net.mtu > 0
+	slowLog := slowNetwork || slices.ContainsFunc(w.nodes, func(n *node) bool {
+		return n.disk.full || n.disk.extraLatency > 0
+	})
+	// The lease of a node that is cut off stays valid for the grace.
+	limit := copyInterval + w.rules.graceWithDrift() + time.Second
+	return w.trueFor(&c.audit.reportingSince, written && c.upToDate() && canReport && !slowLog) > limit
+}
+
+// mayBeRefused reports whether a start may fail for the state of the copy.
+func (c *volumeCopy) mayBeRefused() bool {
+	return !c.upToDate() || c.needsHandler() || c.peer.primary
+}
+
+func isOlderOn(gs *api.GroupStatus, n *node) bool {
+	return slices.ContainsFunc(gs.Why, func(r api.Reason) bool {
+		return r.Node == n.name && r.Code == placement.ReasonOlder
+	})
+}
+
+// waitsForPeerCopy reports whether a group rightly stays away from a node while the other copy's node is off.
+func (n *node) waitsForPeerCopy(gs *api.GroupStatus, def *config.Group) bool {
+	c := n.copyOf(def.Resources...)
+	if c == nil || c.primary || c.peer.n.powered {
+		return false
+	}
+	presumedOld := n.w.logMayBeLost() && isOlderOn(gs, n)
+	return c.behind() || !c.upToDate() || presumedOld
+}
+
+// checkVolume checks the volume of a group that runs at rest: it acknowledges writes, and can fail over.
+func (w *World) checkVolume(gs *api.GroupStatus, def *config.Group) *Violation {
+	c := w.byName[gs.Owner].copyOf(def.Resources...)
+	switch {
+	case c == nil:
+		return nil
+	case w.now-c.audit.servedAt > volumeTick:
+		return w.notSettled("%s acknowledges no writes on %s: %s", c.v.name, c.n.name, c.status())
+	case c.peer.n.powered && !c.v.inSync():
+		return w.notSettled("the copies of %s are not in sync: %s is %s", c.v.name, c.n.name, c.status())
+	case c.peer.n.powered && isOlderOn(gs, c.peer.n):
+		return w.notSettled("the copies of %s are in sync, but that on %s counts as old", c.v.name, c.peer.n.name)
+	}
+	return nil
+}
+
+// repairVolumes has an operator do what Haven leaves to one: replace disks, resolve a split brain, and accept the
+// loss of the only current copy.
+func (w *World) repairVolumes() {
+	for _, v := range w.volumes {
+		if !v.reachable() || w.violation != nil {
+			continue
+		}
+		for _, c := range v.copies {
+			c.repair()
+		}
+		v.forceAfterReplacement()
+	}
+}
+
+func (c *volumeCopy) repair() {
+	v := c.v
+	hasAll := c.data.countMissing(&v.audit.acknowledged) == 0
+	diverged := c.behind() && c.peer.behind() && c.disk != diskInconsistent
+	bothLost := c.disk == diskInconsistent && c.peer.disk == diskInconsistent
+	isBetter := c.peer.behind() && hasAll || !c.peer.upToDate()
+	switch {
+	case bothLost && !c.primary && !c.peer.primary:
+		v.w.tracef("an operator restores %s on %s from a backup", v.name, c.n.name)
+		c.peer.erase()
+		c.blank = false
+		c.disk = diskUpToDate
+		c.attach()
+		v.exempt(exemptOverwritten, &c.data)
+	case c.staysFrozen():
+		c.reboot()
+	case c.detached && !c.blank && isBetter:
+		c.reboot() // the better copy is on the disk that has failed
+	case c.detached, diverged && !hasAll:
+		_ = c.overwrite() // it is tried again
+	}
+}
+
+// staysFrozen reports whether the node is a former owner that nothing resets: after a split without a watchdog, or
+// because the group runs nowhere.
+func (c *volumeCopy) staysFrozen() bool {
+	superseded := c.frozen() && (c.behind() || c.peer.primary)
+	unguarded := !c.n.watchdog.open && c.v.audit.accepted != ""
+	blocksGroup := !c.peer.primary && c.n.hasFailedStop()
+	return superseded && (unguarded || blocksGroup)
+}
+
+func (n *node) hasFailedStop() bool {
+	return slices.ContainsFunc(n.resources, func(r *resource) bool { return n.w.rules.group(r.group).failedStops[n] != nil })
+}
+
+func (c *volumeCopy) reboot() {
+	c.v.w.rules.recordDisturbance()
+	_ = c.n.crash()
+	_ = c.n.powerOn()
+}
+
+// forceAfterReplacement forces a move if the newest data was recorded for a machine that has been replaced.
+func (v *volume) forceAfterReplacement() {
+	w := v.w
+	replaced := slices.ContainsFunc(w.ops.orders, func(o *issuedOrder) bool { return o.order.Verb == api.OrderReplace })
+	g, _, configured := drbd.GroupOf(&w.file, v.name)
+	if !replaced || !configured || !v.inSync() {
+		return
+	}
+	_, gs := w.rules.statusIfShouldRun(&g)
+	for _, c := range v.copies {
+		if gs != nil && gs.Owner == "" && isOlderOn(gs, c.n) && c.n.responsive() {
+			w.order(c.n, api.Order{Verb: api.OrderMove, Group: g.Name, Node: c.n.name, Force: true})
+			return
+		}
+	}
+}
