@@ -50,12 +50,12 @@ func (k *Kernel) history(s *Status) history {
 // observe applies one line of the kernel log.
 func (h *history) observe(line string) {
 	switch {
-	case containsAny(line, "Starting worker thread"):
+	case strings.Contains(line, "Starting worker thread"):
 		h.cause = causeNeverConnected
 		h.neverDetached = true
-	case containsAny(line, "Local IO failed"):
+	case strings.Contains(line, "Local IO failed"):
 		h.diskFailed = true
-	case containsAny(line, "disk( Diskless -> Attaching"):
+	case strings.Contains(line, "disk( Diskless -> Attaching"):
 		h.diskFailed = false
 	case containsAny(line, "disk( Failed -> Diskless", "disk( Detaching -> Diskless", "disk( Negotiating -> Diskless"):
 		h.neverDetached = false

@@ -17,7 +17,7 @@ import (
 var readsWords = map[string]string{
 	"agents/database/redis/client.go": "Redis",
 	"agents/database/mysql/demote.go": "the server's list of sessions",
-	"agents/drbd/splitbrain.go":       "the kernel's log",
+	"agents/drbd/history.go":          "the kernel's log",
 	"agents/drbd/drbdtest/kernel.go":  "the arguments of drbdadm and drbdsetup",
 	"agents/drbd/kernel.go":           "drbdadm",
 	"agents/drbd/status_v9.go":        "drbdsetup",
