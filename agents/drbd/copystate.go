@@ -61,12 +61,12 @@ func (s *Status) CopyState(contacted bool) agents.CopyState {
 		return out
 	}
 	_, good := s.upToDatePeer()
-	out.PeerUpToDate = good && s.diskState() == upToDate
-	out.ServesPeer = s.diskState() == upToDate && slices.ContainsFunc(s.Peers, func(p Peer) bool {
-		return p.Connected() && p.Role == primary && diskStateRank(p.diskState()) >= diskStateRank(inconsistent)
+	out.PeerUpToDate = good && s.diskState() == UpToDate
+	out.ServesPeer = s.diskState() == UpToDate && slices.ContainsFunc(s.Peers, func(p Peer) bool {
+		return p.Connected() && p.Role == primary && diskStateRank(p.diskState()) >= diskStateRank(Inconsistent)
 	})
 	if s.Primary() {
-		if s.diskState() == upToDate { // otherwise the newest data is on the peer, even if that is gone
+		if s.diskState() == UpToDate { // otherwise the newest data is on the peer, even if that is gone
 			out.Sole = s.noFailoverReason()
 		}
 		return out
@@ -78,7 +78,7 @@ func (s *Status) CopyState(contacted bool) agents.CopyState {
 		out.Unfit = reason
 	}
 	mayBeStale := !contacted && len(s.Peers) > 0
-	if s.diskState() != upToDate || mayBeStale {
+	if s.diskState() != UpToDate || mayBeStale {
 		out.Rank = 1
 	}
 	return out
@@ -96,7 +96,7 @@ func (s *Status) noFailoverReason() string {
 		switch {
 		case !p.Connected():
 			text := "its copy gets older"
-			if w := p.diskState(); w == outdated || w == inconsistent {
+			if w := p.diskState(); w == Outdated || w == Inconsistent {
 				text = "its copy is " + w
 			}
 			reasons = append(reasons, fmt.Sprintf("%s is not connected (%s), %s", p.name(), p.Connection, text))

@@ -74,7 +74,7 @@ func TestDocumentation(t *testing.T) {
 			t.Errorf("code %d is not in it", code)
 		}
 	}
-	if staleCopyDelay[consistent] != time.Second || !strings.Contains(text, "after 1 s it asks the kernel") {
+	if staleCopyDelay[Consistent] != time.Second || !strings.Contains(text, "after 1 s it asks the kernel") {
 		t.Error("the delay of a Consistent copy")
 	}
 }

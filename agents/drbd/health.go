@@ -30,10 +30,10 @@ func (s *Status) Health() (agents.Outcome, string) {
 		warnings = append(warnings, fmt.Sprintf(format, args...))
 	}
 	switch disk := s.diskState(); {
-	case disk == upToDate:
+	case disk == UpToDate:
 	case !reachable:
 		return agents.Failed, fmt.Sprintf("this node's disk is %s and no peer with good data is connected: nothing can be read or written", disk)
-	case diskStateRank(disk) > diskStateRank(inconsistent):
+	case diskStateRank(disk) > diskStateRank(Inconsistent):
 		warn("THIS NODE'S DISK IS GONE (%s): everything is read from and written to %s alone. "+
 			"Check journalctl -k, move the group to %s, fix or replace the disk, then: %s",
 			disk, good.name(), good.name(), s.resyncCommand(s.host))
@@ -62,12 +62,12 @@ func (s *Status) checkPeers(warn func(format string, args ...any)) {
 			warn("being brought up to date from %s, %s", p.name(), coarseProgress(&v))
 		case syncing:
 			warn("%s is being brought up to date, %s; until then its copy cannot take over", p.name(), coarseProgress(&v))
-		case p.diskState() == diskless:
+		case p.diskState() == Diskless:
 			warn("the copy on %s is Diskless: it cannot take over. When its disk is fixed or replaced: %s",
 				p.name(), s.resyncCommand(p.Name))
 		case s.mismatch(p) > 0:
 			warn("%s", s.mismatchAdvice(p))
-		case p.diskState() != upToDate:
+		case p.diskState() != UpToDate:
 			warn("the copy on %s is %s: it cannot take over", p.name(), p.diskState())
 		}
 		if p.Role == primary {

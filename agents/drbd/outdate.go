@@ -80,9 +80,9 @@ func (k *Kernel) confirmOutdated(ctx context.Context, resource string, err error
 	switch s := &after[0]; {
 	case s.Primary():
 		return Answer{PeerPrimary, fmt.Sprintf("%s has become Primary here", resource)}
-	case s.Configured && s.diskState() == outdated, !s.Configured && err == nil:
+	case s.Configured && s.diskState() == Outdated, !s.Configured && err == nil:
 		return Answer{PeerOutdated, fmt.Sprintf("the copy of %s here is outdated now", resource)}
-	case s.Configured && diskStateRank(s.diskState()) >= diskStateRank(inconsistent):
+	case s.Configured && diskStateRank(s.diskState()) >= diskStateRank(Inconsistent):
 		return Answer{PeerInconsistent, fmt.Sprintf("the copy of %s here is %s", resource, s.diskState())}
 	case !s.Configured && k.isCertainlyNotPrimary(s):
 		// The disk is missing or has no metadata yet, so the cluster log must record that it is outdated.

@@ -172,7 +172,7 @@ func assembleStatus(resource, version, peer string, minors []int, devices []devi
 			if this.Connected() {
 				v.Replication = d.connection
 				if d.connection == "Connected" {
-					v.Replication = established
+					v.Replication = Established
 				}
 				// Volumes share the connection but resync separately.
 				this.Connection = "Connected"

@@ -24,7 +24,7 @@ const (
 // staleCopyDelay delays the promotion of a possibly worse copy while the peer is unreachable, so that
 // a better copy becomes Primary first. The order follows drbd-reactor. States that cannot be
 // promoted are not listed.
-var staleCopyDelay = map[string]time.Duration{consistent: time.Second}
+var staleCopyDelay = map[string]time.Duration{Consistent: time.Second}
 
 // PromoteDecision is the decision whether to promote a resource.
 type PromoteDecision int
@@ -47,7 +47,7 @@ func (s *Status) DecidePromotion(elapsed, remaining time.Duration, contacted boo
 			return PromoteLater, fmt.Sprintf("the connection to %s is %s", p.name(), p.Connection)
 		}
 		v, syncing := p.syncing()
-		if !syncing || !v.isSyncTarget() || disk == upToDate {
+		if !syncing || !v.isSyncTarget() || disk == UpToDate {
 			continue
 		}
 		text := fmt.Sprintf("this node's copy is %s, and is being brought up to date from %s: %s", disk, p.name(), progress(&v))
@@ -57,7 +57,7 @@ func (s *Status) DecidePromotion(elapsed, remaining time.Duration, contacted boo
 		return PromoteNever, text + "; it can become Primary afterwards"
 	}
 
-	mayConnect := slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection != standAlone })
+	mayConnect := slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection != StandAlone })
 	mayBeStale := !contacted && !s.anyConnected()
 	if mayBeStale && mayConnect && elapsed < connectWait {
 		return PromoteLater, fmt.Sprintf("no connection to %s yet, whose data may be newer", s.peerNames())
@@ -82,21 +82,21 @@ func (s *Status) diskDecision(elapsed time.Duration) (PromoteDecision, string) {
 			return PromoteLater, "its disk is " + disk
 		}
 		return PromoteNever, fmt.Sprintf("its disk stays %s: check journalctl -k", disk)
-	case disk == upToDate, disk == consistent:
+	case disk == UpToDate, disk == Consistent:
 		if !s.anyConnected() && elapsed < staleCopyDelay[disk] {
 			return PromoteLater, fmt.Sprintf("its disk is %s and %s is unreachable: a better copy is preferred", disk, s.peerNames())
 		}
 		return PromoteNow, ""
-	case disk == outdated:
+	case disk == Outdated:
 		return PromoteNever, fmt.Sprintf("its data is Outdated: the newer data is on %s. Bring that node back; "+
 			"only if it and its newer data are lost for good: drbdadm primary --force %s",
 			s.peerNames(), s.Resource)
-	case disk == inconsistent && s.bothInconsistent():
+	case disk == Inconsistent && s.bothInconsistent():
 		return PromoteNever, fmt.Sprintf("neither copy is known to be the good one (Inconsistent on both nodes): "+
 			"if it is new, finish it with haven drbd create %s DEVICE. "+
 			"If it has lost its metadata, on the node whose data is to be kept, once: drbdadm primary --force %[1]s",
 			s.Resource)
-	case disk == inconsistent:
+	case disk == Inconsistent:
 		return PromoteNever, fmt.Sprintf("its data is Inconsistent, a mixture of old and new: a resynchronisation was interrupted. "+
 			"Bring %s back and let it finish; only if that node is lost for good: drbdadm primary --force %s, then check the filesystem",
 			s.peerNames(), s.Resource)
@@ -107,7 +107,7 @@ func (s *Status) diskDecision(elapsed time.Duration) (PromoteDecision, string) {
 
 func (s *Status) bothInconsistent() bool {
 	for i := range s.Peers {
-		if p := &s.Peers[i]; p.Connected() && p.diskState() == inconsistent {
+		if p := &s.Peers[i]; p.Connected() && p.diskState() == Inconsistent {
 			return true
 		}
 	}

@@ -11,7 +11,7 @@ import (
 func (k *Kernel) splitBrainAdvice(s *Status) string {
 	for i := range s.Peers {
 		p := &s.Peers[i]
-		disconnected := p.Connection == standAlone || p.Connection == "WFConnection" || p.Connection == "Connecting"
+		disconnected := p.Connection == StandAlone || p.Connection == "WFConnection" || p.Connection == "Connecting"
 		if !disconnected {
 			continue
 		}
@@ -20,10 +20,10 @@ func (k *Kernel) splitBrainAdvice(s *Status) string {
 			return fmt.Sprintf("SPLIT BRAIN: this node and %s have both written while disconnected, and DRBD refuses to reconnect them. %s",
 				p.name(), s.splitBrainRecovery(p))
 		}
-		if p.Connection == standAlone && cause != causeUnknown {
+		if p.Connection == StandAlone && cause != causeUnknown {
 			return "Haven tries to reconnect it; if this lasts, see journalctl -k"
 		}
-		if p.Connection == standAlone {
+		if p.Connection == StandAlone {
 			return fmt.Sprintf("after a drbdadm disconnect, run drbdadm connect %s; if the connection drops again, it is a split brain. %s",
 				s.Resource, s.splitBrainRecovery(p))
 		}

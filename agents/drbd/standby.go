@@ -54,7 +54,7 @@ func (*Agent) Retire(context.Context, *agents.Call) error { return nil }
 
 // keepUp repairs a resource that is down, Diskless or StandAlone, unless a command has locked it.
 func (k *Kernel) keepUp(ctx context.Context, log *slog.Logger, s *Status) error {
-	if s.diskState() != diskless && !s.isStandAlone() {
+	if s.diskState() != Diskless && !s.isStandAlone() {
 		return nil
 	}
 	unlock, err := k.tryLock(s.Resource)
@@ -97,7 +97,7 @@ func (s *Status) repair(h history, hasAddress func(*Status) bool) (command, reas
 		return "up", "was down"
 	case h.cause == causeSplitBrain:
 		return "", ""
-	case s.diskState() == diskless && h.neverDetached && !h.diskFailed && !s.Primary():
+	case s.diskState() == Diskless && h.neverDetached && !h.diskFailed && !s.Primary():
 		return "adjust", "came up without its disk" // unlike attach, it skips the volumes that have one
 	case !s.isStandAlone():
 		return "", ""
@@ -113,7 +113,7 @@ func (s *Status) repair(h history, hasAddress func(*Status) bool) (command, reas
 
 // isStandAlone reports whether DRBD has stopped trying to connect to a peer.
 func (s *Status) isStandAlone() bool {
-	return slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection == standAlone })
+	return slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection == StandAlone })
 }
 
 // hasAddress reports whether this node has the address that drbd.conf gives the resource here.

@@ -76,13 +76,13 @@ func (s *Sync) String() string {
 // State names that DRBD 8.4 and 9 use.
 const (
 	primary      = "Primary"
-	upToDate     = "UpToDate"
-	consistent   = "Consistent"
-	outdated     = "Outdated"
-	inconsistent = "Inconsistent"
-	diskless     = "Diskless"
-	established  = "Established"
-	standAlone   = "StandAlone"
+	UpToDate     = "UpToDate"
+	Consistent   = "Consistent"
+	Outdated     = "Outdated"
+	Inconsistent = "Inconsistent"
+	Diskless     = "Diskless"
+	Established  = "Established"
+	StandAlone   = "StandAlone"
 )
 
 // Primary reports whether any volume is Primary.
@@ -97,14 +97,14 @@ func (s *Status) diskState() string {
 		}
 	}
 	if worst == "" {
-		return diskless
+		return Diskless
 	}
 	return worst
 }
 
 // diskStates lists the disk states in DRBD's own order, the best first.
 var diskStates = []string{
-	upToDate, consistent, outdated, inconsistent, "Negotiating", "Detaching", "Failed", "Attaching", diskless,
+	UpToDate, Consistent, Outdated, Inconsistent, "Negotiating", "Detaching", "Failed", "Attaching", Diskless,
 }
 
 // diskStateRank ranks a disk state. A higher rank is worse.
@@ -189,11 +189,11 @@ func (p *Peer) verification() string {
 // mismatch returns how many KiB drbdadm verify has found to differ. Both nodes count them, and DRBD still calls both
 // copies UpToDate. In any other state the same counter holds the backlog of a resync.
 func (s *Status) mismatch(p *Peer) (kib int64) {
-	if s.diskState() != upToDate {
+	if s.diskState() != UpToDate {
 		return 0
 	}
 	for _, v := range p.Volumes {
-		if v.Replication == established && v.Disk == upToDate {
+		if v.Replication == Established && v.Disk == UpToDate {
 			kib += v.OutOfSync
 		}
 	}
@@ -212,7 +212,7 @@ func (v *PeerVolume) isSyncTarget() bool {
 // upToDatePeer returns a connected peer whose disks are all UpToDate.
 func (s *Status) upToDatePeer() (Peer, bool) {
 	for _, p := range s.Peers {
-		if p.Connected() && p.diskState() == upToDate {
+		if p.Connected() && p.diskState() == UpToDate {
 			return p, true
 		}
 	}

@@ -180,7 +180,7 @@ func check(t *testing.T, s *Status) {
 		t.Errorf("health %s of %+v", state, s)
 	}
 	if v, why := s.DecidePromotion(time.Hour, 0, true, time.Second); v == PromoteNow {
-		if d := s.diskState(); d != upToDate && d != consistent {
+		if d := s.diskState(); d != UpToDate && d != Consistent {
 			t.Errorf("ready with disk %s", d)
 		}
 	} else if why == "" {
@@ -188,7 +188,7 @@ func check(t *testing.T, s *Status) {
 	} else if v == PromoteLater {
 		t.Errorf("waits for ever: %s", why)
 	}
-	if st := s.CopyState(true); s.Configured && st.Unfit == "" && !s.Primary() && s.diskState() != upToDate && st.Rank == 0 {
+	if st := s.CopyState(true); s.Configured && st.Unfit == "" && !s.Primary() && s.diskState() != UpToDate && st.Rank == 0 {
 		t.Errorf("copy state %+v of %+v", st, s)
 	}
 }

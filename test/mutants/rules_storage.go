@@ -79,7 +79,7 @@ var storageMutants = []mutant{
 	{
 		rule:   "storage: a Primary without a disk does not have the only good copy",
 		script: "story-drbd-disks-fail-in-turn", breaks: lostWrite, file: "../agents/drbd/copystate.go",
-		old: "if s.diskState() == upToDate { //",
+		old: "if s.diskState() == UpToDate { //",
 		new: "if true { //",
 	},
 	{

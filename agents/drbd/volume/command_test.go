@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+
+	"haven/agents/drbd"
 )
 
 // checkHealthy checks that both nodes have n1's data, and how often mkfs has run.
@@ -16,7 +18,7 @@ func (p *fakePair) checkHealthy(t *testing.T, formats int) {
 	t.Helper()
 	for _, c := range p.copies {
 		hasData := slices.Equal(c.Disk.Signatures, []string{"ext4"}) && slices.Equal(c.Disk.Generations, []uint64{10})
-		if !hasData || c.Device.State != upToDate || !c.Device.Connected || c.Formatting {
+		if !hasData || c.Device.State != drbd.UpToDate || !c.Device.Connected || c.Formatting {
 			t.Errorf("%s ends as %+v, %+v", c.Node, c.Disk, c.Device)
 		}
 	}

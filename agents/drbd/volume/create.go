@@ -100,7 +100,7 @@ func (g Create) build(s *situation, files [2]string) decision {
 
 func (s *situation) bothInconsistent() bool {
 	for _, c := range s.copies {
-		if !c.Device.Connected || c.Device.State != inconsistent {
+		if !c.Device.Connected || c.Device.State != drbd.Inconsistent {
 			return false
 		}
 	}
@@ -113,7 +113,7 @@ func (g Create) complete(s *situation) (decision, error) {
 	for _, c := range s.copies {
 		isPrepared := c.Disk.Metadata == freshMetadata && c.content() == ""
 		hasCopy := c.isAttached() || c.Disk.Metadata == usedMetadata || isPrepared
-		isBroken := !first.Formatting && (c.Device.State == diskless || c.Device.StandAlone)
+		isBroken := !first.Formatting && (c.Device.State == drbd.Diskless || c.Device.StandAlone)
 		if !c.isDefined() || !hasCopy || isBroken {
 			return decision{}, fmt.Errorf("%s already exists, but does not replicate on %s: "+
 				"see haven drbd status there, and haven drbd resync --help", s.resource, c.Node)

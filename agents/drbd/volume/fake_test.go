@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"haven/agents/drbd"
 	"haven/config"
 )
 
@@ -43,7 +44,7 @@ func servingPair() [2]*Copy {
 		c.Disk.Written = true
 		c.Disk.Metadata = usedMetadata
 		c.Disk.Generations = []uint64{10}
-		c.Device = Device{State: upToDate, Size: c.Disk.capacity(), Connected: true}
+		c.Device = Device{State: drbd.UpToDate, Size: c.Disk.capacity(), Connected: true}
 	}
 	pair[0].Device.Primary = true
 	pair[0].Device.Mount = "/srv"
@@ -53,7 +54,7 @@ func servingPair() [2]*Copy {
 
 func newDisk(_, n2 *Copy) {
 	n2.Disk = blankDisk()
-	n2.Device.State = diskless
+	n2.Device.State = drbd.Diskless
 }
 
 func newMachine(n1, n2 *Copy) {
@@ -133,10 +134,10 @@ func (p *fakePair) handshake() {
 	connected := !slices.ContainsFunc(p.copies[:], func(c *Copy) bool { return c.Device.State == "" || c.Device.StandAlone })
 	for i, c := range p.copies {
 		peer := p.copies[1-i]
-		isTarget := c.Device.State == inconsistent || p.discarding == c
-		if connected && isTarget && peer.Device.State == upToDate && !c.Disk.isUnrelatedTo(&peer.Disk) {
+		isTarget := c.Device.State == drbd.Inconsistent || p.discarding == c
+		if connected && isTarget && peer.Device.State == drbd.UpToDate && !c.Disk.isUnrelatedTo(&peer.Disk) {
 			c.Disk = peer.Disk
-			c.Device.State = upToDate
+			c.Device.State = drbd.UpToDate
 		}
 	}
 	a, b := p.copies[0], p.copies[1]
@@ -188,7 +189,7 @@ func (n fakeNode) changesOf(step Step) []func() {
 	unmark := func() { c.Formatting = false }
 	skipSync := func(c *Copy) {
 		setMetadata(c, usedMetadata, 10)
-		c.Device.State = upToDate
+		c.Device.State = drbd.UpToDate
 	}
 	mkfs := func() {
 		n.formats++
@@ -198,7 +199,7 @@ func (n fakeNode) changesOf(step Step) []func() {
 	}
 	attach := func() {
 		if !c.isAttached() {
-			states := map[Metadata]string{noMetadata: diskless, freshMetadata: inconsistent, usedMetadata: upToDate}
+			states := map[Metadata]string{noMetadata: drbd.Diskless, freshMetadata: drbd.Inconsistent, usedMetadata: drbd.UpToDate}
 			c.Device = Device{State: states[c.Disk.Metadata], Size: c.Disk.capacity(), StandAlone: true}
 		}
 	}
@@ -216,7 +217,7 @@ func (n fakeNode) changesOf(step Step) []func() {
 		},
 		finishFormat:   {demote, unmark},
 		discardChanges: {disconnect, func() { n.discarding = c }, connect},
-		invalidate:     {disconnect, func() { c.Device.State = inconsistent }},
+		invalidate:     {disconnect, func() { c.Device.State = drbd.Inconsistent }},
 		resize:         {func() { c.Device.Size = c.Disk.capacity() }},
 		growFilesystem: {func() { n.grownTo = c.Device.Size }},
 	}[step.Action]

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"haven/agents/drbd"
 )
 
 // Goal is [Create], [Resync] or [Grow].
@@ -126,7 +128,7 @@ func (s *situation) awaitSync() decision {
 		}
 	}
 	for _, c := range s.copies {
-		if c.Device.State == upToDate {
+		if c.Device.State == drbd.UpToDate {
 			continue
 		}
 		if c.Device.Sync != "" {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"haven/agents/drbd"
 	"haven/config"
 )
 
@@ -126,10 +127,10 @@ func TestResyncDecides(t *testing.T) {
 		{"disk in use", after(newDisk, func(_, n2 *Copy) { n2.Disk.Unusable = "in use" }), both, "cannot use"},
 		{"other path", after(newDisk, func(_, n2 *Copy) { n2.Disk.Path = "/dev/b" }), "", `disk "/dev/b"`},
 		{"other path, still attached", func(_, n2 *Copy) { n2.Disk.Path = "/dev/b" }, "", "drbdadm detach r0"},
-		{"outdated source", after(newDisk, func(n1, _ *Copy) { n1.Device.State = outdated }), "", "OLDER"},
-		{"diskless source", func(n1, _ *Copy) { n1.Device.State = diskless }, both, "no complete copy"},
-		{"inconsistent source", func(n1, _ *Copy) { n1.Device.State = inconsistent }, both, "no complete copy"},
-		{"detached", func(_, n2 *Copy) { n2.Device.State = diskless }, "", "do n2 up"},
+		{"outdated source", after(newDisk, func(n1, _ *Copy) { n1.Device.State = drbd.Outdated }), "", "OLDER"},
+		{"diskless source", func(n1, _ *Copy) { n1.Device.State = drbd.Diskless }, both, "no complete copy"},
+		{"inconsistent source", func(n1, _ *Copy) { n1.Device.State = drbd.Inconsistent }, both, "no complete copy"},
+		{"detached", func(_, n2 *Copy) { n2.Device.State = drbd.Diskless }, "", "do n2 up"},
 		{"foreign disk", after(unrelatedData, func(_, n2 *Copy) { n2.Device = Device{} }), "", "confirm n2"},
 		{"new machine", newMachine, "", "do n2 write-file"},
 		{"haven elsewhere", after(newMachine, func(_, n2 *Copy) { n2.Host.Haven = "/bin/haven" }), "", `"/bin/haven drbd`},
@@ -164,7 +165,7 @@ func TestGrowDecides(t *testing.T) {
 		}, "", "fills /dev/a on n2"},
 		{"during a resync", func(n1, n2 *Copy) {
 			enlarge(n1, n2)
-			n2.Device.State = inconsistent
+			n2.Device.State = drbd.Inconsistent
 		}, "", "wait"},
 		{"disconnected", splitBrain, "", "only while it replicates"},
 		{"no Primary", func(n1, _ *Copy) { n1.Device.Primary = false }, "", "start its group"},

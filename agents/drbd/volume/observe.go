@@ -159,20 +159,20 @@ func (m *system) observeResource(ctx context.Context, r *drbd.ConfResource, c *C
 }
 
 func deviceOf(s *drbd.Status) Device {
-	d := Device{State: upToDate, Primary: s.Primary(), StandAlone: true}
+	d := Device{State: drbd.UpToDate, Primary: s.Primary(), StandAlone: true}
 	for _, v := range s.Volumes {
-		if d.isComplete() && v.State != upToDate {
+		if d.isComplete() && v.State != drbd.UpToDate {
 			d.State = v.State
 		}
 	}
 	for _, p := range s.Peers {
 		d.Connected = p.Connected()
-		d.StandAlone = p.Connection == "StandAlone"
+		d.StandAlone = p.Connection == drbd.StandAlone
 		for _, v := range p.Volumes {
 			switch {
 			case v.Sync != nil:
 				d.Sync = v.Sync.String()
-			case v.Replication == "Established":
+			case v.Replication == drbd.Established:
 				d.OutOfSync = d.OutOfSync || v.OutOfSync > 0
 			case d.Connected:
 				d.Sync = v.Replication

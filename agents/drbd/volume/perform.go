@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"haven/agents/drbd"
 	"haven/internal/atomicfile"
 	"haven/internal/process"
 )
@@ -158,7 +159,7 @@ func (m *system) format(ctx context.Context, resource string, c *Copy, filesyste
 		if err := m.run(ctx, "drbdsetup", "new-current-uuid", c.DevicePath(), "--clear-bitmap"); err != nil {
 			return err
 		}
-	case c.Device.State == inconsistent: // a crash has interrupted that, and DRBD allows it only once
+	case c.Device.State == drbd.Inconsistent: // a crash has interrupted that, and DRBD allows it only once
 		promote = append(promote, "--force")
 	}
 	if err := m.run(ctx, "drbdadm", promote...); err != nil {

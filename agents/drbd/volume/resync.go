@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"haven/agents/drbd"
 	"haven/config"
 )
 
@@ -67,7 +68,7 @@ func needsOverwrite(s *situation, source, target *Copy) bool {
 	case s.hasTaken(target, discardChanges), s.hasTaken(target, invalidate), s.hasTaken(target, createMetadata):
 		return false
 	case target.Device.Connected: // then only drbdadm verify finds differences
-		isIdle := target.Device.State == upToDate && target.Device.Sync == "" && source.Device.Sync == ""
+		isIdle := target.Device.State == drbd.UpToDate && target.Device.Sync == "" && source.Device.Sync == ""
 		return isIdle && (source.Device.OutOfSync || target.Device.OutOfSync)
 	case target.Disk.Metadata == freshMetadata:
 		return target.content() != ""
@@ -101,7 +102,7 @@ func (g Resync) overwrite(s *situation, source, target *Copy) (decision, error) 
 
 // staleSource returns why the source lacks writes that the target had, or "".
 func (g Resync) staleSource(source *Copy) string {
-	if g.Newest != g.Target && source.Device.State != outdated {
+	if g.Newest != g.Target && source.Device.State != drbd.Outdated {
 		return ""
 	}
 	return "is known as the only up-to-date copy: it would get the OLDER data of " + source.Node

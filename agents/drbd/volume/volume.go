@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"haven/agents/drbd"
 )
 
 // Copy is what one node has of a resource.
@@ -98,25 +100,16 @@ type Device struct {
 	Filesystem string `json:"filesystem,omitempty"`
 }
 
-// DRBD's disk states.
-const (
-	upToDate     = "UpToDate"
-	consistent   = "Consistent"
-	outdated     = "Outdated"
-	inconsistent = "Inconsistent"
-	diskless     = "Diskless"
-)
-
 // DevicePath returns the path of the DRBD device, such as /dev/drbd0.
 func (c *Copy) DevicePath() string { return fmt.Sprintf("/dev/drbd%d", c.File.Minor) }
 
 func (c *Copy) isDefined() bool { return c.File.Path != "" }
 
-func (c *Copy) isAttached() bool { return c.Device.State != "" && c.Device.State != diskless }
+func (c *Copy) isAttached() bool { return c.Device.State != "" && c.Device.State != drbd.Diskless }
 
 // isComplete reports whether the attached disk has all data of some point in time.
 func (d *Device) isComplete() bool {
-	return slices.Contains([]string{upToDate, consistent, outdated}, d.State)
+	return slices.Contains([]string{drbd.UpToDate, drbd.Consistent, drbd.Outdated}, d.State)
 }
 
 // ownsDisk reports whether the node's resource file names the observed disk.

@@ -103,7 +103,7 @@ func printDRBD(env *cli.Env, s *drbd.Status, trouble []string) {
 			text := []string{v.Disk}
 			if v.Sync != nil {
 				text = append(text, fmt.Sprintf("%s %s", v.Replication, v.Sync))
-			} else if v.Replication != "Established" && v.Replication != "Off" {
+			} else if v.Replication != drbd.Established && v.Replication != "Off" {
 				text = append(text, v.Replication)
 			}
 			rows = append(rows, []string{"  " + name, p.Connection + ", " + p.Role, strings.Join(text, ", ")})
