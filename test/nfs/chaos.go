@@ -181,11 +181,11 @@ func (c *campaign) followAdvice(ctx context.Context, reporter string, problems [
 	}
 }
 
-// advice returns the commands after "do:", but none with --force. The operator trusts the status, and confirms a
-// resync: if that overwrites the wrong copy, the audit finds lost writes.
+// advice returns the commands that the problems name, but none with --force. DRBD's are in the text, not after "do:".
+// The operator confirms a resync: if that overwrites the wrong copy, the audit finds lost writes.
 func advice(reporter string, problems []health.Problem) (commands []remedy.Command) {
 	for _, p := range problems {
-		for _, c := range remedy.Commands(reporter, p.Text, p.Fix) {
+		for _, c := range remedy.Commands(reporter, p.Text, p.Text+"; "+p.Fix) {
 			if node, isResync := strings.CutPrefix(c.Line, "haven drbd resync r0 "); isResync {
 				c.Line += " --overwrite " + node + ":" + backingDisk
 			}

@@ -35,8 +35,10 @@ func TestTwentyFaultsHaveEachKindTwice(t *testing.T) {
 
 func TestAdviceIsConfirmedButNotForced(t *testing.T) {
 	got := advice("n1", []health.Problem{
-		{Fix: "replace the disk, then: haven drbd resync r0 n2"},
-		{Fix: "haven drbd resync r0 n2"},
+		{
+			Text: "nfs/drbddisk on n1: r0: the copy on n2 is Diskless. When its disk is fixed: haven drbd resync r0 n2",
+			Fix:  "haven drbd status on n1, and on the other node, says what to do",
+		},
 		{Fix: "haven resource move nfs n2 --force"},
 	})
 	if want := "[{n1 haven drbd resync r0 n2 --overwrite n2:/dev/vg0/r0}]"; fmt.Sprint(got) != want {

@@ -112,13 +112,25 @@ func (c *campaign) failDisk(ctx context.Context) error {
 	if err := c.awaitWrites(ctx); err != nil {
 		return err
 	}
+	// The status advises this in words, before the repair.
+	if err := c.move(ctx); err != nil {
+		return err
+	}
 	return c.run(ctx, c.owner, repairDisk)
 }
+
+// These scripts set the resync rate. Both nodes need them, since they exchange their rates when they connect. A reboot
+// restores the rate too.
+const (
+	throttleResync = "drbdsetup disk-options 0 --c-plan-ahead=0 --resync-rate=250"
+	restoreResync  = "drbdadm disk-options r0"
+)
 
 // startResync lets the standby fall behind, and catch up so slowly that it would take half a minute.
 func (c *campaign) startResync(ctx context.Context) error {
 	for _, step := range []struct{ node, script string }{
-		{c.standby, "drbdadm disconnect r0 && drbdsetup disk-options 0 --c-plan-ahead=0 --resync-rate=250"},
+		{c.standby, "drbdadm disconnect r0 && " + throttleResync},
+		{c.owner, throttleResync},
 		{c.owner, "dd if=/dev/urandom of=" + export + "/ballast bs=1M count=8 conv=fsync status=none"},
 		{c.standby, "drbdadm connect r0"},
 	} {
@@ -137,8 +149,7 @@ func (c *campaign) powerCutSyncSource(ctx context.Context) error {
 	if err := c.switchOff(c.owner); err != nil {
 		return err
 	}
-	// disk-options restores the configured rate.
-	return c.run(ctx, c.standby, "grep ds:Inconsistent/ /proc/drbd && drbdadm disk-options r0")
+	return c.run(ctx, c.standby, "grep ds:Inconsistent/ /proc/drbd && "+restoreResync)
 }
 
 func (c *campaign) powerCutSyncTarget(ctx context.Context) error {
@@ -148,7 +159,10 @@ func (c *campaign) powerCutSyncTarget(ctx context.Context) error {
 	if err := c.switchOff(c.standby); err != nil {
 		return err
 	}
-	return c.awaitWrites(ctx)
+	if err := c.awaitWrites(ctx); err != nil {
+		return err
+	}
+	return c.run(ctx, c.owner, restoreResync)
 }
 
 // shutDownAll reboots all members at once. The lab keeps them off until the repair.
