@@ -33,6 +33,8 @@ var comparisons = []comparison{
 		"install the same version on both: upgrade the node without the group first"},
 	{"images", "image of ", false, health.Warn, "a failover waits for a registry, or fails",
 		"pull or load the same image on every node"},
+	{"exports", factNFSSettings, false, health.Warn, "after a failover, clients lack their NFS version or lose locks",
+		"use the same /etc/nfs.conf and /etc/nfs.conf.d on both"},
 	{"reboots", "automatic reboot", true, health.Warn, "all nodes are down at once",
 		`set another time on one of them: Unattended-Upgrade::Automatic-Reboot-Time in /etc/apt/apt.conf.d`},
 }
@@ -42,6 +44,7 @@ func collectFacts(ctx context.Context, m *Machine) map[string]string {
 	known := map[string]string{}
 	bootFacts(m, known)
 	exportFacts(m, known)
+	nfsSettingFacts(ctx, m, known)
 	imageFacts(ctx, m, known)
 	if at := m.automaticRebootTime(); at != "" {
 		known["automatic reboot"] = at

@@ -1,11 +1,13 @@
 package doctor
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -42,6 +44,28 @@ func exportFacts(m *Machine, known map[string]string) {
 		delete(files, exports.HavenFile)
 		text, _ := json.Marshal(newExportTable(files)) // strings cannot fail
 		known[factExports+g.Name] = string(text)
+	}
+}
+
+// factNFSSettings is followed by a group's name.
+const factNFSSettings = "nfs.conf for group "
+
+// clientVisibleSetting matches the lines of nfsconf --dump that clients depend on.
+var clientVisibleSetting = regexp.MustCompile(`(vers[\d.]+|lease-time|grace-time|scope|manage-gids) = \S+`)
+
+// nfsSettingFacts adds this node's server settings for each of its groups with an NFS server.
+func nfsSettingFacts(ctx context.Context, m *Machine, known map[string]string) {
+	if m.Cluster == nil {
+		return
+	}
+	isServer := func(r config.Resource) bool { return agents.IsNFSServer(r.Agent) }
+	for _, g := range m.Cluster.Groups {
+		if !slices.Contains(g.Nodes, m.Node) || !slices.ContainsFunc(g.Resources, isServer) {
+			continue
+		}
+		if dump, ok := m.Run(ctx, "nfsconf", "--dump"); ok {
+			known[factNFSSettings+g.Name] = "{" + strings.Join(clientVisibleSetting.FindAllString(dump, -1), ", ") + "}"
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"context"
 	"os"
 	"strings"
 	"testing"
@@ -75,5 +76,21 @@ func TestIsDistributionNFS(t *testing.T) {
 		if got := isDistributionNFS(config.Resource{Agent: agent}); got != want {
 			t.Errorf("%s: %t, want %t", agent, got, want)
 		}
+	}
+}
+
+func TestNFSSettings(t *testing.T) {
+	diagnose := func(node, dump string) control.Diagnosis {
+		m := nfsMachine(t, node, nil)
+		m.Run = func(context.Context, string, ...string) (string, bool) { return dump, true }
+		facts := map[string]string{}
+		nfsSettingFacts(t.Context(), m, facts)
+		return control.Diagnosis{Node: node, Facts: facts}
+	}
+	all := []control.Diagnosis{diagnose("n1", "[nfsd]\n threads = 32\n"), diagnose("n2", "[nfsd]\n vers3 = n\n")}
+	Compare(all, make([]int64, len(all)))
+	const want = "nfs.conf for group nfs is {} on n1, and {vers3 = n} on n2"
+	if found := all[0].Findings; len(found) != 1 || found[0].Cause != want {
+		t.Errorf("found %+v", found)
 	}
 }
