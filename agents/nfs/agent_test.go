@@ -19,6 +19,7 @@ import (
 	"haven/config"
 	"haven/internal/exports"
 	"haven/internal/process"
+	"haven/test/machine"
 )
 
 // The real server runs in test/scenarios/nfs-*.txt.
@@ -231,4 +232,23 @@ func FuzzParsePort(f *testing.F) {
 			t.Errorf("got %d, %v", got, ok)
 		}
 	})
+}
+
+func TestOnlyRootsFileIsAnImage(t *testing.T) {
+	machine.Require(t, machine.Chown)
+	image := filepath.Join(t.TempDir(), imageName)
+	write(t, image, "")
+	must(t, os.Truncate(image, imageSize))
+	must(t, os.Symlink(image, image+".link"))
+	if !isImage(image) || isImage(image+".link") {
+		t.Error("want the file, and not a link to it")
+	}
+	must(t, os.Chmod(image, 0o666))
+	if isImage(image) {
+		t.Error("accepted a file that anyone can write")
+	}
+	must(t, errors.Join(os.Chmod(image, 0o600), os.Chown(image, nobody, nobody)))
+	if isImage(image) {
+		t.Error("accepted a client's file")
+	}
 }

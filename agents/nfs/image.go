@@ -81,7 +81,7 @@ func (a *Agent) openState(ctx context.Context, c *agents.Call, image string) (re
 		}
 	}
 	if err := a.createImage(ctx, c, image); err != nil {
-		return restartState{}, fmt.Errorf("create it with %d MiB: %w", imageSize>>20, err)
+		return restartState{}, fmt.Errorf("create it (the volume must be writable, with %d MiB free): %w", imageSize>>20, err)
 	}
 	return open()
 }

@@ -21,6 +21,8 @@ var minSize = map[string]int64{"ext4": 4 << 20, "xfs": 300 << 20, NoFilesystem: 
 type Create struct {
 	Cluster    *config.Cluster
 	Filesystem string // one of Filesystems
+	// Secret authenticates the nodes to each other: at most 63 letters and digits. An existing file keeps its own.
+	Secret string
 }
 
 func (g Create) decide(s *situation) (decision, error) {
@@ -42,7 +44,7 @@ func (g Create) decide(s *situation) (decision, error) {
 	if err := g.check(s); err != nil {
 		return decision{}, err
 	}
-	files, err := resourceFiles(g.Cluster, s)
+	files, err := g.resourceFiles(s)
 	if err != nil {
 		return decision{}, err
 	}

@@ -20,7 +20,7 @@ func testCluster() *config.Cluster {
 	}}
 }
 
-func createExt4() Create { return Create{Cluster: testCluster(), Filesystem: "ext4"} }
+func createExt4() Create { return Create{Cluster: testCluster(), Filesystem: "ext4", Secret: "s3"} }
 
 func resyncOf(node string) Resync { return Resync{Cluster: testCluster(), Target: node} }
 
@@ -37,7 +37,7 @@ func blankPair() (pair [2]*Copy) {
 // servingPair returns a healthy volume that is mounted on n1.
 func servingPair() [2]*Copy {
 	pair := blankPair()
-	files, _ := resourceFiles(testCluster(), &situation{resource: "r0", copies: pair})
+	files, _ := createExt4().resourceFiles(&situation{resource: "r0", copies: pair})
 	for i, c := range pair {
 		c.File = File{Path: filePath("r0"), Text: files[i], Disk: c.Disk.Path}
 		c.Disk.Signatures = []string{"ext4"}

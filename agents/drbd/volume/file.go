@@ -36,6 +36,8 @@ resource "%[1]s" {
 	}
 	net {
 		protocol C;
+		cram-hmac-alg sha256;
+		shared-secret "%[8]s";
 		after-sb-0pri discard-zero-changes;
 		verify-alg crc32c;
 		max-buffers 16000;
@@ -48,7 +50,7 @@ resource "%[1]s" {
 `
 
 // resourceFiles returns the text of each node's resource file.
-func resourceFiles(cluster *config.Cluster, s *situation) (files [2]string, err error) {
+func (g Create) resourceFiles(s *situation) (files [2]string, err error) {
 	a, b := s.copies[0], s.copies[1]
 	switch {
 	case a.Host.Name == b.Host.Name:
@@ -71,7 +73,7 @@ func resourceFiles(cluster *config.Cluster, s *situation) (files [2]string, err 
 	}
 	sections := ""
 	for _, c := range s.copies {
-		section, err := hostSection(cluster, c, port)
+		section, err := hostSection(g.Cluster, c, port)
 		if err != nil {
 			return files, err
 		}
@@ -86,7 +88,7 @@ func resourceFiles(cluster *config.Cluster, s *situation) (files [2]string, err 
 	}
 	for i, c := range s.copies {
 		files[i] = fmt.Sprintf(fileTemplate,
-			s.resource, minor, c.Host.Haven, inDisk, pingTimeout(cluster.Deadtime), inNet, sections)
+			s.resource, minor, c.Host.Haven, inDisk, pingTimeout(g.Cluster.Deadtime), inNet, sections, g.Secret)
 	}
 	return files, nil
 }

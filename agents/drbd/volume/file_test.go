@@ -19,9 +19,13 @@ func TestFileHasNoWarnings(t *testing.T) {
 			pair[i].Host.Version = version
 		}
 		pair[1].Host.Name = "other.example"
-		files, err := resourceFiles(cluster, &situation{resource: "r0", copies: pair})
+		files, err := Create{Cluster: cluster, Secret: "s3"}.resourceFiles(&situation{resource: "r0", copies: pair})
 		if err != nil || !strings.Contains(files[0], "address ipv6 [fd00::12]:7788;") {
 			t.Fatalf("got %v:\n%s", err, files[0])
+		}
+
+		if files[0] != files[1] || !strings.Contains(files[0], `shared-secret "s3";`) {
+			t.Errorf("the files differ, or lack the secret: %q", files)
 		}
 
 		root := t.TempDir()

@@ -3,6 +3,7 @@ package drbd
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"slices"
 	"strings"
 
@@ -52,7 +53,7 @@ func (s *session) create(ctx context.Context, devices []string, filesystem strin
 	if err != nil {
 		return err
 	}
-	result, err := s.run(ctx, nodes, volume.Create{Cluster: &s.cluster, Filesystem: filesystem})
+	result, err := s.run(ctx, nodes, volume.Create{Cluster: &s.cluster, Filesystem: filesystem, Secret: rand.Text()})
 	if err != nil {
 		return err
 	}
