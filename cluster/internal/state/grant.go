@@ -113,8 +113,10 @@ func (r *DeleteGroupRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	if !g.Removed || g.Owner != "" {
 		return api.Notice{}, false
 	}
+	copies := s.newestCopies()
 	delete(s.Groups, r.Group)
 	s.indexCache = nil
+	s.shelveCopies(copies)
 	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeForget, Group: r.Group, Text: r.Reason}, true
 }
 

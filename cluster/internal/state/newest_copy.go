@@ -158,30 +158,42 @@ func (g *Group) keepNewest(next []config.Resource) {
 // A database cannot; see Database.
 func ReportsCopies(r config.Resource) bool { return r.Replicated && r.Replication == "" }
 
-// storedCopy is a NewestCopy with the definition of its resource.
-type storedCopy struct {
-	of config.Resource
+// StoredCopy is a NewestCopy with the definition of its resource.
+type StoredCopy struct {
+	Of config.Resource `json:"of"`
 	NewestCopy
 }
 
-// newestCopies returns the records of all groups, in the same order on every node.
-func (s *State) newestCopies() []storedCopy {
-	var all []storedCopy
+// newestCopies returns the records of all groups and the shelved ones, in the same order on every node.
+func (s *State) newestCopies() []StoredCopy {
+	var all []StoredCopy
 	for _, g := range s.OrderedGroups() {
 		for _, n := range g.Newest {
 			if r, ok := g.Resource(n.Resource); ok {
-				all = append(all, storedCopy{r, n})
+				all = append(all, StoredCopy{r, n})
 			}
 		}
 	}
-	return all
+	return append(all, s.ShelvedCopies...)
 }
 
-// inheritNewest takes over the records of storage that was renamed or came from another group.
-func (g *Group) inheritNewest(known []storedCopy) {
+// shelveCopies keeps those of the known records whose storage is in no group any more: removing storage and adding it
+// again does not bring an old copy up to date.
+func (s *State) shelveCopies(known []StoredCopy) {
+	s.ShelvedCopies = nil
+	for _, k := range known {
+		hasStorage := func(g *Group) bool { return containsResource(k.Of, g.Spec.Resources) }
+		if !slices.ContainsFunc(s.OrderedGroups(), hasStorage) {
+			s.ShelvedCopies = append(s.ShelvedCopies, k)
+		}
+	}
+}
+
+// inheritNewest takes over the records of storage that was renamed, was shelved, or came from another group.
+func (g *Group) inheritNewest(known []StoredCopy) {
 	for _, r := range g.Spec.Resources {
 		for _, k := range known {
-			if g.NewestOf(r.Name) == nil && containsResource(r, []config.Resource{k.of}) {
+			if g.NewestOf(r.Name) == nil && containsResource(r, []config.Resource{k.Of}) {
 				k.Resource = r.Name
 				g.Newest = append(g.Newest, k.NewestCopy)
 			}

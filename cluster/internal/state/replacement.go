@@ -30,6 +30,11 @@ func (s *State) replaceNode(o *appliedOrder) {
 	for _, d := range s.Databases() {
 		d.markLost(o.index, o.Node)
 	}
+	for i := range s.ShelvedCopies {
+		if holder := &s.ShelvedCopies[i].Holder; holder.Is(o.Node) {
+			holder.Lost = true
+		}
+	}
 	s.forgetNode(o)
 
 	ns := s.ensureNode(o.Node)

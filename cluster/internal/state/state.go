@@ -55,7 +55,8 @@ type State struct {
 
 	Removed []RemovedNode `json:"removed,omitempty"` // oldest first
 
-	Shelved []ShelvedDatabase `json:"shelved,omitempty"`
+	Shelved       []ShelvedDatabase `json:"shelved,omitempty"`
+	ShelvedCopies []StoredCopy      `json:"shelved_copies,omitempty"` // see shelveCopies
 
 	Witness *WitnessState `json:"witness,omitempty"` // set if this is only the Public part
 
