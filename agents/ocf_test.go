@@ -44,6 +44,8 @@ func TestFindOCF(t *testing.T) {
 		"portblock":           "heartbeat's script of that name called an OCF agent: agent \"ocf:heartbeat:portblock\": no such agent: it is not on this node",
 		"SendArp": "this version has no native SendArp agent, and there is no script of that name in " +
 			n.first + ", " + n.second + " or " + n.init + "; heartbeat's script",
+		"exportfs":            "write nfs::DIRECTORY::CLIENTS",
+		"DRBD":                "write drbddisk::RESOURCE",
 		"galera":              "no such agent",
 		"ocf:mysql":           "named with its provider: ocf:heartbeat:mysql",
 		"ocf:heartbeat:mysq":  "did you mean ocf:heartbeat:mysql?",

@@ -94,6 +94,14 @@ type Found struct {
 // instead, as under Heartbeat.
 var plannedAgents = []string{"SendArp", "Route"}
 
+// nativeForms maps names that users try, mostly Pacemaker's, to the word of the native agent for that job.
+var nativeForms = map[string]string{
+	config.NFSName: config.ExportForm,
+	"nfsserver":    config.ExportForm,
+	"exportfs":     config.ExportForm,
+	"drbd":         "drbddisk::RESOURCE",
+}
+
 // Find looks up a name among native agents, resource.d, systemd units and init.d, in that
 // order. The prefixes "systemd:", "lsb:" and "ocf:" select one kind. The error wraps
 // ErrNotFound if the only problem is that the agent is not installed.
@@ -142,8 +150,8 @@ func (r *Registry) findUnqualified(name string) (Found, error) {
 			return f, fmt.Errorf("%w; write route::TO::VIA", err)
 		}
 	}
-	if errors.Is(err, ErrNotFound) && name == config.NFSName {
-		return f, fmt.Errorf("%w; for Haven's own NFS server, write %s", err, config.ExportForm)
+	if form, ok := nativeForms[strings.ToLower(name)]; ok && errors.Is(err, ErrNotFound) {
+		return f, fmt.Errorf("%w; for Haven's own agent, write %s", err, form)
 	}
 	if errors.Is(err, ErrNotFound) && r.options.OCF != nil {
 		return r.findWrappedOCF(name, err)

@@ -65,6 +65,10 @@ func ParseWord(word string) (Resource, []WordProblem) {
 			"to run it when the group has started or stopped: hooks = { start = %s, stop = … } beside the line; otherwise %s",
 			tomltext.Quote(agent), AgentNameFix))
 	}
+	if name, _, ok := strings.Cut(agent, ":/"); ok {
+		return invalid(fmt.Sprintf("%q has a single colon before a path", agent),
+			"two colons before each argument: "+name+"::ARGUMENT::ARGUMENT")
+	}
 	if strings.Contains(agent, "/") || strings.HasPrefix(agent, "-") || strings.HasPrefix(agent, ".") {
 		return invalid(fmt.Sprintf("%q is not the name of an agent", agent), AgentNameFix)
 	}

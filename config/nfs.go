@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"path/filepath"
@@ -141,6 +142,9 @@ var exportSettings = map[string]*regexp.Regexp{
 func checkExportOption(option string) error {
 	if slices.Contains(exportFlags, option) {
 		return nil
+	}
+	if option == "" {
+		return errors.New("an export option is empty: separate options by commas without spaces")
 	}
 	name, value, _ := strings.Cut(option, "=")
 	if valid, ok := exportSettings[name]; ok {

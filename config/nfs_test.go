@@ -39,6 +39,8 @@ func TestBadExports(t *testing.T) {
 		"nfs::/srv::10.0.0.0/33":      "not an address",
 		"nfs::/srv::*(rw)":            "not an address",
 		"nfs::/srv::*::no_root_sqash": `did you mean "no_root_squash"`,
+		"nfs::/srv::*::ro, sync":      "without spaces",
+		"nfs:/srv:*":                  "has a single colon",
 		"nfs::/srv::*::fsid=x":        "not a valid value",
 		"nfs::/srv2::*":               "not on a file system that",
 		"nfs::/srv/../etc::*":         "not on a file system that",

@@ -105,7 +105,7 @@ func TakeoverConflict(c *Cluster, g *Group) string {
 	}
 	switch g.Requires {
 	case RequiresQuorum:
-		return fmt.Sprintf(`group %q requires quorum, and two_node = "takeover" lets one of two nodes decide without it: they contradict each other`,
+		return fmt.Sprintf(`group %q requires quorum, so a node may not continue alone as with two_node = "takeover"`,
 			g.Name)
 	case RequiresFencing:
 		return fmt.Sprintf(`group %q requires fencing, and two_node = "takeover" lets both nodes continue when the network between them is cut: `+

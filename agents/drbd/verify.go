@@ -250,6 +250,7 @@ func (v *verifier) checkFilesystems(first int) {
 			device = r.Args[0]
 		}
 		if !strings.HasPrefix(device, "/dev/drbd") {
+			v.checkNotBackingDisk(r.Name, device)
 			continue
 		}
 		base := device
@@ -266,6 +267,17 @@ func (v *verifier) checkFilesystems(first int) {
 				r.Name, device, resourceOf[base], resourceOf[base])
 		default:
 			v.warn("%s mounts %s, which is not a device in drbd.conf", r.Name, device)
+		}
+	}
+}
+
+// checkNotBackingDisk warns if a file system is mounted from the disk below one of this node's DRBD devices.
+func (v *verifier) checkNotBackingDisk(filesystem, device string) {
+	for _, r := range v.conf.Resources {
+		layout, _ := r.Layout(v.kernel.hostname())
+		if slices.Contains(layout.Disks, device) {
+			v.warn("%s mounts %s, the backing disk of resource %s, which bypasses replication: mount its /dev/drbdN",
+				filesystem, device, r.Name)
 		}
 	}
 }
@@ -304,7 +316,8 @@ func (v *verifier) checkFencing(r *ConfResource) {
 	switch {
 	case policy == "resource-and-stonith" && !peerMayTakeOver:
 		v.warn("%s: fencing resource-and-stonith, but the cluster has no [fencing]: "+
-			"when the peer dies writes stay frozen until its death is known; write resource-only, or add fencing", where.position())
+			"when the peer dies writes stay frozen until its death is known; add a witness or fencing, or write resource-only",
+			where.position())
 	case policy == "resource-only" && peerMayTakeOver && !v.group.SplitBrain:
 		v.warn("%s: fencing resource-only: a node that is cut off keeps acknowledging writes until it stops, "+
 			"and the new owner does not have them: write resource-and-stonith", where.position())

@@ -115,6 +115,8 @@ func TestVerify(t *testing.T) {
 			new:  "resource r9 { device /dev/drbd9; on n1 { address 10.0.0.11:1; } on n2 { address 10.0.0.12:1; } }\nresource r0",
 			line: "drbddisk::r0 Filesystem::/dev/drbd9::/srv",
 			want: "Filesystem mounts /dev/drbd9, which is resource r9 of drbd.conf; the group makes this node Primary of another: write drbddisk::r9"},
+		{name: "the backing disk", line: "drbddisk::r0 Filesystem::/dev/vdb::/srv", want: "the backing disk of resource r0"},
+		{name: "another disk", line: "drbddisk::r0 Filesystem::/dev/vdc::/srv"},
 		{name: "by its resource", line: "drbddisk::r0 Filesystem::/dev/drbd/by-res/r0/0::/srv"},
 		{name: "mounted too early", line: "Filesystem::/dev/drbd0::/srv drbddisk::r0", want: "before drbddisk makes this node Primary"},
 		{name: "policy without a handler", old: `fence-peer "/usr/bin/haven drbd fence-peer";`,
@@ -147,6 +149,7 @@ func TestVerify(t *testing.T) {
 			want: "no-disk-barrier is from DRBD 8.3 and before: write disk-barrier no"},
 	} {
 		h := newHost(t, "")
+		h.put("/proc/sys/kernel/hostname", "n1\n", 0o644)
 		if c.line == "" {
 			c.line = line
 		}

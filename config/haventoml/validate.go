@@ -370,10 +370,12 @@ func (v *validator) validateServiceAddress(g *config.Group, r *config.Resource, 
 	}
 	if other, ok := used.groups[a]; ok {
 		what := fmt.Sprintf("address %s is in group %q and in group %q", a, other, g.Name)
+		fix := "another address; or first remove it from the other group, or that group with haven configure delete"
 		if other == g.Name {
 			what = fmt.Sprintf("address %s is in group %q twice", a, g.Name)
+			fix = "remove one of them"
 		}
-		v.fail(line.On(wordOf(g, r)), what, "one address belongs to one group")
+		v.fail(line.On(wordOf(g, r)), what, fix)
 	}
 	if config.IsIPv6LinkLocal(a) {
 		v.validateLinkLocal(line.On(wordOf(g, r)), a, used.zones)
