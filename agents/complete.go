@@ -56,7 +56,9 @@ type Problem struct {
 
 // Error returns "GROUP/RESOURCE: text".
 func (p Problem) Error() string {
-	return fmt.Sprintf("%s/%s: %s", p.Group, p.Resource, p.Text)
+	// Agents begin with their own name, which is often the resource's too.
+	text := strings.TrimPrefix(p.Text, p.Resource+": ")
+	return fmt.Sprintf("%s/%s: %s", p.Group, p.Resource, text)
 }
 
 // Complete fills in the default timeouts, intervals and traits of all resources in c, and

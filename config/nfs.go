@@ -180,7 +180,7 @@ func (g *Group) addExport(word string, line int, defined map[string]Resource) []
 	if VolumeOf(e.Directory, g.Resources) == "" {
 		return invalid(
 			fmt.Sprintf("%s is not on a file system that group %q mounts, so its data would not fail over", e.Directory, g.Name),
-			"Filesystem::DEVICE::DIRECTORY before the export, and an export at or below that directory")
+			"put the export in the line that mounts its volume, after that Filesystem::DEVICE::DIRECTORY")
 	}
 	for _, other := range server.Exports {
 		if err := e.checkAgainst(other); err != nil {

@@ -42,6 +42,7 @@ type Command struct {
 type Result struct {
 	Copies  [2]*Copy // in the order of Command.Nodes
 	Changed bool     // it has taken a step
+	Resized bool     // one of its steps has grown the DRBD device
 }
 
 // Run works until the goal is reached. If ctx ends, a step in progress continues on its node.
@@ -66,7 +67,8 @@ func (c *Command) Run(ctx context.Context, goal Goal) (Result, error) {
 		case d.wait != "":
 			err = w.wait(ctx, d.wait, c.Progress)
 		case d.step.Action == "":
-			return Result{Copies: s.copies, Changed: len(s.taken) > 0}, nil
+			resized := slices.ContainsFunc(s.taken, func(t Step) bool { return t.Action == resize })
+			return Result{Copies: s.copies, Changed: len(s.taken) > 0, Resized: resized}, nil
 		case s.isRepetition(d.step):
 			err = w.wait(ctx, d.step.Node+": waiting for the effect of "+descriptions[d.step.Action], c.Progress)
 		default:

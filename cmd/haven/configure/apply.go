@@ -14,6 +14,7 @@ import (
 	"haven/cmd/haven/cli"
 	"haven/config"
 	"haven/control"
+	"haven/internal/phrase"
 	"haven/internal/process"
 )
 
@@ -51,6 +52,7 @@ type applier struct {
 	client *control.Client
 	verb   string   // of haven configure
 	args   []string // as typed
+	line   string   // the line that haven configure group sets; empty for other commands
 	// interim hides the warnings, such as that there are no groups: the step that adds the group shows those that remain.
 	interim bool
 }
@@ -141,7 +143,7 @@ func (ap *applier) apply(ctx context.Context, request control.ApplyRequest) (con
 		preview.DryRun = ap.dryRun
 		return preview, nil
 	}
-	if texts := risks(request.File, preview); len(texts) > 0 {
+	if texts := append(risks(request.File, preview), lineRisks(ap.line, preview)...); len(texts) > 0 {
 		if err := env.Confirm(ctx, &ap.confirm, "yes", strings.Join(texts, "\n")); err != nil {
 			return preview, err
 		}
@@ -224,6 +226,22 @@ func risks(file string, a control.Applied) (texts []string) {
 	return texts
 }
 
+// lineRisks lists the stops that need confirmation because a group's new line has a warning. Otherwise a typo
+// such as /dev/drbd1 for /dev/drbd0 would stop a healthy service before the warning can be read.
+func lineRisks(line string, a control.Applied) (texts []string) {
+	isAboutLine := func(p config.Problem) bool { return strings.Contains(p.Excerpt, line) }
+	if line == "" || !slices.ContainsFunc(a.Warnings, isAboutLine) {
+		return nil
+	}
+	for _, x := range a.Changes {
+		if len(x.Stops) > 0 {
+			texts = append(texts, fmt.Sprintf("The new line has a warning, and this stops %s of group %s.",
+				phrase.And(x.Stops), x.Group))
+		}
+	}
+	return texts
+}
+
 // printPreview prints the result of the dry run.
 func printPreview(env *cli.Env, file string, a control.Applied, dryRun bool) {
 	for _, p := range a.Mistakes {
@@ -244,7 +262,7 @@ func printPreview(env *cli.Env, file string, a control.Applied, dryRun bool) {
 		env.Printf("  no visible change in the configuration\n")
 	}
 	if len(a.Changes) == 0 {
-		env.Printf("No group is affected.\n")
+		env.Printf("Nothing is stopped or started.\n")
 		return
 	}
 	env.Printf("Effects:\n")

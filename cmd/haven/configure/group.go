@@ -26,6 +26,7 @@ func groupCommand(env *cli.Env) *cobra.Command {
 keys and the file's comments stay. The result is checked, shown and applied to every node as by
 haven configure apply. Then the command waits until the group runs, and fails if it does not.
 
+It also asks for confirmation, unless --force, if the line has a warning and stops a resource.
 It refuses (exit code 107) while this node's file has edits that are not applied.
 If the group has storage that only a watchdog can protect, it offers to enable that.`,
 		Example: `  haven configure group web "n1 10.0.0.100/24 nginx"
@@ -35,7 +36,7 @@ If the group has storage that only a watchdog can protect, it offers to enable t
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := env.Dial()
 			defer client.Close()
-			ap := applier{applyFlags: flags, env: env, client: client, verb: "group", args: args}
+			ap := applier{applyFlags: flags, env: env, client: client, verb: "group", args: args, line: args[1]}
 			return ap.setGroup(cmd.Context(), args[0], args[1], watchdog)
 		},
 	})

@@ -13,6 +13,7 @@ import (
 	"haven/cmd/haven/cli"
 	"haven/cmd/haven/clitest"
 	"haven/cmd/haven/configure"
+	"haven/config"
 	"haven/config/haventoml"
 	"haven/control"
 	"haven/internal/process"
@@ -172,6 +173,30 @@ func TestOfferWatchdog(t *testing.T) {
 		enabled := c.current.InForce.Watchdog.Enabled()
 		if (err != nil) != test.fails || enabled != test.enabled || !strings.Contains(out.String(), test.want) {
 			t.Errorf("%s: enabled: %v, error: %v\n%s", test.name, enabled, err, &out)
+		}
+	}
+}
+
+func TestGroupAsksBeforeStoppingForALineWithAWarning(t *testing.T) {
+	for _, test := range []struct {
+		name, warnedLine string
+		stops            []string
+		asks             bool
+	}{
+		{"a warning and a stop", `web = "n1 apache2"`, []string{"nginx"}, true},
+		{"no stop", `web = "n1 apache2"`, nil, false},
+		{"a warning about another line", `mail = "n2 postfix"`, []string{"nginx"}, false},
+	} {
+		c := newEditedCluster(t, threeVotes+"[groups]\nweb = 'n1 nginx'\n")
+		c.Daemon.ApplyFunc = func(ctx context.Context, user string, a control.ApplyRequest) (control.Applied, error) {
+			out, err := c.apply(ctx, user, a)
+			out.Warnings = config.Problems{{Place: config.Place{Excerpt: test.warnedLine}, What: "a typo"}}
+			out.Changes = []api.Transition{{Group: "web", What: api.TransitionRestart, Stops: test.stops}}
+			return out, err
+		}
+		text := c.show(t, "configure group web n1+apache2")
+		if asked := strings.Contains(text, "[exit code 107]"); asked != test.asks {
+			t.Errorf("%s:\n%s", test.name, text)
 		}
 	}
 }

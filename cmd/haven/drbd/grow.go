@@ -38,6 +38,9 @@ func (s *session) grow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if !result.Resized {
+		s.printf("It already filled its disks. For more space, first enlarge the disk on both nodes.\n")
+	}
 	if !slices.ContainsFunc(result.Copies[:], (*volume.Copy).CanGrowFilesystem) {
 		s.printf("No ext4 or xfs is mounted from it: grow its content yourself, on the Primary.\n")
 	}

@@ -61,7 +61,10 @@ func (s *session) resync(ctx context.Context, word string) error {
 			s.command.Resource, target, strings.Join(nodes, " and "))
 	}
 	s.command.Disks[target] = disk
-	_, err = s.run(ctx, nodes, volume.Resync{Cluster: &s.cluster, Target: target, Newest: s.newestCopy()})
+	result, err := s.run(ctx, nodes, volume.Resync{Cluster: &s.cluster, Target: target, Newest: s.newestCopy()})
+	if err == nil && !result.Changed {
+		s.printf("No new resync was needed.\n")
+	}
 	return err
 }
 
