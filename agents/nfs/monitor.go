@@ -39,9 +39,6 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Report{Outcome: agents.Soft, Reason: err.Error()}
 	}
-	if a.lockdInGrace() {
-		return agents.Report{Outcome: agents.Running, Reason: "grace period: new locks wait while NFS 3 clients reclaim theirs"}
-	}
 	return agents.Report{Outcome: agents.Running}
 }
 
