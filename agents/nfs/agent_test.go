@@ -252,3 +252,20 @@ func TestOnlyRootsFileIsAnImage(t *testing.T) {
 		t.Error("accepted a client's file")
 	}
 }
+
+func TestABootNeedsNoReloadOfSystemd(t *testing.T) {
+	a := newAgent(t)
+	programs := &fakeExportfs{t: t, agent: a}
+	c := &agents.Call{Runner: programs}
+	must(t, a.guardUnits(t.Context(), c))
+	must(t, errors.Join(os.RemoveAll(a.dir), os.RemoveAll(a.path("/run"))))
+	must(t, a.guardUnits(t.Context(), c))
+	if programs.runs != 1 {
+		t.Errorf("%d reloads", programs.runs)
+	}
+
+	must(t, a.Retire(t.Context(), c))
+	if left, _ := os.ReadDir(a.path("/etc/systemd/system")); len(left) > 0 {
+		t.Errorf("Retire has left %v", left)
+	}
+}

@@ -21,11 +21,13 @@ import (
 // Debian starts its own NFS server at the installation, at each boot and at each upgrade. The kernel has only
 // one, so the agent stops those units, and makes systemd skip them while its own server runs.
 
-// statdUnit also serves the node's own NFS 3 mounts.
-const statdUnit = "rpc-statd.service"
+const (
+	trackerUnit = "nfsdcld.service"
+	statdUnit   = "rpc-statd.service" // also serves the node's own NFS 3 mounts
+)
 
 var (
-	serverUnits   = []string{"nfs-server.service", "nfs-mountd.service", "nfs-idmapd.service", "nfsdcld.service"}
+	serverUnits   = []string{"nfs-server.service", "nfs-mountd.service", "nfs-idmapd.service", trackerUnit}
 	rpcbindUnits  = []string{"rpcbind.socket", "rpcbind.service"}
 	replacedUnits = slices.Concat(serverUnits, []string{statdUnit})
 )
@@ -102,8 +104,19 @@ func (a *Agent) hasOwnExports() bool {
 	return err != nil
 }
 
-// Retire does nothing. What Standby leaves has no effect on a node without a server, and ends with a reboot.
-func (*Agent) Retire(context.Context, *agents.Call) error { return nil }
+// Retire removes the drop-ins, unless another group's server needs them. The rest ends with a reboot.
+func (a *Agent) Retire(ctx context.Context, c *agents.Call) error {
+	if exists(a.recordFile()) || !exists(a.dropInFile(statdUnit)) {
+		return nil
+	}
+	for _, unit := range replacedUnits {
+		if err := removeIfExists(a.dropInFile(unit)); err != nil {
+			return err
+		}
+		_ = os.Remove(filepath.Dir(a.dropInFile(unit))) // it may have the administrator's drop-ins
+	}
+	return run(ctx, c, "systemctl", "daemon-reload")
+}
 
 // prepareHost provides what the server needs from the kernel and from systemd. On a prepared node it runs no program.
 func (a *Agent) prepareHost(ctx context.Context, c *agents.Call) error {
@@ -153,25 +166,31 @@ func mountOnce(fstype, dir string) error {
 // guardUnits makes systemd skip the distribution's units while the agent's server runs. With a mask,
 // an upgrade of the package could fail, and the units would be unusable after the group is gone.
 func (a *Agent) guardUnits(ctx context.Context, c *agents.Call) error {
-	done := filepath.Join(a.dir, "units-guarded")
-	if exists(done) {
+	dropIn := "# Written by Haven: skip this unit while a group runs the NFS server.\n" +
+		"[Unit]\nConditionPathExists=!" + a.recordFile() + "\n"
+	changed := false
+	for _, unit := range replacedUnits {
+		file := a.dropInFile(unit)
+		if old, _ := os.ReadFile(file); string(old) == dropIn {
+			continue
+		}
+		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+			return err
+		}
+		if err := atomicfile.WriteSynced(file, []byte(dropIn), 0o644, os.Geteuid(), os.Getegid()); err != nil {
+			return err
+		}
+		changed = true
+	}
+	if !changed {
 		return nil
 	}
-	dropIn := fmt.Sprintf("# Written by Haven: skip this unit while a group runs the NFS server.\n[Unit]\nConditionPathExists=!%s\n",
-		a.recordFile())
-	for _, unit := range replacedUnits {
-		dir := a.path(runtimeUnitDir, unit+".d")
-		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return err
-		}
-		if err := atomicfile.Write(filepath.Join(dir, "haven-nfs.conf"), []byte(dropIn), 0o644); err != nil {
-			return err
-		}
-	}
-	if err := run(ctx, c, "systemctl", "daemon-reload"); err != nil {
-		return err
-	}
-	return os.WriteFile(done, nil, 0o644)
+	return run(ctx, c, "systemctl", "daemon-reload")
+}
+
+// dropInFile is in /etc, so that a failover to a node that has just booted need not wait for a reload of systemd.
+func (a *Agent) dropInFile(unit string) string {
+	return a.path("/etc/systemd/system", unit+".d", "haven-nfs.conf")
 }
 
 // stopUnits stops the units if any is active.
@@ -182,6 +201,11 @@ func (a *Agent) stopUnits(ctx context.Context, c *agents.Call, units []string) e
 		return nil
 	}
 	c.Log.Info("stopping the distribution's NFS server, which exports nothing", "group", c.Group)
+	if isActive(trackerUnit) { // after nfsd it would spin; see killTrackerAfterPipe
+		if err := run(ctx, c, "systemctl", "stop", trackerUnit); err != nil {
+			return err
+		}
+	}
 	return run(ctx, c, "systemctl", append([]string{"stop"}, units...)...)
 }
 
