@@ -450,6 +450,16 @@ func (c *Conf) Resource(name string) (ConfResource, bool) {
 	return ConfResource{}, false
 }
 
+// hostSection returns the section "on HOST".
+func (r *ConfResource) hostSection(host string) (ConfHost, bool) {
+	for _, h := range r.Hosts {
+		if slices.Contains(h.Names, host) {
+			return h, true
+		}
+	}
+	return ConfHost{}, false
+}
+
 // NodeOf returns the cluster node that "on HOST" stands for. DRBD knows a machine by uname -n, which need not be its
 // node name, so the short name and the host's addresses count too. Without a match it returns host.
 func (r *ConfResource) NodeOf(c *config.Cluster, host string) string {
@@ -459,13 +469,13 @@ func (r *ConfResource) NodeOf(c *config.Cluster, host string) string {
 			return name
 		}
 	}
-	i := slices.IndexFunc(r.Hosts, func(h ConfHost) bool { return slices.Contains(h.Names, host) })
-	if i < 0 {
+	section, ok := r.hostSection(host)
+	if !ok {
 		return host
 	}
 	for _, n := range c.Nodes {
 		for _, text := range n.Addresses {
-			if a, err := netip.ParseAddr(text); err == nil && slices.Contains(r.Hosts[i].Addresses, a) {
+			if a, err := netip.ParseAddr(text); err == nil && slices.Contains(section.Addresses, a) {
 				return n.Name
 			}
 		}

@@ -16,11 +16,11 @@ type Layout struct {
 
 // Layout returns the resource's layout on a host, as in uname -n. ok is false if it has no section for the host.
 func (r *ConfResource) Layout(host string) (l Layout, ok bool) {
-	i := slices.IndexFunc(r.Hosts, func(h ConfHost) bool { return slices.Contains(h.Names, host) })
-	if i < 0 {
+	h, ok := r.hostSection(host)
+	if !ok {
 		return Layout{}, false
 	}
-	l.Minors = r.Hosts[i].Minors
+	l.Minors = h.Minors
 
 	var section []statement
 	for _, s := range r.body {

@@ -123,9 +123,8 @@ func (k *Kernel) hasAddress(s *Status) bool {
 		return false
 	}
 	r, _ := conf.Resource(s.Resource)
-	return slices.ContainsFunc(r.Hosts, func(h ConfHost) bool {
-		return slices.Contains(h.Names, s.host) && slices.ContainsFunc(h.Addresses, isLocal)
-	})
+	section, _ := r.hostSection(s.host)
+	return slices.ContainsFunc(section.Addresses, isLocal)
 }
 
 func isLocal(a netip.Addr) bool {
