@@ -65,7 +65,7 @@ func parseExport(word string) (Export, error) {
 	directory, rest, _ := strings.Cut(strings.TrimPrefix(word, NFSName+"::"), "::")
 	e := Export{Directory: filepath.Clean(directory)}
 	if !filepath.IsAbs(directory) || !exportDirectory.MatchString(e.Directory) {
-		return Export{}, fmt.Errorf(`%q is not an absolute directory without ", # and \`, directory)
+		return Export{}, fmt.Errorf(`%q is not an absolute directory, or contains ", # or \`, directory)
 	}
 	if rest == "" {
 		return Export{}, fmt.Errorf("the export %s has no clients", directory)
@@ -184,7 +184,7 @@ func (g *Group) addExport(word string, line int, defined map[string]Resource) []
 	}
 	for _, other := range server.Exports {
 		if err := e.checkAgainst(other); err != nil {
-			return invalid(err.Error(), "for each directory, each client once and one fsid of its own")
+			return invalid(err.Error(), "list each client once per directory, and give each directory one unique fsid")
 		}
 	}
 	server.Exports = append(server.Exports, e)

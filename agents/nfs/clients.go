@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// clientInterval is the time between two rounds of tickles, and between two looks at the connections. Linux answers
+	// clientInterval is the interval for sending tickle ACKs and for polling the connections. Linux answers
 	// one tickle in 500 ms (tcp_invalid_ratelimit).
 	clientInterval = time.Second
 	// tickleRounds allows for lost packets, and for a client that has yet to learn the new MAC address.
@@ -94,7 +94,7 @@ func (a *Agent) updateClients(keepConnections bool) error {
 		return nil
 	})
 	if !a.nfsdRuns() {
-		return nil // its end has erased the records, and cut the grace period short
+		return nil // stopping nfsd deletes statd's records and aborts the grace period
 	}
 	return errors.Join(socketErr, a.state().saveClients(kept.with(current)))
 }

@@ -2,7 +2,6 @@ package nfs
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -185,12 +184,17 @@ func (a *Agent) checkExports(ctx context.Context, c *agents.Call, s server) erro
 	applied, _ := os.ReadFile(a.appliedFile())
 	compare := func() error { return compareExports(c.Resource.Exports, a.activeExports(), s.Volumes) }
 	changed := !bytes.Equal(applied, a.fingerprint(c.Resource.Exports))
-	if changed || errors.Is(a.withVolume(ctx, compare), errMisplaced) {
-		if err := a.applyExports(ctx, c, s); err != nil {
+	if !changed {
+		err := a.withVolume(ctx, compare)
+		if !errors.Is(err, errMisplaced) { // a misplaced export must be withdrawn
 			return err
 		}
-		c.Log.Info("applied the NFS exports", "group", c.Group)
 	}
+
+	if err := a.applyExports(ctx, c, s); err != nil {
+		return err
+	}
+	c.Log.Info("applied the NFS exports", "group", c.Group)
 	return a.withVolume(ctx, compare)
 }
 
@@ -198,8 +202,11 @@ func (a *Agent) checkExports(ctx context.Context, c *agents.Call, s server) erro
 func compareExports(configured []config.Export, active []exports.Entry, volumes []string) error {
 	wanted := map[string]bool{}
 	for _, e := range configured {
+		if err := checkLocation(e.Directory, volumes); err != nil {
+			return fmt.Errorf("export %s: %w", e.Directory, err)
+		}
 		dir, err := filepath.EvalSymlinks(e.Directory) // as exportfs does
-		if err := cmp.Or(checkLocation(e.Directory, volumes), err); err != nil {
+		if err != nil {
 			return fmt.Errorf("export %s: %w", e.Directory, err)
 		}
 		if !slices.ContainsFunc(active, func(x exports.Entry) bool { return x.Path == dir }) {

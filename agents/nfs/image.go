@@ -33,8 +33,8 @@ const (
 )
 
 // findImage returns the path of the image, which need not exist. An existing one stays in use when the exports change.
-func findImage(c *agents.Call) (string, error) {
-	for _, volume := range mountPoints(c.Earlier) {
+func findImage(c *agents.Call, volumes []string) (string, error) {
+	for _, volume := range volumes {
 		if image := filepath.Join(volume, imageName); isImage(image) {
 			return image, nil
 		}

@@ -34,7 +34,9 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("%w", err)
 	}
 	if err == nil && !c.Probe {
-		err = cmp.Or(a.followChanges(ctx, c, s), a.checkExports(ctx, c, s), a.checkState(ctx, s), a.checkClientMounts())
+		changeErr := a.followChanges(ctx, c, s)
+		exportErr := a.checkExports(ctx, c, s)
+		err = cmp.Or(changeErr, exportErr, a.checkState(ctx, s), a.checkClientMounts())
 	}
 	if err != nil {
 		return agents.Report{Outcome: agents.Soft, Reason: err.Error()}
@@ -76,7 +78,8 @@ func (a *Agent) followChanges(ctx context.Context, c *agents.Call, s server) err
 		s.Addresses = addresses
 		changed = true
 	}
-	if threads := a.read(threadsFile); threads != s.Threads && a.nfsdRuns() {
+	threads := a.read(threadsFile)
+	if threads != s.Threads && a.nfsdRuns() {
 		if err := runNFSD(ctx, c, s.Restart.Name, threads); err != nil {
 			return err
 		}

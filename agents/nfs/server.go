@@ -67,7 +67,7 @@ func (a *Agent) start(ctx context.Context, c *agents.Call) error {
 		return errors.New("nfsd was already running, without the clients' recovery state")
 	}
 
-	image, err := findImage(c)
+	image, err := findImage(c, s.Volumes)
 	if err != nil {
 		return err
 	}

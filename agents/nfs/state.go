@@ -137,7 +137,7 @@ func (s state) monitoredClients() ([]string, error) {
 	return hosts, nil
 }
 
-// clients is whom the next server must tell of its start.
+// clients lists the clients to notify after a failover.
 type clients struct {
 	Connections []tcp.Connection `json:"connections,omitempty"`
 	// Locking are the NFS 3 clients that may hold locks. statd's own records are not enough: it deletes them when
