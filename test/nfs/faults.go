@@ -123,7 +123,7 @@ func (c *campaign) failDisk(ctx context.Context) error {
 // restores the rate too.
 const (
 	throttleResync = "drbdsetup disk-options 0 --c-plan-ahead=0 --resync-rate=250"
-	restoreResync  = "drbdadm disk-options r0"
+	restoreResync  = "drbdadm adjust r0" // drbdadm disk-options does not read the options from the file
 )
 
 // startResync lets the standby fall behind, and catch up so slowly that it would take half a minute.
