@@ -53,9 +53,9 @@ var dataMutants = []mutant{
 	},
 	{
 		rule:   "promotion: a report under an earlier set changes nothing",
-		script: "story-database-stale-report", file: "internal/coordinator/database.go",
-		old: "if r.Index != d.Index {\n\t\treturn\n",
-		new: "if r.Role == \"\" {\n\t\treturn\n",
+		script: "story-database-stale-report", file: "internal/database/synchronous.go",
+		old: "if r.Index != d.Index {\n\t\treturn nil\n",
+		new: "if r.Role == \"\" {\n\t\treturn nil\n",
 	},
 	{
 		rule:   "promotion: a primary that cannot hear is not recorded as alone",
@@ -83,9 +83,9 @@ var dataMutants = []mutant{
 	},
 	{
 		rule:   "promotion: the grant waits for the positions after the detach",
-		script: "story-database-replica-is-the-fence", file: "internal/coordinator/promotion.go",
-		old: "if !b.complete || own.Index != d.Index || c.placer",
-		new: "if c.placer",
+		script: "story-database-replica-is-the-fence", file: "internal/database/promotion.go",
+		old: "if !b.complete || own.Index != d.Index || db.whyIneligible",
+		new: "if db.whyIneligible",
 	},
 	{
 		rule:   "promotion: all replicas of the set must be heard",
@@ -151,13 +151,13 @@ var dataMutants = []mutant{
 	},
 	{
 		rule:   "promotion: an election does not wait for a node in maintenance",
-		script: "story-database-maintenance", file: "internal/coordinator/promotion.go",
-		old: ", c.log.State.Node(n).Maintenance:",
+		script: "story-database-maintenance", file: "internal/database/promotion.go",
+		old: ", db.State.Node(n).Maintenance:",
 		new: ":",
 	},
 	{
 		rule:   "promotion: no failback to a replica that lags",
-		script: "story-database-position", file: "internal/coordinator/promotion.go",
+		script: "story-database-position", file: "internal/database/promotion.go",
 		old: "r.Node == candidate.Node && r.Lag > 0",
 		new: "false",
 	},
@@ -260,18 +260,18 @@ var dataMutants = []mutant{
 	{
 		rule:   "no order takes a database from its only copy",
 		script: "story-database-record-force", file: "internal/coordinator/orders.go",
-		old: ", c.pinnedDatabase(g))",
+		old: ", c.databases().WhyPinned(g))",
 		new: ")",
 	},
 	{
 		rule:   "... nor from a primary whose replica does not keep up",
-		script: "story-database-record-strict", file: "internal/coordinator/promotion.go",
-		old: "if hasReplicas && c.primaryReport(g)",
-		new: "if false && hasReplicas && c.primaryReport(g)",
+		script: "story-database-record-strict", file: "internal/database/promotion.go",
+		old: "if hasReplicas && db.primaryReport(g)",
+		new: "if false && hasReplicas && db.primaryReport(g)",
 	},
 	{
 		rule:   "only a failure lets an asynchronous replica be promoted that is known to be behind",
-		script: "story-database-record-left-behind", file: "internal/coordinator/promotion.go",
+		script: "story-database-record-left-behind", file: "internal/database/promotion.go",
 		old: "\tb.Lossless = g.NeedsPrimary()\n",
 		new: "",
 	},
@@ -283,7 +283,7 @@ var dataMutants = []mutant{
 	},
 	{
 		rule:   "a retry is not spent on a server that cannot be promoted",
-		script: "story-database-record-lone-failure", file: "internal/coordinator/promotion.go",
+		script: "story-database-record-lone-failure", file: "internal/database/promotion.go",
 		old: " || candidate.Excluded.Code == placement.ReasonFailed",
 		new: "",
 	},

@@ -46,8 +46,8 @@ var lineageMutants = []mutant{
 	},
 	{
 		rule:   "recovery: the overruled keep no group",
-		script: "attack-29-old-majority-returns", file: "internal/coordinator/split_brain.go",
-		old: "if p.Overruled {",
+		script: "attack-29-old-majority-returns", file: "internal/splitbrain/split_brain.go",
+		old: "if j.Overruled {",
 		new: "if false {",
 	},
 	{
@@ -203,7 +203,7 @@ var lineageMutants = []mutant{
 	},
 	{
 		rule:   "of two copies the one is kept that served longer",
-		script: "story-paused-copy", file: "internal/coordinator/split_brain.go",
+		script: "story-paused-copy", file: "internal/splitbrain/split_brain.go",
 		old: "if g.HasData() && ra.Served != rb.Served &&",
 		new: "if false &&",
 	},
@@ -239,13 +239,13 @@ var lineageMutants = []mutant{
 	},
 	{
 		rule:   "a group that runs nowhere after a heal keeps the copy that served longer",
-		script: "story-stopped-copy", file: "internal/coordinator/split_brain.go",
-		old: "idle && joinerTime > ownerTime && !p.Overruled:",
+		script: "story-stopped-copy", file: "internal/splitbrain/split_brain.go",
+		old: "idle && joinerTime > ownerTime && !j.Overruled:",
 		new: "idle && false:",
 	},
 	{
 		rule:   "what only the losing half has written is the newest data",
-		script: "story-started-on-the-losing-half", file: "internal/coordinator/split_brain.go",
+		script: "story-started-on-the-losing-half", file: "internal/splitbrain/split_brain.go",
 		old: "if idle && joinerTime > 0 && ownerTime == 0 {",
 		new: "if false && idle && joinerTime > 0 && ownerTime == 0 {",
 	},

@@ -101,12 +101,13 @@ func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 		Node: node, Boot: p.boot, Start: p.start,
 		Reason: node + " has joined", Dropped: p.Dropped, AbandonedLineage: p.AbandonedLineage,
 	}
+	join := c.joinOf(node, p)
 	r.Hardware = p.Hardware
 	r.Blocks = c.replacedBlocks(node, ns)
 	switch {
 	case p.Rejoining:
 		r.Reason = node + " has rejoined after a partition"
-		r.Kept = c.keptGroups(node, p)
+		r.Kept = join.KeptGroups()
 		r.Blocks = append(r.Blocks, blocksOf(node, p)...)
 		r.Contested = c.contestedGroups(node, p)
 	case ns.Joined && ns.Boot == p.boot:
@@ -116,11 +117,13 @@ func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 		return
 	}
 
-	r.Former = c.formerDatabases(node, p, r.Kept)
+	r.Former = join.FormerDatabases(r.Kept)
 	c.proposeOnce(r)
 	ad.noteColdStart(node, ns, p)
 	if p.Rejoining {
-		c.proposeDiverged(node, p, r.Kept)
+		for _, newest := range join.NewestCopies(r.Kept) {
+			c.proposeOnce(newest)
+		}
 	}
 	for _, a := range r.Kept {
 		if c.pending(aboutNode(node)) {

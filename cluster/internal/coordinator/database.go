@@ -3,64 +3,43 @@ package coordinator
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/internal/database"
 	"haven/cluster/internal/state"
+	"haven/cluster/placement"
 	"haven/cluster/protocol"
-	"haven/cluster/replication"
 	"haven/config"
 	"haven/internal/clock"
-	"haven/internal/phrase"
 )
 
-// otherPrimaries returns the nodes on which a database is found as a primary although its record names
-// another. A person has promoted them while it was in no group, and the record's primary would undo their writes.
-func (c *Coordinator) otherPrimaries(g *state.Group, finders []string) []string {
-	res, ok := g.Spec.Database()
-	if !ok || g.Database.Primary.IsZero() {
-		return nil
+// databases returns the rules for databases, applied to what this coordinator knows.
+func (c *Coordinator) databases() database.Rules {
+	return database.Rules{
+		Context: c.Context, State: c.log.State, Nodes: databaseNodes{c}, Elections: &c.placer.elections,
 	}
-	return slices.DeleteFunc(slices.Clone(finders), func(n string) bool {
-		runs := func(x api.ResourceStatus) bool { return x.Name == res.Name && x.State == api.ResourceRunning }
-		return g.Database.Primary.Is(n) || !slices.ContainsFunc(c.peers[n].report[g.Spec.Name].Resources, runs)
-	})
 }
 
-// mayKeepDatabase reports whether a joining node may keep the group: it has had the primary in its own
-// lineage, and that still runs, or this lineage has no newer one.
-func mayKeepDatabase(g *state.Group, node string, r *protocol.GroupReport) bool {
-	if !g.HasDatabase() {
-		return true
-	}
-	former := r.Database.FormerState()
-	if former == nil || !former.Primary.Is(node) {
-		return false
-	}
-	return r.State == api.GroupRunning || !g.Database.Version.After(former.Version)
+// databaseNodes implements [database.Nodes].
+type databaseNodes struct{ c *Coordinator }
+
+func (n databaseNodes) Present(node string) bool { return n.c.presenceOf(node) == Present }
+
+func (n databaseNodes) MayAnswer(node string) bool {
+	presence := n.c.presenceOf(node)
+	return presence == Present || presence == Awaited
 }
 
-// formerDatabases returns the records that a joining node brings along, by group. If both sides have
-// written a database, keptCopy chooses the newer copy, as it does for storage.
-func (c *Coordinator) formerDatabases(node string, p *peer, kept []state.KeptGroup) map[string]*state.Database {
-	all := map[string]*state.Database{}
-	for _, g := range c.log.State.OrderedGroups() {
-		known := p.report[g.Spec.Name].Database.FormerState()
-		if known == nil {
-			continue
-		}
-		former := *known
-		former.Diverged = nil
-		all[g.Spec.Name] = &former
-		if winner, diverged := c.keptCopy(g, node, p, kept); winner == node && former.Primary.Is(node) {
-			former.Diverged = &diverged
-			former.Version = g.Database.Version.Next()
-		} else if winner != "" && winner != node {
-			former.Diverged = &diverged
-			former.Version = state.Version{}
-		}
-	}
-	return all
+func (n databaseNodes) Report(g *state.Group, node string) protocol.DatabaseReport {
+	return n.c.databaseReport(g, node)
+}
+
+func (n databaseNodes) OwnerRuns(g *state.Group) bool {
+	return n.c.ownersReport(g).State == api.GroupRunning
+}
+
+func (n databaseNodes) WhyExcluded(g *state.Group, node string) api.Reason {
+	return n.c.placer.whyExcluded(g, node)
 }
 
 func aboutDatabase(group string) string { return "database " + group }
@@ -75,63 +54,12 @@ func (c *Coordinator) databaseReport(g *state.Group, node string) protocol.Datab
 	return protocol.DatabaseReport{}
 }
 
-// primaryReport returns what the owner has reported of its server, if that is a working primary. A server
-// that ends loses its replicas, and must not count as alone for that.
-func (c *Coordinator) primaryReport(g *state.Group) replication.Report {
-	r := c.databaseReport(g, g.Owner)
-	if g.Database.Primary.Is(g.Owner) && r.Role == replication.RolePrimary && !r.PrimaryEnded {
-		return r.Report
-	}
-	return replication.Report{}
-}
-
-// inSyncNow reports whether the log counts on a replica, and the primary sees that it keeps up.
-func (c *Coordinator) inSyncNow(g *state.Group, node string) bool {
-	return g.Database.Current(node) && slices.ContainsFunc(c.primaryReport(g).Replicas, func(x replication.Replica) bool {
-		return x.Node == node && x.KeepsUp
-	})
-}
-
-// decideSynchronous updates the recorded set of synchronous replicas to those that the primary sees. It does
-// so in maintenance too, or a lost replica would stop all writes.
+// decideSynchronous keeps the recorded set of synchronous replicas up to date.
 func (c *Coordinator) decideSynchronous(name string, g *state.Group) {
-	res, ok := g.Spec.Database()
-	d := &g.Database
 	asked := c.losingReplicas[name]
 	delete(c.losingReplicas, name)
-	if !ok || d.Primary.IsZero() || g.Removed {
-		return
-	}
-	r := c.primaryReport(g)
-	if res.Replication == config.Synchronous && len(r.Replicas) == 0 && c.replicasStarting(g) {
-		c.awaitReplicaStart(g, res)
-		return
-	}
-	if r.Index != d.Index {
-		return
-	}
-
-	replicas := slices.DeleteFunc(slices.Clone(r.Replicas), func(x replication.Replica) bool {
-		return !slices.Contains(g.Spec.Nodes, x.Node)
-	})
-	eligible := func(node string) bool { return !c.placer.whyExcluded(g, node).Excludes() }
-	next := state.Database{
-		Index: d.Index, Identity: d.Identity,
-		Set: d.Next(replicas, eligible, res.Replication == config.Strict),
-	}
-	if r.Identity != "" && r.Identity != d.Identity {
-		next.Identity = r.Identity
-		next.InSync = nil
-	}
-	if next.Alone() && !d.Alone() && !c.ownerReceives(g, asked) {
-		return
-	}
-	if !next.Equal(d.Set) || next.Identity != d.Identity {
-		c.proposeOnce(&state.SynchronousRecord{
-			Group: name, Resource: res.Name, Node: g.Owner, Prev: d.Index, Identity: next.Identity,
-			Set:    next.Set,
-			Reason: describeSet(name, g.Owner, d.Set, next.Set),
-		})
+	if r := c.databases().NextSynchronous(g, func() bool { return c.ownerReceives(g, asked) }); r != nil {
+		c.proposeOnce(r)
 	}
 }
 
@@ -151,54 +79,51 @@ func (c *Coordinator) ownerReceives(g *state.Group, asked clock.Instant) bool {
 	return c.peers[g.Owner].answered.Boot >= asked.Boot
 }
 
-// How long after a promotion commits wait for replicas that are still starting, as PostgreSQL's former primary
-// is after a move.
-const (
-	replicaStartTimeout = 400 * time.Millisecond
-	// replicaStartTimeoutBeforeRunning applies until the whole group runs. If a later resource fails, the
-	// group can go back only to a replica in sync.
-	replicaStartTimeoutBeforeRunning = 5 * time.Second
-)
-
-// replicasStarting reports whether the record is that of the promotion, and all replicas that it counts on are
-// starting.
-func (c *Coordinator) replicasStarting(g *state.Group) bool {
-	d := &g.Database
-	if !d.Primary.Is(g.Owner) || d.Index != g.Index || d.Alone() {
-		return false
+// elect is the last condition of tryGrant for a group with a database. It begins the election, and
+// completes the grant r when that is over. It reports whether r may be proposed.
+func (c *Coordinator) elect(g *state.Group, p placement.Decision, r *state.GrantRecord) bool {
+	if g.Database.Electing || r.Adopted {
+		return c.databases().CompleteGrant(g, p, r)
 	}
-	return !slices.ContainsFunc(d.InSync, func(n string) bool {
-		return c.databaseReport(g, n).Role != replication.RoleStarting
+	name := g.Spec.Name
+	res, _ := g.Spec.Database()
+	detach := &state.DetachRecord{Group: name, Resource: res.Name, Node: g.Owner, Prev: g.Index}
+	if g.Owner != "" {
+		detach.Reason = fmt.Sprintf("%s is taken from %s, and its replicas compare their positions: %s", name,
+			g.Owner, c.takeoverReason(g.Owner))
+	}
+	c.proposeOnce(detach)
+	return false
+}
+
+// ownerChanged restarts the wait for answers.
+func (pl *placer) ownerChanged(group string) { delete(pl.elections, group) }
+
+// otherPrimaries returns the nodes on which a database is found as a primary although its record names
+// another. A person has promoted them while it was in no group, and the record's primary would undo their writes.
+func (c *Coordinator) otherPrimaries(g *state.Group, finders []string) []string {
+	res, ok := g.Spec.Database()
+	if !ok || g.Database.Primary.IsZero() {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(finders), func(n string) bool {
+		runs := func(x api.ResourceStatus) bool { return x.Name == res.Name && x.State == api.ResourceRunning }
+		return g.Database.Primary.Is(n) || !slices.ContainsFunc(c.peers[n].report[g.Spec.Name].Resources, runs)
 	})
 }
 
-// awaitReplicaStart lets a new primary continue without replicas that take too long to start. That needs no
-// report on them: an empty set promises nothing.
-func (c *Coordinator) awaitReplicaStart(g *state.Group, res config.Resource) {
-	d, name := &g.Database, g.Spec.Name
-	wait := replicaStartTimeoutBeforeRunning
-	if c.ownersReport(g).State == api.GroupRunning {
-		wait = replicaStartTimeout
-	}
-	since := c.placer.elections.Start(name, c.Now)
-	if c.SurelyElapsed(since, wait) && c.primaryReport(g).Role == replication.RolePrimary {
-		c.proposeOnce(&state.SynchronousRecord{
-			Group: name, Resource: res.Name, Node: g.Owner, Prev: d.Index, Identity: d.Identity,
-			Reason: fmt.Sprintf("%s takes writes for %s while the server on %s starts", g.Owner, name,
-				phrase.And(d.InSync)),
-		})
-	}
-}
-
-// describeSet returns the text for the history about a new set, or "" for a step between two others.
-func describeSet(name, primary string, old, next replication.Set) string {
+// withDatabase adds to a prediction what the loss of a node means for the group's database.
+func (l *loss) withDatabase(g *state.Group, x api.Transition) api.Transition {
+	res, ok := g.Spec.Database()
+	last := slices.Equal(g.Database.InSync, []string{l.lost})
 	switch {
-	case next.Alone() && !old.Alone():
-		return fmt.Sprintf("%s goes on alone with %s: no replica keeps up, so none can take over", primary, name)
-	case !next.Alone() && slices.Equal(next.InSync, next.WaitFor):
-		servers := append([]string{primary}, next.InSync...)
-		slices.Sort(servers)
-		return fmt.Sprintf("%s is in sync on %s", name, phrase.And(servers))
+	case !ok || g.Owner == "":
+	case x.What == api.TransitionMove && g.Owner == l.lost && res.Replication == config.Asynchronous:
+		x.Text += ", without the writes that it has not received"
+	case x.What == api.TransitionStay && last && res.Replication == config.Strict:
+		x.Text += ", but no commit would be acknowledged until a replica is back"
+	case x.What == api.TransitionStay && last:
+		x.Text += ", alone"
 	}
-	return ""
+	return x
 }

@@ -17,8 +17,8 @@
 //   - A coordinator that may have been deposed renews no lease ([Coordinator.LeaseExpired]).
 //   - No start is permitted while a newer decision about it is pending (leaderLease.confirm).
 //   - A boot on another machine does not prove that the previous boot has ended (replacedBlocks).
-//   - The log says that a primary is alone before its commits are released (decideSynchronous).
-//   - Unless forced, only a server with every acknowledged write is promoted (whyIneligible).
+//
+// Packages database and splitbrain have the rules for replicated databases, and for joins after a partition.
 //
 // # Timers and caching
 //

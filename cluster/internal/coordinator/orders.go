@@ -208,11 +208,12 @@ func (c *Coordinator) whyPinned(o *api.Order) string {
 	}
 	for _, g := range c.log.State.OrderedGroups() {
 		name := g.Spec.Name
-		reason := cmp.Or(c.placer.copyState(name, g.Owner).Sole, c.pinnedDatabase(g))
+		reason := cmp.Or(c.placer.copyState(name, g.Owner).Sole, c.databases().WhyPinned(g))
 		if reason == "" || g.Owner == "" || !evicts(o, g) {
 			continue
 		}
-		if loss := c.dataLossOfMove(g, cmp.Or(o.Node, g.FirstNonOwner())); o.Verb == api.OrderMove && loss != "" {
+		loss := c.databases().DataLossOfMove(g, cmp.Or(o.Node, g.FirstNonOwner()))
+		if o.Verb == api.OrderMove && loss != "" {
 			reason = "a move would lose " + loss
 		}
 		return fmt.Sprintf("%s must stay on %s for now: %s", name, g.Owner, reason)
@@ -248,14 +249,14 @@ func (c *Coordinator) checkMove(o *api.Order) *api.OrderResult {
 		trial.Moved = node
 		if p := c.placer.place(&trial); p.Node != node {
 			reasons = append(reasons, p.On(node))
-			if loss := c.dataLossOfMove(g, node); loss != "" && p.On(node).Code == placement.ReasonOlder {
+			if loss := c.databases().DataLossOfMove(g, node); loss != "" && p.On(node).Code == placement.ReasonOlder {
 				reasons = append(reasons, api.Reason{Text: "--force would lose " + loss})
 			}
 		} else if harm := c.sideEffectOfMove(&trial, o); harm != "" {
 			reasons = append(reasons, api.Reason{Text: harm + " (use --force to do it anyway)"})
 		} else {
 			o.Node = node
-			return c.checkForcedPromotion(g, o)
+			return c.databases().CheckForcedPromotion(g, o)
 		}
 	}
 	return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: %s", o.Group, placement.Summary(reasons))

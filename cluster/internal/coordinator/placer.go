@@ -252,7 +252,7 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 		})
 	}
 	if g.HasDatabase() {
-		pl.describeDatabase(g, out)
+		c.databases().DescribeCandidates(g, out)
 	}
 	for _, i := range pl.planner.FailbackTargets(out) {
 		out.Candidates[i].FailbackReady = pl.failbackReady(g, g.Spec.Nodes[i])

@@ -19,7 +19,7 @@ func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 	name := out.Name
 	p := c.placer.place(g)
 	out.Why = c.withLinkProblems(g, p.Reasons)
-	out.Pinned = cmp.Or(out.Pinned, c.pinnedDatabase(g))
+	out.Pinned = cmp.Or(out.Pinned, c.databases().WhyPinned(g))
 	if reason := c.placer.keepsOldDefinition(name, g); reason != "" {
 		out.Why = append(out.Why, api.Reason{
 			Code: placement.ReasonOldDefinition, Cause: reason,
@@ -77,7 +77,7 @@ func (c *Coordinator) explainWaits(out *api.GroupStatus, g *state.Group, p place
 	}
 
 	if g.Database.Electing {
-		if n := c.placer.awaitedAnswer(g); n != "" {
+		if n := c.databases().AwaitedAnswer(g); n != "" {
 			add(n, placement.ReasonAwaited, "waiting for the position of the server on "+n)
 		}
 	}

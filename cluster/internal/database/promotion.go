@@ -1,4 +1,4 @@
-package coordinator
+package database
 
 import (
 	"cmp"
@@ -31,8 +31,8 @@ type ballot struct {
 }
 
 // ballot collects the answers to an election, or predicts them.
-func (pl *placer) ballot(g *state.Group) *ballot {
-	c, d := pl.coordinator, &g.Database
+func (db Rules) ballot(g *state.Group) *ballot {
+	d := &g.Database
 	b := &ballot{
 		Election: replication.Election{
 			Primary: d.Primary, Identity: d.Identity, InSync: d.InSync,
@@ -42,15 +42,15 @@ func (pl *placer) ballot(g *state.Group) *ballot {
 	res, _ := g.Spec.Database()
 	b.Asynchronous = res.Replication == config.Asynchronous
 	b.Lossless = g.NeedsPrimary()
-	b.complete = d.Electing && pl.awaitedAnswer(g) == ""
+	b.complete = d.Electing && db.AwaitedAnswer(g) == ""
 	if b.complete {
 		b.entry = d.Index
 	}
 	for _, n := range g.Spec.Nodes {
-		switch r, presence := c.databaseReport(g, n).Report, c.presenceOf(n); {
+		switch r := db.Nodes.Report(g, n).Report; {
 		case b.complete && r.Index == d.Index:
 			b.Answers[n] = r
-		case !b.complete && (presence == Present || presence == Awaited):
+		case !b.complete && db.Nodes.MayAnswer(n):
 			b.Answers[n] = replication.Report{
 				Identity: cmp.Or(d.Identity, r.Identity), Position: replication.Position{Known: true},
 			}
@@ -72,43 +72,40 @@ func (pl *placer) ballot(g *state.Group) *ballot {
 	return b
 }
 
-// awaitedAnswer returns a node whose answer the election still waits for, or "".
-func (pl *placer) awaitedAnswer(g *state.Group) string {
-	c, d := pl.coordinator, &g.Database
+// AwaitedAnswer returns a node whose answer the election still waits for, or "".
+func (db Rules) AwaitedAnswer(g *state.Group) string {
+	d := &g.Database
 	answered := func(n string) bool {
-		r := c.databaseReport(g, n)
+		r := db.Nodes.Report(g, n)
 		neededPrimaryStarts := d.Primary.Is(n) && g.NeedsPrimary() && r.Role == replication.RoleStarting
 		return r.Index == d.Index && !neededPrimaryStarts
 	}
 	for _, n := range g.Spec.Nodes {
-		switch presence := c.presenceOf(n); {
-		case answered(n), presence != Present && presence != Awaited, c.log.State.Node(n).Maintenance:
+		switch {
+		case answered(n), !db.Nodes.MayAnswer(n), db.State.Node(n).Maintenance:
 		case !d.Primary.IsZero() && !d.Primary.Is(n) && !slices.Contains(d.InSync, n) && !g.ForcedTo(n):
 			// It is not in sync, so its position does not matter.
-		case d.Primary.Is(n) && g.AvoidsPrimary() && pl.replicasSuffice(g):
-		case !c.SurelyElapsed(pl.elections.Start(g.Spec.Name, c.Now), electionTimeout):
+		case d.Primary.Is(n) && g.AvoidsPrimary() && db.replicasSuffice(g):
+		case !db.SurelyElapsed(db.Elections.Start(g.Spec.Name, db.Now), electionTimeout):
 			return n
 		}
 	}
 	return ""
 }
 
-// ownerChanged restarts the wait for answers.
-func (pl *placer) ownerChanged(group string) { delete(pl.elections, group) }
-
 // replicasSuffice reports whether the replicas can decide an election among themselves. A failed primary may
 // take long to answer.
-func (pl *placer) replicasSuffice(g *state.Group) bool {
+func (db Rules) replicasSuffice(g *state.Group) bool {
 	d := &g.Database
 	return !slices.ContainsFunc(d.InSync, func(n string) bool {
-		r := pl.coordinator.databaseReport(g, n)
-		return r.Index != d.Index || !r.Position.Known || pl.whyExcluded(g, n).Code != ""
+		r := db.Nodes.Report(g, n)
+		return r.Index != d.Index || !r.Position.Known || db.Nodes.WhyExcluded(g, n).Code != ""
 	})
 }
 
 // whyIneligible returns why a node's server must not be promoted, or "". It is the rule that loses no
 // acknowledged write.
-func (pl *placer) whyIneligible(g *state.Group, b *ballot, node string) string {
+func (db Rules) whyIneligible(g *state.Group, b *ballot, node string) string {
 	d := &g.Database
 	reason, other := b.WhyIneligible(node)
 	switch {
@@ -120,7 +117,7 @@ func (pl *placer) whyIneligible(g *state.Group, b *ballot, node string) string {
 		return fmt.Sprintf("the first primary is on %s, the first node of the line", other)
 	case reason == replication.NotInSync && d.Alone():
 		return d.WhyAlone()
-	case reason == replication.NotInSync, pl.coordinator.lagsBehindOwner(g, node):
+	case reason == replication.NotInSync, db.lagsBehindOwner(g, node):
 		return "it is not in sync"
 	case reason == replication.Foreign:
 		return "it has another database than the last primary"
@@ -135,28 +132,28 @@ func (pl *placer) whyIneligible(g *state.Group, b *ballot, node string) string {
 }
 
 // lagsBehindOwner reports whether the owner is present, and does not have the node as a replica in sync.
-func (c *Coordinator) lagsBehindOwner(g *state.Group, node string) bool {
-	ownerPresent := g.Owner != "" && c.presenceOf(g.Owner) == Present
-	return ownerPresent && node != g.Owner && !c.inSyncNow(g, node)
+func (db Rules) lagsBehindOwner(g *state.Group, node string) bool {
+	ownerPresent := g.Owner != "" && db.Nodes.Present(g.Owner)
+	return ownerPresent && node != g.Owner && !db.inSyncNow(g, node)
 }
 
-// describeDatabase excludes the candidates that must not be promoted, and ranks the others.
-func (pl *placer) describeDatabase(g *state.Group, out *placement.Group) {
-	b := pl.ballot(g)
-	replicas := pl.coordinator.databaseReport(g, g.Owner).Replicas
+// DescribeCandidates excludes the candidates that must not be promoted, and ranks the others.
+func (db Rules) DescribeCandidates(g *state.Group, out *placement.Group) {
+	b := db.ballot(g)
+	replicas := db.Nodes.Report(g, g.Owner).Replicas
 	for i := range out.Candidates {
 		candidate := &out.Candidates[i]
 		// Being ineligible hides a failure, because a retry on this node would gain nothing.
 		replaceable := candidate.Excluded.Code == "" || candidate.Excluded.Code == placement.ReasonFailed
-		if reason := pl.whyIneligible(g, b, candidate.Node); reason != "" && candidate.Node != g.Owner && replaceable {
-			candidate.Excluded = pl.explainIneligible(g, b, candidate.Node, reason)
+		if reason := db.whyIneligible(g, b, candidate.Node); reason != "" && candidate.Node != g.Owner && replaceable {
+			candidate.Excluded = db.explainIneligible(g, b, candidate.Node, reason)
 		}
 
 		lags := func(r replication.Replica) bool { return r.Node == candidate.Node && r.Lag > 0 }
 		if g.Owner == "" {
 			candidate.PromotionRank = promotionRank(g, b, candidate.Node)
 		} else if candidate.Node == g.Owner {
-			candidate.Copy.Sole = cmp.Or(candidate.Copy.Sole, pl.coordinator.pinnedDatabase(g))
+			candidate.Copy.Sole = cmp.Or(candidate.Copy.Sole, db.WhyPinned(g))
 		} else if slices.ContainsFunc(replicas, lags) {
 			// It would lose the election, and a failback would stop the primary for nothing.
 			candidate.Copy.Rank = max(candidate.Copy.Rank, 1)
@@ -178,9 +175,9 @@ func promotionRank(g *state.Group, b *ballot, node string) placement.PromotionRa
 }
 
 // explainIneligible turns the result of whyIneligible into a Reason that names the possible fixes.
-func (pl *placer) explainIneligible(g *state.Group, b *ballot, node, cause string) api.Reason {
-	c, name := pl.coordinator, g.Spec.Name
-	r := c.databaseReport(g, node)
+func (db Rules) explainIneligible(g *state.Group, b *ballot, node, cause string) api.Reason {
+	name := g.Spec.Name
+	r := db.Nodes.Report(g, node)
 	if r.Trouble != "" {
 		cause += "; " + r.Trouble
 	}
@@ -188,9 +185,9 @@ func (pl *placer) explainIneligible(g *state.Group, b *ballot, node, cause strin
 	if r.Remedy != "" {
 		reason.Text += fmt.Sprintf(" (on %s: `%s`)", node, r.Remedy)
 	}
-	if g.Owner == "" || c.presenceOf(g.Owner) != Present {
+	if g.Owner == "" || !db.Nodes.Present(g.Owner) {
 		_, other := b.WhyIneligible(node)
-		if other != "" && c.presenceOf(other) == Present && pl.whyIneligible(g, b, other) == "" {
+		if other != "" && db.Nodes.Present(other) && db.whyIneligible(g, b, other) == "" {
 			reason.Text += fmt.Sprintf("; it catches up when %s runs on %s", name, other)
 		}
 		reason.Text += fmt.Sprintf(" (`haven resource move %s %s --force`, only if the newer data is lost for good)",
@@ -199,26 +196,16 @@ func (pl *placer) explainIneligible(g *state.Group, b *ballot, node, cause strin
 	return reason
 }
 
-// elect is the last condition of tryGrant for a group with a database. It begins the election, and
-// completes the grant r when that is over. It reports whether r may be proposed.
-func (c *Coordinator) elect(g *state.Group, p placement.Decision, r *state.GrantRecord) bool {
+// CompleteGrant adds the result of the election to the grant r, which follows the placement p. It reports whether
+// the election is over, and r may be proposed.
+func (db Rules) CompleteGrant(g *state.Group, p placement.Decision, r *state.GrantRecord) bool {
 	d, name := &g.Database, g.Spec.Name
 	res, _ := g.Spec.Database()
-	if !d.Electing && !r.Adopted {
-		detach := &state.DetachRecord{Group: name, Resource: res.Name, Node: g.Owner, Prev: g.Index}
-		if g.Owner != "" {
-			detach.Reason = fmt.Sprintf("%s is taken from %s, and its replicas compare their positions: %s", name,
-				g.Owner, c.takeoverReason(g.Owner))
-		}
-		c.proposeOnce(detach)
-		return false
-	}
-
-	own := c.databaseReport(g, r.Node)
+	own := db.Nodes.Report(g, r.Node)
 	r.Promotion = &state.Promotion{Index: d.Index, Identity: own.Identity, Position: own.Position}
 	if !r.Adopted {
-		b := c.placer.ballot(g)
-		if !b.complete || own.Index != d.Index || c.placer.whyIneligible(g, b, r.Node) != "" {
+		b := db.ballot(g)
+		if !b.complete || own.Index != d.Index || db.whyIneligible(g, b, r.Node) != "" {
 			return false
 		}
 		if !d.Primary.IsZero() && len(d.MayHaveDiverged) == 0 {
@@ -260,45 +247,29 @@ func describePromotion(g *state.Group, b *ballot, node string) string {
 	return text
 }
 
-// pinnedDatabase returns why no replica could take over from the owner now, or "".
-func (c *Coordinator) pinnedDatabase(g *state.Group) string {
+// WhyPinned returns why no replica could take over from the owner now, or "".
+func (db Rules) WhyPinned(g *state.Group) string {
 	res, ok := g.Spec.Database()
 	d := &g.Database
 	hasReplicas := ok && !d.Alone()
-	keepsUp := func(n string) bool { return c.inSyncNow(g, n) }
-	if hasReplicas && c.primaryReport(g).Index == d.Index && !slices.ContainsFunc(d.InSync, keepsUp) {
+	keepsUp := func(n string) bool { return db.inSyncNow(g, n) }
+	if hasReplicas && db.primaryReport(g).Index == d.Index && !slices.ContainsFunc(d.InSync, keepsUp) {
 		return res.Name + ": no replica keeps up"
 	}
 	return g.WhyPrimaryAlone()
 }
 
-// withDatabase adds to a prediction what the loss of a node means for the group's database.
-func (l *loss) withDatabase(g *state.Group, x api.Transition) api.Transition {
-	res, ok := g.Spec.Database()
-	last := slices.Equal(g.Database.InSync, []string{l.lost})
-	switch {
-	case !ok || g.Owner == "":
-	case x.What == api.TransitionMove && g.Owner == l.lost && res.Replication == config.Asynchronous:
-		x.Text += ", without the writes that it has not received"
-	case x.What == api.TransitionStay && last && res.Replication == config.Strict:
-		x.Text += ", but no commit would be acknowledged until a replica is back"
-	case x.What == api.TransitionStay && last:
-		x.Text += ", alone"
-	}
-	return x
-}
-
-// dataLossOfMove returns what a forced move to a node would lose, or "" if that is nothing.
-func (c *Coordinator) dataLossOfMove(g *state.Group, node string) string {
+// DataLossOfMove returns what a forced move to a node would lose, or "" if that is nothing.
+func (db Rules) DataLossOfMove(g *state.Group, node string) string {
 	if !g.HasDatabase() || node == "" || node == g.Owner {
 		return ""
 	}
 	plain := *g
 	plain.AcceptOldData = false
 	d := &g.Database
-	b := c.placer.ballot(g)
-	r := c.databaseReport(g, node)
-	reason := c.placer.whyIneligible(&plain, b, node)
+	b := db.ballot(g)
+	r := db.Nodes.Report(g, node)
+	reason := db.whyIneligible(&plain, b, node)
 	own := b.Position(node)
 	old := b.Position(b.Primary.Member())
 	switch {
@@ -309,7 +280,7 @@ func (c *Coordinator) dataLossOfMove(g *state.Group, node string) string {
 	case b.complete && own.Known && old.Known && old.Offset > own.Offset:
 		return fmt.Sprintf("the last %s that %s has written", state.FormatDistance(own, old), b.Primary)
 	}
-	for _, x := range c.databaseReport(g, d.Primary.Member()).Replicas {
+	for _, x := range db.Nodes.Report(g, d.Primary.Member()).Replicas {
 		if x.Node == node && x.Lag > 0 {
 			return fmt.Sprintf("what %s has not received: it lags by %v, and %s", node, x.Lag, reason)
 		}
@@ -317,14 +288,14 @@ func (c *Coordinator) dataLossOfMove(g *state.Group, node string) string {
 	return fmt.Sprintf("what %s has not received: %s", node, reason)
 }
 
-// checkForcedPromotion refuses a forced move that could only stop the primary, and notes in the order what it loses.
-func (c *Coordinator) checkForcedPromotion(g *state.Group, o *api.Order) *api.OrderResult {
+// CheckForcedPromotion refuses a forced move that could only stop the primary, and notes in the order what it loses.
+func (db Rules) CheckForcedPromotion(g *state.Group, o *api.Order) *api.OrderResult {
 	o.Loses = ""
 	if !o.Force || !g.HasDatabase() || o.Node == g.Owner {
 		return nil
 	}
-	role := c.databaseReport(g, o.Node).Role
-	runs := c.ownersReport(g).State == api.GroupRunning
+	role := db.Nodes.Report(g, o.Node).Role
+	runs := db.Nodes.OwnerRuns(g)
 	rebuilding := role == replication.RoleCopying || role == replication.RoleRewind
 	isReplica := role == replication.RoleReplica || role == replication.RoleDetached
 	if rebuilding || runs && !isReplica {
@@ -332,6 +303,6 @@ func (c *Coordinator) checkForcedPromotion(g *state.Group, o *api.Order) *api.Or
 			"%s cannot be moved: the server on %s cannot be promoted now, for it is %s (`haven database status %[1]s`)",
 			o.Group, o.Node, cmp.Or(string(role), "not answering"))
 	}
-	o.Loses = c.dataLossOfMove(g, o.Node)
+	o.Loses = db.DataLossOfMove(g, o.Node)
 	return nil
 }

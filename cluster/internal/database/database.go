@@ -1,0 +1,39 @@
+// Package database has the coordinator's rules for replicated databases: which replicas count as synchronous, and
+// which server may be promoted. The rules return records, and propose nothing.
+//
+// # Safety rules
+//
+//   - The log says that a primary is alone before its commits are released ([Rules.NextSynchronous]).
+//   - Unless forced, only a server with every acknowledged write is promoted (whyIneligible).
+package database
+
+import (
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/internal/step"
+	"haven/cluster/protocol"
+)
+
+// Nodes is the coordinator's knowledge of the nodes.
+type Nodes interface {
+	// Present reports whether a node is in contact, probed and admitted.
+	Present(node string) bool
+	// MayAnswer reports whether a node is present, or has not been silent for long enough.
+	MayAnswer(node string) bool
+	// Report returns what a node has reported of its server. It is zero unless the node answers.
+	Report(g *state.Group, node string) protocol.DatabaseReport
+	// OwnerRuns reports whether the owner has reported all of the group as running under the newest grant.
+	OwnerRuns(g *state.Group) bool
+	// WhyExcluded returns why a node must not run the group, its database aside; or a zero Reason.
+	WhyExcluded(g *state.Group, node string) api.Reason
+}
+
+// Rules applies the rules to one state of the cluster. It is valid for one Step.
+type Rules struct {
+	*step.Context
+	State *state.State
+	Nodes Nodes
+	// Elections has, by group, when its servers were asked for their positions; after the grant, when its replicas
+	// were seen starting. The caller deletes a group's entry when its owner changes.
+	Elections *step.Stopwatches
+}

@@ -1,0 +1,124 @@
+package database
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"haven/cluster/internal/state"
+	"haven/cluster/replication"
+	"haven/config"
+	"haven/internal/phrase"
+)
+
+// primaryReport returns what the owner has reported of its server, if that is a working primary. A server
+// that ends loses its replicas, and must not count as alone for that.
+func (db Rules) primaryReport(g *state.Group) replication.Report {
+	r := db.Nodes.Report(g, g.Owner)
+	if g.Database.Primary.Is(g.Owner) && r.Role == replication.RolePrimary && !r.PrimaryEnded {
+		return r.Report
+	}
+	return replication.Report{}
+}
+
+// inSyncNow reports whether the log counts on a replica, and the primary sees that it keeps up.
+func (db Rules) inSyncNow(g *state.Group, node string) bool {
+	return g.Database.Current(node) && slices.ContainsFunc(db.primaryReport(g).Replicas, func(x replication.Replica) bool {
+		return x.Node == node && x.KeepsUp
+	})
+}
+
+// NextSynchronous returns the record that updates the set of synchronous replicas to those that the primary sees, or
+// nil. It does so in maintenance too, or a lost replica would stop all writes. ownerReceives is asked before a
+// primary is recorded as alone.
+func (db Rules) NextSynchronous(g *state.Group, ownerReceives func() bool) *state.SynchronousRecord {
+	res, ok := g.Spec.Database()
+	d, name := &g.Database, g.Spec.Name
+	if !ok || d.Primary.IsZero() || g.Removed {
+		return nil
+	}
+	r := db.primaryReport(g)
+	if res.Replication == config.Synchronous && len(r.Replicas) == 0 && db.replicasStarting(g) {
+		return db.awaitReplicaStart(g, res)
+	}
+	if r.Index != d.Index {
+		return nil
+	}
+
+	replicas := slices.DeleteFunc(slices.Clone(r.Replicas), func(x replication.Replica) bool {
+		return !slices.Contains(g.Spec.Nodes, x.Node)
+	})
+	eligible := func(node string) bool { return !db.Nodes.WhyExcluded(g, node).Excludes() }
+	next := state.Database{
+		Index: d.Index, Identity: d.Identity,
+		Set: d.Next(replicas, eligible, res.Replication == config.Strict),
+	}
+	if r.Identity != "" && r.Identity != d.Identity {
+		next.Identity = r.Identity
+		next.InSync = nil
+	}
+	if next.Alone() && !d.Alone() && !ownerReceives() {
+		return nil
+	}
+	if !next.Equal(d.Set) || next.Identity != d.Identity {
+		return &state.SynchronousRecord{
+			Group: name, Resource: res.Name, Node: g.Owner, Prev: d.Index, Identity: next.Identity,
+			Set:    next.Set,
+			Reason: describeSet(name, g.Owner, d.Set, next.Set),
+		}
+	}
+	return nil
+}
+
+// How long after a promotion commits wait for replicas that are still starting, as PostgreSQL's former primary
+// is after a move.
+const (
+	replicaStartTimeout = 400 * time.Millisecond
+	// replicaStartTimeoutBeforeRunning applies until the whole group runs. If a later resource fails, the
+	// group can go back only to a replica in sync.
+	replicaStartTimeoutBeforeRunning = 5 * time.Second
+)
+
+// replicasStarting reports whether the record is that of the promotion, and all replicas that it counts on are
+// starting.
+func (db Rules) replicasStarting(g *state.Group) bool {
+	d := &g.Database
+	if !d.Primary.Is(g.Owner) || d.Index != g.Index || d.Alone() {
+		return false
+	}
+	return !slices.ContainsFunc(d.InSync, func(n string) bool {
+		return db.Nodes.Report(g, n).Role != replication.RoleStarting
+	})
+}
+
+// awaitReplicaStart lets a new primary continue without replicas that take too long to start. That needs no
+// report on them: an empty set promises nothing.
+func (db Rules) awaitReplicaStart(g *state.Group, res config.Resource) *state.SynchronousRecord {
+	d, name := &g.Database, g.Spec.Name
+	wait := replicaStartTimeoutBeforeRunning
+	if db.Nodes.OwnerRuns(g) {
+		wait = replicaStartTimeout
+	}
+	since := db.Elections.Start(name, db.Now)
+	if db.SurelyElapsed(since, wait) && db.primaryReport(g).Role == replication.RolePrimary {
+		return &state.SynchronousRecord{
+			Group: name, Resource: res.Name, Node: g.Owner, Prev: d.Index, Identity: d.Identity,
+			Reason: fmt.Sprintf("%s takes writes for %s while the server on %s starts", g.Owner, name,
+				phrase.And(d.InSync)),
+		}
+	}
+	return nil
+}
+
+// describeSet returns the text for the history about a new set, or "" for a step between two others.
+func describeSet(name, primary string, old, next replication.Set) string {
+	switch {
+	case next.Alone() && !old.Alone():
+		return fmt.Sprintf("%s goes on alone with %s: no replica keeps up, so none can take over", primary, name)
+	case !next.Alone() && slices.Equal(next.InSync, next.WaitFor):
+		servers := append([]string{primary}, next.InSync...)
+		slices.Sort(servers)
+		return fmt.Sprintf("%s is in sync on %s", name, phrase.And(servers))
+	}
+	return ""
+}

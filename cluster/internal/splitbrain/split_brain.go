@@ -1,0 +1,218 @@
+// Package splitbrain decides which side keeps a group, and whose copy of its data, when a node joins after a partition
+// in which both sides have continued. The rules return records, and propose nothing.
+package splitbrain
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/consensus"
+	"haven/cluster/internal/state"
+	"haven/cluster/protocol"
+)
+
+// Nodes is the coordinator's knowledge of the nodes.
+type Nodes interface {
+	// Reports returns a node's reports by group, and whether the coordinator knows the node.
+	Reports(node string) (map[string]protocol.GroupReport, bool)
+	// Deciding reports whether a proposal about the owner of a group is not committed yet.
+	Deciding(group string) bool
+}
+
+// Join is the admission of one node. It is valid for one Step.
+type Join struct {
+	Member    *consensus.Member // of the coordinator
+	Nodes     Nodes
+	Node      string                          // the node that joins
+	Reports   map[string]protocol.GroupReport // its reports, by group
+	Overruled bool                            // see protocol.Condition
+}
+
+// compareServingTimes returns how many milliseconds a group has served on a joining node and on its
+// owner since they were split. For a group without an owner, this node takes the owner's place.
+func (j Join) compareServingTimes(g *state.Group) (joinerTime, ownerTime int64) {
+	r := j.Reports[g.Spec.Name]
+	joiner := consensus.ServingTime{Total: r.Served, Unpinged: r.Unpinged}
+	var owner consensus.ServingTime
+	ours := cmp.Or(g.Owner, j.Member.Self)
+	if reports, known := j.Nodes.Reports(ours); known && ours != j.Node {
+		owner = j.Member.ServedSinceSplit(ours, j.Node, reports[g.Spec.Name])
+	}
+	return joiner.Against(owner), owner.Against(joiner)
+}
+
+func isKept(kept []state.KeptGroup, group string) bool {
+	return slices.ContainsFunc(kept, func(a state.KeptGroup) bool { return a.Group == group })
+}
+
+// keptCopy returns whose copy is kept if both the owner and a joining node have written a group's data, and
+// otherwise "". That is the node that keeps the group, or else the one that has served longer.
+func (j Join) keptCopy(g *state.Group, kept []state.KeptGroup) (winner string, diverged api.DivergedCopy) {
+	joinerTime, ownerTime := j.compareServingTimes(g)
+	ours := cmp.Or(g.Owner, j.Member.Self)
+	idle := g.Owner == "" || !g.Wanted
+	switch {
+	case joinerTime == 0 || ownerTime == 0:
+		return "", diverged
+	case isKept(kept, g.Spec.Name), idle && joinerTime > ownerTime && !j.Overruled:
+		return j.Node, api.DivergedCopy{Node: ours, Served: ownerTime, Kept: joinerTime}
+	}
+	return ours, api.DivergedCopy{Node: j.Node, Served: joinerTime, Kept: ownerTime}
+}
+
+// NewestCopies returns the records that say which copy of replicated storage is kept. No other node gets the group
+// until the copies are in sync.
+func (j Join) NewestCopies(kept []state.KeptGroup) (records []*state.NewestCopyRecord) {
+	for _, g := range j.Member.Log.State.OrderedGroups() {
+		name := g.Spec.Name
+		joinerTime, ownerTime := j.compareServingTimes(g)
+		moves := isKept(kept, name)
+		idle := !moves && (g.Owner == "" || !g.Wanted)
+		if idle && joinerTime > 0 && ownerTime == 0 {
+			records = append(records, j.soleWriter(g)...)
+		}
+		winner, diverged := j.keptCopy(g, kept)
+		if winner == "" {
+			continue
+		}
+		for _, r := range g.Spec.Resources {
+			if !state.ReportsCopies(r) {
+				continue
+			}
+			known := uint64(0)
+			if n := g.NewestOf(r.Name); n != nil && !moves { // the change of owner clears the record
+				known = n.Index
+			}
+			records = append(records, &state.NewestCopyRecord{
+				Group: name, Resource: r.Name, Node: winner, Prev: known, Diverged: &diverged,
+				Reason: fmt.Sprintf("%s and %s have both written %s/%s: the copy of %s is kept, which has served for %s since they parted; "+
+					"%s has served for %s, and all its writes since then are only in its own copy",
+					j.Node, cmp.Or(g.Owner, j.Member.Self), name, r.Name, winner, state.FormatMillis(diverged.Kept),
+					diverged.Node, state.FormatMillis(diverged.Served)),
+			})
+		}
+	}
+	return records
+}
+
+// soleWriter returns the records that say that only a joining node has written the data of a group. The log
+// that said so was given up. An existing record stays: this side may have written before a reboot.
+func (j Join) soleWriter(g *state.Group) (records []*state.NewestCopyRecord) {
+	for _, r := range g.Spec.Resources {
+		if name := g.Spec.Name; state.ReportsCopies(r) && g.NewestOf(r.Name) == nil {
+			records = append(records, &state.NewestCopyRecord{
+				Group: name, Resource: r.Name, Node: j.Node,
+				Reason: fmt.Sprintf("%s has written %s/%s while the nodes were apart, and alone has its newest data",
+					j.Node, name, r.Name),
+			})
+		}
+	}
+	return records
+}
+
+// KeptGroups returns the groups that a node keeps when it joins after a partition in which
+// both sides continued. Neither side stops anything before this record. If both run a group,
+// prefers chooses.
+func (j Join) KeptGroups() []state.KeptGroup {
+	if j.Overruled {
+		return nil
+	}
+	var out []state.KeptGroup
+	s := j.Member.Log.State
+	for _, g := range s.OrderedGroups() {
+		name := g.Spec.Name
+		r, reported := j.Reports[name]
+		active := reported && r.State != api.GroupStopped && !r.Foreign
+		if !active || !j.mayKeep(g) || !mayKeepDatabase(g, j.Node, &r) {
+			continue
+		}
+		if reports, known := j.Nodes.Reports(g.Owner); g.Owner != "" && known {
+			o, ok := reports[name]
+			r.Served, o.Served = j.compareServingTimes(g)
+			if ok && o.State != api.GroupStopped && !prefers(g, j.Node, r, g.Owner, o) {
+				continue
+			}
+		}
+		out = append(out, state.KeptGroup{Group: name, Node: j.Node, Prev: g.Index})
+	}
+	return out
+}
+
+// mayKeep reports whether the log allows a group to pass to a joining node.
+func (j Join) mayKeep(g *state.Group) bool {
+	if g.Owner == j.Node || !g.Wanted || g.Removed {
+		return false
+	}
+	return !j.Nodes.Deciding(g.Spec.Name) && !j.Member.Log.State.Node(j.Node).Standby && !g.Banned(j.Node)
+}
+
+// prefers reports whether a group that runs on both a and b stays on a. A group without data
+// stays on b if it was moved there. Otherwise the first difference decides: cannot be
+// stopped, has served its data longer, runs completely, is not stopping, is the preferred
+// node, has run longer.
+func prefers(g *state.Group, a string, ra protocol.GroupReport, b string, rb protocol.GroupReport) bool {
+	if b == g.Moved && !g.HasData() {
+		return false // an operator has put it there
+	}
+	if x, y := ra.Unstoppable(), rb.Unstoppable(); x != y {
+		return x
+	}
+	neitherFailed := ra.State != api.GroupFailed && rb.State != api.GroupFailed
+	if g.HasData() && ra.Served != rb.Served && neitherFailed {
+		return ra.Served > rb.Served
+	}
+	if (ra.State == api.GroupRunning) != (rb.State == api.GroupRunning) {
+		return ra.State == api.GroupRunning
+	}
+	if (ra.State == api.GroupStopping) != (rb.State == api.GroupStopping) {
+		return rb.State == api.GroupStopping // that node would have to restart it
+	}
+	rank := func(n string) int {
+		if i := slices.Index(g.Preferred(), n); i >= 0 {
+			return i
+		}
+		return len(g.Preferred())
+	}
+	if x, y := rank(a), rank(b); x != y {
+		return x < y
+	}
+	return ra.Since < rb.Since
+}
+
+// mayKeepDatabase reports whether a joining node may keep the group: it has had the primary in its own
+// lineage, and that still runs, or this lineage has no newer one.
+func mayKeepDatabase(g *state.Group, node string, r *protocol.GroupReport) bool {
+	if !g.HasDatabase() {
+		return true
+	}
+	former := r.Database.FormerState()
+	if former == nil || !former.Primary.Is(node) {
+		return false
+	}
+	return r.State == api.GroupRunning || !g.Database.Version.After(former.Version)
+}
+
+// FormerDatabases returns the records that a joining node brings along, by group. If both sides have
+// written a database, keptCopy chooses the newer copy, as it does for storage.
+func (j Join) FormerDatabases(kept []state.KeptGroup) map[string]*state.Database {
+	all := map[string]*state.Database{}
+	for _, g := range j.Member.Log.State.OrderedGroups() {
+		known := j.Reports[g.Spec.Name].Database.FormerState()
+		if known == nil {
+			continue
+		}
+		former := *known
+		former.Diverged = nil
+		all[g.Spec.Name] = &former
+		if winner, diverged := j.keptCopy(g, kept); winner == j.Node && former.Primary.Is(j.Node) {
+			former.Diverged = &diverged
+			former.Version = g.Database.Version.Next()
+		} else if winner != "" && winner != j.Node {
+			former.Diverged = &diverged
+			former.Version = state.Version{}
+		}
+	}
+	return all
+}
