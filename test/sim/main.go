@@ -50,12 +50,19 @@ func main() {
 		c.Only = simulation.HasVolume
 	}
 	summary := c.Run()
-	fmt.Println(&summary.Storage)
+	fmt.Println(&summary.Tally)
 	fmt.Println(summary)
 	if summary.Failed > 0 {
 		os.Exit(1)
 	}
+	if unchecked := summary.Tally.Unchecked(); len(unchecked) > 0 && c.Only == nil && *seeds >= enoughSeeds {
+		fmt.Println("no seed has checked", strings.Join(unchecked, ", "))
+		os.Exit(1)
+	}
 }
+
+// enoughSeeds is how many seeds must check every invariant at least once.
+const enoughSeeds = 300
 
 // runSeed runs one seed, and prints its trace or its script.
 func runSeed(seed uint64, trace bool, shrink int) int {

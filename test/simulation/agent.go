@@ -38,6 +38,7 @@ type resource struct {
 	unchecked         bool // the last check was Unable: if started here, it counts as running
 	falselyRunning    bool // its status has reported "running" regardless of the actual state
 	stopUnable        bool // the last stop was Unable: if started here, the stop has failed
+	unstoppable       bool // its last stop has not succeeded, or an operation could not be killed
 	changedAt         time.Duration
 	carrierRestoredAt time.Duration // when its soft fault last ended
 	lastMonitor       monitorResult // of an address; zero: no Suspect will come
@@ -559,6 +560,9 @@ func (o *operation) deliverResult(outcome api.Outcome, reason string) {
 		o.r.recordResult(o)
 		o.r.recordMonitor(o)
 	}
+	if o.op.Action == api.Start {
+		d.lease.startEnded[o.op.Group] = o.n.clocks()
+	}
 	o.n.deliver(protocol.Result{ID: o.op.ID, Action: o.op.Action, Outcome: outcome, Reason: reason})
 }
 
@@ -594,6 +598,7 @@ func (r *resource) recordResult(o *operation) {
 	}
 	if o.op.Action != api.Monitor {
 		r.stopUnable = o.op.Action == api.Stop && o.outcome == api.Unable && !r.def.Address
+		r.unstoppable = o.op.Action == api.Stop && o.outcome != api.Stopped || o.outcome == api.Unfinished
 	}
 	r.knownRunning = o.outcome == api.Running || o.outcome == api.Unmonitored || o.outcome == api.Soft
 }

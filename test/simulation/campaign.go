@@ -27,7 +27,7 @@ type Summary struct {
 	Took          time.Duration
 	First         *Violation // of the lowest failing seed
 	Seed          uint64     // that seed
-	Storage       StorageTally
+	Tally         Tally
 }
 
 // Rate returns the simulated hours per real minute.
@@ -42,12 +42,12 @@ func (s *Summary) String() string {
 // Run plays Seeds seeds, starting at From, and returns when all have finished.
 func (c *Campaign) Run() *Summary {
 	type result struct {
-		seed    uint64
-		hours   float64
-		steps   uint64
-		broken  *Violation
-		script  *Script
-		storage StorageTally
+		seed   uint64
+		hours  float64
+		steps  uint64
+		broken *Violation
+		script *Script
+		tally  Tally
 	}
 	print := c.Print
 	if print == nil {
@@ -68,7 +68,7 @@ func (c *Campaign) Run() *Summary {
 				script := Draw(seed)
 				w := script.Run(opts)
 				r := result{seed: seed, hours: w.Now().Hours(), steps: w.Steps(), broken: w.Violation(), script: script}
-				r.storage = w.storage
+				r.tally = w.tally
 				if r.broken != nil && c.Shrink > 0 {
 					r.script = Shrink(script, opts, r.broken.Rule, c.Shrink)
 				}
@@ -100,7 +100,7 @@ func (c *Campaign) Run() *Summary {
 		t.Seeds++
 		t.Hours += r.hours
 		t.Steps += r.steps
-		t.Storage.add(r.storage)
+		t.Tally.add(&r.tally)
 		t.Took = time.Since(begun)
 		if r.broken != nil {
 			t.Failed++

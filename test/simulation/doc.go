@@ -24,7 +24,7 @@
 //	fencing.go        fence devices
 //	watchdog.go       watchdogs
 //	ping.go           ping hosts
-//	twin.go           cloned machines
+//	clone.go          cloned machines
 //	witness.go        witnesses, and attacks from them
 //	operator.go       orders and their results
 //	recovery.go       recovery from a lost majority
@@ -32,6 +32,7 @@
 //	timing.go         changes of keepalive and deadtime
 //	director.go       virtual services and orders about real servers
 //	rules*.go         the invariants; rules.go lists them all
+//	tally.go          how often each was checked, and exempted
 //	settle.go         what must hold some time after the last fault
 //	command*.go       the commands of a script
 //	script.go         a repeatable run

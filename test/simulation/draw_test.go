@@ -77,14 +77,14 @@ func TestSeedsExerciseStorage(t *testing.T) {
 	const seeds = 20
 	c := Campaign{From: 1, Seeds: seeds, Only: HasVolume}
 	summary := c.Run()
-	got := &summary.Storage
+	got := &summary.Tally
 	if summary.Failed > 0 {
 		t.Errorf("seed %d: %v", summary.Seed, summary.First)
 	}
-	if got.Writes < 3000*seeds || got.Takeovers < 2*seeds || got.Degraded < seeds/2 {
+	if got.Checked("I27") < 3000*seeds || got.Takeovers < 2*seeds || got.Degraded < seeds/2 {
 		t.Errorf("too few checks: %s", got)
 	}
-	if got.Exempted() > got.Writes/20 {
+	if got.Exempted("I27") > got.Checked("I27")/20 {
 		t.Errorf("more than 5 %% of the writes are exempt: %s", got)
 	}
 }

@@ -89,7 +89,9 @@ func entry(text string) protocol.Store {
 func fakes(t *testing.T, on func(f *fake, ev protocol.Event) []protocol.Effect, lines ...string) (*World, map[string]*fake) {
 	t.Helper()
 	cores := map[string]*fake{}
-	w := NewWorld(Options{New: func(o protocol.Options, now clock.Instant) (Core, error) {
+	// A fake takes its lease without any election. The mutants of the real core test those invariants.
+	ignore := []string{"I28", "I29", "I30", "I31", "I32"}
+	w := NewWorld(Options{Ignore: ignore, New: func(o protocol.Options, now clock.Instant) (Core, error) {
 		f := &fake{opts: o, first: true, on: on, owners: map[string]string{}}
 		cores[o.Node] = f
 		return f, nil

@@ -70,6 +70,10 @@ type node struct {
 	endedAt        time.Duration // when it last ended
 	quickRestart   bool          // the daemon restarted fast enough to keep its groups
 	leaseExpiredAt time.Duration // the last moment known at which it had no node lease
+	wokeAt         time.Duration // when the machine last resumed
+
+	promise        promise                  // it outlasts daemons and boots
+	leaselessSince map[string]time.Duration // by group: since when it runs on without a lease
 }
 
 // daemon is one run of havend: a core and what drives it.
@@ -109,6 +113,11 @@ type daemon struct {
 	spin           int // steps at this moment
 	spinAt         time.Duration
 	coordinator    string
+
+	term          *term    // the newest in which it has been coordinator
+	voters        []string // as it knows them; nil after a change
+	storedLineage string   // of the store that it has started with
+	lease         leaseAudit
 
 	sent   protocol.Message // the last message of a witness; see forge
 	answer protocol.Answer  // the last answer of a witness
@@ -151,6 +160,7 @@ func (n *node) powerOn() error {
 	n.nodeLease = clock.Instant{}
 	n.addressCheckAt = 0
 	n.roles = map[string]protocol.Role{}
+	n.leaselessSince = map[string]time.Duration{}
 	n.resources = nil
 	n.byKey = map[string]*resource{}
 	n.w.tracef("%s boots", n.name)
@@ -261,17 +271,19 @@ func (n *node) startDaemon() error {
 	}
 
 	n.daemon = &daemon{
-		core:         core,
-		generation:   w.seq,
-		start:        opts.Start,
-		startedAt:    w.now,
-		firstLease:   n.nodeLease.IsZero(),
-		lifetimes:    map[string]protocol.Lifetime{},
-		inspected:    n.file.Digest(),
-		checking:     map[string]bool{},
-		checkResults: map[string]bool{},
-		hooks:        map[string]bool{},
-		copies:       map[string]storageCopy{},
+		core:          core,
+		generation:    w.seq,
+		start:         opts.Start,
+		startedAt:     w.now,
+		firstLease:    n.nodeLease.IsZero(),
+		lifetimes:     map[string]protocol.Lifetime{},
+		inspected:     n.file.Digest(),
+		checking:      map[string]bool{},
+		checkResults:  map[string]bool{},
+		hooks:         map[string]bool{},
+		copies:        map[string]storageCopy{},
+		storedLineage: n.lineage(),
+		lease:         newLeaseAudit(),
 	}
 	// A quick restart must go unnoticed: running groups are adopted. (Its vote is
 	// held back for the promise, and an election must still fit into the grace.)
@@ -372,6 +384,7 @@ func (n *node) wakeup() {
 	n.clock.suspended = false
 	n.clock.stopped = false
 	n.suspended = false
+	n.wokeAt = n.w.now
 	n.resumeWatchdog(slept)
 	if asleep {
 		for _, r := range n.resources {
@@ -501,6 +514,7 @@ func (n *node) step(ev protocol.Event) {
 		}
 		n.execute(d, e)
 	}
+	w.rules.afterStep(n)
 	if !woke && d.exitReason == "" {
 		w.violate("contract", "%s: a step for %T returned no Wake", n.name, ev)
 		return
@@ -523,8 +537,10 @@ func (n *node) execute(d *daemon, e protocol.Effect) {
 	case protocol.Send:
 		w.rules.checkSend(n, &e)
 		w.rules.checkWitnessTraffic(n, &e)
+		w.rules.watchElection(n, &e.Message)
 		w.send(n, e.To, &e.Message)
 	case protocol.Store:
+		w.rules.checkProposals(n, &e)
 		n.write(e)
 	case protocol.Operate:
 		n.operate(e.Operation)
@@ -539,6 +555,7 @@ func (n *node) execute(d *daemon, e protocol.Effect) {
 	case protocol.Cancel:
 		n.cancel(e.ID)
 	case protocol.NodeLease:
+		d.lease.renewed = true
 		n.setNodeLease(e.Until)
 	case protocol.SetLifetime:
 		n.setLifetime(e)
@@ -577,6 +594,7 @@ func (n *node) execute(d *daemon, e protocol.Effect) {
 			d.exitReason = "no reason given"
 		}
 	case protocol.Changed:
+		d.voters = nil
 		n.traceCoordinator()
 		n.watchRecovery()
 		n.startChecks()

@@ -267,7 +267,7 @@ func (o *issuedOrder) facts(w *World) map[string]string {
 //
 // boot_alone = "takeover" or "fence" is the operator's explicit choice that can lose orders.
 func (w *World) findLostOrder(s *api.Status) string {
-	if w.file.BootAlone != config.BootWait {
+	if !w.applies("I6", exemptIf(w.file.BootAlone != config.BootWait, "boot_alone accepts it")) {
 		return ""
 	}
 	type fact struct {

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -49,6 +50,13 @@ import (
 //	    acknowledges nothing new once the next one is promoted; at rest each server replicates, or names a remedy.
 //	    Only an operator can accept a loss: by a forced move, split_brain, boot_alone, or a node that is confirmed to be off
 //	I27 no node serves replicated storage without a write that was acknowledged; rules_volume.go has the exemptions
+//	I28 a lease ends one grace after a send time that was confirmed, and then the node stops its groups, unless
+//	    no_quorum or maintenance keeps them
+//	I29 each start has its own echo, which names the grant
+//	I30 a vote is on disk, and is not given within the promise to a coordinator, nor as soon after the daemon's start
+//	I31 a coordinator renews leases only within the promises of a majority, and never once it has resigned or
+//	    another one is elected
+//	I32 a group is granted only when it has stopped elsewhere or, with requires = "nothing", that node is silent
 //
 // and "contract", "codec", "store", "start", "spin", "panic" for a core that
 // does not keep to its interface.
@@ -61,6 +69,9 @@ type rules struct {
 	echoedBy map[string]string            // lineage: the node that echoed in that term
 	acked    map[string]uint64            // lineage: newest index of an acknowledged order
 	checked  map[*node]*checkedLog
+
+	terms      map[termID]*term
+	newestTerm map[string]*term // by lineage
 
 	fencing          fenceRules
 	offered          map[string]uint64       // digest: entry of the newest order that offered it
@@ -144,6 +155,8 @@ func (r *rules) init(w *World) {
 	r.echoedBy = map[string]string{}
 	r.acked = map[string]uint64{}
 	r.checked = map[*node]*checkedLog{}
+	r.terms = map[termID]*term{}
+	r.newestTerm = map[string]*term{}
 	r.offered = map[string]uint64{}
 	r.fencing = fenceRules{ordered: map[*node]bool{}, justified: map[*node]bool{}, fenced: map[*node]*fencedNode{}}
 }
@@ -245,6 +258,7 @@ func (r *rules) checkOperation(o *operation) {
 		}
 	}
 	if op.Action == api.Start {
+		r.checkPermit(o)
 		r.checkApart(o)
 		r.checkStrictStart(o)
 		if owner, grant := o.n.ownerOf(op.Group); owner != o.n.nodeName() {
@@ -292,6 +306,10 @@ func (r *rules) checkResourceOrder(o *operation) {
 	w := r.w
 	g := r.group(o.op.Group)
 	at := g.indexOf(o.op.Resource.Name)
+	changes := o.op.Action == api.Start || o.op.Action == api.Stop
+	if changes {
+		w.tally.count("I3", exemptIf(at < 0 || g.version != 1, exemptRedefined), 1)
+	}
 	if at < 0 || g.version != 1 {
 		return
 	}
@@ -369,6 +387,7 @@ func (r *rules) checkStart(o *operation) {
 	w := r.w
 	g := r.group(o.op.Group)
 	name := o.op.Group + "/" + o.op.Resource.Name
+	w.countCheck("I2")
 	if o.op.Before.IsZero() {
 		w.violate("I2", "%s starts %s without a deadline", n.name, name)
 		return
@@ -392,7 +411,11 @@ func (r *rules) checkStart(o *operation) {
 		return
 	}
 	for _, other := range w.nodes {
-		if f := g.failedStops[other]; f != nil && f.known && other != n && !f.lostBy(n) {
+		f := g.failedStops[other]
+		if other == n || !w.applies("I9", exemptIf(f != nil && (!f.known || f.lostBy(n)), "the failure may not be in the log")) {
+			continue
+		}
+		if f != nil {
 			w.violate("I9", "%s starts %s, which could not be stopped on %s", n.name, name, other.name)
 			return
 		}
@@ -426,6 +449,7 @@ func (g *groupState) concurrentRange(at int) (from, to int) {
 const maxStartsPerMinute = 40
 
 func (r *rules) checkStartRate(g *groupState) {
+	r.w.countCheck("I10")
 	g.starts = append(g.starts, r.w.now)
 	for r.w.now-g.starts[0] > time.Minute {
 		g.starts = g.starts[1:]
@@ -443,24 +467,7 @@ func (r *rules) checkStopCause(o *operation) {
 	n := o.n
 	w := r.w
 	g := r.group(o.op.Group)
-	if o.r.foreign || r.stopExpected(n, g) {
-		return
-	}
-	if r.prerequisiteExplainsStop(n.activeConfig(), g) || r.mayBeDisplaced(n.activeConfig(), g) {
-		return
-	}
-	independent := r.mustKeepRunning(n, g)
-	interrupted := !n.quickRestart && (!n.upFor(lookback) || w.now-n.resumedAt < lookback)
-	if !independent && (!r.faultFreeFor(lookback) || interrupted) {
-		return
-	}
-	if r.unhealthy(n, g) {
-		return
-	}
-	if g.def.AutoFailback && g.def.Nodes[0] != n.name {
-		return
-	}
-	if !independent && r.quorumAtRisk(n) {
+	if o.r.foreign || !w.applies("I8", cmp.Or(r.whyStopIsExpected(n, g), r.whyMayStop(n, g))) {
 		return
 	}
 	reason := "the group is healthy, and there was no failure and no order"
@@ -479,31 +486,51 @@ func (r *rules) mustKeepRunning(n *node, g *groupState) bool {
 	return nodeHealthy && r.orderedAt == 0 && !g.def.AutoFailback
 }
 
-// stopExpected reports whether an order or a decision of the cluster explains a
-// stop of the group on the node.
-func (r *rules) stopExpected(n *node, g *groupState) bool {
+// whyMayStop returns the fault or the placement rule that explains a stop of the group on the node.
+func (r *rules) whyMayStop(n *node, g *groupState) exemption {
+	independent := r.mustKeepRunning(n, g)
+	interrupted := !n.quickRestart && (!n.upFor(lookback) || r.w.now-n.resumedAt < lookback)
+	switch {
+	case r.unhealthy(n, g):
+		return exemptFailure
+	case !independent && (!r.faultFreeFor(lookback) || interrupted):
+		return exemptFault
+	case r.prerequisiteExplainsStop(n.activeConfig(), g), r.mayBeDisplaced(n.activeConfig(), g):
+		return "another group has changed"
+	case g.def.AutoFailback && g.def.Nodes[0] != n.name:
+		return "failback"
+	case !independent && r.quorumAtRisk(n):
+		return "voters are absent"
+	}
+	return ""
+}
+
+// whyStopIsExpected returns the order or the decision of the cluster that explains a stop of the group on the node.
+func (r *rules) whyStopIsExpected(n *node, g *groupState) exemption {
 	w := r.w
 	movedTemporarily := func(s api.GroupStatus) bool { return s.Name == g.name && s.Home != "" }
 	switch {
-	case g.version != 1 || n.daemon.leaving:
-		return true
+	case n.daemon.leaving:
+		return exemptLeaving
 	case w.recent(n.leaveRequestedAt, w.timing.Deadtime) && n.endedAt >= n.leaveRequestedAt:
-		return true // the previous daemon has announced its leave
+		return exemptLeaving // the previous daemon has announced its leave
 	case w.recent(r.orderedAt, lookback):
-		return true
+		return exemptOrder
+	case g.version != 1:
+		return exemptRedefined
 	case slices.ContainsFunc(n.daemon.status().Groups, movedTemporarily):
-		return true // a temporary move ends by itself
+		return "a timed move ends"
 	case g.overlap || w.recent(g.overlapEndedAt, lookback):
-		return true // one of two has to give way
+		return "it ran twice"
 	case n.falselyOffAt > 0:
-		return true
+		return exemptFalselyOff
 	case slices.ContainsFunc(w.nodes, func(v *node) bool { return w.recent(v.disk.freedAt, lookback) }):
-		return true // decisions delayed by a full disk take effect now
+		return exemptFault // decisions delayed by a full disk take effect now
 	case len(g.def.Needs) > 0:
-		// A service that it needs may have failed here, or be better elsewhere.
-		return movesAutomatically(g.def) || w.now-n.failingChangedAt < lookback || !n.needsMet(&g.def)
+		mayMove := movesAutomatically(g.def) || w.now-n.failingChangedAt < lookback || !n.needsMet(&g.def)
+		return exemptIf(mayMove, "a service that it needs has failed, or is better elsewhere")
 	}
-	return false
+	return ""
 }
 
 // unhealthy reports whether the group has failed lately, or is not known to run
@@ -714,9 +741,27 @@ func (r *rules) onDaemonEnded(n *node) { n.checkOwners() }
 
 // beforeStep is called for each event before a core gets it.
 func (r *rules) beforeStep(n *node, ev protocol.Event) {
-	if _, ok := ev.(protocol.Leave); ok {
-		n.daemon.leaving = true
+	d := n.daemon
+	d.lease.renewed = false
+	d.lease.grace = n.timing.Grace
+	switch ev := ev.(type) {
+	case protocol.Leave:
+		d.leaving = true
 		n.leaveRequestedAt = r.w.now
+	case protocol.Received:
+		if ev.Message.Answer != nil {
+			d.recordAnswer(&ev.Message)
+		}
+		if ev.Message.Echo != nil {
+			n.recordEcho(ev.Message.Echo)
+		}
+	}
+}
+
+// afterStep is called when the effects of a step have been carried out.
+func (r *rules) afterStep(n *node) {
+	if n.daemon.lease.renewed {
+		r.checkRenewal(n)
 	}
 }
 

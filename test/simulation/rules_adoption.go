@@ -110,6 +110,7 @@ func (r *rules) checkBesideForeign(o *operation) {
 		if other == o.n || !recorded || other.falselyOffAt != 0 {
 			continue
 		}
+		r.w.countCheck("I22")
 		if slices.ContainsFunc(other.resources, func(p *resource) bool { return p.group == g.name && p.foreign && p.present() }) {
 			r.w.violate("I22", "%s starts %s, which %s is known to run for another manager",
 				o.n.name, o.r.key, other.name)
@@ -127,7 +128,8 @@ func (r *rules) checkAdoptedStop(o *operation) {
 	}
 	g.adoption.adopter = nil
 
-	if r.hasCauseToStop(g, n) || !o.r.present() || !r.prerequisitesAreAdopted(g) {
+	hasCause := r.hasCauseToStop(g, n) || !o.r.present() || !r.prerequisitesAreAdopted(g)
+	if !w.applies("I22", exemptIf(hasCause, "a fault, an order or the configuration may stop it")) {
 		return
 	}
 	if g.adoption.adoptedAt > 0 && (g.def.AutoFailback || r.disturbedSince(n, g.adoption.adoptedAt)) {

@@ -39,6 +39,10 @@ func hasHardAntiAffinity(c *config.Cluster, group string) bool {
 // checkApart checks a start against the configuration that its node knows. A resource that runs
 // without the daemon's knowledge does not count.
 func (r *rules) checkApart(o *operation) {
+	if !hasHardAntiAffinity(o.n.activeConfig(), o.op.Group) {
+		return
+	}
+	r.w.countCheck("I23")
 	for _, p := range o.n.resources {
 		if p.knownPresent() && p.group != o.op.Group && mustBeApart(o.n.activeConfig(), o.op.Group, p.group) {
 			r.w.violate("I23", "%s starts %s/%s beside %s", o.n.name, o.op.Group, o.op.Resource.Name, p.key)
@@ -77,7 +81,7 @@ func (r *rules) placementMayChange(group string) bool {
 			return true
 		}
 		needsChanged := len(g.def.Needs) > 0 && n.failingChangedAt > 0
-		return needsChanged || r.w.recent(n.repairedAt, lookback) || r.stopExpected(n, g)
+		return needsChanged || r.w.recent(n.repairedAt, lookback) || r.whyStopIsExpected(n, g) != ""
 	})
 }
 

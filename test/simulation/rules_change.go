@@ -72,7 +72,7 @@ func (c *command) change() error {
 			return !slices.Contains(old.Needs, need)
 		})
 		mayMove := newNeed || slices.ContainsFunc(append(prerequisites(&w.file, name), old, next), moves)
-		if !mayMove && predicted[name].What != api.TransitionWait {
+		if w.applies("I18", exemptIf(mayMove || predicted[name].What == api.TransitionWait, "it may move or wait")) {
 			w.checkDryRun(name, predicted[name], touched[name])
 			w.checkPrefixKept(old, next, predicted[name], touched[name])
 		}

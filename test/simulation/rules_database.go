@@ -58,7 +58,7 @@ func (db *database) checkPromoted(s *server, foreign bool) {
 	has := s.history.commonPrefix(r.acknowledged)
 	missing := r.acknowledged.position() - has
 	switch {
-	case db.lossAccepted(s):
+	case !w.applies("I26", db.whyMayLoseWrites(s)):
 		r.excused = r.promotions
 	case has < r.promised:
 		w.violate("I26", "%s promotes its server of %s, which lacks %d acknowledged writes",
@@ -94,14 +94,14 @@ func (db *database) isSwitchover() bool {
 	return r.primary.n.upFor(since) && w.rules.faultFreeFor(since)
 }
 
-// lossAccepted reports whether an operator has accepted that a promotion of this server loses writes.
-func (db *database) lossAccepted(s *server) bool {
+// whyMayLoseWrites returns how an operator has accepted that a promotion of this server loses writes.
+func (db *database) whyMayLoseWrites(s *server) exemption {
 	w := db.w
 	forced := slices.ContainsFunc(w.ops.orders, func(o *issuedOrder) bool {
 		forcedMove := o.order.Verb == api.OrderMove && o.order.Force
 		return forcedMove && o.order.Group == db.group && w.byName[o.order.Node] == s.n
 	})
-	return forced || db.unprotected()
+	return cmp.Or(exemptIf(forced, exemptForced), exemptIf(db.unprotected(), "two logs were accepted"))
 }
 
 // unprotected reports whether the cluster may have had two logs, or has lost the end of its log, by an

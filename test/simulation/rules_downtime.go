@@ -23,6 +23,9 @@ func (r *rules) watchDown() {
 	w := r.w
 	w.after(250*time.Millisecond, r.watchDown)
 	w.watchTiming()
+	for _, n := range w.nodes {
+		r.watchLease(n)
+	}
 	reaction := 2*w.timing.Deadtime + 2*r.graceWithDrift() + recoveryTimeout // time to detect a silent node and react
 	quiet := r.faultFreeFor(reaction) && !slices.ContainsFunc(w.nodes, func(n *node) bool {
 		return w.recent(n.endedAt, reaction)
@@ -31,7 +34,7 @@ func (r *rules) watchDown() {
 		def := &w.file.Groups[i]
 		g := r.group(def.Name)
 		where := ""
-		if quiet {
+		if w.applies("I16", exemptIf(!quiet, exemptFault)) {
 			where = r.idleCandidate(def)
 		}
 		limit := recoveryTimeout

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -54,6 +55,7 @@ func (r *rules) checkFence(op *fenceOp) {
 	op.irregular = op.irregular || op.delayCountsFromStart()
 	n.fencing = op
 	window := 3*w.timing.Deadtime + 5*time.Second
+	w.countCheck("I12")
 	if r.neverRan(op) {
 		w.violate("I12", "%s fences %s for a group that has not run there in this boot: %s", n.name, e.Target, e.Reason)
 		return
@@ -131,12 +133,15 @@ func (r *rules) checkFenceRace(op *fenceOp, regular bool) {
 	regular = regular && !op.irregular && !r.fenceExpected(op.target)
 	previous := r.fencing.fenced[op.by]
 	r.fencing.fenced[op.target] = &fencedNode{op, w.now, regular}
-	if previous == nil || !regular || !previous.regular {
+	if !op.race || !w.applies("I13", exemptIf(!regular, "ordered, or a device or daemon has failed")) {
+		return
+	}
+	if previous == nil || !previous.regular {
 		return
 	}
 	mutual := previous.by.by == op.target && previous.at >= op.orderedAt
 	withinDelay := max(w.now-op.orderedAt, w.now-previous.by.orderedAt) <= w.file.FenceDelay-w.file.Deadtime
-	race := op.race && previous.by.race && w.file.TwoNode == config.TwoNodeFence
+	race := previous.by.race && w.file.TwoNode == config.TwoNodeFence
 	if !mutual || !withinDelay || !race {
 		return
 	}
@@ -162,7 +167,11 @@ func (r *rules) justifyFencing(g *groupState, n *node, stop bool) {
 func (r *rules) checkReset(n *node) {
 	w := r.w
 	window := n.watchdog.timeout + 3*time.Second + 2*w.timing.Keepalive
-	if !n.responsive() || !r.steady(n, window) || r.fenceExpected(n) || n.falselyOffAt > 0 {
+	why := cmp.Or(
+		exemptIf(!n.responsive() || !r.steady(n, window), "its daemon was not running"),
+		exemptIf(r.fenceExpected(n), "it is to be fenced"),
+		exemptIf(n.falselyOffAt > 0, exemptFalselyOff))
+	if !w.applies("I14", why) {
 		return
 	}
 	if n.leaseValid() && w.now-n.leaseExpiredAt > window && n.upFor(window+r.graceWithDrift()) {
@@ -328,7 +337,7 @@ func (r *rules) checkFrozen(o *operation) {
 	n := o.n
 	w := r.w
 	g := r.group(o.op.Group)
-	if len(r.frozen) == 0 || n.daemon.leaving {
+	if len(r.frozen) == 0 || !w.applies("I11", exemptIf(n.daemon.leaving, exemptLeaving)) {
 		return
 	}
 	if f := r.frozenAt(n, g); f != nil && o.at-f.at > 50*time.Millisecond && !f.stopsLeftover(o, g) {
@@ -361,6 +370,7 @@ func (r *rules) checkAddressExpiry(p *resource) {
 	if len(r.frozen) == 0 || g.version != 1 || resetPending {
 		return
 	}
+	r.w.countCheck("I11")
 	for _, other := range r.w.nodes {
 		if other != n && other.powered && other.hasPartOf(g.name) {
 			return

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -47,7 +48,9 @@ func (r *rules) watchNeeds() {
 		if where != "" && slices.ContainsFunc(w.nodes, func(n *node) bool { return n.hangsInStop(def) }) {
 			where = "" // it may start nowhere before that stop has ended
 		}
-		misplaced := where != "" && r.faultFreeFor(limit+2*r.graceWithDrift()) && w.now-r.orderedAt >= limit+r.graceWithDrift()
+		misplaced := where != "" && w.applies("I15", cmp.Or(
+			exemptIf(!r.faultFreeFor(limit+2*r.graceWithDrift()), exemptFault),
+			exemptIf(w.now-r.orderedAt < limit+r.graceWithDrift(), exemptOrder)))
 		lasts := w.trueFor(&g.needsUnmetSince, misplaced)
 		if lasts > limit {
 			w.violate("I15", "%s has not run on a node that meets its needs for %s, but could be on %s",
@@ -184,7 +187,11 @@ func (r *rules) checkStrictStart(o *operation) {
 	def, _ := o.n.activeConfig().Group(o.op.Group)
 	for _, need := range def.Needs {
 		check, _ := o.n.activeConfig().ServiceCheck(need.Check)
-		if need.Strict && check.AppliesTo(o.n.name) && !o.n.daemon.checkResults[need.Check] {
+		if !need.Strict || !check.AppliesTo(o.n.name) {
+			continue
+		}
+		r.w.countCheck("I24")
+		if !o.n.daemon.checkResults[need.Check] {
 			r.w.violate("I24", "%s starts %s/%s, but check %s has not passed there",
 				o.n.name, def.Name, o.op.Resource.Name, need.Check)
 		}

@@ -62,6 +62,7 @@ func (n *node) hasPartOf(group string) bool {
 func (r *rules) checkSingleOwner(group string) {
 	g := r.group(group)
 	r.measure(g)
+	r.w.countCheck("I1")
 	var on []*node
 	for _, n := range r.w.machines() {
 		if n.powered && g.countsAsRunningOn(n) {
@@ -115,6 +116,7 @@ func (r *rules) beginOverlap(g *groupState, on []*node) {
 			r.w.violate("I1", "%s requires %s and is on %s", g.name, g.def.Requires, g.overlapNodes)
 			return
 		}
+		r.w.tally.count("I1", "a short overlap after a machine was paused", 1)
 		r.w.after(g.def.StopBudget()+time.Second+resetDelay, func() { r.checkOverlapDeadline(g, turn) })
 		return
 	}
@@ -124,6 +126,7 @@ func (r *rules) beginOverlap(g *groupState, on []*node) {
 		r.w.violate("I1", "%s is on %s, though no node had been silent", g.name, g.overlapNodes)
 		return
 	}
+	r.w.tally.count("I1", "a limited overlap under requires = nothing", 1)
 	r.w.after(r.overlapLimit(g), func() { r.checkOverlapDeadline(g, turn) })
 }
 
@@ -227,6 +230,7 @@ func (r *rules) checkKeptCopy(o *operation) {
 		if other == n || !other.serves(g) || !other.responsive() {
 			continue
 		}
+		r.w.countCheck("I17")
 		if lost, kept := g.written[n], g.written[other]; lost > kept+tolerance {
 			r.w.violate("I17", "%s stops %s and loses %d acknowledged writes, to keep %d of %s",
 				n.name, g.name, lost/writeInterval, kept/writeInterval, other.name)

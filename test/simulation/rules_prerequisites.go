@@ -34,7 +34,7 @@ func (r *rules) checkAfter(o *operation) {
 	if o.op.Action == api.Start && (!o.op.Resource.Address || g.version == 1) {
 		g.startedAt[o.n.name+" "+o.op.Resource.Name] = r.w.now
 	}
-	if !r.hadPrerequisites || !r.reportsAreCurrent() {
+	if !r.hadPrerequisites || !r.w.applies("I25", exemptIf(!r.reportsAreCurrent(), "reports may be stale")) {
 		return
 	}
 	if o.op.Action == api.Start {
@@ -179,7 +179,7 @@ func (r *rules) prerequisiteExplainsStop(inForce *config.Cluster, g *groupState)
 		if n.daemon == nil || slowRestart {
 			return true
 		}
-		if r.stopExpected(n, prerequisite) || r.unhealthy(n, prerequisite) || r.mayBeDisplaced(inForce, prerequisite) {
+		if r.whyStopIsExpected(n, prerequisite) != "" || r.unhealthy(n, prerequisite) || r.mayBeDisplaced(inForce, prerequisite) {
 			return true
 		}
 		failsBack := def.AutoFailback && def.Nodes[0] != n.name

@@ -1,10 +1,7 @@
 package simulation
 
 import (
-	"fmt"
-	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"haven/agents/drbd"
@@ -15,62 +12,16 @@ import (
 
 // I27: replicated storage loses no acknowledged write.
 
-// exemption is a documented reason for which writes may be lost.
-type exemption string
-
+// The documented reasons for which writes may be lost.
 const (
 	exemptForced      exemption = "forced move"
 	exemptOverwritten exemption = "overwritten by an operator"
 	exemptSplitBrain  exemption = "split_brain accepted"
-	exemptFalselyOff  exemption = "false confirmation"
 	exemptRemoved     exemption = "removed from the configuration"
 	exemptUnreported  exemption = "not reported yet"
 	exemptPaused      exemption = "paused without handlers"
 	exemptNoDisk      exemption = "paused, and the other disk has failed"
 )
-
-// StorageTally counts what I27 has checked, and what it has exempted.
-type StorageTally struct {
-	Writes    int // acknowledged; the rule is checked at each
-	Takeovers int // a node has served after the other one
-	Degraded  int // those takeovers at which the copies were not in sync
-
-	exempted map[exemption]int // lost writes
-}
-
-func (t *StorageTally) add(o StorageTally) {
-	t.Writes += o.Writes
-	t.Takeovers += o.Takeovers
-	t.Degraded += o.Degraded
-	for why, count := range o.exempted {
-		t.addExempted(why, count)
-	}
-}
-
-func (t *StorageTally) addExempted(why exemption, count int) {
-	if t.exempted == nil {
-		t.exempted = map[exemption]int{}
-	}
-	t.exempted[why] += count
-}
-
-// Exempted returns how many acknowledged writes were lost for a documented reason.
-func (t *StorageTally) Exempted() (sum int) {
-	for _, count := range t.exempted {
-		sum += count
-	}
-	return sum
-}
-
-// String returns a line with the totals, and one for each reason of an exemption.
-func (t *StorageTally) String() string {
-	lines := []string{fmt.Sprintf("I27 checked %d writes and %d takeovers (%d with one copy), and exempted %d writes",
-		t.Writes, t.Takeovers, t.Degraded, t.Exempted())}
-	for _, why := range slices.Sorted(maps.Keys(t.exempted)) {
-		lines = append(lines, fmt.Sprintf("%8d %s", t.exempted[why], why))
-	}
-	return strings.Join(lines, "\n")
-}
 
 // volumeAudit is what clients know of a volume.
 type volumeAudit struct {
@@ -104,11 +55,11 @@ func (c *volumeCopy) checkAcknowledged(disk *volumeCopy) {
 		}
 		v.exempt(why, &disk.data)
 	}
-	w.storage.Writes++
+	w.countCheck("I27")
 	if v.audit.server == c.peer && w.now-c.audit.servedAt > volumeTick {
-		w.storage.Takeovers++
+		w.tally.Takeovers++
 		if !v.inSync() {
-			w.storage.Degraded++
+			w.tally.Degraded++
 		}
 	}
 	v.audit.acknowledged.add(v.lastWrite)
@@ -119,7 +70,7 @@ func (c *volumeCopy) checkAcknowledged(disk *volumeCopy) {
 // exempt gives up the acknowledged writes that are not among those kept. The rule still holds for all others.
 func (v *volume) exempt(why exemption, kept *writeSet) {
 	if lost := kept.countMissing(&v.audit.acknowledged); lost > 0 {
-		v.w.storage.addExempted(why, lost)
+		v.w.tally.count("I27", why, lost)
 		v.audit.acknowledged.keepOnly(kept)
 	}
 }

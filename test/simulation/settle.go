@@ -423,6 +423,7 @@ func (w *World) member() *node {
 // checkSettled checks I7, and I6 for every node's status.
 func (w *World) checkSettled() *Violation {
 	offline := func(n *node) bool { return n != nil && slices.Contains(w.offline, n) }
+	w.countCheck("I7")
 	first, violation := w.agreedStatus()
 	if violation != nil {
 		return violation
@@ -500,6 +501,9 @@ func (w *World) agreedStatus() (*api.Status, *Violation) {
 		if lost := w.findLostOrder(s); lost != "" {
 			return nil, &Violation{Rule: "I6", At: w.now, Text: fmt.Sprintf("in the status of %s: %s", n.name, lost)}
 		}
+	}
+	if w.ops.recovered > 0 {
+		w.countCheck("I21")
 	}
 	if first == nil {
 		return nil, w.notSettled("no daemon runs")

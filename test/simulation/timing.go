@@ -12,17 +12,19 @@ import (
 // change it is the longest that a node may be using.
 type auditedTiming struct {
 	config.Timing
-	Initdead   time.Duration
-	shortLease bool          // a node may have a grace that is too short for whole seconds
-	differedAt time.Duration // the last time that a node was using another timing than the file's
+	Initdead       time.Duration
+	longestPromise time.Duration // of a voter
+	shortLease     bool          // a node may have a grace that is too short for whole seconds
+	differedAt     time.Duration // the last time that a node was using another timing than the file's
 }
 
 func (w *World) timingOf(c *config.Cluster) auditedTiming {
 	return auditedTiming{
-		Timing:     c.Timing(),
-		Initdead:   c.Initdead,
-		shortLease: leaseGrace(c.Timing()) < 2*lastRearm,
-		differedAt: w.now,
+		Timing:         c.Timing(),
+		Initdead:       c.Initdead,
+		longestPromise: c.Deadtime - c.Keepalive,
+		shortLease:     leaseGrace(c.Timing()) < 2*lastRearm,
+		differedAt:     w.now,
 	}
 }
 
@@ -33,6 +35,7 @@ func (w *World) allowTiming(c *config.Cluster) {
 	t.Keepalive = max(t.Keepalive, o.Keepalive)
 	t.Deadtime = max(t.Deadtime, o.Deadtime)
 	t.Initdead = max(t.Initdead, o.Initdead)
+	t.longestPromise = max(t.longestPromise, o.longestPromise)
 	t.shortLease = t.shortLease || o.shortLease
 	t.differedAt = w.now
 }

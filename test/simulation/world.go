@@ -37,6 +37,8 @@ type Options struct {
 	// Codec sends one message in this many through Encode and DecodeMessage and
 	// copies the others field by field, which is faster. Zero means every one.
 	Codec int
+	// Ignore lists invariants that are not enforced.
+	Ignore []string
 	// New starts the cores; nil is cluster.New.
 	New NewCore
 	// Trace, if set, receives a line for each event in the simulated world.
@@ -83,7 +85,7 @@ type World struct {
 	fences        fences
 	databases     map[string]*database // by group
 	volumes       []*volume
-	storage       StorageTally
+	tally         Tally
 	offline       []*node // nodes that stay off during SettleWithout
 	ops           operators
 	rules         rules
@@ -237,7 +239,7 @@ func (w *World) dispatch(e *event) {
 }
 
 func (w *World) violate(rule, format string, args ...any) {
-	if w.violation == nil {
+	if w.violation == nil && !slices.Contains(w.opts.Ignore, rule) {
 		w.violation = &Violation{Rule: rule, At: w.now, Text: fmt.Sprintf(format, args...)}
 	}
 }

@@ -1,0 +1,198 @@
+package simulation
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"haven/cluster/protocol"
+	"haven/internal/clock"
+)
+
+// I30 and I31: a voter keeps its promise, and a coordinator renews leases only while it can rely on such promises.
+// Both are judged by the messages that a daemon sends and receives.
+
+// term is one term of a coordinator, from its first heartbeat on.
+type term struct {
+	lineage  string
+	number   uint64
+	node     *node
+	starts   int  // node.starts at the time
+	resigned bool // it has sent its Leave
+
+	answered map[string]clock.Instant // by node: the newest heartbeat whose answer has arrived, on the coordinator's clocks
+}
+
+// released reports whether the voters may have learned that the coordinator relies on them no longer.
+func (t *term) released() bool { return t.resigned || t.node.starts != t.starts }
+
+type termID struct {
+	lineage string
+	number  uint64
+}
+
+// promise is a voter's newest answer to a heartbeat.
+type promise struct {
+	to        *term
+	heartbeat clock.Instant
+	at        time.Duration
+	length    time.Duration
+}
+
+// promiseLength returns how long the node must refuse its vote, by the timing that it uses.
+func (n *node) promiseLength() time.Duration { return n.timing.Deadtime - n.timing.Keepalive }
+
+// watchElection follows terms and promises through a message that a node sends, and checks votes and echoes.
+func (r *rules) watchElection(n *node, m *protocol.Message) {
+	d := n.daemon
+	switch {
+	case m.Heartbeat != nil:
+		r.recordTerm(n, termID{m.Lineage, m.Heartbeat.Term})
+	case m.Leave != nil && d.term != nil:
+		d.term.resigned = true
+	case m.Answer != nil:
+		d.lease.rejoining = m.Answer.Rejoining
+		r.recordPromise(n, m)
+	case m.Echo != nil:
+		r.checkLeaderLease(n)
+	case isVote(m.Raft):
+		r.checkVote(n, m)
+	}
+}
+
+func (r *rules) recordTerm(n *node, id termID) {
+	d := n.daemon
+	if d.term != nil && d.term == r.terms[id] {
+		return
+	}
+	d.term = &term{lineage: id.lineage, number: id.number, node: n, starts: n.starts, answered: map[string]clock.Instant{}}
+	r.terms[id] = d.term
+	if newest := r.newestTerm[id.lineage]; newest == nil || id.number > newest.number {
+		r.newestTerm[id.lineage] = d.term
+	}
+}
+
+func (r *rules) recordPromise(n *node, m *protocol.Message) {
+	a := m.Answer
+	to := r.terms[termID{m.Lineage, a.Term}]
+	repeated := to == n.promise.to && a.Heartbeat == n.promise.heartbeat
+	if to == nil || repeated || a.Heartbeat.IsZero() {
+		return
+	}
+	n.promise = promise{to: to, heartbeat: a.Heartbeat, at: r.w.now, length: n.promiseLength()}
+}
+
+// recordAnswer is called for an answer that reaches a daemon.
+func (d *daemon) recordAnswer(m *protocol.Message) {
+	t := d.term
+	if t == nil || m.Lineage != t.lineage || m.Answer.Term != t.number {
+		return
+	}
+	if m.Answer.Heartbeat.Boot > t.answered[m.From].Boot {
+		t.answered[m.From] = m.Answer.Heartbeat
+	}
+}
+
+// isVote reports whether a message of raft asks for votes, and so has its sender's own, or answers such a request.
+// It reads only the type, which is the first field: decoding every message would slow the simulation down.
+func isVote(raft []byte) bool {
+	_, _, tagLength := protowire.ConsumeTag(raft)
+	if tagLength < 0 {
+		return false
+	}
+	kind, _ := protowire.ConsumeVarint(raft[tagLength:])
+	return kind == uint64(raftpb.MsgVote) || kind == uint64(raftpb.MsgVoteResp)
+}
+
+// checkVote checks I30.
+func (r *rules) checkVote(n *node, m *protocol.Message) {
+	w := r.w
+	var vote raftpb.Message
+	if err := proto.Unmarshal(m.Raft, &vote); err != nil {
+		w.violate("codec", "%s sends an unreadable vote: %v", n.name, err)
+		return
+	}
+	if vote.GetReject() {
+		return
+	}
+	var stored raftpb.HardState
+	if err := proto.Unmarshal(n.disk.stored.HardState, &stored); err != nil || stored.GetTerm() < vote.GetTerm() {
+		w.violate("I30", "%s votes in term %d, but its disk has term %d", n.name, vote.GetTerm(), stored.GetTerm())
+		return
+	}
+
+	// An election of two takes the coordinator's own vote.
+	if !w.applies("I30", exemptIf(len(n.activeConfig().Voters()) == 2, "two voters need no promise")) {
+		return
+	}
+	d := n.daemon
+	if up := w.now - d.startedAt; d.storedLineage == m.Lineage && up < n.promiseLength() {
+		w.violate("I30", "%s votes %s after its daemon has started, and cannot know what the previous one has promised",
+			n.name, up)
+		return
+	}
+	p := n.promise
+	if p.to == nil || p.to.lineage != m.Lineage || vote.GetTerm() <= p.to.number || p.to.released() {
+		return
+	}
+	if kept := w.now - p.at; kept < min(p.length, n.promiseLength()) {
+		w.violate("I30", "%s votes in term %d, %s after it has answered %s in term %d",
+			n.name, vote.GetTerm(), kept, p.to.node.name, p.to.number)
+	}
+}
+
+// majorityHeartbeat returns the send time of the newest heartbeat of this node that a majority has answered, or zero.
+func (n *node) majorityHeartbeat() clock.Instant {
+	d := n.daemon
+	if d.voters == nil {
+		d.voters = n.knownVoters()
+	}
+	times := make([]clock.Instant, 0, 8)
+	for _, voter := range d.voters {
+		switch {
+		case voter == n.nodeName():
+			times = append(times, n.clocks())
+		case d.term != nil:
+			times = append(times, d.term.answered[voter])
+		default:
+			times = append(times, clock.Instant{})
+		}
+	}
+	if len(times) == 0 {
+		return clock.Instant{}
+	}
+	slices.SortFunc(times, func(a, b clock.Instant) int { return cmp.Compare(b.Boot, a.Boot) })
+	return times[len(times)/2]
+}
+
+// checkLeaderLease checks I31 when a coordinator renews a lease: that of another node by an echo, or its own.
+func (r *rules) checkLeaderLease(n *node) {
+	w := r.w
+	t := n.daemon.term
+	if t == nil {
+		return // it is the only node
+	}
+	w.countCheck("I31")
+	if t.resigned {
+		w.violate("I31", "%s renews a lease after it has resigned", n.name)
+		return
+	}
+	if newest := r.newestTerm[t.lineage]; newest.number > t.number {
+		w.violate("I31", "%s renews a lease in term %d, though %s has been elected in term %d",
+			n.name, t.number, newest.node.name, newest.number)
+		return
+	}
+	heard := n.majorityHeartbeat()
+	if heard.IsZero() {
+		w.violate("I31", "%s renews a lease, though no majority has answered it", n.name)
+		return
+	}
+	if age := n.clocks().Longest(heard); age > w.timing.longestPromise {
+		w.violate("I31", "%s renews a lease %s after the last heartbeat that a majority has answered; their promise lasts %s",
+			n.name, age, w.timing.longestPromise)
+	}
+}

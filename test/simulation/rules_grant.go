@@ -1,0 +1,94 @@
+package simulation
+
+import (
+	"encoding/json"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"haven/cluster/protocol"
+)
+
+// I32: a coordinator grants a group only when it has stopped on all other nodes. If it requires nothing, a node that
+// is silent may still run it. A grant is judged when it is proposed, because a silent node may return before the commit.
+
+// grantRecord is what the audit reads of a record in the log.
+type grantRecord struct {
+	Kind    string `json:"k"`
+	Payload struct {
+		Group string `json:"g"`
+		Node  string `json:"n"`
+	} `json:"p"`
+}
+
+// checkProposals checks the grants that a coordinator appends to its own log.
+func (r *rules) checkProposals(n *node, s *protocol.Store) {
+	t := n.daemon.term
+	if t == nil || t.lineage != n.lineage() {
+		return
+	}
+	for _, stored := range s.Entries {
+		var e raftpb.Entry
+		if err := proto.Unmarshal(stored.Data, &e); err != nil || e.GetTerm() != t.number {
+			continue
+		}
+		var entry struct {
+			Records []grantRecord `json:"rs"`
+		}
+		// Records of other kinds may not fit, and not every entry is JSON. The grants are read all the same.
+		_ = json.Unmarshal(e.GetData(), &entry)
+		for _, record := range entry.Records {
+			if record.Kind == "grant" {
+				r.checkGrant(n, r.group(record.Payload.Group), record.Payload.Node)
+			}
+		}
+	}
+}
+
+func (r *rules) checkGrant(coordinator *node, g *groupState, target string) {
+	w := r.w
+	for _, n := range w.nodes {
+		if n.name == target || !n.powered {
+			continue
+		}
+		if !w.applies("I32", r.whyMayRunAtGrant(n, g)) || !g.countsAsRunningOn(n) {
+			continue
+		}
+		if r.forbidsOverlap(g) || n == coordinator {
+			w.violate("I32", "%s grants %s to %s, though it runs on %s", coordinator.name, g.name, target, n.name)
+			return
+		}
+		if silence := coordinator.silenceOf(n); silence < coordinator.timing.Deadtime {
+			w.violate("I32", "%s grants %s to %s, though it runs on %s, which has answered a heartbeat of %s ago",
+				coordinator.name, g.name, target, n.name, silence)
+			return
+		}
+	}
+}
+
+// whyMayRunAtGrant returns why the group may run on a node when another one gets it.
+func (r *rules) whyMayRunAtGrant(n *node, g *groupState) exemption {
+	w := r.w
+	switch {
+	case !n.hasPartOf(g.name):
+		return ""
+	case n.falselyOffAt > 0:
+		return exemptFalselyOff
+	case g.requiresFencing:
+		return ""
+	case n.suspended || w.recent(n.wokeAt, g.def.StopBudget()+time.Second+n.watchdog.timeout):
+		return "its machine was paused" // I1 limits the overlap
+	}
+	return ""
+}
+
+// silenceOf returns the age of this coordinator's newest heartbeat whose answer from the node has arrived.
+func (n *node) silenceOf(other *node) time.Duration {
+	answered := n.daemon.term.answered[other.name]
+	droppedInput := n.w.recent(n.resumedAt, n.timing.Deadtime) // answers that arrive during a pause do not count
+	if answered.IsZero() || droppedInput {
+		return n.timing.Deadtime
+	}
+	return n.clocks().Longest(answered)
+}

@@ -1,0 +1,190 @@
+package simulation
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/config"
+	"haven/internal/clock"
+)
+
+// I28 and I29: a node runs its groups only under a lease, and starts them only with a fresh permission. They are
+// checked by themselves, since a broken lease leads to two owners (I1) only with bad luck.
+
+// leaseAudit is what a daemon has been told about its lease and its starts.
+type leaseAudit struct {
+	echoed     clock.Instant // its newest send time that has come back
+	rejoining  bool          // as in its newest answer
+	permits    map[permit]clock.Instant
+	startEnded map[string]clock.Instant // by group: when the daemon got the result of its last start
+
+	// The lease that the current step has set, and the grace from before that step.
+	renewed bool
+	grace   time.Duration
+}
+
+// permit is an echo's confirmation of a group's grant. It maps to the newest send time that was echoed with it.
+type permit struct {
+	group string
+	grant uint64
+}
+
+func newLeaseAudit() leaseAudit {
+	return leaseAudit{permits: map[permit]clock.Instant{}, startEnded: map[string]clock.Instant{}}
+}
+
+// recordEcho is called for an echo that reaches the node's daemon.
+func (n *node) recordEcho(e *protocol.Echo) {
+	d := n.daemon
+	if e.Boot != n.bootID() || e.Start != d.start {
+		return
+	}
+	d.lease.echoed = later(d.lease.echoed, e.Sent)
+	for _, g := range e.Grants {
+		p := permit{g.For.Start, g.Index}
+		d.lease.permits[p] = later(d.lease.permits[p], e.Sent)
+	}
+}
+
+func later(a, b clock.Instant) clock.Instant {
+	if b.Boot > a.Boot {
+		return b
+	}
+	return a
+}
+
+// checkRenewal checks I28 after a step that has extended the node's lease. Only then is the grace known: a step
+// announces a new timing last.
+func (r *rules) checkRenewal(n *node) {
+	w := r.w
+	audit := &n.daemon.lease
+	w.countCheck("I28")
+	grace := max(audit.grace, n.timing.Grace)
+	if !audit.echoed.IsZero() && n.nodeLease.Longest(audit.echoed) <= grace {
+		return
+	}
+	heard := n.majorityHeartbeat()
+	if !heard.IsZero() && n.nodeLease.Longest(heard) <= grace {
+		r.checkLeaderLease(n)
+		return
+	}
+	w.violate("I28", "%s takes a lease that ends %s after its newest confirmed send time; the grace is %s",
+		n.name, n.nodeLease.Longest(later(audit.echoed, heard)), grace)
+}
+
+// stopDelay is how long a daemon may take to begin a stop that is due: it first has to cancel a monitor.
+const stopDelay = 400 * time.Millisecond
+
+// watchLease checks I28 for a node whose lease has ended: it must be stopping its groups.
+func (r *rules) watchLease(n *node) {
+	w := r.w
+	expired := n.responsive() && !n.nodeLease.IsZero() && n.leaseLeft() <= 0
+	if !expired {
+		clear(n.leaselessSince)
+		return
+	}
+	for _, name := range r.groupNames() {
+		runs := slices.ContainsFunc(n.resources, func(p *resource) bool {
+			return p.group == name && p.state == stateRunning && p.knownRunning
+		})
+		overdue := runs && w.applies("I28", r.whyMayRunWithoutLease(n, r.group(name)))
+		since := n.leaselessSince[name]
+		lasts := w.trueFor(&since, overdue && !n.operatesOn(name))
+		n.leaselessSince[name] = since
+		if lasts > stopDelay {
+			w.violate("I28", "%s still runs %s, though its lease ended %s ago", n.name, name, -n.leaseLeft())
+		}
+	}
+}
+
+// operatesOn reports whether the node's daemon is probing, starting or stopping a resource of the group.
+func (n *node) operatesOn(group string) bool {
+	return slices.ContainsFunc(n.daemon.ops, func(o *operation) bool {
+		return o.op.Group == group && o.op.Action != api.Monitor
+	})
+}
+
+// whyMayRunWithoutLease returns why a group may keep running on a node whose lease has ended.
+func (r *rules) whyMayRunWithoutLease(n *node, g *groupState) exemption {
+	has := func(matches func(*resource) bool) bool {
+		return slices.ContainsFunc(n.resources, func(p *resource) bool { return p.group == g.name && matches(p) })
+	}
+	switch {
+	case has(func(p *resource) bool { return p.foreign }) || n.unawareOfAdoption(g):
+		return "it is not adopted yet"
+	case has(func(p *resource) bool { return p.unstoppable || n.faultsOf(p.key).shortage }):
+		return "it cannot be stopped"
+	case n.daemon.lease.rejoining || n.daemon.status().LogID == "":
+		return "the node is between two lineages"
+	case n.showsMaintenanceOf(g.name):
+		return exemptMaintenance
+	case n.mayKeepWithoutQuorum(g.name):
+		return "no_quorum keeps it"
+	}
+	return ""
+}
+
+// mayKeepWithoutQuorum reports whether the configuration in force on the node lets a group outlive the lease.
+func (n *node) mayKeepWithoutQuorum(group string) bool {
+	c := n.activeConfig()
+	if c.NoQuorum == config.QuorumStop || isWatchdogFenced(c, n.nodeName()) {
+		return false
+	}
+	gs := n.groupStatus(group)
+	if gs == nil || gs.Owner != n.nodeName() {
+		return false
+	}
+	requires := config.Requires(gs.Requires) // that of the grant
+	fencingPair := c.TwoNode == config.TwoNodeFence && min(len(c.Voters()), len(n.knownVoters())) <= 2
+	ignoresQuorum := requires == config.RequiresNothing && c.NoQuorum == config.QuorumIgnore
+	return requires == config.RequiresFencing || fencingPair || ignoresQuorum
+}
+
+func isWatchdogFenced(c *config.Cluster, node string) bool {
+	return slices.ContainsFunc(c.Devices(node), func(d config.FenceDevice) bool { return d.Agent == config.FenceWatchdog })
+}
+
+// groupStatus returns a group as the node's daemon shows it, or nil.
+func (n *node) groupStatus(group string) *api.GroupStatus {
+	groups := n.daemon.status().Groups
+	i := slices.IndexFunc(groups, func(g api.GroupStatus) bool { return g.Name == group })
+	if i < 0 {
+		return nil
+	}
+	return &groups[i]
+}
+
+// showsMaintenanceOf reports whether the node knows of an order that keeps it from stopping the group.
+func (n *node) showsMaintenanceOf(group string) bool {
+	s := n.daemon.status()
+	own := func(ns api.NodeStatus) bool { return ns.Name == s.Node && ns.Maintenance }
+	g := cmp.Or(n.groupStatus(group), &api.GroupStatus{})
+	return s.Maintenance || g.Maintenance || g.Unmanaged || slices.ContainsFunc(s.Nodes, own)
+}
+
+// checkPermit checks I29 when a start is ordered. The permission must answer a request from after the group's
+// previous start. A coordinator has its own from a heartbeat that a majority has answered.
+func (r *rules) checkPermit(o *operation) {
+	n := o.n
+	audit := &n.daemon.lease
+	r.w.countCheck("I29")
+	isFresh := func(sent clock.Instant) bool {
+		return !sent.IsZero() && sent.Boot >= audit.startEnded[o.op.Group].Boot
+	}
+	if isFresh(n.majorityHeartbeat()) {
+		return
+	}
+	_, grant := n.ownerOf(o.op.Group)
+	viewIsAhead := grant > n.daemon.status().Index // the node acts on its log, which has an earlier grant
+	for p, sent := range audit.permits {
+		namesGrant := p.grant == grant || viewIsAhead && p.grant <= n.daemon.status().Index
+		if p.group == o.op.Group && namesGrant && isFresh(sent) {
+			return
+		}
+	}
+	r.w.violate("I29", "%s starts %s/%s without a fresh echo that names its grant, entry %d",
+		n.name, o.op.Group, o.op.Resource.Name, grant)
+}
