@@ -29,6 +29,9 @@ type Hello struct {
 	Descendant     bool   `json:"desc,omitempty"`   // the sender's lineage descends from the receiver's
 
 	Recovered int64 `json:"rec,omitempty"` // see state.State.Recovered
+	// FormedWithout means that the sender's cluster was formed while the receiver was confirmed to be off, and
+	// that the receiver has yet to join it.
+	FormedWithout bool `json:"without,omitempty"`
 }
 
 // End returns the position of the last entry in the sender's log.

@@ -39,6 +39,13 @@ var lineageMutants = []mutant{
 		new: "",
 	},
 	{
+		rule:   "recovery: a cluster that was formed without a node overrules that node's log",
+		breaks: "I7",
+		script: "story-formed-without-a-majority", file: "internal/consensus/heal.go",
+		old: "case otherCluster && h.FormedWithout != formedWithoutOther:",
+		new: "case otherCluster && formedWithoutOther && false:",
+	},
+	{
 		rule:   "recovery: it overrules an old majority",
 		script: "attack-29-old-majority-forks", file: "internal/state/fork.go",
 		old: "s.Recovered = max(r.Timestamp, s.Recovered+1)",

@@ -81,6 +81,7 @@ func (d *discovery) sendHello(node string) {
 		h.JoinedThisBoot = m.joinedThisBoot() && !m.identity.RivalSeen
 		h.Origin = m.Log.State.Origin()
 		h.Forks = m.Log.State.Forks
+		h.FormedWithout = m.Log.State.FormedWithout(node)
 	} else if m.former != nil {
 		h.Origin = m.former.Origin()
 	}

@@ -42,13 +42,16 @@ const (
 //	has not met this daemon yet       any                                answer
 //	is a sibling, and alone           is one of many                     answer
 //	is no descendant                  is one of many, with no decisions  answer, yield
+//	was formed without this node      is one of three or more            answer, yield
+//	has another origin                was formed without the other       answer
 //	is no descendant                  is one of many                     stay apart
 //	any                               follows a coordinator              ignore
 //	any                               is no coordinator                  yield
 //	any                               is coordinator                     see losesTo
 //
 // A descendant's lineage was forked from this node's; a sibling's has the same origin. "One of
-// many" means that three or more voters are configured and at least two still vote.
+// many" means that three or more voters are configured and at least two still vote. A cluster is formed without
+// a node only at an operator's confirmation. Like a recovery, that overrules the log that the node may have had.
 //
 // The loser sets its log aside and joins as a learner. No group is stopped before the
 // winner commits the JoinRecord that admits the loser.
@@ -87,6 +90,8 @@ func (hl *healer) meetCoordinator(msg *protocol.Message) verdict {
 	m := hl.member
 	h := msg.Hello
 	ofMany := len(m.Config().Voters()) > 2 && len(m.Log.State.Voters) > 1 && !h.Descendant
+	otherCluster := len(m.Config().Voters()) > 2 && h.Origin != m.Log.State.Origin()
+	formedWithoutOther := m.Log.State.FormedWithout(msg.From)
 	switch {
 	case h.Meet != m.identity.Lineage || h.MeetStart != m.Options.Start:
 		return meetAnswer
@@ -94,6 +99,11 @@ func (hl *healer) meetCoordinator(msg *protocol.Message) verdict {
 		return meetAnswer // it forked when there were two voters, and will yield
 	case ofMany && hl.hasNoDecisions():
 		return meetAnswerAndYield
+	case otherCluster && h.FormedWithout != formedWithoutOther:
+		if h.FormedWithout {
+			return meetAnswerAndYield
+		}
+		return meetAnswer
 	case ofMany:
 		return meetStayApart // three voters never fork, so that is another cluster
 	case !m.Active() && m.Follow.From != "" && hl.staysWithCoordinator(msg):

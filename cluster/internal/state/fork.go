@@ -41,6 +41,12 @@ func (s *State) FormWithout(confirmedOff map[string]bool) {
 	}
 }
 
+// FormedWithout reports whether FormWithout has left the node out, and it has not joined since.
+func (s *State) FormedWithout(node string) bool {
+	ns := s.Node(node)
+	return ns.EverJoined && ns.Boot == ""
+}
+
 // ConfirmPeerOff records that the peer has been fenced, or that an operator has confirmed it to be off.
 func (s *State) ConfirmPeerOff(peer string) {
 	if ns := s.ensureNode(peer); ns.MayBeRunning(ns.Boot) {
