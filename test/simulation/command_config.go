@@ -308,7 +308,7 @@ func (c *command) ungroup() error {
 	c.w.dropUnknownPrerequisites()
 	c.w.dropApart()
 	g := c.w.rules.group(name)
-	g.version++
+	c.w.rules.redefine(g)
 	g.removedAt = c.w.now
 	return nil
 }

@@ -104,7 +104,7 @@ func (c *command) unfence() error {
 func (w *World) onPolicyChanged() {
 	w.applyDefaults()
 	w.ops.configs[w.file.Digest()] = w.file
-	w.rules.fencing.configChanged = true
+	w.rules.policyChangedAt = w.now
 }
 
 // validateFile returns the first error that `haven configure verify` finds in the
@@ -136,6 +136,8 @@ func (n *node) followConfiguration(e protocol.Configured) {
 		return
 	}
 	changed := n.daemon.configured != "" && n.daemon.configured != e.Digest
+	w.rules.onInForce(n.inForce, &file)
+	n.inForce = e.Digest
 	n.daemon.configured = e.Digest
 	own := n.file.Digest()
 	if own == e.Digest || n.fileBase == "" {
@@ -223,13 +225,13 @@ func (c *command) addNode() error {
 		for i, g := range w.file.Groups {
 			if !w.explicitNodes[g.Name] {
 				w.file.Groups[i].Nodes = append(slices.Clone(g.Nodes), name)
-				w.rules.group(g.Name).version++
+				w.rules.onConfigured(&config.Cluster{Groups: w.file.Groups[i : i+1]})
 			}
 		}
 	}
 	n.file = w.file
 	w.ops.configs[w.file.Digest()] = w.file
-	w.rules.fencing.configChanged = true
+	w.rules.policyChangedAt = w.now
 	return nil
 }
 
@@ -256,7 +258,7 @@ func (c *command) removeNode() error {
 		}
 		g.Nodes = slices.Delete(slices.Clone(g.Nodes), at, at+1)
 		file.Groups[i] = g
-		w.rules.group(g.Name).version++
+		w.rules.onConfigured(&config.Cluster{Groups: file.Groups[i : i+1]})
 	}
 	file.Fencing = slices.Clone(file.Fencing)
 	for i := range file.Fencing {
@@ -270,7 +272,7 @@ func (c *command) removeNode() error {
 	}
 	w.file = file
 	w.ops.configs[file.Digest()] = file
-	w.rules.fencing.configChanged = true
+	w.rules.policyChangedAt = w.now
 	return nil
 }
 

@@ -39,8 +39,9 @@ type server struct {
 	job     *job
 
 	// As the primary.
-	promotion  int  // zero: it takes no writes
-	superseded bool // another node had a later grant and was promoted, before this promotion ended
+	promotion  int           // zero: it takes no writes
+	promotedAt time.Duration // of its last promotion
+	superseded bool          // another node had a later grant and was promoted, before this promotion ended
 	mode       config.Replication
 	waitFor    []string
 	confirmed  uint64 // up to here no commit waits any more
@@ -255,6 +256,7 @@ func (s *server) promote(r *resource) {
 		s.waitFor = nil
 	}
 	s.db.checkPromoted(s, r.foreign)
+	s.promotedAt = s.db.w.now
 	s.replicate()
 }
 

@@ -46,6 +46,7 @@ type node struct {
 	daemon   *daemon // nil: not running
 	file     config.Cluster
 	fileBase string // the digest of the configuration that file is an edit of
+	inForce  string // the digest of the configuration that a daemon has last announced
 	disk     disk
 	copies   []*volumeCopy
 

@@ -56,14 +56,16 @@ func (o *issuedOrder) durable(w *World) bool {
 	if o.forgotten || o.recovered < w.ops.recovered {
 		return false
 	}
-	return !o.result.Alone || w.aloneImpliesFenced()
+	return !o.result.Alone || w.aloneImpliesFenced(o.at)
 }
 
 // aloneImpliesFenced reports whether a node that continues without its peer has always
-// made sure that the peer is off.
-func (w *World) aloneImpliesFenced() bool {
+// made sure that the peer is off, since some time.
+func (w *World) aloneImpliesFenced(since time.Duration) bool {
 	fencesFirst := w.file.TwoNode == config.TwoNodeFence && w.file.BootAlone == config.BootWait
-	return fencesFirst && !w.ops.causedSplit && !w.rules.fencing.configChanged
+	changedAt := w.rules.policyChangedAt
+	policyChanged := changedAt > 0 && changedAt > since-lookback || w.rules.policyIsChanging()
+	return fencesFirst && !w.ops.causedSplit && !policyChanged
 }
 
 func (ops *operators) init() {
@@ -95,7 +97,7 @@ func (w *World) order(n *node, o api.Order) *issuedOrder {
 	case api.OrderReady, api.OrderManage:
 		w.rules.endFreeze(&o)
 	case api.OrderMaintenance, api.OrderUnmanage:
-		w.rules.everFrozen = true
+		w.rules.maintenanceAt = w.now
 	}
 	n.deliver(protocol.Ordered{Order: o})
 	return issued

@@ -78,13 +78,14 @@ type rules struct {
 	frozen           []*freeze               // maintenance orders in force
 	changeOps        map[string][]*operation // by group: its starts and stops during the command change
 	hadPrerequisites bool                    // some group has had prerequisites
-	everFrozen       bool                    // maintenance was ordered at some time
 
-	disturbedAt time.Duration // the last time anything was broken or healed
-	aloneAt     time.Duration // the last time a group was on two nodes and one of more than two decided alone
-	orderedAt   time.Duration // the last time an operator ordered anything
-	electedAt   time.Duration // the last time a node became coordinator,
-	term        uint64        // and in which term
+	disturbedAt     time.Duration // the last time anything was broken or healed
+	aloneAt         time.Duration // the last time a group was on two nodes and one of more than two decided alone
+	maintenanceAt   time.Duration // the last time maintenance was ordered, or shown by a node
+	policyChangedAt time.Duration // the last change of nodes, quorum, watchdog or fencing, in the file or on a node
+	orderedAt       time.Duration // the last time an operator ordered anything
+	electedAt       time.Duration // the last time a node became coordinator,
+	term            uint64        // and in which term
 }
 
 type checkedLog struct {
@@ -99,6 +100,7 @@ type groupState struct {
 	strict          bool          // it requires "quorum" or "fencing", since its last start
 	requiresFencing bool          // it requires "fencing"
 	version         int           // how often the definition changed
+	redefinedAt     time.Duration // when it last changed, in the file or on a node
 	removedAt       time.Duration // when the operator last took it out of the file
 
 	splitBrain bool // some definition has accepted split brain
@@ -179,12 +181,18 @@ func (r *rules) onConfigured(c *config.Cluster) {
 		g := r.group(def.Name)
 		g.def = def
 		g.splitBrain = g.splitBrain || def.SplitBrain
-		g.version++
+		r.redefine(g)
 		r.hadPrerequisites = r.hadPrerequisites || len(def.After) > 0
 		if g.version == 1 {
 			g.setRequires(def.Requires)
 		}
 	}
+}
+
+// redefine records that the operator's file has a new definition of the group, or none any more.
+func (r *rules) redefine(g *groupState) {
+	g.version++
+	g.redefinedAt = r.w.now
 }
 
 // setRequires sets the group's value of requires.
@@ -305,12 +313,17 @@ func (r *rules) checkResourceOrder(o *operation) {
 	n := o.n
 	w := r.w
 	g := r.group(o.op.Group)
-	at := g.indexOf(o.op.Resource.Name)
-	changes := o.op.Action == api.Start || o.op.Action == api.Stop
-	if changes {
-		w.tally.count("I3", exemptIf(at < 0 || g.version != 1, exemptRedefined), 1)
+	if o.op.Action != api.Start && o.op.Action != api.Stop {
+		return
 	}
-	if at < 0 || g.version != 1 {
+	def, current := definitionOf(o)
+	if g.version == 1 {
+		def = g.def
+	} else if !current {
+		g.redefinedAt = w.now
+	}
+	at := slices.IndexFunc(def.Resources, func(res config.Resource) bool { return res.Name == o.op.Resource.Name })
+	if !w.applies("I3", exemptIf(at < 0 || g.version > 1 && !current, exemptRedefined)) {
 		return
 	}
 	name := o.op.Group + "/" + o.op.Resource.Name
@@ -320,19 +333,28 @@ func (r *rules) checkResourceOrder(o *operation) {
 		return
 	}
 	known := func(def config.Resource) *resource { return n.byKey[g.name+"/"+def.Name] }
-	from, to := g.concurrentRange(at)
+	// A new definition may add an address to a running group. The others do not wait for it.
+	isAdded := func(def config.Resource) bool {
+		p := known(def)
+		return g.version > 1 && def.Address && (p == nil || p.changedAt == 0)
+	}
+	if o.op.Action == api.Stop && isAdded(o.op.Resource) {
+		return
+	}
+	from, to := concurrentRange(def.Resources, at)
 	switch o.op.Action {
 	case api.Start:
-		for _, before := range g.def.Resources[:from] {
-			if p := known(before); p == nil || !p.assumedRunning() {
+		for _, before := range def.Resources[:from] {
+			p := known(before)
+			if !isAdded(before) && (p == nil || !p.assumedRunning()) {
 				w.violate("I3", "%s starts %s while %s is not known to run", n.name, name, before.Name)
 				return
 			}
 		}
 	case api.Stop:
 		// When the lease expires, addresses stop first; and a cleanup lets that sequence continue.
-		expired := n.leaseExpiredWithin(g.def.StopBudget() + 2*time.Second)
-		for _, after := range g.def.Resources[to:] {
+		expired := n.leaseExpiredWithin(def.StopBudget() + 2*time.Second)
+		for _, after := range def.Resources[to:] {
 			p := known(after)
 			if p == nil || !p.knownRunning || p.state != stateRunning {
 				continue
@@ -428,8 +450,7 @@ func (g *groupState) indexOf(resource string) int {
 }
 
 // concurrentRange returns the range of resources that may start or stop concurrently with the one at that index.
-func (g *groupState) concurrentRange(at int) (from, to int) {
-	all := g.def.Resources
+func concurrentRange(all []config.Resource, at int) (from, to int) {
 	ordered := func(r config.Resource) bool { return !r.Address || r.Check != nil }
 	if ordered(all[at]) {
 		return at, at + 1
@@ -467,7 +488,7 @@ func (r *rules) checkStopCause(o *operation) {
 	n := o.n
 	w := r.w
 	g := r.group(o.op.Group)
-	if o.r.foreign || !w.applies("I8", cmp.Or(r.whyStopIsExpected(n, g), r.whyMayStop(n, g))) {
+	if o.r.foreign || r.whyStopIsExpected(n, g) != "" || r.whyMayStop(n, g) != "" {
 		return
 	}
 	reason := "the group is healthy, and there was no failure and no order"
@@ -484,6 +505,23 @@ func (r *rules) mustKeepRunning(n *node, g *groupState) bool {
 	}
 	nodeHealthy := r.steady(n, lookback) && n.disk.extraLatency == 0
 	return nodeHealthy && r.orderedAt == 0 && !g.def.AutoFailback
+}
+
+// sampleStopCauses counts for I8, every ten seconds, the running groups whose stop would be a violation now. Counting
+// stops would say nothing: each of them is either exempt or a violation.
+func (r *rules) sampleStopCauses() {
+	w := r.w
+	if w.now%(10*time.Second) != 0 {
+		return
+	}
+	for _, def := range w.file.Groups {
+		g := r.group(def.Name)
+		for _, n := range w.nodes {
+			if n.responsive() && n.serves(g) {
+				w.tally.count("I8", cmp.Or(r.whyStopIsExpected(n, g), r.whyMayStop(n, g)), 1)
+			}
+		}
+	}
 }
 
 // whyMayStop returns the fault or the placement rule that explains a stop of the group on the node.
@@ -516,7 +554,7 @@ func (r *rules) whyStopIsExpected(n *node, g *groupState) exemption {
 		return exemptLeaving // the previous daemon has announced its leave
 	case w.recent(r.orderedAt, lookback):
 		return exemptOrder
-	case g.version != 1:
+	case r.isRedefining(g):
 		return exemptRedefined
 	case slices.ContainsFunc(n.daemon.status().Groups, movedTemporarily):
 		return "a timed move ends"
@@ -641,7 +679,7 @@ func (r *rules) mayHaveRun(o *operation) bool {
 		return true // its start is on record, and the daemon cannot see that it has died
 	}
 	// After maintenance or a restart, the daemon cannot know that the group's start never got that far.
-	return (r.everFrozen || o.n.quickRestart) && o.n.hasPartOf(o.op.Group)
+	return (r.maintenanceSince(o.n.startedAt) || o.n.quickRestart) && o.n.hasPartOf(o.op.Group)
 }
 
 // onFoundStopped notes a failure that a monitor shows only now.
@@ -780,7 +818,7 @@ func (r *rules) checkExit(n *node, reason string) {
 			continue
 		}
 		stopFailed := g.failedStops[n] != nil || held || p.stuck != nil
-		if !stopFailed && !r.everFrozen {
+		if !stopFailed && !r.recentMaintenance() {
 			r.w.violate("contract", "%s exits while %s runs there", n.name, p.key)
 		}
 	}

@@ -91,6 +91,7 @@ func (r *rules) onFirstGrant(g *groupState, n *node) {
 		// With a node that should adopt it, the entry may have arrived in a snapshot, which causes no notice.
 		return
 	}
+	r.w.countCheck("I22") // it was not stopped before
 	g.adoption.adoptedAt = r.w.now
 	g.ran[n] = true
 	for _, p := range n.resources {

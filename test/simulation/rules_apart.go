@@ -73,7 +73,7 @@ func (r *rules) mayBeDisplaced(inForce *config.Cluster, g *groupState) bool {
 // placementMayChange reports whether anything has happened that may move the group.
 func (r *rules) placementMayChange(group string) bool {
 	g := r.group(group)
-	if g.version != 1 || g.def.AutoFailback {
+	if r.isRedefining(g) || g.def.AutoFailback {
 		return true
 	}
 	return slices.ContainsFunc(r.w.nodes, func(n *node) bool {

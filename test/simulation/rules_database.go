@@ -99,9 +99,21 @@ func (db *database) whyMayLoseWrites(s *server) exemption {
 	w := db.w
 	forced := slices.ContainsFunc(w.ops.orders, func(o *issuedOrder) bool {
 		forcedMove := o.order.Verb == api.OrderMove && o.order.Force
-		return forcedMove && o.order.Group == db.group && w.byName[o.order.Node] == s.n
+		spent := o.answered && o.at+o.took < s.promotedAt-lookback || o.result.Code == api.CodeUnsatisfied
+		return forcedMove && !spent && o.order.Group == db.group && w.byName[o.order.Node] == s.n
 	})
-	return cmp.Or(exemptIf(forced, exemptForced), exemptIf(db.unprotected(), "two logs were accepted"))
+	maySplit := db.unprotected() && !db.wasUndisturbed()
+	return cmp.Or(exemptIf(forced, exemptForced), exemptIf(maySplit, "a split was accepted, and may have happened"))
+}
+
+// wasUndisturbed reports whether the primary has acknowledged writes in a cluster that has been whole since well before.
+func (db *database) wasUndisturbed() bool {
+	w := db.w
+	calm := w.now - db.writes.ackedAt + lookback
+	if db.writes.ackedAt == 0 || !w.rules.faultFreeFor(calm) || w.rules.isRedefining(w.rules.group(db.group)) {
+		return false
+	}
+	return !slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.upFor(calm) })
 }
 
 // unprotected reports whether the cluster may have had two logs, or has lost the end of its log, by an

@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"haven/cluster/api"
@@ -23,6 +22,8 @@ func (r *rules) watchDown() {
 	w := r.w
 	w.after(250*time.Millisecond, r.watchDown)
 	w.watchTiming()
+	r.watchMaintenance()
+	r.sampleStopCauses()
 	for _, n := range w.nodes {
 		r.watchLease(n)
 	}
@@ -69,7 +70,8 @@ func (r *rules) idleCandidate(def *config.Group) string {
 	if owner := r.w.byName[g.Owner]; g.State == api.GroupRunning || owner != nil && owner.hasFault(def) {
 		return "" // its owner has not noticed yet that it has died; or the cause is still there
 	}
-	if g.NextTry > r.w.byName[s.Coordinator].clocks().Wall || slices.ContainsFunc(g.Why, r.keepsDown) {
+	keepsDown := func(reason api.Reason) bool { return r.keepsDown(def, reason) }
+	if g.NextTry > r.w.byName[s.Coordinator].clocks().Wall || slices.ContainsFunc(g.Why, keepsDown) {
 		return "" // a retry is pending, or it may not start
 	}
 
@@ -90,13 +92,50 @@ func (r *rules) idleCandidate(def *config.Group) string {
 	return ""
 }
 
-// keepsDown reports whether a reason means that the group should be down, or that another node must stop it first.
-func (r *rules) keepsDown(reason api.Reason) bool {
+// keepsDown reports whether a reason of the core means that the group should be down or has to wait, and the
+// simulated world bears it out.
+func (r *rules) keepsDown(def *config.Group, reason api.Reason) bool {
+	w := r.w
+	g := r.group(def.Name)
 	switch reason.Code {
-	case placement.ReasonFencing, placement.ReasonBlocked, placement.ReasonHalted, placement.ReasonFrozen:
+	case placement.ReasonFrozen:
+		return r.recentMaintenance()
+	case placement.ReasonHalted:
+		return len(g.failedAt) > 0
+	case placement.ReasonFencing, placement.ReasonBlocked:
+		return len(g.failedAt) > 0 || r.mayHoldUp(w.byName[reason.Node], def)
+	case placement.ReasonWaitingStop, placement.ReasonWaitingFencing:
+		return r.mayHoldUp(w.byName[reason.Node], def)
+	case placement.ReasonWaitingAfter:
+		return slices.ContainsFunc(prerequisites(&w.file, def.Name), r.isUnsettled)
+	case placement.ReasonWaitingApart:
+		return slices.ContainsFunc(w.file.Groups, func(other config.Group) bool {
+			return mustBeApart(&w.file, def.Name, other.Name) && r.isUnsettled(other)
+		})
+	case placement.ReasonWaitingDependent:
+		return slices.ContainsFunc(w.file.Groups, func(other config.Group) bool { return slices.Contains(other.After, def.Name) })
+	}
+	return r.awaitsOfflineNode(reason)
+}
+
+// mayHoldUp reports whether a node may be unable to say that the group has stopped there. n may be nil.
+func (r *rules) mayHoldUp(n *node, def *config.Group) bool {
+	if n == nil {
+		return false
+	}
+	if !n.responsive() || n.twin != nil || n.falselyOffAt > 0 || n.disk.full || r.fenceExpected(n) {
 		return true
 	}
-	return strings.HasPrefix(string(reason.Code), "waiting-") || r.awaitsOfflineNode(reason)
+	busy := n.hasPartOf(def.Name) || n.operatesOn(def.Name) || n.daemon.hooks[def.Name]
+	return busy || n.hasFault(def) || r.isRedefining(r.group(def.Name))
+}
+
+// isUnsettled reports whether a group does not run, or may be about to stop.
+func (r *rules) isUnsettled(def config.Group) bool {
+	g := r.group(def.Name)
+	runsWell := func(n *node) bool { return n.responsive() && n.runs(&def) && !n.hasFault(&def) }
+	changing := r.w.recent(g.operatedAt, lookback) || g.failedWithin(r.w.now, lookback) || r.isRedefining(g)
+	return changing || len(g.failedStops) > 0 || r.recentMaintenance() || !slices.ContainsFunc(r.w.nodes, runsWell)
 }
 
 // candidates returns the nodes that could run the group and have been up longer than

@@ -18,17 +18,17 @@ import (
 
 // term is one term of a coordinator, from its first heartbeat on.
 type term struct {
-	lineage  string
-	number   uint64
-	node     *node
-	starts   int  // node.starts at the time
-	resigned bool // it has sent its Leave
+	lineage    string
+	number     uint64
+	node       *node
+	starts     int           // node.starts at the time
+	resignedAt time.Duration // when it first sent its Leave; zero: it has not
 
 	answered map[string]clock.Instant // by node: the newest heartbeat whose answer has arrived, on the coordinator's clocks
 }
 
 // released reports whether the voters may have learned that the coordinator relies on them no longer.
-func (t *term) released() bool { return t.resigned || t.node.starts != t.starts }
+func (t *term) released() bool { return t.resignedAt > 0 || t.node.starts != t.starts }
 
 type termID struct {
 	lineage string
@@ -53,7 +53,7 @@ func (r *rules) watchElection(n *node, m *protocol.Message) {
 	case m.Heartbeat != nil:
 		r.recordTerm(n, termID{m.Lineage, m.Heartbeat.Term})
 	case m.Leave != nil && d.term != nil:
-		d.term.resigned = true
+		d.term.resignedAt = cmp.Or(d.term.resignedAt, r.w.now)
 	case m.Answer != nil:
 		d.lease.rejoining = m.Answer.Rejoining
 		r.recordPromise(n, m)
@@ -177,7 +177,7 @@ func (r *rules) checkLeaderLease(n *node) {
 		return // it is the only node
 	}
 	w.countCheck("I31")
-	if t.resigned {
+	if t.resignedAt > 0 && t.resignedAt < w.now { // one step may renew, and then resign
 		w.violate("I31", "%s renews a lease after it has resigned", n.name)
 		return
 	}

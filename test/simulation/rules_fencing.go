@@ -13,10 +13,9 @@ import (
 
 // fenceRules is the state of the fencing rules.
 type fenceRules struct {
-	ordered       map[*node]bool        // an operator has ordered it fenced; until it is off
-	justified     map[*node]bool        // a failure in this boot justifies fencing it
-	fenced        map[*node]*fencedNode // by the latest successful fencing
-	configChanged bool                  // an operator has changed the nodes, quorum, watchdog or fencing
+	ordered   map[*node]bool        // an operator has ordered it fenced; until it is off
+	justified map[*node]bool        // a failure in this boot justifies fencing it
+	fenced    map[*node]*fencedNode // by the latest successful fencing
 }
 
 // fenceExpected reports whether an order or a failure justifies fencing the node.
@@ -92,7 +91,13 @@ func (r *rules) checkFenceQuorum(op *fenceOp) {
 	if len(votes) > 0 {
 		voters = slices.DeleteFunc(voters, func(v *node) bool { return !slices.Contains(votes, v.name) })
 	}
-	if len(voters) < 3 || r.fencing.configChanged || w.now-r.disturbedAt < 2*r.graceWithDrift() {
+	if len(voters) < 3 {
+		return
+	}
+	why := cmp.Or(
+		exemptIf(r.policyIsChanging(), exemptPolicyChanged),
+		exemptIf(w.now-r.disturbedAt < 2*r.graceWithDrift(), exemptFault))
+	if !w.applies("I12", why) {
 		return
 	}
 	reached := 0
@@ -157,7 +162,7 @@ func (r *rules) justifyFencing(g *groupState, n *node, stop bool) {
 		return // no node is fenced for a group that never ran there
 	}
 	fencesOnFailure := func(d config.Resource) bool { return d.OnFailure == config.FailFence }
-	if stop || g.version != 1 || slices.ContainsFunc(g.def.Resources, fencesOnFailure) {
+	if stop || r.isRedefining(g) || slices.ContainsFunc(g.def.Resources, fencesOnFailure) {
 		r.fencing.justified[n] = true
 	}
 }
@@ -180,7 +185,7 @@ func (r *rules) checkReset(n *node) {
 	}
 	fedUntil := n.nodeLease.Add(w.file.Watchdog.EffectiveStopTime())
 	withinStopTime := !n.leaseValid() && !n.clocks().Reached(fedUntil)
-	if n.daemon.hasStarted && !r.fencing.configChanged && withinStopTime {
+	if n.daemon.hasStarted && withinStopTime && !r.policyIsChanging() {
 		w.violate("I14", "%s is reset by its watchdog before its stop time is over", n.name)
 		return
 	}
@@ -202,11 +207,14 @@ func (r *rules) checkReset(n *node) {
 // (I14).
 func (r *rules) checkWatchdogArmed(n *node, g *groupState) {
 	w := r.w
-	if g.version != 1 || n.watchdog.open && n.daemon.feedsWatchdog {
+	inForce := n.activeConfig()
+	def, _ := inForce.Group(g.name)
+	exclusive := slices.ContainsFunc(def.Resources, func(d config.Resource) bool { return d.Exclusive })
+	if !exclusive || inForce.Watchdog.Mode != config.WatchdogRequired {
 		return
 	}
-	exclusive := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Exclusive })
-	if exclusive && n.activeConfig().Watchdog.Mode == config.WatchdogRequired {
+	armed := n.watchdog.open && n.daemon.feedsWatchdog
+	if w.applies("I14", exemptIf(r.isRedefining(g), exemptRedefined)) && !armed {
 		w.violate("I14", "%s starts %s, which has storage, without a watchdog", n.name, g.name)
 	}
 }
@@ -217,18 +225,22 @@ func (r *rules) survivesLeaseExpiry(n *node, g *groupState) bool {
 	if r.frozenAt(n, g) != nil {
 		return true
 	}
-	for _, d := range f.Devices(n.name) {
-		if d.Agent == config.FenceWatchdog {
-			return false
-		}
+	if isWatchdogFenced(f, n.name) || !n.hasConfiguredRequires(g) {
+		return false
 	}
 	switch {
-	case f.NoQuorum == config.QuorumStop || r.fencing.configChanged || g.version != 1:
+	case f.NoQuorum == config.QuorumStop || r.policyIsChanging() || r.isRedefining(g):
 		return false
 	case g.def.Requires == config.RequiresFencing, f.TwoNode == config.TwoNodeFence && len(f.Voters()) == 2:
 		return true
 	}
 	return f.NoQuorum == config.QuorumIgnore && g.def.Requires == config.RequiresNothing
+}
+
+// hasConfiguredRequires reports whether the node's grant has the value of requires that is configured now.
+func (n *node) hasConfiguredRequires(g *groupState) bool {
+	gs := n.groupStatus(g.name)
+	return g.version == 1 || gs != nil && gs.Requires == string(g.def.Requires)
 }
 
 // ---- I11
@@ -247,7 +259,8 @@ type freeze struct {
 func (f *freeze) covers(g *groupState, n *node) bool {
 	coversGroup := f.group == "" || f.group == g.name
 	coversNode := f.node == "" || f.node == n.name
-	return coversGroup && coversNode
+	droppedWithGroup := g.removedAt > 0 && f.group != ""
+	return coversGroup && coversNode && !droppedWithGroup
 }
 
 // pins reports whether the order keeps the group on n, which owned it when maintenance began.
@@ -325,7 +338,7 @@ func (f *freeze) stopsLeftover(o *operation, g *groupState) bool {
 // the node has received it.
 func (r *rules) frozenAt(n *node, g *groupState) *freeze {
 	for _, f := range r.frozen {
-		if f.covers(g, n) && g.version == 1 && f.lineage == n.lineage() && f.appliedBy(n) {
+		if f.covers(g, n) && f.lineage == n.lineage() && f.appliedBy(n) {
 			return f
 		}
 	}
@@ -353,7 +366,7 @@ func (r *rules) checkFrozen(o *operation) {
 			continue
 		}
 		for _, f := range r.frozen {
-			if f.pins(g, other) && g.version == 1 && f.lineage == n.lineage() {
+			if f.pins(g, other) && f.lineage == n.lineage() {
 				w.violate("I11", "%s starts %s/%s, which runs on %s and has been in maintenance there for %s",
 					n.name, g.name, o.op.Resource.Name, other.name, w.now-f.at)
 				return
@@ -367,7 +380,7 @@ func (r *rules) checkAddressExpiry(p *resource) {
 	n := p.n
 	g := r.group(p.group)
 	resetPending := n.watchdog.open && n.daemon == nil
-	if len(r.frozen) == 0 || g.version != 1 || resetPending {
+	if len(r.frozen) == 0 || resetPending {
 		return
 	}
 	r.w.countCheck("I11")

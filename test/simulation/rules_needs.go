@@ -48,10 +48,10 @@ func (r *rules) watchNeeds() {
 		if where != "" && slices.ContainsFunc(w.nodes, func(n *node) bool { return n.hangsInStop(def) }) {
 			where = "" // it may start nowhere before that stop has ended
 		}
-		misplaced := where != "" && w.applies("I15", cmp.Or(
+		applies := len(def.Needs) > 0 && w.applies("I15", cmp.Or(
 			exemptIf(!r.faultFreeFor(limit+2*r.graceWithDrift()), exemptFault),
 			exemptIf(w.now-r.orderedAt < limit+r.graceWithDrift(), exemptOrder)))
-		lasts := w.trueFor(&g.needsUnmetSince, misplaced)
+		lasts := w.trueFor(&g.needsUnmetSince, applies && where != "")
 		if lasts > limit {
 			w.violate("I15", "%s has not run on a node that meets its needs for %s, but could be on %s",
 				def.Name, lasts, where)

@@ -204,7 +204,7 @@ func (r *rules) checkKeptCopy(o *operation) {
 	n := o.n
 	g := r.group(o.op.Group)
 	storage := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Exclusive })
-	if !storage || g.version != 1 || !n.serves(g) {
+	if !storage || !n.serves(g) || r.isRedefining(g) {
 		return
 	}
 	if n.daemon.leaving || len(g.failedAt) > 0 {
@@ -221,6 +221,7 @@ func (r *rules) checkKeptCopy(o *operation) {
 		return // an operator may have chosen
 	}
 	r.measure(g)
+	r.w.countCheck("I17")
 	// The nodes learn late that they are split, have met, or are out of reach.
 	tolerance := 2*r.w.timing.Deadtime + time.Second
 	if g.wasUnreachable {
@@ -230,7 +231,6 @@ func (r *rules) checkKeptCopy(o *operation) {
 		if other == n || !other.serves(g) || !other.responsive() {
 			continue
 		}
-		r.w.countCheck("I17")
 		if lost, kept := g.written[n], g.written[other]; lost > kept+tolerance {
 			r.w.violate("I17", "%s stops %s and loses %d acknowledged writes, to keep %d of %s",
 				n.name, g.name, lost/writeInterval, kept/writeInterval, other.name)
@@ -288,7 +288,7 @@ func (n *node) knownVoters() (voters []string) {
 // anyConfig reports whether holds is true of the operator's file, or of any
 // daemon's configuration.
 func (w *World) anyConfig(holds func(*config.Cluster) bool) bool {
-	return holds(&w.file) || w.rules.fencing.configChanged && slices.ContainsFunc(w.nodes, func(n *node) bool {
+	return holds(&w.file) || w.rules.policyChangedAt > 0 && slices.ContainsFunc(w.nodes, func(n *node) bool {
 		return n.daemon != nil && holds(n.activeConfig())
 	})
 }
@@ -313,7 +313,7 @@ func (r *rules) forbidsOverlap(g *groupState) bool {
 	}
 	f := &r.w.file
 	fencingPair := f.TwoNode == config.TwoNodeFence && len(f.Nodes) == 2 && len(f.Voters()) == 2
-	return fencingPair && f.BootAlone != config.BootTakeover && !r.fencing.configChanged
+	return fencingPair && f.BootAlone != config.BootTakeover && !r.policyIsChanging()
 }
 
 // checkOverlapDeadline runs at the deadline of an overlap. It reports a violation of I1, or extends the deadline.
@@ -323,7 +323,7 @@ func (r *rules) checkOverlapDeadline(g *groupState, turn uint64) {
 	}
 	w := r.w
 	recheck := func() { r.checkOverlapDeadline(g, turn) }
-	if r.everFrozen && slices.ContainsFunc(w.nodes, (*node).showsMaintenance) {
+	if r.maintenanceSince(w.now) {
 		// A group in maintenance is never stopped.
 		g.frozenOverlapAt = w.now
 		w.after(time.Second, recheck)
@@ -340,7 +340,7 @@ func (r *rules) checkOverlapDeadline(g *groupState, turn uint64) {
 			w.after(500*time.Millisecond, recheck)
 			return
 		}
-	} else if r.fencing.configChanged && !r.faultFreeFor(limit+w.healTimeout()) {
+	} else if r.policyIsChanging() && !r.faultFreeFor(limit+w.healTimeout()) {
 		w.after(500*time.Millisecond, recheck) // a new configuration may have ended that only now
 		return
 	}

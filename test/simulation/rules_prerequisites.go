@@ -31,7 +31,7 @@ func (r *rules) checkAfter(o *operation) {
 	}
 	g.operatedAt = r.w.now
 	// A changed definition may add an address without a restart of the dependents.
-	if o.op.Action == api.Start && (!o.op.Resource.Address || g.version == 1) {
+	if o.op.Action == api.Start && (!o.op.Resource.Address || !r.isRedefining(g)) {
 		g.startedAt[o.n.name+" "+o.op.Resource.Name] = r.w.now
 	}
 	if !r.hadPrerequisites || !r.w.applies("I25", exemptIf(!r.reportsAreCurrent(), "reports may be stale")) {
@@ -87,7 +87,7 @@ func (r *rules) checkPrerequisites(o *operation) {
 	for _, name := range def.After {
 		prerequisite := r.group(name)
 		knownToRun := func(n *node) bool {
-			if prerequisite.version > 1 { // any of its definitions may be in force
+			if r.isRedefining(prerequisite) { // any of its definitions may be in force
 				return slices.ContainsFunc(n.resources, func(p *resource) bool {
 					return p.group == name && (p.knownRunning || p.unchecked)
 				})
@@ -123,7 +123,7 @@ func (r *rules) isPlannedStop(o *operation) bool {
 	if g.overlap || w.recent(g.overlapEndedAt, lookback) || needsChanged {
 		return false
 	}
-	if r.everFrozen && g.failedAt[n.name] > 0 && w.now-r.orderedAt < lookback {
+	if g.failedAt[n.name] > 0 && r.recentMaintenance() {
 		return false // a resource that died during maintenance is recovered when that ends
 	}
 	for _, other := range r.groups {
@@ -141,14 +141,14 @@ func (r *rules) checkDependents(o *operation) {
 		return
 	}
 	blocked := func(g api.GroupStatus) bool { return g.State == api.GroupBlocked }
-	if o.n.daemon.leaving && (r.everFrozen || slices.ContainsFunc(o.n.daemon.status().Groups, blocked)) {
+	if o.n.daemon.leaving && (r.recentMaintenance() || slices.ContainsFunc(o.n.daemon.status().Groups, blocked)) {
 		return // a shutdown does not wait for an operator
 	}
 
 	isStopping := func(def config.Group) bool { return def.Name == o.op.Group }
 	for _, m := range r.w.nodes {
 		for _, p := range m.resources {
-			if m.daemon == nil || !p.knownPresent() || r.group(p.group).version > 1 {
+			if m.daemon == nil || !p.knownPresent() || r.isRedefining(r.group(p.group)) {
 				continue
 			}
 			if slices.ContainsFunc(prerequisites(o.n.activeConfig(), p.group), isStopping) {
@@ -169,7 +169,7 @@ func (r *rules) prerequisiteExplainsStop(inForce *config.Cluster, g *groupState)
 		if i < 0 || w.now-prerequisite.operatedAt < lookback || !r.faultFreeFor(lookback) {
 			return true
 		}
-		if prerequisite.version > 1 || prerequisite.startedSince(g) {
+		if r.isRedefining(prerequisite) || prerequisite.startedSince(g) {
 			return true
 		}
 
@@ -227,7 +227,7 @@ func (w *World) prerequisitesRun(def *config.Group) bool {
 func (w *World) checkStartOrder(s *api.Status, gs *api.GroupStatus, def *config.Group) *Violation {
 	g := w.rules.group(gs.Name)
 	began, started := g.startedAt[w.byName[gs.Owner].name+" "+def.Resources[0].Name]
-	if !started || g.version > 1 || w.rules.everFrozen {
+	if !started || g.redefinedAt > began || w.rules.maintenanceSince(began) {
 		return nil
 	}
 	for _, first := range s.Groups {

@@ -285,7 +285,7 @@ func (w *World) retireRemovedNodes() {
 func (w *World) reloadDropped() {
 	n := w.member()
 	canApply := n != nil && w.violation == nil
-	if canApply && w.rules.fencing.configChanged && n.daemon.status().LogID != "" {
+	if canApply && w.rules.policyChangedAt > 0 && n.daemon.status().LogID != "" {
 		if active := n.daemon.status().Digest; active != w.file.Digest() && w.validateFile() != nil {
 			w.revertFile(w.ops.configs[active])
 		} else if active != w.file.Digest() {
@@ -568,7 +568,7 @@ func (w *World) locate(status *api.Status, gs *api.GroupStatus, def config.Group
 			return s.Name == n.name && s.Standby
 		})
 		// A group keeps running if it started before a watchdog was required.
-		stays := w.rules.fencing.configChanged && n.name == gs.Owner && running == len(def.Resources)
+		stays := w.rules.policyChangedAt > 0 && n.name == gs.Owner && running == len(def.Resources)
 		if !slices.Contains(def.Nodes, n.name) || banned || standby || slices.Contains(w.offline, n) {
 			continue
 		}
