@@ -1,9 +1,10 @@
 package membership
 
 import (
-	"crypto/aes"
-	"crypto/cipher"
 	"encoding/binary"
+	"slices"
+
+	"github.com/tink-crypto/tink-go/v2/daead/subtle"
 
 	"haven/config/key"
 )
@@ -11,38 +12,58 @@ import (
 // ciphers are derived from one cluster key, for the frames and messages from one daemon to one node.
 type ciphers struct {
 	// common comes from the witness key. It makes tags, and encrypts what goes to or comes from a witness.
-	common cipher.AEAD
+	common *siv
 	// private comes from the node key; nil without one. It makes proofs, and encrypts messages between two
 	// holders of that key. It depends on the receiver, so a relay cannot pass a frame to another node.
-	private cipher.AEAD
+	private *siv
 }
 
 func newCiphers(k key.Key, id instance, from, to string) ciphers {
 	sender := string(appendName(id[:], from))
-	c := ciphers{common: newGCM(k.Witness().Derive("frames of " + sender))}
+	c := ciphers{common: newSIV(k.Witness(), "frames of "+sender)}
 	if !k.IsWitness() {
-		c.private = newGCM(k.Derive("proofs of " + sender + to))
+		c.private = newSIV(k, "proofs of "+sender+to)
 	}
 	return c
 }
 
-func newGCM(secret []byte) cipher.AEAD {
-	block, err := aes.NewCipher(secret)
+// siv is AES-256-SIV (RFC 5297), which needs no nonce. No source of nonces is safe in a virtual machine that is
+// reverted to a memory snapshot: counters and clocks go back, and the kernel repeats its random numbers unless
+// the hypervisor tells it of the revert. With SIV, a repetition reveals only that the same input was sealed twice.
+type siv struct{ cipher *subtle.AESSIV }
+
+func newSIV(k key.Key, purpose string) *siv {
+	cipher, err := subtle.NewAESSIV(slices.Concat(k.Derive("CMAC of "+purpose), k.Derive("CTR of "+purpose)))
 	if err != nil {
-		panic("membership: a derived key is an AES-256 key: " + err.Error())
+		panic("membership: two derived keys are an AES-SIV key: " + err.Error())
 	}
-	aead, err := cipher.NewGCM(block)
-	if err != nil {
-		panic("membership: AES has GCM: " + err.Error())
-	}
-	return aead
+	return &siv{cipher}
 }
 
-// frameNonce sets nonce to the frame's sequence number.
-func frameNonce(nonce *[12]byte, signed []byte) {
-	clear(nonce[:4])
-	copy(nonce[4:], signed[4+instanceSize:fixedHeaderSize])
+func (s *siv) seal(plain, associated []byte) []byte {
+	sealed, err := s.cipher.EncryptDeterministically(plain, associated)
+	if err != nil {
+		panic("membership: AES-SIV takes any message that fits into memory: " + err.Error())
+	}
+	return sealed
 }
 
-// transferNonce differs from the nonce of every frame, which begins with 0.
-func transferNonce(id uint64) []byte { return binary.BigEndian.AppendUint64([]byte{1, 0, 0, 0}, id) }
+// appendTag appends the authentication tag of b to b.
+func (s *siv) appendTag(b []byte) []byte { return append(b, s.seal(nil, b)...) }
+
+// verify reports whether tag is the authentication tag of signed.
+func (s *siv) verify(signed, tag []byte) bool {
+	_, err := s.cipher.DecryptDeterministically(tag, signed)
+	return err == nil
+}
+
+// encrypt returns the ciphertext of a message. The id makes that of equal messages differ.
+func (s *siv) encrypt(id uint64, plain []byte) []byte {
+	return s.seal(plain, binary.BigEndian.AppendUint64(nil, id))
+}
+
+// decrypt undoes encrypt, into a new slice.
+func (s *siv) decrypt(id uint64, ciphertext []byte) (plain []byte, ok bool) {
+	plain, err := s.cipher.DecryptDeterministically(ciphertext, binary.BigEndian.AppendUint64(nil, id))
+	return plain, err == nil
+}

@@ -17,13 +17,13 @@ import (
 //	proof                         16 bytes, under the node key; zeros if the sender has none
 //	tag                           16 bytes, under the witness key
 //
-// Proof and tag are AES-256-GCM over all that precedes them, with the sequence as nonce, under keys made
-// for this one instance (ciphers.go): nonces never repeat. Nothing is encrypted here; a message is encrypted as a whole.
+// Proof and tag are AES-SIV with all that precedes them as associated data, under keys made for this one
+// instance (ciphers.go). Nothing is encrypted here; a message is encrypted as a whole.
 //
 // Without any key, an attacker cannot forge a heartbeat, have a frame relayed, or make the real frame look
 // like a duplicate. A witness can make tags but no proofs, so it cannot do any of that in the name of a node.
 const (
-	frameVersion    = 1
+	frameVersion    = 2
 	instanceSize    = 16
 	ageSize         = 4
 	tagSize         = 16
@@ -52,6 +52,7 @@ const (
 var (
 	errForeign   = errors.New("not a Haven packet")
 	errNewer     = errors.New("packet of a newer protocol than this program knows")
+	errOlder     = errors.New("packet of an older Haven: upgrade that node")
 	errTruncated = errors.New("truncated packet")
 )
 
@@ -81,8 +82,11 @@ func parseFrame(b []byte) (frame, error) {
 	if len(b) < 3 || b[0] != 'H' || b[1] != 'v' {
 		return frame{}, errForeign
 	}
-	if b[2] != frameVersion {
+	if b[2] > frameVersion {
 		return frame{}, errNewer
+	}
+	if b[2] < frameVersion {
+		return frame{}, errOlder
 	}
 	if len(b) < fixedHeaderSize+2+ageSize+trailerSize {
 		return frame{}, errTruncated

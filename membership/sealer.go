@@ -19,7 +19,6 @@ type sealer struct {
 	started time.Time
 	names   []byte
 	seq     atomic.Uint64
-	nonces  sync.Pool
 	sending atomic.Pointer[sendingKey]
 	// lastMessageID is the id of the newest message, long or short. It begins at random, so that an
 	// acknowledgement for another daemon matches none.
@@ -36,7 +35,6 @@ type sendingKey struct {
 
 func newSealer(ring *key.Ring, cluster, node string) *sealer {
 	s := &sealer{node: node, ring: ring, started: time.Now(), names: appendName(appendName(nil, cluster), node)}
-	s.nonces.New = func() any { return new([12]byte) }
 	rand.Read(s.id[:])
 	s.lastMessageID.Store(binary.BigEndian.Uint64(s.id[:]))
 	return s
@@ -73,26 +71,23 @@ func (s *sealer) begin(b []byte, kind frameKind) []byte {
 
 // seal ends a frame for the named node.
 func (s *sealer) seal(b []byte, to string) []byte {
-	nonce := s.nonces.Get().(*[12]byte)
-	defer s.nonces.Put(nonce)
-	frameNonce(nonce, b)
 	c := s.ciphers(to)
 	if c.private != nil {
-		b = c.private.Seal(b, nonce[:], nil, b)
+		b = c.private.appendTag(b)
 	} else {
 		b = append(b, make([]byte, tagSize)...)
 	}
-	return c.common.Seal(b, nonce[:], nil, b)
+	return c.common.appendTag(b)
 }
 
 // encrypt appends the ciphertext of a message for a peer to b. Only what is meant for a witness can be read
 // with the witness key.
 func (s *sealer) encrypt(b []byte, id uint64, plain []byte, p *peer) []byte {
 	c := s.ciphers(p.name)
-	aead := c.private
+	cipher := c.private
 	hasOnlyWitnessKey := p.witness.Load() && !p.proved.Load()
-	if aead == nil || hasOnlyWitnessKey {
-		aead = c.common
+	if cipher == nil || hasOnlyWitnessKey {
+		cipher = c.common
 	}
-	return aead.Seal(b, transferNonce(id), plain, nil)
+	return append(b, cipher.encrypt(id, plain)...)
 }

@@ -25,10 +25,9 @@ type senders struct {
 	node string // the receiver
 	ring *key.Ring
 
-	mu     sync.Mutex
-	known  map[origin]*sender
-	clock  uint64 // counts uses, to find the least recently used
-	nonces sync.Pool
+	mu    sync.Mutex
+	known map[origin]*sender
+	clock uint64 // counts uses, to find the least recently used
 }
 
 // origin identifies the sender of a frame. Anybody with the witness key can copy a name and an instance, so
@@ -59,11 +58,7 @@ type acceptedKeys struct {
 }
 
 func newSenders(ring *key.Ring, node string) *senders {
-	return &senders{
-		node: node, ring: ring,
-		known:  make(map[origin]*sender),
-		nonces: sync.Pool{New: func() any { return new([12]byte) }},
-	}
+	return &senders{node: node, ring: ring, known: make(map[origin]*sender)}
 }
 
 // authenticate checks the frame's tag and its proof. It returns errWrongKey if no key fits the tag.
@@ -74,17 +69,13 @@ func (s *senders) authenticate(f *frame) (*sender, error) {
 	s.mu.Unlock()
 	keys := s.keysOf(f, trusted, untrusted)
 
-	nonce := s.nonces.Get().(*[12]byte)
-	defer s.nonces.Put(nonce)
-	frameNonce(nonce, f.signed)
 	for _, c := range keys.ciphers {
-		if _, err := c.common.Open(nil, nonce[:], f.tag, f.signed); err != nil {
+		if !c.common.verify(f.signed, f.tag) {
 			continue
 		}
 		if c.private != nil {
 			at := len(f.signed) - tagSize
-			_, err := c.private.Open(nil, nonce[:], f.signed[at:], f.signed[:at])
-			f.proved = err == nil
+			f.proved = c.private.verify(f.signed[:at], f.signed[at:])
 		}
 		from := untrusted
 		trust := f.proved || c.private == nil
@@ -119,14 +110,13 @@ func (s *senders) keysOf(f *frame, known ...*sender) *acceptedKeys {
 
 // decrypt undoes sealer.encrypt, into a new slice. The key may be another than that of the frame.
 func (s *sender) decrypt(id uint64, ciphertext []byte) (plain []byte, ok bool) {
-	nonce := transferNonce(id)
 	for _, c := range s.keys.Load().ciphers {
 		if c.private != nil && s.trusted {
-			if plain, err := c.private.Open(nil, nonce, ciphertext, nil); err == nil {
+			if plain, ok := c.private.decrypt(id, ciphertext); ok {
 				return plain, true
 			}
 		}
-		if plain, err := c.common.Open(nil, nonce, ciphertext, nil); err == nil {
+		if plain, ok := c.common.decrypt(id, ciphertext); ok {
 			return plain, true
 		}
 	}
