@@ -47,6 +47,7 @@ const (
 
 	kindChallenge frameKind = 10 // body: probe; goes only through relays, see replay.go
 	kindResponse  frameKind = 11 // body: the challenge that is answered
+	kindReturned  frameKind = 12 // body: a sealed frame of the receiver; see revert.go
 )
 
 var (

@@ -113,6 +113,7 @@ func FuzzBody(f *testing.F) {
 	f.Add(byte(kindEcho), probe{link: 0, seq: 1, sent: -1}.append(nil))
 	f.Add(byte(kindChunk), append(chunkHeader{id: 1, count: 1}.append(nil), "no ciphertext"...))
 	f.Add(byte(kindAck), chunkHeader{id: 1, number: 9}.append(nil))
+	f.Add(byte(kindReturned), packet)
 	f.Add(byte(99), []byte("a kind of tomorrow"))
 	f.Fuzz(func(t *testing.T, kind byte, body []byte) {
 		tr, s := fuzzPair(t)

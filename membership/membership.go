@@ -58,6 +58,10 @@ type Options struct {
 	// OnUnknownNode is called for packets with the cluster's key from a node that is not in Nodes, at
 	// most 20 times a second. They may be replays. It must not block. May be nil.
 	OnUnknownNode func(node string)
+	// OnReverted is called when a peer has shown that this machine was reverted to a memory snapshot. The
+	// peers drop this daemon's packets as replays, so it has to restart. It may be called repeatedly, and from any
+	// goroutine. It must not block. May be nil.
+	OnReverted func(peer string)
 	// Logger may be nil: nothing is logged then.
 	Logger *slog.Logger
 
@@ -162,6 +166,7 @@ func newTransport(o *Options) (*transport, error) {
 		listenAt:      o.Listen,
 		dropPacket:    o.dropPacket,
 		onUnknownNode: o.OnUnknownNode,
+		onReverted:    o.OnReverted,
 		asyncLog:      newAsyncLog(logger.With("component", "membership")),
 		epoch:         time.Now().Add(-1), // so that no reading is 0, which means never
 		packets:       make(chan *memberlist.Packet, packetQueue),

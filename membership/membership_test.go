@@ -478,7 +478,7 @@ func TestGarbageReplayTruncationAndHugePackets(t *testing.T) {
 
 	// Authentic frames with invalid bodies do no harm.
 	for _, body := range [][]byte{nil, {0}, {255}, []byte("\x02n1x"), []byte("\x02n2Hv\x02\x01"), make(kindRelay, nil)} {
-		for kind := range kindResponse + 2 {
+		for kind := range kindReturned + 2 {
 			outside.Write(make(kind, body))
 		}
 	}

@@ -17,7 +17,8 @@ import (
 var (
 	pinnedKeys = key.Keys{key.FromSecret([key.Size]byte{1})}
 	frameNames = map[frameKind]string{kindPacket: "packet", kindRelay: "relay", kindForwarded: "forwarded", kindProbe: "probe", kindEcho: "echo",
-		kindFragment: "part", kindChunk: "chunk", kindAck: "ack", kindMessage: "message", kindChallenge: "challenge", kindResponse: "response"}
+		kindFragment: "part", kindChunk: "chunk", kindAck: "ack", kindMessage: "message", kindChallenge: "challenge", kindResponse: "response",
+		kindReturned: "returned"}
 	contentNames = map[contentType]string{contentMessage: "message", contentRequest: "request", contentReply: "reply"}
 )
 
@@ -87,6 +88,7 @@ func todaysFrames() map[string][][]byte {
 			frame(n1, "n2", kindRelay, append(appendName(nil, "n3"), "frame"...)), frame(n1, "n2", kindForwarded, []byte("frame")),
 			frame(n1, "n2", kindProbe, p), frame(n1, "n2", kindEcho, p), frame(n1, "n2", kindChallenge, p), frame(n1, "n2", kindResponse, p),
 			frame(n1, "n2", kindFragment, []byte("\x00\x00\x00\x00\x00\x00\x00\x09\x01\x02me")),
+			frame(n1, "n2", kindReturned, []byte("frame")),
 			frame(n1, "n2", kindAck, chunkHeader{id: 2, number: 3, count: 4, sent: 5}.append(nil)),
 			chunk(contentMessage, bytes.Repeat(hello, 10_000)), chunk(contentRequest, hello), chunk(contentReply, hello),
 		},
@@ -116,7 +118,7 @@ func meaning(t *testing.T, to string, b []byte) string {
 	case kindRelay:
 		r, _ := parseRelay(f.body)
 		body = []any{string(r.target), string(r.inner)}
-	case kindForwarded:
+	case kindForwarded, kindReturned:
 		body = []any{string(f.body)}
 	case kindProbe, kindEcho, kindChallenge, kindResponse:
 		p, _ := parseProbe(f.body)

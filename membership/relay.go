@@ -17,7 +17,7 @@ const relayedLink = -1
 // relayable reports whether frames of this kind may be relayed.
 func (k frameKind) relayable() bool {
 	switch k {
-	case kindMessage, kindPacket, kindChunk, kindAck, kindChallenge, kindResponse:
+	case kindMessage, kindPacket, kindChunk, kindAck, kindChallenge, kindResponse, kindReturned:
 		return true
 	}
 	return false
@@ -117,7 +117,7 @@ func (t *transport) receiveForwarded(b []byte, relay *sender, source netip.Addr)
 		return
 	}
 	p, ok := t.lookupPeer(&f, sender, source)
-	if !ok {
+	if !ok || t.detectRevert(&f, sender, p) {
 		return
 	}
 	if f.kind == kindChallenge {

@@ -66,8 +66,11 @@ func (s *sealer) begin(b []byte, kind frameKind) []byte {
 	b = append(b, s.id[:]...)
 	b = binary.BigEndian.AppendUint64(b, s.seq.Add(1))
 	b = append(b, s.names...)
-	return binary.BigEndian.AppendUint32(b, uint32(time.Since(s.started)/time.Second))
+	return binary.BigEndian.AppendUint32(b, s.age())
 }
+
+// age returns the seconds since the instance has started.
+func (s *sealer) age() uint32 { return uint32(time.Since(s.started) / time.Second) }
 
 // seal ends a frame for the named node.
 func (s *sealer) seal(b []byte, to string) []byte {

@@ -49,6 +49,9 @@ type sender struct {
 	// heartbeats, so a replayed frame does not.
 	highestSeq [maxLinks]uint64
 	lastHeard  int64 // when it was last heard, in nanoseconds since the transport's epoch
+
+	newest   []byte // its newest frame, sealed; see revert.go
+	newestAt int64  // when that came, or was last returned
 }
 
 // acceptedKeys has a sender's ciphers for each key. It never changes.
@@ -152,6 +155,7 @@ func (s *senders) recordFrame(from *sender, f *frame, link int, now int64) (firs
 		known.highestSeq[link] = f.seq
 		alive = true
 	}
+	known.keepIfNewest(f, now)
 	first = known.seen.accept(f.seq)
 	if alive || link == relayedLink && first {
 		known.lastHeard = now

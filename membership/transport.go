@@ -38,6 +38,7 @@ type transport struct {
 
 	onUnknownNode   func(node string)
 	lastUnknownNode atomic.Int64 // when it was called last
+	onReverted      func(peer string)
 
 	asyncLog   *asyncLog
 	rejections *rejectionLog
@@ -150,6 +151,9 @@ func (t *transport) receive(link int, b []byte, from netip.AddrPort) {
 			p.name, source, link, l.remote.Addr())
 	}
 
+	if t.detectRevert(&f, sender, p) {
+		return
+	}
 	live := t.senders.isLive(sender, t.now())
 	moved := t.validatePath(&f, from, p.links[link], p)
 	if !moved && !live && !t.answersRecentProbe(&f, link, p) {

@@ -330,6 +330,18 @@ var logMutants = []mutant{
 		also: []edit{{"internal/consensus/following.go", "if hb.Sent.Boot <= max(f.Heartbeat.Boot, f.Deaf.Boot) {", "if false {"}},
 	},
 	{
+		rule:   "a daemon that is gone does not shut out one with a reverted clock",
+		script: "story-memory-snapshot-of-two", file: "internal/consensus/messages.go",
+		old: "if last.start != msg.Start && !m.Hears(msg.From) {",
+		new: "if false {",
+	},
+	{
+		rule:   "the coordinator admits a daemon with a reverted clock",
+		script: "story-memory-snapshot", file: "internal/coordinator/peers.go",
+		old: " && !p.isOutlivedBy(m.Answer) {",
+		new: " {",
+	},
+	{
 		rule:   "a node that lacks what is decided is not elected (27)",
 		script: "attack-27-backup-put-back", file: "internal/consensus/rollback.go",
 		old: "return end.Before(e.knownApplied.Position) && ",

@@ -64,6 +64,7 @@ import (
 //	arp NODE                                of a node and its twin, this one gets the packets
 //	backup NODE                             keeps a copy of its store as it is now
 //	restore NODE [known]                    puts that back while no daemon runs; known: only if the others know what is lost
+//	snapshot NODE   revert NODE             the same for a running virtual machine, whose clocks go back too
 //	forge WITNESS NODE order|entry|handover|removal|lineage|failure|future [GROUP]   one message of a stolen witness
 //	rotate                                  all nodes get a new key, and forget the old one
 //	file NODE                               only this node's file becomes the newest one; no node: all
@@ -184,6 +185,8 @@ func init() {
 			}
 			return n.restore()
 		},
+		"snapshot":   forEachNode((*node).takeSnapshot),
+		"revert":     forEachNode((*node).revert),
 		"file":       (*command).file,
 		"forge":      (*command).forge,
 		"rotate":     (*command).rotate,

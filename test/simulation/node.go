@@ -49,6 +49,7 @@ type node struct {
 	inForce  string // the digest of the configuration that a daemon has last announced
 	disk     disk
 	copies   []*volumeCopy
+	snapshot *memorySnapshot
 
 	watchdog         watchdog
 	pingFails        bool            // it reaches none of the ping hosts

@@ -166,6 +166,17 @@ func (seq messageSeq) covers(msg *protocol.Message) bool {
 	return msg.Count <= seq.count
 }
 
+// isLate reports whether a message is a duplicate, or was overtaken.
+func (m *Member) isLate(msg *protocol.Message) bool {
+	last := m.lastMessage[msg.From]
+	if last.start != msg.Start && !m.Hears(msg.From) {
+		// Starts are ordered by the machine's clock, which a revert to a memory snapshot sets back. So a daemon
+		// that is gone must not shut out one that seems to be earlier.
+		return false
+	}
+	return last.covers(msg)
+}
+
 // admit records a message and reports whether to handle it: the sender must be known, and
 // some kinds must not be late. A late or duplicate message is no sign of life, because it may
 // be a replay.
@@ -173,7 +184,7 @@ func (m *Member) admit(msg *protocol.Message) (ok, late bool) {
 	if msg.From == m.Self || !m.roster.accepts(msg.From) {
 		return false, false
 	}
-	late = m.lastMessage[msg.From].covers(msg)
+	late = m.isLate(msg)
 	if !m.duplicates.listensTo(msg) || !m.duplicates.isForThisBoot(msg, late) {
 		return false, false
 	}

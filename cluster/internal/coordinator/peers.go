@@ -90,7 +90,7 @@ func (c *Coordinator) sender(m *protocol.Message) *peer {
 	if sameBoot && p.start == m.Start {
 		return p
 	}
-	if sameBoot && consensus.StartedBefore(m.Start, p.start) {
+	if sameBoot && consensus.StartedBefore(m.Start, p.start) && !p.isOutlivedBy(m.Answer) {
 		return nil
 	}
 
@@ -106,6 +106,12 @@ func (c *Coordinator) sender(m *protocol.Message) *peer {
 	c.peers[m.From] = fresh
 	c.Invalidate()
 	return fresh
+}
+
+// isOutlivedBy reports whether an answer is to a heartbeat that was sent after the peer's last answer. No previous
+// daemon can give that. One that seems to be previous has a clock that was reverted to a memory snapshot.
+func (p *peer) isOutlivedBy(a *protocol.Answer) bool {
+	return max(a.Heartbeat.Boot, a.Deaf.Boot) > p.contact.Boot
 }
 
 // recordContact records an answer as a heartbeat of its sender.

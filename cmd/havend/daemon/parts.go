@@ -159,6 +159,7 @@ func (d *daemon) startMembership(context.Context) (end func(), err error) {
 		Boot:    d.boot, Start: d.start, Keepalive: d.core.Timing().Keepalive, Logger: d.log,
 		Listen:        d.settings.Listen,
 		OnUnknownNode: func(node string) { d.inbox.put(protocol.UnknownSender{Node: node}) },
+		OnReverted:    d.restartAfterRevert,
 		OnLink:        func(membership.LinkStatus) { d.view.notifyChange() },
 	})
 	if err != nil {

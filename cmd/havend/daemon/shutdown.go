@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"syscall"
 	"time"
@@ -22,6 +23,13 @@ func (d *daemon) fail(err error) {
 	case d.failed <- err:
 	default:
 	}
+}
+
+// restartAfterRevert ends a daemon whose machine was reverted to a memory snapshot. To the other nodes, all its
+// counters and times are old. The next daemon has new ones, and adopts the services as after a crash.
+func (d *daemon) restartAfterRevert(peer string) {
+	d.fail(fmt.Errorf("this machine was reverted to a memory snapshot (%s has packets that this daemon has not sent yet): "+
+		"havend has to restart to rejoin, which systemd does by itself", peer))
 }
 
 // shutDown announces an orderly shutdown to systemd and the other nodes.
