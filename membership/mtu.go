@@ -1,10 +1,13 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"net"
 	"net/netip"
+	"slices"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -18,116 +21,119 @@ const (
 	ipUDPHeaderSize = 40 + 8 // of IPv6 and UDP; those of IPv4 are shorter
 )
 
-// mtuSearch searches for the largest packet that a link carries to the peer. A
-// network with a smaller MTU than the interfaces drops packets silently, so
-// only probing can find out.
+// mtuSearch searches for the largest packet that a link carries to the peer. A network with a smaller MTU than the
+// interfaces drops packets silently, so only probing can find out (as in RFC 8899).
+//
+// An unanswered probe only steers the search, because it may be packet loss. A limit counts once probes that
+// exceed it by one byte have been sent together with small control probes, in random order, and mtuEvidence
+// control probes were answered but not one large probe. If loss does not depend on size, each answer is as likely
+// to be for a large probe as for a small one. So it passes that test once in 2^mtuEvidence times at most,
+// whatever its rate and pattern.
 type mtuSearch struct {
-	mtu          int // the kernel's path MTU; 0: not known yet
-	largest      int // the largest that has arrived
-	smallestLost int // the smallest that has not; 0: none
-	pending      int // the newest that was sent; 0: it has arrived
-	misses       int // how often that size went unanswered
-	rounds       int
+	mtu     int // the kernel's path MTU; 0: not known yet
+	carried int // the result of the last search; 0: none yet
+	pause   int // rounds until the next search
+
+	// The current search.
+	arrived  int // the largest size that has arrived
+	missed   int // the smallest size above that which has not; 0: none
+	pending  int // the size of the last round
+	evidence int // control probes that were answered while no probe of one byte more than arrived was
 }
 
 const (
-	mtuProbeRounds   = 5 // rounds between probes once the search is over
-	mtuProbeAttempts = 3 // attempts for a size that arrived before, to allow for random loss
+	mtuProbeRounds = 5  // rounds from one search to the next; on a healthy link a search is one probe
+	mtuEvidence    = 30 // see mtuSearch
+	maxProbePairs  = 4  // of a large and a control probe, in one round
+	controlProbe   = 0  // the size of a probe without padding
 )
 
-// due reports whether to probe in this round. That is pointless while even
-// small probes go unanswered.
-func (s *mtuSearch) due(responsive bool) bool {
-	if !responsive {
-		s.pending = 0
-		s.misses = 0
-		return false
-	}
-	s.rounds++
-	return !s.done() || s.pending != 0 || s.rounds%mtuProbeRounds == 0
+// due counts a round, and reports whether to probe in it.
+func (s *mtuSearch) due() bool {
+	s.pause = max(s.pause-1, 0)
+	return s.pause == 0
 }
 
-// done reports whether the search is over.
-func (s *mtuSearch) done() bool {
-	return s.mtu > 0 && (s.largest == s.mtu || s.smallestLost == s.largest+1)
-}
-
-// next returns the size to probe now.
-func (s *mtuSearch) next(mtu int) int {
+// next returns the sizes to probe in this round.
+func (s *mtuSearch) next(mtu int) []int {
 	if mtu != s.mtu {
-		*s = mtuSearch{mtu: mtu, largest: min(minPacket, mtu)}
+		*s = mtuSearch{mtu: mtu, arrived: min(minPacket, mtu-1)}
 	}
-	if s.pending != 0 {
-		s.misses++
-		if s.misses < mtuProbeAttempts && (s.smallestLost == 0 || s.pending <= s.largest) {
-			return s.pending
-		}
-		s.smallestLost = s.pending
-		if s.smallestLost <= s.largest {
-			s.largest = min(minPacket, s.smallestLost-1)
-		}
+	if s.pending > s.arrived {
+		s.missed = s.pending
 	}
-	s.misses = 0
-	s.pending = s.candidate()
-	return s.pending
+	if !s.atLimit() {
+		s.pending = s.candidate()
+		return []int{s.pending}
+	}
+	provenBefore := s.arrived == s.carried
+	if provenBefore || s.evidence >= mtuEvidence {
+		s.finish()
+		return nil
+	}
+
+	// Begin with one pair: the link may be congested.
+	s.pending = s.missed
+	sizes := slices.Repeat([]int{s.missed, controlProbe}, min(1+s.evidence, maxProbePairs))
+	rand.Shuffle(len(sizes), func(i, j int) { sizes[i], sizes[j] = sizes[j], sizes[i] })
+	return sizes
 }
 
+// atLimit reports whether no size is left between the one that has arrived and the one that has not.
+func (s *mtuSearch) atLimit() bool { return s.missed == s.arrived+1 }
+
+// candidate returns the next size of a binary search that tries the likely limits first.
 func (s *mtuSearch) candidate() int {
-	if s.smallestLost == 0 {
+	if s.missed == 0 {
 		return s.mtu
 	}
-	for _, usual := range []int{ethernetPacket, safePacket} {
-		if s.largest < usual && usual < s.smallestLost {
-			return usual
+	for _, likely := range []int{s.carried, s.carried + 1, ethernetPacket, ethernetPacket + 1, safePacket} {
+		if s.arrived < likely && likely < s.missed {
+			return likely
 		}
 	}
-	if s.done() && s.rounds%(2*mtuProbeRounds) == 0 {
-		return s.smallestLost // the network may have been fixed
-	}
-	return (s.largest + s.smallestLost) / 2
+	return (s.arrived + s.missed) / 2
 }
 
-// recordAck records that the peer acknowledged a packet of this size.
+// recordAck records that the peer has answered a probe of this size.
 func (s *mtuSearch) recordAck(size int) {
-	if size != s.pending || size == 0 {
+	if size == controlProbe && s.atLimit() {
+		s.evidence++
+	}
+	if size <= s.arrived || size > s.mtu {
 		return
 	}
-	s.pending = 0
-	s.misses = 0
-	s.largest = max(s.largest, size)
-	if s.largest >= s.smallestLost {
-		s.smallestLost = 0
+	s.arrived = size
+	s.evidence = 0
+	if size >= s.missed {
+		s.missed = 0 // that was packet loss
 	}
+	if size == s.mtu {
+		s.finish()
+	}
+}
+
+// finish takes the largest size that has arrived as the result, and prepares the next search.
+func (s *mtuSearch) finish() {
+	*s = mtuSearch{mtu: s.mtu, carried: s.arrived, pause: mtuProbeRounds, arrived: min(minPacket, s.mtu-1)}
 }
 
 // pathMTU returns the largest packet known to arrive; 0: not measured yet.
-func (s *mtuSearch) pathMTU() int {
-	if s.done() || s.smallestLost != 0 && s.largest > minPacket {
-		return s.largest
-	}
-	return 0
-}
+func (s *mtuSearch) pathMTU() int { return s.carried }
 
 // safeSize returns the size limit for packets that carry messages.
-func (s *mtuSearch) safeSize() int {
-	pathIsSmaller := s.smallestLost != 0 && s.smallestLost <= safePacket
-	mtuIsSmaller := s.mtu != 0 && s.mtu < safePacket
-	if pathIsSmaller || mtuIsSmaller {
-		return s.largest
-	}
-	return safePacket
-}
+func (s *mtuSearch) safeSize() int { return min(safePacket, cmp.Or(s.carried, s.mtu)) }
 
 // mtuProbeFlag marks an MTU probe. The other bits of its sequence hold its size.
 const mtuProbeFlag = 1 << 63
 
-// probeMTU sends the next MTU probe if one is due.
+// probeMTU sends the MTU probes that are due.
 func (t *transport) probeMTU(l *peerLink, p *peer) {
 	s := t.sockets[l.index].Load()
 	l.mu.Lock()
-	due := l.mtuSearch.due(l.responsive)
+	due := l.mtuSearch.due()
 	l.mu.Unlock()
-	if !due || s == nil {
+	if !due || s == nil || !l.up.Load() {
 		return
 	}
 	mtu := pathMTU(l.local, l.target())
@@ -135,10 +141,16 @@ func (t *transport) probeMTU(l *peerLink, p *peer) {
 		return
 	}
 	l.mu.Lock()
-	size := l.mtuSearch.next(mtu)
+	sizes := l.mtuSearch.next(mtu)
 	l.packetLimit.Store(int64(l.mtuSearch.safeSize()))
 	l.mu.Unlock()
+	for _, size := range sizes {
+		t.sendMTUProbe(s, size, l, p)
+	}
+}
 
+// sendMTUProbe sends a probe that is padded to the size.
+func (t *transport) sendMTUProbe(s *socket, size int, l *peerLink, p *peer) {
 	body := size - ipUDPHeaderSize
 	if l.remote.Addr().Is4() {
 		body += 20 // its header is that much shorter
@@ -157,7 +169,8 @@ func (t *transport) probeMTU(l *peerLink, p *peer) {
 func (l *peerLink) updateReducedMTU() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if reduced := l.mtuSearch.largest < l.mtuSearch.mtu; !l.mtuSearch.done() || reduced == l.reducedMTU {
+	carried := l.mtuSearch.pathMTU()
+	if reduced := carried < l.mtuSearch.mtu; carried == 0 || reduced == l.reducedMTU {
 		return false
 	}
 	l.reducedMTU = !l.reducedMTU
@@ -169,7 +182,7 @@ func (t *transport) logPathMTU(s LinkStatus) {
 	text := fmt.Sprintf("link %d to %s carries packets of %d bytes", s.Link, s.Peer, s.PathMTU)
 	if s.PathMTU < s.MTU {
 		level = slog.LevelWarn
-		text += fmt.Sprintf(", and this node sends up to %d: larger packets are silently lost; give the interface the MTU of the network", s.MTU)
+		text += fmt.Sprintf(", and this node sends up to %d: larger packets are silently lost; see haven link", s.MTU)
 	}
 	t.asyncLog.log(level, text, slog.String("local", s.Local), slog.String("remote", s.Remote))
 }

@@ -1,58 +1,111 @@
 package membership
 
 import (
+	"math/rand/v2"
 	"net/netip"
 	"testing"
 )
 
-// The search finds the exact path MTU and follows changes, despite occasional packet loss.
+// mtuPath simulates the probing of one link.
+type mtuPath struct {
+	search mtuSearch
+	mtu    int         // of the interface
+	most   int         // the largest packet that arrives
+	lost   func() bool // whether a probe or its answer is lost, whatever its size
+	probes int
+}
+
+func (p *mtuPath) round() {
+	if !p.search.due() {
+		return
+	}
+	for _, size := range p.search.next(p.mtu) {
+		p.probes++
+		if !p.lost() && size <= p.most {
+			p.search.recordAck(size)
+		}
+	}
+}
+
+// roundsToFind returns how many rounds the search needs for the right result. It gives up after 1000.
+func (p *mtuPath) roundsToFind() int {
+	rounds := 0
+	for p.search.pathMTU() != min(p.mtu, p.most) && rounds < 1000 {
+		p.round()
+		rounds++
+	}
+	return rounds
+}
+
+// randomLoss loses that share of the packets in each direction.
+func randomLoss(share float64) func() bool {
+	random := rand.New(rand.NewPCG(1, 2))
+	return func() bool { return random.Float64() > (1-share)*(1-share) }
+}
+
+// periodicLoss loses the first n of each period of probes.
+func periodicLoss(n, period int) func() bool {
+	count := 0
+	return func() bool {
+		count++
+		return count%period < n
+	}
+}
+
+// The search finds the exact path MTU and follows changes, also with packet loss.
 func TestMTUSearch(t *testing.T) {
-	for _, mtu := range []int{576, 1000, 1280, 1420, 1500, 9000, 65535} {
-		for _, most := range []int{576, 900, 1280, 1350, 1500, 1504, 8999, 9000, 65535} {
-			var s mtuSearch
-			round, safe := 0, 0
-			play := func(most, rounds int) {
-				for range rounds {
-					if round++; !s.due(true) {
-						continue
+	for loss, limit := range map[float64]int{0: 40, 0.2: 400} {
+		for _, mtu := range []int{576, 1000, 1280, 1420, 1500, 9000, 65535} {
+			for _, most := range []int{576, 900, 1280, 1350, 1500, 1504, 8999, 9000, 65535} {
+				p := mtuPath{mtu: mtu, lost: randomLoss(loss)}
+				for _, most := range []int{most, 700, most} {
+					p.most = most
+					if rounds := p.roundsToFind(); rounds > limit {
+						t.Errorf("loss %v, mtu %d, path MTU %d: after %d rounds: %+v", loss, mtu, most, rounds, p.search)
 					}
-					size := s.next(mtu)
-					if size < min(mtu, minPacket) || size > mtu {
-						t.Fatalf("probes with %d bytes, mtu is %d", size, mtu)
+					if got, want := p.search.safeSize(), min(mtu, most, safePacket); got != want {
+						t.Errorf("loss %v, mtu %d, path MTU %d: messages would use %d bytes", loss, mtu, most, got)
 					}
-					if size <= most && round%17 != 0 {
-						s.recordAck(size)
-					}
-				}
-				safe = s.safeSize()
-			}
-			for _, most := range []int{most, 700, most} {
-				play(most, 200)
-				if got, want := s.pathMTU(), min(mtu, most); !s.done() || got != want {
-					t.Errorf("mtu %d, path MTU %d: found %d: %+v", mtu, want, got, s)
-				}
-				if safe > max(most, minPacket) {
-					t.Errorf("mtu %d, path MTU %d: messages would use %d bytes", mtu, most, safe)
 				}
 			}
 		}
 	}
 }
 
-// The path MTU is not probed, and keeps its value, while the peer is silent.
-func TestMTUSearchWithSilentPeer(t *testing.T) {
-	var s mtuSearch
-	if s.due(true); s.next(1500) != 1500 {
-		t.Fatalf("%+v", s)
-	}
-	s.recordAck(1500)
-	for range 100 {
-		if s.due(false) {
-			t.Fatal("a silent peer is probed")
+// A day of packet loss never gives a result below the path MTU, and never makes packets smaller.
+func TestPacketLossIsNoMTU(t *testing.T) {
+	for name, lost := range map[string]func() bool{
+		"10 %": randomLoss(0.1), "20 %": randomLoss(0.2), "30 %": randomLoss(0.3), "50 %": randomLoss(0.5),
+		"every second": periodicLoss(1, 2), "two of three": periodicLoss(2, 3),
+		"short bursts": periodicLoss(5, 20), "outages": periodicLoss(300, 330), "all": periodicLoss(1, 1),
+	} {
+		for _, mtu := range []int{1500, 9000} {
+			p := mtuPath{mtu: mtu, most: 1500, lost: lost}
+			for round := range 24 * 60 * 60 {
+				p.round()
+				got := p.search.pathMTU()
+				if got != 0 && got != p.most || p.search.safeSize() != safePacket {
+					t.Fatalf("loss of %s, round %d: %+v", name, round, p.search)
+				}
+			}
 		}
 	}
-	if s.pathMTU() != 1500 {
-		t.Errorf("%+v", s)
+}
+
+// Once the result is known, a link needs few probes, also if it has a limit.
+func TestMTUSearchAtRest(t *testing.T) {
+	for mtu, limit := range map[int]int{1500: 20, 9000: 40} {
+		p := mtuPath{mtu: mtu, most: 1500, lost: randomLoss(0)}
+		if rounds := p.roundsToFind(); rounds > 13 {
+			t.Errorf("mtu %d: %d rounds for the most common case", mtu, rounds)
+		}
+		p.probes = 0
+		for range 100 {
+			p.round()
+		}
+		if p.probes > limit {
+			t.Errorf("mtu %d: %d probes in 100 rounds", mtu, p.probes)
+		}
 	}
 }
 

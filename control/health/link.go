@@ -66,15 +66,24 @@ func (l Link) LosesLargePackets() bool { return l.Up && l.PathMTU > 0 && l.PathM
 func (l Link) Explain() (what, fix string) {
 	if l.LosesLargePackets() {
 		return fmt.Sprintf("packets of more than %d bytes are lost on the way to %s, and this node sends up to %d",
-				l.PathMTU, l.Peer, l.MTU),
-			fmt.Sprintf("ip link set INTERFACE mtu %d here, and in the configuration of the interface; "+
-				"or set MTU %d on the whole path, including the switches and the interface of %s", l.PathMTU, l.MTU, l.Peer)
+			l.PathMTU, l.Peer, l.MTU), l.mtuRemedy()
 	}
 	if i := l.rank(); i >= 0 {
 		replacer := strings.NewReplacer("PEER", l.Peer, "REMOTE", l.Remote, "LOCAL", l.Local, "PORT", strconv.Itoa(l.Port))
 		return replacer.Replace(downReasons[i].what), replacer.Replace(downReasons[i].fix)
 	}
 	return "", ""
+}
+
+// minIPv6MTU is the MTU below which Linux turns IPv6 off on an interface (RFC 8200, section 5).
+const minIPv6MTU = 1280
+
+func (l Link) mtuRemedy() string {
+	raise := fmt.Sprintf("set MTU %d on the whole path, including the switches and the interface of %s", l.MTU, l.Peer)
+	if l.PathMTU < minIPv6MTU {
+		return raise
+	}
+	return fmt.Sprintf("ip link set INTERFACE mtu %d here, and in the configuration of the interface; or %s", l.PathMTU, raise)
 }
 
 // rejects reports whether the link is down although the peer's packets arrive.
