@@ -40,6 +40,8 @@ type GroupStatus struct {
 	Pinned string `json:"pinned,omitempty"`
 	// Database is nil unless the group has a replicated database.
 	Database *DatabaseStatus `json:"database,omitempty"`
+	// Outage is set from a failure, or the loss of the owner, until the group runs again or is stopped by order.
+	Outage *Outage `json:"outage,omitempty"`
 	// Stranded says which node the running group cannot do without, and why; empty if it would
 	// survive the loss of any one.
 	Stranded string `json:"stranded,omitempty"`
@@ -82,6 +84,13 @@ func (g GroupStatus) Movable() bool {
 	return slices.ContainsFunc(g.Why, func(r Reason) bool {
 		return r.Node != "" && r.Node != g.Owner && !r.Excludes()
 	})
+}
+
+// Outage is the newest reason why a group is down. Unlike a Failure, it outlasts a retry and a cleanup.
+type Outage struct {
+	Node     string `json:"node"`
+	Resource string `json:"resource,omitempty"` // that has failed on Node; empty: Node was the owner, and is lost
+	Reason   string `json:"reason,omitempty"`   // of that failure
 }
 
 // ResourceStatus is one resource on the owner, or where it was last seen.

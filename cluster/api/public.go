@@ -159,6 +159,7 @@ func (g GroupStatus) public() GroupStatus {
 		Maintenance:  g.Maintenance,
 		Unmanaged:    g.Unmanaged,
 		Pinned:       redact(g.Pinned),
+		Outage:       g.Outage.public(),
 		Stranded:     redact(g.Stranded),
 		Apart:        g.Apart,
 		Newest:       maps.Clone(g.Newest),
@@ -176,6 +177,14 @@ func (g GroupStatus) public() GroupStatus {
 		HookFailures: mapSlice(g.HookFailures, HookFailure.public),
 		Why:          mapSlice(g.Why, publicReason),
 	}
+}
+
+// public returns what a witness may see of an outage. o may be nil.
+func (o *Outage) public() *Outage {
+	if o == nil {
+		return nil
+	}
+	return &Outage{Node: o.Node, Resource: o.Resource, Reason: redact(o.Reason)}
 }
 
 func (r ResourceStatus) public() ResourceStatus {

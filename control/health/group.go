@@ -51,11 +51,25 @@ func (a *assessment) assessGroup(g api.GroupStatus) {
 		a.assessFailover(g)
 		a.assessDegraded(g)
 	case g.State == api.GroupStarting || g.State == api.GroupStopping:
-		a.add(Warn, fmt.Sprintf("group %s is %s%s", g.Name, g.State, phrase.On(g.Owner)), "")
+		a.assessTransition(g)
 	case NotFormed(a.status), !a.status.Quorum:
 		// The missing quorum is reported already.
 	default:
 		a.assessNotRunning(g)
+	}
+}
+
+// assessTransition reports a wanted group that is starting or stopping. That is critical if it follows a fault.
+func (a *assessment) assessTransition(g api.GroupStatus) {
+	phase := string(g.State) + phrase.On(g.Owner)
+	switch o := g.Outage; {
+	case o == nil:
+		a.add(Warn, fmt.Sprintf("group %s is %s", g.Name, phase), "")
+	case o.Resource == "":
+		a.add(Crit, fmt.Sprintf("group %s is down since the loss of %s, and is %s", g.Name, o.Node, phase), "")
+	default:
+		a.add(Crit, fmt.Sprintf("group %s is down since %s failed on %s, and is %s: %s",
+			g.Name, o.Resource, o.Node, phase, o.Reason), "fix the cause; Haven retries automatically")
 	}
 }
 

@@ -121,6 +121,9 @@ func (p *player) command(line string) {
 	}
 }
 
+// Status returns the status of a node, whose daemon must run.
+func (w *World) Status(node string) *api.Status { return w.byName[node].daemon.status() }
+
 // state returns the status of the named node, or of the first one that runs.
 func (p *player) state(words []string) (*api.Status, error) {
 	if len(words) > 0 {

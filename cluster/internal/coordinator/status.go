@@ -195,6 +195,13 @@ func (c *Coordinator) DescribeNode(out *api.NodeStatus) Presence {
 	return current
 }
 
+// IsLost reports whether a node is silent or has been fenced.
+func (c *Coordinator) IsLost(node string) bool {
+	ns := c.log.State.Node(node)
+	fenced := ns.FencedBoot != "" && !ns.Joined
+	return fenced || c.presenceOf(node) == Silent
+}
+
 // CheckReports returns a node's newest check results in no particular order, or nil if it is silent.
 func (c *Coordinator) CheckReports(node string) []protocol.CheckReport {
 	p := c.peers[node]

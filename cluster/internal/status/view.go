@@ -129,6 +129,7 @@ func (rep *Reporter) continuePass() bool {
 
 		timers := rep.step.PendingTimers
 		out := rep.groupStatus(g.Group, nil)
+		out.Outage = rep.outageOf(&out, d.next)
 		if out.State == api.GroupRunning && g.Owner != "" {
 			out.Stranded = forecast.Stranded(g.Group)
 		}
