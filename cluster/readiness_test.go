@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/test/simulation"
 )
 
@@ -68,4 +69,87 @@ func TestOnlyFaultsAreOutages(t *testing.T) {
 			t.Errorf("%s: web is %s, with the outage %+v", story, g.State, g.Outage)
 		}
 	}
+}
+
+// readiness sums up what the status says about the failover of web.
+func readiness(w *simulation.World) string {
+	g := web(w)
+	words := []string{g.Takeover, g.Stranded}
+	for _, r := range g.Risks {
+		words = append(words, string(r.Code), r.Node)
+	}
+	return strings.Join(strings.Fields(strings.Join(words, " ")), " ")
+}
+
+func expectReadiness(t *testing.T, w *simulation.World, story, want string) {
+	t.Helper()
+	play(t, w, story)
+	if got := readiness(w); got != want {
+		t.Errorf("after %s: got %q, want %q", story, got, want)
+	}
+}
+
+func TestStatusNamesTheTakeover(t *testing.T) {
+	w := withService(t)
+	expectReadiness(t, w, "run 1s", "n1")
+	expectReadiness(t, w, "order n3 standby n1; run 1s", "n3")
+	expectReadiness(t, w, "crash n1; run 10s", "without n2, web would run nowhere until n2 is back: without it there is no majority")
+}
+
+func TestSlowDiskIsARisk(t *testing.T) {
+	for node, want := range map[string]string{
+		"n1": "n1 slow-disk n1", // the coordinator
+		"n2": "n1",              // the survivors do not need the owner's disk
+		"n3": "n1 slow-disk n3",
+	} {
+		w := withService(t)
+		expectReadiness(t, w, "slowdisk "+node+" 300ms; run 20s", "n1")
+		expectReadiness(t, w, "slowdisk "+node+" 1s; run 20s", want)
+		s := w.Status("n3")
+		for _, n := range s.Nodes {
+			if (n.DiskSlow != "") != (n.Name == node) || s.FailureTolerance != 0 {
+				t.Errorf("%s is slow: %d can be lost, and %s has %q", node, s.FailureTolerance, n.Name, n.DiskSlow)
+			}
+		}
+		expectReadiness(t, w, "slowdisk "+node+" 0s; run 10s", "n1")
+	}
+}
+
+func TestSlowWitnessIsARisk(t *testing.T) {
+	w := simulation.NewWorld(simulation.Options{})
+	play(t, w, `cluster nodes=n1,n3 witness=w1 profile=normal; group web "n1 10.0.0.100"; boot all; run 10s`)
+	expectReadiness(t, w, "slowdisk w1 1s; run 20s", "n3 slow-disk w1")
+}
+
+func TestEvidenceOnlyWarns(t *testing.T) {
+	w := withService(t)
+	open := protocol.Surveyed{Group: "web", Facts: []protocol.Fact{{Name: "port", Value: "open"}}}
+	closed := protocol.Surveyed{Group: "web", Facts: []protocol.Fact{{Name: "port", Value: "closed", Fault: "it is closed"}}}
+	for _, c := range []struct {
+		node string
+		ev   protocol.Event
+		want string
+	}{
+		{"n1", closed, "n1"}, // the owner has not reported yet
+		{"n2", closed, "n1"},
+		{"n1", open, "n1"},
+		{"n2", open, "n1"},
+		{"n1", closed, "n1 differs n1"},
+		{"n1", protocol.Inspected{Group: "web", Digest: w.Status("n1").Digest, Overdue: true}, "n1 uninspected n1 differs n1"},
+	} {
+		w.Deliver(c.node, c.ev)
+		expectReadiness(t, w, "run 1s", c.want)
+	}
+	play(t, w, "crash n2; run 10s")
+	if g := web(w); g.State != api.GroupRunning || g.Owner != "n1" {
+		t.Errorf("web is %s on %q, and should have failed over to n1", g.State, g.Owner)
+	}
+}
+
+func TestFailingFenceDeviceIsARisk(t *testing.T) {
+	w := simulation.NewWorld(simulation.Options{})
+	play(t, w, `cluster nodes=n1,n2,n3 profile=normal; fence pdu targets=n1,n2,n3 monitor=5s; `+
+		`group web "n2 10.0.0.100" requires=fencing; boot all; run 10s`)
+	expectReadiness(t, w, "device pdu fails n1; run 20s", "n1")
+	expectReadiness(t, w, "device pdu fails n1 n3; run 20s", "n1 fence-device n2")
 }

@@ -17,8 +17,10 @@ import (
 
 const (
 	// inspectTimeout limits the inspection of one group. An inspection that hangs, for example
-	// on a dead file server, reports nothing.
+	// on a dead file server, has no result.
 	inspectTimeout = 2 * time.Second
+	// inspectOverdue is how long it may hang before that is reported.
+	inspectOverdue = 90 * time.Second
 	// inspectInterval is the normal interval.
 	inspectInterval = 30 * time.Second
 	// inspectRetryInterval applies while a prerequisite is missing, because a group may be waiting for it.
@@ -38,6 +40,8 @@ type inspection struct {
 	reason    string
 	duplicate bool            // another machine has its virtual IP; see protocol.Inspected
 	pending   chan inspection // result of an inspection that is still running
+	began     time.Time       // of that one
+	overdue   bool            // it has been reported as overdue
 }
 
 // inspectGroups checks that this node has its groups' prerequisites, periodically and after
@@ -121,6 +125,7 @@ func (m *Manager) inspect(ctx context.Context, v View, x *inspection, digest str
 	if x.pending == nil {
 		found := make(chan inspection, 1)
 		x.pending = found
+		x.began = time.Now()
 		go func() {
 			result := m.findMissing(ctx, x.group)
 			if result.resource == "" {
@@ -134,11 +139,15 @@ func (m *Manager) inspect(ctx context.Context, v View, x *inspection, digest str
 	var result inspection
 	select {
 	case <-ctx.Done():
+		if !x.overdue && time.Since(x.began) >= inspectOverdue {
+			x.overdue = true
+			m.options.Deliver(x.event(digest))
+		}
 		return
 	case result = <-x.pending:
 	}
 
-	unchanged := x.reported && x.resource == result.resource && x.reason == result.reason
+	unchanged := x.reported && !x.overdue && x.resource == result.resource && x.reason == result.reason
 	x.pending = nil
 	if !unchanged && process.CheckDescriptors() != nil {
 		return // without a free descriptor the result is unreliable
@@ -154,14 +163,21 @@ func (m *Manager) inspect(ctx context.Context, v View, x *inspection, digest str
 	x.reported = true
 	x.resource = result.resource
 	x.reason = result.reason
-	ev := protocol.Inspected{Digest: digest, Group: x.group.Name, Taken: result.duplicate}
-	if x.resource != "" {
-		ev.Missing = x.resource + ": " + x.reason
-	}
-	m.options.Deliver(ev)
+	x.duplicate = result.duplicate
+	x.overdue = false
+	m.options.Deliver(x.event(digest))
 	if previous != "" && previous != x.resource { // monitor that resource at once
 		m.options.Deliver(protocol.Suspect{Group: x.group.Name, Resource: previous})
 	}
+}
+
+// event returns the newest result for the core.
+func (x *inspection) event(digest string) protocol.Inspected {
+	ev := protocol.Inspected{Digest: digest, Group: x.group.Name, Taken: x.duplicate, Overdue: x.overdue}
+	if x.resource != "" {
+		ev.Missing = x.resource + ": " + x.reason
+	}
+	return ev
 }
 
 // MissingPrerequisite returns what this node is missing to run a group, formatted as in protocol.Inspected, or "".

@@ -32,7 +32,7 @@ func (a *fakePrerequisites) MissingPrerequisite(_ context.Context, c *agents.Cal
 	why, hangs := a.lacks[c.Resource.Name], a.hangs == c.Resource.Name
 	a.mu.Unlock()
 	if hangs {
-		time.Sleep(time.Minute) // no context helps
+		time.Sleep(inspectOverdue + 20*time.Second) // no context helps
 	}
 	return why
 }
@@ -71,7 +71,11 @@ func TestInspectGroups(t *testing.T) {
 				defer mu.Unlock()
 				switch ev := ev.(type) {
 				case protocol.Inspected:
-					events = append(events, fmt.Sprintf("%s %q", ev.Group, ev.Missing))
+					text := fmt.Sprintf("%s %q", ev.Group, ev.Missing)
+					if ev.Overdue {
+						text += " overdue"
+					}
+					events = append(events, text)
 				case protocol.Suspect:
 					events = append(events, "ask "+ev.Group+"/"+ev.Resource)
 				}
@@ -115,6 +119,10 @@ func TestInspectGroups(t *testing.T) {
 			t.Errorf("beside one that hangs: %s", got)
 		}
 		a.hang("")
+		time.Sleep(inspectOverdue + inspectTimeout)
+		if got := reported(); got != `web "" overdue` {
+			t.Errorf("when it has hung for long: %s", got)
+		}
 		time.Sleep(2 * time.Minute)
 		if got := reported(); got != `web ""` {
 			t.Errorf("when it has come back: %s", got)

@@ -42,6 +42,10 @@ type GroupStatus struct {
 	Database *DatabaseStatus `json:"database,omitempty"`
 	// Outage is set from a failure, or the loss of the owner, until the group runs again or is stopped by order.
 	Outage *Outage `json:"outage,omitempty"`
+	// Takeover is the node that would take the running group over if its owner were lost now. If none would, it is
+	// empty and Stranded says why. Risks are those of that takeover.
+	Takeover string `json:"takeover,omitempty"`
+	Risks    []Risk `json:"risks,omitempty"`
 	// Stranded says which node the running group cannot do without, and why; empty if it would
 	// survive the loss of any one.
 	Stranded string `json:"stranded,omitempty"`
@@ -78,6 +82,11 @@ type GroupStatus struct {
 
 // ShouldRun reports whether no order keeps the group stopped: neither its own, nor one for a group that it runs after.
 func (g GroupStatus) ShouldRun() bool { return g.Wanted && g.StoppedWith == "" }
+
+// FailoverReady reports whether the group runs, and would survive the loss of any one node without a known risk.
+func (g GroupStatus) FailoverReady() bool {
+	return g.Takeover != "" && g.Stranded == "" && len(g.Risks) == 0
+}
 
 // Movable reports whether a node other than the owner could run the group.
 func (g GroupStatus) Movable() bool {

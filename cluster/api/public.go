@@ -118,6 +118,7 @@ func (n NodeStatus) public() NodeStatus {
 		Forgotten:   n.Forgotten,
 		DiskFault:   n.DiskFault,
 		DiskLow:     n.DiskLow,
+		DiskSlow:    n.DiskSlow,
 		Shortage:    n.Shortage,
 		NoAddress:   n.NoAddress,
 		Key:         n.Key,
@@ -160,6 +161,8 @@ func (g GroupStatus) public() GroupStatus {
 		Unmanaged:    g.Unmanaged,
 		Pinned:       redact(g.Pinned),
 		Outage:       g.Outage.public(),
+		Takeover:     g.Takeover,
+		Risks:        mapSlice(g.Risks, Risk.public),
 		Stranded:     redact(g.Stranded),
 		Apart:        g.Apart,
 		Newest:       maps.Clone(g.Newest),
@@ -185,6 +188,11 @@ func (o *Outage) public() *Outage {
 		return nil
 	}
 	return &Outage{Node: o.Node, Resource: o.Resource, Reason: redact(o.Reason)}
+}
+
+func (r Risk) public() Risk {
+	text := "there is a risk on " + r.Node + ": " + string(r.Code)
+	return Risk{Code: r.Code, Node: r.Node, Text: text, Fix: redact(r.Fix)}
 }
 
 func (r ResourceStatus) public() ResourceStatus {

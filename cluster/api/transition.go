@@ -19,12 +19,35 @@ type Transition struct {
 	// Within is the longest time until the group runs again, by the timeouts: After, the fencing and
 	// the start; or the stop and the start, if a new configuration moves or restarts the group.
 	Within time.Duration `json:"within,omitempty"`
+	// Risks may keep the predicted start from working, or from coming in time. Text names them too.
+	Risks []Risk `json:"risks,omitempty"`
 	// The resources that a new configuration stops on From, starts on To, and keeps running. Stops and
 	// starts are in the order in which they happen.
 	Stops  []string `json:"stops,omitempty"`
 	Starts []string `json:"starts,omitempty"`
 	Keeps  []string `json:"keeps,omitempty"`
 }
+
+// Risk is evidence that a failover may not work, or the lack of evidence that it will. It only warns: no
+// decision depends on it.
+type Risk struct {
+	Code RiskCode `json:"code"`
+	Node string   `json:"node"`          // where the cause is
+	Text string   `json:"text"`          // follows "but"
+	Fix  string   `json:"fix,omitempty"` // empty if the status reports the cause as a problem of its own
+}
+
+// RiskCode is the kind of a Risk.
+type RiskCode string
+
+// The kinds of risks.
+const (
+	RiskNoLink      RiskCode = "no-link"      // an address would not work on the standby
+	RiskSlowDisk    RiskCode = "slow-disk"    // the survivors need a disk that is too slow, or hangs
+	RiskDiffers     RiskCode = "differs"      // the standby's machine differs from the owner's, as in its firewall
+	RiskUninspected RiskCode = "uninspected"  // the standby cannot tell whether it has what the agents need
+	RiskFenceDevice RiskCode = "fence-device" // a fence device for the lost node works from no survivor
+)
 
 // TransitionKind is what happens in a Transition.
 type TransitionKind string

@@ -39,6 +39,9 @@ type (
 	DiskState struct {
 		Fault string `json:"f,omitempty"` // why writes fail; empty if they work
 		Low   string `json:"l,omitempty"` // a warning about low disk space, or empty
+		// Latency is how long a commit takes at least, judged by the recent test writes; 0 if the disk is fast. For
+		// a test write that hangs it is the time waited. Unlike Fault it only warns.
+		Latency time.Duration `json:"t,omitempty"`
 	}
 
 	// ShortageChanged reports this node's shortage. The zero value ends it.
@@ -76,6 +79,14 @@ type (
 		Group   string
 		Missing string // what is missing, and what to do; empty: nothing
 		Taken   bool   // Missing is about a new address that another machine has, so it applies to every node
+		// Overdue means that the inspection hangs. Missing and Taken are the last result, if there is one.
+		Overdue bool
+	}
+
+	// Surveyed reports the facts about this machine that matter to a group. It comes when they have changed.
+	Surveyed struct {
+		Group string
+		Facts []Fact
 	}
 
 	// Suspect means that a resource should be monitored now: its process ended, its address
@@ -178,7 +189,7 @@ func Combine(events []Event) []Event {
 
 func isResourceEvent(ev Event) bool {
 	switch ev.(type) {
-	case Result, HookEnded, Inspected, Suspect, LifetimeSet:
+	case Result, HookEnded, Inspected, Surveyed, Suspect, LifetimeSet:
 		return true
 	}
 	return false
@@ -195,6 +206,7 @@ func (Result) event()           {}
 func (Suspect) event()          {}
 func (Checked) event()          {}
 func (Inspected) event()        {}
+func (Surveyed) event()         {}
 func (Ordered) event()          {}
 func (Reload) event()           {}
 func (FileChecked) event()      {}

@@ -61,6 +61,9 @@ type Condition struct {
 	DuplicateNodes []string       `json:"t2,omitempty"` // names that it hears from two machines
 	Hardware       api.Hardware   `json:"hw,omitzero"`  // of this machine, until it has joined
 
+	// FailedDevices names the fence devices whose newest check from this node has failed.
+	FailedDevices []string `json:"fd,omitempty"`
+
 	// Rejoining means that this node has abandoned a lineage, and waits for the decision about
 	// the groups it still runs.
 	Rejoining bool `json:"h,omitempty"`
@@ -82,7 +85,7 @@ func (c *Condition) Differs(d *Condition) bool {
 	case c.Disk != d.Disk, c.Shortage != d.Shortage, c.File != d.File, c.Key != d.Key, c.Softdog != d.Softdog:
 		return true
 	}
-	return false
+	return !slices.Equal(c.FailedDevices, d.FailedDevices)
 }
 
 // Echo returns a node's send time to it. The node's lease lasts for one grace from that time.

@@ -49,6 +49,10 @@ type GroupReport struct {
 	Inspection      string `json:"k,omitempty"`
 	InspectedDigest string `json:"kd,omitempty"`
 	Taken           bool   `json:"kt,omitempty"` // see Inspected
+	// InspectionOverdue is Inspected.Overdue.
+	InspectionOverdue bool `json:"ko,omitempty"`
+	// Facts are those of the newest Surveyed.
+	Facts []Fact `json:"fa,omitempty"`
 	// CopyState combines the CopyState of all its resources, without Detail.
 	CopyState CopyState `json:"d,omitzero"`
 	// Sampled is the lowest CopyReported.Sample of its storage, but at least 1; 0 until all of that has been reported.
@@ -64,6 +68,17 @@ type GroupReport struct {
 	// AwaitHooks means that hooks are still running after a start, a planned stop, or the beginning of a shutdown.
 	AwaitHooks   bool              `json:"h,omitempty"`
 	HookFailures []api.HookFailure `json:"hf,omitempty"`
+}
+
+// Fact is a property of a machine that should be the same on a group's standby as on its owner, such as
+// whether the firewall lets clients reach a port. Only a fact that both nodes report is compared.
+type Fact struct {
+	Name  string `json:"n"`
+	Value string `json:"v"`
+	// Fault describes Value, and Fix is its remedy. Both are empty for a Value that does no harm, whatever
+	// the owner has.
+	Fault string `json:"t,omitempty"`
+	Fix   string `json:"f,omitempty"`
 }
 
 // InspectionOK is the Inspection of a node that has everything.
@@ -89,6 +104,8 @@ func SameReport(x, y *GroupReport) bool {
 	case x.AwaitHooks != y.AwaitHooks, !slices.Equal(x.HookFailures, y.HookFailures):
 		return false
 	case !slices.Equal(x.Resources, y.Resources), !slices.Equal(x.Failures, y.Failures):
+		return false
+	case x.InspectionOverdue != y.InspectionOverdue, !slices.Equal(x.Facts, y.Facts):
 		return false
 	case !slices.Equal(x.Interference, y.Interference):
 		return false

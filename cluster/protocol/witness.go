@@ -66,7 +66,7 @@ func (a *Answer) SanitizeWitness() *Answer {
 			File:      file,
 			NoAddress: sanitizeText(a.NoAddress),
 			Key:       api.KeyStatus{Changing: a.Key.Changing, File: api.KeyFileState(SanitizeWord(string(a.Key.File)))},
-			Disk:      DiskState{Fault: sanitizeText(a.Disk.Fault), Low: sanitizeText(a.Disk.Low)},
+			Disk:      DiskState{Fault: sanitizeText(a.Disk.Fault), Low: sanitizeText(a.Disk.Low), Latency: a.Disk.Latency},
 		},
 	}
 }

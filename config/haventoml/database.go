@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"haven/config"
-	"haven/config/internal/services"
+	"haven/config/services"
 )
 
 // expandReads expands reads = "DATABASE", the shorthand for a group that follows a database's read replicas.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/config/internal/services"
 	"haven/config/internal/tomltext"
+	"haven/config/services"
 )
 
 // reportUnused reports resources that no line names. A table without an agent can only be meant for a

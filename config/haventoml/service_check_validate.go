@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"haven/config"
-	"haven/config/internal/services"
 	"haven/config/internal/tomltext"
+	"haven/config/services"
 )
 
 // subjectExamples has an example Subject for each of NodeCheckTypes.

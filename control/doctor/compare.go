@@ -25,14 +25,22 @@ type comparison struct {
 	fix        string
 }
 
+// The prefixes and remedies of facts that a Surveyor collects too.
+const (
+	factUser  = "user "
+	fixUsers  = "use the same IDs on both: usermod -u, groupmod -g, then chown the files with the old IDs"
+	factImage = "image of "
+	fixImages = "pull or load the same image on every node"
+)
+
 var comparisons = []comparison{
-	{"users", "user ", false, health.Crit, "after a takeover a service may not read its own files",
-		"use the same IDs on both: usermod -u, groupmod -g, then chown the files with the old IDs"},
+	{"users", factUser, false, health.Crit, "after a takeover a service may not read its own files",
+		fixUsers},
 	{"packages", "package ", false, health.Warn,
 		"after a takeover a service does not understand its data or its configuration",
 		"install the same version on both: upgrade the node without the group first"},
-	{"images", "image of ", false, health.Warn, "a failover waits for a registry, or fails",
-		"pull or load the same image on every node"},
+	{"images", factImage, false, health.Warn, "a failover waits for a registry, or fails",
+		fixImages},
 	{"exports", factNFSSettings, false, health.Warn, "after a failover, clients lack their NFS version or lose locks",
 		"use the same /etc/nfs.conf and /etc/nfs.conf.d on both"},
 	{"reboots", "automatic reboot", true, health.Warn, "all nodes are down at once",
@@ -44,6 +52,7 @@ func collectFacts(ctx context.Context, m *Machine) map[string]string {
 	known := map[string]string{}
 	bootFacts(m, known)
 	exportFacts(m, known)
+	addPortFacts(ctx, m, known)
 	nfsSettingFacts(ctx, m, known)
 	imageFacts(ctx, m, known)
 	if at := m.automaticRebootTime(); at != "" {
@@ -52,16 +61,27 @@ func collectFacts(ctx context.Context, m *Machine) map[string]string {
 	units := m.units(ctx, m.services(false)...)
 	stored := m.services(true)
 	for name, u := range units {
-		for line := range strings.Lines(m.read("/etc/passwd")) {
-			if f := strings.Split(line, ":"); len(f) > 3 && f[0] == u["User"] && slices.Contains(stored, name) {
-				known["user "+f[0]] = f[2] + ":" + f[3]
-			}
+		if ids := m.userIDs(u["User"]); ids != "" && slices.Contains(stored, name) {
+			known[factUser+u["User"]] = ids
 		}
 		if name, version := m.packageOf(ctx, u["FragmentPath"]); version != "" {
 			known["package "+name] = version
 		}
 	}
 	return known
+}
+
+// userIDs returns UID:GID of a local user, or "".
+func (m *Machine) userIDs(user string) string {
+	if user == "" {
+		return ""
+	}
+	for line := range strings.Lines(m.read("/etc/passwd")) {
+		if f := strings.Split(line, ":"); len(f) > 3 && f[0] == user {
+			return f[2] + ":" + f[3]
+		}
+	}
+	return ""
 }
 
 // services returns the units that may be resources of groups, or only of groups with storage.
@@ -133,6 +153,7 @@ func Compare(all []control.Diagnosis, received []int64) {
 	}
 	checkSwitchSTP(all)
 	compareExports(all)
+	comparePorts(all)
 	first := map[string]control.Diagnosis{} // the first node with each fact
 	for i, e := range all {
 		skew := time.Duration(received[i]-e.Timestamp) * time.Millisecond

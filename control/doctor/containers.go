@@ -138,7 +138,7 @@ func imageFacts(ctx context.Context, m *Machine, known map[string]string) {
 			return !slices.ContainsFunc(strings.Fields(local), func(image string) bool { return isImage(word, image) })
 		})
 		slices.Sort(words)
-		known["image of "+u.name] = cmp.Or(strings.Join(slices.Compact(words), " + "), "missing")
+		known[factImage+u.name] = cmp.Or(strings.Join(slices.Compact(words), " + "), "missing")
 	}
 }
 

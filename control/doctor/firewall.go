@@ -9,24 +9,58 @@ import (
 	"strings"
 )
 
-// checkFirewall reads the rules and sends nothing: an outgoing packet would create a conntrack
-// entry that lets replies in, and hide the problem until the next boot.
-func checkFirewall(ctx context.Context, m *Machine) []cause {
-	if state, _ := m.Run(ctx, "firewall-cmd", "--state"); strings.TrimSpace(state) == "running" {
-		return checkFirewalld(ctx, m)
-	}
-	if status, _ := m.Run(ctx, "ufw", "status", "verbose"); strings.HasPrefix(status, "Status: active") {
-		return checkUfw(m, status)
-	}
-	rules, _ := m.Run(ctx, "nft", "list", "ruleset")
-	return checkNftables(m, rules)
+// filter is a set of firewall rules that an incoming packet has to pass.
+type filter struct {
+	name      string // the subject of "blocks"
+	afterBoot bool   // it is in force only after the next boot or reload
+	// passes reports whether the rules may accept a packet. If not, rule is as in packet.
+	passes func(p packet) (ok bool, rule string)
+	// explain returns the cause and the remedy for dropped packets of peers.
+	explain func(dropped []packet) []cause
+	// open returns the remedy for a dropped packet of a client.
+	open func(dropped packet) string
 }
 
-// packet is the first packet that a peer sends on a link.
+// readFirewall reads the rules and sends nothing: an outgoing packet would create a conntrack
+// entry that lets replies in, and hide the problem until the next boot. The filters may run programs with ctx.
+func readFirewall(ctx context.Context, m *Machine) []filter {
+	if state, _ := m.Run(ctx, "firewall-cmd", "--state"); strings.TrimSpace(state) == "running" {
+		return readFirewalld(ctx, m)
+	}
+	if status, _ := m.Run(ctx, "ufw", "status", "verbose"); strings.HasPrefix(status, "Status: active") {
+		return []filter{ufwFilter(status)}
+	}
+	rules, _ := m.Run(ctx, "nft", "list", "ruleset")
+	return nftFilters(m, rules)
+}
+
+// checkFirewall finds rules that drop the packets of peers.
+func checkFirewall(ctx context.Context, m *Machine) (found []cause) {
+	for _, f := range m.firewall(ctx) {
+		if f.afterBoot && len(found) > 0 {
+			continue // the remedy covers that too
+		}
+		if dropped := m.blocked(f.passes); len(dropped) > 0 {
+			found = append(found, f.explain(dropped)...)
+		}
+	}
+	return found
+}
+
+// firewall returns the result of readFirewall, which it calls once: each firewall-cmd starts Python.
+func (m *Machine) firewall(ctx context.Context) []filter {
+	if !m.firewallRead {
+		m.filters = readFirewall(ctx, m)
+		m.firewallRead = true
+	}
+	return m.filters
+}
+
+// packet is the first packet that a peer sends on a link, or a client to a service.
 type packet struct {
 	in       string       // the interface
-	from     netip.Addr   // zero: there is no peer yet
-	to       netip.Prefix // this node's address, with the length of its network
+	from     netip.Addr   // zero: anybody, or there is no peer yet
+	to       netip.Prefix // this node's address or a virtual IP, with the length of its network
 	protocol string
 	port     int
 	rule     string // the rule that drops it; empty: no rule accepts it

@@ -11,48 +11,132 @@ import (
 	"haven/config"
 )
 
-// checkFirewalld checks both the runtime and the permanent configuration.
-func checkFirewalld(ctx context.Context, m *Machine) []cause {
+// readFirewalld returns the runtime and the permanent configuration.
+func readFirewalld(ctx context.Context, m *Machine) []filter {
 	runtime, ok := m.Run(ctx, "firewall-cmd", "--list-all-zones")
 	permanent, permanentOK := m.Run(ctx, "firewall-cmd", "--permanent", "--list-all-zones")
 	if !ok || !permanentOK {
 		return nil
 	}
-	zoneOf := map[string]string{}
-	for _, i := range m.interfacesWith(m.linkAddresses()) {
-		name, ok := m.Run(ctx, "firewall-cmd", "--get-zone-of-interface="+i.Name)
-		if !ok {
-			name, _ = m.Run(ctx, "firewall-cmd", "--get-default-zone")
-		}
-		zoneOf[i.Name] = strings.TrimSpace(name)
+	f := &firewalld{
+		machine: m, zoneNames: map[string]string{}, services: map[string]firewalldService{},
+		drifts: m.setting("AllowZoneDrifting", "/etc/firewalld/firewalld.conf") == "yes",
 	}
-	if found := closedZones(m, runtime, zoneOf, "firewalld blocks %s (zone %s)%s"); found != nil {
-		return found
-	}
-	return closedZones(m, permanent, zoneOf, "firewalld lets %s (zone %s) through only until the next boot or reload, then blocks it%s")
+	now := f.filter(ctx, runtime, "firewalld blocks %s (zone %s)%s")
+	later := f.filter(ctx, permanent, "firewalld lets %s (zone %s) through only until the next boot or reload, then blocks it%s")
+	later.afterBoot = true
+	return []filter{now, later}
 }
 
-func closedZones(m *Machine, text string, zoneOf map[string]string, format string) []cause {
+// firewalld caches what has been looked up about it.
+type firewalld struct {
+	machine   *Machine
+	drifts    bool
+	zoneNames map[string]string // by interface
+	services  map[string]firewalldService
+}
+
+// filter reads what --list-all-zones prints. format gets a dropped packet, its zone and the rule.
+func (f *firewalld) filter(ctx context.Context, text, format string) filter {
 	all := parseZones(text)
-	drifts := m.setting("AllowZoneDrifting", "/etc/firewalld/firewalld.conf") == "yes"
-	zones := func(p packet) []firewallZone { return p.zones(all, zoneOf[p.in], drifts) }
-	dropped := m.blocked(func(p packet) (ok bool, rule string) {
-		ok = true // if its zone is not known
-		for _, z := range zones(p) {
-			ok, rule = z.passes(p)
-			if ok {
-				break
-			}
-		}
-		return ok, rule
-	})
-	if len(dropped) == 0 {
-		return nil
-	}
-	name := func(p packet) string {
+	zones := func(p packet) []firewallZone { return p.zones(all, f.zoneOf(ctx, p.in), f.drifts) }
+	zoneName := func(p packet) string {
 		z := zones(p)
 		return z[len(z)-1].name
 	}
+	return filter{
+		name: "firewalld",
+		passes: func(p packet) (ok bool, rule string) {
+			ok = true // if its zone is not known
+			for _, z := range zones(p) {
+				ok, rule = f.passes(z, p)
+				if ok {
+					break
+				}
+			}
+			return ok, rule
+		},
+		explain: func(dropped []packet) []cause { return explainFirewalld(dropped, zoneName, format) },
+		open: func(p packet) string {
+			change := fmt.Sprintf("--add-port=%d/%s", p.port, p.protocol)
+			if p.rule != "" { // an open port would come after the rule that drops
+				change = fmt.Sprintf("--add-rich-rule='rule priority=-32768 port port=%d protocol=%s accept'", p.port, p.protocol)
+			}
+			return fmt.Sprintf("firewall-cmd --permanent --zone=%s %s && firewall-cmd --reload", zoneName(p), change)
+		},
+	}
+}
+
+// zoneOf returns the name of an interface's zone.
+func (f *firewalld) zoneOf(ctx context.Context, device string) string {
+	if _, known := f.zoneNames[device]; !known {
+		name, ok := f.machine.Run(ctx, "firewall-cmd", "--get-zone-of-interface="+device)
+		if !ok {
+			name, _ = f.machine.Run(ctx, "firewall-cmd", "--get-default-zone")
+		}
+		f.zoneNames[device] = strings.TrimSpace(name)
+	}
+	return f.zoneNames[device]
+}
+
+// firewalldService is what a file of firewalld.service(5) opens.
+type firewalldService struct {
+	ports    []string // such as 80/tcp
+	includes []string // other services
+}
+
+var (
+	serviceElement = regexp.MustCompile(`<!--[\s\S]*?-->|<(port|include)\s[^>]*>`)
+	xmlAttribute   = regexp.MustCompile(`(\w+)=["']([^"']*)["']`)
+)
+
+// service reads the definition of a service. It is empty if there is none.
+func (f *firewalld) service(name string) firewalldService {
+	s, known := f.services[name]
+	if known {
+		return s
+	}
+	file := "/firewalld/services/" + name + ".xml"
+	text := cmp.Or(f.machine.read("/etc"+file), f.machine.read("/usr/lib"+file))
+	for _, element := range serviceElement.FindAllStringSubmatch(text, -1) {
+		attributes := map[string]string{}
+		for _, a := range xmlAttribute.FindAllStringSubmatch(element[0], -1) {
+			attributes[a[1]] = a[2]
+		}
+		switch element[1] {
+		case "port":
+			s.ports = append(s.ports, attributes["port"]+"/"+attributes["protocol"])
+		case "include":
+			s.includes = append(s.includes, attributes["service"])
+		}
+	}
+	f.services[name] = s
+	return s
+}
+
+// toService matches the name of a service.
+func (f *firewalld) toService(p packet, name string) match {
+	holds := matchIf(name == "haven" && p.port == config.DefaultPort)
+	names := []string{name}
+	for i := 0; i < len(names); i++ {
+		s := f.service(names[i])
+		holds = max(holds, anyOf(s.ports, p.toProtocolPort))
+		for _, included := range s.includes {
+			if !slices.Contains(names, included) {
+				names = append(names, included)
+			}
+		}
+	}
+	return holds
+}
+
+// toProtocolPort matches a port or range with its protocol: 600-700/udp.
+func (p packet) toProtocolPort(text string) match {
+	ports, protocol, _ := strings.Cut(text, "/")
+	return min(p.toPort(ports), p.hasProtocol(protocol))
+}
+
+func explainFirewalld(dropped []packet, name func(packet) string, format string) []cause {
 	fix := joinFixes(dropped, func(p packet) string {
 		fix := "firewall-cmd --permanent --zone=" + name(p)
 		for _, protocol := range []string{"udp", "tcp"} {
@@ -132,20 +216,17 @@ func (p packet) zones(all []firewallZone, ofInterface string, drifts bool) []fir
 	return nil
 }
 
-func (z firewallZone) passes(p packet) (ok bool, rule string) {
-	byService := anyOf(z.fields["services"], p.toService)
+func (f *firewalld) passes(z firewallZone, p packet) (ok bool, rule string) {
+	byService := anyOf(z.fields["services"], func(name string) match { return f.toService(p, name) })
 	byProtocol := anyOf(z.fields["protocols"], p.hasProtocol)
-	byPort := anyOf(z.fields["ports"], func(text string) match {
-		ports, protocol, _ := strings.Cut(text, "/")
-		return min(p.toPort(ports), p.hasProtocol(protocol))
-	})
+	byPort := anyOf(z.fields["ports"], p.toProtocolPort)
 	open := max(byService, byProtocol, byPort) != no
 
 	for _, r := range z.rules {
 		if open && r.priority > 0 { // such rules apply after the zone's open ports
 			return true, ""
 		}
-		holds := p.matchesRich(r.conditions)
+		holds := f.matchesRich(p, r.conditions)
 		if r.accepts && holds != no {
 			return true, ""
 		}
@@ -156,11 +237,7 @@ func (z firewallZone) passes(p packet) (ok bool, rule string) {
 	return open || slices.Contains(z.fields["target"], "ACCEPT"), ""
 }
 
-func (p packet) toService(name string) match {
-	return matchIf(name == "haven" && p.port == config.DefaultPort)
-}
-
-func (p packet) matchesRich(conditions string) match {
+func (f *firewalld) matchesRich(p packet, conditions string) match {
 	all := yes
 	for _, c := range richCondition.FindAllStringSubmatch(conditions, -1) {
 		holds := maybe
@@ -173,7 +250,7 @@ func (p packet) matchesRich(conditions string) match {
 		case "destination address":
 			holds = p.toAddress(c[2])
 		case "service name":
-			holds = p.toService(c[2])
+			holds = f.toService(p, c[2])
 		case "port port":
 			holds = p.toPort(c[2])
 		case "protocol", "protocol value":

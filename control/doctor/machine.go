@@ -38,6 +38,9 @@ type Machine struct {
 	Problems config.Problems // errors and warnings in its configuration
 	Links    []health.Link   // where a daemon runs
 	Daemon   *Daemon         // nil: this program is not the daemon
+
+	filters      []filter // see firewall
+	firewallRead bool
 }
 
 // Daemon describes the running havend.
@@ -200,15 +203,23 @@ func (m *Machine) linkAddresses() (own []netip.Addr) {
 	return own
 }
 
-// resources returns those of the groups that this node may run.
-func (m *Machine) resources() (all []config.Resource) {
+// groups returns those that this node may run.
+func (m *Machine) groups() (all []*config.Group) {
 	if m.Cluster == nil {
 		return nil
 	}
-	for _, g := range m.Cluster.Groups {
-		if slices.Contains(g.Nodes, m.Node) {
-			all = append(all, g.Resources...)
+	for i := range m.Cluster.Groups {
+		if g := &m.Cluster.Groups[i]; slices.Contains(g.Nodes, m.Node) {
+			all = append(all, g)
 		}
+	}
+	return all
+}
+
+// resources returns those of the groups that this node may run.
+func (m *Machine) resources() (all []config.Resource) {
+	for _, g := range m.groups() {
+		all = append(all, g.Resources...)
 	}
 	return all
 }

@@ -28,8 +28,8 @@ type table struct {
 
 type rule struct{ conditions, verdict, target string }
 
-// checkNftables reads the rules of the kernel, also those of iptables. A packet must pass every input chain.
-func checkNftables(m *Machine, rules string) (found []cause) {
+// nftFilters reads the rules of the kernel, also those of iptables. A packet must pass every input chain.
+func nftFilters(m *Machine, rules string) (filters []filter) {
 	for _, text := range nftTable.FindAllStringSubmatch(rules, -1) {
 		family := text[1]
 		name := text[2]
@@ -43,24 +43,46 @@ func checkNftables(m *Machine, rules string) (found []cause) {
 			if !strings.Contains(b[3], "type filter hook input ") {
 				continue
 			}
-			dropped := m.blocked(func(p packet) (bool, string) {
-				accepts, returns, by := t.walk(b[2], p)
-				acceptedByPolicy := returns && !strings.Contains(b[3], "policy drop;")
-				otherFamily := family == p.family("ip6", "ip")
-				return accepts || acceptedByPolicy || otherFamily, by
-			})
-			if len(dropped) == 0 {
-				continue
-			}
+			filters = append(filters, t.filter(m, inputChain{family, name, b[2], strings.Contains(b[3], "policy drop;")}))
+		}
+	}
+	return filters
+}
+
+// inputChain is a base chain at the input hook.
+type inputChain struct {
+	family, table, name string
+	dropsByPolicy       bool
+}
+
+func (t table) filter(m *Machine, c inputChain) filter {
+	name := fmt.Sprintf("the firewall (nft, table %s %s, chain %s)", c.family, c.table, c.name)
+	return filter{
+		name: name,
+		passes: func(p packet) (bool, string) {
+			accepts, returns, by := t.walk(c.name, p)
+			acceptedByPolicy := returns && !c.dropsByPolicy
+			otherFamily := c.family == p.family("ip6", "ip")
+			return accepts || acceptedByPolicy || otherFamily, by
+		},
+		explain: func(dropped []packet) []cause {
 			what := "drops what no rule accepts, and none accepts"
 			if dropped[0].rule != "" {
 				what = "blocks"
 			}
-			found = append(found, oneCause(nftFix(m, family, name, b[2], dropped),
-				"the firewall (nft, table %s %s, chain %s) %s %s%s", family, name, b[2], what, dropped[0], dropped[0].droppingRule())...)
-		}
+			return oneCause(nftFix(m, c.family, c.table, c.name, dropped), "%s %s %s%s", name, what, dropped[0], dropped[0].droppingRule())
+		},
+		open: c.open,
 	}
-	return found
+}
+
+// open returns the remedy for a client's packet. iptables refuses a table that nft has changed.
+func (c inputChain) open(p packet) string {
+	const atBoot = "; and the same in whatever loads these rules at boot"
+	if c.name == "INPUT" && c.family != "inet" {
+		return fmt.Sprintf("%stables -t %s -I INPUT -p %s --dport %d -j ACCEPT", c.family, c.table, p.protocol, p.port) + atBoot
+	}
+	return fmt.Sprintf("nft insert rule %s %s %s %s dport %d accept", c.family, c.table, c.name, p.protocol, p.port) + atBoot
 }
 
 func nftFix(m *Machine, family, name, chain string, dropped []packet) string {

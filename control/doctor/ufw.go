@@ -13,12 +13,22 @@ var (
 	ufwProtocol = regexp.MustCompile(`^(.*)/([a-z]\w*)$`)
 )
 
-// checkUfw reads what `ufw status verbose` prints.
-func checkUfw(m *Machine, status string) []cause {
-	dropped := m.blocked(func(p packet) (bool, string) { return p.passesUfw(status) })
-	if len(dropped) == 0 {
-		return nil
+// ufwFilter reads what `ufw status verbose` prints.
+func ufwFilter(status string) filter {
+	return filter{
+		name:    "ufw",
+		passes:  func(p packet) (bool, string) { return p.passesUfw(status) },
+		explain: func(dropped []packet) []cause { return explainUfw(status, dropped) },
+		open: func(p packet) string {
+			if p.rule != "" {
+				return fmt.Sprintf("ufw prepend allow %d/%s", p.port, p.protocol)
+			}
+			return fmt.Sprintf("ufw allow %d/%s", p.port, p.protocol)
+		},
 	}
+}
+
+func explainUfw(status string, dropped []packet) []cause {
 	fix := joinFixes(dropped, func(p packet) string {
 		allow := fmt.Sprintf("allow from %s to any port %d", p.source(), p.port)
 		if strings.Contains(status, " DENY IN ") || strings.Contains(status, " REJECT IN ") {

@@ -14,6 +14,9 @@ func (a *assessment) assessDisks() {
 		case n.DiskFault != "" && a.status.LogUnwritable == "":
 			a.add(Warn, fmt.Sprintf("node %s cannot write the cluster's log, and has no vote until it can: %s",
 				n.Name, n.DiskFault), fix)
+		case n.DiskFault == "" && n.DiskSlow != "":
+			a.add(Warn, fmt.Sprintf("the disk of node %s is too slow for a failover in time: %s", n.Name, n.DiskSlow),
+				"check that disk and its load (dmesg, iostat -x); haven doctor says how to move the cluster's log")
 		case n.DiskFault == "" && n.DiskLow != "":
 			a.add(Warn, fmt.Sprintf("node %s is low on disk space for the cluster's log: %s",
 				n.Name, n.DiskLow), "free disk space on that node: df -h")

@@ -49,6 +49,7 @@ func (a *assessment) assessGroup(g api.GroupStatus) {
 	case g.State == api.GroupRunning:
 		a.assessMissingRequirements(g)
 		a.assessFailover(g)
+		a.assessRisks(g)
 		a.assessDegraded(g)
 	case g.State == api.GroupStarting || g.State == api.GroupStopping:
 		a.assessTransition(g)
@@ -162,6 +163,38 @@ func (a *assessment) assessFailover(g api.GroupStatus) {
 	default:
 		a.add(Warn, g.Stranded, "on "+g.Why[i].Node+": haven drbd status")
 	}
+}
+
+// assessRisks reports the evidence against the takeover of a running group, unless its cause is reported elsewhere.
+func (a *assessment) assessRisks(g api.GroupStatus) {
+	deviceFailsHere := slices.ContainsFunc(a.status.Devices, func(d api.DeviceStatus) bool {
+		return d.State == api.CheckFailed && slices.Contains(d.Targets, g.Owner)
+	})
+	for _, r := range g.Risks {
+		if r.Fix == "" || r.Code == api.RiskFenceDevice && deviceFailsHere {
+			continue
+		}
+		a.add(Warn, fmt.Sprintf("group %s would fail over to %s, but %s", g.Name, g.Takeover, r.Text), r.Fix)
+	}
+}
+
+// Failover says which node would take a running group over and at what risk, and which loss the group would not
+// survive. It returns nothing for a group that does not run, or without a coordinator.
+func Failover(g api.GroupStatus) (lines []string) {
+	if g.Takeover != "" {
+		text := g.Takeover + " can take over"
+		if len(g.Risks) > 0 {
+			text = g.Takeover + " would take over"
+		}
+		for _, r := range g.Risks {
+			text += ", but " + r.Text
+		}
+		lines = append(lines, text)
+	}
+	if g.Stranded != "" {
+		lines = append(lines, g.Stranded)
+	}
+	return lines
 }
 
 // GroupsWithoutFailover names the running groups that would not survive the loss of some node, or returns "".

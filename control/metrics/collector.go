@@ -56,13 +56,17 @@ var (
 	nodeFencing = gauge("node_fencing_pending", "1 while a node is to be fenced and has not been.", "node")
 	nodeDisk    = gauge("node_disk_ok", "1 while a node can write its part of the cluster's log, 0 while it cannot.",
 		"node")
-	nodeDiskLow = gauge("node_disk_low", "1 while disk space is low where a node writes the cluster's log.", "node")
-	deviceUp    = gauge("fence_device_ok",
+	nodeDiskLow  = gauge("node_disk_low", "1 while disk space is low where a node writes the cluster's log.", "node")
+	nodeDiskSlow = gauge("node_disk_slow", "1 while that disk is too slow for an election within a lease, or hangs.", "node")
+	deviceUp     = gauge("fence_device_ok",
 		"1 when this node's last check of a fence device passed, 0 when it failed; absent before the first one.", "device", "agent")
 	checkOK = gauge("check_ok",
 		"1 while a check (NAME, or GROUP/RESOURCE) passes on a node, 0 while it fails; absent while that is not known.", "check", "node")
-	groupState       = gauge("group_state", "1 for the state that a group is in.", "group", "state")
-	groupOwner       = gauge("group_owner", "1 for the node that owns a group.", "group", "node")
+	groupState    = gauge("group_state", "1 for the state that a group is in.", "group", "state")
+	groupOwner    = gauge("group_owner", "1 for the node that owns a group.", "group", "node")
+	groupTakeover = gauge("group_takeover", "1 for the node that would take a running group over now.", "group", "node")
+	groupReady    = gauge("group_failover_ready",
+		"1 while a running group would survive the loss of any one node without a known risk; absent while it does not run.", "group")
 	groupHere        = gauge("group_here", "1 while this node owns a group.", "group")
 	groupWanted      = gauge("group_wanted", "1 while a group should run.", "group")
 	groupMaintenance = gauge("group_maintenance", "1 while a group is in maintenance or unmanaged.", "group")
@@ -251,6 +255,7 @@ func (c *collector) collectCluster(put emitter, links []health.Link, directors [
 		if health.Present(n) {
 			put(nodeDisk, boolValue(n.DiskFault == ""), n.Name)
 			put(nodeDiskLow, boolValue(n.DiskLow != ""), n.Name)
+			put(nodeDiskSlow, boolValue(n.DiskSlow != ""), n.Name)
 		}
 	}
 	for _, d := range s.Devices {
@@ -264,6 +269,10 @@ func (c *collector) collectCluster(put emitter, links []health.Link, directors [
 		}
 	}
 
+	c.collectGroups(put, s)
+}
+
+func (c *collector) collectGroups(put emitter, s api.Status) {
 	for _, g := range s.Groups {
 		// Export 0 too: Prometheus sees no increase in a counter that starts at
 		// 1.
@@ -271,6 +280,12 @@ func (c *collector) collectCluster(put emitter, links []health.Link, directors [
 		put(groupState, 1, g.Name, string(g.State))
 		if g.Owner != "" {
 			put(groupOwner, 1, g.Name, g.Owner)
+		}
+		if g.Takeover != "" {
+			put(groupTakeover, 1, g.Name, g.Takeover)
+		}
+		if g.State == api.GroupRunning {
+			put(groupReady, boolValue(g.FailoverReady()), g.Name)
 		}
 		put(groupHere, boolValue(g.Owner == s.Node), g.Name)
 		put(groupWanted, boolValue(g.ShouldRun()), g.Name)

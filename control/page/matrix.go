@@ -158,6 +158,9 @@ func (v *view) cell(r *row, n column, db health.Database, items []item) cell {
 	} else if len(items) == 0 {
 		c.Notes = []string{eligibility(r.GroupStatus, n.Name)}
 	}
+	if c.Owner && r.Stranded != "" {
+		c.Notes = append(c.Notes, r.Stranded)
+	}
 	for _, f := range r.Failures {
 		if f.Node == n.Name {
 			items = append(items, item{f.Resource, "failed " + phrase.Times(f.Count), warning})
@@ -255,9 +258,16 @@ var obstacles = map[placement.ReasonCode]string{
 
 // eligibility says whether a node that runs nothing of a group could run it.
 func eligibility(g *api.GroupStatus, node string) string {
+	if node == g.Takeover && len(g.Risks) == 0 {
+		return "ready to take over"
+	}
 	for _, w := range g.Why {
 		switch {
 		case w.Node != node:
+		case w.Code == placement.ReasonReady && node == g.Takeover:
+			return "would take over, at risk"
+		case w.Code == placement.ReasonReady && g.Takeover == "" && g.Stranded != "":
+			return "would not take over"
 		case obstacles[w.Code] != "":
 			return obstacles[w.Code]
 		case w.Excludes():

@@ -167,6 +167,8 @@ func init() {
 			}
 			c.w.rules.recordDisturbance()
 			n.disk.extraLatency, err = c.duration(0)
+			n.disk.slowdowns++
+			n.timeTestWrites(n.disk.slowdowns, 0)
 			return err
 		},
 		"full":      forEachNode(func(n *node) error { n.disk.fill(n.w.now); return nil }),

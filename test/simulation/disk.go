@@ -14,21 +14,23 @@ import (
 // disk is the store of a node. Transactions are written one after the other;
 // each is atomic.
 type disk struct {
-	stored       protocol.Stored
-	archived     []protocol.Stored // set aside when the node joined another lineage
-	queue        []protocol.Store
-	generation   uint64        // of the queue: incremented when a crash empties it
-	extraLatency time.Duration // a transaction takes this much longer
-	full         bool          // writes fail
-	filledAt     time.Duration // since when
-	freedAt      time.Duration // when space was last freed
-	reported     string        // the fault last reported to the core
-	lostAt       time.Duration // when the last daemon on the replaced disk ended; zero: never replaced
-	removed      bool          // a daemon has ended because the node was removed, so none starts any more
-	backup       *protocol.Stored
-	alone        bool // the backup may be of a last voter, which decides alone at boot
-	restored     bool // a backup has been put back
-	obsolete     bool // a backup from another lineage was put back, which is worth no more than an empty disk
+	stored          protocol.Stored
+	archived        []protocol.Stored // set aside when the node joined another lineage
+	queue           []protocol.Store
+	generation      uint64        // of the queue: incremented when a crash empties it
+	extraLatency    time.Duration // a transaction takes this much longer
+	full            bool          // writes fail
+	filledAt        time.Duration // since when
+	freedAt         time.Duration // when space was last freed
+	reported        string        // the fault last reported to the core
+	slowdowns       int           // counts the changes of extraLatency by a command
+	reportedLatency time.Duration // as last reported to the core
+	lostAt          time.Duration // when the last daemon on the replaced disk ended; zero: never replaced
+	removed         bool          // a daemon has ended because the node was removed, so none starts any more
+	backup          *protocol.Stored
+	alone           bool // the backup may be of a last voter, which decides alone at boot
+	restored        bool // a backup has been put back
+	obsolete        bool // a backup from another lineage was put back, which is worth no more than an empty disk
 }
 
 // lineage returns the lineage of the node's store, or "" if the store is empty.
@@ -99,8 +101,36 @@ func (n *node) writeNext() {
 func (n *node) reportDiskFault(fault string) {
 	if n.disk.reported != fault {
 		n.disk.reported = fault
-		n.deliver(protocol.DiskState{Fault: fault})
+		n.deliver(protocol.DiskState{Fault: fault, Latency: n.disk.reportedLatency})
 	}
+}
+
+// How the daemon notices a slow disk: by testWrites test writes in a row that show a latency of slowCommit or more.
+const (
+	testWriteInterval = 5 * time.Second
+	testWrites        = 3
+	slowCommit        = 200 * time.Millisecond
+)
+
+// timeTestWrites reports a change of the disk's latency as the daemon would. It ends when the disk is fast, or at the
+// next change. done counts the test writes so far.
+func (n *node) timeTestWrites(slowdown, done int) {
+	n.w.push(testWriteInterval, event{kind: evNodeFunc, node: n, fn: func() {
+		if slowdown != n.disk.slowdowns {
+			return
+		}
+		latency := n.disk.extraLatency
+		if latency < slowCommit {
+			latency = 0
+		} else {
+			n.timeTestWrites(slowdown, done+1)
+		}
+		known := latency == 0 || done+1 >= testWrites
+		if known && n.daemon != nil && latency != n.disk.reportedLatency {
+			n.disk.reportedLatency = latency
+			n.deliver(protocol.DiskState{Fault: n.disk.reported, Latency: latency})
+		}
+	}})
 }
 
 // completeWrite completes the first transaction in the queue.
@@ -140,6 +170,7 @@ func (n *node) interruptWrites() {
 	n.disk.queue = nil
 	n.disk.generation++
 	n.disk.reported = ""
+	n.disk.reportedLatency = 0
 	if len(q) == 0 || n.disk.full {
 		return
 	}

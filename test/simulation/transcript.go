@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/protocol"
 )
 
 // Play runs a transcript and returns it with the current output.
@@ -123,6 +124,9 @@ func (p *player) command(line string) {
 
 // Status returns the status of a node, whose daemon must run.
 func (w *World) Status(node string) *api.Status { return w.byName[node].daemon.status() }
+
+// Deliver gives an event to the core of a node, whose daemon must run. It is for events that the world does not model.
+func (w *World) Deliver(node string, ev protocol.Event) { w.byName[node].deliver(ev) }
 
 // state returns the status of the named node, or of the first one that runs.
 func (p *player) state(words []string) (*api.Status, error) {

@@ -88,9 +88,30 @@ func (c *Coordinator) NewForecast() Forecast {
 	return Forecast{coordinator: c, losses: map[string]*loss{}}
 }
 
-// Stranded returns why a running group would not survive the loss of one node, or "".
-func (f Forecast) Stranded(g *state.Group) string {
-	c, losses := f.coordinator, f.losses
+// lossOf returns the prediction for a node that is present.
+func (f Forecast) lossOf(node string) *loss {
+	if f.losses[node] == nil {
+		f.losses[node] = f.coordinator.predictLoss(node)
+	}
+	return f.losses[node]
+}
+
+// DescribeFailover adds to the status of a running group which node would take it over, at what risk, and which
+// loss it would not survive.
+func (f Forecast) DescribeFailover(out *api.GroupStatus, g *state.Group) {
+	out.Stranded = f.stranded(g)
+	if f.coordinator.presenceOf(g.Owner) != Present {
+		return
+	}
+	if x := f.lossOf(g.Owner).predict(g); x.What == api.TransitionMove {
+		out.Takeover = x.To
+		out.Risks = x.Risks
+	}
+}
+
+// stranded returns why a running group would not survive the loss of one node, or "".
+func (f Forecast) stranded(g *state.Group) string {
+	c := f.coordinator
 	nodes := []string{g.Owner}
 	for _, first := range config.Reachable(c.log.State.Prerequisites, g) {
 		if first.Owner != "" && !slices.Contains(nodes, first.Owner) {
@@ -107,10 +128,7 @@ func (f Forecast) Stranded(g *state.Group) string {
 		if n == "" || c.presenceOf(n) != Present {
 			continue
 		}
-		if losses[n] == nil {
-			losses[n] = c.predictLoss(n)
-		}
-		if x := losses[n].predict(g); x.What == api.TransitionStop || x.What == api.TransitionWait {
+		if x := f.lossOf(n).predict(g); x.What == api.TransitionStop || x.What == api.TransitionWait {
 			return "without " + n + ", " + x.Text
 		}
 	}

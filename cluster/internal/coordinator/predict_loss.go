@@ -21,7 +21,7 @@ type loss struct {
 	resumes  config.Wait // from the loss until a coordinator treats the node as silent
 
 	cause     *string                         // caches fencedFor
-	predicted map[*state.Group]api.Transition // caches predict for groups that run after others
+	predicted map[*state.Group]api.Transition // caches predict
 }
 
 // predictLoss begins the prediction for a node that is present.
@@ -78,15 +78,14 @@ func (l *loss) predict(g *state.Group) api.Transition {
 		x = l.predictBystander(g)
 	}
 	x = l.withDatabase(g, l.afterPrerequisites(g, x))
+	x = l.withRisks(g, x)
 	x.Group = g.Spec.Name
 	x.From = g.Owner
 	x.Text = g.Spec.Name + " " + x.Text
 	if x.After != nil && !x.After.Operator {
 		x.Within = x.After.Max + x.After.Fencing + g.Spec.StartBudget()
 	}
-	if len(g.Spec.After) > 0 {
-		l.predicted[g] = x
-	}
+	l.predicted[g] = x
 	return x
 }
 
@@ -208,11 +207,7 @@ func (l *loss) predictOrphan(g *state.Group) api.Transition {
 		x.After.Max += pause
 		x.Text = fmt.Sprintf("would be retried on %s after %s; it has failed there before", p.Node, x.After)
 	}
-	x = l.afterApart(g, x)
-	if reason := l.linkProblem(g, p.Node); reason != "" && x.What == api.TransitionMove {
-		x.Text += ", but would not work there: " + reason
-	}
-	return x
+	return l.afterApart(g, x)
 }
 
 // predictFailover predicts when a group would be granted to target.

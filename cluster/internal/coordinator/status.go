@@ -151,7 +151,7 @@ func (c *Coordinator) DescribeCluster(s *api.Status) {
 	s.Coordinator = c.Self
 	s.Quorum = true
 	s.LogUnwritable = c.logUnwritable()
-	s.FailureTolerance = c.admission.failureTolerance()
+	s.FailureTolerance = max(c.admission.failureTolerance()-len(c.slowVoters()), 0)
 	s.DuplicateNodes = c.duplicateNodes()
 	s.Timing = c.timingChange()
 	s.Lag = c.lagStatus()
@@ -172,6 +172,7 @@ func (c *Coordinator) DescribeNode(out *api.NodeStatus) Presence {
 	out.ClockAhead = p.clockAhead
 	out.Leftovers = p.leftovers(c.log.State)
 	if current == Present {
+		out.DiskSlow = c.slowDisk(out.Name)
 		out.Key = p.Key
 		out.File = p.File
 		out.NoAddress = p.NoAddress

@@ -265,6 +265,16 @@ func (ln *Node) DeviceStatus() []api.DeviceStatus {
 	return out
 }
 
+// failedDevices returns Condition.FailedDevices.
+func (x *executor) failedDevices() (names []string) {
+	for _, d := range x.local.consensus.Config().Fencing {
+		if x.devices[d.Name].State == api.CheckFailed {
+			names = append(names, d.Name)
+		}
+	}
+	return names
+}
+
 // FenceAttempt returns this node's attempt to fence a node for the log, or nil.
 func (ln *Node) FenceAttempt(target string) *consensus.FenceAttempt {
 	call := ln.executor.calls[target]

@@ -68,6 +68,7 @@ func (ln *Node) Condition() protocol.Condition {
 		Hardware:         hardware,
 		Probed:           ln.readyToJoin(),
 		Fencings:         ln.executor.fenceReports(),
+		FailedDevices:    ln.executor.failedDevices(),
 		Watchdog:         ln.watchdog.timeout,
 		Softdog:          ln.watchdog.softdog,
 		NoPing:           ln.noPing,

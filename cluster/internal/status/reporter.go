@@ -115,6 +115,8 @@ func (rep *Reporter) withOwnGrants(viewed []api.GroupStatus) []api.GroupStatus {
 			g := &groups[i]
 			g.Owner = own.Owner
 			g.Grant = own.Index
+			g.Takeover = ""
+			g.Risks = nil
 			switch {
 			case g.State != api.GroupRunning:
 			case g.Owner == "":

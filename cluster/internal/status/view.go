@@ -131,7 +131,7 @@ func (rep *Reporter) continuePass() bool {
 		out := rep.groupStatus(g.Group, nil)
 		out.Outage = rep.outageOf(&out, d.next)
 		if out.State == api.GroupRunning && g.Owner != "" {
-			out.Stranded = forecast.Stranded(g.Group)
+			forecast.DescribeFailover(&out, g.Group)
 		}
 		mark.validAt = rep.coordinator.SettledAt(g.Group, changed, timers)
 		if !reflect.DeepEqual(&out, &d.groups[d.next]) {

@@ -303,6 +303,9 @@ func (t *statusText) writeGroups(s api.Status) {
 		for _, r := range g.Elsewhere {
 			t.writeLine("    * %s (%s):  %s AS WELL", r.Name, displayAgent(g, r), resourceState(g, r))
 		}
+		for _, line := range health.Failover(g) {
+			t.writeLine("    failover: %s", line)
+		}
 		if t.why {
 			t.writeReasons(g)
 		}

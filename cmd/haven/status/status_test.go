@@ -31,6 +31,20 @@ var situations = []struct {
 			{Node: "n1", Code: "first", Text: "first of its nodes that can run it"},
 		}
 	}, func(l []health.Link) { l[0].Up, l[1].Up = false, false }, 1},
+	{"readiness", func(s *api.Status) {
+		s.Nodes[2].DiskSlow = "a commit takes 1s or more, and an election within a lease allows 409ms"
+		web := clitest.Group(s, "web")
+		web.Takeover = "n1"
+		web.Risks = []api.Risk{
+			{Code: api.RiskDiffers, Node: "n1", Text: "n1 differs from n2: ufw blocks port 80/tcp", Fix: "on n1: ufw allow 80/tcp"},
+			{Code: api.RiskSlowDisk, Node: "w1", Text: "the disk of w1 is too slow for that"},
+		}
+		clitest.Group(s, "db").Stranded = "without n1, db would run nowhere: banned from n2 by hand"
+	}, nil, 1},
+	{"ready", func(s *api.Status) {
+		clitest.Group(s, "web").Takeover = "n1"
+		clitest.Group(s, "db").Takeover = "n2"
+	}, nil, 0},
 	{"wrong-clock", func(s *api.Status) { s.Nodes[1].ClockAhead = -3_600_123 }, nil, 1},
 	{"wrong-key", func(s *api.Status) {
 		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -18,8 +19,12 @@ import (
 const (
 	// diskRetryInterval is the retry interval after a failed write.
 	diskRetryInterval = time.Second
-	// diskCheckInterval is the interval between checks of the free disk space.
+	// diskCheckInterval is the interval between checks of the disk: its free space, and a test write.
 	diskCheckInterval = 10 * time.Second
+	// slowDiskCheckInterval replaces it after a slow test write, until the disk is known to be slow or is fast again.
+	slowDiskCheckInterval = 5 * time.Second
+	// diskCheckOverdue is how long a check may hang before that is reported. A disk may have to spin up first.
+	diskCheckOverdue = 10 * time.Second
 	// diskCloseTimeout is how long shutdown waits for a hung disk.
 	diskCloseTimeout = 3 * time.Second
 )
@@ -73,6 +78,7 @@ type logWriter struct {
 	deliver  func(protocol.Event)
 	reported protocol.DiskState
 	pending  []uint64 // Stores that are not on the disk yet
+	latency  commitLatency
 }
 
 // write executes Store effects in order until ctx ends. It retries a failing disk indefinitely,
@@ -85,9 +91,8 @@ func (l *logWriter) write(ctx context.Context, stores *queue[protocol.Store]) er
 		case <-ctx.Done():
 			return nil
 		case <-timer.C:
-			space, err := l.store.CheckDisk()
-			l.report(err, space)
-			timer.Reset(process.UntilTick(diskCheckInterval))
+			l.checkDisk()
+			timer.Reset(process.UntilTick(l.latency.checkInterval()))
 		case <-stores.ready:
 			for _, s := range stores.take(nil, math.MaxInt) {
 				err := l.store.Save(s)
@@ -104,9 +109,71 @@ func (l *logWriter) write(ctx context.Context, stores *queue[protocol.Store]) er
 	}
 }
 
+// checkDisk checks the disk and times its test write. The check runs in another goroutine, because nothing interrupts a
+// write to a disk that hangs.
+func (l *logWriter) checkDisk() {
+	var space store.DiskSpace
+	var took time.Duration
+	done := make(chan error)
+	go func() {
+		var err error
+		began := time.Now()
+		space, err = l.store.CheckDisk()
+		took = time.Since(began)
+		done <- err
+	}()
+
+	var err error
+	select {
+	case err = <-done:
+	case <-time.After(diskCheckOverdue):
+		l.reported.Latency = max(l.reported.Latency, diskCheckOverdue)
+		l.deliver(l.reported)
+		err = <-done
+	}
+	l.latency.add(took)
+	l.report(err, space)
+}
+
+const (
+	// syncsPerCommit is how often bbolt syncs in a transaction: its pages, and then its meta page. A test write syncs once.
+	syncsPerCommit = 2
+	// fastCommit is the latency below which a disk counts as fast, so that its jitter causes no events.
+	fastCommit = 200 * time.Millisecond
+)
+
+// commitLatency estimates protocol.DiskState.Latency from the test writes.
+type commitLatency struct {
+	// recent has the newest samples, oldest first. The fastest one counts: any busy disk stalls now and then.
+	recent   [3]time.Duration
+	estimate time.Duration
+}
+
+// add takes the duration of a test write. The estimate changes only by more than a quarter, because each change
+// makes the coordinator examine all groups.
+func (c *commitLatency) add(took time.Duration) {
+	copy(c.recent[:], c.recent[1:])
+	c.recent[len(c.recent)-1] = syncsPerCommit * took
+	fastest := slices.Min(c.recent[:])
+	switch {
+	case fastest < fastCommit:
+		c.estimate = 0
+	case (fastest - c.estimate).Abs() > c.estimate/4:
+		c.estimate = fastest.Truncate(10 * time.Millisecond)
+	}
+}
+
+// checkInterval returns the time until the next test write.
+func (c *commitLatency) checkInterval() time.Duration {
+	if c.estimate == 0 && c.recent[len(c.recent)-1] >= fastCommit {
+		return slowDiskCheckInterval
+	}
+	return diskCheckInterval
+}
+
 // report delivers the disk's state and the completed Stores to the core.
 func (l *logWriter) report(err error, space store.DiskSpace) {
-	now := protocol.DiskState{Low: l.reported.Low}
+	now := protocol.DiskState{Low: l.reported.Low, Latency: l.latency.estimate}
 	if err != nil {
 		now.Fault = shortError(l.dir, err)
 	}

@@ -9,8 +9,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"haven/cluster/api"
@@ -87,6 +89,54 @@ func TestUnwritableDisk(t *testing.T) {
 	if err := <-ended; !errors.Is(err, store.ErrNotContiguous) {
 		t.Errorf("got %v, want ErrNotContiguous, which a retry cannot fix", err)
 	}
+}
+
+// slowStore is a store whose test writes take some time.
+type slowStore struct{ delay atomic.Int64 }
+
+func (s *slowStore) Save(protocol.Store) error { return nil }
+
+func (s *slowStore) CheckDisk() (store.DiskSpace, error) {
+	time.Sleep(time.Duration(s.delay.Load()))
+	return store.DiskSpace{}, nil
+}
+
+// TestDiskLatency: a disk that is slow or hangs at rest is reported, and a short stall is not. Neither is a fault.
+func TestDiskLatency(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := &slowStore{}
+		events := make(chan protocol.Event, 20)
+		l := &logWriter{store: disk, deliver: func(ev protocol.Event) { events <- ev }}
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go func() { _ = l.write(ctx, newQueue[protocol.Store]()) }()
+		time.Sleep(time.Second)
+		for _, phase := range []struct {
+			name          string
+			delay, length time.Duration
+			want          []protocol.Event
+		}{
+			{"fast", 50 * time.Millisecond, time.Minute, nil},
+			{"a stall", 2 * time.Second, 15 * time.Second, nil},
+			{"fast after the stall", 0, time.Minute, nil},
+			{"slow", 500 * time.Millisecond, 25 * time.Second, []protocol.Event{protocol.DiskState{Latency: time.Second}}},
+			{"jitter", 550 * time.Millisecond, time.Minute, nil},
+			{"fast again", 0, 15 * time.Second, []protocol.Event{protocol.DiskState{}}},
+			{"hung", time.Minute, 25 * time.Second, []protocol.Event{protocol.DiskState{Latency: diskCheckOverdue}}},
+			{"thawed", 0, time.Minute, []protocol.Event{protocol.DiskState{}}},
+		} {
+			disk.delay.Store(int64(phase.delay))
+			time.Sleep(phase.length)
+			synctest.Wait()
+			var got []protocol.Event
+			for len(events) > 0 {
+				got = append(got, <-events)
+			}
+			if !slices.Equal(got, phase.want) {
+				t.Errorf("%s: got %+v, want %+v", phase.name, got, phase.want)
+			}
+		}
+	})
 }
 
 func TestLowSpace(t *testing.T) {

@@ -117,6 +117,7 @@ func (d *daemon) parts() []part {
 		{"log", d.startLogWriter},
 		{"deadline", backgroundWithin(diskCloseTimeout, d.writeLeases)},
 		{"configuration file", backgroundWithin(diskCloseTimeout, d.file.Run)},
+		{"survey", backgroundWithin(time.Second, d.surveyMachine)},
 		{"own addresses", background(d.watchAddresses)},
 		{"history", backgroundWithin(time.Second, d.persistHistory)},
 		{"memory", backgroundWithin(0, d.releaseMemory)},

@@ -35,6 +35,7 @@ func TestOrderOfParts(t *testing.T) {
 		"log",
 		"deadline",
 		"configuration file",
+		"survey",
 		"own addresses",
 		"history", "memory",
 	}

@@ -1,5 +1,6 @@
 // Package services infers from a resource's definition which units, processes, ports and file systems it
-// provides. Validation uses that to find checks and resources that refer to the same service.
+// provides. Validation uses that to find checks and resources that refer to the same service, and
+// the doctor to find the ports that a firewall must leave open.
 package services
 
 import (
@@ -58,7 +59,7 @@ func ProvidedTarget(g *config.Group, r *config.Resource, s *config.ServiceCheck)
 	case s.Everywhere != "": // it probes the unit that runs on every node
 	case s.Type == config.CheckProcess && slices.Contains(processesOf(r), filepath.Base(s.Subject)):
 		return "process " + s.Subject
-	case port != 0 && listensOn(g, r, port):
+	case port != 0 && slices.Contains(portsOf(g, r), port):
 		return fmt.Sprintf("port %d of %s", port, r.Name)
 	}
 	return ""
@@ -132,8 +133,8 @@ func WellKnownPortsOf(r *config.Resource) []int {
 // server that it connects to, so the host is returned too.
 var listenPattern = regexp.MustCompile(`(?i)(?:listen[\w-]*[\s=:]+(?:\S*:)?|\s--port[\s=]|http\.server\s+|[\s=]([\d.*]*|\[[\da-f:]*\]):)(\d+)\b`)
 
-// listensOn reports whether the resource listens on a port. Configured ports override well-known ones.
-func listensOn(g *config.Group, r *config.Resource, port int) bool {
+// portsOf returns the ports that the resource listens on. Configured ports override well-known ones.
+func portsOf(g *config.Group, r *config.Resource) (ports []int) {
 	var configured []string
 	if r.Check != nil {
 		if probed := LocalPort(&r.Check.HealthCheck); probed != 0 {
@@ -155,10 +156,15 @@ func listensOn(g *config.Group, r *config.Resource, port int) bool {
 			configured = append(configured, m[2])
 		}
 	}
-	if len(configured) > 0 {
-		return slices.Contains(configured, strconv.Itoa(port))
+	if len(configured) == 0 {
+		return WellKnownPortsOf(r)
 	}
-	return slices.Contains(WellKnownPortsOf(r), port)
+	for _, text := range configured {
+		if port, err := strconv.Atoi(text); err == nil {
+			ports = append(ports, port)
+		}
+	}
+	return ports
 }
 
 // Name returns an agent's name without its kind: nginx for systemd:nginx.service and ocf:heartbeat:nginx.

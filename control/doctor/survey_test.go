@@ -1,0 +1,115 @@
+package doctor
+
+import (
+	"context"
+	"maps"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"haven/control"
+)
+
+func firewalldWith(zones string) map[string]string {
+	return map[string]string{
+		"firewall-cmd --state": "running\n", "firewall-cmd --get-default-zone": "public\n",
+		"firewall-cmd --list-all-zones": zones, "firewall-cmd --permanent --list-all-zones": zones,
+	}
+}
+
+func nftWith(rule string) map[string]string {
+	return map[string]string{"nft list ruleset": strings.Replace(filtered, "RULE", "\t\t"+rule, 1)}
+}
+
+func TestPortFacts(t *testing.T) {
+	files := map[string]string{
+		"/usr/lib/firewalld/services/mysql.xml": `<service><port protocol="tcp" port="3306"/></service>`,
+		"/etc/firewalld/services/shop.xml":      `<service><include service="shop"/><include service="mysql"/></service>`,
+		"/etc/firewalld/services/old.xml":       `<service><!-- <port protocol="tcp" port="3306"/> --></service>`,
+	}
+	const trustsNodes = "\nlan (active)\n  target: ACCEPT\n  sources: 10.0.0.11 10.0.0.12\n"
+	for _, c := range []struct {
+		programs map[string]string
+		want     string
+	}{
+		{nil, "open"},
+		{firewalldWith(zone("mysql", "")), "open"},
+		{firewalldWith(zone("shop", "")), "open"},
+		{firewalldWith(zone("", "3306/tcp")), "open"},
+		{firewalldWith(zone("old", "3306/udp")), "closed firewall-cmd --permanent --zone=public --add-port=3306/tcp"},
+		{firewalldWith(zone("ssh", "") + trustsNodes), "restricted firewall-cmd"},
+		{map[string]string{"ufw status verbose": ufwText("3306/tcp  ALLOW IN  10.0.0.0/24")}, "open"},
+		{map[string]string{"ufw status verbose": ufwText("694  ALLOW IN  Anywhere")}, "closed ufw allow 3306/tcp"},
+		{nftWith("tcp dport { 80, 3306 } accept"), "open"},
+		{nftWith("ip saddr 192.0.2.0/24 tcp dport 3306 accept"), "restricted nft"},
+		{nftWith("udp dport 694 accept"), "closed nft insert rule inet filter input tcp dport 3306 accept"},
+	} {
+		m := (&fixture{files: files, programs: c.programs}).machine(t)
+		facts := portFacts(t.Context(), m, m.groups()[0])
+		if len(facts) != 1 || !strings.HasPrefix(facts[0].Value+" "+facts[0].Fix, c.want) {
+			t.Errorf("%v: got %+v, want %s", c.programs, facts, c.want)
+		}
+	}
+}
+
+func TestPortsAreCompared(t *testing.T) {
+	open := nftWith("tcp dport 3306 accept")
+	closed := nftWith("udp dport 694 accept")
+	diagnose := func(node string, programs map[string]string) control.Diagnosis {
+		d := control.Diagnosis{Node: node, Facts: map[string]string{}}
+		addPortFacts(t.Context(), (&fixture{programs: programs}).machine(t), d.Facts)
+		return d
+	}
+	all := []control.Diagnosis{diagnose("n1", closed), diagnose("n2", closed)}
+	comparePorts(all)
+	if len(all[0].Findings)+len(all[1].Findings) > 0 {
+		t.Errorf("a port that is closed on all nodes is reported: %+v", all)
+	}
+	all = []control.Diagnosis{diagnose("n1", open), diagnose("n2", closed)}
+	comparePorts(all)
+	const want = "blocks port 3306/tcp of group db, which is open on n1"
+	if found := all[1].Findings; len(all[0].Findings) > 0 || len(found) != 1 || !strings.HasSuffix(found[0].Cause, want) {
+		t.Errorf("got %+v", all)
+	}
+}
+
+// TestSurvey: the firewall is read again only after a change, and a timeout is no evidence.
+func TestSurvey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s Surveyor
+		cluster := (&fixture{}).machine(t).Cluster
+		survey := func(ports string, hangs bool) (value string, programs int) {
+			answers := map[string]string{"nft --stateless list ruleset": ports}
+			maps.Copy(answers, firewalldWith(zone("ssh", ports)))
+			m := (&fixture{programs: answers}).machine(t)
+			m.Cluster = cluster
+			run := m.Run
+			m.Run = func(ctx context.Context, program string, args ...string) (string, bool) {
+				programs++
+				if hangs && program == "firewall-cmd" {
+					time.Sleep(runTimeout)
+					return "", false
+				}
+				return run(ctx, program, args...)
+			}
+			facts, ok := s.Survey(t.Context(), m, false)
+			if !ok {
+				return "unknown", programs
+			}
+			return facts["db"][0].Value, programs
+		}
+		if got, _ := survey("", false); got != portClosed {
+			t.Errorf("at first: %s", got)
+		}
+		if got, programs := survey("", false); got != portClosed || programs != 1 {
+			t.Errorf("without a change: %s, after %d programs", got, programs)
+		}
+		if got, _ := survey("3306/tcp", true); got != "unknown" {
+			t.Errorf("after a timeout: %s", got)
+		}
+		if got, _ := survey("3306/tcp", false); got != portOpen {
+			t.Errorf("after a change: %s", got)
+		}
+	})
+}
