@@ -22,6 +22,9 @@ func (c *Cluster) Pair(one, other string) (pair *Cluster, reason string) {
 		}
 	}
 
+	if !c.TwoNode.ContinuesAlone() {
+		return &two, fmt.Sprintf("two_node = %q", c.TwoNode)
+	}
 	if reason := twoVoterConflict(&two); reason != "" {
 		return &two, reason
 	}
@@ -33,7 +36,7 @@ func (c *Cluster) Pair(one, other string) (pair *Cluster, reason string) {
 	}
 
 	hasWitness := c.IsWitness(one) || c.IsWitness(other)
-	if hasWitness && c.TwoNode != StopAlone {
+	if hasWitness {
 		// A witness decides nothing. It can only let the third voter continue in its place.
 		voters := len(c.Voters())
 		witnesses := voters - len(slices.DeleteFunc(c.Voters(), c.IsWitness))

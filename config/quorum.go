@@ -12,7 +12,13 @@ const (
 	TwoNodeFence TwoNode = "fence"
 	// StopAlone lets neither node continue alone.
 	StopAlone TwoNode = "stop"
+	// Tiebreaker is for the last two voters of a larger cluster. One of them, preferably the owner of the
+	// groups, holds the only vote. So it survives the loss of the other, and the two can never split.
+	Tiebreaker TwoNode = "tiebreaker"
 )
+
+// ContinuesAlone reports whether either of two voters may continue without the other, although it has no majority.
+func (t TwoNode) ContinuesAlone() bool { return t == Takeover || t == TwoNodeFence }
 
 // BootAlone sets what one of two voters does if it boots and never hears the other.
 type BootAlone string
@@ -41,10 +47,14 @@ const (
 	QuorumIgnore NoQuorum = "ignore"
 )
 
-// DefaultTwoNode returns the default two_node: fence if there are fence devices, else takeover.
+// DefaultTwoNode returns the default two_node: fence if there are fence devices. Otherwise it is tiebreaker
+// with three or more voters, because the third vote was added to rule out a split brain, and takeover with fewer.
 func DefaultTwoNode(c *Cluster) TwoNode {
-	if len(c.Fencing) > 0 {
+	switch {
+	case len(c.Fencing) > 0:
 		return TwoNodeFence
+	case len(c.Voters()) > 2:
+		return Tiebreaker
 	}
 	return Takeover
 }

@@ -17,16 +17,19 @@ func describeLastNode(c *config.Cluster) string {
 	if len(voters) < 3 {
 		return ""
 	}
+	if c.TwoNode == config.Tiebreaker {
+		return "when only two voters are left, the owner holds the tie-breaking vote, and its loss needs an operator\n"
+	}
 	var eligible, ineligible []string
 	reason := ""
 	for i, one := range voters {
 		for _, other := range voters[i+1:] {
 			_, conflict := c.Pair(one, other)
-			if conflict == "" && c.TwoNode != config.StopAlone {
+			if conflict == "" {
 				eligible = append(eligible, one+" and "+other)
 			} else {
 				ineligible = append(ineligible, one+" and "+other)
-				reason = cmp.Or(reason, conflict, `two_node = "stop"`)
+				reason = cmp.Or(reason, conflict)
 			}
 		}
 	}

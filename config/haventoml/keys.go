@@ -52,7 +52,7 @@ var clusterKeys = section[config.Cluster]{
 // quorumKeys is [quorum]. Defaults are not written: some would cause a warning unless two nodes vote.
 var quorumKeys = section[config.Cluster]{
 	choiceKey("two_node", func(c *config.Cluster) *config.TwoNode { return &c.TwoNode }, config.Takeover,
-		config.TwoNodeFence, config.StopAlone).
+		config.TwoNodeFence, config.StopAlone, config.Tiebreaker).
 		withDefaultFunc(config.DefaultTwoNode),
 	choiceKey("boot_alone", func(c *config.Cluster) *config.BootAlone { return &c.BootAlone }, config.BootWait,
 		config.BootTakeover, config.BootFence).

@@ -40,6 +40,11 @@ func (v *validator) validateTwoNode() {
 		device = append(device, c.Fencing[0].Name)
 	}
 	where := v.firstPlace([]string{"quorum", "two_node"}, device)
+	if c.TwoNode == config.Tiebreaker {
+		v.fail(where, `two_node = "tiebreaker" needs three or more voters, and there are two`,
+			"remove two_node, or add a witness as third vote")
+		return
+	}
 	unfenceable := c.Unfenceable(c.Voters())
 	if conflict := config.VoterFencingConflict(c); conflict != "" {
 		v.fail(where, conflict,

@@ -27,6 +27,9 @@ func (a *assessment) assessQuorum() {
 		if s.Waiting != "" {
 			text += " (" + s.Waiting + ")"
 		}
+		if s.Tiebreaker != "" && s.Tiebreaker != s.Node {
+			text += "; " + s.Tiebreaker + " holds the tie-breaking vote"
+		}
 		a.add(Crit, text, a.quorumFix())
 	}
 }
@@ -130,7 +133,11 @@ func (a *assessment) silenceCauses(nodes []string) string {
 }
 
 func (a *assessment) assessRunningAlone() {
-	if s := a.status; s.Alone && s.Coordinator != "" {
+	switch s := a.status; {
+	case s.Coordinator == "":
+	case s.Alone:
 		a.add(Warn, fmt.Sprintf("%s decides alone: orders are stored on it only", s.Coordinator), "")
+	case s.Tiebreaker != "":
+		a.add(Warn, s.Tiebreaker+" holds the tie-breaking vote until three voters are online: if it fails, there is no failover", "")
 	}
 }

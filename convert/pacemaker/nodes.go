@@ -202,6 +202,9 @@ func (c *converter) convertQuorum() {
 	if policy != "ignore" && !parseBool(votes.get("last_man_standing"), false) {
 		k.TwoNode = config.StopAlone // one of three has no quorum in Corosync, however the others were lost
 	}
+	if k.TwoNode == config.Tiebreaker {
+		k.TwoNode = config.Takeover // these settings let any last node continue
+	}
 	switch {
 	case policy == "stop":
 		k.NoQuorum = config.QuorumStop

@@ -21,6 +21,36 @@ var nodesMutants = []mutant{
 		new: "if node == c.Self || !c.SurelyElapsed(c.silentSince(node), 3*c.consensus.Deadtime()) {",
 	},
 	{
+		rule:   "one of the last two voters holds the only vote",
+		script: "story-tiebreaker", file: "internal/coordinator/tiebreaker.go",
+		old: "if len(s.Voters) != 2 || !ad.needsTiebreaker() {",
+		new: "if true {",
+	},
+	{
+		rule:   "... and the other does not get a second one",
+		script: "story-tiebreaker", file: "internal/coordinator/dynamic_quorum.go",
+		old: "return node == ad.chooseTiebreaker()",
+		new: "return true",
+	},
+	{
+		rule:   "the tie-breaking vote follows the groups",
+		script: "story-tiebreaker-moves", file: "internal/coordinator/tiebreaker.go",
+		old: "owned[g.Owner]++",
+		new: "owned[g.Owner] = 0",
+	},
+	{
+		rule:   "a node that shuts down passes on the tie-breaking vote",
+		script: "story-tiebreaker-moves", file: "internal/coordinator/admission.go",
+		old: `c.admission.chooseTiebreaker() != ""`,
+		new: "false",
+	},
+	{
+		rule:   "beside a witness, a node that has shut down loses its vote early",
+		script: "story-tiebreaker-after-a-shutdown", file: "internal/coordinator/dynamic_quorum.go",
+		old: "return demoteStoppedAfter",
+		new: "return demoteAfter",
+	},
+	{
 		rule:   "a leaving node stops everything before its goodbye",
 		script: "story-lacks-and-leaving", file: "internal/coordinator/admission.go",
 		old: "if !ad.runsNothing(node) || ad.voterChangePending() {",
@@ -59,7 +89,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a vote is taken only after a while (28)",
 		script: "story-removed-after-a-previous-owner", file: "internal/coordinator/dynamic_quorum.go",
-		old: "c.SurelyElapsed(since, demoteAfter)",
+		old: "c.SurelyElapsed(since, ad.demotionDelay(node))",
 		new: "c.SurelyElapsed(since, time.Millisecond)",
 	},
 	{

@@ -15,9 +15,9 @@ import (
 // syntax. NODE may be "all" where several make sense.
 //
 //	cluster [seed=N] nodes=n1,n2 [witness=w1] [learner=n4] [profile=normal|fast|classic]
-//	        [keepalive=D deadtime=D warntime=D initdead=D] [links=N] [two_node=takeover|fence|stop]
-//	        [boot_alone=wait|takeover|fence] [no_quorum=stop|freeze|ignore] [fence_delay=D]
-//	        [watchdog=required|automatic[,TIMEOUT[,STOP_TIME]]] [ping=ADDRESS] [failback_delay=D]
+//	        [keepalive=D deadtime=D warntime=D initdead=D] [links=N]
+//	        [two_node=takeover|fence|stop|tiebreaker] [boot_alone=wait|takeover|fence] [no_quorum=stop|freeze|ignore]
+//	        [fence_delay=D] [watchdog=required|automatic[,TIMEOUT[,STOP_TIME]]] [ping=ADDRESS] [failback_delay=D]
 //	        [snapshots=N applied entries]
 //	fence DEVICE targets=n1,n2 [agent=manual|watchdog|…] [level=N] [action=reboot|off] [timeout=D] [retries=N]
 //	        [monitor=D] [check=TYPE] [latency=D of a call] [power=NODE whose supply it shares]

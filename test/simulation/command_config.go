@@ -25,7 +25,7 @@ func (c *command) cluster() error {
 	}
 	cl := config.Cluster{
 		Name: "simulated", Profile: "normal", Port: 694,
-		TwoNode: config.Takeover, BootAlone: config.BootWait, NoQuorum: config.QuorumStop,
+		BootAlone: config.BootWait, NoQuorum: config.QuorumStop,
 	}
 	links := 1
 	err := c.options(func(key, value string) (err error) {
@@ -83,6 +83,7 @@ func (w *World) build(cl config.Cluster, links int) error {
 	}
 	w.net.grow(w, links)
 	w.file = cl
+	w.applyTwoNodeDefault()
 	w.timing = w.timingOf(&cl)
 	w.distributeFile()
 	return nil

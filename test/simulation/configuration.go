@@ -220,6 +220,7 @@ func (c *command) addNode() error {
 	}
 	w.net.grow(w, w.net.links)
 	w.file.Nodes = append(slices.Clone(w.file.Nodes), def)
+	w.applyTwoNodeDefault()
 	if !def.Witness {
 		w.file.Groups = slices.Clone(w.file.Groups)
 		for i, g := range w.file.Groups {
@@ -271,7 +272,8 @@ func (c *command) removeNode() error {
 		return fmt.Errorf("no voter, or no node that can run groups, would be left")
 	}
 	w.file = file
-	w.ops.configs[file.Digest()] = file
+	w.applyTwoNodeDefault()
+	w.ops.configs[w.file.Digest()] = w.file
 	w.rules.policyChangedAt = w.now
 	return nil
 }

@@ -47,6 +47,7 @@ func (d *generator) drawAllStages(seed uint64) {
 	d.mtu(seed)
 	d.replays(seed)
 	d.backups(seed)
+	d.tiebreaker(seed)
 	d.voterLosses(seed)
 	d.edits(seed)
 	d.timings(seed)

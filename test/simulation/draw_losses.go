@@ -6,6 +6,23 @@ import (
 	"time"
 )
 
+// tiebreaker leaves two_node at its default in half of the clusters with three or more voters. With fence devices
+// that is "fence", so some of those choose the tie-breaking vote explicitly.
+func (d *generator) tiebreaker(seed uint64) {
+	d.random = newRandom(seed, 18)
+	if d.voters < 3 || d.chance(0.5) {
+		return
+	}
+	choice := ""
+	if d.fencing {
+		if d.resized {
+			return // two voters could be left
+		}
+		choice = " two_node=tiebreaker"
+	}
+	d.script.Setup[0] = strings.Replace(d.script.Setup[0], " two_node=takeover", choice, 1)
+}
+
 // voterLosses removes voters one by one, slowly enough for the rest to drop their
 // votes. It brings them back in another order, on both sides of a partition.
 func (d *generator) voterLosses(seed uint64) {

@@ -390,12 +390,7 @@ func (c *command) fence() error {
 // applyDefaults fills in the dependent defaults, as package config does.
 func (w *World) applyDefaults() {
 	f := &w.file
-	if !w.explicit["two_node"] {
-		f.TwoNode = config.Takeover
-		if len(f.Fencing) > 0 {
-			f.TwoNode = config.TwoNodeFence
-		}
-	}
+	w.applyTwoNodeDefault()
 	if !w.explicit["no_quorum"] {
 		f.NoQuorum = config.QuorumStop
 		if slices.ContainsFunc(f.Fencing, func(d config.FenceDevice) bool { return d.Agent != config.FenceWatchdog }) {
@@ -404,6 +399,13 @@ func (w *World) applyDefaults() {
 	}
 	if !w.explicit["fence_delay"] && len(f.Fencing) > 0 {
 		f.FenceDelay = f.Deadtime + 10*time.Second
+	}
+}
+
+// applyTwoNodeDefault fills in two_node, whose default depends on the voters and the fence devices.
+func (w *World) applyTwoNodeDefault() {
+	if !w.explicit["two_node"] {
+		w.file.TwoNode = config.DefaultTwoNode(&w.file)
 	}
 }
 

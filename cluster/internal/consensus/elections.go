@@ -199,9 +199,9 @@ func (e *election) campaignAlone() {
 			return
 		}
 	}
-	// A sole voter listens for deadtime after its start. Its peer may have continued alone
-	// meanwhile, and both would start the same groups.
-	if len(m.QuorumConfig().Voters()) == 2 && !e.forked && !m.SurelyElapsed(e.start, m.Deadtime()) {
+	// A sole voter listens for deadtime after its start. The other nodes may have continued without it
+	// meanwhile, and both sides would start the same groups.
+	if len(m.QuorumConfig().Voters()) > 1 && !e.forked && !m.SurelyElapsed(e.start, m.Deadtime()) {
 		return
 	}
 	// A coordinator that gave up its vote may still have a leader lease from this node's answer,

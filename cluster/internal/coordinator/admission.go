@@ -18,10 +18,10 @@ import (
 // admission decides which nodes have joined the cluster, and which of them vote.
 type admission struct {
 	coordinator *Coordinator
-	welcomed    map[string]welcome // raft ids given to nodes with empty stores in this term
-	resigned    uint64             // entry that took this node's vote
-	offline     step.Stopwatches   // by node: this voter is silent or out
-	demoting    string             // the node that is losing its vote for being away
+	welcomed    map[string]welcome   // raft ids given to nodes with empty stores in this term
+	resigned    uint64               // entry that took this node's vote
+	offline     step.Stopwatches     // by node: this voter is silent or out
+	demoting    *state.DemotedRecord // the demotion that is not committed yet
 
 	coldStarted   []string // nodes admitted in this term with nothing running; see decideOutage
 	outageDecided bool
@@ -178,11 +178,15 @@ func (ad *admission) decideLeave(node string, ns *state.Node, p *peer) {
 // VoteNeeded reports whether a leaving voter must stay for another node that is leaving too, has a
 // watchdog, and is still stopping its groups. Without quorum that node would lose its lease, and a
 // shutdown of the whole cluster would end a slow stop with a reset. The stop timeouts limit the wait.
-// It also stays for one that has yet to be told when to stop a prerequisite.
+// It also stays for one that has yet to be told when to stop a prerequisite, and until another node can
+// take its tie-breaking vote.
 func (c *Coordinator) VoteNeeded(node string) bool {
 	s := c.log.State
-	if len(s.Voters) <= 2 || !s.IsVoter(s.Node(node).RaftID) {
+	if len(s.Voters) == 2 || !s.IsVoter(s.Node(node).RaftID) {
 		return false // one of two gives up its vote
+	}
+	if node == s.Tiebreaker() && c.admission.chooseTiebreaker() != "" {
+		return true
 	}
 	needed, staying := false, 0
 	for _, n := range c.consensus.NodeNames() {

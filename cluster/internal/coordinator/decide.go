@@ -37,6 +37,7 @@ func (c *Coordinator) Decide() {
 	}
 	c.admission.decideConfiguration()
 	c.admission.decideDemotion()
+	c.admission.decideTiebreaker()
 	c.decideTiming()
 	c.admission.decideOutage()
 }

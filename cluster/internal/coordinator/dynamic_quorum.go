@@ -14,41 +14,71 @@ import (
 // demoteAfter is how long a node has to be away before it may lose its vote.
 const demoteAfter = time.Minute
 
-// decideDemotion demotes a voter that has been away for demoteAfter, if one more loss would cost
+// demoteStoppedAfter replaces demoteAfter for a node that is known to run nothing, in a cluster with a witness.
+// Until then any outage of the witness would stop the groups, and a witness is often the least reliable machine.
+// It is not zero, so that a restart of the daemon or a shutdown of the whole cluster changes no votes.
+const demoteStoppedAfter = 10 * time.Second
+
+// demotionDelay returns how long a voter has to be away before it may lose its vote.
+func (ad *admission) demotionDelay(node string) time.Duration {
+	c := ad.coordinator
+	cfg := c.consensus.Config()
+	dependsOnWitness := !cfg.IsWitness(node) && slices.ContainsFunc(cfg.Voters(), cfg.IsWitness)
+	if dependsOnWitness && c.log.State.UsesTiebreaker() && c.isOut(node) {
+		return demoteStoppedAfter
+	}
+	return demoteAfter
+}
+
+// decideDemotion demotes a voter that has been away for its demotionDelay, if one more loss would cost
 // the quorum. Like any learner, it is promoted when it has caught up.
 func (ad *admission) decideDemotion() {
 	c := ad.coordinator
 	s := c.log.State
-	if node := ad.demoting; node != "" && !ad.voterChangePending() {
-		ad.demoting = ""
-		if left := s.RemainingVoters(); !slices.Contains(left, node) {
-			// Committing one more entry proves that both remaining voters know of the change
-			// (state.PairIndex).
-			reason := fmt.Sprintf("%s has been away for %v and has no vote until it is back", node, demoteAfter)
-			if len(left) == 2 {
-				reason += fmt.Sprintf("; %s continue as a two-node cluster", strings.Join(left, " and "))
-			}
-			c.proposeOnce(&state.DemotedRecord{Node: node, Reason: reason})
-		}
-	}
+	ad.recordDemotion()
 
 	present, lost := ad.countVoters()
 	if lost == "" || present != len(s.Voters)/2+1 || len(c.proposed) > 0 || s.Pending != nil {
 		return
 	}
-	others := slices.DeleteFunc(s.RemainingVoters(), func(n string) bool { return n == lost })
 	if len(s.Voters) < 3 {
 		return
 	}
-	if len(s.Voters) == 3 && (len(others) != 2 || s.Pair(others).Reason != "") {
-		return
+	reason := fmt.Sprintf("%s has been away for %v and has no vote until it is back", lost, ad.demotionDelay(lost))
+	if len(s.Voters) == 3 && !s.UsesTiebreaker() {
+		others := slices.DeleteFunc(s.RemainingVoters(), func(n string) bool { return n == lost })
+		if len(others) != 2 || s.Pair(others).Reason != "" {
+			return
+		}
+		reason += fmt.Sprintf("; %s continue as a two-node cluster", strings.Join(others, " and "))
 	}
-	if ad.proposeVoters(consensus.ToLearner, s.Node(lost).RaftID, lost, "it has been away for "+demoteAfter.String()) {
-		ad.demoting = lost
+	ad.demote(lost, reason)
+}
+
+// demote proposes to take a node's vote. The history gets the reason when that is committed.
+func (ad *admission) demote(node, reason string) {
+	id := ad.coordinator.log.State.Node(node).RaftID
+	if ad.proposeVoters(consensus.ToLearner, id, node, reason) {
+		ad.demoting = &state.DemotedRecord{Node: node, Reason: reason}
 	}
 }
 
-// countVoters returns how many voters are present, and the first that has been away for demoteAfter.
+// recordDemotion adds a committed demotion to the history. If two voters remain, committing that entry also
+// proves that both know of the change (state.PairIndex).
+func (ad *admission) recordDemotion() {
+	c := ad.coordinator
+	s := c.log.State
+	record := ad.demoting
+	if record == nil || ad.voterChangePending() {
+		return
+	}
+	ad.demoting = nil
+	if !s.IsVoter(s.Node(record.Node).RaftID) {
+		c.proposeOnce(record)
+	}
+}
+
+// countVoters returns how many voters are present, and the first that has been away for its demotionDelay.
 func (ad *admission) countVoters() (present int, lost string) {
 	c := ad.coordinator
 	s := c.log.State
@@ -64,7 +94,7 @@ func (ad *admission) countVoters() (present int, lost string) {
 			ad.offline.Set(node, c.Now)
 		}
 		since := ad.offline[node]
-		overdue := !since.IsZero() && c.SurelyElapsed(since, demoteAfter)
+		overdue := !since.IsZero() && c.SurelyElapsed(since, ad.demotionDelay(node))
 		if overdue && lost == "" && s.Node(node).Retired == nil {
 			lost = node
 		}
@@ -83,11 +113,14 @@ func (ad *admission) invalidForPair(next *config.Cluster) string {
 	return two.Pair(s.RemainingVoters()).Reason
 }
 
-// mayPromote reports whether a learner may be promoted. While this node is alone and its peer
-// may be too, a third node gets a vote only if all other voters are here. Otherwise both
-// sides could have a majority.
+// mayPromote reports whether a learner may be promoted. A second vote is given only on the way to a third, or
+// to move the tie-breaking vote. While this node is alone and its peer may be too, a third node gets a vote only
+// if all other voters are here. Otherwise both sides could have a majority.
 func (ad *admission) mayPromote(node string) bool {
 	c := ad.coordinator
+	if ad.needsTiebreaker() {
+		return node == ad.chooseTiebreaker()
+	}
 	peer := c.log.MayBeAloneToo(c.Self)
 	if peer == "" || peer == node {
 		return true

@@ -231,7 +231,7 @@ func (c *Coordinator) KeepsQuorumWithout(node string) bool {
 	if ns := s.Nodes[node]; ns == nil || !s.IsVoter(ns.RaftID) {
 		return true
 	}
-	if len(s.Voters) <= 2 && c.consensus.Config().TwoNode != config.StopAlone {
+	if len(s.Voters) <= 2 && c.consensus.Config().TwoNode.ContinuesAlone() {
 		return true
 	}
 	left := 0

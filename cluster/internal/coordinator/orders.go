@@ -121,7 +121,7 @@ func (c *Coordinator) checkConfig(o *api.Order) *api.OrderResult {
 				"wait for it, or switch it off and confirm that (`haven node confirm-fenced %s`), then apply again", peer,
 			peer)
 	}
-	if c.admission.demoting != "" {
+	if c.admission.demoting != nil {
 		return retryLater // a voter is being demoted, which may leave only two
 	}
 	if reason := c.admission.invalidForPair(o.Config); reason != "" {

@@ -22,7 +22,8 @@ type leaveProgress struct {
 
 // Coordinator is what a node that shuts down asks of the coordinator that it runs itself.
 type Coordinator interface {
-	// VoteNeeded reports whether another node still needs this node's vote to finish its own shutdown.
+	// VoteNeeded reports whether another node still needs this node's vote: to finish its own shutdown, or to
+	// take over the tie-breaking vote.
 	VoteNeeded(node string) bool
 	// AppliedByPeers reports whether other nodes are in contact, and all of them have applied the entry.
 	AppliedByPeers(index uint64) bool
@@ -95,7 +96,7 @@ func (ln *Node) advanceRequestedLeave(coordinator Coordinator) {
 	switch {
 	case !log.HasState():
 		ln.exit("nothing runs here; there was no cluster to say goodbye to")
-	case log.SoleVoter():
+	case log.SoleVoter() && !ln.voteNeeded(coordinator):
 		ln.exit("everything is stopped; this node is the last voter and needs no goodbye")
 	case log.State.Nodes[ln.Self] == nil || log.State.Nodes[ln.Self].Joined:
 		ln.exitWithoutLeaveEntry("")
@@ -191,6 +192,11 @@ func (ln *Node) tooEarlyToLeave(runs bool, coordinator Coordinator) bool {
 			return true
 		}
 	}
+	return ln.voteNeeded(coordinator)
+}
+
+// voteNeeded reports whether this node is the coordinator, and the other nodes cannot do without its vote yet.
+func (ln *Node) voteNeeded(coordinator Coordinator) bool {
 	return coordinator != nil && coordinator.VoteNeeded(ln.Self)
 }
 

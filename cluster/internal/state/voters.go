@@ -122,6 +122,19 @@ func (s *State) RemainingVoters() []string {
 	})
 }
 
+// UsesTiebreaker reports whether one node gets the only vote when fewer than three voters are left.
+func (s *State) UsesTiebreaker() bool {
+	return s.Config.TwoNode == config.Tiebreaker && len(s.Config.Voters()) > 2
+}
+
+// Tiebreaker returns the node that holds the tie-breaking vote, or "".
+func (s *State) Tiebreaker() string {
+	if len(s.Voters) != 1 || !s.UsesTiebreaker() {
+		return ""
+	}
+	return s.NodeByID(s.Voters[0])
+}
+
 // Pair is the configuration reduced to two voters.
 type Pair struct {
 	config *config.Cluster
@@ -135,9 +148,6 @@ func (s *State) Pair(nodes []string) Pair {
 	p, known := s.pairCache[key]
 	if !known {
 		p.config, p.Reason = s.Config.Pair(nodes[0], nodes[1])
-		if s.Config.TwoNode == config.StopAlone {
-			p.Reason = `two_node = "stop"`
-		}
 		if s.pairCache == nil {
 			s.pairCache = map[string]Pair{}
 		}

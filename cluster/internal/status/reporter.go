@@ -163,6 +163,7 @@ func (rep *Reporter) buildStatus() *api.Status {
 	s.Digest = st.Digest
 	s.LogID = st.Lineage[:min(8, len(st.Lineage))]
 	s.Alone = rep.consensus.Log.Alone()
+	s.Tiebreaker = st.Tiebreaker()
 	s.Recovered = st.Recovered
 	s.Maintenance = st.Maintenance
 	s.OrderedBy = maps.Clone(st.OrderedBy)

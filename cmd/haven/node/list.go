@@ -62,7 +62,9 @@ func nodeRemarks(s api.Status, n api.NodeStatus) []string {
 	}
 
 	switch {
-	case n.Learner:
+	case n.Name == s.Tiebreaker:
+		remarks = append(remarks, "tie-breaking vote")
+	case n.Learner && s.Tiebreaker == "":
 		remarks = append(remarks, "catching up")
 	case !n.Voter && n.State != api.NodeLeft:
 		remarks = append(remarks, "no vote")

@@ -1,0 +1,73 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Two voters are worse than one: the loss of either costs the quorum, unless each may continue alone, and then a
+// partition splits them. So under two_node = "tiebreaker" one of the last two holds the only vote, and the other
+// follows as a learner. These are ordinary changes of raft's voters, so there is never more than one majority.
+
+// needsTiebreaker reports whether one node should hold the only vote.
+func (ad *admission) needsTiebreaker() bool {
+	s := ad.coordinator.log.State
+	return len(s.Voters) < 3 && s.UsesTiebreaker() && len(ad.healthyVoters()) < 3
+}
+
+// healthyVoters returns the configured voters that a majority could count on, whether or not they vote now.
+func (ad *admission) healthyVoters() []string {
+	c := ad.coordinator
+	return slices.DeleteFunc(c.log.State.Config.Voters(), func(node string) bool { return !c.isHealthyVoter(node) })
+}
+
+// chooseTiebreaker returns the node that should hold the tie-breaking vote, or "" if none can. It is the one that
+// owns the most groups, because only its groups survive a partition. A tie goes to the coordinator, so that the
+// vote does not move without need.
+func (ad *admission) chooseTiebreaker() string {
+	c := ad.coordinator
+	s := c.log.State
+	owned := map[string]int{}
+	for _, g := range s.Groups {
+		owned[g.Owner]++
+	}
+
+	best := ""
+	for _, node := range ad.healthyVoters() {
+		if s.Config.IsWitness(node) {
+			continue // it cannot lead
+		}
+		winsTie := node == c.Self && owned[node] == owned[best]
+		if best == "" || owned[node] > owned[best] || winsTie {
+			best = node
+		}
+	}
+	return best
+}
+
+// decideTiebreaker reduces two voters to one. The vote moves in three steps: the chosen node is promoted
+// (mayPromote), the coordinator hands over to it, and it demotes the other.
+func (ad *admission) decideTiebreaker() {
+	c := ad.coordinator
+	s := c.log.State
+	if len(s.Voters) != 2 || !ad.needsTiebreaker() {
+		return
+	}
+	if c.Leaving || c.lead.Resigned || len(c.proposed) > 0 || s.Pending != nil {
+		return
+	}
+	isAwaited := func(node string) bool { return c.presenceOf(node) == Awaited }
+	if slices.ContainsFunc(s.Config.Voters(), isAwaited) {
+		return // a third voter may be about to join
+	}
+
+	other := s.OtherVoter(c.Self)
+	switch ad.chooseTiebreaker() {
+	case c.Self:
+		ad.demote(other, fmt.Sprintf("%s holds the tie-breaking vote until three voters are online", c.Self))
+	case other:
+		if c.AppliedByPeers(c.log.Applied) {
+			c.consensus.SendLeave()
+		}
+	}
+}
