@@ -20,6 +20,9 @@ import (
 // a failed start or stop is unknown too. The mark stays until a stop succeeds or the status
 // reports "running". It survives a daemon restart, but not a reboot.
 //
+// Other agents are marked only once a stop has failed, or a start or stop could not be ended. The block for
+// that ends with a report of "stopped", which a restarted daemon must not make on the word of a status.
+//
 // A start that still waits for its check is recorded in the same way.
 type dirtyMark struct {
 	Boot    string      `json:"boot"`
@@ -88,6 +91,8 @@ func (m *Manager) applyDirtyMark(op protocol.Operation, outcome api.Outcome, rea
 		}
 	case outcome == api.Unmonitored:
 		m.markDirty(op, outcome)
+	case outcome == api.Failed && op.Action == api.Stop, outcome == api.Unfinished && op.Action != api.Probe:
+		m.markDirty(op, "")
 	}
 	return outcome, reason
 }

@@ -184,6 +184,31 @@ func TestUnfinished(t *testing.T) {
 	})
 }
 
+// After a failed stop, no agent's status of "stopped" counts until a stop has succeeded.
+func TestFailedStopMarksDirty(t *testing.T) {
+	for _, failure := range []agents.Outcome{agents.Failed, agents.Unfinished} {
+		stop := failure
+		a := &fakeAgent{
+			stop:    func(context.Context, *agents.Call) agents.Report { return agents.Report{Outcome: stop} },
+			monitor: func(context.Context, *agents.Call) agents.Report { return agents.Report{Outcome: agents.Stopped} },
+		}
+		with(t, a, func(m *Manager, results <-chan protocol.Result) {
+			expect := func(id uint64, action api.Action, want api.Outcome) {
+				t.Helper()
+				m.Run(op(id, action))
+				if r := <-results; r.Outcome != want {
+					t.Errorf("operation %d, %s: got %+v, want %s", id, action, r, want)
+				}
+			}
+			expect(1, api.Stop, api.Outcome(failure))
+			expect(2, api.Probe, api.Failed)
+			stop = agents.Stopped
+			expect(3, api.Stop, api.Stopped)
+			expect(4, api.Probe, api.Stopped)
+		})
+	}
+}
+
 // waitingAgent reports that its resource has ended.
 type waitingAgent struct {
 	fakeAgent

@@ -34,8 +34,8 @@ type FailureReport struct {
 	Reason   string `json:"t"`
 }
 
-// BlockingFailure is a failure that blocks a group, usually a failed stop. The group starts nowhere
-// until `cleanup`, or until the node is fenced.
+// BlockingFailure is a failure that blocks a group: the group starts nowhere. Every block ends with `cleanup`, or
+// when the node is fenced. That of a failed stop also ends by itself, when the resource is known to have stopped.
 type BlockingFailure struct {
 	Node     string `json:"node"`
 	Resource string `json:"resource"`
@@ -46,6 +46,9 @@ type BlockingFailure struct {
 	// Replaced means that no resource has failed: another machine has taken the node's name, and Boot may still be up.
 	Replaced bool `json:"replaced,omitempty"`
 }
+
+// IsFailedStop reports whether the cause is a failed stop, and not on_failure or a replaced machine.
+func (b BlockingFailure) IsFailedStop() bool { return b.Boot != "" && !b.Replaced }
 
 // HookFailure is a hook whose last run on a node has failed.
 type HookFailure struct {

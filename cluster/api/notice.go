@@ -61,6 +61,7 @@ const (
 	NoticeDemoted      NoticeKind = "demoted"       // Node has no vote until it is back
 	NoticeOutage       NoticeKind = "outage"        // the whole cluster was down
 	NoticeBlocked      NoticeKind = "blocked"       // Resource cannot be stopped on Node
+	NoticeUnblocked    NoticeKind = "unblocked"     // that no longer blocks Group
 	NoticeDropped      NoticeKind = "dropped"       // an order was lost when a partition healed
 	NoticeForked       NoticeKind = "forked"        // Node has continued without its peer
 )

@@ -77,7 +77,7 @@ func (n Notice) Public() Notice {
 	}
 	switch n.Kind {
 	case NoticeOrder, NoticeIn, NoticeOut, NoticeArmed, NoticeActivate, NoticeRemove, NoticeForget, NoticeDemoted,
-		NoticeOutage, NoticeTiming, NoticeSynchronous, NoticeDetach:
+		NoticeOutage, NoticeTiming, NoticeSynchronous, NoticeDetach, NoticeUnblocked:
 		p.Text = n.Text // these quote no program
 	case NoticeGrant:
 		p.Text = n.Group + " starts on " + n.Node

@@ -37,7 +37,8 @@ func (a *assessment) assessGroup(g api.GroupStatus) {
 				text += "; " + w.Text
 			}
 		}
-		a.add(Crit, text, fmt.Sprintf("fix the cause, make sure that all its resources have stopped, then: haven resource cleanup %s", g.Name))
+		a.add(Crit, text, "fix the cause: Haven retries a failed stop; "+
+			"or make sure that all its resources have stopped, then: haven resource cleanup "+g.Name)
 	case g.State == api.GroupFailed:
 		fix := "fix the cause, then: haven resource cleanup " + g.Name
 		if g.NextTry > 0 {

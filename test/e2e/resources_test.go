@@ -156,7 +156,7 @@ func TestFailsEverywhere(t *testing.T) {
 }
 
 // A hanging stop never counts as successful: the group is blocked and starts nowhere else
-// until the operator runs cleanup.
+// until a retry succeeds, or the operator runs cleanup.
 func TestStopHangs(t *testing.T) {
 	inEveryShape(t, func(t *testing.T, shape topology) {
 		c := begin(t, shape, options{})

@@ -108,6 +108,7 @@ func (c *Coordinator) runGroupRules(cached *CachedGroup) bool {
 	timers := c.PendingTimers
 	c.fencer.expireFencedNode(name, g)
 	c.decideFailures(name, g)
+	c.decideBlocks(name, g)
 	c.decideNewest(name, g)
 	c.decideSynchronous(name, g)
 	c.decideReturn(name, g)

@@ -2,11 +2,13 @@ package coordinator
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/placement"
+	"haven/config"
 	"haven/internal/clock"
 )
 
@@ -49,6 +51,53 @@ func (c *Coordinator) decideFailures(name string, g *state.Group) {
 			c.proposeOnce(r)
 		}
 	}
+}
+
+// decideBlocks ends the block of a failed stop when the doubt has ended.
+func (c *Coordinator) decideBlocks(name string, g *state.Group) {
+	for _, b := range g.Blocks {
+		r := &state.UnblockRecord{Group: name, Resource: b.Resource, Node: b.Node}
+		switch {
+		case !b.IsFailedStop():
+			continue
+		case c.reportsRecovery(g, b):
+			r.Reason = "its state is known again"
+		case c.silenceEndsBlock(g, b):
+			r.Reason = fmt.Sprintf("%s is silent, and the group requires %s", b.Node, c.requiredProof(g))
+		default:
+			continue
+		}
+		c.proposeOnce(r)
+	}
+}
+
+// reportsRecovery reports whether a node with a failed stop says that the resource has stopped, or, if it is the
+// owner, that it runs.
+func (c *Coordinator) reportsRecovery(g *state.Group, b api.BlockingFailure) bool {
+	p := c.peers[b.Node]
+	if !p.hasAnswered() || c.isSilent(b.Node) || c.isReplaced(b.Node) {
+		return false
+	}
+	report, known := p.report[g.Spec.Name]
+	inDoubt := func(r api.ResourceStatus) bool {
+		runsAsOwned := r.State == api.ResourceRunning && b.Node == g.Owner
+		return r.Name == b.Resource && r.State != api.ResourceStopped && !runsAsOwned
+	}
+	return known && report.Index >= g.Index && !slices.ContainsFunc(report.Resources, inDoubt)
+}
+
+// silenceEndsBlock reports whether a node with a failed stop has been silent for as long as knownStopped asks.
+func (c *Coordinator) silenceEndsBlock(g *state.Group, b api.BlockingFailure) bool {
+	ns := c.log.State.Node(b.Node)
+	if !ns.Joined || ns.Boot != b.Boot || !c.isSilent(b.Node) {
+		return false // what the log knows of the node is older than the failure, and proves nothing
+	}
+	requires := c.requiredProof(g)
+	if requires == config.RequiresNothing && state.HasStorage(g.WithOldResources()) {
+		return false // split_brain accepts that the storage may be in use there; this time it is known to be
+	}
+	stopped, _ := c.knownStopped(g.Spec.Name, g, b.Node, requires)
+	return stopped
 }
 
 // failureExpiry returns when a failure expires, in Unix milliseconds; 0 if never, or not

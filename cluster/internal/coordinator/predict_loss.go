@@ -176,8 +176,12 @@ func (l *loss) predictBystander(g *state.Group) api.Transition {
 func (l *loss) predictOrphan(g *state.Group) api.Transition {
 	s := l.log.State
 	p, pause := l.place(g)
-	cannotStart := p.Node == "" || l.noQuorum != "" || s.Frozen(g) || len(g.Blocks) > 0
-	outlastsLoss := func(b api.BlockingFailure) bool { return b.Node != l.lost || !b.Fence && !l.lostOff }
+	outlastsLoss := func(b api.BlockingFailure) bool {
+		_, ends := l.advanceUntil(func() bool { return b.IsFailedStop() && l.silenceEndsBlock(g, b) })
+		return b.Node != l.lost || !b.Fence && !l.lostOff && !ends
+	}
+	blocked := slices.ContainsFunc(g.Blocks, outlastsLoss)
+	cannotStart := p.Node == "" || l.noQuorum != "" || s.Frozen(g) || blocked
 	switch {
 	case g.Owner == "" && cannotStart:
 		return transition(api.TransitionStay, "", "does not run, and would stay stopped")
@@ -186,7 +190,7 @@ func (l *loss) predictOrphan(g *state.Group) api.Transition {
 	case l.noQuorum != "":
 		return transition(api.TransitionStop, "",
 			"would run nowhere until %s is back: without it %s", l.lost, l.noQuorum)
-	case slices.ContainsFunc(g.Blocks, outlastsLoss):
+	case blocked:
 		return transition(api.TransitionStop, "",
 			"would run nowhere: %s (check that node, then `haven resource cleanup %s`)", g.DescribeBlock(g.Blocks[0]),
 			g.Spec.Name)

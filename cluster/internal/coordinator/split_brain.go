@@ -38,6 +38,9 @@ func blocksOf(node string, p *peer) []state.GroupBlock {
 		for _, res := range p.report[name].Resources {
 			if res.State == api.ResourceStopFailed || res.State == api.ResourceBlocked {
 				block := api.BlockingFailure{Node: node, Resource: res.Name, Reason: res.Reason}
+				if res.State == api.ResourceStopFailed {
+					block.Boot = p.boot
+				}
 				out = append(out, state.GroupBlock{Group: name, Block: block})
 			}
 		}

@@ -82,7 +82,7 @@ type localResource struct {
 	copyStateAfter uint64             // see CopyReport.After
 	newestAtReport uint64             // index of the record of the newest copy when copyState arrived
 	monitor        uint64             // ID of the running monitor, or 0
-	next           clock.Instant      // when the next monitor or probe is due
+	next           clock.Instant      // when the next monitor, probe or retry is due
 	contestedSince clock.Instant      // when a start first found it on another machine
 	noStatus       bool               // it has no usable status
 	cleaned        bool               // it has not been probed since an operator's cleanup
@@ -92,6 +92,8 @@ type localResource struct {
 
 	failing         bool // its last monitor failed, and it has not been stopped or probed since
 	failedUnmanaged bool // its monitor failed while it was unmanaged
+
+	retry stopRetry // after a failed stop
 
 	interference interference // how often another manager has undone its start or stop
 

@@ -155,6 +155,10 @@ func (ln *Node) advance(lg *localGroup) {
 		return
 	}
 
+	probing = ln.retryProbes(lg)
+	if probing {
+		return
+	}
 	if ln.mayKeep(lg) {
 		rechecking := ln.recheckFailed(lg)
 		if !rechecking {
@@ -251,8 +255,8 @@ func (ln *Node) stopWhere(lg *localGroup, first int, mustStop func(*localResourc
 	// Even on_failure = "block" does not let a node keep a group it has lost.
 	lost := ln.hasLost(lg)
 	members = slices.DeleteFunc(members, func(i int) bool {
-		current := lg.resources[i].state
-		return current == api.ResourceStopFailed || current == api.ResourceBlocked && !lost
+		lr := lg.resources[i]
+		return ln.awaitsRetry(lr) || lr.state == api.ResourceBlocked && !lost
 	})
 	ln.stop(lg, members)
 	return false
@@ -299,7 +303,7 @@ func (lr *localResource) needsStart() bool { return lr.state != api.ResourceRunn
 func (ln *Node) completeStage(lg *localGroup, i int) {
 	from, to := lg.stage(i)
 	stage := lg.resources[from:to]
-	if slices.ContainsFunc(stage, inState(api.ResourceStopFailed, api.ResourceBlocked)) {
+	if slices.ContainsFunc(stage, ln.awaitsRetry) || slices.ContainsFunc(stage, inState(api.ResourceBlocked)) {
 		return
 	}
 
@@ -311,7 +315,7 @@ func (ln *Node) completeStage(lg *localGroup, i int) {
 			return
 		}
 	}
-	if failed := lg.indexesWhere(from, to, inState(api.ResourceFailed)); failed != nil {
+	if failed := lg.indexesWhere(from, to, inState(api.ResourceFailed, api.ResourceStopFailed)); failed != nil {
 		ln.stop(lg, failed)
 		return
 	}
@@ -402,6 +406,7 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 	}
 
 	lg.op = ln.beginBatch(lg, a, members, func(lr *localResource, op *protocol.Operation) {
+		lr.retry.running = lr.state == api.ResourceStopFailed
 		switch a {
 		case api.Probe:
 			op.Cleaned = lr.cleaned
@@ -409,7 +414,9 @@ func (ln *Node) run(lg *localGroup, a api.Action, members []int) {
 		case api.Start:
 			ln.prepareStart(lg, lr, op)
 		case api.Stop:
-			lr.state = api.ResourceStopping
+			if !lr.retry.running {
+				lr.state = api.ResourceStopping
+			}
 			op.Restart = lr.def.Address && restarts[lr.def.Name]
 		}
 		if a != api.Stop {

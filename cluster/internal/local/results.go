@@ -35,6 +35,10 @@ func (ln *Node) batchEnded(b *batch) {
 
 	for k, ev := range b.results {
 		lr := b.members[k]
+		if lr.retry.running {
+			ln.retryEnded(lg, lr, ev)
+			continue
+		}
 		if ev.Outcome == api.NoResult && !ln.cannotWait(lg, ev.Action) {
 			ln.retryLater(lr, ev)
 			continue
@@ -68,8 +72,10 @@ func (ln *Node) operationEnded(lg *localGroup, lr *localResource, ev protocol.Re
 
 	ln.setMissing(lg, lr, "")
 	if ev.Outcome == api.Unfinished {
-		lr.state = api.ResourceStopFailed
-		ln.queueFailure(lg, lr, api.FailureReport{Action: ev.Action, Block: true, Reason: ev.Reason})
+		if ev.Action == api.Start {
+			ln.startEnded(lg, lr, ev) // it has failed too, or it would be repeated here as soon as the block ends
+		}
+		ln.stopFailed(lg, lr, ev)
 		return
 	}
 
@@ -197,10 +203,8 @@ func (ln *Node) stopEnded(lg *localGroup, lr *localResource, ev protocol.Result)
 		ln.noteResource(api.LevelInfo, api.NoticeStopped, lg, lr, " stopped")
 		return
 	}
-	// After a failed stop the resource may still run, so the group is blocked everywhere.
-	lr.state = api.ResourceStopFailed
 	ln.NoteFailure(api.NoticeStopFailed, lg.name, lr.def.Name, "%s/%s: stop failed: %s", ev.Reason)
-	ln.queueFailure(lg, lr, api.FailureReport{Action: api.Stop, Block: true, Reason: ev.Reason})
+	ln.stopFailed(lg, lr, ev)
 }
 
 // queueFailure queues a failure for the next report.

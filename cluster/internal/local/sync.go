@@ -84,6 +84,7 @@ func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 		stored := g.Reported[ln.Self+" "+ln.Options.Start]
 		lg.failures = slices.DeleteFunc(lg.failures, func(f api.FailureReport) bool { return f.Number <= stored })
 	}
+	ln.renewBlocks(lg, g)
 	ln.reindex(lg)
 }
 

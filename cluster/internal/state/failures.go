@@ -118,6 +118,7 @@ func (g *Group) applyOnFailure(r *FailureRecord, res config.Resource) string {
 func (s *State) applyBlock(n api.Notice, g *Group, r *FailureRecord) api.Notice {
 	f := r.Failure
 	fence := g.EffectiveRequires() == config.RequiresFencing && len(s.DevicesOf(r.Node)) > 0
+	g.Blocks = slices.DeleteFunc(g.Blocks, failedStopOf(r.Node, f.Resource))
 	g.Blocks = append(g.Blocks, api.BlockingFailure{
 		Node:     r.Node,
 		Resource: f.Resource,
@@ -132,9 +133,42 @@ func (s *State) applyBlock(n api.Notice, g *Group, r *FailureRecord) api.Notice 
 			r.Group, f.Resource, r.Node, f.Reason, r.Node)
 		return n
 	}
-	n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; the group starts nowhere until `haven resource cleanup %s`",
-		r.Group, f.Resource, r.Node, f.Reason, r.Group)
+	n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; the group is blocked, and the stop is retried",
+		r.Group, f.Resource, r.Node, f.Reason)
 	return n
+}
+
+// failedStopOf returns a predicate that matches the block for a failed stop of a resource on a node.
+func failedStopOf(node, resource string) func(api.BlockingFailure) bool {
+	return func(b api.BlockingFailure) bool { return b.IsFailedStop() && b.Node == node && b.Resource == resource }
+}
+
+// HasFailedStop reports whether a failed stop of the resource on the node blocks the group.
+func (g *Group) HasFailedStop(node, resource string) bool {
+	return slices.ContainsFunc(g.Blocks, failedStopOf(node, resource))
+}
+
+// UnblockRecord ends the block for a failed stop of Resource on Node. It permits no start by itself: a grant, or a
+// start by another owner, still needs proof that the whole group has stopped there.
+type UnblockRecord struct {
+	Group    string `json:"g,omitempty"`
+	Resource string `json:"m,omitempty"`
+	Node     string `json:"n,omitempty"`
+	Reason   string `json:"y,omitempty"`
+}
+
+func (r *UnblockRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil || !g.HasFailedStop(r.Node, r.Resource) {
+		return api.Notice{}, false
+	}
+	g.Blocks = slices.DeleteFunc(g.Blocks, failedStopOf(r.Node, r.Resource))
+	if r.Node != g.Owner {
+		g.Unproven = true
+	}
+	n := api.Notice{Level: api.LevelWarn, Kind: api.NoticeUnblocked, Group: r.Group, Node: r.Node, Resource: r.Resource}
+	n.Text = fmt.Sprintf("%s/%s on %s no longer blocks the group: %s", r.Group, r.Resource, r.Node, r.Reason)
+	return n, true
 }
 
 // ExpireFailuresRecord clears the failures of a resource on Node.
@@ -170,8 +204,7 @@ func (g *Group) BlockReason(b api.BlockingFailure, code placement.ReasonCode, mo
 		text := b.Node + " is another machine now, and the previous one may still run the group"
 		return api.Reason{Node: b.Node, Code: code, Text: text + more}
 	}
-	counted := func(f api.Failure) bool { return f.Resource == b.Resource && f.Node == b.Node && f.Reason == b.Reason }
-	if slices.ContainsFunc(g.Failures, counted) { // a failed stop is not in Failures
+	if !b.IsFailedStop() {
 		res, _ := g.Resource(b.Resource)
 		text := fmt.Sprintf("%s failed on %s, and on_failure = %q: %s", b.Resource, b.Node, res.OnFailure, b.Reason)
 		return api.Reason{Node: b.Node, Code: code, Text: text + more}

@@ -36,7 +36,7 @@ func Batchable(r Record) bool {
 	switch r.(type) {
 	case *GrantRecord, *ReleaseRecord, *TrimRecord, *AmendRecord, *InterruptRecord, *StoppedRecord, *DeleteGroupRecord,
 		*FailureRecord, *ExpireFailuresRecord, *FoundRunningRecord, *RefuseAdoptionRecord, *RegainedRecord,
-		*SynchronousRecord, *DetachRecord:
+		*SynchronousRecord, *DetachRecord, *UnblockRecord:
 		return true
 	}
 	return false
@@ -85,6 +85,7 @@ var recordTypes = map[string]reflect.Type{
 	"newest":        reflect.TypeFor[NewestCopyRecord](),
 	"failure":       reflect.TypeFor[FailureRecord](),
 	"expire":        reflect.TypeFor[ExpireFailuresRecord](),
+	"unblock":       reflect.TypeFor[UnblockRecord](),
 	"fence":         reflect.TypeFor[FenceRecord](),
 	"fenced":        reflect.TypeFor[FenceResultRecord](),
 	"cancel-fence":  reflect.TypeFor[CancelFenceRecord](),
