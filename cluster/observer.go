@@ -78,6 +78,8 @@ func (c *Core) invalidateFor(record state.Record) {
 		c.step.InvalidateGroup(r.Group)
 	case *state.AmendRecord:
 		c.step.InvalidateGroup(r.Group)
+	case *state.RequiresRecord:
+		c.step.InvalidateGroup(r.Group)
 	case *state.InterruptRecord:
 		c.step.InvalidateGroup(r.Group)
 	case *state.StoppedRecord:

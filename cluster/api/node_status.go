@@ -29,6 +29,8 @@ type NodeStatus struct {
 	Watchdog int64          `json:"watchdog_ms,omitempty"` // armed, with this timeout
 	Softdog  bool           `json:"softdog,omitempty"`     // it has reported that its watchdog is softdog
 	NoPing   bool           `json:"no_ping,omitempty"`     // it reaches none of the ping hosts
+	// Unarmed means that the configuration requires a watchdog, and the node has joined without an armed one.
+	Unarmed bool `json:"unarmed,omitempty"`
 	// Leftovers lists the resources, as GROUP/RESOURCE, that could not be stopped there and whose group is
 	// not in the log. Their configuration was dropped when a partition healed.
 	Leftovers []string `json:"leftovers,omitempty"`

@@ -45,6 +45,7 @@ const (
 	NoticeRegained     NoticeKind = "regained"      // Group has stopped on the other side of a healed partition
 	NoticeTrim         NoticeKind = "trim"          // Node stops a part of Group for its new resource list
 	NoticeAmend        NoticeKind = "amend"         // Node has the new resource list of Group
+	NoticeRequires     NoticeKind = "requires"      // a stricter requires is in force for Group
 	NoticeIn           NoticeKind = "in"            // Node has joined
 	NoticeOut          NoticeKind = "out"           // Node has left
 	NoticeFailure      NoticeKind = "failure"       // a failure of Resource is counted

@@ -77,7 +77,7 @@ func (n Notice) Public() Notice {
 	}
 	switch n.Kind {
 	case NoticeOrder, NoticeIn, NoticeOut, NoticeArmed, NoticeActivate, NoticeRemove, NoticeForget, NoticeDemoted,
-		NoticeOutage, NoticeTiming, NoticeSynchronous, NoticeDetach, NoticeUnblocked:
+		NoticeOutage, NoticeTiming, NoticeSynchronous, NoticeDetach, NoticeUnblocked, NoticeRequires:
 		p.Text = n.Text // these quote no program
 	case NoticeGrant:
 		p.Text = n.Group + " starts on " + n.Node
@@ -112,6 +112,7 @@ func (n NodeStatus) public() NodeStatus {
 		Maintenance: n.Maintenance,
 		Fenced:      n.Fenced,
 		Watchdog:    n.Watchdog,
+		Unarmed:     n.Unarmed,
 		Softdog:     n.Softdog,
 		NoPing:      n.NoPing,
 		Leftovers:   n.Leftovers,

@@ -66,6 +66,9 @@ const (
 	TransitionJoin    TransitionKind = "join"
 	TransitionTiming  TransitionKind = "timing"
 	TransitionLeave   TransitionKind = "leave"
+
+	// TransitionProtection is a change of a group's requires or, without a group, of the watchdog.
+	TransitionProtection TransitionKind = "protection"
 )
 
 // Steps returns a human-readable line for each of Stops, Starts and Keeps that is not empty.

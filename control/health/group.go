@@ -128,6 +128,11 @@ func (a *assessment) assessDiverged(g api.GroupStatus) {
 // assessMissingRequirements reports nodes that lack something that a running group needs.
 func (a *assessment) assessMissingRequirements(g api.GroupStatus) {
 	warn := func(text, fix string) { a.add(Warn, "group "+g.Name+" "+text, fix) }
+	for _, w := range g.Why {
+		if w.Code == placement.ReasonOldRequires {
+			warn("is not protected as configured: "+w.Text, "if that lasts, bring that node back into the cluster")
+		}
+	}
 	if i := slices.IndexFunc(g.Why, func(w api.Reason) bool { return w.Code == placement.ReasonOldDefinition }); i >= 0 {
 		warn("keeps its old definition, because no node can run the new one: "+g.Why[i].Cause,
 			"correct the file, then: haven configure apply FILE; or fix the cause on one of the nodes: Haven notices that automatically")

@@ -152,6 +152,9 @@ func (a *assessment) assessNode(n api.NodeStatus) {
 		a.add(Warn, fmt.Sprintf("node %s reaches none of the ping hosts: it takes no group over", n.Name),
 			"check its network: the switch, the gateway, ping in the configuration")
 	}
+	if n.Unarmed && Present(n) {
+		a.add(Warn, fmt.Sprintf("node %s has not armed the required watchdog", n.Name), "on "+n.Name+": haven doctor")
+	}
 	a.assessClock(n)
 	switch {
 	case n.Fencing != nil:

@@ -162,14 +162,14 @@ var ordersMutants = []mutant{
 	{
 		rule:   "... and so does a new line with a stricter requires (11)",
 		script: "attack-11-line-and-requires-raised", file: "internal/coordinator/redefinition.go",
-		old: "state.Stricter(g.Requires, g.Spec.Requires) != g.Requires",
-		new: "false",
+		old: "g.Unproven || g.RequiresPending()",
+		new: "g.Unproven",
 	},
 	{
 		rule:   "... and a new line for an unproven owner (11)",
 		script: "attack-11-line-of-an-unproven-owner", file: "internal/coordinator/redefinition.go",
-		old: "if g.Unproven || stricter",
-		new: "if stricter",
+		old: "if g.Unproven || ",
+		new: "if ",
 	},
 	{
 		rule:   "a new line does not lower requires (11)",

@@ -196,9 +196,9 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "requires is the value stored with the grant (11)",
-		script: "attack-11-requires-lowered", file: "internal/state/group.go",
-		old: "return g.Requires\n}",
-		new: "return g.Spec.Requires\n}",
+		script: "attack-11-requires-lowered", file: "internal/state/requires.go",
+		old: "return Stricter(g.Requires, g.Spec.Requires)",
+		new: "return g.Spec.Requires",
 	},
 	{
 		rule:   "a new grant has the value of requires that is configured (11)",
@@ -220,9 +220,33 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "fencing is required as soon as it is configured (11)",
-		script: "attack-11-requires-raised", file: "internal/state/group.go",
-		old: "if g.Index == 0 || g.Requires == config.RequiresNothing && g.Spec.Requires == config.RequiresFencing {",
-		new: "if g.Index == 0 {",
+		script: "attack-11-requires-raised", file: "internal/state/requires.go",
+		old: "return Stricter(g.Requires, g.Spec.Requires)",
+		new: "return g.Requires",
+	},
+	{
+		rule:   "a stricter requires comes into force for a running group",
+		script: "story-requires-raised", file: "internal/coordinator/decide.go",
+		old: "c.decideRequires(name, g)",
+		new: "",
+	},
+	{
+		rule:   "... only when its owner knows of it (11)",
+		script: "attack-11-requires-raised-unheard", breaks: "I1", file: "internal/coordinator/redefinition.go",
+		old: " || g.Owner != c.Self && c.peers[g.Owner].applied < c.log.State.ConfigIndex",
+		new: "",
+	},
+	{
+		rule:   "... and no former owner may still run it (11)",
+		script: "attack-11-requires-raised-unheard", breaks: "I1", file: "internal/coordinator/redefinition.go",
+		old: "!stopped && n != g.Owner",
+		new: "!stopped && false",
+	},
+	{
+		rule:   "a watchdog that could not be armed is tried again with new settings",
+		script: "story-requires-raised", file: "internal/local/watchdog.go",
+		old: "!w.armRequested || corrected",
+		new: "!w.armRequested || corrected && false",
 	},
 	{
 		rule:   "storage is the same whatever options it has (11)",

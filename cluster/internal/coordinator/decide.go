@@ -109,6 +109,7 @@ func (c *Coordinator) runGroupRules(cached *CachedGroup) bool {
 	c.fencer.expireFencedNode(name, g)
 	c.decideFailures(name, g)
 	c.decideBlocks(name, g)
+	c.decideRequires(name, g)
 	c.decideNewest(name, g)
 	c.decideSynchronous(name, g)
 	c.decideReturn(name, g)

@@ -24,7 +24,7 @@ func (c *Coordinator) preview(o *api.Order) []api.Transition {
 
 	before := c.predictWithout("")
 	after := c.predictWithState(s, o.MissingDependencies)
-	changes := c.previewTiming(next)
+	changes := append(c.previewTiming(next), c.log.State.PreviewProtection(next)...)
 	known := map[*state.Group]api.Transition{}
 	for _, g := range s.OrderedGroups() {
 		ch := after.predictInOrder(g, known)

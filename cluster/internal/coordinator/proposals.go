@@ -90,6 +90,8 @@ func subjectOf(record state.Record) string {
 		return fmt.Sprintf("failure %s %s %s %d", r.Group, r.Node, r.Start, r.Failure.Number)
 	case *state.ExpireFailuresRecord:
 		return "expire " + r.Group + " " + r.Resource + " " + r.Node
+	case *state.RequiresRecord:
+		return "requires " + r.Group
 	case *state.UnblockRecord:
 		return "unblock " + r.Group + " " + r.Resource + " " + r.Node
 	case *state.SynchronousRecord:

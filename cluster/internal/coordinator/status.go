@@ -29,6 +29,11 @@ func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 		out.Why = append(out.Why,
 			api.Reason{Code: placement.ReasonOldLine, Text: g.Owner + " does not have its new line yet"})
 	}
+	if g.RequiresPending() {
+		node := cmp.Or(c.requiresWaitsFor(g), g.Owner)
+		text := fmt.Sprintf("requires = %q is not in force until %s has confirmed it", g.Spec.Requires, node)
+		out.Why = append(out.Why, api.Reason{Code: placement.ReasonOldRequires, Text: text})
+	}
 	for _, n := range g.Spec.Nodes {
 		if c.presenceOf(n) == Present && c.placer.inspectionOf(name, n) == "" {
 			out.Uninspected = append(out.Uninspected, n)

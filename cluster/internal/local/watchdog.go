@@ -15,6 +15,8 @@ import (
 type watchdog struct {
 	local *Node
 
+	requested config.Watchdog // as in the last Arm effect
+
 	armRequested   bool          // the Arm effect has been emitted
 	timeout        time.Duration // 0 if not armed
 	softdog        bool          // only for the status
@@ -47,8 +49,10 @@ func (w *watchdog) update() {
 	if w.timeout == 0 {
 		// A watchdog that the previous daemon armed is still running, so take it over at once.
 		wanted := ln.Options.WatchdogOpen || w.configured(cfg) && ln.consensus.Log.HasState()
-		if wanted && !w.armRequested {
+		corrected := w.reason != "" && w.configured(cfg) && cfg.Watchdog != w.requested
+		if wanted && !w.armRequested || corrected {
 			w.armRequested = true
+			w.requested = cfg.Watchdog
 			ln.Emit(protocol.Arm{Watchdog: cfg.Watchdog})
 		}
 		return
@@ -146,7 +150,7 @@ func (w *watchdog) handleArmed(ev protocol.WatchdogArmed) {
 		} else if ln.consensus.Config().Watchdog.Enabled() {
 			ln.Note(api.LevelWarn, api.NoticeWatchdog, "", "", "there is no watchdog: %s", ev.Reason)
 		}
-		w.armRequested = true // the next daemon tries again
+		w.armRequested = true // the next daemon tries again, and so does a changed [watchdog]
 	} else {
 		ln.Note(api.LevelInfo, api.NoticeWatchdog, "", "",
 			"the watchdog is armed: it resets this machine %v after this daemon stops feeding it", ev.Timeout)

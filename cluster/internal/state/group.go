@@ -20,8 +20,8 @@ type Group struct {
 	// Ran lists the nodes that may still run the group: the owner, and previous owners that
 	// have not reported a stop.
 	Ran []string `json:"ran,omitempty"`
-	// Requires is the value stored with the newest grant. It stays in force if the
-	// configuration changes.
+	// Requires is the value stored with the newest grant. A new configuration never lowers it,
+	// and raises it only by a RequiresRecord.
 	Requires config.Requires `json:"requires"`
 	// HandedOver means that the previous owner stopped the group just before this grant, so no
 	// other machine can have its addresses.
@@ -154,15 +154,6 @@ func (g *Group) keepOn(index uint64, node string) {
 		g.Granted = g.Spec.Resources
 	}
 	g.markMayRunOn(node)
-}
-
-// EffectiveRequires returns the value stored with the newest grant. A change from "nothing" to
-// "fencing" applies at once, because it works even if the owner has not heard of it.
-func (g *Group) EffectiveRequires() config.Requires {
-	if g.Index == 0 || g.Requires == config.RequiresNothing && g.Spec.Requires == config.RequiresFencing {
-		return g.Spec.Requires
-	}
-	return g.Requires
 }
 
 // Redefined reports whether the owner has a grant for another resource list than the one in force.
@@ -301,7 +292,7 @@ func (g *Group) SurvivesLeaseExpiry(cfg *config.Cluster, node string) bool {
 		// fenced this node.
 		return true
 	}
-	return g.Requires == config.RequiresNothing && cfg.NoQuorum == config.QuorumIgnore
+	return g.EffectiveRequires() == config.RequiresNothing && cfg.NoQuorum == config.QuorumIgnore
 }
 
 // DownReason returns why a group must not run anywhere, or a zero Reason.

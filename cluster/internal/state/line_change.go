@@ -156,11 +156,3 @@ func (s *State) GrantedAddresses() map[netip.Addr]bool {
 	}
 	return granted
 }
-
-// Stricter returns the value of requires that makes other nodes wait longer before a takeover.
-func Stricter(a, b config.Requires) config.Requires {
-	if a == config.RequiresFencing || b == config.RequiresNothing {
-		return a
-	}
-	return b
-}

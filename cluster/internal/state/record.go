@@ -36,7 +36,7 @@ func Batchable(r Record) bool {
 	switch r.(type) {
 	case *GrantRecord, *ReleaseRecord, *TrimRecord, *AmendRecord, *InterruptRecord, *StoppedRecord, *DeleteGroupRecord,
 		*FailureRecord, *ExpireFailuresRecord, *FoundRunningRecord, *RefuseAdoptionRecord, *RegainedRecord,
-		*SynchronousRecord, *DetachRecord, *UnblockRecord:
+		*SynchronousRecord, *DetachRecord, *UnblockRecord, *RequiresRecord:
 		return true
 	}
 	return false
@@ -78,6 +78,7 @@ var recordTypes = map[string]reflect.Type{
 	"interrupt":     reflect.TypeFor[InterruptRecord](),
 	"trim":          reflect.TypeFor[TrimRecord](),
 	"amend":         reflect.TypeFor[AmendRecord](),
+	"requires":      reflect.TypeFor[RequiresRecord](),
 	"found-running": reflect.TypeFor[FoundRunningRecord](),
 	"unadopted":     reflect.TypeFor[RefuseAdoptionRecord](),
 	"detach":        reflect.TypeFor[DetachRecord](),

@@ -22,6 +22,8 @@ func (rep *Reporter) nodeStatus(n config.Node) api.NodeStatus {
 		out.Maintenance = ns.Maintenance
 		out.Fenced = ns.FencedBoot != "" && !ns.Joined
 		out.Watchdog = ns.Watchdog.Milliseconds()
+		required := st.Config.Watchdog.Mode == config.WatchdogRequired && !n.Witness
+		out.Unarmed = required && ns.Joined && ns.Watchdog == 0
 		out.Fencing = rep.fencingStatus(n.Name, ns)
 		out.Forgotten = ns.Forgotten && !ns.Joined
 	}

@@ -19,7 +19,8 @@ import (
 // prerequisitesTimeout bounds the wait for the nodes to report missing prerequisites of a new configuration.
 const prerequisitesTimeout = 5 * time.Second
 
-// awaitPrerequisites waits until every node has checked the changed groups, and returns what is missing where.
+// awaitPrerequisites waits until every node has checked the changed groups, and a stricter requires is in force. It
+// returns what is missing where.
 func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Client,
 	diff []config.Change) (missing []api.MissingDependency) {
 	ctx, cancel := context.WithTimeout(ctx, prerequisitesTimeout)
@@ -37,8 +38,12 @@ func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Clien
 				continue
 			}
 			for _, w := range g.Why {
-				if w.Code == placement.ReasonMissingDependency || w.Code == placement.ReasonOldDefinition {
+				switch w.Code {
+				case placement.ReasonMissingDependency, placement.ReasonOldDefinition:
 					missing = append(missing, api.MissingDependency{Group: g.Name, Node: w.Node, Text: w.Text})
+				case placement.ReasonOldRequires:
+					missing = append(missing, api.MissingDependency{Group: g.Name, Text: w.Text})
+					pendingNodes = append(pendingNodes, g.Owner)
 				}
 			}
 			pendingNodes = append(pendingNodes, g.Uninspected...)
