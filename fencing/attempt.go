@@ -68,6 +68,9 @@ func (a *attempt) powerOff(ctx context.Context) (bool, string) {
 	}
 	var failures []string
 	for _, level := range groupByLevel(a.fence.Devices) {
+		if ctx.Err() != nil {
+			break
+		}
 		if failure := a.powerOffLevel(ctx, level); failure != "" {
 			failures = append(failures, failure)
 			continue

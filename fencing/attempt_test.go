@@ -340,6 +340,30 @@ func TestOneAttemptPerTarget(t *testing.T) {
 	})
 }
 
+// A cancelled attempt tries no further level, and restores the power supply that it has cut.
+func TestCancel(t *testing.T) {
+	bubble(t, func(t *testing.T, s *fakeAgents) {
+		s.Do = func(c call) answer {
+			if c.agent == "fence_b" {
+				return answer{hang: true}
+			}
+			return s.power(c)
+		}
+		devices := []config.FenceDevice{device("a", 1, "n1"), device("b", 1, "n1"), device("c", 2, "n1")}
+		s.Fence(protocol.Fence{ID: 1, Target: "n1", Devices: devices})
+		synctest.Wait()
+		s.Cancel(2) // not this one
+		synctest.Wait()
+		if len(s.results) > 0 {
+			t.Fatalf("another ID has ended the attempt: %+v", <-s.results)
+		}
+		s.Cancel(1)
+		wantResult(t, <-s.results, false, "cancelled")
+		s.quiet()
+		s.wantCalls("fence_a off n1", "fence_a status n1", "fence_b off n1", "fence_a on n1")
+	})
+}
+
 func TestCloseEndsAttempts(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeAgents) {
 		s.Do = func(call) answer { return answer{hang: true} }

@@ -48,7 +48,8 @@ type Fencer struct {
 
 	mu       sync.Mutex
 	closed   bool
-	queues   map[string]*targetQueue // by target
+	queues   map[string]*targetQueue       // by target
+	cancels  map[uint64]context.CancelFunc // of the attempts without a result, by ID
 	monitors map[string]*monitor
 	inUse    map[string]int // number of attempts using each device, by name
 }
@@ -77,6 +78,7 @@ func New(o Options) *Fencer {
 	f := &Fencer{
 		options: o, programs: &Programs{Runner: o.Runner, Dirs: o.Dirs},
 		queues: map[string]*targetQueue{}, monitors: map[string]*monitor{}, inUse: map[string]int{},
+		cancels: map[uint64]context.CancelFunc{},
 	}
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	return f
@@ -108,9 +110,30 @@ func (f *Fencer) start(work func()) {
 // The result is delivered as soon as the target is known to be off. If the
 // devices' action is reboot, the target is switched on afterwards; a new
 // attempt cancels that.
-func (f *Fencer) Fence(e protocol.Fence) { f.start(func() { f.fence(e) }) }
+func (f *Fencer) Fence(e protocol.Fence) {
+	ctx, cancel := context.WithCancel(f.ctx)
+	f.mu.Lock()
+	f.cancels[e.ID] = cancel
+	f.mu.Unlock()
+	f.start(func() {
+		defer f.Cancel(e.ID)
+		f.fence(ctx, e)
+	})
+}
 
-func (f *Fencer) fence(e protocol.Fence) {
+// Cancel kills the agent of the attempt with that ID, and calls no further device. A command that a device has
+// accepted may still take effect. Devices that have switched the target off switch it on again, as after a success.
+// The FenceResult is still delivered. An unknown ID is ignored.
+func (f *Fencer) Cancel(id uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if cancel := f.cancels[id]; cancel != nil {
+		cancel()
+		delete(f.cancels, id)
+	}
+}
+
+func (f *Fencer) fence(ctx context.Context, e protocol.Fence) {
 	queue := f.lockTarget(e.Target)
 	if queue == nil {
 		return // closing
@@ -118,18 +141,21 @@ func (f *Fencer) fence(e protocol.Fence) {
 	defer func() { queue.turn <- struct{}{} }()
 	a := &attempt{fencer: f, fence: e}
 	began := time.Now()
-	off, reason := a.powerOff(f.ctx)
+	off, reason := a.powerOff(ctx)
 	if f.ctx.Err() != nil {
 		return // closing
 	}
 	level := slog.LevelWarn
-	if !off {
+	cancelled := !off && ctx.Err() != nil
+	if cancelled {
+		reason = "cancelled"
+	} else if !off {
 		level = slog.LevelError
 	}
 	f.options.Log.Log(context.Background(), level, "fencing ended", "target", e.Target, "why",
 		e.Reason, "off", off, "reason", reason, "took", time.Since(began).Round(time.Millisecond))
 	f.options.Deliver(protocol.FenceResult{ID: e.ID, Off: off, Reason: reason})
-	if off {
+	if off || cancelled {
 		f.restorePower(a, queue)
 	}
 }

@@ -40,7 +40,7 @@ type (
 	// Operate runs an operation and answers Result.
 	Operate struct{ Operation Operation }
 
-	// Cancel kills everything an operation started. Its Result still comes.
+	// Cancel kills everything that an operation or a Fence has started. Its result still comes.
 	Cancel struct{ ID uint64 }
 
 	// NodeLease sets the time until which this node may run its groups. The kernel lifetime of
@@ -55,8 +55,8 @@ type (
 
 	// Fence makes sure that a node is off, with the devices given (by level; all
 	// devices of a level must succeed, else the next level is tried). FenceResult
-	// answers it. A Fence is never cancelled; one that has not begun when Before is
-	// reached fails without calling an agent.
+	// answers it. One that has not begun when Before is reached fails without
+	// calling an agent. Its ID is from the same sequence as those of operations.
 	Fence struct {
 		ID      uint64
 		Target  string

@@ -159,7 +159,7 @@ func waitForOwner(c *config.Cluster, g *config.Group, owner string) config.Wait 
 	w := config.Wait{Min: c.Deadtime - c.Keepalive, Max: c.Deadtime + election}
 	if c.UsesTwoNodeFencing() {
 		if slices.Contains(voters, owner) {
-			w.Max += 3 * c.FenceDelay
+			w.Max += 2 * c.FenceDelay
 		}
 		return withFencing(w, c, g, owner)
 	}

@@ -124,7 +124,7 @@ func Report(c *config.Cluster) string {
 	}
 	if c.UsesTwoNodeFencing() {
 		fmt.Fprintf(&b,
-			"  fence_delay %s is included: twice if the surviving node runs fewer groups, and once more if it is not first in [nodes]\n",
+			"  fence_delay %s is included: once if the second in [nodes] survives, twice if the first does and runs fewer groups\n",
 			config.FormatDuration(c.FenceDelay))
 		if slow := slowDevices(c); len(slow) > 0 {
 			limit := c.FenceDelay - c.Deadtime

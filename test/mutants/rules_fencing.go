@@ -68,8 +68,32 @@ var fencingMutants = []mutant{
 	{
 		rule:   "of two nodes one fences later than the other (13)",
 		script: "attack-13-fence-race", file: "internal/state/fencing.go",
-		old: "return factor * unit",
-		new: "return 0 * factor * unit",
+		old: "delay := time.Duration(turn) * unit",
+		new: "delay := time.Duration(turn) * 0",
+	},
+	{
+		rule:   "... and later still if the devices are slow (13)",
+		script: "attack-13-slow-device", breaks: "I13", file: "internal/state/fencing.go",
+		old: "\tif second {\n",
+		new: "\tif second && false {\n",
+	},
+	{
+		rule:   "the second of two nodes waits one delay, whatever it owns",
+		script: "story-fence-race-survivor", file: "internal/state/fencing.go",
+		old: "case later && s.TimingIsChanging():",
+		new: "case later && (s.TimingIsChanging() || mine < theirs):",
+	},
+	{
+		rule:   "a fence race is cancelled when the peer answers again",
+		script: "story-fence-race-cancelled", file: "internal/consensus/fence_race.go",
+		old: "\t\tfr.cancelIfInContact()\n",
+		new: "",
+	},
+	{
+		rule:   "... but not while the peer does not hear this node",
+		script: "story-fence-race-cancelled", file: "internal/consensus/fence_race.go",
+		old: "m.Follow.Contact.Boot <= fr.calledAt.Boot",
+		new: "m.heard[fr.intent.Target].Boot <= fr.calledAt.Boot",
 	},
 	{
 		rule:   "the intent is stored before fencing (21)",

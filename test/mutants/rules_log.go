@@ -78,8 +78,9 @@ var logMutants = []mutant{
 	{
 		rule:   "timing: during a change the turns of a fence race go by rank (29)",
 		script: "attack-29-fence-race-longer", file: "internal/state/fencing.go",
-		old: "\t\tfewer = later\n",
-		new: "",
+		old:  "case later && s.TimingIsChanging():",
+		new:  "case false:",
+		also: []edit{{"internal/state/fencing.go", " && !s.TimingIsChanging():", ":"}},
 	},
 	{
 		rule:   "timing: ... and by the longest unit (29)",

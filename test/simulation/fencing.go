@@ -56,6 +56,7 @@ type fenceOp struct {
 	tries       int
 	acted       int  // devices of this level that have cut their supply
 	irregular   bool // a device misbehaved, or the node has just booted: I13 does not apply
+	cancelled   bool // its agents are killed; a device still completes a command that it has accepted
 	race        bool // one of two nodes fences the other
 	reasons     []string
 }
@@ -95,11 +96,21 @@ func (n *node) fence(e protocol.Fence) {
 	})
 }
 
-// later calls fn after d, unless the fencing node has lost power. It waits
-// while that node is suspended.
+// cancelFence cancels the Fence with that ID, if there is one.
+func (n *node) cancelFence(id uint64) {
+	for _, op := range n.w.fences.pending {
+		if op.by == n && n.runsDaemon(op.generation) && op.effect.ID == id && !op.cancelled {
+			op.cancelled = true
+			n.w.after(time.Millisecond, func() { op.answer(false, "cancelled") })
+		}
+	}
+}
+
+// later calls fn after d, unless the Fence is cancelled or the fencing node has lost power.
+// It waits while that node is suspended.
 func (f *fenceOp) later(d time.Duration, fn func()) {
 	f.w.push(d, event{kind: evNodeFunc, node: f.by, fn: func() {
-		if f.by.powered && f.by.boots == f.boot {
+		if f.by.powered && f.by.boots == f.boot && !f.cancelled {
 			fn()
 		}
 	}})

@@ -556,6 +556,7 @@ func (n *node) execute(d *daemon, e protocol.Effect) {
 		n.roles[e.Role.Group] = e.Role
 	case protocol.Cancel:
 		n.cancel(e.ID)
+		n.cancelFence(e.ID)
 	case protocol.NodeLease:
 		d.lease.renewed = true
 		n.setNodeLease(e.Until)

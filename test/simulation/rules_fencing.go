@@ -145,7 +145,7 @@ func (r *rules) checkFenceRace(op *fenceOp, regular bool) {
 		return
 	}
 	mutual := previous.by.by == op.target && previous.at >= op.orderedAt
-	withinDelay := max(w.now-op.orderedAt, w.now-previous.by.orderedAt) <= w.file.FenceDelay-w.file.Deadtime
+	withinDelay := max(w.now-op.orderedAt, w.now-previous.by.orderedAt) <= r.headStart(op)
 	race := previous.by.race && w.file.TwoNode == config.TwoNodeFence
 	if !mutual || !withinDelay || !race {
 		return
@@ -153,6 +153,16 @@ func (r *rules) checkFenceRace(op *fenceOp, regular bool) {
 	// Both nodes lost the same fence race.
 	w.violate("I13", "%s and %s have fenced each other: ordered %s and %s ago",
 		op.by.name, op.target.name, w.now-op.orderedAt, w.now-previous.by.orderedAt)
+}
+
+// headStart returns how long fencing may take in a race. A device that both daemons have checked may be slower than
+// fence_delay allows, as long as it acts within its timeout.
+func (r *rules) headStart(op *fenceOp) time.Duration {
+	start := r.w.file.FenceDelay - r.w.file.Deadtime
+	if d := op.effect.Devices[0]; len(r.w.file.Fencing) == 1 && d.MonitorInterval > 0 && op.by.startedAt == 0 {
+		return max(start, d.Timeout)
+	}
+	return start
 }
 
 // justifyFencing records a failure that may justify fencing the node. For a changed

@@ -16,7 +16,8 @@ import (
 // because a node continues only after its fencing has succeeded.
 type fenceRace struct {
 	member *Member
-	intent protocol.FenceIntent // as stored
+	intent protocol.FenceIntent     // as stored
+	checks map[string]time.Duration // by device: how long its last successful health check took
 	raceProgress
 }
 
@@ -27,6 +28,31 @@ type raceProgress struct {
 	op     uint64        // Fence in progress
 	tries  int           // failed attempts
 	reason string
+
+	calledAt  clock.Instant // when that Fence began
+	cancelled bool
+}
+
+// callsPerFencing is how many health checks take as long as fencing: an agent reads the power state, switches the
+// power off, and reads the state again.
+const callsPerFencing = 3
+
+// RecordFenceCheck records how long a successful health check of a fence device has taken.
+func (m *Member) RecordFenceCheck(device string, took time.Duration) {
+	if m.fenceRace.checks == nil {
+		m.fenceRace.checks = map[string]time.Duration{}
+	}
+	m.fenceRace.checks[device] = took
+}
+
+// RaceDelay returns how long a node in that boot waits before it fences its peer. The slowest device that this node
+// checks stands for the peer's too.
+func (m *Member) RaceDelay(node, boot, peer string) time.Duration {
+	var fencingTakes time.Duration
+	for _, d := range m.Log.State.Config.Fencing {
+		fencingTakes = max(fencingTakes, min(callsPerFencing*m.fenceRace.checks[d.Name], d.Timeout))
+	}
+	return m.Log.State.RaceDelay(node, boot, peer, fencingTakes)
 }
 
 // FencingPeer reports whether this node's fence race is waiting for the result of a Fence.
@@ -68,7 +94,11 @@ func (m *Member) StoreFenceIntent(intent protocol.FenceIntent) {
 //	otherwise                                  fences it after its delay
 func (fr *fenceRace) run(peer string) {
 	m := fr.member
-	if fr.op != 0 || !m.Log.HasState() {
+	if fr.op != 0 {
+		fr.cancelIfInContact()
+		return
+	}
+	if !m.Log.HasState() {
 		return
 	}
 	since, ever := m.heardInLineage[peer]
@@ -150,7 +180,7 @@ func (fr *fenceRace) fenceAfterDelay(peer string) {
 	m := fr.member
 	cfg := m.QuorumConfig()
 	ns := m.Log.State.Node(peer)
-	delay := m.Log.State.RaceDelay(m.Self, m.Options.Boot, peer)
+	delay := m.RaceDelay(m.Self, m.Options.Boot, peer)
 	if fr.since.IsZero() {
 		fr.since = m.Now
 		if delay > 0 {
@@ -175,10 +205,26 @@ func (fr *fenceRace) fenceAfterDelay(peer string) {
 
 	m.OpSeq++
 	fr.op = m.OpSeq
+	fr.calledAt = m.Now
+	fr.cancelled = false
 	reason := fmt.Sprintf("it has been silent for %v, and must be off before the other node goes on alone", m.Deadtime())
 	m.Note(api.LevelWarn, api.NoticeFencing, "", "", "fencing %s: %s", peer, reason)
 	m.Emit(protocol.Fence{ID: fr.op, Target: peer, Devices: cfg.Devices(peer), Before: m.Now.Add(m.Deadtime()), Reason: reason})
 	m.Invalidate()
+}
+
+// cancelIfInContact cancels the running Fence once the two nodes have quorum again. It is not enough to hear the
+// peer: if that does not hear this node, its own delay runs on, and a new attempt from here could meet its turn.
+//
+// A device may act all the same. That is safe, because a cancelled attempt never counts as a success.
+func (fr *fenceRace) cancelIfInContact() {
+	m := fr.member
+	if fr.cancelled || m.Follow.Contact.Boot <= fr.calledAt.Boot {
+		return
+	}
+	fr.cancelled = true
+	m.Note(api.LevelWarn, api.NoticeFencing, "", "", "%s answers again: its fencing is cancelled", fr.intent.Target)
+	m.Emit(protocol.Cancel{ID: fr.op})
 }
 
 // storeIntent stores the intent and calls then. The zero value deletes it.
@@ -202,6 +248,10 @@ func (fr *fenceRace) handleResult(ev protocol.FenceResult) {
 		return
 	}
 
+	if fr.cancelled && !ev.Off {
+		fr.raceProgress = raceProgress{}
+		return
+	}
 	if !ev.Off {
 		fr.tries++
 		fr.reason = ev.Reason

@@ -53,7 +53,7 @@ func (c *Coordinator) predictLoss(node string) *loss {
 		if !l.fencer.fenceable(node) {
 			l.noQuorum = "it cannot be fenced"
 		}
-		delay := s.RaceDelay(left[0], s.Node(left[0]).Boot, node)
+		delay := c.consensus.RaceDelay(left[0], s.Node(left[0]).Boot, node)
 		l.resumes.Min += delay
 		l.resumes.Max += delay + delay/50
 		l.resumes.Fencing = config.FencingTime(s.DevicesOf(node))

@@ -3,7 +3,6 @@ package local
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"haven/cluster/api"
 	"haven/cluster/internal/consensus"
@@ -19,7 +18,6 @@ type executor struct {
 	calls        map[string]*fenceCall // by target
 	permits      map[string]permit     // by target
 	devices      map[string]api.DeviceStatus
-	warnedSlow   bool // has logged that fence_delay is too short for a device
 	warnedFenced bool // has logged that this node survived fencing
 }
 
@@ -216,7 +214,7 @@ func (x *executor) handleHealth(ev protocol.FenceHealth) {
 	old, known := x.devices[ev.Device]
 	d := api.DeviceStatus{Name: ev.Device, State: api.CheckOK}
 	if ev.OK {
-		x.warnIfSlow(ev)
+		ln.consensus.RecordFenceCheck(ev.Device, ev.Took)
 	} else {
 		d.State = api.CheckFailed
 		d.Reason = ev.Reason
@@ -233,20 +231,6 @@ func (x *executor) handleHealth(ev protocol.FenceHealth) {
 	} else if known {
 		ln.Note(api.LevelInfo, api.NoticeFencing, "", "", "fence device %s works again", ev.Device)
 	}
-}
-
-// warnIfSlow warns, once, if a device is too slow for fence_delay to decide a fence race between two nodes.
-func (x *executor) warnIfSlow(ev protocol.FenceHealth) {
-	ln := x.local
-	cfg := ln.consensus.QuorumConfig()
-	tooSlow := cfg.UsesTwoNodeFencing() && cfg.Deadtime+ev.Took > cfg.FenceDelay
-	if !tooSlow || x.warnedSlow {
-		return
-	}
-	x.warnedSlow = true
-	ln.Note(api.LevelWarn, api.NoticeFencing, "", "",
-		"fence device %s takes %v: with fence_delay %v both nodes may be fenced; it should be at least deadtime plus the device's time",
-		ev.Device, ev.Took.Round(time.Millisecond), ln.consensus.KnownState().RaceUnit())
 }
 
 // DeviceStatus returns the health of each configured fence device, as seen from this node.

@@ -299,14 +299,30 @@ func FenceIndex(ns *Node) uint64 {
 
 // RaceDelay returns how long one of two nodes waits before it fences its peer, so that they do not fence each other.
 //
-// The delay is (2a + c) × fence_delay. a is 1 on the node that owns fewer groups; c is 1 on
-// the node that comes later in [nodes]. One side gets 0 or 2 and the other 1 or 3, so they
-// differ by at least one fence_delay, which is enough for the faster node to finish.
+// The node that comes later in [nodes] waits one RaceUnit. The other goes before it, with no delay, unless it owns
+// fewer groups; then it goes after it, with two units. Only one node chooses, so the delays differ by a unit even
+// if the two disagree about who owns what.
+//
+// fencingTakes is how long the peer is expected to need for fencing. If a unit does not cover that and deadtime, by
+// which the two may notice the silence apart, the node that goes second waits longer. That cannot change the order.
 //
 // During a change of timing the two may have different units and deadtimes. The first node then has
 // 0 and the other one 3 of the longest unit, which keeps them apart whatever the peer knows.
-func (s *State) RaceDelay(self, boot, peer string) time.Duration {
+func (s *State) RaceDelay(self, boot, peer string, fencingTakes time.Duration) time.Duration {
 	unit := s.RaceUnit()
+	turn, second := s.raceTurn(self, peer)
+	if job := s.Node(self).Fencing; job != nil && job.Boot == boot {
+		turn += 4 // the log wants this node fenced
+	}
+	delay := time.Duration(turn) * unit
+	if second {
+		delay += max(0, s.Config.Deadtime+fencingTakes-unit)
+	}
+	return delay
+}
+
+// raceTurn returns a node's delay in units, and whether it expects its peer to go first.
+func (s *State) raceTurn(self, peer string) (turn int, second bool) {
 	mine, theirs := 0, 0
 	for _, g := range s.Groups {
 		switch g.Owner {
@@ -316,23 +332,16 @@ func (s *State) RaceDelay(self, boot, peer string) time.Duration {
 			theirs++
 		}
 	}
-
-	factor := time.Duration(0)
-	if job := s.Node(self).Fencing; job != nil && job.Boot == boot {
-		factor = 4 // the log wants this node fenced
-	}
 	later := s.Config.Rank(self) > s.Config.Rank(peer)
-	fewer := mine < theirs
-	if s.TimingIsChanging() {
-		fewer = later
+	switch {
+	case later && s.TimingIsChanging():
+		return 3, true
+	case later:
+		return 1, mine <= theirs
+	case mine < theirs && !s.TimingIsChanging():
+		return 2, true
 	}
-	if fewer {
-		factor += 2
-	}
-	if later {
-		factor++
-	}
-	return factor * unit
+	return 0, false
 }
 
 // RaceUnit returns the unit of RaceDelay. It is the same on both nodes, because it depends only on the

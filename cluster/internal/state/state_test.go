@@ -15,7 +15,7 @@ func TestReadingAnUnknownNodeChangesNothing(t *testing.T) {
 	if s.Node("n2").Joined {
 		t.Error("an unknown node has joined")
 	}
-	s.RaceDelay("n2", "boot", "n1")
+	s.RaceDelay("n2", "boot", "n1", 0)
 	if after := s.Marshal(); !bytes.Equal(before, after) {
 		t.Errorf("the state has changed from\n%s\nto\n%s", before, after)
 	}

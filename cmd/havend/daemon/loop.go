@@ -227,6 +227,7 @@ func (l *eventLoop) step(ev protocol.Event) (o outcome) {
 			d.manager.Run(e.Operation)
 		case protocol.Cancel:
 			d.manager.Cancel(e.ID)
+			d.fencer.Cancel(e.ID)
 		case protocol.RunHook, protocol.KeepRole:
 			d.hooks.put(e)
 		case protocol.Replicate:
