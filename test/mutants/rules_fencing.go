@@ -48,7 +48,7 @@ var fencingMutants = []mutant{
 		new: "\tif node != c.Self {\n\t\treturn f.toFence",
 		also: []edit{
 			{"internal/coordinator/grant.go", "mustBeOff && node != c.Self && c.isSilent(node)\n", "mustBeOff && node != c.Self\n"},
-			{"internal/coordinator/fencing.go", "} else if !job.EvenIfOnline && node != c.Self && !c.isSilent(node) && !f.attemptStarted(job) {",
+			{"internal/coordinator/fencing.go", "} else if !job.EvenIfOnline && node != c.Self && !c.isSilent(node) && f.resultOf(job) == nil {",
 				"} else if false {"},
 			{"internal/coordinator/fencing.go", "!ns.Fencing.EvenIfOnline && (target == c.Self || !c.isSilent(target)) {", "false {"},
 		},
@@ -82,6 +82,12 @@ var fencingMutants = []mutant{
 		script: "story-fence-race-survivor", file: "internal/state/fencing.go",
 		old: "case later && s.TimingIsChanging():",
 		new: "case later && (s.TimingIsChanging() || mine < theirs):",
+	},
+	{
+		rule:   "fencing is cancelled when the node answers again",
+		script: "story-fencing-cancelled", file: "internal/local/fencing.go",
+		old: "x.local.Emit(protocol.Cancel{ID: call.op})",
+		new: "",
 	},
 	{
 		rule:   "a fence race is cancelled when the peer answers again",

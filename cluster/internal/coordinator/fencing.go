@@ -118,8 +118,8 @@ func (f *fencer) decideFencing(node string) {
 			return // the pending entry may fence another node for the same cause
 		}
 		job = &state.FenceJob{Cause: reason, EvenIfOnline: evenIfOnline}
-	} else if !job.EvenIfOnline && node != c.Self && !c.isSilent(node) && !f.attemptStarted(job) {
-		// A running attempt is not cancelled; its result counts.
+	} else if !job.EvenIfOnline && node != c.Self && !c.isSilent(node) && f.resultOf(job) == nil {
+		// The executor kills its agent. If the device acts all the same, that is a power loss like any other.
 		c.proposeOnce(&state.CancelFenceRecord{
 			Node: node, Prev: job.Index,
 			Reason: node + " answers again: it is not fenced",
@@ -171,16 +171,12 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 // executor was lost without a result.
 func (f *fencer) followAttempt(node string, job *state.FenceJob) bool {
 	c := f.coordinator
-	if p := c.peers[job.Executor]; p != nil {
-		for _, res := range p.Fencings {
-			if res.Index == job.Index && !res.Begun {
-				c.proposeOnce(&state.FenceResultRecord{
-					Node: node, Boot: job.Boot, Executor: job.Executor, Prev: job.Index,
-					Off: res.Off, Reason: res.Reason,
-				})
-				return true
-			}
-		}
+	if res := f.resultOf(job); res != nil {
+		c.proposeOnce(&state.FenceResultRecord{
+			Node: node, Boot: job.Boot, Executor: job.Executor, Prev: job.Index,
+			Off: res.Off, Reason: res.Reason,
+		})
+		return true
 	}
 	executor := c.log.State.Nodes[job.Executor]
 	sameDaemon := executor != nil && executor.Joined && executor.Start == job.Start
@@ -243,12 +239,16 @@ func (c *Coordinator) KeepsQuorumWithout(node string) bool {
 	return left > len(s.Voters)/2
 }
 
-// attemptStarted reports whether the executor has reported that it started the attempt.
-func (f *fencer) attemptStarted(job *state.FenceJob) bool {
-	p := f.coordinator.peers[job.Executor]
-	return p != nil && slices.ContainsFunc(p.Fencings, func(r protocol.FenceReport) bool {
-		return r.Index == job.Index
-	})
+// resultOf returns the result of the current attempt, or nil if the executor has not reported one.
+func (f *fencer) resultOf(job *state.FenceJob) *protocol.FenceReport {
+	if p := f.coordinator.peers[job.Executor]; p != nil {
+		for _, res := range p.Fencings {
+			if res.Index == job.Index && !res.Begun {
+				return &res
+			}
+		}
+	}
+	return nil
 }
 
 // stillNeeded reports whether fencing should be retried: the node still has a resource that

@@ -29,6 +29,8 @@ type fenceCall struct {
 	op      uint64        // ID of the running Fence effect, or 0
 	done    bool
 	result  protocol.FenceReport
+
+	cancelled bool // the running Fence has been cancelled
 }
 
 // waiting reports whether the attempt has not begun.
@@ -124,9 +126,15 @@ func (x *executor) begin(call *fenceCall, target string, ns *state.Node) {
 	ln.Note(api.LevelWarn, api.NoticeFencing, "", "", "fencing %s: %s", target, ns.Fencing.Cause)
 }
 
-// dropStaleAttempts forgets the attempts that the log no longer asks for, unless they are running.
+// dropStaleAttempts forgets the attempts that the log no longer asks for, unless they are running. It cancels a running
+// one whose target is back in the cluster.
 func (x *executor) dropStaleAttempts(s *state.State) {
-	for target, call := range x.calls {
+	for _, target := range slices.Sorted(maps.Keys(x.calls)) {
+		call := x.calls[target]
+		if ns := s.Node(target); call.op != 0 && !call.cancelled && ns.Joined && ns.Fencing == nil {
+			call.cancelled = true
+			x.local.Emit(protocol.Cancel{ID: call.op})
+		}
 		if call.stale(s.Nodes[target]) {
 			delete(x.calls, target)
 			x.local.Invalidate()
