@@ -49,8 +49,8 @@ type resource struct {
 	ran bool // it ran here, and no daemon has seen it stopped since
 
 	// distrust is the reason why a probe distrusts a "stopped" status, as package
-	// resources records it: Unmonitored, or Unfinished after a script's start or
-	// stop that did not succeed. Empty: no doubt.
+	// resources records it: Unmonitored, or Unfinished after a failed stop or a
+	// script's failed start. Empty: no doubt.
 	distrust api.Outcome
 }
 
@@ -420,6 +420,9 @@ func (o *operation) finishCheck() {
 		o.reason = "its check fails"
 	case o.op.NoStatus:
 		o.outcome = api.Unmonitored
+	case o.op.Action == api.Probe && t.hangMonitor && t.unkillable:
+		o.outcome = api.Unfinished
+		o.reason = "the probe cannot be killed"
 	default:
 		found := r.monitor()
 		o.outcome = found.outcome
@@ -584,6 +587,8 @@ func (r *resource) recordResult(o *operation) {
 		r.distrust = o.outcome
 	case o.outcome == api.Running, o.outcome == api.Soft, o.outcome == api.Stopped, o.outcome == api.Contested:
 		r.distrust = ""
+	case o.outcome == api.Failed && o.op.Action == api.Stop, o.outcome == api.Unfinished && o.op.Action != api.Probe:
+		r.distrust = api.Unfinished
 	}
 	switch o.op.Action {
 	case api.Monitor:

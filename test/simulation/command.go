@@ -40,7 +40,7 @@ import (
 //	operator poweron                        switches on nodes that are off but have power
 //	operator repair                         replaces the failed disks of volumes, and resolves their split brains
 //	operator confirm NODE [AT]              confirms that a node is off, if it actually is
-//	device DEVICE ok|fails|times-out|late=D|dead|lies [NODE…]   towards these nodes only
+//	device DEVICE ok|fails|times-out|late=D|dead|lies|unkillable [NODE…]   towards these nodes only
 //	watchdog NODE ok|none|round=D|pauses    the machine's; one that pauses stands still with it
 //	ping NODE… up|down                      whether it reaches the ping hosts
 //	service NODE… CHECK fails|works         the checked service

@@ -20,7 +20,7 @@ type fenceDevice struct {
 
 // deviceMode is how a device responds to a calling node.
 type deviceMode struct {
-	kind string // ok, fails, times-out, late, dead or lies
+	kind string // ok, fails, times-out, late, dead, lies or unkillable
 	late time.Duration
 }
 
@@ -57,6 +57,7 @@ type fenceOp struct {
 	acted       int  // devices of this level that have cut their supply
 	irregular   bool // a device misbehaved, or the node has just booted: I13 does not apply
 	cancelled   bool // its agents are killed; a device still completes a command that it has accepted
+	unkillable  bool // it cannot be cancelled
 	race        bool // one of two nodes fences the other
 	reasons     []string
 }
@@ -99,7 +100,7 @@ func (n *node) fence(e protocol.Fence) {
 // cancelFence cancels the Fence with that ID, if there is one.
 func (n *node) cancelFence(id uint64) {
 	for _, op := range n.w.fences.pending {
-		if op.by == n && n.runsDaemon(op.generation) && op.effect.ID == id && !op.cancelled {
+		if op.by == n && n.runsDaemon(op.generation) && op.effect.ID == id && !op.cancelled && !op.unkillable {
 			op.cancelled = true
 			n.w.after(time.Millisecond, func() { op.answer(false, "cancelled") })
 		}
@@ -133,6 +134,7 @@ func (f *fenceOp) call() {
 		return
 	}
 	m := d.mode(f.by)
+	f.unkillable = m.kind == "unkillable"
 	took := w.between(d.latency, 2*d.latency)
 	if d.unpowered(w) {
 		m.kind = "dead"
@@ -437,8 +439,8 @@ func (c *command) device() error {
 		}
 		m = deviceMode{"late", d}
 	}
-	if !slices.Contains([]string{"ok", "fails", "times-out", "late", "dead", "lies"}, m.kind) {
-		return fmt.Errorf("a device is ok, fails, times-out, late=D, dead or lies; not %q", m.kind)
+	if !slices.Contains([]string{"ok", "fails", "times-out", "late", "dead", "lies", "unkillable"}, m.kind) {
+		return fmt.Errorf("a device is ok, fails, times-out, late=D, dead, lies or unkillable; not %q", m.kind)
 	}
 	if len(c.words) == 0 {
 		clear(w.fences.devices[i].modes)

@@ -25,7 +25,8 @@ import (
 //	I7  when the faults have ended the cluster settles, everything wanted
 //	    runs once, and all nodes agree
 //	I8  a healthy group is neither stopped nor restarted without a cause
-//	I9  a group that could not be stopped starts nowhere else until a cleanup
+//	I9  a group that could not be stopped starts nowhere else while it is there, until a cleanup or, unless it has
+//	    storage, the silence of that node
 //	I10 nothing is started over and over
 //	I11 a group in maintenance is neither started, stopped nor taken over
 //	I12 a node that answers is not fenced without a cause, nor for a group that has
@@ -199,6 +200,20 @@ func (r *rules) redefine(g *groupState) {
 func (g *groupState) setRequires(value config.Requires) {
 	g.strict = value == config.RequiresQuorum || value == config.RequiresFencing
 	g.requiresFencing = value == config.RequiresFencing
+}
+
+// onRequiresRaised holds the cluster to a stricter requires from the moment at which its coordinator calls it in force.
+func (r *rules) onRequiresRaised(n *node, note api.Notice) {
+	s := n.daemon.status()
+	if note.Replayed || s.Coordinator != n.name || s.Digest != r.w.file.Digest() || r.w.mayContinueWithoutPeer() {
+		return
+	}
+	for name := range note.Groups() {
+		g := r.group(name)
+		g.setRequires(g.def.Requires)
+		g.overlap = false // judge it again
+		r.checkSingleOwner(name)
+	}
 }
 
 // updateRequires is called at a start. If no node has any of the group's resources,
@@ -433,11 +448,7 @@ func (r *rules) checkStart(o *operation) {
 		return
 	}
 	for _, other := range w.nodes {
-		f := g.failedStops[other]
-		if other == n || !w.applies("I9", exemptIf(f != nil && (!f.known || f.lostBy(n)), "the failure may not be in the log")) {
-			continue
-		}
-		if f != nil {
+		if other != n && w.applies("I9", r.whyMayStartBeside(g, other, n)) && g.failedStops[other] != nil {
 			w.violate("I9", "%s starts %s, which could not be stopped on %s", n.name, name, other.name)
 			return
 		}
@@ -659,6 +670,7 @@ func (r *rules) onOperationEnd(o *operation) {
 		r.onFoundStopped(o.r)
 	}
 	if !o.failed() {
+		r.recordRecovery(o)
 		return
 	}
 
@@ -666,10 +678,7 @@ func (r *rules) onOperationEnd(o *operation) {
 	r.justifyFencing(g, o.n, o.op.Action == api.Stop || o.outcome == api.Unfinished)
 	blocksGroup := o.op.Action == api.Stop && !o.cancelled || o.outcome == api.Unfinished
 	if blocksGroup && o.daemonAlive() {
-		f := &failedStop{at: r.w.now}
-		g.failedStops[o.n] = f
-		r.watchFailedStop(g, o.n, f)
-		r.checkSingleOwner(g.name)
+		r.recordFailedStop(g, o.n)
 	}
 }
 

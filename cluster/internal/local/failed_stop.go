@@ -7,6 +7,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
+	"haven/internal/clock"
 )
 
 // A resource is in api.ResourceStopFailed after a stop that has failed, or an operation that could not be killed. It
@@ -26,6 +27,7 @@ type stopRetry struct {
 	// action is api.Stop, or api.Probe if only a probe was stuck: that is no reason to stop a healthy service.
 	action  api.Action
 	pause   time.Duration // before the next retry
+	due     clock.Instant
 	running bool
 }
 
@@ -36,7 +38,7 @@ func (ln *Node) stopFailed(lg *localGroup, lr *localResource, ev protocol.Result
 	if ev.Action == api.Probe {
 		lr.retry.action = api.Probe
 	}
-	lr.next = ln.Now.Add(lr.retry.pause)
+	lr.retry.due = ln.Now.Add(lr.retry.pause)
 	ln.queueFailure(lg, lr, api.FailureReport{Action: ev.Action, Block: true, Reason: ev.Reason})
 }
 
@@ -44,7 +46,7 @@ func (ln *Node) stopFailed(lg *localGroup, lr *localResource, ev protocol.Result
 // A node that shuts down begins no retry, so that it can exit.
 func (ln *Node) retryDue(lr *localResource, action api.Action) bool {
 	waits := lr.state == api.ResourceStopFailed && lr.retry.action == action
-	return waits && !ln.Leaving && ln.isDue(lr.next)
+	return waits && !ln.Leaving && ln.isDue(lr.retry.due)
 }
 
 // awaitsRetry reports whether a resource has a failed stop, and must not be stopped again now.
@@ -75,7 +77,7 @@ func (ln *Node) retryEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		return
 	}
 	lr.retry.pause = min(2*lr.retry.pause, maxStopRetryPause)
-	lr.next = ln.Now.Add(lr.retry.pause)
+	lr.retry.due = ln.Now.Add(lr.retry.pause)
 }
 
 // endsDoubt reports whether the result of a retry shows the state of the resource.

@@ -82,7 +82,7 @@ type localResource struct {
 	copyStateAfter uint64             // see CopyReport.After
 	newestAtReport uint64             // index of the record of the newest copy when copyState arrived
 	monitor        uint64             // ID of the running monitor, or 0
-	next           clock.Instant      // when the next monitor, probe or retry is due
+	next           clock.Instant      // when the next monitor or probe is due
 	contestedSince clock.Instant      // when a start first found it on another machine
 	noStatus       bool               // it has no usable status
 	cleaned        bool               // it has not been probed since an operator's cleanup

@@ -1,0 +1,56 @@
+package simulation
+
+import (
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+// recordFailedStop records a stop that has failed, or an operation that cannot be killed. A failed retry is no news.
+func (r *rules) recordFailedStop(g *groupState, n *node) {
+	if f := g.failedStops[n]; f != nil && f.known {
+		return
+	}
+	f := &failedStop{at: r.w.now}
+	g.failedStops[n] = f
+	r.watchFailedStop(g, n, f)
+	r.checkSingleOwner(g.name)
+}
+
+// recordRecovery forgets a failed stop when a later operation has ended the doubt: nothing of the group is left on the
+// node, or the node starts it again.
+func (r *rules) recordRecovery(o *operation) {
+	g := r.group(o.op.Group)
+	if g.failedStops[o.n] == nil || o.op.Action == api.Monitor || !o.daemonAlive() {
+		return
+	}
+	inDoubt := func(p *resource) bool { return p.group == g.name && p != o.r && p.unstoppable }
+	known := o.outcome == api.Stopped || o.outcome == api.Running
+	if known && !slices.ContainsFunc(o.n.resources, inDoubt) && (!o.n.hasPartOf(g.name) || o.op.Action == api.Start) {
+		delete(g.failedStops, o.n)
+	}
+}
+
+// whyMayStartBeside returns why I9 lets the node starter start a group whose stop has failed on n.
+func (r *rules) whyMayStartBeside(g *groupState, n, starter *node) exemption {
+	f := g.failedStops[n]
+	hasStorage := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Exclusive })
+	switch {
+	case f == nil:
+		return ""
+	case !f.known || f.lostBy(starter):
+		return "the failure may not be in the log"
+	case !n.hasPartOf(g.name):
+		return "the resource has ended since"
+	case hasStorage && g.version == 1 && !g.strict:
+		return ""
+	}
+	return exemptIf(r.mayHaveBeenSilent(n, f.at), "its node may have been silent: I1 and I32 apply")
+}
+
+// mayHaveBeenSilent reports whether a node has been disturbed since the time t.
+func (r *rules) mayHaveBeenSilent(n *node, t time.Duration) bool {
+	return !r.faultFreeFor(r.w.now-t) || !r.steady(n, r.w.now-t)
+}
