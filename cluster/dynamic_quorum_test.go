@@ -12,6 +12,12 @@ import (
 // TestFailureTolerance: the status says how many more nodes can be lost, while five die one after
 // the other. The figure drops with a loss, and rises again when the lost nodes' votes are gone.
 func TestFailureTolerance(t *testing.T) {
+	t.Run("takeover", func(t *testing.T) { testFailureTolerance(t, "takeover", 1) })
+	t.Run("tiebreaker", func(t *testing.T) { testFailureTolerance(t, "tiebreaker", 0) })
+}
+
+// testFailureTolerance loses five nodes one by one. ofLastTwo is the tolerance when two are left.
+func testFailureTolerance(t *testing.T, twoNode string, ofLastTwo int) {
 	var last *cluster.Core // of n5
 	w := simulation.NewWorld(simulation.Options{New: func(o protocol.Options, now clock.Instant) (simulation.Core, error) {
 		core, err := cluster.New(o, now)
@@ -20,7 +26,7 @@ func TestFailureTolerance(t *testing.T) {
 		}
 		return core, err
 	}})
-	do(t, w, "cluster nodes=n1,n2,n3,n4,n5 profile=normal", `group web "n1 10.0.0.100"`)
+	do(t, w, "cluster nodes=n1,n2,n3,n4,n5 profile=normal two_node="+twoNode, `group web "n1 10.0.0.100"`)
 	for _, x := range []struct {
 		event         string
 		soon, settled int
@@ -28,7 +34,7 @@ func TestFailureTolerance(t *testing.T) {
 		{"boot all", 2, 2},
 		{"crash n1", 1, 1},
 		{"crash n2", 0, 1},
-		{"crash n3", 0, 1},
+		{"crash n3", 0, ofLastTwo},
 		{"crash n4", 0, 0},
 		{"boot n1 n2 n3 n4", 2, 2},
 	} {
