@@ -9,6 +9,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/consensus"
 	"haven/cluster/internal/coordinator"
+	"haven/cluster/internal/gossip"
 	"haven/cluster/internal/local"
 	"haven/cluster/internal/status"
 	"haven/cluster/internal/step"
@@ -38,6 +39,7 @@ type Core struct {
 	quorumSummary string        // as at the end of the last Step
 	pauses        int
 	pauseLogged   clock.Instant // when a pause was last logged
+	gossipHistory gossip.History
 
 	pending map[string]*pendingOrder // orders given here, not answered yet
 }
@@ -137,6 +139,12 @@ func (c *Core) dispatch(ev protocol.Event) {
 		c.handleMessage(&ev.Message)
 	case protocol.UnknownSender:
 		c.consensus.NoteNonMember(ev.Node)
+	case protocol.Batch:
+		for _, one := range ev {
+			c.dispatch(one)
+		}
+	case protocol.Gossip:
+		c.handleGossip(ev)
 	case protocol.Saved:
 		c.consensus.StoreSaved(ev.Seq)
 	default:
@@ -148,10 +156,6 @@ func (c *Core) dispatch(ev protocol.Event) {
 // dispatchChange handles the events after which the core has to reconcile.
 func (c *Core) dispatchChange(ev protocol.Event) {
 	switch ev := ev.(type) {
-	case protocol.Batch:
-		for _, one := range ev {
-			c.dispatch(one)
-		}
 	case protocol.Ordered:
 		c.handleOrder(ev.Order)
 	case protocol.Reload:
@@ -186,6 +190,7 @@ func (c *Core) runMachines() {
 	c.advanceLeave()
 	c.consensus.ProcessReady()
 	c.consensus.AnnounceSettings()
+	c.noteGossip()
 	c.status.RefreshView()
 	if c.coordinator != nil {
 		c.coordinator.UpdateWitnesses()

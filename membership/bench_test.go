@@ -9,7 +9,7 @@ func benchmarkRoundTrip(b *testing.B, links, size int) {
 	l := newLab(b, 2, links)
 	start := func(name string) *Membership {
 		o, _ := l.options(name, func(o *Options) {
-			o.OnLink, o.onMember, o.Logger, o.dropPacket = nil, nil, nil, nil
+			o.OnLink, o.OnGossip, o.Logger, o.dropPacket = nil, nil, nil, nil
 			o.Keepalive, o.probeInterval = 500*time.Millisecond, time.Second
 		})
 		m, err := Start(o)

@@ -6,11 +6,14 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/config/key"
 )
@@ -96,14 +99,15 @@ func (l *lab) both(a, b string, cut bool, links ...int) {
 
 type labNode struct {
 	*Membership
-	name    string
-	inbox   chan string
-	taker   func([]byte) // nil: messages go to inbox
-	links   chan LinkStatus
-	peers   chan member
-	log     *logBuffer
-	over    chan struct{} // closed at the end of the test
-	options Options
+	name     string
+	inbox    chan string
+	taker    func([]byte) // nil: messages go to inbox
+	links    chan LinkStatus
+	peers    chan protocol.Member
+	gossiped atomic.Pointer[protocol.Gossip]
+	log      *logBuffer
+	over     chan struct{} // closed at the end of the test
+	options  Options
 }
 
 var testKey = key.FromSecret([key.Size]byte{7})
@@ -113,16 +117,19 @@ func ring(keys ...key.Key) *key.Ring { return key.NewRing(keys) }
 func (l *lab) options(name string, change func(*Options)) (Options, *labNode) {
 	n := &labNode{
 		name: name, inbox: make(chan string, 4096), links: make(chan LinkStatus, 256),
-		peers: make(chan member, 256), log: &logBuffer{}, over: make(chan struct{}),
+		peers: make(chan protocol.Member, 4096), log: &logBuffer{}, over: make(chan struct{}),
 	}
 	o := Options{
 		Node: name, Nodes: l.nodes, Port: l.port, Cluster: "lab", Keys: ring(testKey),
-		Boot: "boot-of-" + name, Start: fmt.Sprint(rand.Uint64()), Keepalive: 50 * time.Millisecond,
+		Version: fmt.Sprint(rand.Uint64()), Keepalive: 50 * time.Millisecond,
 		OnLink: func(s LinkStatus) { put(n, n.links, s) },
-		onMember: func(p member) {
-			select {
-			case n.peers <- p:
-			default: // memberlist holds a lock; members still shows the change
+		OnGossip: func(g protocol.Gossip) {
+			n.gossiped.Store(&g)
+			for _, m := range g.Members {
+				select {
+				case n.peers <- m:
+				default: // memberlist holds a lock; members still shows the change
+				}
 			}
 		},
 		Logger: slog.New(slog.NewTextHandler(n.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
@@ -301,16 +308,8 @@ func (n *labNode) linkReport(t testing.TB, peer string, link int, up bool) LinkS
 }
 
 // members returns memberlist's view of the other nodes, in configuration order.
-func (m *Membership) members() (all []member) {
-	d := m.delegate
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, r := range m.transport.roster.Load().order {
-		if p := d.peers[r.name]; p != nil {
-			all = append(all, *p)
-		}
-	}
-	return all
+func (n *labNode) members() []protocol.Member {
+	return slices.DeleteFunc(slices.Clone(n.gossiped.Load().Members), func(m protocol.Member) bool { return m.Name == n.name })
 }
 
 // counts describes the packet counters, for the message of a failed test.
@@ -321,7 +320,7 @@ func (m *Membership) counts() string {
 }
 
 // waitPeer waits until memberlist's view of a peer satisfies want.
-func (n *labNode) waitPeer(t testing.TB, want func(member) bool) (peer member) {
+func (n *labNode) waitPeer(t testing.TB, want func(protocol.Member) bool) (peer protocol.Member) {
 	t.Helper()
 	until(t, fmt.Sprintf("a change of %s's peers", n.name), func() bool {
 		for _, p := range n.members() {
@@ -336,7 +335,7 @@ func (n *labNode) waitPeer(t testing.TB, want func(member) bool) (peer member) {
 }
 
 // peerReport waits for a report about a peer.
-func (n *labNode) peerReport(t testing.TB, want func(member) bool) {
+func (n *labNode) peerReport(t testing.TB, want func(protocol.Member) bool) {
 	t.Helper()
 	deadline := time.After(10 * time.Second)
 	for {
@@ -351,11 +350,11 @@ func (n *labNode) peerReport(t testing.TB, want func(member) bool) {
 	}
 }
 
-func alive(name string) func(member) bool {
-	return func(p member) bool { return p.Name == name && p.Alive }
+func alive(name string) func(protocol.Member) bool {
+	return func(p protocol.Member) bool { return p.Name == name && p.Alive }
 }
-func gone(name string) func(member) bool {
-	return func(p member) bool { return p.Name == name && !p.Alive }
+func gone(name string) func(protocol.Member) bool {
+	return func(p protocol.Member) bool { return p.Name == name && !p.Alive }
 }
 
 // until polls a condition that has no event to wait on.

@@ -32,7 +32,8 @@ type LinkStatus struct {
 	RTT       time.Duration // of the newest answered probe; 0: none yet
 	LastHeard time.Time     // zero: never since this daemon started
 	Sent      uint64        // probes sent
-	Lost      uint64        // probes not answered before the next one
+	Lost      uint64        // probes not answered before the next round
+	Loss      int           // the recent packet loss, in percent of the probes, rounded; 0: none worth reporting
 	// PathMTU is the largest packet that reaches the peer, in bytes including the
 	// IP header; 0: not measured yet. MTU is the kernel's path MTU.
 	PathMTU, MTU int
@@ -60,8 +61,8 @@ type peerLink struct {
 	mu           sync.Mutex
 	reported     bool // up or down has been reported at least once
 	rtt          time.Duration
-	sent         uint64
-	lost         uint64
+	sent         uint64 // rounds of probes; the probes of a round share a number
+	meter        lossMeter
 	skipped      int   // rounds since the newest probe
 	probePending bool  // the newest probe is not answered yet
 	probeSentAt  int64 // when it was sent last
@@ -88,27 +89,35 @@ func (l *peerLink) recordFrame(now, silence int64) (down, recovered bool) {
 func (l *peerLink) skipRound(since int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.meter.finish()
 	l.skipped++
-	healthy := l.responsive && !l.probePending
+	healthy := l.responsive && !l.probePending && !l.meter.measuring()
 	busy := l.lastMessage.Load() > max(since, 0)
-	if l.skipped >= busyRounds || !healthy || !busy {
-		l.skipped = 0
-	}
-	return l.skipped > 0
+	return l.skipped < busyRounds && healthy && busy
 }
 
-// nextProbe returns a new probe, and counts the previous one as lost if it is
-// unanswered.
+// nextProbe begins a round, and returns its probe.
 func (l *peerLink) nextProbe(now int64) probe {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.responsive = l.sent > 0 && !l.probePending
-	if l.probePending {
-		l.lost++
-	}
 	l.sent++
 	l.probePending = true
+
+	count := max(l.skipped, 1) // skipped rounds save wake-ups, but must not hide packet loss
+	if l.meter.measuring() && l.up.Load() {
+		count = burstSize
+	}
+	l.skipped = 0
+	l.meter.begin(now, count)
 	return l.probe(now)
+}
+
+// roundSize returns how often the probe of the current round is to be sent.
+func (l *peerLink) roundSize() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.meter.current.sent
 }
 
 // reprobe repeats the newest probe, unless it was sent a moment ago.
@@ -141,19 +150,24 @@ func (l *peerLink) hasSent(p probe, now int64) bool {
 	return p.seq-l.firstSeq <= l.sent && p.sent <= now && now-p.sent < int64(proofLifetime)
 }
 
-// recordEcho records the echo of the newest probe.
-func (l *peerLink) recordEcho(p probe, rtt time.Duration) {
+// recordEcho records the echo of the newest probe. It reports whether that ends an outage.
+func (l *peerLink) recordEcho(p probe, rtt time.Duration) (recovered bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p.seq&mtuProbeFlag != 0 {
 		l.mtuSearch.recordAck(int(p.seq &^ mtuProbeFlag))
-		return
+		return false
 	}
-	if p.seq != l.firstSeq+l.sent || !l.probePending || rtt < 0 {
-		return
+	if p.seq != l.firstSeq+l.sent || rtt < 0 {
+		return false
 	}
-	l.probePending = false
-	l.rtt = rtt
+	if l.probePending {
+		l.probePending = false
+		l.rtt = rtt
+	}
+	recovered = l.meter.outage
+	l.meter.recordEcho(p.sent, rtt)
+	return recovered
 }
 
 // updateUp marks the link up or down and reports whether that changed.
@@ -183,22 +197,25 @@ func (l *peerLink) status(peer string, epoch time.Time) LinkStatus {
 		Port:    int(target.Port()),
 		Up:      l.up.Load(),
 		RTT:     l.rtt,
-		Sent:    l.sent,
-		Lost:    l.lost,
+		Sent:    l.meter.sent,
+		Lost:    l.meter.lost,
 		PathMTU: l.mtuSearch.pathMTU(),
 		MTU:     l.mtuSearch.mtu,
 	}
 	if heard != 0 {
 		s.LastHeard = epoch.Add(time.Duration(heard))
 	}
-	if !s.Up {
+	if s.Up {
+		s.Loss = l.meter.loss
+	} else {
 		s.DownReason = l.downReason(int64(time.Since(epoch)))
 	}
 	return s
 }
 
-// monitorLinks probes every link and reports when one comes up or goes down.
-func (t *transport) monitorLinks(interval time.Duration, report func(LinkStatus)) {
+// monitorLinks probes every link and reports when one comes up or goes down. It calls measured
+// whenever a path may have changed.
+func (t *transport) monitorLinks(interval time.Duration, report func(LinkStatus), measured func()) {
 	probes := time.NewTimer(process.UntilTick(interval))
 	defer probes.Stop()
 	silence := 3 * interval
@@ -213,6 +230,7 @@ func (t *transport) monitorLinks(interval time.Duration, report func(LinkStatus)
 		case <-t.linksChanged:
 		}
 		t.updateLinks(silence, report)
+		measured()
 	}
 }
 
@@ -251,7 +269,10 @@ func (t *transport) probeLinks(interval time.Duration) {
 				continue
 			}
 			if !l.skipRound(t.now() - int64(interval)*3/4) {
-				t.sendProbe(kindProbe, i, l.nextProbe(t.now()), p)
+				request := l.nextProbe(t.now())
+				for range l.roundSize() {
+					t.sendProbe(kindProbe, i, request, p)
+				}
 			}
 			t.probeMTU(l, p)
 			if t.now()-l.lastHeard.Load() > t.idleLimit() {
@@ -286,8 +307,13 @@ func (t *transport) answerProbe(link int, body []byte, p *peer) {
 }
 
 func (t *transport) handleEcho(link int, body []byte, p *peer) {
-	if echoed, err := parseProbe(body); err == nil && int(echoed.link) == link {
-		p.links[link].recordEcho(echoed, time.Duration(t.now()-echoed.sent))
+	echoed, err := parseProbe(body)
+	if err != nil || int(echoed.link) != link {
+		return
+	}
+	recovered := p.links[link].recordEcho(echoed, time.Duration(t.now()-echoed.sent))
+	if recovered {
+		t.wakeMonitor()
 	}
 }
 

@@ -12,8 +12,11 @@ func TestHeartbeatsReplaceProbes(t *testing.T) {
 			if l.skipRound(round - 1) {
 				continue
 			}
-			if p := l.nextProbe(round); answers {
-				l.recordEcho(p, 1)
+			p := l.nextProbe(round)
+			for range l.roundSize() {
+				if answers {
+					l.recordEcho(p, 1)
+				}
 			}
 		}
 		return l.sent

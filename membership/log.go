@@ -7,22 +7,15 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
 // asyncLog writes log lines from a goroutine of its own: memberlist logs with
 // its node lock held, and a slow log would then delay the heartbeats.
 type asyncLog struct {
-	logger  *slog.Logger
-	lines   chan asyncLine
-	refuted atomic.Int64 // alive messages about this node that were not its own
+	logger *slog.Logger
+	lines  chan asyncLine
 }
-
-// expectedRefutations is how many refuted alive messages a restart explains: the peers
-// still gossip about earlier daemons. More keep their warning, as the only sign of a
-// second machine with this node's name and address.
-const expectedRefutations = 3
 
 type asyncLine struct {
 	level slog.Level
@@ -64,38 +57,11 @@ func (a *asyncLog) run(ctx context.Context) {
 	}
 }
 
-// Write logs one line from memberlist: "[LEVEL] memberlist: text".
+// Write logs one line from memberlist, for debugging only. It warns of every lost ping and of every restart,
+// while the core reports what lasts.
 func (a *asyncLog) Write(line []byte) (int, error) {
-	level, text := parseMemberlistLine(string(line))
-	if strings.HasPrefix(text, "Refuting an alive message") {
-		refuted := a.refuted.Add(1)
-		if refuted <= expectedRefutations {
-			level = slog.LevelDebug
-		}
-	}
-	if !strings.HasPrefix(text, "ignoring alive message for") { // NotifyAlive has logged why, or the message was broken
-		a.log(level, text, slog.String("from", "memberlist"))
-	}
+	a.log(slog.LevelDebug, strings.TrimSpace(string(line)), slog.String("from", "memberlist"))
 	return len(line), nil
-}
-
-func parseMemberlistLine(line string) (slog.Level, string) {
-	level := slog.LevelInfo
-	text := strings.TrimSpace(line)
-	if tag, rest, ok := strings.Cut(text, "] "); ok && strings.HasPrefix(tag, "[") {
-		text = rest
-		switch tag[1:] {
-		case "DEBUG":
-			level = slog.LevelDebug
-		case "WARN":
-			level = slog.LevelWarn
-		case "ERR", "ERROR":
-			level = slog.LevelError
-		}
-	} else if strings.HasPrefix(text, "Err: ") {
-		level = slog.LevelError
-	}
-	return level, strings.TrimPrefix(text, "memberlist: ")
 }
 
 // rejectionLog logs rejected senders, once a minute for each address and reason.

@@ -1,20 +1,20 @@
 // Package membership carries messages between the nodes of a cluster over up
-// to three links. It reports which links work.
+// to three links. It reports which members are alive, and how well they reach each other.
 //
 // It runs hashicorp/memberlist over a custom transport. Every packet goes
 // over every link as one authenticated frame, and the receiver drops all but
 // the first copy, so losing a link loses nothing. A message for a node that
 // is not heard directly is relayed through the others. memberlist
-// tracks members and probes indirectly, but decides nothing: Send tries every
-// node, whether memberlist considers it alive or dead.
+// discovers the members, detects their failures, and gossips their versions and paths (gossip.go).
+// Send does not depend on that: it tries every node, alive or not.
 //
 // Everything goes over UDP: short messages in one frame (message.go), long messages in
 // acknowledged chunks (transfer.go), and memberlist's streams as long messages (streams.go).
 //
 // A witness has only the witness key. It can take part and relay, but can neither read the
-// messages between two nodes nor impersonate one (frame.go, ciphers.go).
+// messages between two nodes nor impersonate one (frame.go, ciphers.go), nor gossip about one (witness.go).
 //
-// The daemon passes every Send effect to Send, turns Messages into events,
+// The daemon passes every Send effect to Send, turns Messages and the gossip into events,
 // and calls Goodbye (or Close) at the end.
 package membership
 
@@ -24,9 +24,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -34,9 +32,9 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/config/key"
-	"haven/internal/process"
 )
 
 // Options configures Start. All fields up to Keepalive are required.
@@ -46,8 +44,7 @@ type Options struct {
 	Port      int           // UDP on every link; TCP for guests
 	Cluster   string        // name of the cluster; packets of another are dropped
 	Keys      *key.Ring     // the first sends, all receive; a change takes effect with the next packet
-	Boot      string        // boot id of this machine
-	Start     string        // unique to this start of the daemon
+	Version   string        // of this program, for the gossip; at most 64 bytes
 	Keepalive time.Duration // interval between heartbeats; determines when messages are relayed
 
 	// Listen overrides where the first link is opened.
@@ -55,6 +52,9 @@ type Options struct {
 	// OnLink is called when a link comes up or goes down, from one goroutine,
 	// which probes the links too: it must not block. May be nil.
 	OnLink func(LinkStatus)
+	// OnGossip is called with memberlist's view after each change, in order. It must neither block nor call a
+	// method of Membership. May be nil.
+	OnGossip func(protocol.Gossip)
 	// OnUnknownNode is called for packets with the cluster's key from a node that is not in Nodes, at
 	// most 20 times a second. They may be replays. It must not block. May be nil.
 	OnUnknownNode func(node string)
@@ -67,9 +67,8 @@ type Options struct {
 
 	// For tests.
 	dropPacket    func(direction direction, link int, peer string, size int) bool // true: drop
-	onMember      func(member)                                                    // memberlist's view has changed; must not block
 	probeInterval time.Duration                                                   // 0: probeInterval
-	version       int                                                             // 0: protocolVersion
+	protocol      int                                                             // 0: protocolVersion
 }
 
 // Membership is this node's part in the cluster. Its methods may be called from
@@ -77,15 +76,13 @@ type Options struct {
 type Membership struct {
 	node      string
 	transport *transport
-	list      *memberlist.Memberlist
-	delegate  *delegate
+	gossip    *gossip
 	inbox     chan Message
 
 	wg        sync.WaitGroup
 	closeOnce sync.Once
-	leaveOnce sync.Once
 
-	mu     sync.Mutex // held while the nodes change
+	mu     sync.Mutex // held while the nodes change, and during a goodbye
 	closed bool
 }
 
@@ -93,9 +90,6 @@ const (
 	maxShortMessage = 1100 // bytes of a message that fit into a safe packet; a longer one is a transfer
 	maxMessage      = 20<<20 - 1
 	inboxSize       = 8192
-	rejoinInterval  = time.Second
-
-	memberProbeInterval = 30 * time.Second
 )
 
 // counters count packets since Start. Tests read them to see what has become of a packet.
@@ -116,18 +110,11 @@ func Start(o Options) (*Membership, error) {
 	if err != nil {
 		return nil, err
 	}
-	version := cmp.Or(o.version, protocolVersion)
 	m := &Membership{
 		node: o.Node, transport: t,
 		inbox: make(chan Message, inboxSize),
 	}
-	m.delegate, err = newDelegate(t, meta{Boot: o.Boot, Start: o.Start, Version: version})
-	if err != nil {
-		t.cancel()
-		return nil, err
-	}
 	t.deliver = m.receive
-	m.delegate.changed = o.onMember
 
 	m.wg.Go(func() { t.asyncLog.run(t.ctx) })
 	if err := t.open(); err != nil {
@@ -135,7 +122,7 @@ func Start(o Options) (*Membership, error) {
 		m.wg.Wait()
 		return nil, fmt.Errorf("start membership: %w", err)
 	}
-	m.list, err = memberlist.Create(m.memberlistConfig(&o))
+	m.gossip, err = startGossip(t, &o)
 	if err != nil {
 		_ = t.Shutdown()
 		m.wg.Wait()
@@ -145,7 +132,7 @@ func Start(o Options) (*Membership, error) {
 	for _, p := range t.roster.Load().order {
 		m.startPeer(p)
 	}
-	m.wg.Go(func() { t.monitorLinks(cmp.Or(o.probeInterval, probeInterval), o.OnLink) })
+	m.wg.Go(func() { t.monitorLinks(cmp.Or(o.probeInterval, probeInterval), o.OnLink, m.gossip.announcePaths) })
 	m.wg.Go(t.watchCarrier)
 	m.wg.Go(t.resolveSilent)
 	return m, nil
@@ -196,35 +183,6 @@ func validateOptions(o *Options) error {
 		return fmt.Errorf("keepalive %s is not positive", o.Keepalive)
 	}
 	return validateNodes(o.Node, o.Nodes)
-}
-
-func (m *Membership) memberlistConfig(o *Options) *memberlist.Config {
-	t := m.transport
-	c := memberlist.DefaultLANConfig()
-	c.Name = o.Node
-	c.Transport = t
-	c.Label = o.Cluster
-	c.BindPort = o.Port
-	c.AdvertisePort = o.Port
-	c.RequireNodeNames = true
-	c.EnableCompression = false // and it gets no keyring: the transport encrypts
-	c.DisableTcpPings = true    // a stream takes the same path as a ping
-	// memberlist's probes and gossip decide nothing, and each wakes two nodes. So they are rare.
-	c.ProbeInterval = cmp.Or(2*o.probeInterval, memberProbeInterval)
-	c.ProbeTimeout = c.ProbeInterval / 2
-	c.PushPullInterval = 0 // rejoin exchanges the lists when they differ
-	c.SuspicionMult = 3
-	c.SuspicionMaxTimeoutMult = 1 // else two nodes dying together take six times as long
-	c.AwarenessMaxMultiplier = 2
-	c.GossipInterval = c.ProbeInterval
-	c.GossipToTheDeadTime = 5 * time.Second
-	c.UDPBufferSize = safePacket - ipUDPHeaderSize - t.sealer.overhead() - messageIDSize - tagSize
-	c.Delegate = m.delegate
-	c.Events = m.delegate
-	c.Conflict = m.delegate
-	c.Alive = m.delegate
-	c.Logger = log.New(t.asyncLog, "", 0)
-	return c
 }
 
 // Send sends a message to a node, best effort: it never waits and never
@@ -283,28 +241,6 @@ func (m *Membership) DropQueued() {
 	}
 }
 
-// rejoin joins the peer whenever it is not a member: memberlist itself never
-// notices that a partition has healed.
-func (m *Membership) rejoin(p *peer) {
-	address := p.name + "/" + p.links[0].remote.String()
-	for {
-		if m.delegate.isAlive(p.name) {
-			select {
-			case <-p.ctx.Done():
-				return
-			case <-p.left:
-			}
-		} else {
-			_, _ = m.list.Join([]string{address}) // memberlist logs why it failed
-		}
-		// Jitter, or two nodes that started together would collide every time.
-		pause := rejoinInterval*3/4 + rand.N(rejoinInterval/2)
-		if process.Pause(p.ctx, pause) != nil {
-			return
-		}
-	}
-}
-
 // Links returns the state of every link to every peer, in the order of the
 // configuration.
 func (m *Membership) Links() []LinkStatus {
@@ -321,58 +257,36 @@ func (m *Membership) Links() []LinkStatus {
 	return all
 }
 
+// goodbyeTimeout limits Goodbye.
+const goodbyeTimeout = 2 * time.Second
+
 // Goodbye announces through memberlist that this node is leaving, then calls
-// Close. It waits until the announcement is sent (a few tenths of a second),
-// at most two seconds or until ctx ends. After an error the other nodes may
-// see a crash.
+// Close. It waits until the live members know, at most two seconds or until
+// ctx ends. After an error the other nodes may see a crash.
 func (m *Membership) Goodbye(ctx context.Context) error {
 	defer m.Close()
-	if err := ctx.Err(); err != nil {
+	ctx, cancel := context.WithTimeout(ctx, goodbyeTimeout)
+	defer cancel()
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.closed {
+		return nil
+	}
+	if err := m.gossip.leave(ctx); err != nil {
 		return fmt.Errorf("say goodbye: %w", err)
 	}
-	timeout := 2 * time.Second
-	if deadline, ok := ctx.Deadline(); ok {
-		timeout = min(timeout, time.Until(deadline))
-	}
-	if timeout <= 0 {
-		return fmt.Errorf("say goodbye: %w", context.DeadlineExceeded)
-	}
-	done := make(chan error, 1)
-	started := false
-	m.leaveOnce.Do(func() {
-		started = true
-		go func() { // ends after timeout at the latest
-			defer func() {
-				if recover() != nil { // Leave after Shutdown: ctx ended before it began
-					done <- net.ErrClosed
-				}
-			}()
-			done <- m.list.Leave(timeout)
-		}()
-	})
-	if !started {
-		return nil
-	}
-	select {
-	case err := <-done:
-		if err != nil {
-			return fmt.Errorf("say goodbye: %w", err)
-		}
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("say goodbye: %w", ctx.Err())
-	}
+	return nil
 }
 
 // Close stops at once without notifying the other nodes, which see a crash.
 // When it returns, all sockets are closed and nothing more is delivered.
 func (m *Membership) Close() {
 	m.closeOnce.Do(func() {
-		m.leaveOnce.Do(func() {}) // no Leave after Shutdown: memberlist would panic
 		m.mu.Lock()
 		m.closed = true // SetNodes starts no more goroutines
 		m.mu.Unlock()
-		_ = m.list.Shutdown()
+		_ = m.gossip.list.Shutdown()
 		m.wg.Wait()
 	})
 }

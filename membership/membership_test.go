@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"haven/cluster/protocol"
 	"haven/config"
 	"haven/config/key"
 )
@@ -227,7 +228,7 @@ func TestPeersJoinLeaveAndReturn(t *testing.T) {
 	n1, n2, n3 := all[0], all[1], all[2]
 	for _, n := range []string{"n2", "n3"} {
 		p := n1.waitPeer(t, alive(n))
-		if p.Boot != "boot-of-"+n || p.Start == "" || p.Version != protocolVersion {
+		if p.Version == "" || p.Witness {
 			t.Errorf("%+v", p)
 		}
 	}
@@ -241,7 +242,7 @@ func TestPeersJoinLeaveAndReturn(t *testing.T) {
 	n1.waitPeer(t, gone("n3")) // detected by probing
 	// n2 restarts with the same name and address.
 	again := l.start("n2", nil)
-	n1.waitPeer(t, func(p member) bool { return p.Name == "n2" && p.Alive && p.Start == again.options.Start })
+	n1.waitPeer(t, func(p protocol.Member) bool { return p.Name == "n2" && p.Alive && p.Version == again.options.Version })
 }
 
 func TestFastRestartIsSeen(t *testing.T) {
@@ -255,7 +256,7 @@ func TestFastRestartIsSeen(t *testing.T) {
 	again.expect(t, "new life")
 	again.Send("n1", []byte("yes"))
 	n1.expect(t, "yes")
-	n1.peerReport(t, func(p member) bool { return p.Name == "n2" && p.Alive && p.Start == again.options.Start })
+	n1.peerReport(t, func(p protocol.Member) bool { return p.Name == "n2" && p.Alive && p.Version == again.options.Version })
 }
 
 func TestHealedPartitionIsNoticed(t *testing.T) {
@@ -415,11 +416,9 @@ func TestConflictingNamesAreLoggedAndCounted(t *testing.T) {
 func TestNewerProtocolIsNamed(t *testing.T) {
 	l := newLab(t, 2, 1)
 	n1 := l.start("n1", nil)
-	l.start("n2", func(o *Options) { o.version = protocolVersion + 1 })
+	l.start("n2", func(o *Options) { o.protocol = protocolVersion + 1 })
 	n1.log.waitFor(t, "node n2 speaks protocol version 2, this program knows 1")
-	if p := n1.waitPeer(t, alive("n2")); p.Version != protocolVersion+1 {
-		t.Errorf("%+v", p)
-	}
+	n1.waitPeer(t, alive("n2"))
 }
 
 // record returns the packet in which n1 sends text to n2, which must not run yet.
@@ -585,7 +584,7 @@ func TestOptionsAreChecked(t *testing.T) {
 		"fe80::1%lo cannot be": func(o *Options) {
 			o.Nodes = []config.Node{l.nodes[0], {Name: "n2", Addresses: []string{"fe80::1%lo", "::2"}}}
 		},
-		"bytes of metadata": func(o *Options) { o.Boot = strings.Repeat("b", 600) },
+		"version has 600 bytes": func(o *Options) { o.Version = strings.Repeat("b", 600) },
 	} {
 		o, _ := l.options("n1", change)
 		m, err := Start(o)
@@ -661,5 +660,5 @@ func TestRestartAfterKill(t *testing.T) {
 	if log := n2.log.String(); strings.Contains(log, "cannot be opened") {
 		t.Error(log)
 	}
-	n1.peerReport(t, func(p member) bool { return p.Name == "n2" && p.Start == n2.options.Start })
+	n1.peerReport(t, func(p protocol.Member) bool { return p.Name == "n2" && p.Version == n2.options.Version })
 }

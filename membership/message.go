@@ -24,12 +24,13 @@ func (s *sender) openMessage(body []byte) (payload []byte, ok bool) {
 	return s.decrypt(binary.BigEndian.Uint64(body), body[messageIDSize:])
 }
 
-// sendShort sends a message of at most maxShortMessage bytes, or a packet of memberlist, which finds its own relays.
+// sendShort sends a message of at most maxShortMessage bytes, or a packet of memberlist.
 func (t *transport) sendShort(kind frameKind, p *peer, payload []byte) {
 	buffer := t.buffers.Get().(*[]byte)
 	defer t.buffers.Put(buffer)
 	*buffer = t.sealer.appendMessage((*buffer)[:0], payload, p)
-	t.sendFrame(kind, *buffer, p, kind == kindMessage)
+	// Two nodes that exchange no heartbeats are often silent for a keepalive. That is no reason to relay a ping.
+	t.sendFrame(kind, *buffer, p, kind == kindMessage || !p.hasPath())
 }
 
 // Message is a payload that another node, or this one, has passed to Send.

@@ -195,10 +195,7 @@ func (t *transport) deliverLong(from *sender, id uint64, packed []byte, p *peer)
 		t.rejections.report(p.links[0].remote.Addr(), reasonTransfer, slog.LevelWarn, "dropped a long message from %s: %v", p.name, err)
 	case c == contentMessage:
 		t.deliverMessage(from, payload, p)
-	case !from.trusted: // see startPeer
-	case c == contentRequest:
-		t.handleStreamRequest(payload, p)
-	case c == contentReply:
-		t.handleStreamReply(payload)
+	case c == contentRequest, c == contentReply:
+		t.handleStream(c, payload, from, p)
 	}
 }

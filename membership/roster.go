@@ -17,12 +17,20 @@ import (
 // roster lists the peers and their links. It is immutable: SetNodes replaces
 // it.
 type roster struct {
-	locals     []netip.AddrPort // this node's addresses, one per link
-	advertised netip.AddrPort   // where the others send to on the first link
-	peers      map[string]*peer
-	order      []*peer // as configured
+	locals []netip.AddrPort // this node's addresses, one per link
+	peers  map[string]*peer
+	order  []*peer  // as configured
+	names  []string // of the peers and this node, as configured
 
 	witness bool // this machine is a witness
+}
+
+// isWitness reports whether one of names is a witness.
+func (r *roster) isWitness(name string) bool {
+	if p := r.peers[name]; p != nil {
+		return p.witness.Load()
+	}
+	return r.witness
 }
 
 // peer is the state of another configured node. Its context ends when the
@@ -32,9 +40,8 @@ type peer struct {
 	links          []*peerLink
 	relayRequested atomic.Int64 // when it last set flagNeedsRelay, in nanoseconds since epoch; 0: it hears this node
 	lastHeard      atomic.Int64 // when it was last heard directly, in nanoseconds since epoch; 0: never
-	addr           net.Addr     // on the first link, for memberlist's packets
 	fragments      defragmenter
-	left           chan struct{} // signalled when memberlist declares it gone
+	resync         chan struct{} // wakes syncWith
 	down           chan struct{} // signalled in each round in which a link is down
 
 	witness atomic.Bool // it is configured as a witness
@@ -42,6 +49,7 @@ type peer struct {
 
 	backlog   backlog
 	rateLimit rateLimiter
+	filter    witnessFilter
 
 	// Transfers of long messages survive a change of the addresses.
 	outgoing *outgoing
@@ -59,11 +67,11 @@ func (t *transport) newRoster(nodes []config.Node, before *roster) *roster {
 	own := &nodes[i]
 	self := t.listenAt.BindAddresses(own, t.port)
 	r.locals = self
-	r.advertised = own.Endpoints(t.port)[0]
 	r.witness = own.Witness
 
 	for i := range nodes {
 		n := &nodes[i]
+		r.names = append(r.names, n.Name)
 		if n.Name == t.node {
 			continue
 		}
@@ -71,7 +79,7 @@ func (t *transport) newRoster(nodes []config.Node, before *roster) *roster {
 			name:     n.Name,
 			outgoing: newOutgoing(),
 			incoming: &incoming{},
-			left:     make(chan struct{}, 1),
+			resync:   make(chan struct{}, 1),
 			down:     make(chan struct{}, 1),
 		}
 		var old *peer
@@ -101,7 +109,6 @@ func (t *transport) newRoster(nodes []config.Node, before *roster) *roster {
 		if len(p.links) == 0 {
 			continue // refused by the checks of both callers
 		}
-		p.addr = net.UDPAddrFromAddrPort(p.links[0].remote)
 		if old != nil {
 			if slices.Equal(old.links, p.links) {
 				p = old
@@ -173,11 +180,6 @@ func (m *Membership) SetNodes(nodes []config.Node) error {
 	if err := validateNodes(m.node, nodes); err != nil {
 		return fmt.Errorf("change the nodes: %w", err)
 	}
-	// memberlist may know a node already that was configured before.
-	known := map[string]bool{}
-	for _, n := range m.list.Members() {
-		known[n.Name] = true
-	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
@@ -186,8 +188,8 @@ func (m *Membership) SetNodes(nodes []config.Node) error {
 	t := m.transport
 	before := t.roster.Load()
 	after := t.newRoster(nodes, before)
-	m.delegate.add(after, known)
 	t.setRoster(after)
+	m.gossip.rosterChanged()
 	for _, p := range after.order {
 		if before.peers[p.name] != p {
 			m.startPeer(p)
@@ -200,7 +202,6 @@ func (m *Membership) SetNodes(nodes []config.Node) error {
 		}
 		p.cancel()
 		if current == nil {
-			m.delegate.remove(p.name)
 			t.senders.forget(p.name)
 			t.asyncLog.log(slog.LevelInfo, fmt.Sprintf("node %s is no peer any more: forgotten", p.name), slog.String("node", p.name))
 		}
@@ -216,10 +217,7 @@ func (m *Membership) SetNodes(nodes []config.Node) error {
 
 // startPeer starts the goroutines of a peer. They end with its context.
 func (m *Membership) startPeer(p *peer) {
-	// Witnesses stay out of memberlist, which trusts its members: a few bytes make it allocate a hundred megabytes.
-	if !p.witness.Load() && !m.transport.roster.Load().witness {
-		m.wg.Go(func() { m.rejoin(p) })
-	}
+	go m.gossip.syncWith(p) // Close does not wait for it: nothing interrupts memberlist's ping
 	m.wg.Go(func() { m.transport.diagnoseLinks(p) })
 }
 

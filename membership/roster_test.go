@@ -304,7 +304,7 @@ func TestWrongChanges(t *testing.T) {
 			t.Errorf("%v; want %s", err, want)
 		}
 	}
-	if len(n1.members()) != 1 {
+	if len(n1.Links()) != 1 {
 		t.Error("a refused change altered the peer list")
 	}
 	n1.Close()

@@ -86,33 +86,3 @@ func TestRejectedSendersAreBounded(t *testing.T) {
 		t.Errorf("%d forged addresses logged, %d remembered, want %d", due, len(s.last), maxRejections)
 	}
 }
-
-func TestMemberlistLines(t *testing.T) {
-	for line, want := range map[string]struct {
-		level slog.Level
-		text  string
-	}{
-		"[DEBUG] memberlist: Stream connection from=1.2.3.4:5\n": {slog.LevelDebug, "Stream connection from=1.2.3.4:5"},
-		"[WARN] memberlist: Refuting":                            {slog.LevelWarn, "Refuting"},
-		"[ERR] memberlist: failed":                               {slog.LevelError, "failed"},
-		"[ERROR] memberlist: failed":                             {slog.LevelError, "failed"},
-		"[INFO] memberlist: Suspect n2 has failed":               {slog.LevelInfo, "Suspect n2 has failed"},
-		"Err: Could not set the deadline":                        {slog.LevelError, "Err: Could not set the deadline"},
-		"":                                                       {slog.LevelInfo, ""},
-	} {
-		if level, text := parseMemberlistLine(line); level != want.level || text != want.text {
-			t.Errorf("%q is %s %q, want %s %q", line, level, text, want.level, want.text)
-		}
-	}
-}
-
-// A daemon refutes an alive message after each restart. That is a warning only if it goes on.
-func TestRefutingAfterARestartIsNoWarning(t *testing.T) {
-	j := newAsyncLog(slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})))
-	for i, want := range []slog.Level{slog.LevelDebug, slog.LevelDebug, slog.LevelDebug, slog.LevelWarn} {
-		_, _ = j.Write([]byte("[WARN] memberlist: Refuting an alive message for 'n1' (10.0.0.1:694)\n"))
-		if got := (<-j.lines).level; got != want {
-			t.Errorf("line %d is %s, want %s", i+1, got, want)
-		}
-	}
-}

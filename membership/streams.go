@@ -12,9 +12,9 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// memberlist joins a node, and compares its members with it, over a stream: one side writes
-// its state, and then reads the other's. Here each direction is one long message, which
-// begins with the number of the stream.
+// memberlist joins a node, compares its members with it, and repeats a lost ping, over a stream: one
+// side writes its state, and then reads the other's. Here each direction is one long message,
+// which begins with the number of the stream.
 
 const (
 	streamTimeout    = 3 * time.Second
@@ -29,6 +29,7 @@ type stream struct {
 	number    uint64
 	written   []byte        // the number, and what memberlist has written
 	received  *bytes.Reader // nil: the reply has not come yet
+	deadline  time.Time     // for the reply
 }
 
 func (t *transport) newStream(p *peer, number uint64) *stream {
@@ -48,30 +49,40 @@ func (t *transport) DialAddressTimeout(to memberlist.Address, _ time.Duration) (
 	}
 	s := t.newStream(p, rand.Uint64())
 	s.dialed = true
+	s.deadline = time.Now().Add(streamTimeout)
 	return s, nil
 }
 
-// handleStreamRequest hands memberlist a stream that another node has dialed.
-func (t *transport) handleStreamRequest(b []byte, p *peer) {
+// handleStream takes one direction of a stream.
+func (t *transport) handleStream(c contentType, b []byte, from *sender, p *peer) {
 	if len(b) < streamHeaderSize {
 		return
 	}
-	s := t.newStream(p, binary.BigEndian.Uint64(b))
-	s.received = bytes.NewReader(b[streamHeaderSize:])
+	number := binary.BigEndian.Uint64(b)
+	body := b[streamHeaderSize:]
+	if isWitness(from, p) {
+		body = t.admitStream(body, p)
+	}
+	switch {
+	case len(body) == 0:
+	case c == contentRequest:
+		t.acceptStream(number, body, p)
+	default:
+		// The number is random and encrypted, so no witness knows that of a stream between two nodes.
+		if reply, waits := t.replies.LoadAndDelete(number); waits {
+			reply.(chan []byte) <- body
+		}
+	}
+}
+
+// acceptStream hands memberlist a stream that another node has dialed.
+func (t *transport) acceptStream(number uint64, request []byte, p *peer) {
+	s := t.newStream(p, number)
+	s.received = bytes.NewReader(request)
 	select {
 	case t.streams <- s:
 	default:
 		t.counts.dropped.Add(1)
-	}
-}
-
-// handleStreamReply wakes the stream that waits for this reply, if it still does.
-func (t *transport) handleStreamReply(b []byte) {
-	if len(b) < streamHeaderSize {
-		return
-	}
-	if reply, ok := t.replies.LoadAndDelete(binary.BigEndian.Uint64(b)); ok {
-		reply.(chan []byte) <- b[streamHeaderSize:]
 	}
 }
 
@@ -80,7 +91,7 @@ func (s *stream) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Read on a dialed stream first sends the request, and waits for the reply for streamTimeout.
+// Read on a dialed stream first sends the request, and waits for the reply until the deadline.
 func (s *stream) Read(b []byte) (int, error) {
 	if s.received == nil {
 		t := s.transport
@@ -88,11 +99,11 @@ func (s *stream) Read(b []byte) (int, error) {
 		reply := make(chan []byte, 1)
 		t.replies.Store(s.number, reply)
 		defer t.replies.Delete(s.number)
-		t.sendLong(s.peer, contentRequest, "stream", s.written)
+		t.sendLong(s.peer, contentRequest, "", s.written)
 		select {
 		case got := <-reply:
 			s.received.Reset(got)
-		case <-time.After(streamTimeout):
+		case <-time.After(time.Until(s.deadline)):
 			return 0, os.ErrDeadlineExceeded
 		case <-s.peer.ctx.Done():
 			return 0, net.ErrClosed
@@ -104,15 +115,19 @@ func (s *stream) Read(b []byte) (int, error) {
 // Close on an accepted stream sends the reply.
 func (s *stream) Close() error {
 	if !s.dialed {
-		s.transport.sendLong(s.peer, contentReply, "stream", s.written)
+		s.transport.sendLong(s.peer, contentReply, "", s.written)
 	}
 	return nil
 }
 
-func (s *stream) RemoteAddr() net.Addr { return s.peer.addr }
+func (s *stream) RemoteAddr() net.Addr { return memberAddress }
 func (s *stream) LocalAddr() net.Addr  { return &net.UDPAddr{} }
 
-// Only Read waits, and it has its own deadline.
-func (s *stream) SetDeadline(time.Time) error      { return nil }
-func (s *stream) SetReadDeadline(time.Time) error  { return nil }
+// Only Read waits, so only it needs a deadline.
+func (s *stream) SetReadDeadline(t time.Time) error {
+	s.deadline = t
+	return nil
+}
+
+func (s *stream) SetDeadline(t time.Time) error    { return s.SetReadDeadline(t) }
 func (s *stream) SetWriteDeadline(time.Time) error { return nil }

@@ -205,8 +205,8 @@ func (t *transport) handleData(f *frame, from *sender, p *peer) {
 			t.deliverMessage(from, payload, p)
 		}
 	case kindPacket:
-		if packet, ok := from.openMessage(f.body); ok && from.trusted { // see startPeer
-			t.deliverPacket(packet, p)
+		if packet, ok := from.openMessage(f.body); ok {
+			t.deliverPacket(packet, from, p)
 		}
 	case kindChunk:
 		t.handleChunk(f, from, p)
@@ -294,12 +294,17 @@ func (t *transport) lookupPeer(f *frame, from *sender, source netip.Addr) (*peer
 }
 
 // deliverPacket hands a packet to memberlist. It takes ownership of the slice.
-func (t *transport) deliverPacket(body []byte, p *peer) {
-	packet := &memberlist.Packet{Buf: body, From: p.addr, Timestamp: time.Now()}
-	select {
-	case t.packets <- packet:
-	default:
-		t.counts.dropped.Add(1)
+func (t *transport) deliverPacket(body []byte, from *sender, p *peer) {
+	packets := [][]byte{body}
+	if isWitness(from, p) {
+		packets = t.admitPacket(body, p)
+	}
+	for _, b := range packets {
+		select {
+		case t.packets <- &memberlist.Packet{Buf: b, From: memberAddress, Timestamp: time.Now()}:
+		default:
+			t.counts.dropped.Add(1)
+		}
 	}
 }
 
@@ -310,9 +315,14 @@ func (t *transport) WriteTo(b []byte, _ string) (time.Time, error) { return time
 // never fails: memberlist's failure detector gives up silently on most errors.
 func (t *transport) WriteToAddress(b []byte, to memberlist.Address) (time.Time, error) {
 	now := time.Now()
-	if p := t.roster.Load().peers[to.Name]; p != nil {
-		t.sendShort(kindPacket, p, b)
+	p := t.roster.Load().peers[to.Name]
+	if p == nil {
+		return now, nil
 	}
+	if p.witness.Load() {
+		p.filter.notePings(b)
+	}
+	t.sendShort(kindPacket, p, b)
 	return now, nil
 }
 
@@ -358,11 +368,9 @@ func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 // StreamCh is part of memberlist.Transport.
 func (t *transport) StreamCh() <-chan net.Conn { return t.streams }
 
-// FinalAdvertiseAddr is this node's address on the first link; memberlist
-// stores only one address per node, so the others are looked up by name.
+// FinalAdvertiseAddr is part of memberlist.Transport.
 func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
-	local := t.roster.Load().advertised
-	return local.Addr().AsSlice(), int(local.Port()), nil
+	return memberAddress.IP, memberAddress.Port, nil
 }
 
 // dropQueued discards packets that were received but not yet handled.

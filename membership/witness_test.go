@@ -183,17 +183,6 @@ func TestWitnessCannotNestParts(t *testing.T) {
 	}
 }
 
-// memberlist allocates what a header asks for, and unpacks what is packed again and again.
-func TestWitnessDoesNotReachMemberlist(t *testing.T) {
-	x := newThief(t)
-	x.send(sealPacket(x.n3))
-	id, packed := x.n3.pack(contentRequest, []byte("a number, and a state"), toN1)
-	x.n1.deliverLong(x.sender(t), id, packed, x.n1.roster.Load().peers["n3"])
-	if len(x.n1.packets)+len(x.n1.streams) > 0 {
-		t.Errorf("memberlist gets %d packets and %d streams", len(x.n1.packets), len(x.n1.streams))
-	}
-}
-
 // sender returns the witness as n1 knows it.
 func (x *thief) sender(t *testing.T) *sender {
 	f, _ := parseFrame(sealPacket(x.n3))

@@ -52,6 +52,24 @@ type NodeStatus struct {
 	NoAddress string `json:"no_address,omitempty"`
 	// SealedWith is, for a witness that is present, the KeyMark of the key that its log is sealed with.
 	SealedWith string `json:"sealed_with,omitempty"`
+	// Member is what the gossip says of it on the node that made the status. It needs no quorum.
+	Member MemberStatus `json:"member,omitzero"`
+}
+
+// MemberStatus is memberlist's view of a node. It is zero for one that this daemon has never met.
+type MemberStatus struct {
+	Alive     bool     `json:"alive,omitempty"`
+	Version   string   `json:"version,omitempty"`   // of its daemon
+	Suspected string   `json:"suspected,omitempty"` // why no planned move or failback goes there
+	Paths     []Path   `json:"paths,omitempty"`     // to the members that it reaches without a relay
+	Unreached []string `json:"unreached,omitempty"` // the live members that it does not
+}
+
+// Path is the direct connection to another member, over the best link. The values are rounded.
+type Path struct {
+	Peer string `json:"peer"`
+	Loss int    `json:"loss,omitempty"` // packet loss, in percent of the probes; each goes there and back
+	RTT  int    `json:"rtt_ms"`         // round-trip time, in milliseconds; at least 1
 }
 
 // KeyStatus says what is unusual about a node's keys. The core only carries it to the status of all nodes.

@@ -97,6 +97,15 @@ const (
 	NoticeCaughtUp      NoticeKind = "caught-up"  // it does again
 )
 
+// What the gossip tells a node of a Peer.
+const (
+	NoticeMemberFailed NoticeKind = "member-failed" // memberlist has declared it failed
+	NoticeMemberAlive  NoticeKind = "member-alive"  // it is alive again
+	NoticePathDown     NoticeKind = "path-down"     // it reaches another member only through a relay
+	NoticePathUp       NoticeKind = "path-up"       // it reaches that directly again
+	NoticeVersion      NoticeKind = "version"       // it runs another version of Haven
+)
+
 // What a node observes of itself and the cluster.
 const (
 	NoticeContact       NoticeKind = "contact"     // it has contact with a coordinator

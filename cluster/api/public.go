@@ -123,6 +123,7 @@ func (n NodeStatus) public() NodeStatus {
 		Shortage:    n.Shortage,
 		NoAddress:   n.NoAddress,
 		Key:         n.Key,
+		Member:      n.Member,
 		File: FileStatus{
 			State:   n.File.State,
 			Path:    n.File.Path,

@@ -62,6 +62,7 @@ type Candidate struct {
 	Shortage      string // what it is short of, if it would have to start the group
 	Disk          string // why it cannot write the cluster's log, or empty
 	LinkDown      bool   // it has a soft failure, such as no carrier
+	Suspected     string // why the gossip doubts it, or empty; that never excludes it
 	PromotionRank PromotionRank
 	// FailbackReady means that its failback_delay is over. It is read only for the nodes of Planner.FailbackTargets.
 	FailbackReady bool

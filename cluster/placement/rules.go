@@ -55,6 +55,9 @@ func (c *choice) reset(g *Group) *choice {
 			if o.Checks.Failing {
 				o.reason.Text += ", but ranks lower: " + o.weightReason
 			}
+			if o.Suspected != "" {
+				o.reason.Text += ", but is suspected, and gets no planned move: " + o.Suspected
+			}
 		}
 	}
 	return c
@@ -311,8 +314,8 @@ func (c *choice) whyStays(holder *option) string {
 	return "it runs here and has no reason to move"
 }
 
-// placeWithoutHolder picks the first eligible node of those with the best copy of the data. It waits for a
-// better node that is about to be ready.
+// placeWithoutHolder picks the first eligible node of those with the best copy of the data; a suspected
+// one only if no other is as good. It waits for a better node that is about to be ready.
 func (c *choice) placeWithoutHolder() Decision {
 	var first, best *option
 	for _, o := range c.ranked() {
@@ -327,18 +330,29 @@ func (c *choice) placeWithoutHolder() Decision {
 			best = o
 		case o.Copy.better(best.Copy):
 			best = o
+		case o.saferThan(best):
+			best = o
 		}
 	}
 
 	switch {
 	case first == nil:
 		return c.waitFor("")
-	case first != best:
+	case best.Copy.better(first.Copy):
 		return c.choose(best, ReasonBest, "its data is newer there than on "+first.Node)
+	case first != best:
+		return c.choose(best, ReasonFirst, "first of its nodes that can run it and is not suspected")
 	case c.holderFailure != "":
 		return c.choose(first, ReasonChecksPass, c.holderFailure)
 	}
 	return c.choose(first, ReasonFirst, "first of its nodes that can run it")
+}
+
+// saferThan reports whether a node is as good for the group as a suspected one, and is not suspected itself.
+func (o *option) saferThan(suspect *option) bool {
+	losesLink := o.LinkDown && !suspect.LinkDown
+	asGood := o.weight == suspect.weight && !suspect.Copy.better(o.Copy) && !losesLink
+	return asGood && suspect.Suspected != "" && o.Suspected == ""
 }
 
 // waitFor returns a decision without a node. With an empty argument, the group runs nowhere.

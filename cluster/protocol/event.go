@@ -154,7 +154,7 @@ type (
 		Lifetime Lifetime
 	}
 
-	// Batch has events of resources that have arrived together; see Combine.
+	// Batch has events that have arrived together; see Combine.
 	Batch []Event
 
 	// Leave asks the node to stop its groups, hand them over and leave the cluster. Exit follows.

@@ -160,6 +160,9 @@ func (s *Notices) event(n api.Notice) (e Event, ok bool) {
 	case api.NoticeCheck:
 		// Reported from the status, which shows whether it lasts.
 		return e, false
+	case api.NoticeMemberFailed, api.NoticeMemberAlive, api.NoticePathDown, api.NoticePathUp, api.NoticeVersion:
+		// Every node notes these. The coordinator reports a lost node, and the status a path that stays down.
+		return e, false
 	case api.NoticeSilent:
 		e.What = "lost"
 		e.Node = n.Peer

@@ -109,6 +109,8 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	}
 
 	a.assessMTU()
+	a.assessPacketLoss()
+	a.assessGossip()
 	a.assessTiming(s)
 	if s.Pending != "" {
 		text := "configuration " + s.Pending + " is stored and not in force yet: it waits for every new voter, and for a majority of all"

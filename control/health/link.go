@@ -22,6 +22,8 @@ type Link struct {
 	Sent      uint64        `json:"sent"`       // probes sent
 	Lost      uint64        `json:"lost"`       // probes not answered
 	Port      int           `json:"port"`       // the peer's
+	// Loss is the recent packet loss, in percent of the probes, rounded. It is 0 below 5 %, and on a link that is down.
+	Loss int `json:"loss,omitempty"`
 	// PathMTU is the largest packet that reaches the peer, in bytes with the IP header, or 0 if not
 	// measured yet. MTU is the largest packet this machine sends: the path MTU that the kernel knows.
 	PathMTU int `json:"path_mtu,omitempty"`
@@ -67,6 +69,9 @@ func (l Link) Explain() (what, fix string) {
 	if l.LosesLargePackets() {
 		return fmt.Sprintf("packets of more than %d bytes are lost on the way to %s, and this node sends up to %d",
 			l.PathMTU, l.Peer, l.MTU), l.mtuRemedy()
+	}
+	if l.Loss > 0 {
+		return describeLoss(l.Loss), lossRemedy
 	}
 	if i := l.rank(); i >= 0 {
 		replacer := strings.NewReplacer("PEER", l.Peer, "REMOTE", l.Remote, "LOCAL", l.Local, "PORT", strconv.Itoa(l.Port))

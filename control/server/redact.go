@@ -22,7 +22,8 @@ var (
 		Director DiskSlow DownReason Engine Executor Fallback Fix Flags
 		From Group Home Interface Keeps KeptAside Leftovers Local LogID Lost Missing Moved Name Newest NoAddress Node
 		Ordered OrderedBy Others Owner Path Peer Pending Primary Protocol Remedy Remote Removed Requires Resource Scheduler SealedWith
-		Server Starts State Stops Takeover Targets To StoppedWith DuplicateNodes Unheard Uninspected Unit WaitsFor`)
+		Server Starts State Stops Takeover Targets To StoppedWith DuplicateNodes Unheard Uninspected Unit WaitsFor
+		Suspected Unreached Version`)
 	// Haven's own messages, which may end in a quotation of a program's output.
 	headlineFields = strings.Fields(`Never Progress Text What Why Waiting Stranded Trouble`)
 )

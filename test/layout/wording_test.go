@@ -34,7 +34,6 @@ var readsWords = map[string]string{
 	"control/doctor/ufw.go":           "ufw",
 	"director/ipvs/module.go":         "modprobe",
 	"fencing/call.go":                 "fence agents",
-	"membership/log.go":               "memberlist's log",
 }
 
 var (

@@ -27,6 +27,30 @@ var placementMutants = []mutant{
 		new: " && !runs && node != g.Owner {",
 	},
 	{
+		rule:   "a move does not go to a suspected node",
+		script: "story-suspected", file: "internal/coordinator/placer.go",
+		old: "if pl.moveIsHeldUp(g) {",
+		new: "if false {",
+	},
+	{
+		rule:   "a failback does not go to a suspected node",
+		script: "story-suspected", file: "internal/coordinator/placer.go",
+		old: ` && target.Suspected == ""`,
+		new: "",
+	},
+	{
+		rule:   "a suspected node is the last choice",
+		script: "story-suspected-last-choice", file: "placement/rules.go",
+		old: "case o.saferThan(best):",
+		new: "case false:",
+	},
+	{
+		rule:   "a prediction does not count on the lost node as a relay",
+		script: "story-lost-node-is-the-relay", file: "internal/gossip/view.go",
+		old: "relay.Name != lost && ",
+		new: "",
+	},
+	{
 		rule:   "ping hosts gate taking (14)",
 		script: "attack-14-ping", file: "internal/coordinator/placer.go",
 		old: "if len(pl.coordinator.consensus.Config().Ping) > 0 && p.NoPing && !pl.pingHostsDown() {",

@@ -43,6 +43,7 @@ import (
 //	device DEVICE ok|fails|times-out|late=D|dead|lies|unkillable [NODE…]   towards these nodes only
 //	watchdog NODE ok|none|round=D|pauses    the machine's; one that pauses stands still with it
 //	ping NODE… up|down                      whether it reaches the ping hosts
+//	falsegossip NODE… on|off                the others' memberlist declares it failed, although it runs
 //	service NODE… CHECK fails|works         the checked service
 //	kill NODE…        restart NODE…         SIGKILL the daemon, start it again
 //	leave NODE        rejoin = restart      the daemon leaves the cluster cleanly
@@ -122,6 +123,8 @@ func init() {
 		"service": (*command).service,
 
 		"director": (*command).director,
+
+		"falsegossip": (*command).falseGossip,
 
 		"alter": (*command).alter,
 		"boot":  forEachNode(func(n *node) error { n.w.rules.recordDisturbance(); return n.powerOn() }),

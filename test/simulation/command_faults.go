@@ -85,6 +85,7 @@ func (c *command) slew() error {
 func (c *command) links(cut bool) error {
 	net := &c.w.net
 	c.w.rules.recordDisturbance()
+	defer c.w.gossipRound()
 	if len(c.words) == 0 {
 		if cut {
 			return fmt.Errorf("which nodes?")

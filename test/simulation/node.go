@@ -52,6 +52,7 @@ type node struct {
 	snapshot *memorySnapshot
 
 	watchdog         watchdog
+	falselyFailed    bool            // the gossip says that it has failed, whatever it does
 	pingFails        bool            // it reaches none of the ping hosts
 	failing          map[string]bool // checks whose service actually fails here
 	failingChangedAt time.Duration   // when that last changed
@@ -104,6 +105,8 @@ type daemon struct {
 	checking      map[string]bool              // checks that have begun
 	checkResults  map[string]bool              // their last reported results
 	hooks         map[string]bool              // groups that have a hook running
+
+	gossip gossiper
 
 	copies map[string]storageCopy // by GROUP/RESOURCE
 	sample int64                  // of the newest SampleCopies
@@ -301,6 +304,7 @@ func (n *node) startDaemon() error {
 	if len(n.file.Ping) > 0 {
 		n.pingLater(w.between(time.Second, 2*time.Second))
 	}
+	w.gossipRound()
 	n.checkDevices()
 	n.deliver(protocol.Identified{Hardware: api.Hardware{UUID: n.hardware()}})
 	n.startChecks()
@@ -510,7 +514,7 @@ func (n *node) step(ev protocol.Event) {
 	w.rules.beforeStep(n, ev)
 	woke := false
 	d.cached = nil
-	for _, e := range d.core.Step(ev, n.clocks()) {
+	for _, e := range d.core.Step(n.withGossip(ev), n.clocks()) {
 		if _, ok := e.(protocol.Wake); ok {
 			woke = true
 		}

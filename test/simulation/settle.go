@@ -16,6 +16,7 @@ import (
 // endFaults ends every fault there is: links heal, machines resume and boot, daemons
 // run, disks, agents and fence devices work. Slewed clocks keep their rate.
 func (w *World) endFaults() {
+	defer w.gossipRound()
 	w.fences.repair()
 	w.net.heal()
 	w.net.loss = 0

@@ -123,6 +123,7 @@ func NewWorld(opts Options) *World {
 	w.rules.init(w)
 	w.ops.init()
 	w.after(0, w.rules.watchDown)
+	w.after(0, w.gossipPeriodically)
 	return w
 }
 

@@ -93,7 +93,7 @@ func start(name string) (m *membership.Membership, ownName bool, err error) {
 	own.Name = name
 	m, err = membership.Start(membership.Options{
 		Node: name, Nodes: append(nodes, own), Port: c.Port, Cluster: c.Name, Keys: key.NewRing(keys),
-		Boot: "stolen", Start: "stolen", Keepalive: c.Keepalive,
+		Version: "stolen", Keepalive: c.Keepalive,
 	})
 	return m, ownName, err
 }

@@ -10,18 +10,6 @@ import (
 	"haven/internal/clock"
 )
 
-// QuorumSummary sums up why this node has no quorum, and which nodes it hears. That part of the status changes
-// with time and with any message, without an Invalidate, so the caller compares two summaries.
-func (m *Member) QuorumSummary() string {
-	text, _ := m.ObstacleToQuorum()
-	for _, n := range m.Config().Nodes {
-		if m.Hears(n.Name) {
-			text += " " + n.Name
-		}
-	}
-	return text
-}
-
 // ObstacleToQuorum explains to an operator why there is no coordinator. It also returns the silent voters,
 // if they are the reason.
 func (m *Member) ObstacleToQuorum() (reason string, unheard []string) {

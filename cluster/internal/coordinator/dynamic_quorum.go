@@ -130,7 +130,9 @@ func (ad *admission) mayPromote(node string) bool {
 }
 
 // failureTolerance returns how many voters can fail at once without stopping decisions.
-func (ad *admission) failureTolerance() int { return max(ad.spareVoters(), 0) }
+func (ad *admission) failureTolerance() int {
+	return max(ad.spareVoters()-ad.coordinator.votesBehindOneRelay(), 0)
+}
 
 // spareVoters returns how many more dependable voters there are than decisions need. It is negative
 // if there are too few.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
@@ -221,6 +222,9 @@ func (c *Coordinator) whyPinned(o *api.Order) string {
 	return ""
 }
 
+// gossipDelay is how long the gossip may still suspect a node that has just come back.
+const gossipDelay = 3 * time.Second
+
 // checkMove chooses the target of a move, and refuses a move that placement would not
 // follow.
 func (c *Coordinator) checkMove(o *api.Order) *api.OrderResult {
@@ -248,6 +252,10 @@ func (c *Coordinator) checkMove(o *api.Order) *api.OrderResult {
 		}
 		trial.Moved = node
 		if p := c.placer.place(&trial); p.Node != node {
+			heldUp := p.On(node).Code == placement.ReasonReady && c.placer.moveIsHeldUp(&trial)
+			if heldUp && !c.SurelyElapsed(c.placer.ready.Start(node, c.Now), gossipDelay) {
+				return retryLater
+			}
 			reasons = append(reasons, p.On(node))
 			if loss := c.databases().DataLossOfMove(g, node); loss != "" && p.On(node).Code == placement.ReasonOlder {
 				reasons = append(reasons, api.Reason{Text: "--force would lose " + loss})

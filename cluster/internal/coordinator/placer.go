@@ -24,6 +24,7 @@ type placer struct {
 	planned     *plan                      // see planWith
 	planner     placement.Planner
 	described   placement.Group // reused by placeAlone
+	heldUp      bool            // a suspicion has held up a move since the gossip last changed
 
 	samplings map[string]sampling // by group; see awaitsRanks
 	sample    int64               // the number of the newest one,
@@ -226,7 +227,8 @@ func (pl *placer) placeAlone(g *state.Group) placement.Decision {
 	return pl.planner.Place(&pl.described)
 }
 
-// describe writes placement's inputs for a group to out, whose memory it uses again.
+// describe writes placement's inputs for a group to out, whose memory it uses again. A suspicion holds up the
+// planned moves, by order and by failback. It excludes no node, so it cannot prevent a failover.
 func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool) {
 	c, name := pl.coordinator, g.Spec.Name
 	*out = placement.Group{
@@ -234,6 +236,10 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 		Owner: g.Owner, Last: g.Last, Moved: g.Moved,
 		AutoFailback: g.Spec.AutoFailback, MoveByWeight: g.Spec.MoveByWeight, Preferred: g.Spec.Preferred,
 		Candidates: out.Candidates[:0],
+	}
+	if pl.moveIsHeldUp(g) {
+		out.Moved = ""
+		pl.heldUp = true
 	}
 	if withOthers {
 		pl.describeApart(g, out)
@@ -248,15 +254,32 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 		out.Candidates = append(out.Candidates, placement.Candidate{
 			Node: node, Excluded: pl.whyExcluded(g, node), Copy: pl.rankedCopy(g, node), OldData: g.WhyOutdated(node),
 			Checks: pl.fitness(g, node), Shortage: pl.shortage(g, node), Disk: c.diskFault(node),
-			LinkDown: pl.hasSoftFailure(g, node),
+			LinkDown: pl.hasSoftFailure(g, node), Suspected: c.Gossip.Suspicion(node),
 		})
 	}
 	if g.HasDatabase() {
 		c.databases().DescribeCandidates(g, out)
 	}
 	for _, i := range pl.planner.FailbackTargets(out) {
-		out.Candidates[i].FailbackReady = pl.failbackReady(g, g.Spec.Nodes[i])
+		target := &out.Candidates[i]
+		target.FailbackReady = pl.failbackReady(g, target.Node) && target.Suspected == ""
+		pl.heldUp = pl.heldUp || target.Suspected != ""
 	}
+}
+
+// GossipChanged drops the predictions, and has the groups decided again if one waits for the end of a suspicion.
+func (c *Coordinator) GossipChanged() {
+	c.Changes.ToAll()
+	if c.placer.heldUp {
+		c.placer.heldUp = false
+		c.Invalidate()
+	}
+}
+
+// moveIsHeldUp reports whether an order without --force would take the group from its owner to a suspected node.
+func (pl *placer) moveIsHeldUp(g *state.Group) bool {
+	leavesOwner := g.Moved != "" && g.Owner != "" && g.Moved != g.Owner
+	return leavesOwner && !g.IgnoreChecks && pl.coordinator.Gossip.Suspicion(g.Moved) != ""
 }
 
 // whyExcluded returns why a node must not run a group, or a zero Reason.

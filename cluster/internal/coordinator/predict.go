@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"haven/cluster/api"
@@ -18,8 +19,14 @@ type prediction struct{ *Coordinator }
 // assumption is what a prediction takes for granted. It is zero in a real coordinator.
 type assumption struct {
 	lost    string       // the node that counts as silent
+	cutOff  []string     // the nodes that count as silent too, because lost is their only relay
 	lostOff bool         // it has been fenced since
 	actual  *Coordinator // says which other nodes are silent, wherever the prediction's clock stands
+}
+
+// silences reports whether the assumption makes a node silent.
+func (a assumption) silences(node string) bool {
+	return a.lost != "" && node == a.lost || slices.Contains(a.cutOff, node)
 }
 
 // predictWithout returns a prediction in which node, unless empty, has lost its power just now.
@@ -81,11 +88,13 @@ func (c *Coordinator) whatIf(o *api.Order) *api.OrderResult {
 type Forecast struct {
 	coordinator *Coordinator
 	losses      map[string]*loss // by node
+	fragile     func() bool      // whether the loss of one voter may cost the quorum
 }
 
 // NewForecast returns a Forecast for the cluster as it is now.
 func (c *Coordinator) NewForecast() Forecast {
-	return Forecast{coordinator: c, losses: map[string]*loss{}}
+	fragile := sync.OnceValue(func() bool { return c.admission.failureTolerance() == 0 })
+	return Forecast{coordinator: c, losses: map[string]*loss{}, fragile: fragile}
 }
 
 // lossOf returns the prediction for a node that is present.
@@ -118,7 +127,7 @@ func (f Forecast) stranded(g *state.Group) string {
 			nodes = append(nodes, first.Owner)
 		}
 	}
-	if c.admission.failureTolerance() == 0 {
+	if f.fragile() {
 		nodes = append(nodes, c.consensus.Config().Voters()...)
 	}
 	for _, other := range c.log.State.PlannedWith(g.Spec.Name) {

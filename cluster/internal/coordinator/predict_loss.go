@@ -9,6 +9,7 @@ import (
 	"haven/cluster/internal/state"
 	"haven/cluster/placement"
 	"haven/config"
+	"haven/internal/phrase"
 )
 
 // loss predicts what follows when one node loses power. Whether, where and after which wait a group
@@ -29,10 +30,12 @@ func (c *Coordinator) predictLoss(node string) *loss {
 	s := c.log.State
 	cfg := c.consensus.QuorumConfig()
 	l := &loss{prediction: c.predictWithout(node), predicted: map[*state.Group]api.Transition{}}
+	leader, cutOff := c.cutOffWithout(node)
+	l.cutOff = cutOff
 	voter := s.IsVoter(s.Node(node).RaftID)
 	left := slices.DeleteFunc(s.RemainingVoters(), func(n string) bool { return n == node })
 	pair := voter && len(cfg.Voters()) == 2
-	l.elects = node == c.Self || pair
+	l.elects = leader != c.Self || pair
 
 	// Silence counts from the last answer. A node that takes over allows 2% for the clocks.
 	d := c.consensus.LongestDeadtime() + c.consensus.LongestDeadtime()/50
@@ -47,6 +50,8 @@ func (c *Coordinator) predictLoss(node string) *loss {
 
 	onlyWitnessesLeft := !slices.ContainsFunc(left, func(n string) bool { return !cfg.IsWitness(n) })
 	switch {
+	case len(cutOff) > 0 && l.admission.spareVoters() < 0:
+		l.noQuorum = fmt.Sprintf("there is no majority, because %s does not reach %s", leader, phrase.And(cutOff))
 	case voter && l.admission.spareVoters() < 0 || onlyWitnessesLeft:
 		l.noQuorum = "there is no majority"
 	case pair && cfg.UsesTwoNodeFencing():
@@ -64,6 +69,49 @@ func (c *Coordinator) predictLoss(node string) *loss {
 		l.resumes.Max += time.Duration(cfg.Rank(left[len(left)-1])) * c.consensus.Pace() / 4
 	}
 	return l
+}
+
+// cutOffWithout returns the node that would be in the best position to coordinate after the loss of another, and the
+// present nodes that it is not known to reach then. This coordinator stays if it keeps its majority. leader is
+// empty if no node could be elected.
+func (c *Coordinator) cutOffWithout(lost string) (leader string, cutOff []string) {
+	s := c.log.State
+	most := 0
+	for _, candidate := range slices.Concat([]string{c.Self}, s.RemainingVoters()) {
+		if candidate == lost || c.consensus.IsWitness(candidate) || c.presenceOf(candidate) != Present {
+			continue
+		}
+		var unreached []string
+		votes := 0
+		for _, node := range c.consensus.NodeNames() {
+			switch {
+			case node == lost || c.presenceOf(node) != Present:
+			case !c.Gossip.Connected(candidate, node, lost):
+				unreached = append(unreached, node)
+			case s.IsVoter(s.Node(node).RaftID):
+				votes++
+			}
+		}
+		if len(unreached) == 0 || candidate == c.Self && votes > len(s.Voters)/2 {
+			return candidate, unreached
+		}
+		if votes > most {
+			most = votes
+			leader, cutOff = candidate, unreached
+		}
+	}
+	return leader, cutOff
+}
+
+// votesBehindOneRelay returns the most voters that the loss of one node would cut off, beside that node itself.
+func (c *Coordinator) votesBehindOneRelay() (most int) {
+	s := c.log.State
+	for _, lost := range c.consensus.NodeNames() {
+		_, cutOff := c.cutOffWithout(lost)
+		voters := slices.DeleteFunc(cutOff, func(node string) bool { return !s.IsVoter(s.Node(node).RaftID) })
+		most = max(most, len(voters))
+	}
+	return most
 }
 
 // predict predicts what happens to a group.

@@ -26,7 +26,7 @@ const (
 func (c *Coordinator) presenceOf(node string) Presence {
 	s := c.log.State
 	ns := s.Nodes[node]
-	if c.lost != "" && node == c.lost {
+	if c.silences(node) {
 		return Silent
 	}
 	if node == c.Self {
@@ -77,7 +77,7 @@ func (c *Coordinator) isSilent(node string) bool {
 	defer func(timers int) { c.PendingTimers = timers }(c.PendingTimers)
 
 	if c.actual != nil {
-		return node == c.lost || c.actual.isSilent(node)
+		return c.silences(node) || c.actual.isSilent(node)
 	}
 	if node == c.Self || !c.SurelyElapsed(c.silentSince(node), c.consensus.LongestDeadtime()) {
 		return false

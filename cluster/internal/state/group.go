@@ -75,7 +75,7 @@ type Group struct {
 	Database Database `json:"database,omitzero"`
 	// AcceptOldData means that an operator accepts an older copy on the node of Moved.
 	AcceptOldData bool `json:"accept_old_data,omitempty"`
-	// IgnoreChecks means that an operator wants the group on Moved even if its checks fail
+	// IgnoreChecks means that an operator wants the group on Moved even if it is suspected, or its checks fail
 	// there.
 	IgnoreChecks bool `json:"ignore_checks,omitempty"`
 

@@ -47,10 +47,17 @@ func (rep *Reporter) nodeStatus(n config.Node) api.NodeStatus {
 	}
 	crashLooping := out.Starts > 0
 	out.State = summarizeNode(ns, p, crashLooping)
-	if out.State == api.NodeOffline && !rep.Quorate() && rep.consensus.Hears(n.Name) {
+	if out.State == api.NodeOffline && !rep.Quorate() && rep.step.Gossip.Alive(n.Name) {
 		out.State = api.NodePending // it waits for a majority too
 	}
 	return out
+}
+
+// addGossip adds what memberlist knows on this node. That is no part of the coordinator's view, so it needs no quorum.
+func (rep *Reporter) addGossip(nodes []api.NodeStatus) {
+	for i := range nodes {
+		nodes[i].Member = rep.step.Gossip.Describe(nodes[i].Name)
+	}
 }
 
 // checkStatuses returns the check results of all nodes on the coordinator, and only the local

@@ -45,6 +45,13 @@ func (rep *Reporter) SetCoordinator(leader *coordinator.Coordinator) {
 
 // Status returns this node's view of the cluster. The caller may keep it, but must not modify its groups.
 func (rep *Reporter) Status() *api.Status {
+	s := rep.clusterStatus()
+	rep.addGossip(s.Nodes)
+	return s
+}
+
+// clusterStatus returns the status by the log and the coordinator's view. Its Nodes are not shared.
+func (rep *Reporter) clusterStatus() *api.Status {
 	s := rep.buildStatus()
 	if rep.consensus.Active() {
 		if !rep.Quorate() {
@@ -148,7 +155,7 @@ func (rep *Reporter) buildStatus() *api.Status {
 		s.Waiting, s.Unheard = rep.obstacleToQuorum()
 		for _, n := range cfg.Nodes {
 			state := api.NodeOffline
-			if rep.consensus.Hears(n.Name) {
+			if n.Name == rep.step.Self || rep.step.Gossip.Alive(n.Name) {
 				state = api.NodePending
 			}
 			s.Nodes = append(s.Nodes,
@@ -191,12 +198,13 @@ func (rep *Reporter) buildStatus() *api.Status {
 }
 
 // QuorumSummary sums up the part of the status that changes with time and with any message, without being
-// invalidated: whether this node has quorum, and if not, why, and which nodes it hears.
+// invalidated: whether this node has quorum, and if not, why.
 func (rep *Reporter) QuorumSummary() string {
 	if rep.Quorate() {
 		return ""
 	}
-	return rep.consensus.QuorumSummary()
+	reason, _ := rep.consensus.ObstacleToQuorum()
+	return reason
 }
 
 // WaitingFor explains to an operator why there is no coordinator.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/internal/gossip"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
 )
@@ -18,6 +19,7 @@ type Context struct {
 	Now     clock.Instant // of the current Step
 	Started clock.Instant // when this daemon started
 	Awake   time.Duration // CLOCK_BOOTTIME minus this daemon's pauses
+	Gossip  gossip.View   // what memberlist knows on this node
 
 	Effects []protocol.Effect // see Emit
 	Wake    time.Duration     // the next Step is due then at the latest; see WakeIn

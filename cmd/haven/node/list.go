@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -42,14 +43,38 @@ func nodeListCommand(env *cli.Env) *cobra.Command {
 				return nil
 			}
 
-			var rows [][]string
-			for _, n := range nodes {
-				rows = append(rows, []string{n.Name, string(n.State), strings.Join(nodeRemarks(report.Status, n), ", ")})
-			}
-			env.PrintTable(rows...)
+			env.PrintTable(nodeRows(report.Status, nodes)...)
 			return nil
 		},
 	}
+}
+
+// nodeRows returns the table of nodes. It has the columns of the gossip if that knows any of them.
+func nodeRows(s api.Status, nodes []api.NodeStatus) (rows [][]string) {
+	gossiped := slices.ContainsFunc(nodes, func(n api.NodeStatus) bool { return n.Member.Version != "" })
+	for _, n := range nodes {
+		row := []string{n.Name, string(n.State)}
+		if gossiped {
+			row = append(row, cmp.Or(n.Member.Version, "-"), describePaths(n.Member.Paths))
+		}
+		rows = append(rows, append(row, strings.Join(nodeRemarks(s, n), ", ")))
+	}
+	return rows
+}
+
+func describePaths(paths []api.Path) string {
+	if len(paths) == 0 {
+		return "-"
+	}
+	var texts []string
+	for _, p := range paths {
+		quality := fmt.Sprintf("%d ms", p.RTT)
+		if p.Loss > 0 {
+			quality += fmt.Sprintf(", %d %% loss", p.Loss)
+		}
+		texts = append(texts, fmt.Sprintf("%s (%s)", p.Peer, quality))
+	}
+	return "reaches " + strings.Join(texts, ", ")
 }
 
 func nodeRemarks(s api.Status, n api.NodeStatus) []string {
@@ -80,6 +105,12 @@ func nodeRemarks(s api.Status, n api.NodeStatus) []string {
 	}
 	if n.Standby && n.State != api.NodeStandby {
 		remarks = append(remarks, "standby by order")
+	}
+	if n.Member.Suspected != "" && health.Present(n) {
+		remarks = append(remarks, "suspected")
+	}
+	if len(n.Member.Unreached) > 0 {
+		remarks = append(remarks, "no direct path to "+phrase.And(n.Member.Unreached))
 	}
 	if n.NoPing {
 		remarks = append(remarks, "reaches no ping host")

@@ -82,7 +82,8 @@ func (d *daemon) Links() []health.Link {
 		}
 		link := health.Link{
 			Peer: l.Peer, Link: l.Link, Local: l.Local, Remote: l.Remote, Up: l.Up, RTT: l.RTT, Sent: l.Sent,
-			Lost: l.Lost, Port: l.Port, PathMTU: l.PathMTU, MTU: l.MTU, DownReason: string(l.DownReason),
+			Lost: l.Lost, Loss: l.Loss, Port: l.Port, PathMTU: l.PathMTU, MTU: l.MTU,
+			DownReason: string(l.DownReason),
 		}
 		if !l.LastHeard.IsZero() {
 			link.LastHeard = l.LastHeard.UnixMilli()

@@ -13,6 +13,7 @@ import (
 	"haven/control/page"
 	"haven/control/server"
 	"haven/internal/process"
+	"haven/internal/version"
 	"haven/membership"
 )
 
@@ -157,10 +158,11 @@ func (d *daemon) startMembership(context.Context) (end func(), err error) {
 		Port:    d.startConfig.Port,
 		Cluster: d.startConfig.Name,
 		Keys:    d.self.keys,
-		Boot:    d.boot, Start: d.start, Keepalive: d.core.Timing().Keepalive, Logger: d.log,
+		Version: version.Number(), Keepalive: d.core.Timing().Keepalive, Logger: d.log,
 		Listen:        d.settings.Listen,
 		OnUnknownNode: func(node string) { d.inbox.put(protocol.UnknownSender{Node: node}) },
 		OnReverted:    d.restartAfterRevert,
+		OnGossip:      func(g protocol.Gossip) { d.inbox.put(g) },
 		OnLink:        func(membership.LinkStatus) { d.view.notifyChange() },
 	})
 	if err != nil {

@@ -36,7 +36,7 @@ func (d *daemon) restartAfterRevert(peer string) {
 func (d *daemon) shutDown(reason string) error {
 	d.log.Info("havend is stopping", "reason", reason)
 	sdnotify.Send(sd.SdNotifyStopping)
-	// The departure that counts is in the log. This message only keeps memberlist from suspecting this node.
+	// The departure that counts is in the log. This message only spares the gossip some seconds.
 	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
 	defer cancel()
 	if err := d.members.Goodbye(ctx); err != nil {

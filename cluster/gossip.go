@@ -1,0 +1,37 @@
+package cluster
+
+import (
+	"haven/cluster/api"
+	"haven/cluster/internal/gossip"
+	"haven/cluster/protocol"
+)
+
+// handleGossip takes memberlist's newest view. That changes the status and the predictions. It calls for a
+// decision only if a move waits for it.
+func (c *Core) handleGossip(ev protocol.Gossip) {
+	c.step.Gossip = gossip.View(ev)
+	c.step.Changed = true
+	if c.coordinator != nil {
+		c.coordinator.GossipChanged()
+	}
+	c.publish(c.gossipHistory.Update(c.step.Gossip, c.step.Now))
+}
+
+// noteGossip adds the lasting findings of the gossip to this node's history. They can wait for the next heartbeat,
+// so it asks for no wake-up.
+func (c *Core) noteGossip() { c.publish(c.gossipHistory.Due(c.step.Now, c.hasLeft)) }
+
+func (c *Core) publish(notices []api.Notice) {
+	for _, n := range notices {
+		c.step.Publish(n, "%s", n.Text)
+	}
+}
+
+// hasLeft reports whether the log says that a node has shut down in order.
+func (c *Core) hasLeft(node string) bool {
+	if !c.consensus.Log.HasState() {
+		return false
+	}
+	n := c.consensus.Log.State.Node(node)
+	return !n.Joined && n.FencedBoot == ""
+}

@@ -1,0 +1,139 @@
+// Package gossip draws conclusions from what memberlist reports: who is alive, who reaches whom, and who is
+// suspected. They serve the status, predictions and planned moves, and never decide a failover
+// (docs/internals/membership.md). Nothing in it is safe for concurrent use.
+package gossip
+
+import (
+	"fmt"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+)
+
+// View is the newest protocol.Gossip. The zero value knows no member.
+type View protocol.Gossip
+
+// member returns the named member. One that was never met has no name, and is not alive.
+func (v View) member(name string) protocol.Member {
+	for _, m := range v.Members {
+		if m.Name == name {
+			return m
+		}
+	}
+	return protocol.Member{}
+}
+
+// Alive reports whether memberlist knows a member, and has not found that it has failed or left.
+func (v View) Alive(name string) bool { return v.member(name).Alive }
+
+// Path returns the direct path from a to b, if both are alive and there is one. A probe goes there and back, so
+// the report of either end is enough. That of a witness counts only towards another witness: a node has its own.
+func (v View) Path(a, b string) (api.Path, bool) {
+	from, to := v.member(a), v.member(b)
+	if !from.Alive || !to.Alive {
+		return api.Path{}, false
+	}
+	path, ok := reportedPath(from, to)
+	if !ok {
+		path, ok = reportedPath(to, from)
+	}
+	path.Peer = b
+	return path, ok
+}
+
+func reportedPath(by, to protocol.Member) (api.Path, bool) {
+	if by.Witness && !to.Witness {
+		return api.Path{}, false
+	}
+	i := slices.IndexFunc(by.Paths, func(p api.Path) bool { return p.Peer == to.Name })
+	if i < 0 {
+		return api.Path{}, false
+	}
+	return by.Paths[i], true
+}
+
+func (v View) direct(a, b string) bool {
+	_, ok := v.Path(a, b)
+	return ok
+}
+
+// Connected reports whether two members are known to reach each other when the member lost is gone: directly,
+// or through one relay, as the transport allows. A member is connected to itself.
+func (v View) Connected(a, b, lost string) bool {
+	if a == b || v.direct(a, b) {
+		return true
+	}
+	return slices.ContainsFunc(v.Members, func(relay protocol.Member) bool {
+		return relay.Name != lost && v.direct(a, relay.Name) && v.direct(relay.Name, b)
+	})
+}
+
+// suspectLoss is the packet loss, in percent of the probes, from which a path does not vouch for a node. It is
+// about 37 % in each direction, and far enough above the 36 % that a loss of 20 % causes.
+const suspectLoss = 60
+
+// Suspicion returns why a node is suspected, or "". Only other nodes are asked: a witness could otherwise
+// hold up a move by dropping packets. Without any evidence a node is not suspected.
+func (v View) Suspicion(node string) string {
+	target := v.member(node)
+	if target.Name == "" || target.Witness {
+		return ""
+	}
+	if !target.Alive {
+		return "it does not answer the members' pings"
+	}
+
+	reason := ""
+	for _, other := range v.Members {
+		if other.Name == node || other.Witness || !other.Alive {
+			continue
+		}
+		path, reached := reportedPath(other, target)
+		switch {
+		case reached && path.Loss < suspectLoss:
+			return ""
+		case reached:
+			reason = fmt.Sprintf("%s has %d %% packet loss to it", other.Name, path.Loss)
+		case reason == "":
+			reason = "no other node reaches it directly"
+		}
+	}
+	return reason
+}
+
+// unreached returns the live members to which a live member has no direct path. Two witnesses need none.
+func (v View) unreached(m protocol.Member) (names []string) {
+	for _, other := range v.Members {
+		needed := other.Name != m.Name && !(m.Witness && other.Witness)
+		if needed && m.Alive && other.Alive && !v.direct(m.Name, other.Name) {
+			names = append(names, other.Name)
+		}
+	}
+	return names
+}
+
+// Describe returns what the status shows of a member.
+func (v View) Describe(name string) api.MemberStatus {
+	m := v.member(name)
+	status := api.MemberStatus{
+		Alive:     m.Alive,
+		Version:   versionOf(m),
+		Suspected: v.Suspicion(name),
+		Unreached: v.unreached(m),
+	}
+	for _, other := range v.Members {
+		if path, ok := v.Path(name, other.Name); ok {
+			status.Paths = append(status.Paths, path)
+		}
+	}
+	return status
+}
+
+// versionOf returns a member's version in a form that is safe to print.
+func versionOf(m protocol.Member) string {
+	if m.Witness {
+		return protocol.SanitizeWord(m.Version)
+	}
+	return m.Version
+}

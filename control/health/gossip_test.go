@@ -1,0 +1,34 @@
+package health
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"haven/cluster/api"
+)
+
+func TestEachPathIsReportedOnce(t *testing.T) {
+	node := func(name string, m api.MemberStatus) api.NodeStatus {
+		return api.NodeStatus{Name: name, State: api.NodeOnline, Member: m}
+	}
+	s := api.Status{Node: "n1", Coordinator: "n1", Quorum: true, Index: 1, Nodes: []api.NodeStatus{
+		node("n1", api.MemberStatus{Paths: []api.Path{{Peer: "n2", Loss: 20}}}),
+		node("n2", api.MemberStatus{Paths: []api.Path{{Peer: "n1", Loss: 20}, {Peer: "n3", Loss: 35}}, Unreached: []string{"w1"}}),
+		node("n3", api.MemberStatus{Paths: []api.Path{{Peer: "n2", Loss: 35}}, Suspected: "why"}),
+		node("w1", api.MemberStatus{Unreached: []string{"n2"}}),
+	}}
+	var got []string
+	for _, p := range Assess(s, []Link{{Peer: "n2", Local: "A", Remote: "B", Up: true, Loss: 20}}).Problems {
+		got = append(got, p.Text)
+	}
+	want := []string{
+		"link 0 to n2 (A - B) has packet loss: about 20 % of the probes get no answer",
+		"n2 and w1 do not reach each other directly: they depend on a relay",
+		"the path between n2 and n3 has packet loss: about 35 % of the probes get no answer",
+		"node n3 is suspected, and gets no planned move: why",
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+}

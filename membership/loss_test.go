@@ -1,0 +1,83 @@
+package membership
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+)
+
+// lossyLink drives the probes of a link, one round at a time.
+type lossyLink struct {
+	peerLink
+	random *rand.Rand
+	now    int64
+}
+
+func newLossyLink(seed uint64) *lossyLink {
+	l := &lossyLink{random: rand.New(rand.NewPCG(seed, 0))}
+	l.up.Store(true)
+	return l
+}
+
+// run plays rounds in which each probe is lost with that probability. It returns how often the path has changed.
+func (l *lossyLink) run(rounds int, loss float64) (changes int) {
+	for range rounds {
+		before, worked := l.path("n2")
+		l.now += int64(time.Second)
+		l.lastMessage.Store(l.now)
+		if !l.skipRound(l.now - 1) {
+			p := l.nextProbe(l.now)
+			for range l.roundSize() {
+				if l.random.Float64() >= loss {
+					l.recordEcho(p, time.Duration(l.random.Int64N(int64(1400*time.Microsecond))))
+				}
+			}
+		}
+		if after, works := l.path("n2"); after != before || works != worked {
+			changes++
+		}
+	}
+	return changes
+}
+
+func TestLossMeter(t *testing.T) {
+	for seed := range uint64(20) {
+		l := newLossyLink(seed)
+		if changes := l.run(100, 0); changes > 0 {
+			t.Errorf("seed %d: a healthy link has changed %d times", seed, changes)
+		}
+
+		l.run(20, 0.36) // 20 % in each direction
+		changes := 0
+		for second := range 600 {
+			changes += l.run(1, 0.36)
+			if path, works := l.path("n2"); !works || path.Loss < 20 || path.Loss > 55 {
+				t.Fatalf("seed %d, after %d s: %+v, works: %t", seed, second, path, works)
+			}
+		}
+		if changes > 15 {
+			t.Errorf("seed %d: %d changes in ten minutes", seed, changes)
+		}
+
+		if l.run(4, 0); l.meter.loss != 0 {
+			t.Errorf("seed %d: %d %% loss after the repair", seed, l.meter.loss)
+		}
+	}
+}
+
+func TestOutageIsNoPacketLoss(t *testing.T) {
+	for length := 1; length < 20; length++ {
+		l := newLossyLink(0)
+		l.run(10, 0)
+		for range 5 {
+			l.run(length, 1)
+			if _, works := l.path("n2"); works && length > busyRounds+2 {
+				t.Errorf("the path works after %d s without an answer", length)
+			}
+			l.run(2, 0)
+			if path, works := l.path("n2"); !works || path.Loss != 0 {
+				t.Errorf("after an outage of %d s: %+v, works: %t", length, path, works)
+			}
+		}
+	}
+}

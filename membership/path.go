@@ -1,0 +1,86 @@
+package membership
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"math"
+	"slices"
+
+	"haven/cluster/api"
+)
+
+// protocolVersion is the version this program announces. A peer with a higher
+// one causes a warning in the log.
+const protocolVersion = 1
+
+// meta is what a member says about itself: its metadata in memberlist, as JSON.
+type meta struct {
+	Protocol int    `json:"v"`
+	Version  string `json:"r"`
+	// Paths has pathSize bytes for each member that it reaches directly: the CRC-32 of the name, the loss in one
+	// byte, and the round-trip time in two. Names would not fit into memberlist.MetaMaxSize.
+	Paths []byte `json:"p"`
+}
+
+// With these limits, meta fits into memberlist.MetaMaxSize.
+const (
+	pathSize         = 4 + 1 + 2
+	maxPaths         = 45
+	maxVersionLength = 64
+)
+
+// ownPaths returns this node's direct paths, each over the link with the least loss.
+func (t *transport) ownPaths() (paths []api.Path) {
+	for _, p := range t.roster.Load().order {
+		var best api.Path
+		for _, l := range p.links {
+			if path, ok := l.path(p.name); ok && (best.Peer == "" || path.Loss < best.Loss) {
+				best = path
+			}
+		}
+		if best.Peer != "" {
+			paths = append(paths, best)
+		}
+	}
+	return paths
+}
+
+// hasPath reports whether a link to the peer works in both directions.
+func (p *peer) hasPath() bool {
+	return slices.ContainsFunc(p.links, func(l *peerLink) bool {
+		_, works := l.path(p.name)
+		return works
+	})
+}
+
+// path returns how well the link works, and whether it works in both directions.
+func (l *peerLink) path(peer string) (api.Path, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	path := api.Path{Peer: peer, Loss: l.meter.loss, RTT: max(int(l.meter.rtt.Milliseconds()), 1)}
+	return path, l.up.Load() && !l.meter.outage
+}
+
+func encodePaths(paths []api.Path) (b []byte) {
+	for _, p := range paths[:min(len(paths), maxPaths)] {
+		b = binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE([]byte(p.Peer)))
+		b = append(b, byte(p.Loss))
+		b = binary.BigEndian.AppendUint16(b, uint16(min(p.RTT, math.MaxUint16)))
+	}
+	return b
+}
+
+// decodePaths returns the paths to the named members, in their order.
+func decodePaths(b []byte, names []string) (paths []api.Path) {
+	for _, name := range names {
+		sum := crc32.ChecksumIEEE([]byte(name))
+		for entry := range slices.Chunk(b, pathSize) {
+			if len(entry) == pathSize && binary.BigEndian.Uint32(entry) == sum {
+				rtt := binary.BigEndian.Uint16(entry[5:])
+				paths = append(paths, api.Path{Peer: name, Loss: min(int(entry[4]), 100), RTT: int(rtt)})
+				break
+			}
+		}
+	}
+	return paths
+}
