@@ -22,7 +22,7 @@ var operationsMutants = []mutant{
 	},
 	{
 		rule:   "a retry that fails is not a stop",
-		script: "story-stop-ends-later", breaks: "I9", file: "internal/local/failed_stop.go",
+		script: "story-failed-stop-and-silence", breaks: "I32", file: "internal/local/failed_stop.go",
 		old: "\tif endsDoubt(lr, ev) {\n",
 		new: "\tif ev.Outcome = api.Stopped; true {\n",
 	},
