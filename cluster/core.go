@@ -233,7 +233,6 @@ func (c *Core) reconcile() {
 // expired meanwhile echoes again only after a majority has answered a new heartbeat.
 func (c *Core) handlePause(d time.Duration) {
 	c.pauses++
-	c.local.RecordPause()
 	if c.pauseLogged.IsZero() || c.step.Now.Longest(c.pauseLogged) >= time.Minute {
 		c.step.Note(api.LevelWarn, api.NoticePaused, "", "",
 			"this node was not scheduled for %v: queued messages are dropped (%d times since the start; logged once a minute)",

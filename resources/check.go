@@ -135,6 +135,16 @@ func (m *Manager) stopCheck(ctx context.Context, key string) {
 	<-ctx.Done()
 }
 
+// stopLaterChecks ends the checks of the resources after an expired address: probes fail while it is missing. The next
+// monitor of each resource starts its check again.
+func (m *Manager) stopLaterChecks(ctx context.Context, op protocol.Operation) {
+	for i := range op.Later {
+		if op.Later[i].Check != nil {
+			m.stopCheck(ctx, agents.Key(op.Group, op.Later[i].Name))
+		}
+	}
+}
+
 // operateChecked is operate with the resource's check.
 func (m *Manager) operateChecked(
 	ctx context.Context, op protocol.Operation, standbyDone <-chan struct{},

@@ -20,3 +20,11 @@ func (m *Manager) StandBy(ctx context.Context, group string, r config.Resource) 
 func (m *Manager) Retire(ctx context.Context, s StandbyResource) (bool, error) {
 	return m.retire(ctx, s)
 }
+
+// StallRenewals does what is due, and then blocks all renewals until the function returns.
+func (m *Manager) StallRenewals(during func()) {
+	m.renewer.runDue(m.base)
+	m.renewer.mu.Lock()
+	defer m.renewer.mu.Unlock()
+	during()
+}

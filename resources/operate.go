@@ -78,6 +78,14 @@ func (m *Manager) operate(
 		outcome = api.Running // a probe only asks whether the resource is here
 	}
 	m.track(op, found.Agent, call, outcome)
+
+	lostAddress := op.Resource.Address && op.Action == api.Monitor && !op.Idle && outcome == api.Stopped
+	if lostAddress {
+		if cause := m.renewer.expiryCause(key); cause != "" {
+			m.stopLaterChecks(ctx, op)
+			return api.Expired, cause
+		}
+	}
 	return outcome, reason
 }
 

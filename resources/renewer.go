@@ -28,6 +28,8 @@ const (
 	finalInterval  = 20 * time.Millisecond   // interval of the final renewals
 	renewInterval  = 600 * time.Millisecond  // shortest normal interval; above most keepalives, since a heartbeat also renews
 	shortInterval  = 250 * time.Millisecond  // interval while 1 s is armed until the lease expires
+	// expiryTolerance is how much too early the kernel may remove an address: ADDRCONF_TIMER_FUZZ_MINUS and a tick.
+	expiryTolerance = 30 * time.Millisecond
 	// daemonLifetime is the lifetime for groups that keep running without a lease. It is long enough
 	// for a busy machine and a quick daemon restart.
 	daemonLifetime = 3 * time.Second
@@ -56,7 +58,14 @@ type renewer struct {
 	addresses map[string]*heldAddress
 	groups    map[string]map[string]*heldAddress // the same, by group
 	renewals  map[protocol.Lifetime]*renewal
+	expired   map[string]string // why the lifetime of an address has run out; until it is armed again or released
 }
+
+// The causes of an expired lifetime.
+const (
+	causeLease = "the node lease was not renewed in time: packets were lost or late, or there was no coordinator"
+	causeStall = "the daemon was stalled and could not renew it"
+)
 
 // renewal holds the addresses of one lifetime kind, and the lifetime last set for all of them.
 type renewal struct {
@@ -66,6 +75,7 @@ type renewal struct {
 	armed   time.Time               // zero: not yet
 	length  time.Duration
 	recheck bool // the network has changed since then
+	refused bool // at the last pass the lease was too short for a renewal
 }
 
 // batch is the arguments of one Arm.
@@ -103,6 +113,7 @@ func newRenewer(o Options) *renewer {
 		addresses:  map[string]*heldAddress{},
 		groups:     map[string]map[string]*heldAddress{},
 		renewals:   map[protocol.Lifetime]*renewal{},
+		expired:    map[string]string{},
 	}
 	for _, kind := range append(expiringKinds, protocol.LifetimeForever) {
 		rn.renewals[kind] = &renewal{members: map[string]*heldAddress{}, pending: map[string]*heldAddress{}}
@@ -326,6 +337,7 @@ func sameDefinition(a, b config.Resource) bool {
 func (rn *renewer) release(key string) {
 	rn.mu.Lock()
 	rn.forget(key)
+	delete(rn.expired, key)
 	rn.mu.Unlock()
 	rn.announcer.wait()
 }
@@ -411,9 +423,7 @@ func (rn *renewer) reassign() {
 // renew arms the expiring addresses of one kind and returns the time until the next renewal.
 func (rn *renewer) renew(ctx context.Context, kind protocol.Lifetime) time.Duration {
 	l := rn.renewals[kind]
-	if !l.armed.IsZero() && l.length != network.Forever && time.Since(l.armed) > l.length {
-		rn.dropExpired(l)
-	}
+	rn.dropExpired(l)
 	if len(l.members) == 0 {
 		l.armed = time.Time{}
 		return time.Hour
@@ -431,7 +441,8 @@ func (rn *renewer) renew(ctx context.Context, kind protocol.Lifetime) time.Durat
 		short = false
 	}
 	delay := renewalDelay(remaining, short)
-	if err != nil {
+	l.refused = err != nil
+	if l.refused {
 		return delay
 	}
 
@@ -505,31 +516,54 @@ func (rn *renewer) reportLifetimes() {
 	}
 }
 
-// dropExpired drops addresses after this process was stalled for longer than their lifetime. The
-// kernel may have removed them, and another node may have them. Restoring them would be a
-// start, which only the core may permit. Those still present are renewed again once a monitor
-// finds them.
+// dropExpired drops the addresses of a renewal if their lifetime has run out. The kernel may have removed them, and
+// another node may have them. Restoring them would be a start, which only the core may permit. Those still present
+// are renewed again once a monitor finds them.
 func (rn *renewer) dropExpired(l *renewal) {
+	if l.armed.IsZero() || l.length == network.Forever || time.Since(l.armed) < l.length-expiryTolerance {
+		return
+	}
+	cause := causeStall
+	if l.refused {
+		cause = causeLease
+	}
+	l.armed = time.Time{}
 	for key, x := range l.members {
 		rn.forget(key)
-		rn.options.Log.Warn("the lifetime in the kernel has run out while this node was not scheduled",
-			"group", x.group, "resource", x.resource.Name)
+		rn.expired[key] = cause
 		rn.options.Deliver(protocol.Suspect{Group: x.group, Resource: x.resource.Name})
 	}
 }
 
-// handleMissing handles an address that a monitor found missing: it restores the address or stops
-// renewing it. It reports whether the monitor must run again.
+// expiryCause returns why the lifetime of an address has run out, or "" if it has not.
+func (rn *renewer) expiryCause(key string) string {
+	rn.mu.Lock()
+	defer rn.mu.Unlock()
+	return rn.expired[key]
+}
+
+// handleMissing handles an address that a monitor found missing: it restores one that another program has removed,
+// or stops renewing it. It reports whether the monitor must run again.
 func (rn *renewer) handleMissing(ctx context.Context, key string) bool {
 	rn.mu.Lock()
 	defer rn.mu.Unlock()
 	rn.reassign()
+	for _, kind := range expiringKinds {
+		rn.dropExpired(rn.renewals[kind]) // after a stall the monitor may be the first to notice
+	}
 	x := rn.addresses[key]
 	if x == nil || rn.kind(x.group) == protocol.LifetimeForever {
 		return false
 	}
+
 	kind := rn.kind(x.group)
-	restored := rn.arm(ctx, byAgent(map[string]*heldAddress{key: x}), kind, rn.lifetimeOf(kind), true)
+	allowed := rn.lifetimeOf(kind)
+	if _, err := allowed(); err != nil {
+		rn.forget(key)
+		rn.expired[key] = causeLease
+		return false
+	}
+	restored := rn.arm(ctx, byAgent(map[string]*heldAddress{key: x}), kind, allowed, true)
 	if !restored {
 		rn.forget(key)
 	}
@@ -550,12 +584,9 @@ func (rn *renewer) arm(
 				continue
 			}
 			if a.Fixed != "" {
-				rn.options.Log.Warn("restored an address after an outside change",
-					"group", x.group, "resource", x.resource.Name, "because", a.Fixed)
-				rn.announcer.restart(x.key)
-				// Watch does not report the agent's own changes, and the address may now be on a link that is down.
-				rn.options.Deliver(protocol.Suspect{Group: x.group, Resource: x.resource.Name, Restored: a.Restored})
+				rn.reportRepair(x, a)
 			}
+			delete(rn.expired, x.key)
 			x.kind = kind
 			if recheck {
 				x.lastError = ""
@@ -564,6 +595,22 @@ func (rn *renewer) arm(
 		}
 	}
 	return all
+}
+
+// reportRepair logs and announces an address that Arm has repaired.
+func (rn *renewer) reportRepair(x *heldAddress, a agents.Armed) {
+	// Watch does not report the agent's own changes, and the address may now be on a link that is down.
+	suspect := protocol.Suspect{Group: x.group, Resource: x.resource.Name}
+	if cause := rn.expired[x.key]; cause != "" && a.Restored { // it was still there at its last monitor
+		rn.options.Log.Warn("restored an address whose kernel lifetime had expired",
+			"group", x.group, "resource", x.resource.Name, "because", cause)
+	} else {
+		rn.options.Log.Warn("restored an address after an outside change",
+			"group", x.group, "resource", x.resource.Name, "because", a.Fixed)
+		suspect.Restored = a.Restored
+	}
+	rn.announcer.restart(x.key)
+	rn.options.Deliver(suspect)
 }
 
 // armFailed schedules a retry for an address, and reports the error if it is new.

@@ -11,6 +11,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/clock"
 	"haven/resources"
 	"haven/test/namespace"
 )
@@ -22,7 +23,7 @@ func lab(t *testing.T, change ...func(*resources.Options)) *fixture {
 	t.Helper()
 	namespace.Need(t)
 	h := namespace.NewHost(t)
-	namespace.Connect(t, "v0", []string{"10.9.0.1/24"}, h, "v1", []string{"10.9.0.2/24"})
+	namespace.Connect(t, "v0", []string{"10.9.0.1/24", "2001:db8::1/64"}, h, "v1", []string{"10.9.0.2/24"})
 	return newFixture(t, change...)
 }
 
@@ -122,6 +123,56 @@ func TestLeaseExpires(t *testing.T) {
 	}
 	never(t, 300*time.Millisecond, func() bool { return present(t) })
 	b.want(api.Running, api.Start, vip)
+}
+
+// wantExpired waits until the kernel has removed the address, and checks that a monitor names the cause.
+func (b *fixture) wantExpired(address config.Resource, ip, cause string) {
+	b.t.Helper()
+	until(b.t, 20*time.Second, "removed by the kernel", func() bool { return find(b.t, ip) == nil })
+	if res := b.want(api.Expired, api.Monitor, address); !strings.Contains(res.Reason, cause) {
+		b.t.Errorf("the cause is %q, want %q in it", res.Reason, cause)
+	}
+}
+
+// TestExpiryByALateLease stops the clock in the lease's last second, so the address expires under a valid lease.
+func TestExpiryByALateLease(t *testing.T) {
+	for _, ip := range []string{"10.9.0.100", "2001:db8::100"} {
+		t.Run(ip, func(t *testing.T) {
+			instant := now()
+			b := lab(t, slow, func(o *resources.Options) { o.Now = func() clock.Instant { return instant } })
+			address := config.Resource{Name: "ip", Agent: ip, Address: true}
+			b.SetNodeLease(instant.Add(2 * time.Second))
+			b.want(api.Running, api.Start, address)
+			b.StallRenewals(func() { b.SetNodeLease(instant.Add(time.Second)) })
+			b.wantExpired(address, ip, "lease was not renewed in time")
+			b.want(api.Late, api.Start, address)
+
+			// The cause is still known under a new lease, and only a start restores the address.
+			b.SetNodeLease(instant.Add(time.Hour))
+			b.wantExpired(address, ip, "lease was not renewed in time")
+			b.want(api.Stopped, api.Stop, address)
+			b.want(api.Stopped, api.Monitor, address)
+			b.want(api.Running, api.Start, address)
+			b.want(api.Running, api.Monitor, address)
+			if strings.Contains(b.log.String(), "outside change") {
+				t.Errorf("the log blames another program:\n%s", b.log)
+			}
+		})
+	}
+}
+
+// TestExpiryByAStall blocks the renewals under a lease that stays valid.
+func TestExpiryByAStall(t *testing.T) {
+	instant := now()
+	b := lab(t, slow, func(o *resources.Options) { o.Now = func() clock.Instant { return instant } })
+	address := config.Resource{Name: "ip", Agent: "10.9.0.100/24", Address: true}
+	b.SetNodeLease(instant.Add(2 * time.Second))
+	b.want(api.Running, api.Start, address)
+	b.StallRenewals(func() {
+		until(t, 20*time.Second, "removed by the kernel", func() bool { return !present(t) })
+	})
+	b.wantExpired(address, "10.9.0.100", "daemon was stalled")
+	never(t, 300*time.Millisecond, func() bool { return present(t) })
 }
 
 // TestShortLease is the fast profile: a right of less than 2.4 s is covered by

@@ -194,7 +194,7 @@ func (a *Agent) Arm(_ context.Context, resources []config.Resource, lifetime age
 			}
 			added, _ := a.ensure(v, h, lifetime)
 			if added {
-				h.log.Warn("restored a route after an outside change", "to", h.To)
+				h.log.Warn("restored a missing route", "to", h.To)
 			}
 		}
 	}

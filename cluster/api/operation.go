@@ -35,6 +35,9 @@ const (
 	// Late is a start that could not begin before the node lease expired, or that a Shortage has aborted. It
 	// is not a failure: the resource is stopped, and retried with a new permission.
 	Late Outcome = "late"
+	// Expired is a monitor of an address that the kernel has removed, because its lifetime was not renewed. Reason
+	// says why it was not. It is not a failure.
+	Expired Outcome = "expired"
 	// NoResult is an operation that a Shortage has kept from running; a start has done nothing. It
 	// has neither failed nor succeeded. The core repeats it at once, so the driver pauses before it answers.
 	NoResult Outcome = "no-result"

@@ -279,6 +279,18 @@ var operationsMutants = []mutant{
 		new: "lr.needsStart()",
 	},
 	{
+		rule:   "an address that has expired under a valid lease restarts nothing",
+		script: "story-address-expires", file: "internal/local/definition.go",
+		old: " || lr.expired",
+		new: "",
+	},
+	{
+		rule:   "an address that has expired between two daemons restarts nothing",
+		script: "story-address-expires", file: "internal/local/operate.go",
+		old: "ln.markExpiredBetweenDaemons(lg)",
+		new: "",
+	},
+	{
 		rule:   "a name with two definitions is not monitored (11)",
 		script: "attack-11-line-with-one-name-twice", file: "internal/local/monitor.go",
 		old: " || lr.ambiguous",

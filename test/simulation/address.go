@@ -186,6 +186,7 @@ func (n *node) expireAddresses(e *event) {
 			n.w.rules.checkAddressExpiry(r)
 			n.w.rules.onResourceDied(r)
 			r.set(stateStopped)
+			r.expired = true
 			n.suspect(r)
 		}
 	}

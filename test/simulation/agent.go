@@ -32,6 +32,9 @@ type resource struct {
 
 	expires  time.Duration     // of an address that is no longer re-armed; zero: never
 	lifetime protocol.Lifetime // kind of lifetime of an address
+	// expired means that the kernel has removed this address, or that a probe has missed it and cannot tell why. It
+	// lasts until the daemon knows that the address runs.
+	expired bool
 
 	// The current daemon's knowledge.
 	knownRunning      bool // known to run
@@ -562,6 +565,10 @@ func (o *operation) deliverResult(outcome api.Outcome, reason string) {
 	if o.r != nil {
 		o.r.recordResult(o)
 		o.r.recordMonitor(o)
+		if o.r.expired && o.op.Action == api.Monitor && !o.op.Idle && outcome == api.Stopped {
+			outcome = api.Expired
+			reason = "it was not renewed in time"
+		}
 	}
 	if o.op.Action == api.Start {
 		d.lease.startEnded[o.op.Group] = o.n.clocks()
@@ -606,6 +613,8 @@ func (r *resource) recordResult(o *operation) {
 		r.unstoppable = o.op.Action == api.Stop && o.outcome != api.Stopped || o.outcome == api.Unfinished
 	}
 	r.knownRunning = o.outcome == api.Running || o.outcome == api.Unmonitored || o.outcome == api.Soft
+	missedByProbe := r.def.Address && o.op.Action == api.Probe && o.outcome == api.Stopped
+	r.expired = missedByProbe || r.expired && !(r.knownRunning && r.state == stateRunning)
 }
 
 // cancel kills an operation.

@@ -367,6 +367,9 @@ func (r *rules) checkResourceOrder(o *operation) {
 			}
 		}
 	case api.Stop:
+		if own := known(o.op.Resource); own != nil && own.expired {
+			return // it is restored while the later resources keep running
+		}
 		// When the lease expires, addresses stop first; and a cleanup lets that sequence continue.
 		expired := n.leaseExpiredWithin(def.StopBudget() + 2*time.Second)
 		for _, after := range def.Resources[to:] {

@@ -21,8 +21,9 @@ func (lg *localGroup) markChanges(g *state.Group, node string) {
 }
 
 // startsLate reports whether the resource has yet to start in a group that already runs: it is an address that a new
-// definition has added, or a script that an adoption could not probe. The later resources keep running while it starts.
-func (lr *localResource) startsLate() bool { return lr.added && !lr.ran || lr.adopted }
+// definition has added or that has expired, or a script that an adoption could not probe. The later resources keep
+// running while it starts.
+func (lr *localResource) startsLate() bool { return lr.added && !lr.ran || lr.expired || lr.adopted }
 
 // fullyStopped reports whether the resource is stopped, and none of its monitors is in progress.
 func (lr *localResource) fullyStopped() bool {

@@ -80,6 +80,3 @@ func (ln *Node) LineageAbandoned() {
 	ln.rememberDatabases()
 	ln.forceFullReport()
 }
-
-// RecordPause notes that the daemon was not scheduled until now. Its addresses may have expired meanwhile.
-func (ln *Node) RecordPause() { ln.resumedAt = ln.Now }

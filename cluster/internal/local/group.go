@@ -101,6 +101,8 @@ type localResource struct {
 	foreign      bool // its monitor began while the group could be adopted
 	adopted      bool // it is blind, the rest of the group was adopted, and it has not been started since
 
+	expired bool // the kernel has removed this address, and it is to be restored; see addressExpired
+
 	trimmed bool // it is in state.Group.Trimmed
 	added   bool // it is in state.Group.Added
 	ran     bool // this daemon has started it or found it running

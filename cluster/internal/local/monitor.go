@@ -42,6 +42,9 @@ func (ln *Node) monitorDue(lg *localGroup, lr *localResource) bool {
 	if !ln.wantsMonitor(lg, lr) || lr.monitor != 0 || lr.ambiguous {
 		return false
 	}
+	if lg.followsExpiredAddress(lr) {
+		return false
+	}
 	if lr.suspect {
 		return true
 	}
@@ -266,11 +269,8 @@ func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 		}
 	case ev.Outcome == api.Soft:
 		soft = ev.Reason
-	case ev.Outcome == api.Stopped && lr.def.Address && ln.lifetimeEnded(lg, lr):
-		// The kernel expired the address. Restart it without counting a failure.
-		lr.state = api.ResourceFailed
-		lr.reason = "its kernel lifetime had ended"
-		ln.InvalidateGroup(lg.name)
+	case ev.Outcome == api.Expired:
+		ln.addressExpired(lg, lr, ev.Reason)
 	default:
 		if ev.Reason == "" {
 			ev.Reason = "it has stopped by itself"
@@ -304,17 +304,4 @@ func (ln *Node) setSoftFailure(lg *localGroup, lr *localResource, soft string, u
 			ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": "+soft)
 		}
 	}
-}
-
-// lifetimeEnded reports whether a missing address may have expired in the kernel: the node lease was
-// about to end, or this daemon was not scheduled.
-func (ln *Node) lifetimeEnded(lg *localGroup, lr *localResource) bool {
-	window := max(lr.def.MonitorInterval, lr.def.MonitorTimeout) + time.Second
-	if !ln.resumedAt.IsZero() && ln.Now.Longest(ln.resumedAt) <= window {
-		return true
-	}
-	if lg.lifetime != protocol.LifetimeNodeLease {
-		return false
-	}
-	return ln.Now.Longest(ln.consensus.Follow.Contact) > 2*ln.consensus.Keepalive()
 }

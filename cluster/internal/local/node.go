@@ -21,7 +21,6 @@ type Node struct {
 	nodeLease    clock.Instant // this node may run its groups until then
 	leaseTiming  state.Timing  // the timing under which the lease was last renewed
 	leaseExpired bool          // also set before the first lease
-	resumedAt    clock.Instant // when the daemon last resumed after not being scheduled
 
 	groups        map[string]*localGroup
 	sortedCache   []*localGroup // see sortedGroups

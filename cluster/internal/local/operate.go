@@ -159,7 +159,9 @@ func (ln *Node) advance(lg *localGroup) {
 	if probing {
 		return
 	}
-	if ln.mayKeep(lg) {
+	keeps := ln.mayKeep(lg)
+	lg.clearExpired(keeps)
+	if keeps {
 		rechecking := ln.recheckFailed(lg)
 		if !rechecking {
 			ln.advanceUp(lg)
@@ -189,6 +191,9 @@ func (ln *Node) probe(lg *localGroup) bool {
 		i = slices.IndexFunc(lg.resources, func(lr *localResource) bool { return lr.state == api.ResourceUnknown })
 	}
 	if i < 0 {
+		if !lg.probingSince.IsZero() {
+			ln.markExpiredBetweenDaemons(lg)
+		}
 		lg.probingSince = clock.Instant{}
 		return false
 	}

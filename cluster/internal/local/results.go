@@ -189,6 +189,7 @@ func (ln *Node) startEnded(lg *localGroup, lr *localResource, ev protocol.Result
 
 // failStart queues a failed start. One is enough to exclude this node, so the rest of its stage adds none to the log.
 func (ln *Node) failStart(lg *localGroup, lr *localResource, reason string) {
+	lr.expired = false // the later resources cannot keep running without it
 	if !slices.ContainsFunc(lg.failures, func(f api.FailureReport) bool { return f.Fatal }) {
 		ln.queueFailure(lg, lr, api.FailureReport{Action: api.Start, Fatal: true, Reason: reason})
 	}

@@ -1,0 +1,67 @@
+package local
+
+import (
+	"slices"
+
+	"haven/cluster/api"
+)
+
+// The kernel lifetime of an address ends before the node lease does. So a late echo or a stalled daemon can cost the
+// address while the node keeps the group. That is no failure, and the later resources keep running: their sockets work
+// again when the address is back.
+//
+// Another node may have been granted the group meanwhile. So the address returns by an ordinary start, which needs a
+// valid lease and a fresh permission, and asks the link whether the address is in use.
+
+// addressExpired handles a monitor that has found that the kernel has removed an address.
+func (ln *Node) addressExpired(lg *localGroup, lr *localResource, cause string) {
+	lr.expired = true
+	lr.state = api.ResourceFailed // its stop removes what is left, such as the route to its subnet
+	lr.reason = "its kernel lifetime has expired, because " + cause
+	ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": "+lr.reason)
+	ln.InvalidateGroup(lg.name)
+
+	for _, later := range lg.resources[slices.Index(lg.resources, lr)+1:] {
+		if !later.def.PlainAddress() {
+			ln.cancelMonitor(later)
+			later.suspect = true // monitored as soon as the address is back
+		}
+	}
+}
+
+// markExpiredBetweenDaemons is called when a group's probes have ended. An address that is missing while a later
+// resource runs has expired between the previous daemon and this one.
+func (ln *Node) markExpiredBetweenDaemons(lg *localGroup) {
+	if !ln.inheritedLease() || lg.operated || lg.leaseExpired {
+		return
+	}
+	laterRuns := false
+	for _, lr := range slices.Backward(lg.resources) {
+		neverSeen := lr.def.Address && lr.state == api.ResourceStopped && !lr.ran && lr.missing == ""
+		if neverSeen && laterRuns && !lr.added && ln.startRecorded(lg, lr) {
+			lr.expired = true
+			ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": it has expired or was removed while no daemon ran")
+		}
+		laterRuns = laterRuns || lr.state == api.ResourceRunning
+	}
+}
+
+// clearExpired ends the exception for addresses that are back or have lost their interface, and for all if this node
+// has to give the group up.
+func (lg *localGroup) clearExpired(keeps bool) {
+	for _, lr := range lg.resources {
+		if !keeps || lr.state == api.ResourceRunning || lr.missing != "" {
+			lr.expired = false
+		}
+	}
+}
+
+// followsExpiredAddress reports whether an earlier address is yet to be restored. A monitor or check of the resource
+// could then fail although the resource is healthy.
+func (lg *localGroup) followsExpiredAddress(lr *localResource) bool {
+	if lr.def.PlainAddress() {
+		return false
+	}
+	earlier := lg.resources[:slices.Index(lg.resources, lr)]
+	return slices.ContainsFunc(earlier, func(other *localResource) bool { return other.expired })
+}
