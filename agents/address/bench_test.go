@@ -1,7 +1,9 @@
 package address
 
 import (
+	"context"
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -46,4 +48,38 @@ func BenchmarkStartStop(b *testing.B) {
 		a.Start(b.Context(), c)
 		a.Stop(b.Context(), c)
 	}
+}
+
+// BenchmarkManyAddresses starts 1,000 addresses at once, as a failover does, and rechecks and stops them.
+func BenchmarkManyAddresses(b *testing.B) {
+	namespace.Need(b)
+	namespace.Connect(b, "v0", []string{"10.9.0.1/16"}, namespace.NewHost(b), "v1", nil)
+	a := New()
+	var calls []*agents.Call
+	var list []config.Resource
+	for i := range 1000 {
+		calls = append(calls, call(fmt.Sprintf("10.9.%d.%d/16", 1+i/250, 1+i%250)))
+		list = append(list, calls[i].Resource)
+	}
+	forAll := func(operate func(context.Context, *agents.Call) agents.Report) {
+		var all sync.WaitGroup
+		for _, c := range calls {
+			all.Go(func() { operate(b.Context(), c) })
+		}
+		all.Wait()
+	}
+
+	var start, recheck time.Duration
+	b.ReportAllocs()
+	for b.Loop() {
+		began := time.Now()
+		forAll(a.Start)
+		start += time.Since(began)
+		began = time.Now()
+		a.Arm(b.Context(), list, lasting(time.Minute), true)
+		recheck += time.Since(began)
+		forAll(a.Stop)
+	}
+	b.ReportMetric(start.Seconds()*1000/float64(b.N), "start-ms/op")
+	b.ReportMetric(recheck.Seconds()*1000/float64(b.N), "recheck-ms/op")
 }

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
@@ -105,7 +104,7 @@ func (r *resetter) reset(ip netip.Addr, index int) *resetRequest {
 		go r.run()
 	}
 	r.mu.Unlock()
-	<-x.done // each request to the kernel has a deadline
+	<-x.done // no request to the kernel waits for a reply
 	return x
 }
 
@@ -140,6 +139,10 @@ func (r *resetter) run() {
 // at once must not reach this node, or it would wait as before. So an address that has connections
 // first loses its local route, without which it can send but not receive.
 func resetAll(batch []*resetRequest) error {
+	v, err := network.Shared()
+	if err != nil {
+		return err
+	}
 	table, err := tcp.OpenTable()
 	if err != nil {
 		return err
@@ -152,7 +155,8 @@ func resetAll(batch []*resetRequest) error {
 	for _, c := range found {
 		if !c.request.closed {
 			c.request.closed = true
-			_ = deleteLocalRoute(c.request) // in a VRF it is in another table; the resets are still of use
+			// In a VRF the route is in another table; the resets are still of use.
+			_ = v.RemoveLocalRoute(c.request.ip, c.request.index)
 		}
 	}
 	found, err = connectionsToReset(table, batch) // includes connections that were accepted meanwhile
@@ -194,23 +198,4 @@ func connectionsToReset(table *tcp.Table, batch []*resetRequest) ([]connection, 
 		return len(found) <= maxResets
 	})
 	return found, err
-}
-
-func deleteLocalRoute(x *resetRequest) error {
-	m := unix.RtMsg{
-		Family:  unix.AF_INET6,
-		Dst_len: uint8(x.ip.BitLen()),
-		Table:   unix.RT_TABLE_LOCAL,
-		Scope:   unix.RT_SCOPE_NOWHERE,
-		Type:    unix.RTN_LOCAL,
-	}
-	if x.ip.Is4() {
-		m.Family = unix.AF_INET
-	}
-	req := nl.NewNetlinkRequest(unix.RTM_DELROUTE, unix.NLM_F_ACK)
-	req.AddData(&nl.RtMsg{RtMsg: m})
-	req.AddData(nl.NewRtAttr(unix.RTA_DST, x.ip.AsSlice()))
-	req.AddData(nl.NewRtAttr(unix.RTA_OIF, nl.Uint32Attr(uint32(x.index))))
-	_, err := req.Execute(unix.NETLINK_ROUTE, 0)
-	return err
 }

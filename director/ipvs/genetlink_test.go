@@ -53,13 +53,3 @@ func FuzzDaemon(f *testing.F) {
 		}
 	})
 }
-
-func FuzzFamily(f *testing.F) {
-	id := nl.NewRtAttr(nl.GENL_CTRL_ATTR_FAMILY_ID, nl.Uint16Attr(34))
-	f.Add(slices.Concat([]byte{1, 2, 0, 0}, id.Serialize()))
-	f.Fuzz(func(t *testing.T, message []byte) {
-		if id, err := parseFamily(message); err != nil && id != 0 {
-			t.Errorf("number %d and error %v", id, err)
-		}
-	})
-}

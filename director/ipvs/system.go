@@ -50,7 +50,7 @@ type System struct {
 // opened.
 type session struct {
 	moby    *moby.Handle
-	generic *genlSocket
+	generic *generic
 	family  uint16
 }
 
@@ -163,14 +163,7 @@ func (k *System) ensureSession(ctx context.Context) (*session, error) {
 	if k.session != nil {
 		return k.session, nil
 	}
-	lookup := func() (uint16, error) {
-		g, err := openGeneric(k.options.Namespace)
-		if err != nil {
-			return 0, err
-		}
-		defer g.close()
-		return g.family()
-	}
+	lookup := func() (uint16, error) { return lookUpFamily(k.options.Namespace) }
 	family, err := callWithDeadline(ctx, k, lookup)
 	if err != nil {
 		return nil, err

@@ -14,12 +14,7 @@ import (
 // needNone skips where the kernel has IPVS.
 func needNone(t *testing.T) {
 	t.Helper()
-	g, err := openGeneric("")
-	if err != nil {
-		t.Skipf("no generic netlink here: %v", err)
-	}
-	defer g.close()
-	if n, err := g.family(); err != nil || n != 0 {
+	if n, err := lookUpFamily(""); err != nil || n != 0 {
 		t.Skipf("this kernel has IPVS loaded (family %d, %v), the test needs one without", n, err)
 	}
 }

@@ -8,7 +8,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
+
+	"haven/internal/rawnetlink"
 )
 
 // Address is an IP address on an interface. Its lifetime is not kept.
@@ -104,7 +108,7 @@ func (v *View) HasAddress(test func(Address) bool) bool {
 }
 
 // Lifetime returns how long the kernel may keep an address: whole seconds, or Forever. It is called just
-// before the request is sent, maybe by another goroutine. If it fails, nothing is sent.
+// before the request is sent. If it fails, nothing is sent.
 type Lifetime = func() (time.Duration, error)
 
 // Forever is the lifetime of an address that never expires.
@@ -113,15 +117,11 @@ const Forever time.Duration = math.MaxInt64
 // AddAddress adds an address, or sets its lifetime if it is there. The view shows it when the call returns.
 // An IPv6 address works at once, without duplicate address detection. It is deprecated from the start, so
 // the node prefers other source addresses.
-func (v *View) AddAddress(a Address, lifetime Lifetime) error {
+//
+// It is a renewal, and so an own message: see Renew.
+func (v *View) AddAddress(a Address, lifetime Lifetime) (err error) {
 	v.expect(a, false)
-	err := v.change(func(s *socket) error {
-		life, err := lifetime()
-		if err == nil {
-			putAddress(s, &a, life)
-		}
-		return err
-	})
+	v.Renew([]Address{a}, lifetime, func(_ int, refusal error) { err = refusal })
 	v.applyOwnChange(a, false, err == nil)
 	return err
 }
@@ -129,38 +129,20 @@ func (v *View) AddAddress(a Address, lifetime Lifetime) error {
 // RemoveAddress removes an address; a missing one is not an error. The view reflects the removal when the call returns.
 func (v *View) RemoveAddress(a Address) error {
 	v.expect(a, true)
-	err := v.change(func(s *socket) error {
-		s.put(unix.RTM_DELADDR, 0, a.appendIdentity)
-		return nil
+	request := &netlink.Addr{IPNet: ipNet(a.IP, a.Bits), LinkIndex: a.Index}
+	if a.Peer.IsValid() {
+		request.Peer = ipNet(a.Peer, a.Bits)
+	}
+	err := v.library.do(func(h *netlink.Handle) error {
+		v.changing.Lock()
+		defer v.changing.Unlock()
+		return h.AddrDel(nil, request)
 	})
 	if errors.Is(err, unix.EADDRNOTAVAIL) || errors.Is(err, unix.ENODEV) {
 		err = nil
 	}
 	v.applyOwnChange(a, true, err == nil)
 	return err
-}
-
-// Renew sets the lifetime of addresses as AddAddress does, a hundred with each system call. It allocates
-// nothing and wakes no subscriber. It calls failed, which must not use the view, for each that it could not renew.
-func (v *View) Renew(addresses []Address, lifetime Lifetime, failed func(i int, err error)) {
-	s := v.changes
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for first := 0; first < len(addresses); first += maxBatch {
-		batch := addresses[first:min(first+maxBatch, len(addresses))]
-		life, err := lifetime()
-		if err == nil {
-			for i := range batch {
-				putAddress(s, &batch[i], life)
-			}
-			err = s.flush(len(batch), func(i int, m message) { failed(first+i, m.errno()) })
-		}
-		if err != nil {
-			for i := range batch {
-				failed(first+i, err)
-			}
-		}
-	}
 }
 
 // expect records a change that the view is about to make, so that its event is marked as Own.
@@ -198,61 +180,25 @@ func (v *View) applyOwnChange(a Address, removal, succeeded bool) {
 	}
 }
 
-// appendIdentity appends a struct ifaddrmsg and the attributes by which the kernel finds the address.
-func (a *Address) appendIdentity(b []byte) []byte {
-	b = append(b, family(a.IP), byte(a.Bits), 0, a.Scope)
-	b = native.AppendUint32(b, uint32(a.Index))
-	b = appendIP(b, unix.IFA_LOCAL, a.IP)
-	return appendIP(b, unix.IFA_ADDRESS, cmp.Or(a.Peer, a.IP))
-}
-
-func putAddress(s *socket, a *Address, life time.Duration) {
-	valid := uint32(min(life/time.Second, math.MaxUint32)) // the largest means for ever
-	preferred := valid
-	flags := a.Flags & unix.IFA_F_NOPREFIXROUTE
-	if a.IP.Is6() {
-		preferred = 0
-		flags |= unix.IFA_F_NODAD
-	}
-
-	var times [unix.SizeofIfaCacheinfo]byte
-	native.PutUint32(times[:], preferred)
-	native.PutUint32(times[4:], valid)
-	s.put(unix.RTM_NEWADDR, unix.NLM_F_CREATE|unix.NLM_F_REPLACE, func(b []byte) []byte {
-		b = a.appendIdentity(b)
-		b = appendIP(b, unix.IFA_BROADCAST, a.Broadcast)
-		b = appendUint32(b, unix.IFA_FLAGS, flags)
-		b = appendUint32(b, unix.IFA_RT_PRIORITY, a.Metric)
-		if a.Label != "" {
-			var label [unix.IFNAMSIZ]byte
-			n := copy(label[:len(label)-1], a.Label)
-			b = appendAttribute(b, unix.IFA_LABEL, label[:n+1]) // with the terminating zero
-		}
-		return appendAttribute(b, unix.IFA_CACHEINFO, times[:])
-	})
-}
-
 // parseAddress reads a struct ifaddrmsg. The IP is zero for families other than IPv4 and IPv6.
+//
+// Own parser: that of package netlink is not exported, and omits the metric.
 func parseAddress(b []byte) Address {
 	if len(b) < unix.SizeofIfAddrmsg || b[0] != unix.AF_INET && b[0] != unix.AF_INET6 {
 		return Address{}
 	}
-	a := Address{Bits: int(b[1]), Flags: uint32(b[2]), Scope: b[3], Index: int(parseUint32(b[4:]))}
-	for kind, value := range attributes(b[unix.SizeofIfAddrmsg:]) {
-		switch kind {
-		case unix.IFA_LOCAL:
-			a.IP = parseIP(value)
-		case unix.IFA_ADDRESS:
-			a.Peer = parseIP(value)
-		case unix.IFA_BROADCAST:
-			a.Broadcast = parseIP(value)
-		case unix.IFA_LABEL:
-			a.Label = unix.ByteSliceToString(value)
-		case unix.IFA_FLAGS:
-			a.Flags = parseUint32(value)
-		case unix.IFA_RT_PRIORITY:
-			a.Metric = parseUint32(value)
-		}
+	header := nl.DeserializeIfAddrmsg(b)
+	attributes, _ := rawnetlink.Attributes(b[unix.SizeofIfAddrmsg:]) // after an error there is no IP
+	a := Address{
+		IP:        parseIP(attributes[unix.IFA_LOCAL]),
+		Bits:      int(header.Prefixlen),
+		Index:     int(header.Index),
+		Peer:      parseIP(attributes[unix.IFA_ADDRESS]),
+		Broadcast: parseIP(attributes[unix.IFA_BROADCAST]),
+		Label:     unix.ByteSliceToString(attributes[unix.IFA_LABEL]),
+		Flags:     uint32(header.Flags) | rawnetlink.Uint32(attributes[unix.IFA_FLAGS]),
+		Metric:    rawnetlink.Uint32(attributes[unix.IFA_RT_PRIORITY]),
+		Scope:     header.Scope,
 	}
 	if !a.IP.IsValid() || a.IP == a.Peer {
 		a.IP = a.Peer

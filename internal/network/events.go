@@ -2,12 +2,14 @@ package network
 
 import (
 	"encoding/binary"
-	"fmt"
 	"net/netip"
 	"slices"
 
+	"github.com/vishvananda/netns"
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
+
+	"haven/internal/rawnetlink"
 )
 
 // Change is a change of the node's network.
@@ -61,37 +63,22 @@ func (v *View) publish(c Change) {
 // addresses, and takes memory only while they wait.
 const eventQueueSize = 2 << 20
 
-// subscribe makes the socket receive events. own is the port of the socket that makes the view's changes.
-func (s *socket) subscribe(own uint32) error {
-	if unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, eventQueueSize) != nil {
-		// a short queue only loses events sooner
-		_ = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, eventQueueSize)
-	}
-	raw, err := bpf.Assemble(eventFilter(own))
+// openEvents opens the socket that receives events.
+//
+// Own socket: the subscriptions of package netlink take no filter, so each renewal and each route of a routing daemon
+// would wake the process. They also deliver through channels, so Sync could not tell when it has all events.
+func (v *View) openEvents() (err error) {
+	v.events, err = rawnetlink.Open(unix.NETLINK_ROUTE, netns.None())
 	if err != nil {
-		return fmt.Errorf("assemble the filter for network events: %w", err)
+		return err
 	}
-
-	code := make([]unix.SockFilter, len(raw))
-	for i, r := range raw {
-		code[i] = unix.SockFilter{Code: r.Op, Jt: r.Jt, Jf: r.Jf, K: r.K}
+	v.poller, err = v.events.Poller()
+	if err != nil {
+		return err
 	}
-	filter := &unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]}
-	if err := unix.SetsockoptSockFprog(s.fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, filter); err != nil {
-		return fmt.Errorf("attach the filter for network events: %w", err)
-	}
-
-	groups := []int{
-		unix.RTNLGRP_LINK,
-		unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR,
-		unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV6_ROUTE,
-	}
-	for _, group := range groups {
-		if err := unix.SetsockoptInt(s.fd, unix.SOL_NETLINK, unix.NETLINK_ADD_MEMBERSHIP, group); err != nil {
-			return fmt.Errorf("subscribe to network events: %w", err)
-		}
-	}
-	return nil
+	v.events.SetQueueSize(eventQueueSize)
+	return v.events.Subscribe(eventFilter(v.changes.Port()), unix.RTNLGRP_LINK,
+		unix.RTNLGRP_IPV4_IFADDR, unix.RTNLGRP_IPV6_IFADDR, unix.RTNLGRP_IPV4_ROUTE, unix.RTNLGRP_IPV6_ROUTE)
 }
 
 // program is classic BPF, which the kernel runs for each event before it queues it (socket(7), SO_ATTACH_FILTER).
@@ -103,9 +90,11 @@ var (
 )
 
 // eventFilter drops frequent events that the view does not need: renewals, and the routes of routing daemons.
+// own is the port of the socket that renews addresses and changes routes.
 func eventFilter(own uint32) program {
 	const body = unix.SizeofNlMsghdr
 	// BPF loads in network byte order, and netlink writes in the machine's.
+	native := binary.NativeEndian
 	kind := func(t uint16) uint32 { return uint32(binary.BigEndian.Uint16(native.AppendUint16(nil, t))) }
 	ownPort := binary.BigEndian.Uint32(native.AppendUint32(nil, own))
 	dropOwn := slices.Concat(load(12, 4), when(bpf.JumpEqual, ownPort, drop)) // nlmsg_pid

@@ -7,7 +7,10 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"haven/internal/rawnetlink"
 )
 
 // Interface is a network interface at one moment. It must not be modified. The index identifies it:
@@ -70,11 +73,11 @@ func (v *View) Unchanged(i *Interface) bool { return v.queryInterface(i.Index) =
 
 // queryInterface asks the kernel about an interface, and returns it as the events up to then show it.
 func (v *View) queryInterface(index int) *Interface {
-	s := v.queries
-	s.mu.Lock()
-	s.put(unix.RTM_GETLINK, 0, func(b []byte) []byte { return append(b, interfaceQuery(index)...) })
-	_ = s.flush(1, func(int, message) {}) // any change arrives as an event, even if the query fails
-	s.mu.Unlock()
+	// Any change arrives as an event, even if the query fails.
+	_ = v.library.do(func(h *netlink.Handle) error {
+		_, err := h.LinkByIndex(index)
+		return err
+	})
 	_ = v.Sync()
 	return v.Interface(index)
 }
@@ -113,38 +116,23 @@ func (i *Interface) equal(o *Interface) bool {
 	return sameNames && sameLink
 }
 
-// interfaceQuery returns the body of an RTM_GETLINK request without statistics. Index 0 selects all interfaces.
-func interfaceQuery(index int) []byte {
-	const skipStatistics = 1 << 3 // RTEXT_FILTER_SKIP_STATS
-	b := make([]byte, unix.SizeofIfInfomsg)
-	native.PutUint32(b[4:], uint32(index))
-	return appendUint32(b, unix.IFLA_EXT_MASK, skipStatistics)
-}
-
 // parseInterface reads a struct ifinfomsg. It returns nil for the messages of bridges and of wireless
 // drivers, which have the same type: a port that leaves its bridge is not a removed interface.
 func parseInterface(b []byte) *Interface {
 	if len(b) < unix.SizeofIfInfomsg || b[0] != unix.AF_UNSPEC {
 		return nil
 	}
-	i := &Interface{Index: int(parseUint32(b[4:])), Flags: parseUint32(b[8:])}
-	for kind, value := range attributes(b[unix.SizeofIfInfomsg:]) {
-		switch kind {
-		case unix.IFLA_WIRELESS:
-			return nil
-		case unix.IFLA_IFNAME:
-			i.Name = unix.ByteSliceToString(value)
-		case unix.IFLA_MTU:
-			i.MTU = int(parseUint32(value))
-		case unix.IFLA_ADDRESS:
-			i.MAC = bytes.Clone(value)
-		case unix.IFLA_PROP_LIST:
-			for kind, name := range attributes(value) {
-				if kind == unix.IFLA_ALT_IFNAME {
-					i.AltNames = append(i.AltNames, unix.ByteSliceToString(name))
-				}
-			}
-		}
+	attributes, err := rawnetlink.Attributes(b[unix.SizeofIfInfomsg:])
+	if _, wireless := attributes[unix.IFLA_WIRELESS]; wireless || err != nil {
+		return nil
 	}
-	return i
+	link, err := netlink.LinkDeserialize(nil, b)
+	if err != nil {
+		return nil
+	}
+	a := link.Attrs()
+	return &Interface{
+		Index: a.Index, Name: a.Name, AltNames: a.AltNames, MTU: a.MTU, Flags: a.RawFlags,
+		MAC: bytes.Clone(a.HardwareAddr), // b is reused
+	}
 }

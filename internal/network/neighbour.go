@@ -1,6 +1,10 @@
 package network
 
-import "golang.org/x/sys/unix"
+import (
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+)
 
 // RetryNeighbour deletes the unresolved neighbour entry of a flow's destination, so that the next packet triggers
 // ARP or neighbour discovery at once; the kernel itself retries only once a second. It reports whether there
@@ -10,25 +14,20 @@ func (v *View) RetryNeighbour(f Flow) bool {
 	if !found {
 		return false
 	}
-	entry := func(b []byte) []byte { // struct ndmsg
-		b = append(b, family(f.To), 0, 0, 0)
-		b = native.AppendUint32(b, uint32(r.Index))
-		b = append(b, 0, 0, 0, 0) // state, flags and type
-		return appendIP(b, unix.NDA_DST, f.To)
-	}
 
-	s := v.queries
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	// Own message: package netlink cannot ask for one entry, only list the whole table.
+	query := nl.NewNetlinkRequest(unix.RTM_GETNEIGH, 0)
+	query.AddData(&netlink.Ndmsg{Family: family(f.To), Index: uint32(r.Index)})
+	query.AddData(nl.NewRtAttr(unix.NDA_DST, f.To.AsSlice()))
 	unresolved := false
-	s.put(unix.RTM_GETNEIGH, 0, entry)
-	_ = s.flush(1, func(_ int, m message) {
-		isEntry := m.kind == unix.RTM_NEWNEIGH && len(m.body) >= unix.SizeofNdMsg
-		unresolved = isEntry && native.Uint16(m.body[8:])&(unix.NUD_INCOMPLETE|unix.NUD_FAILED) != 0
+	err := v.queries.Execute(query, func(body []byte) bool {
+		entry, err := netlink.NeighDeserialize(body)
+		unresolved = err == nil && entry.State&(netlink.NUD_INCOMPLETE|netlink.NUD_FAILED) != 0
+		return false
 	})
-	if unresolved {
-		s.put(unix.RTM_DELNEIGH, 0, entry)
-		_ = s.flush(1, func(int, message) { unresolved = false }) // only a refusal has a reply
+	if err != nil || !unresolved {
+		return false
 	}
-	return unresolved
+	entry := &netlink.Neigh{LinkIndex: r.Index, IP: f.To.AsSlice()}
+	return v.library.do(func(h *netlink.Handle) error { return h.NeighDel(entry) }) == nil
 }

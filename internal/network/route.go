@@ -1,12 +1,17 @@
 package network
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
 	"time"
 
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
+
+	"haven/internal/rawnetlink"
 )
 
 // Protocol marks Haven's routes: ip route shows "proto 94".
@@ -37,35 +42,34 @@ type Flow struct {
 
 // RouteTo asks the kernel which route it takes for a flow, as ip route get fibmatch does. Policy rules
 // apply, and the size of the tables does not matter. found is false if there is none, or one that rejects.
+//
+// Own message: a failover asks several times for each address. With netlink.RouteGetWithOptions, 1,000 addresses take
+// nearly twice as long to start (BenchmarkManyAddresses in agents/address).
 func (v *View) RouteTo(f Flow) (r Route, found bool, err error) {
-	s := v.queries
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.put(unix.RTM_GETROUTE, 0, func(b []byte) []byte {
-		b = append(b, family(f.To), byte(f.To.BitLen()), byte(f.From.BitLen()), 0, 0, 0, 0, 0)
-		b = native.AppendUint32(b, unix.RTM_F_FIB_MATCH|unix.RTM_F_LOOKUP_TABLE)
-		b = appendIP(b, unix.RTA_DST, f.To)
-		b = appendIP(b, unix.RTA_SRC, f.From)
-		return appendUint32(b, unix.RTA_OIF, uint32(f.Index))
+	header := &nl.RtMsg{RtMsg: unix.RtMsg{
+		Family: family(f.To), Dst_len: uint8(f.To.BitLen()), Src_len: uint8(f.From.BitLen()),
+		Flags: unix.RTM_F_FIB_MATCH | unix.RTM_F_LOOKUP_TABLE,
+	}}
+	b := appendIP(nil, unix.RTA_DST, f.To)
+	b = appendIP(b, unix.RTA_SRC, f.From)
+	b = appendUint32(b, unix.RTA_OIF, uint32(f.Index))
+	query := nl.NewNetlinkRequest(unix.RTM_GETROUTE, 0)
+	query.AddData(header)
+	query.AddRawData(b)
+
+	err = v.queries.Execute(query, func(body []byte) bool {
+		r = parseRoute(body)
+		return false
 	})
-	replyErr := errNoReply
-	err = s.flush(1, func(_ int, m message) {
-		if m.kind == unix.NLMSG_ERROR {
-			replyErr = m.errno()
-		} else {
-			r = parseRoute(m.body)
-			replyErr = nil
-		}
-	})
-	switch errno, _ := errors.AsType[unix.Errno](replyErr); errno {
+	switch errno, _ := errors.AsType[unix.Errno](err); errno {
 	case unix.ENETUNREACH, unix.EHOSTUNREACH, unix.ENODEV,
 		unix.EACCES, unix.EINVAL, unix.EAGAIN: // routes of type prohibit, blackhole and throw
 		return Route{}, false, nil
 	}
-	if err := errors.Join(err, replyErr); err != nil {
+	if err != nil {
 		return Route{}, false, fmt.Errorf("ask for the route to %s: %w", f.To, err)
 	}
-	return r, true, nil
+	return r, r.To.IsValid(), nil
 }
 
 // AddRoute adds a route behind any others with its destination and metric, so it never replaces one.
@@ -74,7 +78,7 @@ func (v *View) AddRoute(r Route) (added bool, err error) {
 	return v.createRoute(unix.NLM_F_APPEND, r, nil)
 }
 
-func (v *View) createRoute(flags uint16, r Route, lifetime Lifetime) (added bool, err error) {
+func (v *View) createRoute(flags int, r Route, lifetime Lifetime) (added bool, err error) {
 	err = v.changeRoute(unix.RTM_NEWROUTE, unix.NLM_F_CREATE|flags, r, lifetime)
 	if errors.Is(err, unix.EEXIST) {
 		return false, nil
@@ -109,92 +113,108 @@ func (v *View) RemoveRoute(r Route) error {
 	return err
 }
 
-func (v *View) changeRoute(kind, flags uint16, r Route, lifetime Lifetime) error {
-	scope := byte(unix.RT_SCOPE_UNIVERSE)
-	if r.To.Addr().Is4() && !r.Via.IsValid() {
-		scope = unix.RT_SCOPE_LINK
+// RemoveLocalRoute removes the route by which the node receives the packets for one of its addresses. The kernel makes
+// it again only when the address is added.
+func (v *View) RemoveLocalRoute(ip netip.Addr, index int) error {
+	local := &netlink.Route{
+		Dst: ipNet(ip, ip.BitLen()), LinkIndex: index,
+		Table: unix.RT_TABLE_LOCAL, Type: unix.RTN_LOCAL, Scope: netlink.SCOPE_NOWHERE,
 	}
-	return v.change(func(s *socket) error {
-		var expires uint32
-		if lifetime != nil {
-			life, err := lifetime()
-			if err != nil {
-				return err
-			}
-			expires = uint32(min(life, maxRouteLifetime) / time.Second)
+	return v.library.do(func(h *netlink.Handle) error { return h.RouteDel(local) })
+}
+
+// changeRoute adds or removes one of Haven's routes.
+//
+// Own message: package netlink can neither give a route a lifetime nor send the request of HasRoute. It also hides the
+// port of its socket, by which eventFilter drops the events of these changes.
+func (v *View) changeRoute(kind, flags int, r Route, lifetime Lifetime) error {
+	header := nl.NewRtMsg()
+	header.Family = family(r.To.Addr())
+	header.Dst_len = uint8(r.To.Bits())
+	header.Protocol = Protocol
+	if r.To.Addr().Is4() && !r.Via.IsValid() {
+		header.Scope = unix.RT_SCOPE_LINK
+	}
+
+	b := appendIP(nil, unix.RTA_DST, r.To.Masked().Addr())
+	b = appendIP(b, unix.RTA_PREFSRC, r.Source)
+	b = appendUint32(b, unix.RTA_OIF, uint32(r.Index))
+	b = appendUint32(b, unix.RTA_TABLE, r.Table)
+	b = appendUint32(b, unix.RTA_PRIORITY, r.Metric)
+	if r.To.Addr().Is4() && r.Via.Is6() {
+		b = appendAttribute(b, unix.RTA_VIA, append(nl.Uint16Attr(unix.AF_INET6), r.Via.AsSlice()...))
+	} else {
+		b = appendIP(b, unix.RTA_GATEWAY, r.Via)
+	}
+
+	v.changing.Lock()
+	defer v.changing.Unlock()
+	if lifetime != nil {
+		life, err := lifetime()
+		if err != nil {
+			return err
 		}
-		s.put(kind, flags, func(b []byte) []byte {
-			b = append(b, family(r.To.Addr()), byte(r.To.Bits()), 0, 0, unix.RT_TABLE_MAIN, Protocol, scope,
-				unix.RTN_UNICAST, 0, 0, 0, 0)
-			b = appendIP(b, unix.RTA_DST, r.To.Masked().Addr())
-			b = appendIP(b, unix.RTA_PREFSRC, r.Source)
-			b = appendUint32(b, unix.RTA_EXPIRES, expires)
-			if r.To.Addr().Is4() && r.Via.Is6() {
-				b = appendAttribute(b, unix.RTA_VIA, append(native.AppendUint16(nil, unix.AF_INET6), r.Via.AsSlice()...))
-			} else {
-				b = appendIP(b, unix.RTA_GATEWAY, r.Via)
-			}
-			b = appendUint32(b, unix.RTA_OIF, uint32(r.Index))
-			b = appendUint32(b, unix.RTA_TABLE, r.Table)
-			return appendUint32(b, unix.RTA_PRIORITY, r.Metric)
-		})
-		return nil
-	})
+		b = appendUint32(b, unix.RTA_EXPIRES, uint32(min(life, maxRouteLifetime)/time.Second))
+	}
+	request := nl.NewNetlinkRequest(kind, flags|unix.NLM_F_ACK)
+	request.AddData(header)
+	request.AddRawData(b)
+	return v.changes.Execute(request, nil)
 }
 
 const deadHop = unix.RTNH_F_DEAD | unix.RTNH_F_LINKDOWN
 
 // parseRoute reads a struct rtmsg. To is zero for families other than IPv4 and IPv6.
+//
+// Own parser: that of package netlink is not exported.
 func parseRoute(b []byte) Route {
 	if len(b) < unix.SizeofRtMsg || b[0] != unix.AF_INET && b[0] != unix.AF_INET6 {
 		return Route{}
 	}
+	header := nl.DeserializeRtMsg(b)
+	attributes, err := rawnetlink.Attributes(b[unix.SizeofRtMsg:])
+	if err != nil {
+		return Route{}
+	}
+	everywhere := netip.IPv6Unspecified()
+	if header.Family == unix.AF_INET {
+		everywhere = netip.IPv4Unspecified()
+	}
+
 	r := Route{
-		To:       netip.PrefixFrom(netip.IPv6Unspecified(), 0),
-		Table:    uint32(b[4]),
-		Protocol: b[5],
-		Type:     b[7],
-		Dead:     parseUint32(b[8:])&deadHop != 0,
+		To:       netip.PrefixFrom(cmp.Or(parseIP(attributes[unix.RTA_DST]), everywhere), int(header.Dst_len)),
+		Via:      parseGateway(attributes),
+		Source:   parseIP(attributes[unix.RTA_PREFSRC]),
+		Index:    int(rawnetlink.Uint32(attributes[unix.RTA_OIF])),
+		Table:    cmp.Or(rawnetlink.Uint32(attributes[unix.RTA_TABLE]), uint32(header.Table)),
+		Metric:   rawnetlink.Uint32(attributes[unix.RTA_PRIORITY]),
+		Protocol: header.Protocol,
+		Type:     header.Type,
+		Dead:     header.Flags&deadHop != 0,
 	}
-	if b[0] == unix.AF_INET {
-		r.To = netip.PrefixFrom(netip.IPv4Unspecified(), 0)
+	if hops, ok := attributes[unix.RTA_MULTIPATH]; ok {
+		r.parseHops(hops)
 	}
-	r.parseAttributes(b[unix.SizeofRtMsg:], int(b[1]))
 	return r
 }
 
-func (r *Route) parseAttributes(b []byte, bits int) {
-	for kind, value := range attributes(b) {
-		switch kind {
-		case unix.RTA_DST:
-			r.To = netip.PrefixFrom(parseIP(value), bits)
-		case unix.RTA_GATEWAY:
-			r.Via = parseIP(value)
-		case unix.RTA_VIA:
-			r.Via = parseIP(value[min(2, len(value)):])
-		case unix.RTA_PREFSRC:
-			r.Source = parseIP(value)
-		case unix.RTA_OIF:
-			r.Index = int(parseUint32(value))
-		case unix.RTA_TABLE:
-			r.Table = parseUint32(value)
-		case unix.RTA_PRIORITY:
-			r.Metric = parseUint32(value)
-		case unix.RTA_MULTIPATH:
-			r.parseHops(value)
-		}
+func parseGateway(attributes map[uint16][]byte) netip.Addr {
+	if via := attributes[unix.RTA_VIA]; len(via) > 2 {
+		return parseIP(via[2:]) // after its family
 	}
+	return parseIP(attributes[unix.RTA_GATEWAY])
 }
 
 // parseHops reads a list of struct rtnexthop, up to the first that is alive.
 func (r *Route) parseHops(b []byte) {
 	r.Dead = true
 	for r.Dead && len(b) >= unix.SizeofRtNexthop {
-		n := min(max(int(native.Uint16(b)), unix.SizeofRtNexthop), len(b))
-		r.Dead = b[2]&deadHop != 0
-		r.Index = int(parseUint32(b[4:]))
-		r.Via = netip.Addr{}
-		r.parseAttributes(b[unix.SizeofRtNexthop:n], 0)
-		b = b[min(align(n), len(b)):]
+		hop := nl.DeserializeRtNexthop(b).RtNexthop
+		n := min(max(int(hop.Len), unix.SizeofRtNexthop), len(b))
+		attributes, _ := rawnetlink.Attributes(b[unix.SizeofRtNexthop:n]) // after an error there is no gateway
+		r.Dead = hop.Flags&deadHop != 0
+		r.Index = int(hop.Ifindex)
+		r.Via = parseGateway(attributes)
+		b = b[n:]
 	}
 }

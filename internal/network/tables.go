@@ -25,19 +25,19 @@ func newTables() tables {
 
 // apply applies an event or an entry of a dump, and reports whether anything changed. The kernel reports the
 // removal of an interface's addresses before that of the interface.
-func (t *tables) apply(m message) (c Change, changed bool) {
-	removed := m.kind == unix.RTM_DELLINK || m.kind == unix.RTM_DELADDR || m.kind == unix.RTM_DELROUTE
-	switch m.kind {
+func (t *tables) apply(kind uint16, body []byte) (c Change, changed bool) {
+	removed := kind == unix.RTM_DELLINK || kind == unix.RTM_DELADDR || kind == unix.RTM_DELROUTE
+	switch kind {
 	case unix.RTM_NEWLINK, unix.RTM_DELLINK:
-		if i := parseInterface(m.body); i != nil {
+		if i := parseInterface(body); i != nil {
 			return Change{Kind: InterfaceChanged, Index: i.Index, Removed: removed}, t.setInterface(i, removed)
 		}
 	case unix.RTM_NEWADDR, unix.RTM_DELADDR:
-		if a := parseAddress(m.body); a.IP.IsValid() {
+		if a := parseAddress(body); a.IP.IsValid() {
 			return a.change(removed), t.setAddress(a, removed)
 		}
 	case unix.RTM_NEWROUTE, unix.RTM_DELROUTE:
-		if r := parseRoute(m.body); r.To.IsValid() {
+		if r := parseRoute(body); r.To.IsValid() {
 			return Change{Kind: RouteChanged, Index: r.Index, Prefix: r.To, Removed: removed}, true
 		}
 	}

@@ -1,5 +1,5 @@
 // Package network is the daemon's view of this node's interfaces and addresses, and its way to change
-// addresses and routes. It speaks rtnetlink(7).
+// addresses and routes. It uses vishvananda/netlink; each message that it builds or reads itself says why.
 //
 // A [View] reads interfaces and addresses once, and then follows the kernel's events. If events are lost,
 // it reads them again. So a lookup costs no system call, and may be a moment behind the kernel.
@@ -14,27 +14,36 @@ import (
 	"net/netip"
 	"os"
 	"sync"
+	"syscall"
 	"time"
 
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"haven/internal/rawnetlink"
 )
 
-// View is the network of one network namespace. Its three sockets stay open, so it also works while the
+// View is the network of one network namespace. Its sockets stay open, so it also works while the
 // process has no free descriptor. All methods are safe for concurrent use. Lookups never wait for the kernel.
 type View struct {
-	// The locks in the order in which they are taken: reading, that of a socket, mu.
+	// The locks in the order in which they are taken: reading, that of library, changing, mu.
 	reading sync.Mutex // held while events are read and applied
-	events  *socket
-	poller  *os.File // owns the descriptor of events
+	events  *rawnetlink.Socket
+	poller  *os.File // of events
 	stale   bool     // events were lost, and the tables are not read again yet
 	closed  bool
 
-	changes *socket // for changes and dumps, so that the view's own changes never interrupt a dump
-	queries *socket // for routes, so that a renewal never waits behind them
+	// changing is held from the choice of a lifetime until the kernel has it, so that a waiting request does not
+	// carry an old one. It is also held during dumps, so that the view's own changes never interrupt them.
+	changing sync.Mutex
+	library  *client
+	changes  *rawnetlink.Socket // for own messages that make changes, and for dumps
+	queries  *rawnetlink.Socket // for the others, so that a renewal never waits behind them
 
 	mu sync.Mutex
 	tables
-	queue       []*request
 	expected    map[addressKey]bool // the view's own changes whose event is still to come; true for a removal
 	subscribers []*func(Change)
 }
@@ -68,44 +77,43 @@ func Current() (*View, error) {
 func Open() (*View, error) {
 	v := &View{stale: true, expected: map[addressKey]bool{}}
 	if err := v.connect(); err != nil {
-		v.changes.close()
-		v.queries.close()
-		v.events.close()
+		v.Close()
 		return nil, err
 	}
-	v.poller = os.NewFile(uintptr(v.events.fd), "network events")
 	go v.follow()
 	return v, nil
 }
 
 // connect opens the sockets, subscribes to events and reads the tables.
 func (v *View) connect() (err error) {
-	v.changes, err = openSocket()
+	v.library, err = openClient()
 	if err != nil {
 		return err
 	}
-	v.queries, err = openSocket()
+	v.queries, err = rawnetlink.Open(unix.NETLINK_ROUTE, netns.None())
 	if err != nil {
 		return err
 	}
-	v.events, err = openSocket()
+	v.changes, err = rawnetlink.Open(unix.NETLINK_ROUTE, netns.None())
 	if err != nil {
 		return err
 	}
-	if err := v.events.subscribe(v.changes.port); err != nil {
+	if err := v.openEvents(); err != nil {
 		return err
 	}
 	return v.Sync()
 }
 
-// Close closes the sockets of a view from Open.
+// Close closes the sockets of a view from Open. The view must not be in use.
 func (v *View) Close() {
 	v.reading.Lock()
 	v.closed = true
 	v.reading.Unlock()
 	_ = v.poller.Close() // nothing is written to it
-	v.changes.close()
-	v.queries.close()
+	v.events.Close()
+	v.changes.Close()
+	v.queries.Close()
+	v.library.close()
 }
 
 // follow applies events as they arrive, until the view is closed.
@@ -144,16 +152,16 @@ func (v *View) catchUp() error {
 	}
 	dumps := 0
 	for {
-		b, err := v.events.receive()
+		events, err := v.events.Receive()
 		switch {
-		case errors.Is(err, errOverrun):
+		case errors.Is(err, rawnetlink.ErrOverrun):
 			v.stale = true
 		case err != nil:
 			v.stale = true
 			return fmt.Errorf("read the kernel's network events: %w", err)
-		case b != nil && v.stale: // older than the tables that are about to be read
-		case b != nil:
-			for m := range messages(b) {
+		case events != nil && v.stale: // older than the tables that are about to be read
+		case events != nil:
+			for _, m := range events {
 				v.apply(m)
 			}
 		case !v.stale:
@@ -164,20 +172,45 @@ func (v *View) catchUp() error {
 			// Only now, with an empty queue, does the kernel deliver events again. Those that come during
 			// the dumps are applied afterwards, and in their order lead to the same state.
 			dumps++
-			if err := v.readTables(); err != nil && !errors.Is(err, errInterrupted) {
+			if err := v.readTables(); err != nil && !errors.Is(err, netlink.ErrDumpInterrupted) {
 				return fmt.Errorf("read interfaces and addresses: %w", err)
 			}
 		}
 	}
 }
 
+// dumpTables reads all interfaces and addresses.
+//
+// Own messages: netlink.AddrList omits an address's metric. netlink.LinkList always asks for the virtual functions of
+// each interface, and the reply for one with hundreds of them does not fit into an attribute.
+func (v *View) dumpTables() (tables, error) {
+	const skipStatistics = 1 << 3 // RTEXT_FILTER_SKIP_STATS
+	links := nl.NewNetlinkRequest(unix.RTM_GETLINK, unix.NLM_F_DUMP)
+	links.AddData(nl.NewIfInfomsg(unix.AF_UNSPEC))
+	links.AddData(nl.NewRtAttr(unix.IFLA_EXT_MASK, nl.Uint32Attr(skipStatistics)))
+	addresses := nl.NewNetlinkRequest(unix.RTM_GETADDR, unix.NLM_F_DUMP)
+	addresses.AddData(nl.NewIfAddrmsg(unix.AF_UNSPEC))
+
+	t := newTables()
+	applyAs := func(kind uint16) func([]byte) bool {
+		return func(body []byte) bool {
+			t.apply(kind, body)
+			return true
+		}
+	}
+	v.changing.Lock()
+	defer v.changing.Unlock()
+	if err := v.changes.Execute(links, applyAs(unix.RTM_NEWLINK)); err != nil {
+		return tables{}, err
+	}
+	err := v.changes.Execute(addresses, applyAs(unix.RTM_NEWADDR))
+	return t, err
+}
+
 // readTables replaces all interfaces and addresses.
 func (v *View) readTables() error {
-	t := newTables()
-	if err := v.changes.dump(unix.RTM_GETLINK, interfaceQuery(0), func(m message) { t.apply(m) }); err != nil {
-		return err
-	}
-	if err := v.changes.dump(unix.RTM_GETADDR, make([]byte, unix.SizeofIfAddrmsg), func(m message) { t.apply(m) }); err != nil {
+	t, err := v.dumpTables()
+	if err != nil {
 		return err
 	}
 	v.mu.Lock()
@@ -190,9 +223,9 @@ func (v *View) readTables() error {
 }
 
 // apply applies an event, and tells the subscribers what it has changed.
-func (v *View) apply(m message) {
+func (v *View) apply(m syscall.NetlinkMessage) {
 	v.mu.Lock()
-	c, changed := v.tables.apply(m)
+	c, changed := v.tables.apply(m.Header.Type, m.Data)
 	if c.Kind == AddressChanged {
 		at := addressKey{c.Prefix.Addr(), c.Index}
 		removal, expected := v.expected[at]

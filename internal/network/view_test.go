@@ -134,7 +134,7 @@ func TestFollowsWithoutSync(t *testing.T) {
 
 func TestLostEvents(t *testing.T) {
 	v, l := cable(t)
-	must(t, unix.SetsockoptInt(v.events.fd, unix.SOL_SOCKET, unix.SO_RCVBUF, 0))
+	v.events.SetQueueSize(0)
 	losses := record(t, v, func(c Change) bool { return c.Kind == Anything })
 	func() {
 		v.reading.Lock()
@@ -204,9 +204,9 @@ func TestRenew(t *testing.T) {
 					t.Errorf("%v allocations", n)
 				}
 				events := 0
-				for b, _ := v.events.receive(); b != nil; b, _ = v.events.receive() {
-					for m := range messages(b) {
-						if m.kind == unix.RTM_NEWADDR && parseAddress(m.body).IP == ip {
+				for list, _ := v.events.Receive(); list != nil; list, _ = v.events.Receive() {
+					for _, m := range list {
+						if m.Header.Type == unix.RTM_NEWADDR && parseAddress(m.Data).IP == ip {
 							events++
 						}
 					}
@@ -278,6 +278,92 @@ func TestRoutes(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// TestRouteShapes asks for default routes, a gateway of the other family, and several next hops.
+func TestRouteShapes(t *testing.T) {
+	v, l := cable(t)
+	index := l.Attrs().Index
+	gateway := net.ParseIP("10.9.0.2")
+	for _, c := range []struct {
+		route   netlink.Route
+		to, via string
+	}{
+		{netlink.Route{Gw: gateway}, "0.0.0.0/0", "10.9.0.2"},
+		{netlink.Route{Gw: net.ParseIP("2001:db8::2")}, "::/0", "2001:db8::2"},
+		{
+			netlink.Route{LinkIndex: index, Via: &netlink.Via{AddrFamily: unix.AF_INET6, Addr: net.ParseIP("2001:db8::2")}},
+			"192.0.2.0/25", "2001:db8::2",
+		},
+		{
+			netlink.Route{MultiPath: []*netlink.NexthopInfo{{Gw: gateway}, {Gw: net.ParseIP("10.9.0.3")}}},
+			"192.0.2.128/25", "10.9.0.2",
+		},
+	} {
+		to := netip.MustParsePrefix(c.to)
+		c.route.Dst = ipNet(to.Addr(), to.Bits())
+		must(t, netlink.RouteAdd(&c.route))
+		target := to.Addr().Next()
+		if to.Bits() == 0 {
+			target = flipFirstByte(target)
+		}
+		r, _, err := v.RouteTo(Flow{To: target})
+		must(t, err, netlink.RouteDel(&c.route))
+		if r.To != to || r.Index != index || r.Via != addr(c.via) && !r.Dead { // the carrier may be late
+			t.Errorf("the route to %s: %+v", to, r)
+		}
+	}
+}
+
+func flipFirstByte(a netip.Addr) netip.Addr {
+	b := a.AsSlice()
+	b[0] ^= 0x30
+	return parseIP(b)
+}
+
+// TestAddressFields checks that an address keeps its fields through AddAddress and Renew, and can be removed.
+func TestAddressFields(t *testing.T) {
+	v, l := cable(t)
+	index := l.Attrs().Index
+	for _, a := range []Address{
+		{IP: addr("10.8.0.1"), Bits: 24, Index: index, Label: "v0"},
+		{IP: addr("10.8.1.1"), Bits: 32, Index: index, Label: "v0:web", Broadcast: addr("10.8.1.255"), Scope: unix.RT_SCOPE_HOST},
+		{IP: addr("10.8.2.1"), Bits: 30, Index: index, Label: "v0", Peer: addr("10.8.3.1")},
+	} {
+		must(t, v.AddAddress(a, minute))
+		v.Renew([]Address{a}, minute, func(_ int, err error) { t.Error(err) })
+		kernel, err := v.dumpTables()
+		must(t, err)
+		if got := kernel.addresses[a.IP]; !slices.Equal(got, []Address{a}) {
+			t.Errorf("got %+v, want %+v", got, a)
+		}
+		a.Label = "renamed"
+		must(t, v.RemoveAddress(a))
+		kernel, err = v.dumpTables()
+		if got := kernel.addresses[a.IP]; len(got) > 0 || err != nil {
+			t.Errorf("after its removal: %+v, %v", got, err)
+		}
+	}
+}
+
+// BenchmarkRenewByLibrary is BenchmarkRenew with a request of package netlink for each address.
+func BenchmarkRenewByLibrary(b *testing.B) {
+	v, l := cable(b)
+	var list []Address
+	for i := range 1000 {
+		list = append(list, host(nth("10.9.1.0", i), l))
+		must(b, v.AddAddress(list[i], minute))
+	}
+	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
+	must(b, err)
+	defer h.Close()
+	b.ReportAllocs()
+	for b.Loop() {
+		for _, a := range list {
+			request := netlink.Addr{IPNet: ipNet(a.IP, a.Bits), Flags: int(a.Flags), ValidLft: 60, PreferedLft: 60}
+			must(b, h.AddrReplace(l, &request))
+		}
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"haven/internal/rawnetlink"
 )
 
 // Connection is the two ends of a TCP connection. IPv4 addresses are not mapped into IPv6.
@@ -42,27 +44,22 @@ const (
 	Closing States = 1<<unix.BPF_TCP_LAST_ACK | 1<<unix.BPF_TCP_CLOSING
 )
 
-// Table is the kernel's table of TCP sockets. Each request has a timeout of a second. It is not safe
-// for concurrent use.
+// Table is the kernel's table of TCP sockets. No request waits for a reply.
 type Table struct {
-	handle *nl.SocketHandle
+	socket *rawnetlink.Socket
 }
 
 // OpenTable opens the table. The error is EPROTONOSUPPORT if the kernel has no sock_diag.
 func OpenTable() (*Table, error) {
-	s, err := nl.GetNetlinkSocketAt(netns.None(), netns.None(), unix.NETLINK_INET_DIAG)
+	s, err := rawnetlink.Open(unix.NETLINK_INET_DIAG, netns.None())
 	if err != nil {
 		return nil, fmt.Errorf("list connections: %w", err)
 	}
-	if err := s.SetReceiveTimeout(&unix.Timeval{Sec: 1}); err != nil {
-		s.Close()
-		return nil, fmt.Errorf("list connections: %w", err)
-	}
-	return &Table{handle: &nl.SocketHandle{Socket: s}}, nil
+	return &Table{socket: s}, nil
 }
 
 // Close releases the table.
-func (t *Table) Close() { t.handle.Close() }
+func (t *Table) Close() { t.socket.Close() }
 
 // Each calls visit for the sockets in those states that have one of the local addresses, which need no
 // longer exist. If visit returns false, the rest of that address family is skipped.
@@ -81,7 +78,7 @@ func (t *Table) Each(local []netip.Addr, states States, visit func(Socket) bool)
 	for family, addresses := range byFamily {
 		req := diagRequest(nl.SOCK_DIAG_BY_FAMILY, unix.NLM_F_DUMP, family, states, socketID{})
 		req.AddRawData(localAddressFilter(family, commonPrefix(addresses)))
-		err := t.execute(req, func(message []byte) bool {
+		err := t.socket.Execute(req, func(message []byte) bool {
 			s, ok := parseSocket(message)
 			if !ok || !wanted[s.Local.Addr()] {
 				return true
@@ -98,16 +95,11 @@ func (t *Table) Each(local []netip.Addr, states States, visit func(Socket) bool)
 // Destroy aborts a socket, as ss --kill does, unless it is gone already. The peer gets a reset if this host
 // still has the local address. The error is EOPNOTSUPP without CONFIG_INET_DIAG_DESTROY.
 func (t *Table) Destroy(s Socket) error {
-	err := t.execute(diagRequest(nl.SOCK_DESTROY, unix.NLM_F_ACK, s.family, Open|Closing, s.id), nil)
+	err := t.socket.Execute(diagRequest(nl.SOCK_DESTROY, unix.NLM_F_ACK, s.family, Open|Closing, s.id), nil)
 	if err == nil || errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ESTALE) {
 		return nil
 	}
 	return fmt.Errorf("reset a connection to %s: %w", s.Local.Addr(), err)
-}
-
-func (t *Table) execute(req *nl.NetlinkRequest, each func([]byte) bool) error {
-	req.Sockets = map[int]*nl.SocketHandle{unix.NETLINK_INET_DIAG: t.handle}
-	return req.ExecuteIter(unix.NETLINK_INET_DIAG, 0, each)
 }
 
 // socketID is the kernel's struct inet_diag_sockid.

@@ -136,6 +136,19 @@ func coreMayImport(file, imported string) bool {
 	return !slices.Contains(impure, imported)
 }
 
+// rawSocket matches the ways to get a netlink socket, or to use one, other than through a netlink.Handle. The package
+// functions of netlink are among them: each opens a socket, which fails when the process has no free descriptor.
+var rawSocket = regexp.MustCompile(`AF_NETLINK|NetlinkRIB|\bnl\.(GetNetlinkSocketAt|Subscribe\w*|SocketHandle)\b|` +
+	`\.Execute(Iter)?\(unix\.NETLINK_|\bnetlink\.(Addr|Link|Neigh|Route)(Add|Del|Get|By|List|Set|Replace|Subscribe)\w*\(`)
+
+func TestOneNetlinkSocketWrapper(t *testing.T) {
+	for _, f := range productFiles(t) {
+		if use := rawSocket.Find(f.text); use != nil && !within(f.path, "internal/rawnetlink") {
+			t.Errorf("%s has %q: use a netlink.Handle, or internal/rawnetlink for what that lacks", f.path, use)
+		}
+	}
+}
+
 func TestUnwantedDependencies(t *testing.T) {
 	unwanted := map[string][]string{
 		// havend runs as root, and locks its code in memory.
