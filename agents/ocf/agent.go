@@ -340,8 +340,9 @@ func (a *Agent) command(ctx context.Context, c *agents.Call, action string) (pro
 		"OCF_EXIT_REASON_PREFIX=" + reasonPrefix,
 		"OCF_RESKEY_CRM_meta_name=" + action,
 		"OCF_RESKEY_CRM_meta_on_node=" + host, "OCF_RESKEY_CRM_meta_on_node_uuid=" + host,
-		// The OCF shell library sets HA_BIN and the rest.
-		"HA_RSCTMP=" + state, "HA_VARRUN=/run", "HA_SBIN_DIR=/usr/sbin", "HA_debug=0",
+		// The OCF shell library sets all other directories, to match its distribution's files. Even another name for the
+		// same directory breaks agents: they compare paths as text.
+		"HA_RSCTMP=" + state, "HA_debug=0",
 	}
 	if deadline, ok := ctx.Deadline(); ok {
 		env = append(env, "OCF_RESKEY_CRM_meta_timeout="+milliseconds(time.Until(deadline)))

@@ -101,7 +101,7 @@ func TestEnvironment(t *testing.T) {
 			"OCF_ROOT=" + tr.Root, "OCF_RA_VERSION_MAJOR=1", "OCF_RA_VERSION_MINOR=1", "OCF_RESOURCE_INSTANCE=db_web",
 			"OCF_RESOURCE_TYPE=thing", "OCF_RESOURCE_PROVIDER=acme", "OCF_EXIT_REASON_PREFIX=ocf-exit-reason:",
 			"OCF_RESKEY_CRM_meta_name=" + c.args, "OCF_RESKEY_CRM_meta_on_node=" + host, "OCF_RESKEY_CRM_meta_on_node_uuid=" + host,
-			timeout + strconv.Itoa(left), "HA_RSCTMP=" + tr.State, "HA_VARRUN=/run", "HA_SBIN_DIR=/usr/sbin", "HA_debug=0",
+			timeout + strconv.Itoa(left), "HA_RSCTMP=" + tr.State, "HA_debug=0",
 			"OCF_RESKEY_config=/etc/a=b", "OCF_RESKEY_state=/x y",
 		}, c.more...)
 		slices.Sort(want)

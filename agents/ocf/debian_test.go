@@ -166,6 +166,42 @@ func TestDebianDummy(t *testing.T) {
 	n.want(api.Stopped, api.Stop, r)
 }
 
+// runOnly runs programs as the daemon does, and spawns none.
+type runOnly struct{ resources.Programs }
+
+func (runOnly) Spawn(context.Context, process.Command) (int, error) { return 0, unix.ENOSYS }
+
+// TestDebianDirectories: an agent finds the directories that its library has when nobody sets any. It can make its
+// directory below /var/run, which a boot has emptied.
+func TestDebianDirectories(t *testing.T) {
+	t.Parallel()
+	needAgents(t)
+	const directories = `OCF_ROOT=/usr/lib/ocf; . $OCF_ROOT/lib/heartbeat/ocf-shellfuncs
+		set | grep -E '^(INITDIR|HA_[A-Z_]*(DIR|VAR|TMP|BIN)[A-Z_]*)=' | sort`
+	root := t.TempDir()
+	path := filepath.Join(root, "resource.d/acme/directories")
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	script := "#!/bin/sh\n" + directories + " >" + root + "/found\nocf_mkstatedir root 755 /var/run/after-a-boot\n"
+	if err := os.WriteFile(path, []byte(script), 0o755); err != nil {
+		t.Fatal(err)
+	}
+
+	agent, _, err := (&ocf.Tree{Root: root}).Find("ocf:acme:directories")
+	if err != nil {
+		t.Fatal(err)
+	}
+	call := &agents.Call{Group: "g", Resource: config.Resource{Name: "r"}, Runner: runOnly{}}
+	if r := agent.Start(t.Context(), call); r.Outcome != agents.Running {
+		t.Errorf("%s: %s", r.Outcome, r.Reason)
+	}
+	found, err := os.ReadFile(filepath.Join(root, "found"))
+	if want := run(t, "env", "-i", "sh", "-c", directories); err != nil || string(found) != want {
+		t.Errorf("the agent has\n%s\nwant\n%s\n%v", found, want, err)
+	}
+}
+
 func TestDebianSymlink(t *testing.T) {
 	t.Parallel()
 	needAgents(t)
