@@ -99,6 +99,11 @@ test-deps: ## installs the programs that the tests need, as root on Debian 12
 test-all: ## everything that CI runs, and the long runs: hours, as root on Debian 12
 	@.ci/run all
 
+.PHONY: packet-loss
+packet-loss: build ## real daemons at 20 % packet loss, with and without a witness: 20 minutes
+	@go build $(GOFLAGS_BUILD) -o bin/play ./test/play
+	@bin/play -lab namespaces test/scenarios/long/packet-loss-*.txt
+
 .PHONY: test-fresh
 test-fresh: ## tries `make demo` and `make test` on a fresh Debian, as root, as a user and confined; needs root
 	@scripts/test-fresh

@@ -135,6 +135,9 @@ func (c observer) FenceAttempt(node string) *consensus.FenceAttempt {
 	return c.local.FenceAttempt(node)
 }
 
+// LeaseExtended is called when the voters have extended this node's lease without a coordinator.
+func (c observer) LeaseExtended(sent clock.Instant) { c.local.ExtendLease(sent) }
+
 // ContactNow is called when the coordinator, or its followers, should hear from this node.
 func (c observer) ContactNow(urgent bool) { c.contactNow(urgent) }
 

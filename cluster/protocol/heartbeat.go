@@ -34,7 +34,11 @@ type Answer struct {
 	// AppliedInMemory is the newest applied entry if that is beyond what is on disk; otherwise 0.
 	AppliedInMemory uint64 `json:"i,omitempty"`
 	// Busy means that raft's own response may be waiting for a slow disk.
-	Busy            bool            `json:"u,omitempty"`
+	Busy bool `json:"u,omitempty"`
+	// Extensions counts how often this daemon has helped to extend a lease without a coordinator; see Hello.Extends.
+	Extensions uint64 `json:"ex,omitempty"`
+	// MissedEcho means that an echo is overdue. The coordinator then sends the next heartbeat early.
+	MissedEcho      bool            `json:"me,omitempty"`
 	WitnessProgress WitnessProgress `json:"kept,omitzero"` // of a witness
 
 	// Ask lists the starts and fencing attempts that wait for confirmation.

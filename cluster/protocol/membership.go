@@ -3,6 +3,7 @@ package protocol
 import (
 	"haven/cluster/api"
 	"haven/config"
+	"haven/internal/clock"
 )
 
 // Hello is sent twice per keepalive by a node without a coordinator, and in reply to nodes
@@ -32,6 +33,18 @@ type Hello struct {
 	// FormedWithout means that the sender's cluster was formed while the receiver was confirmed to be off, and
 	// that the receiver has yet to join it.
 	FormedWithout bool `json:"without,omitempty"`
+
+	Sent clock.Instant `json:"s,omitzero"` // on the sender's clocks; comes back in Extends
+	// Extends returns the receiver's newest Hello, if the sender has no coordinator and has promised nothing to one.
+	// With that from a majority of the voters, the receiver extends its lease.
+	Extends HelloStamp `json:"x,omitzero"`
+}
+
+// HelloStamp identifies a Hello.
+type HelloStamp struct {
+	Boot  string        `json:"b"` // with Start, the daemon that has sent it
+	Start string        `json:"d"`
+	Sent  clock.Instant `json:"s"`
 }
 
 // End returns the position of the last entry in the sender's log.

@@ -57,6 +57,7 @@ func (a *Answer) SanitizeWitness() *Answer {
 		View:            a.View,
 		AppliedInMemory: a.AppliedInMemory,
 		Busy:            a.Busy,
+		Extensions:      a.Extensions,
 		WitnessProgress: progress,
 		Report:          Report{Version: a.Version},
 		Condition: Condition{

@@ -68,7 +68,7 @@ var checks = []check{
 	{"steal", health.Warn, falseFailure, checkStealTime},
 	{"quota", health.Warn, falseFailure, checkCPUQuota},
 	{"swap", health.Warn, falseFailure, checkSwap},
-	{"disk", health.Warn, "orders and takeovers are slow, and groups may stop during an election", checkDiskLatency},
+	{"disk", health.Warn, "orders and failovers are slow", checkDiskLatency},
 	{"upgrade", health.Warn, "the new version first starts unattended", checkUpgrade},
 	{"watchdog", health.Warn, "havend cannot arm the watchdog: a node that hangs is not reset", checkWatchdog},
 	{"clock", health.Warn, "logs cannot be compared, and certificates fail", checkClock},

@@ -345,8 +345,8 @@ var logMutants = []mutant{
 	{
 		rule:   "a node that lacks what is decided is not elected (27)",
 		script: "attack-27-backup-put-back", file: "internal/consensus/rollback.go",
-		old: "return end.Before(e.knownApplied.Position) && ",
-		new: "return false && ",
+		old: "return slices.ContainsFunc(e.marksAfter(end), isAwaited)",
+		new: "return false && slices.ContainsFunc(e.marksAfter(end), isAwaited)",
 	},
 	{
 		rule:   "a node without a vote does not hold up elections for ever (27)",

@@ -182,8 +182,8 @@ var nodesMutants = []mutant{
 		old: "if c.lead.Deaf && !c.lead.Resigned && !c.lease.isDeaf() {",
 		new: "if c.lead.Deaf {",
 		also: []edit{
-			{"internal/coordinator/heartbeat.go", "\tc.consensus.SetDeaf(false)\n\tls.markVotersActive()",
-				"\tc.consensus.SetDeaf(ls.isDeaf())\n\tls.markVotersActive()"},
+			{"internal/coordinator/heartbeat.go", "\tc.consensus.SetDeaf(false)\n\tc.SendHeartbeats()",
+				"\tc.consensus.SetDeaf(ls.isDeaf())\n\tc.SendHeartbeats()"},
 			{"internal/consensus/raft_ready.go", "m.Log.raw.ReportSnapshot(msg.GetTo(), raft.SnapshotFailure)", ""},
 		},
 	},

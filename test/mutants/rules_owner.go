@@ -5,8 +5,8 @@ var ownerMutants = []mutant{
 	{
 		rule:   "a coordinator that may have been deposed does not echo (16)",
 		script: "attack-16-deposed-coordinator", file: "internal/coordinator/heartbeat.go",
-		old: "return c.Now.Longest(heard) > limit-limit/100",
-		new: "return c.Now.Longest(heard) > 100*limit",
+		old: "return c.Now.Longest(heard) <= limit-limit/100",
+		new: "return c.Now.Longest(heard) <= 100*limit",
 	},
 	{
 		rule:   "a resource that was stopped does not count as started when its program is missing later",
@@ -120,8 +120,8 @@ var ownerMutants = []mutant{
 	{
 		rule:   "surely lapsed counts from the own election (2)",
 		script: "attack-02-counting-from-the-wrong-moment", file: "internal/coordinator/grant.go",
-		old: "\tsince := c.lead.ElectedAt\n",
-		new: "\tvar since clock.Instant\n",
+		old: "{c.lead.ElectedAt, c.lease.lastExtension(), c.lease.votersChanged}",
+		new: "{{}}",
 	},
 	{
 		rule:   "a cut-off owner lapses",
@@ -313,12 +313,6 @@ var ownerMutants = []mutant{
 		script: "story-address-taken-and-added", file: "internal/coordinator/grant.go",
 		old: " && state.SameResources(g.Granted, g.Spec.Resources)",
 		new: "",
-	},
-	{
-		rule:   "a majority that answers keeps a coordinator whose disk is busy",
-		script: "story-disk-full-and-leaving", file: "internal/coordinator/heartbeat.go",
-		old: "if c.consensus.DiskLags(c.consensus.Keepalive() / 2) {",
-		new: "if false {",
 	},
 	{
 		rule:   "a node that was not fenced while it answered is fenced when it falls silent",

@@ -547,6 +547,7 @@ func (n *node) execute(d *daemon, e protocol.Effect) {
 		w.send(n, e.To, &e.Message)
 	case protocol.Store:
 		w.rules.checkProposals(n, &e)
+		n.recordFork(&e)
 		n.write(e)
 	case protocol.Operate:
 		n.operate(e.Operation)
@@ -617,6 +618,9 @@ func (n *node) recordNotice(note api.Notice) {
 	}
 	if note.Kind == api.NoticeRequires {
 		n.w.rules.onRequiresRaised(n, note)
+	}
+	if note.Kind == api.NoticeCoordinator && note.Level == api.LevelInfo { // it begins to decide
+		n.w.rules.checkNewCoordinator(n, n.lineage())
 	}
 	if n.w.opts.Trace == nil {
 		return

@@ -794,6 +794,7 @@ func (r *rules) beforeStep(n *node, ev protocol.Event) {
 	d := n.daemon
 	d.lease.renewed = false
 	d.lease.grace = n.timing.Grace
+	n.beginExtensionAudit(ev)
 	switch ev := ev.(type) {
 	case protocol.Leave:
 		d.leaving = true

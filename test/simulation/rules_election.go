@@ -59,6 +59,8 @@ func (r *rules) watchElection(n *node, m *protocol.Message) {
 		r.recordPromise(n, m)
 	case m.Echo != nil:
 		r.checkLeaderLease(n)
+	case m.Hello != nil && !m.Hello.Extends.Sent.IsZero():
+		r.checkExtension(n, m)
 	case isVote(m.Raft):
 		r.checkVote(n, m)
 	}

@@ -24,6 +24,8 @@ type leaseAudit struct {
 	// The lease that the current step has set, and the grace from before that step.
 	renewed bool
 	grace   time.Duration
+
+	extension extensionAudit
 }
 
 // permit is an echo's confirmation of a group's grant. It maps to the newest send time that was echoed with it.
@@ -33,7 +35,11 @@ type permit struct {
 }
 
 func newLeaseAudit() leaseAudit {
-	return leaseAudit{permits: map[permit]clock.Instant{}, startEnded: map[string]clock.Instant{}}
+	return leaseAudit{
+		permits:    map[permit]clock.Instant{},
+		startEnded: map[string]clock.Instant{},
+		extension:  extensionAudit{returned: map[string]clock.Instant{}},
+	}
 }
 
 // recordEcho is called for an echo that reaches the node's daemon.
@@ -64,6 +70,9 @@ func (r *rules) checkRenewal(n *node) {
 	w.countCheck("I28")
 	grace := max(audit.grace, n.timing.Grace)
 	if !audit.echoed.IsZero() && n.nodeLease.Longest(audit.echoed) <= grace {
+		return
+	}
+	if extended := n.extendedAt(); !extended.IsZero() && n.nodeLease.Longest(extended) <= grace {
 		return
 	}
 	heard := n.majorityHeartbeat()
@@ -178,9 +187,10 @@ func (r *rules) checkPermit(o *operation) {
 		return
 	}
 	_, grant := n.ownerOf(o.op.Group)
-	viewIsAhead := grant > n.daemon.status().Index // the node acts on its log, which has an earlier grant
+	// The node acts on its log. The view may have a later grant, or lack a new group.
+	viewDiffers := grant > n.daemon.status().Index || grant == 0
 	for p, sent := range audit.permits {
-		namesGrant := p.grant == grant || viewIsAhead && p.grant <= n.daemon.status().Index
+		namesGrant := p.grant == grant || viewDiffers && p.grant <= n.daemon.status().Index
 		if p.group == o.op.Group && namesGrant && isFresh(sent) {
 			return
 		}

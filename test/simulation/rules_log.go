@@ -123,11 +123,10 @@ func (r *rules) checkSend(n *node, e *protocol.Send) {
 	if term > newest {
 		r.echoed[m.Lineage] = term
 		r.echoedBy[m.Lineage] = n.name
-		r.checkNewCoordinator(n, m.Lineage)
 	}
 }
 
-// checkNewCoordinator checks that a new coordinator has all acknowledged orders (I6).
+// checkNewCoordinator checks that a new coordinator has all acknowledged orders when it begins to decide (I6).
 func (r *rules) checkNewCoordinator(n *node, lineage string) {
 	if r.w.opts.Trace != nil {
 		n.traceCoordinator()

@@ -129,6 +129,13 @@ func (n *node) forge(m *protocol.Message, victim *node, kind, group string) erro
 			Commit:  entry.Index,
 			Entries: []*raftpb.Entry{entry},
 		})
+	case "term":
+		m.Raft = marshal(&raftpb.Message{
+			Type: raftpb.MsgHeartbeatResp.Enum(),
+			From: new(n.disk.stored.Identity.RaftID),
+			To:   new(victim.disk.stored.Identity.RaftID),
+			Term: new(term + 100),
+		})
 	case "handover":
 		unsealed := marshal(&raftpb.Message{Entries: []*raftpb.Entry{entry}, Commit: entry.Index})
 		m.Handover = &protocol.Handover{After: api.Position{Term: term, Index: last}, Entries: [][]byte{unsealed}}
@@ -150,7 +157,7 @@ func (n *node) forge(m *protocol.Message, victim *node, kind, group string) erro
 		m.Answer = &a
 		m.Applied = api.Position{Term: term + 1000, Index: last}
 	default:
-		return fmt.Errorf("a thief forges an order, entry, handover, removal, lineage, failure or future, not %q", kind)
+		return fmt.Errorf("a thief forges an order, entry, term, handover, removal, lineage, failure or future, not %q", kind)
 	}
 	return nil
 }

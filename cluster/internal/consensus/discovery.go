@@ -69,6 +69,8 @@ func (d *discovery) sendHello(node string) {
 		Empty:      m.identity.Lineage == "",
 		Lead:       m.Active(),
 		StoreDelay: m.Options.StoreDelay,
+		Sent:       m.Now,
+		Extends:    m.extension.grant(node),
 		Rank:       m.Config().Rank(m.Self),
 		Led:        m.healer.abandoned != nil && m.healer.abandoned.led,
 	}
@@ -128,6 +130,7 @@ func (d *discovery) handleHello(msg *protocol.Message) {
 	}
 	old, known := d.hellos[msg.From]
 	d.hellos[msg.From] = LastHello{Hello: *h, Lineage: msg.Lineage, Boot: msg.Boot, Start: msg.Start, at: m.Now}
+	m.extension.handleHello(msg)
 	m.recovery.noteHello(msg.From, d.hellos[msg.From])
 	if m.DiskBusy() || m.Leaving {
 		return

@@ -17,6 +17,7 @@
 //
 //   - A voter that has answered a heartbeat refuses to vote for a while, because the coordinator's leader lease
 //     rests on that answer (election.mayVote).
+//   - Without a coordinator, a lease is extended only by a majority whose promises have ended (leaseExtension).
 //   - A node acknowledges no entry and grants no vote that it could not store (sendRaft).
 //   - A log that was rolled back is not elected while a node with the missing entries is heard (election.unelectable).
 //   - Every fork starts a new lineage (beginAlone), and messages of another lineage never reach raft (Receive).

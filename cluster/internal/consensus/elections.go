@@ -3,6 +3,8 @@ package consensus
 import (
 	"time"
 
+	pb "go.etcd.io/raft/v3/raftpb"
+
 	"haven/cluster/protocol"
 	"haven/internal/clock"
 )
@@ -13,20 +15,23 @@ import (
 type election struct {
 	member *Member
 
-	heard          clock.Instant // the leader's last heartbeat, or the start of the daemon
-	leader         string        // sender of that heartbeat
-	answered       clock.Instant // newest heartbeat this node answered: its promise not to vote
-	promisedTo     string        // the coordinator that has the promise
-	promiseSeq     messageSeq    // its boot and daemon start, and the number of that heartbeat
-	lastCampaign   clock.Instant // newest Campaign
-	candidateSince clock.Instant // when this node became a candidate, after the pre-vote
-	start          clock.Instant // of this daemon, which does not know the previous daemon's promises
+	heard        clock.Instant // the leader's last heartbeat, or the start of the daemon
+	leader       string        // sender of that heartbeat
+	answered     clock.Instant // newest heartbeat this node answered: its promise not to vote
+	promisedTo   string        // the coordinator that has the promise
+	promiseSeq   messageSeq    // its boot and daemon start, and the number of that heartbeat
+	lastCampaign clock.Instant // newest request for votes: this node's own, or one that it has granted
+	start        clock.Instant // of this daemon, which does not know the previous daemon's promises
+
+	candidacy candidacy
 
 	caughtUp bool // this daemon has caught up with the coordinator at least once
 	fresh    bool // the lineage began under this daemon, so there are no earlier promises
 	forked   bool // this daemon has continued alone itself
 
-	knownApplied appliedMark // newest entry that any node of this lineage has applied
+	knownApplied   appliedMark   // newest entry that any node of this lineage has applied
+	witnessApplied appliedMark   // the same, as a witness claims
+	witnessTerm    clock.Instant // when a term was last accepted from a witness that was not needed
 }
 
 // PreviousLeader returns the last other node that this one knew as the leader, or "".
@@ -42,6 +47,7 @@ func (e *election) discountPause(later func(clock.Instant) clock.Instant) { e.he
 func (e *election) logResumed() {
 	e.resetTimer()
 	e.knownApplied = appliedMark{}
+	e.witnessApplied = appliedMark{}
 }
 
 // logOpened is called for a new log, in which this node has promised nothing yet.
@@ -49,6 +55,7 @@ func (e *election) logOpened() {
 	e.logResumed()
 	e.answered = clock.Instant{}
 	e.caughtUp = false
+	e.candidacy = candidacy{}
 }
 
 // lineageBegins is called before this daemon stores the first state of a lineage.
@@ -70,6 +77,7 @@ func (e *election) promise(heartbeat *protocol.Message) {
 	e.leader = heartbeat.From
 	e.answered = e.member.Now
 	e.promisedTo = heartbeat.From
+	e.candidacy.failures = 0
 	e.promiseSeq = messageSeq{heartbeat.Boot, heartbeat.Start, heartbeat.Count}
 }
 
@@ -97,6 +105,12 @@ func (e *election) mayVote() bool {
 	if len(m.Config().Voters()) == 2 && len(m.Log.State.Voters) == 2 {
 		return true
 	}
+	return e.promiseIsOver()
+}
+
+// promiseIsOver reports whether no coordinator's leader lease can rest on an answer of this node.
+func (e *election) promiseIsOver() bool {
+	m := e.member
 	promise := m.promiseDuration()
 	if m.Now.Shortest(e.start) < promise && !e.fresh && !m.Log.SoleVoter() {
 		return false
@@ -109,6 +123,9 @@ func (e *election) stepRaft(msg *protocol.Message, late bool) {
 	m := e.member
 	in, ok := m.Log.decode(msg)
 	if !ok {
+		return
+	}
+	if in.raisesTerm(m.Log) && m.IsWitness(msg.From) && !e.acceptWitnessTerm() {
 		return
 	}
 	switch in.kind {
@@ -143,6 +160,7 @@ func (e *election) stepRaft(msg *protocol.Message, late bool) {
 	if err := m.Log.step(in); err != nil {
 		m.Fatal(err.Error())
 	}
+	e.noteVote(in)
 }
 
 // run does this node's part in electing a coordinator. The first matching row
@@ -154,7 +172,7 @@ func (e *election) stepRaft(msg *protocol.Message, late bool) {
 //	is a witness                    the same
 //	is the only voter               elects itself, unless its peer may be deciding too
 //	is no longer configured         leaves the election to the others for three deadtimes
-//	is a candidate                  gives the election time to finish
+//	is a candidate                  repeats its request for as long as it may win (awaitsVotes)
 //	misses a known decision         forgets the leader after the promise, and does not campaign
 //	otherwise                       forgets it too, and campaigns after deadtime + rank × pace/4
 func (e *election) run() {
@@ -170,6 +188,7 @@ func (e *election) run() {
 	case l.IsLeader():
 		if m.Lead == nil {
 			m.Lead = &Leadership{Term: l.Term(), ElectedAt: m.Now, met: map[string]int64{}, unstored: map[string]uint64{}}
+			e.candidacy.failures = 0
 			m.observer.Won()
 		}
 	case !l.State.IsVoter(l.ID) || l.ready != nil || l.OfWitness():
@@ -223,17 +242,9 @@ func (e *election) campaignByRank() {
 	if rank < 0 { // it is no longer configured
 		rank = time.Duration(len(m.Config().Nodes))
 	}
-	if l.isCandidate() {
-		// Let a running election finish. If messages were lost or the vote was split, the rank
-		// decides which node retries first.
-		if e.candidateSince.IsZero() {
-			e.candidateSince = m.Now
-		}
-		if !m.SurelyElapsed(e.candidateSince, pace+m.Slack()/4+rank*pace/2) {
-			return
-		}
+	if l.isCandidate() && e.awaitsVotes(rank, pace) {
+		return
 	}
-	e.candidateSince = clock.Instant{}
 
 	if !m.SurelyElapsed(e.heard, m.promiseDuration()) {
 		return
@@ -255,9 +266,87 @@ func (e *election) campaignByRank() {
 		return
 	}
 
+	if l.isCandidate() {
+		e.candidacy.failures++
+	}
 	e.lastCampaign = m.Now
 	l.campaign()
 	m.ProcessReady()
+}
+
+// candidacy is this node's progress as a candidate, after the pre-vote.
+type candidacy struct {
+	term      uint64        // in which it is a candidate
+	began     clock.Instant // when it became that
+	hopeful   clock.Instant // when it was last seen to have a chance in that term
+	asked     clock.Instant // when it last asked for votes
+	refusedIn uint64        // newest term in which a voter has refused its vote
+	failures  int           // candidacies given up since there was a coordinator
+}
+
+const (
+	// electionTimeout is how long a first candidacy lasts if no voter refuses. It ends one that the voters ignore,
+	// as they do when they are in a later term.
+	electionTimeout = 10 * time.Second
+	// maxBackoff is how often the times of a candidacy double after failures.
+	maxBackoff = 6
+)
+
+// awaitsVotes reports whether this candidate stays in its term, and repeats its request for votes.
+//
+// A voter must store its vote first, and a new term voids that vote. So a candidate is patient while it may win. If
+// it cannot, the rank decides which node retries first. The ranks move apart with each failure, until one request
+// outruns the next even between distant voters.
+func (e *election) awaitsVotes(rank, pace time.Duration) bool {
+	m := e.member
+	c := &e.candidacy
+	if term := m.Log.Term(); c.term != term {
+		c.term = term
+		c.began = m.Now
+		c.hopeful = m.Now
+		c.asked = m.Now
+	}
+	backoff := min(c.failures, maxBackoff)
+	refused := c.refusedIn == c.term
+	if refused || !m.isMajority(m.Hears) || m.SurelyElapsed(c.began, electionTimeout<<backoff) {
+		stagger := pace / 2 << backoff
+		return !m.SurelyElapsed(c.hopeful, pace+rank*stagger)
+	}
+
+	c.hopeful = m.Now
+	if m.SurelyElapsed(c.asked, pace/4) {
+		c.asked = m.Now
+		m.repeatVoteRequests()
+		m.WakeIn(pace / 4)
+	}
+	return true
+}
+
+// noteVote is called for each message that raft has handled. It notes a refused vote. After a granted one it
+// postpones this node's own campaign, which would void that vote.
+func (e *election) noteVote(in incoming) {
+	l := e.member.Log
+	if in.GetTerm() != l.Term() {
+		return
+	}
+	switch {
+	case in.GetType() == pb.MsgVoteResp && in.GetReject():
+		e.candidacy.refusedIn = in.GetTerm()
+	case in.GetType() == pb.MsgVote && l.votedFor() == in.GetFrom():
+		e.lastCampaign = e.member.Now
+	}
+}
+
+// isMajority reports whether a majority of the voters meets a condition.
+func (m *Member) isMajority(meets func(node string) bool) bool {
+	s := m.Log.State
+	count := 0
+	for _, id := range s.Voters {
+		if meets(s.NodeByID(id)) {
+			count++
+		}
+	}
+	return count > len(s.Voters)/2
 }
 
 // handleLeave handles a coordinator's announcement that it has stopped deciding.

@@ -137,5 +137,5 @@ func (m *Member) hasRecentHeartbeat() bool {
 	if m.Follow.From == "" {
 		return false
 	}
-	return !m.MaybeElapsed(m.Follow.receivedAt, m.Keepalive()+m.Keepalive()/2)
+	return !m.MaybeElapsed(m.Follow.receivedAt, m.Overdue())
 }

@@ -21,7 +21,8 @@ type Leadership struct {
 }
 
 // Active reports whether this node leads and has applied the first entry of its term. Only
-// then does it decide, echo and count answers.
+// then does it decide, and permit starts and fencing. It renews leases earlier, because
+// the first entry may wait for a slow disk.
 func (m *Member) Active() bool { return m.Lead != nil && m.Lead.Active }
 
 // TryActivate makes this leader Active if the first entry of its term has been applied, and reports whether it did.

@@ -141,7 +141,10 @@ func (m *Member) beginAlone(s *state.State, absent string, then func()) {
 	l := m.Log
 	id := max(l.ID, 1)
 	s.Fork(hex.EncodeToString(m.Options.Random(16)), m.Self, id, absent)
+	// This node is now a majority by itself. Its lease must outlast two writes: the fork, and its own vote.
+	m.observer.LeaseExtended(m.Now)
 	m.beginLineage(s, id, l.Last()+1, l.Term()+1, func() {
+		m.observer.LeaseExtended(m.Now)
 		m.election.markForked()
 		then()
 	})

@@ -46,6 +46,7 @@ type Member struct {
 	roster       roster
 	removal      removal
 	election     election
+	extension    leaseExtension
 	discovery    discovery
 	formation    formation
 	fenceRace    fenceRace // for two_node = "fence"
@@ -84,6 +85,7 @@ func New(s *step.Context, obs Observer) (*Member, error) {
 	m.healer = healer{member: m}
 	m.removal = removal{member: m, heard: map[string]*series{}}
 	m.election = election{member: m, heard: s.Now, start: s.Now}
+	m.extension = leaseExtension{member: m, hellos: map[string]extensionHello{}}
 	m.discovery = discovery{member: m, hellos: map[string]LastHello{}}
 	m.duplicates = duplicateNodes{member: m, heard: map[string]heardBoot{}, refused: map[string]*series{}}
 	m.recovery = recovery{member: m, hellos: map[string]LastHello{}, confirmed: map[string]confirmation{}}
@@ -136,6 +138,9 @@ type Observer interface {
 	LineageAbandoned()      // this node belongs to no lineage any more
 	Removed()               // this node has learned that it was removed from the cluster
 	ContactNow(urgent bool) // contact the coordinator now
+
+	// LeaseExtended is called when a majority of the voters has been without a coordinator at or after sent.
+	LeaseExtended(sent clock.Instant)
 
 	// FenceAttempt returns this node's attempt to fence a node for the log, or nil.
 	FenceAttempt(node string) *FenceAttempt

@@ -214,6 +214,9 @@ func (l *Log) isCandidate() bool { return l.raw.BasicStatus().RaftState == raft.
 // Term returns the newest term that this node has heard of.
 func (l *Log) Term() uint64 { return l.raw.BasicStatus().HardState.GetTerm() }
 
+// votedFor returns the raft id that has this node's vote in the current term, or 0.
+func (l *Log) votedFor() uint64 { return l.raw.BasicStatus().HardState.GetVote() }
+
 // hasLeader reports whether raft knows a leader.
 func (l *Log) hasLeader() bool { return l.raw.BasicStatus().Lead != raft.None }
 

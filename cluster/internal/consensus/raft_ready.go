@@ -108,6 +108,17 @@ func (m *Member) ResendEntries(stores func(node string) bool) {
 	}
 }
 
+// repeatVoteRequests sends this candidate's requests again, which raft never does. A voter that has already
+// stored its vote repeats it without a write.
+func (m *Member) repeatVoteRequests() {
+	l := m.Log
+	end := l.end()
+	for _, id := range l.State.Voters {
+		m.sendRaft(&pb.Message{Type: pb.MsgVote.Enum(), From: new(l.ID), To: new(id), Term: new(l.Term()),
+			Index: new(end.Index), LogTerm: new(end.Term)})
+	}
+}
+
 // sendAll sends the messages of a Ready, once.
 func (m *Member) sendAll(rd *raft.Ready) {
 	for _, msg := range rd.Messages {

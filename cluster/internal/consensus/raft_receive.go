@@ -63,6 +63,12 @@ func (l *Log) decode(msg *protocol.Message) (in incoming, ok bool) {
 	return in, true
 }
 
+// raisesTerm reports whether raft would move to the term of a response. A granted pre-vote names a future one.
+func (in incoming) raisesTerm(l *Log) bool {
+	grantedPreVote := in.GetType() == pb.MsgPreVoteResp && !in.GetReject()
+	return in.GetTerm() > l.Term() && !grantedPreVote
+}
+
 // handOver marks a vote request as a leadership transfer, so that raft grants it despite the
 // leader's lease. That lease ended with the Leave, and with two voters the peer needs this
 // vote.

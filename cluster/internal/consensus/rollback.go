@@ -1,6 +1,8 @@
 package consensus
 
 import (
+	"slices"
+
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
@@ -13,41 +15,57 @@ import (
 // last heard.
 type appliedMark struct {
 	api.Position
-	heard   clock.Instant
-	witness string // who has said so, if that is a witness
+	heard clock.Instant
+	node  string // who has said so
 }
 
-// observeApplied records the applied position of a message's sender.
+// observeApplied records the applied position of a message's sender. A witness's is kept apart, since it may be a lie.
 func (e *election) observeApplied(msg *protocol.Message) {
 	m := e.member
-	if w := e.knownApplied.witness; w != "" && !m.HasNode(w) {
+	if w := e.witnessApplied.node; w != "" && !m.HasNode(w) {
 		// A false claim must end with the witness's removal, which is a newer decision than any that it knew.
-		e.knownApplied = appliedMark{}
+		e.witnessApplied = appliedMark{}
 	}
-	if m.Log == nil || msg.Lineage != m.identity.Lineage || msg.Applied.Before(e.knownApplied.Position) {
+	mark := &e.knownApplied
+	if m.HasNode(msg.From) && m.IsWitness(msg.From) {
+		mark = &e.witnessApplied
+	}
+	if m.Log == nil || msg.Lineage != m.identity.Lineage || msg.Applied.Before(mark.Position) {
 		return
 	}
 	// A node that is configured without a vote is never elected, so it must not prolong the wait.
 	n, configured := m.Config().Node(msg.From)
-	if configured && n.Votes == 0 && msg.Applied == e.knownApplied.Position {
+	if configured && n.Votes == 0 && msg.Applied == mark.Position {
 		return
 	}
-	e.knownApplied = appliedMark{Position: msg.Applied, heard: m.Now}
-	if m.HasNode(msg.From) && m.IsWitness(msg.From) {
-		e.knownApplied.witness = msg.From
+	*mark = appliedMark{Position: msg.Applied, heard: m.Now, node: msg.From}
+}
+
+// marksAfter returns the known decisions that lie beyond a position. A witness's claim counts only while the
+// witness is needed. If it is true, the witness hands its log over anyway.
+func (e *election) marksAfter(position api.Position) []appliedMark {
+	var marks []appliedMark
+	if position.Before(e.knownApplied.Position) {
+		marks = append(marks, e.knownApplied)
 	}
+	if position.Before(e.witnessApplied.Position) && e.member.needsWitness() {
+		marks = append(marks, e.witnessApplied)
+	}
+	return marks
 }
 
 // AppliedAllKnown reports whether this node has applied every entry that any node is known to have applied.
 func (m *Member) AppliedAllKnown() bool {
-	return !m.Log.appliedPosition().Before(m.election.knownApplied.Position)
+	return len(m.election.marksAfter(m.Log.appliedPosition())) == 0
 }
 
 // missesDecisions reports whether something has been decided that is not stored here.
-func (e *election) missesDecisions() bool { return e.member.Log.end().Before(e.knownApplied.Position) }
+func (e *election) missesDecisions() bool { return len(e.marksAfter(e.member.Log.end())) > 0 }
 
 // unelectable reports whether a log that ends at end is missing a known decision. If the nodes
 // that have it and can be elected stay away for initdead, the others continue without it.
 func (e *election) unelectable(end api.Position) bool {
-	return end.Before(e.knownApplied.Position) && !e.member.SurelyElapsed(e.knownApplied.heard, e.member.Initdead())
+	m := e.member
+	isAwaited := func(mark appliedMark) bool { return !m.SurelyElapsed(mark.heard, m.Initdead()) }
+	return slices.ContainsFunc(e.marksAfter(end), isAwaited)
 }

@@ -66,6 +66,9 @@ func (m *Member) HeartbeatInterval() time.Duration {
 // Keepalive returns the longest time between two heartbeats of any coordinator.
 func (m *Member) Keepalive() time.Duration { return m.Timing().Of(state.UseSilence).Keepalive }
 
+// Overdue returns the time after which a message that comes with every heartbeat counts as lost.
+func (m *Member) Overdue() time.Duration { return m.Keepalive() + m.Keepalive()/2 }
+
 // Deadtime returns the silence after which this node gives up on its coordinator, or on its only peer.
 func (m *Member) Deadtime() time.Duration { return m.Timing().Of(state.UseSilence).Deadtime }
 

@@ -3,6 +3,7 @@ package consensus
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -82,6 +83,7 @@ func (m *Member) filterWitnessMessage(msg *protocol.Message) *protocol.Message {
 			Term:       h.Term,
 			StoreDelay: h.StoreDelay,
 			PeerLost:   h.PeerLost,
+			Extends:    h.Extends,
 		}
 	case msg.Form != nil && msg.Form.Stored:
 		out.Form = &protocol.Form{Lineage: msg.Form.Lineage, Stored: true}
@@ -158,6 +160,31 @@ func (m *Member) forkForWitness(msg *protocol.Message) {
 	s.RevokeRaftID(msg.From)
 	reason := fmt.Sprintf("%s is lost, and the witness %s has passed on its log: this node goes on alone", peer, msg.From)
 	m.forkFrom(s, peer, since, reason)
+}
+
+// needsWitness reports whether this node depends on a witness for a coordinator: it has none, and the other voters
+// that it hears are no majority. Otherwise nothing that a witness says may hold up a decision.
+func (m *Member) needsWitness() bool {
+	heardNode := func(voter string) bool { return m.Hears(voter) && !m.IsWitness(voter) }
+	return !m.hasRecentHeartbeat() && !m.isMajority(heardNode)
+}
+
+// witnessTermInterval is the shortest time between two elections that a witness causes without being needed.
+const witnessTermInterval = time.Minute
+
+// acceptWitnessTerm reports whether a witness may raise this node's term now. That deposes the coordinator, so a stolen
+// witness could prevent every decision. It cannot be ignored for good: an honest one that has voted for a candidate
+// which then died follows no coordinator of an earlier term. A single election stops no group (leaseExtension).
+func (e *election) acceptWitnessTerm() bool {
+	m := e.member
+	if m.needsWitness() {
+		return true
+	}
+	if !e.witnessTerm.IsZero() && m.Now.Shortest(e.witnessTerm) < witnessTermInterval {
+		return false
+	}
+	e.witnessTerm = m.Now
+	return true
 }
 
 // maxTermJump is how far a witness may raise a node's term at once. A term that overflows would end all elections.

@@ -330,6 +330,7 @@ func (ad *admission) proposeVoters(to consensus.RoleChange, id uint64, node, rea
 func (c *Coordinator) VotersChanged() {
 	ad := &c.admission
 	delete(c.proposed, aboutVoters)
+	c.lease.votersChanged = c.Now
 	ad.resigned = 0
 	if !c.log.State.IsVoter(c.log.ID) {
 		ad.resigned = c.log.Applied

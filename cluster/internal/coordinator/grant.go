@@ -199,11 +199,19 @@ func (c *Coordinator) knownStopped(name string, g *state.Group, node string, req
 	}
 	switch requires {
 	case config.RequiresNothing:
-		return true, false
+		return c.noRecentExtension(node), false
 	case config.RequiresQuorum:
 		return c.surelyExpired(node, g), false
 	}
 	return false, false
+}
+
+// noRecentExtension completes rule (d) of knownStopped. A silent node may have extended its lease while this coordinator
+// had lost its majority, and both would then run the group for a whole grace. The failover from the previous
+// coordinator does not wait: that had no majority either.
+func (c *Coordinator) noRecentExtension(node string) bool {
+	replaced := node == c.previousLeader && !c.peers[node].hasAnswered()
+	return replaced || node == c.lost || c.SurelyElapsed(c.lease.lastExtension(), c.consensus.LongestDeadtime())
 }
 
 // surelyExpired is rule (c) of knownStopped: since lastRenewal the lease has ended, and then the time in which the
@@ -229,13 +237,13 @@ func (c *Coordinator) stoppedEverywhere(g *state.Group) bool {
 	return true
 }
 
-// lastRenewal returns the latest time at which a node's lease can have been renewed: its
-// newest answer in this term, or else this election, until which an earlier coordinator may
-// have done so.
+// lastRenewal returns the latest time at which a node's lease can have been renewed: by an earlier coordinator until
+// this election, by this one at the node's newest answer, or by a majority without a coordinator. That may
+// have been a majority of the former voters.
 func (c *Coordinator) lastRenewal(node string) clock.Instant {
-	since := c.lead.ElectedAt
-	if p := c.peers[node]; p != nil && p.contact.Boot > since.Boot {
-		since = p.contact
+	times := []clock.Instant{c.lead.ElectedAt, c.lease.lastExtension(), c.lease.votersChanged}
+	if p := c.peers[node]; p != nil {
+		times = append(times, p.contact)
 	}
-	return since
+	return slices.MaxFunc(times, earlierFirst)
 }

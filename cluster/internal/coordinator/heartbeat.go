@@ -13,11 +13,13 @@ import (
 // leaderLease sends the coordinator's heartbeats, and echoes the answers for as long as no other
 // coordinator can have been elected.
 type leaderLease struct {
-	coordinator *Coordinator
-	next        clock.Instant  // when the next heartbeat is due
-	sent        clock.Instant  // newest heartbeat
-	unchecked   time.Duration  // the intervals of the heartbeats since raft has checked its quorum
-	announce    map[string]int // by group: heartbeats that still ask the owner to announce it
+	coordinator   *Coordinator
+	next          clock.Instant  // when the next heartbeat is due
+	sent          clock.Instant  // newest heartbeat
+	repeated      clock.Instant  // newest heartbeat to any node; see repeatHeartbeats
+	votersChanged clock.Instant  // when the voters last changed in this term
+	unchecked     time.Duration  // the intervals of the heartbeats since raft has checked its quorum
+	announce      map[string]int // by group: heartbeats that still ask the owner to announce it
 }
 
 // LastHeartbeat returns when the newest heartbeat was sent.
@@ -37,15 +39,18 @@ func (c *Coordinator) Heartbeat() {
 	}
 	if !c.Now.Reached(ls.next) {
 		c.WakeIn(max(ls.next.Boot-c.Now.Boot, 0))
+		ls.repeatHeartbeats()
+		return
+	}
+	if c.Now.Boot == ls.repeated.Boot {
+		c.WakeIn(0) // a second heartbeat with this send time would be dropped as a duplicate
 		return
 	}
 
-	if c.consensus.DiskLags(c.consensus.Keepalive() / 2) { // raft sends no heartbeats while a write is pending
-		ls.markVotersActive()
-	}
 	ls.unchecked += c.consensus.HeartbeatInterval()
 	if ls.unchecked >= c.consensus.Deadtime() {
 		ls.unchecked = 0
+		ls.markVotersActive()
 		c.log.CheckQuorum()
 	}
 	if !c.log.IsLeader() {
@@ -71,6 +76,7 @@ func (c *Coordinator) Heartbeat() {
 	}
 	c.watchCommit()
 	c.SendHeartbeats()
+	ls.repeatHeartbeats()
 	if c.testIndex > 0 {
 		c.consensus.ResendEntries(c.canWrite) // the hand-over in HandOverIfDiskFails waits for them
 	}
@@ -81,13 +87,66 @@ func (c *Coordinator) Heartbeat() {
 func (c *Coordinator) SendHeartbeats() {
 	ls := &c.lease
 	ls.sent = c.Now
+	announced := ls.takeAnnouncements()
+	ls.sendHeartbeats(c.consensus.OtherNodes(), announced)
+	for _, g := range announced {
+		if g.Owner == c.Self {
+			c.Emit(protocol.Announce{Group: g.Spec.Name})
+		}
+	}
+	// The coordinator answers its own heartbeat like any other node.
+	ls.echoLocally()
+}
+
+// repeatsPerKeepalive is how many heartbeats a node gets per keepalive while its answer or its echo is overdue.
+const repeatsPerKeepalive = 8
+
+// repeatHeartbeats keeps packet loss from looking like a failure. At 20 % loss a third of the round trips fail, so the
+// few regular heartbeats of one deadtime would all fail every minute. While nothing is lost, it sets no timer.
+func (ls *leaderLease) repeatHeartbeats() {
+	c := ls.coordinator
+	var overdue []string
+	for _, n := range c.consensus.Nodes() {
+		if n.Name != c.Self && ls.isOverdue(n.Name) {
+			overdue = append(overdue, n.Name)
+		}
+	}
+	if len(overdue) == 0 || c.lead.Resigned {
+		return
+	}
+	interval := c.consensus.HeartbeatInterval() / repeatsPerKeepalive
+	if c.MaybeElapsed(ls.repeated, interval) {
+		ls.sendHeartbeats(overdue, nil)
+		c.WakeIn(interval)
+	}
+}
+
+// isOverdue reports whether a joined node has missed a heartbeat or an echo, and is not silent yet.
+func (ls *leaderLease) isOverdue(node string) bool {
+	c := ls.coordinator
+	last := c.lead.ElectedAt
+	missedEcho := false
+	if p := c.peers[node]; p != nil && !p.promised.IsZero() {
+		last = p.promised
+		missedEcho = p.missedEcho
+	}
+	waited := c.Now.Longest(last)
+	if waited <= c.consensus.Overdue() && !missedEcho {
+		return false
+	}
+	return waited < c.consensus.LongestDeadtime() && c.log.State.Node(node).Joined
+}
+
+// sendHeartbeats sends a heartbeat to some nodes. Each is asked to announce those of the groups that it owns.
+func (ls *leaderLease) sendHeartbeats(nodes []string, announced []*state.Group) {
+	c := ls.coordinator
+	ls.repeated = c.Now
 	if deaf := ls.isDeaf(); deaf != c.lead.Deaf {
 		c.consensus.SetDeaf(deaf)
 		c.Invalidate()
 	}
-	announced := ls.takeAnnouncements()
 	lag := c.lagStatus()
-	for _, node := range c.consensus.OtherNodes() {
+	for _, node := range nodes {
 		b := &protocol.Heartbeat{
 			Term: c.lead.Term, Sent: c.Now, Applied: c.log.Applied, View: c.views.ViewVersion(),
 			Deaf: c.lead.Deaf, Lag: lag, Sample: c.placer.sample,
@@ -102,13 +161,6 @@ func (c *Coordinator) SendHeartbeats() {
 		}
 		c.consensus.Send(node, protocol.Message{Heartbeat: b})
 	}
-	for _, g := range announced {
-		if g.Owner == c.Self {
-			c.Emit(protocol.Announce{Group: g.Spec.Name})
-		}
-	}
-	// The coordinator answers its own heartbeat like any other node.
-	ls.echoLocally()
 }
 
 // takeAnnouncements returns the groups that their owners must announce with this heartbeat.
@@ -175,23 +227,24 @@ func (ls *leaderLease) hears(node string) bool {
 	return c.Now.Longest(last) <= 2*c.consensus.Keepalive()+c.consensus.Keepalive()/8
 }
 
-// endDeafness ends deafness. Raft sent no heartbeats meanwhile and would step down at its
-// next quorum check, so it is given the answers to the heartbeats. Otherwise a standby that was
-// away for less than deadtime would make the coordinator's groups restart. A heartbeat goes out
-// at once, because only its answers renew node leases.
+// endDeafness ends deafness. A heartbeat goes out at once, because only its answers renew node leases.
 func (ls *leaderLease) endDeafness() {
 	c := ls.coordinator
 	c.consensus.SetDeaf(false)
-	ls.markVotersActive()
 	c.SendHeartbeats()
 	c.Invalidate()
 }
 
-// markVotersActive marks the voters that answer heartbeats as active in raft.
+// markVotersActive tells raft's quorum check which voters have answered within deadtime. Its own heartbeats do not
+// show that: they wait for slow disks, are dropped during deafness, and are not repeated if they are lost.
 func (ls *leaderLease) markVotersActive() {
 	c := ls.coordinator
+	if c.lead.Resigned {
+		return
+	}
 	for _, id := range c.log.State.Voters {
-		if node := c.log.State.NodeByID(id); node != c.Self && ls.hears(node) {
+		node := c.log.State.NodeByID(id)
+		if p := c.peers[node]; node != c.Self && p.hasAnswered() && c.Now.Longest(p.contact) < c.consensus.Deadtime() {
 			c.log.AnsweredBy(id, c.lead.Term)
 		}
 	}
@@ -202,13 +255,45 @@ func (ls *leaderLease) markVotersActive() {
 // majority's answers are younger than that. One percent covers clock drift. Every echo
 // checks this.
 func (c *Coordinator) LeaseExpired() bool {
-	heard := c.lease.heardMajority()
+	return !c.lease.promiseHolds(c.lease.heardMajority())
+}
+
+// promiseHolds reports whether a voter that has answered the heartbeat sent at heard, which may be zero, still keeps
+// its promise.
+func (ls *leaderLease) promiseHolds(heard clock.Instant) bool {
+	c := ls.coordinator
 	if heard.IsZero() {
-		return true
+		return false
 	}
 	limit := c.consensus.Timing().Of(state.UseHeartbeats).Promise
-	return c.Now.Longest(heard) > limit-limit/100
+	return c.Now.Longest(heard) <= limit-limit/100
 }
+
+// lastExtension returns the latest time at which a node can have extended its lease without a coordinator. That takes a
+// majority (consensus.leaseExtension), so it has not happened since a majority is known to have taken no part. A
+// voter whose promise has ended may be taking part now.
+func (ls *leaderLease) lastExtension() clock.Instant {
+	c := ls.coordinator
+	times := make([]clock.Instant, 0, 8)
+	for _, id := range c.log.State.Voters {
+		node := c.log.State.NodeByID(id)
+		switch p := c.peers[node]; {
+		case node == c.Self:
+			times = append(times, c.lead.ElectedAt)
+		case p != nil && ls.promiseHolds(p.answered):
+			times = append(times, p.extendedBy)
+		default:
+			times = append(times, c.Now)
+		}
+	}
+	if len(times) == 0 {
+		return c.Now
+	}
+	slices.SortFunc(times, earlierFirst)
+	return times[len(times)/2]
+}
+
+func earlierFirst(a, b clock.Instant) int { return cmp.Compare(a.Boot, b.Boot) }
 
 // echo returns a node's send time to it, which renews its lease. It also confirms the
 // permissions that the node asks for.
@@ -234,6 +319,9 @@ func (ls *leaderLease) echo(node string, p *peer, a *protocol.Answer) {
 // granted to another, or while it is being recorded as fenced.
 func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 	c := ls.coordinator
+	if !c.lead.Active {
+		return 0, false // it may not know the newest decision yet
+	}
 	if p.Fence != "" {
 		return c.fencer.confirmFencing(p.Fence)
 	}
@@ -259,7 +347,7 @@ func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 // start count from the newest heartbeat that a majority has answered.
 func (ls *leaderLease) echoLocally() {
 	c := ls.coordinator
-	if !c.lead.Active || c.LeaseExpired() || c.lead.Resigned {
+	if c.LeaseExpired() || c.lead.Resigned {
 		return
 	}
 	c.local.Contacted(ls.heardMajority(), ls.confirm)

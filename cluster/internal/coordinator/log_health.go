@@ -18,7 +18,7 @@ func (c *Coordinator) HandOverIfDiskFails() {
 		c.testIndex = 0
 		return
 	}
-	if !c.lead.Active || c.lead.Resigned {
+	if c.lead.Resigned {
 		return
 	}
 	if c.testIndex == 0 {

@@ -17,6 +17,10 @@ type peer struct {
 	count           uint64
 	contact         clock.Instant // receipt of the newest answer
 	answered        clock.Instant // send time of the newest own heartbeat it answered
+	promised        clock.Instant // receipt of the first answer to that heartbeat
+	missedEcho      bool          // as in its newest answer
+	extensions      uint64        // as in its newest answer
+	extendedBy      clock.Instant // it has helped to extend no lease since then; see lastExtension
 	silentSince     clock.Instant // start of its silence: answered, shifted by pauses of this node
 	applied         uint64        // newest entry that it has applied and stored
 	appliedInMemory uint64        // newest entry that it acts on
@@ -48,8 +52,11 @@ func (p *peer) hasAnswered() bool { return p != nil && !p.contact.IsZero() }
 // HandleAnswer handles an answer to a heartbeat of this term, and echoes it at once.
 func (c *Coordinator) HandleAnswer(m *protocol.Message) {
 	a := m.Answer
-	if !c.lead.Active || a.Term != c.lead.Term {
+	if a.Term != c.lead.Term {
 		return
+	}
+	if !c.lead.Active && c.Now.Longest(c.lead.ElectedAt) < c.consensus.Pace() {
+		return // the first entry is not late yet, and another heartbeat follows it at once
 	}
 	p := c.sender(m)
 	if p == nil || m.Count <= p.count {
@@ -117,7 +124,12 @@ func (p *peer) isOutlivedBy(a *protocol.Answer) bool {
 // recordContact records an answer as a heartbeat of its sender.
 func (c *Coordinator) recordContact(p *peer, m *protocol.Message) {
 	a := m.Answer
+	if !p.hasAnswered() || a.Extensions != p.extensions {
+		p.extensions = a.Extensions
+		p.extendedBy = c.Now
+	}
 	p.contact = c.Now
+	p.missedEcho = a.MissedEcho
 	p.isLate = false
 	c.compareClocks(p, a)
 	if c.lead.Deaf && !c.lead.Resigned && !c.lease.isDeaf() {
@@ -134,7 +146,9 @@ func (c *Coordinator) recordContact(p *peer, m *protocol.Message) {
 	}
 
 	if a.Heartbeat.Boot > p.answered.Boot {
+		c.Stale = c.Stale || !c.lease.promiseHolds(p.answered) // see lastExtension
 		p.answered = a.Heartbeat
+		p.promised = c.Now
 		c.Stale = c.Stale || len(c.losingReplicas) > 0 // see ownerReceives
 	}
 	for _, heard := range []clock.Instant{a.Heartbeat, a.Deaf} {

@@ -14,6 +14,7 @@ import (
 type answerState struct {
 	to           *consensus.Following
 	lastSent     clock.Instant // newest answer sent
+	echoed       clock.Instant // when the newest echo arrived; at first, when this coordinator was first answered
 	ackedVersion uint64        // newest report version that the coordinator has confirmed
 	durableIndex uint64        // newest applied entry that would survive a crash
 }
@@ -21,7 +22,7 @@ type answerState struct {
 // currentAnswers returns the state for the current coordinator.
 func (ln *Node) currentAnswers() *answerState {
 	if ln.answers.to != ln.consensus.Follow {
-		ln.answers = answerState{to: ln.consensus.Follow}
+		ln.answers = answerState{to: ln.consensus.Follow, echoed: ln.Now}
 	}
 	return &ln.answers
 }
@@ -46,6 +47,8 @@ func (ln *Node) Answer() {
 		View:            f.View,
 		WitnessProgress: ln.consensus.Log.WitnessProgress(),
 		Busy:            ln.consensus.DiskLags(ln.consensus.Keepalive() / 2),
+		Extensions:      ln.consensus.Extensions(),
+		MissedEcho:      ln.Now.Longest(last.echoed) > ln.consensus.Overdue(),
 		Ask:             ln.wantedPermits(),
 		Report:          ln.ReportSince(last.ackedVersion),
 		Condition:       ln.Condition(),
@@ -99,7 +102,9 @@ func (ln *Node) HandleEcho(m *protocol.Message) {
 		return // meant for a previous daemon
 	}
 
-	ln.currentAnswers().ackedVersion = e.Version
+	answers := ln.currentAnswers()
+	answers.ackedVersion = e.Version
+	answers.echoed = ln.Now
 	if e.Stay {
 		ln.leave.waitingSince = ln.Now
 	}

@@ -21,6 +21,14 @@ func (ln *Node) renewLease(sent clock.Instant) {
 	}
 }
 
+// ExtendLease extends the lease to one grace after a time at which a majority had no coordinator. An expired
+// lease stays expired: a coordinator may have granted the groups to another node since.
+func (ln *Node) ExtendLease(sent clock.Instant) {
+	if !ln.leaseExpired {
+		ln.renewLease(sent)
+	}
+}
+
 // inheritedLease reports whether a previous daemon had a lease in this boot, and so may have started groups.
 func (ln *Node) inheritedLease() bool { return !ln.Options.NodeLease.IsZero() }
 

@@ -1,0 +1,99 @@
+package simulation
+
+import (
+	"cmp"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"haven/cluster/protocol"
+	"haven/internal/clock"
+)
+
+// Without a coordinator, a lease may be extended only while it is valid, and only by a majority (I28) of voters whose
+// promises have ended (I30).
+
+// extensionAudit is what entitles a daemon to extend its lease.
+type extensionAudit struct {
+	returned map[string]clock.Instant // by node: the send time that its newest Hello has returned
+	forkSeq  uint64                   // the Store with which the daemon has continued alone
+
+	// Of the current step.
+	hadLease bool
+	gotHello bool
+	forks    bool // it emits that Store, or learns that it is saved
+}
+
+// beginExtensionAudit is called for each event before the node's core gets it.
+func (n *node) beginExtensionAudit(ev protocol.Event) {
+	audit := &n.daemon.lease.extension
+	audit.hadLease = n.leaseValid()
+	audit.gotHello = false
+	audit.forks = false
+	switch ev := ev.(type) {
+	case protocol.Saved:
+		audit.forks = ev.Seq == audit.forkSeq
+	case protocol.Received:
+		if ev.Message.Hello == nil {
+			return
+		}
+		audit.gotHello = true
+		stamp := ev.Message.Hello.Extends
+		if stamp.Boot == n.bootID() && stamp.Start == n.daemon.start {
+			audit.returned[ev.Message.From] = later(audit.returned[ev.Message.From], stamp.Sent)
+		}
+	}
+}
+
+// recordFork notices a Store that makes the node the only voter of a new lineage.
+func (n *node) recordFork(s *protocol.Store) {
+	var first raftpb.Snapshot
+	if s.Identity == nil || proto.Unmarshal(s.Snapshot, &first) != nil {
+		return
+	}
+	if slices.Equal(first.GetMetadata().GetConfState().GetVoters(), []uint64{s.Identity.RaftID}) {
+		n.daemon.lease.extension.forkSeq = s.Seq
+		n.daemon.lease.extension.forks = true
+	}
+}
+
+// extendedAt returns the time from which the current step may extend the lease, or zero.
+func (n *node) extendedAt() clock.Instant {
+	audit := &n.daemon.lease.extension
+	switch {
+	case !audit.hadLease:
+		return clock.Instant{}
+	case audit.forks:
+		return n.clocks()
+	case !audit.gotHello:
+		return clock.Instant{}
+	}
+
+	var times []clock.Instant
+	for _, voter := range n.knownVoters() {
+		if voter == n.nodeName() {
+			times = append(times, n.clocks())
+		} else {
+			times = append(times, audit.returned[voter])
+		}
+	}
+	if len(times) == 0 {
+		return clock.Instant{}
+	}
+	slices.SortFunc(times, func(a, b clock.Instant) int { return cmp.Compare(b.Boot, a.Boot) })
+	return times[len(times)/2]
+}
+
+// checkExtension checks I30 for a Hello that helps to extend another node's lease.
+func (r *rules) checkExtension(n *node, m *protocol.Message) {
+	p := n.promise
+	if p.to == nil || p.to.lineage != m.Lineage || p.to.released() {
+		return
+	}
+	r.w.countCheck("I30")
+	if kept := r.w.now - p.at; kept < min(p.length, n.promiseLength()) {
+		r.w.violate("I30", "%s extends a lease %s after it has answered %s in term %d",
+			n.name, kept, p.to.node.name, p.to.number)
+	}
+}
