@@ -3,7 +3,8 @@
 // the core needs no test hooks.
 //
 // Run it at the root of the module. It fails if a mutant no longer matches the source, or if
-// the script that it names does not notice it. It then looks for other scripts that do.
+// the script that it names does not notice it. It then looks for other scripts that do. The mutants of the
+// rules on leases, grants and votes must also be caught by the random seeds alone.
 package main
 
 import (
@@ -26,8 +27,12 @@ type mutant struct {
 	file   string // relative to cluster/
 	old    string // must occur exactly once in file, in the body of a function
 	new    string
-	// breaks names the invariant that the script must then break. If it is empty, another transcript is enough.
+	// breaks names the invariant that the script must then break. The mutant of a safety rule must name one, because
+	// -update accepts any transcript. For other rules it may be empty, and another transcript is enough.
 	breaks string
+	// seed, if not 0, says that the seeds of `make sim` must catch the mutant too, and which to try first. That
+	// only saves time: if this seed no longer catches it, the others are tried.
+	seed uint64
 	// crashes says that the rule prevents a panic. For other mutants a panic does not count.
 	crashes bool
 	// also lists further edits, for rules that are enforced in several places.
@@ -36,6 +41,9 @@ type mutant struct {
 
 // lostWrite is the invariant that replicated storage loses no acknowledged write.
 const lostWrite = "I27"
+
+// makeSimSeeds is how many seeds `make sim` plays.
+const makeSimSeeds = 300
 
 // edit is one replacement.
 type edit struct{ file, old, new string }
@@ -51,7 +59,7 @@ func (m *mutant) edits() map[string][]edit {
 
 func main() {
 	only := flag.String("only", "", "only mutants whose rule matches this expression")
-	seeds := flag.Uint64("seeds", 0, "also let the simulator look for each mutant, with this many seeds")
+	seeds := flag.Uint64("seeds", 0, "let the seeds look for every mutant, and try this many")
 	flag.Parse()
 	pattern, err := regexp.Compile(*only)
 	if err == nil {
@@ -89,8 +97,15 @@ func run(out io.Writer, mutants []mutant, seeds uint64) error {
 			missed = append(missed, fmt.Errorf("%s: %w", m.rule, err))
 			result = "NOT NOTICED"
 		}
-		if seeds > 0 {
-			result += "; " + sim.search(seeds)
+		if m.seed > 0 || seeds > 0 {
+			caught, err := sim.search(m.seed, cmp.Or(seeds, makeSimSeeds))
+			if err != nil && m.seed > 0 {
+				missed = append(missed, fmt.Errorf("%s: %w", m.rule, err))
+			}
+			if err != nil {
+				caught = err.Error()
+			}
+			result += "; " + caught
 		}
 		fmt.Fprintf(out, "%-90s %s\n", m.rule, result)
 	}
@@ -160,22 +175,43 @@ func (s simulator) checkDetected(script string) error {
 	return fmt.Errorf("set its script in test/mutants to one of those that notice it: %s", strings.Join(others, " "))
 }
 
-var failurePattern = regexp.MustCompile(`(?m)^seed (\d+): rule (\S+) broken`)
+var failurePattern = regexp.MustCompile(`(?m)^seed (\d+): rule (I\d+) broken`)
 
-// search runs random clusters, and says which is the first to break a rule.
-func (s simulator) search(seeds uint64) string {
-	args := []string{"-seeds", fmt.Sprint(seeds), "-stop", "1", "-shrink", "0"}
+// search runs random clusters until one breaks an invariant, and says which. It begins with the seed first, unless
+// that is 0.
+func (s simulator) search(first, seeds uint64) (string, error) {
+	if first > 0 {
+		caught, err := s.firstViolation(first, 1)
+		if caught != "" || err != nil {
+			return caught, err
+		}
+	}
+	caught, err := s.firstViolation(1, seeds)
+	switch {
+	case err != nil:
+		return "", err
+	case caught == "":
+		return "", fmt.Errorf("none of %d seeds catches it: test/simulation must draw the case, or check the rule", seeds)
+	case first > 0:
+		caught += fmt.Sprintf(" (seed %d no longer does: replace it, to save time)", first)
+	}
+	return caught, nil
+}
+
+// firstViolation runs consecutive seeds, and describes the first that breaks an invariant. It returns "" if none does.
+func (s simulator) firstViolation(from, seeds uint64) (string, error) {
+	args := []string{"-from", fmt.Sprint(from), "-seeds", fmt.Sprint(seeds), "-stop", "1", "-shrink", "0"}
 	if s.breaks == lostWrite {
 		args = append(args, "-storage")
 	}
 	out, code, err := s.run(args...)
 	switch hit := failurePattern.FindStringSubmatch(out); {
 	case err != nil:
-		return err.Error()
+		return "", err
 	case hit != nil:
-		return fmt.Sprintf("seed %s breaks %s", hit[1], hit[2])
+		return fmt.Sprintf("seed %s breaks %s", hit[1], hit[2]), nil
 	case code != 0:
-		return "the simulator crashes"
+		return "", errors.New("the simulator fails without a broken invariant")
 	}
-	return fmt.Sprintf("nothing in %d seeds", seeds)
+	return "", nil
 }

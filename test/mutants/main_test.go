@@ -3,8 +3,11 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"haven/test/simulation"
 )
 
 // TestMutantsFit: every mutant still applies to the core, and its script exists.
@@ -23,6 +26,51 @@ func TestMutantsFit(t *testing.T) {
 		for file, edits := range m.edits() {
 			if _, err := branchesIn(file, m.rule, edits); err != nil {
 				t.Errorf("%s: %v", m.rule, err)
+			}
+		}
+	}
+}
+
+// withoutInvariant has the exceptions, by place or by mutant. Their scripts break no invariant yet, or they share a
+// function with a safety rule and are none themselves.
+var withoutInvariant = map[string]bool{
+	"consensus/witness.go:filterWitnessMessage":                                               true,
+	"another lineage's messages are dropped (22)":                                             true,
+	"a block ends when the resource has stopped":                                              true,
+	"a resource that was stopped does not count as started when its program is missing later": true,
+}
+
+// A safety rule is one that the table of invariants in ARCHITECTURE.md locates. -update accepts any transcript, so a
+// mutant of such a rule must break an invariant.
+func TestSafetyMutantsNameAnInvariant(t *testing.T) {
+	t.Chdir("../..")
+	page, err := os.ReadFile("ARCHITECTURE.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, table, found := strings.Cut(string(page), "## Invariants")
+	if !found {
+		t.Fatal("ARCHITECTURE.md has no table of invariants")
+	}
+	for _, m := range mutants {
+		if m.breaks != "" {
+			if !slices.Contains(simulation.Invariants, m.breaks) {
+				t.Errorf("%s: there is no invariant %s", m.rule, m.breaks)
+			}
+			continue
+		}
+		if m.seed > 0 {
+			t.Errorf("%s: it has a seed, so name the invariant that its script breaks", m.rule)
+		}
+		file := strings.TrimPrefix(m.file, "internal/")
+		if !strings.Contains(table, file) {
+			continue
+		}
+		branches, _ := branchesIn(m.file, m.rule, m.edits()[m.file]) // TestMutantsFit reports the error
+		for _, b := range branches {
+			place := file + ":" + b.function
+			if strings.Contains(table, place+"`") && !withoutInvariant[place] && !withoutInvariant[m.rule] {
+				t.Errorf("%s: it changes the safety rule in %s, so name the invariant that its script breaks", m.rule, place)
 			}
 		}
 	}

@@ -47,6 +47,7 @@ var lineageMutants = []mutant{
 	},
 	{
 		rule:   "recovery: it overrules an old majority",
+		breaks: "I1",
 		script: "attack-29-old-majority-forks", file: "internal/state/fork.go",
 		old: "s.Recovered = max(r.Timestamp, s.Recovered+1)",
 		new: "",
@@ -71,18 +72,21 @@ var lineageMutants = []mutant{
 	},
 	{
 		rule:   "a node that goes on alone after it was off counts on nothing it knew (22)",
+		breaks: "I1",
 		script: "attack-22-booted-with-an-old-log", file: "internal/consensus/two_node.go",
 		old: "\t\ts.AssumeStale(m.Self, peer)\n",
 		new: "",
 	},
 	{
 		rule:   "where only the daemon has restarted the groups run (8)",
+		breaks: "I1",
 		script: "attack-08-fence-back-at-a-restart", file: "internal/consensus/two_node.go",
 		old: "\tcase last.Hello.JoinedThisBoot:\n",
 		new: "\tcase false:\n",
 	},
 	{
 		rule:   "of three voters two do not fence each other",
+		breaks: "I12",
 		script: "attack-11-coordinator-removed-under-fencing", file: "internal/consensus/two_node.go",
 		old: "if m.Log != nil && !m.Log.State.OnlyVoters(m.Self, peer) {",
 		new: "if false {",
@@ -119,6 +123,7 @@ var lineageMutants = []mutant{
 	},
 	{
 		rule:   "what two have confirmed outlives what one has decided alone (28)",
+		breaks: "I6",
 		script: "attack-28-confirmed-by-two", file: "internal/consensus/heal.go",
 		old: "forks > 0 && h.Forks > 0 && forks != h.Forks {",
 		new: "false {",
@@ -155,6 +160,7 @@ var lineageMutants = []mutant{
 	},
 	{
 		rule:   "of two last voters that boot and hear each other one decides (22)",
+		breaks: "I1",
 		script: "attack-22-two-last-voters-boot", file: "internal/consensus/two_node.go",
 		old:  "(rival || fencesAtBoot)",
 		new:  "fencesAtBoot",

@@ -4,13 +4,17 @@ package main
 var logMutants = []mutant{
 	{
 		rule:   "votes are refused until D-k after the newest answered beat",
-		script: "story-bye-overtakes-a-beat", file: "internal/consensus/elections.go",
+		breaks: "I30",
+		seed:   7,
+		script: "attack-vote-within-a-promise", file: "internal/consensus/elections.go",
 		old:  "return e.answered.IsZero() || m.Now.Shortest(e.answered) >= promise",
 		new:  "return true",
 		also: []edit{{"internal/consensus/elections.go", "if !m.SurelyElapsed(e.heard, m.promiseDuration()) {", "if !m.SurelyElapsed(e.heard, keepalive) {"}},
 	},
 	{
 		rule:   "a restarted daemon holds its vote back",
+		breaks: "I30",
+		seed:   7,
 		script: "attack-11-two-while-one-is-away", file: "internal/consensus/elections.go",
 		old: "if m.Now.Shortest(e.start) < promise && !e.fresh && !m.Log.SoleVoter() {",
 		new: "if false {",
@@ -29,6 +33,8 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "timing: a new one does not count at once (29)",
+		seed:   55,
+		breaks: "I32",
 		script: "attack-29-shortened-while-cut-off", file: "internal/state/configuration.go",
 		old: "\ts.keepTiming(index, c)\n",
 		new: "",
@@ -41,18 +47,21 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "timing: a node confirms a step only when its old lease is covered (29)",
+		breaks: "I32",
 		script: "attack-29-cut-off-with-the-old-lease", file: "internal/local/lease.go",
 		old: "l.State.Timing == ln.leaseTiming {\n\t\treturn ln.leaseTiming.Index",
 		new: "true {\n\t\treturn l.State.Timing.Index",
 	},
 	{
 		rule:   "timing: the coordinator waits for the longest lease (29)",
+		breaks: "I32",
 		script: "attack-29-cut-off-with-the-old-lease", file: "internal/consensus/timing.go",
 		old: "Of(state.UseWait).Grace(",
 		new: "Of(state.UseLease).Grace(",
 	},
 	{
 		rule:   "timing: ... and takes no node for silent before that lease's deadtime (29)",
+		breaks: "I1",
 		script: "attack-29-cut-off-with-the-old-lease", file: "internal/consensus/timing.go",
 		old: "return m.Timing().Of(state.UseWait).Deadtime",
 		new: "return m.Deadtime()",
@@ -65,18 +74,21 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "timing: a node with a lease from before the change is not taken in (29)",
+		breaks: "I32",
 		script: "attack-29-long-lease-of-a-node-that-was-out", file: "internal/local/node.go",
 		old: " || ln.leaseTooLong()",
 		new: "",
 	},
 	{
 		rule:   "timing: a node whose log is behind has it from the others (29)",
+		breaks: "I5",
 		script: "attack-29-promise-from-an-old-store", file: "internal/consensus/messages.go",
 		old: "\t\tm.learnTiming(msg)\n",
 		new: "",
 	},
 	{
 		rule:   "timing: during a change the turns of a fence race go by rank (29)",
+		breaks: "I13",
 		script: "attack-29-fence-race-longer", file: "internal/state/fencing.go",
 		old:  "case later && s.TimingIsChanging():",
 		new:  "case false:",
@@ -84,6 +96,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "timing: ... and by the longest unit (29)",
+		breaks: "I13",
 		script: "attack-29-fence-race-shorter", file: "internal/state/fencing.go",
 		old: "return max(unit, s.OldRaceUnit)",
 		new: "return unit",
@@ -144,12 +157,15 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "entries are stored before they are answered",
-		script: "attack-14-winner-dies-later", file: "internal/consensus/raft_ready.go",
+		breaks: "I30",
+		seed:   24,
+		script: "attack-vote-within-a-promise", file: "internal/consensus/raft_ready.go",
 		old: "\t\tl.ready = &rd\n\t\tl.seq = m.disk.store(st)\n",
 		new: "\t\tm.disk.store(st)\n\t\tm.finishReady(&rd)\n",
 	},
 	{
 		rule:   "a node that goes on alone takes its whole log as committed (8)",
+		breaks: "I6",
 		script: "attack-08-acknowledged-and-dead", file: "internal/consensus/raft.go",
 		old: "for _, e := range entries {\n\t\tswitch {",
 		new: "for _, e := range entries[:0] {\n\t\tswitch {",
@@ -204,6 +220,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "between two logs the former configuration counts, not the file",
+		breaks: "I1",
 		script: "attack-22-heal-with-an-old-file", file: "internal/consensus/lineage.go",
 		old: "m.former = m.Log.State",
 		new: "m.former = nil",
@@ -264,7 +281,9 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a node that cannot store votes for nobody",
-		script: "story-disk-full-follower", file: "internal/consensus/elections.go",
+		breaks: "I30",
+		seed:   7,
+		script: "attack-vote-with-a-full-disk", file: "internal/consensus/elections.go",
 		old:  "if m.DiskBehind() {\n\t\treturn false",
 		new:  "if false {\n\t\treturn false",
 		also: []edit{{"internal/consensus/raft_ready.go", "m.DiskBehind() && needsDisk(msg)", "false"}},
@@ -398,6 +417,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a recording from another lineage delays no failover (26)",
+		breaks: "I16",
 		script: "attack-26-replayed-to-a-restarted-daemon", file: "internal/consensus/messages.go",
 		old: "if !late { // a replayed",
 		new: "if true { // a replayed",
@@ -410,12 +430,14 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a witness gets only sealed entries",
+		breaks: "I19",
 		script: "attack-witness-stolen", file: "internal/consensus/raft_ready.go",
 		old: "if m.IsWitness(to) && !m.Log.OfWitness() {",
 		new: "if false {",
 	},
 	{
 		rule:   "a witness gets only the public part of a view",
+		breaks: "I19",
 		script: "attack-witness-stolen", file: "internal/coordinator/publish.go",
 		old: "out = out.Public()",
 		new: "_ = out",

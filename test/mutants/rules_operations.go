@@ -4,6 +4,7 @@ package main
 var operationsMutants = []mutant{
 	{
 		rule:   "a failed stop is not a stop",
+		breaks: "I32",
 		script: "story-failed-stop-fences", file: "internal/local/results.go",
 		old: "if ev.Outcome == api.Stopped {\n\t\tlr.state = api.ResourceStopped",
 		new: "if true {\n\t\tlr.state = api.ResourceStopped",
@@ -64,18 +65,24 @@ var operationsMutants = []mutant{
 	},
 	{
 		rule:   "a start needs an echo that names the newest grant (23)",
+		breaks: "I29",
+		seed:   24,
 		script: "attack-23-term-change-in-mid-start", file: "internal/local/heartbeat.go",
 		old: "if lg.permitIndex == g.Index && lg.permitSent.Boot >= lg.askedAt.Boot {",
 		new: "if g != nil {",
 	},
 	{
 		rule:   "that echo names the grant acted on (23)",
+		breaks: "I2",
+		seed:   7,
 		script: "story-removed-after-a-previous-owner", file: "internal/local/heartbeat.go",
 		old: "lg.permitIndex == g.Index && ",
 		new: "g != nil && ",
 	},
 	{
 		rule:   "a start carries a deadline (12)",
+		breaks: "I2",
+		seed:   24,
 		script: "attack-12-check-pause-act", file: "internal/local/operate.go",
 		old: "op.Before = ln.nodeLease",
 		new: "op.Before = ln.nodeLease.Add(1 << 42)",

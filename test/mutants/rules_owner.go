@@ -4,6 +4,8 @@ package main
 var ownerMutants = []mutant{
 	{
 		rule:   "a coordinator that may have been deposed does not echo (16)",
+		breaks: "I31",
+		seed:   7,
 		script: "attack-16-deposed-coordinator", file: "internal/coordinator/heartbeat.go",
 		old: "return c.Now.Longest(heard) <= limit-limit/100",
 		new: "return c.Now.Longest(heard) <= 100*limit",
@@ -16,6 +18,7 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "adoption: a node leaves alone what it finds",
+		breaks: "I22",
 		script: "story-adoption-waits", file: "internal/local/maintenance.go",
 		old: " || lg.foreign, inMaintenance",
 		new: ", inMaintenance",
@@ -40,6 +43,7 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "adoption: the silence of a node that leaves a group alone proves nothing",
+		breaks: "I22",
 		script: "attack-adoption-silent-finder", file: "internal/coordinator/grant.go",
 		old: "if g.Adoption.FoundOn(node) {",
 		new: "if false {",
@@ -52,24 +56,28 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "adoption: silence counts only when the node knows of the grant",
+		breaks: "I32",
 		script: "attack-adoption-grant-unknown", file: "internal/state/adoption.go",
 		old: "ns.ThawIndex = index",
 		new: "ns.ThawIndex = 0",
 	},
 	{
 		rule:   "adoption: an old store does not make a group foreign",
+		breaks: "I28",
 		script: "attack-adoption-old-store", file: "internal/local/adoption.go",
 		old: "lg.foreign || !ln.inheritedLease() ||",
 		new: "lg.foreign || true ||",
 	},
 	{
 		rule:   "adoption: what is found between two logs is left alone",
+		breaks: "I22",
 		script: "story-adoption-during-heal", file: "internal/local/adoption.go",
 		old: "return lg.wasAdoptable",
 		new: "return lg.foreign",
 	},
 	{
 		rule:   "adoption: what is found between two logs is not stopped",
+		breaks: "I22",
 		script: "story-adoption-during-heal", file: "internal/local/maintenance.go",
 		old: "lg.policy.Frozen || lg.foreign,",
 		new: "lg.policy.Frozen,",
@@ -82,6 +90,7 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "adoption: a part is not adopted",
+		breaks: "I22",
 		script: "story-adoption", file: "internal/local/adoption.go",
 		old: "(lr.state != api.ResourceStopped || !lr.undetectable)",
 		new: "lr.state != api.ResourceStopped",
@@ -100,43 +109,56 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "\"stopped\" counts only for the newest entry (4)",
-		script: "attack-04-slow-disk", file: "internal/coordinator/grant.go",
+		breaks: "I29",
+		seed:   7,
+		script: "attack-grant-overtaken", file: "internal/coordinator/grant.go",
 		old:  "return p.Probed && r.State == api.GroupStopped && r.Index >= g.Index && node != g.Owner, true",
 		new:  "return p.Probed && r.State == api.GroupStopped, true",
 		also: []edit{{"internal/local/heartbeat.go", "lg.permitIndex == g.Index && ", "g != nil && "}},
 	},
 	{
 		rule:   "no grant before the others are known to have stopped",
-		script: "attack-04-slow-disk", file: "internal/coordinator/grant.go",
+		breaks: "I32",
+		seed:   7,
+		script: "attack-grant-while-it-runs", file: "internal/coordinator/grant.go",
 		old: "= safe && ok",
 		new: "= safe && true",
 	},
 	{
 		rule:   "addresses have surely lapsed G + A later (1)",
+		seed:   55,
+		breaks: "I32",
 		script: "attack-01-surely-lapsed", file: "internal/coordinator/grant.go",
 		old: "return c.SurelyElapsed(c.lastRenewal(node), c.consensus.LongestGrace()+config.AddressExpiry)",
 		new: "return c.SurelyElapsed(c.lastRenewal(node), c.consensus.Keepalive())",
 	},
 	{
 		rule:   "surely lapsed counts from the own election (2)",
+		breaks: "I32",
+		seed:   55,
 		script: "attack-02-counting-from-the-wrong-moment", file: "internal/coordinator/grant.go",
 		old: "{c.lead.ElectedAt, c.lease.lastExtension(), c.lease.votersChanged}",
 		new: "{{}}",
 	},
 	{
 		rule:   "a cut-off owner lapses",
+		breaks: "I28",
+		seed:   177,
 		script: "story-watchdog-fencing-cut-off", file: "internal/local/lease.go",
 		old: "\tif !ln.Now.Reached(ln.nodeLease) {\n\t\tln.WakeIn(",
 		new: "\tif true {\n\t\tln.WakeIn(",
 	},
 	{
 		rule:   "grants hold from the own send time, not from receipt (6)",
+		breaks: "I28",
+		seed:   24,
 		script: "attack-06-slow-echo", file: "internal/local/lease.go",
 		old: "until := sent.Add(ln.consensus.Grace())",
 		new: "until := ln.Now.Add(ln.consensus.Grace())",
 	},
 	{
 		rule:   "a blocked group starts nowhere",
+		breaks: "I9",
 		script: "attack-11-failed-stop-of-one-removed-and-no-fencing", file: "internal/coordinator/decide.go",
 		old: "case p.Node != \"\" && len(g.Blocks) == 0:",
 		new: "case p.Node != \"\":",
@@ -147,6 +169,7 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "of two in a fence race nothing moves by silence (24)",
+		breaks: "I32",
 		script: "attack-24-silence-is-not-enough", file: "internal/coordinator/grant.go",
 		old:  "if c.consensus.QuorumConfig().UsesTwoNodeFencing() {\n\t\treturn config.RequiresFencing",
 		new:  "if false {\n\t\treturn config.RequiresFencing",
@@ -166,6 +189,8 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "silence never counts in maintenance (9)",
+		seed:   55,
+		breaks: "I11",
 		script: "attack-09-maintenance", file: "internal/coordinator/grant.go",
 		old:  "ns := c.log.State.Node(node); c.log.State.Frozen(g) || ns.Maintenance || ns.ThawIndex > 0 {",
 		new:  "c.log.State.Nodes[node] == nil {",
@@ -173,12 +198,15 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "... until the node knows that it is over (9)",
-		script: "attack-09-ready-and-a-path-that-fails", file: "internal/coordinator/grant.go",
+		seed:   55,
+		breaks: "I32",
+		script: "attack-grant-after-maintenance", file: "internal/coordinator/grant.go",
 		old: "ns.Maintenance || ns.ThawIndex > 0 {",
 		new: "ns.Maintenance {",
 	},
 	{
 		rule:   "what is in maintenance does not lapse (9)",
+		breaks: "I11",
 		script: "attack-09-maintenance", file: "internal/local/lease.go",
 		old: "\tif ln.isFrozen(lg) {\n\t\treturn true\n\t}\n\tif ln.SurvivedFencing()",
 		new: "\tif ln.SurvivedFencing()",
@@ -189,6 +217,7 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "addresses in maintenance outlive the daemon",
+		breaks: "I11",
 		script: "story-maintenance", file: "internal/local/lease.go",
 		old:  "\t\t\twant = protocol.LifetimeForever\n",
 		new:  "\t\t\twant = protocol.LifetimeNodeLease\n",
@@ -268,6 +297,7 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "a restart by order stops all of a changed group",
+		breaks: "I18",
 		script: "story-line-twice", file: "internal/coordinator/decide.go",
 		old: "g.Restart || g.Changed && !c.changesInPlace(g)",
 		new: "g.Restart && !g.Changed || g.Changed && !g.Restart && !c.changesInPlace(g)",
@@ -280,6 +310,7 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "a takeover waits for all that the owner was granted (11)",
+		breaks: "I32",
 		script: "attack-11-line-and-watchdog", file: "internal/coordinator/grant.go",
 		old: "all := g.PossibleOn(node);",
 		new: "all := g.Spec;",
@@ -334,12 +365,14 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "a node starts nothing while it is being recorded as fenced",
+		breaks: "I32",
 		script: "attack-fenced-entry-pending", file: "internal/coordinator/heartbeat.go",
 		old: " || c.pending(aboutNode(g.Owner))",
 		new: "",
 	},
 	{
 		rule:   "a lapse before a group was found does not stop it",
+		breaks: "I22",
 		script: "story-adoption-after-lapse", file: "internal/local/adoption.go",
 		old: "lg.leaseExpired = false",
 		new: "",
@@ -364,6 +397,7 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "a found group has no state between two logs",
+		breaks: "I22",
 		script: "story-adoption-between-logs", file: "internal/local/report.go",
 		old: "case g == nil && lg.foreign:",
 		new: "case false:",
@@ -376,6 +410,7 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "a prerequisite is released on purpose only when its dependents have stopped",
+		breaks: "I25",
 		script: "story-after", file: "internal/coordinator/decide.go",
 		old: "if c.stopDependentsFirst(g, p) {",
 		new: "if false {",

@@ -87,6 +87,8 @@ import (
 //	repair NODE [GROUP/RESOURCE]
 //	die NODE GROUP/RESOURCE [silently]
 //	run D                                   seed=N above: with noise drawn from it
+//	failover                                the owner of the first running group loses power; if the status was OK, its
+//	                                        groups must run elsewhere
 //	endfaults                               all faults end
 //	settle                                  endfaults, and check that the cluster comes to rest
 //	settlewithout NODE…                     all faults end, but these stay off: the others do without them
@@ -216,6 +218,7 @@ func init() {
 		"foreign":    (*command).foreign,
 		"repair":     (*command).repair,
 		"die":        (*command).die,
+		"failover":   (*command).failover,
 		"run":        (*command).run,
 		"endfaults":  func(c *command) error { c.w.endFaults(); return nil },
 		"settlewithout": func(c *command) error {

@@ -13,9 +13,12 @@ import (
 // uses its own random stream, so adding one does not change the others' draws.
 func Draw(seed uint64) *Script {
 	d := &generator{random: newRandom(seed, 3), script: &Script{}, database: HasDatabase(seed), volume: HasVolume(seed)}
-	if d.volume {
+	switch {
+	case d.volume:
 		d.drawWithVolume(seed)
-	} else {
+	case isLeaseSeed(seed):
+		d.drawForLeases(seed)
+	default:
 		d.drawAllStages(seed)
 	}
 	slices.SortStableFunc(d.script.Actions, func(a, b Action) int { return cmp.Compare(a.At, b.At) })

@@ -58,6 +58,7 @@ import (
 //	I31 a coordinator renews leases only within the promises of a majority, and never once it has resigned or
 //	    another one is elected
 //	I32 a group is granted only when it has stopped elsewhere or, with requires = "nothing", that node is silent
+//	I33 if the status is OK, a group survives the loss of its owner, also with slow disks and a bad network
 //
 // and "contract", "codec", "store", "start", "spin", "panic" for a core that
 // does not keep to its interface.

@@ -188,9 +188,10 @@ func (r *rules) checkPermit(o *operation) {
 	}
 	_, grant := n.ownerOf(o.op.Group)
 	// The node acts on its log. The view may have a later grant, or lack a new group.
-	viewDiffers := grant > n.daemon.status().Index || grant == 0
+	applied := n.daemon.status().Index
+	viewDiffers := grant > applied || grant == 0
 	for p, sent := range audit.permits {
-		namesGrant := p.grant == grant || viewDiffers && p.grant <= n.daemon.status().Index
+		namesGrant := p.grant <= applied && (p.grant == grant || viewDiffers)
 		if p.group == o.op.Group && namesGrant && isFresh(sent) {
 			return
 		}
