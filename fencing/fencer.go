@@ -115,10 +115,7 @@ func (f *Fencer) Fence(e protocol.Fence) {
 	f.mu.Lock()
 	f.cancels[e.ID] = cancel
 	f.mu.Unlock()
-	f.start(func() {
-		defer f.Cancel(e.ID)
-		f.fence(ctx, e)
-	})
+	f.start(func() { f.fence(ctx, e) })
 }
 
 // Cancel kills the agent of the attempt with that ID, and calls no further device. A command that a device has
@@ -145,8 +142,9 @@ func (f *Fencer) fence(ctx context.Context, e protocol.Fence) {
 	if f.ctx.Err() != nil {
 		return // closing
 	}
-	level := slog.LevelWarn
 	cancelled := !off && ctx.Err() != nil
+	f.Cancel(e.ID) // releases the context; with the result, the ID is free again
+	level := slog.LevelWarn
 	if cancelled {
 		reason = "cancelled"
 	} else if !off {
