@@ -55,9 +55,6 @@ func (c *Coordinator) HandleAnswer(m *protocol.Message) {
 	if a.Term != c.lead.Term {
 		return
 	}
-	if !c.lead.Active && c.Now.Longest(c.lead.ElectedAt) < c.consensus.Pace() {
-		return // the first entry is not late yet, and another heartbeat follows it at once
-	}
 	p := c.sender(m)
 	if p == nil || m.Count <= p.count {
 		return // a newer answer has arrived already
