@@ -19,11 +19,11 @@ const withheld = "…"
 var (
 	// Names, addresses, digests, and Haven's own advice.
 	publicFields = strings.Fields(`After Agent Apart Behind Boot By Check Cluster Command Coordinator Digest
-		Director DiskSlow DownReason Engine Executor Fallback Fix Flags
-		From Group Home Interface Keeps KeptAside Leftovers Local LogID Lost Missing Moved Name Newest NoAddress Node
-		Ordered OrderedBy Others Owner Path Peer Pending Primary Protocol Remedy Remote Removed Requires Resource Scheduler SealedWith
-		Server Starts State Stops Takeover Targets To StoppedWith DuplicateNodes Unheard Uninspected Unit WaitsFor
-		Suspected Unreached Version`)
+		Director DiskSlow DownReason DuplicateNodes Engine Executor Fallback Fix Flags From Group Home Interface
+		Keeps KeptAside Leftovers Local LogID Lost Missing Moved Name Newest NoAddress Node Ordered OrderedBy Others
+		Owner Path Peer Pending Primary Protocol Remedy Remote Removed Requires Resource Scheduler SealedWith Server
+		Starts State StoppedWith Stops Suspected Takeover Targets Tiebreaker To Unheard Uninspected Unit Unreached
+		Version WaitsFor`)
 	// Haven's own messages, which may end in a quotation of a program's output.
 	headlineFields = strings.Fields(`Never Progress Text What Why Waiting Stranded Trouble`)
 )

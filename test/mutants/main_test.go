@@ -36,6 +36,8 @@ func TestMutantsFit(t *testing.T) {
 var withoutInvariant = map[string]bool{
 	"consensus/witness.go:filterWitnessMessage":                                               true,
 	"another lineage's messages are dropped (22)":                                             true,
+	"a move does not go to a suspected node":                                                  true,
+	"a failback does not go to a suspected node":                                              true,
 	"a block ends when the resource has stopped":                                              true,
 	"a resource that was stopped does not count as started when its program is missing later": true,
 }

@@ -112,8 +112,9 @@ var electionMutants = []mutant{
 	{
 		rule:   "extension: a silent node gets a deadtime after one",
 		script: "attack-extension-and-silence", file: "internal/coordinator/grant.go",
-		old: "return c.noRecentExtension(node), false",
-		new: "return true, false",
+		old:    "return c.noRecentExtension(node), false",
+		new:    "return true, false",
+		breaks: "I32",
 	},
 	{
 		rule:   "extension: the former voters may have granted one",

@@ -116,8 +116,8 @@ var nodesMutants = []mutant{
 	{
 		rule:   "... and whoever lives of the two knows that they are two (28)",
 		script: "attack-28-five-and-two-sides", file: "internal/coordinator/dynamic_quorum.go",
-		old: "if left := s.RemainingVoters(); !slices.Contains(left, node) {",
-		new: "if left := s.RemainingVoters(); false {",
+		old: "if !s.IsVoter(s.Node(record.Node).RaftID) {",
+		new: "if false && !s.IsVoter(s.Node(record.Node).RaftID) {",
 	},
 	{
 		rule:   "an earlier file does not decide about booting alone",

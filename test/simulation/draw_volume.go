@@ -14,6 +14,9 @@ func HasVolume(seed uint64) bool { return seed%4 == 2 }
 func (d *generator) drawWithVolume(seed uint64) {
 	d.volumeCluster(seed)
 	d.bootAll()
+	if d.takeover {
+		d.splitBrain()
+	}
 	d.volumeFaults()
 	d.at -= d.upTo(d.at / 2) // the common faults overlap the last bursts
 	d.faults()
@@ -68,6 +71,16 @@ func (d *generator) volumeCluster(seed uint64) {
 	d.keys = []string{"files/drbddisk", "files/Filesystem", "files/10.0.9.1"}
 	d.lines = []string{group}
 	d.script.Setup = append(d.script.Setup, volume, group)
+}
+
+// splitBrain partitions the two nodes until both have written, so that Haven has to choose a copy (I17).
+func (d *generator) splitBrain() {
+	d.set++
+	d.at += 2 * time.Minute
+	d.add(d.at, "cut n1")
+	d.at += 3*d.deadtime + d.upTo(time.Minute)
+	d.add(d.at, "heal n1")
+	d.at += time.Minute
 }
 
 // volumeFaults draws bursts of faults. It takes two to lose data: one leaves a copy behind, and the next one leaves
