@@ -50,7 +50,8 @@ type harness struct {
 }
 
 func newHarness(ctx context.Context, c *campaign, seed uint64) (*harness, error) {
-	topology := scenario.Topology{Nodes: []string{"n1", "n2", "n3"}, Links: 1, Packages: []string{"iproute2", "procps"}}
+	packages := []string{"iproute2", "procps", "nftables", "strace"}
+	topology := scenario.Topology{Nodes: []string{"n1", "n2", "n3"}, Links: 1, Packages: packages}
 	lab, err := namespaces.Open(ctx, topology)
 	if err != nil {
 		return nil, err
@@ -144,6 +145,10 @@ func (l *harness) playRound() error {
 	defer stop()
 
 	concurrent := random.IntN(5) < 2 && len(l.groups) > 0
+	companion := pick(random, l.steps)
+	if s.name == cutPathStep.name || companion.name == cutPathStep.name {
+		concurrent = false
+	}
 	interrupted := random.IntN(2) == 0
 	if building && first.name == l.lastStep {
 		// The second attempt to build the cluster is undisturbed, and must succeed.
@@ -157,7 +162,7 @@ func (l *harness) playRound() error {
 
 	var others sync.WaitGroup
 	if concurrent {
-		second, stop := l.newStepRun(pick(random, l.steps), 3)
+		second, stop := l.newStepRun(companion, 3)
 		defer stop()
 		delay := randomDuration(random, first.duration) * time.Duration(random.IntN(2))
 		l.count("rounds with two steps at once")

@@ -59,7 +59,14 @@ var steps = []step{
 	{"no-processes", 4 * time.Second, false, (*stepRun).exhaustProcesses},
 	{"log-blocked", time.Second, false, (*stepRun).blockLog},
 	{"service-hangs", 4 * time.Second, false, (*stepRun).hangService},
+	{"slow-disk", 10 * time.Second, false, (*stepRun).slowDisk},
+	{"packet-loss", 10 * time.Second, false, (*stepRun).losePackets},
+	cutPathStep,
 }
+
+// cutPathStep runs beside no other step. One that removes the third member would leave two nodes that cannot reach
+// each other, and both would take over, as they are configured to.
+var cutPathStep = step{"path-cut", 10 * time.Second, false, (*stepRun).cutPath}
 
 // witnessCommands lists the commands that may also run on a witness. The others are orders, which it refuses.
 var witnessCommands = []string{"reload", "renew", "leave", "replace", "join-again", "look"}
