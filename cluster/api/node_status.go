@@ -40,7 +40,7 @@ type NodeStatus struct {
 	// space.
 	DiskFault string `json:"disk_fault,omitempty"`
 	DiskLow   string `json:"disk_low,omitempty"`
-	// DiskSlow says how slow that disk is, if it is too slow for an election within a lease.
+	// DiskSlow says how slow that disk is, if it is too slow for a failover in time.
 	DiskSlow string `json:"disk_slow,omitempty"`
 	// Shortage is why it may be unable to run its agents.
 	Shortage Shortage `json:"shortage,omitzero"`

@@ -57,7 +57,7 @@ var (
 	nodeDisk    = gauge("node_disk_ok", "1 while a node can write its part of the cluster's log, 0 while it cannot.",
 		"node")
 	nodeDiskLow  = gauge("node_disk_low", "1 while disk space is low where a node writes the cluster's log.", "node")
-	nodeDiskSlow = gauge("node_disk_slow", "1 while that disk is too slow for an election within a lease, or hangs.", "node")
+	nodeDiskSlow = gauge("node_disk_slow", "1 while that disk is too slow for a failover in time, or hangs.", "node")
 	deviceUp     = gauge("fence_device_ok",
 		"1 when this node's last check of a fence device passed, 0 when it failed; absent before the first one.", "device", "agent")
 	checkOK = gauge("check_ok",

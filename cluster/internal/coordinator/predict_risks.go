@@ -17,12 +17,10 @@ import (
 
 // withRisks adds to a prediction the evidence against it.
 func (l *loss) withRisks(g *state.Group, x api.Transition) api.Transition {
-	switch {
-	case x.What == api.TransitionMove:
-		x.Risks = slices.Concat(l.standbyRisks(g, x.To), l.diskRisks(x.To), l.fencingRisks(x.After))
-	case x.What == api.TransitionStay && g.Owner != "" && l.elects:
-		x.Risks = l.diskRisks("") // the owner's lease has to outlast the election
+	if x.What != api.TransitionMove {
+		return x
 	}
+	x.Risks = slices.Concat(l.standbyRisks(g, x.To), l.diskRisks(x.To), l.fencingRisks(x.After))
 	for _, r := range x.Risks {
 		x.Text += ", but " + r.Text
 	}
@@ -102,14 +100,15 @@ func (c *Coordinator) slowVoters() (nodes []string) {
 // vote, the voter's, and the first entry on each of them.
 const commitsPerElection = 4
 
-// slowDisk returns NodeStatus.DiskSlow. An election has the part of a lease that is left after deadtime.
+// slowDisk returns NodeStatus.DiskSlow. A failover is late if the election is not over when a cut-off owner has
+// stopped its groups, which is one grace after its last heartbeat.
 func (c *Coordinator) slowDisk(node string) string {
 	latency := c.conditionOf(node).Disk.Latency
 	limit := (c.consensus.Grace() - c.consensus.Deadtime()) / commitsPerElection
 	if latency <= limit {
 		return ""
 	}
-	return fmt.Sprintf("a commit takes %s or more, and an election within a lease allows %s",
+	return fmt.Sprintf("a commit takes %s or more, and the limit is %s",
 		phrase.Duration(latency), phrase.Duration(limit))
 }
 

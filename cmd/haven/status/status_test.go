@@ -32,7 +32,7 @@ var situations = []struct {
 		}
 	}, func(l []health.Link) { l[0].Up, l[1].Up = false, false }, 1},
 	{"readiness", func(s *api.Status) {
-		s.Nodes[2].DiskSlow = "a commit takes 1s or more, and an election within a lease allows 409ms"
+		s.Nodes[2].DiskSlow = "a commit takes 1s or more, and the limit is 409ms"
 		web := clitest.Group(s, "web")
 		web.Takeover = "n1"
 		web.Risks = []api.Risk{
