@@ -216,7 +216,7 @@ func (fr *fenceRace) fenceAfterDelay(peer string) {
 // cancelIfInContact cancels the running Fence once the two nodes have quorum again. It is not enough to hear the
 // peer: if that does not hear this node, its own delay runs on, and a new attempt from here could meet its turn.
 //
-// A device may act all the same. That is safe, because a cancelled attempt never counts as a success.
+// A device may act all the same. That is safe: the peer counts as off only if the devices have confirmed it.
 func (fr *fenceRace) cancelIfInContact() {
 	m := fr.member
 	if fr.cancelled || m.Follow.Contact.Boot <= fr.calledAt.Boot {

@@ -6,7 +6,7 @@ import (
 	"haven/internal/clock"
 )
 
-// renewLease extends the lease to one grace after a send time that the coordinator has echoed.
+// renewLease extends the lease to one grace after a send time that the coordinator or a majority has returned.
 func (ln *Node) renewLease(sent clock.Instant) {
 	until := sent.Add(ln.consensus.Grace())
 	if until.Boot > ln.nodeLease.Boot {
@@ -134,8 +134,8 @@ func (ln *Node) handleLifetimeSet(ev protocol.LifetimeSet) {
 	}
 }
 
-// confirmTiming is called when an echo has extended the lease. That confirms the timing in use: either a longer lease
-// has begun, or the shorter one now outlasts every earlier lease.
+// confirmTiming is called when the lease has been renewed or extended. That confirms the timing in use: either a longer
+// lease has begun, or the shorter one now outlasts every earlier lease.
 func (ln *Node) confirmTiming() {
 	timing := ln.consensus.Timing()
 	if timing == ln.leaseTiming {

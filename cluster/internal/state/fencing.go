@@ -304,7 +304,8 @@ func FenceIndex(ns *Node) uint64 {
 // if the two disagree about who owns what.
 //
 // fencingTakes is how long the peer is expected to need for fencing. If a unit does not cover that and deadtime, by
-// which the two may notice the silence apart, the node that goes second waits longer. That cannot change the order.
+// which the two may notice the silence apart, the node that goes second waits longer. If the two agree about
+// who owns what, that only widens the gap.
 //
 // During a change of timing the two may have different units and deadtimes. The first node then has
 // 0 and the other one 3 of the longest unit, which keeps them apart whatever the peer knows.
