@@ -1,7 +1,10 @@
 // Package clock defines readings of the monotonic clocks as plain values. Package sysclock takes them.
 package clock
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Instant is one reading of a node's clocks. It is valid only on that node, and in that boot.
 //
@@ -39,3 +42,28 @@ func (t Instant) Reached(deadline Instant) bool {
 
 // IsZero reports whether the instant was never set.
 func (t Instant) IsZero() bool { return t.Boot == 0 && t.Raw == 0 }
+
+// After reports whether t is later than u on both clocks.
+func (t Instant) After(u Instant) bool { return t.Boot > u.Boot && t.Raw > u.Raw }
+
+// ReachedByMajority returns the latest time that more than half of the times have reached, or zero if there are none.
+// Each clock is counted by itself, so that one false reading cannot spoil what a majority of true ones shows.
+func ReachedByMajority(times []Instant) Instant {
+	if len(times) == 0 {
+		return Instant{}
+	}
+	// The capacity keeps these on the stack; a coordinator calls this in every step.
+	boot := make([]time.Duration, 0, 8)
+	raw := make([]time.Duration, 0, 8)
+	wall := make([]int64, 0, 8)
+	for _, t := range times {
+		boot = append(boot, t.Boot)
+		raw = append(raw, t.Raw)
+		wall = append(wall, t.Wall)
+	}
+	slices.Sort(boot)
+	slices.Sort(raw)
+	slices.Sort(wall)
+	i := (len(times) - 1) / 2
+	return Instant{Boot: boot[i], Raw: raw[i], Wall: wall[i]}
+}

@@ -71,8 +71,8 @@ var electionMutants = []mutant{
 	{
 		rule:   "extension: it takes a majority",
 		script: "attack-extension-by-a-minority", file: "internal/consensus/lease_extension.go",
-		old:    "return times[len(times)/2]",
-		new:    "return times[min(1, len(times)-1)]",
+		old:    "return clock.ReachedByMajority(times)",
+		new:    "return clock.ReachedByMajority(append(times, x.member.Now, x.member.Now))",
 		breaks: "I28",
 	},
 	{
@@ -139,6 +139,18 @@ var electionMutants = []mutant{
 		script: "story-packet-loss-two-nodes", file: "internal/coordinator/heartbeat.go",
 		old: "\t\tls.markVotersActive()\n",
 		new: "",
+	},
+	{
+		rule:   "witness: it cannot shorten a lease",
+		script: "attack-witness-shortens-a-lease", file: "internal/local/lease.go",
+		old: "if until.After(ln.nodeLease) {",
+		new: "if until.Boot > ln.nodeLease.Boot {",
+	},
+	{
+		rule:   "witness: it is not the second voter while a node could be",
+		script: "story-tiebreaker-node-votes-first", file: "internal/coordinator/dynamic_quorum.go",
+		old: "if ad.nodeVotesFirst(node) {",
+		new: "if false {",
 	},
 	{
 		rule:   "witness: it raises a term once a minute at most",

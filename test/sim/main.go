@@ -18,6 +18,7 @@ func main() {
 	from := flag.Uint64("from", 1, "the first seed")
 	databases := flag.Bool("databases", false, "run only seeds that have a database")
 	storage := flag.Bool("storage", false, "run only seeds that have replicated storage")
+	leases := flag.Bool("leases", false, "run only seeds that draw the faults for leases, votes and grants")
 	one := flag.Uint64("seed", 0, "run only this seed and print its script")
 	trace := flag.Bool("trace", false, "with -seed: print everything that happens")
 	scripts := flag.String("scripts", "", "instead of seeds, play the scripts that match this pattern, and name those that fail")
@@ -48,6 +49,8 @@ func main() {
 		c.Only = simulation.HasDatabase
 	case *storage:
 		c.Only = simulation.HasVolume
+	case *leases:
+		c.Only = simulation.IsLeaseSeed
 	}
 	summary := c.Run()
 	fmt.Println(&summary.Tally)

@@ -66,7 +66,8 @@ import (
 //	backup NODE                             keeps a copy of its store as it is now
 //	restore NODE [known]                    puts that back while no daemon runs; known: only if the others know what is lost
 //	snapshot NODE   revert NODE             the same for a running virtual machine, whose clocks go back too
-//	forge WITNESS NODE order|entry|term|handover|removal|lineage|failure|future [GROUP]   one message of a stolen witness
+//	forge WITNESS NODE order|entry|term|handover|removal|lineage|failure|future|extension [GROUP]
+//	                                        one message of a stolen witness
 //	rotate                                  all nodes get a new key, and forget the old one
 //	file NODE                               only this node's file becomes the newest one; no node: all
 //	rename NODE NAME AT                     AT offers a file in which the node has another name

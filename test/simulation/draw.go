@@ -16,7 +16,7 @@ func Draw(seed uint64) *Script {
 	switch {
 	case d.volume:
 		d.drawWithVolume(seed)
-	case isLeaseSeed(seed):
+	case IsLeaseSeed(seed):
 		d.drawForLeases(seed)
 	default:
 		d.drawAllStages(seed)

@@ -289,7 +289,7 @@ func TestRulesCatchTheCoreThatBreaksThem(t *testing.T) {
 					return []protocol.Effect{protocol.Reply{ID: o.Order.ID, Result: api.OrderResult{Index: 7}}}
 				}
 				if f.opts.Node == "n2" && len(f.seen) == 40 {
-					return []protocol.Effect{f.send("n1", protocol.Message{Echo: &protocol.Echo{Term: 3}})}
+					return []protocol.Effect{protocol.Note{Note: api.Notice{Kind: api.NoticeCoordinator, Level: api.LevelInfo}}}
 				}
 				return nil
 			},

@@ -13,6 +13,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config/key"
+	"haven/internal/clock"
 )
 
 // A witness has neither the node key nor the whole file. I19 checks what it receives, and forge simulates an
@@ -156,8 +157,11 @@ func (n *node) forge(m *protocol.Message, victim *node, kind, group string) erro
 		a.Heartbeat = a.Heartbeat.Add(time.Hour)
 		m.Answer = &a
 		m.Applied = api.Position{Term: term + 1000, Index: last}
+	case "extension": // of the victim's lease, from a time that is recent on one clock and long ago on the other
+		sent := clock.Instant{Boot: victim.clocks().Boot, Raw: 1}
+		m.Hello = &protocol.Hello{Extends: protocol.HelloStamp{Boot: victim.bootID(), Start: victim.daemon.start, Sent: sent}}
 	default:
-		return fmt.Errorf("a thief forges an order, entry, term, handover, removal, lineage, failure or future, not %q", kind)
+		return fmt.Errorf("%q is not a kind of forged message: see the command forge in command.go", kind)
 	}
 	return nil
 }

@@ -1,9 +1,6 @@
 package consensus
 
 import (
-	"cmp"
-	"slices"
-
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
@@ -81,11 +78,7 @@ func (x *leaseExtension) returnedByMajority() clock.Instant {
 	for _, id := range s.Voters {
 		times = append(times, x.returnedBy(s.NodeByID(id)))
 	}
-	if len(times) == 0 {
-		return clock.Instant{}
-	}
-	slices.SortFunc(times, func(a, b clock.Instant) int { return cmp.Compare(b.Boot, a.Boot) })
-	return times[len(times)/2]
+	return clock.ReachedByMajority(times)
 }
 
 // returnedBy returns the newest send time that counts as returned by a voter, or zero.

@@ -121,6 +121,9 @@ func (ad *admission) mayPromote(node string) bool {
 	if ad.needsTiebreaker() {
 		return node == ad.chooseTiebreaker()
 	}
+	if ad.nodeVotesFirst(node) {
+		return false
+	}
 	peer := c.log.MayBeAloneToo(c.Self)
 	if peer == "" || peer == node {
 		return true

@@ -195,11 +195,7 @@ func (ls *leaderLease) heardMajority() clock.Instant {
 			times = append(times, clock.Instant{})
 		}
 	}
-	if len(times) == 0 {
-		return clock.Instant{}
-	}
-	slices.SortFunc(times, func(a, b clock.Instant) int { return cmp.Compare(b.Boot, a.Boot) })
-	return times[len(times)/2]
+	return clock.ReachedByMajority(times)
 }
 
 // isDeaf reports whether no majority has answered for two keepalives. A coordinator that

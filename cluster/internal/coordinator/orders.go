@@ -257,6 +257,9 @@ func (c *Coordinator) checkMove(o *api.Order) *api.OrderResult {
 				return retryLater
 			}
 			reasons = append(reasons, p.On(node))
+			if heldUp {
+				reasons = append(reasons, api.Reason{Text: "if the fault is on " + g.Owner + ": haven node standby " + g.Owner})
+			}
 			if loss := c.databases().DataLossOfMove(g, node); loss != "" && p.On(node).Code == placement.ReasonOlder {
 				reasons = append(reasons, api.Reason{Text: "--force would lose " + loss})
 			}

@@ -66,8 +66,22 @@ func (ad *admission) decideTiebreaker() {
 	case c.Self:
 		ad.demote(other, fmt.Sprintf("%s holds the tie-breaking vote until three voters are online", c.Self))
 	case other:
-		if c.AppliedByPeers(c.log.Applied) {
-			c.consensus.SendLeave()
+		if c.peers[other].applied < c.log.Applied {
+			c.WakeIn(c.consensus.Keepalive() / 4) // it must know of its vote to campaign
+			return
 		}
+		c.consensus.SendLeave()
 	}
+}
+
+// nodeVotesFirst reports whether a witness has to wait for its vote, because it would be the second voter while a
+// node could be. The loss of the witness would then stop the groups, although both nodes are healthy.
+func (ad *admission) nodeVotesFirst(witness string) bool {
+	c := ad.coordinator
+	s := c.log.State
+	if len(s.Voters) != 1 || !s.UsesTiebreaker() || !s.Config.IsWitness(witness) {
+		return false
+	}
+	isOtherNode := func(node string) bool { return node != c.Self && !s.Config.IsWitness(node) }
+	return slices.ContainsFunc(ad.healthyVoters(), isOtherNode)
 }

@@ -36,6 +36,16 @@ func TestLostNodeIsNoRelay(t *testing.T) {
 	}
 }
 
+func TestHeavyLossIsNoConnection(t *testing.T) {
+	for loss, want := range map[int]bool{36: true, 90: false} {
+		v := view("n1 n2 w1", "n2 n1 w1", "w1 n1 n2")
+		v.Members[1].Paths[1].Loss = loss
+		if got := v.Connected("n2", "w1", "n1"); got != want {
+			t.Errorf("at %d %% packet loss: connected = %v", loss, got)
+		}
+	}
+}
+
 func TestWitnessIsNotBelieved(t *testing.T) {
 	if view("n1 n2 w1", "n2 n1", "w1 n1 n2").Connected("n2", "w1", "n1") {
 		t.Error("the witness has invented a path")

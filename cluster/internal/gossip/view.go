@@ -58,14 +58,20 @@ func (v View) direct(a, b string) bool {
 	return ok
 }
 
+// usable reports whether two members have a direct path without heavy packet loss.
+func (v View) usable(a, b string) bool {
+	path, ok := v.Path(a, b)
+	return ok && path.Loss < suspectLoss
+}
+
 // Connected reports whether two members are known to reach each other when the member lost is gone: directly,
 // or through one relay, as the transport allows. A member is connected to itself.
 func (v View) Connected(a, b, lost string) bool {
-	if a == b || v.direct(a, b) {
+	if a == b || v.usable(a, b) {
 		return true
 	}
 	return slices.ContainsFunc(v.Members, func(relay protocol.Member) bool {
-		return relay.Name != lost && v.direct(a, relay.Name) && v.direct(relay.Name, b)
+		return relay.Name != lost && v.usable(a, relay.Name) && v.usable(relay.Name, b)
 	})
 }
 

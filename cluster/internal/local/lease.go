@@ -9,7 +9,8 @@ import (
 // renewLease extends the lease to one grace after a send time that the coordinator or a majority has returned.
 func (ln *Node) renewLease(sent clock.Instant) {
 	until := sent.Add(ln.consensus.Grace())
-	if until.Boot > ln.nodeLease.Boot {
+	// Neither clock's deadline may go back: the send time can be a stolen witness's invention.
+	if until.After(ln.nodeLease) {
 		ln.nodeLease = until
 		ln.Emit(protocol.NodeLease{Until: until})
 		ln.confirmTiming()
