@@ -125,11 +125,13 @@ func TestEvidenceOnlyWarns(t *testing.T) {
 	w := withService(t)
 	open := protocol.Surveyed{Group: "web", Facts: []protocol.Fact{{Name: "port", Value: "open"}}}
 	closed := protocol.Surveyed{Group: "web", Facts: []protocol.Fact{{Name: "port", Value: "closed", Fault: "it is closed"}}}
+	faulty := protocol.Surveyed{Group: "web", Facts: []protocol.Fact{{Name: "iscsi", Fault: "tgt has the target"}}}
 	for _, c := range []struct {
 		node string
 		ev   protocol.Event
 		want string
 	}{
+		{"n1", faulty, "n1 doctor n1"},
 		{"n1", closed, "n1"}, // the owner has not reported yet
 		{"n2", closed, "n1"},
 		{"n1", open, "n1"},

@@ -72,6 +72,7 @@ type GroupReport struct {
 
 // Fact is a property of a machine that should be the same on a group's standby as on its owner, such as
 // whether the firewall lets clients reach a port. Only a fact that both nodes report is compared.
+// One without a Value is a fault of the standby whatever the owner reports.
 type Fact struct {
 	Name  string `json:"n"`
 	Value string `json:"v"`

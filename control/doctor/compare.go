@@ -31,6 +31,8 @@ const (
 	fixUsers  = "use the same IDs on both: usermod -u, groupmod -g, then chown the files with the old IDs"
 	factImage = "image of "
 	fixImages = "pull or load the same image on every node"
+
+	fixNFSSettings = "use the same /etc/nfs.conf and /etc/nfs.conf.d on both"
 )
 
 var comparisons = []comparison{
@@ -42,7 +44,7 @@ var comparisons = []comparison{
 	{"images", factImage, false, health.Warn, "a failover waits for a registry, or fails",
 		fixImages},
 	{"exports", factNFSSettings, false, health.Warn, "after a failover, clients lack their NFS version or lose locks",
-		"use the same /etc/nfs.conf and /etc/nfs.conf.d on both"},
+		fixNFSSettings},
 	{"reboots", "automatic reboot", true, health.Warn, "all nodes are down at once",
 		`set another time on one of them: Unattended-Upgrade::Automatic-Reboot-Time in /etc/apt/apt.conf.d`},
 }

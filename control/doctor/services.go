@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"haven/config"
 )
 
 // listedAddress matches interface and address in a line of `ip -oneline address`.
@@ -94,9 +96,13 @@ var savedByLIO = []struct{ file, unit string }{
 	{"/etc/target/saveconfig.json", "target"},
 }
 
-// checkISCSI finds a group's target in the files from which tgt or LIO set up targets by themselves.
-func checkISCSI(ctx context.Context, m *Machine) (found []cause) {
-	for _, r := range m.resources() {
+func checkISCSI(ctx context.Context, m *Machine) []cause {
+	return foreignTargets(ctx, m, m.resources())
+}
+
+// foreignTargets finds the targets of resources in the files from which tgt or LIO set up targets by themselves.
+func foreignTargets(ctx context.Context, m *Machine, resources []config.Resource) (found []cause) {
+	for _, r := range resources {
 		iqn, _ := r.Param("iqn")
 		if r.Agent != "ocf:heartbeat:iSCSITarget" || iqn == "" {
 			continue

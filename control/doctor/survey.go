@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -15,64 +16,117 @@ import (
 // surveyMaxAge is how long a Surveyor keeps the facts that are costly to collect, unless it sees a sign of a change.
 const surveyMaxAge = 10 * time.Minute
 
-// Surveyor collects again and again those facts of Diagnose in which a difference between nodes breaks a failover. For
-// groups of virtual IPs alone it runs no program. The zero value is ready for use. It is not safe for concurrent use.
+// surveyAttempts is how many surveys in a row may time out before that is reported. One or two do on a busy machine.
+const surveyAttempts = 3
+
+// Surveyor collects again and again what Diagnose knows to break a failover to this node: faults, and facts that must
+// be as on the owner. For groups of virtual IPs alone it runs no program. The zero value is ready for use. It is not
+// safe for concurrent use.
 type Surveyor struct {
 	cluster   *config.Cluster
 	collected time.Time         // when all facts were last collected
 	hasPorts  bool              // a group of this node has a known port
 	firewall  [sha256.Size]byte // the fingerprint that ports is valid for
 	ports     map[string][]protocol.Fact
-	images    map[string]string // see imageFacts
+	costly    map[string]string // see imageFacts and nfsSettingFacts
+	timeouts  int               // of consecutive surveys
 }
 
-// Survey returns the facts by group. m must be a new Machine with a Cluster. If recheck is set, it does not rely on what it
-// knows of container images. ok is false if a program has timed out, so that the facts cannot be trusted.
+// Survey returns the facts by group. m must be a new Machine with a Cluster. If recheck is set, it also renews the facts
+// that are costly to collect. ok is false if a program has timed out, so that the previous facts are the best there
+// are. If that goes on, the timeout itself is the result: missing evidence must warn.
 func (s *Surveyor) Survey(ctx context.Context, m *Machine, recheck bool) (facts map[string][]protocol.Fact, ok bool) {
-	timedOut := false
+	hanging := ""
 	run := m.Run
 	m.Run = func(ctx context.Context, program string, args ...string) (string, bool) {
 		began := time.Now()
 		text, ok := run(ctx, program, args...)
-		timedOut = timedOut || !ok && time.Since(began) >= runTimeout
+		if !ok && time.Since(began) >= runTimeout {
+			hanging = program
+		}
 		return text, ok
 	}
 
 	next := *s
+	facts = next.collect(ctx, m, recheck)
+	if ctx.Err() != nil {
+		return nil, false
+	}
+	if hanging == "" {
+		*s = next
+		s.timeouts = 0
+		return facts, true
+	}
+	s.timeouts++
+	if s.timeouts < surveyAttempts {
+		return nil, false
+	}
+	return timeoutFacts(m, hanging), true
+}
+
+// collect returns the facts by group, and keeps the costly ones.
+func (s *Surveyor) collect(ctx context.Context, m *Machine, recheck bool) map[string][]protocol.Fact {
 	outdated := m.Cluster != s.cluster || time.Since(s.collected) >= surveyMaxAge
 	if outdated {
 		hasPorts := func(g *config.Group) bool { return len(services.Endpoints(m.Cluster, g)) > 0 }
-		next = Surveyor{cluster: m.Cluster, collected: time.Now(), hasPorts: slices.ContainsFunc(m.groups(), hasPorts)}
+		*s = Surveyor{cluster: m.Cluster, collected: time.Now(), hasPorts: slices.ContainsFunc(m.groups(), hasPorts)}
 	}
-	if next.hasPorts {
-		next.updatePorts(ctx, m)
+	if s.hasPorts {
+		s.updatePorts(ctx, m)
 	}
-	if outdated || recheck && len(s.images) > 0 {
-		next.images = map[string]string{}
-		imageFacts(ctx, m, next.images)
+	if outdated || recheck && len(s.costly) > 0 {
+		s.costly = map[string]string{}
+		imageFacts(ctx, m, s.costly)
+		nfsSettingFacts(ctx, m, s.costly)
 	}
-	known := map[string]string{}
+	known := maps.Clone(s.costly)
 	exportFacts(m, known)
 	storageUnits := m.units(ctx, m.services(true)...)
-	if timedOut || ctx.Err() != nil {
-		return nil, false
-	}
 
-	*s = next
-	facts = map[string][]protocol.Fact{}
+	facts := map[string][]protocol.Fact{}
 	for _, g := range m.groups() {
-		all := slices.Concat(s.ports[g.Name], m.unitFacts(g, storageUnits, s.images))
-		if table, has := known[factExports+g.Name]; has {
-			all = append(all, protocol.Fact{
-				Name: "exports", Value: fmt.Sprintf("%x", sha256.Sum256([]byte(table)))[:16],
-				Fault: "it has other NFS exports", Fix: "haven doctor names them",
-			})
+		all := slices.Concat(s.ports[g.Name], m.unitFacts(g, storageUnits, known), nfsFacts(g, known))
+		for _, c := range foreignTargets(ctx, m, g.Resources) {
+			all = append(all, protocol.Fact{Name: "iscsi", Fault: c.text, Fix: c.fix})
 		}
 		if len(all) > 0 {
 			facts[g.Name] = all
 		}
 	}
-	return facts, true
+	return facts
+}
+
+// timeoutFacts tells the groups with services that nothing is known about them, because a program hangs.
+func timeoutFacts(m *Machine, program string) map[string][]protocol.Fact {
+	facts := map[string][]protocol.Fact{}
+	isService := func(r config.Resource) bool { return !r.Address }
+	for _, g := range m.groups() {
+		if slices.ContainsFunc(g.Resources, isService) {
+			facts[g.Name] = []protocol.Fact{{
+				Name:  "survey",
+				Fault: fmt.Sprintf("%s does not answer within %s, so the node cannot be checked", program, runTimeout),
+				Fix:   "find out why " + program + " hangs",
+			}}
+		}
+	}
+	return facts
+}
+
+// nfsFacts returns the exports and the settings of a group's NFS server.
+func nfsFacts(g *config.Group, known map[string]string) (facts []protocol.Fact) {
+	if table, has := known[factExports+g.Name]; has {
+		facts = append(facts, protocol.Fact{
+			Name: "exports", Value: fmt.Sprintf("%x", sha256.Sum256([]byte(table)))[:16],
+			Fault: "it has other NFS exports", Fix: "haven doctor names them",
+		})
+	}
+	if settings, has := known[factNFSSettings+g.Name]; has {
+		facts = append(facts, protocol.Fact{
+			Name: "nfs.conf", Value: settings,
+			Fault: "its NFS server has the settings " + settings, Fix: fixNFSSettings,
+		})
+	}
+	return facts
 }
 
 // updatePorts reads the firewall if the kernel's rules have changed. Listing those takes milliseconds, and asking
@@ -95,11 +149,8 @@ func (m *Machine) unitFacts(g *config.Group, storageUnits map[string]unit, image
 	for _, r := range g.Resources {
 		name := unitOf(r.Agent)
 		user := storageUnits[name]["User"]
-		if ids := m.userIDs(user); ids != "" {
-			facts = append(facts, protocol.Fact{
-				Name: factUser + user, Value: ids,
-				Fault: fmt.Sprintf("user %s has the IDs %s", user, ids), Fix: fixUsers,
-			})
+		if user != "" {
+			facts = append(facts, m.userFact(user))
 		}
 		if image, has := images[factImage+name]; has {
 			facts = append(facts, protocol.Fact{
@@ -109,4 +160,18 @@ func (m *Machine) unitFacts(g *config.Group, storageUnits map[string]unit, image
 		}
 	}
 	return facts
+}
+
+func (m *Machine) userFact(user string) protocol.Fact {
+	ids := m.userIDs(user)
+	if ids == "" {
+		return protocol.Fact{
+			Name: factUser + user, Value: "none",
+			Fault: fmt.Sprintf("user %s is not in /etc/passwd", user), Fix: "create it with the same IDs as on the owner",
+		}
+	}
+	return protocol.Fact{
+		Name: factUser + user, Value: ids,
+		Fault: fmt.Sprintf("user %s has the IDs %s", user, ids), Fix: fixUsers,
+	}
 }

@@ -3,11 +3,14 @@ package doctor
 import (
 	"context"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"haven/cluster/protocol"
+	"haven/config"
 	"haven/control"
 )
 
@@ -74,7 +77,8 @@ func TestPortsAreCompared(t *testing.T) {
 	}
 }
 
-// TestSurvey: the firewall is read again only after a change, and a timeout is no evidence.
+// TestSurvey: the firewall is read again only after a change, and a timeout is no evidence
+// until it lasts.
 func TestSurvey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Surveyor
@@ -111,5 +115,45 @@ func TestSurvey(t *testing.T) {
 		if got, _ := survey("3306/tcp", false); got != portOpen {
 			t.Errorf("after a change: %s", got)
 		}
+		for range surveyAttempts - 1 {
+			survey("", true)
+		}
+		if got, _ := survey("", true); got != "" {
+			t.Errorf("after %d timeouts: %q, want a fault without a value", surveyAttempts, got)
+		}
+		if got, _ := survey("3306/tcp", false); got != portOpen {
+			t.Errorf("after the timeouts have ended: %s", got)
+		}
 	})
+}
+
+func TestSurveyFindsFaultsOfAStandby(t *testing.T) {
+	for _, c := range []struct {
+		fixture fixture
+		want    string
+	}{
+		{
+			fixture{change: exportsTarget, files: map[string]string{"/etc/tgt/targets.conf": "<target " + iqn + ">"}},
+			"tgt sets up " + iqn,
+		},
+		{
+			fixture{
+				change:   func(m *Machine) { m.Cluster.Groups[0].Resources = []config.Resource{{Agent: config.NFSAgent}} },
+				programs: map[string]string{"nfsconf --dump": "[nfsd]\n vers3 = n\n"},
+			},
+			"vers3 = n",
+		},
+	} {
+		facts, _ := new(Surveyor).Survey(t.Context(), c.fixture.machine(t), false)
+		if !slices.ContainsFunc(facts["db"], func(f protocol.Fact) bool { return strings.Contains(f.Fault, c.want) }) {
+			t.Errorf("got %+v, want the fault %q", facts, c.want)
+		}
+	}
+}
+
+func TestMissingUserIsAFact(t *testing.T) {
+	m := (&fixture{}).machine(t)
+	if got := m.userFact("postgres"); got.Value == "" || !strings.Contains(got.Fault, "not in /etc/passwd") {
+		t.Errorf("got %+v", got)
+	}
 }

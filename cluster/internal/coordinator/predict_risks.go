@@ -40,6 +40,13 @@ func (l *loss) standbyRisks(g *state.Group, node string) (risks []api.Risk) {
 			Fix:  "on " + node + ": look for a file system that does not respond, and for processes in state D",
 		})
 	}
+	for _, f := range standby.Facts {
+		if f.Value == "" {
+			risks = append(risks, api.Risk{
+				Code: api.RiskDoctor, Node: node, Text: "on " + node + ", " + f.Fault, Fix: "on " + node + ": " + f.Fix,
+			})
+		}
+	}
 	for _, f := range harmfulDifferences(standby.Facts, l.reportOf(g.Owner, g).Facts) {
 		risks = append(risks, api.Risk{
 			Code: api.RiskDiffers, Node: node,
@@ -63,7 +70,7 @@ func (c *Coordinator) reportOf(node string, g *state.Group) protocol.GroupReport
 func harmfulDifferences(standby, owner []protocol.Fact) (faults []protocol.Fact) {
 	for _, own := range standby {
 		differs := func(f protocol.Fact) bool { return f.Name == own.Name && f.Value != own.Value }
-		if own.Fault != "" && slices.ContainsFunc(owner, differs) {
+		if own.Fault != "" && own.Value != "" && slices.ContainsFunc(owner, differs) {
 			faults = append(faults, own)
 		}
 	}
