@@ -45,6 +45,9 @@ const lostWrite = "I27"
 // makeSimSeeds is how many seeds `make sim` plays.
 const makeSimSeeds = 300
 
+// makeSimLeaseSeeds is how many of those are for leases: see simulation.IsLeaseSeed.
+const makeSimLeaseSeeds = makeSimSeeds / 8
+
 // edit is one replacement.
 type edit struct{ file, old, new string }
 
@@ -178,7 +181,7 @@ func (s simulator) checkDetected(script string) error {
 var failurePattern = regexp.MustCompile(`(?m)^seed (\d+): rule (I\d+) broken`)
 
 // search runs random clusters until one breaks an invariant, and says which. It begins with the seed first, unless
-// that is 0.
+// that is 0, and then with those seeds of `make sim` that are made for leases.
 func (s simulator) search(first, seeds uint64) (string, error) {
 	if first > 0 {
 		caught, err := s.firstViolation(first, 1)
@@ -186,7 +189,10 @@ func (s simulator) search(first, seeds uint64) (string, error) {
 			return caught, err
 		}
 	}
-	caught, err := s.firstViolation(1, seeds)
+	caught, err := s.firstViolation(1, makeSimLeaseSeeds, "-leases")
+	if caught == "" && err == nil {
+		caught, err = s.firstViolation(1, seeds)
+	}
 	switch {
 	case err != nil:
 		return "", err
@@ -199,8 +205,8 @@ func (s simulator) search(first, seeds uint64) (string, error) {
 }
 
 // firstViolation runs consecutive seeds, and describes the first that breaks an invariant. It returns "" if none does.
-func (s simulator) firstViolation(from, seeds uint64) (string, error) {
-	args := []string{"-from", fmt.Sprint(from), "-seeds", fmt.Sprint(seeds), "-stop", "1", "-shrink", "0"}
+func (s simulator) firstViolation(from, seeds uint64, flags ...string) (string, error) {
+	args := append([]string{"-from", fmt.Sprint(from), "-seeds", fmt.Sprint(seeds), "-stop", "1", "-shrink", "0"}, flags...)
 	if s.breaks == lostWrite {
 		args = append(args, "-storage")
 	}
