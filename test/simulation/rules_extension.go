@@ -18,6 +18,7 @@ import (
 type extensionAudit struct {
 	returned map[string]clock.Instant // by node: the send time that its newest Hello has returned
 	forkSeq  uint64                   // the Store with which the daemon has continued alone
+	last     clock.Instant            // the send time from which a majority has last extended the lease
 
 	// Of the current step.
 	hadLease bool

@@ -64,6 +64,11 @@ func (r *rules) checkGrant(coordinator *node, g *groupState, target string) {
 				coordinator.name, g.name, target, n.name, silence)
 			return
 		}
+		if coordinator.overlooksExtension(n) {
+			w.violate("I32", "%s grants %s to %s, though it runs on %s, whose lease was extended within deadtime",
+				coordinator.name, g.name, target, n.name)
+			return
+		}
 	}
 }
 
@@ -91,4 +96,16 @@ func (n *node) silenceOf(other *node) time.Duration {
 		return n.timing.Deadtime
 	}
 	return n.clocks().Longest(answered)
+}
+
+// overlooksExtension reports whether a node that has followed this coordinator has had its lease extended within
+// deadtime. A group that it loses now would run twice for longer than after any other silence.
+func (n *node) overlooksExtension(other *node) bool {
+	if other.daemon == nil || n.daemon.term.answered[other.name].IsZero() {
+		return false
+	}
+	extended := other.daemon.lease.extension.last
+	const clockTolerance = 20 // a twentieth
+	least := n.timing.Deadtime - n.timing.Deadtime/clockTolerance
+	return !extended.IsZero() && other.clocks().Longest(extended) < least
 }

@@ -73,6 +73,9 @@ func (r *rules) checkRenewal(n *node) {
 		return
 	}
 	if extended := n.extendedAt(); !extended.IsZero() && n.nodeLease.Longest(extended) <= grace {
+		if !audit.extension.forks {
+			audit.extension.last = extended
+		}
 		return
 	}
 	heard := n.majorityHeartbeat()
