@@ -60,7 +60,7 @@ func (c *Core) advanceOrders() {
 			}
 		}
 		if c.step.SurelyElapsed(w.since, orderTimeout) {
-			c.reply(id, c.noCoordinator())
+			c.reply(id, c.noCoordinator(w.order.Verb))
 			continue
 		}
 		if w.sent.IsZero() || c.step.SurelyElapsed(w.sent, c.consensus.Deadtime()) {
@@ -132,12 +132,15 @@ func (c *Core) pendingIDs() []string {
 	})
 }
 
-func (c *Core) noCoordinator() api.OrderResult {
+func (c *Core) noCoordinator(verb api.Verb) api.OrderResult {
 	if c.consensus.Log == nil {
 		return api.OrderResult{Code: api.CodeNoCoordinator, Text: "there is no cluster yet: " + c.status.WaitingFor()}
 	}
-	return api.OrderResult{Code: api.CodeNoQuorum, Text: "no coordinator answered within " + orderTimeout.String() + ": " + c.status.WaitingFor() +
-		"; the order may still be carried out if it was already stored (see `haven history`)"}
+	text := "no coordinator answered within " + orderTimeout.String() + ": " + c.status.WaitingFor()
+	if verb != api.OrderWhatIf {
+		text += "; the order may still be carried out if it was already stored (see `haven history`)"
+	}
+	return api.OrderResult{Code: api.CodeNoQuorum, Text: text}
 }
 
 // handleForward handles an order from another node. It replies only if the order does not go into

@@ -6,6 +6,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
+	"haven/control/health"
 	"haven/test/simulation"
 )
 
@@ -154,4 +155,18 @@ func TestFailingFenceDeviceIsARisk(t *testing.T) {
 		`group web "n2 10.0.0.100" requires=fencing; boot all; run 10s`)
 	expectReadiness(t, w, "device pdu fails n1; run 20s", "n1")
 	expectReadiness(t, w, "device pdu fails n1 n3; run 20s", "n1 fence-device n2")
+}
+
+func TestFailedStandbyIsARisk(t *testing.T) {
+	w := simulation.NewWorld(simulation.Options{})
+	play(t, w, `cluster nodes=n1,n3 witness=w1 profile=normal; group web "n1 10.0.0.100 httpd"; boot all; run 10s`)
+	expectReadiness(t, w, "fail n3 web/httpd start; order n1 move web n3; run 10s", "n3 failed n3")
+}
+
+func TestManualFailoverWarns(t *testing.T) {
+	w := simulation.NewWorld(simulation.Options{})
+	play(t, w, `cluster nodes=n1,n3 witness=w1 profile=normal; group web "n1 httpd" requires=quorum; boot all; run 10s`)
+	if verdict := health.Assess(*w.Status("n3"), nil); verdict.Level != health.Warn {
+		t.Errorf("a service that requires quorum has no watchdog, and the verdict is %+v", verdict)
+	}
 }

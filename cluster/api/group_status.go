@@ -49,6 +49,9 @@ type GroupStatus struct {
 	// Stranded says which node the running group cannot do without, and why; empty if it would
 	// survive the loss of any one.
 	Stranded string `json:"stranded,omitempty"`
+	// ManualFailover means that a standby is ready, but nothing could prove that a lost owner has stopped the group. So
+	// the failover would wait for an operator.
+	ManualFailover bool `json:"manual_failover,omitempty"`
 	// Newest names, for each resource with replicated storage, the node that alone has its newest data, or had it
 	// before its machine was replaced.
 	Newest map[string]string `json:"newest,omitempty"`

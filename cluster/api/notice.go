@@ -101,7 +101,7 @@ const (
 const (
 	NoticeMemberFailed NoticeKind = "member-failed" // memberlist has declared it failed
 	NoticeMemberAlive  NoticeKind = "member-alive"  // it is alive again
-	NoticePathDown     NoticeKind = "path-down"     // it reaches another member only through a relay
+	NoticePathDown     NoticeKind = "path-down"     // it does not reach another member directly
 	NoticePathUp       NoticeKind = "path-up"       // it reaches that directly again
 	NoticeVersion      NoticeKind = "version"       // it runs another version of Haven
 )

@@ -46,6 +46,7 @@ const (
 	RiskSlowDisk    RiskCode = "slow-disk"    // the survivors need a disk that is too slow, or hangs
 	RiskDiffers     RiskCode = "differs"      // the standby's machine differs from the owner's, as in its firewall
 	RiskDoctor      RiskCode = "doctor"       // the checks of `haven doctor` find a fault on the standby, or hang there
+	RiskFailed      RiskCode = "failed"       // the group has failed on the standby, and was not cleaned up
 	RiskUninspected RiskCode = "uninspected"  // the standby cannot tell whether it has what the agents need
 	RiskFenceDevice RiskCode = "fence-device" // a fence device for the lost node works from no survivor
 )

@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 
 	"haven/cluster/api"
 )
@@ -23,7 +24,7 @@ func (a *assessment) assessPacketLoss() {
 	}
 }
 
-// assessGossip reports suspected nodes, and the paths between other nodes. This node's links say more about its own.
+// assessGossip reports suspected nodes and faulty paths.
 func (a *assessment) assessGossip() {
 	for _, n := range a.status.Nodes {
 		a.assessPaths(n)
@@ -38,13 +39,14 @@ func (a *assessment) assessGossip() {
 
 func (a *assessment) assessPaths(n api.NodeStatus) {
 	for _, peer := range n.Member.Unreached {
-		if a.reportsPath(n, peer) {
+		if a.reportsPath(n, peer) && !a.hasLinkDown(n.Name, peer) {
 			a.add(Warn, fmt.Sprintf("%s and %s do not reach each other directly: they depend on a relay", n.Name, peer),
 				"on "+n.Name+": haven link")
 		}
 	}
 	for _, p := range n.Member.Paths {
-		if p.Loss > 0 && a.reportsPath(n, p.Peer) {
+		isOwn := n.Name == a.status.Node || p.Peer == a.status.Node // see assessPacketLoss
+		if p.Loss > 0 && a.reportsPath(n, p.Peer) && !isOwn {
 			a.add(Warn, fmt.Sprintf("the path between %s and %s has %s", n.Name, p.Peer, describeLoss(p.Loss)), lossRemedy)
 		}
 	}
@@ -54,6 +56,15 @@ func (a *assessment) assessPaths(n api.NodeStatus) {
 // an absent node is a problem of its own.
 func (a *assessment) reportsPath(n api.NodeStatus, peer string) bool {
 	other, _ := findNode(a.status, peer)
-	isOwn := n.Name == a.status.Node || peer == a.status.Node
-	return !isOwn && n.Name < peer && Present(n) && Present(other)
+	return n.Name < peer && Present(n) && Present(other)
+}
+
+// hasLinkDown reports whether this node is one end of a path, and reports a link of it as down, which says more. A
+// link that only receives is up, and yet no path.
+func (a *assessment) hasLinkDown(one, other string) bool {
+	self := a.status.Node
+	return slices.ContainsFunc(a.links, func(l Link) bool {
+		onPath := one == self && l.Peer == other || other == self && l.Peer == one
+		return onPath && !l.Up
+	})
 }

@@ -153,13 +153,18 @@ func (a *assessment) assessMissingRequirements(g api.GroupStatus) {
 }
 
 // assessFailover reports a running group that would not fail over because of a fault that is not reported
-// elsewhere. If an order or the configuration is the cause, only the summary mentions it.
+// elsewhere, or only with an operator's help. If an order or the choice of nodes leaves it no standby, only the
+// summary mentions that.
 func (a *assessment) assessFailover(g api.GroupStatus) {
 	i := slices.IndexFunc(g.Why, func(w api.Reason) bool {
 		return w.Code == placement.ReasonNoWatchdog || isDataReason(w)
 	})
 	switch {
-	case g.Stranded == "" || i < 0:
+	case g.Stranded == "":
+	case i < 0 && g.ManualFailover:
+		a.add(Warn, fmt.Sprintf("group %s would not fail over by itself: nothing could prove that %s has stopped it", g.Name, g.Owner),
+			"add a [watchdog] or a [fencing] device to the configuration")
+	case i < 0:
 	case g.Why[i].Code == placement.ReasonNoWatchdog:
 		a.add(Warn, g.Stranded, "on "+g.Why[i].Node+": haven doctor")
 	case g.Database != nil:

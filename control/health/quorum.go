@@ -95,7 +95,8 @@ func (a *assessment) quorumFix() string {
 		return "if a state directory is only not mounted, mend that. If the old stores are gone for good: haven node confirm-fenced " + lost
 	}
 	if need <= 0 && lost == "" || len(missing) == 0 {
-		return "wait a moment: an election needs about a second; then haven link, and haven status on the other nodes"
+		return "wait a moment: an election needs about a second. If it lasts, a disk has failed or a voter is missing: " +
+			"haven status on the other nodes"
 	}
 
 	how := "check power and network (haven link), run systemctl start havend there"

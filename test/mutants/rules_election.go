@@ -159,6 +159,24 @@ var electionMutants = []mutant{
 		new: "if false {",
 	},
 	{
+		rule:   "witness: if it is offline, a node that shuts down leaves the only vote to the other",
+		script: "story-tiebreaker-shutdown", file: "internal/coordinator/admission.go",
+		old: " || ad.demoteForLeave(node)",
+		new: "",
+	},
+	{
+		rule:   "witness: if it is offline, the tie-breaking vote does not wait for it",
+		script: "story-tiebreaker-moves-at-once", file: "internal/coordinator/tiebreaker.go",
+		old: " && c.consensus.Hears(node)",
+		new: "",
+	},
+	{
+		rule:   "status: the view of a lost coordinator is not shown",
+		script: "story-slow-election-status", file: "internal/status/reporter.go",
+		old: "return v.Term >= rep.consensus.Log.Term() || rep.consensus.Hears(v.Coordinator)",
+		new: "return true",
+	},
+	{
 		rule:   "witness: it raises a term once a minute at most",
 		script: "attack-witness-raises-terms", file: "internal/consensus/witness.go",
 		old: "\te.witnessTerm = m.Now\n",

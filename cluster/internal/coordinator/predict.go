@@ -112,10 +112,12 @@ func (f Forecast) DescribeFailover(out *api.GroupStatus, g *state.Group) {
 	if f.coordinator.presenceOf(g.Owner) != Present {
 		return
 	}
-	if x := f.lossOf(g.Owner).predict(g); x.What == api.TransitionMove {
+	x := f.lossOf(g.Owner).predict(g)
+	if x.What == api.TransitionMove {
 		out.Takeover = x.To
 		out.Risks = x.Risks
 	}
+	out.ManualFailover = x.What == api.TransitionWait && x.After != nil && x.After.Operator
 }
 
 // stranded returns why a running group would not survive the loss of one node, or "".

@@ -52,6 +52,8 @@ func (c *Coordinator) predictLoss(node string) *loss {
 	switch {
 	case len(cutOff) > 0 && l.admission.spareVoters() < 0:
 		l.noQuorum = fmt.Sprintf("there is no majority, because %s does not reach %s", leader, phrase.And(cutOff))
+	case node == s.Tiebreaker():
+		l.noQuorum = "there is no quorum, because it holds the tie-breaking vote"
 	case voter && l.admission.spareVoters() < 0 || onlyWitnessesLeft:
 		l.noQuorum = "there is no majority"
 	case pair && cfg.UsesTwoNodeFencing():
@@ -231,6 +233,8 @@ func (l *loss) predictOrphan(g *state.Group) api.Transition {
 	blocked := slices.ContainsFunc(g.Blocks, outlastsLoss)
 	cannotStart := p.Node == "" || l.noQuorum != "" || s.Frozen(g) || blocked
 	switch {
+	case g.Owner == "" && cannotStart && len(g.Blocks) > 0:
+		return transition(api.TransitionStay, "", "would stay blocked: %s", g.DescribeBlock(g.Blocks[0]))
 	case g.Owner == "" && cannotStart:
 		return transition(api.TransitionStay, "", "does not run, and would stay stopped")
 	case s.Frozen(g):
@@ -257,7 +261,7 @@ func (l *loss) predictOrphan(g *state.Group) api.Transition {
 	}
 	if pause > 0 && x.What == api.TransitionMove {
 		x.After.Max += pause
-		x.Text = fmt.Sprintf("would be retried on %s after %s; it has failed there before", p.Node, x.After)
+		x.Text = fmt.Sprintf("would be retried on %s after %s", p.Node, x.After)
 	}
 	return l.afterApart(g, x)
 }

@@ -32,6 +32,9 @@ func (l *loss) standbyRisks(g *state.Group, node string) (risks []api.Risk) {
 	if reason := l.linkProblem(g, node); reason != "" {
 		risks = append(risks, api.Risk{Code: api.RiskNoLink, Node: node, Text: "would not work there: " + reason})
 	}
+	if f := g.FailedOn(node); f != nil {
+		risks = append(risks, api.Risk{Code: api.RiskFailed, Node: node, Text: f.Resource + " has failed there"})
+	}
 	standby := l.reportOf(node, g)
 	if standby.InspectionOverdue {
 		risks = append(risks, api.Risk{

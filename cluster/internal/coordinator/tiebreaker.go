@@ -56,9 +56,11 @@ func (ad *admission) decideTiebreaker() {
 	if c.Leaving || c.lead.Resigned || len(c.proposed) > 0 || s.Pending != nil {
 		return
 	}
-	isAwaited := func(node string) bool { return c.presenceOf(node) == Awaited }
-	if slices.ContainsFunc(s.Config.Voters(), isAwaited) {
-		return // a third voter may be about to join
+	// A voter that is not heard is not waited for: until this step is done, the loss of either node costs the quorum.
+	isJoining := func(node string) bool { return c.presenceOf(node) == Awaited && c.consensus.Hears(node) }
+	if slices.ContainsFunc(s.Config.Voters(), isJoining) {
+		c.WakeIn(c.consensus.Keepalive())
+		return
 	}
 
 	other := s.OtherVoter(c.Self)
@@ -84,4 +86,41 @@ func (ad *admission) nodeVotesFirst(witness string) bool {
 	}
 	isOtherNode := func(node string) bool { return node != c.Self && !s.Config.IsWitness(node) }
 	return slices.ContainsFunc(ad.healthyVoters(), isOtherNode)
+}
+
+// demoteForLeave takes the vote of a third voter that is offline, before a node leaves whose vote makes the majority.
+// It reports whether it has proposed that. The leaving node is then one of two voters, and can give up its own.
+func (ad *admission) demoteForLeave(leaving string) bool {
+	c := ad.coordinator
+	s := c.log.State
+	stillVotes := s.Node(leaving).Joined && s.IsVoter(s.Node(leaving).RaftID)
+	if len(s.Voters) != 3 || !s.UsesTiebreaker() || !stillVotes || s.Pending != nil {
+		return false
+	}
+	offline, nodeStays := "", false
+	for _, node := range s.RemainingVoters() {
+		switch {
+		case node == leaving:
+		case c.presenceOf(node) == Present:
+			nodeStays = !s.Config.IsWitness(node)
+		case ad.isOffline(node):
+			offline = node
+		}
+	}
+	if offline == "" || !nodeStays {
+		return false
+	}
+	ad.demote(offline, fmt.Sprintf("%s is offline while %s shuts down, and has no vote until it is back", offline, leaving))
+	return true
+}
+
+// isOffline reports whether a voter is silent, or has shut down more than deadtime ago. So a shutdown of the whole
+// cluster at once changes no votes.
+func (ad *admission) isOffline(node string) bool {
+	c := ad.coordinator
+	if c.presenceOf(node) == Silent {
+		return true
+	}
+	since := ad.offline[node]
+	return c.isOut(node) && !since.IsZero() && c.SurelyElapsed(since, c.consensus.Deadtime())
 }

@@ -92,7 +92,7 @@ func (h *History) report(f finding) api.Notice {
 	case api.NoticeMemberFailed:
 		return f.notice(api.LevelWarn, f.kind, "member %s has failed: it answers no ping", f.peer)
 	case api.NoticePathDown:
-		return f.notice(api.LevelWarn, f.kind, "%s and %s reach each other only through a relay", f.peer, f.value)
+		return f.notice(api.LevelWarn, f.kind, "%s and %s do not reach each other directly", f.peer, f.value)
 	}
 	before := h.versions[f.peer]
 	h.versions[f.peer] = f.value

@@ -42,8 +42,11 @@ func (rep *Reporter) nodeStatus(n config.Node) api.NodeStatus {
 		}
 	} else if n.Name == rep.step.Self {
 		p = coordinator.Present
-	} else if rep.view == nil && rep.consensus.InContact() {
+	} else if !rep.hasUsableView() && rep.consensus.InContact() {
 		p = coordinator.Awaited // no view from the coordinator yet
+	}
+	if p == coordinator.Awaited && !rep.consensus.Hears(n.Name) && !rep.step.Gossip.Alive(n.Name) {
+		p = coordinator.Silent // a new coordinator waits for it all the same, but nothing says that it is up
 	}
 	crashLooping := out.Starts > 0
 	out.State = summarizeNode(ns, p, crashLooping)

@@ -69,8 +69,8 @@ func (rep *Reporter) clusterStatus() *api.Status {
 		}
 		return s
 	}
-	if v := rep.view; v != nil && rep.consensus.Log != nil && rep.consensus.InContact() {
-		return rep.updateView(v, s)
+	if rep.hasUsableView() && rep.consensus.InContact() {
+		return rep.updateView(rep.view, s)
 	}
 	if !rep.consensus.Log.HasState() {
 		for _, g := range rep.consensus.Config().Groups {
@@ -86,6 +86,17 @@ func (rep *Reporter) clusterStatus() *api.Status {
 		Text: "no coordinator is in contact with this node: " + rep.WaitingFor(),
 	})
 	return s
+}
+
+// hasUsableView reports whether the newest view may be shown. That of a previous coordinator may while it is heard,
+// as in a handover. Otherwise it still has that node online and its groups running, for as long as slow disks keep the
+// new coordinator from deciding.
+func (rep *Reporter) hasUsableView() bool {
+	v := rep.view
+	if v == nil || rep.consensus.Log == nil {
+		return false
+	}
+	return v.Term >= rep.consensus.Log.Term() || rep.consensus.Hears(v.Coordinator)
 }
 
 // updateView returns a copy of the coordinator's view, with the parts that this node knows better taken from own.
