@@ -5,7 +5,7 @@ var fencingMutants = []mutant{
 	{
 		rule:   "only addresses surely lapse without a watchdog (1)",
 		breaks: "I32",
-		seed:   63,
+		seed: 79,
 		script: "attack-01-surely-lapsed", file: "internal/coordinator/fencing.go",
 		old: "if ns == nil || ns.Watchdog == 0 {",
 		new: "if ns == nil {",
@@ -20,7 +20,7 @@ var fencingMutants = []mutant{
 	{
 		rule:   "fencing: a silent owner has to be off",
 		breaks: "I32",
-		seed:   7,
+		seed: 7,
 		script: "attack-grant-while-it-runs", file: "internal/coordinator/grant.go",
 		old: "return false, false\n}",
 		new: "return true, false\n}",

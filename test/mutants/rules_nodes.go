@@ -11,7 +11,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "silence under requires = nothing lasts deadtime",
 		breaks: "I32",
-		seed:   23,
+		seed: 23,
 		script: "attack-grant-while-it-runs", file: "internal/coordinator/presence.go",
 		old: "if node == c.Self || !c.SurelyElapsed(c.silentSince(node), c.consensus.LongestDeadtime()) {",
 		new: "if node == c.Self || !c.SurelyElapsed(c.silentSince(node), c.consensus.Keepalive()) {",
