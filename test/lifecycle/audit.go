@@ -88,6 +88,11 @@ func (l *harness) restoreHealth() error {
 			continue
 		}
 
+		if removesGroup(&r.Status) && total() < recoveryTimeout {
+			healthyPolls = 0
+			continue
+		}
+
 		err = errors.Join(err, l.checkServing(groupsOf(r)))
 		switch {
 		case err == nil && healthyPolls == 2: // a single OK may be about to change

@@ -114,3 +114,9 @@ func undoOrders(s *api.Status) (commands []string) {
 	}
 	return commands
 }
+
+// removesGroup reports whether a group that is no longer configured is still being stopped, which takes seconds on
+// a slow disk. No step stops a group in any other way.
+func removesGroup(s *api.Status) bool {
+	return slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool { return !g.Wanted })
+}

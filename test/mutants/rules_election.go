@@ -74,7 +74,7 @@ var electionMutants = []mutant{
 		old:    "return clock.ReachedByMajority(times)",
 		new:    "return clock.ReachedByMajority(append(times, x.member.Now, x.member.Now))",
 		breaks: "I28",
-		seed: 15,
+		seed:   15,
 	},
 	{
 		rule:   "extension: a voter keeps its promise",
@@ -82,7 +82,7 @@ var electionMutants = []mutant{
 		old:    " && m.election.promiseIsOver()",
 		new:    "",
 		breaks: "I30",
-		seed: 7,
+		seed:   7,
 	},
 	{
 		rule:   "extension: a lease that has ended stays so",
@@ -90,7 +90,7 @@ var electionMutants = []mutant{
 		old:    "if !ln.leaseExpired {\n\t\tln.renewLease",
 		new:    "if true {\n\t\tln.renewLease",
 		breaks: "I28",
-		seed: 7,
+		seed:   7,
 	},
 	{
 		rule:   "extension: a node that is behind gets none",
@@ -104,7 +104,7 @@ var electionMutants = []mutant{
 		old:    "c.lease.lastExtension(), c.lease.votersChanged",
 		new:    "c.lease.votersChanged",
 		breaks: "I32",
-		seed: 271,
+		seed:   271,
 	},
 	{
 		rule:   "extension: a voter reports its part in one",
@@ -112,7 +112,7 @@ var electionMutants = []mutant{
 		old:    "\tx.granted++\n",
 		new:    "",
 		breaks: "I32",
-		seed: 271,
+		seed:   271,
 	},
 	{
 		rule:   "extension: a silent node gets a deadtime after one",
@@ -120,7 +120,6 @@ var electionMutants = []mutant{
 		old:    "return c.noRecentExtension(node), false",
 		new:    "return true, false",
 		breaks: "I32",
-		seed:   7,
 	},
 	{
 		rule:   "extension: the former voters may have granted one",
@@ -175,6 +174,12 @@ var electionMutants = []mutant{
 		script: "story-slow-election-status", file: "internal/status/reporter.go",
 		old: "return v.Term >= rep.consensus.Log.Term() || rep.consensus.Hears(v.Coordinator)",
 		new: "return true",
+	},
+	{
+		rule:   "a coordinator that hears again sends a heartbeat at once",
+		script: "attack-extension-coordinator-returns", file: "internal/coordinator/peers.go",
+		old: "\t\tc.lease.endDeafness()\n",
+		new: "",
 	},
 	{
 		rule:   "witness: it raises a term once a minute at most",

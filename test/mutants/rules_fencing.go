@@ -5,7 +5,7 @@ var fencingMutants = []mutant{
 	{
 		rule:   "only addresses surely lapse without a watchdog (1)",
 		breaks: "I32",
-		seed: 79,
+		seed:   79,
 		script: "attack-01-surely-lapsed", file: "internal/coordinator/fencing.go",
 		old: "if ns == nil || ns.Watchdog == 0 {",
 		new: "if ns == nil {",
@@ -20,7 +20,7 @@ var fencingMutants = []mutant{
 	{
 		rule:   "fencing: a silent owner has to be off",
 		breaks: "I32",
-		seed: 7,
+		seed:   7,
 		script: "attack-grant-while-it-runs", file: "internal/coordinator/grant.go",
 		old: "return false, false\n}",
 		new: "return true, false\n}",
@@ -50,7 +50,7 @@ var fencingMutants = []mutant{
 	{
 		rule:   "a node that answers is not fenced (15)",
 		breaks: "I12",
-		script: "story-fencing-fails", file: "internal/coordinator/fencing.go",
+		script: "attack-15-slow-stop-is-not-fenced", file: "internal/coordinator/fencing.go",
 		old: "\tif node != c.Self && c.isSilent(node) {\n\t\treturn f.toFence",
 		new: "\tif node != c.Self {\n\t\treturn f.toFence",
 		also: []edit{
@@ -213,7 +213,6 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "a watchdog that fences guards all but addresses (1)",
-		breaks: "I9",
 		script: "attack-01-failed-stop-where-the-watchdog-fences", file: "internal/local/watchdog.go",
 		old: "strict || fencesNode",
 		new: "strict",

@@ -199,8 +199,9 @@ var lineageMutants = []mutant{
 	{
 		rule:   "a first state without a decision gives way",
 		script: "story-confirmed-after-the-first-state", file: "internal/consensus/heal.go",
-		old: "case ofMany && hl.hasNoDecisions():",
-		new: "case false:",
+		old:  "case ofMany && hl.hasNoDecisions():",
+		new:  "case false:",
+		also: []edit{{"internal/consensus/heal.go", "case otherCluster && h.FormedWithout != formedWithoutOther:", "case false && otherCluster && formedWithoutOther:"}},
 	},
 	{
 		rule:   "a lineage that was given up stays so (27)",
@@ -300,7 +301,7 @@ var lineageMutants = []mutant{
 	},
 	{
 		rule:   "a witness never goes on alone",
-		script: "story-witness-last-of-three", file: "internal/consensus/two_node.go",
+		script: "story-witness-of-one-node", file: "internal/consensus/two_node.go",
 		old: " || m.IsWitness(m.Self)",
 		new: "",
 	},

@@ -5,7 +5,7 @@ var logMutants = []mutant{
 	{
 		rule:   "votes are refused until D-k after the newest answered beat",
 		breaks: "I30",
-		seed: 7,
+		seed:   7,
 		script: "attack-vote-within-a-promise", file: "internal/consensus/elections.go",
 		old:  "return e.answered.IsZero() || m.Now.Shortest(e.answered) >= promise",
 		new:  "return true",
@@ -14,7 +14,7 @@ var logMutants = []mutant{
 	{
 		rule:   "a restarted daemon holds its vote back",
 		breaks: "I30",
-		seed: 7,
+		seed:   7,
 		script: "attack-11-two-while-one-is-away", file: "internal/consensus/elections.go",
 		old: "if m.Now.Shortest(e.start) < promise && !e.fresh && !m.Log.SoleVoter() {",
 		new: "if false {",
@@ -33,7 +33,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "timing: a new one does not count at once (29)",
-		seed: 23,
+		seed:   23,
 		breaks: "I32",
 		script: "attack-29-shortened-while-cut-off", file: "internal/state/configuration.go",
 		old: "\ts.keepTiming(index, c)\n",
@@ -48,7 +48,7 @@ var logMutants = []mutant{
 	{
 		rule:   "timing: a node confirms a step only when its old lease is covered (29)",
 		breaks: "I32",
-		seed: 103,
+		seed:   103,
 		script: "attack-29-cut-off-with-the-old-lease", file: "internal/local/lease.go",
 		old: "l.State.Timing == ln.leaseTiming {\n\t\treturn ln.leaseTiming.Index",
 		new: "true {\n\t\treturn l.State.Timing.Index",
@@ -122,7 +122,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a voter forgets a silent coordinator itself (17)",
-		script: "attack-27-silent-coordinator", file: "internal/consensus/elections.go",
+		script: "story-voter-lacks-entries", file: "internal/consensus/elections.go",
 		old: "if l.hasLeader() {\n\t\tl.forgetLeader()",
 		new: "if false {\n\t\tl.forgetLeader()",
 	},
@@ -159,7 +159,7 @@ var logMutants = []mutant{
 	{
 		rule:   "entries are stored before they are answered",
 		breaks: "I30",
-		seed: 24,
+		seed:   24,
 		script: "attack-vote-within-a-promise", file: "internal/consensus/raft_ready.go",
 		old: "\t\tl.ready = &rd\n\t\tl.seq = m.disk.store(st)\n",
 		new: "\t\tm.disk.store(st)\n\t\tm.finishReady(&rd)\n",
@@ -240,7 +240,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a winner that a rival unseats tries again at once",
-		script: "story-rival-unseats-the-winner", file: "internal/consensus/leadership.go",
+		script: "story-winner-is-unseated", file: "internal/consensus/leadership.go",
 		old: "if m.Lead.Active || m.Log.Term() == m.Lead.Term {",
 		new: "if true {",
 	},
@@ -283,7 +283,7 @@ var logMutants = []mutant{
 	{
 		rule:   "a node that cannot store votes for nobody",
 		breaks: "I30",
-		seed: 15,
+		seed:   15,
 		script: "attack-vote-with-a-full-disk", file: "internal/consensus/elections.go",
 		old:  "if m.DiskBehind() {\n\t\treturn false",
 		new:  "if false {\n\t\treturn false",
@@ -388,7 +388,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "a node that lacks something forgets a silent coordinator all the same (27)",
-		script: "attack-27-silent-coordinator", file: "internal/consensus/elections.go",
+		script: "story-voter-lacks-entries", file: "internal/consensus/elections.go",
 		old: "\tkeepalive := m.Keepalive()\n",
 		new: "\tif e.unelectable(l.end()) {\n\t\treturn\n\t}\n\tkeepalive := m.Keepalive()\n",
 	},

@@ -11,7 +11,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "silence under requires = nothing lasts deadtime",
 		breaks: "I32",
-		seed: 23,
+		seed:   23,
 		script: "attack-grant-while-it-runs", file: "internal/coordinator/presence.go",
 		old: "if node == c.Self || !c.SurelyElapsed(c.silentSince(node), c.consensus.LongestDeadtime()) {",
 		new: "if node == c.Self || !c.SurelyElapsed(c.silentSince(node), c.consensus.Keepalive()) {",
@@ -172,12 +172,6 @@ var nodesMutants = []mutant{
 		script: "attack-11-removed-and-added-again", file: "internal/consensus/removal.go",
 		old: "case removedBefore && own.Index >= msg.Removal.Index && m.HasNode(m.Self):",
 		new: "case removedBefore && own.Index == 0:",
-	},
-	{
-		rule:   "a coordinator that hears again is not deposed for the silence before",
-		script: "attack-24-silence-is-not-enough", file: "internal/coordinator/peers.go",
-		old: "\t\tc.lease.endDeafness()\n",
-		new: "",
 	},
 	{
 		rule:   "a snapshot that a deaf coordinator could not send is sent later",

@@ -66,7 +66,7 @@ var operationsMutants = []mutant{
 	{
 		rule:   "a start needs an echo that names the newest grant (23)",
 		breaks: "I29",
-		seed: 24,
+		seed:   24,
 		script: "attack-23-term-change-in-mid-start", file: "internal/local/heartbeat.go",
 		old: "if lg.permitIndex == g.Index && lg.permitSent.Boot >= lg.askedAt.Boot {",
 		new: "if g != nil {",
@@ -74,7 +74,7 @@ var operationsMutants = []mutant{
 	{
 		rule:   "that echo names the grant acted on (23)",
 		breaks: "I2",
-		seed: 23,
+		seed:   23,
 		script: "story-removed-after-a-previous-owner", file: "internal/local/heartbeat.go",
 		old: "lg.permitIndex == g.Index && ",
 		new: "g != nil && ",
@@ -82,7 +82,7 @@ var operationsMutants = []mutant{
 	{
 		rule:   "a start carries a deadline (12)",
 		breaks: "I2",
-		seed: 24,
+		seed:   24,
 		script: "attack-12-check-pause-act", file: "internal/local/operate.go",
 		old: "op.Before = ln.nodeLease",
 		new: "op.Before = ln.nodeLease.Add(1 << 42)",

@@ -5,7 +5,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "a coordinator that may have been deposed does not echo (16)",
 		breaks: "I31",
-		seed: 7,
+		seed:   7,
 		script: "attack-16-deposed-coordinator", file: "internal/coordinator/heartbeat.go",
 		old: "return c.Now.Longest(heard) <= limit-limit/100",
 		new: "return c.Now.Longest(heard) <= 100*limit",
@@ -110,7 +110,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "\"stopped\" counts only for the newest entry (4)",
 		breaks: "I29",
-		seed: 23,
+		seed:   23,
 		script: "attack-grant-overtaken", file: "internal/coordinator/grant.go",
 		old:  "return p.Probed && r.State == api.GroupStopped && r.Index >= g.Index && node != g.Owner, true",
 		new:  "return p.Probed && r.State == api.GroupStopped, true",
@@ -119,14 +119,14 @@ var ownerMutants = []mutant{
 	{
 		rule:   "no grant before the others are known to have stopped",
 		breaks: "I32",
-		seed: 7,
+		seed:   7,
 		script: "attack-grant-while-it-runs", file: "internal/coordinator/grant.go",
 		old: "= safe && ok",
 		new: "= safe && true",
 	},
 	{
 		rule:   "addresses have surely lapsed G + A later (1)",
-		seed: 55,
+		seed:   55,
 		breaks: "I32",
 		script: "attack-01-surely-lapsed", file: "internal/coordinator/grant.go",
 		old: "return c.SurelyElapsed(c.lastRenewal(node), c.consensus.LongestGrace()+config.AddressExpiry)",
@@ -135,7 +135,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "surely lapsed counts from the own election (2)",
 		breaks: "I32",
-		seed: 55,
+		seed:   55,
 		script: "attack-02-counting-from-the-wrong-moment", file: "internal/coordinator/grant.go",
 		old: "{c.lead.ElectedAt, c.lease.lastExtension(), c.lease.votersChanged}",
 		new: "{{}}",
@@ -143,7 +143,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "a cut-off owner lapses",
 		breaks: "I28",
-		seed: 177,
+		seed:   177,
 		script: "story-watchdog-fencing-cut-off", file: "internal/local/lease.go",
 		old: "\tif !ln.Now.Reached(ln.nodeLease) {\n\t\tln.WakeIn(",
 		new: "\tif true {\n\t\tln.WakeIn(",
@@ -151,7 +151,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "grants hold from the own send time, not from receipt (6)",
 		breaks: "I28",
-		seed: 24,
+		seed:   24,
 		script: "attack-06-slow-echo", file: "internal/local/lease.go",
 		old: "until := sent.Add(ln.consensus.Grace())",
 		new: "until := ln.Now.Add(ln.consensus.Grace())",
@@ -163,6 +163,7 @@ var ownerMutants = []mutant{
 		old: "case p.Node != \"\" && len(g.Blocks) == 0:",
 		new: "case p.Node != \"\":",
 		also: []edit{
+			{"internal/coordinator/decide.go", "p.Node != g.Owner && len(g.Blocks) == 0 {", "p.Node != g.Owner {"},
 			{"internal/state/grant.go", "len(g.Blocks) > 0 || ", ""},
 			{"internal/local/operate.go", "len(g.Blocks) > 0 || ", ""},
 		},
@@ -171,9 +172,12 @@ var ownerMutants = []mutant{
 		rule:   "of two in a fence race nothing moves by silence (24)",
 		breaks: "I32",
 		script: "attack-24-silence-is-not-enough", file: "internal/coordinator/grant.go",
-		old:  "if c.consensus.QuorumConfig().UsesTwoNodeFencing() {\n\t\treturn config.RequiresFencing",
-		new:  "if false {\n\t\treturn config.RequiresFencing",
-		also: []edit{{"internal/coordinator/decide.go", "|| c.lease.isDeaf() || c.lead.Resigned {", "|| c.lead.Resigned {"}},
+		old: "if c.consensus.QuorumConfig().UsesTwoNodeFencing() {\n\t\treturn config.RequiresFencing",
+		new: "if false {\n\t\treturn config.RequiresFencing",
+		also: []edit{
+			{"internal/coordinator/decide.go", "|| c.lease.isDeaf() || c.lead.Resigned {", "|| c.lead.Resigned {"},
+			{"internal/coordinator/grant.go", "return c.noRecentExtension(node), false", "return true, false"},
+		},
 	},
 	{
 		rule:   "what requires fencing runs on at the lapse (7)",
@@ -189,7 +193,7 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "silence never counts in maintenance (9)",
-		seed: 55,
+		seed:   55,
 		breaks: "I11",
 		script: "attack-09-maintenance", file: "internal/coordinator/grant.go",
 		old:  "ns := c.log.State.Node(node); c.log.State.Frozen(g) || ns.Maintenance || ns.ThawIndex > 0 {",
@@ -198,7 +202,7 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "... until the node knows that it is over (9)",
-		seed: 55,
+		seed:   55,
 		breaks: "I32",
 		script: "attack-grant-after-maintenance", file: "internal/coordinator/grant.go",
 		old: "ns.Maintenance || ns.ThawIndex > 0 {",
@@ -207,7 +211,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "what is in maintenance does not lapse (9)",
 		breaks: "I11",
-		seed: 23,
+		seed:   23,
 		script: "attack-09-maintenance", file: "internal/local/lease.go",
 		old: "\tif ln.isFrozen(lg) {\n\t\treturn true\n\t}\n\tif ln.SurvivedFencing()",
 		new: "\tif ln.SurvivedFencing()",
@@ -219,7 +223,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "addresses in maintenance outlive the daemon",
 		breaks: "I11",
-		seed: 15,
+		seed:   15,
 		script: "story-maintenance", file: "internal/local/lease.go",
 		old:  "\t\t\twant = protocol.LifetimeForever\n",
 		new:  "\t\t\twant = protocol.LifetimeNodeLease\n",
@@ -313,7 +317,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "a takeover waits for all that the owner was granted (11)",
 		breaks: "I32",
-		seed: 55,
+		seed:   55,
 		script: "attack-11-line-and-watchdog", file: "internal/coordinator/grant.go",
 		old: "all := g.PossibleOn(node);",
 		new: "all := g.Spec;",
