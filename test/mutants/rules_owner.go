@@ -159,7 +159,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "a blocked group starts nowhere",
 		breaks: "I9",
-		script: "attack-11-failed-stop-of-one-removed-and-no-fencing", file: "internal/coordinator/decide.go",
+		script: "story-failed-stop-of-storage-and-silence", file: "internal/coordinator/decide.go",
 		old: "case p.Node != \"\" && len(g.Blocks) == 0:",
 		new: "case p.Node != \"\":",
 		also: []edit{
