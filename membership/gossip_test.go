@@ -160,8 +160,14 @@ func TestWitnessCannotAccuseANode(t *testing.T) {
 func TestWitnessGossipIsFiltered(t *testing.T) {
 	x := newThief(t)
 	witness := x.n1.roster.Load().peers["n3"]
-	x.n1.WriteToAddress(encodeGossip(typePing, gossipMessage{SeqNo: 7}), memberlist.Address{Name: "n3"})
-	x.n1.WriteToAddress(encodeGossip(typePing, gossipMessage{SeqNo: 8}), memberlist.Address{Name: "n2"})
+	ping := func(number uint32, to string) {
+		message := encodeGossip(typePing, gossipMessage{SeqNo: number})
+		if _, err := x.n1.WriteToAddress(message, memberlist.Address{Name: to}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ping(7, "n3")
+	ping(8, "n2")
 	const typeIndirectPing, typeUser, typeCompressed = 1, 8, 9
 	own := gossipMessage{Node: "n3", Addr: memberAddress.IP, Port: uint16(memberAddress.Port), Vsn: protocolVersions}
 

@@ -79,14 +79,20 @@ func (m *Manager) operate(
 	}
 	m.track(op, found.Agent, call, outcome)
 
-	lostAddress := op.Resource.Address && op.Action == api.Monitor && !op.Idle && outcome == api.Stopped
-	if lostAddress {
-		if cause := m.renewer.expiryCause(key); cause != "" {
-			m.stopLaterChecks(ctx, op)
-			return api.Expired, cause
-		}
+	if cause := m.whyExpired(op, key, outcome); cause != "" {
+		m.stopLaterChecks(ctx, op)
+		return api.Expired, cause
 	}
 	return outcome, reason
+}
+
+// whyExpired returns why the lifetime of an address that a monitor has missed ran out, or "" if it did not.
+func (m *Manager) whyExpired(op protocol.Operation, key string, outcome api.Outcome) string {
+	lostAddress := op.Resource.Address && op.Action == api.Monitor && !op.Idle && outcome == api.Stopped
+	if !lostAddress {
+		return ""
+	}
+	return m.renewer.expiryCause(key)
 }
 
 // beforeStart prepares a start. It returns why it is too late for it, or "". expiring means that the

@@ -201,7 +201,7 @@ var lineageMutants = []mutant{
 		script: "story-confirmed-after-the-first-state", file: "internal/consensus/heal.go",
 		old:  "case ofMany && hl.hasNoDecisions():",
 		new:  "case false:",
-		also: []edit{{"internal/consensus/heal.go", "case otherCluster && h.FormedWithout != formedWithoutOther:", "case false && otherCluster && formedWithoutOther:"}},
+		also: []edit{{"internal/consensus/heal.go", "case otherCluster && h.FormedWithout", "case false && otherCluster && h.FormedWithout"}},
 	},
 	{
 		rule:   "a lineage that was given up stays so (27)",

@@ -588,15 +588,7 @@ func (r *resource) recordResult(o *operation) {
 	if (o.outcome == api.Stopped || o.outcome == api.Undetectable) && o.op.Action != api.Monitor {
 		r.ran = false
 	}
-	switch {
-	case o.op.Action == api.Monitor:
-	case o.outcome == api.Unmonitored:
-		r.distrust = o.outcome
-	case o.outcome == api.Running, o.outcome == api.Soft, o.outcome == api.Stopped, o.outcome == api.Contested:
-		r.distrust = ""
-	case o.outcome == api.Failed && o.op.Action == api.Stop, o.outcome == api.Unfinished && o.op.Action != api.Probe:
-		r.distrust = api.Unfinished
-	}
+	r.recordDistrust(o)
 	switch o.op.Action {
 	case api.Monitor:
 		if o.outcome == api.Failed {
@@ -615,6 +607,19 @@ func (r *resource) recordResult(o *operation) {
 	r.knownRunning = o.outcome == api.Running || o.outcome == api.Unmonitored || o.outcome == api.Soft
 	missedByProbe := r.def.Address && o.op.Action == api.Probe && o.outcome == api.Stopped
 	r.expired = missedByProbe || r.expired && !(r.knownRunning && r.state == stateRunning)
+}
+
+// recordDistrust records whether the daemon believes the resource's status after an operation.
+func (r *resource) recordDistrust(o *operation) {
+	switch {
+	case o.op.Action == api.Monitor:
+	case o.outcome == api.Unmonitored:
+		r.distrust = o.outcome
+	case o.outcome == api.Running, o.outcome == api.Soft, o.outcome == api.Stopped, o.outcome == api.Contested:
+		r.distrust = ""
+	case o.outcome == api.Failed && o.op.Action == api.Stop, o.outcome == api.Unfinished && o.op.Action != api.Probe:
+		r.distrust = api.Unfinished
+	}
 }
 
 // cancel kills an operation.

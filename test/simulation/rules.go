@@ -368,25 +368,32 @@ func (r *rules) checkResourceOrder(o *operation) {
 			}
 		}
 	case api.Stop:
-		if own := known(o.op.Resource); own != nil && own.expired {
-			return // it is restored while the later resources keep running
+		r.checkStopOrder(o, def.Resources[to:], def.StopBudget())
+	}
+}
+
+// checkStopOrder checks I3 for a stop: none of the later resources still runs. budget is the group's time to stop.
+func (r *rules) checkStopOrder(o *operation, later []config.Resource, budget time.Duration) {
+	n := o.n
+	name := o.op.Group + "/" + o.op.Resource.Name
+	if own := n.byKey[name]; own != nil && own.expired {
+		return // it is restored while the later resources keep running
+	}
+	// When the lease expires, addresses stop first; and a cleanup lets that sequence continue.
+	expired := n.leaseExpiredWithin(budget + 2*time.Second)
+	for _, after := range later {
+		p := n.byKey[o.op.Group+"/"+after.Name]
+		if p == nil || !p.knownRunning || p.state != stateRunning {
+			continue
 		}
-		// When the lease expires, addresses stop first; and a cleanup lets that sequence continue.
-		expired := n.leaseExpiredWithin(def.StopBudget() + 2*time.Second)
-		for _, after := range def.Resources[to:] {
-			p := known(after)
-			if p == nil || !p.knownRunning || p.state != stateRunning {
-				continue
-			}
-			if expired && after.Address {
-				continue
-			}
-			if o.op.Resource.Address && (expired || p.changedAt < n.leaseExpiredAt) {
-				continue
-			}
-			w.violate("I3", "%s stops %s while the later resource %s still runs", n.name, name, after.Name)
-			return
+		if expired && after.Address {
+			continue
 		}
+		if o.op.Resource.Address && (expired || p.changedAt < n.leaseExpiredAt) {
+			continue
+		}
+		r.w.violate("I3", "%s stops %s while the later resource %s still runs", n.name, name, after.Name)
+		return
 	}
 }
 

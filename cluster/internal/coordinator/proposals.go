@@ -59,6 +59,8 @@ func (c *Coordinator) flush() {
 const maxBatch = 2000
 
 // subjectOf returns what a record decides about. At most one proposal is pending for each subject.
+//
+//nolint:gocyclo // one case for each kind of record
 func subjectOf(record state.Record) string {
 	if group, ok := ownershipOf(record); ok {
 		return aboutGroup(group)

@@ -193,7 +193,7 @@ func (rep *Reporter) buildStatus() *api.Status {
 
 	if rep.consensus.Active() {
 		rep.coordinator.DescribeCluster(s)
-	} else if rep.consensus.InContact() {
+	} else if rep.consensus.InContact() && rep.consensus.Lead == nil { // a winner decides only after its first entry
 		s.Coordinator = rep.consensus.Follow.From
 		s.Quorum = true
 		s.Lag = rep.consensus.Follow.Lag

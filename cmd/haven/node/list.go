@@ -77,7 +77,8 @@ func describePaths(paths []api.Path) string {
 	return "reaches " + strings.Join(texts, ", ")
 }
 
-func nodeRemarks(s api.Status, n api.NodeStatus) []string {
+// roleRemarks says what part a node has in the cluster's decisions.
+func roleRemarks(s api.Status, n api.NodeStatus) []string {
 	var remarks []string
 	if n.Name == s.Coordinator {
 		remarks = append(remarks, "coordinator")
@@ -94,6 +95,11 @@ func nodeRemarks(s api.Status, n api.NodeStatus) []string {
 	case !n.Voter && n.State != api.NodeLeft:
 		remarks = append(remarks, "no vote")
 	}
+	return remarks
+}
+
+func nodeRemarks(s api.Status, n api.NodeStatus) []string {
+	remarks := roleRemarks(s, n)
 	if n.Fencing != nil {
 		remarks = append(remarks, health.FencingSummary(n.Fencing))
 	}
