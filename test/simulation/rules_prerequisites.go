@@ -30,9 +30,14 @@ func (r *rules) checkAfter(o *operation) {
 		return
 	}
 	g.operatedAt = r.w.now
-	// A changed definition may add an address without a restart of the dependents.
-	if o.op.Action == api.Start && (!o.op.Resource.Address || !r.isRedefining(g)) {
-		g.startedAt[o.n.name+" "+o.op.Resource.Name] = r.w.now
+	// An address is added by a changed definition, or restored after it has expired, without a restart of the dependents.
+	key := o.n.name + " " + o.op.Resource.Name
+	_, ranBefore := g.startedAt[key]
+	known := o.n.byKey[o.op.Group+"/"+o.op.Resource.Name]
+	restored := ranBefore && known != nil && known.expired
+	inPlace := o.op.Resource.Address && (restored || r.isRedefining(g))
+	if o.op.Action == api.Start && !inPlace {
+		g.startedAt[key] = r.w.now
 	}
 	if !r.hadPrerequisites || !r.w.applies("I25", exemptIf(!r.reportsAreCurrent(), "reports may be stale")) {
 		return
