@@ -72,7 +72,7 @@ func (s *Surveyor) collect(ctx context.Context, m *Machine, recheck bool) map[st
 		*s = Surveyor{cluster: m.Cluster, collected: time.Now(), hasPorts: slices.ContainsFunc(m.groups(), hasPorts)}
 	}
 	if s.hasPorts {
-		s.updatePorts(ctx, m)
+		s.updatePorts(ctx, m, recheck)
 	}
 	if outdated || recheck && len(s.costly) > 0 {
 		s.costly = map[string]string{}
@@ -129,12 +129,20 @@ func nfsFacts(g *config.Group, known map[string]string) (facts []protocol.Fact) 
 	return facts
 }
 
-// updatePorts reads the firewall if the kernel's rules have changed. Listing those takes milliseconds, and asking
-// firewalld a second.
-func (s *Surveyor) updatePorts(ctx context.Context, m *Machine) {
+// storedFirewallRules matches the files in which firewalld and ufw keep their rules. Neither needs the program nft.
+var storedFirewallRules = []string{"/etc/firewalld/zones/*.xml", "/etc/ufw/user*.rules", "/etc/ufw/ufw.conf"}
+
+// updatePorts reads the firewall if recheck is set, or its rules have changed in the kernel or on the disk. Listing
+// those takes milliseconds, and asking firewalld a second.
+func (s *Surveyor) updatePorts(ctx context.Context, m *Machine, recheck bool) {
 	rules, _ := m.Run(ctx, "nft", "--stateless", "list", "ruleset")
+	for _, pattern := range storedFirewallRules {
+		for _, file := range m.glob(pattern) {
+			rules += m.read(file)
+		}
+	}
 	fingerprint := sha256.Sum256([]byte(rules))
-	if s.ports != nil && fingerprint == s.firewall {
+	if s.ports != nil && fingerprint == s.firewall && !recheck {
 		return
 	}
 	s.firewall = fingerprint

@@ -157,3 +157,26 @@ func TestMissingUserIsAFact(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+// Debian's firewalld does not install the program nft.
+func TestSurveyNoticesAChangeWithoutNft(t *testing.T) {
+	var s Surveyor
+	cluster := (&fixture{}).machine(t).Cluster
+	for _, c := range []struct {
+		name          string
+		stored, ports string
+		recheck       bool
+		want          string
+	}{
+		{"at first", "", "", false, portClosed},
+		{"a permanent change", "3306/tcp", "3306/tcp", false, portOpen},
+		{"a runtime change, while a difference is reported", "3306/tcp", "", true, portClosed},
+	} {
+		files := map[string]string{"/etc/firewalld/zones/public.xml": c.stored}
+		m := (&fixture{files: files, programs: firewalldWith(zone("ssh", c.ports))}).machine(t)
+		m.Cluster = cluster
+		if facts, _ := s.Survey(t.Context(), m, c.recheck); facts["db"][0].Value != c.want {
+			t.Errorf("%s: got %+v, want %s", c.name, facts, c.want)
+		}
+	}
+}
