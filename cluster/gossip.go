@@ -9,9 +9,10 @@ import (
 // handleGossip takes memberlist's newest view. That changes the status and the predictions. It calls for a
 // decision only if a move waits for it.
 func (c *Core) handleGossip(ev protocol.Gossip) {
+	old := c.step.Gossip
 	c.step.Gossip = gossip.View(ev)
 	c.step.Changed = true
-	if c.coordinator != nil {
+	if c.coordinator != nil && !old.SameTopology(c.step.Gossip) {
 		c.coordinator.GossipChanged()
 	}
 	c.publish(c.gossipHistory.Update(c.step.Gossip, c.step.Now))

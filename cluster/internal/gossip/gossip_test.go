@@ -46,6 +46,22 @@ func TestHeavyLossIsNoConnection(t *testing.T) {
 	}
 }
 
+func TestSameTopology(t *testing.T) {
+	whole := func() View { return view("n1 n2", "n2 n1") }
+	slower, lossy, failed := whole(), whole(), whole()
+	slower.Members[0].Paths[0].RTT = 80
+	lossy.Members[0].Paths[0].Loss = 80
+	failed.Members[1].Alive = false
+	if !whole().SameTopology(slower) {
+		t.Error("a round-trip time changes the topology")
+	}
+	for _, other := range []View{lossy, failed, view("n1", "n2 n1"), {}} {
+		if whole().SameTopology(other) {
+			t.Errorf("%+v counts as unchanged", other)
+		}
+	}
+}
+
 func TestWitnessIsNotBelieved(t *testing.T) {
 	if view("n1 n2 w1", "n2 n1", "w1 n1 n2").Connected("n2", "w1", "n1") {
 		t.Error("the witness has invented a path")

@@ -24,6 +24,16 @@ func (v View) member(name string) protocol.Member {
 	return protocol.Member{}
 }
 
+// SameTopology reports whether two views have the same members and paths, with the same packet loss. Round-trip times
+// vary on a busy machine, and no prediction depends on them.
+func (v View) SameTopology(other View) bool {
+	samePath := func(a, b api.Path) bool { return a.Peer == b.Peer && a.Loss == b.Loss }
+	return slices.EqualFunc(v.Members, other.Members, func(a, b protocol.Member) bool {
+		sameMember := a.Name == b.Name && a.Witness == b.Witness && a.Alive == b.Alive
+		return sameMember && slices.EqualFunc(a.Paths, b.Paths, samePath)
+	})
+}
+
 // Alive reports whether memberlist knows a member, and has not found that it has failed or left.
 func (v View) Alive(name string) bool { return v.member(name).Alive }
 
