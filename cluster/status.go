@@ -31,6 +31,19 @@ func (c *Core) Config() config.Cluster { return *c.consensus.Config() }
 // Members returns the nodes that this one talks to; see the effect Members.
 func (c *Core) Members() []config.Node { return c.consensus.Endpoints() }
 
+// Voters returns the nodes that vote according to this node's log. The status has the coordinator's, which may differ
+// for a moment. It returns nil while there is no cluster.
+func (c *Core) Voters() (nodes []string) {
+	if !c.consensus.Log.HasState() {
+		return nil
+	}
+	s := c.consensus.Log.State
+	for _, id := range s.Voters {
+		nodes = append(nodes, s.NodeByID(id))
+	}
+	return nodes
+}
+
 // Digest returns the digest of Config. Status.Digest is the coordinator's, and may be newer.
 func (c *Core) Digest() string { return c.consensus.ConfigDigest() }
 

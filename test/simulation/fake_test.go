@@ -36,6 +36,8 @@ func (f *fake) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 
 func (f *fake) Digest() string { return f.opts.Digest }
 
+func (f *fake) Voters() []string { return nil }
+
 func (f *fake) Status() *api.Status {
 	s := &api.Status{Node: f.opts.Node, Index: f.index, LogID: "l", Digest: f.opts.Digest, Coordinator: f.leader, Quorum: f.leader != ""}
 	for name, owner := range f.owners {

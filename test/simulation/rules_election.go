@@ -151,7 +151,7 @@ func (r *rules) checkVote(n *node, m *protocol.Message) {
 func (n *node) majorityHeartbeat() clock.Instant {
 	d := n.daemon
 	if d.voters == nil {
-		d.voters = n.knownVoters()
+		d.voters = d.core.Voters()
 	}
 	times := make([]clock.Instant, 0, 8)
 	for _, voter := range d.voters {
@@ -184,6 +184,10 @@ func (r *rules) checkLeaderLease(n *node) {
 		return
 	}
 	if newest := r.newestTerm[t.lineage]; newest.number > t.number {
+		// A machine whose clocks have stood still cannot know that the promises have ended. I1 limits the overlap.
+		if !w.applies("I31", exemptIf(w.recent(n.wokeAt, w.timing.longestPromise), "its machine was paused")) {
+			return
+		}
 		w.violate("I31", "%s renews a lease in term %d, though %s has been elected in term %d",
 			n.name, t.number, newest.node.name, newest.number)
 		return

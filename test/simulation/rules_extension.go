@@ -72,7 +72,7 @@ func (n *node) extendedAt() clock.Instant {
 	}
 
 	var times []clock.Instant
-	for _, voter := range n.knownVoters() {
+	for _, voter := range n.daemon.core.Voters() {
 		if voter == n.nodeName() {
 			times = append(times, n.clocks())
 		} else {

@@ -316,6 +316,20 @@ func (r *rules) forbidsOverlap(g *groupState) bool {
 	return fencingPair && f.BootAlone != config.BootTakeover && !r.policyIsChanging()
 }
 
+// resetIsUndecided reports whether a paused machine has resumed and cannot stop the group, while a full disk keeps the
+// cluster from ordering its reset, or did so until just now.
+func (r *rules) resetIsUndecided(g *groupState) bool {
+	w := r.w
+	for stuck := range g.failedStops {
+		delay := stuck.watchdog.timeout + g.def.StopBudget()
+		blocksLog := func(n *node) bool { return n.disk.full || w.recent(n.disk.freedAt, delay) }
+		if stuck.wokeAt >= g.overlapSince && slices.ContainsFunc(w.nodes, blocksLog) {
+			return true
+		}
+	}
+	return false
+}
+
 // checkOverlapDeadline runs at the deadline of an overlap. It reports a violation of I1, or extends the deadline.
 func (r *rules) checkOverlapDeadline(g *groupState, turn uint64) {
 	if !g.overlap || g.overlapID != turn {
@@ -326,6 +340,10 @@ func (r *rules) checkOverlapDeadline(g *groupState, turn uint64) {
 	if r.maintenanceSince(w.now) {
 		// A group in maintenance is never stopped.
 		g.frozenOverlapAt = w.now
+		w.after(time.Second, recheck)
+		return
+	}
+	if r.resetIsUndecided(g) {
 		w.after(time.Second, recheck)
 		return
 	}

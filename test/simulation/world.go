@@ -22,6 +22,7 @@ type Core interface {
 	Step(ev protocol.Event, now clock.Instant) []protocol.Effect
 	Status() *api.Status
 	Digest() string
+	Voters() []string
 }
 
 // NewCore starts a core, as cluster.New does.
