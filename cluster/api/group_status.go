@@ -50,7 +50,7 @@ type GroupStatus struct {
 	// survive the loss of any one.
 	Stranded string `json:"stranded,omitempty"`
 	// ManualFailover means that a standby is ready, but nothing could prove that a lost owner has stopped the group. So
-	// the failover would wait for an operator.
+	// the failover would wait for an operator. It is false if manual fencing is configured.
 	ManualFailover bool `json:"manual_failover,omitempty"`
 	// Newest names, for each resource with replicated storage, the node that alone has its newest data, or had it
 	// before its machine was replaced.

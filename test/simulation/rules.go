@@ -127,6 +127,7 @@ type groupState struct {
 
 	operatedAt time.Duration            // when a start or stop was last ordered
 	startedAt  map[string]time.Duration // "NODE RESOURCE": its last start
+	restored   map[string]bool          // the same keys: that start may have restored an expired address, which restarts nothing
 
 	written        map[*node]time.Duration // how long clients have written to each since the newest start
 	wasUnreachable bool                    // since then, a node has served it out of their reach
@@ -170,7 +171,7 @@ func (r *rules) group(name string) *groupState {
 	if g == nil {
 		g = &groupState{
 			name: name, ran: map[*node]bool{}, written: map[*node]time.Duration{}, failedAt: map[string]time.Duration{},
-			failedStops: map[*node]*failedStop{}, startedAt: map[string]time.Duration{},
+			failedStops: map[*node]*failedStop{}, startedAt: map[string]time.Duration{}, restored: map[string]bool{},
 		}
 		r.groups[name] = g
 	}

@@ -30,13 +30,12 @@ func (r *rules) checkAfter(o *operation) {
 		return
 	}
 	g.operatedAt = r.w.now
-	// An address is added by a changed definition, or restored after it has expired, without a restart of the dependents.
-	key := o.n.name + " " + o.op.Resource.Name
-	_, ranBefore := g.startedAt[key]
-	known := o.n.byKey[o.op.Group+"/"+o.op.Resource.Name]
-	restored := ranBefore && known != nil && known.expired
-	inPlace := o.op.Resource.Address && (restored || r.isRedefining(g))
-	if o.op.Action == api.Start && !inPlace {
+	// A changed definition may add an address without a restart of the dependents.
+	if o.op.Action == api.Start && (!o.op.Resource.Address || !r.isRedefining(g)) {
+		key := o.n.name + " " + o.op.Resource.Name
+		_, ranBefore := g.startedAt[key]
+		known := o.n.byKey[o.op.Group+"/"+o.op.Resource.Name]
+		g.restored[key] = ranBefore && known != nil && known.expired
 		g.startedAt[key] = r.w.now
 	}
 	if !r.hadPrerequisites || !r.w.applies("I25", exemptIf(!r.reportsAreCurrent(), "reports may be stale")) {
@@ -245,7 +244,8 @@ func (w *World) checkStartOrder(s *api.Status, gs *api.GroupStatus, def *config.
 			continue // a known limit: it was blocked in a partition, and the heal has dropped its pending restart
 		}
 		for _, res := range first.Resources {
-			if prerequisite.startedAt[w.byName[first.Owner].name+" "+res.Name] > began+time.Second {
+			key := w.byName[first.Owner].name + " " + res.Name
+			if prerequisite.startedAt[key] > began+time.Second && !prerequisite.restored[key] {
 				text := gs.Name + " has not been started again after " + first.Name + "/" + res.Name
 				return &Violation{Rule: "I25", At: w.now, Text: text}
 			}

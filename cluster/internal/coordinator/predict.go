@@ -117,7 +117,9 @@ func (f Forecast) DescribeFailover(out *api.GroupStatus, g *state.Group) {
 		out.Takeover = x.To
 		out.Risks = x.Risks
 	}
-	out.ManualFailover = x.What == api.TransitionWait && x.After != nil && x.After.Operator
+	needsOperator := x.What == api.TransitionWait && x.After != nil && x.After.Operator
+	isChosen := len(f.coordinator.log.State.DevicesOf(g.Owner)) > 0 // manual fencing is configured
+	out.ManualFailover = needsOperator && !isChosen
 }
 
 // stranded returns why a running group would not survive the loss of one node, or "".
