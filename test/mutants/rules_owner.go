@@ -11,6 +11,13 @@ var ownerMutants = []mutant{
 		new: "return c.Now.Longest(heard) <= 100*limit",
 	},
 	{
+		rule:   "a group that maintenance has kept beyond the lease stops when the maintenance ends",
+		breaks: "I28",
+		script: "attack-maintenance-ends-without-lease", file: "internal/local/lease.go",
+		old: "ln.leaseExpired && wasSpared &&",
+		new: "false && wasSpared &&",
+	},
+	{
 		rule:   "a resource that was stopped does not count as started when its program is missing later",
 		script: "story-former-owner-lacks-a-program", file: "internal/local/results.go",
 		old: "lr.started = false",

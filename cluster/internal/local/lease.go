@@ -74,8 +74,15 @@ func (ln *Node) rememberPolicy(lg *localGroup) {
 	if !ln.consensus.Log.HasState() || ln.consensus.Rejoining() {
 		return
 	}
+	wasSpared := lg.policy.SurvivesLeaseExpiry
 	lg.policy.Frozen, lg.policy.InMaintenance = ln.freezeState(lg)
 	lg.policy.SurvivesLeaseExpiry = ln.survivesLeaseExpiry(lg)
+
+	// CheckLease acts once. If its reason to spare a group ends, as maintenance does, the expiry catches up.
+	if ln.leaseExpired && wasSpared && !lg.policy.SurvivesLeaseExpiry && lg.active() {
+		lg.expire()
+		ln.Note(api.LevelError, api.NoticeLeaseExpired, lg.name, "", "stopping %s: this node's lease has expired", lg.name)
+	}
 
 	// A group left by the previous daemon may stay if it needs no lease. So may one that is frozen.
 	inherited := !lg.operated && ln.inheritedLease()
