@@ -122,6 +122,8 @@ type groupState struct {
 	failedStops map[*node]*failedStop // where it could not be stopped
 	cleanedAt   time.Duration         // time of the last cleanup
 
+	stopFailedAt map[*node]time.Duration // when a stop last ended without success there, for whatever reason
+
 	failedAt map[string]time.Duration // node: when something failed there last
 	starts   []time.Duration          // of the first resource, lately
 
@@ -172,6 +174,7 @@ func (r *rules) group(name string) *groupState {
 		g = &groupState{
 			name: name, ran: map[*node]bool{}, written: map[*node]time.Duration{}, failedAt: map[string]time.Duration{},
 			failedStops: map[*node]*failedStop{}, startedAt: map[string]time.Duration{}, restored: map[string]bool{},
+			stopFailedAt: map[*node]time.Duration{},
 		}
 		r.groups[name] = g
 	}
@@ -680,6 +683,9 @@ func (r *rules) onOperationEnd(o *operation) {
 	}
 	if o.op.Action == api.Monitor && o.outcome == api.Stopped {
 		r.onFoundStopped(o.r)
+	}
+	if o.op.Action == api.Stop && o.outcome != api.Stopped {
+		g.stopFailedAt[o.n] = r.w.now
 	}
 	if !o.failed() {
 		r.recordRecovery(o)

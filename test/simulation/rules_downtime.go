@@ -127,7 +127,8 @@ func (r *rules) mayHoldUp(n *node, def *config.Group) bool {
 		return true
 	}
 	busy := n.hasPartOf(def.Name) || n.operatesOn(def.Name) || n.daemon.hooks[def.Name]
-	return busy || n.hasFault(def) || r.isRedefining(r.group(def.Name))
+	g := r.group(def.Name)
+	return busy || n.hasFault(def) || r.isRedefining(g) || r.awaitsStopRetry(g, n)
 }
 
 // isUnsettled reports whether a group does not run, or may be about to stop.

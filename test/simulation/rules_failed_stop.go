@@ -19,6 +19,16 @@ func (r *rules) recordFailedStop(g *groupState, n *node) {
 	r.checkSingleOwner(g.name)
 }
 
+// longestStopRetryPause is how long a node may wait before it retries a failed stop.
+const longestStopRetryPause = 30 * time.Second
+
+// awaitsStopRetry reports whether a stop of the group has failed on n, and the next retry is not overdue. Until then
+// the node cannot know that the cause has been fixed.
+func (r *rules) awaitsStopRetry(g *groupState, n *node) bool {
+	at, failed := g.stopFailedAt[n]
+	return failed && r.w.recent(at, longestStopRetryPause)
+}
+
 // recordRecovery forgets a failed stop when a later operation has ended the doubt: nothing of the group is left on the
 // node, or the node starts it again.
 func (r *rules) recordRecovery(o *operation) {
