@@ -174,8 +174,9 @@ func (v *validator) validateFenceParams(d *config.FenceDevice) {
 			fix = "targets = " + quoteList(hosts)
 		case key == "pcmk_host_map":
 			fix = `targets = ["NODE"] and ports = { NODE = "PORT" }`
-		case strings.HasPrefix(key, "pcmk_delay"):
-			fix = "[quorum] fence_delay; the side whose groups weigh less waits longer automatically"
+		case key == "delay" || strings.HasPrefix(key, "pcmk_delay"):
+			// An agent's own delay could move one node's turn in a fence race onto the other's.
+			fix = "[quorum] fence_delay; the node with fewer groups waits longer automatically"
 		case strings.HasPrefix(key, "pcmk_"):
 			fix = "action, timeout, retries or monitor = { interval } of the device itself"
 		default:
