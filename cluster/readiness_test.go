@@ -57,6 +57,8 @@ func TestOnlyFaultsAreOutages(t *testing.T) {
 		"die n2 web/app; run 5s; order n3 move web n1":                    "", // it has recovered from that failure
 		"order n3 stop web; run 2s; crash n2; run 5s; order n3 start web": "",
 		"leave n2": "",
+		"fail n2 web/app hang-start; order n3 restart web":                                       "",
+		"kill n1; run 5s; restart n1; run 5s; kill n2; restart n2; run 5s; order n3 move web n1": "",
 		"crash n2": "n2",
 	} {
 		w := withService(t)
@@ -68,6 +70,36 @@ func TestOnlyFaultsAreOutages(t *testing.T) {
 		}
 		if g.State != api.GroupStarting || got != want {
 			t.Errorf("%s: web is %s, with the outage %+v", story, g.State, g.Outage)
+		}
+	}
+}
+
+func TestRestartAfterAnInterruptionIsAnOutage(t *testing.T) {
+	for _, story := range []string{
+		"crash n1; crash n3; run 20s; boot n1; boot n3",
+		"kill n1; kill n3; run 20s; restart n3",
+		"cut n1; cut n2; cut n3; run 20s; heal",
+		"crash n1; crash n2; run 20s; boot n2",
+		"crash n2; crash n3; run 20s; boot n2; boot n3",
+		"crash n1; crash n2; crash n3; run 20s; boot all",
+		"crash n2; boot n2",
+	} {
+		w := simulation.NewWorld(simulation.Options{})
+		play(t, w, `cluster nodes=n1,n2,n3 profile=normal; group web "n2 10.0.0.100 app" start=60s; boot all; run 10s`)
+		play(t, w, "fail n1 web/app hang-start; fail n2 web/app hang-start; fail n3 web/app hang-start; "+story+"; run 40s")
+		if g := web(w); g.State != api.GroupStarting || g.Outage == nil || g.Outage.Node != "n2" {
+			t.Errorf("%s: web is %s, with the outage %+v", story, g.State, g.Outage)
+		}
+	}
+}
+
+func TestDependentSharesTheOutage(t *testing.T) {
+	for story, want := range map[string]bool{"crash n1": true, "die n1 db/sql": true, "order n3 move db n3": false} {
+		w := simulation.NewWorld(simulation.Options{})
+		play(t, w, `cluster nodes=n1,n2,n3 profile=normal; group web "n2 10.0.0.100 app" start=60s after=db; group db "n1 sql"`)
+		play(t, w, "boot all; run 10s; fail n2 web/app hang-start; "+story+"; run 20s")
+		if g := web(w); g.Name != "web" || g.State != api.GroupStarting || (g.Outage != nil) != want {
+			t.Errorf("%s: %s is %s, with the outage %+v", story, g.Name, g.State, g.Outage)
 		}
 	}
 }

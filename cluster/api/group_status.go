@@ -40,7 +40,8 @@ type GroupStatus struct {
 	Pinned string `json:"pinned,omitempty"`
 	// Database is nil unless the group has a replicated database.
 	Database *DatabaseStatus `json:"database,omitempty"`
-	// Outage is set from a failure, or the loss of the owner, until the group runs again or is stopped by order.
+	// Outage is set from a failure, the loss of the owner or any other unplanned stop, until the group runs again or is
+	// stopped by order. While State is unknown, it may turn out to have run all the time.
 	Outage *Outage `json:"outage,omitempty"`
 	// Takeover is the node that would take the running group over if its owner were lost now. If none would, it is
 	// empty and Stranded says why. Risks are those of that takeover.
@@ -101,8 +102,11 @@ func (g GroupStatus) Movable() bool {
 // Outage is the newest reason why a group is down. Unlike a Failure, it outlasts a retry and a cleanup.
 type Outage struct {
 	Node     string `json:"node"`
-	Resource string `json:"resource,omitempty"` // that has failed on Node; empty: Node was the owner, and is lost
+	Resource string `json:"resource,omitempty"` // that has failed on Node; empty: Node was the owner
 	Reason   string `json:"reason,omitempty"`   // of that failure
+	// Lost means that the owner is silent or fenced. Without it and a Resource, the group has stopped there for another
+	// reason, such as a lease expiry.
+	Lost bool `json:"lost,omitempty"`
 }
 
 // ResourceStatus is one resource on the owner, or where it was last seen.

@@ -190,7 +190,7 @@ func (o *Outage) public() *Outage {
 	if o == nil {
 		return nil
 	}
-	return &Outage{Node: o.Node, Resource: o.Resource, Reason: redact(o.Reason)}
+	return &Outage{Node: o.Node, Resource: o.Resource, Reason: redact(o.Reason), Lost: o.Lost}
 }
 
 func (r Risk) public() Risk {

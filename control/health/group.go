@@ -67,8 +67,10 @@ func (a *assessment) assessTransition(g api.GroupStatus) {
 	switch o := g.Outage; {
 	case o == nil:
 		a.add(Warn, fmt.Sprintf("group %s is %s", g.Name, phase), "")
-	case o.Resource == "":
+	case o.Lost:
 		a.add(Crit, fmt.Sprintf("group %s is down since the loss of %s, and is %s", g.Name, o.Node, phase), "")
+	case o.Resource == "":
+		a.add(Crit, fmt.Sprintf("group %s is down since an interruption on %s, and is %s", g.Name, o.Node, phase), "")
 	default:
 		a.add(Crit, fmt.Sprintf("group %s is down since %s failed on %s, and is %s: %s",
 			g.Name, o.Resource, o.Node, phase, o.Reason), "fix the cause; Haven retries automatically")

@@ -74,7 +74,8 @@ func TestWitnessMayHaveAnotherUnit(t *testing.T) {
 func TestDownIsCriticalUntilItRuns(t *testing.T) {
 	for want, outage := range map[string]*api.Outage{
 		"WARN group web is starting on n1":                                            nil,
-		"CRIT group web is down since the loss of n2, and is starting on n1":          {Node: "n2"},
+		"CRIT group web is down since the loss of n2, and is starting on n1":          {Node: "n2", Lost: true},
+		"CRIT group web is down since an interruption on n1, and is starting on n1":   {Node: "n1"},
 		"CRIT group web is down since nginx failed on n2, and is starting on n1: 502": {Node: "n2", Resource: "nginx", Reason: "502"},
 	} {
 		h := Assess(api.Status{Node: "n1", Quorum: true, Index: 1, Groups: []api.GroupStatus{{

@@ -322,14 +322,14 @@ var logMutants = []mutant{
 	{
 		rule:   "a coordinator that cannot write does not count on a node that is leaving",
 		script: "story-disk-full-and-leaving", file: "internal/coordinator/log_health.go",
-		old: "stays := c.Leaving || !c.isLeaving(node)",
+		old: "stays := c.Leaving || !c.IsLeaving(node)",
 		new: "stays := true",
 	},
 	{
 		rule:   "a coordinator that cannot write and leaves lets others decide that leave too",
 		script: "story-disk-full-and-leaving", file: "internal/coordinator/log_health.go",
-		old: "stays := c.Leaving || !c.isLeaving(node)",
-		new: "stays := !c.isLeaving(node)",
+		old: "stays := c.Leaving || !c.IsLeaving(node)",
+		new: "stays := !c.IsLeaving(node)",
 	},
 	{
 		rule:   "a write that hangs is a failed disk",

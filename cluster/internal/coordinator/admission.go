@@ -191,7 +191,7 @@ func (c *Coordinator) VoteNeeded(node string) bool {
 	needed, staying := false, 0
 	for _, n := range c.consensus.NodeNames() {
 		needsQuorum := s.Node(n).Watchdog > 0 || s.OwnsPrerequisite(n)
-		stops := n != node && c.isLeaving(n) && needsQuorum && c.peers[n].hasActiveGroup()
+		stops := n != node && c.IsLeaving(n) && needsQuorum && c.peers[n].hasActiveGroup()
 		needed = needed || stops
 		if s.IsVoter(s.Node(n).RaftID) && (stops || c.presenceOf(n) == Present) {
 			staying++

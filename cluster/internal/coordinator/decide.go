@@ -192,7 +192,7 @@ func (c *Coordinator) whyReleased(name string, g *state.Group, p placement.Decis
 	switch {
 	case !g.Wanted || g.Halted != "":
 		return fmt.Sprintf("%s stops on %s", name, g.Owner)
-	case c.isLeaving(g.Owner):
+	case c.IsLeaving(g.Owner):
 		return fmt.Sprintf("%s is shutting down, and stops %s", g.Owner, name)
 	case c.needsRestart(g) && c.placer.keepsOldDefinition(name, g) == "":
 		return fmt.Sprintf("%s is being restarted", name)

@@ -28,7 +28,7 @@ func (c *Coordinator) HandOverIfDiskFails() {
 	writable := 0
 	for _, id := range c.log.State.Voters {
 		node := c.log.State.NodeByID(id)
-		stays := c.Leaving || !c.isLeaving(node) // a leaving node counts if this one is leaving too
+		stays := c.Leaving || !c.IsLeaving(node) // a leaving node counts if this one is leaving too
 		if node != c.Self && stays && c.canWrite(node) && c.log.Match(id) >= c.testIndex {
 			writable++
 		}

@@ -68,7 +68,7 @@ func (c *Coordinator) decideDependents(g *state.Group) {
 // ownersReport returns what the owner has reported under the group's newest entry. It is zero if there is no
 // such report.
 func (c *Coordinator) ownersReport(g *state.Group) protocol.GroupReport {
-	if g.Owner == "" || c.presenceOf(g.Owner) != Present && !c.isLeaving(g.Owner) {
+	if g.Owner == "" || c.presenceOf(g.Owner) != Present && !c.IsLeaving(g.Owner) {
 		return protocol.GroupReport{}
 	}
 	if r := c.peers[g.Owner].report[g.Spec.Name]; r.Index >= g.Index {
@@ -193,7 +193,7 @@ func (c *Coordinator) stopDependentsFirst(g *state.Group, p placement.Decision) 
 // stopIsBlocked reports whether a stop of the group may have to wait for long. Its other dependents then keep running:
 // stopping them would gain nothing. A shutdown has a deadline of its own.
 func (c *Coordinator) stopIsBlocked(g *state.Group, stops []pendingStop) bool {
-	return slices.ContainsFunc(stops, pendingStop.stuck) && !c.isLeaving(g.Owner)
+	return slices.ContainsFunc(stops, pendingStop.stuck) && !c.IsLeaving(g.Owner)
 }
 
 // pendingStop is the stop of a dependent on a node that is not known to be done.
@@ -214,7 +214,7 @@ func (c *Coordinator) pendingStops(g *state.Group, p placement.Decision) (all []
 		return nil
 	}
 	for _, d := range config.Reachable(s.Dependents, g) {
-		if c.isLeaving(g.Owner) && (s.Frozen(d) || len(d.Blocks) > 0) {
+		if c.IsLeaving(g.Owner) && (s.Frozen(d) || len(d.Blocks) > 0) {
 			continue
 		}
 		if node, active := c.activeOn(d); active {

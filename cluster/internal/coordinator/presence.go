@@ -198,8 +198,8 @@ func (c *Coordinator) markOut(node string) {
 	}
 }
 
-// isLeaving reports whether a node is shutting down in order, and still answers.
-func (c *Coordinator) isLeaving(node string) bool {
+// IsLeaving reports whether a node is shutting down in order, and still answers.
+func (c *Coordinator) IsLeaving(node string) bool {
 	if node == c.Self {
 		return c.Leaving
 	}

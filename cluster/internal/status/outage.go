@@ -1,14 +1,17 @@
 package status
 
 import (
+	"slices"
+
 	"haven/cluster/api"
+	"haven/cluster/internal/state"
 )
 
 // outageOf returns GroupStatus.Outage for the group at a position of the next view.
 //
 // The log does not know when a group runs, and a retry clears the failure that it follows. So each view takes the
 // outage over from the one before it, which may be that of the previous coordinator.
-func (rep *Reporter) outageOf(g *api.GroupStatus, position int) *api.Outage {
+func (rep *Reporter) outageOf(g *api.GroupStatus, logged *state.Group, position int) *api.Outage {
 	if g.State == api.GroupRunning || !g.ShouldRun() {
 		return nil
 	}
@@ -17,9 +20,42 @@ func (rep *Reporter) outageOf(g *api.GroupStatus, position int) *api.Outage {
 		return &api.Outage{Node: f.Node, Resource: f.Resource, Reason: f.Reason}
 	}
 	if before.Owner != "" && rep.coordinator.IsLost(before.Owner) {
-		return &api.Outage{Node: before.Owner}
+		return &api.Outage{Node: before.Owner, Lost: true}
 	}
-	return before.Outage
+	switch {
+	case before.Outage != nil:
+		return before.Outage
+	case logged.Interrupted != "":
+		return rep.prerequisiteOutage(g)
+	case rep.stoppedUnplanned(g, logged, before):
+		return &api.Outage{Node: g.Owner}
+	}
+	return nil
+}
+
+// prerequisiteOutage returns the outage of a group that g comes after, or nil if none has stopped for a fault.
+func (rep *Reporter) prerequisiteOutage(g *api.GroupStatus) *api.Outage {
+	for _, name := range g.After {
+		if o := rep.viewedGroup(name, 0).Outage; o != nil {
+			return o
+		}
+	}
+	return nil
+}
+
+// stoppedUnplanned reports whether a group that was last known to run on its owner no longer does, and nothing has asked
+// for that. A lease expiry, a quorum loss or a quick reboot leave no record, so it is the plan that needs evidence.
+func (rep *Reporter) stoppedUnplanned(g *api.GroupStatus, logged *state.Group, before *api.GroupStatus) bool {
+	ran := before.State == api.GroupRunning && before.Grant == g.Grant
+	// A node has no view after it has lost quorum as the coordinator, or after its own start.
+	mayHaveRun := ran || rep.view == nil
+	if g.Owner == "" || !mayHaveRun {
+		return false
+	}
+	isChanging := func(r api.ResourceStatus) bool { return r.Changing }
+	reconfigured := logged.Changed || slices.ContainsFunc(g.Resources, isChanging)
+	ordered := logged.Restart || rep.consensus.Log.State.Frozen(logged) || rep.coordinator.IsLeaving(g.Owner)
+	return !reconfigured && !ordered
 }
 
 // viewedGroup returns a group as it is in the newest view, or a zero status. It is probably at that position.

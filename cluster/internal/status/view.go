@@ -129,7 +129,7 @@ func (rep *Reporter) continuePass() bool {
 
 		timers := rep.step.PendingTimers
 		out := rep.groupStatus(g.Group, nil)
-		out.Outage = rep.outageOf(&out, d.next)
+		out.Outage = rep.outageOf(&out, g.Group, d.next)
 		if out.State == api.GroupRunning && g.Owner != "" {
 			forecast.DescribeFailover(&out, g.Group)
 		}
