@@ -104,6 +104,31 @@ func TestDependentSharesTheOutage(t *testing.T) {
 	}
 }
 
+// The history measures outages by the status, so one moment with the view from before a partition would shorten them.
+func TestNoStaleViewAfterAPartition(t *testing.T) {
+	for _, node := range []string{"n2", "n3"} {
+		w := withService(t)
+		play(t, w, "delay 20ms; fail n1 web/app hang-start; fail n2 web/app hang-start; cut n2; cut n3; run 20s; heal")
+		for range 1000 {
+			play(t, w, "run 5ms")
+			if g := w.Status(node).Groups[0]; g.State == api.GroupRunning {
+				t.Fatalf("%s shows web as running on %s", node, g.Owner)
+			}
+		}
+		if s := w.Status(node); s.Version == 0 {
+			t.Errorf("%s has no new view", node)
+		}
+	}
+	w := withService(t)
+	play(t, w, "delay 20ms; cut n2; run 20s; heal")
+	for range 1000 {
+		play(t, w, "run 5ms")
+		if g := w.Status("n2").Groups[0]; g.State == api.GroupRunning && g.Owner == "n2" {
+			t.Fatal("n2 shows that it still runs web")
+		}
+	}
+}
+
 // readiness sums up what the status says about the failover of web.
 func readiness(w *simulation.World) string {
 	g := web(w)

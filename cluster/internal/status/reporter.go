@@ -10,6 +10,7 @@ import (
 	"haven/cluster/internal/step"
 	"haven/cluster/placement"
 	"haven/cluster/protocol"
+	"haven/internal/clock"
 )
 
 // LocalNode is what the status shows of this node without the help of a coordinator.
@@ -30,6 +31,9 @@ type Reporter struct {
 	view    *api.Status // the newest view, built here or received; may be nil
 	version uint64      // of the newest view built here; it keeps rising across terms
 	draft   draft
+	// stale means that this node has lost contact since it got view. Only outages are still taken from it.
+	stale        bool
+	contactSince clock.Instant // when contact returned, while stale
 }
 
 // New returns a Reporter that has no view yet.
@@ -58,7 +62,7 @@ func (rep *Reporter) clusterStatus() *api.Status {
 			s.Quorum = false
 			s.Waiting, s.Unheard = rep.obstacleToQuorum()
 		}
-		if v := rep.view; v != nil {
+		if v := rep.view; v != nil && !rep.stale {
 			s.Version = v.Version
 			s.Groups = rep.withOwnGrants(v.Groups)
 		} else {
@@ -93,7 +97,7 @@ func (rep *Reporter) clusterStatus() *api.Status {
 // new coordinator from deciding.
 func (rep *Reporter) hasUsableView() bool {
 	v := rep.view
-	if v == nil || rep.consensus.Log == nil {
+	if v == nil || rep.stale || rep.consensus.Log == nil {
 		return false
 	}
 	return v.Term >= rep.consensus.Log.Term() || rep.consensus.Hears(v.Coordinator)

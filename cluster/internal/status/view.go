@@ -56,9 +56,11 @@ func (d *draft) beginPass(groups int, l *consensus.Log) {
 	d.configIndex = l.State.ConfigIndex
 }
 
-// RefreshView builds a new view after a change, and sends it to all nodes. It does nothing on a follower.
+// RefreshView builds a new view after a change, and sends it to all nodes. A follower only checks that its own
+// is still current.
 func (rep *Reporter) RefreshView() {
 	if !rep.consensus.Active() {
+		rep.expireView()
 		return
 	}
 	d := &rep.draft
@@ -87,9 +89,26 @@ func (rep *Reporter) RefreshView() {
 	rep.version++
 	v.Version = rep.version
 	rep.view = v
+	rep.stale = false
 	d.differs = false
 	rep.step.Changed = true
 	rep.coordinator.BroadcastView()
+}
+
+// expireView marks the view as stale when contact is lost. After a partition the first heartbeat arrives before the
+// next view, and the old one would show groups as running that have long stopped. If the coordinator sends no other
+// within a deadtime, perhaps because nothing has changed, it is asked for one.
+func (rep *Reporter) expireView() {
+	switch {
+	case !rep.consensus.InContact():
+		rep.stale = true
+		rep.contactSince = clock.Instant{}
+	case !rep.stale:
+	case rep.contactSince.IsZero():
+		rep.contactSince = rep.step.Now
+	case rep.step.Now.Shortest(rep.contactSince) >= rep.consensus.Deadtime(): // each heartbeat is a step
+		rep.consensus.ConfirmView(0)
+	}
 }
 
 // passIsDue reports whether a pass is to begin or continue now.
@@ -203,6 +222,7 @@ func (rep *Reporter) HandleView(m *protocol.Message) {
 		next.Groups = groups
 	}
 	rep.view = &next
+	rep.stale = false
 	rep.consensus.ConfirmView(v.Version)
 	rep.step.Changed = true
 }
