@@ -160,7 +160,7 @@ var electionMutants = []mutant{
 	{
 		rule:   "witness: if it is offline, a node that shuts down leaves the only vote to the other",
 		script: "story-tiebreaker-shutdown", file: "internal/coordinator/admission.go",
-		old: " || ad.demoteForLeave(node)",
+		old: " || ad.waitsToLeave(node)",
 		new: "",
 	},
 	{

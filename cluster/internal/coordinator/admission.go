@@ -163,7 +163,7 @@ func (ad *admission) decideLeave(node string, ns *state.Node, p *peer) {
 	if !ad.runsNothing(node) || ad.voterChangePending() {
 		return
 	}
-	if c.VoteNeeded(node) || ad.demoteForLeave(node) {
+	if c.VoteNeeded(node) || ad.waitsToLeave(node) {
 		return
 	}
 	if s.IsVoter(ns.RaftID) && len(s.Voters) == 2 && c.consensus.HasOtherNodeVoter(node) {

@@ -22,6 +22,9 @@ const demoteStoppedAfter = 10 * time.Second
 // demotionDelay returns how long a voter has to be away before it may lose its vote.
 func (ad *admission) demotionDelay(node string) time.Duration {
 	c := ad.coordinator
+	if slices.ContainsFunc(c.log.State.RemainingVoters(), ad.waitsToLeave) {
+		return 0
+	}
 	cfg := c.consensus.Config()
 	dependsOnWitness := !cfg.IsWitness(node) && slices.ContainsFunc(cfg.Voters(), cfg.IsWitness)
 	if dependsOnWitness && c.log.State.UsesTiebreaker() && c.isOut(node) {
@@ -45,6 +48,9 @@ func (ad *admission) decideDemotion() {
 		return
 	}
 	reason := fmt.Sprintf("%s has been away for %v and has no vote until it is back", lost, ad.demotionDelay(lost))
+	if ad.demotionDelay(lost) == 0 {
+		reason = lost + " is offline while another voter shuts down, and has no vote until it is back"
+	}
 	if len(s.Voters) == 3 && !s.UsesTiebreaker() {
 		others := slices.DeleteFunc(s.RemainingVoters(), func(n string) bool { return n == lost })
 		if len(others) != 2 || s.Pair(others).Reason != "" {
@@ -85,7 +91,7 @@ func (ad *admission) countVoters() (present int, lost string) {
 	for _, id := range s.Voters {
 		node := s.NodeByID(id)
 		switch p := c.presenceOf(node); {
-		case p == Present:
+		case p == Present, ad.waitsToLeave(node):
 			present++
 			delete(ad.offline, node)
 		case p == Awaited:

@@ -88,30 +88,18 @@ func (ad *admission) nodeVotesFirst(witness string) bool {
 	return slices.ContainsFunc(ad.healthyVoters(), isOtherNode)
 }
 
-// demoteForLeave takes the vote of a third voter that is offline, before a node leaves whose vote makes the majority.
-// It reports whether it has proposed that. The leaving node is then one of two voters, and can give up its own.
-func (ad *admission) demoteForLeave(leaving string) bool {
+// waitsToLeave reports whether a node that is ready to leave would take the quorum with it, because the third voter is
+// offline. That one loses its vote first (demotionDelay). The node is then one of two voters, and can give up its own.
+func (ad *admission) waitsToLeave(node string) bool {
 	c := ad.coordinator
 	s := c.log.State
-	stillVotes := s.Node(leaving).Joined && s.IsVoter(s.Node(leaving).RaftID)
-	if len(s.Voters) != 3 || !s.UsesTiebreaker() || !stillVotes || s.Pending != nil {
+	if len(s.Voters) != 3 || !c.IsLeaving(node) || !s.UsesTiebreaker() || s.Pending != nil {
 		return false
 	}
-	offline, nodeStays := "", false
-	for _, node := range s.RemainingVoters() {
-		switch {
-		case node == leaving:
-		case c.presenceOf(node) == Present:
-			nodeStays = !s.Config.IsWitness(node)
-		case ad.isOffline(node):
-			offline = node
-		}
-	}
-	if offline == "" || !nodeStays {
-		return false
-	}
-	ad.demote(offline, fmt.Sprintf("%s is offline while %s shuts down, and has no vote until it is back", offline, leaving))
-	return true
+	stillVotes := s.Node(node).Joined && s.IsVoter(s.Node(node).RaftID)
+	stays := func(n string) bool { return c.presenceOf(n) == Present && !s.Config.IsWitness(n) }
+	voters := s.RemainingVoters()
+	return stillVotes && ad.runsNothing(node) && slices.ContainsFunc(voters, stays) && slices.ContainsFunc(voters, ad.isOffline)
 }
 
 // isOffline reports whether a voter is silent, or has shut down more than deadtime ago. So a shutdown of the whole
