@@ -43,6 +43,7 @@ var (
 	quorum        = gauge("cluster_quorum", "1 while a coordinator with a majority is in contact with this node.")
 	alone         = gauge("cluster_alone", "1 while one of two nodes decides alone.")
 	coordinator   = gauge("cluster_coordinator", "1 for the coordinator, as seen by this node.", "node")
+	tiebreaker    = gauge("cluster_tiebreaker", "1 for the node that holds the tie-breaking vote; absent while none does.", "node")
 	isCoordinator = gauge("coordinator", "1 on the coordinator.")
 	term          = gauge("cluster_term", "The coordinator's term: it rises with every election.")
 	index         = gauge("cluster_log_index", "The newest entry of the log that this node has applied.")
@@ -239,6 +240,9 @@ func (c *collector) collectCluster(put emitter, links []health.Link, directors [
 	put(alone, boolValue(s.Alone))
 	if s.Coordinator != "" {
 		put(coordinator, 1, s.Coordinator)
+	}
+	if s.Tiebreaker != "" {
+		put(tiebreaker, 1, s.Tiebreaker)
 	}
 	put(isCoordinator, boolValue(s.Coordinator == s.Node && s.Node != ""))
 	put(term, float64(s.Term))
