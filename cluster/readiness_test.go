@@ -189,7 +189,7 @@ func TestEvidenceOnlyWarns(t *testing.T) {
 	w := withService(t)
 	open := protocol.Surveyed{Group: "web", Facts: []protocol.Fact{{Name: "port", Value: "open"}}}
 	closed := protocol.Surveyed{Group: "web", Facts: []protocol.Fact{{Name: "port", Value: "closed", Fault: "it is closed"}}}
-	faulty := protocol.Surveyed{Group: "web", Facts: []protocol.Fact{{Name: "iscsi", Fault: "tgt has the target"}}}
+	faulty := protocol.Surveyed{Group: "web", Facts: []protocol.Fact{{Name: "iscsi", Unconditional: true, Fault: "tgt has the target"}}}
 	for _, c := range []struct {
 		node string
 		ev   protocol.Event

@@ -72,10 +72,11 @@ type GroupReport struct {
 
 // Fact is a property of a machine that should be the same on a group's standby as on its owner, such as
 // whether the firewall lets clients reach a port. Only a fact that both nodes report is compared.
-// One without a Value is a fault of the standby whatever the owner reports.
 type Fact struct {
 	Name  string `json:"n"`
 	Value string `json:"v"`
+	// Unconditional means that Fault counts whatever the owner reports. Value is then not used.
+	Unconditional bool `json:"u,omitempty"`
 	// Fault describes Value, and Fix is its remedy. Both are empty for a Value that does no harm, whatever
 	// the owner has.
 	Fault string `json:"t,omitempty"`

@@ -87,7 +87,7 @@ func (s *Surveyor) collect(ctx context.Context, m *Machine, recheck bool) map[st
 	for _, g := range m.groups() {
 		all := slices.Concat(s.ports[g.Name], m.unitFacts(g, storageUnits, known), nfsFacts(g, known))
 		for _, c := range foreignTargets(ctx, m, g.Resources) {
-			all = append(all, protocol.Fact{Name: "iscsi", Fault: c.text, Fix: c.fix})
+			all = append(all, protocol.Fact{Name: "iscsi", Unconditional: true, Fault: c.text, Fix: c.fix})
 		}
 		if len(all) > 0 {
 			facts[g.Name] = all
@@ -103,7 +103,7 @@ func timeoutFacts(m *Machine, program string) map[string][]protocol.Fact {
 	for _, g := range m.groups() {
 		if slices.ContainsFunc(g.Resources, isService) {
 			facts[g.Name] = []protocol.Fact{{
-				Name:  "survey",
+				Name: "survey", Unconditional: true,
 				Fault: fmt.Sprintf("%s does not answer within %s, so the node cannot be checked", program, runTimeout),
 				Fix:   "find out why " + program + " hangs",
 			}}

@@ -101,6 +101,9 @@ func TestSurvey(t *testing.T) {
 			if !ok {
 				return "unknown", programs
 			}
+			if facts["db"][0].Unconditional {
+				return "fault", programs
+			}
 			return facts["db"][0].Value, programs
 		}
 		if got, _ := survey("", false); got != portClosed {
@@ -118,8 +121,8 @@ func TestSurvey(t *testing.T) {
 		for range surveyAttempts - 1 {
 			survey("", true)
 		}
-		if got, _ := survey("", true); got != "" {
-			t.Errorf("after %d timeouts: %q, want a fault without a value", surveyAttempts, got)
+		if got, _ := survey("", true); got != "fault" {
+			t.Errorf("after %d timeouts: %q, want a fault", surveyAttempts, got)
 		}
 		if got, _ := survey("3306/tcp", false); got != portOpen {
 			t.Errorf("after the timeouts have ended: %s", got)

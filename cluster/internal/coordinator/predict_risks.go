@@ -44,7 +44,7 @@ func (l *loss) standbyRisks(g *state.Group, node string) (risks []api.Risk) {
 		})
 	}
 	for _, f := range standby.Facts {
-		if f.Value == "" {
+		if f.Unconditional {
 			risks = append(risks, api.Risk{
 				Code: api.RiskDoctor, Node: node, Text: "on " + node + ", " + f.Fault, Fix: "on " + node + ": " + f.Fix,
 			})
@@ -73,7 +73,7 @@ func (c *Coordinator) reportOf(node string, g *state.Group) protocol.GroupReport
 func harmfulDifferences(standby, owner []protocol.Fact) (faults []protocol.Fact) {
 	for _, own := range standby {
 		differs := func(f protocol.Fact) bool { return f.Name == own.Name && f.Value != own.Value }
-		if own.Fault != "" && own.Value != "" && slices.ContainsFunc(owner, differs) {
+		if own.Fault != "" && !own.Unconditional && slices.ContainsFunc(owner, differs) {
 			faults = append(faults, own)
 		}
 	}
