@@ -16,13 +16,22 @@ var _ agents.Verifier = (*Agent)(nil)
 
 // Verify checks drbd.conf against the cluster configuration.
 func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
+	return a.verify(c, g, i).warnings
+}
+
+// FailoverFaults returns those warnings of Verify that keep this node from becoming Primary while its peer is down.
+func (a *Agent) FailoverFaults(c *config.Cluster, g *config.Group, i int) []string {
+	return a.verify(c, g, i).faults
+}
+
+func (a *Agent) verify(c *config.Cluster, g *config.Group, i int) verifier {
 	k := Kernel{Root: a.Root}
 	conf, err := k.Conf()
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return nil // MissingPrerequisite reports it
+		return verifier{} // MissingPrerequisite reports it
 	case err != nil:
-		return []string{"drbddisk: " + err.Error()}
+		return verifier{warnings: []string{"drbddisk: " + err.Error()}}
 	}
 
 	v := verifier{kernel: &k, conf: conf, cluster: c, group: g, resource: g.Resources[i]}
@@ -33,7 +42,7 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 		v.checkFilesystems(i)
 		v.checkFiles()
 	}
-	return v.warnings
+	return v
 }
 
 // verifier collects the warnings about one resource of a group.
@@ -45,6 +54,7 @@ type verifier struct {
 	resource config.Resource
 	version  string
 	warnings []string
+	faults   []string // the warnings that break a failover
 }
 
 // Paths of the haven command. The suggested handlers name the first, unless this node has only the second.
@@ -66,6 +76,13 @@ func (v *verifier) warn(format string, args ...any) {
 	if !slices.Contains(v.warnings, text) {
 		v.warnings = append(v.warnings, text)
 	}
+}
+
+// fault is warn for a finding that breaks a failover to this node.
+func (v *verifier) fault(format string, args ...any) {
+	known := len(v.warnings)
+	v.warn(format, args...)
+	v.faults = append(v.faults, v.warnings[known:]...)
 }
 
 // position formats a position in drbd.conf.
@@ -304,7 +321,7 @@ func (v *verifier) checkFencing(r *ConfResource) {
 			`and handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`,
 			position(r.File, r.Line), r.Name, v.fencingSection())
 	case policy != "dont-care" && !hasHandler:
-		v.warn(`%s: fencing %s without a fence-peer handler: the peer can never be outdated, and a failover with this peer away is refused: `+
+		v.fault(`%s: fencing %s without a fence-peer handler: the peer can never be outdated, and a failover with this peer away is refused: `+
 			`handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`, where.position(), policy)
 	}
 
@@ -388,7 +405,7 @@ func (v *verifier) checkHandlers(r *ConfResource, handler string, hs statement) 
 	}
 	for _, other := range foreignHandlers {
 		if strings.Contains(handler, other.program) {
-			v.warn(`%s: fence-peer %q asks %s, which does not run here: write fence-peer "/usr/bin/haven drbd fence-peer"`,
+			v.fault(`%s: fence-peer %q asks %s, which does not run here: write fence-peer "/usr/bin/haven drbd fence-peer"`,
 				hs.position(), handler, other.manager)
 		}
 	}
@@ -396,7 +413,7 @@ func (v *verifier) checkHandlers(r *ConfResource, handler string, hs statement) 
 		v.warn(`%s: after-resync-target %q is Pacemaker's: write after-resync-target "/usr/bin/haven drbd unfence-peer"`, s.position(), after)
 	}
 	if program, _, _ := strings.Cut(handler, " "); strings.HasPrefix(program, "/") && !v.fileExists(program) {
-		v.warn("%s: fence-peer: %s is not on this node: DRBD gets no answer, and writes stay frozen when the peer dies (command -v haven)",
+		v.fault("%s: fence-peer: %s is not on this node: DRBD gets no answer, and writes stay frozen when the peer dies (command -v haven)",
 			hs.position(), program)
 	}
 }

@@ -20,16 +20,17 @@ const surveyMaxAge = 10 * time.Minute
 const surveyAttempts = 3
 
 // Surveyor collects again and again what Diagnose knows to break a failover to this node: faults, and facts that must
-// be as on the owner. For groups of virtual IPs alone it runs no program. The zero value is ready for use. It is not
-// safe for concurrent use.
+// be as on the owner. For groups of virtual IPs alone it runs no program, except beside conntrackd. The zero value is
+// ready for use. It is not safe for concurrent use.
 type Surveyor struct {
 	cluster   *config.Cluster
 	collected time.Time         // when all facts were last collected
 	hasPorts  bool              // a group of this node has a known port
 	firewall  [sha256.Size]byte // the fingerprint that ports is valid for
 	ports     map[string][]protocol.Fact
-	costly    map[string]string // see imageFacts and nfsSettingFacts
-	timeouts  int               // of consecutive surveys
+	costly    map[string]string          // see imageFacts and nfsSettingFacts
+	faults    map[string][]protocol.Fact // see failoverFaults; as costly
+	timeouts  int                        // of consecutive surveys
 }
 
 // Survey returns the facts by group. m must be a new Machine with a Cluster. If recheck is set, it also renews the facts
@@ -79,13 +80,16 @@ func (s *Surveyor) collect(ctx context.Context, m *Machine, recheck bool) map[st
 		imageFacts(ctx, m, s.costly)
 		nfsSettingFacts(ctx, m, s.costly)
 	}
+	if outdated || recheck && len(s.faults) > 0 {
+		s.faults = failoverFaults(ctx, m)
+	}
 	known := maps.Clone(s.costly)
 	exportFacts(m, known)
 	storageUnits := m.units(ctx, m.services(true)...)
 
 	facts := map[string][]protocol.Fact{}
 	for _, g := range m.groups() {
-		all := slices.Concat(s.ports[g.Name], m.unitFacts(g, storageUnits, known), nfsFacts(g, known))
+		all := slices.Concat(s.ports[g.Name], m.unitFacts(g, storageUnits, known), nfsFacts(g, known), hookFacts(g), s.faults[g.Name])
 		for _, c := range foreignTargets(ctx, m, g.Resources) {
 			all = append(all, protocol.Fact{Name: "iscsi", Unconditional: true, Fault: c.text, Fix: c.fix})
 		}

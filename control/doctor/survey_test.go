@@ -183,3 +183,62 @@ func TestSurveyNoticesAChangeWithoutNft(t *testing.T) {
 		}
 	}
 }
+
+func TestFailoverChecksBlameTheRightGroup(t *testing.T) {
+	aws := map[string]string{"/sys/class/dmi/id/sys_vendor": "Amazon EC2\n"}
+	awsNIC := map[string]string{"/sys/class/dmi/id/sys_vendor": "Amazon EC2\n", "/sys/class/net/eth0/device": ""}
+	runs := func(agent string) func(*Machine) {
+		return func(m *Machine) {
+			g := &m.Cluster.Groups[0]
+			g.Resources = append(g.Resources, config.Resource{Name: agent, Agent: agent})
+		}
+	}
+	wrongSource := map[string]string{listSockets: socket("0.0.0.0", "unbound")}
+	resolver := func(m *Machine) {
+		runs("unbound")(m)
+		answersFrom("127.0.0.1")(m)
+	}
+	drbdConf := func(handler string) map[string]string {
+		return map[string]string{
+			"/usr/bin/haven": "",
+			"/etc/drbd.conf": `resource r0 { disk { fencing resource-only; } handlers { fence-peer "` + handler + `"; } }`,
+		}
+	}
+	for name, c := range map[string]struct {
+		fixture fixture
+		want    string
+	}{
+		"a good machine":       {fixture{}, ""},
+		"a cloud":              {fixture{files: awsNIC}, "cloud"},
+		"a tunnel in a cloud":  {fixture{files: aws}, ""},
+		"a restart policy":     {fixture{programs: engine("docker start -a db", "docker.service", "/db always")}, "containers"},
+		"a resolver":           {fixture{programs: wrongSource, change: resolver}, "dns"},
+		"DNS beside the group": {fixture{programs: wrongSource, change: answersFrom("127.0.0.1")}, ""},
+		"a missing handler":    {fixture{files: drbdConf("/opt/haven drbd fence-peer"), change: runs("drbddisk")}, "drbd"},
+		"a good handler":       {fixture{files: drbdConf("/usr/bin/haven drbd fence-peer"), change: runs("drbddisk")}, ""},
+		"masquerade": {fixture{
+			files:    map[string]string{"/etc/conntrackd/conntrackd.conf": "Sync {}"},
+			programs: map[string]string{"nft list ruleset": "oifname \"eth0\" masquerade\n"},
+		}, "masquerade"},
+	} {
+		m := c.fixture.machine(t)
+		m.Cluster.Groups = append(m.Cluster.Groups, config.Group{Name: "other", Nodes: []string{m.Node}})
+		facts, _ := new(Surveyor).Survey(t.Context(), m, false)
+		got := ""
+		for _, f := range facts["db"] {
+			if f.Unconditional {
+				got += f.Name
+			}
+		}
+		if got != c.want || len(facts["other"]) > 0 {
+			t.Errorf("%s: got %+v, want the fault %q", name, facts, c.want)
+		}
+	}
+}
+
+func TestMissingStartHookIsAFact(t *testing.T) {
+	g := config.Group{Hooks: config.GroupHooks{Start: []string{t.TempDir() + "/move-route"}}}
+	if got := hookFacts(&g); len(got) != 1 || !strings.Contains(got[0].Fault, "move-route is not on this node") {
+		t.Errorf("got %+v", got)
+	}
+}

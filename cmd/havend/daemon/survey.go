@@ -32,7 +32,7 @@ func (d *daemon) surveyMachine(ctx context.Context) {
 		m := doctor.Local(resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "survey"}, d.settings.StateDir)
 		m.Cluster = active
 		m.Node = d.self.node
-		facts, ok := surveyor.Survey(ctx, m, slices.ContainsFunc(d.view.status.Load().Groups, standbyDiffers))
+		facts, ok := surveyor.Survey(ctx, m, slices.ContainsFunc(d.view.status.Load().Groups, hasSurveyedRisk))
 		if ok && process.CheckDescriptors() == nil { // without a free descriptor no program has run
 			d.reportFacts(reported, facts)
 			reported = facts
@@ -41,8 +41,9 @@ func (d *daemon) surveyMachine(ctx context.Context) {
 	}
 }
 
-func standbyDiffers(g api.GroupStatus) bool {
-	return slices.ContainsFunc(g.Risks, func(r api.Risk) bool { return r.Code == api.RiskDiffers })
+// hasSurveyedRisk reports whether a survey is the evidence against a takeover. Its remedy should be noticed soon.
+func hasSurveyedRisk(g api.GroupStatus) bool {
+	return slices.ContainsFunc(g.Risks, func(r api.Risk) bool { return r.Code == api.RiskDiffers || r.Code == api.RiskDoctor })
 }
 
 // reportFacts delivers the facts of the groups for which they have changed.
