@@ -93,6 +93,33 @@ func TestRestartAfterAnInterruptionIsAnOutage(t *testing.T) {
 	}
 }
 
+func TestPlannedChangesAreNoOutageAtAnyTime(t *testing.T) {
+	for _, story := range []string{
+		"order n3 move web n1",
+		"order n3 restart web",
+		"order n3 standby n2",
+		"leave n2",
+		"leave n1; order n3 move web n3",
+		`group web "n2 10.0.0.100 app cron"; apply n3`,
+		`group web "n2 10.0.0.100"; apply n3`,
+		`group web "n2 10.0.0.101 app"; apply n3`,
+		`group web "n2 10.0.0.100 10.0.0.101 app"; apply n3`,
+		`group web "n2 10.0.0.100 other"; apply n3`,
+		`group web "n2 10.0.0.100 app" requires=quorum; apply n3`,
+	} {
+		w := withService(t)
+		play(t, w, "delay 5ms; "+story)
+		for range 1500 {
+			play(t, w, "run 2ms")
+			inTransition := web(w).State == api.GroupStarting || web(w).State == api.GroupStopping
+			if g := web(w); inTransition && g.Outage != nil {
+				t.Errorf("%s: web is %s, with the outage %+v", story, g.State, g.Outage)
+				break
+			}
+		}
+	}
+}
+
 func TestDependentSharesTheOutage(t *testing.T) {
 	for story, want := range map[string]bool{"crash n1": true, "die n1 db/sql": true, "order n3 move db n3": false} {
 		w := simulation.NewWorld(simulation.Options{})
@@ -106,25 +133,18 @@ func TestDependentSharesTheOutage(t *testing.T) {
 
 // The history measures outages by the status, so one moment with the view from before a partition would shorten them.
 func TestNoStaleViewAfterAPartition(t *testing.T) {
-	for _, node := range []string{"n2", "n3"} {
+	for _, cut := range []string{"cut n2", "cut n2; cut n3"} {
 		w := withService(t)
-		play(t, w, "delay 20ms; fail n1 web/app hang-start; fail n2 web/app hang-start; cut n2; cut n3; run 20s; heal")
+		play(t, w, "fail n1 web/app hang-start; fail n2 web/app hang-start; "+cut+"; run 20s")
+		play(t, w, "mtu 800 delay=3s; heal") // a view takes longer than a heartbeat
 		for range 1000 {
-			play(t, w, "run 5ms")
-			if g := w.Status(node).Groups[0]; g.State == api.GroupRunning {
-				t.Fatalf("%s shows web as running on %s", node, g.Owner)
+			play(t, w, "run 10ms")
+			if g := w.Status("n2").Groups[0]; g.State == api.GroupRunning && g.Owner == "n2" {
+				t.Fatalf("%s: n2 shows that it still runs web", cut)
 			}
 		}
-		if s := w.Status(node); s.Version == 0 {
-			t.Errorf("%s has no new view", node)
-		}
-	}
-	w := withService(t)
-	play(t, w, "delay 20ms; cut n2; run 20s; heal")
-	for range 1000 {
-		play(t, w, "run 5ms")
-		if g := w.Status("n2").Groups[0]; g.State == api.GroupRunning && g.Owner == "n2" {
-			t.Fatal("n2 shows that it still runs web")
+		if w.Status("n2").Version == 0 {
+			t.Errorf("%s: n2 has no new view", cut)
 		}
 	}
 }

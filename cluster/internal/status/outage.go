@@ -53,7 +53,8 @@ func (rep *Reporter) stoppedUnplanned(g *api.GroupStatus, logged *state.Group, b
 		return false
 	}
 	isChanging := func(r api.ResourceStatus) bool { return r.Changing }
-	reconfigured := logged.Changed || slices.ContainsFunc(g.Resources, isChanging)
+	resized := ran && len(before.Resources) != len(g.Resources)
+	reconfigured := logged.Changed || resized || slices.ContainsFunc(g.Resources, isChanging)
 	ordered := logged.Restart || rep.consensus.Log.State.Frozen(logged) || rep.coordinator.IsLeaving(g.Owner)
 	return !reconfigured && !ordered
 }
