@@ -172,8 +172,8 @@ var electionMutants = []mutant{
 	{
 		rule:   "status: the view of a lost coordinator is not shown",
 		script: "story-slow-election-status", file: "internal/status/reporter.go",
-		old: "return v.Term >= rep.consensus.Log.Term() || rep.consensus.Hears(v.Coordinator)",
-		new: "return true",
+		old: "return rep.view != nil && !rep.stale && ",
+		new: "return rep.view != nil && ",
 	},
 	{
 		rule:   "a coordinator that hears again sends a heartbeat at once",

@@ -92,15 +92,10 @@ func (rep *Reporter) clusterStatus() *api.Status {
 	return s
 }
 
-// hasUsableView reports whether the newest view may be shown. That of a previous coordinator may while it is heard,
-// as in a handover. Otherwise it still has that node online and its groups running, for as long as slow disks keep the
-// new coordinator from deciding.
+// hasUsableView reports whether the newest view may be shown. That of a lost coordinator has that node online and its
+// groups running, for as long as slow disks keep the new one from deciding. It becomes stale with the loss of contact.
 func (rep *Reporter) hasUsableView() bool {
-	v := rep.view
-	if v == nil || rep.stale || rep.consensus.Log == nil {
-		return false
-	}
-	return v.Term >= rep.consensus.Log.Term() || rep.consensus.Hears(v.Coordinator)
+	return rep.view != nil && !rep.stale && rep.consensus.Log != nil
 }
 
 // updateView returns a copy of the coordinator's view, with the parts that this node knows better taken from own.
