@@ -48,6 +48,9 @@ const makeSimSeeds = 300
 // makeSimLeaseSeeds is how many of those are for leases: see simulation.IsLeaseSeed.
 const makeSimLeaseSeeds = makeSimSeeds / 8
 
+// makeSimDirectedSeeds is how many of them draw one rare sequence: see simulation.IsDirectedSeed.
+const makeSimDirectedSeeds = makeSimSeeds / 16
+
 // edit is one replacement.
 type edit struct{ file, old, new string }
 
@@ -181,7 +184,7 @@ func (s simulator) checkDetected(script string) error {
 var failurePattern = regexp.MustCompile(`(?m)^seed (\d+): rule (I\d+) broken`)
 
 // search runs random clusters until one breaks an invariant, and says which. It begins with the seed first, unless
-// that is 0, and then with those seeds of `make sim` that are made for leases.
+// that is 0, and then with those seeds of `make sim` that are directed or made for leases.
 func (s simulator) search(first, seeds uint64) (string, error) {
 	if first > 0 {
 		caught, err := s.firstViolation(first, 1)
@@ -189,7 +192,10 @@ func (s simulator) search(first, seeds uint64) (string, error) {
 			return caught, err
 		}
 	}
-	caught, err := s.firstViolation(1, makeSimLeaseSeeds, "-leases")
+	caught, err := s.firstViolation(1, makeSimDirectedSeeds, "-directed")
+	if caught == "" && err == nil {
+		caught, err = s.firstViolation(1, makeSimLeaseSeeds, "-leases")
+	}
 	if caught == "" && err == nil {
 		caught, err = s.firstViolation(1, seeds)
 	}

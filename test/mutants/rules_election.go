@@ -95,8 +95,10 @@ var electionMutants = []mutant{
 	{
 		rule:   "extension: a node that is behind gets none",
 		script: "attack-extension-while-behind", file: "internal/consensus/lease_extension.go",
-		old: "if m.Log.appliedPosition().Before(last.applied) {",
-		new: "if false {",
+		old:    "if m.Log.appliedPosition().Before(last.applied) {",
+		new:    "if false {",
+		breaks: "I28",
+		seed:   13,
 	},
 	{
 		rule:   "extension: the coordinator waits for an extended lease",
@@ -120,12 +122,15 @@ var electionMutants = []mutant{
 		old:    "return c.noRecentExtension(node), false",
 		new:    "return true, false",
 		breaks: "I32",
+		seed:   13,
 	},
 	{
 		rule:   "extension: the former voters may have granted one",
 		script: "attack-extension-voters-change", file: "internal/coordinator/admission.go",
-		old: "\tc.lease.votersChanged = c.Now\n",
-		new: "",
+		old:    "\tc.lease.votersChanged = c.Now\n",
+		new:    "",
+		breaks: "I32",
+		seed:   45,
 	},
 	{
 		rule:   "loss: a heartbeat is repeated if its answer is overdue",

@@ -12,6 +12,7 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "without its store a node does not know what it runs",
+		seed:   29,
 		breaks: "I32",
 		script: "attack-10-store-taken-away", file: "internal/local/watchdog.go",
 		old: "if !ln.hadLog && len(ln.groups) == 0 && ",
@@ -27,6 +28,7 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "failed fencing is no success",
+		seed:   205,
 		breaks: "I32",
 		script: "attack-05-late-success", file: "internal/coordinator/fencing.go",
 		old: "Off: res.Off, Reason",
@@ -124,6 +126,7 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "stop time: the others also wait for the watchdog's timeout (1)",
+		seed:   29,
 		breaks: "I32",
 		script: "attack-01-watchdog", file: "internal/coordinator/fencing.go",
 		old: "c.consensus.LongestGrace()+stopTime+ns.Watchdog)",
@@ -131,6 +134,7 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "stop time: the others wait for it (1)",
+		seed:   29,
 		breaks: "I32",
 		script: "attack-01-stop-time-lengthened", file: "internal/coordinator/fencing.go",
 		old: "c.consensus.LongestGrace()+stopTime+ns.Watchdog)",
@@ -138,6 +142,7 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "stop time: the watchdog is fed no longer (1)",
+		seed:   29,
 		breaks: "I32",
 		script: "attack-01-watchdog", file: "internal/local/watchdog.go",
 		old: "return ln.nodeLease.Add(w.stopTime())",
@@ -151,6 +156,7 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "stop time: a shortened one counts for a node that may not know (1)",
+		seed:   29,
 		breaks: "I32",
 		script: "attack-01-stop-time-shortened", file: "internal/coordinator/fencing.go",
 		old: "EffectiveStopTime(), ns.OldStopTime.Length)",
@@ -158,6 +164,7 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "stop time: the longest of several shortened ones counts (1)",
+		seed:   29,
 		breaks: "I32",
 		script: "attack-01-stop-time-shortened", file: "internal/state/configuration.go",
 		old: "Length: max(old, ns.OldStopTime.Length)",
@@ -165,6 +172,7 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "stop time: a shortened one counts until the node has applied the entry (1)",
+		seed:   29,
 		breaks: "I32",
 		script: "attack-01-stop-time-not-applied", file: "internal/coordinator/admission.go",
 		old: "if index == 0 || p.applied < index && node != c.Self {",
@@ -172,6 +180,7 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "stop time: a node that applies a shorter one takes back its deadline (1)",
+		seed:   29,
 		breaks: "I32",
 		script: "attack-01-stop-time-applied", file: "internal/local/watchdog.go",
 		old: " || until.Boot < w.fedUntil.Boot {",
@@ -179,6 +188,7 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "stop time: a daemon that is not taken in uses the shortest (1)",
+		seed:   29,
 		breaks: "I32",
 		script: "attack-01-stop-time-in-an-old-store", file: "internal/local/watchdog.go",
 		old: "if !w.local.hasJoined() {",
@@ -206,6 +216,7 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "an armed watchdog keeps its rules without [watchdog] (1)",
+		seed:   29,
 		breaks: "I32",
 		script: "attack-01-watchdog-no-longer-configured", file: "internal/local/watchdog.go",
 		old: "if guarded(&lg.def, inForce, fencesNode) &&",
@@ -219,6 +230,7 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "no reset is assumed of a node that may not know of it (11)",
+		seed:   205,
 		breaks: "I32",
 		script: "attack-11-watchdog-device-while-away", file: "internal/coordinator/fencing.go",
 		old: "ns.SelfFenceIndex > 0 || ",
@@ -226,6 +238,7 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "no reset is assumed of a node that may have something untouched (9)",
+		seed:   205,
 		breaks: "I32",
 		script: "attack-09-unmanaged-where-the-watchdog-fences", file: "internal/coordinator/fencing.go",
 		old: " || c.log.State.MayRunFrozen(node) {",

@@ -41,7 +41,9 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "timing: a step waits for a silent node (29)",
-		script: "attack-29-shortened-while-cut-off", file: "internal/coordinator/configuration.go",
+		breaks: "I32",
+		seed:   237,
+		script: "attack-29-cut-off-with-the-old-lease", file: "internal/coordinator/configuration.go",
 		old: "return !ns.Joined || confirmed",
 		new: "return !ns.Joined || c.isSilent(node) || confirmed",
 	},
@@ -55,6 +57,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "timing: the coordinator waits for the longest lease (29)",
+		seed:   237,
 		breaks: "I32",
 		script: "attack-29-cut-off-with-the-old-lease", file: "internal/consensus/timing.go",
 		old: "Of(state.UseWait).Grace(",
@@ -62,6 +65,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "timing: ... and takes no node for silent before that lease's deadtime (29)",
+		seed:   237,
 		breaks: "I1",
 		script: "attack-29-cut-off-with-the-old-lease", file: "internal/consensus/timing.go",
 		old: "return m.Timing().Of(state.UseWait).Deadtime",
@@ -75,6 +79,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "timing: a node with a lease from before the change is not taken in (29)",
+		seed:   237,
 		breaks: "I32",
 		script: "attack-29-long-lease-of-a-node-that-was-out", file: "internal/local/node.go",
 		old: " || ln.leaseTooLong()",
@@ -82,6 +87,7 @@ var logMutants = []mutant{
 	},
 	{
 		rule:   "timing: a node whose log is behind has it from the others (29)",
+		seed:   253,
 		breaks: "I5",
 		script: "attack-29-promise-from-an-old-store", file: "internal/consensus/messages.go",
 		old: "\t\tm.learnTiming(msg)\n",

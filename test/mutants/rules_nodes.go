@@ -24,19 +24,25 @@ var nodesMutants = []mutant{
 	},
 	{
 		rule:   "one of the last two voters holds the only vote",
-		script: "story-tiebreaker", file: "internal/coordinator/tiebreaker.go",
+		breaks: "I34",
+		seed:   285,
+		script: "story-tiebreaker-partitions", file: "internal/coordinator/tiebreaker.go",
 		old: "if len(s.Voters) != 2 || !ad.needsTiebreaker() {",
 		new: "if true {",
 	},
 	{
 		rule:   "... and the other does not get a second one",
-		script: "story-tiebreaker", file: "internal/coordinator/dynamic_quorum.go",
+		breaks: "I34",
+		seed:   285,
+		script: "story-tiebreaker-partitions", file: "internal/coordinator/dynamic_quorum.go",
 		old: "return node == ad.chooseTiebreaker()",
 		new: "return true",
 	},
 	{
 		rule:   "the tie-breaking vote follows the groups",
-		script: "story-tiebreaker-moves", file: "internal/coordinator/tiebreaker.go",
+		breaks: "I34",
+		seed:   285,
+		script: "story-tiebreaker-partitions", file: "internal/coordinator/tiebreaker.go",
 		old: "owned[g.Owner]++",
 		new: "owned[g.Owner] = 0",
 	},
@@ -48,7 +54,9 @@ var nodesMutants = []mutant{
 	},
 	{
 		rule:   "beside a witness, a node that has shut down loses its vote early",
-		script: "story-tiebreaker-after-a-shutdown", file: "internal/coordinator/dynamic_quorum.go",
+		breaks: "I34",
+		seed:   285,
+		script: "story-tiebreaker-partitions", file: "internal/coordinator/dynamic_quorum.go",
 		old: "return demoteStoppedAfter",
 		new: "return demoteAfter",
 	},
@@ -108,6 +116,7 @@ var nodesMutants = []mutant{
 	},
 	{
 		rule:   "one of the last two of more waits when it has booted (28)",
+		seed:   269,
 		breaks: "I1",
 		script: "attack-28-fenced-and-back", file: "internal/consensus/two_node.go",
 		old: "\t\treturn config.BootWait\n",
@@ -235,6 +244,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "twins: a node listens to one boot of each name",
 		breaks: "I1",
+		seed:   125,
 		script: "attack-twin-of-the-owner", file: "internal/consensus/duplicate_nodes.go",
 		old: "if current == \"\" || current == msg.Boot ||",
 		new: "if true || current == msg.Boot ||",
@@ -242,6 +252,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "twins: no boot takes the messages for another one",
 		breaks: "I12",
+		seed:   141,
 		script: "attack-twin-of-one-of-two", file: "internal/consensus/duplicate_nodes.go",
 		old: "\treturn mine\n",
 		new: "\treturn true\n",
@@ -249,6 +260,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "twins: a copy of a last voter does not decide alone",
 		breaks: "I4",
+		seed:   157,
 		script: "attack-twin-of-a-last-voter", file: "internal/consensus/elections.go",
 		old: "if m.duplicates.mayBeDisplaced() {",
 		new: "if false {",
@@ -256,6 +268,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "twins: a boot on other hardware blocks the groups of the previous one",
 		breaks: "I1",
+		seed:   189,
 		script: "attack-twin-of-a-silent-owner", file: "internal/coordinator/presence.go",
 		old: "if !c.isReplaced(node) {",
 		new: "if true {",
@@ -263,6 +276,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "twins: the goodbye of another machine does not count for the previous one",
 		breaks: "I32",
+		seed:   173,
 		script: "attack-twin-leaves-at-once", file: "internal/coordinator/admission.go",
 		old: " && !ad.coordinator.isReplaced(node)",
 		new: "",
@@ -270,6 +284,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "twins: a reboot of the copy does not end the blocks of the original",
 		breaks: "I1",
+		seed:   189,
 		script: "attack-twin-reboots", file: "internal/state/fencing.go",
 		old: " && !b.Replaced",
 		new: "",

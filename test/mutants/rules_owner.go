@@ -51,6 +51,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "adoption: the silence of a node that leaves a group alone proves nothing",
 		breaks: "I22",
+		seed:   93,
 		script: "attack-adoption-silent-finder", file: "internal/coordinator/grant.go",
 		old: "if g.Adoption.FoundOn(node) {",
 		new: "if false {",
@@ -64,6 +65,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "adoption: silence counts only when the node knows of the grant",
 		breaks: "I32",
+		seed:   109,
 		script: "attack-adoption-grant-unknown", file: "internal/state/adoption.go",
 		old: "ns.ThawIndex = index",
 		new: "ns.ThawIndex = 0",
@@ -178,6 +180,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "of two in a fence race nothing moves by silence (24)",
 		breaks: "I32",
+		seed:   77,
 		script: "attack-24-silence-is-not-enough", file: "internal/coordinator/grant.go",
 		old: "if c.consensus.QuorumConfig().UsesTwoNodeFencing() {\n\t\treturn config.RequiresFencing",
 		new: "if false {\n\t\treturn config.RequiresFencing",
@@ -274,12 +277,14 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "... only when its owner knows of it (11)",
+		seed:   221,
 		script: "attack-11-requires-raised-unheard", breaks: "I1", file: "internal/coordinator/redefinition.go",
 		old: " || g.Owner != c.Self && c.peers[g.Owner].applied < c.log.State.ConfigIndex",
 		new: "",
 	},
 	{
 		rule:   "... and no former owner may still run it (11)",
+		seed:   221,
 		script: "attack-11-requires-raised-unheard", breaks: "I1", file: "internal/coordinator/redefinition.go",
 		old: "!stopped && n != g.Owner",
 		new: "!stopped && false",
@@ -379,7 +384,8 @@ var ownerMutants = []mutant{
 	},
 	{
 		rule:   "a node starts nothing while it is being recorded as fenced",
-		breaks: "I32",
+		breaks: "I29",
+		seed:   61,
 		script: "attack-fenced-entry-pending", file: "internal/coordinator/heartbeat.go",
 		old: " || c.pending(aboutNode(g.Owner))",
 		new: "",

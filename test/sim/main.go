@@ -19,6 +19,7 @@ func main() {
 	databases := flag.Bool("databases", false, "run only seeds that have a database")
 	storage := flag.Bool("storage", false, "run only seeds that have replicated storage")
 	leases := flag.Bool("leases", false, "run only seeds that draw the faults for leases, votes and grants")
+	directed := flag.Bool("directed", false, "run only seeds that draw one rare sequence of faults")
 	one := flag.Uint64("seed", 0, "run only this seed and print its script")
 	trace := flag.Bool("trace", false, "with -seed: print everything that happens")
 	scripts := flag.String("scripts", "", "instead of seeds, play the scripts that match this pattern, and name those that fail")
@@ -51,6 +52,8 @@ func main() {
 		c.Only = simulation.HasVolume
 	case *leases:
 		c.Only = simulation.IsLeaseSeed
+	case *directed:
+		c.Only = simulation.IsDirectedSeed
 	}
 	summary := c.Run()
 	fmt.Println(&summary.Tally)

@@ -90,6 +90,7 @@ import (
 //	run D                                   seed=N above: with noise drawn from it
 //	failover                                the owner of the first running group loses power; if the status was OK, its
 //	                                        groups must run elsewhere
+//	tiebreak                                isolates the node that runs all groups while a voter is away: it must keep them
 //	endfaults                               all faults end
 //	settle                                  endfaults, and check that the cluster comes to rest
 //	settlewithout NODE…                     all faults end, but these stay off: the others do without them
@@ -220,6 +221,7 @@ func init() {
 		"repair":     (*command).repair,
 		"die":        (*command).die,
 		"failover":   (*command).failover,
+		"tiebreak":   (*command).tiebreak,
 		"run":        (*command).run,
 		"endfaults":  func(c *command) error { c.w.endFaults(); return nil },
 		"settlewithout": func(c *command) error {

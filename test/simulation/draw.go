@@ -18,6 +18,8 @@ func Draw(seed uint64) *Script {
 		d.drawWithVolume(seed)
 	case IsLeaseSeed(seed):
 		d.drawForLeases(seed)
+	case IsDirectedSeed(seed):
+		d.drawDirected(seed)
 	default:
 		d.drawAllStages(seed)
 	}

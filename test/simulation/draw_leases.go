@@ -108,7 +108,7 @@ func (d *generator) staggeredIsolation(n string) {
 // overtakenMove moves a group to a node with a slow disk, and away again before that node has caught up.
 func (d *generator) overtakenMove(n string) {
 	other := otherOwner(n)
-	group := "web" + strings.TrimPrefix(other, "n")
+	group := groupOf(other)
 	latency := d.keepalive + d.upTo(d.keepalive)
 	d.add(d.at, "slowdisk %s %s", n, latency)
 	for range 3 {
@@ -210,7 +210,7 @@ func (d *generator) crashInMaintenance(n string) {
 
 // isolationInLineChange isolates an owner while it cannot stop a service that has been removed from its group.
 func (d *generator) isolationInLineChange(n string) {
-	group := "web" + strings.TrimPrefix(n, "n")
+	group := groupOf(n)
 	line := d.lines[slices.Index(d.names, group)]
 	if !strings.Contains(line, " proftpd") {
 		return

@@ -544,6 +544,7 @@ func (n *node) execute(d *daemon, e protocol.Effect) {
 		w.rules.checkSend(n, &e)
 		w.rules.checkWitnessTraffic(n, &e)
 		w.rules.watchElection(n, &e.Message)
+		w.rules.checkPermissions(n, e.Message.Echo)
 		w.send(n, e.To, &e.Message)
 	case protocol.Store:
 		w.rules.checkProposals(n, &e)

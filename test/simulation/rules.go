@@ -53,12 +53,14 @@ import (
 //	I27 no node serves replicated storage without a write that was acknowledged; rules_volume.go has the exemptions
 //	I28 a lease ends one grace after a send time that was confirmed, and then the node stops its groups, unless
 //	    no_quorum or maintenance keeps them
-//	I29 each start has its own echo, which names the grant
+//	I29 each start has its own echo, which names the grant; no echo permits one while the node's fencing is pending
 //	I30 a vote is on disk, and is not given within the promise to a coordinator, nor as soon after the daemon's start
 //	I31 a coordinator renews leases only within the promises of a majority, and never once it has resigned or
 //	    another one is elected
-//	I32 a group is granted only when it has stopped elsewhere or, with requires = "nothing", that node is silent
+//	I32 a group is granted only when it has stopped elsewhere or, with requires = "nothing", that node is silent;
+//	    a lease does not count as expired within a grace after a change of voters
 //	I33 if the status is OK, a group survives the loss of its owner, also with slow disks and a bad network
+//	I34 while one of three voters is away, the node that runs all groups keeps them in a partition
 //
 // and "contract", "codec", "store", "start", "spin", "panic" for a core that
 // does not keep to its interface.
@@ -384,7 +386,8 @@ func (r *rules) checkStopOrder(o *operation, later []config.Resource, budget tim
 		return // it is restored while the later resources keep running
 	}
 	// When the lease expires, addresses stop first; and a cleanup lets that sequence continue.
-	expired := n.leaseExpiredWithin(budget + 2*time.Second)
+	// So they do on a node that counts as fenced, whose lease may still be valid.
+	expired := n.leaseExpiredWithin(budget+2*time.Second) || n.falselyOffAt > 0
 	for _, after := range later {
 		p := n.byKey[o.op.Group+"/"+after.Name]
 		if p == nil || !p.knownRunning || p.state != stateRunning {
@@ -829,6 +832,7 @@ func (r *rules) afterStep(n *node) {
 	if n.daemon.lease.renewed {
 		r.checkRenewal(n)
 	}
+	n.trackVoters()
 }
 
 // checkExit checks that a leaving daemon has stopped everything, except groups with

@@ -25,6 +25,10 @@ type term struct {
 	resignedAt time.Duration // when it first sent its Leave; zero: it has not
 
 	answered map[string]clock.Instant // by node: the newest heartbeat whose answer has arrived, on the coordinator's clocks
+
+	voters          []string            // as of the coordinator's last step
+	votersChangedAt time.Duration       // zero: not in this term
+	fenced          map[string]proposal // by node: the newest entry that records it as fenced
 }
 
 // released reports whether the voters may have learned that the coordinator relies on them no longer.
@@ -71,7 +75,10 @@ func (r *rules) recordTerm(n *node, id termID) {
 	if d.term != nil && d.term == r.terms[id] {
 		return
 	}
-	d.term = &term{lineage: id.lineage, number: id.number, node: n, starts: n.starts, answered: map[string]clock.Instant{}}
+	d.term = &term{
+		lineage: id.lineage, number: id.number, node: n, starts: n.starts,
+		answered: map[string]clock.Instant{}, fenced: map[string]proposal{},
+	}
 	r.terms[id] = d.term
 	if newest := r.newestTerm[id.lineage]; newest == nil || id.number > newest.number {
 		r.newestTerm[id.lineage] = d.term

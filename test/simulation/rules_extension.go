@@ -12,18 +12,34 @@ import (
 )
 
 // Without a coordinator, a lease may be extended only while it is valid, and only by a majority (I28) of voters whose
-// promises have ended (I30).
+// promises have ended (I30). A voter counts only once the node has applied all that this voter has.
 
 // extensionAudit is what entitles a daemon to extend its lease.
 type extensionAudit struct {
-	returned map[string]clock.Instant // by node: the send time that its newest Hello has returned
-	forkSeq  uint64                   // the Store with which the daemon has continued alone
-	last     clock.Instant            // the send time from which a majority has last extended the lease
+	returned map[extender]clock.Instant // the newest send time that its Hellos have returned
+	forkSeq  uint64                     // the Store with which the daemon has continued alone
+	last     clock.Instant              // the send time from which a majority has last extended the lease
 
 	// Of the current step.
 	hadLease bool
 	gotHello bool
 	forks    bool // it emits that Store, or learns that it is saved
+}
+
+// extender is the sender of a Hello, with the index that it had applied then.
+type extender struct {
+	node    string
+	applied uint64
+}
+
+// returnedBy returns the newest send time that a voter has returned before it had applied more than that index.
+func (a *extensionAudit) returnedBy(voter string, applied uint64) (newest clock.Instant) {
+	for from, sent := range a.returned {
+		if from.node == voter && from.applied <= applied {
+			newest = later(newest, sent)
+		}
+	}
+	return newest
 }
 
 // beginExtensionAudit is called for each event before the node's core gets it.
@@ -42,7 +58,8 @@ func (n *node) beginExtensionAudit(ev protocol.Event) {
 		audit.gotHello = true
 		stamp := ev.Message.Hello.Extends
 		if stamp.Boot == n.bootID() && stamp.Start == n.daemon.start {
-			audit.returned[ev.Message.From] = later(audit.returned[ev.Message.From], stamp.Sent)
+			from := extender{ev.Message.From, ev.Message.Applied.Index}
+			audit.returned[from] = later(audit.returned[from], stamp.Sent)
 		}
 	}
 }
@@ -76,7 +93,7 @@ func (n *node) extendedAt() clock.Instant {
 		if voter == n.nodeName() {
 			times = append(times, n.clocks())
 		} else {
-			times = append(times, audit.returned[voter])
+			times = append(times, audit.returnedBy(voter, n.daemon.status().Index))
 		}
 	}
 	if len(times) == 0 {

@@ -2,12 +2,14 @@ package simulation
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
 	"haven/cluster/protocol"
+	"haven/config"
 )
 
 // I32: a coordinator grants a group only when it has stopped on all other nodes. If it requires nothing, a node that
@@ -19,10 +21,17 @@ type grantRecord struct {
 	Payload struct {
 		Group string `json:"g"`
 		Node  string `json:"n"`
+		Off   bool   `json:"x"` // of a fencing: it has succeeded
 	} `json:"p"`
 }
 
-// checkProposals checks the grants that a coordinator appends to its own log.
+// proposal is an entry that a coordinator has appended to its own log.
+type proposal struct {
+	index uint64
+	at    time.Duration
+}
+
+// checkProposals checks the grants that a coordinator appends to its own log, and records the fencings.
 func (r *rules) checkProposals(n *node, s *protocol.Store) {
 	t := n.daemon.term
 	if t == nil || t.lineage != n.lineage() {
@@ -42,6 +51,9 @@ func (r *rules) checkProposals(n *node, s *protocol.Store) {
 			if record.Kind == "grant" {
 				r.checkGrant(n, r.group(record.Payload.Group), record.Payload.Node)
 			}
+			if record.Kind == "fenced" && record.Payload.Off {
+				t.fenced[record.Payload.Node] = proposal{e.GetIndex(), r.w.now}
+			}
 		}
 	}
 }
@@ -51,6 +63,11 @@ func (r *rules) checkGrant(coordinator *node, g *groupState, target string) {
 	for _, n := range w.nodes {
 		if n.name == target || !n.powered {
 			continue
+		}
+		if coordinator.overlooksFormerVoters(n, g.name) {
+			w.violate("I32", "%s takes %s from %s within a grace after a change of voters, who may have extended its lease",
+				coordinator.name, g.name, n.name)
+			return
 		}
 		if !w.applies("I32", r.whyMayRunAtGrant(n, g)) || !g.countsAsRunningOn(n) {
 			continue
@@ -108,4 +125,58 @@ func (n *node) overlooksExtension(other *node) bool {
 	const clockTolerance = 20 // a twentieth
 	least := n.timing.Deadtime - n.timing.Deadtime/clockTolerance
 	return !extended.IsZero() && other.clocks().Longest(extended) < least
+}
+
+// trackVoters notices a change of voters on a coordinator.
+func (n *node) trackVoters() {
+	t := n.daemon.term
+	if t == nil {
+		return
+	}
+	voters := n.daemon.core.Voters()
+	if t.voters != nil && !slices.Equal(voters, t.voters) {
+		t.votersChangedAt = n.w.now
+	}
+	t.voters = voters
+}
+
+// overlooksFormerVoters reports whether this coordinator relies on the expiry of a silent owner's lease within a grace
+// after a change of voters. It cannot know whether the former voters have extended that lease, so it does not matter
+// whether they have.
+func (n *node) overlooksFormerVoters(owner *node, group string) bool {
+	t := n.daemon.term
+	age := n.w.now - t.votersChangedAt
+	decidedBefore := age < n.timing.Keepalive+n.disk.extraLatency // a grant is seen only when it goes to the disk
+	if t.votersChangedAt == 0 || decidedBefore || age >= n.timing.Grace {
+		return false
+	}
+	gs := n.groupStatus(group)
+	if gs == nil || gs.Owner != owner.name || config.Requires(gs.Requires) != config.RequiresQuorum {
+		return false
+	}
+	silence := n.silenceOf(owner)
+	if t.answered[owner.name].IsZero() || silence <= n.timing.Deadtime {
+		return false
+	}
+	sameDaemon := owner.daemon != nil && owner.daemon.startedAt < n.w.now-silence
+	_, fenced := t.fenced[owner.name]
+	return sameDaemon && !fenced && owner.falselyOffAt == 0 && len(n.activeConfig().Devices(owner.name)) == 0
+}
+
+// checkPermissions checks I29 for an echo that a coordinator sends, if it is one. It must permit no start on a node
+// whose fencing is about to be committed, because another node then gets the group.
+func (r *rules) checkPermissions(n *node, e *protocol.Echo) {
+	t := n.daemon.term
+	if e == nil || t == nil || len(t.fenced) == 0 {
+		return
+	}
+	for _, g := range e.Grants {
+		owner, _ := n.ownerOf(g.For.Start)
+		entry := t.fenced[owner]
+		pending := entry.index > n.daemon.status().Index && entry.at < r.w.now // one step may echo, and then propose
+		if g.For.Start != "" && pending {
+			r.w.violate("I29", "%s permits %s to start %s while entry %d, which records its fencing, is pending",
+				n.name, owner, g.For.Start, entry.index)
+		}
+	}
 }

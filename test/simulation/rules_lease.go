@@ -38,7 +38,7 @@ func newLeaseAudit() leaseAudit {
 	return leaseAudit{
 		permits:    map[permit]clock.Instant{},
 		startEnded: map[string]clock.Instant{},
-		extension:  extensionAudit{returned: map[string]clock.Instant{}},
+		extension:  extensionAudit{returned: map[extender]clock.Instant{}},
 	}
 }
 
