@@ -73,6 +73,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "adoption: an old store does not make a group foreign",
 		breaks: "I28",
+		seed:   189,
 		script: "attack-adoption-old-store", file: "internal/local/adoption.go",
 		old: "lg.foreign || !ln.inheritedLease() ||",
 		new: "lg.foreign || true ||",
