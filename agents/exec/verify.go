@@ -20,5 +20,5 @@ func (*Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
 		return nil
 	}
 	return []string{"exec controls only the client " + client[1] + ": if that is killed, the container runs on but counts as stopped; " +
-		"run it as a systemd unit: /usr/share/doc/haven/how-to/container-as-a-unit.md"}
+		"run it as a systemd unit: /usr/share/doc/haven/how-to/container-failover.md"}
 }

@@ -190,7 +190,7 @@ var fixtures = []fixture{
 		programs: map[string]string{show("havend"): unitText("havend", "failed", "enabled")}},
 
 	{name: "AppArmor", check: "confinement", cause: "AppArmor has denied mariadb access to /srv/mysql/ in the last day",
-		fix: "/usr/share/doc/haven/how-to/confinement.md", programs: map[string]string{
+		fix: "/usr/share/doc/haven/how-to/selinux-apparmor.md", programs: map[string]string{
 			show("mariadb"): unitText("mariadb", "inactive", "disabled") + "ExecStart={ path=/usr/sbin/mariadbd ; argv[]=/usr/sbin/mariadbd }\n",
 			"journalctl --dmesg --since=-24h --output=cat --no-pager --grep=DENIED|denied": `audit: type=1400 audit(1.2:3): ` +
 				`apparmor="DENIED" operation="open" profile="/usr/sbin/cupsd" name="/x" pid=2 comm="cupsd"` + "\n" +

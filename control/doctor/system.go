@@ -220,7 +220,7 @@ func checkConfinement(ctx context.Context, m *Machine) (found []cause) {
 			delete(names, words["comm"]) // once is enough
 			found = append(found, cause{
 				fmt.Sprintf("%s has denied %s access to %s in the last day", who, name, what),
-				"/usr/share/doc/haven/how-to/confinement.md shows how to allow it; do not switch " + who + " off",
+				"/usr/share/doc/haven/how-to/selinux-apparmor.md shows how to allow it; do not switch " + who + " off",
 			})
 		}
 	}
