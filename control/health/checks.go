@@ -48,7 +48,7 @@ func (a *assessment) assessCheck(c api.CheckStatus) {
 		fix += fmt.Sprintf("; it passes only where %s runs: if it tests a service of that group, take it out of needs, "+
 			"and write it as check = { … } in [resources.NAME] of that service", g)
 	}
-	a.problems = append(a.problems, Problem{Level: level, Text: text, Since: c.Since, Fix: fix})
+	a.problems = append(a.problems, Problem{Level: level, Headline: text, Since: c.Since, Fix: fix})
 }
 
 // passesOnlyWith returns a group with services that needs the check, if its owner is the only node

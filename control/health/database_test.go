@@ -123,7 +123,7 @@ func TestDatabase(t *testing.T) {
 		var got []string
 		for _, p := range Assess(c.status.Status, nil).Problems {
 			if p.Group == "db" {
-				got = append(got, fmt.Sprintf("%v %s | %s", p.Level, strings.TrimPrefix(p.Text, "group db: "), p.Fix))
+				got = append(got, fmt.Sprintf("%v %s | %s", p.Level, strings.TrimPrefix(p.String(), "group db: "), p.Fix))
 			}
 		}
 		if got := strings.Join(got, "\n"); got != c.want {

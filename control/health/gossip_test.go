@@ -20,7 +20,7 @@ func TestEachPathIsReportedOnce(t *testing.T) {
 	}}
 	var got []string
 	for _, p := range Assess(s, []Link{{Peer: "n2", Local: "A", Remote: "B", Up: true, Loss: 20}}).Problems {
-		got = append(got, p.Text)
+		got = append(got, p.String())
 	}
 	want := []string{
 		"link 0 to n2 (A - B) has packet loss: about 20 % of the probes get no answer",

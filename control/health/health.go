@@ -40,17 +40,27 @@ type Verdict struct {
 	Problems []Problem `json:"problems,omitempty"`
 }
 
-// Problem is one fault, with its remedy.
+// Problem is one fault, with its cause and its fix. Only Output quotes other programs: everything else is
+// Haven's own text, which read-only users may see.
 type Problem struct {
-	Level Level  `json:"level"`
-	Text  string `json:"text"`
-	Since int64  `json:"since,omitempty"` // in Unix milliseconds, where that is known
-	Retry int64  `json:"retry,omitempty"` // next automatic retry, in Unix milliseconds
-	Fix   string `json:"fix,omitempty"`   // what to do about it: a command, or what to look at
-	Group string `json:"group,omitempty"` // the affected group, if any
+	Level    Level      `json:"level"`
+	Headline string     `json:"text"`             // what is wrong, in one short line
+	Cause    string     `json:"cause,omitempty"`  // why, if that is known; one line per cause
+	Output   api.Output `json:"output,omitempty"` // what an agent, a script or a server has printed
+	Impact   string     `json:"impact,omitempty"` // what follows from it, unless that is obvious
+	Fix      string     `json:"fix,omitempty"`    // what to do; one line per step or alternative
+	Since    int64      `json:"since,omitempty"`  // in Unix milliseconds, where that is known
+	Retry    int64      `json:"retry,omitempty"`  // next automatic retry, in Unix milliseconds
+	Group    string     `json:"group,omitempty"`  // the affected group, if any
 
 	subject          subject // see ProblemTracker
-	namesMaintenance bool    // Text says why Haven leaves the group alone
+	namesMaintenance bool    // the problem says why Haven leaves the group alone
+}
+
+// String returns the headline, the cause and the output in one line, for logs.
+func (p Problem) String() string {
+	parts := slices.DeleteFunc([]string{p.Headline, p.Cause, string(p.Output)}, func(part string) bool { return part == "" })
+	return strings.ReplaceAll(strings.Join(parts, ": "), "\n", "; ")
 }
 
 // Assess rates a node's view of the cluster, of its links and of its directors.
@@ -156,7 +166,7 @@ type assessment struct {
 }
 
 func (a *assessment) add(l Level, text, fix string) {
-	a.problems = append(a.problems, Problem{Level: l, Text: text, Fix: fix, Group: a.subject.group, subject: a.subject})
+	a.problems = append(a.problems, Problem{Level: l, Headline: text, Fix: fix, Group: a.subject.group, subject: a.subject})
 }
 
 // unit returns the systemd unit of the daemon that has made the status.

@@ -56,7 +56,7 @@ func TestDiverged(t *testing.T) {
 		Name: "nfs", State: "running", Owner: "n2", Wanted: true, Diverged: []api.DivergedCopy{{Node: "n1", Served: 1040, Kept: 14000}},
 	}}}, nil)
 	want := "group nfs: the writes of n1 during the split are only in its own copy; it served clients for 1s, and the kept copy for 14s"
-	if h.Level != Warn || len(h.Problems) != 1 || h.Problems[0].Text != want {
+	if h.Level != Warn || len(h.Problems) != 1 || h.Problems[0].String() != want {
 		t.Errorf("got %+v", h)
 	}
 }

@@ -15,7 +15,7 @@ func (a *assessment) assessKeys(s api.Status) {
 		a.subject = subject{node: n.Name}
 		if n.Key.File != "" && n.Name != s.Node {
 			p := KeyFileProblem(n.Name, n.Key.File)
-			a.add(p.Level, p.Text, p.Fix)
+			a.add(p.Level, p.Headline, p.Fix)
 		}
 		if n.Key.Changing {
 			changing = append(changing, n.Name)
@@ -43,11 +43,11 @@ func KeyFileProblem(node string, state api.KeyFileState) Problem {
 	const rewrite = "put the previous file back; or write new ones everywhere, on a node: haven key rotate"
 	switch state {
 	case api.KeyFileChanged:
-		return Problem{Level: Warn, Text: fmt.Sprintf("the key file on %s has changed, and its daemon still uses the previous keys", node),
+		return Problem{Level: Warn, Headline: fmt.Sprintf("the key file on %s has changed, and its daemon still uses the previous keys", node),
 			Fix: fmt.Sprintf("on %s: haven configure reload", node)}
 	case api.KeyFileOther:
 		return Problem{Level: Warn, Fix: rewrite,
-			Text: fmt.Sprintf("the key file on %s has another key than its daemon uses: after a restart the others would not hear it", node)}
+			Headline: fmt.Sprintf("the key file on %s has another key than its daemon uses: after a restart the others would not hear it", node)}
 	}
-	return Problem{Level: Warn, Text: node + " would not join after a reboot: its key file cannot be used", Fix: rewrite}
+	return Problem{Level: Warn, Headline: node + " would not join after a reboot: its key file cannot be used", Fix: rewrite}
 }

@@ -22,7 +22,7 @@ func TestLag(t *testing.T) {
 		}
 		for _, p := range v.Problems {
 			if p.Fix == "" {
-				t.Errorf("no remedy for: %s", p.Text)
+				t.Errorf("no remedy for: %s", p.String())
 			}
 		}
 	}

@@ -126,10 +126,11 @@ func (l *ProblemTracker) age(s api.Status, v Verdict, now time.Time) (bySubject 
 func describe(problems []Problem) string {
 	var texts []string
 	for _, p := range problems {
+		text := p.String()
 		if p.Fix != "" {
-			p.Text += " (do: " + p.Fix + ")"
+			text += " (do: " + p.Fix + ")"
 		}
-		texts = append(texts, p.Text)
+		texts = append(texts, text)
 	}
 	return strings.Join(texts, "; also: ")
 }

@@ -86,9 +86,9 @@ func TestLasting(t *testing.T) {
 func TestAnyProblemIsTold(t *testing.T) {
 	var l ProblemTracker
 	got := play([]phase{{200, pair()}}, func(s api.Status, now time.Time) []api.Notice {
-		more := []Problem{{Level: Warn, Text: now.String()}}
+		more := []Problem{{Level: Warn, Headline: now.String()}}
 		if now.Sub(dawn) >= 100*time.Second {
-			more = append(more, Problem{Level: Warn, Text: "another"})
+			more = append(more, Problem{Level: Warn, Headline: "another"})
 		}
 		return l.Observe(s, Assess(s, nil).With(s, more), now)
 	})

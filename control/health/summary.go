@@ -11,7 +11,7 @@ import (
 
 func summary(s api.Status, problems []Problem) string {
 	if len(problems) > 0 {
-		text := problems[0].Text
+		text := problems[0].String()
 		if more := len(problems) - 1; more > 0 {
 			text += fmt.Sprintf(" (and %d more)", more)
 		}

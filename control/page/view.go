@@ -74,7 +74,7 @@ type problem struct {
 func (v *view) problems() excerpt[problem] {
 	var all []problem
 	for _, p := range v.Health.Problems {
-		head, rest := server.Headline(p.Text)
+		head, rest := server.Headline(p.String())
 		all = append(all, problem{p, head, rest})
 	}
 	e := excerptOf(all, maxProblems, v.Choice)

@@ -49,10 +49,10 @@ func TestDaemonProblemsAreInTheVerdict(t *testing.T) {
 	if err != nil || before.Health.Level != health.OK {
 		t.Fatalf("%+v, %v", before.Health, err)
 	}
-	d.Problems = []health.Problem{{Level: health.Warn, Text: "a"}, {Level: health.Crit, Text: "b"}}
+	d.Problems = []health.Problem{{Level: health.Warn, Headline: "a"}, {Level: health.Crit, Headline: "b"}}
 	after, err := c.Status(t.Context())
 	if err != nil || after.Health.Level != health.Crit || len(after.Health.Problems) != 2 ||
-		after.Health.Problems[0].Text != "b" || after.Health.Summary == before.Health.Summary {
+		after.Health.Problems[0].Headline != "b" || after.Health.Summary == before.Health.Summary {
 		t.Errorf("%+v, %v", after.Health, err)
 	}
 }

@@ -25,7 +25,7 @@ var (
 		Starts State StoppedWith Stops Suspected Takeover Targets Tiebreaker To Unheard Uninspected Unit Unreached
 		Version WaitsFor`)
 	// Haven's own messages, which may end in a quotation of a program's output.
-	headlineFields = strings.Fields(`Never Progress Text What Why Waiting Stranded Trouble`)
+	headlineFields = strings.Fields(`Headline Never Progress Text What Why Waiting Stranded Trouble`)
 )
 
 // Redact returns a deep copy of a response for unprivileged readers. It tells what has happened, but quotes no

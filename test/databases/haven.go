@@ -115,7 +115,7 @@ func (h *haven) healthyPrimary(ctx context.Context) (p primary, err error) {
 			return p, err
 		}
 		if r.Health.Level != health.OK {
-			return p, fmt.Errorf("%s says %s: %s", host, r.Health.Level, r.Health.Problems[0].Text)
+			return p, fmt.Errorf("%s says %s: %s", host, r.Health.Level, r.Health.Problems[0])
 		}
 		g := r.Groups[0]
 		seen := primary{g.Owner, g.Grant}
@@ -146,7 +146,7 @@ func (h *haven) recommendedFixes(ctx context.Context) (commands []remedy.Command
 	for _, node := range h.Nodes {
 		r, _ := h.report(ctx, node) // a daemon that does not answer names none
 		for _, p := range r.Health.Problems {
-			for _, c := range remedy.Commands(node, p.Text, p.Fix) {
+			for _, c := range remedy.Commands(node, p.String(), p.Fix) {
 				if c.Line != readOnlyCommand && !strings.Contains(c.Line, "--force") && !slices.Contains(commands, c) {
 					commands = append(commands, c)
 				}

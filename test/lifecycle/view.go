@@ -46,7 +46,7 @@ func (l *harness) fetchStatus() view {
 		}
 		for _, p := range r.Health.Problems {
 			if p.Level != health.OK {
-				v.problems = append(v.problems, problem{m, p.Text, p.Fix})
+				v.problems = append(v.problems, problem{m, p.String(), p.Fix})
 			}
 		}
 	}

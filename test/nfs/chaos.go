@@ -131,7 +131,7 @@ func (c *campaign) repair(ctx context.Context) error {
 		if verdict.Level != health.OK {
 			c.followAdvice(ctx, host, verdict.Problems)
 			worst := verdict.Problems[0]
-			return fmt.Errorf("%s says %s: %s; do: %s", host, verdict.Level, worst.Text, worst.Fix)
+			return fmt.Errorf("%s says %s: %s; do: %s", host, verdict.Level, worst, worst.Fix)
 		}
 	}
 	if err := c.findOwner(ctx); err != nil {
@@ -185,7 +185,7 @@ func (c *campaign) followAdvice(ctx context.Context, reporter string, problems [
 // The operator confirms a resync: if that overwrites the wrong copy, the audit finds lost writes.
 func advice(reporter string, problems []health.Problem) (commands []remedy.Command) {
 	for _, p := range problems {
-		for _, c := range remedy.Commands(reporter, p.Text, p.Text+"; "+p.Fix) {
+		for _, c := range remedy.Commands(reporter, p.String(), p.String()+"; "+p.Fix) {
 			if node, isResync := strings.CutPrefix(c.Line, "haven drbd resync r0 "); isResync {
 				c.Line += " --overwrite " + node + ":" + backingDisk
 			}

@@ -36,8 +36,8 @@ func TestTwentyFaultsHaveEachKindTwice(t *testing.T) {
 func TestAdviceIsConfirmedButNotForced(t *testing.T) {
 	got := advice("n1", []health.Problem{
 		{
-			Text: "nfs/drbddisk on n1: r0: the copy on n2 is Diskless. When its disk is fixed: haven drbd resync r0 n2",
-			Fix:  "haven drbd status on n1, and on the other node, says what to do",
+			Headline: "nfs/drbddisk on n1: r0: the copy on n2 is Diskless. When its disk is fixed: haven drbd resync r0 n2",
+			Fix:      "haven drbd status on n1, and on the other node, says what to do",
 		},
 		{Fix: "haven resource move nfs n2 --force"},
 	})

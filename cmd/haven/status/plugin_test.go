@@ -57,7 +57,7 @@ func TestPluginSaysUnknown(t *testing.T) {
 
 func TestPluginPrintsOneLineWithOneBar(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
-	x.Daemon.Problems = []health.Problem{{Level: health.Warn, Text: "ps | grep x=1\nhas failed" + strings.Repeat(" ä", 1000)}}
+	x.Daemon.Problems = []health.Problem{{Level: health.Warn, Headline: "ps | grep x=1\nhas failed" + strings.Repeat(" ä", 1000)}}
 	if line := plugin(t, x, "status -s", health.Warn); !strings.Contains(line, "| problems=1;;;0 nodes_present=3;;;0;3 groups_running=2;;;0;2 ") {
 		t.Errorf("the performance data: %s", line)
 	}

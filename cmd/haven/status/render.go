@@ -86,12 +86,12 @@ func (t *statusText) writeVerdict(h health.Verdict) {
 		t.writeLine("%s: %s", word, h.Summary)
 		return
 	}
-	t.writeLine("%s: %s", word, h.Problems[0].Text)
+	t.writeLine("%s: %s", word, h.Problems[0])
 	t.writeProblemDetails(h.Problems[0])
 	for rest := h.Problems[1:]; len(rest) > 0; {
 		x := rest[0]
 		n := countSameFix(rest)
-		t.writeLine("  also: %s", x.Text)
+		t.writeLine("  also: %s", x)
 		if n > 5 {
 			t.writeLine("    and %d more groups with this remedy; haven status GROUP shows each", n-1)
 		} else {

@@ -30,9 +30,9 @@ func TestWatchFitsTheTerminal(t *testing.T) {
 
 // TestManyProblemsWithOneRemedy: they do not hide the one that is different.
 func TestManyProblemsWithOneRemedy(t *testing.T) {
-	problems := slices.Repeat([]health.Problem{{Group: "g", Text: "no carrier", Fix: "plug it in"}}, 100)
+	problems := slices.Repeat([]health.Problem{{Group: "g", Headline: "no carrier", Fix: "plug it in"}}, 100)
 	text := statusText{env: &cli.Env{}}
-	text.writeVerdict(health.Verdict{Problems: append(problems, health.Problem{Text: "disk full"})})
+	text.writeVerdict(health.Verdict{Problems: append(problems, health.Problem{Headline: "disk full"})})
 	if got := text.b.String(); strings.Count(got, "\n") != 6 || !strings.Contains(got, "98 more groups") || !strings.Contains(got, "disk full") {
 		t.Error(got)
 	}

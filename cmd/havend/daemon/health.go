@@ -66,7 +66,7 @@ func (d *daemon) problems() []health.Problem {
 	for _, p := range []*server.Port{d.metricsPort, d.pagePort} {
 		if text := p.Problem(); text != "" {
 			all = append(all, health.Problem{
-				Level: health.Warn, Text: text,
+				Level: health.Warn, Headline: text,
 				Fix: "configure another address or port; ss -ltnp shows which process uses this one",
 			})
 		}

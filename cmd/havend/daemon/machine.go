@@ -59,7 +59,7 @@ func (d *daemon) logMachineProblems() {
 		d.log.Warn(oneLine(p))
 	}
 	for _, p := range d.inspectMachine() {
-		d.log.Warn(p.Text + "; " + p.Fix)
+		d.log.Warn(p.String() + "; " + p.Fix)
 	}
 }
 
@@ -70,13 +70,13 @@ func (d *daemon) inspectMachine() (found []health.Problem) {
 	if host := s.MismatchedHostName(node); host != "" {
 		// Haven does not need the host name any more, so this alone leaves the status OK.
 		p := health.Problem{
-			Level: health.OK,
-			Fix:   "hostname " + node,
-			Text:  fmt.Sprintf("the host name of node %s has changed to %s", node, host),
+			Level:    health.OK,
+			Fix:      "hostname " + node,
+			Headline: fmt.Sprintf("the host name of node %s has changed to %s", node, host),
 		}
 		if usesDRBD(&d.view.active.Load().config, node) {
 			p.Level = health.Warn
-			p.Text = p.Text + ": DRBD finds its resources by that name"
+			p.Headline = p.Headline + ": DRBD finds its resources by that name"
 		}
 		found = append(found, p)
 	}
