@@ -87,17 +87,17 @@ func checkCloudSetup(ctx context.Context, m *Machine) []cause {
 // clouds are the platforms that ignore ARP, each with its DMI signature and the resource that
 // moves an address there.
 var clouds = []struct{ file, text, name, page, mover string }{
-	{"chassis_asset_tag", "7783-7084-3265-9085-8269-3286-77", "Azure", "/usr/share/doc/haven/how-to/azure.md", "answer"},
-	{"product_name", "Google Compute Engine", "Google Cloud", "/usr/share/doc/haven/how-to/google-cloud.md", "answer"},
-	{"sys_vendor", "Amazon EC2", "AWS", "/usr/share/doc/haven/how-to/aws.md", "ocf:heartbeat:aws-vpc-move-ip"},
-	{"sys_vendor", "Hetzner", "Hetzner", "/usr/share/doc/haven/how-to/hetzner.md", "the script floating-ip"},
+	{"chassis_asset_tag", "7783-7084-3265-9085-8269-3286-77", "Azure", "/usr/share/doc/haven/how-to/clouds.md", "answer"},
+	{"product_name", "Google Compute Engine", "Google Cloud", "/usr/share/doc/haven/how-to/clouds.md", "answer"},
+	{"sys_vendor", "Amazon EC2", "AWS", "/usr/share/doc/haven/how-to/clouds.md", "ocf:heartbeat:aws-vpc-move-ip"},
+	{"sys_vendor", "Hetzner", "Hetzner", "/usr/share/doc/haven/how-to/clouds.md", "the script floating-ip"},
 }
 
 // checkCloud finds groups that do not move their address in the cloud's network.
 func checkCloud(_ context.Context, m *Machine) []cause {
 	// A guest cannot see what its port allows, so warn only before there is a cluster.
 	if m.Cluster == nil && strings.HasPrefix(m.read("/sys/class/dmi/id/product_name"), "OpenStack") {
-		return oneCause("for each node: openstack port set --allowed-address ip-address=ADDRESS PORT; /usr/share/doc/haven/how-to/openstack.md",
+		return oneCause("for each node: openstack port set --allowed-address ip-address=ADDRESS PORT; /usr/share/doc/haven/how-to/clouds.md",
 			"this machine is in OpenStack, which drops an address that its port does not allow")
 	}
 	for _, c := range clouds {
