@@ -14,9 +14,11 @@ type GroupStatus struct {
 	State GroupState `json:"state"`
 	Owner string     `json:"owner,omitempty"`
 	Grant uint64     `json:"grant,omitempty"` // index of the newest entry about its ownership
-	// Wanted is false after `resource stop`.
-	Wanted   bool   `json:"wanted"`
-	Requires string `json:"requires"`
+	// Wanted is false after `resource stop`, and while the whole cluster is stopped. Suspended means that only the
+	// latter keeps it from running.
+	Wanted    bool   `json:"wanted"`
+	Suspended bool   `json:"suspended,omitempty"`
+	Requires  string `json:"requires"`
 	// After names the groups that it runs after, as configured. StoppedWith is one of those, or of theirs,
 	// that is stopped by order.
 	After       []string `json:"after,omitempty"`

@@ -24,6 +24,9 @@ const (
 	OrderOnline  Verb = "online"  // NODE: may run groups again
 	OrderConfig  Verb = "config"  // a new configuration
 
+	OrderStopAll  Verb = "stop-all"  // stop every group, until start-all or until all nodes have rebooted
+	OrderStartAll Verb = "start-all" // undo stop-all
+
 	OrderMaintenance Verb = "maintenance" // GROUP, NODE or the whole cluster: no starts, stops or monitors
 	OrderReady       Verb = "ready"       // GROUP, NODE or everything: out of maintenance, after a probe
 	OrderUnmanage    Verb = "unmanage"    // GROUP: no starts or stops, but keep monitoring
@@ -68,6 +71,8 @@ type Order struct {
 	// For is how long a move lasts: then the group goes back to where it ran. 0: until clear.
 	// With a Resource the move is for a drill, which stops that resource. The coordinator restarts it if necessary.
 	For time.Duration `json:"for,omitempty"`
+	// UntilReboot ends a standby when its node has rebooted.
+	UntilReboot bool `json:"until_reboot,omitempty"`
 	// Ends is the log index of the timed move that this order ends. Only a coordinator sets it.
 	Ends uint64 `json:"ends,omitempty"`
 	// DryRun asks only what a new configuration would change.

@@ -48,6 +48,8 @@ type Status struct {
 
 	// Maintenance means that the whole cluster is in maintenance.
 	Maintenance bool `json:"maintenance,omitempty"`
+	// Stopped means that an operator has stopped the whole cluster.
+	Stopped bool `json:"stopped,omitempty"`
 	// OrderedBy says who gave the orders in force, and when. The key is OrderKey.
 	OrderedBy map[string]OrderOrigin `json:"ordered_by,omitempty"`
 	// ServerOrders lists the orders in force about real servers.

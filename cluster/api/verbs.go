@@ -53,6 +53,9 @@ var verbs = map[Verb]VerbRules{
 	OrderMaintenance: {Scope: ScopeAny, Witness: true, Removed: true, ShowsOrigin: true, undo: undoMaintenance},
 	OrderReady:       {Scope: ScopeAny, Witness: true, Removed: true, Retired: true},
 
+	OrderStopAll:  {ShowsOrigin: true, undo: command("cluster start --all")},
+	OrderStartAll: {},
+
 	OrderConfig: {},
 
 	OrderDrain:   {undo: UndoServer},

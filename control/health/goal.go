@@ -62,6 +62,10 @@ func (g *Goal) Evaluate(s api.Status) Progress {
 		return g.checkNode(s)
 	case api.OrderFence, api.OrderConfirm:
 		return g.checkFenced(s)
+	case api.OrderStopAll:
+		return g.checkClusterStopped(s)
+	case api.OrderStartAll:
+		return g.checkClusterStarted(s)
 	case api.OrderForget:
 		return g.checkForgotten(s)
 	case api.OrderDrain, api.OrderDisable, api.OrderEnable:
@@ -242,6 +246,7 @@ func (g *Goal) checkCleanup(x api.GroupStatus) Progress {
 	for _, f := range x.Failures {
 		switch {
 		case g.order.Resource != "" && f.Resource != g.order.Resource:
+		case g.order.Node != "" && f.Node != g.order.Node:
 		case f.Index <= g.accepted.Index:
 			return pending("%s/%s still has failures on %s: %s", x.Name, f.Resource, f.Node, f.Reason)
 		default:

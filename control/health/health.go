@@ -75,6 +75,7 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	a.assessDisks()
 	a.assessShortages()
 	a.assessLag()
+	a.assessClusterStop()
 
 	for _, n := range s.Nodes {
 		a.subject = subject{node: n.Name}

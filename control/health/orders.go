@@ -25,6 +25,9 @@ func ActiveOrders(s api.Status) []ActiveOrder {
 			addOrder(api.OrderStandby, "", n.Name, "node "+n.Name+" was put in standby")
 		}
 	}
+	if s.Stopped {
+		addOrder(api.OrderStopAll, "", "", "the whole cluster was stopped")
+	}
 	if s.Maintenance {
 		addOrder(api.OrderMaintenance, "", "", "the whole cluster was put in maintenance")
 	}
@@ -40,7 +43,7 @@ func ActiveOrders(s api.Status) []ActiveOrder {
 		if g.Unmanaged {
 			addOrder(api.OrderUnmanage, g.Name, "", "group "+g.Name+" was made unmanaged")
 		}
-		if !g.Wanted {
+		if !g.Wanted && !g.Suspended {
 			addOrder(api.OrderStop, g.Name, "", "group "+g.Name+" was stopped")
 		}
 		if g.Moved != "" {

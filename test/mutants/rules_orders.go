@@ -3,6 +3,24 @@ package main
 // ordersMutants are about orders and new configurations.
 var ordersMutants = []mutant{
 	{
+		rule:   "a stop of the whole cluster lasts until every node has rebooted",
+		script: "story-cluster-stop", file: "internal/state/cluster_stop.go",
+		old: "if s.Node(node).Boot == boot {",
+		new: "if s.Node(node).Boot == boot && false {",
+	},
+	{
+		rule:   "a start of the whole cluster leaves a group stopped that was stopped by name",
+		script: "story-cluster-stop", file: "internal/state/cluster_stop.go",
+		old: "if g.Suspended {",
+		new: "if true {",
+	},
+	{
+		rule:   "a group that is added to a stopped cluster does not start",
+		script: "story-cluster-stop-and-orders", file: "internal/state/configuration.go",
+		old: "g = newGroup(def)\n\t\t\ts.want(g)",
+		new: "g = newGroup(def)",
+	},
+	{
 		rule:   "a director counts as its addresses only from the next grant (1)",
 		script: "attack-01-director-and-others-addresses", file: "internal/state/configuration.go",
 		old: "\t\tg.deferWithAddress(before)\n",

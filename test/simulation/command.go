@@ -427,6 +427,7 @@ func (c *command) order() error {
 		o.Node = n.name
 	case api.OrderStandby, api.OrderOnline, api.OrderFence, api.OrderConfirm, api.OrderForget, api.OrderReplace, api.OrderWhatIf:
 		o.Node = c.next()
+	case api.OrderStopAll, api.OrderStartAll:
 	case api.OrderManage, api.OrderUnmanage:
 		o.Group = c.next()
 	case api.OrderDrain, api.OrderDisable, api.OrderEnable:
@@ -443,6 +444,10 @@ func (c *command) order() error {
 		}
 	default:
 		return fmt.Errorf("unknown order %q", o.Verb)
+	}
+	if len(c.words) > 0 && c.words[0] == "reboot" {
+		c.next()
+		o.UntilReboot = true
 	}
 	if len(c.words) > 0 && c.words[0] == "force" {
 		c.next()

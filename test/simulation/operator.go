@@ -224,6 +224,9 @@ func (o *issuedOrder) facts(w *World) map[string]string {
 	case api.OrderStop:
 		return map[string]string{"wanted " + order.Group: "false"}
 	case api.OrderStandby:
+		if order.UntilReboot {
+			return nil
+		}
 		return map[string]string{"standby " + order.Node: "true"}
 	case api.OrderOnline:
 		return map[string]string{"standby " + order.Node: "false"}
@@ -313,7 +316,7 @@ func (w *World) findLostOrder(s *api.Status) string {
 func statusFacts(s *api.Status, w *World) map[string]string {
 	facts := map[string]string{"config": s.Digest, "maintenance ": fmt.Sprint(s.Maintenance)}
 	for _, g := range s.Groups {
-		facts["wanted "+g.Name] = fmt.Sprint(g.Wanted)
+		facts["wanted "+g.Name] = fmt.Sprint(g.Wanted || g.Suspended)
 		facts["maintenance "+g.Name] = fmt.Sprint(g.Maintenance)
 		facts["unmanaged "+g.Name] = fmt.Sprint(g.Unmanaged)
 		for _, n := range w.nodes {

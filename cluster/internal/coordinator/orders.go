@@ -52,6 +52,9 @@ func (c *Coordinator) Accept(o api.Order) *api.OrderResult {
 	if res := c.checkNames(o.Verb.Rules(), &o); res != nil {
 		return res
 	}
+	if res := c.log.State.RejectForClusterStop(&o); res != nil {
+		return res
+	}
 	if reason := c.whyPinned(&o); reason != "" && !o.Force {
 		return state.Refuse(api.CodeUnsatisfied, "%s (use --force to do it anyway)", reason)
 	}

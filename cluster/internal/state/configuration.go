@@ -147,15 +147,21 @@ func (s *State) configure(index uint64, c *config.Cluster, digest string) {
 		if _, ok := s.Configured(g.Spec.Name); !ok {
 			g.Removed = true
 			g.Wanted = false
+			g.Suspended = false
 		}
 	}
 	for _, def := range c.Groups {
 		g := s.Groups[def.Name]
 		if g == nil {
 			g = newGroup(def)
+			s.want(g)
 			g.inheritNewest(copies)
 			s.Groups[def.Name] = g
 			continue
+		}
+		if g.Removed {
+			g.Removed = false
+			s.want(g)
 		}
 		before := g.Spec.Resources
 		g.redefine(index, def)
@@ -175,10 +181,6 @@ func (s *State) configure(index uint64, c *config.Cluster, digest string) {
 
 // redefine gives an existing group its definition from a new configuration.
 func (g *Group) redefine(index uint64, def config.Group) {
-	if g.Removed {
-		g.Removed = false
-		g.Wanted = true
-	}
 	if !SameResources(g.Spec.Resources, def.Resources) {
 		g.keepOldResources(def.Resources)
 		g.keepNewest(def.Resources)

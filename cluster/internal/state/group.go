@@ -36,10 +36,12 @@ type Group struct {
 	// Adoption is zero from the first grant on.
 	Adoption Adoption `json:"adoption,omitzero"`
 
-	Wanted  bool   `json:"wanted"`            // false after OrderStop, and once it is Removed
+	Wanted  bool   `json:"wanted"`            // false after OrderStop, while it is Suspended, and once it is Removed
 	Halted  string `json:"halted,omitempty"`  // the failure that stopped it (on_failure = "stop")
 	Restart bool   `json:"restart,omitempty"` // all of it is to be stopped and started again
 	Changed bool   `json:"changed,omitempty"` // its resource list has changed since the grant
+	// Suspended means that it would be Wanted, but the whole cluster is stopped.
+	Suspended bool `json:"suspended,omitempty"`
 	// Interrupted says which prerequisite has stopped since the grant, or is about to. The group must stop too.
 	Interrupted string `json:"interrupted,omitempty"`
 	// Granted lists the resources as of the grant. The owner runs these until the release.
@@ -300,6 +302,8 @@ func (g *Group) DownReason() api.Reason {
 	switch {
 	case g.Removed:
 		return api.Reason{Code: placement.ReasonRemoved, Text: "it is no longer in the configuration"}
+	case g.Suspended:
+		return api.Reason{Code: placement.ReasonStopped, Text: clusterStopped}.Until("haven cluster start --all")
 	case !g.Wanted:
 		reason := api.Reason{Code: placement.ReasonStopped, Text: "it is stopped by order"}
 		return reason.Until("haven resource start %s", g.Spec.Name)

@@ -30,6 +30,7 @@ func (r *JoinRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		n.Text += " on other hardware than before: check that its fence devices switch this machine"
 	}
 	n.Text += s.applyJoin(at.index, r)
+	n.Text += s.resumeAfterReboots()
 	s.mergeDatabases(at.index, r, &n)
 	return n, true
 }
@@ -73,6 +74,9 @@ func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 	if ns.Boot != r.Boot {
 		s.applyReboot(r.Node, r.Boot, ns)
 		s.releaseOutdated(index, r.Node)
+		if ns.StandbyUntilReboot {
+			ns.endStandby()
+		}
 	}
 	s.supersedeLineage(r.AbandonedLineage)
 	ns.FencedBoot = ""

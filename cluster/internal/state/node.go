@@ -17,6 +17,9 @@ type Node struct {
 	Standby    bool         `json:"standby,omitempty"`
 	Hardware   api.Hardware `json:"hardware,omitzero"` // of Boot
 
+	// StandbyUntilReboot means that Standby ends when the node joins after a reboot.
+	StandbyUntilReboot bool `json:"standby_until_reboot,omitempty"`
+
 	Maintenance bool `json:"maintenance,omitempty"`
 	// OldStopTime is how long the node may still feed its watchdog under an earlier configuration.
 	OldStopTime OldStopTime `json:"old_stop_time,omitzero"`
@@ -57,6 +60,11 @@ func (s *State) ensureNode(name string) *Node {
 		s.Nodes[name] = n
 	}
 	return n
+}
+
+func (n *Node) endStandby() {
+	n.Standby = false
+	n.StandbyUntilReboot = false
 }
 
 // HasJoined reports whether the log has admitted this boot and daemon start of the node. n may be nil.

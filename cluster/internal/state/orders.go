@@ -74,6 +74,8 @@ var orderAppliers = map[api.Verb]func(*State, *appliedOrder){
 	api.OrderUnmanage:    (*State).unmanageGroup,
 	api.OrderManage:      (*State).manageGroup,
 	api.OrderNewest:      (*State).claimNewest,
+	api.OrderStopAll:     (*State).stopCluster,
+	api.OrderStartAll:    (*State).startCluster,
 	api.OrderStandby:     (*State).standbyNode,
 	api.OrderOnline:      (*State).onlineNode,
 	api.OrderFence:       (*State).fenceNode,
@@ -89,12 +91,13 @@ var orderAppliers = map[api.Verb]func(*State, *appliedOrder){
 }
 
 func (s *State) startGroup(o *appliedOrder) {
-	o.group.Wanted = true
+	s.want(o.group)
 	o.group.Halted = ""
 }
 
 func (s *State) stopGroup(o *appliedOrder) {
 	o.group.Wanted = false
+	o.group.Suspended = false
 	o.group.TimedMove = nil
 }
 
@@ -171,12 +174,17 @@ func (s *State) claimNewest(o *appliedOrder) {
 }
 
 func (s *State) standbyNode(o *appliedOrder) {
-	s.ensureNode(o.Node).Standby = true
+	n := s.ensureNode(o.Node)
+	n.Standby = true
+	n.StandbyUntilReboot = o.UntilReboot
 	o.notice.Text = o.Node + ": standby"
+	if o.UntilReboot {
+		o.notice.Text += " until it reboots"
+	}
 }
 
 func (s *State) onlineNode(o *appliedOrder) {
-	s.ensureNode(o.Node).Standby = false
+	s.ensureNode(o.Node).endStandby()
 	ended := s.endMoves(o.Node)
 	o.notice.Text = o.Node + ": online" + ended
 }

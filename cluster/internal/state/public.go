@@ -32,6 +32,7 @@ func (s *State) Public(after uint64) *State {
 		PairIndex:   s.PairIndex,
 		AbsentPeer:  s.AbsentPeer,
 		Maintenance: s.Maintenance,
+		Stop:        s.Stop,
 		Nodes:       map[string]*Node{},
 		Groups:      map[string]*Group{},
 	}

@@ -43,6 +43,7 @@ type State struct {
 	OldRaceUnit time.Duration `json:"old_race_unit,omitempty"` // see RaceUnit
 
 	Maintenance  bool                       `json:"maintenance,omitempty"`   // of the whole cluster
+	Stop         *ClusterStop               `json:"stop,omitempty"`          // of the whole cluster, or nil
 	OrderedBy    map[string]api.OrderOrigin `json:"ordered_by,omitempty"`    // see Status.OrderedBy
 	Source       string                     `json:"source,omitempty"`        // the text of the file that Config came from
 	Digests      []string                   `json:"digests,omitempty"`       // of the configurations before, oldest first

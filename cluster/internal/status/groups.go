@@ -39,7 +39,7 @@ func (rep *Reporter) groupStatus(g *state.Group, unknown []api.Reason) api.Group
 		Bans: slices.Clone(g.Bans), Failures: slices.Clone(g.Failures), Maintenance: g.Maintenance,
 		Unmanaged: g.Unmanaged, Needs: slices.Clone(g.Spec.Needs),
 		HasServices: !g.Spec.AddressesOnly(), Apart: st.ApartFrom(name), After: g.Spec.After,
-		StoppedWith: st.StoppedWith(g),
+		StoppedWith: st.StoppedWith(g), Suspended: g.Suspended,
 	}
 	if g.Owner != "" {
 		out.Requires = string(g.Requires)

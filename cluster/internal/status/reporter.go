@@ -183,6 +183,7 @@ func (rep *Reporter) buildStatus() *api.Status {
 	s.Tiebreaker = st.Tiebreaker()
 	s.Recovered = st.Recovered
 	s.Maintenance = st.Maintenance
+	s.Stopped = st.Stop != nil
 	s.OrderedBy = maps.Clone(st.OrderedBy)
 	s.ServerOrders = slices.Clone(st.ServerOrders)
 	if st.Pending != nil {

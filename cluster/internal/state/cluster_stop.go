@@ -1,0 +1,86 @@
+package state
+
+import (
+	"haven/cluster/api"
+)
+
+// A stop of the whole cluster is one log entry that suspends every group. So no group fails over to a node that is
+// about to be shut down, dependents stop before their prerequisites while there is still quorum, and an interrupted
+// command leaves nothing half done. The daemons keep running: nothing could start them again on the other nodes.
+
+// ClusterStop is an active OrderStopAll.
+type ClusterStop struct {
+	// Boots has the boot id of each node at the time of the stop. The stop ends when all of them have rebooted, so a
+	// cluster that was powered off starts by itself. The reboot of some nodes starts nothing.
+	Boots map[string]string `json:"boots"`
+}
+
+const clusterStopped = "the whole cluster is stopped"
+
+// RejectForClusterStop returns the refusal of an order that conflicts with a stop of the whole cluster, or nil.
+func (s *State) RejectForClusterStop(o *api.Order) *api.OrderResult {
+	switch o.Verb {
+	case api.OrderStart, api.OrderRestart, api.OrderMove:
+		if s.Stop != nil {
+			return Refuse(api.CodeUnsatisfied, "%s; start it first: haven cluster start --all", clusterStopped)
+		}
+	case api.OrderStopAll:
+		for _, g := range s.OrderedGroups() {
+			if g.Owner != "" && s.Frozen(g) {
+				return Refuse(api.CodeUnsatisfied, "cannot stop %s: %s; no group was stopped", g.Spec.Name, s.FrozenBy(g))
+			}
+		}
+	}
+	return nil
+}
+
+// want lets a group run: now, or when the stop of the whole cluster ends.
+func (s *State) want(g *Group) {
+	g.Wanted = s.Stop == nil
+	g.Suspended = s.Stop != nil
+}
+
+func (s *State) stopCluster(o *appliedOrder) {
+	s.Stop = &ClusterStop{Boots: map[string]string{}}
+	for _, n := range s.Config.Nodes {
+		if node := s.Node(n.Name); node.Joined && !n.Witness {
+			s.Stop.Boots[n.Name] = node.Boot
+		}
+	}
+	for _, g := range s.Groups {
+		if g.Wanted {
+			s.want(g)
+		}
+	}
+	o.notice.Text = "stop the whole cluster"
+}
+
+func (s *State) startCluster(o *appliedOrder) {
+	s.resumeGroups()
+	o.notice.Text = "start the whole cluster"
+}
+
+// resumeGroups ends the stop of the whole cluster. A group that an operator has stopped by name stays stopped.
+func (s *State) resumeGroups() {
+	s.Stop = nil
+	for _, g := range s.Groups {
+		if g.Suspended {
+			s.want(g)
+		}
+	}
+}
+
+// resumeAfterReboots ends the stop of the whole cluster if every node has rebooted since. It returns a text for the
+// history, or "".
+func (s *State) resumeAfterReboots() string {
+	if s.Stop == nil {
+		return ""
+	}
+	for node, boot := range s.Stop.Boots {
+		if s.Node(node).Boot == boot {
+			return ""
+		}
+	}
+	s.resumeGroups()
+	return "; all nodes have rebooted since the cluster was stopped, so its groups are starting"
+}
