@@ -13,6 +13,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "a group that maintenance has kept beyond the lease stops when the maintenance ends",
 		breaks: "I28",
+		seed:   45,
 		script: "attack-maintenance-ends-without-lease", file: "internal/local/lease.go",
 		old: "ln.leaseExpired && wasSpared &&",
 		new: "false && wasSpared &&",

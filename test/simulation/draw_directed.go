@@ -109,6 +109,20 @@ func (d *generator) voterChangeInIsolation(seed uint64) {
 		d.then("boot %s", replaced)
 		d.rest()
 	})
+	d.rounds(4, d.maintenanceOutlastsLease)
+}
+
+// maintenanceOutlastsLease ends the maintenance of a node that still receives the log, but whose answers have been
+// lost for longer than its lease.
+func (d *generator) maintenanceOutlastsLease(n string) {
+	d.then("order n3 maintenance %s", n)
+	d.wait(d.deadtime, 2*d.deadtime)
+	for _, other := range d.others(n) {
+		d.then("cut %s>%s", n, other)
+	}
+	d.rest()
+	d.then("order n3 ready %s", n)
+	d.rest()
 }
 
 // returnWhileFenced isolates a node in the middle of a start. Its fence device reports a false success, and the node is
