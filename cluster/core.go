@@ -18,7 +18,7 @@ import (
 )
 
 // ErrNeedsFile is returned by New if neither the store nor Options.Config has a configuration with this node.
-var ErrNeedsFile = errors.New("neither the store nor the file has a configuration with this node")
+var ErrNeedsFile = errors.New("neither the cluster state nor the file has a configuration that includes this node")
 
 // Core decides for one node. It has no goroutines, clocks, sockets or files: Step takes an
 // event and the time, and returns effects. See the package comment for the driver's duties.
@@ -235,7 +235,7 @@ func (c *Core) handlePause(d time.Duration) {
 	c.pauses++
 	if c.pauseLogged.IsZero() || c.step.Now.Longest(c.pauseLogged) >= time.Minute {
 		c.step.Note(api.LevelWarn, api.NoticePaused, "", "",
-			"this node was not scheduled for %v: queued messages are dropped (%d times since the start; logged once a minute)",
+			"havend was not scheduled for %v: dropping queued messages (%d times since startup; logged at most once a minute)",
 			d.Round(time.Millisecond), c.pauses)
 		c.pauseLogged = c.step.Now
 	}

@@ -24,7 +24,7 @@ func TestNewerFormatsAreNamed(t *testing.T) {
 		t.Errorf("a state: %v", err)
 	}
 	if _, err := state.UnmarshalEntry(7, []byte(`{"rs":"grant","v":9}`)); err == nil ||
-		!strings.Contains(err.Error(), "entry 7 of the cluster's log was written by a newer Haven (format 9") {
+		!strings.Contains(err.Error(), "entry 7 of the cluster state was written by a newer version of Haven (format 9") {
 		t.Errorf("an entry: %v", err)
 	}
 	if _, err := protocol.DecodeMessage([]byte(`{"f":9,"from":["n1"]}`)); !errors.Is(err, protocol.ErrNewerFormat) {
@@ -38,7 +38,7 @@ func TestNewerFormatsAreNamed(t *testing.T) {
 		Config: config.Cluster{Name: "one", Keepalive: time.Second, Deadtime: 3 * time.Second,
 			Nodes: []config.Node{{Name: "n1", Votes: 1}}}, Stored: protocol.Stored{Identity: protocol.Identity{Format: 9, Node: "n1"}}},
 		clock.Instant{}); err == nil ||
-		!strings.Contains(err.Error(), "newer Haven (format 9") {
+		!strings.Contains(err.Error(), "newer version of Haven (format 9") {
 		t.Errorf("a store: %v", err)
 	}
 }
@@ -49,7 +49,7 @@ func TestOlderSnapshotSaysToMoveTheStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := state.Unmarshal(older); err == nil || !strings.Contains(err.Error(), "move haven.db away") {
+	if _, err := state.Unmarshal(older); err == nil || !strings.Contains(err.Error(), "move haven.db aside") {
 		t.Errorf("got %v, want the advice to move the store away", err)
 	}
 }
@@ -112,7 +112,7 @@ func TestUnreadableLastEntryPreventsRunningAlone(t *testing.T) {
 				}
 			}
 		}
-		if s := core.Status(); (s.Coordinator == "n1") != c.alone || !c.alone && !strings.Contains(s.Waiting, "n1 does not go on alone") {
+		if s := core.Status(); (s.Coordinator == "n1") != c.alone || !c.alone && !strings.Contains(s.Waiting, "n1 cannot continue without its peer") {
 			t.Errorf("with %s at the end of its log n1 has the coordinator %q and waits: %s", c.end, s.Coordinator, s.Waiting)
 		}
 	}

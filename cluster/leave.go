@@ -9,7 +9,7 @@ func (c *Core) startLeaving(requested bool) {
 		return
 	}
 	for _, id := range c.pendingIDs() {
-		c.reply(id, api.OrderResult{Code: api.CodeAgain, Text: c.step.Self + " is shutting down: give the order on another node"})
+		c.reply(id, api.OrderResult{Code: api.CodeAgain, Text: c.step.Self + " is shutting down: run the command on another node"})
 	}
 	c.contactNow(true)
 }

@@ -37,7 +37,7 @@ func (c observer) Removed() { c.startLeaving(false) }
 // activate lets the coordinator send heartbeats and decide, once every earlier entry is applied.
 func (c *Core) activate() {
 	c.coordinator.ScheduleHeartbeat()
-	c.step.Note(api.LevelInfo, api.NoticeCoordinator, "", "", "coordinator of term %d", c.consensus.Lead.Term)
+	c.step.Note(api.LevelInfo, api.NoticeCoordinator, "", "", "elected coordinator (term %d)", c.consensus.Lead.Term)
 	c.step.Invalidate()
 }
 

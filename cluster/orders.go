@@ -34,7 +34,7 @@ func (c *Core) handleOrder(o api.Order) {
 		return
 	}
 	if c.step.Leaving {
-		c.reply(o.ID, api.OrderResult{Code: api.CodeAgain, Text: c.step.Self + " is shutting down: give the order on another node"})
+		c.reply(o.ID, api.OrderResult{Code: api.CodeAgain, Text: c.step.Self + " is shutting down: run the command on another node"})
 		return
 	}
 	c.pending[o.ID] = &pendingOrder{order: o, since: c.step.Now}
@@ -109,7 +109,7 @@ func (c *Core) replyWhenPermanent(w *pendingOrder) {
 		res.Warn(consensus.StoredHere)
 	}
 	if res.NotPermanent {
-		res.Warn("; but the addresses of " + where + " are not known to be permanent: do not stop its daemon yet")
+		res.Warn("; but the virtual IPs of " + where + " are not confirmed to be permanent: do not stop havend there yet")
 	}
 	c.reply(w.order.ID, res)
 }
@@ -134,11 +134,11 @@ func (c *Core) pendingIDs() []string {
 
 func (c *Core) noCoordinator(verb api.Verb) api.OrderResult {
 	if c.consensus.Log == nil {
-		return api.OrderResult{Code: api.CodeNoCoordinator, Text: "there is no cluster yet: " + c.status.WaitingFor()}
+		return api.OrderResult{Code: api.CodeNoCoordinator, Text: "the cluster has not formed yet: " + c.status.WaitingFor()}
 	}
-	text := "no coordinator answered within " + orderTimeout.String() + ": " + c.status.WaitingFor()
+	text := "no response from a coordinator within " + orderTimeout.String() + ": " + c.status.WaitingFor()
 	if verb != api.OrderWhatIf {
-		text += "; the order may still be carried out if it was already stored (see `haven history`)"
+		text += "; the command may still take effect if it was already stored (see `haven history`)"
 	}
 	return api.OrderResult{Code: api.CodeNoQuorum, Text: text}
 }
@@ -190,9 +190,9 @@ func (c *Core) reload(o api.Order) {
 	r.Reload(&o)
 	switch {
 	case !r.Log.HasState():
-		c.reply(o.ID, api.OrderResult{Text: "the file is loaded; there is no cluster yet"})
+		c.reply(o.ID, api.OrderResult{Text: "the file was loaded; the cluster has not formed yet"})
 	case r.Log.OfWitness() && o.Config.Public().Digest() == r.Config().Digest():
-		c.reply(o.ID, api.OrderResult{Text: "nothing has changed for this witness; groups and the like are changed on a node", Unchanged: true})
+		c.reply(o.ID, api.OrderResult{Text: "nothing has changed for this witness; change groups and other cluster settings on a node", Unchanged: true})
 	case o.Digest == r.Log.State.Digest && !o.Force && !c.hasPendingConfig():
 		c.reply(o.ID, *r.Log.State.RejectConfig(&o))
 	default:
@@ -271,6 +271,7 @@ func (c *Core) refuseOnWitness() api.OrderResult {
 			nodes = append(nodes, n.Name)
 		}
 	}
-	return *state.Refuse(api.CodeNoPermission, "%s is a witness, which gives no orders and changes no configuration: run this command on %s",
+	return *state.Refuse(api.CodeNoPermission, "%s is a witness, which cannot run cluster commands or change the "+
+		"configuration: run this command on %s",
 		c.step.Self, strings.Join(nodes, " or "))
 }

@@ -171,13 +171,13 @@ func TestStatusNamesTheTakeover(t *testing.T) {
 	w := withService(t)
 	expectReadiness(t, w, "run 1s", "n1")
 	expectReadiness(t, w, "order n3 standby n1; run 1s", "n3")
-	expectReadiness(t, w, "crash n1; run 10s", "without n2, web would run nowhere until n2 is back: without it there is no majority")
+	expectReadiness(t, w, "crash n1; run 10s", "without n2, web would be DOWN until n2 is back: without it there is no quorum")
 }
 
 func TestStatusSaysWhyThereWouldBeNoQuorum(t *testing.T) {
 	w := withService(t)
 	expectReadiness(t, w, "crash n1; run 90s",
-		"without n2, web would run nowhere until n2 is back: without it there is no quorum, because it holds the tie-breaking vote")
+		"without n2, web would be DOWN until n2 is back: without it there is no quorum, because it holds the tiebreaker vote")
 }
 
 func TestSlowDiskIsARisk(t *testing.T) {

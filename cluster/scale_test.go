@@ -120,7 +120,7 @@ func TestSummarize(t *testing.T) {
 	if len(got) != 3 || got[0] != notices[0] || got[2] != late {
 		t.Fatalf("got %+v", got)
 	}
-	if !slices.Equal(slices.Collect(got[1].Groups()), groups) || !strings.HasPrefix(got[1].Text, "ga/rga started (the same for 19 more: gb/rgb, ") {
+	if !slices.Equal(slices.Collect(got[1].Groups()), groups) || !strings.HasPrefix(got[1].Text, "ga/rga started (and 19 more: gb/rgb, ") {
 		t.Errorf("the summary is %+v", got[1])
 	}
 	if few := notices[:17]; !slices.Equal(api.Summarize(few), few) {

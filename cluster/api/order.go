@@ -168,6 +168,6 @@ func StrandedText(groups []string) string {
 	if len(groups) == 1 {
 		them = "it"
 	}
-	return fmt.Sprintf("No other node can run %s: this leaves %s without a node (haven status --why).",
+	return fmt.Sprintf("No other node can run %s: this would leave %s DOWN (see haven status --why).",
 		strings.Join(groups, ", "), them)
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // redactedText replaces a text that may quote an agent, a command or a device, and so a password.
-const redactedText = "the details are on the nodes"
+const redactedText = "details are available on the nodes"
 
 func redact(text string) string {
 	if text == "" {
@@ -81,15 +81,15 @@ func (n Notice) Public() Notice {
 		NoticeOutage, NoticeTiming, NoticeSynchronous, NoticeDetach, NoticeUnblocked, NoticeRequires:
 		p.Text = n.Text // these quote no program
 	case NoticeGrant:
-		p.Text = n.Group + " starts on " + n.Node
+		p.Text = "starting " + n.Group + " on " + n.Node
 	case NoticeRelease:
-		p.Text = n.Group + " stops on " + n.Node
+		p.Text = "stopping " + n.Group + " on " + n.Node
 	case NoticeFailure:
 		p.Text = n.subject() + " has failed on " + n.Node + "; " + redactedText
 	case NoticeTrim:
-		p.Text = n.Node + " stops a part of " + n.Group + " for its new line"
+		p.Text = n.Node + " is stopping part of " + n.Group + " for its new resource list"
 	case NoticeAmend:
-		p.Text = n.Group + " has its new line on " + n.Node
+		p.Text = n.Group + " has its new resource list on " + n.Node
 	default:
 		subjects := strings.Fields(n.Group + " " + n.Resource + " " + n.Node + " " + string(n.Fence))
 		p.Text = fmt.Sprintf("%s: %s; %s", n.Kind, strings.Join(subjects, " "), redactedText)

@@ -42,7 +42,7 @@ func ParseServer(text string) (string, error) {
 	}
 	ap, err := netip.ParseAddrPort(text)
 	if err != nil || ap.Addr().Zone() != "" || ap.Port() == 0 {
-		return "", fmt.Errorf("%q is not a server: use an address, or address:port (for IPv6 [address]:port)", text)
+		return "", fmt.Errorf("invalid server %q: expected an address or address:port (for IPv6 [address]:port)", text)
 	}
 	return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port()).String(), nil
 }

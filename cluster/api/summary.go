@@ -31,7 +31,7 @@ func Summarize(notices []Notice) []Notice {
 		if len(subjects) >= minSummarized {
 			others := subjects[1:]
 			n.Others = strings.Join(others, " ")
-			n.Text += fmt.Sprintf(" (the same for %d more: %s … %s)",
+			n.Text += fmt.Sprintf(" (and %d more: %s … %s)",
 				len(others), strings.Join(others[:3], ", "), others[len(others)-1])
 			similar[templates[i]] = nil
 		} else if counted && subjects == nil {

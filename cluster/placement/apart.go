@@ -83,7 +83,7 @@ func (m *member) admit() {
 	}
 	if other := m.undecidedEarlier(); other != nil {
 		m.decision = m.waitFor(other.decision.Wait)
-		text := "it waits until " + other.Name + " has a node, which is listed first and must be apart from it"
+		text := "waiting for " + other.Name + " to be placed, which is listed first and must not share a node with it"
 		m.decision.Reasons = append(m.decision.Reasons, Reason{Code: ReasonWaitingApart, Text: text})
 		return
 	}
@@ -125,7 +125,7 @@ func (m *member) whyOccupied(node string) string {
 	}
 	for _, other := range m.hard {
 		if other.Fixed && slices.Contains(other.Occupies, node) {
-			return fmt.Sprintf("%s must be apart from it, may run on %s, and is blocked or in maintenance", other.Name, node)
+			return fmt.Sprintf("%s must not share a node with it, may be running on %s, and is blocked or in maintenance", other.Name, node)
 		}
 	}
 	return ""
@@ -186,7 +186,7 @@ func (m *member) settle(later []*member) {
 
 	assigned := m.tryAssign(m.decision.Node)
 	if !assigned { // the search has given up
-		m.decision = m.choose(m.find(m.assigned), ReasonFirst, "it has room there")
+		m.decision = m.choose(m.find(m.assigned), ReasonFirst, "no conflicting group runs there")
 	}
 	m.nodes = []string{m.assigned}
 }
@@ -256,7 +256,7 @@ func (m *member) addApartWeights() {
 				continue
 			}
 			o.weight += other.weight
-			o.weightReason = fmt.Sprintf("%s is on %s, and should be apart from it", other.Name, o.Node)
+			o.weightReason = fmt.Sprintf("%s is on %s, and should not share a node with it", other.Name, o.Node)
 			if o.eligible() && o.reason.Code == ReasonReady {
 				o.reason.Text = fmt.Sprintf("%s could run it, but ranks lower: %s", o.Node, o.weightReason)
 			}
@@ -305,17 +305,17 @@ func (m *member) explain() {
 		r := Reason{Node: o.Node, Code: ReasonApart}
 		switch {
 		case !o.taken && d.Reasons[i].Code == ReasonReady:
-			d.Reasons[i].Text = fmt.Sprintf("%s could run it in place of %s, which must be apart from it", o.Node, other.Name)
+			d.Reasons[i].Text = fmt.Sprintf("%s could run it instead of %s, which must not share a node with it", o.Node, other.Name)
 			continue
 		case !o.taken:
 			continue
 		case other.priority < m.priority:
-			r.Text = fmt.Sprintf("%s is reserved for %s, which is listed first and must be apart from it", o.Node, other.Name)
+			r.Text = fmt.Sprintf("%s is reserved for %s, which is listed first and must not share a node with it", o.Node, other.Name)
 		case o.Node == m.Holder():
-			r.Text = fmt.Sprintf("it leaves %s to %s, which must be apart from it", o.Node, other.Name)
+			r.Text = fmt.Sprintf("it yields %s to %s, which must not share a node with it", o.Node, other.Name)
 		default:
 			r.Code = ReasonReady
-			r.Text = fmt.Sprintf("%s could run it, but is left to %s, which must be apart from it", o.Node, other.Name)
+			r.Text = fmt.Sprintf("%s could run it, but is reserved for %s, which must not share a node with it", o.Node, other.Name)
 		}
 		d.Reasons[i] = r
 		if o.Node == m.Owner {
@@ -341,7 +341,7 @@ func (m *member) postpone() bool {
 	}
 
 	d := &m.decision
-	text := fmt.Sprintf("it stays until %s, which must be apart from it, can start here", d.YieldsTo)
+	text := fmt.Sprintf("it stays until %s, which must not share a node with it, can start here", d.YieldsTo)
 	d.Reasons[m.find(m.Owner).position] = Reason{Node: m.Owner, Code: ReasonOwner, Text: text}
 	if o := m.find(d.Node); o != nil {
 		d.Reasons[o.position] = o.reason

@@ -104,11 +104,11 @@ func (s PromotionRank) whyBelow(o PromotionRank) string {
 	tied := s.Class == o.Class && s.Position == o.Position
 	switch {
 	case s.Class < o.Class && !s.Failed:
-		return "was chosen by hand"
+		return "was chosen by an operator"
 	case s.Class < o.Class, tied && s.Failed && !o.Failed:
-		return "has not just failed"
+		return "has no recent failure"
 	case s.Class == o.Class && s.Position < o.Position:
-		return "has a higher position"
+		return "has a higher replication position"
 	}
 	return ""
 }

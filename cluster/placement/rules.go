@@ -56,7 +56,7 @@ func (c *choice) reset(g *Group) *choice {
 				o.reason.Text += ", but ranks lower: " + o.weightReason
 			}
 			if o.Suspected != "" {
-				o.reason.Text += ", but is suspected, and gets no planned move: " + o.Suspected
+				o.reason.Text += ", but seems unreliable, so it is not a switchover target: " + o.Suspected
 			}
 		}
 	}
@@ -76,8 +76,8 @@ func (c *choice) whyForbidden(o *option) Reason {
 	case o.Copy.Unfit != "":
 		return ReasonOn(o.Node, ReasonUnfit, "its data", o.Copy.Unfit)
 	case o.OldData != "":
-		const format = "its data on %s may be old: %s " +
-			"(`haven resource move %s %[1]s --force`, only if the newer data is lost for good)"
+		const format = "its data on %s may be outdated: %s (`haven resource move %s %[1]s --force`, " +
+			"only if the newer data is permanently lost)"
 		return Reason{Node: o.Node, Code: ReasonOlder, Text: fmt.Sprintf(format, o.Node, o.OldData, c.Name)}
 	case o.Checks.Strict.Code != "":
 		return o.Checks.Strict
@@ -187,7 +187,7 @@ func (c *choice) avoidFailedDisks() {
 		o := &c.options[i]
 		exempt := o.Node == c.Owner || o.Node == c.Moved
 		if o.eligible() && o.Disk != "" && !exempt {
-			text := fmt.Sprintf("%s cannot write the cluster's log: %s", o.Node, o.Disk)
+			text := fmt.Sprintf("%s cannot write the cluster state: %s", o.Node, o.Disk)
 			o.exclude(Reason{Node: o.Node, Code: ReasonDisk, Text: text})
 		}
 	}
@@ -203,7 +203,7 @@ func (c *choice) decide() Decision {
 	case c.wait != "":
 		return c.waitFor(c.wait)
 	case moved.eligible():
-		text := fmt.Sprintf("moved to %s by hand (`haven resource clear %s`)", c.Moved, c.Name)
+		text := fmt.Sprintf("moved to %s manually (`haven resource clear %s`)", c.Moved, c.Name)
 		return c.choose(moved, ReasonMoved, text)
 	case c.HolderAwaited:
 		return c.waitFor(c.Holder())
@@ -303,15 +303,15 @@ func (c *choice) whyStays(holder *option) string {
 	ranksHigher := func(o *option) bool { return o.weight < holder.weight }
 	switch {
 	case c.Owner == "":
-		return "it ran here last"
+		return "it last ran here"
 	case holder.Checks.Fails.Code != "":
-		return holder.Checks.Fails.Text + "; checks also fail wherever else it could run"
+		return holder.Checks.Fails.Text + "; checks are also failing on all other eligible nodes"
 	case holder.weight > holder.Checks.Weight && holder.weightReason != holder.Checks.Lower:
-		return "it runs here, although " + holder.weightReason
+		return "it is running here, although " + holder.weightReason
 	case holder.Checks.Failing && !c.followsWeights() && c.anyEligible(ranksHigher):
-		return "it runs here, although " + holder.weightReason + "; a weight moves it only with auto_failback or move_by_weight"
+		return "it is running here, although " + holder.weightReason + "; a weight moves it only with auto_failback or move_by_weight"
 	}
-	return "it runs here and has no reason to move"
+	return "it is running here and has no reason to move"
 }
 
 // placeWithoutHolder picks the first eligible node of those with the best copy of the data; a suspected
@@ -341,11 +341,11 @@ func (c *choice) placeWithoutHolder() Decision {
 	case best.Copy.better(first.Copy):
 		return c.choose(best, ReasonBest, "its data is newer there than on "+first.Node)
 	case first != best:
-		return c.choose(best, ReasonFirst, "first of its nodes that can run it and is not suspected")
+		return c.choose(best, ReasonFirst, "first eligible node that is reliably reachable")
 	case c.holderFailure != "":
 		return c.choose(first, ReasonChecksPass, c.holderFailure)
 	}
-	return c.choose(first, ReasonFirst, "first of its nodes that can run it")
+	return c.choose(first, ReasonFirst, "first eligible node")
 }
 
 // saferThan reports whether a node is as good for the group as a suspected one, and is not suspected itself.

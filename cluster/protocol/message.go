@@ -15,7 +15,7 @@ import (
 const MessageFormat = 1
 
 // ErrNewerFormat is returned by DecodeMessage for a message of a newer Haven.
-var ErrNewerFormat = errors.New("message has a newer format than this program knows")
+var ErrNewerFormat = errors.New("the message format is newer than this version supports")
 
 // Message goes from one core to another. Exactly one of the pointers, or Raft or PublicState, is set.
 // From, Boot, Start and Count identify the sender and the sequence, so late messages can be

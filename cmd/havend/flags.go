@@ -18,22 +18,24 @@ func parse(args []string) (*startup.Settings, int) {
 	f := flag.NewFlagSet("havend", flag.ContinueOnError)
 	f.StringVar(&s.ConfigFile, "config", "/etc/haven/haven.toml", "the configuration `file`")
 	f.StringVar(&s.HeartbeatDir, "heartbeat", "", "read ha.cf, haresources and authkeys in this `directory` instead of --config and --key")
-	f.StringVar(&s.SplitBrain, "split-brain", "", "`accepted`: heartbeat's groups with storage may run without fencing")
-	f.StringVar(&s.Node, "node", "", "this node's `name` (default: the one in its store; at first the host's, or heartbeat's nodeinfo)")
-	f.StringVar(&s.StateDir, "state-dir", "/var/lib/haven", "`directory` of the cluster's log")
+	f.StringVar(&s.SplitBrain, "split-brain", "", "set to `accepted` to let Heartbeat groups with storage run without fencing")
+	f.StringVar(&s.Node, "node", "", "this node's `name` (default: the stored name; on first start the hostname, or Heartbeat's nodeinfo)")
+	f.StringVar(&s.StateDir, "state-dir", "/var/lib/haven", "`directory` for the cluster state")
 	f.StringVar(&s.RunDir, "run-dir", "/run/haven", "`directory` for runtime files, emptied at boot")
 	f.StringVar(&s.Socket, "socket", "", "`path` of the control socket (default: RUN-DIR/haven.sock)")
 	f.StringVar(&s.Key, "key", "/etc/haven/key", "the key `file`, mode 0600 (`haven key generate`)")
-	f.Var(&s.Listen, "listen", "open the first link at this `ADDRESS:PORT`, behind a published port; [nodes] has what the others use")
-	f.BoolVar(&s.Verbose, "verbose", false, "log more")
-	f.BoolVar(&s.Check, "check", false, "only find out whether a daemon with these flags would start, and take over from the running one")
-	name := f.String("instance", "", "be the witness havend@`NAME`, whose files are in /var/lib/haven@NAME")
-	dir := f.String("dir", "", "keep all files in this `directory` (default: $HAVEN_DIR; without root ~/.local/state/haven, if that has a key)")
+	f.Var(&s.Listen, "listen", "bind the first link to this `ADDRESS:PORT` (behind NAT or a published port); "+
+		"[nodes] lists the address that peers use")
+	f.BoolVar(&s.Verbose, "verbose", false, "enable debug logging")
+	f.BoolVar(&s.Check, "check", false, "only check whether havend could start with these flags and take over from the running daemon")
+	name := f.String("instance", "", "run as the witness havend@`NAME`, with its files in /var/lib/haven@NAME")
+	dir := f.String("dir", "", "keep all files in this `directory` (default: $HAVEN_DIR; "+
+		"for non-root users ~/.local/state/haven, if it contains a key)")
 	show := f.Bool("version", false, "print the version")
 	f.Usage = func() {
-		fmt.Fprintf(f.Output(), "havend is Haven's daemon; it stays in the foreground.\n\nusage: havend [flags]\n\n")
+		fmt.Fprintf(f.Output(), "havend is Haven's high availability daemon. It runs in the foreground.\n\nusage: havend [flags]\n\n")
 		f.PrintDefaults()
-		fmt.Fprintf(f.Output(), "\nSIGTERM stops this node's groups, hands them over and leaves; SIGHUP reads the configuration again.\n")
+		fmt.Fprintf(f.Output(), "\nSIGTERM migrates this node's groups to other nodes and exits; SIGHUP reloads the configuration.\n")
 	}
 
 	if err := f.Parse(args); err != nil {
@@ -55,7 +57,7 @@ func parse(args []string) (*startup.Settings, int) {
 		return nil, exitUsage
 	}
 	if s.SplitBrain != "" && s.HeartbeatDir == "" {
-		fmt.Fprintln(os.Stderr, `havend: --split-brain needs --heartbeat; a haven.toml says split_brain = "accepted" in the group`)
+		fmt.Fprintln(os.Stderr, `havend: --split-brain requires --heartbeat; in haven.toml, set split_brain = "accepted" in the group`)
 		return nil, exitUsage
 	}
 	if err := applyInstanceDefaults(s, f, *name, *dir); err != nil {

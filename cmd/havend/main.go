@@ -43,7 +43,7 @@ func run(args []string) int {
 
 	// Catch SIGPIPE, so that the daemon survives the reader of its log. An ignored signal would be inherited.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	stderr := logging.NewSpool(os.Stderr, "havend: %d lines of this log are lost: it was not read in time\n")
+	stderr := logging.NewSpool(os.Stderr, "havend: dropped %d log lines: the log was not read fast enough\n")
 	defer stderr.Flush()
 	if s.Check {
 		if err := s.DryRun(); err != nil {
@@ -63,7 +63,7 @@ func run(args []string) int {
 func reportFatal(stderr io.Writer, err error) int {
 	var problems config.Problems
 	if errors.As(err, &problems) {
-		fmt.Fprintf(stderr, "havend: the configuration cannot be used:\n%v\n", problems)
+		fmt.Fprintf(stderr, "havend: invalid configuration:\n%v\n", problems)
 		return exitConfig
 	}
 	fmt.Fprintf(stderr, "havend: %v\n", err)
@@ -78,7 +78,7 @@ func runDatabaseJob(file string) int {
 	log := slog.New(logging.NewHandler(os.Stderr, false))
 	registry := standard.New(standard.Options{Programs: resources.Programs{Purpose: "database"}})
 	if err := standard.Databases(registry).RunJob(context.Background(), file, log); err != nil {
-		log.Error("the database server has not got the primary's data", "error", err)
+		log.Error("failed to copy the primary's data to the database server", "error", err)
 		return exitError
 	}
 	return exitOK

@@ -37,7 +37,7 @@ func withDirectorDetails(s api.Status, directors []status.Director) api.Status {
 			g.Resources = slices.Clone(g.Resources) // the status is shared
 			text := fmt.Sprintf("%s: %s", d.Name, d.Count())
 			if !d.Role.InTable() {
-				text += fmt.Sprintf(" (as %s sees them)", s.Node)
+				text += fmt.Sprintf(" (as seen by %s)", s.Node)
 			}
 			r := &g.Resources[at]
 			if r.Detail != "" {

@@ -20,7 +20,7 @@ func (s *Server) respondToOrder(w http.ResponseWriter, r *http.Request, result a
 		writeJSON(w, http.StatusOK, result)
 	case errors.Is(err, context.DeadlineExceeded):
 		writeError(w, http.StatusGatewayTimeout, api.CodeTimeout,
-			fmt.Sprintf("%s: not answered within %v: it may still be carried out; see haven history",
+			fmt.Sprintf("%s: no response within %v; the command may still take effect (see haven history)",
 				what, wire.OrderTimeout))
 	default:
 		s.log.Warn("api: "+what, "by", requester(r.Context()), "error", err)
@@ -68,7 +68,7 @@ func decodeUpTo(w http.ResponseWriter, r *http.Request, v any, limit int64) bool
 func writeJSON(w http.ResponseWriter, status int, v any) {
 	b, err := json.Marshal(v)
 	if err != nil {
-		writeError(w, http.StatusInternalServerError, api.CodeError, fmt.Sprintf("encode the answer: %v", err))
+		writeError(w, http.StatusInternalServerError, api.CodeError, fmt.Sprintf("encode the response: %v", err))
 		return
 	}
 	write(w, status, b)

@@ -106,16 +106,16 @@ func (s *Server) serveOutdate(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if o.Node == "" || o.Resource == "" {
-		writeError(w, http.StatusBadRequest, api.CodeUsage, "an outdate request needs a resource and a node")
+		writeError(w, http.StatusBadRequest, api.CodeUsage, "an outdate request requires a resource and a node")
 		return
 	}
 	d, ok := s.daemon.(Outdater)
 	if !ok {
-		writeError(w, http.StatusNotFound, api.CodeUsage, "this daemon cannot outdate DRBD copies on other nodes")
+		writeError(w, http.StatusNotFound, api.CodeUsage, "this daemon cannot outdate DRBD data on other nodes")
 		return
 	}
 	out, err := d.Outdate(r.Context(), o)
-	s.log.Info("api: outdate a copy of DRBD on another node", "node", o.Node, "resource", o.Resource,
+	s.log.Info("api: outdate DRBD data on another node", "node", o.Node, "resource", o.Resource,
 		"by", requester(r.Context()), "code", out.Code, "answer", out.Text, "error", err)
 	s.respond(w, out, err)
 }
@@ -137,7 +137,7 @@ func (s *Server) serveVolume(w http.ResponseWriter, r *http.Request) {
 func (s *Server) serveRotateKey(w http.ResponseWriter, r *http.Request) {
 	d, ok := s.daemon.(KeyRotator)
 	if !ok {
-		writeError(w, http.StatusNotFound, api.CodeUsage, "this daemon cannot replace the key")
+		writeError(w, http.StatusNotFound, api.CodeUsage, "this daemon cannot rotate the key")
 		return
 	}
 	// The rotation continues without the client: a lost ssh session should not leave two keys behind.
@@ -170,7 +170,7 @@ func (s *Server) serveOrder(w http.ResponseWriter, r *http.Request) {
 	}
 	if !o.Verb.Known() || o.Verb == api.OrderConfig || o.Verb == api.OrderReplace {
 		// A configuration has its own route, which validates the file.
-		writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("there is no order %q", o.Verb))
+		writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("unknown command %q", o.Verb))
 		return
 	}
 
@@ -239,10 +239,10 @@ func (s *Server) serveTestAgent(w http.ResponseWriter, r *http.Request) {
 	case api.Probe, api.Start, api.Stop, api.Monitor:
 	default:
 		writeError(w, http.StatusBadRequest, api.CodeUsage,
-			fmt.Sprintf("an agent has no action %q: probe, start, stop or monitor", call.Action))
+			fmt.Sprintf("unknown agent action %q: expected probe, start, stop or monitor", call.Action))
 		return
 	}
-	s.log.Info("api: agent run by hand", "agent", r.PathValue("name"), "action", call.Action, "by", requester(r.Context()))
+	s.log.Info("api: agent run manually", "agent", r.PathValue("name"), "action", call.Action, "by", requester(r.Context()))
 	run, err := s.daemon.TestAgent(r.Context(), r.PathValue("name"), call)
 	s.respond(w, run, err)
 }

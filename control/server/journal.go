@@ -136,7 +136,7 @@ func (s *Subscription) poll() (control.Record, bool, <-chan struct{}) {
 		s.seen = before
 		return control.Record{Seq: before, Notice: api.Notice{
 			Timestamp: j.ring[j.slot(before+1)].Timestamp, Level: api.LevelWarn, Kind: control.KindMissed,
-			Text: fmt.Sprintf("%d earlier notices are no longer stored", missed),
+			Text: fmt.Sprintf("%d earlier events are no longer stored", missed),
 		}}, true, nil
 	}
 	s.seen++

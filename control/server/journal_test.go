@@ -65,7 +65,7 @@ func TestSubscription(t *testing.T) {
 		j.Append(notice(i))
 	}
 	r := next(early)
-	if r.Kind != control.KindMissed || r.Seq != 2 || r.Text != "2 earlier notices are no longer stored" {
+	if r.Kind != control.KindMissed || r.Seq != 2 || r.Text != "2 earlier events are no longer stored" {
 		t.Errorf("a reader that was too slow gets %+v", r)
 	}
 	for want := uint64(3); want <= 5; want++ {

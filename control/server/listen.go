@@ -18,7 +18,7 @@ import (
 )
 
 // ErrInUse means that another process has the socket.
-var ErrInUse = errors.New("listens there already")
+var ErrInUse = errors.New("is already listening there")
 
 // groupLookupTimeout is how long Listen waits for the socket's group, which is looked up in /etc. After that the
 // socket gets its group whenever it is found.
@@ -31,7 +31,7 @@ const groupLookupTimeout = 100 * time.Millisecond
 // "haven-read", unless that path is too long; Server.Serve answers there too. Close removes both sockets.
 func Listen(path string) (net.Listener, error) {
 	if err := makeDir(filepath.Dir(path)); err != nil {
-		return nil, fmt.Errorf("listen on %s: make its directory: %w", path, err)
+		return nil, fmt.Errorf("listen on %s: create its directory: %w", path, err)
 	}
 	lock, err := lockFile(path + ".lock")
 	if err != nil {
@@ -89,7 +89,7 @@ func listen(path, group string) (*net.UnixListener, error) {
 	case err != nil:
 		return nil, err
 	case info.Mode()&fs.ModeSocket == 0:
-		return nil, errors.New("there is a file of that name that is not a socket: remove it, or choose another --socket")
+		return nil, errors.New("the path exists and is not a socket: remove it, or choose another --socket")
 	default:
 		c, err := net.DialTimeout("unix", path, time.Second)
 		if err == nil {
@@ -147,7 +147,7 @@ func setGroup(path, group string) error {
 	// A daemon that is not root may be unable to change the group; that is no error.
 	err = os.Lchown(path, -1, gid)
 	if err != nil && os.Geteuid() == 0 && !errors.Is(err, unix.EINVAL) {
-		return fmt.Errorf("give it to group %s: %w", group, err)
+		return fmt.Errorf("change its group to %s: %w", group, err)
 	}
 	return nil
 }

@@ -107,7 +107,7 @@ func TestListenRefuses(t *testing.T) {
 	t.Run("second daemon", func(t *testing.T) {
 		path := socketPath(t)
 		mustListen(t, path)
-		refused(t, path, "another daemon listens there already")
+		refused(t, path, "another daemon is already listening there")
 		if _, err := net.Dial("unix", path); err != nil {
 			t.Errorf("the first listener is gone: %v", err)
 		}
@@ -122,7 +122,7 @@ func TestListenRefuses(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer other.Close()
-		refused(t, path, "another program listens there already")
+		refused(t, path, "another program is already listening there")
 	})
 	t.Run("a file", func(t *testing.T) {
 		path := socketPath(t)

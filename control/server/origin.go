@@ -26,12 +26,12 @@ func sameOrigin(h http.Handler) http.Handler {
 		switch {
 		case r.Host != "haven" && !TrustedHost(r.Host): // "haven:PORT" comes from a browser, and another host may claim that name
 			writeError(w, http.StatusMisdirectedRequest, api.CodeNoPermission,
-				fmt.Sprintf("this daemon is not called %q: ask http://localhost or http://haven", r.Host))
+				fmt.Sprintf("invalid Host header %q: use http://localhost or http://haven", r.Host))
 		case origin.Check(&checked) != nil:
 			writeError(w, http.StatusForbidden, api.CodeNoPermission, "cross-origin requests are not allowed")
 		case kind != "" && kind != "application/json":
 			writeError(w, http.StatusUnsupportedMediaType, api.CodeUsage,
-				fmt.Sprintf("the request has the Content-Type %s, and needs application/json", kind))
+				fmt.Sprintf("unsupported Content-Type %s: expected application/json", kind))
 		default:
 			h.ServeHTTP(w, r)
 		}

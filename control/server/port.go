@@ -82,10 +82,10 @@ func (l *Port) listen() {
 	listener, err := new(net.ListenConfig).Listen(context.Background(), "tcp", address)
 	if err != nil {
 		if l.problem == "" {
-			l.log.Warn("the address for "+l.name+" cannot be opened; retrying", "address", l.address,
+			l.log.Warn("cannot listen for "+l.name+"; retrying", "address", l.address,
 				"every", listenRetryInterval, "error", err)
 		}
-		l.problem = fmt.Sprintf("the address for %s cannot be opened: %v", l.name, err)
+		l.problem = fmt.Sprintf("cannot listen for %s: %v", l.name, err)
 		var timer *time.Timer
 		timer = time.AfterFunc(listenRetryInterval, func() {
 			l.mu.Lock()
@@ -98,7 +98,7 @@ func (l *Port) listen() {
 		return
 	}
 	if l.problem != "" {
-		l.log.Info("the address for "+l.name+" is open now", "address", l.address)
+		l.log.Info("now listening for "+l.name, "address", l.address)
 	}
 	l.problem = ""
 	l.retry = nil

@@ -19,7 +19,7 @@ import (
 func (s *Server) serveProfile(w http.ResponseWriter, r *http.Request) {
 	length, err := time.ParseDuration(r.FormValue("for"))
 	if err != nil || length <= 0 || length > control.MaxProfileTime {
-		writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("cannot record for %q: expected up to %v",
+		writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("invalid duration %q: expected at most %v",
 			r.FormValue("for"), control.MaxProfileTime))
 		return
 	}
@@ -42,7 +42,7 @@ func (s *Server) serveProfile(w http.ResponseWriter, r *http.Request) {
 	case "goroutine":
 		err = pprof.Lookup(kind).WriteTo(&b, 0)
 	default:
-		err = &control.Error{Code: api.CodeNoSuch, Text: fmt.Sprintf("there is no profile %q", kind)}
+		err = &control.Error{Code: api.CodeNoSuch, Text: fmt.Sprintf("unknown profile %q", kind)}
 	}
 	if err != nil {
 		s.respond(w, nil, err)

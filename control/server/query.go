@@ -61,7 +61,7 @@ func (s *Server) history(r *http.Request) (any, error) {
 	if text := r.FormValue("limit"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 {
-			return nil, control.Errorf(api.CodeUsage, "limit %q is not a number from 1", text)
+			return nil, control.Errorf(api.CodeUsage, "invalid limit %q: expected a positive number", text)
 		}
 		limit = n
 	}

@@ -56,7 +56,7 @@ func (s *Server) readerAPI() http.Handler {
 	}))
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		writeError(w, http.StatusForbidden, api.CodeNoPermission,
-			fmt.Sprintf("no permission: group %s may only look, as with haven status, history and check; %s",
+			fmt.Sprintf("permission denied: group %s has read-only access (such as haven status, history and check); %s",
 				wire.ReaderGroup, wire.RootAdvice))
 	})
 	return mux

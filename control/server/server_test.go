@@ -94,7 +94,7 @@ func TestOrderErrors(t *testing.T) {
 	c := dial(t, controltest.Serve(t, d, server.NewJournal(10)))
 	for _, verb := range []api.Verb{"", "explode", api.OrderConfig} {
 		_, err := c.Order(t.Context(), api.Order{Verb: verb})
-		wantError(t, err, 64, "there is no order")
+		wantError(t, err, 64, "unknown command")
 	}
 	for _, x := range []struct {
 		err  error
@@ -103,7 +103,7 @@ func TestOrderErrors(t *testing.T) {
 	}{
 		{errors.New("the disk is full"), 1, "the disk is full"},
 		{fmt.Errorf("order: %w", &control.Error{Code: 114, Text: "no coordinator"}), 114, "no coordinator"},
-		{fmt.Errorf("order: %w", context.DeadlineExceeded), 124, "order stop web: not answered within 30s: it may still be carried out"},
+		{fmt.Errorf("order: %w", context.DeadlineExceeded), 124, "order stop web: no response within 30s; the command may still take effect"},
 	} {
 		d.OrderFunc = func(ctx context.Context, _ api.Order) (api.OrderResult, error) {
 			if _, ok := ctx.Deadline(); !ok {
@@ -140,7 +140,7 @@ func TestApply(t *testing.T) {
 		return control.Applied{}, fmt.Errorf("apply: %w", context.DeadlineExceeded)
 	}
 	_, err = c.Apply(t.Context(), control.ApplyRequest{File: "haven.toml"})
-	wantError(t, err, 124, "apply haven.toml: not answered within 30s")
+	wantError(t, err, 124, "apply haven.toml: no response within 30s")
 	_, err = control.Dial(filepath.Join(t.TempDir(), "none")).Apply(t.Context(), a)
 	wantError(t, err, 102, "does not answer")
 }

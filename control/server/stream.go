@@ -46,7 +46,7 @@ func (s *Server) serveEvents(w http.ResponseWriter, r *http.Request, encode enco
 	if text != "" {
 		n, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
-			writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("after %q is not the number of a record", text))
+			writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("invalid after %q: expected a record number", text))
 			return
 		}
 		after = n

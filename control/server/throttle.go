@@ -50,7 +50,7 @@ func Throttle(h http.Handler) http.Handler {
 			return throttleDelay(began), nil
 		})
 		if err != nil {
-			http.Error(w, "too many readers: try again", http.StatusServiceUnavailable)
+			http.Error(w, "too many requests: try again later", http.StatusServiceUnavailable)
 			return
 		}
 		_, _ = answer.body.WriteTo(w) // fails only if the client has gone

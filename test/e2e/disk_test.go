@@ -74,7 +74,7 @@ func TestAllDisksFull(t *testing.T) {
 		c.must(os.WriteFile(large,
 			[]byte(story+c.configuration(options{links: 1, groups: map[string]string{"web": `"n1 10.77.1.100/24 site"`, "db": `"n2 db"`}})), 0o644))
 		out := c.ends(106, "n1", "configure", "apply", "--force", large)
-		if !strings.Contains(out, syscall.ENOSPC.Error()) || !strings.Contains(out, "the order waits") {
+		if !strings.Contains(out, syscall.ENOSPC.Error()) || !strings.Contains(out, "the command is queued") {
 			t.Errorf("the order is answered with:\n%s", out)
 		}
 		if out := c.ends(106, "n2", "resource", "move", "web", "n2"); !strings.Contains(out, syscall.ENOSPC.Error()) {

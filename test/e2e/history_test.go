@@ -35,10 +35,10 @@ func TestHistoryOutlivesDaemons(t *testing.T) {
 			}
 		}
 	}
-	const stopped = "web stops on n1"
-	has("n1", stopped, "n2 said goodbye", "n1 leaves: goodbye said") // only n1 saw the last event
+	const stopped = "stopping web on n1"
+	has("n1", stopped, "n2 shut down cleanly", "n1 is exiting: clean shutdown") // only n1 saw the last event
 	has("n2", stopped)
-	has("w1", "n2 said goodbye")
+	has("w1", "n2 shut down cleanly")
 	page, err := c.Lab.Node("n2").Run(5*time.Second, "/bin/bash", "-c", `exec 3<>/dev/tcp/127.0.0.1/9695; printf 'GET / HTTP/1.0\r\n\r\n' >&3; cat <&3`)
 	if err != nil || !strings.HasPrefix(page, "HTTP/1.0 200 OK") || !strings.Contains(page, "running on n1") {
 		t.Errorf("%v: %.300q", err, page)

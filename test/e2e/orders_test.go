@@ -158,7 +158,7 @@ func TestReloadBeforeThereIsACluster(t *testing.T) {
 	c.must(c.Daemon("n1").Signal(syscall.SIGHUP))
 	c.soon("the log asks for a restart", func() error {
 		text, err := os.ReadFile(c.Daemon("n1").Log)
-		if err == nil && !strings.Contains(string(text), "there is no cluster yet; restart havend on this node to apply these settings: port") {
+		if err == nil && !strings.Contains(string(text), "the cluster has not formed yet; restart havend on this node to apply these settings: port") {
 			err = fmt.Errorf("not in the log")
 		}
 		return err

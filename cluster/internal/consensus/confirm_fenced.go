@@ -15,11 +15,11 @@ func (m *Member) ConfirmFenced(o *api.Order, reply func(api.OrderResult)) bool {
 	node := o.Node
 	switch {
 	case node == m.Self:
-		reply(api.OrderResult{Code: api.CodeUnsafe, Text: node + " is this node, and it is not off"})
+		reply(api.OrderResult{Code: api.CodeUnsafe, Text: node + " is this node, so it is not powered off"})
 	case !m.HasNode(node):
-		reply(api.OrderResult{Code: api.CodeNoSuch, Text: fmt.Sprintf("there is no node %q", node)})
+		reply(api.OrderResult{Code: api.CodeNoSuch, Text: fmt.Sprintf("unknown node %q", node)})
 	case m.Hears(node) && !slices.Contains(m.recovery.lostVoters(), node):
-		reply(api.OrderResult{Code: api.CodeUnsafe, Text: node + " answers: it is not off"})
+		reply(api.OrderResult{Code: api.CodeUnsafe, Text: node + " is reachable, so it is not powered off"})
 	case m.Log != nil:
 		return m.forkOnConfirmation(o, reply)
 	case m.identity.Lineage == "":
@@ -37,14 +37,14 @@ func (m *Member) forkOnConfirmation(o *api.Order, reply func(api.OrderResult)) b
 	if !ofTwo || m.Hears(peer) {
 		return false
 	}
-	reason := fmt.Sprintf("%s says that %s is off: this node goes on alone", o.By, peer)
+	reason := fmt.Sprintf("%s confirmed that %s is powered off: this node continues without it", o.By, peer)
 	forked := m.fork(peer, m.Now.Add(-m.LongestDeadtime()), reason, true)
 	if !forked {
 		return false
 	}
 	m.disk.storeThen(protocol.Store{}, func() { // reply only once the fork is stored
 		reply(api.OrderResult{
-			Text:  fmt.Sprintf("confirmed: %s goes on alone; start %s again only when the two can hear each other", m.Self, peer),
+			Text:  fmt.Sprintf("confirmed: %s continues without its peer; start %s again only when the two can reach each other", m.Self, peer),
 			Alone: true,
 		})
 	})
@@ -58,9 +58,9 @@ func (m *Member) formWithout(node string) api.OrderResult {
 	m.formation.tryCreate()
 	switch {
 	case m.identity.Lineage != "":
-		return api.OrderResult{Text: "the cluster is formed without " + node}
+		return api.OrderResult{Text: "the cluster was formed without " + node}
 	case len(voters) > 0 && voters[0] != m.Self:
-		return api.OrderResult{Code: api.CodeAgain, Text: fmt.Sprintf("%s forms the cluster: give this order there too", voters[0])}
+		return api.OrderResult{Code: api.CodeAgain, Text: fmt.Sprintf("%s bootstraps the cluster: run this command there too", voters[0])}
 	}
 	reason, _ := m.ObstacleToQuorum()
 	return api.OrderResult{Text: "the cluster will be formed without " + node + " as soon as the other nodes are up: " + reason}

@@ -144,8 +144,8 @@ func (d *discovery) handleHello(msg *protocol.Message) {
 	switch {
 	case m.identity.Lineage == "" && msg.Lineage == "":
 		if h.Digest != m.digestFor(msg.From) {
-			m.setWaitReason("the configuration of %s differs from the one here, and a cluster is formed only with the same one: "+
-				"compare the files, and run `haven configure reload` on both", msg.From)
+			m.setWaitReason("cannot form a cluster: the configuration of %s differs from this node's; compare the files, "+
+				"then run `haven configure reload` on both nodes", msg.From)
 			return
 		}
 		m.formation.tryCreate()

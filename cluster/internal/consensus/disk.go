@@ -57,19 +57,19 @@ func (m *Member) DiskChanged(d protocol.DiskState) {
 	was := m.disk.DiskState
 	m.disk.reported = d
 	if d.Fault == "" && m.disk.hangs {
-		d.Fault = "a write has waited for the disk for more than " + writeTimeout.String()
+		d.Fault = "a disk write has been blocked for more than " + writeTimeout.String()
 	}
 	m.disk.DiskState = d
 	switch {
 	case d.Fault != "" && was.Fault == "":
 		m.Note(api.LevelError, api.NoticeDisk, "", "",
-			"the cluster's log cannot be written here: %s; this node has no vote until that is fixed; its groups keep running",
+			"cannot write the cluster state on this node: %s; its groups keep running, but it cannot vote until this is fixed",
 			d.Fault)
 	case d.Fault == "" && was.Fault != "":
-		m.Note(api.LevelWarn, api.NoticeDisk, "", "", "the cluster's log can be written here again")
+		m.Note(api.LevelWarn, api.NoticeDisk, "", "", "the cluster state is writable again on this node")
 	}
 	if d.Low != "" && was.Low == "" {
-		m.Note(api.LevelWarn, api.NoticeDisk, "", "", "low disk space for the cluster's log: %s", d.Low)
+		m.Note(api.LevelWarn, api.NoticeDisk, "", "", "low disk space for the cluster state: %s", d.Low)
 	}
 	m.skipFailedStore() // do not wait until the disk recovers
 	m.Invalidate()

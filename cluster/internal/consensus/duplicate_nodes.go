@@ -166,11 +166,11 @@ func (t *duplicateNodes) update() {
 		case t.has(node):
 		case node == m.Self:
 			m.NotePeer(api.LevelError, api.NoticeDuplicateNode, node,
-				"two machines are called %s, and %s listens to the other one: this one runs nothing; switch one of them off",
+				"duplicate node name %s: %s accepts the other host, so this one runs nothing; power off one of them",
 				node, t.lastSender)
 		default:
 			m.NotePeer(api.LevelError, api.NoticeDuplicateNode, node,
-				"two machines are called %s: the one that came later is ignored; switch one of them off", node)
+				"duplicate node name %s: ignoring the host that appeared later; power off one of them", node)
 		}
 	}
 	if !slices.Equal(now, t.known) {

@@ -163,7 +163,7 @@ func (fr *fenceRace) handleSilentPeer(peer string, since clock.Instant) {
 	_, ever := m.heardInLineage[peer]
 	leftOrFenced := ns.EverJoined && !ns.Joined
 	if ever && leftOrFenced && m.Log.Applied == m.Log.Last() {
-		m.fork(peer, since, fmt.Sprintf("%s is known to be off: this node goes on alone", peer), true)
+		m.fork(peer, since, fmt.Sprintf("%s is confirmed to be powered off: this node continues without it", peer), true)
 		return
 	}
 	fr.fenceAfterDelay(peer)
@@ -171,7 +171,7 @@ func (fr *fenceRace) handleSilentPeer(peer string, since clock.Instant) {
 
 // forkAfterFencing continues without a peer that this node has fenced. result is the fence agent's report.
 func (fr *fenceRace) forkAfterFencing(peer string, since clock.Instant, result string) {
-	reason := fmt.Sprintf("%s has been fenced (%s): this node goes on alone", peer, result)
+	reason := fmt.Sprintf("%s has been fenced (%s): this node continues without it", peer, result)
 	fr.member.fork(peer, since, reason, true)
 }
 
@@ -185,7 +185,7 @@ func (fr *fenceRace) fenceAfterDelay(peer string) {
 		fr.since = m.Now
 		if delay > 0 {
 			m.Note(api.LevelWarn, api.NoticeFencing, "", "",
-				"%s has been silent for %v: it is to be fenced in %v, unless it answers, or fences this node first",
+				"no heartbeat from %s for %v: fencing it in %v, unless it responds or fences this node first",
 				peer, m.Deadtime(), delay.Round(time.Millisecond))
 		}
 		m.Invalidate()
@@ -207,7 +207,7 @@ func (fr *fenceRace) fenceAfterDelay(peer string) {
 	fr.op = m.OpSeq
 	fr.calledAt = m.Now
 	fr.cancelled = false
-	reason := fmt.Sprintf("it has been silent for %v, and must be off before the other node goes on alone", m.Deadtime())
+	reason := fmt.Sprintf("no heartbeat for %v; it must be powered off before the other node can continue alone", m.Deadtime())
 	m.Note(api.LevelWarn, api.NoticeFencing, "", "", "fencing %s: %s", peer, reason)
 	m.Emit(protocol.Fence{ID: fr.op, Target: peer, Devices: cfg.Devices(peer), Before: m.Now.Add(m.Deadtime()), Reason: reason})
 	m.Invalidate()
@@ -223,7 +223,7 @@ func (fr *fenceRace) cancelIfInContact() {
 		return
 	}
 	fr.cancelled = true
-	m.Note(api.LevelWarn, api.NoticeFencing, "", "", "%s answers again: its fencing is cancelled", fr.intent.Target)
+	m.Note(api.LevelWarn, api.NoticeFencing, "", "", "%s is reachable again: fencing cancelled", fr.intent.Target)
 	m.Emit(protocol.Cancel{ID: fr.op})
 }
 
@@ -256,7 +256,8 @@ func (fr *fenceRace) handleResult(ev protocol.FenceResult) {
 		fr.tries++
 		fr.reason = ev.Reason
 		m.Note(api.LevelError, api.NoticeFencing, "", "",
-			"fencing of %s failed: %s; groups here keep running, no others start (if you have made sure that %s is off: `haven node confirm-fenced %s`)",
+			"fencing of %s failed: %s; running groups continue, but no others can start (if you have verified that %s is "+
+				"powered off: `haven node confirm-fenced %s`)",
 			peer, ev.Reason, peer, peer)
 		return
 	}

@@ -76,7 +76,7 @@ func (m *Member) handleHandover(msg *protocol.Message) {
 
 	log, end, err := m.openHandover(msg.Handover)
 	if err != nil {
-		m.setWaitReason("the witness %s offers a log that no node has sealed with the present key: it is ignored", msg.From)
+		m.setWaitReason("ignoring the cluster state offered by witness %s: no node has authenticated it with the current key", msg.From)
 		return
 	}
 	empty := log.Snapshot == nil && len(log.Entries) == 0

@@ -80,8 +80,8 @@ func (hl *healer) meet(msg *protocol.Message) {
 		m.discovery.sendHello(msg.From)
 		hl.abandon(msg.From)
 	case meetStayApart:
-		m.setWaitReason("%s has another cluster's log, and the two are kept apart: "+
-			"empty the state directory of the node whose log is not wanted, to let it join the other", msg.From)
+		m.setWaitReason("%s has the state of a different cluster, so the two cannot merge: "+
+			"empty the state directory of the node whose state should be discarded", msg.From)
 	}
 }
 
@@ -193,7 +193,7 @@ func (hl *healer) raftIDRevoked(by string) {
 		return
 	}
 	m.Note(api.LevelWarn, api.NoticeRejoin, "", "",
-		"the store of this node is no longer part of the cluster: it is kept as a backup, and this node rejoins")
+		"this node's stored state no longer belongs to the cluster: moving it to a backup and rejoining")
 	m.restartEmpty(by)
 }
 
@@ -209,7 +209,7 @@ func (hl *healer) mayRejoin(by string) bool {
 	m := hl.member
 	hl.rejoins = slices.DeleteFunc(hl.rejoins, func(at clock.Instant) bool { return m.Now.Longest(at) > rejoinWindow })
 	if len(hl.rejoins) >= maxRejoins {
-		m.setWaitReason("%s keeps rejecting the store of this node, which now waits before it rejoins again: compare [nodes] on both",
+		m.setWaitReason("%s keeps rejecting this node's stored state, so rejoining is delayed: compare [nodes] on both nodes",
 			by)
 		return false
 	}
@@ -228,7 +228,8 @@ func (hl *healer) logDiverged(by string, after uint64) {
 		return
 	}
 	m.Note(api.LevelError, api.NoticeRejoin, "", "",
-		"the other nodes have lost decisions that are stored here, and %s decides without them: this node keeps its log as a backup and rejoins",
+		"the other nodes have lost changes that this node has stored, and %s continues without them: "+
+			"moving this node's state to a backup and rejoining",
 		by)
 	if s, err := m.Log.StateAtEnd(func(*state.State) bool { return true }); err == nil {
 		hl.begin(m.Context, s, func(n api.Notice) bool { return n.Index > after })
@@ -277,7 +278,7 @@ func (hl *healer) abandon(to string) {
 		return // the two will meet again in a moment
 	}
 	m.Note(api.LevelWarn, api.NoticeHeal, "", "",
-		"%s decides for the cluster: this node keeps its own log as a backup and follows", to)
+		"rejoining the cluster coordinated by %s: this node's own state is kept as a backup", to)
 	if m.Log.State.IsVoter(m.Log.ID) { // a lineage can continue without a learner
 		hl.Lineage = m.identity.Lineage
 	}
@@ -331,7 +332,7 @@ func (hl *healer) resumeAbandoned() {
 	}
 
 	m.Note(api.LevelWarn, api.NoticeHeal, "", "",
-		"%s fell silent before this node had joined: this node goes back to its own log", old.to)
+		"lost contact with %s before rejoining: reverting to this node's own state", old.to)
 	m.Log = old.log
 	m.identity = old.id
 	m.heardInLineage = old.heard

@@ -52,7 +52,7 @@ func (m *Member) NoteFollowerDisk(node string, disk protocol.DiskState, applied 
 // StepDown ends this node's leadership. Lead must not be nil.
 func (m *Member) StepDown() {
 	if m.Lead.Active {
-		m.Note(api.LevelWarn, api.NoticeCoordinator, "", "", "no longer the coordinator")
+		m.Note(api.LevelWarn, api.NoticeCoordinator, "", "", "this node is no longer the coordinator")
 	}
 	// A winner that is unseated before its first commit retries at once: the rival may be missing
 	// that entry, and then cannot win.

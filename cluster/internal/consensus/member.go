@@ -61,7 +61,7 @@ type Member struct {
 func New(s *step.Context, obs Observer) (*Member, error) {
 	// The log may come from the copy in /run, whose format the store does not check.
 	if format := s.Options.Stored.Identity.Format; format > protocol.StoreFormat {
-		return nil, fmt.Errorf("the store was written by a newer Haven (format %d, known here: %d): install that version again",
+		return nil, fmt.Errorf("the cluster state was written by a newer version of Haven (format %d, supported: %d): reinstall that version",
 			format, protocol.StoreFormat)
 	}
 

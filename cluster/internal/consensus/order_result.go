@@ -9,13 +9,13 @@ import (
 )
 
 // StoredHere is the warning in the result of an order while the log is Alone.
-const StoredHere = "; stored on this node only, because the other one is away"
+const StoredHere = "; stored on this node only, because its peer is offline"
 
 // OrderResult returns the answer to an order that is in the log.
 func (l *Log) OrderResult(o *api.Order) *api.OrderResult {
 	res := &api.OrderResult{Text: "done", Bare: true, Index: l.Applied, Node: o.Node, Alone: l.Alone()}
 	if o.Verb == api.OrderMove && o.Node != "" {
-		res.Text = fmt.Sprintf("%s moves to %s", o.Group, o.Node)
+		res.Text = fmt.Sprintf("moving %s to %s", o.Group, o.Node)
 		res.Bare = false
 	}
 	if o.Loses != "" {
@@ -51,16 +51,16 @@ func serverOrderReply(o *api.Order, unchanged bool) string {
 	undo := api.UndoServer(o)
 	switch {
 	case unchanged && o.Verb == api.OrderDrain:
-		return fmt.Sprintf("%s is drained already%s", o.Server, where)
+		return fmt.Sprintf("%s is already drained%s", o.Server, where)
 	case unchanged && o.Verb == api.OrderDisable:
-		return fmt.Sprintf("%s is disabled already%s", o.Server, where)
+		return fmt.Sprintf("%s is already disabled%s", o.Server, where)
 	case unchanged:
-		return fmt.Sprintf("nothing to undo: no order has drained or disabled %s%s", o.Server, where)
+		return fmt.Sprintf("nothing to undo: no operator has drained or disabled %s%s", o.Server, where)
 	case o.Verb == api.OrderDrain:
 		return fmt.Sprintf("%s is drained%s: it gets no new connections, existing ones continue; undo: %s",
 			o.Server, where, undo)
 	case o.Verb == api.OrderDisable:
-		return fmt.Sprintf("%s is disabled%s: it is out of the table at once; undo: %s", o.Server, where, undo)
+		return fmt.Sprintf("%s is disabled%s: it is removed from the IPVS table immediately; undo: %s", o.Server, where, undo)
 	}
-	return fmt.Sprintf("%s is enabled%s: it serves while its checks pass", o.Server, where)
+	return fmt.Sprintf("%s is enabled%s: it receives traffic while its checks pass", o.Server, where)
 }

@@ -40,7 +40,7 @@ func (m *Member) handlePublicState(msg *protocol.Message, late bool) {
 	old := l.State
 	s, err := DecodePublicState(msg.PublicState)
 	if err != nil { // its vote still helps, so it continues
-		m.setWaitReason("this witness cannot read the state that %s sends: install the nodes' version of Haven here",
+		m.setWaitReason("this witness cannot read the cluster state sent by %s: install the same version of Haven as on the nodes",
 			msg.From)
 		return
 	}
@@ -124,7 +124,7 @@ func DecodePublicState(b []byte) (*state.State, error) {
 		return nil, err
 	}
 	if s.Witness == nil {
-		return nil, errors.New("it is not meant for a witness")
+		return nil, errors.New("the state is not in the format for witnesses")
 	}
 	return s, nil
 }

@@ -168,7 +168,7 @@ func (l *Log) open() error {
 		Logger:                    discardLogger{},
 	})
 	if err != nil {
-		return fmt.Errorf("open the cluster's log: %w", err)
+		return fmt.Errorf("open the cluster state: %w", err)
 	}
 	l.raw = raw
 	return nil

@@ -74,7 +74,7 @@ func (m *Member) finishReady(rd *raft.Ready) {
 	l := m.Log
 	if !raft.IsEmptySnap(rd.Snapshot) {
 		if err := l.restore(rd.Snapshot); err != nil {
-			m.Fatal("the coordinator's snapshot cannot be read: " + err.Error())
+			m.Fatal("cannot read the coordinator's snapshot: " + err.Error())
 			return
 		}
 		l.snapshotIndex = l.Applied

@@ -145,8 +145,8 @@ func (l *Log) contradicts(in incoming) bool {
 func (l *Log) step(in incoming) (err error) {
 	defer func() {
 		if lost := recover(); lost != nil {
-			err = fmt.Errorf("the log stored here has lost entries it once had (%v): this node must not vote with it; "+
-				"move the state directory aside and start again, the node then rejoins", lost)
+			err = fmt.Errorf("the cluster state on this node has lost entries (%v), so it must not vote; "+
+				"move the state directory aside and restart havend to rejoin", lost)
 		}
 	}()
 	_ = l.raw.Step(in.Message) // an error is a message that came too late

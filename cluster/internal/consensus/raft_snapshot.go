@@ -64,10 +64,10 @@ func firstStored(id protocol.Identity, s *state.State, index, term uint64) proto
 func decodeFirstState(data []byte) (*state.State, error) {
 	snap := new(pb.Snapshot)
 	if err := proto.Unmarshal(data, snap); err != nil {
-		return nil, fmt.Errorf("read the first state: %w", err)
+		return nil, fmt.Errorf("read the initial state: %w", err)
 	}
 	if snap.GetMetadata().GetIndex() != 1 {
-		return nil, errors.New("read the first state: something has been decided since")
+		return nil, errors.New("read the initial state: it has changed since the cluster was formed")
 	}
 	return snapshotState(snap)
 }

@@ -167,7 +167,7 @@ func (rc *recovery) fork(by string, done func(api.OrderResult)) error {
 		Boot:         rc.currentBoot,
 		ConfirmedOff: func(name string) bool { return rc.isConfirmed(name) && !rc.isEmpty(name) },
 	})
-	text := fmt.Sprintf("%s goes on without %s, which %s has confirmed to be lost; what was decided without %[1]s is dropped",
+	text := fmt.Sprintf("%s forced quorum without %s, which %s confirmed to be lost; changes that %[1]s had not received are discarded",
 		m.Self, lost, by)
 	notice := m.forkNotice(text)
 	m.Emit(protocol.Note{Note: notice})
@@ -176,7 +176,7 @@ func (rc *recovery) fork(by string, done func(api.OrderResult)) error {
 	clear(rc.confirmed)
 	m.beginAlone(s, "", func() {
 		done(api.OrderResult{Recovered: true, Text: fmt.Sprintf(
-			"confirmed: %s goes on without %s; start a lost machine again only where it can hear %[1]s, or with an empty disk",
+			"confirmed: %s forced quorum without %s; start a lost node again only if it can reach %[1]s, or with an empty state directory",
 			m.Self, lost)})
 	})
 	return nil
@@ -216,20 +216,22 @@ func (m *Member) ConfirmLost(o *api.Order, reply func(api.OrderResult)) (forward
 	}
 	switch best := rc.bestSurvivor(); {
 	case rc.survives(o.Node):
-		reply(*state.Refuse(api.CodeUnsafe, "%s answers: it is not off", o.Node))
+		reply(*state.Refuse(api.CodeUnsafe, "%s is reachable, so it is not powered off", o.Node))
 	case best == "":
-		reply(*state.Refuse(api.CodeUnsatisfied, "only a witness has the cluster's log, and it cannot go on: "+
-			"stop it, empty its state directory, and start all nodes; they form the cluster from their files"))
+		reply(*state.Refuse(api.CodeUnsatisfied, "only a witness has the cluster state, "+
+			"and a witness cannot force quorum: stop it, empty its state directory and start all nodes; "+
+			"they form a new cluster from their configuration files"))
 	case best != m.Self:
 		return best
 	default:
 		missing := rc.confirm(o.Node)
 		if len(missing) > 0 {
 			reply(api.OrderResult{Code: api.CodeAgain, Missing: missing, Text: fmt.Sprintf(
-				"%s counts as lost, but that is not enough to go on; within ten minutes, if it is true: haven node confirm-fenced %s",
+				"%s is marked as lost, but that is not enough for quorum; if these nodes are lost too, "+
+					"run within ten minutes: haven node confirm-fenced %s",
 				o.Node, strings.Join(missing, " "))})
 		} else if err := rc.fork(o.By, reply); err != nil {
-			reply(*state.Refuse(api.CodeError, "%s cannot go on: %v", m.Self, err))
+			reply(*state.Refuse(api.CodeError, "%s cannot force quorum: %v", m.Self, err))
 		}
 	}
 	return ""

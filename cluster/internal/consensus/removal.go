@@ -54,7 +54,7 @@ func (m *Member) NoteNonMember(node string) {
 	if rm.heard[node] == nil {
 		rm.heard[node] = new(series)
 		m.NotePeer(api.LevelInfo, api.NoticeConfiguration, node,
-			"%s has been removed from the cluster: its daemon is told to end", node)
+			"%s has been removed from the cluster: telling its daemon to exit", node)
 	}
 	rm.heard[node].extend(m.Now, rm.retention())
 }
@@ -117,7 +117,7 @@ func (rm *removal) accept(msg *protocol.Message) bool {
 	own, removedBefore := s.LastRemoval(m.Self)
 	switch {
 	case s == nil: // it may be a new machine that is about to be added
-		m.setWaitReason("%s says that %s has been removed from the cluster: apply a configuration with this node there",
+		m.setWaitReason("%s reports that %s has been removed from the cluster: apply a configuration there that includes this node",
 			msg.From, m.Self)
 		return false
 	case msg.Removal.Origin != s.Origin():
@@ -139,7 +139,7 @@ func (rm *removal) accept(msg *protocol.Message) bool {
 	rm.reportedBy = msg.From
 	rm.replaced = msg.Removal.Below > 0
 	m.Note(api.LevelWarn, api.NoticeLeaving, "", "",
-		"%s says that this node has been removed from the cluster: it stops its groups and ends", msg.From)
+		"%s reports that this node has been removed from the cluster: stopping all groups and exiting", msg.From)
 	if m.Lead != nil {
 		m.SendLeave()
 		m.StepDown()
@@ -178,7 +178,7 @@ func (rm *removal) rejectPredecessor(msg *protocol.Message) bool {
 	if rm.loggedBoot != msg.Boot {
 		rm.loggedBoot = msg.Boot
 		m.NotePeer(api.LevelWarn, api.NoticeConfiguration, msg.From,
-			"the machine that was %s before it was replaced is back: it is ignored, and told to end; switch it off",
+			"the replaced host of node %s is back: ignoring it and telling its daemon to exit; power it off",
 			msg.From)
 	}
 	if msg.Removal == nil {

@@ -11,7 +11,7 @@ import (
 func (m *Member) seal(plain []byte, place string) []byte {
 	sealed, err := m.Options.Sealer.Seal(plain, []byte(m.identity.Lineage+" "+place))
 	if err != nil {
-		m.Fatal("this node cannot seal the log for a witness: " + err.Error())
+		m.Fatal("cannot authenticate the cluster state for a witness: " + err.Error())
 	}
 	return sealed
 }

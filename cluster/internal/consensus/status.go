@@ -22,33 +22,33 @@ func (m *Member) ObstacleToQuorum() (reason string, unheard []string) {
 		case !m.Hears(voter):
 			unheard = append(unheard, voter)
 		case m.blockedByEmptyPeer(voter):
-			return fmt.Sprintf("%s has an empty store, and may have decided something that %s does not know: "+
-				"to continue with this node's log: `haven node confirm-fenced %[1]s`", voter, m.Self), nil
+			return fmt.Sprintf("%s has no stored state, and may have committed changes that %s is missing; "+
+				"to continue with this node's state: `haven node confirm-fenced %[1]s`", voter, m.Self), nil
 		}
 	}
 
 	empty := slices.DeleteFunc(m.recovery.lostVoters(), func(n string) bool { return !m.recovery.isEmpty(n) })
 	if len(empty) > 0 {
-		reason = fmt.Sprintf("empty store: %s; the majority may have decided something that %s does not know",
+		reason = fmt.Sprintf("no stored state on %s; the majority may have committed changes that %s is missing",
 			strings.Join(empty, ", "), m.Self)
 		if len(unheard) > 0 {
-			reason += "; not heard: " + strings.Join(unheard, ", ")
+			reason += "; unreachable: " + strings.Join(unheard, ", ")
 		}
 		return reason, unheard
 	}
 	if len(unheard) > 0 {
-		reason = "not heard: " + strings.Join(unheard, ", ")
+		reason = "unreachable: " + strings.Join(unheard, ", ")
 		if m.Log == nil {
-			reason = "a new cluster is formed when every voter is up; " + reason
+			reason = "a new cluster forms only when all voters are up; " + reason
 		}
 		return reason, unheard
 	}
 	if m.Log.HasState() && m.election.missesDecisions() && m.SurelyElapsed(m.Started, m.Initdead()) {
-		return fmt.Sprintf("an election is under way, and %s lacks decisions that another node has; "+
-			"if that lasts, and %[1]s was restored from a backup or snapshot: "+
-			"stop havend there, delete its /var/lib/haven, and start it", m.Self), nil
+		return fmt.Sprintf("an election is in progress, and %s is missing changes that another node has; "+
+			"if this persists and %[1]s was restored from a backup or snapshot: stop havend there, "+
+			"delete its /var/lib/haven, and start it again", m.Self), nil
 	}
-	return "an election is under way", nil
+	return "an election is in progress", nil
 }
 
 // localObstacle returns what keeps this node itself from taking part, or "".
@@ -57,9 +57,9 @@ func (m *Member) localObstacle() string {
 	case m.Removed():
 		return m.Self + " has been removed from the cluster"
 	case m.Displaced():
-		return "the other nodes listen to another machine that is called " + m.Self
+		return "the other nodes accept a different host as node " + m.Self
 	case m.disk.Fault != "":
-		return fmt.Sprintf("%s cannot write the cluster's log: %s", m.Self, m.disk.Fault)
+		return fmt.Sprintf("%s cannot write the cluster state: %s", m.Self, m.disk.Fault)
 	case m.Now.Longest(m.waitReason.at) < m.Deadtime():
 		return m.waitReason.text
 	}
@@ -84,7 +84,7 @@ func (m *Member) FenceRaceStatus(node string) *api.FencingStatus {
 	}
 	status := &api.FencingStatus{
 		State:    api.FencingDelayed,
-		Why:      "it is silent, and must be off before the other node goes on alone",
+		Why:      "it is unresponsive, and must be powered off before the other node can continue alone",
 		Executor: m.Self,
 		Tries:    fr.tries,
 		Reason:   fr.reason,

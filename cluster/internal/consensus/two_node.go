@@ -78,7 +78,7 @@ func (m *Member) forkForEmptyPeer(peer string) bool {
 	if m.Log.Pristine() {
 		return true // it is about to get its first state
 	}
-	reason := fmt.Sprintf("%s has an empty store: this node goes on alone, and lets it join", peer)
+	reason := fmt.Sprintf("%s has no stored state: this node continues alone and lets it rejoin", peer)
 	m.fork(peer, m.Now.Add(-m.LongestDeadtime()), reason, false)
 	return true
 }
@@ -91,7 +91,7 @@ func (m *Member) takeOver(peer string) {
 	if m.Log == nil {
 		if m.identity.Lineage == "" {
 			m.Note(api.LevelWarn, api.NoticeAlone, "", "",
-				"%s has not been heard for initdead: this node forms the cluster alone", peer)
+				"no heartbeat from %s within initdead: forming the cluster without it", peer)
 			m.formation.createAlone()
 		}
 		return
@@ -101,7 +101,7 @@ func (m *Member) takeOver(peer string) {
 	if !ever {
 		since = m.Started
 	}
-	reason := fmt.Sprintf("%s has been silent for %v: this node goes on alone (two_node = \"takeover\")",
+	reason := fmt.Sprintf("no heartbeat from %s for %v: this node continues without it (two_node = \"takeover\")",
 		peer, m.Deadtime().Round(time.Millisecond))
 	m.fork(peer, since, reason, false)
 }
@@ -162,7 +162,7 @@ func (m *Member) fork(peer string, since clock.Instant, reason string, off bool)
 	switch {
 	case err != nil:
 		// The peer may have acted on the unreadable entry, so it cannot be skipped.
-		m.setWaitReason("%s does not go on alone: %v", m.Self, err)
+		m.setWaitReason("%s cannot continue without its peer: %v", m.Self, err)
 		return false
 	case s == nil:
 		return false // uncommitted entries change the number of voters
@@ -192,7 +192,7 @@ func (m *Member) fork(peer string, since clock.Instant, reason string, off bool)
 func (m *Member) forkFrom(s *state.State, peer string, since clock.Instant, reason string) {
 	s.EvictPeer(peer)
 	m.Note(api.LevelWarn, api.NoticeAlone, "", "", "%s", reason)
-	s.AppendHistory(m.forkNotice(m.Self + " went on alone without " + peer + ": " + reason))
+	s.AppendHistory(m.forkNotice(m.Self + " continued without " + peer + ": " + reason))
 	m.beginAlone(s, peer, func() {
 		m.election.setPreviousLeader(peer)
 		m.heard[peer] = since // its silence has lasted deadtime already

@@ -158,7 +158,7 @@ func (m *Member) forkForWitness(msg *protocol.Message) {
 		return
 	}
 	s.RevokeRaftID(msg.From)
-	reason := fmt.Sprintf("%s is lost, and the witness %s has passed on its log: this node goes on alone", peer, msg.From)
+	reason := fmt.Sprintf("%s is lost, and witness %s has supplied its cluster state: this node continues without its peer", peer, msg.From)
 	m.forkFrom(s, peer, since, reason)
 }
 

@@ -111,7 +111,7 @@ func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 		r.Blocks = append(r.Blocks, blocksOf(node, p)...)
 		r.Contested = c.contestedGroups(node, p)
 	case ns.Joined && ns.Boot == p.boot:
-		r.Reason = node + ": its daemon was restarted"
+		r.Reason = node + ": havend was restarted"
 	}
 	if c.pending(aboutNode(node)) {
 		return
@@ -150,7 +150,7 @@ func (ad *admission) promote(node string, id uint64) {
 		return
 	}
 	if c.log.Match(id) == c.log.Last() {
-		ad.proposeVoters(consensus.ToVoter, id, node, "it has the whole log")
+		ad.proposeVoters(consensus.ToVoter, id, node, "it has caught up with the cluster state")
 	}
 }
 
@@ -171,7 +171,7 @@ func (ad *admission) decideLeave(node string, ns *state.Node, p *peer) {
 		return
 	}
 	if ns.Joined {
-		c.proposeOnce(&state.LeaveRecord{Node: node, Boot: ns.Boot, Start: ns.Start, Reason: node + " said goodbye"})
+		c.proposeOnce(&state.LeaveRecord{Node: node, Boot: ns.Boot, Start: ns.Start, Reason: node + " shut down cleanly"})
 	}
 }
 
@@ -255,10 +255,10 @@ func (ad *admission) assignRaftID(node string) {
 		return // the last voter cannot be removed
 	}
 	if ns.RaftID != 0 {
-		ad.proposeVoters(consensus.ToRemoved, ns.RaftID, node, "its store is empty")
+		ad.proposeVoters(consensus.ToRemoved, ns.RaftID, node, "it has no stored state")
 	} else {
 		ad.welcomed[node] = welcome{id: s.NextID, start: hello.Start}
-		ad.proposeVoters(consensus.ToLearner, s.NextID, node, "joins with an empty store")
+		ad.proposeVoters(consensus.ToLearner, s.NextID, node, "it joins without stored state")
 	}
 }
 
@@ -404,6 +404,6 @@ func (ad *admission) decideOutage() {
 		r.Since = since
 		r.Reason += " for up to " + phrase.Duration(time.Duration(c.lead.ElectedAt.Wall-since)*time.Millisecond)
 	}
-	r.Reason += fmt.Sprintf(": havend has started again on %s, and found no group running", phrase.And(present))
+	r.Reason += fmt.Sprintf(": havend restarted on %s and found no group running", phrase.And(present))
 	c.consensus.Propose(r)
 }

@@ -31,7 +31,7 @@ func (c *Coordinator) noteFound(name string, g *state.Group) {
 		if c.runsForeign(n, g) && !g.Adoption.FoundOn(n) {
 			c.proposeOnce(&state.FoundRunningRecord{
 				Group: name, Node: n,
-				Reason: fmt.Sprintf("%s is found on %s, and left as it is until all its nodes have reported", name, n),
+				Reason: fmt.Sprintf("%s was found running on %s; it is left untouched until all its nodes have reported", name, n),
 			})
 		}
 	}
@@ -65,13 +65,13 @@ func (c *Coordinator) decideAdoption(name string, g *state.Group) bool {
 	}
 	switch {
 	case reason != "":
-		unadopted.Reason = fmt.Sprintf("%s is not adopted, and is stopped where it was found: %s", name, reason)
+		unadopted.Reason = fmt.Sprintf("%s cannot be adopted, and is being stopped where it was found: %s", name, reason)
 		unadopted.MayHaveDiverged = c.otherPrimaries(g, finders)
 		c.proposeOnce(unadopted)
 	case len(finders) > 1:
 		others := slices.DeleteFunc(finders, func(n string) bool { return n == node })
 		unadopted.Node = node
-		unadopted.Reason = fmt.Sprintf("%s runs whole on %s: its parts on %s are stopped", name, node, strings.Join(others, " and "))
+		unadopted.Reason = fmt.Sprintf("%s is fully running on %s: stopping its resources on %s", name, node, strings.Join(others, " and "))
 		c.proposeOnce(unadopted)
 	case len(g.Blocks) == 0:
 		c.tryGrant(name, g, placement.Decision{Node: node})
@@ -102,7 +102,7 @@ func (c *Coordinator) chooseAdopter(g *state.Group, finders []string) (node, obs
 	report := func(n string) protocol.GroupReport { return c.peers[n].report[g.Spec.Name] }
 	i := slices.IndexFunc(finders, func(n string) bool { return report(n).State == api.GroupRunning })
 	if i < 0 {
-		return "", "it runs only in part on " + finders[0] + missingPart(report(finders[0]))
+		return "", "it is only partially running on " + finders[0] + missingPart(report(finders[0]))
 	}
 	node = finders[i]
 	for _, other := range finders {
@@ -112,7 +112,7 @@ func (c *Coordinator) chooseAdopter(g *state.Group, finders []string) (node, obs
 			return res.State == api.ResourceRunning && (def.Address || def.Exclusive)
 		})
 		if other != node && (twice || r.State == api.GroupRunning) {
-			return "", fmt.Sprintf("it runs on both %s and %s", node, other)
+			return "", fmt.Sprintf("it is running on both %s and %s", node, other)
 		}
 	}
 	return node, c.whyNotAdoptable(g, node)
@@ -125,7 +125,7 @@ func missingPart(r protocol.GroupReport) string {
 			return strings.TrimSuffix(fmt.Sprintf(" (%s is %s: %s", res.Name, res.State, res.Reason), ": ") + ")"
 		}
 	}
-	return " (its line has changed)"
+	return " (its resource list has changed)"
 }
 
 // whyNotAdoptable returns why a node could not keep the group if it were the owner, or "". A better node is no
@@ -143,7 +143,7 @@ func (c *Coordinator) whyNotAdoptable(g *state.Group, node string) string {
 		return g.WhyOutdated(node)
 	}
 	if other := c.foundBeside(g, node); other != "" && c.mustYield(g, c.log.State.Groups[other], node) {
-		return "it must be apart from " + other + ", which is on " + node + " too"
+		return "it must not share a node with " + other + ", which is also on " + node
 	}
 	return c.placer.missingWatchdog(g, node).Text // placement lets an owner keep a running group without one
 }
@@ -182,7 +182,7 @@ func (c *Coordinator) explainAdoption(name string, g *state.Group) (reasons []ap
 		if ok, _ := c.knownStopped(name, g, n, ""); !ok {
 			reasons = append(reasons, api.Reason{
 				Node: n, Code: placement.ReasonFound,
-				Text: "it was found on " + n + ", and is left as it is",
+				Text: "it was found running on " + n + ", and is left untouched",
 			})
 		}
 	}
@@ -199,7 +199,7 @@ func (c *Coordinator) explainAdoption(name string, g *state.Group) (reasons []ap
 		} else if ok, _ := c.knownStopped(name, g, n, c.requiredProof(g)); !ok && !g.Adoption.FoundOn(n) {
 			reasons = append(reasons, api.Reason{
 				Node: n, Code: placement.ReasonWaitingStop,
-				Text: n + " is not known to have stopped it",
+				Text: n + " has not confirmed that it stopped the group",
 			})
 		}
 	}

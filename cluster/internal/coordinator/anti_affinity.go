@@ -135,10 +135,10 @@ func (c *Coordinator) sideEffectOfMove(trial *state.Group, o *api.Order) string 
 		switch {
 		case d.YieldsTo == "" || before.decisions[i].Node != owner:
 		case d.Node == "":
-			return fmt.Sprintf("%s would stop on %s, because it must be apart from %s and has no other node", name,
+			return fmt.Sprintf("%s would stop on %s, because it must not share a node with %s and has no other node", name,
 				owner, d.YieldsTo)
 		case i < slices.Index(set, o.Group) && o.Ends == 0: // the end of a timed move puts both back
-			return fmt.Sprintf("%s, which is listed first, would go from %s to %s, because it must be apart from %s",
+			return fmt.Sprintf("%s, which is listed first, would move from %s to %s, because it must not share a node with %s",
 				name, owner, d.Node, d.YieldsTo)
 		}
 	}

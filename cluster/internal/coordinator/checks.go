@@ -56,9 +56,9 @@ func (pl *placer) fitness(g *state.Group, node string) (f placement.Fitness) {
 				}
 				continue
 			}
-			r.Reason = "it has no result"
+			r.Reason = "no result yet"
 		}
-		addFailure(&f, need, placement.ReasonOn(node, placement.ReasonNeeds, "check "+need.Check+" fails", r.Reason))
+		addFailure(&f, need, placement.ReasonOn(node, placement.ReasonNeeds, "check "+need.Check+" is failing", r.Reason))
 	}
 	return f
 }

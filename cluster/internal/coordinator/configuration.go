@@ -55,7 +55,7 @@ func (ad *admission) decideActivation(p *state.PendingConfig) {
 		}
 	}
 	if stored > len(voters)/2 && missing == 0 {
-		c.proposeOnce(&state.ActivateConfigRecord{Prev: p.Index, Reason: "configuration " + p.Digest + " is in force"})
+		c.proposeOnce(&state.ActivateConfigRecord{Prev: p.Index, Reason: "configuration " + p.Digest + " is active"})
 	}
 }
 
@@ -82,7 +82,7 @@ func (ad *admission) decideRemoval(name string) {
 		if !s.IsVoter(ns.RaftID) || len(s.Voters) > 1 && ad.leavesTwoInContact(ns.RaftID) {
 			reason := "it is no longer configured"
 			if ns.Forgotten {
-				reason = "an operator has told the cluster to forget it"
+				reason = "an operator told the cluster to forget it"
 			}
 			ad.proposeVoters(consensus.ToRemoved, ns.RaftID, name, reason)
 		}
@@ -135,8 +135,8 @@ func (c *Coordinator) checkNodeNames(o *api.Order) *api.OrderResult {
 		isOldAddress := func(address string) bool { return slices.Contains(old.Addresses, address) }
 		for _, n := range o.Config.Nodes {
 			if !c.consensus.HasNode(n.Name) && slices.ContainsFunc(n.Addresses, isOldAddress) {
-				return state.Refuse(api.CodeBadConfig, "%s has the address of %s: nothing has been changed. "+
-					"Take %[2]s out first with haven leave, then add %[1]s with haven join", n.Name, old.Name)
+				return state.Refuse(api.CodeBadConfig, "%s has the same address as %s: nothing was changed. Remove %[2]s "+
+					"with haven leave first, then add %[1]s with haven join", n.Name, old.Name)
 			}
 		}
 	}
@@ -148,13 +148,13 @@ func immutableChange(old, next *config.Cluster) string {
 	what := ""
 	switch {
 	case old.Name != next.Name:
-		what = "the cluster's name"
+		what = "the cluster name"
 	case old.Port != next.Port:
 		what = "port"
 	default:
 		return ""
 	}
-	return what + " cannot be changed while the cluster runs: nothing has been changed"
+	return what + " cannot be changed while the cluster is running: nothing was changed"
 }
 
 const aboutTiming = "timing"
@@ -195,17 +195,17 @@ func (c *Coordinator) previewTiming(next *config.Cluster) []api.Transition {
 	if s.Config.Timing() == goal {
 		return nil
 	}
-	text := fmt.Sprintf("%s replace %s, and no group is touched; they count as soon as every node has confirmed them",
+	text := fmt.Sprintf("%s replace %s without affecting any group; they take effect when every node has confirmed them",
 		goal, s.Config.Timing())
 	if left := c.consensus.LongestGrace() - goal.Grace(c.consensus.Slack()); left >= time.Second {
-		text += fmt.Sprintf(", in about %s: the present leases must run out first",
+		text += fmt.Sprintf(", in about %s (the current leases must expire first)",
 			config.FormatDuration(left.Round(time.Second)))
 	}
 	away := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Nodes)), func(node string) bool {
 		return !s.Nodes[node].Joined || !c.isSilent(node)
 	})
 	if len(away) > 0 {
-		text += fmt.Sprintf("; but not before %s is back, or confirmed to be off", strings.Join(away, " and "))
+		text += fmt.Sprintf("; but not until %s is back online or confirmed to be powered off", strings.Join(away, " and "))
 	}
 	return []api.Transition{{What: api.TransitionTiming, Text: text}}
 }

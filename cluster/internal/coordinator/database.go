@@ -89,7 +89,7 @@ func (c *Coordinator) elect(g *state.Group, p placement.Decision, r *state.Grant
 	res, _ := g.Spec.Database()
 	detach := &state.DetachRecord{Group: name, Resource: res.Name, Node: g.Owner, Prev: g.Index}
 	if g.Owner != "" {
-		detach.Reason = fmt.Sprintf("%s is taken from %s, and its replicas compare their positions: %s", name,
+		detach.Reason = fmt.Sprintf("%s is released from %s, and its replicas are electing a new primary: %s", name,
 			g.Owner, c.takeoverReason(g.Owner))
 	}
 	c.proposeOnce(detach)
@@ -119,11 +119,11 @@ func (l *loss) withDatabase(g *state.Group, x api.Transition) api.Transition {
 	switch {
 	case !ok || g.Owner == "":
 	case x.What == api.TransitionMove && g.Owner == l.lost && res.Replication == config.Asynchronous:
-		x.Text += ", without the writes that it has not received"
+		x.Text += ", losing writes that were not yet replicated"
 	case x.What == api.TransitionStay && last && res.Replication == config.Strict:
 		x.Text += ", but no commit would be acknowledged until a replica is back"
 	case x.What == api.TransitionStay && last:
-		x.Text += ", alone"
+		x.Text += ", without a replica"
 	}
 	return x
 }

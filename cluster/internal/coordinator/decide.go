@@ -157,7 +157,7 @@ func (c *Coordinator) decideGroup(name string, g *state.Group) {
 		case g.Removed && len(g.Blocks) == 0 && c.stoppedEverywhere(g):
 			c.proposeOnce(&state.DeleteGroupRecord{
 				Group: name, Prev: g.Index,
-				Reason: name + " is no longer configured and stopped everywhere",
+				Reason: name + " is no longer configured, and has stopped on all nodes",
 			})
 		case p.Node != "" && len(g.Blocks) == 0:
 			c.tryGrant(name, g, p)
@@ -191,23 +191,23 @@ func (c *Coordinator) decideOwned(name string, g *state.Group, p placement.Decis
 func (c *Coordinator) whyReleased(name string, g *state.Group, p placement.Decision) string {
 	switch {
 	case !g.Wanted || g.Halted != "":
-		return fmt.Sprintf("%s stops on %s", name, g.Owner)
+		return fmt.Sprintf("stopping %s on %s", name, g.Owner)
 	case c.IsLeaving(g.Owner):
-		return fmt.Sprintf("%s is shutting down, and stops %s", g.Owner, name)
+		return fmt.Sprintf("%s is shutting down and stopping %s", g.Owner, name)
 	case c.needsRestart(g) && c.placer.keepsOldDefinition(name, g) == "":
-		return fmt.Sprintf("%s is being restarted", name)
+		return fmt.Sprintf("restarting %s", name)
 	case len(g.Blocks) > 0:
 	case c.presenceOf(g.Owner) == Silent || c.presenceOf(g.Owner) == Absent:
 		// The owner cannot be asked to stop.
 	case g.Interrupted != "":
-		return fmt.Sprintf("%s stops on %s: %s", name, g.Owner, g.Interrupted)
+		return fmt.Sprintf("stopping %s on %s: %s", name, g.Owner, g.Interrupted)
 	case g.HasDatabase() && c.needsElection(g):
-		return fmt.Sprintf("%s stops on %s: its primary does not run there; the servers compare their positions before one is promoted", name, g.Owner)
+		return fmt.Sprintf("stopping %s on %s: its primary is not running there; the servers will elect a new primary", name, g.Owner)
 	case p.Node == g.Owner || p.Wait != "":
 	case p.Node == "":
-		return fmt.Sprintf("%s can run nowhere: %s", name, placement.Summary(p.Reasons))
+		return fmt.Sprintf("no node can run %s: %s", name, placement.Summary(p.Reasons))
 	default:
-		return fmt.Sprintf("%s goes from %s to %s: %s", name, g.Owner, p.Node, p.MainReason(g.Owner))
+		return fmt.Sprintf("moving %s from %s to %s: %s", name, g.Owner, p.Node, p.MainReason(g.Owner))
 	}
 	return ""
 }

@@ -47,9 +47,9 @@ func (ad *admission) decideDemotion() {
 	if len(s.Voters) < 3 {
 		return
 	}
-	reason := fmt.Sprintf("%s has been away for %v and has no vote until it is back", lost, ad.demotionDelay(lost))
+	reason := fmt.Sprintf("%s has been offline for %v and has no vote until it returns", lost, ad.demotionDelay(lost))
 	if ad.demotionDelay(lost) == 0 {
-		reason = lost + " is offline while another voter shuts down, and has no vote until it is back"
+		reason = lost + " is offline while another voter is shutting down, and has no vote until it returns"
 	}
 	if len(s.Voters) == 3 && !s.UsesTiebreaker() {
 		others := slices.DeleteFunc(s.RemainingVoters(), func(n string) bool { return n == lost })

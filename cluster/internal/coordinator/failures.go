@@ -42,11 +42,11 @@ func (c *Coordinator) decideFailures(name string, g *state.Group) {
 		if !ok || res.FailureTimeout > 0 && c.SurelyElapsed(since, res.FailureTimeout) {
 			reason := fmt.Sprintf("after %v", res.FailureTimeout)
 			if !ok {
-				reason = "with the resource"
+				reason = "because the resource was removed"
 			}
 			r := &state.ExpireFailuresRecord{
 				Group: name, Node: f.Node, Resource: f.Resource,
-				Reason: fmt.Sprintf("%s/%s: failures on %s are forgotten %s", name, f.Resource, f.Node, reason),
+				Reason: fmt.Sprintf("%s/%s: fail count on %s reset %s", name, f.Resource, f.Node, reason),
 			}
 			c.proposeOnce(r)
 		}
@@ -63,7 +63,7 @@ func (c *Coordinator) decideBlocks(name string, g *state.Group) {
 		case c.reportsRecovery(g, b):
 			r.Reason = "its state is known again"
 		case c.silenceEndsBlock(g, b):
-			r.Reason = fmt.Sprintf("%s is silent, and the group requires %s", b.Node, c.requiredProof(g))
+			r.Reason = fmt.Sprintf("%s is unresponsive, and the group requires %s", b.Node, c.requiredProof(g))
 		default:
 			continue
 		}
@@ -175,7 +175,7 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 		if f.Node == node {
 			r := &state.ExpireFailuresRecord{
 				Group: name, Node: node, Resource: f.Resource,
-				Reason: name + " is retried on " + node + ": it runs nowhere, and failed there longest ago",
+				Reason: name + " is being retried on " + node + ": it has failed on all nodes, and least recently there",
 			}
 			c.proposeOnce(r)
 		}

@@ -43,7 +43,7 @@ func (f *fencer) expireFencedNode(name string, g *state.Group) {
 	}
 	r := &state.ExpireFailuresRecord{
 		Group: name, Node: g.FencedNode,
-		Reason: fmt.Sprintf("%s has run for %v since %s was fenced for it: the cause is assumed to be gone", name,
+		Reason: fmt.Sprintf("%s has been running for %v since %s was fenced because of it: the cause is assumed to be resolved", name,
 			fencedNodeExpiry, g.FencedNode),
 	}
 	c.proposeOnce(r)
@@ -68,7 +68,7 @@ func (f *fencer) unmark() { f.toFence = map[string]string{} }
 // fenced.
 func (f *fencer) markForFencing(node, group string) {
 	if _, ok := f.toFence[node]; !ok && !f.coordinator.log.State.HasOnlyUnadopted(node) {
-		f.toFence[node] = fmt.Sprintf("it is silent, and %s cannot start elsewhere before it is off", group)
+		f.toFence[node] = fmt.Sprintf("it is unresponsive, and %s cannot fail over until it is powered off", group)
 	}
 }
 
@@ -102,7 +102,7 @@ func (f *fencer) decideFencing(node string) {
 		c.proposeOnce(&state.FenceResultRecord{
 			Node: node, Boot: ns.Boot, Prev: state.FenceIndex(ns), Off: true, EvenIfOnline: group != "",
 			Group:  group,
-			Reason: "its watchdog must have reset it",
+			Reason: "its watchdog timeout has expired",
 		})
 		return
 	}
@@ -122,7 +122,7 @@ func (f *fencer) decideFencing(node string) {
 		// The executor kills its agent. If the device acts all the same, that is a power loss like any other.
 		c.proposeOnce(&state.CancelFenceRecord{
 			Node: node, Prev: job.Index,
-			Reason: node + " answers again: it is not fenced",
+			Reason: node + " is reachable again: fencing cancelled",
 		})
 		return
 	}
@@ -140,7 +140,7 @@ func (f *fencer) nextAttempt(node string, ns *state.Node, job *state.FenceJob) {
 	if reconsider && job.Index > 0 && job.By == "" && !f.stillNeeded(node, job) {
 		c.proposeOnce(&state.CancelFenceRecord{
 			Node: node, Prev: job.Index,
-			Reason: node + " is not fenced: fencing is no longer needed",
+			Reason: node + " no longer needs to be fenced: fencing cancelled",
 		})
 		return
 	}

@@ -43,11 +43,11 @@ func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision
 		return
 	}
 
-	reason := fmt.Sprintf("%s starts on %s: %s", name, p.Node, p.MainReason(g.Last))
+	reason := fmt.Sprintf("starting %s on %s: %s", name, p.Node, p.MainReason(g.Last))
 	if g.Owner != "" {
-		reason = fmt.Sprintf("%s is taken over from %s by %s: %s", name, g.Owner, p.Node, c.takeoverReason(g.Owner))
+		reason = fmt.Sprintf("%s is failing over from %s to %s: %s", name, g.Owner, p.Node, c.takeoverReason(g.Owner))
 	} else if adopted {
-		reason = fmt.Sprintf("%s is adopted on %s: it runs there already, and nowhere else", name, p.Node)
+		reason = fmt.Sprintf("adopted %s on %s: it is already running there, and nowhere else", name, p.Node)
 	}
 	grant := &state.GrantRecord{
 		Group: name, Node: p.Node, Prev: g.Index, Adopted: adopted, Requires: g.Spec.Requires,
@@ -145,7 +145,7 @@ func (c *Coordinator) takeoverReason(node string) string {
 	if c.presenceOf(node) != Silent || fenced {
 		return node + " " + ns.WhyAbsent()
 	}
-	return fmt.Sprintf("%s has been silent for %v", node, c.consensus.LongestDeadtime())
+	return fmt.Sprintf("no heartbeat from %s for %v", node, c.consensus.LongestDeadtime())
 }
 
 // possibleHosts returns the nodes that could be running a group: those in its definition,

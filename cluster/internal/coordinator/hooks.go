@@ -50,6 +50,6 @@ func (c *Coordinator) decideRegained(name string, g *state.Group) {
 	}
 	c.proposeOnce(&state.RegainedRecord{
 		Group: name, Node: g.Owner,
-		Reason: fmt.Sprintf("%s has run on both sides of the partition, and stays on %s", name, g.Owner),
+		Reason: fmt.Sprintf("%s ran on both sides of the partition, and stays on %s", name, g.Owner),
 	})
 }

@@ -35,7 +35,7 @@ func (c *Coordinator) HandOverIfDiskFails() {
 	}
 	if writable > len(c.log.State.Voters)/2 && c.consensus.HasOtherNodeVoter(c.Self) {
 		c.Note(api.LevelWarn, api.NoticeCoordinator, "", "",
-			"handing over to another coordinator: this node cannot write the cluster's log")
+			"stepping down as coordinator: this node cannot write the cluster state")
 		c.consensus.SendLeave()
 	}
 }
@@ -82,7 +82,7 @@ func (c *Coordinator) logUnwritable() string {
 	for i, fault := range faults {
 		faults[i] = strings.Join(nodes[fault], ", ") + ": " + fault
 	}
-	return "too many nodes cannot write the cluster's log (" + strings.Join(faults, "; ") + ")"
+	return "too many nodes cannot write the cluster state (" + strings.Join(faults, "; ") + ")"
 }
 
 // Heartbeats are short, and need no disk. So a node can answer every heartbeat while the log does
@@ -139,10 +139,11 @@ func (c *Coordinator) watchLag(node string, p *peer, a *protocol.Answer) {
 	}
 	c.Invalidate()
 	if was {
-		c.NotePeer(api.LevelWarn, api.NoticeCaughtUp, node, "%s has caught up with the cluster's log", node)
+		c.NotePeer(api.LevelWarn, api.NoticeCaughtUp, node, "%s has caught up with the cluster state", node)
 	} else {
 		c.NotePeer(api.LevelError, api.NoticeBehind, node,
-			"%s answers heartbeats, but does not keep up with the cluster's log: no failover counts on it; check its links (haven link) and its disk", node)
+			"%s responds to heartbeats but lags behind the cluster state, so it is not a failover target; "+
+				"check its links (haven link) and its disk", node)
 	}
 }
 
@@ -159,10 +160,10 @@ func (c *Coordinator) watchCommit() {
 	c.Invalidate()
 	if c.commitLag.late {
 		c.Note(api.LevelError, api.NoticeStalled, "", "",
-			"nothing can be decided: no majority has stored entry %d of the cluster's log; see haven status",
+			"the cluster cannot commit changes: no majority has stored entry %d of the cluster state; see haven status",
 			committed+1)
 	} else {
-		c.Note(api.LevelWarn, api.NoticeStalled, "", "", "the cluster's log moves again")
+		c.Note(api.LevelWarn, api.NoticeStalled, "", "", "the cluster can commit changes again")
 	}
 }
 

@@ -27,7 +27,7 @@ func (pl *placer) downWithPrerequisite(g *state.Group) api.Reason {
 	if first := c.log.State.StoppedWith(g); first != "" {
 		reason := api.Reason{
 			Code: placement.ReasonAfterStopped,
-			Text: "it runs after " + first + ", which is stopped by order",
+			Text: "it depends on " + first + ", which was stopped by an operator",
 		}
 		return reason.Until("haven resource start %s", first)
 	}
@@ -39,7 +39,7 @@ func (pl *placer) downWithPrerequisite(g *state.Group) api.Reason {
 		if c.whyDown(first) != "" && (first.Halted != "" || !slices.ContainsFunc(first.Spec.Nodes, usable)) {
 			return api.Reason{
 				Code: placement.ReasonWaitingAfter,
-				Text: "it runs after " + first.Spec.Name + ", which can run nowhere",
+				Text: "it depends on " + first.Spec.Name + ", which no node can run",
 			}
 		}
 	}
@@ -84,14 +84,14 @@ func (c *Coordinator) whyDown(g *state.Group) string {
 	case g.Adoption.Open && c.mayBeAdopted(g):
 		return ""
 	case g.Owner == "":
-		return name + " does not run"
+		return name + " is not running"
 	case c.isOut(g.Owner),
 		c.isSilent(g.Owner) && !s.Frozen(g) && s.Node(g.Owner).ThawIndex == 0: // silence never counts during maintenance
-		return fmt.Sprintf("%s is lost with %s", name, g.Owner)
+		return fmt.Sprintf("%s went down with %s", name, g.Owner)
 	}
 	for _, r := range c.ownersReport(g).Resources {
 		if r.State != api.ResourceRunning && r.State != api.ResourceUnknown && !r.Changing {
-			return fmt.Sprintf("%s/%s does not run on %s", name, r.Name, g.Owner)
+			return fmt.Sprintf("%s/%s is not running on %s", name, r.Name, g.Owner)
 		}
 	}
 	return ""
@@ -166,7 +166,7 @@ func (c *Coordinator) whyStopped(g *state.Group, p placement.Decision) string {
 		return ""
 	}
 	if c.changesInPlace(g) && g.Change().Disturbs() && c.placer.keepsOldDefinition(name, g) == "" {
-		return name + " gets a new line"
+		return name + " is getting a new resource list"
 	}
 	return ""
 }

@@ -17,14 +17,14 @@ func (c *Coordinator) explainAfter(g *state.Group, p placement.Decision) (reason
 	case g.Interrupted != "" && c.ownersReport(g).State != "":
 		reasons = append(reasons, api.Reason{
 			Code: placement.ReasonInterrupted,
-			Text: "it is to be stopped: " + g.Interrupted,
+			Text: "it must be stopped: " + g.Interrupted,
 		})
 	case p.Node == "" || c.ownersReport(g).State == api.GroupRunning:
 	default:
 		if first := c.awaitedPrerequisite(g); first != nil {
 			reasons = append(reasons, api.Reason{
 				Code: placement.ReasonWaitingAfter,
-				Text: "it runs after " + first.Spec.Name + ", which " + c.whyAwaited(first),
+				Text: "it depends on " + first.Spec.Name + ", which " + c.whyAwaited(first),
 			})
 		}
 	}
@@ -42,11 +42,11 @@ func (c *Coordinator) explainAfter(g *state.Group, p placement.Decision) (reason
 func (c *Coordinator) whyAwaited(first *state.Group) string {
 	switch {
 	case c.whyDown(first) != "":
-		return "does not run"
+		return "is not running"
 	case !c.reportedRunning(first):
-		return "is not known to run"
+		return "is not confirmed to be running"
 	case c.ownersReport(first).AwaitHooks:
-		return "still runs its hooks"
+		return "is still running its hooks"
 	}
 	return "is about to stop"
 }
@@ -55,7 +55,7 @@ func (c *Coordinator) explainPendingStop(stop pendingStop) api.Reason {
 	name := stop.group.Spec.Name
 	r := api.Reason{
 		Code: placement.ReasonWaitingDependent,
-		Text: fmt.Sprintf("%s runs after it, and must stop on %s first", name, stop.node),
+		Text: fmt.Sprintf("%s depends on it, and must stop on %s first", name, stop.node),
 	}
 	switch blocks := stop.group.Blocks; {
 	case stop.frozen:
@@ -68,7 +68,7 @@ func (c *Coordinator) explainPendingStop(stop pendingStop) api.Reason {
 	case len(blocks) > 0:
 		r.Text += ", but " + stop.group.DescribeBlock(blocks[0])
 	case stop.silent:
-		r.Text += ", but that node is silent"
+		r.Text += ", but that node is unresponsive"
 	}
 	return r
 }
@@ -88,12 +88,12 @@ func (l *loss) afterPrerequisites(g *state.Group, x api.Transition) api.Transiti
 		switch {
 		case prior.What == api.TransitionStay && prior.To != "", s.Frozen(first) && x.What == api.TransitionStay:
 		case g.Owner == "" && (prior.What == api.TransitionStay || prior.What == api.TransitionStop):
-			return transition(api.TransitionStay, "", "does not run, and would stay stopped")
+			return transition(api.TransitionStay, "", "is not running, and would stay stopped")
 		case prior.What == api.TransitionStay, prior.What == api.TransitionStop:
-			return transition(api.TransitionStop, "", "would run nowhere: it runs after %s, and %s", name, prior.Text)
+			return transition(api.TransitionStop, "", "would be DOWN: it depends on %s, and %s", name, prior.Text)
 		case x.What == api.TransitionWait:
 		case prior.What == api.TransitionWait:
-			x = transition(api.TransitionWait, x.To, "would wait: it runs after %s, and %s", name, prior.Text)
+			x = transition(api.TransitionWait, x.To, "would wait: it depends on %s, and %s", name, prior.Text)
 			x.After = prior.After
 		default:
 			x = l.startsAfter(g, x, first, prior)
@@ -115,10 +115,10 @@ func (l *loss) startsAfter(g *state.Group, x api.Transition, first *state.Group,
 	}
 	if x.To == g.Owner {
 		x = transition(api.TransitionRestart, x.To,
-			"would stop on %s, and start there again when %s runs: %s", x.To, first.Spec.Name, prior.Text)
+			"would stop on %s, and restart there once %s is running: %s", x.To, first.Spec.Name, prior.Text)
 	} else {
 		x = transition(api.TransitionMove, x.To,
-			"would start on %s when %s runs: %s", x.To, first.Spec.Name, prior.Text)
+			"would start on %s once %s is running: %s", x.To, first.Spec.Name, prior.Text)
 	}
 	x.After = &w
 	return x
@@ -144,13 +144,13 @@ func (c prediction) predictInOrder(g *state.Group, known map[*state.Group]api.Tr
 		switch {
 		case down && g.Owner == "":
 			x = transition(api.TransitionNowhere, "",
-				"%s starts nowhere: it runs after %s, which does not run", name, first.Spec.Name)
+				"%s cannot start: it depends on %s, which is not running", name, first.Spec.Name)
 		case down:
 			x = transition(api.TransitionStop, "",
-				"%s stops on %s: it runs after %s, and %s", name, g.Owner, first.Spec.Name, prior.Text)
+				"%s will stop on %s: it depends on %s, and %s", name, g.Owner, first.Spec.Name, prior.Text)
 		case restarts && g.Owner != "" && !x.StopsAndStarts():
 			x = transition(api.TransitionRestart, g.Owner,
-				"%s is stopped on %s, and started again after %s", name, g.Owner, first.Spec.Name)
+				"%s will stop on %s, and restart after %s", name, g.Owner, first.Spec.Name)
 		}
 	}
 	if x.What != "" {

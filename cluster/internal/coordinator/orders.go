@@ -47,7 +47,7 @@ func (c *Coordinator) Accept(o api.Order) *api.OrderResult {
 		return res
 	}
 	if !o.Verb.Known() {
-		return state.Refuse(api.CodeUsage, "unknown order %q", o.Verb)
+		return state.Refuse(api.CodeUsage, "unknown command %q", o.Verb)
 	}
 	if res := c.checkNames(o.Verb.Rules(), &o); res != nil {
 		return res
@@ -69,9 +69,9 @@ func (c *Coordinator) Accept(o api.Order) *api.OrderResult {
 	}
 
 	if reason := c.logUnwritable(); reason != "" {
-		what := "nothing can be decided until they can; groups keep running"
+		what := "no changes can be committed until that is fixed; groups keep running"
 		if c.pending(aboutOrder(o.ID)) {
-			what = "the order waits, and is carried out when they can"
+			what = "the command is queued, and will take effect when that is fixed"
 		}
 		return state.Refuse(api.CodeNoQuorum, "%s: %s", reason, what)
 	}
@@ -86,13 +86,13 @@ func (c *Coordinator) checkNames(v api.VerbRules, o *api.Order) *api.OrderResult
 	groupExists := g != nil && (!g.Removed || v.Removed)
 	switch {
 	case o.Node == "" && v.Scope == api.ScopeNode:
-		return state.Refuse(api.CodeUsage, "%s needs a node", o.Verb)
+		return state.Refuse(api.CodeUsage, "%s requires a node name", o.Verb)
 	case o.Node != "" && !configured && !(v.Retired && c.consensus.HasNode(o.Node)):
-		return state.Refuse(api.CodeNoSuch, "there is no node %q", o.Node)
+		return state.Refuse(api.CodeNoSuch, "unknown node %q", o.Node)
 	case n.Witness && !v.Witness:
-		return state.Refuse(api.CodeUnsatisfied, "%s is a witness and runs nothing", o.Node)
+		return state.Refuse(api.CodeUnsatisfied, "%s is a witness and cannot run groups", o.Node)
 	case v.NeedsGroup(o) && !groupExists:
-		return state.Refuse(api.CodeNoSuch, "there is no group %q", o.Group)
+		return state.Refuse(api.CodeNoSuch, "unknown group %q", o.Group)
 	case o.Node != "" && g != nil && !slices.Contains(g.Spec.Nodes, o.Node):
 		return state.Refuse(api.CodeUnsatisfied, "%s is not one of the nodes of %s (%v)", o.Node, o.Group, g.Spec.Nodes)
 	}
@@ -103,14 +103,14 @@ func (c *Coordinator) checkNames(v api.VerbRules, o *api.Order) *api.OrderResult
 func (c *Coordinator) checkConfig(o *api.Order) *api.OrderResult {
 	s := c.log.State
 	if o.Config == nil {
-		return state.Refuse(api.CodeUsage, "a configuration is missing")
+		return state.Refuse(api.CodeUsage, "the command contains no configuration")
 	}
 	if reason := immutableChange(&s.Config, o.Config); reason != "" {
 		return state.Refuse(api.CodeBadConfig, "%s", reason)
 	}
 	if n := c.consensus.ChangesRole(o.Config); n != "" {
 		return state.Refuse(api.CodeBadConfig,
-			"%s cannot change between node and witness, because they hold different keys: remove it, and let it join again", n)
+			"%s cannot change between node and witness, because they use different keys: remove it, then join it again", n)
 	}
 	if res := s.RejectConfig(o); res != nil {
 		return res
@@ -121,8 +121,8 @@ func (c *Coordinator) checkConfig(o *api.Order) *api.OrderResult {
 
 	if peer := c.log.MayBeAloneToo(c.Self); peer != "" && !slices.Equal(s.Config.Voters(), o.Config.Voters()) {
 		return state.Refuse(api.CodeUnsatisfied,
-			"%s is away and may have gone on alone too; the voters cannot change until the two have met: "+
-				"wait for it, or switch it off and confirm that (`haven node confirm-fenced %s`), then apply again", peer,
+			"the voters cannot change while %s is offline, because it may be running on its own: wait for it to return, "+
+				"or power it off and run `haven node confirm-fenced %s`; then apply again", peer,
 			peer)
 	}
 	if c.admission.demoting != nil {
@@ -130,7 +130,7 @@ func (c *Coordinator) checkConfig(o *api.Order) *api.OrderResult {
 	}
 	if reason := c.admission.invalidForPair(o.Config); reason != "" {
 		return state.Refuse(api.CodeUnsatisfied,
-			"only %s still vote, and this configuration is not valid for two nodes (%s): apply it when another node is back",
+			"only %s can vote now, and this configuration is not valid for two nodes (%s): apply it when another node is back online",
 			strings.Join(s.RemainingVoters(), " and "), reason)
 	}
 
@@ -157,12 +157,12 @@ func (c *Coordinator) checkStranding(o *api.Order) *api.OrderResult {
 		return nil
 	}
 	return state.Refuse(api.CodeUnsafe,
-		"%s Nothing has been changed; to do it all the same: haven configure reload --force", api.StrandedText(groups))
+		"%s Nothing was changed; to apply it anyway: haven configure reload --force", api.StrandedText(groups))
 }
 
 func (c *Coordinator) checkUnblocked(o *api.Order) *api.OrderResult {
 	if g := c.log.State.Groups[o.Group]; len(g.Blocks) > 0 {
-		return state.Refuse(api.CodeUnsatisfied, "%s is blocked: %s; check that node, then `haven resource cleanup %s`",
+		return state.Refuse(api.CodeUnsatisfied, "%s is blocked: %s; check that node, then run `haven resource cleanup %s`",
 			o.Group, g.DescribeBlock(g.Blocks[0]), o.Group)
 	}
 	return nil
@@ -170,7 +170,7 @@ func (c *Coordinator) checkUnblocked(o *api.Order) *api.OrderResult {
 
 func (c *Coordinator) checkRestart(o *api.Order) *api.OrderResult {
 	if !c.log.State.Groups[o.Group].Wanted {
-		return state.Refuse(api.CodeUnsatisfied, "%s is stopped by order: `haven resource start %s`", o.Group, o.Group)
+		return state.Refuse(api.CodeUnsatisfied, "%s was stopped by an operator: run `haven resource start %s`", o.Group, o.Group)
 	}
 	return c.checkUnblocked(o)
 }
@@ -179,7 +179,7 @@ func (c *Coordinator) checkRestart(o *api.Order) *api.OrderResult {
 func (c *Coordinator) checkBan(o *api.Order) *api.OrderResult {
 	o.Node = cmp.Or(o.Node, c.log.State.Groups[o.Group].Owner)
 	if o.Node == "" {
-		return state.Refuse(api.CodeUnsatisfied, "%s runs nowhere: name the node to ban it from", o.Group)
+		return state.Refuse(api.CodeUnsatisfied, "%s is not running: specify the node to ban it from", o.Group)
 	}
 	return nil
 }
@@ -237,7 +237,7 @@ func (c *Coordinator) checkMove(o *api.Order) *api.OrderResult {
 	g := c.log.State.Groups[o.Group]
 	if !g.Wanted {
 		return state.Refuse(api.CodeUnsatisfied,
-			"%s is stopped by order: `haven resource start %s` first", o.Group, o.Group)
+			"%s was stopped by an operator: run `haven resource start %s` first", o.Group, o.Group)
 	}
 	if reason := c.placer.downWithPrerequisite(g); reason.Code != "" {
 		return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: %s", o.Group, reason.Text)
@@ -284,17 +284,18 @@ func (c *Coordinator) checkFence(o *api.Order) *api.OrderResult {
 	switch {
 	case len(c.log.State.DevicesOf(o.Node)) == 0:
 		return state.Refuse(api.CodeUnsatisfied,
-			"there is no fence device for %s: see [fencing] in the configuration", o.Node)
+			"no fence device is configured for %s: see [fencing] in the configuration", o.Node)
 	case c.isOut(o.Node):
 		return &api.OrderResult{
-			Text: o.Node + " has already shut down or been fenced: it runs nothing", Unchanged: true,
+			Text: o.Node + " has already shut down or been fenced, and runs nothing", Unchanged: true,
 		}
 	case ns == nil || !ns.MayBeRunning(ns.Boot):
 		return state.Refuse(api.CodeUnsatisfied,
-			"%s counts as off, but has been heard since: switch it off by hand, and confirm that (`haven node confirm-fenced %s`)", o.Node, o.Node)
+			"%s is recorded as powered off, but has sent heartbeats since: power it off manually, "+
+				"then run `haven node confirm-fenced %s`", o.Node, o.Node)
 	case s.Maintenance || ns.Maintenance:
 		return state.Refuse(api.CodeUnsatisfied,
-			"%s is in maintenance: nothing is fenced (`haven node ready` ends it)", o.Node)
+			"%s is in maintenance, so it cannot be fenced (`haven node ready` ends maintenance)", o.Node)
 	case c.fencer.chooseExecutor(o.Node, 0) == "":
 		return state.Refuse(api.CodeUnsatisfied, "no other node is online to fence %s", o.Node)
 	}
@@ -304,15 +305,15 @@ func (c *Coordinator) checkFence(o *api.Order) *api.OrderResult {
 // checkConfirm refuses to count a node as off while it answers.
 func (c *Coordinator) checkConfirm(o *api.Order) *api.OrderResult {
 	if o.Node == c.Self {
-		return state.Refuse(api.CodeUnsafe, "%s is not off: it is the coordinator", o.Node)
+		return state.Refuse(api.CodeUnsafe, "%s is the coordinator, so it is not powered off", o.Node)
 	}
 	out := c.isOut(o.Node)
 	if c.stillAnswers(o.Node, out) {
-		return state.Refuse(api.CodeUnsafe, "%s answers: it is not off", o.Node)
+		return state.Refuse(api.CodeUnsafe, "%s is reachable, so it is not powered off", o.Node)
 	}
 	if out && o.Verb == api.OrderConfirm {
 		return &api.OrderResult{
-			Text: o.Node + " has already shut down or been fenced: it runs nothing", Unchanged: true,
+			Text: o.Node + " has already shut down or been fenced, and runs nothing", Unchanged: true,
 		}
 	}
 	return nil
@@ -339,7 +340,7 @@ func (c *Coordinator) checkReplace(o *api.Order) *api.OrderResult {
 	recently := ever && !c.SurelyElapsed(heard, c.consensus.Deadtime())
 	if c.checkConfirm(o) != nil || recently && !c.isOut(o.Node) {
 		return state.Refuse(api.CodeUnsafe,
-			"the cluster has a node %s, and still hears it: give this machine another name, or switch that one off and join again",
+			"the cluster already has a reachable node %s: give this host another name, or power off that node and join again",
 			o.Node)
 	}
 	if !c.isOut(o.Node) && !c.SurelyElapsed(c.silentSince(o.Node), c.consensus.Deadtime()) {
@@ -356,8 +357,8 @@ func (c *Coordinator) checkReplace(o *api.Order) *api.OrderResult {
 		}
 	}
 	if len(unconfirmed) > 0 {
-		return state.Refuse(api.CodeUnsafe, "the old %s is not known to be off, and may still run %s: "+
-			"switch it off, confirm that on a node (`haven node confirm-fenced %[1]s`), and join again", o.Node,
+		return state.Refuse(api.CodeUnsafe, "the old %s is not confirmed to be powered off, and may still run %s: "+
+			"power it off, run `haven node confirm-fenced %[1]s` on a node, and join again", o.Node,
 			strings.Join(unconfirmed, ", "))
 	}
 	return nil
@@ -392,7 +393,7 @@ const maxServerOrders = 1000
 // checkServer checks an order about a real server, and normalises the server's name.
 func (c *Coordinator) checkServer(o *api.Order) *api.OrderResult {
 	if o.Server == "" {
-		return state.Refuse(api.CodeUsage, "%s needs a server", o.Verb)
+		return state.Refuse(api.CodeUsage, "%s requires a server address", o.Verb)
 	}
 	server, err := api.ParseServer(o.Server)
 	if err != nil {
@@ -406,7 +407,7 @@ func (c *Coordinator) checkServer(o *api.Order) *api.OrderResult {
 	}
 	if len(s.ServerOrders.With(want)) > maxServerOrders {
 		return state.Refuse(api.CodeUnsatisfied,
-			"orders about %d servers are in force, which is the limit: enable some, or take them out of the configuration", maxServerOrders)
+			"%d servers are already drained or disabled, which is the limit: enable some, or remove them from the configuration", maxServerOrders)
 	}
 	return nil
 }

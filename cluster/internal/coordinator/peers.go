@@ -138,7 +138,7 @@ func (c *Coordinator) recordContact(p *peer, m *protocol.Message) {
 	if fenced && p.out && !p.survivedFencing {
 		p.survivedFencing = true
 		c.Note(api.LevelError, api.NoticeFencing, "", "",
-			"%s counts as fenced and still answers: check its fence devices", m.From)
+			"%s was reported as fenced but is still responding: check its fence devices", m.From)
 		c.Invalidate()
 	}
 
@@ -155,7 +155,7 @@ func (c *Coordinator) recordContact(p *peer, m *protocol.Message) {
 	}
 	if p.wasSilent && !c.isSilent(m.From) {
 		p.wasSilent = false
-		c.NotePeer(api.LevelInfo, api.NoticeReturned, m.From, "%s answers again", m.From)
+		c.NotePeer(api.LevelInfo, api.NoticeReturned, m.From, "%s is reachable again", m.From)
 		c.Invalidate()
 	}
 }

@@ -78,7 +78,7 @@ func (pl *placer) whyUnfit(g *state.Group, node string) api.Reason {
 	if p.boot != "" && c.log.State.Node(node).ResetBoot == p.boot {
 		return api.Reason{
 			Node: node, Code: placement.ReasonResetting,
-			Text: node + " cannot stop storage, and its watchdog is about to reset it",
+			Text: node + " failed to stop storage, and its watchdog is about to reset it",
 		}
 	}
 	state := p.report[g.Spec.Name].State // lags one step behind a probe
@@ -106,7 +106,7 @@ func (pl *placer) missingWatchdog(g *state.Group, node string) api.Reason {
 	if required && c.peers[node].Watchdog == 0 {
 		return api.Reason{
 			Node: node, Code: placement.ReasonNoWatchdog,
-			Text: node + " has no armed watchdog (see its log)",
+			Text: node + " has no armed watchdog (see its journal)",
 		}
 	}
 	return api.Reason{}
@@ -117,11 +117,11 @@ func (pl *placer) whyNoNewGroups(node string, p *peer) api.Reason {
 	if p.logLag.late {
 		return api.Reason{
 			Node: node, Code: placement.ReasonBehind,
-			Text: node + " does not keep up with the cluster's log, and would not learn of the group",
+			Text: node + " lags behind the cluster state",
 		}
 	}
 	if len(pl.coordinator.consensus.Config().Ping) > 0 && p.NoPing && !pl.pingHostsDown() {
-		return api.Reason{Node: node, Code: placement.ReasonNoPing, Text: node + " reaches none of the ping hosts"}
+		return api.Reason{Node: node, Code: placement.ReasonNoPing, Text: node + " cannot reach any ping host"}
 	}
 	return api.Reason{}
 }
@@ -290,11 +290,11 @@ func (pl *placer) whyExcluded(g *state.Group, node string) api.Reason {
 	ns := pl.coordinator.log.State.Nodes[node]
 	switch pl.coordinator.presenceOf(node) {
 	case Silent:
-		return no(placement.ReasonSilent, "%s has been silent for deadtime", node)
+		return no(placement.ReasonSilent, "no heartbeat from %s within deadtime", node)
 	case Absent:
 		return no(placement.ReasonNotIn, "%s %s", node, ns.WhyAbsent())
 	case Awaited:
-		return no(placement.ReasonAwaited, "%s has not answered yet", node)
+		return no(placement.ReasonAwaited, "%s has not responded yet", node)
 	}
 	switch f := g.FailedOn(node); {
 	case ns != nil && ns.Maintenance && node != g.Owner:
@@ -303,14 +303,14 @@ func (pl *placer) whyExcluded(g *state.Group, node string) api.Reason {
 		return no(placement.ReasonStandby, "%s is in standby", node).Until("haven node online %s", node)
 	case g.Banned(node):
 		return no(placement.ReasonBanned,
-			"banned from %s by hand", node).Until("haven resource clear %s %s", g.Spec.Name, node)
+			"banned from %s by an operator", node).Until("haven resource clear %s %s", g.Spec.Name, node)
 	case f != nil && f.Fatal:
 		what := fmt.Sprintf("%s of %s failed", f.Action, f.Resource)
 		return placement.ReasonOn(node, placement.ReasonFailed, what, f.Reason).Until("haven resource cleanup %s",
 			g.Spec.Name)
 	case f != nil:
 		return no(placement.ReasonFailed,
-			"%s failed %d times on %s, limit %d: %s", f.Resource, f.Count, node, f.Limit, f.Reason).
+			"%s failed %d times on %s (limit %d): %s", f.Resource, f.Count, node, f.Limit, f.Reason).
 			Until("haven resource cleanup %s", g.Spec.Name)
 	}
 	return pl.whyUnfit(g, node)
@@ -339,10 +339,10 @@ func (c *Coordinator) noteShortage(node string, p *peer) {
 	switch was := p.notedShortage; {
 	case was == p.Shortage:
 	case p.Shortage.Text == "":
-		c.NotePeer(api.LevelWarn, api.NoticeShortage, node, "the shortage on %s is over", node)
+		c.NotePeer(api.LevelWarn, api.NoticeShortage, node, "the resource shortage on %s is resolved", node)
 	default:
 		c.NotePeer(api.LevelError, api.NoticeShortage, node,
-			"%s %s; on that node: %s", node, p.Shortage.Text, p.Shortage.Fix)
+			"%s %s; fix on that node: %s", node, p.Shortage.Text, p.Shortage.Fix)
 	}
 	p.notedShortage = p.Shortage
 }

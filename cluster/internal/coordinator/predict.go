@@ -74,9 +74,9 @@ func (c prediction) advanceUntil(rule func() bool) (time.Duration, bool) {
 func (c *Coordinator) whatIf(o *api.Order) *api.OrderResult {
 	if c.presenceOf(o.Node) != Present {
 		return state.Refuse(api.CodeUnsatisfied,
-			"%s is not online: haven status --why shows where the groups run without it", o.Node)
+			"%s is not online: haven status --why shows where the groups are running without it", o.Node)
 	}
-	res := &api.OrderResult{Text: "nothing has been done: this is what would happen", Node: o.Node}
+	res := &api.OrderResult{Text: "nothing was changed: this is what would happen", Node: o.Node}
 	l := c.predictLoss(o.Node)
 	for _, g := range c.log.State.OrderedGroups() {
 		res.Changes = append(res.Changes, l.predict(g))

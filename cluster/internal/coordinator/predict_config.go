@@ -57,7 +57,7 @@ func (c *Coordinator) previewNodes(next *config.Cluster) (changes []api.Transiti
 		if _, known := c.log.State.Config.Node(n.Name); !known {
 			changes = append(changes, api.Transition{
 				What: api.TransitionJoin, To: n.Name,
-				Text: fmt.Sprintf("%s joins the cluster as soon as its daemon runs with this file and the key", n.Name),
+				Text: fmt.Sprintf("%s will join the cluster when havend starts there with this file and the cluster key", n.Name),
 			})
 		}
 	}
@@ -65,7 +65,7 @@ func (c *Coordinator) previewNodes(next *config.Cluster) (changes []api.Transiti
 		if _, stays := next.Node(n.Name); !stays {
 			changes = append(changes, api.Transition{
 				What: api.TransitionLeave, From: n.Name,
-				Text: fmt.Sprintf("%s leaves the cluster once it has stopped everything, said goodbye or been fenced",
+				Text: fmt.Sprintf("%s will leave the cluster once it has stopped all groups, shut down or been fenced",
 					n.Name),
 			})
 		}
@@ -129,26 +129,26 @@ func (c prediction) predictGroup(g *state.Group) api.Transition {
 
 	switch {
 	case g.Removed:
-		return transition(api.TransitionStop, "", "%s is stopped on %s and removed", name, from)
+		return transition(api.TransitionStop, "", "%s will be stopped on %s and removed", name, from)
 	case released && to == "":
-		return transition(api.TransitionStop, "", "%s stops on %s: %s", name, from, placement.Summary(p.Reasons))
+		return transition(api.TransitionStop, "", "%s will stop on %s: %s", name, from, placement.Summary(p.Reasons))
 	case released && to != from:
 		return transition(api.TransitionMove, to,
-			"%s goes from %s to %s: %s", name, from, to, cmp.Or(p.MainReason(from), placement.Summary(p.Reasons)))
+			"%s will move from %s to %s: %s", name, from, to, cmp.Or(p.MainReason(from), placement.Summary(p.Reasons)))
 	case released:
 		return transition(api.TransitionRestart, to,
-			"%s is stopped on %s and started again: its resources change", name, from)
+			"%s will restart on %s: its resources change", name, from)
 	case p.Node != "" && p.Node != from && len(g.Blocks) == 0:
 		return transition(api.TransitionMove, to,
-			"%s is taken over from %s by %s as soon as that is safe", name, from, to)
+			"%s will fail over from %s to %s as soon as that is safe", name, from, to)
 	case old != "":
 		return transition(api.TransitionStay, from,
 			"%s keeps its old definition on %s, because no node can run the new one: %s", name, from, old)
 	case g.Redefined() && len(g.Blocks) > 0:
 		return transition(api.TransitionWait, from,
-			"%s gets its new line after `haven resource cleanup %[1]s`: %s", name, g.DescribeBlock(g.Blocks[0]))
+			"%s will get its new resource list after `haven resource cleanup %[1]s`: %s", name, g.DescribeBlock(g.Blocks[0]))
 	case g.Redefined():
-		return transition(api.TransitionChange, from, "%s gets its new line on %s", name, from)
+		return transition(api.TransitionChange, from, "%s will get its new resource list on %s", name, from)
 	case check != "":
 		return transition(api.TransitionWait, from,
 			"%s stays on %s if check %s passes there; otherwise it may move", name, from, check)
@@ -160,22 +160,22 @@ func (c prediction) predictGroup(g *state.Group) api.Transition {
 func (c prediction) predictStart(g *state.Group, p placement.Decision) api.Transition {
 	switch name := g.Spec.Name; {
 	case g.Removed:
-		return transition(api.TransitionRemove, "", "%s is removed; it does not run", name)
+		return transition(api.TransitionRemove, "", "%s will be removed; it is not running", name)
 	case len(g.Blocks) > 0:
-		return transition(api.TransitionNowhere, "", "%s starts nowhere: %s", name, g.DescribeBlock(g.Blocks[0]))
+		return transition(api.TransitionNowhere, "", "%s cannot start: %s", name, g.DescribeBlock(g.Blocks[0]))
 	case p.Node != "" && g.Adoption.Open: // a dry run probes nothing
 		return transition(api.TransitionStart, p.Node,
-			"%s starts on %s, or is adopted where it runs already", name, p.Node)
+			"%s will start on %s, or be adopted where it is already running", name, p.Node)
 	case p.Node != "":
-		return transition(api.TransitionStart, p.Node, "%s starts on %s", name, p.Node)
+		return transition(api.TransitionStart, p.Node, "%s will start on %s", name, p.Node)
 	case p.Wait != "":
 		return transition(api.TransitionWait, p.Wait,
-			"%s waits for %s before it starts: %s", name, p.Wait, placement.Summary(p.Reasons))
+			"%s will wait for %s before starting: %s", name, p.Wait, placement.Summary(p.Reasons))
 	case g.NextRetry(p, c.placer.retries[name].count()) != "":
 		return transition(api.TransitionNowhere, "",
-			"%s has failed, and starts at its next retry, or at once after `haven resource cleanup %[1]s`", name)
+			"%s has failed, and will start at its next retry, or immediately after `haven resource cleanup %[1]s`", name)
 	default:
-		return transition(api.TransitionNowhere, "", "%s starts nowhere: %s", name, placement.Summary(p.Reasons))
+		return transition(api.TransitionNowhere, "", "%s cannot start: %s", name, placement.Summary(p.Reasons))
 	}
 }
 

@@ -51,11 +51,11 @@ func (c *Coordinator) predictLoss(node string) *loss {
 	onlyWitnessesLeft := !slices.ContainsFunc(left, func(n string) bool { return !cfg.IsWitness(n) })
 	switch {
 	case len(cutOff) > 0 && l.admission.spareVoters() < 0:
-		l.noQuorum = fmt.Sprintf("there is no majority, because %s does not reach %s", leader, phrase.And(cutOff))
+		l.noQuorum = fmt.Sprintf("there is no quorum, because %s cannot reach %s", leader, phrase.And(cutOff))
 	case node == s.Tiebreaker():
-		l.noQuorum = "there is no quorum, because it holds the tie-breaking vote"
+		l.noQuorum = "there is no quorum, because it holds the tiebreaker vote"
 	case voter && l.admission.spareVoters() < 0 || onlyWitnessesLeft:
-		l.noQuorum = "there is no majority"
+		l.noQuorum = "there is no quorum"
 	case pair && cfg.UsesTwoNodeFencing():
 		if !l.fencer.fenceable(node) {
 			l.noQuorum = "it cannot be fenced"
@@ -172,7 +172,7 @@ func (l *loss) predictYield(g *state.Group, p placement.Decision) api.Transition
 	switch {
 	case taker.Owner == l.lost && l.predictOrphan(taker).What == api.TransitionWait:
 		return transition(api.TransitionStay, g.Owner,
-			"would stay on %s until %s, which must be apart from it, can start there", g.Owner, p.YieldsTo)
+			"would stay on %s until %s, which must not share a node with it, can start there", g.Owner, p.YieldsTo)
 	case p.Node == "":
 		return transition(api.TransitionStop, "",
 			"would stop on %s: %s", g.Owner, placement.Summary(l.omitLostNode(p).Reasons))
@@ -210,7 +210,7 @@ func (l *loss) predictBystander(g *state.Group) api.Transition {
 		return l.startsOn(owner, l.resumes, "")
 	case l.lostOff && stopsOnExpiry:
 		x := transition(api.TransitionRestart, owner,
-			"would stop on %s after %s, unless %s is fenced by then, and start again after %s",
+			"would stop on %s after %s, unless %s is fenced by then, and restart after %s",
 			owner, grace, l.lost, l.resumes)
 		x.After = &config.Wait{Min: l.resumes.Min, Max: l.resumes.Max + g.Spec.StopBudget(), Fencing: l.resumes.Fencing}
 		return x
@@ -236,20 +236,20 @@ func (l *loss) predictOrphan(g *state.Group) api.Transition {
 	case g.Owner == "" && cannotStart && len(g.Blocks) > 0:
 		return transition(api.TransitionStay, "", "would stay blocked: %s", g.DescribeBlock(g.Blocks[0]))
 	case g.Owner == "" && cannotStart:
-		return transition(api.TransitionStay, "", "does not run, and would stay stopped")
+		return transition(api.TransitionStay, "", "is not running, and would stay stopped")
 	case s.Frozen(g):
-		return transition(api.TransitionStop, "", "would run nowhere until %s is back: %s", l.lost, s.FrozenBy(g))
+		return transition(api.TransitionStop, "", "would be DOWN until %s is back: %s", l.lost, s.FrozenBy(g))
 	case l.noQuorum != "":
 		return transition(api.TransitionStop, "",
-			"would run nowhere until %s is back: without it %s", l.lost, l.noQuorum)
+			"would be DOWN until %s is back: without it %s", l.lost, l.noQuorum)
 	case blocked:
 		return transition(api.TransitionStop, "",
-			"would run nowhere: %s (check that node, then `haven resource cleanup %s`)", g.DescribeBlock(g.Blocks[0]),
+			"would be DOWN: %s (check that node, then run `haven resource cleanup %s`)", g.DescribeBlock(g.Blocks[0]),
 			g.Spec.Name)
 	case p.Node == "" && p.Wait == "" && len(p.Reasons) == 0:
-		return transition(api.TransitionStop, "", "would run nowhere: it has no other node")
+		return transition(api.TransitionStop, "", "would be DOWN: it has no other node")
 	case p.Node == "" && p.Wait == "":
-		return transition(api.TransitionStop, "", "would run nowhere: %s", placement.Summary(p.Reasons))
+		return transition(api.TransitionStop, "", "would be DOWN: %s", placement.Summary(p.Reasons))
 	case p.Node == "":
 		return transition(api.TransitionWait, "", "would wait for %s: %s", p.Wait, placement.Summary(p.Reasons))
 	}
@@ -289,7 +289,7 @@ func (l *loss) predictFailover(g *state.Group, target string) api.Transition {
 		}
 		if !ok {
 			return transition(api.TransitionWait, target,
-				"would wait, and then start on %s: %s is not known to have stopped it", target, n)
+				"would wait, and then start on %s: %s has not confirmed that it stopped the group", target, n)
 		}
 		others.Max = max(others.Max, w.Max)
 		others.Fencing = max(others.Fencing, w.Fencing)
@@ -309,10 +309,10 @@ func (l *loss) predictFailover(g *state.Group, target string) api.Transition {
 	case group == name:
 		return starts(off, "")
 	case group != "" && !ok:
-		return starts(off, fmt.Sprintf(", when %s has been fenced for %s", l.lost, group))
+		return starts(off, fmt.Sprintf(", once %s has been fenced for %s", l.lost, group))
 	case group != "" && !off.Operator && off.Min < w.Min:
 		w.Min = off.Min
-		return starts(w, fmt.Sprintf(", as soon as %s has been fenced for %s or must have stopped it", l.lost, group))
+		return starts(w, fmt.Sprintf(", once %s has been fenced for %s or must have stopped it", l.lost, group))
 	case ok:
 		return starts(w, "")
 	case l.requiredProof(g) == config.RequiresQuorum && l.log.State.Node(l.lost).Watchdog == 0:
@@ -326,7 +326,7 @@ func (l *loss) startsOn(node string, w config.Wait, note string) api.Transition 
 	x := transition(api.TransitionMove, node, "would start on %s after %s%s", node, w, note)
 	if w.Operator {
 		x = transition(api.TransitionWait, node,
-			"would wait, and start on %s when you have made sure that %s is off%s: haven node confirm-fenced %[2]s",
+			"would wait, and start on %s once you have verified that %s is powered off%s: haven node confirm-fenced %[2]s",
 			node, l.lost, note)
 	}
 	x.After = &w

@@ -39,8 +39,8 @@ func (l *loss) standbyRisks(g *state.Group, node string) (risks []api.Risk) {
 	if standby.InspectionOverdue {
 		risks = append(risks, api.Risk{
 			Code: api.RiskUninspected, Node: node,
-			Text: node + " cannot tell whether it has what the agents need: that check hangs",
-			Fix:  "on " + node + ": look for a file system that does not respond, and for processes in state D",
+			Text: node + " cannot verify the agents' prerequisites: the check is hanging",
+			Fix:  "on " + node + ": look for an unresponsive file system, and for processes in state D",
 		})
 	}
 	for _, f := range standby.Facts {
@@ -91,7 +91,7 @@ func (l *loss) diskRisks(target string) (risks []api.Risk) {
 		slow = append(slow, target)
 	}
 	for _, n := range slow {
-		risks = append(risks, api.Risk{Code: api.RiskSlowDisk, Node: n, Text: "the disk of " + n + " is too slow for that"})
+		risks = append(risks, api.Risk{Code: api.RiskSlowDisk, Node: n, Text: "the disk of " + n + " is too slow for a failover"})
 	}
 	return risks
 }
@@ -118,7 +118,7 @@ func (c *Coordinator) slowDisk(node string) string {
 	if latency <= limit {
 		return ""
 	}
-	return fmt.Sprintf("a commit takes %s or more, and the limit is %s",
+	return fmt.Sprintf("a commit takes at least %s (limit %s)",
 		phrase.Duration(latency), phrase.Duration(limit))
 }
 
@@ -148,8 +148,8 @@ func (l *loss) fencingRisks(wait *config.Wait) []api.Risk {
 	name := broken[0].Name
 	return []api.Risk{{
 		Code: api.RiskFenceDevice, Node: l.lost,
-		Text: fmt.Sprintf("fence device %s for %s fails on the other nodes", name, l.lost),
-		Fix:  "haven status on another node than " + l.lost + " says why",
+		Text: fmt.Sprintf("fence device %s for %s is failing on the other nodes", name, l.lost),
+		Fix:  "run haven status on a node other than " + l.lost + " to see why",
 	}}
 }
 

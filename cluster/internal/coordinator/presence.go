@@ -159,7 +159,7 @@ func (c *Coordinator) noteCrashLoop(node string, p *peer) {
 	c.Invalidate()
 	if crashLooping {
 		c.NotePeer(api.LevelError, api.NoticeCrashLoop, node,
-			"the daemon of %s keeps restarting: %d times within a minute", node, len(p.starts))
+			"havend on %s keeps restarting: %d times within a minute", node, len(p.starts))
 	}
 }
 
@@ -172,7 +172,7 @@ func (c *Coordinator) noteSilence(node string, p *peer) {
 		p.isLate = true
 		p.lateCount++
 		c.NotePeer(api.LevelWarn, api.NoticeLate, node,
-			"%s has been silent for %v (warntime)", node, c.consensus.Warntime())
+			"no heartbeat from %s for %v (warntime)", node, c.consensus.Warntime())
 	}
 	if c.isSilent(node) && !p.wasSilent {
 		p.wasSilent = true
@@ -180,7 +180,7 @@ func (c *Coordinator) noteSilence(node string, p *peer) {
 		c.placer.noteSilent(node)
 		if joined {
 			c.NotePeer(api.LevelError, api.NoticeSilent, node,
-				"%s is silent: no heartbeat for %v on any link", node, c.consensus.LongestDeadtime())
+				"no heartbeat from %s for %v on any link (deadtime)", node, c.consensus.LongestDeadtime())
 		}
 	}
 }

@@ -138,7 +138,7 @@ func (c *Coordinator) decideLine(name string, g *state.Group, p placement.Decisi
 		}
 		r := &state.TrimRecord{Group: name, Node: g.Owner, Prev: g.Index, Config: c.log.State.ConfigIndex}
 		if len(ch.Stops) > 0 {
-			r.Reason = fmt.Sprintf("%s has a new line: %s stops %s", name, g.Owner, phrase.And(api.NamesOf(ch.Stops)))
+			r.Reason = fmt.Sprintf("%s has a new resource list: %s is stopping %s", name, g.Owner, phrase.And(api.NamesOf(ch.Stops)))
 		}
 		c.proposeOnce(r)
 		return
@@ -151,9 +151,9 @@ func (c *Coordinator) decideLine(name string, g *state.Group, p placement.Decisi
 	if !safe {
 		return
 	}
-	reason := fmt.Sprintf("%s has its new line on %s", name, g.Owner)
+	reason := fmt.Sprintf("%s has its new resource list on %s", name, g.Owner)
 	if len(ch.Starts) > 0 {
-		reason += ", which starts " + phrase.And(api.NamesOf(ch.Starts))
+		reason += ", which is starting " + phrase.And(api.NamesOf(ch.Starts))
 	}
 	c.proposeOnce(&state.AmendRecord{
 		Group: name, Node: g.Owner, Prev: g.Index, Uncontested: uncontested,

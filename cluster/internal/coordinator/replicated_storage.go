@@ -126,7 +126,7 @@ func (c *Coordinator) checkNewest(o *api.Order) *api.OrderResult {
 	}
 	if r.Replication != "" {
 		return state.Refuse(api.CodeUnsatisfied,
-			"%s/%s is a database: only the coordinator says where its newest data is", o.Group, o.Resource)
+			"%s/%s is a database: only the coordinator decides which node has its newest data", o.Group, o.Resource)
 	}
 	return g.RejectNewest(o)
 }
@@ -163,10 +163,10 @@ func newestRecord(g *state.Group, node string, r protocol.CopyReport) *state.New
 	replaceable := known == nil || known.Diverged == nil && !known.Presumed
 	switch {
 	case isHolder && r.PeerUpToDateAt > 0:
-		record.Reason = fmt.Sprintf("%s/%s has a second complete copy again", name, r.Resource)
+		record.Reason = fmt.Sprintf("%s/%s has an up-to-date replica again", name, r.Resource)
 	case !isHolder && writtenAlone && replaceable:
 		record.Node = node
-		record.Reason = fmt.Sprintf("%s alone has the newest data of %s/%s from now on", node, name, r.Resource)
+		record.Reason = fmt.Sprintf("only %s now has the newest data of %s/%s", node, name, r.Resource)
 	default:
 		return nil
 	}

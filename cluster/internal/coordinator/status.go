@@ -27,11 +27,11 @@ func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 		})
 	} else if g.Redefined() {
 		out.Why = append(out.Why,
-			api.Reason{Code: placement.ReasonOldLine, Text: g.Owner + " does not have its new line yet"})
+			api.Reason{Code: placement.ReasonOldLine, Text: g.Owner + " has not received the new resource list yet"})
 	}
 	if g.RequiresPending() {
 		node := cmp.Or(c.requiresWaitsFor(g), g.Owner)
-		text := fmt.Sprintf("requires = %q is not in force until %s has confirmed it", g.Spec.Requires, node)
+		text := fmt.Sprintf("requires = %q is not active until %s has confirmed it", g.Spec.Requires, node)
 		out.Why = append(out.Why, api.Reason{Code: placement.ReasonOldRequires, Text: text})
 	}
 	for _, n := range g.Spec.Nodes {
@@ -64,7 +64,7 @@ func (c *Coordinator) explainWaits(out *api.GroupStatus, g *state.Group, p place
 	switch {
 	case p.Wait != "" && c.presenceOf(p.Wait) != Awaited: // waiting for a check, as the reasons already show
 	case p.Wait != "":
-		add(p.Wait, placement.ReasonAwaited, "waiting for "+p.Wait+" to answer")
+		add(p.Wait, placement.ReasonAwaited, "waiting for "+p.Wait+" to respond")
 	case p.Node != "" && (p.Node != g.Owner || c.hasTrimmed(g)):
 		requires := c.requiredProof(g)
 		if p.Node == g.Owner {
@@ -75,7 +75,7 @@ func (c *Coordinator) explainWaits(out *api.GroupStatus, g *state.Group, p place
 				continue
 			}
 			if ok, _ := c.knownStopped(name, g, n, requires); !ok {
-				add(n, placement.ReasonWaitingStop, n+" is not known to have stopped it")
+				add(n, placement.ReasonWaitingStop, n+" has not confirmed that it stopped the group")
 			}
 		}
 		out.Why = append(out.Why, c.explainFormerHolders(g)...)
@@ -83,15 +83,15 @@ func (c *Coordinator) explainWaits(out *api.GroupStatus, g *state.Group, p place
 
 	if g.Database.Electing {
 		if n := c.databases().AwaitedAnswer(g); n != "" {
-			add(n, placement.ReasonAwaited, "waiting for the position of the server on "+n)
+			add(n, placement.ReasonAwaited, "waiting for the replication position of the server on "+n)
 		}
 	}
 	if n := c.nodeRunningHooks(g); n != "" && p.Node != "" {
-		add(n, placement.ReasonWaitingStop, n+" has stopped it, and still runs its hooks")
+		add(n, placement.ReasonWaitingStop, n+" has stopped the group, and is still running its hooks")
 	}
 	out.Why = append(out.Why, c.explainAfter(g, p)...)
 	if other := c.conflictingGroup(name, p.Node); other != "" && p.Node != g.Owner {
-		add(p.Node, placement.ReasonWaitingApart, other+" must be apart from it, and has yet to stop on "+p.Node)
+		add(p.Node, placement.ReasonWaitingApart, other+" must not share a node with it, and has not yet stopped on "+p.Node)
 	}
 }
 
@@ -102,10 +102,10 @@ func (c *Coordinator) explainFormerHolders(g *state.Group) (reasons []api.Reason
 		if ok, _ := c.knownStopped(other, o, node, requires); ok {
 			return
 		}
-		text := fmt.Sprintf("%s is not known to have stopped the old line of %s, which has a resource of this group",
+		text := fmt.Sprintf("%s has not confirmed that it stopped the old resource list of %s, which shares a resource with this group",
 			node, other)
 		if o.Removed {
-			text = fmt.Sprintf("%s is not known to have stopped %s, which is removed and has a resource of this group",
+			text = fmt.Sprintf("%s has not confirmed that it stopped the removed group %s, which shares a resource with this group",
 				node, other)
 		}
 		reasons = append(reasons, api.Reason{Node: node, Code: placement.ReasonWaitingStop, Text: text})

@@ -66,7 +66,7 @@ func (ad *admission) decideTiebreaker() {
 	other := s.OtherVoter(c.Self)
 	switch ad.chooseTiebreaker() {
 	case c.Self:
-		ad.demote(other, fmt.Sprintf("%s holds the tie-breaking vote until three voters are online", c.Self))
+		ad.demote(other, fmt.Sprintf("%s holds the tiebreaker vote until three voters are online", c.Self))
 	case other:
 		if c.peers[other].applied < c.log.Applied {
 			c.WakeIn(c.consensus.Keepalive() / 4) // it must know of its vote to campaign

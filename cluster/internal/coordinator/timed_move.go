@@ -64,7 +64,7 @@ func (c *Coordinator) undoDrill(name string, g *state.Group) bool {
 	case slices.ContainsFunc(g.Failures, func(f api.Failure) bool { return f.Resource == move.Stopped && f.Node == move.Home }):
 		r := &state.ExpireFailuresRecord{
 			Group: name, Node: move.Home, Resource: move.Stopped,
-			Reason: fmt.Sprintf("%s/%s: the failure on %s is forgotten: it was a drill", name, move.Stopped, move.Home),
+			Reason: fmt.Sprintf("%s/%s: fail count on %s reset, because the failure was a drill", name, move.Stopped, move.Home),
 		}
 		c.proposeOnce(r)
 	default:

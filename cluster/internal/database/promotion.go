@@ -114,19 +114,19 @@ func (db Rules) whyIneligible(g *state.Group, b *ballot, node string) string {
 	case len(d.MayHaveDiverged) > 0:
 		return d.DescribeDivergence()
 	case reason == replication.NotInSync && d.Primary.IsZero():
-		return fmt.Sprintf("the first primary is on %s, the first node of the line", other)
+		return fmt.Sprintf("the initial primary is on %s, the group's first node", other)
 	case reason == replication.NotInSync && d.Alone():
 		return d.WhyAlone()
 	case reason == replication.NotInSync, db.lagsBehindOwner(g, node):
 		return "it is not in sync"
 	case reason == replication.Foreign:
-		return "it has another database than the last primary"
+		return "its database is not a replica of the last primary"
 	case reason == replication.NoPosition:
-		return "its position is not known"
+		return "its replication position is unknown"
 	case reason == replication.Behind:
 		return fmt.Sprintf("it is %s behind %s", state.FormatDistance(b.Position(node), b.Position(other)), other)
 	case reason == replication.Uncompared:
-		return other + " may have newer writes, and its position is not known"
+		return other + " may have newer writes, and its replication position is unknown"
 	}
 	return ""
 }
@@ -188,9 +188,9 @@ func (db Rules) explainIneligible(g *state.Group, b *ballot, node, cause string)
 	if g.Owner == "" || !db.Nodes.Present(g.Owner) {
 		_, other := b.WhyIneligible(node)
 		if other != "" && db.Nodes.Present(other) && db.whyIneligible(g, b, other) == "" {
-			reason.Text += fmt.Sprintf("; it catches up when %s runs on %s", name, other)
+			reason.Text += fmt.Sprintf("; it will catch up once %s is running on %s", name, other)
 		}
-		reason.Text += fmt.Sprintf(" (`haven resource move %s %s --force`, only if the newer data is lost for good)",
+		reason.Text += fmt.Sprintf(" (`haven resource move %s %s --force`, only if the newer data is permanently lost)",
 			name, node)
 	}
 	return reason
@@ -215,7 +215,7 @@ func (db Rules) CompleteGrant(g *state.Group, p placement.Decision, r *state.Gra
 		lastOwnerLost := code == placement.ReasonOlder || code == placement.ReasonPromotionRank
 		if lastOwnerLost && p.On(r.Node).Code == placement.ReasonFirst {
 			// Placement's own reason tells how to force a promotion, which does not belong in the history.
-			r.Reason = fmt.Sprintf("%s starts on %s: %s", name, r.Node, d.WhyNotReelected(g.Last))
+			r.Reason = fmt.Sprintf("starting %s on %s: %s", name, r.Node, d.WhyNotReelected(g.Last))
 		}
 		r.Reason += describePromotion(g, b, r.Node)
 	}
@@ -232,17 +232,17 @@ func describePromotion(g *state.Group, b *ballot, node string) string {
 	own := b.Answers[node].Position
 	old := b.Position(b.Primary.Member())
 	if !own.Known {
-		return "; it is promoted by force, at an unknown position"
+		return "; promotion forced, at an unknown position"
 	}
-	text := fmt.Sprintf("; it is promoted at position %d", own.Offset)
+	text := fmt.Sprintf("; promoting at position %d", own.Offset)
 	if b.Position(node).Known && old.Known && old.Offset > own.Offset {
 		text += fmt.Sprintf(", %s behind %s", state.FormatDistance(own, old), b.Primary)
 	}
 	res, _ := g.Spec.Database()
 	if reason, _ := b.WhyIneligible(node); reason != replication.Eligible || len(g.Database.MayHaveDiverged) > 0 {
-		text += ", by force"
+		text += ", forced"
 	} else if old.Offset > own.Offset && res.Replication != config.Asynchronous {
-		text += ", with every acknowledged write"
+		text += ", with all acknowledged writes"
 	}
 	return text
 }
@@ -254,7 +254,7 @@ func (db Rules) WhyPinned(g *state.Group) string {
 	hasReplicas := ok && !d.Alone()
 	keepsUp := func(n string) bool { return db.inSyncNow(g, n) }
 	if hasReplicas && db.primaryReport(g).Index == d.Index && !slices.ContainsFunc(d.InSync, keepsUp) {
-		return res.Name + ": no replica keeps up"
+		return res.Name + ": no replica is in sync"
 	}
 	return g.WhyPrimaryAlone()
 }
@@ -276,16 +276,16 @@ func (db Rules) DataLossOfMove(g *state.Group, node string) string {
 	case reason == "":
 		return ""
 	case r.Identity != "" && b.Identity != "" && r.Identity != b.Identity:
-		return fmt.Sprintf("all data of %s, because %s has another database", b.Primary, node)
+		return fmt.Sprintf("all data of %s, because %s has a different database", b.Primary, node)
 	case b.complete && own.Known && old.Known && old.Offset > own.Offset:
-		return fmt.Sprintf("the last %s that %s has written", state.FormatDistance(own, old), b.Primary)
+		return fmt.Sprintf("the last %s written by %s", state.FormatDistance(own, old), b.Primary)
 	}
 	for _, x := range db.Nodes.Report(g, d.Primary.Member()).Replicas {
 		if x.Node == node && x.Lag > 0 {
-			return fmt.Sprintf("what %s has not received: it lags by %v, and %s", node, x.Lag, reason)
+			return fmt.Sprintf("the writes that %s has not received: it lags by %v, and %s", node, x.Lag, reason)
 		}
 	}
-	return fmt.Sprintf("what %s has not received: %s", node, reason)
+	return fmt.Sprintf("the writes that %s has not received: %s", node, reason)
 }
 
 // CheckForcedPromotion refuses a forced move that could only stop the primary, and notes in the order what it loses.
@@ -300,8 +300,8 @@ func (db Rules) CheckForcedPromotion(g *state.Group, o *api.Order) *api.OrderRes
 	isReplica := role == replication.RoleReplica || role == replication.RoleDetached
 	if rebuilding || runs && !isReplica {
 		return state.Refuse(api.CodeUnsatisfied,
-			"%s cannot be moved: the server on %s cannot be promoted now, for it is %s (`haven database status %[1]s`)",
-			o.Group, o.Node, cmp.Or(string(role), "not answering"))
+			"%s cannot be moved: the server on %s cannot be promoted now, because it is %s (`haven database status %[1]s`)",
+			o.Group, o.Node, cmp.Or(string(role), "not responding"))
 	}
 	o.Loses = db.DataLossOfMove(g, o.Node)
 	return nil

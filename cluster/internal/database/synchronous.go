@@ -103,7 +103,7 @@ func (db Rules) awaitReplicaStart(g *state.Group, res config.Resource) *state.Sy
 	if db.SurelyElapsed(since, wait) && db.primaryReport(g).Role == replication.RolePrimary {
 		return &state.SynchronousRecord{
 			Group: name, Resource: res.Name, Node: g.Owner, Prev: d.Index, Identity: d.Identity,
-			Reason: fmt.Sprintf("%s takes writes for %s while the server on %s starts", g.Owner, name,
+			Reason: fmt.Sprintf("%s accepts writes for %s while the server on %s is starting", g.Owner, name,
 				phrase.And(d.InSync)),
 		}
 	}
@@ -114,7 +114,7 @@ func (db Rules) awaitReplicaStart(g *state.Group, res config.Resource) *state.Sy
 func describeSet(name, primary string, old, next replication.Set) string {
 	switch {
 	case next.Alone() && !old.Alone():
-		return fmt.Sprintf("%s goes on alone with %s: no replica keeps up, so none can take over", primary, name)
+		return fmt.Sprintf("%s continues as primary of %s with no replica in sync, so failover is not possible", primary, name)
 	case !next.Alone() && slices.Equal(next.InSync, next.WaitFor):
 		servers := append([]string{primary}, next.InSync...)
 		slices.Sort(servers)

@@ -90,22 +90,22 @@ func (h *History) find(v View, now clock.Instant) (found []finding) {
 func (h *History) report(f finding) api.Notice {
 	switch f.kind {
 	case api.NoticeMemberFailed:
-		return f.notice(api.LevelWarn, f.kind, "member %s has failed: it answers no ping", f.peer)
+		return f.notice(api.LevelWarn, f.kind, "member %s has failed: no response to pings", f.peer)
 	case api.NoticePathDown:
-		return f.notice(api.LevelWarn, f.kind, "%s and %s do not reach each other directly", f.peer, f.value)
+		return f.notice(api.LevelWarn, f.kind, "%s and %s cannot reach each other directly", f.peer, f.value)
 	}
 	before := h.versions[f.peer]
 	h.versions[f.peer] = f.value
-	return f.notice(api.LevelInfo, f.kind, "%s runs version %s now, after %s", f.peer, f.value, before)
+	return f.notice(api.LevelInfo, f.kind, "%s now runs version %s (previously %s)", f.peer, f.value, before)
 }
 
 // ended returns the notice for the end of a finding, unless it has given way to something worse.
 func (f finding) ended(v View) []api.Notice {
 	switch {
 	case f.kind == api.NoticeMemberFailed && v.Alive(f.peer):
-		return []api.Notice{f.notice(api.LevelInfo, api.NoticeMemberAlive, "member %s is alive again", f.peer)}
+		return []api.Notice{f.notice(api.LevelInfo, api.NoticeMemberAlive, "member %s is reachable again", f.peer)}
 	case f.kind == api.NoticePathDown && v.direct(f.peer, f.value):
-		const format = "%s and %s reach each other directly again"
+		const format = "%s and %s can reach each other directly again"
 		return []api.Notice{f.notice(api.LevelInfo, api.NoticePathUp, format, f.peer, f.value)}
 	}
 	return nil

@@ -97,7 +97,7 @@ func (v View) Suspicion(node string) string {
 		return ""
 	}
 	if !target.Alive {
-		return "it does not answer the members' pings"
+		return "it does not respond to the other nodes' pings"
 	}
 
 	reason := ""
@@ -112,7 +112,7 @@ func (v View) Suspicion(node string) string {
 		case reached:
 			reason = fmt.Sprintf("%s has %d %% packet loss to it", other.Name, path.Loss)
 		case reason == "":
-			reason = "no other node reaches it directly"
+			reason = "no other node can reach it directly"
 		}
 	}
 	return reason

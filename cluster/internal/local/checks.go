@@ -33,9 +33,9 @@ func (ln *Node) handleCheck(ev protocol.Checked) {
 
 func (ln *Node) logCheck(ev protocol.Checked) {
 	if ev.OK {
-		ln.Note(api.LevelInfo, api.NoticeCheck, "", "", "check %s passes again", ev.Check)
+		ln.Note(api.LevelInfo, api.NoticeCheck, "", "", "check %s is passing again", ev.Check)
 	} else {
-		ln.Note(api.LevelWarn, api.NoticeCheck, "", "", "check %s fails: %s", ev.Check, ev.Reason)
+		ln.Note(api.LevelWarn, api.NoticeCheck, "", "", "check %s is failing: %s", ev.Check, ev.Reason)
 	}
 }
 

@@ -53,9 +53,9 @@ func (ln *Node) logCopyChange(lg *localGroup, lr *localResource, next protocol.C
 		}
 	}
 	if lr.state == api.ResourceRunning {
-		logChange(api.NoticePinned, lr.copyState.Sole, next.Sole, "must stay here", "may leave this node again")
+		logChange(api.NoticePinned, lr.copyState.Sole, next.Sole, "must stay on this node", "can be moved again")
 	} else {
-		logChange(api.NoticeUnfit, lr.copyState.Unfit, next.Unfit, "cannot start here", "could start here again")
+		logChange(api.NoticeUnfit, lr.copyState.Unfit, next.Unfit, "cannot start on this node", "can start on this node again")
 	}
 }
 

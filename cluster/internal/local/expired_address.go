@@ -40,7 +40,7 @@ func (ln *Node) markExpiredBetweenDaemons(lg *localGroup) {
 		neverSeen := lr.def.Address && lr.state == api.ResourceStopped && !lr.ran && lr.missing == ""
 		if neverSeen && laterRuns && !lr.added && ln.startRecorded(lg, lr) {
 			lr.expired = true
-			ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": it has expired or was removed while no daemon ran")
+			ln.noteResource(api.LevelWarn, api.NoticeSoft, lg, lr, ": it expired or was removed while havend was not running")
 		}
 		laterRuns = laterRuns || lr.state == api.ResourceRunning
 	}

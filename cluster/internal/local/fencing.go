@@ -205,7 +205,7 @@ func (ln *Node) StopIfFenced() {
 	if !ln.executor.warnedFenced {
 		ln.executor.warnedFenced = true
 		ln.Note(api.LevelError, api.NoticeFencing, "", "",
-			"this node counts as fenced and still runs: it stops all its groups; check the fence devices of %s", ln.Self)
+			"this node was reported as fenced but is still running: stopping all its groups; check the fence devices of %s", ln.Self)
 		ln.Invalidate()
 	}
 	for lg := range ln.index.active.all() {
@@ -235,9 +235,9 @@ func (x *executor) handleHealth(ev protocol.FenceHealth) {
 	ln.Invalidate()
 	if !ev.OK {
 		ln.Note(api.LevelError, api.NoticeFencing, "", "",
-			"fence device %s does not work from here: %s", ev.Device, ev.Reason)
+			"fence device %s is not working from this node: %s", ev.Device, ev.Reason)
 	} else if known {
-		ln.Note(api.LevelInfo, api.NoticeFencing, "", "", "fence device %s works again", ev.Device)
+		ln.Note(api.LevelInfo, api.NoticeFencing, "", "", "fence device %s is working again", ev.Device)
 	}
 }
 

@@ -38,7 +38,7 @@ func (ln *Node) updateRole(lg *localGroup) {
 	case owns && !ln.leaseExpired && !ln.startForbidden(lg):
 		// It is about to start, or its resources are restarted in place.
 		if h.started && lg.runningSince == 0 {
-			h.enqueue(config.HookStop, "it has stopped, and starts here again")
+			h.enqueue(config.HookStop, "it has stopped, and is restarting on this node")
 		}
 	default:
 		ln.updateStoppedRole(lg, g)
@@ -54,10 +54,10 @@ func (ln *Node) updateRunningRole(lg *localGroup, g *state.Group) {
 	}
 
 	h := lg.hooks
-	reason := ln.ownerChangeReason(g, "it runs here")
+	reason := ln.ownerChangeReason(g, "it is running on this node")
 	if h.lastQueued == config.HookStart && h.done.Regained != g.Regained {
 		h.lastQueued = ""
-		reason = "it has also run on the other side of a partition"
+		reason = "it also ran on the other side of a partition"
 	}
 	h.done.Regained = g.Regained
 	h.enqueue(config.HookStart, reason)
@@ -166,7 +166,7 @@ func (ln *Node) failingNeed(g *state.Group) string {
 	for _, r := range ln.checks {
 		requires := func(n config.Need) bool { return n.Check == r.Check && n.Weight == 0 }
 		if !r.OK && slices.ContainsFunc(g.Spec.Needs, requires) {
-			return "check " + r.Check + " fails: " + r.Reason
+			return "check " + r.Check + " is failing: " + r.Reason
 		}
 	}
 	return ""
@@ -182,9 +182,9 @@ func (ln *Node) stopReason(g *state.Group, fault string) string {
 	case g == nil, ln.leaseExpired:
 		return ln.Self + " has no contact with a coordinator"
 	case g.Owner != "" && g.Owner != ln.Self:
-		return g.Owner + " has the group"
+		return g.Owner + " owns the group"
 	}
-	return ln.ownerChangeReason(g, "no node has the group")
+	return ln.ownerChangeReason(g, "no node owns the group")
 }
 
 // ownerChangeReason returns what the history says of the group's newest grant or release.

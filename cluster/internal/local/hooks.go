@@ -86,7 +86,7 @@ func (ln *Node) advanceHooks(lg *localGroup) {
 	} else if !h.full {
 		h.full = true
 		ln.Note(api.LevelWarn, api.NoticeHook, lg.name, "",
-			"%d hooks of group %s wait: until there is room, only its newest role counts", len(h.waiting), lg.name)
+			"%d hooks of group %s are queued: until the queue drains, only the latest role change is kept", len(h.waiting), lg.name)
 	}
 
 	for h.busy() && !h.running {
@@ -170,12 +170,12 @@ func (ln *Node) hookEnded(ev protocol.HookEnded) {
 		return f.Hook == hook
 	})
 	if ev.Failure == "" {
-		ln.Note(api.LevelInfo, api.NoticeHook, lg.name, "", "hook %s of group %s has run", hook, lg.name)
+		ln.Note(api.LevelInfo, api.NoticeHook, lg.name, "", "hook %s of group %s succeeded", hook, lg.name)
 	} else {
 		failure := api.HookFailure{Hook: hook, Reason: ev.Failure, Timestamp: ln.Now.Wall, Cleaned: lg.cleaned}
 		h.done.Failures = append(h.done.Failures, failure)
 		ln.Publish(api.Notice{Level: api.LevelWarn, Kind: api.NoticeHookFailed, Group: lg.name, Cause: ev.Failure},
-			"hook %s of group %s has failed on %s: %s", hook, lg.name, ln.Self, ev.Failure)
+			"hook %s of group %s failed on %s: %s", hook, lg.name, ln.Self, ev.Failure)
 	}
 	ln.finishHook(h)
 	ln.InvalidateGroup(lg.name)

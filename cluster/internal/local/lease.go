@@ -18,7 +18,7 @@ func (ln *Node) renewLease(sent clock.Instant) {
 	if ln.leaseExpired && !ln.Now.Reached(ln.nodeLease) {
 		ln.leaseExpired = false
 		ln.Invalidate()
-		ln.Note(api.LevelInfo, api.NoticeContact, "", "", "in contact with a coordinator")
+		ln.Note(api.LevelInfo, api.NoticeContact, "", "", "connected to a coordinator")
 	}
 }
 
@@ -59,12 +59,12 @@ func (ln *Node) CheckLease() {
 
 	if stopping {
 		ln.Note(api.LevelError, api.NoticeLeaseExpired, "", "",
-			"no contact with a coordinator for %v: this node stops its groups, because another node may start them",
+			"no contact with a coordinator for %v: stopping this node's groups, because another node may start them",
 			ln.consensus.Grace())
 	}
 	if kept {
 		ln.Note(api.LevelError, api.NoticeLeaseExpired, "", "",
-			"no contact with a coordinator for %v: groups that cannot be taken over without fencing keep running; no group is started",
+			"no contact with a coordinator for %v: groups that cannot fail over without fencing keep running; no group can start",
 			ln.consensus.Grace())
 	}
 }

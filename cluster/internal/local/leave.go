@@ -46,10 +46,10 @@ func (ln *Node) BeginLeave(requested bool) (first bool) {
 
 	if pinned := ln.pinnedGroups(); len(pinned) > 0 {
 		ln.Note(api.LevelWarn, api.NoticeLeaving, "", "",
-			"leaving: groups are stopped and handed over, but until %s is back no other node can run %s",
+			"shutting down: stopping and migrating groups; until %s is back, no other node can run %s",
 			ln.Self, strings.Join(pinned, ", "))
 	} else {
-		ln.Note(api.LevelInfo, api.NoticeLeaving, "", "", "leaving: groups are stopped and handed over")
+		ln.Note(api.LevelInfo, api.NoticeLeaving, "", "", "shutting down: stopping and migrating groups")
 	}
 	return true
 }
@@ -95,9 +95,9 @@ func (ln *Node) advanceRequestedLeave(coordinator Coordinator) {
 	log := ln.consensus.Log
 	switch {
 	case !log.HasState():
-		ln.exit("nothing runs here; there was no cluster to say goodbye to")
+		ln.exit("nothing is running, and there was no cluster to notify")
 	case log.SoleVoter() && !ln.voteNeeded(coordinator):
-		ln.exit("everything is stopped; this node is the last voter and needs no goodbye")
+		ln.exit("all groups are stopped, and there is no other voter to notify")
 	case log.State.Nodes[ln.Self] == nil || log.State.Nodes[ln.Self].Joined:
 		ln.exitWithoutLeaveEntry("")
 	default:
@@ -115,7 +115,7 @@ func (ln *Node) exitWithFrozenGroup(name string) {
 	if ln.groups[name].foreign {
 		reason = "is not adopted yet"
 	}
-	ln.exit("it leaves without a goodbye: " + name + " " + reason + ", and keeps running")
+	ln.exit("unclean shutdown: " + name + " " + reason + ", and keeps running")
 }
 
 // exitAfterLeaveEntry ends the daemon whose leave is in the log. A coordinator waits until the others have applied it.
@@ -128,7 +128,7 @@ func (ln *Node) exitAfterLeaveEntry(coordinator Coordinator) {
 	known := coordinator == nil || coordinator.AppliedByPeers(l.index)
 	if known || ln.SurelyElapsed(l.appliedAt, ln.consensus.Deadtime()) {
 		ln.consensus.SendLeave()
-		ln.exit("goodbye said")
+		ln.exit("clean shutdown")
 	}
 }
 
@@ -137,9 +137,9 @@ func (ln *Node) exitRemoved() {
 	ln.watchdog.disarm()
 	reason := ln.Self + " has been removed from the cluster " + ln.consensus.Config().Name
 	if ln.consensus.Replaced() {
-		reason += ", where another machine has its name now"
+		reason += ", where another host now has its name"
 	}
-	ln.Note(api.LevelInfo, api.NoticeLeft, "", "", "%s, and has stopped everything", reason)
+	ln.Note(api.LevelInfo, api.NoticeLeft, "", "", "%s, and has stopped all groups", reason)
 	ln.Emit(protocol.Exit{Reason: reason, Removed: true})
 	ln.Exited = true
 }
@@ -167,10 +167,10 @@ func (ln *Node) exitWithoutLeaveEntry(running string) {
 	}
 
 	if running != "" {
-		ln.exit("it leaves without a goodbye: " + running + " could not be stopped and may still be running here")
+		ln.exit("unclean shutdown: " + running + " failed to stop and may still be running on this node")
 		return
 	}
-	ln.exit("it leaves without a goodbye: no coordinator confirmed it")
+	ln.exit("unclean shutdown: no coordinator confirmed it")
 }
 
 // exit ends the daemon. The watchdog stays armed if a group may still run here.
@@ -178,7 +178,7 @@ func (ln *Node) exit(reason string) {
 	if ln.runsNothing() {
 		ln.watchdog.disarm()
 	}
-	ln.Note(api.LevelInfo, api.NoticeLeft, "", "", "%s leaves: %s", ln.Self, reason)
+	ln.Note(api.LevelInfo, api.NoticeLeft, "", "", "%s is exiting: %s", ln.Self, reason)
 	ln.Emit(protocol.Exit{Reason: reason})
 	ln.Exited = true
 }

@@ -129,9 +129,9 @@ func (ln *Node) setMissing(lg *localGroup, lr *localResource, reason string) {
 
 	switch {
 	case lr.missing == "":
-		ln.noteResource(api.LevelWarn, api.NoticeMissingDependency, lg, lr, " cannot run here: "+reason)
+		ln.noteResource(api.LevelWarn, api.NoticeMissingDependency, lg, lr, " cannot run on this node: "+reason)
 	case reason == "":
-		ln.noteResource(api.LevelInfo, api.NoticeMissingDependency, lg, lr, " could run here again")
+		ln.noteResource(api.LevelInfo, api.NoticeMissingDependency, lg, lr, " can run on this node again")
 	}
 	lr.missing = reason
 	ln.InvalidateGroup(lg.name)
@@ -189,7 +189,7 @@ func (ln *Node) monitorEnded(lg *localGroup, lr *localResource, ev protocol.Resu
 	}
 	needsReason := ev.Outcome != api.Stopped && ev.Outcome != api.Running && ev.Outcome != api.Unmonitored
 	if needsReason && ev.Reason == "" {
-		ev.Reason = "the monitor found it " + string(ev.Outcome)
+		ev.Reason = "the monitor reported it as " + string(ev.Outcome)
 	}
 
 	if lr.unprobed && ev.Outcome != api.Unable {
@@ -238,7 +238,7 @@ func (ln *Node) stoppedMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 			lr.suspect = true // its link may be down
 		}
 		ln.InvalidateGroup(lg.name)
-		ln.noteResource(api.LevelWarn, api.NoticeFound, lg, lr, " runs here and was not started by Haven")
+		ln.noteResource(api.LevelWarn, api.NoticeFound, lg, lr, " is running on this node, but was not started by Haven")
 		ln.recordInterference(lg, lr, false)
 	case api.Stopped:
 		if lr.def.Address || !ln.watchesStopped(lg, lr) {
@@ -273,7 +273,7 @@ func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 		ln.addressExpired(lg, lr, ev.Reason)
 	default:
 		if ev.Reason == "" {
-			ev.Reason = "it has stopped by itself"
+			ev.Reason = "it stopped unexpectedly"
 		}
 		if lr.reason != ev.Reason {
 			ln.NoteFailure(api.NoticeFailed, lg.name, lr.def.Name, "%s/%s: %s", ev.Reason)

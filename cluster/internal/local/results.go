@@ -125,10 +125,10 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		lr.reason = ""
 		lr.next = ln.Now
 		if lr.noStatus {
-			ln.noteResource(api.LevelInfo, api.NoticeFound, lg, lr, " counts as running here: "+ev.Reason)
+			ln.noteResource(api.LevelInfo, api.NoticeFound, lg, lr, " is assumed to be running on this node: "+ev.Reason)
 			return
 		}
-		ln.noteResource(api.LevelInfo, api.NoticeFound, lg, lr, " is running here already")
+		ln.noteResource(api.LevelInfo, api.NoticeFound, lg, lr, " is already running on this node")
 	case api.Stopped, api.Undetectable:
 		lr.state = api.ResourceStopped
 		lr.reason = ""
@@ -143,7 +143,7 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 	default:
 		// Its state is unknown, so stop it first.
 		lr.state = api.ResourceFailed
-		ln.noteResource(api.LevelWarn, api.NoticeProbeFailed, lg, lr, ": the probe failed: "+ev.Reason)
+		ln.noteResource(api.LevelWarn, api.NoticeProbeFailed, lg, lr, ": probe failed: "+ev.Reason)
 	}
 }
 
@@ -160,7 +160,7 @@ func (ln *Node) startEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		if lr.contestedSince.IsZero() {
 			lr.contestedSince = ln.Now
 			ln.noteResource(api.LevelInfo, api.NoticeContested, lg, lr,
-				": another machine answers for it; retrying until the previous owner must have released it")
+				": another host is using this address; retrying until the previous owner must have released it")
 		}
 		lg.retryAt = ln.Now.Add(ln.consensus.Keepalive() / 4)
 		if ln.MaybeElapsed(lr.contestedSince, ln.consensus.LongestGrace()+addressExpiryMargin) {

@@ -146,14 +146,14 @@ func (w *watchdog) handleArmed(ev protocol.WatchdogArmed) {
 	if ev.Timeout == 0 {
 		if ln.consensus.Config().Watchdog.Mode == config.WatchdogRequired {
 			ln.Note(api.LevelError, api.NoticeWatchdog, "", "",
-				"the watchdog cannot be armed: %s; groups with storage do not start here", ev.Reason)
+				"failed to arm the watchdog: %s; groups with storage cannot start on this node", ev.Reason)
 		} else if ln.consensus.Config().Watchdog.Enabled() {
-			ln.Note(api.LevelWarn, api.NoticeWatchdog, "", "", "there is no watchdog: %s", ev.Reason)
+			ln.Note(api.LevelWarn, api.NoticeWatchdog, "", "", "no watchdog is available: %s", ev.Reason)
 		}
 		w.armRequested = true // the next daemon tries again, and so does a changed [watchdog]
 	} else {
 		ln.Note(api.LevelInfo, api.NoticeWatchdog, "", "",
-			"the watchdog is armed: it resets this machine %v after this daemon stops feeding it", ev.Timeout)
+			"the watchdog is armed: it resets this node %v after havend stops feeding it", ev.Timeout)
 	}
 	ln.consensus.ContactNow(true)
 	ln.Invalidate()

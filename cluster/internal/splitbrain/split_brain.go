@@ -87,8 +87,8 @@ func (j Join) NewestCopies(kept []state.KeptGroup) (records []*state.NewestCopyR
 			}
 			records = append(records, &state.NewestCopyRecord{
 				Group: name, Resource: r.Name, Node: winner, Prev: known, Diverged: &diverged,
-				Reason: fmt.Sprintf("%s and %s have both written %s/%s: the copy of %s is kept, which has served for %s since they parted; "+
-					"%s has served for %s, and all its writes since then are only in its own copy",
+				Reason: fmt.Sprintf("split brain: %s and %s both wrote to %s/%s; keeping the data of %s, "+
+					"which served for %s during the partition; %s served for %s, and its writes from that time exist only on that node",
 					j.Node, cmp.Or(g.Owner, j.Member.Self), name, r.Name, winner, state.FormatMillis(diverged.Kept),
 					diverged.Node, state.FormatMillis(diverged.Served)),
 			})
@@ -104,7 +104,7 @@ func (j Join) soleWriter(g *state.Group) (records []*state.NewestCopyRecord) {
 		if name := g.Spec.Name; state.ReportsCopies(r) && g.NewestOf(r.Name) == nil {
 			records = append(records, &state.NewestCopyRecord{
 				Group: name, Resource: r.Name, Node: j.Node,
-				Reason: fmt.Sprintf("%s has written %s/%s while the nodes were apart, and alone has its newest data",
+				Reason: fmt.Sprintf("%s wrote to %s/%s during the partition, and is the only node with its newest data",
 					j.Node, name, r.Name),
 			})
 		}

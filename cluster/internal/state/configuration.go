@@ -43,12 +43,12 @@ func (s *State) RejectConfig(o *api.Order) *api.OrderResult {
 	case o.Digest == s.Digest && (s.Pending == nil || !o.Force):
 		// Whatever its base: all nodes may be given the same file, and reloaded at once.
 		return &api.OrderResult{
-			Text:      "nothing has changed: configuration " + s.Digest + " is in force already",
+			Text:      "nothing has changed: configuration " + s.Digest + " is already active",
 			Unchanged: true,
 		}
 	case o.Force && o.Base != s.Digest:
 		return Refuse(api.CodeAgain,
-			"another configuration has come into force meanwhile (%s, not %s): review again what the file would change",
+			"the active configuration has changed in the meantime (%s, expected %s): review the changes again",
 			s.Digest, o.Base)
 	case o.Force, s.Pending != nil && s.Pending.Digest == o.Digest:
 		return nil

@@ -278,8 +278,8 @@ func (g *Group) mergeDatabase(index uint64, node string, former *Database, kept 
 		return ""
 	}
 	d.Diverged = former.Diverged
-	return fmt.Sprintf("; both sides have written %s: the copy of %s is kept, "+
-		"which has served for %s since they parted; %s has served for %s",
+	return fmt.Sprintf("; split brain: both sides wrote to %s; keeping the data of %s, "+
+		"which served for %s during the partition; %s served for %s",
 		g.Spec.Name, d.Primary, FormatMillis(d.Diverged.Kept), d.Diverged.Node, FormatMillis(d.Diverged.Served))
 }
 

@@ -66,7 +66,7 @@ func (s *State) Interruptible(g *Group) bool {
 // about the prerequisite.
 func (s *State) interrupt(g, prerequisite *Group, cause string) {
 	if s.Interruptible(g) {
-		g.Interrupted = fmt.Sprintf("it runs after %s, and %s", prerequisite.Spec.Name, cause)
+		g.Interrupted = fmt.Sprintf("it depends on %s, and %s", prerequisite.Spec.Name, cause)
 	}
 }
 
@@ -79,7 +79,7 @@ func (s *State) interruptDependents(prerequisite *Group, cause string) {
 // interruptAfterHeal handles a group that a node keeps when a partition heals. Each side has run its dependents
 // after its own instance of the prerequisite. So a dependent restarts if the two are kept on different sides.
 func (s *State) interruptAfterHeal(kept *Group) {
-	const cause = "that is kept on the other side of the partition"
+	const cause = "that group stays on the other side of the partition"
 	for _, g := range s.Dependents(kept) {
 		if g.Owner != kept.Owner {
 			s.interrupt(g, kept, cause)

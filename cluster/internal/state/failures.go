@@ -105,11 +105,11 @@ func (g *Group) applyOnFailure(r *FailureRecord, res config.Resource) string {
 		return fmt.Sprintf("; on_failure = \"stop\": it stays stopped until `haven resource start %s`", r.Group)
 	case config.FailBlock:
 		g.Blocks = append(g.Blocks, block)
-		return fmt.Sprintf("; on_failure = \"block\": nothing is touched until `haven resource cleanup %s`", r.Group)
+		return fmt.Sprintf("; on_failure = \"block\": the group is blocked until `haven resource cleanup %s`", r.Group)
 	case config.FailFence:
 		block.Fence = true
 		g.Blocks = append(g.Blocks, block)
-		return fmt.Sprintf("; on_failure = \"fence\" calls for fencing %s", r.Node)
+		return fmt.Sprintf("; on_failure = \"fence\" requires fencing %s", r.Node)
 	}
 	return ""
 }
@@ -129,11 +129,11 @@ func (s *State) applyBlock(n api.Notice, g *Group, r *FailureRecord) api.Notice 
 	})
 	n.Kind = api.NoticeBlocked
 	if fence && s.WhyNotFenced(g, r.Node) == "" {
-		n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; this calls for fencing %s",
+		n.Text = fmt.Sprintf("%s/%s failed to stop on %s: %s; this requires fencing %s",
 			r.Group, f.Resource, r.Node, f.Reason, r.Node)
 		return n
 	}
-	n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; the group is blocked, and the stop is retried",
+	n.Text = fmt.Sprintf("%s/%s failed to stop on %s: %s; the group is blocked, and the stop will be retried",
 		r.Group, f.Resource, r.Node, f.Reason)
 	return n
 }
@@ -201,7 +201,7 @@ func (g *Group) DescribeBlock(b api.BlockingFailure) string {
 // BlockReason is DescribeBlock as a Reason, with more appended to its text.
 func (g *Group) BlockReason(b api.BlockingFailure, code placement.ReasonCode, more string) api.Reason {
 	if b.Replaced {
-		text := b.Node + " is another machine now, and the previous one may still run the group"
+		text := b.Node + " was replaced by another host, and the previous one may still run the group"
 		return api.Reason{Node: b.Node, Code: code, Text: text + more}
 	}
 	if !b.IsFailedStop() {
@@ -209,7 +209,7 @@ func (g *Group) BlockReason(b api.BlockingFailure, code placement.ReasonCode, mo
 		text := fmt.Sprintf("%s failed on %s, and on_failure = %q: %s", b.Resource, b.Node, res.OnFailure, b.Reason)
 		return api.Reason{Node: b.Node, Code: code, Text: text + more}
 	}
-	return placement.ReasonOn(b.Node, code, b.Resource+" could not be stopped", b.Reason+more)
+	return placement.ReasonOn(b.Node, code, b.Resource+" failed to stop", b.Reason+more)
 }
 
 // FailedOn returns the failure that keeps the group off the node, or nil.

@@ -55,7 +55,7 @@ func (r *FenceRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		next = *ns.Fencing
 		if next.Executor != "" {
 			next.Tries++
-			next.LastError = next.Executor + " was lost before it reported the result"
+			next.LastError = next.Executor + " went offline before reporting the result"
 		}
 	}
 	if r.EvenIfOnline {
@@ -67,9 +67,9 @@ func (r *FenceRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	ns.Fencing = &next
 
 	n := api.Notice{Level: api.LevelWarn, Kind: api.NoticeFencing, Fence: api.FenceDecided, Group: r.Group, Node: r.Node}
-	n.Text = fmt.Sprintf("%s is to be fenced by %s: %s", r.Node, cmp.Or(r.Executor, "its watchdog"), next.Cause)
+	n.Text = fmt.Sprintf("%s will be fenced by %s: %s", r.Node, cmp.Or(r.Executor, "its watchdog"), next.Cause)
 	if next.Tries > 0 {
-		n.Text += fmt.Sprintf(" (try %d)", next.Tries+1)
+		n.Text += fmt.Sprintf(" (attempt %d)", next.Tries+1)
 	}
 	return n, true
 }
@@ -101,9 +101,8 @@ func (r *FenceResultRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 		ns.Fencing.LastError = r.Reason
 		n.Level = api.LevelError
 		n.Fence = api.FenceFailed
-		n.Text = fmt.Sprintf("fencing of %s by %s failed: %s; "+
-			"groups that require fencing are not moved "+
-			"(if you have made sure that %s is off: `haven node confirm-fenced %s`)",
+		n.Text = fmt.Sprintf("fencing of %s by %s failed: %s; groups that require fencing cannot fail over (if you have "+
+			"verified that %s is powered off: `haven node confirm-fenced %s`)",
 			r.Node, r.Executor, r.Reason, r.Node, r.Node)
 		return n, true
 	}
@@ -163,10 +162,10 @@ func (s *State) WhyNotFenced(g *Group, node string) string {
 	// An owner keeps its grant over a reboot, so the log alone cannot tell.
 	neverRan := slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == node && b.NeverRan })
 	if !g.MayRunOn(node) || neverRan {
-		return fmt.Sprintf("no start of %s on %s is on record, so no node is fenced for it", g.Spec.Name, node)
+		return fmt.Sprintf("%s was never started on %s, so no node is fenced because of it", g.Spec.Name, node)
 	}
 	if group, before := s.previouslyFenced(node); before != "" {
-		return fmt.Sprintf("%s has been fenced for %s, and the cause may be the same: "+
+		return fmt.Sprintf("%s was already fenced because of %s, and the cause may be the same: "+
 			"no other node is fenced until `haven resource cleanup %s`",
 			before, group, group)
 	}
@@ -234,14 +233,14 @@ func (s *State) applyReboot(node, boot string, ns *Node) {
 }
 
 func (s *State) fenceNode(o *appliedOrder) {
-	o.notice.Text = o.Node + " is to be fenced by order"
+	o.notice.Text = o.Node + " will be fenced at an operator's request"
 	switch ns := s.Nodes[o.Node]; {
 	case ns == nil:
 		o.noOp = true
 	case !s.hasExecutor(o.Node):
-		o.notice.Text = o.Node + " is not fenced: every other node is to be fenced itself"
+		o.notice.Text = o.Node + " cannot be fenced: all other nodes are waiting to be fenced themselves"
 	case ns.MayBeRunning(ns.Boot):
-		ns.Fencing = &FenceJob{Index: o.index, Boot: ns.Boot, Cause: "ordered by " + o.By, By: o.By, EvenIfOnline: true}
+		ns.Fencing = &FenceJob{Index: o.index, Boot: ns.Boot, Cause: "requested by " + o.By, By: o.By, EvenIfOnline: true}
 	}
 }
 
@@ -252,7 +251,7 @@ func (s *State) confirmOff(o *appliedOrder) {
 		return
 	}
 	o.notice.Level = api.LevelWarn
-	o.notice.Text = o.Node + " is off: confirmed by an operator"
+	o.notice.Text = o.Node + " is powered off: confirmed by an operator"
 	if ns.MayBeRunning(ns.Boot) {
 		s.markOff(o.Node, ns)
 	}
@@ -264,7 +263,7 @@ func (s *State) forgetNode(o *appliedOrder) {
 	if ns := s.Nodes[o.Node]; ns != nil {
 		ns.Forgotten = true
 		ns.Start = ""
-		o.notice.Text = o.Node + " is forgotten: it loses its vote and rejoins if it comes back"
+		o.notice.Text = o.Node + " was forgotten: it loses its vote, and rejoins if it returns"
 	}
 }
 

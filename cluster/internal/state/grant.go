@@ -50,7 +50,7 @@ func (r *GrantRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeGrant, Group: r.Group, Node: r.Node, Text: r.Reason}
 	if moved != "" && g.Moved == "" {
-		n.Text += fmt.Sprintf("; the move to %s is over", moved)
+		n.Text += fmt.Sprintf("; the move to %s is cleared", moved)
 	}
 	return n, true
 }

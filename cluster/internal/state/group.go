@@ -305,7 +305,7 @@ func (g *Group) DownReason() api.Reason {
 	case g.Suspended:
 		return api.Reason{Code: placement.ReasonStopped, Text: clusterStopped}.Until("haven cluster start --all")
 	case !g.Wanted:
-		reason := api.Reason{Code: placement.ReasonStopped, Text: "it is stopped by order"}
+		reason := api.Reason{Code: placement.ReasonStopped, Text: "it was stopped by an operator"}
 		return reason.Until("haven resource start %s", g.Spec.Name)
 	case g.Halted != "":
 		return api.Reason{Code: placement.ReasonHalted, Text: g.Halted}.Until("haven resource start %s", g.Spec.Name)

@@ -27,7 +27,7 @@ func (r *JoinRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeIn, Node: r.Node, Text: r.Reason}
 	if s.Node(r.Node).Hardware.Differs(r.Hardware) && len(s.DevicesOf(r.Node)) > 0 {
 		n.Level = api.LevelWarn
-		n.Text += " on other hardware than before: check that its fence devices switch this machine"
+		n.Text += " on different hardware: check that its fence devices control this host's power"
 	}
 	n.Text += s.applyJoin(at.index, r)
 	n.Text += s.resumeAfterReboots()
@@ -134,7 +134,7 @@ func (s *State) endMoves(node string) (ended string) {
 		g := s.Groups[name]
 		movedAway := g.Moved != "" && g.Moved != node
 		if g.Spec.AutoFailback && movedAway && slices.Contains(g.Preferred(), node) {
-			ended += fmt.Sprintf("; the move of %s to %s is over", name, g.Moved)
+			ended += fmt.Sprintf("; the move of %s to %s is cleared", name, g.Moved)
 			g.Moved = ""
 		}
 	}
@@ -150,7 +150,7 @@ func (s *State) recordDroppedOrders(index uint64, dropped []api.Notice) {
 		d.Kind = api.NoticeDropped
 		d.Level = api.LevelWarn
 		d.Index = index
-		d.Text = "dropped when the partition healed: " + d.Text
+		d.Text = "discarded when the partition healed: " + d.Text
 		s.AppendHistory(d)
 		if d.Digest != "" {
 			s.supersedeConfig(d.Digest) // that node's file still has it

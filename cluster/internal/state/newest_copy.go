@@ -75,10 +75,10 @@ func (r *NewestCopyRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 // is applied, because a grant may come between.
 func (g *Group) RejectNewest(o *api.Order) *api.OrderResult {
 	if cmp.Or(g.Owner, g.Last) != o.Node { // the previous owner may still write while it stops
-		return Refuse(api.CodeUnsatisfied, "%s does not have %s", o.Node, o.Group)
+		return Refuse(api.CodeUnsatisfied, "%s does not own %s", o.Node, o.Group)
 	}
 	if n := g.NewestOf(o.Resource); n != nil && !n.Holder.Is(o.Node) {
-		return Refuse(api.CodeUnsatisfied, "%s alone has the newest data of %s/%s", n.Holder, o.Group, o.Resource)
+		return Refuse(api.CodeUnsatisfied, "only %s has the newest data of %s/%s", n.Holder, o.Group, o.Resource)
 	}
 	return nil
 }
@@ -232,10 +232,10 @@ func (g *Group) WhyOutdated(node string) string {
 	case n == nil:
 		return ""
 	case n.Disputed && n.Holder.Is(node):
-		return fmt.Sprintf("another node had the newest data of %s, and the copies have not been in sync since", n.Resource)
+		return fmt.Sprintf("another node had the newest data of %s, and the replicas have not been in sync since", n.Resource)
 	case n.Presumed:
-		return fmt.Sprintf("%s may have written %s while %s was off", n.Holder, n.Resource, node)
+		return fmt.Sprintf("%s may have written to %s while %s was offline", n.Holder, n.Resource, node)
 	default:
-		return fmt.Sprintf("%s alone has the newest data of %s", n.Holder, n.Resource)
+		return fmt.Sprintf("only %s has the newest data of %s", n.Holder, n.Resource)
 	}
 }

@@ -170,7 +170,7 @@ func (s *State) claimNewest(o *appliedOrder) {
 		return
 	}
 	o.group.setNewest(o.index, o.Resource, o.Node)
-	o.notice.Text = fmt.Sprintf("%s goes on alone with the data of %s/%s", o.Node, o.Group, o.Resource)
+	o.notice.Text = fmt.Sprintf("%s continues with the data of %s/%s without its peer", o.Node, o.Group, o.Resource)
 }
 
 func (s *State) standbyNode(o *appliedOrder) {
@@ -205,7 +205,7 @@ func (s *State) offerConfig(o *appliedOrder) {
 	o.notice.Text = "new configuration " + o.Digest
 	o.notice.Digest = o.Digest
 	if s.Pending != nil {
-		o.notice.Text += ", in force as soon as a majority of its voters has stored it"
+		o.notice.Text += ", active once a majority of its voters has stored it"
 	}
 }
 

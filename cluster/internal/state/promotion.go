@@ -106,7 +106,7 @@ func (g *Group) AvoidsPrimary() bool {
 
 // WhyAlone says since when only the primary has the newest writes.
 func (d *Database) WhyAlone() string {
-	text := d.Primary.String() + " alone has the newest writes"
+	text := d.Primary.String() + " is the only server with the newest writes"
 	if d.AloneSince > 0 {
 		text += " since " + time.UnixMilli(d.AloneSince).UTC().Format(time.DateTime) + " UTC"
 	}
@@ -126,7 +126,7 @@ func (d *Database) WhyNotReelected(node string) string {
 	if d.Failed {
 		return "the primary has failed on " + node
 	}
-	return "the server on " + node + " is not known to have as much"
+	return "the server on " + node + " is not confirmed to be up to date"
 }
 
 // WhyPrimaryAlone says that only the owner has the newest writes, or returns "".

@@ -65,9 +65,9 @@ func (s *State) UnknownServer(c *config.Cluster, o api.ServerOrder) string {
 		for _, d := range c.Directors {
 			names = append(names, d.Name)
 		}
-		reason := fmt.Sprintf("there is no director %q: %s", o.Director, suggestNames(names, o.Director))
+		reason := fmt.Sprintf("unknown director %q: %s", o.Director, suggestNames(names, o.Director))
 		if files {
-			reason += "; those of an ldirectord.cf are named FILE/VIRTUAL (haven ipvs status)"
+			reason += "; directors from an ldirectord.cf are named FILE/VIRTUAL (see haven ipvs status)"
 		}
 		return reason
 	case files:
@@ -108,7 +108,7 @@ const maxSuggestions = 8
 // suggestNames formats the existing names, the most similar to wanted first.
 func suggestNames(names []string, wanted string) string {
 	if len(names) == 0 {
-		return "there is none"
+		return "none are configured"
 	}
 	commonPrefix := func(name string) int {
 		n := 0
@@ -124,7 +124,7 @@ func suggestNames(names []string, wanted string) string {
 		more = fmt.Sprintf(" and %d more", len(names)-maxSuggestions)
 		names = names[:maxSuggestions]
 	}
-	return "there is " + strings.Join(names, ", ") + more
+	return "choose from " + strings.Join(names, ", ") + more
 }
 
 // InDirector returns the suffix " in DIRECTOR" for a message, or "" for an order about all directors.

@@ -153,13 +153,13 @@ func UnmarshalEntry(index uint64, data []byte) (Entry, error) {
 	err := json.Unmarshal(data, &encoded)
 	switch {
 	case encoded.Format > entryFormat: // before err: a newer format may change a field's type
-		return Entry{}, fmt.Errorf("entry %d of the cluster's log was written by a newer Haven (format %d, known here: %d): "+
-			"install that version on this node", index, encoded.Format, entryFormat)
+		return Entry{}, fmt.Errorf("entry %d of the cluster state was written by a newer version of Haven (format %d, "+
+			"supported: %d): install that version on this node", index, encoded.Format, entryFormat)
 	case err != nil:
-		return Entry{}, fmt.Errorf("read entry %d of the cluster's log: %w", index, err)
+		return Entry{}, fmt.Errorf("read entry %d of the cluster state: %w", index, err)
 	case encoded.Format < entryFormat:
-		return Entry{}, fmt.Errorf("entry %d of the cluster's log was written by an older Haven (format %d, needed here: %d): "+
-			"install the same version on all nodes", index, encoded.Format, entryFormat)
+		return Entry{}, fmt.Errorf("entry %d of the cluster state was written by an older version of Haven (format %d, "+
+			"required: %d): install the same version on all nodes", index, encoded.Format, entryFormat)
 	}
 
 	entry := Entry{Timestamp: encoded.Timestamp}
@@ -170,7 +170,7 @@ func UnmarshalEntry(index uint64, data []byte) (Entry, error) {
 		}
 		record := reflect.New(recordType).Interface().(Record)
 		if err := json.Unmarshal(r.Payload, record); err != nil {
-			return Entry{}, fmt.Errorf("read the %s record in entry %d of the cluster's log: %w", r.Kind, index, err)
+			return Entry{}, fmt.Errorf("read the %s record in entry %d of the cluster state: %w", r.Kind, index, err)
 		}
 		entry.Records = append(entry.Records, record)
 	}

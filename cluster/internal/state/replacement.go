@@ -42,7 +42,7 @@ func (s *State) replaceNode(o *appliedOrder) {
 	older := slices.DeleteFunc(slices.Clone(ns.Predecessor.Addresses), isCurrent)
 	all := slices.Concat(older, n.Addresses)
 	ns.Predecessor = Predecessor{Below: s.NextID, Addresses: lastN(all, maxFormerAddresses)}
-	o.notice.Text = o.Node + " is replaced by a new machine: the old one is no longer part of the cluster"
+	o.notice.Text = o.Node + " was replaced by a new host: the old one is no longer part of the cluster"
 }
 
 // forgetMachine drops what a group knows of the machine that had a node's name.

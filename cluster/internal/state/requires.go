@@ -47,7 +47,7 @@ func (r *RequiresRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	}
 	g.Requires = g.EffectiveRequires()
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeRequires, Group: r.Group, Node: g.Owner}
-	n.Text = fmt.Sprintf("%s requires %s from now on, and keeps running on %s", r.Group, g.Requires, g.Owner)
+	n.Text = fmt.Sprintf("%s now requires %s, and keeps running on %s", r.Group, g.Requires, g.Owner)
 	return n, true
 }
 
@@ -62,7 +62,7 @@ func (s *State) PreviewProtection(next *config.Cluster) (changes []api.Transitio
 		switch {
 		case g == nil || g.Owner == "" || def.Requires == g.Spec.Requires || def.Requires == g.Requires:
 		case Stricter(g.Requires, def.Requires) == def.Requires:
-			add(def.Name, fmt.Sprintf("%s requires %s as soon as %s has confirmed that; it needs no restart",
+			add(def.Name, fmt.Sprintf("%s will require %s once %s has confirmed it; no restart is needed",
 				def.Name, def.Requires, g.Owner))
 		default:
 			add(def.Name, fmt.Sprintf("%s still requires %s until it is next moved or restarted", def.Name, g.Requires))
@@ -78,7 +78,7 @@ func (s *State) PreviewProtection(next *config.Cluster) (changes []api.Transitio
 	before, after := s.Config.Watchdog, next.Watchdog
 	differs := before.Device != after.Device || before.Timeout != after.Timeout || before.Enabled() != after.Enabled()
 	if differs && len(armed) > 0 {
-		add("", "the armed watchdog stays as it is on "+phrase.And(armed)+", until havend is stopped and started there")
+		add("", "the watchdog stays armed with its current settings on "+phrase.And(armed)+", until havend is stopped and started there")
 	}
 	return changes
 }

@@ -30,14 +30,14 @@ func Unmarshal(b []byte) (*State, error) {
 	s := new(State)
 	err := json.Unmarshal(b, s)
 	if s.Format > snapshotFormat { // before err: a newer format may change a field's type
-		return nil, fmt.Errorf("read stored state: format %d is newer than this program knows (%d): "+
-			"install the newer version again", s.Format, snapshotFormat)
+		return nil, fmt.Errorf("read stored state: format %d is newer than this version supports (%d): "+
+			"reinstall the newer version", s.Format, snapshotFormat)
 	}
 	if s.Format > 0 && s.Format < snapshotFormat {
 		// The snapshot of the older coordinator is already on disk here, so upgrading that node is not enough.
-		return nil, fmt.Errorf("read stored state: format %d is older than this program reads (%d): "+
-			"it came from a node with an older Haven; stop havend here, upgrade all nodes as the changelog says, "+
-			"and move haven.db away on this node again", s.Format, snapshotFormat)
+		return nil, fmt.Errorf("read stored state: format %d is older than this version supports (%d): "+
+			"it came from a node with an older Haven; stop havend here, upgrade all nodes as described in the changelog, "+
+			"and move haven.db aside on this node again", s.Format, snapshotFormat)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read stored state: %w", err)

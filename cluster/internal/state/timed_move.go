@@ -37,7 +37,7 @@ func (g *Group) setTimedMove(index uint64, o *api.Order, before *TimedMove) stri
 	g.TimedMove = &TimedMove{Index: index, Home: cmp.Or(g.Owner, g.Last), For: o.For, Stopped: o.Resource}
 	if o.Ends > 0 {
 		g.TimedMove.Home = before.Home
-		return ": it goes back"
+		return ": moving back"
 	}
 	return fmt.Sprintf(" for %s, then back to %s", config.FormatDuration(o.For), g.TimedMove.Home)
 }

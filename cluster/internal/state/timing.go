@@ -60,7 +60,7 @@ func (r *TimingRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	s.Timing.Index = at.index
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeTiming}
 	if !s.TimingIsChanging() {
-		n.Text = s.Config.Timing().String() + " are in force"
+		n.Text = s.Config.Timing().String() + " are now active"
 	}
 	return n, true
 }

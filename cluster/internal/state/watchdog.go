@@ -52,7 +52,7 @@ func (s *State) applyReset(n api.Notice, g *Group, r *FailureRecord) api.Notice 
 	}
 	n.Kind = api.NoticeFencing
 	n.Fence = api.FenceDecided
-	n.Text = fmt.Sprintf("%s/%s cannot be stopped on %s: %s; %s no longer owns the group, so its watchdog resets it",
+	n.Text = fmt.Sprintf("%s/%s failed to stop on %s: %s; %s no longer owns the group, so its watchdog will reset it",
 		r.Group, r.Failure.Resource, r.Node, r.Failure.Reason, r.Node)
 	return n
 }

@@ -69,7 +69,7 @@ func (rep *Reporter) groupStatus(g *state.Group, unknown []api.Reason) api.Group
 	}
 	if st.Frozen(g) {
 		out.Why = append(out.Why,
-			api.Reason{Code: placement.ReasonFrozen, Text: "it is not touched: " + st.FrozenBy(g)})
+			api.Reason{Code: placement.ReasonFrozen, Text: "Haven is not managing it: " + st.FrozenBy(g)})
 	}
 	if unknown == nil {
 		for _, n := range rep.coordinator.FencingTargets(g) {
@@ -130,11 +130,11 @@ func (rep *Reporter) explainBlocks(out *api.GroupStatus, g *state.Group) {
 			obstacle = "there would be no quorum without " + b.Node + ", so it is not fenced"
 		}
 		if b.Fence && obstacle == "" {
-			out.Why = append(out.Why, g.BlockReason(b, placement.ReasonFencing, "; "+b.Node+" is fenced for it"))
+			out.Why = append(out.Why, g.BlockReason(b, placement.ReasonFencing, "; "+b.Node+" is being fenced because of this"))
 			continue
 		}
 		out.Why = append(out.Why,
-			g.BlockReason(b, placement.ReasonBlocked, " (check that node, then `haven resource cleanup "+name+"`)"))
+			g.BlockReason(b, placement.ReasonBlocked, " (check that node, then run `haven resource cleanup "+name+"`)"))
 		if b.Fence {
 			out.Why = append(out.Why, api.Reason{Node: b.Node, Code: placement.ReasonNotFenced, Text: obstacle})
 		}
@@ -196,9 +196,9 @@ func mergeReports(g *api.GroupStatus, reports map[string]protocol.GroupReport) {
 
 // fencingReason says that a group waits for the fencing of a node.
 func fencingReason(node string, job *api.FencingStatus) api.Reason {
-	text := fmt.Sprintf("%s has to be fenced first (%s)", node, job.State)
+	text := fmt.Sprintf("%s must be fenced first (%s)", node, job.State)
 	if job.Reason != "" {
-		text += fmt.Sprintf(": %s; if you have made sure that it is off: `haven node confirm-fenced %s`", job.Reason,
+		text += fmt.Sprintf(": %s; if you have verified that it is powered off: `haven node confirm-fenced %s`", job.Reason,
 			node)
 	}
 	return api.Reason{Node: node, Code: placement.ReasonWaitingFencing, Text: text}

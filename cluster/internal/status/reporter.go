@@ -87,7 +87,7 @@ func (rep *Reporter) clusterStatus() *api.Status {
 	}
 	s.Groups = rep.unknownGroups(api.Reason{
 		Code: placement.ReasonNoCoordinator,
-		Text: "no coordinator is in contact with this node: " + rep.WaitingFor(),
+		Text: "this node has no contact with a coordinator: " + rep.WaitingFor(),
 	})
 	return s
 }

@@ -47,12 +47,12 @@ func (cf *configurator) Apply(ctx context.Context, by string, a control.ApplyReq
 		return control.Applied{OrderResult: r}, err
 	case cf.settings.HeartbeatDir != "":
 		return control.Applied{}, &control.Error{Code: api.CodeError, Text: fmt.Sprintf(
-			"this cluster runs from heartbeat's files in %s: change them there on every node and reload, "+
-				"or start havend with the haven.toml that haven configure show prints", cf.settings.HeartbeatDir)}
+			"this cluster runs from Heartbeat's files in %s: edit them on every node and reload, "+
+				"or start havend with the haven.toml printed by haven configure show", cf.settings.HeartbeatDir)}
 	case strings.TrimSpace(a.Text) == "":
 		return refusal(api.CodeBadConfig, "%s is empty", a.File), nil
 	case len(a.Text) > config.MaxFileSize:
-		return refusal(api.CodeBadConfig, "%s has %d bytes; a configuration file has at most %d",
+		return refusal(api.CodeBadConfig, "%s is too large: %d bytes (limit %d)",
 			a.File, len(a.Text), config.MaxFileSize), nil
 	}
 	// The operator has seen what the file changes, so it may be an earlier one.
@@ -118,12 +118,12 @@ func (cf *configurator) reloadConfig(ctx context.Context, by string, force bool)
 func (cf *configurator) describeReload(r api.OrderResult, digest string) api.OrderResult {
 	switch {
 	case r.InForce:
-		r = r.WithOutcome(r.Code, "configuration "+digest+" is in force"+r.Caveat)
+		r = r.WithOutcome(r.Code, "configuration "+digest+" is active"+r.Caveat)
 	case r.Bare:
 		r = r.WithOutcome(r.Code, "configuration "+digest+" is pending until its new voters have stored it: see haven status"+r.Caveat)
 	}
 	if src, err := cf.settings.Load(); err != nil {
-		r.Text += "; but: " + err.Error()
+		r.Text += "; warning: " + err.Error()
 	} else if changed := src.SettingsNeedingRestart(&cf.startConfig); len(changed) > 0 {
 		r.Text += "; restart havend on this node to apply these settings: " + strings.Join(changed, ", ")
 	}
@@ -143,13 +143,13 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 	switch {
 	case errors.As(err, &out.Mistakes):
 		out.Code = api.CodeBadConfig
-		out.Text = cmp.Or(files.Heartbeat, files.File) + " has mistakes: nothing has been changed"
+		out.Text = cmp.Or(files.Heartbeat, files.File) + " has errors: nothing was changed"
 		return out, nil
 	case err != nil:
 		return out, err
 	case r.Node == "":
-		return refusal(api.CodeError, "this node, %s, is not among the nodes in %s: to remove a node, apply the file on a node that stays; "+
-			"to rename it: haven leave, then haven join under the new name",
+		return refusal(api.CodeError, "this node (%s) is not listed in %s: to remove a node, "+
+			"apply the file on a remaining node; to rename it, run haven leave, then haven join under the new name",
 			cf.self.node, r.Loaded.Source.Files[0]), nil
 	}
 	for _, p := range r.MissingPrerequisites {
@@ -168,8 +168,8 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 	missing, unmet := cf.inspect(ctx, &in.config, o.Config, out.Diff, o.DryRun)
 	if missing != "" {
 		out.Code = api.CodeBadConfig
-		out.Text = missing + ", and would be cut off at its next start: nothing has been changed; " +
-			"correct [nodes], or give the machine its new address first"
+		out.Text = missing + ", and would be isolated after its next start: nothing was changed; correct [nodes], " +
+			"or assign the new address to the host first"
 		return out, nil
 	}
 	if o.DryRun {
@@ -177,14 +177,15 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 		// The order does not get these: the core would treat them as a problem of this node only.
 		for _, x := range cf.manager.Duplicates(ctx, &in.config, o.Config) {
 			if _, known := in.config.Group(x.Group); !known {
-				out.Warnings = append(out.Warnings, config.Problem{What: "group " + x.Group + " has an address that is in use: " + x.Text,
-					Fix: "if that is one of its nodes, and all of the group runs there, it is adopted; " +
+				out.Warnings = append(out.Warnings, config.Problem{What: "group " + x.Group + " has a virtual IP that is already in use: " + x.Text,
+					Fix: "if that host is one of the group's nodes and runs the whole group, it will be adopted; " +
 						"otherwise choose another address, or remove it there first"})
 				continue
 			}
 			out.MissingDependencies = append(out.MissingDependencies, x)
-			out.Warnings = append(out.Warnings, config.Problem{What: "group " + x.Group + " cannot start with this line on any node: " + x.Text,
-				Fix: "choose another address, or remove it from that machine first"})
+			out.Warnings = append(out.Warnings, config.Problem{What: "group " + x.Group + " cannot start on any node with " +
+				"this resource list: " + x.Text,
+				Fix: "choose another address, or remove it from that host first"})
 		}
 	}
 
@@ -223,7 +224,7 @@ func (cf *configurator) Restore(ctx context.Context, node string) (api.OrderResu
 	} else if _, ok := cf.view.active.Load().config.Node(node); ok {
 		r, err = cf.peers.call(ctx, node, methodRestore, "")
 	} else {
-		err = control.NotFound("there is no node %q", node)
+		err = control.NotFound("unknown node %q", node)
 	}
 	return api.OrderResult{Code: api.Code(r.Code), Text: r.Text}, err
 }
@@ -289,9 +290,9 @@ func (cf *configurator) reloadOnSignal() {
 	r, err := cf.Reload(ctx, "SIGHUP", false)
 	switch {
 	case err != nil:
-		cf.log.Error("reload: nothing has been changed", "error", err)
+		cf.log.Error("reload failed: nothing was changed", "error", err)
 	case r.Code != api.CodeOK:
-		cf.log.Error("reload: nothing has been changed", "reason", r.Text)
+		cf.log.Error("reload failed: nothing was changed", "reason", r.Text)
 	default:
 		cf.log.Info("reload: " + r.Text)
 	}

@@ -135,7 +135,7 @@ func newDaemon(s *startup.Settings, log *slog.Logger) (d *daemon, err error) {
 		return nil, err
 	}
 	if err := os.MkdirAll(s.RunDir, 0o755); err != nil {
-		return nil, fmt.Errorf("make the run directory: %w", err)
+		return nil, fmt.Errorf("create the run directory: %w", err)
 	}
 	d.guard = watchdog.NewGuard(watchdog.GuardOptions{
 		Mark: filepath.Join(s.RunDir, "watchdog"), Boot: d.boot, Deliver: d.inbox.put, Now: sysclock.Now, Log: log,
@@ -191,7 +191,7 @@ func (d *daemon) run(ctx context.Context, signals <-chan os.Signal) error {
 	if d.startConfig.Realtime {
 		err := realtime.Enable(d.log)
 		if err != nil && !d.self.witness { // a late witness costs nothing while both nodes run
-			d.log.Warn("cannot raise havend's priority: heartbeats may be late on a busy machine", "denied", err.Error())
+			d.log.Warn("cannot raise havend's priority: heartbeats may be delayed under load", "denied", err.Error())
 		}
 	}
 	stop, err := startParts(ctx, d.parts())

@@ -56,11 +56,11 @@ func (d *daemon) Database(ctx context.Context, r control.DatabaseRequest) (contr
 		return control.DatabaseAnswer{Primary: duty == replication.Lead, Unmanaged: duty == replication.Watch}, nil
 	case control.DatabaseCopy:
 		if err := d.databases.Copy(ctx, r.Group); err != nil {
-			return control.DatabaseAnswer{}, control.Errorf(api.CodeError, "%v; nothing has been copied", err)
+			return control.DatabaseAnswer{}, control.Errorf(api.CodeError, "%v; nothing was copied", err)
 		}
 	case control.DatabaseProgress:
 	default:
-		return control.DatabaseAnswer{}, control.Errorf(api.CodeUsage, "a database has no action %q", r.Action)
+		return control.DatabaseAnswer{}, control.Errorf(api.CodeUsage, "unknown database action %q", r.Action)
 	}
 
 	now, failure, err := d.databases.Progress(r.Group)

@@ -72,7 +72,7 @@ func (d *daemon) callDiagnose(ctx context.Context, n api.NodeStatus, files bool)
 		return control.Diagnosis{Node: n.Name, Unknown: fmt.Sprintf(format, a...)}
 	}
 	if n.State == api.NodeLeft {
-		return unknown("its daemon has been stopped")
+		return unknown("havend is stopped there")
 	}
 	if !health.Present(n) {
 		return unknown("it is %s", n.State)
@@ -88,12 +88,12 @@ func (d *daemon) callDiagnose(ctx context.Context, n api.NodeStatus, files bool)
 	var e control.Diagnosis
 	switch {
 	case err != nil:
-		return unknown("it has not answered within %v", replyTimeout)
+		return unknown("no response within %v", replyTimeout)
 	case got.Code != int(api.CodeOK):
 		return unknown("%s", got.Text)
 	}
 	if err := json.Unmarshal([]byte(got.Text), &e); err != nil {
-		return unknown("its answer cannot be decoded: %v", err)
+		return unknown("cannot decode its response: %v", err)
 	}
 	if n.Witness {
 		return sanitizeDiagnosis(n.Name, e)
@@ -149,7 +149,7 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 	}
 	if err := safefile.CheckProtected(file); errors.Is(err, safefile.ErrUnsafe) && !d.self.witness {
 		m.Problems = append(m.Problems, config.Problem{
-			What: "whoever can change the configuration is root on every node",
+			What: "anyone who can change the configuration gains root on every node",
 			Fix:  err.Error(),
 		})
 	}
@@ -158,7 +158,7 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 	worldReadable := err == nil && info.Mode()&0o004 != 0
 	if hasWebhook && worldReadable {
 		m.Problems = append(m.Problems, config.Problem{
-			What: "every user can read the URL of a webhook in " + file,
+			What: "all users can read a webhook URL in " + file,
 			Fix:  "chmod 600 " + file + "*",
 		})
 	}

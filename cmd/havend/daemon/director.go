@@ -55,7 +55,7 @@ func (d *daemon) newDirectorSet() (*directorSet, error) {
 	delay := &ipvs.ConnectionDelay{File: filepath.Join(d.settings.RunDir, "ipvs-delay.json")}
 	err := delay.ReleaseStale()
 	if err != nil {
-		d.log.Error("new connections to this node's directors fail", "error", err)
+		d.log.Error("new connections to this node's directors will fail", "error", err)
 	}
 	x.Directors, err = director.New(director.Options{
 		Table: ipvs.New(ipvs.NewSystem(ipvs.Options{})), Checker: x.engine, Dir: d.settings.RunDir, Log: d.log,
@@ -66,7 +66,7 @@ func (d *daemon) newDirectorSet() (*directorSet, error) {
 		Tune: func() {
 			changed, err := ipvs.EnableExpiry()
 			if err != nil {
-				d.log.Warn("connections to servers that are gone hang until they time out", "error", err)
+				d.log.Warn("connections to removed real servers will hang until they time out", "error", err)
 			}
 			if len(changed) > 0 {
 				d.log.Info("enabled IPVS sysctls that were 0", "set", strings.Join(changed, ", "))

@@ -43,13 +43,13 @@ func (d *daemon) openStore() (stored protocol.Stored, delay time.Duration, err e
 		if d.store == nil {
 			return stored, 0, err
 		}
-		d.log.Error("the cluster's log on disk cannot be read: using the copy in memory, and writing it again; check the disk",
+		d.log.Error("cannot read the cluster state from disk: rewriting it from memory; check the disk",
 			"error", err)
 	}
 
 	stored, rolledBack, err := d.store.RecoverRollback(copyPath, d.boot)
 	if rolledBack {
-		d.log.Warn("the cluster's log on disk was put back to an earlier state, or replaced by another node's, while this machine was running: "+
+		d.log.Warn("the cluster state on disk was rolled back or replaced by another node's while this host was running: "+
 			"using the copy in memory", "directory", d.settings.StateDir)
 	}
 	if err != nil {
@@ -97,7 +97,7 @@ func (l *logWriter) write(ctx context.Context, stores *queue[protocol.Store]) er
 			for _, s := range stores.take(nil, math.MaxInt) {
 				err := l.store.Save(s)
 				if errors.Is(err, store.ErrNotContiguous) {
-					return fmt.Errorf("write the cluster's log: %w", err)
+					return fmt.Errorf("write the cluster state: %w", err)
 				}
 				l.pending = append(l.pending, s.Seq)
 				l.report(err, store.DiskSpace{})

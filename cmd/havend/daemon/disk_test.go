@@ -177,7 +177,7 @@ func TestStoreThatCannotBeOpened(t *testing.T) {
 		_, err := client.Status(t.Context())
 		var e *control.Error
 		if errors.As(err, &e) && e.Code == api.CodeUnavailable {
-			if !strings.Contains(e.Text, "havend waits for its disk") || !strings.Contains(e.Text, "is not a directory") {
+			if !strings.Contains(e.Text, "havend is waiting for its disk") || !strings.Contains(e.Text, "is not a directory") {
 				t.Errorf("unexpected error text: %s", e.Text)
 			}
 			break

@@ -22,18 +22,18 @@ func (d *daemon) Outdate(ctx context.Context, o control.OutdateRequest) (control
 	n, ok := cfg.Node(o.Node)
 	switch {
 	case !ok || n.Witness: // DRBD would trust the answer of a witness
-		return control.Outdated{}, control.NotFound("there is no node %s", o.Node)
+		return control.Outdated{}, control.NotFound("unknown node %q", o.Node)
 	case o.Node == d.self.node:
 		return control.Outdated{}, &control.Error{
 			Code: api.CodeUsage,
-			Text: "a node cannot outdate its own copy through the cluster",
+			Text: "a node cannot outdate its own DRBD data through the cluster",
 		}
 	}
 	got, err := d.peers.rpc.Call(ctx, o.Node, methodOutdate, o.Resource)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return control.Outdated{}, &control.Error{
 			Code: api.CodeTimeout,
-			Text: fmt.Sprintf("node %s has not answered: its daemon is not running, or cannot be reached on any link", o.Node),
+			Text: fmt.Sprintf("no response from node %s: havend is not running there, or is unreachable on all links", o.Node),
 		}
 	}
 	return control.Outdated{Code: got.Code, Text: got.Text}, err
@@ -74,12 +74,12 @@ func (d *daemon) handleOutdate(ctx context.Context, r rpc.Request) rpc.Reply {
 	if _, _, ok := drbd.GroupOf(&d.view.active.Load().config, r.Arg); !ok {
 		return rpc.Reply{
 			Code: drbd.PeerUnknown,
-			Text: fmt.Sprintf("no group of the cluster has the DRBD resource %s", r.Arg),
+			Text: fmt.Sprintf("no group contains the DRBD resource %s", r.Arg),
 		}
 	}
 	k := drbd.Kernel{Runner: resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "drbd"}}
 	got := k.Outdate(ctx, r.Arg)
-	d.log.Warn("a disconnected Primary asks this node to mark its DRBD copy as outdated",
+	d.log.Warn("a disconnected Primary requested that this node mark its DRBD data as outdated",
 		"resource", r.Arg, "peer", r.From, "code", got.Code, "answer", got.Text)
 	return rpc.Reply{Code: got.Code, Text: got.Text}
 }

@@ -22,7 +22,7 @@ func (d *daemon) runHooks(ctx context.Context) {
 			switch e := e.(type) {
 			case protocol.KeepRole:
 				if err := d.manager.SaveRole(e.Role); err != nil {
-					d.log.Warn("cannot save which hooks have run: if havend restarts, it may run one again",
+					d.log.Warn("cannot record which hooks have run: if havend restarts, it may repeat one",
 						"group", e.Role.Group, "error", err)
 				}
 			case protocol.RunHook:

@@ -55,7 +55,7 @@ func (d *daemon) newHost() *invitation.Host {
 // Invite creates a token that lets one machine join.
 func (ad *admission) Invite(_ context.Context, by string, witness bool) (control.Invitation, error) {
 	if ad.self.witness {
-		return control.Invitation{}, control.Errorf(api.CodeNoPermission, "a witness cannot invite: run haven invite on a node")
+		return control.Invitation{}, control.Errorf(api.CodeNoPermission, "a witness cannot create invitations: run haven invite on a node")
 	}
 	if _, _, err := ad.configText(); err != nil {
 		return control.Invitation{}, err
@@ -63,14 +63,14 @@ func (ad *admission) Invite(_ context.Context, by string, witness bool) (control
 	in := ad.view.active.Load()
 	own, ok := in.config.Node(ad.self.node)
 	if !ok {
-		return control.Invitation{}, errors.New("this node is being removed from the cluster: invite on another one")
+		return control.Invitation{}, errors.New("this node is being removed from the cluster: run haven invite on another node")
 	}
 
 	token, until, err := ad.host.Invite(invitation.Terms{By: by, OnlyWitness: witness})
 	if err != nil {
 		return control.Invitation{}, err
 	}
-	ad.log.Info("a machine can join with a token", "by", by, "until", until.Format(time.TimeOnly))
+	ad.log.Info("created a join token", "by", by, "until", until.Format(time.TimeOnly))
 	address := own.Addresses[0]
 	if at := own.Endpoints(in.config.Port)[0]; at.Port() != config.DefaultPort {
 		address = at.String()
@@ -83,14 +83,15 @@ func (ad *admission) Invite(_ context.Context, by string, witness bool) (control
 func (ad *admission) configText() (text, digest string, err error) {
 	if ad.settings.HeartbeatDir != "" {
 		return "", "",
-			errors.New("this cluster runs from heartbeat's files: nodes are added to them by hand, or to the haven.toml that haven configure show prints")
+			errors.New("this cluster runs from Heartbeat's files: add nodes to those files manually, " +
+				"or to the haven.toml printed by haven configure show")
 	}
 	st := ad.view.status.Load()
 	if !st.Quorum || st.Pending != "" || st.LogUnwritable != "" {
 		return "", "", &control.Error{
 			Code: api.CodeNoQuorum,
-			Text: "nodes can join or leave only while the cluster can decide and no other configuration is pending: haven status; " +
-				"if one of two nodes is dead, first: haven node confirm-fenced NODE",
+			Text: "nodes can join or leave only while the cluster has quorum and no configuration is pending (see haven " +
+				"status); if one of two nodes is dead, first run: haven node confirm-fenced NODE",
 		}
 	}
 
@@ -99,7 +100,7 @@ func (ad *admission) configText() (text, digest string, err error) {
 		in.Text = file.Source.Text // it may have newer comments
 	}
 	if in.Text == "" {
-		return "", "", fmt.Errorf("%s is not the configuration in force (haven configure diff): apply the right one first",
+		return "", "", fmt.Errorf("%s differs from the active configuration (see haven configure diff): apply the correct one first",
 			ad.settings.ConfigFile)
 	}
 	return in.Text, in.Digest, nil
@@ -157,7 +158,7 @@ func (ad *admission) add(ctx context.Context, n config.Node, by string, sendFile
 	case ad.view.active.Load().digest == applied.Digest:
 		return nil // the node has joined after all
 	}
-	return fmt.Errorf("%w; and %s is still in a configuration that is pending: apply one without it (%w)",
+	return fmt.Errorf("%w; %s is still in a pending configuration: apply one without it (%w)",
 		err, n.Name, rollbackErr)
 }
 
@@ -168,7 +169,7 @@ func (ad *admission) redactError(guest config.Node, err error) error {
 		return err
 	}
 	ad.log.Warn("the configuration would not be valid with this witness", "witness", guest.Name, "error", err)
-	return errors.New("the configuration would not be valid with this name and these addresses: the journal of havend there says why")
+	return errors.New("the configuration would not be valid with this name and these addresses: see havend's journal on the inviting node")
 }
 
 // publicOnly wraps sendFile, so that it sends only the part of the file that a witness may have.
@@ -185,7 +186,7 @@ func publicOnly(sendFile func(file string) error) func(file string) error {
 // awaitJoin waits until the status shows that a joining machine is a member.
 func (ad *admission) awaitJoin(ctx context.Context, joined func(*api.Status) bool) error {
 	if err := ad.view.awaitStatus(ctx, joined); err != nil {
-		return fmt.Errorf("it has not become a node: %w", err)
+		return fmt.Errorf("it did not become a member: %w", err)
 	}
 	return nil
 }
@@ -215,10 +216,10 @@ func (ad *admission) Leave(ctx context.Context, by string) (api.OrderResult, err
 		}
 		return api.OrderResult{Code: api.Code(a.Code), Text: n.Name + " says: " + a.Text}, nil
 	}
-	return api.OrderResult{Code: api.CodeAgain, Text: "no other node is in contact to remove this one"}, nil
+	return api.OrderResult{Code: api.CodeAgain, Text: "cannot remove this node: no other node is reachable"}, nil
 }
 
-var errLeft = errors.New("this node is out of the configuration")
+var errLeft = errors.New("this node has been removed from the configuration")
 
 // wakeLeave is called when this node has been removed. The reply that Leave waits for may never come.
 func (ad *admission) wakeLeave() {
@@ -234,7 +235,7 @@ func (ad *admission) handleLeave(ctx context.Context, r rpc.Request) rpc.Reply {
 	var e *control.Error
 	switch {
 	case err == nil:
-		return rpc.Reply{Code: int(api.CodeOK), Text: node + " is out of the configuration"}
+		return rpc.Reply{Code: int(api.CodeOK), Text: node + " has been removed from the configuration"}
 	case errors.As(err, &e):
 		return rpc.Reply{Code: int(e.Code), Text: err.Error()}
 	}

@@ -38,7 +38,7 @@ type keyManager struct {
 	rotating  sync.Mutex    // held by RotateKey
 }
 
-var errHeartbeatKeys = errors.New("this node runs from heartbeat's files: change authkeys by hand in three steps, as haven.toml(5) says")
+var errHeartbeatKeys = errors.New("this node runs from Heartbeat's files: change authkeys manually in three steps, as described in haven.toml(5)")
 
 func (k *keyManager) newKeeper() *rotation.Keeper {
 	return &rotation.Keeper{
@@ -62,7 +62,7 @@ func (k *keyManager) keysChanged(before key.Keys) {
 		return
 	}
 	k.saveForRestart(keys)
-	k.log.Info("the keys in use have changed; the first is used for sending", "ids", keys.IDs())
+	k.log.Info("the active keys have changed; the first is used for sending", "ids", keys.IDs())
 	if keys.IsWitness() && !before.IsWitness() { // nodes encrypt with the node key until a packet comes without its proof
 		for _, n := range k.view.status.Load().Nodes {
 			k.peers.rpc.Notify(n.Name, methodKeyIDs, "")
@@ -124,8 +124,8 @@ func (k *keyManager) checkWitnessKey() []config.Problem {
 		return nil
 	}
 	return []config.Problem{{
-		What: "the witness " + k.self.node + " has the nodes' key: whoever takes it is root on every node",
-		Fix:  "on a node: haven key rotate, which leaves a witness only the witness key; to copy a key to a witness, make it with haven key witness",
+		What: "the witness " + k.self.node + " has the nodes' key: anyone who obtains it gains root on every node",
+		Fix:  "run haven key rotate on a node, which gives witnesses only the witness key; to create a witness key manually, use haven key witness",
 	}}
 }
 
@@ -140,10 +140,10 @@ func (k *keyManager) reloadKeys(ctx context.Context) string {
 		})
 		switch {
 		case err != nil:
-			result <- fmt.Sprintf("the key file is not put in use: %v", err)
+			result <- fmt.Sprintf("the key file was not activated: %v", err)
 		case changed:
 			k.inspectKeys()
-			result <- "the key file is in use now"
+			result <- "the key file is now active"
 		default:
 			result <- ""
 		}
@@ -152,7 +152,7 @@ func (k *keyManager) reloadKeys(ctx context.Context) string {
 	case text := <-result:
 		return text
 	case <-ctx.Done():
-		return "the key file could not be read in time"
+		return "timed out reading the key file"
 	}
 }
 
@@ -171,10 +171,10 @@ func (k *keyManager) checkCompatible(ctx context.Context, file, inUse []key.ID) 
 		}
 		var theirs []key.ID
 		if err := json.Unmarshal([]byte(replies[n.Name].Text), &theirs); err != nil {
-			return fmt.Errorf("%s does not answer, and could be locked out", n.Name)
+			return fmt.Errorf("%s is not responding, and could be locked out", n.Name)
 		}
 		if !key.Compatible(file, theirs) {
-			return fmt.Errorf("%s and this node would no longer hear each other; haven key rotate changes the key safely",
+			return fmt.Errorf("%s and this node could no longer communicate; use haven key rotate to change the key safely",
 				n.Name)
 		}
 	}
@@ -197,6 +197,6 @@ func (k *keyManager) handleKeyIDs(context.Context, rpc.Request) rpc.Reply {
 // saveForRestart sets the keys that the next daemon of this boot takes instead of the key file's.
 func (k *keyManager) saveForRestart(keys key.Keys) {
 	if err := k.settings.SaveKeys(k.boot, k.self.node, keys); err != nil {
-		k.log.Warn("cannot keep the key for the next daemon, which will need the key file", "error", err)
+		k.log.Warn("cannot save the key for a restart: havend will need the key file", "error", err)
 	}
 }

@@ -72,11 +72,11 @@ func (d *daemon) inspectMachine() (found []health.Problem) {
 		p := health.Problem{
 			Level:    health.OK,
 			Fix:      "hostname " + node,
-			Headline: fmt.Sprintf("the host name of node %s has changed to %s", node, host),
+			Headline: fmt.Sprintf("the hostname of node %s has changed to %s", node, host),
 		}
 		if usesDRBD(&d.view.active.Load().config, node) {
 			p.Level = health.Warn
-			p.Headline = p.Headline + ": DRBD finds its resources by that name"
+			p.Headline = p.Headline + ": DRBD identifies its resources by hostname"
 		}
 		found = append(found, p)
 	}

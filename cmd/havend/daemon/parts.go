@@ -203,7 +203,7 @@ func (d *daemon) startControl(ctx context.Context) (func(), error) {
 		Log:       d.log,
 	}
 	apiServer.HandlePage(page.New(facts))
-	d.pagePort = server.NewPort("the page", "GET /", page.Public(facts, apiServer.PublicAPI(), d.view.pageNames), d.log)
+	d.pagePort = server.NewPort("the status page", "GET /", page.Public(facts, apiServer.PublicAPI(), d.view.pageNames), d.log)
 	d.report = apiServer.Report
 
 	return background(func(ctx context.Context) {
@@ -226,7 +226,7 @@ func (d *daemon) startControl(ctx context.Context) (func(), error) {
 // persistHistory reads the history file, and then appends to it.
 func (d *daemon) persistHistory(ctx context.Context) {
 	if err := d.reporter.journal.Restore(d.historyFile()); err != nil {
-		d.log.Warn("cannot read the history file; showing only the history in the cluster's log", "error", err)
+		d.log.Warn("cannot read the history file: showing only the history in the cluster state", "error", err)
 	}
 	d.reporter.journal.Persist(ctx, d.historyFile())
 }
@@ -237,7 +237,7 @@ func (d *daemon) startOperations(context.Context) (func(), error) {
 	d.awaitOrphans = d.manager.KillOrphans()
 	go func() {
 		if err := d.awaitOrphans(""); err != nil {
-			d.log.Error("operations that the previous havend left could not be stopped; their resources are not started or stopped until they have ended",
+			d.log.Error("cannot stop operations left by the previous havend: their resources will not be started or stopped until they exit",
 				"error", err)
 		}
 	}()

@@ -30,7 +30,7 @@ func (e *peerExits) announce(err error) {
 		switch {
 		case n.Name == e.self.node:
 		case n.Witness: // the error may quote the configuration
-			e.peers.rpc.Notify(n.Name, methodEnded, "the details are in its journal")
+			e.peers.rpc.Notify(n.Name, methodEnded, "see its journal for details")
 		default:
 			e.peers.rpc.Notify(n.Name, methodEnded, err.Error())
 		}
@@ -53,7 +53,7 @@ func (e *peerExits) handleEnded(_ context.Context, r rpc.Request) rpc.Reply {
 	}
 	e.reporter.journal.Append(api.Notice{
 		Timestamp: time.Now().UnixMilli(), Level: api.LevelError, Kind: api.NoticeEnded, Node: node,
-		Text: "the daemon of " + node + " has ended: " + reason,
+		Text: "havend on " + node + " has exited: " + reason,
 	})
 	e.view.notifyChange()
 	return rpc.Reply{}

@@ -30,7 +30,7 @@ func (p *peerClient) call(ctx context.Context, to, method, arg string) (rpc.Repl
 	r, err := p.rpc.Call(ctx, to, method, arg)
 	if p.view.isUntrusted(to) {
 		if strings.Count(r.Text, ",") > maxWitnessValues {
-			return rpc.Reply{}, fmt.Errorf("the answer of %s is too long", to)
+			return rpc.Reply{}, fmt.Errorf("the response from %s is too long", to)
 		}
 		r.Text = process.Printable(r.Text)
 	}

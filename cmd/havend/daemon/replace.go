@@ -26,9 +26,9 @@ func (ad *admission) replace(ctx context.Context, r replacement, sendFile func(f
 	name := r.old.Name
 	switch {
 	case r.old.Witness && !r.next.Witness:
-		return fmt.Errorf("%s is a witness: replace it with haven join --witness, or give this machine another name", name)
+		return fmt.Errorf("%s is a witness: replace it with haven join --witness, or give this host another name", name)
 	case r.next.Witness && !r.old.Witness:
-		return fmt.Errorf("%s is no witness: replace it without --witness, or give this machine another name", name)
+		return fmt.Errorf("%s is not a witness: replace it without --witness, or give this host another name", name)
 	}
 
 	text := r.text

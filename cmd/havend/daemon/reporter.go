@@ -86,7 +86,7 @@ func (rep *reporter) onGroupMoved(group, from, to string) {
 
 func (rep *reporter) testAlerts(ctx context.Context, name, by string) ([]control.AlertTested, error) {
 	if rep.self.witness {
-		return nil, control.Errorf(api.CodeNoPermission, "a witness sends no alerts: run this on a node")
+		return nil, control.Errorf(api.CodeNoPermission, "a witness does not send alerts: run this command on a node")
 	}
 	results, err := rep.alerts.Test(ctx, name, by)
 	if errors.Is(err, alerts.ErrNoAlert) {

@@ -24,7 +24,7 @@ const drainDelay = time.Second
 // RotateKey replaces the cluster's key; see package rotation.
 func (k *keyManager) RotateKey(ctx context.Context, by string, force bool, progress func(string)) (control.Rotated, error) {
 	if !k.rotating.TryLock() {
-		return control.Rotated{}, control.Errorf(api.CodeAgain, "this node is replacing the key already: haven status")
+		return control.Rotated{}, control.Errorf(api.CodeAgain, "a key rotation is already in progress on this node: see haven status")
 	}
 	defer k.rotating.Unlock()
 	r, out, err := k.planRotation(force)
@@ -32,14 +32,14 @@ func (k *keyManager) RotateKey(ctx context.Context, by string, force bool, progr
 		return out, err
 	}
 
-	k.log.Info("replacing the cluster's key", "by", by, "without", strings.Join(out.LeftOut, ","))
+	k.log.Info("rotating the cluster key", "by", by, "without", strings.Join(out.LeftOut, ","))
 	all := strings.Join(out.Machines, ", ")
-	state := "the key has not been changed"
+	state := "the key was not changed"
 	r.Call = k.callKeeper
 	r.Done = func(ctx context.Context, s rotation.Step) error {
 		switch s {
 		case rotation.Confirm:
-			state = "the change of the key is not finished, and no machine is locked out"
+			state = "the key rotation is incomplete, but no node is locked out"
 		case rotation.Accept:
 			progress("1/3 the new key is accepted on " + all)
 		case rotation.Send:
@@ -47,18 +47,19 @@ func (k *keyManager) RotateKey(ctx context.Context, by string, force bool, progr
 			if err := process.Pause(ctx, drainDelay); err != nil {
 				return err
 			}
-			ctx, cancel := context.WithTimeoutCause(ctx, replyTimeout, errors.New("a witness still keeps a log that is sealed with the old key"))
+			ctx, cancel := context.WithTimeoutCause(ctx, replyTimeout, errors.New("a witness still holds cluster state "+
+				"authenticated with the old key"))
 			defer cancel()
 			return k.view.awaitStatus(ctx, k.witnessesUseNewKey)
 		case rotation.Drop:
-			progress("3/3 the old key is dropped on " + all)
+			progress("3/3 the old key is removed on " + all)
 		}
 		return nil
 	}
 	id, err := r.Run(ctx)
 	if err != nil {
 		k.log.Warn(state, "error", err)
-		return out, control.Errorf(api.CodeAgain, "%v\n%s; when that is mended, run haven key rotate again", err, state)
+		return out, control.Errorf(api.CodeAgain, "%v\n%s; fix the cause, then run haven key rotate again", err, state)
 	}
 
 	// A script may read the status next. The key is replaced even if that lags.
@@ -77,12 +78,12 @@ func (k *keyManager) planRotation(force bool) (r rotation.Rotation, out control.
 		return r, out, errHeartbeatKeys
 	}
 	if k.self.witness {
-		return r, out, control.Errorf(api.CodeNoPermission, "a witness cannot replace the key: run this on a node")
+		return r, out, control.Errorf(api.CodeNoPermission, "a witness cannot rotate the key: run this command on a node")
 	}
 	s := k.view.status.Load()
 	r.Members = memberNames(s)
 	if err := k.readyToRotate(r.Members); err != nil {
-		return r, out, control.Errorf(api.CodeNoQuorum, "%v\nthe key has not been changed", err)
+		return r, out, control.Errorf(api.CodeNoQuorum, "%v\nthe key was not changed", err)
 	}
 	for _, n := range s.Nodes {
 		if n.Name == k.self.node || health.Present(n) {
@@ -93,8 +94,9 @@ func (k *keyManager) planRotation(force bool) (r rotation.Rotation, out control.
 		}
 	}
 	if len(out.LeftOut) > 0 && !force {
-		return r, out, control.Errorf(api.CodeUnsafe, "away: %s. A machine that misses the new key is locked out, so the key has not been changed\n"+
-			"bring it back first; or go on without it, and copy the key to it before its daemon starts: haven key rotate --force",
+		return r, out, control.Errorf(api.CodeUnsafe, "offline: %s. The key was not changed, "+
+			"because a node that misses the new key is locked out\nbring it online first; "+
+			"or run haven key rotate --force, and copy the key to it before starting havend there",
 			strings.Join(out.LeftOut, ", "))
 	}
 	return r, out, nil
@@ -115,9 +117,9 @@ func (k *keyManager) readyToRotate(members []string) error {
 	case k.self.witness:
 		return nil // it invites nobody, and its status lags
 	case !s.Quorum:
-		return errors.New("the key is replaced only while the cluster can decide: haven status")
+		return errors.New("cannot rotate the key without quorum: see haven status")
 	case s.Pending != "" || !slices.Equal(members, memberNames(s)):
-		return errors.New("the key is not replaced while a configuration is pending, or machines join or leave: haven status")
+		return errors.New("cannot rotate the key while a configuration is pending or nodes are joining or leaving: see haven status")
 	}
 	return nil
 }
@@ -137,7 +139,7 @@ func (k *keyManager) callKeeper(
 	reply, err := k.peers.call(ctx, machine, methodRotate, asJSON(r)) // also to itself: its disk may hang too
 	switch {
 	case err != nil:
-		return answer, fmt.Errorf("no answer within %s", replyTimeout)
+		return answer, fmt.Errorf("no response within %s", replyTimeout)
 	case reply.Code != int(api.CodeOK):
 		return answer, errors.New(reply.Text)
 	}

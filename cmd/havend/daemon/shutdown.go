@@ -28,8 +28,8 @@ func (d *daemon) fail(err error) {
 // restartAfterRevert ends a daemon whose machine was reverted to a memory snapshot. To the other nodes, all its
 // counters and times are old. The next daemon has new ones, and adopts the services as after a crash.
 func (d *daemon) restartAfterRevert(peer string) {
-	d.fail(fmt.Errorf("this machine was reverted to a memory snapshot (%s has packets that this daemon has not sent yet): "+
-		"havend has to restart to rejoin, which systemd does by itself", peer))
+	d.fail(fmt.Errorf("this host was reverted to a memory snapshot (%s has received packets that this daemon has not sent "+
+		"yet): havend must restart to rejoin, which systemd does automatically", peer))
 }
 
 // shutDown announces an orderly shutdown to systemd and the other nodes.
@@ -50,7 +50,7 @@ func (d *daemon) handleSignal(sig os.Signal) {
 		go d.configurator.reloadOnSignal()
 		return
 	}
-	d.log.Info("asked to leave", "signal", sig.String())
+	d.log.Info("shutdown requested", "signal", sig.String())
 	d.inbox.put(protocol.Leave{})
 }
 
@@ -59,7 +59,7 @@ func (d *daemon) handleSignal(sig os.Signal) {
 func (d *daemon) shutDownRemoved(reason string) error {
 	text := reason + ". To join a cluster again: haven leave, then haven join; or empty " + d.settings.StateDir
 	if err := atomicfile.WriteSynced(d.settings.RemovedFile(), []byte(text+"\n"), 0o600, os.Geteuid(), os.Getegid()); err != nil {
-		d.log.Error("cannot note that this node has been removed: systemctl disable "+cmp.Or(d.unit, "havend"), "error", err)
+		d.log.Error("cannot record that this node was removed: run systemctl disable "+cmp.Or(d.unit, "havend"), "error", err)
 	}
 	d.admission.wakeLeave()
 	_ = d.shutDown(reason)

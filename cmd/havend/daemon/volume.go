@@ -15,7 +15,7 @@ import (
 func (d *daemon) Volume(ctx context.Context, r control.VolumeRequest) (json.RawMessage, error) {
 	cfg := d.view.active.Load().config
 	if n, ok := cfg.Node(r.Node); !ok || n.Witness { // a witness must not supply a resource file
-		return nil, control.NotFound("there is no node %s", r.Node)
+		return nil, control.NotFound("unknown node %q", r.Node)
 	}
 
 	var reply rpc.Reply
@@ -28,7 +28,7 @@ func (d *daemon) Volume(ctx context.Context, r control.VolumeRequest) (json.RawM
 	if err != nil {
 		return nil, &control.Error{
 			Code: api.CodeTimeout,
-			Text: fmt.Sprintf("node %s has not answered: repeat the command when it is online", r.Node),
+			Text: fmt.Sprintf("no response from node %s: repeat the command when it is online", r.Node),
 		}
 	}
 	if code := api.Code(reply.Code); code != api.CodeOK {

@@ -14,7 +14,7 @@ import (
 func (d *daemon) readFile(digest string) {
 	r, err := d.settings.ConfigSource().Read()
 	if err != nil {
-		d.log.Error("this node runs with the configuration in its store, and its file cannot be used: haven configure diff",
+		d.log.Error("the configuration file is invalid, so this node is using the stored configuration: see haven configure diff",
 			"error", configfile.FirstError(err))
 	}
 	if r == nil {
@@ -22,7 +22,7 @@ func (d *daemon) readFile(digest string) {
 	}
 	logWarnings(d.log, r.Warnings)
 	if r.Loaded.Digest != digest && !r.Loaded.Cluster.IsWitness(d.self.node) { // the status compares a witness's file
-		d.log.Warn("this node runs with the configuration in its store, and its file has another one: haven configure diff",
+		d.log.Warn("the configuration file differs from the stored configuration, which this node is using: see haven configure diff",
 			"store", digest, "file", r.Loaded.Digest)
 	}
 	d.inbox.put(protocol.FileRead{Config: r.Loaded.Cluster, Digest: r.Loaded.Digest})

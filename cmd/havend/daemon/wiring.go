@@ -34,12 +34,12 @@ func (d *daemon) initCore(lease clock.Instant) error {
 	case errors.Is(err, store.ErrInUse):
 		return err
 	case errors.Is(err, store.ErrOlderFormat), errors.Is(err, store.ErrNewerFormat):
-		return startup.TemporaryError{What: "cannot use its store", Cause: err}
+		return startup.TemporaryError{What: "cannot use its state directory", Cause: err}
 	case errors.Is(err, store.ErrDamaged):
-		err = fmt.Errorf("%w; if another node has the cluster's log, move that file away: this node then fetches it", err)
-		return startup.TemporaryError{What: "waits for its store", Cause: err}
+		err = fmt.Errorf("%w; if another node has the cluster state, move that file aside, and this node will fetch it again", err)
+		return startup.TemporaryError{What: "is waiting for its state directory", Cause: err}
 	case err != nil:
-		return startup.TemporaryError{What: "waits for its disk, and cannot join the cluster until it works", Cause: err}
+		return startup.TemporaryError{What: "is waiting for its disk, and cannot join the cluster until it works", Cause: err}
 	}
 
 	d.loopStats.started = sysclock.Now().Boot

@@ -67,16 +67,16 @@ func (s *Settings) CheckRemoved() error {
 // come up late. So the store is taken for a copy of another node's only if nothing matches.
 func (s *Settings) verifyIdentity(state State, previous *predecessor) (State, error) {
 	if s.Node != "" && !standard.HostMatchesNode(s.Node, state.Node) {
-		return state, PermanentError{Err: s.wrongNodeError(state.Node, "--node says "+s.Node)}
+		return state, PermanentError{Err: s.wrongNodeError(state.Node, "--node is "+s.Node)}
 	}
 	if host := s.MismatchedHostName(state.Node); host != "" && previous == nil && !hasAddressOf(state.Node, state.Core.Members()) {
-		return state, TemporaryError{"waits, because its store may be another machine's",
-			s.wrongNodeError(state.Node, "this machine is called "+host+", and has none of that node's addresses")}
+		return state, TemporaryError{"is waiting, because its stored state may belong to another host",
+			s.wrongNodeError(state.Node, "this host is named "+host+", and has none of that node's addresses")}
 	}
 	return state, nil
 }
 
 func (s *Settings) wrongNodeError(node, mismatch string) error {
-	return fmt.Errorf("the store in %s belongs to node %s, but %s: if this is %[2]s, give it its name back; otherwise empty that directory",
+	return fmt.Errorf("the state in %s belongs to node %s, but %s: if this is %[2]s, restore its name; otherwise empty that directory",
 		s.StateDir, node, mismatch)
 }

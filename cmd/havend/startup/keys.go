@@ -77,7 +77,7 @@ func (s *Settings) startKeys(previous *predecessor) (*key.Ring, error) {
 	}
 	keys, err := s.ReadKeys()
 	if err != nil {
-		return nil, TemporaryError{"waits for the cluster's key, which every other node has", err}
+		return nil, TemporaryError{"is waiting for the cluster key (copy it from another node)", err}
 	}
 	return key.NewRing(keys), nil
 }
@@ -85,13 +85,13 @@ func (s *Settings) startKeys(previous *predecessor) (*key.Ring, error) {
 // CheckKeyKind keeps a node from starting with a witness key: its peers would reject its packets.
 func (s *Settings) CheckKeyKind(state State) error {
 	if state.Keys.IsWitness() && !state.IsWitness() {
-		return TemporaryError{"waits for the nodes' key", s.WitnessKeyError()}
+		return TemporaryError{"is waiting for the nodes' key", s.WitnessKeyError()}
 	}
 	return nil
 }
 
 // WitnessKeyError returns the error for a node whose key file has only a witness key.
 func (s *Settings) WitnessKeyError() error {
-	return fmt.Errorf("%s has only a witness key, and this machine is no witness: copy the file from a node (scp -p)",
+	return fmt.Errorf("%s contains only a witness key, but this host is not a witness: copy the file from a node (scp -p)",
 		s.KeyFile())
 }

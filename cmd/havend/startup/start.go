@@ -82,8 +82,8 @@ func (s *Settings) loadWithoutLog(node string) (*Files, error) {
 	file, err := s.Load()
 	hostNameDiffers := node != "" && s.MismatchedHostName(node) != ""
 	if err == nil && hostNameDiffers && !hasAddressOf(file.Node, file.Loaded.Cluster.Nodes) {
-		err = TemporaryError{"waits, because its host name may be wrong",
-			s.wrongNodeError(node, "this machine is called "+file.Node+", and has no address of "+file.Node)}
+		err = TemporaryError{"is waiting, because its hostname may be wrong",
+			s.wrongNodeError(node, "this host is named "+file.Node+", and has no address of "+file.Node)}
 	}
 	if err == nil || node == "" {
 		return file, err
@@ -121,8 +121,8 @@ func (s *Settings) DryRun() error {
 		return fmt.Errorf("a new daemon would not start: %w", s.WitnessKeyError())
 	}
 	if usable && !key.Compatible(state.Keys.Keys().IDs(), next.IDs()) {
-		return fmt.Errorf("a new daemon would be cut off from the other nodes: %s and the running daemon do not accept each other's key; %s",
-			s.KeyFile(), "put the previous file back, or write new ones everywhere with haven key rotate")
+		return fmt.Errorf("a new daemon would be isolated from the other nodes: %s does not match the running daemon's key; %s",
+			s.KeyFile(), "restore the previous file, or distribute a new key with haven key rotate")
 	}
 	return nil
 }
