@@ -37,117 +37,117 @@ func counter(name, help string, labels ...string) *family {
 }
 
 var (
-	buildInfo = gauge("build_info", "Always 1; the version of this daemon.", "version", "cluster", "node")
-	verdict   = gauge("health", "The verdict of haven status: 0 all is well, 1 warning, 2 a group does not run or there is no coordinator.")
+	buildInfo = gauge("build_info", "Always 1, labelled with the version of the daemon.", "version", "cluster", "node")
+	verdict   = gauge("health", "Cluster health as in haven status: 0 OK, 1 WARN, 2 CRIT (a group is down, or quorum is lost).")
 
-	quorum        = gauge("cluster_quorum", "1 while a coordinator with a majority is in contact with this node.")
-	alone         = gauge("cluster_alone", "1 while one of two nodes decides alone.")
+	quorum        = gauge("cluster_quorum", "1 if this node has quorum.")
+	alone         = gauge("cluster_alone", "1 if one node of a two-node cluster is running without its peer.")
 	coordinator   = gauge("cluster_coordinator", "1 for the coordinator, as seen by this node.", "node")
-	tiebreaker    = gauge("cluster_tiebreaker", "1 for the node that holds the tie-breaking vote; absent while none does.", "node")
-	isCoordinator = gauge("coordinator", "1 on the coordinator.")
-	term          = gauge("cluster_term", "The coordinator's term: it rises with every election.")
-	index         = gauge("cluster_log_index", "The newest entry of the log that this node has applied.")
-	maintenance   = gauge("cluster_maintenance", "1 while the whole cluster is in maintenance.")
-	pending       = gauge("configuration_pending", "1 while a configuration is stored but not in force yet.")
-	fileDiffers   = gauge("configuration_file_differs", "1 while this node's file is not the configuration in force.")
+	tiebreaker    = gauge("cluster_tiebreaker", "1 for the node that holds the tiebreaker vote; absent if none does.", "node")
+	isCoordinator = gauge("coordinator", "1 if this node is the coordinator.")
+	term          = gauge("cluster_term", "Election term; increases with every coordinator election.")
+	index         = gauge("cluster_log_index", "Index of the last cluster state change applied on this node.")
+	maintenance   = gauge("cluster_maintenance", "1 if the whole cluster is in maintenance mode.")
+	pending       = gauge("configuration_pending", "1 if a new configuration is stored but not yet active.")
+	fileDiffers   = gauge("configuration_file_differs", "1 if this node's configuration file differs from the active configuration.")
 
-	nodeState   = gauge("node_state", "1 for the state that a node is in.", "node", "state")
-	nodeUp      = gauge("node_in_contact", "1 while a node is in contact.", "node")
-	nodeLate    = gauge("node_late_silences", "Silences of a node longer than warntime since the coordinator was elected.", "node")
-	nodeFencing = gauge("node_fencing_pending", "1 while a node is to be fenced and has not been.", "node")
-	nodeDisk    = gauge("node_disk_ok", "1 while a node can write its part of the cluster's log, 0 while it cannot.",
+	nodeState   = gauge("node_state", "1 for the current state of a node.", "node", "state")
+	nodeUp      = gauge("node_in_contact", "1 if a node is reachable.", "node")
+	nodeLate    = gauge("node_late_silences", "Heartbeat gaps longer than warntime since the last coordinator election.", "node")
+	nodeFencing = gauge("node_fencing_pending", "1 if fencing of a node is pending.", "node")
+	nodeDisk    = gauge("node_disk_ok", "1 if a node can write the cluster state to disk.",
 		"node")
-	nodeDiskLow  = gauge("node_disk_low", "1 while disk space is low where a node writes the cluster's log.", "node")
-	nodeDiskSlow = gauge("node_disk_slow", "1 while that disk is too slow for a failover in time, or hangs.", "node")
+	nodeDiskLow  = gauge("node_disk_low", "1 if the disk that holds the cluster state is almost full.", "node")
+	nodeDiskSlow = gauge("node_disk_slow", "1 if the disk that holds the cluster state hangs or is slow enough to delay a failover.", "node")
 	deviceUp     = gauge("fence_device_ok",
-		"1 when this node's last check of a fence device passed, 0 when it failed; absent before the first one.", "device", "agent")
+		"1 if this node's last check of a fence device passed; absent before the first check.", "device", "agent")
 	checkOK = gauge("check_ok",
-		"1 while a check (NAME, or GROUP/RESOURCE) passes on a node, 0 while it fails; absent while that is not known.", "check", "node")
-	groupState    = gauge("group_state", "1 for the state that a group is in.", "group", "state")
+		"1 if a health check (NAME or GROUP/RESOURCE) passes on a node; absent if unknown.", "check", "node")
+	groupState    = gauge("group_state", "1 for the current state of a group.", "group", "state")
 	groupOwner    = gauge("group_owner", "1 for the node that owns a group.", "group", "node")
-	groupTakeover = gauge("group_takeover", "1 for the node that would take a running group over now.", "group", "node")
+	groupTakeover = gauge("group_takeover", "1 for the current failover target of a running group.", "group", "node")
 	groupReady    = gauge("group_failover_ready",
-		"1 while a running group would survive the loss of any one node without a known risk; absent while it does not run.", "group")
-	groupHere        = gauge("group_here", "1 while this node owns a group.", "group")
-	groupWanted      = gauge("group_wanted", "1 while a group should run.", "group")
-	groupMaintenance = gauge("group_maintenance", "1 while a group is in maintenance or unmanaged.", "group")
-	resource         = gauge("resource_state", "1 for the state that a resource is in on its owner.", "group",
+		"1 if a group would survive the loss of any one node with no known risk; absent if it is not running.", "group")
+	groupHere        = gauge("group_here", "1 if this node owns a group.", "group")
+	groupWanted      = gauge("group_wanted", "1 if a group should be running.", "group")
+	groupMaintenance = gauge("group_maintenance", "1 if a group is in maintenance mode or unmanaged.", "group")
+	resource         = gauge("resource_state", "1 for the current state of a resource on its owner.", "group",
 		"resource", "state")
 	failures = gauge("resource_failures",
-		"Failures of a resource on a node that have not expired or been cleared.", "group", "resource", "node")
+		"Fail count of a resource on a node.", "group", "resource", "node")
 
 	databaseExposure = gauge("database_exposure",
-		"1 for what the loss of a database's primary would cost now: none, lag, alone, waiting; absent while no primary runs.", "group", "exposure")
-	databaseRole   = gauge("database_role", "1 for the role of a node's server.", "group", "node", "role")
-	databaseInSync = gauge("database_replica_in_sync", "1 while a replica is connected and in sync.", "group", "node")
+		"1 for the current risk if the primary fails: none, lag, alone or waiting; absent without a primary.", "group", "exposure")
+	databaseRole   = gauge("database_role", "1 for the role of the database server on a node.", "group", "node", "role")
+	databaseInSync = gauge("database_replica_in_sync", "1 if a replica is connected and in sync.", "group", "node")
 	databaseLag    = gauge("database_replica_lag_seconds",
-		"The age of the oldest write that a replica has not applied; absent while it is not connected.", "group", "node")
-	databaseTakeover = gauge("database_replica_can_take_over", "1 while a replica could be promoted.", "group", "node")
+		"Replication lag: the age of the oldest unapplied write; absent if the replica is disconnected.", "group", "node")
+	databaseTakeover = gauge("database_replica_can_take_over", "1 if a replica can be promoted.", "group", "node")
 	databaseAside    = gauge("database_kept_aside",
-		"Files and directories in which a node keeps data that the primary may lack.", "group", "node")
+		"Backups on a node of diverged data, which may be missing on the primary.", "group", "node")
 
-	linkUp  = gauge("link_up", "1 while a link to another node is up.", "peer", "link")
-	linkRTT = gauge("link_rtt_seconds", "The newest round-trip time of a link; absent before the first one.", "peer",
+	linkUp  = gauge("link_up", "1 if a link to a peer is up.", "peer", "link")
+	linkRTT = gauge("link_rtt_seconds", "Latest round-trip time of a link; absent before the first measurement.", "peer",
 		"link")
-	linkSize = gauge("link_packet_bytes", "The largest packet that reaches the peer; absent before it is known.",
+	linkSize = gauge("link_packet_bytes", "Size of the largest packet that reaches the peer; absent until measured.",
 		"peer", "link")
-	linkMTU    = gauge("link_mtu_bytes", "The path MTU that this node assumes; if the link carries less, large packets are lost.", "peer", "link")
+	linkMTU    = gauge("link_mtu_bytes", "Path MTU assumed by this node; large packets are lost if the real MTU is lower.", "peer", "link")
 	linkProbes = counter("link_probes_total", "Probes sent on a link.", "peer", "link")
-	linkLost   = counter("link_probes_lost_total", "Probes on a link that were not answered.", "peer", "link")
+	linkLost   = counter("link_probes_lost_total", "Unanswered probes on a link.", "peer", "link")
 
-	alertSent   = counter("alerts_sent_total", "Events that an alert has delivered.", "alert", "via")
-	alertFailed = counter("alerts_failed_total", "Events that an alert could not deliver, after the last retry.",
+	alertSent   = counter("alerts_sent_total", "Alert events delivered.", "alert", "via")
+	alertFailed = counter("alerts_failed_total", "Alert events that were still undelivered after the last retry.",
 		"alert", "via")
-	alertDropped = counter("alerts_dropped_total", "Events that were dropped because the queue was full.", "alert", "via")
-	alertWaiting = gauge("alerts_waiting", "Events queued for delivery.", "alert", "via")
+	alertDropped = counter("alerts_dropped_total", "Alert events dropped because the queue was full.", "alert", "via")
+	alertWaiting = gauge("alerts_waiting", "Alert events queued for delivery.", "alert", "via")
 
 	directorRole = gauge("director_role", "1 for this node's role in a director: active, standby, everywhere.",
 		"director", "role")
 	directorServers = gauge("director_servers",
-		"Real servers of a director, each counted once: all of them, those that are up, those drained or disabled.", "director", "state")
-	directorTrouble = gauge("director_trouble", "1 while the kernel's table cannot be updated.", "director")
+		"Number of real servers of a director by state: all, up, drained, disabled.", "director", "state")
+	directorTrouble = gauge("director_trouble", "1 if the kernel's IPVS table cannot be updated.", "director")
 	directorRepair  = gauge("director_repaired_timestamp_seconds",
-		"When an external change to the table was last undone; absent: never.", "director")
-	directorSync = gauge("director_sync_state", "1 for the state of the kernel's connection synchronisation.",
+		"Time when an external change to the IPVS table was last reverted; absent if never.", "director")
+	directorSync = gauge("director_sync_state", "1 for the current state of IPVS connection synchronisation.",
 		"director", "state")
 
-	serviceWeight = gauge("director_service_weight", "Sum of the weights that serve a virtual service now.",
+	serviceWeight = gauge("director_service_weight", "Total weight of the available real servers of a virtual service.",
 		"director", "service")
 	serviceQuorum = gauge("director_service_quorum",
-		"Minimum sum of weights that the pool of a virtual service needs.", "director", "service")
-	serviceLost     = gauge("director_service_quorum_lost", "1 while the pool is below its quorum.", "director", "service")
-	serviceFallback = gauge("director_service_fallback_in_use", "1 while the fallback server serves.", "director",
+		"Minimum total weight that a virtual service requires.", "director", "service")
+	serviceLost     = gauge("director_service_quorum_lost", "1 if the total weight of a virtual service is below its quorum.", "director", "service")
+	serviceFallback = gauge("director_service_fallback_in_use", "1 if the fallback server is in use.", "director",
 		"service")
 	serviceConns = counter("director_service_connections_total",
-		"Connections to a virtual service since it came into this node's table.", "director", "service")
+		"Connections to a virtual service since it was added to this node's IPVS table.", "director", "service")
 	serviceBytes = counter("director_service_bytes_total",
-		"Bytes through a virtual service since it came into this node's table.", "director", "service", "direction")
+		"Bytes through a virtual service since it was added to this node's IPVS table.", "director", "service", "direction")
 	servicePackets = counter("director_service_packets_total",
-		"Packets through a virtual service since it came into this node's table.", "director", "service", "direction")
+		"Packets through a virtual service since it was added to this node's IPVS table.", "director", "service", "direction")
 
 	serverUp = gauge("director_server_up",
-		"1 while the checks find a real server up; 0 when it is down or has no result yet.", "director", "service", "server")
+		"1 if a real server passes its health check; 0 if it is down or not yet checked.", "director", "service", "server")
 	serverWeight = gauge("director_server_weight",
-		"The weight that the kernel has for a real server; 0 when it is not in the table.", "director", "service", "server")
+		"Weight of a real server in the IPVS table; 0 if it is not in the table.", "director", "service", "server")
 	serverConfigured = gauge("director_server_configured_weight",
-		"The configured weight of a real server, which it has when it is up.", "director", "service", "server")
-	serverOrdered = gauge("director_server_ordered_away", "1 while an operator has drained or disabled a real server.",
+		"Configured weight of a real server.", "director", "service", "server")
+	serverOrdered = gauge("director_server_ordered_away", "1 if an operator has drained or disabled a real server.",
 		"director", "service", "server")
-	serverOpen = gauge("director_server_connections", "Connections to a real server in this node's table now.",
+	serverOpen = gauge("director_server_connections", "Current connections to a real server on this node.",
 		"director", "service", "server", "state")
 	serverConns = counter("director_server_connections_total",
-		"Connections to a real server since it came into this node's table.", "director", "service", "server")
+		"Connections to a real server since it was added to this node's IPVS table.", "director", "service", "server")
 	serverBytes = counter("director_server_bytes_total",
-		"Bytes to and from a real server since it came into this node's table.", "director", "service", "server", "direction")
+		"Bytes to and from a real server since it was added to this node's IPVS table.", "director", "service", "server", "direction")
 
-	checkTargets  = gauge("check_targets", "Real servers that this node checks, one for each way to check them.")
-	checkRunning  = gauge("checks_running", "Probes under way.")
-	checkWaiting  = gauge("checks_waiting", "Probes that are due and wait for a free slot.")
+	checkTargets  = gauge("check_targets", "Distinct pairs of real server and health check on this node.")
+	checkRunning  = gauge("checks_running", "Probes in progress.")
+	checkWaiting  = gauge("checks_waiting", "Probes that are due and waiting for a free slot.")
 	checksStarted = counter("checks_total", "Probes started, including retries.")
-	checksFailed  = counter("checks_failed_total", "Probes that have failed.")
+	checksFailed  = counter("checks_failed_total", "Failed probes.")
 
 	// lateness is a histogram that the engine keeps itself.
-	lateness = define(prometheus.UntypedValue, "check_lateness_seconds", "How long after they were due the probes began.")
+	lateness = define(prometheus.UntypedValue, "check_lateness_seconds", "Delay between the scheduled and the actual start of a probe.")
 )
 
 // collector reads the source at each scrape.

@@ -58,21 +58,21 @@ func New(s Source) *Metrics {
 		running:  map[uint64]runningOperation{},
 		late: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "haven_loop_lateness_seconds",
-			Help:    "How late the daemon woke up for its next decision or heartbeat.",
+			Help:    "Scheduling latency of the daemon's event loop.",
 			Buckets: prometheus.ExponentialBuckets(.00025, 2, 15),
 		}),
 		operations: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "haven_operation_duration_seconds",
-			Help:    "How long operations of agents took, from the decision to the result.",
+			Help:    "Duration of resource agent operations.",
 			Buckets: []float64{.005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 120, 300},
 		}, []string{"agent", "action", "outcome"}),
 		moves: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "haven_group_moves_total",
-			Help: "Moves and failovers of a group since this daemon started.",
+			Help: "Switchovers and failovers of a group since this daemon started.",
 		}, []string{"group"}),
 		repairs: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "haven_director_repairs_total",
-			Help: "How often an external change to a director's table was undone since this daemon started.",
+			Help: "External changes to the IPVS table that were reverted since this daemon started.",
 		}, []string{"director"}),
 	}
 	m.registry.MustRegister(m.late, m.operations, m.moves, m.repairs, &collector{s, m.moves},

@@ -6,7 +6,7 @@ rule_files: [haven.rules.yml]
 evaluation_interval: 15s
 
 tests:
-  - name: all is well
+  - name: healthy cluster
     interval: 15s
     input_series:
       - {series: 'up{cluster="office",instance="n1",job="haven"}', values: 1x240}
@@ -31,8 +31,8 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS', eval_time: 1h, exp_samples: []}
 
-  # In "office", n1 is cut off: it has stopped web, but still reports owning it. n2 runs it.
-  # In "lab", a group of the same name runs nowhere, and another one is blocked.
+  # In "office", n1 is isolated: it has stopped web, but still reports owning it. n2 runs it.
+  # In "lab", a group of the same name is down, and another one is blocked.
   - name: two clusters with groups of one name
     interval: 15s
     input_series:
@@ -64,9 +64,9 @@ tests:
         eval_time: 5m
         exp_alerts:
           - exp_labels: {severity: critical, cluster: lab, group: web}
-            exp_annotations: {summary: Group web of cluster lab does not run., do: haven status --why}
+            exp_annotations: {summary: Group web of cluster lab is DOWN., fix: Run haven status to see the cause.}
 
-  - name: a group that somebody works on is not down, until it is forgotten
+  - name: a group in maintenance alerts only after four hours
     interval: 1m
     input_series:
       - {series: 'haven_cluster_quorum{cluster="office",instance="n1"}', values: 1x300}
@@ -80,7 +80,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="HavenMaintenanceForgotten", group="web"}', value: 1}
 
-  - name: two nodes that do not hear each other both run a group
+  - name: split brain
     interval: 15s
     input_series:
       - {series: 'haven_group_here{cluster="office",instance="n1",group="web"}', values: 1x40}
@@ -92,9 +92,9 @@ tests:
       - expr: sum by (alertname, cluster, group) (ALERTS{alertstate="firing"})
         eval_time: 5m
         exp_samples:
-          - {labels: '{alertname="HavenTwoOwners", cluster="office", group="web"}', value: 1}
+          - {labels: '{alertname="HavenSplitBrain", cluster="office", group="web"}', value: 1}
 
-  - name: nobody decides, and then nobody answers
+  - name: quorum loss, then all nodes unreachable
     interval: 15s
     input_series:
       - {series: 'up{cluster="office",instance="n1",job="haven"}', values: 1x20 0x60}
@@ -106,9 +106,9 @@ tests:
         exp_samples: [{labels: '{alertname="HavenNoQuorum", cluster="office"}', value: 1}]
       - expr: sum by (alertname, cluster) (ALERTS{alertstate="firing"})
         eval_time: 10m
-        exp_samples: [{labels: '{alertname="HavenGone", cluster="office"}', value: 1}]
+        exp_samples: [{labels: '{alertname="HavenClusterUnreachable", cluster="office"}', value: 1}]
 
-  - name: a node that cannot be fenced, the device that should have done it, and a check
+  - name: fencing, a fence device and a health check fail
     interval: 15s
     input_series:
       - {series: 'haven_check_ok{cluster="office",instance="n1",check="haproxy",node="n1"}', values: 0x40}
@@ -140,7 +140,7 @@ tests:
           - {labels: '{alertname="HavenLinkDown", link="1", peer="n2"}', value: 1}
 
   # Both nodes count each move. One move is reported; three in an hour are too many.
-  - name: a group that goes to and fro
+  - name: a flapping group
     interval: 1m
     input_series:
       - {series: 'haven_group_moves_total{cluster="office",instance="n1",group="web"}', values: 0x9 1x9 2x9 3x60}
@@ -185,7 +185,7 @@ tests:
           - {labels: '{alertname="HavenDirectorDown", director="www"}', value: 1}
           - {labels: '{alertname="HavenServerDown", director="www", server="10.0.0.21:80"}', value: 1}
 
-  - name: a busy machine, a mail server that refuses, and something else
+  - name: scheduling latency, undelivered mail and a lasting warning
     interval: 15s
     input_series:
       - {series: 'haven_loop_lateness_seconds_bucket{cluster="office",instance="n1",le="0.128"}', values: 0+90x80}
@@ -198,6 +198,6 @@ tests:
       - expr: sum by (alertname, cluster) (ALERTS{alertstate="firing"})
         eval_time: 18m
         exp_samples:
-          - {labels: '{alertname="HavenBusy", cluster="office"}', value: 1}
-          - {labels: '{alertname="HavenNobodyTold", cluster="office"}', value: 1}
-          - {labels: '{alertname="HavenAmiss", cluster="office"}', value: 1}
+          - {labels: '{alertname="HavenSchedulingLatency", cluster="office"}', value: 1}
+          - {labels: '{alertname="HavenAlertDeliveryFailed", cluster="office"}', value: 1}
+          - {labels: '{alertname="HavenClusterDegraded", cluster="office"}', value: 1}

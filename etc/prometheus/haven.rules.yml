@@ -2,7 +2,7 @@
 #
 # Every series needs a label "cluster", set by the scrape configuration there. Without it, two
 # clusters with a group "web" hide each other's faults. Cluster-wide rules query
-# nodes with quorum only, because a node that is cut off has stale data.
+# nodes with quorum only, because an isolated node has stale data.
 #
 #   critical   clients notice it, or soon will: page the operator
 #   warning    it can wait until morning
@@ -10,21 +10,21 @@
 groups:
   - name: haven
     rules:
-      - alert: HavenGone
+      - alert: HavenClusterUnreachable
         expr: sum by (cluster) (up{job="haven"}) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No node of cluster {{ $labels.cluster }} answers Prometheus."
-          do: "On any node: haven status. If it answers, check the network between Prometheus and the nodes."
+          summary: "Prometheus cannot reach any node of cluster {{ $labels.cluster }}."
+          fix: "Run haven status on a node. If it works, check the network between Prometheus and the nodes."
 
       - alert: HavenNoQuorum
         expr: max by (cluster) (haven_cluster_quorum) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "No node of cluster {{ $labels.cluster }} sees a majority: nothing is started, and groups may have been stopped."
-          do: "haven status says which nodes are missing. Bring them back, or the network between them."
+          summary: "Cluster {{ $labels.cluster }} has lost quorum. No groups can start, and running groups may have been stopped."
+          fix: "Run haven status to see which nodes are unreachable. Start them, or repair the network."
 
       - alert: HavenGroupDown
         expr: |
@@ -34,33 +34,33 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Group {{ $labels.group }} of cluster {{ $labels.cluster }} does not run."
-          do: "haven status --why"
+          summary: "Group {{ $labels.group }} of cluster {{ $labels.cluster }} is DOWN."
+          fix: "Run haven status to see the cause."
 
       - alert: HavenGroupBlocked
         expr: max by (cluster, group) (haven_group_state{state="blocked"} and on (cluster, instance) haven_cluster_quorum == 1) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "A resource of group {{ $labels.group }} of cluster {{ $labels.cluster }} could not be stopped, so the group starts nowhere."
-          do: "haven status names the resource. Make sure that it has stopped, then: haven resource cleanup {{ $labels.group }}"
+          summary: "Group {{ $labels.group }} of cluster {{ $labels.cluster }} is blocked: a resource failed to stop."
+          fix: "Run haven status to see the resource. Make sure that it is stopped, then run haven resource cleanup {{ $labels.group }}"
 
-      # Count running groups only: a cut-off node still reports owning a group that it stopped.
-      - alert: HavenTwoOwners
+      # Count running groups only: an isolated node still reports owning a group that it stopped.
+      - alert: HavenSplitBrain
         expr: count by (cluster, group) (haven_group_here == 1 and on (cluster, instance, group) haven_group_state{state="running"}) > 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Group {{ $labels.group }} of cluster {{ $labels.cluster }} runs on two nodes."
-          do: "The nodes do not hear each other: haven link on both. When they do, one of them stops the group by itself."
+          summary: "Split brain: group {{ $labels.group }} of cluster {{ $labels.cluster }} is running on two nodes."
+          fix: "Run haven link on both nodes and repair the network. One node then stops the group automatically."
 
       - alert: HavenFencingFails
         expr: max by (cluster, node) (haven_node_fencing_pending) == 1
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Node {{ $labels.node }} of cluster {{ $labels.cluster }} has to be fenced, and is not known to be off yet."
-          do: "Check the machine. Only if you have made sure that it is off: haven node confirm-fenced {{ $labels.node }}"
+          summary: "Fencing of node {{ $labels.node }} of cluster {{ $labels.cluster }} has not succeeded."
+          fix: "Check the node. Only if you have verified that it is powered off, run haven node confirm-fenced {{ $labels.node }}"
 
       - alert: HavenDirectorDown
         expr: |
@@ -69,16 +69,16 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Too few servers are up behind {{ $labels.service }} of cluster {{ $labels.cluster }}."
-          do: "haven ipvs status says why each is down."
+          summary: "Too few real servers are up behind {{ $labels.service }} of cluster {{ $labels.cluster }}."
+          fix: "Run haven ipvs status to see why they are down."
 
       - alert: HavenCommitsWait
         expr: max by (cluster, group) (haven_database_exposure{exposure="waiting"} and on (cluster, instance) haven_cluster_quorum == 1) == 1
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "Commits to database {{ $labels.group }} of cluster {{ $labels.cluster }} wait for a replica."
-          do: "haven database {{ $labels.group }} says how to get one back."
+          summary: "Commits to database {{ $labels.group }} of cluster {{ $labels.cluster }} are blocked, waiting for a replica."
+          fix: "Run haven database {{ $labels.group }} to see how to restore a replica."
 
       - alert: HavenPrimaryAlone
         expr: max by (cluster, group) (haven_database_exposure{exposure="alone"} and on (cluster, instance) haven_cluster_quorum == 1) == 1
@@ -86,7 +86,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Database {{ $labels.group }} of cluster {{ $labels.cluster }} has no replica in sync, so it cannot fail over."
-          do: "haven database {{ $labels.group }} says how to get one back."
+          fix: "Run haven database {{ $labels.group }} to see how to restore a replica."
 
       - alert: HavenReplicaLags
         expr: max by (cluster, group, node) (haven_database_replica_lag_seconds and on (cluster, instance) haven_cluster_quorum == 1) >= 10
@@ -94,24 +94,24 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The replica of {{ $labels.group }} on {{ $labels.node }} of cluster {{ $labels.cluster }} is {{ $value | humanizeDuration }} behind."
-          do: "Look for load, locks and a slow disk on that node."
+          fix: "Check load, locks and disk latency on {{ $labels.node }}."
 
       - alert: HavenDataKeptAside
         expr: max by (cluster, group, node) (haven_database_kept_aside) > 0
         labels: {severity: info}
         annotations:
-          summary: "Node {{ $labels.node }} of cluster {{ $labels.cluster }} keeps data of {{ $labels.group }} aside that the primary may lack."
-          do: "haven database {{ $labels.group }} says where. Remove it when you no longer need it."
+          summary: "Node {{ $labels.node }} of cluster {{ $labels.cluster }} has a backup of diverged data of {{ $labels.group }}."
+          fix: "Run haven database {{ $labels.group }} to see its path. Recover any writes that the primary is missing, then delete it."
 
       - alert: HavenNodeLost
         expr: max by (cluster, node) (haven_node_in_contact and on (cluster, instance) haven_cluster_quorum == 1) == 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node }} is not in cluster {{ $labels.cluster }}. The other nodes run its groups, with less redundancy."
-          do: "Is it powered on? Then run on that node: systemctl status havend"
+          summary: "Node {{ $labels.node }} of cluster {{ $labels.cluster }} is offline. Redundancy is reduced."
+          fix: "Check that {{ $labels.node }} is powered on, then run systemctl status havend there."
 
-      # All links of a lost node are down: HavenNodeLost reports that once.
+      # All links of an offline node are down: HavenNodeLost reports that once.
       - alert: HavenLinkDown
         expr: |
           haven_link_up == 0
@@ -120,7 +120,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Link {{ $labels.link }} from {{ $labels.instance }} to {{ $labels.peer }} is down. Heartbeats use the other links."
-          do: "Run haven link on that node; then check the cable, switch and firewall of that link."
+          fix: "Run haven link on {{ $labels.instance }}, then check the link's cable, switch and firewall."
 
       - alert: HavenLinkLossy
         expr: |
@@ -129,38 +129,38 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Link {{ $labels.link }} from {{ $labels.instance }} to {{ $labels.peer }} loses {{ $value | humanizePercentage }} of its packets."
-          do: "Packet loss can cause needless failovers. Run haven link; then check the cable and the switch."
+          summary: "Link {{ $labels.link }} from {{ $labels.instance }} to {{ $labels.peer }} has {{ $value | humanizePercentage }} packet loss, which can cause false failovers."
+          fix: "Run haven link, then check the cable and the switch."
 
       - alert: HavenGroupMoved
         expr: max by (cluster, group) (increase(haven_group_moves_total[10m])) > 0
         labels: {severity: info}
         annotations:
           summary: "Group {{ $labels.group }} of cluster {{ $labels.cluster }} has moved to another node."
-          do: "haven history {{ $labels.group }} says why."
+          fix: "Run haven history {{ $labels.group }} to see why."
 
       - alert: HavenGroupFlapping
         expr: max by (cluster, group) (increase(haven_group_moves_total[1h])) > 2.5
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.group }} of cluster {{ $labels.cluster }} has moved {{ $value | humanize }} times within an hour."
-          do: "haven history {{ $labels.group }} says why. To keep it where it is meanwhile: haven resource maintenance {{ $labels.group }}"
+          fix: "Run haven history {{ $labels.group }} to see why. To suspend failover meanwhile, run haven resource maintenance {{ $labels.group }}"
 
       - alert: HavenFenceDeviceFails
         expr: haven_fence_device_ok == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Fence device {{ $labels.device }} does not work from {{ $labels.instance }}. It would fail when it is needed."
-          do: "Check its address, its password and the network to it."
+          summary: "Fence device {{ $labels.device }} fails its check from {{ $labels.instance }}, so fencing would fail."
+          fix: "Check the device's address, credentials and network connection."
 
       - alert: HavenCheckFails
         expr: min by (cluster, check, node) (haven_check_ok{check!~".*/.*"}) == 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Check {{ $labels.check }} fails on node {{ $labels.node }} of cluster {{ $labels.cluster }}: groups that need it go elsewhere."
-          do: "haven check says why."
+          summary: "Health check {{ $labels.check }} is failing on node {{ $labels.node }} of cluster {{ $labels.cluster }}. Groups that need it avoid that node."
+          fix: "Run haven check to see why."
 
       - alert: HavenServerDown
         expr: |
@@ -169,25 +169,25 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Server {{ $labels.server }} behind {{ $labels.service }} of cluster {{ $labels.cluster }} is down."
-          do: "haven ipvs status says why."
+          summary: "Real server {{ $labels.server }} behind {{ $labels.service }} of cluster {{ $labels.cluster }} is down."
+          fix: "Run haven ipvs status to see why."
 
-      - alert: HavenBusy
+      - alert: HavenSchedulingLatency
         expr: |
           histogram_quantile(0.99, rate(haven_loop_lateness_seconds_bucket[5m])) > 0.2
           or histogram_quantile(0.99, rate(haven_check_lateness_seconds_bucket[5m])) > 0.2
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The daemon on {{ $labels.instance }} is {{ $value | humanizeDuration }} late. If the delay nears deadtime, the node counts as lost."
-          do: "Check the load on that machine, and whether a hypervisor pauses it."
+          summary: "havend on {{ $labels.instance }} has a scheduling latency of {{ $value | humanizeDuration }}. At deadtime the node is declared offline."
+          fix: "Check the node's load, and whether a hypervisor is pausing it."
 
-      - alert: HavenNobodyTold
+      - alert: HavenAlertDeliveryFailed
         expr: increase(haven_alerts_failed_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: "Alert {{ $labels.alert }} on {{ $labels.instance }} could not be delivered by {{ $labels.via }}."
-          do: "Run on that node: haven alerts test"
+          fix: "Run haven alerts test on {{ $labels.instance }}."
 
       - alert: HavenMaintenanceForgotten
         expr: |
@@ -197,14 +197,14 @@ groups:
         for: 4h
         labels: {severity: warning}
         annotations:
-          summary: "Maintenance in cluster {{ $labels.cluster }} has lasted for four hours. Groups in maintenance do not fail over."
-          do: "haven status shows what is in maintenance, and the command that ends it."
+          summary: "Maintenance mode in cluster {{ $labels.cluster }} has been on for four hours. Groups in maintenance do not fail over."
+          fix: "Run haven status to see what is in maintenance and how to end it."
 
       # Any other problem: a full disk, a file that differs, a clock that is wrong.
-      - alert: HavenAmiss
+      - alert: HavenClusterDegraded
         expr: max by (cluster) (haven_health and on (cluster, instance) haven_cluster_quorum == 1) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "There is a problem in cluster {{ $labels.cluster }}."
-          do: "haven status shows the problem and its remedy."
+          summary: "Cluster {{ $labels.cluster }} has had a problem for 15 minutes."
+          fix: "Run haven status to see the cause and the fix."
