@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"flag"
 	"log/slog"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,8 +18,8 @@ import (
 	"haven/test/machine"
 )
 
-// TestPageInABrowser: the browser applies the style, a small cluster fits a laptop's screen, and nothing
-// is wider than a telephone. For screenshots: go test ./control/page -run InABrowser -artifacts.
+// TestPageInABrowser: the browser applies the style, a healthy cluster fits a laptop's screen, and nothing
+// is wider than a phone. For screenshots: go test ./control/page -run InABrowser -artifacts.
 func TestPageInABrowser(t *testing.T) {
 	b := openBrowser(t)
 	for _, c := range []struct {
@@ -28,19 +29,21 @@ func TestPageInABrowser(t *testing.T) {
 		fits                bool
 	}{
 		{"healthy", "", "light", goodDay(), 1366, true},
-		{"trouble", "", "light", badNight(), 1366, true},
-		{"dark", "&span=24h", "dark", badNight(), 1366, true},
+		{"trouble", "", "light", badNight(), 1366, false},
+		{"dark", "&span=24h", "dark", badNight(), 1366, false},
 		{"100-groups", "", "light", crowd(100), 1366, false},
 		{"databases", "", "light", databases(), 1366, false},
 		{"long-names", "", "light", longNames(), 1366, true},
-		{"telephone-long-names", "", "light", longNames(), 360, false},
-		{"telephone", "", "light", badNight(), 360, false},
-		{"telephone-moves", "", "dark", goodDay(), 360, false},
-		{"telephone-databases", "&span=7d", "light", databases(), 360, false},
+		{"phone-long-names", "", "light", longNames(), 360, false},
+		{"phone", "", "light", badNight(), 360, false},
+		{"phone-healthy", "", "light", goodDay(), 390, false},
+		{"phone-trouble", "", "light", badNight(), 390, false},
+		{"phone-moves", "", "dark", goodDay(), 360, false},
+		{"phone-databases", "&span=7d", "light", databases(), 360, false},
 	} {
-		b.call("Emulation.setDeviceMetricsOverride", object{"width": c.width, "height": 650, "deviceScaleFactor": 1, "mobile": false}, nil)
+		b.resize(c.width)
 		b.call("Emulation.setEmulatedMedia", object{"features": []object{{"name": "prefers-color-scheme", "value": c.scheme}}}, nil)
-		b.open(c.story, c.query)
+		b.open(New(c.story.source()), c.query)
 		want := map[string]string{"light": "rgb(246, 247, 249)", "dark": "rgb(20, 23, 27)"}[c.scheme]
 		if got := b.text(`getComputedStyle(document.body).backgroundColor`); got != want {
 			t.Errorf("%s: the background is %s", c.name, got)
@@ -52,15 +55,23 @@ func TestPageInABrowser(t *testing.T) {
 		if height := b.text(`"" + document.documentElement.scrollHeight`); c.fits && height != "650" {
 			t.Errorf("%s: the page is %s pixels high", c.name, height)
 		}
-		if flag.Lookup("test.artifacts").Value.String() == "true" {
-			var picture struct{ Data []byte }
-			b.call("Page.captureScreenshot", object{"captureBeyondViewport": true}, &picture)
-			b.must(os.WriteFile(filepath.Join(t.ArtifactDir(), c.name+".png"), picture.Data, 0o644))
+		if words := b.text(brokenWords); words != "" {
+			t.Errorf("%s: headings break inside %q", c.name, words)
 		}
+		b.screenshot(c.name)
 	}
-	b.open(badNight(), "")
+	b.checkDetails()
+	b.screenshot("phone-details")
+
+	// This one is docs/failover.png.
+	b.resize(1366)
+	b.open(Public(badNight().source(), http.NotFoundHandler(), func() []string { return nil }), "")
+	b.checkDetails()
+	b.screenshot("port")
+
+	b.open(New(badNight().source()), "")
 	b.checkScreenReader("heading group db does not run", "table Groups by nodes", "columnheader n1 online", "rowheader web running on n1",
-		"cell 10.0.0.100 running nginx running", "image on n1 since 02:47:02; outage from 02:47:00 for 2.1s", "region Last events")
+		"cell 10.0.0.100 running nginx running", "image on n1 since 02:47:02; down from 02:47:00 for 2.1 s", "region Recent events")
 	const warning = `getComputedStyle(document.querySelector(".old")).visibility`
 	fresh := b.text(`document.getAnimations().forEach(a => a.currentTime = 15000); ` + warning)
 	old := b.text(`document.getAnimations().forEach(a => a.currentTime = 31000); ` + warning)
@@ -69,14 +80,54 @@ func TestPageInABrowser(t *testing.T) {
 	}
 }
 
-// open shows the page of a story, paused. It is served on a TCP port, as the setting "page" does.
-func (b *browser) open(s *story, query string) {
-	port := server.NewPort("the page", "GET /{$}", New(s.source()), slog.New(slog.DiscardHandler))
+// brokenWords is a script that returns the words of headings that are split over two lines.
+const brokenWords = `[...document.querySelectorAll("h1, h2, h3")].flatMap(h => [...h.firstChild.data.matchAll(/\w+/g)].filter(word => {
+	const range = new Range();
+	range.setStart(h.firstChild, word.index);
+	range.setEnd(h.firstChild, word.index + word[0].length);
+	return range.getClientRects().length > 1;
+})).join()`
+
+// checkDetails opens a group with the keyboard. It must stay open and focused after a refresh.
+func (b *browser) checkDetails() {
+	b.text(`document.querySelector("#group-web summary").focus();
+		window.toggled = new Promise(done => document.querySelector("#group-web").addEventListener("toggle", () => done(""))); ""`)
+	b.call("Input.dispatchKeyEvent", object{"type": "keyDown", "key": "Enter", "windowsVirtualKeyCode": 13, "text": "\r"}, nil)
+	b.text(`toggled`)
+	b.load("Page.reload", object{})
+	got := b.text(`[...document.querySelectorAll("details[open]"), document.activeElement.parentNode].map(e => e.id).join()`)
+	if got != "group-web,group-web" {
+		b.t.Errorf("after a refresh the open and the focused details are %q", got)
+	}
+}
+
+// screenshot saves the whole page, if the test runs with -artifacts.
+func (b *browser) screenshot(name string) {
+	if flag.Lookup("test.artifacts").Value.String() != "true" {
+		return
+	}
+	var picture struct{ Data []byte }
+	b.call("Page.captureScreenshot", object{"captureBeyondViewport": true}, &picture)
+	b.must(os.WriteFile(filepath.Join(b.t.ArtifactDir(), name+".png"), picture.Data, 0o644))
+}
+
+func (b *browser) resize(width int) {
+	b.call("Emulation.setDeviceMetricsOverride", object{"width": width, "height": 650, "deviceScaleFactor": 1, "mobile": false}, nil)
+}
+
+// open shows a page, paused. It is served on a TCP port, as the setting "page" does.
+func (b *browser) open(page http.Handler, query string) {
+	port := server.NewPort("the page", "GET /{$}", page, slog.New(slog.DiscardHandler))
 	b.t.Cleanup(port.Close)
 	if port.Configure("127.0.0.1:0"); port.Addr() == nil {
 		b.t.Fatal(port.Problem())
 	}
-	b.send("Page.navigate", object{"url": "http://" + port.Addr().String() + "/?still" + query})
+	b.load("Page.navigate", object{"url": "http://" + port.Addr().String() + "/?still" + query})
+}
+
+// load calls a method that loads a page, and waits for the page.
+func (b *browser) load(method string, params object) {
+	b.send(method, params)
 	for b.next().Method != "Page.loadEventFired" {
 	}
 	// However slow the machine is, the page does not grow old.

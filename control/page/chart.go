@@ -9,28 +9,25 @@ import (
 
 	"haven/cluster/api"
 	"haven/control"
-	"haven/internal/phrase"
 )
 
 const (
-	maxLanes   = 100    // even if the reader asks for all groups
-	maxSteps   = 7      // of the axis that zooms to the last changes
-	maxSpoken  = 12     // periods of a lane that a screen reader gets
-	stepWindow = 3000   // changes within so many milliseconds share a step
-	shortGap   = 60_000 // a shorter outage has no step for its end
+	maxLanes  = 100 // even if the reader asks for all groups
+	maxSpoken = 12  // periods of a lane that a screen reader gets
 )
 
 // Widths, in percent of the timeline. They suit a phone's screen.
 const (
-	minMarkWidth = 0.9 // of an outage
+	minMarkWidth = 0.4 // of an outage: a thin line
 	minBarWidth  = 0.2 // of any other period that is drawn
 	letterWidth  = 2.2
-	labelWidth   = 12.0 // of the length of an outage
-	bannerWidth  = 40.0 // of the words for an outage of the whole cluster
+	labelWidth   = 22.0 // of the length of an outage
+	bannerWidth  = 42.0 // of the words for an outage of the whole cluster
 )
 
-// axis places times on the timeline. It is linear between its ticks.
+// axis places times on the timeline. It is linear, so a width is proportional to a duration.
 type axis struct {
+	Span    span
 	Ticks   []tick          // the first is at 0%, and the last is now
 	Outages []label         // of the whole cluster
 	Has     map[string]bool // the phases that are drawn, for the legend
@@ -72,11 +69,11 @@ func (v *view) drawTimelines(records []control.Record) {
 	now := v.Now.UnixMilli()
 	timelines := timelinesOf(&v.Status, groups, records, now)
 	v.Axis.Has = map[string]bool{}
-	if v.Choice.Span.length > 0 {
-		v.Axis.Ticks = v.ticksToScale(v.Choice.Span.length)
-	} else {
-		v.Axis.Ticks = v.ticksAtChanges(timelines)
+	v.Axis.Span = v.Choice.Span
+	if v.Axis.Span.length == 0 {
+		v.Axis.Span = autoSpan(timelines, now)
 	}
+	v.Axis.Ticks = v.ticks(v.Axis.Span.length)
 	v.Axis.Ticks = append(v.Axis.Ticks, tick{label{100, "now", "end"}, now})
 	var gaps []gap
 	for _, r := range records {
@@ -90,8 +87,8 @@ func (v *view) drawTimelines(records []control.Record) {
 	}
 }
 
-// ticksToScale divides the time before now into equal parts.
-func (v *view) ticksToScale(length time.Duration) (ticks []tick) {
+// ticks divides the time before now into equal parts.
+func (v *view) ticks(length time.Duration) (ticks []tick) {
 	parts, format := 4, "15:04"
 	switch {
 	case length > day:
@@ -109,50 +106,25 @@ func (v *view) ticksToScale(length time.Duration) (ticks []tick) {
 	return ticks
 }
 
-// ticksAtChanges gives the same room to each of the last changes, whether seconds or weeks lie between them.
-func (v *view) ticksAtChanges(timelines []timeline) []tick {
-	now := v.Now.UnixMilli()
-	var times []int64
+// autoSpan returns the shortest span that shows the last change with some room before it.
+func autoSpan(timelines []timeline, now int64) span {
+	var changed int64
 	for _, t := range timelines {
-		for i, p := range t.periods {
-			endsShortOutage := i > 0 && p.phase == running && p.from-t.periods[i-1].from < shortGap
-			if p.from < now && !endsShortOutage {
-				times = append(times, p.from)
-			}
+		changed = max(changed, t.last().from)
+	}
+	age := time.Duration(now-changed) * time.Millisecond
+	for _, s := range spans {
+		if s.length > 0 && age < s.length*9/10 {
+			return s
 		}
 	}
-	slices.Sort(times)
-	steps := []int64{now - time.Minute.Milliseconds()}
-	for i, at := range times {
-		if i == 0 {
-			steps[0] = at
-		} else if at-steps[len(steps)-1] >= stepWindow {
-			steps = append(steps, at)
-		}
-	}
-	steps = steps[max(0, len(steps)-maxSteps):]
-	var ticks []tick
-	for i, at := range steps {
-		ticks = append(ticks, tick{label{100 * float64(i) / float64(len(steps)), v.Clock(at), "middle"}, at})
-	}
-	ticks[0].Anchor = "start"
-	if len(ticks) == maxSteps { // it would touch the second
-		ticks[0].Text = ""
-	}
-	return ticks
+	return spans[len(spans)-1]
 }
 
 // x returns the place of a time, in percent.
 func (a *axis) x(at int64) float64 {
-	i := slices.IndexFunc(a.Ticks, func(t tick) bool { return t.at > at })
-	switch i {
-	case 0:
-		return 0
-	case -1:
-		return 100
-	}
-	left, right := a.Ticks[i-1], a.Ticks[i]
-	return left.X + (right.X-left.X)*float64(at-left.at)/float64(right.at-left.at)
+	share := float64(at-a.Ticks[0].at) / float64(a.Span.length.Milliseconds())
+	return 100 * min(max(share, 0), 1)
 }
 
 // gap is one outage, or several that are too close for a label each.
@@ -194,9 +166,9 @@ func (v *view) draw(periods []period) *lane {
 		}
 		v.Axis.Has[string(p.phase)] = true
 	}
-	l.Labels = labelsOf(gaps, "", labelWidth)
+	l.Labels = labelsOf(gaps, "down ", labelWidth)
 	slices.Reverse(spoken)
-	l.Spoken = cmp.Or(strings.Join(spoken[:min(len(spoken), maxSpoken)], "; "), "nothing is recorded")
+	l.Spoken = cmp.Or(strings.Join(spoken[:min(len(spoken), maxSpoken)], "; "), "no history")
 	return &l
 }
 
@@ -221,7 +193,7 @@ func (l *lane) mark(b bar, g gap) {
 	if n := len(l.Marks); n > 0 && g.left < l.Marks[n-1].X+l.Marks[n-1].Width {
 		last := &l.Marks[n-1]
 		last.Width = max(last.Width, g.right-last.X)
-		last.Title = "several outages, the last: " + b.Title
+		last.Title = "several outages; latest: " + b.Title
 		return
 	}
 	b.X = g.left
@@ -231,13 +203,13 @@ func (l *lane) mark(b bar, g gap) {
 
 func (v *view) describe(p period, to int64) string {
 	what := map[phase]string{
-		running: "on " + p.node, outage: "outage", clusterDown: "the whole cluster down", stopped: "stopped", unknown: "not known",
+		running: "on " + p.node, outage: "down", clusterDown: "the whole cluster down", stopped: "stopped", unknown: "unknown",
 	}[p.phase]
 	switch {
 	case to >= v.Now.UnixMilli():
 		return what + " since " + v.Clock(p.from)
 	case to == p.from:
-		return fmt.Sprintf("%s at %s, of a length that %s has not seen", what, v.Clock(p.from), v.Node)
+		return fmt.Sprintf("%s at %s; duration unknown, because %s was offline", what, v.Clock(p.from), v.Node)
 	}
 	return fmt.Sprintf("%s from %s for %s", what, v.Clock(p.from), lengthText(to-p.from))
 }
@@ -266,7 +238,7 @@ func labelsOf(gaps []gap, prefix string, width float64) (labels []label) {
 		if g.count > 1 {
 			l.Text = fmt.Sprintf("%s%d×, %s", prefix, g.count, lengthText(g.length))
 		}
-		if half := letterWidth * float64(len(l.Text)) / 2; l.X < half {
+		if half := letterWidth * float64(len([]rune(l.Text))) / 2; l.X < half {
 			l.X = g.left
 			l.Anchor = "start"
 		} else if l.X > 100-half {
@@ -278,16 +250,24 @@ func labelsOf(gaps []gap, prefix string, width float64) (labels []label) {
 	return labels
 }
 
-// lengthText formats milliseconds briefly: 130ms, 2.3s, 13m, 4h12m, 3d.
+// lengthText formats milliseconds with at most two units: 130 ms, 2.3 s, 13 min, 4 h 12 min, 3 days.
 func lengthText(ms int64) string {
-	switch d := time.Duration(ms) * time.Millisecond; {
+	d := time.Duration(ms) * time.Millisecond
+	switch {
 	case d == 0:
 		return "?"
+	case d < time.Second:
+		return fmt.Sprintf("%d ms", ms)
+	case d < time.Minute:
+		return fmt.Sprintf("%.3g s", d.Round(100*time.Millisecond).Seconds())
 	case d < 10*time.Minute:
-		return strings.Replace(phrase.Duration(d), "m0s", "m", 1)
+		seconds := d.Round(time.Second) / time.Second
+		return strings.TrimSuffix(fmt.Sprintf("%d min %d s", seconds/60, seconds%60), " 0 s")
+	case d < time.Hour:
+		return fmt.Sprintf("%d min", d.Round(time.Minute)/time.Minute)
 	case d < 2*day:
-		return strings.TrimSuffix(d.Round(time.Minute).String(), "0s")
-	default:
-		return fmt.Sprintf("%dd", d.Round(day)/day)
+		minutes := d.Round(time.Minute) / time.Minute
+		return strings.TrimSuffix(fmt.Sprintf("%d h %d min", minutes/60, minutes%60), " 0 min")
 	}
+	return fmt.Sprintf("%d days", d.Round(day)/day)
 }

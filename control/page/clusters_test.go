@@ -3,6 +3,7 @@ package page
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	"haven/cluster/api"
@@ -145,6 +146,7 @@ func (s *story) cutAll(at int64) {
 // cutN2 cuts the power of n2 for good. n1 takes its groups over, but one fails to start.
 func (s *story) cutN2(at int64, fails, resource, cause string) {
 	s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Boot: "b", SilentSince: at, Silent: ago(0) - at}
+	s.Checks = slices.DeleteFunc(s.Checks, func(c api.CheckStatus) bool { return c.Node == "n2" })
 	s.tell(api.Notice{Timestamp: at + 2000, Kind: "coordinator", Node: "n1"}, "coordinator of term 4")
 	s.tell(api.Notice{Timestamp: at + 2000, Level: "error", Kind: "silent", Node: "n1", Peer: "n2"}, "n2 is silent: no heartbeat for 2s on any link")
 	for _, g := range s.Groups {
@@ -175,6 +177,12 @@ func office() *story {
 	s.add("mail", "n2", "10.0.0.102", "postfix")
 	s.addDatabase("shop", "PostgreSQL 15", "10.0.0.110")
 	s.add("test", "n1", "10.0.0.103")
+	web := s.group("web")
+	web.Needs = []config.Need{{Check: "uplink"}}
+	web.Resources[1].Check = api.CheckOK
+	for _, node := range []string{"n1", "n2"} {
+		s.Checks = append(s.Checks, api.CheckStatus{Name: "uplink", Node: node, State: api.CheckOK, Since: ago(40 * time.Hour)})
+	}
 	return s
 }
 

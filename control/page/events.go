@@ -16,6 +16,7 @@ const (
 // event is a record in an operator's words. haven history has all records as they are.
 type event struct {
 	api.Notice
+	At     moment
 	Outage string // the length of the outage that the event has ended, if any
 }
 
@@ -33,10 +34,10 @@ var routineKinds = []api.NoticeKind{api.NoticeHook, api.NoticeWatchdog, api.Noti
 // advice matches a command in brackets. It is of no use once the event is past.
 var advice = regexp.MustCompile(" \\(`[^`]*`\\)")
 
-// eventsOf returns the last events, newest first. The records of a move or a takeover become one event.
-func eventsOf(records []control.Record) []event {
+// eventsOf returns the last limit events, newest first. The records of a switchover or a failover become one event.
+func (v *view) eventsOf(records []control.Record, limit int) []event {
 	var recent []control.Record
-	for i := len(records) - 1; i >= 0 && len(recent) < 4*maxEvents; i-- {
+	for i := len(records) - 1; i >= 0 && len(recent) < 4*limit; i-- {
 		if r := records[i]; isRelevant(r.Notice) {
 			recent = append(recent, r)
 		}
@@ -44,7 +45,7 @@ func eventsOf(records []control.Record) []event {
 	slices.Reverse(recent)
 	var events []event
 	for _, r := range control.Deduplicate(recent) {
-		e := event{Notice: r.Notice}
+		e := event{Notice: r.Notice, At: v.At(r.Timestamp)}
 		e.Text = eventText(r)
 		i := lastAbout(events, r.Group)
 		switch {
@@ -58,7 +59,7 @@ func eventsOf(records []control.Record) []event {
 		events = append(events, e)
 	}
 	slices.Reverse(events)
-	return events[:min(len(events), maxEvents)]
+	return events[:min(len(events), limit)]
 }
 
 // startedBy reports whether earlier is the grant that has ended the outage in up.
@@ -91,11 +92,11 @@ func lastAbout(events []event, group string) int {
 func eventText(r control.Record) string {
 	switch r.Kind {
 	case api.NoticeLeaseExpired:
-		return r.Node + " has lost contact with the majority"
+		return r.Node + " lost quorum"
 	case api.NoticeOut:
-		return r.Node + " has shut down"
+		return r.Node + " shut down cleanly"
 	case api.NoticeRejoin:
-		return r.Node + " sets its own state aside, and joins the cluster anew"
+		return r.Node + " discarded its copy of the cluster state and is rejoining"
 	}
 	return advice.ReplaceAllString(r.Describe(), "")
 }

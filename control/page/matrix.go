@@ -26,7 +26,8 @@ type row struct {
 	Kind    string        // of its database
 	Nowhere excerpt[item] // the resources that are in no cell
 	Cells   []cell
-	Lane    *lane // nil if there are too many
+	Lane    *lane    // nil if there are too many groups
+	Details *details // likewise
 
 	level   health.Level // of its worst problem
 	changed int64        // see noteChanges
@@ -183,9 +184,9 @@ func describeGroup(g *api.GroupStatus) string {
 	words := string(g.State) + phrase.On(g.Owner)
 	switch {
 	case g.State == api.GroupStopped && !g.ShouldRun():
-		words = "stopped by order"
+		words = "stopped by an operator"
 	case g.State == api.GroupWaiting:
-		words = "runs nowhere"
+		words = "DOWN"
 	}
 	if g.Maintenance {
 		words += ", in maintenance"
@@ -200,10 +201,10 @@ func resourceItem(r api.ResourceStatus, owner string) item {
 	switch r.State {
 	case api.ResourceRunning:
 		if r.Node != owner && owner != "" {
-			return item{r.Name, "runs here too", warning}
+			return item{r.Name, "also running here", warning}
 		}
 		if r.Reason != "" {
-			return item{r.Name, "has a fault", warning}
+			return item{r.Name, "degraded", warning}
 		}
 		return item{r.Name, "", good}
 	case api.ResourceStopped:
@@ -239,39 +240,39 @@ func serverNotes(db health.Database, s health.Server) (notes []string) {
 		notes = append(notes, db.Risk())
 	}
 	if s.WhyNot != "" && s.InSync {
-		notes = append(notes, "cannot take over")
+		notes = append(notes, "cannot be promoted")
 	}
 	for _, path := range s.KeptAside {
-		notes = append(notes, "data kept aside: "+path)
+		notes = append(notes, "backup of diverged data: "+path)
 	}
 	return notes
 }
 
 // obstacles says in a word or two what keeps a group off a node. The problems have the details.
 var obstacles = map[placement.ReasonCode]string{
-	placement.ReasonSilent: "offline", placement.ReasonNotIn: "away", placement.ReasonStandby: "in standby", placement.ReasonBanned: "banned",
-	placement.ReasonMaintenance: "in maintenance", placement.ReasonNeeds: "a check fails", placement.ReasonStrict: "a check fails",
-	placement.ReasonOlder: "has older data", placement.ReasonUnfit: "its data is unusable", placement.ReasonApart: "kept apart",
-	placement.ReasonNoLink: "has no link", placement.ReasonWaitingFencing: "to be fenced", placement.ReasonWaitingStop: "may still run it",
+	placement.ReasonSilent: "offline", placement.ReasonNotIn: "not joined", placement.ReasonStandby: "in standby", placement.ReasonBanned: "banned",
+	placement.ReasonMaintenance: "in maintenance", placement.ReasonNeeds: "check failing", placement.ReasonStrict: "check failing",
+	placement.ReasonOlder: "data outdated", placement.ReasonUnfit: "data unusable", placement.ReasonApart: "anti-colocation",
+	placement.ReasonNoLink: "link down", placement.ReasonWaitingFencing: "fencing pending", placement.ReasonWaitingStop: "stop not confirmed",
 	placement.ReasonReady: "ready",
 }
 
 // eligibility says whether a node that runs nothing of a group could run it.
 func eligibility(g *api.GroupStatus, node string) string {
 	if node == g.Takeover && len(g.Risks) == 0 {
-		return "ready to take over"
+		return "failover target"
 	}
 	for _, w := range g.Why {
 		switch {
 		case w.Node != node:
 		case w.Code == placement.ReasonReady && node == g.Takeover:
-			return "would take over, at risk"
+			return "failover target, at risk"
 		case w.Code == placement.ReasonReady && g.Takeover == "" && g.Stranded != "":
-			return "would not take over"
+			return "no automatic failover"
 		case obstacles[w.Code] != "":
 			return obstacles[w.Code]
 		case w.Excludes():
-			return "cannot run it"
+			return "not eligible"
 		}
 	}
 	return "–"

@@ -16,12 +16,12 @@ type options struct {
 // span is a length of the timeline.
 type span struct {
 	Key, Name string
-	length    time.Duration // 0: as far back as the last few changes, and not to scale
+	length    time.Duration // 0: the shortest span that shows the last change
 }
 
 // spans are all that a reader can choose, which bounds the cache. The first is the default.
 var spans = []span{
-	{"", "Last changes", 0},
+	{"", "Auto", 0},
 	{"10m", "10 min", 10 * time.Minute},
 	{"1h", "1 hour", time.Hour},
 	{"24h", "24 hours", day},

@@ -1,6 +1,6 @@
-// Package page is the read-only status page for the browser: the verdict, the groups by nodes with their
-// timelines, and the last events, as HTML without JavaScript. The daemon serves it on its socket and,
-// if configured, on a TCP port.
+// Package page is the read-only status page for the browser: the problems, the groups by nodes with their
+// timelines, and recent events. It works without JavaScript; page.js only keeps details open across a refresh.
+// The daemon serves it on its socket and, if configured, on a TCP port.
 package page
 
 import (
@@ -29,23 +29,30 @@ const (
 //go:embed page.css
 var style string
 
+//go:embed page.js
+var script string
+
 //go:embed page.html
 var source string
 
 var layout = template.Must(template.New("page").Funcs(template.FuncMap{
-	"style": func() template.CSS { return template.CSS(style) },
-	"count": phrase.Count,
-	"text":  func(v any) string { return fmt.Sprint(v) },
-	"span":  phrase.Duration,
-	"x":     func(percent float64) string { return fmt.Sprintf("%.2f%%", percent) },
+	"style":  func() template.CSS { return template.CSS(style) },
+	"script": func() template.JS { return template.JS(script) },
+	"count":  phrase.Count,
+	"text":   func(v any) string { return fmt.Sprint(v) },
+	"span":   phrase.Duration,
+	"x":      func(percent float64) string { return fmt.Sprintf("%.2f%%", percent) },
 }).Parse(source))
 
-// policy lets a browser load and run nothing but the page's own style.
-var policy = func() string {
-	sum := sha256.Sum256([]byte(style))
-	return "default-src 'none'; img-src data:; style-src 'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) +
-		"'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
-}()
+// policy lets a browser load and run nothing but the page's own style and script.
+var policy = "default-src 'none'; img-src data:; style-src " + hashSource(style) + "; script-src " + hashSource(script) +
+	"; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+
+// hashSource returns the hash-source (CSP Level 3, 2.3.1) that allows exactly this inline text.
+func hashSource(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
+}
 
 // Source is where the page gets its facts. All fields are required, and the functions must be safe
 // for concurrent use.
@@ -70,8 +77,8 @@ type handler struct {
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	html, err := h.render(parseOptions(r.URL.Query()))
 	if err != nil {
-		h.Log.Error("api: the page cannot be rendered", "error", err)
-		http.Error(w, "The page cannot be rendered: haven status shows the same.", http.StatusInternalServerError)
+		h.Log.Error("api: failed to render the status page", "error", err)
+		http.Error(w, "Failed to render the status page. Run haven status instead.", http.StatusInternalServerError)
 		return
 	}
 	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))

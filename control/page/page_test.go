@@ -38,6 +38,7 @@ func get(t *testing.T, h http.Handler, query string) *httptest.ResponseRecorder 
 func (s *story) text(t *testing.T, query string) string {
 	t.Helper()
 	_, body, _ := strings.Cut(get(t, New(s.source()), query).Body.String(), "<body>")
+	body, _, _ = strings.Cut(body, "<script>")
 	return html.UnescapeString(strings.Join(strings.Fields(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(body, " ")), " "))
 }
 
@@ -47,17 +48,20 @@ func TestPage(t *testing.T) {
 	shown := get(t, New(s.source()), "?span=<script>")
 	page := shown.Body.String()
 	for want, has := range map[string]bool{
-		"<title>CRIT: office</title>": true, "<h1>group db does not run</h1>": true, `http-equiv="refresh"`: true, "&lt;script&gt;": true,
-		"<script": false, "style=": false, // the policy would refuse it
+		"<title>CRIT: office</title>": true, "<h1>group db does not run": true, `http-equiv="refresh"`: true, "&lt;script&gt;": true,
+		"<script>alert": false, "style=": false, // the policy would refuse it
 	} {
 		if strings.Contains(page, want) != has {
 			t.Errorf("the page has %q: %v", want, !has)
 		}
 	}
-	sum := sha256.Sum256([]byte(regexp.MustCompile(`(?s)<style>(.*)</style>`).FindStringSubmatch(page)[1]))
-	if policy := shown.Header().Get("Content-Security-Policy"); !strings.Contains(policy, "default-src 'none'") ||
-		!strings.Contains(policy, base64.StdEncoding.EncodeToString(sum[:])) {
-		t.Errorf("the policy does not fit the page: %s", policy)
+	for _, tag := range []string{"style", "script"} {
+		inline := regexp.MustCompile(`(?s)<` + tag + `>(.*)</` + tag + `>`).FindStringSubmatch(page)[1]
+		sum := sha256.Sum256([]byte(inline))
+		only := tag + "-src 'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "';"
+		if policy := shown.Header().Get("Content-Security-Policy"); !strings.Contains(policy, "default-src 'none'") || !strings.Contains(policy, only) {
+			t.Errorf("the policy does not fit the page's %s: %s", tag, policy)
+		}
 	}
 	page = get(t, New(s.source()), "?still&span=1h").Body.String()
 	if strings.Contains(page, `http-equiv="refresh"`) || !strings.Contains(page, `href="?span=24h&amp;still"`) ||
@@ -73,16 +77,16 @@ func TestWhatThePageSays(t *testing.T) {
 	}{
 		"healthy": {goodDay(), []string{
 			"OK 2 nodes and 1 witness online, 5 groups running", "web running on n2 ready 10.0.0.100 running nginx running",
-			"web starts on n2: moved to n2 by hand (outage 263ms)", "w1 witness online 3ms"}},
+			"web starts on n2: moved to n2 by hand (263 ms downtime)", "w1 witness online 3ms"}},
 		"in trouble": {badNight(), []string{
-			"no space left on device Do: haven resource cleanup db", "db runs nowhere 10.0.0.101 stopped mariadb stopped mariadb failed once",
-			"web is taken over from n2 by n1: n2 has been silent for 2s (outage 2.1s)", "cluster down 12s", "whole cluster down",
-			"test stopped by order", "undo: haven resource start test", "link 0 down"}},
+			"no space left on device fix: haven resource cleanup db", "db DOWN 10.0.0.101 stopped mariadb stopped mariadb failed once",
+			"web is taken over from n2 by n1: n2 has been silent for 2s (2.1 s downtime)", "down 13 min",
+			"test stopped by an operator", "undo: haven resource start test", "link 0 down"}},
 		"databases": {databases(), []string{
 			"PostgreSQL 15, synchronous primary running 10.0.0.110 running replica, in sync, lag < 1s", "replica, in sync, 3s behind",
-			"ALONE, only n1 has the newest writes", "data kept aside: /var/lib/mysql.aside", "10.0.0.22:80 down connect: connection refused"}},
+			"ALONE, only n1 has the newest writes", "backup of diverged data: /var/lib/mysql.aside", "10.0.0.22:80 down connect: connection refused"}},
 		"cut off": {cutOff(), []string{
-			"CRIT n1 is without quorum", "n1 has lost contact with the majority", "not known since 02:59:00", "n2 last seen online"}},
+			"CRIT n1 is without quorum", "n1 lost quorum", "unknown since 02:59:00", "n2 last seen online"}},
 		"no groups": {newStory(), []string{"No groups are configured."}},
 	} {
 		text := c.story.text(t, "")
@@ -122,8 +126,28 @@ func TestLaterOutageIsAnEventOfItsOwn(t *testing.T) {
 	s := goodDay()
 	s.down(ago(time.Hour), "web")
 	s.up(ago(time.Hour), ago(59*time.Minute), "web", "n2")
-	if text := s.text(t, ""); !strings.Contains(text, "(outage 263ms)") || !strings.Contains(text, "web runs on n2, after an outage of 1m") {
+	if text := s.text(t, ""); !strings.Contains(text, "(263 ms downtime)") || !strings.Contains(text, "web runs on n2, after an outage of 1 min") {
 		t.Error(text)
+	}
+}
+
+func TestDetailsHaveOnlyTheGroupsChecksAndHistory(t *testing.T) {
+	details := map[string]string{}
+	for _, r := range newView(goodDay().source(), options{}).Rows.Shown {
+		for _, c := range r.Details.Checks {
+			details[r.Name] += c.Name + " " + c.Node + " " + c.Words + ", "
+		}
+		for _, e := range r.Details.Events {
+			if e.Group != r.Name {
+				t.Errorf("the history of %s has %q", r.Name, e.Text)
+			}
+		}
+		if n := len(r.Details.Events); n == 0 || n > maxGroupEvents {
+			t.Errorf("the history of %s has %d events", r.Name, n)
+		}
+	}
+	if want := "uplink n1 passing, uplink n2 passing, web/nginx n2 passing, "; details["web"] != want || len(details) != 1 {
+		t.Errorf("the checks are %q", details)
 	}
 }
 

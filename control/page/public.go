@@ -22,8 +22,8 @@ func Public(all Source, api http.Handler, names func() []string) http.Handler {
 	mux.Handle("GET /v1/", api)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !server.TrustedHost(r.Host, names()...) {
-			http.Error(w, fmt.Sprintf("This node is not called %q: open its page by its address or by its name in the cluster, "+
-				"or add that name to page_names in haven.toml.", r.Host), http.StatusMisdirectedRequest)
+			http.Error(w, fmt.Sprintf("Unknown host name %q. Open the page by the node's IP address or node name, "+
+				"or add this name to page_names in haven.toml.", r.Host), http.StatusMisdirectedRequest)
 			return
 		}
 		w.Header().Set("Cache-Control", "no-store")

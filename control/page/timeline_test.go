@@ -2,6 +2,7 @@ package page
 
 import (
 	"fmt"
+	"math"
 	"net/url"
 	"slices"
 	"strings"
@@ -91,18 +92,27 @@ func (l *lane) lengths() (texts []string) {
 	return texts
 }
 
-func TestTimelineZooms(t *testing.T) {
-	l := goodDay().lane("web", "")
-	var nodes []string
-	for _, b := range l.Bars {
-		nodes = append(nodes, b.Text)
-	}
-	if got := fmt.Sprint(nodes, l.lengths()); got != "[n1 n2 n1 n2 n1 n2] [110ms 127ms 178ms 195ms 263ms]" {
-		t.Errorf("five moves of nine hours ago are drawn as %s", got)
-	}
-	for span, want := range map[string]string{"24h": "[5×, 873ms]", "1h": "[]"} {
+func TestTimelineIsToScale(t *testing.T) {
+	for span, want := range map[string]string{"": "[down 5×, 873 ms]", "24h": "[down 5×, 873 ms]", "1h": "[]"} {
 		if got := fmt.Sprint(goodDay().lane("web", span).lengths()); got != want {
-			t.Errorf("%s: the outages are %s, want %s", span, got, want)
+			t.Errorf("span %q: the outages are %s, want %s", span, got, want)
+		}
+	}
+	// The last change is 13 minutes old, so the span is an hour.
+	for group, want := range map[string]float64{"db": 100 * 13.0 / 60, "web": minMarkWidth} {
+		if marks := badNight().lane(group, "").Marks; len(marks) != 1 || math.Abs(marks[0].Width-want) > 0.01 {
+			t.Errorf("%s: the outages are %+v, want one of %.2f%%", group, marks, want)
+		}
+	}
+}
+
+func TestLengthText(t *testing.T) {
+	for d, want := range map[time.Duration]string{
+		310 * time.Millisecond: "310 ms", 2412 * time.Millisecond: "2.4 s", 12 * time.Second: "12 s", time.Minute: "1 min",
+		130 * time.Second: "2 min 10 s", 13 * time.Minute: "13 min", 250 * time.Minute: "4 h 10 min", 2 * time.Hour: "2 h", 3 * day: "3 days",
+	} {
+		if got := lengthText(d.Milliseconds()); got != want {
+			t.Errorf("%v: got %q, want %q", d, got, want)
 		}
 	}
 }
@@ -110,7 +120,7 @@ func TestTimelineZooms(t *testing.T) {
 func TestShortOutageIsSeenInAnySpan(t *testing.T) {
 	for _, span := range spans {
 		l := crowd(4).lane("site2", span.Key)
-		if len(l.Marks) != 1 || l.Marks[0].Width < minMarkWidth-0.01 || l.Marks[0].X+l.Marks[0].Width > 100.01 || fmt.Sprint(l.lengths()) != "[2.1s]" {
+		if len(l.Marks) != 1 || l.Marks[0].Width < minMarkWidth-0.01 || l.Marks[0].X+l.Marks[0].Width > 100.01 || fmt.Sprint(l.lengths()) != "[down 2.1 s]" {
 			t.Errorf("%s: %+v", span.Name, l)
 		}
 	}

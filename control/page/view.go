@@ -8,7 +8,6 @@ import (
 	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
-	"haven/control/server"
 	"haven/director/status"
 )
 
@@ -27,7 +26,7 @@ type view struct {
 	control.Report
 	Choice    options
 	Now       time.Time
-	Problems  excerpt[problem]
+	Problems  excerpt[health.Problem]
 	Members   []member
 	Columns   []column
 	Rows      excerpt[row]
@@ -56,30 +55,21 @@ func newView(s Source, c options) *view {
 	v.Now = s.Now() // after the records, so that none is in the future
 	v.Problems = v.problems()
 	v.Orders = excerptOf(health.ActiveOrders(v.Status), maxOrders, c)
-	v.Events = eventsOf(records)
+	v.Events = v.eventsOf(records, maxEvents)
 	for _, n := range v.Nodes {
 		v.Members = append(v.Members, v.member(n))
 	}
 	v.fillMatrix(records)
 	v.drawTimelines(records)
+	v.fillDetails(records)
 	return v
 }
 
-// problem is a problem whose text is split into what has happened and why.
-type problem struct {
-	health.Problem
-	Head, Rest string
-}
-
-func (v *view) problems() excerpt[problem] {
-	var all []problem
-	for _, p := range v.Health.Problems {
-		head, rest := server.Headline(p.String())
-		all = append(all, problem{p, head, rest})
-	}
+func (v *view) problems() excerpt[health.Problem] {
+	all := slices.Clone(v.Health.Problems)
 	e := excerptOf(all, maxProblems, v.Choice)
 	// Many groups in trouble must not hide the node that is the cause.
-	if i := slices.IndexFunc(all, func(p problem) bool { return p.Group == "" }); i >= len(e.Shown) {
+	if i := slices.IndexFunc(all, func(p health.Problem) bool { return p.Group == "" }); i >= len(e.Shown) {
 		e.Shown[len(e.Shown)-1] = all[i]
 	}
 	return e
