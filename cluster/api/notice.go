@@ -119,9 +119,10 @@ const (
 	NoticeWatchdog      NoticeKind = "watchdog"
 	NoticeCheck         NoticeKind = "check"
 	NoticeConfiguration NoticeKind = "configuration"
-	NoticeDisk          NoticeKind = "disk"    // the disk of the cluster's log
-	NoticeStalled       NoticeKind = "stalled" // an entry is not committed, or the log moves again
-	NoticePaused        NoticeKind = "paused"  // the daemon was not scheduled
+	NoticeDisk          NoticeKind = "disk"     // the disk of the cluster's log
+	NoticeDiskLow       NoticeKind = "disk-low" // that disk is almost full
+	NoticeStalled       NoticeKind = "stalled"  // an entry is not committed, or the log moves again
+	NoticePaused        NoticeKind = "paused"   // the daemon was not scheduled
 	NoticeLeaving       NoticeKind = "leaving"
 	NoticeLeft          NoticeKind = "left"
 	NoticeFatal         NoticeKind = "fatal" // the core cannot continue

@@ -36,11 +36,17 @@ type Alerter struct {
 	alerts        []*alert
 	cluster       config.Cluster            // as configured last
 	byFile        map[string][]config.Alert // by the file they come from
-	active        map[string]Event          // by Condition
+	active        map[string]condition      // by Condition
 	resolving     map[string]*time.Timer    // conditions that have ended, until Event.Debounce has passed
 	closed        bool
 	draining      sync.WaitGroup   // dispatchers of an older configuration
 	retiredCounts map[string]Count // counters of closed dispatchers, by alert and channel
+}
+
+// condition is the latest event about a state that has not ended.
+type condition struct {
+	Event
+	peak config.AlertLevel // the highest level that it has had
 }
 
 // alert is one running [alerts.NAME].
@@ -56,7 +62,7 @@ func New(o Options) *Alerter {
 	return &Alerter{
 		options:       o,
 		byFile:        map[string][]config.Alert{},
-		active:        map[string]Event{},
+		active:        map[string]condition{},
 		resolving:     map[string]*time.Timer{},
 		retiredCounts: map[string]Count{},
 	}
@@ -105,9 +111,9 @@ func (a *Alerter) configure() {
 		}
 		x := a.startAlert(next, c.Name)
 		a.alerts = append(a.alerts, x)
-		for _, e := range a.active {
-			if x.wants(e) {
-				a.remind(x, e)
+		for _, active := range a.active {
+			if x.wants(active.Event) {
+				a.remind(x, active.Event)
 			}
 		}
 	}
@@ -198,14 +204,12 @@ func (a *Alerter) send(e Event) {
 			return
 		case e.Resolved:
 			// The recovery must reach every alert that got the problem.
-			if known && !e.Level.AtLeast(previous.Level) {
-				e.Level = previous.Level
-			}
+			e.Level = higher(e.Level, previous.peak)
 			a.forget(e.Condition)
-		case known && previous.What == e.What && previous.Text == e.Text:
+		case known && previous.What == e.What && previous.Level == e.Level && previous.oneLine() == e.oneLine():
 			return
 		case known || len(a.active) < maxActive:
-			a.active[e.Condition] = e
+			a.active[e.Condition] = condition{e, higher(e.Level, previous.peak)}
 		}
 	}
 	for _, x := range a.alerts {
@@ -286,7 +290,7 @@ func (a *Alerter) remind(x *alert, e Event) {
 		now := time.Now()
 		reminder := e
 		reminder.At = now
-		reminder.Text = fmt.Sprintf("still, for %s: %s", config.FormatDuration(now.Sub(e.At).Round(time.Second)), e.Text)
+		reminder.Text = fmt.Sprintf("%s (unresolved for %s)", e.Text, config.FormatDuration(now.Sub(e.At).Round(time.Second)))
 		reminder.Fields = maps.Clone(e.Fields)
 		reminder.Fields["since"] = e.At.Format(time.RFC3339)
 		if a.resolving[e.Condition] == nil {
@@ -308,7 +312,7 @@ type TestResult struct {
 
 // ErrNoAlert is returned by Test if no alert is configured, or none of that
 // name.
-var ErrNoAlert = errors.New("there is no such alert")
+var ErrNoAlert = errors.New("no such alert")
 
 // Test sends a test event to the named alert, or to all if name is empty. It
 // bypasses the queue and does not retry. It returns when all attempts or ctx
@@ -322,14 +326,14 @@ func (a *Alerter) Test(ctx context.Context, name, by string) ([]TestResult, erro
 		known = append(known, x.config.Name)
 	}
 	if len(known) == 0 {
-		return nil, fmt.Errorf("%w: the configuration in force has no [alerts.NAME]", ErrNoAlert)
+		return nil, fmt.Errorf("%w: the active configuration has no [alerts.NAME] section", ErrNoAlert)
 	}
 	if name != "" && !slices.Contains(known, name) {
-		return nil, fmt.Errorf("%w as %q: there is %s", ErrNoAlert, name, strings.Join(known, ", "))
+		return nil, fmt.Errorf("%w %q; configured alerts: %s", ErrNoAlert, name, strings.Join(known, ", "))
 	}
 
 	e := Event{Kind: config.AlertNode, What: "test", Level: config.AlertInfo, Node: a.options.Node, By: by,
-		Text: fmt.Sprintf("this is a test alert of node %s; nothing has happened", a.options.Node)}.sanitized(time.Now())
+		Text: fmt.Sprintf("test alert from node %s; no action is needed", a.options.Node)}.sanitized(time.Now())
 	var results []*TestResult
 	var all sync.WaitGroup
 	for _, x := range alerts {

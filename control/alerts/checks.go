@@ -18,20 +18,6 @@ const recoveryDebounce = time.Minute
 // severity, or a recovery.
 func (s *Notices) checkEvents(st *api.Status) []Event {
 	var events []Event
-	report := func(check, what string, level config.AlertLevel, text string) {
-		events = append(events, Event{
-			Kind:      config.AlertCheck,
-			What:      what,
-			Level:     level,
-			Node:      s.node,
-			Text:      fmt.Sprintf("check %s %s", check, text),
-			Fields:    map[string]string{"check": check},
-			Condition: "check\n" + check,
-			Resolved:  level == "",
-			Debounce:  recoveryDebounce,
-		})
-	}
-
 	recovered := maps.Clone(s.failing)
 	for _, c := range st.Checks {
 		if c.Node != s.node || c.State == api.CheckOK {
@@ -46,17 +32,34 @@ func (s *Notices) checkEvents(st *api.Status) []Event {
 			continue
 		}
 		s.failing[c.Name] = level
-		text := fmt.Sprintf("fails on %s: %s", s.node, c.Reason)
+		e := s.checkEvent(c.Name, "failed", "is failing")
+		e.Level = level
+		e.Output = api.Output(c.Reason)
 		if stuck != "" {
-			text += "; no other node can have " + stuck
+			e.Impact = stuck + " needs this check, and no other node can take it over"
 		}
-		report(c.Name, "failed", level, text)
+		e.Fix = "repair what the check tests; haven check shows its result on each node"
+		events = append(events, e)
 	}
 	for _, check := range slices.Sorted(maps.Keys(recovered)) {
 		delete(s.failing, check)
-		report(check, "recovered", "", "passes again on "+s.node)
+		e := s.checkEvent(check, "recovered", "is passing again")
+		e.resolve(recovered[check])
+		events = append(events, e)
 	}
 	return events
+}
+
+func (s *Notices) checkEvent(check, what, state string) Event {
+	return Event{
+		Kind:      config.AlertCheck,
+		What:      what,
+		Node:      s.node,
+		Text:      fmt.Sprintf("check %s %s on %s", check, state, s.node),
+		Fields:    map[string]string{"check": check},
+		Condition: "check\n" + check,
+		Debounce:  recoveryDebounce,
+	}
 }
 
 // severity returns the level for a failing check, and a group that needs the

@@ -28,6 +28,9 @@ func TestChecks(t *testing.T) {
 				st.Checks = append(st.Checks, api.CheckStatus{Name: "haproxy", Node: node, State: api.CheckState(state), Reason: "refused"})
 			}
 			for _, e := range s.FromStatus(st) {
+				if stuck := e.Level == config.AlertError; !e.Resolved && (e.Output != "refused" || stuck != (e.Impact != "")) {
+					t.Errorf("wrong output or impact: %+v", e)
+				}
 				x.Send(e)
 			}
 			time.Sleep(lasts)
@@ -39,8 +42,11 @@ func TestChecks(t *testing.T) {
 				t.Errorf("reported %q and %q, want %q and %q", a, b, ops, pager)
 			}
 		}
-		const fails, back, stuck = "check haproxy fails on n2: refused", "check haproxy passes again on n2", "check haproxy fails on n2: " +
-			"refused; no other node can have web"
+		const (
+			fails = "check haproxy is failing on n2"
+			stuck = fails // but as an error, so the pager gets it too
+			back  = "check haproxy is passing again on n2"
+		)
 
 		state("failed", "unknown", time.Minute) // failed on n1, still unknown on this node
 		state("ok", "ok", time.Hour)

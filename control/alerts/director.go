@@ -28,12 +28,11 @@ func FromDirector(d director.Event, node string) Event {
 	}
 	setCondition := func(what string, resolved bool) {
 		e.Condition = DirectorPrefix(d.Group) + d.Resource + "\n" + d.Director + "\n" + what
-		e.Resolved = resolved
 		if hasVirtual {
 			e.Condition += "\n" + d.Virtual.String()
 		}
-		if resolved && e.Level == config.AlertInfo {
-			e.Level = config.AlertWarn // a recovery gets the level of the problem
+		if resolved {
+			e.resolve(higher(e.Level, config.AlertWarn)) // the Alerter raises it if it knows the problem
 		}
 	}
 	switch d.Kind {

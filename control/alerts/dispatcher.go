@@ -165,10 +165,10 @@ func (d *dispatcher) deliver(ctx context.Context, events []Event) {
 		if !d.waitForRetry(ctx, try, err) {
 			d.count(&d.failed, len(events))
 			d.log.Error("alert not delivered: giving up", "alert", d.name, "via", d.via,
-				"events", len(events), "first", events[0].Text, "tries", try+1, "error", err)
+				"events", len(events), "first", events[0].Text, "attempts", try+1, "error", err)
 			return
 		}
-		d.log.Warn("alert delivery failed: retrying", "alert", d.name, "via", d.via, "try", try+1, "error", err)
+		d.log.Warn("alert delivery failed: retrying", "alert", d.name, "via", d.via, "attempt", try+1, "error", err)
 	}
 }
 

@@ -304,11 +304,31 @@ func TestConditions(t *testing.T) {
 		}
 		got := x.texts("again")
 		slices.Sort(got)
-		if want := []string{"s1", "s1 is back", "s2", "still, for 1m: s1", "still, for 1m: s2",
-			"still, for 2m: s1", "still, for 2m: s2"}; !slices.Equal(got, want) {
+		if want := []string{"s1", "s1 (unresolved for 1m)", "s1 (unresolved for 2m)", "s1 is back",
+			"s2", "s2 (unresolved for 1m)", "s2 (unresolved for 2m)"}; !slices.Equal(got, want) {
 			t.Errorf("again: %q, want %q", got, want)
 		}
 		x.Close(t.Context())
+	})
+}
+
+// A problem that has become less severe is still resolved for the alerts that got it at its worst.
+func TestRecoveryReachesThoseWhoGotTheProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newRecordingAlerter(t, config.Alert{Name: "pager", Level: config.AlertError})
+		for _, e := range []Event{
+			{Condition: "web", Level: config.AlertError, Text: "web is down"},
+			{Condition: "web", Level: config.AlertWarn, Text: "web cannot fail over"},
+			{Condition: "db", Level: config.AlertWarn, Text: "db cannot fail over"},
+			{Condition: "web", Level: config.AlertWarn, Resolved: true, Text: "web is healthy"},
+			{Condition: "db", Level: config.AlertWarn, Resolved: true, Text: "db is healthy"},
+		} {
+			x.Send(e)
+		}
+		x.Close(t.Context())
+		if got := x.texts("pager"); !slices.Equal(got, []string{"web is down", "web is healthy"}) {
+			t.Errorf("got %q", got)
+		}
 	})
 }
 

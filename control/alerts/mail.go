@@ -1,6 +1,7 @@
 package alerts
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -8,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -64,14 +66,14 @@ func (p *mailer) send(ctx context.Context, events []Event, arrived map[string]bo
 	case len(refused)+len(missed) == 0:
 		return nil // only QUIT can have failed
 	case len(missed) == 0:
-		return permanentError{fmt.Errorf("mail server %s refuses the mail to %s: %w",
+		return permanentError{fmt.Errorf("mail server %s rejected the mail to %s: %w",
 			p.alert.SMTP, strings.Join(refused, ", "), err)}
 	case ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded) || pastDeadline(ctx):
-		return fmt.Errorf("mail server %s did not take the mail to %s in time (timeout %s): %w",
-			p.alert.SMTP, strings.Join(missed, ", "), config.FormatDuration(p.alert.Timeout), err)
+		return fmt.Errorf("sending mail to %s via %s timed out after %s: %w",
+			strings.Join(missed, ", "), p.alert.SMTP, config.FormatDuration(p.alert.Timeout), err)
 	}
-	return fmt.Errorf("mail server %s did not take the mail to %s: %w",
-		p.alert.SMTP, strings.Join(append(missed, refused...), ", "), err)
+	return fmt.Errorf("failed to send mail to %s via %s: %w",
+		strings.Join(append(missed, refused...), ", "), p.alert.SMTP, err)
 }
 
 // pastDeadline reports whether the deadline is reached. The connection times out just
@@ -109,7 +111,7 @@ func (p *mailer) client(ctx context.Context) (*mail.Client, error) {
 	if p.alert.User != "" {
 		password, err := config.ReadSecret(p.alert.PasswordFile)
 		if err != nil {
-			return nil, fmt.Errorf("read the password of %s at the mail server: %w", p.alert.User, err)
+			return nil, fmt.Errorf("failed to read the SMTP password of %s: %w", p.alert.User, err)
 		}
 		options = append(options, mail.WithUsername(p.alert.User), mail.WithPassword(password),
 			mail.WithSMTPAuth(p.authType()))
@@ -149,31 +151,33 @@ func (p *mailer) message(to string, events []Event) (*mail.Msg, error) {
 	return m, nil
 }
 
-// subject names the most severe event and counts the others.
+// subject names the most urgent event and counts the others.
 func (p *mailer) subject(events []Event) string {
-	worst := events[0]
-	for _, e := range events[1:] {
-		if !worst.Level.AtLeast(e.Level) {
-			worst = e
-		}
+	first := slices.MaxFunc(events, func(a, b Event) int { return cmp.Compare(urgency(a), urgency(b)) })
+	text := first.title(p.sender)
+	if r := []rune(text); len(r) > maxSubject {
+		text = string(r[:maxSubject-1]) + "…"
 	}
-	text := worst.Text
-	if r := []rune(text); len(r) > 120 {
-		text = string(r[:119]) + "…"
-	}
-	text = fmt.Sprintf("[%s] %s: %s", p.Cluster, strings.ToUpper(string(worst.Level)), text)
 	if n := len(events) - 1; n > 0 {
 		text += fmt.Sprintf(" (and %d more)", n)
 	}
 	return text
 }
 
+// maxSubject limits the characters of a subject. The prefix and a problem's headline fit.
+const maxSubject = 150
+
+// urgency ranks a recovery below any warning, so that RESOLVED never hides a new problem in the same mail.
+func urgency(e Event) int {
+	return slices.Index([]string{resolvedLabel, "WARN", "ERROR"}, e.label())
+}
+
 func (p *mailer) body(events []Event) string {
 	var b strings.Builder
 	for _, e := range events {
-		b.WriteString(e.mailLine() + "\n")
+		b.WriteString(e.mailText() + "\n")
 	}
-	fmt.Fprintf(&b, "\nSent by node %s of cluster %s on %s, alert %s.\nSee haven status for the current state and haven history for other events.\n",
+	fmt.Fprintf(&b, "\nSent by node %s of cluster %s on %s, alert %s.\nRun haven status for the current state, and haven history for all events.\n",
 		p.Node, p.Cluster, events[0].At.Format("2006-01-02 (MST)"), p.Alert)
 	return b.String()
 }

@@ -235,7 +235,7 @@ func TestAMail(t *testing.T) {
 		t.Fatal(err)
 	}
 	subject, err := new(mime.WordDecoder).DecodeHeader(m.Header.Get("Subject"))
-	if err != nil || subject != "[office] ERROR: n1 is silent: no heartbeat for 2s on any link (and 1 more)" {
+	if err != nil || subject != "[office via n2] ERROR: n1 is silent: no heartbeat for 2s on any link (and 1 more)" {
 		t.Errorf("subject %q, %v", subject, err)
 	}
 	for header, want := range map[string]string{
@@ -256,7 +256,7 @@ func TestAMail(t *testing.T) {
 03:00:07  ERROR  n1 is silent: no heartbeat for 2s on any link
 
 Sent by node n2 of cluster office on 2026-03-14 (UTC), alert ops.
-See haven status for the current state and haven history for other events.
+Run haven status for the current state, and haven history for all events.
 `
 	if got := strings.ReplaceAll(string(b), "\r\n", "\n"); strings.TrimSpace(got) != strings.TrimSpace(want) {
 		t.Errorf("body:\n%s\nwant:\n%s", got, want)
@@ -403,7 +403,7 @@ func TestAMailServerThatHangsCostsItsDeadline(t *testing.T) {
 				t.Errorf("it took %v", took)
 			}
 			var f permanentError
-			if err == nil || errors.As(err, &f) || !strings.Contains(err.Error(), "in time") {
+			if err == nil || errors.As(err, &f) || !strings.Contains(err.Error(), "timed out") {
 				t.Errorf("the error is %v", err)
 			}
 		})
@@ -438,7 +438,8 @@ func FuzzEvent(f *testing.F) {
 	f.Add("x\r\nBcc: all@example.org\r\n\r\n.\r\n", "a\x00b", "=?utf-8?q?x?=")
 	f.Add(strings.Repeat("ü", 5000), "", "\xff\xfe")
 	f.Fuzz(func(t *testing.T, text, group, field string) {
-		e := Event{Kind: config.AlertGroup, Level: config.AlertWarn, Text: text, Group: group, Fields: map[string]string{field: text}}.sanitized(at)
+		e := Event{Kind: config.AlertGroup, Level: config.AlertWarn, Text: text, Cause: text, Fix: text, Group: group,
+			Fields: map[string]string{field: text}}.sanitized(at)
 		seen := map[string]bool{}
 		for _, v := range e.environment(office) {
 			name, value, ok := strings.Cut(v, "=")

@@ -2,6 +2,7 @@ package alerts
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/control/health"
 )
 
 // Notices turns the core's notices into events, so that only one node reports
@@ -30,7 +32,8 @@ type Notices struct {
 	failing    map[string]config.AlertLevel // this node's checks that fail, as reported
 	reported   map[string]bool              // the conditions of the problems that this node has reported
 	shared     map[string]map[string]bool   // those that are summaries, with the groups that still have a problem
-	pending    []Event                      // log events, kept until the coordinator is known
+	faults     faults
+	pending    []Event // log events, kept until the coordinator is known
 
 	coordinator string // as last seen
 }
@@ -50,6 +53,7 @@ func NewNotices(node string, moved func(group, from, to string)) *Notices {
 		failing:  map[string]config.AlertLevel{},
 		reported: map[string]bool{},
 		shared:   map[string]map[string]bool{},
+		faults:   faults{},
 	}
 }
 
@@ -95,9 +99,9 @@ func (s *Notices) flushPending(coordinator string) []Event {
 }
 
 // FromNotice returns the events for a notice about this node's own observations.
-// A NoticeResolved must not be a summary.
+// A NoticeProblem comes with its problems, worst first. A NoticeResolved must not be a summary.
 // Notices from the log are queued for FromStatus, which is called after every change.
-func (s *Notices) FromNotice(n api.Notice) []Event {
+func (s *Notices) FromNotice(n api.Notice, problems ...health.Problem) []Event {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if n.Kind == api.NoticeResolved {
@@ -109,6 +113,9 @@ func (s *Notices) FromNotice(n api.Notice) []Event {
 	if n.Replayed || !ok {
 		return nil
 	}
+	if len(problems) > 0 {
+		e.describe(problems)
+	}
 	if n.Index == 0 {
 		return []Event{e}
 	}
@@ -117,6 +124,20 @@ func (s *Notices) FromNotice(n api.Notice) []Event {
 		s.pending = s.pending[1:]
 	}
 	return nil
+}
+
+// describe replaces a notice's single line with the parts of its problems.
+func (e *Event) describe(problems []health.Problem) {
+	worst := problems[0]
+	e.Text = worst.Headline
+	if count := e.Fields["count"]; count != "" {
+		e.Text += fmt.Sprintf(" (%s groups are affected)", count)
+	}
+	e.Cause = worst.Cause
+	e.Output = worst.Output
+	e.Impact = worst.Impact
+	e.Fix = worst.Fix
+	e.More = problems[1:]
 }
 
 // event converts a notice. ok is false if another source reports it better.
@@ -138,6 +159,9 @@ func (s *Notices) event(n api.Notice) (e Event, ok bool) {
 	if n.Others != "" {
 		e.Fields["others"] = n.Others
 		e.Fields["count"] = strconv.Itoa(strings.Count(n.Others, " ") + 2)
+	}
+	if problem, ok := recoveries[recovery{n.Kind, n.Level}]; ok {
+		e.resolve(problem)
 	}
 	if n.Index > 0 {
 		e.Fields["index"] = strconv.FormatUint(n.Index, 10)
@@ -166,10 +190,11 @@ func (s *Notices) event(n api.Notice) (e Event, ok bool) {
 	case api.NoticeSilent:
 		e.What = "lost"
 		e.Node = n.Peer
+		e.Fix = "check that " + n.Peer + " is powered on and running havend; haven link shows the network paths"
 		s.lost[e.Node] = true
 	case api.NoticeReturned:
 		e.Node = n.Peer
-		s.escalateReturn(&e)
+		s.resolveLoss(&e)
 	case api.NoticeDuplicateNode, api.NoticeShortage, api.NoticeBehind, api.NoticeCaughtUp:
 		e.Node = n.Peer
 	case api.NoticeLate:
@@ -179,14 +204,14 @@ func (s *Notices) event(n api.Notice) (e Event, ok bool) {
 	case api.NoticeLeaseExpired:
 		e.Kind = config.AlertQuorum
 		e.What = "lost"
+		e.Fix = "run haven status on " + s.node + " to see which nodes it cannot reach"
 		s.quorumLost = true
 	case api.NoticeContact:
 		e.Kind = config.AlertQuorum
 		if s.quorumLost {
-			// A recovery gets the level of the problem.
 			s.quorumLost = false
 			e.What = "regained"
-			e.Level = config.AlertWarn
+			e.resolve(config.AlertError)
 		}
 	case api.NoticeCoordinator:
 		// The loss or departure of the previous coordinator has its own event.
@@ -199,8 +224,11 @@ func (s *Notices) event(n api.Notice) (e Event, ok bool) {
 		e.Kind = config.AlertQuorum
 	case api.NoticeFencing:
 		e.Kind = config.AlertFencing
-		if n.Level == api.LevelError {
+		switch n.Level {
+		case api.LevelError:
 			e.What = "failed"
+		case api.LevelInfo: // a fence device works again
+			e.resolve(config.AlertError)
 		}
 	case api.NoticeConfiguration:
 		e.Kind = config.AlertConfiguration
@@ -213,18 +241,38 @@ func (s *Notices) event(n api.Notice) (e Event, ok bool) {
 func (s *Notices) fromHealth(n api.Notice, e Event) (Event, bool) {
 	responsible := s.coordinator == s.node || s.coordinator == ""
 	switch n.Kind {
-	case api.NoticeUp, api.NoticeDown:
+	case api.NoticeDown:
+		return e, s.coordinator == s.node
+	case api.NoticeUp:
 		if n.Level != api.LevelInfo {
 			e.What = "outage"
+			e.Resolved = true
+		}
+		for group := range n.Groups() {
+			s.faults.end(groupFault(group), &e)
 		}
 		return e, s.coordinator == s.node
 	case api.NoticeNoNodeLeft:
+		for group := range s.owner {
+			s.faults.begin(groupFault(group), e.Level)
+		}
 		e.Kind = config.AlertGroup
 		return e, responsible
 	}
+	return s.fromProblem(n, e, responsible)
+}
+
+// fromProblem converts a NoticeProblem or a NoticeResolved. responsible means that this node reports what all
+// nodes see.
+func (s *Notices) fromProblem(n api.Notice, e Event, responsible bool) (Event, bool) {
 	e.Node = cmp.Or(n.Peer, n.Node)
 	e.Condition = problemCondition(n)
 	e.Resolved = n.Kind == api.NoticeResolved
+	if e.Resolved {
+		s.faults.end(e.Condition, &e)
+	} else {
+		s.beginProblem(n)
+	}
 	if n.Others != "" && responsible {
 		e.Condition += "\nand others"
 		if s.shared[e.Condition] == nil {
@@ -247,6 +295,15 @@ func (s *Notices) fromHealth(n api.Notice, e Event) (Event, bool) {
 	return e, responsible
 }
 
+// beginProblem records the level of a problem for each of its subjects.
+func (s *Notices) beginProblem(n api.Notice) {
+	level := config.AlertLevel(n.Level)
+	s.faults.begin(problemCondition(n), level)
+	for group := range n.Groups() {
+		s.faults.begin(problemCondition(api.Notice{Group: group}), level)
+	}
+}
+
 func problemCondition(n api.Notice) string { return "problem\n" + n.Group + "\n" + n.Peer }
 
 // resolveShared handles the end of a group's problems if they were reported in a summary, and reports
@@ -264,7 +321,7 @@ func (s *Notices) resolveShared(n api.Notice) (events []Event, ok bool) {
 				Level:     config.AlertLevel(n.Level),
 				Group:     n.Group,
 				Node:      n.Node,
-				Text:      n.Text + ", nor have the groups that were reported with it",
+				Text:      n.Group + " and the groups that were reported with it are healthy",
 				At:        time.UnixMilli(n.Timestamp),
 				Condition: condition,
 				Resolved:  true,
@@ -274,6 +331,9 @@ func (s *Notices) resolveShared(n api.Notice) (events []Event, ok bool) {
 	if ok && s.reported[problemCondition(n)] {
 		e, _ := s.event(n)
 		events = append(events, e)
+	}
+	if ok {
+		delete(s.faults, problemCondition(n))
 	}
 	return events, ok
 }
@@ -309,13 +369,20 @@ func (s *Notices) fromLogEntry(n api.Notice, e Event) (Event, bool) {
 		}
 	case api.NoticeFailure:
 		e.What = "failed"
+		e.Fix = "check the resource's log on " + n.Node + "; haven status shows whether " + n.Group + " has recovered"
+		for group := range n.Groups() {
+			if !n.Replayed && s.owner[group] == n.Node {
+				s.faults.begin(groupFault(group), e.Level)
+			}
+		}
 	case api.NoticeForget:
 		e.What = "removed"
 		for group := range n.Groups() {
 			delete(s.owner, group)
+			delete(s.faults, groupFault(group))
 		}
 	case api.NoticeIn:
-		s.escalateReturn(&e)
+		s.resolveLoss(&e)
 		if e.What != "back" {
 			e.What = "joined"
 		}
@@ -328,12 +395,16 @@ func (s *Notices) fromLogEntry(n api.Notice, e Event) (Event, bool) {
 		switch n.Fence {
 		case api.FenceFailed:
 			e.What = "failed"
+			s.faults.begin(fencingFault(n.Node), e.Level)
 		case api.FenceDecided:
 			// The node that does the fencing reports it.
 			e.What = "decided"
 			e.Level = config.AlertInfo
 		case api.FenceSucceeded:
 			e.What = "fenced"
+			s.faults.end(fencingFault(n.Node), &e)
+		case api.FenceCancelled:
+			s.faults.end(fencingFault(n.Node), &e)
 		}
 	case api.NoticeOutage:
 		e.Kind = config.AlertGroup
@@ -345,11 +416,11 @@ func (s *Notices) fromLogEntry(n api.Notice, e Event) (Event, bool) {
 	return e, true
 }
 
-// escalateReturn raises the return of a lost node to a warning.
-func (s *Notices) escalateReturn(e *Event) {
+// resolveLoss makes the return of a lost node a recovery.
+func (s *Notices) resolveLoss(e *Event) {
 	if s.lost[e.Node] {
 		delete(s.lost, e.Node)
 		e.What = "back"
-		e.Level = config.AlertWarn
+		e.resolve(config.AlertError)
 	}
 }

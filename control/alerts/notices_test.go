@@ -48,11 +48,15 @@ func status(coordinator string, lost ...string) *api.Status {
 	return s
 }
 
-// short formats each event as "kind/what/level node".
+// short formats each event as "kind/what/level node". A recovery has "resolved" before its level.
 func short(events []Event) string {
 	var words []string
 	for _, e := range events {
-		words = append(words, string(e.Kind)+"/"+e.What+"/"+string(e.Level)+" "+e.Node)
+		level := string(e.Level)
+		if e.Resolved {
+			level = "resolved " + level
+		}
+		words = append(words, string(e.Kind)+"/"+e.What+"/"+level+" "+e.Node)
 	}
 	return strings.Join(words, ", ")
 }
@@ -76,15 +80,15 @@ func TestNotices(t *testing.T) {
 		{"a stop fails", nil, error(log("blocked", "web", "n1", "web/site cannot be stopped")), "group/blocked/error n1"},
 		{"a soft complaint", nil, local("warn", "soft", "web", "web/db: slow"), "group/soft/warn n2"},
 		{"a node is lost", nil, ofPeer("error", "silent", "n1"), "node/lost/error n1"},
-		{"a lost node answers", []api.Notice{ofPeer("error", "silent", "n1")}, ofPeer("info", "returned", "n1"), "node/back/warn n1"},
-		{"a lost node reboots", []api.Notice{ofPeer("error", "silent", "n1")}, log("in", "", "n1", "n1 has joined"), "node/back/warn n1"},
+		{"a lost node answers", []api.Notice{ofPeer("error", "silent", "n1")}, ofPeer("info", "returned", "n1"), "node/back/resolved error n1"},
+		{"a lost node reboots", []api.Notice{ofPeer("error", "silent", "n1")}, log("in", "", "n1", "n1 has joined"), "node/back/resolved error n1"},
 		{"a return is reported once", []api.Notice{ofPeer("error", "silent", "n1"), ofPeer("info", "returned", "n1")},
 			log("in", "", "n1", "n1 has joined"), "node/joined/info n1"},
 		{"a node says goodbye", nil, log("out", "", "n1", "n1 said goodbye"), "node/left/info n1"},
 		{"a late beat", nil, ofPeer("warn", "late", "n3"), "node/late/info n3"},
 		{"this node is alone", nil, local("error", "lapse", "", "no contact"), "quorum/lost/error n2"},
 		{"contact is regained", []api.Notice{local("error", "lapse", "", "no contact")},
-			local("info", "contact", "", "in contact"), "quorum/regained/warn n2"},
+			local("info", "contact", "", "in contact"), "quorum/regained/resolved error n2"},
 		{"a daemon finds its cluster", nil, local("info", "contact", "", "in contact"), "quorum/contact/info n2"},
 		{"fencing is decided", nil, warn(fence(api.FenceDecided)), "fencing/decided/info n1"},
 		{"fencing starts", nil, local("warn", "fencing", "", "fencing n1: silent"), "fencing/fencing/warn n2"},
@@ -95,6 +99,18 @@ func TestNotices(t *testing.T) {
 		{"a configuration", nil, log("activate", "", "", "configuration abc is in force"), "configuration/activate/info "},
 		{"a director sends its own events", nil, local("error", "server-down", "web", "10.0.0.21:80 is down"), ""},
 		{"check events come from the status", nil, local("warn", "check", "", "check haproxy fails"), ""},
+		{"a fence device works again", nil, local("info", "fencing", "", "x"), "fencing/fencing/resolved error n2"},
+		{"fencing succeeds at last", []api.Notice{error(fence(api.FenceFailed))}, warn(fence(api.FenceSucceeded)), "fencing/fenced/resolved error n1"},
+		{"a group runs", nil, local("info", "up", "web", "x"), "group/up/info n2"},
+		{"a long downtime ends", nil, local("warn", "up", "web", "x"), "group/outage/resolved warn n2"},
+		{"a failed group runs again", []api.Notice{log("grant", "web", "n2", ""), error(log("failure", "web", "n2", ""))},
+			local("info", "up", "web", "x"), "group/up/resolved error n2"},
+		{"a stop succeeds at last", nil, warn(log("unblocked", "web", "n1", "x")), "group/unblocked/resolved error n1"},
+		{"a replica is in sync again", nil, local("warn", "in-sync", "db", "x"), "group/in-sync/resolved warn n2"},
+		{"a disk fails", nil, local("error", "disk", "", "x"), "node/disk/error n2"},
+		{"a disk is almost full", nil, local("warn", "disk-low", "", "x"), "node/disk-low/warn n2"},
+		{"a disk works again", nil, local("warn", "disk", "", "x"), "node/disk/resolved error n2"},
+		{"an executable is back", nil, local("info", "lacks", "web", "x"), "group/lacks/resolved warn n2"},
 		{"an unknown kind of notice", nil, local("warn", "tomorrow", "", "something"), "node/tomorrow/warn n2"},
 	} {
 		t.Run(x.name, func(t *testing.T) {
@@ -185,7 +201,7 @@ func TestNewCoordinatorUsesTheStatus(t *testing.T) {
 	st.Groups = []api.GroupStatus{{Name: "web", Owner: "n1"}}
 	s.FromStatus(st)
 	s.FromNotice(log("in", "", "n3", "n3 has joined"))
-	if got := short(s.FromStatus(status("n2"))); got != "node/back/warn n3" {
+	if got := short(s.FromStatus(status("n2"))); got != "node/back/resolved error n3" {
 		t.Errorf("got %q", got)
 	}
 	s.FromNotice(log("grant", "web", "n2", "web goes to n2"))
@@ -212,7 +228,7 @@ func TestDirectors(t *testing.T) {
 		}
 	}
 	down, up := FromDirector(event(director.EventServerDown, "error"), "n1"), FromDirector(event(director.EventServerUp, "info"), "n1")
-	if got := short([]Event{down, up}); got != "server/down/error n1, server/up/warn n1" {
+	if got := short([]Event{down, up}); got != "server/down/error n1, server/up/resolved warn n1" {
 		t.Errorf("got %q", got)
 	}
 	if down.Condition != up.Condition || down.Resolved || !up.Resolved || !strings.HasPrefix(down.Condition, DirectorPrefix("web")) {
@@ -298,6 +314,18 @@ func TestOneNodeReportsAProblem(t *testing.T) {
 	}
 	if !sent("n2", api.NoticeProblem, "w1") || !sent("n1", api.NoticeResolved, "w1") {
 		t.Error("the coordinator does not report a problem and, after an election, its end")
+	}
+}
+
+// A pager hears of the end of a critical problem, even if the node that reported it is gone.
+func TestNewCoordinatorResolvesAtTheProblemsLevel(t *testing.T) {
+	s := NewNotices("n2", nil)
+	s.FromStatus(status("n1"))
+	s.FromNotice(local("error", api.NoticeProblem, "web", ""))
+	s.FromNotice(local("warn", api.NoticeProblem, "web", ""))
+	s.FromStatus(status("n2"))
+	if got := short(s.FromNotice(local("warn", api.NoticeResolved, "web", ""))); got != "group/resolved/resolved error n2" {
+		t.Errorf("got %q", got)
 	}
 }
 

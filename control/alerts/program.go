@@ -14,11 +14,11 @@ func execSender(r process.Runner, s sender, argv []string) deliverFunc {
 			out, err := r.Run(ctx, process.Command{Path: argv[0], Args: argv[1:], Env: e.environment(s), Stdin: e.jsonLine(s)})
 			switch {
 			case ctx.Err() == context.DeadlineExceeded:
-				return fmt.Errorf("%s was still running at its timeout and has been killed: make it faster, or give the alert a longer timeout", argv[0])
+				return fmt.Errorf("%s timed out and was killed; make it faster, or raise the alert's timeout", argv[0])
 			case err != nil:
-				return fmt.Errorf("run %s: %w", argv[0], err)
+				return fmt.Errorf("failed to run %s: %w", argv[0], err)
 			case out.Exit != 0:
-				return fmt.Errorf("%s ended with exit code %d%s", argv[0], out.Exit, outputSuffix(out))
+				return fmt.Errorf("%s failed with exit code %d%s", argv[0], out.Exit, outputSuffix(out))
 			}
 		}
 		return nil
@@ -29,5 +29,5 @@ func outputSuffix(out process.Output) string {
 	if tail := out.Tail(); tail != "" {
 		return ": " + tail
 	}
-	return " and printed nothing"
+	return " and no output"
 }

@@ -72,16 +72,20 @@ func TestAProgramGetsTheEvent(t *testing.T) {
 	const want = `first argument
 HAVEN_ALERT=ops
 HAVEN_BY=
+HAVEN_CAUSE=
 HAVEN_CLUSTER=office
 HAVEN_EVENT=down
 HAVEN_FIELD_A_B=c
 HAVEN_FIELD_SERVER=10.0.0.21:80
+HAVEN_FIX=
 HAVEN_GROUP=web
 HAVEN_KIND=server
 HAVEN_LEVEL=error
 HAVEN_NODE=n2
+HAVEN_RESOLVED=false
 HAVEN_RESOURCE=www
 HAVEN_SENDER=n2
+HAVEN_SUBJECT=[office via n2] ERROR: web/www: 10.0.0.21:80 is down: refused
 HAVEN_TEXT=10.0.0.21:80 is down: refused
 HAVEN_TIME=2026-03-14T03:00:00Z
 `
@@ -116,7 +120,7 @@ func TestAProgramThatHangsIsKilled(t *testing.T) {
 	defer cancel()
 	began := time.Now()
 	err := execSender(resources.Programs{Purpose: "alert"}, office, []string{path})(ctx, []Event{{Text: "x"}}, nil)
-	if err == nil || !strings.Contains(err.Error(), "still running at its timeout") || !strings.Contains(err.Error(), path) {
+	if err == nil || !strings.Contains(err.Error(), "timed out") || !strings.Contains(err.Error(), path) {
 		t.Errorf("the error is %v", err)
 	}
 	if took := time.Since(began); took < 2*time.Second || took > 20*time.Second {
@@ -139,8 +143,8 @@ func TestAProgramThatHangsIsKilled(t *testing.T) {
 
 func TestProgramOutputIsInTheError(t *testing.T) {
 	for _, x := range []struct{ name, text, want string }{
-		{"fails", "echo no pager here >&2; exit 3", "ended with exit code 3: no pager here"},
-		{"fails in silence", "exit 1", "ended with exit code 1 and printed nothing"},
+		{"fails", "echo no pager here >&2; exit 3", "failed with exit code 3: no pager here"},
+		{"fails in silence", "exit 1", "failed with exit code 1 and no output"},
 	} {
 		path := script(t, x.text)
 		err := execSender(resources.Programs{Purpose: "alert"}, office, []string{path})(t.Context(), []Event{{Text: "x"}}, nil)

@@ -34,8 +34,8 @@ func (a alerting) Step(ev protocol.Event, now clock.Instant) []protocol.Effect {
 	return effects
 }
 
-// TestFailoverOfRealCores: Notices reads some facts from a notice's text. So a new wording
-// in the core must not lose an alert, or send it for the wrong node.
+// TestFailoverOfRealCores: a change to the core's notices
+// must not lose an alert, or send it for the wrong node.
 func TestFailoverOfRealCores(t *testing.T) {
 	var sent []string
 	start := func(o protocol.Options, now clock.Instant) (simulation.Core, error) {
@@ -61,7 +61,7 @@ run 20s
 	}
 	rest := sent
 	for _, want := range []string{
-		"node/late/info n2", "node/lost/error n2", "group/moved/warn n1", "node/back/warn n2",
+		"node/late/info n2", "node/lost/error n2", "group/moved/warn n1", "node/back/resolved error n2",
 		"node/lost/error n3", "fencing/decided/info n3", "fencing/fenced/warn n3", "group/moved/warn n1",
 	} {
 		i := slices.Index(rest, want)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -45,7 +44,7 @@ func (h *webhook) send(ctx context.Context, events []Event, _ map[string]bool) e
 func (h *webhook) post(ctx context.Context, u *url.URL, body []byte) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, u.String(), bytes.NewReader(body))
 	if err != nil {
-		return permanentError{fmt.Errorf("the URL of the webhook at %s is not valid", u.Host)}
+		return permanentError{fmt.Errorf("invalid URL for the webhook at %s", u.Host)}
 	}
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("User-Agent", "haven")
@@ -71,18 +70,18 @@ func (h *webhook) post(ctx context.Context, u *url.URL, body []byte) error {
 		response.Body.Close()
 		return responseError(u.Host, response)
 	case ctx.Err() != nil:
-		return fmt.Errorf("the webhook at %s did not answer in time (timeout %s)",
+		return fmt.Errorf("the webhook at %s timed out after %s",
 			u.Host, config.FormatDuration(h.alert.Timeout))
 	case errors.As(err, new(*net.OpError)), errors.As(err, new(*tls.CertificateVerificationError)), errors.As(err, new(proxyError)):
-		return fmt.Errorf("the webhook at %s cannot be reached: %w", u.Host, err)
+		return fmt.Errorf("the webhook at %s is unreachable: %w", u.Host, err)
 	}
-	return fmt.Errorf("the webhook at %s gave no valid answer in %s: check the port", u.Host, u.Scheme)
+	return fmt.Errorf("the webhook at %s sent no valid %s response; check the port", u.Host, u.Scheme)
 }
 
 // proxyError is the status with which a proxy has refused a connection.
 type proxyError int
 
-func (e proxyError) Error() string { return "the proxy answers " + statusText(int(e)) }
+func (e proxyError) Error() string { return "the proxy returned " + statusText(int(e)) }
 
 func checkProxyResponse(_ context.Context, _ *url.URL, _ *http.Request, response *http.Response) error {
 	if response.StatusCode != http.StatusOK {
@@ -98,16 +97,16 @@ func statusText(code int) string {
 // responseError returns the error for a response's status, or nil on success.
 func responseError(host string, response *http.Response) error {
 	code := response.StatusCode
-	err := fmt.Errorf("the webhook at %s answers %s", host, statusText(code))
+	err := fmt.Errorf("the webhook at %s returned %s", host, statusText(code))
 	switch {
 	case code/100 == 2:
 		return nil
 	case code/100 == 3:
-		return permanentError{fmt.Errorf("%w: Haven follows no redirect; configure the final URL", err)}
+		return permanentError{fmt.Errorf("%w; redirects are not followed, so configure the final URL", err)}
 	case code/100 == 5, code == http.StatusRequestTimeout, code == http.StatusTooManyRequests:
 		return deferredError{err, parseRetryAfter(response.Header.Get("Retry-After"))}
 	}
-	return permanentError{fmt.Errorf("%w: check the URL", err)}
+	return permanentError{fmt.Errorf("%w; check the URL", err)}
 }
 
 // parseRetryAfter reads seconds or a date (RFC 9110, 10.2.3). Anything else is 0.
@@ -127,17 +126,13 @@ var chatMarkup = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 // body returns the JSON that a program gets, except for two keys that Slack and Mattermost interpret: they
 // display "text", and expect a list in "fields".
 func (h *webhook) body(e Event) []byte {
-	message, details := e.Text, e.Fields
-	e.Text = chatMarkup.Replace(fmt.Sprintf("[%s] %s: %s", h.Cluster, strings.ToUpper(string(e.Level)), e.sentence()))
-	e.Fields = nil
-	b, err := json.Marshal(struct {
-		sender
-		Event
+	p := e.payload(h.sender)
+	message := p.Text
+	p.Text = chatMarkup.Replace(e.chatText(h.sender))
+	p.Fields = nil
+	return mustMarshal(struct {
+		payload
 		Message string            `json:"message"`
 		Details map[string]string `json:"details,omitempty"`
-	}{h.sender, e, message, details})
-	if err != nil {
-		panic("alerts: an Event is always marshallable: " + err.Error())
-	}
-	return b
+	}{p, message, e.Fields})
 }

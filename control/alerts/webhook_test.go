@@ -51,8 +51,8 @@ func TestWebhookPosts(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := `POST /CANARY?a=b me CANARY application/json {"cluster":"office","sender":"n2","alert":"chat","kind":"group","event":"moved",` +
-		`"level":"warn","group":"web","text":"[office] WARN: web \u0026lt;!here\u0026gt;","time":"1970-01-01T00:00:00Z",` +
-		`"message":"web \u003c!here\u003e","details":{"from":"n1"}}`
+		`"level":"warn","group":"web","text":"[office via n2] WARN: web \u0026lt;!here\u0026gt;","time":"1970-01-01T00:00:00Z",` +
+		`"resolved":false,"headline":"web \u003c!here\u003e","message":"web \u003c!here\u003e","details":{"from":"n1"}}`
 	if got := <-got; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

@@ -75,7 +75,10 @@ func TestEachEventIsReportedOnce(t *testing.T) {
 
 		c.boot("n2")
 		c.formed()
-		c.once("node/back/warn group= node=n2 by ")
+		c.once("node/back/info group= node=n2 by ")
+		if back := c.alerts("node/back/")[0]; !strings.Contains(back, ": RESOLVED: ") {
+			t.Errorf("the recovery is not labelled: %s", back)
+		}
 		if again := c.alerts("group/moved/"); len(again) != 2 {
 			t.Errorf("moves:\n%s", strings.Join(again, "\n"))
 		}
@@ -129,6 +132,13 @@ func TestAFailureIsReportedOnce(t *testing.T) {
 	pid := c.pid("n1", "web")
 	c.must(second(c.Lab.Node("n1").Run(5*time.Second, "/bin/sh", "-c", "kill -9 "+pid)))
 	c.once("group/failed/error group=web node=n1 by ")
+	c.soon("the recovery is reported", func() error {
+		lines := c.alerts("group/")
+		if !slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, ": RESOLVED: ") }) {
+			return fmt.Errorf("not in %q", lines)
+		}
+		return nil
+	})
 	c.runsOn("n1", threeNodes.nodes...)
 }
 

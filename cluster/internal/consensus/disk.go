@@ -69,7 +69,7 @@ func (m *Member) DiskChanged(d protocol.DiskState) {
 		m.Note(api.LevelWarn, api.NoticeDisk, "", "", "the cluster state is writable again on this node")
 	}
 	if d.Low != "" && was.Low == "" {
-		m.Note(api.LevelWarn, api.NoticeDisk, "", "", "low disk space for the cluster state: %s", d.Low)
+		m.Note(api.LevelWarn, api.NoticeDiskLow, "", "", "low disk space for the cluster state: %s", d.Low)
 	}
 	m.skipFailedStore() // do not wait until the disk recovers
 	m.Invalidate()

@@ -28,7 +28,7 @@ func (d *daemon) watchProblems(ctx context.Context) {
 		if published != assessed || pending || !slices.Equal(own, previous) {
 			r := d.report()
 			d.reporter.record(databases.Observe(r.Status, time.Now()))
-			d.reporter.record(lasting.Observe(r.Status, r.Health, time.Now()))
+			d.reporter.recordProblems(lasting.Observe(r.Status, r.Health, time.Now()), r.Health)
 			assessed = published
 			continue
 		}

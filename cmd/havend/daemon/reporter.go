@@ -10,6 +10,7 @@ import (
 	"haven/cmd/havend/censor"
 	"haven/control"
 	"haven/control/alerts"
+	"haven/control/health"
 	"haven/control/metrics"
 	"haven/control/server"
 	"haven/director"
@@ -47,8 +48,8 @@ func (rep *reporter) startAlerts(context.Context) (func(), error) {
 }
 
 // alertNotice sends the alerts for a local notice. Those for log entries follow in alertStatus.
-func (rep *reporter) alertNotice(n api.Notice) {
-	for _, e := range rep.notices.FromNotice(n) {
+func (rep *reporter) alertNotice(n api.Notice, problems ...health.Problem) {
+	for _, e := range rep.notices.FromNotice(n, problems...) {
 		rep.alerts.Send(e)
 	}
 }
@@ -122,11 +123,14 @@ func (rep *reporter) note(n api.Notice) {
 }
 
 // record adds notices that were derived from the status to the history and the alerts. Their causes are logged already.
-func (rep *reporter) record(notices []api.Notice) {
+func (rep *reporter) record(notices []api.Notice) { rep.recordProblems(notices, health.Verdict{}) }
+
+// recordProblems is record for notices about the problems of a verdict, whose causes and fixes the alerts show.
+func (rep *reporter) recordProblems(notices []api.Notice, v health.Verdict) {
 	for _, n := range api.Summarize(notices) {
 		rep.journal.Append(n)
 		if n.Kind != api.NoticeResolved {
-			rep.alertNotice(n)
+			rep.alertNotice(n, v.ReportedBy(n)...)
 		}
 	}
 	for _, n := range notices {

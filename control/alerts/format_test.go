@@ -1,0 +1,66 @@
+package alerts
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+
+	"haven/cluster/api"
+	"haven/config"
+	"haven/control/health"
+)
+
+func TestProblemHasItsPartsOnSeparateLines(t *testing.T) {
+	e := NewNotices("n2", nil).FromNotice(local(api.LevelError, api.NoticeProblem, "web", "all in one line"),
+		health.Problem{Headline: "web is DOWN", Cause: "nginx failed on n1\nn2 is in standby", Output: "bind:\nin use", Fix: "haven resource cleanup web"},
+		health.Problem{Headline: "a hook of web failed", Fix: "check the hook"})[0]
+	e.At = at
+	const details = `
+cause: nginx failed on n1
+cause: n2 is in standby
+output: bind: in use
+fix: haven resource cleanup web
+also: a hook of web failed
+fix: check the hook`
+	for _, c := range []struct{ got, want string }{
+		{e.chatText(office), "[office via n2] ERROR: web is DOWN" + details},
+		{e.mailText(), "03:00:07  ERROR  web is DOWN" + strings.ReplaceAll(details, "\n", "\n    ")},
+		{e.oneLine(), "web is DOWN" + strings.ReplaceAll(details, "\n", "; ")},
+	} {
+		if c.got != c.want {
+			t.Errorf("got\n%s\nwant\n%s", c.got, c.want)
+		}
+	}
+	if env := e.environment(office); !slices.Contains(env, "HAVEN_CAUSE=nginx failed on n1; n2 is in standby") {
+		t.Errorf("the environment is %q", env)
+	}
+}
+
+func TestRecoveryIsNeverLabelledAsAProblem(t *testing.T) {
+	for _, level := range []config.AlertLevel{config.AlertWarn, config.AlertError} {
+		e := Event{Level: level, Resolved: true, Text: "RESOLVED: web is healthy"}.sanitized(at)
+		const title = "[office via n2] RESOLVED: web is healthy"
+		m := &mailer{sender: office}
+		hook := (&webhook{sender: office}).body(e)
+		env := strings.Join(e.environment(office), "\n")
+		for _, text := range []string{m.subject([]Event{e}), m.body([]Event{e}), string(hook), e.jsonLine(office), env} {
+			if !strings.Contains(text, "RESOLVED") || strings.Contains(strings.ToLower(text), string(level)) {
+				t.Errorf("a recovery from %s is sent as\n%s", level, text)
+			}
+		}
+		var got struct {
+			Text     string
+			Resolved bool
+		}
+		if err := json.Unmarshal(hook, &got); err != nil || got.Text != title || !got.Resolved {
+			t.Errorf("the webhook gets %s (%v)", hook, err)
+		}
+		if got := m.subject([]Event{{Level: config.AlertInfo}, e}); got != title+" (and 1 more)" {
+			t.Errorf("after a routine event the subject is %q", got)
+		}
+		if got := m.subject([]Event{e, move}); !strings.Contains(got, "] WARN: ") {
+			t.Errorf("with a new warning the subject is %q", got)
+		}
+	}
+}
