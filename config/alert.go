@@ -136,7 +136,7 @@ func (a *Alert) WebhookURL() (*url.URL, error) {
 }
 
 func parseWebhook(text string) (*url.URL, error) {
-	invalid := errors.New("it is not a URL that begins with https:// or http://")
+	invalid := errors.New("it must begin with https:// or http://")
 	u, err := url.Parse(text)
 	if err != nil {
 		return nil, invalid

@@ -29,7 +29,7 @@ func ReadLimited(path string) ([]byte, error) {
 	case !info.Mode().IsRegular():
 		return nil, fmt.Errorf("%s is not a regular file", path)
 	case info.Size() > MaxFileSize:
-		return nil, fmt.Errorf("%s has %d bytes; a configuration file has at most %d", path, info.Size(), MaxFileSize)
+		return nil, fmt.Errorf("%s is %d bytes long; the limit for a configuration file is %d", path, info.Size(), MaxFileSize)
 	}
 	return io.ReadAll(io.LimitReader(f, MaxFileSize))
 }

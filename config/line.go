@@ -11,7 +11,7 @@ import (
 )
 
 // AgentNameFix is the suggested fix for an invalid agent name.
-const AgentNameFix = "the name of an agent or of a script in resource.d or init.d, without a path, such as IPaddr2, exec or nginx"
+const AgentNameFix = "use the name of an agent or of a script in resource.d or init.d, without a path, such as IPaddr2, exec or nginx"
 
 // ParseWord reads one word of a group's line: an agent with its arguments, `agent::arg::arg`, or a bare
 // address, `10.0.0.100/24/eth0`. Empty arguments are dropped, as in Heartbeat. An IPv6 address
@@ -29,7 +29,7 @@ func ParseWord(word string) (Resource, []WordProblem) {
 			"put the comment after the closing quote, or on a line of its own")
 	case word == `\`:
 		return invalid(`a lone \ is not a resource`,
-			`a continued line ends in \ with nothing after it, neither spaces nor a comment`)
+			"end a continued line with \\ and nothing after it, not even spaces or a comment")
 	}
 
 	if addr, ok := parseAddress(word); ok {
@@ -40,12 +40,12 @@ func ParseWord(word string) (Resource, []WordProblem) {
 	}
 	if looksLikeIPv4(word) {
 		return invalid(fmt.Sprintf("%q is not an IPv4 address", firstField(word)),
-			"address/bits/interface, as in 10.0.0.100/24/eth0")
+			"use address/bits/interface, as in 10.0.0.100/24/eth0")
 	}
 
 	agent, rest, _ := strings.Cut(word, "::")
 	if agent == "" {
-		return invalid(fmt.Sprintf("%q has arguments but no agent", word), "agent::argument, or a bare address")
+		return invalid(fmt.Sprintf("%q has arguments but no agent", word), "use agent::argument, or a bare address")
 	}
 	r.Agent = agent
 	r.Name = agent
@@ -62,26 +62,26 @@ func ParseWord(word string) (Resource, []WordProblem) {
 	}
 	if strings.HasPrefix(agent, "/") {
 		return invalid(fmt.Sprintf("%q is a path, not the name of an agent", agent), fmt.Sprintf(
-			"to run it when the group has started or stopped: hooks = { start = %s, stop = … } beside the line; otherwise %s",
+			"to run it after the group starts or stops, add hooks = { start = %s, stop = … } beside the line; otherwise %s",
 			tomltext.Quote(agent), AgentNameFix))
 	}
 	if name, _, ok := strings.Cut(agent, ":/"); ok {
 		return invalid(fmt.Sprintf("%q has a single colon before a path", agent),
-			"two colons before each argument: "+name+"::ARGUMENT::ARGUMENT")
+			"put two colons before each argument: "+name+"::ARGUMENT::ARGUMENT")
 	}
 	if strings.Contains(agent, "/") || strings.HasPrefix(agent, "-") || strings.HasPrefix(agent, ".") {
-		return invalid(fmt.Sprintf("%q is not the name of an agent", agent), AgentNameFix)
+		return invalid(fmt.Sprintf("%q is not a valid agent name", agent), AgentNameFix)
 	}
 	if !IsAddressAgent(agent) {
 		return r, nil
 	}
 	if len(r.Args) == 0 {
-		return r, []WordProblem{{Word: word, What: agent + " needs an address", Fix: agent + "::10.0.0.100/24"}}
+		return r, []WordProblem{{Word: word, What: agent + " needs an address", Fix: "use " + agent + "::10.0.0.100/24"}}
 	}
 	if len(r.Args) > 1 {
 		return r, []WordProblem{{Word: word,
 			What: fmt.Sprintf("%s takes one argument, an address, not %d", agent,
-				len(r.Args)), Fix: agent + "::" + r.Args[0]}}
+				len(r.Args)), Fix: "use " + agent + "::" + r.Args[0]}}
 	}
 	if _, ok := parseAddress(r.Args[0]); ok {
 		r.Name = ResourceName(r.Args[0])
@@ -139,7 +139,7 @@ func AddressProblems(word, arg string) []WordProblem {
 	invalid := func(format string, args ...any) []WordProblem {
 		return []WordProblem{
 			{Word: word, What: fmt.Sprintf(format, args...),
-				Fix: "address/bits/interface[:label]/broadcast, as in 10.0.0.100/24/eth0 (all but the address may be left out)"},
+				Fix: "use address/bits/interface[:label]/broadcast, as in 10.0.0.100/24/eth0 (all but the address may be left out)"},
 		}
 	}
 	addr, ok := parseAddress(arg)
@@ -147,13 +147,13 @@ func AddressProblems(word, arg string) []WordProblem {
 		return invalid("%q is not an IP address", firstField(arg))
 	}
 	if addr.Is4In6() || addr.IsUnspecified() || addr.IsMulticast() {
-		return invalid("%s cannot be an address of a service", addr)
+		return invalid("%s cannot be used as a virtual IP", addr)
 	}
 	fields := strings.Split(arg, "/")[1:]
 	if len(fields) > 0 {
 		bits, err := strconv.Atoi(fields[0])
 		if err != nil || bits < 1 || bits > addr.BitLen() || fields[0] != strconv.Itoa(bits) {
-			return invalid("%q is not a number of network bits from 1 to %d", fields[0], addr.BitLen())
+			return invalid("%q is not a prefix length from 1 to %d", fields[0], addr.BitLen())
 		}
 	}
 	if len(fields) > 1 {
@@ -212,7 +212,7 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 	g := Group{Name: name, Requires: RequiresNothing, Text: strings.Join(words, " ")}
 	if len(words) == 0 {
 		return g, []WordProblem{{What: fmt.Sprintf("the line of group %q is empty", name),
-			Fix: `"NODE RESOURCE…", as in "n1 10.0.0.100/24"`}}
+			Fix: `use "NODE RESOURCE…", as in "n1 10.0.0.100/24"`}}
 	}
 	preferred, errs := preferredNodes(name, words[0], nodes)
 	g.Nodes = preferred
@@ -225,7 +225,7 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 	if len(words) == 1 {
 		return g, append(errs, WordProblem{
 			What: fmt.Sprintf("group %q has no resources", name),
-			Fix: fmt.Sprintf(`"%s RESOURCE…", as in "%[1]s 10.0.0.100/24", or "%[1]s %s" for a group that has only hooks`,
+			Fix: fmt.Sprintf(`use "%s RESOURCE…", as in "%[1]s 10.0.0.100/24", or "%[1]s %s" for a group that has only hooks`,
 				words[0], DummyAgent),
 		})
 	}
@@ -236,8 +236,8 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 	for i, word := range words[1:] {
 		if seen[word] {
 			errs = append(errs,
-				WordProblem{Word: word, What: fmt.Sprintf("group %q names %q twice", name, word),
-					Fix: "each resource once in a group"})
+				WordProblem{Word: word, What: fmt.Sprintf("group %q lists %q twice", name, word),
+					Fix: "list each resource once per group"})
 			continue
 		}
 		seen[word] = true
@@ -250,7 +250,7 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 			base, _, _ := strings.Cut(word, "::")
 			if _, ok := defined[base]; ok {
 				errs = append(errs, WordProblem{
-					Word: word, What: fmt.Sprintf("%q gives arguments to [resources.%s]", word, base),
+					Word: word, What: fmt.Sprintf("%q passes arguments to [resources.%s]", word, base),
 					Fix: fmt.Sprintf("write %q in the line and args = […] in [resources.%s]", base, base),
 				})
 			}
@@ -261,8 +261,8 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 			bareWord := len(bad) == 0 && len(r.Args) == 0
 			if i == 0 && bareWord && slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == word }) {
 				errs = append(errs, WordProblem{
-					Word: word, What: fmt.Sprintf("group %q names the node %q as a resource", name, word),
-					Fix: fmt.Sprintf("several preferred nodes are joined by commas: %q", words[0]+","+word),
+					Word: word, What: fmt.Sprintf("group %q lists the node %q as a resource", name, word),
+					Fix: fmt.Sprintf("separate preferred nodes with commas: %q", words[0]+","+word),
 				})
 			}
 		}
@@ -316,20 +316,20 @@ func preferredNodes(name, word string, nodes []Node) ([]string, []WordProblem) {
 		case n == "":
 			errs = append(errs,
 				WordProblem{Word: word, What: fmt.Sprintf("%q has an empty node name", word),
-					Fix: "n1,n2 without spaces or empty names"})
+					Fix: "use n1,n2 without spaces or empty names"})
 		case i < 0:
 			errs = append(errs, WordProblem{
-				Word: word, What: fmt.Sprintf("group %q names %q, which is not a node", name, n),
-				Fix: "the first word of a line is the preferred node; " + SuggestNode(nodes, n),
+				Word: word, What: fmt.Sprintf("group %q lists %q, which is not a node", name, n),
+				Fix: "start the line with the preferred node; " + SuggestNode(nodes, n),
 			})
 		case nodes[i].Witness:
 			errs = append(errs, WordProblem{
-				Word: word, What: fmt.Sprintf("group %q names the witness %q, which runs nothing", name, n),
+				Word: word, What: fmt.Sprintf("group %q lists the witness %q, which cannot run resources", name, n),
 				Fix: SuggestNode(nodes, n),
 			})
 		case slices.Contains(preferred, n):
 			errs = append(errs,
-				WordProblem{Word: word, What: fmt.Sprintf("group %q names node %q twice", name, n), Fix: "each node once"})
+				WordProblem{Word: word, What: fmt.Sprintf("group %q lists node %q twice", name, n), Fix: "list each node once"})
 		default:
 			preferred = append(preferred, n)
 		}

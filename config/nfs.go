@@ -169,13 +169,13 @@ func (g *Group) addExport(word string, line int, defined map[string]Resource) []
 	}
 	server := &g.Resources[len(g.Resources)-1]
 	if server.Agent != NFSAgent {
-		return invalid(fmt.Sprintf("the exports of group %q are not next to each other", g.Name),
-			"first the file systems, then all exports, then the virtual IP")
+		return invalid(fmt.Sprintf("the exports of group %q are not adjacent in its line", g.Name),
+			"list the file systems first, then all exports, then the virtual IP")
 	}
 
 	e, err := parseExport(word)
 	if err != nil {
-		return invalid(err.Error(), ExportForm+", as in nfs::/srv/nfs/export::10.0.0.0/24,10.0.1.5::ro")
+		return invalid(err.Error(), "use "+ExportForm+", as in nfs::/srv/nfs/export::10.0.0.0/24,10.0.1.5::ro")
 	}
 	if VolumeOf(e.Directory, g.Resources) == "" {
 		return invalid(
@@ -214,7 +214,7 @@ func (e Export) checkAgainst(other Export) error {
 		return nil
 	}
 	if !sameFSID {
-		return fmt.Errorf("the exports of %s differ in their fsid", e.Directory)
+		return fmt.Errorf("the exports of %s have different fsid values", e.Directory)
 	}
 	for _, client := range e.Clients {
 		if slices.Contains(other.Clients, client) {

@@ -48,9 +48,9 @@ func TestBadExports(t *testing.T) {
 		"nfs::/srv::a,b,a": "to a twice",
 		"nfs::/srv::*::fsid=0 nfs::/srv/b::*::fsid=root": "both have fsid=0",
 		"nfs::/srv::a nfs::/srv::b,a::ro":                "to a twice",
-		"nfs::/srv::a nfs::/srv::b::fsid=1":              "differ in their fsid",
+		"nfs::/srv::a nfs::/srv::b::fsid=1":              "have different fsid",
 		"nfs::/srv/a::*::fsid=1 nfs::/srv/b::*::fsid=1":  "both have fsid=1",
-		"nfs::/srv/a::* 10.0.0.1 nfs::/srv/b::*":         "not next to each other",
+		"nfs::/srv/a::* 10.0.0.1 nfs::/srv/b::*":         "not adjacent in its line",
 	} {
 		_, problems := nfsGroup(words)
 		if len(problems) != 1 || !strings.Contains(problems[0].What, want) {

@@ -31,7 +31,7 @@ func (c *Cluster) Pair(one, other string) (pair *Cluster, reason string) {
 	for i := range two.Groups {
 		// Each of the last two nodes would let its own primary continue.
 		if g := &two.Groups[i]; TwoPrimaries(&two, g) != "" {
-			return &two, fmt.Sprintf("without a majority, the database of group %q could get two primaries", g.Name)
+			return &two, fmt.Sprintf("without quorum, the database of group %q could end up with two primaries", g.Name)
 		}
 	}
 
@@ -41,7 +41,7 @@ func (c *Cluster) Pair(one, other string) (pair *Cluster, reason string) {
 		voters := len(c.Voters())
 		witnesses := voters - len(slices.DeleteFunc(c.Voters(), c.IsWitness))
 		if c.TwoNode != Takeover || voters > 3 || witnesses > 1 {
-			return &two, "a witness cannot go on alone"
+			return &two, "a witness cannot continue alone"
 		}
 	}
 	return &two, ""
@@ -77,7 +77,7 @@ func VoterFencingConflict(c *Cluster) string {
 	if !c.UsesTwoNodeFencing() || len(unfenceable) == 0 {
 		return ""
 	}
-	what := `two_node = "fence" lets a node go on alone after it has fenced the other one`
+	what := `two_node = "fence" lets a node continue alone after it has fenced the other one`
 	if len(c.Fencing) > 0 {
 		what += ", and is the default with [fencing]"
 	}
@@ -96,7 +96,7 @@ func NonVoterFencingConflict(c *Cluster, g *Group) string {
 		return ""
 	}
 	return fmt.Sprintf(`group %q can run on %s, which no fence device can fence: `+
-		`with two_node = "fence" nothing is taken over from a node before it has been fenced, whatever the group requires`,
+		`with two_node = "fence", no group fails over until its node has been fenced, whatever the group requires`,
 		g.Name, phrase.QuotedAnd(unfenceable))
 }
 
@@ -111,7 +111,7 @@ func TakeoverConflict(c *Cluster, g *Group) string {
 		return fmt.Sprintf(`group %q requires quorum, so a node may not continue alone as with two_node = "takeover"`,
 			g.Name)
 	case RequiresFencing:
-		return fmt.Sprintf(`group %q requires fencing, and two_node = "takeover" lets both nodes continue when the network between them is cut: `+
+		return fmt.Sprintf(`group %q requires fencing, but two_node = "takeover" lets both nodes continue in a network partition: `+
 			`they would fence each other`, g.Name)
 	}
 	return ""
@@ -122,8 +122,8 @@ func WatchdogConflict(c *Cluster, d *FenceDevice) string {
 	if len(c.Voters()) != 2 || d.Agent != FenceWatchdog {
 		return ""
 	}
-	return fmt.Sprintf("fence device %q is the watchdog, and there are two votes: "+
-		"cut off from each other, neither node has the majority, so both watchdogs reset and neither can rely on it", d.Name)
+	return fmt.Sprintf("fence device %q is the watchdog, but there are only two votes: in a network partition neither node has quorum, "+
+		"so both watchdogs reset and neither can rely on it", d.Name)
 }
 
 // TwoPrimaries says why a partition could leave a group's database with two primaries for as long as it lasts; or "".
@@ -132,11 +132,11 @@ func TwoPrimaries(c *Cluster, g *Group) string {
 	switch {
 	case !ok || g.SplitBrain || g.Requires != RequiresNothing || len(g.Nodes) < 2:
 	case len(c.Voters()) == 2 && c.TwoNode == Takeover:
-		return fmt.Sprintf("the database of group %q needs a third vote: two nodes cannot tell a dead peer from a cut network, "+
-			"so both could become the primary and take different writes", g.Name)
+		return fmt.Sprintf("the database of group %q needs a third vote: two nodes cannot distinguish a dead peer from a network partition, "+
+			"so both could become primary and accept conflicting writes", g.Name)
 	case r.Replication == Asynchronous && c.NoQuorum == QuorumIgnore && len(c.Voters()) > 2:
-		return fmt.Sprintf(`the database of group %q is asynchronous, and no_quorum = "ignore" keeps a primary running that is cut off: `+
-			"it could take writes beside its successor", g.Name)
+		return fmt.Sprintf(`the database of group %q is asynchronous, and no_quorum = "ignore" keeps an isolated primary running: `+
+			"it could accept writes alongside the new primary", g.Name)
 	}
 	return ""
 }

@@ -84,7 +84,7 @@ func (r *Resource) Route(earlier []Resource) (Route, error) {
 	default:
 		route.Source, err = netip.ParseAddr(src)
 		if err != nil || route.Source.Is4() != route.To.Addr().Is4() {
-			return Route{}, fmt.Errorf("route: src %q: want an address of the same IP version as %s, or none", src, route.To)
+			return Route{}, fmt.Errorf("route: src %q: expected an address of the same IP version as %s, or none", src, route.To)
 		}
 	}
 	return route, nil
@@ -104,7 +104,7 @@ func (route *Route) readPath(to, via string) (err error) {
 	case via != "" && !validGateway:
 		return fmt.Errorf("route: %q is not the address of a gateway", via)
 	case route.Interface != "" && !IsInterfaceName(route.Interface):
-		return fmt.Errorf("route: %q is not the name of an interface", route.Interface)
+		return fmt.Errorf("route: %q is not a valid interface name", route.Interface)
 	case IsIPv6LinkLocal(route.Via) && route.Interface == "":
 		return fmt.Errorf("route: the link-local gateway %s needs its interface: add ::dev=eth0", via)
 	}
@@ -129,7 +129,7 @@ func parseDestination(text string, ipv6 bool) (netip.Prefix, error) {
 	p, err := netip.ParsePrefix(text)
 	if err != nil || p != p.Masked() {
 		return p,
-			fmt.Errorf("the destination %q is not a network: want default, 10.9.0.0/16 or 2001:db8:9::/48, without host bits",
+			fmt.Errorf("the destination %q is not a network: expected default, 10.9.0.0/16 or 2001:db8:9::/48, without host bits",
 				text)
 	}
 	return p, nil
@@ -138,7 +138,7 @@ func parseDestination(text string, ipv6 bool) (netip.Prefix, error) {
 func readNumber(p map[string]string, key string, to *uint32) error {
 	n, err := strconv.ParseUint(p[key], 10, 32)
 	if p[key] != "" && (err != nil || n == 0) {
-		return fmt.Errorf("route: %s %q: want a number from 1 to 4294967295", key, p[key])
+		return fmt.Errorf("route: %s %q: expected a number from 1 to 4294967295", key, p[key])
 	}
 	*to = uint32(n)
 	return nil
@@ -219,13 +219,13 @@ func (r *Resource) namedArgs(positional []string, others ...string) (map[string]
 			positional = positional[1:]
 		}
 		if _, twice := p[key]; twice {
-			return nil, fmt.Errorf("%s: %s is given twice", r.Agent, key)
+			return nil, fmt.Errorf("%s: %s is specified twice", r.Agent, key)
 		}
 		p[key] = value
 	}
 	for _, key := range slices.Sorted(maps.Keys(p)) {
 		if !slices.Contains(known, key) {
-			return nil, fmt.Errorf("%s has no parameter %q; it has %s", r.Agent, key, strings.Join(known, ", "))
+			return nil, fmt.Errorf("%s has no parameter %q; its parameters are %s", r.Agent, key, strings.Join(known, ", "))
 		}
 	}
 	return p, nil

@@ -28,7 +28,7 @@ func TestRoute(t *testing.T) {
 		{"route::default::10.0.0.300", "not the address of a gateway", false},
 		{"route::default::fe80::1", "needs its interface", false},
 		{"route::default::10.0.0.254::tabel=7", `no parameter "tabel"`, false},
-		{"route::default::10.0.0.254::table=x", "want a number", false},
+		{"route::default::10.0.0.254::table=x", "expected a number", false},
 	} {
 		g, mistakes := NewGroup("gw", "n1 10.0.0.1/24 203.0.113.2/29/wan "+c.word, 1, []Node{{Name: "n1"}}, nil)
 		if len(mistakes) > 0 {

@@ -14,12 +14,12 @@ func SuggestNode(nodes []Node, name string) string {
 		}
 	}
 	if len(names) == 0 {
-		return "list the nodes first"
+		return "define the nodes first"
 	}
 	if suggestion := Nearest(name, names); suggestion != "" {
-		return fmt.Sprintf("did you mean %q? the nodes are %s", suggestion, strings.Join(names, ", "))
+		return fmt.Sprintf("did you mean %q? use one of these nodes: %s", suggestion, strings.Join(names, ", "))
 	}
-	return "the nodes are " + strings.Join(names, ", ")
+	return "use one of these nodes: " + strings.Join(names, ", ")
 }
 
 // Nearest returns the candidate closest to a mistyped word, or "" if none is close.

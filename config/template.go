@@ -19,7 +19,7 @@ func (ps Problems) AnnotateTemplates() {
 	for i := range ps {
 		uncommented, _, _ := strings.Cut(ps[i].Excerpt, " #")
 		if word := Placeholder(uncommented); word != "" {
-			ps[i].What += "; the file looks like a template, in which " + printable(word) + " stands for a value"
+			ps[i].What += "; the file looks like a template, in which " + printable(word) + " is a placeholder"
 		}
 	}
 }

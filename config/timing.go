@@ -99,10 +99,10 @@ func (w Wait) String() string {
 		s += fmt.Sprintf(", plus fencing (at most %s per attempt)", RoundedDuration(w.Fencing))
 	}
 	if w.Watchdog {
-		s += ", and the watchdog's own timeout"
+		s += ", plus the watchdog timeout"
 	}
 	if w.Armed {
-		s += ", if the owner has armed a watchdog; else never"
+		s += ", if the owner has armed a watchdog; otherwise never"
 	}
 	return s
 }

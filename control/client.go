@@ -140,7 +140,7 @@ func callOnce[T any](ctx context.Context, c *Client, method, path string, body a
 	}
 	defer response.Body.Close()
 	if err := json.NewDecoder(response.Body).Decode(&v); err != nil {
-		return v, c.connectionError(ctx, fmt.Errorf("read the answer of havend at %s: %w", c.socket, err))
+		return v, c.connectionError(ctx, fmt.Errorf("read the response from havend at %s: %w", c.socket, err))
 	}
 	_, _ = io.Copy(io.Discard, response.Body) // so that the connection can be used again
 	return v, nil
@@ -174,7 +174,7 @@ func (c *Client) do(ctx context.Context, method, path string, body any) (*http.R
 	b, _ := io.ReadAll(io.LimitReader(response.Body, wire.MaxBodySize))
 	var e Error
 	if json.Unmarshal(b, &e) != nil || e.Text == "" {
-		e = Error{Code: api.CodeError, Text: fmt.Sprintf("havend at %s answers %s", c.socket, response.Status)}
+		e = Error{Code: api.CodeError, Text: fmt.Sprintf("havend at %s responded with %s", c.socket, response.Status)}
 	}
 	return nil, &e
 }
@@ -187,7 +187,7 @@ func (c *Client) connectionError(ctx context.Context, err error) *Error {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
 		return &Error{
 			Code: api.CodeTimeout,
-			Text: fmt.Sprintf("havend at %s did not answer in time: %s; haven status on another node",
+			Text: fmt.Sprintf("havend at %s did not respond in time: see %s, or run haven status on another node",
 				c.socket, LogCommand),
 		}
 	case ctx.Err() != nil:
@@ -195,21 +195,21 @@ func (c *Client) connectionError(ctx context.Context, err error) *Error {
 	case errors.Is(err, fs.ErrPermission):
 		return &Error{
 			Code: api.CodeNoPermission,
-			Text: fmt.Sprintf("no permission to talk to havend at %s: to look, join group %s (usermod -aG %[2]s USER, then log in again); "+
-				"to give orders, %s", c.socket, wire.ReaderGroup, wire.RootAdvice),
+			Text: fmt.Sprintf("permission denied for havend at %s: for read-only access, join group %s (usermod -aG %[2]s USER, "+
+				"then log in again); to make changes, %s", c.socket, wire.ReaderGroup, wire.RootAdvice),
 		}
 	case connected && c.listening(), errors.Is(err, syscall.EAGAIN): // EAGAIN: the listen backlog is full
 		return &Error{
 			Code: api.CodeAgain, busy: true,
-			Text: fmt.Sprintf("havend at %s is running but did not answer: this machine is busy; try again", c.socket),
+			Text: fmt.Sprintf("havend at %s is running but did not respond: this machine is overloaded; try again", c.socket),
 		}
 	case connected:
-		return &Error{Code: api.CodeDisconnected, Text: fmt.Sprintf("havend at %s exited during the request: %s",
+		return &Error{Code: api.CodeDisconnected, Text: fmt.Sprintf("havend at %s exited during the request: see %s",
 			c.socket, LogCommand)}
 	}
 	return &Error{
 		Code: api.CodeDisconnected,
-		Text: fmt.Sprintf("havend does not answer at %s: is it running? systemctl status havend; %s", c.socket, LogCommand),
+		Text: fmt.Sprintf("cannot connect to havend at %s: is it running? See systemctl status havend; %s", c.socket, LogCommand),
 	}
 }
 
@@ -297,7 +297,7 @@ func readStream[T any](ctx context.Context, c *Client, path string) iter.Seq2[T,
 // streamError returns the error for a stream that has ended, perhaps because its idle timer has expired.
 func (c *Client) streamError(ctx context.Context, idle *time.Timer, err error) *Error {
 	if ctx.Err() != nil && !idle.Stop() {
-		return &Error{Code: api.CodeDisconnected, Text: fmt.Sprintf("havend at %s has fallen silent: %s",
+		return &Error{Code: api.CodeDisconnected, Text: fmt.Sprintf("havend at %s stopped responding: see %s",
 			c.socket, LogCommand)}
 	}
 	return c.connectionError(ctx, err)

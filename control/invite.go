@@ -40,7 +40,7 @@ func CheckLeave(s *api.Status, voters []string, node string) error {
 	}
 	return &Error{
 		Code: api.CodeNoQuorum,
-		Text: fmt.Sprintf("without %s the cluster would lose quorum: first bring %s back, or remove it with haven configure apply",
+		Text: fmt.Sprintf("without %s the cluster would lose quorum: first bring %s back online, or remove it with haven configure apply",
 			node, strings.Join(offline, " or ")),
 	}
 }

@@ -24,7 +24,7 @@ func (c *Client) Metrics(ctx context.Context) (string, error) {
 	defer response.Body.Close()
 	b, err := io.ReadAll(io.LimitReader(response.Body, maxMetricsSize))
 	if err != nil {
-		return "", c.connectionError(ctx, fmt.Errorf("read the answer of havend at %s: %w", c.socket, err))
+		return "", c.connectionError(ctx, fmt.Errorf("read the response from havend at %s: %w", c.socket, err))
 	}
 	return string(b), nil
 }

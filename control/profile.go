@@ -29,7 +29,7 @@ func (c *Client) Profile(ctx context.Context, kind string, length time.Duration)
 	defer response.Body.Close()
 	b, err := io.ReadAll(response.Body)
 	if err != nil {
-		return nil, c.connectionError(ctx, fmt.Errorf("read the answer of havend at %s: %w", c.socket, err))
+		return nil, c.connectionError(ctx, fmt.Errorf("read the response from havend at %s: %w", c.socket, err))
 	}
 	return b, nil
 }

@@ -41,8 +41,8 @@ func (c *Client) RotateKey(ctx context.Context, force bool, progress func(text s
 		err := lines.Decode(&line)
 		switch {
 		case err != nil:
-			e := c.connectionError(ctx, fmt.Errorf("read the answer of havend at %s: %w", c.socket, err))
-			e.Text += "\nno machine is locked out; haven status says whether haven key rotate must run again"
+			e := c.connectionError(ctx, fmt.Errorf("read the response from havend at %s: %w", c.socket, err))
+			e.Text += "\nno node is locked out; haven status shows whether haven key rotate must be run again"
 			return Rotated{}, e
 		case line.Error != nil:
 			return Rotated{}, line.Error

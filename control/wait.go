@@ -52,5 +52,5 @@ func (c *Client) Wait(ctx context.Context, o api.Order, accepted api.OrderResult
 			progress = v
 		}
 	}
-	return accepted, &Error{Code: api.CodeDisconnected, Text: "the daemon's stream ended"}
+	return accepted, &Error{Code: api.CodeDisconnected, Text: "the connection to the daemon was closed"}
 }

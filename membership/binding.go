@@ -94,7 +94,7 @@ func (t *transport) retryBinding(errs [maxLinks]error) {
 	for i, at := range t.roster.Load().locals {
 		if errs[i] != nil && t.unbound[i] != at {
 			t.unbound[i] = at
-			text := fmt.Sprintf("link %d cannot be opened at %s: %s; trying again every second", i, at, bindAdvice(errs[i], at))
+			text := fmt.Sprintf("cannot open link %d at %s: %s; retrying every second", i, at, bindAdvice(errs[i], at))
 			t.asyncLog.log(slog.LevelError, text, slog.Int("link", i))
 		}
 	}

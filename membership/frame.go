@@ -52,8 +52,8 @@ const (
 
 var (
 	errForeign   = errors.New("not a Haven packet")
-	errNewer     = errors.New("packet of a newer protocol than this program knows")
-	errOlder     = errors.New("packet of an older Haven: upgrade that node")
+	errNewer     = errors.New("packet uses a newer protocol than this version supports")
+	errOlder     = errors.New("packet from an older Haven version: upgrade that node")
 	errTruncated = errors.New("truncated packet")
 )
 

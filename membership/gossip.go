@@ -134,7 +134,7 @@ func (g *gossip) update(n *memberlist.Node, alive bool) {
 	isNewer := now.meta.Protocol > g.own.Protocol && now.meta.Protocol != before.meta.Protocol
 	if isNewer {
 		g.transport.rejections.report(p.links[0].remote.Addr(), reasonNewer, slog.LevelWarn,
-			"node %s speaks protocol version %d, this program knows %d: update this node",
+			"node %s uses protocol version %d, but this node supports %d: upgrade this node",
 			p.name, now.meta.Protocol, g.own.Protocol)
 	}
 }

@@ -59,7 +59,7 @@ func (t *transport) listen(s *socket) {
 		s.listener = listener
 		t.start(func() { t.accept(listener) })
 	} else if t.guests.Load() != nil {
-		t.asyncLog.log(slog.LevelWarn, fmt.Sprintf("no machine can join at %s over TCP: %s", s.addr, bindAdvice(err, s.addr)))
+		t.asyncLog.log(slog.LevelWarn, fmt.Sprintf("cannot accept joining nodes at %s over TCP: %s", s.addr, bindAdvice(err, s.addr)))
 	}
 }
 

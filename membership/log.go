@@ -130,7 +130,7 @@ func (r *rejectionLog) report(address netip.Addr, reason string, level slog.Leve
 
 func (r *rejectionLog) wrongKey(address netip.Addr) {
 	r.report(address, reasonKey, slog.LevelError,
-		"node at %s uses another key, kept out: compare /etc/haven/key on both nodes", address)
+		"rejected node at %s, which uses a different key: compare /etc/haven/key on both nodes", address)
 }
 
 // invalidProof reports a frame without a valid proof. One that has a proof was made for another name of this
@@ -138,21 +138,21 @@ func (r *rejectionLog) wrongKey(address netip.Addr) {
 func (r *rejectionLog) invalidProof(address netip.Addr, name string, hasProof bool) {
 	if hasProof {
 		r.report(address, reasonOtherName, slog.LevelInfo,
-			"a packet from %s in the name of node %s is not meant for this node's name, dropped: compare [nodes] on both", address, name)
+			"dropped a packet from %s (node %s) that is addressed to a different node name: compare [nodes] on both nodes", address, name)
 		return
 	}
 	r.report(address, reasonUnproved, slog.LevelError,
-		"a packet from %s in the name of node %s has no proof of the node key, kept out: that node has only a witness key, "+
-			"or a witness poses as it", address, name)
+		"rejected a packet from %s (node %s) that is not authenticated with the node key: that node has only a witness key, or a witness is impersonating it",
+		address, name)
 }
 
 func (r *rejectionLog) wrongCluster(address netip.Addr, theirs, ours string) {
 	r.report(address, reasonCluster, slog.LevelError,
-		"node at %s belongs to another cluster, %q and not %q, kept out: "+
-			"compare /etc/haven/haven.toml and /etc/haven/key on both nodes", address, theirs, ours)
+		"rejected node at %s, which belongs to another cluster (%q, not %q): compare /etc/haven/haven.toml and /etc/haven/key on both nodes",
+		address, theirs, ours)
 }
 
 func (r *rejectionLog) unknownNode(address netip.Addr, name string) {
 	r.report(address, reasonUnknown, slog.LevelWarn,
-		"node %q at %s is not in this node's [nodes], kept out: it has been removed or renamed, or has not been added yet", name, address)
+		"rejected node %q at %s, which is not in this node's [nodes]: it was removed or renamed, or has not been added yet", name, address)
 }

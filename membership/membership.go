@@ -174,9 +174,9 @@ func newTransport(o *Options) (*transport, error) {
 func validateOptions(o *Options) error {
 	switch {
 	case o.Cluster == "" || len(o.Cluster) > maxNameLength:
-		return fmt.Errorf("name of the cluster has %d bytes, 1 to %d are allowed", len(o.Cluster), maxNameLength)
+		return fmt.Errorf("the cluster name is %d bytes long; 1 to %d are allowed", len(o.Cluster), maxNameLength)
 	case o.Keys == nil:
-		return errors.New("no cluster key: make one with `haven key generate`")
+		return errors.New("no cluster key: create one with `haven key generate`")
 	case o.Port < 1 || o.Port > 65535:
 		return fmt.Errorf("port %d is not between 1 and 65535", o.Port)
 	case o.Keepalive <= 0:
@@ -207,7 +207,7 @@ func (m *Membership) SendLatest(to, topic string, payload []byte) {
 	case len(payload) <= maxMessage:
 		t.sendLong(p, contentMessage, topic, bytes.Clone(payload))
 	default:
-		t.asyncLog.log(slog.LevelError, fmt.Sprintf("message of %d bytes to %s dropped: more than %d cannot be sent", len(payload), to, maxMessage))
+		t.asyncLog.log(slog.LevelError, fmt.Sprintf("dropped a message of %d bytes to %s: the limit is %d", len(payload), to, maxMessage))
 		t.counts.dropped.Add(1)
 	}
 }
@@ -274,7 +274,7 @@ func (m *Membership) Goodbye(ctx context.Context) error {
 		return nil
 	}
 	if err := m.gossip.leave(ctx); err != nil {
-		return fmt.Errorf("say goodbye: %w", err)
+		return fmt.Errorf("announce shutdown: %w", err)
 	}
 	return nil
 }

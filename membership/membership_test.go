@@ -297,15 +297,15 @@ func TestWrongKeyIsNamedAndKeptOut(t *testing.T) {
 	l := newLab(t, 2, 1)
 	n1 := l.start("n1", nil)
 	n2 := l.start("n2", func(o *Options) { o.Keys = ring(key.New()) })
-	n1.log.waitFor(t, "node at 127.0.1.2 uses another key, kept out: compare /etc/haven/key")
-	n2.log.waitFor(t, "node at 127.0.1.1 uses another key, kept out: compare /etc/haven/key")
+	n1.log.waitFor(t, "node at 127.0.1.2, which uses a different key: compare /etc/haven/key")
+	n2.log.waitFor(t, "node at 127.0.1.1, which uses a different key: compare /etc/haven/key")
 	n1.waitDownReason(t, DownKey)
 	n2.waitDownReason(t, DownKey)
 	n2.Send("n1", []byte("let me in"))
 	n2.Send("n1", []byte(strings.Repeat("large ", 10000)))
 	until(t, "second rejected packet", func() bool { return n1.transport.counts.rejected.Load() >= 2 })
 	expectSilence(t, n1)
-	if n := strings.Count(n1.log.String(), "uses another key"); n != 1 {
+	if n := strings.Count(n1.log.String(), "uses a different key"); n != 1 {
 		t.Errorf("logged %d times within a minute", n)
 	}
 	for _, p := range n1.members() {
@@ -350,7 +350,7 @@ func TestOldKeyIsRefusedAfterRotation(t *testing.T) {
 	n2.Send("n1", []byte("after"))
 	n1.Send("n2", []byte("a secret"))
 	for _, n := range []*labNode{n1, n2} {
-		n.log.waitFor(t, "uses another key, kept out")
+		n.log.waitFor(t, "uses a different key")
 		expectSilence(t, n)
 	}
 }
@@ -371,7 +371,7 @@ func TestWrongClusterIsNamedAndKeptOut(t *testing.T) {
 	l := newLab(t, 2, 1)
 	n1 := l.start("n1", nil)
 	n2 := l.start("n2", func(o *Options) { o.Cluster = "elsewhere" })
-	n1.log.waitFor(t, `node at 127.0.1.2 belongs to another cluster, \"elsewhere\" and not \"lab\", kept out`)
+	n1.log.waitFor(t, `node at 127.0.1.2, which belongs to another cluster (\"elsewhere\", not \"lab\")`)
 	n2.Send("n1", []byte("let me in"))
 	expectSilence(t, n1)
 }
@@ -391,7 +391,7 @@ func TestUnknownNodeIsKeptOut(t *testing.T) {
 	n1 := l.start("n1", func(o *Options) { o.Nodes = two })
 	n3 := l.start("n3", nil)
 	n3.Send("n1", []byte("let me in"))
-	n1.log.waitFor(t, `node \"n3\" at 127.0.1.3 is not in this node's [nodes]`)
+	n1.log.waitFor(t, `node \"n3\" at 127.0.1.3, which is not in this node's [nodes]`)
 	expectSilence(t, n1)
 }
 
@@ -410,14 +410,14 @@ func TestConflictingNamesAreLoggedAndCounted(t *testing.T) {
 	l.start("n1", func(o *Options) {
 		o.Nodes = []config.Node{{Name: "n1", Addresses: l.nodes[1].Addresses}, {Name: "n3", Addresses: l.nodes[0].Addresses}}
 	})
-	n1.log.waitFor(t, "calls itself n1")
+	n1.log.waitFor(t, "claims this node's name, n1")
 }
 
 func TestNewerProtocolIsNamed(t *testing.T) {
 	l := newLab(t, 2, 1)
 	n1 := l.start("n1", nil)
 	l.start("n2", func(o *Options) { o.protocol = protocolVersion + 1 })
-	n1.log.waitFor(t, "node n2 speaks protocol version 2, this program knows 1")
+	n1.log.waitFor(t, "node n2 uses protocol version 2, but this node supports 1")
 	n1.waitPeer(t, alive("n2"))
 }
 
@@ -575,12 +575,12 @@ func TestCloseIsQuickWhilePeersAreUnreachable(t *testing.T) {
 func TestOptionsAreChecked(t *testing.T) {
 	l := newLab(t, 2, 2)
 	for want, change := range map[string]func(*Options){
-		"n9 is not among":     func(o *Options) { o.Node = "n9" },
-		"no cluster key":      func(o *Options) { o.Keys = nil },
-		"port 0":              func(o *Options) { o.Port = 0 },
-		"keepalive 0s":        func(o *Options) { o.Keepalive = 0 },
-		"name of the cluster": func(o *Options) { o.Cluster = "" },
-		"unable to parse IP":  func(o *Options) { o.Nodes = []config.Node{l.nodes[0], {Name: "n2", Addresses: []string{"x", "y"}}} },
+		"n9 is not among":    func(o *Options) { o.Node = "n9" },
+		"no cluster key":     func(o *Options) { o.Keys = nil },
+		"port 0":             func(o *Options) { o.Port = 0 },
+		"keepalive 0s":       func(o *Options) { o.Keepalive = 0 },
+		"the cluster name":   func(o *Options) { o.Cluster = "" },
+		"unable to parse IP": func(o *Options) { o.Nodes = []config.Node{l.nodes[0], {Name: "n2", Addresses: []string{"x", "y"}}} },
 		"fe80::1%lo cannot be": func(o *Options) {
 			o.Nodes = []config.Node{l.nodes[0], {Name: "n2", Addresses: []string{"fe80::1%lo", "::2"}}}
 		},
@@ -657,7 +657,7 @@ func TestRestartAfterKill(t *testing.T) {
 	if d := time.Since(begin); d > 3*time.Second {
 		t.Errorf("back after %s", d)
 	}
-	if log := n2.log.String(); strings.Contains(log, "cannot be opened") {
+	if log := n2.log.String(); strings.Contains(log, "cannot open link") {
 		t.Error(log)
 	}
 	n1.peerReport(t, func(p protocol.Member) bool { return p.Name == "n2" && p.Version == n2.options.Version })

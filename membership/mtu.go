@@ -182,7 +182,7 @@ func (t *transport) logPathMTU(s LinkStatus) {
 	text := fmt.Sprintf("link %d to %s carries packets of %d bytes", s.Link, s.Peer, s.PathMTU)
 	if s.PathMTU < s.MTU {
 		level = slog.LevelWarn
-		text += fmt.Sprintf(", and this node sends up to %d: larger packets are silently lost; see haven link", s.MTU)
+		text += fmt.Sprintf(", but this node sends up to %d: larger packets are silently dropped; see haven link", s.MTU)
 	}
 	t.asyncLog.log(level, text, slog.String("local", s.Local), slog.String("remote", s.Remote))
 }

@@ -80,7 +80,7 @@ func TestIPv6AndLateAddress(t *testing.T) {
 		{Name: "n2", Addresses: []string{"fd00:1::2", "10.9.0.2"}},
 	}
 	n1, n2 := l.start("n1", nil), l.start("n2", nil)
-	n1.log.waitFor(t, "link 1 cannot be opened at 10.9.0.1:694: no interface of this machine has it; trying again every second")
+	n1.log.waitFor(t, "cannot open link 1 at 10.9.0.1:694: no local interface has this address; retrying every second")
 	n1.waitLink(t, "n2", 0, true) // messages pass only after the nodes have heard each other
 	n2.waitLink(t, "n1", 0, true)
 	for i := range 10 {
@@ -102,8 +102,8 @@ func TestIPv6AndLateAddress(t *testing.T) {
 	if d := time.Since(begin); d > 8*time.Second {
 		t.Errorf("link came up %s after its address", d)
 	}
-	if n := strings.Count(n1.log.String(), "cannot be opened"); n != 1 {
-		t.Errorf("logged %d times that a link cannot be opened", n)
+	if n := strings.Count(n1.log.String(), "cannot open link"); n != 1 {
+		t.Errorf("logged %d times that a link cannot open link", n)
 	}
 	l.both("n1", "n2", true, 0)
 	n1.Send("n2", []byte("over IPv4"))

@@ -58,7 +58,7 @@ func (t *transport) validatePath(f *frame, source netip.AddrPort, l *peerLink, p
 			return false
 		}
 		l.nat.path.Store(&validatedPath{source, echoed.sent})
-		t.asyncLog.log(slog.LevelInfo, fmt.Sprintf("%s, which is behind NAT, is reached at %s now", p.name, source))
+		t.asyncLog.log(slog.LevelInfo, fmt.Sprintf("%s (behind NAT) is now reachable at %s", p.name, source))
 		return true
 	}
 	// An echo gets no probe: if a router changed the port of every packet, the two would never stop.

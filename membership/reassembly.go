@@ -59,7 +59,7 @@ func (s *sender) unpack(id uint64, packed []byte) (c contentType, payload []byte
 	payload = plain[1:]
 	if c&flagCompressed != 0 {
 		if !s.trusted { // a few packets would cost as much as the longest message
-			return 0, nil, errors.New("it is compressed, which that of a witness never is")
+			return 0, nil, errors.New("it is compressed, which is not allowed from a witness")
 		}
 		payload, err = io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(payload)), maxMessage+1))
 	}

@@ -203,12 +203,12 @@ func (m *Membership) SetNodes(nodes []config.Node) error {
 		p.cancel()
 		if current == nil {
 			t.senders.forget(p.name)
-			t.asyncLog.log(slog.LevelInfo, fmt.Sprintf("node %s is no peer any more: forgotten", p.name), slog.String("node", p.name))
+			t.asyncLog.log(slog.LevelInfo, fmt.Sprintf("removed peer %s", p.name), slog.String("node", p.name))
 		}
 	}
 	for _, p := range after.order {
 		if before.peers[p.name] == nil {
-			t.asyncLog.log(slog.LevelInfo, fmt.Sprintf("node %s is a peer now", p.name), slog.String("node", p.name))
+			t.asyncLog.log(slog.LevelInfo, fmt.Sprintf("added peer %s", p.name), slog.String("node", p.name))
 		}
 	}
 	t.wakeMonitor()
@@ -227,11 +227,11 @@ func validateNodes(self string, nodes []config.Node) error {
 	names := map[string]bool{}
 	for _, n := range nodes {
 		if n.Name == "" || len(n.Name) > maxNameLength || names[n.Name] {
-			return fmt.Errorf("node name %q is empty, too long or given twice", n.Name)
+			return fmt.Errorf("node name %q is empty, too long or duplicated", n.Name)
 		}
 		names[n.Name] = true
 		if len(n.Addresses) < 1 || len(n.Addresses) > maxLinks {
-			return fmt.Errorf("node %s has %d addresses, 1 to %d are possible", n.Name, len(n.Addresses), maxLinks)
+			return fmt.Errorf("node %s has %d addresses; 1 to %d are allowed", n.Name, len(n.Addresses), maxLinks)
 		}
 		for _, text := range n.Addresses {
 			if _, err := parseLinkAddress(n.Name, text); err != nil {
@@ -254,7 +254,7 @@ func parseLinkAddress(node, text string) (netip.Addr, error) {
 	a = a.Unmap()
 	needsZone := a.Zone() != "" || a.IsLinkLocalUnicast() && a.Is6()
 	if needsZone || a.IsUnspecified() || a.IsMulticast() {
-		return a, fmt.Errorf("node %s: %s cannot be a link's address: give a global or private one", node, text)
+		return a, fmt.Errorf("node %s: %s cannot be used for a link: use a global or private address", node, text)
 	}
 	return a, nil
 }

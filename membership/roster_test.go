@@ -63,7 +63,7 @@ func TestNodesComeAndGo(t *testing.T) {
 	n1.waitPeer(t, alive("n2"))
 	n2.waitPeer(t, alive("n1"))
 	n1.waitLink(t, "n2", 1, true)
-	n1.log.waitFor(t, `is not in this node's [nodes], kept out`)
+	n1.log.waitFor(t, `is not in this node's [nodes]`)
 	kept := n1.transport.counts.rejected.Load()
 	for range 50 {
 		n3.Send("n1", []byte("too early"))
@@ -267,7 +267,7 @@ func TestOnlyAddressChanges(t *testing.T) {
 	})
 	defer taken.Close()
 	setNodes(t, old, n2)
-	n2.log.waitFor(t, "cannot be opened")
+	n2.log.waitFor(t, "cannot open link")
 	converse(t, n1, n2, "n2 keeps the address that works")
 	setNodes(t, next, n2)
 	converse(t, n1, n2, "n2 is back at that address")
@@ -295,10 +295,10 @@ func TestWrongChanges(t *testing.T) {
 	n1 := l.start("n1", nil)
 	for want, nodes := range map[string][]config.Node{
 		"node n1 is not among the configured nodes": l.nodes[1:],
-		"given twice":                append(slices.Clone(l.nodes), l.nodes[1]),
-		"node n9 has 0 addresses":    append(slices.Clone(l.nodes), config.Node{Name: "n9"}),
-		"node n9: ParseAddr":         append(slices.Clone(l.nodes), config.Node{Name: "n9", Addresses: []string{"nine"}}),
-		"0.0.0.0 cannot be a link's": append(slices.Clone(l.nodes), config.Node{Name: "n9", Addresses: []string{"0.0.0.0"}}),
+		"or duplicated":                     append(slices.Clone(l.nodes), l.nodes[1]),
+		"node n9 has 0 addresses":           append(slices.Clone(l.nodes), config.Node{Name: "n9"}),
+		"node n9: ParseAddr":                append(slices.Clone(l.nodes), config.Node{Name: "n9", Addresses: []string{"nine"}}),
+		"0.0.0.0 cannot be used for a link": append(slices.Clone(l.nodes), config.Node{Name: "n9", Addresses: []string{"0.0.0.0"}}),
 	} {
 		if err := n1.SetNodes(nodes); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v; want %s", err, want)

@@ -10,7 +10,7 @@ import (
 	"haven/config/key"
 )
 
-var errWrongKey = errors.New("packet is authenticated with another key")
+var errWrongKey = errors.New("packet is authenticated with a different key")
 
 // instancesPerNode is how many daemon instances are remembered for a node:
 // the current one, and older ones whose packets may be in flight or replayed.

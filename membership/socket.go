@@ -177,11 +177,11 @@ func isTransientBindError(err error) bool {
 func bindAdvice(err error, at netip.AddrPort) string {
 	switch {
 	case errors.Is(err, unix.EADDRINUSE):
-		return fmt.Sprintf("another program uses port %d on it", at.Port())
+		return fmt.Sprintf("another process is using port %d on this address", at.Port())
 	case errors.Is(err, unix.EADDRNOTAVAIL):
-		return "no interface of this machine has it"
+		return "no local interface has this address"
 	case errors.Is(err, unix.EACCES), errors.Is(err, unix.EPERM):
-		return "not allowed: ports below 1024 need root or CAP_NET_BIND_SERVICE"
+		return "permission denied: ports below 1024 require root or CAP_NET_BIND_SERVICE"
 	}
 	return err.Error()
 }

@@ -245,7 +245,7 @@ func (t *transport) authenticate(b []byte, source netip.Addr) (frame, *sender, b
 	case errors.Is(err, errNewer):
 		t.recordRejection(source, DownNewer)
 		t.rejections.report(source, reasonNewer, slog.LevelError,
-			"node at %s speaks packet version %d, this program knows %d: it runs a newer Haven, update this node", source, b[2], frameVersion)
+			"node at %s uses packet version %d, but this node supports %d: it runs a newer Haven, so upgrade this node", source, b[2], frameVersion)
 		return frame{}, nil, false
 	case err != nil:
 		t.counts.rejected.Add(1)
@@ -288,7 +288,7 @@ func (t *transport) lookupPeer(f *frame, from *sender, source netip.Addr) (*peer
 	} else if f.instance != t.sealer.id {
 		t.counts.conflicts.Add(1)
 		t.rejections.report(source, reasonSelf, slog.LevelError,
-			"a machine at %s calls itself %s, which is this node's name: two machines have the same name", source, t.node)
+			"a host at %s claims this node's name, %s: two machines have the same name", source, t.node)
 	}
 	return nil, false
 }

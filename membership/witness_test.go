@@ -143,7 +143,7 @@ func TestNodeWithAWitnessKeyIsNamedAndKeptOut(t *testing.T) {
 	l := newLab(t, 2, 1)
 	n1 := l.start("n1", nil)
 	l.start("n2", func(o *Options) { o.Keys = ring(testKey.Witness()) }).Send("n1", []byte("let me in"))
-	n1.log.waitFor(t, "has no proof of the node key")
+	n1.log.waitFor(t, "that is not authenticated with the node key")
 	n1.waitDownReason(t, DownUnproved)
 	expectSilence(t, n1)
 }
@@ -165,7 +165,7 @@ func TestKeysChangeWithoutLoss(t *testing.T) {
 		}
 	}
 	for _, n := range all {
-		if log := n.log.String(); strings.Contains(log, "no proof") {
+		if log := n.log.String(); strings.Contains(log, "not authenticated with the node key") {
 			t.Errorf("%s: %s", n.name, log)
 		}
 	}

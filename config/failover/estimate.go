@@ -46,9 +46,9 @@ func (a *DependencyWait) String() string {
 	case a == nil:
 		return ""
 	case a.Wait.Never != "":
-		return fmt.Sprintf("it stops with %s, and may not start again: %s", phrase.Or(a.Groups), a.Wait.Never)
+		return fmt.Sprintf("it stops with %s, and may not restart: %s", phrase.Or(a.Groups), a.Wait.Never)
 	}
-	return fmt.Sprintf("it stops with %s, and starts again: %s, plus the start of %s (at most %s)",
+	return fmt.Sprintf("it stops with %s, and restarts after %s, plus the start time of %s (at most %s)",
 		phrase.Or(a.Groups), a.Wait, phrase.And(a.Groups), config.RoundedDuration(a.Starts))
 }
 
@@ -144,9 +144,9 @@ func waitForOwner(c *config.Cluster, g *config.Group, owner string) config.Wait 
 	voters := c.Voters()
 	switch {
 	case len(g.Nodes) < 2:
-		return config.Wait{Never: "it has one node only"}
+		return config.Wait{Never: "it has only one node"}
 	case len(voters) == 1 && voters[0] == owner:
-		return config.Wait{Never: fmt.Sprintf("%s alone votes", owner)}
+		return config.Wait{Never: fmt.Sprintf("%s is the only voter", owner)}
 	case len(voters) == 2 && c.TwoNode == config.StopAlone && slices.Contains(voters, owner):
 		return config.Wait{Never: `two_node = "stop"`}
 	}
@@ -196,7 +196,7 @@ func withLeaseExpiry(w config.Wait, c *config.Cluster, g *config.Group) config.W
 	case g.AddressesOnly() && g.Requires == config.RequiresQuorum:
 		expiry += config.AddressExpiry
 	case !c.Watchdog.Enabled():
-		return config.Wait{Never: "without a watchdog other nodes cannot know that it has stopped"}
+		return config.Wait{Never: "without a watchdog, other nodes cannot verify that it has stopped"}
 	default:
 		expiry += c.Watchdog.EffectiveStopTime() + c.Watchdog.Timeout
 		w.Watchdog = c.Watchdog.Timeout == 0

@@ -18,7 +18,7 @@ func describeLastNode(c *config.Cluster) string {
 		return ""
 	}
 	if c.TwoNode == config.Tiebreaker {
-		return "when only two voters are left, the owner holds the tie-breaking vote, and its loss needs an operator\n"
+		return "when only two voters are left, the owner holds the tiebreaker vote; if it fails, an operator must intervene\n"
 	}
 	var eligible, ineligible []string
 	reason := ""
@@ -33,15 +33,15 @@ func describeLastNode(c *config.Cluster) string {
 			}
 		}
 	}
-	const last = "when nodes are lost one after the other, with a minute between, the last one goes on alone"
+	const last = "if nodes fail one at a time, at least a minute apart, the last one continues alone"
 	switch {
 	case len(ineligible) == 0:
 		return fmt.Sprintf("%s (two_node = %q)\n", last, c.TwoNode)
 	case len(eligible) == 0:
 		return fmt.Sprintf("two of the %d voting nodes must be online: %s\n", len(voters), reason)
 	}
-	return fmt.Sprintf("%s (two_node = %q), but not of %s: %s\n", last, c.TwoNode,
-		strings.Join(ineligible, ", nor of "), reason)
+	return fmt.Sprintf("%s (two_node = %q), unless the last two are %s: %s\n", last, c.TwoNode,
+		strings.Join(ineligible, ", or "), reason)
 }
 
 // describeDatabase says when the group's database fails over, and what that can lose.
@@ -50,19 +50,19 @@ func (t Estimate) describeDatabase() []string {
 	case t.Replication == "" || t.CutOff.Never != "":
 		return nil
 	case t.Replication == config.Asynchronous:
-		lines := []string{"only to a replica within max_lag; the writes that it has not received are lost"}
+		lines := []string{"fails over only to a replica within max_lag; writes that it has not received are lost"}
 		if t.Overlap > 0 {
 			lines = append(lines, "Redis and Valkey wait about 4s more, until the old primary refuses writes")
 		}
 		return lines
 	case t.Endless:
-		return []string{"only to a replica that is in sync; after a cut network, the writes of one side are lost"}
+		return []string{"fails over only to a replica that is in sync; after a network partition, the writes of one side are lost"}
 	case t.Replication == config.Strict:
-		return []string{"no acknowledged write is lost, and only one server acknowledges writes; without a replica, writes wait"}
+		return []string{"no acknowledged write is lost, and only one server acknowledges writes; without a replica, writes block"}
 	}
 	return []string{
 		"no acknowledged write is lost, and only one server acknowledges writes",
-		"without a replica in sync the primary goes on alone, and does not fail over",
+		"without an in-sync replica, the primary continues alone and cannot fail over",
 	}
 }
 
@@ -70,16 +70,16 @@ func (t Estimate) describeDatabase() []string {
 func (t Estimate) describeOverlap() string {
 	both := "both sides run it"
 	if t.Replication != "" {
-		both = "both sides can take writes"
+		both = "both sides can accept writes"
 	}
 	switch {
 	case t.Endless:
-		return both + " until the network is fixed"
+		return both + " until the partition ends"
 	case t.Overlap > 0:
 		if t.Replication != "" {
 			both += " (not with Redis or Valkey)"
 		}
-		return fmt.Sprintf("%s for up to %s, and while the previous owner stops it", both,
+		return fmt.Sprintf("%s for up to %s, plus the time that the previous owner takes to stop it", both,
 			config.RoundedDuration(t.Overlap-t.Stop))
 	}
 	return ""
@@ -104,7 +104,7 @@ func Report(c *config.Cluster) string {
 		return ""
 	}
 	var b strings.Builder
-	b.WriteString("when the owner dies or is cut off, its groups start elsewhere after:\n")
+	b.WriteString("failover time when the owner fails or is isolated:\n")
 	times = mergeEqual(times)
 	width := 0
 	for _, t := range times {
@@ -116,7 +116,7 @@ func Report(c *config.Cluster) string {
 			fmt.Fprintf(&b, "  %-*s  %s\n", width, "", line)
 		}
 		if both := t.describeOverlap(); both != "" {
-			fmt.Fprintf(&b, "  %-*s  where the network is cut, %s\n", width, "", both)
+			fmt.Fprintf(&b, "  %-*s  in a network partition, %s\n", width, "", both)
 		}
 		if t.After != nil {
 			fmt.Fprintf(&b, "  %-*s  %s\n", width, "", t.After)
@@ -129,23 +129,23 @@ func Report(c *config.Cluster) string {
 		if slow := slowDevices(c); len(slow) > 0 {
 			limit := c.FenceDelay - c.Deadtime
 			fmt.Fprintf(&b,
-				"  fencing must finish within %s (fence_delay minus deadtime), or both nodes may be switched off; "+
-					"the timeout of %s allows more: check the log for the real time\n", config.FormatDuration(limit),
+				"  fencing must finish within %s (fence_delay minus deadtime), or both nodes may be powered off; the timeout of %s is longer: "+
+					"check the log for the actual time\n", config.FormatDuration(limit),
 				phrase.QuotedAnd(slow))
 		}
 	}
 	if c.Watchdog.Enabled() {
 		fmt.Fprintf(&b,
-			"  a node that is cut off feeds its watchdog for %s more (stop_time); if its stop then outlasts the watchdog's timeout, it is reset\n",
+			"  an isolated node feeds its watchdog for another %s (stop_time); if stopping then exceeds the watchdog timeout, the node is reset\n",
 			config.FormatDuration(c.Watchdog.EffectiveStopTime()))
 	}
 	if last := describeLastNode(c); last != "" {
 		b.WriteString("  " + last)
 	}
-	fmt.Fprintf(&b, "  this holds with a delay of at most %s from node to node\n",
+	fmt.Fprintf(&b, "  this assumes a one-way latency of at most %s between nodes\n",
 		config.FormatDuration(delayLimit(c).Truncate(time.Millisecond)))
 	if risks := twoOwnerRisks(c); len(risks) > 0 {
-		b.WriteString("a group can also run twice:\n  " + strings.Join(risks, "\n  ") + "\n")
+		b.WriteString("a group can also run on two nodes at once (split brain):\n  " + strings.Join(risks, "\n  ") + "\n")
 	}
 	return b.String()
 }
@@ -180,25 +180,25 @@ func twoOwnerRisks(c *config.Cluster) (risks []string) {
 	}
 	if !c.UsesTwoNodeFencing() && some(func(g *config.Group) bool { return g.Requires == config.RequiresNothing && outlivesDaemon(g) }) {
 		risks = append(risks,
-			`if it requires nothing, and its owner's havend stays down while the machine is up: services keep running there`)
+			`with requires = "nothing", if havend stays down on the owner while the host is up: its services keep running`)
 	}
 	if !c.UsesTwoNodeFencing() && some(func(g *config.Group) bool { return g.Requires == config.RequiresQuorum }) {
 		risks = append(risks,
-			`if it requires quorum, and its owner is a virtual machine that resumes after a pause; only fencing prevents that`)
+			`with requires = "quorum", if the owner is a virtual machine that resumes after a pause; only fencing prevents that`)
 	}
 	if len(c.Voters()) == 2 && c.BootAlone == config.BootTakeover {
 		risks = append(risks,
-			`if a node boots and does not hear the other one (boot_alone = "takeover"), even after a failed stop there`)
+			`if a node boots and cannot reach its peer (boot_alone = "takeover"), even after a failed stop on the peer`)
 	}
 	if some(func(g *config.Group) bool { return g.Requires != config.RequiresNothing || c.UsesTwoNodeFencing() }) {
 		risks = append(risks,
-			"if a restored, copied or removed node boots while the network is cut: empty its state directory first")
+			"if a restored, cloned or removed node boots during a network partition: empty its state directory first")
 	}
 	switchesPower := func(d config.FenceDevice) bool {
 		return d.Agent != config.FenceManual && d.Agent != config.FenceWatchdog
 	}
 	if slices.ContainsFunc(c.Fencing, switchesPower) {
-		risks = append(risks, "if a node moves to another machine, and its fence device still switches the previous one")
+		risks = append(risks, "if a node moves to another machine while its fence device still controls the previous one")
 	}
 	return risks
 }

@@ -26,7 +26,7 @@ const (
 
 // readAlerts reads all [alerts.NAME].
 func (f *fileReader) readAlerts() []config.Alert {
-	const example = `[alerts.NAME] with exec = "/etc/haven/alert.sh" or email = ["ops@example.org"] below it`
+	const example = `add [alerts.NAME] with exec = "/etc/haven/alert.sh" or email = ["ops@example.org"] below it`
 	t, ok := f.subtable("alerts", example)
 	if !ok {
 		return nil
@@ -51,8 +51,8 @@ func (f *fileReader) readAlert(name string, t table) config.Alert {
 	}
 	for _, key := range []string{"from", "smtp", "tls", "user", "password_file"} {
 		if t.has(key) && !t.has("email") {
-			t.fail(t.keyAt(key), fmt.Sprintf("%s of alert %q is a mail setting, but the alert has no email", key, name),
-				`email = ["ops@example.org"], or leave it out`)
+			t.fail(t.keyAt(key), fmt.Sprintf("%s of alert %q is an email setting, but the alert has no email", key, name),
+				`add email = ["ops@example.org"], or remove it`)
 		}
 	}
 	return a
@@ -62,7 +62,7 @@ func (f *fileReader) readAlert(name string, t table) config.Alert {
 func sendsMail(a *config.Alert) bool { return len(a.Email) > 0 }
 
 func (t table) events(key string) []config.AlertKind {
-	words := oneOrMore(`events = ["group", "node"]`)(t, key)
+	words := oneOrMore(`use events = ["group", "node"]`)(t, key)
 	return mapSlice(words, func(word string) config.AlertKind { return config.AlertKind(word) })
 }
 
@@ -71,7 +71,7 @@ func formatEvents(kinds []config.AlertKind) string {
 }
 
 func noRecipientMessage(name string) string {
-	return fmt.Sprintf("alert %q has no exec, email or webhook: it has no recipient", name)
+	return fmt.Sprintf("alert %q has no recipient: it needs exec, email or webhook", name)
 }
 
 func (v *validator) validateAlerts() {
@@ -81,25 +81,25 @@ func (v *validator) validateAlerts() {
 		where := v.at("alerts", a.Name)
 		if i == maxAlerts {
 			v.fail(where, fmt.Sprintf("there are more than %d alerts", maxAlerts),
-				"one program that routes the alerts, or several addresses in one email")
+				"use one script that routes the alerts, or list several addresses in one email key")
 		}
 		v.validateSectionName(where, "an alert", a.Name, names)
 		if len(a.Exec)+len(a.Email) == 0 && !a.HasWebhook() {
 			v.fail(where, noRecipientMessage(a.Name),
-				`exec = "/etc/haven/alert.sh", email = ["ops@example.org"], or webhook_file = "/etc/haven/chat.url"`)
+				`add exec = "/etc/haven/alert.sh", email = ["ops@example.org"], or webhook_file = "/etc/haven/chat.url"`)
 		}
 		if len(a.Exec) > 0 && (!path.IsAbs(a.Exec[0]) || path.Clean(a.Exec[0]) != a.Exec[0]) {
-			fix := `exec = ["/path/of/program", "argument"]: use a list for arguments, because no shell is involved`
-			v.fail(v.at("alerts", a.Name, "exec"), fmt.Sprintf("%q is not the absolute path of a program", a.Exec[0]), fix)
+			fix := `use exec = ["/path/of/program", "argument"]: use a list for arguments, because no shell is involved`
+			v.fail(v.at("alerts", a.Name, "exec"), fmt.Sprintf("%q is not an absolute path to an executable", a.Exec[0]), fix)
 		} else if len(a.Exec) == 1 && strings.Contains(a.Exec[0], " ") {
 			v.warn(v.at("alerts", a.Name, "exec"),
 				fmt.Sprintf("alert %q runs the program %q, whose name contains a space", a.Name, a.Exec[0]),
-				fmt.Sprintf("exec = %s, if these are a program and its arguments", quoteList(strings.Fields(a.Exec[0]))))
+				fmt.Sprintf("use exec = %s if this is a command with arguments", quoteList(strings.Fields(a.Exec[0]))))
 		}
 		for _, arg := range a.Exec {
 			if strings.ContainsRune(arg, 0) {
-				v.fail(v.at("alerts", a.Name, "exec"), "exec has a zero byte in it",
-					"leave it out: arguments cannot contain one")
+				v.fail(v.at("alerts", a.Name, "exec"), "exec contains a NUL byte",
+					"remove it: arguments cannot contain one")
 			}
 		}
 		v.validateAlertMail(a)
@@ -113,20 +113,20 @@ func (v *validator) validateAlertMail(a *config.Alert) {
 	for i, text := range a.Email {
 		where := v.at("alerts", a.Name, "email", fmt.Sprintf("[%d]", i))
 		if !isMailbox(text) {
-			v.fail(where, fmt.Sprintf("%q is not a mail address", text), `"ops@example.org"; without a display name`)
+			v.fail(where, fmt.Sprintf("%q is not a valid email address", text), `use a plain address such as "ops@example.org", without a display name`)
 		} else if slices.Contains(a.Email[:i], text) {
-			v.fail(where, fmt.Sprintf("alert %q has the address %s twice", a.Name, text), "each address once")
+			v.fail(where, fmt.Sprintf("alert %q has the address %s twice", a.Name, text), "list each address once")
 		}
 	}
 	if a.From != "" && !isMailbox(a.From) {
-		v.fail(v.at("alerts", a.Name, "from"), fmt.Sprintf("%q is not a mail address", a.From), `from = "haven@example.org"`)
+		v.fail(v.at("alerts", a.Name, "from"), fmt.Sprintf("%q is not a valid email address", a.From), `use from = "haven@example.org"`)
 	}
 	if len(a.Email) == 0 {
 		return
 	}
 	if host, port, err := net.SplitHostPort(a.SMTP); err != nil || !isHost(host) || !isPort(port) {
-		v.fail(v.at("alerts", a.Name, "smtp"), fmt.Sprintf("%q is not a mail server", a.SMTP),
-			`smtp = "host:port", as in "mail.example.org:25"; "localhost:25" by default`)
+		v.fail(v.at("alerts", a.Name, "smtp"), fmt.Sprintf("%q is not a valid mail server address", a.SMTP),
+			`use smtp = "host:port", as in "mail.example.org:25"; "localhost:25" by default`)
 	}
 	where := v.at("alerts", a.Name, "user")
 	insecure := a.TLS == config.TLSNone || a.TLS == config.TLSOffered
@@ -134,13 +134,13 @@ func (v *validator) validateAlertMail(a *config.Alert) {
 	case (a.User == "") != (a.PasswordFile == ""):
 		v.fail(v.firstPlace([]string{"alerts", a.Name, "user"}, []string{"alerts", a.Name, "password_file"}),
 			fmt.Sprintf("alert %q has only one of user and password_file", a.Name),
-			`both, or neither for a server without a login`)
+			"set both, or neither if the server needs no login")
 	case a.PasswordFile != "" && !path.IsAbs(a.PasswordFile):
 		v.fail(v.at("alerts", a.Name, "password_file"), fmt.Sprintf("%q is not an absolute path", a.PasswordFile),
-			`password_file = "/etc/haven/smtp.pass"`)
+			`use password_file = "/etc/haven/smtp.pass"`)
 	case a.User != "" && insecure && !hasLocalSMTP(a):
 		v.fail(where, fmt.Sprintf("alert %q would send its password to %s over an insecure connection", a.Name, a.SMTP),
-			`tls = "required", the default; or "implicit"`)
+			`use tls = "required", the default; or "implicit"`)
 	}
 }
 
@@ -156,13 +156,13 @@ func (v *validator) validateAlertEvents(a *config.Alert) {
 	for i, kind := range a.Events {
 		where := v.at("alerts", a.Name, "events", fmt.Sprintf("[%d]", i))
 		if !slices.Contains(config.AlertKinds, kind) {
-			fix := "the events are " + strings.Join(words, ", ") + "; all of them by default"
+			fix := "use any of " + strings.Join(words, ", ") + "; the default is all events"
 			if suggestion := config.Nearest(string(kind), words); suggestion != "" {
 				fix = fmt.Sprintf("did you mean %q? %s", suggestion, fix)
 			}
 			v.fail(where, fmt.Sprintf("unknown event %q", kind), fix)
 		} else if slices.Contains(a.Events[:i], kind) {
-			v.fail(where, fmt.Sprintf("alert %q lists the event %q twice", a.Name, kind), "each once")
+			v.fail(where, fmt.Sprintf("alert %q lists the event %q twice", a.Name, kind), "list each event once")
 		}
 	}
 }
@@ -195,14 +195,14 @@ func (v *validator) validateAlertWebhook(a *config.Alert) {
 	switch {
 	case a.Webhook != "" && a.WebhookFile != "":
 		v.fail(file, fmt.Sprintf("alert %q has both webhook and webhook_file", a.Name),
-			"one of them; a second alert for a second URL")
+			"remove one of them; use a second alert for a second URL")
 	case a.WebhookFile != "" && !path.IsAbs(a.WebhookFile):
 		v.fail(file, fmt.Sprintf("webhook_file of alert %q is not an absolute path", a.Name),
-			`webhook_file = "/etc/haven/chat.url"`)
+			`use webhook_file = "/etc/haven/chat.url"`)
 	case a.Webhook != "":
 		if _, err := a.WebhookURL(); err != nil {
-			v.fail(v.at("alerts", a.Name, "webhook"), fmt.Sprintf("alert %q cannot use its webhook, because %v", a.Name, err),
-				"the address that the receiver has given you, with %20 for a space")
+			v.fail(v.at("alerts", a.Name, "webhook"), fmt.Sprintf("the webhook of alert %q is invalid: %v", a.Name, err),
+				"use the URL provided by the receiver, with %20 for spaces")
 		}
 	}
 }

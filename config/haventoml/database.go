@@ -36,15 +36,15 @@ func (v *validator) validateReplicaCheck(s *config.ServiceCheck) {
 	switch {
 	case !known:
 		v.fail(where,
-			fmt.Sprintf("check %q looks at the replicas of %q, and there is no such group", s.Name, s.Subject),
-			"the name of the database's group")
+			fmt.Sprintf("check %q monitors the replicas of %q, but there is no such group", s.Name, s.Subject),
+			"use the name of the database's group")
 	case !database && !hasPrimary:
 		v.fail(where,
-			fmt.Sprintf("check %q looks at the replicas of group %q, which has no replicated database", s.Name, s.Subject),
-			"a group with primary::UNIT in its line")
+			fmt.Sprintf("check %q monitors the replicas of group %q, which has no replicated database", s.Name, s.Subject),
+			"name a group that has primary::UNIT in its line")
 	case slices.ContainsFunc(g.Needs, func(n config.Need) bool { return n.Check == s.Name }):
-		v.fail(where, fmt.Sprintf("group %q needs check %q, which looks at its own replicas", g.Name, s.Name),
-			"leave the need out: Haven promotes only a replica that is in sync")
+		v.fail(where, fmt.Sprintf("group %q needs check %q, which monitors its own replicas", g.Name, s.Name),
+			"remove the check from needs: Haven promotes only a replica that is in sync")
 	}
 }
 
@@ -60,7 +60,7 @@ func (v *validator) validateDatabase(g *config.Group) {
 		if first, _ := g.Database(); first.Name != r.Name {
 			v.fail(where,
 				fmt.Sprintf("group %q has two databases, %s and %s: after a failure their newest writes may be on different nodes",
-					g.Name, first.DatabaseUnit(), r.DatabaseUnit()), "a group with an address of its own for each")
+					g.Name, first.DatabaseUnit(), r.DatabaseUnit()), "give each database its own group and virtual IP")
 			return
 		}
 		v.validateDatabaseUnit(g, r, where)
@@ -69,19 +69,19 @@ func (v *validator) validateDatabase(g *config.Group) {
 		}
 		if r.OnFailure == config.FailIgnore {
 			v.fail(v.at("resources", r.Name, "on_failure"),
-				fmt.Sprintf(`on_failure = "ignore" would leave group %q without a primary: a server that has failed comes back read-only`,
+				fmt.Sprintf(`on_failure = "ignore" would leave group %q without a primary: a failed server restarts read-only`,
 					g.Name),
-				`leave it out; or "block", which leaves everything as it is until haven resource cleanup`)
+				`remove it, or use "block", which changes nothing until you run haven resource cleanup`)
 		}
 		if len(g.Nodes) == 1 {
-			v.warn(where, fmt.Sprintf("the database of group %q has one node only, so it has no replica", g.Name),
-				"a second node for the group")
+			v.warn(where, fmt.Sprintf("the database of group %q has only one node, so it has no replica", g.Name),
+				"add a second node to the group")
 		}
 		if j := slices.IndexFunc(g.Resources[:i], func(r config.Resource) bool { return r.Exclusive }); j >= 0 {
 			v.warn(where,
 				fmt.Sprintf("group %q has storage (%s) before its database, but the replicas run on the nodes that do not have that storage",
 					g.Name, g.Resources[j].Name),
-				fmt.Sprintf("keep each server's data on its own node; or, if the data moves with the storage, only %s",
+				fmt.Sprintf("keep each server's data on its own node; or, if the data moves with the storage, use plain %s",
 					r.DatabaseUnit()))
 		}
 	}
@@ -89,13 +89,13 @@ func (v *validator) validateDatabase(g *config.Group) {
 
 // twoPrimariesFix returns the fix for TwoPrimaries.
 func (v *validator) twoPrimariesFix(g *config.Group) string {
-	accept := fmt.Sprintf(`if you accept two primaries, split_brain = "accepted" in group %q`, g.Name)
+	accept := fmt.Sprintf(`to accept the risk of two primaries, set split_brain = "accepted" in group %q`, g.Name)
 	if len(v.cluster.Voters()) != 2 {
-		return `no_quorum = "stop"; or, ` + accept
+		return `set no_quorum = "stop"; or, ` + accept
 	}
-	return "add a witness, which is any small third machine and gets no data: haven invite --witness here, then haven join --witness ADDRESS there\n" +
-		"   or: a [fencing.NAME] for each node, so that one switches the other off first\n" +
-		"   or: " + accept
+	return "add a witness (any small third machine; it holds no data): run haven invite --witness here, " +
+		"then haven join --witness ADDRESS there\n   or: add a [fencing.NAME] for each node, " +
+		"so that the survivor powers off its peer first\n   or: " + accept
 }
 
 // validateDatabaseUnit rejects anything else that starts or stops the server's unit.
@@ -112,14 +112,14 @@ func (v *validator) validateDatabaseUnit(g *config.Group, r *config.Resource, wh
 			continue
 		}
 		if same, ok := other.Database(); ok && earlier && services.UnitWithSuffix(same.DatabaseUnit()) == unit {
-			v.fail(where, fmt.Sprintf("groups %q and %q both have the primary of %s", other.Name, g.Name, r.DatabaseUnit()),
-				"one group with all addresses of the primary")
+			v.fail(where, fmt.Sprintf("groups %q and %q both manage the primary of %s", other.Name, g.Name, r.DatabaseUnit()),
+				"put all virtual IPs of the primary in one group")
 		}
 		if plain := services.ResourceForUnit(other, unit); plain != nil && plain.Replication == "" {
 			v.fail(v.at("groups", other.Name, "line").On(wordOf(other, plain)),
 				fmt.Sprintf("group %q starts and stops %s, which is the database of group %q and runs on all its nodes",
 					other.Name, r.DatabaseUnit(), g.Name),
-				fmt.Sprintf("take %s out of the line: Haven starts the server by itself", wordOf(other, plain)))
+				fmt.Sprintf("remove %s from the line: Haven starts the server automatically", wordOf(other, plain)))
 		}
 	}
 	for _, s := range v.cluster.Checks {
@@ -128,7 +128,7 @@ func (v *validator) validateDatabaseUnit(g *config.Group, r *config.Resource, wh
 			v.fail(v.at("checks", s.Name, "everywhere"),
 				fmt.Sprintf("check %q keeps %s running, which is the database of group %q: it would start a server that is being demoted or copied",
 					s.Name, s.Everywhere, g.Name),
-				"remove everywhere: Haven runs that server on all nodes of the group")
+				"remove the key everywhere: Haven already runs that server on all nodes of the group")
 		}
 	}
 }

@@ -81,11 +81,11 @@ func diffAddress(a, b *config.RealServer) []string { return diffValue("address",
 func diffOwnCheck(a, b *config.RealServer) []string {
 	switch {
 	case a.Check != nil && b.Check != nil:
-		return addPrefix("its check: ", diffCheck(a.Check, b.Check))
+		return addPrefix("check: ", diffCheck(a.Check, b.Check))
 	case b.Check != nil:
-		return []string{"a check of its own: " + string(b.Check.Type)}
+		return []string{"server-specific check: " + string(b.Check.Type)}
 	case a.Check != nil:
-		return []string{"the pool's check instead of its own"}
+		return []string{"uses the pool's check instead of its own"}
 	}
 	return nil
 }

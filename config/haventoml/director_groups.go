@@ -29,17 +29,17 @@ func (v *validator) validateDirectorGroups() {
 			name, ok := r.DirectorName()
 			if !ok {
 				v.fail(where, fmt.Sprintf("%s in group %q names %d directors", config.DirectorAgent, g.Name, len(r.Args)),
-					"ipvs::NAME, one director per word, and [ipvs.NAME]")
+					"use ipvs::NAME, one director per word, and [ipvs.NAME]")
 				continue
 			}
 			d, ok := c.Director(name)
 			if !ok {
 				fix := fmt.Sprintf(directorExample, tomltext.QuoteKey(name))
 				if len(names) > 0 {
-					fix = suggest(name, names, nil, "the directors are")
+					fix = suggest(name, names, nil, "use one of these directors:")
 				}
 				v.fail(where,
-					fmt.Sprintf("group %q names the director %q, and there is no [ipvs.%s]", g.Name, name,
+					fmt.Sprintf("group %q refers to director %q, but there is no [ipvs.%s]", g.Name, name,
 						tomltext.QuoteKey(name)),
 					fix)
 				continue
@@ -49,7 +49,7 @@ func (v *validator) validateDirectorGroups() {
 				if other == g.Name {
 					what = fmt.Sprintf("director %q is in group %q twice", name, g.Name)
 				}
-				v.fail(where, what, "one director belongs to one group")
+				v.fail(where, what, "list each director once, in one group")
 				continue
 			}
 			groupOf[name] = g.Name
@@ -60,8 +60,8 @@ func (v *validator) validateDirectorGroups() {
 	for i := range c.Directors {
 		d := &c.Directors[i]
 		if _, ok := groupOf[d.Name]; !ok && !d.Everywhere {
-			v.warn(v.at("ipvs", d.Name), fmt.Sprintf("[ipvs.%s] is in no group", tomltext.QuoteKey(d.Name)),
-				fmt.Sprintf("name ipvs::%s in a group's line, after its addresses, or remove it", d.Name))
+			v.warn(v.at("ipvs", d.Name), fmt.Sprintf("[ipvs.%s] is not used by any group", tomltext.QuoteKey(d.Name)),
+				fmt.Sprintf("add ipvs::%s to a group's line, after its virtual IPs, or remove the table", d.Name))
 		}
 	}
 }
@@ -99,17 +99,17 @@ func (v *validator) validateVirtualAddresses(g *config.Group, d *config.Director
 		case other >= 0:
 			o := v.cluster.Groups[other].Name
 			v.warn(where, fmt.Sprintf(
-				"virtual address %s of director %q is in group %q, and ipvs::%s in group %q: if they run on different nodes, the address is not served",
+				"virtual IP %s of director %q is in group %q, but ipvs::%s is in group %q: if they run on different nodes, the address is not served",
 				a, d.Name, o, d.Name, g.Name),
-				fmt.Sprintf("both in one group, or everywhere = true in [ipvs.%s]", tomltext.QuoteKey(d.Name)))
+				fmt.Sprintf("put both in one group, or set everywhere = true in [ipvs.%s]", tomltext.QuoteKey(d.Name)))
 		case v.isNodeAddress(a):
 			v.warn(where,
-				fmt.Sprintf("virtual address %s of director %q is a node's own: it does not move with group %q", a,
+				fmt.Sprintf("virtual IP %s of director %q is a node's own address: it does not move with group %q", a,
 					d.Name, g.Name),
-				fmt.Sprintf("an address that is not a node's own, before ipvs::%s in the line", d.Name))
+				fmt.Sprintf("use an address that belongs to no node, and put it before ipvs::%s in the line", d.Name))
 		default:
-			v.warn(where, fmt.Sprintf("nothing here brings virtual address %s of director %q up", a, d.Name),
-				fmt.Sprintf("%s before ipvs::%s in the line of group %q", a, d.Name, g.Name))
+			v.warn(where, fmt.Sprintf("no group brings up virtual IP %s of director %q", a, d.Name),
+				fmt.Sprintf("add %s before ipvs::%s in the line of group %q", a, d.Name, g.Name))
 		}
 	}
 }
@@ -133,7 +133,7 @@ func (v *validator) validateServerNodes(g *config.Group, d *config.Director) {
 			v.warn(at, fmt.Sprintf(
 				"%s %s of director %q is node %q, which has the same table (everywhere = true): it forwards packets again, so they loop between the nodes",
 				what, s, d.Name, v.cluster.Nodes[i].Name),
-				"everywhere = false: the table is only where the group runs")
+				"set everywhere = false, so that the IPVS table exists only where the group runs")
 		} else if s.Forward == config.ForwardRoute {
 			v.validateLoopbackAddress(g, d, what, s, v.cluster.Nodes[i].Name, at)
 		}
@@ -146,15 +146,15 @@ func (v *validator) validateServerNodes(g *config.Group, d *config.Director) {
 	}
 	if d.Persistence > 0 && d.Sync != nil && !d.Everywhere && everywhereIsSafe {
 		v.warn(v.at("ipvs", d.Name, "persistence"),
-			fmt.Sprintf("director %q has persistence, which is lost in a failover despite sync: "+
-				"a standby without the table forgets each client's server, so new connections may go to another one", d.Name),
-			"everywhere = true: no node of the group is one of its servers")
+			fmt.Sprintf("director %q loses persistence in a failover despite sync: "+
+				"a standby without the IPVS table does not keep each client's server, so new connections may go to a different one", d.Name),
+			"set everywhere = true, which is safe because no node of the group is a real server")
 	}
 	hasSyncResource := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent == config.SyncAgent })
 	if g.AutoFailback && d.Sync == nil && !hasSyncResource {
 		v.warn(v.at("ipvs", d.Name), fmt.Sprintf(
-			"group %q fails back automatically (auto_failback), and director %q keeps no connections across a move (no sync): every failback breaks them",
-			g.Name, d.Name), `sync = true, or auto_failback = false`)
+			"group %q fails back automatically (auto_failback), but director %q has no connection sync: every failback breaks its connections",
+			g.Name, d.Name), "use sync = true, or auto_failback = false")
 	}
 }
 
@@ -173,9 +173,9 @@ func (v *validator) validateLoopbackAddress(g *config.Group, d *config.Director,
 		})
 		if service.Mark == 0 && !held {
 			v.warn(at,
-				fmt.Sprintf("%s %s of director %q is node %q: while group %q runs elsewhere it needs %s on lo, and nothing here puts it there",
+				fmt.Sprintf("%s %s of director %q is node %q: while group %q runs elsewhere it needs %s on lo, but no resource adds it",
 					what, s, d.Name, node, g.Name, a),
-				fmt.Sprintf("realserver::%s as first word of group %q", a, g.Name))
+				fmt.Sprintf("add realserver::%s as the first resource of group %q", a, g.Name))
 			return
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // directorTables are the keys of a director that can be tables of their own.
 var directorTables = []string{"check", "fallback", "sync", "hooks"}
 
-const directorExample = `[ipvs.%s] with virtual = "10.0.0.100:80" and servers = ["10.0.0.21:80"] below it`
+const directorExample = `add [ipvs.%s] with virtual = "10.0.0.100:80" and servers = ["10.0.0.21:80"] below it`
 
 // readDirectors reads all [ipvs.NAME].
 func (f *fileReader) readDirectors(cluster string) []config.Director {
@@ -90,7 +90,7 @@ func (d *directorReader) read(name, cluster string) config.Director {
 		t.fail(t.at(),
 			fmt.Sprintf("director %q has no check, and the default TCP check cannot test a %s server", name,
 				v.Virtual[0].Protocol),
-			`check = "dns", "radius", "sip", "udp", "ping" or another type; "on" for servers that always count as up`)
+			`use check = "dns", "radius", "sip", "udp", "ping" or another type; "on" treats servers as always up`)
 	}
 	return v
 }
@@ -100,7 +100,7 @@ func (d *directorReader) errs() config.Problems { return d.table.reader.errs }
 // readVirtual reads the services, one or a list.
 func (d *directorReader) readVirtual(protocol string) []config.Virtual {
 	t := d.table
-	const example = `virtual = "10.0.0.100:80", or ["10.0.0.100:80", "10.0.0.100:443"]`
+	const example = `use virtual = "10.0.0.100:80", or ["10.0.0.100:80", "10.0.0.100:443"]`
 	var texts []string
 	switch v := t.values["virtual"].(type) {
 	case nil:
@@ -147,10 +147,10 @@ func (d *directorReader) readNetmask() int {
 		return 0
 	}
 	addressBits := 32
-	example := `persistence_netmask = 24, or "255.255.255.0"`
+	example := `use persistence_netmask = 24, or "255.255.255.0"`
 	if d.is6 {
 		addressBits = 128
-		example = "persistence_netmask = 64"
+		example = "use persistence_netmask = 64"
 	}
 	bits := -1
 	switch v := t.values["persistence_netmask"].(type) {
@@ -163,7 +163,7 @@ func (d *directorReader) readNetmask() int {
 			bits = n
 		}
 	default:
-		t.failType("persistence_netmask", v, "a number of bits", example)
+		t.failType("persistence_netmask", v, "a prefix length", example)
 		return 0
 	}
 	if bits < 1 || bits > addressBits {
@@ -191,7 +191,7 @@ func maskBits(a netip.Addr) int {
 	return bits
 }
 
-const serversExample = `servers = ["10.0.0.21:80", "10.0.0.22:80 weight=2"]`
+const serversExample = `use servers = ["10.0.0.21:80", "10.0.0.22:80 weight=2"]`
 
 func (d *directorReader) readServers(pool config.HealthCheck) []config.RealServer {
 	t := d.table
@@ -219,7 +219,7 @@ func (d *directorReader) readServers(pool config.HealthCheck) []config.RealServe
 		if len(all)+len(found) > ipvstext.MaxServers {
 			t.fail(t.at("servers", member),
 				fmt.Sprintf("director %q has more than %d servers", t.path[1], ipvstext.MaxServers),
-				"fewer, or several directors")
+				"use fewer servers, or several directors")
 			return all
 		}
 		for _, s := range found {
@@ -247,7 +247,7 @@ func (d *directorReader) readServer(t table, key []string, value any, pool confi
 		text := nested.text("address", "", "10.0.0.21:80")
 		if !nested.has("address") {
 			t.fail(where, fmt.Sprintf("a server of director %q has no address", d.table.path[1]),
-				`{ address = "10.0.0.21:80" }`)
+				`use { address = "10.0.0.21:80" }`)
 		}
 		if nested.has("check") {
 			own := nested.checkAt("check", pool)
@@ -260,7 +260,7 @@ func (d *directorReader) readServer(t table, key []string, value any, pool confi
 		first, last, m = ipvstext.ParseRange(text, d.is6)
 	default:
 		t.fail(where,
-			fmt.Sprintf("servers of director %q has %s where a server belongs", d.table.path[1], describeValue(v)),
+			fmt.Sprintf("servers of director %q contains %s; expected a server", d.table.path[1], describeValue(v)),
 			serversExample)
 		return nil, false
 	}
@@ -288,7 +288,7 @@ func (t table) connections(key string) uint32 {
 	n := t.number(key, 0)
 	if n < 0 {
 		t.fail(t.at(key), fmt.Sprintf("%s = %d is negative", t.name(key), n),
-			"a number of connections; leave it out for no limit")
+			"use a number of connections; remove it for no limit")
 		return 0
 	}
 	return uint32(n)
@@ -308,12 +308,12 @@ func (d *directorReader) readFallback() *config.RealServer {
 		}
 		if len(all) > 1 {
 			t.fail(t.at("fallback"), fmt.Sprintf("the fallback of director %q is a range", t.path[1]),
-				`one server: fallback = "10.0.0.77:80"`)
+				`use a single server: fallback = "10.0.0.77:80"`)
 			return nil
 		}
 		return &all[0]
 	default:
-		t.failType("fallback", v, "a server", `fallback = "10.0.0.77:80", or "local" for one on the director itself`)
+		t.failType("fallback", v, "a server", `use fallback = "10.0.0.77:80", or "local" for one on the director itself`)
 	}
 	return nil
 }
@@ -333,8 +333,8 @@ func (d *directorReader) readSync(cluster string) *config.ConnectionSync {
 	case string:
 		s.Interface = v
 		if v == "" {
-			t.fail(t.at("sync"), "sync names no interface",
-				`sync = true for the one with the node's first address, or "eth1"`)
+			t.fail(t.at("sync"), "sync does not specify an interface",
+				`use sync = true for the interface with the node's first address, or sync = "eth1"`)
 		}
 	case map[string]any:
 		nested := table{reader: t.reader, path: slices.Concat(t.path, []string{"sync"}), values: v}
@@ -343,7 +343,7 @@ func (d *directorReader) readSync(cluster string) *config.ConnectionSync {
 		s.ID = nested.number("id", s.ID)
 	default:
 		t.failType("sync", v, "true, an interface or a table",
-			`sync = true, sync = "eth1", or sync = { interface = "eth1", id = 7 }`)
+			`use sync = true, sync = "eth1", or sync = { interface = "eth1", id = 7 }`)
 		return nil
 	}
 	return &s
@@ -351,14 +351,14 @@ func (d *directorReader) readSync(cluster string) *config.ConnectionSync {
 
 func (t table) hooks(key string) config.DirectorHooks {
 	var h config.DirectorHooks
-	sub, _ := t.subtable(key, `hooks = { server_down = ["/etc/haven/down.sh"] }`)
+	sub, _ := t.subtable(key, `use hooks = { server_down = ["/etc/haven/down.sh"] }`)
 	hookKeys.read(sub, &h)
 	return h
 }
 
 func (t table) idleTimeouts(key string) config.IdleTimeouts {
 	var idle config.IdleTimeouts
-	sub, _ := t.subtable(key, `timeouts = { tcp = "15m", tcpfin = "2m", udp = "5m" }`)
+	sub, _ := t.subtable(key, `use timeouts = { tcp = "15m", tcpfin = "2m", udp = "5m" }`)
 	idleKeys.read(sub, &idle)
 	return idle
 }
@@ -368,9 +368,9 @@ func (t table) command(key string) []string {
 	if text, ok := t.values[key].(string); ok {
 		return []string{text}
 	}
-	words := t.texts(key, t.values[key], fmt.Sprintf(`%s = ["/etc/haven/script", "argument"]`, key))
+	words := t.texts(key, t.values[key], fmt.Sprintf(`use %s = ["/etc/haven/script", "argument"]`, key))
 	if list, ok := t.values[key].([]any); ok && len(list) == 0 {
-		t.fail(t.at(key), t.name(key)+" is empty", "a program and its arguments, or leave it out")
+		t.fail(t.at(key), t.name(key)+" is empty", "specify a command and its arguments, or remove the key")
 	}
 	return words
 }
@@ -383,8 +383,8 @@ func roundUpToSeconds(d time.Duration) time.Duration {
 // forward reads how packets reach servers.
 func (t table) forward(key string, fallback config.Forward) config.Forward {
 	word, _ := t.values[key].(string)
-	if name, ok := strings.CutPrefix(ipvstext.ForeignServerWord(word), "forward="); ok && name != word {
-		t.fail(t.at(key), fmt.Sprintf("%s = %q is not a valid choice", t.name(key), word), fmt.Sprintf("forward = %q", name))
+	if name := ipvstext.ForeignForward(word); name != "" && name != word {
+		t.fail(t.at(key), fmt.Sprintf("%s = %q is not a valid choice", t.name(key), word), fmt.Sprintf("use forward = %q", name))
 		return config.Forward(name)
 	}
 	return choice(t, key, fallback, ipvstext.Forwards)

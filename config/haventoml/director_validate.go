@@ -74,37 +74,37 @@ func noServersMessage(name string) string {
 func (v *directorValidator) validateVirtual(owners map[string]string) {
 	d := v.director
 	if len(d.Virtual) == 0 {
-		v.fail(v.place("virtual"), noVirtualMessage(d.Name), `virtual = "10.0.0.100:80"`)
+		v.fail(v.place("virtual"), noVirtualMessage(d.Name), `add virtual = "10.0.0.100:80"`)
 	}
 	for _, service := range d.Virtual {
 		where := v.place("virtual", service.Text())
 		a := service.Address.Addr()
 		switch {
 		case service.Mark != 0 && (service.Address != netip.AddrPort{} || service.Protocol != ""):
-			v.fail(where, fmt.Sprintf("a firewall mark of director %q has an address or a protocol", d.Name), `"fwmark:1"`)
+			v.fail(where, fmt.Sprintf("a firewall mark of director %q has an address or a protocol", d.Name), `use "fwmark:1"`)
 		case service.Mark != 0:
 		case !service.Address.IsValid() || !slices.Contains(ipvstext.Protocols, service.Protocol) || service.IPv6:
 			v.fail(where, fmt.Sprintf("%q of director %q is not a virtual service", service.Text(), d.Name),
-				`"10.0.0.100:80"`)
+				`use "10.0.0.100:80"`)
 			continue
 		case !isPlainAddress(a) || !isUnicast(a) || a.IsLoopback():
-			v.fail(where, fmt.Sprintf("%s cannot be an address of a service", a),
-				`an address that clients reach, such as "10.0.0.100:80"`)
+			v.fail(where, fmt.Sprintf("%s cannot be used as a virtual IP", a),
+				`use an address that clients reach, such as "10.0.0.100:80"`)
 		case service.Address.Port() == 0 && d.Persistence == 0:
 			v.fail(where,
-				fmt.Sprintf("virtual service %s has port 0, every port, without persistence: the kernel allows port 0 only with persistence",
-					service.Text()), `persistence = "5m", or a port`)
+				fmt.Sprintf("virtual service %s has port 0 (all ports) but no persistence, which the kernel requires for port 0",
+					service.Text()), `add persistence = "5m", or a port`)
 		}
 		if service.Is6() != d.Virtual[0].Is6() {
 			v.fail(where,
-				fmt.Sprintf("director %q has virtual services of IPv4 and of IPv6: they cannot share servers", d.Name),
-				"two directors, one for each")
+				fmt.Sprintf("director %q has both IPv4 and IPv6 virtual services: they cannot share servers", d.Name),
+				"use a separate director for each address family")
 		}
 		v.claim(service, where, owners)
 		if d.OnePacket && service.Mark == 0 && service.Protocol != "udp" {
-			v.fail(v.place("one_packet"), fmt.Sprintf("one_packet is for UDP, and virtual service %s of director %q is %s",
+			v.fail(v.place("one_packet"), fmt.Sprintf("one_packet requires UDP, but virtual service %s of director %q is %s",
 				service.Text(), d.Name, service.Protocol),
-				fmt.Sprintf("%q, or leave it out", service.Address.String()+"/udp"))
+				fmt.Sprintf("use %q, or remove it", service.Address.String()+"/udp"))
 		}
 	}
 }
@@ -117,7 +117,7 @@ func (v *directorValidator) claim(service config.Virtual, where config.Place, ow
 		if other == d.Name {
 			what = fmt.Sprintf("virtual service %s is in director %q twice", service.Text(), d.Name)
 		}
-		v.fail(where, what, "each service once: the kernel has one table on a node")
+		v.fail(where, what, "list each service once: a node has only one IPVS table")
 	}
 	owners[service.String()] = d.Name
 }
@@ -127,7 +127,7 @@ func (v *directorValidator) validateScheduling() {
 	if !slices.Contains(schedulers, d.Scheduler) {
 		v.fail(v.place("scheduler"), fmt.Sprintf("%q is not a scheduler", d.Scheduler), suggest(d.Scheduler, schedulers,
 			map[string]string{"maglev": "mh", "roundrobin": "rr", "round-robin": "rr", "leastconn": "lc"},
-			"the kernel's are"))
+			"use one of the kernel's schedulers:"))
 	}
 	hashes := d.Scheduler == "sh" || d.Scheduler == "mh"
 	for i, flag := range d.Flags {
@@ -137,23 +137,23 @@ func (v *directorValidator) validateScheduling() {
 			if !hashes {
 				v.fail(where.On(flag),
 					fmt.Sprintf("the flag %q is for the schedulers sh and mh; director %q has %s", flag, d.Name, d.Scheduler),
-					"leave it out")
+					"remove it")
 			}
 		case "flag-1", "flag-2":
 			if hashes {
-				v.fail(where.On(flag), fmt.Sprintf("%s has a name with the scheduler %s", flag, d.Scheduler),
-					fmt.Sprintf("flags = [%q]", map[string]string{"flag-1": "fallback", "flag-2": "port"}[flag]))
+				v.fail(where.On(flag), fmt.Sprintf("%s has a proper name with the scheduler %s", flag, d.Scheduler),
+					fmt.Sprintf("use flags = [%q]", map[string]string{"flag-1": "fallback", "flag-2": "port"}[flag]))
 			}
 		case "flag-3":
 		default:
-			fix := "the flags are fallback and port (of sh and mh), flag-1, flag-2 and flag-3"
+			fix := "use fallback or port (schedulers sh and mh), flag-1, flag-2 or flag-3"
 			if _, name, ok := strings.Cut(flag, "-"); ok && (name == "fallback" || name == "port") {
 				fix = fmt.Sprintf("did you mean %q? %s", name, fix)
 			}
-			v.fail(where.On(flag), fmt.Sprintf("%q is not a flag of a scheduler", flag), fix)
+			v.fail(where.On(flag), fmt.Sprintf("%q is not a scheduler flag", flag), fix)
 		}
 		if i > 0 && d.Flags[i-1] == flag {
-			v.fail(where.On(flag), fmt.Sprintf("director %q has the flag %q twice", d.Name, flag), "each flag once")
+			v.fail(where.On(flag), fmt.Sprintf("director %q has the flag %q twice", d.Name, flag), "list each flag once")
 		}
 	}
 }
@@ -164,7 +164,7 @@ func (v *directorValidator) validatePersistence() {
 		v.fail(v.place("persistence"),
 			fmt.Sprintf("persistence %s of director %q is not a whole number of seconds, which the kernel requires",
 				config.FormatDuration(p), d.Name),
-			fmt.Sprintf("persistence = %q", config.FormatDuration(roundUpToSeconds(p))))
+			fmt.Sprintf("use persistence = %q", config.FormatDuration(roundUpToSeconds(p))))
 	}
 	addressBits := 32
 	if len(d.Virtual) > 0 && d.Virtual[0].Is6() {
@@ -172,11 +172,11 @@ func (v *directorValidator) validatePersistence() {
 	}
 	if bits := d.PersistenceBits; bits < 0 || bits >= addressBits {
 		v.fail(v.place("persistence_netmask"), fmt.Sprintf("%d is not a netmask of 1 to %d bits", bits, addressBits),
-			"leave it out: each address is then a separate client")
+			"remove it: each address is then a separate client")
 	} else if bits > 0 && d.Persistence == 0 {
 		v.fail(v.place("persistence_netmask"),
 			fmt.Sprintf("director %q has a persistence_netmask without persistence", d.Name),
-			`persistence = "5m", or leave it out`)
+			`add persistence = "5m", or remove it`)
 	}
 }
 
@@ -187,7 +187,7 @@ func (v *directorValidator) validateServers() {
 	}
 	if len(d.Servers) > ipvstext.MaxServers {
 		v.fail(v.place("servers"), fmt.Sprintf("director %q has more than %d servers", d.Name, ipvstext.MaxServers),
-			"fewer, or several directors")
+			"use fewer servers, or several directors")
 	}
 	seen := map[netip.AddrPort]bool{}
 	ports := map[uint16]bool{} // of the virtual services
@@ -200,7 +200,7 @@ func (v *directorValidator) validateServers() {
 		v.validateServer(s, path...)
 		if isDuplicateServer(s.Address, seen, ports) {
 			v.fail(v.place(path...), fmt.Sprintf("server %s is in director %q twice", s, d.Name),
-				"each server once, with its weight")
+				"list each server once, with its weight")
 		}
 		seen[s.Address] = true
 		if s.Check != nil {
@@ -212,14 +212,14 @@ func (v *directorValidator) validateServers() {
 		v.validateServer(f, "fallback")
 		if f.Check != nil {
 			v.fail(v.place("fallback", "check"),
-				fmt.Sprintf("the fallback of director %q has a check: it serves when nothing else does, and is not checked",
+				fmt.Sprintf("the fallback of director %q has a check, but a fallback is never checked: it serves when all other servers are down",
 					d.Name),
-				"leave it out")
+				"remove it")
 		}
 		if f.Weight == 0 {
 			v.fail(v.place("fallback"),
 				fmt.Sprintf("the fallback of director %q has weight 0: it would get no connections", d.Name),
-				"leave the weight out")
+				"remove the weight")
 		}
 	}
 }
@@ -247,8 +247,8 @@ func (v *directorValidator) validateServer(s *config.RealServer, path ...string)
 	a := s.Address.Addr()
 	switch {
 	case !a.IsValid() || !isPlainAddress(a) || !isUnicast(a):
-		v.fail(where, fmt.Sprintf("%s cannot be the address of a server", a),
-			`an address that the director reaches, such as "10.0.0.21:80"`)
+		v.fail(where, fmt.Sprintf("%s cannot be used as a server address", a),
+			`use an address that the director reaches, such as "10.0.0.21:80"`)
 		return
 	case len(d.Virtual) > 0 && a.Is6() != d.Virtual[0].Is6():
 		virtualFamily := "IPv4"
@@ -257,7 +257,7 @@ func (v *directorValidator) validateServer(s *config.RealServer, path ...string)
 		}
 		v.fail(where, fmt.Sprintf("server %s of director %q is %s, and its virtual services are %s",
 			s, d.Name, ipvstext.Family(a), virtualFamily),
-			"servers of the same family, or a director of their own")
+			"use servers of the same address family, or a separate director")
 	}
 	// NAT to another port of the virtual address reaches a program on the director.
 	local := func(service config.Virtual) bool {
@@ -265,17 +265,17 @@ func (v *directorValidator) validateServer(s *config.RealServer, path ...string)
 		return s.Forward == config.ForwardNAT && bothHavePorts && service.Address.Port() != s.Address.Port()
 	}
 	if slices.ContainsFunc(d.Virtual, func(service config.Virtual) bool { return service.Address.Addr() == a && !local(service) }) {
-		v.fail(where, fmt.Sprintf("server %s of director %q is one of its virtual addresses: packets would loop", s, d.Name),
-			`the server's own address; "local" for a program on the director itself`)
+		v.fail(where, fmt.Sprintf("server %s of director %q is one of its virtual IPs: packets would loop", s, d.Name),
+			`use the server's own address, or "local" for a service on the director itself`)
 	}
 	v.add(serverKeys.check(s, "server "+s.String(), func(...string) config.Place { return where }))
 	if s.Lower != 0 && s.Upper == 0 {
-		v.fail(where, fmt.Sprintf("server %s has a lower limit of connections and no upper one", s),
-			"upper=, or leave lower= out")
+		v.fail(where, fmt.Sprintf("server %s has a lower connection limit but no upper limit", s),
+			"add upper=, or remove lower=")
 	} else if s.Lower >= s.Upper && s.Lower != 0 {
 		v.fail(where,
 			fmt.Sprintf("server %s has a lower limit of %d, which is not below its upper limit of %d", s, s.Lower, s.Upper),
-			"lower= less than upper=; three quarters of it by default")
+			"set lower= below upper=; the default is three quarters of upper=")
 	}
 	v.validateServerPort(s, where)
 }
@@ -292,21 +292,21 @@ func (v *directorValidator) validateServerPort(s *config.RealServer, where confi
 		switch {
 		case service.Mark == 0 && service.Address.Port() == 0:
 			v.fail(where,
-				fmt.Sprintf("server %s has a port of its own, and virtual service %s of director %q has every port", s,
+				fmt.Sprintf("server %s specifies a port, but virtual service %s of director %q covers all ports", s,
 					service.Text(), d.Name),
-				fmt.Sprintf("%q", a))
+				fmt.Sprintf("use %q", a))
 		case s.Forward == config.ForwardNAT:
 			continue
 		case service.Mark != 0:
 			v.fail(where,
-				fmt.Sprintf("server %s has a port of its own, and forward = %q does not change a packet's port", s,
+				fmt.Sprintf("server %s specifies a port, but forward = %q does not rewrite ports", s,
 					s.Forward),
-				fmt.Sprintf("%q (and check = { port = %d } for its check), or forward=nat", a, own))
+				fmt.Sprintf("use %q (and check = { port = %d } for its check), or forward=nat", a, own))
 		default:
 			v.fail(where,
-				fmt.Sprintf("server %s has a different port from virtual service %s, and forward = %q does not change a packet's port: "+
-					"clients would reach port %d there", s, service.Text(), s.Forward, service.Address.Port()),
-				fmt.Sprintf("%q, or forward=nat", a))
+				fmt.Sprintf("server %s has a different port from virtual service %s, but forward = %q does not rewrite ports: "+
+					"clients would reach port %d on it", s, service.Text(), s.Forward, service.Address.Port()),
+				fmt.Sprintf("use %q, or forward=nat", a))
 		}
 		return
 	}
@@ -324,8 +324,8 @@ func (v *directorValidator) validateProbePort(s *config.RealServer, path []strin
 	for _, service := range v.director.Virtual {
 		if service.Address.Port() == 0 {
 			v.fail(v.place(path...),
-				fmt.Sprintf("server %s has no port to be checked on with %s: %s has none either", s, c.Type, service.Text()),
-				`check = { type = "…", port = 80 }, or check = "ping" or "on"`)
+				fmt.Sprintf("server %s has no port for the %s check, and %s has none either", s, c.Type, service.Text()),
+				`use check = { type = "…", port = 80 }, or check = "ping" or "on"`)
 			return
 		}
 	}
@@ -337,10 +337,10 @@ func unreachableQuorumMessage(d *config.Director) string {
 		sum += d.Servers[i].Weight
 	}
 	if d.Hysteresis > 0 && d.Quorum <= sum {
-		return fmt.Sprintf("director %q gains its quorum at %d (quorum plus hysteresis), but its weights add up to %d: once lost it would never come back",
+		return fmt.Sprintf("director %q regains quorum at %d (quorum plus hysteresis), but its weights add up to %d: it could never recover from quorum loss",
 			d.Name, d.Quorum+d.Hysteresis, sum)
 	}
-	return fmt.Sprintf("the quorum of director %q is %d, and its weights add up to %d: it would never serve", d.Name,
+	return fmt.Sprintf("the quorum of director %q is %d, but its weights add up to %d: it would never serve", d.Name,
 		d.Quorum, sum)
 }
 
@@ -355,8 +355,8 @@ func (v *directorValidator) validateTimeouts() {
 	first := v.cluster.Directors[slices.IndexFunc(v.cluster.Directors, hasTimeouts)]
 	if first.Timeouts != d.Timeouts {
 		v.fail(v.place("timeouts"),
-			fmt.Sprintf("directors %q and %q have different timeouts, and the kernel has one set", first.Name, d.Name),
-			"the same in both, or timeouts in only one")
+			fmt.Sprintf("directors %q and %q have different timeouts, but IPVS timeouts are global", first.Name, d.Name),
+			"use the same values in both, or set timeouts in only one")
 	}
 }
 
@@ -375,20 +375,20 @@ func (v *directorValidator) validateQuorum() {
 	switch {
 	case d.Quorum < 1 || d.Quorum > maxQuorum:
 		v.fail(where, fmt.Sprintf("quorum = %d of director %q is out of range", d.Quorum, d.Name),
-			"a sum of weights, 1 or more; 1 by default")
+			"use a sum of weights, 1 or more; 1 by default")
 	case d.Hysteresis < 0 || d.Hysteresis >= d.Quorum:
 		v.fail(v.place("hysteresis"),
-			fmt.Sprintf("hysteresis = %d of director %q is not less than its quorum, %d: the quorum would be lost only with the last server, or never",
-				d.Hysteresis, d.Name, d.Quorum), fmt.Sprintf("hysteresis = %d or less", d.Quorum-1))
+			fmt.Sprintf("hysteresis = %d of director %q is not less than its quorum, %d: quorum would be lost only with the last server, or never",
+				d.Hysteresis, d.Name, d.Quorum), fmt.Sprintf("use hysteresis = %d or less", d.Quorum-1))
 	case dynamic || len(d.Servers) == 0: // a check's exit code sets the weight
 	case sum == 0 && d.Quorum == 1:
 		v.warn(v.place("servers"),
-			fmt.Sprintf("all servers of director %q have weight 0: none gets a connection", d.Name),
-			"a weight for one of them at least")
+			fmt.Sprintf("all servers of director %q have weight 0: none will receive connections", d.Name),
+			"give at least one server a weight above 0")
 	case d.Quorum+d.Hysteresis > sum:
-		fix := fmt.Sprintf("quorum = %d or less", max(sum, 1))
+		fix := fmt.Sprintf("use quorum = %d or less", max(sum, 1))
 		if d.Quorum <= sum {
-			fix = fmt.Sprintf("hysteresis = %d or less", sum-d.Quorum)
+			fix = fmt.Sprintf("use hysteresis = %d or less", sum-d.Quorum)
 		}
 		v.fail(where, unreachableQuorumMessage(d), fix)
 	}
@@ -406,21 +406,21 @@ func (v *directorValidator) validateHooks() {
 // validateProgram checks that a command names a file: there is no search path and no shell.
 // what is the command's name for messages.
 func (v *validator) validateProgram(where config.Place, what string, command []string) {
-	const example = `["/etc/haven/script", "argument"]`
+	const example = `use ["/etc/haven/script", "argument"]`
 	switch {
 	case len(command) == 0 || command[0] == "":
 		v.fail(where, what+" is empty", example)
 	case strings.ContainsRune(strings.Join(command, ""), 0):
-		v.fail(where, what+" has a NUL in it", example)
+		v.fail(where, what+" contains a NUL byte", example)
 	case !filepath.IsAbs(command[0]):
 		fix := example
 		if strings.ContainsAny(command[0], " |;&$<>") && len(command) == 1 {
-			fix = fmt.Sprintf(`["/bin/sh", "-c", %s]`, tomltext.Quote(command[0]))
+			fix = fmt.Sprintf(`use ["/bin/sh", "-c", %s]`, tomltext.Quote(command[0]))
 		}
-		v.fail(where, fmt.Sprintf("%s: %q is not the path of a program", what, command[0]), fix)
+		v.fail(where, fmt.Sprintf("%s: %q is not the path of an executable", what, command[0]), fix)
 	case len(command) == 1 && strings.ContainsRune(command[0], ' '):
-		v.fail(where, fmt.Sprintf("%s: %q has arguments in the program's path", what, command[0]),
-			quoteList(strings.Fields(command[0])))
+		v.fail(where, fmt.Sprintf("%s: %q has arguments in the executable's path", what, command[0]),
+			"use "+quoteList(strings.Fields(command[0])))
 	}
 }
 
@@ -428,15 +428,15 @@ func (v *directorValidator) validateSync(synced *config.Director) {
 	s := v.director.Sync
 	if s.ID < 1 || s.ID > 255 {
 		v.fail(v.place("sync", "id"), fmt.Sprintf("sync id %d of director %q is out of range", s.ID, v.director.Name),
-			fmt.Sprintf("1 to 255; %d, from the cluster's name, by default", config.DefaultSyncID(v.cluster.Name)))
+			fmt.Sprintf("use 1 to 255; the default, derived from the cluster name, is %d", config.DefaultSyncID(v.cluster.Name)))
 	}
 	if s.Interface != "" && !config.IsInterfaceName(s.Interface) {
 		v.fail(v.place("sync"), fmt.Sprintf("%q is not an interface", s.Interface),
-			`sync = "eth1", or sync = true for the one with the node's first address`)
+			`use sync = "eth1", or sync = true for the interface with the node's first address`)
 	}
 	if synced != nil && *synced.Sync != *s {
 		v.fail(v.place("sync"),
-			fmt.Sprintf("directors %q and %q synchronise connections in different ways: the kernel has one daemon of each kind on a node",
-				synced.Name, v.director.Name), "the same interface and id in all directors that have sync")
+			fmt.Sprintf("directors %q and %q have different sync settings, but a node has only one IPVS sync daemon of each kind",
+				synced.Name, v.director.Name), "use the same interface and id in all directors that have sync")
 	}
 }

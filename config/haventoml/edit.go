@@ -13,7 +13,8 @@ import (
 // InitialFile returns the haven.toml of a new one-node cluster. If service (address/bits) is not empty,
 // the file has a group for that address.
 func InitialFile(cluster, node string, addresses []string, service string) string {
-	text := fmt.Sprintf("# Every key: man haven.toml. Change a copy of this file, then: haven configure apply FILE\ncluster = %s\n\n[nodes]\n%s\n\n[groups]\n",
+	text := fmt.Sprintf("# All keys: man haven.toml. To make changes, edit a copy of this file, then run: haven configure apply FILE\n"+
+		"cluster = %s\n\n[nodes]\n%s\n\n[groups]\n",
 		tomltext.Quote(cluster), formatNode(config.Node{Name: node, Addresses: addresses, Votes: 1}))
 	if service != "" {
 		text += "web = " + tomltext.Quote(node+" "+service) + "\n"
@@ -25,7 +26,7 @@ func InitialFile(cluster, node string, addresses []string, service string) strin
 // fails if the name is taken or the result is invalid.
 func AddNode(text string, n config.Node) (string, error) {
 	if _, ok := tomltext.Find(text, "nodes", n.Name); ok {
-		return "", fmt.Errorf("[nodes] has %s already", n.Name)
+		return "", fmt.Errorf("[nodes] already contains %s", n.Name)
 	}
 	return verifyEdit(tomltext.Set(text, formatNode(n).value, "nodes", n.Name))
 }
@@ -34,7 +35,7 @@ func AddNode(text string, n config.Node) (string, error) {
 // its comment. It fails if there is no such line or the result is invalid.
 func RewriteNode(text string, n config.Node) (string, error) {
 	if e, ok := tomltext.Find(text, "nodes", n.Name); !ok || e.Header {
-		return "", fmt.Errorf("there is no [nodes] with a line for %s: change it by hand and apply the file", n.Name)
+		return "", fmt.Errorf("[nodes] has no line for %s: edit the file manually and apply it", n.Name)
 	}
 	return verifyEdit(tomltext.Set(text, formatNode(n).value, "nodes", n.Name))
 }
@@ -42,7 +43,7 @@ func RewriteNode(text string, n config.Node) (string, error) {
 // RemoveNode removes a node from the text of a haven.toml. It fails if there is none or the result is invalid.
 func RemoveNode(text, name string) (string, error) {
 	if _, ok := tomltext.Find(text, "nodes", name); !ok {
-		return "", fmt.Errorf("[nodes] has no %s", name)
+		return "", fmt.Errorf("[nodes] does not contain %s", name)
 	}
 	return verifyEdit(tomltext.Delete(text, "nodes", name))
 }

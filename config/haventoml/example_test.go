@@ -43,8 +43,8 @@ func ExampleProblems() {
 		fmt.Printf("%d: %s (%s)\n", p.Line, p.What, p.Fix)
 	}
 	// Output:
-	// 1: deadtime is the number 5, not a duration (deadtime = "5s" for seconds)
-	// 2: port = 70000 is out of range (a number from 1 to 65535; the default is 694)
+	// 1: deadtime is the number 5, not a duration (use deadtime = "5s" for seconds)
+	// 2: port = 70000 is out of range (use a number from 1 to 65535; the default is 694)
 }
 
 func ExampleDiff() {

@@ -22,7 +22,7 @@ const (
 	maxWatchdogTimeout = time.Hour
 	maxStopTime        = time.Hour
 
-	fenceAgents = "the name of a fence agent's program without a path, such as fence_ipmilan; or manual, or watchdog"
+	fenceAgents = `use the name of a fence agent without a path, such as fence_ipmilan, or "manual" or "watchdog"`
 )
 
 // deviceTables are the keys of a fence device that can be tables of their own.
@@ -30,10 +30,10 @@ var deviceTables = []string{"ports", "params", "monitor"}
 
 // pingHosts reads a list of addresses and normalizes them.
 func (t table) pingHosts(key string) []string {
-	const example = `ping = ["10.0.0.1", "10.0.0.254"]`
+	const example = `use ping = ["10.0.0.1", "10.0.0.254"]`
 	hosts := t.texts(key, t.values[key], example)
 	if list, ok := t.values[key].([]any); ok && len(list) == 0 {
-		t.fail(t.at(key), "ping is empty", example+", or leave it out")
+		t.fail(t.at(key), "ping is empty", example+", or remove it")
 	}
 	for i, h := range hosts {
 		if a, err := netip.ParseAddr(h); err == nil {
@@ -45,7 +45,7 @@ func (t table) pingHosts(key string) []string {
 
 // readWatchdog reads [watchdog]. Its presence alone means that one is required.
 func (f *fileReader) readWatchdog() config.Watchdog {
-	t, ok := f.subtable("watchdog", `[watchdog] with device, mode, timeout or stop_time below it`)
+	t, ok := f.subtable("watchdog", "add [watchdog] with device, mode, timeout or stop_time below it")
 	if !ok {
 		return config.Watchdog{}
 	}
@@ -59,13 +59,13 @@ func (f *fileReader) readWatchdog() config.Watchdog {
 
 // readFencing reads all [fencing.NAME].
 func (f *fileReader) readFencing() []config.FenceDevice {
-	t, ok := f.subtable("fencing", "[fencing.NAME] with agent = \"…\" and targets = […] below it")
+	t, ok := f.subtable("fencing", "add [fencing.NAME] with agent = \"…\" and targets = […] below it")
 	if !ok {
 		return nil
 	}
 	var devices []config.FenceDevice
 	for _, name := range t.keys() {
-		example := fmt.Sprintf("[fencing.%s] with agent = \"…\" and targets = […] below it", tomltext.QuoteKey(name))
+		example := fmt.Sprintf("add [fencing.%s] with agent = \"…\" and targets = […] below it", tomltext.QuoteKey(name))
 		if nested, ok := t.subtable(name, example); ok {
 			devices = append(devices, f.readDevice(name, nested))
 		}
@@ -84,13 +84,13 @@ func (f *fileReader) readDevice(name string, t table) config.FenceDevice {
 
 func (t table) targets(key string) []string {
 	before := len(t.errs)
-	targets := t.texts(key, t.values[key], `targets = ["n1"]`)
+	targets := t.texts(key, t.values[key], `use targets = ["n1"]`)
 	t.suppressed[noTargetsMessage(t.path[1])] = len(t.errs) > before
 	return targets
 }
 
 func (t table) deviceMonitor(key string) time.Duration {
-	monitor, _ := t.subtable(key, `monitor = { interval = "60s" }`)
+	monitor, _ := t.subtable(key, `use monitor = { interval = "60s" }`)
 	monitor.allowKeys("interval")
 	return monitor.duration("interval", config.DefaultFenceInterval)
 }
@@ -108,7 +108,7 @@ func (v *validator) validateFencing() {
 		v.fail(v.at("quorum", "fence_delay"),
 			fmt.Sprintf("fence_delay %s is shorter than deadtime %s: in a fence race the second node would start too early, and both could be fenced",
 				config.FormatDuration(d), config.FormatDuration(v.cluster.Deadtime)),
-			fmt.Sprintf("fence_delay = %q (deadtime plus 10s, the default)",
+			fmt.Sprintf("use fence_delay = %q (deadtime plus 10s, the default)",
 				config.FormatDuration(v.cluster.Deadtime+config.FenceDelayMargin)))
 	}
 	names := map[string]string{}
@@ -122,7 +122,7 @@ func (v *validator) validateFencing() {
 			v.fail(v.at("fencing", d.Name, "monitor", "interval"),
 				fmt.Sprintf("monitor interval %s of fence device %q is out of range",
 					config.FormatDuration(d.MonitorInterval), d.Name),
-				`"1s" or more, at most a year; 60s by default`)
+				`use a value from "1s" to one year; the default is 60s`)
 		}
 	}
 }
@@ -142,16 +142,16 @@ func (v *validator) validateFenceAgent(d *config.FenceDevice) {
 	other, known := foreignAgents[bare]
 	switch {
 	case d.Agent == "":
-		v.fail(v.at("fencing", d.Name), noFenceAgentMessage(d.Name), "agent = \"…\": "+fenceAgents)
+		v.fail(v.at("fencing", d.Name), noFenceAgentMessage(d.Name), "add agent = \"…\"; "+fenceAgents)
 	case known:
-		v.fail(where, fmt.Sprintf("%q is not a fence agent here", d.Agent), fmt.Sprintf("agent = %q", other))
+		v.fail(where, fmt.Sprintf("%q is not a supported fence agent", d.Agent), fmt.Sprintf("use agent = %q", other))
 	case bare != d.Agent && isName(bare, 64):
-		v.fail(where, fmt.Sprintf("%q is not the name of a fence agent", d.Agent), fmt.Sprintf("agent = %q", bare))
+		v.fail(where, fmt.Sprintf("%q is not a valid fence agent name", d.Agent), fmt.Sprintf("use agent = %q", bare))
 	case !isName(d.Agent, 64):
-		v.fail(where, fmt.Sprintf("%q is not the name of a fence agent", d.Agent), fenceAgents)
+		v.fail(where, fmt.Sprintf("%q is not a valid fence agent name", d.Agent), fenceAgents)
 	case native && len(d.Params)+len(d.Ports) > 0:
 		v.fail(v.at("fencing", d.Name),
-			fmt.Sprintf("fence device %q: %s takes neither params nor ports", d.Name, d.Agent), "leave them out")
+			fmt.Sprintf("fence device %q: %s takes neither params nor ports", d.Name, d.Agent), "remove them")
 	}
 	if !native {
 		v.validateFenceParams(d)
@@ -164,21 +164,21 @@ func (v *validator) validateFenceParams(d *config.FenceDevice) {
 		fix := ""
 		switch {
 		case key == "action" || key == "option":
-			fix = `action = "reboot" or "off" in the device itself, not in params`
+			fix = `use action = "reboot" or "off" in the device itself, not in params`
 		case key == "nodename":
-			fix = `targets = ["NODE"]`
+			fix = `use targets = ["NODE"]`
 		case key == "port" || key == "plug":
-			fix = fmt.Sprintf("ports = { NODE = %s }", tomltext.Quote(d.Params[key]))
+			fix = fmt.Sprintf("use ports = { NODE = %s }", tomltext.Quote(d.Params[key]))
 		case key == "pcmk_host_list":
 			hosts := strings.FieldsFunc(d.Params[key], func(r rune) bool { return r == ' ' || r == ',' || r == ';' })
-			fix = "targets = " + quoteList(hosts)
+			fix = "use targets = " + quoteList(hosts)
 		case key == "pcmk_host_map":
-			fix = `targets = ["NODE"] and ports = { NODE = "PORT" }`
+			fix = `use targets = ["NODE"] and ports = { NODE = "PORT" }`
 		case key == "delay" || strings.HasPrefix(key, "pcmk_delay"):
 			// An agent's own delay could move one node's turn in a fence race onto the other's.
-			fix = "[quorum] fence_delay; the node with fewer groups waits longer automatically"
+			fix = "use fence_delay in [quorum]; the node with fewer groups waits longer automatically"
 		case strings.HasPrefix(key, "pcmk_"):
-			fix = "action, timeout, retries or monitor = { interval } of the device itself"
+			fix = "set action, timeout, retries or monitor = { interval } in the device itself"
 		default:
 			continue
 		}
@@ -189,7 +189,7 @@ func (v *validator) validateFenceParams(d *config.FenceDevice) {
 
 func (v *validator) validateFenceTargets(d *config.FenceDevice) {
 	if len(d.Targets) == 0 {
-		v.fail(v.at("fencing", d.Name), noTargetsMessage(d.Name), `targets = ["NODE"]: the nodes it can fence`)
+		v.fail(v.at("fencing", d.Name), noTargetsMessage(d.Name), `add targets = ["NODE"], listing the nodes that it can fence`)
 	}
 	var names []string
 	for _, n := range v.cluster.Nodes {
@@ -199,16 +199,16 @@ func (v *validator) validateFenceTargets(d *config.FenceDevice) {
 		where := v.at("fencing", d.Name, "targets", fmt.Sprintf("[%d]", i))
 		if _, ok := v.cluster.Node(name); !ok {
 			v.fail(where, fmt.Sprintf("fence device %q has the target %q, which is not a node", d.Name, name),
-				suggest(name, names, nil, "the nodes are"))
+				suggest(name, names, nil, "use one of these nodes:"))
 		} else if slices.Contains(d.Targets[:i], name) {
-			v.fail(where, fmt.Sprintf("fence device %q has the target %q twice", d.Name, name), "each node once")
+			v.fail(where, fmt.Sprintf("fence device %q has the target %q twice", d.Name, name), "list each node once")
 		}
 	}
 	for _, name := range sortedKeys(d.Ports) {
 		if !slices.Contains(d.Targets, name) {
 			v.fail(v.at("fencing", d.Name, "ports", name),
 				fmt.Sprintf("fence device %q has a port for %q, which is not among its targets", d.Name, name),
-				"ports = { NODE = \"PORT\" } with nodes of targets")
+				"use ports = { NODE = \"PORT\" } only with nodes listed in targets")
 		}
 	}
 }
@@ -221,13 +221,13 @@ func (v *validator) validateWatchdog() {
 	v.add(watchdogKeys.check(w, "the watchdog", v.below("watchdog")))
 	if !strings.HasPrefix(w.Device, "/dev/") || strings.Contains(w.Device, "/../") {
 		v.fail(v.at("watchdog", "device"), fmt.Sprintf("%q is not a device", w.Device),
-			`device = "/dev/watchdog", the default`)
+			`use device = "/dev/watchdog", the default`)
 	}
 	if w.Timeout > minWatchdogTimeout && w.Timeout < maxWatchdogTimeout && w.Timeout%time.Second != 0 {
 		v.fail(v.at("watchdog", "timeout"),
 			fmt.Sprintf("timeout %s of the watchdog is not a whole number of seconds, which the driver requires",
 				config.FormatDuration(w.Timeout)),
-			fmt.Sprintf("timeout = %q", config.FormatDuration((w.Timeout+time.Second).Truncate(time.Second))))
+			fmt.Sprintf("use timeout = %q", config.FormatDuration((w.Timeout+time.Second).Truncate(time.Second))))
 	}
 }
 
@@ -239,39 +239,39 @@ func (v *validator) validatePing() {
 		switch {
 		case err != nil:
 			v.fail(where, fmt.Sprintf("ping: %q is not an IP address", text),
-				`a literal such as "10.0.0.1", the router's for instance; host names are not accepted`)
+				`use an IP address such as "10.0.0.1", typically the gateway; host names are not accepted`)
 			continue
 		case !isPlainAddress(a) || config.IsIPv6LinkLocal(a):
-			v.fail(where, fmt.Sprintf("ping: %s does not mean the same host on every node", text),
-				`an address such as "10.0.0.1" or "fd00::1"`)
+			v.fail(where, fmt.Sprintf("ping: %s does not refer to the same host on every node", text),
+				`use an address such as "10.0.0.1" or "fd00::1"`)
 			continue
 		case !isUnicast(a) || a.IsLoopback():
-			v.fail(where, fmt.Sprintf("ping: %s is not the address of one other machine", text),
-				`an address such as "10.0.0.1", the router's for instance`)
+			v.fail(where, fmt.Sprintf("ping: %s is not the unicast address of another host", text),
+				`use an address such as "10.0.0.1", typically the gateway`)
 			continue
 		case seen[a]:
-			v.fail(where, fmt.Sprintf("ping names %s twice", a), "each host once")
+			v.fail(where, fmt.Sprintf("ping lists %s twice", a), "list each host once")
 		}
 		seen[a] = true
 		for _, n := range v.cluster.Nodes {
 			if !n.NAT && slices.Contains(n.Addresses, a.String()) { // behind NAT it is the router's
 				v.fail(where, fmt.Sprintf("ping: %s is node %q's own address, which that node always reaches", a, n.Name),
-					"a host outside the cluster, such as the router or an essential server")
+					"use a host outside the cluster, such as the router or an essential server")
 			}
 		}
 		for i := range v.cluster.Groups {
 			for j := range v.cluster.Groups[i].Resources {
 				if s, ok := v.cluster.Groups[i].Resources[j].ServiceAddress(); ok && s == a {
 					v.fail(where,
-						fmt.Sprintf("ping: %s is an address of group %q, which its owner always reaches", a,
+						fmt.Sprintf("ping: %s is a virtual IP of group %q, which its owner always reaches", a,
 							v.cluster.Groups[i].Name),
-						"a host outside the cluster, such as the router or an essential server")
+						"use a host outside the cluster, such as the router or an essential server")
 				}
 			}
 		}
 	}
 	if len(v.cluster.Ping) == 1 {
-		v.warn(v.at("ping"), "ping has a single host: while it is down, no node takes anything over",
-			"two hosts or more that do not go down together; one that answers is enough")
+		v.warn(v.at("ping"), "ping has only one host: while that host is down, no group can fail over",
+			"list two or more hosts that fail independently; a reply from one is enough")
 	}
 }

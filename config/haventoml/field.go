@@ -52,7 +52,7 @@ func rangeKey[T any](name string, at func(*T) *int, lowest, highest int) field[T
 		if n >= lowest && n <= highest {
 			return "", ""
 		}
-		return "is out of range", fmt.Sprintf("a number from %d to %d", lowest, highest)
+		return "is out of range", fmt.Sprintf("use a number from %d to %d", lowest, highest)
 	}
 	return f
 }
@@ -66,9 +66,9 @@ func durationKey[T any](name string, at func(*T) *time.Duration, lowest, highest
 		case d >= lowest && d <= highest:
 			return "", ""
 		case highest >= config.MaxDuration:
-			return "is out of range", quoteDuration(lowest) + " or more, at most a year"
+			return "is out of range", "use " + quoteDuration(lowest) + " or more, up to one year"
 		}
-		return "is out of range", quoteDuration(lowest) + " to " + quoteDuration(highest)
+		return "is out of range", "use " + quoteDuration(lowest) + " to " + quoteDuration(highest)
 	}
 	return f
 }
@@ -87,7 +87,7 @@ func choiceKey[T any, V ~string](name string, at func(*T) *V, choices ...V) fiel
 		if slices.Contains(choices, v) {
 			return "", ""
 		}
-		return "is not a valid choice", name + " = " + phrase.Or(mapSlice(choices, quoted[V]))
+		return "is not a valid choice", "use " + name + " = " + phrase.Or(mapSlice(choices, quoted[V]))
 	}
 	return f
 }

@@ -217,7 +217,6 @@ func quoteOneOrMore(texts []string) string {
 
 // WitnessFile returns the haven.toml of a witness.
 func WitnessFile(c *config.Cluster) string {
-	const header = "# The part of the cluster's configuration that a witness needs. " +
-		"To change it: haven configure apply, on a node.\n"
+	const header = "# The part of the cluster's configuration that a witness needs. To change it, run haven configure apply on a node.\n"
 	return header + Format(c.Public())
 }

@@ -45,6 +45,6 @@ func (v *validator) validateGroupHooks(g *config.Group) {
 		}
 	}
 	if user := g.Hooks.User; user != "" && !isName(strings.TrimPrefix(user, "_"), 32) {
-		v.fail(at("user"), fmt.Sprintf("%q is not the name of a user", user), `user = "root", the default`)
+		v.fail(at("user"), fmt.Sprintf("%q is not a valid user name", user), `use user = "root", the default`)
 	}
 }

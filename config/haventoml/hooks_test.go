@@ -29,10 +29,10 @@ func TestGroupHooksAreWrittenAndCompared(t *testing.T) {
 
 func TestMistakesInGroupHooks(t *testing.T) {
 	for hooks, want := range map[string]string{
-		`start = "role.sh"`:                  "is not the path of a program",
+		`start = "role.sh"`:                  "is not the path of an executable",
 		`start = "/bin/role master"`:         `["/bin/role", "master"]`,
 		`stnadby = "/bin/a"`:                 `did you mean "standby"?`,
-		`stop = "/bin/a", user = "a b"`:      "is not the name of a user",
+		`stop = "/bin/a", user = "a b"`:      "is not a valid user name",
 		`failed = "/bin/a", timeout = "48h"`: "is out of range",
 	} {
 		if _, err := Parse("haven.toml", []byte(withHooks(hooks))); !strings.Contains(fmt.Sprint(err), want) {

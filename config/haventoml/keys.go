@@ -46,7 +46,7 @@ var clusterKeys = section[config.Cluster]{
 	textKey("metrics", func(c *config.Cluster) *string { return &c.Metrics }, ":9694"),
 	textKey("page", func(c *config.Cluster) *string { return &c.Page }, ":9695"),
 	listKey("page_names", func(c *config.Cluster) *[]string { return &c.PageNames },
-		stringList(`page_names = ["n1.example.org"]`)),
+		stringList(`use page_names = ["n1.example.org"]`)),
 }
 
 // quorumKeys is [quorum]. Defaults are not written: some would cause a warning unless two nodes vote.
@@ -67,7 +67,7 @@ var quorumKeys = section[config.Cluster]{
 
 // nodeKeys is one entry of [nodes].
 var nodeKeys = section[config.Node]{
-	listKey("addresses", func(n *config.Node) *[]string { return &n.Addresses }, stringList(`addresses = ["10.0.0.11"]`)).
+	listKey("addresses", func(n *config.Node) *[]string { return &n.Addresses }, stringList(`use addresses = ["10.0.0.11"]`)).
 		alwaysWritten(),
 	boolKey("witness", func(n *config.Node) *bool { return &n.Witness }),
 	numberKey("votes", func(n *config.Node) *int { return &n.Votes }).withDefault(1),
@@ -113,10 +113,10 @@ var groupHookKeys = section[config.GroupHooks]{
 // resourceKeys is [resources.NAME].
 var resourceKeys = section[config.Resource]{
 	textKey("agent", func(r *config.Resource) *string { return &r.Agent }, "exec").alwaysWritten(),
-	valueKey("args", func(r *config.Resource) *[]string { return &r.Args }, stringList(`args = ["r0"]`), quoteList).
+	valueKey("args", func(r *config.Resource) *[]string { return &r.Args }, stringList(`use args = ["r0"]`), quoteList).
 		normalized(withoutEmpty).comparedBy(diffArgs),
 	mapKey("params", func(r *config.Resource) *map[string]string { return &r.Params }, "parameter",
-		`params = { key = "value" }`).
+		`use params = { key = "value" }`).
 		comparedBy(diffParams),
 	timeoutKey("start", func(r *config.Resource) *time.Duration { return &r.StartTimeout }),
 	timeoutKey("stop", func(r *config.Resource) *time.Duration { return &r.StopTimeout }),
@@ -140,9 +140,9 @@ var resourceKeys = section[config.Resource]{
 var deviceKeys = section[config.FenceDevice]{
 	textKey("agent", func(d *config.FenceDevice) *string { return &d.Agent }, "fence_ipmilan").alwaysWritten(),
 	listKey("targets", func(d *config.FenceDevice) *[]string { return &d.Targets }, table.targets).alwaysWritten(),
-	mapKey("ports", func(d *config.FenceDevice) *map[string]string { return &d.Ports }, "port of", `ports = { n1 = "3" }`),
+	mapKey("ports", func(d *config.FenceDevice) *map[string]string { return &d.Ports }, "port of", `use ports = { n1 = "3" }`),
 	mapKey("params", func(d *config.FenceDevice) *map[string]string { return &d.Params }, "parameter",
-		`params = { ip = "10.0.9.1" }`),
+		`use params = { ip = "10.0.9.1" }`),
 	rangeKey("level", func(d *config.FenceDevice) *int { return &d.Level }, 1, maxFenceLevel).withDefault(1),
 	choiceKey("action", func(d *config.FenceDevice) *string { return &d.Action }, config.FenceReboot, config.FenceOff).
 		withDefault(config.FenceReboot),
@@ -172,8 +172,8 @@ var watchdogKeys = section[config.Watchdog]{
 // alertKeys is [alerts.NAME].
 var alertKeys = section[config.Alert]{
 	valueKey("exec", func(a *config.Alert) *[]string { return &a.Exec },
-		oneOrMore(`exec = "/etc/haven/alert.sh", or exec = ["/etc/haven/alert.sh", "argument"]`), quoteOneOrMore),
-	listKey("email", func(a *config.Alert) *[]string { return &a.Email }, oneOrMore(`email = ["ops@example.org"]`)),
+		oneOrMore(`use exec = "/etc/haven/alert.sh", or exec = ["/etc/haven/alert.sh", "argument"]`), quoteOneOrMore),
+	listKey("email", func(a *config.Alert) *[]string { return &a.Email }, oneOrMore(`use email = ["ops@example.org"]`)),
 	textKey("webhook", func(a *config.Alert) *string { return &a.Webhook }, "https://chat.example.org/hooks/…"),
 	textKey("webhook_file", func(a *config.Alert) *string { return &a.WebhookFile }, "/etc/haven/chat.url"),
 	textKey("from", func(a *config.Alert) *string { return &a.From }, "haven@example.org"),
@@ -199,7 +199,7 @@ var directorKeys = section[config.Director]{
 	custom[config.Director]{name: "protocol"}, // stored in each virtual service
 	textKey("scheduler", func(d *config.Director) *string { return &d.Scheduler }, config.DefaultScheduler).
 		withDefault(config.DefaultScheduler).alwaysWritten(),
-	listKey("flags", func(d *config.Director) *[]string { return &d.Flags }, stringList(`flags = ["port"]`)).
+	listKey("flags", func(d *config.Director) *[]string { return &d.Flags }, stringList(`use flags = ["port"]`)).
 		normalized(sortedSet),
 	durationKey("persistence", func(d *config.Director) *time.Duration { return &d.Persistence }, 0, maxPersistence).
 		readBy(table.durationOrZero),
@@ -346,7 +346,7 @@ var serviceCheckKeys = section[config.ServiceCheck]{
 	subjectKey(config.CheckFile),
 	subjectKey(config.CheckReplica),
 	subjectKey(config.CheckUnit),
-	listKey("nodes", func(s *config.ServiceCheck) *[]string { return &s.Nodes }, stringList(`nodes = ["n1"]`)),
+	listKey("nodes", func(s *config.ServiceCheck) *[]string { return &s.Nodes }, stringList(`use nodes = ["n1"]`)),
 	custom[config.ServiceCheck]{name: "everywhere", format: formatEverywhere},
 }
 

@@ -126,8 +126,8 @@ func (d *document) syntaxProblem(err error) config.Problem {
 	}
 	return config.Problem{
 		Place: p,
-		What:  "not TOML: " + what,
-		Fix:   `key = "text", key = 1, key = true, key = ["a", "b"], or a [table]; text needs quotes`,
+		What:  "invalid TOML: " + what,
+		Fix:   `use key = "text", key = 1, key = true, key = ["a", "b"], or a [table]; strings need quotes`,
 	}
 }
 
@@ -150,7 +150,7 @@ func (r *reader) validateRawKeys() map[string][]string {
 		if e.List && len(e.Path) == 3 && e.Path[0] == "ipvs" && e.Path[2] == "servers" {
 			if !r.skip[joinPath(e.Path)] {
 				r.fail(p, fmt.Sprintf("%s: servers must be a single list", p.Excerpt),
-					`servers = [{ address = "10.0.0.21:80", weight = 2 }, "10.0.0.22:80"] below `+fmt.Sprintf("[ipvs.%s]",
+					`use servers = [{ address = "10.0.0.21:80", weight = 2 }, "10.0.0.22:80"] below `+fmt.Sprintf("[ipvs.%s]",
 						tomltext.QuoteKey(e.Path[1])))
 				r.skip[joinPath(e.Path)] = true
 			}
@@ -161,7 +161,7 @@ func (r *reader) validateRawKeys() map[string][]string {
 			name := strings.Join(e.Path[len(table):], ".")
 			written := p.Excerpt[p.Column-1 : min(p.Column-1+p.Length, len(p.Excerpt))]
 			r.fail(p, fmt.Sprintf("the dots in %s are not quoted: TOML reads it as nested tables", written),
-				fmt.Sprintf("%s = … for a name with dots; for a key of a table write the table as [table] with the key below it",
+				fmt.Sprintf("use %s = … for a name with dots; for a key in a table, write [table] with the key below it",
 					tomltext.Quote(name)))
 			r.skip[joinPath(e.Path[:len(table)+1])] = true
 			intended[joinPath(table)] = append(intended[joinPath(table)], name)
@@ -169,8 +169,8 @@ func (r *reader) validateRawKeys() map[string][]string {
 		}
 		if e.Header && len(e.Path) > headerDepth(e.Path) {
 			name := strings.Join(e.Path[1:], ".")
-			r.fail(p, fmt.Sprintf("[%s] has more parts than a table here can have", strings.Join(e.Path, ".")),
-				fmt.Sprintf("[%s.%s] if the name has dots in it", e.Path[0], tomltext.Quote(name)))
+			r.fail(p, fmt.Sprintf("[%s] is nested too deeply", strings.Join(e.Path, ".")),
+				fmt.Sprintf("use [%s.%s] if the name has dots in it", e.Path[0], tomltext.Quote(name)))
 			r.skip[joinPath(e.Path[:2])] = true
 			intended[e.Path[0]] = append(intended[e.Path[0]], name)
 			continue
@@ -195,7 +195,7 @@ func (r *reader) validateRawKeys() map[string][]string {
 			r.fail(p,
 				fmt.Sprintf("%s and %s (line %d) differ only in case", strings.Join(e.Path, "."),
 					strings.Join(before.entry.Path, "."), before.line),
-				"keys are lower-case; names differ in more than case")
+				"write keys in lower case, and use names that differ in more than case")
 			r.skip[key] = true
 			continue
 		}
@@ -244,7 +244,7 @@ func headerDepth(path []string) int {
 // duplicateKeyFix returns the fix for a duplicate key.
 func duplicateKeyFix(a, b tomltext.Entry) string {
 	if a.Header != b.Header {
-		return "one of the two: key = \"…\" or [table], not both"
+		return "use either key = \"…\" or [table], not both"
 	}
 	return "keep one of the two"
 }
@@ -329,9 +329,9 @@ func (f *fileReader) readCluster() config.Cluster {
 }
 
 func (f *fileReader) readNodes() []config.Node {
-	const example = `n1 = ["10.0.0.11"], or n1 = { addresses = ["10.0.0.11"], witness = true }`
+	const example = `use n1 = ["10.0.0.11"], or n1 = { addresses = ["10.0.0.11"], witness = true }`
 	var nodes []config.Node
-	t, ok := f.subtable("nodes", "[nodes] with one line per node: "+example)
+	t, ok := f.subtable("nodes", "add [nodes] with one line per node; "+example)
 	if !ok {
 		f.suppressed[noNodesMessage] = f.has("nodes")
 		return nil
@@ -348,8 +348,8 @@ func (f *fileReader) readNodes() []config.Node {
 		switch v := t.values[name].(type) {
 		case map[string]any:
 		case string:
-			t.fail(t.at(name), fmt.Sprintf("the addresses of node %q are a text, not a list", name),
-				fmt.Sprintf("%s = [%q]", tomltext.QuoteKey(name), v))
+			t.fail(t.at(name), fmt.Sprintf("the addresses of node %q must be a list, not a string", name),
+				fmt.Sprintf("use %s = [%q]", tomltext.QuoteKey(name), v))
 			n.Addresses = []string{v}
 		default:
 			n.Addresses = t.texts(name, v, example)
@@ -374,30 +374,30 @@ func (f *fileReader) readNodes() []config.Node {
 
 // readQuorum runs after the groups are read, because its defaults depend on them.
 func (f *fileReader) readQuorum(c *config.Cluster) {
-	t, _ := f.subtable("quorum", "[quorum] with two_node, boot_alone, no_quorum or fence_delay below it")
+	t, _ := f.subtable("quorum", "add [quorum] with two_node, boot_alone, no_quorum or fence_delay below it")
 	quorumKeys.read(t, c)
 	if voters := len(c.Voters()); voters != 2 && t.has("boot_alone") {
 		verb := "vote"
 		if voters < 2 {
 			verb = "votes"
 		}
-		t.warn(t.at("boot_alone"), fmt.Sprintf("boot_alone is only for two voting nodes; here %d %s", voters, verb),
-			"leave it out")
+		t.warn(t.at("boot_alone"), fmt.Sprintf("boot_alone applies only to two voting nodes; here %d %s", voters, verb),
+			"remove it")
 	}
 	if len(c.Voters()) < 2 {
 		for _, key := range []string{"two_node", "fence_delay"} {
 			if t.has(key) {
-				t.warn(t.at(key), key+" has no effect with a single voting node", "leave it out")
+				t.warn(t.at(key), key+" has no effect with a single voting node", "remove it")
 			}
 		}
 	} else if t.has("fence_delay") && len(c.Fencing) == 0 {
-		t.warn(t.at("fence_delay"), "fence_delay has no effect: there is no [fencing]", "leave it out")
+		t.warn(t.at("fence_delay"), "fence_delay has no effect: there is no [fencing]", "remove it")
 	}
 }
 
 func (f *fileReader) readGroups(c *config.Cluster, failback bool) []config.Group {
 	defined, used := f.readResources()
-	t, ok := f.subtable("groups", `[groups] with one line per group: web = "n1 10.0.0.100/24"`)
+	t, ok := f.subtable("groups", `add [groups] with one line per group: web = "n1 10.0.0.100/24"`)
 	if !ok {
 		f.reportUnused(used, nil)
 		return nil
@@ -417,18 +417,18 @@ func (f *fileReader) readGroups(c *config.Cluster, failback bool) []config.Group
 			nested.values = v
 			nested.allowKeys(groupKeys.names()...)
 			if !nested.has("line") {
-				nested.fail(t.at(name), fmt.Sprintf("group %q has no line", name), `line = "NODE RESOURCE…"`)
+				nested.fail(t.at(name), fmt.Sprintf("group %q has no line", name), `use line = "NODE RESOURCE…"`)
 				continue
 			}
 			line, ok = v["line"].(string)
 			if !ok {
-				nested.failType("line", v["line"], "a text", `line = "NODE RESOURCE…"`)
+				nested.failType("line", v["line"], "a string", `use line = "NODE RESOURCE…"`)
 				continue
 			}
 		default:
-			fix := tomltext.QuoteKey(name) + " = " + example
+			fix := "use " + tomltext.QuoteKey(name) + " = " + example
 			if slices.Contains(groupKeys.names(), name) {
-				fix = fmt.Sprintf(`%s belongs to one group: web = { line = "NODE RESOURCE…", %[1]s = … }`, name)
+				fix = fmt.Sprintf(`set %s inside a group: web = { line = "NODE RESOURCE…", %[1]s = … }`, name)
 			}
 			t.failType(name, v, "a line or a table", fix)
 			continue
@@ -468,10 +468,10 @@ func (t table) accepted(key string) bool {
 
 // restrictNodes applies nodes = […].
 func (f *fileReader) restrictNodes(t table, g *config.Group, nodes []config.Node) {
-	names := t.texts("nodes", t.values["nodes"], `nodes = ["n1", "n2"]`)
+	names := t.texts("nodes", t.values["nodes"], `use nodes = ["n1", "n2"]`)
 	if list, ok := t.values["nodes"].([]any); ok && len(list) == 0 {
-		t.fail(t.at("nodes"), fmt.Sprintf("group %q may run nowhere: nodes is empty", g.Name),
-			"at least one node, or leave it out for all of them")
+		t.fail(t.at("nodes"), fmt.Sprintf("group %q cannot run anywhere: nodes is empty", g.Name),
+			"list at least one node, or remove the key to allow all nodes")
 		return
 	}
 	if len(names) == 0 {
@@ -483,13 +483,13 @@ func (f *fileReader) restrictNodes(t table, g *config.Group, nodes []config.Node
 		k := slices.IndexFunc(nodes, func(n config.Node) bool { return n.Name == name })
 		switch {
 		case k < 0:
-			t.fail(where, fmt.Sprintf("group %q names %q, which is not a node", g.Name, name),
+			t.fail(where, fmt.Sprintf("group %q lists %q, which is not a node", g.Name, name),
 				config.SuggestNode(nodes, name))
 		case nodes[k].Witness:
-			t.fail(where, fmt.Sprintf("group %q names the witness %q, which runs nothing", g.Name, name),
+			t.fail(where, fmt.Sprintf("group %q lists the witness %q, which cannot run resources", g.Name, name),
 				config.SuggestNode(nodes, name))
 		case slices.Contains(names[:i], name):
-			t.fail(where, fmt.Sprintf("group %q names node %q twice", g.Name, name), "each node once")
+			t.fail(where, fmt.Sprintf("group %q lists node %q twice", g.Name, name), "list each node once")
 		}
 	}
 	for _, name := range g.Nodes[:g.Preferred] {

@@ -350,7 +350,7 @@ func TestLoadFile(t *testing.T) {
 	if err := os.WriteFile(path, make([]byte, config.MaxFileSize+1), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Load(path); err == nil || !strings.Contains(err.Error(), "at most") {
+	if _, err := Load(path); err == nil || !strings.Contains(err.Error(), "the limit for a configuration file") {
 		t.Errorf("a huge file: %v", err)
 	}
 }

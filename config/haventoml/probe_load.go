@@ -13,7 +13,7 @@ import (
 )
 
 func (t table) pages(key string) []config.Page {
-	const example = `also = [{ path = "/shop", status = 200 }]`
+	const example = `use also = [{ path = "/shop", status = 200 }]`
 	list, ok := t.values[key].([]any)
 	if !ok {
 		t.failType(key, t.values[key], "a list of tables", example)
@@ -23,7 +23,7 @@ func (t table) pages(key string) []config.Page {
 		member := fmt.Sprintf("[%d]", i)
 		values, ok := v.(map[string]any)
 		if !ok {
-			t.fail(t.at(key, member), fmt.Sprintf("%s has %s where a page belongs", t.name(key), describeValue(v)), example)
+			t.fail(t.at(key, member), fmt.Sprintf("%s contains %s; expected a table for one page", t.name(key), describeValue(v)), example)
 			continue
 		}
 		var p config.Page
@@ -52,7 +52,7 @@ func (t table) checkAt(key string, base config.HealthCheck) config.HealthCheck {
 		return nested.check(base, config.CheckTypes)
 	default:
 		t.failType(key, v, "the name of a type or a table",
-			`check = "tcp", or check = { type = "http", path = "/alive", interval = "1s" }`)
+			`use check = "tcp", or check = { type = "http", path = "/alive", interval = "1s" }`)
 	}
 	return base
 }
@@ -69,11 +69,11 @@ func (t table) checkType(where config.Place, text string, fallback config.CheckT
 	}
 	if slices.Contains(config.NodeCheckTypes, config.CheckType(text)) {
 		t.fail(where, fmt.Sprintf("a check of type %s inspects the node itself, not a server", text),
-			fmt.Sprintf("[checks.NAME] with %[1]s = \"…\" for a group that needs it, or another type: %[2]s", text,
+			fmt.Sprintf("define it in [checks.NAME] with %[1]s = \"…\" and add it to a group's needs, or use another type: %[2]s", text,
 				strings.Join(names, ", ")))
 		return fallback
 	}
-	t.fail(where, fmt.Sprintf("%q is not a type of check", text), suggest(text, names, foreignChecks, "the types are"))
+	t.fail(where, fmt.Sprintf("%q is not a valid check type", text), suggest(text, names, foreignChecks, "use one of these types:"))
 	return cmp.Or(config.CheckType(foreignChecks[strings.ToLower(text)]), config.CheckType(config.Nearest(text, names)),
 		fallback)
 }
@@ -94,14 +94,14 @@ func (t table) check(base config.HealthCheck, types []config.CheckType) config.H
 	c.Command = slices.Clone(c.Command)
 	if t.has("type") {
 		if text, ok := t.values["type"].(string); !ok {
-			t.failType("type", t.values["type"], "a text", `type = "http"`)
+			t.failType("type", t.values["type"], "a string", `use type = "http"`)
 		} else {
 			c = config.DefaultCheck(t.checkType(t.at("type"), text, base.Type, types))
 		}
 	}
 	checkKeys.fill(t, &c)
 	if t.has("port") && c.Port == 0 {
-		t.fail(t.at("port"), "0 is not a port", "leave it out for the server's own")
+		t.fail(t.at("port"), "0 is not a port", "remove it to use the server's port")
 	}
 	return c
 }
@@ -116,7 +116,7 @@ func (t table) address(key string, fallback netip.Addr) netip.Addr {
 	_, isString := t.values[key].(string)
 	if isString && !valid {
 		t.fail(t.at(key), fmt.Sprintf("%q is not an IP address", text),
-			fmt.Sprintf(`a literal such as %s = "10.0.0.21"; host names are not accepted`, key))
+			fmt.Sprintf(`use an IP address, such as %s = "10.0.0.21"; host names are not accepted`, key))
 		return fallback
 	}
 	return a
@@ -124,7 +124,7 @@ func (t table) address(key string, fallback netip.Addr) netip.Addr {
 
 // addressList reads one or more IP addresses.
 func (t table) addressList(key string) []netip.Addr {
-	const example = `addresses = ["10.0.0.1", "10.0.0.2"]`
+	const example = `use addresses = ["10.0.0.1", "10.0.0.2"]`
 	var all []netip.Addr
 	for _, text := range oneOrMore(example)(t, key) {
 		if a, err := netip.ParseAddr(text); err == nil {
@@ -140,7 +140,7 @@ func formatAddressList(all []netip.Addr) string { return quoteList(mapSlice(all,
 
 // status reads the accepted HTTP codes: 200, "200-299", or a list of these.
 func (t table) status(key string) []string {
-	const example = `status = ["200-299", 301]`
+	const example = `use status = ["200-299", 301]`
 	list, ok := t.values[key].([]any)
 	if !ok {
 		list = []any{t.values[key]}
@@ -153,11 +153,11 @@ func (t table) status(key string) []string {
 		case string:
 			all = append(all, v)
 		default:
-			t.fail(t.at(key), fmt.Sprintf("%s has %s where an HTTP status belongs", t.name(key), describeValue(v)), example)
+			t.fail(t.at(key), fmt.Sprintf("%s contains %s; expected an HTTP status code", t.name(key), describeValue(v)), example)
 		}
 	}
 	if len(list) == 0 {
-		t.fail(t.at(key), t.name(key)+" is empty", example+`; leave it out for 200-299`)
+		t.fail(t.at(key), t.name(key)+" is empty", example+"; the default is 200-299")
 	}
 	return all
 }

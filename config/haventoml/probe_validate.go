@@ -98,12 +98,12 @@ func (v *directorValidator) validateCheck(c *config.HealthCheck, path ...string)
 
 func (v *probeValidator) validateCheck(c *config.HealthCheck, types []config.CheckType) {
 	if !slices.Contains(types, c.Type) {
-		v.fail(v.place("type"), fmt.Sprintf("%q is not a type of check", c.Type), "tcp, http, …")
+		v.fail(v.place("type"), fmt.Sprintf("%q is not a valid check type", c.Type), "use a type such as tcp or http")
 		return
 	}
 	for _, r := range checkKeys {
 		if r, ok := r.(typedKey); ok && r.write(c) != "" && !slices.Contains(r.types, c.Type) {
-			v.fail(v.place(r.key()), fmt.Sprintf("%s does not belong to %s", r.key(), v.description),
+			v.fail(v.place(r.key()), fmt.Sprintf("%s is not valid for %s", r.key(), v.description),
 				wrongTypeFix(r.key(), r.types, c.Type))
 		}
 	}
@@ -128,16 +128,16 @@ func (v *probeValidator) validateCheck(c *config.HealthCheck, types []config.Che
 
 func (v *probeValidator) validateExec(c *config.HealthCheck) {
 	if len(c.Command) == 0 {
-		v.fail(v.place("command"), v.description+" has no command", `command = ["/etc/haven/alive.sh"]`)
+		v.fail(v.place("command"), v.description+" has no command", `add command = ["/etc/haven/alive.sh"]`)
 	} else {
 		v.validateProgram(v.place("command"), "command of "+v.description, c.Command)
 	}
 	if !slices.Contains(config.Conventions, c.Convention) {
 		v.fail(v.place("convention"), fmt.Sprintf("convention = %q is not a valid choice", c.Convention),
-			`convention = "plain", "ldirectord" or "keepalived"`)
+			`use convention = "plain", "ldirectord" or "keepalived"`)
 	}
 	if c.User != "" && !isName(strings.TrimPrefix(c.User, "_"), 32) {
-		v.fail(v.place("user"), fmt.Sprintf("%q is not the name of a user", c.User), `user = "nobody", the default`)
+		v.fail(v.place("user"), fmt.Sprintf("%q is not a valid user name", c.User), `use user = "nobody", the default`)
 	}
 }
 
@@ -145,28 +145,28 @@ func (v *probeValidator) validateExec(c *config.HealthCheck) {
 func wrongTypeFix(key string, types []config.CheckType, on config.CheckType) string {
 	switch {
 	case on == config.CheckTCP && slices.Contains(types, config.CheckSimpleTCP):
-		return fmt.Sprintf(`type = "simpletcp", which sends and expects, or leave %s out`, key)
+		return fmt.Sprintf(`use type = "simpletcp", which sends and expects, or remove %s`, key)
 	case slices.Contains(types, on+"s"):
-		return fmt.Sprintf(`type = "%ss", or leave %s out`, on, key)
+		return fmt.Sprintf(`use type = "%ss", or remove %s`, on, key)
 	case len(types) <= 4:
 		names := make([]string, len(types))
 		for i, t := range types {
 			names[i] = fmt.Sprintf("%q", t)
 		}
-		return fmt.Sprintf("type = %s, or leave %s out", phrase.Or(names), key)
+		return fmt.Sprintf("use type = %s, or remove %s", phrase.Or(names), key)
 	}
-	return fmt.Sprintf("leave %s out, or another type", key)
+	return fmt.Sprintf("remove %s, or use another type", key)
 }
 
 func (v *probeValidator) validateTiming(c *config.HealthCheck) {
 	if c.RetryDelay > 0 && c.Retry == 0 {
-		v.fail(v.place("retry_delay"), v.description+" has a retry_delay without retry", "retry = 1, or leave it out")
+		v.fail(v.place("retry_delay"), v.description+" has a retry_delay without retry", "add retry = 1, or remove it")
 	}
 	if c.Timeout > 5*c.Interval && c.Interval >= minCheckInterval {
 		v.warn(v.place("timeout"),
 			fmt.Sprintf("%s has a timeout of %s and an interval of %s: a hang is detected only after the timeout, whatever the interval",
 				v.description, config.FormatDuration(c.Timeout), config.FormatDuration(c.Interval)),
-			"a shorter timeout, or a longer interval")
+			"shorten the timeout or lengthen the interval")
 	}
 }
 
@@ -174,7 +174,7 @@ func (v *probeValidator) validateEndpoints(c *config.HealthCheck) {
 	for key, a := range map[string]netip.Addr{"address": c.Address, "source": c.Source} {
 		if a.IsValid() && !isHostAddress(a) {
 			v.fail(v.place(key), fmt.Sprintf("%s of %s cannot be %s", key, v.description, a),
-				`the address of a machine, such as "10.0.0.21"`)
+				`use a host address, such as "10.0.0.21"`)
 		}
 	}
 	if !c.Source.IsValid() {
@@ -182,28 +182,28 @@ func (v *probeValidator) validateEndpoints(c *config.HealthCheck) {
 	}
 	if c.Address.IsValid() && c.Address.Is4() != c.Source.Is4() {
 		v.fail(v.place("source"),
-			fmt.Sprintf("%s goes from %s to %s", v.description, ipvstext.Family(c.Source), ipvstext.Family(c.Address)),
-			"two addresses of one family")
+			fmt.Sprintf("%s has an %s source and an %s destination", v.description, ipvstext.Family(c.Source), ipvstext.Family(c.Address)),
+			"use two addresses of the same family")
 	} else if !c.Address.IsValid() && v.from.IsValid() && c.Source.Is6() != v.from.Is6() {
 		v.fail(v.place("source"),
-			fmt.Sprintf("%s goes from %s to %s", v.description, ipvstext.Family(c.Source), ipvstext.Family(v.from)),
-			"an address of the same family")
+			fmt.Sprintf("%s has an %s source and an %s destination", v.description, ipvstext.Family(c.Source), ipvstext.Family(v.from)),
+			"use an address of the same family")
 	}
 }
 
 // validatePingAddresses checks the addresses of a ping check that has several.
 func (v *probeValidator) validatePingAddresses(c *config.HealthCheck) {
 	if len(c.Addresses) > 0 && c.Address.IsValid() {
-		v.fail(v.place("addresses"), v.description+" has address and addresses", "one of them")
+		v.fail(v.place("addresses"), v.description+" has both address and addresses", "remove one of them")
 	}
 	for _, a := range c.Addresses {
 		first := cmp.Or(c.Source, c.Addresses[0])
 		switch {
 		case !isHostAddress(a):
 			v.fail(v.place("addresses"), fmt.Sprintf("%s cannot ping %s", v.description, a),
-				`the address of a machine, such as "10.0.0.21"`)
+				`use a host address, such as "10.0.0.21"`)
 		case a.Is4() != first.Is4():
-			v.fail(v.place("addresses"), fmt.Sprintf("%s has %s and %s", v.description, first, a), "addresses of one family")
+			v.fail(v.place("addresses"), fmt.Sprintf("%s has %s and %s", v.description, first, a), "use addresses of the same family")
 		}
 	}
 }
@@ -213,8 +213,8 @@ func (v *probeValidator) validateRequest(c *config.HealthCheck) {
 	printable := func(key, text string) {
 		if strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
 			v.fail(v.place(key),
-				fmt.Sprintf("%s = %q of %s has spaces or control characters in it", key, text, v.description),
-				"leave them out; in a path a space is %20")
+				fmt.Sprintf("%s = %q of %s contains spaces or control characters", key, text, v.description),
+				"remove them; in a path, write a space as %20")
 		}
 	}
 	if web {
@@ -226,13 +226,13 @@ func (v *probeValidator) validateRequest(c *config.HealthCheck) {
 		}
 		if !slices.Contains(httpMethods, c.Method) {
 			v.fail(v.place("method"), fmt.Sprintf("method = %q of %s is not a valid choice", c.Method, v.description),
-				"method = "+strings.Join(httpMethods, ", "))
+				"use method = "+strings.Join(httpMethods, ", "))
 		}
 		expectsBody := c.Expect != "" || c.Match != "" || c.Digest != ""
 		if c.Method == "HEAD" && expectsBody {
 			v.fail(v.place("method"),
-				fmt.Sprintf("the answer to HEAD has no body, and %s expects something in it", v.description),
-				`method = "GET"`)
+				fmt.Sprintf("a HEAD response has no body, but %s expects content", v.description),
+				`use method = "GET"`)
 		}
 	}
 	v.validateSend(c)
@@ -246,12 +246,12 @@ func (v *probeValidator) validateRequest(c *config.HealthCheck) {
 func (v *probeValidator) validateSend(c *config.HealthCheck) {
 	if c.Type == config.CheckSIP && c.Send != "" && c.Send != "udp" && c.Send != "tcp" {
 		v.fail(v.place("send"), fmt.Sprintf("send = %q of %s is not a valid choice", c.Send, v.description),
-			`send = "udp" or "tcp": the transport for OPTIONS`)
+			`use send = "udp" or "tcp": the transport for OPTIONS`)
 	}
 	isLDAP := c.Type == config.CheckLDAP || c.Type == config.CheckLDAPS
 	if isLDAP && c.Send != "" && !strings.Contains(c.Send, "=") {
 		v.fail(v.place("send"), fmt.Sprintf("send = %q of %s is not the DN of an entry", c.Send, v.description),
-			`send = "dc=example,dc=com"`)
+			`use send = "dc=example,dc=com"`)
 	}
 	expectsReply := c.Expect != "" || c.Match != ""
 	if expectsReply && c.Send == "" && slices.Contains(queryTypes, c.Type) {
@@ -266,7 +266,7 @@ func (v *probeValidator) validateSend(c *config.HealthCheck) {
 		default:
 			what = "the DN of an entry"
 		}
-		v.fail(v.place("expect"), v.description+" expects a reply but sends no request", fmt.Sprintf(`send = "…": %s`, what))
+		v.fail(v.place("expect"), v.description+" expects a reply but sends no request", fmt.Sprintf(`add send = "…" with %s`, what))
 	}
 }
 
@@ -276,18 +276,18 @@ func (v *probeValidator) validateExpectations(c *config.HealthCheck) {
 		m := statusPattern.FindStringSubmatch(s)
 		if m == nil || m[2] != "" && m[1] > m[2] {
 			v.fail(v.place("status").On(s), fmt.Sprintf("%q is not an HTTP status or a range of them", s),
-				`status = ["200-299", 301]`)
+				`use status = ["200-299", 301]`)
 		}
 	}
 	if c.Digest != "" && !digestPattern.MatchString(c.Digest) {
-		v.fail(v.place("digest"), fmt.Sprintf("%q is not the digest of a body", c.Digest),
-			`"sha256:" and 64, or "md5:" and 32 hexadecimal digits: curl -s URL | sha256sum`)
+		v.fail(v.place("digest"), fmt.Sprintf("%q is not a valid digest", c.Digest),
+			`use "sha256:" with 64 hex digits or "md5:" with 32: curl -s URL | sha256sum`)
 	}
 	if c.Match != "" {
 		if _, err := regexp.Compile(c.Match); err != nil {
 			v.fail(v.place("match"),
 				fmt.Sprintf("match = %q of %s is not a regular expression: %v", c.Match, v.description, err),
-				"an RE2 expression; '…' in single quotes needs no doubled backslashes")
+				"use RE2 syntax; in 'single quotes', backslashes need no doubling")
 		}
 	}
 }
@@ -300,12 +300,12 @@ func (v *probeValidator) validateReferences(c *config.HealthCheck) {
 		n, err := strconv.Atoi(port)
 		validPort := err == nil && n >= 1 && n <= 65535
 		if !ok || !validHost || !validPort {
-			v.fail(v.place("proxy"), fmt.Sprintf("%q is not host:port of a proxy", c.Proxy), `proxy = "10.0.0.8:3128"`)
+			v.fail(v.place("proxy"), fmt.Sprintf("%q is not a proxy address of the form host:port", c.Proxy), `use proxy = "10.0.0.8:3128"`)
 		}
 	}
 	if c.Record != "" && !slices.Contains(dnsRecordTypes, c.Record) {
 		v.fail(v.place("record"), fmt.Sprintf("record = %q is not a valid choice", c.Record),
-			suggest(c.Record, dnsRecordTypes, nil, "the types of records are"))
+			suggest(c.Record, dnsRecordTypes, nil, "use one of these record types:"))
 	}
 	files := []struct{ key, path string }{
 		{"ca", c.CA},
@@ -315,21 +315,21 @@ func (v *probeValidator) validateReferences(c *config.HealthCheck) {
 	for _, f := range files {
 		if f.path != "" && !filepath.IsAbs(f.path) {
 			v.fail(v.place(f.key), fmt.Sprintf("%s = %q of %s is not an absolute path", f.key, f.path, v.description),
-				fmt.Sprintf(`%s = "/etc/haven/…"`, f.key))
+				fmt.Sprintf(`use %s = "/etc/haven/…"`, f.key))
 		}
 	}
 	if c.CA != "" && !c.Verify && slices.Contains(tlsTypes, c.Type) {
-		v.fail(v.place("ca"), v.description+" has a ca and does not verify the certificate", "verify = true, or leave ca out")
+		v.fail(v.place("ca"), v.description+" has a ca but does not verify the certificate", "use verify = true, or remove ca")
 	}
 }
 
 // pathFix suggests a fix for a path without a leading /. It splits a URL into host and path.
 func pathFix(path string) string {
 	if u, err := url.Parse(path); err == nil && u.Host != "" {
-		return fmt.Sprintf("host = %s, path = %s", tomltext.Quote(u.Hostname()),
+		return fmt.Sprintf("use host = %s, path = %s", tomltext.Quote(u.Hostname()),
 			tomltext.Quote("/"+strings.TrimPrefix(u.RequestURI(), "/")))
 	}
-	return "path = " + tomltext.Quote("/"+path)
+	return "use path = " + tomltext.Quote("/"+path)
 }
 
 // cutPort splits host:port or [host]:port.
@@ -348,12 +348,12 @@ func cutPort(text string) (host, port string, ok bool) {
 // validateSecrets checks that each secret has only one source. No message shows a password.
 func (v *probeValidator) validateSecrets(c *config.HealthCheck) {
 	if c.Password != "" && c.PasswordFile != "" {
-		v.fail(v.place("password_file"), v.description+" has a password and a password_file",
-			"one of the two; a file with mode 0600 is safer")
+		v.fail(v.place("password_file"), v.description+" has both password and password_file",
+			"remove one of them; a file with mode 0600 is safer")
 	}
 	if c.Secret != "" && c.SecretFile != "" {
-		v.fail(v.place("secret_file"), v.description+" has a secret and a secret_file",
-			"one of the two; a file with mode 0600 is safer")
+		v.fail(v.place("secret_file"), v.description+" has both secret and secret_file",
+			"remove one of them; a file with mode 0600 is safer")
 	}
 }
 
@@ -365,27 +365,27 @@ func (v *probeValidator) validateLogin(c *config.HealthCheck) {
 	case config.CheckMySQL, config.CheckPgSQL:
 		needsLogin := c.Send != "" || c.Behind != 0 || password
 		if needsLogin && c.Login == "" {
-			v.fail(v.place("login"), v.description+" has a query or a password and no login",
-				`login = "haven", and password_file = "/etc/haven/check.pass" where it needs a password`)
+			v.fail(v.place("login"), v.description+" has a query or a password but no login",
+				`add login = "haven", and password_file = "/etc/haven/check.pass" where it needs a password`)
 		}
 	case config.CheckRadius:
 		if !secret {
-			v.fail(v.place("secret"), v.description+" needs the secret that it shares with the server",
-				`secret_file = "/etc/haven/radius.secret"`)
+			v.fail(v.place("secret"), v.description+" needs the server's shared secret",
+				`add secret_file = "/etc/haven/radius.secret"`)
 		}
 		if (c.Login != "") != password {
-			v.fail(v.place("login"), v.description+" needs a login with a password, or neither",
-				`login = "haven", password_file = "/etc/haven/check.pass"; without them it asks for the server's status`)
+			v.fail(v.place("login"), v.description+" needs both a login and a password, or neither",
+				`add login = "haven", password_file = "/etc/haven/check.pass"; without them it asks for the server's status`)
 		}
 	case config.CheckRedis: // a password alone is enough
 	default:
 		if password && c.Login == "" && slices.Contains(loginTypes, c.Type) {
-			v.fail(v.place("login"), v.description+" has a password and no login", `login = "…", or leave the password out`)
+			v.fail(v.place("login"), v.description+" has a password but no login", `add login = "…", or remove the password`)
 		}
 	}
 	isLDAP := c.Type == config.CheckLDAP || c.Type == config.CheckLDAPS
 	if isLDAP && c.Login != "" && !password {
-		v.fail(v.place("login"), v.description+" has a login and no password",
-			`password_file = "/etc/haven/check.pass", or leave login out to bind anonymously`)
+		v.fail(v.place("login"), v.description+" has a login but no password",
+			`add password_file = "/etc/haven/check.pass", or remove login to bind anonymously`)
 	}
 }

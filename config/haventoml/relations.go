@@ -11,7 +11,7 @@ import (
 )
 
 func (t table) apart(key string) []config.Apart {
-	const example = `apart = ["db"], or apart = [{ group = "db", weight = 5 }]`
+	const example = `use apart = ["db"], or apart = [{ group = "db", weight = 5 }]`
 	var all []config.Apart
 	for name, nested := range t.references(key, "group", "an entry of apart", example, "weight") {
 		all = append(all, config.Apart{Group: name, Weight: nested.weight()})
@@ -28,7 +28,7 @@ func (t table) after(key string) []string {
 	if name, ok := t.values[key].(string); ok {
 		return []string{name}
 	}
-	return t.texts(key, t.values[key], `after = ["nfs"]`)
+	return t.texts(key, t.values[key], `use after = ["nfs"]`)
 }
 
 // validateRelations checks apart and after.
@@ -80,18 +80,18 @@ func (r *relationValidator) resolve(i int, key string, names []string, j int) (p
 	position, known := r.position[name]
 	switch {
 	case !known:
-		fix := fmt.Sprintf("if %q is being removed, take it out of %s too", name, key)
+		fix := fmt.Sprintf("if %q is being removed, remove it from %s too", name, key)
 		others := slices.Delete(mapSlice(r.cluster.Groups, func(g config.Group) string { return g.Name }), i, i+1)
 		if suggestion := config.Nearest(name, others); suggestion != "" {
 			fix = fmt.Sprintf("did you mean %q? %s", suggestion, fix)
 		} else if len(others) > 0 && len(others) <= 10 {
 			fix = "write " + phrase.Or(mapSlice(others, tomltext.Quote)) + "; " + fix
 		}
-		r.fail(where, fmt.Sprintf("group %q has %q in %s, and there is no such group", own, name, key), fix)
+		r.fail(where, fmt.Sprintf("group %q has %q in %s, but there is no such group", own, name, key), fix)
 	case position == i:
-		r.fail(where, fmt.Sprintf("group %q has itself in %s", own, key), "the name of another group")
+		r.fail(where, fmt.Sprintf("group %q has itself in %s", own, key), "name another group")
 	case slices.Contains(names[:j], name):
-		r.fail(where, fmt.Sprintf("group %q has %q in %s twice", own, name, key), "each group once")
+		r.fail(where, fmt.Sprintf("group %q has %q in %s twice", own, name, key), "list each group once")
 	default:
 		return position, where, true
 	}
@@ -119,13 +119,14 @@ func (r *relationValidator) validateApart(i int, weights map[[2]int]int) {
 		switch {
 		case a.Weight < 0 || a.Weight > config.MaxNeedWeight:
 			r.fail(where, fmt.Sprintf("weight %d of %q in apart of group %q is out of range", a.Weight, a.Group, g.Name),
-				fmt.Sprintf("a number from 1 to %d: the higher, the lower the other group's node ranks; without a weight they never share a node",
+				fmt.Sprintf(
+					"use a number from 1 to %d: a higher weight avoids the other group's node more strongly; without a weight they never share a node",
 					config.MaxNeedWeight))
 		case named && weight != a.Weight:
 			r.fail(where,
-				fmt.Sprintf("group %q is apart from %q %s, and %[2]q from %[1]q %[4]s", g.Name, a.Group, how(a.Weight),
+				fmt.Sprintf("group %q is apart from %q %s, but %[2]q from %[1]q %[4]s", g.Name, a.Group, how(a.Weight),
 					how(weight)),
-				"apart in one of the two: it holds for both")
+				"set apart in only one of the two groups: it applies to both")
 		case !named && a.Weight == 0 && slices.ContainsFunc(g.Nodes, isShared):
 			r.conflicts[i] = append(r.conflicts[i], o)
 			r.conflicts[o] = append(r.conflicts[o], i)
@@ -156,8 +157,8 @@ func (r *relationValidator) validateAcyclic() {
 			case entered[name]:
 				cycle := append([]string{g.Name}, path[slices.Index(path, name):]...)
 				r.fail(r.at("groups", g.Name, "after", fmt.Sprintf("[%d]", j)),
-					"these groups wait for each other, so none of them can start: "+strings.Join(cycle, " after "),
-					"take one of them out of after")
+					"circular start order, so none of these groups can start: "+strings.Join(cycle, " after "),
+					"remove one of them from after")
 			default:
 				visit(&r.cluster.Groups[o])
 			}
@@ -237,9 +238,9 @@ func (r *relationValidator) validateCapacity(set []int) {
 		}
 	}
 	r.fail(r.apartPlace(set),
-		fmt.Sprintf("groups %s can never all run: they are kept apart, and have only %s",
+		fmt.Sprintf("groups %s can never all run: they are kept apart, but can only use %s",
 			phrase.And(mapSlice(set, r.name)), phrase.And(nodes)),
-		`more nodes for them; or a weight, which lets two share a node if they must: apart = [{ group = "NAME", weight = 5 }]`)
+		`give them more nodes, or add a weight so that two can share a node if necessary: apart = [{ group = "NAME", weight = 5 }]`)
 }
 
 // apartPlace returns the place of the last apart that names one of the groups in another.
@@ -260,7 +261,7 @@ func (r *relationValidator) validatePriorities(set []int) {
 		for _, first := range r.cluster.Prerequisites(&r.cluster.Groups[i], r.position) {
 			if _, conflicting := slices.BinarySearch(set, r.position[first.Name]); conflicting && r.position[first.Name] > i {
 				r.fail(r.at("groups", r.name(i), "after"),
-					fmt.Sprintf("group %q runs after %q, and can displace it by apart, because it is listed first: then neither runs",
+					fmt.Sprintf("group %q runs after %q, but is listed first and can displace it through apart: then neither would run",
 						r.name(i), first.Name),
 					fmt.Sprintf("list %q before %q in [groups]", first.Name, r.name(i)))
 			}
@@ -283,9 +284,9 @@ func (r *relationValidator) validateNodeLoss(sets [][]int) {
 		if lost := stopsWithout[g.Name]; len(lost) > 0 {
 			first := slices.DeleteFunc(slices.Sorted(slices.Values(r.conflicts[i])), func(o int) bool { return o > i })
 			r.warnConsequence(r.apartPlace(append(first, i)),
-				fmt.Sprintf("group %q stops when %s is lost: it is apart from %s, and the group that is listed first wins",
+				fmt.Sprintf("group %q stops if %s fails: it is apart from %s, and the group listed first has priority",
 					g.Name, phrase.Or(lost), phrase.And(mapSlice(first, r.name))),
-				"nothing, if that is meant; otherwise another node, or a weight in apart")
+				"ignore this if intended; otherwise add a node, or a weight in apart")
 		}
 		for _, first := range r.cluster.Prerequisites(g, r.position) {
 			lost := stopsWithout[first.Name]
@@ -294,9 +295,9 @@ func (r *relationValidator) validateNodeLoss(sets [][]int) {
 			}
 			if len(lost) > 0 {
 				r.warnConsequence(r.at("groups", g.Name, "after"),
-					fmt.Sprintf("group %q stops when %s is lost: it runs after %q, which then has no node", g.Name,
+					fmt.Sprintf("group %q stops if %s fails: it runs after %q, which then has no node to run on", g.Name,
 						phrase.Or(lost), first.Name),
-					fmt.Sprintf("nothing, if that is meant; otherwise another node for %q", first.Name))
+					fmt.Sprintf("ignore this if intended; otherwise add a node for %q", first.Name))
 				break
 			}
 		}

@@ -23,7 +23,7 @@ func (v *validator) validateConsistency() {
 			if r := &g.Resources[j]; r.OnFailure == config.FailFence {
 				if unfenceable := c.Unfenceable(g.Nodes); len(unfenceable) > 0 {
 					v.fail(v.at("resources", r.Name, "on_failure"),
-						fmt.Sprintf(`on_failure = "fence" of resource %q, and there is no fence device for %s, where group %q can run`,
+						fmt.Sprintf(`resource %q has on_failure = "fence", but there is no fence device for %s, where group %q can run`,
 							r.Name, phrase.QuotedAnd(unfenceable), g.Name), suggestDevice(unfenceable[0]))
 				}
 			}
@@ -41,14 +41,14 @@ func (v *validator) validateTwoNode() {
 	}
 	where := v.firstPlace([]string{"quorum", "two_node"}, device)
 	if c.TwoNode == config.Tiebreaker {
-		v.fail(where, `two_node = "tiebreaker" needs three or more voters, and there are two`,
-			"remove two_node, or add a witness as third vote")
+		v.fail(where, `two_node = "tiebreaker" needs at least three voters, but there are only two`,
+			"remove two_node, or add a witness as a third vote")
 		return
 	}
 	unfenceable := c.Unfenceable(c.Voters())
 	if conflict := config.VoterFencingConflict(c); conflict != "" {
 		v.fail(where, conflict,
-			suggestDevice(unfenceable[0])+`, or two_node = "takeover" or "stop", or a witness as third vote`)
+			suggestDevice(unfenceable[0])+`, or set two_node = "takeover" or "stop", or add a witness as a third vote`)
 	}
 	v.validateNonVoters()
 
@@ -56,23 +56,23 @@ func (v *validator) validateTwoNode() {
 	switch {
 	case c.TwoNode == config.StopAlone && c.BootAlone == config.BootTakeover:
 		v.fail(where,
-			`boot_alone = "takeover" and two_node = "stop" contradict each other: the first lets a node go on alone, the second forbids it`,
-			`boot_alone = "wait", or two_node = "takeover"`)
+			`boot_alone = "takeover" and two_node = "stop" contradict each other: the first lets a node continue alone, the second forbids it`,
+			`use boot_alone = "wait", or two_node = "takeover"`)
 	case c.TwoNode != config.TwoNodeFence && c.BootAlone == config.BootFence:
 		v.fail(where,
-			fmt.Sprintf(`boot_alone = "fence" and two_node = %q contradict each other: that two_node never fences`,
+			fmt.Sprintf(`boot_alone = "fence" and two_node = %q contradict each other: this two_node policy never fences`,
 				c.TwoNode),
-			`two_node = "fence", or boot_alone = "wait"`)
+			`use two_node = "fence", or boot_alone = "wait"`)
 	case c.TwoNode == config.TwoNodeFence && c.BootAlone == config.BootTakeover:
 		v.fail(where, `boot_alone = "takeover" and two_node = "fence" contradict each other: `+
-			`a node that boots and does not hear the other one would start that node's groups, without fencing it`,
-			`boot_alone = "wait" or "fence"`)
+			"a node that boots and cannot reach its peer would start the peer's groups without fencing it",
+			`use boot_alone = "wait" or "fence"`)
 	}
 	fenceEachOther := c.TwoNode == config.TwoNodeFence && len(unfenceable) == 0
 	if fenceEachOther && c.NoQuorum == config.QuorumStop && !hasWatchdogDevice(c) {
 		v.warn(v.firstPlace([]string{"quorum", "no_quorum"}, device),
-			`no_quorum = "stop" with two_node = "fence": when one of two nodes dies, the other one stops its groups too and starts them again after fencing`,
-			`no_quorum = "freeze", the default unless a group requires quorum: groups keep running, because a failover needs fencing first`)
+			`no_quorum = "stop" with two_node = "fence": when one of two nodes dies, the other one also stops its groups and restarts them after fencing`,
+			`use no_quorum = "freeze", the default unless a group requires quorum: groups keep running, because a failover needs fencing first`)
 	}
 }
 
@@ -87,7 +87,7 @@ func (v *validator) validateNonVoters() {
 		}
 		unfenceable := c.Unfenceable(c.NonVoters(g.Nodes))
 		v.fail(v.at("groups", g.Name, "line"), conflict,
-			suggestDevice(unfenceable[0])+", or nodes = […] without that node, or a third vote")
+			suggestDevice(unfenceable[0])+", or exclude that node with nodes = […], or add a third vote")
 	}
 }
 
@@ -100,24 +100,24 @@ func (v *validator) validateRequirement(g *config.Group) {
 	case config.RequiresQuorum:
 		if conflict != "" {
 			v.fail(where, conflict,
-				`a witness as third vote, or [quorum] two_node = "stop", or requires = "nothing"`)
+				`add a witness as a third vote, or set two_node = "stop" in [quorum], or set requires = "nothing"`)
 		}
 		if c.NoQuorum == config.QuorumFreeze || c.NoQuorum == config.QuorumIgnore {
 			v.fail(where,
 				fmt.Sprintf("group %q requires quorum: another node starts it when the owner's lease has expired, but no_quorum = %q keeps it running",
 					g.Name, c.NoQuorum),
-				`no_quorum = "stop", or requires = "fencing"`)
+				`use no_quorum = "stop", or requires = "fencing"`)
 		}
 	case config.RequiresFencing:
 		if conflict != "" {
 			v.fail(where, conflict,
-				`[quorum] two_node = "fence", where one of the two fences first, or "stop", or a witness as third vote`)
+				`set two_node = "fence" (one node fences the other first) or "stop" in [quorum], or add a witness as a third vote`)
 		}
 		if unfenceable := c.Unfenceable(g.Nodes); len(unfenceable) > 0 {
 			v.fail(where,
-				fmt.Sprintf("group %q requires fencing, and there is no fence device for %s, where it can run: it could never fail over from there",
+				fmt.Sprintf("group %q requires fencing, but there is no fence device for %s, where it can run: it could never fail over from there",
 					g.Name, phrase.QuotedAnd(unfenceable)),
-				suggestDevice(unfenceable[0])+", or nodes = […] without that node")
+				suggestDevice(unfenceable[0])+", or exclude that node with nodes = […]")
 		}
 	}
 }
@@ -138,24 +138,24 @@ func (v *validator) validateDevices() {
 		where := v.at("fencing", d.Name, "agent")
 		if conflict := config.WatchdogConflict(c, d); conflict != "" {
 			v.fail(where, conflict,
-				"a witness as third vote, or a fence agent that switches the power, such as fence_ipmilan")
+				"add a witness as a third vote, or use a power fencing agent such as fence_ipmilan")
 		}
 		if c.Watchdog.Mode != config.WatchdogRequired {
 			v.fail(where, fmt.Sprintf("fence device %q relies on the watchdog of %s, but the watchdog is not required",
-				d.Name, phrase.QuotedAnd(d.Targets)), "[watchdog] (mode = \"required\", the default)")
+				d.Name, phrase.QuotedAnd(d.Targets)), "add [watchdog] (mode = \"required\", the default)")
 		}
 		if c.NoQuorum == config.QuorumFreeze || c.NoQuorum == config.QuorumIgnore {
 			v.fail(v.firstPlace([]string{"quorum", "no_quorum"}, []string{"fencing", d.Name}),
-				fmt.Sprintf("no_quorum = %q keeps groups running without a majority, "+
-					"and the watchdog (fence device %q) resets the node for it: they contradict each other", c.NoQuorum,
+				fmt.Sprintf("no_quorum = %q keeps groups running after quorum loss, but the watchdog (fence device %q) then resets the node: "+
+					"they contradict each other", c.NoQuorum,
 					d.Name),
-				`no_quorum = "stop", the default`)
+				`use no_quorum = "stop", the default`)
 		}
 	}
 	if manual {
 		v.warn(v.at("fencing", c.Fencing[0].Name),
-			"all fencing is manual: after every failure of a node, groups that require fencing wait until an operator confirms that it is off",
-			"a device that switches the power, such as fence_ipmilan, at level 1, and the manual one at level 2")
+			"all fencing is manual: after every node failure, groups that require fencing wait until an operator confirms that the node is off",
+			"add a power fencing device such as fence_ipmilan at level 1, and move the manual one to level 2")
 	}
 	v.validateLevels()
 	v.warnSharedPower()
@@ -177,10 +177,10 @@ func (v *validator) warnSharedPower() {
 		}
 		if len(alone) > 0 {
 			v.warn(v.at("fencing", d.Name),
-				fmt.Sprintf("fence device %q (%s) is the only one for %s and usually shares the node's power supply: "+
-					"in a power cut fencing fails too, and groups that require it wait for an operator", d.Name, d.Agent,
+				fmt.Sprintf("fence device %q (%s) is the only one for %s and usually shares the node's power supply: on power loss, "+
+					"fencing fails too, and groups that require it wait for an operator", d.Name, d.Agent,
 					phrase.QuotedAnd(alone)),
-				`a second device at level = 2: a switched power outlet (fence_apc, fence_eaton_snmp, …), or agent = "manual" to accept this`)
+				`add a second device at level = 2: a switched PDU (fence_apc, fence_eaton_snmp, …), or agent = "manual" to accept this`)
 		}
 	}
 }
@@ -201,7 +201,7 @@ func (v *validator) validateLevels() {
 				v.fail(v.at("fencing", d.Name), fmt.Sprintf(
 					"fence device %q (%s) is at level %d of %q together with %q: all devices of a level must succeed, and a level with %s never does",
 					d.Name, d.Agent, d.Level, t, v.cluster.Fencing[other].Name, d.Agent),
-					fmt.Sprintf("level = %d for %s: it is tried if the others fail", min(d.Level+1, maxFenceLevel), d.Name))
+					fmt.Sprintf("set level = %d for %s, so that it is tried if the others fail", min(d.Level+1, maxFenceLevel), d.Name))
 				break
 			}
 		}
@@ -226,7 +226,7 @@ func hasWatchdogDevice(c *config.Cluster) bool {
 }
 
 func suggestDevice(node string) string {
-	return fmt.Sprintf("[fencing.NAME] with targets = [%q]", node)
+	return fmt.Sprintf("add [fencing.NAME] with targets = [%q]", node)
 }
 
 // firstPlace returns the first place that has a line number.
@@ -278,8 +278,8 @@ func DefaultRequires(c *config.Cluster, at config.Locate) (errs, warnings config
 	}
 	if len(c.Fencing) > 0 && !used && len(c.Groups) > 0 {
 		v.warn(v.at("fencing", c.Fencing[0].Name),
-			"nothing requires fencing: the devices are used only on an operator's order (haven node fence)",
-			`requires = "fencing" in the groups that must never run twice`)
+			"no group requires fencing: the devices are used only by haven node fence",
+			`set requires = "fencing" in groups that must never run on two nodes at once`)
 	}
 	return v.errs, v.warnings
 }
@@ -290,21 +290,22 @@ func (v *validator) warnWeakRequirement(g *config.Group, storage bool) {
 	needsWatchdog := g.Requires == config.RequiresQuorum && !g.AddressesOnly()
 	alreadyRejected := storage && !g.SplitBrain
 	if needsWatchdog && c.Watchdog.Mode != config.WatchdogRequired && !alreadyRejected {
-		taken := "never taken over from one"
+		taken := "never fails over from such a node"
 		if c.Watchdog.Enabled() {
-			taken = "taken over only from one that has armed a watchdog"
+			taken = "fails over only from a node that has armed a watchdog"
 		}
 		v.warn(v.at("groups", g.Name, "requires"),
-			fmt.Sprintf("group %q requires quorum and there is no required watchdog: other nodes cannot know that a silent owner has stopped it, "+
-				"so it is %s (groups of only addresses and their directors need no watchdog)", g.Name, taken),
-			`[watchdog], or requires = "nothing" or "fencing"`)
+			fmt.Sprintf("group %q requires quorum but no watchdog is required: "+
+				"other nodes cannot verify that an unresponsive owner has stopped it, "+
+				"so it %s (groups with only virtual IPs and their directors need no watchdog)", g.Name, taken),
+			`add [watchdog], or set requires = "nothing" or "fencing"`)
 	}
 	canLoseQuorum := len(c.Voters()) != 2 || c.TwoNode == config.StopAlone
 	if g.Requires == config.RequiresNothing && c.NoQuorum == config.QuorumIgnore && canLoseQuorum {
 		v.warn(v.firstPlace([]string{"quorum", "no_quorum"}),
-			fmt.Sprintf(`no_quorum = "ignore" and group %q requires nothing: it runs on both sides for as long as the network is cut`,
+			fmt.Sprintf(`no_quorum = "ignore" and group %q has requires = "nothing": it runs on both sides for the duration of a network partition`,
 				g.Name),
-			`no_quorum = "freeze" or "stop"`)
+			`use no_quorum = "freeze" or "stop"`)
 	}
 }
 
@@ -332,31 +333,31 @@ func (v *validator) validateStorage(g *config.Group, r *config.Resource) {
 	if r.Agent != r.Name {
 		name += ", " + r.Agent
 	}
-	const cutOff = "a node that is cut off could keep writing while another one takes over"
+	const cutOff = "an isolated node could keep writing while another node takes over"
 	accept := fmt.Sprintf(
-		`if you accept that both nodes may write at once, split_brain = "accepted" in group %q (for Heartbeat's files: havend --split-brain accepted)`,
+		`to accept that both nodes may write at once, set split_brain = "accepted" in group %q (with Heartbeat's files: havend --split-brain accepted)`,
 		g.Name)
 	switch {
 	case g.Requires == config.RequiresFencing && g.SplitBrain:
 		v.warn(v.at("groups", g.Name, "split_brain"),
 			fmt.Sprintf(`split_brain = "accepted" has no effect on group %q: it requires fencing`, g.Name),
-			`leave it out, or requires = "nothing"`)
+			`remove it, or set requires = "nothing"`)
 	case g.SplitBrain || g.Requires == config.RequiresFencing:
 	case g.Requires == config.RequiresQuorum && c.Watchdog.Mode != config.WatchdogRequired:
 		v.fail(where,
 			fmt.Sprintf("group %q holds storage (%s) and requires quorum without a required watchdog: a stop could hang forever, and %s",
-				g.Name, name, cutOff), `[watchdog], or requires = "fencing" and a [fencing.NAME] for each of its nodes`)
+				g.Name, name, cutOff), `add [watchdog], or set requires = "fencing" and add a [fencing.NAME] for each of its nodes`)
 	case g.Requires == config.RequiresQuorum:
 	case g.RequiresExplicit && len(c.Fencing) > 0:
-		v.fail(where, fmt.Sprintf(`group %q holds storage (%s) and requires nothing: %s`, g.Name, name, cutOff),
-			`requires = "fencing"; or, `+accept)
+		v.fail(where, fmt.Sprintf(`group %q holds storage (%s) but has requires = "nothing": %s`, g.Name, name, cutOff),
+			`use requires = "fencing"; or, `+accept)
 	case g.RequiresExplicit && c.Watchdog.Mode == config.WatchdogRequired && len(c.Voters()) >= 3:
-		v.fail(where, fmt.Sprintf(`group %q holds storage (%s) and requires nothing: %s`, g.Name, name, cutOff),
-			`requires = "quorum"; or, `+accept)
+		v.fail(where, fmt.Sprintf(`group %q holds storage (%s) but has requires = "nothing": %s`, g.Name, name, cutOff),
+			`use requires = "quorum"; or, `+accept)
 	default:
 		v.fail(where,
-			fmt.Sprintf("group %q holds storage (%s) and there is neither fencing nor, with three votes or more, a required watchdog: %s",
+			fmt.Sprintf("group %q holds storage (%s) but has neither fencing nor a required watchdog with at least three votes: %s",
 				g.Name, name, cutOff),
-			"a [fencing.NAME] for each of its nodes, or a witness and [watchdog]; or, "+accept)
+			"add a [fencing.NAME] for each of its nodes, or a witness and [watchdog]; or, "+accept)
 	}
 }

@@ -23,7 +23,7 @@ func formatResourceCheck(c *config.ResourceCheck) string {
 	return append(nonDefaultSettings(&c.HealthCheck), serviceCheckKeys.write(asServiceCheck(c, ""))...).inline()
 }
 
-const resourceCheckExample = `check = { type = "http", path = "/" }`
+const resourceCheckExample = `use check = { type = "http", path = "/" }`
 
 // resourceCheck reads the check of a resource: a table with the keys of [checks.NAME], or only a type.
 func (t table) resourceCheck(r *config.Resource) {
@@ -36,7 +36,7 @@ func (t table) resourceCheck(r *config.Resource) {
 		nested.values = v
 	case string:
 		if kind := config.CheckType(v); !slices.Contains(config.CheckTypes, kind) && !slices.Contains(config.NodeCheckTypes, kind) {
-			t.fail(t.at("check"), fmt.Sprintf("the check of resource %q is not a type of check", r.Name),
+			t.fail(t.at("check"), fmt.Sprintf("the check of resource %q is not a valid check type", r.Name),
 				resourceCheckExample+", or "+shellCheckForm(""))
 			return
 		}
@@ -49,7 +49,7 @@ func (t table) resourceCheck(r *config.Resource) {
 		if nested.has(key) {
 			t.fail(nested.at(key),
 				fmt.Sprintf("the check of resource %q has %s, but runs only where the resource runs", r.Name, key),
-				"leave it out; a service that runs on every node is not in the line, and has a [checks.NAME] that the group needs")
+				"remove it; for a service that runs on every node, define a [checks.NAME] and add it to the group's needs instead of its line")
 			return
 		}
 	}
@@ -65,7 +65,7 @@ func shellCheckForm(user string) string {
 	if user == "" {
 		user = "root"
 	}
-	return fmt.Sprintf(`check = { type = "exec", command = ["/bin/sh", "-c", "COMMAND"], user = %s }`, tomltext.Quote(user))
+	return fmt.Sprintf(`use check = { type = "exec", command = ["/bin/sh", "-c", "COMMAND"], user = %s }`, tomltext.Quote(user))
 }
 
 // validateResourceCheck validates the check of a resource.
@@ -73,12 +73,12 @@ func (v *validator) validateResourceCheck(r *config.Resource) {
 	if _, ok := r.Params["check"]; ok && r.Agent == "exec" {
 		v.fail(v.at("resources", r.Name, "params", "check"),
 			fmt.Sprintf("check is not a parameter of exec, but a key of [resources.%s]", tomltext.QuoteKey(r.Name)),
-			"on a line of its own: "+shellCheckForm(r.Params["user"])+", or "+resourceCheckExample)
+			"move it out of params; "+shellCheckForm(r.Params["user"])+", or "+resourceCheckExample)
 	}
 	if r.Check != nil && r.Check.Type == config.CheckReplica {
 		v.fail(v.at("resources", r.Name, "check"),
 			fmt.Sprintf("the check of resource %q has the type replica, which is for a group", r.Name),
-			fmt.Sprintf("reads = %q in the group", r.Check.Subject))
+			fmt.Sprintf("use reads = %q in the group", r.Check.Subject))
 	} else if r.Check != nil {
 		v.validateServiceCheck(asServiceCheck(r.Check, r.Name), v.below("resources", r.Name, "check"))
 	}

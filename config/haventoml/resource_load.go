@@ -22,17 +22,17 @@ func (f *fileReader) reportUnused(names map[string]bool, groups []config.Group) 
 	tables, _ := f.values["resources"].(map[string]any)
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		report := f.warn
-		fix := fmt.Sprintf("name %s in a group's line, or remove it", name)
+		fix := fmt.Sprintf("add %s to a group's line, or remove the table", name)
 		if keys, ok := tables[name].(map[string]any); ok && keys["agent"] == nil {
 			report = f.fail
 		}
 		same := slices.IndexFunc(words, func(w string) bool { return services.Name(w) == services.Name(name) })
 		if same >= 0 {
-			fix = fmt.Sprintf("a line has %q: the table needs the same name", words[same])
+			fix = fmt.Sprintf("rename the table to %q, as in the group's line", words[same])
 		} else if suggestion := config.Nearest(name, words); suggestion != "" {
 			fix = fmt.Sprintf("did you mean %q? Otherwise %s", suggestion, fix)
 		}
-		report(f.doc.at("resources", name), fmt.Sprintf("[resources.%s] is in no group", tomltext.QuoteKey(name)), fix)
+		report(f.doc.at("resources", name), fmt.Sprintf("[resources.%s] is not used by any group", tomltext.QuoteKey(name)), fix)
 	}
 }
 
@@ -41,7 +41,7 @@ var resourceTables = []string{"params", "start", "stop", "monitor", "check"}
 
 // readResources reads all [resources.NAME], and returns the set of their names too.
 func (f *fileReader) readResources() (map[string]config.Resource, map[string]bool) {
-	t, ok := f.subtable("resources", "[resources.NAME] with agent = \"…\" below it")
+	t, ok := f.subtable("resources", "add [resources.NAME] with agent = \"…\" below it")
 	defined := map[string]config.Resource{}
 	unused := map[string]bool{}
 	for _, name := range f.intended["resources"] {
@@ -51,7 +51,7 @@ func (f *fileReader) readResources() (map[string]config.Resource, map[string]boo
 		return defined, unused
 	}
 	for _, name := range t.keys() {
-		nested, ok := t.subtable(name, fmt.Sprintf("[resources.%s] with agent = \"…\" below it", tomltext.QuoteKey(name)))
+		nested, ok := t.subtable(name, fmt.Sprintf("add [resources.%s] with agent = \"…\" below it", tomltext.QuoteKey(name)))
 		defined[name] = config.Resource{Name: name, Agent: name, OnFailure: config.FailRestart, FailureLimit: 1}
 		unused[name] = true
 		if !ok {
@@ -59,7 +59,7 @@ func (f *fileReader) readResources() (map[string]config.Resource, map[string]boo
 		}
 		if !isResourceName(name) {
 			t.fail(t.keyAt(name), fmt.Sprintf("%q is not a valid name for a resource", name),
-				"1 to 200 printable characters without spaces, commas, # or ::, not starting with a dash")
+				"use 1 to 200 printable characters without spaces, commas, # or ::, not starting with a dash")
 			continue
 		}
 		defined[name] = f.readResource(name, nested)
@@ -91,24 +91,24 @@ func (f *fileReader) readResource(name string, t table) config.Resource {
 	case strings.Contains(r.Agent, "::"):
 		agent, rest, _ := strings.Cut(r.Agent, "::")
 		t.fail(t.at("agent"), fmt.Sprintf("agent = %q has arguments in it", r.Agent),
-			fmt.Sprintf("agent = %q and args = %s", agent, quoteList(strings.Split(rest, "::"))))
+			fmt.Sprintf("use agent = %q and args = %s", agent, quoteList(strings.Split(rest, "::"))))
 	default:
 		word, errs := config.ParseWord(r.Agent)
 		singleWord := len(word.Args) == 0 && len(strings.Fields(r.Agent)) == 1
 		invalid := len(errs) > 0 && !config.IsAddressAgent(r.Agent)
 		if !singleWord || invalid {
-			t.fail(t.at("agent"), fmt.Sprintf("%q is not the name of an agent", r.Agent), config.AgentNameFix)
+			t.fail(t.at("agent"), fmt.Sprintf("%q is not a valid agent name", r.Agent), config.AgentNameFix)
 		}
 	}
 	if r.Agent == config.NFSName && len(r.Args) > 0 && strings.HasPrefix(r.Args[0], "/") {
-		t.fail(t.at("args"), "an export belongs in the group's line", config.NFSName+"::"+strings.Join(r.Args, "::"))
+		t.fail(t.at("args"), "an NFS export must be written in the group's line", "write "+config.NFSName+"::"+strings.Join(r.Args, "::"))
 	}
 	if config.IsAddressAgent(r.Agent) {
 		r.Name = config.ResourceName(name)
 		hasTimeouts := t.has("start") || t.has("stop") || t.has("monitor")
 		if r.Name != name && hasTimeouts {
-			t.fail(t.at(), "an address with timeouts of its own needs a name",
-				fmt.Sprintf("[resources.NAME] with agent = %q and args = [%q], and NAME in the line", r.Agent, name))
+			t.fail(t.at(), "a virtual IP with its own timeouts needs a name",
+				fmt.Sprintf("define [resources.NAME] with agent = %q and args = [%q], and put NAME in the line", r.Agent, name))
 		}
 		f.validateAddressResource(t, &r)
 	}
@@ -129,11 +129,11 @@ func (f *fileReader) validateAddressResource(t table, r *config.Resource) {
 		}
 	case len(r.Args) > 1:
 		t.fail(t.at("args"), fmt.Sprintf("%s takes one argument, an address, not %d", r.Agent, len(r.Args)),
-			fmt.Sprintf("args = [%q]", r.Args[0]))
+			fmt.Sprintf("use args = [%q]", r.Args[0]))
 	default:
 		if _, ok := r.ServiceAddress(); !ok {
 			t.fail(t.at("agent"), fmt.Sprintf("%s needs an address", r.Agent),
-				`args = ["10.0.0.100/24"], or params = { ip = "10.0.0.100", cidr_netmask = "24" }`)
+				`use args = ["10.0.0.100/24"], or params = { ip = "10.0.0.100", cidr_netmask = "24" }`)
 		}
 	}
 }

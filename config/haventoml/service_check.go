@@ -53,7 +53,7 @@ func formatReference(noun, name string, weight int, strict bool) string {
 	return all.inline()
 }
 
-const serviceCheckExample = `[checks.%s] with type = "http" and port = 80 below it`
+const serviceCheckExample = `add [checks.%s] with type = "http" and port = 80 below it`
 
 // readChecks reads all [checks.NAME].
 func (f *fileReader) readChecks() []config.ServiceCheck {
@@ -99,7 +99,7 @@ func (t table) serviceCheck(name string) config.ServiceCheck {
 	serviceCheckKeys.fill(t, &s)
 	if text, ok := t.values["everywhere"].(string); ok {
 		t.fail(t.at("everywhere"), fmt.Sprintf("%s = %q is not true or false", t.name("everywhere"), text),
-			fmt.Sprintf("unit = %s and everywhere = true: Haven keeps that unit running", tomltext.Quote(text)))
+			fmt.Sprintf("use unit = %s and everywhere = true: Haven keeps that unit running", tomltext.Quote(text)))
 		return s
 	}
 	everywhere := t.boolean("everywhere", false)
@@ -107,8 +107,8 @@ func (t table) serviceCheck(name string) config.ServiceCheck {
 	if everywhere {
 		s.Everywhere = unit
 		if unit == "" {
-			t.fail(t.at("everywhere"), fmt.Sprintf("check %q has everywhere = true and no unit", name),
-				`unit = "haproxy": the systemd unit that Haven keeps running`)
+			t.fail(t.at("everywhere"), fmt.Sprintf("check %q has everywhere = true but no unit", name),
+				`add the systemd unit that Haven should keep running, such as unit = "haproxy"`)
 		}
 	}
 	for _, k := range config.NodeCheckTypes {
@@ -119,11 +119,11 @@ func (t table) serviceCheck(name string) config.ServiceCheck {
 			s.Subject = t.text(key, "", subjectExamples[k])
 		case k == config.CheckUnit && everywhere:
 		case k == config.CheckUnit:
-			t.fail(t.at(key), fmt.Sprintf("unit does not belong to the %s check %q", s.Type, name),
-				`everywhere = true, and Haven keeps that unit running; or type = "unit"`)
+			t.fail(t.at(key), fmt.Sprintf("unit is not valid for the %s check %q", s.Type, name),
+				`set everywhere = true to have Haven keep that unit running, or use type = "unit"`)
 		default:
-			t.fail(t.at(key), fmt.Sprintf("%s does not belong to the %s check %q", key, s.Type, name),
-				fmt.Sprintf("type = %q, or leave %s out", key, key))
+			t.fail(t.at(key), fmt.Sprintf("%s is not valid for the %s check %q", key, s.Type, name),
+				fmt.Sprintf("use type = %q, or remove %s", key, key))
 		}
 	}
 	return s
@@ -131,9 +131,9 @@ func (t table) serviceCheck(name string) config.ServiceCheck {
 
 // needs reads the checks that a group needs.
 func (t table) needs(key string) []config.Need {
-	const example = `needs = ["haproxy"], or needs = [{ check = "haproxy", weight = 5 }]`
+	const example = `use needs = ["haproxy"], or needs = [{ check = "haproxy", weight = 5 }]`
 	var all []config.Need
-	for name, nested := range t.references(key, "check", "a need", example, "weight", "strict") {
+	for name, nested := range t.references(key, "check", "an entry of needs", example, "weight", "strict") {
 		all = append(all, config.Need{Check: name, Weight: nested.weight(), Strict: nested.boolean("strict", false)})
 	}
 	return all

@@ -25,7 +25,7 @@ var subjectExamples = map[config.CheckType]string{
 // subjectDescriptions says what a valid Subject is, for error messages.
 var subjectDescriptions = map[config.CheckType]string{
 	config.CheckUnit:      "the name of a systemd unit",
-	config.CheckProcess:   "the name of a program",
+	config.CheckProcess:   "a process name",
 	config.CheckInterface: "an interface",
 	config.CheckRoute:     "the destination of a route",
 	config.CheckFile:      "an absolute path",
@@ -46,7 +46,7 @@ func (v *validator) validateServiceChecks() {
 			if _, ok := v.cluster.Node(name); !ok {
 				v.fail(v.at("checks", s.Name, "nodes"),
 					fmt.Sprintf("check %q is for node %q, which is not in [nodes]", s.Name, name),
-					"names of [nodes], or leave nodes out")
+					"use names from [nodes], or remove nodes")
 			}
 		}
 		if s.Everywhere == "" {
@@ -55,16 +55,16 @@ func (v *validator) validateServiceChecks() {
 		unit := services.UnitWithSuffix(s.Everywhere)
 		if other, ok := checkByUnit[unit]; ok {
 			v.fail(v.at("checks", s.Name, "everywhere"),
-				fmt.Sprintf("checks %q and %q both have Haven keep unit %s running", other, s.Name, s.Everywhere),
-				"everywhere = true in one of them")
+				fmt.Sprintf("checks %q and %q both keep unit %s running", other, s.Name, s.Everywhere),
+				"set everywhere = true in only one of them")
 		}
 		checkByUnit[unit] = s.Name
 		for _, g := range v.cluster.Groups {
 			if r := services.ResourceForUnit(&g, unit); r != nil {
 				v.fail(v.at("checks", s.Name, "everywhere"),
-					fmt.Sprintf("check %q keeps unit %s running on every node, and group %q stops it where the group does not run",
+					fmt.Sprintf("check %q keeps unit %s running on every node, but group %q stops it where the group does not run",
 						s.Name, s.Everywhere, g.Name),
-					fmt.Sprintf("take %s out of the line of group %q, or remove everywhere here", wordOf(&g, r), g.Name))
+					fmt.Sprintf("remove %s from the line of group %q, or remove everywhere here", wordOf(&g, r), g.Name))
 			}
 		}
 	}
@@ -86,11 +86,11 @@ func (v *validator) validateServiceCheck(s *config.ServiceCheck, place config.Lo
 	needsPort := slices.Contains(portTypes, s.Type) && s.Type != config.CheckExec
 	switch {
 	case needsPort && s.Port == 0 && s.Type.Port() == 0:
-		v.fail(p.place("port"), missingKeyMessage(s, "port"), "port = 80")
+		v.fail(p.place("port"), missingKeyMessage(s, "port"), "add port = 80")
 	case s.Type == config.CheckExec && s.Convention != config.ConventionPlain:
 		v.fail(p.place("convention"),
-			fmt.Sprintf("convention = %q of %s is for the servers of a director", s.Convention, p.description),
-			"leave it out: exit code 0 passes, any other fails")
+			fmt.Sprintf("convention = %q of %s applies only to the real servers of a director", s.Convention, p.description),
+			"remove it: exit code 0 passes, any other fails")
 	}
 	if example, ok := subjectExamples[s.Type]; ok {
 		key := string(s.Type)
@@ -102,13 +102,13 @@ func (v *validator) validateServiceCheck(s *config.ServiceCheck, place config.Lo
 		}
 	} else if s.Subject != "" {
 		v.fail(p.place("type"),
-			fmt.Sprintf("%s has the subject %q, which its type does not use", p.description, s.Subject), "leave it out")
+			fmt.Sprintf("%s has the subject %q, which its type does not use", p.description, s.Subject), "remove it")
 	}
 	switch {
 	case s.Everywhere == "":
 	case s.Type == config.CheckUnit && s.Everywhere != s.Subject:
 		v.fail(p.place("everywhere"),
-			fmt.Sprintf("%s checks %s but keeps %s running", p.description, s.Subject, s.Everywhere), "the same unit")
+			fmt.Sprintf("%s checks %s but keeps %s running", p.description, s.Subject, s.Everywhere), "use the same unit for both")
 	case s.Type != config.CheckUnit:
 		if fix := subjectFix(config.CheckUnit, s.Everywhere); fix != "" {
 			v.fail(p.place("unit"), fmt.Sprintf("%q is not the name of a systemd unit", s.Everywhere), fix)
@@ -118,7 +118,7 @@ func (v *validator) validateServiceCheck(s *config.ServiceCheck, place config.Lo
 
 // subjectFix returns a fix for an invalid subject, or "" if it is valid.
 func subjectFix(kind config.CheckType, subject string) string {
-	example := fmt.Sprintf("%s = %q", kind, subjectExamples[kind])
+	example := fmt.Sprintf("use %s = %q", kind, subjectExamples[kind])
 	switch kind {
 	case config.CheckUnit:
 		base := strings.TrimSuffix(services.UnitWithSuffix(subject), filepath.Ext(services.UnitWithSuffix(subject)))
@@ -127,7 +127,7 @@ func subjectFix(kind config.CheckType, subject string) string {
 		case len(subject) > 255 || strings.ContainsFunc(subject, isInvalid) || strings.HasPrefix(base, "@"):
 			return example + ", or with its suffix: \"run-nfs.mount\""
 		case strings.HasSuffix(base, "@"):
-			return fmt.Sprintf("unit = %q: a template alone does not run", base+"INSTANCE")
+			return fmt.Sprintf("use unit = %q: a template unit cannot run without an instance name", base+"INSTANCE")
 		}
 	case config.CheckProcess:
 		hasControl := strings.ContainsFunc(subject, func(r rune) bool { return r < ' ' || r == 0x7f })
@@ -154,14 +154,14 @@ func routeFix(subject, example string) string {
 		return ""
 	}
 	if a, err := netip.ParseAddr(subject); err == nil {
-		return fmt.Sprintf("%q for the route to this address alone, or \"default\"", netip.PrefixFrom(a, a.BitLen()))
+		return fmt.Sprintf("use %q for the route to this address alone, or \"default\"", netip.PrefixFrom(a, a.BitLen()))
 	}
 	p, err := netip.ParsePrefix(subject)
 	switch {
 	case err != nil:
 		return example + `, "::/0" or "10.1.0.0/16"`
 	case p != p.Masked():
-		return fmt.Sprintf("route = %q", p.Masked())
+		return fmt.Sprintf("use route = %q", p.Masked())
 	case p.Addr().Is4() && p.Bits() == 0:
 		return example
 	}
@@ -186,20 +186,20 @@ func (v *validator) validateNeeds() {
 			switch {
 			case !ok && n.Check != g.Name && slices.ContainsFunc(v.cluster.Groups, hasCheckName):
 				v.fail(where, fmt.Sprintf("group %q needs %q, which is a group and not a check", g.Name, n.Check),
-					fmt.Sprintf("after = [%q] to run only while that group runs, or a [checks.%s]", n.Check,
+					fmt.Sprintf("use after = [%q] to run only while that group runs, or a [checks.%s]", n.Check,
 						tomltext.QuoteKey(n.Check)))
 			case !ok && len(names) == 0:
 				v.fail(where,
-					fmt.Sprintf("group %q needs check %q, and there is no [checks.%s]", g.Name, n.Check,
+					fmt.Sprintf("group %q needs check %q, but there is no [checks.%s]", g.Name, n.Check,
 						tomltext.QuoteKey(n.Check)),
 					fmt.Sprintf(serviceCheckExample, tomltext.QuoteKey(n.Check)))
 			case !ok:
 				v.fail(where,
-					fmt.Sprintf("group %q needs check %q, and there is no [checks.%s]", g.Name, n.Check,
+					fmt.Sprintf("group %q needs check %q, but there is no [checks.%s]", g.Name, n.Check,
 						tomltext.QuoteKey(n.Check)),
-					suggest(n.Check, names, nil, "the checks are"))
+					suggest(n.Check, names, nil, "use one of these checks:"))
 			case seen[n.Check]:
-				v.fail(where, fmt.Sprintf("group %q needs check %q twice", g.Name, n.Check), "each check once")
+				v.fail(where, fmt.Sprintf("group %q needs check %q twice", g.Name, n.Check), "list each check once")
 			default:
 				v.validateNeedTarget(where, g, &s)
 			}
@@ -208,14 +208,14 @@ func (v *validator) validateNeeds() {
 		}
 		if len(g.Nodes) == 1 && slices.ContainsFunc(g.Needs, func(n config.Need) bool { return !n.Strict }) {
 			v.warn(v.at("groups", g.Name, "needs"),
-				fmt.Sprintf("group %q can run on %s only: it stays there when a check that it needs fails, and the failure is only reported",
-					g.Name, g.Nodes[0]), "another node for it, or leave needs out")
+				fmt.Sprintf("group %q can run only on %s: if a check that it needs fails, the failure is reported but the group stays there",
+					g.Name, g.Nodes[0]), "add another node to the group, or remove needs")
 		}
 	}
 	for _, s := range v.cluster.Checks {
 		if !needed[s.Name] {
-			v.warn(v.at("checks", s.Name), fmt.Sprintf("no group needs check %q: it runs nowhere", s.Name),
-				fmt.Sprintf("{ line = \"…\", needs = [%s] } for a group, or remove it", tomltext.Quote(s.Name)))
+			v.warn(v.at("checks", s.Name), fmt.Sprintf("no group needs check %q, so it never runs", s.Name),
+				fmt.Sprintf("add it to a group with { line = \"…\", needs = [%s] }, or remove it", tomltext.Quote(s.Name)))
 		}
 	}
 }
@@ -223,15 +223,15 @@ func (v *validator) validateNeeds() {
 func (v *validator) validateNeedWeight(where config.Place, g *config.Group, n config.Need) {
 	switch {
 	case n.Weight < 0 || n.Weight > config.MaxNeedWeight:
-		fix := fmt.Sprintf("a number from 1 to %d: the higher, the lower a node ranks where the check fails; "+
-			"without a weight it does not own the group while another node could", config.MaxNeedWeight)
+		fix := fmt.Sprintf("use a number from 1 to %d: a higher weight ranks a node with a failing check lower; without a weight, "+
+			"such a node does not run the group while another node can", config.MaxNeedWeight)
 		if n.Weight < 0 && -n.Weight <= config.MaxNeedWeight {
-			fix = fmt.Sprintf("weight = %d: %s", -n.Weight, fix)
+			fix = fmt.Sprintf("try weight = %d; %s", -n.Weight, fix)
 		}
 		v.fail(where, fmt.Sprintf("weight %d of check %q in group %q is out of range", n.Weight, n.Check, g.Name), fix)
 	case n.Weight > 0 && n.Strict:
 		v.fail(where, fmt.Sprintf("group %q needs check %q both strictly and with a weight", g.Name, n.Check),
-			"strict = true, and the group never runs where the check fails; or the weight, and such a node only ranks lower")
+			"keep either strict = true (the group never runs where the check fails) or the weight (such a node only ranks lower)")
 	}
 }
 
@@ -248,21 +248,21 @@ func (v *validator) validateNeedTarget(where config.Place, g *config.Group, s *c
 			continue
 		}
 		check := DescribeCheck(&config.ResourceCheck{HealthCheck: s.HealthCheck, Subject: s.Subject})
-		fix := fmt.Sprintf("to check the service where it runs, leave the need out and write check = %s in [resources.NAME] of that service",
+		fix := fmt.Sprintf("to check the service where it runs, remove the check from needs and set check = %s in that service's [resources.NAME]",
 			check)
 		if _, address := r.ServiceAddress(); address {
-			fix += "; to check a service that runs on every node, leave the group's address out of the check"
+			fix += "; to check a service that runs on every node, remove the virtual IP from the check"
 		} else if !strings.Contains(word, "::") {
-			fix = fmt.Sprintf("to check %s where it runs, leave the need out and write [resources.%s] with check = %s; "+
-				"if it is to run on every node, take it out of the line", word, tomltext.QuoteKey(word), check)
+			fix = fmt.Sprintf("to check %s where it runs, remove the check from needs and add [resources.%s] with check = %s; "+
+				"to run it on every node, remove it from the line", word, tomltext.QuoteKey(word), check)
 		}
 		port := services.LocalPort(&s.HealthCheck)
 		if port != 0 && r.Check == nil && slices.Contains(services.WellKnownPortsOf(r), port) {
 			fix += "; if another service has that port, give " + word + " a check with its own port"
 		}
 		v.fail(where,
-			fmt.Sprintf("group %q needs check %q, which looks at %s, but the group brings that itself: the check cannot tell "+
-				"whether another node could run the group", g.Name, s.Name, what), fix)
+			fmt.Sprintf("group %q needs check %q, which monitors %s, but the group itself provides that: "+
+				"the check cannot tell whether another node could run the group", g.Name, s.Name, what), fix)
 		return
 	}
 }

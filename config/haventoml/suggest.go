@@ -26,38 +26,38 @@ func suggest(word string, known []string, foreign map[string]string, head string
 // foreignKeys maps keys of ldirectord and keepalived to their equivalents in Haven.
 var foreignKeys = map[string]string{
 	"lb_algo": "scheduler", "lvs_sched": "scheduler",
-	"lb_kind": `forward = "dr", "nat" or "tun"`, "lvs_method": `forward = "dr", "nat" or "tun"`,
+	"lb_kind": `use forward = "dr", "nat" or "tun"`, "lvs_method": `use forward = "dr", "nat" or "tun"`,
 	"persistence_timeout": `persistence = "5m"`, "persistent": `persistence = "5m"`,
 	"persistence_granularity": "persistence_netmask", "netmask": "persistence_netmask",
-	"real_server":  `servers = ["10.0.0.21:80", "10.0.0.22:80 weight=2"]`,
-	"real":         `servers = ["10.0.0.21:80", "10.0.0.22:80 weight=2"]`,
+	"real_server":  `use servers = ["10.0.0.21:80", "10.0.0.22:80 weight=2"]`,
+	"real":         `use servers = ["10.0.0.21:80", "10.0.0.22:80 weight=2"]`,
 	"sorry_server": "fallback", "ops": "one_packet",
 	"checktype": `check = { type = "http" }`, "service": `check = { type = "http" }`,
-	"delay_loop": `interval = "1s" of check`, "checkinterval": `interval = "1s" of check`,
-	"checktimeout": `timeout = "3s" of check`, "connect_timeout": `timeout = "3s" of check`,
-	"negotiatetimeout": `timeout = "3s" of check`,
-	"failurecount":     "fall of check", "retry_count": "fall of check", "checkcount": "retry of check",
-	"request": "path of check, or send", "receive": "expect of check, or match for a regular expression",
-	"virtualhost": "host of check",
-	"checkport":   "port of check", "connect_port": "port of check", "httpmethod": "method of check",
-	"status_code":  "status of check",
-	"checkcommand": "command of check", "misc_path": "command of check", "passwd": "password_file of check",
+	"delay_loop": `interval = "1s" in check`, "checkinterval": `interval = "1s" in check`,
+	"checktimeout": `timeout = "3s" in check`, "connect_timeout": `timeout = "3s" in check`,
+	"negotiatetimeout": `timeout = "3s" in check`,
+	"failurecount":     "fall in check", "retry_count": "fall in check", "checkcount": "retry in check",
+	"request": "path or send in check", "receive": "expect in check, or match for a regular expression",
+	"virtualhost": "host in check",
+	"checkport":   "port in check", "connect_port": "port in check", "httpmethod": "method in check",
+	"status_code":  "status in check",
+	"checkcommand": "command in check", "misc_path": "command in check", "passwd": "password_file in check",
 	"quorum_up":       `hooks = { quorum_up = ["/etc/haven/up.sh"] }`,
 	"quorum_down":     `hooks = { quorum_down = ["/etc/haven/down.sh"] }`,
 	"notify_up":       `hooks = { server_up = ["/etc/haven/up.sh"] }`,
-	"notify_down":     `hooks = { server_down = ["/etc/haven/down.sh"] }`,
+	"notify_down":     `use hooks = { server_down = ["/etc/haven/down.sh"] }`,
 	"fallbackcommand": `hooks = { fallback = ["/etc/haven/fallback.sh"] }`,
 }
 
 // foreignGroupKeys maps keys that users of keepalived and Pacemaker try in a group to Haven's equivalents.
 var foreignGroupKeys = map[string]string{
 	"notify": "hooks: start, standby, failed and shutdown",
-	"master": "the hook start", "backup": "the hook standby", "fault": "the hook failed",
-	"notify_master": "the hook start", "notify_backup": "the hook standby", "notify_fault": "the hook failed",
-	"notify_stop": "the hook shutdown",
+	"master": "the start hook", "backup": "the standby hook", "fault": "the failed hook",
+	"notify_master": "the start hook", "notify_backup": "the standby hook", "notify_fault": "the failed hook",
+	"notify_stop": "the shutdown hook",
 	"priority":    `the order of the nodes: line = "n1,n2 …"`,
 	"before":      "after, in the other group",
-	"colocation":  "one line for what shares a node, and apart for what does not",
+	"colocation":  "one line for colocated resources, and apart for anti-colocation",
 }
 
 // foreignKey suggests Haven's equivalent of another program's key under [ipvs], [checks] or
@@ -68,24 +68,24 @@ func foreignKey(path []string, key string) string {
 
 	switch {
 	case path[0] == "checks" && key == "script":
-		return `Haven's equivalent is type = "exec" and command = ["/etc/haven/alive.sh"]`
+		return `use Haven's equivalent: type = "exec" and command = ["/etc/haven/alive.sh"]`
 	case path[0] == "checks" && key == "weight":
-		return `the weight belongs to the group that needs the check: needs = [{ check = "…", weight = 5 }]`
+		return `set the weight in the group that needs the check: needs = [{ check = "…", weight = 5 }]`
 	case key == "strict" && (path[0] == "checks" || directlyInGroup):
-		return `strict belongs to a need of the group: needs = [{ check = "…", strict = true }]`
+		return `set strict in the group that needs the check: needs = [{ check = "…", strict = true }]`
 	case path[0] == "groups" && foreignGroupKeys[key] != "":
-		return "Haven's equivalent is " + foreignGroupKeys[key]
+		return "use Haven's equivalent: " + foreignGroupKeys[key]
 	case path[0] == "groups" && tracksCheck:
-		return `Haven's equivalent is needs = ["haproxy"], the names of [checks.NAME]; a service in the line has its check in [resources.NAME]`
+		return `use Haven's equivalent: needs = ["haproxy"], with names of [checks.NAME]; a service in the line has its check in [resources.NAME]`
 	case path[0] != "ipvs":
 		return ""
 	case key == "port" && len(path) == 2:
-		return `the port follows the address: virtual = "10.0.0.100:80"`
+		return `append the port to the address: virtual = "10.0.0.100:80"`
 	case key == "port":
-		return `the port follows the address: address = "10.0.0.21:80"`
+		return `append the port to the address: address = "10.0.0.21:80"`
 	}
 	if name := foreignKeys[key]; name != "" {
-		return "Haven's equivalent is " + name
+		return "use Haven's equivalent: " + name
 	}
 	return ""
 }
@@ -98,7 +98,7 @@ func (t table) suggestPlace(key string) string {
 			return fix
 		}
 		if slices.Contains(clusterKeys.names(), key) {
-			return fmt.Sprintf("%s is a top-level key: put it above the first [table]", key)
+			return fmt.Sprintf("move %s above the first [table]: it is a top-level key", key)
 		}
 		misspeltLine := t.path[0] == "groups" && !t.has("line")
 		if !misspeltLine && looksLikeGroup(t.values[key]) {
@@ -114,23 +114,23 @@ func (t table) suggestPlace(key string) string {
 		if len(v) > 0 && config.Nearest(key, clusterKeys.names()) == "" {
 			if a, ok := v[0].(string); ok {
 				if _, err := netip.ParseAddr(a); err == nil {
-					return fmt.Sprintf("[nodes] above it, if %s is a node", key)
+					return fmt.Sprintf("add [nodes] above it if %s is a node", key)
 				}
 			}
 		}
 	case string:
 		if len(strings.Fields(v)) > 1 {
-			return fmt.Sprintf("[groups] above it, if %s is a group", key)
+			return fmt.Sprintf("add [groups] above it if %s is a group", key)
 		}
 	case map[string]any:
 		if slices.Contains([]string{"virtual_server", "virtual", "director", "directors", "ldirectord", "lvs"}, key) {
-			return "[ipvs.NAME] defines a director"
+			return "use [ipvs.NAME] to define a director"
 		}
 		if _, ok := v["addresses"]; ok {
-			return fmt.Sprintf("[nodes] above it, if %s is a node", key)
+			return fmt.Sprintf("add [nodes] above it if %s is a node", key)
 		}
 		if _, ok := v["line"]; ok {
-			return fmt.Sprintf("[groups] above it, if %s is a group", key)
+			return fmt.Sprintf("add [groups] above it if %s is a group", key)
 		}
 	}
 	return ""
@@ -160,7 +160,7 @@ func looksLikeGroup(v any) bool {
 // 100 times the default, as in deadtime = "500".
 func suggestUnit(key, number string, value float64, defaultValue time.Duration) string {
 	if defaultValue > 0 && value >= 100*defaultValue.Seconds() {
-		return fmt.Sprintf("%s = \"%sms\" for milliseconds", key, number)
+		return fmt.Sprintf("use %s = \"%sms\" for milliseconds", key, number)
 	}
-	return fmt.Sprintf("%s = \"%ss\" for seconds", key, number)
+	return fmt.Sprintf("use %s = \"%ss\" for seconds", key, number)
 }

@@ -84,7 +84,7 @@ func (t table) allowKeys(known ...string) {
 		if slices.Contains(known, k) {
 			continue
 		}
-		fix := "the keys here are " + strings.Join(known, ", ")
+		fix := "use one of these keys: " + strings.Join(known, ", ")
 		if where := t.suggestPlace(k); where != "" {
 			t.fail(t.keyAt(k), t.unknownKeyMessage(k), where)
 			continue
@@ -121,7 +121,7 @@ func (t table) text(key, fallback, example string) string {
 	}
 	v, ok := t.values[key].(string)
 	if !ok {
-		t.failType(key, t.values[key], "a text", fmt.Sprintf("%s = %q", key, example))
+		t.failType(key, t.values[key], "a string", fmt.Sprintf("use %s = %q", key, example))
 		return fallback
 	}
 	return v
@@ -133,7 +133,7 @@ func (t table) number(key string, fallback int) int {
 	}
 	v, ok := t.values[key].(int64)
 	if !ok {
-		t.failType(key, t.values[key], "a whole number", fmt.Sprintf("%s = %d", key, fallback))
+		t.failType(key, t.values[key], "an integer", fmt.Sprintf("use %s = %d", key, fallback))
 		return fallback
 	}
 	return int(max(min(v, math.MaxInt32), math.MinInt32))
@@ -145,7 +145,7 @@ func (t table) boolean(key string, fallback bool) bool {
 	}
 	v, ok := t.values[key].(bool)
 	if !ok {
-		t.failType(key, t.values[key], "true or false", fmt.Sprintf("%s = %t, without quotes", key, !fallback))
+		t.failType(key, t.values[key], "true or false", fmt.Sprintf("use %s = %t, without quotes", key, !fallback))
 		return fallback
 	}
 	return v
@@ -158,7 +158,7 @@ func choice[T ~string](t table, key string, fallback T, choices []T) T {
 		return v
 	}
 	t.fail(t.at(key), fmt.Sprintf("%s = %q is not a valid choice", t.name(key), v),
-		fmt.Sprintf("%s = %s", key, phrase.Or(mapSlice(choices, quoted[T]))))
+		fmt.Sprintf("use %s = %s", key, phrase.Or(mapSlice(choices, quoted[T]))))
 	return fallback
 }
 
@@ -177,7 +177,7 @@ func (t table) parseDuration(key string, fallback time.Duration, zero bool) time
 		return fallback
 	}
 	value := t.values[key]
-	const units = "a number with a unit: ms, s, m or h, as in \"500ms\", \"2s\" or \"1m30s\""
+	const units = "use a number with a unit: ms, s, m or h, as in \"500ms\", \"2s\" or \"1m30s\""
 	text, ok := value.(string)
 	if !ok {
 		fix := units
@@ -187,7 +187,7 @@ func (t table) parseDuration(key string, fallback time.Duration, zero bool) time
 		case float64:
 			if v > 0 && v < 1e6 {
 				rounded := time.Duration(v * float64(time.Second)).Round(time.Millisecond)
-				fix = fmt.Sprintf("%s = %q for seconds", key, config.FormatDuration(rounded))
+				fix = fmt.Sprintf("use %s = %q for seconds", key, config.FormatDuration(rounded))
 			}
 		}
 		t.failType(key, value, "a duration", fix)
@@ -207,7 +207,7 @@ func (t table) parseDuration(key string, fallback time.Duration, zero bool) time
 		t.fail(t.at(key), fmt.Sprintf("%s = %q is negative", t.name(key), text), units)
 	case d == 0 && !zero:
 		t.fail(t.at(key), fmt.Sprintf("%s must be longer than zero", t.name(key)),
-			units+"; leave the key out for the default")
+			units+"; remove the key for the default")
 	case d > config.MaxDuration:
 		t.fail(t.at(key), fmt.Sprintf("%s = %q is longer than a year", t.name(key), text), units)
 	default:
@@ -220,7 +220,7 @@ func (t table) parseDuration(key string, fallback time.Duration, zero bool) time
 func (t table) texts(key string, value any, example string) []string {
 	list, ok := value.([]any)
 	if !ok {
-		t.failType(key, value, "a list of texts", example)
+		t.failType(key, value, "a list of strings", example)
 		return nil
 	}
 	var texts []string
@@ -228,7 +228,7 @@ func (t table) texts(key string, value any, example string) []string {
 		s, ok := v.(string)
 		if !ok {
 			t.fail(t.at(key, fmt.Sprintf("[%d]", i)),
-				fmt.Sprintf("%s has %s where a text belongs", t.name(key), describeValue(v)), example)
+				fmt.Sprintf("%s contains %s; expected a string", t.name(key), describeValue(v)), example)
 			continue
 		}
 		texts = append(texts, s)
@@ -250,7 +250,7 @@ func oneOrMore(example string) func(table, string) []string {
 		before := len(t.errs)
 		list := t.texts(key, t.values[key], example)
 		if len(list) == 0 && len(t.errs) == before {
-			t.fail(t.at(key), fmt.Sprintf("%s is empty", t.name(key)), example+", or leave it out")
+			t.fail(t.at(key), fmt.Sprintf("%s is empty", t.name(key)), example+", or remove it")
 		}
 		return list
 	}
@@ -277,7 +277,7 @@ func (t table) references(key, noun, entry, example string, options ...string) i
 				nested.values, _ = v.(map[string]any)
 				if nested.values == nil {
 					t.fail(nested.at(),
-						fmt.Sprintf("%s has %s where the name of a %s belongs", t.name(key), describeValue(v), noun), example)
+						fmt.Sprintf("%s contains %s; expected the name of a %s", t.name(key), describeValue(v), noun), example)
 					continue
 				}
 				nested.allowKeys(append([]string{noun}, options...)...)
@@ -285,7 +285,7 @@ func (t table) references(key, noun, entry, example string, options ...string) i
 				name = nested.text(noun, "", "NAME")
 				if name == "" {
 					if len(t.errs) == before {
-						t.fail(nested.at(), entry+" names no "+noun, example)
+						t.fail(nested.at(), entry+" does not specify a "+noun, example)
 					}
 					continue
 				}
@@ -315,12 +315,12 @@ func (t table) textTable(key, example string) map[string]string {
 	for _, k := range sub.keys() {
 		v, ok := sub.values[k].(string)
 		if !ok {
-			fix := fmt.Sprintf("%s = \"…\"", tomltext.QuoteKey(k))
+			fix := fmt.Sprintf("use %s = \"…\"", tomltext.QuoteKey(k))
 			switch sub.values[k].(type) {
 			case int64, float64, bool:
-				fix = fmt.Sprintf("%s = \"%v\"", tomltext.QuoteKey(k), sub.values[k])
+				fix = fmt.Sprintf("use %s = \"%v\"", tomltext.QuoteKey(k), sub.values[k])
 			}
-			sub.failType(k, sub.values[k], "a text", fix)
+			sub.failType(k, sub.values[k], "a string", fix)
 			continue
 		}
 		if texts == nil {
@@ -348,7 +348,7 @@ func (t table) subtable(key, example string) (table, bool) {
 func describeValue(v any) string {
 	switch v := v.(type) {
 	case string:
-		return fmt.Sprintf("the text %q", v)
+		return fmt.Sprintf("the string %q", v)
 	case int64:
 		return fmt.Sprintf("the number %d", v)
 	case float64:

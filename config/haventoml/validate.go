@@ -70,12 +70,12 @@ func (v *validator) below(table ...string) config.Locate {
 func (v *validator) validateSectionName(where config.Place, what, name string, seen map[string]string) {
 	if !isName(name, 64) {
 		v.fail(where, fmt.Sprintf("%q is not a valid name for %s", name, what),
-			"1 to 64 letters, digits, dots, dashes or underscores, starting with a letter or digit")
+			"use 1 to 64 letters, digits, dots, dashes or underscores, starting with a letter or digit")
 	}
 	if other, ok := seen[strings.ToLower(name)]; ok {
 		_, noun, _ := strings.Cut(what, " ")
 		v.fail(where, fmt.Sprintf("%ss %q and %q have the same name, ignoring case", noun, other, name),
-			"names that differ in more than case")
+			"use names that differ in more than case")
 	}
 	seen[strings.ToLower(name)] = name
 }
@@ -83,10 +83,10 @@ func (v *validator) validateSectionName(where config.Place, what, name string, s
 func (v *validator) validateName() {
 	if v.cluster.Name == "" {
 		v.fail(v.at("cluster"), "the cluster has no name",
-			`cluster = "office"; the name distinguishes clusters on the same network`)
+			`add cluster = "office"; the name distinguishes clusters on the same network`)
 	} else if !isName(v.cluster.Name, 64) {
 		v.fail(v.at("cluster"), fmt.Sprintf("%q is not a valid name for a cluster", v.cluster.Name),
-			"1 to 64 letters, digits, dots, dashes or underscores, starting with a letter or digit")
+			"use 1 to 64 letters, digits, dots, dashes or underscores, starting with a letter or digit")
 	}
 }
 
@@ -118,10 +118,10 @@ func (v *validator) validateTiming() {
 		v.fail(v.at("keepalive"),
 			fmt.Sprintf("keepalive %s is shorter than %s", config.FormatDuration(c.Keepalive),
 				config.FormatDuration(config.MinKeepalive)),
-			`keepalive = "10ms" or more`)
+			`use keepalive = "10ms" or more`)
 	}
 	if c.Deadtime < 3*c.Keepalive {
-		fix := fmt.Sprintf("deadtime = %q or more", config.FormatDuration(3*c.Keepalive))
+		fix := fmt.Sprintf("use deadtime = %q or more", config.FormatDuration(3*c.Keepalive))
 		if keepalive := (c.Deadtime / 3).Truncate(time.Millisecond); keepalive >= config.MinKeepalive {
 			fix += fmt.Sprintf(", or keepalive = %q or less", config.FormatDuration(keepalive))
 		}
@@ -132,18 +132,18 @@ func (v *validator) validateTiming() {
 	}
 	if c.Warntime <= 0 {
 		v.fail(v.at("warntime"), "warntime must be longer than zero",
-			fmt.Sprintf("warntime = %q (half of deadtime, the default)", config.FormatDuration(c.Deadtime/2)))
+			fmt.Sprintf("use warntime = %q (half of deadtime, the default)", config.FormatDuration(c.Deadtime/2)))
 	} else if c.Warntime > c.Deadtime {
 		v.fail(v.at("warntime"),
 			fmt.Sprintf("warntime %s is longer than deadtime %s: it would never be reached",
 				config.FormatDuration(c.Warntime), config.FormatDuration(c.Deadtime)),
-			fmt.Sprintf("warntime = %q (half of deadtime, the default)", config.FormatDuration(c.Deadtime/2)))
+			fmt.Sprintf("use warntime = %q (half of deadtime, the default)", config.FormatDuration(c.Deadtime/2)))
 	}
 	if c.Initdead < c.Deadtime {
 		v.fail(v.at("initdead"),
 			fmt.Sprintf("initdead %s is shorter than deadtime %s", config.FormatDuration(c.Initdead),
 				config.FormatDuration(c.Deadtime)),
-			fmt.Sprintf("initdead = %q or more, or leave it out", config.FormatDuration(c.Deadtime)))
+			fmt.Sprintf("use initdead = %q or more, or remove it", config.FormatDuration(c.Deadtime)))
 	}
 }
 
@@ -154,7 +154,7 @@ func noAddressMessage(node string) string { return fmt.Sprintf("node %q has no a
 func (v *validator) validateNodes() {
 	c := v.cluster
 	if len(c.Nodes) == 0 {
-		v.fail(v.at("nodes"), noNodesMessage, "[nodes] with one line per node: n1 = [\"10.0.0.11\"]")
+		v.fail(v.at("nodes"), noNodesMessage, "add [nodes] with one line per node: n1 = [\"10.0.0.11\"]")
 		return
 	}
 	names := map[string]string{}
@@ -164,30 +164,30 @@ func (v *validator) validateNodes() {
 		where := v.at("nodes", n.Name)
 		if !isName(n.Name, 64) {
 			v.fail(where, fmt.Sprintf("%q is not a host name", n.Name),
-				"the name as in uname -n: 1 to 64 letters, digits, dashes, underscores and dots")
+				"use the name printed by uname -n: 1 to 64 letters, digits, dashes, underscores and dots")
 		}
 		if other, ok := names[strings.ToLower(n.Name)]; ok {
 			if other == n.Name {
-				v.fail(where, fmt.Sprintf("node %q is listed twice", n.Name), "each node once")
+				v.fail(where, fmt.Sprintf("node %q is listed twice", n.Name), "list each node once")
 			} else {
 				v.fail(where, fmt.Sprintf("nodes %q and %q differ only in case", other, n.Name),
-					"names that differ in more than case: host names are case-insensitive")
+					"use names that differ in more than case: host names are case-insensitive")
 			}
 		}
 		names[strings.ToLower(n.Name)] = n.Name
 		switch {
 		case n.Votes < 0 || n.Votes > 1:
 			v.fail(v.at("nodes", n.Name, "votes"), fmt.Sprintf("node %q has %d votes", n.Name, n.Votes),
-				"votes = 1, or votes = 0 for a node that follows without voting")
+				"use votes = 1, or votes = 0 for a non-voting node")
 		case n.Witness && n.Votes == 0:
-			v.fail(v.at("nodes", n.Name, "votes"), fmt.Sprintf("witness %q without a vote does nothing at all", n.Name),
-				"leave out votes = 0, or the witness")
+			v.fail(v.at("nodes", n.Name, "votes"), fmt.Sprintf("witness %q has no vote, so it serves no purpose", n.Name),
+				"remove votes = 0, or remove the witness")
 		}
 		if n.Votes > 0 {
 			voters++
 			if voters == config.MaxVoters+1 {
 				v.fail(where, fmt.Sprintf("node %q is the eighth voter; the maximum is seven", n.Name),
-					fmt.Sprintf("%s = { addresses = […], votes = 0 }: it follows, and can run groups",
+					fmt.Sprintf("use %s = { addresses = […], votes = 0 }: a non-voting node can still run groups",
 						tomltext.QuoteKey(n.Name)))
 			}
 		}
@@ -200,14 +200,14 @@ func (v *validator) validateNodes() {
 		v.validateNodeAddresses(n, addresses)
 	}
 	if voters == 0 {
-		v.fail(v.at("nodes"), "no node has a vote", "votes = 1 (or no votes key) for up to seven nodes")
+		v.fail(v.at("nodes"), "no node has a vote", "set votes = 1 (the default) for up to seven nodes")
 	}
 	if workers == 0 {
-		v.fail(v.at("nodes"), "every node is a witness: nothing could run anywhere",
-			"at least one node without witness = true")
+		v.fail(v.at("nodes"), "every node is a witness, so no node can run resources",
+			"add at least one node without witness = true")
 	} else if voters > 0 && len(slices.DeleteFunc(v.cluster.Voters(), v.cluster.IsWitness)) == 0 {
-		v.fail(v.at("nodes"), "only witnesses have a vote, and a witness decides nothing",
-			"a vote for at least one node without witness = true")
+		v.fail(v.at("nodes"), "only witnesses have a vote, but a witness cannot be the coordinator",
+			"give a vote to at least one node that is not a witness")
 	}
 }
 
@@ -216,17 +216,17 @@ func (v *validator) validateLinkCount(n config.Node) {
 	where := v.at("nodes", n.Name)
 	switch links := len(n.Addresses); {
 	case links == 0:
-		v.fail(where, noAddressMessage(n.Name), tomltext.QuoteKey(n.Name)+` = ["10.0.0.11"], one address per link`)
+		v.fail(where, noAddressMessage(n.Name), "use "+tomltext.QuoteKey(n.Name)+` = ["10.0.0.11"], one address per link`)
 	case links > config.MaxLinks:
 		v.fail(where,
 			fmt.Sprintf("node %q has %d addresses; there can be at most %d links", n.Name, links, config.MaxLinks),
-			"one to three addresses, one per link")
+			"use one to three addresses, one per link")
 	case n.Witness && links < len(first.Addresses): // a witness need not be on every link
 	case links != len(first.Addresses) && len(first.Addresses) > 0 && len(first.Addresses) <= config.MaxLinks:
 		v.fail(where,
-			fmt.Sprintf("node %q has %s where %q has %d", n.Name, phrase.Count(links, "address"), first.Name,
+			fmt.Sprintf("node %q has %s, but %q has %d", n.Name, phrase.Count(links, "address"), first.Name,
 				len(first.Addresses)),
-			"one address per link, the same number for every node, in the same order")
+			"give every node one address per link, in the same order")
 	}
 }
 
@@ -238,20 +238,20 @@ func (v *validator) validateNodeAddresses(n config.Node, taken map[netip.Addr]st
 		switch {
 		case err != nil:
 			v.fail(where, fmt.Sprintf("%q is not an IP address", text),
-				`a literal such as "10.0.0.11" or "fd00::11"; host names and masks are not accepted`)
+				`use an IP address such as "10.0.0.11" or "fd00::11"; host names and netmasks are not accepted`)
 			continue
 		case a.Zone() != "" || a.Is6() && a.IsLinkLocalUnicast():
 			v.fail(where, fmt.Sprintf("link-local address %s is ambiguous between nodes", text),
-				"a global or unique-local address, as in fd00::11")
+				"use a global or unique-local address, as in fd00::11")
 		case a.Is4In6():
-			v.fail(where, fmt.Sprintf("%s is an IPv4 address in IPv6 notation", text), fmt.Sprintf("%q", a.Unmap()))
+			v.fail(where, fmt.Sprintf("%s is an IPv4 address in IPv6 notation", text), fmt.Sprintf("use %q", a.Unmap()))
 		case !isUnicast(a):
-			v.fail(where, fmt.Sprintf("%s is not the address of one machine", text),
-				`the node's own address on this link, such as "10.0.0.11"`)
+			v.fail(where, fmt.Sprintf("%s is not a unicast address", text),
+				`use the node's own address on this link, such as "10.0.0.11"`)
 		}
 		if other, ok := taken[a]; ok {
-			v.fail(where, fmt.Sprintf("address %s of node %q is already %s's", a, n.Name, other),
-				"every node and every link has its own address")
+			v.fail(where, fmt.Sprintf("address %s of node %q is already used by %s", a, n.Name, other),
+				"use a unique address for each node and link")
 		} else {
 			taken[a] = fmt.Sprintf("node %q", n.Name)
 		}
@@ -261,7 +261,7 @@ func (v *validator) validateNodeAddresses(n config.Node, taken map[netip.Addr]st
 				v.fail(where,
 					fmt.Sprintf("link %d is %s for node %q and %s for node %q", i+1, ipvstext.Family(b), first.Name,
 						ipvstext.Family(a), n.Name),
-					"the addresses of one link are all IPv4 or all IPv6, in the same order for every node")
+					"use the same address family for all nodes on a link, and list the links in the same order")
 			}
 		}
 	}
@@ -288,12 +288,12 @@ const maxGroups = 4000
 func (v *validator) validateGroups() {
 	c := v.cluster
 	if n := len(c.Groups); n > maxGroups {
-		v.fail(v.at("groups"), fmt.Sprintf("there are %d groups; at most %d are known to start in time", n, maxGroups),
-			"several resources in one line, or a second cluster")
+		v.fail(v.at("groups"), fmt.Sprintf("there are %d groups; at most %d are known to start fast enough", n, maxGroups),
+			"combine several resources in one group, or use a second cluster")
 	}
 	if len(c.Groups) == 0 && !isPublicPart(c) {
-		v.warn(v.at("groups"), "there are no groups: nothing will be run",
-			"one line per group, a node and its resources: n1 10.0.0.100/24")
+		v.warn(v.at("groups"), "no groups are defined, so nothing will run",
+			"add one line per group, with a node and its resources: n1 10.0.0.100/24")
 	}
 
 	names := map[string]string{}
@@ -304,14 +304,14 @@ func (v *validator) validateGroups() {
 		line := v.at("groups", g.Name, "line")
 		if !isGroupName(g.Name) {
 			v.fail(where, fmt.Sprintf("%q is not a valid name for a group", g.Name),
-				"1 to 200 printable characters without spaces, not starting with a dash")
+				"use 1 to 200 printable characters without spaces, not starting with a dash")
 		}
 		if other, ok := names[strings.ToLower(g.Name)]; ok {
 			if other == g.Name {
-				v.fail(where, fmt.Sprintf("group %q is defined twice", g.Name), "one line per group")
+				v.fail(where, fmt.Sprintf("group %q is defined twice", g.Name), "use one line per group")
 			} else {
 				v.fail(where, fmt.Sprintf("groups %q and %q differ only in case", other, g.Name),
-					"names that differ in more than case")
+					"use names that differ in more than case")
 			}
 		}
 		names[strings.ToLower(g.Name)] = g.Name
@@ -320,13 +320,13 @@ func (v *validator) validateGroups() {
 		v.add(groupKeys.check(g, fmt.Sprintf("group %q", g.Name), v.below("groups", g.Name)))
 		resources := map[string]bool{}
 		if len(g.Resources) == 0 {
-			v.fail(line, fmt.Sprintf("group %q has no resources", g.Name), `"NODE RESOURCE…", as in "n1 10.0.0.100/24"`)
+			v.fail(line, fmt.Sprintf("group %q has no resources", g.Name), `use "NODE RESOURCE…", as in "n1 10.0.0.100/24"`)
 		}
 		for i := range g.Resources {
 			r := &g.Resources[i]
 			if r.Name == "" || r.Agent == "" || resources[r.Name] {
 				v.fail(line, fmt.Sprintf("group %q has two resources named %q, or one without a name", g.Name, r.Name),
-					"each resource once in a group")
+					"list each resource once per group")
 			}
 			resources[r.Name] = true
 			v.validateResource(r)
@@ -365,14 +365,14 @@ func (v *validator) validateServiceAddress(g *config.Group, r *config.Resource, 
 		return
 	}
 	if n, ok := used.nodes[a]; ok {
-		v.fail(line.On(wordOf(g, r)), fmt.Sprintf("address %s of group %q is node %q's own", a, g.Name, n),
-			"an address that is not a node's own")
+		v.fail(line.On(wordOf(g, r)), fmt.Sprintf("virtual IP %s of group %q is the own address of node %q", a, g.Name, n),
+			"use an address that belongs to no node")
 	}
 	if other, ok := used.groups[a]; ok {
-		what := fmt.Sprintf("address %s is in group %q and in group %q", a, other, g.Name)
-		fix := "another address; or first remove it from the other group, or that group with haven configure delete"
+		what := fmt.Sprintf("virtual IP %s is in group %q and in group %q", a, other, g.Name)
+		fix := "use another address, or first remove it from the other group, or delete that group with haven configure delete"
 		if other == g.Name {
-			what = fmt.Sprintf("address %s is in group %q twice", a, g.Name)
+			what = fmt.Sprintf("virtual IP %s is in group %q twice", a, g.Name)
 			fix = "remove one of them"
 		}
 		v.fail(line.On(wordOf(g, r)), what, fix)
@@ -389,7 +389,7 @@ func (v *validator) validateLinkLocal(where config.Place, a netip.Addr, links ma
 	plain := a.WithZone("")
 	if zone, seen := links[plain]; seen && (zone == "") != (a.Zone() == "") {
 		v.fail(where, fmt.Sprintf("address %s is used with and without an interface", plain),
-			fmt.Sprintf("an interface for each, as in %s/64/eth0", plain))
+			fmt.Sprintf("specify the interface for each, as in %s/64/eth0", plain))
 	}
 	links[plain] = a.Zone()
 }
@@ -427,18 +427,18 @@ func (v *validator) validateGroupNodes(g *config.Group) {
 		n, ok := v.cluster.Node(name)
 		switch {
 		case !ok:
-			v.fail(where, fmt.Sprintf("group %q names %q, which is not a node", g.Name, name),
+			v.fail(where, fmt.Sprintf("group %q lists %q, which is not a node", g.Name, name),
 				config.SuggestNode(v.cluster.Nodes, name))
 		case n.Witness:
-			v.fail(where, fmt.Sprintf("group %q names the witness %q, which runs nothing", g.Name, name),
+			v.fail(where, fmt.Sprintf("group %q lists the witness %q, which cannot run resources", g.Name, name),
 				config.SuggestNode(v.cluster.Nodes, name))
 		case slices.Contains(g.Nodes[:i], name):
-			v.fail(where, fmt.Sprintf("group %q names node %q twice", g.Name, name), "each node once")
+			v.fail(where, fmt.Sprintf("group %q lists node %q twice", g.Name, name), "list each node once")
 		}
 	}
 	if g.Preferred < 1 || g.Preferred > len(g.Nodes) {
 		v.fail(v.at("groups", g.Name, "line"), fmt.Sprintf("group %q has no preferred node", g.Name),
-			"the first word of the line is the preferred node")
+			"start the line with the preferred node")
 	}
 }
 
@@ -448,7 +448,7 @@ func (v *validator) validateResource(r *config.Resource) {
 	v.validateResourceCheck(r)
 	for _, d := range []time.Duration{r.StartTimeout, r.StopTimeout, r.MonitorInterval, r.MonitorTimeout} {
 		if d < 0 || d > config.MaxDuration {
-			v.fail(where, fmt.Sprintf("%s is out of range", config.FormatDuration(d)), "at most a year, and not negative")
+			v.fail(where, fmt.Sprintf("%s is out of range", config.FormatDuration(d)), "use a value between zero and one year")
 		}
 	}
 }
@@ -457,7 +457,7 @@ func (v *validator) validatePageNames() {
 	for i, name := range v.cluster.PageNames {
 		if !isHost(name) {
 			v.fail(v.at("page_names", fmt.Sprintf("[%d]", i)), fmt.Sprintf("%q is not a host name", name),
-				`"n1.example.org", without http://, a port or *`)
+				`use "n1.example.org", without http://, a port or *`)
 		}
 	}
 }
@@ -467,17 +467,17 @@ func (v *validator) validateListenAddress(key, address string, defaultValue int)
 	if address == "" {
 		return
 	}
-	fix := fmt.Sprintf(`%s = ":%d" for every address of a node, "127.0.0.1:%d" for this machine only; "" or left out: none`,
+	fix := fmt.Sprintf(`use %s = ":%d" for all addresses or "127.0.0.1:%d" for local access only; "" (the default) disables it`,
 		key, defaultValue, defaultValue)
 	host, port, err := net.SplitHostPort(address)
 	_, addressErr := netip.ParseAddr(host)
 	switch {
 	case err != nil || !isPort(port):
-		v.fail(v.at(key), fmt.Sprintf("%q is not an address to listen on", address), fix)
+		v.fail(v.at(key), fmt.Sprintf("%q is not a valid listen address", address), fix)
 	case host != "" && host != "localhost" && addressErr != nil:
 		v.fail(v.at(key), fmt.Sprintf("%s: %q is not an IP address", key, host), fix)
 	case port == strconv.Itoa(v.cluster.Port):
-		v.fail(v.at(key), fmt.Sprintf("%s has port %s, which the nodes themselves use", key, port), fix)
+		v.fail(v.at(key), fmt.Sprintf("%s uses port %s, which is reserved for cluster traffic", key, port), fix)
 	case key == "page" && address == v.cluster.Metrics:
 		v.fail(v.at(key), "page and metrics have the same address: "+address, fix)
 	}
@@ -491,12 +491,12 @@ func (v *validator) validateNAT(n config.Node) {
 	}
 	where := v.at("nodes", n.Name, "nat")
 	if !n.Witness {
-		v.fail(where, fmt.Sprintf("node %q is behind NAT, and only a witness may be", n.Name),
-			"witness = true, or an address that the other nodes reach")
+		v.fail(where, fmt.Sprintf("node %q is behind NAT, which is supported only for a witness", n.Name),
+			"set witness = true, or use an address that the other nodes can reach")
 	}
 	if len(n.Addresses) > 1 {
-		v.fail(where, fmt.Sprintf("node %q is behind NAT, and has more than one address", n.Name),
-			"one address: that of its router")
+		v.fail(where, fmt.Sprintf("node %q is behind NAT but has more than one address", n.Name),
+			"specify only the address of its NAT router")
 	}
 }
 

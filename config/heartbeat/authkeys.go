@@ -32,7 +32,7 @@ type keyLine struct {
 // is a key. All keys are accepted for receiving, except crc: anyone can forge it.
 func parseAuthkeys(file, text string) *authkeys {
 	ak := &authkeys{reader: reader{file: file}}
-	const form = "auth 1 on one line and 1 sha1 SECRET on the next"
+	const form = "write auth 1 on one line and 1 sha1 SECRET on the next"
 	wanted, chosen := -1, -1
 	wantedLine, line := 0, 0
 	var secrets []keyLine
@@ -49,11 +49,11 @@ func parseAuthkeys(file, text string) *authkeys {
 				n = keyNumber(words[1])
 			}
 			if n < 0 {
-				ak.fail(p, "auth needs the number of a key from 0 to 15", "auth 1")
+				ak.fail(p, "auth needs the number of a key from 0 to 15", "use auth 1")
 				continue
 			}
 			if words[0] != "auth" {
-				ak.warn(p, "a line that begins with a is treated as auth, as Heartbeat does", fmt.Sprintf("auth %d", n))
+				ak.warn(p, "a line that begins with a is treated as auth, as Heartbeat does", fmt.Sprintf("use auth %d", n))
 			}
 			wanted, wantedLine = n, line
 			continue
@@ -65,7 +65,7 @@ func parseAuthkeys(file, text string) *authkeys {
 			continue
 		}
 		if len(words) < 2 {
-			ak.fail(p, fmt.Sprintf("key %d has no method", s.number), fmt.Sprintf("%d sha1 SECRET", s.number))
+			ak.fail(p, fmt.Sprintf("key %d has no method", s.number), fmt.Sprintf("use %d sha1 SECRET", s.number))
 			continue
 		}
 		s.method = words[1]
@@ -76,8 +76,8 @@ func parseAuthkeys(file, text string) *authkeys {
 			continue
 		}
 		if i := slices.IndexFunc(secrets, func(o keyLine) bool { return o.number == s.number }); i >= 0 {
-			ak.warn(p, fmt.Sprintf("key %d is in line %d already; this line overrides it", s.number, secrets[i].line),
-				"each number once")
+			ak.warn(p, fmt.Sprintf("key %d is already defined in line %d; this line overrides it", s.number, secrets[i].line),
+				"use each number once")
 			secrets = slices.Delete(secrets, i, i+1)
 		}
 		secrets = append(secrets, s)
@@ -91,7 +91,7 @@ func parseAuthkeys(file, text string) *authkeys {
 	case len(ak.errors) > 0:
 		return ak
 	case wanted < 0:
-		ak.fail(whole, "no auth line says which key to send with", form)
+		ak.fail(whole, "no auth line selects the key to use", form)
 		return ak
 	case chosen < 0:
 		ak.fail(config.Place{File: file, Line: wantedLine},
@@ -121,17 +121,17 @@ func (ak *authkeys) validateMethod(s *keyLine, p config.Place) bool {
 	case "crc":
 		if s.secret != "" {
 			ak.fail(p, fmt.Sprintf("key %d: crc takes no secret, and no comment after it either", s.number),
-				fmt.Sprintf("%d crc", s.number))
+				fmt.Sprintf("use %d crc", s.number))
 			return false
 		}
 	case "md5", "sha1":
 		if s.secret == "" {
 			ak.fail(p, fmt.Sprintf("key %d: %s without a secret", s.number, s.method),
-				fmt.Sprintf("%d %s SECRET", s.number, s.method))
+				fmt.Sprintf("use %d %s SECRET", s.number, s.method))
 			return false
 		}
 	default:
-		ak.fail(p, fmt.Sprintf("key %d has an unknown method", s.number), fmt.Sprintf("%d sha1 SECRET", s.number))
+		ak.fail(p, fmt.Sprintf("key %d has an unknown method", s.number), fmt.Sprintf("use %d sha1 SECRET", s.number))
 		return false
 	}
 	return true
@@ -151,11 +151,11 @@ func (ak *authkeys) derive(secrets []keyLine, chosen int) {
 			continue
 		case s.method == "crc":
 			ak.fail(p, fmt.Sprintf("key %d is crc, which is not secret: anybody on the network could control this cluster", s.number),
-				fmt.Sprintf("%d sha1 SECRET, with a long random secret", s.number))
+				fmt.Sprintf("use %d sha1 SECRET, with a long random secret", s.number))
 			return
 		case i == 0:
 			ak.warn(p, fmt.Sprintf("%s is outdated; Haven derives its own key from the secret of key %d (HKDF with SHA-256), "+
-				"so nodes that still run Heartbeat cannot talk to it", s.method, s.number), "")
+				"so nodes that still run Heartbeat cannot communicate with it", s.method, s.number), "")
 		}
 		key, err := hkdf.Key(sha256.New, []byte(s.secret), []byte("haven heartbeat authkeys"), s.method, 32)
 		if err != nil {
@@ -177,6 +177,6 @@ func (ak *authkeys) checkMode(path string) {
 	}
 	if mode := info.Mode().Perm(); mode&0o066 != 0 {
 		ak.fail(config.Place{File: path},
-			fmt.Sprintf("bad permissions %04o on the key file: others could read or change it", mode), "chmod 600 "+path)
+			fmt.Sprintf("insecure permissions %04o on the key file: others could read or change it", mode), "run chmod 600 "+path)
 	}
 }

@@ -79,7 +79,7 @@ func parseHaCF(file, text string, convert bool) *haCF {
 		if len(line) > maxLine {
 			p.Excerpt = line[:60] + "…"
 			p.Column = 0
-			cf.fail(p, fmt.Sprintf("the line is longer than %d bytes", maxLine), "several lines with the same directive")
+			cf.fail(p, fmt.Sprintf("the line is longer than %d bytes", maxLine), "use several lines with the same directive")
 			continue
 		}
 		line, _, _ = strings.Cut(line, "#")
@@ -99,11 +99,11 @@ func isBlank(r rune) bool { return r == ' ' || r == '\t' || r == '\f' || r == '\
 func (cf *haCF) applyDirective(name string, args []string, p config.Place) {
 	d, ok := directives[name]
 	if !ok {
-		fix := "directive names are lower-case; see ha.cf(5)"
+		fix := "use a lower-case directive from ha.cf(5)"
 		if _, ok := directives[strings.ToLower(name)]; ok {
-			fix = strings.ToLower(name) + ", in lower case"
+			fix = "write it in lower case: " + strings.ToLower(name)
 		}
-		cf.fail(p.On(name), fmt.Sprintf("illegal directive %q", name), fix)
+		cf.fail(p.On(name), fmt.Sprintf("unknown directive %q", name), fix)
 		return
 	}
 	cf.seen[name]++
@@ -168,23 +168,23 @@ func (cf *haCF) validate() {
 	whole := config.Place{File: cf.file}
 	cf.resolveTimeouts()
 	if cf.seen["auto_failback"] == 0 && cf.seen["nice_failback"] == 0 {
-		cf.warn(whole, "auto_failback is not set; Heartbeat's legacy mode is treated as on: groups go back to their preferred node",
-			"auto_failback on or auto_failback off")
+		cf.warn(whole, "auto_failback is not set; Heartbeat's legacy mode is treated as on: groups fail back to their preferred node",
+			"use auto_failback on or auto_failback off")
 	}
 	if len(cf.nodes) == 0 {
-		cf.fail(whole, "no nodes are defined", "node n1 n2, the names as in uname -n")
+		cf.fail(whole, "no nodes are defined", "use node n1 n2, the names as in uname -n")
 	}
 
 	if len(cf.links) == 0 && cf.seen["bcast"]+cf.seen["udp"]+cf.seen["ucast"]+cf.seen["ucast6"]+cf.seen["mcast"]+cf.seen["mcast6"] == 0 {
 		switch {
 		case cf.seen["serial"] == 0:
-			cf.fail(whole, "no link is defined", "bcast eth0, or ucast eth0 and the other node's address")
+			cf.fail(whole, "no link is defined", "use bcast eth0, or ucast eth0 and the other node's address")
 		case cf.partial:
-			cf.warn(whole, "serial is the only link, and Haven has no serial links: the nodes use their network",
-				"a second link, on a cable of its own")
+			cf.warn(whole, "serial is the only link, but Haven does not support serial links: the nodes use the network instead",
+				"add a second link on a dedicated cable")
 		default:
-			cf.fail(cf.places["serial"], "serial is the only link, and this version has no serial links",
-				"bcast eth0, or ucast eth0 and the other node's address")
+			cf.fail(cf.places["serial"], "serial is the only link, but Haven does not support serial links",
+				"use bcast eth0, or ucast eth0 and the other node's address")
 		}
 	}
 	if len(cf.links) > config.MaxLinks {
@@ -215,7 +215,7 @@ func (cf *haCF) resolveTimeouts() {
 		cf.fail(cf.places["initdead"],
 			fmt.Sprintf("initdead %s is shorter than deadtime %s", config.FormatDuration(cf.initdead),
 				config.FormatDuration(cf.deadtime)),
-			"initdead of at least deadtime, better twice that, or no initdead at all")
+			"use initdead of at least deadtime, better twice that, or no initdead at all")
 		cf.initdead = cf.deadtime // avoid a second error from Check
 	case cf.initdead < 10*time.Second:
 		cf.warn(cf.places["initdead"],
@@ -226,21 +226,21 @@ func (cf *haCF) resolveTimeouts() {
 	if cf.keepalive < config.MinKeepalive {
 		cf.fail(cf.places["keepalive"],
 			fmt.Sprintf("keepalive %s is shorter than %s", config.FormatDuration(cf.keepalive),
-				config.FormatDuration(config.MinKeepalive)), "keepalive 10ms or more")
+				config.FormatDuration(config.MinKeepalive)), "use keepalive 10ms or more")
 		cf.keepalive = config.MinKeepalive
 	}
 	switch {
 	case cf.deadtime <= 2*cf.keepalive:
 		cf.fail(cf.firstPlace("deadtime", "keepalive"), fmt.Sprintf("deadtime %s is not more than two times keepalive %s",
 			config.FormatDuration(cf.deadtime), config.FormatDuration(cf.keepalive)),
-			"deadtime of at least three times keepalive")
+			"use deadtime of at least three times keepalive")
 		cf.keepalive = max(cf.deadtime/3, config.MinKeepalive) // avoid a second error from Check
 		cf.deadtime = max(cf.deadtime, 3*cf.keepalive)
 		cf.initdead = max(cf.initdead, cf.deadtime)
 	case cf.deadtime < 3*config.MinKeepalive:
 		cf.fail(cf.firstPlace("deadtime", "keepalive"),
 			fmt.Sprintf("deadtime %s is less than three times the shortest keepalive, %s",
-				config.FormatDuration(cf.deadtime), config.FormatDuration(config.MinKeepalive)), "deadtime 30ms or more")
+				config.FormatDuration(cf.deadtime), config.FormatDuration(config.MinKeepalive)), "use deadtime 30ms or more")
 		cf.keepalive = config.MinKeepalive
 		cf.deadtime = 3 * config.MinKeepalive
 		cf.initdead = max(cf.initdead, cf.deadtime)
@@ -255,7 +255,7 @@ func (cf *haCF) resolveTimeouts() {
 	if cf.deadping > 0 && cf.deadping <= 2*cf.keepalive {
 		cf.fail(cf.places["deadping"], fmt.Sprintf("deadping %s is not more than two times keepalive %s",
 			config.FormatDuration(cf.deadping), config.FormatDuration(cf.keepalive)),
-			"deadping of at least three times keepalive")
+			"use deadping of at least three times keepalive")
 	}
 	if cf.warntime > cf.deadtime {
 		cf.warn(cf.firstPlace("warntime", "deadtime"),
@@ -297,7 +297,7 @@ func (cf *haCF) baseCluster() config.Cluster {
 func addNode(cf *haCF, args []string, p config.Place) error {
 	name := strings.ToLower(args[0])
 	if len(name) >= 100 {
-		return fmt.Errorf("a node name has fewer than 100 bytes")
+		return fmt.Errorf("a node name must be shorter than 100 bytes")
 	}
 	if slices.Contains(cf.nodes, name) {
 		return fmt.Errorf("%s is listed twice", name)
@@ -311,11 +311,11 @@ func addNode(cf *haCF, args []string, p config.Place) error {
 	cf.places["node "+name] = p
 	cf.nodes = append(cf.nodes, name)
 	if len(cf.nodes) == 3 {
-		cf.warn(p, "with three or more nodes, the last one runs everything only if the others were lost at least a minute apart. "+
-			"If two are lost at once it has no quorum and stops. Heartbeat would continue", "")
+		cf.warn(p, "with three or more nodes, the last node runs everything only if the others failed at least a minute apart. "+
+			"If two fail at once, it loses quorum and stops its groups; Heartbeat would continue", "")
 	}
 	if len(cf.nodes) == config.MaxVoters+1 {
-		cf.warn(p, fmt.Sprintf("the first %d nodes vote; %s and those after it follow without a vote",
+		cf.warn(p, fmt.Sprintf("the first %d nodes vote; %s and later nodes are non-voting",
 			config.MaxVoters, name), "")
 	}
 	return nil
@@ -327,20 +327,20 @@ func addInterface(cf *haCF, args []string, p config.Place) error {
 }
 
 func addOldInterface(cf *haCF, args []string, p config.Place) error {
-	cf.warn(p, "udp is an old word for bcast", "bcast "+args[0])
+	cf.warn(p, "udp is an obsolete name for bcast", "use bcast "+args[0])
 	return addInterface(cf, args, p)
 }
 
 func (cf *haCF) addLink(l *link) error {
 	if len(l.iface) > 15 || strings.ContainsAny(l.iface, "/") {
-		return fmt.Errorf("%q is not the name of an interface", l.iface)
+		return fmt.Errorf("%q is not a valid interface name", l.iface)
 	}
 	for _, other := range cf.links {
 		if other.iface != l.iface || other.ipv6 != l.ipv6 {
 			continue
 		}
 		if len(l.peers) == 0 || len(other.peers) == 0 {
-			cf.warn(l.place, fmt.Sprintf("interface %s is a link already (line %d): Haven has one link per interface",
+			cf.warn(l.place, fmt.Sprintf("interface %s is already a link (line %d): Haven has one link per interface",
 				l.iface, other.place.Line), "")
 		}
 		other.peers = append(other.peers, l.peers...)
@@ -359,7 +359,7 @@ func addPeer(media string) setter {
 		ipv6 := media == "ucast6"
 		host, _, _ := strings.Cut(args[1], "%")
 		if a, err := netip.ParseAddr(host); err == nil && a.Is4() == ipv6 {
-			return fmt.Errorf("%s is of the other address family", host)
+			return fmt.Errorf("%s has the wrong address family", host)
 		} else if err != nil && ipv6 {
 			return fmt.Errorf("%q is not an IPv6 address", args[1])
 		}
@@ -402,7 +402,7 @@ func durationSetter(field func(*haCF) *time.Duration) setter {
 			return err
 		}
 		if d == 0 {
-			return fmt.Errorf("%q is not longer than zero", args[0])
+			return fmt.Errorf("%q must be greater than zero", args[0])
 		}
 		*field(cf) = d
 		return nil
@@ -415,7 +415,7 @@ func parseTime(s string) (time.Duration, error) {
 	suffix := strings.TrimLeft(s, "0123456789.")
 	n, err := strconv.ParseFloat(strings.TrimSuffix(s, suffix), 64)
 	if err != nil || math.IsInf(n, 0) {
-		return 0, fmt.Errorf("%q is not a time: seconds, as in 2 or 0.5, or milliseconds, as in 500ms", s)
+		return 0, fmt.Errorf("%q is not a duration: expected seconds (2, 0.5) or milliseconds (500ms)", s)
 	}
 	unit := time.Second
 	switch {

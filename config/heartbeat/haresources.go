@@ -62,7 +62,7 @@ func (rs *haresources) splitLines(text string) []logicalLine {
 		l.places = append(l.places, p)
 		line, _, _ = strings.Cut(line, "#")
 		if word := config.Placeholder(line); word != "" { // it would pass for the name of a script
-			rs.warn(p.On(word), "the line is taken as it is", "the rendered file, as each node has it in /etc/ha.d")
+			rs.warn(p.On(word), "the line is used literally", "use the rendered file, as each node has it in /etc/ha.d")
 		}
 		line, joined := strings.CutSuffix(line, `\`)
 		l.text += line
@@ -82,8 +82,8 @@ func (rs *haresources) mergeByNode(merged []*logicalLine, l *logicalLine) []*log
 	node := strings.ToLower(strings.Fields(l.text)[0])
 	words := strings.Fields(l.text)[1:]
 	if len(words) == 0 {
-		rs.warn(l.places[0], fmt.Sprintf("node %q has no resources in this line: it does nothing", node),
-			"the node and its resources, or remove the line")
+		rs.warn(l.places[0], fmt.Sprintf("node %q has no resources in this line, so the line has no effect", node),
+			"add resources after the node, or remove the line")
 		return merged
 	}
 	for i := range words {
@@ -105,14 +105,14 @@ func (rs *haresources) mergeByNode(merged []*logicalLine, l *logicalLine) []*log
 	g := merged[i]
 	if len(g.words) > 1 {
 		rs.warn(l.places[0],
-			fmt.Sprintf("the line belongs to the group %s: as in Heartbeat, the lines of %s start one after the other and stay together", g.words[1], node),
+			fmt.Sprintf("the line is merged into group %s: as in Heartbeat, the lines of %s start in order and stay together", g.words[1], node),
 			"to move them separately, use a haven.toml with one group each")
 	}
 	g.places = append(g.places, l.places...)
 	for _, word := range words {
 		switch p := l.placeOf(word); {
 		case slices.Contains(g.words[1:], word):
-			rs.warn(p, fmt.Sprintf("%s is in line %d already: it is started once", word, g.placeOf(word).Line), "")
+			rs.warn(p, fmt.Sprintf("%s is already in line %d: it is started once", word, g.placeOf(word).Line), "")
 		case isRedundantSendArp(word, g.words[1:]):
 			rs.warn(p, word+" is not needed: an address is announced when it is added, again after 0.1, 1, 3 and 8 s, then every minute", "")
 		default:
@@ -160,7 +160,7 @@ func (rs *haresources) addGroup(l *logicalLine, nodes []config.Node) {
 	for i, w := range l.words[1:] {
 		p := l.placeOf(w)
 		if strings.ContainsAny(w, "*?[") {
-			rs.warn(p, fmt.Sprintf("%q is treated as it is; Heartbeat's shell would have looked for files that match it", w), "")
+			rs.warn(p, fmt.Sprintf("%q is used literally; Heartbeat's shell would have expanded it as a glob", w), "")
 		}
 		if i < len(g.Resources) {
 			g.Resources[i].Line = p.Line

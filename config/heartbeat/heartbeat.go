@@ -113,7 +113,7 @@ func (cf *haCF) buildCluster(file, text, node string, o Options) (config.Cluster
 	if mustBeMember && len(cf.nodes) > 0 && !slices.Contains(cf.nodes, node) {
 		cf.fail(cf.places["nodes"], fmt.Sprintf("current node %q is not in the configuration: the nodes are %s", node,
 			strings.Join(cf.nodes, ", ")),
-			"node "+node+", or run havend --node NAME with this machine's name in the file")
+			"add node "+node+", or run havend --node NAME with this machine's name in the file")
 	}
 
 	rs := parseHaresources(file, text, c.Nodes)
@@ -204,7 +204,7 @@ func locate(cf *haCF, rs *haresources, path []string) config.Place {
 		}
 	case "nodes":
 		if len(path) > 1 {
-			if p, ok := cf.places["node "+path[1]]; ok {
+			if p, ok := cf.places["add node "+path[1]]; ok {
 				return p
 			}
 		}
@@ -230,7 +230,7 @@ func LocalName(dir, given string) (string, error) {
 	}
 	name, err := os.Hostname()
 	if err != nil {
-		return "", fmt.Errorf("find this node's name: %w; name it with havend --node NAME", err)
+		return "", fmt.Errorf("determine this node's name: %w; specify it with havend --node NAME", err)
 	}
 	return strings.ToLower(name), nil
 }

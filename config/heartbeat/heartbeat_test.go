@@ -342,12 +342,12 @@ func TestUnresolved(t *testing.T) {
 		{"no such interface", "bcast eth7", "n2 10.0.0.12", "eth0 10.0.0.11/24", "bcast eth7: interface eth7: no such network interface"},
 		{"no address", "bcast eth0", "n2 10.0.0.12", "eth0 fe80::1/64", "the interface has no IPv4 address of this node"},
 		{"peer not in hosts", "bcast eth0", "n1 10.0.0.11", "eth0 10.0.0.11/24",
-			"fix: a line in /etc/hosts on every node with the address of n2 in 10.0.0.0/24: ADDRESS n2"},
+			"fix: add a line in /etc/hosts on every node with the address of n2 in 10.0.0.0/24: ADDRESS n2"},
 		{"peer on another network", "bcast eth0", "n2 10.9.0.12", "eth0 10.0.0.11/24",
 			`node "n2" has the address 10.9.0.12, which is not in the interface's network 10.0.0.0/24`},
 		{"second link unknown", "bcast eth0 eth1", "n2 10.0.0.12", "eth0 10.0.0.11/24\neth1 10.1.0.11/24", "in 10.1.0.0/24: ADDRESS n2"},
 		{"ucast to an unknown name", "ucast eth0 n9", "", "eth0 10.0.0.11/24", "ucast eth0 n9: the name has no IPv4 address"},
-		{"ucast for ourselves only", "ucast eth0 10.0.0.11", "", "eth0 10.0.0.11/24", "ucast eth0 and the address of n2, on every node"},
+		{"ucast for ourselves only", "ucast eth0 10.0.0.11", "", "eth0 10.0.0.11/24", "ucast eth0 followed by the address of n2"},
 		{"ucast to two unknown hosts", "ucast eth0 10.0.0.12\nucast eth0 10.0.0.13", "", "eth0 10.0.0.11/24", "cannot determine which node has this address"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -514,7 +514,7 @@ func TestAuthkeysMode(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := Load(dir, Options{Node: "n1", Network: pair})
-		if ok != (err == nil) || !ok && !strings.Contains(err.Error(), "fix: chmod 600 "+dir+"/authkeys") {
+		if ok != (err == nil) || !ok && !strings.Contains(err.Error(), "fix: run chmod 600 "+dir+"/authkeys") {
 			t.Errorf("mode %04o: %v", mode, err)
 		}
 	}
@@ -562,7 +562,7 @@ func TestAllMistakesTogether(t *testing.T) {
 	}
 	for _, want := range []string{"ha.cf:4: hbaping:", `"n9" is not in the configuration`,
 		"ha.cf:3: keepalive 1ms is shorter", `"a/b" is not a valid name for a cluster`,
-		`haresources:1: group "10.0.0.100" names "n3"`, "haresources:2: the first resource", "authkeys:1: key 1 of the auth line"} {
+		`haresources:1: group "10.0.0.100" lists "n3"`, "haresources:2: the first resource", "authkeys:1: key 1 of the auth line"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("missing: %s\n%v", want, err)
 		}
@@ -647,7 +647,7 @@ func TestLimits(t *testing.T) {
 	for _, c := range []struct{ name, hacf, want string }{
 		{"long line", base + "# " + strings.Repeat("x", 5120) + "\n", "the line is longer than 5120 bytes"},
 		{"many nodes", nodes.String(), "ha.cf:101: node: more than 100 nodes"},
-		{"long name", "node " + strings.Repeat("n", 100) + "\n", "a node name has fewer than 100 bytes"},
+		{"long name", "node " + strings.Repeat("n", 100) + "\n", "a node name must be shorter than 100 bytes"},
 	} {
 		cf := parseHaCF("ha.cf", c.hacf, false)
 		if !strings.Contains(cf.errors.Error(), c.want) {

@@ -38,7 +38,7 @@ func TestLinesOfANode(t *testing.T) {
 	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)
 	}
-	for _, warning := range []string{"haresources:3: the line belongs to the group Filesystem::/dev/sdb1::/srv", "haresources:4: httpd is in line 1 already"} {
+	for _, warning := range []string{"haresources:3: the line is merged into group Filesystem::/dev/sdb1::/srv", "haresources:4: httpd is already in line 1"} {
 		if !strings.Contains(l.Warnings.Error(), warning) {
 			t.Errorf("%q is missing in\n%v", warning, l.Warnings)
 		}

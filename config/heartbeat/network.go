@@ -112,7 +112,7 @@ func (r *resolver) resolveLink(l *link) map[string]netip.Addr {
 	prefixes, err := r.network.Prefixes(l.iface)
 	if err != nil {
 		r.fail(l.place.On(l.iface), fmt.Sprintf("%s %s: %v", l.media, l.iface, err),
-			"an interface of this machine; haven needs its address to be one end of the link")
+			"name an existing interface: Haven uses its address as this node's end of the link")
 		if !r.partial {
 			return nil
 		}
@@ -153,7 +153,7 @@ func (r *resolver) resolvePeers(l *link, prefixes []netip.Prefix) map[string]net
 			addrs := r.resolve(host, l)
 			if len(addrs) == 0 {
 				r.fail(p.place, fmt.Sprintf("%s %s %s: the name has no %s address", l.media, l.iface, p.host, familyName(l)),
-					"an address instead of the name, or a line in /etc/hosts: ADDRESS "+p.host)
+					"use an address instead of the name, or a line in /etc/hosts: ADDRESS "+p.host)
 				continue
 			}
 			addr = addrs[0]
@@ -193,7 +193,7 @@ func (r *resolver) resolvePeers(l *link, prefixes []netip.Prefix) map[string]net
 		}
 		r.fail(u.peer.place, fmt.Sprintf("%s %s %s: cannot determine which node has this address", l.media, l.iface,
 			u.peer.host),
-			fmt.Sprintf("a line in /etc/hosts on every node: %s NODE", u.addr))
+			fmt.Sprintf("add a line in /etc/hosts on every node: %s NODE", u.addr))
 	}
 	return found
 }
@@ -208,9 +208,9 @@ func (r *resolver) warnUnknownAddresses(l *link, nodes []string) {
 			hosts += ", " + p.host
 		}
 	}
-	r.warn(l.place, fmt.Sprintf("%s %s: the files do not tell the address of %s on this link%s", l.media, l.iface,
+	r.warn(l.place, fmt.Sprintf("%s %s: the files do not contain the address of %s on this link%s", l.media, l.iface,
 		strings.Join(nodes, " or "), hosts),
-		fmt.Sprintf("see that [nodes] has the one that `ip -brief address show dev %s` prints on that node", l.iface))
+		fmt.Sprintf("check that [nodes] has the address that `ip -brief address show dev %s` prints on that node", l.iface))
 }
 
 // warnOutsideNetwork warns about a peer outside the interface's networks.
@@ -220,7 +220,7 @@ func (r *resolver) warnOutsideNetwork(l *link, p peer, addr netip.Addr, prefixes
 		r.warn(p.place, fmt.Sprintf(
 			"%s %s %s: the address is not in the interface's network %s: the nodes cannot reach each other on this link, unless a router is between them",
 			l.media, l.iface, p.host, prefixes[0].Masked()),
-			fmt.Sprintf("the interface that has a network with %s, or the other node's address in %s", addr,
+			fmt.Sprintf("use the interface in the subnet of %s, or the other node's address in %s", addr,
 				prefixes[0].Masked()))
 	}
 }
@@ -270,10 +270,10 @@ func (r *resolver) reportUnresolved(name string, l *link, prefixes []netip.Prefi
 			l.iface, name, resolved[0], network)
 	}
 	if l.media == "ucast" || l.media == "ucast6" {
-		r.fail(l.place, what, fmt.Sprintf("%s %s and the address of %s, on every node", l.media, l.iface, name))
+		r.fail(l.place, what, fmt.Sprintf("on every node, add %s %s followed by the address of %s", l.media, l.iface, name))
 		return
 	}
-	r.fail(l.place, what, fmt.Sprintf("a line in /etc/hosts on every node with the address of %s in %s: ADDRESS %s", name,
+	r.fail(l.place, what, fmt.Sprintf("add a line in /etc/hosts on every node with the address of %s in %s: ADDRESS %s", name,
 		network, name))
 }
 

@@ -110,11 +110,11 @@ func (cf *haCF) pingAddresses(ctx context.Context, c *config.Cluster, n pingNode
 		}
 		switch own := addressOwner(c, host, addr); {
 		case own != "":
-			cf.warn(place, fmt.Sprintf("ping: %s belongs to %s, so one node always reaches it: it does not count", host, own),
-				"a host outside the cluster, such as the router or an essential server")
+			cf.warn(place, fmt.Sprintf("ping: %s belongs to %s, so one node always reaches it: it is ignored", host, own),
+				"use a host outside the cluster, such as the router or an essential server")
 		case !addr.IsValid():
 			cf.reportUnsupported(place, fmt.Sprintf("ping: the name %q has no address", host),
-				"an address instead of the name, or a line in /etc/hosts: ADDRESS "+host)
+				"use an address instead of the name, or a line in /etc/hosts: ADDRESS "+host)
 		case !slices.Contains(all, addr):
 			all = append(all, addr)
 		}

@@ -22,7 +22,7 @@ type plugin struct {
 	refused, fix string
 }
 
-const noFenceDevice = "fencing must reliably switch the node off, so the line is refused"
+const noFenceDevice = "fencing must reliably power off the node, so the line is refused"
 
 // plugins lists the plugins that Haven translates or explicitly refuses.
 var plugins = map[string]plugin{
@@ -46,7 +46,7 @@ var plugins = map[string]plugin{
 			auth := map[string]string{"none": "none", "md5": "md5", "straight": "password"}[p["auth"]]
 			level := map[string]string{"operator": "operator", "admin": "administrator"}[p["priv"]]
 			if auth == "" || level == "" {
-				return d, fmt.Errorf("of auth %q and priv %q one is unknown: none, md5 or straight, and operator or admin",
+				return d, fmt.Errorf("unknown auth %q or priv %q: expected none, md5 or straight, and operator or admin",
 					p["auth"], p["priv"])
 			}
 			d.Params["auth"], d.Params["privlvl"] = auth, level
@@ -75,17 +75,17 @@ var plugins = map[string]plugin{
 		refused: "the protocol depends on the controller's generation",
 		fix:     inToml(`agent = "fence_ilo" (or fence_ilo3_ssh, fence_ilo4, fence_ilo5), targets = ["NODE"], params with ip, username and password`),
 	},
-	"external/libvirt": {refused: "a hypervisor is reached in many ways",
+	"external/libvirt": {refused: "the connection method for the hypervisor is unknown",
 		fix: inToml(`agent = "fence_virsh" or "fence_virt", targets = ["NODE"], ports = { NODE = "DOMAIN" }`)},
-	"external/sbd": {refused: "Haven has no shared disk", fix: inToml(`agent = "watchdog", a witness and [watchdog]`)},
-	"ssh": {refused: "it asks the node itself to go down, which a hung node cannot do: " + noFenceDevice,
-		fix: "a device that switches the power, or stonith_host * meatware and the nodes"},
-	"external/ssh": {refused: "it asks the node itself to go down, which a hung node cannot do: " + noFenceDevice,
-		fix: "a device that switches the power, or stonith_host * meatware and the nodes"},
+	"external/sbd": {refused: "Haven does not use SBD disks", fix: inToml(`agent = "watchdog", a witness and [watchdog]`)},
+	"ssh": {refused: "it asks the node to shut itself down, which a hung node cannot do: " + noFenceDevice,
+		fix: "use a power fencing device, or stonith_host * meatware followed by the nodes"},
+	"external/ssh": {refused: "it asks the node to shut itself down, which a hung node cannot do: " + noFenceDevice,
+		fix: "use a power fencing device, or stonith_host * meatware followed by the nodes"},
 	"null": {refused: "it does nothing and reports success: " + noFenceDevice,
-		fix: "a device that switches the power, or stonith_host * meatware and the nodes"},
-	"suicide": {refused: "a node can fence only itself with it: " + noFenceDevice,
-		fix: "watchdog /dev/watchdog, and a device that switches the power"},
+		fix: "use a power fencing device, or stonith_host * meatware followed by the nodes"},
+	"suicide": {refused: "it only lets a node fence itself: " + noFenceDevice,
+		fix: "use watchdog /dev/watchdog together with a power fencing device"},
 }
 
 // IPMI returns the agent, targets and parameters that replace the plugin external/ipmi with these
@@ -113,11 +113,11 @@ func IPMI(p map[string]string) (config.FenceDevice, error) {
 	return d, nil
 }
 
-func inToml(text string) string { return "in a haven.toml: [fencing.NAME] with " + text }
+func inToml(text string) string { return "in a haven.toml, add [fencing.NAME] with " + text }
 
 func byOutlet(agent, params string) plugin {
 	return plugin{
-		refused: "it finds a node's outlet by the outlet's name, and " + agent + " needs its number",
+		refused: "it looks up a node's outlet by name, but " + agent + " needs the outlet number",
 		fix: inToml(fmt.Sprintf(`agent = %q, targets = ["NODE"], ports = { NODE = "OUTLET" }, params with %s`,
 			agent, params)),
 	}
@@ -160,7 +160,7 @@ func addStonith(cf *haCF, args []string, p config.Place) error {
 		}
 	}
 	if len(values) < minArgs || len(values) > maxArgs {
-		return fmt.Errorf("%s takes %s, but %d words follow", name, strings.Join(plug.params, " "), len(values))
+		return fmt.Errorf("%s takes %s, but %d values were given", name, strings.Join(plug.params, " "), len(values))
 	}
 	given["hostname"] = strings.ToLower(given["hostname"])
 	d, err := plug.device(given)
@@ -226,7 +226,7 @@ func (cf *haCF) readPlugins() {
 		}
 		if err != nil {
 			cf.reportUnsupported(f.place, fmt.Sprintf("stonith: %v", err),
-				"the file, or stonith_host * "+f.plugin+" and its parameters")
+				"create the file, or use stonith_host * "+f.plugin+" and its parameters")
 			cf.unsupportedDevice = f.place
 			continue
 		}
@@ -238,7 +238,7 @@ func (cf *haCF) readPlugins() {
 			}
 		}
 		if err := addStonith(cf, args, f.place); err != nil {
-			cf.fail(f.place, fmt.Sprintf("stonith: %s: %v", f.path, err), "one line with the parameters")
+			cf.fail(f.place, fmt.Sprintf("stonith: %s: %v", f.path, err), "put the parameters on one line")
 		}
 	}
 }
@@ -261,12 +261,12 @@ func (cf *haCF) configureFencing(c *config.Cluster) {
 		cf.fail(cf.places["fencing "+cf.fencing[0].Name],
 			fmt.Sprintf("stonith_host: no line names a device that can fence %q: its groups could never fail over",
 				unfenced[0]),
-			"a stonith_host line for every node")
+			"add a stonith_host line for every node")
 		return
 	default:
 		cf.warn(cf.unsupportedDevice, fmt.Sprintf(
 			"no supported device can fence %s: [fencing.operator] waits for an operator to confirm that the node is off: haven node confirm-fenced NODE",
-			strings.Join(unfenced, ", ")), "a device that switches the power, in its place")
+			strings.Join(unfenced, ", ")), "replace it with a power fencing device")
 		cf.fencing = append(cf.fencing, config.FenceDevice{
 			Name:            "operator",
 			Agent:           config.FenceManual,

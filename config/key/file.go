@@ -29,7 +29,7 @@ func Read(path string) (Keys, error) {
 	f, err := safefile.Open(path, os.O_RDONLY, 0)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil,
-			fmt.Errorf("read key file: %w; make one with: haven key generate %s, and copy it to every node", err, path)
+			fmt.Errorf("read key file: %w; create one with haven key generate %s, and copy it to every node", err, path)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read key file: %w", err)
@@ -95,7 +95,7 @@ func Parse(text []byte) (Keys, error) {
 		}
 	}
 	if len(ks) == 0 {
-		return nil, errors.New("there is no key in it; make one with: haven key generate")
+		return nil, errors.New("the file contains no key; create one with haven key generate")
 	}
 	return ks, nil
 }
@@ -134,7 +134,7 @@ func (ks Keys) Replace(path string) error {
 func (ks Keys) Write(path string) (err error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, os.ErrExist) {
-		return fmt.Errorf("%w; a key in use is never overwritten: haven key rotate replaces that of a running cluster; otherwise move the file away first",
+		return fmt.Errorf("%w; an existing key is never overwritten: use haven key rotate in a running cluster, or move the file aside first",
 			err)
 	}
 	if err != nil {

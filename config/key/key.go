@@ -88,11 +88,11 @@ func (k *Key) UnmarshalText(line []byte) error {
 	secret, err := base64.StdEncoding.Strict().DecodeString(string(line))
 	switch {
 	case err != nil:
-		return errors.New("is not base64; a key is 44 characters as haven key generate writes them")
+		return errors.New("is not base64; a key is the 44 characters that haven key generate writes")
 	case len(secret) != Size:
 		return fmt.Errorf("has %d bytes; a key has %d", len(secret), Size)
 	case [Size]byte(secret) == [Size]byte{}:
-		return errors.New("is all zeros, which is not secret; make a key with: haven key generate")
+		return errors.New("is all zeros, which is not secret; create a key with haven key generate")
 	}
 	*k = Key{[Size]byte(secret), witness}
 	return nil

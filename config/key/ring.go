@@ -24,9 +24,9 @@ const Overhead = aes.BlockSize
 
 var (
 	// ErrWitness is returned by a ring of witness keys, which can neither seal nor open.
-	ErrWitness = errors.New("a witness key can neither seal nor open")
+	ErrWitness = errors.New("a witness key cannot encrypt or decrypt secrets")
 	// ErrNotAuthentic says that no key of the ring has sealed this text with this context.
-	ErrNotAuthentic = errors.New("not sealed with a node key of this cluster")
+	ErrNotAuthentic = errors.New("not encrypted with a node key of this cluster")
 )
 
 // Ring holds the keys that a daemon uses. Its methods may be called from any goroutine; they do no I/O,

@@ -35,7 +35,7 @@ func (r *reader) build() *File {
 		}
 		if before, duplicate := seen[v]; duplicate {
 			r.fail(b.place, fmt.Sprintf("%s=%s is the same service as that of line %d", b.key, b.value, before),
-				"one of the two, with the servers of both")
+				"keep one of the two, with the servers of both")
 			continue
 		}
 		seen[v] = b.number
@@ -54,19 +54,19 @@ func (r *reader) build() *File {
 	}
 	if g.callback != nil && !g.autoreload {
 		r.warnOnce(g.at["callback"].place,
-			"without autoreload = yes callback runs when havend reloads; ldirectord ran it whenever the file had changed",
-			"autoreload = yes")
+			"without autoreload = yes, callback runs when havend reloads; ldirectord ran it whenever the file changed",
+			"use autoreload = yes")
 	}
 	hasUnnamedServer := func(d config.Director) bool {
 		return slices.ContainsFunc(d.Servers, func(s config.RealServer) bool { return len(r.names[s.Address.Addr()]) == 0 })
 	}
 	if l := g.at["maintenancedir"]; l != nil && slices.ContainsFunc(f.Directors, hasUnnamedServer) {
 		r.warnOnce(l.place, "maintenancedir: a file named after a host matches only a server that has that name in this file; "+
-			"ldirectord also asked the DNS for the names of addresses", "files named ADDRESS or ADDRESS:PORT")
+			"ldirectord also did reverse DNS lookups", "use files named ADDRESS or ADDRESS:PORT")
 	}
 	if len(r.blocks) == 0 && len(r.errors) == 0 {
 		r.warnOnce(config.Place{File: r.file}, "the file has no virtual service",
-			"virtual=ADDRESS:PORT in the first column, and its lines below it, indented by four spaces")
+			"add virtual=ADDRESS:PORT in the first column, and its lines below it, indented by four spaces")
 	}
 	return f
 }
@@ -89,14 +89,14 @@ func (r *reader) buildDirector(b *block, v config.Virtual) (config.Director, boo
 	if b.onePacket != nil && *b.onePacket {
 		d.OnePacket = true
 		if v.Protocol != "udp" {
-			r.fail(b.placeOf("ops"), fmt.Sprintf("ops = yes is for udp services, and this one is %s", v),
-				"remove the line, or protocol = udp")
+			r.fail(b.placeOf("ops"), fmt.Sprintf("ops = yes applies to udp services, but this one is %s", v),
+				"remove the line, or set protocol = udp")
 		}
 	}
 	d.Quiescent = r.boolOption(b, func(o *options) *bool { return o.quiescent }, false)
 	if b.quiescent == nil && r.global.quiescent == nil {
-		r.warnOnce(b.place, "quiescent is not set: a server that is down is taken out of the table (no), as ldirectord's program does; its manual says yes",
-			"quiescent = no above the first virtual=, or yes to leave its connections alone")
+		r.warnOnce(b.place, "quiescent is not set: a failed server is removed from the table (no), as ldirectord actually does; its manual says yes",
+			"set quiescent = no above the first virtual=, or yes to keep existing connections")
 	}
 	d.Leave = !r.boolOption(b, func(o *options) *bool { return o.cleanstop }, true)
 	d.Hooks.Fallback = b.fallbackCommand
@@ -120,7 +120,7 @@ func (r *reader) buildDirector(b *block, v config.Virtual) (config.Director, boo
 	}
 	if wrongFamily != nil {
 		r.fail(wrongFamily.place, fmt.Sprintf("%s= in a virtual service for %s", wrongFamily.key, family(v.Is6())),
-			fmt.Sprintf("%s=%s, with an %s address", key, wrongFamily.value, family(v.Is6())))
+			fmt.Sprintf("use %s=%s, with an %s address", key, wrongFamily.value, family(v.Is6())))
 	}
 	switch {
 	case d.Check.Type == config.CheckOff && (own != nil || global != nil):
@@ -138,14 +138,14 @@ func (r *reader) buildDirector(b *block, v config.Virtual) (config.Director, boo
 		return d, true
 	}
 	if d.Fallback == nil {
-		r.warn(b.place, fmt.Sprintf("%s=%s has no server: it is left out, and ldirectord refused every connection to it",
+		r.warn(b.place, fmt.Sprintf("%s=%s has no server and is omitted; ldirectord refused every connection to it",
 			b.key, b.value),
-			"real=10.0.0.21:80 gate, indented by four spaces below it")
+			"add real=10.0.0.21:80 gate, indented by four spaces below it")
 		return d, false
 	}
 	r.warn(b.place, fmt.Sprintf("%s=%s has no server but its fallback: the fallback becomes a server that is always up",
 		b.key, b.value),
-		"name it as real=, indented by four spaces below it")
+		"list it as real=, indented by four spaces")
 	d.Servers = []config.RealServer{*d.Fallback}
 	d.Fallback = nil
 	d.Check = config.HealthCheck{
@@ -177,12 +177,12 @@ lines:
 		port := r.effectivePort(s.line, v, s.forward, s.port)
 		if len(d.Servers)+s.count > maxServers {
 			r.fail(s.line.place, fmt.Sprintf("%s=%s has more than %d servers", b.key, b.value, maxServers),
-				"fewer servers, or several virtual services")
+				"use fewer servers, or several virtual services")
 			return
 		}
 		r.serverCount += s.count
 		if r.serverCount > maxTotal {
-			r.fail(s.line.place, fmt.Sprintf("the file has more than %d servers", maxTotal), "several files")
+			r.fail(s.line.place, fmt.Sprintf("the file has more than %d servers", maxTotal), "use several files")
 			return
 		}
 		addr := s.first
@@ -200,7 +200,7 @@ lines:
 			}
 			if before, duplicate := seen[at]; duplicate {
 				r.fail(s.line.place, fmt.Sprintf("%s: the server %s is also in line %d", s.line.key, at, before),
-					"one line for each server; a weight gives it a larger share")
+					"use one line for each server; a weight gives it a larger share")
 				continue lines
 			}
 			seen[at] = s.line.number
@@ -208,7 +208,7 @@ lines:
 				r.warn(s.line.place, fmt.Sprintf("%s: %s is the virtual service's own address: "+
 					"on the active director that is this node itself, but a standby's checks go to the other one",
 					s.line.key, addr),
-					fmt.Sprintf("%s=127.0.0.1 for a program on the director", s.line.key))
+					fmt.Sprintf("use %s=127.0.0.1 for a program on the director", s.line.key))
 			}
 			x.Check = c.serverCheck(&s, x)
 			d.Servers = append(d.Servers, x)
@@ -218,7 +218,7 @@ lines:
 	hoistCommonCheck(d)
 	if c.portless {
 		r.fail(b.place, fmt.Sprintf("%s=%s: its servers have no port to check", b.key, b.value),
-			fmt.Sprintf("checkport = 80, indented below %s=%s; or service = http, which has a usual port", b.key, b.value))
+			fmt.Sprintf("add checkport = 80, indented below %s=%s; or service = http, which has a usual port", b.key, b.value))
 	}
 }
 
@@ -244,8 +244,8 @@ func (r *reader) applySchedulerFlags(b *block, d *config.Director) {
 		of, _, named := strings.Cut(f, "-")
 		if named && of != "flag" && of != d.Scheduler {
 			r.fail(b.placeOf("schedflags"),
-				fmt.Sprintf("schedflags: %s is a flag of the scheduler %s, and this one is %s", f, of, d.Scheduler),
-				"scheduler = "+of)
+				fmt.Sprintf("schedflags: %s is a flag of the scheduler %s, but this one is %s", f, of, d.Scheduler),
+				"use scheduler = "+of)
 			continue
 		}
 		name := schedulerFlags[f]
@@ -271,13 +271,13 @@ func (r *reader) applyNetmask(b *block, d *config.Director) {
 	}
 	at := b.placeOf("netmask")
 	if d.Persistence == 0 {
-		r.warn(at, "netmask has no effect without persistent", "persistent = 600")
+		r.warn(at, "netmask has no effect without persistent", "use persistent = 600")
 		return
 	}
 	if d.Virtual[0].Is6() {
 		n, err := strconv.Atoi(b.netmask)
 		if err != nil || n < 1 || n > 128 {
-			r.fail(at, fmt.Sprintf("netmask = %s is not the length of an IPv6 prefix", b.netmask), "netmask = 64")
+			r.fail(at, fmt.Sprintf("netmask = %s is not the length of an IPv6 prefix", b.netmask), "use netmask = 64")
 		} else if n < 128 {
 			d.PersistenceBits = n
 		}
@@ -285,14 +285,14 @@ func (r *reader) applyNetmask(b *block, d *config.Director) {
 	}
 	a, err := netip.ParseAddr(b.netmask)
 	if err != nil || !a.Is4() {
-		r.fail(at, fmt.Sprintf("netmask = %s is not a netmask", b.netmask), "netmask = 255.255.255.0")
+		r.fail(at, fmt.Sprintf("netmask = %s is not a netmask", b.netmask), "use netmask = 255.255.255.0")
 		return
 	}
 	mask := binary.BigEndian.Uint32(a.AsSlice())
 	ones := bits.LeadingZeros32(^mask)
 	if ones == 0 || bits.OnesCount32(mask) != ones {
-		r.fail(at, fmt.Sprintf("netmask = %s is not a netmask: its ones have to come first", b.netmask),
-			"netmask = 255.255.255.0")
+		r.fail(at, fmt.Sprintf("netmask = %s is not a netmask: its bits must be contiguous", b.netmask),
+			"use netmask = 255.255.255.0")
 	} else if ones < 32 {
 		d.PersistenceBits = ones
 	}

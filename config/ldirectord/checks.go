@@ -97,8 +97,8 @@ func (r *reader) newCheckBuilder(b *block, v config.Virtual) *checkBuilder {
 	case "connect":
 		if v.Protocol == "udp" {
 			r.warnOnce(b.placeOf("checktype"),
-				"a server of a udp service cannot be connected to: it is pinged, as ldirectord did",
-				"checktype = ping is equivalent; checktype = negotiate with a service asks the server itself")
+				"a udp service cannot be checked by connecting: its servers are pinged, as ldirectord did",
+				"use checktype = ping for the same effect, or checktype = negotiate with a service to query the server itself")
 			c.usePing()
 		} else {
 			c.pool.Type = config.CheckTCP
@@ -124,8 +124,8 @@ func (r *reader) newCheckBuilder(b *block, v config.Virtual) *checkBuilder {
 }
 
 const (
-	warnCheckcountUnused = "checkcount has no effect on checks that are not of the type ping"
-	fixUseFailurecount   = "failurecount = 2 takes a server out after two failed checks"
+	warnCheckcountUnused = "checkcount affects only ping checks"
+	fixUseFailurecount   = "use failurecount = 2 to remove a server after two failed checks"
 )
 
 // placeOf returns the place of a directive in the block, or else of the block.
@@ -164,7 +164,7 @@ func (c *checkBuilder) useExternal(kind string) {
 		c.pool.Type = config.CheckOn
 		c.warn(c.b.placeOf("checktype"),
 			fmt.Sprintf("checktype = %s without checkcommand: its servers are always up (ldirectord ran /bin/true)", kind),
-			"checkcommand = /path/of/the/program")
+			"add checkcommand = /path/of/the/program")
 		return
 	}
 	// ldirectord ran it as root, and the program may rely on that.
@@ -178,9 +178,9 @@ func (c *checkBuilder) useExternal(kind string) {
 	}
 	if kind == "external-perl" {
 		c.pool.Command = append([]string{"/usr/bin/perl"}, c.b.command...)
-		c.warnOnce(c.b.placeOf("checktype"), "external-perl: the file is run by /usr/bin/perl in a process of its own, "+
-			"with the same arguments, and has to end with exit 0 when the server works; ldirectord ran it within itself",
-			"checktype = external with a program")
+		c.warnOnce(c.b.placeOf("checktype"), "external-perl: /usr/bin/perl runs the file in a separate process with the same arguments, "+
+			"and it must exit 0 if the server is healthy; ldirectord ran it in-process",
+			"use checktype = external with a program")
 	}
 }
 
@@ -199,30 +199,30 @@ func (c *checkBuilder) useNegotiate(connect time.Duration) []string {
 		c.pool.Type = config.CheckOn
 		if b.service == "" && c.service != "" {
 			c.warn(b.place, fmt.Sprintf("no service is known for %s, so its servers are never checked and always up, as with ldirectord", c.v),
-				"checktype = connect, or service = and the protocol they speak; service = none silences this warning")
+				"use checktype = connect, or set service to their protocol; service = none silences this warning")
 		}
 		return nil
 	case c.service == "oracle":
 		c.pool.Timeout = connect
 		c.warn(b.placeOf("service"), fmt.Sprintf("%s=%s: Oracle is checked by connecting only: there is no free client for it", b.key, b.value),
-			"checktype = external, and a checkcommand that runs sqlplus and ends with 0 when the database works")
+			"use checktype = external with a checkcommand that runs sqlplus and exits 0 if the database is healthy")
 		return nil
 	case c.service == "none":
 		c.pool.Type = config.CheckTCP
 		c.pool.Timeout = connect
 		c.warn(b.placeOf("checktype"),
-			fmt.Sprintf("checktype = %d: nothing is to be negotiated with service none, so all probes connect; every %s was a success without one",
-				b.connects, ordinal(b.connects+1)), "checktype = connect")
+			fmt.Sprintf("checktype = %d: service none has nothing to negotiate, so all probes connect; in ldirectord every %s succeeded without a check",
+				b.connects, ordinal(b.connects+1)), "use checktype = connect")
 		return nil
 	}
 	c.pool.Connects = b.connects
 	if b.connects > 0 && s.check == config.CheckRadius {
 		c.pool.Connects = 0
-		c.warn(b.placeOf("checktype"), "a radius server cannot be connected to: every probe negotiates",
-			"checktype = negotiate")
+		c.warn(b.placeOf("checktype"), "a radius server cannot be checked by connecting: every probe negotiates",
+			"use checktype = negotiate")
 	} else if b.connects > 0 && connect != c.pool.Timeout {
 		c.warn(b.placeOf("checktype"),
-			fmt.Sprintf("all probes have the timeout of the negotiation, %s; ldirectord gave those that only connect %s",
+			fmt.Sprintf("all probes use the negotiate timeout, %s; ldirectord used %s for connect probes",
 				config.FormatDuration(c.pool.Timeout), config.FormatDuration(connect)), "")
 	}
 	c.setParameters()
@@ -242,13 +242,14 @@ func (c *checkBuilder) setParameters() {
 		k.Path = "/"
 		if b.method == "HEAD" && b.receive != nil && *b.receive != "" {
 			c.fail(b.placeOf("httpmethod"),
-				"httpmethod = HEAD gets no text in which receive could be found: no server would ever be up",
-				"httpmethod = GET, or take receive out")
+				"httpmethod = HEAD returns no body for receive to match: no server would ever be up",
+				"use httpmethod = GET, or remove receive")
 		}
 	case config.CheckFTP:
 		k.Login, k.Password = cmp.Or(b.login, "anonymous"), cmp.Or(b.password, "ldirectord@localhost")
 		if b.request == nil {
-			c.warnOnce(b.place, "an ftp check without request only logs in; ldirectord fetched / and always marked such a server down", `request = "file"`)
+			c.warnOnce(b.place, "an ftp check without request only logs in; ldirectord fetched / and always marked such a server down",
+				`add request = "file"`)
 		}
 	case config.CheckDNS:
 		c.warnDNSDifferences()
@@ -261,7 +262,7 @@ func (c *checkBuilder) setParameters() {
 		k.Password = b.password
 		if b.login != "" && b.password == "" {
 			k.Login = ""
-			c.warn(b.placeOf("login"), "login has no effect without passwd: the server is asked anonymously, as with ldirectord", `passwd = "…"`)
+			c.warn(b.placeOf("login"), "login has no effect without passwd: the check is anonymous, as with ldirectord", `add passwd = "…"`)
 		}
 	case config.CheckPOP, config.CheckPOPS, config.CheckIMAP, config.CheckIMAPS:
 		k.Login = b.login
@@ -280,7 +281,7 @@ func (c *checkBuilder) setParameters() {
 	}
 	if k.Login == "" && k.Password != "" {
 		k.Password = ""
-		c.warn(b.placeOf("passwd"), "passwd has no effect without login", `login = "…"`)
+		c.warn(b.placeOf("passwd"), "passwd has no effect without login", `add login = "…"`)
 	}
 	c.setRequestAndReceive()
 }
@@ -289,17 +290,17 @@ func (c *checkBuilder) setParameters() {
 func (c *checkBuilder) warnDNSDifferences() {
 	b := c.b
 	if b.receive == nil || *b.receive == "" {
-		c.warnOnce(b.place, "a dns check without receive takes any answer; ldirectord always marked such a server down",
-			`receive = "10.0.0.7"`)
+		c.warnOnce(b.place, "a dns check without receive accepts any answer; ldirectord always marked such a server down",
+			`use receive = "10.0.0.7"`)
 	}
 	if c.v.Protocol == "tcp" {
 		c.warnOnce(b.place,
-			"a dns check asks over UDP, and over TCP only where the answer does not fit; ldirectord asked the servers of a tcp service over TCP",
-			"checktype = connect checks that they accept connections")
+			"a dns check uses UDP, and TCP only for truncated answers; ldirectord used TCP for the servers of a tcp service",
+			"use checktype = connect to check that they accept connections")
 	}
 	if b.request == nil {
 		c.warnOnce(b.place, "a dns check without request asks for the SOA of the root; ldirectord always marked such a server down",
-			`request = "www.example.com"`)
+			`add request = "www.example.com"`)
 	}
 }
 
@@ -322,11 +323,11 @@ func (c *checkBuilder) setSQLParameters() {
 	k.Database = b.database
 	if b.login == "" {
 		c.fail(b.place, fmt.Sprintf("service %s needs a login: ldirectord marked every server down without one", c.service),
-			`login = "monitor", passwd and request below virtual=; or checktype = connect`)
+			`add login = "monitor", passwd and request below virtual=; or checktype = connect`)
 	}
 	if b.request == nil {
-		c.fail(b.place, fmt.Sprintf("service %s needs a request, a query that gives a row: ldirectord marked every server down without one", c.service),
-			`request = "SELECT 1"; or checktype = connect`)
+		c.fail(b.place, fmt.Sprintf("service %s needs a request, a query that returns a row: ldirectord marked every server down without one", c.service),
+			`add request = "SELECT 1"; or checktype = connect`)
 	}
 }
 
@@ -372,15 +373,15 @@ func (c *checkBuilder) setURL(k *config.HealthCheck, l *line, request string) {
 	if !strings.Contains(request, "://") {
 		k.Path = "/" + strings.TrimPrefix(request, "/")
 		if strings.ContainsAny(request, " \t") {
-			c.fail(l.place, fmt.Sprintf("the path %q of a request has spaces in it", request), "%20 for a space")
+			c.fail(l.place, fmt.Sprintf("the request path %q contains spaces", request), "use %20 for a space")
 		}
 		return
 	}
 	u, err := url.Parse(request)
 	isWebURL := err == nil && (u.Scheme == "http" || u.Scheme == "https")
 	if !isWebURL || u.Hostname() == "" {
-		c.fail(l.place, fmt.Sprintf("request: %q is not the URL of a page", request),
-			`request = "http://www.example.com/alive", or a path: request = "alive"`)
+		c.fail(l.place, fmt.Sprintf("request: %q is not a valid URL", request),
+			`use request = "http://www.example.com/alive", or a path: request = "alive"`)
 		return
 	}
 	k.Path = cmp.Or(u.EscapedPath(), "/")
@@ -392,7 +393,7 @@ func (c *checkBuilder) setURL(k *config.HealthCheck, l *line, request string) {
 	}
 	if c.service == "http_proxy" {
 		if u.Scheme != "http" {
-			c.fail(l.place, "request: a proxy is asked for pages of http only", "request = \"http://"+u.Host+k.Path+"\"")
+			c.fail(l.place, "request: only http URLs can be checked through a proxy", "use request = \"http://"+u.Host+k.Path+"\"")
 		}
 		return // the proxy finds the host
 	}
@@ -402,14 +403,14 @@ func (c *checkBuilder) setURL(k *config.HealthCheck, l *line, request string) {
 	if err != nil {
 		got := c.lookup(u.Hostname())
 		if got.err != nil || len(got.addrs) == 0 {
-			c.fail(l.place, fmt.Sprintf("request: the address of %s is not known: %v", u.Hostname(), got.err),
-				"an address in the URL, and virtualhost = "+u.Hostname())
+			c.fail(l.place, fmt.Sprintf("request: cannot resolve %s: %v", u.Hostname(), got.err),
+				"use an address in the URL, and virtualhost = "+u.Hostname())
 			return
 		}
 		a = got.addrs[0]
 	}
 	if a.Zone() != "" || a.Is4In6() || !usable(a) {
-		c.fail(l.place, fmt.Sprintf("request: %s is not the address of a host", a), "")
+		c.fail(l.place, fmt.Sprintf("request: %s is not a valid host address", a), "")
 		return
 	}
 	k.Address = a
@@ -417,13 +418,13 @@ func (c *checkBuilder) setURL(k *config.HealthCheck, l *line, request string) {
 	if p := u.Port(); p != "" {
 		n, err := strconv.ParseUint(p, 10, 16)
 		if err != nil || n == 0 {
-			c.fail(l.place, fmt.Sprintf("request: %s is not a port", p), "a number from 1 to 65535")
+			c.fail(l.place, fmt.Sprintf("request: %s is not a port", p), "use a number from 1 to 65535")
 			return
 		}
 		k.Port = int(n)
 	}
-	c.warnOnce(l.place, "request is a whole URL: that one page decides the state of every server, as with ldirectord",
-		"a path, request = \"alive\", asks each server itself")
+	c.warnOnce(l.place, "request is a full URL: that one page decides the state of every server, as with ldirectord",
+		"use a path, such as request = \"alive\", to check each server individually")
 }
 
 // setReceive sets the expected reply.
@@ -442,7 +443,7 @@ func (c *checkBuilder) setReceive(k *config.HealthCheck, l *line, receive string
 	}
 	if err != nil {
 		c.fail(l.place, fmt.Sprintf("receive is a Perl regular expression that RE2 does not support: %v", err),
-			"a simpler expression; it may match anywhere in the answer, and most pages have a keyword that shows success")
+			"use a simpler expression; it may match anywhere in the response, so one keyword is usually enough")
 	}
 }
 
@@ -457,7 +458,7 @@ func (c *checkBuilder) setDNSAnswer(k *config.HealthCheck, l *line, receive stri
 	} else {
 		c.warnOnce(l.place, "receive of a dns check is treated as a regular expression; "+
 			"ldirectord compared it with the whole record as it is written, and always marked such a server down",
-			`receive = "10.0.0.7", or "www.example.com"`)
+			`use receive = "10.0.0.7", or "www.example.com"`)
 	}
 }
 
@@ -510,8 +511,8 @@ func (c *checkBuilder) serverCheck(s *realLine, server config.RealServer) *confi
 		own = true
 		if k.Host == "" {
 			k.Host = k.Proxy
-			c.warnOnce(s.line.place, "http_proxy without a whole URL in request asks the proxy for a page of its own",
-				`request = "http://www.example.com/"`)
+			c.warnOnce(s.line.place, "http_proxy without a full URL in request fetches a page from the proxy itself",
+				`use request = "http://www.example.com/"`)
 		}
 		k.Address = netip.Addr{}
 		k.Port = 0
@@ -533,12 +534,12 @@ func (c *checkBuilder) probePort(s *realLine, server config.RealServer) int {
 		return int(usual)
 	case c.v.Mark != 0:
 		c.warnOnce(s.line.place, "a server of a firewall mark has no port that could be checked",
-			fmt.Sprintf("checkport = 80, indented below %s=%s, or a port: real=%s:80 …", c.b.key, c.b.value,
+			fmt.Sprintf("add checkport = 80, indented below %s=%s, or a port: real=%s:80 …", c.b.key, c.b.value,
 				server.Address.Addr()))
 		c.portless = true
 	case usual != 0 && usual != c.v.Address.Port():
 		c.warnOnce(s.line.place, fmt.Sprintf("a server without a port is checked on the virtual service's port %d; ldirectord used port %d, the default for %s",
-			c.v.Address.Port(), usual, c.service), fmt.Sprintf("checkport = %d, if that is intended", usual))
+			c.v.Address.Port(), usual, c.service), fmt.Sprintf("use checkport = %d, if that is intended", usual))
 	}
 	return 0
 }

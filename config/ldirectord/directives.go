@@ -91,8 +91,8 @@ func Directives() (names []string, advice map[string]config.Advice) {
 }
 
 const (
-	mailWhen = "mails are sent while it names running, and not at a start, stop or reload"
-	oldName  = "is the old name of two directives, which ldirectord refuses too"
+	mailWhen = "mail is sent if it includes running, but not on start, stop or reload"
+	oldName  = "is an obsolete name for two directives; ldirectord refuses it too"
 )
 
 // directives lists every directive of ldirectord. The reader itself handles virtual and
@@ -107,32 +107,32 @@ func init() {
 		"real6":    {advice: config.Supported, scope: scopeVirtual, set: addReal},
 
 		"checktimeout": {advice: config.Supported,
-			set: secondsSetter("checktimeout = 5", maxTimeout, func(o *options) *time.Duration { return &o.checkTimeout })},
+			set: secondsSetter("use checktimeout = 5", maxTimeout, func(o *options) *time.Duration { return &o.checkTimeout })},
 		"negotiatetimeout": {
 			advice: config.Supported,
-			set:    secondsSetter("negotiatetimeout = 30", maxTimeout, func(o *options) *time.Duration { return &o.negotiateTimeout }),
+			set:    secondsSetter("use negotiatetimeout = 30", maxTimeout, func(o *options) *time.Duration { return &o.negotiateTimeout }),
 		},
 		"checkinterval": {
 			advice: config.Supported,
-			set:    secondsSetter("checkinterval = 10", maxInterval, func(o *options) *time.Duration { return &o.interval }),
+			set:    secondsSetter("use checkinterval = 10", maxInterval, func(o *options) *time.Duration { return &o.interval }),
 		},
 		"failurecount": {
 			advice: config.Supported,
-			set:    intSetter("failurecount = 1", 1000, func(o *options) *int { return &o.failureCount }),
+			set:    intSetter("use failurecount = 1", 1000, func(o *options) *int { return &o.failureCount }),
 		},
 		"checkcount": {
 			advice: config.Mapped,
-			set:    intSetter("checkcount = 1", 100, func(o *options) *int { return &o.checkCount }),
+			set:    intSetter("use checkcount = 1", 100, func(o *options) *int { return &o.checkCount }),
 		},
 		"timeout": {advice: config.Refused, note: "timeout " + oldName,
-			fix: "checktimeout = 5 for connect, ping and external checks, negotiatetimeout = 30 for the others"},
+			fix: "use checktimeout = 5 for connect, ping and external checks, negotiatetimeout = 30 for the others"},
 		"connecttimeout": {advice: config.Refused, note: "connecttimeout " + oldName,
-			fix: "checktimeout = 5 for connect, ping and external checks, negotiatetimeout = 30 for the others"},
+			fix: "use checktimeout = 5 for connect, ping and external checks, negotiatetimeout = 30 for the others"},
 
 		"quiescent": {advice: config.Supported, set: boolSetter(func(o *options) **bool { return &o.quiescent })},
 		"readdquiescent": {
 			advice: config.Ignored,
-			note:   "a server that was removed from the table by hand is put back, with the weight its check gives it",
+			note:   "a server that was removed from the table manually is put back, with the weight its check gives it",
 			set:    validateOnly(parseYesNo),
 		},
 		"cleanstop": {advice: config.Supported, set: boolSetter(func(o *options) **bool { return &o.cleanstop })},
@@ -164,11 +164,11 @@ func init() {
 		"supervised": {
 			advice: config.Ignored,
 			scope:  scopeGlobal,
-			note:   "no program of its own runs for this file",
+			note:   "Haven runs no separate process for this file",
 			set:    setSupervised,
 		},
 		"fork": {advice: config.Ignored, scope: scopeGlobal,
-			note: "all servers are checked at the same time anyway", set: func(v *value) { v.o.fork, _ = parseYesNo(v) }},
+			note: "all servers are always checked concurrently", set: func(v *value) { v.o.fork, _ = parseYesNo(v) }},
 		"execute": {advice: config.Mapped, scope: scopeGlobal, set: setExecute},
 
 		"emailalert": {advice: config.Supported, set: setMailTo},
@@ -180,14 +180,14 @@ func init() {
 		"emailalertfreq":   {advice: config.Supported, set: setRepeat},
 		"emailalertstatus": {advice: config.Mapped, note: mailWhen, set: setMailOn},
 		"smtp":             {advice: config.Supported, set: mailSetter(func(m *Mail) *string { return &m.SMTP })},
-		"servicename": {advice: config.Ignored, scope: scopeVirtual, note: "it was for the text of mails",
+		"servicename": {advice: config.Ignored, scope: scopeVirtual, note: "it was only used in the text of emails",
 			set: mailSetter(func(m *Mail) *string { return &m.Service })},
-		"comment": {advice: config.Ignored, scope: scopeVirtual, note: "it was for the text of mails",
+		"comment": {advice: config.Ignored, scope: scopeVirtual, note: "it was only used in the text of emails",
 			set: mailSetter(func(m *Mail) *string { return &m.Comment })},
 		"monitorfile": {
 			advice: config.Ignored,
 			scope:  scopeVirtual,
-			note:   "not every check is written to a file: the journal logs changes, and haven ipvs status shows the current state",
+			note:   "individual checks are not logged: the journal records changes, and haven ipvs status shows the current state",
 		},
 
 		"checktype": {advice: config.Supported, scope: scopeVirtual, set: setChecktype},
@@ -200,7 +200,7 @@ func init() {
 		"checkport": {
 			advice: config.Supported,
 			scope:  scopeVirtual,
-			set:    intSetter("checkport = 80", 65535, func(o *options) *int { return &o.checkPort }),
+			set:    intSetter("use checkport = 80", 65535, func(o *options) *int { return &o.checkPort }),
 		},
 		"request": {
 			advice: config.Supported,
@@ -249,7 +249,7 @@ func init() {
 		"scheduler":  {advice: config.Supported, scope: scopeVirtual, set: setScheduler},
 		"schedflags": {advice: config.Supported, scope: scopeVirtual, set: setFlags},
 		"persistent": {advice: config.Supported, scope: scopeVirtual,
-			set: secondsSetter("persistent = 600", maxPersistence, func(o *options) *time.Duration { return &o.persistent })},
+			set: secondsSetter("use persistent = 600", maxPersistence, func(o *options) *time.Duration { return &o.persistent })},
 		"netmask":  {advice: config.Supported, scope: scopeVirtual, set: func(v *value) { v.o.netmask = v.text }},
 		"protocol": {advice: config.Supported, scope: scopeVirtual, set: setProtocol},
 		"ops": {
@@ -268,12 +268,12 @@ func (r *reader) applyDirective(o *options, l *line, to *block) {
 		r.reportUnknown(l)
 		return
 	case to != nil && d.scope == scopeGlobal:
-		r.fail(l.place, fmt.Sprintf("%s is for the whole file and is not allowed in a virtual service", l.key),
+		r.fail(l.place, fmt.Sprintf("%s is a global directive and is not allowed in a virtual service", l.key),
 			"put it in the first column, above the first virtual=")
 		return
 	case to == nil && d.scope == scopeVirtual:
-		r.fail(l.place, fmt.Sprintf("%s belongs to a virtual service, and there is no virtual= above it", l.key),
-			fmt.Sprintf("virtual=ADDRESS:PORT in the first column, and %s= below it, indented by four spaces", l.key))
+		r.fail(l.place, fmt.Sprintf("%s belongs to a virtual service, but there is no virtual= above it", l.key),
+			fmt.Sprintf("add virtual=ADDRESS:PORT in the first column, and %s= below it, indented by four spaces", l.key))
 		return
 	case d.advice == config.Refused:
 		r.fail(l.place, d.note, d.fix)
@@ -281,7 +281,7 @@ func (r *reader) applyDirective(o *options, l *line, to *block) {
 	}
 
 	if l.hasTrailingComment && to == nil {
-		r.warnOnce(l.place, "the comment after the value is cut off; ldirectord did not in lines for the whole file", "")
+		r.warnOnce(l.place, "the comment after the value is removed; ldirectord kept it in global directives", "")
 	}
 	v := &value{reader: r, line: l, o: o, block: to}
 	if !v.parse(d) {
@@ -292,7 +292,7 @@ func (r *reader) applyDirective(o *options, l *line, to *block) {
 	}
 	if before := o.at[l.key]; before != nil && !strings.HasPrefix(l.key, "real") {
 		r.warn(l.place, fmt.Sprintf("%s is already in line %d; this line overrides it", l.key, before.number),
-			"take one of the two out")
+			"remove one of the two")
 	}
 	o.at[l.key] = l
 	if d.advice == config.Ignored {
@@ -310,25 +310,25 @@ func (v *value) parse(d directive) bool {
 	case !l.hasEquals && l.key == "supervised": // the only directive that needs no value
 		v.text = "yes"
 	case !l.hasEquals:
-		r.fail(l.place, l.key+" has no =", l.key+" = VALUE")
+		r.fail(l.place, l.key+" has no =", "use "+l.key+" = VALUE")
 		return false
 	case l.value == "":
-		r.fail(l.place, l.key+" has no value", cmp.Or(d.fix, "give it one, or remove the line"))
+		r.fail(l.place, l.key+" has no value", cmp.Or(d.fix, "add a value, or remove the line"))
 		return false
 	case strings.HasPrefix(l.key, "real"), strings.HasPrefix(l.key, "fallback") && l.key != "fallbackcommand":
 		v.text = l.value // has quotes and spaces of its own
 	default:
 		text, ok := unquote(l.value)
 		if !ok {
-			r.fail(l.place, fmt.Sprintf("the quotes of %s are not in pairs around all of its value", l.key),
-				fmt.Sprintf(`%s = "…"`, l.key))
+			r.fail(l.place, fmt.Sprintf("the quotes of %s do not enclose its whole value", l.key),
+				fmt.Sprintf(`use %s = "…"`, l.key))
 			return false
 		}
 		if d.quoted && !strings.HasPrefix(l.value, `"`) {
 			r.warnOnce(l.place, fmt.Sprintf("%s without quotes is accepted; ldirectord refused it", l.key), "")
 		}
 		if strings.Contains(text, `\"`) && l.key != "receive" {
-			r.warnOnce(l.place, `a \ before a quote belongs to the value, here as in ldirectord: quotes within quotes need none`, "")
+			r.warnOnce(l.place, "a \\ before a quote is part of the value, as in ldirectord: inner quotes need no escaping", "")
 		}
 		v.text = text
 	}
@@ -338,15 +338,15 @@ func (v *value) parse(d directive) bool {
 // reportUnknown reports an unknown directive and suggests a similar one.
 func (r *reader) reportUnknown(l *line) {
 	names, _ := Directives()
-	fix := "the directives are in /usr/share/doc/haven/reference/ldirectord.md; # makes the line a comment"
+	fix := "see /usr/share/doc/haven/reference/ldirectord.md for the directives, or comment the line out with #"
 	word, rest := l.key, ""
 	if i := strings.IndexAny(word, " \t"); i > 0 {
 		word, rest = word[:i], strings.TrimSpace(word[i:])
 	}
 	if near := config.Nearest(word, names); near != "" {
-		fix = near + " = …"
+		fix = "use " + near + " = …"
 		if !l.hasEquals && near != "passwd" && near != "secret" {
-			fix = truncate(near + " = " + rest)
+			fix = truncate("use " + near + " = " + rest)
 		}
 	}
 	what := fmt.Sprintf("%q is not a directive of ldirectord.cf", word)
@@ -390,7 +390,7 @@ func (v *value) number(limit int, what string) (int, bool) {
 		v.fail(v.place, fmt.Sprintf("%s = %s is not a number", v.key, v.text), fmt.Sprintf("%s from 1 to %d", what, limit))
 	default:
 		v.fail(v.place, fmt.Sprintf("%s = %s is not a number; ldirectord took its first digits", v.key, v.text),
-			fmt.Sprintf("%s = %s, if that is intended", v.key, digits))
+			fmt.Sprintf("use %s = %s, if that is intended", v.key, digits))
 	}
 	return 0, false
 }
@@ -429,10 +429,10 @@ func parseYesNo(v *value) (yes, ok bool) {
 	}
 	switch strings.ToLower(v.text) {
 	case "yes", "no":
-		v.warnOnce(v.place, "yes and no are taken in any case; ldirectord accepted only lower case", "")
+		v.warnOnce(v.place, "yes and no are case-insensitive; ldirectord accepted only lower case", "")
 		return strings.EqualFold(v.text, "yes"), true
 	}
-	v.fail(v.place, fmt.Sprintf("%s = %s is neither yes nor no", v.key, v.text), v.key+" = yes, or no")
+	v.fail(v.place, fmt.Sprintf("%s = %s is neither yes nor no", v.key, v.text), "use "+v.key+" = yes or no")
 	return false, false
 }
 
@@ -464,13 +464,13 @@ func programSetter(name string, field func(*options) *[]string) func(*value) {
 	return func(v *value) {
 		words := strings.Fields(v.text)
 		if len(words) == 0 {
-			v.fail(v.place, name+" names no program", name+` = "/path/of/the/program"`)
+			v.fail(v.place, name+" specifies no command", "use "+name+` = "/path/of/the/program"`)
 			return
 		}
 		if !path.IsAbs(words[0]) {
 			v.warn(v.place, fmt.Sprintf("%s: %s is not an absolute path: it is searched in the daemon's PATH",
 				name, words[0]),
-				fmt.Sprintf("%s = /path/of/%s", name, path.Base(words[0])))
+				fmt.Sprintf("use %s = /path/of/%s", name, path.Base(words[0])))
 			words = append([]string{envCommand}, words...)
 		}
 		*field(v.o) = words
@@ -480,17 +480,17 @@ func programSetter(name string, field func(*options) *[]string) func(*value) {
 func setExecute(v *value) {
 	words := strings.Fields(v.text)
 	if len(words) == 0 {
-		v.fail(v.place, "execute names no file", "remove the line")
+		v.fail(v.place, "execute specifies no file", "remove the line")
 		return
 	}
-	v.warn(v.place, fmt.Sprintf("execute started another ldirectord for %s, and Haven runs none: the services of that file are missing", v.text),
-		fmt.Sprintf("ldirectord::%s in the group's line too", words[0]))
+	v.warn(v.place, fmt.Sprintf("execute started another ldirectord for %s, which Haven does not do: the services of that file are missing", v.text),
+		fmt.Sprintf("add ldirectord::%s to the group's line", words[0]))
 }
 
 func setMaintenance(v *value) {
 	if !path.IsAbs(v.text) {
 		v.fail(v.place, fmt.Sprintf("maintenancedir: %s is not an absolute path", v.text),
-			"maintenancedir = /etc/ha.d/maintenance")
+			"use maintenancedir = /etc/ha.d/maintenance")
 		return
 	}
 	v.o.maintenance = path.Clean(v.text)
@@ -503,8 +503,8 @@ func mailSetter(field func(*Mail) *string) func(*value) {
 func setMailTo(v *value) {
 	for _, a := range strings.FieldsFunc(v.text, func(c rune) bool { return c == ',' || c == ' ' || c == '\t' }) {
 		if at := strings.LastIndexByte(a, '@'); at == 0 || at == len(a)-1 {
-			v.fail(v.place, fmt.Sprintf("emailalert: %q is not a mail address", a),
-				"emailalert = ops@example.org, admin@example.org")
+			v.fail(v.place, fmt.Sprintf("emailalert: %q is not a valid email address", a),
+				"use emailalert = ops@example.org, admin@example.org")
 			return
 		}
 		v.o.mail.To = append(v.o.mail.To, a)
@@ -514,7 +514,7 @@ func setMailTo(v *value) {
 func setRepeat(v *value) {
 	var d time.Duration
 	if v.text != "0" {
-		n, ok := v.number(maxRepeat, "emailalertfreq = 3600: whole seconds, 0 for one mail only, or")
+		n, ok := v.number(maxRepeat, "use emailalertfreq = 3600: whole seconds, 0 for a single email, or")
 		if !ok {
 			return
 		}
@@ -539,7 +539,7 @@ func setMailOn(v *value) {
 			}
 		default:
 			v.fail(v.place, fmt.Sprintf("emailalertstatus: %q is not a state", w),
-				"all, none, or some of starting, running, stopping, reloading separated by commas")
+				"use all, none, or some of starting, running, stopping, reloading separated by commas")
 			return
 		}
 	}
@@ -556,14 +556,14 @@ func setChecktype(v *value) {
 		return
 	}
 	if leadingDigits.MatchString(v.text) {
-		if n, ok := v.number(1000, "checktype = 3, connects between two negotiations, a number"); ok {
+		if n, ok := v.number(1000, "use checktype = 3, connects between two negotiations, a number"); ok {
 			v.o.checktype = "negotiate"
 			v.o.connects = n
 		}
 		return
 	}
-	v.fail(v.place, fmt.Sprintf("checktype = %s is not a type of check", v.text),
-		"connect, negotiate, ping, external, external-perl, on, off, or a number of connects between two negotiations")
+	v.fail(v.place, fmt.Sprintf("checktype = %s is not a valid check type", v.text),
+		"use connect, negotiate, ping, external, external-perl, on, off, or a number of connects between two negotiations")
 }
 
 func setService(v *value) {
@@ -573,7 +573,7 @@ func setService(v *value) {
 			names = append(names, name)
 		}
 		slices.Sort(names)
-		v.fail(v.place, fmt.Sprintf("service = %s is not a known service", v.text), "one of "+strings.Join(names, ", "))
+		v.fail(v.place, fmt.Sprintf("service = %s is not a known service", v.text), "use one of "+strings.Join(names, ", "))
 		return
 	}
 	v.o.service = v.text
@@ -582,7 +582,7 @@ func setService(v *value) {
 func setMethod(v *value) {
 	m := strings.ToUpper(v.text)
 	if m != "GET" && m != "HEAD" {
-		v.fail(v.place, fmt.Sprintf("httpmethod = %s is neither GET nor HEAD", v.text), "httpmethod = GET")
+		v.fail(v.place, fmt.Sprintf("httpmethod = %s is neither GET nor HEAD", v.text), "use httpmethod = GET")
 		return
 	}
 	v.o.method = m
@@ -590,7 +590,7 @@ func setMethod(v *value) {
 
 func setHost(v *value) {
 	if strings.ContainsAny(v.text, " \t/\"") {
-		v.fail(v.place, fmt.Sprintf("virtualhost = %s is not a host name", v.text), "virtualhost = www.example.com")
+		v.fail(v.place, fmt.Sprintf("virtualhost = %s is not a host name", v.text), "use virtualhost = www.example.com")
 		return
 	}
 	v.o.host = v.text
@@ -601,7 +601,7 @@ var schedulers = []string{"rr", "wrr", "lc", "wlc", "lblc", "lblcr", "dh", "sh",
 func setScheduler(v *value) {
 	if !slices.Contains(schedulers, v.text) {
 		v.fail(v.place, fmt.Sprintf("scheduler = %s is not a kernel scheduler", v.text),
-			"one of "+strings.Join(schedulers, ", "))
+			"use one of "+strings.Join(schedulers, ", "))
 		return
 	}
 	v.o.scheduler = v.text
@@ -623,7 +623,7 @@ func setFlags(v *value) {
 	for w := range strings.SplitSeq(strings.ReplaceAll(v.text, " ", ""), ",") {
 		if schedulerFlags[w] == "" {
 			v.fail(v.place, fmt.Sprintf("schedflags: %q is not a scheduler flag", w),
-				"sh-fallback, sh-port, mh-fallback, mh-port, flag-1, flag-2 or flag-3, separated by commas")
+				"use sh-fallback, sh-port, mh-fallback, mh-port, flag-1, flag-2 or flag-3, separated by commas")
 			return
 		}
 		v.o.flags = append(v.o.flags, w)
@@ -635,10 +635,10 @@ func setProtocol(v *value) {
 	case "tcp", "udp", "fwm":
 		v.o.protocol = v.text
 	case "sctp":
-		v.fail(v.place, "protocol = sctp: ldirectord has no sctp, and an ldirectord.cf cannot ask for it",
-			`[ipvs.NAME] with virtual = "10.0.0.100:3868/sctp" in haven.toml`)
+		v.fail(v.place, "protocol = sctp is not supported in an ldirectord.cf",
+			`use [ipvs.NAME] with virtual = "10.0.0.100:3868/sctp" in haven.toml`)
 	default:
-		v.fail(v.place, fmt.Sprintf("protocol = %s is none of tcp, udp and fwm", v.text), "protocol = tcp, or leave it out")
+		v.fail(v.place, fmt.Sprintf("protocol = %s is none of tcp, udp and fwm", v.text), "use protocol = tcp, or remove it")
 	}
 }
 

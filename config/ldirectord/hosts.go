@@ -45,16 +45,16 @@ func (r *reader) resolveHost(l *line, text string, ipv6 bool) (netip.Addr, bool)
 	if a, err := netip.ParseAddr(text); err == nil {
 		switch {
 		case a.Zone() != "" || a.Is4In6():
-			r.fail(l.place, fmt.Sprintf("%s: %s is not an address that IPVS takes", l.key, text),
-				"an address without a zone, IPv4 not in IPv6's form")
+			r.fail(l.place, fmt.Sprintf("%s: IPVS does not accept the address %s", l.key, text),
+				"use an address without a zone, and no IPv4-mapped IPv6 address")
 		case !usable(a):
-			r.fail(l.place, fmt.Sprintf("%s: %s is not the address of a host", l.key, text), "an address that one host has")
+			r.fail(l.place, fmt.Sprintf("%s: %s is not a valid host address", l.key, text), "use a unicast address")
 		case a.Is6() && !ipv6:
-			r.fail(l.place, fmt.Sprintf("%s=%s: an IPv6 address belongs to %s6", l.key, l.value, l.key),
-				fmt.Sprintf("%s6=%s", l.key, bracketed(l.value, text)))
+			r.fail(l.place, fmt.Sprintf("%s=%s: an IPv6 address requires %s6", l.key, l.value, l.key),
+				fmt.Sprintf("use %s6=%s", l.key, bracketed(l.value, text)))
 		case a.Is4() && ipv6:
 			r.fail(l.place, fmt.Sprintf("%s=%s: an IPv4 address in a line for IPv6", l.key, l.value),
-				strings.TrimSuffix(l.key, "6")+"="+l.value)
+				"use "+strings.TrimSuffix(l.key, "6")+"="+l.value)
 		default:
 			return a, true
 		}
@@ -62,17 +62,17 @@ func (r *reader) resolveHost(l *line, text string, ipv6 bool) (netip.Addr, bool)
 	}
 
 	if dotted.MatchString(text) || !isHostName(text) {
-		example := "10.0.0.21:80, or a name of /etc/hosts"
+		example := "use 10.0.0.21:80, or a name from /etc/hosts"
 		if ipv6 {
-			example = "[2001:db8::21]:80"
+			example = "use [2001:db8::21]:80"
 		}
 		r.fail(l.place, fmt.Sprintf("%s: %q is neither an %s address nor a host name", l.key, text, family(ipv6)), example)
 		return netip.Addr{}, false
 	}
 	got := r.lookup(text)
 	if got.err != nil {
-		r.fail(l.place, fmt.Sprintf("%s: the address of %s is not known: %v", l.key, text, got.err),
-			fmt.Sprintf("an address instead of the name, or a line in /etc/hosts on every node: ADDRESS %s", text))
+		r.fail(l.place, fmt.Sprintf("%s: cannot resolve %s: %v", l.key, text, got.err),
+			fmt.Sprintf("use an address instead of the name, or a line in /etc/hosts on every node: ADDRESS %s", text))
 		return netip.Addr{}, false
 	}
 	addrs := slices.DeleteFunc(slices.Clone(got.addrs), func(a netip.Addr) bool {
@@ -80,12 +80,12 @@ func (r *reader) resolveHost(l *line, text string, ipv6 bool) (netip.Addr, bool)
 	})
 	if len(addrs) == 0 {
 		r.fail(l.place, fmt.Sprintf("%s: %s has no %s address", l.key, text, family(ipv6)),
-			fmt.Sprintf("an address instead of the name, or a line in /etc/hosts on every node: ADDRESS %s", text))
+			fmt.Sprintf("use an address instead of the name, or a line in /etc/hosts on every node: ADDRESS %s", text))
 		return netip.Addr{}, false
 	}
 	if len(addrs) > 1 {
-		r.warn(l.place, fmt.Sprintf("%s: %s has %d %s addresses: %s is taken, the lowest, so that all nodes take the same",
-			l.key, text, len(addrs), family(ipv6), addrs[0]), "the address instead of the name")
+		r.warn(l.place, fmt.Sprintf("%s: %s has %d %s addresses: the lowest, %s, is used so that all nodes agree",
+			l.key, text, len(addrs), family(ipv6), addrs[0]), "use the address instead of the name")
 	}
 	return addrs[0], true
 }
@@ -112,7 +112,7 @@ func (r *reader) lookup(name string) lookupResult {
 	var a lookupResult
 	switch {
 	case r.ctx.Err() != nil:
-		a.err = fmt.Errorf("all names together took longer than %s", resolveTimeout)
+		a.err = fmt.Errorf("name resolution timed out after %s", resolveTimeout)
 	default:
 		a.addrs, a.err = r.resolver.Resolve(r.ctx, name)
 		a.addrs = slices.Clone(a.addrs)
@@ -132,7 +132,7 @@ func (r *reader) parsePort(l *line, text string) (uint16, bool) {
 		n, err := strconv.ParseUint(text, 10, 16)
 		if err != nil || n == 0 {
 			r.fail(l.place, fmt.Sprintf("%s: %s is not a port", l.key, text),
-				"a number from 1 to 65535, or the name of a service")
+				"use a number from 1 to 65535, or the name of a service")
 			return 0, false
 		}
 		return uint16(n), true
@@ -148,8 +148,8 @@ func (r *reader) parsePort(l *line, text string) (uint16, bool) {
 			return uint16(n), true
 		}
 	}
-	r.fail(l.place, fmt.Sprintf("%s: %q is neither the number of a port nor the name of a service", l.key, text),
-		"a number from 1 to 65535")
+	r.fail(l.place, fmt.Sprintf("%s: %q is neither a port number nor a service name", l.key, text),
+		"use a number from 1 to 65535")
 	return 0, false
 }
 
@@ -159,26 +159,26 @@ func (r *reader) splitHostPort(l *line, text string) (host, port string, ok bool
 		host, port, ok = strings.Cut(rest, "]")
 		validSuffix := port == "" || (strings.HasPrefix(port, ":") && port != ":")
 		if !ok || host == "" || !validSuffix {
-			r.fail(l.place, fmt.Sprintf("%s: %q is not [ADDRESS]:PORT", l.key, text), l.key+"=[2001:db8::21]:80")
+			r.fail(l.place, fmt.Sprintf("%s: %q is not [ADDRESS]:PORT", l.key, text), "use "+l.key+"=[2001:db8::21]:80")
 			return "", "", false
 		}
 		if a, err := netip.ParseAddr(host); err == nil && a.Is4() {
 			r.fail(l.place, fmt.Sprintf("%s: the IPv4 address %s is in brackets, which are for IPv6", l.key, a),
-				strings.Replace(l.key+"="+l.value, "["+host+"]", host, 1))
+				strings.Replace("use "+l.key+"="+l.value, "["+host+"]", host, 1))
 			return "", "", false
 		}
 		return host, strings.TrimPrefix(port, ":"), true
 	}
 	if _, err := netip.ParseAddr(text); err == nil && strings.Contains(text, ":") {
 		r.fail(l.place, fmt.Sprintf("%s: the IPv6 address %s needs brackets", l.key, text),
-			fmt.Sprintf("%s6=[%s]:80", strings.TrimSuffix(l.key, "6"), text))
+			fmt.Sprintf("use %s6=[%s]:80", strings.TrimSuffix(l.key, "6"), text))
 		return "", "", false
 	}
 	host, port, found := strings.Cut(text, ":")
 	emptyPort := found && port == ""
 	if host == "" || emptyPort || strings.Contains(port, ":") {
 		r.fail(l.place, fmt.Sprintf("%s: %q is not HOST:PORT", l.key, text),
-			strings.TrimSuffix(l.key, "6")+"=10.0.0.21:80, or "+strings.TrimSuffix(l.key, "6")+"6=[2001:db8::21]:80")
+			"use "+strings.TrimSuffix(l.key, "6")+"=10.0.0.21:80, or "+strings.TrimSuffix(l.key, "6")+"6=[2001:db8::21]:80")
 		return "", "", false
 	}
 	return host, port, true

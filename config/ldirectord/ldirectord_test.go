@@ -157,7 +157,7 @@ func checkDirectors(t *testing.T, f *File) {
 	}
 	mistakes, _ := haventoml.Validate(&c, config.Nowhere)
 	for _, m := range mistakes {
-		if strings.Contains(m.What, "is one of its virtual addresses") {
+		if strings.Contains(m.What, "is one of its virtual IPs") {
 			continue // the kernel treats this server as the local node, as ldirectord did
 		}
 		if strings.Contains(m.What, "director \"d") || strings.Contains(m.What, "server") || strings.Contains(m.What, "virtual") {
@@ -364,7 +364,7 @@ func TestResolver(t *testing.T) {
 		if took := time.Since(begin); took != 5*time.Second || s.asked != 1 {
 			t.Errorf("took %s and asked %d times", took, s.asked)
 		}
-		if err == nil || !strings.Contains(err.Error(), "all names together took longer than 5s") {
+		if err == nil || !strings.Contains(err.Error(), "name resolution timed out after 5s") {
 			t.Errorf("%v", err)
 		}
 	})
@@ -398,7 +398,7 @@ func TestBounds(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
 		{"size", strings.Repeat("#", config.MaxFileSize+1), "the file has 1048577 bytes"},
 		{"line", "#" + strings.Repeat("x", maxLine) + "\nvirtual=1:80", "ldirectord.cf:1: the line is longer than 8192 bytes"},
-		{"mistakes", strings.Repeat("x=1\n", 5000), "more than 200 mistakes; the rest of the file is not checked"},
+		{"mistakes", strings.Repeat("x=1\n", 5000), "more than 200 errors; the rest of the file is not checked"},
 		{"range", "virtual=10.0.0.100:80\n\treal=10.0.0.0->10.0.255.255:80 gate\n", "has 65536 servers; a virtual service has at most 1024"},
 		{"servers", "virtual=10.0.0.100:80\n" + repeat(3, func(i int) string { return fmt.Sprintf("\treal=10.%d.0.0->10.%d.1.255:80 gate\n", i, i) }),
 			"has more than 1024 servers"},

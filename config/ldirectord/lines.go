@@ -60,15 +60,15 @@ func (r *reader) read(text string) {
 			current = &block{line: *l}
 			if len(r.blocks) == maxVirtuals {
 				r.fail(l.place, fmt.Sprintf("more than %d virtual services in one file", maxVirtuals),
-					"several files, each a resource of its own: ldirectord::FILE")
+					"use several files, each a resource of its own: ldirectord::FILE")
 				return
 			}
 			r.blocks = append(r.blocks, current)
 			ended, blank = nil, false
 		case l.indent > 0 || unindented[i]:
 			if current == nil {
-				r.fail(l.place, fmt.Sprintf("%s is indented, and there is no virtual= above it", l.key),
-					"virtual=ADDRESS:PORT in the first column above it, or no spaces before a line that is for the whole file")
+				r.fail(l.place, fmt.Sprintf("%s is indented, but there is no virtual= above it", l.key),
+					"add virtual=ADDRESS:PORT in the first column above it, or remove the indentation from a global directive")
 				continue
 			}
 			if unindented[i] && globalOnly(l.key) {
@@ -78,7 +78,7 @@ func (r *reader) read(text string) {
 			if ended != nil && !unindented[i] {
 				r.fail(l.place, fmt.Sprintf("this line is indented, but %s in line %d has ended the block of %s=%s in line %d",
 					ended.key, ended.number, current.key, current.value, current.number),
-					fmt.Sprintf("put line %d above line %d if it is for the whole file, or indent it too", ended.number,
+					fmt.Sprintf("put line %d above line %d if it is a global directive, or indent it too", ended.number,
 						current.number))
 				ended = nil // report it only once
 			}
@@ -86,7 +86,7 @@ func (r *reader) read(text string) {
 				r.warnLooseLayout(l, blank)
 			}
 			if l.hasQuotedHash {
-				r.warnOnce(l.place, "the # between quotes is kept; ldirectord cut the line there", "")
+				r.warnOnce(l.place, "the # between quotes is kept; ldirectord truncated the line there", "")
 			}
 			blank = false
 			r.applyDirective(&current.options, l, current)
@@ -139,7 +139,7 @@ func (r *reader) splitLines(text string) []line {
 		if !l.isComment && rest != "" {
 			l.parseContent(rest)
 			if what := unprintable(rest[:len(l.key)] + l.value); what != "" {
-				r.fail(l.place, "the line has "+what, "text in UTF-8, on one line")
+				r.fail(l.place, "the line contains "+what, "use UTF-8 text on a single line")
 				l.invalid = true
 			}
 		}
@@ -273,7 +273,8 @@ func (r *reader) findUnindented(lines []line) map[int]bool {
 		}
 		before := len(r.errors)
 		r.fail(f.place,
-			fmt.Sprintf("%s= is in the first column, so it belongs to no virtual service: the lines of %s=%s have lost their indentation (web pages do that)",
+			fmt.Sprintf("%s= is in the first column, so it belongs to no virtual service: "+
+				"the lines of %s=%s have lost their indentation (common when copying from a web page)",
 				f.key, v.key, v.value), "")
 		if before < maxProblems { // set directly, because fail would truncate it
 			r.errors[before].Fix = fmt.Sprintf("indent the lines that belong to %s=%s (%d to %d) by four spaces or a tab, like this:\n%s",

@@ -87,7 +87,7 @@ func translateEscape(rest string, class bool) (n int, text string, err error) {
 	two := rest[:2]
 	switch c := rest[1]; {
 	case c >= '1' && c <= '9' && !class:
-		return 0, "", fmt.Errorf("the reference %s to an earlier group has no equivalent", two)
+		return 0, "", fmt.Errorf("the backreference %s has no equivalent", two)
 	case strings.IndexByte("gkGKXCUNLEulFc", c) >= 0:
 		return 0, "", fmt.Errorf("%s has no equivalent", two)
 	case c == 'R' && !class:
@@ -116,20 +116,20 @@ func translateEscape(rest string, class bool) (n int, text string, err error) {
 // translateGroup translates a construct that begins with (? or (*.
 func translateGroup(rest string) (n int, text string, err error) {
 	for begin, what := range map[string]string{
-		"(?=":  "the look ahead",
-		"(?!":  "the look ahead",
-		"(?<=": "the look behind",
-		"(?<!": "the look behind",
+		"(?=":  "the lookahead",
+		"(?!":  "the lookahead",
+		"(?<=": "the lookbehind",
+		"(?<!": "the lookbehind",
 		"(?>":  "the atomic group",
 		"(?|":  "the branch reset",
 		"(?(":  "the condition",
 		"(?&":  "the recursion",
 		"(?R":  "the recursion",
 		"(?+":  "the recursion",
-		"(?{":  "the code",
-		"(??":  "the code",
+		"(?{":  "the embedded code",
+		"(??":  "the embedded code",
 		"(*":   "the verb",
-		"(?P=": "the reference to an earlier group",
+		"(?P=": "the backreference",
 		"(?P>": "the recursion",
 	} {
 		if strings.HasPrefix(rest, begin) {
@@ -139,7 +139,7 @@ func translateGroup(rest string) (n int, text string, err error) {
 	if strings.HasPrefix(rest, "(?#") {
 		i := strings.IndexByte(rest, ')')
 		if i < 0 {
-			return 0, "", fmt.Errorf("a comment (?# has no end")
+			return 0, "", fmt.Errorf("a comment (?# is not closed")
 		}
 		return i + 1, "", nil
 	}

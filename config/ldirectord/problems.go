@@ -42,7 +42,7 @@ func (r *reader) fail(p config.Place, what, fix string) {
 	case len(r.errors) == maxProblems:
 		r.errors = append(r.errors, config.Problem{
 			Place: config.Place{File: r.file, Line: max(p.Line, r.errors[len(r.errors)-1].Line)},
-			What:  fmt.Sprintf("more than %d mistakes; the rest of the file is not checked", maxProblems),
+			What:  fmt.Sprintf("more than %d errors; the rest of the file is not checked", maxProblems),
 		})
 	}
 }

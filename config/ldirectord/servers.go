@@ -24,21 +24,21 @@ func (r *reader) parseVirtual(b *block) (config.Virtual, bool) {
 		mark, err := strconv.ParseUint(text, 10, 32)
 		if err != nil || mark == 0 {
 			return bad(fmt.Sprintf("%s=%s: a firewall mark is a number from 1 to 4294967295", b.key, text),
-				b.key+"=1, or an address with a port")
+				"use "+b.key+"=1, or an address with a port")
 		}
 		if p := b.protocol; p != "" && p != "fwm" {
-			return bad(fmt.Sprintf("%s=%s is a firewall mark, and protocol = %s does not agree with it", b.key, text, p),
-				"protocol = fwm, or leave it out")
+			return bad(fmt.Sprintf("%s=%s is a firewall mark, which conflicts with protocol = %s", b.key, text, p),
+				"use protocol = fwm, or remove it")
 		}
 		return config.Virtual{Mark: uint32(mark), IPv6: ipv6}, true
 	}
 	if a, err := netip.ParseAddr(strings.Trim(text, "[]")); err == nil {
 		what := fmt.Sprintf("%s=%s has no port", b.key, text)
 		if a.Is4() {
-			what += fmt.Sprintf("; ldirectord took it for the firewall mark %s", leadingDigits.FindString(text))
-			return bad(what, fmt.Sprintf("virtual=%s:80; for the mark: virtual=%s", a, leadingDigits.FindString(text)))
+			what += fmt.Sprintf("; ldirectord read it as the firewall mark %s", leadingDigits.FindString(text))
+			return bad(what, fmt.Sprintf("use virtual=%s:80; for the mark: virtual=%s", a, leadingDigits.FindString(text)))
 		}
-		return bad(what, fmt.Sprintf("virtual6=[%s]:80", a))
+		return bad(what, fmt.Sprintf("use virtual6=[%s]:80", a))
 	}
 
 	host, service, ok := r.splitHostPort(&b.line, text)
@@ -46,7 +46,7 @@ func (r *reader) parseVirtual(b *block) (config.Virtual, bool) {
 		return config.Virtual{}, false
 	}
 	if service == "" {
-		return bad(fmt.Sprintf("%s=%s has no port", b.key, text), fmt.Sprintf("%s=%s:80", b.key, text))
+		return bad(fmt.Sprintf("%s=%s has no port", b.key, text), fmt.Sprintf("use %s=%s:80", b.key, text))
 	}
 	addr, ok := r.resolveHost(&b.line, host, ipv6)
 	port, portOK := r.parsePort(&b.line, service)
@@ -54,14 +54,14 @@ func (r *reader) parseVirtual(b *block) (config.Virtual, bool) {
 		return config.Virtual{}, false
 	}
 	if addr.IsLoopback() {
-		return bad(fmt.Sprintf("%s=%s: clients of other machines do not reach %s", b.key, text, addr),
-			"an address that clients reach")
+		return bad(fmt.Sprintf("%s=%s: remote clients cannot reach %s", b.key, text, addr),
+			"use an address that clients reach")
 	}
 	v := config.Virtual{Protocol: b.protocol, Address: netip.AddrPortFrom(addr, port)}
 	switch {
 	case v.Protocol == "fwm":
 		return bad(fmt.Sprintf("%s=%s is an address, and protocol = fwm is for firewall marks", b.key, text),
-			"protocol = tcp or udp, or leave it out")
+			"use protocol = tcp or udp, or remove it")
 	case v.Protocol == "" && port == 53:
 		v.Protocol = "udp"
 	case v.Protocol == "":
@@ -120,7 +120,7 @@ var (
 	threshold = regexp.MustCompile(`^([lu]):([0-9]+)$`)
 )
 
-const realForm = `real=10.0.0.21:80 gate 1, or masq or ipip; after the weight "request", "receive" and l:NUMBER u:NUMBER`
+const realForm = `use real=10.0.0.21:80 gate 1, or masq or ipip; after the weight "request", "receive" and l:NUMBER u:NUMBER`
 
 // parseReal parses a real= line.
 func (r *reader) parseReal(l *line, ipv6 bool) (realLine, bool) {
@@ -135,22 +135,22 @@ func (r *reader) parseReal(l *line, ipv6 bool) (realLine, bool) {
 			other += "6"
 		}
 		return bad(fmt.Sprintf("%s= in a virtual service for %s", l.key, family(ipv6)),
-			fmt.Sprintf("%s=%s, with an %s address", other, l.value, family(ipv6)))
+			fmt.Sprintf("use %s=%s, with an %s address", other, l.value, family(ipv6)))
 	}
 	all, ok := splitWords(arrow.ReplaceAllString(l.value, "$1->"))
 	if !ok || len(all) == 0 || all[0].quoted {
-		return bad(l.key+": the quotes are not in pairs, or the server does not come first", realForm)
+		return bad(l.key+": unbalanced quotes, or the server does not come first", realForm)
 	}
 	if !r.parseServerRange(&s, all[0].text, ipv6) {
 		return s, false
 	}
 	if len(all) > 1 && !all[1].quoted && forwards[all[1].text] == "" {
 		return bad(fmt.Sprintf("%s: %q is not a forwarding method", l.key, all[1].text),
-			fmt.Sprintf("%s=%s gate (direct routing), masq (NAT) or ipip (a tunnel)", l.key, all[0].text))
+			fmt.Sprintf("use %s=%s gate (direct routing), masq (NAT) or ipip (a tunnel)", l.key, all[0].text))
 	}
 	if len(all) < 2 || all[1].quoted {
 		return bad(fmt.Sprintf("%s=%s has no forwarding method", l.key, all[0].text),
-			fmt.Sprintf("%s=%s gate (direct routing), masq (NAT) or ipip (a tunnel)", l.key, all[0].text))
+			fmt.Sprintf("use %s=%s gate (direct routing), masq (NAT) or ipip (a tunnel)", l.key, all[0].text))
 	}
 	s.forward = forwards[all[1].text]
 	ok = r.parseRealOptions(&s, all[2:])
@@ -169,7 +169,7 @@ func (r *reader) parseRealOptions(s *realLine, options []word) bool {
 	for _, w := range options {
 		if weight, ok := strings.CutPrefix(w.text, "-w"); ok && !w.quoted && !hasWeight {
 			r.warn(l.place, fmt.Sprintf("%s: -w is read as in ipvsadm: a weight follows", l.key),
-				l.key+"="+strings.NewReplacer("-w ", "", "-w", "").Replace(l.value))
+				"use "+l.key+"="+strings.NewReplacer("-w ", "", "-w", "").Replace(l.value))
 			w.text = weight
 			if weight == "" {
 				continue
@@ -177,14 +177,14 @@ func (r *reader) parseRealOptions(s *realLine, options []word) bool {
 		}
 		switch {
 		case w.quoted && r.parseThresholds(s, w.text):
-			r.warnOnce(l.place, `thresholds in quotes are taken as thresholds; ldirectord took them for request and receive`, "l:10 u:20 without quotes")
+			r.warnOnce(l.place, "quoted thresholds are read as thresholds; ldirectord read them as request and receive", "use l:10 u:20 without quotes")
 		case w.quoted:
 			texts = append(texts, w.text)
 		case r.parseThresholds(s, w.text):
 		case digits.MatchString(w.text) && !hasWeight:
 			n, err := strconv.Atoi(w.text)
 			if err != nil || n > 65535 {
-				return bad(fmt.Sprintf("%s: the weight %s is more than 65535", l.key, w.text), "a weight from 0 to 65535")
+				return bad(fmt.Sprintf("%s: the weight %s is more than 65535", l.key, w.text), "use a weight from 0 to 65535")
 			}
 			s.weight = n
 			hasWeight = true
@@ -198,12 +198,12 @@ func (r *reader) parseRealOptions(s *realLine, options []word) bool {
 		s.request = &texts[0]
 		s.receive = &texts[1]
 	default:
-		return bad(fmt.Sprintf("%s: a server takes two quoted texts, request and receive, not %d", l.key, len(texts)),
-			`real=10.0.0.21:80 gate "index.html", "Test Page"`)
+		return bad(fmt.Sprintf("%s: a server takes two quoted strings, request and receive, not %d", l.key, len(texts)),
+			`use real=10.0.0.21:80 gate "index.html", "Test Page"`)
 	}
 	if s.upper != 0 && s.lower >= s.upper {
 		return bad(fmt.Sprintf("%s: the lower threshold %d is not below the upper one %d", l.key, s.lower, s.upper),
-			fmt.Sprintf("l:%d u:%d", s.upper*3/4, s.upper))
+			fmt.Sprintf("use l:%d u:%d", s.upper*3/4, s.upper))
 	}
 	if s.upper == 0 && s.lower != 0 {
 		r.warn(l.place, fmt.Sprintf("the threshold l:%d has no effect without u:NUMBER", s.lower), "")
@@ -226,7 +226,7 @@ func (r *reader) parseThresholds(s *realLine, text string) bool {
 		n, err := strconv.ParseUint(m[2], 10, 31)
 		if err != nil {
 			r.fail(s.line.place, fmt.Sprintf("%s: the threshold %s is too large", s.line.key, m[0]),
-				"a number of connections")
+				"use a number of connections")
 		}
 		if m[1] == "u" {
 			s.upper = uint32(n)
@@ -242,8 +242,8 @@ func (r *reader) parseServerRange(s *realLine, text string, ipv6 bool) bool {
 	l := s.line
 	begin, end, ranged := strings.Cut(text, "->")
 	if ranged && ipv6 {
-		r.fail(l.place, fmt.Sprintf("%s: ranges are of IPv4 addresses only, as in ldirectord", l.key),
-			"one line for each server")
+		r.fail(l.place, fmt.Sprintf("%s: ranges support only IPv4 addresses, as in ldirectord", l.key),
+			"use one line for each server")
 		return false
 	}
 	if !ranged {
@@ -278,12 +278,12 @@ func (r *reader) parseServerRange(s *realLine, text string, ipv6 bool) bool {
 	switch {
 	case n < 0:
 		r.fail(l.place, fmt.Sprintf("%s: the range %s->%s ends before it begins", l.key, s.first, last),
-			fmt.Sprintf("%s=%s->%s%s", l.key, last, s.first, afterLast(l.value, last.String())))
+			fmt.Sprintf("use %s=%s->%s%s", l.key, last, s.first, afterLast(l.value, last.String())))
 		return false
 	case n >= maxServers:
 		r.fail(l.place, fmt.Sprintf("%s: the range %s->%s has %d servers; a virtual service has at most %d", l.key,
 			s.first, last, n+1, maxServers),
-			"a shorter range")
+			"use a shorter range")
 		return false
 	}
 	s.count = int(n) + 1
@@ -316,7 +316,7 @@ func (r *reader) parseFallback(l *line, v config.Virtual) *config.RealServer {
 	valid := len(f) == 1 || (len(f) == 2 && forwards[f[1]] != "")
 	if !valid {
 		r.fail(l.place, fmt.Sprintf("%s=%s is not a server with gate, masq or ipip after it", l.key, l.value),
-			l.key+"=127.0.0.1:80 gate")
+			"use "+l.key+"=127.0.0.1:80 gate")
 		return nil
 	}
 	s := config.RealServer{Forward: config.ForwardRoute, Weight: 1}
@@ -352,6 +352,6 @@ func (r *reader) effectivePort(l *line, v config.Virtual, how config.Forward, po
 		return 0
 	}
 	r.warnOnce(l.place, fmt.Sprintf("%s: without NAT the kernel sends clients to the port of the virtual service, and not to %d", l.key, port),
-		fmt.Sprintf("port %d, or masq", v.Address.Port()))
+		fmt.Sprintf("use port %d, or masq", v.Address.Port()))
 	return v.Address.Port()
 }

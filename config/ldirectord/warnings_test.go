@@ -12,7 +12,7 @@ func TestTemplates(t *testing.T) {
 		"<VIP>":        "virtual=<VIP>:80\n    real=10.0.0.21:80 gate\n",
 	} {
 		if _, err := Parse("ldirectord.cf", []byte(text), nil); err == nil ||
-			!strings.Contains(err.Error(), "a template, in which "+word+" stands for a value") {
+			!strings.Contains(err.Error(), "a template, in which "+word+" is a placeholder") {
 			t.Errorf("%s: %v", word, err)
 		}
 	}

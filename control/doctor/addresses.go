@@ -10,7 +10,7 @@ import (
 )
 
 // whileIdle is the safe time to reload a network manager.
-const whileIdle = "while this node runs no group"
+const whileIdle = "while no group is running on this node"
 
 // netplanSections maps the kernel's interface types to netplan's sections.
 var netplanSections = map[string]string{"": "ethernets", "bond": "bonds", "bridge": "bridges", "vlan": "vlans"}
@@ -43,7 +43,7 @@ func checkNetworkd(ctx context.Context, m *Machine) (found []cause) {
 			fix = fmt.Sprintf(`(umask 077; echo 'network: {%s: {%s: {critical: true}}}' > /etc/netplan/zz-haven-%[2]s.yaml); then, %s: netplan apply`,
 				section, id, whileIdle)
 		}
-		found = append(found, cause{"systemd-networkd removes addresses from " + i.Name + " that it has not set itself", fix})
+		found = append(found, cause{"systemd-networkd removes addresses from " + i.Name + " that it did not configure", fix})
 	}
 	return found
 }
@@ -64,7 +64,7 @@ func checkNetworkManager(ctx context.Context, m *Machine) []cause {
 		return nil
 	}
 	return oneCause(`printf '[main]\nignore-carrier=*\n' > /etc/NetworkManager/conf.d/haven.conf; systemctl reload NetworkManager`,
-		"NetworkManager takes the addresses of %s away when the carrier is lost", strings.Join(managed, ", "))
+		"NetworkManager removes the addresses of %s on carrier loss", strings.Join(managed, ", "))
 }
 
 // checkCloudSetup finds an nm-cloud-setup that removes addresses which it did not set. It keeps them
@@ -81,7 +81,7 @@ func checkCloudSetup(ctx context.Context, m *Machine) []cause {
 		return nil
 	}
 	return oneCause("systemctl disable --now nm-cloud-setup.timer nm-cloud-setup.service",
-		"nm-cloud-setup of NetworkManager 1.%d removes addresses that it has not set itself", minor)
+		"nm-cloud-setup of NetworkManager 1.%d removes addresses that it did not configure", minor)
 }
 
 // clouds are the platforms that ignore ARP, each with its DMI signature and the resource that
@@ -97,8 +97,8 @@ var clouds = []struct{ file, text, name, page, mover string }{
 func checkCloud(_ context.Context, m *Machine) []cause {
 	// A guest cannot see what its port allows, so warn only before there is a cluster.
 	if m.Cluster == nil && strings.HasPrefix(m.read("/sys/class/dmi/id/product_name"), "OpenStack") {
-		return oneCause("for each node: openstack port set --allowed-address ip-address=ADDRESS PORT; /usr/share/doc/haven/how-to/clouds.md",
-			"this machine is in OpenStack, which drops an address that its port does not allow")
+		return oneCause("for each node, run openstack port set --allowed-address ip-address=ADDRESS PORT; see /usr/share/doc/haven/how-to/clouds.md",
+			"this node runs in OpenStack, which drops addresses that its port does not allow")
 	}
 	for _, c := range clouds {
 		if !strings.Contains(m.read("/sys/class/dmi/id/"+c.file), c.text) {
@@ -107,9 +107,9 @@ func checkCloud(_ context.Context, m *Machine) []cause {
 		if c.name == "Hetzner" && m.read("/sys/class/dmi/id/product_name") != "vServer" {
 			continue // a dedicated server is in a network like any other
 		}
-		fix := c.mover + " in the group's line: " + c.page
+		fix := "add " + c.mover + " to the group's line; see " + c.page
 		if m.Cluster == nil {
-			return oneCause(fix, "this machine is in %s, where an address does not move by itself", c.name)
+			return oneCause(fix, "this node runs in %s, where a virtual IP does not move without the cloud's help", c.name)
 		}
 		var groups []string
 		for _, g := range m.Cluster.Groups {
@@ -125,7 +125,7 @@ func checkCloud(_ context.Context, m *Machine) []cause {
 			}
 		}
 		if len(groups) > 0 {
-			return oneCause(fix, "this machine is in %s, and nothing tells the cloud where the address of %s is",
+			return oneCause(fix, "this node runs in %s, but no resource moves the virtual IP of %s in the cloud",
 				c.name, strings.Join(groups, ", "))
 		}
 	}
@@ -167,7 +167,7 @@ func checkRPFilter(ctx context.Context, m *Machine) (found []cause) {
 			}
 			reported[name] = true
 			found = append(found, oneCause(sysctlCommand("net.ipv4.conf."+name+".rp_filter = 2"),
-				"%s drops packets from %s (%s): the return route uses another interface, and rp_filter is 1",
+				"%s drops packets from %s (%s): asymmetric route with rp_filter = 1",
 				name, peer.Name, address)...)
 		}
 	}
@@ -188,7 +188,7 @@ func checkARPFlux(_ context.Context, m *Machine) []cause {
 			shared := other != "" && other != i.Name
 			if shared && (answersForAll(i.Name) || answersForAll(other)) {
 				return oneCause(sysctlCommand("net.ipv4.conf.all.arp_ignore = 1", "net.ipv4.conf.all.arp_announce = 2"),
-					"%s and %s are both in %s, and each answers for the addresses of the other", other, i.Name, p)
+					"%s and %s are both in %s and answer ARP for each other's addresses", other, i.Name, p)
 			}
 			seen[p] = i.Name
 		}
@@ -207,8 +207,8 @@ func checkSharedNIC(_ context.Context, m *Machine) []cause {
 			stack := m.deviceStack(i.Name)
 			name := stack[len(stack)-1]
 			if first, ok := card[name]; ok {
-				return oneCause("give one of them its own network card and switch",
-					"links %d and %d both leave this machine by %s", first, n, name)
+				return oneCause("give one of the links its own network card and switch",
+					"links %d and %d share the interface %s", first, n, name)
 			}
 			card[name] = n
 		}

@@ -36,17 +36,17 @@ const (
 )
 
 var comparisons = []comparison{
-	{"users", factUser, false, health.Crit, "after a takeover a service may not read its own files",
+	{"users", factUser, false, health.Crit, "after a failover, a service may be unable to read its own files",
 		fixUsers},
 	{"packages", "package ", false, health.Warn,
-		"after a takeover a service does not understand its data or its configuration",
+		"after a failover, a service may be incompatible with its data or configuration",
 		"install the same version on both: upgrade the node without the group first"},
 	{"images", factImage, false, health.Warn, "a failover waits for a registry, or fails",
 		fixImages},
-	{"exports", factNFSSettings, false, health.Warn, "after a failover, clients lack their NFS version or lose locks",
+	{"exports", factNFSSettings, false, health.Warn, "after a failover, clients may lose their locks or find their NFS version disabled",
 		fixNFSSettings},
-	{"reboots", "automatic reboot", true, health.Warn, "all nodes are down at once",
-		`set another time on one of them: Unattended-Upgrade::Automatic-Reboot-Time in /etc/apt/apt.conf.d`},
+	{"reboots", "automatic reboot", true, health.Warn, "all nodes reboot at the same time",
+		"stagger the reboot times: set Unattended-Upgrade::Automatic-Reboot-Time in /etc/apt/apt.conf.d"},
 }
 
 // collectFacts collects the values to compare with other nodes.
@@ -160,8 +160,8 @@ func Compare(all []control.Diagnosis, received []int64) {
 	for i, e := range all {
 		skew := time.Duration(received[i]-e.Timestamp) * time.Millisecond
 		if e.Unknown == "" && skew.Abs() > maxClockSkew {
-			found("clocks", health.Warn, "logs cannot be compared, and certificates fail",
-				"timedatectl on both: which one is wrong? Haven's decisions do not depend on it",
+			found("clocks", health.Warn, "log timestamps cannot be compared, and certificate checks may fail",
+				"run timedatectl on both nodes and correct the wrong clock; failover does not depend on it",
 				"the clocks of %s and %s are %s apart", all[0].Node, e.Node, phrase.Duration(skew.Abs()))
 		}
 		for _, fact := range slices.Sorted(maps.Keys(e.Facts)) {

@@ -69,10 +69,10 @@ func checkShutdownOrder(ctx context.Context, m *Machine) (found []cause) {
 		afterDocker := slices.Contains(strings.Fields(u.unit["After"]), "docker.service")
 		switch {
 		case u.engine == "docker" && !afterDocker && m.units(ctx, "docker")["docker"].loaded():
-			found = append(found, oneCause("After=docker.service in its [Unit]", "at a shutdown Docker does not wait for unit %s", u.name)...)
+			found = append(found, oneCause("add After=docker.service to its [Unit] section", "at shutdown, Docker does not wait for unit %s", u.name)...)
 		case u.engine == "podman" && u.subcommand() == "run" && !slices.Contains([]string{"split", "disabled"}, u.option("--cgroups")):
-			found = append(found, oneCause("podman run --cgroups=split, and Delegate=yes in its [Service]",
-				"the container of unit %s is in a scope of its own, which systemd stops as soon as a shutdown begins", u.name)...)
+			found = append(found, oneCause("use podman run --cgroups=split, and add Delegate=yes to its [Service] section",
+				"the container of unit %s runs in its own scope, which systemd stops early at shutdown", u.name)...)
 		}
 	}
 	return found
@@ -95,7 +95,7 @@ func checkRestartPolicies(ctx context.Context, m *Machine) (found []cause) {
 			policy := f[1]
 			project := f[2]
 			if (policy == "always" || policy == "unless-stopped") && u.starts(name, project) {
-				found = append(found, oneCause("remove --restart from its command, or restart: from its Compose file, and make the container anew",
+				found = append(found, oneCause("remove --restart from its command, or restart: from its Compose file, and recreate the container",
 					"container %s of unit %s has the restart policy %s", name, u.name, policy)...)
 			}
 		}

@@ -31,47 +31,47 @@ func oneCause(fix, format string, a ...any) []cause {
 	return []cause{{fmt.Sprintf(format, a...), fix}}
 }
 
-const falseFailure = "heartbeats are late: a healthy node is declared dead and loses its groups"
+const falseFailure = "late heartbeats can get a healthy node declared dead, causing a needless failover"
 
 // checks are ordered by how many outages they would have prevented.
 var checks = []check{
-	{"links", health.Warn, "nodes do not hear each other: two owners, or no quorum", checkLinks},
-	{"firewall", health.Crit, "nodes do not hear each other, perhaps only after the next boot", checkFirewall},
-	{"networkd", health.Warn, "a group's address disappears briefly at each update or restart of systemd-networkd",
+	{"links", health.Warn, "nodes cannot reach each other, risking split brain or quorum loss", checkLinks},
+	{"firewall", health.Crit, "nodes cannot reach each other, now or after the next boot", checkFirewall},
+	{"networkd", health.Warn, "virtual IPs disappear briefly whenever systemd-networkd is updated or restarted",
 		checkNetworkd},
-	{"networkmanager", health.Warn, "a group's address is gone after its cable was out for some seconds",
+	{"networkmanager", health.Warn, "virtual IPs are lost after the link has been down for a few seconds",
 		checkNetworkManager},
-	{"nm-cloud-setup", health.Warn, "a group's address disappears from time to time", checkCloudSetup},
-	{"configuration", health.Warn, "a group may not start here, or not run as intended", checkConfiguration},
-	{"managers", health.Crit, "two cluster managers take the same address, or stop each other's services",
+	{"nm-cloud-setup", health.Warn, "virtual IPs disappear intermittently", checkCloudSetup},
+	{"configuration", health.Warn, "a group may fail to start on this node, or not run as intended", checkConfiguration},
+	{"managers", health.Crit, "two cluster managers claim the same virtual IP, or stop each other's services",
 		checkOtherManagers},
-	{"cloud", health.Warn, "clients do not find an address that has moved", checkCloud},
-	{"daemon", health.Crit, "this node is not in the cluster, and takes nothing over", checkDaemon},
-	{"confinement", health.Warn, "a service does not start here, although it does on the other node", checkConfinement},
-	{"hostname", health.Crit, "a new node does not find itself in [nodes], and DRBD does not find its resources",
+	{"cloud", health.Warn, "clients cannot reach a virtual IP after it has moved", checkCloud},
+	{"daemon", health.Crit, "this node is not in the cluster, so no group can fail over to it", checkDaemon},
+	{"confinement", health.Warn, "a service may fail to start on this node although it starts on others", checkConfinement},
+	{"hostname", health.Crit, "a new node cannot find itself in [nodes], and DRBD cannot find its resources",
 		checkHostname},
 	{"names", health.Warn, "a fence device or mail server is unreachable when it is needed", checkNameResolution},
 	{"filter", health.Crit, "the second link receives nothing, so there is no redundancy", checkRPFilter},
-	{"neighbours", health.Warn, "some clients reach an address, some do not", checkARPFlux},
-	{"source", health.Crit, "when a group leaves, the node loses routes and may be unreachable", checkSourceRoutes},
-	{"masquerade", health.Warn, "connections through this firewall break when its address moves", checkMasquerade},
+	{"neighbours", health.Warn, "only some clients can reach a virtual IP", checkARPFlux},
+	{"source", health.Crit, "when a group moves away, the node loses routes and may become unreachable", checkSourceRoutes},
+	{"masquerade", health.Warn, "connections through this firewall break when its virtual IP moves", checkMasquerade},
 	{"iscsi", health.Crit, "initiators find the target on the wrong node, or without its disks, and get I/O errors",
 		checkISCSI},
-	{"containers", health.Crit, "the engine starts the container by itself, after a boot on both nodes",
+	{"containers", health.Crit, "the container engine starts the container itself, on both nodes after a reboot",
 		checkRestartPolicies},
-	{"shutdown", health.Warn, "the container ends before its group is stopped, and clients get errors", checkShutdownOrder},
-	{"dns", health.Warn, "clients that ask a group's address discard the answers", checkDNSSource},
-	{"kubelet", health.Warn, "pods on this node are cut off when the address moves", checkKubelet},
-	{"cable", health.Warn, "both links are lost at once", checkSharedNIC},
+	{"shutdown", health.Warn, "the container exits before its group is stopped, and clients get errors", checkShutdownOrder},
+	{"dns", health.Warn, "clients that query the virtual IP discard the responses", checkDNSSource},
+	{"kubelet", health.Warn, "pods on this node lose connectivity when the virtual IP moves", checkKubelet},
+	{"cable", health.Warn, "both links fail at the same time", checkSharedNIC},
 	{"bridges", health.Warn, isolatedAtBoot, checkBridgeSTP},
 	{"pauses", health.Warn, falseFailure, checkPauses},
 	{"steal", health.Warn, falseFailure, checkStealTime},
 	{"quota", health.Warn, falseFailure, checkCPUQuota},
 	{"swap", health.Warn, falseFailure, checkSwap},
-	{"disk", health.Warn, "orders and failovers are slow", checkDiskLatency},
-	{"upgrade", health.Warn, "the new version first starts unattended", checkUpgrade},
-	{"watchdog", health.Warn, "havend cannot arm the watchdog: a node that hangs is not reset", checkWatchdog},
-	{"clock", health.Warn, "logs cannot be compared, and certificates fail", checkClock},
+	{"disk", health.Warn, "commands and failovers are slow", checkDiskLatency},
+	{"upgrade", health.Warn, "the new version will first start at an unplanned time, such as the next boot", checkUpgrade},
+	{"watchdog", health.Warn, "havend cannot arm the watchdog, so a hung node is not reset", checkWatchdog},
+	{"clock", health.Warn, "log timestamps cannot be compared, and certificate checks may fail", checkClock},
 	{"silence", health.Warn, "a failure goes unnoticed until a second one takes the service down", checkMonitoring},
 }
 
@@ -84,8 +84,8 @@ func runChecks(ctx context.Context, m *Machine) []control.Finding {
 		}
 	}
 	if ctx.Err() != nil {
-		found = append(found, control.Finding{Check: "time", Level: health.Warn, Symptom: "checks are missing here",
-			Cause: "this machine did not answer in time", Fix: "check whether it is overloaded: uptime; then haven doctor again"})
+		found = append(found, control.Finding{Check: "time", Level: health.Warn, Symptom: "some checks were not run on this node",
+			Cause: "the checks timed out on this node", Fix: "check the load with uptime, then run haven doctor again"})
 	}
 	return found
 }
@@ -121,7 +121,7 @@ func checkConfiguration(_ context.Context, m *Machine) (found []cause) {
 		}
 		fix := p.Fix
 		if fix == "" {
-			fix = "haven configure verify shows the file and line"
+			fix = "run haven configure verify to see the file and line"
 		}
 		found = append(found, cause{where + strings.Join(strings.Fields(p.What), " "), fix})
 	}
@@ -147,6 +147,6 @@ func checkMonitoring(_ context.Context, m *Machine) []cause {
 	if len(m.Cluster.Alerts) > 0 || m.Cluster.Metrics != "" {
 		return nil
 	}
-	return oneCause(`email = ["YOU@example.org"] in [alerts.me] of haven.toml; then haven alerts test`,
+	return oneCause(`add [alerts.me] with email = ["YOU@example.org"] to haven.toml, then run haven alerts test`,
 		"failures are not reported: there are no [alerts] and no metrics")
 }

@@ -92,7 +92,7 @@ var fixtures = []fixture{
 			"firewall-cmd --list-all-zones":             zone("ssh", "694/udp"),
 			"firewall-cmd --permanent --list-all-zones": zone("ssh", "694/udp"),
 		}},
-	{name: "firewalld, open until the next boot", check: "firewall", cause: "only until the next boot or reload",
+	{name: "firewalld, open until the next boot", check: "firewall", cause: "after the next boot or reload",
 		programs: map[string]string{
 			"firewall-cmd --state": "running\n", "firewall-cmd --get-default-zone": "public\n",
 			"firewall-cmd --list-all-zones":             zone("ssh haven", ""),
@@ -113,12 +113,12 @@ var fixtures = []fixture{
 	{name: "ufw, open", programs: map[string]string{"ufw status verbose": ufwText("694 (Haven)                ALLOW IN    Anywhere")}},
 	{name: "ufw, open for a node", programs: map[string]string{"ufw status verbose": ufwText(
 		"Anywhere                   ALLOW IN    10.0.0.12\nAnywhere on eth1           ALLOW IN    Anywhere")}},
-	{name: "nft", check: "firewall", cause: "the firewall (nft, table inet filter, chain input) drops what no rule accepts",
+	{name: "nft", check: "firewall", cause: "the firewall (nft, table inet filter, chain input) has policy drop",
 		fix:      "nft insert rule inet filter input ip saddr 10.0.0.0/24 meta l4proto '{ tcp, udp }' th dport 694 accept",
 		programs: map[string]string{"nft list ruleset": filtered}},
-	{name: "nft, other ports from the nodes", check: "firewall", cause: "none accepts port 694",
+	{name: "nft, other ports from the nodes", check: "firewall", cause: "no rule for port 694",
 		programs: map[string]string{"nft list ruleset": strings.Replace(filtered, "RULE", "\t\tip saddr 10.0.0.0/24 tcp dport { 80, 443 } accept", 1)}},
-	{name: "nft on Red Hat", check: "firewall", fix: "the same in /etc/sysconfig/nftables.conf",
+	{name: "nft on Red Hat", check: "firewall", fix: "the same rule to /etc/sysconfig/nftables.conf",
 		files: map[string]string{"/etc/sysconfig/nftables.conf": ""}, programs: map[string]string{"nft list ruleset": filtered}},
 	{name: "nft, open", programs: map[string]string{"nft list ruleset": strings.Replace(filtered, "RULE", "\t\tth dport { 22, 690-700 } accept", 1)}},
 	{name: "iptables' rules that nft does not know", programs: map[string]string{"nft list ruleset": strings.Replace(filtered,
@@ -141,7 +141,7 @@ var fixtures = []fixture{
 	{name: "networkd that keeps addresses", files: map[string]string{"/etc/systemd/network/lan.network.d/haven.conf": "[Network]\nKeepConfiguration=yes\n"},
 		programs: map[string]string{"networkctl --no-pager status eth0": "    Network File: /etc/systemd/network/lan.network\n"}},
 
-	{name: "NetworkManager", check: "networkmanager", cause: "takes the addresses of eth0 away", fix: "/etc/NetworkManager/conf.d/haven.conf",
+	{name: "NetworkManager", check: "networkmanager", cause: "removes the addresses of eth0", fix: "/etc/NetworkManager/conf.d/haven.conf",
 		programs: map[string]string{"nmcli -t -f DEVICE,STATE device": "eth0:connected\nlo:unmanaged\n"}},
 	{name: "NetworkManager on a server",
 		files:    map[string]string{"/usr/lib/NetworkManager/conf.d/00-server.conf": "[main]\nno-auto-default=*\nignore-carrier=*\n"},
@@ -157,18 +157,18 @@ var fixtures = []fixture{
 			m.Problems = config.Problems{{Place: config.Place{File: "haven.toml", Line: 6}, What: "systemd unit nginx.service is enabled"}}
 		}},
 	{name: "a consequence of apart", change: func(m *Machine) {
-		m.Problems = config.Problems{{What: `group "test" stops when n1 or n2 is lost`, Consequence: true}}
+		m.Problems = config.Problems{{What: `group "test" stops if n1 or n2 fails`, Consequence: true}}
 	}},
 
 	{name: "keepalived", check: "managers", cause: "keepalived runs", fix: "systemctl disable --now keepalived",
 		programs: map[string]string{show(conflictingPrograms...): unitText("keepalived", "active", "enabled")}},
-	{name: "pacemaker at the next boot", check: "managers", cause: "pacemaker starts at the next boot",
+	{name: "pacemaker at the next boot", check: "managers", cause: "pacemaker is enabled at boot",
 		programs: map[string]string{show(conflictingPrograms...): unitText("sbd", "inactive", "disabled") +
 			"\n" + unitText("pacemaker", "inactive", "enabled")}},
 
-	{name: "an address in AWS", check: "cloud", cause: "this machine is in AWS, and nothing tells the cloud where the address of db is",
+	{name: "an address in AWS", check: "cloud", cause: "this node runs in AWS, but no resource moves the virtual IP of db in the cloud",
 		fix: "ocf:heartbeat:aws-vpc-move-ip", files: map[string]string{"/sys/class/dmi/id/sys_vendor": "Amazon EC2\n"}},
-	{name: "AWS, before there is a cluster", check: "cloud", cause: "does not move by itself",
+	{name: "AWS, before there is a cluster", check: "cloud", cause: "does not move without the cloud's help",
 		files: map[string]string{"/sys/class/dmi/id/sys_vendor": "Amazon EC2\n"}, change: func(m *Machine) { m.Cluster = nil }},
 	{name: "OpenStack, before there is a cluster", check: "cloud", fix: "--allowed-address",
 		files: map[string]string{"/sys/class/dmi/id/product_name": "OpenStack Nova\n"}, change: func(m *Machine) { m.Cluster = nil }},
@@ -177,7 +177,7 @@ var fixtures = []fixture{
 			m.Cluster.Groups[0].Resources = append(m.Cluster.Groups[0].Resources, config.Resource{Agent: "ocf:heartbeat:aws-vpc-move-ip"})
 		}},
 
-	{name: "havend is not enabled", check: "daemon", cause: "not started at boot", fix: "systemctl enable havend",
+	{name: "havend is not enabled", check: "daemon", cause: "not enabled at boot", fix: "systemctl enable havend",
 		programs: map[string]string{show("havend"): unitText("havend", "active", "disabled")}},
 	{name: "havend before its first start", programs: map[string]string{show("havend"): unitText("havend", "inactive", "disabled")}},
 	{name: "havend has been replaced", check: "upgrade", cause: "/usr/sbin/havend has been replaced", fix: "haven node renew",
@@ -186,7 +186,7 @@ var fixtures = []fixture{
 		programs: map[string]string{show("havend"): unitText("havend", "activating", "enabled") + "NRestarts=82\n"}},
 	{name: "havend is starting", programs: map[string]string{show("havend"): unitText("havend", "activating", "enabled") + "NRestarts=0\n"}},
 	{name: "havend runs after a restart", programs: map[string]string{show("havend"): unitText("havend", "active", "enabled") + "NRestarts=1\n"}},
-	{name: "havend has failed", check: "daemon", cause: "has ended with an error", fix: "journalctl -u havend",
+	{name: "havend has failed", check: "daemon", cause: "has exited with an error", fix: "journalctl -u havend",
 		programs: map[string]string{show("havend"): unitText("havend", "failed", "enabled")}},
 
 	{name: "AppArmor", check: "confinement", cause: "AppArmor has denied mariadb access to /srv/mysql/ in the last day",
@@ -201,11 +201,11 @@ var fixtures = []fixture{
 		"ausearch --input-logs --message AVC --start yesterday": `type=AVC msg=audit(1.2:3): ` +
 			`avc:  denied  { read } for  pid=1 comm="mariadbd" name="ibdata1" dev="drbd0" ino=3 scontext=x` + "\n"}},
 
-	{name: "a machine that is not in [nodes]", check: "hostname", cause: "called server7, and [nodes] has n1, n2",
+	{name: "a machine that is not in [nodes]", check: "hostname", cause: "is server7, but [nodes] has n1, n2",
 		fix: "hostnamectl set-hostname NAME", change: func(m *Machine) { m.Host, m.Node = "server7", "" },
 		files: map[string]string{"/etc/hostname": "server7"}},
-	{name: "another name after the boot", check: "hostname", cause: "n1 now, and localhost-2 after the next boot",
-		fix:   "hostnamectl set-hostname n1, and preserve_hostname: true",
+	{name: "another name after the boot", check: "hostname", cause: "n1, but will be localhost-2 after the next boot",
+		fix:   "hostnamectl set-hostname n1, and set preserve_hostname: true",
 		files: map[string]string{"/etc/hostname": "localhost-2\n", "/etc/cloud/cloud.cfg": ""}},
 
 	{name: "a fence device that does not resolve", check: "names", cause: "ipmi-n2 of [fencing.ipmi] does not resolve", fix: "/etc/hosts",
@@ -235,11 +235,11 @@ var fixtures = []fixture{
 		fix: "net.ipv4.conf.all.arp_ignore = 1", change: thirdCard},
 	{name: "two interfaces with arp_ignore", files: map[string]string{"/proc/sys/net/ipv4/conf/all/arp_ignore": "1"}, change: thirdCard},
 
-	{name: "two links on one card", check: "cable", cause: "links 0 and 1 both leave this machine by eth0",
+	{name: "two links on one card", check: "cable", cause: "links 0 and 1 share the interface eth0",
 		files: map[string]string{"/sys/class/net/eth1/lower_eth0": ""}},
 
-	{name: "spanning tree, ifupdown", check: "bridges", cause: "br0 forwards nothing for 30s",
-		fix: `bridge_stp off in /etc/network/interfaces; else initdead = "60s"`, files: bridge("1", "/etc/network/interfaces")},
+	{name: "spanning tree, ifupdown", check: "bridges", cause: "br0 blocks traffic for 30s",
+		fix: `bridge_stp off in /etc/network/interfaces; otherwise set initdead = "60s"`, files: bridge("1", "/etc/network/interfaces")},
 	{name: "spanning tree, netplan", check: "bridges", fix: "stp: false", files: bridge("1", "/etc/netplan/lan.yaml")},
 	{name: "spanning tree, networkd", check: "bridges", fix: "STP=no", files: bridge("1", "/etc/systemd/network/br0.netdev")},
 	{name: "spanning tree, NetworkManager", check: "bridges",
@@ -249,11 +249,11 @@ var fixtures = []fixture{
 		change: func(m *Machine) { m.Cluster.Initdead = time.Minute }},
 	{name: "a bridge without spanning tree", files: bridge("0", "/etc/network/interfaces")},
 
-	{name: "a paused guest", check: "pauses", cause: "stalled for 3s", fix: "on its host (kvm): take snapshots",
+	{name: "a paused guest", check: "pauses", cause: "stalled for 3s", fix: "on the hypervisor (kvm), take snapshots",
 		programs: map[string]string{"systemd-detect-virt --vm": "kvm\n"}, change: paused(time.Hour)},
 	{name: "a paused machine", check: "pauses", cause: "deadtime is 2s", fix: "journalctl --since @", change: paused(time.Hour)},
 	{name: "a pause long ago", change: paused(25 * time.Hour)},
-	{name: "an overloaded host", check: "steal", cause: "20% of the time", fix: "reserve processors",
+	{name: "an overloaded host", check: "steal", cause: "20% since boot", fix: "reserve CPUs",
 		files: map[string]string{"/proc/stat": "cpu  100 0 100 600 0 0 0 200 50 0\n"}},
 	{name: "a host with spare CPU", files: map[string]string{"/proc/stat": "cpu  100 0 100 790 0 0 0 10 0 0\n"}},
 
@@ -269,20 +269,20 @@ var fixtures = []fixture{
 		files: map[string]string{"/proc/self/status": "VmSwap:\t    2048 kB\n"}, change: running},
 	{name: "a daemon in memory", files: map[string]string{"/proc/self/status": "VmRSS:\t 9000 kB\nVmSwap:\t       0 kB\n"}, change: running},
 
-	{name: "a slow disk", check: "disk", cause: "takes 80ms, at worst 300ms", fix: "move /var/lib/haven to a disk", change: writing(300, 60, 80)},
+	{name: "a slow disk", check: "disk", cause: "take 80ms, at worst 300ms", fix: "move /var/lib/haven to a disk", change: writing(300, 60, 80)},
 	{name: "a disk that hangs", check: "disk", cause: "at worst 2s", change: writing(1, 1, 2000)},
 	{name: "one slower write", change: writing(1, 200, 2)},
 
-	{name: "systemd has the watchdog", check: "watchdog", cause: "systemd has the only watchdog (RuntimeWatchdogSec=10s)",
+	{name: "systemd has the watchdog", check: "watchdog", cause: "systemd is using the only watchdog (RuntimeWatchdogSec=10s)",
 		fix: "RuntimeWatchdogSec=0", files: map[string]string{"/sys/class/watchdog/watchdog0": ""},
 		programs: map[string]string{"systemctl show --property=RuntimeWatchdogUSec": "RuntimeWatchdogUSec=10s\n"}, change: guarded},
 	{name: "no watchdog", check: "watchdog", cause: "has no watchdog", fix: "softdog", change: guarded},
 	{name: "a watchdog for havend", files: map[string]string{"/sys/class/watchdog/watchdog0": ""},
 		programs: map[string]string{"systemctl show --property=RuntimeWatchdogUSec": "RuntimeWatchdogUSec=0\n"}, change: guarded},
 
-	{name: "no clock service", check: "clock", cause: "no time service runs", fix: "systemctl enable --now systemd-timesyncd",
+	{name: "no clock service", check: "clock", cause: "no time synchronization service is running", fix: "systemctl enable --now systemd-timesyncd",
 		programs: map[string]string{show(timeServices...): unitText("systemd-timesyncd", "inactive", "disabled")}},
-	{name: "a clock service without a server", check: "clock", cause: "has not synchronised", fix: "UDP port 123",
+	{name: "a clock service without a server", check: "clock", cause: "is not synchronized", fix: "UDP port 123",
 		programs: map[string]string{"timedatectl show --property=NTPSynchronized": "NTPSynchronized=no\n"}},
 	{name: "no clock service in a container", files: map[string]string{"/run/systemd/container": "lxc"},
 		programs: map[string]string{show(timeServices...): ""}},
@@ -433,7 +433,7 @@ func TestSwitches(t *testing.T) {
 		m.Daemon = &Daemon{Started: x.started, FirstContact: x.heard, Now: time.Hour}
 		all := []control.Diagnosis{{Node: "n2", Facts: map[string]string{factAge: x.ageOfOther.String()}}, Diagnose(t.Context(), m, "1.2.3", false)}
 		Compare(all, []int64{0, all[1].Timestamp})
-		if f := all[1].Findings; (len(f) == 1) != x.found || x.found && !strings.Contains(f[0].Cause, "n1 heard no other node for 30s, although n2 was up") {
+		if f := all[1].Findings; (len(f) == 1) != x.found || x.found && !strings.Contains(f[0].Cause, "n1 reached no node for 30s although n2 was up") {
 			t.Errorf("%s: found %+v", x.name, f)
 		}
 	}

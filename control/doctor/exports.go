@@ -189,7 +189,7 @@ func compareExports(all []control.Diagnosis) {
 			Level:   health.Crit,
 			Symptom: "after a failover NFS clients get stale file handles, or are denied access",
 			Cause:   cause,
-			Fix:     "make /etc/exports and /etc/exports.d the same on both; then exportfs -r where the group runs",
+			Fix:     "make /etc/exports and /etc/exports.d the same on both, then run exportfs -r where the group runs",
 		})
 	}
 }

@@ -105,7 +105,7 @@ func checkFencePeer(_ context.Context, m *Machine) (found []cause) {
 				continue
 			}
 			for _, fault := range agent.FailoverFaults(m.Cluster, g, i) {
-				found = append(found, cause{fault, "correct that, then: haven configure verify"})
+				found = append(found, cause{fault, "correct the error, then run haven configure verify"})
 			}
 		}
 	}
@@ -124,6 +124,6 @@ func hookFacts(g *config.Group) []protocol.Fact {
 	}
 	return []protocol.Fact{{
 		Name: "start hook", Value: "not runnable",
-		Fault: "its start hook will fail: " + reason, Fix: "install that program as on the owner",
+		Fault: "its start hook will fail: " + reason, Fix: "install that executable, as on the group's current node",
 	}}
 }

@@ -35,9 +35,9 @@ func TestNftWithoutCluster(t *testing.T) {
 	for rule, want := range map[string]string{
 		`iifname "eth1" accept`:                  "",
 		"ip saddr 192.0.2.1 th dport 694 accept": "",
-		"ip saddr 127.0.0.0/8 accept":            "none accepts port 694",
+		"ip saddr 127.0.0.0/8 accept":            "no rule for port 694",
 		"udp dport 694 accept":                   "",
-		"tcp dport 694 accept":                   "th dport 694 accept; and the same in /etc/nftables.conf",
+		"tcp dport 694 accept":                   "th dport 694 accept; add the same rule to /etc/nftables.conf",
 	} {
 		expectFirewall(t, fixture{name: rule, change: func(m *Machine) { m.Cluster = nil },
 			programs: map[string]string{"nft list ruleset": strings.Replace(filtered, "RULE", "\t\t"+rule, 1)}}, want)

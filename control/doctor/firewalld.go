@@ -23,7 +23,7 @@ func readFirewalld(ctx context.Context, m *Machine) []filter {
 		drifts: m.setting("AllowZoneDrifting", "/etc/firewalld/firewalld.conf") == "yes",
 	}
 	now := f.filter(ctx, runtime, "firewalld blocks %s (zone %s)%s")
-	later := f.filter(ctx, permanent, "firewalld lets %s (zone %s) through only until the next boot or reload, then blocks it%s")
+	later := f.filter(ctx, permanent, "firewalld will block %s (zone %s) after the next boot or reload%s")
 	later.afterBoot = true
 	return []filter{now, later}
 }

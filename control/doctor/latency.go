@@ -28,10 +28,10 @@ func checkPauses(ctx context.Context, m *Machine) []cause {
 		return nil
 	}
 	p := m.Daemon.Pause
-	fix := fmt.Sprintf("journalctl --since @%d --until @%d shows what the machine did then",
+	fix := fmt.Sprintf("see what the machine was doing: journalctl --since @%d --until @%d",
 		p.End.Add(-p.Length-time.Minute).Unix(), p.End.Add(time.Minute).Unix())
 	if kind, guest := m.Run(ctx, "systemd-detect-virt", "--vm"); guest {
-		fix = fmt.Sprintf("on its host (%s): take snapshots and backups without memory; before a live migration: haven node standby %s",
+		fix = fmt.Sprintf("on the hypervisor (%s), take snapshots and backups without memory; before a live migration, run haven node standby %s",
 			strings.TrimSpace(kind), m.Node)
 	}
 	return oneCause(fix, "havend was stalled for %s, %s ago; deadtime is %s",
@@ -52,8 +52,8 @@ func checkStealTime(_ context.Context, m *Machine) []cause {
 	if percent < 10 {
 		return nil
 	}
-	return oneCause("on its host: reserve processors for this guest, or move it; in a cloud: take a type with dedicated processors",
-		"since its boot this guest has waited %d%% of the time for its host's processors", percent)
+	return oneCause("on the hypervisor, reserve CPUs for this guest or migrate it; in a cloud, use an instance type with dedicated CPUs",
+		"CPU steal time on this guest has been %d%% since boot", percent)
 }
 
 // checkCPUQuota finds CPU quotas on the daemon's control group and its parents. An exhausted quota
@@ -69,7 +69,7 @@ func checkCPUQuota(ctx context.Context, m *Machine) (found []cause) {
 		fix := "systemctl set-property " + path.Base(group) + " CPUQuota="
 		if group == "/" {
 			who = "this container"
-			fix = "on its host: give it whole processors (a cpuset) in place of the quota"
+			fix = "on its host, assign dedicated CPUs (a cpuset) instead of the quota"
 		}
 		limit, period, _ := strings.Cut(m.read("/sys/fs/cgroup"+group+"/cpu.max"), " ")
 		if limit == "" {
@@ -78,7 +78,7 @@ func checkCPUQuota(ctx context.Context, m *Machine) (found []cause) {
 			period = m.read(v1 + "/cpu.cfs_period_us")
 		}
 		if parseInt(limit) > 0 && parseInt(period) > 0 {
-			found = append(found, oneCause(fix, "%s has a CPU quota of %d%%: when that is used up, havend waits",
+			found = append(found, oneCause(fix, "%s has a CPU quota of %d%%, which can throttle havend",
 				who, 100*parseInt(limit)/parseInt(period))...)
 		}
 		if group == "/" {
@@ -95,7 +95,7 @@ func checkSwap(_ context.Context, m *Machine) []cause {
 		return nil
 	}
 	return oneCause("systemctl set-property "+m.unit()+".service MemorySwapMax=0; then haven node renew",
-		"%d kB of havend's memory are in swap", parseInt(size))
+		"%d kB of havend's memory are swapped out", parseInt(size))
 }
 
 // parseInt parses an integer, or returns 0.
@@ -126,9 +126,9 @@ func checkDiskLatency(ctx context.Context, m *Machine) []cause {
 	if median <= slowWrite && worst < longWrite {
 		return nil
 	}
-	return oneCause(fmt.Sprintf("systemctl stop %[2]s, which hands its groups over; "+
-		"move %[1]s to a disk that neither DRBD nor a database uses, and mount that there; systemctl start %[2]s", m.StateDir, m.unit()),
-		"a write to the disk of %s takes %s, at worst %s; up to %s is good",
+	return oneCause(fmt.Sprintf("run systemctl stop %[2]s, which moves its groups away; "+
+		"move %[1]s to a disk that neither DRBD nor a database uses, and mount it at that path; run systemctl start %[2]s", m.StateDir, m.unit()),
+		"writes to the disk of %s take %s, at worst %s (recommended: up to %s)",
 		m.StateDir, phrase.Duration(median), phrase.Duration(worst), phrase.Duration(slowWrite))
 }
 

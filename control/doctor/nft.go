@@ -66,7 +66,7 @@ func (t table) filter(m *Machine, c inputChain) filter {
 			return accepts || acceptedByPolicy || otherFamily, by
 		},
 		explain: func(dropped []packet) []cause {
-			what := "drops what no rule accepts, and none accepts"
+			what := "has policy drop and no rule for"
 			if dropped[0].rule != "" {
 				what = "blocks"
 			}
@@ -78,7 +78,7 @@ func (t table) filter(m *Machine, c inputChain) filter {
 
 // open returns the remedy for a client's packet. iptables refuses a table that nft has changed.
 func (c inputChain) open(p packet) string {
-	const atBoot = "; and the same in whatever loads these rules at boot"
+	const atBoot = "; add the same rule to whatever loads these rules at boot"
 	if c.name == "INPUT" && c.family != "inet" {
 		return fmt.Sprintf("%stables -t %s -I INPUT -p %s --dport %d -j ACCEPT", c.family, c.table, p.protocol, p.port) + atBoot
 	}
@@ -107,7 +107,7 @@ func nftFix(m *Machine, family, name, chain string, dropped []packet) string {
 	if i := slices.IndexFunc(boot, m.exists); i >= 0 {
 		file = boot[i] + ", for the next boot"
 	}
-	return joinFixes(dropped, remedy) + "; and the same in " + file
+	return joinFixes(dropped, remedy) + "; add the same rule to " + file
 }
 
 func parseTable(blocks [][]string) table {

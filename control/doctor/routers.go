@@ -21,8 +21,8 @@ func checkSourceRoutes(ctx context.Context, m *Machine) (found []cause) {
 		text, _ := m.Run(ctx, "ip", "-4", "route", "show", "proto", protocol)
 		for _, r := range routeSource.FindAllStringSubmatch(text, -1) {
 			if a, _ := netip.ParseAddr(r[1]); slices.Contains(vips, a) {
-				found = append(found, oneCause("take src out of that route; write IPsrcaddr::"+r[1]+" or route::TO::VIA in the group's line instead",
-					"the kernel deletes this route when the group's address leaves: %s", r[0])...)
+				found = append(found, oneCause("remove src from that route; add IPsrcaddr::"+r[1]+" or route::TO::VIA to the group's line instead",
+					"this route is deleted when the virtual IP moves: %s", r[0])...)
 			}
 		}
 	}
@@ -42,8 +42,8 @@ func checkMasquerade(ctx context.Context, m *Machine) (found []cause) {
 			return p.Addr().Is4() && !slices.Contains(vips, p.Addr())
 		})
 		if own && regexp.MustCompile(`oif(name)? "`+regexp.QuoteMeta(i.Name)+`".*(?i:masquerade)`).MatchString(rules) {
-			found = append(found, oneCause("snat to the group's address instead: /usr/share/doc/haven/how-to/firewall.md",
-				"masquerade on %s gives connections this node's own address, which the other node cannot take over", i.Name)...)
+			found = append(found, oneCause("use snat to the virtual IP instead; see /usr/share/doc/haven/how-to/firewall.md",
+				"masquerade on %s uses this node's own address, which does not fail over", i.Name)...)
 		}
 	}
 	return found

@@ -32,8 +32,8 @@ func checkKubelet(ctx context.Context, m *Machine) (found []cause) {
 		if !first[name].IsValid() {
 			first[name] = a
 		} else if slices.Contains(vips, first[name]) && !slices.Contains(vips, a) {
-			found = append(found, oneCause("haven resource move its group to another node; the address comes last when it returns",
-				"%s comes before this node's own %s on %s, and kubelet, flannel and Calico take the first address for the node's", first[name], a, name)...)
+			found = append(found, oneCause("move its group to another node with haven resource move; when it returns, the virtual IP is added last",
+				"%s precedes the node address %s on %s, so Kubernetes takes it as the node IP", first[name], a, name)...)
 			first[name] = a // once is enough
 		}
 	}
@@ -65,8 +65,8 @@ func checkDNSSource(ctx context.Context, m *Machine) []cause {
 	if from := m.AskDNS(ctx, netip.AddrPortFrom(secondLoopback, 53)); !from.IsValid() || from == secondLoopback {
 		return nil
 	}
-	return oneCause("unbound: interface-automatic: yes; others: /usr/share/doc/haven/how-to/dns-pair.md",
-		"the DNS server here answers from another address than the one that was asked")
+	return oneCause("for unbound, set interface-automatic: yes; for other servers, see /usr/share/doc/haven/how-to/dns-pair.md",
+		"the DNS server replies from a different address than the one queried")
 }
 
 // askDNS implements Machine.AskDNS. Its socket is not connected, so it takes an answer from anywhere.
@@ -110,7 +110,7 @@ func foreignTargets(ctx context.Context, m *Machine, resources []config.Resource
 		defines := regexp.MustCompile(`(?m)^\s*<target\s+` + regexp.QuoteMeta(iqn) + `\s*>`)
 		for _, file := range append(m.glob("/etc/tgt/conf.d/*.conf"), "/etc/tgt/targets.conf") {
 			if defines.MatchString(m.read(file)) {
-				found = append(found, oneCause("remove that target from the file", "tgt sets up %s by itself whenever it starts, from %s", iqn, file)...)
+				found = append(found, oneCause("remove that target from the file", "tgt configures %s on every start, from %s", iqn, file)...)
 			}
 		}
 		for _, saved := range savedByLIO {

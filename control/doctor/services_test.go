@@ -40,7 +40,7 @@ var (
 )
 
 var serviceFixtures = []fixture{
-	{name: "kubelet, and the group's address first", check: "kubelet", cause: "10.0.0.100 comes before this node's own 10.0.0.11 on eth0",
+	{name: "kubelet, and the group's address first", check: "kubelet", cause: "10.0.0.100 precedes the node address 10.0.0.11 on eth0",
 		files: hasKubelet, programs: map[string]string{listAddresses: groupAddress + ownAddress + ownAddress + otherLink}},
 	{name: "kubelet, and the node's address first", files: hasKubelet, programs: map[string]string{listAddresses: ownAddress + groupAddress + otherLink}},
 	{name: "kubelet, and an interface for the group alone", files: hasKubelet, programs: map[string]string{listAddresses: groupAddress + otherLink}},

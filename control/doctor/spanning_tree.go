@@ -13,7 +13,7 @@ import (
 	"haven/internal/phrase"
 )
 
-const isolatedAtBoot = "a booting node hears no other node at first, and declares them dead"
+const isolatedAtBoot = "a booting node cannot reach the other nodes at first, and declares them dead"
 
 // checkBridgeSTP finds links over a bridge whose spanning tree blocks a port for initdead or longer.
 // A port listens for one forward delay, and learns for another.
@@ -26,9 +26,10 @@ func checkBridgeSTP(ctx context.Context, m *Machine) (found []cause) {
 			dir := "/sys/class/net/" + name + "/bridge/"
 			blocked := 2 * time.Duration(parseInt(m.read(dir+"forward_delay"))) * time.Second / 100
 			if m.read(dir+"stp_state") == "1" && blocked >= m.Cluster.Initdead { // 2 is rapid STP, run by a daemon
-				found = append(found, oneCause(fmt.Sprintf("if it closes no loop: ip link set %s type bridge stp_state 0, and %s; else %s",
+				found = append(found, oneCause(fmt.Sprintf(
+					"if the bridge cannot form a loop, run ip link set %s type bridge stp_state 0, and %s; otherwise %s",
 					name, m.disableSTPFix(ctx, name), initdeadFix(blocked)),
-					"the spanning tree of %s forwards nothing for %s after a port comes up; initdead is %s",
+					"STP on %s blocks traffic for %s after a port comes up; initdead is %s",
 					name, phrase.Duration(blocked), phrase.Duration(m.Cluster.Initdead))...)
 			}
 		}
@@ -42,17 +43,17 @@ func (m *Machine) disableSTPFix(ctx context.Context, bridge string) string {
 	connection = strings.TrimSpace(connection)
 	switch {
 	case connection != "":
-		return fmt.Sprintf("nmcli connection modify %q bridge.stp no", connection)
+		return fmt.Sprintf("run nmcli connection modify %q bridge.stp no", connection)
 	case len(m.glob("/etc/netplan/*.yaml")) > 0:
-		return "stp: false in its parameters in /etc/netplan"
+		return "set stp: false in its parameters in /etc/netplan"
 	case len(m.glob("/etc/systemd/network/*.netdev")) > 0:
-		return "STP=no in its .netdev in /etc/systemd/network"
+		return "set STP=no in its .netdev in /etc/systemd/network"
 	}
-	return "bridge_stp off in /etc/network/interfaces"
+	return "set bridge_stp off in /etc/network/interfaces"
 }
 
 func initdeadFix(blocked time.Duration) string {
-	return fmt.Sprintf(`initdead = "%.0fs" in haven.toml`, 2*blocked.Seconds())
+	return fmt.Sprintf(`set initdead = "%.0fs" in haven.toml`, 2*blocked.Seconds())
 }
 
 // deviceStack returns an interface and those below it, such as a VLAN, its bridge and its card. It
@@ -98,9 +99,9 @@ func checkSwitchSTP(all []control.Diagnosis) {
 		if isolated := fact(e, factIsolated); isolated > 0 && older >= 0 {
 			all[i].Findings = append(all[i].Findings,
 				control.Finding{Check: "switches", Level: health.Warn, Symptom: isolatedAtBoot,
-					Cause: fmt.Sprintf("after its boot %s heard no other node for %s, although %s was up: that looks like the spanning tree of a switch",
+					Cause: fmt.Sprintf("after booting, %s reached no node for %s although %s was up; switch STP is a likely cause",
 						e.Node, phrase.Duration(isolated), all[older].Node),
-					Fix: "make its port on the switch an edge port (portfast); else " + initdeadFix(isolated)})
+					Fix: "make its switch port an edge port (portfast); otherwise " + initdeadFix(isolated)})
 		}
 	}
 }

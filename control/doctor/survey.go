@@ -108,7 +108,7 @@ func timeoutFacts(m *Machine, program string) map[string][]protocol.Fact {
 		if slices.ContainsFunc(g.Resources, isService) {
 			facts[g.Name] = []protocol.Fact{{
 				Name: "survey", Unconditional: true,
-				Fault: fmt.Sprintf("%s does not answer within %s, so the node cannot be checked", program, runTimeout),
+				Fault: fmt.Sprintf("%s did not respond within %s, so the node cannot be checked", program, runTimeout),
 				Fix:   "find out why " + program + " hangs",
 			}}
 		}
@@ -121,7 +121,7 @@ func nfsFacts(g *config.Group, known map[string]string) (facts []protocol.Fact) 
 	if table, has := known[factExports+g.Name]; has {
 		facts = append(facts, protocol.Fact{
 			Name: "exports", Value: fmt.Sprintf("%x", sha256.Sum256([]byte(table)))[:16],
-			Fault: "it has other NFS exports", Fix: "haven doctor names them",
+			Fault: "its NFS exports are different", Fix: "run haven doctor to list the differences",
 		})
 	}
 	if settings, has := known[factNFSSettings+g.Name]; has {
@@ -179,7 +179,7 @@ func (m *Machine) userFact(user string) protocol.Fact {
 	if ids == "" {
 		return protocol.Fact{
 			Name: factUser + user, Value: "none",
-			Fault: fmt.Sprintf("user %s is not in /etc/passwd", user), Fix: "create it with the same IDs as on the owner",
+			Fault: fmt.Sprintf("user %s is not in /etc/passwd", user), Fix: "create the user with the same IDs as on the group's current node",
 		}
 	}
 	return protocol.Fact{

@@ -137,7 +137,7 @@ func TestSurveyFindsFaultsOfAStandby(t *testing.T) {
 	}{
 		{
 			fixture{change: exportsTarget, files: map[string]string{"/etc/tgt/targets.conf": "<target " + iqn + ">"}},
-			"tgt sets up " + iqn,
+			"tgt configures " + iqn,
 		},
 		{
 			fixture{

@@ -28,9 +28,9 @@ func checkOtherManagers(ctx context.Context, m *Machine) (found []cause) {
 		}
 		how := "runs"
 		if !u.active() {
-			how = "starts at the next boot"
+			how = "is enabled at boot"
 		}
-		found = append(found, cause{name + " " + how, "systemctl disable --now " + name + ", once Haven has its groups"})
+		found = append(found, cause{name + " " + how, "systemctl disable --now " + name + ", once Haven has adopted its groups"})
 	}
 	return found
 }
@@ -54,14 +54,14 @@ func (m *Machine) managesUnit(unit string) bool {
 func checkDaemon(ctx context.Context, m *Machine) []cause {
 	unit := m.unit()
 	u := m.units(ctx, unit)[unit]
-	log := "journalctl -u " + unit + " -n 20 says why"
+	log := "journalctl -u " + unit + " -n 20 shows the cause"
 	switch {
 	case u["ActiveState"] == "failed":
-		return oneCause(log+"; then systemctl restart "+unit, "havend has ended with an error, and is not started again")
+		return oneCause(log+"; then systemctl restart "+unit, "havend has exited with an error and was not restarted")
 	case u["ActiveState"] == "activating" && u["NRestarts"] != "" && u["NRestarts"] != "0": // with Restart=always it is never "failed"
-		return oneCause(log, "havend is not up, and has been restarted %s times", u["NRestarts"])
+		return oneCause(log, "havend is not running, and has been restarted %s times", u["NRestarts"])
 	case u.active() && u["UnitFileState"] == "disabled":
-		return oneCause("systemctl enable "+unit, "havend is not started at boot")
+		return oneCause("systemctl enable "+unit, "havend is not enabled at boot")
 	}
 	return nil
 }
@@ -70,8 +70,8 @@ func checkDaemon(ctx context.Context, m *Machine) []cause {
 func checkUpgrade(_ context.Context, m *Machine) []cause {
 	link, _ := os.Readlink(m.Root + "/proc/self/exe")
 	if file, replaced := strings.CutSuffix(link, " (deleted)"); replaced && m.Daemon != nil {
-		return oneCause("haven node renew, which leaves the services running",
-			"%s has been replaced, and the old daemon still runs", file)
+		return oneCause("run haven node renew; services keep running",
+			"%s has been replaced, but the old daemon is still running", file)
 	}
 	return nil
 }
@@ -81,7 +81,7 @@ func checkHostname(_ context.Context, m *Machine) []cause {
 	afterBoot, _, _ := strings.Cut(m.read("/etc/hostname"), "\n")
 	fix := "hostnamectl set-hostname NAME"
 	if m.exists("/etc/cloud/cloud.cfg") {
-		fix += ", and preserve_hostname: true in /etc/cloud/cloud.cfg"
+		fix += ", and set preserve_hostname: true in /etc/cloud/cloud.cfg"
 	}
 	short := func(name string) string {
 		name, _, _ = strings.Cut(name, ".")
@@ -94,10 +94,10 @@ func checkHostname(_ context.Context, m *Machine) []cause {
 		for _, n := range m.Cluster.Nodes {
 			names = append(names, n.Name)
 		}
-		return oneCause(fix, "this machine is called %s, and [nodes] has %s", m.Host, strings.Join(names, ", "))
+		return oneCause(fix, "the host name is %s, but [nodes] has %s", m.Host, strings.Join(names, ", "))
 	case afterBoot != "" && afterBoot != "localhost" && short(afterBoot) != short(m.Host):
 		return oneCause(strings.Replace(fix, "NAME", m.Host, 1),
-			"this machine is called %s now, and %s after the next boot (/etc/hostname)", m.Host, afterBoot)
+			"the host name is %s, but will be %s after the next boot (/etc/hostname)", m.Host, afterBoot)
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func checkNameResolution(ctx context.Context, m *Machine) (found []cause) {
 		}
 		if _, ok := m.Run(ctx, "getent", "ahosts", n.name); !ok {
 			found = append(found, cause{
-				fmt.Sprintf("%s of %s does not resolve to an address here", n.name, n.what),
+				fmt.Sprintf("%s of %s does not resolve on this node", n.name, n.what),
 				"use its address instead of the name, or add it to /etc/hosts",
 			})
 		}
@@ -142,8 +142,8 @@ func checkWatchdog(ctx context.Context, m *Machine) []cause {
 	}
 	devices := m.glob("/sys/class/watchdog/*")
 	if len(devices) == 0 && len(m.glob(m.Cluster.Watchdog.Device)) == 0 { // sysfs lacks old drivers and sockets
-		return oneCause(`havend loads softdog if mode = "required"; modprobe softdog shows why that fails; then haven node renew`,
-			"this machine has no watchdog")
+		return oneCause(`run modprobe softdog to see why it fails to load (havend loads it if mode = "required"); then run haven node renew`,
+			"this node has no watchdog device")
 	}
 	text, _ := m.Run(ctx, "systemctl", "show", "--property=RuntimeWatchdogUSec")
 	_, timeout, ok := strings.Cut(strings.TrimSpace(text), "=")
@@ -151,7 +151,7 @@ func checkWatchdog(ctx context.Context, m *Machine) []cause {
 	if usedBySystemd && len(devices) == 1 {
 		return oneCause(`mkdir -p /etc/systemd/system.conf.d; `+
 			`printf '[Manager]\nRuntimeWatchdogSec=0\n' > /etc/systemd/system.conf.d/haven.conf; systemctl daemon-reexec; then haven node renew`,
-			"systemd has the only watchdog (RuntimeWatchdogSec=%s)", timeout)
+			"systemd is using the only watchdog (RuntimeWatchdogSec=%s)", timeout)
 	}
 	return nil
 }
@@ -172,8 +172,8 @@ func checkClock(ctx context.Context, m *Machine) []cause {
 	}
 	if active {
 		if text, _ := m.Run(ctx, "timedatectl", "show", "--property=NTPSynchronized"); strings.TrimSpace(text) == "NTPSynchronized=no" {
-			return oneCause("chronyc sources, or timedatectl timesync-status: are its servers reached? UDP port 123",
-				"the time service has not synchronised this machine's clock; Haven's decisions do not depend on it")
+			return oneCause("check that the NTP servers are reachable (UDP port 123): chronyc sources, or timedatectl timesync-status",
+				"the clock is not synchronized; failover does not depend on it")
 		}
 		return nil
 	}
@@ -183,7 +183,7 @@ func checkClock(ctx context.Context, m *Machine) []cause {
 			fix = "systemctl enable --now " + s
 		}
 	}
-	return oneCause(fix, "no time service runs on this machine; Haven's decisions do not depend on it")
+	return oneCause(fix, "no time synchronization service is running; failover does not depend on it")
 }
 
 var (
@@ -220,7 +220,7 @@ func checkConfinement(ctx context.Context, m *Machine) (found []cause) {
 			delete(names, words["comm"]) // once is enough
 			found = append(found, cause{
 				fmt.Sprintf("%s has denied %s access to %s in the last day", who, name, what),
-				"/usr/share/doc/haven/how-to/selinux-apparmor.md shows how to allow it; do not switch " + who + " off",
+				"allow it as described in /usr/share/doc/haven/how-to/selinux-apparmor.md; do not turn " + who + " off",
 			})
 		}
 	}

@@ -356,7 +356,7 @@ func TestStreamsEndWithTheServer(t *testing.T) {
 func TestClientErrors(t *testing.T) {
 	dir := t.TempDir()
 	_, err := dial(t, filepath.Join(dir, "none")).Status(t.Context())
-	wantError(t, err, 102, "havend does not answer at "+dir)
+	wantError(t, err, 102, "cannot connect to havend at "+dir)
 	wantError(t, err, 102, "systemctl status havend")
 
 	if os.Geteuid() == 0 {
@@ -428,7 +428,7 @@ func TestDroppedConnectionIsRetried(t *testing.T) {
 	}
 	broken.broken.Store(100)
 	_, err = dial(t, socket).Status(t.Context())
-	wantError(t, err, 75, "this machine is busy")
+	wantError(t, err, 75, "this machine is overloaded")
 }
 
 // The client resumes a stream that a running daemon has dropped.

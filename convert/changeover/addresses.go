@@ -93,7 +93,7 @@ func (c *Conversion) findAddresses(ctx context.Context, site Site) {
 	}
 	if len(unknown) > 0 {
 		c.Warnings = append(c.Warnings, config.Problem{
-			What: fmt.Sprintf("neither the files nor this machine tell all addresses of %s: [nodes] has examples",
+			What: fmt.Sprintf("not all addresses of %s could be determined: [nodes] contains placeholders",
 				phrase.And(unknown)),
 			Fix: "replace them, or convert again with " + strings.Join(hints, " "),
 		})

@@ -128,7 +128,7 @@ func (c *Conversion) adaptToExisting() {
 	left := slices.DeleteFunc(settings(c.Cluster), func(line string) bool { return slices.Contains(known, line) })
 	if text := strings.Join(left, ", "); text != "" {
 		c.Unsupported = append(c.Unsupported,
-			strings.Replace(text, "], ", "] ", 1)+": the file has its own name, nodes and settings, so only tables are appended")
+			strings.Replace(text, "], ", "] ", 1)+": the file already has a name, nodes and settings, so only tables are appended")
 	}
 
 	var more []Step
@@ -143,9 +143,9 @@ func (c *Conversion) adaptToExisting() {
 	}
 	// A cluster that is already running uses its stored configuration, not the file.
 	if len(c.existing.Cluster.Groups) > 0 && len(c.Plan.Rollback) > 0 {
-		more = append(more, Step{Description: "If Haven was running already, give it the new groups.",
+		more = append(more, Step{Description: "If Haven was already running, load the new groups.",
 			Nodes: FirstNode(&c.Cluster), Commands: []string{"haven configure reload"}})
-		c.Plan.Rollback[0].Impact = "This way back ends the whole cluster: nothing watches the groups that the file had before, either."
+		c.Plan.Rollback[0].Impact = "This rollback stops the whole cluster: the groups that were already in the file are no longer monitored either."
 	}
 	if i := slices.IndexFunc(c.Plan.Steps, func(s Step) bool { return s.awaitsAdoption }); i >= 0 {
 		c.Plan.Steps = slices.Insert(c.Plan.Steps, i, more...)
@@ -163,9 +163,9 @@ func (c *Conversion) AcceptSplitBrain(verified *config.Cluster) (changed bool) {
 			c.Cluster.Groups[i].SplitBrain = true
 			changed = true
 			c.Warnings = append(c.Warnings, config.Problem{
-				What: fmt.Sprintf(`group %s has a database, and neither fencing nor a majority decides, so it gets split_brain = "accepted": `+
-					"as before, it may have two primaries when the network between the nodes fails", g.Name),
-				Fix: `a witness and no_quorum = "stop", or a [fencing.NAME] for each node; then take split_brain out`,
+				What: fmt.Sprintf(`group %s has a database but neither fencing nor quorum protects it, so it gets split_brain = "accepted": `+
+					"as before, it may have two primaries in a network partition", g.Name),
+				Fix: `add a witness and no_quorum = "stop", or a [fencing.NAME] for each node; then remove split_brain`,
 			})
 			continue
 		}
@@ -176,8 +176,8 @@ func (c *Conversion) AcceptSplitBrain(verified *config.Cluster) (changed bool) {
 		changed = true
 		c.Warnings = append(c.Warnings, config.Problem{
 			What: fmt.Sprintf(`group %s has storage and no fencing, so it gets split_brain = "accepted": `+
-				"as before, two nodes may write at once when the network between them fails", g.Name),
-			Fix: "a [fencing.NAME] for each node, or a witness and [watchdog]; then take split_brain out",
+				"as before, two nodes may write at once in a network partition", g.Name),
+			Fix: "add a [fencing.NAME] for each node, or a witness and [watchdog]; then remove split_brain",
 		})
 	}
 	return changed

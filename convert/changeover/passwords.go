@@ -17,7 +17,7 @@ func (c *Conversion) RedactPasswords() {
 		c.Unsupported[i] = censor(c.Unsupported[i])
 	}
 	if text := c.Text(); censor(text) != text {
-		c.Warnings = append(c.Warnings, config.Problem{What: "the output has the old files' passwords in clear text",
-			Fix: "chmod 600 each copy of it; a fence device or a check can take password_file instead"})
+		c.Warnings = append(c.Warnings, config.Problem{What: "the output contains the old files' passwords in clear text",
+			Fix: "run chmod 600 on every copy; fence devices and checks can use password_file instead"})
 	}
 }

@@ -45,13 +45,13 @@ func (p Plan) String() string {
 				fmt.Fprintf(&b, "      %s\n", command)
 			}
 			if s.Impact != "" {
-				fmt.Fprintf(&b, "    Cost: %s\n", s.Impact)
+				fmt.Fprintf(&b, "    Impact: %s\n", s.Impact)
 			}
 		}
 	}
-	list("The plan for the day. Work as root, and finish each step on all its nodes before the next.\n"+
-		"If a command fails, do not go on: fix the cause and repeat the command, or take the way back from its first step.", p.Steps)
-	list("The way back:", p.Rollback)
+	list("Migration plan. Work as root, and finish each step on all of its nodes before the next.\nIf a command fails, stop: "+
+		"fix the cause and repeat the command, or follow the rollback from its first step.", p.Steps)
+	list("Rollback:", p.Rollback)
 	return b.String()
 }
 

@@ -38,7 +38,7 @@ func (c *Conversion) preparationSteps(site Site) []Step {
 	}
 	if len(c.examples) > 0 {
 		steps = append(steps, Step{
-			Description: saved + "Replace the examples in [nodes] with the nodes' own addresses. This fails while one is left.",
+			Description: saved + "Replace the example addresses in [nodes] with the nodes' own. This command fails while any remain.",
 			Nodes:       here,
 			Commands:    []string{fmt.Sprintf(`! grep -F -e '"%s"' %s`, strings.Join(c.examples, `"' -e '"`), file)},
 		})
@@ -46,7 +46,7 @@ func (c *Conversion) preparationSteps(site Site) []Step {
 	}
 	if len(cluster.Nodes) == 1 {
 		steps = append(steps,
-			Step{Description: "Stop here if the cluster has other nodes: they would take the groups over beside Haven. Convert again, with all nodes."})
+			Step{Description: "Stop here if the cluster has other nodes: they would take over the groups alongside Haven. Convert again with all nodes."})
 	}
 
 	first := site.Node
@@ -57,7 +57,7 @@ func (c *Conversion) preparationSteps(site Site) []Step {
 	}
 	if site.Node == "" || site.File != ConfigFile {
 		steps = append(steps, Step{
-			Description: saved + "Read the new file and the warnings. Then install it on " + first + ".",
+			Description: saved + "Review the new file and the warnings. Then install it on " + first + ".",
 			Nodes:       here,
 			Commands:    []string{put},
 		})
@@ -68,8 +68,8 @@ func (c *Conversion) preparationSteps(site Site) []Step {
 		names = append(names, regexp.QuoteMeta(n.Name))
 	}
 	return append(steps, distributionStep(cluster, first), Step{
-		Description: "Check the node's name and the file. Fix what doctor finds, above all a firewall, but leave the old program running. " +
-			"Up to here, nothing that runs is touched.",
+		Description: "Check the host name and the file. Fix what doctor finds, especially firewall rules, " +
+			"but leave the old cluster manager running. Running services are not affected so far.",
 		Nodes: NodeNames(cluster),
 		Commands: []string{"uname -n | grep -iE " + process.Quote(`^(`+strings.Join(names, "|")+`)(\.|$)`),
 			"haven configure verify", "haven doctor || true"},
@@ -79,7 +79,7 @@ func (c *Conversion) preparationSteps(site Site) []Step {
 // distributionStep returns the step that copies key and file from one node to the others. A witness gets no secrets.
 func distributionStep(c *config.Cluster, from string) Step {
 	s := Step{
-		Description: "Make the key, and copy it and the file. This needs the package haven on all nodes, and ssh as root.",
+		Description: "Generate the key, and copy it and the file. This requires the haven package on all nodes, and ssh access as root.",
 		Nodes:       []string{from},
 		Commands:    []string{"test -e " + keyFile + " || haven key generate"},
 	}
@@ -127,12 +127,12 @@ const startHaven = "systemctl enable --now havend"
 // old cluster manager must have released the groups without stopping them.
 func AdoptionSteps(c *config.Cluster) []Step {
 	start := Step{
-		Description: "Start Haven. When all nodes are up, it adopts each group where it runs.",
+		Description: "Start Haven. Once all nodes are up, it adopts each group where it is running.",
 		Nodes:       NodeNames(c),
 		Commands:    []string{startHaven},
 	}
 	if len(c.Voters()) == 2 && c.BootAlone != config.BootWait {
-		start = OnAllNodes(c, "Start Haven on all nodes at once, so that none goes on alone. It adopts each group where it runs.", startHaven)
+		start = OnAllNodes(c, "Start Haven on all nodes at once, so that none continues alone. It adopts each group where it is running.", startHaven)
 		// A daemon that stays alone would start the groups a second time, before anybody has read the error.
 		last := &start.Commands[len(start.Commands)-1]
 		for _, n := range NodeNames(c) {
@@ -143,14 +143,14 @@ func AdoptionSteps(c *config.Cluster) []Step {
 	}
 	var costs []string
 	if names := GroupNames(c, func(g *config.Group) bool { return g.AutoFailback }); names != "" {
-		costs = append(costs, "With auto_failback ("+names+"), a group that is not on its preferred node then moves there, which ends its connections.")
+		costs = append(costs, "With auto_failback ("+names+"), a group that is not on its preferred node then fails back, which breaks its connections.")
 	}
 	if names := GroupNames(c, func(g *config.Group) bool { return len(g.Hooks.Start)+len(g.Hooks.Standby) > 0 }); names != "" {
-		costs = append(costs, "The hooks of "+names+" run: start on the owner, standby elsewhere. If one restarts the service, its connections end.")
+		costs = append(costs, "The hooks of "+names+" run: start on the owner, standby elsewhere. If a hook restarts the service, its connections break.")
 	}
 	start.Impact = strings.Join(costs, " ")
 	return []Step{start, {
-		Description:    "See that it has worked: the status becomes OK. If not, haven status says what to do, and haven history what was adopted.",
+		Description:    "Verify that the status becomes OK. If not, haven status shows the fix, and haven history shows what was adopted.",
 		Nodes:          FirstNode(c),
 		Commands:       []string{WaitCommand("haven status -s"), "haven status"},
 		awaitsAdoption: true,
@@ -180,13 +180,13 @@ func UsesAgent(c *config.Cluster, agent string) bool {
 func StopHaven(c *config.Cluster) []Step {
 	return []Step{
 		{
-			Description: "Let go of the groups; they go on running. Skip this only if haven status finds no daemon, or no cluster yet.",
+			Description: "Enter maintenance mode; the groups keep running. Skip this only if haven status finds no daemon, or no cluster yet.",
 			Nodes:       FirstNode(c),
 			Commands:    []string{"haven node maintenance --all --wait"},
-			Impact:      "Nothing fails over until the last step is done.",
+			Impact:      "There is no failover until the last step is done.",
 		},
 		{
-			Description: "Stop Haven, also at boot. Without its store it can adopt the groups again another day.",
+			Description: "Stop and disable Haven. Deleting its state lets it adopt the groups again later.",
 			Nodes:       NodeNames(c),
 			Commands:    []string{"systemctl disable --now havend", "rm -rf /var/lib/haven /run/haven"},
 		},
@@ -204,7 +204,7 @@ func ReleaseStepsWithAliases(c *config.Cluster) []Step { return releaseSteps(c, 
 func releaseSteps(c *config.Cluster, aliases bool) []Step {
 	const firstAlias = 100 // above those that the agent and the operator choose
 	masks := Step{
-		Description: "An address that Haven has started has no mask. Give it the one that the old agent looks for.",
+		Description: "Virtual IPs started by Haven have no netmask. Restore the netmask that the old agent expects.",
 		Nodes:       NodeNames(c),
 	}
 	for i := range c.Groups {
@@ -225,7 +225,7 @@ func releaseSteps(c *config.Cluster, aliases bool) []Step {
 			change := fmt.Sprintf("ip address add %s/%s dev $dev%s && ip address del $a dev $dev", a.IP, bits, label)
 			if a.IP.Is6() {
 				change = fmt.Sprintf("ip address del $a dev $dev && ip address add %s/%s dev $dev nodad", a.IP, bits)
-				masks.Impact = "An IPv6 address that Haven has started is away for a few milliseconds."
+				masks.Impact = "An IPv6 address started by Haven is down for a few milliseconds."
 			}
 			masks.Commands = append(masks.Commands,
 				ForAddress(a.IP.String(), fmt.Sprintf("%s[ ${a#*/} != %d ] || { %s; }", find, a.IP.BitLen(), change)))

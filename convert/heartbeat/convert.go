@@ -29,15 +29,15 @@ func Convert(dir string, o heartbeat.Options) (*changeover.Conversion, error) {
 		result.Warnings = append(result.Warnings, config.Problem{Place: p, What: what, Fix: fix})
 	}
 	if len(source.Ignored) > 0 {
-		warn(hacf, "not needed, and without effect on where and when a service runs: "+phrase.And(source.Ignored), "")
+		warn(hacf, "not needed, and without effect on where and when services run: "+phrase.And(source.Ignored), "")
 	}
 	if names := changeover.GroupNames(&result.Cluster, hasService); names != "" {
 		warn(haresources, "unlike Heartbeat, Haven monitors the resources of "+names+
-			": it restarts one that has stopped, and moves the group at the third failure", "")
+			": it restarts a failed resource, and moves the group after the third failure", "")
 	}
 	if changeover.UsesAgent(&result.Cluster, "ldirectord") {
-		warn(haresources, "Haven reads ldirectord's file and does its work: the program no longer runs",
-			"haven convert ldirectord FILE names what differs")
+		warn(haresources, "Haven reads ldirectord's file and replaces it: ldirectord no longer runs",
+			"run haven convert ldirectord FILE to list the differences")
 	}
 
 	unsupported := source.Unsupported
@@ -54,10 +54,10 @@ func Convert(dir string, o heartbeat.Options) (*changeover.Conversion, error) {
 
 // otherFiles are the files beside ha.cf that change what Heartbeat does.
 var otherFiles = []struct{ name, what, fix string }{
-	{"nodeinfo", "with a haven.toml a node has the name of its host", "that name in [nodes], or havend --node NAME"},
-	{"resource.d/startstop", "Haven does not run it", "ExecStartPre= and ExecStopPost= in a drop-in of havend.service"},
-	{"rc.d/local_giveip", "Haven does not run it", "hooks = { stop = … } of the group"},
-	{"rc.d/local_takeip", "Haven does not run it", "hooks = { start = … } of the group"},
+	{"nodeinfo", "with a haven.toml, the node name is the host name", "use that name in [nodes], or run havend --node NAME"},
+	{"resource.d/startstop", "Haven does not run it", "use ExecStartPre= and ExecStopPost= in a drop-in of havend.service"},
+	{"rc.d/local_giveip", "Haven does not run it", "use hooks = { stop = … } of the group"},
+	{"rc.d/local_takeip", "Haven does not run it", "use hooks = { start = … } of the group"},
 }
 
 // hasService reports whether the group has a resource other than a virtual IP.

@@ -28,9 +28,9 @@ func TestConvert(t *testing.T) {
 		{"a command that is kept running", base + "respawn hacluster /opt/watch -f\n", address, "",
 			`User=hacluster 'ExecStart=/bin/sh -c "exec /opt/watch -f"'`, ""},
 		{"a command that must not end", base + "failfast root /opt/watch\n", address, "", "", "failfast"},
-		{"logs", base + "logfile /l\ndebug 999\nrespawn root /usr/lib/heartbeat/hbagent\n", address, "", "runs: logfile, debug and respawn of hbagent", ""},
+		{"logs", base + "logfile /l\ndebug 999\nrespawn root /usr/lib/heartbeat/hbagent\n", address, "", "run: logfile, debug and respawn of hbagent", ""},
 		{"a variable", base + "env A=b\n", address, "", "", "HA_A=b"},
-		{"only a serial link", "node n1 n2\nserial /dev/ttyS0\n", address, "", "the nodes use their network", ""},
+		{"only a serial link", "node n1 n2\nserial /dev/ttyS0\n", address, "", "the nodes use the network", ""},
 		{"a ping host without an address", base + ipfail + "ping nowhere\n", address, "", "", `"nowhere" has no address`},
 		{"dopd", base + "respawn hacluster /usr/lib/heartbeat/dopd\n", "n1 drbddisk::r0\n", "", "grep peer-outdater", ""},
 		{"another link", base + "tipc eth1\n", address, "", "", "tipc: Haven has no TIPC links"},
@@ -84,7 +84,7 @@ func TestPacemaker(t *testing.T) {
 func TestConvertElsewhere(t *testing.T) {
 	dir := directory(t, "node n1 n2\nucast eth0 10.0.0.11\nucast eth0 10.0.0.12\nbcast eth1\nauto_failback on\n", "n1 10.0.0.100\n", goodKeys)
 	for _, test := range []struct{ hosts, want, warning string }{
-		{"", `n1 = ["", ""]`, "ha.cf:2: ucast eth0: the files do not tell the address of n1 or n2 on this link; the file has 10.0.0.11, 10.0.0.12"},
+		{"", `n1 = ["", ""]`, "ha.cf:2: ucast eth0: the files do not contain the address of n1 or n2 on this link; the file has 10.0.0.11, 10.0.0.12"},
 		{"n2 10.0.0.12", `n1 = ["10.0.0.11", ""]`, "`ip -brief address show dev eth1` prints on that node"},
 	} {
 		made, err := Convert(dir, heartbeat.Options{Network: fakeNetwork{test.hosts, "lo 127.0.0.1/8"}})
@@ -113,7 +113,7 @@ func TestTemplates(t *testing.T) {
 		if err == nil {
 			err = l.Warnings
 		}
-		if !strings.Contains(err.Error(), "a template, in which "+word+" stands for a value") {
+		if !strings.Contains(err.Error(), "a template, in which "+word+" is a placeholder") {
 			t.Errorf("%s: %v", word, err)
 		}
 	}

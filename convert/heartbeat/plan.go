@@ -24,22 +24,23 @@ const (
 // buildPlan returns the steps from a running Heartbeat to Haven, and the rollback.
 func buildPlan(source *heartbeat.Partial, c *config.Cluster) changeover.Plan {
 	all := changeover.NodeNames(c)
-	stop := changeover.Step{Description: "Stop Heartbeat. The resources go on running. Then put its file back.", Nodes: all,
+	stop := changeover.Step{Description: "Stop Heartbeat; the resources keep running. Then restore its haresources.", Nodes: all,
 		Commands: []string{"systemctl stop heartbeat", restoreResources}}
 	steps := []changeover.Step{{
-		Description: "Make sure that systemd spares the services when Heartbeat stops. If this fails, set KillMode=process with systemctl edit heartbeat.",
-		Nodes:       all,
-		Commands:    []string{"systemctl show --property KillMode heartbeat | grep -E '=(process|none)$'"},
+		Description: "Make sure that systemd does not kill the services when Heartbeat stops. If this fails, " +
+			"set KillMode=process with systemctl edit heartbeat.",
+		Nodes:    all,
+		Commands: []string{"systemctl show --property KillMode heartbeat | grep -E '=(process|none)$'"},
 	}, {
-		Description: "Give Heartbeat an empty haresources, so that it starts and stops nothing any more.", Nodes: all,
-		Commands: []string{"systemctl disable heartbeat", hideResources}, Impact: "Nothing fails over until Haven runs.",
+		Description: "Give Heartbeat an empty haresources, so that it no longer starts or stops anything.", Nodes: all,
+		Commands: []string{"systemctl disable heartbeat", hideResources}, Impact: "There is no failover until Haven is running.",
 	}, stop}
 	if changeover.UsesAgent(c, "ldirectord") {
 		steps = append(steps, changeover.Step{
-			Description: "End ldirectord so that it leaves its table in the kernel. Haven takes that over.",
+			Description: "Kill ldirectord so that its IPVS table stays in the kernel for Haven to adopt.",
 			Nodes:       all,
 			Commands:    []string{`for f in /run/ldirectord.*.pid; do [ ! -e "$f" ] || { kill -KILL "$(cat "$f")"; rm "$f"; }; done`},
-			Impact:      "Nobody checks the real servers until Haven runs.",
+			Impact:      "The real servers are not checked until Haven is running.",
 		})
 	}
 	start, end := respawnSteps(source.Respawns, all)
@@ -47,8 +48,8 @@ func buildPlan(source *heartbeat.Partial, c *config.Cluster) changeover.Plan {
 	if source.RunsDopd && changeover.UsesAgent(c, "drbddisk") {
 		steps = append(steps, changeover.Step{
 			Nodes: all,
-			Description: "dopd has ended with Heartbeat. Replace drbd-peer-outdater in drbd.conf with " +
-				heartbeat.DRBDHandler + ". This fails while it is there.",
+			Description: "dopd has exited with Heartbeat. Replace drbd-peer-outdater in drbd.conf with " +
+				heartbeat.DRBDHandler + ". This command fails until you have done so.",
 			Commands: []string{"! drbdadm dump all | grep peer-outdater", "drbdadm adjust all"},
 		})
 	}
@@ -69,8 +70,8 @@ func adoptionSteps(c *config.Cluster, autoFailback bool) []changeover.Step {
 	withoutFailback.Groups = slices.Clone(c.Groups)
 	enableFailback := changeover.Step{
 		Nodes: changeover.FirstNode(c),
-		Description: "Turn auto_failback on. A group that is not on its preferred node stays where it is, " +
-			"whatever the ping nodes say, until that node joins anew or you run haven resource clear GROUP.",
+		Description: "Enable auto_failback. A group that is not on its preferred node stays where it is, regardless of the ping nodes, " +
+			"until that node rejoins or you run haven resource clear GROUP.",
 	}
 	for i, g := range c.Groups {
 		withoutFailback.Groups[i].AutoFailback = false
@@ -83,7 +84,7 @@ func adoptionSteps(c *config.Cluster, autoFailback bool) []changeover.Step {
 	enableFailback.Commands = append(enableFailback.Commands, "haven configure apply --force "+backup)
 
 	disableFailback := changeover.Step{
-		Description: "Turn auto_failback off for the moment, so that no group moves when Haven starts.",
+		Description: "Disable auto_failback temporarily, so that no group moves when Haven starts.",
 		Nodes:       all,
 		Commands: []string{"cp -pn " + file + " " + backup,
 			"sed -i 's/auto_failback = true/auto_failback = false/' " + file},
@@ -99,10 +100,10 @@ func adoptionSteps(c *config.Cluster, autoFailback bool) []changeover.Step {
 // each group on its preferred node without probing the others, so the group must be there already.
 func rollbackSteps(c *config.Cluster, endUnits []changeover.Step) []changeover.Step {
 	failback := changeover.Step{
-		Description: "Bring each group to its preferred node, or Heartbeat starts it a second time. " +
-			"If Haven does not run, skip the commands; if Heartbeat has ended too, stop a group that is elsewhere by hand.",
+		Description: "Move each group to its preferred node, or Heartbeat will start it a second time. If Haven is not running, " +
+			"skip the commands; if Heartbeat is stopped too, manually stop any group that runs elsewhere.",
 		Nodes:  changeover.FirstNode(c),
-		Impact: "A group that is elsewhere moves, which ends its connections.",
+		Impact: "A group that runs elsewhere moves, which breaks its connections.",
 	}
 	var directors []changeover.Step
 	release := changeover.ReleaseSteps
@@ -126,11 +127,11 @@ func rollbackSteps(c *config.Cluster, endUnits []changeover.Step) []changeover.S
 	}
 	steps := slices.Concat([]changeover.Step{failback}, release(c), endUnits, directors, []changeover.Step{
 		{
-			Description: "Make sure that Heartbeat has its file.",
+			Description: "Make sure that Heartbeat's haresources is restored.",
 			Nodes:       changeover.NodeNames(c),
 			Commands:    []string{restoreResources},
 		},
-		changeover.OnAllNodes(c, "Start Heartbeat on all nodes at once, so that none goes on alone. It keeps what runs.",
+		changeover.OnAllNodes(c, "Start Heartbeat on all nodes at once, so that none continues alone. It adopts the running resources.",
 			"systemctl enable --now heartbeat"),
 	})
 	return slices.DeleteFunc(steps, func(s changeover.Step) bool { return len(s.Commands) == 0 })
@@ -151,9 +152,9 @@ func respawnSteps(respawns []heartbeat.Respawn, nodes []string) (start, end []ch
 			Nodes:       nodes,
 			Commands: []string{`printf '%s\n' ` + process.Quote(r.Unit()...) + " >/etc/systemd/system/" + name,
 				"systemctl enable --now " + name},
-			Impact: "It has ended with Heartbeat, and starts anew.",
+			Impact: "It exited with Heartbeat, and is restarted.",
 		})
-		end = append(end, changeover.Step{Description: "Leave " + r.Command[0] + " to Heartbeat again.", Nodes: nodes,
+		end = append(end, changeover.Step{Description: "Hand " + r.Command[0] + " back to Heartbeat.", Nodes: nodes,
 			Commands: []string{"systemctl disable --now " + name}})
 	}
 	return start, end

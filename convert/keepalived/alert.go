@@ -85,12 +85,12 @@ func (r *reader) normalizeMailAddress(place config.Place, word string) string {
 	}
 	if user := word + "@localhost"; !strings.Contains(word, "@") {
 		if a, err := mail.ParseAddress(user); err == nil && a.Address == user {
-			r.warn(place, fmt.Sprintf("%s is taken for the local user %s", word, user),
-				"ops@example.org, where the mail server is another machine")
+			r.warn(place, fmt.Sprintf("%s is treated as the local user %s", word, user),
+				"use a full address such as ops@example.org if the mail server is remote")
 			return user
 		}
 	}
-	r.warn(place, fmt.Sprintf("%q is not a mail address: it is left out", word), "ops@example.org")
+	r.warn(place, fmt.Sprintf("%q is not a valid email address: it is omitted", word), "ops@example.org")
 	return ""
 }
 

@@ -50,8 +50,8 @@ func (r *reader) convertServerCheck(in scope, server netip.AddrPort) config.Heal
 		case !known && !strings.HasSuffix(s.words[0], "_CHECK"):
 		case !known:
 			s.discard()
-			r.warn(s.place, fmt.Sprintf("%s has no equivalent: it is left out", text),
-				"a program that does the check: "+program)
+			r.warn(s.place, fmt.Sprintf("%s has no equivalent: it is omitted", text),
+				"use a script that performs the check: "+program)
 		case found != nil && implies(s, found):
 			found.discard()
 			found = s
@@ -59,17 +59,17 @@ func (r *reader) convertServerCheck(in scope, server netip.AddrPort) config.Heal
 			s.discard()
 		case found != nil:
 			s.discard()
-			r.warn(s.place, fmt.Sprintf("in Haven a server has one check: %s is left out", text),
-				"a program that does all of them: "+program)
+			r.warn(s.place, fmt.Sprintf("in Haven a server has only one check: %s is omitted", text),
+				"use a script that performs all of them: "+program)
 		default:
 			found = s
 		}
 	}
 
 	if found == nil {
-		fix := `check = "dns", "radius" or "sip", or "udp", which notices only a refused packet`
+		fix := `use check = "dns", "radius" or "sip", or "udp", which detects only ICMP port unreachable`
 		if strings.EqualFold(in.last("protocol").word(1), "tcp") {
-			fix = `check = "tcp"`
+			fix = `use check = "tcp"`
 		}
 		r.warn(in[0].place, "the server is not checked: it always counts as up", fix)
 		return newCheck(config.CheckOn)
@@ -104,7 +104,8 @@ func (r *reader) convertChecker(in scope, server netip.AddrPort) config.HealthCh
 	retry := in.last("retry", "nb_get_retry")
 	isHTTP := c.Type == config.CheckHTTP || c.Type == config.CheckHTTPS
 	if retry != nil && retry.words[0] == "nb_get_retry" && !isHTTP {
-		r.warn(retry.place, fmt.Sprintf("keepalived ignores nb_get_retry in %s, and repeats a failed check once: Haven repeats it as written", s.words[0]), "")
+		r.warn(retry.place, fmt.Sprintf(
+			"keepalived ignores nb_get_retry in %s, and retries a failed check once: Haven uses the configured value", s.words[0]), "")
 	}
 	c.Retry = r.readInt(retry, defaults.retry, 0, 1000)
 	delay := r.readDuration(in.last("delay_before_retry"), defaults.delay)
@@ -147,7 +148,7 @@ func (r *reader) readCheckTarget(s *statement, c *config.HealthCheck, server net
 		}
 		a, err := netip.ParseAddr(each.s.word(1))
 		if err != nil {
-			r.fail(each.s.place, fmt.Sprintf("%q is not an IP address", each.s.word(1)), each.s.words[0]+" 10.0.0.21")
+			r.fail(each.s.place, fmt.Sprintf("%q is not an IP address", each.s.word(1)), "use "+each.s.words[0]+" 10.0.0.21")
 		} else if a != server.Addr() || each.to == &c.Source {
 			*each.to = a
 		}
@@ -190,8 +191,8 @@ func (r *reader) readURL(url *statement, host string) config.Page {
 	if s := url.last("regex"); s != nil {
 		options := slices.ContainsFunc(url.block, func(b *statement) bool { return strings.HasPrefix(b.words[0], "regex_") })
 		if _, err := regexp.Compile(s.word(1)); err != nil || options {
-			r.warn(s.place, fmt.Sprintf("%s needs PCRE or options: it is left out", s.text()),
-				"match of the check, as an RE2 expression")
+			r.warn(s.place, fmt.Sprintf("%s needs PCRE or options: it is omitted", s.text()),
+				"set match in the check to an RE2 expression")
 		} else {
 			p.Match = s.word(1)
 		}
@@ -207,7 +208,7 @@ func (r *reader) readMiscCheck(s *statement, c *config.HealthCheck) {
 	}
 	p := r.readProgram(s.last("misc_path"))
 	if p == nil {
-		r.fail(s.place, "MISC_CHECK has no misc_path", `misc_path "/etc/haven/alive.sh"`)
+		r.fail(s.place, "MISC_CHECK has no misc_path", `use misc_path "/etc/haven/alive.sh"`)
 		return
 	}
 	if u := s.last("user"); u != nil {
@@ -215,7 +216,7 @@ func (r *reader) readMiscCheck(s *statement, c *config.HealthCheck) {
 	}
 	stopsKeepalived := r.setExecCheck(p, c)
 	if stopsKeepalived {
-		r.warn(p.place, "the program of MISC_CHECK stops keepalived. In Haven that is a failure of its server, and the addresses stay",
-			"the same check in needs of the group, if they should move")
+		r.warn(p.place, "the MISC_CHECK script stops keepalived. In Haven that only marks its server as down, and the virtual IPs do not move",
+			"add the same check to the group's needs if they should move")
 	}
 }

@@ -79,7 +79,7 @@ func (r *reader) findRouter(routers []router, i *instance) int {
 	}
 	at := slices.IndexFunc(routers, func(each router) bool { return free(each) && each[0].name == i.name })
 	if at >= 0 {
-		r.warn(i.place, fmt.Sprintf("vrrp_instance %s has another virtual_router_id on %s than on %s: both had the addresses",
+		r.warn(i.place, fmt.Sprintf("vrrp_instance %s has a different virtual_router_id on %s than on %s: both nodes held the virtual IPs",
 			i.name, i.node, routers[at][0].node), "")
 	}
 	return at
@@ -93,11 +93,11 @@ func (r *reader) compareInstances(all router, nodes int) {
 	}
 	for _, i := range all[1:] {
 		if i.secret != first.secret {
-			r.warn(i.place, fmt.Sprintf("authentication of %s differs between %s and %s: both had the addresses", i.name,
+			r.warn(i.place, fmt.Sprintf("authentication of %s differs between %s and %s: both nodes held the virtual IPs", i.name,
 				i.node, first.node), "")
 		}
 		if i.sync != first.sync {
-			r.warn(i.place, fmt.Sprintf("%s is not in the same vrrp_sync_group on %s and on %s: the one of %s is taken",
+			r.warn(i.place, fmt.Sprintf("%s is not in the same vrrp_sync_group on %s and on %s: the one on %s is used",
 				i.name, i.node, first.node, first.node), "")
 		}
 		for _, pair := range [][2]*instance{{first, i}, {i, first}} {
@@ -156,11 +156,11 @@ func (r *reader) mergeAddresses(all router) []address {
 			if at < 0 {
 				addresses = append(addresses, a)
 			} else if b := &addresses[at]; a.nic != b.nic && config.IsIPv6LinkLocal(a.ip) {
-				r.warn(a.place, fmt.Sprintf("%s is on %s here, and on %s on another node: no route tells the link of a link-local address, so %s is taken",
+				r.warn(a.place, fmt.Sprintf("%s is on %s here, but on %s on another node: a link-local address needs an explicit interface, so %s is used",
 					a.ip, a.nic, b.nic, b.nic), fmt.Sprintf("give the interface that name here too: ip link property add dev %s altname %s", a.nic, b.nic))
 			} else if a.nic != b.nic && b.nic != "" {
 				r.warn(a.place,
-					fmt.Sprintf("%s is on %s here, and on %s on another node: the interface is left out, and Haven finds it from the route to the address",
+					fmt.Sprintf("%s is on %s here, but on %s on another node: the interface is omitted, and Haven finds it from the route to the address",
 						a.ip, a.nic, b.nic), "")
 				b.nic = ""
 			}
@@ -184,7 +184,7 @@ func (r *reader) convertGroup(g *group) (config.Group, bool) {
 	if len(words) == 0 {
 		words = []string{config.DummyAgent}
 		if !result.Hooks.Any() {
-			r.warn(best.place, fmt.Sprintf("%s has neither an address nor a notify script: it is left out", g.name), "")
+			r.warn(best.place, fmt.Sprintf("%s has neither an address nor a notify script: it is omitted", g.name), "")
 			return result, false
 		}
 	}
@@ -194,9 +194,9 @@ func (r *reader) convertGroup(g *group) (config.Group, bool) {
 		result.Nodes = append(result.Nodes, c.node)
 		delayed = delayed || c.delay > 0
 		if c.master && !best.master && c.maxPriority < best.maxPriority {
-			r.warn(c.place, fmt.Sprintf("%s is MASTER on %s, and %s has the higher priority: priority decides", g.name,
+			r.warn(c.place, fmt.Sprintf("%s is MASTER on %s, but %s has the higher priority: priority decides", g.name,
 				c.node, best.node),
-				"the preferred node first in the group's line")
+				"put the preferred node first in the group's line")
 		}
 	}
 
@@ -212,9 +212,9 @@ func (r *reader) convertGroup(g *group) (config.Group, bool) {
 		r.failbackInstances = append(r.failbackInstances, best.instance)
 	}
 	if len(g.directors)+len(g.services) == 0 && !watched {
-		r.warn(best.place, fmt.Sprintf("nothing watches the service behind the addresses of %s: they stay where it has failed", g.name),
-			`needs = ["haproxy"] of the group, and [checks.haproxy] with type = "http" and port = 80: `+
-				`the service runs on every node, and the addresses are where it is healthy`)
+		r.warn(best.place, fmt.Sprintf("the service behind the virtual IPs of %s is not monitored: they do not move if it fails", g.name),
+			`add needs = ["haproxy"] to the group, and [checks.haproxy] with type = "http" and port = 80: `+
+				"the service runs on every node, and the virtual IPs follow a healthy one")
 	}
 
 	result.Text = strings.Join(append([]string{strings.Join(result.Nodes, ",")}, words...), " ")
@@ -234,17 +234,17 @@ func (r *reader) groupAddresses(g *group) (words []string) {
 	first := g.routers[0].ranked()
 	for _, each := range g.routers {
 		if own := each.ranked()[0]; own.nopreempt != first[0].nopreempt {
-			r.warn(own.place, fmt.Sprintf("one of %s and %s has nopreempt, and both are in %s: that of %s counts",
-				first[0].name, own.name, g.name, first[0].name), "auto_failback of the group")
+			r.warn(own.place, fmt.Sprintf("only one of %s and %s has nopreempt, but both are in %s: the setting of %s is used",
+				first[0].name, own.name, g.name, first[0].name), "check the group's auto_failback")
 		}
 		if !slices.Equal(each.ranked().nodes(), first.nodes()) {
 			r.warn(each[0].place,
-				fmt.Sprintf("%s prefers other nodes than %s, and both are in %s: the latter's are taken", each[0].name,
+				fmt.Sprintf("%s prefers different nodes than %s, but both are in %s: the latter's preference is used", each[0].name,
 					first[0].name, g.name), "")
 		}
 		for _, a := range r.mergeAddresses(each) {
 			if other := r.addressGroups[a.id()]; other != "" {
-				r.warn(a.place, fmt.Sprintf("%s is an address of %s already: it is left out of %s", a.id(),
+				r.warn(a.place, fmt.Sprintf("%s is already an address of %s: it is omitted from %s", a.id(),
 					other, g.name), "")
 				continue
 			}
@@ -267,10 +267,10 @@ func (r *reader) failbackDelay() (longest time.Duration) {
 	}
 	for _, i := range r.failbackInstances {
 		if i.delay != longest {
-			r.warn(i.place, fmt.Sprintf("%s comes back to %s after %s, not after %s: failback_delay applies to all groups",
+			r.warn(i.place, fmt.Sprintf("%s fails back to %s after %s, not after %s: failback_delay applies to all groups",
 				i.name, i.node, config.FormatDuration(longest), config.FormatDuration(i.delay)), "")
 		} else if longest > 0 {
-			r.warn(i.place, "preempt_delay is failback_delay now, which doubles with each further move of a group within an hour", "")
+			r.warn(i.place, "preempt_delay becomes failback_delay, which doubles with each further move of a group within an hour", "")
 		}
 	}
 	if len(r.failbackInstances) > 0 {

@@ -71,7 +71,7 @@ func (r *reader) firstOnly(s *statement, keyword string) *statement {
 		return nil
 	}
 	for _, other := range all[1:] {
-		r.warn(other.place, fmt.Sprintf("keepalived runs only the first %s of a block: %s is left out", keyword,
+		r.warn(other.place, fmt.Sprintf("keepalived runs only the first %s of a block: %s is omitted", keyword,
 			other.text()), "")
 	}
 	return all[0]
@@ -122,7 +122,7 @@ func (r *reader) convertHooks(g *group, nodes []candidate) config.GroupHooks {
 	if sleeps > config.DefaultHookTimeout/3 {
 		h.Timeout = min(config.DefaultHookTimeout+sleeps, time.Hour).Round(time.Second)
 	}
-	r.warn(config.Place{}, fmt.Sprintf("notify scripts are hooks now. They run one after the other, and one that takes more than %s is killed",
+	r.warn(config.Place{}, fmt.Sprintf("notify scripts become hooks. They run one at a time, and are killed after %s",
 		config.FormatDuration(h.EffectiveTimeout())), "")
 	return h
 }
@@ -169,7 +169,7 @@ func equalExceptLast(a, b []string) bool {
 func (r *reader) hookCommand(p *program, user string) []string {
 	argv, stops := r.rewriteProgram(p, hookReplacements)
 	if stops {
-		r.warn(p.place, "the script stops keepalived. In Haven it runs haven node standby there instead; haven node online takes that back", "")
+		r.warn(p.place, "the script stops keepalived. In Haven it runs haven node standby instead; undo that with haven node online", "")
 	}
 	if p.user != user {
 		return append([]string{"/usr/bin/env", "runuser", "-u", p.user, "--"}, argv...)

@@ -34,7 +34,7 @@ func TestHooks(t *testing.T) {
 		{"a long sleep", watched(roles), "sleep 1m", []string{`timeout = "1m30s"`}, ""},
 		{"no address", checked + vrrp("cloud", 1, 100, track+"notify_master /opt/claim"), "", []string{`"n1,n2 Dummy"`, `check = "a"`}, ""},
 		{"it stops keepalived", watched("notify_fault \"systemctl stop keepalived\"\nnotify_master /opt/role.sh"), "promote || killall keepalived",
-			[]string{`failed = ["/bin/sh", "-c", "haven node standby"]`, "s#killall keepalived#haven node standby#g"}, "haven node online takes that back"},
+			[]string{`failed = ["/bin/sh", "-c", "haven node standby"]`, "s#killall keepalived#haven node standby#g"}, "haven node online"},
 		{"routes",
 			watched("virtual_routes {\nblackhole 10.9.0.0/16 no_track\nsrc 10.0.0.100 to 10.8.0.0/16 gw 10.0.0.1\n}\n" +
 				"virtual_rules {\nfrom fd00::1 table 7\n}"), "",

@@ -29,7 +29,7 @@ func Load(sources []Source) (*changeover.Conversion, error) {
 		if slices.ContainsFunc(nodes, func(n *node) bool { return n.name == s.Node }) {
 			return nil, config.Problems{
 				{Place: config.Place{File: s.Path}, What: fmt.Sprintf("there are two files for the node %s", s.Node),
-					Fix: "NODE=FILE for each, as in n1=keepalived.conf"},
+					Fix: "use NODE=FILE for each, as in n1=keepalived.conf"},
 			}
 		}
 		text, err := config.ReadLimited(s.Path)
@@ -58,7 +58,7 @@ func (r *reader) readNode(s Source, text string) *node {
 	n.top = top
 	if len(top.block) == 0 && len(r.errors) == before {
 		r.fail(config.Place{File: s.Path}, "the file has only comments",
-			"each keyword on a line of its own: what follows a ! or # in a line is a comment")
+			"put each keyword on its own line: anything after ! or # is a comment")
 	}
 
 	global := top.merged("global_defs")
@@ -84,14 +84,14 @@ func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
 	c := newCluster(nodes)
 	if len(nodes) == 1 {
 		r.warn(config.Place{File: nodes[0].file},
-			fmt.Sprintf("this is the file of one node, which is called %s here: the other nodes are missing in the groups",
+			fmt.Sprintf("only the file of one node (named %s here) was given: the other nodes are missing from the groups",
 				nodes[0].name),
-			"the files of all nodes: haven convert keepalived n1=FILE n2=FILE")
+			"pass the files of all nodes: haven convert keepalived n1=FILE n2=FILE")
 	}
 	for id, place := range r.ids {
 		if !slices.ContainsFunc(nodes, func(n *node) bool { return n.name == id }) {
-			r.warn(place, fmt.Sprintf("@%s is for a node that no file is named after: its lines are left out", id),
-				id+"=FILE: the node's name comes before the =")
+			r.warn(place, fmt.Sprintf("@%s refers to a node for which no file was given: its lines are omitted", id),
+				"pass that node's file as "+id+"=FILE")
 		}
 	}
 
@@ -100,8 +100,8 @@ func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
 		shareStoppingTracks(n.instances)
 	}
 	if len(nodes) > 2 {
-		r.warn(config.Place{}, "with three or more nodes, the last one keeps the addresses only if the others were lost at least a minute apart. "+
-			"If two are lost at once it has no quorum and stops. keepalived would continue", "")
+		r.warn(config.Place{}, "with three or more nodes, the last node keeps the virtual IPs only if the others failed at least a minute apart. "+
+			"If two fail at once, it loses quorum and stops its groups; keepalived would continue", "")
 	}
 
 	groups := r.buildGroups(nodes)

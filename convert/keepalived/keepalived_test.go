@@ -45,7 +45,7 @@ func verify(c *changeover.Conversion) {
 	_, err := haventoml.Parse("", []byte(text+haventoml.FormatFragment(&c.Cluster)))
 	mistakes, _ := errors.AsType[config.Problems](err)
 	for _, p := range mistakes {
-		c.Warnings = append(c.Warnings, config.Problem{What: "the output needs a fix: " + p.What, Fix: p.Fix})
+		c.Warnings = append(c.Warnings, config.Problem{What: "the output must be corrected: " + p.What, Fix: p.Fix})
 	}
 }
 
@@ -92,7 +92,7 @@ func TestPublished(t *testing.T) {
 			groups: []string{"lb_ha failback=true lb1,lb2 192.168.110.100/24/ens160"},
 			warning: []string{
 				"vrrp_strict", "authentication: ", "vrrp_garp_interval 0, vrrp_garp_interval 100, vrrp_gna_interval 0, ",
-				"nothing watches the service behind the addresses of lb_ha",
+				"the service behind the virtual IPs of lb_ha",
 			},
 		},
 		{
@@ -100,8 +100,8 @@ func TestPublished(t *testing.T) {
 			groups: []string{"VI_1 failback=false hosta,hostb 192.168.10.10/32/ens34 needs=[{chk_mysql_port 0 true} {ens34 0 true}]"},
 			checks: []string{"chk_mysql_port exec interval=2s timeout=2s fall=2 rise=1", "ens34 interface interval=1s timeout=1s fall=1 rise=4"},
 			warning: []string{
-				"the script of chk_mysql_port stops keepalived", "keepalived sent no mail",
-				"weight –5 has no minus", "mcast_src_ip 192.168.10.11, mcast_src_ip 192.168.10.12: ",
+				"the script of chk_mysql_port stops keepalived", "keepalived sent none",
+				"weight –5 has a minus", "mcast_src_ip 192.168.10.11, mcast_src_ip 192.168.10.12: ",
 			},
 		},
 		{
@@ -172,7 +172,7 @@ func TestPublished(t *testing.T) {
 					t.Errorf("%q is missing in:\n%s", want, warning)
 				}
 			}
-			if strings.Contains(warning, "the output needs a fix") || strings.Contains(warning, "1111") || strings.Contains(warning, "MasBac") {
+			if strings.Contains(warning, "the output must be corrected") || strings.Contains(warning, "1111") || strings.Contains(warning, "MasBac") {
 				t.Error(warning)
 			}
 		})
@@ -231,7 +231,7 @@ func TestInclude(t *testing.T) {
 	if !strings.Contains(c.Warnings.Error(), "none.conf: its settings are missing") {
 		t.Error(c.Warnings)
 	}
-	if _, err := Load([]Source{{"n1", filepath.Join(dir, "loop.conf")}}); err == nil || !strings.Contains(err.Error(), "include each other without end") {
+	if _, err := Load([]Source{{"n1", filepath.Join(dir, "loop.conf")}}); err == nil || !strings.Contains(err.Error(), "include each other in a loop") {
 		t.Error(err)
 	}
 }
@@ -241,12 +241,12 @@ func TestMistakes(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                   "has only comments",
 		"! global_defs { router_id x }":      "has only comments",
-		small + "}\n":                        "n1.conf:7: there is a } and no block",
-		strings.TrimSuffix(small, "}\n"):     "n1.conf:1: the block of vrrp_instance has no end",
+		small + "}\n":                        "n1.conf:7: there is a } without a matching",
+		strings.TrimSuffix(small, "}\n"):     "n1.conf:1: the block of vrrp_instance is not closed",
 		"global_defs {\n" + small:            "n1.conf:2: vrrp_instance is inside the block of global_defs in line 1",
 		"{\n}\n":                             "n1.conf:1: there is a { without a keyword",
 		"router_id \"x\n":                    "n1.conf:1: there is no closing quotation mark",
-		"$A=${B}\n$B=${A}\nx ${A}\n":         "n1.conf:3: the variables in this line expand endlessly",
+		"$A=${B}\n$B=${A}\nx ${A}\n":         "n1.conf:3: the variables in this line expand recursively without end",
 		"vrrp_instance ${NAME} {\n}\n":       "n1.conf:1: ${NAME} has no value",
 		small + small:                        "there are two vrrp_instance web",
 		"virtual_server lb 80 {\n}\n":        `"lb 80" is not an address and a port`,
@@ -295,19 +295,19 @@ func TestGroups(t *testing.T) {
 			`web = { line = "n1,n2 10.0.0.100/24/eth0", auto_failback = true }`, "priority decides"},
 		{"equal", vrrp("web", 1, 100, vip), vrrp("web", 1, 100, vip), stays, ""},
 		{"interfaces", vrrp("web", 1, 100, vip), strings.Replace(vrrp("web", 1, 90, vip), "eth0", "ens3", 1),
-			`web = { line = "n1,n2 10.0.0.100/24", auto_failback = true }`, "the interface is left out"},
+			`web = { line = "n1,n2 10.0.0.100/24", auto_failback = true }`, "the interface is omitted"},
 		{"addresses", vrrp("web", 1, 100, vip),
 			vrrp("web", 1, 90, "virtual_ipaddress {\n10.0.0.100/24\n10.0.0.101/24 brd 10.0.0.255 label eth0:b\n}"),
 			`web = { line = "n1,n2 10.0.0.100/24/eth0 10.0.0.101/24/eth0:b/10.0.0.255", auto_failback = true }`,
 			"has the address 10.0.0.101 on n2 and not on n1"},
 		{"secrets", vrrp("web", 1, 100, "authentication {\nauth_pass a\n}\n"+vip), vrrp("web", 1, 90, "authentication {\nauth_pass b\n}\n"+vip),
-			`web = { line = "n1,n2 10.0.0.100/24/eth0", auto_failback = true }`, "both had the addresses"},
+			`web = { line = "n1,n2 10.0.0.100/24/eth0", auto_failback = true }`, "both nodes held the virtual IPs"},
 		{"one node", vrrp("web", 1, 100, vip), "global_defs {\n}\n",
 			`web = { line = "n1 10.0.0.100/24/eth0", auto_failback = true, nodes = ["n1"] }`, "not in the file of every node"},
 		{"no address", vrrp("web", 1, 100, ""), "global_defs {\n}\n", "", "neither an address nor a notify script"},
 		{"address twice", vrrp("web", 1, 100, vip) + vrrp("b", 2, 100, "virtual_ipaddress {\n10.0.0.100\n10.0.0.101\n}"), "global_defs {\n}\n",
 			`web = { line = "n1 10.0.0.100/24/eth0", auto_failback = true, nodes = ["n1"] }` + "\n" +
-				`b = { line = "n1 10.0.0.101/32/eth0", auto_failback = true, nodes = ["n1"] }`, "an address of web already"},
+				`b = { line = "n1 10.0.0.101/32/eth0", auto_failback = true, nodes = ["n1"] }`, "already an address of web"},
 		{"two families", vrrp("four", 1, 100, vip) + vrrp("six", 1, 90, "virtual_ipaddress {\n2001:db8::100/64\n}"),
 			vrrp("six", 1, 100, "virtual_ipaddress {\n2001:db8::100/64\n}") + vrrp("four", 1, 90, vip),
 			`four = { line = "n1,n2 10.0.0.100/24/eth0", auto_failback = true }` + "\n" +
@@ -326,7 +326,7 @@ func TestGroups(t *testing.T) {
 			if test.want != "" {
 				parse(t, c, "n1 = [\"10.0.0.11\"]\nn2 = [\"10.0.0.12\"]\n")
 			}
-			if warning := c.Warnings.Error(); !strings.Contains(warning, test.warning) || strings.Contains(warning, "the output needs a fix") {
+			if warning := c.Warnings.Error(); !strings.Contains(warning, test.warning) || strings.Contains(warning, "the output must be corrected") {
 				t.Error(warning)
 			}
 		})
@@ -359,9 +359,9 @@ func TestDirectors(t *testing.T) {
 		{"mail", "10.0.0.100 25", "protocol TCP", "SMTP_CHECK {\n helo_name haven.example.org\n host {\n connect_port 2525\n }\n}",
 			[]string{`port = 2525, host = "haven.example.org"`}, ""},
 		{"quorum", "10.0.0.100 80", "protocol TCP\nquorum 9\nhysteresis 1\ninhibit_on_failure\npersistence_timeout", "weight 2\nTCP_CHECK {\n}",
-			[]string{"quorum = 2", "quiescent = true", `persistence = "6m"`, `"10.0.0.21:80 weight=2"`}, "2 and 0 are taken"},
+			[]string{"quorum = 2", "quiescent = true", `persistence = "6m"`, `"10.0.0.21:80 weight=2"`}, "2 and 0 are used"},
 		{"port", "10.0.0.100 8080", "protocol TCP\nlb_kind DR\nsorry_server 10.0.0.77 80", "TCP_CHECK {\n}",
-			[]string{`"10.0.0.21:8080"`, `fallback = "10.0.0.77:8080"`}, "gets packets unchanged, so port 8080"},
+			[]string{`"10.0.0.21:8080"`, `fallback = "10.0.0.77:8080"`}, "receives packets unchanged, so port 8080"},
 		{"scheduler", "10.0.0.100 80", "protocol TCP\nlvs_sched mh\nmh-port\nlvs_method TUN\npersistence_timeout 0",
 			"TCP_CHECK {\n}", []string{`scheduler = "mh"`, `flags = ["port"]`, `forward = "tun"`}, "not persistent"},
 		{"misspelt", "10.0.0.100 80", "protocol TCP\nlb_algo loadbalance\nlb_knd DR",
@@ -384,7 +384,7 @@ func TestDirectors(t *testing.T) {
 				}
 			}
 			parse(t, c, "n1 = [\"10.0.0.11\"]\n")
-			if warning := c.Warnings.Error(); !strings.Contains(warning, test.warning) || strings.Contains(warning, "the output needs a fix") {
+			if warning := c.Warnings.Error(); !strings.Contains(warning, test.warning) || strings.Contains(warning, "the output must be corrected") {
 				t.Error(warning)
 			}
 			if owned := strings.Contains(c.Cluster.Groups[0].Text, "ipvs::"); owned == (test.head == "10.0.0.200 80") {

@@ -46,17 +46,18 @@ func (r *reader) convertLocalServices(nodes []*node) {
 			})
 			servers = append(servers, own.Servers[0].String())
 			for _, h := range slices.DeleteFunc(slices.Clone(own.hooks), serverHook.onlySwitchesKeepalived) {
-				r.warn(h.place, fmt.Sprintf("%s %s is left out: a check moves the address by itself", h.keyword,
+				r.warn(h.place, fmt.Sprintf("%s %s is omitted: a check moves the virtual IP automatically", h.keyword,
 					printable(joinCommands([][]string{h.argv}))),
-					"nothing, if the program only stops or starts keepalived; otherwise an [alerts.NAME] that runs it")
+					"ignore this if the script only stops or starts keepalived; otherwise run it from an [alerts.NAME]")
 			}
 			nodes[i].directors = slices.DeleteFunc(nodes[i].directors, func(other director) bool {
 				return other.Name == own.Name
 			})
 		}
-		r.warn(d.place, fmt.Sprintf("virtual_server %s only monitors a local service (%s): it becomes a check, and the address runs where that check passes",
+		r.warn(d.place, fmt.Sprintf(
+			"virtual_server %s only monitors a local service (%s): it becomes a check, and the virtual IP runs where that check passes",
 			d.Virtual[0], strings.Join(servers, ", ")),
-			fmt.Sprintf("the service has to listen on %s too, or on all addresses", d.Virtual[0].Address.Addr()))
+			fmt.Sprintf("make the service listen on %s too, or on all addresses", d.Virtual[0].Address.Addr()))
 	}
 }
 

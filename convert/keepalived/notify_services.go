@@ -24,8 +24,8 @@ func (r *reader) convertNotifyServices(g *group) map[string]config.Resource {
 		}
 		t := tracks[at]
 		if !g.onlyStarts(unit, t) {
-			r.warn(t.place, fmt.Sprintf("%s looks at %s, which a notify script stops on the standby. If it fails there, it moves nothing, as with keepalived",
-				t.Name, unit.name), fmt.Sprintf("%s and what it depends on in the line of %s, instead of the hooks and the need", unit.word, g.name))
+			r.warn(t.place, fmt.Sprintf("%s monitors %s, which a notify script stops on the standby. A failure there causes no failover, as with keepalived",
+				t.Name, unit.name), fmt.Sprintf("put %s and its dependencies in the line of %s, instead of using hooks and needs", unit.word, g.name))
 			continue
 		}
 
@@ -44,7 +44,8 @@ func (r *reader) convertNotifyServices(g *group) map[string]config.Resource {
 		for _, node := range g.routers[0].nodes() {
 			g.dropScripts(node, unit.name, t)
 		}
-		r.warn(t.place, fmt.Sprintf("notify scripts start and stop %s, so it is in the line of %s, and %s watches it only on the owner. If it fails, Haven %s",
+		r.warn(t.place, fmt.Sprintf(
+			"notify scripts start and stop %s, so it is in the line of %s, and %s monitors it only on the owner. If it fails, Haven %s",
 			unit.name, g.name, t.Name, then), "")
 	}
 	return resources

@@ -49,7 +49,7 @@ func (r *reader) parse(s Source, text string) *statement {
 		return &statement{place: top.place}
 	}
 	for _, open := range p.stack[1:] {
-		p.fail(open.place, fmt.Sprintf("the block of %s has no end", open.words[0]), "a } below what belongs to it")
+		p.fail(open.place, fmt.Sprintf("the block of %s is not closed", open.words[0]), "add the closing }")
 	}
 	return top
 }
@@ -101,17 +101,17 @@ func (p *parser) parseFile(name, text string) {
 
 // detectTemplate reports a placeholder in a line, and returns whether it proves the file a template.
 func (p *parser) detectTemplate(place config.Place, line string) bool {
-	const fix = "the rendered file, as each node has it in /etc/keepalived"
+	const fix = "use the rendered file, as each node has it in /etc/keepalived"
 	word := config.Placeholder(line)
 	switch {
 	case word == "":
 		return false
 	case commandStatement.MatchString(line):
-		p.warn(place.On(word), fmt.Sprintf("%s stays in the command as it is", printable(word)),
-			"if the file is a template: "+fix)
+		p.warn(place.On(word), fmt.Sprintf("%s is kept literally in the command", printable(word)),
+			"if the file is a template, "+fix)
 		return false
 	}
-	p.fail(place.On(word), fmt.Sprintf("the file is a template: %s stands for a value", printable(word)), fix)
+	p.fail(place.On(word), fmt.Sprintf("the file is a template: %s is a placeholder", printable(word)), fix)
 	return true
 }
 
@@ -147,7 +147,7 @@ func (p *parser) expand(place config.Place, line string) string {
 			break
 		}
 		if depth == maxDepth || p.expanded > maxExpanded {
-			p.fail(place, "the variables in this line expand endlessly", "no variable that has itself in its value")
+			p.fail(place, "the variables in this line expand recursively without end", "remove the variable's reference to itself")
 			return ""
 		}
 		line = next
@@ -169,16 +169,16 @@ func (p *parser) include(place config.Place, pattern string, required bool) {
 	switch {
 	case err != nil || strings.Contains(pattern, "{"):
 		p.fail(place, fmt.Sprintf("%q is not a supported pattern", pattern),
-			"an include for each file; * and ? are understood")
+			"use one include per file; only * and ? are supported")
 	case len(files) == 0 && required:
-		p.fail(place, fmt.Sprintf("there is no file %s", path), "copy the files that are included, too")
+		p.fail(place, fmt.Sprintf("there is no file %s", path), "copy the included files too")
 	case len(files) == 0 && dirErr == nil && strings.Contains(pattern, "*"):
 		// A wildcard may match nothing in a directory that exists.
 	case len(files) == 0:
 		p.warn(place, fmt.Sprintf("there is no file %s: its settings are missing", path),
-			"copy the files that are included, too")
+			"copy the included files too")
 	case p.includeDepth == maxDepth:
-		p.fail(place, "files include each other without end", "each file once")
+		p.fail(place, "the files include each other in a loop", "include each file once")
 		return
 	}
 	p.includeDepth++
@@ -188,7 +188,7 @@ func (p *parser) include(place config.Place, pattern string, required bool) {
 		if err != nil {
 			p.fail(place, err.Error(), "")
 		} else if p.expanded > maxExpanded {
-			p.fail(place, "the files that are included are too long", "")
+			p.fail(place, "the included files are too large", "")
 			break
 		} else {
 			p.parseFile(file, string(text))
@@ -211,7 +211,7 @@ func (p *parser) parseLine(place config.Place, line string) {
 		case c == '{' && i > 0 && line[i-1] == '$':
 			name, _, _ := strings.Cut(line[i-1:], "}")
 			p.fail(place, fmt.Sprintf("%s} has no value", name),
-				fmt.Sprintf("%s=VALUE on a line above; of a template, the rendered file", strings.Replace(name, "{", "", 1)))
+				fmt.Sprintf("define %s=VALUE on an earlier line; for a template, use the rendered file", strings.Replace(name, "{", "", 1)))
 			return
 		default:
 			p.addStatement(place, line[from:i])
@@ -224,7 +224,7 @@ func (p *parser) parseLine(place config.Place, line string) {
 		}
 	}
 	if quoted {
-		p.fail(place, "there is no closing quotation mark", `"…" on one line`)
+		p.fail(place, "there is no closing quotation mark", `use "…" on one line`)
 		return
 	}
 	p.addStatement(place, line[from:])
@@ -240,7 +240,7 @@ func (p *parser) addStatement(place config.Place, text string) {
 func (p *parser) openBlock(place config.Place) {
 	block := p.stack[len(p.stack)-1]
 	if len(block.block) == 0 || block.block[len(block.block)-1].opened {
-		p.fail(place, "there is a { without a keyword", "KEYWORD {")
+		p.fail(place, "there is a { without a keyword", "use KEYWORD {")
 		// Parse it anyway, so that its } does not end another block.
 		block.block = append(block.block, &statement{place: place, words: []string{"{"}, used: true})
 	}
@@ -248,7 +248,7 @@ func (p *parser) openBlock(place config.Place) {
 	last.opened = true
 	if len(p.stack) > 1 && slices.Contains(topLevelBlocks, last.words[0]) {
 		p.fail(last.place, fmt.Sprintf("%s is inside the block of %s in line %d", last.words[0], block.words[0],
-			block.place.Line), "a } above it")
+			block.place.Line), "add a } above it")
 	}
 	if len(p.stack) > maxDepth {
 		p.fail(place, fmt.Sprintf("more than %d blocks are nested", maxDepth), "")
@@ -259,7 +259,7 @@ func (p *parser) openBlock(place config.Place) {
 
 func (p *parser) closeBlock(place config.Place) {
 	if len(p.stack) == 1 {
-		p.fail(place, "there is a } and no block that it could end", "take it out, or put the { that is missing above it")
+		p.fail(place, "there is a } without a matching {", "remove it, or add the missing {")
 		return
 	}
 	p.stack = p.stack[:len(p.stack)-1]

@@ -59,19 +59,19 @@ func (h *planner) stopKeepalived() []changeover.Step {
 	all := changeover.NodeNames(h.Cluster)
 	stop := "systemctl stop keepalived"
 	first := changeover.Step{
-		Description: "Keep keepalived from starting again, and from removing anything or running its scripts when it stops.",
+		Description: "Prevent keepalived from restarting, and from removing anything or running its scripts when it stops.",
 		Nodes:       all,
 		Commands: []string{"systemctl disable keepalived",
 			"mkdir -p /etc/systemd/system/keepalived.service.d && printf '" + dropInContent + "' >" + dropIn},
-		Impact: "From here until Haven has adopted the groups, nothing fails over.",
+		Impact: "There is no failover from here until Haven has adopted the groups.",
 	}
 	last := changeover.OnAllNodes(h.Cluster,
-		"Stop keepalived on all nodes at once: each may be the master of a group. The addresses stay.", stop)
+		"Stop keepalived on all nodes at once: each may be the master of a group. The virtual IPs stay up.", stop)
 	if h.hasSingleMaster() {
 		// Until the reload, a script that stops the master's keepalived still hands the addresses over.
 		stop = "{ systemctl daemon-reload && " + stop + "; }"
 		last = changeover.Step{
-			Description: "Now stop keepalived on the master too. The addresses stay.",
+			Description: "Now stop keepalived on the master too. The virtual IPs stay up.",
 			Nodes:       all,
 			Commands:    []string{strings.Trim(stop, "{; }")},
 		}
@@ -90,7 +90,7 @@ func (h *planner) stopKeepalived() []changeover.Step {
 // removeLeftovers returns the step that removes what keepalived would have removed, and Haven has not adopted.
 func (h *planner) removeLeftovers() []changeover.Step {
 	s := changeover.Step{
-		Description: "Remove what is left of keepalived. Haven has its own.",
+		Description: "Remove what keepalived left behind. Haven manages its own.",
 		Nodes:       changeover.NodeNames(h.Cluster),
 	}
 	if h.has("use_vmac", "use_vmac_addr") { // Haven has added the addresses to the real interfaces
@@ -102,7 +102,7 @@ func (h *planner) removeLeftovers() []changeover.Step {
 			keepalivedProtocols[0], keepalivedProtocols[1], changeover.FamilyFlag(r.To.Addr()), r.To))
 	}
 	if h.has("vrrp_strict", "strict_mode", "no_accept") {
-		s.Description += " If iptables has rules that drop packets to the addresses, delete them too."
+		s.Description += " If iptables has rules that drop packets to the virtual IPs, delete them too."
 		s.Commands = append(s.Commands,
 			"for f in ip ip6; do ! nft list table $f keepalived >/dev/null 2>&1 || nft delete table $f keepalived; done")
 	}
@@ -132,10 +132,10 @@ const parkedAddressesFile = "/run/keepalived.parked"
 // won the election. Meanwhile lo receives their packets. The owners start first, so that they win.
 func (h *planner) startKeepalived() []changeover.Step {
 	all := changeover.NodeNames(h.Cluster)
-	steps := []changeover.Step{{Description: "Let keepalived start and stop as it did.", Nodes: all,
+	steps := []changeover.Step{{Description: "Restore keepalived's normal start and stop behavior.", Nodes: all,
 		Commands: []string{"rm -f " + dropIn + " " + parkedAddressesFile, "systemctl daemon-reload"}}}
 	last := changeover.Step{
-		Description: "Start keepalived everywhere, also at boot.",
+		Description: "Start and enable keepalived on all nodes.",
 		Nodes:       all,
 		Commands:    []string{"systemctl enable --now keepalived"},
 	}
@@ -145,7 +145,7 @@ func (h *planner) startKeepalived() []changeover.Step {
 			fmt.Sprintf("ip route flush table all proto %[1]d && ip -6 route flush table all proto %[1]d", network.Protocol))
 	}
 	if names := changeover.GroupNames(h.Cluster, func(g *config.Group) bool { return g.AutoFailback }); names != "" {
-		last.Impact = "Without nopreempt (" + names + "), addresses that are not on the node with the highest priority move there."
+		last.Impact = "Without nopreempt (" + names + "), virtual IPs that are not on the node with the highest priority move there."
 	}
 	if len(h.addresses) == 0 {
 		return append(steps, last)
@@ -154,14 +154,14 @@ func (h *planner) startKeepalived() []changeover.Step {
 	start := fmt.Sprintf("for ip in %s; do %s; done; [ ! -e %s ] || systemctl start keepalived",
 		strings.Join(h.addresses, " "),
 		changeover.ForAddress("$ip", "{ ip address add $ip dev lo && echo $ip; ip address del $a dev $dev; } >>"+parkedAddressesFile), parkedAddressesFile)
-	const description = "Start keepalived where the addresses are, and keep them on lo until it has them."
+	const description = "Start keepalived on the nodes that hold the virtual IPs, and park them on lo until it takes over."
 	owners := changeover.Step{Description: description, Nodes: all, Commands: []string{start}}
 	if !h.hasSingleMaster() {
 		owners = changeover.OnAllNodes(h.Cluster, description, start)
 	}
 	owners.Impact = h.electionImpact()
 	return append(steps, owners, changeover.Step{
-		Description: "Wait until keepalived has the addresses, and take them off lo.",
+		Description: "Wait until keepalived holds the virtual IPs, then remove them from lo.",
 		Nodes:       all,
 		Commands: []string{
 			fmt.Sprintf(`[ ! -e %[1]s ] || for ip in $(cat %[1]s); do `+
@@ -173,13 +173,13 @@ func (h *planner) startKeepalived() []changeover.Step {
 
 // electionImpact says what clients may notice while keepalived starts.
 func (h *planner) electionImpact() string {
-	cost := "The election takes 3 to 4 times advert_int. " +
-		"Meanwhile a client that has yet to learn the MAC address waits: with IPv6, use_vmac or arp_ignore."
+	cost := "The election takes 3 to 4 times advert_int. With IPv6, use_vmac or arp_ignore, " +
+		"clients that have not cached the MAC address must wait until then."
 	if h.has("notify", "notify_backup", "notify_master") {
-		cost += " keepalived runs its scripts for backup, then for master: if they stop or restart the service, its connections end."
+		cost += " keepalived runs its scripts for backup, then for master: if they stop or restart the service, its connections break."
 	}
 	if !h.hasSingleMaster() {
-		cost += " If several nodes have addresses, the priorities decide, and one that moves is on two nodes until the next step."
+		cost += " If several nodes hold virtual IPs, the priorities decide, and an address that moves is on two nodes until the next step."
 	}
 	return cost
 }

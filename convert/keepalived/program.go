@@ -33,7 +33,7 @@ func (r *reader) readProgram(s *statement) *program {
 		rest = rest[1:]
 	}
 	if keyword := s.words[0]; len(rest) > 0 && (keyword == "script" || keyword == "misc_path") { // their user has a line of its own
-		r.warn(s.place, fmt.Sprintf("%s has no quotes around it: keepalived runs %s alone, and Haven runs the whole line",
+		r.warn(s.place, fmt.Sprintf("%s is not quoted: keepalived runs only %s, but Haven runs the whole line",
 			keyword, text), "")
 		text = strings.Join(append([]string{text}, rest...), " ")
 		rest = nil
@@ -58,8 +58,8 @@ func (r *reader) setUser(p *program, words []string) {
 	}
 	p.user = words[0]
 	if len(words) > 1 && words[1] != p.user {
-		r.warn(p.place, fmt.Sprintf("programs of the user %s run in that user's own groups, not in %s", p.user, words[1]),
-			process.Quote("usermod", "-aG", words[1], p.user)+", if they need it")
+		r.warn(p.place, fmt.Sprintf("scripts of the user %s run with that user's own groups, not with %s", p.user, words[1]),
+			"if they need that group, run "+process.Quote("usermod", "-aG", words[1], p.user))
 	}
 }
 
@@ -92,7 +92,7 @@ func (r *reader) splitCommand(place config.Place, text string) []string {
 			return append([]string{"/usr/bin/env"}, words...) // unlike a shell, it is never seen by ps or pgrep -f
 		}
 	}
-	r.warn(place, fmt.Sprintf("%q needs a shell, and gets one in Haven. keepalived before 2.0 used one too; later ones pass | and && as arguments",
+	r.warn(place, fmt.Sprintf("%q needs a shell, and Haven uses one. So did keepalived before 2.0; later versions pass | and && as arguments",
 		printable(text)), "")
 	if bashOnly.MatchString(text) {
 		return []string{"/bin/bash", "-c", text}

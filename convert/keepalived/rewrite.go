@@ -64,8 +64,8 @@ func (r *reader) rewriteProgram(p *program, in replacements) (argv []string, sto
 		r.unreadableScripts[path] = true
 	}
 	for _, text := range w.unhandled {
-		r.warn(p.place, fmt.Sprintf("%s stays as it is, but keepalived no longer runs", printable(text)),
-			"change the script: to give the addresses away, a check ends with exit 1, and a hook runs haven node standby")
+		r.warn(p.place, fmt.Sprintf("%s is unchanged, but keepalived no longer runs", printable(text)),
+			"change the script: to release the virtual IPs, exit 1 in a check, or run haven node standby in a hook")
 	}
 	return argv, w.stops
 }
@@ -75,13 +75,14 @@ func (r *reader) scriptInspectionSteps(nodes []string) []changeover.Step {
 	if len(r.unreadableScripts) == 0 {
 		return nil
 	}
-	r.warn(config.Place{}, phrase.And(slices.Sorted(maps.Keys(r.unreadableScripts)))+" cannot be read here: Haven runs such a script as it is. "+
-		"The plan makes sure on the nodes that it does not stop keepalived",
+	r.warn(config.Place{}, phrase.And(slices.Sorted(maps.Keys(r.unreadableScripts)))+" cannot be read here, so Haven runs it unchanged. "+
+		"The migration plan checks on the nodes that it does not stop keepalived",
 		"if it does, convert on a node, or with a copy of the script beside keepalived.conf")
 	const stop = `^[^#]*((stop|kill|pidof|grep).*[ /]keepalived([^/]|$)|keepalived +stop|keepalived\.pid)`
 	return []changeover.Step{{
-		Description: "Make sure that these scripts do not stop keepalived, which would no longer move anything. If one does, convert again with a copy of it.",
-		Nodes:       nodes,
+		Description: "Make sure that these scripts do not stop keepalived, which would no longer trigger a failover. If one does, " +
+			"convert again with a copy of it.",
+		Nodes: nodes,
 		Commands: []string{"! " + process.Quote(append([]string{"grep", "-sHIE", stop},
 			slices.Sorted(maps.Keys(r.unreadableScripts))...)...) + " | grep ."},
 	}}

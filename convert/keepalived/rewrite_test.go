@@ -57,7 +57,7 @@ func TestStops(t *testing.T) {
 				t.Errorf("%s, %s: %v: %s\n%q", stop, state, err, out, argv)
 			}
 		}
-		if text := c.Warnings.Error(); !strings.Contains(text, "turns that stop into a failure") || strings.Contains(text, "stays as it is") {
+		if text := c.Warnings.Error(); !strings.Contains(text, "treats that stop as a failure") || strings.Contains(text, "is unchanged") {
 			t.Errorf("%s: %s", stop, text)
 		}
 	}
@@ -74,7 +74,7 @@ func TestOtherUsesOfKeepalived(t *testing.T) {
 		"#!/usr/bin/python3\nos.system('service keepalived stop')":                   true,
 	} {
 		c := withScript(t, "vrrp_script chk {\nscript /opt/check.sh\nweight -20\n}\n"+watched("track_script {\nchk\n}"), "check.sh", body)
-		if text := c.Warnings.Error(); c.Cluster.Groups[0].Needs[0].Strict || strings.Contains(text, "stays as it is") != reported {
+		if text := c.Warnings.Error(); c.Cluster.Groups[0].Needs[0].Strict || strings.Contains(text, "is unchanged") != reported {
 			t.Errorf("%s\n%s", body, text)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 func (r *reader) readScript(s *statement, t *tracker) bool {
 	p := r.readProgram(s.last("script"))
 	if p == nil {
-		r.warn(s.place, fmt.Sprintf("vrrp_script %s has no script: it is left out", s.word(1)), `script "killall -0 haproxy"`)
+		r.warn(s.place, fmt.Sprintf("vrrp_script %s has no script: it is omitted", s.word(1)), `use script "killall -0 haproxy"`)
 		return false
 	}
 	if u := s.last("user"); u != nil {
@@ -44,12 +44,12 @@ func (r *reader) setExecCheck(p *program, c *config.HealthCheck) (stops bool) {
 	if p.user == "root" && len(r.scriptUser) == 0 {
 		r.warn(p.place, "checks run as root, as they do in keepalived where there is no user keepalived_script; "+
 			"but Haven refuses a program that another user can change",
-			`user = "nobody" for each check that does not need root; heed what haven configure verify says on the nodes`)
+			`set user = "nobody" for each check that does not need root, and run haven configure verify on the nodes`)
 	}
 	if sleeps := p.totalSleep(); sleeps >= c.Timeout {
 		before := c.Timeout
 		c.Timeout = min(c.Timeout+sleeps+restartAllowance, config.MaxCheckTimeout)
-		r.warn(p.place, fmt.Sprintf("the script may sleep for %s. keepalived ends it after %s, which is a failure; Haven waits %s for its result",
+		r.warn(p.place, fmt.Sprintf("the script may sleep for %s. keepalived kills it after %s and counts a failure; Haven waits %s for its result",
 			config.FormatDuration(sleeps), config.FormatDuration(before), config.FormatDuration(c.Timeout)), "")
 	}
 	return stops

@@ -111,7 +111,7 @@ func (r *reader) readInt(s *statement, fallback, low, high int) int {
 	}
 	n, err := strconv.Atoi(s.word(1))
 	if err != nil || n < low || n > high {
-		r.warn(s.place, fmt.Sprintf("%s %q is not a number from %d to %d: %d is taken", s.words[0], s.word(1), low, high,
+		r.warn(s.place, fmt.Sprintf("%s %q is not a number from %d to %d: %d is used", s.words[0], s.word(1), low, high,
 			fallback), "")
 		return fallback
 	}
@@ -125,7 +125,7 @@ func (r *reader) readDuration(s *statement, fallback time.Duration) time.Duratio
 	}
 	n, err := strconv.ParseFloat(s.word(1), 64)
 	if err != nil || n <= 0 || n > math.MaxInt32 {
-		r.warn(s.place, fmt.Sprintf("%s %q is not a number of seconds: %s is taken", s.words[0], s.word(1),
+		r.warn(s.place, fmt.Sprintf("%s %q is not a number of seconds: %s is used", s.words[0], s.word(1),
 			config.FormatDuration(fallback)), "")
 		return fallback
 	}

@@ -54,8 +54,8 @@ func (r *reader) readTrackers(top *statement) map[string][]*tracker {
 			p := &tracker{ServiceCheck: newLocalCheck(config.CheckExec), place: s.place, keyword: s.words[0]}
 			p.Name = s.word(1)
 			if p.Name == "" {
-				r.warn(s.place, fmt.Sprintf("%s has no name, so that nothing can track it: it is left out", s.words[0]),
-					s.words[0]+" haproxy {")
+				r.warn(s.place, fmt.Sprintf("%s has no name, so nothing can track it: it is omitted", s.words[0]),
+					"use "+s.words[0]+" haproxy {")
 				s.block = nil
 				continue
 			}
@@ -88,10 +88,10 @@ func (r *reader) readWeight(s *statement, fallback int) int {
 	n, err := strconv.Atoi(strings.NewReplacer("–", "-", "—", "-", "−", "-").Replace(word))
 	switch {
 	case err != nil || n < -254 || n > 254:
-		r.warn(s.place, fmt.Sprintf("weight %s is not a number from -254 to 254: %d is taken", word, fallback), "")
+		r.warn(s.place, fmt.Sprintf("weight %s is not a number from -254 to 254: %d is used", word, fallback), "")
 		return fallback
 	case word != strconv.Itoa(n) && !strings.HasPrefix(word, "+"):
-		r.warn(s.place, fmt.Sprintf("weight %s has no minus that keepalived knows: %d is taken", word, n), "")
+		r.warn(s.place, fmt.Sprintf("weight %s has a minus sign that keepalived does not recognize: %d is used", word, n), "")
 	}
 	return n
 }
@@ -101,12 +101,12 @@ func (r *reader) readTrackProcess(s *statement, t *tracker) bool {
 	command := s.last("process")
 	words := strings.Fields(unquote(command.script()))
 	if len(words) == 0 {
-		r.warn(s.place, fmt.Sprintf("%s %s names no process: it is left out", s.words[0], s.word(1)), "process haproxy")
+		r.warn(s.place, fmt.Sprintf("%s %s names no process: it is omitted", s.words[0], s.word(1)), "use process haproxy")
 		return false
 	}
 	if len(words) > 1 {
-		r.warn(command.place, fmt.Sprintf("in Haven any %s is enough, whatever its arguments are", words[0]),
-			`[checks.NAME] with type = "exec" and command = ["/usr/bin/pgrep", "-f", "…"], if they matter`)
+		r.warn(command.place, fmt.Sprintf("in Haven any %s process matches, regardless of its arguments", words[0]),
+			`use [checks.NAME] with type = "exec" and command = ["/usr/bin/pgrep", "-f", "…"], if they matter`)
 	}
 
 	minCount := r.readInt(s.last("quorum"), 1, 0, 65535)
@@ -129,8 +129,8 @@ func (r *reader) readTrackProcess(s *statement, t *tracker) bool {
 func (r *reader) readTrackFile(s *statement, t *tracker) bool {
 	t.Subject = unquote(s.last("file").script())
 	if !strings.HasPrefix(t.Subject, "/") {
-		r.warn(s.place, fmt.Sprintf("%s %s names no file: it is left out", s.words[0], s.word(1)),
-			"file /run/keepalived.switch")
+		r.warn(s.place, fmt.Sprintf("%s %s names no file: it is omitted", s.words[0], s.word(1)),
+			"use file /run/keepalived.switch")
 		return false
 	}
 	if s.last("weight") == nil {
@@ -174,7 +174,7 @@ func (r *reader) setFileTest(t *track, weight int, reverse bool) {
 		t.check.Command = test(lowersPriority, false)
 		what = "a number that lowers the priority lowers it below that of all other nodes, and one that raises it is ignored"
 	}
-	r.warn(t.place, fmt.Sprintf("keepalived multiplies the weight with the number in %s; in Haven %s", path, what), "")
+	r.warn(t.place, fmt.Sprintf("keepalived multiplies the weight by the number in %s; in Haven %s", path, what), "")
 }
 
 // newLocalCheck returns a check of the node itself, with keepalived's default timing.
@@ -209,8 +209,8 @@ func (r *reader) readTracks(s *statement, known map[string][]*tracker, i *instan
 			case by.keyword == "track_interface" && i.priority != addressOwner:
 				weight = 0
 			default:
-				r.warn(line.place, fmt.Sprintf("keepalived ignores %s in %s, because it has a weight and %s: it is left out", p.Name, i.name, unweighted),
-					"remove its weight and convert again, if it should move the addresses")
+				r.warn(line.place, fmt.Sprintf("keepalived ignores %s in %s, because it has a weight and %s: it is omitted", p.Name, i.name, unweighted),
+					"remove its weight and convert again if it should move the virtual IPs")
 				continue
 			}
 			all = append(all, r.newTrack(p, i, line.place, weight, reverse))
@@ -230,7 +230,7 @@ func (r *reader) lookupTracker(line *statement, keyword string, known map[string
 	}
 	at := slices.IndexFunc(known[keyword], func(p *tracker) bool { return p.Name == name })
 	if at < 0 {
-		r.warn(line.place, fmt.Sprintf("%s names %s, and there is no vrrp_%s %[2]s: keepalived ignores it",
+		r.warn(line.place, fmt.Sprintf("%s names %s, but there is no vrrp_%s %[2]s: keepalived ignores it",
 			keyword, name, strings.Replace(keyword, "track_script", "script", 1)), "")
 		return nil
 	}
@@ -266,8 +266,9 @@ func (r *reader) newTrack(p *tracker, i *instance, place config.Place, weight in
 	case t.stops:
 		t.weight = 0
 		t.bonus = 0
-		r.warn(p.program.place, fmt.Sprintf("the script of %s stops keepalived. Haven runs it, and turns that stop into a failure. Any failure of it, "+
-			"whatever its weight, keeps all groups off the node; they may come back when it passes again, without anybody starting keepalived", p.Name), "")
+		r.warn(p.program.place, fmt.Sprintf("the script of %s stops keepalived. Haven runs it and treats that stop as a failure. "+
+			"Any failure of the script, regardless of its weight, keeps all groups off the node; "+
+			"they may return automatically once it passes again", p.Name), "")
 	case reverse:
 		t.bonus = max(-weight, 0)
 		t.check.Fall, t.check.Rise = p.Rise, p.Fall
@@ -297,9 +298,9 @@ func (r *reader) warnUntracked(known map[string][]*tracker) {
 	for _, t := range trackKinds {
 		for _, p := range known[t.keyword] {
 			if !p.tracked {
-				r.warn(p.place, fmt.Sprintf("no vrrp_instance tracks %s %s, so keepalived never uses it: it is left out",
+				r.warn(p.place, fmt.Sprintf("no vrrp_instance tracks %s %s, so keepalived never uses it: it is omitted",
 					p.keyword, p.Name),
-					fmt.Sprintf("%s { %s } in the vrrp_instance, if it should count", t.keyword, p.Name))
+					fmt.Sprintf("add %s { %s } to the vrrp_instance if it should count", t.keyword, p.Name))
 			}
 		}
 	}

@@ -105,7 +105,7 @@ func TestScriptThatRestarts(t *testing.T) {
 			t.Error(g.Name, d)
 		}
 	}
-	if text := c.Warnings.Error(); strings.Contains(text, "does not move") || !strings.Contains(text, "turns that stop into a failure") {
+	if text := c.Warnings.Error(); strings.Contains(text, "does not move") || !strings.Contains(text, "treats that stop as a failure") {
 		t.Error(text)
 	}
 }
@@ -133,14 +133,14 @@ func TestTracks(t *testing.T) {
 		{"with a fault hook", "", track("a weight -20") + "notify_fault /bin/true", "", 90, []string{back, `{ check = "a", weight = 20 }`}, ""},
 		{"two", "", track("a weight -40", "b weight -5"), "", 90,
 			[]string{back, `needs = [{ check = "a", weight = 40 }, { check = "b", weight = 5 }]`, "preference = 10"}, ""},
-		{"too small", "", track("a weight -5"), "", 90, []string{back, "preference = 10"}, "n1 keeps priority 95, and n2 has 90. It is the same in Haven"},
+		{"too small", "", track("a weight -5"), "", 90, []string{back, "preference = 10"}, "n1 keeps priority 95, and n2 has 90. Haven behaves the same"},
 		{"a tie", "", track("a weight -10"), "", 90, []string{"move_by_weight = true", "preference = 10"}, "does not move web with keepalived"},
 		{"equal priorities", "", track("a weight -10"), "", 100, []string{`eth0", needs = ["a", ` + link + `] }`}, ""},
 		{"equal, and two", "", track("a weight 10", "b weight 3"), "", 100, []string{"move_by_weight = true"}, ""},
 		{"nopreempt", "", "nopreempt\n" + track("a weight -20"), "", 90, []string{`eth0", needs = [{ check = "a", weight = 20 }, ` + link + `] }`},
-			"with nopreempt n2 takes nothing"},
+			"with nopreempt, n2 does not take over"},
 		{"nopreempt on the first", "", "nopreempt\n" + track("a weight -20"), track("a weight -20"), 90, []string{`eth0", needs = ["a", ` + link + `] }`},
-			"if web is on n2 and a fails on n2, it ends on n2 with keepalived, and on n1 with Haven"},
+			"if web is on n2 and a fails on n2, it ends up on n2 with keepalived, but on n1 with Haven"},
 		{"a bonus on the second", "", "preempt", track("a weight 20"), 90, []string{`"n2,n1 `, `needs = ["a-n2"]`, `nodes = ["n2"]`}, ""},
 		{"on one node", "", track("a"), "preempt", 90, []string{`{ check = "a-n1", strict = true }`, `nodes = ["n1"]`}, ""},
 		{"reverse", "", track("a weight 20 reverse"), "", 90,

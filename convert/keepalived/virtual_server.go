@@ -47,7 +47,7 @@ func (r *reader) readDirectors(top *statement) []director {
 		}
 		for _, v := range d.Virtual {
 			if slices.ContainsFunc(all, func(other director) bool { return slices.Contains(other.Virtual, v) }) {
-				r.fail(s.place, fmt.Sprintf("there are two virtual_server for %s", v), "each once")
+				r.fail(s.place, fmt.Sprintf("there are two virtual_server blocks for %s", v), "define each one once")
 			}
 		}
 		d.Name = config.UniqueName(d.Name, func(name string) bool {
@@ -85,7 +85,7 @@ func (r *reader) readDirector(s *statement, named map[string]*statement) (direct
 		d.Virtual = append(d.Virtual, r.parseVirtual(s.place, words, protocol, s.last("ip_family").word(1) == "inet6")...)
 	}
 	if len(d.Virtual) == 0 {
-		r.fail(s.place, "virtual_server has no address", "virtual_server 10.0.0.100 80 {")
+		r.fail(s.place, "virtual_server has no address", "use virtual_server 10.0.0.100 80 {")
 		return d, false
 	}
 	if d.Name == "" {
@@ -123,7 +123,7 @@ func (r *reader) parseVirtual(place config.Place, words []string, protocol strin
 	if len(words) > 0 && words[0] == "fwmark" {
 		mark, err := strconv.ParseUint(strings.Join(words[1:], " "), 0, 32)
 		if err != nil || mark == 0 {
-			r.fail(place, fmt.Sprintf("%q is not a firewall mark", strings.Join(words[1:], " ")), "fwmark 1")
+			r.fail(place, fmt.Sprintf("%q is not a firewall mark", strings.Join(words[1:], " ")), "use fwmark 1")
 			return nil
 		}
 		return []config.Virtual{{Mark: uint32(mark), IPv6: is6}}
@@ -153,7 +153,7 @@ func (r *reader) parseVirtual(place config.Place, words []string, protocol strin
 	for a := at.Addr(); a != end; {
 		a = a.Next()
 		if len(all) == 256 {
-			r.fail(place, fmt.Sprintf("%s-%s has more than 256 addresses", first, last), "a firewall mark for all of them")
+			r.fail(place, fmt.Sprintf("%s-%s has more than 256 addresses", first, last), "use a firewall mark for all of them")
 			return nil
 		}
 		all = append(all, config.Virtual{Protocol: protocol, Address: netip.AddrPortFrom(a, at.Port())})
@@ -173,7 +173,7 @@ func (r *reader) parseAddressPort(place config.Place, words []string) (netip.Add
 		}
 	}
 	r.fail(place, fmt.Sprintf("%q is not an address and a port", strings.Join(words, " ")),
-		"10.0.0.100 80; names are not accepted")
+		"use 10.0.0.100 80; names are not accepted")
 	return netip.AddrPort{}, false
 }
 
@@ -191,8 +191,8 @@ func (r *reader) readForward(s *statement, fallback config.Forward) config.Forwa
 	case "TUN":
 		return config.ForwardTunnel
 	default:
-		r.warn(kind.place, fmt.Sprintf("%s %s is none of NAT, DR and TUN: %s is taken", kind.words[0], word, fallback),
-			`forward = "dr", "nat" or "tun"`)
+		r.warn(kind.place, fmt.Sprintf("%s %s is none of NAT, DR and TUN: %s is used", kind.words[0], word, fallback),
+			`use forward = "dr", "nat" or "tun"`)
 		return fallback
 	}
 }
@@ -213,11 +213,11 @@ func (r *reader) readProtocol(s *statement, servers []config.RealServer) string 
 	}
 	if slices.ContainsFunc(servers, connects) {
 		r.warn(place, "virtual_server has no protocol, which means UDP in keepalived; its checks use TCP, so Haven assumes TCP",
-			`"…/udp" after the address in virtual, if UDP is meant`)
+			"append /udp to the address in virtual if you meant UDP")
 		return "tcp"
 	}
 	if s.word(1) != "fwmark" {
-		r.warn(place, "virtual_server has no protocol, so it is UDP, as in keepalived", "protocol TCP, if that is intended")
+		r.warn(place, "virtual_server has no protocol, so it is UDP, as in keepalived", "use protocol TCP, if that is intended")
 	}
 	return "udp"
 }
@@ -227,8 +227,8 @@ func (r *reader) readScheduling(s *statement, d *config.Director) {
 		if slices.Contains(schedulers, a.word(1)) {
 			d.Scheduler = a.word(1)
 		} else {
-			r.warn(a.place, fmt.Sprintf("%s is not a scheduler: keepalived takes wlc", a.word(1)),
-				"scheduler = "+strings.Join(schedulers, ", "))
+			r.warn(a.place, fmt.Sprintf("%s is not a scheduler: keepalived uses wlc", a.word(1)),
+				"use scheduler = "+strings.Join(schedulers, ", "))
 		}
 	}
 	for _, f := range flags {
@@ -241,7 +241,7 @@ func (r *reader) readScheduling(s *statement, d *config.Director) {
 	if p := s.last("persistence_timeout"); p != nil && p.word(1) == "" {
 		d.Persistence = 6 * time.Minute
 	} else if p.word(1) == "0" {
-		r.warn(p.place, "persistence_timeout 0 is out of range to keepalived: the service is not persistent", "")
+		r.warn(p.place, "persistence_timeout 0 is out of range for keepalived: the service is not persistent", "")
 	} else {
 		d.Persistence = r.readDuration(p, 0)
 	}
@@ -250,7 +250,7 @@ func (r *reader) readScheduling(s *statement, d *config.Director) {
 		if mask := net.ParseIP(g.word(1)).To4(); mask != nil {
 			bits, _ = net.IPMask(mask).Size()
 		} else if err != nil {
-			r.warn(g.place, fmt.Sprintf("%q is not a netmask: it is left out", g.word(1)), "persistence_netmask = 24")
+			r.warn(g.place, fmt.Sprintf("%q is not a netmask: it is omitted", g.word(1)), "use persistence_netmask = 24")
 		}
 		if bits < 32 || d.Virtual[0].Is6() && bits < 128 {
 			d.PersistenceBits = bits
@@ -279,8 +279,8 @@ func (r *reader) fixPorts(d *director) {
 	port := d.Virtual[0].Address.Port()
 	fix := func(s *config.RealServer) {
 		if own := s.Address.Port(); s.Forward != config.ForwardNAT && own != port && d.Virtual[0].Mark == 0 {
-			r.warn(d.place, fmt.Sprintf("server %s gets packets unchanged, so port %d is used", s, port),
-				"lb_kind NAT, if the port is to change")
+			r.warn(d.place, fmt.Sprintf("server %s receives packets unchanged, so port %d is used", s, port),
+				"use lb_kind NAT to rewrite the port")
 			s.Address = netip.AddrPortFrom(s.Address.Addr(), port)
 		}
 	}
@@ -295,7 +295,7 @@ func (r *reader) fixPorts(d *director) {
 		duplicate := seen[s.Address]
 		seen[s.Address] = true
 		if duplicate {
-			r.warn(d.place, fmt.Sprintf("server %s appears twice: the first is taken", s), "")
+			r.warn(d.place, fmt.Sprintf("server %s appears twice: the first is used", s), "")
 		}
 		return duplicate
 	})
@@ -312,7 +312,7 @@ func (r *reader) readQuorum(s *statement, d *config.Director) {
 	quorum := min(d.Quorum, max(sum, 1))
 	hysteresis := max(min(d.Hysteresis, quorum-1, sum-quorum), 0)
 	if quorum != d.Quorum || hysteresis != d.Hysteresis {
-		r.warn(s.place, fmt.Sprintf("quorum %d and hysteresis %d are more than the servers' weights, %d, allow: %d and %d are taken",
+		r.warn(s.place, fmt.Sprintf("quorum %d and hysteresis %d exceed the servers' total weight of %d: %d and %d are used",
 			d.Quorum, d.Hysteresis, sum, quorum, hysteresis), "")
 		d.Quorum = quorum
 		d.Hysteresis = hysteresis
@@ -330,7 +330,7 @@ func (r *reader) readQuiescent(s *statement) bool {
 	}
 	if some && !all {
 		r.warn(s.place, "inhibit_on_failure is set for some of the servers: in Haven it applies to all",
-			"leave quiescent out if failed servers are to be taken out")
+			"remove quiescent if failed servers should be removed from the table")
 	}
 	return some
 }
@@ -405,7 +405,7 @@ func (r *reader) readIPVSSettings(global, top *statement, n *node) {
 			if to := timeouts[pair[0]]; to != nil {
 				*to = time.Duration(r.readInt(&statement{place: s.place, words: pair}, 0, 0, 2_000_000)) * time.Second
 			} else {
-				r.warn(s.place, fmt.Sprintf("%s of lvs_timeouts is none of tcp, tcpfin and udp: it is left out",
+				r.warn(s.place, fmt.Sprintf("%s of lvs_timeouts is none of tcp, tcpfin and udp: it is omitted",
 					printable(pair[0])), "")
 			}
 		}
@@ -430,7 +430,7 @@ func (r *reader) readConnectionSync(s *statement) *config.ConnectionSync {
 		if word == "id" && s.word(i+1) != "0" {
 			sync.ID = r.readInt(&statement{place: s.place, words: s.words[i:]}, 1, 1, 255)
 		} else if slices.Contains([]string{"maxlen", "port", "ttl", "group"}, word) {
-			r.warn(s.place, fmt.Sprintf("%s %s of lvs_sync_daemon is left out: Haven takes the kernel's default", word,
+			r.warn(s.place, fmt.Sprintf("%s %s of lvs_sync_daemon is omitted: Haven uses the kernel's default", word,
 				printable(s.word(i+1))), "")
 		}
 	}

@@ -117,7 +117,7 @@ func (r *reader) readInstances(node string, top *statement, known map[string][]*
 		}
 		delete(sync, i.name)
 		if slices.ContainsFunc(all, func(other *instance) bool { return other.name == i.name }) {
-			r.fail(s.place, fmt.Sprintf("there are two vrrp_instance %s", i.name), "a name for each")
+			r.fail(s.place, fmt.Sprintf("there are two vrrp_instance %s", i.name), "give each one a unique name")
 		}
 		all = append(all, i)
 	}
@@ -131,12 +131,12 @@ func (r *reader) readInstances(node string, top *statement, known map[string][]*
 func (r *reader) readInstance(s *statement) *instance {
 	i := &instance{name: s.word(1), place: s.place}
 	if i.name == "" {
-		r.fail(s.place, "vrrp_instance has no name", "vrrp_instance web {")
+		r.fail(s.place, "vrrp_instance has no name", "use vrrp_instance web {")
 	}
 	state := s.last("state")
 	i.master = state.word(1) == "MASTER"
 	if word := state.word(1); state != nil && !i.master && word != "BACKUP" {
-		r.warn(state.place, fmt.Sprintf("state %s is neither MASTER nor BACKUP: keepalived takes it for BACKUP", word), "")
+		r.warn(state.place, fmt.Sprintf("state %s is neither MASTER nor BACKUP: keepalived treats it as BACKUP", word), "")
 	}
 	i.priority = r.readInt(s.last("priority"), 100, 1, 255)
 	if i.master && s.last("priority") == nil {
@@ -168,13 +168,13 @@ func (r *reader) readPreemption(s *statement, i *instance, strict bool) {
 	if n := s.last("nopreempt"); i.nopreempt && i.master {
 		i.nopreempt = false
 		r.warn(n.place, "nopreempt has no effect with state MASTER",
-			"leave auto_failback out if the addresses are to stay where they are")
+			"remove auto_failback if the virtual IPs should stay where they are")
 	}
 	if d := s.last("preempt_delay"); d != nil && d.word(1) != "0" {
 		i.delay = r.readDuration(d, 0)
 		if i.master || i.nopreempt || strict {
 			i.delay = 0
-			r.warn(d.place, "keepalived ignores preempt_delay with state MASTER, with nopreempt and with vrrp_strict: it is left out", "")
+			r.warn(d.place, "keepalived ignores preempt_delay with state MASTER, with nopreempt and with vrrp_strict: it is omitted", "")
 		}
 	}
 }
@@ -203,7 +203,7 @@ func (r *reader) parseAddress(s *statement, nic string) (address, bool) {
 	a.ip, err = netip.ParseAddr(ip)
 	if err != nil || a.ip.Zone() != "" {
 		r.fail(s.place, fmt.Sprintf("%q is not an IP address", words[0]),
-			"one address per line, as in 10.0.0.100/24 dev eth0")
+			"use one address per line, as in 10.0.0.100/24 dev eth0")
 		return a, false
 	}
 	// Without a mask keepalived adds a host address.
@@ -211,7 +211,7 @@ func (r *reader) parseAddress(s *statement, nic string) (address, bool) {
 	if masked {
 		a.bits, err = strconv.Atoi(bits)
 		if err != nil || a.bits < 1 || a.bits > a.ip.BitLen() {
-			r.fail(s.place, fmt.Sprintf("%q is not a number of network bits from 1 to %d", bits, a.ip.BitLen()), ip+"/24")
+			r.fail(s.place, fmt.Sprintf("%q is not a prefix length from 1 to %d", bits, a.ip.BitLen()), ip+"/24")
 			return a, false
 		}
 	}
@@ -239,25 +239,25 @@ func (r *reader) parseAddressOptions(s *statement, a *address) {
 			if b, err := netip.ParseAddr(value); err == nil && b.Is4() && a.ip.Is4() {
 				a.broadcast = value
 			} else {
-				r.warn(s.place.On(value), fmt.Sprintf("%s %s of an address is left out", words[i], printable(value)),
-					"brd 10.0.0.255")
+				r.warn(s.place.On(value), fmt.Sprintf("%s %s of an address is omitted", words[i], printable(value)),
+					"use brd 10.0.0.255")
 			}
 			i++
 		case "scope":
 			if value != "global" {
-				r.warn(s.place.On(value), fmt.Sprintf("scope %s of an address is left out: in Haven it is global",
+				r.warn(s.place.On(value), fmt.Sprintf("scope %s of an address is omitted: in Haven it is global",
 					printable(value)), "")
 			}
 			i++
 		default:
-			r.warn(s.place.On(words[i]), fmt.Sprintf("%s of an address has no equivalent: it is left out", words[i]), "")
+			r.warn(s.place.On(words[i]), fmt.Sprintf("%s of an address has no equivalent: it is omitted", words[i]), "")
 		}
 	}
 	if strings.HasPrefix(label, a.nic+":") && a.nic != "" && a.ip.Is4() {
 		a.nic = label
 	} else if label != "" {
-		r.warn(s.place.On(label), fmt.Sprintf("the label %s is left out", label),
-			"a label is the interface, a colon and a word: eth0:web")
+		r.warn(s.place.On(label), fmt.Sprintf("the label %s is omitted", label),
+			"write a label as INTERFACE:NAME, such as eth0:web")
 	}
 }
 
@@ -281,7 +281,7 @@ func (r *reader) readStrict(global *statement) {
 	r.strictFile = global.flag("vrrp_strict")
 	if r.strictFile {
 		r.warn(global.last("vrrp_strict").place,
-			"with vrrp_strict keepalived drops packets to the virtual addresses; with Haven clients reach them",
+			"with vrrp_strict keepalived drops packets to the virtual IPs; with Haven clients can reach them",
 			"add a firewall rule, if that was intended")
 	}
 }

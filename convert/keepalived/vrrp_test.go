@@ -52,7 +52,7 @@ func TestNotifyDownOfOwnService(t *testing.T) {
 		}
 		c := convert(t, vrrp("web", 1, 100, oneAddress)+
 			"virtual_server 10.0.0.100 3306 {\nprotocol TCP\nreal_server 10.0.0.11 3306 {\nnotify_down "+path+"\nTCP_CHECK {\n}\n}\n}\n")
-		if text := c.Warnings.Error(); !strings.Contains(text, "becomes a check") || strings.Contains(text, "is left out") != reported {
+		if text := c.Warnings.Error(); !strings.Contains(text, "becomes a check") || strings.Contains(text, "is omitted") != reported {
 			t.Errorf("%s\n%s", body, text)
 		}
 	}

@@ -315,7 +315,7 @@ func TestAdvice(t *testing.T) {
 		{"preempt_delay", both(alone("preempt\npreempt_delay 9")), []string{"doubles with each further move"}, `failback_delay = "9s"`},
 		{"no preempt_delay", both(alone("preempt")), nil, `failback_delay = "10ms"`},
 		{"two delays", []string{delays, strings.ReplaceAll(delays, "priority 100", "priority 90")},
-			[]string{"b comes back to n1 after 9s, not after 0s"}, ""},
+			[]string{"b fails back to n1 after 9s, not after 0s"}, ""},
 		{"a virtual MAC", both(vrrp("web", 7, 100, "use_vmac\nvirtual_ipaddress {\n10.0.0.100/24 dev vrrp.7\n}")), nil, "10.0.0.100/24/eth0"},
 		{"settings of the kernel", both("global_defs {\nlvs_timeouts tcp 900 udp 30\nlvs_sync_daemon eth1 web id 7\n}\n" + server("protocol TCP", "")),
 			nil, "sync = { interface = \"eth1\", id = 7 }\ntimeouts = { tcp = \"15m\", udp = \"30s\" }"},
@@ -325,7 +325,7 @@ func TestAdvice(t *testing.T) {
 		{"mails about servers", both("global_defs {\nnotification_email {\na@b\n}\nsmtp_server mail\n}\n" + server("", "")), nil,
 			`events = ["server", "director"]`},
 		{"a local user", both("global_defs {\nnotification_email {\nroot\n}\nnotification_email_from ha\nsmtp_server localhost\n}\n" + alone("smtp_alert")),
-			[]string{"root is taken for the local user root@localhost"}, "email = [\"root@localhost\"]\nfrom = \"ha@localhost\""},
+			[]string{"root is treated as the local user root@localhost"}, "email = [\"root@localhost\"]\nfrom = \"ha@localhost\""},
 
 		{"an interface without addresses",
 			both(vrrp("web", 1, 100, "virtual_ipaddress {\n10.0.0.100/24 dev eth1\n}\ntrack_interface {\neth0\n}")), nil, `check = "eth0"`},
@@ -339,13 +339,13 @@ func TestAdvice(t *testing.T) {
 
 		{"a missing script", both(script("/opt/chk_haproxy.sh -v")), []string{"chk_haproxy.sh cannot be read here"}, `["/opt/chk_haproxy.sh", "-v"]`},
 		{"no quotes", both(strings.Replace(script("killall -0 haproxy"), `"killall -0 haproxy"`, "killall -0 haproxy", 1)),
-			[]string{"keepalived runs killall alone"}, `process = "haproxy"`},
+			[]string{"keepalived runs only killall"}, `process = "haproxy"`},
 		{"single quotes", both(strings.Replace(script("x"), `"x"`, "'killall -0 haproxy'", 1)), nil, `process = "haproxy"`},
 		{"single quotes of a server's check", both(server("protocol TCP", "MISC_CHECK {\nmisc_path 'pidof rsyslogd'\n}")),
 			nil, `command = ["/usr/bin/env", "pidof", "rsyslogd"]`},
 
 		{"a wrong priority", []string{strings.Replace(alone("state MASTER"), "priority 100", "priority 300", 1),
-			strings.Replace(alone(""), "priority 100", "priority 150", 1)}, []string{`priority "300"`, "100 is taken"}, `"n2,n1 `},
+			strings.Replace(alone(""), "priority 100", "priority 150", 1)}, []string{`priority "300"`, "100 is used"}, `"n2,n1 `},
 		{"no priority", []string{strings.Replace(alone("state MASTER"), "priority 100", "", 1),
 			strings.Replace(alone(""), "priority 100", "priority 150", 1)}, nil, `"n1,n2 `},
 		{"default interface", both("global_defs {\ndefault_interface eth3\n}\n" + strings.Replace(alone(""), "interface eth0", "", 1)),
@@ -353,7 +353,7 @@ func TestAdvice(t *testing.T) {
 		{"a name in quotes", both(strings.Replace(script("killall -0 haproxy"), "vrrp_script chk", `vrrp_script "chk"`, 1)), nil, `check = "chk"`},
 		{"a variable for one node", []string{"@n1 $P=150\n@n2 $P=90\n" + strings.Replace(alone(""), "priority 100", "priority $P", 1),
 			"@n1 $P=150\n@n2 $P=90\n" + strings.Replace(alone(""), "priority 100", "priority ${P}", 1)}, nil, `"n1,n2 `},
-		{"lines for an unknown node", both("@lb1 $P=150\n" + alone("")), []string{"@lb1 is for a node that no file is named after", "lb1=FILE"}, ""},
+		{"lines for an unknown node", both("@lb1 $P=150\n" + alone("")), []string{"@lb1 refers to a node for which no file was given", "lb1=FILE"}, ""},
 		{"a script that is not defined", both("vrrp_script chk {\nscript \"killall -0 haproxy\"\n}\n" + alone("track_script {\nnone\n}")),
 			[]string{"there is no vrrp_script none"}, ""},
 		{"a script that is not tracked", both("vrrp_script chk {\nscript \"killall -0 haproxy\"\n}\n" + alone("track_script {\nnone\n}")),
@@ -391,7 +391,7 @@ func TestOwnService(t *testing.T) {
 	parse(t, c, "n1 = [\"10.0.0.11\"]\nn2 = [\"10.0.0.12\"]\n")
 	if warning := c.Warnings.Error(); !strings.Contains(warning, "only monitors a local service (10.0.0.11:3306, 10.0.0.12:3306)") ||
 		!strings.Contains(warning, "listen on 10.0.0.100") ||
-		strings.Count(warning, "notify_down /opt/stop-keepalived.sh is left out") != 1 {
+		strings.Count(warning, "notify_down /opt/stop-keepalived.sh is omitted") != 1 {
 		t.Error(warning)
 	}
 	// With only one file, this is recognised by a notify_down that stops keepalived.
@@ -412,7 +412,7 @@ func TestOwnService(t *testing.T) {
 func TestTemplates(t *testing.T) {
 	for _, value := range []string{"{{ nic }}", "<NIC>", "<your interface>", "${NIC:-eth0}", "%NIC%", "@NIC@", "{% if x %}", "__NIC__"} {
 		_, err := load(t, strings.Replace(vrrp("web", 1, 100, "virtual_ipaddress {\n10.0.0.100\n}"), "eth0", value, 1))
-		if err == nil || !strings.Contains(err.Error(), "n1.conf:2: the file is a template: "+value+" stands for a value") ||
+		if err == nil || !strings.Contains(err.Error(), "n1.conf:2: the file is a template: "+value+" is a placeholder") ||
 			strings.Count(err.Error(), "fix:") != 1 {
 			t.Errorf("%s: %v", value, err)
 		}
@@ -429,7 +429,7 @@ func TestBracesInCommands(t *testing.T) {
 		"/bin/sh -c 'test -e ${F:-/x}'":                       "${F:-/x}",
 	} {
 		c := convert(t, "vrrp_script a {\n script \""+command+"\"\n}\n"+watched("track_script {\na\n}"))
-		if got := haventoml.FormatFragment(&c.Cluster); !strings.Contains(got, word) || !strings.Contains(c.Warnings.Error(), word+" stays in the command") {
+		if got := haventoml.FormatFragment(&c.Cluster); !strings.Contains(got, word) || !strings.Contains(c.Warnings.Error(), word+" is kept literally in the command") {
 			t.Errorf("%s\n%v", got, c.Warnings)
 		}
 	}

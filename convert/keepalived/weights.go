@@ -182,7 +182,7 @@ func (r *reader) choosePolicy(group string, nodes []candidate, plain bool) place
 	}
 	if mismatch != nil {
 		failing := mismatch.failingWeights(len(nodes), faults)
-		r.warn(nodes[0].place, fmt.Sprintf("if %s is on %s and %s, it ends on %s with keepalived, and on %s with Haven",
+		r.warn(nodes[0].place, fmt.Sprintf("if %s is on %s and %s, it ends up on %s with keepalived, but on %s with Haven",
 			group, nodes[mismatch.owner].node,
 			mismatch.text(nodes, faults), nodes[keepalivedOwner(nodes, mismatch.owner, failing)].node,
 			nodes[best.havenOwner(mismatch.owner, failing)].node), "")
@@ -215,12 +215,12 @@ func (r *reader) warnIneffectiveWeights(group string, nodes []candidate, faults 
 	reason := fmt.Sprintf("%s keeps priority %d, and %s has %d", nodes[0].node, nodes[0].effectivePriority(failing[0]),
 		nodes[1].node, nodes[1].effectivePriority(0))
 	if nodes[1].nopreempt {
-		reason = fmt.Sprintf("with nopreempt %s takes nothing from a node that still sends", nodes[1].node)
+		reason = fmt.Sprintf("with nopreempt, %s does not take over from a node that is still advertising", nodes[1].node)
 	}
 	var names []string
 	for _, f := range own {
 		names = append(names, f.Name)
 	}
-	r.warn(own[0].place, fmt.Sprintf("a failure of %s does not move %s with keepalived, because %s. It is the same in Haven", phrase.Or(names), group, reason),
-		"remove the weight from needs, if it should")
+	r.warn(own[0].place, fmt.Sprintf("a failure of %s does not move %s with keepalived, because %s. Haven behaves the same", phrase.Or(names), group, reason),
+		"remove the weight from needs if it should move")
 }

@@ -69,21 +69,21 @@ func Convert(f *ldirectord.File) Conversion {
 
 	if f.Autoreload {
 		c.Unsupported = append(c.Unsupported,
-			"autoreload: a changed haven.toml is brought into force by haven configure apply")
+			"autoreload: apply a changed haven.toml with haven configure apply")
 	}
 	if f.Callback != nil {
 		c.Unsupported = append(c.Unsupported,
-			fmt.Sprintf("callback = %s: [alerts.NAME] with exec and events = [\"configuration\"] runs a program when another configuration comes into force",
+			fmt.Sprintf("callback = %s: [alerts.NAME] with exec and events = [\"configuration\"] runs a script when a new configuration becomes active",
 				strings.Join(f.Callback, " ")))
 	}
 	if f.MaintenanceDir != "" {
 		c.Unsupported = append(c.Unsupported,
-			fmt.Sprintf("maintenancedir = %s: haven ipvs disable SERVER takes a server out on all nodes, haven ipvs drain SERVER lets its connections end",
+			fmt.Sprintf("maintenancedir = %s: haven ipvs disable SERVER disables a server on all nodes, and haven ipvs drain SERVER drains its connections",
 				f.MaintenanceDir))
 	}
 	if len(c.Alerts) > 1 {
 		c.Unsupported = append(c.Unsupported,
-			"emailalert of a virtual service: an alert is about the servers of all directors")
+			"emailalert of a virtual service: an alert covers the servers of all directors")
 	}
 	return c
 }
@@ -93,7 +93,7 @@ func (c *Conversion) qualifyAddress(address string) string {
 	if strings.Contains(address, "@") {
 		return address
 	}
-	lost := fmt.Sprintf("the mail address %s: it is %[1]s@localhost, which another machine's mail server does not know", address)
+	lost := fmt.Sprintf("the email address %s becomes %[1]s@localhost, which a remote mail server cannot deliver", address)
 	if !slices.Contains(c.Unsupported, lost) {
 		c.Unsupported = append(c.Unsupported, lost)
 	}

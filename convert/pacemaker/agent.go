@@ -62,12 +62,12 @@ func (c *converter) convertResource(p *primitive) config.Resource {
 		c.dropParams(p, &r)
 	default:
 		c.omit(p, "Haven has no agents of class "+class,
-			"start the service by a systemd unit, and name that in a group's line")
+			"run the service as a systemd unit, and add that unit to a group's line")
 		return r
 	}
 
 	if err := c.validateResource(&r); err != nil {
-		c.omit(p, err.Error(), "add what replaces it to the group's line")
+		c.omit(p, err.Error(), "add its replacement to the group's line")
 		return r
 	}
 	if _, address := r.ServiceAddress(); address && !strings.HasPrefix(r.Agent, "ocf:") {
@@ -100,8 +100,8 @@ func (c *converter) validateResource(r *config.Resource) error {
 func (c *converter) dropParams(p *primitive, r *config.Resource) {
 	for _, name := range slices.Sorted(maps.Keys(r.Params)) {
 		c.dropElement(cmp.Or(p.params.find(name), p.element),
-			fmt.Sprintf("parameter %s of %s: %s does not take it", name, p.id, r.Agent),
-			"see whether the service needs it in its own configuration")
+			fmt.Sprintf("parameter %s of %s: %s does not support it", name, p.id, r.Agent),
+			"check whether the service needs it in its own configuration")
 	}
 	r.Params = nil
 }
@@ -115,7 +115,7 @@ func (c *converter) convertDRBD(p *primitive, r *config.Resource) {
 	delete(r.Params, "drbd_resource")
 	c.dropParams(p, r)
 	c.warn(p.element, fmt.Sprintf("%s becomes drbddisk, which promotes and demotes, and keeps the Secondary up", p.id),
-		"on its nodes: Haven's handlers in place of crm-fence-peer.sh and crm-unfence-peer.sh (/usr/share/doc/haven/reference/drbd.md)")
+		"on its nodes, replace crm-fence-peer.sh and crm-unfence-peer.sh with Haven's handlers (/usr/share/doc/haven/reference/drbd.md)")
 }
 
 // convertOCF chooses the native agent if that understands all parameters. Otherwise the OCF agent stays,
@@ -131,7 +131,7 @@ func (c *converter) convertOCF(p *primitive, r *config.Resource) {
 		for errors.As(agents.Validate(found.Agent, *r), &unknown) {
 			c.dropElement(cmp.Or(p.params.find(unknown.Name), p.element),
 				fmt.Sprintf("parameter %s of %s: %v", unknown.Name, p.id, unknown),
-				"see whether another parameter was meant")
+				"check whether another parameter was meant")
 			delete(r.Params, unknown.Name)
 		}
 	}
@@ -155,7 +155,7 @@ func (c *converter) tryNativeAgent(p *primitive, r *config.Resource) bool {
 		return false
 	}
 	if len(dropped) > 0 {
-		c.warn(p.element, fmt.Sprintf("%s gets Haven's own %s, which works without %s", p.id, native.Agent,
+		c.warn(p.element, fmt.Sprintf("%s uses Haven's built-in %s, which does not need %s", p.id, native.Agent,
 			phrase.And(dropped)), "")
 	}
 	*r = native
@@ -244,8 +244,8 @@ func (c *converter) convertOperations(p *primitive, r *config.Resource) {
 		switch {
 		case e == start.element || e == stop.element || e == monitor.element:
 		case isPlainMonitor && parseBool(e.get("enabled"), true) && c.readDuration(e, "interval") > 0:
-			c.dropElement(e, fmt.Sprintf("a further monitor of %s", p.id),
-				"a resource has one monitor; give it a check for a deeper test")
+			c.dropElement(e, fmt.Sprintf("an additional monitor operation of %s", p.id),
+				"add a check for a deeper test: a resource has only one monitor")
 		default: // Haven never calls it
 			e.consume()
 		}
@@ -282,9 +282,9 @@ func (c *converter) convertFailureLimit(p *primitive, r *config.Resource) {
 	}
 	if limit == nil {
 		c.warn(c.cib.first("resources"),
-			"Pacemaker restarts a resource without a migration-threshold in place for ever; Haven moves its group "+
-				"at the third failure, and without a failure-timeout forgets failures after 10 minutes",
-			"set failure_limit and failure_timeout if you want otherwise")
+			"Pacemaker restarts a resource without a migration-threshold in place indefinitely; "+
+				"Haven moves its group after the third failure, and without a failure-timeout resets fail counts after 10 minutes",
+			"set failure_limit and failure_timeout to change this")
 		return
 	}
 	r.FailureLimit = parseScore(limit.get("value"))

@@ -55,7 +55,7 @@ func (c *converter) convertSensorRule(rule *element, v evaluation, subjects []si
 	switch best, worst := scores[0], scores[len(hosts)]; {
 	case best <= worst:
 		c.dropElement(rule, fmt.Sprintf("%s, which does not prefer the nodes where %s passes", rule, p.id),
-			"let the group need a [checks.NAME]")
+			"add a [checks.NAME] to the group's needs")
 	case slices.ContainsFunc(scores, func(s int) bool { return s != best && s != worst }):
 		for _, host := range hosts {
 			needs = append(needs, scoredCheck{rule, c.addSensorCheck(p, "-"+host, []string{host}, 1),
@@ -89,9 +89,9 @@ func (c *converter) convertScoredChecks(l *havenGroup) {
 			need.Strict = true
 		case loss <= best-worst+l.stickiness && s.pass < infinity:
 			need.Weight = min(max(loss, 1), config.MaxNeedWeight)
-			c.warn(s.element, fmt.Sprintf("%s is too weak to move group %s in every case; it becomes a weight, which counts before the order of "+
-				"the nodes, and moves a running group only with auto_failback", s.element, l.Name),
-				"move_by_weight = true if it is always to move it")
+			c.warn(s.element, fmt.Sprintf("%s is too weak to move group %s in every case; it becomes a weight, "+
+				"which takes precedence over the node order, and moves a running group only with auto_failback", s.element, l.Name),
+				"set move_by_weight = true if it should always move the group")
 		case s.ranks:
 			need.Weight = min(loss, config.MaxNeedWeight)
 			l.MoveByWeight = true
@@ -120,7 +120,7 @@ func (c *converter) addSensorCheck(p *primitive, suffix string, subjects []strin
 	if p.agentType() == "ethmonitor" {
 		s.Type = config.CheckInterface
 		s.Subject = subjects[0]
-		c.warn(p.element, fmt.Sprintf("%s becomes a check of the carrier of %s, which does not look for traffic", p.id,
+		c.warn(p.element, fmt.Sprintf("%s becomes a carrier check on %s, which does not test for traffic", p.id,
 			s.Subject), "add a ping check for that")
 		p.consumeAll()
 		return c.addCheck(p, s)

@@ -11,7 +11,7 @@ import (
 	"haven/config"
 )
 
-const fixSharedStorage = "Haven gives storage to one node at a time: put it into a group, and export it by NFS"
+const fixSharedStorage = "put it in a group and export it over NFS: Haven gives storage to one node at a time"
 
 // classifyClone classifies a primitive that Pacemaker runs on several nodes.
 func (c *converter) classifyClone(p *primitive) {
@@ -22,8 +22,8 @@ func (c *converter) classifyClone(p *primitive) {
 	case slices.Contains([]string{"controld", "clvm", "clvmd", "lvmlockd", "o2cb", "cmirrord"}, p.agentType()) || fstype == "gfs2" || fstype == "ocfs2":
 		c.omit(p, "it needs Corosync's lock manager", fixSharedStorage)
 	case strings.HasPrefix(p.agentType(), "IPaddr"):
-		c.omit(p, "an address is on one node at a time",
-			"put it into a group, with a director if the nodes are to share the load")
+		c.omit(p, "a virtual IP runs on one node at a time",
+			"put it in a group, with a director if the nodes should share the load")
 	case instances < len(c.resourceNodes()) || parseBool(p.meta.get("globally-unique"), false):
 		c.omit(p, "Haven does not count or number the instances of a clone",
 			"write a group for each instance, and keep them apart")
@@ -41,8 +41,7 @@ func (c *converter) classifyPromotable(p *primitive) {
 		p.use = asGroupMember
 	default:
 		c.omit(p, "Haven promotes only DRBD, PostgreSQL, MariaDB, MySQL and Redis",
-			"let it replicate by itself, and give the group of its address "+
-				"a strict need for a check that passes only on the primary; or keep its data on drbddisk")
+			"set up replication outside Haven, and give the virtual IP's group a strict check that passes only on the primary; or keep its data on drbddisk")
 	}
 }
 
@@ -83,15 +82,15 @@ func (c *converter) cloneGroups() (groups []*havenGroup) {
 		}
 		r := c.convertResource(p)
 		if p.use != omitted && r.Exclusive {
-			c.omit(p, "it is storage on several nodes at once", fixSharedStorage)
+			c.omit(p, "it is storage that is active on several nodes at once", fixSharedStorage)
 		}
 		if p.use == omitted {
 			continue
 		}
 		p.checked = true
 		p.consumeRuntimeSettings()
-		c.warn(p.element, fmt.Sprintf("the clone of %s becomes a group for each node, which haven status reports as down while that node is away", p.id),
-			"better: start the service by a systemd unit, and need a [checks.NAME] with that unit and everywhere = true")
+		c.warn(p.element, fmt.Sprintf("the clone of %s becomes a group for each node, which haven status reports as down while that node is offline", p.id),
+			"preferably run the service as a systemd unit, and add a [checks.NAME] with that unit and everywhere = true to needs")
 		for _, node := range c.resourceNodes() {
 			l := &havenGroup{members: []*primitive{p}}
 			l.Name = p.id + "-" + node
@@ -128,7 +127,7 @@ func (c *converter) convertCloneRelation(t relation) {
 		return o.isMandatoryColocation() && o.base == p && o.dependent.havenGroup == l
 	})
 	if !colocated {
-		c.warn(t.element, fmt.Sprintf("%s becomes a need: group %s leaves a node where %s fails, if there is a better one",
+		c.warn(t.element, fmt.Sprintf("%s becomes an entry in needs: group %s leaves a node where %s fails, if a better node exists",
 			t.element, l.Name, p.id), "")
 	}
 }
@@ -149,9 +148,9 @@ func (c *converter) reportUnusedClones() {
 		switch {
 		case p.checked:
 		case p.use == asSensor:
-			c.omit(p, "no location rule asks for its attribute", "if a group is to follow it, let that need a [checks.NAME]")
+			c.omit(p, "no location rule uses its attribute", "if a group should follow it, add a [checks.NAME] to that group's needs")
 		case p.use == asClone:
-			c.omit(p, "no group needs it, so systemd can keep it running", "on each node: systemctl enable --now "+p.unit())
+			c.omit(p, "no group needs it, so systemd can keep it running", "on each node, run systemctl enable --now "+p.unit())
 		}
 	}
 }

@@ -96,7 +96,7 @@ func (c *converter) readColocation(e *element) {
 				return
 			}
 			if i := slices.IndexFunc(s.primitives, (*primitive).isPromotable); i >= 0 && !isPromoted(s.mode) && s.primitives[i].use == asGroupMember {
-				c.warn(e, fmt.Sprintf("%s names no role of %s; Haven takes it to mean the Primary", e,
+				c.warn(e, fmt.Sprintf("%s specifies no role for %s; Haven assumes the Primary", e,
 					s.primitives[i].id), "")
 			}
 		}

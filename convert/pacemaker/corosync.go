@@ -11,7 +11,7 @@ import (
 func readCorosync(file File) (*element, error) {
 	root := &element{Place: config.Place{File: file.Name}, kind: "corosync.conf", consumed: true}
 	newError := func(at config.Place, what string) error {
-		return config.Problems{{Place: at, What: what, Fix: "give /etc/corosync/corosync.conf of a node, after the CIB"}}
+		return config.Problems{{Place: at, What: what, Fix: "pass a node's /etc/corosync/corosync.conf after the CIB"}}
 	}
 
 	at := root
@@ -37,7 +37,7 @@ func readCorosync(file File) (*element, error) {
 		}
 	}
 	if depth > 0 {
-		return nil, newError(at.Place, fmt.Sprintf("section %s does not end", at))
+		return nil, newError(at.Place, fmt.Sprintf("section %s is not closed", at))
 	}
 	return root, nil
 }

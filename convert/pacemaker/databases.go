@@ -43,14 +43,14 @@ func (c *converter) convertDatabase(p *primitive, r *config.Resource) {
 		r.OnFailure = config.FailBlock
 	}
 
-	fix := "see that " + r.Args[0] + " is that server's unit on all nodes (/usr/share/doc/haven/reference/databases.md)"
+	fix := "check that " + r.Args[0] + " is that server's unit on all nodes (/usr/share/doc/haven/reference/databases.md)"
 	own := slices.DeleteFunc(slices.Sorted(maps.Keys(params)), func(name string) bool {
 		return slices.Contains(replicationParams, name)
 	})
 	if len(own) > 0 {
-		fix += ", and that its own files say what " + phrase.And(own) + " have said"
+		fix += ", and that its configuration files contain the settings from " + phrase.And(own)
 	}
-	c.warn(p.element, fmt.Sprintf("%s becomes primary::%s, which runs the server by that unit, and replicates with an account of its own",
+	c.warn(p.element, fmt.Sprintf("%s becomes primary::%s, which runs the server through that unit, and replicates with a dedicated account",
 		p.id, r.Args[0]), fix)
 	if oldPostgreSQL.MatchString(r.Args[0]) {
 		c.warn(p.element, p.id+" seems to be older than PostgreSQL 13, which Haven needs",
@@ -65,10 +65,11 @@ func (c *converter) convertDatabase(p *primitive, r *config.Resource) {
 	case name == "pgsql" && params["rep_mode"] == "async":
 		r.Params["replication"] = string(config.Asynchronous)
 		c.warn(p.element, fmt.Sprintf("%s stays asynchronous: a failover loses the newest commits", p.id),
-			"take replication out of its params to lose none")
+			"remove replication from its params to lose no commits")
 	case name == "pgsqlms" || name == "mysql":
-		c.warn(p.element, fmt.Sprintf("the CIB does not tell whether commits of %s wait for a replica; in Haven they do, so that a failover loses none", p.id),
-			`if they must not wait: replication = "asynchronous" in its params`)
+		c.warn(p.element, fmt.Sprintf(
+			"the CIB does not show whether commits of %s wait for a replica; in Haven they do, so that a failover loses none", p.id),
+			`if they must not wait, set replication = "asynchronous" in its params`)
 	}
 	c.consumeAgentState(p)
 }
@@ -169,7 +170,8 @@ func (c *converter) convertReaders() {
 	for _, l := range c.groups {
 		if db := l.databaseGroup(); db != nil {
 			c.Cluster.FollowReplicas(&l.Group, db.Name)
-			c.warn(l.members[0].element, fmt.Sprintf("group %s is for the readers of %s: it runs on a replica at most %s behind, or else on the primary",
+			c.warn(l.members[0].element, fmt.Sprintf(
+				"group %s serves read-only clients of %s: it runs on a replica at most %s behind, or else on the primary",
 				l.Name, db.Name, config.FormatDuration(config.DefaultBehind)), "")
 		}
 	}
@@ -193,24 +195,27 @@ func (c *converter) databaseSteps() (s databaseSteps) {
 		home := p.havenGroup.Nodes[0]
 		clone := process.Quote(p.clone.get("id"))
 		role := "crm_resource --resource " + clone + " --meta --set-parameter target-role --parameter-value "
-		step(&s.stop, first, fmt.Sprintf("Back up %s. Haven makes %s its primary, so go on only if that is the primary now; if not, move it there.",
+		step(&s.stop, first, fmt.Sprintf(
+			"Back up %s. Haven makes %s its primary, so continue only if that node is the primary now; if not, switch over to it.",
 			p.id, home), "", "crm_resource --resource "+clone+" --locate | grep -E "+process.Quote(": "+regexp.QuoteMeta(home)+" +(Master|Promoted)"))
 		step(&s.stop, first, fmt.Sprintf("Let Pacemaker stop %s. Its server does not run in its unit, so Haven cannot adopt it.", p.id),
-			fmt.Sprintf("From here until Haven has started, %s is down, with all that depends on it.", p.id),
+			fmt.Sprintf("From here until Haven has started, %s is down, along with everything that depends on it.", p.id),
 			role+"Stopped", waitForIdle)
 		step(&s.prepare, p.havenGroup.Nodes,
-			"Write the settings that a failover needs. Note what it prints, for the way back.", "",
+			"Write the settings that failover requires. Save the output for the rollback.", "",
 			"haven database prepare "+group)
-		step(&s.check, first, fmt.Sprintf("Wait until haven database %s shows all in sync. If it names haven database copy for a node, run it there.",
+		step(&s.check, first, fmt.Sprintf(
+			"Wait until haven database %s shows all replicas in sync. If it suggests haven database copy for a node, run it there.",
 			group), "")
 
-		step(&s.failback, first, fmt.Sprintf("Put the primary back where Pacemaker's scores expect it. Skip this if Haven has not started %s.", group), "",
+		step(&s.failback, first, fmt.Sprintf(
+			"Move the primary back to where Pacemaker's scores expect it. Skip this if Haven has not started %s.", group), "",
 			process.Quote("haven", "resource", "move", p.havenGroup.Name, home, "--wait"))
 		step(&s.undo, p.havenGroup.Nodes, "Stop the server, which Pacemaker starts in its own way.",
 			p.id+" is down until the last step.",
 			process.Quote("systemctl", "stop", r.DatabaseUnit()))
 		step(&s.undo, p.havenGroup.Nodes,
-			"Take out what haven database prepare has written, and restore the replication settings that the OCF agent needs.", "")
+			"Remove the settings written by haven database prepare, and restore the replication settings that the OCF agent needs.", "")
 		step(&s.start, first, fmt.Sprintf("Let Pacemaker start %s again.", p.id), "", role+"Started", waitForIdle)
 	}
 	return s

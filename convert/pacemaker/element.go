@@ -122,11 +122,11 @@ func (e *element) walkUnread(report func(e *element, attr string)) {
 func readCIB(file File) (*element, error) {
 	newError := func(line int, what string) error {
 		return config.Problems{{Place: config.Place{File: file.Name, Line: line}, What: what,
-			Fix: "on a node of the cluster: cibadmin --query > cib.xml"}}
+			Fix: "run cibadmin --query > cib.xml on a cluster node"}}
 	}
 	text := bytes.TrimPrefix(file.Text, []byte("\ufeff"))
 	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte("<")) {
-		return nil, newError(0, "this is not XML; what crm configure show and pcs config print cannot be converted")
+		return nil, newError(0, "this is not XML; the output of crm configure show and pcs config cannot be converted")
 	}
 	root, line, err := readXML(file.Name, text)
 	if err != nil {
@@ -134,7 +134,7 @@ func readCIB(file File) (*element, error) {
 	}
 	configuration := cmp.Or(root.first("cib"), root).first("configuration")
 	if configuration == nil {
-		return nil, newError(0, "this is not a whole CIB: it has no <configuration>")
+		return nil, newError(0, "this is not a complete CIB: it has no <configuration>")
 	}
 	if e := findControlCharacter(configuration); e != nil {
 		return nil, newError(e.Line, fmt.Sprintf("a name in this <%s> has a control character", e.kind))

@@ -92,14 +92,14 @@ func (c *converter) convertDevice(p *primitive, d *config.FenceDevice) bool {
 		maps.Copy(d.Params, ipmi.Params)
 		maps.DeleteFunc(d.Params, func(_, value string) bool { return value == "" })
 	case !strings.HasPrefix(d.Agent, "fence_") || slices.Contains(nonPowerAgents, d.Agent):
-		c.omit(p, "Haven fences only by agents of the package fence-agents that switch the power",
+		c.omit(p, "Haven supports only power fencing agents from the fence-agents package",
 			"write a [fencing.NAME] with "+cmp.Or(pluginReplacements[d.Agent], "one of them")+" (/usr/share/doc/haven/how-to/fencing.md)")
 		return false
 	}
 
 	c.setFenceTargets(p, d, take("pcmk_host_map"), take("pcmk_host_list"), take("plug", "port"))
 	if len(d.Targets) == 0 {
-		c.omit(p, "it does not say which nodes it can fence", "give it a pcmk_host_list in the CIB's copy, and convert that")
+		c.omit(p, "it does not say which nodes it can fence", "add a pcmk_host_list in a copy of the CIB, and convert that")
 		return false
 	}
 
@@ -126,7 +126,7 @@ func (c *converter) convertDevice(p *primitive, d *config.FenceDevice) bool {
 	for _, name := range slices.Sorted(maps.Keys(d.Params)) {
 		if strings.HasPrefix(name, "pcmk_") || name == "nodename" || name == "option" {
 			take(name)
-			c.dropElement(p.params.find(name), fmt.Sprintf("parameter %s of %s has no counterpart", name, p.id),
+			c.dropElement(p.params.find(name), fmt.Sprintf("parameter %s of %s has no equivalent in Haven", name, p.id),
 				"see [fencing.NAME] in /usr/share/doc/haven/reference/configuration.md")
 		}
 	}
@@ -153,8 +153,8 @@ func (c *converter) setFenceTargets(p *primitive, d *config.FenceDevice, hostMap
 			d.Targets = []string{port}
 		} else if port == "" && !slices.ContainsFunc(c.primitivesUsedAs(asFenceDevice), func(q *primitive) bool { return q != p && q.agent == p.agent }) {
 			d.Targets = c.resourceNodes()
-			c.warn(p.element, fmt.Sprintf("%s has no list of hosts, so it is taken to fence all nodes by their names", p.id),
-				"see that targets and ports are right")
+			c.warn(p.element, fmt.Sprintf("%s has no host list, so it is assumed to fence all nodes by name", p.id),
+				"check that targets and ports are right")
 		}
 	}
 	for _, node := range d.Targets {
@@ -194,7 +194,7 @@ func (c *converter) convertTopology(devices []config.FenceDevice) {
 			if len(all) < len(names) || level > 8 { // a part of a level, such as one of two power supplies, does not fence
 				c.warn(c.cib.first("fencing-topology"),
 					fmt.Sprintf("the level with %s does not fence %s in Haven", phrase.And(names), node),
-					"see that [fencing] has another way")
+					"check that [fencing] has another device for it")
 				continue
 			}
 			for _, d := range all {
@@ -257,7 +257,7 @@ func (c *converter) addFallbackFencing(wait *element) {
 		k.Watchdog = config.Watchdog{Device: config.DefaultWatchdog, Mode: config.WatchdogRequired,
 			Timeout: min(max((half/2).Truncate(time.Second), 5*time.Second), time.Hour)}
 		k.Fencing = append(k.Fencing, d)
-		c.warn(wait, "Haven's watchdog takes the place of SBD, and needs no disk; sbd must not run beside it",
+		c.warn(wait, "Haven's watchdog replaces SBD and needs no disk; sbd must not run alongside it",
 			"compare [watchdog] with SBD_WATCHDOG_DEV and SBD_WATCHDOG_TIMEOUT (/usr/share/doc/haven/how-to/watchdog.md)")
 		return
 	}
@@ -268,7 +268,8 @@ func (c *converter) addFallbackFencing(wait *element) {
 	if len(d.Targets) > 0 {
 		k.Fencing = append(k.Fencing, d)
 		c.warn(nil, fmt.Sprintf("fencing is enabled, but no device is left for %s: each failover from there waits for haven node confirm-fenced",
-			phrase.And(d.Targets)), "write a [fencing.NAME] that switches the power, or add a witness and [watchdog] (/usr/share/doc/haven/how-to/fencing.md)")
+			phrase.And(d.Targets)),
+			"write a [fencing.NAME] that controls the power, or add a witness and [watchdog] (/usr/share/doc/haven/how-to/fencing.md)")
 	}
 	if c.sbd {
 		c.reportUnsupported(cmp.Or(wait, c.options.find("have-watchdog"), c.cib),

@@ -32,7 +32,7 @@ func (c *converter) convertGroups() {
 	if len(c.unmonitored) > 0 {
 		c.warn(c.cib.first("resources"),
 			fmt.Sprintf("Pacemaker does not monitor %s; Haven monitors every resource, and restarts one that fails",
-				phrase.And(c.unmonitored)), `where it must not: on_failure = "ignore"`)
+				phrase.And(c.unmonitored)), `set on_failure = "ignore" where you do not want that`)
 	}
 
 	c.groupColocated()
@@ -55,8 +55,8 @@ func (c *converter) convertGroups() {
 	for _, l := range c.groups {
 		c.Cluster.Groups = append(c.Cluster.Groups, l.Group)
 		c.warn(c.cib.first("resources"),
-			"Haven goes on retrying a group that has failed on all its nodes; Pacemaker leaves it stopped",
-			`on_failure = "stop" or "block" for a resource that must wait for an operator`)
+			"Haven keeps retrying a group that has failed on all its nodes; Pacemaker leaves it stopped",
+			`set on_failure = "stop" or "block" for a resource that must wait for an operator`)
 	}
 }
 
@@ -71,7 +71,7 @@ func (c *converter) omitDependents() {
 	for _, off := range slices.DeleteFunc(c.primitivesUsedAs(omitted), func(p *primitive) bool { return !p.isDisabled() }) {
 		for _, p := range c.primitives {
 			if p.use != omitted && reaches(bases, p, off) {
-				c.omit(p, "it cannot run without "+off.id+", which is disabled", "it comes with "+off.id)
+				c.omit(p, "it cannot run without "+off.id+", which is disabled", "convert it together with "+off.id)
 			}
 		}
 	}
@@ -91,8 +91,8 @@ func (c *converter) groupColocated() {
 				continue
 			}
 			if !mandatory {
-				c.warn(t.element, fmt.Sprintf("%s only prefers one node for both; in Haven they are one group, and never part", t.element),
-					"if they are to fail over separately, write two groups with the same preferred node")
+				c.warn(t.element, fmt.Sprintf("%s is an optional colocation; in Haven both form one group and are never separated", t.element),
+					"to let them fail over separately, write two groups with the same preferred node")
 			}
 			colocated[t.base] = append(colocated[t.base], t.dependent)
 			colocated[t.dependent] = append(colocated[t.dependent], t.base)
@@ -138,17 +138,17 @@ func (c *converter) orderMembers(l *havenGroup) {
 		}
 	}
 	if len(unordered) > 0 {
-		c.warn(named.element, fmt.Sprintf("group %s starts %s, which no constraint asks for; a failure restarts the later ones too",
+		c.warn(named.element, fmt.Sprintf("group %s starts %s, which no constraint requires; a failure restarts the later ones too",
 			l.Name, phrase.And(unordered)),
-			"see that the order of the line is right")
+			"check that the order of the line is right")
 	}
 	if len(l.members) == 1 && named.isPromotable() {
 		c.warn(named.element, fmt.Sprintf("no colocation ties anything to the Primary of %s, so it is a group by itself", named.id),
 			"put it at the start of the line that uses it")
 	} else if len(l.members) > 1 {
 		c.warn(c.cib.first("resources"),
-			"a group runs whole or not at all; Pacemaker keeps the earlier resources running when a later one can run nowhere",
-			`on_failure = "ignore" for a resource that the others can do without`)
+			"a group runs completely or not at all; Pacemaker keeps the earlier resources running when a later one cannot run anywhere",
+			`set on_failure = "ignore" for a resource that the others do not depend on`)
 	}
 }
 
@@ -213,7 +213,7 @@ func (c *converter) convertRelations() {
 			if t.score < 0 || t.isOrder && slices.Index(dependent.members, t.dependent) < slices.Index(dependent.members, t.base) {
 				c.reportUnsupported(t.element,
 					fmt.Sprintf("%s, which contradicts other constraints of group %s", t.element, dependent.Name),
-					"see that the line is right")
+					"check that the line is right")
 			}
 		case dependent.databaseGroup() == base: // a check of the replica takes its place
 		case t.isOrder:
@@ -233,7 +233,7 @@ func (c *converter) convertUngroupedRelation(t relation) {
 		c.convertCloneRelation(t)
 	case t.dependent.use == asClone:
 		c.reportUnsupported(t.element,
-			fmt.Sprintf("%s: %s runs on all nodes, whatever %s does", t.element, t.dependent.id, t.base.id),
+			fmt.Sprintf("%s: %s runs on all nodes, regardless of %s", t.element, t.dependent.id, t.base.id),
 			"to order units, write After= and Requires= into the later one; to bind an address that is elsewhere, set net.ipv4.ip_nonlocal_bind")
 	case t.base.use == asSensor && t.isOrder: // a group waits for the first results of its checks
 	case t.base.isGroupedSensor() || t.dependent.isGroupedSensor(): // the relation holds for the rest of its group
@@ -241,7 +241,7 @@ func (c *converter) convertUngroupedRelation(t relation) {
 		c.reportUnsupported(t.element,
 			fmt.Sprintf("%s, which ties %s to %s: they are not both in groups", t.element, t.dependent.displayID(),
 				t.base.displayID()),
-			"if one needs the other, let its group need a check of the other")
+			"if one depends on the other, add a check of the other to its group's needs")
 	}
 }
 
@@ -263,8 +263,8 @@ func (c *converter) convertAntiColocation(t relation) {
 	l := t.dependent.havenGroup
 	if t.score > -infinity {
 		apart.Weight = min(-t.score, config.MaxNeedWeight)
-		c.warn(t.element, fmt.Sprintf("%s becomes a weight, which counts before the order of the nodes, and is not added to other scores", t.element),
-			"see with haven what-if that the groups go where you want them")
+		c.warn(t.element, fmt.Sprintf("%s becomes a weight, which takes precedence over the node order, and is not added to other scores", t.element),
+			"check with haven what-if that the groups are placed as intended")
 	}
 	// Apart is symmetric. Of several constraints between two groups, a hard one counts.
 	for _, pair := range [][2]*havenGroup{{l, t.base.havenGroup}, {t.base.havenGroup, l}} {
@@ -283,7 +283,7 @@ func (c *converter) convertGroupOrder(t relation, edges map[*havenGroup][]*haven
 	case t.score < infinity:
 		c.reportUnsupported(t.element,
 			fmt.Sprintf("%s, an optional order between groups %s and %s", t.element, base.Name, dependent.Name),
-			fmt.Sprintf("if %s must not run without it: after = [%q]", dependent.Name, base.Name))
+			fmt.Sprintf("if %s must not run without it, set after = [%q]", dependent.Name, base.Name))
 	case reaches(edges, base, dependent):
 		c.reportUnsupported(t.element,
 			fmt.Sprintf("%s: group %s already waits for %s", t.element, base.Name, dependent.Name),
@@ -295,7 +295,7 @@ func (c *converter) convertGroupOrder(t relation, edges map[*havenGroup][]*haven
 			return o.isOrder && o.dependent == t.dependent && o.base == base.members[len(base.members)-1]
 		})
 		if t.dependent != dependent.members[0] || !waitsForLastMember {
-			c.warn(t.element, fmt.Sprintf("%s now holds for the whole groups: all of %s waits for all of %s", t.element,
+			c.warn(t.element, fmt.Sprintf("%s now applies to the entire groups: all of %s waits for all of %s", t.element,
 				dependent.Name, base.Name), "")
 		}
 	}

@@ -20,7 +20,7 @@ func (c *converter) readLocations() {
 		id := e.get("id")
 		if strings.HasPrefix(id, "drbd-fence-by-handler") {
 			c.dropElement(e, fmt.Sprintf("%s, which DRBD has set because its peer is outdated", e),
-				"let DRBD finish its resync before you change over")
+				"let DRBD finish its resync before you migrate")
 			continue
 		}
 		if c.convertDatabaseRule(e, subjects) {
@@ -34,8 +34,8 @@ func (c *converter) readLocations() {
 
 		scores := c.locationScores(e, subjects)
 		if len(scores) > 0 && strings.HasPrefix(id, "cli-") {
-			c.warn(e, fmt.Sprintf("%s is left over from a move or ban by hand; it is converted like any other", e),
-				"if it was not meant to stay: crm_resource --clear --resource "+process.Quote(e.get("rsc"))+", and convert again")
+			c.warn(e, fmt.Sprintf("%s is left over from a manual move or ban; it is converted like any other constraint", e),
+				"if it was temporary, run crm_resource --clear --resource "+process.Quote(e.get("rsc"))+", and convert again")
 		}
 		for _, s := range subjects {
 			for node, points := range scores {
@@ -109,17 +109,17 @@ func (c *converter) affectsGroup(e *element, s side) bool {
 	}
 	if slices.Contains(roles, "Slave") || slices.Contains(roles, "Unpromoted") {
 		c.dropElement(e, fmt.Sprintf("%s, for the unpromoted role", e),
-			"Haven places only the primary: name its nodes in the group's line")
+			"name the primary's nodes in the group's line: Haven places only the primary")
 		return false
 	}
 	if slices.ContainsFunc(s.primitives, func(p *primitive) bool { return p.use == asClone || p.use == asSensor && p.clone != nil }) {
 		c.reportUnsupported(e, fmt.Sprintf("%s, for a clone", e),
-			"a check runs on the nodes of the groups that need it, so limit these with nodes = […]; of groups for each node, remove the needless ones")
+			"restrict the groups that need the check with nodes = […], since it runs on their nodes; remove any per-node groups that you do not need")
 	}
 	if slices.ContainsFunc(s.primitives, func(p *primitive) bool { return p.use == asFenceDevice }) {
 		c.warn(c.cib.first("constraints"),
-			"the locations of fence devices have no effect: any node may have to fence another",
-			"see that all nodes reach the devices")
+			"location constraints of fence devices have no effect: any node may have to fence another",
+			"check that all nodes can reach the devices")
 	}
 	return len(s.groups()) > 0
 }
@@ -142,7 +142,7 @@ func (c *converter) locationScores(e *element, subjects []side) map[string]int {
 		}
 		if v.unsupportedInput != "" {
 			c.dropElement(rule, fmt.Sprintf("a rule of %s, which depends on %s", e, v.unsupportedInput),
-				"let the group need a [checks.NAME] that tests the same")
+				"add an equivalent [checks.NAME] to the group's needs")
 			continue
 		}
 		if v.sensor != nil {
@@ -271,8 +271,8 @@ func (c *converter) placeGroups() {
 		l.Nodes = slices.DeleteFunc(c.resourceNodes(), func(node string) bool { return l.scores[node] < 0 })
 		if len(l.Nodes) == 0 {
 			for _, p := range l.members {
-				c.omit(p, "its locations allow it on no node",
-					"to keep it, take them out of the CIB's copy, and convert that")
+				c.omit(p, "its location constraints exclude every node",
+					"to keep it, remove them from a copy of the CIB, and convert that")
 				p.havenGroup = nil
 			}
 			continue
@@ -312,7 +312,7 @@ func (c *converter) setPreferredNodes(l *havenGroup) {
 	if len(needless) > 0 {
 		c.warn(at, fmt.Sprintf("group %s also fails back %s, where its stickiness held it in Pacemaker", l.Name,
 			phrase.And(needless)),
-			"if it is better left where it runs: auto_failback = false")
+			"set auto_failback = false to leave it where it runs")
 	}
 	if equal && len(c.groups) > 1 {
 		c.warn(at, fmt.Sprintf("Pacemaker chooses among equal nodes for group %s by their load; Haven tries %s", l.Name,

@@ -28,14 +28,14 @@ func (c *converter) convertNodes() error {
 		name := cmp.Or(e.get("uname"), e.get("id"))
 		if _, duplicate := c.attributes[name]; duplicate || e.get("type") == "remote" {
 			c.dropElement(e, fmt.Sprintf("node %s is a remote node, or listed twice", name),
-				"if it is to run groups, install Haven there and add it to [nodes]")
+				"if it should run groups, install Haven there and add it to [nodes]")
 			continue
 		}
 		if !hostName.MatchString(name) { // it goes into the commands of the plan
 			return config.Problems{{
 				Place: e.Place,
 				What:  fmt.Sprintf("%q is not a host name", name),
-				Fix:   "the node's uname -n, in a copy of the CIB",
+				Fix:   "use the node's uname -n, in a copy of the CIB",
 			}}
 		}
 		n := config.Node{Name: name, Votes: 1, Witness: e.get("type") == "ping"}
@@ -50,7 +50,7 @@ func (c *converter) convertNodes() error {
 		return config.Problems{{
 			Place: c.cib.Place,
 			What:  "the CIB has no nodes",
-			Fix:   "on a node of the running cluster: cibadmin --query > cib.xml",
+			Fix:   "run cibadmin --query > cib.xml on a node of the running cluster",
 		}}
 	}
 
@@ -64,7 +64,7 @@ func (c *converter) convertNodes() error {
 	c.setDeadtime(totem)
 	if pair := c.options.find("maintenance-mode"); parseBool(pair.get("value"), false) {
 		c.warn(pair, "Pacemaker is in maintenance mode; Haven will manage the groups",
-			"if it must not: haven node maintenance --all")
+			"to prevent that, run haven node maintenance --all")
 	}
 	return nil
 }
@@ -96,7 +96,7 @@ func (c *converter) readCorosyncNode(n *config.Node, e *element) {
 		n.Votes = 0
 	} else if parseScore(pair.get("value")) > 1 {
 		c.warn(pair, fmt.Sprintf("node %s has one vote, not %s", n.Name, pair.get("value")),
-			"add a witness if the votes are even")
+			"add a witness if the number of votes is even")
 	}
 }
 
@@ -107,7 +107,7 @@ func (c *converter) address(pair *element, node string) string {
 		return a.String()
 	}
 	if host != node {
-		c.warn(pair, fmt.Sprintf("Haven needs the address of %s, not its name", host), "see that [nodes] has it for "+node)
+		c.warn(pair, fmt.Sprintf("Haven needs the address of %s, not its name", host), "check that [nodes] has it for "+node)
 	}
 	return ""
 }
@@ -132,7 +132,7 @@ type followUp struct {
 func (c *converter) addFollowUp(e *element, what string, o followUp) {
 	if !slices.Contains(c.followUps, o) {
 		c.followUps = append(c.followUps, o)
-		c.warn(e, what+", which in Haven is an order and not a part of the file", "once Haven runs: "+o.command)
+		c.warn(e, what+", which Haven sets with a command, not in the file", "once Haven is running, run "+o.command)
 	}
 }
 
@@ -166,8 +166,8 @@ func (c *converter) setDeadtime(totem settings) {
 		c.warn(stack, "this Pacemaker runs on Heartbeat: the nodes' addresses and deadtime of ha.cf are not read, and the plan is for Corosync",
 			"copy deadtime; in the plan, stop and start heartbeat on all nodes at once in place of pacemaker and corosync")
 	} else if c.corosync == nil {
-		c.warn(nil, "without corosync.conf, the nodes' addresses, a quorum device and the token's timeout are unknown",
-			"haven convert pacemaker CIB /etc/corosync/corosync.conf")
+		c.warn(nil, "without corosync.conf, the nodes' addresses, a quorum device and the token timeout are unknown",
+			"run haven convert pacemaker CIB /etc/corosync/corosync.conf")
 	}
 	if c.corosync == nil {
 		return
@@ -212,7 +212,7 @@ func (c *converter) convertQuorum() {
 	case policy == "ignore" && !c.sbd:
 		k.NoQuorum = config.QuorumIgnore
 		c.warn(pair, "no-quorum-policy=ignore: in Haven a node without quorum keeps its groups, but starts none",
-			`no_quorum = "stop" is safer`)
+			`prefer no_quorum = "stop", which is safer`)
 	default:
 		k.NoQuorum = config.QuorumStop
 		c.warn(pair, fmt.Sprintf("no-quorum-policy=%s: in Haven a node without quorum stops its groups", policy),
@@ -228,8 +228,8 @@ func (c *converter) convertTwoNode(votes settings, policy string) bool {
 		return false
 	}
 	if c.corosync == nil && policy != "ignore" {
-		c.warn(nil, "two_node: 1 is assumed, so one node goes on alone",
-			`if corosync.conf does not have it: [quorum] two_node = "stop"`)
+		c.warn(nil, "two_node: 1 is assumed, so one node continues alone",
+			`if corosync.conf does not set it, set two_node = "stop" in [quorum]`)
 	}
 	if policy == "ignore" || !waits {
 		c.Cluster.BootAlone = config.BootTakeover

@@ -126,19 +126,19 @@ var ignoredSettings = strings.Fields(`
 
 // advice says what to do about the elements and settings that Haven has no counterpart for.
 var advice = map[string]string{
-	"alert":                  "write an [alerts.NAME]; its program gets other variables (/usr/share/doc/haven/reference/alerts.md)",
-	"acls":                   "Haven has no roles; see /usr/share/doc/haven/reference/security.md for who may give orders",
-	"utilization":            "Haven does not place groups by their load: give each its preferred node, and use apart",
-	"placement-strategy":     "Haven does not place groups by their load: give each its preferred node, and use apart",
-	"priority-fencing-delay": "of two nodes, the one with more groups fences first (/usr/share/doc/haven/reference/fencing.md)",
-	"rsc_ticket":             "Haven has no tickets: a cluster is one site",
-	"allow-migrate":          "Haven has no live migration: a move stops the resource, and starts it again",
-	"start-failure-is-fatal": "in Haven a failed start always moves the group; failure_timeout lets it come back",
-	"start-delay":            "if the service is slow to get ready, give it a check: a start then waits for that",
-	"multiple-active":        "Haven always stops what it finds on a node that does not own it",
-	"interface":              "Haven sends to each node's own address, on one UDP port",
-	"instance_attributes":    "Haven has no rules for settings: write the values that are to count into haven.toml",
-	"meta_attributes":        "Haven has no rules for settings: write the values that are to count into haven.toml",
+	"alert":                  "write an [alerts.NAME]; its script receives different variables (/usr/share/doc/haven/reference/alerts.md)",
+	"acls":                   "see /usr/share/doc/haven/reference/security.md for access control: Haven has no roles",
+	"utilization":            "give each group a preferred node, and use apart: Haven does not place groups by utilization",
+	"placement-strategy":     "give each group a preferred node, and use apart: Haven does not place groups by utilization",
+	"priority-fencing-delay": "no action needed: of two nodes, the one with more groups fences first (/usr/share/doc/haven/reference/fencing.md)",
+	"rsc_ticket":             "use one cluster per site: Haven has no tickets",
+	"allow-migrate":          "expect downtime on a move: Haven has no live migration, so it stops the resource and starts it again",
+	"start-failure-is-fatal": "set failure_timeout to let the group return: in Haven a failed start always moves it",
+	"start-delay":            "if the service is slow to become ready, give it a check: the start then waits for it to pass",
+	"multiple-active":        "note that Haven always stops a resource found on a node that does not own it",
+	"interface":              "no action needed: Haven sends unicast to each node, on one UDP port",
+	"instance_attributes":    "write the values that should apply into haven.toml: Haven has no rules for settings",
+	"meta_attributes":        "write the values that should apply into haven.toml: Haven has no rules for settings",
 }
 
 // finishReport names all that has not been read, and puts the messages into the order of the files.
@@ -173,7 +173,7 @@ func (c *converter) reportUnread(e *element, attr string) {
 		return // Pacemaker ignores it too
 	}
 	if !slices.Contains(ignoredSettings, name) && !slices.Contains(ignoredSettings, name+"="+strings.ToLower(value)) {
-		c.reportUnsupported(e, what+" has no counterpart",
-			cmp.Or(advice[name], "if you rely on it, see what /usr/share/doc/haven/reference/configuration.md offers"))
+		c.reportUnsupported(e, what+" has no equivalent in Haven",
+			cmp.Or(advice[name], "if you rely on it, see /usr/share/doc/haven/reference/configuration.md for alternatives"))
 	}
 }

@@ -140,7 +140,7 @@ var examples = []example{
 	{name: "a parameter that the native agent lacks",
 		resources: resource("vip", "ocf:heartbeat:IPaddr2", params("ip=10.0.0.100", "network_namespace=a")), has: []string{`"ocf:heartbeat:IPaddr2"`}},
 	{name: "a parameter that the native agent does not need", resources: resource("vip", "ocf:heartbeat:IPaddr2", params("ip=10.0.0.100", "arp_count=9")),
-		has: []string{`agent = "IPaddr2"`}, warned: []string{"without arp_count"}},
+		has: []string{`agent = "IPaddr2"`}, warned: []string{"does not need arp_count"}},
 	{name: "templates, references and defaults",
 		resources: `<template id="t" class="ocf" provider="acme" type="thing">` + params("a=template", "b=template") +
 			`<operations id="ops"><op name="monitor" interval="1min" on-fail="block"/></operations></template>` +
@@ -152,13 +152,13 @@ var examples = []example{
 				"monitor = { interval = \"1m\", timeout = \"45s\" }\non_failure = \"block\""}},
 	{name: "a deeper monitor", resources: resource("fs", "ocf:heartbeat:Filesystem", params("device=s:/a", "directory=/a", "fstype=nfs"),
 		`<operations><op name="monitor" interval="20">`+params("OCF_CHECK_LEVEL=20")+`</op><op name="monitor" interval="60"/></operations>`),
-		has: []string{`OCF_CHECK_LEVEL = "20"`}, lacks: []string{"split_brain"}, lost: []string{"a further monitor of fs"}},
+		has: []string{`OCF_CHECK_LEVEL = "20"`}, lacks: []string{"split_brain"}, lost: []string{"an additional monitor operation of fs"}},
 	{name: "an earlier set follows the later one", resources: units("a", "b", "c"),
 		constraints: `<rsc_colocation score="INFINITY">` + refs(`sequential="false"`, "a", "b") + refs("", "c") + "</rsc_colocation>",
-		has:         []string{`"n1 c a b"`}, warned: []string{"a after c and b after a, which no constraint asks for"}},
+		has:         []string{`"n1 c a b"`}, warned: []string{"a after c and b after a, which no constraint requires"}},
 	{name: "an order of stops", resources: units("a", "b"),
 		constraints: `<rsc_colocation rsc="b" with-rsc="a" score="500"/><rsc_order first="a" first-action="stop" then="b"/>`,
-		has:         []string{`"n1 b a"`}, warned: []string{"only prefers one node"}},
+		has:         []string{`"n1 b a"`}, warned: []string{"is an optional colocation"}},
 	{name: "DRBD starts first", resources: vip + in("master", "m", drbd),
 		constraints: `<rsc_colocation rsc="m" rsc-role="Master" with-rsc="vip" score="INFINITY"/>`, has: []string{`"n1 r0 vip"`, `agent = "drbddisk"`}},
 	{name: "DRBD's own constraint", resources: in("master", "m", drbd),
@@ -175,7 +175,7 @@ var examples = []example{
 			`<rsc_colocation rsc="ro" with-rsc="m" with-rsc-role="Unpromoted" score="100"/><rsc_order first="m" then="ro"/>`,
 		has:    []string{"[groups]\nvip = { line = \"n1 db vip\"", `args = ["postgresql@15-shop"]`, `needs = ["vip-replica"]`, `replica = "vip"`},
 		lacks:  []string{"split_brain", "after", "15s", "30s", "replication"},
-		warned: []string{"does not tell whether commits of db wait", "what pgdata have said", "ro is for the readers of vip"}},
+		warned: []string{"does not show whether commits of db wait", "the settings from pgdata", "ro serves read-only clients of vip"}},
 	{name: "pgsql on two nodes", resources: vip + readers +
 		in("master", "m", resource("db", "ocf:heartbeat:pgsql", params("rep_mode=async", "pgctl=/usr/pgsql-12/bin/pg_ctl", "master_ip=10.0.0.100"))),
 		constraints: onPrimary + `<rsc_location rsc="ro"><rule score="200">` +
@@ -197,7 +197,7 @@ var examples = []example{
 			`"OCF_RESKEY_port=81", "/usr/lib/ocf/resource.d/heartbeat/nginx", "monitor"]`}},
 	{name: "cloned storage", resources: in("clone", "c", resource("vg", "ocf:heartbeat:LVM")) +
 		in("clone", "d", resource("fs", "ocf:heartbeat:Filesystem", params("device=/dev/a", "directory=/a", "fstype=gfs2"))),
-		lacks: []string{"[resources."}, lost: []string{"storage on several nodes", "lock manager"}},
+		lacks: []string{"[resources."}, lost: []string{"storage that is active on several nodes", "lock manager"}},
 	{name: "a clone that follows an address", resources: vip + in("clone", "c", units("haproxy")),
 		constraints: `<rsc_colocation rsc="c" with-rsc="vip" score="INFINITY"/>`, has: []string{`"n1 vip haproxy"`}},
 	{name: "what is disabled is not started", resources: in("group", "g", units("a"), resource("b", "lsb:b", meta("target-role=Stopped")), units("c")),
@@ -215,7 +215,7 @@ var examples = []example{
 		constraints: `<rsc_order first="a" then="b"/><rsc_order first="b" then="c"/>`,
 		has:         []string{`after = ["g"]`}, warned: []string{"all of b waits for all of g"}, lost: []string{"already waits"}},
 	{name: "a move by hand", resources: vip, constraints: `<rsc_location id="cli-ban-vip-on-n1" rsc="vip" role="Started" node="n1" score="-INFINITY"/>`,
-		has: []string{`nodes = ["n2"]`}, warned: []string{"left over from a move or ban"}},
+		has: []string{`nodes = ["n2"]`}, warned: []string{"left over from a manual move or ban"}},
 	{name: "infinite stickiness wins a tie", resources: vip, constraints: `<rsc_location rsc-pattern="^v" node="n2" score="INFINITY"/>`,
 		rest: in("rsc_defaults", "", meta("resource-stickiness=INFINITY")), has: []string{`vip = "n2 vip"`}},
 	{name: "a node attribute", resources: vip, constraints: rule(`score="-INFINITY"`, `attribute="site" operation="ne" value="east"`),
@@ -236,7 +236,7 @@ var examples = []example{
 		constraints: rule(`score="-INFINITY"`, `attribute="ethmonitor-eth1" operation="ne" value="1"`), has: []string{`interface = "eth1"`, "strict = true"}},
 	{name: "a sensor in a group", resources: in("group", "g", resource("e", "ocf:heartbeat:ethmonitor", params("interface=eth1")), vip) + units("a"),
 		constraints: `<rsc_location rsc="g" node="n2" score="5"/><rsc_colocation rsc="a" with-rsc="g" score="INFINITY"/>`,
-		has:         []string{`"n2 vip a"`}, lost: []string{"no location rule asks for its attribute"}},
+		has:         []string{`"n2 vip a"`}, lost: []string{"no location rule uses its attribute"}},
 	{name: "Heartbeat's stack", options: []string{"cluster-infrastructure=Heartbeat"}, resources: vip, warned: []string{"the plan is for Corosync"}},
 	{name: "levels", options: append([]string{"stonith-action=off"}, fenced...),
 		resources: vip + resource("ipmi", "stonith:external/ipmi", params("hostname=n1", "ipaddr=10.0.9.1", "interface=lanplus", "pcmk_delay_max=5")) +
@@ -329,7 +329,7 @@ func TestMistakes(t *testing.T) {
 		{"<resources/>", "", "no <configuration>"},
 		{"<cib>\n<configuration>\n</cib>", "", "cib.xml:3:"},
 		{"<cib><configuration/></cib>", "", "no nodes"},
-		{"<cib><configuration/></cib>", "totem {\n", "corosync.conf:1: section totem does not end"},
+		{"<cib><configuration/></cib>", "totem {\n", "corosync.conf:1: section totem is not closed"},
 		{"<cib><configuration/></cib>", "\n}\n", "corosync.conf:2:"},
 	} {
 		if _, err := Convert(File{"cib.xml", []byte(c[0])}, &File{"corosync.conf", []byte(c[1])}, registry); !strings.Contains(fmt.Sprint(err), c[2]) {

@@ -33,27 +33,27 @@ const (
 // which makes it fence, and makes sbd reset the node.
 func (c *converter) stopPacemaker(nodes []string) []changeover.Step {
 	release := changeover.Step{
-		Description: "Let Pacemaker finish what it does, and then let go of the resources. They go on running.",
+		Description: "Wait for Pacemaker to settle, then put it in maintenance mode. The resources keep running.",
 		Nodes:       changeover.FirstNode(&c.Cluster),
 		Commands:    []string{waitForIdle, setMaintenanceMode + "true", waitForIdle},
-		Impact:      "From here until Haven has adopted the groups, nothing fails over.",
+		Impact:      "There is no failover from here until Haven has adopted the groups.",
 	}
 	if len(c.Unsupported) > 0 {
-		release.Impact += " A resource that is left out goes on running, and nothing watches or moves it."
+		release.Impact += " A resource that was not converted keeps running, but is neither monitored nor moved."
 	}
 	pacemaker := changeover.Step{
-		Description: "Stop Pacemaker, also at boot. Corosync keeps the quorum meanwhile.",
+		Description: "Stop and disable Pacemaker. Corosync maintains quorum meanwhile.",
 		Nodes:       nodes,
 		Commands:    []string{"systemctl disable --now pacemaker"},
 	}
 	corosync := changeover.Step{
-		Description: "Stop Corosync, also at boot.",
+		Description: "Stop and disable Corosync.",
 		Nodes:       nodes,
 		Commands:    []string{"systemctl disable --now " + c.corosyncUnits()},
 	}
 	if c.sbd {
-		pacemaker.Impact = "An sbd from before July 2019 resets a node whose Pacemaker ends while resources run: upgrade it first."
-		corosync.Description += " sbd ends with it, and releases the watchdog for Haven."
+		pacemaker.Impact = "An sbd from before July 2019 resets a node whose Pacemaker stops while resources are running: upgrade it first."
+		corosync.Description += " sbd stops with it, and releases the watchdog for Haven."
 		corosync.Commands = append(corosync.Commands, "systemctl disable sbd",
 			changeover.WaitCommand("! systemctl is-active sbd"))
 	}
@@ -77,10 +77,10 @@ func (c *converter) drbdSteps(nodes []string) (steps, rollback []changeover.Step
 		`-e "s,[^\"[:space:]]*crm-unfence-peer[^\";]*,$(command -v haven) drbd unfence-peer," ` +
 		`-e "s,[^\"[:space:]]*(crm|stonith_admin)-fence-peer[^\";]*,$(command -v haven) drbd fence-peer,"`
 	const restore = `for f in /etc/drbd.conf.pacemaker /etc/drbd.d/*.pacemaker; do [ ! -e "$f" ] || mv "$f" "${f%.pacemaker}"; done`
-	steps = []changeover.Step{{Description: "Let DRBD call Haven instead of Pacemaker.", Nodes: nodes,
+	steps = []changeover.Step{{Description: "Switch DRBD's fence handlers from Pacemaker to Haven.", Nodes: nodes,
 		Commands: []string{replace, "drbdadm dump >/dev/null"}}}
 	rollback = []changeover.Step{{
-		Description: "Give DRBD back to Pacemaker.",
+		Description: "Switch DRBD's fence handlers back to Pacemaker.",
 		Nodes:       nodes,
 		Commands:    []string{restore},
 	}}
@@ -92,11 +92,11 @@ func (c *converter) drbdSteps(nodes []string) (steps, rollback []changeover.Step
 func (c *converter) adoptionSteps(databases []changeover.Step) []changeover.Step {
 	first := changeover.FirstNode(&c.Cluster)
 	early := changeover.Step{
-		Description: "Repeat the orders that Pacemaker had. Do not pause before this step.",
+		Description: "Restore the overrides that were set in Pacemaker. Do this immediately after the previous step.",
 		Nodes:       first,
-		Impact:      "A group may go to a node that was in standby, and then leaves it again.",
+		Impact:      "A group may briefly move to a node that was in standby.",
 	}
-	late := changeover.Step{Description: "Leave alone what Pacemaker left alone.", Nodes: first}
+	late := changeover.Step{Description: "Unmanage what was unmanaged in Pacemaker.", Nodes: first}
 	for _, o := range c.followUps {
 		if o.unmanages {
 			late.Commands = append(late.Commands, o.command)

@@ -4,11 +4,11 @@
 #
 #	./install.sh            install or upgrade
 #	./install.sh remove     stop the daemon, which hands its groups over, and remove the files
-#	./install.sh purge      also remove the configuration, the key and the cluster's log
+#	./install.sh purge      also remove the configuration, the key and the cluster state
 set -eu
 cd "$(dirname "$0")"
 if dpkg-query -W haven >/dev/null 2>&1 || rpm -q haven >/dev/null 2>&1; then
-	echo "install.sh: haven is installed as a package: use that one, or remove it first" >&2
+	echo "install.sh: haven is installed as a package: use the package manager, or remove it first" >&2
 	exit 1
 fi
 case ${1:-install} in

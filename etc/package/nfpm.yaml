@@ -6,9 +6,11 @@ arch: ${ARCH}
 section: admin
 maintainer: The Haven maintainers
 description: |-
-  Cluster resource manager for a few Linux machines
-  Haven keeps services running: one node owns each group of resources (an
-  address, a mount, a service), and another takes over when that node fails.
+  Cluster resource manager for high availability and failover
+  Haven provides high availability for small Linux clusters. Each resource group
+  (virtual IP, file system, service) runs on one node, and fails over to another
+  when that node fails. It is an alternative to Pacemaker, Heartbeat and
+  keepalived.
 license: Apache-2.0
 
 contents:

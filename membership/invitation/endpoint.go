@@ -36,7 +36,7 @@ func isNonLocal(a netip.Addr) bool {
 // listenAtFreePort is like listen. It sets the guest's port to the one that it has opened.
 func (g *Guest) listenAtFreePort(own *config.Node, defaultPort int, probe []byte, h *heard) (end func(), err error) {
 	if len(own.Endpoints(defaultPort)) != len(own.Addresses) {
-		return nil, fmt.Errorf("%q: these are not all IP addresses", own.Addresses)
+		return nil, fmt.Errorf("%q: expected only IP addresses", own.Addresses)
 	}
 	choice := g.Ports
 	if len(choice) == 0 {
@@ -69,7 +69,7 @@ func describePorts(own, host config.Node, defaultPort int) string {
 func describeLinks(own, host config.Node, defaultPort int) string {
 	switch links := phrase.Count(len(own.Addresses), "link"); {
 	case own.NAT:
-		return fmt.Sprintf("%s is behind NAT: it calls the nodes, and %s hears it over UDP", own.Name, host.Name)
+		return fmt.Sprintf("%s is behind NAT: it initiates connections to the nodes, and %s receives its UDP packets", own.Name, host.Name)
 	case own.Port != host.Port:
 		return fmt.Sprintf("UDP %s are open on %s", describePorts(own, host, defaultPort), links)
 	default:

@@ -100,19 +100,19 @@ func (g *Guest) authenticate(ctx context.Context, address, token string) (*sessi
 	} else if !errors.Is(last, ErrRefused) {
 		last = fmt.Errorf("%w (%w)", ErrRefused, last)
 	}
-	return nil, nil, fmt.Errorf("%s: %w: it is mistyped, used, older than an hour, "+
-		"or that is not the node that made it; haven invite there makes another", address, last)
+	return nil, nil, fmt.Errorf(
+		"%s: %w: it is mistyped, already used, older than an hour, or from another node; run haven invite there to create a new one", address, last)
 }
 
 // explainDialError explains an error of Dial.
 func explainDialError(address string, err error) error {
 	var lookup *net.DNSError
-	advice := "if a firewall is in the way, let TCP through to this port of that node, until this machine has joined"
+	advice := "if a firewall is blocking it, allow TCP to this port on that node until this machine has joined"
 	switch {
 	case errors.As(err, &lookup):
-		return fmt.Errorf("the name %s does not resolve here: use the address that haven init or haven invite has printed (%w)", lookup.Name, err)
+		return fmt.Errorf("cannot resolve %s: use the address printed by haven init or haven invite (%w)", lookup.Name, err)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		advice = "use a node's own address, not a service's, and check that havend runs there; " + advice
+		advice = "use a node's own address, not a virtual IP, and check that havend is running there; " + advice
 	}
 	return fmt.Errorf("%s cannot be reached over TCP: %w; %s", address, err, advice)
 }
@@ -162,10 +162,10 @@ func (g *Guest) requestGrant(ctx context.Context, s *session, w *jsonConn) (*Gra
 	}
 	i := slices.IndexFunc(hello.Nodes, func(n config.Node) bool { return n.Name == hello.Host })
 	if hello.Format != format || i < 0 {
-		return nil, fmt.Errorf("%s runs Haven %s, here is %s: install the same version", hello.Host, hello.Version, g.Version)
+		return nil, fmt.Errorf("%s runs Haven %s, but this machine has %s: install the same version", hello.Host, hello.Version, g.Version)
 	}
 	if hello.OnlyWitness && !g.Witness {
-		return nil, fmt.Errorf("the token is for a witness: join with --witness, or make one for a node with haven invite on %s", hello.Host)
+		return nil, fmt.Errorf("the token is for a witness: join with --witness, or create a node token with haven invite on %s", hello.Host)
 	}
 
 	host := hello.Nodes[i]
@@ -174,7 +174,7 @@ func (g *Guest) requestGrant(ctx context.Context, s *session, w *jsonConn) (*Gra
 		return nil, problems
 	}
 	g.detectNAT(&own, hello.Seen)
-	g.Progress("this is %s (%s), and %s answers for the cluster %s", own.Name, strings.Join(own.Addresses, ", "), hello.Host, hello.Cluster)
+	g.Progress("joining as %s (%s) through %s, a node of cluster %s", own.Name, strings.Join(own.Addresses, ", "), hello.Host, hello.Cluster)
 
 	var from heard
 	end, err := g.listenAtFreePort(&own, hello.Port, s.secret(hostProbe), &from)
@@ -193,7 +193,7 @@ func (g *Guest) requestGrant(ctx context.Context, s *session, w *jsonConn) (*Gra
 	problems = append(problems, validated.Problems...)
 	if len(problems) > 0 {
 		return nil, append(problems,
-			fmt.Sprintf("let UDP %s through between the two, in both directions: haven doctor on each shows the firewall command",
+			fmt.Sprintf("allow UDP %s between the two nodes in both directions: haven doctor on each shows the firewall command",
 				describePorts(own, host, hello.Port)))
 	}
 	g.Progress("%s", describeLinks(own, host, hello.Port))
@@ -207,11 +207,11 @@ func (g *Guest) requestGrant(ctx context.Context, s *session, w *jsonConn) (*Gra
 		return nil, err
 	}
 	if admitted.Error != "" {
-		return nil, fmt.Errorf("%s says: %s", hello.Host, admitted.Error)
+		return nil, fmt.Errorf("%s reports: %s", hello.Host, admitted.Error)
 	}
 	got, err := s.open(admitted.Sealed)
 	if err != nil {
-		return nil, fmt.Errorf("read the answer of %s: %w", hello.Host, err)
+		return nil, fmt.Errorf("read the response from %s: %w", hello.Host, err)
 	}
 	replaces := slices.ContainsFunc(hello.Nodes, func(n config.Node) bool { return n.Name == own.Name })
 	return &Grant{Cluster: hello.Cluster, Host: hello.Host, Keys: got.Keys, File: got.File, Replaces: replaces, conn: w}, nil
@@ -232,8 +232,8 @@ func (g *Guest) nodeConfig(hello *welcome, host config.Node) (config.Node, Probl
 		case g.Witness && link > 0: // it need not be on every link
 			return n, problems
 		default:
-			problems = append(problems, fmt.Sprintf("this machine has no address of its own in the network of %s, "+
-				"which is link %d of the cluster: give it one, or pass --address once for each link", to, link))
+			problems = append(problems, fmt.Sprintf("this machine has no address in the subnet of %s, which is link %d of the cluster: "+
+				"assign one, or pass --address once for each link", to, link))
 		}
 	}
 	return n, problems
@@ -259,7 +259,7 @@ func (g *Grant) Wait() error {
 		return err
 	}
 	if last.Error != "" {
-		return fmt.Errorf("%s says: %s", g.Host, last.Error)
+		return fmt.Errorf("%s reports: %s", g.Host, last.Error)
 	}
 	return nil
 }

@@ -86,12 +86,12 @@ func NewHost(o Options) *Host {
 func (h *Host) Invite(terms Terms) (token string, until time.Time, err error) {
 	certificate, err := selfSignedCertificate()
 	if err != nil {
-		return "", until, fmt.Errorf("make a token: %w", err)
+		return "", until, fmt.Errorf("create a token: %w", err)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.joining != nil {
-		return "", until, errors.New("a machine is joining with the last token: wait until it has joined")
+		return "", until, errors.New("a machine is joining with the previous token: wait until it has finished")
 	}
 	h.revokeToken()
 	h.token = newToken()
@@ -214,7 +214,7 @@ func (h *Host) exchangeProofs(s *session, guest io.ReadWriter) error {
 		return err
 	}
 	if !h.reserve(s.token) {
-		return errors.New("another machine is joining with it")
+		return errors.New("another machine is joining with this token")
 	}
 	if _, err := guest.Write(s.secret(hostProof)); err != nil {
 		h.mu.Lock()
@@ -277,7 +277,7 @@ func (h *Host) admitGuest(ctx context.Context, s *session, w *jsonConn, terms Te
 	}
 	name = guest.Node.Name
 	if terms.OnlyWitness && !guest.Node.Witness {
-		return name, errors.New("it wants to be a node, and the token is for a witness")
+		return name, errors.New("it tried to join as a node, but the token is for a witness")
 	}
 
 	problems := testLinks(ctx, own, h.options.Listen, guest.Node, c.Port, s.secret(hostProbe), &probe.heard)
@@ -287,7 +287,7 @@ func (h *Host) admitGuest(ctx context.Context, s *session, w *jsonConn, terms Te
 	var agreed consent
 	err = w.recv(&agreed, linkTestDuration+proofTimeout)
 	if err != nil || !agreed.Yes || len(problems) > 0 {
-		return name, errors.Join(append(toErrors(problems), err, errors.New("it has not agreed"))...)
+		return name, errors.Join(append(toErrors(problems), err, errors.New("the joining machine did not confirm"))...)
 	}
 
 	// The guest has nothing more to send. Any input, or EOF, cancels the attempt.
@@ -296,7 +296,7 @@ func (h *Host) admitGuest(ctx context.Context, s *session, w *jsonConn, terms Te
 	go func() {
 		var more struct{}
 		err := w.recv(&more, joinTimeout)
-		cancel(fmt.Errorf("it has given up: %w", err))
+		cancel(fmt.Errorf("the joining machine aborted: %w", err))
 	}()
 	err = h.options.Add(ctx, guest.Node, terms.By, func(file string) error {
 		keys := h.options.Keys.Keys()

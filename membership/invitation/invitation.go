@@ -179,7 +179,7 @@ func (w *jsonConn) send(v any, limit time.Duration) error {
 func (w *jsonConn) recv(v any, limit time.Duration) error {
 	w.SetReadDeadline(time.Now().Add(limit))
 	if err := w.decoder.Decode(v); err != nil {
-		return fmt.Errorf("the other side has not answered: %w", err)
+		return fmt.Errorf("no response from the other side: %w", err)
 	}
 	return nil
 }

@@ -245,9 +245,9 @@ func TestUnreachableGuest(t *testing.T) {
 // The advice depends on why the host cannot be reached.
 func TestUnreachableHost(t *testing.T) {
 	for want, cause := range map[string]error{
-		"does not resolve": &net.DNSError{Name: "n1", IsNotFound: true},
-		"havend runs":      os.NewSyscallError("connect", syscall.ECONNREFUSED),
-		"firewall":         os.ErrDeadlineExceeded,
+		"cannot resolve":    &net.DNSError{Name: "n1", IsNotFound: true},
+		"havend is running": os.NewSyscallError("connect", syscall.ECONNREFUSED),
+		"firewall":          os.ErrDeadlineExceeded,
 	} {
 		if err := explainDialError("n1:694", &net.OpError{Op: "dial", Err: cause}); !strings.Contains(err.Error(), want) || !errors.Is(err, cause) {
 			t.Errorf("%v: %v", cause, err)
@@ -259,7 +259,7 @@ func TestGuestBehindAFirewall(t *testing.T) {
 	t.Parallel()
 	x := newTestHost(t)
 	x.deaf.Store(true)
-	if _, err := x.ask(x.address, x.invite()); err == nil || !strings.Contains(err.Error(), "n1 hears nothing over UDP") || x.added.Load() != 0 {
+	if _, err := x.ask(x.address, x.invite()); err == nil || !strings.Contains(err.Error(), "n1 receives no UDP packets") || x.added.Load() != 0 {
 		t.Errorf("%v; %d were let in", err, x.added.Load())
 	}
 }

@@ -45,7 +45,7 @@ func testLinks(ctx context.Context, own config.Node, at config.Listen, other con
 	<-ctx.Done() // the other side may have begun later
 	for link := range links {
 		if !h[link].Load() && !own.NAT { // behind NAT only replies arrive
-			problems = append(problems, fmt.Sprintf("%s hears nothing over UDP from %s at %s", own.Name, remotes[link].Addr(), locals[link]))
+			problems = append(problems, fmt.Sprintf("%s receives no UDP packets from %s at %s", own.Name, remotes[link].Addr(), locals[link]))
 		}
 	}
 	return problems
@@ -85,7 +85,7 @@ func listen(locals []netip.AddrPort, probe []byte, h *heard) (end func(), err er
 		packets, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(at))
 		if err != nil {
 			end()
-			return nil, fmt.Errorf("listen on %s as a node does: %w", at, err)
+			return nil, fmt.Errorf("listen on %s for cluster traffic: %w", at, err)
 		}
 		open = append(open, packets)
 		go func() {

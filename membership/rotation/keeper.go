@@ -28,7 +28,7 @@ type Keeper struct {
 }
 
 // ErrClaimLost is returned to a rotation that another has superseded, or after a restart of the daemon.
-var ErrClaimLost = errors.New("another haven key rotate has begun, or its daemon has been restarted or has read a new key file")
+var ErrClaimLost = errors.New("another haven key rotate has started, or the daemon has restarted or read a new key file")
 
 // Handle carries out one step of a rotation. New keys are on the disk before they are used.
 func (k *Keeper) Handle(r Request) (Answer, error) {
@@ -86,7 +86,7 @@ func (k *Keeper) advance(r Request) (key.Keys, error) {
 		k.claim = nil // for forward secrecy
 		return k.newKey, nil
 	}
-	return nil, fmt.Errorf("step %q is not the next", r.Step)
+	return nil, fmt.Errorf("step %q is out of sequence", r.Step)
 }
 
 func (k *Keeper) decryptKey(sealed []byte) (key.Keys, error) {
@@ -96,7 +96,7 @@ func (k *Keeper) decryptKey(sealed []byte) (key.Keys, error) {
 	}
 	newKey, err := key.Parse(text)
 	if err == nil && (len(newKey) != 1 || newKey.IsWitness() != k.Witness) {
-		err = errors.New("the machines disagree on whether this is a witness")
+		err = errors.New("the nodes disagree on whether this one is a witness")
 	}
 	return newKey, err
 }
@@ -124,7 +124,7 @@ func (k *Keeper) Reload(allowed func(file, inUse key.Keys) error) (changed bool,
 	case err != nil || slices.Equal(file, k.Ring.Keys()):
 		return false, err
 	case file.IsWitness() && !k.Witness:
-		return false, errors.New("it has a witness key, and this is a node")
+		return false, errors.New("it has a witness key, but this is a full node")
 	}
 	if err := allowed(file, k.Ring.Keys()); err != nil {
 		return false, err

@@ -133,7 +133,7 @@ func sealFor(m Machine, k key.Key, public []byte) ([]byte, error) {
 	}
 	to, err := kem.NewPublicKey(public)
 	if err != nil {
-		return nil, fmt.Errorf("its answer has no usable public key: %w", err)
+		return nil, fmt.Errorf("its response has no usable public key: %w", err)
 	}
 	return hpke.Seal(to, kdf, aead, info, key.Keys{k}.Text())
 }

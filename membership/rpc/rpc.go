@@ -116,7 +116,7 @@ func (e *Endpoint) Call(ctx context.Context, to, method, arg string) (Reply, err
 			return r, nil
 		case <-retry.C:
 		case <-ctx.Done():
-			return Reply{}, fmt.Errorf("node %s has not answered: %w", to, context.Cause(ctx))
+			return Reply{}, fmt.Errorf("no response from node %s: %w", to, context.Cause(ctx))
 		}
 	}
 }
@@ -150,7 +150,7 @@ func (e *Endpoint) Receive(from string, trusted bool, packet []byte) {
 	switch {
 	case m.ID == "" || len(m.ID) > maxIDLength:
 	case m.Reply == nil && !trusted && !slices.Contains(e.opts.Open, m.Method):
-		refusal := Reply{Code: CodeRefused, Text: "a witness has no power over the nodes: run this on a node"}
+		refusal := Reply{Code: CodeRefused, Text: "a witness cannot issue commands: run this on a full node"}
 		e.send(from, message{ID: m.ID, Reply: &refusal})
 	case m.Reply == nil && (known || m.Format > format):
 		e.receiveRequest(m, Request{From: from, Arg: m.Arg, Untrusted: !trusted})
@@ -203,7 +203,7 @@ func (e *Endpoint) receiveRequest(m message, r Request) {
 func (e *Endpoint) handle(m message, r Request) Reply {
 	h := e.opts.Handlers[m.Method]
 	if h == nil || m.Format > format {
-		return Reply{Code: CodeRefused, Text: fmt.Sprintf("havend %s on %s does not know what %q is (format %d, known here: %d)",
+		return Reply{Code: CodeRefused, Text: fmt.Sprintf("havend %s on %s does not support %q (format %d, supported: %d)",
 			e.opts.Version, e.opts.Node, m.Method, m.Format, format)}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), handlerTimeout)

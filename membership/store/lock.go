@@ -40,7 +40,7 @@ func lockDir(dir string) (*os.File, error) {
 		case time.Now().After(deadline):
 			holder := lockHolder(f)
 			f.Close()
-			return nil, fmt.Errorf("%w%s: stop it, or give this one another --state-dir", ErrInUse, holder)
+			return nil, fmt.Errorf("%w%s: stop it, or use a different --state-dir for this one", ErrInUse, holder)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}

@@ -21,7 +21,7 @@ func addChecksum(data []byte) []byte {
 // verifyChecksum verifies the checksum, and returns a copy of the data.
 func verifyChecksum(b []byte) ([]byte, error) {
 	if len(b) < 4 || binary.BigEndian.Uint32(b) != crc32.Checksum(b[4:], castagnoli) {
-		return nil, errors.New("checksum is wrong")
+		return nil, errors.New("checksum mismatch")
 	}
 	return slices.Concat([]byte{}, b[4:]), nil
 }

@@ -75,7 +75,7 @@ func (s *Store) rewrite() (err error) {
 		return err
 	}
 	if _, err := os.Lstat(s.path); errors.Is(err, fs.ErrNotExist) && !os.SameFile(dirInfo, s.dirInfo) {
-		return fmt.Errorf("%s is another directory than before, without a store: is its file system mounted?", s.dir)
+		return fmt.Errorf("%s is a different directory than before and has no store: is its file system mounted?", s.dir)
 	}
 	s.lock, err = lockDir(s.dir)
 	if err != nil {
@@ -164,7 +164,7 @@ func (s *Store) writeArchives() error {
 		}
 		name := fmt.Sprintf("aside-%s-%s.db", filepath.Base(lineage), time.Now().UTC().Format("20060102T150405.000000Z"))
 		if err := create(filepath.Join(s.dir, name), s.unarchived[0], 0); err != nil {
-			return fmt.Errorf("set the store aside: %w", err)
+			return fmt.Errorf("move the store aside: %w", err)
 		}
 		s.pruneArchives()
 		s.unarchived = s.unarchived[1:]

@@ -35,7 +35,7 @@ var (
 	ErrDamaged = errors.New("store is damaged")
 	// ErrNotContiguous is returned by Save for entries that do not continue the log: the
 	// caller is wrong, not the disk.
-	ErrNotContiguous = errors.New("entries do not follow")
+	ErrNotContiguous = errors.New("log entries are not consecutive")
 )
 
 var (
@@ -108,7 +108,7 @@ func (s *Store) read(tx *bbolt.Tx) (protocol.Stored, error) {
 	}
 	want, ok, err := get(tx.Bucket(bucketMeta), keyManifest)
 	if err != nil || !ok || !bytes.Equal(want, manifest(tx, spanOf(stored.Entries))) {
-		return protocol.Stored{}, s.damagedError("list of records", errors.Join(err, errors.New("something is missing or was added")))
+		return protocol.Stored{}, s.damagedError("list of records", errors.Join(err, errors.New("records are missing or unexpected")))
 	}
 	return stored, nil
 }
@@ -150,16 +150,15 @@ func (olderFormatError) Unwrap() error { return ErrOlderFormat }
 
 // Error begins its advice with the data, because only the store knows which copy is the newest.
 func (e olderFormatError) Error() string {
-	return fmt.Sprintf("%s: %v: its format is %d, this program needs %d; "+
-		"with the previous version, wait until haven status is OK and each group runs on the first node of its line; "+
-		"then stop the groups, stop havend on all nodes and witnesses, move this file away on each, and start this version; "+
-		"standby, bans and manual moves are reset",
+	return fmt.Sprintf("%s: %v: its format is %d, but this version needs %d; with the previous version, "+
+		"wait until haven status is OK and each group runs on the first node of its line; then stop the groups, "+
+		"stop havend on all nodes and witnesses, move this file aside on each, and start this version; standby, bans and manual moves are reset",
 		e.path, ErrOlderFormat, e.format, protocol.StoreFormat)
 }
 
 func (s *Store) newerFormatError(format int) error {
-	return fmt.Errorf("%s: %w: its format is %d, this program knows up to %d; "+
-		"start the Haven that wrote it (or a newer one), or move the directory away to come back as a new node",
+	return fmt.Errorf("%s: %w: its format is %d, but this version supports up to %d; run the Haven version that wrote it (or a newer one), "+
+		"or move the directory aside to rejoin as a new node",
 		s.path, ErrNewerFormat, format, protocol.StoreFormat)
 }
 
@@ -186,8 +185,7 @@ func (s *Store) readLog(tx *bbolt.Tx) (entries []protocol.Entry, err error) {
 }
 
 func (s *Store) damagedError(what string, err error) error {
-	return fmt.Errorf("%s: %w: %s: %w; move the directory away to come back as a new node, "+
-		"or restore it from a copy taken while the daemon was stopped",
+	return fmt.Errorf("%s: %w: %s: %w; move the directory aside to rejoin as a new node, or restore it from a copy taken while the daemon was stopped",
 		s.path, ErrDamaged, what, err)
 }
 

@@ -400,7 +400,7 @@ func TestRefusals(t *testing.T) {
 		}
 		s.Close()
 		_, _, err := Open(dir)
-		if !errors.Is(err, ErrNewerFormat) || !strings.Contains(err.Error(), "start the Haven that wrote it") {
+		if !errors.Is(err, ErrNewerFormat) || !strings.Contains(err.Error(), "run the Haven version that wrote it") {
 			t.Fatal(err)
 		}
 	})

@@ -21,12 +21,11 @@ const loopbackWebPort = "16980"
 
 var loopbackNarration = narration{
 	intro: `Two nodes n1 and n2, a witness w1 and a client, on this machine's loopback
-interface, since namespaces are not allowed here. Group web1 (a web service)
+interface, because network namespaces are not available. Group web1 (a web service)
 prefers n1, group web2 (another) prefers n2.`,
-	crash:  "n1 crashes: its daemon and its web service are killed.",
-	reboot: "n1 starts again.",
-	closing: "Everything is gone again: processes and files.\n" +
-		"For the demo with a virtual IP, run sudo bin/demo; a container needs docker run --privileged.",
+	crash:   "n1 crashes: its daemon and its web service are killed.",
+	reboot:  "n1 restarts.",
+	closing: "Cleaned up all processes and files.\nFor the demo with a virtual IP, run sudo bin/demo; a container needs docker run --privileged.",
 }
 
 // newLoopbackDemo prepares the demo that needs no privilege. A service listens at the same
@@ -67,14 +66,14 @@ func (loopbackCluster) dial(ctx context.Context, network, address string) (net.C
 func (c loopbackCluster) printAccess() {
 	haven := c.haven + " --socket " + c.Socket("n2")
 	fmt.Printf(`
-It stays up. From another terminal, try for example:
+The cluster keeps running. From another terminal, try for example:
 
    %[1]s status --why
-   %[1]s resource move web2 n1 --wait
+   %[1]s resource move web2 n1
    %[1]s history
    tail %[2]s
 
 You can fetch http://%[3]s/ and http://%[4]s/.
-To crash n1: kill %[5]d. To end everything: Ctrl-C here, or kill %[6]d.
+To crash n1: kill %[5]d. To stop the demo: Ctrl-C here, or kill %[6]d.
 `, haven, filepath.Join(c.Dir("n2"), "havend.log"), c.services["web1"], c.services["web2"], c.PID("n1"), os.Getpid())
 }

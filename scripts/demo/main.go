@@ -39,7 +39,7 @@ func main() {
 func run() error {
 	havend := flag.String("havend", "bin/havend", "the daemon")
 	haven := flag.String("haven", "bin/haven", "the command line")
-	keep := flag.Bool("keep", false, "leave everything up at the end, until interrupted")
+	keep := flag.Bool("keep", false, "keep the cluster running at the end, until interrupted")
 	flag.Parse()
 	programs, err := testcluster.Find(*havend, *haven)
 	if err != nil {

@@ -25,12 +25,12 @@ web2 = "n2 10.77.1.102/24 www2"
 `
 
 var namespaceNarration = narration{
-	intro: `Two nodes n1 and n2, a witness w1 and a client, on this machine, in network
-namespaces of their own. Group web1 (10.77.1.101 and a web service) prefers n1,
+	intro: `Two nodes n1 and n2, a witness w1 and a client, on this machine, in separate
+network namespaces. Group web1 (10.77.1.101 and a web service) prefers n1,
 group web2 (10.77.1.102 and another) prefers n2.`,
-	crash:   "The power of n1 is cut: its links and all its processes are gone.",
-	reboot:  "n1 gets its power back and boots.",
-	closing: "Everything is gone again: processes, addresses, namespaces and files.",
+	crash:   "n1 loses power: its links go down and all its processes die.",
+	reboot:  "n1 is powered on again and boots.",
+	closing: "Cleaned up all processes, addresses, namespaces and files.",
 }
 
 // newNamespaceDemo prepares the demo with virtual IPs. self is the path of this program.
@@ -69,7 +69,7 @@ func (c namespaceCluster) printAccess() {
 	if machine.InUserNamespace() {
 		userFlags = "-U --preserve-credentials "
 	}
-	fmt.Print("\nIt stays up. From another terminal, enter a host:\n\n")
+	fmt.Print("\nThe cluster keeps running. From another terminal, enter a host:\n\n")
 	for _, n := range c.Lab.Nodes() {
 		fmt.Printf("   %s      nsenter -t %d %s-m -n -p -u\n", n.Name(), n.PID(), userFlags)
 	}
@@ -80,12 +80,12 @@ func (c namespaceCluster) printAccess() {
 and try there, for example:
 
    %[1]s status --why
-   %[1]s resource move web2 n1 --wait
+   %[1]s resource move web2 n1
    %[1]s history
    tail %[2]s
 
 The client can fetch http://10.77.1.101/ and http://10.77.1.102/. To cut a node's
-power, kill its process 1 (%[3]d is n1's). To end everything: Ctrl-C here, or
+power, kill its process 1 (%[3]d is n1's). To stop the demo: Ctrl-C here, or
 kill %[4]d.
 `, c.Programs.Haven, filepath.Join(n1.Dir(), "havend.log"), n1.PID(), os.Getpid())
 }

@@ -14,7 +14,7 @@ import (
 // settings begin the haven.toml of every node.
 const settings = `cluster = "demo"
 keepalive = "100ms"              # a heartbeat ten times a second
-deadtime = "500ms"               # a node silent for half a second is lost
+deadtime = "500ms"               # no heartbeat for half a second: the node is dead
 `
 
 // stepTimeout is how long any step may take before the demo gives up.
@@ -72,7 +72,7 @@ func (d *demo) printTitle(title string) {
 }
 
 func (d *demo) start() error {
-	d.printTitle("The daemons start.")
+	d.printTitle("Starting the daemons.")
 	began := time.Now()
 	if err := d.cluster.Start(); err != nil {
 		return err
@@ -83,7 +83,7 @@ func (d *demo) start() error {
 	if err := d.awaitRunning("web2", "n2"); err != nil {
 		return err
 	}
-	fmt.Printf("   Both groups run %s after the start. n1 says:\n\n", round(time.Since(began)))
+	fmt.Printf("   Both groups are running after %s. The status on n1:\n\n", round(time.Since(began)))
 	return d.printStatus("n1")
 }
 
@@ -124,13 +124,13 @@ func (d *demo) reboot() error {
 	if err := lab.Eventually(stepTimeout, allOnline); err != nil {
 		return err
 	}
-	fmt.Printf("   n1 is back in the cluster after %s. What runs is not interrupted: web1 stays on n2.\n",
+	fmt.Printf("   n1 rejoined the cluster after %s. There is no automatic failback: web1 stays on n2.\n",
 		round(time.Since(began)))
 	return d.awaitRunning("web1", "n2")
 }
 
 func (d *demo) move() error {
-	d.printTitle("The operator moves web1 home:  haven resource move web1 n1 --wait")
+	d.printTitle("The operator moves web1 back:  haven resource move web1 n1")
 	began := time.Now()
 	out, code, err := d.operator.Haven("n2", "resource", "move", "web1", "n1", "--wait")
 	elapsed := time.Since(began)
@@ -139,9 +139,9 @@ func (d *demo) move() error {
 	}
 	fmt.Print(indent(out))
 	if code != 0 {
-		return fmt.Errorf("the move ended with code %d", code)
+		return fmt.Errorf("the move exited with code %d", code)
 	}
-	fmt.Printf("   The command took %s: --wait checks that the service stays up for 2s.\n", round(elapsed))
+	fmt.Printf("   The command took %s, including a 2s check that the service stays up.\n", round(elapsed))
 	return d.reportDowntime(began, "n1")
 }
 
@@ -171,7 +171,7 @@ func (d *demo) printStatus(node string) error {
 		return err
 	}
 	if code != 0 {
-		return fmt.Errorf("haven status on %s ended with code %d", node, code)
+		return fmt.Errorf("haven status on %s exited with code %d", node, code)
 	}
 	return nil
 }

@@ -108,7 +108,7 @@ func TestInitJoinLeave(t *testing.T) {
 	// A failed join cleans up even if the terminal hangs up, and keeps the operator's own
 	// file.
 	does("n2", "echo mine >/etc/haven/haven.toml.old; echo 'kill -HUP $PPID; exit 1' >/run/broken")
-	refuses("n2", join(token), "nothing has been left behind")
+	refuses("n2", join(token), "all changes have been rolled back")
 	does("n2", "rm /run/broken /etc/haven/haven.toml.old")
 	c.soon("n1 is the only member", func() error {
 		if r, err := c.Status("n1"); err != nil || r.Pending != "" || len(r.Nodes) != 1 {

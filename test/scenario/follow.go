@@ -54,8 +54,8 @@ func parsePlan(text, title, here string) []instruction {
 
 // The titles of a plan's parts.
 const (
-	planTitle     = "The plan for the day"
-	rollbackTitle = "The way back"
+	planTitle     = "Migration plan"
+	rollbackTitle = "Rollback"
 )
 
 // follow runs each command by itself, on one node after the other, and prints it.

@@ -268,7 +268,7 @@ func TestErrorsOfTheDaemon(t *testing.T) {
 		"ipvs drain 10.0.0.21",
 	} {
 		if text, code := none.Haven(t, strings.Fields(args)...); code != 102 ||
-			text != "haven: havend does not answer at /run/haven/haven.sock: is it running? systemctl status havend; journalctl -u havend -n 20\n" {
+			text != "haven: cannot connect to havend at /run/haven/haven.sock: is it running? See systemctl status havend; journalctl -u havend -n 20\n" {
 			t.Errorf("haven %s without a daemon: %d %q", args, code, text)
 		}
 	}

@@ -86,7 +86,7 @@ func TestConfigureFiles(t *testing.T) {
 		want string
 	}{
 		{"configure verify " + good, 0, good + " is valid: cluster office, 3 nodes, 1 group\n"},
-		{"configure verify " + good, 0, "start elsewhere after:\n  web  1.5s to 2.2s\n"},
+		{"configure verify " + good, 0, "fails or is isolated:\n  web  1.5s to 2.2s\n"},
 		{"configure verify " + bad, 78, bad + ":"},
 		{"configure verify " + bad, 78, "haven: " + bad + " has 2 mistakes: it cannot be used\n"},
 		{"configure verify " + filepath.Join(dir, "none"), 66, "no such file"},
@@ -130,7 +130,7 @@ func TestConfigureVerifyHeartbeat(t *testing.T) {
 		t.Errorf("an unknown node: %d\n%s", code, text)
 	}
 	text, code = x.Haven(t, "convert", "heartbeat", dir, "--node", "n3")
-	if code != 78 || !strings.Contains(text, filepath.Join(dir, "ha.cf")+":") || !strings.HasSuffix(text, ": nothing is converted\n") {
+	if code != 78 || !strings.Contains(text, filepath.Join(dir, "ha.cf")+":") || !strings.HasSuffix(text, ": nothing was converted\n") {
 		t.Errorf("the same, converted: %d\n%s", code, text)
 	}
 }

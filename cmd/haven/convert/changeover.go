@@ -24,12 +24,12 @@ import (
 // addSiteFlags adds the --address flag to a converter's command, and the changeover plan to its help text.
 func addSiteFlags(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringArray("address", nil,
-		"a node's own address as `NODE=ADDRESS`, if the files do not tell it; once for each node and link")
+		"a node's own address as `NODE=ADDRESS`, if the files do not contain it; repeat for each node and link")
 	last := strings.LastIndexByte(cmd.Long, '\n') // the exit codes
 	cmd.Long = cmd.Long[:last] + `
-The plan for the day follows on standard error: the commands for each node that hand the running
-services over to Haven, and the way back. If the output is appended (>>) to a haven.toml that
-has a name and nodes already, only the tables are printed.
+A migration plan follows on standard error: the commands that hand the running services over to
+Haven on each node, and the rollback. If the output is appended (>>) to a haven.toml that
+already has a name and nodes, only the tables are printed.
 ` + cmd.Long[last:]
 	return cmd
 }
@@ -79,7 +79,7 @@ func verifyConversion(converted *changeover.Conversion, before string, onNode bo
 	}
 	mistakes, _ := errors.AsType[config.Problems](err) // a text cannot be unreadable
 	for _, p := range mistakes {
-		p.What = "the output needs a fix: " + p.What
+		p.What = "the output must be corrected: " + p.What
 		converted.Warnings = append(converted.Warnings, p)
 	}
 }
@@ -118,7 +118,7 @@ func readExistingOutput(env *cli.Env, site *changeover.Site) (string, error) {
 	}
 	site.Existing, err = haventoml.Parse(site.File, text)
 	if err != nil {
-		return "", cli.Errorf(api.CodeBadConfig, "nothing is appended to %s, which has mistakes:\n%v", site.File, err)
+		return "", cli.Errorf(api.CodeBadConfig, "nothing was appended to %s because it has errors:\n%v", site.File, err)
 	}
 	return string(text), nil
 }

@@ -34,7 +34,7 @@ import (
 func Command(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "convert",
-		Short: "Come over from keepalived, Heartbeat or Pacemaker: a haven.toml and a plan",
+		Short: "Migrate from keepalived, Heartbeat, ldirectord or Pacemaker",
 	},
 		addSiteFlags(convertHeartbeatCommand(env)),
 		addSiteFlags(convertKeepalivedCommand(env)),
@@ -57,15 +57,15 @@ func convertHeartbeatCommand(env *cli.Env) *cobra.Command {
 	var s configure.Source
 	cmd := &cobra.Command{
 		Use:     "heartbeat [DIR]",
-		Short:   "Print ha.cf and haresources (" + cli.HeartbeatDirectory + ") as a haven.toml",
+		Short:   "Convert ha.cf and haresources (" + cli.HeartbeatDirectory + ") to a haven.toml",
 		Example: "  haven convert heartbeat > haven.toml",
 		Long: `Prints ha.cf and haresources as a haven.toml, including their defaults.
 Differences and unsupported settings are reported on standard error.
 
-They need not be converted to be used: havend --heartbeat DIR reads them in place.
+Conversion is optional: havend --heartbeat DIR reads these files directly.
 
-Exit codes: 0 done, 66 files not found, 78 they have mistakes.`,
-		Args: cli.RangeArgs(0, 1, "which directory?"),
+Exit codes: 0 done, 66 files not found, 78 invalid input.`,
+		Args: cli.RangeArgs(0, 1, "expected at most one directory"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s.Heartbeat = cli.HeartbeatDirectory
 			if len(args) == 1 {
@@ -87,17 +87,17 @@ Exit codes: 0 done, 66 files not found, 78 they have mistakes.`,
 func convertKeepalivedCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "keepalived [NODE=]FILE...",
-		Short:   "Print the keepalived.conf of each node as a haven.toml",
+		Short:   "Convert each node's keepalived.conf to a haven.toml",
 		Example: "  haven convert keepalived n1.conf n2.conf > haven.toml",
 		Long: `Prints the keepalived.conf files of a cluster's nodes as a haven.toml. Give one file per node.
 Conflicts between the files, differences and unsupported settings are reported on standard error.
-Scripts are read from their path, or from the file's directory. They go on running, as checks
-and hooks. Where a check stops keepalived, it fails instead.
+Scripts are read from their path, or from the file's directory. They become checks and hooks.
+A check script that would stop keepalived reports a failure instead.
 The node's name comes from NODE= or the file name: n1=keepalived.conf and n1.conf both mean n1;
-keepalived.conf alone is this machine's.
+a plain keepalived.conf means this host.
 
-Exit codes: 0 done, 66 file not found, 78 they have mistakes.`,
-		Args: cli.RangeArgs(1, math.MaxInt, "which files?"),
+Exit codes: 0 done, 66 file not found, 78 invalid input.`,
+		Args: cli.RangeArgs(1, math.MaxInt, "specify the keepalived.conf of each node"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var sources []keepalived.Source
 			var paths []string
@@ -123,14 +123,14 @@ Exit codes: 0 done, 66 file not found, 78 they have mistakes.`,
 func convertPacemakerCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "pacemaker CIB [COROSYNC.CONF]",
-		Short:   "Print a Pacemaker cluster as a haven.toml",
+		Short:   "Convert a Pacemaker configuration (CIB) to a haven.toml",
 		Example: "  cibadmin --query | haven convert pacemaker - /etc/corosync/corosync.conf > haven.toml",
 		Long: `Prints a Pacemaker cluster as a haven.toml. CIB is the output of cibadmin --query, or - for
-standard input. corosync.conf tells the nodes' addresses, the quorum device and the timing.
-Differences, unsupported settings and the plan for the change-over go to standard error.
+standard input. corosync.conf provides the nodes' addresses, the quorum device and the timing.
+Differences, unsupported settings and the migration plan go to standard error.
 
-Exit codes: 0 done, 66 file not found, 78 they have mistakes.`,
-		Args: cli.RangeArgs(1, 2, "which CIB?"),
+Exit codes: 0 done, 66 file not found, 78 invalid input.`,
+		Args: cli.RangeArgs(1, 2, "specify the CIB file, or - for standard input"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var files [2]*pacemaker.File
 			for i, path := range args {
@@ -162,7 +162,7 @@ func readPacemakerFile(env *cli.Env, path string) (pacemaker.File, error) {
 	}
 	text, err := io.ReadAll(io.LimitReader(in, limit+1))
 	if len(text) > limit {
-		err = fmt.Errorf("%s has more than %d bytes", name, limit)
+		err = fmt.Errorf("%s is larger than %d bytes", name, limit)
 	}
 	return pacemaker.File{Name: name, Text: text}, err
 }
@@ -170,16 +170,16 @@ func readPacemakerFile(env *cli.Env, path string) (pacemaker.File, error) {
 func convertLdirectordCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "ldirectord FILE",
-		Short:   "Print an ldirectord.cf as [ipvs.NAME] tables",
+		Short:   "Convert an ldirectord.cf to [ipvs.NAME] tables",
 		Example: "  haven convert ldirectord /etc/ha.d/ldirectord.cf",
 		Long: `Prints the virtual services of an ldirectord.cf as [ipvs.NAME] tables for a haven.toml,
-with the words that a group's line needs for them. Differences and unsupported
+and the resources to add to the group's line. Differences and unsupported
 settings are reported on standard error.
 
-It need not be converted to be used: ldirectord::FILE in a group's line reads it in place.
+Conversion is optional: ldirectord::FILE in a group's line reads the file directly.
 
-Exit codes: 0 done, 66 file not found, 78 it has mistakes.`,
-		Args: cli.RangeArgs(1, 1, "which file?"),
+Exit codes: 0 done, 66 file not found, 78 invalid input.`,
+		Args: cli.RangeArgs(1, 1, "specify one ldirectord.cf"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			v := Conversion{File: args[0]}
 			f, err := ldirectordconfig.Load(args[0], nil)
@@ -198,8 +198,8 @@ Exit codes: 0 done, 66 file not found, 78 it has mistakes.`,
 					v.Warnings = append(v.Warnings, config.Problem{
 						Place: config.Place{File: args[0]},
 						What:  "the output contains this file's passwords in clear text",
-						Fix: `password_file = "/etc/haven/check.pass" in place of password, secret_file in place of secret: ` +
-							`files with mode 0600 on every node that may run the director`,
+						Fix: `use password_file = "/etc/haven/check.pass" instead of password, and secret_file instead of secret; ` +
+							"create the files with mode 0600 on every node that can run the director",
 					})
 				}
 			}
@@ -231,18 +231,18 @@ func printConversion(env *cli.Env, v Conversion) {
 		fmt.Fprintf(env.Err, "%s\n", p)
 	}
 	if n := len(v.Mistakes); n > 0 {
-		fmt.Fprintf(env.Err, "haven: %s in %s: nothing is converted\n", phrase.Count(n, "mistake"), v.File)
+		fmt.Fprintf(env.Err, "haven: %s in %s: nothing was converted\n", phrase.Count(n, "mistake"), v.File)
 		return
 	}
 	for _, p := range v.Warnings {
 		fmt.Fprintf(env.Err, "warning: %s\n", p)
 	}
 	for _, text := range v.Lost {
-		fmt.Fprintf(env.Err, "left out: %s\n", text)
+		fmt.Fprintf(env.Err, "not converted: %s\n", text)
 	}
 	fmt.Fprint(env.Err, v.Plan)
 	if len(v.Words) > 0 {
-		env.Printf("# In the line of the group that has the addresses: %s\n\n", strings.Join(v.Words, " "))
+		env.Printf("# Add to the line of the group that has the virtual IPs: %s\n\n", strings.Join(v.Words, " "))
 	}
 	env.Printf("%s", v.Text)
 }

@@ -33,8 +33,8 @@ func TestDoctor(t *testing.T) {
 func TestDoctorAlone(t *testing.T) {
 	x := &clitest.Fixture{Machine: func(context.Context, bool) (control.Diagnosis, error) {
 		return control.Diagnosis{Findings: []control.Finding{{Check: "managers", Level: health.Crit,
-			Symptom: "two cluster managers take the same address, or stop each other's services",
-			Cause:   "keepalived runs", Fix: "systemctl disable --now keepalived, once Haven has its groups"}}}, nil
+			Symptom: "two cluster managers claim the same virtual IP, or stop each other's services",
+			Cause:   "keepalived runs", Fix: "systemctl disable --now keepalived, once Haven has adopted its groups"}}}, nil
 	}}
 	text := x.Show(t, "doctor")
 	x.Machine = func(context.Context, bool) (control.Diagnosis, error) { return control.Diagnosis{}, nil }

@@ -18,24 +18,24 @@ func ProfileCommand(env *cli.Env) *cobra.Command {
 	var length time.Duration
 	cmd := &cobra.Command{
 		Use:   "profile KIND [FILE]",
-		Short: "Record what this node's daemon spends its time or memory on",
+		Short: "Record a CPU or memory profile of this node's daemon",
 		Long: `Writes a profile of the running daemon to FILE, or to havend.KIND in this directory. KIND is one of:
 
-  cpu        where it uses the processor
+  cpu        CPU usage
   trace      every wake-up, system call and garbage collection
-  heap       what it has allocated, and what of that it still uses
-  goroutine  what each of its goroutines waits for
+  heap       allocated and in-use memory
+  goroutine  the stack of each goroutine
 
-go tool trace reads a trace, and go tool pprof the others, on any machine.
-A profile has names of functions and figures, and no keys or passwords.`,
+Read a trace with go tool trace, and the other kinds with go tool pprof, on any machine.
+A profile contains function names and statistics, but no keys or passwords.`,
 		Example:   "  haven profile cpu --for 1m",
-		Args:      cli.RangeArgs(1, 2, "which kind: "+strings.Join(control.ProfileKinds, ", ")+"?"),
+		Args:      cli.RangeArgs(1, 2, "specify the kind of profile: "+strings.Join(control.ProfileKinds, ", ")+"?"),
 		ValidArgs: control.ProfileKinds,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			kind := args[0]
 			path := "havend." + args[0]
 			if !slices.Contains(control.ProfileKinds, kind) {
-				return cli.Usagef("there is no profile %q: expected one of %s",
+				return cli.Usagef("unknown profile %q: expected one of %s",
 					kind, strings.Join(control.ProfileKinds, ", "))
 			}
 			if len(args) == 2 {
@@ -49,7 +49,7 @@ A profile has names of functions and figures, and no keys or passwords.`,
 				return err
 			}
 			if err := os.WriteFile(path, profile, 0o600); err != nil {
-				return cli.Errorf(api.CodeError, "the profile could not be written: %v", err)
+				return cli.Errorf(api.CodeError, "failed to write the profile: %v", err)
 			}
 			if env.JSON {
 				env.PrintJSON(struct {

@@ -31,11 +31,11 @@ var commandFiles = []struct {
 	name, what string
 	command    []string
 }{
-	{"history.txt", "what happened, and who ordered it", []string{"history"}},
-	{"links.txt", "the paths between the nodes", []string{"link"}},
-	{"checks.txt", "the checks that groups need", []string{"check"}},
-	{"haven.toml", "the configuration in force", []string{"configure", "show"}},
-	{"difference.txt", "what this node's file would change", []string{"configure", "diff"}},
+	{"history.txt", "cluster events and operator commands", []string{"history"}},
+	{"links.txt", "the network paths between the nodes", []string{"link"}},
+	{"checks.txt", "the health checks that groups need", []string{"check"}},
+	{"haven.toml", "the active configuration", []string{"configure", "show"}},
+	{"difference.txt", "differences between this node's file and the active configuration", []string{"configure", "diff"}},
 	{"directors.txt", "virtual services and their real servers", []string{"ipvs", "status"}},
 	{"metrics.txt", "the metrics of this node", []string{"metrics"}},
 }
@@ -58,18 +58,18 @@ type RunFunc func(ctx context.Context, env *cli.Env, args []string) int
 func ReportCommand(env *cli.Env, run RunFunc) *cobra.Command {
 	return &cobra.Command{
 		Use:   "report [FILE]",
-		Short: "Put all that a bug report needs into one archive, without secrets",
+		Short: "Collect diagnostics for a bug report, with secrets removed",
 		Long: `Collects the cluster's state and history, the findings of haven doctor, and the journal, addresses
-and routes of every node that answers.
+and routes of every reachable node.
 It lists the contents, then writes FILE, or haven-report-TIME.tar.gz in this directory,
-readable by you alone. Nothing is sent anywhere.
+readable only by you. Nothing is sent anywhere.
 
 Keys are not read. Passwords, the arguments of fence agents, checks and programs, and anything that
-looks like a secret are replaced by REMOVED. Names and addresses stay. Read it before you share it.
+looks like a secret are replaced by REMOVED. Names and addresses are kept. Review it before sharing.
 
 Exit codes: 0 written, 1 failed.`,
 		Example: "  haven report",
-		Args:    cli.RangeArgs(0, 1, "which file?"),
+		Args:    cli.RangeArgs(0, 1, "expected at most one file name"),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			at := env.Now()
 			name := "haven-report-" + at.In(env.Zone).Format("20060102-150405")
@@ -87,11 +87,11 @@ Exit codes: 0 written, 1 failed.`,
 				for _, p := range parts {
 					rows = append(rows, []string{"  " + p.Name, fmt.Sprintf("%d KiB", (p.Size+1023)/1024), p.What})
 				}
-				env.Printf("The report has these files:\n")
+				env.Printf("The report contains these files:\n")
 				env.PrintTable(rows...)
 			}
 			if err := writeArchive(path, name, parts, at); err != nil {
-				return cli.Errorf(api.CodeError, "the report could not be written: %v", err)
+				return cli.Errorf(api.CodeError, "failed to write the report: %v", err)
 			}
 			if env.JSON {
 				env.PrintJSON(struct {
@@ -100,7 +100,7 @@ Exit codes: 0 written, 1 failed.`,
 				}{path, parts})
 				return nil
 			}
-			env.Printf("Secrets are replaced by REMOVED. Read it before you share it: tar xzf %s, then the files in %s\n%[1]s\n",
+			env.Printf("Secrets are replaced by REMOVED. Review the report before sharing it: tar xzf %s, then read the files in %s\n%[1]s\n",
 				path, name)
 			return nil
 		},
@@ -186,7 +186,7 @@ func redactor(ctx context.Context, env *cli.Env) func(string) string {
 func writeArchive(path, dir string, parts []reportFile, at time.Time) (err error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s already exists: name another file", path)
+		return fmt.Errorf("%s already exists: choose another file name", path)
 	}
 	if err != nil {
 		return err

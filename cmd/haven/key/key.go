@@ -19,7 +19,7 @@ const defaultKey = "/etc/haven/key"
 func Command(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "key",
-		Short: "Manage the key that the nodes share",
+		Short: "Manage the cluster's shared key",
 	}, keyGenerateCommand(env), keyWitnessCommand(env), keyRotateCommand(env))
 }
 
@@ -27,12 +27,12 @@ func keyRotateCommand(env *cli.Env) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "rotate",
-		Short: "Replace the key on all machines while the cluster runs",
-		Long: `Makes a new key, and replaces the old one on all machines in three steps. No daemon restarts, and no
-group moves. A witness gets only the witness key. If it is cut off, no machine is locked out: run it again.
+		Short: "Replace the cluster key on all nodes without downtime",
+		Long: `Generates a new key and replaces the old one on all nodes in three steps. No daemon restarts and no
+group moves. A witness receives only the witness key. If interrupted, no node is locked out: run it again.
 
-It refuses while a machine is away, which would be locked out. If a machine was stolen, remove it from
-the configuration first.`,
+The command is refused while a node is offline, because that node would be locked out. If a node was
+stolen, remove it from the configuration first.`,
 		Example:           "  haven key rotate",
 		Args:              cli.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -51,7 +51,7 @@ the configuration first.`,
 		},
 	}
 	cmd.Flags().BoolVarP(&force, "force", "F", false,
-		"go on without the machines that are away; they need a copy of the new key")
+		"continue without the offline nodes; you must then copy the new key to them")
 	return cmd
 }
 
@@ -60,11 +60,11 @@ func printRotated(env *cli.Env, done control.Rotated) {
 		env.PrintJSON(done)
 		return
 	}
-	env.Printf("the key is replaced; copies of the old one are useless now\n")
+	env.Printf("the key has been replaced; the old key is no longer valid\n")
 	for _, name := range done.LeftOut {
 		env.Printf("%s is locked out: before its daemon starts, copy %s to it from this node (scp -p; for a witness, "+
-			"what haven key witness writes).\n"+
-			"    If its daemon runs already, run haven configure reload there after that. Until then it acts as in a network partition\n",
+			"use the output of haven key witness).\n    If its daemon is already running, then run haven configure reload there. "+
+			"Until then it behaves as in a network partition\n",
 			name, env.Instance.Key())
 	}
 }
@@ -72,9 +72,9 @@ func printRotated(env *cli.Env, done control.Rotated) {
 func keyGenerateCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "generate [FILE]",
-		Short:   "Make a new key file (" + defaultKey + "); copy it to every node, but not to a witness",
+		Short:   "Generate a new key file (" + defaultKey + ")",
 		Example: "  haven key generate",
-		Args:    cli.RangeArgs(0, 1, "into which file?"),
+		Args:    cli.RangeArgs(0, 1, "expected at most one file name"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			path := env.Instance.Key()
 			if len(args) == 1 {
@@ -83,7 +83,7 @@ func keyGenerateCommand(env *cli.Env) *cobra.Command {
 			if err := key.Generate(path); err != nil {
 				return cli.Errorf(api.CodeError, "%v", err)
 			}
-			printKeyFile(env, path, "copy it to every node; anyone who has it can act as a node")
+			printKeyFile(env, path, "copy it to every node, but not to a witness; anyone who has it can act as a node")
 			return nil
 		},
 	}
@@ -93,14 +93,14 @@ func keyWitnessCommand(env *cli.Env) *cobra.Command {
 	var from string
 	cmd := &cobra.Command{
 		Use:   "witness FILE",
-		Short: "Write the key file for a witness, which gives no power over the nodes",
-		Long: `Write the key file for a witness. It is derived from the nodes' key file, which cannot be
-computed from it. With it a machine can vote, but can give no order, run nothing on a node, and read
-no password. haven join --witness gets it by itself.
+		Short: "Write a restricted key file for a witness",
+		Long: `Writes the key file for a witness. It is derived from the node key, which cannot be computed
+from it. It allows a host to vote, but not to issue commands, run anything on a node, or read
+passwords. haven join --witness obtains it automatically.
 
-FILE is replaced only if it is a witness's key file already. With - the key goes to standard output.`,
+An existing FILE is replaced only if it is a witness key file. With - the key goes to standard output.`,
 		Example: "  haven key witness /root/witness.key && scp -p /root/witness.key w1:" + defaultKey,
-		Args:    cli.RangeArgs(1, 1, "into which file?"),
+		Args:    cli.RangeArgs(1, 1, "expected at most one file name"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			keys, err := key.Read(cmp.Or(from, env.Instance.Key()))
 			if err != nil {
@@ -122,7 +122,7 @@ FILE is replaced only if it is a witness's key file already. With - the key goes
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&from, "from", "", "the nodes' key `file` (default: this machine's)")
+	cmd.Flags().StringVar(&from, "from", "", "the node key `file` (default: this node's)")
 	return cmd
 }
 
@@ -133,5 +133,5 @@ func printKeyFile(env *cli.Env, path, next string) {
 		}{path})
 		return
 	}
-	env.Printf("%s made, mode 0600: %s\n", path, next)
+	env.Printf("created %s with mode 0600: %s\n", path, next)
 }

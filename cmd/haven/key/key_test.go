@@ -51,7 +51,7 @@ func TestKeyGenerate(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "key")
 	x := &clitest.Fixture{}
 	if text, code := x.Haven(t, "key", "generate", path); code != 0 ||
-		text != path+" made, mode 0600: copy it to every node; anyone who has it can act as a node\n" {
+		text != "created "+path+" with mode 0600: copy it to every node, but not to a witness; anyone who has it can act as a node\n" {
 		t.Errorf("%d %q", code, text)
 	}
 	k, err := key.Read(path)

@@ -37,7 +37,7 @@ func (inst *installer) startDaemon(ctx context.Context) (err error) {
 		err = enableAndStart(ctx, unit)
 	}
 	if err != nil {
-		return fmt.Errorf("%w; %s", err, inst.env.LogCommand())
+		return fmt.Errorf("%w; see %s", err, inst.env.LogCommand())
 	}
 	return nil
 }
@@ -86,7 +86,7 @@ func checkCommandLine(ctx context.Context, env *cli.Env) ([]string, error) {
 
 	argv := nextCommand(string(shown), running)
 	if len(argv) == 0 {
-		return nil, fmt.Errorf("systemctl show %s names no program", env.Instance.Unit())
+		return nil, fmt.Errorf("systemctl show %s reports no executable", env.Instance.Unit())
 	}
 	if name := env.Instance.Name; name != "" { // root does not trust the files of a witness: the check runs as its user
 		argv = append([]string{
@@ -102,8 +102,7 @@ func checkCommandLine(ctx context.Context, env *cli.Env) ([]string, error) {
 // printBootHint tells the operator how to start the daemon at boot without systemd.
 func (inst *installer) printBootHint() {
 	if self, err := os.Executable(); err == nil && inst.spawned && !inst.env.JSON {
-		inst.env.Printf("Its daemon runs, but nothing starts it at boot. "+
-			"Add this line with crontab -e:\n@reboot %s --dir %s run >>%s 2>&1\n",
+		inst.env.Printf("The daemon is running, but will not start at boot. Add this line with crontab -e:\n@reboot %s --dir %s run >>%s 2>&1\n",
 			self, inst.env.Instance.Dir, inst.env.Instance.Log())
 	}
 }

@@ -27,14 +27,15 @@ import (
 func InitCommand(env *cli.Env) *cobra.Command {
 	var opts initOptions
 	cmd := &cobra.Command{
-		Use:   "init [SERVICE-ADDRESS/BITS]",
+		Use:   "init [VIRTUAL-IP/PREFIX]",
 		Short: "Create a cluster with this machine as its first node",
-		Long: `Creates a key and a haven.toml, starts the daemon, and prints the command for the next machine.
-With SERVICE-ADDRESS the cluster gets a group "web" that keeps this address up.
-On failure it removes what it created. It never touches an existing cluster: if this machine is
-what it would make it, it succeeds without a change, and makes no token. If it is cut off, run it again.`,
+		Long: `Creates a key and a haven.toml, starts the daemon, and prints the join command for the next node.
+With VIRTUAL-IP, it also creates a group "web" that keeps this virtual IP (VIP) available.
+On failure it removes what it created. It never modifies an existing cluster.
+Safe to run again, also after an interruption: if this node is already set up as requested,
+it succeeds without changing anything or creating a token.`,
 		Example:           "  haven init 10.0.0.100/24\n  haven init --name office --address 10.0.0.11 --address 192.168.9.11",
-		Args:              cobra.MatchAll(cli.RangeArgs(0, 1, "which address?"), validateServiceAddress),
+		Args:              cobra.MatchAll(cli.RangeArgs(0, 1, "expected at most one virtual IP"), validateServiceAddress),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			installer := &installer{env: env}
@@ -47,11 +48,11 @@ what it would make it, it succeeds without a change, and makes no token. If it i
 	}
 	cmd.Flags().StringVar(&opts.name, "name", "haven", "the cluster's name, which cannot be changed later")
 	cmd.Flags().StringVar(&opts.profile, "profile", "",
-		"the timing: normal (deadtime 2s, the default), fast (200ms) or classic (30s)")
+		"the timing profile: normal (deadtime 2s, the default), fast (200ms) or classic (30s)")
 	cmd.Flags().StringVar(&opts.deadtime, "deadtime", "",
-		"the silence after which a node counts as lost, such as 1s (default: that of the profile)")
-	cmd.Flags().StringArrayVar(&opts.addresses, "address", nil, "this machine's address on a network between the nodes; "+
-		"once for each of up to three (default: the one in the service address's network, or else that of its default route)")
+		"how long without a heartbeat until a node is declared dead, such as 1s (default: from the profile)")
+	cmd.Flags().StringArrayVar(&opts.addresses, "address", nil,
+		"this node's address on a cluster link; repeat for up to three links (default: its address in the virtual IP's subnet, or else on its default route)")
 	return cmd
 }
 
@@ -101,8 +102,8 @@ func (inst *installer) initCluster(ctx context.Context, opts initOptions) error 
 	if opts.virtualIP != "" && !inst.env.JSON && outsideNetworks(opts.virtualIP) {
 		doctor.PrintFinding(inst.env, control.Finding{
 			Level:   health.Warn,
-			Cause:   opts.virtualIP + " is in no network of this machine",
-			Symptom: "clients may not find it",
+			Cause:   opts.virtualIP + " is not in any subnet of this node",
+			Symptom: "clients may be unable to reach it",
 			Fix:     reinitHint,
 		}, "")
 	}
@@ -112,7 +113,7 @@ func (inst *installer) initCluster(ctx context.Context, opts initOptions) error 
 		return err
 	}
 	if !inst.env.JSON {
-		inst.env.Printf("cluster %s runs on %s (%s); its configuration is %s\n",
+		inst.env.Printf("cluster %s is running on %s (%s); its configuration is %s\n",
 			opts.name, host, strings.Join(addresses, ", "), inst.env.Instance.Config())
 		warnIfDown(ctx, inst.env)
 	}
@@ -123,14 +124,14 @@ func (inst *installer) initCluster(ctx context.Context, opts initOptions) error 
 func validateServiceAddress(_ *cobra.Command, args []string) error {
 	for _, word := range args {
 		if address, _, _ := strings.Cut(word, "/"); net.ParseIP(address) == nil {
-			return cli.Usagef("%q is not an IP address: haven init takes a free one for the service, such as 10.0.0.100/24",
+			return cli.Usagef("%q is not an IP address: specify an unused address as the virtual IP, such as 10.0.0.100/24",
 				word)
 		}
 	}
 	return nil
 }
 
-const reinitHint = "if that is a mistake: haven leave, then haven init with a free address of your own network"
+const reinitHint = "if the address is wrong, run haven leave, then haven init with an unused address in your subnet"
 
 // warnIfDown waits for the first start of a new cluster's group, and says why it has failed. That
 // is only a warning: during a migration, another machine has the address until Haven is ready.
@@ -148,7 +149,7 @@ func warnIfDown(ctx context.Context, env *cli.Env) {
 				doctor.PrintFinding(env, control.Finding{
 					Level:   health.Warn,
 					Cause:   x.Reason,
-					Symptom: "group " + r.Groups[0].Name + " does not run",
+					Symptom: "group " + r.Groups[0].Name + " is not running",
 					Fix:     reinitHint,
 				}, "")
 				return
@@ -184,8 +185,8 @@ func defaultAddress(service string) ([]string, error) {
 		}
 	}
 	if own, err := invitation.SourceAddress(service); err == nil && own == service {
-		return nil, fmt.Errorf("this machine has %s already: choose a free address for the service, "+
-			"or give the machine's own with --address", service)
+		return nil, fmt.Errorf(
+			"%s is already assigned to this machine: choose an unused address as the virtual IP, or specify the node's own address with --address", service)
 	}
-	return nil, errors.New("this machine has no default route: use --address to give the address at which the other nodes reach it")
+	return nil, errors.New("this machine has no default route: use --address to specify the address at which the other nodes can reach it")
 }

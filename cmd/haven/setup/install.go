@@ -35,16 +35,16 @@ func checkNotANode(ctx context.Context, env *cli.Env) error {
 	client := env.Dial()
 	defer client.Close()
 	if r, err := client.Status(ctx); err == nil {
-		return cli.Errorf(api.CodeError, "this machine is a node of %s already: run haven leave first", r.Cluster)
+		return cli.Errorf(api.CodeError, "this machine is already a node of %s: run haven leave first", r.Cluster)
 	}
 	if env.RemovalMessage() != "" {
 		return cli.Errorf(api.CodeError,
-			"this machine has been removed from a cluster, and still has its files: run haven leave first")
+			"this machine was removed from a cluster, but still has its files: run haven leave first")
 	}
 	if env.Instance.HasStore() {
 		return cli.Errorf(api.CodeError,
-			"this machine has the log of a cluster, but havend does not answer: nothing has been changed; "+
-				"%s, or move %s away if it is not needed", startCommand(env), env.Instance.StateDir())
+			"this machine has the state of a cluster, but havend is not responding: nothing has been changed; run %s, or move %s aside if it is not needed",
+			startCommand(env), env.Instance.StateDir())
 	}
 
 	paths := []string{env.Instance.Config(), env.Instance.Key()}
@@ -54,7 +54,7 @@ func checkNotANode(ctx context.Context, env *cli.Env) error {
 	for _, path := range paths {
 		if _, err := os.Lstat(path); err == nil {
 			return cli.Errorf(api.CodeError,
-				"%s exists, from another cluster: nothing has been changed; move it away if it is not needed", path)
+				"%s exists and belongs to another cluster: nothing has been changed; move it aside if it is not needed", path)
 		} else if !errors.Is(err, os.ErrNotExist) {
 			return cli.Errorf(api.CodeError, "%v", err)
 		}
@@ -106,7 +106,7 @@ func (inst *installer) becomeNode(ctx context.Context, text string, writeKey, aw
 		// The daemon exited after the others had admitted it. They count on this node, so its files must stay.
 		err = nil
 		if restartErr := inst.startDaemon(ctx); restartErr != nil {
-			fmt.Fprintf(inst.env.Err, "warning: this machine has joined, but its daemon has ended: %v\n", restartErr)
+			fmt.Fprintf(inst.env.Err, "warning: this machine has joined, but its daemon has exited: %v\n", restartErr)
 		}
 	}
 	if err == nil {
@@ -123,9 +123,9 @@ func rollBack(ctx context.Context, env *cli.Env, cause error) error {
 	stopErr := disableDaemon(ctx, env)
 	removeErr := removeNodeFiles(env)
 	if err := errors.Join(stopErr, removeErr); err != nil {
-		return cli.Errorf(api.CodeError, "%v\nthe cleanup failed, finish it by hand: %v", cause, err)
+		return cli.Errorf(api.CodeError, "%v\nthe cleanup failed and must be finished manually: %v", cause, err)
 	}
-	return cli.Errorf(api.CodeError, "%v\nnothing has been left behind", cause)
+	return cli.Errorf(api.CodeError, "%v\nall changes have been rolled back", cause)
 }
 
 // writeNew writes a file that may hold passwords, and returns when it is on the disk.
@@ -142,17 +142,17 @@ func writeNew(path, text string) error {
 func awaitBootstrap(ctx context.Context, env *cli.Env) error {
 	client := env.Dial()
 	defer client.Close()
-	waitingFor := "it has not answered"
+	waitingFor := "no response"
 	for r, err := range client.Watch(ctx) {
 		if err != nil {
-			return fmt.Errorf("the daemon has formed no cluster: %s: %w", waitingFor, err)
+			return fmt.Errorf("the daemon failed to form a cluster: %s: %w", waitingFor, err)
 		}
 		if r.Quorum && r.Coordinator != "" && r.Waiting == "" {
 			return nil
 		}
 		waitingFor = r.Waiting
 	}
-	return errors.New("the daemon has ended: " + env.LogCommand())
+	return errors.New("the daemon has exited: see " + env.LogCommand())
 }
 
 // removeNodeFiles removes the configuration, the state and the key, with which the machine could rejoin.

@@ -16,22 +16,22 @@ func InviteCommand(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "invite",
 		Short: "Create a token that lets one machine join",
-		Long: `Creates a token that lets one machine join, once and within an hour. Until then, protect it
-like the cluster's key. A new token invalidates the previous one.`,
+		Long: `Creates a single-use token that lets one machine join within an hour. Until it is used, protect it
+like the cluster key. A new token invalidates the previous one.`,
 		Example:           "  haven invite",
 		Args:              cli.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(cmd *cobra.Command, _ []string) error { return invite(cmd.Context(), env, nil, witness) },
 	}
 	cmd.Flags().BoolVar(&witness, "witness", false,
-		"the machine can only become a witness, and so never gets the nodes' key")
+		"only allow joining as a witness, which never receives the node key")
 	return cmd
 }
 
 // witnessLimits is what an operator should know before choosing a place for a witness.
-const witnessLimits = `This token can only make a witness. That gets no password and no command, and can give no order. Whoever steals it can
-still keep the cluster from deciding, or drop a decision that only it and a lost node had. While the nodes cannot
-reach each other, it can give both a majority: only fencing covers that.
+const witnessLimits = `This token can only add a witness, which receives no passwords or commands and cannot issue commands. Anyone who steals it
+can still block the cluster's decisions, or drop a decision known only to the witness and a failed node. During a
+network partition, they can give quorum to both nodes: only fencing protects against that.
 `
 
 // invite prints a new token. made is the result of init, or nil.

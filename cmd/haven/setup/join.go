@@ -35,7 +35,7 @@ const (
 func (inst *installer) chooseInstanceAndPorts(g *invitation.Guest, port uint16) error {
 	if !g.Witness && (inst.env.Instance.Name != "" || os.Geteuid() != 0) {
 		if inst.env.Instance.Name != "" {
-			return cli.Usagef("an instance of havend@.service has no privileges, so it can only be a witness: add --witness")
+			return cli.Usagef("an instance of havend@.service is unprivileged and can only be a witness: add --witness")
 		}
 		return cli.Errorf(api.CodeNoPermission,
 			"only root can make this machine a node: run this as root, or add --witness")
@@ -83,22 +83,23 @@ func JoinCommand(env *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "join ADDRESS",
 		Short: "Join the cluster of the node at ADDRESS",
-		Long: `Makes this machine a node. It reads the token printed by haven init or haven invite from standard
-input. Before either side writes anything, both check that they reach each other over UDP
-on every link. On failure nothing is left behind, and the token stays valid. If it is cut off, run it again.
+		Long: `Adds this machine to a cluster. The token printed by haven init or haven invite is read from standard
+input. Before anything is written, both sides check that they can reach each other over UDP
+on every link. On failure all changes are rolled back, and the token stays valid.
 
-A machine with the name of a dead node replaces that node, also at another address. The old
-machine is then no longer part of the cluster. That is refused while it is heard, and while it
-may still run a group.
+A machine with the name of a dead node replaces that node, even at a different address, and the old
+machine is no longer part of the cluster. This is refused while the old node is reachable or
+may still be running a group.
 
-If this machine is what it would make it, it succeeds without a change, and needs no token.`,
+Safe to run again, also after an interruption: if this node has already joined as requested,
+it succeeds without changing anything and needs no token.`,
 		Example: "  haven join 10.0.0.11\n  haven join --witness 10.0.0.11 < token",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
-				return cli.Usagef("haven join %s asks for the token: as an argument others would see it in the list of processes",
+				return cli.Usagef("haven join %s prompts for the token: as an argument, it would be visible in the process list",
 					args[0])
 			}
-			return cli.RangeArgs(1, 1, "the address of which node?")(cmd, args)
+			return cli.RangeArgs(1, 1, "specify the address of an existing node")(cmd, args)
 		},
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -110,13 +111,13 @@ If this machine is what it would make it, it succeeds without a change, and need
 		},
 	}
 	cmd.Flags().StringArrayVar(&g.Addresses, "address", nil,
-		"this machine's address on a link of the cluster, once for each link (default: those in the networks of the other node)")
+		"this node's address on a cluster link; repeat for each link (default: its addresses in the other node's subnets)")
 	cmd.Flags().BoolVar(&g.Witness, "witness", false,
-		"it only votes, and runs nothing; this needs no root, and works behind NAT")
-	cmd.Flags().Uint16Var(&port, "port", 0, "the port at which the others reach this machine (default: the cluster's; "+
-		"for a witness without root, with --dir or with --instance, the first free one from 6940)")
+		"join as a witness, which votes but runs no resources; works without root and behind NAT")
+	cmd.Flags().Uint16Var(&port, "port", 0, "the port at which the other nodes reach this one (default: the cluster's; "+
+		"for a witness without root, with --dir or with --instance, the first free port from 6940)")
 	cmd.Flags().Var(&g.Listen, "listen",
-		"the daemon's ADDRESS:PORT behind a published port; --address and --port are then those outside")
+		"the ADDRESS:PORT to listen on behind a published port; --address and --port are then the external ones")
 	return cmd
 }
 
@@ -147,9 +148,9 @@ func (inst *installer) join(ctx context.Context, g *invitation.Guest, address st
 	token, err := bufio.NewReader(inst.env.In).ReadString('\n')
 	if strings.TrimSpace(token) == "" {
 		if err != nil && !errors.Is(err, io.EOF) {
-			return cli.Errorf(api.CodeError, "the token cannot be read: %v", err)
+			return cli.Errorf(api.CodeError, "failed to read the token: %v", err)
 		}
-		return cli.Usagef("no token was given: haven invite makes one on a node")
+		return cli.Usagef("no token given: run haven invite on an existing node to create one")
 	}
 
 	granted, err := g.Ask(ctx, address, token)
@@ -192,8 +193,8 @@ func printJoined(env *cli.Env, r JoinResult, file string) {
 	}
 	env.Printf("%s is a node of %s: %s\n", r.Node, r.Cluster, env.CommandLine("status"))
 	if r.Replaced {
-		env.Printf("It has replaced the old %s. Keep that machine off: it stops its groups only when it hears another node.\n"+
-			"If %[1]s has a fence device, check that it switches this machine.\n", r.Node)
+		env.Printf("It has replaced the old %s. Keep that machine powered off: it stops its groups only once it can reach another node.\n"+
+			"If %[1]s has a fence device, check that it controls this machine's power.\n", r.Node)
 	}
 	in, err := haventoml.Parse(env.Instance.Config(), []byte(file))
 	if err != nil {
@@ -201,8 +202,8 @@ func printJoined(env *cli.Env, r JoinResult, file string) {
 	}
 	hasWitness := slices.ContainsFunc(in.Cluster.Nodes, func(n config.Node) bool { return n.Witness })
 	if len(in.Cluster.Voters()) == 2 && !hasWitness {
-		env.Printf("Two nodes cannot tell a dead peer from a network partition, in which both would run the groups. A witness, however\n" +
-			"small, solves that: run haven invite --witness here, and on a third machine haven join --witness ADDRESS\n")
+		env.Printf("Two nodes cannot distinguish a dead peer from a network partition, in which both would run the groups (split brain).\n" +
+			"To prevent that, add a witness: run haven invite --witness here, and haven join --witness ADDRESS on any third machine\n")
 	}
 }
 

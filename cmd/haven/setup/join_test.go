@@ -28,7 +28,7 @@ func TestInvite(t *testing.T) {
 		}
 	}
 	// Leaving needs a confirmation.
-	if text, code := x.Haven(t, "leave"); code != int(api.CodeUnsafe) || !strings.Contains(text, "n1 leaves the cluster office for good") {
+	if text, code := x.Haven(t, "leave"); code != int(api.CodeUnsafe) || !strings.Contains(text, "n1 will leave the cluster office permanently") {
 		t.Errorf("leave without a terminal: exit code %d, %s", code, text)
 	}
 }

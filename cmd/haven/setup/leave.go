@@ -24,12 +24,12 @@ func LeaveCommand(env *cli.Env) *cobra.Command {
 	w := cli.WaitFlags{Wait: true}
 	cmd := f.AddTo(&cobra.Command{
 		Use:   "leave",
-		Short: "Take this machine out of its cluster for good",
-		Long: `Moves this node's groups away, removes the node from the cluster's configuration, stops its
-daemon and removes its key and its copy of the cluster's log. Its haven.toml is kept as
-haven.toml.left. On a node that has been removed already it only cleans up. For a while only:
-haven node standby. A witness cannot remove itself: take it out of [nodes] on a node first.
-One that has no contact with its cluster only cleans up.`,
+		Short: "Remove this node from its cluster permanently",
+		Long: `Moves this node's groups to other nodes, removes the node from the configuration, stops its
+daemon, and deletes its key and cluster state. Its haven.toml is kept as haven.toml.left.
+On a node that was already removed, it only cleans up. To take a node out temporarily, use
+haven node standby. A witness cannot remove itself: first remove it from [nodes] on a node.
+A witness that cannot reach its cluster only cleans up.`,
 		Example:           "  haven leave",
 		Args:              cli.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -54,9 +54,9 @@ func leave(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, w *cli.WaitFl
 		return leaveAsWitness(ctx, env, f, &report.Status)
 	}
 
-	text := fmt.Sprintf("%s leaves the cluster %s for good.", report.Node, report.Cluster)
+	text := fmt.Sprintf("%s will leave the cluster %s permanently.", report.Node, report.Cluster)
 	if len(report.Nodes) == 1 {
-		text = fmt.Sprintf("%s is the only node of %s: its groups stop, and the cluster is deleted.",
+		text = fmt.Sprintf("%s is the only node of %s: its groups will be stopped, and the cluster will be deleted.",
 			report.Node, report.Cluster)
 	}
 	standby := api.Order{Verb: api.OrderStandby, Node: report.Node}
@@ -77,7 +77,7 @@ func leave(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, w *cli.WaitFl
 		case env.RemovalMessage() != "": // the daemon may have ended before its answer
 		case err != nil:
 			return cli.Errorf(api.CodeAgain,
-				"%v\nthe cluster may still need the vote of %s: keep havend running, and repeat haven leave",
+				"%v\nthe cluster may still need the vote of %s: keep havend running, and run haven leave again",
 				err, report.Node)
 		case r.Code != api.CodeOK:
 			return cli.Errorf(r.Code, "%s\n%s is still a node, in standby: haven node online", r.Text, report.Node)
@@ -89,7 +89,7 @@ func leave(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, w *cli.WaitFl
 // cleanUp stops the daemon of a node that is out of its cluster, and removes its files.
 func cleanUp(ctx context.Context, env *cli.Env, name, node string) error {
 	if err := disableDaemon(ctx, env); err != nil {
-		return cli.Errorf(api.CodeError, "%v; the cluster goes on without this node: stop the daemon, then remove %s",
+		return cli.Errorf(api.CodeError, "%v; this node is no longer in the cluster: stop the daemon, then remove %s",
 			err, env.Instance.Key())
 	}
 	renameErr := os.Rename(env.Instance.Config(), env.Instance.Config()+".left")
@@ -97,7 +97,7 @@ func cleanUp(ctx context.Context, env *cli.Env, name, node string) error {
 		renameErr = nil
 	}
 	if err := errors.Join(renameErr, removeNodeFiles(env)); err != nil {
-		return cli.Errorf(api.CodeError, "the cluster goes on without this node, but the local cleanup failed: %v", err)
+		return cli.Errorf(api.CodeError, "this node is no longer in the cluster, but the local cleanup failed: %v", err)
 	}
 	printLeft(env, name, node)
 	return nil
@@ -108,11 +108,11 @@ func cleanUp(ctx context.Context, env *cli.Env, name, node string) error {
 func leaveAsWitness(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, s *api.Status) error {
 	if s.Quorum {
 		return cli.Errorf(api.CodeNoPermission,
-			"a witness cannot change the configuration: on a node, take %s out of [nodes] and run haven configure apply; "+
-				"then haven leave cleans up here", s.Node)
+			"a witness cannot change the configuration: on a node, remove %s from [nodes] and run haven configure apply; "+
+				"then run haven leave here to clean up", s.Node)
 	}
-	text := fmt.Sprintf("%s has no contact with the cluster %s, and cannot tell it. This deletes the witness's key and log.\n"+
-		"A node that is left may need them to get a majority: look at haven status there first.", s.Node, s.Cluster)
+	text := fmt.Sprintf("%s cannot reach the cluster %s to notify it. This deletes the witness's key and cluster state.\n"+
+		"A surviving node may need this witness for quorum: check haven status there first.", s.Node, s.Cluster)
 	if err := env.Confirm(ctx, f, "yes", text); err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func checkCanLeave(env *cli.Env, s *api.Status) error {
 	}
 	if err != nil {
 		return cli.Errorf(api.CodeBadConfig,
-			"%s without %s could not be used: nothing has been changed; fix this first with haven configure apply:\n%v",
+			"%s would be invalid without %s: nothing has been changed; fix this first with haven configure apply:\n%v",
 			env.Instance.Config(), s.Node, err)
 	}
 	return control.CheckLeave(s, file.Cluster.Voters(), s.Node)

@@ -61,8 +61,8 @@ func (inst *installer) findMember(ctx context.Context) (*member, error) {
 	own, named := now.InForce.Node(r.Node)
 	if !named || r.LogID == "" {
 		return nil, cli.Errorf(api.CodeError,
-			"havend runs here with a configuration of %s, but this machine is no part of that cluster now: "+
-				"nothing has been changed; haven status says why", r.Cluster)
+			"havend is running with a configuration of %s, but this machine is not currently a member of that cluster: "+
+				"nothing has been changed; see haven status for the cause", r.Cluster)
 	}
 	return &member{now.InForce, own, resumed}, nil
 }
@@ -86,12 +86,11 @@ func (inst *installer) resume(ctx context.Context) (isNode bool, err error) {
 		switch {
 		case inst.env.RemovalMessage() != "": // the cluster has removed this node: clean up below
 		case err != nil:
-			return false, fmt.Errorf("an earlier attempt was cut off, and its daemon does not start: %w", err)
+			return false, fmt.Errorf("an earlier attempt was interrupted, and its daemon fails to start: %w", err)
 		case isOnline(r):
 			return true, os.Remove(marker.Name())
 		case r.LogID != "":
-			return false, fmt.Errorf("an earlier attempt has made this machine a part of %s, but it is not online: "+
-				"haven status says why; then try again",
+			return false, fmt.Errorf("an earlier attempt added this machine to %s, but it is not online: see haven status for the cause, then try again",
 				r.Cluster)
 		}
 	}
@@ -151,7 +150,7 @@ func (m *member) differsFromJoin(ctx context.Context, g *invitation.Guest, addre
 		return n.Name == address || slices.ContainsFunc(found, belongsToNode)
 	}
 	if !slices.ContainsFunc(m.Nodes, isTarget) {
-		return address + " is no node of that cluster"
+		return address + " is not a node of that cluster"
 	}
 	return m.differsFrom(g.Witness, g.Addresses)
 }
@@ -161,7 +160,7 @@ func (m *member) differsFrom(witness bool, addresses []string) string {
 	case m.self.Witness && !witness:
 		return "it is a witness"
 	case witness && !m.self.Witness:
-		return "it is no witness"
+		return "it is not a witness"
 	case len(addresses) > 0 && !slices.Equal(addresses, m.self.Addresses):
 		return "its addresses are " + strings.Join(m.self.Addresses, ", ")
 	}
@@ -173,15 +172,15 @@ func (m *member) differsFrom(witness bool, addresses []string) string {
 func printMember(env *cli.Env, m *member, difference string) error {
 	switch {
 	case difference != "":
-		return cli.Errorf(api.CodeError, "this machine is a node of %s already, but %s: nothing has been changed; "+
-			"haven configure apply changes addresses, groups and timing; for anything else, run haven leave first",
+		return cli.Errorf(api.CodeError, "this machine is already a node of %s, but %s: nothing has been changed; "+
+			"use haven configure apply to change addresses, groups or timing; for anything else, run haven leave first",
 			m.Name, difference)
 	case env.JSON:
 		env.PrintJSON(JoinResult{Cluster: m.Name, Node: m.self.Name, Changed: m.resumed})
 	case m.resumed:
-		env.Printf("%s is a node of %s: the attempt that was cut off is finished\n", m.self.Name, m.Name)
+		env.Printf("%s is a node of %s: the interrupted attempt has been completed\n", m.self.Name, m.Name)
 	default:
-		env.Printf("nothing has changed: %s is a node of %s already; haven invite makes a token for another machine\n",
+		env.Printf("nothing has changed: %s is already a node of %s; to add another node, run haven invite\n",
 			m.self.Name, m.Name)
 	}
 	return nil

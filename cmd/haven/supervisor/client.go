@@ -59,13 +59,13 @@ func Start(ctx context.Context, i instance.Instance, socket string) (spawned boo
 	if err := cmd.Start(); err != nil {
 		return false, err
 	}
-	go func() { cancel(errors.Join(errors.New("haven run has ended"), cmd.Wait())) }()
+	go func() { cancel(errors.Join(errors.New("haven run has exited"), cmd.Wait())) }()
 	return true, awaitDaemon(ctx, socket, 0)
 }
 
 // awaitDaemon waits for a daemon other than the process old to listen at the socket.
 func awaitDaemon(ctx context.Context, socket string, old int) error {
-	return poll(ctx, "havend does not answer", func() bool {
+	return poll(ctx, "havend is not responding", func() bool {
 		pid := control.DaemonPID(socket)
 		return pid != 0 && pid != old
 	})
@@ -75,7 +75,7 @@ func awaitDaemon(ctx context.Context, socket string, old int) error {
 func Stop(ctx context.Context, i instance.Instance) error {
 	pid, _ := lockHolder(i, supervisorLock)
 	sendSignal(pid, signalStop)
-	return poll(ctx, "havend has not ended", func() bool {
+	return poll(ctx, "havend has not exited", func() bool {
 		_, running := lockHolder(i, daemonLock)
 		return !running
 	})
@@ -84,7 +84,7 @@ func Stop(ctx context.Context, i instance.Instance) error {
 // Restart ends the daemon, and returns when the next one listens at socket.
 func Restart(ctx context.Context, i instance.Instance, socket string) error {
 	if _, runs := lockHolder(i, daemonLock); !runs {
-		return errors.New("haven run has not started this daemon, so nothing would start the next one")
+		return errors.New("this daemon was not started by haven run, so it would not be restarted")
 	}
 	old := control.DaemonPID(socket)
 	sendSignal(old, unix.SIGTERM)

@@ -64,7 +64,7 @@ func supervise(i instance.Instance, join []string, messages io.Writer) (code int
 	}
 	defer s.lock.Close()
 	if err := s.setLock(supervisorLock, unix.F_WRLCK); err != nil {
-		return 0, fmt.Errorf("haven run runs already in %s: %w", s.instance.Dir, err)
+		return 0, fmt.Errorf("haven run is already running in %s: %w", s.instance.Dir, err)
 	}
 	if err := s.begin(join); err != nil {
 		return 0, err

@@ -26,7 +26,7 @@ var (
 // [2001:db8::100]:80/udp, fwmark:1, fwmark:1/ipv6. protocol is the default protocol. The error
 // is nil on success.
 func ParseVirtual(text, protocol string) (config.Virtual, *config.WordProblem) {
-	const forms = `"10.0.0.100:80", "[2001:db8::100]:80", "10.0.0.100:53/udp", "fwmark:1" or "fwmark:1/ipv6"`
+	const forms = `use "10.0.0.100:80", "[2001:db8::100]:80", "10.0.0.100:53/udp", "fwmark:1" or "fwmark:1/ipv6"`
 	invalid := func(fix, format string, args ...any) (config.Virtual, *config.WordProblem) {
 		return config.Virtual{}, &config.WordProblem{Word: text, What: fmt.Sprintf(format, args...), Fix: fix}
 	}
@@ -44,7 +44,7 @@ func ParseVirtual(text, protocol string) (config.Virtual, *config.WordProblem) {
 	if cut {
 		if !slices.Contains(Protocols, tail) {
 			if a, err := netip.ParseAddr(head); err == nil {
-				return invalid(fmt.Sprintf("%q, with the port", netip.AddrPortFrom(a, 80)),
+				return invalid(fmt.Sprintf("use %q, with the port", netip.AddrPortFrom(a, 80)),
 					"%q is an address with a netmask, not a virtual service", text)
 			}
 			return invalid(forms, "%q is not a protocol", tail)
@@ -54,20 +54,20 @@ func ParseVirtual(text, protocol string) (config.Virtual, *config.WordProblem) {
 	at, err := netip.ParseAddrPort(head)
 	if err != nil {
 		if a, e := netip.ParseAddr(head); e == nil {
-			return invalid(fmt.Sprintf("%q, or port 0 for every port, which needs persistence", netip.AddrPortFrom(a, 80)),
+			return invalid(fmt.Sprintf("use %q, or port 0 for every port, which needs persistence", netip.AddrPortFrom(a, 80)),
 				"virtual service %q has no port", text)
 		}
 		if _, e := strconv.Atoi(head); e == nil {
-			return invalid(fmt.Sprintf(`"fwmark:%s" for a firewall mark, else `+`"10.0.0.100:%s"`, head, head),
+			return invalid(fmt.Sprintf(`use "fwmark:%s" for a firewall mark, else `+`"10.0.0.100:%s"`, head, head),
 				"%q is not a virtual service", text)
 		}
-		return invalid(forms+"; host names and names of ports are not accepted", "%q is not a virtual service", text)
+		return invalid(forms+"; host names and service names are not accepted", "%q is not a virtual service", text)
 	}
 	return config.Virtual{Protocol: protocol, Address: at}, nil
 }
 
-const serverForms = `"10.0.0.21:80", "10.0.0.22:80 weight=2 forward=nat upper=100 lower=50", or a range "10.0.0.30-10.0.0.39:80"; ` +
-	`without a port it has the virtual service's`
+const serverForms = `use "10.0.0.21:80", "10.0.0.22:80 weight=2 forward=nat upper=100 lower=50", or a range "10.0.0.30-10.0.0.39:80"; ` +
+	"the port defaults to that of the virtual service"
 
 // ParseServer parses the string form of a server into s. It returns the first and last address of
 // its range.
@@ -88,7 +88,7 @@ func ParseServer(text string, s *config.RealServer, is6 bool) (first, last netip
 			if ok {
 				what = fmt.Sprintf("%s appears twice in server %q", key, words[0])
 			}
-			return first, last, &config.WordProblem{Word: word, What: what, Fix: ForeignServerWord(word)}
+			return first, last, &config.WordProblem{Word: word, What: what, Fix: serverWordFix(word)}
 		}
 		seen[key] = true
 		number, err := strconv.ParseUint(value, 10, 31)
@@ -105,19 +105,19 @@ func ParseServer(text string, s *config.RealServer, is6 bool) (first, last netip
 			if !slices.Contains(Forwards, s.Forward) {
 				return first, last, &config.WordProblem{
 					Word: word, What: fmt.Sprintf("forward=%s of server %q is not a valid choice", value, words[0]),
-					Fix: ForeignServerWord(value),
+					Fix: serverWordFix(value),
 				}
 			}
 		default:
 			return first, last, &config.WordProblem{
 				Word: word, What: fmt.Sprintf("unknown key %q in server %q", key, words[0]),
-				Fix: "weight=, forward=, upper= and lower= are allowed in a string; " + `{ address = "…", check = { … } } for a check of its own`,
+				Fix: "use only weight=, forward=, upper= and lower= in a string; " + `for a server-specific check, use { address = "…", check = { … } }`,
 			}
 		}
 		if err != nil {
 			return first, last, &config.WordProblem{
-				Word: word, What: fmt.Sprintf("%s=%s of server %q is not a whole number from 0", key, value, words[0]),
-				Fix: key + "=2, for example",
+				Word: word, What: fmt.Sprintf("%s=%s of server %q is not a non-negative integer", key, value, words[0]),
+				Fix: "use a number, such as " + key + "=2",
 			}
 		}
 	}
@@ -139,7 +139,7 @@ func ParseRange(text string, is6 bool) (first, last netip.AddrPort, m *config.Wo
 		text = local + rest
 	}
 	if first, last, ok := strings.Cut(text, "->"); ok {
-		return invalid(fmt.Sprintf("%q", first+"-"+last), "%q is not a range of servers", text)
+		return invalid(fmt.Sprintf("use %q", first+"-"+last), "%q is not a range of servers", text)
 	}
 	begin, end, ranged := strings.Cut(text, "-")
 	if !ranged {
@@ -149,7 +149,7 @@ func ParseRange(text string, is6 bool) (first, last netip.AddrPort, m *config.Wo
 	if !ok {
 		if ranged && !strings.ContainsAny(strings.SplitN(end, ":", 2)[0], ".") {
 			if i := strings.LastIndexByte(begin, '.'); i >= 0 {
-				return invalid(fmt.Sprintf("%q: write the last address in full", begin+"-"+begin[:i+1]+end),
+				return invalid(fmt.Sprintf("write the last address in full: %q", begin+"-"+begin[:i+1]+end),
 					"%q is not a range of servers", text)
 			}
 		}
@@ -163,7 +163,7 @@ func ParseRange(text string, is6 bool) (first, last netip.AddrPort, m *config.Wo
 	case !ok:
 		return invalid(serverForms, "%q is not the address of a server", begin)
 	case a.Port() != 0 && a.Port() != last.Port():
-		return invalid(fmt.Sprintf("%s-%s", a.Addr(), end), "range %q has a port in its first address", text)
+		return invalid(fmt.Sprintf("use %s-%s", a.Addr(), end), "range %q has a port in its first address", text)
 	}
 	first = netip.AddrPortFrom(a.Addr(), last.Port())
 	switch n := distance(first.Addr(), last.Addr()); {
@@ -171,9 +171,9 @@ func ParseRange(text string, is6 bool) (first, last netip.AddrPort, m *config.Wo
 		return invalid(serverForms, "range %q begins with %s and ends with %s", text, Family(first.Addr()),
 			Family(last.Addr()))
 	case n < 0:
-		return invalid("the lower address first", "range %q ends before it begins", text)
+		return invalid("put the lower address first", "range %q ends before it begins", text)
 	case n >= MaxServers:
-		return invalid("fewer, or several directors", "range %q has more than %d servers", text, MaxServers)
+		return invalid("use fewer servers, or several directors", "range %q has more than %d servers", text, MaxServers)
 	}
 	return first, last, nil
 }
@@ -221,18 +221,25 @@ func FormatServer(s config.RealServer, pool config.Forward) string {
 	return b.String()
 }
 
-// ForeignServerWord suggests Haven's equivalent of another program's server option.
-func ForeignServerWord(word string) string {
+// ForeignForward translates another program's name for a forwarding method. It returns "" for an unknown word.
+func ForeignForward(word string) string {
 	switch strings.ToLower(word) {
 	case "gate", "-g", "droute", "route", "dr":
-		return "forward=dr"
+		return "dr"
 	case "masq", "-m", "nat", "masquerade":
-		return "forward=nat"
+		return "nat"
 	case "ipip", "-i", "tun", "tunnel":
-		return "forward=tun"
+		return "tun"
 	}
 	if _, err := strconv.Atoi(word); err == nil {
 		return "weight=" + word
+	}
+	return ""
+}
+
+func serverWordFix(word string) string {
+	if method := ForeignForward(word); method != "" {
+		return "use forward=" + method
 	}
 	return serverForms
 }

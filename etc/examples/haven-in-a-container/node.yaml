@@ -1,4 +1,4 @@
-# A node for groups of addresses. Its name is the machine's. Start it, and then:
+# A node for groups of virtual IPs. Its name is the machine's. Start it, and then:
 #   docker compose -f node.yaml exec node haven init 10.0.0.100/24     on the first machine
 #   docker compose -f node.yaml exec node haven join 10.0.0.11         on the second
 services:

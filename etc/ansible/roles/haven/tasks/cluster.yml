@@ -1,6 +1,6 @@
 # These tasks run on one node.
 
-- name: Say which machines would become nodes
+- name: Report which machines would become nodes
   ansible.builtin.debug:
     msg: "{{ haven_new | join(', ') }} would become part of {{ haven_cluster }}"
   changed_when: true
@@ -43,7 +43,7 @@
       failed_when: false
       no_log: true # the file may have passwords
 
-    - name: Say what changes
+    - name: Report the changes
       ansible.builtin.debug:
         msg: "{{ haven_result.stdout_lines + haven_result.stderr_lines }}"
       when: haven_result.rc == 2 and haven_result.stdout | length > 0

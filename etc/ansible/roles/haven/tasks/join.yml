@@ -1,7 +1,7 @@
 # The key goes from node to node. Only a token, which works once, passes the control machine.
 # A machine with the name of a dead node replaces it.
 
-- name: Make a token for {{ haven_guest }}
+- name: Create a token for {{ haven_guest }}
   ansible.builtin.command: haven --json invite {{ '--witness' if hostvars[haven_guest].haven_votes_only else '' }}
   register: haven_invitation
   failed_when: false

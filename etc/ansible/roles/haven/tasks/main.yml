@@ -10,21 +10,21 @@
     get_checksum: false
     get_mime: false
     get_attributes: false
-  loop: [key, unfinished] # an init or join that was cut off leaves the second one
+  loop: [key, unfinished] # an init or join that was interrupted leaves the second one
   register: haven_files
 
 - name: Note whether this machine is a node
   ansible.builtin.set_fact:
     haven_is_node: "{{ haven_files.results[0].stat.exists and not haven_files.results[1].stat.exists }}"
 
-- name: Let the daemon of a node run
+- name: Ensure that havend is running
   ansible.builtin.systemd:
     name: havend
     enabled: true
     state: started
   when: haven_is_node
 
-- name: Sort the machines
+- name: Group the hosts by membership
   ansible.builtin.set_fact:
     haven_old: "{{ machines | selectattr('haven_is_node') | map(attribute='inventory_hostname') | list }}"
     haven_new: "{{ machines | rejectattr('haven_is_node') | map(attribute='inventory_hostname') | list }}"
@@ -33,20 +33,20 @@
   vars:
     machines: "{{ groups[haven_group] | select('in', ansible_play_batch) | map('extract', hostvars) | list }}"
 
-- name: Choose the node that gives the orders
+- name: Choose the node that runs the commands
   ansible.builtin.set_fact:
     haven_leader: >-
       {{ (haven_old or haven_new) | map('extract', hostvars) | rejectattr('haven_votes_only')
          | map(attribute='inventory_hostname') | first | default('') }}
 
-# A machine that the play leaves out, or has lost, may have the cluster.
+# A host that is excluded from the play, or unreachable, may already run the cluster.
 - name: Make sure that no second cluster is created
   ansible.builtin.assert:
     that:
       - haven_leader | length > 0
       - haven_old | length > 0 or haven_new | length == groups[haven_group] | length
     fail_msg: >-
-      The play must reach a node of the cluster that is no witness or, for a new cluster, all machines
+      The play must reach a node of the cluster that is not a witness or, for a new cluster, all machines
       of the group {{ haven_group }} at once. Run it without --limit and serial.
     quiet: true
 
