@@ -167,7 +167,7 @@ func (reg *Registry) fallbackTiming(r *config.Resource) (Timing, []Problem) {
 	if known || !usesDefaults {
 		return t, nil
 	}
-	text := fmt.Sprintf("the meta-data of %s is not known here: if this node applies the configuration, "+
+	text := fmt.Sprintf("the meta-data of %s is not available on this node: if this node applies the configuration, "+
 		"the defaults are start = %q, stop = %q, monitor = { interval = %q, timeout = %q } on all nodes",
 		r.Agent, config.FormatDuration(t.Start), config.FormatDuration(t.Stop), config.FormatDuration(t.Interval), config.FormatDuration(t.Monitor))
 	return t, []Problem{{Warning: true, Text: text}}

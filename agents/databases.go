@@ -44,10 +44,11 @@ func localDataWarning(g *config.Group, i int) string {
 		return ""
 	}
 
-	fix := "put the storage with its data before it"
+	fix := "put the storage that holds its data before it"
 	if replacement := knownDatabases[known].replacement; replacement != "" {
-		fix = fmt.Sprintf("write %s in its place, which replicates it (/usr/share/doc/haven/reference/databases.md), or %s",
+		fix = fmt.Sprintf("use %s instead, which replicates it (/usr/share/doc/haven/reference/databases.md), or %s",
 			strings.Replace(replacement, "%s", name, 1), fix)
 	}
-	return "it is a database, and nothing before it in the line brings its data along: after a failover it serves whatever the other node has; " + fix
+	return "this is a database, but no resource before it in the line provides its data, " +
+		"so after a failover it serves whatever data the other node has; " + fix
 }

@@ -9,10 +9,10 @@ import (
 
 func TestStrandedData(t *testing.T) {
 	for line, want := range map[string]string{
-		"10.0.0.100 mariadb":                         "write primary::mariadb in its place",
-		"systemd:postgresql@15-main.service":         "write primary::postgresql@15-main in",
-		"ocf:heartbeat:pgsql":                        "write primary::postgresql@VERSION-main in",
-		"lsb:redis-server":                           "write primary::redis-server in",
+		"10.0.0.100 mariadb":                         "use primary::mariadb instead",
+		"systemd:postgresql@15-main.service":         "use primary::postgresql@15-main instead",
+		"ocf:heartbeat:pgsql":                        "use primary::postgresql@VERSION-main instead",
+		"lsb:redis-server":                           "use primary::redis-server instead",
 		"mongod":                                     "has; put the storage",
 		"drbddisk::r0 Filesystem::/dev/drbd0 mysql":  "",
 		"srv-db.mount mysql":                         "",

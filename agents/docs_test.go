@@ -35,7 +35,7 @@ func TestDocumentation(t *testing.T) {
 			if p.Warning && (p.MissingPrerequisite || name == "drbddisk" || name == "ldirectord" || name == "ipvs") {
 				continue // the reader supplies the program, the kernel, drbd.conf and ldirectord.cf
 			}
-			if p.Warning && name == "realserver" && strings.Contains(p.Text, "no address of the group is") {
+			if p.Warning && name == "realserver" && strings.Contains(p.Text, "is not a virtual IP of the group") {
 				continue // the word stands alone here
 			}
 			t.Errorf("%s: %v", word, p)

@@ -41,9 +41,10 @@ func TestFindOCF(t *testing.T) {
 		"Xinetd":              "heartbeat " + n.first + "/Xinetd Xinetd", // its own script comes first
 		"mysql":               "an OCF agent needs its full name: ocf:heartbeat:mysql",
 		"thing":               "an OCF agent needs its full name: ocf:acme:thing",
-		"portblock":           "heartbeat's script of that name called an OCF agent: agent \"ocf:heartbeat:portblock\": no such agent: it is not on this node",
+		"portblock": "Heartbeat's script of this name is a wrapper for an OCF agent: agent \"ocf:heartbeat:portblock\": " +
+			"no such agent: not installed on this node",
 		"SendArp": "this version has no native SendArp agent, and there is no script of that name in " +
-			n.first + ", " + n.second + " or " + n.init + "; heartbeat's script",
+			n.first + ", " + n.second + " or " + n.init + "; Heartbeat's script",
 		"exportfs":            "write nfs::DIRECTORY::CLIENTS",
 		"DRBD":                "write drbddisk::RESOURCE",
 		"galera":              "no such agent",

@@ -231,7 +231,7 @@ func (r *Registry) findScript(name string, dirs []string) (Found, error) {
 		}
 		return Found{Agent: r.options.Script(path, kind), Kind: kind, Path: path}, nil
 	}
-	text := "it is not native and not in " + strings.Join(dirs, ", ")
+	text := "it is not a native agent, and was not found in " + strings.Join(dirs, ", ")
 	if len(unusable) > 0 {
 		text += " (" + strings.Join(unusable, "; ") + ")"
 	}

@@ -80,14 +80,14 @@ func TestFind(t *testing.T) {
 		{name: "ngnix", absent: true, wrong: "did you mean nginx?"},
 		{name: "plain", absent: true, wrong: "plain is not executable: chmod +x"},
 		{name: "dir", absent: true, wrong: "dir is not a regular file"},
-		{name: "nowhere", absent: true, wrong: `not native and not in ` + n.first + ", " + n.second + ", " + n.init},
+		{name: "nowhere", absent: true, wrong: `not a native agent, and was not found in ` + n.first + ", " + n.second + ", " + n.init},
 		{name: "Filesystem", kind: agents.Native, found: "Filesystem"},
 		{name: "Route", absent: true, wrong: "this version has no native Route agent"},
-		{name: "systemd:nginx", absent: true, wrong: "no such agent: systemd is not on this node"},
-		{name: "ocf:heartbeat:mysql", absent: true, wrong: "it is not on this node"},
+		{name: "systemd:nginx", absent: true, wrong: "no such agent: systemd is not running on this node"},
+		{name: "ocf:heartbeat:mysql", absent: true, wrong: "not installed on this node"},
 		{name: "../init.d/nginx", wrong: "not a valid script name"},
 		{name: "lsb:../x", wrong: "not a valid script name"},
-		{name: "lsb:nowhere", absent: true, wrong: "not in " + n.init},
+		{name: "lsb:nowhere", absent: true, wrong: "not found in " + n.init},
 		{name: "", wrong: "not a valid script name"},
 	} {
 		info, err := reg.Info(c.name)
@@ -301,7 +301,7 @@ func TestCompleteRefuses(t *testing.T) {
 		{config.Resource{Agent: "exec", Args: []string{"/bin/sleep"}, Params: map[string]string{"command": "x"}}, "both"},
 		{config.Resource{Agent: "exec", Params: map[string]string{"command": "x", "chek": "y"}}, `chek = "y": unknown parameter`},
 		{config.Resource{Agent: "exec", Params: map[string]string{"command": "x", "settle": "soon"}}, `settle = "soon"`},
-		{config.Resource{Agent: "Delay", Args: []string{"soon"}}, "want seconds"},
+		{config.Resource{Agent: "Delay", Args: []string{"soon"}}, "expected seconds"},
 		{config.Resource{Agent: "Delay", Args: []string{"1", "2", "3", "4"}}, "at most three"},
 	} {
 		c.r.Name, c.r.Line = "x", 7

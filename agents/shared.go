@@ -55,8 +55,9 @@ func (reg *Registry) sharedResources(c *config.Cluster) []Problem {
 
 			other := earlier[i]
 			p := Problem{Group: g.Name, Resource: r.Name, Line: r.Line, Warning: true}
-			p.Text = fmt.Sprintf("it is in group %s too: if both groups are on one node, stopping one also stops it for the other; "+
-				"let both groups need a check of it instead ([checks.NAME] with unit and everywhere = true)", other.group.Name)
+			p.Text = fmt.Sprintf("it is also in group %s: if both groups are on one node, "+
+				"stopping one also stops it for the other; make both groups depend on a check of it instead "+
+				"([checks.NAME] with unit and everywhere = true)", other.group.Name)
 			if r.Exclusive {
 				p.Warning = reg.options.Lenient || reg.options.Witness
 				p.Text = fmt.Sprintf("it is the same storage as %s/%s: put it and everything that uses it in one group",

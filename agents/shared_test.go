@@ -27,10 +27,10 @@ func TestShared(t *testing.T) {
 		warning  bool
 	}{
 		{"nginx", "lvsDR", "n1 n2", "", false},
-		{"nginx", "nginx", "n1 n2", "ftp/nginx: it is in group web too", true},
-		{"nginx", "www", "n2 n3", "ftp/www: it is in group web too", true},
+		{"nginx", "nginx", "n1 n2", "ftp/nginx: it is also in group web:", true},
+		{"nginx", "www", "n2 n3", "ftp/www: it is also in group web:", true},
 		{"nginx", "nginx", "n3 n4", "", false}, // never on one node
-		{"nosuch", "nosuch", "n1 n2", "ftp/nosuch: it is in group web too", true},
+		{"nosuch", "nosuch", "n1 n2", "ftp/nosuch: it is also in group web:", true},
 		{"lvsDR::a", "lvsDR::b", "n1 n2", "", false},
 		{"MailTo::root", "MailTo::root", "n1 n2", "", false},
 		{"Delay::1", "Delay::1", "n1 n2", "", false},
@@ -46,7 +46,7 @@ func TestShared(t *testing.T) {
 			var got []agents.Problem
 			for _, p := range agents.Complete(&config.Cluster{Groups: []config.Group{of("web", c.web, "n1 n2"), of("ftp", c.ftp, c.nodes)}},
 				n.registry(false)) {
-				if strings.Contains(p.Text, "it is in group") || strings.Contains(p.Text, "the same storage") {
+				if strings.Contains(p.Text, "it is also in group") || strings.Contains(p.Text, "the same storage") {
 					got = append(got, p)
 				}
 			}

@@ -16,7 +16,7 @@ const (
 )
 
 // errResponseTooLarge aborts an answer that exceeds maxResponseBytes.
-var errResponseTooLarge = errors.New("the server has sent more than 1 MiB and did not stop")
+var errResponseTooLarge = errors.New("the server's response exceeds 1 MiB")
 
 // dial connects to a target over TCP. The connection has the deadline of ctx, and
 // reading from it fails after maxResponseBytes bytes: a hostile server can only

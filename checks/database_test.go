@@ -60,23 +60,23 @@ func TestMySQL(t *testing.T) {
 		{"no login, access denied", config.HealthCheck{}, serveMySQL(denied), ""},
 		{"no login, access granted", config.HealthCheck{}, serveMySQL(ok), ""},
 		{"login", config.HealthCheck{Login: "joe", Password: "x"}, serveMySQL(ok), ""},
-		{"login denied", config.HealthCheck{Login: "joe", Password: "x"}, serveMySQL(denied), `the login of joe: error 1045: "Access denied for user 'haven'"`},
+		{"login denied", config.HealthCheck{Login: "joe", Password: "x"}, serveMySQL(denied), `login as joe: error 1045: "Access denied for user 'haven'"`},
 		{"server is full", config.HealthCheck{}, func(conn net.Conn) {
 			conn.Write(mysqlPacket(0, "\xff\x10\x04Too many connections"))
-		}, `the login of haven: error 1040: "Too many connections"`},
+		}, `login as haven: error 1040: "Too many connections"`},
 		{"node is blocked", config.HealthCheck{}, func(conn net.Conn) {
 			conn.Write(mysqlPacket(0, "\xff\x69\x04Host '10.0.0.1' is blocked"))
-		}, `the login of haven: error 1129: "Host '10.0.0.1' is blocked"`},
+		}, `login as haven: error 1129: "Host '10.0.0.1' is blocked"`},
 		{"node is not allowed", config.HealthCheck{}, func(conn net.Conn) {
 			conn.Write(mysqlPacket(0, "\xff\x6a\x04Host '10.0.0.1' is not allowed to connect"))
 		}, ""},
-		{"hangs up", config.HealthCheck{}, func(conn net.Conn) { conn.Write(mysqlGreeting[:20]) }, "the server has closed the connection"},
+		{"hangs up", config.HealthCheck{}, func(conn net.Conn) { conn.Write(mysqlGreeting[:20]) }, "connection closed by the server"},
 		{"something else", config.HealthCheck{}, func(conn net.Conn) { io.WriteString(conn, "220 smtp\r\n") },
 			"the server announces a packet of 3158578 bytes: it does not speak the protocol of MySQL, or the check's query returns too much data"},
 		{"malformed greeting", config.HealthCheck{}, func(conn net.Conn) { conn.Write(mysqlPacket(9, "senseless")) },
 			"the server does not speak the protocol of MySQL"},
 		{"no TLS", config.HealthCheck{Verify: true}, serveMySQL(ok), "TLS requested but server does not support TLS"},
-		{"silent", config.HealthCheck{Timeout: 100 * time.Millisecond}, func(conn net.Conn) { io.Copy(io.Discard, conn) }, "no answer in time"},
+		{"silent", config.HealthCheck{Timeout: 100 * time.Millisecond}, func(conn net.Conn) { io.Copy(io.Discard, conn) }, "timed out"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -159,18 +159,18 @@ func TestPgSQL(t *testing.T) {
 		{"no such database", config.HealthCheck{}, servePg(t, 'N', refuse("3D000")), ""},
 		{"starts", config.HealthCheck{}, servePg(t, 'N', refuse("57P03")), `the server refuses connections: 57P03 "because"`},
 		{"is full", config.HealthCheck{}, servePg(t, 'N', refuse("53300")), `the server refuses connections: 53300 "because"`},
-		{"login refused", query, servePg(t, 'N', refuse("28P01")), `the login of joe: FATAL 28P01 "because"`},
+		{"login refused", query, servePg(t, 'N', refuse("28P01")), `login as joe: FATAL 28P01 "because"`},
 		{"query", query, servePg(t, 'N', enter), ""},
 		{"second row", with(query, "", "^2\ttwo$"), servePg(t, 'N', enter), ""},
 		{"NULL", with(query, "NULL", ""), servePg(t, 'N', enter), ""},
 		{"no row fits", with(query, "three", ""), servePg(t, 'N', enter),
-			`none of the 2 rows is what is expected: the first "1\tNULL" does not contain "three"`},
-		{"no TLS", config.HealthCheck{Verify: true}, servePg(t, 'N', refuse("28000")), "verify: the server does not speak TLS"},
+			`none of the 2 rows matches: the first "1\tNULL" does not contain "three"`},
+		{"no TLS", config.HealthCheck{Verify: true}, servePg(t, 'N', refuse("28000")), "verify: the server does not support TLS"},
 		{"something else", config.HealthCheck{Login: "x"}, func(conn net.Conn) { io.WriteString(conn, "220 smtp\r\n") },
-			`the server answers the TLS request with '2', not S or N: it does not speak the protocol of PostgreSQL`},
+			`the server answered the TLS request with '2', not S or N: it does not speak the protocol of PostgreSQL`},
 		{"something else without a login", config.HealthCheck{}, func(conn net.Conn) { act(t, conn, "S: 220 smtp\nclose") }, ""},
 		{"silent", config.HealthCheck{Timeout: 100 * time.Millisecond},
-			func(conn net.Conn) { io.Copy(io.Discard, conn) }, "the answer to the startup message: no answer in time"},
+			func(conn net.Conn) { io.Copy(io.Discard, conn) }, "the answer to the startup message: timed out"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -394,7 +394,7 @@ func TestRealMariaDB(t *testing.T) {
 		"create database shop;", "create table shop.t (n int, s varchar(9));", "insert into shop.t values (1, null), (2, 'two');",
 		"create user joe@'%' identified by 's3cret';", "grant select on shop.* to joe@'%';",
 	}, "--max-connect-errors=3")
-	databaseChecks(t, config.CheckMySQL, to, `the login of joe: error 1045: "Access denied for user 'joe'@'`)
+	databaseChecks(t, config.CheckMySQL, to, `login as joe: error 1045: "Access denied for user 'joe'@'`)
 	// MariaDB never blocks loopback clients, so use the node's own address.
 	if own := ownAddress(); own.IsValid() {
 		for range 10 {
@@ -449,7 +449,7 @@ func TestRealPostgreSQL(t *testing.T) {
 	}
 	databaseServer(t, "ready to accept connections", bin+"postgres", "-D", dir+"/data", "-c",
 		"listen_addresses=127.0.0.1", "-c", "unix_socket_directories=", "-p", fmt.Sprint(to.Port()))
-	databaseChecks(t, config.CheckPgSQL, to, `the login of joe: FATAL 28P01 "password authentication failed for user \"joe\""`)
+	databaseChecks(t, config.CheckPgSQL, to, `login as joe: FATAL 28P01 "password authentication failed for user \"joe\""`)
 }
 
 // databaseChecks runs the cases that MariaDB and PostgreSQL share.
@@ -464,7 +464,7 @@ func databaseChecks(t *testing.T, kind config.CheckType, to netip.AddrPort, deni
 		{"select n, s from t order by n", "^2\ttwo$", ""},
 		{"select n, s from t order by n", "^1\tNULL$", ""},
 		{"select n from t where n = 1", "2", `the row "1" does not match "2"`},
-		{"select n from t where n = 3", "", "the query has no rows"},
+		{"select n from t where n = 3", "", "the query returned no rows"},
 	} {
 		check := login
 		check.Send, check.Match = c.send, c.match

@@ -144,10 +144,11 @@ func TestDialogues(t *testing.T) {
 		{"smtp busy", config.HealthCheck{Type: "smtp"}, "S: 421 too busy", `the greeting is "421 too busy", not 220`},
 		{"smtp refuses HELO", config.HealthCheck{Type: "smtp"}, "S: 220 mail\nC: HELO [127.0.0.1]\nS: 550-who\nS: 550 are you",
 			`the answer to HELO [127.0.0.1] is "550-who", not 250`},
-		{"smtp is something else", config.HealthCheck{Type: "smtp"}, "S: SSH-2.0-OpenSSH", `the greeting is "SSH-2.0-OpenSSH", not a reply of this protocol`},
-		{"smtp hangs up", config.HealthCheck{Type: "smtp"}, "S: 220-mail\nclose", "waiting for the rest of the greeting: the server has closed the connection"},
+		{"smtp is something else", config.HealthCheck{Type: "smtp"}, "S: SSH-2.0-OpenSSH",
+			`the greeting is "SSH-2.0-OpenSSH", not a valid reply in this protocol`},
+		{"smtp hangs up", config.HealthCheck{Type: "smtp"}, "S: 220-mail\nclose", "waiting for the rest of the greeting: connection closed by the server"},
 		{"smtp resets", config.HealthCheck{Type: "smtp"}, "S: 220 mail\nC: HELO [127.0.0.1]\nreset",
-			"waiting for the answer to HELO [127.0.0.1]: the server has reset the connection"},
+			"waiting for the answer to HELO [127.0.0.1]: connection reset by the server"},
 
 		{"pop", config.HealthCheck{Type: "pop"}, "S: +OK ready\nC: QUIT", ""},
 		{"pop bare", config.HealthCheck{Type: "pop"}, "S: +OK\nC: QUIT", ""},
@@ -181,10 +182,10 @@ func TestDialogues(t *testing.T) {
 			"S: 220 ftp\nC: USER anonymous\nS: 230 in\nC: TYPE I\nS: 500 no", `the answer to TYPE I is "500 no", not 200`},
 		{"ftp no passive mode", config.HealthCheck{Type: "ftp", Send: "x"},
 			"S: 220 ftp\nC: USER anonymous\nS: 230 in\nC: TYPE I\nS: 200 ok\nC: EPSV\nS: 500 no\nC: PASV\nS: 425 no",
-			`the answer to PASV is "425 no": no port is in it`},
+			`the answer to PASV is "425 no": it contains no port`},
 		{"ftp invalid port", config.HealthCheck{Type: "ftp", Send: "x"},
 			"S: 220 ftp\nC: USER anonymous\nS: 230 in\nC: TYPE I\nS: 200 ok\nC: EPSV\nS: 229 (|||70000|)",
-			`the answer to EPSV is "229 (|||70000|)": no port is in it`},
+			`the answer to EPSV is "229 (|||70000|)": it contains no port`},
 
 		{"redis", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: +PONG", ""},
 		{"redis login", config.HealthCheck{Type: "redis", Password: "x"}, "C: *2\nC: $4\nC: AUTH\nC: $1\nC: x\nS: +OK\nC: *1\nC: $4\nC: PING\nS: +PONG", ""},
@@ -207,7 +208,7 @@ func TestDialogues(t *testing.T) {
 		{"simpletcp goes on", config.HealthCheck{Type: "simpletcp", Match: "(?m)^two$"},
 			"S: one\nS: two\nS: three", `"one\r\ntwo\r\nthree" does not match "(?m)^two$"`},
 		{"simpletcp other", config.HealthCheck{Type: "simpletcp", Expect: "x"}, "S: abc", `"abc" does not contain "x"`},
-		{"simpletcp nothing", config.HealthCheck{Type: "simpletcp"}, "close", "waiting for an answer: the server has closed the connection"},
+		{"simpletcp nothing", config.HealthCheck{Type: "simpletcp"}, "close", "waiting for an answer: connection closed by the server"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -273,7 +274,7 @@ func TestFTPFetches(t *testing.T) {
 		{"EPSV", "epsv", "all is well\n", ""},
 		{"PASV", "pasv", "all is well\n", ""},
 		{"other content", "epsv", "nothing is well\n", `the file status: "nothing is well" does not contain "all is"`},
-		{"too long", "epsv", strings.Repeat("all is well\n", 100000), "the file status has more than 1 MiB: a check needs a small one"},
+		{"too long", "epsv", strings.Repeat("all is well\n", 100000), "the file status exceeds 1 MiB: use a small file for the check"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -328,7 +329,7 @@ func TestSecretFiles(t *testing.T) {
 	}
 	want <- ""
 	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckPOP, Login: "joe", Password: "x\r\nDELE 1"}),
-		"nothing was sent: there is a line end in the login, the password or what is to be sent")
+		"nothing was sent: the login, password or send value contains a line break")
 	to = listen(t, func(net.Conn) {})
 	for _, c := range []struct {
 		text   string
@@ -339,7 +340,7 @@ func TestSecretFiles(t *testing.T) {
 		{"x\r\nDELE 1\n", 0o600, "read " + file + ": it has more than one line"},
 	} {
 		write(c.text, c.mode)
-		wantResult(t, once(t, to, check), "not asked: the secret cannot be read: "+c.reason)
+		wantResult(t, once(t, to, check), "request not sent: cannot read the secret: "+c.reason)
 	}
 }
 
@@ -350,19 +351,19 @@ func TestInvalidChecks(t *testing.T) {
 		check config.HealthCheck
 		want  string
 	}{
-		{config.HealthCheck{Type: "smtp", Verify: true}, "verify: the smtp check does not speak TLS, so there is no certificate"},
+		{config.HealthCheck{Type: "smtp", Verify: true}, "verify: the smtp check does not use TLS, so there is no certificate"},
 		{config.HealthCheck{Type: "dns", Record: "B"}, `record "B" is not a DNS record type such as A, AAAA, PTR, SOA, NS, MX, TXT or SRV`},
 		{config.HealthCheck{Type: "dns", Send: "a..b"}, `send "a..b" is not a DNS name`},
 		{config.HealthCheck{Type: "dns", Match: "("}, "match \"(\" is not a regular expression: error parsing regexp: missing closing ): `(`"},
 		{config.HealthCheck{Type: "radius", Login: "x"}, "the radius check needs the secret it shares with the server: secret or secret_file"},
-		{config.HealthCheck{Type: "sip", Send: "OPTIONS"}, `send "OPTIONS": a sip check sends OPTIONS over udp or tcp, and send says over which`},
+		{config.HealthCheck{Type: "sip", Send: "OPTIONS"}, `send "OPTIONS": for a sip check, send selects the transport, udp or tcp`},
 		{config.HealthCheck{Type: "sip", Login: "a\r\nb"}, `"a\r\nb" cannot be part of a SIP address`},
 		{config.HealthCheck{Type: "mysql", Send: "select 1"}, "the mysql check has a query (send) but no login"},
-		{config.HealthCheck{Type: "pgsql", Login: "x", Expect: "1"}, "expect and match of a pgsql check are about the rows of a query: name it in send"},
-		{config.HealthCheck{Type: "ldap", Login: "cn=x"}, "the ldap check has a login without a password: password or password_file"},
-		{config.HealthCheck{Type: "ldap", Expect: "x"}, "expect and match of an ldap check are about the DN of an entry: name it in send"},
-		{config.HealthCheck{Type: "ftp", Expect: "x"}, "expect and match of an ftp check are about a file: name it in send"},
-		{config.HealthCheck{Type: "redis", Expect: "x"}, "expect and match of a redis check are about the answer to a command: name it in send"},
+		{config.HealthCheck{Type: "pgsql", Login: "x", Expect: "1"}, "expect and match of a pgsql check apply to the rows of a query: name it in send"},
+		{config.HealthCheck{Type: "ldap", Login: "cn=x"}, "the ldap check has a login but no password: set password or password_file"},
+		{config.HealthCheck{Type: "ldap", Expect: "x"}, "expect and match of an ldap check apply to the DN of an entry: name it in send"},
+		{config.HealthCheck{Type: "ftp", Expect: "x"}, "expect and match of an ftp check apply to a file: name it in send"},
+		{config.HealthCheck{Type: "redis", Expect: "x"}, "expect and match of a redis check apply to the answer to a command: name it in send"},
 	} {
 		_, err := Prepare(Target{Server: netip.MustParseAddrPort("127.0.0.1:9"), Check: c.check}, Options{})
 		if err == nil || err.Error() != c.want {

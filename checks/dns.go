@@ -82,7 +82,7 @@ func (p *dnsProbe) Probe(ctx context.Context) Result {
 	if err == nil && answer.Truncated {
 		answer, err = p.exchange(ctx, "tcp", q)
 		if err != nil {
-			err = stepError("asked again over TCP, because the answer was truncated", err)
+			err = stepError("retried over TCP because the answer was truncated", err)
 		}
 	}
 	if err != nil {
@@ -144,11 +144,11 @@ func parseDNSResponse(q *dns.Msg, b []byte) (*dns.Msg, error) {
 	case a.Id != q.Id:
 		return nil, errors.New("a packet whose ID does not match the query")
 	case !a.Response:
-		return nil, errors.New("a packet that is a question")
+		return nil, errors.New("a packet that is a query, not a response")
 	case len(a.Question) == 0 && a.Rcode != dns.RcodeSuccess:
 		return a, nil // a server that could not read the question does not repeat it
 	case len(a.Question) != 1 || a.Question[0].Qtype != q.Question[0].Qtype || !strings.EqualFold(a.Question[0].Name, q.Question[0].Name):
-		return nil, errors.New("a packet that answers another question")
+		return nil, errors.New("a response to a different query")
 	}
 	return a, nil
 }
@@ -177,7 +177,7 @@ func (p *dnsProbe) validate(a *dns.Msg) error {
 		return errors.New("answered without such a record")
 	}
 	slices.Sort(found) // servers rotate records; keep the reason stable
-	return fmt.Errorf("answered %s, which is not what is expected", excerpt([]byte(strings.Join(found, ", "))))
+	return fmt.Errorf("returned the unexpected answer %s", excerpt([]byte(strings.Join(found, ", "))))
 }
 
 // matches reports whether a record matches the expectation.

@@ -86,7 +86,7 @@ func TestDNS(t *testing.T) {
 		{config.HealthCheck{Send: "www.example"}, ""},
 		{config.HealthCheck{Send: "WWW.example.", Expect: "192.0.2.1"}, ""},
 		{config.HealthCheck{Send: "www.example", Expect: "192.0.2.0"},
-			`DNS A of www.example.: answered "192.0.2.1, 192.0.2.10", which is not what is expected`},
+			`DNS A of www.example.: returned the unexpected answer "192.0.2.1, 192.0.2.10"`},
 		{config.HealthCheck{Send: "www.example", Match: `\.1\d$`}, ""},
 		{config.HealthCheck{Send: "www.example", Record: "aaaa", Expect: "2001:DB8:0::1"}, ""},
 		{config.HealthCheck{Send: "short.example", Record: "AAAA"}, "DNS AAAA of short.example.: answered without such a record"},
@@ -96,9 +96,9 @@ func TestDNS(t *testing.T) {
 		{config.HealthCheck{Send: "none.example"}, "DNS A of none.example.: answered NXDOMAIN"},
 		{config.HealthCheck{Send: "broken.example"}, "DNS A of broken.example.: answered SERVFAIL"},
 		{config.HealthCheck{Send: "strange.example", Timeout: time.Second},
-			"DNS A of strange.example.: no answer in time, only unrelated packets: a packet that answers another question"},
+			"DNS A of strange.example.: timed out, only unrelated packets: a response to a different query"},
 		{config.HealthCheck{Send: "late.example", Timeout: time.Second},
-			"DNS A of late.example.: no answer in time, only unrelated packets: a packet whose ID does not match the query"},
+			"DNS A of late.example.: timed out, only unrelated packets: a packet whose ID does not match the query"},
 	} {
 		c.check.Type = config.CheckDNS
 		wantResult(t, once(t, to, c.check), c.reason)

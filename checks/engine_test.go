@@ -224,7 +224,7 @@ func TestHangingServerLosesNoInterval(t *testing.T) {
 				return passed()
 			}
 			<-ctx.Done()
-			return failed("no answer in time")
+			return failed("timed out")
 		})
 		e := s.engine(Options{})
 		defer e.Close()
@@ -413,7 +413,7 @@ func TestAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFixture(func(ctx context.Context, _ netip.AddrPort, _ int) Result {
 			<-ctx.Done()
-			return failed("no answer in time")
+			return failed("timed out")
 		})
 		e := s.engine(Options{MaxConcurrent: 4})
 		defer e.Close()

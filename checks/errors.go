@@ -19,21 +19,21 @@ func describeError(err error) string {
 	case err == nil:
 		return ""
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return "no answer in time"
+		return "timed out"
 	case errors.Is(err, context.Canceled):
-		return "the check was ended"
+		return "the check was canceled"
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "connection refused"
 	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
-		return "the server has reset the connection"
+		return "connection reset by the server"
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
 		return "no route to the server"
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return "the address the check comes from is not on this node, or its ports are used up"
+		return "the check's source address is not on this node, or has no free ports"
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
 		return "this node has no file descriptors left for the check"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return "the server has closed the connection"
+		return "connection closed by the server"
 	case errors.As(err, &opErr) && opErr.Err != nil:
 		return fmt.Sprintf("%s: %s", opErr.Op, opErr.Err)
 	}

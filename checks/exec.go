@@ -27,7 +27,7 @@ func prepareExec(t Target, o Options) (Probe, error) {
 		return nil, errors.New("the exec check has no command")
 	}
 	if !filepath.IsAbs(c.Command[0]) {
-		return nil, fmt.Errorf("the exec check's program is %q: give its absolute path", c.Command[0])
+		return nil, fmt.Errorf("the exec check's executable is %q: use an absolute path", c.Command[0])
 	}
 	if o.Programs == nil {
 		return nil, errors.New("this check has no runner for programs")
@@ -68,7 +68,7 @@ func prepareExec(t Target, o Options) (Probe, error) {
 	case config.ConventionLdirectord:
 		p.command.Args = append(p.command.Args, virtual, virtualPort, server.String(), strconv.Itoa(port))
 	default:
-		return nil, fmt.Errorf("convention %q is none of %s, %s and %s",
+		return nil, fmt.Errorf("convention %q is not one of %s, %s or %s",
 			c.Convention, config.ConventionPlain, config.ConventionLdirectord, config.ConventionKeepalived)
 	}
 	return p, nil
@@ -80,7 +80,7 @@ func (p *execProbe) Probe(ctx context.Context) Result {
 	noteError(ctx, err)
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return failed("%s has not ended in time and was killed", name)
+		return failed("%s timed out and was killed", name)
 	case err != nil:
 		return failed("%s: %v", p.command.Path, err)
 	case out.Exit == 0:
@@ -92,9 +92,9 @@ func (p *execProbe) Probe(ctx context.Context) Result {
 	case p.setsWeight && out.Exit >= 2 && out.Exit <= 255 && !out.Killed:
 		return Result{OK: true, Reason: out.Tail(), Weight: out.Exit - 2}
 	}
-	reason := fmt.Sprintf("%s ended with %d", name, out.Exit)
+	reason := fmt.Sprintf("%s exited with code %d", name, out.Exit)
 	if out.Killed {
-		reason = fmt.Sprintf("%s was ended by signal %d", name, out.Exit-128)
+		reason = fmt.Sprintf("%s was killed by signal %d", name, out.Exit-128)
 	}
 	if tail := out.Tail(); tail != "" {
 		reason += ": " + tail

@@ -74,19 +74,19 @@ func TestExecResults(t *testing.T) {
 		want       Result
 	}{
 		{"", process.Output{}, passed()},
-		{"", process.Output{Exit: 1, All: "no\nroom\n"}, failed("check ended with 1: no | room")},
-		{"", process.Output{Exit: 7}, failed("check ended with 7")},
+		{"", process.Output{Exit: 1, All: "no\nroom\n"}, failed("check exited with code 1: no | room")},
+		{"", process.Output{Exit: 7}, failed("check exited with code 7")},
 		{"", process.Output{Exit: 127, All: "haven: run it"}, failed("/usr/bin/check cannot be run (127): haven: run it")},
-		{"", process.Output{Exit: 137, Killed: true}, failed("check was ended by signal 9")},
-		{config.ConventionLdirectord, process.Output{Exit: 2}, failed("check ended with 2")},
+		{"", process.Output{Exit: 137, Killed: true}, failed("check was killed by signal 9")},
+		{config.ConventionLdirectord, process.Output{Exit: 2}, failed("check exited with code 2")},
 		{config.ConventionKeepalived, process.Output{}, passed()},
-		{config.ConventionKeepalived, process.Output{Exit: 1}, failed("check ended with 1")},
+		{config.ConventionKeepalived, process.Output{Exit: 1}, failed("check exited with code 1")},
 		{config.ConventionKeepalived, process.Output{Exit: 2}, Result{OK: true, Weight: 0}},
 		{config.ConventionKeepalived, process.Output{Exit: 255}, Result{OK: true, Weight: 253}},
 		{config.ConventionKeepalived, process.Output{Exit: 137}, Result{OK: true, Weight: 135}},
-		{config.ConventionKeepalived, process.Output{Exit: 137, Killed: true}, failed("check was ended by signal 9")},
+		{config.ConventionKeepalived, process.Output{Exit: 137, Killed: true}, failed("check was killed by signal 9")},
 		{config.ConventionKeepalived, process.Output{Exit: 126}, failed("/usr/bin/check cannot be run (126): ")},
-		{config.ConventionKeepalived, process.Output{Exit: -1}, failed("check ended with -1")},
+		{config.ConventionKeepalived, process.Output{Exit: -1}, failed("check exited with code -1")},
 	} {
 		c := config.HealthCheck{Type: config.CheckExec, Command: []string{"/usr/bin/check"}, Convention: test.convention}
 		v := runExec(t, Target{Server: netip.MustParseAddrPort("10.0.0.1:80"), Check: c},
@@ -99,7 +99,7 @@ func TestExecResults(t *testing.T) {
 	wantResult(t, runExec(t, target, func(ctx context.Context, _ process.Command) (process.Output, error) {
 		<-ctx.Done()
 		return process.Output{}, context.Cause(ctx)
-	}), "check has not ended in time and was killed")
+	}), "check timed out and was killed")
 	wantResult(t, runExec(t, target, func(context.Context, process.Command) (process.Output, error) {
 		return process.Output{}, errors.New("no such user nobody")
 	}), "/usr/bin/check: no such user nobody")
@@ -107,9 +107,9 @@ func TestExecResults(t *testing.T) {
 
 func TestInvalidExecChecks(t *testing.T) {
 	for want, c := range map[string]config.HealthCheck{
-		"has no command":                  {},
-		`"check": give its absolute path`: {Command: []string{"check"}},
-		`convention "monit" is no`:        {Command: []string{"/bin/check"}, Convention: "monit"},
+		"has no command":                {},
+		`"check": use an absolute path`: {Command: []string{"check"}},
+		`convention "monit" is no`:      {Command: []string{"/bin/check"}, Convention: "monit"},
 	} {
 		c.Type = config.CheckExec
 		if _, err := Prepare(Target{Check: c}, Options{Programs: programs(nil)}); err == nil || !strings.Contains(err.Error(), want) {

@@ -34,7 +34,7 @@ func prepareFTP(t Target, _ Options) (Probe, error) {
 		return nil, err
 	}
 	if !m.empty() && t.Check.Send == "" {
-		return nil, errors.New("expect and match of an ftp check are about a file: name it in send")
+		return nil, errors.New("expect and match of an ftp check apply to a file: name it in send")
 	}
 	return &ftpProbe{t, dial, m}, nil
 }
@@ -135,7 +135,7 @@ func ftpFetch(d *dialogue, file string, open func(port uint16) (net.Conn, error)
 	text, err := io.ReadAll(data)
 	switch {
 	case errors.Is(err, errResponseTooLarge):
-		return nil, fmt.Errorf("the file %s has more than 1 MiB: a check needs a small one", file)
+		return nil, fmt.Errorf("the file %s exceeds 1 MiB: use a small file for the check", file)
 	case err != nil:
 		return nil, stepError("reading the file "+file, err)
 	}
@@ -157,7 +157,7 @@ func ftpPassive(d *dialogue) (uint16, error) {
 		if port, ok := epsvPort(r.text); ok {
 			return port, nil
 		}
-		return 0, fmt.Errorf("the answer to EPSV is %s: no port is in it", excerpt([]byte(r.text)))
+		return 0, fmt.Errorf("the answer to EPSV is %s: it contains no port", excerpt([]byte(r.text)))
 	}
 	if err := d.writeLine("PASV"); err != nil {
 		return 0, err
@@ -171,7 +171,7 @@ func ftpPassive(d *dialogue) (uint16, error) {
 			return port, nil
 		}
 	}
-	return 0, fmt.Errorf("the answer to PASV is %s: no port is in it", excerpt([]byte(r.text)))
+	return 0, fmt.Errorf("the answer to PASV is %s: it contains no port", excerpt([]byte(r.text)))
 }
 
 // epsvPort returns the port of "229 … (|||6446|)"; any printable character may stand for the bar.

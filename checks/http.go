@@ -127,7 +127,7 @@ func firstPage(t Target) (page, error) {
 		g.path = "/"
 	}
 	if strings.ContainsFunc(g.path+g.host, func(r rune) bool { return r < ' ' || r == 0x7f }) {
-		return g, fmt.Errorf("the path %q or the host %q has a control character", g.path, g.host)
+		return g, fmt.Errorf("the path %q or the host %q contains a control character", g.path, g.host)
 	}
 	if strings.ContainsAny(g.host, " /") {
 		return g, fmt.Errorf("host %q is not a host name", g.host)
@@ -344,10 +344,10 @@ func openTunnel(conn net.Conn, r *bufio.Reader, g page) error {
 		return fmt.Errorf("the proxy: %s", describeError(err))
 	}
 	if response.StatusCode/100 != 2 {
-		return fmt.Errorf("the proxy answers CONNECT with status %s", formatStatus(response.StatusCode))
+		return fmt.Errorf("the proxy answered CONNECT with status %s", formatStatus(response.StatusCode))
 	}
 	if r.Buffered() > 0 {
-		return errors.New("the proxy has sent data before the request")
+		return errors.New("the proxy sent data before the request")
 	}
 	return nil
 }
@@ -394,7 +394,7 @@ func (p *httpProbe) followRedirect(ctx context.Context, from page, location stri
 	if strings.EqualFold(u.Hostname(), hostOnly(from.host)) {
 		n, err := strconv.ParseUint(port, 10, 16)
 		if err != nil || n == 0 {
-			return page{}, fmt.Errorf("port %s does not exist", port)
+			return page{}, fmt.Errorf("invalid port %s", port)
 		}
 		to.to = netip.AddrPortFrom(from.to.Addr(), uint16(n))
 		return to, nil
@@ -428,14 +428,14 @@ func hostOnly(host string) string {
 func resolve(ctx context.Context, host, port string) (netip.AddrPort, error) {
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || n == 0 {
-		return netip.AddrPort{}, fmt.Errorf("port %s does not exist", port)
+		return netip.AddrPort{}, fmt.Errorf("invalid port %s", port)
 	}
 	if a, err := netip.ParseAddr(host); err == nil {
 		return netip.AddrPortFrom(a.Unmap(), uint16(n)), nil
 	}
 	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
-		return netip.AddrPort{}, fmt.Errorf("its name is not found: %w", err)
+		return netip.AddrPort{}, fmt.Errorf("cannot resolve its name: %w", err)
 	}
 	return netip.AddrPortFrom(found[0].Unmap(), uint16(n)), nil
 }

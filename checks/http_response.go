@@ -24,7 +24,7 @@ const (
 
 var (
 	errNotHTTP       = errors.New("the server does not speak HTTP")
-	errHeaderTooLong = errors.New("the server has sent a header of more than 64 KiB")
+	errHeaderTooLong = errors.New("the server sent a header of more than 64 KiB")
 )
 
 // readResponse reads the header of the final response to a request with the given method. It
@@ -45,13 +45,13 @@ func readResponse(conn io.Reader, buf *bufio.Reader, method string) (*http.Respo
 		case err != nil && strings.HasPrefix(start, "HTTP/"):
 			return nil, fmt.Errorf("%w: %s", errNotHTTP, excerptOf([]byte(err.Error()), 100))
 		case err != nil || response.StatusCode < 100:
-			return nil, fmt.Errorf("%w: it says %s", errNotHTTP, excerpt([]byte(start)))
+			return nil, fmt.Errorf("%w: it sent %s", errNotHTTP, excerpt([]byte(start)))
 		case response.StatusCode >= 200:
 			limiter.remaining = math.MaxInt // the connection has its own limit for the body
 			return response, nil
 		}
 	}
-	return nil, fmt.Errorf("the server has sent more than %d interim answers", maxInterim)
+	return nil, fmt.Errorf("the server sent more than %d interim (1xx) responses", maxInterim)
 }
 
 // peekLine waits for data and returns what has arrived of the next line, without consuming it.
@@ -126,13 +126,13 @@ func (p *httpProbe) validate(body io.Reader) error {
 	complete := errors.Is(scanner.err, io.EOF)
 	switch {
 	case !complete && !errors.Is(scanner.err, errResponseTooLarge):
-		return fmt.Errorf("the page is cut off: %s", describeError(scanner.err))
+		return fmt.Errorf("the page is truncated: %s", describeError(scanner.err))
 	case !scanner.found:
 		return fmt.Errorf("the page, %s, does not contain %q", excerpt(scanner.start), p.match.expect)
 	case scanner.hash != nil && !complete:
 		return errResponseTooLarge
 	case scanner.hash != nil && !bytes.Equal(scanner.hash.Sum(nil), p.digest):
-		return fmt.Errorf("the page has another digest: %x", scanner.hash.Sum(nil))
+		return fmt.Errorf("the page digest does not match: got %x", scanner.hash.Sum(nil))
 	}
 	return nil
 }

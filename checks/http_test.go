@@ -99,7 +99,7 @@ func TestHTTP(t *testing.T) {
 		{"sha256", config.HealthCheck{Path: "/test.html", Digest: fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(page)))}, ""},
 		{"md5", config.HealthCheck{Path: "/test.html", Digest: fmt.Sprintf("md5:%X", md5.Sum([]byte(page)))}, ""},
 		{"another digest", config.HealthCheck{Path: "/", Digest: fmt.Sprintf("md5:%x", md5.Sum([]byte(page)))},
-			fmt.Sprintf("the page has another digest: %x", md5.Sum([]byte("home")))},
+			fmt.Sprintf("the page digest does not match: got %x", md5.Sum([]byte("home")))},
 		{"all of it", config.HealthCheck{Path: "/test.html", Match: "<h1>", Expect: "Page", Digest: fmt.Sprintf("md5:%x", md5.Sum([]byte(page)))}, ""},
 		{"the end of a long page", config.HealthCheck{Path: "/long", Expect: "the end"}, ""},
 		{"the end of a long page as a pattern", config.HealthCheck{Path: "/long", Match: "x\nthe end$"}, ""},
@@ -233,7 +233,7 @@ func TestHTTPProxy(t *testing.T) {
 	}
 	wantResult(t, once(t, secure, config.HealthCheck{Type: config.CheckHTTPS, Proxy: at, Path: "/test.html", Expect: "Test"}), "")
 	closedPort := netip.AddrPortFrom(to.Addr(), 1)
-	wantResult(t, once(t, closedPort, config.HealthCheck{Type: config.CheckHTTPS, Proxy: at}), "the proxy answers CONNECT with status 502 Bad Gateway")
+	wantResult(t, once(t, closedPort, config.HealthCheck{Type: config.CheckHTTPS, Proxy: at}), "the proxy answered CONNECT with status 502 Bad Gateway")
 	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckHTTP, Proxy: closedPort.String()}),
 		fmt.Sprintf("the proxy %s: connection refused", closedPort))
 	// A check of a proxy server requests an absolute URL.
@@ -252,20 +252,20 @@ func TestHTTPProxy(t *testing.T) {
 func TestInvalidHTTPChecks(t *testing.T) {
 	to := netip.MustParseAddrPort("10.0.0.1:80")
 	for want, c := range map[string]config.HealthCheck{
-		`match "(" is not a regular expression`:      {Match: "("},
-		`status "2xx" is neither`:                    {Status: []string{"2xx"}},
-		`status "299-200" is neither`:                {Status: []string{"299-200"}},
-		`digest "sha256:00" is neither`:              {Digest: "sha256:00"},
-		`digest "crc:00" is neither`:                 {Digest: "crc:00"},
-		`has a control character`:                    {Path: "/\r\nX: y"},
-		`or the host "a\nb" has a control character`: {Host: "a\nb"},
-		`is not a host name`:                         {Host: "a b"},
-		`method "GE T" is not an HTTP method`:        {Method: "GE T"},
-		`proxy "10.0.0.9" is not written`:            {Proxy: "10.0.0.9"},
-		`the authorities (ca) cannot be read`:        {Verify: true, CA: "/does/not/exist"},
-		`there is no certificate in`:                 {Verify: true, CA: "http_test.go"},
-		`port 70000`:                                 {Port: 70000},
-		`one is IPv4 and the other IPv6`:             {Source: netip.MustParseAddr("::1")},
+		`match "(" is not a regular expression`:           {Match: "("},
+		`status "2xx" is neither`:                         {Status: []string{"2xx"}},
+		`status "299-200" is neither`:                     {Status: []string{"299-200"}},
+		`digest "sha256:00" is neither`:                   {Digest: "sha256:00"},
+		`digest "crc:00" is neither`:                      {Digest: "crc:00"},
+		`contains a control character`:                    {Path: "/\r\nX: y"},
+		`or the host "a\nb" contains a control character`: {Host: "a\nb"},
+		`is not a host name`:                              {Host: "a b"},
+		`method "GE T" is not an HTTP method`:             {Method: "GE T"},
+		`proxy "10.0.0.9" is not written`:                 {Proxy: "10.0.0.9"},
+		`cannot read the CA certificates (ca)`:            {Verify: true, CA: "/does/not/exist"},
+		`there is no certificate in`:                      {Verify: true, CA: "http_test.go"},
+		`port 70000`:                                      {Port: 70000},
+		`one is IPv4 and the other IPv6`:                  {Source: netip.MustParseAddr("::1")},
 	} {
 		c.Type = config.CheckHTTP
 		if _, err := Prepare(Target{Server: to, Check: c}, Options{}); err == nil || !strings.Contains(err.Error(), want) {
@@ -295,9 +295,9 @@ var hostile = map[string]struct {
 	reason string // expected prefix of the reason, for http
 	quick  bool   // the probe fails before the timeout
 }{
-	"silent": {func(conn net.Conn) { io.Copy(io.Discard, conn) }, "no answer in time", false},
-	"resets": {func(conn net.Conn) { conn.(*net.TCPConn).SetLinger(0) }, "the server has", true},
-	"closes": {func(conn net.Conn) { readRequest(conn); conn.(*net.TCPConn).CloseWrite(); io.Copy(io.Discard, conn) }, "the server has closed", true},
+	"silent": {func(conn net.Conn) { io.Copy(io.Discard, conn) }, "timed out", false},
+	"resets": {func(conn net.Conn) { conn.(*net.TCPConn).SetLinger(0) }, "connection ", true},
+	"closes": {func(conn net.Conn) { readRequest(conn); conn.(*net.TCPConn).CloseWrite(); io.Copy(io.Discard, conn) }, "connection closed by the server", true},
 	"garbage": {func(conn net.Conn) {
 		b := make([]byte, 4096)
 		for i := range b {
@@ -306,16 +306,16 @@ var hostile = map[string]struct {
 		flood(conn, b)
 	}, "", true},
 	"speaks TLS":    {func(conn net.Conn) { flood(conn, []byte("\x15\x03\x01\x00\x02\x02\x16")) }, "", true},
-	"endless line":  {func(conn net.Conn) { flood(conn, bytes.Repeat([]byte("x"), 4096)) }, "the server has sent a header of more than 64 KiB", true},
-	"endless zeros": {func(conn net.Conn) { flood(conn, make([]byte, 4096)) }, "the server has sent a header of more than 64 KiB", true},
+	"endless line":  {func(conn net.Conn) { flood(conn, bytes.Repeat([]byte("x"), 4096)) }, "the server sent a header of more than 64 KiB", true},
+	"endless zeros": {func(conn net.Conn) { flood(conn, make([]byte, 4096)) }, "the server sent a header of more than 64 KiB", true},
 	"endless header": {func(conn net.Conn) { io.WriteString(conn, "HTTP/1.1 200 OK\r\n"); flood(conn, []byte("a:b\r\n")) },
-		"the server has sent a header of more than 64 KiB", true},
+		"the server sent a header of more than 64 KiB", true},
 	"endless header line": {func(conn net.Conn) {
 		io.WriteString(conn, "HTTP/1.1 200 OK\r\nLocation: ")
 		flood(conn, []byte("xxxxxxx"))
-	}, "the server has sent a header of more than 64 KiB", true},
-	"endless interim answers": {func(conn net.Conn) { flood(conn, []byte("HTTP/1.1 100 Continue\r\n\r\n")) },
-		"the server has sent more than 5 interim answers", true},
+	}, "the server sent a header of more than 64 KiB", true},
+	"endless interim (1xx) responses": {func(conn net.Conn) { flood(conn, []byte("HTTP/1.1 100 Continue\r\n\r\n")) },
+		"the server sent more than 5 interim (1xx) responses", true},
 	"endless body": {func(conn net.Conn) {
 		io.WriteString(conn, "HTTP/1.1 200 OK\r\n\r\n")
 		flood(conn, bytes.Repeat([]byte("x"), 4096))
@@ -327,7 +327,7 @@ var hostile = map[string]struct {
 	"endless chunk header": {func(conn net.Conn) {
 		io.WriteString(conn, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1;")
 		flood(conn, bytes.Repeat([]byte("x"), 4096))
-	}, "the page is cut off", true},
+	}, "the page is truncated", true},
 	"endless tiny chunks": {func(conn net.Conn) {
 		io.WriteString(conn, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
 		flood(conn, []byte("1\r\nx\r\n"))
@@ -343,15 +343,15 @@ var hostile = map[string]struct {
 	"slow drip": {func(conn net.Conn) {
 		drip(conn, "HTTP/1.1 200 OK\r\n"+
 			"X: yyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyy")
-	}, "no answer in time", false},
+	}, "timed out", false},
 	"slow body": {func(conn net.Conn) {
 		io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\n")
 		drip(conn, strings.Repeat("Test Page ", 100))
-	}, "the page is cut off: no answer in time", false},
-	"cut off": {func(conn net.Conn) {
+	}, "the page is truncated: timed out", false},
+	"truncated": {func(conn net.Conn) {
 		readRequest(conn)
 		io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\nTest Page")
-	}, "the page is cut off: the server has closed the connection", true},
+	}, "the page is truncated: connection closed by the server", true},
 }
 
 // flood sends b repeatedly until a write fails.
@@ -458,9 +458,9 @@ func TestUnusualResponses(t *testing.T) {
 		{"interim response", "HTTP/1.1 103 Early Hints\r\n\r\n" + ok + "\r\nup", ""},
 		{"folded field", ok + "Content-Length:\r\n 2\r\n\r\nup", ""},
 		{"long field", ok + "A: " + strings.Repeat("b", 60<<10) + "\r\n\r\nup", ""},
-		{"unfinished header", ok + "Content-", "the server has closed the connection"},
-		{"another protocol", "SSH-2.0-OpenSSH\r\n", `the server does not speak HTTP: it says "SSH-2.0-OpenSSH"`},
-		{"status below 100", "HTTP/1.1 099 OK\r\n\r\nup", `the server does not speak HTTP: it says "HTTP/1.1 099 OK"`},
+		{"unfinished header", ok + "Content-", "connection closed by the server"},
+		{"another protocol", "SSH-2.0-OpenSSH\r\n", `the server does not speak HTTP: it sent "SSH-2.0-OpenSSH"`},
+		{"status below 100", "HTTP/1.1 099 OK\r\n\r\nup", `the server does not speak HTTP: it sent "HTTP/1.1 099 OK"`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			to := listen(t, func(conn net.Conn) {

@@ -49,7 +49,7 @@ func prepareLDAP(t Target, dial dialFunc) (Probe, error) {
 		return nil, err
 	}
 	if !m.empty() && t.Check.Send == "" {
-		return nil, fmt.Errorf("expect and match of an %s check are about the DN of an entry: name it in send", t.Check.Type)
+		return nil, fmt.Errorf("expect and match of an %s check apply to the DN of an entry: name it in send", t.Check.Type)
 	}
 	if t.Check.Send != "" {
 		if _, err := ldap.ParseDN(t.Check.Send); err != nil {
@@ -59,7 +59,7 @@ func prepareLDAP(t Target, dial dialFunc) (Probe, error) {
 	if t.Check.Login != "" && t.Check.Password == "" && t.Check.PasswordFile == "" {
 		// RFC 4513, 5.1.2: a bind without a password is unauthenticated and
 		// proves nothing.
-		return nil, fmt.Errorf("the %s check has a login without a password: password or password_file", t.Check.Type)
+		return nil, fmt.Errorf("the %s check has a login but no password: set password or password_file", t.Check.Type)
 	}
 	return &ldapProbe{t, dial, m}, nil
 }
@@ -107,7 +107,7 @@ func (p *ldapProbe) bindAndSearch(ctx context.Context, conn net.Conn, pass strin
 		return wire.describeError(ctx, "the search for "+p.t.Check.Send, err)
 	}
 	if n := len(found.Entries); n != 1 {
-		return fmt.Errorf("the search for %s has %d entries, not one", p.t.Check.Send, n)
+		return fmt.Errorf("the search for %s returned %d entries, not one", p.t.Check.Send, n)
 	}
 	if err := p.match.check([]byte(found.Entries[0].DN)); err != nil {
 		return fmt.Errorf("the DN %w", err)
@@ -125,7 +125,7 @@ type ldapConn struct {
 
 func (w *ldapConn) Read(b []byte) (n int, err error) {
 	if w.remaining <= 0 {
-		err = errors.New("the server has sent more than 32 KiB and did not stop")
+		err = errors.New("the server's response exceeds 32 KiB")
 	} else {
 		n, err = w.Conn.Read(b[:min(len(b), w.remaining)])
 		w.remaining -= n
@@ -148,7 +148,7 @@ func (w *ldapConn) describeError(ctx context.Context, what string, err error) er
 		if answered.Err != nil && answered.Err.Error() != "" {
 			text += ", " + excerpt([]byte(answered.Err.Error()))
 		}
-		return fmt.Errorf("%s: the server answers %s", what, text)
+		return fmt.Errorf("%s: the server returned %s", what, text)
 	}
 	if ctx.Err() != nil {
 		return stepError(what, ctx.Err())
@@ -158,5 +158,5 @@ func (w *ldapConn) describeError(ctx context.Context, what string, err error) er
 		return stepError(what, w.err)
 	default:
 	}
-	return fmt.Errorf("%s: what the server sends is not LDAP: %s", what, excerpt([]byte(err.Error())))
+	return fmt.Errorf("%s: the server's response is not LDAP: %s", what, excerpt([]byte(err.Error())))
 }

@@ -80,20 +80,20 @@ func TestLDAP(t *testing.T) {
 	}{
 		{config.HealthCheck{}, ""},
 		{config.HealthCheck{Login: "cn=joe", Password: "x"}, ""},
-		{config.HealthCheck{Login: "cn=joe", Password: "y"}, `the bind as cn=joe: the server answers code 49, Invalid Credentials, "who?"`},
+		{config.HealthCheck{Login: "cn=joe", Password: "y"}, `the bind as cn=joe: the server returned code 49, Invalid Credentials, "who?"`},
 		{config.HealthCheck{Send: "dc=example"}, ""},
 		{config.HealthCheck{Send: "dc=example", Match: "^(?i)dc=example$"}, ""},
 		{config.HealthCheck{Send: "dc=example", Expect: "dc=other"}, `the DN "DC=example" does not contain "dc=other"`},
-		{config.HealthCheck{Send: "dc=none"}, "the search for dc=none: the server answers code 32, No Such Object"},
-		{config.HealthCheck{Send: "dc=empty"}, "the search for dc=empty has 0 entries, not one"},
+		{config.HealthCheck{Send: "dc=none"}, "the search for dc=none: the server returned code 32, No Such Object"},
+		{config.HealthCheck{Send: "dc=empty"}, "the search for dc=empty returned 0 entries, not one"},
 	} {
 		c.check.Type = config.CheckLDAP
 		wantResult(t, once(t, to, c.check), c.reason)
 	}
 	to = listen(t, func(conn net.Conn) { bufio.NewReader(conn).ReadByte(); conn.(*net.TCPConn).SetLinger(0) })
-	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckLDAP}), "an anonymous bind: the server has reset the connection")
+	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckLDAP}), "an anonymous bind: connection reset by the server")
 	to = listen(t, func(conn net.Conn) { act(t, conn, "S: SSH-2.0-OpenSSH\nclose") })
-	if v := once(t, to, config.HealthCheck{Type: config.CheckLDAP}); v.OK || v.Reason == "no answer in time" {
+	if v := once(t, to, config.HealthCheck{Type: config.CheckLDAP}); v.OK || v.Reason == "timed out" {
 		t.Errorf("SSH: %+v", v)
 	}
 }

@@ -86,7 +86,7 @@ func validateQuery(c config.HealthCheck, m matcher) error {
 	case c.Send != "" && c.Login == "":
 		return fmt.Errorf("the %s check has a query (send) but no login", c.Type)
 	case c.Send == "" && !m.empty():
-		return fmt.Errorf("expect and match of a %s check are about the rows of a query: name it in send", c.Type)
+		return fmt.Errorf("expect and match of a %s check apply to the rows of a query: name it in send", c.Type)
 	}
 	return nil
 }
@@ -141,7 +141,7 @@ func (p *mysqlProbe) loginAndQuery(ctx context.Context, conf *mysql.Config) (err
 	case errors.As(err, &refused) && p.t.Check.Login == "" && mysqlRefusals[refused.Number]:
 		return nil
 	case errors.As(err, &refused):
-		return fmt.Errorf("the login of %s: error %d: %s", conf.User, refused.Number, excerpt([]byte(refused.Message)))
+		return fmt.Errorf("login as %s: error %d: %s", conf.User, refused.Number, excerpt([]byte(refused.Message)))
 	case err != nil:
 		return err
 	}
@@ -201,11 +201,11 @@ func matchRows(m matcher, next func() (string, error)) error {
 		text, err := next()
 		switch {
 		case errors.Is(err, io.EOF) && n == 0:
-			return errors.New("the query has no rows")
+			return errors.New("the query returned no rows")
 		case errors.Is(err, io.EOF) && n == 1:
 			return fmt.Errorf("the row %w", firstMismatch)
 		case errors.Is(err, io.EOF):
-			return fmt.Errorf("none of the %d rows is what is expected: the first %w", n, firstMismatch)
+			return fmt.Errorf("none of the %d rows matches: the first %w", n, firstMismatch)
 		case err != nil:
 			return err
 		}

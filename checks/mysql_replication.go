@@ -96,11 +96,11 @@ func replicaLag(columns []string, row []driver.Value) (time.Duration, error) {
 		if text := field(strings.HasPrefix, "Last_"+thread+"_Error"); text != "" {
 			reason = ": " + excerptOf([]byte(text), 200)
 		}
-		return 0, fmt.Errorf("the replication does not run (%s thread: %s)%s", thread, state, reason)
+		return 0, fmt.Errorf("replication is not running (%s thread: %s)%s", thread, state, reason)
 	}
 	seconds, err := strconv.Atoi(field(strings.HasPrefix, "Seconds_Behind_"))
 	if err != nil {
-		return 0, errors.New("the server does not know how far the replica is behind")
+		return 0, errors.New("the replication lag is unknown")
 	}
 	return time.Duration(seconds) * time.Second, nil
 }

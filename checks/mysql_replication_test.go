@@ -66,17 +66,17 @@ func TestReplication(t *testing.T) {
 		}}, "4 s behind"},
 		{replicaServer{understands: "SHOW ALL SLAVES STATUS", columns: maria, rows: [][]driver.Value{
 			{text(""), text("Yes"), text("No"), nil, int64(0), text(""), text("Duplicate entry '7' for key 'PRIMARY'"), text("")},
-		}}, `the replication does not run (SQL thread: No): "Duplicate entry '7' for key 'PRIMARY'"`},
+		}}, `replication is not running (SQL thread: No): "Duplicate entry '7' for key 'PRIMARY'"`},
 		{replicaServer{understands: "SHOW ALL SLAVES STATUS", columns: maria}, "the server is not a replica"},
 		{replicaServer{understands: "SHOW REPLICA STATUS", columns: my, rows: [][]driver.Value{
 			{text("Yes"), text("Yes"), int64(11), text(""), text(""), text("")},
 		}}, "the replica is 11 s behind"},
 		{replicaServer{understands: "SHOW REPLICA STATUS", columns: my, rows: [][]driver.Value{
 			{text("Connecting"), text("Yes"), nil, text(""), text(""), text("261222 22:40:22")},
-		}}, "the replication does not run (IO thread: Connecting)"},
+		}}, "replication is not running (IO thread: Connecting)"},
 		{replicaServer{understands: "SHOW REPLICA STATUS", columns: my, rows: [][]driver.Value{
 			{text("Yes"), text("Yes"), nil, text(""), text(""), text("")},
-		}}, "the server does not know how far the replica is behind"},
+		}}, "the replication lag is unknown"},
 		{replicaServer{understands: "SHOW SLAVE STATUS", columns: maria[1:4], rows: [][]driver.Value{{text("Yes"), text("Yes"), text("0")}}}, "0 s behind"},
 		{replicaServer{understands: "something else"}, `error 1064: "You have an error in your SQL syntax"`},
 	} {
@@ -123,7 +123,7 @@ func TestRealReplication(t *testing.T) {
 	wantResult(t, once(t, source, check), "the server is not a replica")
 	sql(two, fmt.Sprintf("change master to master_host='127.0.0.1', master_port=%d, master_user='copier', "+
 		"master_password='s3cret', master_connect_retry=1, master_use_gtid=slave_pos", source.Port()))
-	soon(false, "the replication does not run (IO thread: No)")
+	soon(false, "replication is not running (IO thread: No)")
 	sql(two, "start slave")
 	soon(true, "0 s behind")
 	sql(two, "stop slave; change master to master_delay=600; start slave")
@@ -132,5 +132,5 @@ func TestRealReplication(t *testing.T) {
 	sql(two, "stop slave; change master to master_delay=0; start slave")
 	soon(true, "0 s behind")
 	sql(one, "shutdown")
-	soon(false, "the replication does not run (IO thread: Connecting): ")
+	soon(false, "replication is not running (IO thread: Connecting): ")
 }

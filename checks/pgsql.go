@@ -54,7 +54,7 @@ func preparePgSQL(t Target, _ Options) (Probe, error) {
 		return nil, err
 	}
 	if strings.ContainsRune(t.Check.Database, 0) {
-		return nil, errors.New("the name of the database has a zero byte")
+		return nil, errors.New("the database name contains a NUL byte")
 	}
 	c, err := tlsConfig(t, "")
 	if err != nil {
@@ -93,7 +93,7 @@ func (p *pgsqlProbe) negotiateTLS(ctx context.Context, conn net.Conn) (net.Conn,
 	}
 	if !yes {
 		if p.t.Check.Verify {
-			return nil, errors.New("verify: the server does not speak TLS")
+			return nil, errors.New("verify: the server does not support TLS")
 		}
 		return conn, nil
 	}
@@ -104,7 +104,7 @@ func (p *pgsqlProbe) negotiateTLS(ctx context.Context, conn net.Conn) (net.Conn,
 // further unencrypted data could be injected.
 func pgRequestTLS(conn io.ReadWriter) (bool, error) {
 	if _, err := conn.Write([]byte{0, 0, 0, 8, 4, 210, 22, 47}); err != nil {
-		return false, stepError("asking for TLS", err)
+		return false, stepError("requesting TLS", err)
 	}
 	var b [1]byte
 	if _, err := io.ReadFull(conn, b[:]); err != nil {
@@ -116,7 +116,7 @@ func pgRequestTLS(conn io.ReadWriter) (bool, error) {
 	case 'N':
 		return false, nil
 	}
-	return false, fmt.Errorf("the server answers the TLS request with %q, not S or N: it does not speak the protocol of PostgreSQL", b[0])
+	return false, fmt.Errorf("the server answered the TLS request with %q, not S or N: it does not speak the protocol of PostgreSQL", b[0])
 }
 
 // pgStartup starts a login. It returns nil if the server asks for credentials,
@@ -200,7 +200,7 @@ func (p *pgsqlProbe) loginAndQuery(ctx context.Context, conn net.Conn, pass stri
 	c, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%d user=haven database=postgres password=none sslmode=disable target_session_attrs=any",
 		p.to.Addr(), p.to.Port()))
 	if err != nil {
-		return fmt.Errorf("the environment of the daemon (PG…) is not usable: %w", err)
+		return fmt.Errorf("the daemon's PG… environment variables are invalid: %w", err)
 	}
 	c.User = p.t.Check.Login
 	c.Password = pass
@@ -227,7 +227,7 @@ func (p *pgsqlProbe) loginAndQuery(ctx context.Context, conn net.Conn, pass stri
 
 	pg, err := pgconn.ConnectConfig(ctx, c)
 	if err != nil {
-		return describePgError("the login of "+c.User, err)
+		return describePgError("login as "+c.User, err)
 	}
 	defer pg.Close(ctx)
 	if p.t.Check.Send == "" {

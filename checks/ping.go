@@ -60,7 +60,7 @@ func (p *pingProbe) Probe(ctx context.Context) Result {
 				if sendErr != nil {
 					return failed("the ping cannot be sent: %s", describeError(sendErr))
 				}
-				return failed("no answer to a ping in time")
+				return failed("ping timed out")
 			case from := <-replied:
 				if slices.ContainsFunc(p.to, func(to netip.Addr) bool { return to.WithZone("") == from.WithZone("") }) {
 					return passed()

@@ -127,7 +127,7 @@ func Prepare(t Target, o Options) (Probe, error) {
 		c, ok = o.Types[t.Check.Type]
 	}
 	if !ok {
-		return nil, fmt.Errorf("there is no check of the type %q", t.Check.Type)
+		return nil, fmt.Errorf("unknown check type %q", t.Check.Type)
 	}
 	return c(t, o)
 }
@@ -142,7 +142,7 @@ func address(t Target) (netip.Addr, error) {
 		return netip.Addr{}, fmt.Errorf("the %s check has no address", t.Check.Type)
 	}
 	if s := t.Check.Source; s.IsValid() && s.Is4() != addr.Is4() {
-		return netip.Addr{}, fmt.Errorf("the %s check of %s cannot come from %s: one is IPv4 and the other IPv6",
+		return netip.Addr{}, fmt.Errorf("the %s check of %s cannot use the source address %s: one is IPv4 and the other IPv6",
 			t.Check.Type, addr, s)
 	}
 	return addr.Unmap(), nil

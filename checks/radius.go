@@ -62,7 +62,7 @@ func prepareRadius(t Target, _ Options) (Probe, error) {
 		return nil, errors.New("the radius check needs the secret it shares with the server: secret or secret_file")
 	}
 	if len(t.Check.Login) > 253 {
-		return nil, errors.New("the login of a radius check has at most 253 bytes")
+		return nil, errors.New("the login of a radius check is limited to 253 bytes")
 	}
 	m, err := newMatcher(t.Check)
 	if err != nil {
@@ -98,7 +98,7 @@ func (p *radiusProbe) Probe(ctx context.Context) Result {
 		return true, p.validate(a)
 	})
 	if errors.Is(err, context.DeadlineExceeded) {
-		return failed("no answer in time; a RADIUS server that does not know this node or its secret is silent too")
+		return failed("timed out; a RADIUS server also does not respond if it does not know this node or its secret")
 	}
 	return resultOf(err)
 }
@@ -162,7 +162,7 @@ func appendRadiusAttribute(b []byte, kind byte, value []byte) []byte {
 // radiusHide hides a password (RFC 2865, 5.2).
 func radiusHide(pass string, secret, authenticator []byte) ([]byte, error) {
 	if len(pass) > 128 {
-		return nil, errors.New("not asked: a RADIUS password has at most 128 bytes")
+		return nil, errors.New("request not sent: a RADIUS password is limited to 128 bytes")
 	}
 	hidden := make([]byte, max((len(pass)+15)/16, 1)*16)
 	copy(hidden, pass)
@@ -212,7 +212,7 @@ func parseRadiusReply(request, b, secret []byte) (radiusReply, error) {
 	a := radiusReply{code: b[0]}
 	for i := radiusHeader; i < len(b); {
 		if len(b)-i < 2 || b[i+1] < 2 || int(b[i+1]) > len(b)-i {
-			return radiusReply{}, errors.New("an answer with a broken attribute")
+			return radiusReply{}, errors.New("an answer with a malformed attribute")
 		}
 		kind := b[i]
 		value := b[i+2 : i+int(b[i+1])]
@@ -222,7 +222,7 @@ func parseRadiusReply(request, b, secret []byte) (radiusReply, error) {
 		case radiusMessageAuth:
 			zeroed := bytes.Clone(signed)
 			if len(value) != md5.Size {
-				return radiusReply{}, errors.New("an answer with a broken Message-Authenticator")
+				return radiusReply{}, errors.New("an answer with a malformed Message-Authenticator")
 			}
 			clear(zeroed[i+2 : i+2+md5.Size])
 			sum := hmac.New(md5.New, secret)

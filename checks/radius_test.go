@@ -96,7 +96,7 @@ func TestRadius(t *testing.T) {
 		{config.HealthCheck{Login: "joe", Password: "y"}, `Access-Reject for joe: "no"`},
 		{config.HealthCheck{Login: "otp", Password: "y"}, `Access-Challenge for otp: the check can answer with its password only: "code"`},
 		{config.HealthCheck{Login: "joe", Password: "x", Secret: "other", Timeout: fast},
-			"no answer in time; a RADIUS server that does not know this node or its secret is silent too"},
+			"timed out; a RADIUS server also does not respond if it does not know this node or its secret"},
 	} {
 		c.check.Type = config.CheckRadius
 		if c.check.Secret == "" {
@@ -109,7 +109,7 @@ func TestRadius(t *testing.T) {
 		return [][]byte{append([]byte{2, p[1], 0, 20}, make([]byte, 16)...)}
 	})
 	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckRadius, Secret: "x", Timeout: fast}),
-		"no answer in time, only unrelated packets: an answer that is not signed with our secret: the server has a different one, or the answer is forged")
+		"timed out, only unrelated packets: an answer that is not signed with our secret: the server has a different one, or the answer is forged")
 	// The UDP port is closed, which the kernel reports at once.
 	wantResult(t, once(t, listen(t, nil), config.HealthCheck{Type: config.CheckRadius, Secret: "x"}), "connection refused")
 }
@@ -137,7 +137,7 @@ func TestRadiusMessageAuthenticator(t *testing.T) {
 		return [][]byte{a}
 	})
 	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckRadius, Secret: "x", Timeout: time.Second}),
-		"no answer in time, only unrelated packets: an answer whose Message-Authenticator is wrong")
+		"timed out, only unrelated packets: an answer whose Message-Authenticator is wrong")
 }
 
 // The server drops the first two packets. Each retransmission must be identical.

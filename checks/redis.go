@@ -23,7 +23,7 @@ func init() {
 		command := strings.Fields(t.Check.Send)
 		if len(command) == 0 {
 			if !m.empty() {
-				return nil, errors.New("expect and match of a redis check are about the answer to a command: name it in send")
+				return nil, errors.New("expect and match of a redis check apply to the answer to a command: name it in send")
 			}
 			command = []string{"PING"}
 		}

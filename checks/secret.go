@@ -19,7 +19,7 @@ func secretOf(text, file string) (string, error) {
 	}
 	s, err := config.ReadSecret(file)
 	if err != nil {
-		return "", fmt.Errorf("not asked: the secret cannot be read: %w", err)
+		return "", fmt.Errorf("request not sent: cannot read the secret: %w", err)
 	}
 	return s, nil
 }

@@ -77,7 +77,7 @@ func checkSimpleTCP(conn net.Conn, send string, m matcher) error {
 			if len(text) == 0 {
 				return stepError("waiting for an answer", err)
 			}
-			return stepError("the answer so far, "+excerpt(text)+", is not what is expected, then", err)
+			return stepError("received "+excerpt(text)+", which does not match; waiting for more", err)
 		}
 	}
 }

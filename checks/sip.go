@@ -42,7 +42,7 @@ func prepareSIP(t Target, _ Options) (Probe, error) {
 	p := &sipProbe{t: t, to: to, network: "udp"}
 	if s := strings.ToLower(t.Check.Send); s != "" {
 		if s != "udp" && s != "tcp" {
-			return nil, fmt.Errorf("send %q: a sip check sends OPTIONS over udp or tcp, and send says over which",
+			return nil, fmt.Errorf("send %q: for a sip check, send selects the transport, udp or tcp",
 				t.Check.Send)
 		}
 		p.network = s

@@ -47,9 +47,9 @@ func TestSIP(t *testing.T) {
 			`the answer to OPTIONS is "SIP/2.0 503 Service Unavailable", not 200`},
 		{"6xx status", config.HealthCheck{}, []string{"SIP/2.0 603 Decline\nCall-ID: CALL\n\n"}, `the answer to OPTIONS is "SIP/2.0 603 Decline", not 200`},
 		{"never done", config.HealthCheck{Timeout: time.Second}, []string{"SIP/2.0 100 Trying\nCall-ID: CALL\n\n"},
-			`no answer in time, only unrelated packets: "SIP/2.0 100 Trying", which is not final`},
+			`timed out, only unrelated packets: "SIP/2.0 100 Trying", which is not final`},
 		{"another protocol", config.HealthCheck{Timeout: time.Second}, []string{"HTTP/1.1 200 OK\n\n"},
-			`no answer in time, only unrelated packets: a packet that is not a SIP response: "HTTP/1.1 200 OK" is not a SIP response`},
+			`timed out, only unrelated packets: a packet that is not a SIP response: "HTTP/1.1 200 OK" is not a SIP response`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

@@ -14,7 +14,7 @@ func init() {
 		return ProbeFunc(func(context.Context) Result { return passed() }), nil
 	})
 	register(config.CheckOff, func(Target, Options) (Probe, error) {
-		return ProbeFunc(func(context.Context) Result { return failed("its check is off") }), nil
+		return ProbeFunc(func(context.Context) Result { return failed("its check is disabled") }), nil
 	})
 }
 

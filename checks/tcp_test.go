@@ -36,7 +36,7 @@ func TestTCP(t *testing.T) {
 	<-from
 	wantResult(t, once(t, elsewhere, config.HealthCheck{Type: config.CheckTCP}), "connection refused")
 	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckTCP, Source: netip.MustParseAddr("192.0.2.9")}),
-		"the address the check comes from is not on this node, or its ports are used up")
+		"the check's source address is not on this node, or has no free ports")
 	if _, err := Prepare(Target{Server: netip.MustParseAddrPort("10.0.0.1:0"), Check: config.HealthCheck{Type: config.CheckTCP}}, Options{}); err == nil {
 		t.Error("a check without a port was accepted")
 	}
@@ -50,13 +50,13 @@ func TestTCPWithoutAnAnswer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantResult(t, p.Probe(ctx), "no answer in time")
+	wantResult(t, p.Probe(ctx), "timed out")
 }
 
 func TestOnAndOff(t *testing.T) {
 	to := netip.MustParseAddrPort("192.0.2.1:0")
 	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckOn}), "")
-	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckOff}), "its check is off")
+	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckOff}), "its check is disabled")
 }
 
 func TestUDP(t *testing.T) {
@@ -74,12 +74,12 @@ func TestUDP(t *testing.T) {
 	wantResult(t, once(t, closed, check), "connection refused")
 	check.Expect = "say hello"
 	wantResult(t, once(t, echo, check), "")
-	wantResult(t, once(t, silent, check), "no answer in time")
+	wantResult(t, once(t, silent, check), "timed out")
 	wantResult(t, once(t, closed, check), "connection refused")
 	check.Match = "^you"
 	wantResult(t, once(t, echo, check), "")
 	check.Match = "^I"
-	wantResult(t, once(t, echo, check), `no answer in time, only unrelated packets: "you say hello" does not match "^I"`)
+	wantResult(t, once(t, echo, check), `timed out, only unrelated packets: "you say hello" does not match "^I"`)
 }
 
 // A real ping, to an address that is there and one that is not.
@@ -146,12 +146,12 @@ func TestSimpleProbes(t *testing.T) {
 
 func TestExplain(t *testing.T) {
 	for want, err := range map[string]error{
-		"":                                     nil,
-		"no answer in time":                    context.DeadlineExceeded,
-		"the check was ended":                  context.Canceled,
-		"the server has closed the connection": io.ErrUnexpectedEOF,
-		"dial: no such thing":                  &net.OpError{Op: "dial", Err: errors.New("no such thing"), Addr: &net.TCPAddr{Port: 1}},
-		"whatever":                             errors.New("whatever"),
+		"":                                nil,
+		"timed out":                       context.DeadlineExceeded,
+		"the check was canceled":          context.Canceled,
+		"connection closed by the server": io.ErrUnexpectedEOF,
+		"dial: no such thing":             &net.OpError{Op: "dial", Err: errors.New("no such thing"), Addr: &net.TCPAddr{Port: 1}},
+		"whatever":                        errors.New("whatever"),
 	} {
 		if got := describeError(err); got != want {
 			t.Errorf("%v is explained as %q, want %q", err, got, want)

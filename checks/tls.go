@@ -28,7 +28,7 @@ func tlsConfig(t Target, name string) (*tls.Config, error) {
 	if t.Check.CA != "" {
 		pem, err := safefile.Read(t.Check.CA, maxCAFileBytes)
 		if err != nil {
-			return nil, fmt.Errorf("the authorities (ca) cannot be read: %w", err)
+			return nil, fmt.Errorf("cannot read the CA certificates (ca): %w", err)
 		}
 		c.RootCAs = x509.NewCertPool()
 		if !c.RootCAs.AppendCertsFromPEM(pem) {

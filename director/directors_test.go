@@ -369,8 +369,8 @@ func TestTheSameServiceTwice(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		const shadowWarning = "tcp 10.0.0.100:80 is in the table as director www of group web has it, " +
-			"so its definition here has no effect: take it out of one of the two"
+		const shadowWarning = "tcp 10.0.0.100:80 is already defined by director www of group web, " +
+			"so this definition has no effect: remove one of the two"
 		if reason != shadowWarning {
 			t.Errorf("Start returned %q", reason)
 		}
@@ -719,7 +719,7 @@ func TestFileIsFollowed(t *testing.T) {
 			t.Fatal(got)
 		}
 		// Alerts, the log and status need one line. It names the command for the details.
-		want := path + ":2: wrong (and 1 more mistake; haven configure verify shows how to fix it); the previous version stays in force"
+		want := path + ":2: wrong (and 1 more error; haven configure verify shows how to fix it); the previous version stays active"
 		if got := s.Status()[0].Trouble; got != want {
 			t.Fatalf("got %q, want %q", got, want)
 		}
@@ -731,7 +731,7 @@ func TestFileIsFollowed(t *testing.T) {
 			t.Fatal(err)
 		}
 		sample()
-		if got, want := s.Status()[0].Trouble, path+": no such file or directory; the previous version stays in force"; got != want {
+		if got, want := s.Status()[0].Trouble, path+": no such file or directory; the previous version stays active"; got != want {
 			t.Fatalf("got %q, want %q", got, want)
 		}
 		if got := s.kinds(); got != "file-refused" {

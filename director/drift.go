@@ -111,8 +111,8 @@ func (d *Directors) reportDrift(drift []ipvs.Change) {
 				go d.emit([]Event{{
 					Kind: EventDrifted, Level: config.AlertWarn, Active: u.sendsAlerts(),
 					Group: u.Group, Resource: u.Resource, Director: def.Name, Virtual: v,
-					Text: fmt.Sprintf("somebody else changed the IPVS table, and Haven has restored its services: "+
-						"%s. If a script calls ipvsadm, take it out of the group's line", u.drift),
+					Text: fmt.Sprintf("the IPVS table was changed outside Haven, and its services were restored: %s. "+
+						"If a script calls ipvsadm, remove it from the group's line", u.drift),
 				}})
 			}
 		}

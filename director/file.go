@@ -187,7 +187,7 @@ func (d *Directors) loadFile(u *unit, from, w *watchedFile, changed time.Time) {
 	if !first {
 		event.Kind = EventReread
 		event.Level = config.AlertInfo
-		event.Text = fmt.Sprintf("%s was reloaded and is in force", w.path)
+		event.Text = fmt.Sprintf("%s was reloaded and is now active", w.path)
 		d.emit([]Event{event})
 		if len(f.Callback) > 0 {
 			d.hooks.enqueue(append(slices.Clone(f.Callback), w.path))
@@ -211,16 +211,16 @@ func (w *watchedFile) describeError(err error) string {
 		more := ""
 		switch n := len(problems) - 1; {
 		case n == 1:
-			more = "and 1 more mistake; "
+			more = "and 1 more error; "
 		case n > 1:
-			more = fmt.Sprintf("and %d more mistakes; ", n)
+			more = fmt.Sprintf("and %d more errors; ", n)
 		}
 		text += fmt.Sprintf(" (%shaven configure verify shows how to fix it)", more)
 	case errors.As(err, &file):
 		text = fmt.Sprintf("%s: %v", w.path, file.Err)
 	}
 	if w.loaded {
-		text += "; the previous version stays in force"
+		text += "; the previous version stays active"
 	}
 	return text
 }

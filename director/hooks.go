@@ -43,7 +43,7 @@ func (h *hooks) work() {
 		case argv := <-h.queue:
 			ctx, cancel := context.WithTimeout(h.ctx, hookTimeout)
 			if err := h.start(ctx, argv); err != nil && h.ctx.Err() == nil {
-				h.log.Warn("a director's hook has failed", "command", strings.Join(argv, " "), "error", err)
+				h.log.Warn("a director's hook failed", "command", strings.Join(argv, " "), "error", err)
 			}
 			cancel()
 		}

@@ -39,7 +39,7 @@ func (d *Directors) Preinstall(ctx context.Context, group string) {
 	_, err := d.reconcile(ctx)
 	err = d.errorOfUnits(err, units...)
 	if err != nil {
-		d.options.Log.Warn("the table of a group that is about to start is not in place", "group", group, "error", err)
+		d.options.Log.Warn("cannot set up the IPVS table of a group that is about to start", "group", group, "error", err)
 	}
 }
 
@@ -72,7 +72,7 @@ func (u *unit) releaseConnections() {
 }
 
 // errUnknown means that no unit of that name is configured.
-var errUnknown = errors.New("no director of the configuration in force")
+var errUnknown = errors.New("no such director in the active configuration")
 
 // await returns the unit once it is configured: an operation may come a moment
 // before its configuration.
@@ -180,7 +180,7 @@ func (d *Directors) warning(u *unit) string {
 			case p.shadowedBy != "":
 				return p.shadowWarning()
 			case p.fallback:
-				return fmt.Sprintf("%s: no server is up, the fallback serves", p.virtual)
+				return fmt.Sprintf("%s: no server is up, using the fallback server", p.virtual)
 			case p.settled && !p.hasQuorum:
 				return fmt.Sprintf("%s: too few servers are up", p.virtual)
 			}
@@ -192,7 +192,7 @@ func (d *Directors) warning(u *unit) string {
 // shadowWarning returns the warning for a service that another director also
 // defines.
 func (p *pool) shadowWarning() string {
-	return fmt.Sprintf("%s is in the table as %s has it, so its definition here has no effect: take it out of one of the two", p.virtual, p.shadowedBy)
+	return fmt.Sprintf("%s is already defined by %s, so this definition has no effect: remove one of the two", p.virtual, p.shadowedBy)
 }
 
 // Stop deactivates the unit on this node. The table stays until the virtual

@@ -163,7 +163,7 @@ func (m *member) up() bool {
 }
 
 // maintenanceReason is why a server in maintenance is down.
-const maintenanceReason = "a file in the maintenance directory names it"
+const maintenanceReason = "listed in the maintenance directory"
 
 // slowStartSteps is the number of steps in a slow start.
 const slowStartSteps = 10
@@ -365,7 +365,7 @@ func (p *pool) updateFallback(d *decision) {
 		e := Event{Kind: EventFallbackIn, Level: config.AlertWarn}
 		if fallback {
 			e.Server = realAddress(*p.def.Fallback, p.virtual)
-			e.Text = fmt.Sprintf("the fallback server %s serves %s", e.Server, p.virtual)
+			e.Text = fmt.Sprintf("the fallback server %s is now serving %s", e.Server, p.virtual)
 		} else {
 			e.Kind = EventFallbackOut
 			e.Level = config.AlertInfo
@@ -382,5 +382,5 @@ func (p *pool) consequence() string {
 	case p.def.Quorum > 1:
 		return "; without a fallback the remaining servers keep serving"
 	}
-	return "; there is no fallback: clients get no answer"
+	return "; there is no fallback: clients get no response"
 }

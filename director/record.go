@@ -34,7 +34,7 @@ type recordedUnit struct {
 // openRecord reads the record; there is none after a boot.
 func openRecord(dir string) (*record, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, fmt.Errorf("make the directory of the directors: %w", err)
+		return nil, fmt.Errorf("create the directors' state directory: %w", err)
 	}
 	r := &record{path: filepath.Join(dir, "table.json")}
 	b, err := os.ReadFile(r.path)
@@ -45,7 +45,7 @@ func openRecord(dir string) (*record, error) {
 		err = json.Unmarshal(b, r)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read what this node has in its IPVS table: %w; after ipvsadm --clear the file %s can be removed", err, r.path)
+		return nil, fmt.Errorf("read the record of this node's IPVS table: %w; run ipvsadm --clear, then remove %s", err, r.path)
 	}
 	return r, nil
 }

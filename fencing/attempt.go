@@ -41,9 +41,9 @@ func groupByLevel(devices []config.FenceDevice) [][]config.FenceDevice {
 func builtinReason(d config.FenceDevice, target string) (reason string, ok bool) {
 	switch d.Agent {
 	case config.FenceManual:
-		return fmt.Sprintf("waits for an operator: make sure that %s is off, then `haven node confirm-fenced %s`", target, target), true
+		return fmt.Sprintf("is waiting for an operator: verify that %s is powered off, then run `haven node confirm-fenced %s`", target, target), true
 	case config.FenceWatchdog:
-		return "is decided by the cluster", true
+		return "is handled by the cluster, not by a fence agent", true
 	}
 	return "", false
 }
@@ -64,7 +64,7 @@ func (a *attempt) powerOff(ctx context.Context) (bool, string) {
 		return false, "a node does not fence itself"
 	}
 	if !a.fence.Before.IsZero() && a.fencer.options.Now().Reached(a.fence.Before) {
-		return false, "not begun in time: this node's permission to fence has expired"
+		return false, "not started in time: this node's permission to fence has expired"
 	}
 	var failures []string
 	for _, level := range groupByLevel(a.fence.Devices) {
@@ -75,10 +75,10 @@ func (a *attempt) powerOff(ctx context.Context) (bool, string) {
 			failures = append(failures, failure)
 			continue
 		}
-		return true, "switched off by " + joinNames(level)
+		return true, "powered off by " + joinNames(level)
 	}
 	if len(a.poweredOff) > 0 {
-		failures = append(failures, a.fence.Target+" was switched off at "+joinNames(a.poweredOff)+", and stays off there")
+		failures = append(failures, a.fence.Target+" was powered off by "+joinNames(a.poweredOff)+", which will not power it on again")
 	}
 	return false, strings.Join(failures, "; ")
 }
@@ -163,7 +163,7 @@ func (a *attempt) verifyOff(ctx context.Context, d config.FenceDevice) error {
 			return nil
 		case err == nil && exit == exitOK:
 			failed = 0
-			last = errors.New("it says that the target is still on")
+			last = errors.New("the device reports that the target is still powered on")
 		case err == nil:
 			failed++
 			last = exitError("status", exit, reason)

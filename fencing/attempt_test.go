@@ -18,7 +18,7 @@ func TestFence(t *testing.T) {
 		d := device("a", 1, "n1")
 		d.Ports = map[string]string{"n1": "17"}
 		d.Params = map[string]string{"ip": "10.0.0.1", "Action": "x"}
-		wantResult(t, s.fenceNode("n1", d), true, "switched off by a")
+		wantResult(t, s.fenceNode("n1", d), true, "powered off by a")
 		s.quiet()
 		s.wantCalls("fence_a off n1", "fence_a status n1", "fence_a on n1")
 		want := []string{"ip=10.0.0.1", "nodename=n1", "plug=17", "action=off"}
@@ -78,7 +78,7 @@ func TestStatusMustConfirmOff(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeAgents) {
 		s.Do = func(call) answer { return answer{} } // status always reports on
 		began := time.Now()
-		wantResult(t, s.fenceNode("n1", device("a", 1, "n1")), false, "a (fence_a)", "still on", "timed out after 1m0s")
+		wantResult(t, s.fenceNode("n1", device("a", 1, "n1")), false, "a (fence_a)", "still powered on", "timed out after 1m0s")
 		if took := time.Since(began); took != 60*time.Second {
 			t.Errorf("took %s", took)
 		}
@@ -95,7 +95,7 @@ func TestStatusMustConfirmOff(t *testing.T) {
 			return answer{}
 		}
 		wantResult(t, s.fenceNode("n1", device("a", 1, "n1")), false, "status did not confirm it",
-			"status failed with exit code 1: no route to host", "was switched off at a")
+			"status failed with exit code 1: no route to host", "was powered off by a")
 		s.wantCalls("fence_a off n1", "fence_a status n1", "fence_a status n1", "fence_a status n1")
 	})
 }
@@ -181,7 +181,7 @@ func TestTwoPowerSupplies(t *testing.T) {
 			return s.power(c)
 		}
 		wantResult(t, s.fenceNode("n1", device("a", 1, "n1"), device("b", 1, "n1")), false,
-			"b (fence_b): off failed", "broken", "was switched off at a, and stays off there")
+			"b (fence_b): off failed", "broken", "was powered off by a, which will not power it on again")
 		s.quiet()
 		if slices.Contains(s.asked(), "fence_a on n1") {
 			t.Error("switched on after fencing failed")
@@ -243,7 +243,7 @@ func TestNativeAgents(t *testing.T) {
 	watchdog := config.FenceDevice{Name: "wd", Agent: config.FenceWatchdog, Level: 1}
 	bubble(t, func(t *testing.T, s *fakeAgents) {
 		wantResult(t, s.fenceNode("n1", manual), false, "haven node confirm-fenced n1")
-		wantResult(t, s.fenceNode("n1", watchdog), false, "is decided by the cluster")
+		wantResult(t, s.fenceNode("n1", watchdog), false, "is handled by the cluster, not by a fence agent")
 		// A level that cannot succeed switches nothing off.
 		wantResult(t, s.fenceNode("n1", device("a", 1, "n1"), manual), false, "haven node confirm-fenced n1")
 		s.wantCalls()
@@ -253,7 +253,7 @@ func TestNativeAgents(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeAgents) {
 		s.Do = func(call) answer { return answer{exit: 1, out: "broken"} }
 		manual.Level = 9
-		wantResult(t, s.fenceNode("n1", device("a", 1, "n1"), manual), false, "broken; operator waits", "haven node confirm-fenced n1")
+		wantResult(t, s.fenceNode("n1", device("a", 1, "n1"), manual), false, "broken; operator is waiting", "haven node confirm-fenced n1")
 	})
 }
 
@@ -270,7 +270,7 @@ func TestNothingIsCalled(t *testing.T) {
 		}
 		for _, d := range []time.Duration{0, -time.Second} {
 			s.Fence(protocol.Fence{ID: 1, Target: "n1", Devices: []config.FenceDevice{device("a", 1, "n1")}, Before: s.now.Add(d)})
-			wantResult(t, <-s.results, false, "not begun in time")
+			wantResult(t, <-s.results, false, "not started in time")
 		}
 		s.wantCalls()
 		s.Fence(protocol.Fence{ID: 1, Target: "n1", Devices: []config.FenceDevice{device("a", 1, "n1")}, Before: s.now.Add(time.Second)})

@@ -53,7 +53,7 @@ func newRequest(d config.FenceDevice, m *agentMetadata, action, target string) (
 			r.secrets = append(r.secrets, value)
 		}
 		if !isOneLine(name) || !isOneLine(value) || name == "" || strings.Contains(name, "=") {
-			return r, fmt.Errorf("parameter %q cannot be sent: name and value are one line each", name)
+			return r, fmt.Errorf("parameter %q cannot be sent: its name and value must not contain line breaks", name)
 		}
 		fmt.Fprintf(&b, "%s=%s\n", name, value)
 	}

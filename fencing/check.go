@@ -88,7 +88,7 @@ func (k *checker) reportNoMetadata(p *Programs, err error) {
 	name := k.device.Agent
 	switch _, findErr := p.find(name); {
 	case validateAgentName(name) != nil:
-		k.fail("agent", err.Error(), "the name of a program of the package fence-agents, such as fence_ipmilan")
+		k.fail("agent", err.Error(), "the name of an agent from the fence-agents package, such as fence_ipmilan")
 	case errors.Is(findErr, errNotFound):
 		k.fail("agent", findErr.Error(), "install it on every node, or correct the name")
 	case findErr != nil:
@@ -112,14 +112,14 @@ func (k *checker) checkActions() {
 	d, m := k.device, k.metadata
 	switch {
 	case m.isFabric():
-		k.fail("agent", d.Agent+" cuts a node off from its storage or network and leaves it running: its groups would keep running",
-			"a device that switches the power")
+		k.fail("agent", d.Agent+" isolates a node from its storage or network without powering it off, so its groups would keep running",
+			"use a power fencing device")
 	case !m.hasAction("off"):
-		k.fail("agent", d.Agent+" has no action off", "another agent")
+		k.fail("agent", d.Agent+" does not support the off action", "use another agent")
 	case !m.hasAction("status"):
-		k.fail("agent", d.Agent+" has no action status: it cannot say whether a node is off", "another agent")
+		k.fail("agent", d.Agent+" does not support the status action, so it cannot confirm that a node is off", "use another agent")
 	case d.Action != "off" && !m.hasAction("on"):
-		k.warn("agent", d.Agent+" has no action on: a fenced node stays off", `action = "off"`)
+		k.warn("agent", d.Agent+" does not support the on action, so a fenced node stays off", `action = "off"`)
 	}
 }
 
@@ -140,13 +140,13 @@ func (k *checker) checkParams() {
 				if _, err := config.ReadSecret(value); errors.Is(err, os.ErrPermission) && os.Geteuid() != 0 {
 					k.warn("params."+name, name+" cannot be checked: "+err.Error(), "check as root")
 				} else if err != nil {
-					k.fail("params."+name, name+": "+err.Error(), "a file of mode 0600 with the value in one line, the same path on every node")
+					k.fail("params."+name, name+": "+err.Error(), "use a file with mode 0600 and the value on one line, at the same path on every node")
 				}
 			}
 		}
 		given[strings.ReplaceAll(sent, "-", "_")] = true
 		if sameParamName(name, "missing_as_off") && parseBool(value) {
-			k.warn("params."+name, "with "+name+" a mistyped port, or a machine that runs somewhere else by now, counts as switched off", "leave it out")
+			k.warn("params."+name, "with "+name+", a mistyped port or a migrated virtual machine is treated as powered off", "remove it")
 		}
 		if param, known := m.param(sent); !known {
 			k.warn("params."+name, fmt.Sprintf("%s has no parameter %s and ignores it", d.Agent, name), k.suggest(sent))
@@ -200,15 +200,15 @@ func (k *checker) checkTargets() {
 	}
 	switch {
 	case !hasPlug && len(d.Ports) > 0:
-		k.warn("ports", d.Agent+" has no plugs: ports is not used", "")
+		k.warn("ports", d.Agent+" has no plug parameter, so ports is ignored", "")
 	case !hasPlug && len(d.Targets) > 1:
-		k.warn("targets", fmt.Sprintf("%s cannot tell %s apart: each of them would be fenced by the same switch",
-			d.Agent, strings.Join(d.Targets, ", ")), "a device for each node")
+		k.warn("targets", fmt.Sprintf("%s cannot distinguish %s: fencing any of them would switch the same outlet",
+			d.Agent, strings.Join(d.Targets, ", ")), "define a device for each node")
 	case hasPlug && plug.Required && len(unmapped) > 0:
 		k.warn("targets", fmt.Sprintf("%s will get the plug %q, because ports does not name another one", d.Agent, unmapped[0]), k.portsTemplate(unmapped))
 	case hasPlug && !plug.Required && len(d.Targets) > 1 && len(unmapped) > 0:
 		k.warn("targets", fmt.Sprintf("one %s usually serves one node, and this one has %s as targets", d.Agent, strings.Join(d.Targets, ", ")),
-			"a device for each node, or "+k.portsTemplate(unmapped))
+			"define a device for each node, or set "+k.portsTemplate(unmapped))
 	}
 }
 

@@ -45,11 +45,11 @@ func TestCheck(t *testing.T) {
 		{name: "not executable", change: func(d *config.FenceDevice) { d.Agent = "fence_x" },
 			mistake: "agent: fence agent fence_x: " + dir + "/fence_x is not executable"},
 		{name: "no metadata", metadata: "oops", warnings: "agent: its parameters cannot be checked"},
-		{name: "fabric", metadata: replace(`name="on" automatic="0"`, `name="on" automatic="1"`), mistake: "agent: fence_a cuts a node off"},
-		{name: "fabric on the target", metadata: replace(`name="on" automatic="0"`, `name="on" on_target="1"`), mistake: "agent: fence_a cuts a node off"},
-		{name: "no off", metadata: replace(`<action name="off"/>`, ""), mistake: "agent: fence_a has no action off"},
-		{name: "no status", metadata: replace(`<action name="status"/>`, ""), mistake: "agent: fence_a has no action status"},
-		{name: "no on", metadata: replace(`<action name="on" automatic="0"/>`, ""), warnings: "agent: fence_a has no action on"},
+		{name: "fabric", metadata: replace(`name="on" automatic="0"`, `name="on" automatic="1"`), mistake: "agent: fence_a isolates a node"},
+		{name: "fabric on the target", metadata: replace(`name="on" automatic="0"`, `name="on" on_target="1"`), mistake: "agent: fence_a isolates a node"},
+		{name: "no off", metadata: replace(`<action name="off"/>`, ""), mistake: "agent: fence_a does not support the off action"},
+		{name: "no status", metadata: replace(`<action name="status"/>`, ""), mistake: "agent: fence_a does not support the status action"},
+		{name: "no on", metadata: replace(`<action name="on" automatic="0"/>`, ""), warnings: "agent: fence_a does not support the on action"},
 		{name: "no on is wanted", metadata: replace(`<action name="on" automatic="0"/>`, ""), change: func(d *config.FenceDevice) { d.Action = "off" }},
 		{name: "required", change: func(d *config.FenceDevice) { delete(d.Params, "ip") }, mistake: ": fence_a needs the parameter ip"},
 		{name: "required under its older name", change: func(d *config.FenceDevice) { delete(d.Params, "ip"); d.Params["ipaddr"] = "x" }},
@@ -64,16 +64,16 @@ func TestCheck(t *testing.T) {
 		{name: "missing as off", metadata: strings.Replace(plainMetadata, `name="password"`, `name="missing_as_off"`, 1), change: func(d *config.FenceDevice) {
 			delete(d.Params, "password_file")
 			d.Params["missing_as_off"] = "1"
-		}, warnings: "params.missing_as_off: with missing_as_off a mistyped port"},
+		}, warnings: "params.missing_as_off: with missing_as_off, a mistyped port"},
 		{name: "two lines", change: func(d *config.FenceDevice) { d.Params["ip"] = "x\naction=on" },
 			mistake: "params.ip: ip: the value has more than one line"},
 		{name: "no ports", change: func(d *config.FenceDevice) { d.Ports = nil }, warnings: `targets: fence_a will get the plug "n1"`},
 		{name: "no ports needed", metadata: optional, change: func(d *config.FenceDevice) { d.Ports = nil }},
 		{name: "one for two", metadata: optional, change: func(d *config.FenceDevice) { d.Targets, d.Ports = []string{"n1", "n2"}, nil },
 			warnings: "targets: one fence_a usually serves one node"},
-		{name: "no plug for ports", metadata: bare, warnings: "ports: fence_a has no plugs"},
+		{name: "no plug for ports", metadata: bare, warnings: "ports: fence_a has no plug parameter"},
 		{name: "no plug for two", metadata: bare, change: func(d *config.FenceDevice) { d.Targets, d.Ports = []string{"n1", "n2"}, nil },
-			warnings: "targets: fence_a cannot tell n1, n2 apart"},
+			warnings: "targets: fence_a cannot distinguish n1, n2:"},
 	}
 	if err := os.WriteFile(filepath.Join(dir, "fence_x"), nil, 0o600); err != nil {
 		t.Fatal(err)

@@ -150,7 +150,7 @@ func (f *Fencer) fence(ctx context.Context, e protocol.Fence) {
 	} else if !off {
 		level = slog.LevelError
 	}
-	f.options.Log.Log(context.Background(), level, "fencing ended", "target", e.Target, "why",
+	f.options.Log.Log(context.Background(), level, "fencing finished", "target", e.Target, "why",
 		e.Reason, "off", off, "reason", reason, "took", time.Since(began).Round(time.Millisecond))
 	f.options.Deliver(protocol.FenceResult{ID: e.ID, Off: off, Reason: reason})
 	if off || cancelled {
@@ -175,8 +175,8 @@ func (f *Fencer) restorePower(a *attempt, queue *targetQueue) {
 	f.mu.Unlock()
 	if err != nil && ctx.Err() == nil {
 		text := strings.ReplaceAll(err.Error(), "\n", "; ")
-		f.options.Log.Error("a fenced node could not be switched on again", "target", e.Target, "error", text)
-		f.options.Notify(e.Target, e.Target+" has been fenced and could not be switched on again: "+text+"; switch it on by hand")
+		f.options.Log.Error("a fenced node could not be powered on again", "target", e.Target, "error", text)
+		f.options.Notify(e.Target, e.Target+" was fenced and could not be powered on again: "+text+"; power it on manually")
 	}
 }
 

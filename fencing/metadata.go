@@ -77,7 +77,7 @@ func parseMetadata(text []byte) (*agentMetadata, error) {
 		}
 	}
 	if len(m.Actions) == 0 {
-		return nil, errors.New("read metadata: there is no action in it")
+		return nil, errors.New("read metadata: no actions defined")
 	}
 	return m, nil
 }

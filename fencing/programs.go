@@ -47,7 +47,7 @@ var agentNamePattern = regexp.MustCompile(`^` + agentPrefix + `[a-zA-Z0-9_.+-]+$
 
 func validateAgentName(name string) error {
 	if !agentNamePattern.MatchString(name) {
-		return fmt.Errorf("%q is not the name of a fence agent: manual, watchdog, or a program called %s…", name, agentPrefix)
+		return fmt.Errorf("%q is not the name of a fence agent: expected manual, watchdog, or an executable named %s…", name, agentPrefix)
 	}
 	return nil
 }
@@ -101,7 +101,7 @@ func (p *Programs) metadata(ctx context.Context, name string) (*agentMetadata, e
 	}
 	info, err := os.Stat(path)
 	if err != nil {
-		return nil, fmt.Errorf("ask fence agent %s for its metadata: %w", name, err)
+		return nil, fmt.Errorf("get the metadata of fence agent %s: %w", name, err)
 	}
 	p.mu.Lock()
 	d := p.cache[path]
@@ -109,7 +109,7 @@ func (p *Programs) metadata(ctx context.Context, name string) (*agentMetadata, e
 	if d != nil && d.modified.Equal(info.ModTime()) && d.size == info.Size() {
 		return d.metadata, nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, metadataTimeout, fmt.Errorf("no answer within %s", metadataTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, metadataTimeout, fmt.Errorf("timed out after %s", metadataTimeout))
 	defer cancel()
 	// Try standard input first, like every other call. Some agents only know the
 	// option.
@@ -122,7 +122,7 @@ func (p *Programs) metadata(ctx context.Context, name string) (*agentMetadata, e
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("ask fence agent %s for its metadata: %w", name, err)
+		return nil, fmt.Errorf("get the metadata of fence agent %s: %w", name, err)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

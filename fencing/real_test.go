@@ -128,7 +128,7 @@ exit 0
 `)
 	d := device("x", 1, "n1")
 	d.Params = map[string]string{"ip": "10.0.0.1 with = and \"quotes\"", "password": "p"}
-	wantResult(t, s.fenceN1(t, d), true, "switched off by x")
+	wantResult(t, s.fenceN1(t, d), true, "powered off by x")
 	done := filepath.Join(s.dir, "done")
 	eventually(t, func() bool { _, err := os.Stat(done); return err == nil })
 	b, err := os.ReadFile(done)
@@ -266,7 +266,7 @@ func TestFenceDummy(t *testing.T) {
 		Name: "dummy", Agent: "fence_dummy", Targets: []string{"n1"}, Level: 1, Action: "off", Timeout: time.Minute,
 		Params: map[string]string{"status_file": status},
 	}
-	wantResult(t, s.fenceN1(t, d), true, "switched off by dummy")
+	wantResult(t, s.fenceN1(t, d), true, "powered off by dummy")
 	if state() != "off" {
 		t.Errorf("power state is %q", state())
 	}

@@ -134,7 +134,7 @@ func (an *announcer) run(ctx context.Context) {
 		batch, next := an.takeDue()
 		for agent, list := range batch {
 			if err := agent.Announce(ctx, list...); err != nil {
-				an.log.Warn("cannot announce an address; neighbours may keep sending to its previous owner", "error", err)
+				an.log.Warn("cannot announce a virtual IP; neighbours may keep sending to its previous owner", "error", err)
 			}
 		}
 		an.sending.Unlock()

@@ -194,8 +194,8 @@ func (c *check) await(ctx context.Context, verifyRunning func() error) error {
 		h := c.health()
 		switch {
 		case ctx.Err() != nil:
-			return fmt.Errorf("%s has not passed (%w): %s",
-				c.name, context.Cause(ctx), cmp.Or(h.Unable, h.Reason, "too few probes have ended"))
+			return fmt.Errorf("%s did not pass (%w): %s",
+				c.name, context.Cause(ctx), cmp.Or(h.Unable, h.Reason, "too few probes have completed"))
 		case h.Up:
 			return nil
 		case h.Passed.IsZero():
@@ -203,7 +203,7 @@ func (c *check) await(ctx context.Context, verifyRunning func() error) error {
 		}
 		if wait == time.Second {
 			if err := verifyRunning(); err != nil {
-				return fmt.Errorf("it ended before %s passed: %w", c.name, err)
+				return fmt.Errorf("it exited before %s passed: %w", c.name, err)
 			}
 		}
 	}
@@ -276,7 +276,7 @@ func missingCheckFile(r config.Resource, providers []config.Resource) string {
 			continue
 		}
 		if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) && !call.MayProvide(path) {
-			return "its check cannot run: " + path + " is not on this node"
+			return "its check cannot run: " + path + " was not found on this node"
 		}
 	}
 	return ""
@@ -294,7 +294,7 @@ func missingCheckFileContext(ctx context.Context, r config.Resource) (string, er
 	case reason := <-found:
 		return reason, nil
 	case <-ctx.Done():
-		return "", fmt.Errorf("the search for the files of its check has not ended: %w", context.Cause(ctx))
+		return "", fmt.Errorf("timed out looking for the files of its check: %w", context.Cause(ctx))
 	}
 }
 

@@ -242,7 +242,7 @@ func TestCheckFindsItsService(t *testing.T) {
 	}{
 		{"127.0.0.7", "127.0.0.7", true},
 		{"127.0.0.1", "127.0.0.7", true},
-		{"127.0.0.1", "192.0.2.7", true}, // the address is not on this node
+		{"127.0.0.1", "192.0.2.7", true}, // the address was not found on this node
 		{"127.0.0.8", "127.0.0.7", false},
 	} {
 		l, err := net.Listen("tcp", c.listens+":0")

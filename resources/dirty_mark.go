@@ -74,14 +74,14 @@ func (m *Manager) applyDirtyMark(op protocol.Operation, outcome api.Outcome, rea
 	case op.Action == api.Monitor:
 	// Monitors neither read nor change the mark.
 	case usesMark && outcome == api.Running && m.startWasInterrupted(op):
-		return api.Failed, "it runs, but its last start here ended before its check had passed"
+		return api.Failed, "it is running, but its last start on this node ended before its check had passed"
 	case usesMark && outcome == api.Stopped:
 		switch d := m.readDirtyMark(op); {
 		case d == dirtyMark{}:
 		case d.Outcome == api.Unmonitored:
 			return api.Unmonitored, "it was started here and has not been stopped since; it has no usable status"
 		default:
-			return api.Failed, fmt.Sprintf("its status is stopped, but its last %s here did not succeed", d.Action)
+			return api.Failed, fmt.Sprintf("its status is stopped, but its last %s on this node did not succeed", d.Action)
 		}
 	case outcome == api.Running, outcome == api.Soft, outcome == api.Stopped,
 		outcome == api.Contested, outcome == api.Unable && op.Action == api.Start:

@@ -20,7 +20,7 @@ type leftover struct {
 	readOnly bool
 }
 
-var errNotReturned = errors.New("an earlier operation's agent has not returned")
+var errNotReturned = errors.New("the agent of an earlier operation is still running")
 
 func (l *leftover) kill() error {
 	if l.returned != nil {

@@ -151,7 +151,7 @@ func (m *Manager) Run(op protocol.Operation) {
 		}
 
 		level := resultLevel(op.Action, outcome, errors.Is(context.Cause(ctx), errCancelled))
-		m.options.Log.Log(context.Background(), level, "operation ended",
+		m.options.Log.Log(context.Background(), level, "operation finished",
 			"action", op.Action, "group", op.Group, "resource", op.Resource.Name,
 			"outcome", outcome, "reason", reason, "took", time.Since(began).Round(time.Millisecond))
 		m.options.Deliver(protocol.Result{ID: op.ID, Action: op.Action, Outcome: outcome, Reason: reason})
@@ -257,7 +257,7 @@ func (m *Manager) watch(key string, w agents.Waiter, c *agents.Call) {
 				"group", call.Group, "resource", call.Resource.Name, "error", err)
 			return
 		}
-		m.options.Log.Warn("resource has ended by itself", "group", call.Group, "resource", call.Resource.Name)
+		m.options.Log.Warn("resource exited unexpectedly", "group", call.Group, "resource", call.Resource.Name)
 		m.options.Deliver(protocol.Suspect{Group: call.Group, Resource: call.Resource.Name})
 	})
 }

@@ -241,7 +241,7 @@ func TestAddressThroughManager(t *testing.T) {
 	r := config.Resource{Name: "ip", Agent: "10.9.0.100/24"}
 
 	res := b.do(protocol.Operation{Action: api.Start, Resource: r})
-	if res.Outcome != api.Late || !strings.Contains(res.Reason, "no right") {
+	if res.Outcome != api.Late || !strings.Contains(res.Reason, "no lease for virtual IPs") {
 		t.Fatalf("started without a lease: %s (%s)", res.Outcome, res.Reason)
 	}
 	b.SetNodeLease(now().Add(10 * time.Second))

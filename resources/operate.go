@@ -115,7 +115,7 @@ func (m *Manager) beforeStart(ctx context.Context, op protocol.Operation, call *
 	return ""
 }
 
-var errFindTimeout = errors.New("the search for its agent has not ended")
+var errFindTimeout = errors.New("timed out looking for its agent")
 
 // findAgent returns the agent, if it accepts the definition. The search reads directories, which can hang.
 func (m *Manager) findAgent(ctx context.Context, op protocol.Operation) (agents.Found, error) {
@@ -185,7 +185,7 @@ func (m *Manager) detacher(group, resource string) func(ctx context.Context, pid
 		ctx, cancel := context.WithTimeout(ctx, detachTimeout)
 		defer cancel()
 		if err := m.options.Detach(ctx, group, resource, pid); err != nil {
-			m.options.Log.Info("this service starts as a part of havend",
+			m.options.Log.Info("starting this service in havend's control group",
 				"group", group, "resource", resource, "reason", err)
 		}
 	}
@@ -341,14 +341,14 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Ope
 	case late != nil:
 		err = s.kill()
 		outcome = api.Unfinished
-		reason = fmt.Sprintf("the agent has not returned %s after its deadline (%v)", returnTimeout, context.Cause(ctx))
+		reason = fmt.Sprintf("the agent was still running %s after its timeout (%v)", returnTimeout, context.Cause(ctx))
 	case started && ctx.Err() == nil:
 		s.close()
 		return outcome, reason
 	case op.Action == api.Start || failed:
 		if !failed && outcome != api.Contested && outcome != api.Unable {
 			outcome = api.Failed
-			reason = fmt.Sprintf("the start came too late: %v", context.Cause(ctx))
+			reason = fmt.Sprintf("the start completed too late: %v", context.Cause(ctx))
 		}
 		err = s.kill()
 	default:
@@ -356,7 +356,7 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Ope
 		killed, err = m.drain(ctx, s, op)
 		if len(killed) > 0 && op.Action == api.Stop {
 			outcome = api.Failed
-			reason = fmt.Sprintf("killed processes that the stop left running until its timeout: %s", describeProcesses(killed))
+			reason = fmt.Sprintf("killed processes that were still running when the stop timed out: %s", describeProcesses(killed))
 		}
 	}
 
@@ -377,7 +377,7 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Ope
 	case errors.As(err, &left):
 		return api.Unfinished, strings.TrimPrefix(reason+"; "+left.Error(), "; ")
 	case err != nil:
-		return api.Unfinished, strings.TrimPrefix(reason+"; cannot check whether its processes have ended: "+err.Error(), "; ")
+		return api.Unfinished, strings.TrimPrefix(reason+"; cannot check whether its processes have exited: "+err.Error(), "; ")
 	}
 	return outcome, reason
 }

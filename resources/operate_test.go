@@ -84,7 +84,7 @@ func TestAgentThatDoesNotReturn(t *testing.T) {
 		began := time.Now()
 		m.Run(op(1, api.Stop))
 		r := <-results
-		if r.Outcome != api.Unfinished || !strings.Contains(r.Reason, "has not returned") || !strings.Contains(r.Reason, "timed out after 10s") {
+		if r.Outcome != api.Unfinished || !strings.Contains(r.Reason, "still running") || !strings.Contains(r.Reason, "timed out after 10s") {
 			t.Errorf("got %+v", r)
 		}
 		if took := time.Since(began); took != 10*time.Second+returnTimeout {
@@ -92,7 +92,7 @@ func TestAgentThatDoesNotReturn(t *testing.T) {
 		}
 		// Until it returns, the resource's state is unknown.
 		m.Run(op(2, api.Stop))
-		if r := <-results; r.Outcome != api.Unfinished || !strings.Contains(r.Reason, "has not returned") {
+		if r := <-results; r.Outcome != api.Unfinished || !strings.Contains(r.Reason, "still running") {
 			t.Errorf("got %+v", r)
 		}
 		close(release)

@@ -60,7 +60,7 @@ func (m *Manager) KillOrphans() (wait func(group string) error) {
 
 // killOrphan makes a recorded operation a leftover, and kills it in the background.
 func (m *Manager) killOrphan(r record, path string) (wait func() error) {
-	m.options.Log.Warn("ending an operation of the previous daemon",
+	m.options.Log.Warn("terminating an operation left by the previous daemon",
 		"action", r.Action, "group", r.Group, "resource", r.Resource)
 	// Once the leader has exited, its session ID may be reused.
 	r.Processes = slices.DeleteFunc(r.Processes, process.ID.Exited)

@@ -241,7 +241,7 @@ func (rn *renewer) lifetime() (time.Duration, error) {
 	rn.leaseMu.Lock()
 	defer rn.leaseMu.Unlock()
 	if rn.until.IsZero() {
-		return 0, fmt.Errorf("this node has no right to hold addresses yet")
+		return 0, fmt.Errorf("this node has no lease for virtual IPs yet")
 	}
 	if rn.until.Boot == Forever.Boot && rn.until.Raw == Forever.Raw {
 		return network.Forever, nil
@@ -283,13 +283,13 @@ func (rn *renewer) startLifetime(group string) agents.Lifetime {
 func lifetime(left time.Duration, short bool) (time.Duration, error) {
 	switch {
 	case left <= 0:
-		return 0, fmt.Errorf("this node's right to hold addresses has lapsed")
+		return 0, fmt.Errorf("this node's lease for virtual IPs has expired")
 	case left >= minExpiry:
 		return min(left/6*5/time.Second, math.MaxInt32) * time.Second, nil
 	case short:
 		return time.Second, nil
 	}
-	return 0, fmt.Errorf("this node's right to hold addresses ends in %s, too soon for a lifetime in the kernel",
+	return 0, fmt.Errorf("this node's lease for virtual IPs expires in %s, too soon to set a kernel address lifetime",
 		left.Round(time.Millisecond))
 }
 
@@ -602,10 +602,10 @@ func (rn *renewer) reportRepair(x *heldAddress, a agents.Armed) {
 	// Watch does not report the agent's own changes, and the address may now be on a link that is down.
 	suspect := protocol.Suspect{Group: x.group, Resource: x.resource.Name}
 	if cause := rn.expired[x.key]; cause != "" && a.Restored { // it was still there at its last monitor
-		rn.options.Log.Warn("restored an address whose kernel lifetime had expired",
+		rn.options.Log.Warn("restored a virtual IP whose kernel lifetime had expired",
 			"group", x.group, "resource", x.resource.Name, "because", cause)
 	} else {
-		rn.options.Log.Warn("restored an address after an outside change",
+		rn.options.Log.Warn("restored a virtual IP after an external change",
 			"group", x.group, "resource", x.resource.Name, "because", a.Fixed)
 		suspect.Restored = a.Restored
 	}
@@ -621,7 +621,7 @@ func (rn *renewer) armFailed(x *heldAddress, kind protocol.Lifetime, err error) 
 	}
 	if x.lastError != err.Error() {
 		x.lastError = err.Error()
-		rn.options.Log.Error("cannot renew or restore an address",
+		rn.options.Log.Error("cannot renew or restore a virtual IP",
 			"group", x.group, "resource", x.resource.Name, "error", err)
 		rn.options.Deliver(protocol.Suspect{Group: x.group, Resource: x.resource.Name})
 	}

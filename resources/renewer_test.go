@@ -106,7 +106,7 @@ func TestLeaseExpires(t *testing.T) {
 		t.Errorf("gone %s before the lease expiry", early)
 	}
 	res := b.do(protocol.Operation{Action: api.Start, Resource: vip})
-	if res.Outcome != api.Late || !strings.Contains(res.Reason, "right to hold addresses") {
+	if res.Outcome != api.Late || !strings.Contains(res.Reason, "lease for virtual IPs") {
 		t.Errorf("started after the lease expiry: %s (%s)", res.Outcome, res.Reason)
 	}
 	never(t, 300*time.Millisecond, func() bool { return present(t) })
@@ -154,7 +154,7 @@ func TestExpiryByALateLease(t *testing.T) {
 			b.want(api.Stopped, api.Monitor, address)
 			b.want(api.Running, api.Start, address)
 			b.want(api.Running, api.Monitor, address)
-			if strings.Contains(b.log.String(), "outside change") {
+			if strings.Contains(b.log.String(), "external change") {
 				t.Errorf("the log blames another program:\n%s", b.log)
 			}
 		})
@@ -271,7 +271,7 @@ func TestErrorsOfArm(t *testing.T) {
 	b := lab(t, slow)
 	b.SetNodeLease(now().Add(time.Second))
 	res := b.do(protocol.Operation{Action: api.Start, Resource: vip})
-	if res.Outcome != api.Late || !strings.Contains(res.Reason, "too soon for a lifetime") {
+	if res.Outcome != api.Late || !strings.Contains(res.Reason, "too soon to set a kernel address lifetime") {
 		t.Errorf("got %s (%s)", res.Outcome, res.Reason)
 	}
 }

@@ -346,7 +346,7 @@ func (s *scope) Spawn(ctx context.Context, c process.Command) (int, error) {
 func stdinFile(text string) (*os.File, error) {
 	fd, err := unix.MemfdCreate("stdin", unix.MFD_CLOEXEC)
 	if err != nil {
-		return nil, fmt.Errorf("make its standard input: %w", err)
+		return nil, fmt.Errorf("create its standard input: %w", err)
 	}
 	f := os.NewFile(uintptr(fd), "stdin")
 	_, err = f.WriteString(text)
@@ -355,7 +355,7 @@ func stdinFile(text string) (*os.File, error) {
 	}
 	if err != nil {
 		f.Close()
-		return nil, fmt.Errorf("make its standard input: %w", err)
+		return nil, fmt.Errorf("create its standard input: %w", err)
 	}
 	return f, nil
 }

@@ -162,7 +162,7 @@ esac
 exit 0
 `)
 	res := b.do(protocol.Operation{Action: api.Stop, Resource: r, Timeout: 5 * time.Second})
-	if res.Outcome != api.Failed || !strings.Contains(res.Reason, "left running until its timeout") || !strings.Contains(res.Reason, "sleep") {
+	if res.Outcome != api.Failed || !strings.Contains(res.Reason, "when the stop timed out") || !strings.Contains(res.Reason, "sleep") {
 		t.Errorf("got %s (%s)", res.Outcome, res.Reason)
 	}
 	b.gone("pids", 1)

@@ -42,24 +42,24 @@ func TestOddScripts(t *testing.T) {
 		{name: "status a little late",
 			text:  "#!/bin/sh\ncase $1 in start) (sleep 0.3; touch DIR/up) & ;; status) [ -e DIR/up ] && echo running || echo stopped;; esac\n",
 			steps: []step{{api.Start, api.Running, ""}}},
-		{name: "stop that lies", text: "#!/bin/sh\n[ $1 = status ] && echo running\nexit 0\n", steps: []step{{api.Stop, api.Failed, "still runs"}}},
+		{name: "stop that lies", text: "#!/bin/sh\n[ $1 = status ] && echo running\nexit 0\n", steps: []step{{api.Stop, api.Failed, "still reports running"}}},
 		{name: "stop that fails", text: "#!/bin/sh\necho one; echo two; echo three; echo cannot umount >&2\nexit 1\n",
 			steps: []step{{api.Stop, api.Failed, "exit code 1: two | three | cannot umount"}}},
 		{name: "killed by a signal", text: "#!/bin/sh\nkill -9 $$\n",
 			steps: []step{{api.Monitor, api.Failed, "exit code 137"}, {api.Stop, api.Failed, "exit code 137"}}},
 		{name: "missing interpreter", text: "#!/no/such/shell\n", steps: []step{
-			{api.Probe, api.Unable, "its interpreter, named in its first line, is missing"},
+			{api.Probe, api.Unable, "the interpreter in its #! line is missing"},
 			{api.Start, api.Unable, "/no/such/shell"}, {api.Stop, api.Unable, ""}, {api.Monitor, api.Unable, ""}}},
-		{name: "carriage returns", text: "#!/bin/sh\r\nexit 0\r\n", steps: []step{{api.Probe, api.Unable, "carriage returns"}}},
+		{name: "carriage returns", text: "#!/bin/sh\r\nexit 0\r\n", steps: []step{{api.Probe, api.Unable, "has DOS line endings"}}},
 		{name: "noisy", text: "#!/bin/sh\ni=0; while [ $i -lt 20000 ]; do echo a line of noise number $i; i=$((i+1)); done; echo the last word; exit 9\n",
 			steps: []step{
 				{api.Start, api.Failed, "the last word"}, {api.Stop, api.Failed, "the last word"}}},
 		{name: "keeps its output open", text: "#!/bin/sh\n[ $1 = stop ] && { sleep 0.2 & }\nexit 0\n", steps: []step{{api.Stop, api.Stopped, ""}}},
 
 		{name: "lsb running", lsb: true, text: "#!/bin/sh\necho whatever; exit 0\n",
-			steps: []step{{api.Monitor, api.Running, ""}, {api.Start, api.Running, ""}, {api.Stop, api.Failed, "still runs"}}},
+			steps: []step{{api.Monitor, api.Running, ""}, {api.Start, api.Running, ""}, {api.Stop, api.Failed, "still reports running"}}},
 		{name: "lsb stopped", lsb: true, text: "#!/bin/sh\necho running; exit 3\n", steps: []step{{api.Monitor, api.Stopped, ""}}},
-		{name: "lsb crashed", lsb: true, text: "#!/bin/sh\necho dead; exit 1\n", steps: []step{{api.Monitor, api.Stopped, "pid file left"}}},
+		{name: "lsb crashed", lsb: true, text: "#!/bin/sh\necho dead; exit 1\n", steps: []step{{api.Monitor, api.Stopped, "pid file exists"}}},
 		{name: "lsb unknown", lsb: true, text: "#!/bin/sh\necho who knows; exit 4\n",
 			steps: []step{{api.Monitor, api.Failed, "exit code 4 (status unknown): who knows"}}},
 		{name: "lsb without status", lsb: true,
@@ -116,7 +116,8 @@ func TestMissingScript(t *testing.T) {
 	b := newFixture(t)
 	r := config.Resource{Name: "svc", Agent: "svc"}
 	for _, a := range []api.Action{api.Probe, api.Start, api.Stop, api.Monitor} {
-		if res := b.want(api.Unable, a, r); !strings.Contains(res.Reason, "agent \"svc\": no such agent: it is not native and not in "+b.scripts) {
+		if res := b.want(api.Unable, a, r); !strings.Contains(res.Reason,
+			"agent \"svc\": no such agent: it is not a native agent, and was not found in "+b.scripts) {
 			t.Errorf("%s: %s", a, res.Reason)
 		}
 	}

@@ -77,9 +77,9 @@ func (m *Manager) recordShortageTest(err error) bool {
 	if current != s.reported {
 		s.reported = current
 		if err != nil {
-			m.options.Log.Error("this node "+current.Text+": operations that cannot begin are repeated", "do", current.Fix)
+			m.options.Log.Error("this node "+current.Text+": operations that cannot start will be retried", "fix", current.Fix)
 		} else {
-			m.options.Log.Info("the shortage is over")
+			m.options.Log.Info("system resources are available again")
 		}
 		m.options.Deliver(protocol.ShortageChanged(current))
 	}
@@ -95,21 +95,21 @@ func (m *Manager) describeShortage(err error) api.Shortage {
 		if limit.Cur >= more {
 			more *= 2
 		}
-		return api.Shortage{Text: fmt.Sprintf("has no free file descriptor in havend, whose limit is %d", limit.Cur),
+		return api.Shortage{Text: fmt.Sprintf("has run out of file descriptors in havend (limit %d)", limit.Cur),
 			Fix: fmt.Sprintf("prlimit --pid %d --nofile=%d", os.Getpid(), more)}
 	case errors.Is(err, unix.ENFILE):
-		return api.Shortage{Text: "has no free file descriptor", Fix: "sysctl -w fs.file-max=9223372036854775807"}
+		return api.Shortage{Text: "has run out of file descriptors", Fix: "sysctl -w fs.file-max=9223372036854775807"}
 	case errors.Is(err, unix.ENOSPC):
-		return api.Shortage{Text: "has no room in " + m.options.Dir,
-			Fix: "remove what fills that file system; df " + m.options.Dir + " names it, and du -x shows what is large"}
+		return api.Shortage{Text: "has no space left in " + m.options.Dir,
+			Fix: "free up space on that file system; df " + m.options.Dir + " identifies it, and du -x shows what is large"}
 	case errors.Is(err, unix.ENOMEM):
 		return api.Shortage{
-			Text: "has no free memory",
-			Fix:  "end the program that uses it up; ps -eo pid,rss,comm --sort=rss shows it last",
+			Text: "is out of memory",
+			Fix:  "stop the process that uses the most memory: the last line of ps -eo pid,rss,comm --sort=rss",
 		}
 	}
 	return api.Shortage{Text: "cannot start another process",
-		Fix: "end the program that uses them up (ps -eLf), or raise the limit: kernel.pid_max, or pids.max of havend's control group"}
+		Fix: "stop the program that creates too many processes (ps -eLf), or raise the limit: kernel.pid_max, or pids.max of havend's control group"}
 }
 
 // checkShortage returns an error if a shortage makes it pointless to call the agent.
@@ -190,7 +190,7 @@ func (m *Manager) onlyRunsPrograms(op protocol.Operation) bool {
 }
 
 func noResult(op protocol.Operation, err error) string {
-	return fmt.Sprintf("its %s has no result, and is repeated: %v", op.Action, err)
+	return fmt.Sprintf("its %s operation returned no result and will be retried: %v", op.Action, err)
 }
 
 // shortageScope is a scope that remembers a shortage, even if the agent ignores the error.

@@ -53,15 +53,15 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:    "IPaddr2",
 		Aliases: []string{"IPaddr", "IPv6addr"},
-		Summary: "an IPv4 or IPv6 address that moves with its group",
+		Summary: "a virtual IP (IPv4 or IPv6) that moves with its group",
 		Usage:   "addr[/bits[/iface[:label]][/broadcast]]",
 		Params: []agents.Param{
-			{Name: "ip", Required: true, Doc: "the address; ipv6addr is accepted too"},
-			{Name: "cidr_netmask", Doc: "bits of the net, or an IPv4 mask; left out: of the most specific connected route, or all bits when nic is given"},
-			{Name: "nic", Doc: "the interface, or interface:label; left out: of the most specific connected route"},
-			{Name: "broadcast", Doc: "IPv4 broadcast address; left out: none"},
-			{Name: "label", Doc: "IPv4 label after the interface's name, as ifconfig shows; iflabel is accepted too"},
-			{Name: "lvs_support", Default: "false", Doc: "true: the other nodes keep the address on lo, without ARP, so that they can be real servers"},
+			{Name: "ip", Required: true, Doc: "the IP address; alias: ipv6addr"},
+			{Name: "cidr_netmask", Doc: "prefix length or IPv4 netmask; default: that of the most specific connected route, or a host address if nic is set"},
+			{Name: "nic", Doc: "interface or interface:label; default: that of the most specific connected route"},
+			{Name: "broadcast", Doc: "IPv4 broadcast address; default: none"},
+			{Name: "label", Doc: "IPv4 label appended to the interface name, as shown by ifconfig; alias: iflabel"},
+			{Name: "lvs_support", Default: "false", Doc: "if true, the other nodes keep the address on lo without ARP, so that they can be real servers"},
 		},
 		Timing:  agents.Timing{Start: 5 * time.Second, Stop: 5 * time.Second, Monitor: 5 * time.Second, Interval: 5 * time.Second},
 		Address: true,
@@ -84,7 +84,7 @@ func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 	if !a.isInterfaceMissing(x.Interface) || a.isInterfacePending(c, x.Spec) {
 		return ""
 	}
-	return "there is no interface " + x.Interface
+	return "interface " + x.Interface + " does not exist"
 }
 
 // isInterfaceMissing reports whether the node is known to have no interface of that name.
@@ -126,7 +126,8 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		if other != nil {
 			return agents.Report{
 				Outcome: agents.Contested,
-				Reason:  fmt.Sprintf("start address %s: %s answers for it on %s; find that machine and remove the address there", s, other, p.link.Name),
+				Reason: fmt.Sprintf("start address %s: duplicate address, in use by %s on %s; "+
+					"find that host and remove the address from it", s, other, p.link.Name),
 			}
 		}
 	}
@@ -171,7 +172,7 @@ func (a *Agent) Duplicate(ctx context.Context, r config.Resource) string {
 	if other == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s answers for it on %s", other, p.link.Name)
+	return fmt.Sprintf("duplicate address, in use by %s on %s", other, p.link.Name)
 }
 
 // startFailed reports an unsuccessful start. It checks the node again, because an interface
@@ -219,7 +220,7 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("stop address %s: %w", s, err)
 	}
 	if len(others) > 0 {
-		return agents.Fail("stop address %s: this node has %s, which does not match the definition, so Haven leaves it", s, k.describe(others))
+		return agents.Fail("stop address %s: this node has %s, which does not match the definition, so it was not removed", s, k.describe(others))
 	}
 	return a.addToLoopback(c, s)
 }

@@ -225,8 +225,8 @@ func TestInterfaceFromRoute(t *testing.T) {
 	wantAddresses(t, "v0", "10.9.7.1/24", "10.9.7.100/32")
 	start(t, a, "10.9.8.100")
 	wantAddresses(t, "w0", "10.9.0.1/16", "10.9.8.100/32")
-	want(t, agents.Unable, a.Start(t.Context(), call("192.168.7.1/24")), "write the interface: 192.168.7.1/24/eth0")
-	want(t, agents.Unable, a.Start(t.Context(), call("192.168.7.1/24/eth7")), "no interface eth7")
+	want(t, agents.Unable, a.Start(t.Context(), call("192.168.7.1/24")), "specify the interface: 192.168.7.1/24/eth0")
+	want(t, agents.Unable, a.Start(t.Context(), call("192.168.7.1/24/eth7")), "interface eth7 does not exist")
 
 	l, _ := netlink.LinkByName("v0")
 	if err := netlink.RouteAdd(&netlink.Route{LinkIndex: l.Attrs().Index, Gw: net.ParseIP("10.9.7.254")}); err != nil {
@@ -246,7 +246,7 @@ func TestElsewhereOnThisNode(t *testing.T) {
 	for _, word := range []string{"10.8.0.100/24/v0", "10.8.0.100/16/w0", "10.8.0.100/16"} {
 		want(t, agents.Failed, a.Start(t.Context(), call(word)), "already has 10.8.0.100/24 on w0")
 		want(t, agents.Failed, a.Monitor(t.Context(), call(word)), "has 10.8.0.100/24 on w0 instead")
-		want(t, agents.Failed, a.Stop(t.Context(), call(word)), "so Haven leaves it")
+		want(t, agents.Failed, a.Stop(t.Context(), call(word)), "so it was not removed")
 	}
 	wantAddresses(t, "w0", "10.8.0.100/24")
 	// As written there, it is adopted as it is.
@@ -290,7 +290,7 @@ func TestDuplicate(t *testing.T) {
 	for _, word := range []string{"10.9.0.100/24", "2001:db8::100/64"} {
 		a, c := New(), call(word)
 		c.Uncontested = false
-		want(t, agents.Contested, a.Start(t.Context(), c), mac+" answers for it on v0")
+		want(t, agents.Contested, a.Start(t.Context(), c), "duplicate address, in use by "+mac+" on v0")
 		wantAddresses(t, "v0", "10.9.0.1/24", "2001:db8::1/64")
 		start(t, a, word) // uncontested: not asked
 		stop(t, a, word)

@@ -98,7 +98,7 @@ func (k kernel) ensure(x *address, lifetime agents.Lifetime) (fixed string, err 
 	case onlyCopies && fixed != "":
 		fixed = "it was only on " + k.interfaceName(all[0].Index)
 	case copyRemoved && fixed == "":
-		fixed = "its copy on another interface has gone"
+		fixed = "its duplicate on another interface was removed"
 	}
 	return fixed, err
 }
@@ -141,7 +141,7 @@ func (k kernel) ensurePlacement(x *address, ours []network.Address, lifetime age
 			return fixed, err
 		}
 	} else if before.link != nil && !bytes.Equal(before.link.MAC, p.link.MAC) {
-		fixed = fmt.Sprintf("interface %s has another hardware address", p.link.Name)
+		fixed = fmt.Sprintf("the MAC address of interface %s has changed", p.link.Name)
 	}
 	x.update(func(m *addressState) { m.ifIndex = p.link.Index })
 

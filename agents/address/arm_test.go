@@ -200,7 +200,7 @@ func TestAnotherHardwareAddress(t *testing.T) {
 	if err := netlink.LinkSetHardwareAddr(l, other); err != nil {
 		t.Fatal(err)
 	}
-	if fixed := recheck(t, a, "10.9.0.100/24"); fixed != "interface v0 has another hardware address" {
+	if fixed := recheck(t, a, "10.9.0.100/24"); fixed != "the MAC address of interface v0 has changed" {
 		t.Errorf("repaired: %q", fixed)
 	}
 	if fixed := recheck(t, a, "10.9.0.100/24"); fixed != "" {
@@ -268,7 +268,8 @@ func TestLacks(t *testing.T) {
 	if err := netlink.LinkSetDown(l); err != nil {
 		t.Fatal(err)
 	}
-	for word, want := range map[string]string{"10.9.0.100": "", "10.9.0.100/24": "", "10.9.0.100/24/v0": "", "10.9.0.100/24/vo": "there is no interface vo"} {
+	for word, want := range map[string]string{"10.9.0.100": "", "10.9.0.100/24": "", "10.9.0.100/24/v0": "",
+		"10.9.0.100/24/vo": "interface vo does not exist"} {
 		if got := New().MissingPrerequisite(t.Context(), call(word)); got != want {
 			t.Errorf("%s lacks %q, want %q", word, got, want)
 		}

@@ -40,10 +40,10 @@ func (a *Agent) resetConnections(c *agents.Call, s Spec, index int) {
 	}
 	switch {
 	case x.err != nil:
-		c.Log.Warn("cannot reset the connections to an address; clients that wait for an answer notice the move only by their own timeout",
+		c.Log.Warn("cannot reset the connections to a virtual IP; waiting clients will notice the move only when they time out",
 			"group", c.Group, "resource", c.Resource.Name, "error", x.err)
 	case x.count > 0:
-		c.Log.Info("reset the connections to an address that leaves",
+		c.Log.Info("reset the connections to a virtual IP that is being stopped",
 			"group", c.Group, "resource", c.Resource.Name, "connections", x.count)
 	}
 }
@@ -51,7 +51,7 @@ func (a *Agent) resetConnections(c *agents.Call, s Spec, index int) {
 func isRealServer(r config.Resource) bool { return r.Agent == "realserver" }
 
 // noLocalRoute describes an address that an unfinished stop has left behind.
-const noLocalRoute = "it receives nothing, because a stop that did not finish has removed its local route"
+const noLocalRoute = "the address receives no traffic: an interrupted stop removed its local route"
 
 // isLocalRouteMissing reports whether an unfinished stop has removed the address's local route. Once the route
 // has been seen, it is not queried again: policy rules can hide it, and a new IPv6 address gets it with a delay.
@@ -171,7 +171,7 @@ func resetAll(batch []*resetRequest) error {
 		c.request.count++
 	}
 	if len(found) > maxResets {
-		return fmt.Errorf("only %d are reset, so as not to delay the move", maxResets)
+		return fmt.Errorf("only %d connections were reset, to avoid delaying the move", maxResets)
 	}
 	return nil
 }

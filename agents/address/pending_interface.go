@@ -43,7 +43,7 @@ func (a *Agent) awaitInterface(ctx context.Context, c *agents.Call, s Spec) erro
 }
 
 func notCreatedError(c *agents.Call, s Spec) error {
-	return fmt.Errorf("there is no interface %s, and %s did not create it; check the name with ip link",
+	return fmt.Errorf("interface %s does not exist, and %s did not create it; check the name with ip link",
 		s.Interface, joinNames(c.InterfaceCreators()))
 }
 
@@ -57,7 +57,7 @@ func (a *Agent) unknownInterfaceWarnings(c *agents.Call, s Spec) []string {
 	if !a.isInterfacePending(c, s) || slices.ContainsFunc(c.InterfaceCreators(), mentions) {
 		return nil
 	}
-	return []string{fmt.Sprintf("there is no interface %s: the start will fail unless %s creates it; check the name with ip link",
+	return []string{fmt.Sprintf("interface %s does not exist: the start will fail unless %s creates it; check the name with ip link",
 		s.Interface, joinNames(c.InterfaceCreators()))}
 }
 

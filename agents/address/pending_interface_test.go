@@ -19,10 +19,10 @@ func TestInterfaceFromGroup(t *testing.T) {
 		return a.MissingPrerequisite(t.Context(), c),
 			strings.Join(a.Verify(nil, &config.Group{Resources: []config.Resource{c.Earlier[0], c.Resource}}, 1), "\n")
 	}
-	if lacks, warnings := after("Filesystem"); !strings.Contains(lacks, "no interface wg0") || warnings != "" {
+	if lacks, warnings := after("Filesystem"); !strings.Contains(lacks, "interface wg0 does not exist") || warnings != "" {
 		t.Errorf("after storage: lacks %q, warns %q", lacks, warnings)
 	}
-	if lacks, warnings := after("wg-quick@wg1"); lacks != "" || !strings.Contains(warnings, "no interface wg0") {
+	if lacks, warnings := after("wg-quick@wg1"); lacks != "" || !strings.Contains(warnings, "interface wg0 does not exist") {
 		t.Errorf("a typo: lacks %q, warns %q", lacks, warnings)
 	}
 	if lacks, warnings := after("wg-quick@wg0"); lacks != "" || warnings != "" {

@@ -72,7 +72,7 @@ func (k kernel) choosePlacement(s Spec, previous placement) (placement, error) {
 	if current == nil {
 		current = k.InterfaceByName(name) // it may have been recreated
 	}
-	missing := interfaceError("there is no interface " + name)
+	missing := interfaceError("interface " + name + " does not exist")
 	if s.Interface != "" {
 		if current == nil {
 			return placement{}, missing
@@ -97,7 +97,7 @@ func (k kernel) choosePlacement(s Spec, previous placement) (placement, error) {
 	case gateway != nil && !gateway.Loopback() && s.Bits >= 0:
 		return placement{link: gateway}, nil
 	}
-	return placement{}, interfaceError("no interface of this node has a connected route to it; write the interface: " + exampleSpec(s))
+	return placement{}, interfaceError("no interface of this node has a connected route to it; specify the interface: " + exampleSpec(s))
 }
 
 // bestSubnet returns the most specific subnet with the address, and an interface that would have one if it were up.
@@ -198,7 +198,7 @@ func guessedInterfaceWarnings(cluster *config.Cluster, c *agents.Call, g *config
 		return nil
 	}
 	if config.IsIPv6LinkLocal(s.Addr) {
-		return []string{"every interface has the link-local subnet, so Haven takes any one; write the interface: " + exampleSpec(s)}
+		return []string{"every interface has the link-local subnet, so the choice is arbitrary; specify the interface: " + exampleSpec(s)}
 	}
 	k, err := openKernel()
 	if err != nil || cluster == nil || !k.isNodeOf(cluster, g) {
@@ -212,7 +212,8 @@ func guessedInterfaceWarnings(cluster *config.Cluster, c *agents.Call, g *config
 	case err != nil:
 		return []string{err.Error()}
 	case p.bits == 0:
-		return []string{fmt.Sprintf("it is in no subnet of this node, so it goes on %s, which has a gateway for it; write the interface that you mean: %s",
+		return []string{fmt.Sprintf("the address is in no subnet of this node, so it will be added to %s, "+
+			"which has a gateway for it; specify the interface: %s",
 			p.link.Name, exampleSpec(s))}
 	}
 	return nil

@@ -80,7 +80,7 @@ func TestInterfaceMadeAgain(t *testing.T) {
 			a := New()
 			start(t, a, word)
 			succeed(t, netlink.LinkDel(linkNamed(t, "v0")))
-			want(t, agents.Unable, a.Monitor(t.Context(), call(word)), "there is no interface v0")
+			want(t, agents.Unable, a.Monitor(t.Context(), call(word)), "interface v0 does not exist")
 			h := cable(t, nil, []string{"10.9.0.2/24"})
 			recheck(t, a, word)
 			reach(t, h, "10.9.0.100")

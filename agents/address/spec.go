@@ -42,7 +42,7 @@ func Parse(text string) (Spec, error) {
 		return Spec{}, fmt.Errorf("address %q: %w", text, err)
 	}
 	if len(fields) > 4 {
-		return Spec{}, fmt.Errorf("address %q: too many fields; want addr[/bits[/iface[:label]][/broadcast]]", text)
+		return Spec{}, fmt.Errorf("address %q: too many fields; expected addr[/bits[/iface[:label]][/broadcast]]", text)
 	}
 	if len(fields) > 1 && fields[1] != "" {
 		s.Bits, err = parseBits(fields[1], s.Addr)
@@ -111,7 +111,7 @@ func (s *Spec) setParams(params map[string]string) error {
 		case "ip", "ipv6addr":
 		case "cidr_netmask":
 			if s.Bits >= 0 {
-				return fmt.Errorf("the mask is given twice")
+				return fmt.Errorf("the netmask is given twice")
 			}
 			s.Bits, err = parseBits(value, s.Addr)
 		case "nic":
@@ -145,7 +145,7 @@ func (s *Spec) setParams(params map[string]string) error {
 			return fmt.Errorf("parameter lvs_support: %w", err)
 		}
 		if s.Interface == "lo" {
-			return fmt.Errorf("parameter lvs_support: it moves the address between lo and an interface, and lo is given as interface")
+			return fmt.Errorf("parameter lvs_support cannot be used with the interface lo: it moves the address between lo and another interface")
 		}
 	}
 	return nil
@@ -165,7 +165,7 @@ func parseBool(text string) (bool, error) {
 	case "0", "false", "no", "off":
 		return false, nil
 	}
-	return false, fmt.Errorf("%q: want true or false", text)
+	return false, fmt.Errorf("%q: expected true or false", text)
 }
 
 // String writes the address in the form that Parse reads.
@@ -222,7 +222,7 @@ func parseBits(text string, a netip.Addr) (int, error) {
 	}
 	n, err := strconv.ParseUint(text, 10, 8)
 	if err != nil || int(n) > a.BitLen() || n == 0 {
-		return 0, fmt.Errorf("mask %q: want a number of bits from 1 to %d", text, a.BitLen())
+		return 0, fmt.Errorf("mask %q: expected a number of bits from 1 to %d", text, a.BitLen())
 	}
 	return int(n), nil
 }
@@ -248,7 +248,7 @@ func (s *Spec) setLabel(label string) error {
 	case s.Interface == "":
 		return fmt.Errorf("label %q: needs an interface", label)
 	case label == "" || !validLabel(label):
-		return fmt.Errorf("label %q: want letters, digits or punctuation", label)
+		return fmt.Errorf("label %q: expected letters, digits or punctuation", label)
 	case len(s.Interface)+1+len(label) > maxNameLen:
 		return fmt.Errorf("label \"%s:%s\" is longer than %d characters", s.Interface, label, maxNameLen)
 	}
@@ -259,7 +259,7 @@ func (s *Spec) setLabel(label string) error {
 func (s *Spec) setBroadcast(text string) error {
 	b, err := netip.ParseAddr(text)
 	if err != nil || !b.Is4() || !s.Addr.Is4() {
-		return fmt.Errorf("broadcast %q: want an IPv4 address, for an IPv4 address", text)
+		return fmt.Errorf("broadcast %q: expected an IPv4 address, for an IPv4 address", text)
 	}
 	s.Broadcast = b
 	return nil

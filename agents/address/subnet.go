@@ -83,7 +83,7 @@ func (k kernel) releaseRoute(x *address) error {
 			_, err = k.AddRoute(r) // an address has started meanwhile
 		}
 		if err != nil {
-			return fmt.Errorf("remove a route that is not needed any more: %w", err)
+			return fmt.Errorf("remove an obsolete route: %w", err)
 		}
 	}
 	x.update(func(m *addressState) { m.route = network.Route{} })

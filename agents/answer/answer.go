@@ -35,7 +35,7 @@ var (
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:    "answer",
-		Summary: "answers a load balancer's probes where the group runs, by TCP and HTTP",
+		Summary: "answers a load balancer's TCP and HTTP health checks on the node that runs the group",
 		Usage:   "answer::port",
 		Params:  []agents.Param{{Name: "port", Required: true, Doc: "the TCP port that the load balancer probes"}},
 		Timing:  agents.Timing{Start: 5 * time.Second, Stop: 5 * time.Second, Monitor: 5 * time.Second, Interval: 5 * time.Second},
@@ -50,7 +50,7 @@ func parsePort(r config.Resource) (string, error) {
 		return "", fmt.Errorf("answer takes one argument, the port: answer::61000")
 	}
 	if n, err := strconv.ParseUint(text, 10, 16); err != nil || n == 0 {
-		return "", fmt.Errorf("answer: port %q: want a number from 1 to 65535", text)
+		return "", fmt.Errorf("answer: port %q: expected a number from 1 to 65535", text)
 	}
 	return text, nil
 }
@@ -67,7 +67,7 @@ func (*Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
 		return nil
 	}
 	return []string{
-		fmt.Sprintf("%s belongs at the end of the line: clients arrive as soon as it runs, and the resources after it restart whenever havend does",
+		fmt.Sprintf("%s should be last in the line: clients arrive as soon as it starts, and the resources after it restart whenever havend restarts",
 			g.Resources[i].Name),
 	}
 }

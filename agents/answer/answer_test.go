@@ -117,7 +117,7 @@ func TestCheck(t *testing.T) {
 
 func TestPositionInGroup(t *testing.T) {
 	g := &config.Group{Resources: []config.Resource{{Name: "answer"}, {Name: "nginx"}, {Name: "answer"}}}
-	if warnings := (&Agent{}).Verify(nil, g, 0); len(warnings) != 1 || !strings.Contains(warnings[0], "end of the line") {
+	if warnings := (&Agent{}).Verify(nil, g, 0); len(warnings) != 1 || !strings.Contains(warnings[0], "last in the line") {
 		t.Errorf("%q", warnings)
 	}
 	if warnings := (&Agent{}).Verify(nil, g, 2); warnings != nil {

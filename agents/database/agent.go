@@ -83,10 +83,10 @@ var params = []agents.Param{
 	{
 		Name:    "replication",
 		Default: string(config.Synchronous),
-		Doc:     "synchronous, strict or asynchronous; Redis and Valkey have only the last",
+		Doc:     "synchronous, strict or asynchronous; Redis and Valkey support only asynchronous",
 	},
-	{Name: "max_lag", Default: "10s", Doc: "asynchronous only: a replica that is further behind is not promoted"},
-	{Name: "dialect", Doc: "the kind of server, if the name of the unit does not tell"},
+	{Name: "max_lag", Default: "10s", Doc: "asynchronous only: a replica that lags by more than this is not promoted"},
+	{Name: "dialect", Doc: "the server type, if the unit name does not identify it"},
 }
 
 // Metadata describes the agent.
@@ -162,7 +162,7 @@ func (a *Agent) parseDefinition(r config.Resource) (def definition, err error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(def.params)) {
 		if !slices.Contains(known, name) {
-			return def, fmt.Errorf("primary::%s has no parameter %q; it has %s", def.unit, name, strings.Join(known, ", "))
+			return def, fmt.Errorf("primary::%s has no parameter %q; known: %s", def.unit, name, strings.Join(known, ", "))
 		}
 	}
 	err = def.parseReplication()
@@ -184,7 +184,8 @@ func (a *Agent) findDialect(unit, name string) (Dialect, error) {
 	if name != "" {
 		return Dialect{}, fmt.Errorf("primary: dialect %q: expected one of %s", name, strings.Join(names, ", "))
 	}
-	return Dialect{}, fmt.Errorf("primary: the name %s does not tell the kind of server: name the unit of one server, such as postgresql@15-main, "+
+	return Dialect{}, fmt.Errorf("primary: cannot determine the server type from the name %s: "+
+		"name the unit of a single server, such as postgresql@15-main, "+
 		"or add ::dialect= with one of %s", unit, strings.Join(names, ", "))
 }
 
@@ -198,7 +199,7 @@ func (def *definition) parseReplication() (err error) {
 	case mode != config.Synchronous && mode != config.Strict && mode != config.Asynchronous:
 		return fmt.Errorf("primary: replication %q: expected synchronous, strict or asynchronous", mode)
 	case def.dialect.Asynchronous && mode != defaultMode:
-		return fmt.Errorf("primary: replication %q: the writes of %s cannot wait for a replica", mode, def.unit)
+		return fmt.Errorf("primary: replication %q: %s supports only asynchronous replication", mode, def.unit)
 	}
 	def.replication = mode
 
@@ -212,7 +213,7 @@ func (def *definition) parseReplication() (err error) {
 	}
 	def.maxLag, err = time.ParseDuration(text)
 	if err != nil || def.maxLag < 2*time.Second {
-		return fmt.Errorf("primary: max_lag %q: expected a time of at least 2s", text)
+		return fmt.Errorf("primary: max_lag %q: expected a duration of at least 2s", text)
 	}
 	return nil
 }
@@ -237,7 +238,7 @@ func (a *Agent) Configure(c *config.Cluster) { a.cluster.Store(c) }
 func (a *Agent) Assign(group string, r config.Resource, task replication.Task) {
 	d, err := a.database(r)
 	if err != nil { // a newer version has accepted it
-		a.host.Report(group, replication.Report{Index: task.Index, Trouble: "its definition cannot be used: " + err.Error()})
+		a.host.Report(group, replication.Report{Index: task.Index, Trouble: "invalid definition: " + err.Error()})
 		return
 	}
 	a.mu.Lock()
@@ -298,5 +299,5 @@ func (a *Agent) databaseOfGroup(group string) (*database, error) {
 			return d, nil
 		}
 	}
-	return nil, fmt.Errorf("%s has no database of a group %s", a.Node, group)
+	return nil, fmt.Errorf("%s has no database for group %s", a.Node, group)
 }

@@ -58,7 +58,7 @@ func makeAside(path string) (directory, error) {
 	var s unix.Stat_t
 	err = unix.Fstat(int(d.Fd()), &s)
 	if err != nil || int(s.Uid) != os.Geteuid() {
-		return d, errors.Join(fmt.Errorf("another user has made %s", path), d.Close())
+		return d, errors.Join(fmt.Errorf("%s is owned by another user", path), d.Close())
 	}
 	return d, nil
 }
@@ -129,7 +129,7 @@ func checkMove(from, to directory) error {
 		s := stat(from.path(name))
 		need += s.Blocks * 512
 		if err == nil && s.Mnt_id != source.Mnt_id {
-			return fmt.Errorf("%s is a mount point: move the data away by hand", name)
+			return fmt.Errorf("%s is a mount point: move the data away manually", name)
 		}
 		return err
 	})
@@ -137,7 +137,7 @@ func checkMove(from, to directory) error {
 		return err
 	}
 	if free, err := freeSpace(to.path(".")); err == nil && free < need+need/10 {
-		return fmt.Errorf("it has %s, and only %s are free there: make room, or move the data away by hand",
+		return fmt.Errorf("the data takes %s, but only %s are free at the destination: free up space, or move the data away manually",
 			phrase.Size(need), phrase.Size(free))
 	}
 	return nil
@@ -180,7 +180,7 @@ func syncFileSystem(dir string) error {
 func runProgram(ctx context.Context, runner process.Runner, program string, args ...string) error {
 	path := process.Find(program)
 	if path == "" {
-		return fmt.Errorf("there is no program %s", program)
+		return fmt.Errorf("executable %s not found", program)
 	}
 	_, err := process.RunChecked(ctx, runner, process.Command{Path: path, Args: args})
 	return err

@@ -265,9 +265,9 @@ func (d *database) probe(ctx context.Context) (s observation) {
 }
 
 var (
-	errUnresponsive     = errors.New("the server does not answer")
-	errMainExited       = errors.New("the server's main process has ended")
-	errUnitStateUnknown = errors.New("systemd does not answer")
+	errUnresponsive     = errors.New("the server is not responding")
+	errMainExited       = errors.New("the server's main process has exited")
+	errUnitStateUnknown = errors.New("systemd is not responding")
 )
 
 // provesAlive reports whether an error is the server's own response, which shows that it is alive.
@@ -333,7 +333,7 @@ func (d *database) acquire(ctx context.Context, urgent bool) (release func(), er
 	select {
 	case d.changeLock <- struct{}{}:
 	case <-ctx.Done():
-		err = fmt.Errorf("an earlier request to the server has not ended: %w", context.Cause(ctx))
+		err = fmt.Errorf("an earlier request to the server is still pending: %w", context.Cause(ctx))
 	}
 
 	d.stateMu.Lock()

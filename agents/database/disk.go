@@ -88,7 +88,7 @@ func (k *disk) probe(ctx context.Context, s Server, write bool) error {
 			var info unix.Stat_t
 			err := unix.Stat(dir, &info)
 			if errors.Is(err, unix.EIO) {
-				return nil, fmt.Errorf("the server's disk fails: %s: %w", dir, err)
+				return nil, fmt.Errorf("the server's disk is failing: %s: %w", dir, err)
 			}
 			if err != nil || tried[info.Dev] {
 				continue
@@ -104,7 +104,7 @@ func (k *disk) probe(ctx context.Context, s Server, write bool) error {
 			}
 			err = tryWrite(dir)
 			if errors.Is(err, unix.EIO) || errors.Is(err, unix.EROFS) {
-				return nil, fmt.Errorf("the server's disk fails: %s: %w", dir, errors.Unwrap(err))
+				return nil, fmt.Errorf("the server's disk is failing: %s: %w", dir, errors.Unwrap(err))
 			}
 		}
 		return nil, nil

@@ -35,7 +35,7 @@ func (d *database) monitor(ctx context.Context, s observation) agents.Report {
 	case hung != nil:
 		return agents.Fail("%w", hung)
 	case s.stopped():
-		return agents.Report{Outcome: agents.Stopped, Reason: "the server has ended"}
+		return agents.Report{Outcome: agents.Stopped, Reason: "the server has exited"}
 	case s.mainExited():
 		return agents.Fail("%w", errMainExited)
 	case s.readOnly():
@@ -50,7 +50,7 @@ func (d *database) monitor(ctx context.Context, s observation) agents.Report {
 		return r
 	}
 	if s.err != nil {
-		return agents.Report{Outcome: agents.Soft, Reason: "the server runs, but cannot be asked: " + s.err.Error()}
+		return agents.Report{Outcome: agents.Soft, Reason: "the server is running, but cannot be queried: " + s.err.Error()}
 	}
 	return agents.Report{Outcome: agents.Running}
 }
@@ -113,13 +113,13 @@ func (d *database) detectHang(ctx context.Context, s observation) (last observat
 		return s, nil
 	}
 	if threads.suspended == threads.samples {
-		return s, errors.New("the server hangs: it does not answer, and its main process is suspended")
+		return s, errors.New("the server is hung: it is not responding, and its main process is suspended")
 	}
 	timedOut := unresponsive && time.Since(began) >= limit
 	mostlyAsleep := threads.working*4 < threads.samples
 	wroteNothing := d.lastAdvance.Load() < began.UnixNano()
 	if timedOut && mostlyAsleep && wroteNothing {
-		return s, errors.New("the server hangs: it does not answer, writes nothing, and all its threads sleep")
+		return s, errors.New("the server is hung: it is not responding, writes nothing, and all its threads are sleeping")
 	}
 	return s, nil
 }
@@ -184,7 +184,7 @@ func hasActiveThread(pid int) bool {
 	return false
 }
 
-var errDiskHangs = errors.New("the server's disk hangs")
+var errDiskHangs = errors.New("the server's disk is hung")
 
 // diskFullGrace is how long a disk must be full: a query may fill it with a temporary file, and fail.
 const diskFullGrace = 3 * time.Second

@@ -118,7 +118,7 @@ func (d *database) launchJob(ctx context.Context, role replication.Role, primary
 		_ = os.Remove(d.runtimeFile("job"))
 		return err
 	}
-	d.log.Info("the database server gets the primary's data", "how", role, "primary", primary.Node)
+	d.log.Info("fetching the primary's data for the database server", "how", role, "primary", primary.Node)
 	d.publish(task, replication.Report{Role: role, KeptAside: d.lastReport().KeptAside})
 	return nil
 }
@@ -148,14 +148,14 @@ func (rc *reconciler) superviseJob(ctx context.Context) bool {
 	primary, err := rc.peer(rc.task.Primary.Member())
 	switch {
 	case u.Role == replication.RoleRewind:
-		rc.reportNeedsCopy("a rewind has left its data unusable: %s", cmp.Or(o.Error, "it was broken off"))
+		rc.reportNeedsCopy("a rewind left the data unusable: %s", cmp.Or(o.Error, "interrupted"))
 	case o.Error != "":
-		rc.reportNeedsCopy("the copy of the data has failed: %s", o.Error)
+		rc.reportNeedsCopy("copying the data failed: %s", o.Error)
 	case rc.task.Duty != replication.Follow || err != nil:
-		rc.report.Trouble = "the copy of the data is not finished; it goes on when there is a primary"
+		rc.report.Trouble = "copying the data is incomplete; it will resume when there is a primary"
 	default: // interrupted by a reboot or by the loss of its primary
 		if err := rc.launchJob(ctx, replication.RoleCopying, primary, 0); err != nil {
-			rc.reportNeedsCopy("the copy of the data cannot go on: %v", err)
+			rc.reportNeedsCopy("cannot resume copying the data: %v", err)
 		} else {
 			rc.report.Role = replication.RoleCopying
 		}
@@ -168,7 +168,7 @@ func (rc *reconciler) reapJob(o jobStatus) {
 	rc.jobProgress = jobProgress{}
 	if !o.Ended {
 		o.Ended = true
-		o.Error = "it was broken off"
+		o.Error = "interrupted"
 		_ = writeJSON(rc.runtimeFile("outcome"), o) // on failure the job is resumed
 	}
 	_ = os.Remove(rc.runtimeFile("job")) // on failure the next step retries
@@ -212,7 +212,7 @@ func (rc *reconciler) killStalledJob(ctx context.Context, o jobStatus) {
 	if err := rc.jobUnit.Kill(ctx); err != nil {
 		return
 	}
-	rc.log.Warn("the database server no longer gets data from its former primary: that is broken off",
+	rc.log.Warn("aborted the transfer of data from the former primary",
 		"how", o.Role, "primary", o.Primary)
 	if o.Role == replication.RoleCopying {
 		o.Ended = true
@@ -230,13 +230,13 @@ func (rc *reconciler) rewind(ctx context.Context, primary Peer, port uint16, rea
 	futile := o.Role == replication.RoleRewind && (o.NeedsCopy || o.Error == "")
 	switch {
 	case tried && futile:
-		rc.reportNeedsCopy("%v; a rewind does not help: %s", ErrDiverged, cmp.Or(o.Error, reason.Error()))
+		rc.reportNeedsCopy("%v; a rewind cannot fix this: %s", ErrDiverged, cmp.Or(o.Error, reason.Error()))
 	case tried && time.Since(rc.asReplica.rewoundAt) < rewindRetryInterval:
-		rc.report.Trouble = "its rewind has failed, and is tried again: " + o.Error
+		rc.report.Trouble = "the rewind failed and will be retried: " + o.Error
 	default:
-		rc.log.Warn("rewinding the database server; what only it has is kept aside", "reason", reason)
+		rc.log.Warn("rewinding the database server; its diverged writes are moved aside", "reason", reason)
 		if err := rc.launchJob(ctx, replication.RoleRewind, primary, port); err != nil {
-			rc.report.Trouble = "its rewind does not start: " + err.Error()
+			rc.report.Trouble = "cannot start the rewind: " + err.Error()
 			return
 		}
 		rc.asReplica.rewoundAt = time.Now()
@@ -265,7 +265,7 @@ func (a *Agent) Copy(ctx context.Context, group string) error {
 	}
 	task := d.assignment()
 	if task.Duty != replication.Follow {
-		return fmt.Errorf("%s has the primary: its data is the one that the others copy", a.Node)
+		return fmt.Errorf("%s is the primary, from which the other nodes copy their data", a.Node)
 	}
 	primary, err := d.peer(task.Primary.Member())
 	if err != nil {

@@ -34,10 +34,10 @@ func (d *database) promote(ctx context.Context, contested bool) error {
 	task := d.assignment()
 	server := d.server()
 	if task.Duty != replication.Lead {
-		return errors.New("the cluster has not chosen this node's server: haven resource move does that")
+		return errors.New("the cluster has not selected this node's server as primary; use haven resource move")
 	}
 	if d.jobLaunched() || d.readUnfinished() != nil {
-		return errors.New("a copy or a rewind of its data is not finished")
+		return errors.New("a copy or rewind of the data is incomplete")
 	}
 
 	s := d.probe(ctx)
@@ -52,7 +52,7 @@ func (d *database) promote(ctx context.Context, contested bool) error {
 	case s.err != nil:
 		return s.err
 	case s.stopped():
-		return errors.New("the server has ended since it was chosen")
+		return errors.New("the server exited after it was selected as primary")
 	}
 
 	if err := d.setMark(markWritable); err != nil {
@@ -95,14 +95,14 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	if killErr := d.kill(ctx, err); killErr != nil {
 		return agents.Fail("%w; %w", err, killErr)
 	}
-	return agents.Report{Outcome: agents.Stopped, Reason: "it was killed: " + err.Error()}
+	return agents.Report{Outcome: agents.Stopped, Reason: "the server was killed: " + err.Error()}
 }
 
 // demote ends the writes gracefully. After an error the server must be killed.
 func (d *database) demote(ctx context.Context) error {
 	wasHung := d.hung.Swap(false)
 	if wasHung {
-		return errors.New("the server or its disk hangs")
+		return errors.New("the server or its disk is hung")
 	}
 	s := d.probe(ctx)
 	switch {
@@ -122,7 +122,7 @@ func (d *database) demote(ctx context.Context) error {
 	}
 	s = d.probe(ctx)
 	if !s.stopped() && !s.readOnly() {
-		return errors.New("after its demotion it is neither stopped nor read-only")
+		return errors.New("the server is neither stopped nor read-only after its demotion")
 	}
 	d.recordStop(stopGraceful)
 	return d.stopForRestart(ctx, s)
@@ -152,7 +152,7 @@ func (d *database) kill(ctx context.Context, reason error) error {
 			s := d.probe(ctx)
 			mayRunOutsideUnit := s.Any == 0 && !s.stopped() && !s.readOnly()
 			if s.Role == replication.RolePrimary || mayRunOutsideUnit {
-				return fmt.Errorf("a server may still run outside the unit %s: stop it", d.name)
+				return fmt.Errorf("a server may still be running outside the unit %s: stop it", d.name)
 			}
 		}
 		if err == nil || errors.Is(err, systemd.ErrLingers) {
@@ -193,7 +193,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	case !d.mayWrite(s):
 		return agents.Report{Outcome: agents.Stopped}
 	case s.readOnly():
-		return agents.Fail("its promotion was broken off, or it has been restarted")
+		return agents.Fail("the promotion was interrupted, or the server was restarted")
 	}
 	return agents.Report{Outcome: agents.Running}
 }

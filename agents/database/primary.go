@@ -55,7 +55,7 @@ func (rc *reconciler) lead(ctx context.Context) time.Duration {
 		if err != nil {
 			state.probedAt = time.Time{}
 			state.serial = 0
-			return min(rc.backOffAfter("it cannot be told which replicas to wait for", err), pollInterval)
+			return min(rc.backOffAfter("cannot tell the server which replicas to wait for", err), pollInterval)
 		}
 		state.targetPending = state.targetPending || state.index != rc.task.Index
 		state.serial = rc.task.serial

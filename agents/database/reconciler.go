@@ -51,7 +51,7 @@ const (
 	asideListInterval = 10 * time.Second
 )
 
-var errRemoved = errors.New("the database has left the configuration")
+var errRemoved = errors.New("the database was removed from the configuration")
 
 // assign hands a task to the reconciler, and starts that if need be.
 func (d *database) assign(group string, r config.Resource, task replication.Task) {

@@ -56,10 +56,10 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) (warnings []st
 
 	todo := describeFixes(settings)
 	if enabled, _ := unit.Enabled(ctx); enabled { // no warning if systemd does not respond
-		todo = append(todo, "systemctl disable "+def.unit+", or it starts before the cluster knows its role")
+		todo = append(todo, "run systemctl disable "+def.unit+"; otherwise it starts at boot, before the cluster has assigned its role")
 	}
 	if len(todo) > 0 {
-		warnings = append(warnings, fmt.Sprintf("run haven database prepare %s, which does this: %s",
+		warnings = append(warnings, fmt.Sprintf("run haven database prepare %s, which makes these changes: %s",
 			g.Name, strings.Join(todo, "; ")))
 	}
 	return warnings
@@ -137,7 +137,7 @@ func (rc *reconciler) verifySettings(ctx context.Context) {
 	if len(settings) == 1 {
 		rc.settingsProblem = settings[0].Reason
 	} else if len(settings) > 1 {
-		rc.settingsProblem = "its settings are not fit for a failover"
+		rc.settingsProblem = "the server's settings are not safe for failover"
 	}
 	rc.publishReport()
 }
@@ -179,7 +179,7 @@ func (a *Agent) Prepare(ctx context.Context, c *config.Cluster, g *config.Group)
 	defer closeServer(server)
 	p.Unit = def.unit
 	if !slices.Contains(g.Nodes, a.Node) {
-		return p, fmt.Errorf("group %s does not run on this node", g.Name)
+		return p, fmt.Errorf("group %s is not running on this node", g.Name)
 	}
 	if reason := unit.MissingPrerequisite(ctx); reason != "" {
 		return p, errors.New(reason)

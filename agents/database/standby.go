@@ -62,7 +62,7 @@ func (rc *reconciler) reportPosition(ctx context.Context, wasPrimary bool) time.
 	position, err := rc.server().Detach(limited, wasPrimary)
 	ineligible := errors.Is(err, ErrIncomplete) || errors.Is(err, ErrDiverged) || errors.Is(err, ErrNeedsCopy)
 	if err != nil && !ineligible {
-		return min(rc.backOffAfter("its position is not known yet", err), stepInterval/8)
+		return min(rc.backOffAfter("its replication position is not known yet", err), stepInterval/8)
 	}
 
 	rc.report.Index = rc.task.Index
@@ -111,14 +111,14 @@ func (rc *reconciler) ensureReadOnly(ctx context.Context, s observation) (_ obse
 		limited, cancel := context.WithTimeout(ctx, stepTimeout/2)
 		defer cancel()
 		if writes {
-			rc.log.Warn("the database server takes writes, and is not the cluster's primary: demoting it")
+			rc.log.Warn("the database server accepts writes but is not the cluster's primary; demoting it")
 		}
 		if err := rc.demote(limited); err != nil && ctx.Err() == nil {
 			if err := rc.kill(ctx, err); err != nil {
-				return s, rc.backOffAfter("it cannot be stopped", err), false
+				return s, rc.backOffAfter("cannot stop the server", err), false
 			}
 		}
-		return s, rc.backOffAfter("it does not stay read-only", errors.New("check its settings with haven doctor")), false
+		return s, rc.backOffAfter("the server does not stay read-only", errors.New("check its settings with haven doctor")), false
 	}
 
 	if s.stopped() {
@@ -127,7 +127,7 @@ func (rc *reconciler) ensureReadOnly(ctx context.Context, s observation) (_ obse
 			if errors.Is(rc.bootErr, ErrNeedsCopy) && rc.task.Duty == replication.Follow {
 				rc.reportNeedsCopy("%v", rc.bootErr)
 			} else if rc.bootErr != nil {
-				rc.report.Trouble = "the server does not start: " + rc.bootErr.Error()
+				rc.report.Trouble = "the server failed to start: " + rc.bootErr.Error()
 			}
 			return s, min(max(time.Until(rc.nextBoot), minBackoff), stepInterval), false
 		}
@@ -147,7 +147,7 @@ func (rc *reconciler) handleUnresponsive(ctx context.Context, s observation) tim
 		return minBackoff
 	}
 	if s.Role == replication.RoleStarting && !isSuspended(s.Main) {
-		return min(rc.backOffAfter("it takes no connections yet", s.err), stepInterval/8)
+		return min(rc.backOffAfter("the server is not accepting connections yet", s.err), stepInterval/8)
 	}
 	rc.publishReport()
 	s, hung := rc.detectHang(ctx, s)
@@ -161,7 +161,7 @@ func (rc *reconciler) handleUnresponsive(ctx context.Context, s observation) tim
 	if hung != nil || s.err == nil {
 		return minBackoff
 	}
-	return rc.backOffAfter("it cannot be asked", s.err)
+	return rc.backOffAfter("cannot query the server", s.err)
 }
 
 // boot starts the server if that is due. A server that keeps exiting is restarted with exponential backoff.
@@ -229,7 +229,7 @@ func (rc *reconciler) follow(ctx context.Context) time.Duration {
 		if len(primary.Addresses) > 1 && ctx.Err() == nil {
 			rc.asReplica.address = primary.Addresses[1]
 		}
-		return rc.backOffAfter("it cannot follow "+rc.task.Primary.String(), err)
+		return rc.backOffAfter("cannot replicate from "+rc.task.Primary.String(), err)
 	default:
 		return rc.confirmFollowing(ctx, s)
 	}
@@ -243,7 +243,7 @@ func (rc *reconciler) confirmFollowing(ctx context.Context, s observation) time.
 		s = rc.observe(ctx)
 	}
 	if s.Role != replication.RoleReplica {
-		return rc.backOffAfter("it does not follow "+rc.task.Primary.String(), errors.New("it receives nothing"))
+		return rc.backOffAfter("not replicating from "+rc.task.Primary.String(), errors.New("no data received"))
 	}
 	rc.backoff = 0
 	limited, cancel := context.WithTimeout(ctx, queryTimeout)

@@ -129,7 +129,7 @@ func (w *worker) stopServer(ctx context.Context) error {
 	limited, cancel = context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	if _, err := w.server.Observe(limited); err == nil || provesAlive(err) {
-		return fmt.Errorf("a server runs outside the unit %s: stop it", w.name)
+		return fmt.Errorf("a server is running outside the unit %s: stop it", w.name)
 	}
 	return nil
 }
@@ -216,7 +216,7 @@ func (w *worker) copy(ctx context.Context) error {
 			}
 			return errors.Join(err, cleanupErr)
 		}
-		w.log.Warn("the copy has failed, and is tried again", "error", err)
+		w.log.Warn("the copy failed and will be retried", "error", err)
 		p := &w.job.Primary
 		p.Addresses = slices.Concat(p.Addresses[1:], p.Addresses[:1])
 	}
@@ -254,7 +254,7 @@ func (w *worker) fetchData(ctx context.Context) error {
 	free, statErr := freeSpace(w.data)
 	err := w.server.Copy(ctx, w.job.Primary, func(step string, done, total uint64) {
 		if statErr == nil && total > free {
-			cancel(fmt.Errorf("it needs %s, and only %s are free in %s", phrase.Size(total), phrase.Size(free), w.data))
+			cancel(fmt.Errorf("the copy needs %s, but only %s are free in %s", phrase.Size(total), phrase.Size(free), w.data))
 		}
 		w.reportProgress(step, done, total)
 	})

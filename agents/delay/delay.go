@@ -26,12 +26,12 @@ type Agent struct {
 func (*Agent) Metadata(r config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:    "Delay",
-		Summary: "waits for a while at start and at stop",
+		Summary: "adds a delay to start and stop",
 		Usage:   "Delay[::start[::stop[::status]]]",
 		Params: []agents.Param{
-			{Name: "startdelay", Default: "10", Doc: "seconds a start takes; fractions are allowed"},
-			{Name: "stopdelay", Default: "startdelay", Doc: "seconds a stop takes"},
-			{Name: "mondelay", Default: "0", Doc: "seconds a monitor takes"},
+			{Name: "startdelay", Default: "10", Doc: "start delay in seconds; fractions are allowed"},
+			{Name: "stopdelay", Default: "startdelay", Doc: "stop delay in seconds"},
+			{Name: "mondelay", Default: "0", Doc: "monitor delay in seconds"},
 		},
 		Timing: timing(r),
 	}
@@ -78,7 +78,7 @@ func parseSeconds(name, value string, fallback time.Duration) (time.Duration, er
 	seconds, err := strconv.ParseFloat(value, 64)
 	inRange := seconds >= 0 && seconds <= 86400 // false for NaN
 	if err != nil || !inRange {
-		return 0, fmt.Errorf("delay: %s %q: want seconds from 0 to 86400", name, value)
+		return 0, fmt.Errorf("delay: %s %q: expected seconds from 0 to 86400", name, value)
 	}
 	return time.Duration(seconds * float64(time.Second)), nil
 }

@@ -73,7 +73,7 @@ func TestStart(t *testing.T) {
 					"drbdadm adjust r0": h.becomes("proc/secondary"), "drbdsetup primary 0": h.becomes("proc/connected")}
 			}},
 		{name: "outdated", recording: "proc/outdated", state: agents.Failed, reason: "its data is Outdated: the newer data is on n2", atMost: time.Second},
-		{name: "new on both", recording: "proc/new", state: agents.Failed, reason: "once: drbdadm primary --force r0", atMost: time.Second},
+		{name: "new on both", recording: "proc/new", state: agents.Failed, reason: "keep: drbdadm primary --force r0", atMost: time.Second},
 		{name: "resynchronisation that takes too long", recording: "proc/target", state: agents.Failed,
 			reason: "9.9 %, 109 MiB/s, 14m2s left; it can become Primary afterwards", atMost: time.Second},
 		{name: "consistent, peer away: comes later", recording: "proc/consistent", state: agents.Running,
@@ -126,7 +126,7 @@ func TestStartBeforePeerContact(t *testing.T) {
 		meeting := time.AfterFunc(3*time.Second, func() { h.record("proc/target") })
 		defer meeting.Stop()
 		r := a.Start(ctx, h.call()) // drbdadm primary would be an error
-		if r.Outcome != agents.Failed || !strings.Contains(r.Reason, "is being brought up to date") {
+		if r.Outcome != agents.Failed || !strings.Contains(r.Reason, "is resyncing") {
 			t.Errorf("got %+v", r)
 		}
 	})
@@ -284,14 +284,14 @@ func TestMonitor(t *testing.T) {
 		reason    string
 	}{
 		{"", agents.Stopped, "kernel module is not loaded"},
-		{"proc/down", agents.Stopped, "Primary of no DRBD resource"},
-		{"proc/secondary", agents.Stopped, "Primary of no DRBD resource"},
+		{"proc/down", agents.Stopped, "not Primary for any DRBD resource"},
+		{"proc/secondary", agents.Stopped, "not Primary for any DRBD resource"},
 		{"proc/connected", agents.Running, ""},
-		{"proc/source", agents.Soft, "r0: n2 is being brought up to date, more than 30 % done; until then its copy cannot take over"},
+		{"proc/source", agents.Soft, "r0: n2 is resyncing, more than 30 % done; it cannot take over until the resync finishes"},
 		{"proc/alone", agents.Soft, "r0: not connected to n2 (WFConnection): new data is on this node only"},
-		{"proc/detached", agents.Soft, "r0: THIS NODE'S DISK IS GONE (Diskless): everything is read from and written to n2 alone."},
+		{"proc/detached", agents.Soft, "r0: LOCAL DISK LOST (Diskless): all I/O goes to n2 only."},
 		{"proc/nodisks", agents.Failed, "r0: this node's disk is Diskless and no peer with good data is connected: nothing can be read or written"},
-		{"proc/frozen", agents.Soft, "When you have made sure that it is off: haven node confirm-fenced n2, "},
+		{"proc/frozen", agents.Soft, "After verifying that it is powered off, run: haven node confirm-fenced n2; "},
 		{"proc/standalone", agents.Soft, "drbdadm connect r0"},
 	} {
 		h := newHost(t, c.recording)
@@ -368,7 +368,7 @@ func TestMonitorV9(t *testing.T) {
 	}{
 		{"connected", agents.Running, ""},
 		{"target", agents.Stopped, ""},
-		{"source", agents.Soft, "r0: n2 is being brought up to date, more than 20 % done"},
+		{"source", agents.Soft, "r0: n2 is resyncing, more than 20 % done"},
 		{"alone", agents.Soft, "r0: not connected to n2 (Connecting)"},
 	} {
 		h := newHost(t, "nine/version")
@@ -432,9 +432,9 @@ func TestCopyState(t *testing.T) {
 	}{
 		{"proc/connected", agents.CopyState{PeerUpToDate: true, Detail: "r0: Primary, UpToDate; n2: Secondary, UpToDate"}},
 		{"proc/secondary", agents.CopyState{PeerUpToDate: true, Detail: "r0: Secondary, UpToDate; n2: Secondary, UpToDate"}},
-		{"proc/source", agents.CopyState{Sole: "r0: this node has the only good copy: n2 is still being brought up to date: 34.5 %, 1044 KiB/s, 42s left",
-			Detail: "r0: Primary, UpToDate; n2: Secondary, Inconsistent, it is brought up to date: 34.5 %, 1044 KiB/s, 42s left"}},
-		{"proc/alone", agents.CopyState{Sole: "r0: this node has the only good copy: n2 is not connected (WFConnection), its copy gets older",
+		{"proc/source", agents.CopyState{Sole: "r0: this node has the only up-to-date data: n2 is still resyncing: 34.5 %, 1044 KiB/s, 42s left",
+			Detail: "r0: Primary, UpToDate; n2: Secondary, Inconsistent, resyncing to the peer: 34.5 %, 1044 KiB/s, 42s left"}},
+		{"proc/alone", agents.CopyState{Sole: "r0: this node has the only up-to-date data: n2 is not connected (WFConnection), its data is falling behind",
 			Detail: "r0: Primary, UpToDate; n2: WFConnection"}},
 		{"proc/consistent", agents.CopyState{Rank: 1, Detail: "r0: Secondary, Consistent; n2: WFConnection"}},
 		{"proc/down", agents.CopyState{Rank: 1, Detail: "r0: down"}},
@@ -500,7 +500,7 @@ func TestDefinition(t *testing.T) {
 		{args: []string{""}, wrong: "is empty"},
 		{args: []string{"-h"}, wrong: "not a valid DRBD resource name"},
 		{args: []string{"r0"}, params: map[string]string{"resource": "r1"}, wrong: "given both"},
-		{params: map[string]string{"connect_wait": "soon"}, wrong: "want a time such as 5s"},
+		{params: map[string]string{"connect_wait": "soon"}, wrong: "expected a duration such as 5s"},
 		{params: map[string]string{"res": "r1"}, wrong: "unknown parameter; known: resource, connect_wait"},
 	} {
 		r := config.Resource{Args: c.args, Params: c.params}

@@ -198,7 +198,7 @@ func (r *confReader) parse(file, text string, depth int) []statement {
 	p := parser{r: r, file: file, tokens: tokenize(text), depth: depth}
 	top := p.parseBlock(0)
 	for p.next < len(p.tokens) { // an unmatched closing brace
-		r.addProblem(file, p.tokens[p.next].line, "this } closes nothing")
+		r.addProblem(file, p.tokens[p.next].line, "unmatched }")
 		p.next++
 		top = append(top, p.parseBlock(0)...)
 	}
@@ -229,7 +229,7 @@ func (p *parser) parseBlock(nested int) []statement {
 		switch {
 		case t.is("}"):
 			if len(current.words) > 0 {
-				p.r.addProblem(p.file, current.line, "%q is not ended by a semicolon", strings.Join(current.words, " "))
+				p.r.addProblem(p.file, current.line, "missing semicolon after %q", strings.Join(current.words, " "))
 				all = append(all, current)
 			}
 			return all
@@ -243,7 +243,7 @@ func (p *parser) parseBlock(nested int) []statement {
 			begin(t)
 			p.next++
 			if nested >= maxDepth {
-				p.r.addProblem(p.file, t.line, "blocks are nested too deep")
+				p.r.addProblem(p.file, t.line, "blocks are nested too deeply")
 				p.next = len(p.tokens)
 				return all
 			}
@@ -254,7 +254,7 @@ func (p *parser) parseBlock(nested int) []statement {
 			if p.next < len(p.tokens) {
 				p.next++ // the closing brace
 			} else {
-				p.r.addProblem(p.file, current.line, "%q is not closed by a }", strings.Join(current.words, " "))
+				p.r.addProblem(p.file, current.line, "missing } after %q", strings.Join(current.words, " "))
 			}
 			all = append(all, current)
 			current = statement{}
@@ -267,7 +267,7 @@ func (p *parser) parseBlock(nested int) []statement {
 		}
 	}
 	if len(current.words) > 0 {
-		p.r.addProblem(p.file, current.line, "%q is not ended by a semicolon", strings.Join(current.words, " "))
+		p.r.addProblem(p.file, current.line, "missing semicolon after %q", strings.Join(current.words, " "))
 		all = append(all, current)
 	}
 	return all
@@ -301,7 +301,7 @@ func (p *parser) expandInclude(s statement) []statement {
 		p.r.addProblem(p.file, s.line, "include %q: %v", s.words[1], err)
 	}
 	if len(paths) == 0 && !strings.ContainsAny(pattern, "*?[") {
-		p.r.addProblem(p.file, s.line, "include %q: there is no such file", s.words[1])
+		p.r.addProblem(p.file, s.line, "include %q: no such file", s.words[1])
 	}
 	var all []statement
 	for _, path := range paths {

@@ -95,21 +95,21 @@ func (s *Status) noFailoverReason() string {
 		v, syncing := p.syncing()
 		switch {
 		case !p.Connected():
-			text := "its copy gets older"
+			text := "its data is falling behind"
 			if w := p.diskState(); w == Outdated || w == Inconsistent {
-				text = "its copy is " + w
+				text = "its data is " + w
 			}
 			reasons = append(reasons, fmt.Sprintf("%s is not connected (%s), %s", p.name(), p.Connection, text))
 		case syncing && !v.isSyncTarget():
-			reasons = append(reasons, fmt.Sprintf("%s is still being brought up to date: %s", p.name(), progress(&v)))
+			reasons = append(reasons, fmt.Sprintf("%s is still resyncing: %s", p.name(), progress(&v)))
 		default:
-			reasons = append(reasons, fmt.Sprintf("the copy on %s is %s", p.name(), p.diskState()))
+			reasons = append(reasons, fmt.Sprintf("the data on %s is %s", p.name(), p.diskState()))
 		}
 	}
 	if len(reasons) == 0 {
-		reasons = append(reasons, "there is no other copy")
+		reasons = append(reasons, "there is no other replica")
 	}
-	return "this node has the only good copy: " + strings.Join(reasons, ", ")
+	return "this node has the only up-to-date data: " + strings.Join(reasons, ", ")
 }
 
 // String summarises the resource in one line.
@@ -131,9 +131,9 @@ func (s *Status) String() string {
 				fmt.Fprintf(&b, ", %s", w)
 			}
 		case syncing && v.isSyncTarget():
-			fmt.Fprintf(&b, "; %s: %s, %s, this node is brought up to date: %s", p.name(), p.Role, p.diskState(), progress(&v))
+			fmt.Fprintf(&b, "; %s: %s, %s, resyncing to this node: %s", p.name(), p.Role, p.diskState(), progress(&v))
 		case syncing:
-			fmt.Fprintf(&b, "; %s: %s, %s, it is brought up to date: %s", p.name(), p.Role, p.diskState(), progress(&v))
+			fmt.Fprintf(&b, "; %s: %s, %s, resyncing to the peer: %s", p.name(), p.Role, p.diskState(), progress(&v))
 		default:
 			fmt.Fprintf(&b, "; %s: %s, %s%s", p.name(), p.Role, p.diskState(), p.verification())
 		}

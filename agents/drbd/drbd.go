@@ -42,9 +42,9 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 		Summary: "a DRBD resource, Primary where the group runs",
 		Usage:   "drbddisk[::resource]",
 		Params: []agents.Param{
-			{Name: "resource", Default: "all", Doc: "name in drbd.conf; instead of the argument; left out: every resource of drbd.conf"},
+			{Name: "resource", Default: "all", Doc: "resource name in drbd.conf (alternative to the argument); default: all resources in drbd.conf"},
 			{Name: "connect_wait", Default: "5s",
-				Doc: "how long to wait for the peer if the resource has not been connected since it came up: the peer's data may be newer"},
+				Doc: "how long to wait for the peer, whose data may be newer, if the resource has not connected since it came up"},
 		},
 		Timing:    agents.Timing{Start: 60 * time.Second, Stop: 20 * time.Second, Monitor: 10 * time.Second, Interval: 10 * time.Second},
 		Exclusive: true,
@@ -82,7 +82,7 @@ func parseDefinition(r config.Resource) (definition, error) {
 	if v, ok := r.Params["connect_wait"]; ok {
 		wait, err := time.ParseDuration(v)
 		if err != nil || wait < 0 {
-			return d, fmt.Errorf("drbddisk: connect_wait = %q: want a time such as 5s", v)
+			return d, fmt.Errorf("drbddisk: connect_wait = %q: expected a duration such as 5s", v)
 		}
 		d.connectWait = wait
 	}
@@ -153,9 +153,9 @@ func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 		known = []string{"none"}
 	}
 	problem := strings.TrimSpace("drbd.conf has no resource " + name)
-	fix := fmt.Sprintf("if its peer has it: haven drbd resync %s %s; if it is new: haven drbd create %[1]s DEVICE",
+	fix := fmt.Sprintf("if it exists on the peer, run haven drbd resync %s %s; if it is new, run haven drbd create %[1]s DEVICE",
 		cmp.Or(name, "RESOURCE"), k.hostname())
-	return fmt.Sprintf("drbddisk: %s; it has: %s; %s", problem, strings.Join(known, ", "), fix)
+	return fmt.Sprintf("drbddisk: %s; defined resources: %s; %s", problem, strings.Join(known, ", "), fix)
 }
 
 func (a *Agent) kernel(c *agents.Call) *Kernel { return &Kernel{Runner: c.Runner, Root: a.Root} }
@@ -172,7 +172,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("start: %w", err)
 	}
 	if len(all) == 0 {
-		return agents.Fail("start: drbd.conf has no resource for this node: drbdadm dump")
+		return agents.Fail("start: drbd.conf has no resource for this node; check it with drbdadm dump")
 	}
 	for _, s := range all {
 		if err := a.promote(ctx, c, s, d.connectWait); err != nil {
@@ -247,7 +247,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	}
 	report.Reason = strings.Join(reasons, "; ")
 	if len(primaries) > 0 && len(others) > 0 {
-		return agents.Fail("this node is Primary of %s but not of %s; %s",
+		return agents.Fail("this node is Primary for %s but not for %s; %s",
 			strings.Join(primaries, ", "), strings.Join(others, ", "), report.Reason)
 	}
 	return report

@@ -12,7 +12,7 @@ import (
 func (s *Status) Health() (agents.Outcome, string) {
 	switch {
 	case !s.Configured:
-		return agents.Stopped, "it is not up"
+		return agents.Stopped, "the resource is down"
 	case !s.Primary():
 		return agents.Stopped, ""
 	}
@@ -34,8 +34,8 @@ func (s *Status) Health() (agents.Outcome, string) {
 	case !reachable:
 		return agents.Failed, fmt.Sprintf("this node's disk is %s and no peer with good data is connected: nothing can be read or written", disk)
 	case diskStateRank(disk) > diskStateRank(Inconsistent):
-		warn("THIS NODE'S DISK IS GONE (%s): everything is read from and written to %s alone. "+
-			"Check journalctl -k, move the group to %s, fix or replace the disk, then: %s",
+		warn("LOCAL DISK LOST (%s): all I/O goes to %s only. Check journalctl -k, move the group to %s, "+
+			"fix or replace the disk, then run: %s",
 			disk, good.name(), good.name(), s.resyncCommand(s.host))
 	default:
 		warn("this node's disk is %s; missing blocks are read from %s", disk, good.name())
@@ -54,24 +54,24 @@ func (s *Status) checkPeers(warn func(format string, args ...any)) {
 		v, syncing := p.syncing()
 		switch {
 		case !p.Connected() && s.Suspended != "":
-			warn("not connected to %s (%s). When you have made sure that it is off: "+
-				"haven node confirm-fenced %[1]s, and if writes stay frozen: drbdadm resume-io %[3]s", p.name(), p.Connection, s.Resource)
+			warn("not connected to %s (%s). After verifying that it is powered off, run: haven node confirm-fenced %[1]s; "+
+				"if writes stay frozen, run: drbdadm resume-io %[3]s", p.name(), p.Connection, s.Resource)
 		case !p.Connected():
 			warn("not connected to %s (%s): new data is on this node only", p.name(), p.Connection)
 		case syncing && v.isSyncTarget():
-			warn("being brought up to date from %s, %s", p.name(), coarseProgress(&v))
+			warn("resyncing from %s, %s", p.name(), coarseProgress(&v))
 		case syncing:
-			warn("%s is being brought up to date, %s; until then its copy cannot take over", p.name(), coarseProgress(&v))
+			warn("%s is resyncing, %s; it cannot take over until the resync finishes", p.name(), coarseProgress(&v))
 		case p.diskState() == Diskless:
-			warn("the copy on %s is Diskless: it cannot take over. When its disk is fixed or replaced: %s",
+			warn("%s is Diskless and cannot take over. After fixing or replacing its disk, run: %s",
 				p.name(), s.resyncCommand(p.Name))
 		case s.mismatch(p) > 0:
 			warn("%s", s.mismatchAdvice(p))
 		case p.diskState() != UpToDate:
-			warn("the copy on %s is %s: it cannot take over", p.name(), p.diskState())
+			warn("the data on %s is %s, so that node cannot take over", p.name(), p.diskState())
 		}
 		if p.Role == primary {
-			warn("%s IS PRIMARY TOO: two nodes may write, which destroys a file system", p.name())
+			warn("%s IS ALSO PRIMARY: writes from two nodes destroy a file system", p.name())
 		}
 	}
 }
@@ -83,17 +83,18 @@ func (s *Status) resyncCommand(node string) string {
 
 // mismatchAdvice reports the blocks that drbdadm verify has found out of sync. DRBD cannot tell which copy is right.
 func (s *Status) mismatchAdvice(p *Peer) string {
-	return fmt.Sprintf("drbdadm verify found %d KiB out of sync with %s. Check both disks, then overwrite the bad copy: %s",
+	return fmt.Sprintf("drbdadm verify found %d KiB out of sync with %s. Check both disks, then overwrite the bad replica: %s",
 		s.mismatch(p), p.name(), s.resyncCommand(""))
 }
 
 // downAdvice explains why a resource may be down.
 func (k *Kernel) downAdvice(s *Status) string {
 	if k.history(s).diskFailed {
-		return "it is down after a disk error: see journalctl -k; when the disk is fixed or replaced: " + s.resyncCommand(s.host)
+		return "the resource is down after a disk error: see journalctl -k; after fixing or replacing the disk, run: " + s.resyncCommand(s.host)
 	}
-	return "it is down: this node receives no data. Haven brings it up if a group has it, except in maintenance; " +
-		"journalctl -u havend shows any error. If this node's disk is new: " + s.resyncCommand(s.host)
+	return "the resource is down, so nothing is replicated to this node. Haven brings it up if a group uses it, " +
+		"except in maintenance; see journalctl -u havend for errors. If this node's disk is new, run: " +
+		s.resyncCommand(s.host)
 }
 
 // coarseProgress describes resync progress in steps of 10 %, because every change of a monitor's

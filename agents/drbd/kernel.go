@@ -20,7 +20,7 @@ type Kernel struct {
 	Root string
 }
 
-var errNoPrograms = errors.New("drbdadm is not on this node: install drbd-utils")
+var errNoPrograms = errors.New("drbdadm is not installed: install drbd-utils")
 
 // findProgram finds one of DRBD's programs. Distributions have them in different places.
 func (k *Kernel) findProgram(name string) (string, error) {
@@ -33,7 +33,7 @@ func (k *Kernel) findProgram(name string) (string, error) {
 	if name == "drbdadm" {
 		return "", errNoPrograms
 	}
-	return "", fmt.Errorf("%s is not on this node: install drbd-utils", name)
+	return "", fmt.Errorf("%s is not installed: install drbd-utils", name)
 }
 
 func (k *Kernel) path(p string) string {
@@ -104,7 +104,7 @@ func failureReason(out process.Output) string {
 		if tail := out.Tail(); tail != "" {
 			return tail
 		}
-		return "it printed nothing"
+		return "no output"
 	}
 	return strings.Join(kept, "; ")
 }
@@ -117,7 +117,7 @@ func (k *Kernel) version() (string, []device, error) {
 		return "", nil, nil
 	}
 	if err != nil {
-		return "", nil, fmt.Errorf("ask DRBD for its status: %w", err)
+		return "", nil, fmt.Errorf("query the DRBD status: %w", err)
 	}
 	return parseProc(b)
 }
@@ -135,7 +135,7 @@ func (k *Kernel) isIdle() (idle bool, reason string) {
 		return false, ""
 	}
 	anyPrimary := slices.ContainsFunc(devices, func(d device) bool { return d.role[0] == primary })
-	return !anyPrimary, "this node is Primary of no DRBD resource"
+	return !anyPrimary, "this node is not Primary for any DRBD resource"
 }
 
 // Resources returns the resource names in drbd.conf for this node.

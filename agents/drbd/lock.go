@@ -19,7 +19,7 @@ const (
 	lockTimeout = time.Minute
 )
 
-var errLocked = errors.New("another command is working on it")
+var errLocked = errors.New("another command is using the resource")
 
 // Lock keeps the agent from bringing a resource up, attaching or connecting it on this node, until unlock is
 // called or the process exits. It waits up to a minute for another holder.

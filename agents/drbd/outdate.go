@@ -58,7 +58,7 @@ func (k *Kernel) Outdate(ctx context.Context, resource string) Answer {
 
 	switch rejected.exit {
 	case exitInconsistent:
-		return Answer{PeerInconsistent, fmt.Sprintf("the copy of %s here is inconsistent", resource)}
+		return Answer{PeerInconsistent, fmt.Sprintf("the local data of %s is inconsistent", resource)}
 	case exitConfigError: // drbdsetup still works
 		current, _ := k.Status(ctx, resource)
 		if len(current) > 0 && current[0].Configured {
@@ -81,16 +81,16 @@ func (k *Kernel) confirmOutdated(ctx context.Context, resource string, err error
 	case s.Primary():
 		return Answer{PeerPrimary, fmt.Sprintf("%s has become Primary here", resource)}
 	case s.Configured && s.diskState() == Outdated, !s.Configured && err == nil:
-		return Answer{PeerOutdated, fmt.Sprintf("the copy of %s here is outdated now", resource)}
+		return Answer{PeerOutdated, fmt.Sprintf("the local data of %s is now outdated", resource)}
 	case s.Configured && diskStateRank(s.diskState()) >= diskStateRank(Inconsistent):
-		return Answer{PeerInconsistent, fmt.Sprintf("the copy of %s here is %s", resource, s.diskState())}
+		return Answer{PeerInconsistent, fmt.Sprintf("the local data of %s is %s", resource, s.diskState())}
 	case !s.Configured && k.isCertainlyNotPrimary(s):
 		// The disk is missing or has no metadata yet, so the cluster log must record that it is outdated.
-		return Answer{PeerDown, fmt.Sprintf("%s is down here, and its disk cannot be marked: %v", resource, err)}
+		return Answer{PeerDown, fmt.Sprintf("%s is down here, and its disk cannot be marked as outdated: %v", resource, err)}
 	case err != nil:
-		return Answer{PeerUnknown, fmt.Sprintf("it could not be outdated here: %v", err)}
+		return Answer{PeerUnknown, fmt.Sprintf("cannot outdate the local data: %v", err)}
 	default:
-		return Answer{PeerUnknown, fmt.Sprintf("drbdadm outdate succeeded, but the copy of %s is %s", resource, s.diskState())}
+		return Answer{PeerUnknown, fmt.Sprintf("drbdadm outdate succeeded, but the local data of %s is %s", resource, s.diskState())}
 	}
 }
 

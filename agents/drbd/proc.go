@@ -165,7 +165,7 @@ func assembleStatus(resource, version, peer string, minors []int, devices []devi
 				s.Role = d.role[0]
 			}
 			if d.suspended {
-				s.Suspended = "the peer is not known to be fenced or outdated, or no copy of the data can be reached"
+				s.Suspended = "the peer is not known to be fenced or outdated, or no replica of the data is reachable"
 			}
 			v := PeerVolume{Volume: i, Replication: "Off", Disk: d.disk[1], OutOfSync: d.outOfSync, Sync: d.sync}
 			this := Peer{Connection: d.connection}

@@ -50,7 +50,7 @@ func (s *Status) DecidePromotion(elapsed, remaining time.Duration, contacted boo
 		if !syncing || !v.isSyncTarget() || disk == UpToDate {
 			continue
 		}
-		text := fmt.Sprintf("this node's copy is %s, and is being brought up to date from %s: %s", disk, p.name(), progress(&v))
+		text := fmt.Sprintf("this node's data is %s and is resyncing from %s: %s", disk, p.name(), progress(&v))
 		if v.syncEndsWithin(remaining) {
 			return PromoteLater, text
 		}
@@ -81,27 +81,28 @@ func (s *Status) diskDecision(elapsed time.Duration) (PromoteDecision, string) {
 		if elapsed < settleTimeout {
 			return PromoteLater, "its disk is " + disk
 		}
-		return PromoteNever, fmt.Sprintf("its disk stays %s: check journalctl -k", disk)
+		return PromoteNever, fmt.Sprintf("its disk is stuck in %s: check journalctl -k", disk)
 	case disk == UpToDate, disk == Consistent:
 		if !s.anyConnected() && elapsed < staleCopyDelay[disk] {
-			return PromoteLater, fmt.Sprintf("its disk is %s and %s is unreachable: a better copy is preferred", disk, s.peerNames())
+			return PromoteLater, fmt.Sprintf("its disk is %s and %s is unreachable: waiting in case newer data becomes available", disk, s.peerNames())
 		}
 		return PromoteNow, ""
 	case disk == Outdated:
-		return PromoteNever, fmt.Sprintf("its data is Outdated: the newer data is on %s. Bring that node back; "+
-			"only if it and its newer data are lost for good: drbdadm primary --force %s",
+		return PromoteNever, fmt.Sprintf("its data is Outdated: the newer data is on %s. Bring that node back online. "+
+			"Only if it and its newer data are permanently lost, run: drbdadm primary --force %s",
 			s.peerNames(), s.Resource)
 	case disk == Inconsistent && s.bothInconsistent():
-		return PromoteNever, fmt.Sprintf("neither copy is known to be the good one (Inconsistent on both nodes): "+
-			"if it is new, finish it with haven drbd create %s DEVICE. "+
-			"If it has lost its metadata, on the node whose data is to be kept, once: drbdadm primary --force %[1]s",
+		return PromoteNever, fmt.Sprintf("neither node is known to have good data (both are Inconsistent). "+
+			"If the volume is new, finish it with haven drbd create %s DEVICE. If its metadata was lost, "+
+			"run once on the node whose data you want to keep: drbdadm primary --force %[1]s",
 			s.Resource)
 	case disk == Inconsistent:
-		return PromoteNever, fmt.Sprintf("its data is Inconsistent, a mixture of old and new: a resynchronisation was interrupted. "+
-			"Bring %s back and let it finish; only if that node is lost for good: drbdadm primary --force %s, then check the filesystem",
+		return PromoteNever, fmt.Sprintf("its data is Inconsistent (partly old, partly new) because a resync was "+
+			"interrupted. Bring %s back online and let the resync finish. Only if that node is permanently lost, "+
+			"run drbdadm primary --force %s, then check the file system",
 			s.peerNames(), s.Resource)
 	}
-	return PromoteNever, fmt.Sprintf("this node has no disk for it (%s): see journalctl -k; when the disk is fixed or replaced: %s",
+	return PromoteNever, fmt.Sprintf("this node has no disk for the resource (%s): see journalctl -k; after fixing or replacing the disk, run: %s",
 		disk, s.resyncCommand(s.host))
 }
 
@@ -148,7 +149,7 @@ func (a *Agent) promote(ctx context.Context, c *agents.Call, s Status, connectWa
 		decision, reason := current[0].DecidePromotion(time.Since(began), process.Remaining(ctx)-deadlineMargin, contacted, connectWait)
 		switch decision {
 		case PromoteNever:
-			return fmt.Errorf("%s is not made Primary: %s%s", s.Resource, reason, splitBrainSuffix(k, &current[0]))
+			return fmt.Errorf("cannot promote %s to Primary: %s%s", s.Resource, reason, splitBrainSuffix(k, &current[0]))
 		case PromoteLater:
 			lastReason = reason
 		case PromoteNow:
@@ -160,7 +161,7 @@ func (a *Agent) promote(ctx context.Context, c *agents.Call, s Status, connectWa
 				if err == nil && current[0].Primary() {
 					return nil
 				}
-				lastReason = "drbdsetup primary succeeded, but it is not Primary"
+				lastReason = "drbdsetup primary succeeded, but the resource is not Primary"
 			case ctx.Err() == nil:
 				lastReason = err.Error() + promoteHint(err.Error(), &current[0])
 			case lastReason == "": // timed out, and there is no better reason to report
@@ -170,7 +171,7 @@ func (a *Agent) promote(ctx context.Context, c *agents.Call, s Status, connectWa
 
 		retry := waitForRetry(ctx, backoff)
 		if !retry {
-			return fmt.Errorf("%s has not become Primary within %v (%s): %s",
+			return fmt.Errorf("%s did not become Primary within %v (%s): %s",
 				s.Resource, time.Since(began).Round(time.Second/10), phrase.Count(tries, "try"), lastReason)
 		}
 	}
@@ -221,7 +222,7 @@ func demote(ctx context.Context, k *Kernel, s Status) error {
 			if holders := k.holders(minors); len(holders) > 0 {
 				text = "it is held open by " + strings.Join(holders, ", ")
 			}
-			return fmt.Errorf("%s has not become Secondary within %v (%s): %s; %s",
+			return fmt.Errorf("%s did not become Secondary within %v (%s): %s; %s",
 				s.Resource, time.Since(began).Round(time.Second/10), phrase.Count(tries, "try"), lastReason, text)
 		}
 	}

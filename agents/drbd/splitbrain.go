@@ -21,7 +21,7 @@ func (k *Kernel) splitBrainAdvice(s *Status) string {
 				p.name(), s.splitBrainRecovery(p))
 		}
 		if p.Connection == StandAlone && cause != causeUnknown {
-			return "Haven tries to reconnect it; if this lasts, see journalctl -k"
+			return "Haven is trying to reconnect; if this persists, see journalctl -k"
 		}
 		if p.Connection == StandAlone {
 			return fmt.Sprintf("after a drbdadm disconnect, run drbdadm connect %s; if the connection drops again, it is a split brain. %s",

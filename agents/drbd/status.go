@@ -180,7 +180,7 @@ func (p *Peer) syncing() (v PeerVolume, ok bool) {
 func (p *Peer) verification() string {
 	for i := range p.Volumes {
 		if v := &p.Volumes[i]; v.Replication == "VerifyS" || v.Replication == "VerifyT" {
-			return ", the two copies are compared: " + progress(v)
+			return ", online verification: " + progress(v)
 		}
 	}
 	return ""

@@ -17,8 +17,8 @@ func TestProc(t *testing.T) {
 	for name, want := range map[string]string{
 		"connected":     "Primary, UpToDate; n2: Secondary, UpToDate",
 		"secondary":     "Secondary, UpToDate; n2: Secondary, UpToDate",
-		"source":        "Primary, UpToDate; n2: Secondary, Inconsistent, it is brought up to date: 34.5 %, 1044 KiB/s, 42s left",
-		"target":        "Secondary, Inconsistent; n2: Primary, UpToDate, this node is brought up to date: 9.9 %, 109 MiB/s, 14m2s left",
+		"source":        "Primary, UpToDate; n2: Secondary, Inconsistent, resyncing to the peer: 34.5 %, 1044 KiB/s, 42s left",
+		"target":        "Secondary, Inconsistent; n2: Primary, UpToDate, resyncing to this node: 9.9 %, 109 MiB/s, 14m2s left",
 		"alone":         "Primary, UpToDate; n2: WFConnection",
 		"peer-outdated": "Primary, UpToDate; n2: WFConnection, Outdated",
 		"outdated":      "Secondary, Outdated; n2: WFConnection",
@@ -27,7 +27,7 @@ func TestProc(t *testing.T) {
 		"standalone":    "Primary, UpToDate; n2: StandAlone",
 		"detached":      "Primary, Diskless; n2: Secondary, UpToDate",
 		"frozen": "Primary, UpToDate; n2: WFConnection; writes are frozen: " +
-			"the peer is not known to be fenced or outdated, or no copy of the data can be reached",
+			"the peer is not known to be fenced or outdated, or no replica of the data is reachable",
 		"down":      "down",
 		"eight-two": "Primary, UpToDate; n2: Secondary, UpToDate",
 	} {
@@ -77,7 +77,7 @@ func TestVolumes(t *testing.T) {
 		t.Errorf("while it is verified it is %s: %s", state, why)
 	}
 	if st := got.CopyState(true); st.Sole != "" ||
-		st.Detail != "Primary, UpToDate; n2: Secondary, UpToDate, the two copies are compared: 41.9 %, 26 MiB/s, 1s left" {
+		st.Detail != "Primary, UpToDate; n2: Secondary, UpToDate, online verification: 41.9 %, 26 MiB/s, 1s left" {
 		t.Errorf("while it is verified its copy state is %+v", st)
 	}
 	other := assembleStatus("r4", version, "n2", []int{4}, devices)
@@ -91,8 +91,8 @@ func TestVolumes(t *testing.T) {
 func TestParseV9(t *testing.T) {
 	for name, want := range map[string]string{
 		"connected":  "Primary, UpToDate; n2: Secondary, UpToDate",
-		"target":     "Secondary, Inconsistent; n2: Primary, UpToDate, this node is brought up to date: 23.2 %, 104 MiB/s, 12m31s left",
-		"source":     "Primary, UpToDate; n2: Secondary, Inconsistent, it is brought up to date: 23.2 %, 104 MiB/s, 12m31s left",
+		"target":     "Secondary, Inconsistent; n2: Primary, UpToDate, resyncing to this node: 23.2 %, 104 MiB/s, 12m31s left",
+		"source":     "Primary, UpToDate; n2: Secondary, Inconsistent, resyncing to the peer: 23.2 %, 104 MiB/s, 12m31s left",
 		"alone":      "Primary, UpToDate; n2: Connecting",
 		"standalone": "Primary, UpToDate; n2: StandAlone",
 		"outdated":   "Secondary, Outdated; n2: Connecting",
@@ -110,7 +110,7 @@ func TestParseV9(t *testing.T) {
 		`"has-online-verify-details": false`, `"has-online-verify-details": true`).Replace(recorded(t, "nine/source.json"))
 	if all, err := parseV9([]byte(verified), "9.2.14"); err != nil || len(all) != 1 {
 		t.Errorf("a verification: %v, %v", all, err)
-	} else if state, why := all[0].Health(); state != agents.Running || why != "" || !strings.Contains(all[0].String(), "the two copies are compared: 23.2 %") {
+	} else if state, why := all[0].Health(); state != agents.Running || why != "" || !strings.Contains(all[0].String(), "online verification: 23.2 %") {
 		t.Errorf("while it is verified it is %s: %s: %s", state, why, &all[0])
 	}
 	for _, text := range []string{"", "[\n]\n", "# No currently configured DRBD found.\n"} {

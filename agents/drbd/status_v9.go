@@ -92,7 +92,7 @@ func (r *resourceV9) suspendReason() string {
 		reasons = append(reasons, "the peer is not known to be fenced or outdated")
 	}
 	if r.NoData {
-		reasons = append(reasons, "no copy of the data can be reached")
+		reasons = append(reasons, "no replica of the data is reachable")
 	}
 	if r.User {
 		reasons = append(reasons, "drbdadm suspend-io was run")

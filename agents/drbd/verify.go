@@ -106,13 +106,13 @@ func (v *verifier) names(r config.Resource) []string {
 func (v *verifier) checkFiles() {
 	for n, p := range v.conf.Problems {
 		if n == 5 {
-			v.warn("%d more such places in drbd.conf", len(v.conf.Problems)-n)
+			v.warn("%d more occurrences in drbd.conf", len(v.conf.Problems)-n)
 			break
 		}
 		v.warn("%s", p)
 	}
 	if value, s, ok := findOption(v.conf.global, "", "usage-count"); ok && value != "no" {
-		v.warn(`%s: usage-count %s: drbdadm reports to a server on the internet, and may wait for it: write usage-count no`, s.position(), value)
+		v.warn("%s: usage-count %s: drbdadm reports to a server on the internet, and may wait for it: set usage-count no", s.position(), value)
 	}
 }
 
@@ -120,7 +120,7 @@ func (v *verifier) checkFiles() {
 func (v *verifier) checkResources() {
 	names := v.names(v.resource)
 	if Resource(v.resource) == "" && v.hasOtherUsers() {
-		v.warn("without a name it manages every resource of drbd.conf (%s), and other groups have some of them: write drbddisk::NAME",
+		v.warn("without a name it manages every resource of drbd.conf (%s), and other groups use some of them: write drbddisk::NAME",
 			strings.Join(names, ", "))
 	}
 	for _, name := range names {
@@ -186,7 +186,7 @@ func (v *verifier) checkHosts(r *ConfResource) {
 	}
 	for _, other := range v.conf.Resources {
 		if other.Name == r.Name && position(other.File, other.Line) != position(r.File, r.Line) {
-			v.warn("resource %s is there twice: %s and %s", r.Name, position(r.File, r.Line), position(other.File, other.Line))
+			v.warn("resource %s is defined twice: %s and %s", r.Name, position(r.File, r.Line), position(other.File, other.Line))
 		}
 	}
 }
@@ -280,7 +280,7 @@ func (v *verifier) checkFilesystems(first int) {
 			v.warn("%s mounts %s before drbddisk makes this node Primary: put drbddisk first", r.Name, device)
 		case promoted[base] || strings.HasPrefix(device, "/dev/drbd/by-disk/"):
 		case resourceOf[base] != "":
-			v.warn("%s mounts %s, which is resource %s of drbd.conf; the group makes this node Primary of another: write drbddisk::%s",
+			v.warn("%s mounts %s, which is resource %s of drbd.conf; the group makes this node Primary for a different resource: write drbddisk::%s",
 				r.Name, device, resourceOf[base], resourceOf[base])
 		default:
 			v.warn("%s mounts %s, which is not a device in drbd.conf", r.Name, device)
@@ -313,16 +313,17 @@ func (v *verifier) checkFencing(r *ConfResource) {
 	}
 	switch {
 	case policy == "dont-care" && hasHandler:
-		v.warn("%s: resource %s has a fence-peer handler, but no fencing policy, so that it is never called: write fencing resource-and-stonith in %s",
+		v.warn("%s: resource %s has a fence-peer handler, but no fencing policy, so the handler is never called: set fencing resource-and-stonith in %s",
 			hs.position(), r.Name, v.fencingSection())
 	case policy == "dont-care" && !v.group.SplitBrain:
-		v.warn(`%s: resource %s has no fencing policy: when only the replication fails, the standby does not know that its copy is out of date, `+
-			`and becomes Primary with old data when this node dies: fencing resource-and-stonith in %s, `+
-			`and handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`,
+		v.warn(`%s: resource %s has no fencing policy: if only the replication link fails, `+
+			`the standby does not know that its data is outdated, and is promoted with stale data when this node fails; `+
+			`set fencing resource-and-stonith in %s, and handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`,
 			position(r.File, r.Line), r.Name, v.fencingSection())
 	case policy != "dont-care" && !hasHandler:
-		v.fault(`%s: fencing %s without a fence-peer handler: the peer can never be outdated, and a failover with this peer away is refused: `+
-			`handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`, where.position(), policy)
+		v.fault(`%s: fencing %s without a fence-peer handler: the peer can never be outdated, `+
+			`and a failover is refused while the peer is offline; `+
+			`add handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`, where.position(), policy)
 	}
 
 	// If fencing or quorum lets the peer take over, an isolated owner must stop acknowledging
@@ -332,12 +333,12 @@ func (v *verifier) checkFencing(r *ConfResource) {
 	peerMayTakeOver := len(v.cluster.Fencing) > 0 || v.group.Requires == config.RequiresQuorum || quorumByDefault
 	switch {
 	case policy == "resource-and-stonith" && !peerMayTakeOver:
-		v.warn("%s: fencing resource-and-stonith, but the cluster has no [fencing]: "+
-			"when the peer dies writes stay frozen until its death is known; add a witness or fencing, or write resource-only",
+		v.warn("%s: fencing resource-and-stonith, but the cluster has no [fencing]: when the peer fails, "+
+			"writes stay frozen until it is confirmed down; add a witness or fencing, or set resource-only",
 			where.position())
 	case policy == "resource-only" && peerMayTakeOver && !v.group.SplitBrain:
-		v.warn("%s: fencing resource-only: a node that is cut off keeps acknowledging writes until it stops, "+
-			"and the new owner does not have them: write resource-and-stonith", where.position())
+		v.warn("%s: fencing resource-only: an isolated node keeps acknowledging writes until it stops, "+
+			"and the new owner does not have them; set resource-and-stonith", where.position())
 	}
 
 	v.checkHandlers(r, handler, hs)
@@ -375,20 +376,20 @@ func (v *verifier) checkOptions(r *ConfResource) {
 			"remove it; a group has only one owner", s.position())
 	}
 	if s, ok := r.flag("startup", "become-primary-on"); ok {
-		v.warn("%s: become-primary-on makes a node Primary at boot, whatever the cluster has decided: remove it", s.position())
+		v.warn("%s: become-primary-on makes a node Primary at boot, outside the cluster's control: remove it", s.position())
 	}
 	if protocol, s, ok := r.protocol(); ok && (protocol == "A" || protocol == "B") {
-		v.warn("%s: protocol %s: a write is acknowledged before the other copy has it on disk, and is lost in a failover: protocol C", s.position(), protocol)
+		v.warn("%s: protocol %s: a write is acknowledged before the peer has it on disk, and is lost in a failover; set protocol C", s.position(), protocol)
 	}
 	if value, s, ok := r.option("disk", "on-io-error"); ok && value == "pass_on" {
-		v.warn("%s: on-io-error pass_on: a disk error reaches the file system although the other copy is good: on-io-error detach", s.position())
+		v.warn("%s: on-io-error pass_on: a disk error reaches the file system although the peer's data is good; set on-io-error detach", s.position())
 	}
 	if value, s, ok := r.option("options", "auto-promote"); strings.HasPrefix(v.version, "9") && (!ok || value != "no") {
 		place := position(r.File, r.Line)
 		if ok {
 			place = s.position()
 		}
-		v.warn("%s: resource %s: DRBD 9 makes a node Primary by itself when its device is opened: options { auto-promote no; }", place, r.Name)
+		v.warn("%s: resource %s: DRBD 9 promotes a node automatically when its device is opened; set options { auto-promote no; }", place, r.Name)
 	}
 	v.checkSplitBrainPolicies(r)
 }
@@ -413,7 +414,7 @@ func (v *verifier) checkHandlers(r *ConfResource, handler string, hs statement) 
 		v.warn(`%s: after-resync-target %q is Pacemaker's: write after-resync-target "/usr/bin/haven drbd unfence-peer"`, s.position(), after)
 	}
 	if program, _, _ := strings.Cut(handler, " "); strings.HasPrefix(program, "/") && !v.fileExists(program) {
-		v.fault("%s: fence-peer: %s is not on this node: DRBD gets no answer, and writes stay frozen when the peer dies (command -v haven)",
+		v.fault("%s: fence-peer: %s was not found on this node: DRBD gets no answer, and writes stay frozen when the peer fails (command -v haven)",
 			hs.position(), program)
 	}
 }
@@ -455,7 +456,7 @@ func (v *verifier) checkSplitBrainPolicies(r *ConfResource) {
 				if p.key == "after-sb-0pri" {
 					good = "discard-zero-changes"
 				}
-				v.warn("%s: %s %s discards one node's writes without asking: %s %s; haven status then shows the split brain and how to resolve it",
+				v.warn("%s: %s %s discards one node's writes without confirmation: set %s %s; haven status then shows the split brain and how to resolve it",
 					s.position(), p.key, value, p.key, good)
 			}
 		}
@@ -490,7 +491,7 @@ var movedOptions = map[string]string{
 func (v *verifier) checkObsoleteKeywords(r *ConfResource) {
 	verdict := "DRBD 8.4 still accepts it, DRBD 9 does not"
 	if strings.HasPrefix(v.version, "9") {
-		verdict = "DRBD 9, which runs here, refuses it"
+		verdict = "DRBD 9, which this node runs, rejects it"
 	}
 	for _, body := range [][]statement{r.common, r.body} {
 		for _, s := range body {
@@ -501,7 +502,7 @@ func (v *verifier) checkObsoleteKeywords(r *ConfResource) {
 					to, known := movedOptions[o.word(0)]
 					switch {
 					case known && to == "":
-						replacements = append(replacements, "leave "+o.word(0)+" out")
+						replacements = append(replacements, "remove "+o.word(0))
 					case known:
 						replacements = append(replacements, strings.TrimSpace(to+" "+strings.Join(o.words[1:], " "))+"; }")
 					}

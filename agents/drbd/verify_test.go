@@ -52,8 +52,8 @@ func TestVerifyPublished(t *testing.T) {
 	h.put("/etc/drbd.conf", recorded(t, "conf/published.conf"), 0o644)
 	got := verified(t, h, pairOf("manager", "manager_bak"), "192.168.0.3 drbddisk::r0 Filesystem::/dev/drbd0::/export::xfs nfs")
 	want := []string{
-		`drbddisk: /etc/drbd.conf:7: resource r0 has no fencing policy: when only the replication fails, ` +
-			`the standby does not know that its copy is out of date, and becomes Primary with old data when this node dies: ` +
+		`drbddisk: /etc/drbd.conf:7: resource r0 has no fencing policy: if only the replication link fails, ` +
+			`the standby does not know that its data is outdated, and is promoted with stale data when this node fails; set ` +
 			`fencing resource-and-stonith in disk { } (DRBD 9: net { }), and handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`,
 		`drbddisk: /etc/drbd.conf:5: syncer { } is from DRBD 8.3 and before; DRBD 8.4 still accepts it, DRBD 9 does not: write disk { resync-rate 300M; }`,
 		`drbddisk: /etc/drbd.conf:17: syncer { } is from DRBD 8.3 and before; ` +
@@ -62,7 +62,7 @@ func TestVerifyPublished(t *testing.T) {
 		`drbddisk: /etc/drbd.conf:8: "(数据同步协议,C为收到数据并写入后返回,确认成功)" is not a comment: write # before it`,
 		`drbddisk: /etc/drbd.conf:11: "(由于实验环境下两台服务器硬盘大小不同,所以需要设置drbd的大小)" is not a comment: write # before it`,
 		`drbddisk: /etc/drbd.conf:18: "(设置网络同步速率)" is not a comment: write # before it`,
-		`drbddisk: /etc/drbd.conf:2: usage-count yes: drbdadm reports to a server on the internet, and may wait for it: write usage-count no`,
+		`drbddisk: /etc/drbd.conf:2: usage-count yes: drbdadm reports to a server on the internet, and may wait for it: set usage-count no`,
 	}
 	for _, w := range want {
 		if !slices.Contains(got, w) {
@@ -98,7 +98,7 @@ func TestVerify(t *testing.T) {
 		want           string // one sentence contains this; empty: nothing is reported
 	}{
 		{name: "good", old: "#", new: "#"},
-		{name: "no such resource", line: "drbddisk::r1", want: "drbd.conf has no resource r1; it has: r0"},
+		{name: "no such resource", line: "drbddisk::r1", want: "drbd.conf has no resource r1; defined resources: r0"},
 		{name: "a host name with a domain", old: "on n2 {", new: "on n2.example.com {"},
 		{name: "a host name unlike its node's", old: "on n2 {", new: "on bravo {"},
 		{name: "a host that is no node", old: "n2 { address 10.0.0.12", new: "n4 { address 10.0.0.14",
@@ -114,7 +114,8 @@ func TestVerify(t *testing.T) {
 		{name: "the device of another", old: "resource r0",
 			new:  "resource r9 { device /dev/drbd9; on n1 { address 10.0.0.11:1; } on n2 { address 10.0.0.12:1; } }\nresource r0",
 			line: "drbddisk::r0 Filesystem::/dev/drbd9::/srv",
-			want: "Filesystem mounts /dev/drbd9, which is resource r9 of drbd.conf; the group makes this node Primary of another: write drbddisk::r9"},
+			want: "Filesystem mounts /dev/drbd9, which is resource r9 of drbd.conf; " +
+				"the group makes this node Primary for a different resource: write drbddisk::r9"},
 		{name: "the backing disk", line: "drbddisk::r0 Filesystem::/dev/vdb::/srv", want: "the backing disk of resource r0"},
 		{name: "another disk", line: "drbddisk::r0 Filesystem::/dev/vdc::/srv"},
 		{name: "by its resource", line: "drbddisk::r0 Filesystem::/dev/drbd/by-res/r0/0::/srv"},
@@ -122,21 +123,21 @@ func TestVerify(t *testing.T) {
 		{name: "policy without a handler", old: `fence-peer "/usr/bin/haven drbd fence-peer";`,
 			want: "fencing resource-and-stonith without a fence-peer handler"},
 		{name: "handler without a policy", old: "fencing resource-and-stonith;",
-			want: "has a fence-peer handler, but no fencing policy, so that it is never called"},
+			want: "has a fence-peer handler, but no fencing policy, so the handler is never called"},
 		{name: "writes that only one has", old: "resource-and-stonith", new: "resource-only",
-			want: "fencing resource-only: a node that is cut off keeps acknowledging writes"},
+			want: "fencing resource-only: an isolated node keeps acknowledging writes"},
 		{name: "policy of DRBD 9", old: "disk { fencing resource-and-stonith; on-io-error detach; }\n	net {", new: "net { fencing resource-and-stonith;"},
 		{name: "pacemaker's", old: "/usr/bin/haven drbd fence-peer",
 			new: "/usr/lib/drbd/crm-fence-peer.sh", want: "asks Pacemaker, which does not run here"},
 		{name: "a handler that is not there", old: "/usr/bin/haven drbd fence-peer",
-			new: "/usr/local/bin/haven drbd fence-peer", want: "fence-peer: /usr/local/bin/haven is not on this node"},
+			new: "/usr/local/bin/haven drbd fence-peer", want: "fence-peer: /usr/local/bin/haven was not found on this node"},
 		{name: "heartbeat's", old: `fence-peer "/usr/bin/haven drbd fence-peer"`,
 			new: `outdate-peer "/usr/lib/heartbeat/drbd-peer-outdater -t 5"`, want: "handler outdate-peer is called fence-peer since DRBD 8.3"},
 		{name: "two primaries", old: "protocol C;", new: "protocol C; allow-two-primaries;", want: "allow-two-primaries: DRBD then lets both nodes write"},
 		{name: "no two primaries", old: "protocol C;", new: "protocol C; allow-two-primaries no;"},
-		{name: "protocol A", old: "protocol C;", new: "protocol A;", want: "is lost in a failover: protocol C"},
+		{name: "protocol A", old: "protocol C;", new: "protocol A;", want: "is lost in a failover; set protocol C"},
 		{name: "data thrown away", old: "after-sb-0pri discard-zero-changes", new: "after-sb-1pri discard-secondary",
-			want: "after-sb-1pri discard-secondary discards one node's writes without asking"},
+			want: "after-sb-1pri discard-secondary discards one node's writes without confirmation"},
 		{name: "least changes", old: "discard-zero-changes", new: "discard-least-changes", want: "after-sb-0pri discard-least-changes discards"},
 		{name: "quorum", old: "net {", new: "options { quorum majority; }\n	net {",
 			want: "quorum majority is not supported"},
@@ -144,7 +145,7 @@ func TestVerify(t *testing.T) {
 			want: "become-primary-on makes a node Primary at boot"},
 		{name: "pass_on", old: "on-io-error detach", new: "on-io-error pass_on", want: "on-io-error pass_on: a disk error reaches the file system"},
 		{name: "usage", old: "usage-count no", new: "usage-count ask", want: "usage-count ask: drbdadm reports to a server"},
-		{name: "no braces", old: "global { usage-count no; }", new: "global { usage-count no; } }", want: "/etc/drbd.conf:1: this } closes nothing"},
+		{name: "no braces", old: "global { usage-count no; }", new: "global { usage-count no; } }", want: "/etc/drbd.conf:1: unmatched }"},
 		{name: "old words", old: "on-io-error detach", new: "on-io-error detach; no-disk-barrier",
 			want: "no-disk-barrier is from DRBD 8.3 and before: write disk-barrier no"},
 	} {
@@ -212,7 +213,7 @@ func TestConfIncludes(t *testing.T) {
 	for _, p := range c.Problems {
 		text += p.String() + "\n"
 	}
-	if !strings.Contains(text, `/etc/drbd.conf:3: include "missing": there is no such file`) || !strings.Contains(text, "too many files include each other") {
+	if !strings.Contains(text, `/etc/drbd.conf:3: include "missing": no such file`) || !strings.Contains(text, "too many files include each other") {
 		t.Errorf("problems:\n%s", text)
 	}
 }

@@ -44,15 +44,15 @@ var (
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:    "exec",
-		Summary: "one command, kept running and watched",
+		Summary: "runs and monitors one foreground command",
 		Usage:   "exec::/path/of/program[::argument…]",
 		Params: []agents.Param{
-			{Name: "command", Required: true, Doc: "shell command that stays in the foreground; instead of the program and arguments in the line"},
-			{Name: "user", Doc: "user to run the command as; left out: as the daemon"},
+			{Name: "command", Required: true, Doc: "shell command that stays in the foreground (alternative to the executable and arguments in the line)"},
+			{Name: "user", Doc: "user to run the command as; default: the daemon's user"},
 			{Name: "directory", Default: "/", Doc: "working directory of the command"},
 			{Name: "settle", Default: "100ms", Doc: "how long the command must stay alive for the start to succeed"},
 			{Name: "stop_wait", Default: "half of the stop timeout", Doc: "time between SIGTERM and SIGKILL"},
-			{Name: "log", Default: "RUNDIR/exec/GROUP+RESOURCE.log", Doc: "file the output is appended to; emptied when it is larger than 4 MiB"},
+			{Name: "log", Default: "RUNDIR/exec/GROUP+RESOURCE.log", Doc: "file the output is appended to; truncated when it exceeds 4 MiB"},
 		},
 		Timing: agents.Timing{Start: 20 * time.Second, Stop: 20 * time.Second, Monitor: 10 * time.Second, Interval: 10 * time.Second},
 	}
@@ -81,7 +81,7 @@ func (a *Agent) parseDefinition(group string, r config.Resource) (definition, er
 	case len(r.Args) > 0 && d.command.Path != "":
 		return definition{}, fmt.Errorf("exec: given both arguments %q and command = %q", r.Args, r.Params["command"])
 	case len(r.Args) > 0 && !filepath.IsAbs(r.Args[0]):
-		return definition{}, fmt.Errorf("exec: program %q: want an absolute path", r.Args[0])
+		return definition{}, fmt.Errorf("exec: program %q: expected an absolute path", r.Args[0])
 	case len(r.Args) > 0:
 		d.command = process.Command{Path: r.Args[0], Args: r.Args[1:]}
 	case d.command.Path == "":
@@ -120,7 +120,7 @@ func (d *definition) set(name, v string) error {
 
 func checkAbsolute(path string) error {
 	if !filepath.IsAbs(path) {
-		return errors.New("want an absolute path")
+		return errors.New("expected an absolute path")
 	}
 	return nil
 }
@@ -150,19 +150,19 @@ func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 	}
 	if name := d.command.User; name != "" {
 		if _, err := user.Lookup(name); errors.As(err, new(user.UnknownUserError)) {
-			return fmt.Sprintf("exec: user %s is not on this node", name)
+			return fmt.Sprintf("exec: user %s was not found on this node", name)
 		}
 	}
 	if dir := d.command.Dir; dir != "" && !c.MayProvide(dir) {
 		if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
-			return fmt.Sprintf("exec: directory %s is not on this node", dir)
+			return fmt.Sprintf("exec: directory %s was not found on this node", dir)
 		}
 	}
 	switch program := d.command.Program(); {
 	case program == "":
 	case !filepath.IsAbs(program):
 		if process.Find(program) == "" && !c.MayProvide("/usr/local/bin/"+program) {
-			return fmt.Sprintf("exec: program %s is not on this node; looked in %s", program, process.Path)
+			return fmt.Sprintf("exec: program %s was not found on this node; looked in %s", program, process.Path)
 		}
 	default:
 		if reason := c.CheckProgramAs(program, d.command.User); reason != "" {
@@ -205,7 +205,7 @@ func (a *Agent) load(c *agents.Call) (service, bool, error) {
 	var s service
 	err = json.Unmarshal(b, &s)
 	if err != nil || s.PID <= 0 || s.Token == "" {
-		return service{}, false, fmt.Errorf("read process id: %s is damaged; stop the command by hand and remove the file", a.stateFile(c))
+		return service{}, false, fmt.Errorf("read process id: %s is damaged; stop the command manually and remove the file", a.stateFile(c))
 	}
 	return s, true, nil
 }
@@ -259,7 +259,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	}
 	p, err := process.Read(s.PID)
 	if err != nil || p.State == 'Z' {
-		return agents.Fail("start: the command ended at once: %s", s.tail(d.log))
+		return agents.Fail("start: the command exited immediately: %s", s.tail(d.log))
 	}
 	s.ID = p.ID
 	if err := a.save(c, s); err != nil {
@@ -275,11 +275,11 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Fail("start: %w", context.Cause(ctx))
 	case err == nil:
 		_ = os.Remove(a.stateFile(c))
-		ended := "at once"
+		ended := "immediately"
 		if lasted := time.Since(began).Round(time.Second); lasted > 0 {
 			ended = "after " + lasted.String()
 		}
-		return agents.Fail("start: the command ended %s: %s", ended, s.tail(d.log))
+		return agents.Fail("start: the command exited %s: %s", ended, s.tail(d.log))
 	case !errors.Is(err, context.DeadlineExceeded):
 		return agents.Fail("start: %w", err)
 	}
@@ -366,9 +366,9 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 		case err != nil:
 			return agents.Fail("monitor: %w", err)
 		case len(members) > 0:
-			return agents.Fail("the command has ended but processes it has started are alive, among them %s", members[0])
+			return agents.Fail("the command has exited, but its child processes are still running, including %s", members[0])
 		}
-		return agents.Report{Outcome: agents.Stopped, Reason: "the command has ended: " + s.tail(d.log)}
+		return agents.Report{Outcome: agents.Stopped, Reason: "the command has exited: " + s.tail(d.log)}
 	}
 	return agents.Report{Outcome: agents.Running}
 }

@@ -11,8 +11,8 @@ import (
 func TestLacks(t *testing.T) {
 	for _, c := range []struct{ command, want string }{
 		{"sleep 1000", ""},
-		{"exec slepe 1000", "program slepe is not on this node; looked in /usr/local/sbin:"},
-		{"/bin/slepe 1000", "/bin/slepe is not on this node"},
+		{"exec slepe 1000", "program slepe was not found on this node; looked in /usr/local/sbin:"},
+		{"/bin/slepe 1000", "/bin/slepe was not found on this node"},
 		{"cd /srv && ./run", ""},
 		{"[ -e /x ] && sleep 1", ""},
 		{"while :; do sleep 1; done", ""},
@@ -27,7 +27,7 @@ func TestLacks(t *testing.T) {
 		}
 	}
 	r := config.Resource{Name: "svc", Agent: "exec", Params: map[string]string{"command": "sleep 1", "user": "nobody-at-all"}}
-	if got := (&Agent{}).MissingPrerequisite(t.Context(), &agents.Call{Resource: r}); !strings.Contains(got, "user nobody-at-all is not on this node") {
+	if got := (&Agent{}).MissingPrerequisite(t.Context(), &agents.Call{Resource: r}); !strings.Contains(got, "user nobody-at-all was not found on this node") {
 		t.Errorf("user: %q", got)
 	}
 }

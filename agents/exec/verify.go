@@ -19,6 +19,6 @@ func (*Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
 	if client == nil {
 		return nil
 	}
-	return []string{"exec controls only the client " + client[1] + ": if that is killed, the container runs on but counts as stopped; " +
-		"run it as a systemd unit: /usr/share/doc/haven/how-to/container-failover.md"}
+	return []string{"exec controls only the client " + client[1] + ": if that is killed, the container keeps running but " +
+		"is considered stopped; run it as a systemd unit: /usr/share/doc/haven/how-to/container-failover.md"}
 }

@@ -61,15 +61,15 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 			{Name: "device", Required: true,
 				Doc: "a path, LABEL=… (-L…), UUID=… (-U…), PARTLABEL=…, PARTUUID=…, server:/path, //server/share, an image file, or the directory to bind"},
 			{Name: "directory", Required: true, Doc: "the mount point; Haven creates it, but not its parent"},
-			{Name: "fstype", Default: "auto", Doc: "ext4, xfs, btrfs, nfs, cifs, tmpfs, bind, or whatever the kernel knows"},
+			{Name: "fstype", Default: "auto", Doc: "ext4, xfs, btrfs, nfs, cifs, tmpfs, bind, or any other type that the kernel supports"},
 			{Name: "options", Doc: "comma-separated mount options"},
 			{Name: "fsck", Default: "auto",
-				Doc: "auto: ext2, ext3 and ext4 are checked by e2fsck -p, which skips a clean file system; force: checked in full; no"},
+				Doc: "auto: ext2, ext3 and ext4 are checked by e2fsck -p, which skips a clean file system; force: full check; no: never check"},
 			{Name: "check", Default: "mounted",
-				Doc: "writable: the monitor tests writing even where that takes a visible file, as on NFS and CIFS"},
-			{Name: "kill", Default: "yes", Doc: "no: a stop ends no processes; it waits for them, and fails at its timeout"},
+				Doc: "writable: the monitor tests writes even if that needs a visible file, as on NFS and CIFS"},
+			{Name: "kill", Default: "yes", Doc: "no: stop does not kill processes that use the mount; it waits for them and fails on timeout"},
 			{Name: "stop_wait", Default: "5s",
-				Doc: "time between SIGTERM and SIGKILL for processes that hold the mount; at most half of the stop timeout unless given"},
+				Doc: "time between SIGTERM and SIGKILL for processes that hold the mount; by default at most half of the stop timeout"},
 		},
 		Timing:    agents.Timing{Start: 60 * time.Second, Stop: 60 * time.Second, Monitor: 40 * time.Second, Interval: 20 * time.Second},
 		Exclusive: true,
@@ -142,7 +142,7 @@ func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string 
 		}
 	}
 	if !a.supportsType(d.fstype) {
-		return fmt.Sprintf("Filesystem: %s cannot be mounted here: this kernel has no such file system, and there is no module for it", d.fstype)
+		return fmt.Sprintf("Filesystem: %s cannot be mounted here: the kernel does not support this file system, and has no module for it", d.fstype)
 	}
 	if _, err := a.findProgram("e2fsck", "fsck.ext4"); err != nil && d.fsck == "force" {
 		return "Filesystem: fsck = force: " + err.Error()
@@ -196,7 +196,8 @@ func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) (warnings []st
 	}
 	if line := a.fstabLine(d); line != "" {
 		warnings = append(warnings,
-			fmt.Sprintf("Filesystem: %s/fstab mounts it at boot, regardless of the cluster (%q): remove the line, or add noauto to its options", a.Etc, line))
+			fmt.Sprintf("Filesystem: %s/fstab mounts it at boot, outside the cluster's control (%q): remove the line, "+
+				"or add noauto to its options", a.Etc, line))
 	}
 	if own, err := os.Readlink(filepath.Join(a.Proc, "self/ns/mnt")); err == nil {
 		if first, err := os.Readlink(filepath.Join(a.Proc, "1/ns/mnt")); err == nil && first != own {

@@ -107,9 +107,9 @@ func (a *Agent) checkIO(ctx context.Context, c *agents.Call, check ioCheck) agen
 	}
 	a.checkers.Store(c.Key(), k)
 	if check.Network {
-		return warning("the file system on %s does not respond: check its server and the network", check.Directory)
+		return warning("the file system on %s is not responding: check its server and the network", check.Directory)
 	}
-	return warning("the file system on %s does not respond: writes are frozen (DRBD, fsfreeze), or the disk is slow",
+	return warning("the file system on %s is not responding: writes are frozen (DRBD, fsfreeze), or the disk is slow",
 		check.Directory)
 }
 

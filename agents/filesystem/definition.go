@@ -67,7 +67,7 @@ func parseDefinition(r config.Resource) (definition, error) {
 	values := map[string]string{}
 	argNames := []string{"device", "directory", "fstype", "options"}
 	if len(r.Args) > len(argNames) {
-		return d, fmt.Errorf("takes device::directory::fstype::options, got %d words: %q", len(r.Args), r.Args)
+		return d, fmt.Errorf("takes device::directory::fstype::options, got %d arguments: %q", len(r.Args), r.Args)
 	}
 	for i, word := range r.Args {
 		values[argNames[i]] = word
@@ -96,7 +96,7 @@ func (d *definition) set(name, v string) (err error) {
 	case "fsck":
 		d.fsck = v
 		if !slices.Contains([]string{"auto", "force", "no"}, v) {
-			err = errors.New("want auto, force or no")
+			err = errors.New("expected auto, force or no")
 		}
 	case "check":
 		switch v {
@@ -104,7 +104,7 @@ func (d *definition) set(name, v string) (err error) {
 		case "writable", "20":
 			d.namedFile = true
 		default:
-			err = errors.New("want mounted or writable")
+			err = errors.New("expected mounted or writable")
 		}
 	case "kill":
 		switch v {
@@ -113,7 +113,7 @@ func (d *definition) set(name, v string) (err error) {
 		case "no", "false":
 			d.kill = false
 		default:
-			err = errors.New("want yes or no")
+			err = errors.New("expected yes or no")
 		}
 	case "stop_wait":
 		d.stopWait, err = time.ParseDuration(v)
@@ -134,11 +134,11 @@ func (d *definition) validate(values map[string]string) error {
 		return errors.New(`no device or no directory; write Filesystem::/dev/drbd0::/srv::ext4 or params = { device = "…", directory = "…" }`)
 	}
 	if !filepath.IsAbs(d.directory) || strings.ContainsRune(d.directory, 0) {
-		return fmt.Errorf("directory %q: want an absolute path", d.directory)
+		return fmt.Errorf("directory %q: expected an absolute path", d.directory)
 	}
 	d.directory = filepath.Clean(d.directory)
 	if d.directory == "/" {
-		return errors.New("directory /: the root cannot be a resource")
+		return errors.New("directory /: the root file system cannot be a resource")
 	}
 
 	d.fstype = values["fstype"]
@@ -147,7 +147,7 @@ func (d *definition) validate(values map[string]string) error {
 	}
 	if strings.ContainsAny(d.fstype, ", =/\t\n\x00") || strings.HasPrefix(d.fstype, "-") ||
 		slices.Contains([]string{"ro", "rw", "defaults", "noatime", "sync", "acl", "discard", "nobarrier"}, d.fstype) {
-		return fmt.Errorf("fstype %q looks like options; an empty word between :: is dropped: write auto::%s", d.fstype, d.fstype)
+		return fmt.Errorf("fstype %q looks like options; an empty argument between :: is dropped: write auto::%s", d.fstype, d.fstype)
 	}
 
 	for o := range strings.SplitSeq(values["options"], ",") {
@@ -158,7 +158,7 @@ func (d *definition) validate(values map[string]string) error {
 	}
 	for _, o := range d.options {
 		if strings.HasPrefix(o, "-") || strings.ContainsRune(o, 0) {
-			return fmt.Errorf("option %q: want comma-separated options, as for mount -o", o)
+			return fmt.Errorf("option %q: expected comma-separated options, as for mount -o", o)
 		}
 		if o == "remount" || o == "move" {
 			return fmt.Errorf("option %q changes an existing mount", o)
@@ -173,7 +173,7 @@ func (d *definition) classify() error {
 		d.kind = kindBind
 		d.fstype = ""
 		if !filepath.IsAbs(d.device) {
-			return fmt.Errorf("device %q: want the absolute path of the directory to bind", d.device)
+			return fmt.Errorf("device %q: expected the absolute path of the directory to bind", d.device)
 		}
 		d.device = filepath.Clean(d.device)
 		if d.device == d.directory {
@@ -231,9 +231,9 @@ func (d *definition) normalizeDevice() error {
 	case filepath.IsAbs(d.device):
 		d.device = filepath.Clean(d.device)
 	case strings.HasPrefix(d.device, "-"):
-		return fmt.Errorf("device %q: want -Llabel, -Uuuid, or no option of mount", d.device)
+		return fmt.Errorf("device %q: the only mount options accepted as a device are -Llabel and -Uuuid", d.device)
 	case slices.Contains(diskTypes, d.fstype) || d.kind == kindCluster:
-		return fmt.Errorf("device %q: want a path, LABEL=…, UUID=…, server:/path or //server/share", d.device)
+		return fmt.Errorf("device %q: expected a path, LABEL=…, UUID=…, server:/path or //server/share", d.device)
 	}
 	return nil
 }

@@ -51,24 +51,24 @@ func TestDefinition(t *testing.T) {
 
 		{args: "/dev/x", wrong: "no device or no directory"},
 		{wrong: "no device or no directory"},
-		{args: "/dev/x::srv", wrong: "want an absolute path"},
-		{args: "/dev/x::/", wrong: "the root cannot be a resource"},
-		{args: "/dev/x::/a::ext4::ro::x", wrong: "got 5 words"},
+		{args: "/dev/x::srv", wrong: "expected an absolute path"},
+		{args: "/dev/x::/", wrong: "the root file system cannot be a resource"},
+		{args: "/dev/x::/a::ext4::ro::x", wrong: "got 5 arguments"},
 		{args: "/dev/x::/a::ro", wrong: "write auto::ro"}, // /dev/x::/a::::ro
 		{args: "/dev/x::/a::ext4,ro", wrong: "looks like options"},
-		{args: "sdb1::/a", wrong: "want a path, LABEL="},
+		{args: "sdb1::/a", wrong: "expected a path, LABEL="},
 		{args: "LABEL=::/a", wrong: "no value after LABEL="},
-		{args: "-t ext4::/a", wrong: "no option of mount"},
+		{args: "-t ext4::/a", wrong: "the only mount options accepted"},
 		{args: "srv::/a::bind", wrong: "absolute path of the directory to bind"},
 		{args: "/a::/a::bind", wrong: "bound to itself"},
 		{args: "/dev/x::/a::ext4::remount,ro", wrong: "changes an existing mount"},
 		{args: "/dev/x::/a::ext4::-o ro", wrong: "as for mount -o"},
 		{args: "/dev/x::/a", params: map[string]string{"device": "/dev/y"}, wrong: "device is given twice"},
 		{args: "/dev/x::/a", params: map[string]string{"chek": "1"}, wrong: "unknown parameter; known: device"},
-		{args: "/dev/x::/a", params: map[string]string{"check": "30"}, wrong: "want mounted or writable"},
-		{args: "/dev/x::/a", params: map[string]string{"kill": "9"}, wrong: "want yes or no"},
+		{args: "/dev/x::/a", params: map[string]string{"check": "30"}, wrong: "expected mounted or writable"},
+		{args: "/dev/x::/a", params: map[string]string{"kill": "9"}, wrong: "expected yes or no"},
 		{args: "/dev/x::/a", params: map[string]string{"stop_wait": "-1s"}, wrong: "must not be negative"},
-		{args: "/dev/x::/a", params: map[string]string{"fsck": "maybe"}, wrong: "want auto, force or no"},
+		{args: "/dev/x::/a", params: map[string]string{"fsck": "maybe"}, wrong: "expected auto, force or no"},
 		{args: "/dev/x::/a::xfs", params: map[string]string{"fsck": "force"}, wrong: "only ext2, ext3 and ext4"},
 	} {
 		r := config.Resource{Name: "fs", Agent: "Filesystem", Params: c.params}
@@ -324,8 +324,8 @@ func TestLacks(t *testing.T) {
 		earlier []config.Resource
 		want    string
 	}{
-		{"/dev/null0::/srv::ext4", nil, "/dev/null0: no such device here"},
-		{"/dev/null0::/srv::ext4", []config.Resource{address}, "/dev/null0: no such device here"},
+		{"/dev/null0::/srv::ext4", nil, "/dev/null0: no such device on this node"},
+		{"/dev/null0::/srv::ext4", []config.Resource{address}, "/dev/null0: no such device on this node"},
 		{"/dev/null0::/srv::ext4", []config.Resource{address, drbd}, ""},
 		{"LABEL=data::/srv::ext4", nil, ""}, // nobody may look for it
 		{"/x::/c::bind", nil, ""},
@@ -339,7 +339,7 @@ func TestLacks(t *testing.T) {
 	}
 	a.Path = nil
 	if got := a.MissingPrerequisite(t.Context(), &agents.Call{Resource: config.Resource{Args: []string{"/dev/x", "/y"}}}); !strings.Contains(got,
-		"mount is not on this node") {
+		"mount was not found on this node") {
 		t.Errorf("without mount: %q", got)
 	}
 }
@@ -397,8 +397,8 @@ func TestKernelHolders(t *testing.T) {
 	}
 	v := view{mounts: mountTable{{point: "/over", fstype: "overlay", superOptions: `rw,lowerdir=/usr:/srv/l\040w,upperdir=/up`}}}
 	got := strings.Join(a.kernelHolders([]string{"/srv"}, []view{v}), "; ")
-	want := "the NFS server exports /srv/a b (stop it first: in the group it comes after the file system); " +
-		"the kernel swaps to /srv/swap; the loop device /dev/loop3 is the file /srv/image; the overlay on /over is made of /srv/l w"
+	want := "the NFS server exports /srv/a b (stop it first: in the group's line it belongs after the file system); " +
+		"/srv/swap is in use as swap; the loop device /dev/loop3 is backed by /srv/image; the overlay on /over uses /srv/l w"
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 // errNoDevice means that the device is currently not on this node.
-var errNoDevice = errors.New("no such device here")
+var errNoDevice = errors.New("no such device on this node")
 
 // device is a definition's device as currently resolved on this node.
 type device struct {
@@ -125,7 +125,7 @@ func locateBind(d definition, mounts mountTable) (device, error) {
 func locateBindSource(d definition, source string, mounts mountTable) (device, error) {
 	dev, part, ok := mounts.location(source)
 	if !ok {
-		return device{}, fmt.Errorf("find %s: this process sees no root", source)
+		return device{}, fmt.Errorf("find %s: the root mount is not visible to this process", source)
 	}
 	return device{path: d.device, devs: []string{dev}, names: []string{part}}, nil
 }
@@ -299,5 +299,5 @@ func (a *Agent) findProgram(names ...string) (string, error) {
 			}
 		}
 	}
-	return "", fmt.Errorf("%s is not on this node; looked in %s", strings.Join(names, " or "), strings.Join(a.Path, ", "))
+	return "", fmt.Errorf("%s was not found on this node; looked in %s", strings.Join(names, " or "), strings.Join(a.Path, ", "))
 }

@@ -58,8 +58,8 @@ func TestDisk(t *testing.T) {
 	b.want(api.Start, r, api.Running)
 	b.want(api.Start, r, api.Running)
 	b.want(api.Monitor, r, api.Running)
-	b.want(api.Start, fs(device, place(t), "ext4", ""), api.Failed, device+" is mounted on "+dir+" already")
-	b.want(api.Probe, fs(device, place(t), "ext4", ""), api.Failed, "not mounted on", "is mounted on "+dir)
+	b.want(api.Start, fs(device, place(t), "ext4", ""), api.Failed, device+" is already mounted on "+dir)
+	b.want(api.Probe, fs(device, place(t), "ext4", ""), api.Failed, "not mounted on", "is already mounted on "+dir)
 	h := hold(t, "stubborn", dir+"/file")
 	r.Params["stop_wait"] = "100ms"
 	b.want(api.Stop, r, api.Stopped)
@@ -68,7 +68,7 @@ func TestDisk(t *testing.T) {
 	}
 	b.want(api.Monitor, r, api.Stopped)
 	b.want(api.Start, fs(device, dir, "xfs", ""), api.Failed, "wrong fs type")
-	b.want(api.Start, fs(device, dir, "strangefs", ""), api.Failed, "this kernel has no such file system")
+	b.want(api.Start, fs(device, dir, "strangefs", ""), api.Failed, "the kernel does not support this file system")
 	for _, same := range []config.Resource{fs("LABEL="+label, dir, "", ""), fs("-U"+run(t, "blkid", "-s", "UUID", "-o", "value", device), dir, "auto", "ro")} {
 		b.want(api.Start, same, api.Running)
 		b.want(api.Monitor, same, api.Running)
@@ -113,12 +113,12 @@ func TestTypes(t *testing.T) {
 			dir := place(t)
 			r := fs(device, dir, fstype, "", "stop_wait", "100ms")
 			if fstype != "ext2" {
-				b.want(api.Start, fs(device, dir, "ext4", ""), api.Failed, "holds "+fstype+", and fstype says ext4")
+				b.want(api.Start, fs(device, dir, "ext4", ""), api.Failed, "contains "+fstype+", but fstype is ext4")
 			}
 			b.want(api.Probe, r, api.Stopped)
 			b.want(api.Start, r, api.Running)
 			b.want(api.Monitor, r, api.Running)
-			b.want(api.Probe, fs(device, place(t), "", ""), api.Failed, "is mounted on "+dir)
+			b.want(api.Probe, fs(device, place(t), "", ""), api.Failed, "is already mounted on "+dir)
 			mapped := hold(t, "map", dir+"/file")
 			b.want(api.Stop, r, api.Stopped)
 			b.want(api.Start, r, api.Running)
@@ -149,7 +149,7 @@ func TestSubvolumes(t *testing.T) {
 	onFirst, onSecond := first.Params["directory"], second.Params["directory"]
 
 	b.want(api.Start, first, api.Running)
-	b.want(api.Start, second, api.Failed, "is mounted on "+onFirst+" already") // of another group, which may be on another node
+	b.want(api.Start, second, api.Failed, "is already mounted on "+onFirst) // of another group, which may be on another node
 	b.earlier = []config.Resource{first}
 	b.want(api.Probe, second, api.Stopped)
 	b.want(api.Stop, second, api.Stopped) // as after a start that failed
@@ -163,7 +163,7 @@ func TestSubvolumes(t *testing.T) {
 		t.Error("the second's stop has not unmounted its own subvolume alone")
 	}
 	run(t, "mount", "-o", "subvol=a", device, onSecond)
-	b.want(api.Probe, second, api.Failed, "has its /a mounted on "+onSecond+", not /b")
+	b.want(api.Probe, second, api.Failed, "has subvolume /a mounted on "+onSecond+" instead of /b")
 	b.want(api.Stop, second, api.Stopped)
 	b.want(api.Start, second, api.Running)
 
@@ -189,7 +189,7 @@ func TestTwoDevices(t *testing.T) {
 	run(t, "mount", first, dir)
 	r := fs(second, dir, "btrfs", "")
 	b.want(api.Monitor, r, api.Running)
-	b.want(api.Start, fs(second, place(t), "btrfs", ""), api.Failed, "is mounted on "+dir+" already")
+	b.want(api.Start, fs(second, place(t), "btrfs", ""), api.Failed, "is already mounted on "+dir)
 	b.want(api.Stop, r, api.Stopped)
 	b.want(api.Probe, r, api.Stopped)
 }
@@ -241,7 +241,7 @@ func TestErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Params["fsck"] = "force"
-	b.want(api.Start, r, api.Failed, "e2fsck", "by hand")
+	b.want(api.Start, r, api.Failed, "e2fsck", "manually")
 	if mountedOn(dir) != 0 {
 		t.Error("mounted")
 	}
@@ -279,7 +279,7 @@ func TestElsewhere(t *testing.T) {
 		b, dir, r := setup(t)
 		idle := hold(t, "namespace", dir, isolate(syscall.CLONE_NEWNS))
 		unix.Unmount(dir, 0)
-		b.want(api.Probe, r, api.Failed, "is mounted on "+dir+" in the mount namespace of process")
+		b.want(api.Probe, r, api.Failed, "is already mounted on "+dir+" in the mount namespace of process")
 		b.want(api.Start, r, api.Failed, "in the mount namespace of process")
 		b.want(api.Stop, r, api.Stopped)
 		if !idle.alive() {
@@ -322,7 +322,7 @@ func TestElsewhere(t *testing.T) {
 		}
 		loop := run(t, "losetup", "-f", "--show", dir+"/image")
 		x := b.do(api.Stop, r, time.Second)
-		if x.Outcome != api.Failed || !strings.Contains(x.Reason, "the loop device "+loop+" is the file "+dir+"/image") {
+		if x.Outcome != api.Failed || !strings.Contains(x.Reason, "the loop device "+loop+" is backed by "+dir+"/image") {
 			t.Errorf("%s: %s", x.Outcome, x.Reason)
 		}
 		run(t, "losetup", "-d", loop)

@@ -32,7 +32,7 @@ func (h holder) String() string {
 	}
 	s += ": " + h.usage + ")"
 	if h.protected {
-		s += ", which is not killed"
+		s += ", protected from being killed"
 	}
 	return s
 }
@@ -103,7 +103,7 @@ func (s *holderSearch) inspectProcess(pid int) string {
 			return "is in a mount namespace where the mount is locked"
 		}
 	}
-	for _, what := range []struct{ link, text string }{{"cwd", "is in "}, {"root", "has its root in "}, {"exe", "runs "}} {
+	for _, what := range []struct{ link, text string }{{"cwd", "has its working directory in "}, {"root", "has its root in "}, {"exe", "runs "}} {
 		path := filepath.Join(dir, what.link)
 		if text, err := os.Readlink(path); err == nil && s.leadsIntoMounts(path, text) {
 			return what.text + text
@@ -300,19 +300,19 @@ func (a *Agent) kernelHolders(points []string, views []view) []string {
 	for _, file := range []string{"fs/nfsd/exports", "fs/nfs/exports", "net/rpc/nfsd.export/content"} {
 		for _, path := range leadingPaths(filepath.Join(a.Proc, file)) {
 			if inside(path) {
-				add("the NFS server exports %s (stop it first: in the group it comes after the file system)", path)
+				add("the NFS server exports %s (stop it first: in the group's line it belongs after the file system)", path)
 			}
 		}
 	}
 	for _, path := range leadingPaths(filepath.Join(a.Proc, "swaps")) {
 		if inside(path) {
-			add("the kernel swaps to %s", path)
+			add("%s is in use as swap", path)
 		}
 	}
 	backing, _ := filepath.Glob(filepath.Join(a.Sys, "block/loop*/loop/backing_file"))
 	for _, file := range backing {
 		if b, err := os.ReadFile(file); err == nil && inside(strings.TrimSpace(string(b))) {
-			add("the loop device /dev/%s is the file %s", filepath.Base(filepath.Dir(filepath.Dir(file))), strings.TrimSpace(string(b)))
+			add("the loop device /dev/%s is backed by %s", filepath.Base(filepath.Dir(filepath.Dir(file))), strings.TrimSpace(string(b)))
 		}
 	}
 	for _, v := range views {
@@ -322,7 +322,7 @@ func (a *Agent) kernelHolders(points []string, views []view) []string {
 			}
 			for _, o := range strings.FieldsFunc(m.superOptions, func(r rune) bool { return r == ',' || r == ':' || r == '=' }) {
 				if inside(unescape(o)) {
-					add("the overlay on %s is made of %s", v.describe(m), unescape(o))
+					add("the overlay on %s uses %s", v.describe(m), unescape(o))
 				}
 			}
 		}

@@ -78,7 +78,7 @@ func (a *Agent) checkMount(d definition, x device, t mountTable) agents.Report {
 	subvolume := d.subvolume()
 	otherSubvolume := m.fstype == "btrfs" && subvolume != "" && subvolume != m.root
 	if otherSubvolume && m.id != d.mountID {
-		return agents.Fail("%s has its %s mounted on %s, not %s", d.device, m.root, d.directory, subvolume)
+		return agents.Fail("%s has subvolume %s mounted on %s instead of %s", d.device, m.root, d.directory, subvolume)
 	}
 	switch {
 	case hasOption(m.superOptions, "shutdown"):
@@ -114,7 +114,7 @@ func (a *Agent) checkHealth(ctx context.Context, c *agents.Call, d definition, x
 	case !a.hasRecordedErrors(check.Device):
 		return r
 	case d.wantsFsck():
-		return warning("the file system on %s has errors (see dmesg): haven resource restart %s runs e2fsck",
+		return warning("the file system on %s has errors (see dmesg): run haven resource restart %s to check it with e2fsck",
 			d.directory, c.Group)
 	}
 	return warning("the file system on %s has errors (see dmesg): run e2fsck while %s is unmounted",

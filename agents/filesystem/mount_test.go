@@ -374,7 +374,8 @@ func TestStartFails(t *testing.T) {
 	b.want(api.Start, fs("tmpfs", dir+"/no/such", "tmpfs", ""), api.Unable, dir+"/no is missing")
 	b.want(api.Start, fs(dir+"/no", dir, "", "bind"), api.Unable, dir+"/no is missing")
 	for device, reason := range map[string]string{
-		"/dev/no-such-device": "no such device here", "UUID=0-no-such": "UUID=0-no-such: no such device here", "/dev/null": "not a block device",
+		"/dev/no-such-device": "no such device on this node", "UUID=0-no-such": "UUID=0-no-such: no such device on this node",
+		"/dev/null": "not a block device",
 	} {
 		b.want(api.Start, fs(device, dir, "ext4", ""), api.Unable, reason)
 	}
@@ -471,7 +472,7 @@ func TestNotKilled(t *testing.T) {
 	delete(r.Params, "kill")
 	x = b.do(api.Stop, r, time.Second)
 	if want := strconv.Itoa(os.Getpid()) + " ("; x.Outcome != api.Failed ||
-		!strings.Contains(x.Reason, want) || !strings.Contains(x.Reason, "which is not killed") {
+		!strings.Contains(x.Reason, want) || !strings.Contains(x.Reason, "protected from being killed") {
 		t.Errorf("%s: %s; want %q", x.Outcome, x.Reason, want)
 	}
 
@@ -485,7 +486,7 @@ func TestNotKilled(t *testing.T) {
 	write.Close()
 	answer, _ := io.ReadAll(read)
 	if s := string(answer); !strings.HasPrefix(s, "failed") ||
-		!strings.Contains(s, "held by "+strconv.Itoa(os.Getpid())) || !strings.Contains(s, "which is not killed") {
+		!strings.Contains(s, "held by "+strconv.Itoa(os.Getpid())) || !strings.Contains(s, "protected from being killed") {
 		t.Errorf("the child's stop: %s", s)
 	}
 	f.Close()

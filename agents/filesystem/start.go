@@ -79,7 +79,7 @@ func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x devic
 	dialErr := dialServer(ctx, server, startDialTimeout)
 	unreachable := missingDependency{
 		server: server,
-		reason: fmt.Sprintf("the server does not answer (%v): check it and the network, or set another port with the option port=", dialErr),
+		reason: fmt.Sprintf("the server is not responding (%v): check it and the network, or set another port with the option port=", dialErr),
 	}
 	if dialErr != nil && !mountMayReach(dialErr) {
 		return a.recordMissing(key, unreachable)
@@ -189,7 +189,7 @@ func (a *Agent) createMountPoint(d definition) error {
 				d.directory, filepath.Dir(d.directory))
 		}
 		if err != nil {
-			return fmt.Errorf("make the directory: %w", err)
+			return fmt.Errorf("create the directory: %w", err)
 		}
 		return nil
 	}
@@ -211,7 +211,7 @@ func (a *Agent) describeUsage(d definition, x device) (string, error) {
 	for _, v := range views {
 		for _, m := range v.mounts {
 			if x.matches(d, m) {
-				return fmt.Sprintf("%s is mounted on %s already", d.device, v.describe(m)), nil
+				return fmt.Sprintf("%s is already mounted on %s", d.device, v.describe(m)), nil
 			}
 		}
 	}
@@ -238,7 +238,7 @@ func (a *Agent) fsck(ctx context.Context, c *agents.Call, d *definition, x devic
 		return err
 	}
 	if typesConflict(d.fstype, found) {
-		return fmt.Errorf("%s holds %s, and fstype says %s", d.device, found, d.fstype)
+		return fmt.Errorf("%s contains %s, but fstype is %s", d.device, found, d.fstype)
 	}
 	if d.fstype == "" && slices.Contains(diskTypes, found) {
 		d.fstype = found // mount need not detect it again, and needs no scope: see mayLeaveProcess
@@ -252,7 +252,7 @@ func (a *Agent) fsck(ctx context.Context, c *agents.Call, d *definition, x devic
 	case !d.wantsFsck(), !ext && d.fsck == "auto":
 		return nil
 	case !ext:
-		return fmt.Errorf("fsck = force: %s holds %q, and only ext2, ext3 and ext4 are checked", d.device, found)
+		return fmt.Errorf("fsck = force: %s contains %q, but only ext2, ext3 and ext4 are checked", d.device, found)
 	}
 	return a.e2fsck(ctx, c, d, x)
 }
@@ -314,7 +314,7 @@ func (a *Agent) e2fsck(ctx context.Context, c *agents.Call, d *definition, x dev
 	case err != nil:
 		return fmt.Errorf("check %s (e2fsck -p; a longer start_timeout lets it finish): %w", x.path, err)
 	case out.Exit&^3 != 0: // 1: errors fixed; 2: reboot advised, which only matters for a mounted root
-		return fmt.Errorf("check %s: e2fsck -p could not fix it (exit code %d): run e2fsck -f %s by hand, then cleanup: %s",
+		return fmt.Errorf("check %s: e2fsck -p could not fix it (exit code %d): run e2fsck -f %s manually, then haven resource cleanup; output: %s",
 			x.path, out.Exit, x.path, out.Tail())
 	case out.Exit != 0:
 		c.Log.Warn("file system had errors, which e2fsck has fixed",
@@ -344,7 +344,7 @@ func mountHint(output string) string {
 	case strings.Contains(output, "wrong medium type"):
 		return " (a DRBD device can only be mounted where it is Primary)"
 	case strings.Contains(output, "unknown filesystem type"):
-		return " (this kernel has no such file system, or its module is not installed)"
+		return " (the kernel does not support this file system, or its module is not installed)"
 	case strings.Contains(output, "helper program"):
 		return " (the mount helper is missing: package nfs-common or cifs-utils)"
 	}

@@ -261,7 +261,7 @@ func (s *stopper) signalHolders(ctx context.Context, wait time.Duration) error {
 			continue
 		}
 		if s.signalled[h.ID] != sig {
-			s.call.Log.Warn("a process prevents an unmount", "group", s.call.Group, "resource", s.call.Resource.Name,
+			s.call.Log.Warn("a process is blocking an unmount", "group", s.call.Group, "resource", s.call.Resource.Name,
 				"process", h.String(), "signal", sig.String())
 			if err := h.Signal(sig); err != nil {
 				return err
@@ -323,7 +323,7 @@ func (s *stopper) failure(ctx context.Context, err error) agents.Report {
 		text += "; no process was found that holds it"
 	}
 	if !s.def.kill && len(held) > 0 {
-		text += "; kill = no: end them by hand"
+		text += "; kill = no is set: stop them manually"
 	}
 	if err != nil {
 		text += "; " + err.Error()

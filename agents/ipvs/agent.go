@@ -35,7 +35,7 @@ var (
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:    "ipvs",
-		Summary: "a director: virtual services, balanced by the kernel over checked real servers",
+		Summary: "an IPVS director: load-balances virtual services across health-checked real servers",
 		Usage:   "ipvs::NAME",
 		Params:  []agents.Param{{Name: "name", Required: true, Doc: "the NAME of [ipvs.NAME]; as an argument: ipvs::NAME"}},
 		Timing:  defaultTiming,
@@ -79,7 +79,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 }
 
 // errNoDaemon is the reason returned outside the daemon.
-const errNoDaemon = "only havend runs directors: `haven ipvs status` shows them, and `haven resource start` starts their group"
+const errNoDaemon = "only havend can run directors: use `haven ipvs status` to show them, and `haven resource start` to start their group"
 
 // Start activates a director of any kind. A failure's reason omits the operation and the
 // resource, which the caller adds.

@@ -27,7 +27,7 @@ func MissingFiles(d *config.Director) []string {
 			return
 		}
 		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-			warn("%s %s is not on this node: %s; put it on every node that may run the group", what, path, consequence)
+			warn("%s %s was not found on this node: %s; put it on every node that may run the group", what, path, consequence)
 		}
 	}
 	checkProgram := func(argv []string, what, consequence string) {
@@ -39,7 +39,7 @@ func MissingFiles(d *config.Director) []string {
 			warn("%s %s is not executable: %s; chmod 755 %[2]s", what, argv[0], consequence)
 		}
 	}
-	const down = "every server that it checks is down here"
+	const down = "every server that it checks will be reported down on this node"
 	check := func(c *config.HealthCheck) {
 		if c == nil {
 			return

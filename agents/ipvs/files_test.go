@@ -30,7 +30,7 @@ func TestMissing(t *testing.T) {
 		want []string
 	}{
 		"all there":     {config.Director{Check: exec(good, "root"), Hooks: config.DirectorHooks{ServerDown: []string{good}}}, nil},
-		"no program":    {config.Director{Check: exec(none, "")}, []string{"the check " + none + " is not on this node"}},
+		"no program":    {config.Director{Check: exec(none, "")}, []string{"the check " + none + " was not found on this node"}},
 		"no permission": {config.Director{Check: exec(plain, "")}, []string{plain + " is not executable"}},
 		"no user":       {config.Director{Check: exec(good, "no-such-user")}, []string{"there is no user no-such-user on this node"}},
 		"no password":   {config.Director{Check: config.HealthCheck{Type: config.CheckMySQL, PasswordFile: none}}, []string{"password_file " + none}},

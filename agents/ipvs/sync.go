@@ -15,7 +15,7 @@ type Sync struct{ Agent }
 func (*Sync) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:    config.SyncAgent,
-		Summary: "the owner sends its IPVS connections to the other nodes, so that they outlive a move",
+		Summary: "synchronizes the owner's IPVS connections to the other nodes, so that they survive a failover",
 		Usage:   config.SyncAgent + "[::master[::interface]]",
 		Params:  []agents.Param{{Name: "interface", Doc: "the second argument; by default the one with the node's first address"}},
 		Timing:  defaultTiming,
@@ -26,7 +26,7 @@ func (*Sync) Metadata(config.Resource) agents.Metadata {
 func (s *Sync) Check(r config.Resource) error {
 	wrongRole := len(r.Args) > 0 && r.Args[0] != "master"
 	if len(r.Params) > 0 || len(r.Args) > 2 || wrongRole {
-		return fmt.Errorf("it is written %s: the node that runs the group sends", s.Metadata(r).Usage)
+		return fmt.Errorf("write it as %s: the node that runs the group is the sync master", s.Metadata(r).Usage)
 	}
 	return nil
 }

@@ -42,10 +42,11 @@ var (
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:    "ldirectord",
-		Summary: "directors that an ldirectord.cf describes",
+		Summary: "IPVS directors defined in an ldirectord.cf",
 		Usage:   "ldirectord[::FILE]",
-		Params:  []agents.Param{{Name: "file", Default: "ldirectord.cf", Doc: "in /etc/ha.d, in its conf, or a path; as an argument: ldirectord::FILE"}},
-		Timing:  agents.ScriptTiming,
+		Params: []agents.Param{{Name: "file", Default: "ldirectord.cf", Doc: "a file in /etc/ha.d or /etc/ha.d/conf, " +
+			"or a path; as an argument: ldirectord::FILE"}},
+		Timing: agents.ScriptTiming,
 	}
 }
 

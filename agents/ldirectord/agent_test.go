@@ -28,7 +28,7 @@ func TestVerifyLooksForPrograms(t *testing.T) {
 		}
 		found := 0
 		for _, text := range (&Agent{}).Verify(nil, group, 0) {
-			if strings.Contains(text, "the check "+none+" is not on this node") {
+			if strings.Contains(text, "the check "+none+" was not found on this node") {
 				found++
 			}
 		}

@@ -40,8 +40,8 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 		Summary: "sends a mail when its group starts or stops on a node",
 		Usage:   "MailTo::address[,address…][::subject]",
 		Params: []agents.Param{
-			{Name: "email", Required: true, Doc: "the recipients, joined by commas"},
-			{Name: "subject", Doc: "the beginning of the subject; by default the group's name"},
+			{Name: "email", Required: true, Doc: "comma-separated recipients"},
+			{Name: "subject", Doc: "the subject prefix; default: the group's name"},
 		},
 		Timing: agents.Timing{Start: 2 * mailTimeout, Stop: 2 * mailTimeout, Monitor: mailTimeout, Interval: time.Minute},
 	}
@@ -93,7 +93,7 @@ func (a *Agent) transition(ctx context.Context, c *agents.Call, mark func(contex
 	defer cancel()
 	if err := a.send(ctx, c, verb); err != nil {
 		c.Log.Warn("MailTo could not send its mail", "group", c.Group, "error", err)
-		report.Reason = "its mail was not sent: " + err.Error()
+		report.Reason = "the mail was not sent: " + err.Error()
 	}
 	return report
 }
@@ -122,7 +122,7 @@ func (a *Agent) send(ctx context.Context, c *agents.Call, verb string) error {
 	if err != nil {
 		server := cmp.Or(a.SMTP, config.DefaultSMTP)
 		if err := sendSMTP(ctx, server, "haven@"+cmp.Or(host, "localhost"), to, subject, body); err != nil {
-			return fmt.Errorf("there is no program mail, and the mail server %s failed: %w", server, err)
+			return fmt.Errorf("the mail command is not installed, and the mail server %s failed: %w", server, err)
 		}
 		return nil
 	}

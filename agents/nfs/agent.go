@@ -144,7 +144,7 @@ func (a *Agent) save(s server) error {
 	return atomicfile.Write(a.recordFile(), b, 0o600)
 }
 
-var errVolumeBusy = errors.New("the exported file system does not respond")
+var errVolumeBusy = errors.New("the exported file system is not responding")
 
 // withVolume calls f, which accesses the group's file systems. That blocks for as long as DRBD has frozen them,
 // so f is abandoned when ctx ends. Only one runs at a time, or blocked threads would pile up.

@@ -175,7 +175,7 @@ func TestFrozenVolumeBlocksOneThread(t *testing.T) {
 		var calls atomic.Int32
 		for range 3 {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			wantError(t, a.withVolume(ctx, func() error { calls.Add(1); return <-thaw }), "does not respond")
+			wantError(t, a.withVolume(ctx, func() error { calls.Add(1); return <-thaw }), "is not responding")
 			cancel()
 		}
 		close(thaw)

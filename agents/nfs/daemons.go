@@ -84,7 +84,7 @@ func awaitTracker(ctx context.Context, id process.ID) error {
 		return slices.ContainsFunc(descriptors, isInotify), err
 	})
 	if err == nil && !ready {
-		return fmt.Errorf("%s has not become ready; see journalctl -t %[1]s", clientTracker)
+		return fmt.Errorf("%s did not become ready; see journalctl -t %[1]s", clientTracker)
 	}
 	return err
 }
@@ -96,7 +96,7 @@ func isInotify(descriptor string) bool {
 
 // exitedAtStart returns the error for a daemon that has exited after it detached.
 func exitedAtStart(name string) error {
-	return fmt.Errorf("%s has exited at once; see journalctl -t %[1]s. If its files are damaged, "+
+	return fmt.Errorf("%s exited immediately; see journalctl -t %[1]s. If its files are damaged, "+
 		"mount the volume and delete %s; clients then lose their locks", name, imageName)
 }
 

@@ -210,13 +210,13 @@ func compareExports(configured []config.Export, active []exports.Entry, volumes 
 			return fmt.Errorf("export %s: %w", e.Directory, err)
 		}
 		if !slices.ContainsFunc(active, func(x exports.Entry) bool { return x.Path == dir }) {
-			return fmt.Errorf("exportfs has ignored %s: check that its clients' names resolve", e.Directory)
+			return fmt.Errorf("exportfs ignored %s: check that its clients' names resolve", e.Directory)
 		}
 		wanted[dir] = true
 	}
 	for _, x := range active {
 		if !wanted[x.Path] {
-			return fmt.Errorf("%s is exported by this node's own files, and would not fail over: "+
+			return fmt.Errorf("%s is exported by this node's local configuration, and would not fail over: "+
 				"remove it from /etc/exports or /etc/exports.d, and run exportfs -r", x.Path)
 		}
 	}

@@ -42,7 +42,7 @@ func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string 
 		{idMapper, nfsPackage}, {statusMonitor, nfsPackage}, {"mkfs.ext4", "e2fsprogs"}, {"unshare", "util-linux"},
 	} {
 		if process.Find(need.program) == "" {
-			return fmt.Sprintf("%s is not on this node: install %s", need.program, need.in)
+			return fmt.Sprintf("%s was not found on this node: install %s", need.program, need.in)
 		}
 	}
 	for _, module := range a.unloadedModules() {

@@ -88,7 +88,7 @@ func (p peer) call(ctx context.Context, s service, procedure uint32, args []byte
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return nil, fmt.Errorf("%s %w: nothing listens on %s", s.name, errDown, address)
 	case err != nil && ctx.Err() != nil:
-		return nil, fmt.Errorf("%s does not answer on %s", s.name, address)
+		return nil, fmt.Errorf("%s is not responding on %s", s.name, address)
 	case err != nil:
 		return nil, fmt.Errorf("call %s: %w", s.name, err)
 	}

@@ -67,7 +67,7 @@ func (a *Agent) Metadata(config.Resource) agents.Metadata {
 		m.Name = a.Type
 		m.Usage = a.Type + a.wrapped.usage
 		m.Params = nil
-		m.Summary += " (as heartbeat's script of that name called " + a.name() + ")"
+		m.Summary += " (calls " + a.name() + ", like Heartbeat's script of the same name)"
 	}
 	return m
 }
@@ -142,7 +142,7 @@ func (a *Agent) params(r config.Resource) (map[string]string, error) {
 			return nil, fmt.Errorf("%s: %q is not the name of a parameter", a.name(), k)
 		}
 		if strings.ContainsRune(all[k], 0) {
-			return nil, fmt.Errorf("%s: the value of %s has a zero byte in it", a.name(), k)
+			return nil, fmt.Errorf("%s: the value of %s contains a NUL byte", a.name(), k)
 		}
 	}
 	if level, ok := all[checkLevel]; ok {
@@ -200,7 +200,7 @@ func (a *Agent) Validate(r config.Resource) error {
 		if slices.Contains(commonParams, k) || slices.Contains(names, k) {
 			continue
 		}
-		hint := ": it has " + cmp.Or(strings.Join(names, ", "), "none")
+		hint := "; known: " + cmp.Or(strings.Join(names, ", "), "none")
 		if near := agents.SimilarNames(k, names); len(near) > 0 {
 			hint = "; did you mean " + strings.Join(near, " or ") + "?"
 		}
@@ -231,10 +231,10 @@ func (a *Agent) checkSupported(given map[string]string) error {
 	isDatabase := a.key() == "heartbeat:mysql" || a.key() == "heartbeat:pgsql"
 	switch {
 	case a.key() == "heartbeat:SAPInstance" && parseBool(given["IS_ERS"]):
-		return fmt.Errorf("%s: IS_ERS = true needs Pacemaker's node attributes; leave it out for an instance that runs on one node at a time", a.name())
+		return fmt.Errorf("%s: IS_ERS = true needs Pacemaker's node attributes; omit it for an instance that runs on one node at a time", a.name())
 	case isDatabase && given["rep_mode"] != "" && given["rep_mode"] != "none":
 		return fmt.Errorf(
-			"%s: rep_mode = %q needs Pacemaker's promotion; use primary::UNIT, which is native, or leave it out for a database on shared storage",
+			"%s: rep_mode = %q needs Pacemaker's promotion; use primary::UNIT, which is native, or omit it for a database on shared storage",
 			a.name(), given["rep_mode"])
 	}
 	return nil
@@ -254,8 +254,8 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
 func (a *Agent) warnings(r config.Resource) []string {
 	if instead := nativeReplacements[a.key()]; instead != "" && a.wrapped == nil {
 		return []string{
-			fmt.Sprintf("%s: an address that an OCF agent has set stays on a node whose daemon has died or hangs, "+
-				"and another node sets it too; a native address expires with its kernel lifetime: %s", a.name(), instead),
+			fmt.Sprintf("%s: a virtual IP set by an OCF agent stays on a node whose daemon has crashed or hung, "+
+				"and becomes a duplicate after failover; a native virtual IP expires automatically: %s", a.name(), instead),
 		}
 	}
 	if _, reason := process.WhyNotRunnable(a.path()); reason != "" {
@@ -283,8 +283,8 @@ func (a *Agent) warnings(r config.Resource) []string {
 	}
 	for _, t := range timeouts {
 		if t.configured == 0 && t.effective < t.suggested {
-			return []string{fmt.Sprintf("%s: this node's version suggests a timeout of %s for %s, "+
-				"and %s is what every node uses: write %s = { timeout = %q } in [resources.NAME]",
+			return []string{fmt.Sprintf("%s: the agent on this node recommends a timeout of %s for %s, "+
+				"but the cluster uses %s: set %s = { timeout = %q } in [resources.NAME]",
 				a.name(), config.FormatDuration(t.suggested), t.name, config.FormatDuration(t.effective), t.name, config.FormatDuration(t.suggested))}
 		}
 	}
@@ -397,7 +397,7 @@ func makeStateDir(dir string) error {
 		err = os.Chmod(dir, 0o755|os.ModeSticky) // set the sticky bit separately
 	}
 	if err != nil {
-		return fmt.Errorf("make the agents' state directory: %w", err)
+		return fmt.Errorf("create the agents' state directory: %w", err)
 	}
 	return nil
 }
@@ -459,7 +459,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Report{Outcome: agents.Running, Reason: text}
 	}
 	if result == exitNotConfigured {
-		text += "; it would fail like this on every node: correct its definition"
+		text += "; this error would occur on every node: correct the resource's definition"
 	}
 	if result.isMissingPrerequisite() {
 		idle := *c
@@ -489,7 +489,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 		probe.Probe = true
 		r := a.Monitor(ctx, &probe)
 		if r.Outcome != agents.Stopped && r.Outcome != agents.Unable {
-			return agents.Fail("%s; and after that: %s, %s", text, r.Outcome, r.Reason)
+			return agents.Fail("%s; status afterwards: %s, %s", text, r.Outcome, r.Reason)
 		}
 		return agents.Report{Outcome: agents.Stopped}
 	case result.isMissingPrerequisite():
@@ -514,7 +514,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	case result == exitDegraded, result == exitDegradedPromoted:
 		return agents.Report{Outcome: agents.Soft, Reason: text}
 	case result == exitPromoted:
-		return agents.Report{Outcome: agents.Soft, Reason: text + ": it reports that it has been promoted, which Haven does not do with OCF agents"}
+		return agents.Report{Outcome: agents.Soft, Reason: text + ": the agent reports the promoted role, which Haven does not support for OCF agents"}
 	case result == exitUnimplemented && !c.Probe:
 		return agents.Report{Outcome: agents.Soft, Reason: text + ": it cannot be monitored"}
 	case result.isMissingPrerequisite() && expectStopped && c.MayProvide(""):

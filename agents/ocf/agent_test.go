@@ -241,12 +241,12 @@ func TestCheck(t *testing.T) {
 		{"ocf:acme:thing", nil, nil, `ocf:acme:thing needs the parameter config (Configuration): ocf:acme:thing::config=… in the line`},
 		{"ocf:acme:thing", []string{"config="}, nil, "needs the parameter config"},
 		{"ocf:acme:thing", []string{"config=/x", "stat=1"}, nil, "has no parameter stat; did you mean state?"},
-		{"ocf:acme:thing", []string{"config=/x", "whatever=1"}, nil, "has no parameter whatever: it has state, config"},
+		{"ocf:acme:thing", []string{"config=/x", "whatever=1"}, nil, "has no parameter whatever; known: state, config"},
 		{"ocf:acme:thing", []string{"/x"}, nil, `argument "/x" is not parameter=value, as in ocf:acme:thing::config=/x`},
 		{"ocf:acme:thing", []string{"config=2001:db8", "1"}, nil, `a value with :: in it is written in [resources.NAME]`},
 		{"ocf:acme:thing", []string{"config=1"}, map[string]string{"config": "2"}, "parameter config is given twice"},
 		{"ocf:acme:thing", nil, map[string]string{"con fig": "2"}, `"con fig" is not the name of a parameter`},
-		{"ocf:acme:thing", nil, map[string]string{"config": "2\x00"}, `zero byte`},
+		{"ocf:acme:thing", nil, map[string]string{"config": "2\x00"}, `NUL byte`},
 		{"ocf:acme:thing", []string{"config=1", "OCF_CHECK_LEVEL=deep"}, nil, `"deep" is not a monitor depth`},
 		{"ocf:heartbeat:mysql", []string{"config=1", "rep_mode=async"}, nil, "needs Pacemaker's promotion"},
 		{"ocf:heartbeat:SAPInstance", []string{"config=1", "IS_ERS=true"}, nil, "IS_ERS"},
@@ -297,11 +297,11 @@ func TestFind(t *testing.T) {
 		"ocf:..:b":             "named ocf:PROVIDER:TYPE",
 		"ocf:acme:../../x":     "named ocf:PROVIDER:TYPE",
 		"ocf:acme:.hidden":     "named ocf:PROVIDER:TYPE",
-		"ocf:heartbeat:thing":  "it is not on this node: there is no " + tr.Root + "/resource.d/heartbeat/thing, but ocf:acme:thing",
+		"ocf:heartbeat:thing":  "not installed on this node: " + tr.Root + "/resource.d/heartbeat/thing does not exist, but ocf:acme:thing",
 		"ocf:heartbeat:nfs":    "(Debian: apt install resource-agents)",
 		"ocf:heartbeat:db":     "is not executable: chmod +x",
 		"ocf:heartbeat:galera": "it cannot work without Pacemaker: " +
-			"it starts and promotes copies by Pacemaker's promotion scores and node attributes, which Haven does not have; use ocf:heartbeat:mysql",
+			"it starts and promotes instances using Pacemaker's promotion scores and node attributes, which Haven does not have; use ocf:heartbeat:mysql",
 		"ocf:linbit:drbd":        "use drbddisk::RESOURCE",
 		"ocf:pacemaker:ping":     "use ping = [",
 		"ocf:heartbeat:Stateful": "use ocf:heartbeat:Dummy",
@@ -311,7 +311,7 @@ func TestFind(t *testing.T) {
 			want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %s, %v; want %q", name, path, err, want)
 		}
-		if missing := strings.Contains(want, "it is not on") || strings.Contains(want, "apt install") ||
+		if missing := strings.Contains(want, "not installed on") || strings.Contains(want, "apt install") ||
 			strings.Contains(want, "chmod"); errors.Is(err, agents.ErrNotFound) != missing {
 			t.Errorf("%s: %v: ErrNotFound is %v", name, err, !missing)
 		}
@@ -356,7 +356,7 @@ func TestMetadataIsRemembered(t *testing.T) {
 	if err := agents.Validate(a, config.Resource{Agent: "ocf:acme:thing", Args: []string{"any=thing"}}); err != nil {
 		t.Errorf("without meta-data: %v", err)
 	}
-	if got := verify(a, config.Resource{Agent: "ocf:acme:thing"}); !strings.Contains(got, "its parameters cannot be checked: ask "+tr.Root) {
+	if got := verify(a, config.Resource{Agent: "ocf:acme:thing"}); !strings.Contains(got, "its parameters cannot be checked: get the meta-data of "+tr.Root) {
 		t.Errorf("says %q", got)
 	}
 }
@@ -373,7 +373,7 @@ func TestSilentAgent(t *testing.T) {
 		}}
 		c := config.Cluster{Groups: []config.Group{{Name: "g", Resources: []config.Resource{{Name: "x", Agent: "ocf:acme:thing"}}}}}
 		problems := agents.Complete(&c, agents.NewRegistry(agents.Options{OCF: tr}))
-		if len(problems) != 1 || !problems[0].Warning || !strings.Contains(problems[0].Text, "thing for its meta-data: no answer within 10s") || asked != 1 {
+		if len(problems) != 1 || !problems[0].Warning || !strings.Contains(problems[0].Text, "thing: timed out after 10s") || asked != 1 {
 			t.Errorf("asked %d times: %v", asked, problems)
 		}
 		if r := c.Groups[0].Resources[0]; r.StartTimeout != time.Minute {
@@ -408,7 +408,7 @@ func TestTiming(t *testing.T) {
 	}
 	r := config.Resource{Agent: "ocf:heartbeat:exportfs", Args: []string{"config=x"}}
 	a := find(t, tr, r.Agent)
-	if got := verify(a, r); !strings.Contains(got, "suggests a timeout of 45s for monitor, and 20s is what every node uses") {
+	if got := verify(a, r); !strings.Contains(got, "node recommends a timeout of 45s for monitor, but the cluster uses 20s") {
 		t.Errorf("says %q", got)
 	}
 	if r.MonitorTimeout = s; verify(a, r) != "" {
@@ -455,9 +455,9 @@ func TestWrappers(t *testing.T) {
 	}{
 		{word: "apache", want: ""},
 		{word: "apache::/etc/httpd.conf", want: "configfile=/etc/httpd.conf"},
-		{word: "apache::a::b", wrong: "apache takes apache[::file], and has 2 arguments"},
+		{word: "apache::a::b", wrong: "apache takes apache[::file], but got 2 arguments"},
 		{word: "LVM::vg0", want: "volgrpname=vg0"},
-		{word: "LVM", wrong: "LVM takes LVM::group, and has 0 arguments"},
+		{word: "LVM", wrong: "LVM takes LVM::group, but got 0 arguments"},
 		{word: "portblock::tcp::80,443::block", want: "action=block portno=80,443 protocol=tcp"},
 		{word: "portblock::tcp::80", wrong: "2 arguments"},
 		{word: "Xinetd::tftp", want: "service=tftp"},

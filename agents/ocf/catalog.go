@@ -63,7 +63,7 @@ var nativeReplacements = map[string]string{
 
 // Why agents cannot be used.
 const (
-	needsPromotion  = "it starts and promotes copies by Pacemaker's promotion scores and node attributes, which Haven does not have"
+	needsPromotion  = "it starts and promotes instances using Pacemaker's promotion scores and node attributes, which Haven does not have"
 	setsAttributes  = "it only sets node attributes in Pacemaker, which Haven does not read"
 	readsAttributes = "it reads a node attribute that another agent sets in Pacemaker, which Haven does not have"
 	showsStatus     = "it shows Pacemaker's status"
@@ -86,11 +86,11 @@ var unsupportedAgents = map[string]struct{ reason, alternative string }{
 	"heartbeat:podman-etcd":  {needsPromotion, "ocf:heartbeat:podman for a container that runs on one node"},
 	"heartbeat:sg_persist":   {needsPromotion, "[fencing.NAME] with agent = \"fence_scsi\""},
 	"heartbeat:mpathpersist": {needsPromotion, "[fencing.NAME] with agent = \"fence_mpath\""},
-	"heartbeat:Stateful":     {needsPromotion, "ocf:heartbeat:Dummy, to try things out"},
-	"pacemaker:Stateful":     {needsPromotion, "ocf:heartbeat:Dummy, to try things out"},
+	"heartbeat:Stateful":     {needsPromotion, "ocf:heartbeat:Dummy, for testing"},
+	"pacemaker:Stateful":     {needsPromotion, "ocf:heartbeat:Dummy, for testing"},
 	"heartbeat:ClusterMon":   {showsStatus, "[alerts.NAME], haven events --follow, or haven status -s"},
 	"pacemaker:ClusterMon":   {showsStatus, "[alerts.NAME], haven events --follow, or haven status -s"},
-	"pacemaker:remote":       {"it is a part of Pacemaker", "a node of its own in [nodes]"},
+	"pacemaker:remote":       {"it is a part of Pacemaker", "a separate node in [nodes]"},
 	"pacemaker:controld":     {"it needs Corosync", "storage that one node uses at a time"},
 	"heartbeat:clvm": {"it needs Corosync and its lock manager",
 		"ocf:heartbeat:LVM-activate, for volume groups that one node uses at a time"},
@@ -114,9 +114,9 @@ var unsupportedAgents = map[string]struct{ reason, alternative string }{
 	"heartbeat:storage-mon":             {setsAttributes, "the monitor of Filesystem with OCF_CHECK_LEVEL 10 or 20"},
 	"heartbeat:azure-events":            {setsAttributes, "a program that calls haven node standby NODE"},
 	"heartbeat:azure-events-az":         {setsAttributes, "a program that calls haven node standby NODE"},
-	"heartbeat:openstack-cinder-volume": {readsAttributes, "exec with the provider's own program"},
-	"heartbeat:openstack-floating-ip":   {readsAttributes, "exec with the provider's own program"},
-	"heartbeat:openstack-virtual-ip":    {readsAttributes, "exec with the provider's own program"},
+	"heartbeat:openstack-cinder-volume": {readsAttributes, "exec with the provider's own command-line tool"},
+	"heartbeat:openstack-floating-ip":   {readsAttributes, "exec with the provider's own command-line tool"},
+	"heartbeat:openstack-virtual-ip":    {readsAttributes, "exec with the provider's own command-line tool"},
 }
 
 // unsupportedReason explains why an agent is unusable and names an alternative; empty if it is usable.

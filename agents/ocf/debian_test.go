@@ -290,7 +290,7 @@ func TestDebianFilesystem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.want(api.Unable, api.Stop, r, "stop: exit code 5 (something it needs is not installed)")
+	n.want(api.Unable, api.Stop, r, "stop: exit code 5 (a required component is not installed)")
 	if _, err := os.Stat(filepath.Join(target, "file")); err != nil {
 		t.Errorf("it is no longer mounted, which would have been a good stop: %v", err)
 	}
@@ -310,7 +310,7 @@ func TestDebianNotInstalled(t *testing.T) {
 	n := newNode(t)
 	r := n.resource("mysql", "binary=/nowhere/mysqld")
 	n.want(api.Stopped, api.Probe, r)
-	n.want(api.Failed, api.Start, r, "exit code 5 (something it needs is not installed)", "a retry on this node would not help")
+	n.want(api.Failed, api.Start, r, "exit code 5 (a required component is not installed)", "a retry on this node would not help")
 }
 
 // serverDir is a directory that servers can read as any user.

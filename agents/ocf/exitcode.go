@@ -26,13 +26,13 @@ func (c exitCode) String() string {
 	case exitGeneric:
 		return "failed"
 	case exitArgs:
-		return "a parameter does not fit this node"
+		return "a parameter is invalid on this node"
 	case exitUnimplemented:
-		return "the agent cannot do this"
+		return "action not implemented"
 	case exitPermission:
-		return "not permitted"
+		return "insufficient permissions"
 	case exitNotInstalled:
-		return "something it needs is not installed"
+		return "a required component is not installed"
 	case exitNotConfigured:
 		return "not configured correctly"
 	case exitNotRunning:

@@ -19,18 +19,20 @@ func iscsiWarnings(c *config.Cluster, g *config.Group, i int) (warnings []string
 		return nil
 	}
 	if missing := missingIdentity(r); len(missing) > 0 {
-		warnings = append(warnings, fmt.Sprintf("it has no %s: initiators know the disk by a default that changes with the names of resource and group, "+
-			"and that two disks may share; set it in params, for a disk in use to what its initiators see now", strings.Join(missing, " and no ")))
+		warnings = append(warnings, fmt.Sprintf("it has no %s: initiators identify the disk by a default ID that changes "+
+			"with the resource and group names, and that two disks may share; set it in params (for a disk in use, "+
+			"to the value that its initiators see now)", strings.Join(missing, " and no ")))
 	}
 	if other := findDuplicateIdentity(c, r); other != "" {
-		warnings = append(warnings, fmt.Sprintf("it has the scsi_id or scsi_sn of %s: initiators may take the two for one disk; give each its own", other))
+		warnings = append(warnings, fmt.Sprintf("it has the same scsi_id or scsi_sn as %s: "+
+			"initiators may treat the two as one disk; use unique values", other))
 	}
 	if hasUnblockedAddress(g.Resources[:i]) {
-		warnings = append(warnings, "an address starts before this disk and stops after it: initiators that find the target without it get I/O errors; "+
-			"put the address last in the line")
+		warnings = append(warnings, "a virtual IP starts before this disk and stops after it: "+
+			"initiators that find the target without the disk get I/O errors; put the virtual IP last in the line")
 	}
 	if usesTgt(r) && tgtCachesWrites(r) {
-		warnings = append(warnings, `tgt acknowledges writes that are only in memory, and a failover loses them unnoticed: set tgt_bsoflags = "direct"`)
+		warnings = append(warnings, `tgt acknowledges writes that are only in memory, and a failover silently loses them: set tgt_bsoflags = "direct"`)
 	}
 	return warnings
 }

@@ -21,9 +21,9 @@ func TestISCSIWarnings(t *testing.T) {
 		{"LIO needs no scsi_id", disk + "lio-t::scsi_sn=1", ""},
 		{"the name that Pacemaker gave it", disk + "lio-t::OCF_RESOURCE_INSTANCE=lun1", ""},
 		{"two disks", good + disk + "lio-t::path=/dev/b::scsi_sn=2", ""},
-		{"two disks with one serial number", good + disk + "lio-t::path=/dev/b::scsi_sn=1", "the scsi_id or scsi_sn of san/"},
+		{"two disks with one serial number", good + disk + "lio-t::path=/dev/b::scsi_sn=1", "the same scsi_id or scsi_sn as san/"},
 		{"two paths to one disk", good + good + "::lun=2", ""},
-		{"the address first", address + good, "put the address last"},
+		{"the address first", address + good, "put the virtual IP last"},
 		{"the address behind a blocked port", block + address + good, ""},
 		{"writes in memory", disk + "tgt::scsi_id=a::scsi_sn=1", `tgt_bsoflags = "direct"`},
 	} {

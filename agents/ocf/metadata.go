@@ -57,7 +57,7 @@ func parseMetadata(text []byte) (*Metadata, error) {
 		text = text[i:]
 	}
 	if len(text) > maxMetadata {
-		return nil, fmt.Errorf("read meta-data: %d bytes are more than the %d that are read", len(text), maxMetadata)
+		return nil, fmt.Errorf("read meta-data: %d bytes exceed the limit of %d", len(text), maxMetadata)
 	}
 
 	var doc struct {
@@ -90,7 +90,7 @@ func parseMetadata(text []byte) (*Metadata, error) {
 		return nil, fmt.Errorf("read meta-data: %w", err)
 	}
 	if len(doc.Params) > maxParams || len(doc.Actions) > maxParams {
-		return nil, fmt.Errorf("read meta-data: %d parameters and %d actions are more than the %d that are read",
+		return nil, fmt.Errorf("read meta-data: %d parameters and %d actions exceed the limit of %d",
 			len(doc.Params), len(doc.Actions), maxParams)
 	}
 
@@ -121,7 +121,7 @@ func parseMetadata(text []byte) (*Metadata, error) {
 		}
 	}
 	if len(m.Actions) == 0 {
-		return nil, errors.New("read meta-data: there is no action in it")
+		return nil, errors.New("read meta-data: no actions defined")
 	}
 	return m, nil
 }

@@ -58,7 +58,7 @@ const (
 	scheme            = "ocf:"
 )
 
-var errMetadataDisabled = errors.New("agents are not asked for their meta-data here")
+var errMetadataDisabled = errors.New("agent meta-data is not queried here")
 
 func (t *Tree) root() string { return cmp.Or(t.Root, defaultRoot) }
 
@@ -76,7 +76,7 @@ func (t *Tree) Find(name string) (agents.Agent, string, error) {
 	info, err := os.Stat(path)
 	switch {
 	case err != nil:
-		text := fmt.Sprintf("it is not on this node: there is no %s", path)
+		text := fmt.Sprintf("not installed on this node: %s does not exist", path)
 		if others := t.providers(kind); len(others) > 0 {
 			text += fmt.Sprintf(", but %s%s:%s", scheme, others[0], kind)
 		} else if provider == heartbeatProvider {
@@ -156,7 +156,7 @@ func (t *Tree) Metadata(ctx context.Context, provider, kind string) (*Metadata, 
 	}
 	info, err := os.Stat(path)
 	if err != nil {
-		return nil, fmt.Errorf("ask %s for its meta-data: %w", path, err)
+		return nil, fmt.Errorf("get the meta-data of %s: %w", path, err)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock() // one at a time, so that listing agents does not overload the machine
@@ -164,12 +164,12 @@ func (t *Tree) Metadata(ctx context.Context, provider, kind string) (*Metadata, 
 		return d.metadata, d.err
 	}
 
-	limited, cancel := context.WithTimeoutCause(ctx, metadataTimeout, fmt.Errorf("no answer within %s", metadataTimeout))
+	limited, cancel := context.WithTimeoutCause(ctx, metadataTimeout, fmt.Errorf("timed out after %s", metadataTimeout))
 	defer cancel()
 	d := &cachedMetadata{modified: info.ModTime(), size: info.Size()}
 	d.metadata, d.err = t.runMetadata(limited, path)
 	if d.err != nil {
-		d.err = fmt.Errorf("ask %s for its meta-data: %w", path, d.err)
+		d.err = fmt.Errorf("get the meta-data of %s: %w", path, d.err)
 		switch {
 		case ctx.Err() != nil:
 			return nil, d.err // the caller gave up: do not cache

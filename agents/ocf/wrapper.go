@@ -48,7 +48,7 @@ func (t *Tree) Wrapped(name string) (agents.Agent, string, error) {
 	}
 	found, path, err := t.Find(scheme + heartbeatProvider + ":" + name)
 	if err != nil {
-		return nil, "", fmt.Errorf("heartbeat's script of that name called an OCF agent: %w", err)
+		return nil, "", fmt.Errorf("Heartbeat's script of this name is a wrapper for an OCF agent: %w", err)
 	}
 	a := found.(*Agent)
 	a.wrapped = &w
@@ -67,8 +67,8 @@ func (t *Tree) Suggest(kind string) []string {
 // params maps the arguments to parameters, as the script did.
 func (w *wrapper) params(r config.Resource) (map[string]string, error) {
 	if len(r.Params) > 0 {
-		return nil, errors.New("as heartbeat's script it takes arguments after \"::\", not params; written out, " +
-			scheme + heartbeatProvider + ":" + r.Agent + " takes them")
+		return nil, errors.New("as a Heartbeat script it takes arguments after \"::\", not params; to use params, write " +
+			scheme + heartbeatProvider + ":" + r.Agent)
 	}
 	args := slices.Clone(r.Args)
 	if w.split != "" && len(args) == 1 {
@@ -79,12 +79,12 @@ func (w *wrapper) params(r config.Resource) (map[string]string, error) {
 		args = append(args[:last:last], strings.Join(args[last:], " "))
 	}
 	if len(args) < w.required || len(args) > len(w.names) {
-		return nil, fmt.Errorf("%s takes %s%s, and has %d arguments", r.Agent, r.Agent, w.usage, len(r.Args))
+		return nil, fmt.Errorf("%s takes %s%s, but got %d arguments", r.Agent, r.Agent, w.usage, len(r.Args))
 	}
 	all := map[string]string{}
 	for i, arg := range args {
 		if strings.ContainsRune(arg, 0) {
-			return nil, fmt.Errorf("%s: argument %q has a zero byte in it", r.Agent, arg)
+			return nil, fmt.Errorf("%s: argument %q contains a NUL byte", r.Agent, arg)
 		}
 		all[w.names[i]] = arg
 	}

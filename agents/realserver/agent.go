@@ -33,10 +33,10 @@ var (
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
 		Name:    "realserver",
-		Summary: "a director's address on lo where the group does not run, so that the node is a real server",
+		Summary: "keeps a director's virtual IP on lo while the group runs elsewhere, so that the node can be a real server",
 		Usage:   "realserver::addr[::addr…]",
 		Params: []agents.Param{
-			{Name: "ip", Required: true, Doc: "the addresses, separated by commas or blanks; or in the line"},
+			{Name: "ip", Required: true, Doc: "the addresses, separated by commas or spaces; can also be given in the line"},
 		},
 		Timing: agents.Timing{Start: 10 * time.Second, Stop: 10 * time.Second, Monitor: 10 * time.Second, Interval: 10 * time.Second},
 	}
@@ -110,7 +110,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 		case present:
 			problems = append(problems, fmt.Sprintf("%s is back on lo", x))
 		case !slices.Contains(suspended, x):
-			problems = append(problems, fmt.Sprintf("%s has not been taken off lo", x))
+			problems = append(problems, fmt.Sprintf("%s has not been removed from lo", x))
 		}
 	}
 	if len(problems) > 0 {

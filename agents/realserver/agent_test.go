@@ -375,7 +375,7 @@ func TestContested(t *testing.T) {
 		n.want(agents.Stopped, n.ip.Stop(t.Context(), c), "")
 		r = n.ip.Start(t.Context(), c)
 	}
-	n.want(agents.Contested, r, "answers for it on v0")
+	n.want(agents.Contested, r, "duplicate address, in use by")
 	n.wantPlaces("lo")
 	if err := n.ip.Retire(t.Context(), c); err != nil {
 		t.Fatal(err)

@@ -75,7 +75,8 @@ func (*Agent) Verify(c *config.Cluster, g *config.Group, i int) (warnings []stri
 		switch {
 		case at < 0:
 			warnings = append(warnings, fmt.Sprintf(
-				"no address of the group is %s: the node that runs the group would have it neither on lo nor on an interface; add IPaddr::%s after it", a, a))
+				"%s is not a virtual IP of the group: the node that runs the group would have it neither on lo nor on an "+
+					"interface; add IPaddr::%s after it", a, a))
 		case at < i:
 			warnings = append(warnings,
 				fmt.Sprintf("%s comes after %s in the line: for a moment the node has %s in both places; write realserver::%s before it",

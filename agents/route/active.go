@@ -113,9 +113,9 @@ func (s *activeRoutes) ensure(v *network.View, h *activeRoute, lifetime agents.L
 func explainAddError(v *network.View, x config.Route, err error) error {
 	switch {
 	case x.Source.IsValid() && len(v.Find(x.Source)) == 0:
-		err = fmt.Errorf("this node does not have its source %s", x.Source)
+		err = fmt.Errorf("this node does not have the source address %s", x.Source)
 	case x.Via.IsValid() && (errors.Is(err, unix.ENETUNREACH) || errors.Is(err, unix.EHOSTUNREACH)):
-		err = fmt.Errorf("its gateway %s is in no subnet of an interface that is up; see ip address", x.Via)
+		err = fmt.Errorf("its gateway %s is not in the subnet of any interface that is up; see ip address", x.Via)
 	case errors.Is(err, unix.ENETDOWN):
 		err = errors.New("its interface is down; see ip link")
 	}

@@ -45,21 +45,22 @@ func New() (route, source *Agent) {
 		Params: []agents.Param{
 			{Name: "to", Required: true, Doc: "a network, or default"},
 			{Name: "via", Doc: "the gateway, or an interface"},
-			{Name: "dev", Doc: "the interface; left out: the one that leads to the gateway"},
-			{Name: "src", Doc: "the source of the node's own packets, or none; left out, in IPv4's main table: the group's address in the gateway's subnet"},
-			{Name: "table", Doc: "the number of the routing table; left out: the main table"},
-			{Name: "metric", Doc: "left out: the route takes precedence over the node's own"},
+			{Name: "dev", Doc: "the interface; default: the one that reaches the gateway"},
+			{Name: "src", Doc: "source address for the node's own packets, or none; default in the IPv4 main table: " +
+				"the group's virtual IP in the gateway's subnet"},
+			{Name: "table", Doc: "the number of the routing table; default: the main table"},
+			{Name: "metric", Doc: "by default the route takes precedence over the node's own route"},
 		},
 	}}
 	source = &Agent{activeRoutes: h, metadata: agents.Metadata{
 		Name:    config.SourceAgent,
 		Aliases: []string{config.OCFSourceAgent},
-		Summary: "makes an address the source of the node's own connections",
+		Summary: "makes a virtual IP the source address of the node's outgoing connections",
 		Usage:   "IPsrcaddr::address",
 		Timing:  timing,
 		Params: []agents.Param{
 			{Name: "ipaddress", Required: true, Doc: "the address"},
-			{Name: "destination", Doc: "only for this network; left out: for the address's subnet and the default route"},
+			{Name: "destination", Doc: "only for this network; default: for the address's subnet and the default route"},
 		},
 	}}
 	return route, source

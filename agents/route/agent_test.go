@@ -173,8 +173,8 @@ func TestMistakes(t *testing.T) {
 		"203.0.113.2/29/v0 route::default::203.0.114.1":                        "203.0.114.1 is in no subnet of this node",
 		"203.0.113.2/29/v0 route::default::203.0.113.1::dev=lo":                "is in no subnet of lo",
 		"203.0.113.2/29/v0 route::default::203.0.113.1::src=203.0.113.3":       "its source 203.0.113.3",
-		"203.0.113.2/29/v0 route::default::203.0.113.2":                        "the group's own address",
-		"203.0.113.2/29/v0 route::default::10.0.0.1 10.0.0.100/24":             "belongs after",
+		"203.0.113.2/29/v0 route::default::203.0.113.2":                        "the group's own virtual IP",
+		"203.0.113.2/29/v0 route::default::10.0.0.1 10.0.0.100/24":             "should come after",
 		"10.0.0.100 route::default::10.0.0.1":                                  "add ::src=10.0.0.100",
 	} {
 		var g config.Group

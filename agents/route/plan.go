@@ -44,7 +44,7 @@ func planRoutes(v *network.View, x config.Route) ([]network.Route, error) {
 	if x.Interface != "" {
 		l := v.InterfaceByName(x.Interface)
 		if l == nil {
-			return nil, errors.New("there is no interface " + x.Interface)
+			return nil, errors.New("interface " + x.Interface + " does not exist")
 		}
 		r.Index = l.Index
 	}

@@ -19,7 +19,7 @@ func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 		return ""
 	}
 	if x.Interface != "" && v.InterfaceByName(x.Interface) == nil {
-		return "there is no interface " + x.Interface
+		return "interface " + x.Interface + " does not exist"
 	}
 	a.mu.Lock()
 	running := a.lookup(c) != nil
@@ -30,13 +30,13 @@ func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 
 	switch {
 	case x.Source.IsValid() && len(v.Find(x.Source)) == 0 && !slices.ContainsFunc(c.Earlier, isAddress(x.Source)):
-		return fmt.Sprintf("its source %s is no address of this node, and none before it in the line: correct src, or the order", x.Source)
+		return fmt.Sprintf("its source %s is neither an address of this node nor a virtual IP before it in the line: correct src, or the order", x.Source)
 	case x.Via.IsValid() && !x.Via.IsLinkLocalUnicast() && !mayReachGateway(v, x, c.Earlier):
 		where := "this node"
 		if x.Interface != "" {
 			where = x.Interface
 		}
-		return fmt.Sprintf("its gateway %s is in no subnet of %s: correct it, or write an address with that subnet before the route", x.Via, where)
+		return fmt.Sprintf("its gateway %s is in no subnet of %s: correct it, or put a virtual IP in that subnet before the route", x.Via, where)
 	}
 	return ""
 }
@@ -101,11 +101,12 @@ func (*Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
 	r := &g.Resources[i]
 	x, _ := r.Route(g.Resources[:i])
 	if slices.ContainsFunc(g.Resources, isAddress(x.Via)) && !x.Via.IsLinkLocalUnicast() {
-		return []string{fmt.Sprintf("its gateway %s is the group's own address: write the address of the next router", x.Via)}
+		return []string{fmt.Sprintf("its gateway %s is the group's own virtual IP: use the address of the next router", x.Via)}
 	}
 	first := slices.IndexFunc(g.Resources, func(r config.Resource) bool { return r.Address })
 	if late, _ := r.Route(g.Resources); first > i || late.Source != x.Source {
-		return []string{r.Name + " belongs after the address that it uses: it may need that address to start, and to go with it if havend dies"}
+		return []string{r.Name + " should come after the virtual IP that it uses: it may need that address to start, " +
+			"and to be removed with it if havend crashes"}
 	}
 
 	v, err := network.Shared()
@@ -117,7 +118,7 @@ func (*Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
 	for _, own := range v.Covering(x.Via) {
 		for k := range i {
 			if a, ok := g.Resources[k].ServiceAddress(); ok && own.Subnet().Contains(a) {
-				return []string{fmt.Sprintf("this route stays if havend dies: add ::src=%s so that it goes with that address, or ::src=none", a)}
+				return []string{fmt.Sprintf("this route remains if havend crashes: add ::src=%s so that it is removed with that address, or ::src=none", a)}
 			}
 		}
 	}

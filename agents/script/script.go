@@ -46,7 +46,7 @@ func (a *Agent) Metadata(config.Resource) agents.Metadata {
 		Name:      name,
 		Summary:   "heartbeat script " + a.Path,
 		Usage:     name + "[::argument…]",
-		Params:    []agents.Param{{Name: "argument", Doc: "given to the script in order, before start, stop or status"}},
+		Params:    []agents.Param{{Name: "argument", Doc: "passed to the script in order, before start, stop or status"}},
 		Timing:    agents.ScriptTiming,
 		Exclusive: agents.IsStorage(name),
 	}
@@ -175,9 +175,9 @@ const (
 func describeStatus(code int) string {
 	switch code {
 	case 1:
-		return "dead, pid file left"
+		return "dead, but pid file exists"
 	case 2:
-		return "dead, lock file left"
+		return "dead, but lock file exists"
 	case 4:
 		return "status unknown"
 	}
@@ -219,7 +219,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		// A second start may do harm. A silent script is started anyway, because silence may mean "stopped".
 		return agents.Report{
 			Outcome: agents.Unmonitored,
-			Reason:  a.Path + " has no status action, and counts as running like the rest of its group",
+			Reason:  a.Path + " has no status action, and is assumed to be running with the rest of its group",
 		}
 	}
 	if reason := a.unusableReason(); reason != "" { // though the earlier resources run
@@ -280,7 +280,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	r, _ := a.status(ctx, c)
 	switch r.Outcome {
 	case agents.Running:
-		return agents.Fail("%s stop: exit code %d, but according to its status it still runs", a.Path, out.Exit)
+		return agents.Fail("%s stop: exit code %d, but its status action still reports running", a.Path, out.Exit)
 	case agents.Unable:
 		return r
 	}

@@ -29,7 +29,8 @@ func hookWarnings(l *haventoml.Loaded, node string) config.Problems {
 		for _, hook := range config.AllHooks {
 			if command := g.Hooks.Command(hook); command != nil {
 				if _, reason := process.WhyNotRunnableAs(command[0], g.Hooks.User); reason != "" {
-					warn(string(hook), fmt.Sprintf("hook %s of group %q will fail: %s", hook, g.Name, reason), "every node of the group needs that program")
+					warn(string(hook), fmt.Sprintf("hook %s of group %q will fail: %s", hook, g.Name, reason), "install that executable on "+
+						"every node of the group")
 				}
 			}
 		}
@@ -57,7 +58,7 @@ func checkWarnings(l *haventoml.Loaded, node string) config.Problems {
 			warnings = append(warnings, config.Problem{
 				Place: l.At("checks", s.Name, key),
 				What:  fmt.Sprintf("check %q will fail: %s", s.Name, reason),
-				Fix:   "mend that before Haven runs here: the groups that need the check leave this node",
+				Fix:   "correct this before starting Haven here: groups that need the check will move off this node",
 			})
 		}
 	}

@@ -11,7 +11,7 @@ func TestCheckThatCannotRun(t *testing.T) {
 	const file = "cluster = \"c\"\n[nodes]\nn1 = [\"192.0.2.1\"]\n[groups]\nweb = { line = \"n1 Dummy\", needs = [\"up\"] }\n[checks.up]\ntype = \"exec\"\n"
 	for keys, want := range map[string]string{
 		`command = ["/bin/sh"]`:                          "",
-		`command = ["/no/such/check"]`:                   `check "up" will fail: /no/such/check is not on this node`,
+		`command = ["/no/such/check"]`:                   `check "up" will fail: /no/such/check was not found on this node`,
 		"command = [\"/bin/sh\"]\nuser = \"nosuchuser\"": `check "up" will fail: there is no user nosuchuser`,
 	} {
 		r, err := Source{File: "haven.toml", Text: file + keys}.Read()

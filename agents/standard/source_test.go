@@ -31,10 +31,11 @@ params = { comand = "sleep 1" }
 		got = append(got, p.String())
 	}
 	want := []string{
-		`haven.toml:6: web/Dleay: agent "Dleay": no such agent: it is not native and not in /etc/ha.d/resource.d, /etc/init.d; did you mean Delay?
+		`haven.toml:6: web/Dleay: agent "Dleay": no such agent: ` +
+			`it is not a native agent, and was not found in /etc/ha.d/resource.d, /etc/init.d; did you mean Delay?
     web = "n1 10.0.0.100/24 Dleay::1 db exec::/usr/bin/no-such exec::/etc/passwd exec::/bin/true"
                             ^^^^^^^^`,
-		`haven.toml:6: web/exec: /usr/bin/no-such is not on this node
+		`haven.toml:6: web/exec: /usr/bin/no-such was not found on this node
     web = "n1 10.0.0.100/24 Dleay::1 db exec::/usr/bin/no-such exec::/etc/passwd exec::/bin/true"
                                         ^^^^^^^^^^^^^^^^^^^^^^`,
 		`haven.toml:6: web/exec-2: exec: /etc/passwd is not executable: chmod +x /etc/passwd

@@ -40,7 +40,7 @@ func TestStorageIsGuarded(t *testing.T) {
 		{"no storage", nodes + "[groups]\ndata = \"n1 Filesystem::filer:/x::/srv::nfs Filesystem::/srv/a::/a::none::bind Filesystem::tmpfs::/b::tmpfs\"\n", ""},
 		{"one of them", nodes + "[groups]\ndata = \"n1 Filesystem::tmpfs::/b::tmpfs Filesystem::/dev/sdb::/c\"\n", "holds storage (Filesystem-2, Filesystem)"},
 		{"a mistake", nodes + "[groups]\ndata = { line = \"n1 Filesystem::sdb1::/srv\", split_brain = \"accepted\" }\n",
-			`data/Filesystem: device "sdb1": want a path`},
+			`data/Filesystem: device "sdb1": expected a path`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := Source{File: "haven.toml", RunDir: t.TempDir(), Text: c.text}.Read()

@@ -87,29 +87,30 @@ func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) (warnings []st
 
 	if s.enabled() {
 		warnings = append(warnings,
-			fmt.Sprintf("systemd unit %s is enabled: it is started at boot, even if this node is not the owner; systemctl disable %[1]s", a.unit))
+			fmt.Sprintf("systemd unit %s is enabled: it is started at boot, even if this node is not the owner; run systemctl disable %[1]s", a.unit))
 	}
 	if s.installedQuadlet() {
 		warnings = append(warnings, fmt.Sprintf("systemd unit %s is started at boot, even if this node is not the owner; "+
-			"remove [Install] from %s, and systemctl daemon-reload", a.unit, s.Source))
+			"remove [Install] from %s, and run systemctl daemon-reload", a.unit, s.Source))
 	}
 	for _, trigger := range s.TriggeredBy {
 		if other, err := t.query(ctx, trigger); err == nil && other.enabled() {
 			warnings = append(warnings,
-				fmt.Sprintf("systemd unit %s is also started by %s, which is enabled; systemctl disable --now %[2]s, or run that one as the resource",
+				fmt.Sprintf("systemd unit %s is also started by %s, which is enabled; run systemctl disable --now %[2]s, or use that unit as the resource",
 					a.unit, trigger))
 		}
 	}
 
 	members, err := t.members(ctx, s, nil)
 	if err == nil && len(members) == 0 && strings.HasSuffix(a.unit, ".target") {
-		warnings = append(warnings, fmt.Sprintf("no unit stops with systemd unit %s, so Haven neither stops nor watches what it starts; "+
-			"give its units PartOf=%[1]s", a.unit))
+		warnings = append(warnings, fmt.Sprintf("no unit stops with systemd unit %s, "+
+			"so Haven neither stops nor monitors what it starts; give its units PartOf=%[1]s", a.unit))
 	}
 	limit := cmp.Or(g.Resources[i].StopTimeout, agents.ScriptTiming.Stop)
 	if strings.HasSuffix(a.unit, ".service") && !s.SendSIGKILL && s.StopTimeout > limit {
-		warnings = append(warnings, fmt.Sprintf("systemd unit %s must not be killed (SendSIGKILL=no) and may take %s to stop, "+
-			"but its stop timeout here is %s: give it more, or a slow stop counts as failed", a.unit, formatDuration(s.StopTimeout), formatDuration(limit)))
+		warnings = append(warnings, fmt.Sprintf("systemd unit %s must not be killed (SendSIGKILL=no) and may take %s to "+
+			"stop, but its stop timeout here is %s: increase the timeout, "+
+			"or a slow stop counts as failed", a.unit, formatDuration(s.StopTimeout), formatDuration(limit)))
 	}
 	return warnings
 }
@@ -120,7 +121,7 @@ func (a *Agent) unusableReason(s state) string {
 	case "loaded":
 		return ""
 	case "not-found":
-		return fmt.Sprintf("systemd unit %s is not on this node: install it, and systemctl daemon-reload", a.unit)
+		return fmt.Sprintf("systemd unit %s was not found on this node: install it, and run systemctl daemon-reload", a.unit)
 	case "masked":
 		return fmt.Sprintf("systemd unit %s is masked and cannot be started: systemctl unmask %[1]s", a.unit)
 	}

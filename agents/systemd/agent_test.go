@@ -163,7 +163,7 @@ func TestUnusable(t *testing.T) {
 			s    state
 			text string
 		}{
-			{state{Load: "not-found"}, "web.service is not on this node"},
+			{state{Load: "not-found"}, "web.service was not found on this node"},
 			{state{Load: "masked"}, "web.service is masked and cannot be started: systemctl unmask web.service"},
 			{state{Load: "bad-setting", LoadError: "no ExecStart="}, "web.service cannot be used (bad-setting): no ExecStart="},
 		} {
@@ -201,7 +201,7 @@ func TestVerify(t *testing.T) {
 			{state{UnitFileState: "disabled", SendSIGKILL: true}, ""},
 			{state{UnitFileState: "static", SendSIGKILL: true, StopTimeout: noTimeout}, ""},
 			{state{UnitFileState: "enabled", SendSIGKILL: true},
-				"web.service is enabled: it is started at boot, even if this node is not the owner; systemctl disable web.service"},
+				"web.service is enabled: it is started at boot, even if this node is not the owner; run systemctl disable web.service"},
 			{state{UnitFileState: "generated", SendSIGKILL: true, Source: "/etc/containers/systemd/web.container", StartedBy: []string{"shop.target"}}, ""},
 			{state{UnitFileState: "generated", SendSIGKILL: true, Source: "/etc/containers/systemd/web.container", StartedBy: []string{"multi-user.target"}},
 				"remove [Install] from /etc/containers/systemd/web.container"},
@@ -217,7 +217,7 @@ func TestVerify(t *testing.T) {
 		w.put(&unit{state: state{ID: "web.socket", UnitFileState: "enabled"}})
 		w.put(&unit{state: state{ID: "web.timer", UnitFileState: "disabled"}})
 		if got := verify(w.agent(t, "web")); got != "systemd unit web.service is also started by web.socket, which is enabled; "+
-			"systemctl disable --now web.socket, or run that one as the resource" {
+			"run systemctl disable --now web.socket, or use that unit as the resource" {
 			t.Errorf("says %q", got)
 		}
 		began := time.Now()
@@ -243,10 +243,10 @@ func TestResults(t *testing.T) {
 			{"failed", "failed", state{Type: "notify", Result: "exit-code", ExecMainCode: 1, ExecMainStatus: 3}, agents.Failed,
 				[]string{`its job ended with "failed"; Result=exit-code, main process exit code 3; journal: it says | why`}},
 			{"failed", "failed", state{Type: "notify", Result: "signal", ExecMainCode: 2, ExecMainStatus: 11},
-				agents.Failed, []string{"main process ended by signal 11 (segmentation fault)"}},
+				agents.Failed, []string{"main process killed by signal 11 (segmentation fault)"}},
 			{"timeout", "failed", state{Type: "notify", Result: "timeout", StartTimeout: 90 * time.Second}, agents.Failed,
 				[]string{`ended with "timeout"; Result=timeout (its own TimeoutStartSec is 1m30s)`}},
-			{"dependency", "inactive", state{Type: "notify"}, agents.Failed, []string{`"dependency": something it requires could not be started`}},
+			{"dependency", "inactive", state{Type: "notify"}, agents.Failed, []string{`"dependency": a dependency could not be started`}},
 			{"canceled", "inactive", state{Type: "notify"}, agents.Failed, []string{"another job has replaced it"}},
 			{"skipped", "inactive", state{Type: "notify"}, agents.Failed, []string{`"skipped"`}},
 			{"done", "inactive", state{Type: "notify", ConditionFailed: true}, agents.Failed, []string{"a condition of the unit is not met"}},
@@ -294,7 +294,7 @@ func TestStartBeyondItsDeadline(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
 		w.put(&unit{state: state{ID: web, Type: "notify", Sub: "start", StartTimeout: 90 * time.Second, SendSIGKILL: true}, start: never})
 		r, took := try(w.agent(t, "web").Start)
-		expect(t, r, agents.Failed, "timed out after 10s; it was activating (start), job 2 then, its own TimeoutStartSec is 1m30s; journal: it says | why")
+		expect(t, r, agents.Failed, "timed out after 10s; its state was activating (start), job 2, its own TimeoutStartSec is 1m30s; journal: it says | why")
 		if took > 10*time.Second+cleanupTimeout {
 			t.Errorf("it took %s", took)
 		}
@@ -313,7 +313,7 @@ func TestStartBeyondItsDeadline(t *testing.T) {
 		// unless that is forbidden: then the outcome is unknown.
 		w.put(&unit{state: state{ID: web, Type: "notify", SendSIGKILL: false}, start: never, stop: never})
 		r, took = try(w.agent(t, "web").Start)
-		expect(t, r, agents.Unfinished, "it does not stop: it is still deactivating")
+		expect(t, r, agents.Unfinished, "it did not stop either: it is still deactivating")
 		if strings.Contains(w.called(), "kill") || took > 10*time.Second+cleanupTimeout {
 			t.Errorf("it was killed, or too late: %s", took)
 		}
@@ -337,7 +337,7 @@ func TestLostConnection(t *testing.T) {
 			if active == "active" {
 				expect(t, r, agents.Running)
 			} else {
-				expect(t, r, agents.Failed, "its job is gone")
+				expect(t, r, agents.Failed, "its job has disappeared")
 			}
 			if took > 6*time.Second {
 				t.Errorf("it took %s", took)
@@ -381,7 +381,7 @@ func TestAway(t *testing.T) {
 		synctest.Wait()
 		for _, operation := range []func(context.Context, *agents.Call) agents.Report{a.Start, a.Stop, a.Monitor} {
 			r, took := try(operation)
-			expect(t, r, agents.Unable, "timed out after 10s", "systemd does not answer: connection refused")
+			expect(t, r, agents.Unable, "timed out after 10s", "systemd is not responding: connection refused")
 			if took > 10*time.Second+cleanupTimeout {
 				t.Errorf("after %s", took)
 			}
@@ -467,7 +467,7 @@ func TestMonitor(t *testing.T) {
 			{state{Active: "reloading", Job: 7}, agents.Running, ""},
 			{state{Active: "inactive"}, agents.Stopped, ""},
 			{state{Active: "failed", Result: "signal", ExecMainCode: 2, ExecMainStatus: 9}, agents.Stopped,
-				"web.service has failed; Result=signal, main process ended by signal 9 (killed); journal: it says | why"},
+				"web.service has failed; Result=signal, main process killed by signal 9 (killed); journal: it says | why"},
 			{state{Active: "inactive", Job: 9}, agents.Failed, "inactive, job 9: timed out after 10s"}, // it is going to be started
 			{state{Active: "activating", Sub: "start-pre"}, agents.Failed, "activating (start-pre): timed out after 10s"},
 			{state{Active: "active", Load: "masked"}, agents.Running, ""}, // it was masked while it ran

@@ -361,7 +361,7 @@ func describeExit(code, status int) string {
 	if code == 1 {
 		return "exit code " + strconv.Itoa(status)
 	}
-	return fmt.Sprintf("ended by signal %d (%v)", status, syscall.Signal(status))
+	return fmt.Sprintf("killed by signal %d (%v)", status, syscall.Signal(status))
 }
 
 // isDisconnect reports whether an error only means that systemd was unreachable, as during

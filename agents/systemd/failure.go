@@ -28,7 +28,7 @@ func (a *Agent) failureDetail(ctx context.Context, runner process.Runner, s stat
 	var b strings.Builder
 	switch {
 	case !s.isDown():
-		fmt.Fprintf(&b, "; it was %s then", s.describe())
+		fmt.Fprintf(&b, "; its state was %s", s.describe())
 		if s.StartTimeout < noTimeout {
 			fmt.Fprintf(&b, ", its own TimeoutStartSec is %s", formatDuration(s.StartTimeout))
 		}

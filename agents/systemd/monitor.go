@@ -62,7 +62,7 @@ func (a *Agent) monitorRunning(ctx context.Context, t *session, c *agents.Call, 
 		}
 		if !detailed.oneshot() || detailed.Active == "failed" {
 			detail := a.failureDetail(ctx, c.Runner, detailed, time.Time{})
-			return agents.Fail("%s is %s%s, and members of it still run", a.unit, s.describe(), detail)
+			return agents.Fail("%s is %s%s, and some of its members are still running", a.unit, s.describe(), detail)
 		}
 	}
 

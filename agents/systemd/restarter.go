@@ -61,7 +61,7 @@ func (u *Units) KeepRunning(ctx context.Context, name string, runner process.Run
 	log = log.With("unit", name)
 	found, _, err := u.Unit(name)
 	if err != nil {
-		log.Error("this unit cannot be kept running", "reason", err)
+		log.Error("cannot keep this unit running", "reason", err)
 		return
 	}
 	rs := restarter{Agent: found.(*Agent), runner: runner, log: log}
@@ -95,7 +95,7 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 	}
 	if reason := rs.unusableReason(s); reason != "" && !s.isUp() {
 		if reason != rs.lastReason {
-			rs.log.Error("this unit cannot be kept running", "reason", reason)
+			rs.log.Error("cannot keep this unit running", "reason", reason)
 		}
 		rs.lastReason = reason
 		return stoppedPollInterval
@@ -114,7 +114,7 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 	if !rs.ordered {
 		rs.ordered = true
 		if err := rs.adopt(ctx, t, managedUnits(s, members), &agents.Call{Log: rs.log}); err != nil {
-			rs.log.Warn("a shutdown of this machine may stop the unit before havend", "error", err)
+			rs.log.Warn("a system shutdown may stop the unit before havend", "error", err)
 		}
 	}
 
@@ -164,10 +164,10 @@ func (rs *restarter) start(ctx context.Context, t *session, s state) {
 	switch {
 	case ctx.Err() != nil: // cancelled: nothing to log
 	case err != nil:
-		rs.log.Warn("this unit does not start: retrying", "after", rs.backoff, "reason", err)
+		rs.log.Warn("this unit failed to start: retrying", "after", rs.backoff, "reason", err)
 	case !s.isUp():
 		reason := rs.notRunningReason(s, result) + rs.failureDetail(ctx, rs.runner, s, began)
-		rs.log.Warn("this unit does not start: retrying", "after", rs.backoff, "reason", reason)
+		rs.log.Warn("this unit failed to start: retrying", "after", rs.backoff, "reason", reason)
 	default:
 		rs.log.Info("this unit is active")
 	}

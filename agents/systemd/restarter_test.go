@@ -159,7 +159,7 @@ func TestActive(t *testing.T) {
 			{state{Active: "activating", Sub: "start"}, "web.service is activating (start)"},
 			{state{Active: "inactive", Sub: "dead"}, "web.service is inactive (dead)"},
 			{state{Active: "failed", Sub: "failed", Result: "signal", ExecMainCode: 2, ExecMainStatus: 9},
-				"web.service is failed; Result=signal, main process ended by signal 9 (killed)"},
+				"web.service is failed; Result=signal, main process killed by signal 9 (killed)"},
 			{state{Load: "masked"}, "systemd unit web.service is masked and cannot be started: systemctl unmask web.service"},
 		} {
 			c.s.ID = web
@@ -176,7 +176,7 @@ func TestActive(t *testing.T) {
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if err := (&Units{Root: w.root, dial: w.dial}).Active(ctx, "web"); err == nil || !strings.Contains(err.Error(), "systemd does not answer") {
+		if err := (&Units{Root: w.root, dial: w.dial}).Active(ctx, "web"); err == nil || !strings.Contains(err.Error(), "systemd is not responding") {
 			t.Errorf("without systemd: %v", err)
 		}
 		time.Sleep(2 * time.Hour)

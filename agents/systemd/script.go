@@ -101,7 +101,7 @@ func (s *script) hold(ctx context.Context, c *agents.Call, started []string) {
 		err = s.units.startHolder(ctx, t, c, units)
 	}
 	if err != nil {
-		c.Log.Warn("a shutdown of this machine may stop the units of a script before havend",
+		c.Log.Warn("a system shutdown may stop the units of a script before havend",
 			"group", c.Group, "resource", c.Resource.Name, "error", err)
 	}
 }
@@ -196,7 +196,7 @@ func (s *script) Stop(ctx context.Context, c *agents.Call) agents.Report {
 		if err != nil && u.Active != "" {
 			return agents.Report{
 				Outcome: agents.Unfinished,
-				Reason:  fmt.Sprintf("stop: the script has ended, but its unit %s is still %s", name, u.describe()),
+				Reason:  fmt.Sprintf("stop: the script has exited, but its unit %s is still %s", name, u.describe()),
 			}
 		}
 	}
@@ -249,7 +249,7 @@ func (c *connection) Running(ctx context.Context) (names []string, err error) {
 func (c *connection) Hold(ctx context.Context, name, description string, units []string) error {
 	idle := process.Find("true")
 	if idle == "" {
-		return errors.New("there is no program true")
+		return errors.New("the executable \"true\" was not found")
 	}
 	_, err := c.StartTransientUnitContext(ctx, name, "fail", []sd.Property{
 		sd.PropDescription(description), sd.PropBefore(orderingTarget), sd.PropAfter(units...),

@@ -38,7 +38,7 @@ type Processes struct {
 }
 
 // ErrLingers means that processes remain after SIGKILL. They are blocked in the kernel and will never run again.
-var ErrLingers = errors.New("its processes have been killed, and hang in the kernel")
+var ErrLingers = errors.New("its processes were killed, but are stuck in the kernel")
 
 // MissingPrerequisite says why this node cannot run the service; empty if it can.
 func (s *Service) MissingPrerequisite(ctx context.Context) string {

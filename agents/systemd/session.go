@@ -74,7 +74,7 @@ func (t *session) retry(ctx context.Context, request func(context.Context, bus) 
 		}
 		t.dropConnection()
 		if pauseErr := process.Pause(ctx, wait); pauseErr != nil {
-			return fmt.Errorf("%w; systemd does not answer: %w", context.Cause(ctx), err)
+			return fmt.Errorf("%w; systemd is not responding: %w", context.Cause(ctx), err)
 		}
 	}
 }

@@ -69,8 +69,8 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	if s.isUp() || anyMemberActive(started) {
 		return agents.Report{Outcome: agents.Running}
 	}
-	return agents.Report{Outcome: agents.Unmonitored, Reason: a.unit + " has done its work and left nothing running (Type=oneshot), " +
-		"so it is not monitored; RemainAfterExit=yes in the unit makes it stay"}
+	return agents.Report{Outcome: agents.Unmonitored, Reason: a.unit + " completed and left nothing running " +
+		"(Type=oneshot), so it is not monitored; set RemainAfterExit=yes in the unit to keep it active"}
 }
 
 // launch starts a unit and returns its state and the job's result. The unit may be down even
@@ -97,16 +97,16 @@ func (a *Agent) launch(ctx context.Context, t *session, unit string) (s state, r
 func (a *Agent) notRunningReason(s state, result string) string {
 	switch {
 	case s.isDown() && s.ConditionFailed:
-		return "a condition of the unit is not met, so systemd has not started it: systemctl status " + a.unit
+		return "a condition of the unit is not met, so systemd did not start it: see systemctl status " + a.unit
 	case result == "":
-		return "its job is gone"
+		return "its job has disappeared"
 	case result == "done":
 		return "it is " + s.describe() + " afterwards"
 	}
 	text := fmt.Sprintf("its job ended with %q", result)
 	switch result {
 	case "dependency":
-		text += ": something it requires could not be started (systemctl list-dependencies " + a.unit + ")"
+		text += ": a dependency could not be started (systemctl list-dependencies " + a.unit + ")"
 	case "canceled":
 		text += ": another job has replaced it"
 	}
@@ -119,7 +119,7 @@ func (a *Agent) adopt(ctx context.Context, t *session, units []state, c *agents.
 		return err
 	}
 	if err := a.units.activateTarget(ctx, t); err != nil {
-		c.Log.Warn("a shutdown of this machine may stop the unit before havend", "unit", a.unit, "error", err)
+		c.Log.Warn("a system shutdown may stop the unit before havend", "unit", a.unit, "error", err)
 	}
 	return nil
 }
@@ -182,7 +182,7 @@ func (a *Agent) undoStart(ctx context.Context, t *session, c *agents.Call, membe
 			return unfinished("it could not be stopped: " + err.Error())
 		}
 		if !s.isDown() {
-			return unfinished("and it does not stop: it is still " + s.describe())
+			return unfinished("it did not stop either: it is still " + s.describe())
 		}
 	}
 	return agents.Report{Outcome: agents.Failed, Reason: reason}

@@ -28,7 +28,7 @@ type Units struct {
 }
 
 // ErrAbsent means that systemd is not running on this node.
-var ErrAbsent = fmt.Errorf("%w: systemd is not on this node (there is no /run/systemd/system)", agents.ErrNotFound)
+var ErrAbsent = fmt.Errorf("%w: systemd is not running on this node (there is no /run/systemd/system)", agents.ErrNotFound)
 
 // Unit returns the agent for a unit; ".service" is added to a name without a type. path is
 // the unit file, or empty if none is found, although systemd may still know the unit. The
@@ -102,7 +102,7 @@ func unitName(name string) (string, error) {
 	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:-_.\\@"
 	switch ext := filepath.Ext(name); {
 	case slices.Contains(otherTypes, ext):
-		return "", fmt.Errorf("unit %q: a %s unit cannot be run as a resource; these can: %s", name, ext, strings.Join(resourceTypes, ", "))
+		return "", fmt.Errorf("unit %q: a %s unit cannot be run as a resource; supported types: %s", name, ext, strings.Join(resourceTypes, ", "))
 	case !slices.Contains(resourceTypes, ext):
 		name += ".service"
 	}
@@ -135,12 +135,12 @@ const (
 Description=Units that Haven has started
 Before=havend.service
 `
-	unitText = `# Written by havend, which starts, stops and watches this unit. It goes when havend
-# ends in order while the unit does not run, and with the next boot.
+	unitText = `# Written by havend, which starts, stops and monitors this unit. Removed when havend
+# exits cleanly while the unit is stopped, and at the next boot.
 [Unit]
 Before=` + orderingTarget + `
 `
-	keptText = `# Written by havend, which keeps this unit running. It goes with the next boot.
+	keptText = `# Written by havend, which keeps this unit running. Removed at the next boot.
 [Unit]
 Before=` + orderingTarget + `
 `

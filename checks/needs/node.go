@@ -71,7 +71,7 @@ func (p *nodeProbe) Probe(ctx context.Context) checks.Result {
 	case err = <-p.pending:
 		p.pending = nil
 	case <-ctx.Done():
-		err = fmt.Errorf("%s: no answer in time", p.description)
+		err = fmt.Errorf("%s: timed out", p.description)
 	}
 	if err != nil {
 		return checks.Result{Reason: err.Error(), Weight: checks.NoWeight, Unable: process.IsShortage(err)}
@@ -99,18 +99,18 @@ func checkProcess(name string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("no process %s runs", name)
+	return fmt.Errorf("process %s is not running", name)
 }
 
 // checkCarrier returns nil if an interface is up and has a carrier.
 func checkCarrier(name string) error {
 	v, err := network.Current()
 	if err != nil {
-		return fmt.Errorf("ask for interface %s: %w", name, err)
+		return fmt.Errorf("look up interface %s: %w", name, err)
 	}
 	i := v.InterfaceByName(name)
 	if i == nil {
-		return fmt.Errorf("there is no interface %s", name)
+		return fmt.Errorf("interface %s does not exist", name)
 	}
 	if reason := v.Settled(i.Index).Problem(); reason != "" {
 		return errors.New(reason)
@@ -159,7 +159,7 @@ func routeExists(to string) error {
 	}
 	v, err := network.Shared()
 	if err != nil {
-		return fmt.Errorf("ask for the route to %s: %w", prefix, err)
+		return fmt.Errorf("look up the route to %s: %w", prefix, err)
 	}
 	missing := fmt.Errorf("there is no route to %s", prefix)
 	random := rand.NewPCG(0, 0) // the same addresses in each probe, so that the result is steady
@@ -178,7 +178,7 @@ func routeExists(to string) error {
 			hidden = true
 			gap = gap || r.Dead
 		case r.Dead:
-			return fmt.Errorf("the route to %s leads nowhere: its link is down", prefix)
+			return fmt.Errorf("the route to %s is unusable: its link is down", prefix)
 		default:
 			return nil
 		}

@@ -60,7 +60,7 @@ func TestProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	name := filepath.Base(program)
-	expect(t, config.CheckProcess, name, "no process havens-patient-sleeper runs")
+	expect(t, config.CheckProcess, name, "process havens-patient-sleeper is not running")
 	cmd := exec.Command(program, "600")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -69,7 +69,7 @@ func TestProcess(t *testing.T) {
 	defer cmd.Process.Kill()
 	expect(t, config.CheckProcess, name, "")
 	expect(t, config.CheckProcess, program, "")
-	expect(t, config.CheckProcess, "havens-patient", "no process havens-patient runs")
+	expect(t, config.CheckProcess, "havens-patient", "process havens-patient is not running")
 	if err := os.Remove(program); err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +81,7 @@ func TestProcess(t *testing.T) {
 			t.Fatal("a process that has ended still runs")
 		}
 	}
-	expect(t, config.CheckProcess, program, "no process "+program+" runs")
+	expect(t, config.CheckProcess, program, "process "+program+" is not running")
 }
 
 func TestFile(t *testing.T) {
@@ -97,7 +97,7 @@ func TestInterfaceAndRoute(t *testing.T) {
 	namespace.Need(t)
 	namespace.Configure(t, "lo", nil)
 	expect(t, config.CheckInterface, "lo", "")
-	expect(t, config.CheckInterface, "cable", "there is no interface cable")
+	expect(t, config.CheckInterface, "cable", "interface cable does not exist")
 	expect(t, config.CheckRoute, "default", "there is no route to 0.0.0.0/0")
 	far := namespace.NewHost(t)
 	namespace.Connect(t, "cable", []string{"10.77.1.1/24", "fd77::1/64"}, far, "cable", nil)
@@ -158,7 +158,7 @@ func TestInterfaceAndRoute(t *testing.T) {
 
 	far.Do(func() { set(netlink.LinkSetDown) })
 	soon(config.CheckInterface, "cable", "interface cable has no carrier")
-	soon(config.CheckRoute, "default", "the route to 0.0.0.0/0 leads nowhere: its link is down")
+	soon(config.CheckRoute, "default", "the route to 0.0.0.0/0 is unusable: its link is down")
 	set(netlink.LinkSetDown)
 	expect(t, config.CheckInterface, "cable", "interface cable is down")
 }
@@ -177,7 +177,7 @@ func TestQuestionHangs(t *testing.T) {
 			return fmt.Sprint(reason, " ", asked)
 		}
 		for range 3 {
-			if got := probe(); got != "file /srv/ok: no answer in time 1" {
+			if got := probe(); got != "file /srv/ok: timed out 1" {
 				t.Error(got)
 			}
 		}

@@ -79,11 +79,11 @@ func (p *replicaProbe) evaluate(now time.Time) (ok bool, reason string) {
 	case x.Role == replication.RoleReplica && x.Connected:
 		p.lastInSync = now.Add(-lag)
 		p.primary = d.Primary
-		return true, "it follows the primary"
+		return true, "it is replicating from the primary"
 	case since <= p.maxLag, since <= startGracePeriod && primaryChanging:
-		return true, "it has followed the primary until a moment ago"
+		return true, "it was replicating from the primary until recently"
 	}
-	return false, fmt.Sprintf("its server of %s is not known to follow the primary", p.group)
+	return false, fmt.Sprintf("its server of %s is not known to be replicating from the primary", p.group)
 }
 
 // server returns what the cluster knows of the database, and of this node's server. Without quorum that may

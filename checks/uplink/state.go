@@ -49,7 +49,7 @@ func (s *state) update(now time.Time) bool {
 // reason explains the state to the operator.
 func (s *state) reason(now time.Time) string {
 	if s.up {
-		return fmt.Sprintf("ping host %s answers", s.newest.addr)
+		return fmt.Sprintf("ping host %s is reachable", s.newest.addr)
 	}
 	var parts []string
 	for _, h := range s.hosts {
@@ -62,5 +62,5 @@ func (s *state) reason(now time.Time) string {
 		}
 		parts = append(parts, fmt.Sprintf("%s (%s)", h.addr, reason))
 	}
-	return "no ping host answers: " + strings.Join(parts, ", ")
+	return "no ping host is reachable: " + strings.Join(parts, ", ")
 }

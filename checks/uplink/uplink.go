@@ -120,7 +120,7 @@ func (m *Monitor) run(ctx context.Context, hosts []string) {
 			r.host.err = r.err
 			if errors.Is(r.err, checks.ErrPingSocket) && !logged[r.err.Error()] {
 				logged[r.err.Error()] = true
-				m.options.Log.Error("ping hosts cannot be pinged", "error", r.err)
+				m.options.Log.Error("cannot send pings to the ping hosts", "error", r.err)
 			}
 		}
 	}
@@ -131,7 +131,7 @@ func (m *Monitor) parseHosts(addresses []string) []*host {
 	for _, text := range addresses {
 		addr, err := netip.ParseAddr(text)
 		if err != nil {
-			m.options.Log.Error("a ping host is not an IP address and is left out", "host", text, "error", err)
+			m.options.Log.Error("ignoring a ping host that is not an IP address", "host", text, "error", err)
 			continue
 		}
 		hosts = append(hosts, &host{addr: addr.Unmap()})

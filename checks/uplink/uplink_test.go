@@ -127,7 +127,7 @@ func TestNobodyAnswersFromTheStart(t *testing.T) {
 		p.Configure([]string{"10.0.0.1", "fd00::1"})
 		time.Sleep(20500 * time.Millisecond)
 		w.mu.Lock()
-		if len(w.reported) != 1 || w.reported[0].Reason != "no ping host answers: 10.0.0.1 (no answer), fd00::1 (no answer)" {
+		if len(w.reported) != 1 || w.reported[0].Reason != "no ping host is reachable: 10.0.0.1 (no answer), fd00::1 (no answer)" {
 			t.Errorf("reported %+v", w.reported)
 		}
 		w.mu.Unlock()
@@ -230,7 +230,7 @@ func TestReal(t *testing.T) {
 	}
 	began := time.Now()
 	h.Do(func() { namespace.Configure(t, "v1", []string{"10.9.0.77/24"}) })
-	if e := next(t, reported); !e.OK || e.Reason != "ping host 10.9.0.77 answers" {
+	if e := next(t, reported); !e.OK || e.Reason != "ping host 10.9.0.77 is reachable" {
 		t.Errorf("reported %+v", e)
 	}
 	if took := time.Since(began); took < dampening {

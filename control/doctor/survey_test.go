@@ -238,7 +238,7 @@ func TestFailoverChecksBlameTheRightGroup(t *testing.T) {
 
 func TestMissingStartHookIsAFact(t *testing.T) {
 	g := config.Group{Hooks: config.GroupHooks{Start: []string{t.TempDir() + "/move-route"}}}
-	if got := hookFacts(&g); len(got) != 1 || !strings.Contains(got[0].Fault, "move-route is not on this node") {
+	if got := hookFacts(&g); len(got) != 1 || !strings.Contains(got[0].Fault, "move-route was not found on this node") {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -41,7 +41,7 @@ func (d *ConnectionDelay) path(name string) string {
 // already active.
 func (d *ConnectionDelay) Begin() (release func(), err error) {
 	if _, err := os.Stat(d.File); err == nil {
-		return nil, errors.New("delay new connections: they are delayed already")
+		return nil, errors.New("delay new connections: already delayed")
 	}
 	was := map[string]string{}
 	for _, name := range delaySettings {
@@ -103,7 +103,8 @@ func (d *ConnectionDelay) ReleaseStale() error {
 		was = map[string]string{"drop_packet": "0"} // incomplete file: use the kernel's default
 	}
 	if err := d.restore(was); err != nil {
-		return fmt.Errorf("end the delay of new connections that the previous daemon left: %w; by hand: sysctl -w net.ipv4.vs.drop_packet=0", err)
+		return fmt.Errorf("end the delay of new connections that the previous daemon left: %w; to fix it manually, run: "+
+			"sysctl -w net.ipv4.vs.drop_packet=0", err)
 	}
 	return nil
 }

@@ -44,13 +44,13 @@ func (c Change) String() string {
 	case AddService:
 		return service + " is missing"
 	case DeleteService:
-		return service + " is there and not wanted"
+		return service + " is present but not configured"
 	case UpdateService:
 		return service + " has " + c.Service.differences(c.Before.Service)
 	case AddServer:
 		return server + " is missing"
 	case DeleteServer:
-		return server + " is there and not wanted"
+		return server + " is present but not configured"
 	default:
 		return server + " has " + c.Server.differences(c.Before.Server)
 	}

@@ -71,8 +71,8 @@ func TestFromTo(t *testing.T) {
 			have: []ipvs.Service{web}, want: []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.23:80", "10.0.0.24:80")},
 			words: `tcp 10.0.0.100:80: server 10.0.0.23:80 is missing
 				tcp 10.0.0.100:80: server 10.0.0.24:80 is missing
-				tcp 10.0.0.100:80: server 10.0.0.21:80 is there and not wanted
-				tcp 10.0.0.100:80: server 10.0.0.22:80 is there and not wanted`,
+				tcp 10.0.0.100:80: server 10.0.0.21:80 is present but not configured
+				tcp 10.0.0.100:80: server 10.0.0.22:80 is present but not configured`,
 			calls: `add server tcp 10.0.0.100:80 10.0.0.23:80
 				add server tcp 10.0.0.100:80 10.0.0.24:80
 				delete server tcp 10.0.0.100:80 10.0.0.21:80
@@ -108,8 +108,8 @@ func TestFromTo(t *testing.T) {
 		{
 			name: "own services are deleted, foreign ones stay", have: []ipvs.Service{web, other, mark},
 			want: nil, mine: []config.Virtual{web.Virtual, mark.Virtual, mark.Virtual, virtual("udp", "10.0.0.100:53")},
-			words: `tcp 10.0.0.100:80 is there and not wanted
-				fwmark 7 ipv6 is there and not wanted`,
+			words: `tcp 10.0.0.100:80 is present but not configured
+				fwmark 7 ipv6 is present but not configured`,
 			calls: `delete service tcp 10.0.0.100:80
 				delete service fwmark 7 ipv6`,
 		},
@@ -127,7 +127,7 @@ func TestFromTo(t *testing.T) {
 			name: "a directly routed server with another port is replaced", have: []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:8080")},
 			want: []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:0")},
 			words: `tcp 10.0.0.100:80: server 10.0.0.21:80 is missing
-				tcp 10.0.0.100:80: server 10.0.0.21:8080 is there and not wanted`,
+				tcp 10.0.0.100:80: server 10.0.0.21:8080 is present but not configured`,
 			calls: `add server tcp 10.0.0.100:80 10.0.0.21:80
 				delete server tcp 10.0.0.100:80 10.0.0.21:8080`,
 		},
@@ -136,7 +136,7 @@ func TestFromTo(t *testing.T) {
 			want: []ipvs.Service{nat(service("10.0.0.100:80", "rr", "10.0.0.21:8080", "10.0.0.22:0"))},
 			words: `tcp 10.0.0.100:80: server 10.0.0.21:8080 is missing
 				tcp 10.0.0.100:80: server 10.0.0.22:80 is missing
-				tcp 10.0.0.100:80: server 10.0.0.21:80 is there and not wanted`,
+				tcp 10.0.0.100:80: server 10.0.0.21:80 is present but not configured`,
 			calls: `add server tcp 10.0.0.100:80 10.0.0.21:8080
 				add server tcp 10.0.0.100:80 10.0.0.22:80
 				delete server tcp 10.0.0.100:80 10.0.0.21:80`,

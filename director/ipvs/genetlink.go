@@ -70,7 +70,7 @@ func lookUpFamily(namespace string) (uint16, error) {
 		return 0, nil
 	}
 	if err != nil {
-		return 0, fmt.Errorf("ask the kernel for IPVS: %w", err)
+		return 0, fmt.Errorf("look up IPVS in the kernel: %w", err)
 	}
 	return family.ID, nil
 }
@@ -125,7 +125,7 @@ func parseDaemon(message []byte, s *Sync) error {
 	}
 	fields, err := rawnetlink.Attributes(outer[attrDaemon])
 	if err != nil {
-		return fmt.Errorf("read a daemon of the kernel: %w", err)
+		return fmt.Errorf("read an IPVS sync daemon: %w", err)
 	}
 
 	d := &Daemon{

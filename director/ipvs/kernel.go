@@ -40,10 +40,10 @@ type Kernel interface {
 
 var (
 	// ErrExists is wrapped in the error for adding something that already exists.
-	ErrExists = errors.New("is there already")
+	ErrExists = errors.New("already exists")
 	// ErrMissing is wrapped in the error for changing or deleting something that
 	// does not exist.
-	ErrMissing = errors.New("is not there")
+	ErrMissing = errors.New("does not exist")
 )
 
 // Role is what a synchronisation daemon does.

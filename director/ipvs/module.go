@@ -26,7 +26,7 @@ func (e *MissingError) Error() string {
 	if scheduler, ok := strings.CutPrefix(e.Module, "ip_vs_"); ok {
 		what = fmt.Sprintf("this node's kernel has no IPVS scheduler %q", scheduler)
 	}
-	reason := "it was loaded and IPVS does not answer"
+	reason := "the module was loaded, but IPVS is not responding"
 	if e.Reason != nil {
 		reason = strings.TrimPrefix(e.Reason.Error(), "modprobe: FATAL: ")
 	}
@@ -58,9 +58,9 @@ func modprobe(ctx context.Context, module string) error {
 	text := strings.Join(strings.Fields(string(out)), " ")
 	switch {
 	case errors.Is(err, exec.ErrNotFound):
-		return errors.New("there is no modprobe on this node (Debian's package kmod)")
+		return errors.New("modprobe is not installed (Debian package kmod)")
 	case ctx.Err() != nil:
-		return fmt.Errorf("modprobe %s did not end in time: %w", module, ctx.Err())
+		return fmt.Errorf("modprobe %s timed out: %w", module, ctx.Err())
 	case err != nil && text != "":
 		return errors.New(text)
 	case err != nil:

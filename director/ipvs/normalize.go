@@ -113,7 +113,7 @@ func (s Service) validate() error {
 			return fmt.Errorf("%s: server %s: the lower threshold %d is above the upper one %d",
 				s.Virtual, serverName(r.Address), r.Lower, r.Upper)
 		case seen[r.Address]:
-			return fmt.Errorf("%s: server %s is there twice", s.Virtual, serverName(r.Address))
+			return fmt.Errorf("%s: server %s is listed twice", s.Virtual, serverName(r.Address))
 		case forwards[r.Forward] == nil:
 			return fmt.Errorf("%s: server %s: forward has to be dr, nat or tun, not %q",
 				s.Virtual, serverName(r.Address), r.Forward)

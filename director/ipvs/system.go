@@ -154,7 +154,7 @@ func callWithDeadline[T any](ctx context.Context, k *System, f func() (T, error)
 		return r.value, r.err
 	case <-ctx.Done():
 		k.closeSession()
-		return none, fmt.Errorf("the kernel has not answered in time: %w", ctx.Err())
+		return none, fmt.Errorf("timed out waiting for the kernel: %w", ctx.Err())
 	}
 }
 
@@ -200,8 +200,7 @@ func openSession(namespace string, family uint16) (*session, error) {
 	cachedFamily.Lock()
 	defer cachedFamily.Unlock()
 	if cachedFamily.family != 0 && cachedFamily.family != family {
-		return nil, fmt.Errorf("the module ip_vs was unloaded and loaded again since havend started, " +
-			"and moby/ipvs knows only the first: restart havend (systemctl restart havend)")
+		return nil, fmt.Errorf("the module ip_vs was reloaded after havend started: run systemctl restart havend")
 	}
 	m, err := moby.New(namespace)
 	if err != nil {
@@ -214,7 +213,7 @@ func openSession(namespace string, family uint16) (*session, error) {
 			Netmask: netmask(false, 0)}
 		if m.IsServicePresent(invalid) {
 			m.Close()
-			return nil, fmt.Errorf("moby/ipvs did not find IPVS, which is there: restart havend (systemctl restart havend)")
+			return nil, fmt.Errorf("the kernel has IPVS, but havend cannot access it: run systemctl restart havend")
 		}
 		cachedFamily.family = family
 	}
@@ -232,7 +231,7 @@ func explain(err error) error {
 	case errors.Is(err, unix.EPERM):
 		return fmt.Errorf("%w: only root can change IPVS (CAP_NET_ADMIN, not in a user namespace): run havend as root", err)
 	case errors.Is(err, unix.EAGAIN):
-		return fmt.Errorf("the kernel has not answered within %s: %w", callTimeout, err)
+		return fmt.Errorf("the kernel did not respond within %s: %w", callTimeout, err)
 	case errors.Is(err, unix.EAFNOSUPPORT):
 		return fmt.Errorf("%w: the kernel's IPVS is built without IPv6", err)
 	}
@@ -324,7 +323,7 @@ func (k *System) withScheduler(ctx context.Context, what string, s Service, f fu
 
 // DeleteService implements [Kernel].
 func (k *System) DeleteService(ctx context.Context, v config.Virtual) error {
-	return k.do(ctx, fmt.Sprintf("take out %s", v), func(x *session) error {
+	return k.do(ctx, fmt.Sprintf("remove %s", v), func(x *session) error {
 		return wrapMissing(x.moby.DelService(identify(v)), unix.ESRCH)
 	})
 }
@@ -345,7 +344,7 @@ func (k *System) UpdateServer(ctx context.Context, v config.Virtual, r Server) e
 
 // DeleteServer implements [Kernel].
 func (k *System) DeleteServer(ctx context.Context, v config.Virtual, a netip.AddrPort) error {
-	return k.do(ctx, fmt.Sprintf("%s: take out server %s", v, serverName(a)), func(x *session) error {
+	return k.do(ctx, fmt.Sprintf("%s: remove server %s", v, serverName(a)), func(x *session) error {
 		return wrapMissing(x.moby.DelDestination(identify(v), toDestination(Server{Address: a})), unix.ESRCH, unix.ENOENT)
 	})
 }

@@ -70,7 +70,7 @@ func (t *Table) Apply(ctx context.Context, want []Service, mine []config.Virtual
 			permanent[s.Virtual] = err
 		}
 		if seen[s.Virtual] {
-			permanent[s.Virtual] = fmt.Errorf("%s is wanted twice", s.Virtual)
+			permanent[s.Virtual] = fmt.Errorf("%s is defined twice", s.Virtual)
 		}
 		seen[s.Virtual] = true
 		normal = append(normal, s)
@@ -146,7 +146,7 @@ func (e ServiceErrors) join(err error) error {
 	if len(e) == 0 {
 		return err
 	}
-	return fmt.Errorf("%w; before that: %s", err, e.Error())
+	return fmt.Errorf("%w; earlier error: %s", err, e.Error())
 }
 
 // addUnconverged adds the services that are not as wanted though no change has failed.

@@ -261,7 +261,7 @@ func TestApplyRefuses(t *testing.T) {
 		want string
 		list []ipvs.Service
 	}{
-		{"tcp 10.0.0.100:80 is wanted twice", []ipvs.Service{good(), good()}},
+		{"tcp 10.0.0.100:80 is defined twice", []ipvs.Service{good(), good()}},
 		{`the protocol has to be tcp, udp or sctp, not "icmp"`, []ipvs.Service{with(good(), func(s *ipvs.Service) { s.Protocol = "icmp" })}},
 		{"without an address and without a mark", []ipvs.Service{{Scheduler: "rr"}}},
 		{`"" is not a scheduler name`, []ipvs.Service{with(good(), func(s *ipvs.Service) { s.Scheduler = "" })}},
@@ -271,7 +271,7 @@ func TestApplyRefuses(t *testing.T) {
 		{"the upper threshold 2147483648 is above 2147483647", []ipvs.Service{with(good(), func(s *ipvs.Service) { s.Servers[0].Upper = 1 << 31 })}},
 		{"the lower threshold 2 is above the upper one 1",
 			[]ipvs.Service{with(good(), func(s *ipvs.Service) { s.Servers[0].Upper, s.Servers[0].Lower = 1, 2 })}},
-		{"server 10.0.0.21:80 is there twice", []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:80", "10.0.0.21:8080")}},
+		{"server 10.0.0.21:80 is listed twice", []ipvs.Service{service("10.0.0.100:80", "rr", "10.0.0.21:80", "10.0.0.21:8080")}},
 		{`forward has to be dr, nat or tun, not "local"`, []ipvs.Service{with(good(), func(s *ipvs.Service) { s.Servers[0].Forward = "local" })}},
 	} {
 		k := &ipvstest.Kernel{}
@@ -309,7 +309,7 @@ func TestMissingIsShort(t *testing.T) {
 		{ipvs.MissingError{Module: "ip_vs", Reason: errors.New("modprobe: FATAL: Module ip_vs not found in directory /lib/modules/6.1")},
 			"this node's kernel has no IPVS: Module ip_vs not found in directory /lib/modules/6.1" + remedy},
 		{ipvs.MissingError{Module: "ip_vs_mh"},
-			"this node's kernel has no IPVS scheduler \"mh\": module ip_vs_mh: it was loaded and IPVS does not answer" + remedy},
+			"this node's kernel has no IPVS scheduler \"mh\": module ip_vs_mh: the module was loaded, but IPVS is not responding" + remedy},
 	} {
 		if got := c.missing.Error(); got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)

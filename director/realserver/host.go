@@ -48,7 +48,7 @@ func (h *Host) Add(owner string, addrs ...netip.Addr) (changed []string, err err
 		c.messages = &changed
 		return c.add(owner, addrs)
 	})
-	return changed, wrap(err, "put %s on lo", joinAddresses(addrs))
+	return changed, wrap(err, "add %s to lo", joinAddresses(addrs))
 }
 
 // add adds the addresses to those that an owner has on lo.
@@ -74,7 +74,7 @@ func (h *Host) Suspend(owner string, addrs ...netip.Addr) (changed []string, err
 				return err
 			}
 			if x.SuspendedBy != "" && x.SuspendedBy != owner {
-				return fmt.Errorf("%s has taken %s off it already: two resources want to move the same address",
+				return fmt.Errorf("%s has already removed %s from lo: two resources manage the same address",
 					x.SuspendedBy, a)
 			}
 			x.add(owner)
@@ -82,7 +82,7 @@ func (h *Host) Suspend(owner string, addrs ...netip.Addr) (changed []string, err
 		}
 		return c.commit()
 	})
-	return changed, wrap(err, "take %s off lo", joinAddresses(addrs))
+	return changed, wrap(err, "remove %s from lo", joinAddresses(addrs))
 }
 
 // Release drops an owner's claim on the addresses, or on all if none are
@@ -102,7 +102,7 @@ func (h *Host) Release(owner string, addrs ...netip.Addr) (changed []string, err
 		}
 		return c.commit()
 	})
-	return changed, wrap(err, "give up what %s has on lo", owner)
+	return changed, wrap(err, "release the addresses of %s on lo", owner)
 }
 
 // Set combines Add and Release, so that the owner claims exactly these
@@ -308,7 +308,8 @@ func ParseAddress(text string) (netip.Addr, error) {
 	a, err := netip.ParseAddr(text)
 	if p, err2 := netip.ParsePrefix(text); err2 == nil {
 		if !p.IsSingleIP() {
-			return netip.Addr{}, fmt.Errorf("%q: on lo it is a host address, because any other mask would make the whole net local: write %s", text, p.Addr())
+			return netip.Addr{}, fmt.Errorf("%q: on lo it must be a host address, because any other mask would make the "+
+				"whole subnet local: write %s", text, p.Addr())
 		}
 		return p.Addr(), checkAddress(p.Addr())
 	}
@@ -329,7 +330,7 @@ func checkAddress(a netip.Addr) error {
 	case a.Is4In6():
 		return fmt.Errorf("%s: write the IPv4 address, %s", a, a.Unmap())
 	case a.IsLoopback():
-		return fmt.Errorf("%s is the loopback interface's own", a)
+		return fmt.Errorf("%s is a loopback address", a)
 	case a.IsUnspecified(), a.IsMulticast(), a.IsLinkLocalUnicast(), a == broadcast:
 		return fmt.Errorf("%s cannot be the address of a director", a)
 	}

@@ -261,7 +261,7 @@ func TestOwners(t *testing.T) {
 	m.done(m.Suspend("web", vip))
 	m.done(m.Add("setup", vip))
 	m.wantLoopback(other)
-	if _, err := m.Suspend("mail", vip); err == nil || !strings.Contains(err.Error(), "web has taken 10.9.0.100 off it already") {
+	if _, err := m.Suspend("mail", vip); err == nil || !strings.Contains(err.Error(), "web has already removed 10.9.0.100 from lo") {
 		t.Errorf("Suspend by a second owner: %v", err)
 	}
 	m.done(m.Release("web"))
@@ -403,8 +403,8 @@ func TestParseAddress(t *testing.T) {
 		{in: "2001:db8::1/128", want: "2001:db8::1"},
 		{in: "10.0.0.3/24", wrong: "write 10.0.0.3"},
 		{in: "2001:db8::1/64", wrong: "write 2001:db8::1"},
-		{in: "127.0.0.2", wrong: "loopback interface's own"},
-		{in: "::1", wrong: "loopback interface's own"},
+		{in: "127.0.0.2", wrong: "loopback address"},
+		{in: "::1", wrong: "loopback address"},
 		{in: "fe80::1", wrong: "cannot be the address of a director"},
 		{in: "fe80::1%eth0", wrong: "has a zone"},
 		{in: "0.0.0.0", wrong: "cannot be the address"},

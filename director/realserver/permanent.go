@@ -29,15 +29,15 @@ func Permanent(form string, addrs []netip.Addr) (string, error) {
 		}
 		return sysctls(), nil
 	default:
-		return "", fmt.Errorf("print %q: known are %s", form, strings.Join(Formats, ", "))
+		return "", fmt.Errorf("print %q: expected one of %s", form, strings.Join(Formats, ", "))
 	}
 }
 
 func systemd(addrs []netip.Addr, hasIPv4 bool) string {
 	var b strings.Builder
 	b.WriteString("# /etc/systemd/system/realserver.service\n# then: systemctl daemon-reload && systemctl enable --now realserver\n")
-	b.WriteString("[Unit]\nDescription=A director's address on lo, silent\nAfter=systemd-sysctl.service\n" +
-		"Before=network.target\n\n[Service]\nType=oneshot\nRemainAfterExit=yes\n")
+	b.WriteString("[Unit]\nDescription=IPVS virtual IP on lo, without ARP\nAfter=systemd-sysctl.service\nBefore=network.target\n\n" +
+		"[Service]\nType=oneshot\nRemainAfterExit=yes\n")
 	if hasIPv4 { // before the address is there
 		for _, s := range settings {
 			fmt.Fprintf(&b, "ExecStart=/sbin/sysctl -w %s=%d\n", s.sysctl(), s.minimum)

@@ -78,7 +78,7 @@ func TestPermanentSettings(t *testing.T) {
 			t.Errorf("%s for IPv6: %v\n%s", form, err, text)
 		}
 	}
-	if _, err := Permanent("netplan", []netip.Addr{vip}); err == nil || !strings.Contains(err.Error(), "known are systemd, networkd, ifupdown, sysctl") {
+	if _, err := Permanent("netplan", []netip.Addr{vip}); err == nil || !strings.Contains(err.Error(), "expected one of systemd, networkd, ifupdown, sysctl") {
 		t.Errorf("got %v", err)
 	}
 }

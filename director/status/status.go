@@ -191,14 +191,14 @@ func (c Count) String() string {
 	for _, x := range []struct {
 		n    int
 		what string
-	}{{c.Down, "down"}, {c.Unproven, "not proved yet"}, {c.Drained, "drained"}, {c.Disabled, "disabled"}} {
+	}{{c.Down, "down"}, {c.Unproven, "not verified yet"}, {c.Drained, "drained"}, {c.Disabled, "disabled"}} {
 		if x.n > 0 {
 			text += fmt.Sprintf(", %d %s", x.n, x.what)
 		}
 	}
 	switch {
 	case c.Fallback:
-		text += "; the fallback server serves"
+		text += "; using the fallback server"
 	case c.QuorumLost:
 		text += "; quorum LOST"
 	}

@@ -16,10 +16,10 @@ func TestCount(t *testing.T) {
 		"0 of 1 servers up, 1 down": {Services: []Service{
 			{Servers: []Server{server("10.0.0.1:80", ServerUp, "")}},
 			{Servers: []Server{server("10.0.0.1:80", ServerDown, "")}}}},
-		"1 of 5 servers up, 1 down, 1 not proved yet, 1 drained, 1 disabled; quorum LOST": {Services: []Service{{QuorumLost: true, Servers: []Server{
+		"1 of 5 servers up, 1 down, 1 not verified yet, 1 drained, 1 disabled; quorum LOST": {Services: []Service{{QuorumLost: true, Servers: []Server{
 			server("10.0.0.1:80", ServerUp, ""), server("10.0.0.2:80", ServerDown, ""), server("10.0.0.3:80", ServerUnproven, ""),
 			server("10.0.0.4:80", ServerDown, "drain"), server("10.0.0.5:80", ServerUp, "disable")}}}},
-		"0 of 1 servers up, 1 down; the fallback server serves": {Services: []Service{{QuorumLost: true, FallbackInUse: true,
+		"0 of 1 servers up, 1 down; using the fallback server": {Services: []Service{{QuorumLost: true, FallbackInUse: true,
 			Servers: []Server{server("10.0.0.1:80", ServerDown, "")}}}},
 	} {
 		if got := s.Count().String(); got != want {

@@ -68,7 +68,7 @@ func (f finder) openSoftdog() (*Watchdog, error) {
 			return f.open(device)
 		}
 	}
-	return nil, errors.New("no hardware watchdog is usable, and loading softdog has added no device to /dev")
+	return nil, errors.New("no hardware watchdog is usable, and loading softdog added no device to /dev")
 }
 
 // devices returns the path of each watchdog. /dev/watchdog is an alias of watchdog0, unless an old driver such as

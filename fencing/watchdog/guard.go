@@ -173,7 +173,7 @@ func (g *Guard) recordDeadline(until clock.Instant) {
 	}
 	g.armed.Until = until
 	if err := g.armed.Write(g.options.Mark); err != nil {
-		g.options.Log.Warn("a restarted daemon may let the watchdog reset this machine", "error", err)
+		g.options.Log.Warn("a restarted daemon may let the watchdog reset this node", "error", err)
 	}
 }
 
@@ -215,7 +215,7 @@ func (g *Guard) Feed(until clock.Instant) {
 	select {
 	case <-recorded:
 	case <-time.After(markWriteTimeout):
-		g.options.Log.Warn("a restarted daemon may feed the watchdog for too long: the mark is not written yet; check its file system",
+		g.options.Log.Warn("a restarted daemon may feed the watchdog for too long: the marker file has not been written yet; check its file system",
 			"mark", g.options.Mark)
 	}
 }
@@ -258,7 +258,7 @@ func (g *Guard) Disarm() {
 		}
 		g.setCurrent(nil)
 		if err := w.Disarm(); err != nil {
-			g.options.Log.Error("the watchdog resets this machine unless havend is started again in time", "timeout", w.Timeout(), "error", err)
+			g.options.Log.Error("the watchdog will reset this node unless havend is restarted in time", "timeout", w.Timeout(), "error", err)
 			return // still armed: keep the mark for the next daemon
 		}
 		g.clearMark()
@@ -280,7 +280,7 @@ func (g *Guard) Close(ctx context.Context) {
 		return
 	}
 	if w := g.current(); w != nil {
-		g.options.Log.Warn("the watchdog stays armed: it resets this machine unless havend is started again in time",
+		g.options.Log.Warn("the watchdog stays armed: it will reset this node unless havend is restarted in time",
 			"watchdog", w.String(), "timeout", w.Timeout())
 		_ = w.Abandon()
 	}

@@ -15,7 +15,7 @@ func openPath(o *Options) (device, error) {
 	st, err := os.Stat(o.Device)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return nil, fmt.Errorf("there is no %s: load the driver of this machine's watchdog, or softdog where it has none (modprobe softdog)", o.Device)
+		return nil, fmt.Errorf("%s does not exist: load this node's watchdog driver, or softdog if it has no hardware watchdog (modprobe softdog)", o.Device)
 	case err != nil:
 		return nil, err
 	case st.Mode()&os.ModeSocket != 0:
@@ -40,7 +40,7 @@ func openHardware(o *Options) (device, error) {
 	fd, err := unix.Open(o.Device, unix.O_WRONLY|unix.O_CLOEXEC|unix.O_NOCTTY|unix.O_NONBLOCK, 0)
 	switch {
 	case errors.Is(err, unix.EBUSY):
-		return nil, fmt.Errorf("%s: another program has it (systemd with RuntimeWatchdogSec=, sbd, watchdog(8)); only one program can use a watchdog: %w",
+		return nil, fmt.Errorf("%s: in use by another program (systemd with RuntimeWatchdogSec=, sbd, watchdog(8)); only one program can use a watchdog: %w",
 			o.Device, err)
 	case err != nil:
 		return nil, &os.PathError{Op: "open", Path: o.Device, Err: err}
@@ -57,11 +57,11 @@ func openHardware(o *Options) (device, error) {
 	}
 	if o.Log != nil {
 		if h.noWayOut {
-			o.Log.Warn("this watchdog cannot be disarmed (nowayout): the machine is reset when Haven exits, even cleanly, unless it is restarted in time",
+			o.Log.Warn("this watchdog cannot be disarmed (nowayout): the node is reset when Haven exits, even cleanly, unless it is restarted in time",
 				"watchdog", h.String())
 		}
 		if last, err := unix.IoctlGetInt(fd, unix.WDIOC_GETBOOTSTATUS); err == nil && last > 0 && last&unix.WDIOF_CARDRESET != 0 {
-			o.Log.Warn("the last reset of this machine was caused by the watchdog", "watchdog", h.String())
+			o.Log.Warn("the last reset of this node was caused by the watchdog", "watchdog", h.String())
 		}
 	}
 	return h, nil
@@ -71,9 +71,9 @@ func openHardware(o *Options) (device, error) {
 func unsupportedReason(options uint32, noWayOut bool) string {
 	switch {
 	case options&unix.WDIOF_ALARMONLY != 0:
-		return "its driver only raises an alarm and resets nothing"
+		return "its driver only raises an alarm and does not reset the node"
 	case options&unix.WDIOF_KEEPALIVEPING == 0:
-		return "its driver cannot be fed"
+		return "its driver does not support keepalive pings"
 	case options&unix.WDIOF_MAGICCLOSE == 0 && !noWayOut:
 		return "its driver has no magic close: it would stop counting when Haven is killed (load the driver with nowayout=1)"
 	}

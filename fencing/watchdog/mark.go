@@ -37,7 +37,7 @@ func (m *Mark) Write(path string) error {
 		err = atomicfile.Write(path, b, 0o600) // no fsync: a reboot invalidates the mark
 	}
 	if err != nil {
-		return fmt.Errorf("note that the watchdog is armed: %w", err)
+		return fmt.Errorf("record that the watchdog is armed: %w", err)
 	}
 	return nil
 }
@@ -62,7 +62,7 @@ func readMark(path, boot string) *Mark {
 // error.
 func removeMark(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("note that the watchdog is disarmed: %w", err)
+		return fmt.Errorf("record that the watchdog is disarmed: %w", err)
 	}
 	return nil
 }

@@ -34,12 +34,12 @@ func dialSocket(o *Options) (device, error) {
 	var dialer net.Dialer
 	c, err := dialer.DialContext(ctx, "unixpacket", o.Device)
 	if err != nil {
-		return nil, fmt.Errorf("reach the program behind the socket %s: %w", o.Device, err)
+		return nil, fmt.Errorf("connect to the watchdog socket %s: %w", o.Device, err)
 	}
 	s := &socket{conn: c.(*net.UnixConn), path: o.Device}
 	uid, err := s.peerUID()
 	if err == nil && uid != 0 && uid != uint32(os.Geteuid()) {
-		err = fmt.Errorf("user %d listens there; the watchdog program has to run as root", uid)
+		err = fmt.Errorf("user %d is listening on it; the watchdog program has to run as root", uid)
 	}
 	if err == nil {
 		err = s.setTimeout(o.Timeout)

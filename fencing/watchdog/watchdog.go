@@ -28,7 +28,7 @@ type device interface {
 }
 
 // errGone means that the device has vanished and will not reset the machine.
-var errGone = errors.New("the watchdog has gone")
+var errGone = errors.New("the watchdog has disappeared")
 
 // Options configures Open. Timeout may be zero, Inherited, Log and Lost nil.
 type Options struct {
@@ -79,7 +79,7 @@ func Open(o Options) (*Watchdog, error) {
 		o.Device = m.Device
 		o.Timeout = 0
 		if over := m.overdue(o.Now()); over > 0 && m.Timeout-over < minTimeout {
-			return nil, fmt.Errorf("open the watchdog %s: it was not fed for too long and is about to reset this machine", m.Device)
+			return nil, fmt.Errorf("open the watchdog %s: it was not fed for too long and is about to reset this node", m.Device)
 		}
 	}
 	for tries := 0; ; tries++ {
@@ -217,14 +217,14 @@ func (w *Watchdog) feedIfAllowed() bool {
 	if w.options.Now().Reached(until) {
 		if !w.expired {
 			w.expired = true
-			w.options.Log.Warn("the watchdog is not fed any more: it resets this machine unless feeding resumes",
+			w.options.Log.Warn("the watchdog is no longer being fed: it will reset this node unless feeding resumes",
 				"watchdog", w.device.String(), "timeout", w.timeout)
 		}
 		return true
 	}
 	if w.expired {
 		w.expired = false
-		w.options.Log.Info("the watchdog is fed", "watchdog", w.device.String(), "timeout", w.timeout)
+		w.options.Log.Info("the watchdog is being fed", "watchdog", w.device.String(), "timeout", w.timeout)
 	}
 	var err error
 	if w.shortened {
@@ -234,14 +234,14 @@ func (w *Watchdog) feedIfAllowed() bool {
 		err = w.device.feed()
 	}
 	if errors.Is(err, errGone) {
-		w.options.Log.Error("the watchdog has vanished: nothing resets this machine any more if Haven hangs", "watchdog", w.device.String(), "error", err)
+		w.options.Log.Error("the watchdog has disappeared: this node will not be reset if Haven hangs", "watchdog", w.device.String(), "error", err)
 		if w.options.Lost != nil {
 			w.options.Lost(err)
 		}
 		return false
 	}
 	if err != nil && !w.failed {
-		w.options.Log.Error("cannot feed the watchdog: it resets this machine unless feeding resumes",
+		w.options.Log.Error("cannot feed the watchdog: it will reset this node unless feeding resumes",
 			"watchdog", w.device.String(), "timeout", w.timeout, "error", err)
 	}
 	w.failed = err != nil

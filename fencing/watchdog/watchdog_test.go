@@ -231,7 +231,7 @@ func TestInherited(t *testing.T) {
 	}
 	now := func() clock.Instant { return clock.Instant{Boot: time.Hour, Raw: time.Hour} }
 	m := Mark{Device: "/dev/null", Timeout: w0, Until: now().Add(-59500 * time.Millisecond)}
-	if _, err := Open(Options{Inherited: &m, Now: now}); err == nil || !strings.Contains(err.Error(), "about to reset this machine") {
+	if _, err := Open(Options{Inherited: &m, Now: now}); err == nil || !strings.Contains(err.Error(), "about to reset this node") {
 		t.Errorf("opened half a second before the reset: %v", err)
 	}
 }
@@ -328,7 +328,7 @@ func TestUnfitDrivers(t *testing.T) {
 	}{
 		{good, false, ""}, {good, true, ""}, {good &^ unix.WDIOF_SETTIMEOUT, false, ""},
 		{good &^ unix.WDIOF_MAGICCLOSE, false, "no magic close"}, {good &^ unix.WDIOF_MAGICCLOSE, true, ""},
-		{good | unix.WDIOF_ALARMONLY, false, "only raises an alarm"}, {unix.WDIOF_MAGICCLOSE, false, "cannot be fed"},
+		{good | unix.WDIOF_ALARMONLY, false, "only raises an alarm"}, {unix.WDIOF_MAGICCLOSE, false, "does not support keepalive pings"},
 	} {
 		if got := unsupportedReason(c.options, c.noWayOut); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("options %#x, nowayout %t: %q, want %q", c.options, c.noWayOut, got, c.want)
@@ -339,7 +339,7 @@ func TestUnfitDrivers(t *testing.T) {
 func TestWrongPaths(t *testing.T) {
 	dir := t.TempDir()
 	for path, want := range map[string]string{
-		dir + "/none": "there is no " + dir + "/none: load the driver",
+		dir + "/none": dir + "/none does not exist: load this node's watchdog driver",
 		"/dev/null":   "/dev/null is not a watchdog",
 		dir:           "is neither a device nor a unix socket",
 	} {

@@ -28,7 +28,7 @@ var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,24}$`)
 func Choose(name, dir string) (Instance, error) {
 	switch {
 	case name != "" && dir != "":
-		return Instance{}, errors.New("--instance and --dir exclude each other")
+		return Instance{}, errors.New("--instance and --dir are mutually exclusive")
 	case name != "" && !validName.MatchString(name):
 		return Instance{}, fmt.Errorf("--instance %q: expected up to 25 letters, digits, dashes and underscores", name)
 	case name != "":

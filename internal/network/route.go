@@ -67,7 +67,7 @@ func (v *View) RouteTo(f Flow) (r Route, found bool, err error) {
 		return Route{}, false, nil
 	}
 	if err != nil {
-		return Route{}, false, fmt.Errorf("ask for the route to %s: %w", f.To, err)
+		return Route{}, false, fmt.Errorf("look up the route to %s: %w", f.To, err)
 	}
 	return r, r.To.IsValid(), nil
 }

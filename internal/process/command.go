@@ -58,10 +58,10 @@ func (o Output) Tail() string {
 func RunChecked(ctx context.Context, r Runner, c Command) (string, error) {
 	out, err := r.Run(ctx, c)
 	if err != nil {
-		return "", fmt.Errorf("%s has failed: %w", filepath.Base(c.Path), err)
+		return "", fmt.Errorf("%s failed: %w", filepath.Base(c.Path), err)
 	}
 	if out.Exit != 0 {
-		return "", fmt.Errorf("%s has failed with exit code %d: %s", filepath.Base(c.Path), out.Exit, out.Tail())
+		return "", fmt.Errorf("%s failed with exit code %d: %s", filepath.Base(c.Path), out.Exit, out.Tail())
 	}
 	return out.All, nil
 }

@@ -52,7 +52,7 @@ func WhyNotRunnableAs(path, user string) (where, reason string) {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return path, path + " is not on this node"
+		return path, path + " was not found on this node"
 	case err != nil:
 		return "", "" // unknown, for example without permission
 	case !info.Mode().IsRegular():
@@ -60,7 +60,7 @@ func WhyNotRunnableAs(path, user string) (where, reason string) {
 	case info.Mode().Perm()&0o111 == 0:
 		return path, fmt.Sprintf("%s is not executable: chmod +x %[1]s", path)
 	case onNoexecMount(path):
-		return path, path + " must not be executed: its file system is mounted with noexec"
+		return path, path + " cannot be executed: its file system is mounted with noexec"
 	}
 	if err := (Command{Path: path, User: user}).CheckSafe(); errors.Is(err, safefile.ErrUnsafe) {
 		return path, err.Error()
@@ -91,10 +91,10 @@ func checkInterpreter(path, line, user string) (where, reason string) {
 	}
 	// Perl and others tolerate a carriage return after an argument; shells do not.
 	if strings.HasSuffix(line, "\r") && (len(words) == 1 || strings.HasSuffix(words[0], "sh")) {
-		return path, fmt.Sprintf(`the lines of %s end with carriage returns, so that its interpreter is not found: sed -i 's/\r$//' %[1]s`, path)
+		return path, fmt.Sprintf("%s has DOS line endings, so its interpreter is not found; run sed -i 's/\\r$//' %[1]s", path)
 	}
 	if !isExecutable(filepath.Join("/", words[0])) {
-		return words[0], fmt.Sprintf("%s: its interpreter, named in its first line, is missing: %s", path, words[0])
+		return words[0], fmt.Sprintf("%s: the interpreter in its #! line is missing: %s", path, words[0])
 	}
 	if err := (Command{Path: words[0], User: user}).CheckSafe(); errors.Is(err, safefile.ErrUnsafe) {
 		return words[0], fmt.Sprintf("%s: its interpreter %v", path, err)
@@ -105,7 +105,7 @@ func checkInterpreter(path, line, user string) (where, reason string) {
 
 	i := slices.IndexFunc(words[1:], func(w string) bool { return !strings.HasPrefix(w, "-") && !strings.Contains(w, "=") })
 	if i >= 0 && !strings.Contains(words[i+1], "/") && Find(words[i+1]) == "" {
-		return words[i+1], fmt.Sprintf("%s: its interpreter, named in its first line, is missing: %s is not in %s",
+		return words[i+1], fmt.Sprintf("%s: the interpreter in its #! line is missing: %s is not in %s",
 			path, words[i+1], Path)
 	}
 	return "", ""
@@ -129,7 +129,7 @@ func checkELF(path string, f *os.File) (where, reason string) {
 		if emulators, _ := filepath.Glob("/proc/sys/fs/binfmt_misc/qemu-*"); len(emulators) > 0 {
 			return "", ""
 		}
-		return path, fmt.Sprintf("%s is a program for another kind of machine (%v, this node is %v): install the one for this node",
+		return path, fmt.Sprintf("%s is built for a different architecture (%v, this node is %v): install the build for this node",
 			path, program.Machine, self.Machine)
 	}
 
@@ -142,7 +142,7 @@ func checkELF(path string, f *os.File) (where, reason string) {
 			return "", ""
 		}
 		if loader := strings.TrimRight(string(name), "\x00"); !isExecutable(loader) {
-			return loader, fmt.Sprintf("%s needs %s, which is not on this node: install the C library that it was built for",
+			return loader, fmt.Sprintf("%s needs %s, which is not installed on this node: install the C library that it was built for",
 				path, loader)
 		}
 	}

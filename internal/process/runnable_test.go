@@ -29,11 +29,11 @@ func TestWhyNotRunnable(t *testing.T) {
 		{"through-env", "#!/usr/bin/env -S sh -e\n", 0o755, "", ""},
 		{"perl", "#!/usr/bin/perl -w\r\n", 0o755, "", ""},
 		{"not-executable", "#!/bin/sh\n", 0o644, "DIR/not-executable", "chmod +x DIR/not-executable"},
-		{"no-interpreter", "#!/bin/sh_that_is_not_there\n", 0o755, "/bin/sh_that_is_not_there", "named in its first line, is missing"},
+		{"no-interpreter", "#!/bin/sh_that_is_not_there\n", 0o755, "/bin/sh_that_is_not_there", "in its #! line is missing"},
 		{"no-interpreter-in-path", "#!/usr/bin/env nosuchpython -u\n", 0o755, "nosuchpython", "nosuchpython is not in /usr/local/sbin:"},
 		{"carriage-returns", "#!/bin/sh\r\nexit 0\r\n", 0o755, "DIR/carriage-returns", "sed -i"},
 		{"carriage-returns-behind-an-argument", "#!/bin/sh -e\r\n", 0o755, "DIR/carriage-returns-behind-an-argument", "sed -i"},
-		{"another-machine", string(foreign), 0o755, "DIR/another-machine", "another kind of machine (EM_S390"},
+		{"another-machine", string(foreign), 0o755, "DIR/another-machine", "a different architecture (EM_S390"},
 	} {
 		path := filepath.Join(dir, c.name)
 		if err := os.WriteFile(path, []byte(c.text), c.mode); err != nil {
@@ -45,7 +45,7 @@ func TestWhyNotRunnable(t *testing.T) {
 			t.Errorf("%s: got %q, %q", c.name, where, why)
 		}
 	}
-	for path, want := range map[string]string{dir: "not a regular file", filepath.Join(dir, "nowhere"): "is not on this node"} {
+	for path, want := range map[string]string{dir: "not a regular file", filepath.Join(dir, "nowhere"): "was not found on this node"} {
 		if where, why := WhyNotRunnable(path); where != path || !strings.Contains(why, want) {
 			t.Errorf("%s: got %q, %q", path, where, why)
 		}

@@ -56,11 +56,11 @@ func exposureOf(path string, st *unix.Stat_t) exposure {
 	_, groups := trustedIDs()
 	switch {
 	case !ownedByRoot(st):
-		return exposure{fmt.Sprintf("%s belongs to user %d", path, st.Uid), "chown root " + path}
+		return exposure{fmt.Sprintf("%s is owned by user %d", path, st.Uid), "chown root " + path}
 	case st.Mode&0o002 != 0:
-		return exposure{"every user can write to " + path, "chmod o-w " + path}
+		return exposure{path + " is world-writable", "chmod o-w " + path}
 	case st.Mode&0o020 != 0 && (!slices.Contains(groups, st.Gid) || hasACL(path)):
-		return exposure{"a group can write to " + path, "chmod g-w " + path}
+		return exposure{path + " is group-writable", "chmod g-w " + path}
 	}
 	return exposure{}
 }
@@ -155,7 +155,7 @@ func CheckProtected(path string) error {
 		r.exposure = exposureOf(r.safe, &st)
 	}
 	if r.who != "" {
-		return fmt.Errorf("%s is %w, since %s: move it to a directory of root's, or: %s", path, ErrUnsafe, r.who, r.fix)
+		return fmt.Errorf("%s is %w, since %s: move it to a directory owned by root, or run: %s", path, ErrUnsafe, r.who, r.fix)
 	}
 	return nil
 }

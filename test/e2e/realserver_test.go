@@ -239,7 +239,7 @@ func TestRealserverSetup(t *testing.T) {
 		t.Errorf("after --remove the address is %q, arp_ignore %s", got, c.arpIgnore("n1"))
 	}
 	c.must(c.Lab.Node("n2").AddAddress(0, netip.PrefixFrom(vip, 24)))
-	if out, err := setup("n2"); err == nil || !strings.Contains(out+err.Error(), "this machine answers for it") {
+	if out, err := setup("n2"); err == nil || !strings.Contains(out+err.Error(), "this host answers ARP for it") {
 		t.Errorf("on a director: %v\n%s", err, out)
 	}
 }

@@ -260,7 +260,7 @@ func (l *scenario) rejoin() (repaired bool) {
 			err = n.Rewind(ctx, l.primary.Peer, aside, func(string, uint64, uint64) {})
 			if err == nil {
 				if kept, _ := os.ReadDir(aside); len(kept) == 0 {
-					return errors.New("nothing was kept aside")
+					return errors.New("nothing was moved aside")
 				}
 				n.EnsureRunning(true)
 			}

@@ -30,7 +30,7 @@ func (s *server) Boot(ctx context.Context, superseded bool) error {
 
 	if logs := o.crashedLogs(); superseded && o.maria && len(logs) > 0 {
 		if err := s.startTruncating(ctx, o, logs, flags); err != nil {
-			s.Log.Warn("the server could not drop the commits that were not acknowledged; it may need a new copy", "why", err)
+			s.Log.Warn("the server failed to discard unacknowledged commits; it may need a new copy of the data", "why", err)
 		}
 	}
 	if err := s.start(ctx, o, o.login, flags...); err != nil {

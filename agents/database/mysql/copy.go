@@ -35,7 +35,7 @@ func (s *server) Copy(ctx context.Context, primary database.Peer, progress datab
 		return err
 	}
 
-	progress("making a new data directory", 0, 0)
+	progress("creating a new data directory", 0, 0)
 	as, err := s.initialize(ctx, o)
 	if err != nil {
 		return err
@@ -67,8 +67,9 @@ func (s *server) measureTables(ctx context.Context, from source) (uint64, error)
 		return 0, err
 	}
 	if len(nonTransactional) > 0 {
-		return 0, fmt.Errorf("tables without transactions cannot be copied while they are in use, and do not survive a crash: "+
-			"run ALTER TABLE … ENGINE = InnoDB on the primary for %s", strings.Join(nonTransactional, ", "))
+		return 0, fmt.Errorf("non-transactional tables cannot be copied while they are in use, "+
+			"and do not survive a crash: run ALTER TABLE … ENGINE = InnoDB on the "+
+			"primary for %s", strings.Join(nonTransactional, ", "))
 	}
 	row, err := c.row(ctx, "select sum(data_length + index_length) size"+tables)
 	size, _ := strconv.ParseUint(row["size"], 10, 64)

@@ -19,7 +19,7 @@ const (
 	drainTimeout   = 2 * time.Second
 )
 
-var errCommitsWait = errors.New("commits wait for a replica that does not answer")
+var errCommitsWait = errors.New("commits are waiting for an unresponsive replica")
 
 // Demote implements database.Server. It avoids a restart, which takes longer than a whole move may.
 // It leaves semi-synchronous replication on, so the commits of privileged accounts are not acknowledged either.
@@ -79,7 +79,7 @@ func (s *server) quiesce(ctx context.Context, st status) error {
 	}
 	killed, err := s.stopWrites(ctx)
 	if killed && err == nil {
-		return fmt.Errorf("%w: it was killed to end its writes", database.ErrStarting)
+		return fmt.Errorf("%w: the server was killed to stop its writes", database.ErrStarting)
 	}
 	return err
 }

@@ -85,7 +85,7 @@ func (s *server) detach(ctx context.Context, c *session) (uint64, error) {
 		return 0, err
 	}
 	if h.applied() < h.received() && !st.isApplying() {
-		return 0, fmt.Errorf("%w: it has received transactions, and has stopped applying them; see SHOW SLAVE STATUS",
+		return 0, fmt.Errorf("%w: it has stopped applying the transactions that it received; see SHOW SLAVE STATUS",
 			database.ErrIncomplete)
 	}
 	if !isHavenAccount(st.slave["master_user"]) { // it has acknowledged nothing that the cluster counts on
@@ -97,7 +97,7 @@ func (s *server) detach(ctx context.Context, c *session) (uint64, error) {
 	case !ok || h.received() < m.MaxAcknowledged:
 		return 0, fmt.Errorf("%w: it has not caught up with its primary since it was restarted", database.ErrIncomplete)
 	case h.executed.countFrom(h.self) > m.OwnTransactions:
-		return 0, fmt.Errorf("%w: a privileged account has written to it, so its position says nothing",
+		return 0, fmt.Errorf("%w: a privileged account has written to it, so its replication position is unreliable",
 			database.ErrIncomplete)
 	}
 	return h.received(), nil

@@ -92,7 +92,7 @@ func (s *server) queryPrimary(ctx context.Context, primary database.Peer, port u
 	from = source{Peer: primary, address: endpoint(primary, 0, port), account: sharedAccount}
 	c, err := s.connectRemote(ctx, from.address)
 	if err != nil {
-		return from, fmt.Errorf("cannot ask the primary on %s: %w", primary.Node, err)
+		return from, fmt.Errorf("cannot query the primary on %s: %w", primary.Node, err)
 	}
 	defer c.close()
 
@@ -226,7 +226,7 @@ func (s *server) ensureCompatible(ctx context.Context, c *session, st status, h 
 	case st.checkBinlog() != nil:
 		return st.checkBinlog()
 	case st.vars["server_id"] == from.serverID:
-		return fmt.Errorf("the server has the same server_id as that on %s; give it another one, and restart it", from.Node)
+		return fmt.Errorf("the server has the same server_id as the one on %s; change its server_id and restart it", from.Node)
 	}
 
 	// MySQL lists a commit only when its wait is over, so the primary's own transactions are left out here. The primary
@@ -235,7 +235,7 @@ func (s *server) ensureCompatible(ctx context.Context, c *session, st status, h 
 	local := h.executed.latestPerDomain().union(h.retrieved)
 	errant := local.notIn(from.transactions.executed).without(fromPrimary)
 	if len(errant) > 0 {
-		return fmt.Errorf("%w: it has transactions that the primary has not, among %s", database.ErrNeedsCopy, errant)
+		return fmt.Errorf("%w: it has errant transactions that are not on the primary, among %s", database.ErrNeedsCopy, errant)
 	}
 	if err := st.permanentError("sql"); err != nil || identity != "" {
 		return err
@@ -288,7 +288,7 @@ func (c *session) adjustServerID(ctx context.Context, h transactions, from sourc
 			return c.exec(ctx, "set global server_id = ?", id)
 		}
 	}
-	return fmt.Errorf("%w: no server_id is left with which it could fetch its own transactions", database.ErrNeedsCopy)
+	return fmt.Errorf("%w: no unused server_id is available for fetching its own transactions", database.ErrNeedsCopy)
 }
 
 // changeMaster makes the server replicate from the primary, from what it has applied.
@@ -338,7 +338,7 @@ func (c *session) awaitStream(ctx context.Context, startPosition uint64, from so
 		return done, errors.Join(err, st.permanentError("io"), st.permanentError("sql"))
 	})
 	if err == nil && !last.isStreaming() {
-		return fmt.Errorf("replication from %s has not begun: %s%s",
+		return fmt.Errorf("replication from %s has not started: %s%s",
 			from.Node, last.slave["last_io_error"], last.slave["last_sql_error"])
 	}
 	return err
@@ -346,5 +346,5 @@ func (c *session) awaitStream(ctx context.Context, startPosition uint64, from so
 
 // Rewind implements database.Server. It always fails: Boot has already truncated whatever can be undone.
 func (s *server) Rewind(context.Context, database.Peer, string, database.Progress) error {
-	return fmt.Errorf("%w (%w): committed transactions cannot be taken back", database.ErrNeedsCopy, database.ErrUnchanged)
+	return fmt.Errorf("%w (%w): committed transactions cannot be undone", database.ErrNeedsCopy, database.ErrUnchanged)
 }

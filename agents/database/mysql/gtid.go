@@ -26,7 +26,7 @@ func parseGTIDSet(texts ...string) (gtidSet, error) {
 	for _, word := range strings.FieldsFunc(strings.Join(texts, ","), isSeparator) {
 		spans, err := parseGTIDRanges(word)
 		if err != nil {
-			return nil, fmt.Errorf("the server has a GTID of an unknown form: %q", word)
+			return nil, fmt.Errorf("the server has a GTID in an unknown format: %q", word)
 		}
 		h = append(h, spans...)
 	}

@@ -38,7 +38,7 @@ func (s *server) runEvents(ctx context.Context, c *session, st status) error {
 		where status not in ('ENABLED', 'DISABLED')`)
 	if len(disabled) > 0 {
 		// A replica does not know which of them were enabled on the primary.
-		s.Log.Warn("these events came by replication and do not run here; enable them with ALTER EVENT", "events", disabled)
+		s.Log.Warn("these replicated events are disabled on this node; enable them with ALTER EVENT", "events", disabled)
 	}
 	return c.run(ctx, "set global event_scheduler = on")
 }
@@ -114,7 +114,7 @@ func (s *server) resetReplication(ctx context.Context, c *session) error {
 		return err
 	}
 	if !applied {
-		return errors.New("the server cannot apply all that it has received; SHOW SLAVE STATUS says why, and RESET SLAVE ALL gives the rest up")
+		return errors.New("the server cannot apply all transactions that it received; SHOW SLAVE STATUS shows why, and RESET SLAVE ALL discards the rest")
 	}
 	return c.run(ctx, "stop slave", "reset slave all")
 }
@@ -133,7 +133,7 @@ func (s *server) enableSemiSync(ctx context.Context, c *session, st status) erro
 	}
 	if semi["rpl_semi_sync_master_status"] != "ON" {
 		if st.on("rpl_semi_sync_master_enabled") {
-			s.Log.Warn("the server had stopped waiting for its replicas by itself; its commits wait again")
+			s.Log.Warn("the server had fallen back to asynchronous replication; semi-synchronous replication is enabled again")
 		}
 		settings = append(settings,
 			"set global rpl_semi_sync_master_enabled = 0",
@@ -148,7 +148,7 @@ func (s *server) enableSemiSync(ctx context.Context, c *session, st status) erro
 
 	semi, err = c.semiSyncStatus(ctx)
 	if err == nil && semi["rpl_semi_sync_master_status"] != "ON" {
-		return errors.New("the server does not switch semi-synchronous replication on; see its log")
+		return errors.New("the server failed to enable semi-synchronous replication; see its log")
 	}
 	return err
 }
@@ -186,7 +186,7 @@ func (s *server) Replicas(ctx context.Context) (position uint64, replicas []data
 	if waitingCommits(semi) > 0 && position > 0 && len(answers) > 0 {
 		awaited, err = s.acknowledge(ctx, semi, answers)
 		if err != nil {
-			s.Log.Debug("the commits that a replica has received could not be released", "why", err)
+			s.Log.Debug("cannot release the commits that a replica has received", "why", err)
 		}
 	}
 

@@ -99,7 +99,7 @@ func (st status) checkBinlog() error {
 	if st.on("log_bin") && st.on("log_slave_updates") {
 		return nil
 	}
-	return errors.New("the server runs without log_bin or log_slave_updates; haven database prepare sets them")
+	return errors.New("the server runs without log_bin or log_slave_updates; run haven database prepare to set them")
 }
 
 // identityTable holds a random identifier of the database. The servers have nothing that distinguishes one database

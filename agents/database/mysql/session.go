@@ -117,7 +117,7 @@ func (s *server) connectAs(ctx context.Context, o *options, as login) (*session,
 		}
 	}
 	if isAccessDenied(err) {
-		return nil, fmt.Errorf("%w; let root log in by the socket, or put its password into the section [client] of %s",
+		return nil, fmt.Errorf("%w; allow root to log in through the socket, or put its password in the [client] section of %s",
 			err, loginFile)
 	}
 	if err != nil {
@@ -172,10 +172,10 @@ func (c *session) exec(ctx context.Context, statement string, args ...any) error
 	statement = c.translate(statement)
 	_, err := c.conn.ExecContext(ctx, statement, args...)
 	if len(args) > 0 && hasErrorNumber(err, errSyntax) {
-		return fmt.Errorf("the server does not understand a statement: %s", statement)
+		return fmt.Errorf("the server does not support a statement: %s", statement)
 	}
 	if err != nil {
-		return fmt.Errorf("a statement has failed: %s: %w", statement, err)
+		return fmt.Errorf("statement failed: %s: %w", statement, err)
 	}
 	return nil
 }
@@ -194,7 +194,7 @@ func (c *session) rows(ctx context.Context, query string, args ...any) (all []ma
 	query = c.translate(query)
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("a query has failed: %.40s: %w", query, err)
+			err = fmt.Errorf("query failed: %.40s: %w", query, err)
 		}
 	}()
 	rows, err := c.conn.QueryContext(ctx, query, args...)

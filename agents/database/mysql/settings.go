@@ -64,7 +64,7 @@ func (s *server) Settings(ctx context.Context) (problems []database.Setting, err
 		problems = append(problems, database.Setting{Reason: r.reason, File: o.lastFile, Line: r.line, Restart: !r.atBoot})
 	}
 	if len(problems) > 0 && !o.inSection[o.lastFile] {
-		section := database.Setting{Reason: "the settings need a section", File: o.lastFile, Line: "[mysqld]"}
+		section := database.Setting{Reason: "the settings need a section header", File: o.lastFile, Line: "[mysqld]"}
 		problems = slices.Insert(problems, 0, section)
 	}
 
@@ -74,12 +74,12 @@ func (s *server) Settings(ctx context.Context) (problems []database.Setting, err
 	}
 	for _, filter := range filters {
 		if o.get(filter) != "" {
-			reason := filter + " keeps writes from the replicas, so a failover loses them; remove it"
+			reason := filter + " excludes writes from replication, so a failover loses them; remove it"
 			problems = append(problems, database.Setting{Reason: reason})
 		}
 	}
 	if users := s.privilegedAccounts(ctx, o); len(users) > 0 {
-		reason := fmt.Sprintf("%s can write to a replica from other machines, after which it needs a new copy; "+
+		reason := fmt.Sprintf("%s can write to a replica from remote hosts, after which it needs a new copy of the data; "+
 			"revoke READ_ONLY ADMIN", strings.Join(users, ", "))
 		problems = append(problems, database.Setting{Reason: reason})
 	}
@@ -91,13 +91,13 @@ func (s *server) commonRules(o *options) []rule {
 	if i := slices.IndexFunc(s.Peers, func(p database.Peer) bool { return p.Node == s.Node }); i >= 0 {
 		me = s.Peers[i]
 	}
-	const lost = "a power cut can lose commits, or leave the binary log and the tables different"
+	const lost = "a power failure can lose commits, or leave the binary log inconsistent with the tables"
 	logs := o.get("log_bin") != valueOff && (o.get("log_bin") != "" || !o.maria)
 	return []rule{
 		{
 			satisfied: o.get("server_id") != "",
 			line:      fmt.Sprint("server_id = ", me.Number),
-			reason:    "each server needs a server_id of its own",
+			reason:    "each server needs a unique server_id",
 		},
 		{
 			satisfied: o.listensOn(me.Addresses),
@@ -112,17 +112,17 @@ func (s *server) commonRules(o *options) []rule {
 		{
 			satisfied: logs,
 			line:      "log_bin = mysql-bin",
-			reason:    "without a binary log the server can have no replica",
+			reason:    "replication requires a binary log",
 		},
 		{
 			satisfied: o.hasValue("log_slave_updates", "OFF", "ON", "ON"),
 			line:      "log_slave_updates = ON",
-			reason:    "a promoted replica could not serve the others",
+			reason:    "a promoted replica could not replicate to the others",
 		},
 		{
 			satisfied: o.hasValue("binlog_format", "MIXED", "ROW", "ROW"),
 			line:      "binlog_format = ROW",
-			reason:    "a statement can have another result on a replica",
+			reason:    "a statement can have a different result on a replica",
 		},
 		{
 			satisfied: o.hasValue("sync_binlog", "0", "1", "1"),
@@ -143,20 +143,20 @@ func (o *options) bootRules() []rule {
 		{
 			satisfied: o.on("read_only"),
 			line:      "read_only = ON",
-			reason:    "a server that starts by itself would take writes",
+			reason:    "a server started outside the cluster's control would accept writes",
 			atBoot:    true,
 		},
 		{
 			satisfied: o.on("skip_slave_start"),
 			line:      "skip_slave_start = ON",
-			reason:    "a server that starts by itself would follow a former primary",
+			reason:    "a server started outside the cluster's control would replicate from a former primary",
 			atBoot:    true,
 		},
 		// MySQL's default is made explicit, or the next line would hide it from wantsEvents.
 		{
 			satisfied: o.maria || o.get("event_scheduler") != "",
 			line:      "event_scheduler = ON",
-			reason:    "the primary is to run events, as by default",
+			reason:    "the primary should run events, which is the default",
 			atBoot:    true,
 		},
 		{
@@ -174,7 +174,7 @@ func (o *options) mariaDBRules() []rule {
 		{
 			satisfied: o.on("gtid_strict_mode"),
 			line:      "gtid_strict_mode = ON",
-			reason:    "a replica with other data would go on replicating",
+			reason:    "a replica with diverged data would continue replicating",
 		},
 		{
 			satisfied: !o.on("rpl_semi_sync_slave_enabled"),
@@ -193,7 +193,7 @@ func (o *options) mariaDBRules() []rule {
 
 func (o *options) mySQLRules() []rule {
 	const gtids = "positions cannot be compared without GTIDs"
-	const semi = "commits cannot wait for a replica without the plugins"
+	const semi = "semi-synchronous replication requires these plugins"
 	plugins := strings.Join(slices.Concat(o.values["plugin_load"], o.values["plugin_load_add"]), ";")
 	return []rule{
 		{
@@ -209,7 +209,7 @@ func (o *options) mySQLRules() []rule {
 		{
 			satisfied: o.on("super_read_only"),
 			line:      "super_read_only = ON",
-			reason:    "privileged accounts could write to a server that starts by itself",
+			reason:    "privileged accounts could write to a server started outside the cluster's control",
 			atBoot:    true,
 		},
 		{

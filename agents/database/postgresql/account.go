@@ -40,7 +40,7 @@ func (s *server) ensureAccount(ctx context.Context, c *session) error {
 		grant connect, temporary on database postgres to %[2]s; grant execute on function %[4]s to %[2]s`,
 		verb, account, quoteLiteral(secret), rewindFunctions)
 	if _, err := c.rows(ctx, statements); err != nil {
-		return fmt.Errorf("cannot make the account for the replicas: %w", err)
+		return fmt.Errorf("cannot create the replication account: %w", err)
 	}
 	return nil
 }

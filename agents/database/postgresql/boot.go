@@ -17,7 +17,7 @@ import (
 
 // errNoHotStandby means that a standby has replayed its WAL and still refuses connections. It is waiting for
 // WAL that shows which transactions are open, because one of them had very many subtransactions.
-var errNoHotStandby = errors.New("PostgreSQL has recovered, but takes no connections as a standby")
+var errNoHotStandby = errors.New("PostgreSQL has recovered, but is not accepting connections as a standby")
 
 // Boot implements database.Server. It drops no writes: only a rewind does.
 func (s *server) Boot(ctx context.Context, superseded bool) error {
@@ -46,7 +46,7 @@ func (s *server) Boot(ctx context.Context, superseded bool) error {
 	// Some servers can start as a primary, but not as a standby: see errNoHotStandby and limits. A clean shutdown fixes
 	// that. It extends the WAL, so it is not for a replica, whose position would then claim writes that it does not
 	// have.
-	s.Log.Info("starting PostgreSQL once more", "reason", err)
+	s.Log.Info("starting PostgreSQL again", "reason", err)
 	if err := s.stop(ctx, l, nil); err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (s *server) start(ctx context.Context, l *layout, crashedPrimary bool) erro
 	var startReturned bool
 	var startErr error
 	lastReplaying := time.Now()
-	err := await(ctx, "PostgreSQL to take connections", func() (bool, error) {
+	err := await(ctx, "PostgreSQL to accept connections", func() (bool, error) {
 		select {
 		case startErr = <-started:
 			startReturned = true
@@ -100,7 +100,7 @@ func (s *server) start(ctx context.Context, l *layout, crashedPrimary bool) erro
 		if pid, err := s.Service.PID(ctx); pid != 0 && startErr == nil {
 			return false, err
 		}
-		err = fmt.Errorf("PostgreSQL does not start: see its log, and journalctl -u %s", s.Unit)
+		err = fmt.Errorf("PostgreSQL failed to start: see its log, and journalctl -u %s", s.Unit)
 		return false, errors.Join(err, startErr)
 	})
 	if err != nil && ctx.Err() != nil {
@@ -160,7 +160,7 @@ func (s *server) raiseLimits(ctx context.Context, l *layout) error {
 	if lines == "" {
 		return nil
 	}
-	s.Log.Warn("PostgreSQL starts with the higher limits of its primary; give all nodes the same", "settings", lines)
+	s.Log.Warn("starting PostgreSQL with its primary's higher limits; configure the same limits on all nodes", "settings", lines)
 	text, err := l.owner.read(l.autoFile())
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err

@@ -101,7 +101,7 @@ func (s *server) checkHBA(l *layout) (problems []database.Setting, err error) {
 			reason := "pg_hba.conf does not let " + who + " log in"
 			problems = append(problems, database.Setting{Reason: reason, File: file, Line: line})
 		} else {
-			reason := fmt.Sprintf("line %d of pg_hba.conf does not let %s log in; put this before it: %s",
+			reason := fmt.Sprintf("line %d of pg_hba.conf does not let %s log in; insert this line before it: %s",
 				refusal, who, line)
 			problems = append(problems, database.Setting{Reason: reason, File: file})
 		}

@@ -55,7 +55,7 @@ func (s *server) locate() (*layout, error) {
 		l.data = at("var/lib/pgsql", m[1], "data")
 		l.binDir = at("usr/pgsql-"+m[1], "bin")
 	} else if exists(at("etc/postgresql")) {
-		return nil, fmt.Errorf("the unit %s is no server on this system: %s", s.Unit, unitNameHint)
+		return nil, fmt.Errorf("the unit %s is not a PostgreSQL server on this node: %s", s.Unit, unitNameHint)
 	} else {
 		l.data = at("var/lib/pgsql/data")
 		l.binDir = at("usr/bin")

@@ -23,7 +23,7 @@ const (
 	statusStopping = "stopping"
 )
 
-var errStopped = errors.New("PostgreSQL does not run")
+var errStopped = errors.New("PostgreSQL is not running")
 
 func (l *layout) postmaster() (postmaster, error) {
 	text, err := database.ReadFile(l.dataPath("postmaster.pid"))

@@ -85,7 +85,7 @@ func (s *server) detach(ctx context.Context, c *session, replayedEnough func(sta
 		return st, err
 	}
 
-	ok, err := awaitFor(ctx, stepTimeout, "the replication to end", func() (_ bool, err error) {
+	ok, err := awaitFor(ctx, stepTimeout, "replication to stop", func() (_ bool, err error) {
 		st, err = c.standbyStatus(ctx)
 		if err != nil {
 			return true, err
@@ -162,12 +162,12 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 	if err := s.applyRole(ctx, c, want); err != nil {
 		return err
 	}
-	ok, err := awaitFor(ctx, stepTimeout, "the replication to begin", func() (bool, error) {
+	ok, err := awaitFor(ctx, stepTimeout, "replication to start", func() (bool, error) {
 		st, err := c.standbyStatus(ctx)
 		return st.streaming, err
 	})
 	if !ok && err == nil {
-		return fmt.Errorf("PostgreSQL does not receive from %s yet: its log says why", primary.Node)
+		return fmt.Errorf("PostgreSQL is not streaming from %s yet; see its log", primary.Node)
 	}
 	return err
 }
@@ -185,7 +185,7 @@ func (s *server) checkCanFollow(ctx context.Context, l *layout, primary database
 	}
 	shared, fork, err := up.findFork(ctx, l, own, end)
 	if err == nil && (fork < end || shared < len(own)) {
-		return fmt.Errorf("%w: its WAL ends at %s on timeline %d, and that of %s is the same only up to %s",
+		return fmt.Errorf("%w: its WAL ends at %s on timeline %d, but matches the WAL of %s only up to %s",
 			database.ErrDiverged, lsn(end), own.newest(), primary.Node, lsn(fork))
 	}
 	return err

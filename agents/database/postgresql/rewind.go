@@ -32,7 +32,7 @@ func (s *server) Rewind(ctx context.Context, primary database.Peer, aside string
 
 	err = s.rewind(ctx, l, up, primary, aside, progress)
 	if err != nil && !errors.Is(err, database.ErrNeedsCopy) {
-		return fmt.Errorf("%w: the rewind has failed: %w", database.ErrNeedsCopy, err)
+		return fmt.Errorf("%w: the rewind failed: %w", database.ErrNeedsCopy, err)
 	}
 	return err
 }
@@ -44,7 +44,7 @@ func (s *server) prepareRewind(ctx context.Context, primary database.Peer) (*lay
 		return nil, nil, err
 	}
 	if _, err := l.postmaster(); !errors.Is(err, errStopped) {
-		return nil, nil, errors.New("PostgreSQL still runs")
+		return nil, nil, errors.New("PostgreSQL is still running")
 	}
 	hints, checksums, err := s.rewindSupport(ctx, l)
 	if err != nil {
@@ -74,7 +74,7 @@ func (s *server) prepareRewind(ctx context.Context, primary database.Peer) (*lay
 func (s *server) rewind(
 	ctx context.Context, l *layout, up *upstream, primary database.Peer, aside string, progress database.Progress,
 ) error {
-	progress("saving the WAL that "+primary.Node+" has not", 0, 0)
+	progress("saving the WAL that is not on "+primary.Node, 0, 0)
 	own, err := s.forkTimeline(ctx, l, up.history.newest())
 	if err != nil {
 		return err
@@ -84,7 +84,7 @@ func (s *server) rewind(
 		return err
 	}
 	if err := s.saveWAL(l, own[shared-1:], fork, up.segmentSize, aside); err != nil {
-		return fmt.Errorf("cannot keep its WAL aside: %w", err)
+		return fmt.Errorf("cannot save its WAL: %w", err)
 	}
 
 	// pg_rewind relies on the history files alone. If they hide the fork, let the local timeline begin a little later:
@@ -130,7 +130,7 @@ func (s *server) forkTimeline(ctx context.Context, l *layout, avoid uint32) (h h
 			return nil, err
 		}
 		if len(h) > 0 && c.Timeline == h.newest() {
-			return nil, errors.New("PostgreSQL has made no new timeline")
+			return nil, errors.New("PostgreSQL did not create a new timeline")
 		}
 		h, err = l.history(c.Timeline)
 		if err != nil {
@@ -140,13 +140,13 @@ func (s *server) forkTimeline(ctx context.Context, l *layout, avoid uint32) (h h
 	return h, nil
 }
 
-const readme = `The server on %[1]s had written this WAL when another node became the primary, which has nothing of it from %[2]s on.
+const readme = `The server on %[1]s wrote this WAL before another node became primary. The new primary has none of it from %[2]s on.
 Haven has rewound the server. With synchronous replication no client was told that these transactions had succeeded,
-unless a takeover was forced. To list the records (look for COMMIT), run this here:
+unless a promotion was forced. To list the records (look for COMMIT), run this here:
 
 %[3]s
 A record names its table as TABLESPACE/DATABASE/FILE: "select pg_filenode_relation(0, FILE)" gives the name.
-To get rows back, restore a base backup from before %[2]s on another machine, and let it replay its archive and then these files.
+To recover rows, restore a base backup from before %[2]s on another host, and let it replay its archive and then these files.
 Haven never removes this directory. Remove it when you no longer need it.
 `
 
@@ -262,12 +262,12 @@ var firstSegment = database.LazyRegexp(`\b[0-9A-F]{24}\b`)
 func (s *server) catchUp(ctx context.Context, l *layout, primary database.Peer) error {
 	label, err := database.ReadFile(l.dataPath("backup_label"))
 	if err != nil {
-		return fmt.Errorf("pg_rewind has done nothing: %w", err)
+		return fmt.Errorf("pg_rewind made no changes: %w", err)
 	}
 	name := firstSegment().FindString(string(label))
 	onAnyTimeline := "????????" + name[min(len(name), 8):]
 	if found, _ := filepath.Glob(l.dataPath("pg_wal", onAnyTimeline)); len(found) == 0 {
-		return fmt.Errorf("%s no longer has the WAL segment %s; a greater wal_keep_size keeps it longer",
+		return fmt.Errorf("%s no longer has the WAL segment %s; increase wal_keep_size to retain WAL longer",
 			primary.Node, name)
 	}
 	if err := s.saveRole(l, s.replicaRole(l, primary, agentAppName)); err != nil { // under this name it releases no commit

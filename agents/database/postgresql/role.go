@@ -184,7 +184,7 @@ func (s *server) applyRole(ctx context.Context, c *session, r role) error {
 	if err := p.Signal(syscall.SIGHUP); err != nil {
 		return err
 	}
-	what := "PostgreSQL to load " + c.configPath(roleFile) + " (its log says if another file has an error)"
+	what := "PostgreSQL to load " + c.configPath(roleFile) + " (its log shows whether another file has an error)"
 	return await(ctx, what, func() (bool, error) {
 		if current, _, err := c.role(ctx); current != r || err != nil {
 			return false, err

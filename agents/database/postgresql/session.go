@@ -103,7 +103,7 @@ func (l *layout) connect(ctx context.Context) (*session, error) {
 func clientConfig(conninfo string) (*pgconn.Config, error) {
 	c, err := pgconn.ParseConfig("user=" + account + " dbname=postgres password=none target_session_attrs=any " + conninfo)
 	if err != nil {
-		return nil, fmt.Errorf("the environment of the daemon (PG…) is not usable: %w", err)
+		return nil, fmt.Errorf("the daemon's PG… environment variables are invalid: %w", err)
 	}
 	c.RuntimeParams = map[string]string{"application_name": agentAppName, "default_transaction_read_only": "off"}
 	return c, nil
@@ -157,7 +157,7 @@ func (c *session) close() {
 func (c *session) rows(ctx context.Context, sql string) ([]row, error) {
 	results, err := c.conn.Exec(ctx, sql).ReadAll()
 	if err != nil {
-		return nil, fmt.Errorf("a statement has failed in PostgreSQL: %w", err)
+		return nil, fmt.Errorf("PostgreSQL statement failed: %w", err)
 	}
 	var rows []row
 	for _, values := range results[len(results)-1].Rows {
@@ -177,7 +177,7 @@ func (c *session) row(ctx context.Context, sql string) (row, error) {
 		return nil, err
 	}
 	if len(rows) != 1 {
-		return nil, fmt.Errorf("PostgreSQL has answered with %d rows instead of one", len(rows))
+		return nil, fmt.Errorf("PostgreSQL returned %d rows instead of one", len(rows))
 	}
 	return rows[0], nil
 }

@@ -69,12 +69,12 @@ func (s *server) rules(set settings, checksums bool) []settingRule {
 		{
 			broken: set.isOneOf("wal_level", "minimal"),
 			name:   "wal_level", value: "replica", restart: true,
-			reason: "the server can neither have a replica nor be one",
+			reason: "the server can neither have replicas nor be a replica",
 		},
 		{
 			broken: err == nil && senders < len(s.Peers)+3,
 			name:   "max_wal_senders", value: "10", restart: true,
-			reason: "too few connections are left for replicas and a copy",
+			reason: "too few connections are available for replicas and a base backup",
 		},
 		{
 			broken: !set.on("wal_log_hints") && !checksums,
@@ -84,22 +84,22 @@ func (s *server) rules(set settings, checksums bool) []settingRule {
 		{
 			broken: set.off("full_page_writes"),
 			name:   "full_page_writes", value: "on",
-			reason: "a former primary cannot be rewound, and a power cut can damage pages",
+			reason: "a former primary cannot be rewound, and a power failure can damage pages",
 		},
 		{
 			broken: parseMegabytes(set["wal_keep_size"].value) == 0,
 			name:   "wal_keep_size", value: "1GB",
-			reason: "a replica needs a new copy after a short absence",
+			reason: "a replica needs a new copy after a short outage",
 		},
 		{
 			broken: set.off("fsync"),
 			name:   "fsync", value: "on",
-			reason: "a power cut can destroy the data",
+			reason: "a power failure can destroy the data",
 		},
 		{
 			broken: s.Replication != config.Asynchronous && weakCommits,
 			name:   "synchronous_commit", value: "on",
-			reason: "commits do not wait until a replica has them on its disk",
+			reason: "commits do not wait until a replica has flushed them to disk",
 		},
 	}
 }
@@ -138,7 +138,7 @@ func (l *layout) checkStartConf() []database.Setting {
 		}
 	}
 	return []database.Setting{{
-		Reason:  "start.conf does not leave the start of the server to Haven",
+		Reason:  "start.conf lets the server start outside Haven's control",
 		File:    l.configPath("start.conf"),
 		Line:    "manual",
 		Replace: true,

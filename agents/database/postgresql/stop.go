@@ -30,7 +30,7 @@ func (s *server) Demote(ctx context.Context, drain []string) error {
 		return err
 	}
 	if err := l.writeStandbySignal(); err != nil { // a full disk must not keep the server from stopping
-		s.Log.Warn("PostgreSQL will take writes if it is started by hand", "error", err)
+		s.Log.Warn("PostgreSQL will accept writes if it is started manually", "error", err)
 	}
 	return s.stop(ctx, l, l.walSenders(ctx, drain))
 }
@@ -102,7 +102,7 @@ func (s *server) stop(ctx context.Context, l *layout, senders []process.ID) erro
 			return err
 		}
 		if err := l.awaitShutdown(ctx, p, senders); err != nil {
-			s.Log.Info("ending PostgreSQL at once", "reason", err)
+			s.Log.Info("shutting PostgreSQL down immediately", "reason", err)
 		}
 		if err := p.Signal(syscall.SIGQUIT); err != nil {
 			return err
@@ -145,7 +145,7 @@ func (l *layout) awaitShutdown(ctx context.Context, p postmaster, senders []proc
 			return err
 		}
 		if !ok {
-			return fmt.Errorf("its shutdown has waited %s for %s", step.limit.Round(time.Millisecond), step.what)
+			return fmt.Errorf("shutdown timed out after %s waiting for %s", step.limit.Round(time.Millisecond), step.what)
 		}
 	}
 	return nil

@@ -46,7 +46,7 @@ func (up *upstream) identify(ctx context.Context, l *layout) error {
 		return err
 	}
 	if !promoted {
-		return fmt.Errorf("the server on %s is not promoted yet", up.node)
+		return fmt.Errorf("the server on %s has not been promoted yet", up.node)
 	}
 
 	own, err := l.readControl()
@@ -58,7 +58,7 @@ func (up *upstream) identify(ctx context.Context, l *layout) error {
 		return err
 	}
 	if r.number(0) != own.Identity {
-		return fmt.Errorf("%w: its system identifier is %d, and that on %s %s",
+		return fmt.Errorf("%w: its system identifier is %d, but that of %s is %s",
 			database.ErrForeign, own.Identity, up.node, r[0])
 	}
 
@@ -138,7 +138,7 @@ func (up *upstream) walMatchesBefore(ctx context.Context, l *layout, h history, 
 
 	theirs, err := up.readWAL(ctx, id, from, max(position-from, 1))
 	if hasCode(err, undefinedFile) {
-		return false, fmt.Errorf("%w: %s no longer has the WAL from %s on; a greater wal_keep_size keeps it longer",
+		return false, fmt.Errorf("%w: %s no longer has the WAL from %s on; increase wal_keep_size to retain WAL longer",
 			database.ErrNeedsCopy, up.node, lsn(from))
 	}
 	if err != nil || from == position {

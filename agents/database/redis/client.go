@@ -64,11 +64,11 @@ func (c *client) call(words ...string) (string, error) {
 	case strings.Contains(string(refused), "max number of clients"):
 		return "", database.ErrBusy
 	case refused.Code() == "LOADING":
-		return "", fmt.Errorf("%w: it loads its data", database.ErrStarting)
+		return "", fmt.Errorf("%w: it is loading its data", database.ErrStarting)
 	case refused.Code() == "NOAUTH":
-		return "", fmt.Errorf("the server needs a password that is not in its file; name it in the parameter password_file: %w", err)
+		return "", fmt.Errorf("the server requires a password that is not in its configuration file; set the parameter password_file: %w", err)
 	}
-	return "", fmt.Errorf("the command %s has failed: %w", words[0], err)
+	return "", fmt.Errorf("the command %s failed: %w", words[0], err)
 }
 
 // do sends commands until one fails.

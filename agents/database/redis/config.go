@@ -43,7 +43,7 @@ func (s *server) confPath() string {
 func (s *server) readConf() (*conf, error) {
 	c := &conf{path: s.confPath()}
 	if err := c.read(c.path, 0); err != nil {
-		return nil, fmt.Errorf("the server's configuration cannot be read; if it is elsewhere, name it in the parameter config: %w", err)
+		return nil, fmt.Errorf("cannot read the server's configuration; if it is elsewhere, set the parameter config: %w", err)
 	}
 	return c, nil
 }
@@ -166,7 +166,7 @@ func (s *server) locate() (*conf, string, error) {
 	}
 	dir := c.get("dir")
 	if !filepath.IsAbs(dir) {
-		return nil, "", fmt.Errorf("%s does not name the data directory by its full path (dir)", c.path)
+		return nil, "", fmt.Errorf("%s does not give the data directory (dir) as an absolute path", c.path)
 	}
 	// The server's user can write the file, and must not make root move other people's files by that.
 	if user := ownerUID(c.path); user > 0 && ownerUID(dir) >= 0 && ownerUID(dir) != user {
@@ -217,20 +217,20 @@ func (s *server) Settings(context.Context) ([]database.Setting, error) {
 	}
 
 	add(c.get("replica-read-only") == "no",
-		"a replica takes writes, which it then loses", c.ifDurable("replica-read-only yes"))
+		"a replica accepts writes, which are later lost", c.ifDurable("replica-read-only yes"))
 	add(!c.durable(),
-		"the server keeps nothing on disk, so a restart without a replica loses all data; set save, as in save 300 1", "")
+		"the server has persistence disabled, so a restart without a replica loses all data; set save, as in save 300 1", "")
 	add(c.get("cluster-enabled") == "yes", "cluster-enabled is set, and a Redis Cluster fails over by itself", "")
 	add(c.port() == "0", "port is 0, and Haven does not replicate over TLS", "")
 	usesDefaultDir := slices.Contains([]string{"/var/lib/redis", "/var/lib/valkey"}, filepath.Clean(c.get("dir")))
 	add(strings.Contains(s.Unit, "@") && usesDefaultDir,
-		"dir is shared with other instances, whose data a new copy would move aside too; give it a directory of its own", "")
+		"dir is shared with other instances, whose data a new copy would move aside too; use a separate directory", "")
 
 	requiredCommands := []string{"acl", "bgsave", "client", "config", "info", "replicaof"}
 	for _, d := range c.lines {
 		required := slices.Contains(requiredCommands, strings.ToLower(d.args[0]))
 		add(d.name == "rename-command" && required,
-			"rename-command takes away "+d.args[0]+", which Haven needs; limit the clients with an ACL instead", "")
+			"rename-command disables "+d.args[0]+", which Haven needs; restrict clients with an ACL instead", "")
 	}
 	return problems, nil
 }
@@ -238,7 +238,7 @@ func (s *server) Settings(context.Context) ([]database.Setting, error) {
 // checkStartsDetached checks that the server starts as a detached replica. The line is in a file of its own, because
 // CONFIG REWRITE on a primary takes it out of the main file.
 func (c *conf) checkStartsDetached() (problems []database.Setting) {
-	const reason = "a server that starts by itself takes writes, and may give its replicas old or empty data"
+	const reason = "a server started outside the cluster's control accepts writes, and may replicate old or empty data"
 	target := strings.Join(replicaOf(noPrimary)[1:], " ")
 	included := slices.ContainsFunc(c.lines, func(d directive) bool { return d.name == "replicaof" && d.included })
 	if c.get("replicaof") == target && included {
@@ -264,9 +264,8 @@ func (s *server) checkReachable(c *conf) []database.Setting {
 	switch {
 	case !c.hasPassword() && (!listens || c.get("protected-mode") != "no"):
 		return []database.Setting{{
-			Reason: "the server has no password, so Haven does not open it to the other nodes; " +
-				"write requirepass PASSWORD, the same on all nodes " +
-				"(or, if everybody on the network may use it, protected-mode no and " + open + ")",
+			Reason: "the server has no password, so Haven does not open it to the other nodes; set requirepass PASSWORD, " +
+				"the same on all nodes (or, if everybody on the network may use it, protected-mode no and " + open + ")",
 			File: c.path,
 		}}
 	case !listens:

@@ -48,7 +48,7 @@ func (s *server) Promote(ctx context.Context, waitFor []string, contested bool) 
 	return s.withClient(ctx, func(c *client, i info) error {
 		if contested && !i.isPrimary() {
 			if err := process.Pause(ctx, selfFenceDelay); err != nil {
-				return fmt.Errorf("the former primary may take writes for %s: %w", selfFenceDelay, err)
+				return fmt.Errorf("the former primary may still accept writes for %s: %w", selfFenceDelay, err)
 			}
 		}
 		if err := s.configurePrimary(c, i, waitFor); err != nil {

@@ -45,7 +45,7 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 		other, err := s.remoteInfo(ctx, at)
 		switch {
 		case err != nil: // not wrapped: it is not this server that is busy or starting
-			return fmt.Errorf("the primary at %s cannot be asked: %s", at, err.Error())
+			return fmt.Errorf("cannot query the primary at %s: %s", at, err.Error())
 		case !other.isPrimary():
 			return fmt.Errorf("the server at %s is not the primary yet", at)
 		}
@@ -89,7 +89,7 @@ func saveSnapshot(ctx context.Context, c *client) error {
 			return err
 		case i["rdb_bgsave_in_progress"] == "1":
 		case begun && i["rdb_last_bgsave_status"] != "ok":
-			return errors.New("the server has data that the primary has not, and cannot save it: see its log")
+			return errors.New("the server has data that is not on the primary, and failed to save it: see its log")
 		case i["rdb_changes_since_last_save"] == "0" && i["rdb_saves"] != "0" && i["rdb_last_bgsave_status"] == "ok":
 			return nil
 		default:
@@ -99,7 +99,7 @@ func saveSnapshot(ctx context.Context, c *client) error {
 			begun = true
 		}
 		if process.Pause(ctx, 20*time.Millisecond) != nil {
-			return fmt.Errorf("%w: it saves data that the primary has not", database.ErrStarting)
+			return fmt.Errorf("%w: it is saving data that is not on the primary", database.ErrStarting)
 		}
 	}
 }

@@ -25,8 +25,8 @@ var Dialect = database.Dialect{
 	Asynchronous: true,
 	Params: []agents.Param{
 		{Name: "config", Doc: "the server's configuration file, if it is not the distribution's"},
-		{Name: "login", Doc: "the user as whom Haven logs in on its own node, if not the default one"},
-		{Name: "password_file", Doc: "a file with that user's password, if it is not the one of requirepass"},
+		{Name: "login", Doc: "the user that Haven logs in as locally, if not the default user"},
+		{Name: "password_file", Doc: "a file with that user's password, if it differs from requirepass"},
 	},
 	Open: func(i database.Instance) database.Server { return &server{i} },
 }
@@ -125,7 +125,7 @@ func (s *server) Detach(ctx context.Context, wasPrimary bool) (p replication.Pos
 		if s.hasBeenPrimary(i) || wasLinked {
 			offset = max(offset, 1) // ahead of a server that has started empty
 		} else if !wasPrimary {
-			return fmt.Errorf("%w: it has not met its primary since its start", database.ErrIncomplete)
+			return fmt.Errorf("%w: it has not synchronized with its primary since it started", database.ErrIncomplete)
 		}
 		p = replication.Position{Known: true, Offset: offset, Unit: replication.Bytes}
 		return nil

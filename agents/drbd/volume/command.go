@@ -70,11 +70,11 @@ func (c *Command) Run(ctx context.Context, goal Goal) (Result, error) {
 			resized := slices.ContainsFunc(s.taken, func(t Step) bool { return t.Action == resize })
 			return Result{Copies: s.copies, Changed: len(s.taken) > 0, Resized: resized}, nil
 		case s.isRepetition(d.step):
-			err = w.wait(ctx, d.step.Node+": waiting for the effect of "+descriptions[d.step.Action], c.Progress)
+			err = w.wait(ctx, d.step.Node+": waiting for the result of "+descriptions[d.step.Action], c.Progress)
 		default:
 			err = c.take(ctx, s, d.step)
 			if errors.Is(err, errChanged) {
-				err = w.wait(ctx, "the state has changed meanwhile: checking again", c.Progress)
+				err = w.wait(ctx, "the state has changed; checking again", c.Progress)
 			} else {
 				w = waiter{}
 			}
@@ -201,8 +201,9 @@ func (w *waiter) wait(ctx context.Context, text string, progress func(string)) e
 		w.changed = time.Now()
 	}
 	if time.Since(w.changed) > stallTimeout {
-		return fmt.Errorf("no progress for %v (%s): see journalctl -k on both nodes, and check that they reach "+
-			"each other at the addresses and TCP port in /etc/drbd.d; then repeat the command", stallTimeout, text)
+		return fmt.Errorf("no progress for %v (%s): see journalctl -k on both nodes, "+
+			"and check that they can reach each other at the addresses and TCP port in /etc/drbd.d; "+
+			"then repeat the command", stallTimeout, text)
 	}
 	if w.changed.After(w.printed) && time.Since(w.printed) >= progressInterval {
 		progress(text)

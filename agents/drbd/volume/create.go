@@ -117,8 +117,8 @@ func (g Create) complete(s *situation) (decision, error) {
 		hasCopy := c.isAttached() || c.Disk.Metadata == usedMetadata || isPrepared
 		isBroken := !first.Formatting && (c.Device.State == drbd.Diskless || c.Device.StandAlone)
 		if !c.isDefined() || !hasCopy || isBroken {
-			return decision{}, fmt.Errorf("%s already exists, but does not replicate on %s: "+
-				"see haven drbd status there, and haven drbd resync --help", s.resource, c.Node)
+			return decision{}, fmt.Errorf("%s already exists, but is not replicating on %s: see haven drbd status there, "+
+				"and haven drbd resync --help", s.resource, c.Node)
 		}
 	}
 	for _, c := range s.copies {

@@ -28,7 +28,7 @@ func superblockOffset(diskSize int64) int64 { return diskSize/blockSize*blockSiz
 func openDisk(path string, flag int) (*os.File, error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, errors.New("there is no such device")
+		return nil, errors.New("no such device")
 	}
 	if err != nil {
 		return nil, err

@@ -54,7 +54,7 @@ func (g Create) resourceFiles(s *situation) (files [2]string, err error) {
 	a, b := s.copies[0], s.copies[1]
 	switch {
 	case a.Host.Name == b.Host.Name:
-		return files, fmt.Errorf("%s and %s have the same host name, %s: DRBD tells them apart by uname -n",
+		return files, fmt.Errorf("%s and %s have the same host name, %s: DRBD identifies hosts by uname -n",
 			a.Node, b.Node, a.Host.Name)
 	case a.isDefined():
 		return filesWithDisk(a, b)
@@ -112,7 +112,7 @@ func hostSection(cluster *config.Cluster, c *Copy, port int) (string, error) {
 	node, _ := cluster.Node(c.Node)
 	endpoints := node.Endpoints(port)
 	if len(endpoints) == 0 || node.NAT {
-		return "", fmt.Errorf("[nodes] has no address of %s itself, on which DRBD could listen", c.Node)
+		return "", fmt.Errorf("[nodes] has no local address of %s on which DRBD could listen", c.Node)
 	}
 	address := netip.AddrPortFrom(endpoints[0].Addr().Unmap(), uint16(port))
 	family := "ipv4"
@@ -160,12 +160,12 @@ func filesWithDisk(source, target *Copy) (files [2]string, err error) {
 func checkFits(source, target *Copy) error {
 	layout, ok := layoutOf(source.File.Text, target.Host.Name)
 	if !ok {
-		return fmt.Errorf("cannot copy %s from %s to %s: it must have only this resource, with a section \"on %s\"",
+		return fmt.Errorf("cannot copy %s from %s to %s: it must define only this resource, with a section \"on %s\"",
 			source.File.Path, source.Node, target.Node, target.Host.Name)
 	}
 	isPortUsed := slices.Contains(target.Host.UsedPorts, int(layout.Address.Port()))
 	if isPortUsed || overlaps(layout.Minors, target.Host.UsedMinors) {
-		return fmt.Errorf("the minor or the port in %s of %s is in use on %s", source.File.Path, source.Node, target.Node)
+		return fmt.Errorf("the minor number or the port in %s of %s is in use on %s", source.File.Path, source.Node, target.Node)
 	}
 	return checkVersions(source, target)
 }

@@ -80,7 +80,7 @@ var descriptions = map[Action]string{
 }
 
 func (c *Copy) busyText() string {
-	return fmt.Sprintf("%s: an earlier step is still %s (%v)", c.Node, descriptions[c.Busy], c.BusyFor.Round(time.Second))
+	return fmt.Sprintf("%s: an earlier step is still in progress, %s (%v)", c.Node, descriptions[c.Busy], c.BusyFor.Round(time.Second))
 }
 
 func do(c *Copy, action Action) decision { return doWith(c, action, "") }

@@ -128,8 +128,8 @@ func TestResyncDecides(t *testing.T) {
 		{"other path", after(newDisk, func(_, n2 *Copy) { n2.Disk.Path = "/dev/b" }), "", `disk "/dev/b"`},
 		{"other path, still attached", func(_, n2 *Copy) { n2.Disk.Path = "/dev/b" }, "", "drbdadm detach r0"},
 		{"outdated source", after(newDisk, func(n1, _ *Copy) { n1.Device.State = drbd.Outdated }), "", "OLDER"},
-		{"diskless source", func(n1, _ *Copy) { n1.Device.State = drbd.Diskless }, both, "no complete copy"},
-		{"inconsistent source", func(n1, _ *Copy) { n1.Device.State = drbd.Inconsistent }, both, "no complete copy"},
+		{"diskless source", func(n1, _ *Copy) { n1.Device.State = drbd.Diskless }, both, "no complete replica"},
+		{"inconsistent source", func(n1, _ *Copy) { n1.Device.State = drbd.Inconsistent }, both, "no complete replica"},
 		{"detached", func(_, n2 *Copy) { n2.Device.State = drbd.Diskless }, "", "do n2 up"},
 		{"foreign disk", after(unrelatedData, func(_, n2 *Copy) { n2.Device = Device{} }), "", "confirm n2"},
 		{"new machine", newMachine, "", "do n2 write-file"},
@@ -148,9 +148,9 @@ func TestResyncDecides(t *testing.T) {
 	goal := resyncOf("n2")
 	goal.Newest = "n2"
 	testDecisions(t, goal, servingPair, []decisionTest{
-		{"newest, blank", newDisk, "", "only up-to-date copy"},
-		{"newest, down", func(_, n2 *Copy) { n2.Device = Device{} }, "", "only up-to-date copy"},
-		{"newest, split brain", splitBrain, "", "only up-to-date copy"},
+		{"newest, blank", newDisk, "", "only up-to-date data"},
+		{"newest, down", func(_, n2 *Copy) { n2.Device = Device{} }, "", "only up-to-date data"},
+		{"newest, split brain", splitBrain, "", "only up-to-date data"},
 		{"newest, confirmed", newDisk, both, "do n2 create-metadata"},
 	})
 }
@@ -167,7 +167,7 @@ func TestGrowDecides(t *testing.T) {
 			enlarge(n1, n2)
 			n2.Device.State = drbd.Inconsistent
 		}, "", "wait"},
-		{"disconnected", splitBrain, "", "only while it replicates"},
+		{"disconnected", splitBrain, "", "only while it is replicating"},
 		{"no Primary", func(n1, _ *Copy) { n1.Device.Primary = false }, "", "start its group"},
 	})
 }

@@ -34,7 +34,7 @@ func (Grow) decide(s *situation) (decision, error) {
 		return do(primary, growFilesystem), nil
 	}
 	if larger.Disk.Size >= smaller.Disk.Size+minGrowth && !s.hasTaken(primary, resize) {
-		return decision{}, fmt.Errorf("%s already fills %s on %s (%s): enlarge that disk too; the one on %s has %s",
+		return decision{}, fmt.Errorf("%s already fills %s on %s (%s): enlarge that disk too; the disk on %s is %s",
 			s.resource, smaller.Disk.Path, smaller.Node, phrase.Size(smaller.Disk.Size),
 			larger.Node, phrase.Size(larger.Disk.Size))
 	}
@@ -45,7 +45,7 @@ func (Grow) decide(s *situation) (decision, error) {
 func checkGrow(s *situation) (primary *Copy, err error) {
 	for _, c := range s.copies {
 		if !c.isAttached() || !c.Device.Connected {
-			return nil, fmt.Errorf("%s grows only while it replicates, which it does not on %s: see haven drbd status there",
+			return nil, fmt.Errorf("%s can grow only while it is replicating, and it is not on %s: see haven drbd status on that node",
 				s.resource, c.Node)
 		}
 		if c.File.Disk == "" {
@@ -59,7 +59,7 @@ func checkGrow(s *situation) (primary *Copy, err error) {
 		}
 	}
 	if primary == nil {
-		return nil, fmt.Errorf("%s grows only online, and no node is Primary: start its group", s.resource)
+		return nil, fmt.Errorf("%s can grow only online, and no node is Primary: start its group", s.resource)
 	}
 	return primary, nil
 }

@@ -82,7 +82,7 @@ func (m *system) observeHost(ctx context.Context) (h Host, err error) {
 
 	h.Haven = process.Find("haven")
 	if h.Haven == "" {
-		return h, fmt.Errorf("DRBD's handler needs the command haven: install it in one of %s", process.Path)
+		return h, fmt.Errorf("DRBD's fence-peer handler needs the haven executable: install it in one of %s", process.Path)
 	}
 	for _, name := range slices.Sorted(maps.Keys(mkfs)) {
 		if process.Find("mkfs."+name) != "" {

@@ -63,7 +63,7 @@ func (m *system) perform(ctx context.Context, resource string, c *Copy, step Ste
 			return m.run(ctx, command[0], command[1:]...)
 		}
 	}
-	return fmt.Errorf("this node cannot take the step %q", step.Action)
+	return fmt.Errorf("this node cannot perform the step %q", step.Action)
 }
 
 // runDisconnected disconnects the resource, and then runs drbdadm on it.
@@ -125,7 +125,7 @@ func (m *system) writeFile(ctx context.Context, resource string, c *Copy, text s
 
 func (m *system) createMetadata(ctx context.Context, resource string, c *Copy) error {
 	if c.Disk.Unusable != "" || c.content() != "" || !c.ownsDisk() {
-		return fmt.Errorf("%s is not a blank disk of %s", c.Disk.Path, resource)
+		return fmt.Errorf("%s is not a blank disk for %s", c.Disk.Path, resource)
 	}
 	if err := removeSynced(m.formatMarker(resource)); err != nil { // it is about an earlier disk
 		return err

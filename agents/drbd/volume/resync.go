@@ -25,8 +25,8 @@ func (g Resync) decide(s *situation) (decision, error) {
 		return do(source, bringUp), nil // only the kernel can tell the state of its data
 	}
 	if !source.Device.isComplete() {
-		return decision{}, fmt.Errorf("%s has no complete copy of %s to resync from (it is %s): "+
-			"%s may have the only up-to-date copy",
+		return decision{}, fmt.Errorf("%s has no complete replica of %s to resync from (it is %s): "+
+			"%s may have the only up-to-date data",
 			source.Node, s.resource, cmp.Or(source.Device.State, "down"), target.Node)
 	}
 
@@ -81,11 +81,11 @@ func needsOverwrite(s *situation, source, target *Copy) bool {
 // overwrite decides how to replace the data on an attached disk.
 func (g Resync) overwrite(s *situation, source, target *Copy) (decision, error) {
 	if target.Device.Primary {
-		return decision{}, fmt.Errorf("%s is Primary of %s, so its copy is in use and is not overwritten. "+
-			"To keep its data: haven drbd resync %[2]s %[3]s. To discard it, first stop its group",
+		return decision{}, fmt.Errorf("%s is Primary for %s, so its data is in use and will not be overwritten. "+
+			"To keep its data, run: haven drbd resync %[2]s %[3]s. To discard it, first stop its group",
 			target.Node, s.resource, source.Node)
 	}
-	reason := fmt.Sprintf("has a copy of %s: whatever differs from that of %s would be lost", s.resource, source.Node)
+	reason := fmt.Sprintf("holds a replica of %s: any data that differs from %s would be lost", s.resource, source.Node)
 	if question := s.unconfirmed(target, cmp.Or(g.staleSource(source), reason)); question != nil {
 		return decision{confirm: question}, nil
 	}
@@ -105,7 +105,7 @@ func (g Resync) staleSource(source *Copy) string {
 	if g.Newest != g.Target && source.Device.State != drbd.Outdated {
 		return ""
 	}
-	return "is known as the only up-to-date copy: it would get the OLDER data of " + source.Node
+	return "is recorded as having the only up-to-date data: it would be overwritten with the OLDER data of " + source.Node
 }
 
 // attach decides for a target that is down or diskless.

@@ -22,7 +22,7 @@ const (
 )
 
 // errChanged means that a step was not taken, because the node is no longer as the command has seen it.
-var errChanged = errors.New("the node has changed since it was observed")
+var errChanged = errors.New("the node's state has changed since it was checked")
 
 // Request asks a node for its Copy or, if it has a Step, to take that.
 type Request struct {
@@ -117,7 +117,7 @@ func (s *Server) Serve(ctx context.Context, r Request) (Reply, error) {
 	select {
 	case j = <-s.latest:
 	case <-ctx.Done():
-		return Reply{}, fmt.Errorf("an earlier request hangs, perhaps on a disk: %w", context.Cause(ctx))
+		return Reply{}, fmt.Errorf("an earlier request is hung, perhaps on a disk: %w", context.Cause(ctx))
 	}
 	if r.Step.Action == "" {
 		defer func() { s.latest <- j }()

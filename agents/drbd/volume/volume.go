@@ -165,13 +165,13 @@ var (
 func CheckNames(resource, disk string) error {
 	isReserved := resource == "all" || strings.HasPrefix(resource, "minor-") // by drbdadm
 	if !validName.MatchString(resource) || isReserved {
-		return fmt.Errorf("%q cannot name a DRBD resource: use a name such as r0", resource)
+		return fmt.Errorf("%q is not a valid DRBD resource name: use a name such as r0", resource)
 	}
 	if disk == "" {
 		return nil
 	}
 	if !validDisk.MatchString(disk) || filepath.Clean(disk) != disk || strings.HasPrefix(disk, "/dev/drbd") {
-		return fmt.Errorf("%q cannot be a backing device: use a path such as /dev/vg0/r0", disk)
+		return fmt.Errorf("%q is not a valid backing device: use a path such as /dev/vg0/r0", disk)
 	}
 	return nil
 }

@@ -18,12 +18,12 @@ import (
 func databaseCopyCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "copy [GROUP]",
-		Short:   "Make this node's database server a replica, with a new copy of the primary's data",
+		Short:   "Rebuild this node's database server as a replica of the primary",
 		Example: "  haven database copy",
 		Long: `Prepares this node's server, stops it, moves its data aside, and copies the primary's. Nothing is
-deleted. It is refused on the node that has the primary.
+deleted. The command is refused on the primary.
 
-The copy goes on if this command or havend ends, and begins again after a reboot. Run the command
+The copy continues if this command or havend exits, and restarts after a reboot. Run the command
 again to see its progress.`,
 		Args:              cli.RangeArgs(0, 1, "which group?"),
 		ValidArgsFunction: env.CompleteGroups(false),
@@ -37,7 +37,7 @@ again to see its progress.`,
 			}
 			if !db.inForce {
 				return cli.Errorf(api.CodeError,
-					"group %s is not in force, or havend does not run: haven configure apply", db.group.Name)
+					"group %s is not in the active configuration, or havend is not running; run haven configure apply", db.group.Name)
 			}
 
 			answer, err := client.Database(ctx, db.group.Name, control.DatabaseProgress)
@@ -68,13 +68,13 @@ func beginCopy(ctx context.Context, env *cli.Env, client *control.Client, db loc
 		primary := runningPrimary(report.Status, db.group.Name)
 		if primary == db.agent.Node {
 			return cli.Errorf(api.CodeUnsafe,
-				"%s has the primary, whose data the others copy: run this on another node", primary)
+				"%s is the primary, from which the others copy their data: run this on another node", primary)
 		}
 		if primary != "" {
 			break
 		}
 		if process.Pause(waiting, copyPollInterval) != nil {
-			return cli.Errorf(api.CodeUnsafe, "group %s has no running primary to copy from: haven status %[1]s",
+			return cli.Errorf(api.CodeUnsafe, "group %s has no running primary to copy from; see haven status %[1]s",
 				db.group.Name)
 		}
 	}
@@ -125,18 +125,18 @@ func followCopy(ctx context.Context, env *cli.Env, client *control.Client, group
 		case err != nil:
 			return err
 		case answer.Failure != "":
-			return cli.Errorf(api.CodeError, "the copy has failed: %s", answer.Failure)
+			return cli.Errorf(api.CodeError, "the copy failed: %s", answer.Failure)
 		case s.Role == replication.RoleReplica && s.Trouble == "" && isReplicaConnected(ctx, client, group, s.Node):
 			for _, path := range s.KeptAside {
-				env.Printf("kept aside: %s; remove it when you no longer need it\n", path)
+				env.Printf("moved aside: %s; remove it when you no longer need it\n", path)
 			}
-			env.Printf("%s is a replica of %s now\n", s.Node, group)
+			env.Printf("%s is now a replica of %s\n", s.Node, group)
 			return nil
 		case s.Role == replication.RoleCopying, s.Role == replication.RoleRewind, s.Role == replication.RoleStarting,
 			s.Role == replication.RoleReplica && s.Trouble == "": // Redis gets its data only now
 			lastActive = time.Now()
 		case s.Remedy != "" || time.Since(lastActive) > primaryTimeout:
-			return cli.Errorf(api.CodeError, "the data is copied, but the server is no replica yet: %s",
+			return cli.Errorf(api.CodeError, "the data was copied, but the server is not a replica yet: %s",
 				cmp.Or(s.Trouble, "see haven status "+group))
 		}
 		if s.Progress != "" && s.Progress != shown {
@@ -144,5 +144,5 @@ func followCopy(ctx context.Context, env *cli.Env, client *control.Client, group
 			env.Printf("%s\n", shown)
 		}
 	}
-	return cli.Errorf(api.CodeError, "interrupted: the copy goes on; haven database copy %s shows it again", group)
+	return cli.Errorf(api.CodeError, "interrupted: the copy continues in the background; run haven database copy %s to see its progress", group)
 }

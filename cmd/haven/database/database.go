@@ -59,7 +59,7 @@ func localDatabase(ctx context.Context, env *cli.Env, client *control.Client, ar
 	if !db.inForce {
 		r, err := (&configure.Source{File: env.Instance.Config(), Node: node}).Read()
 		if err != nil {
-			return db, cli.Errorf(api.CodeError, "no such database is in force, and %s cannot be used: %v",
+			return db, cli.Errorf(api.CodeError, "no such database is in the active configuration, and %s cannot be used: %v",
 				env.Instance.Config(), err)
 		}
 		db.cluster = &r.Loaded.Cluster
@@ -68,8 +68,8 @@ func localDatabase(ctx context.Context, env *cli.Env, client *control.Client, ar
 
 	switch groups := databaseGroups(db.cluster, node, args); len(groups) {
 	case 0:
-		return db, control.NotFound("this node has no database group %s: "+
-			`first add one: haven configure group db "%s primary::UNIT ADDRESS/BITS"`,
+		return db, control.NotFound(`this node has no database group %s; add one first: `+
+			`haven configure group db "%s primary::UNIT ADDRESS/BITS"`,
 			strings.Join(append(args, "yet"), " "), db.cluster.Nodes[0].Name)
 	case 1:
 		db.group = groups[0]

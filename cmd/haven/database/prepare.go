@@ -16,13 +16,13 @@ import (
 func databasePrepareCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "prepare [GROUP]",
-		Short:   "Make this node's database server fit for a failover",
+		Short:   "Configure this node's database server for failover",
 		Example: "  haven database prepare",
-		Long: `Writes the settings that haven configure verify names, keeps the server from starting at boot,
-and restarts it if a setting needs that. The group may be in force, or only in this node's file so far.
-Run it on the node that has the data. On the others haven database copy includes it.
+		Long: `Writes the settings that haven configure verify reports, disables the server's start at boot, and
+restarts it if a setting requires that. The group may be active, or so far only in this node's file.
+Run it on the node that has the data. On the other nodes, haven database copy includes this step.
 
-Exit codes: 0 the server is fit, 1 a person must mend a setting.`,
+Exit codes: 0 the server is ready, 1 a setting must be fixed manually.`,
 		Args:              cli.RangeArgs(0, 1, "which group?"),
 		ValidArgsFunction: env.CompleteGroups(false),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -74,7 +74,7 @@ func prepareServer(ctx context.Context, env *cli.Env, db localServer) (database.
 		env.Printf("%s no longer starts at boot: Haven starts it\n", p.Unit)
 	}
 	for _, s := range p.Manual {
-		env.Printf("left to you: %s\n", s)
+		env.Printf("fix manually: %s\n", s)
 	}
 	return p, nil
 }

@@ -14,12 +14,12 @@ import (
 func databaseStatusCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status [GROUP]",
-		Short: "Show roles, lag, what a failover would lose, and who could take over",
-		Long: `Shows each replicated database: what the loss of its primary would cost now, the role and
-the lag of each server, which of them could take over and why not, and data that is kept aside.
-The word status may be left out.
+		Short: "Show database roles, replication lag and failover readiness",
+		Long: `Shows for each replicated database what data a failover would lose now, the role and lag of
+each server, which servers can take over (or why not), and data that was moved aside.
+The word status is optional.
 
-Exit codes: 0 no database has a problem, 1 one has, 105 there is no such database.`,
+Exit codes: 0 all databases are healthy, 1 there is a problem, 105 no such database.`,
 		Example:           "  haven database\n  haven database status db",
 		Args:              cli.RangeArgs(0, 1, "which group?"),
 		ValidArgsFunction: env.CompleteGroup,
@@ -74,7 +74,7 @@ func printDatabase(env *cli.Env, d health.Database, h health.Verdict) {
 	env.PrintTable(rows...)
 	for _, x := range d.Servers {
 		for _, path := range x.KeptAside {
-			env.Printf("kept aside on %s: %s (from before it became a replica; remove it when you no longer need it)\n",
+			env.Printf("moved aside on %s: %s (from before it became a replica; remove it when you no longer need it)\n",
 				x.Node, path)
 		}
 	}

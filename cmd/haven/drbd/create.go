@@ -25,11 +25,11 @@ func createCommand(env *cli.Env) *cobra.Command {
 		Example: `  haven drbd create r0 /dev/vg0/r0 --fs ext4
   haven drbd create r1 n1:/dev/vg0/r1 n3:/dev/vg1/r1 --fs xfs`,
 		Long: `Run it on one node. It checks both nodes, then writes /etc/drbd.d/RESOURCE.res, creates the
-metadata and makes the file system, without an initial sync. Name the nodes if their
+metadata and the file system, without an initial sync. Name the nodes if their
 devices differ, or if the cluster has more than two.
 
-A disk with a signature is overwritten only after a confirmation, and one in use never.
-After an interruption, repeat the command. It leaves a finished volume as it is.`,
+A disk with a signature is overwritten only after confirmation; a disk in use is never overwritten.
+After an interruption, repeat the command. A finished volume is left unchanged.`,
 		Args:              cli.RangeArgs(2, 3, "which resource, on which device?"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -59,7 +59,7 @@ func (s *session) create(ctx context.Context, devices []string, filesystem strin
 	}
 	first := result.Copies[0]
 	if !result.Changed {
-		s.printf("It existed already (file system: %s); nothing has been changed.\n",
+		s.printf("The volume already exists (file system: %s); nothing was changed.\n",
 			cmp.Or(strings.Join(first.Disk.Signatures, ", "), volume.NoFilesystem))
 	}
 	if err := configure.OfferWatchdog(ctx, s.env, s.client, watchdog); err != nil {
@@ -100,9 +100,9 @@ func (s *session) printNextCommand(nodes []string, c *volume.Copy) {
 	if slices.Contains(c.Disk.Signatures, "ext4") || slices.Contains(c.Disk.Signatures, "xfs") {
 		line += " Filesystem::" + c.DevicePath() + "::/srv/" + name
 	}
-	s.printf("Next, put it into a group, with your service and a virtual IP at the end of the line:\n  %s %q\n",
+	s.printf("Next, add it to a group, with your service and a virtual IP at the end of the line:\n  %s %q\n",
 		s.env.CommandLine("configure group "+name), line)
 	if len(s.storageNodes()) > 2 {
-		s.printf("Then limit the group to the nodes with a copy: nodes = [%q, %q]\n", nodes[0], nodes[1])
+		s.printf("Then limit the group to the nodes that have a replica: nodes = [%q, %q]\n", nodes[0], nodes[1])
 	}
 }

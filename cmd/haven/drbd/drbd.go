@@ -39,10 +39,10 @@ func kernel(env *cli.Env) *drbd.Kernel {
 func drbdStatusCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "status [RESOURCE]",
-		Short:   "Show this node's DRBD resources: roles, disks, connections, resync",
+		Short:   "Show this node's DRBD roles, disks, connections and resync progress",
 		Example: "  haven drbd status",
 		Long: `Shows the kernel's state of this node's DRBD resources (DRBD 8.4 or 9), with any problems
-and their remedies. It needs root, but no daemon.
+and their fixes. It needs root, but no daemon.
 
 Exit codes: 0 healthy, 1 there is a problem, or the state is unknown.`,
 		Args:              cli.RangeArgs(0, 1, "which resource?"),
@@ -119,19 +119,18 @@ func fencePeerCommand(env *cli.Env) *cobra.Command {
 	limit := handler.DefaultTimeout
 	cmd := &cobra.Command{
 		Use:     "fence-peer",
-		Short:   "DRBD's handler fence-peer: may this node go on without its peer?",
+		Short:   "Run as DRBD's fence-peer handler",
 		Example: `  in drbd.conf: handlers { fence-peer "` + executablePath() + ` drbd fence-peer"; }`,
-		Long: `DRBD calls it when a Primary has lost its peer, and before a node becomes Primary without
-it. The cluster answers: it asks the peer's daemon to outdate its copy, or waits until the
-peer is fenced. Where drbd.conf says resource-and-stonith and the group requires fencing,
-a peer that has fallen silent is ordered to be fenced. In every case the
-cluster first records that this node alone has the newest data.
+		Long: `DRBD calls this handler when a Primary loses its peer, and before a node is promoted without
+its peer. The cluster asks the peer's daemon to outdate its data, or waits until the peer is
+fenced. If drbd.conf has resource-and-stonith and the group requires fencing, an unresponsive
+peer is fenced. In every case the cluster first records that only this node has the newest data.
 
-While a Primary's writes are frozen and its peer is away, the handler waits without a time
-limit. Writes resume after "haven node confirm-fenced PEER".
+While a Primary's writes are frozen and its peer is offline, the handler waits without a
+timeout. Writes resume after "haven node confirm-fenced PEER".
 
-Exit codes, for DRBD: 3 the peer's copy is inconsistent, 4 the peer is outdated, 5 it is
-down, 7 it has been fenced; any other: not known, DRBD does not go on.`,
+Exit codes, for DRBD: 3 the peer's data is inconsistent, 4 the peer is outdated, 5 it is
+down, 7 it was fenced; any other code: state unknown, DRBD does not continue.`,
 		Args:              cli.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -153,10 +152,10 @@ down, 7 it has been fenced; any other: not known, DRBD does not go on.`,
 func unfencePeerCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "unfence-peer",
-		Short:   "DRBD's handler after-resync-target: this node's copy is good again",
+		Short:   "Run as DRBD's after-resync-target handler",
 		Example: `  in drbd.conf: handlers { after-resync-target "` + executablePath() + ` drbd unfence-peer"; }`,
-		Long: `DRBD calls it on the node that has been brought up to date. Haven records no ban when
-a copy is outdated, so there is none to remove: the node can take over as soon as its disk
+		Long: `DRBD calls this handler on a node that has finished resyncing. Haven sets no constraint when
+data is outdated, so there is none to remove: the node can take over as soon as its disk
 is UpToDate. Like fence-peer, this handler logs to syslog.`,
 		Args:              cli.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,

@@ -41,9 +41,9 @@ func TestFencePeerCommand(t *testing.T) {
 		code              int
 		text              string
 	}{
-		{"r0", "20s", 7, "haven drbd: r0: fence-peer n2 answers 7: n2 has been fenced"},
-		{"r0", "1ns", 1, "not known in time"},
-		{"", "20s", 64, "this is a handler that DRBD calls"},
+		{"r0", "20s", 7, "haven drbd: r0: fence-peer n2 returns 7: n2 was fenced"},
+		{"r0", "1ns", 1, "timed out"},
+		{"", "20s", 64, "this handler is meant to be called by DRBD"},
 	} {
 		t.Setenv("DRBD_RESOURCE", c.resource)
 		if text, code := x.Haven(t, "drbd", "fence-peer", "--timeout", c.timeout); code != c.code || !strings.Contains(text, c.text) {
@@ -56,7 +56,7 @@ func TestUnfencePeer(t *testing.T) {
 	t.Setenv("DRBD_RESOURCE", "r0")
 	t.Setenv("DRBD_PEER", "n1")
 	x := clitest.NewFixture(t, clitest.Office())
-	if text, code := x.Haven(t, "drbd", "unfence-peer"); code != 0 || !strings.Contains(text, "r0: this node's copy has been brought up to date from n1") {
+	if text, code := x.Haven(t, "drbd", "unfence-peer"); code != 0 || !strings.Contains(text, "r0: this node has finished resyncing from n1") {
 		t.Errorf("exit code %d: %s", code, text)
 	}
 }

@@ -14,11 +14,11 @@ import (
 func growCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "grow RESOURCE",
-		Short:   "Grow a volume and its file system online, after both disks have been enlarged",
+		Short:   "Grow a volume and its file system after enlarging both disks",
 		Example: "  haven drbd grow r0",
-		Long: `Run it on any node, while the volume's group runs. It grows the DRBD device to the smaller
+		Long: `Run it on any node, while the volume's group is running. It grows the DRBD device to the smaller
 of the two disks, grows a mounted ext4 or xfs, and waits for the resync of the new space.
-Until that ends, the standby cannot take over. After an interruption, repeat the command.`,
+Until then, the standby cannot take over. After an interruption, repeat the command.`,
 		Args:              cli.RangeArgs(1, 1, "which resource?"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -39,10 +39,10 @@ func (s *session) grow(ctx context.Context) error {
 		return err
 	}
 	if !result.Resized {
-		s.printf("It already filled its disks. For more space, first enlarge the disk on both nodes.\n")
+		s.printf("The volume already fills its disks. For more space, first enlarge the disk on both nodes.\n")
 	}
 	if !slices.ContainsFunc(result.Copies[:], (*volume.Copy).CanGrowFilesystem) {
-		s.printf("No ext4 or xfs is mounted from it: grow its content yourself, on the Primary.\n")
+		s.printf("No ext4 or xfs is mounted from the volume: resize its contents manually on the Primary.\n")
 	}
 	return nil
 }

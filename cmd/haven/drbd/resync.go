@@ -19,17 +19,17 @@ func resyncCommand(env *cli.Env) *cobra.Command {
 	var confirmed []string
 	cmd := &cobra.Command{
 		Use:   "resync RESOURCE NODE[:DEVICE]",
-		Short: "Overwrite a node's copy with its peer's: new disk, new machine or split brain",
+		Short: "Overwrite a node's data from its peer: new disk, host or split brain",
 		Example: `  haven drbd resync r0 n2
   haven drbd resync r0 n2:/dev/vg1/r0
   haven drbd resync r0 n2 --overwrite n2:/dev/vg0/r0`,
-		Long: `Run it on any node. NODE is the one whose copy is replaced; add DEVICE if its new disk has
-another path. A new machine gets the resource file from its peer. It also repairs the blocks
-that drbdadm verify has found out of sync. A healthy copy is left as it is.
+		Long: `Run it on any node. NODE is the node whose data is overwritten; add DEVICE if its new disk has
+a different path. A new host gets the resource file from its peer. The command also repairs blocks
+that drbdadm verify found out of sync. A healthy replica is left unchanged.
 
-Data is discarded only after a confirmation, and never that of a Primary. The command
-waits until both copies are UpToDate. After an interruption, repeat it.`,
-		Args: cli.RangeArgs(2, 2, "which resource, and which node's copy is to be overwritten?"),
+Data is discarded only after confirmation, and never on a Primary. The command waits
+until both nodes are UpToDate. After an interruption, repeat it.`,
+		Args: cli.RangeArgs(2, 2, "which resource, and which node's data should be overwritten?"),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 			if len(args) == 0 {
 				return nil, cli.NoFiles

@@ -59,7 +59,7 @@ func withSession(ctx context.Context, env *cli.Env, resource string, confirmed [
 }
 
 func addOverwriteFlag(cmd *cobra.Command, confirmed *[]string) {
-	cmd.Flags().StringArrayVar(confirmed, "overwrite", nil, "confirm that the data on `NODE:DEVICE` is to be destroyed")
+	cmd.Flags().StringArrayVar(confirmed, "overwrite", nil, "confirm destroying the data on `NODE:DEVICE`")
 	_ = cmd.RegisterFlagCompletionFunc("overwrite", cobra.NoFileCompletions) // the flag exists
 }
 
@@ -121,7 +121,7 @@ func (s *session) isDown(node string) bool {
 // locate returns the two nodes of an existing resource, by their host names in its file.
 func (s *session) locate(ctx context.Context) (map[string]string, error) {
 	name := s.command.Resource
-	failure := cli.Errorf(api.CodeNoSuch, "no node that is online has the DRBD resource %s", name)
+	failure := cli.Errorf(api.CodeNoSuch, "no online node has the DRBD resource %s", name)
 	for _, node := range slices.DeleteFunc(s.storageNodes(), s.isDown) {
 		file, err := s.command.FileOn(ctx, node)
 		if err != nil {
@@ -149,7 +149,7 @@ func (s *session) locate(ctx context.Context) (map[string]string, error) {
 func (s *session) run(ctx context.Context, nodes []string, goal volume.Goal) (volume.Result, error) {
 	nodes = slices.Compact(slices.Sorted(slices.Values(nodes)))
 	if len(nodes) != 2 {
-		return volume.Result{}, cli.Errorf(api.CodeError, "%s needs two nodes of the cluster, and has: %s",
+		return volume.Result{}, cli.Errorf(api.CodeError, "%s needs two nodes of the cluster, but has: %s",
 			s.command.Resource, strings.Join(nodes, ", "))
 	}
 	for _, node := range nodes {

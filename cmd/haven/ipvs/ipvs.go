@@ -27,7 +27,7 @@ func Command(env *cli.Env) *cobra.Command {
 		realserverSetupCommand(env),
 		serverOrderCommand(env, api.OrderDrain, "drain SERVER…",
 			"Send no new connections to a real server; existing ones continue"),
-		serverOrderCommand(env, api.OrderDisable, "disable SERVER…", "Take a real server out of the table at once"),
+		serverOrderCommand(env, api.OrderDisable, "disable SERVER…", "Remove a real server from the IPVS table immediately"),
 		serverOrderCommand(env, api.OrderEnable, "enable SERVER…", "Undo drain or disable"),
 	)
 }
@@ -35,14 +35,14 @@ func Command(env *cli.Env) *cobra.Command {
 func ipvsStatusCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "status [DIRECTOR]",
-		Short:   "Show this node's virtual services and real servers, and why a server does not serve",
+		Short:   "Show virtual services, real servers and their health on this node",
 		Example: "  haven ipvs status",
 		Long: `Shows this node's directors and their virtual services. For each real server it shows the
 health and its last change, the current and configured weights, the connections, and any
-operator's order.
+operator override.
 
-A node where the group does not run checks the servers too, and has no table: weights
-and connections are those of the node where it runs.`,
+A standby node also checks the servers, but has no IPVS table: see the active node for
+weights and connections.`,
 		Args:              cli.RangeArgs(0, 1, "which director?"),
 		ValidArgsFunction: completeDirectors(env),
 		RunE: func(cmd *cobra.Command, names []string) error {
@@ -109,7 +109,7 @@ func printDirector(env *cli.Env, d *status.Director, s api.Status) {
 			if owner := s.Groups[i].Owner; owner != "" {
 				head += ", active on " + owner
 			} else {
-				head += ", active nowhere"
+				head += ", not active on any node"
 			}
 		}
 	}
@@ -147,7 +147,7 @@ func printService(env *cli.Env, d *status.Director, v status.Service) {
 		words = append(words, "persistent for "+phrase.Duration(time.Duration(v.Persistence)*time.Second))
 	}
 	if v.OnePacket {
-		words = append(words, "packet by packet")
+		words = append(words, "one-packet scheduling")
 	}
 	words = append(words, fmt.Sprintf("weight %d, quorum %d", v.Weight, v.Quorum))
 	if v.QuorumLost {

@@ -22,20 +22,20 @@ func realserverSetupCommand(env *cli.Env) *cobra.Command {
 	var form, runDir string
 	cmd := &cobra.Command{
 		Use:     "realserver-setup ADDRESS… [--remove] [--print FORM]",
-		Short:   "Make this machine a real server: put the director's address on lo, without ARP",
+		Short:   "Set up this host as a real server: virtual IP on lo, without ARP",
 		Example: "  haven ipvs realserver-setup 10.0.0.100\n  haven ipvs realserver-setup 10.0.0.100 --print systemd",
-		Long: `For a machine outside of the cluster that a director forwards to by direct routing. It puts
-the director's addresses on lo as host addresses, and before that raises arp_ignore to 1
-and arp_announce to 2, so that the machine does not answer ARP for them. It needs root,
-but no daemon, and prints each change. A reboot undoes it.
+		Long: `For a host outside the cluster that a director forwards to by direct routing. It raises
+arp_ignore to 1 and arp_announce to 2, so that the host does not answer ARP for the virtual
+IPs, and then adds them to lo as host addresses. It needs root, but no daemon, and prints
+each change. The changes do not survive a reboot.
 
---remove takes the addresses off again and gives the settings the values they had.
+--remove removes the addresses and restores the previous settings.
 
---print changes nothing and prints a permanent setup: a systemd unit
-(systemd), files for systemd-networkd (networkd) or ifupdown (ifupdown), each with the
-settings, or only those (sysctl). None of them needs Haven on that machine.
+--print changes nothing and prints a permanent setup: a systemd unit (systemd), files for
+systemd-networkd (networkd) or ifupdown (ifupdown), each including the sysctl settings, or
+only the settings (sysctl). None of them needs Haven on that host.
 
-On a node of the cluster use the agent realserver instead.`,
+On a cluster node, use the realserver agent instead.`,
 		Args:              cli.MinArgs(1, "which addresses?"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(_ *cobra.Command, words []string) error {
@@ -51,7 +51,7 @@ On a node of the cluster use the agent realserver instead.`,
 			}
 			if form != "" {
 				if remove {
-					return cli.Usagef("realserver-setup: --print and --remove do not go together")
+					return cli.Usagef("realserver-setup: --print and --remove are mutually exclusive")
 				}
 				return printPermanent(env, form, addrs)
 			}
@@ -63,7 +63,7 @@ On a node of the cluster use the agent realserver instead.`,
 			return setupRealserver(env, host, addrs)
 		},
 	}
-	cmd.Flags().BoolVar(&remove, "remove", false, "take the addresses off lo again")
+	cmd.Flags().BoolVar(&remove, "remove", false, "remove the addresses from lo")
 	cmd.Flags().StringVar(&form, "print", "",
 		"print a configuration that makes it permanent: "+strings.Join(realserver.Formats, ", "))
 	cmd.Flags().StringVar(&runDir, "run-dir", "/run/haven", "directory for the previous settings; must be emptied at boot")
@@ -93,8 +93,8 @@ func setupRealserver(env *cli.Env, host *realserver.Host, addrs []netip.Addr) er
 		}
 		if i := slices.IndexFunc(places, func(s string) bool { return s != "lo" }); i >= 0 {
 			return cli.Errorf(api.CodeError,
-				"realserver-setup: %s is on %s: this machine answers for it, as a director does; "+
-					"take it away there (ip address show dev %[2]s), or run this on a real server", a, places[i])
+				"realserver-setup: %s is on %s, so this host answers ARP for it like a director; "+
+					"remove it there (ip address show dev %[2]s), or run this on a real server", a, places[i])
 		}
 	}
 
@@ -109,12 +109,12 @@ func setupRealserver(env *cli.Env, host *realserver.Host, addrs []netip.Addr) er
 		case err != nil:
 			return cli.Errorf(api.CodeError, "realserver-setup: %v", err)
 		case !there:
-			return cli.Errorf(api.CodeError, "realserver-setup: %s is not put on lo now: "+
-				"this node runs a group that has it as director; it comes back when the group has left (haven status)", a)
+			return cli.Errorf(api.CodeError, "realserver-setup: %s was not added to lo: "+
+				"this node is the active director for it; it is added when the group moves away (see haven status)", a)
 		}
 	}
 	if !env.JSON {
-		env.Printf("until the next boot; haven ipvs realserver-setup --print systemd %s shows how to make it permanent\n",
+		env.Printf("this lasts until the next boot; to make it permanent, see haven ipvs realserver-setup --print systemd %s\n",
 			joinAddresses(addrs))
 	}
 	return nil
@@ -133,8 +133,8 @@ func removeRealserver(env *cli.Env, host *realserver.Host, addrs []netip.Addr) e
 		}
 		if there {
 			return cli.Errorf(api.CodeError,
-				"realserver-setup: %s stays on lo: it was there before, or a resource of the cluster wants it there; "+
-					"by hand: ip address del %[1]s/%d dev lo",
+				"realserver-setup: %s stays on lo: it was there before, or a resource of the cluster needs it there; "+
+					"to remove it manually, run: ip address del %[1]s/%d dev lo",
 				a, a.BitLen())
 		}
 	}

@@ -21,8 +21,8 @@ func TestRealserverSetup(t *testing.T) {
 		{"", api.CodeUsage, "which addresses?"},
 		{"10.0.0.100/24", api.CodeUsage, "write 10.0.0.100"},
 		{"web", api.CodeUsage, `"web" is not an IP address`},
-		{"10.0.0.100 --print netplan", api.CodeUsage, "known are systemd, networkd, ifupdown, sysctl"},
-		{"10.0.0.100 --print systemd --remove", api.CodeUsage, "do not go together"},
+		{"10.0.0.100 --print netplan", api.CodeUsage, "expected one of systemd, networkd, ifupdown, sysctl"},
+		{"10.0.0.100 --print systemd --remove", api.CodeUsage, "are mutually exclusive"},
 		{"2001:db8::100 --print sysctl", api.CodeUsage, "IPv6 needs no settings"},
 		{"10.0.0.100 10.0.0.100 2001:db8::100 --print systemd", 0, "ExecStart=/sbin/ip address replace 10.0.0.100/32 dev lo scope host\n" +
 			"ExecStart=/sbin/ip address replace 2001:db8::100/128 dev lo nodad preferred_lft 0\n"},

@@ -33,7 +33,7 @@ func (h Handler) FencePeer(ctx context.Context, call Call, limit time.Duration) 
 	r, _ := conf.Resource(call.Resource)
 	f := fencePeer{Handler: h, Call: call, conf: r, stonith: r.Fencing() == "resource-and-stonith"}
 	a := f.run(ctx, limit)
-	h.Log(fmt.Sprintf("%s: fence-peer %s answers %d: %s", call.Resource, call.Peer, a.Code, a.Text))
+	h.Log(fmt.Sprintf("%s: fence-peer %s returns %d: %s", call.Resource, call.Peer, a.Code, a.Text))
 	return a
 }
 
@@ -100,7 +100,7 @@ func (f *fencePeer) isSecondary(ctx context.Context) bool {
 func (f *fencePeer) wait(ctx context.Context, limit time.Duration) drbd.Answer {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	last := "the cluster has not been asked"
+	last := "the cluster has not been queried yet"
 	for {
 		text, a, ok := f.poll(ctx)
 		if ok {
@@ -110,7 +110,7 @@ func (f *fencePeer) wait(ctx context.Context, limit time.Duration) drbd.Answer {
 			last = text
 		}
 		if process.Pause(ctx, pollInterval) != nil {
-			return drbd.Answer{Code: drbd.PeerUnknown, Text: "not known in time: " + last}
+			return drbd.Answer{Code: drbd.PeerUnknown, Text: "timed out: " + last}
 		}
 	}
 }
@@ -144,7 +144,7 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 		return f.outdate(ctx, report, &configuration.InForce)
 	case StepFence:
 		f.ordered = true
-		f.Log(fmt.Sprintf("%s: %s is silent and drbd.conf says resource-and-stonith: fencing it", f.Resource, f.Peer))
+		f.Log(fmt.Sprintf("%s: %s is unresponsive and drbd.conf has resource-and-stonith: fencing it", f.Resource, f.Peer))
 		result, err := f.Client.Order(ctx, api.Order{Verb: api.OrderFence, Node: f.Peer})
 		var e *control.Error
 		switch {
@@ -162,7 +162,7 @@ func (f *fencePeer) outdate(ctx context.Context, report control.Report, in *conf
 	g, _, found := drbd.GroupOf(in, f.Resource)
 	notOwner := found && owner(report, g.Name) != report.Node
 	if notOwner && f.isSecondary(ctx) {
-		return fmt.Sprintf("this node does not own group %s, and the copy on %s may be newer", g.Name, f.Peer), a, false
+		return fmt.Sprintf("this node does not own group %s, and the data on %s may be newer", g.Name, f.Peer), a, false
 	}
 	if found && !f.recorded {
 		// Ask the log first: a former owner must not outdate its successor's copy.
@@ -284,35 +284,35 @@ func Decide(r control.Report, in *config.Cluster, p Call, mayFence bool) Decisio
 	case !r.Quorum:
 		return wait("there is no coordinator, so the state of %s is unknown; see haven status", p.Peer)
 	case current != "" && current != r.Node:
-		return wait("%s owns group %s, and its copy may be newer", current, g.Name)
+		return wait("%s owns group %s, and its data may be newer", current, g.Name)
 	case health.Present(n):
 		return Decision{Next: StepOutdate}
 	case n.Fenced:
-		return known(drbd.PeerFenced, "%s has been fenced, or confirmed to be off, and is not back", p.Peer)
+		return known(drbd.PeerFenced, "%s was fenced or confirmed powered off, and has not rejoined", p.Peer)
 	case n.State == api.NodeLeft:
 		return known(drbd.PeerDown,
-			"%s has shut down with everything stopped, and starts nothing before it is back in the cluster", p.Peer)
+			"%s shut down cleanly with all resources stopped, and starts nothing before it rejoins the cluster", p.Peer)
 	case n.Fencing != nil:
-		return wait("%s is to be fenced (%s): %s", p.Peer, n.Fencing.State, n.Fencing.Why+failureSuffix(n.Fencing))
+		return wait("fencing of %s is pending (%s): %s", p.Peer, n.Fencing.State, n.Fencing.Why+failureSuffix(n.Fencing))
 	case n.State != api.NodeOffline:
 		return wait("%s is %s", p.Peer, n.State)
 	case !found:
 		return known(drbd.PeerUnknown,
-			"%s is silent, and no group of the cluster has the DRBD resource %s: it may be Primary there",
+			"%s is unresponsive, and no group in the cluster uses the DRBD resource %s, so it may be Primary there",
 			p.Peer, p.Resource)
 	case g.Requires == config.RequiresNothing:
-		return known(drbd.PeerDown, "%s is silent, and group %s requires nothing more: it counts as down", p.Peer, g.Name)
+		return known(drbd.PeerDown, "%s is unresponsive and is considered down, because group %s requires neither quorum nor fencing", p.Peer, g.Name)
 	case g.Requires == config.RequiresQuorum:
 		return known(drbd.PeerDown,
-			"%s is silent, and this node has group %s by the majority's decision: %s may run it no longer",
+			"%s is unresponsive, and a quorum has assigned group %s to this node, so %s is no longer allowed to run it",
 			p.Peer, g.Name, p.Peer)
 	case !mayFence:
-		return wait("%s is silent and has not been fenced; group %s requires fencing. "+
-			"When you have made sure that it is off: haven node confirm-fenced %s",
+		return wait("%s is unresponsive and has not been fenced; group %s requires fencing. "+
+			"After verifying that the node is powered off, run: haven node confirm-fenced %s",
 			p.Peer, g.Name, p.Peer)
 	case len(in.Devices(p.Peer)) == 0:
-		return wait("%s is silent, and there is no fence device for it. When you have made sure that it is off: "+
-			"haven node confirm-fenced %s", p.Peer, p.Peer)
+		return wait("%s is unresponsive, and there is no fence device for it. "+
+			"After verifying that the node is powered off, run: haven node confirm-fenced %s", p.Peer, p.Peer)
 	}
 	return Decision{Next: StepFence, Text: fmt.Sprintf("%s is being fenced", p.Peer)}
 }

@@ -167,7 +167,7 @@ func TestFencePeer(t *testing.T) {
 		text      string
 		alone     bool // the log must record that only this node has the newest data
 	}{
-		{name: "outdated", env: eight, outdate: answer(4), alone: true, code: 4, text: "r0: fence-peer n2 answers 4: n2: says so"},
+		{name: "outdated", env: eight, outdate: answer(4), alone: true, code: 4, text: "r0: fence-peer n2 returns 4: n2: says so"},
 		{name: "DRBD 9", env: map[string]string{"DRBD_RESOURCE": "r0", "DRBD_MY_NODE_ID": "0",
 			"DRBD_PEER_NODE_ID": "1", "DRBD_NODE_ID_0": "n1", "DRBD_NODE_ID_1": "n2"}, outdate: answer(4), alone: true, code: 4},
 		{name: "8.3", env: map[string]string{"DRBD_RESOURCE": "r0", "DRBD_PEERS": "n2"}, outdate: answer(3), alone: true, code: 3},
@@ -180,17 +180,17 @@ func TestFencePeer(t *testing.T) {
 		{name: "only others reach it", env: eight, requires: "quorum", outdate: unreachable, alone: true, code: 4},
 		{name: "only others reach it, with fencing", env: eight, outdate: unreachable, alone: true, limit: 500 * time.Millisecond, code: 1},
 		{name: "state unknown", env: eight, outdate: answer(1), alone: true,
-			limit: 500 * time.Millisecond, code: 1, text: "not known in time: n2: says so"},
+			limit: 500 * time.Millisecond, code: 1, text: "timed out: n2: says so"},
 		{name: "silent", env: eight, change: func(s *api.Status) { markOffline(s) },
 			limit: 500 * time.Millisecond, code: 1, text: "haven node confirm-fenced n2"},
 		{name: "fenced", env: eight, change: func(s *api.Status) { markOffline(s).Fenced = true }, code: 7, alone: true},
 		{name: "fenced, and newer", env: eight, change: func(s *api.Status) { markOffline(s).Fenced = true },
 			refused: api.OrderResult{Code: 113, Text: "n2 alone has the newest data"}, code: 1, text: "n2 alone has the newest data", alone: true},
 		{name: "fenced, and no majority", env: eight, change: func(s *api.Status) { markOffline(s).Fenced = true }, limit: 500 * time.Millisecond,
-			refused: api.OrderResult{Code: 106, Text: "no coordinator"}, code: 1, text: "not known in time: no coordinator", alone: true},
+			refused: api.OrderResult{Code: 106, Text: "no coordinator"}, code: 1, text: "timed out: no coordinator", alone: true},
 		{name: "left", env: eight, change: func(s *api.Status) { markOffline(s).State = "left" }, code: 4, alone: true},
 		{name: "its disk is replaced", env: eight, outdate: answer(5), code: 4, text: "says so", alone: true},
-		{name: "by hand", env: map[string]string{}, code: 64, text: "this is a handler that DRBD calls"},
+		{name: "by hand", env: map[string]string{}, code: 64, text: "this handler is meant to be called by DRBD"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for _, key := range []string{"DRBD_RESOURCE", "DRBD_PEER", "DRBD_PEERS", "DRBD_PEER_NODE_ID"} {
@@ -243,7 +243,7 @@ func TestPromotedByHand(t *testing.T) {
 		t.Error("the peer was asked to outdate its copy")
 		return control.Outdated{Code: 4}, nil
 	}}, server.NewJournal(1))
-	if text, code := x.fencePeer(t, 500*time.Millisecond); code != 1 || !strings.Contains(text, "the copy on n2 may be newer") {
+	if text, code := x.fencePeer(t, 500*time.Millisecond); code != 1 || !strings.Contains(text, "the data on n2 may be newer") {
 		t.Errorf("exit code %d: %s", code, text)
 	}
 }
@@ -333,7 +333,7 @@ func TestFencePeerFrozen(t *testing.T) {
 			}
 			x.daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) { return api.OrderResult{}, nil }
 			text, code := x.fencePeer(t, limit)
-			if code != c.code || !strings.Contains(text, "r0: writes stay frozen until the state of n2 is known: not known in time: n2 is silent") {
+			if code != c.code || !strings.Contains(text, "r0: writes stay frozen until the state of n2 is known: timed out: n2 is unresponsive") {
 				t.Errorf("exit code %d: %s", code, text)
 			}
 			if time.Since(begun) < limit {

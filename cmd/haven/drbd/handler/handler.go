@@ -41,8 +41,8 @@ func CallFromEnvironment() (Call, error) {
 	}
 	if c.Resource == "" || c.Peer == "" {
 		return c, control.Errorf(api.CodeUsage,
-			"DRBD_RESOURCE and the peer (DRBD_PEER, DRBD_PEERS, or DRBD_PEER_NODE_ID with DRBD_NODE_ID_n) "+
-				"are not in the environment: this is a handler that DRBD calls; by hand, haven drbd status")
+			"DRBD_RESOURCE and the peer (DRBD_PEER, DRBD_PEERS, or DRBD_PEER_NODE_ID with DRBD_NODE_ID_n) are not set: "+
+				"this handler is meant to be called by DRBD; to see the state, run haven drbd status")
 	}
 	return c, nil
 }
@@ -50,5 +50,5 @@ func CallFromEnvironment() (Call, error) {
 // UnfencePeer logs that this node's copy is up to date again. FencePeer records no ban, so there is
 // none to remove. It needs only Log.
 func (h Handler) UnfencePeer(call Call) {
-	h.Log(fmt.Sprintf("%s: this node's copy has been brought up to date from %s", call.Resource, call.Peer))
+	h.Log(fmt.Sprintf("%s: this node has finished resyncing from %s", call.Resource, call.Peer))
 }
