@@ -33,6 +33,12 @@ func (f *fileReader) readAlerts() []config.Alert {
 	}
 	var alerts []config.Alert
 	for _, name := range t.keys() {
+		_, isTable := t.values[name].(map[string]any)
+		if !isTable && slices.Contains(alertKeys.names(), name) {
+			// The usual type error would quote the value, which may be a webhook's URL.
+			t.fail(t.at(name), name+" is directly under [alerts], but each alert needs a name", "change [alerts] to [alerts.ops]")
+			continue
+		}
 		if nested, ok := t.subtable(name, strings.Replace(example, "NAME", tomltext.QuoteKey(name), 1)); ok {
 			alerts = append(alerts, f.readAlert(name, nested))
 		}

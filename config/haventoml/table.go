@@ -348,6 +348,9 @@ func (t table) subtable(key, example string) (table, bool) {
 func describeValue(v any) string {
 	switch v := v.(type) {
 	case string:
+		if strings.Contains(v, "://") {
+			return "a URL" // it may be a secret
+		}
 		return fmt.Sprintf("the string %q", v)
 	case int64:
 		return fmt.Sprintf("the number %d", v)

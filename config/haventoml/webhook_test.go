@@ -41,6 +41,13 @@ func TestWebhookURLIsSecret(t *testing.T) {
 		b, _ := json.Marshal(err)
 		shown = append(shown, err.Error(), string(b))
 	}
+	for _, line := range []string{`webhook = "https://x/CANARY"`, `webhook = "x/CANARY"`, `chat = "https://x/CANARY"`} {
+		_, err := Parse("haven.toml", []byte(strings.Replace(beforeWebhook, "alerts.chat", "alerts", 1)+line))
+		if err == nil {
+			t.Fatalf("%s is accepted directly under [alerts]", line)
+		}
+		shown = append(shown, err.Error())
+	}
 	for _, text := range shown {
 		if strings.Contains(text, "CANARY") {
 			t.Errorf("the URL is shown: %s", text)
