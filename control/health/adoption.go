@@ -16,28 +16,40 @@ func (a *assessment) unadopted(g api.GroupStatus) bool {
 	level, fix := Warn, ""
 	for _, w := range g.Why {
 		if n, ok := findNode(a.status, w.Node); ok && !Present(n) {
-			fix = fmt.Sprintf("start havend on %s; if that machine is off: haven node confirm-fenced %[1]s", n.Name)
+			fix = lines(runOn(n.Name, startDaemon), confirmIfOff(n.Name))
 			if w.Code == placement.ReasonFound {
 				level = Crit // nobody knows whether it still runs
 				break
 			}
 		}
 	}
-	a.add(level, fmt.Sprintf("group %s is not adopted yet, and would not fail over%s",
-		g.Name, reasonSuffix(api.GroupStatus{Why: g.Why})), fix)
+	a.report(Problem{
+		Level:    level,
+		Headline: headline("%s is not adopted yet and would not fail over", g.Name),
+		Plural:   "are not adopted yet and would not fail over",
+		Cause:    causeOf(api.GroupStatus{Why: g.Why}),
+		Fix:      fix,
+	})
 	return true
 }
 
 // assessInterference reports another manager that works against Haven.
 func (a *assessment) assessInterference(g api.GroupStatus) {
 	for _, x := range g.Interference {
-		fix := fmt.Sprintf("stop and disable what else manages it on %s, such as keepalived, Heartbeat or Pacemaker; this clears a minute later", x.Node)
-		if x.Removes {
-			a.add(Warn, fmt.Sprintf("another program keeps removing %s/%s on %s, and Haven puts it back",
-				g.Name, x.Resource, x.Node), fix)
-		} else {
-			a.add(Crit, fmt.Sprintf("another program keeps starting %s/%s on %s, where it must not run",
-				g.Name, x.Resource, x.Node), fix)
+		p := Problem{
+			Level:    Crit,
+			Headline: headline("another program keeps starting %s/%s on %s", g.Name, x.Resource, x.Node),
+			Plural:   "keep being started by another program on " + x.Node,
+			Impact:   "the resource is active on a node where it must not run",
+			Fix: lines(fmt.Sprintf("stop and disable the other manager on %s (keepalived, Heartbeat, Pacemaker?)", x.Node),
+				"this problem clears a minute later"),
 		}
+		if x.Removes {
+			p.Level = Warn
+			p.Headline = headline("another program keeps removing %s/%s on %s", g.Name, x.Resource, x.Node)
+			p.Plural = "keep losing a virtual IP to another program on " + x.Node
+			p.Impact = "the virtual IP is down until Haven adds it again"
+		}
+		a.report(p)
 	}
 }

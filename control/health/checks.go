@@ -3,20 +3,47 @@ package health
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
 )
 
-// assessCheck rates a failing check by its effect on the groups that need it. A check without effect is
-// not reported.
-func (a *assessment) assessCheck(c api.CheckStatus) {
-	if c.State != api.CheckFailed || !a.status.Quorum {
+// assessChecks reports each failing check once, for all nodes. A failure that affects no group is not reported.
+func (a *assessment) assessChecks() {
+	if !a.status.Quorum {
 		return
 	}
-	level := OK
+	var names []string
+	failures := map[string][]checkFailure{}
+	for _, c := range a.status.Checks {
+		f := a.rateCheck(c)
+		if f.level == OK || f.level == Warn && a.faultyServer(c.Group, c.Node) {
+			continue
+		}
+		if failures[c.Name] == nil {
+			names = append(names, c.Name)
+		}
+		failures[c.Name] = append(failures[c.Name], f)
+	}
+	for _, name := range names {
+		a.reportCheck(name, failures[name])
+	}
+}
+
+// checkFailure is a check that fails on one node.
+type checkFailure struct {
+	api.CheckStatus
+	level  Level
+	impact string
+}
+
+// rateCheck rates a check's result by its effect on the groups that need it.
+func (a *assessment) rateCheck(c api.CheckStatus) checkFailure {
+	f := checkFailure{CheckStatus: c}
+	if c.State != api.CheckFailed {
+		return f
+	}
 	var effects []string
 	groups := map[string][]string{}
 	for _, g := range a.status.Groups {
@@ -24,31 +51,40 @@ func (a *assessment) assessCheck(c api.CheckStatus) {
 		if i < 0 || !g.ShouldRun() {
 			continue
 		}
-		l, what := a.checkEffect(g, g.Needs[i], c.Node)
-		if l == OK {
+		level, effect := a.checkEffect(g, g.Needs[i], c.Node)
+		if level == OK {
 			continue
 		}
-		level = max(level, l)
-		if groups[what] == nil {
-			effects = append(effects, what)
+		f.level = max(f.level, level)
+		if groups[effect] == nil {
+			effects = append(effects, effect)
 		}
-		groups[what] = append(groups[what], g.Name)
+		groups[effect] = append(groups[effect], g.Name)
 	}
-	if level == OK || level == Warn && a.faultyServer(c.Group, c.Node) {
-		return
+	for _, effect := range effects {
+		f.impact = lines(f.impact, fmt.Sprintf(effect, c.Node, abbreviate(groups[effect])))
 	}
+	return f
+}
 
-	text := fmt.Sprintf("check %s fails on %s: %s", c.Name, c.Node, c.Reason)
-	for _, what := range effects {
-		text += fmt.Sprintf("; "+what+" %s", c.Node, strings.Join(groups[what], ", "))
+func (a *assessment) reportCheck(name string, failures []checkFailure) {
+	p := Problem{Since: failures[0].Since}
+	var nodes, causes []string
+	for _, f := range failures {
+		p.Level = max(p.Level, f.level)
+		p.Since = min(p.Since, f.Since)
+		p.Impact = lines(p.Impact, f.impact)
+		nodes = append(nodes, f.Node)
+		causes = append(causes, f.Reason)
 	}
-	fix := fmt.Sprintf("fix the cause on %s, and Haven recovers automatically; haven check %s shows every node",
-		c.Node, c.Name)
-	if g := a.passesOnlyWith(c.Name); g != "" {
-		fix += fmt.Sprintf("; it passes only where %s runs: if it tests a service of that group, take it out of needs, "+
-			"and write it as check = { … } in [resources.NAME] of that service", g)
+	p.Headline = headline("check %s is failing on %s", name, abbreviate(nodes))
+	p.Cause = attribute(nodes, causes)
+	p.Fix = lines("correct the cause; Haven then recovers automatically", "to see the result on each node: haven check "+name)
+	if g := a.passesOnlyWith(name); g != "" {
+		p.Fix = lines(p.Fix, fmt.Sprintf("the check passes only where %s is running; if it tests a service of that group, "+
+			"remove it from needs, and make it the check of that service in [resources.NAME]", g))
 	}
-	a.problems = append(a.problems, Problem{Level: level, Headline: text, Since: c.Since, Fix: fix})
+	a.report(p)
 }
 
 // passesOnlyWith returns a group with services that needs the check, if its owner is the only node
@@ -69,8 +105,8 @@ func (a *assessment) passesOnlyWith(check string) string {
 	return ""
 }
 
-// checkEffect returns the level and the format of the message for a check that a group needs and
-// that fails on node. The level is OK if the group would not run there anyway.
+// checkEffect returns the level and the impact, as a format for the node and the groups, of a check that a
+// group needs and that fails on node. The level is OK if the group would not run there anyway.
 func (a *assessment) checkEffect(g api.GroupStatus, need config.Need, node string) (Level, string) {
 	var here api.Reason
 	if i := slices.IndexFunc(g.Why, func(w api.Reason) bool { return w.Node == node }); i >= 0 {
@@ -81,17 +117,17 @@ func (a *assessment) checkEffect(g api.GroupStatus, need config.Need, node strin
 	forced := g.Moved == node && g.Movable()
 	switch {
 	case need.Weight > 0 && here.Node != "" && !here.Excludes():
-		return Warn, "%s ranks lower for"
+		return Warn, "%s ranks lower for %s"
 	case need.Weight > 0:
 		return OK, ""
 	case runs && (unmanaged != "" || forced):
-		return Warn, "by order %s keeps"
+		return Warn, "%s keeps running %s because of an operator's override"
 	case runs && !g.Movable():
-		return Crit, "%s is the only node left for"
+		return Crit, "%s keeps running %s, because no other node can take over"
 	case runs:
-		return Crit, "%s still runs"
+		return Crit, "%s is still running %s"
 	case here.Code == placement.ReasonNeeds:
-		return Warn, "%s cannot run"
+		return Warn, "%s cannot run %s"
 	}
 	return OK, ""
 }

@@ -19,10 +19,12 @@ const lagLimit = 10 * time.Second
 
 // serverFault is what is wrong with one server of a database.
 type serverFault struct {
-	text, fix string
-	offline   bool // its node is absent, which is a problem of that node
-	transient bool // it should end by itself within seconds, as after a move
+	text, cause, fix string
+	offline          bool // its node is absent, which is a problem of that node
+	transient        bool // it should end by itself within seconds, as after a move
 }
+
+func (f serverFault) String() string { return f.text + detail(oneLine(f.cause)) }
 
 // assessDatabase reports what keeps a running database from having a primary with all replicas in sync.
 // A primary without a replica is reported together with the first cause, so that one fault makes one problem.
@@ -39,13 +41,12 @@ func (a *assessment) assessDatabase(g api.GroupStatus) {
 		first := serverFault{fix: "haven database " + g.Name}
 		if len(faults) > 0 {
 			first, faults = faults[0], faults[1:]
-			text += ": " + first.text
 		}
-		a.add(level, "group "+g.Name+": "+text, first.fix)
+		a.report(Problem{Level: level, Headline: headline("%s: %s", g.Name, text), Cause: first.String(), Fix: first.fix})
 	}
 	for _, f := range faults {
 		if !f.offline {
-			a.add(Warn, "group "+g.Name+": "+f.text, f.fix)
+			a.report(Problem{Level: Warn, Headline: headline("%s: %s", g.Name, f.text), Cause: f.cause, Fix: f.fix})
 		}
 	}
 }
@@ -57,24 +58,28 @@ func (a *assessment) manualRoleChanges(g api.GroupStatus) (found bool) {
 		on := g
 		on.Owner = x.Node
 		reason, undo := a.unmanagedReason(on)
-		var text string
+		p := Problem{Level: Crit, Headline: headline("%s: the primary on %s is not accepting writes", g.Name, x.Node)}
 		switch {
 		case reason == "":
 			continue
 		case x.Node != g.Owner && x.Role == replication.RolePrimary:
-			text = fmt.Sprintf("the server on %s has been promoted by hand; the cluster's primary is on %s, and will not get its writes", x.Node, g.Owner)
+			p.Headline = headline("%s: the server on %s was promoted manually", g.Name, x.Node)
+			p.Impact = fmt.Sprintf("its writes do not reach the cluster's primary on %s", g.Owner)
 		case x.Node == g.Owner && x.Role == replication.RoleStopped:
-			text = "the primary on " + x.Node + " takes no writes, for it is stopped"
+			p.Cause = "the server is stopped"
 		case x.Node == g.Owner && (x.Role == replication.RoleDetached || x.Role == replication.RoleReplica):
-			text = "the primary on " + x.Node + " takes no writes, for a restart makes it read-only"
+			p.Cause = "the server is read-only after a restart"
 		default:
 			continue
 		}
-		a.addUnmanaged(Crit, fmt.Sprintf("group %s: %s. Haven leaves it alone: %s", g.Name, text, reason), undo)
+		p.Cause = lines(p.Cause, notRecovered(reason))
+		a.reportUnmanaged(p, undo)
 		found = true
 	}
 	return found
 }
+
+func notRecovered(reason string) string { return "Haven does not intervene, because " + reason }
 
 // faultyServer reports whether a node's replica of a group's database has a fault, which is reported separately.
 func (a *assessment) faultyServer(group, node string) bool {
@@ -96,11 +101,11 @@ func (a *assessment) faultyServer(group, node string) bool {
 func rateExposure(g api.GroupStatus) (Level, string) {
 	switch d := g.Database; {
 	case d.Exposure == api.ExposureWaiting:
-		return Crit, fmt.Sprintf("commits on %s wait for a replica", g.Owner)
+		return Crit, fmt.Sprintf("commits on %s are waiting for a replica", g.Owner)
 	case d.Exposure == api.ExposureAlone && len(d.Servers) > 1:
-		return Warn, fmt.Sprintf("the primary on %s is alone, so there is no failover", g.Owner)
+		return Warn, fmt.Sprintf("the primary on %s has no replica in sync and cannot fail over", g.Owner)
 	case d.Exposure == "":
-		return Warn, fmt.Sprintf("it is not known yet whether the primary on %s has a replica", g.Owner)
+		return Warn, fmt.Sprintf("the replication state of the primary on %s is not known yet", g.Owner)
 	}
 	return OK, ""
 }
@@ -115,11 +120,11 @@ func serverFaults(s api.Status, g api.GroupStatus) []serverFault {
 		case x.Node == g.Owner && x.Trouble != "":
 			primary = append(primary, reportedFault(g, x, "primary"))
 		case x.Node == g.Owner && x.Role != replication.RolePrimary:
-			primary = append(primary, serverFault{text: "the primary on " + x.Node + " does not answer", fix: serverLogHint(g, x), transient: true})
+			primary = append(primary, serverFault{text: "the primary on " + x.Node + " is not responding", fix: serverLogHint(g, x), transient: true})
 		case x.Node == g.Owner:
 		case !Present(n):
-			offline = append(offline, serverFault{text: "the replica on " + x.Node + " is away", offline: true,
-				fix: "bring " + x.Node + " back: its replica then follows by itself"})
+			offline = append(offline, serverFault{text: "the replica on " + x.Node + " is offline", offline: true,
+				fix: "bring " + x.Node + " back online; its replica then catches up automatically"})
 		default:
 			if f := replicaFault(g, x); f.text != "" {
 				replicas = append(replicas, noteUnmanaged(s, g, n, x, f))
@@ -139,9 +144,9 @@ func replicaFault(g api.GroupStatus, x api.DatabaseServer) serverFault {
 
 	switch {
 	case x.Role == replication.RoleCopying:
-		return serverFault{text: is + "is being copied" + detail(x.Progress)}
+		return serverFault{text: is + "is being copied from the primary", cause: x.Progress}
 	case x.Role == replication.RoleRewind:
-		return serverFault{text: is + "is being rewound" + detail(x.Progress)}
+		return serverFault{text: is + "is being rewound", cause: x.Progress}
 	case x.Trouble != "":
 		f := reportedFault(g, x, "replica")
 		// If the primary's settings keep a replica from following, the fix is on the primary.
@@ -155,7 +160,7 @@ func replicaFault(g api.GroupStatus, x api.DatabaseServer) serverFault {
 			transient: true}
 	case lag >= lagLimit && g.Database.Replication != config.Asynchronous, lag > 0 && outOfSync:
 		return serverFault{text: is + "is " + phrase.Duration(lag) + " behind",
-			fix: "it catches up by itself; if it does not, look for load, locks and a slow disk on " + x.Node}
+			fix: "if it does not catch up, look for high load, locks or a slow disk on " + x.Node}
 	case outOfSync:
 		return serverFault{text: is + "is not in sync yet", transient: true}
 	}
@@ -163,10 +168,10 @@ func replicaFault(g api.GroupStatus, x api.DatabaseServer) serverFault {
 }
 
 func reportedFault(g api.GroupStatus, x api.DatabaseServer, role string) serverFault {
-	f := serverFault{text: fmt.Sprintf("the %s on %s has a problem: %s",
-		role, x.Node, x.Trouble), fix: "if this persists, " + serverLogHint(g, x)}
+	f := serverFault{text: fmt.Sprintf("the %s on %s is unhealthy", role, x.Node), cause: x.Trouble,
+		fix: "if this persists, " + serverLogHint(g, x)}
 	if x.Remedy != "" {
-		f.fix = "on " + x.Node + ": " + x.Remedy
+		f.fix = runOn(x.Node, x.Remedy)
 	}
 	return f
 }
@@ -178,7 +183,7 @@ func noteUnmanaged(s api.Status, g api.GroupStatus, n api.NodeStatus, x api.Data
 	reason, undo := a.unmanagedReason(g)
 	recoverable := !x.Connected && x.Remedy == "" && x.Progress == ""
 	if reason != "" && recoverable {
-		f.text += ", and Haven leaves it alone: " + reason
+		f.cause = lines(f.cause, notRecovered(reason))
 		f.fix = undo
 		f.transient = false
 	}
@@ -187,26 +192,18 @@ func noteUnmanaged(s api.Status, g api.GroupStatus, n api.NodeStatus, x api.Data
 
 // serverLogHint returns where to look when a server has a fault without a known remedy.
 func serverLogHint(g api.GroupStatus, x api.DatabaseServer) string {
-	return fmt.Sprintf("on %s: haven doctor; then read the log of %s there",
-		x.Node, cmp.Or(g.Database.Engine, "the server"))
+	return lines(runOn(x.Node, "haven doctor"), fmt.Sprintf("read the log of %s on %s", cmp.Or(g.Database.Engine, "the server"), x.Node))
 }
 
 // describeDisconnected describes a replica that its primary does not see.
 func describeDisconnected(r replication.Role) string {
 	switch r {
 	case replication.RoleUnknown:
-		return "does not answer"
+		return "is not responding"
 	case replication.RoleStopped, replication.RoleStarting:
 		return "is " + string(r)
 	}
 	return "is not connected to the primary"
-}
-
-func detail(text string) string {
-	if text == "" {
-		return ""
-	}
-	return ": " + text
 }
 
 // isDataReason reports whether a reason is against a node because of its copy of the data.
@@ -245,17 +242,17 @@ func candidateFix(s api.Status, g api.GroupStatus) string {
 		case !Present(n):
 			offline = append(offline, x.Node)
 		case x.Node == primary && x.Remedy != "":
-			return "on " + x.Node + ": " + x.Remedy
+			return runOn(x.Node, x.Remedy)
 		case x.Node == primary && refused:
 			fix = serverLogHint(g, x)
 		}
 	}
 	if len(offline) > 0 {
-		fix = "bring " + phrase.And(offline) + " back"
+		fix = "bring " + phrase.And(offline) + " back online"
 	}
 	// Before the first promotion, the configuration decides whose data counts.
 	if other := lastResort(g); fix != "" && other != "" && g.Database.Primary != "" {
-		fix += forceMoveHint(g, other)
+		fix = lines(fix, forceMoveHint(g, other))
 	}
 	return fix
 }
@@ -296,12 +293,12 @@ func stalePrimaryFix(s api.Status, g api.GroupStatus) string {
 	if len(offline) == 0 {
 		return ""
 	}
-	return "bring " + phrase.And(offline) + " back" + forceMoveHint(g, g.Database.Primary)
+	return lines("bring "+phrase.And(offline)+" back online", forceMoveHint(g, g.Database.Primary))
 }
 
 // forceMoveHint returns the last resort after a remedy: to accept the data of node.
 func forceMoveHint(g api.GroupStatus, node string) string {
-	return fmt.Sprintf("; only if the newest writes are lost for good: haven resource move %s %s --force", g.Name, node)
+	return fmt.Sprintf("last resort, only if you accept losing the newest writes: haven resource move %s %s --force", g.Name, node)
 }
 
 func refusedForData(g api.GroupStatus, node string) bool {
@@ -316,7 +313,7 @@ func afterPromotion(s api.Status, g api.GroupStatus, v Progress) Progress {
 	}
 	faults := serverFaults(s, g)
 	if i := slices.IndexFunc(faults, func(f serverFault) bool { return f.transient }); i >= 0 {
-		return pending("group %s runs on %s; %s", g.Name, g.Owner, faults[i].text)
+		return pending("group %s runs on %s; %s", g.Name, g.Owner, faults[i])
 	}
 	level, text := rateExposure(g)
 	switch {
@@ -324,9 +321,9 @@ func afterPromotion(s api.Status, g api.GroupStatus, v Progress) Progress {
 	case len(faults) == 0:
 		return pending("group %s: %s", g.Name, text)
 	case level == Crit:
-		return failed(api.CodeUnsatisfied, "group %s: %s: %s", g.Name, text, faults[0].text)
+		return failed(api.CodeUnsatisfied, "group %s: %s: %s", g.Name, text, faults[0])
 	default:
-		v.Text += "; " + text + ": " + faults[0].text
+		v.Text += "; " + text + ": " + faults[0].String()
 	}
 	return v
 }

@@ -64,7 +64,7 @@ func (x *databaseHistory) observe(s api.Status, g api.GroupStatus, now time.Time
 	d := g.Database
 	if g.State == api.GroupRunning && d.Primary != x.primary {
 		x.primary = d.Primary
-		report(api.LevelInfo, api.NoticePromoted, d.Primary, "the server on %s is the primary of %s now", d.Primary, g.Name)
+		report(api.LevelInfo, api.NoticePromoted, d.Primary, "the server on %s was promoted to primary of %s", d.Primary, g.Name)
 	}
 
 	alone := d.Exposure == api.ExposureAlone && len(d.Servers) > 1
@@ -77,14 +77,14 @@ func (x *databaseHistory) observe(s api.Status, g api.GroupStatus, now time.Time
 		x.aloneReported = true
 		cause := ""
 		if faults := serverFaults(s, g); len(faults) > 0 {
-			cause = ": " + faults[0].text
+			cause = ": " + faults[0].String()
 		}
 		report(api.LevelWarn, api.NoticePrimaryAlone, d.Primary,
-			"the primary of %s on %s is alone, so there is no failover%s", g.Name, d.Primary, cause)
+			"the primary of %s on %s has no replica in sync and cannot fail over%s", g.Name, d.Primary, cause)
 	}
 	if x.aloneReported && (d.Exposure == api.ExposureNone || d.Exposure == api.ExposureLag) {
 		x.aloneReported = false
-		report(api.LevelWarn, api.NoticeInSync, d.Primary, "%s has a replica in sync again, and can fail over", g.Name)
+		report(api.LevelWarn, api.NoticeInSync, d.Primary, "%s has a replica in sync again and can fail over", g.Name)
 	}
 
 	for _, server := range d.Servers {
@@ -92,7 +92,7 @@ func (x *databaseHistory) observe(s api.Status, g api.GroupStatus, now time.Time
 			if key := server.Node + " " + path; !x.asideReported[key] {
 				x.asideReported[key] = true
 				report(api.LevelWarn, api.NoticeKeptAside, server.Node,
-					"%s keeps data of %s aside that the primary may lack, in %s; remove it when you no longer need it", server.Node, g.Name, path)
+					"%s has moved its old data of %s aside to %s; it may contain writes that the primary is missing, so check it before you delete it", server.Node, g.Name, path)
 			}
 		}
 	}

@@ -73,18 +73,18 @@ func (d Database) Risk() string {
 	switch d.Exposure {
 	case api.ExposureNone:
 		if d.SplitBrain {
-			return `a dead node loses no acknowledged write; a cut network can, because of split_brain = "accepted"`
+			return `a node failure loses no acknowledged write, but a network partition can, because of split_brain = "accepted"`
 		}
 		return "a failover loses no acknowledged write"
 	case api.ExposureLag:
 		return "a failover loses the writes that the replica has not received yet"
 	case api.ExposureAlone:
-		return "ALONE, only " + d.Primary + " has the newest writes"
+		return "NO REPLICA IN SYNC; only " + d.Primary + " has the newest writes"
 	case api.ExposureWaiting:
-		return "COMMITS WAIT until a replica is back"
+		return "COMMITS ARE WAITING for a replica"
 	}
 	if d.Primary == "" {
-		return "there has been no primary yet"
+		return "no server has been promoted yet"
 	}
 	return "no primary is known; the last one was on " + d.Primary
 }
@@ -131,7 +131,7 @@ func promotionObstacle(s api.Status, g api.GroupStatus, x api.DatabaseServer) st
 	case i >= 0 && !isDataReason(g.Why[i]):
 		return describeReason(g.Why[i])
 	case !x.InSync && primary != x.Node && primary != "":
-		return "it may lack acknowledged writes"
+		return "it may be missing acknowledged writes"
 	case i >= 0:
 		return cmp.Or(g.Why[i].Cause, describeReason(g.Why[i]))
 	}

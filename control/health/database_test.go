@@ -58,7 +58,8 @@ func withoutPrimary(x *trio) {
 }
 
 func TestDatabase(t *testing.T) {
-	const log = "haven doctor; then read the log of PostgreSQL 15 there"
+	const log = "haven doctor; read the log of PostgreSQL 15 on "
+	const force = "; last resort, only if you accept losing the newest writes: haven resource move db "
 	for name, c := range map[string]struct {
 		status *trio
 		want   string // the problems of the group
@@ -72,58 +73,55 @@ func TestDatabase(t *testing.T) {
 			x.n2.Lag, x.g.Database.Replication, x.g.Database.Exposure = 20_000, config.Asynchronous, api.ExposureLag
 		}), "", "done"},
 		"after a move": {newTrio(func(x *trio) { x.n2.Connected, x.n2.Role = false, replication.RoleStopped }),
-			"WARN the replica on n2 is stopped | if this persists, on n2: " + log, "pending"},
+			"WARN the replica on n2 is stopped | if this persists, on n2: " + log + "n2", "pending"},
 		"restarting": {newTrio(func(x *trio) { x.n2.Role = replication.RoleStarting }),
-			"WARN the replica on n2 is starting | if this persists, on n2: " + log, "pending"},
+			"WARN the replica on n2 is starting | if this persists, on n2: " + log + "n2", "pending"},
 		"not in sync": {newTrio(func(x *trio) { x.n2.InSync = false }), "WARN the replica on n2 is not in sync yet | ", "pending"},
 		"lags": {newTrio(func(x *trio) { x.n2.Lag = 12_000 }),
-			"WARN the replica on n2 is 12s behind | it catches up by itself; if it does not, look for load, locks and a slow disk on n2", "done"},
+			"WARN the replica on n2 is 12s behind | if it does not catch up, look for high load, locks or a slow disk on n2", "done"},
 		"copied": {newTrio(func(x *trio) { x.drop(x.n2); x.n2.Role, x.n2.Progress = replication.RoleCopying, "40%" }),
-			"WARN the replica on n2 is being copied: 40% | ", "done"},
+			"WARN the replica on n2 is being copied from the primary: 40% | ", "done"},
 		"in maintenance": {newTrio(func(x *trio) { x.drop(x.n2); x.Nodes[1].Maintenance = true }),
-			"WARN the replica on n2 is not connected to the primary, and Haven leaves it alone: node n2 is in maintenance | haven node ready n2", "done"},
+			"WARN the replica on n2 is not connected to the primary: Haven does not intervene, because node n2 is in maintenance | " +
+				"haven node ready n2", "done"},
 		"restarted in maintenance": {newTrio(func(x *trio) { x.n1.Role, x.g.Maintenance, x.g.Database.Exposure = replication.RoleDetached, true, "" }),
-			"CRIT the primary on n1 takes no writes, for a restart makes it read-only. Haven leaves it alone: it is in maintenance | " +
-				"haven resource maintenance db off", "pending"},
+			"CRIT the primary on n1 is not accepting writes: the server is read-only after a restart; " +
+				"Haven does not intervene, because the group is in maintenance | haven resource maintenance db off", "pending"},
 		"promoted by hand": {newTrio(func(x *trio) { x.drop(x.n2); x.n2.Role, x.Nodes[1].Maintenance = replication.RolePrimary, true }),
-			"CRIT the server on n2 has been promoted by hand; the cluster's primary is on n1, and will not get its writes. " +
-				"Haven leaves it alone: node n2 is in maintenance | haven node ready n2", "done"},
+			"CRIT the server on n2 was promoted manually: " +
+				"Haven does not intervene, because node n2 is in maintenance | haven node ready n2", "done"},
 		"alone": {newTrio(withoutReplicas, divergedN3),
-			"WARN the primary on n1 is alone, so there is no failover: " +
-				"the replica on n3 has a problem: it has diverged | on n3: haven database copy db", "done"},
+			"WARN the primary on n1 has no replica in sync and cannot fail over: " +
+				"the replica on n3 is unhealthy: it has diverged | on n3: haven database copy db", "done"},
 		"waiting": {newTrio(withoutReplicas, divergedN3, func(x *trio) { x.g.Database.Exposure = api.ExposureWaiting }),
-			"CRIT commits on n1 wait for a replica: the replica on n3 has a problem: it has diverged | on n3: haven database copy db", "failed"},
+			"CRIT commits on n1 are waiting for a replica: the replica on n3 is unhealthy: it has diverged | on n3: haven database copy db", "failed"},
 		"unfit settings": {newTrio(func(x *trio) { x.n1.Trouble, x.n1.Remedy = "wal_log_hints is off", "haven database prepare db" }),
-			"WARN the primary on n1 has a problem: wal_log_hints is off | on n1: haven database prepare db", "done"},
+			"WARN the primary on n1 is unhealthy: wal_log_hints is off | on n1: haven database prepare db", "done"},
 		"unfit to be followed": {newTrio(withoutReplicas, func(x *trio) {
 			x.n1.Trouble, x.n1.Remedy, x.n3.Trouble = "it listens on loopback", "haven database prepare db", "it cannot follow n1"
-		}), "WARN the primary on n1 is alone, so there is no failover: the primary on n1 has a problem: it listens on loopback | " +
-			"on n1: haven database prepare db\nWARN the replica on n3 has a problem: it cannot follow n1 | if this persists, on n3: " + log, "done"},
+		}), "WARN the primary on n1 has no replica in sync and cannot fail over: the primary on n1 is unhealthy: it listens on loopback | " +
+			"on n1: haven database prepare db\nWARN the replica on n3 is unhealthy: it cannot follow n1 | if this persists, on n3: " + log + "n3", "done"},
 		"newest data away": {newTrio(withoutPrimary, divergedN3, func(x *trio) { x.Nodes[0].State = api.NodeLeft }),
-			"CRIT group db does not run: n2 is older; n3 is older | bring n1 back; " +
-				"only if the newest writes are lost for good: haven resource move db n2 --force", "failed"},
+			"CRIT db is DOWN: n2 is older; n3 is older | bring n1 back online" + force + "n2 --force", "failed"},
 		"no position": {newTrio(withoutPrimary, func(x *trio) { x.against("n1", placement.ReasonOlder) }),
-			"CRIT group db does not run: n2 is older; n3 is older; n1 is older | on n1: " + log +
-				"; only if the newest writes are lost for good: haven resource move db n2 --force", "failed"},
+			"CRIT db is DOWN: n2 is older; n3 is older; n1 is older | on n1: " + log + "n1" + force + "n2 --force", "failed"},
 		"one position is known": {newTrio(withoutPrimary, func(x *trio) {
 			x.against("n1", placement.ReasonOlder)
 			x.n2.InSync, x.n3.InSync, x.n3.Trouble = true, true, "it has not caught up"
-		}), "CRIT group db does not run: n2 is older; n3 is older; n1 is older | on n1: " + log +
-			"; only if the newest writes are lost for good: haven resource move db n2 --force", "failed"},
+		}), "CRIT db is DOWN: n2 is older; n3 is older; n1 is older | on n1: " + log + "n1" + force + "n2 --force", "failed"},
 		"majority lost": {newTrio(withoutPrimary, func(x *trio) {
 			x.g.Why, x.n1.Role, x.Nodes[1].State, x.Nodes[2].State = nil, replication.RoleDetached, api.NodeLeft, api.NodeLeft
 			x.against("n1", placement.ReasonOlder)
-		}), "CRIT group db does not run: n1 is older | bring n2 and n3 back; " +
-			"only if the newest writes are lost for good: haven resource move db n1 --force", "failed"},
+		}), "CRIT db is DOWN: n1 is older | bring n2 and n3 back online" + force + "n1 --force", "failed"},
 		"never started": {newTrio(withoutPrimary, func(x *trio) { x.g.Database.Primary = ""; x.against("n1", placement.ReasonOlder) }),
-			"CRIT group db does not run: n2 is older; n3 is older; n1 is older | on n1: " + log, "failed"},
+			"CRIT db is DOWN: n2 is older; n3 is older; n1 is older | on n1: " + log + "n1", "failed"},
 		"newest data unusable": {newTrio(withoutPrimary, divergedN3, func(x *trio) { x.n1.Remedy = "haven database prepare db" }),
-			"CRIT group db does not run: n2 is older; n3 is older | on n1: haven database prepare db", "failed"},
+			"CRIT db is DOWN: n2 is older; n3 is older | on n1: haven database prepare db", "failed"},
 	} {
 		var got []string
 		for _, p := range Assess(c.status.Status, nil).Problems {
 			if p.Group == "db" {
-				got = append(got, fmt.Sprintf("%v %s | %s", p.Level, strings.TrimPrefix(p.String(), "group db: "), p.Fix))
+				got = append(got, fmt.Sprintf("%v %s | %s", p.Level, strings.TrimPrefix(p.String(), "db: "), oneLine(p.Fix)))
 			}
 		}
 		if got := strings.Join(got, "\n"); got != c.want {
@@ -151,14 +149,14 @@ func TestLagIsToldOnce(t *testing.T) {
 
 func TestOKSaysWhatCanBeLost(t *testing.T) {
 	v := Assess(newTrio(func(x *trio) { x.g.Database.Exposure = api.ExposureLag }).Status, nil)
-	if v.Level != OK || !strings.HasSuffix(v.Summary, "; a failover of db can lose the newest writes") {
+	if v.Level != OK || !strings.HasSuffix(v.Summary, "; a failover of db can lose recent writes") {
 		t.Errorf("got %+v", v)
 	}
 }
 
 func TestAnAcceptedSplitBrainIsARisk(t *testing.T) {
 	x := newTrio(func(x *trio) { x.g.Database.SplitBrain = true })
-	if risk := Databases(x.Status)[0].Risk(); !strings.Contains(risk, "a cut network can") {
+	if risk := Databases(x.Status)[0].Risk(); !strings.Contains(risk, "a network partition can") {
 		t.Errorf("got %q", risk)
 	}
 }

@@ -69,8 +69,13 @@ func stopBlocker(x api.GroupStatus) *api.Reason {
 
 func (a *assessment) assessBlockingDependent(g api.GroupStatus) {
 	if w := stopBlocker(g); w != nil {
-		a.add(Warn, fmt.Sprintf("group %s waits to be stopped%s: %s",
-			g.Name, phrase.On(g.Owner), w.ShortText()), cmp.Or(w.Command, "haven status --why"))
+		a.report(Problem{
+			Level:    Warn,
+			Headline: headline("%s is waiting to be stopped%s", g.Name, phrase.On(g.Owner)),
+			Plural:   "are waiting to be stopped",
+			Cause:    w.ShortText(),
+			Fix:      cmp.Or(w.Command, showReasons),
+		})
 	}
 }
 

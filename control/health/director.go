@@ -3,44 +3,40 @@ package health
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"haven/director/status"
 )
 
-// maxServersListed is how many servers a problem names.
-const maxServersListed = 3
-
 // assessDirector reports the problems of a director. It ignores drained, disabled and unchecked servers.
 func (a *assessment) assessDirector(d status.Director) {
-	fix := "haven ipvs status " + d.Name
+	report := func(level Level, headline, cause string) {
+		a.report(Problem{Level: level, Headline: headline, Cause: cause, Fix: "haven ipvs status " + d.Name})
+	}
 	if d.Trouble != "" {
-		a.add(Warn, fmt.Sprintf("director %s on %s: %s", d.Name, a.status.Node, d.Trouble), fix)
+		report(Warn, headline("director %s has an error on %s", d.Name, a.status.Node), d.Trouble)
 	}
 	if d.Sync != nil && d.Sync.Trouble != "" {
-		a.add(Warn, fmt.Sprintf("director %s on %s: connections are not synchronised: %s",
-			d.Name, a.status.Node, d.Sync.Trouble), fix)
+		report(Warn, headline("director %s is not synchronizing connections on %s", d.Name, a.status.Node), d.Sync.Trouble)
+	}
+	for _, v := range d.Services {
+		switch {
+		case !d.Role.InTable():
+		case v.FallbackInUse:
+			report(Warn, headline("director %s is using the fallback server %s for %s", d.Name, v.Fallback, v.Virtual.String()), belowQuorumReason(v))
+		case v.QuorumLost:
+			report(Crit, headline("director %s has no server available for %s", d.Name, v.Virtual.String()), belowQuorumReason(v))
+		}
+	}
+
+	down := downServers(d)
+	if len(down) == 0 {
+		return
 	}
 	where := ""
 	if !d.Role.InTable() {
-		where = fmt.Sprintf(", as %s sees them", a.status.Node)
+		where = ", as seen from " + a.status.Node
 	}
-	down := downServers(d)
-	for _, v := range d.Services {
-		switch {
-		case !d.Role.InTable() || !v.QuorumLost && !v.FallbackInUse:
-		case v.FallbackInUse:
-			a.add(Warn, fmt.Sprintf("director %s: the fallback server %s serves %s: %s",
-				d.Name, v.Fallback, v.Virtual, belowQuorumReason(v)), fix)
-		default:
-			a.add(Crit, fmt.Sprintf("director %s: no server is available for %s: %s",
-				d.Name, v.Virtual, belowQuorumReason(v)), fix)
-		}
-	}
-	if len(down) > 0 {
-		a.add(Warn, fmt.Sprintf("director %s: %d of %d servers down%s: %s",
-			d.Name, len(down), d.Count().Servers, where, strings.Join(truncateList(down), ", ")), fix)
-	}
+	report(Warn, headline("director %s has %d of %d servers down%s", d.Name, len(down), d.Count().Servers, where), lines(truncate(down)...))
 }
 
 // belowQuorumReason explains why a service is below its quorum.
@@ -63,10 +59,7 @@ func downServers(d status.Director) []string {
 				continue
 			}
 			named = append(named, name)
-			if r.Reason != "" {
-				name += " (" + r.Reason + ")"
-			}
-			down = append(down, name)
+			down = append(down, name+detail(r.Reason))
 		}
 	}
 	return down
@@ -77,11 +70,4 @@ func serverText(r status.Server) string {
 		return r.Address.Addr().String()
 	}
 	return r.Address.String()
-}
-
-func truncateList(list []string) []string {
-	if more := len(list) - maxServersListed; more > 0 {
-		return append(slices.Clone(list[:maxServersListed]), fmt.Sprintf("%d more", more))
-	}
-	return list
 }

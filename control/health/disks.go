@@ -1,26 +1,44 @@
 package health
 
-import "fmt"
-
-// assessDisks reports faults of the disks on which the nodes keep the cluster's log.
+// assessDisks reports faults of the disks on which the nodes store the cluster state.
 func (a *assessment) assessDisks() {
-	const fix = "free disk space on that node, or check its disk (df -h, dmesg); Haven retries every second"
+	fix := lines("free disk space or repair the disk; Haven retries every second", "to find the fault, run there: df -h; dmesg")
 	if reason := a.status.LogUnwritable; reason != "" {
-		a.add(Crit, "nothing can be decided, but running groups keep running: "+reason, fix)
+		a.report(Problem{Level: Crit, Headline: "the cluster cannot write its state", Cause: reason, Impact: noDecisions, Fix: fix})
 	}
 	for _, n := range a.status.Nodes {
 		a.subject = subject{node: n.Name}
 		switch {
 		case n.DiskFault != "" && a.status.LogUnwritable == "":
-			a.add(Warn, fmt.Sprintf("node %s cannot write the cluster's log, and has no vote until it can: %s",
-				n.Name, n.DiskFault), fix)
+			a.report(Problem{
+				Level:    Warn,
+				Headline: headline("node %s cannot write the cluster state", n.Name),
+				Plural:   "cannot write the cluster state",
+				Cause:    n.DiskFault,
+				Impact:   "a node that cannot write does not count for quorum",
+				Fix:      fix,
+			})
 		case n.DiskFault == "" && n.DiskSlow != "":
-			a.add(Warn, fmt.Sprintf("the disk of node %s is too slow for a failover in time: %s", n.Name, n.DiskSlow),
-				"check that disk and its load (dmesg, iostat -x); haven doctor says how to move the cluster's log")
+			a.report(Problem{
+				Level:    Warn,
+				Headline: headline("the disk of node %s is too slow for a timely failover", n.Name),
+				Plural:   "have disks that are too slow for a timely failover",
+				Cause:    n.DiskSlow,
+				Fix: lines("check the disk and its load: dmesg; iostat -x",
+					"to learn how to move the cluster state to another disk: haven doctor"),
+			})
 		case n.DiskFault == "" && n.DiskLow != "":
-			a.add(Warn, fmt.Sprintf("node %s is low on disk space for the cluster's log: %s",
-				n.Name, n.DiskLow), "free disk space on that node: df -h")
+			a.report(Problem{
+				Level:    Warn,
+				Headline: headline("node %s is low on disk space for the cluster state", n.Name),
+				Plural:   "are low on disk space for the cluster state",
+				Cause:    n.DiskLow,
+				Fix:      "free disk space; to see the usage, run there: df -h",
+			})
 		}
 	}
 	a.subject = subject{}
 }
+
+// noDecisions is the impact of a cluster that cannot store its decisions.
+const noDecisions = "no failover and no command is possible; running groups keep running"

@@ -3,10 +3,10 @@ package health
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
+	"haven/internal/phrase"
 )
 
 func (a *assessment) fencingOf(name string) *api.FencingStatus {
@@ -18,31 +18,55 @@ func (a *assessment) assessFenceDevice(d api.DeviceStatus) {
 	if d.State != api.CheckFailed {
 		return
 	}
-	text := fmt.Sprintf("fence device %s (%s) fails", d.Name, d.Agent)
-	if d.Reason != "" {
-		text += ": " + d.Reason
-	}
-	a.add(Warn, text+fmt.Sprintf("; %s cannot be fenced with it from %s", strings.Join(d.Targets, ", "), a.status.Node),
-		"check the device, the network to it, and its parameters in [fencing."+d.Name+"]")
+	a.report(Problem{
+		Level:    Warn,
+		Headline: headline("fence device %s (%s) is failing", d.Name, d.Agent),
+		Cause:    d.Reason,
+		Impact:   fmt.Sprintf("%s cannot fence %s with this device", a.status.Node, abbreviate(d.Targets)),
+		Fix:      "check the device, the network path to it, and its parameters in [fencing." + d.Name + "]",
+	})
 }
 
 // assessFencing reports a node that has to be fenced.
 func (a *assessment) assessFencing(n api.NodeStatus) {
-	if n.Fencing == nil {
+	x := n.Fencing
+	if x == nil {
 		return
 	}
-	text := fencingText(n)
-	if n.Fencing.Why != "" {
-		text += " (" + n.Fencing.Why + ")"
-	}
+	p := Problem{Level: Warn, Headline: fencingHeadline(n), Plural: "need to be fenced", Cause: x.Why}
 	if waiting := a.groupsAwaitingFencing(n.Name); len(waiting) > 0 {
-		text += "; these groups cannot start until it is off: " + strings.Join(waiting, ", ")
+		p.Impact = fmt.Sprintf("%s cannot start until %s is powered off", abbreviate(waiting), n.Name)
 	}
-	if n.Fencing.Tries == 0 && n.Fencing.State != api.FencingFailed {
-		a.add(Warn, text, "")
-		return
+	if x.Tries > 0 || x.State == api.FencingFailed {
+		p.Level = Crit
+		p.Plural = "could not be fenced"
+		p.Cause = x.Reason
+		if x.Why != "" {
+			p.Cause = lines(x.Reason, "reason for fencing: "+x.Why)
+		}
+		p.Fix = lines("Haven keeps retrying", confirmIfOff(n.Name))
 	}
-	a.add(Crit, text, fmt.Sprintf("if you have made sure that it is off: haven node confirm-fenced %s; otherwise Haven keeps retrying", n.Name))
+	a.report(p)
+}
+
+// fencingHeadline describes the progress of fencing a node.
+func fencingHeadline(n api.NodeStatus) string {
+	switch x := n.Fencing; {
+	case x.Tries > 0:
+		return headline("fencing of node %s has failed %s", n.Name, phrase.Times(x.Tries))
+	case x.State == api.FencingDelayed:
+		return headline("node %s will be fenced after the fencing delay", n.Name)
+	case x.State == api.FencingRunning && x.Executor != "":
+		return headline("node %s is being fenced by %s", n.Name, x.Executor)
+	case x.State == api.FencingRunning:
+		return headline("node %s is being fenced", n.Name)
+	}
+	return headline("node %s needs to be fenced", n.Name)
+}
+
+// confirmIfOff returns the last line of a fix for a node that the cluster waits for.
+func confirmIfOff(node string) string {
+	return fmt.Sprintf("only if you have verified that %s is powered off: haven node confirm-fenced %[1]s", node)
 }
 
 // groupsAwaitingFencing returns the groups that cannot start before a node is off.

@@ -7,19 +7,16 @@ import (
 	"haven/cluster/api"
 )
 
-// lossRemedy lists where to look: the probes cannot tell where they are lost.
-const lossRemedy = "ip -s link on both machines shows errors and drops; then check the cables, the switch ports and their load"
+// lossFix lists where to look: the probes cannot tell where they are lost.
+const lossFix = "look for errors and drops on both nodes: ip -s link\ncheck the cables, the switch ports and their load"
 
-func describeLoss(percent int) string {
-	return fmt.Sprintf("packet loss: about %d %% of the probes get no answer", percent)
-}
+func describeLoss(percent int) string { return fmt.Sprintf("about %d%% packet loss", percent) }
 
 // assessPacketLoss reports this node's lossy links.
 func (a *assessment) assessPacketLoss() {
 	for _, l := range a.links {
 		if l.Loss > 0 {
-			text := fmt.Sprintf("link %d to %s (%s - %s) has %s", l.Link, l.Peer, l.Local, l.Remote, describeLoss(l.Loss))
-			a.add(Warn, text, lossRemedy)
+			a.add(Warn, headline("link %d to %s (%s - %s) has %s", l.Link, l.Peer, l.Local, l.Remote, describeLoss(l.Loss)), lossFix)
 		}
 	}
 }
@@ -31,8 +28,13 @@ func (a *assessment) assessGossip() {
 	}
 	for _, n := range a.status.Nodes {
 		if n.Member.Suspected != "" && Present(n) {
-			a.add(Warn, fmt.Sprintf("node %s is suspected, and gets no planned move: %s", n.Name, n.Member.Suspected),
-				"on "+n.Name+": haven link")
+			a.report(Problem{
+				Level:    Warn,
+				Headline: headline("node %s is not reliably reachable", n.Name),
+				Cause:    n.Member.Suspected,
+				Impact:   "it is not used for a switchover or failback",
+				Fix:      runOn(n.Name, "haven link"),
+			})
 		}
 	}
 }
@@ -40,14 +42,18 @@ func (a *assessment) assessGossip() {
 func (a *assessment) assessPaths(n api.NodeStatus) {
 	for _, peer := range n.Member.Unreached {
 		if a.reportsPath(n, peer) && !a.hasLinkDown(n.Name, peer) {
-			a.add(Warn, fmt.Sprintf("%s and %s do not reach each other directly: they depend on a relay", n.Name, peer),
-				"on "+n.Name+": haven link")
+			a.report(Problem{
+				Level:    Warn,
+				Headline: headline("%s and %s cannot reach each other directly", n.Name, peer),
+				Impact:   "their heartbeats depend on a third node as a relay",
+				Fix:      runOn(n.Name, "haven link"),
+			})
 		}
 	}
 	for _, p := range n.Member.Paths {
 		isOwn := n.Name == a.status.Node || p.Peer == a.status.Node // see assessPacketLoss
 		if p.Loss > 0 && a.reportsPath(n, p.Peer) && !isOwn {
-			a.add(Warn, fmt.Sprintf("the path between %s and %s has %s", n.Name, p.Peer, describeLoss(p.Loss)), lossRemedy)
+			a.add(Warn, headline("the path between %s and %s has %s", n.Name, p.Peer, describeLoss(p.Loss)), lossFix)
 		}
 	}
 }

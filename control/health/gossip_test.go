@@ -23,10 +23,10 @@ func TestEachPathIsReportedOnce(t *testing.T) {
 		got = append(got, p.String())
 	}
 	want := []string{
-		"link 0 to n2 (A - B) has packet loss: about 20 % of the probes get no answer",
-		"n2 and w1 do not reach each other directly: they depend on a relay",
-		"the path between n2 and n3 has packet loss: about 35 % of the probes get no answer",
-		"node n3 is suspected, and gets no planned move: why",
+		"link 0 to n2 (A - B) has about 20% packet loss",
+		"n2 and w1 cannot reach each other directly",
+		"the path between n2 and n3 has about 35% packet loss",
+		"node n3 is not reliably reachable: why",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)

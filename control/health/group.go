@@ -31,21 +31,9 @@ func (a *assessment) assessGroup(g api.GroupStatus) {
 	case g.State == api.GroupBlocked && a.fencingOf(blockedOn(g)) != nil:
 		// Reported with the node: fencing it ends the block.
 	case g.State == api.GroupBlocked:
-		text := fmt.Sprintf("group %s is blocked%s%s", g.Name, phrase.On(blockedOn(g)), reasonSuffix(g))
-		for _, w := range g.Why {
-			if w.Code == placement.ReasonNotFenced {
-				text += "; " + w.Text
-			}
-		}
-		a.add(Crit, text, "fix the cause: Haven retries a failed stop; "+
-			"or make sure that all its resources have stopped, then: haven resource cleanup "+g.Name)
+		a.assessBlocked(g)
 	case g.State == api.GroupFailed:
-		fix := "fix the cause, then: haven resource cleanup " + g.Name
-		if g.NextTry > 0 {
-			fix = "fix the cause; Haven retries automatically, or at once after: haven resource cleanup " + g.Name
-		}
-		a.add(Crit, fmt.Sprintf("group %s has failed%s%s", g.Name, phrase.On(g.Owner), reasonSuffix(g)), fix)
-		a.problems[len(a.problems)-1].Retry = g.NextTry
+		a.assessFailed(g)
 	case !g.ShouldRun():
 	case g.State == api.GroupRunning:
 		a.assessMissingRequirements(g)
@@ -62,41 +50,98 @@ func (a *assessment) assessGroup(g api.GroupStatus) {
 }
 
 // assessTransition reports a wanted group that is starting or stopping. That is critical if it follows a fault.
+func (a *assessment) assessBlocked(g api.GroupStatus) {
+	cause := causeOf(g)
+	for _, w := range g.Why {
+		if w.Code == placement.ReasonNotFenced {
+			cause = lines(cause, w.Text)
+		}
+	}
+	a.report(Problem{
+		Level:    Crit,
+		Headline: headline("%s is BLOCKED%s", g.Name, phrase.On(blockedOn(g))),
+		Plural:   "are BLOCKED" + phrase.On(blockedOn(g)),
+		Cause:    cause,
+		Impact:   "a resource may still be active, so no other node may start the group",
+		Fix: lines("correct the cause; Haven retries a failed stop automatically",
+			"or verify that all its resources have stopped, then: haven resource cleanup "+g.Name),
+	})
+}
+
+func (a *assessment) assessFailed(g api.GroupStatus) {
+	fix := "correct the cause, then: haven resource cleanup " + g.Name
+	if g.NextTry > 0 {
+		fix = lines(retriesAutomatically, "to retry now: haven resource cleanup "+g.Name)
+	}
+	a.report(Problem{
+		Level:    Crit,
+		Headline: headline("%s has FAILED%s and is DOWN", g.Name, phrase.On(g.Owner)),
+		Plural:   "have FAILED and are DOWN",
+		Cause:    causeOf(g),
+		Retry:    g.NextTry,
+		Fix:      fix,
+	})
+}
+
+const retriesAutomatically = "correct the cause; Haven retries automatically"
+
+// assessTransition reports a wanted group that is starting or stopping. That is critical if it follows a fault.
 func (a *assessment) assessTransition(g api.GroupStatus) {
 	phase := string(g.State) + phrase.On(g.Owner)
-	switch o := g.Outage; {
-	case o == nil:
-		a.add(Warn, fmt.Sprintf("group %s is %s", g.Name, phase), "")
-	case o.Lost:
-		a.add(Crit, fmt.Sprintf("group %s is down since the loss of %s, and is %s", g.Name, o.Node, phase), "")
-	case o.Resource == "":
-		a.add(Crit, fmt.Sprintf("group %s is down since an interruption on %s, and is %s", g.Name, o.Node, phase), "")
-	default:
-		a.add(Crit, fmt.Sprintf("group %s is down since %s failed on %s, and is %s: %s",
-			g.Name, o.Resource, o.Node, phase, o.Reason), "fix the cause; Haven retries automatically")
+	o := g.Outage
+	if o == nil {
+		a.report(Problem{Level: Warn, Headline: headline("%s is %s", g.Name, phase), Plural: "are " + phase})
+		return
 	}
+	p := Problem{Level: Crit, Headline: headline("%s is DOWN and is %s", g.Name, phase), Plural: "are DOWN and are " + phase}
+	switch {
+	case o.Lost:
+		p.Cause = "node " + o.Node + " was lost"
+	case o.Resource == "":
+		p.Cause = "unplanned stop on " + o.Node
+	default:
+		p.Cause = fmt.Sprintf("%s failed on %s%s", o.Resource, o.Node, detail(o.Reason))
+		p.Fix = retriesAutomatically
+	}
+	a.report(p)
 }
 
 // assessDegraded reports the faulty resources of a running group.
 func (a *assessment) assessDegraded(g api.GroupStatus) {
 	for _, r := range g.Resources {
-		if r.State == api.ResourceFailed || r.Reason != "" {
-			fix := "fix the cause" + phrase.On(r.Node)
-			// A move would only shift a database's load, and would stall on a node that cannot run the agent.
-			isDatabase := g.Database != nil && g.Database.Resource == r.Name
-			n, _ := findNode(a.status, r.Node)
-			// A full file system stays full, and a frozen one cannot be unmounted, which gets the node fenced.
-			// An NFS server is silent on a frozen one, and its faulty exports would move with it.
-			isStorage := r.Agent == "Filesystem" || r.Agent == config.NFSAgent
-			if !isDatabase && !isStorage && !r.Unchecked && n.Shortage.Text == "" {
-				fix += "; or: haven resource move " + g.Name
-			}
-			if r.Agent == "drbddisk" { // its other copy may be unusable
-				fix = fmt.Sprintf("haven drbd status%s, and on the other node, says what to do", phrase.On(r.Node))
-			}
-			a.add(Warn, fmt.Sprintf("%s/%s%s%s", g.Name, r.Name, phrase.On(r.Node), failureSuffix(r.Reason)), fix)
+		if r.State != api.ResourceFailed && r.Reason == "" {
+			continue
 		}
+		state := "is degraded"
+		if r.State == api.ResourceFailed {
+			state = "has FAILED"
+		}
+		a.report(Problem{
+			Level:    Warn,
+			Headline: headline("%s/%s "+state+"%s", g.Name, r.Name, phrase.On(r.Node)),
+			Plural:   "are degraded" + phrase.On(r.Node),
+			Cause:    r.Reason,
+			Fix:      a.degradedFix(g, r),
+		})
 	}
+}
+
+// degradedFix advises a move only where that can help.
+func (a *assessment) degradedFix(g api.GroupStatus, r api.ResourceStatus) string {
+	if r.Agent == "drbddisk" { // its other copy may be unusable
+		return "for details, on both nodes: haven drbd status"
+	}
+	fix := "correct the cause" + phrase.On(r.Node)
+	// A move would only shift a database's load, and would stall on a node that cannot run the agent.
+	isDatabase := g.Database != nil && g.Database.Resource == r.Name
+	n, _ := findNode(a.status, r.Node)
+	// A full file system stays full, and a frozen one cannot be unmounted, which gets the node fenced.
+	// An NFS server is silent on a frozen one, and its faulty exports would move with it.
+	isStorage := r.Agent == "Filesystem" || r.Agent == config.NFSAgent
+	if isDatabase || isStorage || r.Unchecked || n.Shortage.Text != "" {
+		return fix
+	}
+	return lines(fix, "or move the group: haven resource move "+g.Name)
 }
 
 // assessNotRunning reports a wanted group that waits for a node.
@@ -106,13 +151,14 @@ func (a *assessment) assessNotRunning(g api.GroupStatus) {
 		return w.Code == placement.ReasonWaitingFencing // reported with the node
 	})
 	if a.fencingOf(g.Owner) != nil {
-		fix = fmt.Sprintf("it starts elsewhere as soon as %s is off", g.Owner)
+		fix = fmt.Sprintf("failover follows automatically as soon as %s is fenced", g.Owner)
 	}
-	text := fmt.Sprintf("group %s does not run%s", g.Name, reasonSuffix(g))
+	p := Problem{Level: Crit, Headline: headline("%s is DOWN", g.Name), Plural: "are DOWN", Cause: causeOf(g), Fix: fix}
 	if owner, ok := findNode(a.status, g.Owner); ok && g.State == api.GroupUnknown && !Present(owner) {
-		text = fmt.Sprintf("group %s may still run on %s, and runs nowhere else%s", g.Name, g.Owner, reasonSuffix(g))
+		p.Headline = headline("%s has not failed over, and may still be running on %s", g.Name, g.Owner)
+		p.Plural = "have not failed over, and may still be running on " + g.Owner
 	}
-	a.add(Crit, text, fix)
+	a.report(p)
 }
 
 // assessDiverged reports copies of the data with writes that the surviving copy does not have.
@@ -121,61 +167,79 @@ func (a *assessment) assessDiverged(g api.GroupStatus) {
 		span := func(ms int64) time.Duration {
 			return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond)
 		}
-		a.add(Warn, fmt.Sprintf("group %s: the writes of %s during the split are only in its own copy; it served clients for %s, and the kept copy for %s",
-			g.Name, p.Node, span(p.Served), span(p.Kept)),
-			fmt.Sprintf("save the data you need on %s, then discard that copy: haven drbd status there shows how", p.Node))
+		a.report(Problem{
+			Level:    Warn,
+			Headline: headline("the data of %s on %s has diverged after a split brain", g.Name, p.Node),
+			Plural:   "have diverged data on " + p.Node + " after a split brain",
+			Cause:    fmt.Sprintf("during the partition %s served clients for %s, and the surviving node for %s", p.Node, span(p.Served), span(p.Kept)),
+			Impact:   fmt.Sprintf("what was written on %s in that time exists only there", p.Node),
+			Fix:      lines("save what you need from "+p.Node+", then discard its data", "for the steps, "+runOn(p.Node, "haven drbd status")),
+		})
 	}
 }
 
 // assessMissingRequirements reports nodes that lack something that a running group needs.
 func (a *assessment) assessMissingRequirements(g api.GroupStatus) {
-	warn := func(text, fix string) { a.add(Warn, "group "+g.Name+" "+text, fix) }
+	warn := func(singular, plural, cause, fix string) {
+		a.report(Problem{Level: Warn, Headline: headline("%s %s", g.Name, singular), Plural: plural, Cause: cause, Fix: fix})
+	}
 	for _, w := range g.Why {
 		if w.Code == placement.ReasonOldRequires {
-			warn("is not protected as configured: "+w.Text, "if that lasts, bring that node back into the cluster")
+			warn("is not yet protected as configured", "are not yet protected as configured", w.Text,
+				"if this persists, bring that node back online")
 		}
 	}
 	if i := slices.IndexFunc(g.Why, func(w api.Reason) bool { return w.Code == placement.ReasonOldDefinition }); i >= 0 {
-		warn("keeps its old definition, because no node can run the new one: "+g.Why[i].Cause,
-			"correct the file, then: haven configure apply FILE; or fix the cause on one of the nodes: Haven notices that automatically")
+		warn("keeps its old definition, because no node can run the new one", "", g.Why[i].Cause,
+			lines("correct the file, then: haven configure apply FILE", "or "+detectedAutomatically))
 		return
 	}
 	if hasReason(g, placement.ReasonOldLine) {
-		warn("still runs with its old line"+phrase.On(g.Owner),
-			"if that lasts, haven status --why names the node that it waits for")
+		state := "still running with the previous resource list" + phrase.On(g.Owner)
+		warn("is "+state, "are "+state, "", "if this persists, see which node it is waiting for: haven status --why")
 	}
 	for _, p := range mergeReasons(g.Why, placement.ReasonMissingDependency) {
-		p.what = "cannot run" // the group is the subject here
-		warn(p.String(), "fix the cause: Haven notices that automatically")
+		state := "cannot run" + phrase.On(abbreviate(p.nodes))
+		warn(state, state, cmp.Or(p.cause, p.what), detectedAutomatically)
 	}
 	for _, p := range mergeReasons(g.Why, placement.ReasonNoLink) {
-		p.what = "would not work"
-		warn(p.String(), "check the cable and the switch port: ip link on "+phrase.And(p.nodes))
+		state := "would not work" + phrase.On(abbreviate(p.nodes))
+		warn(state, state, cmp.Or(p.cause, p.what), "check the cable and the switch port"+phrase.On(phrase.And(p.nodes))+": ip link")
 	}
 }
+
+const detectedAutomatically = "correct the cause; Haven detects that automatically"
 
 // assessFailover reports a running group that would not fail over because of a fault that is not reported
 // elsewhere, or only with an operator's help. If an order or the choice of nodes leaves it no standby, only the
 // summary mentions that.
 func (a *assessment) assessFailover(g api.GroupStatus) {
+	if g.Stranded == "" {
+		return
+	}
 	i := slices.IndexFunc(g.Why, func(w api.Reason) bool {
 		return w.Code == placement.ReasonNoWatchdog || isDataReason(w)
 	})
+	p := Problem{Level: Warn, Headline: headline("%s cannot fail over", g.Name), Plural: "cannot fail over", Cause: g.Stranded}
 	switch {
-	case g.Stranded == "":
 	case i < 0 && g.ManualFailover:
-		a.add(Warn, fmt.Sprintf("group %s would not fail over by itself: nothing could prove that %s has stopped it", g.Name, g.Owner),
-			"add a [watchdog] or a [fencing] device to the configuration")
+		p.Headline = headline("%s would not fail over automatically", g.Name)
+		p.Plural = "would not fail over automatically"
+		p.Cause = fmt.Sprintf("if %s fails, nothing can prove that its resources have stopped", g.Owner)
+		p.Fix = "add a [watchdog] or a [fencing] device to the configuration"
 	case i < 0:
+		return
 	case g.Why[i].Code == placement.ReasonNoWatchdog:
-		a.add(Warn, g.Stranded, "on "+g.Why[i].Node+": haven doctor")
-	case g.Database != nil:
-		if level, _ := rateExposure(g); level == OK && len(serverFaults(a.status, g)) == 0 { // else it is reported already
-			a.add(Warn, g.Stranded, "haven database "+g.Name)
-		}
+		p.Fix = runOn(g.Why[i].Node, "haven doctor")
+	case g.Database == nil:
+		p.Fix = runOn(g.Why[i].Node, "haven drbd status")
 	default:
-		a.add(Warn, g.Stranded, "on "+g.Why[i].Node+": haven drbd status")
+		if level, _ := rateExposure(g); level != OK || len(serverFaults(a.status, g)) > 0 {
+			return // reported already
+		}
+		p.Fix = "haven database " + g.Name
 	}
+	a.report(p)
 }
 
 // assessRisks reports the evidence against the takeover of a running group, unless its cause is reported elsewhere.
@@ -187,13 +251,19 @@ func (a *assessment) assessRisks(g api.GroupStatus) {
 		if r.Fix == "" || r.Code == api.RiskFenceDevice && deviceFailsHere {
 			continue
 		}
-		a.add(Warn, fmt.Sprintf("group %s would fail over to %s, but %s", g.Name, g.Takeover, r.Text), r.Fix)
+		a.report(Problem{
+			Level:    Warn,
+			Headline: headline("%s may not work after a failover to %s", g.Name, g.Takeover),
+			Plural:   "may not work after a failover to " + g.Takeover,
+			Cause:    r.Text,
+			Fix:      r.Fix,
+		})
 	}
 }
 
 // Failover says which node would take a running group over and at what risk, and which loss the group would not
 // survive. It returns nothing for a group that does not run, or without a coordinator.
-func Failover(g api.GroupStatus) (lines []string) {
+func Failover(g api.GroupStatus) (texts []string) {
 	if g.Takeover != "" {
 		text := g.Takeover + " can take over"
 		if len(g.Risks) > 0 {
@@ -202,12 +272,12 @@ func Failover(g api.GroupStatus) (lines []string) {
 		for _, r := range g.Risks {
 			text += ", but " + r.Text
 		}
-		lines = append(lines, text)
+		texts = append(texts, text)
 	}
 	if g.Stranded != "" {
-		lines = append(lines, g.Stranded)
+		texts = append(texts, g.Stranded)
 	}
-	return lines
+	return texts
 }
 
 // GroupsWithoutFailover names the running groups that would not survive the loss of some node, or returns "".
@@ -218,7 +288,7 @@ func GroupsWithoutFailover(s api.Status) string {
 			names = append(names, g.Name)
 		}
 	}
-	if len(names) > 3 {
+	if len(names) > maxListed {
 		return phrase.Count(len(names), "group")
 	}
 	return strings.Join(names, ", ")
@@ -230,20 +300,29 @@ func (a *assessment) assessStrayResources(g api.GroupStatus, unmanaged, undo str
 	if len(g.Elsewhere) == 0 || g.State == api.GroupBlocked { // a blocked group reports its failed stop
 		return
 	}
-	var parts []string
+	var nodes, found []string
 	for i, r := range g.Elsewhere {
 		if i > 0 && r.Node == g.Elsewhere[i-1].Node {
-			parts[len(parts)-1] += ", " + r.Name
+			found[len(found)-1] += ", " + r.Name
 		} else {
-			parts = append(parts, r.Node+" also runs "+r.Name)
+			nodes = append(nodes, r.Node)
+			found = append(found, r.Node+" is also running "+r.Name)
 		}
 	}
-	text := fmt.Sprintf("group %s: %s", g.Name, strings.Join(parts, "; "))
+	p := Problem{
+		Level:    Warn,
+		Headline: headline("%s is also active on %s", g.Name, abbreviate(nodes)),
+		Plural:   "are also active on " + abbreviate(nodes),
+		Cause:    lines(found...),
+	}
 	if unmanaged != "" {
-		a.addUnmanaged(Crit, fmt.Sprintf("%s, and it is not stopped there: %s", text, unmanaged), undo)
+		p.Level = Crit
+		p.Cause = lines(p.Cause, "Haven does not stop it there, because "+unmanaged)
+		a.reportUnmanaged(p, undo)
 		return
 	}
-	a.add(Warn, text+" and will stop it", "")
+	p.Fix = "none needed; Haven is stopping it there"
+	a.report(p)
 }
 
 // unmanagedReason returns why Haven leaves a group alone and the command that ends this, or empty strings.
@@ -251,36 +330,44 @@ func (a *assessment) unmanagedReason(g api.GroupStatus) (reason, undo string) {
 	owner, _ := findNode(a.status, g.Owner)
 	switch {
 	case a.status.Maintenance:
-		return "the whole cluster is in maintenance", "haven node ready --all"
+		return "the cluster is in maintenance", "haven node ready --all"
 	case g.Maintenance:
-		return "it is in maintenance", "haven resource maintenance " + g.Name + " off"
+		return "the group is in maintenance", "haven resource maintenance " + g.Name + " off"
 	case g.Unmanaged:
-		return "it is unmanaged", "haven resource manage " + g.Name
+		return "the group is unmanaged", "haven resource manage " + g.Name
 	case owner.Maintenance:
 		return "node " + owner.Name + " is in maintenance", "haven node ready " + owner.Name
 	}
 	return "", ""
 }
 
-// addUnmanaged is add for a text that includes the result of unmanagedReason.
-func (a *assessment) addUnmanaged(l Level, text, undo string) {
-	a.add(l, text, undo)
-	a.problems[len(a.problems)-1].namesMaintenance = a.status.Maintenance
+// reportUnmanaged is report for a problem whose cause includes the result of unmanagedReason.
+func (a *assessment) reportUnmanaged(p Problem, undo string) {
+	p.Fix = undo
+	p.namesMaintenance = a.status.Maintenance
+	a.report(p)
 }
 
 // assessUnmanagedFailures reports failures that Haven does not recover from because of maintenance or unmanage.
 func (a *assessment) assessUnmanagedFailures(g api.GroupStatus, reason, undo string) {
 	if owner, ok := findNode(a.status, g.Owner); ok && !Present(owner) && a.status.Quorum {
-		a.addUnmanaged(Warn, fmt.Sprintf("group %s is not taken over from %s, which is %s: %s",
-			g.Name, g.Owner, owner.State, reason), undo)
+		a.reportUnmanaged(Problem{
+			Level:    Warn,
+			Headline: headline("%s is not failing over from %s, which is %s", g.Name, g.Owner, owner.State),
+			Plural:   fmt.Sprintf("are not failing over from %s, which is %s", g.Owner, owner.State),
+			Cause:    reason,
+		}, undo)
 		return
 	}
 	if g.State == api.GroupRunning || g.State == api.GroupUnknown || !g.ShouldRun() {
 		return
 	}
-	a.addUnmanaged(Warn,
-		fmt.Sprintf("group %s is %s%s%s, and Haven does not recover it: %s",
-			g.Name, g.State, phrase.On(g.Owner), reasonSuffix(g), reason), undo)
+	a.reportUnmanaged(Problem{
+		Level:    Warn,
+		Headline: headline("%s is %s%s and is not being recovered", g.Name, g.State, phrase.On(g.Owner)),
+		Plural:   fmt.Sprintf("are %s and are not being recovered", g.State),
+		Cause:    lines(causeOf(g), reason),
+	}, undo)
 }
 
 // assessFailures reports past failures, unless the group itself is reported as down.
@@ -289,8 +376,31 @@ func (a *assessment) assessFailures(g api.GroupStatus) {
 	if down || g.State == api.GroupBlocked || g.State == api.GroupFailed {
 		return
 	}
+	var resources []string
 	for _, f := range g.Failures {
-		a.add(Warn, fmt.Sprintf("%s/%s failed %s on %s: %s", g.Name, f.Resource, phrase.Times(f.Count), f.Node, f.Reason),
-			fmt.Sprintf("fix the cause, then: haven resource cleanup %s/%s", g.Name, f.Resource))
+		if !slices.Contains(resources, f.Resource) {
+			resources = append(resources, f.Resource)
+			a.reportFailures(g, f.Resource)
+		}
 	}
+}
+
+// reportFailures reports the past failures of one resource on all nodes.
+func (a *assessment) reportFailures(g api.GroupStatus, resource string) {
+	var nodes, causes []string
+	count := 0
+	for _, f := range g.Failures {
+		if f.Resource == resource {
+			nodes = append(nodes, f.Node)
+			causes = append(causes, f.Reason)
+			count += f.Count
+		}
+	}
+	a.report(Problem{
+		Level:    Warn,
+		Headline: headline("%s/%s failed %s on %s", g.Name, resource, phrase.Times(count), abbreviate(nodes)),
+		Plural:   "had failures on " + abbreviate(nodes),
+		Cause:    attribute(nodes, causes),
+		Fix:      fmt.Sprintf("correct the cause, then: haven resource cleanup %s/%s", g.Name, resource),
+	})
 }

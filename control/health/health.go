@@ -2,7 +2,6 @@ package health
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -33,38 +32,15 @@ func (l Level) String() string {
 	return "CRIT"
 }
 
-// Verdict is the rating of a status, with the problems and their remedies.
+// Verdict is the rating of a status, with the problems and their fixes.
 type Verdict struct {
 	Level    Level     `json:"level"`   // 0, 1 or 2
-	Summary  string    `json:"summary"` // one line
+	Summary  string    `json:"summary"` // one line, which quotes no other program
 	Problems []Problem `json:"problems,omitempty"`
 }
 
-// Problem is one fault, with its cause and its fix. Only Output quotes other programs: everything else is
-// Haven's own text, which read-only users may see.
-type Problem struct {
-	Level    Level      `json:"level"`
-	Headline string     `json:"text"`             // what is wrong, in one short line
-	Cause    string     `json:"cause,omitempty"`  // why, if that is known; one line per cause
-	Output   api.Output `json:"output,omitempty"` // what an agent, a script or a server has printed
-	Impact   string     `json:"impact,omitempty"` // what follows from it, unless that is obvious
-	Fix      string     `json:"fix,omitempty"`    // what to do; one line per step or alternative
-	Since    int64      `json:"since,omitempty"`  // in Unix milliseconds, where that is known
-	Retry    int64      `json:"retry,omitempty"`  // next automatic retry, in Unix milliseconds
-	Group    string     `json:"group,omitempty"`  // the affected group, if any
-
-	subject          subject // see ProblemTracker
-	namesMaintenance bool    // the problem says why Haven leaves the group alone
-}
-
-// String returns the headline, the cause and the output in one line, for logs.
-func (p Problem) String() string {
-	parts := slices.DeleteFunc([]string{p.Headline, p.Cause, string(p.Output)}, func(part string) bool { return part == "" })
-	return strings.ReplaceAll(strings.Join(parts, ": "), "\n", "; ")
-}
-
 // Assess rates a node's view of the cluster, of its links and of its directors.
-// Operators' orders (a stopped group, a node in standby, a ban) are
+// Operators' overrides (a stopped group, a node in standby, a ban) are
 // not problems. The worst problems come first.
 func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	a := &assessment{status: s, links: links}
@@ -85,9 +61,8 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 		a.subject = subject{group: g.Name}
 		a.assessGroup(g)
 	}
-	for _, c := range s.Checks {
-		a.assessCheck(c)
-	}
+	a.subject = subject{}
+	a.assessChecks()
 	for _, n := range s.Nodes {
 		a.subject = subject{node: n.Name}
 		a.assessNode(n)
@@ -109,27 +84,12 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	for _, d := range directors {
 		a.assessDirector(d)
 	}
-	for _, l := range DownLinks(s, links) {
-		what, fix := l.Explain()
-		if what == "" {
-			fix = "run haven link; then check the cable, switch and firewall of that link"
-		} else {
-			what = ": " + what
-		}
-		a.add(Warn, fmt.Sprintf("link %d to %s is down (%s - %s)%s", l.Link, l.Peer, l.Local, l.Remote, what), fix)
-	}
-
+	a.assessDownLinks()
 	a.assessMTU()
 	a.assessPacketLoss()
 	a.assessGossip()
 	a.assessTiming(s)
-	if s.Pending != "" {
-		text := "configuration " + s.Pending + " is stored and not in force yet: it waits for every new voter, and for a majority of all"
-		if missing := MissingVoters(s); len(missing) > 0 {
-			text += "; missing: " + strings.Join(missing, ", ")
-		}
-		a.add(Warn, text, "bring them back; or cancel it: haven configure show | haven configure apply -")
-	}
+	a.assessPending()
 	for _, n := range s.Nodes {
 		a.subject = subject{node: n.Name}
 		a.assessConfigFile(n)
@@ -142,6 +102,9 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 // With returns h, a verdict on s, with more problems added.
 func (h Verdict) With(s api.Status, more []Problem) Verdict {
 	h.Problems = slices.Concat(h.Problems, more)
+	for i, p := range h.Problems {
+		h.Problems[i] = p.Fit()
+	}
 	slices.SortStableFunc(h.Problems, func(x, y Problem) int { return int(y.Level) - int(x.Level) })
 	if len(h.Problems) > 0 {
 		h.Level = h.Problems[0].Level
@@ -166,8 +129,17 @@ type assessment struct {
 	problems []Problem
 }
 
-func (a *assessment) add(l Level, text, fix string) {
-	a.problems = append(a.problems, Problem{Level: l, Headline: text, Fix: fix, Group: a.subject.group, subject: a.subject})
+// report adds a problem of the current subject.
+func (a *assessment) report(p Problem) {
+	p.subject = a.subject
+	p.Group = a.subject.group
+	p.Node = a.subject.node
+	a.problems = append(a.problems, p)
+}
+
+// add is report for a problem that its headline explains.
+func (a *assessment) add(l Level, headline, fix string) {
+	a.report(Problem{Level: l, Headline: headline, Fix: fix})
 }
 
 // unit returns the systemd unit of the daemon that has made the status.
@@ -177,33 +149,66 @@ func (a *assessment) unit() string { return cmp.Or(a.status.Unit, "havend") }
 func (a *assessment) assessRemoval() {
 	for _, name := range a.status.Removed {
 		if name == a.status.Node {
-			a.add(Crit, fmt.Sprintf("%s has been removed from the cluster%s: its daemon ends when everything has stopped", name, a.runsHere()),
-				"if this persists, stop those resources by hand, then: systemctl restart "+a.unit())
-		} else {
-			a.add(Warn, fmt.Sprintf("node %s has been removed from the cluster, but its daemon runs, and may run groups too", name),
-				"on "+name+": systemctl disable --now havend; or apply a configuration that has it")
+			a.report(Problem{
+				Level:    Crit,
+				Headline: headline("%s has been removed from the cluster", name),
+				Impact:   lines("havend exits when all resources have stopped", a.runsHere()),
+				Fix:      "if this persists, stop those resources manually, then: systemctl restart " + a.unit(),
+			})
+			continue
 		}
+		a.report(Problem{
+			Level:    Warn,
+			Headline: headline("node %s has been removed from the cluster, but havend is still running there", name),
+			Impact:   "it may still be running groups",
+			Fix:      lines("on "+name+": systemctl disable --now havend", "or add the node to the configuration again"),
+		})
 	}
 }
 
 // assessDuplicateNodes reports names that two machines use. It comes first: other problems may follow from it.
 func (a *assessment) assessDuplicateNodes() {
 	for _, name := range a.status.DuplicateNodes {
-		a.add(Crit, fmt.Sprintf("two machines are called %s, and only one of them is part of the cluster", name),
-			"switch the copy off; haven status on the machine that is ignored says so")
+		a.report(Problem{
+			Level:    Crit,
+			Headline: headline("two machines are called %s", name),
+			Impact:   "the cluster ignores one of them",
+			Fix:      lines("power off the clone", "to see which machine is ignored, run on both: haven status"),
+		})
 	}
 }
 
 func (a *assessment) assessStuck() {
-	if s := a.status; s.Stuck > 0 {
-		a.add(Crit, fmt.Sprintf("the daemon of %s has been stuck for %s: it sends no heartbeats, and the rest of this status is as old",
-			s.Node, phrase.Duration(time.Duration(s.Stuck)*time.Millisecond)), "on "+s.Node+": systemctl kill --kill-who=main --signal=ABRT "+a.unit())
+	s := a.status
+	if s.Stuck == 0 {
+		return
 	}
+	a.report(Problem{
+		Level:    Crit,
+		Headline: headline("havend on %s has been stuck for %s", s.Node, milliseconds(s.Stuck)),
+		Impact:   "it sends no heartbeats, and the rest of this status is stale",
+		Fix:      runOn(s.Node, "systemctl kill --kill-who=main --signal=ABRT "+a.unit()),
+	})
 }
 
-func failureSuffix(reason string) string {
-	if reason == "" {
-		return " has failed"
+// assessPending reports a configuration that waits for voters.
+func (a *assessment) assessPending() {
+	if a.status.Pending == "" {
+		return
 	}
-	return ": " + reason
+	cause := "it needs every new voter, and a majority of all voters"
+	if missing := MissingVoters(a.status); len(missing) > 0 {
+		cause = lines(cause, "missing: "+strings.Join(missing, ", "))
+	}
+	a.report(Problem{
+		Level:    Warn,
+		Headline: headline("configuration %s is stored, but not active yet", a.status.Pending),
+		Cause:    cause,
+		Fix:      lines("bring the missing nodes online", "or cancel the change: haven configure show | haven configure apply -"),
+	})
 }
+
+// runOn returns the line of a fix that is a command for another node.
+func runOn(node, command string) string { return "on " + node + ": " + command }
+
+func milliseconds(ms int64) string { return phrase.Duration(time.Duration(ms) * time.Millisecond) }

@@ -55,7 +55,7 @@ func TestDiverged(t *testing.T) {
 	h := Assess(api.Status{Node: "n1", Quorum: true, Index: 1, Groups: []api.GroupStatus{{
 		Name: "nfs", State: "running", Owner: "n2", Wanted: true, Diverged: []api.DivergedCopy{{Node: "n1", Served: 1040, Kept: 14000}},
 	}}}, nil)
-	want := "group nfs: the writes of n1 during the split are only in its own copy; it served clients for 1s, and the kept copy for 14s"
+	want := "the data of nfs on n1 has diverged after a split brain: during the partition n1 served clients for 1s, and the surviving node for 14s"
 	if h.Level != Warn || len(h.Problems) != 1 || h.Problems[0].String() != want {
 		t.Errorf("got %+v", h)
 	}
@@ -73,10 +73,10 @@ func TestWitnessMayHaveAnotherUnit(t *testing.T) {
 
 func TestDownIsCriticalUntilItRuns(t *testing.T) {
 	for want, outage := range map[string]*api.Outage{
-		"WARN group web is starting on n1":                                            nil,
-		"CRIT group web is down since the loss of n2, and is starting on n1":          {Node: "n2", Lost: true},
-		"CRIT group web is down since an interruption on n1, and is starting on n1":   {Node: "n1"},
-		"CRIT group web is down since nginx failed on n2, and is starting on n1: 502": {Node: "n2", Resource: "nginx", Reason: "502"},
+		"WARN web is starting on n1":                                      nil,
+		"CRIT web is DOWN and is starting on n1: node n2 was lost":        {Node: "n2", Lost: true},
+		"CRIT web is DOWN and is starting on n1: unplanned stop on n1":    {Node: "n1"},
+		"CRIT web is DOWN and is starting on n1: nginx failed on n2: 502": {Node: "n2", Resource: "nginx", Reason: "502"},
 	} {
 		h := Assess(api.Status{Node: "n1", Quorum: true, Index: 1, Groups: []api.GroupStatus{{
 			Name: "web", State: api.GroupStarting, Owner: "n1", Wanted: true, Outage: outage,

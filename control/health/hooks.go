@@ -9,10 +9,14 @@ import (
 // assessHooks reports the hooks of a group whose last run has failed.
 func (a *assessment) assessHooks(g api.GroupStatus) {
 	for _, f := range g.HookFailures {
-		a.add(Warn, fmt.Sprintf("hook %s of group %s has failed on %s: %s", f.Hook, g.Name, f.Node, f.Reason),
-			fmt.Sprintf("on %s: fix the hook, and do by hand what it has left undone; then: haven resource cleanup %s",
-				f.Node, g.Name))
-		a.problems[len(a.problems)-1].Since = f.Timestamp
+		a.report(Problem{
+			Level:    Warn,
+			Headline: headline("hook %s of group %s has failed on %s", f.Hook, g.Name, f.Node),
+			Plural:   fmt.Sprintf("have a failed %s hook on %s", f.Hook, f.Node),
+			Cause:    f.Reason,
+			Since:    f.Timestamp,
+			Fix:      lines("repair the hook on "+f.Node+", and complete its work manually", "then: haven resource cleanup "+g.Name),
+		})
 	}
 }
 

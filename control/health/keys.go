@@ -1,10 +1,8 @@
 package health
 
 import (
-	"fmt"
-	"strings"
-
 	"haven/cluster/api"
+	"haven/internal/phrase"
 )
 
 // assessKeys reports an unfinished rotation, and the key files of other nodes. The daemon reports its own
@@ -14,8 +12,7 @@ func (a *assessment) assessKeys(s api.Status) {
 	for _, n := range s.Nodes {
 		a.subject = subject{node: n.Name}
 		if n.Key.File != "" && n.Name != s.Node {
-			p := KeyFileProblem(n.Name, n.Key.File)
-			a.add(p.Level, p.Headline, p.Fix)
+			a.report(KeyFileProblem(n.Name, n.Key.File))
 		}
 		if n.Key.Changing {
 			changing = append(changing, n.Name)
@@ -23,8 +20,12 @@ func (a *assessment) assessKeys(s api.Status) {
 	}
 	a.subject = subject{}
 	if len(changing) > 0 {
-		a.add(Warn, "the change of the key is not finished: the old key still works on "+strings.Join(changing, ", "),
-			onANode(s, "haven key rotate"))
+		a.report(Problem{
+			Level:    Warn,
+			Headline: "key rotation is not finished",
+			Impact:   "the old key is still accepted on " + phrase.And(changing),
+			Fix:      onANode(s, "haven key rotate"),
+		})
 	}
 }
 
@@ -32,7 +33,7 @@ func (a *assessment) assessKeys(s api.Status) {
 func onANode(s api.Status, command string) string {
 	for _, n := range s.Nodes {
 		if !n.Witness && Present(n) {
-			return fmt.Sprintf("on %s: %s", n.Name, command)
+			return runOn(n.Name, command)
 		}
 	}
 	return "on a node: " + command
@@ -40,14 +41,23 @@ func onANode(s api.Status, command string) string {
 
 // KeyFileProblem describes a key file that differs from the keys in use.
 func KeyFileProblem(node string, state api.KeyFileState) Problem {
-	const rewrite = "put the previous file back; or write new ones everywhere, on a node: haven key rotate"
+	p := Problem{
+		Level:    Warn,
+		Node:     node,
+		Headline: headline("the key file on %s is unusable", node),
+		Plural:   "have an unusable key file",
+		Impact:   "after a restart or reboot the node could not join the cluster",
+		Fix:      lines("restore the previous file", "or write a new key to all nodes (not from a witness): haven key rotate"),
+	}
 	switch state {
 	case api.KeyFileChanged:
-		return Problem{Level: Warn, Headline: fmt.Sprintf("the key file on %s has changed, and its daemon still uses the previous keys", node),
-			Fix: fmt.Sprintf("on %s: haven configure reload", node)}
+		p.Headline = headline("the key file on %s has changed, but havend has not reloaded it", node)
+		p.Plural = "have a changed key file that havend has not reloaded"
+		p.Impact = ""
+		p.Fix = runOn(node, "haven configure reload")
 	case api.KeyFileOther:
-		return Problem{Level: Warn, Fix: rewrite,
-			Headline: fmt.Sprintf("the key file on %s has another key than its daemon uses: after a restart the others would not hear it", node)}
+		p.Headline = headline("the key file on %s does not contain the cluster's key", node)
+		p.Plural = "have a key file that does not contain the cluster's key"
 	}
-	return Problem{Level: Warn, Headline: node + " would not join after a reboot: its key file cannot be used", Fix: rewrite}
+	return p
 }

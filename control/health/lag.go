@@ -9,15 +9,28 @@ import (
 func (a *assessment) assessLag() {
 	s := a.status
 	if s.Stalled && s.LogUnwritable == "" {
-		fix := fmt.Sprintf("on %s: haven doctor; if it finds nothing: systemctl restart havend", s.Coordinator)
+		fix := lines(runOn(s.Coordinator, "haven doctor"), "if that finds nothing, on "+s.Coordinator+": systemctl restart havend")
 		if len(s.Behind) > 0 {
 			fix = a.lagFix(s.Behind[0])
 		}
-		a.add(Crit, "nothing can be decided, and no group can fail over: no majority stores the cluster's log; running groups keep running", fix)
+		a.report(Problem{
+			Level:    Crit,
+			Headline: "replication of the cluster state has stalled",
+			Cause:    "a majority of the nodes is not storing updates",
+			Impact:   noDecisions,
+			Fix:      fix,
+		})
 	}
 	for _, n := range s.Behind {
 		a.subject = subject{node: n}
-		a.add(Warn, fmt.Sprintf("node %s answers heartbeats, but does not keep up with the cluster's log: no failover counts on it", n), a.lagFix(n))
+		a.report(Problem{
+			Level:    Warn,
+			Headline: headline("node %s is lagging behind the cluster state", n),
+			Plural:   "are lagging behind the cluster state",
+			Cause:    "heartbeats arrive, but updates are not acknowledged",
+			Impact:   "a failover cannot rely on a lagging node",
+			Fix:      a.lagFix(n),
+		})
 	}
 	a.subject = subject{}
 }
@@ -28,6 +41,6 @@ func (a *assessment) lagFix(node string) string {
 		_, fix := a.links[i].Explain()
 		return fix
 	}
-	return fmt.Sprintf("on %s: haven link shows lost packets, and haven doctor a slow disk; "+
-		"long messages from %s must pass every firewall and tunnel on the way", node, a.status.Coordinator)
+	return lines("look for packet loss on "+node+": haven link", "look for a slow disk: haven doctor",
+		fmt.Sprintf("check that firewalls and tunnels pass large packets from %s to %s", a.status.Coordinator, node))
 }

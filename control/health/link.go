@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -33,29 +34,30 @@ type Link struct {
 	DownReason string `json:"down_reason,omitempty"`
 }
 
-// downReasons gives the cause and the remedies for each value of Link.DownReason, most specific first.
+// downReasons gives the cause and the fix for each value of Link.DownReason, most specific first.
 var downReasons = []downReason{
-	{"key", "PEER uses another key",
-		"copy /etc/haven/key from a node that is in the cluster (scp -p; for a witness, what haven key witness writes), " +
-			"then on the machine that got it: haven configure reload"},
-	{"unproved", "PEER has only a witness key, or another name for this node",
-		"on PEER: haven status; compare [nodes] on both nodes; copy /etc/haven/key from this node (scp -p)"},
+	{"key", "PEER uses a different key",
+		"copy /etc/haven/key from a cluster member to the node with the wrong key (scp -p)\n" +
+			"for a witness, copy the file that haven key witness writes\n" +
+			"then, on the node that received it: haven configure reload"},
+	{"unproved", "PEER has only a witness key, or knows this node by another name",
+		"on PEER: haven status\ncompare [nodes] on both nodes\ncopy /etc/haven/key from this node to PEER (scp -p)"},
 	{"cluster", "PEER belongs to a cluster with a different name",
-		"compare the name in /etc/haven/haven.toml on both nodes"},
-	{"newer", "PEER runs a newer Haven, which this node does not understand", "install the newer version here"},
+		"compare the cluster name in /etc/haven/haven.toml on both nodes"},
+	{"newer", "PEER runs a newer, incompatible version of Haven", "upgrade Haven on this node"},
 	{"name", "the node at REMOTE has a name that is not in [nodes]",
-		"on that node: uname -n; compare /etc/haven/haven.toml on both nodes"},
-	{"own", "this node's own address LOCAL cannot be used", "ip address; journalctl -u havend"},
-	{"nat", "PEER is behind NAT, and does not call",
-		"on PEER: haven status; if havend runs there, let it send UDP to the cluster's port at LOCAL, from any address and port"},
-	{"refused", "PEER is up, but nothing listens on its port PORT",
-		"on PEER: systemctl start havend; journalctl -u havend -n 20; if it runs, the firewall there refuses port PORT"},
+		"check the name of that node: uname -n\ncompare /etc/haven/haven.toml on both nodes"},
+	{"own", "this node cannot use its own address LOCAL", "check the address: ip address\nread the log: journalctl -u havend"},
+	{"nat", "PEER is behind NAT and has not contacted this node",
+		"on PEER: haven status\nif havend is running on PEER, allow UDP to the cluster port at LOCAL from any address and port"},
+	{"refused", "PEER is up, but nothing is listening on its port PORT",
+		"on PEER: systemctl start havend\nif that fails, on PEER: journalctl -u havend -n 20\n" +
+			"if havend is running, open port PORT in the firewall of PEER"},
 	{"udp", "port PORT of PEER answers over TCP, but no UDP packets arrive",
-		"on PEER: haven status; journalctl -u havend -n 20 (its daemon may hang, or have other names in [nodes]); " +
-			"if they show no cause, let UDP port PORT through, in the firewalls of both nodes"},
-	{"silence", "REMOTE does not answer on port PORT",
-		"is PEER powered on? is havend running there? then check the firewalls of both nodes, UDP port PORT; then the network"},
-	{"unreachable", "nothing answers at REMOTE", "is PEER powered on? then check its cable, the switch and its address"},
+		"open UDP port PORT in the firewalls of both nodes\nif it is open, havend may be hung or have other [nodes]; on PEER: haven status"},
+	{"silence", "REMOTE is not answering on port PORT",
+		"check that PEER is powered on and that havend is running\ncheck the network, and the firewalls of both nodes for UDP port PORT"},
+	{"unreachable", "REMOTE is unreachable", "check that PEER is powered on\ncheck its cable, its switch port and its address"},
 }
 
 type downReason struct{ code, what, fix string }
@@ -63,15 +65,15 @@ type downReason struct{ code, what, fix string }
 // LosesLargePackets reports whether the link loses packets that are within this machine's MTU.
 func (l Link) LosesLargePackets() bool { return l.Up && l.PathMTU > 0 && l.PathMTU < l.MTU }
 
-// Explain returns why a link loses some or all packets, and the remedies in order. Both are empty
+// Explain returns why a link loses some or all packets, and the fix, one line per step. Both are empty
 // if no cause is known.
 func (l Link) Explain() (what, fix string) {
 	if l.LosesLargePackets() {
-		return fmt.Sprintf("packets of more than %d bytes are lost on the way to %s, and this node sends up to %d",
-			l.PathMTU, l.Peer, l.MTU), l.mtuRemedy()
+		return fmt.Sprintf("packets larger than %d bytes are lost on the way to %s, but this node's MTU is %d",
+			l.PathMTU, l.Peer, l.MTU), l.mtuFix()
 	}
 	if l.Loss > 0 {
-		return describeLoss(l.Loss), lossRemedy
+		return describeLoss(l.Loss), lossFix
 	}
 	if i := l.rank(); i >= 0 {
 		replacer := strings.NewReplacer("PEER", l.Peer, "REMOTE", l.Remote, "LOCAL", l.Local, "PORT", strconv.Itoa(l.Port))
@@ -83,12 +85,12 @@ func (l Link) Explain() (what, fix string) {
 // minIPv6MTU is the MTU below which Linux turns IPv6 off on an interface (RFC 8200, section 5).
 const minIPv6MTU = 1280
 
-func (l Link) mtuRemedy() string {
+func (l Link) mtuFix() string {
 	raise := fmt.Sprintf("set MTU %d on the whole path, including the switches and the interface of %s", l.MTU, l.Peer)
 	if l.PathMTU < minIPv6MTU {
 		return raise
 	}
-	return fmt.Sprintf("ip link set INTERFACE mtu %d here, and in the configuration of the interface; or %s", l.PathMTU, raise)
+	return lines(fmt.Sprintf("lower this node's MTU, also in its network configuration: ip link set INTERFACE mtu %d", l.PathMTU), "or "+raise)
 }
 
 // rejects reports whether the link is down although the peer's packets arrive.
@@ -126,6 +128,27 @@ func DownLinks(s api.Status, links []Link) []Link {
 	return down
 }
 
+// Problem describes a link that is down or loses packets.
+func (l Link) Problem() Problem {
+	cause, fix := l.Explain()
+	state := "is losing packets"
+	if !l.Up {
+		state = "is down"
+	}
+	return Problem{
+		Level:    Warn,
+		Headline: headline("link %d to %s (%s - %s) "+state, l.Link, l.Peer, l.Local, l.Remote),
+		Cause:    cause,
+		Fix:      cmp.Or(fix, "check the cable, the switch port and the firewall of that link"),
+	}
+}
+
+func (a *assessment) assessDownLinks() {
+	for _, l := range DownLinks(a.status, a.links) {
+		a.report(l.Problem())
+	}
+}
+
 // assessMTU reports links that lose large packets. It merges peers with the same limits.
 func (a *assessment) assessMTU() {
 	var reported []Link
@@ -142,6 +165,6 @@ func (a *assessment) assessMTU() {
 	}
 	for _, l := range reported {
 		what, fix := l.Explain()
-		a.add(Warn, fmt.Sprintf("link %d (%s): %s", l.Link, l.Local, what), fix)
+		a.report(Problem{Level: Warn, Headline: headline("MTU mismatch on link %d (%s)", l.Link, l.Local), Cause: what, Fix: fix})
 	}
 }

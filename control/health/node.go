@@ -21,24 +21,24 @@ func NodeState(n api.NodeStatus) string {
 		add("%s", FencingSummary(n.Fencing))
 	}
 	if n.Forgotten && !Present(n) {
-		add("LOST (forgotten by order)")
+		add("LOST (declared by an operator)")
 	} else if n.Fenced && !Present(n) {
 		add("OFF (fenced)")
 	}
 	if n.Silent > 0 && n.State == api.NodeOffline {
-		add("silent for %s", phrase.Duration(time.Duration(n.Silent)*time.Millisecond))
+		add("no heartbeat for %s", milliseconds(n.Silent))
 	}
 	if n.Standby && n.State != api.NodeStandby {
-		add("standby by order")
+		add("standby")
 	}
 	if n.Maintenance {
 		add("maintenance")
 	}
 	if n.NoPing {
-		add("reaches no ping host")
+		add("ping hosts unreachable")
 	}
 	if n.DiskFault != "" {
-		add("cannot write its disk")
+		add("disk not writable")
 	}
 	if len(words) > 0 && (n.State == api.NodeOnline || n.State == api.NodeMaintenance) {
 		words = slices.Insert(words, 0, "online")
@@ -56,10 +56,10 @@ func stateWord(n api.NodeStatus) string {
 	case api.NodeRestarting:
 		return "RESTARTING repeatedly"
 	case api.NodePending:
-		return "pending (heard, not in the cluster yet)"
+		return "reachable, waiting to join"
 	case api.NodeLeft:
 		if !n.Fenced && !n.Forgotten {
-			return "shut down (said goodbye)"
+			return "shut down cleanly"
 		}
 	case api.NodeLeaving:
 		return "shutting down"
@@ -78,10 +78,10 @@ func stateWord(n api.NodeStatus) string {
 
 // FencingSummary describes the progress of fencing in a few words. Verdict has the details.
 func FencingSummary(x *api.FencingStatus) string {
-	text := "to be fenced"
+	text := "fencing pending"
 	switch x.State {
 	case api.FencingDelayed:
-		text = "to be fenced after the delay"
+		text = "fencing delayed"
 	case api.FencingRunning:
 		text = "being fenced"
 		if x.Executor != "" {
@@ -96,26 +96,12 @@ func FencingSummary(x *api.FencingStatus) string {
 	return text
 }
 
-// fencingText describes the progress of fencing a node.
+// fencingText describes the progress of fencing a node, with the cause of the last failure.
 func fencingText(n api.NodeStatus) string {
-	x := n.Fencing
-	text := fmt.Sprintf("node %s has to be fenced", n.Name)
-	switch x.State {
-	case api.FencingDelayed:
-		text += ", after the delay that lets one of two nodes win"
-	case api.FencingRunning:
-		text = fmt.Sprintf("node %s is being fenced", n.Name)
-		if x.Executor != "" {
-			text += " by " + x.Executor
-		}
+	if n.Fencing.Tries == 0 {
+		return fencingHeadline(n)
 	}
-	if x.Tries > 0 {
-		text += fmt.Sprintf(", and that has failed %s", phrase.Times(x.Tries))
-		if x.Reason != "" {
-			text += ": " + x.Reason
-		}
-	}
-	return text
+	return fencingHeadline(n) + detail(n.Fencing.Reason)
 }
 
 // MissingVoters returns the voters that are not in contact, each with its state. A pending configuration
@@ -142,57 +128,92 @@ func Present(n api.NodeStatus) bool {
 // assessOrphans reports resources that no longer belong to a group, so that nothing prevents a second start.
 func (a *assessment) assessOrphans(n api.NodeStatus) {
 	if len(n.Leftovers) > 0 {
-		a.add(Crit, fmt.Sprintf("%s could not be stopped on %s, and the configuration in force has no such group: do not start it elsewhere",
-			phrase.And(n.Leftovers), n.Name), fmt.Sprintf("on %s: stop it by hand, then: haven node renew", n.Name))
+		a.report(Problem{
+			Level:    Crit,
+			Headline: headline("failed to stop %s on %s", abbreviate(n.Leftovers), n.Name),
+			Impact:   "the active configuration has no such group, so nothing prevents a second start; do not start it elsewhere",
+			Fix:      lines("stop "+phrase.And(n.Leftovers)+" manually", "then, "+runOn(n.Name, "haven node renew")),
+		})
 	}
+}
+
+const startDaemon = "systemctl start havend"
+
+// unreachableFix returns the fix for a node that is unreachable for no known reason.
+func unreachableFix(node string) string {
+	return lines("check power and network: haven link", runOn(node, startDaemon))
 }
 
 func (a *assessment) assessNode(n api.NodeStatus) {
 	if n.NoPing {
-		a.add(Warn, fmt.Sprintf("node %s reaches none of the ping hosts: it takes no group over", n.Name),
-			"check its network: the switch, the gateway, ping in the configuration")
+		a.report(Problem{
+			Level:    Warn,
+			Headline: headline("node %s cannot reach any ping host", n.Name),
+			Plural:   "cannot reach any ping host",
+			Impact:   "no group fails over to such a node",
+			Fix:      "check the switch, the gateway, and the ping setting in the configuration",
+		})
 	}
 	if n.Unarmed && Present(n) {
-		a.add(Warn, fmt.Sprintf("node %s has not armed the required watchdog", n.Name), "on "+n.Name+": haven doctor")
+		a.report(Problem{
+			Level:    Warn,
+			Headline: headline("node %s has not armed the required watchdog", n.Name),
+			Plural:   "have not armed the required watchdog",
+			Fix:      runOn(n.Name, "haven doctor"),
+		})
 	}
 	a.assessClock(n)
 	switch {
-	case n.Fencing != nil:
-		return // reported already
+	case n.Fencing != nil: // reported already
 	case a.rejectedNode(n):
-		return
 	case n.Forgotten && !Present(n):
-		a.addAbsent(n, fmt.Sprintf("node %s was declared lost, and has not come back", n.Name),
-			"to bring it back, run on it: systemctl start havend; or take it out of the file, then: haven configure apply FILE")
-		return
+		a.reportAbsent(n, Problem{
+			Headline: headline("node %s was declared lost and has not rejoined", n.Name),
+			Plural:   "were declared lost and have not rejoined",
+			Fix:      lines("to bring it back, "+runOn(n.Name, startDaemon), "or remove it from the configuration: haven configure apply FILE"),
+		})
 	case n.Fenced && !Present(n):
-		a.add(Warn, fmt.Sprintf("node %s has been fenced, and has not come back", n.Name),
-			"haven history shows why; fix the cause, then power the node on; if it is lost for good, a new machine of that name replaces it with haven join")
-		return
+		a.report(Problem{
+			Level:    Warn,
+			Headline: headline("node %s was fenced and has not rejoined", n.Name),
+			Plural:   "were fenced and have not rejoined",
+			Fix: lines("find out why: haven history", "correct the cause, then power on "+n.Name,
+				"if the machine is lost, let a new one with the same name join (see haven join --help)"),
+		})
+	case a.status.Quorum, NotFormed(a.status), n.Name == a.status.Node: // otherwise its state is unknown
+		a.assessMembership(n)
 	}
-	if !a.status.Quorum && !NotFormed(a.status) && n.Name != a.status.Node {
-		return // unknown without quorum, which is reported already
-	}
+}
+
+func (a *assessment) assessMembership(n api.NodeStatus) {
 	switch n.State {
 	case api.NodeRestarting:
-		text := fmt.Sprintf("the daemon of node %s keeps restarting, %s within a minute", n.Name, phrase.Times(n.Starts))
-		if n.Ended != "" {
-			text += ": " + n.Ended
-		}
-		a.addAbsent(n, text, "on that node: journalctl -u havend -n 50; its groups keep running")
+		a.reportAbsent(n, Problem{
+			Headline: headline("havend on %s keeps restarting (%s within a minute)", n.Name, phrase.Times(n.Starts)),
+			Plural:   "keep restarting havend",
+			Cause:    n.Ended,
+			Impact:   "groups that are running there keep running",
+			Fix:      runOn(n.Name, "journalctl -u havend -n 50"),
+		})
 	case api.NodeOffline:
 		a.assessOffline(n)
 	case api.NodeLeft:
-		a.addAbsent(n, fmt.Sprintf("node %s has shut down",
-			n.Name), "power it on; if only its daemon was stopped, run on it: systemctl start havend")
+		a.reportAbsent(n, Problem{
+			Headline: headline("node %s has shut down", n.Name),
+			Plural:   "have shut down",
+			Fix:      lines("power on "+n.Name, "if only havend was stopped, "+runOn(n.Name, startDaemon)),
+		})
 	case api.NodeLeaving:
-		a.add(Warn, fmt.Sprintf("node %s is shutting down", n.Name), "")
+		a.report(Problem{Level: Warn, Headline: headline("node %s is shutting down", n.Name), Plural: "are shutting down"})
 	case api.NodePending:
 		if NotFormed(a.status) {
 			return // every node is pending then
 		}
-		a.addAbsent(n, fmt.Sprintf("node %s is heard but not in the cluster yet",
-			n.Name), "if this persists, run on it: journalctl -u havend")
+		a.reportAbsent(n, Problem{
+			Headline: headline("node %s is reachable, but has not joined the cluster yet", n.Name),
+			Plural:   "are reachable, but have not joined the cluster yet",
+			Fix:      "if this persists, " + runOn(n.Name, "journalctl -u havend"),
+		})
 	}
 }
 
@@ -204,9 +225,13 @@ func (a *assessment) assessClock(n api.NodeStatus) {
 			way = "behind"
 		}
 		off := time.Duration(max(n.ClockAhead, -n.ClockAhead)) * time.Millisecond
-		a.add(Warn, fmt.Sprintf("the clock of node %s is %s %s that of %s: times in the history cannot be compared (Haven's decisions do not depend on it)",
-			n.Name, phrase.Duration(off.Round(time.Second)), way, a.status.Coordinator),
-			"run timedatectl on both; then check the time service, for example with chronyc tracking")
+		a.report(Problem{
+			Level:    Warn,
+			Headline: headline("the clock of node %s is %s "+way+" that of %s", n.Name, phrase.Duration(off.Round(time.Second)), a.status.Coordinator),
+			Plural:   "have clocks that differ from that of " + a.status.Coordinator,
+			Impact:   "times in the history cannot be compared; failover is not affected",
+			Fix:      "check time synchronization on each node: timedatectl; chronyc tracking",
+		})
 	}
 }
 
@@ -220,32 +245,36 @@ func (a *assessment) rejectedNode(n api.NodeStatus) bool {
 		return false
 	}
 	what, fix := explainLinks(a.links, n.Name)
-	a.add(Warn, fmt.Sprintf("node %s is back, but is kept out: %s", n.Name, what), fix)
+	a.report(Problem{
+		Level:    Warn,
+		Headline: headline("node %s is up, but cannot rejoin", n.Name),
+		Plural:   "are up, but cannot rejoin",
+		Cause:    what,
+		Fix:      fix,
+	})
 	return true
 }
 
 // assessOffline reports a silent node, with the cause if it is known.
 func (a *assessment) assessOffline(n api.NodeStatus) {
-	text := fmt.Sprintf("node %s is offline", n.Name)
-	if n.Silent > 0 {
-		text += ", silent for " + phrase.Duration(time.Duration(n.Silent)*time.Millisecond)
-	}
+	p := Problem{Headline: headline("node %s is OFFLINE", n.Name), Plural: "are OFFLINE"}
+	p.Cause, p.Fix = a.explainSilence([]string{n.Name})
 	if n.Ended != "" {
-		a.addAbsent(n, text+"; its daemon has ended: "+n.Ended, "on that node: fix the cause, then: systemctl start havend")
-		return
+		p.Cause = "havend has exited: " + n.Ended
+		p.Fix = "correct the cause, then " + runOn(n.Name, startDaemon)
 	}
-	if what, fix := explainLinks(a.links, n.Name); what != "" {
-		a.addAbsent(n, text+": "+what, fix)
-		return
+	if n.Silent > 0 {
+		p.Cause = lines("no heartbeat for "+milliseconds(n.Silent), p.Cause)
 	}
-	a.addAbsent(n, text, "is it powered on? then run systemctl start havend on it, which also stops resources left by a dead daemon; on this node: haven link")
+	a.reportAbsent(n, p)
 }
 
-// addAbsent warns of a node whose daemon is not in the cluster. The fixes name havend.service, which
+// reportAbsent warns of a node whose daemon is not in the cluster. The fixes name havend.service, which
 // a witness may not have.
-func (a *assessment) addAbsent(n api.NodeStatus, text, fix string) {
+func (a *assessment) reportAbsent(n api.NodeStatus, p Problem) {
+	p.Level = Warn
 	if n.Witness {
-		fix += "; a witness may run as havend@NAME or without systemd instead, and haven status there says which"
+		p.Fix = lines(p.Fix, "a witness may run as havend@NAME or without systemd; to find out, "+runOn(n.Name, "haven status"))
 	}
-	a.add(Warn, text, fix)
+	a.report(p)
 }

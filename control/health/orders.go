@@ -29,7 +29,7 @@ func ActiveOrders(s api.Status) []ActiveOrder {
 		addOrder(api.OrderStopAll, "", "", "the whole cluster was stopped")
 	}
 	if s.Maintenance {
-		addOrder(api.OrderMaintenance, "", "", "the whole cluster was put in maintenance")
+		addOrder(api.OrderMaintenance, "", "", "the cluster was put in maintenance")
 	}
 	for _, n := range s.Nodes {
 		if n.Maintenance {
@@ -41,7 +41,7 @@ func ActiveOrders(s api.Status) []ActiveOrder {
 			addOrder(api.OrderMaintenance, g.Name, "", "group "+g.Name+" was put in maintenance")
 		}
 		if g.Unmanaged {
-			addOrder(api.OrderUnmanage, g.Name, "", "group "+g.Name+" was made unmanaged")
+			addOrder(api.OrderUnmanage, g.Name, "", "group "+g.Name+" was set to unmanaged")
 		}
 		if !g.Wanted && !g.Suspended {
 			addOrder(api.OrderStop, g.Name, "", "group "+g.Name+" was stopped")
@@ -53,7 +53,7 @@ func ActiveOrders(s api.Status) []ActiveOrder {
 		for _, b := range g.Bans {
 			add(api.OrderOrigin{By: b.By, Timestamp: b.Timestamp},
 				api.Order{Verb: api.OrderBan, Group: g.Name,
-					Node: b.Node}.Undo(), "group "+g.Name+" is banned from "+b.Node)
+					Node: b.Node}.Undo(), "group "+g.Name+" was banned from "+b.Node)
 		}
 	}
 	for _, o := range s.ServerOrders {
@@ -79,9 +79,9 @@ func returnsTo(g api.GroupStatus) string {
 	case "":
 		return ""
 	case g.Moved:
-		return ": it returns there, and the move then expires"
+		return "; the move expires when the group is back there"
 	}
-	return "; it goes back to " + g.Home + " by itself"
+	return "; it will fail back to " + g.Home + " automatically"
 }
 
 // PastParticiple returns the past participle of an order for a real server, such as "drained".

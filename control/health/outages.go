@@ -64,7 +64,7 @@ func (o *Outages) Observe(s *api.Status, now time.Time, tolerated time.Duration)
 	o.noNodesLeft = noNodesLeft(s)
 	if o.noNodesLeft && !was {
 		notices = append(notices, api.Notice{Timestamp: now.UnixMilli(), Level: api.LevelError, Kind: api.NoticeNoNodeLeft,
-			Text: "no node is left to run the groups: each one is shutting down or away"})
+			Text: "no node is left to run the groups: all are shutting down or offline"})
 	}
 	return notices
 }
@@ -83,7 +83,7 @@ func (x *availability) observe(s *api.Status, g *api.GroupStatus, now int64, tol
 			x.partitionGrant = g.Grant
 		}
 		notices = append(notices, api.Notice{Timestamp: x.downSince, Level: api.LevelInfo, Kind: api.NoticeDown,
-			Group: g.Name, Node: x.node, Text: fmt.Sprintf("%s no longer runs on %s", g.Name, x.node)})
+			Group: g.Name, Node: x.node, Text: fmt.Sprintf("%s is no longer running on %s", g.Name, x.node)})
 	}
 	x.startUnknown = x.startUnknown || x.mayHaveRunElsewhere(g)
 	if where != "" && where != x.node {
@@ -112,12 +112,12 @@ func (x *availability) mayHaveRunElsewhere(g *api.GroupStatus) bool {
 // upNotice returns the notice that a group runs, with the length of its outage if that is known.
 func (x *availability) upNotice(group, where string, now int64, tolerated time.Duration) api.Notice {
 	n := api.Notice{Timestamp: now, Level: api.LevelInfo, Kind: api.NoticeUp, Group: group, Node: where,
-		Text: fmt.Sprintf("%s runs on %s", group, where)}
+		Text: fmt.Sprintf("%s is running on %s", group, where)}
 	measured := x.watched && !x.startUnknown && x.downSince > 0
 	lasted := time.Duration(now-x.downSince) * time.Millisecond
 	if measured && lasted > 0 {
 		n.Since = x.downSince
-		n.Text += ", after an outage of " + phrase.Duration(lasted)
+		n.Text += " after " + phrase.Duration(lasted) + " of downtime"
 		if lasted > tolerated {
 			n.Level = api.LevelWarn
 		}

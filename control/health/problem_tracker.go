@@ -66,14 +66,14 @@ func (l *ProblemTracker) Observe(s api.Status, v Verdict, now time.Time) []api.N
 			continue
 		}
 		delete(l.reported, x)
-		text := "the other problems in the status of " + s.Node + " are over"
+		text := "the cluster-wide and local problems reported by " + s.Node + " have cleared"
 		switch {
 		case x.group != "":
-			text = "group " + x.group + " has no problem any more"
+			text = x.group + " is healthy"
 		case x.node != "":
-			text = "node " + x.node + " has no problem any more"
+			text = "node " + x.node + " is healthy"
 		case v.Level == OK:
-			text = "the status of " + s.Node + " is OK again"
+			text = "the cluster is healthy, as seen from " + s.Node
 		}
 		report(x, api.NoticeResolved, api.LevelWarn, text)
 	}
@@ -122,13 +122,13 @@ func (l *ProblemTracker) age(s api.Status, v Verdict, now time.Time) (bySubject 
 	return bySubject, due
 }
 
-// describe joins problems and their remedies.
+// describe joins problems and their fixes.
 func describe(problems []Problem) string {
 	var texts []string
 	for _, p := range problems {
-		text := p.String()
+		text := p.Brief()
 		if p.Fix != "" {
-			text += " (do: " + p.Fix + ")"
+			text += " (fix: " + oneLine(p.Fix) + ")"
 		}
 		texts = append(texts, text)
 	}

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,20 +18,27 @@ func (a *assessment) assessQuorum() {
 	switch s := a.status; {
 	case slices.Contains(s.Removed, s.Node): // reported already
 	case NotFormed(s):
-		fix := "start havend on the missing nodes; haven link shows which nodes are reachable"
-		if known := a.silenceCauses(a.status.Unheard); known != "" {
-			fix = known
-		}
-		a.add(Crit, "there is no cluster yet: "+s.Waiting, fix)
+		causes, fix := a.explainSilence(s.Unheard)
+		a.report(Problem{
+			Level:    Crit,
+			Headline: "the cluster has not formed yet",
+			Cause:    lines(s.Waiting, causes),
+			Fix:      cmp.Or(fix, "to see which nodes are reachable: haven link"),
+		})
 	case !s.Quorum:
-		text := fmt.Sprintf("%s is without quorum: it starts nothing%s, and its view of the other nodes may be out of date", s.Node, a.runsHere())
-		if s.Waiting != "" {
-			text += " (" + s.Waiting + ")"
+		p := Problem{
+			Level:    Crit,
+			Headline: headline("%s is without quorum", s.Node),
+			Cause:    s.Waiting,
+			Impact:   lines(s.Node+" cannot start groups, and its view of the other nodes may be stale", a.runsHere()),
 		}
 		if s.Tiebreaker != "" && s.Tiebreaker != s.Node {
-			text += "; " + s.Tiebreaker + " holds the tie-breaking vote"
+			p.Cause = lines(p.Cause, s.Tiebreaker+" holds the tiebreaker vote")
 		}
-		a.add(Crit, text, a.quorumFix())
+		causes, fix := a.quorumAdvice()
+		p.Cause = lines(p.Cause, causes)
+		p.Fix = fix
+		a.report(p)
 	}
 }
 
@@ -47,98 +55,104 @@ func (a *assessment) runsHere() string {
 	}
 	active := has(func(s api.ResourceState) bool { return s != api.ResourceStopped && s != api.ResourceUnknown })
 	if len(active) > 0 {
-		return ", still has " + phrase.And(active)
+		return "still active on " + a.status.Node + ": " + abbreviate(active)
 	}
 	if len(has(func(s api.ResourceState) bool { return s == api.ResourceStopped })) > 0 {
-		return ", runs nothing"
+		return "no group is running on " + a.status.Node
 	}
 	return ""
 }
 
-// describeNeededVotes says how many of the missing voters are needed.
-func describeNeededVotes(need, missing int) string {
+// describeNeededVotes names the missing voters, of which need must return.
+func describeNeededVotes(need int, missing []string) string {
 	switch {
-	case need < missing && need == 1:
-		return "one of them is enough"
-	case need < missing:
-		return fmt.Sprintf("%d of them are enough", need)
-	case need > 1:
-		return "all of them are needed"
+	case need >= len(missing):
+		return phrase.And(missing)
+	case need == 1:
+		return phrase.Or(missing)
 	}
-	return "it is needed"
+	return fmt.Sprintf("%d of %s", need, phrase.And(missing))
 }
 
-// quorumFix returns the remedy for lost quorum: which voters must return, and how many.
-func (a *assessment) quorumFix() string {
-	reachable, votes := 0, 0
-	var missing []string
+// countVoters returns the voters that this node cannot reach, and the number of all voters.
+func (a *assessment) countVoters() (missing []string, votes int) {
 	silent := a.status.Unheard // the core knows sooner than a link
 	for _, n := range a.status.Nodes {
 		if !n.Voter {
 			continue
 		}
 		votes++
-		heard := slices.ContainsFunc(a.links, func(l Link) bool { return l.Peer == n.Name && l.Up })
+		reachable := slices.ContainsFunc(a.links, func(l Link) bool { return l.Peer == n.Name && l.Up })
 		if len(silent) > 0 {
-			heard = !slices.Contains(silent, n.Name)
+			reachable = !slices.Contains(silent, n.Name)
 		}
-		if heard || n.Name == a.status.Node {
-			reachable++
-		} else {
+		if !reachable && n.Name != a.status.Node {
 			missing = append(missing, n.Name)
 		}
 	}
-
-	need := votes/2 + 1 - reachable
-	lost := strings.Join(a.status.Lost, " ")
-	if need <= 0 && lost != "" && len(silent) == 0 {
-		return "if a state directory is only not mounted, mend that. If the old stores are gone for good: haven node confirm-fenced " + lost
-	}
-	if need <= 0 && lost == "" || len(missing) == 0 {
-		return "wait a moment: an election needs about a second. If it lasts, a disk has failed or a voter is missing: " +
-			"haven status on the other nodes"
-	}
-
-	how := "check power and network (haven link), run systemctl start havend there"
-	if known := a.silenceCauses(missing); known != "" {
-		how = known
-	}
-	fix := fmt.Sprintf("bring %s back: %s; %s, and the groups then start automatically",
-		strings.Join(missing, " or "), how, describeNeededVotes(need, len(missing)))
-	if a.status.OnWitness() {
-		fix += ". A witness cannot go on without them: see haven status on a node that is left"
-	} else if votes == 2 {
-		fix += fmt.Sprintf(". Only if it is off and cannot come back: haven node confirm-fenced %s, and this node continues with its own state", missing[0])
-	} else if lost != "" {
-		fix += ". Only if they are off and cannot come back: haven node confirm-fenced " + lost + ", and the cluster goes on with what is known here"
-	}
-	return fix
+	return missing, votes
 }
 
-// silenceCauses returns the known reasons why nodes are not heard, with remedies, or "".
-func (a *assessment) silenceCauses(nodes []string) string {
-	var known, fixes []string
-	for _, n := range nodes {
-		what, fix := explainLinks(a.links, n)
-		if i := slices.Index(fixes, fix); i >= 0 {
-			known[i] += ", " + what
-		} else if what != "" {
-			known = append(known, what)
-			fixes = append(fixes, fix)
-		}
+// quorumAdvice returns the known causes of a quorum loss, and its fix: which voters must return, and how.
+func (a *assessment) quorumAdvice() (causes, fix string) {
+	missing, votes := a.countVoters()
+	need := votes/2 + 1 - (votes - len(missing))
+	lost := a.status.Lost
+	if need <= 0 && len(lost) > 0 && len(a.status.Unheard) == 0 {
+		return "", lines("if the state directory of "+phrase.Or(lost)+" is not mounted, mount it",
+			forceQuorum("the old cluster state is permanently lost", lost))
 	}
-	for i, fix := range fixes {
-		known[i] += " (" + fix + ")"
+	if need <= 0 && len(lost) == 0 || len(missing) == 0 {
+		return "", lines("wait a moment; an election takes about a second",
+			"if this persists, look for a failed disk or a missing voter on the other nodes: haven status")
 	}
-	return strings.Join(known, "; ")
+
+	causes, steps := a.explainSilence(missing)
+	fix = lines("bring "+describeNeededVotes(need, missing)+" back online; groups then start automatically", steps)
+	if votes == 2 {
+		lost = missing
+	}
+	switch {
+	case a.status.OnWitness():
+		fix = lines(fix, "a witness cannot force quorum; on a remaining node: haven status")
+	case len(lost) == 1:
+		fix = lines(fix, forceQuorum(lost[0]+" is powered off and cannot return", lost))
+	case len(lost) > 1:
+		fix = lines(fix, forceQuorum(phrase.And(lost)+" are powered off and cannot return", lost))
+	}
+	return causes, fix
+}
+
+// forceQuorum returns the last resort after a quorum loss. The condition and the risk come before the command.
+func forceQuorum(condition string, lost []string) string {
+	return lines("last resort, only if "+condition+":",
+		"force quorum (recent changes may be lost): haven node confirm-fenced "+strings.Join(lost, " "))
+}
+
+// explainSilence returns the known reasons why nodes are unreachable, and the steps that bring them back.
+func (a *assessment) explainSilence(nodes []string) (causes, fix string) {
+	for _, name := range nodes {
+		cause, steps := explainLinks(a.links, name)
+		causes = lines(causes, cause)
+		fix = lines(fix, cmp.Or(steps, unreachableFix(name)))
+	}
+	return causes, fix
 }
 
 func (a *assessment) assessRunningAlone() {
 	switch s := a.status; {
 	case s.Coordinator == "":
 	case s.Alone:
-		a.add(Warn, fmt.Sprintf("%s decides alone: orders are stored on it only", s.Coordinator), "")
+		a.report(Problem{
+			Level:    Warn,
+			Headline: headline("%s is running without its peer", s.Coordinator),
+			Impact:   "there is no failover, and changes are stored only on " + s.Coordinator,
+		})
 	case s.Tiebreaker != "":
-		a.add(Warn, s.Tiebreaker+" holds the tie-breaking vote until three voters are online: if it fails, there is no failover", "")
+		a.report(Problem{
+			Level:    Warn,
+			Headline: headline("%s holds the tiebreaker vote until three voters are online", s.Tiebreaker),
+			Impact:   "if " + s.Tiebreaker + " fails, there is no failover",
+		})
 	}
 }

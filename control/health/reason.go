@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,22 +16,22 @@ func hasReason(g api.GroupStatus, code placement.ReasonCode) bool {
 	return slices.ContainsFunc(g.Why, func(r api.Reason) bool { return r.Code == code })
 }
 
-// reasonSuffix explains why a group is not in its wanted state: by a resource's error, or else by the
-// reasons against the nodes.
-func reasonSuffix(g api.GroupStatus) string {
+// reasonSuffix returns causeOf in one line after a colon, or "".
+func reasonSuffix(g api.GroupStatus) string { return detail(oneLine(causeOf(g))) }
+
+// causeOf explains why a group is not in its wanted state: by a resource's error, or else by the
+// reasons against the nodes, one per line.
+func causeOf(g api.GroupStatus) string {
 	for _, r := range g.Resources {
 		if r.Reason != "" && r.State != api.ResourceRunning {
-			return fmt.Sprintf(": %s: %s", r.Name, r.Reason)
+			return r.Name + ": " + r.Reason
 		}
 	}
 	var reasons []string
 	for _, p := range mergeReasons(g.Why) {
 		reasons = append(reasons, p.String())
 	}
-	if len(reasons) == 0 {
-		return ""
-	}
-	return ": " + strings.Join(reasons, "; ")
+	return lines(reasons...)
 }
 
 // clause is a reason that may hold on several nodes. Without nodes, what is all of it.
@@ -85,37 +86,36 @@ func describeReason(w api.Reason) string {
 	return w.Node + ": " + text
 }
 
+// showReasons is the fix if no better one is known.
+const showReasons = "for details: haven status --why"
+
 // eligibilityFix returns how to make a node eligible again for a group that does not run.
 func eligibilityFix(g api.GroupStatus) string {
 	if i := slices.IndexFunc(g.Why, func(w api.Reason) bool { return w.Code == placement.ReasonOlder }); i >= 0 {
-		return fmt.Sprintf("bring the node with the newest data back; "+
-			"only if it is lost for good and you accept losing the latest writes: haven resource move %s %s --force", g.Name, g.Why[i].Node)
+		return lines("bring the node with the newest data back online", forceMoveHint(g, g.Why[i].Node))
 	}
-	var commands []string
+	var options []string
 	for _, w := range g.Why {
-		command := ""
+		option := ""
 		switch w.Code {
 		case placement.ReasonBanned:
-			command = fmt.Sprintf("haven resource clear %s %s", g.Name, w.Node)
+			option = fmt.Sprintf("haven resource clear %s %s", g.Name, w.Node)
 		case placement.ReasonStandby:
-			command = fmt.Sprintf("haven node online %s", w.Node)
+			option = fmt.Sprintf("haven node online %s", w.Node)
 		case placement.ReasonFailed:
-			command = fmt.Sprintf("haven resource cleanup %s", g.Name)
+			option = fmt.Sprintf("haven resource cleanup %s", g.Name)
 		case placement.ReasonApart:
-			command = "give it another node, or stop the group that must be apart from it: it then starts automatically"
+			option = "add a node to the group, or stop the group that it must not share a node with"
 		case placement.ReasonNeeds, placement.ReasonStrict, placement.ReasonCheckPending:
-			command = "haven check"
+			option = "to see the results of the checks: haven check"
 		case placement.ReasonWaitingAfter:
-			return "it starts by itself when the groups run that it runs after: " + strings.Join(g.After, ", ")
+			return "it starts automatically after " + phrase.And(g.After)
 		case placement.ReasonMissingDependency:
-			command = "fix the cause: the group then starts automatically"
+			option = "correct the cause; the group then starts automatically"
 		}
-		if command != "" && !slices.Contains(commands, command) {
-			commands = append(commands, command)
+		if option != "" && !slices.Contains(options, option) {
+			options = append(options, option)
 		}
 	}
-	if len(commands) == 0 {
-		return "haven status --why"
-	}
-	return strings.Join(commands, ", or: ")
+	return cmp.Or(strings.Join(options, "\nor: "), showReasons)
 }

@@ -1,11 +1,9 @@
 package health
 
 import (
-	"fmt"
 	"slices"
 
 	"haven/cluster/api"
-	"haven/internal/phrase"
 )
 
 // assessShortages reports the nodes that cannot run their agents. It is critical if a group is down and
@@ -24,14 +22,18 @@ func (a *assessment) assessShortages() {
 				waiting = append(waiting, g.Name)
 			}
 		}
-		level := Warn
-		text := fmt.Sprintf("node %s %s: it may be unable to start, stop and monitor resources", n.Name, n.Shortage.Text)
+		p := Problem{
+			Level:    Warn,
+			Headline: headline("node %s ", n.Name) + n.Shortage.Text,
+			Impact:   "it may be unable to start, stop and monitor resources",
+			Fix:      runOn(n.Name, n.Shortage.Fix),
+		}
 		if len(waiting) > 0 {
-			level = Crit
-			text = text + "; that holds up " + phrase.And(waiting)
+			p.Level = Crit
+			p.Impact = lines(p.Impact, "this delays the recovery of "+abbreviate(waiting))
 		}
 		a.subject = subject{node: n.Name}
-		a.add(level, text, "on "+n.Name+": "+n.Shortage.Fix)
+		a.report(p)
 	}
 	a.subject = subject{}
 }

@@ -11,9 +11,10 @@ import (
 
 func summary(s api.Status, problems []Problem) string {
 	if len(problems) > 0 {
-		text := problems[0].String()
+		problems = Merge(problems)
+		text := problems[0].Brief()
 		if more := len(problems) - 1; more > 0 {
-			text += fmt.Sprintf(" (and %d more)", more)
+			text += fmt.Sprintf(" (and %s)", phrase.Count(more, "more problem"))
 		}
 		if s.Maintenance && !problems[0].namesMaintenance {
 			text += maintenanceSummary(s, 0)
@@ -53,7 +54,7 @@ func summary(s api.Status, problems []Problem) string {
 	}
 	text += ", " + phrase.Count(running, "group") + " running"
 	if stopped > 0 {
-		text += fmt.Sprintf(", %d stopped by order", stopped)
+		text += fmt.Sprintf(", %d stopped by an operator", stopped)
 	}
 	return text + cmp.Or(maintenanceSummary(s, inMaintenance), failoverLimits(s))
 }
@@ -64,7 +65,7 @@ func failoverLimits(s api.Status) (text string) {
 		text = "; no failover for " + names
 	}
 	if names := lossyDatabases(s); len(names) > 0 {
-		text += "; a failover of " + phrase.And(names) + " can lose the newest writes"
+		text += "; a failover of " + abbreviate(names) + " can lose recent writes"
 	}
 	return text
 }
@@ -72,7 +73,7 @@ func failoverLimits(s api.Status) (text string) {
 // maintenanceSummary summarises maintenance and unmanaged groups.
 func maintenanceSummary(s api.Status, nodes int) string {
 	if s.Maintenance {
-		return "; MAINTENANCE of the whole cluster: nothing is started, stopped or monitored"
+		return "; the cluster is in MAINTENANCE mode"
 	}
 	maintenance, unmanaged := 0, 0
 	for _, g := range s.Groups {

@@ -8,6 +8,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/internal/phrase"
 )
 
 // TimingChange describes the change of keepalive and deadtime that is in progress in s; s.Timing must
@@ -21,11 +22,11 @@ func TimingChange(s api.Status) (text string, away []string) {
 	}
 	goal := config.Timing{Keepalive: time.Duration(t.Keepalive) * time.Millisecond,
 		Deadtime: time.Duration(t.Deadtime) * time.Millisecond}
-	waits := "every node must confirm them"
+	waits := "waiting for every node to confirm"
 	if len(away) > 0 {
-		waits = "they wait for " + strings.Join(away, " and ")
+		waits = "waiting for " + strings.Join(away, " and ")
 	}
-	return fmt.Sprintf("%s are not in force yet: %s; until then deadtime is %s", goal, waits,
+	return fmt.Sprintf("%s are not active yet: %s; until then deadtime is %s", goal, waits,
 		config.FormatDuration(time.Duration(t.DeadtimeInUse)*time.Millisecond)), away
 }
 
@@ -35,6 +36,11 @@ func (a *assessment) assessTiming(s api.Status) {
 		return
 	}
 	if text, away := TimingChange(s); len(away) > 0 {
-		a.add(Warn, text, fmt.Sprintf("bring %s back; or switch it off and confirm that: haven node confirm-fenced %[1]s", away[0]))
+		a.report(Problem{
+			Level:    Warn,
+			Headline: headline("the change of keepalive and deadtime is waiting for %s", abbreviate(away)),
+			Cause:    text,
+			Fix:      lines("bring "+phrase.And(away)+" back online", confirmIfOff(away[0])),
+		})
 	}
 }

@@ -70,7 +70,7 @@ func TestPageInABrowser(t *testing.T) {
 	b.screenshot("port")
 
 	b.open(New(badNight().source()), "")
-	b.checkScreenReader("heading group db does not run", "table Groups by nodes", "columnheader n1 online", "rowheader web running on n1",
+	b.checkScreenReader("heading db is DOWN", "table Groups by nodes", "columnheader n1 online", "rowheader web running on n1",
 		"cell 10.0.0.100 running nginx running", "image on n1 since 02:47:02; down from 02:47:00 for 2.1 s", "region Recent events")
 	const warning = `getComputedStyle(document.querySelector(".old")).visibility`
 	fresh := b.text(`document.getAnimations().forEach(a => a.currentTime = 15000); ` + warning)

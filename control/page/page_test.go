@@ -48,7 +48,7 @@ func TestPage(t *testing.T) {
 	shown := get(t, New(s.source()), "?span=<script>")
 	page := shown.Body.String()
 	for want, has := range map[string]bool{
-		"<title>CRIT: office</title>": true, "<h1>group db does not run": true, `http-equiv="refresh"`: true, "&lt;script&gt;": true,
+		"<title>CRIT: office</title>": true, "<h1>db is DOWN": true, `http-equiv="refresh"`: true, "&lt;script&gt;": true,
 		"<script>alert": false, "style=": false, // the policy would refuse it
 	} {
 		if strings.Contains(page, want) != has {
@@ -84,7 +84,7 @@ func TestWhatThePageSays(t *testing.T) {
 			"test stopped by an operator", "undo: haven resource start test", "link 0 down"}},
 		"databases": {databases(), []string{
 			"PostgreSQL 15, synchronous primary running 10.0.0.110 running replica, in sync, lag < 1s", "replica, in sync, 3s behind",
-			"ALONE, only n1 has the newest writes", "backup of diverged data: /var/lib/mysql.aside", "10.0.0.22:80 down connect: connection refused"}},
+			"NO REPLICA IN SYNC; only n1 has the newest writes", "backup of diverged data: /var/lib/mysql.aside", "10.0.0.22:80 down connect: connection refused"}},
 		"cut off": {cutOff(), []string{
 			"CRIT n1 is without quorum", "n1 lost quorum", "unknown since 02:59:00", "n2 last seen online"}},
 		"no groups": {newStory(), []string{"No groups are configured."}},
@@ -165,7 +165,7 @@ func TestManyGroups(t *testing.T) {
 		t.Errorf("the first groups are %s", got)
 	}
 	text := s.text(t, "")
-	for _, want := range []string{"node n2 is offline", "and 9 more problems", "and 992 more groups 992 running 0 running"} {
+	for _, want := range []string{"node n2 is OFFLINE", "5 groups are DOWN", "and 992 more groups 992 running 0 running"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the page does not say %q:\n%s", want, text)
 		}

@@ -20,7 +20,7 @@ func TestPublicPageQuotesNobody(t *testing.T) {
 	shown := get(t, Public(s.source(), http.NotFoundHandler(), func() []string { return nil }), "?all")
 	for text, want := range map[string]bool{
 		"CANARY": false, "no space left": false, "connection refused": false,
-		"group db does not run": true, "haven resource cleanup db": true, "db/mariadb: start failed on n1": true,
+		"db is DOWN": true, "haven resource cleanup db": true, "db/mariadb: start failed on n1": true,
 		"web is taken over from n2 by n1": true, "check sql fails": true, "n2: standby": true, "1 of 2 servers down": true,
 	} {
 		if strings.Contains(shown.Body.String(), text) != want {

@@ -66,7 +66,7 @@ func newView(s Source, c options) *view {
 }
 
 func (v *view) problems() excerpt[health.Problem] {
-	all := slices.Clone(v.Health.Problems)
+	all := health.Merge(v.Health.Problems)
 	e := excerptOf(all, maxProblems, v.Choice)
 	// Many groups in trouble must not hide the node that is the cause.
 	if i := slices.IndexFunc(all, func(p health.Problem) bool { return p.Group == "" }); i >= len(e.Shown) {

@@ -23,9 +23,9 @@ var (
 		Keeps KeptAside Leftovers Local LogID Lost Missing Moved Name Newest NoAddress Node Ordered OrderedBy Others
 		Owner Path Peer Pending Primary Protocol Remedy Remote Removed Requires Resource Scheduler SealedWith Server
 		Starts State StoppedWith Stops Suspected Takeover Targets Tiebreaker To Unheard Uninspected Unit Unreached
-		Version WaitsFor`)
+		Version WaitsFor Headline Impact Plural`)
 	// Haven's own messages, which may end in a quotation of a program's output.
-	headlineFields = strings.Fields(`Headline Never Progress Text What Why Waiting Stranded Trouble`)
+	headlineFields = strings.Fields(`Never Progress Text What Why Waiting Stranded Trouble`)
 )
 
 // Redact returns a deep copy of a response for unprivileged readers. It tells what has happened, but quotes no

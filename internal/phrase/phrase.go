@@ -89,3 +89,12 @@ func Size[N int | int64 | uint64](bytes N) string {
 	}
 	return fmt.Sprintf("%d GiB", mebibytes>>10)
 }
+
+// Shorten puts a text on one line of at most n characters. It ends with an ellipsis if it was cut.
+func Shorten(text string, n int) string {
+	r := []rune(strings.Join(strings.Fields(text), " "))
+	if len(r) <= n {
+		return string(r)
+	}
+	return string(r[:n-1]) + "…"
+}

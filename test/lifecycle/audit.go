@@ -66,7 +66,7 @@ func (l *harness) restoreHealth() error {
 		v := l.fetchStatus()
 		if len(v.problems) > 0 {
 			if total() > recoveryTimeout {
-				return fmt.Errorf("the commands after do: have not brought the cluster back within %s:\n%s", recoveryTimeout, v)
+				return fmt.Errorf("the commands after fix: have not brought the cluster back within %s:\n%s", recoveryTimeout, v)
 			}
 			if sinceFix() > operatorDelay {
 				l.applyFixes(v)
@@ -137,7 +137,7 @@ func (l *harness) applyFixes(v view) {
 		for _, c := range remedy.Commands(l.commandNode(p.reporter).Name(), p.text, p.fix) {
 			if !slices.Contains(done, c) {
 				done = append(done, c)
-				l.count("do: " + c.Kind())
+				l.count("fix: " + c.Kind())
 				l.runFix(c)
 			}
 		}

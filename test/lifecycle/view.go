@@ -66,7 +66,7 @@ func (l *harness) fetchStatus() view {
 func (v view) String() string {
 	var lines []string
 	for _, p := range v.problems {
-		lines = append(lines, fmt.Sprintf("%s: %s\n    do: %s", p.reporter.Name(), p.text, p.fix))
+		lines = append(lines, fmt.Sprintf("%s: %s\n    fix: %s", p.reporter.Name(), p.text, p.fix))
 	}
 	return strings.Join(lines, "\n")
 }

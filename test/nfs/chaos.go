@@ -131,7 +131,7 @@ func (c *campaign) repair(ctx context.Context) error {
 		if verdict.Level != health.OK {
 			c.followAdvice(ctx, host, verdict.Problems)
 			worst := verdict.Problems[0]
-			return fmt.Errorf("%s says %s: %s; do: %s", host, verdict.Level, worst, worst.Fix)
+			return fmt.Errorf("%s says %s: %s; fix: %s", host, verdict.Level, worst, worst.Fix)
 		}
 	}
 	if err := c.findOwner(ctx); err != nil {
@@ -181,7 +181,7 @@ func (c *campaign) followAdvice(ctx context.Context, reporter string, problems [
 	}
 }
 
-// advice returns the commands that the problems name, but none with --force. DRBD's are in the text, not after "do:".
+// advice returns the commands that the problems name, but none with --force. DRBD's are in the text, not after "fix:".
 // The operator confirms a resync: if that overwrites the wrong copy, the audit finds lost writes.
 func advice(reporter string, problems []health.Problem) (commands []remedy.Command) {
 	for _, p := range problems {

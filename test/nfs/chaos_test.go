@@ -37,7 +37,7 @@ func TestAdviceIsConfirmedButNotForced(t *testing.T) {
 	got := advice("n1", []health.Problem{
 		{
 			Headline: "nfs/drbddisk on n1: r0: the copy on n2 is Diskless. When its disk is fixed: haven drbd resync r0 n2",
-			Fix:      "haven drbd status on n1, and on the other node, says what to do",
+			Fix:      "for details, on both nodes: haven drbd status",
 		},
 		{Fix: "haven resource move nfs n2 --force"},
 	})

@@ -1,4 +1,4 @@
-// Package remedy finds the commands in what the status says after "do:". Nodes must be called n1, n2 and so on.
+// Package remedy finds the commands in what the status says after "fix:". Nodes must be called n1, n2 and so on.
 package remedy
 
 import (
@@ -28,7 +28,7 @@ var (
 )
 
 // Commands extracts the commands from a problem's fix, as an operator would who follows it literally. reporter
-// is the node whose status has the problem. A node that one clause names also applies to the following clauses.
+// is the node whose status has the problem. A node that one clause names also applies to the rest of its line.
 func Commands(reporter, problem, fix string) (list []Command) {
 	other := reporter
 	names := nodePattern.FindAllString(fix+" "+problem, -1)
@@ -36,8 +36,16 @@ func Commands(reporter, problem, fix string) (list []Command) {
 		other = names[i]
 	}
 
+	for step := range strings.SplitSeq(fix, "\n") {
+		list = append(list, commandsOfStep(step, reporter, other)...)
+	}
+	return list
+}
+
+// commandsOfStep extracts the commands from one line of a fix. other is the node that "there" means.
+func commandsOfStep(step, reporter, other string) (list []Command) {
 	node := reporter
-	for _, clause := range clausePattern.Split(fix, -1) {
+	for _, clause := range clausePattern.Split(step, -1) {
 		if named := namedPattern.FindStringSubmatch(clause); named != nil {
 			node = named[1]
 		} else if therePattern.MatchString(clause) {

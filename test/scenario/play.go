@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -211,6 +212,19 @@ func run(ctx context.Context, h Host, c command, text string) error {
 		return fmt.Errorf("it ended with exit code %d instead of %d%s", code, c.code, describeOutput(out))
 	case !strings.Contains(out, text):
 		return fmt.Errorf("it did not print %q%s", text, describeOutput(out))
+	}
+	return checkHeadlines(c.script, out)
+}
+
+var (
+	showsProblems = regexp.MustCompile(`\bhaven (?:status|doctor|link|database|drbd status)\b`)
+	longHeadline  = regexp.MustCompile(`(?m)^(?:CRIT|WARN): .{95,}`)
+)
+
+// checkHeadlines fails if a command has printed a problem whose first line is longer than 100 characters.
+func checkHeadlines(script, out string) error {
+	if line := longHeadline.FindString(out); line != "" && showsProblems.MatchString(script) {
+		return fmt.Errorf("it printed a headline of more than 100 characters: %s", line)
 	}
 	return nil
 }

@@ -248,3 +248,12 @@ func TestStallOf(t *testing.T) {
 		t.Error("a watch that never succeeded has a stall")
 	}
 }
+
+func TestALongHeadlineFailsAStep(t *testing.T) {
+	for length, fails := range map[int]bool{100: false, 101: true} {
+		out := "WARN: short\nCRIT: " + strings.Repeat("ä", length-len("CRIT: ")) + "\n"
+		if err := checkHeadlines("haven status", out); (err != nil) != fails {
+			t.Errorf("%d characters: %v", length, err)
+		}
+	}
+}

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
-	"text/tabwriter"
 	"time"
 )
 
@@ -20,16 +19,20 @@ func (env *Env) PrintJSON(v any) {
 	}
 }
 
-// PrintTable prints rows in columns.
+// PrintTable prints rows in columns. Cells may be colored, which text/tabwriter would count as width.
 func (env *Env) PrintTable(rows ...[]string) {
-	var b strings.Builder
-	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	widths := map[int]int{}
 	for _, row := range rows {
-		fmt.Fprintln(t, strings.Join(row, "\t"))
+		for i := range len(row) - 1 {
+			widths[i] = max(widths[i], Width(row[i]))
+		}
 	}
-	t.Flush()
-	for line := range strings.Lines(b.String()) {
-		env.Printf("%s\n", strings.TrimRight(line, " \n"))
+	for _, row := range rows {
+		var b strings.Builder
+		for i, cell := range row {
+			b.WriteString(cell + strings.Repeat(" ", max(widths[i]-Width(cell), 0)+2))
+		}
+		env.Printf("%s\n", strings.TrimRight(b.String(), " "))
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
-	"haven/cmd/haven/status"
 	"haven/control/health"
 )
 
@@ -79,6 +78,6 @@ func printDatabase(env *cli.Env, d health.Database, h health.Verdict) {
 		}
 	}
 	if h.Level != health.OK {
-		status.PrintVerdict(env, h)
+		env.Printf("%s", env.FormatVerdict(h))
 	}
 }

@@ -28,8 +28,8 @@ func Command(env *cli.Env) *cobra.Command {
 		Use:   "doctor",
 		Short: "Check every node for common causes of outages",
 		Long: `Checks for common causes of outages: a firewall, a program that removes addresses, a second
-cluster manager, a service that is enabled at boot. It prints each finding with its consequence
-and a remedy for that machine. It changes nothing.
+cluster manager, a service that is enabled at boot. It prints each finding with its impact
+and a fix for that machine. It changes nothing.
 
 Every node checks itself. On a witness, or if no daemon runs yet, only this machine is checked.
 
@@ -89,7 +89,7 @@ const localTimeout = 20 * time.Second
 func DiagnoseLocally(ctx context.Context, env *cli.Env, files bool) (control.Diagnosis, error) {
 	if os.Geteuid() != 0 {
 		return control.Diagnosis{}, cli.Errorf(api.CodeNoPermission,
-			"no daemon answers, and only root can run the checks without it: run this as root")
+			"havend is not running, and only root can run the checks without it; run this command as root")
 	}
 	ctx, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
@@ -120,12 +120,9 @@ func WarnAboutHost(ctx context.Context, env *cli.Env) {
 	}
 }
 
-// PrintFinding prints a finding with its consequence and its fix. where is a prefix such as "n1: ", or empty.
+// PrintFinding prints a finding with its impact and its fix. where is a prefix such as "n1: ", or empty.
 func PrintFinding(env *cli.Env, f control.Finding, where string) {
-	env.Printf("%s: %s%s\n    leads to: %s\n", f.Level, where, f.Cause, f.Symptom)
-	if f.Fix != "" {
-		env.Printf("    do: %s\n", f.Fix)
-	}
+	env.Printf("%s", env.FormatProblem(health.Problem{Level: f.Level, Headline: where + f.Cause, Impact: f.Symptom, Fix: f.Fix}))
 }
 
 func worstLevel(all []control.Diagnosis) health.Level {
@@ -173,16 +170,18 @@ func printDiagnoses(env *cli.Env, all []control.Diagnosis, localOnly bool) {
 
 	for _, e := range all {
 		if e.Unknown != "" {
-			env.Printf("WARN: %s could not be asked: %s\n    do: run haven doctor on that node\n", e.Node, e.Unknown)
+			env.Printf("%s", env.FormatProblem(health.Problem{
+				Level: health.Warn, Headline: e.Node + " could not be checked", Cause: e.Unknown, Fix: "on " + e.Node + ": haven doctor",
+			}))
 		}
 	}
-	where := "on " + strings.Join(diagnosed, ", ")
+	checked := phrase.And(diagnosed)
 	if localOnly {
-		where = "on this machine; no daemon answers here, so no other node was asked"
+		checked = "only this machine, because havend is not running"
 	}
-	if len(found) == 0 {
-		env.Printf("nothing was found %s\n", where)
-	} else {
-		env.Printf("%s found %s\n", phrase.Count(len(found), "problem"), where)
+	result := "no problems"
+	if len(found) > 0 {
+		result = phrase.Count(len(found), "problem")
 	}
+	env.Printf("%s found (checked %s)\n", result, checked)
 }

@@ -14,6 +14,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/cmd/haven/drbd/handler"
+	"haven/control/health"
 	"haven/resources"
 )
 
@@ -110,8 +111,9 @@ func printDRBD(env *cli.Env, s *drbd.Status, trouble []string) {
 		}
 	}
 	env.PrintTable(rows...)
-	for _, t := range trouble {
-		env.Printf("  ! %s\n", t)
+	if len(trouble) > 0 {
+		p := health.Problem{Level: health.Warn, Headline: s.Resource + " is degraded", Cause: strings.Join(trouble, "\n")}
+		env.Printf("%s", env.FormatProblem(p))
 	}
 }
 

@@ -146,7 +146,7 @@ func TestDrillIsRefused(t *testing.T) {
 		{"all is well", "move", func(*api.Status) {}, 0, "nothing has been done: --dry-run"},
 		{"a node is missing", "move", func(s *api.Status) { s.Nodes[2].State = "offline" }, 107, "the cluster is not healthy"},
 		{"a ban", "move", func(s *api.Status) { clitest.Group(s, "web").Bans = []api.Ban{{Node: "n1"}} },
-			107, "group web is banned from n1 (undo: haven resource clear web n1)"},
+			107, "group web was banned from n1 (undo: haven resource clear web n1)"},
 		{"a move", "move", func(s *api.Status) { clitest.Group(s, "web").Moved = "n2" }, 107, "group web was moved to n2 (undo: haven resource clear web)"},
 		{"a move of another group", "move", func(s *api.Status) { clitest.Group(s, "db").Moved = "n1" }, 0, "nothing has been done: --dry-run"},
 		{"another drill", "move", func(s *api.Status) { clitest.Group(s, "db").Moved, clitest.Group(s, "db").Home = "n2", "n1" },

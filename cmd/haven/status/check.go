@@ -17,13 +17,13 @@ import (
 func CheckCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "check [NAME]",
-		Short: "Show the results of the checks",
+		Short: "Show the results of the health checks",
 		Long: `Shows the checks that groups need, on every node that may run such a group: the state,
 the time of the last change, and the last message. With NAME it also shows which groups
 need the check, and where they run. The check of a resource is called GROUP/RESOURCE,
 and is shown for the node where it runs.
 
-Exit codes: 0 no check fails, 1 a check fails, 105 there is no such check.`,
+Exit codes: 0 no check is failing, 1 a check is failing, 105 unknown check.`,
 		Example:           "  haven check\n  haven check haproxy",
 		Args:              cli.RangeArgs(0, 1, "which check?"),
 		ValidArgsFunction: completeCheck(env),
@@ -47,7 +47,7 @@ Exit codes: 0 no check fails, 1 a check fails, 105 there is no such check.`,
 			case env.JSON:
 				env.PrintJSON(append([]api.CheckStatus{}, checks...))
 			case len(checks) == 0:
-				env.Printf("there is no check: no resource has one, and no group needs one\n")
+				env.Printf("no health checks are configured\n")
 			default:
 				if len(names) == 1 {
 					printNeeds(env, report.Status, names[0])
@@ -73,7 +73,7 @@ func printNeeds(env *cli.Env, s api.Status, check string) {
 			if n.Weight > 0 {
 				how = fmt.Sprintf(" with weight %d", n.Weight)
 			}
-			env.Printf("group %s needs it%s, and is %s%s\n", g.Name, how, g.State, phrase.On(g.Owner))
+			env.Printf("needed%[2]s by group %[1]s, which is %[3]s%[4]s\n", g.Name, how, g.State, phrase.On(g.Owner))
 		}
 	}
 }
@@ -85,11 +85,13 @@ func printChecks(env *cli.Env, s api.Status, checks []api.CheckStatus) {
 		since := "-"
 		words := x.Reason
 		switch x.State {
+		case api.CheckOK:
+			state = env.Paint(health.OK, state)
 		case api.CheckFailed:
-			state = "FAILED"
+			state = env.Paint(health.Crit, "FAILED")
 		case api.CheckUnknown:
 			if words == "" && strings.Contains(x.Name, "/") {
-				words = "the resource does not run, or is in maintenance"
+				words = "the resource is not running, or is in maintenance"
 			} else if words == "" {
 				words = explainUnknownCheck(s, x.Node)
 			}
@@ -126,9 +128,9 @@ func checkNames(s api.Status) []string {
 func unknownCheckError(s api.Status, name string) error {
 	names := checkNames(s)
 	if len(names) == 0 {
-		return cli.Errorf(api.CodeNoSuch, "there is no check %s: no resource has one, and no group needs one", name)
+		return cli.Errorf(api.CodeNoSuch, "unknown check %q: no health checks are configured", name)
 	}
-	return cli.Errorf(api.CodeNoSuch, "there is no check %s: choose from %s", name, strings.Join(names, ", "))
+	return cli.Errorf(api.CodeNoSuch, "unknown check %q: choose from %s", name, strings.Join(names, ", "))
 }
 
 // completeCheck offers a check as the only argument.

@@ -34,22 +34,21 @@ func LinkCommand(env *cli.Env) *cobra.Command {
 				return nil
 			}
 			if len(links) == 0 {
-				env.Printf("this node has no links: it is the only one\n")
+				env.Printf("no links: this is the only node\n")
 				return nil
 			}
 
-			rows := [][]string{{"PEER", "LINK", "LOCAL", "REMOTE", "STATE", "RTT", "LOST", "CARRIES", "LAST HEARD"}}
+			rows := [][]string{{"PEER", "LINK", "LOCAL", "REMOTE", "STATE", "RTT", "LOST", "PATH MTU", "LAST SEEN"}}
 			for _, l := range links {
 				rows = append(rows, []string{
-					l.Peer, strconv.Itoa(l.Link), l.Local, l.Remote, linkState(report.Status,
-						l), formatRTT(l), formatLoss(l),
-					formatPathMTU(l), env.FormatTime(l.LastHeard),
+					l.Peer, strconv.Itoa(l.Link), l.Local, l.Remote, linkState(env, report.Status, l),
+					formatRTT(l), formatLoss(l), formatPathMTU(l), env.FormatTime(l.LastHeard),
 				})
 			}
 			env.PrintTable(rows...)
 			for _, l := range links {
-				if what, fix := l.Explain(); what != "" {
-					env.Printf("%s, link %d: %s\n    try: %s\n", l.Peer, l.Link, what, fix)
+				if p := l.Problem(); p.Cause != "" {
+					env.Printf("%s", env.FormatProblem(p))
 				}
 			}
 			return nil
@@ -58,17 +57,17 @@ func LinkCommand(env *cli.Env) *cobra.Command {
 }
 
 // linkState returns a link's state. The peer may be silent for deadtime before the link counts as down.
-func linkState(s api.Status, l health.Link) string {
+func linkState(env *cli.Env, s api.Status, l health.Link) string {
 	silent := slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool {
 		return n.Name == l.Peer && n.State == api.NodeOffline && s.Quorum
 	})
 	switch {
 	case !l.Up:
-		return "DOWN"
+		return env.Paint(health.Crit, "DOWN")
 	case silent:
-		return "silent"
+		return env.Paint(health.Warn, "no heartbeat")
 	}
-	return "up"
+	return env.Paint(health.OK, "up")
 }
 
 func formatRTT(l health.Link) string {

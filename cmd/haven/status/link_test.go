@@ -24,7 +24,7 @@ func TestLink(t *testing.T) {
 		t.Errorf("--json: %d %s", code, text)
 	}
 	x.Daemon.LinksFunc = nil
-	if text, _ := x.Haven(t, "link"); text != "this node has no links: it is the only one\n" {
+	if text, _ := x.Haven(t, "link"); text != "no links: this is the only node\n" {
 		t.Errorf("without links: %q", text)
 	}
 }

@@ -55,7 +55,7 @@ func runPlugin(ctx context.Context, env *cli.Env, client *control.Client, words 
 		limit, err = time.ParseDuration(timeout + "s")
 	}
 	if err != nil || limit <= 0 {
-		return cli.Usagef("--timeout %q: expected seconds, or a time such as 500ms", timeout)
+		return cli.Usagef("invalid --timeout %q: expected seconds, or a duration such as 500ms", timeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"haven/cluster/api"
@@ -22,7 +21,7 @@ func (t *statusText) writeDatabase(d health.Database) {
 		text := x.Node + " " + x.RoleText()
 		notes := []string{x.Sync}
 		if len(x.KeptAside) > 0 {
-			notes = append(notes, "data kept aside")
+			notes = append(notes, "old data moved aside")
 		}
 		notes = slices.DeleteFunc(notes, func(s string) bool { return s == "" })
 		if len(notes) > 0 {
@@ -41,19 +40,21 @@ type statusText struct {
 	b          strings.Builder
 }
 
-// PrintVerdict prints a level and its problems as haven status does.
-func PrintVerdict(env *cli.Env, h health.Verdict) {
-	t := statusText{env: env}
-	t.writeVerdict(h)
-	env.Printf("%s", t.b.String())
+// writeLine writes a line. If it is wrapped, the rest is indented further than its beginning.
+func (t *statusText) writeLine(format string, a ...any) {
+	line := fmt.Sprintf(format, a...)
+	indent := len(line) - len(strings.TrimLeft(line, " "))
+	t.b.WriteString(t.env.Wrap(line, indent+4) + "\n")
 }
 
-func (t *statusText) writeLine(format string, a ...any) { fmt.Fprintf(&t.b, format+"\n", a...) }
+func (t *statusText) green(text string) string  { return t.env.Paint(health.OK, text) }
+func (t *statusText) yellow(text string) string { return t.env.Paint(health.Warn, text) }
+func (t *statusText) red(text string) string    { return t.env.Paint(health.Crit, text) }
 
 func (t *statusText) render(r control.Report) string {
-	t.writeVerdict(r.Health)
+	t.b.WriteString(t.env.FormatVerdict(r.Health))
 	if r.OnWitness() && len(r.Health.Problems) > 0 {
-		t.writeLine("  This is a witness. Commands that change the cluster work only on a node.")
+		t.writeLine("This is a witness. Run commands that change the cluster on a node.")
 	}
 	if t.groupsOnly {
 		t.writeGroups(r.Status)
@@ -73,113 +74,60 @@ func (t *statusText) render(r control.Report) string {
 // knowsGroups reports whether an empty list of groups means that there are none.
 func knowsGroups(s *api.Status) bool { return len(s.Groups) > 0 || s.Quorum || !s.OnWitness() }
 
-// levelColors are the terminal's escape sequences for green, yellow and bold red.
-var levelColors = map[health.Level]string{health.OK: "\x1b[32m", health.Warn: "\x1b[33m", health.Crit: "\x1b[1;31m"}
-
-// writeVerdict prints the level and the problems, worst first.
-func (t *statusText) writeVerdict(h health.Verdict) {
-	word := h.Level.String()
-	if t.env.Color {
-		word = levelColors[h.Level] + word + "\x1b[0m"
-	}
-	if len(h.Problems) == 0 {
-		t.writeLine("%s: %s", word, h.Summary)
-		return
-	}
-	t.writeLine("%s: %s", word, h.Problems[0])
-	t.writeProblemDetails(h.Problems[0])
-	for rest := h.Problems[1:]; len(rest) > 0; {
-		x := rest[0]
-		n := countSameFix(rest)
-		t.writeLine("  also: %s", x)
-		if n > 5 {
-			t.writeLine("    and %d more groups with this remedy; haven status GROUP shows each", n-1)
-		} else {
-			n = 1
-		}
-		t.writeProblemDetails(x)
-		rest = rest[n:]
-	}
-}
-
-// countSameFix counts the leading problems of groups that have one level and one remedy, as when a cable is missing.
-func countSameFix(problems []health.Problem) int {
-	first := problems[0]
-	if first.Fix == "" {
-		return 0
-	}
-	for i, p := range problems {
-		if p.Group == "" || p.Fix != first.Fix || p.Level != first.Level {
-			return i
-		}
-	}
-	return len(problems)
-}
-
-// writeProblemDetails prints when a problem began, when Haven retries, and the remedy.
-func (t *statusText) writeProblemDetails(x health.Problem) {
-	if x.Since > 0 {
-		t.writeLine("    since: %s", t.env.FormatTime(x.Since))
-	}
-	if x.Retry > 0 {
-		t.writeLine("    next retry: %s", t.env.FormatTime(x.Retry))
-	}
-	if x.Fix != "" {
-		t.writeLine("    do: %s", x.Fix)
-	}
-}
-
 func (t *statusText) writeSummary(r control.Report) {
 	t.writeLine("")
 	t.writeLine("Cluster Summary:")
 	t.writeLine("  * Cluster: %s", r.Cluster)
-	switch {
-	case health.NotFormed(r.Status):
-		t.writeLine("  * Coordinator: NONE - there is no cluster yet")
-	case r.Coordinator == "" || !r.Quorum:
-		t.writeLine("  * Coordinator: %s - partition WITHOUT quorum", cmp.Or(r.Coordinator, "NONE"))
-	case r.Alone:
-		t.writeLine("  * Coordinator: %s - ALONE, its peer is away", r.Coordinator)
-	default:
-		t.writeLine("  * Coordinator: %s - partition with quorum", r.Coordinator)
-	}
-	t.writeLine("  * Seen from %s at %s (log %d, term %d)", r.Node, t.env.FormatTime(r.Timestamp), r.Index, r.Term)
-	witnesses := 0
-	for _, n := range r.Nodes {
-		if n.Witness {
-			witnesses++
-		}
-	}
-
-	nodes := phrase.Count(len(r.Nodes), "node") + " configured"
-	if witnesses > 0 {
-		nodes += " (" + phrase.Count(witnesses, "witness") + ")"
-	}
-	if r.Coordinator != "" && r.Quorum {
-		tolerance := "none"
-		if r.FailureTolerance != 0 {
-			tolerance = strconv.Itoa(r.FailureTolerance) + " more"
-		}
-		nodes += ", " + tolerance + " can be lost"
-		if names := health.GroupsWithoutFailover(r.Status); names != "" && r.FailureTolerance > 0 {
-			nodes += " without losing quorum, but there is no failover for " + names + ": haven what-if says why"
-		}
-	}
-	t.writeLine("  * %s", nodes)
+	t.writeLine("  * Coordinator: %s", t.coordinatorState(r.Status))
+	t.writeLine("  * Last updated: %s on %s", t.env.FormatTime(r.Timestamp), r.Node)
+	t.writeNodeCounts(r.Status)
 	t.writeGroupCounts(r)
 	if r.Pending != "" {
-		t.writeLine("  * Configuration: %s is in force; %s is PENDING", r.Digest, r.Pending)
+		t.writeLine("  * Configuration: %s is active; %s is %s", r.Digest, r.Pending, t.yellow("PENDING"))
 	}
 	if r.Timing != nil {
 		text, _ := health.TimingChange(r.Status)
 		t.writeLine("  * Timing: %s", text)
 	}
 	if r.FileDiffers() {
-		t.writeLine("  * Configuration: the file on %s differs from the configuration in force", r.Node)
+		t.writeLine("  * Configuration: the file on %s differs from the active configuration", r.Node)
 	}
 	if r.Maintenance {
 		t.writeLine("")
-		t.writeLine("  *** The whole cluster is in MAINTENANCE: nothing is started, stopped or monitored ***")
+		t.writeLine("  %s", t.yellow("*** MAINTENANCE mode: nothing is started, stopped or monitored ***"))
+	}
+}
+
+func (t *statusText) coordinatorState(s api.Status) string {
+	switch {
+	case health.NotFormed(s):
+		return "NONE - " + t.red("the cluster has not formed yet")
+	case s.Coordinator == "" || !s.Quorum:
+		return cmp.Or(s.Coordinator, "NONE") + " - " + t.red("partition WITHOUT quorum")
+	case s.Alone:
+		return s.Coordinator + " - " + t.yellow("running WITHOUT its peer")
+	}
+	return s.Coordinator + " - " + t.green("partition with quorum")
+}
+
+// writeNodeCounts prints the summary's lines about nodes, and about the failures that the cluster would survive.
+func (t *statusText) writeNodeCounts(s api.Status) {
+	text := phrase.Count(len(s.Nodes), "node") + " configured"
+	if witnesses := countIf(s.Nodes, func(n api.NodeStatus) bool { return n.Witness }); witnesses > 0 {
+		text += " (" + phrase.Count(witnesses, "witness") + ")"
+	}
+	switch {
+	case s.Coordinator == "" || !s.Quorum:
+	case s.Tiebreaker != "":
+		text += "; quorum depends on " + s.Tiebreaker + " (tiebreaker)"
+	case s.FailureTolerance == 0:
+		text += "; quorum tolerates no node failure"
+	default:
+		text += "; quorum tolerates " + phrase.Count(s.FailureTolerance, "node failure")
+	}
+	t.writeLine("  * %s", text)
+	if names := health.GroupsWithoutFailover(s); names != "" && s.FailureTolerance > 0 {
+		t.writeLine("  * %s for %s; to see why: haven what-if", t.yellow("No failover"), names)
 	}
 }
 
@@ -200,15 +148,15 @@ func (t *statusText) writeGroupCounts(r control.Report) {
 
 	var notes []string
 	if stopped > 0 {
-		notes = append(notes, phrase.Count(stopped, "group")+" stopped by order")
+		notes = append(notes, phrase.Count(stopped, "group")+" stopped by an operator")
 	}
 	if blocked > 0 {
-		notes = append(notes, phrase.Count(blocked, "group")+" BLOCKED")
+		notes = append(notes, phrase.Count(blocked, "group")+" "+t.red("BLOCKED"))
 	}
 
 	text := phrase.Count(len(r.Groups), "group") + ", " + phrase.Count(resources, "resource") + " configured"
 	if !knowsGroups(&r.Status) {
-		text = "groups: not known"
+		text = "groups: unknown"
 	} else if len(notes) > 0 {
 		text += " (" + strings.Join(notes, ", ") + ")"
 	}
@@ -226,13 +174,13 @@ func (t *statusText) writeNodes(s api.Status) {
 			}
 		}
 		if len(names) > 0 {
-			t.writeLine("  * %s: [ %s ]", title, strings.Join(names, " "))
+			t.writeLine("  * %s: [ %s ]", t.green(title), strings.Join(names, " "))
 		}
 	}
 
 	for _, n := range s.Nodes {
 		if state := health.NodeState(n); state != "" {
-			t.writeLine("  * Node %s: %s%s", n.Name, state, witnessSuffix(n))
+			t.writeLine("  * Node %s: %s%s", n.Name, t.env.Paint(nodeLevel(n), state), witnessSuffix(n))
 		}
 	}
 	list("Online", false)
@@ -240,6 +188,15 @@ func (t *statusText) writeNodes(s api.Status) {
 	if armed := cli.ArmedWatchdogs(s.Nodes); len(armed) > 0 {
 		t.writeLine("  * Watchdog armed: [ %s ]", strings.Join(armed, " "))
 	}
+}
+
+// nodeLevel returns the color of a node that is not simply online.
+func nodeLevel(n api.NodeStatus) health.Level {
+	failed := n.State == api.NodeOffline || n.State == api.NodeFenced || n.State == api.NodeRestarting
+	if failed || n.Fencing != nil {
+		return health.Crit
+	}
+	return health.Warn
 }
 
 // writeDevices prints the results of this node's checks of the fence devices.
@@ -252,8 +209,10 @@ func (t *statusText) writeDevices(s api.Status) {
 	for _, d := range s.Devices {
 		state := string(d.State)
 		switch d.State {
+		case api.CheckOK:
+			state = t.green(state)
 		case api.CheckFailed:
-			state = "FAILED"
+			state = t.red("FAILED")
 		case api.CheckUnknown:
 			state = "not checked yet"
 			if len(d.Targets) == 1 && d.Targets[0] == s.Node {
@@ -280,7 +239,7 @@ func (t *statusText) writeGroups(s api.Status) {
 		t.writeLine("Full List of Groups:")
 	}
 	if !knowsGroups(&s) {
-		t.writeLine("  * not known: a witness hears of them from the coordinator")
+		t.writeLine("  * unknown: this witness has no contact with a coordinator")
 	} else if len(s.Groups) == 0 {
 		t.writeLine("  * none configured")
 	}
@@ -288,11 +247,11 @@ func (t *statusText) writeGroups(s api.Status) {
 	for _, g := range s.Groups {
 		title := g.Name
 		if g.Line != "" { // a witness does not know it
-			title += " (" + shorten(g.Line, 60) + ")"
+			title += " (" + phrase.Shorten(g.Line, 60) + ")"
 		}
-		t.writeLine("  * Group %s:%s", title, groupFlags(g))
+		t.writeLine("  * Group %s:%s", title, t.groupFlags(g))
 		for _, r := range g.Resources {
-			t.writeLine("    * %s (%s):  %s", r.Name, displayAgent(g, r), resourceState(g, r))
+			t.writeLine("    * %s (%s):  %s", r.Name, displayAgent(g, r), t.resourceState(g, r))
 			if r.Detail != "" {
 				t.writeLine("        %s", r.Detail)
 			}
@@ -301,7 +260,7 @@ func (t *statusText) writeGroups(s api.Status) {
 			}
 		}
 		for _, r := range g.Elsewhere {
-			t.writeLine("    * %s (%s):  %s AS WELL", r.Name, displayAgent(g, r), resourceState(g, r))
+			t.writeLine("    * %s (%s):  %s %s", r.Name, displayAgent(g, r), t.resourceState(g, r), t.red("(DUPLICATE)"))
 		}
 		for _, line := range health.Failover(g) {
 			t.writeLine("    failover: %s", line)
@@ -313,28 +272,28 @@ func (t *statusText) writeGroups(s api.Status) {
 }
 
 // groupFlags formats the state of a group that its resource lines do not show.
-func groupFlags(g api.GroupStatus) string {
+func (t *statusText) groupFlags(g api.GroupStatus) string {
 	var flags []string
 	switch {
 	case g.State == api.GroupBlocked:
-		flags = append(flags, "BLOCKED")
+		flags = append(flags, t.red("BLOCKED"))
 	case g.State == api.GroupFailed:
-		flags = append(flags, "FAILED")
+		flags = append(flags, t.red("FAILED"))
 	case stoppedHere(g):
-		flags = append(flags, "(stopped here, not known elsewhere)")
+		flags = append(flags, t.yellow("(stopped here, unknown on other nodes)"))
 	case g.State == api.GroupWaiting || g.State == api.GroupUnknown:
-		flags = append(flags, strings.ToUpper(string(g.State)))
+		flags = append(flags, t.red(strings.ToUpper(string(g.State))))
 	}
 	if !g.Wanted {
-		flags = append(flags, "(stopped by order)")
+		flags = append(flags, t.yellow("(stopped by an operator)"))
 	} else if g.StoppedWith != "" {
-		flags = append(flags, "(stopped with "+g.StoppedWith+")")
+		flags = append(flags, t.yellow("(stopped with "+g.StoppedWith+")"))
 	}
 	if g.Maintenance {
-		flags = append(flags, "(maintenance)")
+		flags = append(flags, t.yellow("(maintenance)"))
 	}
 	if g.Unmanaged {
-		flags = append(flags, "(unmanaged)")
+		flags = append(flags, t.yellow("(unmanaged)"))
 	}
 	if len(flags) == 0 {
 		return ""
@@ -357,26 +316,26 @@ func displayAgent(g api.GroupStatus, r api.ResourceStatus) string {
 	return r.Agent
 }
 
-func resourceState(g api.GroupStatus, r api.ResourceStatus) string {
+func (t *statusText) resourceState(g api.GroupStatus, r api.ResourceStatus) string {
 	var text string
 	switch r.State {
 	case api.ResourceRunning:
-		text = "Started"
+		text = t.green("Started")
 	case api.ResourceStopped:
 		text = "Stopped"
-		if !g.Wanted {
-			text += " (stopped by order)"
+		if g.ShouldRun() {
+			text = t.red(text)
 		}
 	case api.ResourceStarting:
-		text = "Starting"
+		text = t.yellow("Starting")
 	case api.ResourceStopping:
-		text = "Stopping"
+		text = t.yellow("Stopping")
 	case api.ResourceFailed, api.ResourceBlocked:
-		text = "FAILED"
+		text = t.red("FAILED")
 	case api.ResourceStopFailed:
-		text = "FAILED to stop"
+		text = t.red("FAILED to stop")
 	default:
-		text = "Unknown"
+		text = t.yellow("Unknown")
 	}
 	if r.Node != "" && (r.State != api.ResourceStopped || g.State == api.GroupUnknown) {
 		text += " " + r.Node
@@ -396,7 +355,7 @@ func (t *statusText) writeReasons(g api.GroupStatus) {
 		t.writeLine("      but only to a replica that is in sync")
 	}
 	if len(g.After) > 0 {
-		t.writeLine("      it runs only after %s", phrase.And(g.After))
+		t.writeLine("      starts only after %s", phrase.And(g.After))
 	}
 	for _, w := range g.Why {
 		if w.Node == "" {
@@ -411,17 +370,17 @@ func (t *statusText) writeReasons(g api.GroupStatus) {
 func explainRequires(word string) string {
 	switch word {
 	case "nothing":
-		return "fails over when its owner has been silent for deadtime (requires nothing)"
+		return "fails over after deadtime without a heartbeat from its owner (requires nothing)"
 	case "quorum":
-		return "fails over when a silent owner must have stopped it (requires quorum)"
+		return "fails over when the lease of an unreachable owner has expired (requires quorum)"
 	case "fencing":
-		return "fails over when a silent owner has been fenced (requires fencing)"
+		return "fails over when an unreachable owner has been fenced (requires fencing)"
 	}
 	return "requires " + word
 }
 
 func (t *statusText) writeFailures(s api.Status) {
-	title := "Failures:"
+	title := "Failed Resource Actions:"
 	for _, g := range s.Groups {
 		for _, f := range g.Failures {
 			if title != "" {
@@ -431,7 +390,7 @@ func (t *statusText) writeFailures(s api.Status) {
 			}
 			verdict := fmt.Sprintf("fail-count=%d limit=%d", f.Count, f.Limit)
 			if f.Excludes() && g.NextTry == 0 && g.Owner != f.Node {
-				verdict += fmt.Sprintf("; %s gets %s only as a last resort until %s", f.Node, g.Name, t.failureExpiry(f))
+				verdict += fmt.Sprintf("; %s is a last resort for %s until %s", f.Node, g.Name, t.failureExpiry(f))
 			}
 			t.writeLine("  * %s/%s on %s: %s", g.Name, f.Resource, f.Node, verdict)
 			t.writeLine("    %s at %s: %s", f.Action, t.env.FormatTime(f.Timestamp), f.Reason)
@@ -443,9 +402,9 @@ func (t *statusText) writeFailures(s api.Status) {
 // failureExpiry describes when a failure expires.
 func (t *statusText) failureExpiry(f api.Failure) string {
 	if f.Until == 0 {
-		return "a cleanup"
+		return "cleanup"
 	}
-	return t.env.FormatTime(f.Until) + ", or a cleanup"
+	return t.env.FormatTime(f.Until) + " or cleanup"
 }
 
 // writeActiveOrders prints the operators' orders still in force, each with its undo command.
@@ -453,7 +412,7 @@ func (t *statusText) writeActiveOrders(s api.Status) {
 	for i, h := range health.ActiveOrders(s) {
 		if i == 0 {
 			t.writeLine("")
-			t.writeLine("Ordered by hand:")
+			t.writeLine("Operator Overrides:")
 		}
 		by := ""
 		if h.By != "" {
@@ -472,18 +431,9 @@ func (t *statusText) writeLinks(r control.Report) {
 		return
 	}
 	t.writeLine("")
-	t.writeLine("Links that are down:")
+	t.writeLine("Failed Links:")
 	for _, l := range down {
-		t.writeLine("  * %s to %s, link %d: %s - %s, last heard %s",
+		t.writeLine("  * %s to %s, link %d: %s - %s, last seen %s",
 			r.Node, l.Peer, l.Link, l.Local, l.Remote, t.env.FormatTime(l.LastHeard))
 	}
-}
-
-// shorten cuts a text to at most n characters.
-func shorten(text string, n int) string {
-	r := []rune(strings.Join(strings.Fields(text), " "))
-	if len(r) <= n {
-		return string(r)
-	}
-	return string(slices.Concat(r[:n-1], []rune("…")))
 }

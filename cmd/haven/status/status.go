@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -22,22 +21,22 @@ func Command(env *cli.Env) *cobra.Command {
 	var timeout string
 	cmd := &cobra.Command{
 		Use:     "status [GROUP…]",
-		Short:   "Is everything fine? What runs where?",
-		Example: "  haven status\n  haven status web        and why is it there?\n  haven status --watch",
-		Long: `Shows whether everything is fine and what to do if it is not, then the nodes,
-the groups, what has failed, what was ordered by hand, and the links that are down.
+		Short:   "Show cluster health, nodes and groups",
+		Example: "  haven status\n  haven status web        one group, with the reasons for its placement\n  haven status --watch",
+		Long: `Shows the cluster's problems, each with its cause and fix, then the nodes, groups,
+failed actions and operator overrides.
 With GROUP it shows only those groups, with the reasons for their placement.
 
 With -s it is a Nagios plugin: it prints one line with performance data, and exits with
 0 (OK), 1 (WARNING), 2 (CRITICAL, also if the daemon is down) or 3 (UNKNOWN: no permission,
-wrong usage, no answer in time). Without -s the exit code says only whether the daemon answered.`,
+wrong usage, timeout). Without -s the exit code says only whether the daemon answered.`,
 		ValidArgsFunction: env.CompleteGroups(false),
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if simple && (watch || why) {
-				return cli.Usagef("status -s is one line: it does not go with --watch or --why")
+				return cli.Usagef("-s cannot be combined with --watch or --why")
 			}
 			if !simple && cmd.Flags().Changed("timeout") {
-				return cli.Usagef("--timeout goes with -s")
+				return cli.Usagef("--timeout requires -s")
 			}
 
 			client := env.Dial()
@@ -61,8 +60,8 @@ wrong usage, no answer in time). Without -s the exit code says only whether the 
 			return nil
 		},
 	}
-	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "show it again at every change, until interrupted")
-	cmd.Flags().BoolVar(&why, "why", false, "give the reason for each group's place")
+	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "refresh on every change, until interrupted")
+	cmd.Flags().BoolVar(&why, "why", false, "explain each group's placement")
 	cmd.Flags().BoolVarP(&simple, "simple-status", "s", false, "one line for a monitoring system, exit code 0 to 3")
 	cmd.Flags().StringVarP(&timeout, "timeout", "t", "10", "with -s: `seconds` to wait for the daemon")
 	return cmd
@@ -79,7 +78,7 @@ func showStatus(env *cli.Env, r control.Report, why, groups bool) {
 func renderStatus(env *cli.Env, r control.Report, why, groups bool) string {
 	page := statusText{env: env, why: why || groups, groupsOnly: groups}
 	if r.Public {
-		return page.render(r) + "\nOnly root sees the configuration, and what programs have said (…).\n"
+		return page.render(r) + "\nRead-only access: the configuration and the output of agents and scripts are hidden.\n"
 	}
 	return page.render(r)
 }
@@ -117,7 +116,7 @@ func fitToTerminal(env *cli.Env, text string) string {
 	lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
 	room := rows - 1 // the last row is for the cursor
 	for i, line := range lines {
-		room -= max(1, (utf8.RuneCountInString(line)+columns-1)/columns)
+		room -= max(1, (cli.Width(line)+columns-1)/columns)
 		if room < 0 || room == 0 && i < len(lines)-1 {
 			return strings.Join(lines[:i], "\n") + fmt.Sprintf("\n… %s: haven status\n",
 				phrase.Count(len(lines)-i, "more line"))

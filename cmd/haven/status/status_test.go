@@ -414,7 +414,7 @@ func TestStatusWatch(t *testing.T) {
 	for len(x.Daemon.Asked()) > 0 {
 		<-x.Daemon.Asked()
 	}
-	out := &clitest.WatchedBuffer{Want: "group web is starting on n1", Seen: make(chan struct{})}
+	out := &clitest.WatchedBuffer{Want: "web is starting on n1", Seen: make(chan struct{})}
 	var errs bytes.Buffer
 	env := &cli.Env{Out: out, Err: &errs, Zone: time.UTC, Terminal: true, Color: true, TerminalSize: func() (int, int) { return 24, 80 }}
 	ctx, cancel := clitest.TimeoutContext(t)
@@ -429,7 +429,7 @@ func TestStatusWatch(t *testing.T) {
 	if code := root.Run(ctx, env, []string{"--socket", x.Socket, "status", "--watch"}); code != 0 {
 		t.Errorf("an interrupted watch ends with %d: %s", code, &errs)
 	}
-	if text := out.String(); !strings.Contains(text, "\x1b[H\x1b[2J\x1b[33mWARN\x1b[0m: group web is starting on n1") {
+	if text := out.String(); !strings.Contains(text, "\x1b[H\x1b[2J\x1b[33mWARN\x1b[0m: \x1b[1mweb is starting on n1") {
 		t.Errorf("it showed %q", text)
 	}
 }

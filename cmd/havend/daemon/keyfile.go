@@ -105,7 +105,7 @@ func (k *keyManager) keyFileProblem(state api.KeyFileState, err error) health.Pr
 		return health.KeyFileProblem(k.self.node, api.KeyFileChanged)
 	}
 	if err != nil {
-		p.Headline += ": " + strings.Join(strings.Fields(err.Error()), " ")
+		p.Cause = strings.Join(strings.Fields(err.Error()), " ")
 	}
 
 	info, statErr := os.Stat(path)

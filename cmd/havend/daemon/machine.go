@@ -59,7 +59,7 @@ func (d *daemon) logMachineProblems() {
 		d.log.Warn(oneLine(p))
 	}
 	for _, p := range d.inspectMachine() {
-		d.log.Warn(p.String() + "; " + p.Fix)
+		d.log.Warn(p.String(), "fix", p.Fix)
 	}
 }
 
@@ -76,7 +76,7 @@ func (d *daemon) inspectMachine() (found []health.Problem) {
 		}
 		if usesDRBD(&d.view.active.Load().config, node) {
 			p.Level = health.Warn
-			p.Headline = p.Headline + ": DRBD identifies its resources by hostname"
+			p.Impact = "DRBD identifies its resources by hostname"
 		}
 		found = append(found, p)
 	}

@@ -1,0 +1,105 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"haven/cluster/api"
+)
+
+// Merge returns the problems as people should read them: one that several groups or nodes have is said once, so that
+// 200 consequences do not hide their cause. A Verdict lists them one by one, for programs. The order stays.
+func Merge(problems []Problem) []Problem {
+	var sets [][]Problem
+	for _, p := range problems {
+		if i := findSet(sets, p); i >= 0 {
+			sets[i] = append(sets[i], p)
+		} else {
+			sets = append(sets, []Problem{p})
+		}
+	}
+	merged := make([]Problem, len(sets))
+	for i, set := range sets {
+		merged[i] = combine(set)
+	}
+	return merged
+}
+
+// findSet returns the index of the set that p joins, or -1. Groups with different causes need different fixes, so
+// they stay apart until there are too many.
+func findSet(sets [][]Problem, p Problem) int {
+	if p.Plural == "" {
+		return -1
+	}
+	var similar []int
+	for i, set := range sets {
+		last := set[len(set)-1]
+		sameKind := last.Plural == p.Plural && last.Level == p.Level && (last.Group == "") == (p.Group == "")
+		if !sameKind || last.name() == p.name() {
+			continue
+		}
+		sameCause := set[0].Cause == p.Cause && set[0].Output == p.Output
+		if sameCause || p.Group == "" {
+			return i
+		}
+		similar = append(similar, i)
+	}
+	if len(similar) > maxListed {
+		return similar[maxListed]
+	}
+	return -1
+}
+
+// name returns the group or node that the problem is about.
+func (p Problem) name() string { return cmp.Or(p.Group, p.Node) }
+
+// combine makes one problem of those of several groups, or of several nodes. It keeps the Group or Node of the first.
+func combine(set []Problem) Problem {
+	p := set[0]
+	if len(set) == 1 {
+		return p
+	}
+	var names, causes, impacts, fixes []string
+	var outputs []api.Output
+	for _, x := range set {
+		names = append(names, x.name())
+		causes = append(causes, x.Cause)
+		outputs = append(outputs, x.Output)
+		impacts = append(impacts, x.Impact)
+		fixes = append(fixes, x.Fix)
+	}
+
+	// Plural is part of the format, so that it is not shortened like a name.
+	plural := strings.ReplaceAll(p.Plural, "%", "%%")
+	switch {
+	case p.Group == "":
+		p.Headline = headline("nodes %s "+plural, abbreviate(names))
+	case len(set) > maxListed:
+		p.Headline = headline("%d groups "+plural+" (%s)", len(set), abbreviate(names))
+	default:
+		p.Headline = headline("%s "+plural, abbreviate(names))
+	}
+	p.Cause = attribute(names, causes)
+	p.Output = attribute(names, outputs)
+	p.Impact = attribute(names, impacts)
+	p.Fix = lines(fixes...)
+	if p.Group != "" && len(set) > maxListed && p.Fix != fixes[0] {
+		p.Fix = lines(fixes[0], "likewise for the other groups; to see one of them: haven status GROUP")
+	}
+	return p.Fit()
+}
+
+// attribute joins the texts of several groups or nodes. If they differ, each line says whose it is.
+func attribute[T ~string](names []string, texts []T) T {
+	if !slices.ContainsFunc(texts, func(text T) bool { return text != texts[0] }) {
+		return texts[0]
+	}
+	var all []string
+	for i, text := range texts {
+		if text != "" {
+			all = append(all, names[i]+": "+oneLine(string(text)))
+		}
+	}
+	return T(lines(truncate(all)...))
+}

@@ -1,0 +1,112 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"haven/cluster/api"
+	"haven/cluster/placement"
+	"haven/config"
+)
+
+// downGroups returns a status in which n2 is offline, and that many groups are down for the reasons that why gives.
+func downGroups(count int, why func(i int) api.Reason) api.Status {
+	s := pair(nodeIs(1, api.NodeOffline))
+	s.Groups = nil
+	for i := range count {
+		s.Groups = append(s.Groups, api.GroupStatus{Name: fmt.Sprint("g", i), State: api.GroupWaiting, Wanted: true, Why: []api.Reason{why(i)}})
+	}
+	return s
+}
+
+func merged(s api.Status) (texts []string) {
+	for _, p := range Merge(Assess(s, nil).Problems) {
+		texts = append(texts, p.String())
+	}
+	return texts
+}
+
+func TestConsequencesDoNotHideTheirCause(t *testing.T) {
+	s := downGroups(200, func(i int) api.Reason {
+		if i == 150 {
+			return api.Reason{Text: "another cause"}
+		}
+		return api.Reason{Text: "one cause"}
+	})
+	want := []string{"199 groups are DOWN (g0, g1 and 197 more): one cause", "g150 is DOWN: another cause", "node n2 is OFFLINE"}
+	if diff := cmp.Diff(want, merged(s)); diff != "" {
+		t.Error(diff)
+	}
+	if v := Assess(s, nil); len(v.Problems) != 201 || v.Summary != want[0]+" (and 2 more problems)" {
+		t.Errorf("%d problems: %s", len(v.Problems), v.Summary)
+	}
+}
+
+func TestManyDifferentCausesAreFolded(t *testing.T) {
+	s := downGroups(200, func(i int) api.Reason {
+		return api.Reason{Node: "n1", Code: placement.ReasonBanned, Text: fmt.Sprint("n1 has ban ", i)}
+	})
+	problems := Merge(Assess(s, nil).Problems)
+	if len(problems) != maxListed+2 {
+		t.Fatalf("got %d problems", len(problems))
+	}
+	rest := problems[maxListed]
+	if rest.Cause != "g3: n1 has ban 3\ng4: n1 has ban 4\ng5: n1 has ban 5\nand 194 more" || strings.Count(rest.Fix, "\n") != 1 {
+		t.Errorf("got %#v", rest)
+	}
+}
+
+func TestAProblemIsSaidOnceForAllNodes(t *testing.T) {
+	for want, change := range map[string]func(*api.Status){
+		"nodes n1 and n2 cannot write the cluster state: full": func(s *api.Status) { s.Nodes[0].DiskFault, s.Nodes[1].DiskFault = "full", "full" },
+		"nodes n1 and n2 cannot write the cluster state: n1: full; n2: broken": func(s *api.Status) {
+			s.Nodes[0].DiskFault, s.Nodes[1].DiskFault = "full", "broken"
+		},
+		"web/nginx failed 3 times on n1 and n2: 502": func(s *api.Status) {
+			s.Groups[0].Failures = []api.Failure{{Resource: "nginx", Node: "n1", Count: 1, Reason: "502"}, {Resource: "nginx", Node: "n2", Count: 2, Reason: "502"}}
+		},
+		"check c is failing on n1 and n2: 502": func(s *api.Status) {
+			s.Groups[0].Needs, s.Groups[0].Why = []config.Need{{Check: "c"}}, []api.Reason{{Node: "n2", Code: placement.ReasonNeeds}}
+			s.Checks = []api.CheckStatus{{Name: "c", Node: "n1", State: api.CheckFailed, Reason: "502"}, {Name: "c", Node: "n2", State: api.CheckFailed, Reason: "502"}}
+		},
+	} {
+		if diff := cmp.Diff([]string{want}, merged(pair(change))); diff != "" {
+			t.Error(diff)
+		}
+	}
+}
+
+// Long names are shortened, and what the headline says about them is kept.
+func TestHeadlinesAreShortWithLongNames(t *testing.T) {
+	long := strings.Repeat("ü", 120)
+	for _, count := range []int{1, 3, 200} {
+		s := downGroups(count, func(int) api.Reason { return api.Reason{} })
+		s.Nodes[1].Name = long
+		for i := range s.Groups {
+			s.Groups[i].Name += long
+		}
+		problems := Merge(Assess(s, nil).Problems)
+		for i, state := range []string{"DOWN", "OFFLINE"} {
+			if text := problems[i].Headline; !fits(text) || !strings.Contains(text, state) {
+				t.Errorf("%d groups: %s", count, text)
+			}
+		}
+	}
+}
+
+func TestAnyHeadlineIsFittedWithoutLoss(t *testing.T) {
+	tail := strings.Repeat("x", 100)
+	for _, c := range []struct{ text, headline, cause string }{
+		{"n1: the disk is very slow: " + tail, "n1: the disk is very slow", tail},
+		{tail, tail[:MaxHeadline-1] + "…", tail},
+		{"two\nlines", "two lines", "two\nlines"},
+	} {
+		p := Verdict{}.With(api.Status{}, []Problem{{Level: Warn, Headline: c.text}}).Problems[0]
+		if p.Headline != c.headline || p.Cause != c.cause {
+			t.Errorf("%q: got %#v", c.text, p)
+		}
+	}
+}
