@@ -160,7 +160,7 @@ var fixtures = []fixture{
 		m.Problems = config.Problems{{What: `group "test" stops if n1 or n2 fails`, Consequence: true}}
 	}},
 
-	{name: "keepalived", check: "managers", cause: "keepalived runs", fix: "systemctl disable --now keepalived",
+	{name: "keepalived", check: "managers", cause: "keepalived is running", fix: "systemctl disable --now keepalived",
 		programs: map[string]string{show(conflictingPrograms...): unitText("keepalived", "active", "enabled")}},
 	{name: "pacemaker at the next boot", check: "managers", cause: "pacemaker is enabled at boot",
 		programs: map[string]string{show(conflictingPrograms...): unitText("sbd", "inactive", "disabled") +

@@ -26,7 +26,7 @@ func checkOtherManagers(ctx context.Context, m *Machine) (found []cause) {
 		if m.managesUnit(name) || !u.active() && !u.enabled() {
 			continue
 		}
-		how := "runs"
+		how := "is running"
 		if !u.active() {
 			how = "is enabled at boot"
 		}
@@ -54,10 +54,10 @@ func (m *Machine) managesUnit(unit string) bool {
 func checkDaemon(ctx context.Context, m *Machine) []cause {
 	unit := m.unit()
 	u := m.units(ctx, unit)[unit]
-	log := "journalctl -u " + unit + " -n 20 shows the cause"
+	log := "see journalctl -u " + unit + " -n 20"
 	switch {
 	case u["ActiveState"] == "failed":
-		return oneCause(log+"; then systemctl restart "+unit, "havend has exited with an error and was not restarted")
+		return oneCause(log+", then run systemctl restart "+unit, "havend has exited with an error and was not restarted")
 	case u["ActiveState"] == "activating" && u["NRestarts"] != "" && u["NRestarts"] != "0": // with Restart=always it is never "failed"
 		return oneCause(log, "havend is not running, and has been restarted %s times", u["NRestarts"])
 	case u.active() && u["UnitFileState"] == "disabled":
