@@ -31,6 +31,9 @@ type Finding struct {
 	Fix     string       `json:"fix,omitempty"`
 }
 
+// DaemonCheck is the Finding.Check that reports a havend that has failed or is not enabled.
+const DaemonCheck = "daemon"
+
 // Diagnose runs the doctor's checks on every node. files also requests the files for a bug report.
 func (c *Client) Diagnose(ctx context.Context, files bool) ([]Diagnosis, error) {
 	path := "/v1/diagnosis"

@@ -46,7 +46,7 @@ var checks = []check{
 	{"managers", health.Crit, "two cluster managers claim the same virtual IP, or stop each other's services",
 		checkOtherManagers},
 	{"cloud", health.Warn, "clients cannot reach a virtual IP after it has moved", checkCloud},
-	{"daemon", health.Crit, "this node is not in the cluster, so no group can fail over to it", checkDaemon},
+	{control.DaemonCheck, health.Crit, "this node is not in the cluster, so no group can fail over to it", checkDaemon},
 	{"confinement", health.Warn, "a service may fail to start on this node although it starts on others", checkConfinement},
 	{"hostname", health.Crit, "a new node cannot find itself in [nodes], and DRBD cannot find its resources",
 		checkHostname},

@@ -116,6 +116,9 @@ func WarnAboutHost(ctx context.Context, env *cli.Env) {
 	}
 	own, _ := env.Host.Diagnose(ctx, false) // a failed diagnosis has no findings
 	for _, f := range own.Findings {
+		if f.Check == control.DaemonCheck { // the caller is about to enable and start it
+			continue
+		}
 		PrintFinding(env, f, "")
 	}
 }

@@ -3,9 +3,12 @@ package doctor_test
 import (
 	"context"
 	"encoding/json"
+	"strings"
 	"testing"
 
+	"haven/cmd/haven/cli"
 	"haven/cmd/haven/clitest"
+	"haven/cmd/haven/doctor"
 	"haven/control"
 	"haven/control/health"
 )
@@ -25,6 +28,21 @@ func TestDoctor(t *testing.T) {
 	var all []control.Diagnosis
 	if text, code := x.Haven(t, "--json", "doctor"); code != 0 || json.Unmarshal([]byte(text), &all) != nil || len(all) != 2 {
 		t.Errorf("%d %s", code, text)
+	}
+}
+
+// A daemon that was started before haven init has failed, which is no reason for init to warn.
+func TestWarnAboutHostIgnoresTheDaemon(t *testing.T) {
+	var out strings.Builder
+	diagnose := func(context.Context, bool) (control.Diagnosis, error) {
+		return control.Diagnosis{Findings: []control.Finding{
+			{Check: control.DaemonCheck, Level: health.Crit, Cause: "havend has exited"},
+			{Check: "managers", Level: health.Crit, Cause: "keepalived runs"},
+		}}, nil
+	}
+	doctor.WarnAboutHost(t.Context(), &cli.Env{Out: &out, Host: cli.Host{Diagnose: diagnose}})
+	if text := out.String(); strings.Contains(text, "havend") || !strings.Contains(text, "keepalived") {
+		t.Errorf("got:\n%s", text)
 	}
 }
 

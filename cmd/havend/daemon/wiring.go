@@ -23,7 +23,7 @@ func (d *daemon) initCore(lease clock.Instant) error {
 	var file *startup.Files
 	var err error
 	if !store.Exists(s.StateDir) { // a machine that cannot become a node gets no store
-		file, err = s.Load()
+		file, err = s.LoadFirst()
 		if err != nil {
 			return err
 		}

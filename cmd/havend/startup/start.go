@@ -8,6 +8,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 
 	"haven/cluster"
 	"haven/cluster/protocol"
@@ -74,6 +76,19 @@ func (s *Settings) Resume(file *Files, o protocol.Options) (State, error) {
 	o.Sealer = keys
 	core, err := cluster.New(o, sysclock.Now())
 	return State{Node: o.Node, Core: core, Keys: keys, File: file}, err
+}
+
+// LoadFirst is Load for a machine without a store. A missing haven.toml is then a PermanentError: no restart can fix
+// it, and haven init and haven join start the daemon themselves.
+func (s *Settings) LoadFirst() (*Files, error) {
+	file, err := s.Load()
+	if s.HeartbeatDir != "" || err == nil {
+		return file, err
+	}
+	if _, statErr := os.Stat(s.ConfigFile); errors.Is(statErr, fs.ErrNotExist) {
+		return nil, PermanentError{Err: fmt.Errorf("%w; create a cluster with haven init, or join one with haven join", err)}
+	}
+	return nil, err
 }
 
 // loadWithoutLog reads the files of a node whose store has no log, but may have its name. The host name may differ,

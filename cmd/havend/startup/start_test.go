@@ -113,6 +113,15 @@ func TestStartsFromTheStore(t *testing.T) {
 	}
 }
 
+// A daemon that is started before haven init must not be restarted in a loop.
+func TestMissingConfigurationIsPermanent(t *testing.T) {
+	dir := t.TempDir()
+	s := Settings{ConfigFile: filepath.Join(dir, "haven.toml"), Key: filepath.Join(dir, "key"), RunDir: dir, StateDir: dir}
+	if _, err := s.LoadFirst(); !errors.As(err, new(PermanentError)) {
+		t.Errorf("got %v, want a permanent error", err)
+	}
+}
+
 // A node whose host name has changed has set its store aside, and starts again before it has the next log.
 func TestStartsBetweenLogsUnderAFormerHostName(t *testing.T) {
 	for address, starts := range map[string]bool{"127.0.0.1": true, "192.0.2.1": false} {
