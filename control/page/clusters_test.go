@@ -71,7 +71,7 @@ func (s *story) place(name, node string) {
 	for _, n := range s.Nodes[:2] {
 		switch {
 		case n.SilentSince > 0:
-			g.Why = append(g.Why, api.Reason{Node: n.Name, Code: placement.ReasonSilent, Text: n.Name + " has been silent for deadtime"})
+			g.Why = append(g.Why, api.Reason{Node: n.Name, Code: placement.ReasonSilent, Text: "no heartbeat from " + n.Name + " within deadtime"})
 		case n.Name != node && node != "":
 			g.Why = append(g.Why, api.Reason{Node: n.Name, Code: placement.ReasonReady, Text: n.Name + " could run it"})
 		}
@@ -87,8 +87,8 @@ func (s *story) add(name, node string, resources ...string) {
 	s.Groups = append(s.Groups, g)
 	s.place(name, node)
 	s.tell(api.Notice{Timestamp: ago(40 * time.Hour), Kind: "grant", Group: name, Node: node},
-		"%s starts on %s: first of its nodes that can run it", name, node)
-	s.tell(api.Notice{Timestamp: ago(40*time.Hour) + 90, Kind: "up", Group: name, Node: node}, "%s runs on %s", name, node)
+		"starting %s on %s: first eligible node", name, node)
+	s.tell(api.Notice{Timestamp: ago(40*time.Hour) + 90, Kind: "up", Group: name, Node: node}, "%s is running on %s", name, node)
 }
 
 func (s *story) addDatabase(name, engine, address string) *api.DatabaseStatus {
@@ -100,29 +100,29 @@ func (s *story) addDatabase(name, engine, address string) *api.DatabaseStatus {
 
 func (s *story) down(at int64, name string) {
 	node := s.group(name).Owner
-	s.tell(api.Notice{Timestamp: at, Kind: "down", Group: name, Node: node}, "%s no longer runs on %s", name, node)
+	s.tell(api.Notice{Timestamp: at, Kind: "down", Group: name, Node: node}, "%s is no longer running on %s", name, node)
 }
 
 func (s *story) up(since, at int64, name, node string) {
 	s.tell(api.Notice{Timestamp: at, Kind: "up", Group: name, Node: node, Since: since},
-		"%s runs on %s, after an outage of %s", name, node, lengthText(at-since))
+		"%s is running on %s after %s of downtime", name, node, lengthText(at-since))
 	s.place(name, node)
 }
 
 func (s *story) move(at, outage int64, name, to string) {
 	from := s.group(name).Owner
 	s.tell(api.Notice{Timestamp: at - 12, Kind: "order", Group: name, Node: to, By: "alice"}, "move %s to %s", name, to)
-	why := fmt.Sprintf("moved to %s by hand (`haven resource clear %s`)", to, name)
-	s.tell(api.Notice{Timestamp: at - 10, Kind: "release", Group: name, Node: from}, "%s goes from %s to %s: %s", name, from, to, why)
+	why := fmt.Sprintf("moved to %s manually (`haven resource clear %s`)", to, name)
+	s.tell(api.Notice{Timestamp: at - 10, Kind: "release", Group: name, Node: from}, "moving %s from %s to %s: %s", name, from, to, why)
 	s.down(at, name)
-	s.tell(api.Notice{Timestamp: at + 3, Kind: "grant", Group: name, Node: to}, "%s starts on %s: %s", name, to, why)
+	s.tell(api.Notice{Timestamp: at + 3, Kind: "grant", Group: name, Node: to}, "starting %s on %s: %s", name, to, why)
 	s.up(at, at+outage, name, to)
 }
 
 func (s *story) stop(at int64, name string) {
 	g := s.group(name)
 	s.tell(api.Notice{Timestamp: at, Kind: "order", Group: name, By: "alice"}, "stop %s", name)
-	s.tell(api.Notice{Timestamp: at + 4, Kind: "release", Group: name, Node: g.Owner}, "%s stops on %s", name, g.Owner)
+	s.tell(api.Notice{Timestamp: at + 4, Kind: "release", Group: name, Node: g.Owner}, "stopping %s on %s", name, g.Owner)
 	s.down(at+10, name)
 	s.place(name, "")
 	g.State, g.Wanted, g.Why, s.OrderedBy["stop "+name] = api.GroupStopped, false, nil, api.OrderOrigin{By: "alice", Timestamp: at}
@@ -138,7 +138,7 @@ func (s *story) cutAll(at int64) {
 		"the whole cluster was down for up to 12s: havend has started again on n1, n2 and w1, and found no group running")
 	for _, g := range s.Groups {
 		if g.Owner != "" {
-			s.tell(api.Notice{Timestamp: at + 12_000, Kind: "up", Group: g.Name, Node: g.Owner}, "%s runs on %s", g.Name, g.Owner)
+			s.tell(api.Notice{Timestamp: at + 12_000, Kind: "up", Group: g.Name, Node: g.Owner}, "%s is running on %s", g.Name, g.Owner)
 		}
 	}
 }
@@ -148,12 +148,12 @@ func (s *story) cutN2(at int64, fails, resource, cause string) {
 	s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Boot: "b", SilentSince: at, Silent: ago(0) - at}
 	s.Checks = slices.DeleteFunc(s.Checks, func(c api.CheckStatus) bool { return c.Node == "n2" })
 	s.tell(api.Notice{Timestamp: at + 2000, Kind: "coordinator", Node: "n1"}, "coordinator of term 4")
-	s.tell(api.Notice{Timestamp: at + 2000, Level: "error", Kind: "silent", Node: "n1", Peer: "n2"}, "n2 is silent: no heartbeat for 2s on any link")
+	s.tell(api.Notice{Timestamp: at + 2000, Level: "error", Kind: "silent", Node: "n1", Peer: "n2"}, "no heartbeat from n2 for 2s on any link (deadtime)")
 	for _, g := range s.Groups {
 		if g.Owner == "n2" {
 			s.down(at, g.Name)
 			s.tell(api.Notice{Timestamp: at + 2001, Kind: "grant", Group: g.Name, Node: "n1"},
-				"%s is taken over from n2 by n1: n2 has been silent for 2s", g.Name)
+				"%s is failing over from n2 to n1: no heartbeat from n2 for 2s", g.Name)
 			if g.Name != fails {
 				s.up(at, at+2100, g.Name, "n1")
 			}
@@ -163,7 +163,7 @@ func (s *story) cutN2(at int64, fails, resource, cause string) {
 	}
 	s.tell(api.Notice{Timestamp: at + 6000, Index: 182, Level: "error", Kind: "failure", Group: fails, Resource: resource, Node: "n1", Cause: cause},
 		"%s/%s: start failed on n1 (failure 1): %s", fails, resource, cause)
-	s.tell(api.Notice{Timestamp: at + 6001, Kind: "release", Group: fails, Node: "n1"}, "%s stops on n1", fails)
+	s.tell(api.Notice{Timestamp: at + 6001, Kind: "release", Group: fails, Node: "n1"}, "stopping %s on n1", fails)
 	s.place(fails, "")
 	g := s.group(fails)
 	g.Why = append(g.Why, placement.ReasonOn("n1", placement.ReasonFailed, resource+" failed to start", cause))

@@ -77,10 +77,10 @@ func TestWhatThePageSays(t *testing.T) {
 	}{
 		"healthy": {goodDay(), []string{
 			"OK 2 nodes and 1 witness online, 5 groups running", "web running on n2 ready 10.0.0.100 running nginx running",
-			"web starts on n2: moved to n2 by hand (263 ms downtime)", "w1 witness online 3ms"}},
+			"starting web on n2: moved to n2 manually (263 ms downtime)", "w1 witness online 3ms"}},
 		"in trouble": {badNight(), []string{
 			"no space left on device fix: haven resource cleanup db", "db DOWN 10.0.0.101 stopped mariadb stopped mariadb failed once",
-			"web is taken over from n2 by n1: n2 has been silent for 2s (2.1 s downtime)", "down 13 min",
+			"web is failing over from n2 to n1: no heartbeat from n2 for 2s (2.1 s downtime)", "down 13 min",
 			"test stopped by an operator", "undo: haven resource start test", "link 0 down"}},
 		"databases": {databases(), []string{
 			"PostgreSQL 15, synchronous primary running 10.0.0.110 running replica, in sync, lag < 1s", "replica, in sync, 3s behind",
@@ -126,7 +126,7 @@ func TestLaterOutageIsAnEventOfItsOwn(t *testing.T) {
 	s := goodDay()
 	s.down(ago(time.Hour), "web")
 	s.up(ago(time.Hour), ago(59*time.Minute), "web", "n2")
-	if text := s.text(t, ""); !strings.Contains(text, "(263 ms downtime)") || !strings.Contains(text, "web runs on n2, after an outage of 1 min") {
+	if text := s.text(t, ""); !strings.Contains(text, "(263 ms downtime)") || !strings.Contains(text, "web is running on n2 after 1 min of downtime") {
 		t.Error(text)
 	}
 }

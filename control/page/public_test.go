@@ -21,7 +21,7 @@ func TestPublicPageQuotesNobody(t *testing.T) {
 	for text, want := range map[string]bool{
 		"CANARY": false, "no space left": false, "connection refused": false,
 		"db is DOWN": true, "haven resource cleanup db": true, "db/mariadb: start failed on n1": true,
-		"web is taken over from n2 by n1": true, "check sql fails": true, "n2: standby": true, "1 of 2 servers down": true,
+		"web is failing over from n2 to n1": true, "check sql fails": true, "n2: standby": true, "1 of 2 servers down": true,
 	} {
 		if strings.Contains(shown.Body.String(), text) != want {
 			t.Errorf("the page has %q: %v", text, !want)
