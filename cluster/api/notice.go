@@ -8,6 +8,7 @@ type Notice struct {
 	Index     uint64      `json:"index,omitempty"` // of its log entry; 0 for a local event
 	Node      string      `json:"node,omitempty"`
 	Peer      string      `json:"peer,omitempty"` // the node that Node has found late, silent, back or in a crash loop
+	Link      string      `json:"link,omitempty"` // the link of Node that a problem is about, such as "link 1 to n2"
 	Group     string      `json:"group,omitempty"`
 	Resource  string      `json:"resource,omitempty"`
 	// Others lists the further subjects of a summary, as GROUP or GROUP/RESOURCE, separated by spaces (Summarize).

@@ -304,7 +304,9 @@ func (s *Notices) beginProblem(n api.Notice) {
 	}
 }
 
-func problemCondition(n api.Notice) string { return "problem\n" + n.Group + "\n" + n.Peer }
+func problemCondition(n api.Notice) string {
+	return "problem\n" + n.Group + "\n" + n.Peer + "\n" + n.Link
+}
 
 // resolveShared handles the end of a group's problems if they were reported in a summary, and reports
 // whether they were. A summary is resolved together with the last of its groups.

@@ -145,8 +145,10 @@ func (l Link) Problem() Problem {
 
 func (a *assessment) assessDownLinks() {
 	for _, l := range DownLinks(a.status, a.links) {
+		a.subject = subject{link: fmt.Sprintf("link %d to %s", l.Link, l.Peer), peer: l.Peer}
 		a.report(l.Problem())
 	}
+	a.subject = subject{}
 }
 
 // assessMTU reports links that lose large packets. It merges peers with the same limits.

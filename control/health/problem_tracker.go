@@ -26,8 +26,17 @@ type ProblemTracker struct {
 }
 
 // subject is the group or node that a problem is about, if every node with quorum sees that
-// problem. The zero value stands for all other problems of this node's status.
-type subject struct{ group, node string }
+// problem, or else a link of this node. The zero value stands for all other problems of this node's status.
+type subject struct {
+	group, node string
+	link, peer  string // the link's name, and the node at its other end
+}
+
+// hidden reports whether a problem of the subject may persist although the status does not show it.
+func (x subject) hidden(s api.Status) bool {
+	peer, known := findNode(s, x.peer)
+	return !s.Quorum || known && !Present(peer)
+}
 
 // problemKey identifies a problem over time, although its text changes: it is the nth of a subject's
 // problems of at least that level.
@@ -48,7 +57,7 @@ func (l *ProblemTracker) Observe(s api.Status, v Verdict, now time.Time) []api.N
 	report := func(x subject, kind api.NoticeKind, level api.NoticeLevel, text string) {
 		notices = append(notices, api.Notice{
 			Timestamp: now.UnixMilli(), Level: level, Kind: kind,
-			Node: s.Node, Group: x.group, Peer: x.node, Text: text,
+			Node: s.Node, Group: x.group, Peer: x.node, Link: x.link, Text: text,
 		})
 	}
 	for _, x := range due {
@@ -60,9 +69,11 @@ func (l *ProblemTracker) Observe(s api.Status, v Verdict, now time.Time) []api.N
 		report(x, api.NoticeProblem, level, describe(bySubject[x]))
 	}
 
-	byName := func(a, b subject) int { return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.node, b.node)) }
+	byName := func(a, b subject) int {
+		return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.node, b.node), cmp.Compare(a.link, b.link))
+	}
 	for _, x := range slices.SortedFunc(maps.Keys(l.reported), byName) {
-		if len(bySubject[x]) > 0 || !s.Quorum { // without quorum a problem may persist unseen
+		if len(bySubject[x]) > 0 || x.hidden(s) {
 			continue
 		}
 		delete(l.reported, x)
@@ -72,6 +83,8 @@ func (l *ProblemTracker) Observe(s api.Status, v Verdict, now time.Time) []api.N
 			text = x.group + " is healthy"
 		case x.node != "":
 			text = "node " + x.node + " is healthy"
+		case x.link != "":
+			text = x.link + " is up"
 		case v.Level == OK:
 			text = "the cluster is healthy, as seen from " + s.Node
 		}

@@ -10,7 +10,7 @@ func (h Verdict) ReportedBy(n api.Notice) []Problem {
 	}
 	var problems []Problem
 	for _, p := range h.Problems {
-		if p.subject == (subject{group: n.Group, node: n.Peer}) {
+		if p.subject.group == n.Group && p.subject.node == n.Peer && p.subject.link == n.Link {
 			problems = append(problems, p)
 		}
 	}
