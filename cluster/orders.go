@@ -137,7 +137,7 @@ func (c *Core) noCoordinator(verb api.Verb) api.OrderResult {
 		return api.OrderResult{Code: api.CodeNoCoordinator, Text: "the cluster has not formed yet: " + c.status.WaitingFor()}
 	}
 	text := "no response from a coordinator within " + orderTimeout.String() + ": " + c.status.WaitingFor()
-	if verb != api.OrderWhatIf {
+	if verb != api.OrderWhatIf && verb != api.OrderDryRun {
 		text += "; the command may still take effect if it was already stored (see `haven history`)"
 	}
 	return api.OrderResult{Code: api.CodeNoQuorum, Text: text}

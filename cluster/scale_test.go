@@ -88,7 +88,7 @@ func TestOnlyChangesAreSent(t *testing.T) {
 	}
 }
 
-// The log is ahead of a view that waits. A status must not add the new owner to the old state: haven resource move --wait
+// The log is ahead of a view that waits. A status must not add the new owner to the old state: haven resource move
 // would take that for the end of the move.
 func TestGrantIsNotShownAsRunning(t *testing.T) {
 	r := newRig(t, manyGroups)

@@ -14,6 +14,8 @@ type GroupStatus struct {
 	State GroupState `json:"state"`
 	Owner string     `json:"owner,omitempty"`
 	Grant uint64     `json:"grant,omitempty"` // index of the newest entry about its ownership
+	// StopPending means that the coordinator is about to stop the group on its owner, as for a failback.
+	StopPending bool `json:"stop_pending,omitempty"`
 	// Wanted is false after `resource stop`, and while the whole cluster is stopped. Suspended means that only the
 	// latter keeps it from running.
 	Wanted    bool   `json:"wanted"`

@@ -38,6 +38,7 @@ const (
 	OrderNewest      Verb = "newest"      // GROUP RESOURCE NODE, from DRBD's handler: only this copy is written now
 
 	OrderWhatIf Verb = "what-if" // NODE: predict the effect of a power cut there
+	OrderDryRun Verb = "dry-run" // predict the effect of Order.Commands
 
 	OrderDrain   Verb = "drain"   // SERVER [DIRECTOR]: no new connections; existing ones continue
 	OrderDisable Verb = "disable" // SERVER [DIRECTOR]: out of the table at once
@@ -79,6 +80,33 @@ type Order struct {
 	DryRun bool `json:"dry_run,omitempty"`
 	// MissingDependencies is, for a dry run, what the nodes have found missing for the groups of Config.
 	MissingDependencies []MissingDependency `json:"lacks,omitempty"`
+	// Commands are what an OrderDryRun asks about, as if they were all given now.
+	Commands []Command `json:"commands,omitempty"`
+}
+
+// Command is the part of an Order that decides where groups run.
+type Command struct {
+	Verb     Verb   `json:"verb"`
+	Group    string `json:"group,omitempty"`
+	Resource string `json:"resource,omitempty"`
+	Node     string `json:"node,omitempty"`
+	Force    bool   `json:"force,omitempty"`
+}
+
+// DryRunOf returns the order that asks what these orders would do together. It is a verb of its own, so
+// that no code which carries out orders can mistake it for one of them.
+func DryRunOf(orders ...Order) Order {
+	question := Order{Verb: OrderDryRun}
+	for _, o := range orders {
+		command := Command{Verb: o.Verb, Group: o.Group, Resource: o.Resource, Node: o.Node, Force: o.Force}
+		question.Commands = append(question.Commands, command)
+	}
+	return question
+}
+
+// Order returns the command as an order without an ID.
+func (c Command) Order() Order {
+	return Order{Verb: c.Verb, Group: c.Group, Resource: c.Resource, Node: c.Node, Force: c.Force}
 }
 
 // MissingDependency is something that a group needs and a node does not have.
@@ -135,8 +163,18 @@ type OrderResult struct {
 	// continues now, although its majority is lost.
 	Missing   []string `json:"missing,omitempty"`
 	Recovered bool     `json:"recovered,omitempty"`
-	// Changes lists the effects of a new configuration, or of the loss of a node.
+	// Changes lists the predicted effects of commands, of a new configuration, or of the loss of a node.
 	Changes []Transition `json:"changes,omitempty"`
+	// Groups lists the groups that have started, stopped or moved. A client that has waited fills it in.
+	Groups []GroupOutcome `json:"groups,omitempty"`
+}
+
+// GroupOutcome is the state in which a command has left a group.
+type GroupOutcome struct {
+	Group    string `json:"group"`
+	Node     string `json:"node,omitempty"`        // where it is running; empty: nowhere
+	Downtime int64  `json:"downtime_ms,omitempty"` // 0: it was not running before, or is not now
+	Text     string `json:"text"`                  // a human-readable sentence
 }
 
 // WithOutcome returns a copy with the code and text of the order's final outcome.

@@ -14,6 +14,9 @@ type Transition struct {
 	From  string         `json:"from,omitempty"`
 	To    string         `json:"to,omitempty"`
 	Text  string         `json:"text"` // a human-readable sentence
+	// Deferred means that it does not happen now: it waits for the end of a maintenance, for a dependent
+	// that cannot be stopped or, with After, for failback_delay.
+	Deferred bool `json:"deferred,omitempty"`
 	// After is the wait between the loss of From and the start on To.
 	After *config.Wait `json:"after,omitempty"`
 	// Within is the longest time until the group runs again, by the timeouts: After, the fencing and

@@ -57,6 +57,7 @@ var verbs = map[Verb]VerbRules{
 	OrderStartAll: {},
 
 	OrderConfig: {},
+	OrderDryRun: {},
 
 	OrderDrain:   {undo: UndoServer},
 	OrderDisable: {undo: UndoServer},
@@ -74,6 +75,9 @@ func (v Verb) Known() bool {
 
 // Forceable reports whether Order.Force has a meaning for the verb.
 func (v Verb) Forceable() bool { return verbs[v].forceable }
+
+// PowersOff reports whether the node of such an order counts as off afterwards.
+func (v Verb) PowersOff() bool { return v == OrderFence || v == OrderConfirm || v == OrderForget }
 
 // Undo returns the command line that takes the order back, or "" if there is none.
 func (o Order) Undo() string {

@@ -174,13 +174,15 @@ func (s *Server) serveOrder(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
+	if o.DryRun {
+		o = api.DryRunOf(o)
+	}
 	// A client must not set the fields that the daemon fills in.
 	o.By = requester(r.Context())
 	o.Config = nil
 	o.Digest = ""
 	o.Source = ""
 	o.Base = ""
-	o.DryRun = false
 	o.Ends = 0
 	o.MissingDependencies = nil
 	if o.ID == "" {

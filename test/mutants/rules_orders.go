@@ -64,6 +64,12 @@ var ordersMutants = []mutant{
 		new: "case false:",
 	},
 	{
+		rule:   "a move that is cleared while the group stops is completed",
+		script: "story-move-then-clear", file: "internal/state/orders.go",
+		old: "g.Destination = g.Moved",
+		new: "g.Destination = g.Last",
+	},
+	{
 		rule:   "a dry run goes by what the nodes lack for the new definition",
 		script: "story-dry-run-comes-true", file: "internal/coordinator/predict_config.go",
 		old: "q.report[name] = rep",

@@ -74,7 +74,7 @@ import (
 //	reload NODE [force]                     offers its own file
 //	apply NODE [dry]                        offers the newest file to the whole cluster, which writes it everywhere
 //	change NODE                             on a cluster at rest: a dry run, apply, and a check that the two agree
-//	order NODE VERB [ARGUMENT…]             start, stop, move, ban, maintenance, fence, … as on the command line;
+//	order NODE [dry-run] VERB [ARGUMENT…]   start, stop, move, ban, maintenance, fence, … as on the command line;
 //	                                        drain, disable, enable SERVER [DIRECTOR]
 //	fail NODE GROUP/RESOURCE start|stop|monitor|hang-start|hang-stop|hang-monitor|unkillable|
 //	                         no-status|soft|unable|short|late|always-running|address-taken|dies=D|slow-stop=D
@@ -404,6 +404,10 @@ func (c *command) order() error {
 		return fmt.Errorf("the daemon of %s does not run", n.name)
 	}
 	o := api.Order{Verb: api.Verb(c.next())}
+	dryRun := o.Verb == api.OrderDryRun
+	if dryRun {
+		o.Verb = api.Verb(c.next())
+	}
 	switch o.Verb {
 	case api.OrderStart, api.OrderStop, api.OrderRestart:
 		o.Group = c.next()
@@ -452,6 +456,9 @@ func (c *command) order() error {
 	if len(c.words) > 0 && c.words[0] == "force" {
 		c.next()
 		o.Force = true
+	}
+	if dryRun {
+		o = api.DryRunOf(o)
 	}
 	c.w.order(n, o)
 	return nil

@@ -209,6 +209,9 @@ func (o *issuedOrder) commandLine() string {
 			words = append(words, word)
 		}
 	}
+	for _, c := range o.order.Commands {
+		words = append(words, strings.Fields(fmt.Sprintln(c.Verb, c.Group, c.Resource, c.Node))...)
+	}
 	if o.reload {
 		words = []string{"reload"}
 	}

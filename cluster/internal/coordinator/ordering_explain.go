@@ -134,11 +134,14 @@ func (c prediction) predictInOrder(g *state.Group, known map[*state.Group]api.Tr
 	x = c.predictGroup(g)
 	for _, first := range c.log.State.Prerequisites(g) {
 		runs := x.What == api.TransitionStart || g.Owner != "" && x.What != api.TransitionStop
-		if !runs || c.log.State.Frozen(first) && first.Owner != "" {
+		if !runs {
 			continue
 		}
 		prior := c.predictInOrder(first, known)
-		down := prior.What == api.TransitionStop || prior.What == api.TransitionNowhere
+		if prior.Deferred && first.Owner != "" {
+			continue
+		}
+		down := prior.What == api.TransitionStop || prior.What == api.TransitionNowhere || prior.Deferred
 		disturbed := prior.What == api.TransitionChange && first.Change().Disturbs()
 		restarts := first.Owner == "" || prior.StopsAndStarts() || disturbed
 		switch {
@@ -154,7 +157,9 @@ func (c prediction) predictInOrder(g *state.Group, known map[*state.Group]api.Tr
 		}
 	}
 	if x.What != "" {
-		x.Text += c.describeBlockedStop(g)
+		blocked := c.describeBlockedStop(g)
+		x.Text += blocked
+		x.Deferred = blocked != "" || c.log.State.Frozen(g) && !c.isOut(g.Owner)
 	}
 	known[g] = x
 	return x

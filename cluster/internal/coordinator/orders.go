@@ -46,26 +46,15 @@ func (c *Coordinator) Accept(o api.Order) *api.OrderResult {
 		res.Index = 0 // the index of a repeated order is not kept
 		return res
 	}
-	if !o.Verb.Known() {
-		return state.Refuse(api.CodeUsage, "unknown command %q", o.Verb)
+	res := c.check(&o)
+	if o.Verb == api.OrderDryRun {
+		res = c.dryRun(o.Commands)
 	}
-	if res := c.checkNames(o.Verb.Rules(), &o); res != nil {
+	if res == retryLater {
+		return nil
+	}
+	if res != nil {
 		return res
-	}
-	if res := c.log.State.RejectForClusterStop(&o); res != nil {
-		return res
-	}
-	if reason := c.whyPinned(&o); reason != "" && !o.Force {
-		return state.Refuse(api.CodeUnsatisfied, "%s (use --force to do it anyway)", reason)
-	}
-	if check := orderChecks[o.Verb]; check != nil {
-		res := check(c, &o)
-		if res == retryLater {
-			return nil
-		}
-		if res != nil {
-			return res
-		}
 	}
 
 	if reason := c.logUnwritable(); reason != "" {
@@ -76,6 +65,26 @@ func (c *Coordinator) Accept(o api.Order) *api.OrderResult {
 		return state.Refuse(api.CodeNoQuorum, "%s: %s", reason, what)
 	}
 	c.proposeOnce(&state.OrderRecord{Order: o})
+	return nil
+}
+
+// check runs all checks of an order, in the manner of orderChecks.
+func (c *Coordinator) check(o *api.Order) *api.OrderResult {
+	if !o.Verb.Known() {
+		return state.Refuse(api.CodeUsage, "unknown command %q", o.Verb)
+	}
+	if res := c.checkNames(o.Verb.Rules(), o); res != nil {
+		return res
+	}
+	if res := c.log.State.RejectForClusterStop(o); res != nil {
+		return res
+	}
+	if reason := c.whyPinned(o); reason != "" && !o.Force {
+		return state.Refuse(api.CodeUnsatisfied, "%s (use --force to do it anyway)", reason)
+	}
+	if check := orderChecks[o.Verb]; check != nil {
+		return check(c, o)
+	}
 	return nil
 }
 

@@ -233,7 +233,7 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 	c, name := pl.coordinator, g.Spec.Name
 	*out = placement.Group{
 		Name: name, Down: cmp.Or(g.DownReason(), pl.downWithPrerequisite(g)),
-		Owner: g.Owner, Last: g.Last, Moved: g.Moved,
+		Owner: g.Owner, Last: cmp.Or(g.Destination, g.Last), Moved: g.Moved,
 		AutoFailback: g.Spec.AutoFailback, MoveByWeight: g.Spec.MoveByWeight, Preferred: g.Spec.Preferred,
 		Candidates: out.Candidates[:0],
 	}

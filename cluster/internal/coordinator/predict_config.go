@@ -22,33 +22,42 @@ func (c *Coordinator) preview(o *api.Order) []api.Transition {
 		return nil
 	}
 
-	before := c.predictWithout("")
 	after := c.predictWithState(s, o.MissingDependencies)
-	changes := append(c.previewTiming(next), c.log.State.PreviewProtection(next)...)
+	groups := c.predictChanges(after, func(*state.Group) bool { return false })
+	return slices.Concat(c.previewTiming(next), c.log.State.PreviewProtection(next), groups, c.previewNodes(next))
+}
+
+// predictChanges returns what the coordinator would do with the groups in the changed state of after. It
+// leaves out what is about to happen anyway, except to the groups that are concerned.
+func (c *Coordinator) predictChanges(after prediction, concerned func(*state.Group) bool) (changes []api.Transition) {
+	s := after.log.State
+	before := c.predictWithout("")
 	known := map[*state.Group]api.Transition{}
 	for _, g := range s.OrderedGroups() {
 		ch := after.predictInOrder(g, known)
-		if old := c.log.State.Groups[g.Spec.Name]; old != nil {
+		old := c.log.State.Groups[g.Spec.Name]
+		if old != nil && !concerned(g) {
 			was := before.predictInOrder(old, known)
-			if was.What == ch.What && was.To == ch.To && state.SameResources(old.Spec.Resources, g.Spec.Resources) {
+			same := was.What == ch.What && was.To == ch.To && was.Deferred == ch.Deferred
+			if same && state.SameResources(old.Spec.Resources, g.Spec.Resources) {
 				continue
 			}
 		}
 		if ch.What == "" {
 			continue
 		}
-		itemize(&ch, c.log.State.Groups[g.Spec.Name], g)
+		state.Itemize(&ch, old, g)
 		if ch.What == api.TransitionChange && len(ch.Stops) == 0 {
 			ch.Text += ", and nothing is stopped"
 		}
 		ch.Group = g.Spec.Name
 		ch.From = g.Owner
-		if s.Frozen(g) {
+		if ch.Deferred && s.Frozen(g) {
 			ch.Text += "; but not while " + s.FrozenBy(g)
 		}
 		changes = append(changes, ch)
 	}
-	return append(changes, c.previewNodes(next)...)
+	return changes
 }
 
 // previewNodes returns the nodes that would join or leave under the next configuration.
@@ -110,6 +119,8 @@ func (c *Coordinator) predictWithState(s *state.State, missing []api.MissingDepe
 }
 
 // predictGroup returns what the coordinator would do with a group. What is empty if that is nothing.
+//
+//nolint:gocyclo // a list of cases in their order
 func (c prediction) predictGroup(g *state.Group) api.Transition {
 	name, from := g.Spec.Name, g.Owner
 	p := c.placer.place(g)
@@ -128,6 +139,8 @@ func (c prediction) predictGroup(g *state.Group) api.Transition {
 	check := c.placer.fitness(g, from).Pending
 
 	switch {
+	case c.isOut(from) && c.log.State.Frozen(g):
+		return transition(api.TransitionStop, "", "%s will not fail over from %s while %s", name, from, c.log.State.FrozenBy(g))
 	case g.Removed:
 		return transition(api.TransitionStop, "", "%s will be stopped on %s and removed", name, from)
 	case released && to == "":
@@ -135,6 +148,8 @@ func (c prediction) predictGroup(g *state.Group) api.Transition {
 	case released && to != from:
 		return transition(api.TransitionMove, to,
 			"%s will move from %s to %s: %s", name, from, to, cmp.Or(p.MainReason(from), placement.Summary(p.Reasons)))
+	case released && !g.Changed:
+		return transition(api.TransitionRestart, to, "%s will restart on %s", name, from)
 	case released:
 		return transition(api.TransitionRestart, to,
 			"%s will restart on %s: its resources change", name, from)
@@ -149,6 +164,8 @@ func (c prediction) predictGroup(g *state.Group) api.Transition {
 			"%s will get its new resource list after `haven resource cleanup %[1]s`: %s", name, g.DescribeBlock(g.Blocks[0]))
 	case g.Redefined():
 		return transition(api.TransitionChange, from, "%s will get its new resource list on %s", name, from)
+	case to == "" && c.isOut(from):
+		return transition(api.TransitionStop, "", "%s cannot fail over from %s: %s", name, from, placement.Summary(p.Reasons))
 	case check != "":
 		return transition(api.TransitionWait, from,
 			"%s stays on %s if check %s passes there; otherwise it may move", name, from, check)
@@ -182,34 +199,4 @@ func (c prediction) predictStart(g *state.Group, p placement.Decision) api.Trans
 // transition makes a predicted transition. The caller adds the group.
 func transition(what api.TransitionKind, to, format string, a ...any) api.Transition {
 	return api.Transition{What: what, To: to, Text: fmt.Sprintf(format, a...)}
-}
-
-// itemize adds what happens to each resource, and how long that can take by the timeouts. old and g are the
-// group before and after the new configuration; old may be nil.
-func itemize(t *api.Transition, old, g *state.Group) {
-	var ch state.LineChange
-	if old != nil && old.Owner != "" {
-		ch.Stops = old.Definition(old.Owner).Resources
-		if !g.Changed {
-			ch.Stops = g.Spec.Resources // the same ones, with their new timeouts
-		}
-	}
-	switch t.What {
-	case api.TransitionChange:
-		ch = g.Change()
-	case api.TransitionStart, api.TransitionRestart, api.TransitionMove:
-		ch.Starts = g.Spec.Resources
-	case api.TransitionStay:
-		ch = state.LineChange{Keeps: ch.Stops}
-	case api.TransitionStop:
-	default:
-		return
-	}
-	t.Stops = api.NamesOf(ch.Stops)
-	t.Starts = api.NamesOf(ch.Starts)
-	t.Keeps = api.NamesOf(ch.Keeps)
-	slices.Reverse(t.Stops)
-	if len(ch.Stops) > 0 && len(ch.Starts) > 0 {
-		t.Within = (&config.Group{Resources: ch.Stops}).StopBudget() + (&config.Group{Resources: ch.Starts}).StartBudget()
-	}
 }

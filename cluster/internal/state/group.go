@@ -17,6 +17,9 @@ type Group struct {
 	Index uint64 `json:"index"`
 	Owner string `json:"owner,omitempty"`
 	Last  string `json:"last,omitempty"` // the previous owner, which placement prefers
+	// Destination is the target of a move that was cleared while the group had no owner. Placement
+	// prefers it to Last, until the group has an owner again.
+	Destination string `json:"destination,omitempty"`
 	// Ran lists the nodes that may still run the group: the owner, and previous owners that
 	// have not reported a stop.
 	Ran []string `json:"ran,omitempty"`
@@ -104,6 +107,7 @@ func (g *Group) grant(index uint64, node string, requires config.Requires, uncon
 	}
 	g.AcceptOldData = false
 	g.Interrupted = ""
+	g.Destination = ""
 	g.Contested = false
 	if g.Moved != node {
 		g.Moved = "" // the target could not keep the group; leave no hidden constraint
@@ -150,6 +154,7 @@ func (g *Group) keepOn(index uint64, node string) {
 	g.TrimmedForLine = false
 	g.Added = nil
 	g.Interrupted = ""
+	g.Destination = ""
 	if g.Changed {
 		g.Restart = true
 	} else {

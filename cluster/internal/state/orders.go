@@ -141,7 +141,11 @@ func (s *State) banGroup(o *appliedOrder) {
 func (s *State) clearGroup(o *appliedOrder) {
 	g := o.group
 	g.TimedMove = nil
-	if o.Node == "" || g.Moved == o.Node {
+	if g.Moved != "" && matches(o.Node, g.Moved) {
+		if g.Owner == "" && g.Wanted {
+			// It is already being stopped for the move. Starting it on the same node would be downtime for nothing.
+			g.Destination = g.Moved
+		}
 		g.Moved = ""
 	}
 	g.Bans = slices.DeleteFunc(g.Bans, func(b api.Ban) bool { return o.Node == "" || b.Node == o.Node })
@@ -153,6 +157,7 @@ func (s *State) cleanUpGroup(o *appliedOrder) {
 	g.Halted = ""
 	if g.Owner == "" {
 		g.Last = "" // the node where it failed last has no claim to it
+		g.Destination = ""
 	}
 	if slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node != g.Owner }) {
 		g.Unproven = true

@@ -1,0 +1,99 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/config"
+)
+
+// dryRun predicts what commands would do: it checks them as it would real orders, applies them to a copy of
+// the state, and asks the rules that decide. The simulator checks the result (TestDryRunHolds).
+func (c *Coordinator) dryRun(commands []api.Command) *api.OrderResult {
+	var orders []api.Order
+	for _, command := range commands {
+		o := command.Order()
+		res := c.check(&o)
+		if res == nil {
+			orders = append(orders, o)
+		} else if !res.Unchanged {
+			return res
+		}
+	}
+	s, err := c.log.State.WithOrders(c.log.Applied+1, orders)
+	if err != nil {
+		return state.Refuse(api.CodeError, "failed to copy the cluster state for a dry run: %v", err)
+	}
+
+	after := c.predictWithState(s, nil)
+	for _, o := range orders {
+		if !o.Verb.PowersOff() {
+			continue
+		}
+		if c.presenceOf(o.Node) == Present && c.predictLoss(o.Node).noQuorum != "" {
+			return c.whatIf(&o)
+		}
+		if o.Node == c.Self {
+			after.Self = "" // another node decides
+		}
+		after.markOut(o.Node)
+	}
+
+	concerned := func(g *state.Group) bool {
+		return slices.ContainsFunc(orders, func(o api.Order) bool { return concerns(&o, g) })
+	}
+	res := &api.OrderResult{Text: "dry run: nothing was changed", Changes: c.predictChanges(after, concerned)}
+	for i, x := range res.Changes {
+		if x.To == "" {
+			continue
+		}
+		if fails := after.placer.fitness(s.Groups[x.Group], x.To).Fails; fails.Code != "" {
+			res.Changes[i].Text += ", although " + fails.Text
+		}
+	}
+	for _, g := range s.OrderedGroups() {
+		predicted := slices.ContainsFunc(res.Changes, func(x api.Transition) bool { return x.Group == g.Spec.Name })
+		if !predicted && concerned(g) {
+			res.Changes = append(res.Changes, after.predictFailback(g)...)
+		}
+	}
+	return res
+}
+
+// concerns reports whether the operator who gives an order wants to hear of a group, even if the order does not
+// change the plan for it. A confirmation, for one, only ends a wait.
+func concerns(o *api.Order, g *state.Group) bool {
+	switch {
+	case o.Group != "":
+		return g.Wanted && o.Group == g.Spec.Name
+	case o.Verb == api.OrderOnline:
+		return g.Wanted && slices.Contains(g.Preferred(), o.Node)
+	case g.Owner == "":
+		return g.Wanted && o.Verb.PowersOff()
+	}
+	return g.Owner == o.Node
+}
+
+// predictFailback returns the failback of a group that only failback_delay holds up, if there is one.
+func (c prediction) predictFailback(g *state.Group) []api.Transition {
+	if !g.Spec.AutoFailback || g.Owner == "" || c.log.State.Frozen(g) {
+		return nil
+	}
+	to := ""
+	delay, moves := c.advanceUntil(func() bool {
+		to = c.placer.place(g).Node
+		return to != g.Owner
+	})
+	if !moves || to == "" {
+		return nil
+	}
+	text := fmt.Sprintf("%s will fail back from %s to %s in about %s (auto_failback)",
+		g.Spec.Name, g.Owner, to, config.FormatDuration(max(delay.Round(time.Second), time.Second)))
+	return []api.Transition{{
+		Group: g.Spec.Name, What: api.TransitionMove, From: g.Owner, To: to, Text: text,
+		Deferred: true, After: &config.Wait{Min: delay, Max: delay},
+	}}
+}

@@ -1,0 +1,61 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+// WithOrders returns a deep copy of the state in which the orders have been applied, from the entry index on.
+// A fencing counts as successful.
+func (s *State) WithOrders(index uint64, orders []api.Order) (*State, error) {
+	short := *s // without the parts that are large, and that no decision reads
+	short.History = nil
+	short.Source = ""
+	trial, err := Unmarshal(short.Marshal())
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range orders {
+		o.ID = fmt.Sprintf("dry run %d", index)
+		if o.Verb == api.OrderFence {
+			o.Verb = api.OrderConfirm
+		}
+		record := OrderRecord{Order: o}
+		record.apply(trial, entryInfo{index: index})
+		index++
+	}
+	return trial, nil
+}
+
+// Itemize adds to a transition what happens to each resource, and how long that can take by the timeouts.
+// old and g are the group before and after the change; old may be nil.
+func Itemize(t *api.Transition, old, g *Group) {
+	var ch LineChange
+	if old != nil && old.Owner != "" {
+		ch.Stops = old.Definition(old.Owner).Resources
+		if !g.Changed {
+			ch.Stops = g.Spec.Resources // the same ones, with their new timeouts
+		}
+	}
+	switch t.What {
+	case api.TransitionChange:
+		ch = g.Change()
+	case api.TransitionStart, api.TransitionRestart, api.TransitionMove:
+		ch.Starts = g.Spec.Resources
+	case api.TransitionStay:
+		ch = LineChange{Keeps: ch.Stops}
+	case api.TransitionStop:
+	default:
+		return
+	}
+	t.Stops = api.NamesOf(ch.Stops)
+	t.Starts = api.NamesOf(ch.Starts)
+	t.Keeps = api.NamesOf(ch.Keeps)
+	slices.Reverse(t.Stops)
+	if len(ch.Stops) > 0 && len(ch.Starts) > 0 {
+		t.Within = (&config.Group{Resources: ch.Stops}).StopBudget() + (&config.Group{Resources: ch.Starts}).StartBudget()
+	}
+}

@@ -1,0 +1,147 @@
+package simulation
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"haven/cluster/api"
+)
+
+var dryRunSeeds = flag.Uint64("dry-run", 20, "how many clusters TestDryRunHolds tries")
+
+// TestDryRunHolds gives random commands to random clusters at rest, each after its dry run. The dry run must change
+// nothing, and the command must then be refused in the same way, or start, stop and move exactly the predicted groups.
+func TestDryRunHolds(t *testing.T) {
+	compared := 0
+	for seed := range *dryRunSeeds {
+		w := NewWorld(Options{Seed: seed, Noise: true, Codec: 16})
+		script := slices.Concat(Draw(seed).Setup, []string{"boot all", "run 60s"})
+		for i, line := range script {
+			script[i], _, _ = strings.Cut(line, " power=") // no node can know that a device shares its power supply
+			w.perform(script[i])
+		}
+		d := &generator{random: newRandom(seed, 101)}
+		for range 6 {
+			s := w.quorateStatus()
+			if w.violation != nil || s == nil {
+				break
+			}
+			o := drawCommand(w, d)
+			script = append(script, fmt.Sprintf("order %s %s %s %s", s.Coordinator, o.Verb, o.Group, o.Node))
+			changes, wrong := predictAndOrder(w, *s, o)
+			compared += changes
+			if wrong != "" {
+				t.Errorf("seed %d: %s\n%s", seed, wrong, strings.Join(script, "\n"))
+				break
+			}
+			if o.Verb == api.OrderFence {
+				break // the node may boot again at any time
+			}
+		}
+	}
+	if compared < int(*dryRunSeeds) {
+		t.Errorf("only %d changes were predicted for %d clusters", compared, *dryRunSeeds)
+	}
+}
+
+// drawCommand draws a command about a group of the cluster, or about one of its nodes.
+func drawCommand(w *World, d *generator) api.Order {
+	g := pick(d, w.file.Groups...)
+	node := pick(d, g.Nodes...)
+	return pick(d,
+		api.Order{Verb: api.OrderStop, Group: g.Name}, api.Order{Verb: api.OrderStart, Group: g.Name},
+		api.Order{Verb: api.OrderRestart, Group: g.Name}, api.Order{Verb: api.OrderCleanup, Group: g.Name},
+		api.Order{Verb: api.OrderMove, Group: g.Name}, api.Order{Verb: api.OrderMove, Group: g.Name, Node: node},
+		api.Order{Verb: api.OrderBan, Group: g.Name}, api.Order{Verb: api.OrderClear, Group: g.Name},
+		api.Order{Verb: api.OrderUnmanage, Group: g.Name}, api.Order{Verb: api.OrderManage, Group: g.Name},
+		api.Order{Verb: api.OrderStandby, Node: node}, api.Order{Verb: api.OrderOnline, Node: node},
+		api.Order{Verb: api.OrderStandby, Node: node}, api.Order{Verb: api.OrderOnline, Node: node},
+		api.Order{Verb: api.OrderMaintenance, Node: node}, api.Order{Verb: api.OrderReady, Node: node},
+		api.Order{Verb: api.OrderFence, Node: node})
+}
+
+// predictAndOrder gives an order after its dry run. It returns the number of predicted changes, and how the
+// prediction was wrong, or "".
+func predictAndOrder(w *World, before api.Status, o api.Order) (changes int, wrong string) {
+	at := w.byName[before.Coordinator]
+	asked := w.order(at, api.DryRunOf(o))
+	w.Run(time.Millisecond)
+	if s := w.quorateStatus(); s == nil || !asked.answered || s.Index != before.Index {
+		return 0, "the dry run was not answered at once, or has changed the cluster state"
+	}
+	given := w.order(at, o)
+	grants := firstGrants(w, before, o)
+	if given.answered && given.result.Code != asked.result.Code {
+		return 0, fmt.Sprintf("the dry run answered %q, and the command %q", asked.result.Text, given.result.Text)
+	}
+
+	for _, g := range before.Groups {
+		want, text := unchanged, "no change"
+		for _, x := range asked.result.Changes {
+			if x.Group == g.Name {
+				want, text = expectedGrant(x), x.Text
+			}
+		}
+		if got := grants[g.Name]; got != want && want != unknown {
+			return 0, fmt.Sprintf("predicted for %s: %s; but its next owner is %q", g.Name, text, got)
+		}
+	}
+	w.Run(2 * time.Minute) // for delayed failbacks
+	return len(asked.result.Changes), ""
+}
+
+// What happens to a group, if that is not a grant to a node.
+const (
+	unchanged = "unchanged"
+	stopped   = "nobody"
+	unknown   = "unknown"
+)
+
+// expectedGrant returns the next owner of a group according to a prediction.
+func expectedGrant(x api.Transition) string {
+	switch {
+	case x.After != nil, x.What == api.TransitionWait:
+		return unknown // it depends on the time
+	case x.Deferred, x.What == api.TransitionNowhere, x.What == api.TransitionStay:
+		return unchanged
+	case x.What == api.TransitionStop:
+		return stopped
+	}
+	return x.To
+}
+
+// firstGrants runs the cluster for a while, and returns the first new owner of each group. Later ones are the
+// work of delays that a dry run does not look beyond.
+func firstGrants(w *World, before api.Status, o api.Order) map[string]string {
+	grants := map[string]string{}
+	for _, g := range before.Groups {
+		grants[g.Name] = unchanged
+	}
+	for range 600 {
+		w.Run(50 * time.Millisecond)
+		s := w.quorateStatus()
+		if s == nil {
+			continue
+		}
+		for i, g := range s.Groups {
+			was := before.Groups[i]
+			fencedOwner := o.Verb == api.OrderFence && g.Owner == o.Node && g.Grant == was.Grant
+			switch {
+			case grants[g.Name] != unchanged && grants[g.Name] != stopped:
+			case g.Grant != was.Grant && g.Owner != "":
+				grants[g.Name] = g.Owner
+			case g.Grant != was.Grant, fencedOwner && g.State != api.GroupRunning:
+				grants[g.Name] = stopped
+			}
+		}
+		fenced := func(n api.NodeStatus) bool { return n.Name == o.Node && n.Fenced }
+		if o.Verb == api.OrderFence && slices.ContainsFunc(s.Nodes, fenced) {
+			w.perform("crash " + o.Node) // keep it off
+		}
+	}
+	return grants
+}
