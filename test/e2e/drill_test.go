@@ -33,7 +33,7 @@ func TestDrill(t *testing.T) {
 	}
 	// n3 reaches the address like an outside client. It may miss an outage shorter than
 	// 0.1 s.
-	drill("n3", "back: ")
+	drill("n3", "failback: ")
 
 	killed, err := c.Lab.Node("n3").Start(lab.Command{Name: "drill", Path: c.Programs.Haven, Args: args()})
 	c.must(err)
@@ -42,13 +42,13 @@ func TestDrill(t *testing.T) {
 	c.runsOn("n1", "n1", "n2", "n3")
 
 	starts := c.count("n1", "web", "started")
-	drill("n1", "there: ", "--how", "service", "--command", "kill -0 $(cat /run/service.web)")
+	drill("n1", "failover: ", "--how", "service", "--command", "kill -0 $(cat /run/service.web)")
 	if n := c.count("n1", "web", "started"); n != starts+1 {
 		t.Errorf("the failed service was started %d times", n-starts)
 	}
 
 	watch := c.watch()
-	drill("n3", "there: away for", "--how", "power")
+	drill("n3", " downtime (", "--how", "power")
 	c.fencedOnce("n1", "") // n2 already ran web in the earlier drills
 	c.atMostBoth(watch, 0)
 }

@@ -24,23 +24,23 @@ func Command(env *cli.Env) *cobra.Command {
 	d := &drillFlags{}
 	cmd := d.AddTo(&cobra.Command{
 		Use:   "drill GROUP",
-		Short: "Fail a group over on purpose, measure the outage, and fail back",
-		Long: `Fails a group over on purpose, and probes it every 100 ms to measure the outage:
+		Short: "Test a group's failover, measure the downtime, and fail back",
+		Long: `Forces a failover of a group, and probes it every 100 ms to measure the downtime:
 
-  --how move       stop it cleanly and start it on another node (the default)
+  --how move       switchover: stop it cleanly and start it on another node (the default)
   --how service    stop its last monitored service outside the cluster's control; run this on the owner
   --how power      fence and reboot its owner; run this on another node
 
-The probes come from this node. To measure from outside, use
---command 'ssh CLIENT ...'. --how service needs --at with a port, or --command.
+The probes are sent from this node. To measure from a client, use --command 'ssh CLIENT ...'.
+--how service requires --at with a port, or --command.
 
 The failback is stored in the cluster first, so it happens even if this command is killed.
-The group returns after --stay, or later as soon as its node is back. A stopped service is started
-again too, also if its monitor does not notice.
+The group fails back after --stay, or later as soon as its node is online. A stopped service is
+restarted too, even if its monitor does not detect the stop.
 
-The drill is refused (107) unless the status is OK, another node can run the group, no operator's
-order affects it, and the service answers now. --dry-run only prints the plan.
-Exit code 1: the outage was longer than the configuration allows.`,
+The drill is refused (exit code 107) unless the status is OK, another node can run the group, no
+move, ban, standby or maintenance affects it, and the service responds. --dry-run only prints the plan.
+Exit code 1: the downtime was longer than the configured timeouts allow.`,
 		Example:           "  haven drill web --at 10.0.0.100:80\n  haven drill db --how power --command 'mysqladmin -h 10.0.0.101 ping'",
 		Args:              cli.RangeArgs(1, 1, "which group?"),
 		ValidArgsFunction: env.CompleteGroup,
@@ -51,12 +51,12 @@ Exit code 1: the outage was longer than the configuration allows.`,
 		},
 	})
 	cmd.Flags().StringVar(&d.How, "how", byMove, "the kind of failure: move, service or power")
-	cmd.Flags().StringVar(&d.Address, "at", "", "where clients connect, ADDRESS[:PORT]; the group's address unless given")
+	cmd.Flags().StringVar(&d.Address, "at", "", "ADDRESS[:PORT] to probe (default: the group's virtual IP)")
 	cmd.Flags().StringVar(&d.Command, "command", "",
 		"probe with this shell command instead; it must exit with 0 within a second")
 	cmd.Flags().DurationVar(&d.Stay, "stay", 30*time.Second, "time until the failback")
-	cmd.Flags().DurationVar(&d.Timeout, "timeout", 10*time.Minute, "time limit for the whole drill; then exit code 124")
-	cmd.Flags().BoolVarP(&d.dryRun, "dry-run", "n", false, "only show what would happen")
+	cmd.Flags().DurationVar(&d.Timeout, "timeout", 10*time.Minute, "timeout for the whole drill; then exit code 124")
+	cmd.Flags().BoolVarP(&d.dryRun, "dry-run", "n", false, "show the plan, and change nothing")
 	return cmd
 }
 
@@ -76,7 +76,7 @@ func runDrill(ctx context.Context, env *cli.Env, client *control.Client, f *dril
 		return err
 	}
 	if resource != "" {
-		return cli.Usagef("a drill is about a whole group: haven drill %s", g.Name)
+		return cli.Usagef("a drill applies to a whole group: haven drill %s", g.Name)
 	}
 
 	d, err := prepare(ctx, client, report, g, f.options)
@@ -118,12 +118,12 @@ func printPlan(env *cli.Env, d *drill, dryRun bool) {
 		return
 	}
 	_, limit := d.outageLimit()
-	env.Printf("%s\npromised: %s\nmeasured: %s, from %s\n", d.plan(), limit, p.Target, p.From)
+	env.Printf("%s\nlimit: %s\nprobe: %s, from %s\n", d.plan(), limit, p.Target, p.From)
 	if p.Note != "" {
 		env.Printf("note: %s\n", p.Note)
 	}
 	if dryRun {
-		env.Printf("nothing has been done: --dry-run\n")
+		env.Printf("dry run: nothing was changed\n")
 	}
 }
 
@@ -138,12 +138,12 @@ func printOutages(env *cli.Env, d *drill, r Result) {
 		env.PrintJSON(r)
 		return
 	}
-	env.Printf("there: %s\n", r.Failover)
+	env.Printf("failover: %s\n", r.Failover)
 	if r.Failback != nil {
-		env.Printf("back:  %s\n", *r.Failback)
+		env.Printf("failback: %s\n", *r.Failback)
 	}
 	if r.ExceedsLimit() {
 		_, limit := d.outageLimit()
-		fmt.Fprintf(env.Err, "haven: %s was away for longer than promised: %s\n", r.Group, limit)
+		fmt.Fprintf(env.Err, "haven: the downtime of %s exceeded the limit (%s)\n", r.Group, limit)
 	}
 }

@@ -67,7 +67,8 @@ func TestDrill(t *testing.T) {
 	x := clitest.DrillFixture(t)
 	orders := moved(t, x, l, is("starting", "n1"), is("running", "n1"), is("starting", "n2"), is("running", "n2"))
 	text, code := x.Haven(t, "drill", "web", "--at", at, "--stay", "1s")
-	text = regexp.MustCompile(`\d+(\.\d+)?m?s: \d+ of \d+`).ReplaceAllString(strings.ReplaceAll(text, at, "10.0.0.100:80"), "310ms: 3 of 20")
+	text = regexp.MustCompile(`\d+(\.\d+)?m?s downtime \(\d+ of \d+`).
+		ReplaceAllString(strings.ReplaceAll(text, at, "10.0.0.100:80"), "310ms downtime (3 of 20")
 	text = regexp.MustCompile(`\+\d+\.\ds *`).ReplaceAllString(text, "+0.0s   ")
 	clitest.Golden(t, "drill", "$ haven drill web --at 10.0.0.100:80\n"+text)
 	verbs := []api.Verb{}
@@ -100,14 +101,14 @@ func TestDrillProbes(t *testing.T) {
 		want       string
 	}{
 		{"n1", at, 0, "use --command 'ssh"},
-		{"n1", "--json" + at, 0, `"from":"n1","can_own":true,"note":"n1 can own web`},
-		{third, at, 0, "from " + third + "\nnothing has been done"},
+		{"n1", "--json" + at, 0, `"from":"n1","can_own":true,"note":"n1 can run web`},
+		{third, at, 0, "from " + third + "\ndry run: nothing was changed"},
 		{third, "--json" + at, 0, `"can_own":false,"max_outage"`},
-		{"n2", "--how service" + at, 0, "from outside, use --command 'ssh"},
-		{"n2", "--how service --command true", 0, "the command must ask from another machine"},
-		{"n2", "--how service --at 127.0.0.1", 64, "needs --at ADDRESS:PORT or --command"},
-		{"n2", "--how service --at ::1", 64, "needs --at ADDRESS:PORT or --command"},
-		{"n2", "--how service", 64, "needs --at ADDRESS:PORT or --command"},
+		{"n2", "--how service" + at, 0, "from a client, use --command 'ssh"},
+		{"n2", "--how service --command true", 0, "the command must probe from another host"},
+		{"n2", "--how service --at 127.0.0.1", 64, "requires --at ADDRESS:PORT or --command"},
+		{"n2", "--how service --at ::1", 64, "requires --at ADDRESS:PORT or --command"},
+		{"n2", "--how service", 64, "requires --at ADDRESS:PORT or --command"},
 	} {
 		x, s := clitest.DrillFixture(t), clitest.Office()
 		s.Node, s.Nodes[2].Witness = c.node, false
@@ -128,7 +129,7 @@ func TestDrillFindsWhatIsMissing(t *testing.T) {
 	})
 	text, code := x.Haven(t, "drill", "web", "--at", l.Addr().String(), "--stay", "1s")
 	if code != int(api.CodeUnsatisfied) ||
-		!strings.Contains(text, "web could not run elsewhere, and is back on n2: start of nginx failed on n1: not installed; it was away for") {
+		!strings.Contains(text, "web failed to start elsewhere, and is back on n2: start of nginx failed on n1: not installed; ") {
 		t.Errorf("exit code %d:\n%s", code, text)
 	}
 }
@@ -143,18 +144,18 @@ func TestDrillIsRefused(t *testing.T) {
 		code      int
 		want      string
 	}{
-		{"all is well", "move", func(*api.Status) {}, 0, "nothing has been done: --dry-run"},
+		{"all is well", "move", func(*api.Status) {}, 0, "dry run: nothing was changed"},
 		{"a node is missing", "move", func(s *api.Status) { s.Nodes[2].State = "offline" }, 107, "the cluster is not healthy"},
 		{"a ban", "move", func(s *api.Status) { clitest.Group(s, "web").Bans = []api.Ban{{Node: "n1"}} },
 			107, "group web was banned from n1 (undo: haven resource clear web n1)"},
 		{"a move", "move", func(s *api.Status) { clitest.Group(s, "web").Moved = "n2" }, 107, "group web was moved to n2 (undo: haven resource clear web)"},
-		{"a move of another group", "move", func(s *api.Status) { clitest.Group(s, "db").Moved = "n1" }, 0, "nothing has been done: --dry-run"},
+		{"a move of another group", "move", func(s *api.Status) { clitest.Group(s, "db").Moved = "n1" }, 0, "dry run: nothing was changed"},
 		{"another drill", "move", func(s *api.Status) { clitest.Group(s, "db").Moved, clitest.Group(s, "db").Home = "n2", "n1" },
 			107, "db has been moved temporarily"},
 		{"the only whole copy", "move", func(s *api.Status) { clitest.Group(s, "web").Pinned = "n1 is being brought up to date" }, 107, "must stay on n2"},
 		{"no other node can run it", "move", func(s *api.Status) { clitest.Group(s, "web").Why[1].Code = "lacks" }, 107, "no other node"},
-		{"a service elsewhere", "service", func(*api.Status) {}, 107, "it runs on n2: run this command there"},
-		{"a service here", "service", func(s *api.Status) { s.Node = "n2" }, 0, "nginx of web is stopped on n2"},
+		{"a service elsewhere", "service", func(*api.Status) {}, 107, "it is running on n2: run this command there"},
+		{"a service here", "service", func(s *api.Status) { s.Node = "n2" }, 0, "nginx of web will be stopped on n2"},
 		{"a service that is not monitored", "service", func(s *api.Status) { s.Node, clitest.Group(s, "web").Resources[1].Unmonitored = "n2", true },
 			107, "it has no monitored service"},
 		{"no fence device", "power", func(*api.Status) {}, 107, "no fence device"},
@@ -188,7 +189,7 @@ func TestDrillTimesOut(t *testing.T) {
 	x := clitest.DrillFixture(t)
 	x.Daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) { return api.OrderResult{}, nil }
 	text, code := x.Haven(t, "drill", "web", "--at", clitest.StartService(t, "127.0.0.1:0").Addr().String(), "--stay", "1s", "--timeout", "1100ms")
-	if code != int(api.CodeTimeout) || !strings.Contains(text, "not done after 1.1s, before it runs again; the cluster takes web back to n2 by itself") {
+	if code != int(api.CodeTimeout) || !strings.Contains(text, "timed out after 1.1s while waiting until web is running again; web will fail back") {
 		t.Errorf("exit code %d:\n%s", code, text)
 	}
 }
@@ -238,7 +239,7 @@ func TestDrillPower(t *testing.T) {
 			t.Errorf("exit code %d, want %d and %q:\n%s", got, code, want, text)
 		}
 	}
-	dry(0, "n2 is switched off and on again")
+	dry(0, "n2 will be fenced and rebooted")
 	if text, code := x.Haven(t, "drill", "web", "--how", "power", "--at", at); code != int(api.CodeUnsafe) || !strings.Contains(text, "--force") {
 		t.Errorf("without confirmation: exit code %d:\n%s", code, text)
 	}

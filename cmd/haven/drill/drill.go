@@ -42,12 +42,12 @@ func (o options) validate() error {
 		return control.Errorf(api.CodeUsage, "--how %q: expected move, service or power", o.How)
 	}
 	if o.Stay < time.Second || o.Timeout <= o.Stay {
-		return control.Errorf(api.CodeUsage, "--stay %v --timeout %v: at least 1s, and less than the timeout",
+		return control.Errorf(api.CodeUsage, "--stay %v must be at least 1s, and less than --timeout %v",
 			o.Stay, o.Timeout)
 	}
 	if o.How == byService && o.Command == "" && !hasPort(o.Address) {
 		return control.Errorf(api.CodeUsage,
-			"--how service needs --at ADDRESS:PORT or --command: the address alone answers even while the service is down")
+			"--how service requires --at ADDRESS:PORT or --command: the virtual IP responds even while the service is down")
 	}
 	return nil
 }
@@ -101,7 +101,7 @@ type Stage struct {
 // the reasons.
 func prepare(ctx context.Context, client *control.Client, r control.Report, g api.GroupStatus, o options) (*drill, error) {
 	if r.OnWitness() {
-		return nil, control.Errorf(api.CodeNoPermission, "a witness gives no orders: run the drill on a node")
+		return nil, control.Errorf(api.CodeNoPermission, "a witness does not accept commands: run the drill on a node")
 	}
 	configuration, err := client.Configuration(ctx)
 	if err != nil {
@@ -116,7 +116,7 @@ func prepare(ctx context.Context, client *control.Client, r control.Report, g ap
 		return nil, err
 	}
 	if len(reasons) > 0 {
-		return nil, control.Errorf(api.CodeUnsafe, "no drill of %s now: %s", g.Name, strings.Join(reasons, "; "))
+		return nil, control.Errorf(api.CodeUnsafe, "cannot run a drill of %s: %s", g.Name, strings.Join(reasons, "; "))
 	}
 	return d, nil
 }
@@ -142,7 +142,7 @@ func (d *drill) chooseTargets() error {
 		d.prober = tcpProber(addresses[first].String())
 	default:
 		return control.Errorf(api.CodeUsage,
-			"%s has no address: --at ADDRESS:PORT or --command says how clients reach it", d.group.Name)
+			"%s has no virtual IP to probe: use --at ADDRESS:PORT or --command", d.group.Name)
 	}
 	return nil
 }
@@ -183,7 +183,7 @@ func (d *drill) refusals(ctx context.Context) (reasons []string, err error) {
 
 	for _, x := range s.Groups {
 		if x.Home != "" {
-			add("%s has been moved temporarily, perhaps by another drill: it returns to %s automatically", x.Name, x.Home)
+			add("%s has been moved temporarily, perhaps by another drill: it will fail back to %s automatically", x.Name, x.Home)
 		}
 	}
 	for _, o := range d.orders() {
@@ -192,14 +192,14 @@ func (d *drill) refusals(ctx context.Context) (reasons []string, err error) {
 
 	switch {
 	case g.State != api.GroupRunning || g.Owner == "":
-		add("it does not run, it is %s", g.State)
+		add("%s is %s, not running", g.Name, g.State)
 		return reasons, nil
 	case g.Pinned != "":
-		add("it must stay on %s for now: %s", g.Owner, g.Pinned)
+		add("%s must stay on %s for now: %s", g.Name, g.Owner, g.Pinned)
 	case len(g.Diverged) > 0:
-		add("two copies of its data differ")
+		add("its replicas have diverged")
 	case !g.Movable():
-		add("no other node can run it: haven status --why %s", g.Name)
+		add("no other node can run it (see haven status --why %s)", g.Name)
 	}
 
 	switch d.opts.How {
@@ -224,7 +224,7 @@ func (d *drill) refusals(ctx context.Context) (reasons []string, err error) {
 		}
 	}
 	if err := d.prober.probeOnce(ctx); err != nil {
-		add("%s is unreachable before the drill has begun: %v (--at ADDRESS:PORT or --command says how clients reach it)",
+		add("%s is already unreachable: %v (choose another probe with --at ADDRESS:PORT or --command)",
 			d.prober.target, err)
 	}
 	return reasons, nil
@@ -247,13 +247,13 @@ func (d *drill) orders() []health.ActiveOrder {
 func (d *drill) serviceRefusals(add func(string, ...any)) {
 	switch r := d.resource; {
 	case d.group.Owner != d.report.Node:
-		add("it runs on %s: run this command there", d.group.Owner)
+		add("it is running on %s: run this command there", d.group.Owner)
 	case r == nil && d.group.Database != nil:
 		add("a drill does not stop a database's server: use --how move or --how power")
 	case r == nil:
 		add("it has no monitored service that the cluster would restart")
 	case r.OnFailure != config.FailRestart && r.OnFailure != config.FailMove:
-		add("%s has on_failure = %q: the cluster would not start it again", r.Name, r.OnFailure)
+		add("%s has on_failure = %q: the cluster would not restart it", r.Name, r.OnFailure)
 	}
 }
 
@@ -263,7 +263,7 @@ func (d *drill) powerRefusals(add func(string, ...any)) {
 	owner := d.group.Owner
 	canReboot := false
 	if owner == d.report.Node {
-		add("this node would lose its power: run this command on another node")
+		add("this node would be powered off: run this command on another node")
 	}
 	for _, f := range d.inForce.Devices(owner) {
 		if f.Agent == config.FenceManual || f.Agent == config.FenceWatchdog {
@@ -279,7 +279,7 @@ func (d *drill) powerRefusals(add func(string, ...any)) {
 		}
 	}
 	if !canReboot {
-		add("there is no fence device that could switch %s off and on", owner)
+		add("no fence device can reboot %s", owner)
 	}
 }
 
@@ -290,16 +290,16 @@ func (d *drill) outageLimit() (time.Duration, string) {
 	switch d.opts.How {
 	case byService:
 		limit := d.detectionTimeout() + stop + start
-		return limit, fmt.Sprintf("noticed within %s, then a stop and a start: at most %s by their timeouts",
+		return limit, fmt.Sprintf("detection within %s, then a stop and a start; at most %s by the timeouts",
 			config.FormatDuration(d.resource.MonitorInterval), config.FormatDuration(limit))
 	case byPower:
 		w := d.takeover
 		w.Fencing = config.FencingTime(d.inForce.Devices(d.group.Owner)) // the drill fences the owner in any case
 		limit := w.Max + w.Fencing + start
-		return limit, fmt.Sprintf("it starts elsewhere after %s; with its start at most %s by the timeouts",
+		return limit, fmt.Sprintf("failover after %s; including the start, at most %s by the timeouts",
 			w, config.FormatDuration(limit.Round(100*time.Millisecond)))
 	}
-	return stop + start, fmt.Sprintf("a stop and a start: at most %s by their timeouts", config.FormatDuration(stop+start))
+	return stop + start, fmt.Sprintf("a stop and a start; at most %s by the timeouts", config.FormatDuration(stop+start))
 }
 
 // initialResult returns the part of the result that is known before the drill.
@@ -319,9 +319,9 @@ func (d *drill) note() string {
 	}
 	remedy := "use --command 'ssh CLIENT ...'"
 	if d.opts.Command != "" {
-		remedy = "the command must ask from another machine, as with 'ssh CLIENT ...'"
+		remedy = "the command must probe from another host, as with 'ssh CLIENT ...'"
 	}
-	return fmt.Sprintf("%s can own %s, and then reaches it without the network; to measure from outside, %s",
+	return fmt.Sprintf("%s can run %s, and its probes then bypass the network; to measure from a client, %s",
 		d.report.Node, d.group.Name, remedy)
 }
 
@@ -333,10 +333,10 @@ func (d *drill) plan() string {
 		return text
 	}
 	if db.Replication == config.Asynchronous && d.opts.How == byPower {
-		text += "\nthe database loses the writes that its replica has not received by then"
+		text += "\nthe database will lose the writes that its replica has not received"
 	}
 	if d.opts.Command == "" {
-		text += "\nthe probe only connects: to measure for how long the database takes no writes, give a --command that writes"
+		text += "\nthe probe only connects: to measure the downtime for writes, use a --command that writes"
 	}
 	return text
 }
@@ -346,14 +346,14 @@ func (d *drill) describeFault() string {
 	owner := d.group.Owner
 	switch d.opts.How {
 	case byService:
-		return fmt.Sprintf("%s of %s is stopped on %s, and the cluster has to notice; if the group moves, "+
-			"the cluster takes it back after %s",
+		return fmt.Sprintf("%s of %s will be stopped on %s, and the cluster must detect that; if the group moves, "+
+			"it will fail back after %s",
 			d.resource.Name, name, owner, config.FormatDuration(d.failbackDelay()))
 	case byPower:
-		return fmt.Sprintf("%s is switched off and on again; when it is back, and after %s at the earliest, "+
-			"the cluster takes %s back there",
+		return fmt.Sprintf("%s will be fenced and rebooted; once it is online, and after %s at the earliest, "+
+			"%s will fail back",
 			owner, config.FormatDuration(d.opts.Stay), name)
 	}
-	return fmt.Sprintf("%s goes from %s to another node; after %s the cluster takes it back",
+	return fmt.Sprintf("%s will move from %s to another node, and fail back after %s",
 		name, owner, config.FormatDuration(d.opts.Stay))
 }

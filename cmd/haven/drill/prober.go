@@ -157,7 +157,7 @@ func (p *prober) outageSince(begin time.Time) (o Outage) {
 // String describes the outage for operators.
 func (o Outage) String() string {
 	if o.Failed == 0 {
-		return fmt.Sprintf("no outage: all %d tries were answered", o.Probes)
+		return fmt.Sprintf("no downtime (all %d probes succeeded)", o.Probes)
 	}
-	return fmt.Sprintf("away for %v: %d of %d tries failed", o.Duration.Round(10*time.Millisecond), o.Failed, o.Probes)
+	return fmt.Sprintf("%v downtime (%d of %d probes failed)", o.Duration.Round(10*time.Millisecond), o.Failed, o.Probes)
 }

@@ -58,7 +58,7 @@ func (r *run) restore(ctx context.Context, cause error) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTimeout)
 	defer cancel()
-	done := r.group.Name + " is restarted, so that " + r.resource.Name + " runs again"
+	done := "restarting " + r.group.Name + " to restore " + r.resource.Name
 	if err := r.order(ctx, api.Order{Verb: api.OrderRestart, Group: r.group.Name}); err != nil {
 		done = fmt.Sprintf("%s may still be stopped (%v): haven resource restart %s", r.resource.Name, err, r.group.Name)
 	}
@@ -108,9 +108,9 @@ func (r *run) injectFault(ctx context.Context) error {
 			return err
 		}
 		if run.Outcome != api.Stopped {
-			return control.Errorf(api.CodeError, "%s could not be stopped: %s %s", r.resource.Name, run.Outcome, run.Reason)
+			return control.Errorf(api.CodeError, "failed to stop %s: %s %s", r.resource.Name, run.Outcome, run.Reason)
 		}
-		r.recordStage(r.resource.Name + " is stopped, and the cluster has to notice")
+		r.recordStage("stopped " + r.resource.Name + "; the cluster must detect that")
 	case byPower:
 		return r.order(ctx, api.Order{Verb: api.OrderFence, Node: home})
 	}
@@ -138,7 +138,7 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 		}
 		return r.result.To != "" || g.Grant > r.group.Grant
 	}
-	if err := r.await(ctx, "it runs again", recovered); err != nil {
+	if err := r.await(ctx, name+" is running again", recovered); err != nil {
 		return err
 	}
 	r.result.Failover = r.prober.outageSince(r.began)
@@ -148,7 +148,7 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 		}
 	}
 	if r.result.To == "" {
-		return control.Errorf(api.CodeUnsatisfied, "%s could not run elsewhere, and is back on %s: %s; it was %s",
+		return control.Errorf(api.CodeUnsatisfied, "%s failed to start elsewhere, and is back on %s: %s; %s",
 			name, home, describeFailures(last, home), r.result.Failover)
 	}
 	return nil
@@ -162,7 +162,7 @@ func (r *run) awaitFailback(ctx context.Context) error {
 		return nil
 	}
 	isHome := func(g api.GroupStatus) bool { return g.State == api.GroupRunning && g.Owner == home }
-	if err := r.await(ctx, "it is back on "+home, isHome); err != nil {
+	if err := r.await(ctx, r.group.Name+" is back on "+home, isHome); err != nil {
 		return err
 	}
 	back := r.prober.outageSince(left)
@@ -193,7 +193,7 @@ func (r *run) await(ctx context.Context, what string, done func(api.GroupStatus)
 			}
 			i := slices.IndexFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == name })
 			if i < 0 {
-				return control.Errorf(api.CodeNoSuch, "there is no group %s any longer", name)
+				return control.Errorf(api.CodeNoSuch, "group %s no longer exists", name)
 			}
 			r.latest = &s.Groups[i]
 			if !done(*r.latest) {
@@ -208,11 +208,11 @@ func (r *run) await(ctx context.Context, what string, done func(api.GroupStatus)
 			}
 		case <-progress.C:
 			r.onStage(Stage{After: time.Since(r.began),
-				Text: "waiting until " + what + ", and " + r.prober.target + " answers"})
+				Text: "waiting until " + what + ", and " + r.prober.target + " responds"})
 		case <-tick.C:
 			if !r.stopped.IsZero() && time.Since(r.stopped) > r.detectionTimeout()+detectionMargin {
 				return control.Errorf(api.CodeError,
-					"the monitor of %s has not noticed the stop within %v, and would not notice a real failure either",
+					"the monitor of %s did not detect the stop within %v, and would not detect a real failure either",
 					r.resource.Name, r.detectionTimeout())
 			}
 		}
@@ -229,12 +229,12 @@ func (r *run) abortError(ctx context.Context, what string) error {
 	switch {
 	case ctx.Err() == nil:
 		code = api.CodeDisconnected
-		reason = "the daemon has ended"
+		reason = "havend exited"
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		code = api.CodeTimeout
-		reason = fmt.Sprintf("not done after %v", r.opts.Timeout)
+		reason = fmt.Sprintf("timed out after %v", r.opts.Timeout)
 	}
-	return control.Errorf(code, "%s, before %s; the cluster takes %s back to %s by itself: haven status",
+	return control.Errorf(code, "%s while waiting until %s; %s will fail back to %s automatically (see haven status)",
 		reason, what, r.group.Name, r.group.Owner)
 }
 

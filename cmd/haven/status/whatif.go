@@ -14,20 +14,21 @@ import (
 func WhatIfCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "what-if NODE down",
-		Short: "Predict where the groups would run if a node lost power now",
-		Long: `Asks the coordinator what would happen to each group if a node lost power now: where it would
-run and after how long, or why it would not. The coordinator uses its real rules and its current
-state, but changes nothing. The times do not include starting the group; with --json, "within" does.
-It assumes that fence devices work and that starts succeed.
+		Short: "Predict the failover of each group if a node lost power now",
+		Long: `Shows what would happen to each group if a node lost power now: where it would fail over to and
+how soon, or why it would not. The coordinator runs its real rules on its current state, and changes
+nothing. It assumes that fencing works and that starts succeed. The times exclude the start of the
+group; "within" in the JSON output includes it.
 
-Exit code 113: a group that runs would run nowhere, or wait for an operator.`,
-		Example:           "  haven what-if n1 down && haven node standby n1 --wait",
-		Args:              cli.RangeArgs(2, 2, "name a node, and then the word down"),
+To preview a planned command instead, run it with --dry-run.
+
+Exit code 113: a running group would be DOWN, or would wait for an operator.`,
+		Example:           "  haven what-if n1 down",
+		Args:              cli.RangeArgs(2, 2, "expected a node and the word down"),
 		ValidArgsFunction: env.CompleteNode,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if words[1] != "down" {
-				return cli.Usagef("what if %s is %q? The only supported question is: haven what-if %[1]s down",
-					words[0], words[1])
+				return cli.Usagef("unknown event %q; the only supported one is: haven what-if %s down", words[1], words[0])
 			}
 			client := env.Dial()
 			defer client.Close()
