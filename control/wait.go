@@ -3,54 +3,266 @@ package control
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"haven/cluster/api"
 	"haven/control/health"
 )
 
-// settleTime is how long a service must run before Wait reports success. It is monitored within
-// that time: many scripts report a successful start of a process that exits at once.
-const settleTime = 2 * time.Second
+const (
+	// settleTime is how long a service must run before a wait reports success. It is monitored within
+	// that time: many scripts report a successful start of a process that exits at once.
+	settleTime = 2 * time.Second
+	// quietTime is how long a wait may be without a step before it says what it waits for.
+	quietTime = 2 * time.Second
 
-// Wait watches the status until an accepted order has taken effect, or cannot. The result has Code
-// 0 and the new state, or the reason for the failure. If ctx expires first, Code is
-// api.CodeTimeout and Text names what was still pending. A newly started service must stay up
-// for two seconds.
+	// IdleTimeout ends a wait that has no deadline, if nothing has happened for that long. An operation
+	// in progress counts as something happening, so a slow resource gets all of its own timeouts.
+	IdleTimeout = time.Minute
+	// MaxWait ends such a wait in any case, because a group can be retried forever.
+	MaxWait = time.Hour
+)
+
+// Wait watches the status until an accepted order has taken effect, or cannot, as Waiter.Wait does. It
+// knows no downtime, since it has not seen the cluster before the order.
 func (c *Client) Wait(ctx context.Context, o api.Order, accepted api.OrderResult) (api.OrderResult, error) {
-	goal := health.NewGoal(o, accepted)
-	progress := health.Progress{Text: "no status received yet"}
-	watch, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var settle *time.Timer // ends the watch once the goal has held for settleTime; nil while it is not reached
-	for report, err := range c.Watch(watch) {
-		if err != nil && settle != nil && watch.Err() != nil {
-			return accepted.WithOutcome(progress.Code, progress.Text), nil
+	w := c.newWaiter(ctx)
+	defer w.Close()
+	results, err := w.Wait(ctx, []api.Order{o}, []api.OrderResult{accepted}, func(string) {})
+	if err != nil {
+		return accepted, err
+	}
+	return results[0], nil
+}
+
+// Waiter follows the effect of orders. It is not safe for concurrent use.
+type Waiter struct {
+	updates  <-chan update
+	stop     context.CancelFunc
+	activity *health.Activity // nil if the status from before the orders is not known
+	before   *Report          // that status, until Wait has evaluated it
+}
+
+// update is one element of the stream of statuses.
+type update struct {
+	report Report
+	err    error
+}
+
+// NewWaiter begins to watch the status. Call it before the orders are given, so that it sees all of their
+// steps and downtime, and Close it afterwards.
+func (c *Client) NewWaiter(ctx context.Context) (*Waiter, error) {
+	w := c.newWaiter(ctx)
+	select {
+	case first := <-w.updates:
+		if first.err != nil {
+			w.Close()
+			return nil, first.err
 		}
-		if err != nil {
-			var e *Error
-			if errors.As(err, &e) && e.Code == api.CodeTimeout {
-				return accepted.WithOutcome(api.CodeTimeout, progress.Text), nil
+		w.activity = new(health.Activity)
+		w.before = &first.report
+		return w, nil
+	case <-ctx.Done():
+		w.Close()
+		return nil, c.connectionError(ctx, ctx.Err())
+	}
+}
+
+func (c *Client) newWaiter(ctx context.Context) *Waiter {
+	ctx, stop := context.WithCancel(context.WithoutCancel(ctx)) // Wait says why its context has ended
+	updates := make(chan update)
+	go func() {
+		for report, err := range c.Watch(ctx) {
+			select {
+			case updates <- update{report, err}:
+			case <-ctx.Done():
+				return
 			}
-			if e != nil {
-				err = &Error{Code: e.Code, Text: e.Text + " (the order is stored: " + accepted.Text + ")"}
-			}
-			return accepted, err
 		}
-		v := goal.Evaluate(report.Status)
-		switch {
-		case v.Final && !v.Fresh:
-			return accepted.WithOutcome(v.Code, v.Text), nil
-		case v.Final && settle == nil:
-			settle = time.AfterFunc(settleTime, cancel)
-		case !v.Final && settle != nil:
-			if settle.Stop() {
-				settle = nil
+	}()
+	return &Waiter{updates: updates, stop: stop}
+}
+
+// Close ends the watch.
+func (w *Waiter) Close() { w.stop() }
+
+// Wait returns when each order has taken effect, or cannot. accepted has the cluster's answers; a refusal is
+// returned as it is. The other results have Code 0 and the new state, or the reason for the failure. The last one
+// lists the groups that have changed. A newly started service must stay up for two seconds.
+//
+// If the deadline of ctx passes, Code is api.CodeTimeout and Text names what was still pending. Without
+// a deadline, IdleTimeout and MaxWait apply. show is called with a line for each step. Call Wait once.
+func (w *Waiter) Wait(ctx context.Context, orders []api.Order, accepted []api.OrderResult,
+	show func(string)) ([]api.OrderResult, error) {
+	run := newWaitRun(orders, accepted, w.activity, show)
+	defer run.stopTimers()
+	if _, limited := ctx.Deadline(); limited {
+		run.idle.Stop()
+		run.idleTimeout = 0
+	} else {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, MaxWait)
+		defer cancel()
+	}
+	if w.before != nil {
+		run.observe(*w.before)
+	}
+
+	for !run.finished() {
+		select {
+		case u := <-w.updates:
+			if u.err != nil {
+				return nil, stillInEffect(u.err)
 			}
-		}
-		if v.Final || settle == nil {
-			progress = v
+			run.observe(u.report)
+		case <-run.quiet.C:
+			run.showPending()
+		case <-run.settle.C:
+			return run.results(), nil
+		case <-run.idle.C:
+			return run.results(), nil
+		case <-ctx.Done():
+			if errors.Is(ctx.Err(), context.Canceled) {
+				return nil, stillInEffect(&Error{Code: api.CodeError, Text: "interrupted"})
+			}
+			return run.results(), nil
 		}
 	}
-	return accepted, &Error{Code: api.CodeDisconnected, Text: "the connection to the daemon was closed"}
+	return run.results(), nil
+}
+
+// stillInEffect adds to an error that has ended a wait that the orders are not undone.
+func stillInEffect(err error) error {
+	code := api.CodeError
+	if e, ok := errors.AsType[*Error](err); ok {
+		code = e.Code
+	}
+	return Errorf(code, "%v\nthe command remains in effect; follow it with: haven status --watch", err)
+}
+
+// awaited is one order of a wait.
+type awaited struct {
+	order    api.Order
+	accepted api.OrderResult
+	goal     *health.Goal // nil if there is nothing to wait for
+	progress health.Progress
+}
+
+// finished reports whether the result is known, and can no longer change.
+func (a *awaited) finished() bool { return a.goal == nil || a.progress.Final && !a.progress.Fresh }
+
+// waitRun is one call of Waiter.Wait.
+type waitRun struct {
+	orders   []*awaited
+	activity *health.Activity // may be nil
+	show     func(string)
+	shown    string // the newest line about what is pending
+	settling bool   // all goals are reached, and settle is running
+
+	idleTimeout         time.Duration // 0: none
+	settle, quiet, idle *time.Timer
+}
+
+func newWaitRun(orders []api.Order, accepted []api.OrderResult, activity *health.Activity, show func(string)) *waitRun {
+	run := &waitRun{
+		activity: activity, show: show, idleTimeout: IdleTimeout,
+		settle: time.NewTimer(settleTime), quiet: time.NewTimer(quietTime), idle: time.NewTimer(IdleTimeout),
+	}
+	run.settle.Stop()
+	for i, o := range orders {
+		a := &awaited{order: o, accepted: accepted[i], progress: health.Progress{Text: "no status received yet"}}
+		if a.accepted.Code == api.CodeOK && (!a.accepted.Unchanged || o.Verb == api.OrderConfig) {
+			a.goal = health.NewGoal(o, a.accepted)
+		}
+		run.orders = append(run.orders, a)
+	}
+	return run
+}
+
+func (r *waitRun) stopTimers() {
+	r.settle.Stop()
+	r.quiet.Stop()
+	r.idle.Stop()
+}
+
+func (r *waitRun) finished() bool {
+	return !slices.ContainsFunc(r.orders, func(a *awaited) bool { return !a.finished() })
+}
+
+// observe shows the steps in a new status, evaluates the goals, and sets the timers.
+func (r *waitRun) observe(report Report) {
+	var steps []string
+	if r.activity != nil {
+		steps = r.activity.Observe(report.Status, time.UnixMilli(report.Timestamp))
+	}
+	for _, step := range steps {
+		r.show(step)
+		r.quiet.Reset(quietTime)
+	}
+
+	reached, busy, wasBusy := true, false, false
+	for _, a := range r.orders {
+		if a.finished() {
+			continue
+		}
+		wasBusy = wasBusy || a.progress.Busy
+		a.progress = a.goal.Evaluate(report.Status)
+		reached = reached && a.progress.Final
+		busy = busy || a.progress.Busy
+	}
+
+	switch {
+	case !reached:
+		r.settle.Stop()
+	case !r.settling:
+		r.settle.Reset(settleTime)
+	}
+	r.settling = reached
+
+	switch {
+	case r.idleTimeout == 0:
+	case busy:
+		r.idle.Stop()
+	case wasBusy, len(steps) > 0:
+		r.idle.Reset(r.idleTimeout)
+	}
+}
+
+// showPending says what the first order that has not taken effect waits for, if that is news.
+func (r *waitRun) showPending() {
+	r.quiet.Reset(quietTime)
+	i := slices.IndexFunc(r.orders, func(a *awaited) bool { return a.goal != nil && !a.progress.Final })
+	if i >= 0 && r.orders[i].progress.Text != r.shown {
+		r.shown = r.orders[i].progress.Text
+		r.show("waiting: " + r.shown)
+	}
+}
+
+// results returns the results as they stand. An order that has not taken effect has timed out.
+func (r *waitRun) results() []api.OrderResult {
+	var results []api.OrderResult
+	for _, a := range r.orders {
+		results = append(results, r.resultOf(a))
+	}
+	if r.activity != nil && len(results) > 0 {
+		results[len(results)-1].Groups = r.activity.Outcomes()
+	}
+	return results
+}
+
+func (r *waitRun) resultOf(a *awaited) api.OrderResult {
+	switch {
+	case a.goal == nil:
+		return a.accepted
+	case !a.progress.Final:
+		return a.accepted.WithOutcome(api.CodeTimeout, a.progress.Text)
+	case a.progress.Code != api.CodeOK || r.activity == nil:
+		return a.accepted.WithOutcome(a.progress.Code, a.progress.Text)
+	}
+	result := a.accepted.WithOutcome(api.CodeOK, a.progress.Text+r.activity.Remarks(a.order.Group))
+	if !a.accepted.NotPermanent && result.Caveat == "" { // the goal says whether the addresses are permanent by now
+		result.Warn(a.accepted.Caveat)
+	}
+	return result
 }

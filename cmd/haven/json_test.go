@@ -44,8 +44,7 @@ func TestJSON(t *testing.T) {
 	x := clitest.DrillFixture(t)
 	clitest.FillJournal(x.Journal)
 	x.Obey(func(_ *api.Status, o api.Order) api.OrderResult {
-		done := o.Verb == api.OrderMaintenance || o.Verb == api.OrderReady // renew waits for them
-		return api.OrderResult{Text: string(o.Verb) + ": ordered", Index: 215, Unchanged: done}
+		return api.OrderResult{Text: string(o.Verb) + ": accepted", Index: 215, Unchanged: true} // so that nothing waits
 	})
 	x.Restart = func(context.Context) error { return nil }
 	x.Daemon.RestoreFunc = func(_ context.Context, node string) (api.OrderResult, error) {
@@ -71,7 +70,7 @@ func TestJSON(t *testing.T) {
 		t.Chdir(dir)
 		text = x.Show(t, "--json status", "--json history web", "--json events", "--json link", "--json report", "--json profile goroutine",
 			"--json resource start web", "--json resource stop web", "--json resource restart web",
-			"--json resource move web n1", "--json resource clear web", "--json resource cleanup web",
+			"--json resource move web n1", "--json resource ban web n1", "--json resource clear web", "--json resource cleanup web",
 			"--json resource maintenance web", "--json resource unmanage web", "--json resource manage web",
 			"--json node list", "--json node standby n1", "--json node online n1", "--json node maintenance n1", "--json node ready n1", "--json node renew",
 			"--json drill web --dry-run --at "+at,
@@ -96,7 +95,8 @@ undefined NaN
 	text += x.Show(t, "--json invite")
 	balancer := clitest.DirectorFixture(t, clitest.Balanced(), clitest.Pool())
 	balancer.Daemon.OrderFunc = x.Daemon.OrderFunc
-	text += balancer.Show(t, "--json ipvs disable 10.0.0.21:80", "--json ipvs enable 10.0.0.21:80", "--json ipvs realserver-setup 10.0.0.100 --print sysctl")
+	text += balancer.Show(t, "--json ipvs disable 10.0.0.21:80 --no-wait", "--json ipvs enable 10.0.0.21:80 --no-wait",
+		"--json ipvs realserver-setup 10.0.0.100 --print sysctl")
 	text = strings.NewReplacer(dir+"/", "", dir, "/etc/ha.d", at, "10.0.0.100:80").Replace(text)
 	clitest.Golden(t, "json", regexp.MustCompile(`"size":\d+`).ReplaceAllString(text, `"size":1000`))
 

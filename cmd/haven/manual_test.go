@@ -93,7 +93,7 @@ func TestManualIsComplete(t *testing.T) {
 			t.Errorf("%s is not in the manual", cmd.CommandPath())
 		}
 		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			if !strings.Contains(string(text), "--"+f.Name) {
+			if !f.Hidden && !strings.Contains(string(text), "--"+f.Name) {
 				t.Errorf("%s: its flag --%s is not in the manual", cmd.CommandPath(), f.Name)
 			}
 		})

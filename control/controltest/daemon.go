@@ -23,6 +23,7 @@ import (
 // Daemon is a server.Daemon made of functions. If a function is nil, its method returns nothing or an error.
 type Daemon struct {
 	OrderFunc         func(ctx context.Context, o api.Order) (api.OrderResult, error)
+	DryRunFunc        func(commands []api.Command) api.OrderResult // nil: no group would change
 	ReloadFunc        func(ctx context.Context, by string, force bool) (control.Reloaded, error)
 	RestoreFunc       func(ctx context.Context, node string) (api.OrderResult, error)
 	ApplyFunc         func(ctx context.Context, by string, a control.ApplyRequest) (control.Applied, error)
@@ -40,6 +41,8 @@ type Daemon struct {
 
 	mu      sync.Mutex
 	status  api.Status
+	elapsed time.Duration // since Now; see SetAfter
+	readAt  time.Duration // elapsed at the newest Status
 	changed chan struct{}
 	asked   chan struct{} // one token for each Changed
 	read    chan struct{} // one token for each Status
@@ -52,9 +55,13 @@ func New(s api.Status) *Daemon {
 }
 
 // Set gives the daemon another status.
-func (d *Daemon) Set(s api.Status) {
+func (d *Daemon) Set(s api.Status) { d.SetAfter(0, s) }
+
+// SetAfter is Set, and advances the daemon's clock first.
+func (d *Daemon) SetAfter(step time.Duration, s api.Status) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.elapsed += step
 	d.status = s
 	close(d.changed)
 	d.changed = make(chan struct{})
@@ -74,7 +81,15 @@ func (d *Daemon) Status() api.Status {
 	case d.read <- struct{}{}:
 	default:
 	}
+	d.readAt = d.elapsed
 	return d.status
+}
+
+// now returns the time of the status that was read last.
+func (d *Daemon) now() time.Time {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return Now.Add(d.readAt)
 }
 
 // Changed returns a channel that the next Set closes.
@@ -88,8 +103,14 @@ func (d *Daemon) Changed() <-chan struct{} {
 	return d.changed
 }
 
-// Order calls OrderFunc.
+// Order calls OrderFunc or DryRunFunc.
 func (d *Daemon) Order(ctx context.Context, o api.Order) (api.OrderResult, error) {
+	if o.Verb == api.OrderDryRun && d.DryRunFunc == nil {
+		return api.OrderResult{}, nil
+	}
+	if o.Verb == api.OrderDryRun {
+		return d.DryRunFunc(o.Commands), nil
+	}
 	if d.OrderFunc == nil {
 		return api.OrderResult{}, missing("Order")
 	}
@@ -213,6 +234,7 @@ func ServeOn(t testing.TB, l net.Listener, d server.Daemon, j *server.Journal) (
 	done := make(chan error, 1)
 	o := server.Options{Daemon: d, Journal: j, Now: func() time.Time { return Now }}
 	if d, ok := d.(*Daemon); ok {
+		o.Now = d.now
 		o.TestAlerts = d.testAlerts
 		o.Metrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, d.MetricsText) })
 		o.Problems = func() []health.Problem { return d.Problems }

@@ -313,7 +313,7 @@ func afterPromotion(s api.Status, g api.GroupStatus, v Progress) Progress {
 	}
 	faults := serverFaults(s, g)
 	if i := slices.IndexFunc(faults, func(f serverFault) bool { return f.transient }); i >= 0 {
-		return pending("group %s runs on %s; %s", g.Name, g.Owner, faults[i])
+		return pending("%s is running on %s; %s", g.Name, g.Owner, faults[i])
 	}
 	level, text := rateExposure(g)
 	switch {

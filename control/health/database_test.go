@@ -63,7 +63,7 @@ func TestDatabase(t *testing.T) {
 	for name, c := range map[string]struct {
 		status *trio
 		want   string // the problems of the group
-		wait   string // how --wait of a move to n1 stands
+		wait   string // how the wait for a move to n1 stands
 	}{
 		"whole":      {newTrio(), "", "done"},
 		"kept aside": {newTrio(func(x *trio) { x.n2.KeptAside = []string{"/var/lib/old"} }), "", "done"},
@@ -129,7 +129,7 @@ func TestDatabase(t *testing.T) {
 		}
 		v := NewGoal(api.Order{Verb: api.OrderMove, Group: "db", Node: "n1"}, api.OrderResult{Index: 50}).Evaluate(c.status.Status)
 		if (c.wait == "pending") == v.Final || (c.wait == "failed") == (v.Code == api.CodeOK) {
-			t.Errorf("%s: --wait is not %s: %+v", name, c.wait, v)
+			t.Errorf("%s: the wait is not %s: %+v", name, c.wait, v)
 		}
 	}
 }

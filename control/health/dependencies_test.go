@@ -55,21 +55,3 @@ func TestGoalIncludesDependents(t *testing.T) {
 		t.Errorf("held up: %+v", p)
 	}
 }
-
-func TestStopsToo(t *testing.T) {
-	s := chain(api.GroupRunning, api.GroupRunning, api.GroupRunning)
-	for _, c := range []struct {
-		order api.Order
-		want  string
-	}{
-		{api.Order{Verb: api.OrderStop, Group: "nfs"}, "what runs after it stops first: db and web"},
-		{api.Order{Verb: api.OrderMove, Group: "db", Node: "n2"}, "what runs after it stops first: web, and starts again afterwards"},
-		{api.Order{Verb: api.OrderMove, Group: "db", Node: "n1"}, ""},
-		{api.Order{Verb: api.OrderBan, Group: "db", Node: "n2"}, ""},
-		{api.Order{Verb: api.OrderStop, Group: "web"}, ""},
-	} {
-		if got := DependencyNote(s, c.order, api.OrderResult{}); got != c.want {
-			t.Errorf("%+v: got %q, want %q", c.order, got, c.want)
-		}
-	}
-}

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,6 +30,7 @@ func NewGoal(o api.Order, accepted api.OrderResult) *Goal {
 type Progress struct {
 	Final bool     // the goal is reached, or cannot be
 	Fresh bool     // it may not last: a service that has just started may still exit
+	Busy  bool     // if not Final: it waits for an operation, which has a timeout of its own
 	Code  api.Code // if Final: api.CodeOK, or why the goal cannot be reached
 	Text  string   // the new state, the failure, or what is pending
 }
@@ -41,31 +43,61 @@ func failed(code api.Code, format string, a ...any) Progress {
 	return Progress{Final: true, Code: code, Text: fmt.Sprintf(format, a...)}
 }
 
+func pending(format string, a ...any) Progress {
+	return Progress{Text: fmt.Sprintf(format, a...)}
+}
+
 // runningProgress returns the progress of a running group. The grant shows whether it started after the order.
 func (g *Goal) runningProgress(x api.GroupStatus) Progress {
-	v := afterHooks(x, done("group %s runs%s", x.Name, phrase.On(x.Owner)))
-	v.Fresh = x.HasServices && x.Grant > g.accepted.Index
+	v := afterHooks(x, done("%s", describeGroup(x)))
+	v.Fresh = x.HasServices && g.changed(x)
 	return v
 }
 
-func pending(format string, a ...any) Progress {
-	return Progress{Text: fmt.Sprintf(format, a...)}
+// changed reports whether a group has been released or granted since the order. That is not known of
+// a confirmation that was accepted without quorum, because it has no log entry.
+func (g *Goal) changed(x api.GroupStatus) bool {
+	return g.accepted.Index > 0 && x.Grant > g.accepted.Index
+}
+
+// failedBlocked returns the failure of a goal whose group cannot be stopped on a node.
+func failedBlocked(x api.GroupStatus, node string) Progress {
+	return failed(api.CodeError, "%s is blocked%s%s\nfix: resolve the cause, then run: haven resource cleanup %[1]s",
+		x.Name, phrase.On(node), reasonSuffix(x))
+}
+
+// failedFrozen returns the failure of a goal whose group is in maintenance or unmanaged.
+func failedFrozen(x api.GroupStatus) Progress {
+	cause := ""
+	for _, w := range x.Why {
+		if w.Code == placement.ReasonFrozen {
+			cause = w.Text
+		}
+	}
+	return failed(api.CodeUnsatisfied, "%s is still %s%s; the command takes effect when Haven manages it again\ncause: %s",
+		x.Name, x.State, phrase.On(x.Owner), cause)
 }
 
 // Evaluate compares a status with the goal. It must be given the statuses in their order.
 func (g *Goal) Evaluate(s api.Status) Progress {
 	if s.Index < g.accepted.Index {
-		return pending("%s has not applied the order yet", s.Node)
+		return pending("%s has not applied the command yet", s.Node)
 	}
+	progress := g.checkSubject(s)
+	if progress.Final && progress.Code == api.CodeOK && g.movesGroups() {
+		progress = g.awaitOthers(s, progress)
+	}
+	progress.Busy = !progress.Final && g.busy(s)
+	return progress
+}
+
+// checkSubject is the goal for the group or node that the order names.
+func (g *Goal) checkSubject(s api.Status) Progress {
 	switch g.order.Verb {
 	case api.OrderStandby, api.OrderOnline:
 		return g.checkNode(s)
 	case api.OrderFence, api.OrderConfirm:
 		return g.checkFenced(s)
-	case api.OrderStopAll:
-		return g.checkClusterStopped(s)
-	case api.OrderStartAll:
-		return g.checkClusterStarted(s)
 	case api.OrderForget:
 		return g.checkForgotten(s)
 	case api.OrderDrain, api.OrderDisable, api.OrderEnable:
@@ -76,29 +108,57 @@ func (g *Goal) Evaluate(s api.Status) Progress {
 			return g.checkMaintenance(s)
 		}
 	}
+	return g.checkGroup(s)
+}
 
+// checkGroup is the goal of the orders that name a group.
+func (g *Goal) checkGroup(s api.Status) Progress {
 	i := slices.IndexFunc(s.Groups, func(x api.GroupStatus) bool { return x.Name == g.order.Group })
 	if i < 0 && g.order.Verb == api.OrderConfig {
-		return done("group %s is stopped and removed", g.order.Group)
+		return done("%s is stopped and removed", g.order.Group)
 	}
 	if i < 0 {
-		return failed(api.CodeNoSuch, "there is no group %s any longer", g.order.Group)
+		return failed(api.CodeNoSuch, "group %s no longer exists", g.order.Group)
 	}
 	group := s.Groups[i]
 	switch g.order.Verb {
 	case api.OrderMaintenance, api.OrderReady, api.OrderUnmanage, api.OrderManage:
-		return g.checkManaged(group)
+		return g.checkManaged(s, group)
 	}
 	if group.State == api.GroupBlocked && g.order.Verb != api.OrderCleanup && !beingFenced(group) {
-		return failed(api.CodeError, "group %s is blocked%s%s: fix the cause, then: haven resource cleanup %s",
-			group.Name, phrase.On(blockedOn(group)), reasonSuffix(group), group.Name)
+		return failedBlocked(group, blockedOn(group))
 	}
 	progress := g.checkPlacement(group)
 	if g.order.Verb != api.OrderConfig { // a new database gets its replicas by later commands
 		progress = g.checkPromotion(s, group, progress)
 	}
-	return g.withDependencies(s, group, progress)
+	if progress.Final {
+		return progress
+	}
+	return g.checkObstacles(s, group, progress)
 }
+
+// checkObstacles ends the wait for a group that only an operator can start or stop. Otherwise it returns waiting.
+func (g *Goal) checkObstacles(s api.Status, x api.GroupStatus, waiting Progress) Progress {
+	if hasReason(x, placement.ReasonFrozen) {
+		bannedElsewhere := g.order.Verb == api.OrderBan && x.Owner != g.node()
+		if bannedElsewhere || g.order.Verb == api.OrderClear || g.order.Verb == api.OrderCleanup {
+			return done("%s is %s%s, and is not managed", x.Name, x.State, phrase.On(x.Owner))
+		}
+		return failedFrozen(x)
+	}
+	if stopBlocker(x) != nil {
+		return failedByDependent(x)
+	}
+	if first := deadPrerequisite(s, x); first != nil && x.Wanted && x.Owner == "" {
+		return failed(api.CodeUnsatisfied, "%s is not running because it depends on %s\ncause: %s",
+			x.Name, first.Name, describeGroup(*first))
+	}
+	return waiting
+}
+
+// node returns the node that the order names, or that the cluster has chosen for it.
+func (g *Goal) node() string { return cmp.Or(g.accepted.Node, g.order.Node) }
 
 // checkPromotion returns v, unless the group has a new primary that is not ready yet.
 func (g *Goal) checkPromotion(s api.Status, x api.GroupStatus, v Progress) Progress {
@@ -133,15 +193,15 @@ func (g *Goal) checkPlacement(group api.GroupStatus) Progress {
 func (g *Goal) checkConfigured(x api.GroupStatus) Progress {
 	switch {
 	case hasReason(x, placement.ReasonFrozen):
-		return done("group %s is in maintenance or unmanaged: it is not touched until that ends", x.Name)
+		return done("%s is in maintenance or unmanaged; the change takes effect when that ends", x.Name)
 	case !x.Wanted:
 		return g.checkStopped(x)
 	case len(x.Uninspected) > 0:
-		return pending("group %s is being checked on %s", x.Name, phrase.And(x.Uninspected))
+		return pending("checking the requirements of %s on %s", x.Name, phrase.And(x.Uninspected))
 	case hasReason(x, placement.ReasonOldDefinition):
 		return failed(api.CodeUnsatisfied, "group %s keeps its old line: no node can run the new one", x.Name)
 	case hasReason(x, placement.ReasonOldLine):
-		return pending("group %s does not run with its new line yet", x.Name)
+		return pending("%s is not running with its new definition yet", x.Name)
 	}
 	progress := g.checkSettled(x)
 	if progress.Code == api.CodeUnsatisfied {
@@ -152,11 +212,10 @@ func (g *Goal) checkConfigured(x api.GroupStatus) Progress {
 
 // checkRunning is the goal of start and restart. Only a newer grant proves a restart.
 func (g *Goal) checkRunning(x api.GroupStatus) Progress {
-	running := x.State == api.GroupRunning && x.Owner != ""
 	switch {
 	case !x.Wanted:
-		return pending("group %s is not ordered to run yet", x.Name)
-	case running && (g.order.Verb == api.OrderStart || x.Grant > g.accepted.Index):
+		return pending("the start of %s has not been applied yet", x.Name)
+	case staysRunning(x) && (g.order.Verb == api.OrderStart || x.Grant > g.accepted.Index):
 		return g.runningProgress(x)
 	}
 	return g.notRunningProgress(x)
@@ -165,23 +224,20 @@ func (g *Goal) checkRunning(x api.GroupStatus) Progress {
 // notRunningProgress returns the progress of a group that does not run yet. It is final if no node is eligible.
 func (g *Goal) notRunningProgress(x api.GroupStatus) Progress {
 	if excludedEverywhere(x) {
-		return failed(api.CodeUnsatisfied, "group %s does not run: no node can run it%s", x.Name, reasonSuffix(x))
+		return failed(api.CodeUnsatisfied, "no node can run %s%s", x.Name, reasonSuffix(x))
 	}
-	return pending("group %s is %s%s%s", x.Name, x.State, phrase.On(x.Owner), reasonSuffix(x))
+	return pendingGroup(x)
 }
 
 func (g *Goal) checkStopped(x api.GroupStatus) Progress {
 	if !x.Wanted && x.State == api.GroupStopped {
-		return afterHooks(x, done("group %s is stopped", x.Name))
+		return afterHooks(x, done("%s is stopped", x.Name))
 	}
-	return pending("group %s is %s%s%s", x.Name, x.State, phrase.On(x.Owner), reasonSuffix(x))
+	return pendingGroup(x)
 }
 
 func (g *Goal) checkMoved(x api.GroupStatus) Progress {
-	to := g.accepted.Node
-	if to == "" {
-		to = g.order.Node
-	}
+	to := g.node()
 	if to == "" { // anywhere else: only a newer grant shows it
 		return g.checkRunning(x)
 	}
@@ -193,37 +249,34 @@ func (g *Goal) checkMoved(x api.GroupStatus) Progress {
 	cancelled := before && !g.inForce
 	elsewhere := x.Owner != "" && x.Owner != to && x.Grant > g.accepted.Index
 	if cancelled || elsewhere {
-		return failed(api.CodeUnsatisfied, "group %s could not move to %s%s", x.Name, to, reasonSuffix(x))
+		return failed(api.CodeUnsatisfied, "failed to move %s to %s%s", x.Name, to, reasonSuffix(x))
 	}
 	if !g.inForce {
-		return pending("the move of group %s to %s is not in force yet", x.Name, to)
+		return pending("the move of %s to %s has not been applied yet", x.Name, to)
 	}
 	for _, w := range x.Why {
 		if w.Node == to && w.Excludes() {
-			return failed(api.CodeUnsatisfied, "group %s cannot run on %s: %s", x.Name, to, w.Text)
+			return failed(api.CodeUnsatisfied, "%s cannot run on %s: %s", x.Name, to, w.Text)
 		}
 	}
 	return g.notRunningProgress(x)
 }
 
 func (g *Goal) checkBanned(x api.GroupStatus) Progress {
-	from := g.accepted.Node
-	if from == "" {
-		from = g.order.Node
-	}
+	from := g.node()
 	switch {
 	case !slices.ContainsFunc(x.Bans, func(b api.Ban) bool { return from == "" || b.Node == from }):
-		return pending("the ban of group %s is not in force yet", x.Name)
+		return pending("the ban of %s has not been applied yet", x.Name)
 	case from != "" && x.Owner == from && x.State != api.GroupStopped:
-		return pending("group %s is %s%s", x.Name, x.State, phrase.On(x.Owner))
+		return pendingGroup(x)
 	case !x.ShouldRun() && x.State == api.GroupStopped:
-		return done("group %s is banned%s, and stopped by order", x.Name, phrase.On(from))
-	case x.State == api.GroupRunning:
+		return done("%s is banned%s, and stopped", x.Name, phrase.On(from))
+	case staysRunning(x):
 		return g.runningProgress(x)
 	}
 	if excludedEverywhere(x) {
-		return done("group %s is banned%s and does not run: no other node can run it%s; undo: %s",
-			x.Name, phrase.On(from), reasonSuffix(x), Undo(g.order, g.accepted))
+		return done("%s is banned%s, and DOWN because no other node can run it; undo: %s",
+			x.Name, phrase.On(from), Undo(g.order, g.accepted))
 	}
 	return g.notRunningProgress(x)
 }
@@ -231,11 +284,11 @@ func (g *Goal) checkBanned(x api.GroupStatus) Progress {
 func (g *Goal) checkCleared(x api.GroupStatus) Progress {
 	node := g.order.Node
 	if x.Moved != "" && (node == "" || x.Moved == node) {
-		return pending("the move of group %s to %s is still in force", x.Name, x.Moved)
+		return pending("the move of %s to %s has not been cleared yet", x.Name, x.Moved)
 	}
 	for _, b := range x.Bans {
 		if node == "" || b.Node == node {
-			return pending("the ban of group %s on %s is still in force", x.Name, b.Node)
+			return pending("the ban of %s on %s has not been cleared yet", x.Name, b.Node)
 		}
 	}
 	return g.checkSettled(x)
@@ -254,15 +307,18 @@ func (g *Goal) checkCleanup(x api.GroupStatus) Progress {
 		}
 	}
 	if again != "" && x.State == api.GroupFailed {
-		return failed(api.CodeError, "group %s does not run%s", x.Name, again)
+		return failed(api.CodeError, "%s is DOWN%s", x.Name, again)
 	}
-	if again != "" && x.State == api.GroupRunning {
+	if again != "" && x.State == api.GroupBlocked && !beingFenced(x) {
+		return failedBlocked(x, blockedOn(x))
+	}
+	if again != "" && staysRunning(x) {
 		v := g.runningProgress(x)
 		v.Text += again
 		return v
 	}
-	if x.State == api.GroupBlocked || x.State == api.GroupFailed || x.State == api.GroupUnknown {
-		return pending("group %s is %s%s%s", x.Name, x.State, phrase.On(x.Owner), reasonSuffix(x))
+	if x.State == api.GroupBlocked || x.State == api.GroupUnknown {
+		return pendingGroup(x)
 	}
 	return g.checkSettled(x)
 }
@@ -270,10 +326,10 @@ func (g *Goal) checkCleanup(x api.GroupStatus) Progress {
 // checkSettled is the goal of clear and cleanup: the group has reached a stable state.
 func (g *Goal) checkSettled(x api.GroupStatus) Progress {
 	switch {
-	case x.State == api.GroupRunning:
+	case staysRunning(x):
 		return g.runningProgress(x)
 	case !x.ShouldRun() && x.State == api.GroupStopped:
-		return done("group %s is stopped by order", x.Name)
+		return done("%s is stopped", x.Name)
 	}
 	return g.notRunningProgress(x)
 }
@@ -282,14 +338,14 @@ func (g *Goal) checkSettled(x api.GroupStatus) Progress {
 func (g *Goal) checkNode(s api.Status) Progress {
 	n, ok := findNode(s, g.order.Node)
 	if !ok {
-		return failed(api.CodeNoSuch, "there is no node %s any longer", g.order.Node)
+		return failed(api.CodeNoSuch, "node %s no longer exists", g.order.Node)
 	}
 	if g.order.Verb == api.OrderOnline {
 		switch n.State {
 		case api.NodeOnline:
 			return done("node %s is online", n.Name)
 		case api.NodeOffline, api.NodeLeft, api.NodeLeaving, api.NodeFenced, api.NodeMaintenance:
-			return done("node %s may run groups again; it is %s", n.Name, n.State)
+			return done("node %s is out of standby; its state is %s", n.Name, n.State)
 		}
 		return pending("node %s is %s", n.Name, n.State)
 	}
@@ -311,64 +367,63 @@ func activeOn(x api.GroupStatus, node string) bool {
 
 // checkEvacuated waits until every group has left a standby node and, if it can, runs elsewhere.
 func (g *Goal) checkEvacuated(s api.Status, n api.NodeStatus) Progress {
-	var stopping []string
+	var stranded []string
 	for _, x := range s.Groups {
 		here := activeOn(x, n.Name)
-		down := x.ShouldRun() && x.State != api.GroupRunning
 		switch {
 		case here && x.State == api.GroupBlocked && !beingFenced(x):
-			return failed(api.CodeError, "group %s is blocked on %s%s: fix the cause, then: haven resource cleanup %s",
-				x.Name, n.Name, reasonSuffix(x), x.Name)
+			return failedBlocked(x, n.Name)
+		case here && hasReason(x, placement.ReasonFrozen):
+			return failedFrozen(x)
 		case here && stopBlocker(x) != nil:
 			return failedByDependent(x)
-		case here:
-			return pending("group %s is %s on %s%s", x.Name, x.State, n.Name, reasonSuffix(x))
-		case x.AwaitHooks:
-			return pending("group %s still runs its hooks", x.Name)
-		case excludedEverywhere(x), down && deadPrerequisite(s, x) != nil:
-			stopping = append(stopping, x.Name)
-		case down && x.State != api.GroupFailed && x.State != api.GroupBlocked:
-			return pending("group %s is %s%s%s", x.Name, x.State, phrase.On(x.Owner), reasonSuffix(x))
-		}
-		if v := g.checkPromotion(s, x, Progress{Final: true}); !v.Final {
-			return v
+		case here, g.inTransit(s, x):
+			return pendingGroup(x)
+		case g.changed(x) && x.ShouldRun() && x.State != api.GroupRunning:
+			stranded = append(stranded, x.Name)
 		}
 	}
-	if len(stopping) > 0 {
-		down := "they are down"
-		if len(stopping) == 1 {
-			down = "it is down"
-		}
-		return done("node %s runs nothing; no other node can run %s: %s; undo: %s",
-			n.Name, strings.Join(stopping, ", "), down, Undo(g.order, g.accepted))
+	undo := Undo(g.order, g.accepted)
+	if len(stranded) == 0 {
+		return done("node %s is in standby; undo: %s", n.Name, undo)
 	}
-	return done("node %s runs nothing", n.Name)
+	for _, x := range s.Groups {
+		isNew := func(f api.Failure) bool { return f.Index > g.accepted.Index }
+		if slices.Contains(stranded, x.Name) && slices.ContainsFunc(x.Failures, isNew) {
+			return failed(api.CodeUnsatisfied, "node %s is in standby, but %s failed to start elsewhere; undo: %s",
+				n.Name, x.Name, undo)
+		}
+	}
+	return done("node %s is in standby; no other node can run %s; undo: %s", n.Name, strings.Join(stranded, ", "), undo)
 }
 
 // checkFenced is the goal of fence and confirm-fenced.
 func (g *Goal) checkFenced(s api.Status) Progress {
 	n, ok := findNode(s, g.order.Node)
 	if !ok {
-		return failed(api.CodeNoSuch, "there is no node %s any longer", g.order.Node)
+		return failed(api.CodeNoSuch, "node %s no longer exists", g.order.Node)
 	}
 	if g.boot == "" {
 		g.boot = n.Boot
 	}
 	switch x := n.Fencing; {
+	case g.order.Verb == api.OrderConfirm && g.accepted.Index == 0 && !g.accepted.Bare:
+		return done("%s", g.accepted.Text) // it was accepted without quorum, and says what follows
 	case n.Fenced:
-		return done("node %s is off", n.Name)
+		return done("node %s is fenced", n.Name)
 	case x == nil && n.Boot != g.boot:
-		return done("node %s was off; it has been started again", n.Name)
+		return done("node %s was fenced, and has booted again", n.Name)
 	case x == nil && g.order.Verb == api.OrderConfirm && !Present(n):
-		return done("node %s counts as off", n.Name)
+		return done("node %s is confirmed to be powered off", n.Name)
 	case x == nil && g.fencing && Present(n):
 		return failed(api.CodeError, "node %s was not fenced: it is %s, and no fencing is in progress", n.Name, n.State)
 	case x == nil:
-		return pending("node %s is not being fenced yet", n.Name)
+		return pending("fencing of %s has not begun yet", n.Name)
 	case x.Tries >= maxFencingAttempts:
 		return failed(api.CodeError,
-			"node %s could not be fenced in %d tries: %s; Haven keeps retrying; if you have made sure that it is off: haven node confirm-fenced %s",
-			n.Name, x.Tries, x.Reason, n.Name)
+			"failed to fence %s in %d attempts; Haven keeps retrying\ncause: %s\n"+
+				"fix: if you have verified that it is powered off, run: haven node confirm-fenced %[1]s",
+			n.Name, x.Tries, x.Reason)
 	default:
 		g.fencing = true
 		return pending("%s", fencingText(n))
@@ -382,7 +437,7 @@ const maxFencingAttempts = 2
 func (g *Goal) checkForgotten(s api.Status) Progress {
 	n, ok := findNode(s, g.order.Node)
 	if ok && n.Voter {
-		return pending("node %s has not given up its vote yet", n.Name)
+		return pending("node %s still has its vote", n.Name)
 	}
 	return done("node %s is forgotten: it has no vote, and joins as a new node if it returns", g.order.Node)
 }
@@ -395,31 +450,44 @@ func (g *Goal) checkMaintenance(s api.Status) Progress {
 	if g.order.Node != "" {
 		n, ok := findNode(s, g.order.Node)
 		if !ok {
-			return failed(api.CodeNoSuch, "there is no node %s any longer", g.order.Node)
+			return failed(api.CodeNoSuch, "node %s no longer exists", g.order.Node)
 		}
 		what = "node " + n.Name
 		is = n.Maintenance
 	}
 	if is != on {
-		return pending("%s: the order is not in force yet", what)
+		return pending("the command for %s has not been applied yet", what)
 	}
+	offline := ""
 	for _, x := range s.Groups {
 		concerned := x.Owner != "" && (g.order.Node == "" || x.Owner == g.order.Node)
 		switch {
-		case concerned && on && !x.Permanent:
-			return pending("group %s: its addresses do not yet outlive the daemon of %s", x.Name, x.Owner)
-		case concerned && !on && x.State == api.GroupUnknown:
-			return pending("group %s is being probed", x.Name)
+		case !concerned:
+		case !isPresent(s, x.Owner):
+			offline = offlineOwnerNote(x)
+		case on && !x.Permanent:
+			return pendingPermanent(x)
+		case !on && x.State == api.GroupUnknown:
+			return pending("probing %s", x.Name)
 		}
 	}
 	if on {
-		return done("%s is in maintenance; undo: %s", what, Undo(g.order, g.accepted))
+		return done("%s is in maintenance%s; undo: %s", what, offline, Undo(g.order, g.accepted))
 	}
 	return done("%s is out of maintenance", what)
 }
 
+// pendingPermanent is the progress of a group in maintenance whose virtual IPs would still expire without the daemon.
+func pendingPermanent(x api.GroupStatus) Progress {
+	return pending("%s has not made the virtual IPs of %s permanent yet", x.Owner, x.Name)
+}
+
+func offlineOwnerNote(x api.GroupStatus) string {
+	return fmt.Sprintf("; %s, the owner of %s, is offline and has not confirmed it", x.Owner, x.Name)
+}
+
 // checkManaged is the goal of maintenance, ready, unmanage and manage for one group.
-func (g *Goal) checkManaged(x api.GroupStatus) Progress {
+func (g *Goal) checkManaged(s api.Status, x api.GroupStatus) Progress {
 	word := "in maintenance"
 	is := x.Maintenance
 	if g.order.Verb == api.OrderUnmanage || g.order.Verb == api.OrderManage {
@@ -429,19 +497,37 @@ func (g *Goal) checkManaged(x api.GroupStatus) Progress {
 	on := g.order.Verb == api.OrderMaintenance || g.order.Verb == api.OrderUnmanage
 	switch {
 	case is != on:
-		return pending("group %s: the order is not in force yet", x.Name)
+		return pending("the command for %s has not been applied yet", x.Name)
+	case on && x.Owner != "" && !isPresent(s, x.Owner):
+		return done("%s is %s%s; undo: %s", x.Name, word, offlineOwnerNote(x), Undo(g.order, g.accepted))
 	case on && x.Owner != "" && !x.Permanent:
-		return pending("group %s: its addresses do not yet outlive the daemon of %s", x.Name, x.Owner)
+		return pendingPermanent(x)
 	case on:
-		return done("group %s is %s; undo: %s", x.Name, word, Undo(g.order, g.accepted))
-	case x.State == api.GroupUnknown:
-		return pending("group %s is being probed", x.Name)
+		return done("%s is %s; undo: %s", x.Name, word, Undo(g.order, g.accepted))
+	case x.State == api.GroupUnknown && isPresent(s, x.Owner):
+		return pending("probing %s", x.Name)
 	}
 	where := ""
 	if x.State == api.GroupRunning {
 		where = phrase.On(x.Owner)
 	}
-	return done("group %s is no longer %s; it is %s%s", x.Name, word, x.State, where)
+	return done("%s is no longer %s; it is %s%s", x.Name, word, x.State, where)
+}
+
+// Undo returns the command that takes back an order with that result, or "" if there is none.
+func Undo(o api.Order, r api.OrderResult) string {
+	o.Node = cmp.Or(r.Node, o.Node)
+	return o.Undo()
+}
+
+// CausesOutage reports whether a running group would now stop, or wait for an operator.
+func CausesOutage(x api.Transition) bool {
+	return x.From != "" && !x.Deferred && (x.What == api.TransitionStop || x.What == api.TransitionWait)
+}
+
+func isPresent(s api.Status, node string) bool {
+	n, _ := findNode(s, node)
+	return Present(n)
 }
 
 func findNode(s api.Status, name string) (api.NodeStatus, bool) {

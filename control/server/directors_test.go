@@ -75,7 +75,7 @@ func TestOrdersAboutServers(t *testing.T) {
 		}
 		// The order is complete once it is stored, so Wait returns at once.
 		if w, err := client.Wait(t.Context(), o, r); err != nil || w.Code != 0 || w.Text != r.Text {
-			t.Errorf("%s --wait: %+v, %v", verb, w, err)
+			t.Errorf("waiting for %s: %+v, %v", verb, w, err)
 		}
 	}
 	if got := health.Undo(api.Order{Verb: api.OrderDrain, Server: "10.0.0.21", Director: "www"},

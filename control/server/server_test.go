@@ -478,7 +478,7 @@ func TestWait(t *testing.T) {
 			break
 		}
 	}
-	if err != nil || r.Code != 124 || r.Text != "group web is stopping on n1" || r.Index != 40 {
+	if err != nil || r.Code != 124 || r.Text != "web is stopping on n1" || r.Index != 40 {
 		t.Errorf("after a timeout: %+v, %v", r, err)
 	}
 
@@ -494,7 +494,7 @@ func TestWait(t *testing.T) {
 		d.Set(s)
 	}()
 	r, err = client.Wait(long, order, accepted)
-	if err != nil || r.Code != 0 || r.Text != "group web is stopped" || r.Index != 40 {
+	if err != nil || r.Code != 0 || r.Text != "web is stopped" || r.Index != 40 {
 		t.Errorf("%+v, %v", r, err)
 	}
 }

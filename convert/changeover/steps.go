@@ -182,7 +182,7 @@ func StopHaven(c *config.Cluster) []Step {
 		{
 			Description: "Enter maintenance mode; the groups keep running. Skip this only if haven status finds no daemon, or no cluster yet.",
 			Nodes:       FirstNode(c),
-			Commands:    []string{"haven node maintenance --all --wait"},
+			Commands:    []string{"haven node maintenance --all"},
 			Impact:      "There is no failover until the last step is done.",
 		},
 		{

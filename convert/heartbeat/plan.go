@@ -77,7 +77,7 @@ func adoptionSteps(c *config.Cluster, autoFailback bool) []changeover.Step {
 		withoutFailback.Groups[i].AutoFailback = false
 		for _, node := range g.Nodes[1:] {
 			enableFailback.Commands = append(enableFailback.Commands,
-				fmt.Sprintf(`[ "$(haven resource locate %s | sed 's/.* //')" != %s ] || haven resource move %[1]s %[2]s --wait`,
+				fmt.Sprintf(`[ "$(haven resource locate %s | sed 's/.* //')" != %s ] || haven resource move %[1]s %[2]s`,
 					process.Quote(g.Name), process.Quote(node)))
 		}
 	}
@@ -112,7 +112,7 @@ func rollbackSteps(c *config.Cluster, endUnits []changeover.Step) []changeover.S
 			release = changeover.ReleaseStepsWithAliases
 		}
 		failback.Commands = append(failback.Commands,
-			fmt.Sprintf("haven resource move %s %s --wait", process.Quote(g.Name), process.Quote(g.Nodes[0])))
+			fmt.Sprintf("haven resource move %s %s", process.Quote(g.Name), process.Quote(g.Nodes[0])))
 		for _, r := range g.Resources {
 			if r.Agent == "ldirectord" {
 				directors = append(directors,

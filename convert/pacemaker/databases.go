@@ -210,7 +210,7 @@ func (c *converter) databaseSteps() (s databaseSteps) {
 
 		step(&s.failback, first, fmt.Sprintf(
 			"Move the primary back to where Pacemaker's scores expect it. Skip this if Haven has not started %s.", group), "",
-			process.Quote("haven", "resource", "move", p.havenGroup.Name, home, "--wait"))
+			process.Quote("haven", "resource", "move", p.havenGroup.Name, home))
 		step(&s.undo, p.havenGroup.Nodes, "Stop the server, which Pacemaker starts in its own way.",
 			p.id+" is down until the last step.",
 			process.Quote("systemctl", "stop", r.DatabaseUnit()))

@@ -132,7 +132,7 @@ func (d *demo) reboot() error {
 func (d *demo) move() error {
 	d.printTitle("The operator moves web1 back:  haven resource move web1 n1")
 	began := time.Now()
-	out, code, err := d.operator.Haven("n2", "resource", "move", "web1", "n1", "--wait")
+	out, code, err := d.operator.Haven("n2", "resource", "move", "web1", "n1")
 	elapsed := time.Since(began)
 	if err != nil {
 		return err

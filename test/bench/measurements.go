@@ -180,13 +180,13 @@ func measureMoves(t *table, p testcluster.Programs, runs int, name string, prepa
 		return err
 	}
 	t.outages(name, seen, limits{median: 15 * time.Millisecond})
-	t.row("  the command, haven resource move … --wait", commands, limits{highest: 100 * time.Millisecond})
+	t.row("  the command, haven resource move", commands, limits{highest: 100 * time.Millisecond})
 	return nil
 }
 
 // move orders the group to another node, and waits until it runs there.
 func move(c *testcluster.Cluster, from, to string) error {
-	out, code, err := c.Haven(from, "resource", "move", group, to, "--wait")
+	out, code, err := c.Haven(from, "resource", "move", group, to)
 	if err == nil && code != 0 {
 		err = fmt.Errorf("haven resource move ended with code %d: %s", code, out)
 	}

@@ -160,7 +160,7 @@ func (h *haven) recommendedFixes(ctx context.Context) (commands []remedy.Command
 }
 
 func (h *haven) move(ctx context.Context, from, to string) error {
-	return h.run(ctx, from, "haven resource move db "+to+" --wait && haven resource clear db")
+	return h.run(ctx, from, "haven resource move db "+to+" && haven resource clear db")
 }
 
 func (h *haven) statusScript() string { return "haven status --why; haven database" }

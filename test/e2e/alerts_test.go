@@ -66,7 +66,7 @@ func TestEachEventIsReportedOnce(t *testing.T) {
 		c.runsOn("n1", shape.all()...)
 		c.once("group/starts/info group=web node=n1 by ")
 
-		c.ok("n1", "resource", "move", "web", "n2", "--wait")
+		c.ok("n1", "resource", "move", "web", "n2")
 		c.once("order/order/info group=web", "group/moved/warn group=web node=n2 by ")
 
 		c.Lab.Node("n2").PowerCut()
@@ -172,7 +172,7 @@ func TestMetrics(t *testing.T) {
 	c := begin(t, twoNodes, options{more: `metrics = ":9694"`})
 	c.formed()
 	c.runsOn("n1", twoNodes.nodes...)
-	c.ok("n1", "resource", "move", "web", "n2", "--wait")
+	c.ok("n1", "resource", "move", "web", "n2")
 	c.runsOn("n2", twoNodes.nodes...)
 	for _, want := range []string{`haven_group_moves_total{group="web"} 1`, `haven_group_owner{group="web",node="n2"} 1`, `haven_group_here{group="web"} 1`,
 		`haven_cluster_quorum 1`, `haven_node_in_contact{node="n1"} 1`, `haven_link_up{link="0",peer="n1"} 1`,

@@ -102,7 +102,7 @@ func TestAllDisksFull(t *testing.T) {
 		if o := probe.Outage(full); o > blink {
 			t.Errorf("the client waited %v", o)
 		}
-		c.ok("n1", "resource", "move", "web", "n2", "--wait")
+		c.ok("n1", "resource", "move", "web", "n2")
 		c.runsOn("n2", shape.all()...)
 	})
 }
@@ -142,7 +142,7 @@ func TestReadOnlyDisk(t *testing.T) {
 		if c.pid("n1", "web") != pid {
 			t.Error("the service was restarted")
 		}
-		c.ok("n1", "resource", "move", "web", "n2", "--wait")
+		c.ok("n1", "resource", "move", "web", "n2")
 		c.runsOn("n2", shape.all()...)
 		c.onDisk("n1", "mount -o remount,rw store %s")
 		c.formed()

@@ -37,7 +37,7 @@ func TestPowerCutOfTheCoordinator(t *testing.T) {
 		owner := "n2"
 		if c.coordinator(shape.all()...) == "n2" {
 			owner = "n1"
-			c.ok("n1", "resource", "move", "web", "n1", "--wait")
+			c.ok("n1", "resource", "move", "web", "n1")
 			c.runsOn("n1", shape.all()...)
 		}
 		coordinator := c.coordinator(shape.all()...)
@@ -118,8 +118,8 @@ func TestAllNodesRebootedAtOnce(t *testing.T) {
 		c.formed()
 		c.runsOn("n1", shape.all()...)
 		c.soon("db runs", func() error { return c.Runs("n1", "db", "n1") })
-		c.ok("n1", "resource", "stop", "db", "--wait")
-		c.ok("n2", "resource", "ban", "web", "n1", "--wait")
+		c.ok("n1", "resource", "stop", "db")
+		c.ok("n2", "resource", "ban", "web", "n1")
 		c.runsOn("n2", shape.all()...)
 		watch := c.watch()
 

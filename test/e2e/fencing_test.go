@@ -200,7 +200,7 @@ func TestFailedStopIsFenced(t *testing.T) {
 		c.runsOn("n1", shape.all()...)
 		watch := c.watch()
 		fix := c.fault("n1", "web", "stop")
-		c.ok("n2", "resource", "move", "web", "n2")
+		c.ok("n2", "resource", "move", "web", "n2", "--no-wait")
 		c.soon("n1 is fenced", func() error {
 			if len(c.fenceTimes("n1")) == 0 {
 				return fmt.Errorf("not yet")
@@ -225,7 +225,7 @@ func TestNodeFence(t *testing.T) {
 	c.formed()
 	c.runsOn("n3", "n1", "n2", "n3")
 	watch := c.watch()
-	c.ok("n1", "node", "fence", "n3", "--force", "--wait")
+	c.ok("n1", "node", "fence", "n3", "--force")
 	c.runsOn("n2", "n1", "n2")
 	c.formed()
 	c.fencedOnce("n3", "n2")

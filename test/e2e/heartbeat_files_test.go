@@ -155,7 +155,7 @@ func TestHeartbeatFilesOfTheDirectors(t *testing.T) {
 	}
 	within(heartbeatTimeout, "lvsdr")
 	for _, now := range []string{"on", "off"} {
-		if out, code, err := c.Haven("lvsdr", "resource", "maintenance", report.Groups[0].Name, now, "--wait"); err != nil || code != 0 {
+		if out, code, err := c.Haven("lvsdr", "resource", "maintenance", report.Groups[0].Name, now); err != nil || code != 0 {
 			t.Fatalf("maintenance %s: code %d, %v\n%s", now, code, err, out)
 		}
 	}

@@ -16,8 +16,8 @@ func TestHistoryOutlivesDaemons(t *testing.T) {
 	c.formed()
 	c.runsOn("n1", andWitness.all()...)
 	c.must(c.Stop("n2", soon))
-	c.ok("n1", "resource", "stop", "web", "--wait")
-	c.ok("n1", "resource", "start", "web", "--wait")
+	c.ok("n1", "resource", "stop", "web")
+	c.ok("n1", "resource", "start", "web")
 	c.must(c.Stop("n1", soon))
 	c.must(c.Stop("w1", soon))
 	if out, err := c.Lab.Node("n2").Run(soon, "/bin/sh", "-c", "rm -r "+testcluster.StateDir(c.Lab.Node("n2"))+"/*"); err != nil {

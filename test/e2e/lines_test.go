@@ -53,7 +53,7 @@ func TestLinesOfHaresources(t *testing.T) {
 		t.Fatal(err)
 	}
 	runs("n1")
-	if out, code, err := c.Haven("n1", "node", "standby", "--wait"); err != nil || code != 0 {
+	if out, code, err := c.Haven("n1", "node", "standby"); err != nil || code != 0 {
 		t.Fatalf("standby: code %d, %v\n%s", code, err, out)
 	}
 	runs("n2")

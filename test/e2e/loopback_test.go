@@ -129,7 +129,7 @@ func TestLoopbackFailover(t *testing.T) {
 
 func TestLoopbackMoveSurvivesTotalOutage(t *testing.T) {
 	c := startLoopback(t)
-	out, code, err := c.Haven("n1", "resource", "move", "web", "n2", "--wait")
+	out, code, err := c.Haven("n1", "resource", "move", "web", "n2")
 	if err != nil || code != 0 {
 		t.Fatalf("the move ended with %d, %v: %s", code, err, out)
 	}

@@ -18,7 +18,7 @@ func TestMaintenanceOutlivesTheDaemon(t *testing.T) {
 		c.formed()
 		c.runsOn("n1", shape.all()...)
 		pid := c.pid("n1", "web")
-		c.ok("n2", "resource", "maintenance", "web")
+		c.ok("n2", "resource", "maintenance", "web", "--no-wait")
 		watch, probe := c.watch(), c.probe()
 		c.answers(probe, "n1", time.Time{})
 		c.Daemon("n1").Kill() // at once: an acknowledged order must already apply

@@ -18,12 +18,12 @@ func TestMoveBanStandbyOnline(t *testing.T) {
 		c.answers(probe, "n1", time.Time{})
 
 		begin := time.Now()
-		c.ok("n1", "resource", "move", "web", "n2", "--wait")
+		c.ok("n1", "resource", "move", "web", "n2")
 		c.must(c.only("n2", vip, "web"))
 		c.answers(probe, "n2", begin)
-		c.ok("n2", "resource", "clear", "web", "--wait")
+		c.ok("n2", "resource", "clear", "web")
 
-		c.ok("n2", "resource", "ban", "web", "n2", "--wait")
+		c.ok("n2", "resource", "ban", "web", "n2")
 		c.soon("web leaves n2", func() error {
 			if c.Lab.Node("n2").HasAddress(vip) || c.serves("n2", "web") {
 				return fmt.Errorf("it is still there")
@@ -33,21 +33,21 @@ func TestMoveBanStandbyOnline(t *testing.T) {
 		c.runsOn("n1", shape.all()...)
 		// The ban holds even if n2 is the only node left.
 		if shape.name != threeNodes.name {
-			c.ok("n1", "node", "standby", "n1", "--wait", "--force")
+			c.ok("n1", "node", "standby", "n1", "--force")
 			c.soon("web stops", func() error { return c.only("", vip, "web") })
-			c.ok("n1", "node", "online", "n1", "--wait")
+			c.ok("n1", "node", "online", "n1")
 			c.runsOn("n1", shape.all()...)
 		}
-		c.ok("n1", "resource", "clear", "web", "--wait")
+		c.ok("n1", "resource", "clear", "web")
 
-		c.ok("n2", "node", "standby", "n1", "--wait")
+		c.ok("n2", "node", "standby", "n1")
 		c.runsOn("n2", shape.all()...)
-		c.ok("n2", "node", "online", "n1", "--wait")
+		c.ok("n2", "node", "online", "n1")
 		c.stays("it is not interrupted", func() error { return c.webIsOn("n2", shape.all()...) })
 
-		c.ok("n1", "resource", "stop", "web", "--wait")
+		c.ok("n1", "resource", "stop", "web")
 		c.must(c.only("", vip, "web"))
-		c.ok("n1", "resource", "start", "web", "--wait")
+		c.ok("n1", "resource", "start", "web")
 		c.soon("web runs again", func() error {
 			for _, owner := range shape.nodes {
 				if err := c.webIsOn(owner); err == nil {

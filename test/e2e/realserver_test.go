@@ -109,7 +109,7 @@ func TestRealserver(t *testing.T) {
 		c.holder(watch, "n1", time.Now())
 		c.stays("n1 stays the director", func() error { return c.isDirector("n1") })
 
-		c.ok("n1", "resource", "move", "lvs", "n2", "--wait")
+		c.ok("n1", "resource", "move", "lvs", "n2")
 		c.directs("n2")
 		moved := time.Now()
 		c.holder(watch, "n2", moved)
@@ -125,7 +125,7 @@ func TestRealserver(t *testing.T) {
 		}
 
 		ordered := time.Now()
-		c.ok("n1", "node", "standby", "n2", "--wait")
+		c.ok("n1", "node", "standby", "n2")
 		c.directs("n1") // a node in standby remains a real server
 		c.atMostBoth(watch, 0)
 		answered := false // by n2; earlier replies of n1 are read first

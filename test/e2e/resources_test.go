@@ -37,7 +37,7 @@ func TestServiceKilled(t *testing.T) {
 			}
 			return fmt.Errorf("not in the status")
 		})
-		c.ok("n2", "resource", "cleanup", "web", "--wait")
+		c.ok("n2", "resource", "cleanup", "web")
 	})
 }
 
@@ -105,8 +105,8 @@ func TestStartsThereButNotHere(t *testing.T) {
 			return c.only("n2", vip, "web")
 		})
 		fix()
-		c.ok("n1", "resource", "cleanup", "web", "--wait")
-		c.ok("n1", "resource", "move", "web", "n1", "--wait")
+		c.ok("n1", "resource", "cleanup", "web")
+		c.ok("n1", "resource", "move", "web", "n1")
 		c.runsOn("n1", shape.all()...)
 	})
 }
@@ -140,7 +140,7 @@ func TestFailsEverywhere(t *testing.T) {
 		for _, fix := range fixes {
 			fix()
 		}
-		c.ok("n1", "resource", "cleanup", "web", "--wait")
+		c.ok("n1", "resource", "cleanup", "web")
 		c.soon("it runs", func() error {
 			var failures []error
 			for _, n := range shape.nodes {
@@ -163,7 +163,7 @@ func TestStopHangs(t *testing.T) {
 		c.formed()
 		c.runsOn("n1", shape.all()...)
 		fix := c.fault("n1", "web", "stop")
-		if out, code, err := c.Haven("n1", "resource", "move", "web", "n2", "--wait"); err != nil || code == 0 {
+		if out, code, err := c.Haven("n1", "resource", "move", "web", "n2"); err != nil || code == 0 {
 			t.Errorf("the move succeeded: %v\n%s", err, out)
 		}
 		c.soon("the group is blocked", func() error {
@@ -181,7 +181,7 @@ func TestStopHangs(t *testing.T) {
 			return nil
 		})
 		fix()
-		c.ok("n1", "resource", "cleanup", "web", "--wait")
+		c.ok("n1", "resource", "cleanup", "web")
 		c.runsOn("n2", shape.all()...)
 	})
 }

@@ -26,7 +26,7 @@ func TestAllDaemonsRestartedInMaintenance(t *testing.T) {
 		watch, probe := c.watch(), c.probe()
 		c.answers(probe, "n1", time.Time{})
 		begin := time.Now()
-		c.ok("n1", "node", "maintenance", "--all", "--wait")
+		c.ok("n1", "node", "maintenance", "--all")
 		for _, n := range shape.all() {
 			c.must(c.Stop(n, soon))
 		}
@@ -43,7 +43,7 @@ func TestAllDaemonsRestartedInMaintenance(t *testing.T) {
 		c.must(c.Start())
 		c.formed()
 		c.must(same())
-		c.ok("n2", "node", "ready", "--all", "--wait")
+		c.ok("n2", "node", "ready", "--all")
 		c.runsOn("n1", shape.all()...)
 		c.stays("everything is as it was", same)
 		if o := probe.Outage(begin); o > blink {

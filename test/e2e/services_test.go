@@ -156,7 +156,7 @@ func TestLoadBalancerIsAnsweredByTheOwner(t *testing.T) {
 				t.Errorf("the restart counts as a failure: %v", g.Failures)
 			}
 		}
-		c.ok("n2", "resource", "move", "web", "n2", "--wait")
+		c.ok("n2", "resource", "move", "web", "n2")
 		sentTo("n2", "n1")
 	})
 }

@@ -61,7 +61,7 @@ func TestVoterAddedAndRemoved(t *testing.T) {
 	c.ok("n3", "resource", "ban", "web", "n2")
 	c.must(c.Start("n2"))
 	c.formed()
-	c.ok("n3", "resource", "clear", "web", "--wait")
+	c.ok("n3", "resource", "clear", "web")
 
 	apply("n3", with("n2", "n3"))
 	c.runsOn("n2", "n2", "n3")

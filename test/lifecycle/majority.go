@@ -40,7 +40,7 @@ func (t *stepRun) loseMajority() error {
 		err := t.target.query(t.ctx, "status", &r)
 		notLost := func(name string) bool { return !slices.Contains(r.Lost, name) }
 		if err == nil && !slices.ContainsFunc(names, notLost) {
-			return t.target.exec(t.ctx, "haven node confirm-fenced --force "+strings.Join(names, " "))
+			return t.target.exec(t.ctx, "haven node confirm-fenced --force --no-wait "+strings.Join(names, " "))
 		}
 		t.pause(pollInterval)
 	}

@@ -175,7 +175,7 @@ func (t *stepRun) withTargetOffline(then func(other *machine) error) error {
 // forget runs `haven node forget` for a lost node. It comes back with its old disk, or with an empty one.
 func (t *stepRun) forget() error {
 	return t.withTargetOffline(func(other *machine) error {
-		if err := other.exec(t.ctx, "haven node forget --force "+t.target.Name()); err != nil {
+		if err := other.exec(t.ctx, "haven node forget --force --no-wait "+t.target.Name()); err != nil {
 			return err
 		}
 		if t.random.IntN(2) == 0 {
@@ -206,7 +206,7 @@ func (t *stepRun) remove() error {
 	}
 	defer t.keyMu.Unlock()
 	return t.withTargetOffline(func(other *machine) error {
-		if err := other.exec(t.ctx, "haven node confirm-fenced --force "+t.target.Name()); err != nil {
+		if err := other.exec(t.ctx, "haven node confirm-fenced --force --no-wait "+t.target.Name()); err != nil {
 			return err
 		}
 		return t.applyOn(other, func(f *file) {
@@ -219,9 +219,9 @@ func (t *stepRun) remove() error {
 // maintenance restarts the daemon during the maintenance of its node, of a group or of the cluster.
 func (t *stepRun) maintenance() error {
 	commands := pick(t.random, [][]string{
-		{"haven node maintenance", "systemctl restart havend", "haven node ready"},
-		{"haven node maintenance --all", "systemctl restart havend", "haven node ready --all"},
-		{"haven resource maintenance g1 on", "sleep 0.5", "haven resource maintenance g1 off"},
+		{"haven node maintenance", "systemctl restart havend", "haven node ready --no-wait"},
+		{"haven node maintenance --all", "systemctl restart havend", "haven node ready --all --no-wait"},
+		{"haven resource maintenance g1 on", "sleep 0.5", "haven resource maintenance g1 off --no-wait"},
 	})
 	t.logf("%s", strings.Join(commands, "; "))
 	return t.target.exec(t.ctx, strings.Join(commands, " && "))

@@ -54,7 +54,7 @@ func (t *stepRun) joinAsReplacement() error {
 			break
 		}
 		if !t.target.isOn() || t.target.exec(t.ctx, "test ! -e "+configFile) == nil { // as the refusal advises
-			_ = m.exec(t.ctx, "haven node confirm-fenced --force "+t.target.Name())
+			_ = m.exec(t.ctx, "haven node confirm-fenced --force --no-wait "+t.target.Name())
 		}
 	}
 

@@ -97,19 +97,19 @@ func groupsOf(r *control.Report) (groups []group) {
 // The status is OK with them, although they prevent some failovers.
 func undoOrders(s *api.Status) (commands []string) {
 	if s.Maintenance {
-		commands = append(commands, "haven node ready --all")
+		commands = append(commands, "haven node ready --all --no-wait")
 	}
 	for _, n := range s.Nodes {
 		if n.Maintenance {
-			commands = append(commands, "haven node ready "+n.Name)
+			commands = append(commands, "haven node ready --no-wait "+n.Name)
 		}
 		if n.Standby {
-			commands = append(commands, "haven node online "+n.Name)
+			commands = append(commands, "haven node online --no-wait "+n.Name)
 		}
 	}
 	for _, g := range s.Groups {
 		if g.Maintenance {
-			commands = append(commands, "haven resource maintenance "+g.Name+" off")
+			commands = append(commands, "haven resource maintenance "+g.Name+" off --no-wait")
 		}
 	}
 	return commands

@@ -24,8 +24,8 @@ var haven = manager{
 	name:  "Haven",
 	setUp: havenWithFenceDevice,
 	ready: "haven status -s",
-	move:  "haven resource move nfs %s",
-	clear: "haven resource clear nfs",
+	move:  "haven resource move nfs %s --no-wait",
+	clear: "haven resource clear nfs --no-wait",
 }
 
 // pacemaker is ready when DRBD's handler has removed its constraint, and the agent gives both copies the full score.

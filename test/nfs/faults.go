@@ -50,7 +50,7 @@ func (c *campaign) moveAndBack(ctx context.Context) error { return c.moveTo(ctx,
 
 func (c *campaign) moveTo(ctx context.Context, nodes ...string) error {
 	for _, node := range nodes {
-		if err := c.run(ctx, node, "haven resource move nfs "+node+" --wait && "+hasAddress); err != nil {
+		if err := c.run(ctx, node, "haven resource move nfs "+node+" && "+hasAddress); err != nil {
 			return err
 		}
 	}

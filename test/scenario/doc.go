@@ -63,7 +63,7 @@
 //	run HOSTS: COMMAND        a shell command, or a BLOCK of them (sh -e), which has to
 //	                          succeed; `run n1 fails:` has to fail, `run n1 exits 5:` with 5;
 //	                          the default timeout is 2m: `run n1 within 5m:`
-//	order WORDS…              haven resource or haven node, with --wait, on a node that is up:
+//	order WORDS…              haven resource or haven node, on a node that is up:
 //	                          order move web n2, order standby n1
 //	follow HOST PATH [back] [pausing TIME]   the plan that haven convert has printed into that file,
 //	                          or its way back, word for word; HOST is "this machine". It pauses after

@@ -412,7 +412,7 @@ func (pb *playback) order(ctx context.Context, s orderStep) error {
 	if noun := nounOf(words[0]); noun != words[0] {
 		words = append([]string{noun}, words...)
 	}
-	script := "haven " + strings.Join(words, " ") + " --wait"
+	script := "haven " + strings.Join(words, " ")
 
 	var failures []error
 	for _, name := range pb.scenario.Topology.Members() {

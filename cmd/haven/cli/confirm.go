@@ -14,9 +14,11 @@ import (
 // ConfirmFlags is the --force option of commands that ask before an irreversible action.
 type ConfirmFlags struct{ force bool }
 
-// AddTo adds --force to cmd, and returns cmd.
+// AddTo adds --force and its alias --yes to cmd, and returns cmd.
 func (f *ConfirmFlags) AddTo(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().BoolVarP(&f.force, "force", "F", false, "do not ask for confirmation")
+	cmd.Flags().BoolVarP(&f.force, "yes", "y", false, "the same as --force")
+	cmd.Flags().Lookup("yes").Hidden = true
 	return cmd
 }
 
@@ -33,11 +35,11 @@ func (env *Env) confirmUnless(ctx context.Context, given bool, option, word, tex
 		return nil
 	case !env.Interactive:
 		return Errorf(api.CodeUnsafe,
-			"%s\nnothing has been done: standard input is not a terminal; use %s to skip the confirmation", text, option)
+			"%s\nnothing was changed: standard input is not a terminal; use %s to skip the confirmation", text, option)
 	}
 	line, err := env.Ask(ctx, fmt.Sprintf("%s\nType %s to continue: ", text, word))
 	if err == nil && line != word {
-		return Errorf(api.CodeError, "%q is not %q: nothing has been done", line, word)
+		return Errorf(api.CodeError, "expected %q, got %q; nothing was changed", word, line)
 	}
 	return err
 }
@@ -55,6 +57,6 @@ func (env *Env) Ask(ctx context.Context, prompt string) (string, error) {
 		return line, nil
 	case <-ctx.Done():
 		fmt.Fprintln(env.Err)
-		return "", Errorf(api.CodeError, "interrupted: nothing has been done")
+		return "", Errorf(api.CodeError, "interrupted; nothing was changed")
 	}
 }

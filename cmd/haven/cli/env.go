@@ -51,7 +51,7 @@ type Host struct {
 	Diagnose func(ctx context.Context, files bool) (control.Diagnosis, error)
 	// Site returns what this machine knows about the nodes of a converted cluster. It may be nil.
 	Site func(*config.Cluster) changeover.Site
-	// PollInterval is how often haven ipvs --wait polls the IPVS table. Zero means once a second.
+	// PollInterval is how often haven ipvs drain polls the IPVS table. Zero means once a second.
 	PollInterval time.Duration
 }
 

@@ -3,8 +3,11 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -12,20 +15,81 @@ import (
 
 	"haven/cluster/api"
 	"haven/control"
-	"haven/control/health"
+	"haven/internal/phrase"
 )
 
-// WaitFlags holds the options --wait and --timeout.
+// WaitFlags holds the options --no-wait, --timeout and --dry-run.
 type WaitFlags struct {
 	Wait    bool
-	Timeout time.Duration
+	Timeout time.Duration // 0: as long as there is progress; see control.IdleTimeout
+	DryRun  bool
 }
 
-// AddTo adds --wait and --timeout to cmd, and returns cmd.
+// AddTo adds --no-wait, --timeout and --dry-run to cmd, and returns cmd.
 func (w *WaitFlags) AddTo(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().BoolVar(&w.Wait, "wait", false, "wait until the order has taken effect or failed")
-	cmd.Flags().DurationVar(&w.Timeout, "timeout", time.Minute, "how long to wait; then exit code 124")
+	w.AddDryRunTo(cmd)
+	return w.AddWaitTo(cmd)
+}
+
+// AddDryRunTo adds only --dry-run to cmd.
+func (w *WaitFlags) AddDryRunTo(cmd *cobra.Command) {
+	cmd.Flags().BoolVarP(&w.DryRun, "dry-run", "n", false, "show which groups would start, stop or move, and change nothing")
+}
+
+// AddWaitTo is AddTo without --dry-run, for a command that cannot stop a group.
+func (w *WaitFlags) AddWaitTo(cmd *cobra.Command) *cobra.Command {
+	// The cluster waits for a hook, so a hook that waited for the cluster would hang until its timeout.
+	w.Wait = os.Getenv("HAVEN_HOOK") == ""
+
+	flags := cmd.Flags()
+	flags.BoolFunc("no-wait", "return as soon as the cluster has stored the command", func(value string) error {
+		noWait, err := strconv.ParseBool(value)
+		w.Wait = !noWait
+		return err
+	})
+	flags.DurationVar(&w.Timeout, "timeout", 0,
+		"stop waiting after this time, with exit code 124 (default: after 1m without progress)")
+	flags.BoolFuncP("wait", "w", "the default; for the habits of crmsh and pcs", w.setWait)
+	flags.Lookup("wait").Hidden = true
 	return cmd
+}
+
+// setWait handles --wait, and the --wait=SECONDS of pcs.
+func (w *WaitFlags) setWait(value string) error {
+	if seconds, err := strconv.Atoi(value); err == nil {
+		value = strconv.Itoa(seconds) + "s"
+	}
+	w.Wait = value != "false"
+	if value == "true" || value == "false" {
+		return nil
+	}
+	timeout, err := time.ParseDuration(value)
+	if err != nil {
+		return errors.New("expected a number of seconds")
+	}
+	w.Timeout = timeout
+	return nil
+}
+
+// Limit returns a context that ends after --timeout, if that was given. It fails for a negative timeout.
+func (w *WaitFlags) Limit(ctx context.Context) (context.Context, context.CancelFunc, error) {
+	if w.Timeout < 0 {
+		return nil, nil, Usagef("--timeout %v: expected a duration above 0, such as 30s", w.Timeout)
+	}
+	if w.Timeout == 0 {
+		return ctx, func() {}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, w.Timeout)
+	return ctx, cancel, nil
+}
+
+// TimeoutText returns the message for a wait that has timed out. pending is what it was waiting for.
+func (w *WaitFlags) TimeoutText(pending string) string {
+	limit := "gave up waiting"
+	if w.Timeout > 0 {
+		limit = "timed out after " + phrase.Duration(w.Timeout)
+	}
+	return fmt.Sprintf("%s: %s\nthe command remains in effect", limit, pending)
 }
 
 // ForceFlags holds --force, which overrides the pinning of a group to its node, and --yes, which accepts that a
@@ -34,12 +98,12 @@ type ForceFlags struct{ Force, yes bool }
 
 // AddTo adds the flags that apply to verb to cmd, and returns cmd.
 func (f *ForceFlags) AddTo(verb api.Verb, cmd *cobra.Command) *cobra.Command {
-	also := "even if the owner has the only complete copy of the data"
+	also := "proceed even if the owner has the only complete replica of the data"
 	if verb == api.OrderMove {
-		also += ", or a check that the group needs fails on the target"
+		also += ", or a required check fails on the target"
 	} else if verb.Forceable() {
 		also += "; includes --yes"
-		cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "even if no other node can run a group")
+		cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation if a group would stop")
 	}
 	if verb.Forceable() {
 		cmd.Flags().BoolVarP(&f.Force, "force", "F", false, also)
@@ -47,42 +111,100 @@ func (f *ForceFlags) AddTo(verb api.Verb, cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// SendOrders sends all orders, then waits for each if asked to, and prints the results. The first
-// failure sets the exit code. It uses before, the earlier status, to warn of groups that will
-// stop.
+// SendOrders sends all orders, waits for their effect while it shows the steps, and prints the results. The
+// first failure sets the exit code. With --dry-run it prints only the prediction. before is the earlier status.
 func (env *Env) SendOrders(ctx context.Context, client *control.Client, w *WaitFlags, before api.Status,
 	orders ...api.Order) error {
-	if w.Timeout <= 0 {
-		return Usagef("--timeout %v: expected a duration above 0, such as 30s", w.Timeout)
+	if w.DryRun {
+		return env.printDryRun(ctx, client, orders)
 	}
-	ctx, cancel := context.WithTimeout(ctx, w.Timeout)
-	defer cancel()
-	results, err := env.SubmitOrders(ctx, client, w, orders)
+	var waiter *control.Waiter
+	if w.Wait {
+		var err error
+		waiter, err = client.NewWaiter(ctx)
+		if err != nil {
+			return err
+		}
+		defer waiter.Close()
+	}
+	ctx, cancel, err := w.Limit(ctx)
 	if err != nil {
 		return err
+	}
+	defer cancel()
+
+	var later []api.Transition
+	if before.Quorum {
+		later = predictLater(ctx, client, w, orders)
+	}
+	results, err := env.SubmitOrders(ctx, client, w, orders)
+	if err == nil && w.Wait {
+		results, err = env.awaitOrders(ctx, waiter, w, orders, results)
+	}
+	if err != nil || len(results) == 0 {
+		return err
+	}
+	results[len(results)-1].Changes = later
+	return env.printResults(before, orders, results)
+}
+
+// awaitOrders waits for the effect of the orders that the cluster has accepted, and shows the steps.
+func (env *Env) awaitOrders(ctx context.Context, waiter *control.Waiter, w *WaitFlags, orders []api.Order,
+	accepted []api.OrderResult) ([]api.OrderResult, error) {
+	results, err := waiter.Wait(ctx, orders, accepted, env.PrintStep)
+	for i, r := range results {
+		if r.Code == api.CodeTimeout && accepted[i].Code == api.CodeOK {
+			results[i].Text = w.TimeoutText(r.Text)
+		}
+	}
+	return results, err
+}
+
+// predictLater returns what the orders will do after the command has returned: everything with --no-wait, and
+// otherwise a delayed failback. It is only information, so it returns nothing after an error.
+func predictLater(ctx context.Context, client *control.Client, w *WaitFlags, orders []api.Order) []api.Transition {
+	allowsFailback := func(o api.Order) bool { return o.Verb == api.OrderClear || o.Verb == api.OrderOnline }
+	if w.Wait && !slices.ContainsFunc(orders, allowsFailback) {
+		return nil
+	}
+	changes, _ := Predict(ctx, client, orders...)
+	if w.Wait {
+		return slices.DeleteFunc(changes, func(x api.Transition) bool { return x.After == nil })
+	}
+	return changes
+}
+
+// PrintStep shows the progress of a wait on standard error, unless the output is JSON.
+func (env *Env) PrintStep(text string) {
+	if !env.JSON {
+		fmt.Fprintln(env.Err, text)
+	}
+}
+
+// printResults prints the other groups that have changed, the result of each order, and what is yet to happen.
+func (env *Env) printResults(before api.Status, orders []api.Order, results []api.OrderResult) error {
+	last := results[len(results)-1]
+	for _, g := range last.Groups {
+		isSubject := slices.ContainsFunc(orders, func(o api.Order) bool { return o.Group == g.Group })
+		if !isSubject && !env.JSON {
+			env.Printf("%s\n", g.Text)
+		}
 	}
 
 	code := api.CodeOK
 	for i, o := range orders {
 		r := results[i]
-		if w.Wait && r.Code == api.CodeOK && !r.Unchanged {
-			var err error
-			r, err = client.Wait(ctx, o, r)
-			if err != nil {
-				return err
-			}
-			if r.Code == api.CodeTimeout {
-				r.Text = fmt.Sprintf("not done after %v: %s; the order stands", w.Timeout, r.Text)
-			}
-		}
 		if r.Code == api.CodeOK {
-			r = withConsequences(r, before, orders, i, w.Wait)
+			r = withPinnedNote(r, before, o)
 		}
 		code = cmp.Or(code, r.Code)
 		env.PrintOrderResult(o, r)
 	}
 	if code != api.CodeOK {
 		return ExitCode(code)
+	}
+	if !env.JSON {
+		env.Printf("%s", describeChanges(last.Changes))
 	}
 	return nil
 }
@@ -95,8 +217,11 @@ func (env *Env) SubmitOrders(ctx context.Context, client *control.Client, w *Wai
 		r, err := client.Order(ctx, o)
 		if err != nil && AsError(err).Code == api.CodeTimeout && ctx.Err() != nil {
 			return nil, Errorf(api.CodeTimeout,
-				"%s was not answered within %v: it may still be carried out; see haven history",
+				"no answer to %q within %v; the command may still take effect: check haven history",
 				describeOrder(o, api.OrderResult{}), w.Timeout)
+		}
+		if err != nil && ctx.Err() != nil {
+			return nil, Errorf(api.CodeError, "interrupted; the command may still take effect: check haven history")
 		}
 		if err != nil {
 			return nil, err
@@ -118,7 +243,7 @@ func (env *Env) PrintOrderResult(o api.Order, r api.OrderResult) {
 	}
 	env.Printf("%s\n", resultText(o, r))
 	if r.Alone && r.Caveat == "" {
-		env.Printf("stored on this node only: its peer is away\n")
+		env.Printf("stored on this node only: its peer is offline\n")
 	}
 }
 
@@ -126,7 +251,7 @@ func (env *Env) PrintOrderResult(o api.Order, r api.OrderResult) {
 // taken effect yet.
 func resultText(o api.Order, r api.OrderResult) string {
 	if r.Bare {
-		return describeOrder(o, r) + ": ordered" + r.Caveat
+		return describeOrder(o, r) + ": accepted" + r.Caveat
 	}
 	return r.Text
 }
@@ -144,33 +269,14 @@ func describeOrder(o api.Order, r api.OrderResult) string {
 	return strings.Join(strings.Fields(verb+" "+what), " ")
 }
 
-// stoppedPinnedGroup returns the index of the pinned group that the order stops, or -1.
-func stoppedPinnedGroup(s api.Status, o api.Order) int {
-	return slices.IndexFunc(s.Groups, func(g api.GroupStatus) bool {
-		return o.Verb == api.OrderStop && g.Name == o.Group && g.Pinned != ""
-	})
-}
-
-// withConsequences appends the side effects of orders[which] to its result r. After a wait, r already
-// describes most of them.
-func withConsequences(r api.OrderResult, before api.Status, orders []api.Order, which int, waited bool) api.OrderResult {
-	o := orders[which]
-	add := func(text string) {
-		r.Text = resultText(o, r) + text
-		r.Bare = false
-	}
-	if stopping := health.WouldStop(before, orders, which); !waited && len(stopping) > 0 && o.Undo() != "" {
-		add("; no other node can run " + strings.Join(stopping, ", ") + ": it stops; undo: " + health.Undo(o, r))
-	}
-	if failing := health.WouldFailCheck(before, orders, which); len(failing) > 0 && o.Undo() != "" {
-		add("; a check fails on every other node for " + strings.Join(failing,
-			", ") + ": haven check; undo: " + health.Undo(o, r))
-	}
-	if too := health.DependencyNote(before, o, r); !waited && !r.Unchanged && too != "" {
-		add("; " + too)
-	}
-	if i := stoppedPinnedGroup(before, o); i >= 0 {
-		add("; start it again on " + before.Groups[i].Owner + ", whose data is the newest: " + before.Groups[i].Pinned)
+// withPinnedNote adds to the result of a stop where the group must be started again, if only its owner has the
+// newest data.
+func withPinnedNote(r api.OrderResult, before api.Status, o api.Order) api.OrderResult {
+	for _, g := range before.Groups {
+		if o.Verb == api.OrderStop && g.Name == o.Group && g.Pinned != "" {
+			r.Text = resultText(o, r) + "; start it again on " + g.Owner + ", which has the newest data: " + g.Pinned
+			r.Bare = false
+		}
 	}
 	return r
 }

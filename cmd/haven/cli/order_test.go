@@ -12,6 +12,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/cmd/haven/clitest"
+	"haven/cmd/haven/root"
 	"haven/control"
 )
 
@@ -68,7 +69,7 @@ func TestOrders(t *testing.T) {
 			got := x.Obey(func(_ *api.Status, o api.Order) api.OrderResult {
 				return api.OrderResult{Text: fmt.Sprintf("%s it is", o.Verb)}
 			})
-			text, code := x.Haven(t, strings.Fields(c.args)...)
+			text, code := x.Haven(t, strings.Fields(c.args+" --no-wait")...)
 			if want := strings.Repeat(fmt.Sprintf("%s it is\n", c.want[0].Verb), len(c.want)); code != 0 || text != want {
 				t.Errorf("exit code %d, text %q, want %q", code, text, want)
 			}
@@ -89,7 +90,7 @@ func TestOrders(t *testing.T) {
 // The exit code of an order is the cluster's answer.
 func TestExitCodes(t *testing.T) {
 	for _, code := range []int{1, 64, 105, 106, 113, 114, 124} {
-		for _, wait := range []string{"", " --wait"} {
+		for _, wait := range []string{"", " --wait", " --wait=30", " -w", " --no-wait"} {
 			x := clitest.NewFixture(t, clitest.Office())
 			x.Obey(func(*api.Status, api.Order) api.OrderResult {
 				return api.OrderResult{Code: api.Code(code), Text: "it is refused"}
@@ -140,54 +141,95 @@ func TestWait(t *testing.T) {
 
 	x := clitest.NewFixture(t, clitest.Office())
 	x.Obey(move, starting, running)
-	show(x, "resource move web n1 --wait")
+	show(x, "resource move web n1")
 
 	x = clitest.NewFixture(t, clitest.Office())
 	x.Obey(move, starting, broken)
-	show(x, "resource move web n1 --wait")
+	show(x, "resource move web n1")
 
 	x = clitest.NewFixture(t, clitest.Office())
 	x.Obey(move)
-	show(x, "resource move web n1 --wait --timeout 100ms")
+	show(x, "resource move web n1 --timeout 100ms")
 
 	x = clitest.NewFixture(t, clitest.Office())
 	x.Obey(move, starting, running)
-	show(x, "--json resource move web n1 --wait")
+	show(x, "--json resource move web n1")
 
 	x = clitest.NewFixture(t, clitest.Office())
 	x.Obey(func(*api.Status, api.Order) api.OrderResult {
 		return api.OrderResult{Text: "done" + clitest.StoredHere, Bare: true, Caveat: clitest.StoredHere, Index: 300, Alone: true}
 	})
-	show(x, "resource stop web")
+	show(x, "resource stop web --no-wait")
 
 	x = clitest.NewFixture(t, clitest.Office())
 	x.Obey(func(_ *api.Status, o api.Order) api.OrderResult {
 		return api.OrderResult{Text: "done", Bare: true, Index: 300, Node: o.Node + map[bool]string{true: "n2"}[o.Verb == api.OrderBan]}
 	})
 	for _, command := range []string{"resource ban web", "resource clear web n2", "node standby", "resource restart db", "node maintenance --all"} {
-		show(x, command)
+		show(x, command+" --no-wait")
 	}
-
-	// An order that takes a service down prints a warning.
-	s := clitest.Office()
-	s.Nodes[1].State = "offline"
-	clitest.Group(&s, "db").Why[1] = api.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"}
-	x = clitest.NewFixture(t, s)
-	x.Daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
-		return api.OrderResult{Text: "done", Bare: true, Index: 214, Node: map[api.Verb]string{api.OrderBan: "n1"}[o.Verb]}, nil
-	}
-	for _, command := range []string{
-		"node standby n1", "node standby n1 --yes", "resource ban db", "--json resource ban db --force", "resource ban db n2", "resource clear web",
-	} {
-		show(x, command)
-	}
-
-	// So does an order that leaves the group only nodes where a check fails.
-	clitest.Group(&s, "db").Why[1] = api.Reason{Node: "n2", Code: "needs", Text: "check mysqld fails on n2"}
-	x.Daemon.Set(s)
-	show(x, "node standby n1")
 
 	clitest.Golden(t, "wait", b.String())
+}
+
+// The coordinator's prediction is what --dry-run, --no-wait and the confirmation show.
+func TestPredictions(t *testing.T) {
+	x := clitest.NewFixture(t, clitest.Office())
+	x.AddFenceDevices()
+	given := x.Obey(func(*api.Status, api.Order) api.OrderResult {
+		return api.OrderResult{Text: "done", Bare: true, Index: 300}
+	})
+	x.Daemon.DryRunFunc = func(commands []api.Command) api.OrderResult {
+		switch commands[0].Verb {
+		case api.OrderMove:
+			return api.OrderResult{Code: api.CodeUnsatisfied, Text: "web cannot be moved: n1 is in standby"}
+		case api.OrderOnline:
+			return api.OrderResult{}
+		}
+		return api.OrderResult{Changes: []api.Transition{
+			{Group: "db", What: api.TransitionStop, From: "n1", Text: "db will stop on n1: n2 is in standby"},
+			{Group: "web", What: api.TransitionStop, From: "n2", Text: "web will stop on n2: it depends on db"},
+		}}
+	}
+	text := x.Show(t, "node standby n1 --dry-run", "--json resource stop db --dry-run", "node online n2 --dry-run",
+		"resource move web n1 --dry-run", "node fence n2 --dry-run", "node standby n1", "resource ban db", "node fence n2")
+	if len(*given) > 0 {
+		t.Errorf("orders were given: %+v", *given)
+	}
+	clitest.Golden(t, "dry-run", text+x.Show(t, "node standby n1 --yes --no-wait"))
+}
+
+// An interrupt ends the wait, and says that the command is not undone.
+func TestWaitInterrupted(t *testing.T) {
+	x := clitest.NewFixture(t, clitest.Office())
+	x.Obey(func(s *api.Status, _ api.Order) api.OrderResult {
+		clitest.SetGroupState(clitest.Group(s, "web"), "stopping", "")
+		return api.OrderResult{Index: 300}
+	})
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	steps := &clitest.WatchedBuffer{Want: "stopping web on n2", Seen: make(chan struct{})}
+	go func() {
+		<-steps.Seen
+		cancel()
+	}()
+	env := &cli.Env{Out: new(bytes.Buffer), Err: steps, Now: time.Now, Zone: time.UTC}
+	code := root.Run(ctx, env, []string{"--socket", x.Socket, "resource", "stop", "web"})
+	if code != 1 || !strings.Contains(steps.String(), "the command remains in effect") {
+		t.Errorf("exit code %d:\n%s", code, steps)
+	}
+}
+
+// The cluster waits for a hook, so a command in it must not wait for the cluster.
+func TestHooksDoNotWait(t *testing.T) {
+	t.Setenv("HAVEN_HOOK", "start")
+	x := clitest.NewFixture(t, clitest.Office())
+	x.Obey(func(*api.Status, api.Order) api.OrderResult {
+		return api.OrderResult{Text: "done", Bare: true, Index: 300}
+	})
+	if text, code := x.Haven(t, "node", "standby"); code != 0 || text != "standby n1: accepted\n" {
+		t.Errorf("%d %q", code, text)
+	}
 }
 
 // A planned move takes 15 ms; the command may add little to that. The bound is
@@ -201,7 +243,7 @@ func TestWaitIsPrompt(t *testing.T) {
 			return api.OrderResult{Index: 300, Node: "n1"}
 		}, func(s *api.Status) { clitest.SetGroupState(clitest.Group(s, "web"), "running", "n1") })
 		began := time.Now()
-		if text, code := x.Haven(t, "resource", "move", "web", "n1", "--wait"); code != 0 {
+		if text, code := x.Haven(t, "resource", "move", "web", "n1"); code != 0 {
 			t.Fatal(code, text)
 		}
 		fastest = min(fastest, time.Since(began))
@@ -212,7 +254,7 @@ func TestWaitIsPrompt(t *testing.T) {
 	}
 }
 
-// --wait succeeds only if the service stays up for a moment after its start.
+// A wait succeeds only if the service stays up for a moment after its start.
 func TestWaitUntilItHolds(t *testing.T) {
 	order := func(s *api.Status, _ api.Order) api.OrderResult {
 		clitest.SetGroupState(clitest.Group(s, "web"), "stopping", "n2")
@@ -225,7 +267,7 @@ func TestWaitUntilItHolds(t *testing.T) {
 	}
 	x := clitest.NewFixture(t, clitest.Office())
 	x.Obey(order, running)
-	if text, code := x.Haven(t, "resource", "move", "web", "n1", "--wait"); code != 0 || text != "group web runs on n1\n" {
+	if text, code := x.Haven(t, "resource", "move", "web", "n1"); code != 0 || !strings.HasSuffix(text, "web is running on n1; downtime 155ms\n") {
 		t.Errorf("%d %s", code, text)
 	}
 	x = clitest.NewFixture(t, clitest.Office())
@@ -239,8 +281,8 @@ func TestWaitUntilItHolds(t *testing.T) {
 				Text: "nginx failed 3 times on n1, limit 3: its process has ended"}, "haven resource cleanup web"),
 		}
 	})
-	if text, code := x.Haven(t, "resource", "move", "web", "n1", "--wait"); code != 113 ||
-		text != "haven: group web could not move to n1: nginx failed 3 times on n1, limit 3: its process has ended\n" {
+	if text, code := x.Haven(t, "resource", "move", "web", "n1"); code != 113 ||
+		!strings.Contains(text, "haven: failed to move web to n1: nginx failed 3 times on n1, limit 3: its process has ended\n") {
 		t.Errorf("%d %s", code, text)
 	}
 }
@@ -258,7 +300,7 @@ func TestErrorsOfTheDaemon(t *testing.T) {
 		return api.OrderResult{}, ctx.Err()
 	}
 	if text, code := x.Haven(t, "resource", "stop", "web", "--timeout", "50ms"); code != 124 ||
-		text != "haven: stop web was not answered within 50ms: it may still be carried out; see haven history\n" {
+		text != "haven: no answer to \"stop web\" within 50ms; the command may still take effect: check haven history\n" {
 		t.Errorf("%d %q", code, text)
 	}
 	none := &clitest.Fixture{}

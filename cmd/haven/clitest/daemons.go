@@ -98,21 +98,20 @@ func (x *Fixture) Obey(effect func(s *api.Status, o api.Order) api.OrderResult, 
 		s := Office()
 		s.Index = 300
 		r := effect(&s, o)
+		for len(x.Daemon.Read()) > 0 {
+			<-x.Daemon.Read()
+		}
 		x.Daemon.Set(s)
 		go func() {
 			for _, f := range later {
-				<-x.Daemon.Asked()
+				<-x.Daemon.Read()
 				s := Office()
 				s.Index = 301
 				f(&s)
-				x.Daemon.Set(s)
+				x.Daemon.SetAfter(155*time.Millisecond, s)
 			}
 		}()
 		return r, nil
-	}
-
-	for len(x.Daemon.Asked()) > 0 {
-		<-x.Daemon.Asked()
 	}
 	return &got
 }

@@ -131,20 +131,20 @@ func TestIPVSOrders(t *testing.T) {
 		states  []status.Director
 		command string
 	}{
-		{[]status.Director{one(idle)}, "ipvs drain 10.0.0.21:80"},
-		{[]status.Director{one(idle)}, "ipvs drain 10.0.0.21 --director www"},
-		{[]status.Director{clitest.Pool()}, "ipvs enable 10.0.0.99"},
-		{[]status.Director{one(idle), one(idle), one(left(12)), one(left(12)), one(left(1)), one(left(0))}, "ipvs drain 10.0.0.21:80 --wait"},
-		{[]status.Director{one(idle), one(left(12))}, "ipvs drain 10.0.0.21:80 --wait --timeout 100ms"},
-		{[]status.Director{one(idle), one(left(12)), one(idle)}, "ipvs drain 10.0.0.21:80 --wait"},
-		{[]status.Director{one(idle), one(left(12)), clitest.KeepServers(clitest.Pool(), 1)}, "ipvs drain 10.0.0.21:80 --wait"},
-		{[]status.Director{one(idle), one(idle), one(out)}, "ipvs disable 10.0.0.21:80 --wait"},
-		{[]status.Director{one(out), one(out), one(idle)}, "ipvs enable 10.0.0.21:80 --wait"},
-		{[]status.Director{one(out), one(down)}, "ipvs enable 10.0.0.21:80 --wait"},
-		{[]status.Director{waits}, "ipvs enable 10.0.0.21:80 --wait"},
-		{[]status.Director{standby}, "ipvs drain 10.0.0.21:80 --wait"},
-		{[]status.Director{standby}, "ipvs drain 10.0.0.29:80 --wait"},
-		{[]status.Director{one(idle), one(left(12)), one(left(0))}, "--json ipvs drain 10.0.0.21:80 --wait"},
+		{[]status.Director{one(idle)}, "ipvs drain 10.0.0.21:80 --no-wait"},
+		{[]status.Director{one(idle)}, "ipvs drain 10.0.0.21 --director www --no-wait"},
+		{[]status.Director{clitest.Pool()}, "ipvs enable 10.0.0.99 --no-wait"},
+		{[]status.Director{one(idle), one(idle), one(left(12)), one(left(12)), one(left(1)), one(left(0))}, "ipvs drain 10.0.0.21:80"},
+		{[]status.Director{one(idle), one(left(12))}, "ipvs drain 10.0.0.21:80 --timeout 100ms"},
+		{[]status.Director{one(idle), one(left(12)), one(idle)}, "ipvs drain 10.0.0.21:80"},
+		{[]status.Director{one(idle), one(left(12)), clitest.KeepServers(clitest.Pool(), 1)}, "ipvs drain 10.0.0.21:80"},
+		{[]status.Director{one(idle), one(idle), one(out)}, "ipvs disable 10.0.0.21:80"},
+		{[]status.Director{one(out), one(out), one(idle)}, "ipvs enable 10.0.0.21:80"},
+		{[]status.Director{one(out), one(down)}, "ipvs enable 10.0.0.21:80"},
+		{[]status.Director{waits}, "ipvs enable 10.0.0.21:80"},
+		{[]status.Director{standby}, "ipvs drain 10.0.0.21:80"},
+		{[]status.Director{standby}, "ipvs drain 10.0.0.29:80"},
+		{[]status.Director{one(idle), one(left(12)), one(left(0))}, "--json ipvs drain 10.0.0.21:80"},
 	} {
 		x := clitest.NewFixture(t, clitest.Balanced())
 		acting(x, c.states...)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -21,9 +22,10 @@ import (
 // serverTexts are the help texts of the orders for real servers.
 var serverTexts = map[api.Verb]string{
 	api.OrderDrain: `Gives a real server weight zero: it gets no new connections, and existing ones continue.
---wait shows how many are left, and returns when there are none.
+On the active director it shows how many are left, and returns when there are none, or when their
+number has not fallen for a minute.
 
-  haven ipvs drain 10.0.0.21:80 --wait     before work on it; undo: haven ipvs enable 10.0.0.21:80
+  haven ipvs drain 10.0.0.21:80            before work on it; undo: haven ipvs enable 10.0.0.21:80
   haven ipvs drain 10.0.0.21               every port of it, in every director
   haven ipvs drain 10.0.0.21 --director www` + orderPersistsText,
 	api.OrderDisable: `Takes a real server out of the kernel's table at once, and drops its connections.
@@ -31,7 +33,7 @@ var serverTexts = map[api.Verb]string{
   haven ipvs disable 10.0.0.21:80          undo: haven ipvs enable 10.0.0.21:80` + orderPersistsText,
 	api.OrderEnable: `Ends drain and disable: the server gets traffic while its checks pass.
 
-  haven ipvs enable 10.0.0.21:80 --wait
+  haven ipvs enable 10.0.0.21:80
 
 This applies wherever the director runs. haven status lists drained and disabled servers.`,
 }
@@ -46,7 +48,7 @@ is undone or the server is taken out of the configuration.`
 func serverOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Command {
 	var w cli.WaitFlags
 	var name string
-	cmd := w.AddTo(&cobra.Command{
+	cmd := w.AddWaitTo(&cobra.Command{
 		Use:               use,
 		Short:             short,
 		Long:              serverTexts[verb],
@@ -78,24 +80,19 @@ func serverOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.C
 }
 
 // sendServerOrders sends orders for real servers. Only the node with the IPVS table sees the
-// connections, so on other nodes --wait is refused before any order is sent.
+// connections, so on other nodes there is nothing to wait for.
 func sendServerOrders(ctx context.Context, env *cli.Env, client *control.Client, w *cli.WaitFlags,
 	orders []api.Order) error {
-	if w.Timeout <= 0 {
-		return cli.Usagef("--timeout %v: expected a duration above 0, such as 30s", w.Timeout)
+	ctx, cancel, err := w.Limit(ctx)
+	if err != nil {
+		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, w.Timeout)
 	defer cancel()
 	before, err := client.Directors(ctx)
 	if err != nil {
 		return err
 	}
 
-	for _, o := range orders {
-		if err := checkCanWait(o, before); w.Wait && err != nil {
-			return err
-		}
-	}
 	results, err := env.SubmitOrders(ctx, client, w, orders)
 	if err != nil {
 		return err
@@ -107,7 +104,9 @@ func sendServerOrders(ctx context.Context, env *cli.Env, client *control.Client,
 		if r.Code == api.CodeOK {
 			r.Text += scopeRemark(o, before)
 		}
-		if r.Code == api.CodeOK && w.Wait {
+		if r.Code == api.CodeOK && w.Wait && !canObserve(o, before) {
+			r.Text += "; not waiting, because " + before.Node + " does not see its connections"
+		} else if r.Code == api.CodeOK && w.Wait {
 			r, err = waitForServer(ctx, env, client, w, o, r)
 			if err != nil {
 				return err
@@ -164,24 +163,14 @@ func scopeRemark(o api.Order, r control.DirectorReport) string {
 	return ""
 }
 
-// checkCanWait returns an error if this node cannot observe the order's effect.
-func checkCanWait(o api.Order, r control.DirectorReport) error {
-	found := matchingServers(o, r)
-	switch {
-	case len(found) == 0:
-		return cli.Errorf(api.CodeNoSuch,
-			"--wait: no director on %s has a server %s: nothing has been ordered; without --wait the cluster is asked",
-			r.Node, o.Server)
-	case o.Verb != api.OrderEnable && !slices.ContainsFunc(found, func(p serverInService) bool { return p.director.Role.InTable() }):
-		return cli.Errorf(api.CodeError,
-			"--wait: the connections of %s are not in the table of %s, where the director is on standby: "+
-				"nothing has been ordered; give the order where it runs (haven ipvs status), or without --wait",
-			o.Server, r.Node)
-	}
-	return nil
+// canObserve reports whether this node sees the effect of an order.
+func canObserve(o api.Order, r control.DirectorReport) bool {
+	return slices.ContainsFunc(matchingServers(o, r), func(p serverInService) bool {
+		return o.Verb == api.OrderEnable || p.director.Role.InTable()
+	})
 }
 
-// defaultPollInterval is the polling interval of --wait: there is no event for a closed connection.
+// defaultPollInterval is the polling interval of a wait: there is no event for a closed connection.
 const defaultPollInterval = time.Second
 
 // waitForServer polls this node's table until the order has taken effect, and prints the progress.
@@ -192,11 +181,17 @@ func waitForServer(ctx context.Context, env *cli.Env, client *control.Client, w 
 
 	orderSeen := false // the director has shown the order at least once
 	last := ""
+	fewest := math.MaxInt // active connections so far
+	idle := time.NewTimer(control.IdleTimeout)
+	defer idle.Stop()
+	if w.Timeout > 0 {
+		idle.Stop()
+	}
 	for {
 		r, err := client.Directors(ctx)
 		if err != nil && ctx.Err() == nil {
 			e := cli.AsError(err)
-			return accepted, cli.Errorf(e.Code, "%s (the order is stored: %s)", e.Text, accepted.Text)
+			return accepted, cli.Errorf(e.Code, "%s\nthe command remains in effect", e.Text)
 		}
 		if err == nil {
 			found := matchingServers(o, r)
@@ -213,25 +208,42 @@ func waitForServer(ctx context.Context, env *cli.Env, client *control.Client, w 
 						o.Server, health.PastParticiple(o.Verb))), nil
 			}
 			orderSeen = orderSeen || ordered
-			if text != last && !env.JSON {
-				fmt.Fprintf(env.Err, "%s\n", text)
+			if text != last {
+				env.PrintStep(text)
 			}
 			last = text
+			if active := activeConnections(found); active < fewest && w.Timeout == 0 {
+				fewest = active
+				idle.Reset(control.IdleTimeout)
+			}
 		}
 		select {
 		case <-ticker.C:
+		case <-idle.C:
+			return timedOut(w, o, accepted, last), nil
 		case <-ctx.Done():
 			if ctx.Err() == context.Canceled {
-				return accepted, cli.Errorf(api.CodeError, "interrupted; the order stands: %s", accepted.Text)
+				return accepted, cli.Errorf(api.CodeError, "interrupted\nthe command remains in effect")
 			}
-			text := fmt.Sprintf("not done after %v: %s; the order stands",
-				w.Timeout, cmp.Or(last, "no status received yet"))
-			if o.Verb == api.OrderDrain {
-				text += "; to drop the remaining connections: haven ipvs disable " + o.Server
-			}
-			return accepted.WithOutcome(api.CodeTimeout, text), nil
+			return timedOut(w, o, accepted, last), nil
 		}
 	}
+}
+
+// timedOut returns the result of a wait that has given up. pending is what it was waiting for.
+func timedOut(w *cli.WaitFlags, o api.Order, accepted api.OrderResult, pending string) api.OrderResult {
+	text := w.TimeoutText(cmp.Or(pending, "no status received yet"))
+	if o.Verb == api.OrderDrain {
+		text += "; to drop the remaining connections, run: haven ipvs disable " + o.Server
+	}
+	return accepted.WithOutcome(api.CodeTimeout, text)
+}
+
+func activeConnections(found []serverInService) (active int) {
+	for _, p := range found {
+		active += p.server.Active
+	}
+	return active
 }
 
 // pending reports whether an order has yet to take effect on the server.
@@ -257,12 +269,10 @@ func orderProgress(o api.Order, node string, found []serverInService) (text stri
 	if len(found) == 0 {
 		return fmt.Sprintf("%s is in no director on %s any longer", o.Server, node), true
 	}
-	active, inactive := 0, 0
+	active, inactive := activeConnections(found), 0
 	var pending []string
 	for _, p := range found {
-		s := p.server
-		active += s.Active
-		inactive += s.Inactive
+		inactive += p.server.Inactive
 		if name := p.String(); p.pending(o.Verb) && !slices.Contains(pending, name) {
 			pending = append(pending, name)
 		}

@@ -58,6 +58,9 @@ func confirmFenced(ctx context.Context, env *cli.Env, w *cli.WaitFlags, f *cli.C
 	if err != nil {
 		return err
 	}
+	if w.DryRun {
+		return env.SendOrders(ctx, client, w, report.Status, orders...)
+	}
 	if len(report.Lost) > 0 {
 		configuration, err := client.Configuration(ctx)
 		if err != nil {

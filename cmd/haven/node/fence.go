@@ -56,7 +56,7 @@ func irreversibleOrderCommand(env *cli.Env, verb api.Verb, use, short, long stri
 				return err
 			}
 			o := api.Order{Verb: verb, Node: node.Name}
-			if err := env.Confirm(cmd.Context(), &f, node.Name, cli.OutageWarning(report.Status, o)+text); err != nil {
+			if err := env.ConfirmOrder(cmd.Context(), client, &w, &f, o, text); err != nil {
 				return err
 			}
 			return env.SendOrders(cmd.Context(), client, &w, report.Status, o)
@@ -67,8 +67,7 @@ func irreversibleOrderCommand(env *cli.Env, verb api.Verb, use, short, long stri
 func fenceCommand(env *cli.Env) *cobra.Command {
 	return irreversibleOrderCommand(env, api.OrderFence, "fence NODE", "Power a node off with its fence devices",
 		`Powers the node off at once and without warning, and verifies that it is off. A device with
-action "reboot" then powers it on again. The node's groups fail over.
-With --wait the command returns when the node is off.`,
+action "reboot" then powers it on again. The node's groups fail over.`,
 		func(ctx context.Context, client *control.Client, r control.Report, n api.NodeStatus) (string, error) {
 			configuration, err := client.Configuration(ctx)
 			if err != nil {

@@ -49,7 +49,7 @@ func TestConfirmation(t *testing.T) {
 		orders := 0
 		x.Daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) {
 			orders++
-			return api.OrderResult{Text: "done", Bare: true}, nil
+			return api.OrderResult{Text: "done", Bare: true, Unchanged: true}, nil
 		}
 		x.Typed = c.typed
 		if c.typed != "" {
@@ -79,7 +79,7 @@ func TestConfirmationInterrupted(t *testing.T) {
 	}()
 	env := &cli.Env{In: silent(block), Interactive: true, Out: &out, Err: asked, Now: time.Now, Zone: time.UTC}
 	code := root.Run(ctx, env, []string{"--socket", x.Socket, "node", "fence", "n2"})
-	if code != 1 || !strings.Contains(asked.String(), "nothing has been done") {
+	if code != 1 || !strings.Contains(asked.String(), "nothing was changed") {
 		t.Errorf("exit code %d:\n%s", code, asked)
 	}
 }

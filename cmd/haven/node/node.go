@@ -52,7 +52,7 @@ func nodeOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Com
 			for i := range orders {
 				orders[i].Force = force.Force
 			}
-			if err := env.ConfirmOutage(cmd.Context(), force, report.Status, orders...); err != nil {
+			if err := env.ConfirmOutage(cmd.Context(), client, &w, force, orders...); err != nil {
 				return err
 			}
 			return env.SendOrders(cmd.Context(), client, &w, report.Status, orders...)
@@ -76,11 +76,11 @@ func nodeOrders(report control.Report, verb api.Verb, names []string) ([]api.Ord
 }
 
 var nodeExamples = map[api.Verb]string{
-	api.OrderStandby:     "  haven node standby --wait         before work on this node; undo: haven node online",
+	api.OrderStandby:     "  haven node standby                before work on this node; undo: haven node online",
 	api.OrderOnline:      "  haven node online n2",
-	api.OrderMaintenance: "  haven node maintenance --wait     before work on Haven itself; undo: haven node ready",
-	api.OrderReady:       "  haven node ready --wait",
-	api.OrderFence:       "  haven node fence n2 --wait",
+	api.OrderMaintenance: "  haven node maintenance            before work on Haven itself; undo: haven node ready",
+	api.OrderReady:       "  haven node ready",
+	api.OrderFence:       "  haven node fence n2",
 	api.OrderConfirm:     "  haven node confirm-fenced n2\n  haven node confirm-fenced n1 w1",
 	api.OrderForget:      "  haven node forget n2",
 }

@@ -15,7 +15,7 @@ func groupMaintenanceCommand(env *cli.Env) *cobra.Command {
 		Long: "Puts a group in maintenance (on, the default), or takes it out again.\n" + cli.MaintenanceText + `
 
   haven resource maintenance web
-  haven resource maintenance web off --wait`,
+  haven resource maintenance web off`,
 		Args: cli.RangeArgs(1, 2, "which group, and on or off?"),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 			if len(args) == 1 {

@@ -51,10 +51,10 @@ func Command(env *cli.Env) *cobra.Command {
 }
 
 var examples = map[api.Verb]string{
-	api.OrderStart:   "  haven resource start web --wait",
-	api.OrderStop:    "  haven resource stop web --wait     it stays stopped: haven resource start web",
-	api.OrderRestart: "  haven resource restart web --wait",
-	api.OrderMove: "  haven resource move web n2 --wait  it stays there: haven resource clear web\n" +
+	api.OrderStart:   "  haven resource start web",
+	api.OrderStop:    "  haven resource stop web            it stays stopped: haven resource start web",
+	api.OrderRestart: "  haven resource restart web",
+	api.OrderMove: "  haven resource move web n2         it stays there: haven resource clear web\n" +
 		"  haven resource move web           to the best other node",
 	api.OrderBan:      "  haven resource ban web n2         undo: haven resource clear web n2",
 	api.OrderClear:    "  haven resource clear web",
@@ -135,7 +135,7 @@ func placementCommand(env *cli.Env, verb api.Verb, use, short string, aliases ..
 				})
 				return nil
 			}
-			if err := env.ConfirmOutage(cmd.Context(), force, report.Status, o); err != nil {
+			if err := env.ConfirmOutage(cmd.Context(), client, &w, force, o); err != nil {
 				return err
 			}
 			return env.SendOrders(cmd.Context(), client, &w, report.Status, o)

@@ -51,7 +51,7 @@ const rootText = `haven shows and controls a Haven cluster.
 
   haven status             is everything fine? what runs where? what to do about it?
   haven status web         and why there?
-  haven resource move web n2 --wait
+  haven resource move web n2
   haven node standby       before work on this node
   haven init --help        the first node of a new cluster; others join
 

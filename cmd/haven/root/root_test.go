@@ -19,7 +19,7 @@ func TestUsage(t *testing.T) {
 		"", "frobnicate", "stat", "resource", "resource frobnicate", "resource mvoe web", "resource frobnicate --wait web", "resource frobnicate --help",
 		"help resource frobnicate", "help nonsense", "node shoot n1", "configure edit", "agent tset", "key rotate", "completion powershell",
 		"resource move", "resource move web n1 n2", "resource move web nosuch", "resource move nosuch", "resource move web/nginx", "resource move nginx",
-		"resource cleanup web/nosuch", "resource stop web --timeout 0s", "resource stop web --tiemout 1s", "node standby n9", "node list n9",
+		"resource cleanup web/nosuch", "resource stop web --timeout -1s", "resource stop web --tiemout 1s", "node standby n9", "node list n9",
 		"status now", "list", "link n2", "history a b", "history nosuch",
 		"history -n -1", "agent test IPaddr2", "agent test IPaddr2 restart",
 		"configure verify a b", "configure verify --heartbeat /etc/ha.d file", "configure verify --split-brain accepted",
@@ -29,7 +29,7 @@ func TestUsage(t *testing.T) {
 		"resource stop web --wait=abc", "resource stop web --timeout soon", "history -n many",
 		"join", "join 10.0.0.11 TOKEN", "init 10.0.0.100 10.0.0.101", "drill", "what-if n1",
 		"ipvs", "ipvs drian 10.0.0.21", "ipvs drain", "ipvs drain web1", "ipvs drain 10.0.0.21:0",
-		"ipvs enable fe80::1%eth0", "ipvs disable 10.0.0.21 --timeout 0s", "ipvs status a b", "ipvs status www",
+		"ipvs enable fe80::1%eth0", "ipvs disable 10.0.0.21 --timeout -1s", "ipvs status a b", "ipvs status www",
 	} {
 		text, code := x.Haven(t, strings.Fields(args)...)
 		if code != 64 && code != 105 {
@@ -47,7 +47,7 @@ func TestUsage(t *testing.T) {
 func TestNaturalGuesses(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
 	got := x.Obey(func(*api.Status, api.Order) api.OrderResult {
-		return api.OrderResult{Text: "done", Bare: true, Index: 300}
+		return api.OrderResult{Text: "done", Bare: true, Index: 300, Unchanged: true} // so that nothing waits
 	})
 	for command, want := range map[string]api.Order{
 		"move web n1": {Verb: api.OrderMove, Group: "web", Node: "n1"},

@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"haven/cluster/api"
+	"haven/cluster/placement"
 	"haven/cmd/haven/cli"
 	"haven/config"
 	"haven/config/haventoml"
@@ -35,8 +36,9 @@ A witness that cannot reach its cluster only cleans up.`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(cmd *cobra.Command, _ []string) error { return leave(cmd.Context(), env, &f, &w) },
 	})
-	cmd.Flags().DurationVar(&w.Timeout, "timeout", time.Minute,
-		"how long the groups may take to move; then exit code 124, and the node stays")
+	cmd.Flags().DurationVar(&w.Timeout, "timeout", 0,
+		"time limit for moving the groups; then exit code 124, and the node stays (default: 1m without progress)")
+	w.AddDryRunTo(cmd)
 	return cmd
 }
 
@@ -44,6 +46,10 @@ func leave(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, w *cli.WaitFl
 	client := env.Dial()
 	defer client.Close()
 	report, err := client.Status(ctx)
+	if w.DryRun && (env.RemovalMessage() != "" || err == nil && report.OnWitness()) {
+		env.PrintOrderResult(api.Order{}, api.OrderResult{Text: "dry run: this machine runs no groups; nothing was changed"})
+		return nil
+	}
 	if env.RemovalMessage() != "" {
 		return cleanUp(ctx, env, "its cluster", "this machine")
 	}
@@ -54,23 +60,10 @@ func leave(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, w *cli.WaitFl
 		return leaveAsWitness(ctx, env, f, &report.Status)
 	}
 
-	text := fmt.Sprintf("%s will leave the cluster %s permanently.", report.Node, report.Cluster)
-	if len(report.Nodes) == 1 {
-		text = fmt.Sprintf("%s is the only node of %s: its groups will be stopped, and the cluster will be deleted.",
-			report.Node, report.Cluster)
-	}
-	standby := api.Order{Verb: api.OrderStandby, Node: report.Node}
-	if err := env.Confirm(ctx, f, "yes", cli.OutageWarning(report.Status, standby)+text); err != nil {
+	if err := evacuate(ctx, env, client, f, w, &report.Status); err != nil || w.DryRun {
 		return err
 	}
-	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // finish even if the terminal goes away
 	if len(report.Nodes) > 1 {
-		if err := checkCanLeave(env, &report.Status); err != nil {
-			return err
-		}
-		if err := env.SendOrders(ctx, client, w, report.Status, standby); err != nil {
-			return err
-		}
 		ctx = context.WithoutCancel(ctx) // once the node is removed, the cleanup must run
 		r, err := client.Leave(ctx)
 		switch {
@@ -84,6 +77,51 @@ func leave(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, w *cli.WaitFl
 		}
 	}
 	return cleanUp(ctx, env, report.Cluster, report.Node)
+}
+
+// evacuate asks for confirmation, and stops or moves the groups of a node that leaves. The only node needs that too:
+// the end of its daemon would not stop a group that is in maintenance, and would not report a failed stop.
+func evacuate(ctx context.Context, env *cli.Env, client *control.Client, f *cli.ConfirmFlags, w *cli.WaitFlags,
+	s *api.Status) error {
+	onlyNode := len(s.Nodes) == 1
+	text := fmt.Sprintf("%s will leave the cluster %s permanently.", s.Node, s.Cluster)
+	if onlyNode {
+		text = fmt.Sprintf("%s is the only node of %s: its groups will stop, and the cluster will be deleted.", s.Node, s.Cluster)
+	}
+	if onlyNode && !s.Quorum && !w.DryRun && !hasUnmanagedGroup(s) { // a broken cluster must still be deletable
+		return env.Confirm(ctx, f, "yes", text)
+	}
+
+	standby := api.Order{Verb: api.OrderStandby, Node: s.Node, Force: onlyNode}
+	changes, err := cli.Predict(ctx, client, standby)
+	if err != nil {
+		return err
+	}
+	for _, x := range changes {
+		if x.Deferred && x.From == s.Node {
+			return cli.Errorf(api.CodeUnsafe, "%s cannot leave, because %s would keep running on it; nothing was changed\ncause: %s",
+				s.Node, x.Group, x.Text)
+		}
+	}
+	if !w.DryRun {
+		if err := env.Confirm(ctx, f, "yes", cli.OutageWarning(changes)+text); err != nil {
+			return err
+		}
+		signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // finish even if the terminal goes away
+	}
+	if !onlyNode {
+		if err := checkCanLeave(env, s); err != nil {
+			return err
+		}
+	}
+	return env.SendOrders(ctx, client, w, *s, standby)
+}
+
+// hasUnmanagedGroup reports whether the daemon would leave a group running when it ends.
+func hasUnmanagedGroup(s *api.Status) bool {
+	return slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool {
+		return slices.ContainsFunc(g.Why, func(r api.Reason) bool { return r.Code == placement.ReasonFrozen })
+	})
 }
 
 // cleanUp stops the daemon of a node that is out of its cluster, and removes its files.

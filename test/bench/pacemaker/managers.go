@@ -26,7 +26,7 @@ start all
 `,
 	units: "havend",
 	ready: "haven status",
-	move:  "haven resource move web %s --wait",
+	move:  "haven resource move web %s",
 	clear: "haven resource clear web",
 }
 

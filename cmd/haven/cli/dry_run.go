@@ -1,0 +1,101 @@
+package cli
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"haven/cluster/api"
+	"haven/control"
+	"haven/control/health"
+)
+
+// Predict asks the coordinator what the orders would do together. If it would refuse one, that is the error.
+func Predict(ctx context.Context, client *control.Client, orders ...api.Order) ([]api.Transition, error) {
+	r, err := client.Order(ctx, api.DryRunOf(orders...))
+	if err != nil {
+		return nil, err
+	}
+	if r.Code != api.CodeOK {
+		return nil, Errorf(r.Code, "%s", r.Text)
+	}
+	return r.Changes, nil
+}
+
+// printDryRun prints what the orders would do.
+func (env *Env) printDryRun(ctx context.Context, client *control.Client, orders []api.Order) error {
+	changes, err := Predict(ctx, client, orders...)
+	if err != nil {
+		return err
+	}
+	result := api.OrderResult{Text: "dry run: nothing was changed", Changes: changes}
+	switch {
+	case env.JSON:
+		env.PrintJSON(result)
+	case len(changes) == 0:
+		env.Printf("no group would start, stop or move\n%s\n", result.Text)
+	default:
+		env.Printf("%s%s\n", describeChanges(changes), result.Text)
+	}
+	return nil
+}
+
+// describeChanges returns a line for each predicted change.
+func describeChanges(changes []api.Transition) string {
+	var b strings.Builder
+	for _, x := range changes {
+		b.WriteString(x.Text + "\n")
+	}
+	return b.String()
+}
+
+// OutageWarning names the groups that would stop, and lists all changes below that, ending with a newline. It
+// returns "" if no group would stop.
+func OutageWarning(changes []api.Transition) string {
+	var groups []string
+	for _, x := range changes {
+		if health.CausesOutage(x) {
+			groups = append(groups, x.Group)
+		}
+	}
+	if len(groups) == 0 {
+		return ""
+	}
+	slices.Sort(groups)
+	text := api.StrandedText(groups) + "\n"
+	for _, x := range changes {
+		text += "  " + x.Text + "\n"
+	}
+	return text
+}
+
+// ConfirmOutage asks for confirmation if a ban or standby would leave a group without a node.
+func (env *Env) ConfirmOutage(ctx context.Context, client *control.Client, w *WaitFlags, f ForceFlags,
+	orders ...api.Order) error {
+	evicts := func(o api.Order) bool { return o.Verb == api.OrderBan || o.Verb == api.OrderStandby }
+	if w.DryRun || f.yes || f.Force || !slices.ContainsFunc(orders, evicts) {
+		return nil
+	}
+	changes, err := Predict(ctx, client, orders...)
+	if err != nil {
+		return err
+	}
+	if text := OutageWarning(changes); text != "" {
+		return env.confirmUnless(ctx, false, "--yes", "yes", strings.TrimSpace(text))
+	}
+	return nil
+}
+
+// ConfirmOrder is Confirm for an order that cannot be undone. It also names the groups that would stop, and
+// does not ask before a dry run.
+func (env *Env) ConfirmOrder(ctx context.Context, client *control.Client, w *WaitFlags, f *ConfirmFlags,
+	o api.Order, text string) error {
+	if w.DryRun || f.force {
+		return nil
+	}
+	changes, err := Predict(ctx, client, o)
+	if err != nil {
+		return err
+	}
+	return env.Confirm(ctx, f, o.Node, OutageWarning(changes)+text)
+}

@@ -1,0 +1,146 @@
+package health
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/placement"
+	"haven/internal/phrase"
+)
+
+// Activity follows the stops and starts of groups while a command waits, and measures their downtime as the
+// history does. The zero value is ready for use. It is not safe for concurrent use.
+type Activity struct {
+	outages  Outages
+	groups   map[string]*groupActivity
+	latest   api.Status
+	latestAt time.Time
+}
+
+// groupActivity is what has been seen of one group.
+type groupActivity struct {
+	last     api.GroupStatus
+	changed  bool
+	downtime time.Duration
+	atMost   bool // downtime is an upper bound: no status fell between a stop and the start
+}
+
+// Observe takes the next status with its time, and returns a line for each stop and start that has begun
+// since the one before. The first status must be from before the command.
+func (a *Activity) Observe(s api.Status, at time.Time) (steps []string) {
+	notices := a.outages.Observe(&s, at, math.MaxInt64)
+	if a.groups == nil {
+		a.groups = map[string]*groupActivity{}
+	}
+	for _, g := range s.Groups {
+		x := a.groups[g.Name]
+		if x == nil {
+			a.groups[g.Name] = &groupActivity{last: g}
+			continue
+		}
+		if g.Grant == x.last.Grant && g.Owner == x.last.Owner {
+			x.last = g
+			continue
+		}
+		if isPresent(s, x.last.Owner) {
+			steps = append(steps, fmt.Sprintf("stopping %s on %s", g.Name, x.last.Owner))
+		}
+		if g.Owner != "" {
+			steps = append(steps, fmt.Sprintf("starting %s on %s", g.Name, g.Owner))
+		}
+		if x.last.State == api.GroupRunning && g.State == api.GroupRunning && g.Owner != "" {
+			x.downtime += at.Sub(a.latestAt)
+			x.atMost = true
+		}
+		x.changed = true
+		x.last = g
+	}
+	for _, n := range notices {
+		if n.Kind == api.NoticeUp && n.Since > 0 {
+			a.groups[n.Group].downtime += time.Duration(n.Timestamp-n.Since) * time.Millisecond
+		}
+	}
+	a.latest = s
+	a.latestAt = at
+	return steps
+}
+
+// Outcomes returns the newest state of each group that has been stopped or started.
+func (a *Activity) Outcomes() (outcomes []api.GroupOutcome) {
+	for _, g := range a.latest.Groups {
+		x := a.groups[g.Name]
+		if !x.changed {
+			continue
+		}
+		outcome := api.GroupOutcome{Group: g.Name, Text: describeGroup(g) + a.Remarks(g.Name)}
+		if g.State == api.GroupRunning {
+			outcome.Node = g.Owner
+			outcome.Downtime = x.downtime.Milliseconds()
+		}
+		outcomes = append(outcomes, outcome)
+	}
+	return outcomes
+}
+
+// Remarks returns clauses about a group that has been started and is running: its downtime, and the checks
+// that it needs and that fail on its node. Each begins with a semicolon.
+func (a *Activity) Remarks(group string) string {
+	x := a.groups[group]
+	if x == nil || !x.changed || x.last.State != api.GroupRunning {
+		return ""
+	}
+	text := ""
+	switch {
+	case x.downtime > 0 && x.atMost:
+		text = "; downtime at most " + phrase.Duration(x.downtime)
+	case x.downtime > 0:
+		text = "; downtime " + phrase.Duration(x.downtime)
+	}
+	for _, need := range x.last.Needs {
+		failsThere := func(c api.CheckStatus) bool {
+			return c.Name == need.Check && c.Node == x.last.Owner && c.State == api.CheckFailed
+		}
+		if slices.ContainsFunc(a.latest.Checks, failsThere) {
+			text += fmt.Sprintf("; check %s is failing on %s", need.Check, x.last.Owner)
+		}
+	}
+	return text
+}
+
+// describeGroup returns a sentence about the state of a group, with the operations that are in progress or the
+// reasons why it is not running.
+func describeGroup(x api.GroupStatus) string {
+	if names, node := operationsOf(x); len(names) > 0 {
+		return fmt.Sprintf("%s is %s%s (%s)", x.Name, x.State, phrase.On(node), strings.Join(names, ", "))
+	}
+	switch {
+	case staysRunning(x):
+		return x.Name + " is running" + phrase.On(x.Owner)
+	case x.State == api.GroupRunning:
+		return x.Name + " is about to stop" + phrase.On(x.Owner) + reasonSuffix(x)
+	case x.State == api.GroupStopped && !x.ShouldRun():
+		return x.Name + " is stopped"
+	case excludedEverywhere(x), x.Owner == "" && hasReason(x, placement.ReasonWaitingAfter):
+		return x.Name + " is DOWN" + reasonSuffix(x)
+	}
+	return fmt.Sprintf("%s is %s%s%s", x.Name, x.State, phrase.On(x.Owner), reasonSuffix(x))
+}
+
+// maxOperations limits the resources that a line names, because a group's addresses all start at once.
+const maxOperations = 3
+
+// operationsOf returns the first resources of a group that are being started or stopped, and their node.
+func operationsOf(x api.GroupStatus) (names []string, node string) {
+	for _, r := range x.Resources {
+		inProgress := r.State == api.ResourceStarting || r.State == api.ResourceStopping
+		if inProgress && len(names) < maxOperations {
+			names = append(names, r.Name)
+			node = r.Node
+		}
+	}
+	return names, node
+}

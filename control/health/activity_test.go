@@ -1,0 +1,60 @@
+package health
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"haven/cluster/api"
+)
+
+// webAt returns a status in which web has an owner and a grant, and its resource is in a state on a node.
+func webAt(owner string, grant uint64, state api.GroupState, node string) api.Status {
+	resource := api.ResourceStatus{Name: "nginx", Node: node, State: api.ResourceState(state)}
+	return api.Status{
+		Node: "n1", Quorum: true, Index: 60,
+		Nodes:  []api.NodeStatus{{Name: "n1", State: api.NodeOnline}, {Name: "n2", State: api.NodeOnline}},
+		Groups: []api.GroupStatus{{Name: "web", Wanted: true, Owner: owner, Grant: grant, State: state, Resources: []api.ResourceStatus{resource}}},
+	}
+}
+
+func TestActivity(t *testing.T) {
+	const running, stopping, starting = api.GroupRunning, api.GroupStopping, api.GroupStarting
+	before := webAt("n1", 10, running, "n1")
+	move := []string{"stopping web on n1", "starting web on n2"}
+	for _, c := range []struct {
+		name     string
+		statuses []api.Status // 100 ms apart
+		steps    []string
+		outcome  string
+	}{
+		{"move", []api.Status{before, webAt("", 11, running, "n1"), webAt("", 11, stopping, "n1"), webAt("n2", 12, starting, "n2"),
+			webAt("n2", 12, running, "n2")}, move, "web is running on n2; downtime 200ms"},
+		{"move between two statuses", []api.Status{before, webAt("n2", 12, running, "n2")}, move, "web is running on n2; downtime at most 100ms"},
+		{"restart", []api.Status{before, webAt("n1", 12, starting, "n1"), webAt("n1", 12, running, "n1")},
+			[]string{"stopping web on n1", "starting web on n1"}, "web is running on n1; downtime 100ms"},
+		{"start", []api.Status{webAt("", 11, api.GroupStopped, ""), webAt("n2", 12, starting, "n2"), webAt("n2", 12, running, "n2")},
+			move[1:], "web is running on n2"},
+		{"slow stop", []api.Status{before, webAt("", 11, stopping, "n1")}, move[:1], "web is stopping on n1 (nginx)"},
+	} {
+		var a Activity
+		var steps []string
+		for i, s := range c.statuses {
+			steps = append(steps, a.Observe(s, time.UnixMilli(int64(1000+100*i)))...)
+		}
+		if outcomes := a.Outcomes(); !slices.Equal(steps, c.steps) || len(outcomes) != 1 || outcomes[0].Text != c.outcome {
+			t.Errorf("%s: steps %q, outcomes %+v", c.name, steps, outcomes)
+		}
+	}
+}
+
+// A wait does not give up while an agent is at work, however long that takes.
+func TestGoalIsBusyDuringAnOperation(t *testing.T) {
+	goal := NewGoal(api.Order{Verb: api.OrderMove, Group: "web", Node: "n2"}, api.OrderResult{Index: 11})
+	if p := goal.Evaluate(webAt("n2", 12, api.GroupStarting, "n2")); p.Final || !p.Busy {
+		t.Errorf("during the start: %+v", p)
+	}
+	if p := goal.Evaluate(webAt("", 12, api.GroupStopped, "")); p.Final || p.Busy {
+		t.Errorf("while nothing happens: %+v", p)
+	}
+}

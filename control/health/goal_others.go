@@ -1,0 +1,123 @@
+package health
+
+import (
+	"slices"
+
+	"haven/cluster/api"
+	"haven/cluster/placement"
+)
+
+// An order affects more than its subject: dependents restart, groups make room for each other, fail over and fail
+// back. A goal is reached only when those have come to rest too.
+
+// staysRunning reports whether a group runs, and is neither released nor about to be.
+func staysRunning(x api.GroupStatus) bool {
+	return x.State == api.GroupRunning && x.Owner != "" && !x.StopPending
+}
+
+func pendingGroup(x api.GroupStatus) Progress {
+	if x.AwaitHooks {
+		return pending("the hooks of %s are still running", x.Name)
+	}
+	return pending("%s", describeGroup(x))
+}
+
+// movesGroups reports whether the order can start or stop a group.
+func (g *Goal) movesGroups() bool {
+	switch g.order.Verb {
+	case api.OrderMaintenance, api.OrderUnmanage, api.OrderDrain, api.OrderDisable, api.OrderEnable:
+		return false
+	case api.OrderConfirm: // while a cluster is being formed, it may wait for further nodes
+		return g.accepted.Index > 0 || g.accepted.Alone || g.accepted.Recovered
+	}
+	return true
+}
+
+// affected returns the groups that the order may start or stop: all, unless it names one.
+func (g *Goal) affected(s api.Status) []api.GroupStatus {
+	i := slices.IndexFunc(s.Groups, func(x api.GroupStatus) bool { return x.Name == g.order.Group })
+	switch {
+	case g.order.Group == "":
+		return s.Groups
+	case i < 0:
+		return nil
+	}
+	named := s.Groups[i : i+1]
+	affects := func(from, to *api.GroupStatus) bool {
+		return runsAfter(to, from) || slices.Contains(from.Apart, to.Name)
+	}
+	return slices.Concat(named, reachable(s, named, affects))
+}
+
+// awaitOthers returns reached, the result for the order's subject, once no affected group is in transit.
+func (g *Goal) awaitOthers(s api.Status, reached Progress) Progress {
+	if !s.Quorum {
+		return pending("%s has no quorum", s.Node)
+	}
+	for _, x := range g.affected(s) {
+		if g.inTransit(s, x) {
+			return pendingGroup(x)
+		}
+		if x.State != api.GroupRunning || !g.changed(x) {
+			continue
+		}
+		reached.Fresh = reached.Fresh || x.HasServices
+		if x.Name == g.order.Group || g.order.Verb == api.OrderConfig {
+			continue
+		}
+		if v := afterPromotion(s, x, reached); !v.Final {
+			return v
+		}
+	}
+	return reached
+}
+
+// inTransit reports whether a group will start or stop without an operator's help.
+func (g *Goal) inTransit(s api.Status, x api.GroupStatus) bool {
+	switch {
+	case x.AwaitHooks:
+		return true
+	case x.State == api.GroupBlocked:
+		return beingFenced(x)
+	case staysRunning(x), hasReason(x, placement.ReasonFrozen), stopBlocker(x) != nil:
+		return false
+	case x.State == api.GroupRunning, x.State == api.GroupStarting, x.State == api.GroupStopping:
+		return true
+	case !x.ShouldRun(), staysDown(x), deadPrerequisite(s, x) != nil:
+		return false
+	case x.State == api.GroupFailed:
+		return x.Owner != ""
+	}
+	return g.changed(x) || !waitsForOthers(s, x) // a wait from before the order is not its business
+}
+
+// waitsForOthers reports whether a group, or one that it runs after, waits for an offline node or for another
+// cluster manager.
+func waitsForOthers(s api.Status, x api.GroupStatus) bool {
+	waits := func(w api.Reason) bool {
+		switch w.Code {
+		case placement.ReasonWaitingStop, placement.ReasonWaitingFencing, placement.ReasonAwaited:
+			return !isPresent(s, w.Node)
+		}
+		return w.Code == placement.ReasonFound
+	}
+	chain := append(reachable(s, []api.GroupStatus{x}, runsAfter), x)
+	return slices.ContainsFunc(chain, func(y api.GroupStatus) bool { return slices.ContainsFunc(y.Why, waits) })
+}
+
+// busy reports whether a fence device, or an agent or hook of a group that the goal may wait for, is at work.
+func (g *Goal) busy(s api.Status) bool {
+	for _, n := range s.Nodes {
+		if n.Fencing != nil && n.Fencing.State == api.FencingRunning {
+			return true
+		}
+	}
+	groups := g.affected(s)
+	if g.order.Group != "" {
+		groups = append(groups, reachable(s, groups, runsAfter)...)
+	}
+	return slices.ContainsFunc(groups, func(x api.GroupStatus) bool {
+		names, _ := operationsOf(x)
+		return len(names) > 0 || x.AwaitHooks
+	})
+}

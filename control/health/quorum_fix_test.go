@@ -1,0 +1,39 @@
+package health
+
+import (
+	"strings"
+	"testing"
+
+	"haven/cluster/api"
+)
+
+// The advice names the missing nodes, and how many of them are needed for quorum.
+func TestQuorumFix(t *testing.T) {
+	for _, c := range []struct {
+		voters, heard string // heard: peers with a link up; after "-", peers the core does not hear
+		want          string
+	}{
+		{"n1 n2 w1", "-n2, w1", "bring n2 or w1 back: check power and network (haven link), run systemctl start havend there; one of them is enough"},
+		{"n1 n2 w1", "-w1", "wait a moment"},
+		{"n1 n2 w1", "", "bring n2 or w1 back: check power and network (haven link), run systemctl start havend there; one of them is enough"},
+		{"n1 n2", "", "bring n2 back: check power and network (haven link), run systemctl start havend there; " +
+			"it is needed, and the groups then start automatically. Only if it is off and cannot come back: haven node confirm-fenced n2"},
+		{"n1 n2 n3 n4 n5", "", "bring n2 or n3 or n4 or n5 back: check power and network (haven link), run systemctl start havend there; 2 of them are enough"},
+		{"n1 n2 n3 n4 n5", "n2", "bring n3 or n4 or n5 back: check power and network (haven link), run systemctl start havend there; one of them is enough"},
+		{"n1 n2 n3", "n2", "wait a moment"},
+	} {
+		a := &assessment{status: api.Status{Node: "n1"}}
+		for _, n := range strings.Fields(c.voters) {
+			a.status.Nodes = append(a.status.Nodes, api.NodeStatus{Name: n, Voter: true})
+		}
+		if list, ok := strings.CutPrefix(c.heard, "-"); ok {
+			a.status.Unheard, c.heard = strings.Split(list, ", "), "n2 w1" // the links are still up
+		}
+		for _, n := range strings.Fields(c.heard) {
+			a.links = append(a.links, Link{Peer: n, Link: 0}, Link{Peer: n, Link: 1, Up: true})
+		}
+		if got := a.quorumFix(); !strings.HasPrefix(got, c.want) {
+			t.Errorf("%s, heard %q: %q, want %q", c.voters, c.heard, got, c.want)
+		}
+	}
+}
