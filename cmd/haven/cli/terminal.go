@@ -45,7 +45,7 @@ func (env *Env) columns() int {
 }
 
 // wordPattern matches what is not broken, with the spaces before it: a word, or a command within a sentence.
-var wordPattern = regexp.MustCompile(" *(?:\\(?`[^`]*`\\S*|\\(?(?:haven|systemctl) [^,;()]*[^,;() ][,;)]*|[^ ]+)")
+var wordPattern = regexp.MustCompile(" *(?:\\(?`[^`]*`\\S*|\\(?(?:haven|systemctl|journalctl|drbdadm) [^,;()]*[^,;() ][,;)]*|[^ ]+)")
 
 // Wrap breaks a line at the terminal's width, and indents the continuation lines by that many spaces.
 func (env *Env) Wrap(line string, indent int) string {
