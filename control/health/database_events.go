@@ -92,7 +92,8 @@ func (x *databaseHistory) observe(s api.Status, g api.GroupStatus, now time.Time
 			if key := server.Node + " " + path; !x.asideReported[key] {
 				x.asideReported[key] = true
 				report(api.LevelWarn, api.NoticeKeptAside, server.Node,
-					"%s has moved its old data of %s aside to %s; it may contain writes that the primary is missing, so check it before you delete it", server.Node, g.Name, path)
+					"%s has moved its old data of %s aside to %s; it may contain writes that the primary is missing, so check it before you delete it",
+					server.Node, g.Name, path)
 			}
 		}
 	}
