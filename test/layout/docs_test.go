@@ -52,7 +52,7 @@ func TestFailureScenarios(t *testing.T) {
 	// The last column names the tests that cover the row. They may be of any kind.
 	for line := range strings.Lines(string(text)) {
 		cells := strings.Split(strings.TrimSuffix(strings.TrimSpace(line), "|"), "|")
-		if !strings.HasPrefix(line, "| ") || strings.HasPrefix(line, "| what happens") {
+		if !strings.HasPrefix(line, "| ") || strings.HasPrefix(line, "| failure |") {
 			continue
 		}
 		shown := regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(cells[len(cells)-1], -1)
