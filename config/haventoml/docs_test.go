@@ -85,14 +85,14 @@ func TestKeysAreDocumented(t *testing.T) {
 	}
 }
 
-// TestWhatHappens checks the tables under "What happens when a node is lost". Each
+// TestWhatHappens checks the tables under "Failover behavior". Each
 // combination of settings appears once, and is refused or warned about as documented.
 func TestWhatHappens(t *testing.T) {
 	text, err := os.ReadFile("../../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(text), "\n## What happens when a node is lost\n")
+	_, section, _ := strings.Cut(string(text), "\n## Failover behavior\n")
 	two, more, found := strings.Cut(section, "\n**Three votes or more")
 	more, _, ok := strings.Cut(more, "\n**One of two nodes boots")
 	if !found || !ok {
@@ -165,7 +165,7 @@ func TestWhatHappens(t *testing.T) {
 			file := fmt.Sprintf("[quorum]\nno_quorum = %q\n", noQuorum)
 			line, kind := "n1 10.0.0.100 drbddisk::r0", row[0]
 			switch {
-			case requires == "nothing", strings.Contains(kind, "nothing but addresses"):
+			case requires == "nothing", strings.Contains(kind, "only VIPs"):
 				line = "n1 10.0.0.100"
 			case strings.Contains(kind, "no required watchdog"):
 				line = "n1 10.0.0.100 nginx"
