@@ -113,10 +113,10 @@ var fixtures = []fixture{
 	{name: "ufw, open", programs: map[string]string{"ufw status verbose": ufwText("694 (Haven)                ALLOW IN    Anywhere")}},
 	{name: "ufw, open for a node", programs: map[string]string{"ufw status verbose": ufwText(
 		"Anywhere                   ALLOW IN    10.0.0.12\nAnywhere on eth1           ALLOW IN    Anywhere")}},
-	{name: "nft", check: "firewall", cause: "the firewall (nft, table inet filter, chain input) has policy drop",
+	{name: "nft", check: "firewall", cause: "nft (table inet filter, chain input) has no accept rule",
 		fix:      "nft insert rule inet filter input ip saddr 10.0.0.0/24 meta l4proto '{ tcp, udp }' th dport 694 accept",
 		programs: map[string]string{"nft list ruleset": filtered}},
-	{name: "nft, other ports from the nodes", check: "firewall", cause: "no rule for port 694",
+	{name: "nft, other ports from the nodes", check: "firewall", cause: "no accept rule for port 694",
 		programs: map[string]string{"nft list ruleset": strings.Replace(filtered, "RULE", "\t\tip saddr 10.0.0.0/24 tcp dport { 80, 443 } accept", 1)}},
 	{name: "nft on Red Hat", check: "firewall", fix: "the same rule to /etc/sysconfig/nftables.conf",
 		files: map[string]string{"/etc/sysconfig/nftables.conf": ""}, programs: map[string]string{"nft list ruleset": filtered}},

@@ -78,7 +78,7 @@ func (p packet) droppingRule() string {
 	if p.rule == "" {
 		return ""
 	}
-	return " with: " + strings.Join(strings.Fields(p.rule), " ")
+	return "; rule: " + strings.Join(strings.Fields(p.rule), " ")
 }
 
 // source returns what a remedy allows: the link's network, or a peer behind a router.

@@ -35,7 +35,7 @@ func TestNftWithoutCluster(t *testing.T) {
 	for rule, want := range map[string]string{
 		`iifname "eth1" accept`:                  "",
 		"ip saddr 192.0.2.1 th dport 694 accept": "",
-		"ip saddr 127.0.0.0/8 accept":            "no rule for port 694",
+		"ip saddr 127.0.0.0/8 accept":            "no accept rule for port 694",
 		"udp dport 694 accept":                   "",
 		"tcp dport 694 accept":                   "th dport 694 accept; add the same rule to /etc/nftables.conf",
 	} {

@@ -56,7 +56,7 @@ type inputChain struct {
 }
 
 func (t table) filter(m *Machine, c inputChain) filter {
-	name := fmt.Sprintf("the firewall (nft, table %s %s, chain %s)", c.family, c.table, c.name)
+	name := fmt.Sprintf("nft (table %s %s, chain %s)", c.family, c.table, c.name)
 	return filter{
 		name: name,
 		passes: func(p packet) (bool, string) {
@@ -66,7 +66,7 @@ func (t table) filter(m *Machine, c inputChain) filter {
 			return accepts || acceptedByPolicy || otherFamily, by
 		},
 		explain: func(dropped []packet) []cause {
-			what := "has policy drop and no rule for"
+			what := "has no accept rule for"
 			if dropped[0].rule != "" {
 				what = "blocks"
 			}
