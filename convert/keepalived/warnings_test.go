@@ -429,7 +429,8 @@ func TestBracesInCommands(t *testing.T) {
 		"/bin/sh -c 'test -e ${F:-/x}'":                       "${F:-/x}",
 	} {
 		c := convert(t, "vrrp_script a {\n script \""+command+"\"\n}\n"+watched("track_script {\na\n}"))
-		if got := haventoml.FormatFragment(&c.Cluster); !strings.Contains(got, word) || !strings.Contains(c.Warnings.Error(), word+" is kept literally in the command") {
+		if got := haventoml.FormatFragment(&c.Cluster); !strings.Contains(got, word) ||
+			!strings.Contains(c.Warnings.Error(), word+" is kept literally in the command") {
 			t.Errorf("%s\n%v", got, c.Warnings)
 		}
 	}
