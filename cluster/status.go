@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"net/netip"
 	"slices"
 
 	"haven/cluster/api"
@@ -46,32 +45,6 @@ func (c *Core) Voters() (nodes []string) {
 
 // Digest returns the digest of Config. Status.Digest is the coordinator's, and may be newer.
 func (c *Core) Digest() string { return c.consensus.ConfigDigest() }
-
-// NewAddresses returns, by group, the addresses that a running group is about to get and that no grant has yet. Whoever
-// answers for one is outside the cluster. An inspection reports that as a problem, so the group keeps its old
-// resources.
-func (c *Core) NewAddresses() (all map[string][]config.Resource) {
-	if !c.consensus.Log.HasState() {
-		return nil
-	}
-	s := c.consensus.Log.State
-	var granted map[netip.Addr]bool
-	for name, g := range s.Groups {
-		if !g.Redefined() {
-			continue
-		}
-		if all == nil {
-			all = map[string][]config.Resource{}
-			granted = s.GrantedAddresses()
-		}
-		for _, r := range g.Spec.Resources {
-			if a, ok := r.ServiceAddress(); ok && !granted[a] {
-				all[name] = append(all[name], r)
-			}
-		}
-	}
-	return all
-}
 
 // Timing returns the times that the driver must use now; see the effect Timing.
 func (c *Core) Timing() protocol.Timing {

@@ -152,6 +152,11 @@ const (
 	MaxVoters    = 7
 	MaxLinks     = 3
 	MaxDuration  = 365 * 24 * time.Hour
+	// MaxDeadtime is above what any network needs, and below a mistyped unit such as "200m" or 200 for "200ms". A
+	// longer deadtime could not be undone in time: a shorter one counts only once the leases have expired.
+	MaxDeadtime = 3 * time.Minute
+	// MaxInitdead allows for the slowest boot. A group may stay down for that long after a power failure.
+	MaxInitdead = time.Hour
 )
 
 // DefaultPort is 694, ha-cluster in /etc/services.

@@ -12,7 +12,7 @@ type HealthCheck struct {
 
 	Interval time.Duration `json:"interval"` // from the start of one probe to the next
 	Timeout  time.Duration `json:"timeout"`  // for a whole probe
-	Fall     int           `json:"fall"`     // failed probes in a row until it is down (1 by default)
+	Fall     int           `json:"fall"`     // failed probes in a row until it is down (1 by default; 2 for a resource)
 	Rise     int           `json:"rise"`     // good ones in a row until it is up (1 by default)
 	// Retry is how often a failed probe of a healthy server is repeated, RetryDelay apart, before it
 	// counts as one failure.
@@ -173,6 +173,17 @@ func DefaultCheck(kind CheckType) HealthCheck {
 	case CheckReplica: // it only reads the status
 		c.Interval = time.Second
 		c.Timeout = time.Second
+	}
+	return c
+}
+
+// DefaultResourceCheck is DefaultCheck for the check of a resource. Its failure restarts the service, which costs more
+// than taking a server out of a pool. So it tolerates a single failed probe, and a redirect as Kubernetes does.
+func DefaultResourceCheck(kind CheckType) HealthCheck {
+	c := DefaultCheck(kind)
+	c.Fall = 2
+	if kind == CheckHTTP || kind == CheckHTTPS {
+		c.Status = []string{"200-399"}
 	}
 	return c
 }

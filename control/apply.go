@@ -3,7 +3,6 @@ package control
 import (
 	"context"
 	"net/http"
-	"net/url"
 	"strconv"
 
 	"haven/cluster/api"
@@ -20,6 +19,10 @@ type ApplyRequest struct {
 	// Base is the digest of the configuration that the file replaces; empty: the one in force on this
 	// node. If another has come into force meanwhile, the request fails with api.CodeAgain.
 	Base string `json:"base,omitempty"`
+	// Force accepts a group that no node can run, unless it is running.
+	Force bool `json:"force,omitempty"`
+	// Verbatim makes a new version even if only comments or layout change.
+	Verbatim bool `json:"verbatim,omitempty"`
 }
 
 // Applied is the answer to an ApplyRequest. If the file has Mistakes, Code is
@@ -56,9 +59,14 @@ func (c *Client) Reload(ctx context.Context, force bool) (Reloaded, error) {
 	return call[Reloaded](ctx, c, wire.OrderTimeout, http.MethodPost, "/v1/reload?force="+strconv.FormatBool(force), nil)
 }
 
-// Restore puts the active configuration back into the file of a node; empty: of the daemon's own.
-func (c *Client) Restore(ctx context.Context, node string) (api.OrderResult, error) {
-	return call[api.OrderResult](ctx, c, wire.OrderTimeout, http.MethodPost, "/v1/restore?node="+url.QueryEscape(node), nil)
+// DiscardEdits replaces the file of the daemon's node by the active configuration.
+func (c *Client) DiscardEdits(ctx context.Context) (api.OrderResult, error) {
+	return call[api.OrderResult](ctx, c, wire.OrderTimeout, http.MethodDelete, "/v1/config/edits", nil)
+}
+
+// ConfigVersions returns the stored versions of the configuration, oldest first. The last is the active one.
+func (c *Client) ConfigVersions(ctx context.Context) ([]api.ConfigVersion, error) {
+	return call[[]api.ConfigVersion](ctx, c, wire.QueryTimeout, http.MethodGet, "/v1/config/versions", nil)
 }
 
 // Configuration returns the active configuration and the node's file.
@@ -78,8 +86,10 @@ type Configuration struct {
 	// read, File is nil and FileError has the reason.
 	File      *config.Cluster `json:"file,omitempty"`
 	FileError string          `json:"file_error,omitempty"`
-	// FileState says how Source differs from the configuration in force; empty if it does not.
+	// FileState says how Source differs from the active configuration; empty if it does not.
 	FileState api.FileState `json:"file_state,omitempty"`
+	// FileBase is the digest of the configuration that Source is, or is an edit of.
+	FileBase string `json:"file_base,omitempty"`
 	// FileText is the text of Source if it differs from Text in comments and layout only; otherwise empty.
 	FileText string `json:"file_text,omitempty"`
 }

@@ -7,7 +7,8 @@
 //	GET  /v1/status/watch     a stream of Report: the present one, then one after each change
 //	POST /v1/orders           api.Order in, api.OrderResult out
 //	POST /v1/reload           api.OrderResult: the daemon applies its own file; ?force=true
-//	POST /v1/restore          api.OrderResult: a node's file gets the configuration in force; ?node=NAME
+//	GET  /v1/config/versions  []api.ConfigVersion, oldest first
+//	DELETE /v1/config/edits   api.OrderResult: this node's file gets the active configuration
 //	GET  /v1/history          []Record, oldest first; ?group=NAME, ?limit=N
 //	GET  /v1/events           a stream of Record; ?after=SEQ
 //	GET  /v1/checks           []api.CheckStatus

@@ -13,8 +13,6 @@ type View interface {
 	// Config returns this node's active configuration and its digest, or nil if it is not known
 	// yet. The pointer changes only with the configuration.
 	Config() (c *config.Cluster, digest string)
-	// NewAddresses returns the addresses that the group is about to get while it runs. No node has them yet.
-	NewAddresses(group string) []config.Resource
 	// Frozen reports whether the group must not be touched on this node, because it is unmanaged
 	// or in maintenance.
 	Frozen(group string) bool

@@ -24,8 +24,7 @@ func (v *fakeView) Config() (*config.Cluster, string) {
 	}
 	return v.config, v.config.Digest()
 }
-func (v *fakeView) NewAddresses(string) []config.Resource { return nil }
-func (v *fakeView) InMaintenance(group string) bool       { return v.Frozen(group) }
+func (v *fakeView) InMaintenance(group string) bool { return v.Frozen(group) }
 
 func (v *fakeView) Frozen(group string) bool {
 	v.mu.Lock()

@@ -33,15 +33,14 @@ const (
 
 // inspection is the state of the check of one group's prerequisites.
 type inspection struct {
-	group     config.Group
-	due       time.Time
-	reported  bool
-	resource  string // the resource with a missing prerequisite, if any
-	reason    string
-	duplicate bool            // another machine has its virtual IP; see protocol.Inspected
-	pending   chan inspection // result of an inspection that is still running
-	began     time.Time       // of that one
-	overdue   bool            // it has been reported as overdue
+	group    config.Group
+	due      time.Time
+	reported bool
+	resource string // the resource with a missing prerequisite, if any
+	reason   string
+	pending  chan inspection // result of an inspection that is still running
+	began    time.Time       // of that one
+	overdue  bool            // it has been reported as overdue
 }
 
 // inspectGroups checks that this node has its groups' prerequisites, periodically and after
@@ -61,7 +60,7 @@ func (m *Manager) inspectGroups(ctx context.Context, v View) {
 				}
 			}
 		}
-		m.inspectDue(ctx, v, all, digest)
+		m.inspectDue(ctx, all, digest)
 
 		wait := inspectInterval
 		now := time.Now()
@@ -88,7 +87,7 @@ func (m *Manager) inspectGroups(ctx context.Context, v View) {
 
 // inspectDue inspects the groups that are due. Groups with a missing prerequisite are inspected
 // concurrently, so that the timeouts of silent servers do not add up.
-func (m *Manager) inspectDue(ctx context.Context, v View, all []*inspection, digest string) {
+func (m *Manager) inspectDue(ctx context.Context, all []*inspection, digest string) {
 	var running sync.WaitGroup
 	slots := make(chan struct{}, maxConcurrentInspections)
 	began := time.Now()
@@ -96,11 +95,11 @@ func (m *Manager) inspectDue(ctx context.Context, v View, all []*inspection, dig
 		switch {
 		case began.Before(x.due):
 		case x.resource == "":
-			m.inspect(ctx, v, x, digest, began)
+			m.inspect(ctx, x, digest, began)
 		default:
 			slots <- struct{}{}
 			running.Go(func() {
-				m.inspect(ctx, v, x, digest, began)
+				m.inspect(ctx, x, digest, began)
 				<-slots
 			})
 		}
@@ -119,20 +118,14 @@ func (m *Manager) inspectNow(group string) {
 
 // inspect checks one group and delivers the result if it changed. The next inspection is scheduled from
 // the start of the round, so that its groups stay due together.
-func (m *Manager) inspect(ctx context.Context, v View, x *inspection, digest string, round time.Time) {
+func (m *Manager) inspect(ctx context.Context, x *inspection, digest string, round time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	if x.pending == nil {
 		found := make(chan inspection, 1)
 		x.pending = found
 		x.began = time.Now()
-		go func() {
-			result := m.findMissing(ctx, x.group)
-			if result.resource == "" {
-				result = m.findDuplicate(ctx, v, x.group.Name)
-			}
-			found <- result
-		}()
+		go func() { found <- m.findMissing(ctx, x.group) }()
 	}
 	x.due = time.Now().Add(inspectRetryInterval)
 
@@ -163,7 +156,6 @@ func (m *Manager) inspect(ctx context.Context, v View, x *inspection, digest str
 	x.reported = true
 	x.resource = result.resource
 	x.reason = result.reason
-	x.duplicate = result.duplicate
 	x.overdue = false
 	m.options.Deliver(x.event(digest))
 	if previous != "" && previous != x.resource { // monitor that resource at once
@@ -173,7 +165,7 @@ func (m *Manager) inspect(ctx context.Context, v View, x *inspection, digest str
 
 // event returns the newest result for the core.
 func (x *inspection) event(digest string) protocol.Inspected {
-	ev := protocol.Inspected{Digest: digest, Group: x.group.Name, Taken: x.duplicate, Overdue: x.overdue}
+	ev := protocol.Inspected{Digest: digest, Group: x.group.Name, Overdue: x.overdue}
 	if x.resource != "" {
 		ev.Missing = x.resource + ": " + x.reason
 	}
@@ -216,20 +208,6 @@ func (m *Manager) Duplicates(ctx context.Context, old, next *config.Cluster) []a
 		}
 	}
 	return slices.DeleteFunc(duplicates, func(x api.MissingDependency) bool { return x.Text == "" })
-}
-
-// findDuplicate finds the first new address of a running group that another machine answers for. Its start would fail
-// on every node, and take the rest of the group with it.
-func (m *Manager) findDuplicate(ctx context.Context, v View, group string) inspection {
-	added := v.NewAddresses(group)
-	for i, who := range m.probeAddresses(ctx, added) {
-		// If it has been granted meanwhile, the answer may be the owner's.
-		isSame := func(r config.Resource) bool { return r.Name == added[i].Name }
-		if who != "" && slices.ContainsFunc(v.NewAddresses(group), isSame) {
-			return inspection{resource: added[i].Name, reason: who, duplicate: true}
-		}
-	}
-	return inspection{}
 }
 
 // probeAddresses probes all addresses in parallel. For each it describes the machine that answered, or returns "".

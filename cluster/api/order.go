@@ -61,6 +61,11 @@ type Order struct {
 	Config   *config.Cluster `json:"config,omitempty"`
 	Digest   string          `json:"digest,omitempty"` // of Config's source file
 	Source   string          `json:"source,omitempty"` // the file itself, for every node; empty for heartbeat's files
+	// Origin is the node on which Config was applied, and Summary what it changes. Both are for its ConfigVersion.
+	Origin  string   `json:"origin,omitempty"`
+	Summary []string `json:"summary,omitempty"`
+	// Verbatim makes Config a new version even if Source differs from the active one in comments and layout only.
+	Verbatim bool `json:"verbatim,omitempty"`
 	// Base is the digest of the configuration that Config replaces. If another one is in force when
 	// the entry is applied, the order is refused.
 	Base string `json:"base,omitempty"`

@@ -12,7 +12,7 @@ type Reason struct {
 	Code ReasonCode `json:"code"`
 	Text string     `json:"text"`
 	// What and Cause are the parts of a Text of the form "WHAT on NODE: CAUSE", which may be the
-	// same on several nodes. ReasonOldDefinition has only a Cause.
+	// same on several nodes.
 	What  string `json:"what,omitempty"`
 	Cause string `json:"cause,omitempty"`
 	// Command removes the reason. If it is set, Text ends with it, in brackets.
@@ -112,7 +112,6 @@ const (
 	ReasonHalted           ReasonCode = "halted"            // by on_failure = "stop"
 	ReasonRemoved          ReasonCode = "removed"           // from the configuration
 	ReasonFrozen           ReasonCode = "frozen"            // in maintenance, or unmanaged
-	ReasonOldDefinition    ReasonCode = "old-definition"    // its new definition could run nowhere
 	ReasonOldLine          ReasonCode = "old-line"          // its owner is about to get its new list of resources
 	ReasonOldRequires      ReasonCode = "old-requires"      // a stricter requires is not in force yet
 	ReasonAfterStopped     ReasonCode = "after-stopped"     // it runs after a group that is stopped by order

@@ -84,8 +84,10 @@ type (
 		Text    string   // the file that it came from; empty if it came from heartbeat's files
 		Pending string   // the digest of a configuration that is not in force yet, if any
 		Earlier []string // the digests of configurations that were replaced or dropped
+		// Versions has the stored versions, oldest first. The last is the active one.
+		Versions []api.ConfigVersion
 		// Public means that this is a witness: all of this is about the public part of the configuration, and
-		// Earlier is not known.
+		// Earlier and Versions are not known.
 		Public bool
 		// PublicConfig replaces Text on a witness. The driver formats it.
 		PublicConfig *config.Cluster

@@ -78,8 +78,7 @@ type (
 		Digest  string
 		Group   string
 		Missing string // what is missing, and what to do; empty: nothing
-		Taken   bool   // Missing is about a new address that another machine has, so it applies to every node
-		// Overdue means that the inspection hangs. Missing and Taken are the last result, if there is one.
+		// Overdue means that the inspection hangs. Missing is the last result, if there is one.
 		Overdue bool
 	}
 

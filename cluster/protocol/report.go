@@ -48,7 +48,6 @@ type GroupReport struct {
 	// "ok", what is missing, or empty if there is no result yet.
 	Inspection      string `json:"k,omitempty"`
 	InspectedDigest string `json:"kd,omitempty"`
-	Taken           bool   `json:"kt,omitempty"` // see Inspected
 	// InspectionOverdue is Inspected.Overdue.
 	InspectionOverdue bool `json:"ko,omitempty"`
 	// Facts are those of the newest Surveyed.
@@ -99,7 +98,7 @@ func SameReport(x, y *GroupReport) bool {
 		return false
 	case x.Trimmed != y.Trimmed, x.Foreign != y.Foreign, x.Soft != y.Soft, x.Permanent != y.Permanent:
 		return false
-	case x.Missing != y.Missing, x.Inspection != y.Inspection, x.InspectedDigest != y.InspectedDigest, x.Taken != y.Taken:
+	case x.Missing != y.Missing, x.Inspection != y.Inspection, x.InspectedDigest != y.InspectedDigest:
 		return false
 	case x.CopyState != y.CopyState, x.Sampled != y.Sampled, !slices.Equal(x.Copies, y.Copies):
 		return false

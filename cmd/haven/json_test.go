@@ -47,8 +47,8 @@ func TestJSON(t *testing.T) {
 		return api.OrderResult{Text: string(o.Verb) + ": accepted", Index: 215, Unchanged: true} // so that nothing waits
 	})
 	x.Restart = func(context.Context) error { return nil }
-	x.Daemon.RestoreFunc = func(_ context.Context, node string) (api.OrderResult, error) {
-		return api.OrderResult{Text: "the file on " + node + " is the configuration in force"}, nil
+	x.Daemon.DiscardEditsFunc = func(context.Context) (api.OrderResult, error) {
+		return api.OrderResult{Text: "the configuration file on n1 matches the active configuration"}, nil
 	}
 	x.Daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
 		return control.Reloaded{OrderResult: api.OrderResult{Text: "nothing has changed", Unchanged: true}}, nil
@@ -74,7 +74,7 @@ func TestJSON(t *testing.T) {
 			"--json resource maintenance web", "--json resource unmanage web", "--json resource manage web",
 			"--json node list", "--json node standby n1", "--json node online n1", "--json node maintenance n1", "--json node ready n1", "--json node renew",
 			"--json drill web --dry-run --at "+at,
-			"--json configure show", "--json configure reload", "--json configure restore n2",
+			"--json configure show", "--json configure reload", "--json configure rollback current",
 			"--json configure verify "+write("haven.toml", clitest.SmallConfig),
 			"--json agent list", "--json agent info IPaddr2", "--json alerts test",
 			"--json key generate "+filepath.Join(dir, "key"), "--json convert heartbeat --node n1 "+dir)

@@ -77,12 +77,12 @@ func formatCheck(c *config.HealthCheck) string {
 	if c == nil {
 		return ""
 	}
-	return nonDefaultSettings(c).short()
+	return nonDefaultSettings(c, config.DefaultCheck).short()
 }
 
 // nonDefaultSettings returns the check's type and the settings that differ from that type's defaults.
-func nonDefaultSettings(c *config.HealthCheck) settings {
-	defaults := checkKeys.write(new(config.DefaultCheck(c.Type)))
+func nonDefaultSettings(c *config.HealthCheck, defaultsOf checkDefaults) settings {
+	defaults := checkKeys.write(new(defaultsOf(c.Type)))
 	return slices.DeleteFunc(checkKeys.write(c),
 		func(s setting) bool { return s.key != "type" && slices.Contains(defaults, s) })
 }

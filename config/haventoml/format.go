@@ -130,7 +130,7 @@ func (w *writer) writeResources(c *config.Cluster) {
 
 func (w *writer) writeChecksAndDirectors(c *config.Cluster) {
 	for _, s := range c.Checks {
-		w.writeTable(append(nonDefaultSettings(&s.HealthCheck), serviceCheckKeys.write(&s)...), "checks", s.Name)
+		w.writeTable(append(nonDefaultSettings(&s.HealthCheck, config.DefaultCheck), serviceCheckKeys.write(&s)...), "checks", s.Name)
 	}
 	for _, d := range c.Directors {
 		w.writeTable(directorKeys.write(&d), "ipvs", d.Name)

@@ -60,8 +60,7 @@ var quorumKeys = section[config.Cluster]{
 	choiceKey("no_quorum", func(c *config.Cluster) *config.NoQuorum { return &c.NoQuorum }, config.QuorumStop,
 		config.QuorumFreeze, config.QuorumIgnore).
 		withDefaultFunc(func(c *config.Cluster) config.NoQuorum { return config.DefaultNoQuorum(c, c.Groups) }),
-	durationKey("fence_delay", func(c *config.Cluster) *time.Duration { return &c.FenceDelay }, 0,
-		config.MaxDuration+config.FenceDelayMargin).
+	durationKey("fence_delay", func(c *config.Cluster) *time.Duration { return &c.FenceDelay }, 0, time.Hour).
 		withDefaultFunc(config.DefaultFenceDelay).omitZero(),
 }
 

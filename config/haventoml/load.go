@@ -120,6 +120,9 @@ func (d *document) syntaxProblem(err error) config.Problem {
 	if p.Line != pe.Position.Line && pe.Position.Line >= 1 && pe.Position.Line <= len(d.lines) {
 		p = config.Place{File: d.file, Line: pe.Position.Line, Excerpt: strings.TrimSuffix(d.lines[pe.Position.Line-1], "\r")}
 	}
+	if fix := d.haresourcesFix(p.Line); fix != "" {
+		return config.Problem{Place: p, What: "a haresources line needs a group name and quotes", Fix: fix}
+	}
 	what := pe.Message
 	if what == "" {
 		what = strings.TrimPrefix(pe.Error(), "toml: ")

@@ -49,7 +49,7 @@ func (t table) checkAt(key string, base config.HealthCheck) config.HealthCheck {
 	case map[string]any:
 		nested := table{reader: t.reader, path: slices.Concat(t.path, []string{key}), values: v}
 		nested.allowKeys(checkKeys.names()...)
-		return nested.check(base, config.CheckTypes)
+		return nested.check(base, config.CheckTypes, config.DefaultCheck)
 	default:
 		t.failType(key, v, "the name of a type or a table",
 			`use check = "tcp", or check = { type = "http", path = "/alive", interval = "1s" }`)
@@ -87,8 +87,11 @@ var foreignChecks = map[string]string{
 	"postgres": "pgsql", "postgresql": "pgsql", "mariadb": "mysql", "none": "on", "script": "exec", "ssl": "https",
 }
 
+// checkDefaults returns a check of the given type with all defaults. They depend on what it checks.
+type checkDefaults func(config.CheckType) config.HealthCheck
+
 // check reads a check's keys on top of base. Setting type resets it to that type's defaults.
-func (t table) check(base config.HealthCheck, types []config.CheckType) config.HealthCheck {
+func (t table) check(base config.HealthCheck, types []config.CheckType, defaults checkDefaults) config.HealthCheck {
 	c := base
 	c.Status = slices.Clone(c.Status)
 	c.Command = slices.Clone(c.Command)
@@ -96,7 +99,7 @@ func (t table) check(base config.HealthCheck, types []config.CheckType) config.H
 		if text, ok := t.values["type"].(string); !ok {
 			t.failType("type", t.values["type"], "a string", `use type = "http"`)
 		} else {
-			c = config.DefaultCheck(t.checkType(t.at("type"), text, base.Type, types))
+			c = defaults(t.checkType(t.at("type"), text, base.Type, types))
 		}
 	}
 	checkKeys.fill(t, &c)
@@ -157,7 +160,7 @@ func (t table) status(key string) []string {
 		}
 	}
 	if len(list) == 0 {
-		t.fail(t.at(key), t.name(key)+" is empty", example+"; the default is 200-299")
+		t.fail(t.at(key), t.name(key)+" is empty", example+`; omit it for the default`)
 	}
 	return all
 }

@@ -20,7 +20,7 @@ func formatResourceCheck(c *config.ResourceCheck) string {
 	if c == nil {
 		return ""
 	}
-	return append(nonDefaultSettings(&c.HealthCheck), serviceCheckKeys.write(asServiceCheck(c, ""))...).inline()
+	return append(nonDefaultSettings(&c.HealthCheck, config.DefaultResourceCheck), serviceCheckKeys.write(asServiceCheck(c, ""))...).inline()
 }
 
 const resourceCheckExample = `use check = { type = "http", path = "/" }`
@@ -54,7 +54,7 @@ func (t table) resourceCheck(r *config.Resource) {
 		}
 	}
 	before := len(t.errs)
-	s := nested.serviceCheck(r.Name)
+	s := nested.serviceCheck(r.Name, config.DefaultResourceCheck)
 	if len(t.errs) == before { // an invalid key must not also count as missing
 		r.Check = &config.ResourceCheck{HealthCheck: s.HealthCheck, Subject: s.Subject}
 	}

@@ -70,7 +70,7 @@ func (f *fileReader) readChecks() []config.ServiceCheck {
 			continue
 		}
 		before := len(f.errs)
-		s := nested.serviceCheck(name)
+		s := nested.serviceCheck(name, config.DefaultCheck)
 		if len(f.errs) > before { // an invalid key must not also count as missing
 			f.suppressed[missingKeyMessage(&s, "port")] = true
 			f.suppressed[missingKeyMessage(&s, string(s.Type))] = true
@@ -86,7 +86,7 @@ func (f *fileReader) readChecks() []config.ServiceCheck {
 
 // serviceCheck reads one [checks.NAME]. A subject implies the type: process = "haproxy" is a check
 // of type process.
-func (t table) serviceCheck(name string) config.ServiceCheck {
+func (t table) serviceCheck(name string, defaults checkDefaults) config.ServiceCheck {
 	t.allowKeys(slices.Concat(checkKeys.names(), serviceCheckKeys.names())...)
 	kind := config.CheckTCP
 	for _, k := range slices.Backward(config.NodeCheckTypes) {
@@ -94,7 +94,7 @@ func (t table) serviceCheck(name string) config.ServiceCheck {
 			kind = k
 		}
 	}
-	check := t.check(config.DefaultCheck(kind), slices.Concat(config.CheckTypes, config.NodeCheckTypes))
+	check := t.check(defaults(kind), slices.Concat(config.CheckTypes, config.NodeCheckTypes), defaults)
 	s := config.ServiceCheck{Name: name, HealthCheck: check, Line: t.doc.keyAt(t.path...).Line}
 	serviceCheckKeys.fill(t, &s)
 	if text, ok := t.values["everywhere"].(string); ok {

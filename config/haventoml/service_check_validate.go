@@ -247,7 +247,9 @@ func (v *validator) validateNeedTarget(where config.Place, g *config.Group, s *c
 		if what == "" {
 			continue
 		}
-		check := DescribeCheck(&config.ResourceCheck{HealthCheck: s.HealthCheck, Subject: s.Subject})
+		suggested := config.ResourceCheck{HealthCheck: s.HealthCheck, Subject: s.Subject}
+		suggested.Fall = max(s.Fall, config.DefaultResourceCheck(s.Type).Fall)
+		check := DescribeCheck(&suggested)
 		fix := fmt.Sprintf("to check the service where it runs, remove the check from needs and set check = %s in that service's [resources.NAME]",
 			check)
 		if _, address := r.ServiceAddress(); address {

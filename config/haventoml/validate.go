@@ -114,6 +114,11 @@ func (v *validator) validateTiming() {
 	if slices.Min(all) < 0 || slices.Max(all) > config.MaxDuration {
 		return // already reported as out of range
 	}
+	// The other times default to multiples of these, so one error is enough.
+	if !v.validateAtMost("keepalive", c.Keepalive, config.MaxDeadtime/3) || !v.validateAtMost("deadtime", c.Deadtime, config.MaxDeadtime) {
+		return
+	}
+	v.validateAtMost("initdead", c.Initdead, config.MaxInitdead)
 	if c.Keepalive < config.MinKeepalive {
 		v.fail(v.at("keepalive"),
 			fmt.Sprintf("keepalive %s is shorter than %s", config.FormatDuration(c.Keepalive),
@@ -145,6 +150,21 @@ func (v *validator) validateTiming() {
 				config.FormatDuration(c.Deadtime)),
 			fmt.Sprintf("use initdead = %q or more, or remove it", config.FormatDuration(c.Deadtime)))
 	}
+}
+
+// validateAtMost reports whether a time that delays failovers is within its limit. If not, it suspects the unit.
+func (v *validator) validateAtMost(key string, d, limit time.Duration) bool {
+	if d <= limit {
+		return true
+	}
+	fix := fmt.Sprintf("%s = %q or less", key, config.FormatDuration(limit))
+	if d%time.Minute == 0 {
+		fix += fmt.Sprintf(`; "%dm" means minutes, "%[1]dms" milliseconds`, d/time.Minute)
+	} else if d%time.Second == 0 {
+		fix += fmt.Sprintf(`; %d means seconds, "%[1]dms" milliseconds`, d/time.Second)
+	}
+	v.fail(v.at(key), fmt.Sprintf("%s %s is too long: a failed node would not be replaced for at least that long", key, config.FormatDuration(d)), fix)
+	return false
 }
 
 const noNodesMessage = "there are no nodes"

@@ -25,7 +25,7 @@ type Daemon struct {
 	OrderFunc         func(ctx context.Context, o api.Order) (api.OrderResult, error)
 	DryRunFunc        func(commands []api.Command) api.OrderResult // nil: no group would change
 	ReloadFunc        func(ctx context.Context, by string, force bool) (control.Reloaded, error)
-	RestoreFunc       func(ctx context.Context, node string) (api.OrderResult, error)
+	DiscardEditsFunc  func(ctx context.Context) (api.OrderResult, error)
 	ApplyFunc         func(ctx context.Context, by string, a control.ApplyRequest) (control.Applied, error)
 	LinksFunc         func() []health.Link
 	DirectorsFunc     func() []status.Director
@@ -36,8 +36,9 @@ type Daemon struct {
 
 	DiagnoseFunc   func(files bool) []control.Diagnosis
 	TestAlertsFunc func(ctx context.Context, name, by string) ([]control.AlertTested, error)
-	MetricsText    string           // what Prometheus reads
-	Problems       []health.Problem // of the daemon itself
+	Versions       []api.ConfigVersion // of the configuration
+	MetricsText    string              // what Prometheus reads
+	Problems       []health.Problem    // of the daemon itself
 
 	mu      sync.Mutex
 	status  api.Status
@@ -125,12 +126,20 @@ func (d *Daemon) Reload(ctx context.Context, by string, force bool) (control.Rel
 	return d.ReloadFunc(ctx, by, force)
 }
 
-// Restore calls RestoreFunc.
-func (d *Daemon) Restore(ctx context.Context, node string) (api.OrderResult, error) {
-	if d.RestoreFunc == nil {
-		return api.OrderResult{}, missing("Restore")
+// DiscardEdits calls DiscardEditsFunc.
+func (d *Daemon) DiscardEdits(ctx context.Context) (api.OrderResult, error) {
+	if d.DiscardEditsFunc == nil {
+		return api.OrderResult{}, missing("DiscardEdits")
 	}
-	return d.RestoreFunc(ctx, node)
+	return d.DiscardEditsFunc(ctx)
+}
+
+// ConfigVersions returns Versions.
+func (d *Daemon) ConfigVersions() ([]api.ConfigVersion, error) {
+	if len(d.Versions) == 0 {
+		return nil, missing("ConfigVersions")
+	}
+	return d.Versions, nil
 }
 
 // Apply calls ApplyFunc.

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 
@@ -9,51 +10,53 @@ import (
 
 // assessConfigFile reports a node whose file is not the active configuration.
 func (a *assessment) assessConfigFile(n api.NodeStatus) {
-	if text, fix := ExplainFile(n.Name, n.File); text != "" {
-		a.add(Warn, text, fix)
+	if n.File.State != "" {
+		a.report(ExplainFile(n.Name, n.File))
 	}
 }
 
 // assessAddresses reports a node that lacks one of its own addresses. Its daemon may still use a former one.
 func (a *assessment) assessAddresses(n api.NodeStatus) {
 	if n.NoAddress != "" {
-		a.add(Warn, fmt.Sprintf("node %s does not have its address %s: after the next start of its daemon that link would be down", n.Name, n.NoAddress),
-			fmt.Sprintf("give %s that address, also for its next boot; or correct [nodes] in the file, and apply it",
-				n.Name))
+		a.report(Problem{
+			Level:    Warn,
+			Headline: fmt.Sprintf("node %s does not have its address %s", n.Name, n.NoAddress),
+			Impact:   "that link will be down after the next start of its daemon",
+			Fix:      lines("assign that address to "+n.Name+" permanently", "or correct [nodes] in the configuration"),
+		})
 	}
 }
 
-// ExplainFile returns what is wrong with a node's configuration file, and the remedy. Both are
-// empty if the file is the active configuration.
-func ExplainFile(node string, f api.FileStatus) (text, fix string) {
-	fix = "haven configure restore " + node
+// ExplainFile returns the problem of a node whose file differs from the active configuration.
+func ExplainFile(node string, f api.FileStatus) Problem {
+	p := Problem{
+		Level:    Warn,
+		Headline: "the file on " + node + " differs from the active configuration",
+		Fix:      "to replace the file, " + runOn(node, "haven configure rollback current"),
+	}
 	if f.ByHand {
-		fix = fmt.Sprintf("make %s on %s the same as on the other nodes; or put it in force there: haven configure reload --force", f.Path, node)
+		p.Fix = fmt.Sprintf("make %s on %s the same as on the other nodes; or apply it there: haven configure apply --force", f.Path, node)
 	}
 	switch f.State {
-	case "":
-		return "", ""
 	case api.FileEarlier:
-		text = "it is an earlier one"
+		p.Cause = "it is an earlier version"
 	case api.FileEdited:
-		text = "it has been edited"
+		p.Cause = "it has edits that are not applied"
 		if f.Refused == "" {
-			text += " (there, haven configure diff shows how, and haven configure reload puts it in force)"
+			p.Cause += " (haven configure diff there shows them, and haven configure apply applies them)"
 		}
 	case api.FileMissing:
-		text = f.Path + " is missing"
+		p.Cause = f.Path + " is missing"
 	case api.FileUnwritten:
-		text = "it cannot be written: " + f.Reason
-		fix = fmt.Sprintf("make %s writable on %s; Haven tries again every second", path.Dir(f.Path), node)
+		p.Cause = "it cannot be written: " + f.Reason
+		p.Fix = fmt.Sprintf("make %s writable on %s; Haven retries every second", path.Dir(f.Path), node)
 	default:
-		text = "it cannot be used: " + f.Reason
+		p.Cause = "it is invalid or unreadable"
+		p.Output = api.Output(f.Reason) // an error may quote the file, which holds passwords
 	}
-	text = fmt.Sprintf("the file on %s is not the configuration in force: %s", node, text)
 	if f.Refused != "" {
-		text += fmt.Sprintf("; the last reload on %s has changed nothing", node)
-		if f.State != api.FileBroken {
-			text += ": " + f.Refused
-		}
+		p.Cause = lines(p.Cause, "the last reload on "+node+" failed")
+		p.Output = cmp.Or(p.Output, api.Output(f.Refused))
 	}
-	return text, fix
+	return p
 }

@@ -198,8 +198,6 @@ func (g *Goal) checkConfigured(x api.GroupStatus) Progress {
 		return g.checkStopped(x)
 	case len(x.Uninspected) > 0:
 		return pending("checking the requirements of %s on %s", x.Name, phrase.And(x.Uninspected))
-	case hasReason(x, placement.ReasonOldDefinition):
-		return failed(api.CodeUnsatisfied, "group %s keeps its old line: no node can run the new one", x.Name)
 	case hasReason(x, placement.ReasonOldLine):
 		return pending("%s is not running with its new definition yet", x.Name)
 	}

@@ -189,11 +189,6 @@ func (a *assessment) assessMissingRequirements(g api.GroupStatus) {
 				"if this persists, bring that node back online")
 		}
 	}
-	if i := slices.IndexFunc(g.Why, func(w api.Reason) bool { return w.Code == placement.ReasonOldDefinition }); i >= 0 {
-		warn("keeps its old definition, because no node can run the new one", "", g.Why[i].Cause,
-			lines("correct the file, then: haven configure apply FILE", "or "+detectedAutomatically))
-		return
-	}
 	if hasReason(g, placement.ReasonOldLine) {
 		state := "still running with the previous resource list" + phrase.On(g.Owner)
 		warn("is "+state, "are "+state, "", "if this persists, see which node it is waiting for: haven status --why")

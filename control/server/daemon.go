@@ -23,8 +23,10 @@ type Daemon interface {
 	// Reload is Apply for the node's own file. Unless forced, it refuses a file that would undo a
 	// newer change.
 	Reload(ctx context.Context, by string, force bool) (control.Reloaded, error)
-	// Restore puts the active configuration back into the file of a node; empty: of this one.
-	Restore(ctx context.Context, node string) (api.OrderResult, error)
+	// DiscardEdits replaces this node's file by the active configuration.
+	DiscardEdits(ctx context.Context) (api.OrderResult, error)
+	// ConfigVersions returns the stored versions of the configuration, oldest first, or an error if there are none.
+	ConfigVersions() ([]api.ConfigVersion, error)
 	// Apply checks a configuration file and offers it to the cluster, or does a dry run. Mistakes in
 	// the file are reported in Applied, not as an error.
 	Apply(ctx context.Context, by string, a control.ApplyRequest) (control.Applied, error)

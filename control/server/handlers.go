@@ -183,6 +183,8 @@ func (s *Server) serveOrder(w http.ResponseWriter, r *http.Request) {
 	o.Digest = ""
 	o.Source = ""
 	o.Base = ""
+	o.Origin = ""
+	o.Summary = nil
 	o.Ends = 0
 	o.MissingDependencies = nil
 	if o.ID == "" {
@@ -209,9 +211,14 @@ func (s *Server) serveReload(w http.ResponseWriter, r *http.Request) {
 	s.respondToOrder(w, r, result, err, "reload")
 }
 
-func (s *Server) serveRestore(w http.ResponseWriter, r *http.Request) {
-	result, err := s.daemon.Restore(r.Context(), r.FormValue("node"))
-	s.respondToOrder(w, r, result, err, "restore")
+func (s *Server) serveDiscardEdits(w http.ResponseWriter, r *http.Request) {
+	result, err := s.daemon.DiscardEdits(r.Context())
+	s.respondToOrder(w, r, result, err, "discard edits")
+}
+
+func (s *Server) serveConfigVersions(w http.ResponseWriter, _ *http.Request) {
+	versions, err := s.daemon.ConfigVersions()
+	s.respond(w, versions, err)
 }
 
 func (s *Server) serveConfiguration(w http.ResponseWriter, r *http.Request) {

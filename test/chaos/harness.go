@@ -454,7 +454,7 @@ func (r *harness) apply(extra bool, asked string, logf logFunc) error {
 	}
 
 	begin := time.Now()
-	out, code, err := r.cluster.Haven(asked, "--json", "configure", "apply", "--force", "--timeout", "10s", file)
+	out, code, err := r.cluster.Haven(asked, "--json", "configure", "apply", "--force", "--no-wait", "--timeout", "10s", file)
 	lines := strings.Split(strings.TrimSpace(out), "\n")
 	lastLine := lines[len(lines)-1]
 	logf("configure apply on %s: code %d after %v: %s", asked, code, time.Since(begin).Round(time.Millisecond), lastLine)

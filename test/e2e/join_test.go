@@ -107,9 +107,9 @@ func TestInitJoinLeave(t *testing.T) {
 	})
 	// A failed join cleans up even if the terminal hangs up, and keeps the operator's own
 	// file.
-	does("n2", "echo mine >/etc/haven/haven.toml.old; echo 'kill -HUP $PPID; exit 1' >/run/broken")
+	does("n2", "echo mine >/etc/haven/haven.toml.mine; echo 'kill -HUP $PPID; exit 1' >/run/broken")
 	refuses("n2", join(token), "all changes have been rolled back")
-	does("n2", "rm /run/broken /etc/haven/haven.toml.old")
+	does("n2", "rm /run/broken /etc/haven/haven.toml.mine")
 	c.soon("n1 is the only member", func() error {
 		if r, err := c.Status("n1"); err != nil || r.Pending != "" || len(r.Nodes) != 1 {
 			return fmt.Errorf("%w, pending %q, %+v", err, r.Pending, r.Nodes)

@@ -78,12 +78,11 @@ func TestAppliedConfigurationReachesTheFiles(t *testing.T) {
 				}
 				return c.Runs(node, "mail", "n2")
 			}
-			old, err := os.ReadFile(path + ".old")
-			if err != nil {
-				return err
+			if string(now) != after {
+				return fmt.Errorf("the file of %s is not the new one", node)
 			}
-			if string(now) != after || string(old) != before {
-				return fmt.Errorf("the file of %s is not the new one, or the old one not kept", node)
+			if first := c.ok(node, "configure", "show", "1"); strings.TrimSpace(first) != strings.TrimSpace(before) {
+				return fmt.Errorf("version 1 on %s is not the old file:\n%s", node, first)
 			}
 			return nil
 		}

@@ -136,7 +136,7 @@ func TestReload(t *testing.T) {
 		c.must(c.SetConfig("nonsense = 1\n"))
 		reload()
 		c.ends(78, "n1", "configure", "reload")
-		if out, _, err := c.Haven("n1", "status"); err != nil || !strings.Contains(out, "the last reload on n1 has changed nothing") {
+		if out, _, err := c.Haven("n1", "status"); err != nil || !strings.Contains(out, "the last reload on n1 failed") {
 			t.Errorf("status does not report that the file was refused: %v\n%s", err, out)
 		}
 		c.stays("nothing changes", func() error {

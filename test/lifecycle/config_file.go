@@ -96,7 +96,7 @@ func (f *file) text(dir string) string {
 [resources.%[1]s-service]
 agent = "exec"
 params = { command = "exec %[2]s %[3]s %[1]s %[4]d", stop_wait = "1s" }
-check = { type = "http", port = %[4]d, path = "/", interval = "1s", timeout = "2s" }
+check = { type = "http", port = %[4]d, path = "/", interval = "1s", timeout = "2s", fall = 1 }
 monitor = { interval = "1s" }
 `, g.name(), serviceName, dir, g.address().Port())
 	}

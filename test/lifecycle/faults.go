@@ -19,10 +19,14 @@ const exhaustionPeriod = 4 * time.Second
 
 // staleFile puts an earlier file back, as a restore or configuration management does, and may reload it.
 func (t *stepRun) staleFile() error {
+	other := t.otherNode() // a node may take back its own change
+	if other == nil {
+		return errSkipped
+	}
 	if err := t.target.exec(t.ctx, "cp "+configFile+" /root/stale.toml"); err != nil {
 		return err
 	}
-	if err := t.apply(); err != nil {
+	if err := t.toggleGroup(true, func(change func(*file)) error { return t.applyOn(other, change) }); err != nil {
 		return err
 	}
 	t.pause(300 * time.Millisecond) // for the daemon to replace the file

@@ -19,12 +19,19 @@ type edit struct {
 type ledger struct {
 	mu    sync.Mutex
 	edits []edit
+	loss  error // of an edit that is neither active nor saved
 }
 
 func (l *ledger) record(e edit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.edits = append(l.edits, e)
+}
+
+func (l *ledger) recordLoss(err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.loss = fmt.Errorf("an edit is neither active nor saved: %w", err)
 }
 
 // verify returns an error unless the edits explain how the groups have changed. It clears the ledger.
@@ -48,5 +55,5 @@ func (l *ledger) verify(before, now []group) error {
 			return fmt.Errorf("a change of %s was acknowledged and is lost: the groups are %v", g.name(), now)
 		}
 	}
-	return nil
+	return l.loss
 }

@@ -126,6 +126,75 @@ func (t *stepRun) editAndReload() error {
 	})
 }
 
+// editInEditor runs `haven configure edit`. Its editor replaces the text, unless the configuration has changed since
+// that was prepared. Half of the commands get SIGINT, and must then have applied the edit or kept it.
+func (t *stepRun) editInEditor() error {
+	return t.toggleGroup(true, func(change func(*file)) error {
+		dir := fmt.Sprintf("/root/edit-%d", t.random.Uint32())
+		base, err := t.edit(t.target, dir+".toml", change)
+		if err != nil {
+			return err
+		}
+		limit := time.Minute
+		if t.random.IntN(2) == 0 {
+			limit = time.Millisecond + randomDuration(t.random, t.duration)
+		}
+		err = t.target.exec(t.ctx, fmt.Sprintf(`export XDG_STATE_HOME=%[1]s EDITOR='edit() { cp %[1]s.toml "$1" && touch %[1]s.saved; }; edit'
+timeout --foreground -s INT %[2]f haven configure edit --force --timeout 15s --from %[3]s >%[1]s.out 2>&1 && exit
+cat %[1]s.out
+test ! -e %[1]s.saved || cmp %[1]s.toml %[1]s/haven-edits/* || grep -q 'is active' %[1]s.out || exit %[4]d
+exit 1`, dir, limit.Seconds(), base, codeEditLost))
+		exit, exited := errors.AsType[exitError](err)
+		if exited && exit.code == codeEditLost {
+			t.ledger.recordLoss(err)
+		}
+		if exited && limit < time.Minute {
+			return errInterrupted
+		}
+		return err
+	})
+}
+
+// codeEditLost is the exit code of editInEditor's script if the edit is neither active nor saved.
+const codeEditLost = 99
+
+// errInterrupted means that a step has interrupted its own command, which may have had its effect or not.
+var errInterrupted = errors.New("interrupted")
+
+// rollBack adds or removes a group, and takes that back. The previous version may be anybody's if another step runs
+// at the same time, so it names its own change with --from.
+func (t *stepRun) rollBack() error {
+	var before, after control.Configuration
+	if err := t.target.query(t.ctx, "configure show", &before); err != nil {
+		return err
+	}
+	g := lastFixed + 1 + group(t.random.IntN(int(lastGroup-lastFixed)))
+	_, had := before.InForce.Group(g.name())
+	path := fmt.Sprintf("/root/new-%d.toml", t.random.Uint32())
+	base, err := t.edit(t.target, path, func(f *file) {
+		f.groups[g] = pick(t.random, f.eligibleNodes())
+		if had {
+			delete(f.groups, g)
+		}
+	})
+	if err != nil || base != before.Digest {
+		return cmp.Or(err, errSkipped)
+	}
+
+	t.ledger.record(edit{group: g, added: !had, hasBase: true})
+	var applied control.Applied
+	if err := t.target.query(t.ctx, "configure apply --force --no-wait --from "+base+" "+path, &applied); err != nil {
+		return err
+	}
+	if err := t.target.exec(t.ctx, "haven configure rollback --force --timeout 15s --from "+applied.Digest); err != nil {
+		return err
+	}
+	if err := t.target.query(t.ctx, "configure show", &after); err != nil || after.Digest == base {
+		return err
+	}
+	return fmt.Errorf("the rollback has led to configuration %s, not to %s", after.Digest, base)
+}
+
 func (t *stepRun) reload() error { return t.target.exec(t.ctx, "systemctl reload havend") }
 
 // canLoseTarget reports whether the cluster has a node for its groups without t.on.

@@ -35,6 +35,8 @@ var steps = []step{
 	{"change-line", 300 * time.Millisecond, true, (*stepRun).changeLine},
 	{"change-timing", time.Second, true, (*stepRun).changeTiming},
 	{"edit-and-reload", 200 * time.Millisecond, true, (*stepRun).editAndReload},
+	{"edit", 300 * time.Millisecond, true, (*stepRun).editInEditor},
+	{"rollback", 600 * time.Millisecond, true, (*stepRun).rollBack},
 	{"reload", 100 * time.Millisecond, true, (*stepRun).reload},
 	{"leave", time.Second, true, (*stepRun).leave},
 	{"forget", 5 * time.Second, false, (*stepRun).forget},
@@ -137,6 +139,9 @@ func (t *stepRun) run() error {
 		return nil
 	}
 	t.count("step: " + t.name)
+	if errors.Is(err, errInterrupted) {
+		return nil
+	}
 	return err
 }
 

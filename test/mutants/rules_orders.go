@@ -84,8 +84,14 @@ var ordersMutants = []mutant{
 	{
 		rule:   "a reload does not go back to an earlier configuration",
 		script: "story-apply-and-go-back", file: "internal/state/configuration.go",
-		old: "case slices.Contains(s.Digests, o.Digest):",
-		new: "case false:",
+		old: "case slices.Contains(s.Digests, o.Digest) &&",
+		new: "case false &&",
+	},
+	{
+		rule:   "but it takes back an edit that was made on the same node",
+		script: "story-apply-and-go-back", file: "internal/state/configuration.go",
+		old: " && !s.changedOnlyOn(o.Origin, o.Digest):",
+		new: ":",
 	},
 	{
 		rule:   "orders that would take it from there are refused",

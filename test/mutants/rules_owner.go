@@ -337,12 +337,6 @@ var ownerMutants = []mutant{
 		new: "all := g.Spec;",
 	},
 	{
-		rule:   "what can run nowhere ends no service",
-		script: "attack-11-old-definition-and-a-failure", file: "internal/coordinator/decide.go",
-		old: " && c.placer.keepsOldDefinition(name, g) == \"\":\n",
-		new: ":\n",
-	},
-	{
 		rule:   "a group that is down for failures is tried again",
 		script: "story-failed-before-the-owner-dies", file: "internal/coordinator/decide.go",
 		old: "\tc.placer.decideRetry(name, g, p)\n",

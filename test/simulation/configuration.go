@@ -37,6 +37,7 @@ func (w *World) apply(n *node, dry bool) *issuedOrder {
 		Config:              &file,
 		Digest:              digest,
 		Source:              sourceOf(digest),
+		Origin:              n.name,
 		Base:                n.daemon.configured,
 		Force:               true,
 		DryRun:              dry,

@@ -116,6 +116,7 @@ func (w *World) reload(n *node, force bool) *issuedOrder {
 		Config: &file,
 		Digest: digest,
 		Source: sourceOf(digest),
+		Origin: n.name,
 		Base:   n.fileBase,
 	}
 	if force {

@@ -102,9 +102,11 @@ func (m *Member) announceConfiguration(s *state.State) {
 	}
 	last := &m.announced.configured
 	newest := func(digests []string) []string { return digests[max(0, len(digests)-1):] }
-	if now.Digest == last.Digest && now.Pending == last.Pending && slices.Equal(newest(now.Earlier), newest(last.Earlier)) {
+	sameVersion := len(last.Versions) > 0 && last.Versions[len(last.Versions)-1].Timestamp == s.ActiveVersion().Timestamp && now.Text == last.Text
+	if sameVersion && now.Digest == last.Digest && now.Pending == last.Pending && slices.Equal(newest(now.Earlier), newest(last.Earlier)) {
 		return
 	}
+	now.Versions = s.ConfigVersions()
 	now.Earlier = slices.Clone(now.Earlier)
 	m.announced.configured = now
 	m.Emit(now)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 )
@@ -57,8 +58,10 @@ func (fm *formation) firstState() *state.State {
 	m := fm.member
 	s := state.New(*m.Config(), m.foundingDigest(), hex.EncodeToString(m.Options.Random(16)))
 	s.Source = m.fileSource
+	s.Versions = []api.ConfigVersion{{Number: 1, Digest: s.Digest, Timestamp: m.Now.Wall, Node: m.Self}}
 	if m.former != nil {
 		s.Source = m.former.Source
+		s.Versions = m.former.Versions
 	}
 	return s
 }

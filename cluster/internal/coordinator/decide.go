@@ -194,7 +194,7 @@ func (c *Coordinator) whyReleased(name string, g *state.Group, p placement.Decis
 		return fmt.Sprintf("stopping %s on %s", name, g.Owner)
 	case c.IsLeaving(g.Owner):
 		return fmt.Sprintf("%s is shutting down and stopping %s", g.Owner, name)
-	case c.needsRestart(g) && c.placer.keepsOldDefinition(name, g) == "":
+	case c.needsRestart(g):
 		return fmt.Sprintf("restarting %s", name)
 	case len(g.Blocks) > 0:
 	case c.presenceOf(g.Owner) == Silent || c.presenceOf(g.Owner) == Absent:

@@ -165,7 +165,7 @@ func (c *Coordinator) whyStopped(g *state.Group, p placement.Decision) string {
 	if p.Node != g.Owner || len(g.Blocks) > 0 {
 		return ""
 	}
-	if c.changesInPlace(g) && g.Change().Disturbs() && c.placer.keepsOldDefinition(name, g) == "" {
+	if c.changesInPlace(g) && g.Change().Disturbs() {
 		return name + " is getting a new resource list"
 	}
 	return ""

@@ -166,7 +166,7 @@ func (c *Coordinator) checkStranding(o *api.Order) *api.OrderResult {
 		return nil
 	}
 	return state.Refuse(api.CodeUnsafe,
-		"%s Nothing was changed; to apply it anyway: haven configure reload --force", api.StrandedText(groups))
+		"%s Nothing was changed; to apply it anyway: haven configure apply --force", api.StrandedText(groups))
 }
 
 func (c *Coordinator) checkUnblocked(o *api.Order) *api.OrderResult {

@@ -106,7 +106,6 @@ func (c *Coordinator) predictWithState(s *state.State, missing []api.MissingDepe
 			rep.Missing = ""
 			rep.Inspection = protocol.InspectionOK
 			rep.InspectedDigest = s.Digest
-			rep.Taken = false
 			applies := func(x api.MissingDependency) bool { return x.Group == name && x.Node == node }
 			if i := slices.IndexFunc(missing, applies); i >= 0 {
 				rep.Inspection = missing[i].Text
@@ -135,7 +134,6 @@ func (c prediction) predictGroup(g *state.Group) api.Transition {
 		p = c.placer.place(&stopped)
 	}
 	to := cmp.Or(p.Node, p.Wait)
-	old := c.placer.keepsOldDefinition(name, g)
 	check := c.placer.fitness(g, from).Pending
 
 	switch {
@@ -156,9 +154,6 @@ func (c prediction) predictGroup(g *state.Group) api.Transition {
 	case p.Node != "" && p.Node != from && len(g.Blocks) == 0:
 		return transition(api.TransitionMove, to,
 			"%s will fail over from %s to %s as soon as that is safe", name, from, to)
-	case old != "":
-		return transition(api.TransitionStay, from,
-			"%s keeps its old definition on %s, because no node can run the new one: %s", name, from, old)
 	case g.Redefined() && len(g.Blocks) > 0:
 		return transition(api.TransitionWait, from,
 			"%s will get its new resource list after `haven resource cleanup %[1]s`: %s", name, g.DescribeBlock(g.Blocks[0]))

@@ -3,13 +3,11 @@ package coordinator
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/placement"
-	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
 	"haven/internal/phrase"
@@ -67,34 +65,6 @@ func (pl *placer) isNew(name string, g *state.Group, p placement.Decision) bool 
 	return g.Index == 0 && placed && !timedOut
 }
 
-// keepsOldDefinition returns why a group keeps running under its old definition, or "". It does so
-// if no node can run the new one: a mistake in the file must not stop a service.
-func (pl *placer) keepsOldDefinition(name string, g *state.Group) string {
-	c := pl.coordinator
-	if !g.Redefined() {
-		return ""
-	}
-	// A node that has inspected before it had the log did not know which addresses are new. The owner did.
-	if inspection := pl.inspectionOf(name, g.Owner); inspection != "" && c.peers[g.Owner].report[name].Taken {
-		return g.Owner + ": " + inspection
-	}
-	var reasons []string
-	for _, node := range g.Spec.Nodes {
-		if c.presenceOf(node) != Present {
-			continue
-		}
-		switch inspection := pl.inspectionOf(name, node); {
-		case pl.awaitsInspection(name, node):
-			reasons = append(reasons, node+" has not checked yet")
-		case inspection == protocol.InspectionOK, inspection == "":
-			return ""
-		default:
-			reasons = append(reasons, node+": "+inspection)
-		}
-	}
-	return strings.Join(reasons, "; ")
-}
-
 // awaitsInspection reports whether a new definition still waits for the result of a present node. One
 // that does not report must not hold up the change.
 func (pl *placer) awaitsInspection(name, node string) bool {
@@ -127,7 +97,7 @@ func (c *Coordinator) decideLine(name string, g *state.Group, p placement.Decisi
 	if !c.changesInPlace(g) || c.presenceOf(g.Owner) != Present {
 		return
 	}
-	if c.placer.keepsOldDefinition(name, g) != "" || c.placer.awaitsInspection(name, g.Owner) {
+	if c.placer.awaitsInspection(name, g.Owner) {
 		return
 	}
 

@@ -21,12 +21,7 @@ func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 	out.Why = c.withLinkProblems(g, p.Reasons)
 	out.StopPending = c.whyStopped(g, p) != ""
 	out.Pinned = cmp.Or(out.Pinned, c.databases().WhyPinned(g))
-	if reason := c.placer.keepsOldDefinition(name, g); reason != "" {
-		out.Why = append(out.Why, api.Reason{
-			Code: placement.ReasonOldDefinition, Cause: reason,
-			Text: "it keeps its old definition, because no node can run the new one: " + reason,
-		})
-	} else if g.Redefined() {
+	if g.Redefined() {
 		out.Why = append(out.Why,
 			api.Reason{Code: placement.ReasonOldLine, Text: g.Owner + " has not received the new resource list yet"})
 	}

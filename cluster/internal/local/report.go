@@ -89,7 +89,6 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 	if inspection, ok := ln.inspections[lg.name]; ok && inspection.Digest == s.Digest {
 		rep.Inspection = cmp.Or(inspection.Missing, protocol.InspectionOK)
 		rep.InspectedDigest = inspection.Digest
-		rep.Taken = inspection.Taken
 		rep.InspectionOverdue = inspection.Overdue
 	}
 

@@ -14,6 +14,8 @@ type PendingConfig struct {
 	Config config.Cluster `json:"config"`
 	Digest string         `json:"digest"`
 	Source string         `json:"source,omitempty"`
+	// Version gets its number when the configuration becomes active.
+	Version api.ConfigVersion `json:"version,omitzero"`
 }
 
 // ActivateConfigRecord puts the pending configuration in force.
@@ -38,9 +40,10 @@ const maxDigests = 256
 // because another configuration may have been committed in between.
 func (s *State) RejectConfig(o *api.Order) *api.OrderResult {
 	const advice = "; haven configure diff shows what it would change. " +
-		"To put it in force all the same: haven configure reload --force; to discard it: haven configure restore"
+		"To apply it anyway: haven configure apply --force; to discard it: haven configure rollback current"
+	unchanged := o.Digest == s.Digest && (!o.Verbatim || o.Source == s.Source)
 	switch {
-	case o.Digest == s.Digest && (s.Pending == nil || !o.Force):
+	case unchanged && (s.Pending == nil || !o.Force):
 		// Whatever its base: all nodes may be given the same file, and reloaded at once.
 		return &api.OrderResult{
 			Text:      "nothing has changed: configuration " + s.Digest + " is already active",
@@ -52,12 +55,13 @@ func (s *State) RejectConfig(o *api.Order) *api.OrderResult {
 			s.Digest, o.Base)
 	case o.Force, s.Pending != nil && s.Pending.Digest == o.Digest:
 		return nil
-	case slices.Contains(s.Digests, o.Digest):
+	case slices.Contains(s.Digests, o.Digest) && !s.changedOnlyOn(o.Origin, o.Digest):
+		// An operator may take back their own edit. Elsewhere, an earlier file is more likely a stale copy.
 		return Refuse(api.CodeUnsafe,
 			"the file is an earlier configuration (%s), and would undo what was changed since"+advice, o.Digest)
 	case o.Base != s.Digest:
 		return Refuse(api.CodeAgain,
-			"the file is not an edit of the configuration in force (%s), and may undo a newer change"+advice, s.Digest)
+			"the file is not an edit of the active configuration (%s), and may undo a newer change"+advice, s.Digest)
 	case s.Pending != nil:
 		return Refuse(api.CodeAgain, "the file would cancel configuration %s, which is pending"+advice, s.Pending.Digest)
 	}
@@ -66,9 +70,10 @@ func (s *State) RejectConfig(o *api.Order) *api.OrderResult {
 
 // offer makes a configuration pending. If the voters stay the same it is in force at once,
 // because a majority of them has stored this entry.
-func (s *State) offer(index uint64, o *api.Order) {
+func (s *State) offer(index uint64, timestamp int64, o *api.Order) {
 	s.cancelPending(index, o.Config)
 	s.Pending = &PendingConfig{Index: index, Config: *o.Config, Digest: o.Digest, Source: o.Source}
+	s.Pending.Version = api.ConfigVersion{Digest: o.Digest, Timestamp: timestamp, By: o.By, Node: o.Origin, Changes: o.Summary}
 	if slices.Equal(s.Config.Voters(), o.Config.Voters()) {
 		s.activate(index)
 	}
@@ -93,6 +98,9 @@ func (s *State) cancelPending(index uint64, next *config.Cluster) {
 func (s *State) activate(index uint64) {
 	p := s.Pending
 	s.Pending = nil
+	if s.Digest != p.Digest || s.Source != p.Source {
+		s.addVersion(p.Version)
+	}
 	if s.Digest != p.Digest {
 		s.Digests = slices.DeleteFunc(s.Digests, func(d string) bool { return d == p.Digest })
 		s.supersedeConfig(s.Digest)
@@ -232,7 +240,7 @@ func (s *State) WithConfig(index uint64, next *config.Cluster) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
-	preview.offer(index, &api.Order{Config: next, Digest: s.Digest})
+	preview.offer(index, 0, &api.Order{Config: next, Digest: s.Digest})
 	if preview.Pending != nil {
 		preview.activate(index)
 	}

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"net/netip"
 	"slices"
 
 	"haven/cluster/api"
@@ -142,17 +141,4 @@ func (g *Group) Change() (ch LineChange) {
 // Disturbs reports whether the change does more than add addresses, so that the group's dependents must restart.
 func (ch LineChange) Disturbs() bool {
 	return len(ch.Stops) > 0 || slices.ContainsFunc(ch.Starts, func(r config.Resource) bool { return !r.Address })
-}
-
-// GrantedAddresses returns the addresses that some node may have.
-func (s *State) GrantedAddresses() map[netip.Addr]bool {
-	granted := map[netip.Addr]bool{}
-	for _, g := range s.Groups {
-		for _, r := range slices.Concat(g.Granted, g.Old) {
-			if a, ok := r.ServiceAddress(); ok {
-				granted[a] = true
-			}
-		}
-	}
-	return granted
 }

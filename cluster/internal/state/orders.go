@@ -206,7 +206,7 @@ func (s *State) offerConfig(o *appliedOrder) {
 		s.refuse(o, res)
 		return
 	}
-	s.offer(o.index, o.Order)
+	s.offer(o.index, o.notice.Timestamp, o.Order)
 	o.notice.Text = "new configuration " + o.Digest
 	o.notice.Digest = o.Digest
 	if s.Pending != nil {

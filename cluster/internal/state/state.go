@@ -50,6 +50,9 @@ type State struct {
 	Pending      *PendingConfig             `json:"pending,omitempty"`       // a configuration that is not in force yet
 	ServerOrders api.ServerOrders           `json:"server_orders,omitempty"` // orders about real servers
 
+	// Versions has the newest versions of the configuration, oldest first. The last is the active one; its text is Source.
+	Versions []api.ConfigVersion `json:"versions,omitempty"`
+
 	// Refused has the answers to those of OrderIDs that were not carried out. A node that repeats
 	// such an order must not be told that it is done.
 	Refused []api.Refusal `json:"refused,omitempty"`

@@ -169,12 +169,6 @@ func WithCommand(r api.Reason, command string) api.Reason {
 	return r
 }
 
-// OldDefinitionReason returns the reason why a group keeps its old definition.
-func OldDefinitionReason(cause string) api.Reason {
-	text := "it keeps its old definition, because no node can run the new one: " + cause
-	return api.Reason{Code: placement.ReasonOldDefinition, Cause: cause, Text: text}
-}
-
 // Pool is a director with every kind of server. Each call makes a new one.
 func Pool() status.Director {
 	server := func(address string, state status.ServerState, weight, configured, active int) status.Server {

@@ -1,6 +1,7 @@
 package configure
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -22,6 +23,7 @@ import (
 type applyFlags struct {
 	confirm          cli.ConfirmFlags
 	dryRun, exitCode bool
+	noWait, force    bool
 	from, to         string // digests; empty: any
 	timeout          time.Duration
 }
@@ -31,12 +33,16 @@ const defaultTimeout = time.Minute
 
 // addTo adds the flags to cmd, and returns cmd.
 func (f *applyFlags) addTo(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().BoolVarP(&f.dryRun, "dry-run", "n", false, "only show what would happen")
-	cmd.Flags().StringVar(&f.from, "from", "", "only if this configuration is in force")
-	cmd.Flags().StringVar(&f.to, "to", "", "only if the result is this configuration")
+	cmd.Flags().BoolVarP(&f.dryRun, "dry-run", "n", false, "only show what would change")
+	cmd.Flags().StringVar(&f.from, "from", "", "only if the active configuration has this digest")
+	cmd.Flags().StringVar(&f.to, "to", "", "only if the result has this digest")
 	cmd.Flags().BoolVar(&f.exitCode, "exit-code", false, "exit with 2 if something changed, otherwise with 0")
 	cmd.Flags().DurationVar(&f.timeout, "timeout", defaultTimeout, "how long to wait; then exit code 124")
-	cmd.PreRunE = func(*cobra.Command, []string) error {
+	cmd.Flags().BoolVar(&f.noWait, "no-wait", false, "return as soon as the cluster has stored the change")
+	cmd.Flags().BoolP("wait", "w", true, "")
+	_ = cmd.Flags().MarkHidden("wait") // crmsh and pcs have it
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		f.force, _ = cmd.Flags().GetBool("force") // ConfirmFlags has added it
 		if f.timeout <= 0 {
 			return cli.Usagef("--timeout %v: expected a duration above 0, such as 30s", f.timeout)
 		}
@@ -55,46 +61,87 @@ type applier struct {
 	line   string   // the line that haven configure group sets; empty for other commands
 	// interim hides the warnings, such as that there are no groups: the step that adds the group shows those that remain.
 	interim bool
+	// review, if set, returns further reasons to ask for confirmation.
+	review func(preview control.Applied) []string
+	// alwaysAsk asks at a terminal even if the change has no risk.
+	alwaysAsk bool
 }
 
 func applyCommand(env *cli.Env) *cobra.Command {
 	var flags applyFlags
 	return flags.addTo(&cobra.Command{
-		Use:   "apply FILE",
+		Use:   "apply [FILE]",
 		Short: "Apply a configuration file to every node",
-		Long: `Checks a file (- is standard input), shows the changes and their effect on the groups, and
-applies it to the whole cluster. Each node's file is replaced; the old one is kept as FILE.old.
-The command waits until a majority has stored it, and every voter that it adds.
+		Long: `Verifies a file, shows the changes and their effect on the groups, applies it to the whole
+cluster, and waits for that effect. Without FILE it applies this node's own file, as systemctl
+reload havend does; - is standard input. haven configure rollback undoes the change.
 
-It asks for confirmation, unless --force, if a running group would stop for good or could no
-longer run on this node. Afterwards it lists the nodes that lack something for the changed groups.
+It refuses (exit code 78) a group that no node can run, and a new check that fails against the
+running service. It asks for confirmation if a running group would stop permanently. It refuses
+this node's file if that would undo a newer change (75). --force overrides all of these, except
+the refusals that protect a running group.
 
-An unchanged file is not an error: exit code 0, "nothing has changed", and with --json
-"changed": false. Files that are missing or an earlier configuration are still replaced.
-With --exit-code a change gives exit code 2, also with --dry-run.
+An unchanged file is not an error: exit code 0, and with --json "changed": false. With
+--exit-code a change gives exit code 2, also with --dry-run.
 
 --dry-run prints a command that applies exactly what was shown. That command does nothing
-(exit code 75) if the file or the configuration in force has changed since.
-
-  haven configure apply --dry-run haven.toml     preview the changes
-  haven configure apply haven.toml`,
-		Args: cli.RangeArgs(1, 1, "which file?"),
+(exit code 75) if the file or the active configuration has changed since.`,
+		Example: "  haven configure apply\n  haven configure apply --dry-run new.toml",
+		Args:    cli.RangeArgs(0, 1, "which file?"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			client := env.Dial()
+			defer client.Close()
+			ap := applier{applyFlags: flags, env: env, client: client, verb: "apply", args: args}
+			if len(args) == 0 {
+				return ap.applyOwnFile(cmd.Context())
+			}
+
 			file, text, err := readFile(env, args[0])
 			if err != nil {
 				return err
 			}
-
-			client := env.Dial()
-			defer client.Close()
-			ap := applier{applyFlags: flags, env: env, client: client, verb: "apply", args: args}
-			result, err := ap.apply(cmd.Context(), control.ApplyRequest{File: file, Text: text, Base: flags.from})
-			if err != nil {
-				return err
-			}
-			return ap.finish(result)
+			return ap.applyAndFinish(cmd.Context(), control.ApplyRequest{File: file, Text: text, Base: flags.from})
 		},
 	})
+}
+
+// applyOwnFile applies the file that this node's daemon reads. Its base is the configuration that it is an edit of.
+func (ap *applier) applyOwnFile(ctx context.Context) error {
+	report, err := ap.client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	current, err := ap.client.Configuration(ctx)
+	if err != nil {
+		return err
+	}
+	// The daemon must read the files itself if they are not a cluster's haven.toml. With nothing to apply, it
+	// still reads its key file and the directors' files again.
+	isPreviewable := !current.Heartbeat && !report.OnWitness() && report.Index > 0
+	switch {
+	case !isPreviewable && ap.dryRun:
+		return cli.Usagef("--dry-run is not available for this node's configuration; haven configure diff shows the changes")
+	case !isPreviewable, current.FileState == "" && !ap.dryRun:
+		return reload(ctx, ap.env, ap.client, ap.force)
+	case !ap.force && (report.Pending != "" || current.FileBase != current.Digest):
+		return cli.Errorf(api.CodeAgain, "the configuration has changed since %s was edited, and applying it would undo that\n"+
+			"  fix: review it with haven configure diff, then use --force; or discard the edits: haven configure rollback current", current.Source)
+	}
+
+	file, text, err := readFile(ap.env, current.Source)
+	if err != nil {
+		return err
+	}
+	return ap.applyAndFinish(ctx, control.ApplyRequest{File: file, Text: text, Base: cmp.Or(ap.from, current.Digest)})
+}
+
+// applyAndFinish applies a request, waits for its effect on the groups, and prints the result.
+func (ap *applier) applyAndFinish(ctx context.Context, request control.ApplyRequest) error {
+	result, err := ap.apply(ctx, request)
+	if err != nil {
+		return err
+	}
+	return ap.finish(ap.awaitEffects(ctx, result))
 }
 
 // codeChanged is the exit code of `configure apply --exit-code` after a change.
@@ -120,10 +167,11 @@ func readFile(env *cli.Env, name string) (file, text string, err error) {
 	return name, string(b), nil
 }
 
-// apply shows a dry run, then applies the file and waits until it is in force. A refusal by the cluster is
+// apply shows a dry run, then applies the file and waits until it is active. A refusal by the cluster is
 // a result, which finish prints.
 func (ap *applier) apply(ctx context.Context, request control.ApplyRequest) (control.Applied, error) {
 	env, client := ap.env, ap.client
+	request.Force = ap.force
 	request.DryRun = true
 	preview, err := client.Apply(ctx, request)
 	if err != nil {
@@ -143,10 +191,8 @@ func (ap *applier) apply(ctx context.Context, request control.ApplyRequest) (con
 		preview.DryRun = ap.dryRun
 		return preview, nil
 	}
-	if texts := append(risks(request.File, preview), lineRisks(ap.line, preview)...); len(texts) > 0 {
-		if err := env.Confirm(ctx, &ap.confirm, "yes", strings.Join(texts, "\n")); err != nil {
-			return preview, err
-		}
+	if err := ap.confirmChange(ctx, request.File, preview); err != nil {
+		return preview, err
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, ap.timeout)
@@ -157,6 +203,11 @@ func (ap *applier) apply(ctx context.Context, request control.ApplyRequest) (con
 	if err != nil || result.Code != api.CodeOK || result.Unchanged {
 		return result, err
 	}
+	result.Changes = preview.Changes
+	if ap.noWait {
+		result.Text = fmt.Sprintf("configuration %s is stored%s", result.Digest, singleCopySuffix(result.OrderResult))
+		return result, nil
+	}
 	result.OrderResult = awaitInForce(ctx, env, client, result, ap.timeout)
 	if result.Code == api.CodeOK {
 		result.MissingDependencies = awaitPrerequisites(ctx, env, client, result.Diff)
@@ -165,6 +216,31 @@ func (ap *applier) apply(ctx context.Context, request control.ApplyRequest) (con
 		result.OrderResult = awaitTimingChange(ctx, env, client, result.OrderResult)
 	}
 	return result, nil
+}
+
+// confirmChange returns an error unless the operator agrees to a change, or need not be asked.
+func (ap *applier) confirmChange(ctx context.Context, file string, preview control.Applied) error {
+	texts := append(risks(file, preview), lineRisks(ap.line, preview)...)
+	if ap.review != nil && !preview.Unchanged {
+		texts = append(texts, ap.review(preview)...)
+	}
+	if len(texts) > 0 {
+		return ap.env.Confirm(ctx, &ap.confirm, "yes", strings.Join(texts, "\n"))
+	}
+	if !ap.alwaysAsk || !ap.env.Interactive || ap.force || preview.Unchanged {
+		return nil
+	}
+	agreed, err := ap.askYesNo(ctx, "Apply these changes?")
+	if err == nil && !agreed {
+		return cli.Errorf(api.CodeError, "canceled: nothing was changed")
+	}
+	return err
+}
+
+// askYesNo asks a question at the terminal. The default is no.
+func (ap *applier) askYesNo(ctx context.Context, question string) (bool, error) {
+	answer, err := ap.env.Ask(ctx, question+" [y/N] ")
+	return strings.EqualFold(answer, "y") || strings.EqualFold(answer, "yes"), err
 }
 
 // finish prints the final result, and returns the command's exit code.
@@ -203,8 +279,7 @@ func risks(file string, a control.Applied) (texts []string) {
 	var stopped, stranded []string
 	for _, x := range a.Changes {
 		if x.What == api.TransitionStop {
-			removesGroup := func(d config.Change) bool { return d.Group == x.Group && d.Kind == config.ChangeRemoved }
-			if slices.ContainsFunc(a.Diff, removesGroup) {
+			if removesGroup(a, x.Group) {
 				stopped = append(stopped, x.Group)
 			} else {
 				stranded = append(stranded, x.Group)
@@ -218,7 +293,7 @@ func risks(file string, a control.Applied) (texts []string) {
 		}
 	}
 	if len(stopped) > 0 {
-		texts = append(texts, fmt.Sprintf("This stops %s for good.", strings.Join(stopped, ", ")))
+		texts = append(texts, fmt.Sprintf("This stops %s permanently.", strings.Join(stopped, ", ")))
 	}
 	if len(stranded) > 0 {
 		texts = append(texts, api.StrandedText(stranded))
@@ -259,7 +334,7 @@ func printPreview(env *cli.Env, file string, a control.Applied, dryRun bool) {
 	env.Printf("%s %s:\n", file, verb)
 	printDiff(env, a.Diff)
 	if len(a.Diff) == 0 {
-		env.Printf("  no visible change in the configuration\n")
+		env.Printf("  only comments, layout or defaults\n")
 	}
 	if len(a.Changes) == 0 {
 		env.Printf("Nothing is stopped or started.\n")
@@ -289,9 +364,9 @@ func printApplyResult(env *cli.Env, a control.Applied) error {
 	case a.Code != api.CodeOK:
 		fmt.Fprintf(env.Err, "haven: %s\n", a.Text)
 	case a.Unchanged:
-		env.Printf("nothing has changed: configuration %s is in force already\n", a.Digest)
+		env.Printf("nothing has changed: configuration %s is already active\n", a.Digest)
 	case a.DryRun:
-		env.Printf("nothing has been done: --dry-run\n")
+		env.Printf("dry run: nothing was changed\n")
 	default:
 		env.Printf("%s\n", a.Text)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,7 +33,7 @@ func applying(x *clitest.Fixture, changes []api.Transition, after ...func(s *api
 		case by == "":
 			return out, fmt.Errorf("nobody gave the order")
 		case strings.Contains(a.Text, "deadtme"):
-			out.Code, out.Text = api.CodeBadConfig, a.File+" has mistakes: nothing has been changed"
+			out.Code, out.Text = api.CodeBadConfig, a.File+" has errors: nothing was changed"
 			out.Mistakes = config.Problems{
 				{Place: config.Place{File: a.File, Line: 2, Excerpt: `deadtme = "3s"`, Column: 1, Length: 7}, What: `unknown key "deadtme"`, Fix: "deadtime"},
 			}
@@ -87,7 +88,14 @@ func TestApply(t *testing.T) {
 	write("same.toml", "same")
 	write("bad.toml", "deadtme")
 	pending := func(s *api.Status) { s.Pending, s.Nodes[1].State = newDigest, "offline" }
-	inForce := func(s *api.Status) { s.Digest = newDigest }
+	inForce := func(s *api.Status) {
+		s.Digest = newDigest
+		clitest.Group(s, "db").Name = "mail"
+	}
+	removed := func(s *api.Status) {
+		inForce(s)
+		s.Groups = slices.DeleteFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == "web" })
+	}
 	overtaken := func(s *api.Status) { s.Digest = "00000000" }
 	start := []api.Transition{{Group: "mail", What: "start", To: "n1", Text: "mail starts on n1, or is adopted where it runs already"}}
 	stop := append([]api.Transition{{Group: "web", What: "stop", From: "n2", Text: "web is stopped on n2 and removed"}}, start...)
@@ -108,8 +116,9 @@ func TestApply(t *testing.T) {
 		{"configure apply haven.toml", "", start, []func(*api.Status){pending, overtaken}, 1, 2},
 		{"configure apply haven.toml", "", stop, nil, 107, 1},
 		{"configure apply haven.toml", "no\n", stop, nil, 1, 1},
-		{"configure apply haven.toml", "yes\n", stop, []func(*api.Status){inForce}, 0, 2},
-		{"configure apply haven.toml --force", "", stop, []func(*api.Status){inForce}, 0, 2},
+		{"configure apply haven.toml", "yes\n", stop, []func(*api.Status){removed}, 0, 2},
+		{"configure apply haven.toml --force", "", stop, []func(*api.Status){removed}, 0, 2},
+		{"configure apply --no-wait haven.toml", "", start, nil, 0, 2},
 		{"configure apply same.toml", "", nil, nil, 0, 2},
 		{"configure apply --exit-code same.toml", "", nil, nil, 0, 2},
 		{"configure apply --exit-code haven.toml", "", start, []func(*api.Status){inForce}, 2, 2},
@@ -192,14 +201,14 @@ func TestLacks(t *testing.T) {
 	go func() {
 		<-x.Daemon.Read()
 		s := clitest.Office()
-		clitest.Group(&s, "web").Why = []api.Reason{{Code: "old-definition", Text: "it runs on as it was"}}
+		clitest.Group(&s, "web").Why = []api.Reason{{Code: "lacks", Text: "ngnix is missing"}}
 		x.Daemon.Set(s)
 	}()
 	var out bytes.Buffer
 	client := control.Dial(x.Socket)
 	defer client.Close()
 	got := configure.AwaitPrerequisites(t.Context(), &cli.Env{Out: &out}, client, []config.Change{{Group: "web"}})
-	if len(got) != 1 || got[0].Text != "it runs on as it was" || out.String() != "waiting for n1, n2 to check the groups' requirements\n" {
+	if len(got) != 1 || got[0].Text != "ngnix is missing" || out.String() != "waiting for n1, n2 to check the groups' requirements\n" {
 		t.Errorf("%+v\n%s", got, out.String())
 	}
 }

@@ -1,6 +1,7 @@
 package configure
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,12 +15,13 @@ import (
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
+	"haven/internal/process"
 )
 
 // prerequisitesTimeout bounds the wait for the nodes to report missing prerequisites of a new configuration.
 const prerequisitesTimeout = 5 * time.Second
 
-// awaitPrerequisites waits until every node has checked the changed groups, and a stricter requires is in force. It
+// awaitPrerequisites waits until every node has checked the changed groups, and a stricter requires is active. It
 // returns what is missing where.
 func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Client,
 	diff []config.Change) (missing []api.MissingDependency) {
@@ -39,7 +41,7 @@ func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Clien
 			}
 			for _, w := range g.Why {
 				switch w.Code {
-				case placement.ReasonMissingDependency, placement.ReasonOldDefinition:
+				case placement.ReasonMissingDependency:
 					missing = append(missing, api.MissingDependency{Group: g.Name, Node: w.Node, Text: w.Text})
 				case placement.ReasonOldRequires:
 					missing = append(missing, api.MissingDependency{Group: g.Name, Text: w.Text})
@@ -60,7 +62,7 @@ func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Clien
 	return missing
 }
 
-// awaitInForce waits until the configuration is in force, and prints what it is waiting for.
+// awaitInForce waits until the configuration is active, and prints what it is waiting for.
 func awaitInForce(ctx context.Context, env *cli.Env, client *control.Client, a control.Applied,
 	timeout time.Duration) api.OrderResult {
 	r := a.OrderResult
@@ -73,7 +75,7 @@ func awaitInForce(ctx context.Context, env *cli.Env, client *control.Client, a c
 		switch {
 		case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
 			return end(api.CodeTimeout,
-				"configuration %s is not in force after %v: %s; it stays pending and comes into force automatically; see haven status",
+				"configuration %s is not active after %v: %s; it stays pending and is activated automatically; see haven status",
 				a.Digest, timeout, waitingFor)
 		case err != nil:
 			return end(cli.AsError(err).Code, "%s (configuration %s is stored: %s)",
@@ -82,9 +84,9 @@ func awaitInForce(ctx context.Context, env *cli.Env, client *control.Client, a c
 			continue
 		case report.Pending == "" && report.Digest == a.Digest,
 			a.InForce && report.Digest != a.Base: // a later change, based on this one, has superseded it
-			return end(api.CodeOK, "configuration %s is in force%s", a.Digest, singleCopySuffix(r))
+			return end(api.CodeOK, "configuration %s is active%s", a.Digest, singleCopySuffix(r))
 		case report.Pending == "" && printed != "":
-			return end(api.CodeError, "configuration %s has not come into force: %s is", a.Digest, report.Digest)
+			return end(api.CodeError, "configuration %s was not activated; the active one is %s", a.Digest, report.Digest)
 		case report.Pending != "" && report.Pending != a.Digest:
 			return end(api.CodeError, "configuration %s has been replaced by %s, which is pending",
 				a.Digest, report.Pending)
@@ -105,7 +107,7 @@ func awaitInForce(ctx context.Context, env *cli.Env, client *control.Client, a c
 
 func singleCopySuffix(r api.OrderResult) string {
 	if r.Alone {
-		return "; stored on this node only, because the other one is away"
+		return "; stored on this node only, because the other node is offline"
 	}
 	return ""
 }
@@ -115,19 +117,19 @@ func changesTiming(a control.Applied) bool {
 	return slices.ContainsFunc(a.Changes, func(x api.Transition) bool { return x.What == api.TransitionTiming })
 }
 
-// awaitTimingChange waits until the timing of a configuration in force is effective on all nodes, and prints
+// awaitTimingChange waits until the timing of an active configuration is effective on all nodes, and prints
 // what it is waiting for. r is the result so far.
 func awaitTimingChange(ctx context.Context, env *cli.Env, client *control.Client, r api.OrderResult) api.OrderResult {
-	waitingFor := "its timing is not known to be"
+	waitingFor := "the new timing is not confirmed yet"
 	printed := ""
 	for report, err := range client.Watch(ctx) {
 		switch {
 		case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
 			return r.WithOutcome(api.CodeTimeout,
-				fmt.Sprintf("%s, but %s; the change goes on by itself: see haven status", r.Text, waitingFor))
+				fmt.Sprintf("%s, but %s; the change continues in the background: see haven status", r.Text, waitingFor))
 		case err != nil:
 			return r.WithOutcome(cli.AsError(err).Code,
-				fmt.Sprintf("%s: %s, but %s; the change goes on by itself: see haven status",
+				fmt.Sprintf("%s: %s, but %s; the change continues in the background: see haven status",
 					cli.AsError(err).Text, r.Text, waitingFor))
 		case !report.Quorum || report.Version == 0:
 			continue // only a coordinator's view knows of the change
@@ -142,4 +144,79 @@ func awaitTimingChange(ctx context.Context, env *cli.Env, client *control.Client
 		}
 	}
 	return r.WithOutcome(api.CodeDisconnected, "the daemon's stream ended; "+r.Text)
+}
+
+// settleTime is how long a started service must stay up, because many scripts report success for one that exits at once.
+const settleTime = 2 * time.Second
+
+// awaitEffects waits until the groups have followed a configuration that is active, and adds the outcomes to the result.
+// One stream serves all groups: a configuration may change a thousand.
+func (ap *applier) awaitEffects(ctx context.Context, a control.Applied) control.Applied {
+	groups := affectedGroups(a)
+	if a.Code != api.CodeOK || a.DryRun || ap.noWait || len(groups) == 0 {
+		return a
+	}
+	ctx, cancel := context.WithTimeout(ctx, ap.timeout)
+	defer cancel()
+	var goals []*health.Goal
+	for _, name := range groups {
+		goals = append(goals, health.NewGoal(api.Order{Verb: api.OrderConfig, Group: name}, a.OrderResult))
+	}
+
+	outcomes, err := ap.watchGoals(ctx, goals)
+	isFresh := func(p health.Progress) bool { return p.Fresh }
+	if err == nil && slices.ContainsFunc(outcomes, isFresh) && process.Pause(ctx, settleTime) == nil {
+		outcomes, err = ap.watchGoals(ctx, goals)
+	}
+	lines := []string{a.Text}
+	code := api.CodeOK
+	for _, p := range outcomes {
+		lines = append(lines, p.Text)
+		code = cmp.Or(code, p.Code)
+	}
+	if err != nil {
+		code = cli.AsError(err).Code
+		lines = append(lines, "stopped waiting: "+cli.AsError(err).Text)
+	}
+	if code != api.CodeOK {
+		lines = append(lines, "  fix: see haven status; to undo the change: haven configure rollback")
+	}
+	a.OrderResult = a.WithOutcome(code, strings.Join(lines, "\n"))
+	return a
+}
+
+// affectedGroups returns the groups that a configuration is predicted to start, change or remove.
+func affectedGroups(a control.Applied) (names []string) {
+	for _, x := range a.Changes {
+		switch x.What {
+		case api.TransitionStart, api.TransitionRestart, api.TransitionMove, api.TransitionChange:
+			names = append(names, x.Group)
+		case api.TransitionStop:
+			if removesGroup(a, x.Group) {
+				names = append(names, x.Group)
+			}
+		}
+	}
+	return names
+}
+
+func removesGroup(a control.Applied, group string) bool {
+	return slices.ContainsFunc(a.Diff, func(d config.Change) bool { return d.Group == group && d.Kind == config.ChangeRemoved })
+}
+
+// watchGoals returns the progress of each goal, once all are final or with an error.
+func (ap *applier) watchGoals(ctx context.Context, goals []*health.Goal) (outcomes []health.Progress, err error) {
+	for report, err := range ap.client.Watch(ctx) {
+		if err != nil {
+			return outcomes, err
+		}
+		outcomes = nil
+		for _, goal := range goals {
+			outcomes = append(outcomes, goal.Evaluate(report.Status))
+		}
+		if !slices.ContainsFunc(outcomes, func(p health.Progress) bool { return !p.Final }) {
+			return outcomes, nil
+		}
+	}
+	return outcomes, cli.Errorf(api.CodeDisconnected, "the daemon closed the connection")
 }

@@ -1,9 +1,9 @@
-// Package configure implements haven configure: verify, show, diff, apply, group, delete, reload and restore.
+// Package configure implements haven configure: verify, show, edit, diff, apply, group, delete, history and rollback.
 package configure
 
 import (
+	"context"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -11,6 +11,7 @@ import (
 	"haven/cmd/haven/cli"
 	"haven/config"
 	"haven/config/haventoml"
+	"haven/control"
 )
 
 // defaultConfig is the file the daemon reads.
@@ -20,9 +21,9 @@ const defaultConfig = "/etc/haven/haven.toml"
 func Command(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "configure",
-		Short: "Check, show, compare and apply the cluster's configuration",
-	}, verifyCommand(env), showConfigCommand(env), diffCommand(env), applyCommand(env), groupCommand(env),
-		deleteCommand(env), reloadCommand(env), restoreCommand(env))
+		Short: "Show, edit, apply and roll back the cluster configuration",
+	}, verifyCommand(env), showConfigCommand(env), editCommand(env), diffCommand(env), applyCommand(env), groupCommand(env),
+		deleteCommand(env), historyCommand(env), rollbackCommand(env), reloadCommand(env), restoreCommand())
 }
 
 // printWarnings prints a configuration's warnings to standard error.
@@ -34,14 +35,17 @@ func printWarnings(env *cli.Env, warnings config.Problems) {
 
 func showConfigCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:               "show",
-		Short:             "Print the configuration in force, as haven.toml",
-		Example:           "  haven configure show > new.toml",
-		Args:              cli.NoArgs,
+		Use:               "show [VERSION]",
+		Short:             "Print the active configuration, or an earlier version",
+		Example:           "  haven configure show > new.toml\n  haven configure show 3",
+		Args:              cli.RangeArgs(0, 1, "which version?"),
 		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			client := env.Dial()
 			defer client.Close()
+			if len(args) == 1 && args[0] != activeVersion {
+				return showVersion(cmd.Context(), env, client, args[0])
+			}
 			configuration, err := client.Configuration(cmd.Context())
 			if err != nil {
 				return err
@@ -59,51 +63,48 @@ func showConfigCommand(env *cli.Env) *cobra.Command {
 	}
 }
 
+// reloadCommand is what systemctl reload runs: apply without a file, which neither previews, asks nor waits.
 func reloadCommand(env *cli.Env) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
-		Use:     "reload",
-		Short:   "Apply this node's configuration file to every node",
-		Example: "  haven configure reload",
-		Long: `Applies the daemon's own file, as haven configure apply does, but without preview and
-questions. SIGHUP and systemctl reload havend do the same. A file with a mistake changes
-nothing (exit code 78).
-
-Unless --force, it refuses a file that would undo a newer change: an earlier configuration
-(107), an edit of one (75), or any edit while another configuration is pending (75).`,
+		Use:               "reload",
+		Short:             "Apply this node's file without a preview, as systemctl reload does",
+		Example:           "  haven configure reload",
+		Hidden:            true,
 		Args:              cli.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client := env.Dial()
 			defer client.Close()
-			r, err := client.Reload(cmd.Context(), force)
-			if !env.JSON {
-				printWarnings(env, r.Warnings)
-			} else if err == nil && r.Code == api.CodeOK {
-				env.PrintJSON(r)
-				return nil
-			}
-			return printAnswer(env, r.OrderResult, err)
+			return reload(cmd.Context(), env, client, force)
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "even if that undoes a newer change")
+	cmd.Flags().BoolVar(&force, "force", false, "even if that undoes a newer change, or no node can run a new group")
 	return cmd
 }
 
-func restoreCommand(env *cli.Env) *cobra.Command {
+func reload(ctx context.Context, env *cli.Env, client *control.Client, force bool) error {
+	r, err := client.Reload(ctx, force)
+	if !env.JSON {
+		printWarnings(env, r.Warnings)
+	} else if err == nil && r.Code == api.CodeOK {
+		env.PrintJSON(r)
+		return nil
+	}
+	return printAnswer(env, r.OrderResult, err)
+}
+
+// restoreCommand only names its replacement. A suggestion by spelling would be reload, which has the opposite effect.
+func restoreCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:     "restore [NODE]",
-		Short:   "Put the configuration in force back into a node's file",
-		Example: "  haven configure restore\n  haven configure restore n2",
-		Long: `Replaces the file of NODE, or of this node, by the configuration in force. The old content is
-kept as FILE.old. Nothing changes in the cluster.`,
-		Args:              cli.RangeArgs(0, 1, "which node?"),
-		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			client := env.Dial()
-			defer client.Close()
-			result, err := client.Restore(cmd.Context(), strings.Join(args, ""))
-			return printAnswer(env, result, err)
+		Use:                "restore",
+		Short:              "Replaced by haven configure rollback",
+		Hidden:             true,
+		DisableFlagParsing: true,
+		RunE: func(*cobra.Command, []string) error {
+			return cli.Usagef("haven configure restore has been replaced\n" +
+				"  to discard the edits in a node's file, run there: haven configure rollback current\n" +
+				"  to return to an earlier version: haven configure rollback [VERSION]")
 		},
 	}
 }

@@ -88,15 +88,15 @@ func TestConfigureFiles(t *testing.T) {
 		{"configure verify " + good, 0, good + " is valid: cluster office, 3 nodes, 1 group\n"},
 		{"configure verify " + good, 0, "fails or is isolated:\n  web  1.5s to 2.2s\n"},
 		{"configure verify " + bad, 78, bad + ":"},
-		{"configure verify " + bad, 78, "haven: " + bad + " has 2 mistakes: it cannot be used\n"},
+		{"configure verify " + bad, 78, "haven: " + bad + " has 2 errors\n"},
 		{"configure verify " + filepath.Join(dir, "none"), 66, "no such file"},
 		{"configure verify --heartbeat " + filepath.Join(dir, "none"), 66, "no such file"},
 		{"configure verify --node n2 " + good, 0, "is valid"},
 		{"configure verify --node n9 " + good, 78, good + ": there is no node n9"},
 		{"configure verify " + storage, 78, storage},
 		{"configure verify " + dir, 1, "not a regular file"},
-		{"configure diff " + good, 0, good + " matches the configuration in force\n"},
-		{"configure diff " + bad, 78, bad + " cannot be compared, it has mistakes:\n" + bad + ":"},
+		{"configure diff " + good, 0, good + " matches the active configuration\n"},
+		{"configure diff " + bad, 78, bad + " cannot be compared, it has errors:\n" + bad + ":"},
 		{"configure diff " + write("more.toml", clitest.SmallConfig+"mail = \"n1 10.0.0.102/24\"\n"), 1, "  + "},
 	} {
 		text, code := x.Haven(t, strings.Fields(c.args)...)

@@ -20,15 +20,19 @@ type DiffResult struct {
 func diffCommand(env *cli.Env) *cobra.Command {
 	var s Source
 	cmd := &cobra.Command{
-		Use:     "diff [FILE]",
-		Short:   "Compare a file with the configuration in force",
-		Example: "  haven configure diff\n  haven configure diff new.toml",
-		Long: `Compares a file with the configuration in force; without FILE it is the one this
-node's daemon reads. Exit codes as for diff(1): 0 equal, 1 different; others are errors.`,
-		Args: cli.RangeArgs(0, 1, "which file?"),
+		Use:     "diff [FILE | VERSION [VERSION]]",
+		Short:   "Compare a file or a version with the active configuration",
+		Example: "  haven configure diff\n  haven configure diff new.toml\n  haven configure diff 3 4",
+		Long: `Shows what a file would change; by default the file that this node's daemon reads. With one
+version it shows what has changed since, and with two what has changed between them.
+Exit codes as for diff(1): 0 equal, 1 different; others are errors.`,
+		Args: cli.RangeArgs(0, 2, "which file?"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := env.Dial()
 			defer client.Close()
+			if len(args) == 2 || len(args) == 1 && isVersion(args[0]) {
+				return diffVersions(cmd.Context(), env, client, append(args, activeVersion))
+			}
 			configuration, err := client.Configuration(cmd.Context())
 			if err != nil {
 				return err
@@ -42,7 +46,7 @@ node's daemon reads. Exit codes as for diff(1): 0 equal, 1 different; others are
 				}
 				loaded, _, err := s.Load()
 				if mistakes, ok := errors.AsType[config.Problems](err); ok {
-					return cli.Errorf(api.CodeBadConfig, "%s cannot be compared, it has mistakes:\n%v", s.path(), mistakes)
+					return cli.Errorf(api.CodeBadConfig, "%s cannot be compared, it has errors:\n%v", s.path(), mistakes)
 				}
 				if err != nil {
 					return err
@@ -57,30 +61,30 @@ node's daemon reads. Exit codes as for diff(1): 0 equal, 1 different; others are
 				return cli.Errorf(api.CodeBadConfig, "%s cannot be compared: %s", d.File, configuration.FileError)
 			}
 			d.Changes = haventoml.Diff(&configuration.InForce, file)
-			if env.JSON {
-				if d.Changes == nil {
-					d.Changes = []config.Change{}
-				}
-				env.PrintJSON(d)
-			} else {
-				printChanges(env, d)
-			}
-			if len(d.Changes) > 0 {
-				return cli.ExitCode(api.CodeError)
-			}
-			return nil
+			return printChanges(env, d, d.File+" matches the active configuration", d.File+" would change:")
 		},
 	}
 	return s.addFlags(cmd)
 }
 
-func printChanges(env *cli.Env, d DiffResult) {
-	if len(d.Changes) == 0 {
-		env.Printf("%s matches the configuration in force\n", d.File)
-		return
+// printChanges prints a comparison below one of two headings, and returns the exit code.
+func printChanges(env *cli.Env, d DiffResult, equal, different string) error {
+	switch {
+	case env.JSON:
+		if d.Changes == nil {
+			d.Changes = []config.Change{}
+		}
+		env.PrintJSON(d)
+	case len(d.Changes) == 0:
+		env.Printf("%s\n", equal)
+	default:
+		env.Printf("%s\n", different)
+		printDiff(env, d.Changes)
 	}
-	env.Printf("%s would change:\n", d.File)
-	printDiff(env, d.Changes)
+	if len(d.Changes) > 0 {
+		return cli.ExitCode(api.CodeError)
+	}
+	return nil
 }
 
 func printDiff(env *cli.Env, changes []config.Change) {

@@ -85,7 +85,7 @@ func (ap *applier) deleteGroup(ctx context.Context, name string) error {
 		}
 		text, resources := haventoml.RemoveGroup(text, c, name)
 		for _, resource := range resources {
-			ap.progress("[resources.%s] goes with the group: no other group uses it", resource)
+			ap.progress("[resources.%s] is removed too: no other group uses it", resource)
 		}
 		return text, nil
 	})
@@ -98,7 +98,7 @@ func checkDeletable(c *config.Cluster, name string) error {
 		names = append(names, g.Name)
 		apart := slices.ContainsFunc(g.Apart, func(a config.Apart) bool { return a.Group == name })
 		if apart || slices.Contains(g.After, name) {
-			return cli.Errorf(api.CodeBadConfig, "group %s names %s in after or apart: nothing has been changed; "+
+			return cli.Errorf(api.CodeBadConfig, "group %s names %s in after or apart: nothing was changed; "+
 				"remove it there first, or delete %[1]s", g.Name, name)
 		}
 	}
@@ -116,9 +116,9 @@ func (ap *applier) editGroup(ctx context.Context, name string, change editor) er
 		return err
 	}
 	if len(result.Mistakes) > 0 {
-		result.Text = "the configuration would have mistakes: nothing has been changed" // the file has none
+		result.Text = "the configuration would have errors: nothing was changed" // the file has none
 	}
-	if result.Code == api.CodeOK && !result.DryRun {
+	if result.Code == api.CodeOK && !result.DryRun && !ap.noWait {
 		result.OrderResult, err = ap.awaitGroup(ctx, name, result)
 		if err != nil {
 			return err
@@ -127,7 +127,7 @@ func (ap *applier) editGroup(ctx context.Context, name string, change editor) er
 	return ap.finish(result)
 }
 
-// awaitGroup waits until a configuration in force has had its effect on a group, and adds the outcome to the result.
+// awaitGroup waits until an active configuration has had its effect on a group, and adds the outcome to the result.
 func (ap *applier) awaitGroup(ctx context.Context, name string, applied control.Applied) (api.OrderResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, ap.timeout)
 	defer cancel()

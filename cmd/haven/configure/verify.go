@@ -29,12 +29,12 @@ func verifyCommand(env *cli.Env) *cobra.Command {
 	s := Source{CheckAgents: true}
 	cmd := &cobra.Command{
 		Use:     "verify [FILE]",
-		Short:   "Check a configuration (" + defaultConfig + ") without a daemon",
+		Short:   "Check a configuration file without a running cluster",
 		Example: "  haven configure verify\n  haven configure verify --node n2 new.toml",
-		Long: `Checks everything that needs no running cluster, including the agents on this machine,
-and prints the resulting failover times.
+		Long: `Checks a file, by default ` + defaultConfig + `, and the agents on this machine.
+Then it prints the resulting failover times.
 
-Exit codes: 0 valid (possibly with warnings), 66 file not found, 78 it has mistakes.`,
+Exit codes: 0 valid (possibly with warnings), 66 file not found, 78 it has errors.`,
 		Args: cli.RangeArgs(0, 1, "which file?"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := s.SelectFile(args, env.Instance.Config()); err != nil {
@@ -71,7 +71,7 @@ func printVerification(env *cli.Env, s *Source, v VerifyResult, loaded *haventom
 	}
 	printWarnings(env, v.Warnings)
 	if !v.Good {
-		fmt.Fprintf(env.Err, "haven: %s has %s: it cannot be used\n", s.path(), phrase.Count(len(v.Mistakes), "mistake"))
+		fmt.Fprintf(env.Err, "haven: %s has %s\n", s.path(), phrase.Count(len(v.Mistakes), "error"))
 		return
 	}
 	text := fmt.Sprintf("%s is valid: cluster %s, %s, %s", s.path(), loaded.Cluster.Name,

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,7 +25,7 @@ const watchdogTimeout = 5 * time.Second
 const armTimeout = 20 * time.Second
 
 const watchdogOffer = `Storage needs fencing or a watchdog, and this cluster has neither. A watchdog resets a node
-that hangs, or that is cut off and cannot stop its storage. Without a hardware watchdog, softdog is used.`
+that hangs, or that is isolated and cannot stop its storage. Without a hardware watchdog, softdog is used.`
 
 const tooFewVotes = `storage needs fencing, or a watchdog and three votes: add a witness (haven invite --witness)
 and repeat this command with --watchdog, or add a [fencing.NAME] for each node`
@@ -99,7 +98,7 @@ func (ap *applier) protect(ctx context.Context, change editor, accepted bool) (e
 	case err != nil:
 		return nil, err
 	case !valid && accepted:
-		return both, nil // applying it shows the mistakes, and changes nothing
+		return both, nil // applying it shows the errors, and changes nothing
 	case !valid:
 		return change, nil
 	}
@@ -111,7 +110,7 @@ func (ap *applier) protect(ctx context.Context, change editor, accepted bool) (e
 	ap.args = append(slices.Clone(ap.args), "--watchdog")
 	switch {
 	case !accepted:
-		return nil, cli.Errorf(api.CodeBadConfig, "nothing has been changed; to enable the watchdog too: %s",
+		return nil, cli.Errorf(api.CodeBadConfig, "nothing was changed; to enable the watchdog too: %s",
 			ap.commandLine())
 	case ap.dryRun || ap.from != "" || ap.to != "":
 		return both, nil // the digests describe a single step
@@ -120,13 +119,14 @@ func (ap *applier) protect(ctx context.Context, change editor, accepted bool) (e
 	return change, ap.enableWatchdog(ctx)
 }
 
-// isValid reports whether the configuration has no mistakes after a change.
+// isValid reports whether the configuration has no errors after a change.
 func (ap *applier) isValid(ctx context.Context, change editor) (bool, error) {
 	request, err := ap.prepare(ctx, change)
 	if err != nil {
 		return false, err
 	}
 	request.DryRun = true
+	request.Force = ap.force
 	preview, err := ap.client.Apply(ctx, request)
 	return len(preview.Mistakes) == 0, err
 }
@@ -140,14 +140,14 @@ func (ap *applier) askForWatchdog(ctx context.Context, accepted bool) (bool, err
 	if !ap.env.Interactive || ap.dryRun {
 		return false, nil
 	}
-	answer, err := ap.env.Ask(ctx, "Enable the watchdog? [y/N] ")
-	return strings.EqualFold(answer, "y") || strings.EqualFold(answer, "yes"), err
+	return ap.askYesNo(ctx, "Enable the watchdog?")
 }
 
 // enableWatchdog adds [watchdog] to the configuration, and waits until it is armed.
 func (ap *applier) enableWatchdog(ctx context.Context) error {
 	step := *ap
 	step.interim = true
+	step.noWait = false
 	result, err := step.edit(ctx, addWatchdog)
 	if err != nil {
 		return err

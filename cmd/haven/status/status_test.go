@@ -113,7 +113,6 @@ var situations = []struct {
 			return clitest.ReasonOn(node, "lacks", "it cannot run", "ngnix: agent \"ngnix\": no such agent; did you mean nginx?")
 		}
 		clitest.SetUnplaced(clitest.Group(s, "web"), lacks("n2"), lacks("n1"))
-		clitest.Group(s, "db").Why = append(clitest.Group(s, "db").Why, clitest.OldDefinitionReason("n1: mysql: its program is missing"))
 	}, nil, 2},
 	{"alone", func(s *api.Status) {
 		s.Nodes = s.Nodes[:2]
@@ -151,13 +150,6 @@ var situations = []struct {
 		clitest.SetUnplaced(clitest.Group(s, "web"), clitest.ReasonOn("n2", "lacks", "it cannot run", "10.0.0.100: interface eth0 is down"),
 			clitest.ReasonOn("n1", "lacks", "it cannot run", "10.0.0.100: interface eth0 is down"))
 	}, nil, 2},
-	{"old-definition", func(s *api.Status) {
-		g := clitest.Group(s, "web")
-		g.Line = "n2 10.0.0.100/24 ngnix"
-		g.Why = []api.Reason{{Node: "n2", Code: "owner", Text: "it runs here and has no reason to move"},
-			clitest.ReasonOn("n1", "lacks", "it cannot run", "ngnix: no such agent"),
-			clitest.OldDefinitionReason("n1: ngnix: no such agent; n2: ngnix: no such agent")}
-	}, nil, 1},
 	{"not-fenced", func(s *api.Status) {
 		g := clitest.Group(s, "db")
 		g.State, g.Requires = "blocked", "fencing"

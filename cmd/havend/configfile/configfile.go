@@ -55,9 +55,10 @@ type File struct {
 	calls      chan func()
 
 	// Only Run uses the remaining fields.
-	lastActive string // the digest that was in force at the last check
+	lastActive string // the digest that was active at the last check
+	lastText   string // and its text
 	replaceDue bool   // a missing or outdated file is to be replaced, whatever the cause
-	// origin is the digest that the file had when it was last in force: the base of an edit. It
+	// origin is the digest that the file had when it was last active: the base of an edit. It
 	// is kept in the state directory, because the edit may be reloaded after a reboot.
 	origin  string
 	content string // of the file at the last check
@@ -137,7 +138,7 @@ func (f *File) do(ctx context.Context, step func()) error {
 	case <-done:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("the disk with %s or %s has not answered within %v: try again",
+		return fmt.Errorf("the disk with %s or %s has not responded within %v: try again",
 			f.path(), f.options.StateDir, diskTimeout)
 	}
 }
@@ -171,18 +172,18 @@ func (f *File) Base(ctx context.Context) (string, error) {
 	return origin, nil
 }
 
-// Restore replaces the file unconditionally. It returns the path of the backup, if it has made one.
-func (f *File) Restore(ctx context.Context) (string, error) {
+// Discard replaces the file unconditionally. It returns the path of the backup, if it has made one.
+func (f *File) Discard(ctx context.Context) (string, error) {
 	var old string
 	var failed error
 	err := f.do(ctx, func() {
 		switch in := f.Active(); {
 		case in.Digest == "":
-			failed = errors.New("there is no cluster yet, and so no configuration in force")
-		case f.digest == in.Digest && (!in.Public || f.content == in.Text):
+			failed = errors.New("the cluster has not formed yet, so there is no active configuration")
+		case f.digest == in.Digest && (f.content == in.Text || f.isManual(in)):
 			// The file is up to date.
 		case f.isManual(in):
-			failed = errors.New("heartbeat's files are not stored in the cluster: copy them from another node")
+			failed = errors.New("Heartbeat's files are not stored in the cluster: copy them from another node")
 		default:
 			old, failed = f.write(in)
 			f.discard = failed != nil
@@ -200,11 +201,13 @@ func (f *File) check() {
 	if f.lastActive != "" && f.lastActive != in.Digest {
 		f.replaceDue = true
 	}
-	f.lastActive = in.Digest
 	s := f.compare(in)
+	oldComments := f.hasOldComments(in)
+	f.lastActive = in.Digest
+	f.lastText = in.Text
 
 	discard := f.discard && s.State != ""
-	f.replaceDue = (f.isStale(s.State) || discard) && !f.isManual(in)
+	f.replaceDue = (f.isStale(s.State) || oldComments || discard) && !f.isManual(in)
 	if f.replaceDue {
 		if _, err := f.write(in); err != nil {
 			s = api.FileStatus{State: api.FileUnwritten, Reason: rootCause(err).Error()}
@@ -224,7 +227,7 @@ func (f *File) check() {
 		return
 	}
 	if s.State == api.FileUnwritten {
-		f.log.Error("the configuration in force cannot be written to this node's file; trying again every second",
+		f.log.Error("failed to write the active configuration to this node's file; retrying every second",
 			"file", s.Path, "error", s.Reason)
 	}
 	f.lastStatus.Store(&s)
@@ -241,6 +244,21 @@ func (f *File) isStale(state api.FileState) bool {
 		return f.replaceDue
 	}
 	return false
+}
+
+// hasOldComments reports whether the file differs from the active configuration only in comments and layout, because
+// a new version has changed those: just now, or while the file still had an earlier version.
+func (f *File) hasOldComments(in protocol.Configured) bool {
+	if f.digest != in.Digest || f.content == in.Text {
+		return false
+	}
+	justChanged := f.lastActive == in.Digest && f.lastText != in.Text
+	return justChanged || f.isStored(in)
+}
+
+// isStored reports whether the cluster has a version with exactly the file's content.
+func (f *File) isStored(in protocol.Configured) bool {
+	return slices.ContainsFunc(in.Versions, func(v api.ConfigVersion) bool { return v.Text == f.content })
 }
 
 // compare reads the file, and returns its State and Reason.
@@ -321,23 +339,22 @@ func (f *File) CheckWitnessSecrets() (found []config.Problem) {
 	if !f.Active().Public {
 		return nil
 	}
-	for _, path := range []string{f.options.Path, f.options.Path + ".old"} {
-		if l, err := haventoml.Load(path); err == nil && l.Digest != l.Cluster.Public().Digest() {
-			found = append(found, config.Problem{
-				What: fmt.Sprintf("%s has more than a witness needs: whoever takes %s can read the commands and passwords in it", path, f.node),
-				Fix:  fmt.Sprintf("on %s: haven configure restore && rm %s.old", f.node, f.options.Path),
-			})
-		}
+	if l, err := haventoml.Load(f.options.Path); err == nil && l.Digest != l.Cluster.Public().Digest() {
+		found = append(found, config.Problem{
+			What: fmt.Sprintf("%s has more than a witness needs: whoever breaks into %s can read its commands and passwords", f.options.Path, f.node),
+			Fix:  fmt.Sprintf("on %s: haven configure rollback current", f.node),
+		})
 	}
 	return found
 }
 
+// write replaces the file. It keeps a backup only of what would otherwise be lost: edits that were never applied, or a
+// configuration that was dropped when a partition healed. A witness keeps none, because it must not hold secrets.
 func (f *File) write(in protocol.Configured) (old string, err error) {
-	old, err = replaceConfig(f.options.Path, in.Text)
+	old, err = replaceConfig(f.options.Path, in.Text, !in.Public && !f.isStored(in))
 	if err == nil {
 		f.setOrigin(in.Digest)
-		f.log.Info("this node's file has been replaced by the configuration in force",
-			"file", f.options.Path, "digest", in.Digest, "old", old)
+		f.log.Info("wrote the active configuration to this node's file", "file", f.options.Path, "digest", in.Digest, "backup", old)
 	}
 	return old, err
 }

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -72,6 +73,9 @@ func (k *keptFile) apply(texts ...string) {
 	for _, text := range texts[1:] {
 		c.Earlier = append(c.Earlier, k.digestOf(text))
 	}
+	for _, text := range slices.Backward(texts) {
+		c.Versions = append(c.Versions, api.ConfigVersion{Text: text})
+	}
 	k.SetActive(c)
 	k.Sync(k.t.Context())
 }
@@ -97,7 +101,7 @@ func (k *keptFile) want(text string, state api.FileState) {
 	}
 }
 
-// A new configuration replaces the file, unless that has been edited. restore cures every state.
+// A new configuration replaces the file, unless that has been edited. Discard fixes every state.
 func TestFileFollowsTheConfiguration(t *testing.T) {
 	for _, c := range []struct {
 		name, there   string
@@ -118,9 +122,9 @@ func TestFileFollowsTheConfiguration(t *testing.T) {
 			k.Repair(t.Context())
 			if c.after != "" {
 				k.want(c.there, c.after)
-				old, err := k.Restore(t.Context())
+				old, err := k.Discard(t.Context())
 				if b, _ := os.ReadFile(old); err != nil || string(b) != c.there {
-					t.Errorf("restore keeps %q in %q: %v", b, old, err)
+					t.Errorf("Discard keeps %q in %q: %v", b, old, err)
 				}
 			}
 			k.want(fileTwo, "")
@@ -128,7 +132,20 @@ func TestFileFollowsTheConfiguration(t *testing.T) {
 	}
 }
 
-// An earlier file that an operator has put back stays, so that it can be reloaded by force.
+// A version that changes only comments reaches the file too, also after downtime. A stored version needs no backup.
+func TestFileFollowsComments(t *testing.T) {
+	k := newKeptFile(t)
+	first, second := "# first\n"+fileOne, "# second\n"+fileOne
+	k.apply(first, fileOne)
+	k.want(first, "")
+	k.start(second, first, fileOne)
+	k.want(second, "")
+	if _, err := os.Stat(k.options.Path + backupSuffix); err == nil {
+		t.Error("there is a backup of a stored version")
+	}
+}
+
+// An earlier file that an operator has put back stays, so that it can be reloaded.
 func TestEarlierFileThatWasPutBack(t *testing.T) {
 	k := newKeptFile(t)
 	k.apply(fileTwo, fileOne)
@@ -161,17 +178,18 @@ func TestBaseOfAnEdit(t *testing.T) {
 
 func TestFileThatCannotBeWrittenIsRetried(t *testing.T) {
 	k := newKeptFile(t)
-	if err := os.Mkdir(k.options.Path+".old", 0o755); err != nil { // cannot be replaced by a file
+	if err := os.Mkdir(k.options.Path+backupSuffix, 0o755); err != nil { // cannot be replaced by a file
 		t.Fatal(err)
 	}
+	k.put("# mine\n" + fileOne)
 	k.apply(fileTwo, fileOne)
-	k.want(fileOne, api.FileUnwritten)
+	k.want("# mine\n"+fileOne, api.FileUnwritten)
 	first := k.Status()
 	k.start(fileTwo, fileOne)
 	if k.Status() != first {
 		t.Errorf("%+v, then %+v", first, k.Status())
 	}
-	if err := os.Remove(k.options.Path + ".old"); err != nil {
+	if err := os.Remove(k.options.Path + backupSuffix); err != nil {
 		t.Fatal(err)
 	}
 	k.want(fileTwo, "")
@@ -183,7 +201,7 @@ func TestHeartbeatsFilesAreNotRewritten(t *testing.T) {
 	k.options.HeartbeatDir = t.TempDir()
 	k.start(fileOne)
 	k.apply(fileTwo, fileOne)
-	if _, err := k.Restore(t.Context()); err == nil || !strings.Contains(err.Error(), "copy them") || !k.Status().ByHand {
+	if _, err := k.Discard(t.Context()); err == nil || !strings.Contains(err.Error(), "copy them") || !k.Status().ByHand {
 		t.Errorf("%v, %+v", err, k.Status())
 	}
 	if got := files(t, k.options.HeartbeatDir); len(got) != 0 {

@@ -13,10 +13,13 @@ import (
 	"haven/internal/safefile"
 )
 
-// replaceConfig atomically replaces the file by text, and saves the old content as FILE.old. It
-// returns that path, or "" if the file was missing or has that text already.
+// backupSuffix names the copy of a replaced file whose content the cluster has no version of.
+const backupSuffix = ".discarded"
+
+// replaceConfig atomically replaces the file by text. With backup it saves the old content, and returns
+// that path, or "" if the file was missing or has that text already.
 // It follows root's symbolic links, and keeps mode and owner. On error the file is unchanged.
-func replaceConfig(file, text string) (old string, err error) {
+func replaceConfig(file, text string, backup bool) (old string, err error) {
 	path, _, err := safefile.Resolve(file)
 	if err != nil {
 		return "", fmt.Errorf("replace %s: %w", file, err)
@@ -42,10 +45,11 @@ func replaceConfig(file, text string) (old string, err error) {
 		return "", nil
 	}
 
-	old = path + ".old"
-	backup, _ := config.ReadLimited(old)
-	if backup == nil || !bytes.Equal(backup, before) { // a retry need not write it again
-		err = writeAtomic(old, string(before), st)
+	if backup {
+		old = path + backupSuffix
+		if saved, _ := config.ReadLimited(old); saved == nil || !bytes.Equal(saved, before) { // a retry need not write it again
+			err = writeAtomic(old, string(before), st)
+		}
 	}
 	if err == nil {
 		err = writeAtomic(path, text, st)

@@ -31,12 +31,12 @@ func TestReplaceConfig(t *testing.T) {
 	for _, step := range []struct{ text, old string }{
 		{"one", ""}, {"two", "one"}, {"two", "one"}, {"three", "two"},
 	} {
-		_, err := replaceConfig(file, step.text)
+		_, err := replaceConfig(file, step.text, true)
 		if err != nil {
 			t.Fatal(err)
 		}
 		got := files(t, dir)
-		if got["haven.toml"] != step.text || got["haven.toml.old"] != step.old {
+		if got["haven.toml"] != step.text || got["haven.toml.discarded"] != step.old {
 			t.Errorf("after %s: %v", step.text, got)
 		}
 		if len(got) > 2 {
@@ -51,7 +51,7 @@ func TestReplaceConfig(t *testing.T) {
 			}
 		}
 	}
-	for _, name := range []string{file, file + ".old"} {
+	for _, name := range []string{file, file + ".discarded"} {
 		st, err := os.Stat(name)
 		if err != nil || st.Mode() != 0o640 || st.Sys().(*syscall.Stat_t).Uid != uint32(os.Geteuid()) {
 			t.Errorf("%s: %v, %v", name, st.Mode(), err)
@@ -68,13 +68,13 @@ func TestReplaceConfigBehindALink(t *testing.T) {
 	if err := os.Symlink(real+"/office.toml", link); err != nil {
 		t.Fatal(err)
 	}
-	if old, err := replaceConfig(link, "two"); err != nil || old != real+"/office.toml.old" {
+	if old, err := replaceConfig(link, "two", true); err != nil || old != real+"/office.toml.discarded" {
 		t.Fatal(old, err)
 	}
 	if to, err := os.Readlink(link); err != nil || to != real+"/office.toml" {
 		t.Errorf("the link points to %s, %v", to, err)
 	}
-	if got := files(t, real); got["office.toml"] != "two" || got["office.toml.old"] != "one" {
+	if got := files(t, real); got["office.toml"] != "two" || got["office.toml.discarded"] != "one" {
 		t.Error(got)
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/control"
+	"haven/internal/phrase"
 	"haven/membership/rpc"
 	"haven/resources"
 )
@@ -47,19 +48,19 @@ func (cf *configurator) Apply(ctx context.Context, by string, a control.ApplyReq
 		return control.Applied{OrderResult: r}, err
 	case cf.settings.HeartbeatDir != "":
 		return control.Applied{}, &control.Error{Code: api.CodeError, Text: fmt.Sprintf(
-			"this cluster runs from Heartbeat's files in %s: edit them on every node and reload, "+
-				"or start havend with the haven.toml printed by haven configure show", cf.settings.HeartbeatDir)}
+			"this cluster runs from Heartbeat's files in %s: edit them on every node and run haven configure apply, "+
+				"or start havend with the haven.toml that haven configure show prints", cf.settings.HeartbeatDir)}
 	case strings.TrimSpace(a.Text) == "":
 		return refusal(api.CodeBadConfig, "%s is empty", a.File), nil
 	case len(a.Text) > config.MaxFileSize:
 		return refusal(api.CodeBadConfig, "%s is too large: %d bytes (limit %d)",
 			a.File, len(a.Text), config.MaxFileSize), nil
 	}
-	// The operator has seen what the file changes, so it may be an earlier one.
-	o := api.Order{By: by, Base: cmp.Or(a.Base, cf.view.active.Load().digest), Force: true, DryRun: a.DryRun}
-	out, err := cf.propose(ctx, standard.Source{File: a.File, Text: a.Text}, o)
+	// The operator has seen what the file changes, so it may be an earlier one, or leave a group without a node.
+	o := api.Order{By: by, Base: cmp.Or(a.Base, cf.view.active.Load().digest), Force: true, DryRun: a.DryRun, Verbatim: a.Verbatim}
+	out, err := cf.propose(ctx, standard.Source{File: a.File, Text: a.Text}, o, a.Force)
 	if out.Unchanged && !a.DryRun {
-		cf.peers.callAll(ctx, methodRestore, func(api.NodeStatus) (string, bool) { return onlyStale, true }, cf.handleRestore)
+		cf.peers.callAll(ctx, methodRepair, func(api.NodeStatus) (string, bool) { return "", true }, cf.handleRepair)
 	}
 	return out, err
 }
@@ -92,7 +93,7 @@ func (cf *configurator) reloadConfig(ctx context.Context, by string, force bool)
 	cf.directors.Reload()
 
 	s := cf.settings
-	out, err := cf.propose(ctx, standard.Source{File: s.ConfigFile, Heartbeat: s.HeartbeatDir, SplitBrain: s.SplitBrain != ""}, o)
+	out, err := cf.propose(ctx, standard.Source{File: s.ConfigFile, Heartbeat: s.HeartbeatDir, SplitBrain: s.SplitBrain != ""}, o, force)
 	logWarnings(cf.log, out.Warnings)
 
 	r := out.OrderResult
@@ -102,7 +103,7 @@ func (cf *configurator) reloadConfig(ctx context.Context, by string, force bool)
 	case len(out.Mistakes) > 0:
 		r.Text += "\n" + out.Mistakes.Error()
 		if base != "" && base != cf.view.active.Load().digest {
-			r.Text += "\nthe file also lacks what has changed since it was edited, such as a node that has joined: haven configure restore, and edit it again"
+			r.Text += "\nthe file also lacks newer changes, such as a node that has joined: run haven configure rollback current, and edit it again"
 		}
 		cf.file.MarkRefused(ctx, configfile.FirstError(out.Mistakes))
 	case r.Code != api.CodeOK:
@@ -130,10 +131,9 @@ func (cf *configurator) describeReload(r api.OrderResult, digest string) api.Ord
 	return r
 }
 
-// propose is the only path by which a configuration reaches the cluster. It reads and validates the files,
-// so that an invalid one never leaves this node, and completes o with them. Files without a Text
-// are this node's own.
-func (cf *configurator) propose(ctx context.Context, files standard.Source, o api.Order) (control.Applied, error) {
+// propose is the only path by which a configuration reaches the cluster. It reads and validates the files, has the nodes
+// vet the change, and completes o. Files without a Text are this node's own. For force, see vet.
+func (cf *configurator) propose(ctx context.Context, files standard.Source, o api.Order, force bool) (control.Applied, error) {
 	in := cf.view.active.Load()
 	out := control.Applied{DryRun: o.DryRun, Base: o.Base}
 	r, err := cf.read(ctx, files)
@@ -165,28 +165,17 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 	o.Config = &r.Loaded.Cluster
 	o.Digest = r.Loaded.Digest
 	o.Source = r.Loaded.Source.Text
-	missing, unmet := cf.inspect(ctx, &in.config, o.Config, out.Diff, o.DryRun)
-	if missing != "" {
+	o.Origin = cf.self.node
+	o.Summary = summarize(out.Diff)
+	found := cf.inspect(ctx, &in.config, o.Config, out.Diff)
+	if refused := cf.vet(ctx, &in.config, o.Config, found, force); refused != "" {
 		out.Code = api.CodeBadConfig
-		out.Text = missing + ", and would be isolated after its next start: nothing was changed; correct [nodes], " +
-			"or assign the new address to the host first"
+		out.Text = refused
 		return out, nil
 	}
+	o.MissingDependencies = found.missingDependencies()
 	if o.DryRun {
-		o.MissingDependencies = append(unmet, out.MissingDependencies...)
-		// The order does not get these: the core would treat them as a problem of this node only.
-		for _, x := range cf.manager.Duplicates(ctx, &in.config, o.Config) {
-			if _, known := in.config.Group(x.Group); !known {
-				out.Warnings = append(out.Warnings, config.Problem{What: "group " + x.Group + " has a virtual IP that is already in use: " + x.Text,
-					Fix: "if that host is one of the group's nodes and runs the whole group, it will be adopted; " +
-						"otherwise choose another address, or remove it there first"})
-				continue
-			}
-			out.MissingDependencies = append(out.MissingDependencies, x)
-			out.Warnings = append(out.Warnings, config.Problem{What: "group " + x.Group + " cannot start on any node with " +
-				"this resource list: " + x.Text,
-				Fix: "choose another address, or remove it from that host first"})
-		}
+		out.Warnings = append(out.Warnings, cf.warnOfUsedAddresses(ctx, &in.config, o.Config)...)
 	}
 
 	var ev protocol.Event = protocol.Ordered{Order: o}
@@ -210,50 +199,63 @@ func (cf *configurator) read(ctx context.Context, files standard.Source) (*stand
 	return files.Read()
 }
 
-// onlyStale is the argument of methodRestore that leaves an operator's edits alone.
-const onlyStale = "stale"
+// Limits of a version's summary. The cluster state holds many of them.
+const (
+	maxSummaryLines = 8
+	maxSummaryWidth = 200 // bytes
+)
 
-// Restore puts the active configuration back into a node's file.
-func (cf *configurator) Restore(ctx context.Context, node string) (api.OrderResult, error) {
-	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
-	defer cancel()
-	var r rpc.Reply
-	var err error
-	if node == "" || node == cf.self.node {
-		r = cf.handleRestore(ctx, rpc.Request{})
-	} else if _, ok := cf.view.active.Load().config.Node(node); ok {
-		r, err = cf.peers.call(ctx, node, methodRestore, "")
-	} else {
-		err = control.NotFound("unknown node %q", node)
+// summarize shortens the changes of a configuration for its version.
+func summarize(diff []config.Change) (lines []string) {
+	for i, change := range diff {
+		if i == maxSummaryLines {
+			return append(lines, "and "+phrase.Count(len(diff)-i, "more change"))
+		}
+		line := change.What
+		if len(line) > maxSummaryWidth {
+			line = strings.ToValidUTF8(line[:maxSummaryWidth], "") + "…"
+		}
+		lines = append(lines, line)
 	}
-	return api.OrderResult{Code: api.Code(r.Code), Text: r.Text}, err
+	return lines
 }
 
-// handleRestore handles methodRestore.
-func (cf *configurator) handleRestore(ctx context.Context, r rpc.Request) rpc.Reply {
-	if r.Arg == onlyStale {
-		cf.file.Repair(ctx)
-		return rpc.Reply{}
+// ConfigVersions returns the stored versions of the configuration, oldest first.
+func (cf *configurator) ConfigVersions() ([]api.ConfigVersion, error) {
+	versions := cf.file.Active().Versions
+	switch {
+	case cf.self.witness:
+		return nil, control.Errorf(api.CodeNoPermission, "a witness does not store the configuration history: run this command on another node")
+	case len(versions) == 0:
+		return nil, control.Errorf(api.CodeNoCoordinator, "this node has not joined the cluster yet, so it has no configuration history")
 	}
-	old, err := cf.file.Restore(ctx)
+	return versions, nil
+}
+
+// DiscardEdits replaces this node's file by the active configuration.
+func (cf *configurator) DiscardEdits(ctx context.Context) (api.OrderResult, error) {
+	backup, err := cf.file.Discard(ctx)
 	if err != nil {
-		return rpc.Reply{
-			Code: int(api.CodeError),
-			Text: fmt.Sprintf("the file on %s is not restored: %v", cf.self.node, err),
-		}
+		return api.OrderResult{}, control.Errorf(api.CodeError, "failed to replace the configuration file on %s: %v", cf.self.node, err)
 	}
-	text := "the file on " + cf.self.node + " is the configuration in force"
-	if old != "" {
-		text += "; what it had is kept as " + old
+	text := "the configuration file on " + cf.self.node + " matches the active configuration"
+	if backup != "" {
+		text += "; the discarded edits are in " + backup
 	}
-	return rpc.Reply{Text: text}
+	return api.OrderResult{Text: text}, nil
+}
+
+// handleRepair handles methodRepair.
+func (cf *configurator) handleRepair(ctx context.Context, _ rpc.Request) rpc.Reply {
+	cf.file.Repair(ctx)
+	return rpc.Reply{}
 }
 
 // Configuration returns the active configuration, and the one in this node's file.
 func (cf *configurator) Configuration(ctx context.Context) (control.Configuration, error) {
-	cf.file.Sync(ctx) // it may have been edited a moment ago
+	base, _ := cf.file.Base(ctx) // this also notices an edit of a moment ago; a disk that hangs leaves the base unknown
 	f := cf.view.active.Load()
-	c := control.Configuration{InForce: f.config, Digest: f.digest, Source: cf.settings.ConfigFile}
+	c := control.Configuration{InForce: f.config, Digest: f.digest, Source: cf.settings.ConfigFile, FileBase: base}
 	c.FileState = cf.file.Status().State
 	in := cf.file.Active()
 	if in.Public {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -138,8 +139,9 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 		m.AddProblem(err)
 	}
 	m.Problems = append(m.Problems, d.file.CheckWitnessSecrets()...)
-	if text, fix := health.ExplainFile(d.self.node, d.file.Status()); text != "" {
-		m.Problems = append(m.Problems, config.Problem{What: text, Fix: fix})
+	if status := d.file.Status(); status.State != "" {
+		p := health.ExplainFile(d.self.node, status)
+		m.Problems = append(m.Problems, config.Problem{What: strings.TrimSpace(p.Brief() + "\n" + string(p.Output)), Fix: p.Fix})
 	}
 	m.Problems = append(m.Problems, d.keys.checkWitnessKey()...)
 

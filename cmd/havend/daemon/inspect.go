@@ -29,16 +29,72 @@ type findings struct {
 	Unmet     []api.MissingDependency `json:"lacks,omitempty"`
 }
 
-// inspectLimit bounds the groups of an inspection, in bytes of JSON, because a request is retransmitted until
-// it is answered. A dry run checks further groups only on this node.
+// inspectLimit bounds the groups of one request, in bytes of JSON, because it is retransmitted until it is answered.
 const inspectLimit = 64 << 10
 
-// inspect has the nodes check a new configuration. missing names those that do not have their new address.
-// For a dry run, unmet lists the other nodes' missing prerequisites. A node that does not answer is no reason
-// to refuse a change: watchAddresses reports it later.
-func (cf *configurator) inspect(
-	ctx context.Context, old, next *config.Cluster, diff []config.Change, dryRun bool,
-) (missing string, unmet []api.MissingDependency) {
+// inspected is what the nodes have found about a new configuration.
+type inspected struct {
+	noAddress []string // a sentence for each node that does not have its new address
+	// missing has, by group and node, what is missing there to run the group, or "". Only new and changed groups are
+	// in it, and only the nodes that have answered.
+	missing map[string]map[string]string
+}
+
+func (found inspected) missingDependencies() (all []api.MissingDependency) {
+	for _, group := range slices.Sorted(maps.Keys(found.missing)) {
+		for _, node := range slices.Sorted(maps.Keys(found.missing[group])) {
+			if text := found.missing[group][node]; text != "" {
+				all = append(all, api.MissingDependency{Group: group, Node: node, Text: text})
+			}
+		}
+	}
+	return all
+}
+
+// inspect has the online nodes check a new configuration. If one does not answer, watchAddresses and its periodic
+// inspections report later what it is missing.
+func (cf *configurator) inspect(ctx context.Context, old, next *config.Cluster, diff []config.Change) inspected {
+	found := inspected{missing: map[string]map[string]string{}}
+	if cf.self.witness {
+		return found // it cannot change anything
+	}
+	for _, request := range inspections(old, next, diff) {
+		for _, g := range request.Groups {
+			found.missing[g.Name] = map[string]string{}
+		}
+		replies := cf.peers.callAll(ctx, methodInspect, request.requestFor, cf.handleInspect)
+		for _, node := range slices.Sorted(maps.Keys(replies)) {
+			var f findings
+			if json.Unmarshal([]byte(replies[node].Text), &f) != nil {
+				continue // a refusal is like no answer
+			}
+			if cf.view.isUntrusted(node) {
+				f = request.fromWitness(node, f)
+			}
+			found.add(node, request, f)
+		}
+	}
+	return found
+}
+
+// add records a node's answer to a request.
+func (found *inspected) add(node string, request inspection, f findings) {
+	if f.NoAddress != "" {
+		found.noAddress = append(found.noAddress, fmt.Sprintf("%s does not have the address %s", node, f.NoAddress))
+	}
+	unmet := map[string]string{}
+	for _, x := range f.Unmet {
+		unmet[x.Group] = x.Text
+	}
+	for _, g := range request.Groups {
+		if slices.Contains(g.Nodes, node) {
+			found.missing[g.Name][node] = unmet[g.Name]
+		}
+	}
+}
+
+// inspections returns the requests that cover what is new in next: none if nothing is, and usually one.
+func inspections(old, next *config.Cluster, diff []config.Change) (all []inspection) {
 	request := inspection{Addresses: map[string][]string{}}
 	for _, n := range next.Nodes {
 		was, member := old.Node(n.Name)
@@ -51,32 +107,21 @@ func (cf *configurator) inspect(
 
 	size := 0
 	for _, g := range next.Groups {
-		if !dryRun || size >= inspectLimit {
-			break
+		if !slices.ContainsFunc(diff, func(c config.Change) bool { return c.Group == g.Name }) {
+			continue
 		}
-		if slices.ContainsFunc(diff, func(c config.Change) bool { return c.Group == g.Name }) {
-			request.Groups = append(request.Groups, g)
-			size += len(asJSON(g))
+		if size >= inspectLimit {
+			all = append(all, request)
+			request = inspection{}
+			size = 0
 		}
+		request.Groups = append(request.Groups, g)
+		size += len(asJSON(g))
 	}
-	if len(request.Addresses)+len(request.Groups) == 0 {
-		return "", nil
+	if len(request.Addresses)+len(request.Groups) > 0 {
+		all = append(all, request)
 	}
-
-	replies := cf.peers.callAll(ctx, methodInspect, request.requestFor, cf.handleInspect)
-	var texts []string
-	for _, node := range slices.Sorted(maps.Keys(replies)) {
-		var f findings
-		_ = json.Unmarshal([]byte(replies[node].Text), &f) // a refusal is like no answer
-		if cf.view.isUntrusted(node) {
-			f = request.fromWitness(node, f)
-		}
-		unmet = append(unmet, f.Unmet...)
-		if f.NoAddress != "" {
-			texts = append(texts, fmt.Sprintf("%s does not have the address %s", node, f.NoAddress))
-		}
-	}
-	return strings.Join(texts, "; "), unmet
+	return all
 }
 
 // requestFor returns the request for one node. A witness is asked only about its own addresses: groups have passwords.
@@ -107,7 +152,7 @@ func (cf *configurator) handleInspect(ctx context.Context, r rpc.Request) rpc.Re
 		f.NoAddress = missingAddresses(request.Addresses[node])
 	}
 	for _, g := range request.Groups {
-		if r.From == node || !slices.Contains(g.Nodes, node) { // the caller has checked itself when it read the file
+		if !slices.Contains(g.Nodes, node) {
 			continue
 		}
 		if text := cf.manager.MissingPrerequisite(ctx, g); text != "" {

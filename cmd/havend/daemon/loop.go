@@ -17,7 +17,6 @@ import (
 
 // configure gives the parts the active configuration. None of these calls waits.
 func (d *daemon) configure() {
-	d.view.newAddresses.Store(new(d.core.NewAddresses())) // first: a new configuration is inspected at once
 	c := d.core.Config()
 	digest := d.core.Digest()
 	previous := d.view.active.Load()

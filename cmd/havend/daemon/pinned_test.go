@@ -13,5 +13,5 @@ func TestPinned(t *testing.T) {
 	pinned.JSON(t, map[string]any{"inspection": inspection{}, "findings": findings{},
 		"rotate": rotation.Request{}, "rotated": rotation.Answer{},
 		"volume": volume.Request{}, "volume-reply": volume.Reply{}})
-	pinned.Kinds(t, "methods.txt", append(pinned.Constants(t, "method"), "restore "+onlyStale))
+	pinned.Kinds(t, "methods.txt", pinned.Constants(t, "method"))
 }

@@ -21,9 +21,11 @@ const (
 	// methodInspect asks what the node lacks for a new configuration. The argument is an inspection as
 	// JSON, and the reply's text its findings.
 	methodInspect = "inspect"
-	// methodRestore has the node put the active configuration into its file. With the argument
-	// onlyStale it does so only if the file is missing or an earlier configuration.
-	methodRestore = "restore"
+	// methodTry has the owner of groups try a change before it is applied. The argument is a trial as JSON, and the
+	// reply's text a list of objections.
+	methodTry = "try"
+	// methodRepair has the node replace its file if that is missing or an earlier configuration.
+	methodRepair = "repair"
 	// methodEnded reports the caller's fatal error, which is the argument. Unlike after a goodbye, its
 	// resources keep running.
 	methodEnded = "ended"
@@ -47,7 +49,8 @@ func (d *daemon) newEndpoint(node string) *rpc.Endpoint {
 			methodLeave:    d.admission.handleLeave,
 			methodDiagnose: d.handleDiagnose,
 			methodInspect:  d.configurator.handleInspect,
-			methodRestore:  d.configurator.handleRestore,
+			methodTry:      d.configurator.handleTry,
+			methodRepair:   d.configurator.handleRepair,
 			methodRotate:   d.keys.handleRotate,
 			methodKeyIDs:   d.keys.handleKeyIDs,
 			methodEnded:    d.exits.handleEnded,

@@ -24,7 +24,6 @@ type view struct {
 
 	status        atomic.Pointer[api.Status]
 	active        atomic.Pointer[activeConfig]
-	newAddresses  atomic.Pointer[map[string][]config.Resource] // by group; set before active
 	deadtimeInUse atomic.Int64
 
 	mu      sync.Mutex
@@ -41,9 +40,6 @@ func (v *view) Config() (*config.Cluster, string) {
 	}
 	return nil, ""
 }
-
-// NewAddresses implements resources.View.
-func (v *view) NewAddresses(group string) []config.Resource { return (*v.newAddresses.Load())[group] }
 
 // Frozen reports whether a group must not be touched on this node.
 func (v *view) Frozen(group string) bool {

@@ -1,0 +1,298 @@
+package daemon
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/config"
+	"haven/membership/rpc"
+)
+
+// An objection is a reason to refuse a valid configuration.
+type objection struct {
+	// Headline must not have a program's output, because the status shows it after a refused reload.
+	Headline string   `json:"headline"`
+	Causes   []string `json:"causes,omitempty"`
+	Fix      string   `json:"fix"`
+}
+
+func (o objection) String() string {
+	text := o.Headline + ": nothing was changed"
+	for _, cause := range o.Causes {
+		text += "\n  cause: " + cause
+	}
+	return text + "\n  fix: " + o.Fix
+}
+
+// vet returns why a valid configuration would do harm, or "". force accepts a group that no node can run, but never a
+// running one: automation passes --force to skip confirmations, and must not stop a service with a typo.
+func (cf *configurator) vet(ctx context.Context, old, next *config.Cluster, found inspected, force bool) string {
+	if len(found.noAddress) > 0 {
+		return objection{
+			Headline: strings.Join(found.noAddress, "; ") + ", and would be isolated at its next start",
+			Fix:      "correct [nodes], or give the node its new address first",
+		}.String()
+	}
+
+	status := cf.view.status.Load()
+	var objections []objection
+	trials := map[string]*trial{} // by owner
+	for _, g := range next.Groups {
+		was, _ := old.Group(g.Name)
+		owner := activeOwner(status, g.Name)
+		missing, asked := found.missing[g.Name]
+		if asked && !slices.EqualFunc(was.Resources, g.Resources, hasSamePrerequisites) && (owner != "" || !force) {
+			objections = append(objections, whyUnrunnable(status, g, missing)...)
+		}
+		if owner != "" {
+			if trials[owner] == nil {
+				trials[owner] = new(trial)
+			}
+			trials[owner].add(owner, old, next, was, g)
+		}
+	}
+	if len(objections) == 0 {
+		objections = cf.try(ctx, trials)
+	}
+
+	var texts []string
+	for _, o := range objections {
+		texts = append(texts, o.String())
+	}
+	return strings.Join(texts, "\n")
+}
+
+// activeOwner returns the node on which a change of the group would disturb a running service, or "". In maintenance
+// it would not, which lets an operator apply a change first and prepare the nodes afterwards.
+func activeOwner(s *api.Status, group string) string {
+	i := slices.IndexFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == group })
+	if i < 0 {
+		return ""
+	}
+	g := s.Groups[i]
+	if !g.Wanted || g.Maintenance || g.Unmanaged || s.Maintenance {
+		return ""
+	}
+	return g.Owner
+}
+
+// isSameService reports whether b is a, and so keeps running when it replaces it.
+func isSameService(a, b config.Resource) bool {
+	return a.Name == b.Name && a.Agent == b.Agent && slices.Equal(a.Args, b.Args) && maps.Equal(a.Params, b.Params)
+}
+
+// hasSamePrerequisites reports whether a node that can run a can also run b.
+func hasSamePrerequisites(a, b config.Resource) bool {
+	return isSameService(a, b) && isSameProbe(a.Check, b.Check) && asJSON(a.Exports) == asJSON(b.Exports)
+}
+
+// isSameProbe reports whether a probe of either check has the same result. Either may be nil.
+func isSameProbe(a, b *config.ResourceCheck) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	rescheduled := *b
+	rescheduled.Interval = a.Interval
+	rescheduled.Fall = a.Fall
+	rescheduled.Rise = a.Rise
+	return asJSON(a) == asJSON(rescheduled)
+}
+
+// whyUnrunnable objects to a group that no node can run. missing has the answers of the nodes. A node that has not answered
+// may be able to: that is enough for a group that is down anyway, but not to stop a running one.
+func whyUnrunnable(s *api.Status, g config.Group, missing map[string]string) []objection {
+	running := activeOwner(s, g.Name) != ""
+	var causes []string
+	for _, node := range g.Nodes {
+		text, answered := missing[node]
+		inStandby := slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Name == node && n.Standby })
+		switch {
+		case text != "":
+			causes = append(causes, "on "+node+": "+text)
+		case !running:
+			return nil
+		case !answered:
+			causes = append(causes, node+" is offline or did not respond")
+		case inStandby && node != activeOwner(s, g.Name):
+			causes = append(causes, node+" is in standby")
+		default:
+			return nil
+		}
+	}
+	fix := "correct the configuration, or install what is missing"
+	if !running {
+		fix += "; to apply it anyway, use --force"
+	}
+	return []objection{{Headline: "no node can run group " + g.Name + " as configured", Causes: causes, Fix: fix}}
+}
+
+// A trial is the part of a change that the owner of running groups tries before it is applied.
+type trial struct {
+	Checks []trialCheck `json:"checks,omitempty"`
+	// Addresses are groups that consist of their new virtual IPs. If another host has one, it cannot start on any node.
+	Addresses []config.Group `json:"addresses,omitempty"`
+}
+
+// trialCheck is a new or changed check of a running group.
+type trialCheck struct {
+	Name     string            `json:"name"` // for messages
+	Group    string            `json:"group"`
+	Resource config.Resource   `json:"resource"`          // with the check
+	Earlier  []config.Resource `json:"earlier,omitempty"` // the running resources before it
+}
+
+// add adds what has to be tried before g, of the configuration next, replaces the running group was.
+func (t *trial) add(owner string, old, next *config.Cluster, was, g config.Group) {
+	added := config.Group{Name: g.Name, Nodes: []string{owner}}
+	for _, r := range g.Resources {
+		if a, ok := r.ServiceAddress(); ok && !slices.Contains(was.Addresses(), a) {
+			added.Resources = append(added.Resources, r)
+		}
+	}
+	if len(added.Resources) > 0 {
+		t.Addresses = append(t.Addresses, added)
+	}
+	canProbe := func(a netip.Addr) bool { return !slices.Contains(added.Addresses(), a) }
+
+	for _, r := range g.Resources {
+		i := slices.IndexFunc(was.Resources, func(running config.Resource) bool { return isSameService(running, r) })
+		if i >= 0 && r.Check != nil && !isSameProbe(was.Resources[i].Check, r.Check) && canProbe(r.Check.Address) {
+			t.Checks = append(t.Checks, trialCheck{Name: "the check of " + r.Name, Group: g.Name, Resource: r, Earlier: was.Resources[:i]})
+		}
+	}
+	for _, need := range g.Needs {
+		if check := neededProbe(owner, old, next, was, need); check != nil && canProbe(check.Address) {
+			t.Checks = append(t.Checks, trialCheck{Name: "check " + need.Check, Group: g.Name, Resource: config.Resource{Check: check}})
+		}
+	}
+}
+
+// neededProbe returns the check of a need if it is new to the running group was, or has changed, and can be tried.
+func neededProbe(owner string, old, next *config.Cluster, was config.Group, need config.Need) *config.ResourceCheck {
+	before, _ := old.ServiceCheck(need.Check)
+	s, _ := next.ServiceCheck(need.Check)
+	probe := &config.ResourceCheck{HealthCheck: s.HealthCheck, Subject: s.Subject}
+	wasNeeded := slices.Contains(was.Needs, need) && before.AppliesTo(owner)
+	switch {
+	case need.Weight != 0, !s.AppliesTo(owner):
+		return nil // its failure does not exclude the owner
+	case s.Type == config.CheckReplica, s.Everywhere != "" && !(old.RunsCheck(owner, s.Name) && s.Everywhere == before.Everywhere):
+		return nil // it can pass only once the configuration is active
+	case wasNeeded && isSameProbe(&config.ResourceCheck{HealthCheck: before.HealthCheck, Subject: before.Subject}, probe):
+		return nil
+	}
+	return probe
+}
+
+const (
+	// trialTimeout bounds the probes of a trial. It allows for trialProbes with the default timeout.
+	trialTimeout = 10 * time.Second
+	// trialProbes is how often a check may fail before it is refused.
+	trialProbes = 2
+)
+
+// try has the owners run their trials. No answer is no objection: an owner that is unreachable loses its groups anyway.
+func (cf *configurator) try(ctx context.Context, trials map[string]*trial) (all []objection) {
+	ctx, cancel := context.WithTimeout(ctx, trialTimeout+peerTimeout)
+	defer cancel()
+	owners := slices.Sorted(maps.Keys(trials))
+	found := make([][]objection, len(owners))
+	var wg sync.WaitGroup
+	for i, owner := range owners {
+		t := trials[owner]
+		if len(t.Checks)+len(t.Addresses) == 0 {
+			continue
+		}
+		wg.Go(func() {
+			if owner == cf.self.node {
+				found[i] = cf.runTrial(ctx, t)
+			} else if reply, err := cf.peers.call(ctx, owner, methodTry, asJSON(t)); err == nil {
+				_ = json.Unmarshal([]byte(reply.Text), &found[i]) // a refusal is like no answer
+			}
+		})
+	}
+	wg.Wait()
+	return slices.Concat(found...)
+}
+
+// handleTry handles methodTry.
+func (cf *configurator) handleTry(ctx context.Context, r rpc.Request) rpc.Reply {
+	var t trial
+	if err := json.Unmarshal([]byte(r.Arg), &t); err != nil {
+		return rpc.Reply{Code: int(api.CodeUsage), Text: err.Error()}
+	}
+	return rpc.Reply{Text: asJSON(cf.runTrial(ctx, &t))}
+}
+
+// runTrial runs a trial on this node.
+func (cf *configurator) runTrial(ctx context.Context, t *trial) []objection {
+	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
+	defer cancel()
+	found := make([][]objection, len(t.Checks))
+	var wg sync.WaitGroup
+	for i, c := range t.Checks {
+		wg.Go(func() { found[i] = cf.tryCheck(ctx, c) })
+	}
+	var taken []objection
+	for _, x := range cf.manager.Duplicates(ctx, &cf.view.active.Load().config, &config.Cluster{Groups: t.Addresses}) {
+		taken = append(taken, objection{
+			Headline: "a new virtual IP of group " + x.Group + " is already in use",
+			Causes:   []string{x.Text},
+			Fix:      "choose another address, or remove it from that host first",
+		})
+	}
+	wg.Wait()
+	return append(taken, slices.Concat(found...)...)
+}
+
+// tryCheck objects to a check that fails. One that is too slow for the trial gets the benefit of the doubt.
+func (cf *configurator) tryCheck(ctx context.Context, c trialCheck) []objection {
+	if !isServing(cf.view.status.Load(), c.Group) {
+		return nil // the check may be right
+	}
+	var failure error
+	for range trialProbes {
+		err := cf.manager.TestCheck(ctx, protocol.Operation{Action: api.Monitor, Group: c.Group, Resource: c.Resource, Earlier: c.Earlier})
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() == nil {
+			failure = err
+		}
+	}
+	if failure == nil {
+		return nil
+	}
+	return []objection{{
+		Headline: fmt.Sprintf("%s would fail on %s, where group %s is running", c.Name, cf.self.node, c.Group),
+		Causes:   []string{failure.Error()},
+		Fix:      "correct the check, or make the service pass it first",
+	}}
+}
+
+func isServing(s *api.Status, group string) bool {
+	return slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == group && g.State == api.GroupRunning })
+}
+
+// warnOfUsedAddresses warns of the virtual IPs of groups that are not running, if another host has them.
+func (cf *configurator) warnOfUsedAddresses(ctx context.Context, old, next *config.Cluster) (warnings config.Problems) {
+	status := cf.view.status.Load()
+	isRunning := func(g config.Group) bool { return activeOwner(status, g.Name) != "" }
+	stopped := &config.Cluster{Groups: slices.DeleteFunc(slices.Clone(next.Groups), isRunning)}
+	for _, x := range cf.manager.Duplicates(ctx, old, stopped) {
+		warnings = append(warnings, config.Problem{
+			What: "group " + x.Group + " has a virtual IP that is already in use: " + x.Text,
+			Fix:  "choose another address, or remove it there first; but a group that already runs on one of its nodes will be adopted",
+		})
+	}
+	return warnings
+}
