@@ -65,6 +65,8 @@ type applier struct {
 	review func(preview control.Applied) []string
 	// alwaysAsk asks at a terminal even if the change has no risk.
 	alwaysAsk bool
+	// waiter watches the groups from before the change, or is nil. stopWatching ends it.
+	waiter *control.Waiter
 }
 
 func applyCommand(env *cli.Env) *cobra.Command {
@@ -137,11 +139,12 @@ func (ap *applier) applyOwnFile(ctx context.Context) error {
 
 // applyAndFinish applies a request, waits for its effect on the groups, and prints the result.
 func (ap *applier) applyAndFinish(ctx context.Context, request control.ApplyRequest) error {
+	defer ap.stopWatching()
 	result, err := ap.apply(ctx, request)
 	if err != nil {
 		return err
 	}
-	return ap.finish(ap.awaitEffects(ctx, result))
+	return ap.finish(ap.awaitEffects(ctx, result, affectedGroups(result)))
 }
 
 // codeChanged is the exit code of `configure apply --exit-code` after a change.
@@ -195,6 +198,9 @@ func (ap *applier) apply(ctx context.Context, request control.ApplyRequest) (con
 		return preview, err
 	}
 
+	if err := ap.watchEffects(ctx, preview); err != nil {
+		return preview, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, ap.timeout)
 	defer cancel()
 	request.DryRun = false

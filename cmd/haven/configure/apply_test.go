@@ -98,6 +98,7 @@ func TestApply(t *testing.T) {
 	}
 	overtaken := func(s *api.Status) { s.Digest = "00000000" }
 	start := []api.Transition{{Group: "mail", What: "start", To: "n1", Text: "mail starts on n1, or is adopted where it runs already"}}
+	joining := append(slices.Clone(start), api.Transition{What: "join", To: "n3", Text: "n3 will join the cluster"})
 	stop := append([]api.Transition{{Group: "web", What: "stop", From: "n2", Text: "web is stopped on n2 and removed"}}, start...)
 
 	var b strings.Builder
@@ -111,9 +112,9 @@ func TestApply(t *testing.T) {
 		{"configure apply haven.toml", "", start, []func(*api.Status){inForce}, 0, 2},
 		{"configure apply --from 1af8c87507d39a49 --to 55aa0c1d22e3f401 haven.toml", "", start, []func(*api.Status){inForce}, 0, 2},
 		{"configure apply --from 1af8c87507d39a49 --to 00000000 haven.toml", "", start, nil, 75, 1},
-		{"configure apply haven.toml", "", start, []func(*api.Status){pending, inForce}, 0, 2},
-		{"configure apply haven.toml --timeout 100ms", "", start, []func(*api.Status){pending}, 124, 2},
-		{"configure apply haven.toml", "", start, []func(*api.Status){pending, overtaken}, 1, 2},
+		{"configure apply haven.toml", "", joining, []func(*api.Status){pending, inForce}, 0, 2},
+		{"configure apply haven.toml --timeout 100ms", "", joining, []func(*api.Status){pending}, 124, 2},
+		{"configure apply haven.toml", "", joining, []func(*api.Status){pending, overtaken}, 1, 2},
 		{"configure apply haven.toml", "", stop, nil, 107, 1},
 		{"configure apply haven.toml", "no\n", stop, nil, 1, 1},
 		{"configure apply haven.toml", "yes\n", stop, []func(*api.Status){removed}, 0, 2},
@@ -123,7 +124,7 @@ func TestApply(t *testing.T) {
 		{"configure apply --exit-code same.toml", "", nil, nil, 0, 2},
 		{"configure apply --exit-code haven.toml", "", start, []func(*api.Status){inForce}, 2, 2},
 		{"configure apply --exit-code --dry-run haven.toml", "", start, nil, 2, 1},
-		{"configure apply --exit-code haven.toml --timeout 100ms", "", start, []func(*api.Status){pending}, 124, 2},
+		{"configure apply --exit-code haven.toml --timeout 100ms", "", joining, []func(*api.Status){pending}, 124, 2},
 		{"configure apply bad.toml", "", nil, nil, 78, 1},
 		{"configure apply none.toml", "", nil, nil, 66, 0},
 		{"--json configure apply same.toml", "", nil, nil, 0, 2},

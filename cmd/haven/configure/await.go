@@ -15,7 +15,6 @@ import (
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
-	"haven/internal/process"
 )
 
 // prerequisitesTimeout bounds the wait for the nodes to report missing prerequisites of a new configuration.
@@ -146,43 +145,63 @@ func awaitTimingChange(ctx context.Context, env *cli.Env, client *control.Client
 	return r.WithOutcome(api.CodeDisconnected, "the daemon's stream ended; "+r.Text)
 }
 
-// settleTime is how long a started service must stay up, because many scripts report success for one that exits at once.
-const settleTime = 2 * time.Second
+// watchEffects begins to watch the groups before a change is applied, so that awaitEffects sees all of their steps and
+// downtime. A change that adds a node may stay pending for longer than the daemon keeps a stream that nobody reads.
+func (ap *applier) watchEffects(ctx context.Context, preview control.Applied) (err error) {
+	addsNode := slices.ContainsFunc(preview.Changes, func(x api.Transition) bool { return x.What == api.TransitionJoin })
+	if ap.waiter == nil && !ap.noWait && !addsNode && len(affectedGroups(preview)) > 0 {
+		ap.waiter, err = ap.client.NewWaiter(ctx)
+	}
+	return err
+}
 
-// awaitEffects waits until the groups have followed a configuration that is active, and adds the outcomes to the result.
-// One stream serves all groups: a configuration may change a thousand.
-func (ap *applier) awaitEffects(ctx context.Context, a control.Applied) control.Applied {
-	groups := affectedGroups(a)
+func (ap *applier) stopWatching() {
+	if ap.waiter != nil {
+		ap.waiter.Close()
+	}
+}
+
+// awaitEffects waits until groups have followed a configuration that is active, and adds the outcomes to the result.
+func (ap *applier) awaitEffects(ctx context.Context, a control.Applied, groups []string) control.Applied {
 	if a.Code != api.CodeOK || a.DryRun || ap.noWait || len(groups) == 0 {
 		return a
 	}
-	ctx, cancel := context.WithTimeout(ctx, ap.timeout)
-	defer cancel()
-	var goals []*health.Goal
-	for _, name := range groups {
-		goals = append(goals, health.NewGoal(api.Order{Verb: api.OrderConfig, Group: name}, a.OrderResult))
-	}
-
-	outcomes, err := ap.watchGoals(ctx, goals)
-	isFresh := func(p health.Progress) bool { return p.Fresh }
-	if err == nil && slices.ContainsFunc(outcomes, isFresh) && process.Pause(ctx, settleTime) == nil {
-		outcomes, err = ap.watchGoals(ctx, goals)
+	outcomes, err := ap.awaitGroups(ctx, a.OrderResult, groups)
+	if err != nil {
+		outcomes = []api.OrderResult{{Code: cli.AsError(err).Code, Text: cli.AsError(err).Text}}
 	}
 	lines := []string{a.Text}
 	code := api.CodeOK
-	for _, p := range outcomes {
-		lines = append(lines, p.Text)
-		code = cmp.Or(code, p.Code)
+	for _, outcome := range outcomes {
+		if outcome.Code == api.CodeTimeout {
+			outcome.Text = fmt.Sprintf("timed out after %v: %s", ap.timeout, outcome.Text)
+		}
+		lines = append(lines, outcome.Text)
+		code = cmp.Or(code, outcome.Code)
+		a.Groups = outcome.Groups // the last one has them
 	}
-	if err != nil {
-		code = cli.AsError(err).Code
-		lines = append(lines, "stopped waiting: "+cli.AsError(err).Text)
-	}
-	if code != api.CodeOK {
+	if code != api.CodeOK && a.Changed {
 		lines = append(lines, "  fix: see haven status; to undo the change: haven configure rollback")
 	}
 	a.OrderResult = a.WithOutcome(code, strings.Join(lines, "\n"))
 	return a
+}
+
+// awaitGroups returns the outcome of an accepted configuration for each group, and shows the steps.
+func (ap *applier) awaitGroups(ctx context.Context, accepted api.OrderResult, groups []string) (outcomes []api.OrderResult, err error) {
+	ctx, cancel := context.WithTimeout(ctx, ap.timeout)
+	defer cancel()
+	if ap.waiter == nil {
+		ap.waiter, err = ap.client.NewWaiter(ctx)
+		if err != nil {
+			return nil, err
+		}
+	}
+	var orders []api.Order
+	for _, name := range groups {
+		orders = append(orders, api.Order{Verb: api.OrderConfig, Group: name})
+	}
+	return ap.waiter.Wait(ctx, orders, slices.Repeat([]api.OrderResult{accepted}, len(orders)), func(step string) { ap.progress("%s", step) })
 }
 
 // affectedGroups returns the groups that a configuration is predicted to start, change or remove.
@@ -202,21 +221,4 @@ func affectedGroups(a control.Applied) (names []string) {
 
 func removesGroup(a control.Applied, group string) bool {
 	return slices.ContainsFunc(a.Diff, func(d config.Change) bool { return d.Group == group && d.Kind == config.ChangeRemoved })
-}
-
-// watchGoals returns the progress of each goal, once all are final or with an error.
-func (ap *applier) watchGoals(ctx context.Context, goals []*health.Goal) (outcomes []health.Progress, err error) {
-	for report, err := range ap.client.Watch(ctx) {
-		if err != nil {
-			return outcomes, err
-		}
-		outcomes = nil
-		for _, goal := range goals {
-			outcomes = append(outcomes, goal.Evaluate(report.Status))
-		}
-		if !slices.ContainsFunc(outcomes, func(p health.Progress) bool { return !p.Final }) {
-			return outcomes, nil
-		}
-	}
-	return outcomes, cli.Errorf(api.CodeDisconnected, "the daemon closed the connection")
 }

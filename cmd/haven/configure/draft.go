@@ -127,6 +127,7 @@ func (ap *applier) editInteractively(ctx context.Context, resume string) error {
 	}
 	ap.args = []string{"--resume", d.path}
 
+	defer ap.stopWatching()
 	result, err := ap.editUntilAccepted(ctx, d)
 	accepted := err == nil && result.Code == api.CodeOK && (!result.DryRun || result.Unchanged)
 	isSaved := !accepted && !d.isUnedited()
@@ -134,7 +135,7 @@ func (ap *applier) editInteractively(ctx context.Context, resume string) error {
 		_ = os.Remove(d.path) // at worst the next edit mentions it
 	}
 	if err == nil {
-		err = ap.finish(ap.awaitEffects(ctx, result))
+		err = ap.finish(ap.awaitEffects(ctx, result, affectedGroups(result)))
 	}
 	if !isSaved {
 		return err

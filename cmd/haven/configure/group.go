@@ -3,7 +3,6 @@ package configure
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -13,7 +12,6 @@ import (
 	"haven/cmd/haven/cli"
 	"haven/config"
 	"haven/config/haventoml"
-	"haven/control"
 )
 
 func groupCommand(env *cli.Env) *cobra.Command {
@@ -111,6 +109,7 @@ func checkDeletable(c *config.Cluster, name string) error {
 
 // editGroup applies a change, waits for its effect on the group, and prints the result.
 func (ap *applier) editGroup(ctx context.Context, name string, change editor) error {
+	defer ap.stopWatching()
 	result, err := ap.edit(ctx, change)
 	if err != nil {
 		return err
@@ -118,30 +117,5 @@ func (ap *applier) editGroup(ctx context.Context, name string, change editor) er
 	if len(result.Mistakes) > 0 {
 		result.Text = "the configuration would have errors: nothing was changed" // the file has none
 	}
-	if result.Code == api.CodeOK && !result.DryRun && !ap.noWait {
-		result.OrderResult, err = ap.awaitGroup(ctx, name, result)
-		if err != nil {
-			return err
-		}
-	}
-	return ap.finish(result)
-}
-
-// awaitGroup waits until an active configuration has had its effect on a group, and adds the outcome to the result.
-func (ap *applier) awaitGroup(ctx context.Context, name string, applied control.Applied) (api.OrderResult, error) {
-	ctx, cancel := context.WithTimeout(ctx, ap.timeout)
-	defer cancel()
-	if applied.Changed {
-		ap.progress("waiting for group %s", name)
-	}
-	outcome, err := ap.client.Wait(ctx, api.Order{Verb: api.OrderConfig, Group: name}, applied.OrderResult)
-	switch outcome.Code {
-	case api.CodeOK:
-		outcome.Text = applied.Text + "\n" + outcome.Text
-	case api.CodeTimeout:
-		outcome.Text = fmt.Sprintf("%s, but after %v %s; see haven status", applied.Text, ap.timeout, outcome.Text)
-	default:
-		outcome.Text = applied.Text + ", but " + outcome.Text
-	}
-	return outcome, err
+	return ap.finish(ap.awaitEffects(ctx, result, []string{name}))
 }
