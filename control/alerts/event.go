@@ -80,7 +80,6 @@ func (e Event) sanitized(now time.Time) Event {
 	for _, s := range []*string{&e.What, &e.Group, &e.Resource, &e.Node, &e.By, &e.Text} {
 		*s = sanitize(*s)
 	}
-	e.Text = strings.TrimPrefix(e.Text, resolvedLabel+": ") // the formats add the label themselves
 	if e.Level == "" {
 		e.Level = config.AlertInfo
 	}

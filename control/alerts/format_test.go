@@ -39,7 +39,7 @@ fix: check the hook`
 
 func TestRecoveryIsNeverLabelledAsAProblem(t *testing.T) {
 	for _, level := range []config.AlertLevel{config.AlertWarn, config.AlertError} {
-		e := Event{Level: level, Resolved: true, Text: "RESOLVED: web is healthy"}.sanitized(at)
+		e := Event{Level: level, Resolved: true, Text: "web is healthy"}.sanitized(at)
 		const title = "[office via n2] RESOLVED: web is healthy"
 		m := &mailer{sender: office}
 		hook := (&webhook{sender: office}).body(e)
