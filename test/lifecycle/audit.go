@@ -64,6 +64,9 @@ func (l *harness) restoreHealth() error {
 	healthyPolls := 0
 	for process.Pause(l.ctx, pollInterval) == nil {
 		v := l.fetchStatus()
+		if err := v.checkHeadlines(); err != nil {
+			return err
+		}
 		if len(v.problems) > 0 {
 			if total() > recoveryTimeout {
 				return fmt.Errorf("the commands after fix: have not brought the cluster back within %s:\n%s", recoveryTimeout, v)

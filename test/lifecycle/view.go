@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"haven/cluster/api"
 	"haven/control"
@@ -69,6 +70,23 @@ func (v view) String() string {
 		lines = append(lines, fmt.Sprintf("%s: %s\n    fix: %s", p.reporter.Name(), p.text, p.fix))
 	}
 	return strings.Join(lines, "\n")
+}
+
+// checkHeadlines fails if a node's status has a headline of more than 100 characters, with its level.
+func (v view) checkHeadlines() error {
+	for m, r := range v.reports {
+		problems := health.Merge(r.Health.Problems)
+		if len(problems) == 0 {
+			problems = []health.Problem{{Level: health.OK, Headline: r.Health.Summary}}
+		}
+		for _, p := range problems {
+			line := p.Level.String() + ": " + p.Headline
+			if utf8.RuneCountInString(line) > 100 {
+				return fmt.Errorf("%s reports a headline of more than 100 characters: %s", m.Name(), line)
+			}
+		}
+	}
+	return nil
 }
 
 // agreedStatus returns the status of one node, or an error unless all are in one cluster with one configuration.
