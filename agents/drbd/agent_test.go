@@ -2,6 +2,7 @@ package drbd
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -75,7 +76,7 @@ func TestStart(t *testing.T) {
 		{name: "outdated", recording: "proc/outdated", state: agents.Failed, reason: "its data is Outdated: the newer data is on n2", atMost: time.Second},
 		{name: "new on both", recording: "proc/new", state: agents.Failed, reason: "keep: drbdadm primary --force r0", atMost: time.Second},
 		{name: "resynchronisation that takes too long", recording: "proc/target", state: agents.Failed,
-			reason: "9.9 %, 109 MiB/s, 14m2s left; it can become Primary afterwards", atMost: time.Second},
+			reason: "9.9 %, 109 MiB/s, 14m2s left; it cannot become Primary until the resync finishes", atMost: time.Second},
 		{name: "consistent, peer away: comes later", recording: "proc/consistent", state: agents.Running,
 			asks: "drbdsetup primary 0", atLeast: time.Second, atMost: 3 * time.Second,
 			steps: func(h *host) map[string]func() process.Output {
@@ -288,10 +289,10 @@ func TestMonitor(t *testing.T) {
 		{"proc/secondary", agents.Stopped, "not Primary for any DRBD resource"},
 		{"proc/connected", agents.Running, ""},
 		{"proc/source", agents.Soft, "r0: n2 is resyncing, more than 30 % done; it cannot take over until the resync finishes"},
-		{"proc/alone", agents.Soft, "r0: not connected to n2 (WFConnection): new data is on this node only"},
-		{"proc/detached", agents.Soft, "r0: LOCAL DISK LOST (Diskless): all I/O goes to n2 only."},
-		{"proc/nodisks", agents.Failed, "r0: this node's disk is Diskless and no peer with good data is connected: nothing can be read or written"},
-		{"proc/frozen", agents.Soft, "After verifying that it is powered off, run: haven node confirm-fenced n2; "},
+		{"proc/alone", agents.Soft, "r0: not connected to n2 (WFConnection); new data is on this node only"},
+		{"proc/detached", agents.Soft, "r0: LOCAL DISK LOST (Diskless); all I/O goes to n2 only;"},
+		{"proc/nodisks", agents.Failed, "r0: this node's disk is Diskless and no peer with good data is connected; nothing can be read or written"},
+		{"proc/frozen", agents.Soft, "after verifying that it is powered off, run: haven node confirm-fenced n2; "},
 		{"proc/standalone", agents.Soft, "drbdadm connect r0"},
 	} {
 		h := newHost(t, c.recording)
@@ -394,8 +395,8 @@ func TestSplitBrain(t *testing.T) {
 	h := newHost(t, "proc/standalone")
 	h.put("/dev/kmsg", log, 0o644)
 	r, _ := h.operate(h.agent().Monitor, 10*time.Second)
-	want := "SPLIT BRAIN: this node and n2 have both written while disconnected, and DRBD refuses to reconnect them. " +
-		"To keep this node's data and discard the changes of n2: haven drbd resync r0 n2"
+	want := "SPLIT BRAIN: this node and n2 have both written while disconnected, and DRBD refuses to reconnect them; " +
+		"to keep this node's data and discard the changes of n2: haven drbd resync r0 n2"
 	if r.Outcome != agents.Soft || !strings.Contains(r.Reason, want) {
 		t.Errorf("got %s: %s", r.Outcome, r.Reason)
 	}
@@ -420,7 +421,7 @@ func TestSplitBrain(t *testing.T) {
 		Peers: []Peer{{Name: "n2", Connection: "StandAlone"}},
 	}
 	h.put("/dev/kmsg", "1,9,88,-;drbd r0/0 drbd0 n2: Split-Brain detected but unresolved, dropping connection!\n", 0o644)
-	if got := h.kernel().splitBrainAdvice(&s); !strings.Contains(got, "haven drbd resync r0 NODE") {
+	if got, _ := h.kernel().splitBrainProblem(&s); !strings.Contains(got.Fix, "haven drbd resync r0 NODE") {
 		t.Errorf("got %s", got)
 	}
 }
@@ -591,7 +592,7 @@ func TestOutOfSync(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		problems := strings.Join(h.kernel().Problems(&all[0]), "; ")
+		problems := fmt.Sprint(h.kernel().Problems(&all[0]))
 		for _, text := range []string{problems, all[0].String()} {
 			if strings.Contains(text, "KiB out of sync") != want {
 				t.Errorf("%s: %s", recording, text)

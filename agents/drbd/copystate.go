@@ -72,16 +72,20 @@ func (s *Status) CopyState(contacted bool) agents.CopyState {
 		return out
 	}
 
-	// Decide as a start would after all its waits.
-	decision, reason := s.DecidePromotion(settleTimeout, 0, true, 0)
-	if decision == PromoteNever {
-		out.Unfit = reason
+	if p, found := s.promotionObstacle(); found {
+		out.Unfit = p.String()
 	}
 	mayBeStale := !contacted && len(s.Peers) > 0
 	if s.diskState() != UpToDate || mayBeStale {
 		out.Rank = 1
 	}
 	return out
+}
+
+// promotionObstacle returns why a start would fail to promote this Secondary after all its waits.
+func (s *Status) promotionObstacle() (p Problem, found bool) {
+	decision, p := s.DecidePromotion(settleTimeout, 0, true, 0)
+	return p, decision == PromoteNever
 }
 
 // noFailoverReason explains why no other node could take over; empty if one could.

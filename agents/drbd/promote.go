@@ -39,28 +39,29 @@ const (
 // DecidePromotion decides whether to promote now, given the elapsed and the remaining time. If the
 // copy has not contacted its peer since it came up, the peer may have newer data, so it waits up
 // to connectWait for a connection.
-func (s *Status) DecidePromotion(elapsed, remaining time.Duration, contacted bool, connectWait time.Duration) (PromoteDecision, string) {
+func (s *Status) DecidePromotion(elapsed, remaining time.Duration, contacted bool, connectWait time.Duration) (PromoteDecision, Problem) {
 	disk := s.diskState()
 	for i := range s.Peers {
 		p := &s.Peers[i]
 		if p.inTransition() && elapsed < settleTimeout {
-			return PromoteLater, fmt.Sprintf("the connection to %s is %s", p.name(), p.Connection)
+			return PromoteLater, Problem{Headline: fmt.Sprintf("the connection to %s is %s", p.name(), p.Connection)}
 		}
 		v, syncing := p.syncing()
 		if !syncing || !v.isSyncTarget() || disk == UpToDate {
 			continue
 		}
-		text := fmt.Sprintf("this node's data is %s and is resyncing from %s: %s", disk, p.name(), progress(&v))
+		resync := Problem{Headline: fmt.Sprintf("this node's data is %s and is resyncing from %s", disk, p.name()), Cause: "the resync is at " + progress(&v)}
 		if v.syncEndsWithin(remaining) {
-			return PromoteLater, text
+			return PromoteLater, resync
 		}
-		return PromoteNever, text + "; it can become Primary afterwards"
+		resync.Impact = "it cannot become Primary until the resync finishes"
+		return PromoteNever, resync
 	}
 
 	mayConnect := slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection != StandAlone })
 	mayBeStale := !contacted && !s.anyConnected()
 	if mayBeStale && mayConnect && elapsed < connectWait {
-		return PromoteLater, fmt.Sprintf("no connection to %s yet, whose data may be newer", s.peerNames())
+		return PromoteLater, Problem{Headline: fmt.Sprintf("no connection to %s yet, whose data may be newer", s.peerNames())}
 	}
 	return s.diskDecision(elapsed)
 }
@@ -74,36 +75,46 @@ func (v *PeerVolume) syncEndsWithin(d time.Duration) bool {
 }
 
 // diskDecision decides by the state of this node's disk, once there is no peer to wait for.
-func (s *Status) diskDecision(elapsed time.Duration) (PromoteDecision, string) {
+func (s *Status) diskDecision(elapsed time.Duration) (PromoteDecision, Problem) {
 	disk := s.diskState()
 	switch {
 	case disk == "Attaching" || disk == "Negotiating":
 		if elapsed < settleTimeout {
-			return PromoteLater, "its disk is " + disk
+			return PromoteLater, Problem{Headline: "its disk is " + disk}
 		}
-		return PromoteNever, fmt.Sprintf("its disk is stuck in %s: check journalctl -k", disk)
+		return PromoteNever, Problem{Headline: "its disk is stuck in " + disk, Fix: "read the kernel log: journalctl -k"}
 	case disk == UpToDate, disk == Consistent:
 		if !s.anyConnected() && elapsed < staleCopyDelay[disk] {
-			return PromoteLater, fmt.Sprintf("its disk is %s and %s is unreachable: waiting in case newer data becomes available", disk, s.peerNames())
+			return PromoteLater, Problem{
+				Headline: fmt.Sprintf("its disk is %s and %s is unreachable", disk, s.peerNames()),
+				Impact:   "waiting in case newer data becomes available",
+			}
 		}
-		return PromoteNow, ""
+		return PromoteNow, Problem{}
 	case disk == Outdated:
-		return PromoteNever, fmt.Sprintf("its data is Outdated: the newer data is on %s. Bring that node back online. "+
-			"Only if it and its newer data are permanently lost, run: drbdadm primary --force %s",
-			s.peerNames(), s.Resource)
+		return PromoteNever, Problem{
+			Headline: "its data is Outdated",
+			Cause:    "the newer data is on " + s.peerNames(),
+			Fix: "bring that node back online\n" +
+				"only if it and its newer data are permanently lost, run: drbdadm primary --force " + s.Resource,
+		}
 	case disk == Inconsistent && s.bothInconsistent():
-		return PromoteNever, fmt.Sprintf("neither node is known to have good data (both are Inconsistent). "+
-			"If the volume is new, finish it with haven drbd create %s DEVICE. If its metadata was lost, "+
-			"run once on the node whose data you want to keep: drbdadm primary --force %[1]s",
-			s.Resource)
+		return PromoteNever, Problem{
+			Headline: "neither node is known to have good data",
+			Cause:    "both are Inconsistent",
+			Fix: "if the volume is new, finish it with haven drbd create " + s.Resource + " DEVICE\n" +
+				"if its metadata was lost, run once on the node whose data you want to keep: drbdadm primary --force " + s.Resource,
+		}
 	case disk == Inconsistent:
-		return PromoteNever, fmt.Sprintf("its data is Inconsistent (partly old, partly new) because a resync was "+
-			"interrupted. Bring %s back online and let the resync finish. Only if that node is permanently lost, "+
-			"run drbdadm primary --force %s, then check the file system",
-			s.peerNames(), s.Resource)
+		return PromoteNever, Problem{
+			Headline: "its data is Inconsistent (partly old, partly new)",
+			Cause:    "a resync was interrupted",
+			Fix: "bring " + s.peerNames() + " back online and let the resync finish\n" +
+				"only if that node is permanently lost, run: drbdadm primary --force " + s.Resource + "\n" +
+				"after forcing it, check the file system",
+		}
 	}
-	return PromoteNever, fmt.Sprintf("this node has no disk for the resource (%s): see journalctl -k; after fixing or replacing the disk, run: %s",
-		disk, s.resyncCommand(s.host))
+	return PromoteNever, Problem{Headline: fmt.Sprintf("this node has no disk for the resource (%s)", disk), Fix: s.replaceDiskFix()}
 }
 
 func (s *Status) bothInconsistent() bool {
@@ -151,7 +162,7 @@ func (a *Agent) promote(ctx context.Context, c *agents.Call, s Status, connectWa
 		case PromoteNever:
 			return fmt.Errorf("cannot promote %s to Primary: %s%s", s.Resource, reason, splitBrainSuffix(k, &current[0]))
 		case PromoteLater:
-			lastReason = reason
+			lastReason = reason.String()
 		case PromoteNow:
 			tries++
 			err := k.setRole(ctx, &current[0], "primary")

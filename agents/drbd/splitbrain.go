@@ -4,11 +4,11 @@ import (
 	"fmt"
 )
 
-// splitBrainAdvice detects a split brain, in which both nodes were Primary while disconnected and
-// DRBD refuses to reconnect them. It returns recovery instructions, or "" if none is visible
+// splitBrainProblem detects a split brain, in which both nodes were Primary while disconnected and
+// DRBD refuses to reconnect them. found is false if none is visible
 // here. Only the kernel log records a split brain; once that is overwritten, StandAlone is
 // the only sign.
-func (k *Kernel) splitBrainAdvice(s *Status) string {
+func (k *Kernel) splitBrainProblem(s *Status) (problem Problem, found bool) {
 	for i := range s.Peers {
 		p := &s.Peers[i]
 		disconnected := p.Connection == StandAlone || p.Connection == "WFConnection" || p.Connection == "Connecting"
@@ -17,24 +17,30 @@ func (k *Kernel) splitBrainAdvice(s *Status) string {
 		}
 		cause := k.history(s).cause
 		if cause == causeSplitBrain {
-			return fmt.Sprintf("SPLIT BRAIN: this node and %s have both written while disconnected, and DRBD refuses to reconnect them. %s",
-				p.name(), s.splitBrainRecovery(p))
+			return Problem{
+				Headline: "SPLIT BRAIN",
+				Cause:    fmt.Sprintf("this node and %s have both written while disconnected, and DRBD refuses to reconnect them", p.name()),
+				Fix:      s.splitBrainRecovery(p),
+			}, true
 		}
 		if p.Connection == StandAlone && cause != causeUnknown {
-			return "Haven is trying to reconnect; if this persists, see journalctl -k"
+			return Problem{Headline: "Haven is trying to reconnect", Fix: "if this persists, read the kernel log: journalctl -k"}, true
 		}
 		if p.Connection == StandAlone {
-			return fmt.Sprintf("after a drbdadm disconnect, run drbdadm connect %s; if the connection drops again, it is a split brain. %s",
-				s.Resource, s.splitBrainRecovery(p))
+			return Problem{
+				Headline: "DRBD is not trying to reconnect to " + p.name(),
+				Fix: "after a drbdadm disconnect, run: drbdadm connect " + s.Resource + "\n" +
+					"if the connection drops again, it is a split brain; " + s.splitBrainRecovery(p),
+			}, true
 		}
 	}
-	return ""
+	return Problem{}, false
 }
 
-// splitBrainSuffix formats splitBrainAdvice as a suffix for a reason.
+// splitBrainSuffix formats splitBrainProblem as a suffix for a reason.
 func splitBrainSuffix(k *Kernel, s *Status) string {
-	if text := k.splitBrainAdvice(s); text != "" {
-		return "; " + text
+	if p, found := k.splitBrainProblem(s); found {
+		return "; " + p.String()
 	}
 	return ""
 }
@@ -42,7 +48,7 @@ func splitBrainSuffix(k *Kernel, s *Status) string {
 // splitBrainRecovery tells how to resolve a split brain. Only a Primary knows which copy is in use.
 func (s *Status) splitBrainRecovery(p *Peer) string {
 	if s.Primary() {
-		return fmt.Sprintf("To keep this node's data and discard the changes of %s: %s", p.name(), s.resyncCommand(p.Name))
+		return fmt.Sprintf("to keep this node's data and discard the changes of %s: %s", p.name(), s.resyncCommand(p.Name))
 	}
-	return "To discard the changes of one node: " + s.resyncCommand("")
+	return "to discard the changes of one node: " + s.resyncCommand("")
 }

@@ -183,7 +183,7 @@ func check(t *testing.T, s *Status) {
 		if d := s.diskState(); d != UpToDate && d != Consistent {
 			t.Errorf("ready with disk %s", d)
 		}
-	} else if why == "" {
+	} else if why.Headline == "" {
 		t.Errorf("no reason for not promoting %+v", s)
 	} else if v == PromoteLater {
 		t.Errorf("waits for ever: %s", why)

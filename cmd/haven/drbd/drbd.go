@@ -62,10 +62,10 @@ Exit codes: 0 healthy, 1 there is a problem, or the state is unknown.`,
 				env.PrintJSON(all)
 			}
 			for i := range all {
-				trouble := k.Problems(&all[i])
-				faulty = faulty || len(trouble) > 0
+				problems := k.Problems(&all[i])
+				faulty = faulty || len(problems) > 0
 				if !env.JSON {
-					printDRBD(env, &all[i], trouble)
+					printDRBD(env, &all[i], problems)
 				}
 			}
 			if len(all) == 0 && !env.JSON {
@@ -79,7 +79,7 @@ Exit codes: 0 healthy, 1 there is a problem, or the state is unknown.`,
 	}
 }
 
-func printDRBD(env *cli.Env, s *drbd.Status, trouble []string) {
+func printDRBD(env *cli.Env, s *drbd.Status, problems []drbd.Problem) {
 	head := s.Resource + ": "
 	switch {
 	case s.Version == "":
@@ -111,9 +111,10 @@ func printDRBD(env *cli.Env, s *drbd.Status, trouble []string) {
 		}
 	}
 	env.PrintTable(rows...)
-	if len(trouble) > 0 {
-		p := health.Problem{Level: health.Warn, Headline: s.Resource + " is degraded", Cause: strings.Join(trouble, "\n")}
-		env.Printf("%s", env.FormatProblem(p))
+	for _, p := range problems {
+		env.Printf("%s", env.FormatProblem(health.Problem{
+			Level: health.Warn, Headline: s.Resource + ": " + p.Headline, Cause: p.Cause, Impact: p.Impact, Fix: p.Fix,
+		}))
 	}
 }
 
