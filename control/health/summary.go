@@ -4,10 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+	"unicode/utf8"
 
 	"haven/cluster/api"
 	"haven/internal/phrase"
 )
+
+// maxOKSummary is the longest summary of a healthy cluster, in characters. With its level it fits a line of 100.
+const maxOKSummary = 100 - len("OK: ")
 
 func summary(s api.Status, problems []Problem) string {
 	if len(problems) > 0 {
@@ -56,7 +60,33 @@ func summary(s api.Status, problems []Problem) string {
 	if stopped > 0 {
 		text += fmt.Sprintf(", %d stopped by an operator", stopped)
 	}
-	return text + cmp.Or(maintenanceSummary(s, inMaintenance), failoverLimits(s))
+
+	// What limits a failover matters more than the counts, which the rest of the status repeats.
+	const noProblems = "no problems"
+	limits := cmp.Or(maintenanceSummary(s, inMaintenance), failoverLimits(s))
+	for _, line := range []string{text + limits, noProblems + limits} {
+		if utf8.RuneCountInString(line) <= maxOKSummary {
+			return line
+		}
+	}
+	return noProblems + countFailoverLimits(s)
+}
+
+// countFailoverLimits is failoverLimits without names, for when those are too long.
+func countFailoverLimits(s api.Status) (text string) {
+	stranded := 0
+	for _, g := range s.Groups {
+		if g.Stranded != "" {
+			stranded++
+		}
+	}
+	if stranded > 0 {
+		text = "; no failover for " + phrase.Count(stranded, "group")
+	}
+	if lossy := len(lossyDatabases(s)); lossy > 0 {
+		text += "; a failover of " + phrase.Count(lossy, "group") + " can lose recent writes"
+	}
+	return text
 }
 
 // failoverLimits summarises the failovers that would not happen, or would lose writes, by order or by configuration.
