@@ -24,11 +24,13 @@ type Diagnosis struct {
 
 // Finding is a known cause of outages that was found on a machine.
 type Finding struct {
-	Check   string       `json:"check"` // its name in the table of checks
-	Level   health.Level `json:"level"`
-	Symptom string       `json:"symptom"` // what people see when it goes wrong
-	Cause   string       `json:"cause"`   // what was found on this machine
-	Fix     string       `json:"fix,omitempty"`
+	Check string       `json:"check"` // its name in the table of checks
+	Level health.Level `json:"level"`
+	// Headline is what was found on this machine, in one line. With names of a usual length it fits health.MaxHeadline.
+	Headline string `json:"headline"`
+	Cause    string `json:"cause,omitempty"` // the evidence or the reason, unless the headline says it all
+	Symptom  string `json:"symptom"`         // what people see when it goes wrong
+	Fix      string `json:"fix,omitempty"`
 }
 
 // DaemonCheck is the Finding.Check that reports a havend that has failed or is not enabled.

@@ -17,7 +17,7 @@ var netplanSections = map[string]string{"": "ethernets", "bond": "bonds", "bridg
 
 // checkNetworkd finds interfaces from which systemd-networkd removes the addresses that it did not set
 // (systemd.network(5), KeepConfiguration=).
-func checkNetworkd(ctx context.Context, m *Machine) (found []cause) {
+func checkNetworkd(ctx context.Context, m *Machine) (found []finding) {
 	for _, i := range m.interfacesFor(m.virtualIPs()) {
 		text, _ := m.Run(ctx, "networkctl", "--no-pager", "status", i.Name)
 		_, file, ok := strings.Cut(text, "Network File: ")
@@ -43,14 +43,14 @@ func checkNetworkd(ctx context.Context, m *Machine) (found []cause) {
 			fix = fmt.Sprintf(`(umask 077; echo 'network: {%s: {%s: {critical: true}}}' > /etc/netplan/zz-haven-%[2]s.yaml); then, %s: netplan apply`,
 				section, id, whileIdle)
 		}
-		found = append(found, cause{"systemd-networkd removes addresses from " + i.Name + " that it did not configure", fix})
+		found = append(found, finding{headline: "systemd-networkd removes addresses from " + i.Name + " that it did not configure", fix: fix})
 	}
 	return found
 }
 
 // checkNetworkManager finds interfaces whose addresses NetworkManager removes when the carrier is lost
 // (NetworkManager.conf(5), ignore-carrier).
-func checkNetworkManager(ctx context.Context, m *Machine) []cause {
+func checkNetworkManager(ctx context.Context, m *Machine) []finding {
 	text, _ := m.Run(ctx, "nmcli", "-t", "-f", "DEVICE,STATE", "device")
 	var managed []string
 	for _, i := range m.interfacesFor(m.virtualIPs()) {
@@ -63,13 +63,13 @@ func checkNetworkManager(ctx context.Context, m *Machine) []cause {
 	if len(managed) == 0 || m.setting("ignore-carrier", files...) != "" {
 		return nil
 	}
-	return oneCause(`printf '[main]\nignore-carrier=*\n' > /etc/NetworkManager/conf.d/haven.conf; systemctl reload NetworkManager`,
+	return oneFinding(`printf '[main]\nignore-carrier=*\n' > /etc/NetworkManager/conf.d/haven.conf; systemctl reload NetworkManager`,
 		"NetworkManager removes the addresses of %s on carrier loss", strings.Join(managed, ", "))
 }
 
 // checkCloudSetup finds an nm-cloud-setup that removes addresses which it did not set. It keeps them
 // since NetworkManager 1.42.
-func checkCloudSetup(ctx context.Context, m *Machine) []cause {
+func checkCloudSetup(ctx context.Context, m *Machine) []finding {
 	_, active := m.Run(ctx, "systemctl", "is-active", "nm-cloud-setup.timer")
 	noVirtualIPs := m.Cluster != nil && len(m.virtualIPs()) == 0
 	if !active || noVirtualIPs {
@@ -80,7 +80,7 @@ func checkCloudSetup(ctx context.Context, m *Machine) []cause {
 	if _, err := fmt.Sscanf(text, "nmcli tool, version 1.%d", &minor); err != nil || minor >= 42 {
 		return nil
 	}
-	return oneCause("systemctl disable --now nm-cloud-setup.timer nm-cloud-setup.service",
+	return oneFinding("systemctl disable --now nm-cloud-setup.timer nm-cloud-setup.service",
 		"nm-cloud-setup of NetworkManager 1.%d removes addresses that it did not configure", minor)
 }
 
@@ -94,11 +94,14 @@ var clouds = []struct{ file, text, name, page, mover string }{
 }
 
 // checkCloud finds groups that do not move their address in the cloud's network.
-func checkCloud(_ context.Context, m *Machine) []cause {
+func checkCloud(_ context.Context, m *Machine) []finding {
 	// A guest cannot see what its port allows, so warn only before there is a cluster.
 	if m.Cluster == nil && strings.HasPrefix(m.read("/sys/class/dmi/id/product_name"), "OpenStack") {
-		return oneCause("for each node, run openstack port set --allowed-address ip-address=ADDRESS PORT; see /usr/share/doc/haven/how-to/clouds.md",
-			"this node runs in OpenStack, which drops addresses that its port does not allow")
+		return []finding{{
+			headline: "OpenStack may drop the traffic of virtual IPs",
+			cause:    "it drops addresses that the port of this node does not allow",
+			fix:      "for each node, run openstack port set --allowed-address ip-address=ADDRESS PORT; see /usr/share/doc/haven/how-to/clouds.md",
+		}}
 	}
 	for _, c := range clouds {
 		if !strings.Contains(m.read("/sys/class/dmi/id/"+c.file), c.text) {
@@ -109,7 +112,11 @@ func checkCloud(_ context.Context, m *Machine) []cause {
 		}
 		fix := "add " + c.mover + " to the group's line; see " + c.page
 		if m.Cluster == nil {
-			return oneCause(fix, "this node runs in %s, where a virtual IP does not move without the cloud's help", c.name)
+			return []finding{{
+				headline: "a virtual IP does not move without the cloud's help",
+				cause:    "this node runs in " + c.name,
+				fix:      fix,
+			}}
 		}
 		var groups []string
 		for _, g := range m.Cluster.Groups {
@@ -125,8 +132,11 @@ func checkCloud(_ context.Context, m *Machine) []cause {
 			}
 		}
 		if len(groups) > 0 {
-			return oneCause(fix, "this node runs in %s, but no resource moves the virtual IP of %s in the cloud",
-				c.name, strings.Join(groups, ", "))
+			return []finding{{
+				headline: fmt.Sprintf("no resource moves the virtual IP of %s in the cloud", strings.Join(groups, ", ")),
+				cause:    "this node runs in " + c.name,
+				fix:      fix,
+			}}
 		}
 	}
 	return nil
@@ -144,7 +154,7 @@ func sysctlCommand(settings ...string) string {
 }
 
 // checkRPFilter finds links with asymmetric routes, whose packets rp_filter = 1 drops.
-func checkRPFilter(ctx context.Context, m *Machine) (found []cause) {
+func checkRPFilter(ctx context.Context, m *Machine) (found []finding) {
 	if m.Cluster == nil {
 		return nil
 	}
@@ -166,16 +176,18 @@ func checkRPFilter(ctx context.Context, m *Machine) (found []cause) {
 				continue
 			}
 			reported[name] = true
-			found = append(found, oneCause(sysctlCommand("net.ipv4.conf."+name+".rp_filter = 2"),
-				"%s drops packets from %s (%s): asymmetric route with rp_filter = 1",
-				name, peer.Name, address)...)
+			found = append(found, finding{
+				headline: fmt.Sprintf("%s drops packets from %s (%s)", name, peer.Name, address),
+				cause:    "asymmetric route with rp_filter = 1",
+				fix:      sysctlCommand("net.ipv4.conf." + name + ".rp_filter = 2"),
+			})
 		}
 	}
 	return found
 }
 
 // checkARPFlux finds two interfaces in one network that answer for each other's addresses.
-func checkARPFlux(_ context.Context, m *Machine) []cause {
+func checkARPFlux(_ context.Context, m *Machine) []finding {
 	answersForAll := func(name string) bool { return m.ipv4Sysctl("arp_ignore", name) == "0" }
 	seen := map[netip.Prefix]string{}
 	for _, i := range m.Interfaces {
@@ -187,8 +199,11 @@ func checkARPFlux(_ context.Context, m *Machine) []cause {
 			other := seen[p]
 			shared := other != "" && other != i.Name
 			if shared && (answersForAll(i.Name) || answersForAll(other)) {
-				return oneCause(sysctlCommand("net.ipv4.conf.all.arp_ignore = 1", "net.ipv4.conf.all.arp_announce = 2"),
-					"%s and %s are both in %s and answer ARP for each other's addresses", other, i.Name, p)
+				return []finding{{
+					headline: fmt.Sprintf("%s and %s answer ARP for each other's addresses", other, i.Name),
+					cause:    fmt.Sprintf("both are in %s", p),
+					fix:      sysctlCommand("net.ipv4.conf.all.arp_ignore = 1", "net.ipv4.conf.all.arp_announce = 2"),
+				}}
 			}
 			seen[p] = i.Name
 		}
@@ -197,7 +212,7 @@ func checkARPFlux(_ context.Context, m *Machine) []cause {
 }
 
 // checkSharedNIC finds links that share a network card.
-func checkSharedNIC(_ context.Context, m *Machine) []cause {
+func checkSharedNIC(_ context.Context, m *Machine) []finding {
 	if m.Cluster == nil {
 		return nil
 	}
@@ -207,7 +222,7 @@ func checkSharedNIC(_ context.Context, m *Machine) []cause {
 			stack := m.deviceStack(i.Name)
 			name := stack[len(stack)-1]
 			if first, ok := card[name]; ok {
-				return oneCause("give one of the links its own network card and switch",
+				return oneFinding("give one of the links its own network card and switch",
 					"links %d and %d share the interface %s", first, n, name)
 			}
 			card[name] = n

@@ -25,6 +25,14 @@ type comparison struct {
 	fix        string
 }
 
+// relation says what is wrong with the fact on two nodes.
+func (c comparison) relation() string {
+	if c.mustDiffer {
+		return "is the same on"
+	}
+	return "differs between"
+}
+
 // The prefixes and remedies of facts that a Surveyor collects too.
 const (
 	factUser  = "user "
@@ -149,10 +157,6 @@ const maxClockSkew = 2 * time.Second
 // Compare adds the findings that result from comparing the nodes. received[i] is when all[i] arrived,
 // in Unix milliseconds.
 func Compare(all []control.Diagnosis, received []int64) {
-	found := func(check string, level health.Level, symptom, fix, format string, a ...any) {
-		finding := control.Finding{Check: check, Level: level, Symptom: symptom, Cause: fmt.Sprintf(format, a...), Fix: fix}
-		all[0].Findings = append(all[0].Findings, finding)
-	}
 	checkSwitchSTP(all)
 	compareExports(all)
 	comparePorts(all)
@@ -160,9 +164,13 @@ func Compare(all []control.Diagnosis, received []int64) {
 	for i, e := range all {
 		skew := time.Duration(received[i]-e.Timestamp) * time.Millisecond
 		if e.Unknown == "" && skew.Abs() > maxClockSkew {
-			found("clocks", health.Warn, "log timestamps cannot be compared, and certificate checks may fail",
-				"run timedatectl on both nodes and correct the wrong clock; failover does not depend on it",
-				"the clocks of %s and %s are %s apart", all[0].Node, e.Node, phrase.Duration(skew.Abs()))
+			all[0].Findings = append(all[0].Findings, control.Finding{
+				Check:    "clocks",
+				Level:    health.Warn,
+				Headline: fmt.Sprintf("the clocks of %s and %s are %s apart", all[0].Node, e.Node, phrase.Duration(skew.Abs())),
+				Symptom:  "log timestamps cannot be compared, and certificate checks may fail",
+				Fix:      "run timedatectl on both nodes and correct the wrong clock; failover does not depend on it",
+			})
 		}
 		for _, fact := range slices.Sorted(maps.Keys(e.Facts)) {
 			other, known := first[fact]
@@ -174,8 +182,14 @@ func Compare(all []control.Diagnosis, received []int64) {
 			there := e.Facts[fact]
 			for _, c := range comparisons {
 				if strings.HasPrefix(fact, c.fact) && (here == there) == c.mustDiffer {
-					found(c.check, c.level, c.symptom, c.fix, "%s is %s on %s, and %s on %s",
-						fact, here, other.Node, there, e.Node)
+					all[0].Findings = append(all[0].Findings, control.Finding{
+						Check:    c.check,
+						Level:    c.level,
+						Headline: fmt.Sprintf("%s %s %s and %s", fact, c.relation(), other.Node, e.Node),
+						Cause:    fmt.Sprintf("%s is %s on %s, and %s on %s", fact, here, other.Node, there, e.Node),
+						Symptom:  c.symptom,
+						Fix:      c.fix,
+					})
 				}
 			}
 		}

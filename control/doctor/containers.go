@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"path"
 	"regexp"
@@ -64,15 +65,18 @@ func (u containerUnit) option(name string) string {
 }
 
 // checkShutdownOrder finds containers that systemd stops at a shutdown without waiting for havend.
-func checkShutdownOrder(ctx context.Context, m *Machine) (found []cause) {
+func checkShutdownOrder(ctx context.Context, m *Machine) (found []finding) {
 	for _, u := range m.containerUnits(ctx) {
 		afterDocker := slices.Contains(strings.Fields(u.unit["After"]), "docker.service")
 		switch {
 		case u.engine == "docker" && !afterDocker && m.units(ctx, "docker")["docker"].loaded():
-			found = append(found, oneCause("add After=docker.service to its [Unit] section", "at shutdown, Docker does not wait for unit %s", u.name)...)
+			found = append(found, oneFinding("add After=docker.service to its [Unit] section", "at shutdown, Docker does not wait for unit %s", u.name)...)
 		case u.engine == "podman" && u.subcommand() == "run" && !slices.Contains([]string{"split", "disabled"}, u.option("--cgroups")):
-			found = append(found, oneCause("use podman run --cgroups=split, and add Delegate=yes to its [Service] section",
-				"the container of unit %s runs in its own scope, which systemd stops early at shutdown", u.name)...)
+			found = append(found, finding{
+				headline: fmt.Sprintf("the container of unit %s runs in its own scope", u.name),
+				cause:    "systemd stops that scope early at shutdown, without waiting for havend",
+				fix:      "use podman run --cgroups=split, and add Delegate=yes to its [Service] section",
+			})
 		}
 	}
 	return found
@@ -82,7 +86,7 @@ func checkShutdownOrder(ctx context.Context, m *Machine) (found []cause) {
 const inspectFormat = `{{.Name}} {{.HostConfig.RestartPolicy.Name}} {{index .Config.Labels "com.docker.compose.project.working_dir"}}`
 
 // checkRestartPolicies finds containers of groups that their engine starts by itself.
-func checkRestartPolicies(ctx context.Context, m *Machine) (found []cause) {
+func checkRestartPolicies(ctx context.Context, m *Machine) (found []finding) {
 	for _, u := range m.containerUnits(ctx) {
 		ids, _ := m.queryEngine(ctx, u.engine, "ps", "--all", "--quiet")
 		if strings.TrimSpace(ids) == "" {
@@ -95,7 +99,7 @@ func checkRestartPolicies(ctx context.Context, m *Machine) (found []cause) {
 			policy := f[1]
 			project := f[2]
 			if (policy == "always" || policy == "unless-stopped") && u.starts(name, project) {
-				found = append(found, oneCause("remove --restart from its command, or restart: from its Compose file, and recreate the container",
+				found = append(found, oneFinding("remove --restart from its command, or restart: from its Compose file, and recreate the container",
 					"container %s of unit %s has the restart policy %s", name, u.name, policy)...)
 			}
 		}

@@ -3,6 +3,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,16 +20,25 @@ type check struct {
 	name    string
 	level   health.Level // Crit: a failover, or the next boot, takes a service down
 	symptom string       // what people see when it goes wrong
-	// find returns the causes on a machine, each with a remedy for its system. It reports nothing that
+	// find returns what is wrong on a machine, with a fix for its system. It reports nothing that
 	// it cannot determine.
-	find func(ctx context.Context, m *Machine) []cause
+	find func(ctx context.Context, m *Machine) []finding
 }
 
-type cause struct{ text, fix string }
+// finding is what a check contributes to a control.Finding.
+type finding struct{ headline, cause, fix string }
 
-// oneCause returns a single cause with its fix.
-func oneCause(fix, format string, a ...any) []cause {
-	return []cause{{fmt.Sprintf(format, a...), fix}}
+// String returns the headline and the cause in one line.
+func (f finding) String() string {
+	if f.cause == "" {
+		return f.headline
+	}
+	return f.headline + ": " + f.cause
+}
+
+// oneFinding returns a single finding whose headline says it all.
+func oneFinding(fix, format string, a ...any) []finding {
+	return []finding{{headline: fmt.Sprintf(format, a...), fix: fix}}
 }
 
 const falseFailure = "late heartbeats can get a healthy node declared dead, causing a needless failover"
@@ -79,13 +89,13 @@ var checks = []check{
 func runChecks(ctx context.Context, m *Machine) []control.Finding {
 	found := []control.Finding{}
 	for _, c := range checks {
-		for _, cause := range c.find(ctx, m) {
-			found = append(found, control.Finding{Check: c.name, Level: c.level, Symptom: c.symptom, Cause: cause.text, Fix: cause.fix})
+		for _, f := range c.find(ctx, m) {
+			found = append(found, control.Finding{Check: c.name, Level: c.level, Headline: f.headline, Cause: f.cause, Symptom: c.symptom, Fix: f.fix})
 		}
 	}
 	if ctx.Err() != nil {
 		found = append(found, control.Finding{Check: "time", Level: health.Warn, Symptom: "some checks were not run on this node",
-			Cause: "the checks timed out on this node", Fix: "check the load with uptime, then run haven doctor again"})
+			Headline: "the checks timed out on this node", Fix: "check the load with uptime, then run haven doctor again"})
 	}
 	return found
 }
@@ -110,43 +120,60 @@ func (m *Machine) AddProblem(err error) {
 }
 
 // checkConfiguration reports the errors and warnings from reading the configuration.
-func checkConfiguration(_ context.Context, m *Machine) (found []cause) {
+func checkConfiguration(_ context.Context, m *Machine) (found []finding) {
 	for _, p := range m.Problems {
-		if p.Consequence {
-			continue
+		if !p.Consequence {
+			found = append(found, configurationFinding(p))
 		}
-		where := ""
-		if p.File != "" && p.Line > 0 {
-			where = fmt.Sprintf("%s:%d: ", p.File, p.Line)
-		}
-		fix := p.Fix
-		if fix == "" {
-			fix = "run haven configure verify to see the file and line"
-		}
-		found = append(found, cause{where + strings.Join(strings.Fields(p.What), " "), fix})
 	}
 	return found
 }
 
+// configurationFinding converts a problem that verify reports. Its text can have any length, because agents and other
+// programs contribute to it. If it is too long for a headline, all of it is the cause.
+func configurationFinding(p config.Problem) finding {
+	f := finding{
+		headline: strings.Join(strings.Fields(p.What), " "),
+		fix:      cmp.Or(p.Fix, "run haven configure verify to see the file and line"),
+	}
+	place := "the configuration"
+	if p.File != "" && p.Line > 0 {
+		place = fmt.Sprintf("%s:%d", p.File, p.Line)
+		f.cause = "see " + place
+	}
+	if len(f.headline) > health.MaxHeadline {
+		f.cause = f.headline
+		f.headline = "there is a problem in " + place
+	}
+	return f
+}
+
 // checkLinks finds links that lose some or all packets.
-func checkLinks(_ context.Context, m *Machine) (found []cause) {
+func checkLinks(_ context.Context, m *Machine) (found []finding) {
 	for _, l := range m.Links {
+		state := "is down"
+		if l.Up {
+			state = "has packet loss"
+		}
 		if what, fix := l.Explain(); what != "" {
-			found = append(found, cause{fmt.Sprintf("link %d to %s (%s - %s): %s",
-				l.Link, l.Peer, l.Local, l.Remote, what), fix})
+			headline := fmt.Sprintf("link %d to %s (%s - %s) %s", l.Link, l.Peer, l.Local, l.Remote, state)
+			found = append(found, finding{headline: headline, cause: what, fix: fix})
 		}
 	}
 	return found
 }
 
 // checkMonitoring finds a cluster without alerts and metrics.
-func checkMonitoring(_ context.Context, m *Machine) []cause {
+func checkMonitoring(_ context.Context, m *Machine) []finding {
 	if m.Cluster == nil || m.Cluster.IsWitness(m.Node) { // a witness does not know the alerts
 		return nil
 	}
 	if len(m.Cluster.Alerts) > 0 || m.Cluster.Metrics != "" {
 		return nil
 	}
-	return oneCause(`add [alerts.me] with email = ["YOU@example.org"] to haven.toml, then run haven alerts test`,
-		"failures are not reported: there are no [alerts] and no metrics")
+	return []finding{{
+		headline: "failures are not reported",
+		cause:    "there are no [alerts] and no metrics",
+		fix:      `add [alerts.me] with email = ["YOU@example.org"] to haven.toml, then run haven alerts test`,
+	}}
 }

@@ -22,7 +22,7 @@ import (
 type fixture struct {
 	name     string
 	check    string // the check that must report a finding; empty: none
-	cause    string // a part of the reported cause
+	cause    string // a part of "HEADLINE: CAUSE"
 	fix      string // a part of the remedy
 	files    map[string]string
 	programs map[string]string // by command line; any other command fails
@@ -74,12 +74,12 @@ var fixtures = []fixture{
 	{name: "a good machine"},
 	{name: "before there is a cluster", change: func(m *Machine) { m.Cluster, m.Node = nil, "" }},
 
-	{name: "a link that is refused", check: "links", cause: "link 1 to n2 (192.168.9.11 - 192.168.9.12): n2 is up", fix: "systemctl start havend",
+	{name: "a link that is refused", check: "links", cause: "link 1 to n2 (192.168.9.11 - 192.168.9.12) is down: n2 is up", fix: "systemctl start havend",
 		change: func(m *Machine) {
 			m.Links = []health.Link{{Peer: "n2", Link: 1, Local: "192.168.9.11", Remote: "192.168.9.12", Port: 694, DownReason: "refused"}}
 		}},
 
-	{name: "firewalld", check: "firewall", cause: "firewalld blocks port 694/udp from 10.0.0.12 on eth0 (zone public)",
+	{name: "firewalld", check: "firewall", cause: "firewalld blocks port 694/udp from 10.0.0.12 on eth0: no rule accepts it in zone public",
 		fix: "firewall-cmd --permanent --zone=public --add-port=694/udp --add-port=694/tcp && firewall-cmd --reload",
 		programs: map[string]string{
 			"firewall-cmd --state": "running\n", "firewall-cmd --get-default-zone": "public\n",
@@ -113,7 +113,7 @@ var fixtures = []fixture{
 	{name: "ufw, open", programs: map[string]string{"ufw status verbose": ufwText("694 (Haven)                ALLOW IN    Anywhere")}},
 	{name: "ufw, open for a node", programs: map[string]string{"ufw status verbose": ufwText(
 		"Anywhere                   ALLOW IN    10.0.0.12\nAnywhere on eth1           ALLOW IN    Anywhere")}},
-	{name: "nft", check: "firewall", cause: "nft (table inet filter, chain input) has no accept rule",
+	{name: "nft", check: "firewall", cause: "on eth0: no rule accepts it in table inet filter, chain input",
 		fix:      "nft insert rule inet filter input ip saddr 10.0.0.0/24 meta l4proto '{ tcp, udp }' th dport 694 accept",
 		programs: map[string]string{"nft list ruleset": filtered}},
 	{name: "nft, other ports from the nodes", check: "firewall", cause: "no accept rule for port 694",
@@ -152,10 +152,13 @@ var fixtures = []fixture{
 	{name: "a new nm-cloud-setup",
 		programs: map[string]string{"systemctl is-active nm-cloud-setup.timer": "active", "nmcli --version": "nmcli tool, version 1.42.4"}},
 
-	{name: "a configuration warning", check: "configuration", cause: "haven.toml:6: systemd unit nginx.service is enabled", fix: "haven configure verify",
+	{name: "a configuration warning", check: "configuration", cause: "unit nginx.service is enabled: see haven.toml:6", fix: "haven configure verify",
 		change: func(m *Machine) {
 			m.Problems = config.Problems{{Place: config.Place{File: "haven.toml", Line: 6}, What: "systemd unit nginx.service is enabled"}}
 		}},
+	{name: "a long error without a place", check: "configuration", cause: "a problem in the configuration: a: b; a: b", change: func(m *Machine) {
+		m.Problems = config.Problems{{What: strings.Repeat("a: b; ", 50)}}
+	}},
 	{name: "a consequence of apart", change: func(m *Machine) {
 		m.Problems = config.Problems{{What: `group "test" stops if n1 or n2 fails`, Consequence: true}}
 	}},
@@ -166,7 +169,7 @@ var fixtures = []fixture{
 		programs: map[string]string{show(conflictingPrograms...): unitText("sbd", "inactive", "disabled") +
 			"\n" + unitText("pacemaker", "inactive", "enabled")}},
 
-	{name: "an address in AWS", check: "cloud", cause: "this node runs in AWS, but no resource moves the virtual IP of db in the cloud",
+	{name: "an address in AWS", check: "cloud", cause: "no resource moves the virtual IP of db in the cloud: this node runs in AWS",
 		fix: "ocf:heartbeat:aws-vpc-move-ip", files: map[string]string{"/sys/class/dmi/id/sys_vendor": "Amazon EC2\n"}},
 	{name: "AWS, before there is a cluster", check: "cloud", cause: "does not move without the cloud's help",
 		files: map[string]string{"/sys/class/dmi/id/sys_vendor": "Amazon EC2\n"}, change: func(m *Machine) { m.Cluster = nil }},
@@ -189,22 +192,22 @@ var fixtures = []fixture{
 	{name: "havend has failed", check: "daemon", cause: "has exited with an error", fix: "journalctl -u havend",
 		programs: map[string]string{show("havend"): unitText("havend", "failed", "enabled")}},
 
-	{name: "AppArmor", check: "confinement", cause: "AppArmor has denied mariadb access to /srv/mysql/ in the last day",
+	{name: "AppArmor", check: "confinement", cause: "AppArmor has blocked mariadb in the last day: it denied access to /srv/mysql/",
 		fix: "/usr/share/doc/haven/how-to/selinux-apparmor.md", programs: map[string]string{
 			show("mariadb"): unitText("mariadb", "inactive", "disabled") + "ExecStart={ path=/usr/sbin/mariadbd ; argv[]=/usr/sbin/mariadbd }\n",
 			"journalctl --dmesg --since=-24h --output=cat --no-pager --grep=DENIED|denied": `audit: type=1400 audit(1.2:3): ` +
 				`apparmor="DENIED" operation="open" profile="/usr/sbin/cupsd" name="/x" pid=2 comm="cupsd"` + "\n" +
 				`audit: type=1400 audit(1.2:3): ` +
 				`apparmor="DENIED" operation="open" profile="/usr/sbin/mariadbd" name="/srv/mysql/" pid=1 comm="mariadbd" requested_mask="r"` + "\n"}},
-	{name: "SELinux", check: "confinement", cause: "SELinux has denied mariadb access to ibdata1", programs: map[string]string{
+	{name: "SELinux", check: "confinement", cause: "SELinux has blocked mariadb in the last day: it denied access to ibdata1", programs: map[string]string{
 		show("mariadb"): unitText("mariadb", "inactive", "disabled") + "ExecStart={ path=/usr/sbin/mariadbd ; argv[]=/usr/sbin/mariadbd }\n",
 		"ausearch --input-logs --message AVC --start yesterday": `type=AVC msg=audit(1.2:3): ` +
 			`avc:  denied  { read } for  pid=1 comm="mariadbd" name="ibdata1" dev="drbd0" ino=3 scontext=x` + "\n"}},
 
-	{name: "a machine that is not in [nodes]", check: "hostname", cause: "is server7, but [nodes] has n1, n2",
+	{name: "a machine that is not in [nodes]", check: "hostname", cause: "server7 is not in [nodes]: [nodes] has n1, n2",
 		fix: "hostnamectl set-hostname NAME", change: func(m *Machine) { m.Host, m.Node = "server7", "" },
 		files: map[string]string{"/etc/hostname": "server7"}},
-	{name: "another name after the boot", check: "hostname", cause: "n1, but will be localhost-2 after the next boot",
+	{name: "another name after the boot", check: "hostname", cause: "it is n1, but /etc/hostname has localhost-2",
 		fix:   "hostnamectl set-hostname n1, and set preserve_hostname: true",
 		files: map[string]string{"/etc/hostname": "localhost-2\n", "/etc/cloud/cloud.cfg": ""}},
 
@@ -231,7 +234,7 @@ var fixtures = []fixture{
 	{name: "masquerade for containers", files: map[string]string{"/etc/conntrackd/conntrackd.conf": "Sync {}"},
 		programs: map[string]string{"nft list ruleset": "\t\toifname != \"docker0\" masquerade\n"}},
 
-	{name: "two interfaces in one network", check: "neighbours", cause: "eth0 and eth2 are both in 10.0.0.0/24",
+	{name: "two interfaces in one network", check: "neighbours", cause: "eth0 and eth2 answer ARP for each other's addresses: both are in 10.0.0.0/24",
 		fix: "net.ipv4.conf.all.arp_ignore = 1", change: thirdCard},
 	{name: "two interfaces with arp_ignore", files: map[string]string{"/proc/sys/net/ipv4/conf/all/arp_ignore": "1"}, change: thirdCard},
 
@@ -342,8 +345,17 @@ func TestChecks(t *testing.T) {
 			if s.check == "" && len(found) > 0 {
 				t.Fatalf("found %+v", found)
 			}
-			if s.check != "" &&
-				(len(found) != 1 || found[0].Check != s.check || !strings.Contains(found[0].Cause, s.cause) || !strings.Contains(found[0].Fix, s.fix)) {
+			if s.check == "" {
+				return
+			}
+			if len(found) != 1 {
+				t.Fatalf("found %+v; want %s", found, s.check)
+			}
+			f := found[0]
+			if f.Headline == "" || len("n1: "+f.Headline) > health.MaxHeadline {
+				t.Errorf("the headline is empty or too long: %q", f.Headline)
+			}
+			if f.Check != s.check || !strings.Contains(f.Headline+": "+f.Cause, s.cause) || !strings.Contains(f.Fix, s.fix) {
 				t.Errorf("found %+v; want %s: %s; do %s", found, s.check, s.cause, s.fix)
 			}
 		})
@@ -433,7 +445,7 @@ func TestSwitches(t *testing.T) {
 		m.Daemon = &Daemon{Started: x.started, FirstContact: x.heard, Now: time.Hour}
 		all := []control.Diagnosis{{Node: "n2", Facts: map[string]string{factAge: x.ageOfOther.String()}}, Diagnose(t.Context(), m, "1.2.3", false)}
 		Compare(all, []int64{0, all[1].Timestamp})
-		if f := all[1].Findings; (len(f) == 1) != x.found || x.found && !strings.Contains(f[0].Cause, "n1 reached no node for 30s although n2 was up") {
+		if f := all[1].Findings; (len(f) == 1) != x.found || x.found && !strings.Contains(f[0].Headline, "n1 reached no node for 30s although n2 was up") {
 			t.Errorf("%s: found %+v", x.name, f)
 		}
 	}
@@ -456,12 +468,12 @@ func TestCompare(t *testing.T) {
 	Compare(all, []int64{n1.Timestamp, n2.Timestamp - 90_000, 0})
 	var causes []string
 	for _, f := range all[0].Findings {
-		causes = append(causes, f.Check+": "+f.Cause)
+		causes = append(causes, f.Check+": "+finding{headline: f.Headline, cause: f.Cause}.String())
 	}
 	want := `clocks: the clocks of n1 and n2 are 1m30s apart
-reboots: automatic reboot is at 02:00 on n1, and at 02:00 on n2
-packages: package mariadb-server is 1:10.11.6 on n1, and 1:10.11.3 on n2
-users: user mysql is 112:118 on n1, and 113:118 on n2`
+reboots: automatic reboot is the same on n1 and n2: automatic reboot is at 02:00 on n1, and at 02:00 on n2
+packages: package mariadb-server differs between n1 and n2: package mariadb-server is 1:10.11.6 on n1, and 1:10.11.3 on n2
+users: user mysql differs between n1 and n2: user mysql is 112:118 on n1, and 113:118 on n2`
 	if got := strings.Join(causes, "\n"); got != want {
 		t.Errorf("found:\n%s\nwant:\n%s", got, want)
 	}

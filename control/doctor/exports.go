@@ -185,11 +185,12 @@ func compareExports(all []control.Diagnosis) {
 	slices.Sort(causes)
 	for _, cause := range slices.Compact(causes) {
 		all[0].Findings = append(all[0].Findings, control.Finding{
-			Check:   "exports",
-			Level:   health.Crit,
-			Symptom: "after a failover NFS clients get stale file handles, or are denied access",
-			Cause:   cause,
-			Fix:     "make /etc/exports and /etc/exports.d the same on both, then run exportfs -r where the group runs",
+			Check:    "exports",
+			Level:    health.Crit,
+			Headline: "the NFS exports differ between the nodes",
+			Symptom:  "after a failover NFS clients get stale file handles, or are denied access",
+			Cause:    cause,
+			Fix:      "make /etc/exports and /etc/exports.d the same on both, then run exportfs -r where the group runs",
 		})
 	}
 }

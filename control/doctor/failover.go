@@ -15,7 +15,7 @@ import (
 // failoverCheck is a check whose findings break the failover of a group to this machine.
 type failoverCheck struct {
 	name string
-	find func(ctx context.Context, m *Machine) []cause
+	find func(ctx context.Context, m *Machine) []finding
 	// affects narrows the groups for which a finding is certain; nil: all for which find reports it.
 	affects func(m *Machine, g *config.Group) bool
 }
@@ -42,7 +42,7 @@ func failoverFaults(ctx context.Context, m *Machine) map[string][]protocol.Fact 
 		}
 		for _, g := range groups {
 			for _, found := range c.find(ctx, cached.withGroups(g)) {
-				faults[g.Name] = append(faults[g.Name], protocol.Fact{Name: c.name, Unconditional: true, Fault: found.text, Fix: found.fix})
+				faults[g.Name] = append(faults[g.Name], protocol.Fact{Name: c.name, Unconditional: true, Fault: found.String(), Fix: found.fix})
 			}
 		}
 	}
@@ -97,7 +97,7 @@ func servesDNS(m *Machine, g *config.Group) bool {
 }
 
 // checkFencePeer finds what verify knows to keep DRBD from a promotion while its peer is down.
-func checkFencePeer(_ context.Context, m *Machine) (found []cause) {
+func checkFencePeer(_ context.Context, m *Machine) (found []finding) {
 	agent := drbd.Agent{Root: m.Root}
 	for _, g := range m.groups() {
 		for i, r := range g.Resources {
@@ -105,7 +105,7 @@ func checkFencePeer(_ context.Context, m *Machine) (found []cause) {
 				continue
 			}
 			for _, fault := range agent.FailoverFaults(m.Cluster, g, i) {
-				found = append(found, cause{fault, "correct the error, then run haven configure verify"})
+				found = append(found, finding{headline: fault, fix: "correct the error, then run haven configure verify"})
 			}
 		}
 	}

@@ -15,8 +15,8 @@ type filter struct {
 	afterBoot bool   // it is in force only after the next boot or reload
 	// passes reports whether the rules may accept a packet. If not, rule is as in packet.
 	passes func(p packet) (ok bool, rule string)
-	// explain returns the cause and the remedy for dropped packets of peers.
-	explain func(dropped []packet) []cause
+	// explain returns the finding for dropped packets of peers.
+	explain func(dropped []packet) []finding
 	// open returns the remedy for a dropped packet of a client.
 	open func(dropped packet) string
 }
@@ -35,7 +35,7 @@ func readFirewall(ctx context.Context, m *Machine) []filter {
 }
 
 // checkFirewall finds rules that drop the packets of peers.
-func checkFirewall(ctx context.Context, m *Machine) (found []cause) {
+func checkFirewall(ctx context.Context, m *Machine) (found []finding) {
 	for _, f := range m.firewall(ctx) {
 		if f.afterBoot && len(found) > 0 {
 			continue // the remedy covers that too
@@ -73,12 +73,12 @@ func (p packet) String() string {
 	return fmt.Sprintf("port %d/%s from %s on %s", p.port, p.protocol, p.from, p.in)
 }
 
-// droppingRule names the rule that drops p, for the end of a cause.
+// droppingRule says which rule drops p, as the cause of a finding.
 func (p packet) droppingRule() string {
 	if p.rule == "" {
-		return ""
+		return "no rule accepts it"
 	}
-	return "; rule: " + strings.Join(strings.Fields(p.rule), " ")
+	return "the rule `" + strings.Join(strings.Fields(p.rule), " ") + "` drops it"
 }
 
 // source returns what a remedy allows: the link's network, or a peer behind a router.

@@ -22,8 +22,8 @@ func readFirewalld(ctx context.Context, m *Machine) []filter {
 		machine: m, zoneNames: map[string]string{}, services: map[string]firewalldService{},
 		drifts: m.setting("AllowZoneDrifting", "/etc/firewalld/firewalld.conf") == "yes",
 	}
-	now := f.filter(ctx, runtime, "firewalld blocks %s (zone %s)%s")
-	later := f.filter(ctx, permanent, "firewalld will block %s (zone %s) after the next boot or reload%s")
+	now := f.filter(ctx, runtime, "firewalld blocks %s")
+	later := f.filter(ctx, permanent, "firewalld will block %s after the next boot or reload")
 	later.afterBoot = true
 	return []filter{now, later}
 }
@@ -36,7 +36,7 @@ type firewalld struct {
 	services  map[string]firewalldService
 }
 
-// filter reads what --list-all-zones prints. format gets a dropped packet, its zone and the rule.
+// filter reads what --list-all-zones prints. format is the headline, and gets a dropped packet.
 func (f *firewalld) filter(ctx context.Context, text, format string) filter {
 	all := parseZones(text)
 	zones := func(p packet) []firewallZone { return p.zones(all, f.zoneOf(ctx, p.in), f.drifts) }
@@ -56,7 +56,7 @@ func (f *firewalld) filter(ctx context.Context, text, format string) filter {
 			}
 			return ok, rule
 		},
-		explain: func(dropped []packet) []cause { return explainFirewalld(dropped, zoneName, format) },
+		explain: func(dropped []packet) []finding { return explainFirewalld(dropped, zoneName, format) },
 		open: func(p packet) string {
 			change := fmt.Sprintf("--add-port=%d/%s", p.port, p.protocol)
 			if p.rule != "" { // an open port would come after the rule that drops
@@ -136,7 +136,7 @@ func (p packet) toProtocolPort(text string) match {
 	return min(p.toPort(ports), p.hasProtocol(protocol))
 }
 
-func explainFirewalld(dropped []packet, name func(packet) string, format string) []cause {
+func explainFirewalld(dropped []packet, name func(packet) string, format string) []finding {
 	fix := joinFixes(dropped, func(p packet) string {
 		fix := "firewall-cmd --permanent --zone=" + name(p)
 		for _, protocol := range []string{"udp", "tcp"} {
@@ -149,7 +149,11 @@ func explainFirewalld(dropped []packet, name func(packet) string, format string)
 		}
 		return fix
 	})
-	return oneCause(fix+" && firewall-cmd --reload", format, dropped[0], name(dropped[0]), dropped[0].droppingRule())
+	return []finding{{
+		headline: fmt.Sprintf(format, dropped[0]),
+		cause:    dropped[0].droppingRule() + " in zone " + name(dropped[0]),
+		fix:      fix + " && firewall-cmd --reload",
+	}}
 }
 
 type firewallZone struct {

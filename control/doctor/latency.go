@@ -23,7 +23,7 @@ type Pause struct {
 }
 
 // checkPauses finds a stall of the daemon in the last day.
-func checkPauses(ctx context.Context, m *Machine) []cause {
+func checkPauses(ctx context.Context, m *Machine) []finding {
 	if m.Daemon == nil || m.Daemon.Pause == nil || time.Since(m.Daemon.Pause.End) > 24*time.Hour {
 		return nil
 	}
@@ -34,12 +34,12 @@ func checkPauses(ctx context.Context, m *Machine) []cause {
 		fix = fmt.Sprintf("on the hypervisor (%s), take snapshots and backups without memory; before a live migration, run haven node standby %s",
 			strings.TrimSpace(kind), m.Node)
 	}
-	return oneCause(fix, "havend was stalled for %s, %s ago; deadtime is %s",
+	return oneFinding(fix, "havend was stalled for %s, %s ago; deadtime is %s",
 		phrase.Duration(p.Length), phrase.Duration(time.Since(p.End)), phrase.Duration(m.Cluster.Deadtime))
 }
 
 // checkStealTime finds a virtual machine with 10% steal time or more (proc_stat(5)).
-func checkStealTime(_ context.Context, m *Machine) []cause {
+func checkStealTime(_ context.Context, m *Machine) []finding {
 	fields := strings.Fields(m.read("/proc/stat"))
 	if len(fields) < 9 {
 		return nil
@@ -52,13 +52,13 @@ func checkStealTime(_ context.Context, m *Machine) []cause {
 	if percent < 10 {
 		return nil
 	}
-	return oneCause("on the hypervisor, reserve CPUs for this guest or migrate it; in a cloud, use an instance type with dedicated CPUs",
+	return oneFinding("on the hypervisor, reserve CPUs for this guest or migrate it; in a cloud, use an instance type with dedicated CPUs",
 		"CPU steal time on this guest has been %d%% since boot", percent)
 }
 
 // checkCPUQuota finds CPU quotas on the daemon's control group and its parents. An exhausted quota
 // throttles the daemon whatever its priority.
-func checkCPUQuota(ctx context.Context, m *Machine) (found []cause) {
+func checkCPUQuota(ctx context.Context, m *Machine) (found []finding) {
 	group, _ := m.Run(ctx, "systemctl", "show", "--property=ControlGroup", "--value", "havend.service")
 	group = strings.TrimSpace(group)
 	if !path.IsAbs(group) {
@@ -78,7 +78,7 @@ func checkCPUQuota(ctx context.Context, m *Machine) (found []cause) {
 			period = m.read(v1 + "/cpu.cfs_period_us")
 		}
 		if parseInt(limit) > 0 && parseInt(period) > 0 {
-			found = append(found, oneCause(fix, "%s has a CPU quota of %d%%, which can throttle havend",
+			found = append(found, oneFinding(fix, "%s has a CPU quota of %d%%, which can throttle havend",
 				who, 100*parseInt(limit)/parseInt(period))...)
 		}
 		if group == "/" {
@@ -88,13 +88,13 @@ func checkCPUQuota(ctx context.Context, m *Machine) (found []cause) {
 }
 
 // checkSwap finds a daemon whose memory is partly swapped out.
-func checkSwap(_ context.Context, m *Machine) []cause {
+func checkSwap(_ context.Context, m *Machine) []finding {
 	_, rest, _ := strings.Cut(m.read("/proc/self/status"), "VmSwap:")
 	size, _, _ := strings.Cut(rest, "kB")
 	if m.Daemon == nil || parseInt(size) == 0 {
 		return nil
 	}
-	return oneCause("systemctl set-property "+m.unit()+".service MemorySwapMax=0; then haven node renew",
+	return oneFinding("systemctl set-property "+m.unit()+".service MemorySwapMax=0; then haven node renew",
 		"%d kB of havend's memory are swapped out", parseInt(size))
 }
 
@@ -112,7 +112,7 @@ const (
 )
 
 // checkDiskLatency finds a slow disk under the cluster's log.
-func checkDiskLatency(ctx context.Context, m *Machine) []cause {
+func checkDiskLatency(ctx context.Context, m *Machine) []finding {
 	dir := m.StateDir
 	if !m.exists(dir) {
 		dir = path.Dir(dir) // where the first start will make it
@@ -126,10 +126,13 @@ func checkDiskLatency(ctx context.Context, m *Machine) []cause {
 	if median <= slowWrite && worst < longWrite {
 		return nil
 	}
-	return oneCause(fmt.Sprintf("run systemctl stop %[2]s, which moves its groups away; "+
-		"move %[1]s to a disk that neither DRBD nor a database uses, and mount it at that path; run systemctl start %[2]s", m.StateDir, m.unit()),
-		"writes to the disk of %s take %s, at worst %s (recommended: up to %s)",
-		m.StateDir, phrase.Duration(median), phrase.Duration(worst), phrase.Duration(slowWrite))
+	return []finding{{
+		headline: fmt.Sprintf("the disk of %s is slow", m.StateDir),
+		cause: fmt.Sprintf("writes take %s, at worst %s (recommended: up to %s)",
+			phrase.Duration(median), phrase.Duration(worst), phrase.Duration(slowWrite)),
+		fix: fmt.Sprintf("run systemctl stop %[2]s, which moves its groups away; "+
+			"move %[1]s to a disk that neither DRBD nor a database uses, and mount it at that path; run systemctl start %[2]s", m.StateDir, m.unit()),
+	}}
 }
 
 // timeWrites measures synced writes to an unnamed file, which leaves nothing behind.

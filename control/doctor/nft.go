@@ -56,21 +56,25 @@ type inputChain struct {
 }
 
 func (t table) filter(m *Machine, c inputChain) filter {
-	name := fmt.Sprintf("nft (table %s %s, chain %s)", c.family, c.table, c.name)
+	place := fmt.Sprintf("table %s %s, chain %s", c.family, c.table, c.name)
 	return filter{
-		name: name,
+		name: "nft (" + place + ")",
 		passes: func(p packet) (bool, string) {
 			accepts, returns, by := t.walk(c.name, p)
 			acceptedByPolicy := returns && !c.dropsByPolicy
 			otherFamily := c.family == p.family("ip6", "ip")
 			return accepts || acceptedByPolicy || otherFamily, by
 		},
-		explain: func(dropped []packet) []cause {
+		explain: func(dropped []packet) []finding {
 			what := "has no accept rule for"
 			if dropped[0].rule != "" {
 				what = "blocks"
 			}
-			return oneCause(nftFix(m, c.family, c.table, c.name, dropped), "%s %s %s%s", name, what, dropped[0], dropped[0].droppingRule())
+			return []finding{{
+				headline: fmt.Sprintf("nft %s %s", what, dropped[0]),
+				cause:    dropped[0].droppingRule() + " in " + place,
+				fix:      nftFix(m, c.family, c.table, c.name, dropped),
+			}}
 		},
 		open: c.open,
 	}

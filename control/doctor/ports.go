@@ -113,7 +113,7 @@ func comparePorts(all []control.Diagnosis) {
 				if other := moreOpenOn(all, key, own); other != "" {
 					all[i].Findings = append(all[i].Findings, control.Finding{
 						Check: "ports", Level: health.Crit, Symptom: "after a failover to this node, clients cannot connect",
-						Cause: fmt.Sprintf("%s of group %s, which is open on %s", own.Fault, group, other), Fix: own.Fix,
+						Headline: fmt.Sprintf("%s of group %s, which is open on %s", own.Fault, group, other), Fix: own.Fix,
 					})
 				}
 			}

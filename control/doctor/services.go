@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/netip"
 	"regexp"
@@ -19,7 +20,7 @@ var listedAddress = regexp.MustCompile(`(?m)^\d+: (\S+)\s+inet ([\d.]+)`)
 
 // checkKubelet finds a group's address that the kernel lists before the node's own, as it does after the
 // network was restarted.
-func checkKubelet(ctx context.Context, m *Machine) (found []cause) {
+func checkKubelet(ctx context.Context, m *Machine) (found []finding) {
 	vips := m.virtualIPs()
 	if len(vips) == 0 || !m.exists("/var/lib/kubelet") {
 		return nil
@@ -32,8 +33,11 @@ func checkKubelet(ctx context.Context, m *Machine) (found []cause) {
 		if !first[name].IsValid() {
 			first[name] = a
 		} else if slices.Contains(vips, first[name]) && !slices.Contains(vips, a) {
-			found = append(found, oneCause("move its group to another node with haven resource move; when it returns, the virtual IP is added last",
-				"%s precedes the node address %s on %s, so Kubernetes takes it as the node IP", first[name], a, name)...)
+			found = append(found, finding{
+				headline: fmt.Sprintf("Kubernetes takes the virtual IP %s as the node IP", first[name]),
+				cause:    fmt.Sprintf("%s precedes the node address %s on %s", first[name], a, name),
+				fix:      "move its group to another node with haven resource move; when it returns, the virtual IP is added last",
+			})
 			first[name] = a // once is enough
 		}
 	}
@@ -46,7 +50,7 @@ var secondLoopback = netip.AddrFrom4([4]byte{127, 0, 0, 2})
 
 // checkDNSSource finds a DNS server that listens on all addresses, but lets the kernel choose the source of its
 // answers (RFC 2181, 4.1).
-func checkDNSSource(ctx context.Context, m *Machine) []cause {
+func checkDNSSource(ctx context.Context, m *Machine) []finding {
 	vips := m.virtualIPs()
 	if len(vips) == 0 {
 		return nil
@@ -65,7 +69,7 @@ func checkDNSSource(ctx context.Context, m *Machine) []cause {
 	if from := m.AskDNS(ctx, netip.AddrPortFrom(secondLoopback, 53)); !from.IsValid() || from == secondLoopback {
 		return nil
 	}
-	return oneCause("for unbound, set interface-automatic: yes; for other servers, see /usr/share/doc/haven/how-to/dns-pair.md",
+	return oneFinding("for unbound, set interface-automatic: yes; for other servers, see /usr/share/doc/haven/how-to/dns-pair.md",
 		"the DNS server replies from a different address than the one queried")
 }
 
@@ -96,12 +100,12 @@ var savedByLIO = []struct{ file, unit string }{
 	{"/etc/target/saveconfig.json", "target"},
 }
 
-func checkISCSI(ctx context.Context, m *Machine) []cause {
+func checkISCSI(ctx context.Context, m *Machine) []finding {
 	return foreignTargets(ctx, m, m.resources())
 }
 
 // foreignTargets finds the targets of resources in the files from which tgt or LIO set up targets by themselves.
-func foreignTargets(ctx context.Context, m *Machine, resources []config.Resource) (found []cause) {
+func foreignTargets(ctx context.Context, m *Machine, resources []config.Resource) (found []finding) {
 	for _, r := range resources {
 		iqn, _ := r.Param("iqn")
 		if r.Agent != "ocf:heartbeat:iSCSITarget" || iqn == "" {
@@ -110,13 +114,20 @@ func foreignTargets(ctx context.Context, m *Machine, resources []config.Resource
 		defines := regexp.MustCompile(`(?m)^\s*<target\s+` + regexp.QuoteMeta(iqn) + `\s*>`)
 		for _, file := range append(m.glob("/etc/tgt/conf.d/*.conf"), "/etc/tgt/targets.conf") {
 			if defines.MatchString(m.read(file)) {
-				found = append(found, oneCause("remove that target from the file", "tgt configures %s on every start, from %s", iqn, file)...)
+				found = append(found, finding{
+					headline: fmt.Sprintf("tgt configures %s on every start", iqn),
+					cause:    "the target is defined in " + file,
+					fix:      "remove that target from the file",
+				})
 			}
 		}
 		for _, saved := range savedByLIO {
 			if strings.Contains(m.read(saved.file), `"`+iqn+`"`) && m.units(ctx, saved.unit)[saved.unit].enabled() {
-				found = append(found, oneCause("systemctl disable "+saved.unit+", or remove that target from the file",
-					"%s restores %s at boot, from %s", saved.unit, iqn, saved.file)...)
+				found = append(found, finding{
+					headline: fmt.Sprintf("%s restores %s at boot", saved.unit, iqn),
+					cause:    "the target is saved in " + saved.file,
+					fix:      "systemctl disable " + saved.unit + ", or remove that target from the file",
+				})
 			}
 		}
 	}

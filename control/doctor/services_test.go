@@ -54,7 +54,7 @@ var serviceFixtures = []fixture{
 	{name: "DNS with a socket for the group", programs: map[string]string{listSockets: socket("0.0.0.0", "unbound") + socket("10.0.0.100", "unbound")}},
 	{name: "DNS on a port that Docker publishes", programs: map[string]string{listSockets: socket("0.0.0.0", "docker-proxy")}},
 
-	{name: "tgt has the target", check: "iscsi", cause: "from /etc/tgt/conf.d/san.conf", change: exportsTarget,
+	{name: "tgt has the target", check: "iscsi", cause: "defined in /etc/tgt/conf.d/san.conf", change: exportsTarget,
 		files: map[string]string{"/etc/tgt/conf.d/san.conf": "<target " + iqn + ">\n</target>"}},
 	{name: "tgt has other targets", change: exportsTarget,
 		files: map[string]string{"/etc/tgt/targets.conf": "#<target " + iqn + ">\n<target " + iqn + "2>\n</target>"}},

@@ -17,7 +17,7 @@ const isolatedAtBoot = "a booting node cannot reach the other nodes at first, an
 
 // checkBridgeSTP finds links over a bridge whose spanning tree blocks a port for initdead or longer.
 // A port listens for one forward delay, and learns for another.
-func checkBridgeSTP(ctx context.Context, m *Machine) (found []cause) {
+func checkBridgeSTP(ctx context.Context, m *Machine) (found []finding) {
 	if m.Cluster == nil {
 		return nil
 	}
@@ -26,11 +26,13 @@ func checkBridgeSTP(ctx context.Context, m *Machine) (found []cause) {
 			dir := "/sys/class/net/" + name + "/bridge/"
 			blocked := 2 * time.Duration(parseInt(m.read(dir+"forward_delay"))) * time.Second / 100
 			if m.read(dir+"stp_state") == "1" && blocked >= m.Cluster.Initdead { // 2 is rapid STP, run by a daemon
-				found = append(found, oneCause(fmt.Sprintf(
-					"if the bridge cannot form a loop, run ip link set %s type bridge stp_state 0, and %s; otherwise %s",
-					name, m.disableSTPFix(ctx, name), initdeadFix(blocked)),
-					"STP on %s blocks traffic for %s after a port comes up; initdead is %s",
-					name, phrase.Duration(blocked), phrase.Duration(m.Cluster.Initdead))...)
+				found = append(found, finding{
+					headline: fmt.Sprintf("STP on %s blocks traffic for %s after a port comes up", name, phrase.Duration(blocked)),
+					cause:    "initdead is only " + phrase.Duration(m.Cluster.Initdead),
+					fix: fmt.Sprintf(
+						"if the bridge cannot form a loop, run ip link set %s type bridge stp_state 0, and %s; otherwise %s",
+						name, m.disableSTPFix(ctx, name), initdeadFix(blocked)),
+				})
 			}
 		}
 	}
@@ -99,9 +101,10 @@ func checkSwitchSTP(all []control.Diagnosis) {
 		if isolated := fact(e, factIsolated); isolated > 0 && older >= 0 {
 			all[i].Findings = append(all[i].Findings,
 				control.Finding{Check: "switches", Level: health.Warn, Symptom: isolatedAtBoot,
-					Cause: fmt.Sprintf("after booting, %s reached no node for %s although %s was up; switch STP is a likely cause",
+					Headline: fmt.Sprintf("after booting, %s reached no node for %s although %s was up",
 						e.Node, phrase.Duration(isolated), all[older].Node),
-					Fix: "make its switch port an edge port (portfast); otherwise " + initdeadFix(isolated)})
+					Cause: "probably STP on its switch port",
+					Fix:   "make its switch port an edge port (portfast); otherwise " + initdeadFix(isolated)})
 		}
 	}
 }

@@ -91,7 +91,7 @@ func (s *Surveyor) collect(ctx context.Context, m *Machine, recheck bool) map[st
 	for _, g := range m.groups() {
 		all := slices.Concat(s.ports[g.Name], m.unitFacts(g, storageUnits, known), nfsFacts(g, known), hookFacts(g), s.faults[g.Name])
 		for _, c := range foreignTargets(ctx, m, g.Resources) {
-			all = append(all, protocol.Fact{Name: "iscsi", Unconditional: true, Fault: c.text, Fix: c.fix})
+			all = append(all, protocol.Fact{Name: "iscsi", Unconditional: true, Fault: c.String(), Fix: c.fix})
 		}
 		if len(all) > 0 {
 			facts[g.Name] = all

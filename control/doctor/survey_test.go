@@ -72,7 +72,7 @@ func TestPortsAreCompared(t *testing.T) {
 	all = []control.Diagnosis{diagnose("n1", open), diagnose("n2", closed)}
 	comparePorts(all)
 	const want = "blocks port 3306/tcp of group db, which is open on n1"
-	if found := all[1].Findings; len(all[0].Findings) > 0 || len(found) != 1 || !strings.HasSuffix(found[0].Cause, want) {
+	if found := all[1].Findings; len(all[0].Findings) > 0 || len(found) != 1 || !strings.HasSuffix(found[0].Headline, want) {
 		t.Errorf("got %+v", all)
 	}
 }

@@ -19,7 +19,7 @@ var conflictingPrograms = []string{"pacemaker", "heartbeat", "keepalived", "ldir
 	"vrrpd"}
 
 // checkOtherManagers finds other cluster managers that are running or enabled.
-func checkOtherManagers(ctx context.Context, m *Machine) (found []cause) {
+func checkOtherManagers(ctx context.Context, m *Machine) (found []finding) {
 	units := m.units(ctx, conflictingPrograms...)
 	for _, name := range conflictingPrograms {
 		u := units[name]
@@ -30,7 +30,7 @@ func checkOtherManagers(ctx context.Context, m *Machine) (found []cause) {
 		if !u.active() {
 			how = "is enabled at boot"
 		}
-		found = append(found, cause{name + " " + how, "systemctl disable --now " + name + ", once Haven has adopted its groups"})
+		found = append(found, finding{headline: name + " " + how, fix: "systemctl disable --now " + name + ", once Haven has adopted its groups"})
 	}
 	return found
 }
@@ -51,33 +51,33 @@ func (m *Machine) managesUnit(unit string) bool {
 }
 
 // checkDaemon finds a havend that has failed, keeps restarting, or is not enabled at boot.
-func checkDaemon(ctx context.Context, m *Machine) []cause {
+func checkDaemon(ctx context.Context, m *Machine) []finding {
 	unit := m.unit()
 	u := m.units(ctx, unit)[unit]
 	log := "see journalctl -u " + unit + " -n 20"
 	switch {
 	case u["ActiveState"] == "failed":
-		return oneCause(log+", then run systemctl restart "+unit, "havend has exited with an error and was not restarted")
+		return oneFinding(log+", then run systemctl restart "+unit, "havend has exited with an error and was not restarted")
 	case u["ActiveState"] == "activating" && u["NRestarts"] != "" && u["NRestarts"] != "0": // with Restart=always it is never "failed"
-		return oneCause(log, "havend is not running, and has been restarted %s times", u["NRestarts"])
+		return oneFinding(log, "havend is not running, and has been restarted %s times", u["NRestarts"])
 	case u.active() && u["UnitFileState"] == "disabled":
-		return oneCause("systemctl enable "+unit, "havend is not enabled at boot")
+		return oneFinding("systemctl enable "+unit, "havend is not enabled at boot")
 	}
 	return nil
 }
 
 // checkUpgrade finds a daemon whose program has been replaced (proc_pid_exe(5)).
-func checkUpgrade(_ context.Context, m *Machine) []cause {
+func checkUpgrade(_ context.Context, m *Machine) []finding {
 	link, _ := os.Readlink(m.Root + "/proc/self/exe")
 	if file, replaced := strings.CutSuffix(link, " (deleted)"); replaced && m.Daemon != nil {
-		return oneCause("run haven node renew; services keep running",
+		return oneFinding("run haven node renew; services keep running",
 			"%s has been replaced, but the old daemon is still running", file)
 	}
 	return nil
 }
 
 // checkHostname compares the machine's name with [nodes], now and after the next boot.
-func checkHostname(_ context.Context, m *Machine) []cause {
+func checkHostname(_ context.Context, m *Machine) []finding {
 	afterBoot, _, _ := strings.Cut(m.read("/etc/hostname"), "\n")
 	fix := "hostnamectl set-hostname NAME"
 	if m.exists("/etc/cloud/cloud.cfg") {
@@ -94,16 +94,23 @@ func checkHostname(_ context.Context, m *Machine) []cause {
 		for _, n := range m.Cluster.Nodes {
 			names = append(names, n.Name)
 		}
-		return oneCause(fix, "the host name is %s, but [nodes] has %s", m.Host, strings.Join(names, ", "))
+		return []finding{{
+			headline: fmt.Sprintf("the host name %s is not in [nodes]", m.Host),
+			cause:    "[nodes] has " + strings.Join(names, ", "),
+			fix:      fix,
+		}}
 	case afterBoot != "" && afterBoot != "localhost" && short(afterBoot) != short(m.Host):
-		return oneCause(strings.Replace(fix, "NAME", m.Host, 1),
-			"the host name is %s, but will be %s after the next boot (/etc/hostname)", m.Host, afterBoot)
+		return []finding{{
+			headline: "the host name will change at the next boot",
+			cause:    fmt.Sprintf("it is %s, but /etc/hostname has %s", m.Host, afterBoot),
+			fix:      strings.Replace(fix, "NAME", m.Host, 1),
+		}}
 	}
 	return nil
 }
 
 // checkNameResolution finds fence devices and mail servers whose host names do not resolve.
-func checkNameResolution(ctx context.Context, m *Machine) (found []cause) {
+func checkNameResolution(ctx context.Context, m *Machine) (found []finding) {
 	if m.Cluster == nil {
 		return nil
 	}
@@ -126,9 +133,9 @@ func checkNameResolution(ctx context.Context, m *Machine) (found []cause) {
 			continue
 		}
 		if _, ok := m.Run(ctx, "getent", "ahosts", n.name); !ok {
-			found = append(found, cause{
-				fmt.Sprintf("%s of %s does not resolve on this node", n.name, n.what),
-				"use its address instead of the name, or add it to /etc/hosts",
+			found = append(found, finding{
+				headline: fmt.Sprintf("%s of %s does not resolve on this node", n.name, n.what),
+				fix:      "use its address instead of the name, or add it to /etc/hosts",
 			})
 		}
 	}
@@ -136,20 +143,20 @@ func checkNameResolution(ctx context.Context, m *Machine) (found []cause) {
 }
 
 // checkWatchdog finds a watchdog device that is missing or held by systemd.
-func checkWatchdog(ctx context.Context, m *Machine) []cause {
+func checkWatchdog(ctx context.Context, m *Machine) []finding {
 	if m.Cluster == nil || !m.Cluster.Watchdog.Enabled() || m.Cluster.IsWitness(m.Node) {
 		return nil
 	}
 	devices := m.glob("/sys/class/watchdog/*")
 	if len(devices) == 0 && len(m.glob(m.Cluster.Watchdog.Device)) == 0 { // sysfs lacks old drivers and sockets
-		return oneCause(`run modprobe softdog to see why it fails to load (havend loads it if mode = "required"); then run haven node renew`,
+		return oneFinding(`run modprobe softdog to see why it fails to load (havend loads it if mode = "required"); then run haven node renew`,
 			"this node has no watchdog device")
 	}
 	text, _ := m.Run(ctx, "systemctl", "show", "--property=RuntimeWatchdogUSec")
 	_, timeout, ok := strings.Cut(strings.TrimSpace(text), "=")
 	usedBySystemd := ok && timeout != "0" && timeout != "infinity"
 	if usedBySystemd && len(devices) == 1 {
-		return oneCause(`mkdir -p /etc/systemd/system.conf.d; `+
+		return oneFinding(`mkdir -p /etc/systemd/system.conf.d; `+
 			`printf '[Manager]\nRuntimeWatchdogSec=0\n' > /etc/systemd/system.conf.d/haven.conf; systemctl daemon-reexec; then haven node renew`,
 			"systemd is using the only watchdog (RuntimeWatchdogSec=%s)", timeout)
 	}
@@ -160,7 +167,7 @@ func checkWatchdog(ctx context.Context, m *Machine) []cause {
 var timeServices = []string{"chrony", "chronyd", "ntp", "ntpd", "ntpsec", "openntpd", "systemd-timesyncd"}
 
 // checkClock finds an unsynchronised clock. It skips containers, which use their host's.
-func checkClock(ctx context.Context, m *Machine) []cause {
+func checkClock(ctx context.Context, m *Machine) []finding {
 	units := m.units(ctx, timeServices...)
 	active := false
 	known := m.exists("/run/systemd/system") && !m.exists("/run/systemd/container")
@@ -172,7 +179,7 @@ func checkClock(ctx context.Context, m *Machine) []cause {
 	}
 	if active {
 		if text, _ := m.Run(ctx, "timedatectl", "show", "--property=NTPSynchronized"); strings.TrimSpace(text) == "NTPSynchronized=no" {
-			return oneCause("check that the NTP servers are reachable (UDP port 123): chronyc sources, or timedatectl timesync-status",
+			return oneFinding("check that the NTP servers are reachable (UDP port 123): chronyc sources, or timedatectl timesync-status",
 				"the clock is not synchronized; failover does not depend on it")
 		}
 		return nil
@@ -183,7 +190,7 @@ func checkClock(ctx context.Context, m *Machine) []cause {
 			fix = "systemctl enable --now " + s
 		}
 	}
-	return oneCause(fix, "no time synchronization service is running; failover does not depend on it")
+	return oneFinding(fix, "no time synchronization service is running; failover does not depend on it")
 }
 
 var (
@@ -193,7 +200,7 @@ var (
 )
 
 // checkConfinement finds SELinux and AppArmor denials for the services of groups.
-func checkConfinement(ctx context.Context, m *Machine) (found []cause) {
+func checkConfinement(ctx context.Context, m *Machine) (found []finding) {
 	names := map[string]string{} // unit names by comm, which the kernel truncates
 	for name, u := range m.units(ctx, m.services(false)...) {
 		if path := execPath.FindStringSubmatch(u["ExecStart"]); path != nil {
@@ -218,9 +225,10 @@ func checkConfinement(ctx context.Context, m *Machine) (found []cause) {
 		}
 		if name := names[words["comm"]]; name != "" {
 			delete(names, words["comm"]) // once is enough
-			found = append(found, cause{
-				fmt.Sprintf("%s has denied %s access to %s in the last day", who, name, what),
-				"allow it as described in /usr/share/doc/haven/how-to/selinux-apparmor.md; do not turn " + who + " off",
+			found = append(found, finding{
+				headline: fmt.Sprintf("%s has blocked %s in the last day", who, name),
+				cause:    "it denied access to " + what,
+				fix:      "allow it as described in /usr/share/doc/haven/how-to/selinux-apparmor.md; do not turn " + who + " off",
 			})
 		}
 	}

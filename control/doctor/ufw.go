@@ -18,7 +18,7 @@ func ufwFilter(status string) filter {
 	return filter{
 		name:    "ufw",
 		passes:  func(p packet) (bool, string) { return p.passesUfw(status) },
-		explain: func(dropped []packet) []cause { return explainUfw(status, dropped) },
+		explain: func(dropped []packet) []finding { return explainUfw(status, dropped) },
 		open: func(p packet) string {
 			if p.rule != "" {
 				return fmt.Sprintf("ufw prepend allow %d/%s", p.port, p.protocol)
@@ -28,7 +28,7 @@ func ufwFilter(status string) filter {
 	}
 }
 
-func explainUfw(status string, dropped []packet) []cause {
+func explainUfw(status string, dropped []packet) []finding {
 	fix := joinFixes(dropped, func(p packet) string {
 		allow := fmt.Sprintf("allow from %s to any port %d", p.source(), p.port)
 		if strings.Contains(status, " DENY IN ") || strings.Contains(status, " REJECT IN ") {
@@ -37,7 +37,11 @@ func explainUfw(status string, dropped []packet) []cause {
 		}
 		return "ufw " + allow
 	})
-	return oneCause(fix, "ufw blocks %s%s", dropped[0], dropped[0].droppingRule())
+	return []finding{{
+		headline: "ufw blocks " + dropped[0].String(),
+		cause:    dropped[0].droppingRule(),
+		fix:      fix,
+	}}
 }
 
 func (p packet) passesUfw(status string) (ok bool, rule string) {

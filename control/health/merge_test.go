@@ -99,14 +99,28 @@ func TestHeadlinesAreShortWithLongNames(t *testing.T) {
 
 func TestAnyHeadlineIsFittedWithoutLoss(t *testing.T) {
 	tail := strings.Repeat("x", 100)
+	clauses := "the disk of n1 is very slow: " + tail
 	for _, c := range []struct{ text, headline, cause string }{
-		{"n1: the disk is very slow: " + tail, "n1: the disk is very slow", tail},
+		{clauses, clauses[:MaxHeadline-1] + "…", clauses},
 		{tail, tail[:MaxHeadline-1] + "…", tail},
 		{"two\nlines", "two lines", "two\nlines"},
 	} {
 		p := Verdict{}.With(api.Status{}, []Problem{{Level: Warn, Headline: c.text}}).Problems[0]
 		if p.Headline != c.headline || p.Cause != c.cause {
 			t.Errorf("%q: got %#v", c.text, p)
+		}
+	}
+}
+
+func TestTheOKLineIsShortAndKeepsItsWarning(t *testing.T) {
+	for length, want := range map[int]string{
+		2:   "0 nodes online, 1 group running; no failover for xx",
+		60:  "no problems; no failover for " + strings.Repeat("x", 60),
+		200: "no problems; no failover for 1 group",
+	} {
+		s := api.Status{Groups: []api.GroupStatus{{Name: strings.Repeat("x", length), Wanted: true, Stranded: "n2 is in standby"}}}
+		if got := summary(s, nil); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

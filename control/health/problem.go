@@ -41,24 +41,14 @@ func (p Problem) Brief() string { return oneLine(p.Headline + detail(p.Cause)) }
 // String returns the headline, the cause and the output in one line, for logs.
 func (p Problem) String() string { return oneLine(p.Brief() + detail(string(p.Output))) }
 
-// minHeadline is the shortest clause that can stand as a headline, in bytes. A shorter one is only a subject.
-const minHeadline = 20
-
-// Fit returns p with a headline of at most MaxHeadline characters. What does not fit becomes part of the cause.
+// Fit returns p with a headline of at most MaxHeadline characters. A longer one is shortened, and repeated in full as
+// the first cause.
 func (p Problem) Fit() Problem {
 	if fits(p.Headline) {
 		return p
 	}
-	text := p.Headline
-	for i := minHeadline; i < len(text) && fits(text[:i]); i++ {
-		if strings.HasPrefix(text[i:], ": ") || strings.HasPrefix(text[i:], "; ") {
-			p.Headline = text[:i]
-			p.Cause = lines(text[i+2:], p.Cause)
-			return p
-		}
-	}
-	p.Headline = phrase.Shorten(text, MaxHeadline)
-	p.Cause = lines(text, p.Cause)
+	p.Cause = lines(p.Headline, p.Cause)
+	p.Headline = phrase.Shorten(p.Headline, MaxHeadline)
 	return p
 }
 

@@ -66,7 +66,7 @@ func TestEveryNodeIsDiagnosed(t *testing.T) {
 func causes(e control.Diagnosis) string {
 	var all []string
 	for _, f := range e.Findings {
-		all = append(all, f.Cause)
+		all = append(all, f.Headline, f.Cause)
 	}
 	return strings.Join(all, "\n")
 }

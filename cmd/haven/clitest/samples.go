@@ -18,12 +18,12 @@ import (
 func Diagnoses() []control.Diagnosis {
 	silent := control.Finding{Check: "silence",
 		Level: health.Warn, Symptom: "a failure goes unnoticed until a second one takes the service down",
-		Cause: "failures are not reported: there are no [alerts] and no metrics",
-		Fix:   "email = [\"YOU@example.org\"] in [alerts.me] of haven.toml; then haven alerts test"}
+		Headline: "failures are not reported", Cause: "there are no [alerts] and no metrics",
+		Fix: "email = [\"YOU@example.org\"] in [alerts.me] of haven.toml; then haven alerts test"}
 	shut := control.Finding{Check: "firewall",
 		Level: health.Crit, Symptom: "nodes do not hear each other, perhaps only after the next boot",
-		Cause: "firewalld lets port 694 through on eth0 (zone public) only until the next boot or reload",
-		Fix:   "firewall-cmd --permanent --zone=public --add-port=694/udp --add-port=694/tcp && firewall-cmd --reload"}
+		Headline: "firewalld will block port 694/udp on eth0 after the next boot or reload", Cause: "no rule accepts it in zone public",
+		Fix: "firewall-cmd --permanent --zone=public --add-port=694/udp --add-port=694/tcp && firewall-cmd --reload"}
 	return []control.Diagnosis{
 		{Node: "n1", Version: "1.2.3", Timestamp: Now3am, Findings: []control.Finding{silent}},
 		{Node: "n2", Version: "1.2.3", Timestamp: Now3am, Findings: []control.Finding{shut, silent}},

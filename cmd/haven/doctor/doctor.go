@@ -123,9 +123,19 @@ func WarnAboutHost(ctx context.Context, env *cli.Env) {
 	}
 }
 
-// PrintFinding prints a finding with its impact and its fix. where is a prefix such as "n1: ", or empty.
+// PrintFinding prints a finding with its impact and its fix. where lists the nodes that have it, or is empty.
+// It precedes the headline if there is room.
 func PrintFinding(env *cli.Env, f control.Finding, where string) {
-	env.Printf("%s", env.FormatProblem(health.Problem{Level: f.Level, Headline: where + f.Cause, Impact: f.Symptom, Fix: f.Fix}))
+	p := health.Problem{Level: f.Level, Headline: f.Headline, Cause: f.Cause, Impact: f.Symptom, Fix: f.Fix}
+	prefixed := where + ": " + f.Headline
+	switch {
+	case where == "":
+	case len(prefixed) <= health.MaxHeadline:
+		p.Headline = prefixed
+	default:
+		p.Cause = strings.TrimSpace(f.Cause + "\nfound on " + where)
+	}
+	env.Printf("%s", env.FormatProblem(p))
 }
 
 func worstLevel(all []control.Diagnosis) health.Level {
@@ -160,14 +170,9 @@ func printDiagnoses(env *cli.Env, all []control.Diagnosis, localOnly bool) {
 
 	for _, level := range []health.Level{health.Crit, health.Warn} {
 		for _, f := range found {
-			if f.Level != level {
-				continue
+			if f.Level == level {
+				PrintFinding(env, f, strings.Join(nodes[f], ", "))
 			}
-			where := strings.Join(nodes[f], ", ")
-			if where != "" {
-				where += ": "
-			}
-			PrintFinding(env, f, where)
 		}
 	}
 

@@ -36,8 +36,8 @@ func TestWarnAboutHostIgnoresTheDaemon(t *testing.T) {
 	var out strings.Builder
 	diagnose := func(context.Context, bool) (control.Diagnosis, error) {
 		return control.Diagnosis{Findings: []control.Finding{
-			{Check: control.DaemonCheck, Level: health.Crit, Cause: "havend has exited"},
-			{Check: "managers", Level: health.Crit, Cause: "keepalived runs"},
+			{Check: control.DaemonCheck, Level: health.Crit, Headline: "havend has exited"},
+			{Check: "managers", Level: health.Crit, Headline: "keepalived runs"},
 		}}, nil
 	}
 	doctor.WarnAboutHost(t.Context(), &cli.Env{Out: &out, Host: cli.Host{Diagnose: diagnose}})
@@ -46,13 +46,22 @@ func TestWarnAboutHostIgnoresTheDaemon(t *testing.T) {
 	}
 }
 
+func TestManyNodesDoNotShortenTheHeadline(t *testing.T) {
+	var out strings.Builder
+	nodes := strings.Repeat("node, ", 20) + "n1"
+	doctor.PrintFinding(&cli.Env{Out: &out}, control.Finding{Level: health.Warn, Headline: "a: b; c", Cause: "d"}, nodes)
+	if want := "WARN: a: b; c\n  cause: d\n         found on " + nodes + "\n"; out.String() != want {
+		t.Errorf("got:\n%s", &out)
+	}
+}
+
 // TestDoctorAlone: without a daemon, as before the first start, doctor checks the local
 // machine.
 func TestDoctorAlone(t *testing.T) {
 	x := &clitest.Fixture{Machine: func(context.Context, bool) (control.Diagnosis, error) {
 		return control.Diagnosis{Findings: []control.Finding{{Check: "managers", Level: health.Crit,
-			Symptom: "two cluster managers claim the same virtual IP, or stop each other's services",
-			Cause:   "keepalived runs", Fix: "systemctl disable --now keepalived, once Haven has adopted its groups"}}}, nil
+			Symptom:  "two cluster managers claim the same virtual IP, or stop each other's services",
+			Headline: "keepalived runs", Fix: "systemctl disable --now keepalived, once Haven has adopted its groups"}}}, nil
 	}}
 	text := x.Show(t, "doctor")
 	x.Machine = func(context.Context, bool) (control.Diagnosis, error) { return control.Diagnosis{}, nil }

@@ -101,10 +101,10 @@ func (inst *installer) initCluster(ctx context.Context, opts initOptions) error 
 	doctor.WarnAboutHost(ctx, inst.env)
 	if opts.virtualIP != "" && !inst.env.JSON && outsideNetworks(opts.virtualIP) {
 		doctor.PrintFinding(inst.env, control.Finding{
-			Level:   health.Warn,
-			Cause:   opts.virtualIP + " is not in any subnet of this node",
-			Symptom: "clients may be unable to reach it",
-			Fix:     reinitHint,
+			Level:    health.Warn,
+			Headline: opts.virtualIP + " is not in any subnet of this node",
+			Symptom:  "clients may be unable to reach it",
+			Fix:      reinitHint,
 		}, "")
 	}
 
@@ -147,10 +147,10 @@ func warnIfDown(ctx context.Context, env *cli.Env) {
 		for _, x := range r.Groups[0].Resources {
 			if x.Reason != "" {
 				doctor.PrintFinding(env, control.Finding{
-					Level:   health.Warn,
-					Cause:   x.Reason,
-					Symptom: "group " + r.Groups[0].Name + " is not running",
-					Fix:     reinitHint,
+					Level:    health.Warn,
+					Headline: "group " + r.Groups[0].Name + " is not running",
+					Cause:    x.Reason,
+					Fix:      reinitHint,
 				}, "")
 				return
 			}

@@ -184,11 +184,12 @@ func sanitizeDiagnosis(witness string, e control.Diagnosis) control.Diagnosis {
 	for _, f := range e.Findings {
 		out.Findings = append(out.Findings,
 			control.Finding{
-				Check:   plain(f.Check),
-				Level:   f.Level,
-				Symptom: plain(f.Symptom),
-				Cause:   plain(f.Cause),
-				Fix:     plain(f.Fix),
+				Check:    plain(f.Check),
+				Level:    f.Level,
+				Symptom:  plain(f.Symptom),
+				Headline: plain(f.Headline),
+				Cause:    plain(f.Cause),
+				Fix:      plain(f.Fix),
 			})
 	}
 	for name, value := range e.Facts {
