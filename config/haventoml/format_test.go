@@ -36,7 +36,7 @@ func clusterText(t *rapid.T) string {
 	}
 	if maybe("timing?") {
 		k := rapid.Int64Range(10, 60000).Draw(t, "keepalive")
-		d := rapid.Int64Range(3*k, 200000).Draw(t, "deadtime")
+		d := rapid.Int64Range(3*k, config.MaxDeadtime.Milliseconds()).Draw(t, "deadtime")
 		line("keepalive = \"%dms\"\ndeadtime = \"%dms\"", k, d)
 		if maybe("warntime?") {
 			line("warntime = \"%dms\"", rapid.Int64Range(1, d).Draw(t, "warntime"))

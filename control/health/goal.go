@@ -83,6 +83,10 @@ func (g *Goal) Evaluate(s api.Status) Progress {
 	if s.Index < g.accepted.Index {
 		return pending("%s has not applied the command yet", s.Node)
 	}
+	if g.order.Verb == api.OrderConfig && g.order.Base != "" && s.Digest == g.order.Base {
+		// Index is this node's, but the groups are from the coordinator's view, which arrives later.
+		return pending("the coordinator has not reported the new configuration yet")
+	}
 	progress := g.checkSubject(s)
 	if progress.Final && progress.Code == api.CodeOK && g.movesGroups() {
 		progress = g.awaitOthers(s, progress)

@@ -166,7 +166,7 @@ func (ap *applier) awaitEffects(ctx context.Context, a control.Applied, groups [
 	if a.Code != api.CodeOK || a.DryRun || ap.noWait || len(groups) == 0 {
 		return a
 	}
-	outcomes, err := ap.awaitGroups(ctx, a.OrderResult, groups)
+	outcomes, err := ap.awaitGroups(ctx, a, groups)
 	if err != nil {
 		outcomes = []api.OrderResult{{Code: cli.AsError(err).Code, Text: cli.AsError(err).Text}}
 	}
@@ -188,7 +188,7 @@ func (ap *applier) awaitEffects(ctx context.Context, a control.Applied, groups [
 }
 
 // awaitGroups returns the outcome of an accepted configuration for each group, and shows the steps.
-func (ap *applier) awaitGroups(ctx context.Context, accepted api.OrderResult, groups []string) (outcomes []api.OrderResult, err error) {
+func (ap *applier) awaitGroups(ctx context.Context, a control.Applied, groups []string) (outcomes []api.OrderResult, err error) {
 	ctx, cancel := context.WithTimeout(ctx, ap.timeout)
 	defer cancel()
 	if ap.waiter == nil {
@@ -197,11 +197,15 @@ func (ap *applier) awaitGroups(ctx context.Context, accepted api.OrderResult, gr
 			return nil, err
 		}
 	}
+	replaced := a.Base
+	if a.Digest == a.Base {
+		replaced = "" // the digest does not show when the status has followed
+	}
 	var orders []api.Order
 	for _, name := range groups {
-		orders = append(orders, api.Order{Verb: api.OrderConfig, Group: name})
+		orders = append(orders, api.Order{Verb: api.OrderConfig, Group: name, Base: replaced})
 	}
-	return ap.waiter.Wait(ctx, orders, slices.Repeat([]api.OrderResult{accepted}, len(orders)), func(step string) { ap.progress("%s", step) })
+	return ap.waiter.Wait(ctx, orders, slices.Repeat([]api.OrderResult{a.OrderResult}, len(orders)), func(step string) { ap.progress("%s", step) })
 }
 
 // affectedGroups returns the groups that a configuration is predicted to start, change or remove.
