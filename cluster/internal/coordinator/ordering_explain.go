@@ -130,30 +130,11 @@ func (c prediction) predictInOrder(g *state.Group, known map[*state.Group]api.Tr
 	if ok {
 		return x
 	}
-	name := g.Spec.Name
 	x = c.predictGroup(g)
 	for _, first := range c.log.State.Prerequisites(g) {
 		runs := x.What == api.TransitionStart || g.Owner != "" && x.What != api.TransitionStop
-		if !runs {
-			continue
-		}
-		prior := c.predictInOrder(first, known)
-		if prior.Deferred && first.Owner != "" {
-			continue
-		}
-		down := prior.What == api.TransitionStop || prior.What == api.TransitionNowhere || prior.Deferred
-		disturbed := prior.What == api.TransitionChange && first.Change().Disturbs()
-		restarts := first.Owner == "" || prior.StopsAndStarts() || disturbed
-		switch {
-		case down && g.Owner == "":
-			x = transition(api.TransitionNowhere, "",
-				"%s cannot start: it depends on %s, which is not running", name, first.Spec.Name)
-		case down:
-			x = transition(api.TransitionStop, "",
-				"%s will stop on %s: it depends on %s, and %s", name, g.Owner, first.Spec.Name, prior.Text)
-		case restarts && g.Owner != "" && !x.StopsAndStarts():
-			x = transition(api.TransitionRestart, g.Owner,
-				"%s will stop on %s, and restart after %s", name, g.Owner, first.Spec.Name)
+		if runs {
+			x = followPrerequisite(g, x, first, c.predictInOrder(first, known))
 		}
 	}
 	if x.What != "" {
@@ -162,6 +143,27 @@ func (c prediction) predictInOrder(g *state.Group, known map[*state.Group]api.Tr
 		x.Deferred = blocked != "" || c.log.State.Frozen(g) && !c.isOut(g.Owner)
 	}
 	known[g] = x
+	return x
+}
+
+// followPrerequisite corrects x, the prediction for a group that would run, by prior, that for its prerequisite first.
+func followPrerequisite(g *state.Group, x api.Transition, first *state.Group, prior api.Transition) api.Transition {
+	name := g.Spec.Name
+	down := prior.What == api.TransitionStop || prior.What == api.TransitionNowhere || prior.Deferred
+	disturbed := prior.What == api.TransitionChange && first.Change().Disturbs()
+	restarts := first.Owner == "" || prior.StopsAndStarts() || disturbed
+	switch {
+	case prior.Deferred && first.Owner != "": // it keeps running for now
+	case down && g.Owner == "":
+		return transition(api.TransitionNowhere, "",
+			"%s cannot start: it depends on %s, which is not running", name, first.Spec.Name)
+	case down:
+		return transition(api.TransitionStop, "",
+			"%s will stop on %s: it depends on %s, and %s", name, g.Owner, first.Spec.Name, prior.Text)
+	case restarts && g.Owner != "" && !x.StopsAndStarts():
+		return transition(api.TransitionRestart, g.Owner,
+			"%s will stop on %s, and restart after %s", name, g.Owner, first.Spec.Name)
+	}
 	return x
 }
 
