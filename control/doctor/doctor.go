@@ -121,6 +121,9 @@ func (m *Machine) AddProblem(err error) {
 
 // checkConfiguration reports the errors and warnings from reading the configuration.
 func checkConfiguration(_ context.Context, m *Machine) (found []finding) {
+	if p := m.FileProblem; p != nil {
+		found = append(found, finding{headline: p.Headline, cause: strings.TrimSpace(p.Cause + "\n" + string(p.Output)), fix: p.Fix})
+	}
 	for _, p := range m.Problems {
 		if !p.Consequence {
 			found = append(found, configurationFinding(p))

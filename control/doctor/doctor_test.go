@@ -159,6 +159,9 @@ var fixtures = []fixture{
 	{name: "a long error without a place", check: "configuration", cause: "a problem in the configuration: a: b; a: b", change: func(m *Machine) {
 		m.Problems = config.Problems{{What: strings.Repeat("a: b; ", 50)}}
 	}},
+	{name: "a file that differs", check: "configuration", cause: "it differs: it is invalid\nline 3", change: func(m *Machine) {
+		m.FileProblem = &health.Problem{Headline: "it differs", Cause: "it is invalid", Output: "line 3"}
+	}},
 	{name: "a consequence of apart", change: func(m *Machine) {
 		m.Problems = config.Problems{{What: `group "test" stops if n1 or n2 fails`, Consequence: true}}
 	}},

@@ -36,8 +36,10 @@ type Machine struct {
 	Cluster  *config.Cluster // nil: there is none yet
 	Node     string          // this machine in Cluster; empty: it is not in it
 	Problems config.Problems // errors and warnings in its configuration
-	Links    []health.Link   // where a daemon runs
-	Daemon   *Daemon         // nil: this program is not the daemon
+	// FileProblem says how its file differs from the active configuration; nil: it does not.
+	FileProblem *health.Problem
+	Links       []health.Link // where a daemon runs
+	Daemon      *Daemon       // nil: this program is not the daemon
 
 	filters      []filter // see firewall
 	firewallRead bool

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -141,7 +140,7 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 	m.Problems = append(m.Problems, d.file.CheckWitnessSecrets()...)
 	if status := d.file.Status(); status.State != "" {
 		p := health.ExplainFile(d.self.node, status)
-		m.Problems = append(m.Problems, config.Problem{What: strings.TrimSpace(p.Brief() + "\n" + string(p.Output)), Fix: p.Fix})
+		m.FileProblem = &p
 	}
 	m.Problems = append(m.Problems, d.keys.checkWitnessKey()...)
 
