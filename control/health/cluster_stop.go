@@ -24,17 +24,14 @@ func (g *Goal) checkClusterStopped(s api.Status) Progress {
 	if !s.Stopped {
 		return pending("the cluster is not stopped")
 	}
-	if !s.Quorum {
-		return pending("%s has no quorum", s.Node)
-	}
 	result := done("the cluster is stopped: the nodes can be powered off in any order\n"+
 		"it starts when all nodes have rebooted, or with: %s", g.order.Undo())
 	for _, x := range s.Groups {
-		if x.State == api.GroupBlocked && !beingFenced(x) {
-			return failed(api.CodeError, "group %s is blocked%s%s: fix the cause, then: haven resource cleanup %s",
-				x.Name, phrase.On(blockedOn(x)), reasonSuffix(x), x.Name)
+		progress := g.about(api.OrderStop, x).checkGroup(s)
+		if progress.Code != api.CodeOK {
+			return progress
 		}
-		if progress := g.checkStopped(x); !progress.Final {
+		if !progress.Final {
 			result = progress
 		}
 	}
@@ -53,8 +50,7 @@ func (g *Goal) checkClusterStarted(s api.Status) Progress {
 		if !x.ShouldRun() || hasReason(x, placement.ReasonFrozen) {
 			continue
 		}
-		start := NewGoal(api.Order{Verb: api.OrderStart, Group: x.Name}, g.accepted)
-		progress := start.Evaluate(s)
+		progress := g.about(api.OrderStart, x).checkGroup(s)
 		switch {
 		case !progress.Final:
 			return progress
@@ -71,4 +67,9 @@ func (g *Goal) checkClusterStarted(s api.Status) Progress {
 	result := done("the cluster is started: %s running", phrase.Count(running, "group"))
 	result.Fresh = fresh
 	return result
+}
+
+// about returns the part of a goal of the whole cluster that concerns one group.
+func (g *Goal) about(verb api.Verb, x api.GroupStatus) *Goal {
+	return NewGoal(api.Order{Verb: verb, Group: x.Name}, g.accepted)
 }

@@ -102,6 +102,10 @@ func (g *Goal) checkSubject(s api.Status) Progress {
 		return g.checkNode(s)
 	case api.OrderFence, api.OrderConfirm:
 		return g.checkFenced(s)
+	case api.OrderStopAll:
+		return g.checkClusterStopped(s)
+	case api.OrderStartAll:
+		return g.checkClusterStarted(s)
 	case api.OrderForget:
 		return g.checkForgotten(s)
 	case api.OrderDrain, api.OrderDisable, api.OrderEnable:

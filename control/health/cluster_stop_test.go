@@ -1,0 +1,37 @@
+package health
+
+import (
+	"testing"
+
+	"haven/cluster/api"
+	"haven/cluster/placement"
+)
+
+func TestGoalsOfTheWholeCluster(t *testing.T) {
+	stopped := api.GroupStatus{Name: "web", State: api.GroupStopped}
+	stopping := api.GroupStatus{Name: "db", State: api.GroupStopping, Owner: "n1"}
+	blocked := api.GroupStatus{Name: "nfs", State: api.GroupBlocked, Owner: "n1"}
+	running := api.GroupStatus{Name: "db", State: api.GroupRunning, Owner: "n1", Wanted: true}
+	starting := api.GroupStatus{Name: "db", State: api.GroupStarting, Owner: "n1", Wanted: true}
+	banned := api.GroupStatus{Name: "mail", State: api.GroupStopped, Wanted: true,
+		Why: []api.Reason{{Node: "n1", Code: placement.ReasonBanned}}}
+	for _, c := range []struct {
+		name   string
+		verb   api.Verb
+		groups []api.GroupStatus
+		final  bool
+		code   api.Code
+	}{
+		{"all have stopped", api.OrderStopAll, []api.GroupStatus{stopped}, true, api.CodeOK},
+		{"one is stopping", api.OrderStopAll, []api.GroupStatus{stopping, stopped}, false, api.CodeOK},
+		{"one cannot be stopped", api.OrderStopAll, []api.GroupStatus{stopping, blocked}, true, api.CodeError},
+		{"one is stopped by name", api.OrderStartAll, []api.GroupStatus{stopped, running}, true, api.CodeOK},
+		{"one has no node, and one is starting", api.OrderStartAll, []api.GroupStatus{banned, starting}, false, api.CodeOK},
+		{"one has no node", api.OrderStartAll, []api.GroupStatus{banned, running}, true, api.CodeUnsatisfied},
+	} {
+		s := api.Status{Node: "n1", Coordinator: "n1", Quorum: true, Stopped: c.verb == api.OrderStopAll, Groups: c.groups}
+		if got := NewGoal(api.Order{Verb: c.verb}, api.OrderResult{}).Evaluate(s); got.Final != c.final || got.Code != c.code {
+			t.Errorf("%s: %+v", c.name, got)
+		}
+	}
+}
