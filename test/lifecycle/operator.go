@@ -296,6 +296,24 @@ func (t *stepRun) maintenance() error {
 	return t.target.exec(t.ctx, strings.Join(commands, " && "))
 }
 
+// stopCluster stops the whole cluster, checks that no group serves, and starts it again. After an interruption the
+// cluster may stay stopped, and the status must say how to start it.
+func (t *stepRun) stopCluster() error {
+	if t.random.IntN(3) == 0 {
+		return t.target.exec(t.ctx, "haven cluster restart --all --timeout 15s")
+	}
+	if err := t.target.exec(t.ctx, "haven cluster stop --all --timeout 15s"); err != nil {
+		return err
+	}
+	for _, g := range t.groups {
+		if node, err := t.servingNode(g); err == nil {
+			return fmt.Errorf("the cluster is stopped, but %s serves on %s", g, node)
+		}
+	}
+	starter := cmp.Or(t.otherNode(), t.target)
+	return starter.exec(t.ctx, "haven cluster start --all --timeout 15s")
+}
+
 func (t *stepRun) reboot() error {
 	t.target.power.Lock()
 	defer t.target.power.Unlock()

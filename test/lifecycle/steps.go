@@ -46,6 +46,7 @@ var steps = []step{
 	{"lose-majority", 5 * time.Second, true, (*stepRun).loseMajority},
 	{"renew", time.Second, true, shell("haven node renew --timeout 15s")},
 	{"maintenance", time.Second, true, (*stepRun).maintenance},
+	{"cluster-stop", 2 * time.Second, true, (*stepRun).stopCluster},
 	{"look", 500 * time.Millisecond, true, shell(readOnlyScript)},
 	{"reboot", time.Second, false, (*stepRun).reboot},
 	{"crash", 500 * time.Millisecond, false, shell("kill -9 " + daemonPID)},
