@@ -118,7 +118,7 @@ type (
 		Result api.OrderResult
 	}
 
-	// Note is a line for the log, the history and `haven events`.
+	// Note is a line for the log and the history.
 	Note struct{ Note api.Notice }
 
 	// Changed means that Status would now show something else.

@@ -36,7 +36,7 @@ func main() {
 	env.Color = env.Terminal && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 	env.Host = cli.Host{
 		Syslog:           writeSyslog,
-		RestartDaemon:    func(ctx context.Context) error { return setup.RestartDaemon(ctx, env) },
+		ControlDaemon:    func(ctx context.Context, action string) error { return setup.ControlDaemon(ctx, env, action) },
 		CheckDaemonStart: func(ctx context.Context) error { return setup.CheckStart(ctx, env) },
 		Diagnose: func(ctx context.Context, files bool) (control.Diagnosis, error) {
 			return doctor.DiagnoseLocally(ctx, env, files)

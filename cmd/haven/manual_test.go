@@ -75,7 +75,7 @@ func printedBy(file, command, n string) (string, error) {
 	return "", fmt.Errorf("testdata/%s.txt has no %q", file, command)
 }
 
-// The manual mentions every command, alias and flag.
+// The manual mentions every command and flag that the help shows.
 func TestManualIsComplete(t *testing.T) {
 	text, err := os.ReadFile(manual)
 	if err != nil {
@@ -97,11 +97,6 @@ func TestManualIsComplete(t *testing.T) {
 				t.Errorf("%s: its flag --%s is not in the manual", cmd.CommandPath(), f.Name)
 			}
 		})
-		for _, alias := range cmd.Aliases {
-			if !strings.Contains(string(text), "`"+alias+"`") {
-				t.Errorf("%s: its alias %s is not in the manual", cmd.CommandPath(), alias)
-			}
-		}
 	}
 	walk(root.Command(&cli.Env{}))
 }

@@ -22,7 +22,7 @@ func TestPromisedJSON(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	printed := map[string]any{"haven status": control.Report{}, "haven history, haven events": control.Record{},
+	printed := map[string]any{"haven status": control.Report{}, "haven history": control.Record{},
 		"haven database": health.Database{}, "haven check": api.CheckStatus{}, "haven link": health.Link{}, "Errors": control.Error{},
 		"haven doctor": control.Diagnosis{}, "haven what-if": api.OrderResult{},
 		"haven metrics": monitoring.Sample{}, "haven drill": drill.Result{}, "haven init, haven invite": control.Invitation{},

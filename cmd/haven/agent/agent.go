@@ -2,6 +2,7 @@
 package agent
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,42 +24,13 @@ func Command(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "agent",
 		Short: "List, describe and test this node's resource agents",
-	}, agentListCommand(env), agentInfoCommand(env), agentTestCommand(env))
-}
-
-func agentListCommand(env *cli.Env) *cobra.Command {
-	return &cobra.Command{
-		Use:               "list",
-		Short:             "List the agents found on this node",
-		Example:           "  haven agent list",
-		Args:              cli.NoArgs,
-		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := env.Dial()
-			defer client.Close()
-			list, err := client.Agents(cmd.Context())
-			if err != nil {
-				return err
-			}
-			if env.JSON {
-				env.PrintJSON(list)
-				return nil
-			}
-
-			var rows [][]string
-			for _, a := range list {
-				rows = append(rows, []string{a.Name, a.Kind, a.Text})
-			}
-			env.PrintTable(rows...)
-			return nil
-		},
-	}
+	}, agentListCommand(env), agentInfoCommand(env), agentTestCommand(env), agentClassesCommand(env))
 }
 
 func agentInfoCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:               "info NAME",
-		Short:             "Describe the agent behind a name in a group's line",
+		Short:             "Describe an agent or a resource, with its parameters and timeouts",
 		Example:           "  haven agent info IPaddr2",
 		Args:              cli.RangeArgs(1, 1, "which agent?"),
 		ValidArgsFunction: completeAgents(env),
@@ -75,7 +47,7 @@ func agentInfoCommand(env *cli.Env) *cobra.Command {
 			if defined {
 				name = resource.Agent
 			}
-			info, err := client.Agent(cmd.Context(), name)
+			info, err := findAgent(cmd.Context(), client, name)
 			if err != nil {
 				return err
 			}
@@ -94,6 +66,20 @@ func agentInfoCommand(env *cli.Env) *cobra.Command {
 			return nil
 		},
 	}
+}
+
+// findAgent looks up an agent. Of a name such as ocf:heartbeat:IPaddr2 that is not installed, it tries the last
+// part: Haven has built-in versions of the common OCF agents.
+func findAgent(ctx context.Context, client *control.Client, name string) (control.AgentInfo, error) {
+	info, err := client.Agent(ctx, strings.Replace(name, "ocf::", "ocf:", 1))
+	lastColon := strings.LastIndex(name, ":")
+	if err == nil || lastColon < 0 {
+		return info, err
+	}
+	if plain, plainErr := client.Agent(ctx, name[lastColon+1:]); plainErr == nil {
+		return plain, nil
+	}
+	return info, err
 }
 
 // definedAgent is an agent with the resource that was asked for, as JSON.
@@ -139,7 +125,7 @@ func printAgent(env *cli.Env, a control.AgentInfo) {
 		env.Printf("  in a group's line: %s\n", a.Usage)
 	}
 	if a.Address {
-		env.Printf("  an address: it expires in the kernel if havend dies\n")
+		env.Printf("  a virtual IP: the kernel removes it if havend dies\n")
 	}
 	if a.Exclusive {
 		env.Printf("  exclusive: it must never run on two nodes\n")
@@ -183,11 +169,11 @@ func printAgent(env *cli.Env, a control.AgentInfo) {
 func agentTestCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "test NAME ACTION [ARGUMENT…] [KEY=VALUE…]",
-		Short:   "Run one operation of an agent by hand and show what it prints",
+		Short:   "Run one operation of an agent manually, and show its output",
 		Example: "  haven agent test web/nginx monitor",
 		Long: `Runs probe, start, stop or monitor of an agent on this node, as the daemon would.
-NAME is an agent, a resource as [resources.NAME] defines it, or GROUP/RESOURCE. Words with = are parameters,
-the others are the arguments after ::. This bypasses the cluster: do not start a resource that runs elsewhere.
+NAME is an agent, a name in [resources], or GROUP/RESOURCE. KEY=VALUE sets a parameter; other words are
+the arguments after ::. This bypasses the cluster: never start a resource that is running elsewhere.
 Exit codes: 0 success, 7 not running, 1 failed.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
@@ -206,7 +192,7 @@ Exit codes: 0 success, 7 not running, 1 failed.`,
 			switch call.Action {
 			case api.Probe, api.Start, api.Stop, api.Monitor:
 			default:
-				return cli.Usagef("an agent has no action %q: probe, start, stop or monitor", args[1])
+				return cli.Usagef("unknown action %q: expected probe, start, stop or monitor", args[1])
 			}
 
 			for _, word := range args[2:] {

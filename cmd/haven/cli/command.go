@@ -13,12 +13,11 @@ func (env *Env) ParentCommand(cmd *cobra.Command, verbs ...*cobra.Command) *cobr
 	cmd.AddCommand(verbs...)
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.DisableFlagsInUseLine = true
-	cmd.SuggestionsMinimumDistance = 2
 	cmd.FParseErrWhitelist.UnknownFlags = true // they belong to the unknown verb
-	cmd.RunE = func(cmd *cobra.Command, args []string) error { return UnknownCommandError(cmd, args) }
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return subcommandError(cmd, args) }
 	cmd.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
 		if rest := cmd.Flags().Args(); cmd.HasSubCommands() && len(rest) > 0 {
-			env.HelpError = UnknownCommandError(cmd, rest)
+			env.HelpError = subcommandError(cmd, rest)
 			return
 		}
 		ShowHelp(cmd)
@@ -26,49 +25,39 @@ func (env *Env) ParentCommand(cmd *cobra.Command, verbs ...*cobra.Command) *cobr
 	return cmd
 }
 
-// ShowHelp prints a command's description and usage.
-func ShowHelp(cmd *cobra.Command) {
-	out := cmd.OutOrStdout()
-	text := cmd.Long
-	if text == "" {
-		text = cmd.Short
-	}
-	fmt.Fprintf(out, "%s\n\n%s", strings.TrimSpace(text), cmd.UsageString())
+// UnknownCommand is the usage error for a word that is no subcommand of Parent.
+type UnknownCommand struct {
+	Parent *cobra.Command
+	Word   string
 }
 
-// UnknownCommandError returns the usage error for a missing or unknown subcommand, with suggestions.
-func UnknownCommandError(cmd *cobra.Command, args []string) error {
+func (e *UnknownCommand) Error() string {
+	if !e.Parent.HasParent() {
+		return fmt.Sprintf("unknown command %q", e.Word)
+	}
+	return fmt.Sprintf("unknown command %q for %q", e.Word, e.Parent.CommandPath())
+}
+
+// subcommandError returns the usage error for a missing or unknown subcommand.
+func subcommandError(cmd *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return &UnknownCommand{Parent: cmd, Word: args[0]}
+	}
+	if !cmd.HasParent() {
+		return Usagef("missing command: try haven status, or haven --help")
+	}
 	var verbs []string
 	for _, v := range cmd.Commands() {
 		if v.IsAvailableCommand() {
 			verbs = append(verbs, v.Name())
 		}
 	}
-	if len(args) == 0 && !cmd.HasParent() {
-		return Usagef("missing command: one of %s; try haven status or haven --help", strings.Join(verbs, ", "))
-	}
-	if len(args) == 0 {
-		return Usagef("%s: missing command: one of %s (%s --help)",
-			cmd.CommandPath(), strings.Join(verbs, ", "), cmd.CommandPath())
-	}
-
-	near := cmd.SuggestionsFor(args[0])
-	for _, noun := range cmd.Root().Commands() {
-		for _, v := range noun.Commands() {
-			if noun != cmd && v.IsAvailableCommand() && v.Name() == args[0] {
-				near = append(near, v.CommandPath())
-			}
-		}
-	}
-	if len(near) == 0 {
-		return Usagef("%s has no %q: one of %s", cmd.CommandPath(), args[0], strings.Join(verbs, ", "))
-	}
-	return Usagef("%s has no %q: did you mean %s?", cmd.CommandPath(), args[0], strings.Join(near, " or "))
+	return Usagef("%s needs a command: %s", cmd.CommandPath(), strings.Join(verbs, ", "))
 }
 
 // MaintenanceText is the help text that the maintenance of groups and of nodes share.
-const MaintenanceText = `In maintenance nothing is started, stopped or monitored, and addresses stay even when the
-daemon ends: the daemons can be stopped, updated and started under running services.
+const MaintenanceText = `In maintenance Haven does not start, stop or monitor resources, and virtual IPs stay up even if
+the daemon exits. So the daemons can be stopped and upgraded while the services keep running.
 When maintenance ends, Haven probes the resources before it acts.`
 
 // MinArgs requires at least n arguments. question asks for the missing ones in the error.

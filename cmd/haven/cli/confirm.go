@@ -11,31 +11,30 @@ import (
 	"haven/cluster/api"
 )
 
-// ConfirmFlags is the --force option of commands that ask before an irreversible action.
-type ConfirmFlags struct{ force bool }
+// ConfirmFlags holds the options that skip a confirmation. --yes does only that. --force, which crmsh and pcs have for
+// it, may also override a command's safety checks.
+type ConfirmFlags struct{ Yes, Force bool }
 
-// AddTo adds --force and its alias --yes to cmd, and returns cmd.
+// Confirmed reports whether the operator need not be asked.
+func (f *ConfirmFlags) Confirmed() bool { return f.Yes || f.Force }
+
+// AddTo adds --yes and a hidden --force to cmd, and returns cmd.
 func (f *ConfirmFlags) AddTo(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().BoolVarP(&f.force, "force", "F", false, "do not ask for confirmation")
-	cmd.Flags().BoolVarP(&f.force, "yes", "y", false, "the same as --force")
-	cmd.Flags().Lookup("yes").Hidden = true
+	cmd.Flags().BoolVarP(&f.Yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVarP(&f.Force, "force", "F", false, "override safety checks; includes --yes")
+	cmd.Flags().Lookup("force").Hidden = true
 	return cmd
 }
 
 // Confirm prints text and has the operator type word. Without a terminal it returns an error that
-// suggests --force.
+// suggests --yes.
 func (env *Env) Confirm(ctx context.Context, f *ConfirmFlags, word, text string) error {
-	return env.confirmUnless(ctx, f.force, "--force", word, text)
-}
-
-// confirmUnless asks for confirmation unless the command line has the named option, as given reports.
-func (env *Env) confirmUnless(ctx context.Context, given bool, option, word, text string) error {
 	switch {
-	case given:
+	case f.Confirmed():
 		return nil
 	case !env.Interactive:
 		return Errorf(api.CodeUnsafe,
-			"%s\nnothing was changed: standard input is not a terminal; use %s to skip the confirmation", text, option)
+			"%s\nnothing was changed: standard input is not a terminal; use --yes to skip the confirmation", text)
 	}
 	line, err := env.Ask(ctx, fmt.Sprintf("%s\nType %s to continue: ", text, word))
 	if err == nil && line != word {

@@ -81,7 +81,7 @@ func (env *Env) ConfirmOutage(ctx context.Context, client *control.Client, w *Wa
 		return err
 	}
 	if text := OutageWarning(changes); text != "" {
-		return env.confirmUnless(ctx, false, "--yes", "yes", strings.TrimSpace(text))
+		return env.Confirm(ctx, &ConfirmFlags{}, "yes", strings.TrimSpace(text))
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ func (env *Env) ConfirmOutage(ctx context.Context, client *control.Client, w *Wa
 // does not ask before a dry run.
 func (env *Env) ConfirmOrder(ctx context.Context, client *control.Client, w *WaitFlags, f *ConfirmFlags,
 	o api.Order, text string) error {
-	if w.DryRun || f.force {
+	if w.DryRun || f.Confirmed() {
 		return nil
 	}
 	changes, err := Predict(ctx, client, o)

@@ -43,8 +43,9 @@ type Host struct {
 	DRBD *drbd.Kernel
 	// Syslog logs a line for the DRBD handlers. It may be nil.
 	Syslog func(text string)
-	// RestartDaemon restarts this node's daemon, and returns when it is ready.
-	RestartDaemon func(context.Context) error
+	// ControlDaemon does to this node's daemon what systemctl does for an action: start, stop, restart, enable or
+	// disable. It returns when a started daemon is ready, or a stopped one has exited.
+	ControlDaemon func(ctx context.Context, action string) error
 	// CheckDaemonStart returns an error if the daemon would not come up after a restart.
 	CheckDaemonStart func(context.Context) error
 	// Diagnose examines this machine when no daemon answers. With files it also collects those for a report.

@@ -36,8 +36,8 @@ func ArmedWatchdogs(nodes []api.NodeStatus) (armed []string) {
 	return armed
 }
 
-// FindGroup resolves GROUP or GROUP/RESOURCE. Groups from a haresources file are named after
-// addresses, so their names may contain slashes.
+// FindGroup resolves GROUP, GROUP/RESOURCE, or the name of a RESOURCE that only one group has. Groups from a
+// haresources file are named after addresses, so their names may contain slashes.
 func FindGroup(s api.Status, word string) (group api.GroupStatus, resource string, err error) {
 	byName := func(name string) (api.GroupStatus, bool) {
 		i := slices.IndexFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == name })
@@ -64,18 +64,28 @@ func FindGroup(s api.Status, word string) (group api.GroupStatus, resource strin
 			}
 		}
 	}
+	if holders := groupsWithResource(s, word); len(holders) == 1 {
+		return holders[0], word, nil
+	}
 	return group, "", unknownGroupError(s, word)
+}
+
+func groupsWithResource(s api.Status, name string) (holders []api.GroupStatus) {
+	for _, g := range s.Groups {
+		if slices.ContainsFunc(g.Resources, func(r api.ResourceStatus) bool { return r.Name == name }) {
+			holders = append(holders, g)
+		}
+	}
+	return holders
 }
 
 func unknownGroupError(s api.Status, word string) error {
 	var names, holders []string
+	for _, g := range groupsWithResource(s, word) {
+		holders = append(holders, g.Name+"/"+word)
+	}
 	for _, g := range s.Groups {
 		names = append(names, g.Name)
-		for _, r := range g.Resources {
-			if r.Name == word {
-				holders = append(holders, g.Name+"/"+r.Name)
-			}
-		}
 		if strings.HasPrefix(word, g.Name+"/") {
 			members := make([]string, len(g.Resources))
 			for i, r := range g.Resources {
@@ -91,7 +101,7 @@ func unknownGroupError(s api.Status, word string) error {
 	case isNode:
 		return Errorf(api.CodeNoSuch, "there is no group %s: it is a node (haven node list %[1]s)", word)
 	case len(holders) > 0:
-		return Errorf(api.CodeNoSuch, "there is no group %s: it is a resource, %s", word, strings.Join(holders, " and "))
+		return Errorf(api.CodeNoSuch, "several groups have a resource %s: choose from %s", word, strings.Join(holders, ", "))
 	case len(names) == 0:
 		return Errorf(api.CodeNoSuch, "there is no group %s: the cluster has none", word)
 	}

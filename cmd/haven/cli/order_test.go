@@ -330,7 +330,7 @@ func TestGroupNames(t *testing.T) {
 		{"db/mysql", "db", "mysql", 0},
 		{"192.168.0.3", "", "", 105},
 		{"db/", "", "", 105},
-		{"a/b", "", "", 105},
+		{"a/b", "192.168.0.3/24/eth0", "a/b", 0},
 	} {
 		g, resource, err := cli.FindGroup(s, c.word)
 		code := 0

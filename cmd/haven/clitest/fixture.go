@@ -35,7 +35,8 @@ type Fixture struct {
 	Typed   string // terminal input; empty: no terminal
 	Drbd    *drbd.Kernel
 	Restart func(context.Context) error
-	Next    error // why the next daemon would not start
+	Actions []string // what the commands have done to the daemon, such as "stop"
+	Next    error    // why the next daemon would not start
 	Machine func(context.Context, bool) (control.Diagnosis, error)
 }
 
@@ -75,13 +76,21 @@ func (x *Fixture) Run(t *testing.T, out, err *bytes.Buffer, args ...string) int 
 		In: strings.NewReader(x.Typed), Interactive: x.Typed != "", Out: out, Err: err,
 		Now: func() time.Time { return controltest.Now }, Zone: time.UTC,
 		Host: cli.Host{
-			DRBD: x.Drbd, RestartDaemon: x.Restart, Diagnose: x.Machine, PollInterval: time.Millisecond,
+			DRBD: x.Drbd, ControlDaemon: x.controlDaemon, Diagnose: x.Machine, PollInterval: time.Millisecond,
 			CheckDaemonStart: func(context.Context) error { return x.Next },
 		},
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	return root.Run(ctx, env, append([]string{"--socket", socket}, args...))
+}
+
+func (x *Fixture) controlDaemon(ctx context.Context, action string) error {
+	x.Actions = append(x.Actions, action)
+	if action == "restart" && x.Restart != nil {
+		return x.Restart(ctx)
+	}
+	return nil
 }
 
 // Show runs the commands and returns a terminal transcript.

@@ -23,7 +23,7 @@ import (
 type applyFlags struct {
 	confirm          cli.ConfirmFlags
 	dryRun, exitCode bool
-	noWait, force    bool
+	noWait           bool
 	from, to         string // digests; empty: any
 	timeout          time.Duration
 }
@@ -41,14 +41,15 @@ func (f *applyFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().BoolVar(&f.noWait, "no-wait", false, "return as soon as the cluster has stored the change")
 	cmd.Flags().BoolP("wait", "w", true, "")
 	_ = cmd.Flags().MarkHidden("wait") // crmsh and pcs have it
-	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		f.force, _ = cmd.Flags().GetBool("force") // ConfirmFlags has added it
+	cmd.PreRunE = func(*cobra.Command, []string) error {
 		if f.timeout <= 0 {
 			return cli.Usagef("--timeout %v: expected a duration above 0, such as 30s", f.timeout)
 		}
 		return nil
 	}
-	return f.confirm.AddTo(cmd)
+	f.confirm.AddTo(cmd)
+	cmd.Flags().Lookup("force").Hidden = false
+	return cmd
 }
 
 // An applier applies configurations for one command.
@@ -124,8 +125,8 @@ func (ap *applier) applyOwnFile(ctx context.Context) error {
 	case !isPreviewable && ap.dryRun:
 		return cli.Usagef("--dry-run is not available for this node's configuration; haven configure diff shows the changes")
 	case !isPreviewable, current.FileState == "" && !ap.dryRun:
-		return reload(ctx, ap.env, ap.client, ap.force)
-	case !ap.force && (report.Pending != "" || current.FileBase != current.Digest):
+		return reload(ctx, ap.env, ap.client, ap.confirm.Force)
+	case !ap.confirm.Force && (report.Pending != "" || current.FileBase != current.Digest):
 		return cli.Errorf(api.CodeAgain, "the configuration has changed since %s was edited, and applying it would undo that\n"+
 			"  fix: review it with haven configure diff, then use --force; or discard the edits: haven configure rollback current", current.Source)
 	}
@@ -174,7 +175,7 @@ func readFile(env *cli.Env, name string) (file, text string, err error) {
 // a result, which finish prints.
 func (ap *applier) apply(ctx context.Context, request control.ApplyRequest) (control.Applied, error) {
 	env, client := ap.env, ap.client
-	request.Force = ap.force
+	request.Force = ap.confirm.Force
 	request.DryRun = true
 	preview, err := client.Apply(ctx, request)
 	if err != nil {
@@ -233,7 +234,7 @@ func (ap *applier) confirmChange(ctx context.Context, file string, preview contr
 	if len(texts) > 0 {
 		return ap.env.Confirm(ctx, &ap.confirm, "yes", strings.Join(texts, "\n"))
 	}
-	if !ap.alwaysAsk || !ap.env.Interactive || ap.force || preview.Unchanged {
+	if !ap.alwaysAsk || !ap.env.Interactive || ap.confirm.Confirmed() || preview.Unchanged {
 		return nil
 	}
 	agreed, err := ap.askYesNo(ctx, "Apply these changes?")

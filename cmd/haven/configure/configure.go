@@ -43,12 +43,12 @@ func showConfigCommand(env *cli.Env) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := env.Dial()
 			defer client.Close()
-			if len(args) == 1 && args[0] != activeVersion {
-				return showVersion(cmd.Context(), env, client, args[0])
-			}
 			configuration, err := client.Configuration(cmd.Context())
 			if err != nil {
 				return err
+			}
+			if len(args) == 1 && args[0] != activeVersion && !defines(&configuration.InForce, args[0]) {
+				return showVersion(cmd.Context(), env, client, args[0])
 			}
 			if env.JSON {
 				env.PrintJSON(configuration)
@@ -61,6 +61,14 @@ func showConfigCommand(env *cli.Env) *cobra.Command {
 			return nil
 		},
 	}
+}
+
+// defines reports whether name is a group or resource. crmsh users name one to see its definition, and get the whole
+// file, since that may be in several tables.
+func defines(c *config.Cluster, name string) bool {
+	_, isGroup := c.Group(name)
+	_, _, isResource := c.FindResource(name)
+	return isGroup || isResource
 }
 
 // reloadCommand is what systemctl reload runs: apply without a file, which neither previews, asks nor waits.

@@ -24,7 +24,7 @@ func groupCommand(env *cli.Env) *cobra.Command {
 keys and the file's comments stay. The result is checked, shown and applied to every node as by
 haven configure apply. Then the command waits until the group runs, and fails if it does not.
 
-It also asks for confirmation, unless --force, if the line has a warning and stops a resource.
+It also asks for confirmation, unless --yes, if the line has a warning and stops a resource.
 It refuses (exit code 107) while this node's file has edits that are not applied.
 If the group has storage that only a watchdog can protect, it offers to enable that.`,
 		Example: `  haven configure group web "n1 10.0.0.100/24 nginx"
@@ -51,7 +51,7 @@ func deleteCommand(env *cli.Env) *cobra.Command {
 shown and applied to every node as by haven configure apply. Then the command waits until the
 group has stopped. Its data is not touched.
 
-It asks for confirmation, unless --force, if the group is running. It refuses while another
+It asks for confirmation, unless --yes, if the group is running. It refuses while another
 group refers to this one, or this node's file has edits that are not applied.`,
 		Example:           "  haven configure delete web",
 		Args:              cli.RangeArgs(1, 1, "which group?"),

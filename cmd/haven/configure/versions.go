@@ -163,7 +163,7 @@ func rollbackCommand(env *cli.Env) *cobra.Command {
 		Short: "Return to an earlier version of the configuration",
 		Long: `Applies a version from haven configure history, by default the previous one. It is verified,
 shown and applied as by haven configure apply, and becomes a new version. So a second rollback
-undoes the first. It asks for confirmation, unless --force, if it would add or remove a node.
+undoes the first. It asks for confirmation, unless --yes, if it would add or remove a node.
 
 "rollback current" changes nothing in the cluster. It replaces this node's file by the active
 configuration, and so discards edits that were not applied.`,

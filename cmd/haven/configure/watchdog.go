@@ -126,7 +126,7 @@ func (ap *applier) isValid(ctx context.Context, change editor) (bool, error) {
 		return false, err
 	}
 	request.DryRun = true
-	request.Force = ap.force
+	request.Force = ap.confirm.Force
 	preview, err := ap.client.Apply(ctx, request)
 	return len(preview.Mistakes) == 0, err
 }

@@ -240,7 +240,7 @@ func TestDrillPower(t *testing.T) {
 		}
 	}
 	dry(0, "n2 will be fenced and rebooted")
-	if text, code := x.Haven(t, "drill", "web", "--how", "power", "--at", at); code != int(api.CodeUnsafe) || !strings.Contains(text, "--force") {
+	if text, code := x.Haven(t, "drill", "web", "--how", "power", "--at", at); code != int(api.CodeUnsafe) || !strings.Contains(text, "--yes") {
 		t.Errorf("without confirmation: exit code %d:\n%s", code, text)
 	}
 	action = "off"

@@ -2,6 +2,7 @@ package history
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -9,7 +10,7 @@ import (
 	"haven/control"
 )
 
-// EventsCommand returns the command "haven events".
+// EventsCommand returns the command "haven events", the former name of haven history --follow.
 func EventsCommand(env *cli.Env) *cobra.Command {
 	var follow bool
 	cmd := &cobra.Command{
@@ -22,7 +23,7 @@ func EventsCommand(env *cli.Env) *cobra.Command {
 			client := env.Dial()
 			defer client.Close()
 			if follow {
-				return followEvents(cmd.Context(), env, client)
+				return followEvents(cmd.Context(), env, client, 0, "")
 			}
 
 			records, err := client.History(cmd.Context(), "", 0)
@@ -39,16 +40,18 @@ func EventsCommand(env *cli.Env) *cobra.Command {
 	return cmd
 }
 
-// followEvents prints events as they happen, until ctx ends.
-func followEvents(ctx context.Context, env *cli.Env, client *control.Client) error {
-	for r, err := range client.Events(ctx, 0) {
+// followEvents prints the events of a group, or all, that follow the one with the Seq after, until ctx ends.
+func followEvents(ctx context.Context, env *cli.Env, client *control.Client, after uint64, group string) error {
+	for r, err := range client.Events(ctx, after) {
 		if err != nil {
 			if ctx.Err() == context.Canceled {
 				return nil // an interrupt is the normal way to end
 			}
 			return err
 		}
-		printEvent(env, r)
+		if group == "" || slices.Contains(slices.Collect(r.Groups()), group) {
+			printEvent(env, r)
+		}
 	}
 	return nil
 }

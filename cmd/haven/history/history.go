@@ -1,7 +1,8 @@
-// Package history implements haven history and haven events.
+// Package history implements haven history.
 package history
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -16,21 +17,21 @@ import (
 func Command(env *cli.Env) *cobra.Command {
 	var limit int
 	var from string
+	var follow bool
 	cmd := &cobra.Command{
 		Use:   "history [GROUP]",
 		Short: "Show the history of the cluster or a group, oldest first",
-		Long: `Shows the cluster's decisions: orders and who gave them, where groups moved and why, and
-failures. It also shows when groups started and stopped on any node, outages, and problems that
-lasted. Every node keeps the last few thousand records, also across restarts. Local events appear
-only in the history of the node that saw them.
+		Long: `Shows operators' commands, moves and failovers with their reasons, failures, downtime, and
+problems that lasted. Each node keeps the last few thousand records, also across restarts.
+Local events appear only on the node that observed them.
 
   haven history --since "last night"
-  haven history web --since 2h`,
+  haven history web --follow`,
 		Args:              cli.RangeArgs(0, 1, "of which group?"),
 		ValidArgsFunction: env.CompleteGroup,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			if limit < 0 {
-				return cli.Usagef("--limit %d: a number from 0", limit)
+				return cli.Usagef("--limit %d: expected 0 or more", limit)
 			}
 			var begin int64
 			if cmd.Flags().Changed("since") {
@@ -43,51 +44,68 @@ only in the history of the node that saw them.
 
 			client := env.Dial()
 			defer client.Close()
-			group := ""
-			if len(words) == 1 {
-				group = words[0]
-			}
-
-			records, err := client.History(cmd.Context(), group, limit)
+			records, group, err := fetchRecords(cmd.Context(), client, strings.Join(words, ""), limit)
 			if err != nil {
 				return err
 			}
-			// A removed group may still have records, so check the name only if there are none.
-			if len(records) == 0 && group != "" {
-				report, err := client.Status(cmd.Context())
-				if err != nil {
-					return err
-				}
-				if _, _, err := cli.FindGroup(report.Status, group); err != nil {
-					return err
-				}
+			var newest uint64
+			if len(records) > 0 {
+				newest = records[len(records)-1].Seq
 			}
 			if !env.JSON {
 				records = control.Deduplicate(records)
 			}
 			records = slices.DeleteFunc(records, func(r control.Record) bool { return r.Timestamp < begin })
-			if env.JSON {
-				env.PrintJSON(records)
+			if !follow {
+				printHistory(env, records, begin)
 				return nil
 			}
-
 			for _, r := range records {
-				printRecord(env, r)
+				printEvent(env, r)
 			}
-			switch {
-			case len(records) > 0:
-			case begin > 0:
-				env.Printf("no events recorded since %s\n", env.FormatTime(begin))
-			default:
-				env.Printf("no events recorded\n")
-			}
-			return nil
+			return followEvents(cmd.Context(), env, client, newest, group)
 		},
 	}
-	cmd.Flags().IntVarP(&limit, "limit", "n", 0, "only the newest N; 0: all that are kept")
+	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new records until interrupted")
+	cmd.Flags().IntVarP(&limit, "limit", "n", 0, "show only the newest `N` records")
 	cmd.Flags().StringVar(&from, "since", "",
-		"only records newer than this: \"last night\", yesterday, 2h, 3d, 03:00, \"2026-03-14 02:00\"")
+		"show only records after this `time`: \"last night\", yesterday, 2h, 3d, 03:00, \"2026-03-14 02:00\"")
 	return cmd
+}
+
+// fetchRecords returns the newest records of the group that name stands for, or of all if it is empty. A removed group
+// may still have records, so the name is resolved only if there are none.
+func fetchRecords(ctx context.Context, client *control.Client, name string, limit int) (_ []control.Record, group string, _ error) {
+	records, err := client.History(ctx, name, limit)
+	if err != nil || len(records) > 0 || name == "" {
+		return records, name, err
+	}
+	report, err := client.Status(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	g, _, err := cli.FindGroup(report.Status, name)
+	if err != nil {
+		return nil, "", err
+	}
+	records, err = client.History(ctx, g.Name, limit)
+	return records, g.Name, err
+}
+
+// printHistory prints the records since begin, which is in Unix milliseconds, or 0.
+func printHistory(env *cli.Env, records []control.Record, begin int64) {
+	switch {
+	case env.JSON:
+		env.PrintJSON(records)
+	case len(records) > 0:
+		for _, r := range records {
+			printRecord(env, r)
+		}
+	case begin > 0:
+		env.Printf("no events recorded since %s\n", env.FormatTime(begin))
+	default:
+		env.Printf("no events recorded\n")
+	}
 }
 
 func printRecord(env *cli.Env, r control.Record) {

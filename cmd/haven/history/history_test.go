@@ -59,7 +59,7 @@ func TestHistoryNamesWhoAndWhere(t *testing.T) {
 	clitest.Golden(t, "history-orders", x.Show(t, "history", "events"))
 }
 
-func TestEventsFollow(t *testing.T) {
+func TestFollow(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
 	clitest.FillJournal(x.Journal)
 	clitest.Golden(t, "events", x.Show(t, "events"))
@@ -76,7 +76,7 @@ func TestEventsFollow(t *testing.T) {
 		cancel()
 	}()
 	env := &cli.Env{Out: both{out, later}, Err: &errs, Zone: time.UTC}
-	if code := root.Run(ctx, env, []string{"--socket", x.Socket, "--json", "events", "--follow"}); code != 0 {
+	if code := root.Run(ctx, env, []string{"--socket", x.Socket, "--json", "history", "--follow"}); code != 0 {
 		t.Errorf("an interrupted stream ends with %d: %s", code, &errs)
 	}
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")

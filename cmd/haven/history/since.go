@@ -46,6 +46,6 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 			return t, nil
 		}
 	}
-	return time.Time{}, cli.Usagef(`--since %q: expected "last night", yesterday, today, a span such as 2h or 3d, or a time such as 03:00 or "%s"`,
+	return time.Time{}, cli.Usagef(`--since %q: expected "last night", yesterday, today, a duration such as 2h or 3d, or a time such as 03:00 or "%s"`,
 		text, now.Format("2006-01-02 15:04"))
 }

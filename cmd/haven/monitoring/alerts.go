@@ -27,7 +27,7 @@ func alertsTestCommand(env *cli.Env) *cobra.Command {
 ignoring their event and level filters, and prints each result. Nothing is retried, so a temporary
 rejection counts as an error.
 
-Exit codes: 0 all sent, 1 at least one failed, 105 there is no such alert.`,
+Exit codes: 0 all sent, 1 at least one failed, 105 no such alert.`,
 		Args:              cli.RangeArgs(0, 1, "which alert?"),
 		ValidArgsFunction: completeAlert(env),
 		RunE: func(cmd *cobra.Command, names []string) error {

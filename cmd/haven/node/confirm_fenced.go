@@ -23,12 +23,11 @@ func confirmFencedCommand(env *cli.Env) *cobra.Command {
 		Use:     "confirm-fenced NODE…",
 		Short:   "Confirm that nodes are powered off",
 		Aliases: []string{"clearstate"},
-		Long: `Use this if a node cannot be fenced. First verify, in person or on its management board,
-that it is powered off, or has been reset since it was last heard. The cluster trusts you,
-and starts the node's groups elsewhere.
+		Long: `Use this if a node cannot be fenced. First verify, in person or through its BMC, that it is
+powered off or has been reset since its last heartbeat. Its groups then fail over at once.
 
-If a majority is lost for good, name every voter that is off or has come back with an empty
-disk: haven status lists them. The cluster then goes on with what the survivors know.`,
+To recover from quorum loss, name every voting node that is powered off or has returned with an
+empty disk; haven status lists them. This forces quorum, and recent changes may be lost.`,
 		Example:           nodeExamples[api.OrderConfirm],
 		Args:              cli.RangeArgs(1, 1000, "which node?"),
 		ValidArgsFunction: env.CompleteNodes,
@@ -47,7 +46,7 @@ func confirmFenced(ctx context.Context, env *cli.Env, w *cli.WaitFlags, f *cli.C
 	}
 	if report.OnWitness() { // do not prompt for an order that would be refused
 		return cli.Errorf(api.CodeNoPermission,
-			"a witness gives no orders, and cannot go on without the nodes: run this on a node that is left")
+			"a witness cannot confirm fencing or force quorum: run this command on a surviving node")
 	}
 
 	orders, err := nodeOrders(report, api.OrderConfirm, names)
@@ -98,11 +97,11 @@ func explainConfirmation(r control.Report, names []string) (string, error) {
 		switch {
 		case !slices.Contains(names, n.Name):
 		case heard && slices.Contains(r.Lost, n.Name):
-			text += fmt.Sprintf("node %s is up with an empty store: for it, you confirm that its old store is gone.\n",
+			text += fmt.Sprintf("node %s is up without its cluster state: you confirm that its old disk is gone.\n",
 				n.Name)
 		case heard || health.Present(n):
 			return "", cli.Errorf(api.CodeUnsafe,
-				"node %s is not off: it is in contact (%s); haven node fence %s switches it off", n.Name, n.State, n.Name)
+				"node %s is not powered off: it is reachable (%s); to power it off: haven node fence %s", n.Name, n.State, n.Name)
 		default:
 			text += fmt.Sprintf("node %s %s.\n%s", n.Name, describeLastContact(n), describeGroupsOn(r, n))
 		}
@@ -110,14 +109,12 @@ func explainConfirmation(r control.Report, names []string) (string, error) {
 	text += databaseWarnings(r.Status, names)
 	if len(names) > 1 {
 		return text + fmt.Sprintf(`You are about to confirm that %s are powered off, or have been reset since then.
-The cluster will trust this and start their groups elsewhere at once.
-If one of them still runs, two nodes then use the same addresses and write to the same storage:
-the data will be destroyed without warning. Not hearing from them is no proof.`, phrase.And(names)), nil
+Their groups fail over at once. If one of them is still running, two nodes will use the same
+virtual IPs and write to the same storage, which destroys the data. Missing heartbeats are no proof.`, phrase.And(names)), nil
 	}
 	return text + fmt.Sprintf(`You are about to confirm that %s is powered off, or has been reset since then.
-The cluster will trust this and start that node's groups elsewhere at once.
-If %[1]s still runs, two nodes then use the same addresses and write to the same storage:
-the data will be destroyed without warning. Not hearing from %[1]s is no proof.`, names[0]), nil
+Its groups fail over at once. If %[1]s is still running, two nodes will use the same
+virtual IPs and write to the same storage, which destroys the data. Missing heartbeats are no proof.`, names[0]), nil
 }
 
 // databaseWarnings returns warnings about the databases whose newest writes are on the named nodes.
@@ -127,10 +124,10 @@ func databaseWarnings(s api.Status, names []string) (text string) {
 		switch {
 		case !slices.Contains(names, d.Primary):
 		case !slices.ContainsFunc(d.Servers, survives):
-			text += fmt.Sprintf("Database %s stays down all the same: "+
+			text += fmt.Sprintf("Database %s will stay down: "+
 				"no other node is known to have its newest writes (haven database %[1]s).\n", d.Group)
 		case d.Replication == config.Asynchronous:
-			text += fmt.Sprintf("Database %s loses the writes that its replica has not received.\n", d.Group)
+			text += fmt.Sprintf("Database %s will lose the writes that its replica has not received.\n", d.Group)
 		}
 	}
 	return text
@@ -138,9 +135,9 @@ func databaseWarnings(s api.Status, names []string) (text string) {
 
 // lostMajorityWarning explains what may be lost by continuing without the majority.
 func lostMajorityWarning(r control.Report, inForce *config.Cluster) string {
-	text := fmt.Sprintf(`The majority is gone. Once you have confirmed %s, the cluster goes on with what is known here.
-Orders and configurations that the others stored without this node are lost: the newest
-configuration here is %s, and haven history ends with what else it knows.
+	text := fmt.Sprintf(`The cluster has lost quorum. Confirming %s forces quorum; recent changes may be lost.
+The cluster continues with this node's state: configuration %s, and the commands
+that haven history shows here.
 `, phrase.And(r.Lost), r.Digest)
 	var copied []string
 	for _, g := range inForce.Groups {
@@ -149,10 +146,10 @@ configuration here is %s, and haven history ends with what else it knows.
 		}
 	}
 	if len(copied) > 0 {
-		text += fmt.Sprintf(`The data of %s may be newer on a lost node. Unless such a group has kept running, it waits
-until you accept the copy that is left: haven resource move GROUP NODE --force
+		text += fmt.Sprintf(`The data of %s may be newer on a lost node. Unless such a group is still running, it stays down
+until you accept the remaining data: haven resource move GROUP NODE --force
 `, phrase.And(copied))
 	}
-	return text + `A lost machine that returns gives way as soon as it hears a survivor. Lost machines that hear
-only each other start the groups a second time, and may fence the survivors.`
+	return text + `A lost node that returns rejoins as soon as it reaches a survivor. Lost nodes that reach only
+each other cause a split brain: they start the groups a second time, and may fence the survivors.`
 }

@@ -76,15 +76,15 @@ action "reboot" then powers it on again. The node's groups fail over.`,
 			devices := configuration.InForce.Devices(n.Name)
 			if len(devices) == 0 {
 				return "", cli.Errorf(api.CodeUnsatisfied,
-					"there is no fence device for %s: no [fencing.NAME] has it among its targets; "+
-						"switch it off yourself, then: haven node confirm-fenced %s",
+					"there is no fence device for %s: no [fencing.NAME] lists it in targets; "+
+						"power it off manually, then run: haven node confirm-fenced %s",
 					n.Name, n.Name)
 			}
 			text := fmt.Sprintf("node %s is %s%s.\n", n.Name, n.State, localNodeSuffix(r, n)) + describeGroupsOn(r, n)
 			if n.Voter && health.Present(n) && r.FailureTolerance == 0 {
 				text += "Without it the cluster loses quorum: haven what-if " + n.Name + " down shows which groups stop.\n"
 			}
-			return text + fmt.Sprintf("Fencing switches it off at once and without warning, "+
+			return text + fmt.Sprintf("Fencing powers it off at once and without warning, "+
 				"%s.\nIts groups fail over to other nodes that can run them.",
 				describeDevices(devices)), nil
 		})
@@ -127,22 +127,22 @@ func describeGroupsOn(r control.Report, n api.NodeStatus) string {
 
 func forgetCommand(env *cli.Env) *cobra.Command {
 	return irreversibleOrderCommand(env, api.OrderForget, "forget NODE",
-		"Give up a lost node: it loses its vote and its stored state",
-		`Use this if a node's disk or machine is lost. The node counts as off and loses its vote, and
-its stored state no longer counts. If it returns, it joins as a new node. To remove it for good,
-delete it from the file and run haven configure apply. A new machine replaces it with haven join.`,
+		"Declare a node permanently lost, and remove its vote",
+		`Use this if a node's disk or hardware is lost. The node counts as powered off, loses its vote, and
+its copy of the cluster state is discarded. If it returns, it joins as a new node. To remove it
+permanently, also delete it with haven configure edit. To replace it, run haven join on the new host.`,
 		func(_ context.Context, _ *control.Client, r control.Report, n api.NodeStatus) (string, error) {
 			if health.Present(n) {
 				return "", cli.Errorf(api.CodeUnsafe,
-					"node %s is in contact (%s): it is not lost; to take it out: systemctl stop havend there first",
+					"node %s is not lost: it is reachable (%s); to remove it, run haven leave on that node",
 					n.Name, n.State)
 			}
 			return fmt.Sprintf(`node %s %s.
-%sYou are about to confirm that %s is off, and will never come back as it was.
-It loses its vote: fewer nodes then decide. Orders that only it has stored are lost.
-Its groups start elsewhere at once. If %s still runs, two nodes then use the
-same addresses and write to the same storage: the data will be destroyed.
-If it is only off for a while, use this instead: haven node confirm-fenced %s`,
+%sYou are about to confirm that %s is powered off and permanently lost.
+It loses its vote, and changes that only this node has stored are lost.
+Its groups fail over at once. If %s is still running, two nodes will use the
+same virtual IPs and write to the same storage, which destroys the data.
+If it is only temporarily offline, use this instead: haven node confirm-fenced %s`,
 				n.Name, describeLastContact(n), describeGroupsOn(r, n), n.Name, n.Name, n.Name), nil
 		}, "delete")
 }
@@ -153,11 +153,11 @@ func describeLastContact(n api.NodeStatus) string {
 	case n.Forgotten:
 		return "was declared lost"
 	case n.Fenced:
-		return "has been fenced: it is known to be off"
+		return "has been fenced"
 	case n.State == api.NodeLeft:
-		return "has shut down (said goodbye): it runs nothing"
+		return "has shut down cleanly"
 	case n.Silent > 0:
-		return "was last heard " + phrase.Duration(time.Duration(n.Silent)*time.Millisecond) + " ago"
+		return "has sent no heartbeat for " + phrase.Duration(time.Duration(n.Silent)*time.Millisecond)
 	}
 	return "is " + string(n.State)
 }

@@ -89,7 +89,7 @@ func roleRemarks(s api.Status, n api.NodeStatus) []string {
 
 	switch {
 	case n.Name == s.Tiebreaker:
-		remarks = append(remarks, "tie-breaking vote")
+		remarks = append(remarks, "tiebreaker vote")
 	case n.Learner && s.Tiebreaker == "":
 		remarks = append(remarks, "catching up")
 	case !n.Voter && n.State != api.NodeLeft:
@@ -104,13 +104,13 @@ func nodeRemarks(s api.Status, n api.NodeStatus) []string {
 		remarks = append(remarks, health.FencingSummary(n.Fencing))
 	}
 	if n.Fenced && n.State != api.NodeFenced && !health.Present(n) {
-		remarks = append(remarks, "off")
+		remarks = append(remarks, "powered off")
 	}
 	if n.Maintenance && n.State != api.NodeMaintenance {
 		remarks = append(remarks, "maintenance")
 	}
 	if n.Standby && n.State != api.NodeStandby {
-		remarks = append(remarks, "standby by order")
+		remarks = append(remarks, "standby")
 	}
 	if n.Member.Suspected != "" && health.Present(n) {
 		remarks = append(remarks, "suspected")
@@ -125,11 +125,10 @@ func nodeRemarks(s api.Status, n api.NodeStatus) []string {
 		remarks = append(remarks, "watchdog "+phrase.Duration(time.Duration(n.Watchdog)*time.Millisecond))
 	}
 	if n.Silent > 0 && n.State == api.NodeOffline {
-		remarks = append(remarks, "silent for "+phrase.Duration(time.Duration(n.Silent)*time.Millisecond))
+		remarks = append(remarks, "no heartbeat for "+phrase.Duration(time.Duration(n.Silent)*time.Millisecond))
 	}
 	if n.Late > 0 {
-		remarks = append(remarks,
-			"late "+phrase.Times(n.Late)+" since "+cmp.Or(s.Coordinator, "its coordinator")+" decides")
+		remarks = append(remarks, phrase.Count(n.Late, "late heartbeat")+" since the last election")
 	}
 	if n.Name == s.Node {
 		remarks = append(remarks, "this node")

@@ -15,12 +15,12 @@ func Command(env *cli.Env) *cobra.Command {
 		Use:   "node",
 		Short: "List and manage nodes: standby, maintenance, fencing",
 	},
-		nodeOrderCommand(env, api.OrderStandby, "standby [NODE…]",
-			"Move all groups off a node (default: this one) and keep them off"),
-		nodeOrderCommand(env, api.OrderOnline, "online [NODE…]", "Let a node (default: this one) run groups again"),
+		nodeOrderCommand(env, api.OrderStandby, "standby [NODE…] [reboot|forever]",
+			"Move all groups off a node (default: this one), and keep them off"),
+		nodeOrderCommand(env, api.OrderOnline, "online [NODE…]", "End the standby of a node (default: this one)"),
 		nodeMaintenanceCommand(env, api.OrderMaintenance, "maintenance [NODE…|--all]",
 			"Put a node (default: this one) or the whole cluster in maintenance"),
-		nodeMaintenanceCommand(env, api.OrderReady, "ready [NODE…|--all]", "End maintenance"),
+		nodeMaintenanceCommand(env, api.OrderReady, "ready [NODE…|--all]", "End the maintenance of a node or of the whole cluster"),
 		renewCommand(env),
 		fenceCommand(env),
 		confirmFencedCommand(env),
@@ -32,7 +32,8 @@ func Command(env *cli.Env) *cobra.Command {
 func nodeOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Command {
 	var w cli.WaitFlags
 	var force cli.ForceFlags
-	return force.AddTo(verb, w.AddTo(&cobra.Command{
+	var all bool
+	cmd := force.AddTo(verb, w.AddTo(&cobra.Command{
 		Use:               use,
 		Short:             short,
 		Example:           nodeExamples[verb],
@@ -45,12 +46,17 @@ func nodeOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Com
 				return err
 			}
 
+			names, lifetime := cutLifetime(report.Status, names)
+			if all {
+				names = idleNodesFirst(report.Status)
+			}
 			orders, err := nodeOrders(report, verb, names)
 			if err != nil {
 				return err
 			}
 			for i := range orders {
 				orders[i].Force = force.Force
+				orders[i].UntilReboot = verb == api.OrderStandby && lifetime == "reboot"
 			}
 			if err := env.ConfirmOutage(cmd.Context(), client, &w, force, orders...); err != nil {
 				return err
@@ -58,6 +64,36 @@ func nodeOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Com
 			return env.SendOrders(cmd.Context(), client, &w, report.Status, orders...)
 		},
 	}))
+	cmd.Flags().BoolVar(&all, "all", false, "all nodes")
+	return cmd
+}
+
+// cutLifetime removes the last word if it is one of crmsh's lifetimes, and not the name of a node.
+func cutLifetime(s api.Status, words []string) (names []string, lifetime string) {
+	if len(words) == 0 {
+		return nil, ""
+	}
+	last := words[len(words)-1]
+	if (last == "reboot" || last == "forever") && cli.CheckNode(s, last) != nil {
+		return words[:len(words)-1], last
+	}
+	return words, ""
+}
+
+// idleNodesFirst lists all nodes but the witnesses. Those without groups come first, so that a standby of all moves no
+// group to them.
+func idleNodesFirst(s api.Status) []string {
+	var idle, owners []string
+	for _, n := range s.Nodes {
+		switch {
+		case n.Witness:
+		case len(cli.GroupsOn(s, n.Name)) == 0:
+			idle = append(idle, n.Name)
+		default:
+			owners = append(owners, n.Name)
+		}
+	}
+	return append(idle, owners...)
 }
 
 // nodeOrders returns an order for each named node, or for this node if none is named.
@@ -76,9 +112,10 @@ func nodeOrders(report control.Report, verb api.Verb, names []string) ([]api.Ord
 }
 
 var nodeExamples = map[api.Verb]string{
-	api.OrderStandby:     "  haven node standby                before work on this node; undo: haven node online",
+	api.OrderStandby: "  haven node standby             # undo: haven node online\n" +
+		"  haven node standby n2 reboot   # until n2 has rebooted",
 	api.OrderOnline:      "  haven node online n2",
-	api.OrderMaintenance: "  haven node maintenance            before work on Haven itself; undo: haven node ready",
+	api.OrderMaintenance: "  haven node maintenance --all   # undo: haven node ready --all",
 	api.OrderReady:       "  haven node ready",
 	api.OrderFence:       "  haven node fence n2",
 	api.OrderConfirm:     "  haven node confirm-fenced n2\n  haven node confirm-fenced n1 w1",

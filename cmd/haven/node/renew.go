@@ -15,20 +15,19 @@ func renewCommand(env *cli.Env) *cobra.Command {
 	w := cli.WaitFlags{Wait: true}
 	cmd := &cobra.Command{
 		Use:   "renew",
-		Short: "Restart this node's daemon with the installed version; services keep running",
-		Long: `Restarts this node's daemon so that the installed version takes over. No group is stopped or
-moved: the node is in maintenance meanwhile. Packages do this when they are upgraded.
+		Short: "Restart this node's daemon while its services keep running",
+		Long: `Restarts this node's daemon with the installed version. The node is in maintenance meanwhile,
+so no group stops or moves. The packages run this command when they are upgraded.
 
-It is refused while another node that votes is away, since the others might then be without
-quorum for a moment. It is also refused unless havend --check finds that the new daemon would
-start. The old daemon then keeps running.`,
+It is refused while another voting node is offline, because the restart could cause quorum loss,
+and if havend --check finds that the new daemon would not start.`,
 		Example:           "  haven node renew",
 		Args:              cli.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              func(cmd *cobra.Command, _ []string) error { return renew(cmd.Context(), env, &w) },
 	}
 	cmd.Flags().DurationVar(&w.Timeout, "timeout", time.Minute,
-		"how long each of the two orders may take; then exit code 124")
+		"how long to wait for maintenance to begin, and to end; then exit code 124")
 	return cmd
 }
 
@@ -47,20 +46,21 @@ func renew(ctx context.Context, env *cli.Env, w *cli.WaitFlags) error {
 			skipMaintenance = n.Maintenance || n.Witness
 		case n.Voter && !health.Present(n):
 			return cli.Errorf(api.CodeAgain,
-				"%s is %s: the daemon is not restarted before it is back; then: haven node renew", n.Name, n.State)
+				"havend was not restarted, because %s is %s; when it is online, run: haven node renew", n.Name, n.State)
 		}
 	}
 	if err := env.Host.CheckDaemonStart(ctx); err != nil {
-		return cli.Errorf(api.CodeError, "the daemon is not restarted, and keeps running: %v; then: haven node renew", err)
+		return cli.Errorf(api.CodeError, "havend was not restarted, and keeps running: %v; fix that, then run: haven node renew", err)
 	}
 	if !skipMaintenance {
 		if err := env.SendOrders(ctx, client, w, report.Status, api.Order{Verb: api.OrderMaintenance, Node: report.Node}); err != nil {
 			return err
 		}
 	}
-	if err := env.Host.RestartDaemon(ctx); err != nil {
-		return cli.Errorf(api.CodeError, "the daemon did not start again: %v; "+
-			"services keep running, and nothing takes over from this node: %s; when it runs: haven node ready",
+	if err := env.Host.ControlDaemon(ctx, "restart"); err != nil {
+		return cli.Errorf(api.CodeError, "failed to restart havend: %v\n"+
+			"    impact: this node's services keep running, but cannot fail over\n"+
+			"    fix: see %s; when havend is running: haven node ready",
 			err, env.LogCommand())
 	}
 	if skipMaintenance {

@@ -20,10 +20,10 @@ type Location struct {
 
 func locateCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:               "locate GROUP[/RESOURCE]…",
-		Short:             "Show where a group or resource runs; exit code 7: not running, 106: unknown",
+		Use:               "locate [GROUP[/RESOURCE]…]",
+		Short:             "Show where a group or resource is running",
+		Long:              "Shows where a group or resource is running. Exit codes: 7 not running, 106 unknown.",
 		Example:           "  haven resource locate web",
-		Args:              cli.MinArgs(1, "which group?"),
 		ValidArgsFunction: env.CompleteGroups(true),
 		RunE: func(cmd *cobra.Command, words []string) error {
 			client := env.Dial()
@@ -33,6 +33,11 @@ func locateCommand(env *cli.Env) *cobra.Command {
 				return err
 			}
 
+			if len(words) == 0 {
+				for _, g := range report.Groups {
+					words = append(words, g.Name)
+				}
+			}
 			code := api.CodeOK
 			for _, word := range words {
 				g, resource, err := cli.FindGroup(report.Status, word)
@@ -44,7 +49,7 @@ func locateCommand(env *cli.Env) *cobra.Command {
 				switch {
 				case l.State == string(api.GroupUnknown):
 					code = cmp.Or(code, api.CodeNoQuorum)
-					text = fmt.Sprintf("whether %s is running is not known on %s: %s",
+					text = fmt.Sprintf("the state of %s is unknown on %s: %s",
 						word, report.Node, explainUnknownState(report.Status))
 				case l.Node == "":
 					code = cmp.Or(code, api.CodeNotRunning)
@@ -67,9 +72,9 @@ func locateCommand(env *cli.Env) *cobra.Command {
 // explainUnknownState explains why this node does not know a group's state.
 func explainUnknownState(s api.Status) string {
 	if s.Quorum {
-		return "no node has reported it yet; haven status --why"
+		return "no node has reported it yet; see haven status --why"
 	}
-	return "it is without quorum; ask on another node"
+	return "no quorum; run this command on another node"
 }
 
 func locate(g api.GroupStatus, resource string) Location {

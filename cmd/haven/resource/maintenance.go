@@ -11,8 +11,8 @@ func groupMaintenanceCommand(env *cli.Env) *cobra.Command {
 	var w cli.WaitFlags
 	return w.AddTo(&cobra.Command{
 		Use:   "maintenance GROUP [on|off]",
-		Short: "Do not start, stop or monitor a group, until off",
-		Long: "Puts a group in maintenance (on, the default), or takes it out again.\n" + cli.MaintenanceText + `
+		Short: "Put a group in maintenance, or end it (off)",
+		Long: "Puts a group in maintenance (on, the default), or ends that (off).\n" + cli.MaintenanceText + `
 
   haven resource maintenance web
   haven resource maintenance web off`,
@@ -42,7 +42,7 @@ func groupMaintenanceCommand(env *cli.Env) *cobra.Command {
 				return err
 			}
 
-			g, err := findWholeGroup(report.Status, api.OrderMaintenance, words[0])
+			g, err := findWholeGroup(env, report.Status, words[0])
 			if err != nil {
 				return err
 			}

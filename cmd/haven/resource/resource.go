@@ -14,53 +14,57 @@ import (
 	"haven/internal/phrase"
 )
 
-// findWholeGroup resolves the name of a group, and rejects GROUP/RESOURCE.
-func findWholeGroup(s api.Status, verb api.Verb, word string) (api.GroupStatus, error) {
+// findWholeGroup resolves a name to a group. crmsh users often name a resource, but only whole groups start, stop and
+// move, which it then points out.
+func findWholeGroup(env *cli.Env, s api.Status, word string) (api.GroupStatus, error) {
 	g, resource, err := cli.FindGroup(s, word)
-	if err == nil && resource != "" {
-		err = cli.Usagef("this order applies only to a whole group: haven resource %s %s", verb, g.Name)
+	if resource != "" && len(g.Resources) > 1 && !env.JSON {
+		fmt.Fprintf(env.Err, "note: %s is part of group %s; the command applies to the whole group\n", resource, g.Name)
 	}
 	return g, err
 }
 
 // Command returns the command "haven resource".
 func Command(env *cli.Env) *cobra.Command {
-	status := status.Command(env) // operators may expect it here too
-	status.Hidden = true
+	// crmsh has these too. The documented ways are haven status and haven resource maintenance.
+	status := status.Command(env)
 	status.Aliases = []string{"list", "show"}
+	unmanage := groupOrderCommand(env, api.OrderUnmanage, "unmanage GROUP…", "Keep monitoring a group, but do not start or stop it")
+	manage := groupOrderCommand(env, api.OrderManage, "manage GROUP…", "Undo unmanage")
+	for _, cmd := range []*cobra.Command{status, unmanage, manage} {
+		cmd.Hidden = true
+	}
 	return env.ParentCommand(&cobra.Command{
 		Use:   "resource",
-		Short: "Start, stop and move groups of resources",
+		Short: "Start, stop and move resource groups",
 	},
-		groupOrderCommand(env, api.OrderStart, "start GROUP…", "Let a group run: undoes stop"),
-		groupOrderCommand(env, api.OrderStop, "stop GROUP…", "Stop a group, and keep it stopped until start"),
-		groupOrderCommand(env, api.OrderRestart, "restart GROUP…", "Stop a group and start it again on the same node"),
-		placementCommand(env, api.OrderMove, "move GROUP [NODE]",
-			"Run a group on another node until clear, or until its preferred node joins", "migrate"),
-		placementCommand(env, api.OrderBan, "ban GROUP [NODE]", "Keep a group off a node (default: its owner) until clear"),
+		groupOrderCommand(env, api.OrderStart, "start GROUP…", "Start a stopped group"),
+		groupOrderCommand(env, api.OrderStop, "stop GROUP…", "Stop a group, and keep it stopped across reboots"),
+		groupOrderCommand(env, api.OrderRestart, "restart GROUP…", "Restart a group on the same node"),
+		placementCommand(env, api.OrderMove, "move GROUP [NODE] [LIFETIME]", "Move a group to another node", "migrate"),
+		placementCommand(env, api.OrderBan, "ban GROUP [NODE]", "Keep a group off a node (default: its owner)"),
 		placementCommand(env, api.OrderClear, "clear GROUP [NODE]", "Remove a group's moves and bans", "unmove",
 			"unmigrate", "unban"),
 		cleanupCommand(env),
+		failcountCommand(env),
+		constraintsCommand(env),
 		groupMaintenanceCommand(env),
-		groupOrderCommand(env, api.OrderUnmanage, "unmanage GROUP…",
-			"Keep monitoring a group, but do not start or stop it"),
-		groupOrderCommand(env, api.OrderManage, "manage GROUP…", "Undo unmanage"),
 		locateCommand(env),
-		status,
+		status, unmanage, manage,
 	)
 }
 
 var examples = map[api.Verb]string{
 	api.OrderStart:   "  haven resource start web",
-	api.OrderStop:    "  haven resource stop web            it stays stopped: haven resource start web",
+	api.OrderStop:    "  haven resource stop web          # undo: haven resource start web",
 	api.OrderRestart: "  haven resource restart web",
-	api.OrderMove: "  haven resource move web n2         it stays there: haven resource clear web\n" +
-		"  haven resource move web           to the best other node",
-	api.OrderBan:      "  haven resource ban web n2         undo: haven resource clear web n2",
+	api.OrderMove: "  haven resource move web n2       # undo: haven resource clear web\n" +
+		"  haven resource move web          # to the best other node\n" +
+		"  haven resource move web n2 10m   # and back after 10 minutes; also PT10M",
+	api.OrderBan:      "  haven resource ban web n2        # undo: haven resource clear web n2",
 	api.OrderClear:    "  haven resource clear web",
-	api.OrderUnmanage: "  haven resource unmanage web       undo: haven resource manage web",
+	api.OrderUnmanage: "  haven resource unmanage web      # undo: haven resource manage web",
 	api.OrderManage:   "  haven resource manage web",
-	api.OrderCleanup:  "  haven resource cleanup web",
 }
 
 // groupOrderCommand returns the command for an order about whole groups.
@@ -82,11 +86,13 @@ func groupOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Co
 
 			var orders []api.Order
 			for _, word := range words {
-				g, err := findWholeGroup(report.Status, verb, word)
+				g, err := findWholeGroup(env, report.Status, word)
 				if err != nil {
 					return err
 				}
-				orders = append(orders, api.Order{Verb: verb, Group: g.Name})
+				if !slices.ContainsFunc(orders, func(o api.Order) bool { return o.Group == g.Name }) {
+					orders = append(orders, api.Order{Verb: verb, Group: g.Name})
+				}
 			}
 			return env.SendOrders(cmd.Context(), client, &w, report.Status, orders...)
 		},
@@ -102,7 +108,7 @@ func placementCommand(env *cli.Env, verb api.Verb, use, short string, aliases ..
 		Use:     use,
 		Short:   short,
 		Aliases: aliases, Example: examples[verb],
-		Args:              cli.RangeArgs(1, 2, "which group, and which node?"),
+		Args:              cli.MinArgs(1, "which group?"),
 		ValidArgsFunction: env.CompleteGroupNode,
 		RunE: func(cmd *cobra.Command, words []string) error {
 			client := env.Dial()
@@ -112,7 +118,7 @@ func placementCommand(env *cli.Env, verb api.Verb, use, short string, aliases ..
 				return err
 			}
 
-			g, err := findWholeGroup(report.Status, verb, words[0])
+			g, err := findWholeGroup(env, report.Status, words[0])
 			if err != nil {
 				return err
 			}
@@ -121,15 +127,12 @@ func placementCommand(env *cli.Env, verb api.Verb, use, short string, aliases ..
 			}
 
 			o := api.Order{Verb: verb, Group: g.Name, Force: force.Force, For: duration}
-			if len(words) == 2 {
-				if err := cli.CheckNode(report.Status, words[1]); err != nil {
-					return err
-				}
-				o.Node = words[1]
+			if err := parsePlacement(report.Status, &o, words[1:]); err != nil {
+				return err
 			}
 			if verb == api.OrderClear && report.Quorum && nothingToClear(g, o.Node) {
 				env.PrintOrderResult(o, api.OrderResult{
-					Text: fmt.Sprintf("nothing to clear: group %s has neither been moved nor banned%s",
+					Text: fmt.Sprintf("nothing to clear: %s has no move or ban%s",
 						g.Name, phrase.On(o.Node)),
 					Unchanged: true,
 				})
@@ -142,9 +145,38 @@ func placementCommand(env *cli.Env, verb api.Verb, use, short string, aliases ..
 		},
 	}))
 	if verb == api.OrderMove {
-		cmd.Flags().DurationVar(&duration, "for", 0, "move the group back automatically after this time")
+		cmd.Flags().DurationVar(&duration, "for", 0, "the same as LIFETIME")
+		cmd.Flags().Lookup("for").Hidden = true
 	}
 	return cmd
+}
+
+// parsePlacement fills in an order from the words after the group: [NODE] [LIFETIME] [force].
+//
+// crmsh demands "force" for a move without a node, so its users type it by habit. It is ignored: Haven's --force can
+// accept the loss of data.
+func parsePlacement(s api.Status, o *api.Order, words []string) (err error) {
+	for _, word := range words {
+		nodeErr := cli.CheckNode(s, word)
+		switch {
+		case nodeErr == nil && o.Node == "":
+			o.Node = word
+		case word == "force":
+		case lifetimeStart.MatchString(word) && o.Verb == api.OrderBan:
+			return cli.Usagef("only a move can have a lifetime; a ban lasts until it is cleared\n"+
+				"    fix: omit %s; or name the node that should run the group: haven resource move %s NODE %[1]s", word, o.Group)
+		case lifetimeStart.MatchString(word) && o.Verb == api.OrderMove:
+			o.For, err = parseLifetime(word)
+			if err != nil {
+				return err
+			}
+		case o.Node == "":
+			return nodeErr
+		default:
+			return cli.Usagef("haven resource %s: unexpected argument %q", o.Verb, word)
+		}
+	}
+	return nil
 }
 
 // nothingToClear reports whether a group has no move or ban for the node. An empty node
@@ -154,33 +186,4 @@ func nothingToClear(g api.GroupStatus, node string) bool {
 		return false
 	}
 	return !slices.ContainsFunc(g.Bans, func(b api.Ban) bool { return node == "" || b.Node == node })
-}
-
-func cleanupCommand(env *cli.Env) *cobra.Command {
-	var w cli.WaitFlags
-	return w.AddTo(&cobra.Command{
-		Use:               "cleanup GROUP[/RESOURCE]…",
-		Short:             "Clear failures, probe the resources again, and unblock the group",
-		Example:           examples[api.OrderCleanup],
-		Args:              cli.MinArgs(1, "which group?"),
-		ValidArgsFunction: env.CompleteGroups(true),
-		RunE: func(cmd *cobra.Command, words []string) error {
-			client := env.Dial()
-			defer client.Close()
-			report, err := client.Status(cmd.Context())
-			if err != nil {
-				return err
-			}
-
-			var orders []api.Order
-			for _, word := range words {
-				g, resource, err := cli.FindGroup(report.Status, word)
-				if err != nil {
-					return err
-				}
-				orders = append(orders, api.Order{Verb: api.OrderCleanup, Group: g.Name, Resource: resource})
-			}
-			return env.SendOrders(cmd.Context(), client, &w, report.Status, orders...)
-		},
-	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"haven/cmd/haven/agent"
 	"haven/cmd/haven/cli"
+	"haven/cmd/haven/cluster"
 	"haven/cmd/haven/configure"
 	"haven/cmd/haven/convert"
 	"haven/cmd/haven/database"
@@ -34,9 +35,9 @@ import (
 // addInstanceFlags lets every command address one of the daemons of this machine.
 func addInstanceFlags(env *cli.Env, root *cobra.Command) {
 	var name, dir string
-	root.PersistentFlags().StringVar(&name, "instance", "", "the witness havend@`NAME` of this machine")
+	root.PersistentFlags().StringVar(&name, "instance", "", "use this host's witness havend@`NAME`")
 	root.PersistentFlags().StringVar(&dir, "dir", "",
-		"the daemon that has all its files in this `directory` (default: $HAVEN_DIR)")
+		"use the daemon whose files are all in this `directory` (default $HAVEN_DIR)")
 	root.PersistentPreRunE = func(*cobra.Command, []string) error {
 		chosen, err := instance.Choose(name, dir)
 		if err != nil {
@@ -47,26 +48,27 @@ func addInstanceFlags(env *cli.Env, root *cobra.Command) {
 	}
 }
 
-const rootText = `haven shows and controls a Haven cluster.
+const rootText = `haven shows and controls a Haven high-availability cluster.
+The everyday commands of crmsh and pcs work too, such as haven resource disable web.`
 
-  haven status             is everything fine? what runs where? what to do about it?
-  haven status web         and why there?
-  haven resource move web n2
-  haven node standby       before work on this node
-  haven init --help        the first node of a new cluster; others join
-
-Exit codes: 0 done, 1 error, 64 usage, 66 no such file, 75 try again elsewhere,
-77 no permission, 78 bad configuration, 102 no daemon answers, 105 no such group,
-node, resource, check, agent, director or server, 106 no quorum, 107 unsafe
-without --force, 113 no node can run it, 114 no coordinator, 124 timed out.`
+const rootExample = `  haven status                  # is everything OK, and what runs where?
+  haven resource move web n2    # switch web over to n2
+  haven node standby            # before work on this node
+  haven init 10.0.0.100/24      # create a cluster with a virtual IP`
 
 // helpGroups are the parts of haven --help.
 var helpGroups = []struct{ title, commands string }{
-	{"Status and diagnosis:", "status history events check link doctor report"},
-	{"Groups and nodes:", "resource node database what-if drill"},
+	{"Status and diagnosis:", "status history check link doctor report"},
+	{"Operation:", "resource node cluster what-if drill"},
 	{"Membership:", "init invite join leave key"},
 	{"Configuration:", "configure agent convert alerts"},
-	{"More:", "run ipvs drbd metrics profile completion help"},
+	{"Other:", "database drbd ipvs metrics run completion"},
+}
+
+// hidden keeps a command out of the help, because it is rarely needed or has another documented name.
+func hidden(cmd *cobra.Command) *cobra.Command {
+	cmd.Hidden = true
+	return cmd
 }
 
 // flagError replaces a parse error by a description of the expected value.
@@ -78,9 +80,9 @@ func flagError(err error) error {
 	var expected string
 	switch invalid.GetFlag().Value.Type() {
 	case "bool":
-		expected = "nothing, or =true or =false"
+		expected = "no value"
 	case "duration":
-		expected = "a time, such as 30s or 2m"
+		expected = "a duration, such as 30s or 2m"
 	case "int":
 		expected = "a whole number"
 	default:
@@ -104,8 +106,7 @@ func addUniqueVerbs(root *cobra.Command, verbs, others []*cobra.Command) {
 		if slices.ContainsFunc(others, sameName) || slices.ContainsFunc(root.Commands(), sameName) {
 			continue
 		}
-		verb.Hidden = true
-		root.AddCommand(verb)
+		root.AddCommand(hidden(verb))
 	}
 }
 
@@ -115,6 +116,7 @@ func Command(env *cli.Env) *cobra.Command {
 		Use:               "haven",
 		Short:             "Show and control a Haven cluster",
 		Long:              rootText,
+		Example:           rootExample,
 		Version:           version.Full(),
 		SilenceErrors:     true,
 		SilenceUsage:      true,
@@ -122,26 +124,27 @@ func Command(env *cli.Env) *cobra.Command {
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 	}
 	root.SetVersionTemplate("haven {{.Version}}\n")
-	root.PersistentFlags().StringVar(&env.Socket, "socket", control.DefaultSocket, "the daemon's socket")
-	root.PersistentFlags().BoolVar(&env.JSON, "json", false, "print JSON as the API gives it")
+	root.PersistentFlags().StringVar(&env.Socket, "socket", control.DefaultSocket, "`path` of the daemon's socket")
+	root.PersistentFlags().BoolVar(&env.JSON, "json", false, "print JSON")
 	addInstanceFlags(env, root)
 	env.ParentCommand(root,
 		status.Command(env),
 		resource.Command(env),
 		node.Command(env),
+		cluster.Command(env),
 		status.CheckCommand(env),
 		status.WhatIfCommand(env),
 		drill.Command(env),
 		configure.Command(env),
 		agent.Command(env),
 		history.Command(env),
-		history.EventsCommand(env),
+		hidden(history.EventsCommand(env)),
 		status.LinkCommand(env),
 		doctor.Command(env),
 		doctor.ReportCommand(env, Run),
 		monitoring.AlertsCommand(env),
 		monitoring.MetricsCommand(env),
-		doctor.ProfileCommand(env),
+		hidden(doctor.ProfileCommand(env)),
 		database.Command(env),
 		drbd.Command(env),
 		ipvs.Command(env),
@@ -165,24 +168,9 @@ func Command(env *cli.Env) *cobra.Command {
 	addShortcuts(env, root)
 	root.FParseErrWhitelist.UnknownFlags = false
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return flagError(err) })
-	// A noun is runnable only to report the missing verb.
-	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), "{{if .Runnable}}",
-		"{{if and .Runnable (not .HasAvailableSubCommands)}}", 1))
-	root.SetHelpCommand(&cobra.Command{
-		Use:     "help [COMMAND…]",
-		Short:   "Help for a command",
-		GroupID: helpGroups[len(helpGroups)-1].title,
-		RunE: func(_ *cobra.Command, args []string) error {
-			cmd, rest, err := root.Find(args)
-			if err != nil || cmd == nil {
-				return cli.UnknownCommandError(root, args)
-			}
-			if cmd.HasSubCommands() && len(rest) > 0 {
-				return cli.UnknownCommandError(cmd, rest)
-			}
-			cli.ShowHelp(cmd)
-			return nil
-		},
-	})
+	root.SetHelpCommand(hidden(&cobra.Command{
+		Use: "help [COMMAND…]", // crm.Translate turns it into --help if it has arguments
+		Run: func(*cobra.Command, []string) { cli.ShowHelp(root) },
+	}))
 	return root
 }

@@ -16,14 +16,14 @@ func TestUsage(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
 	var b strings.Builder
 	for _, args := range []string{
-		"", "frobnicate", "stat", "resource", "resource frobnicate", "resource mvoe web", "resource frobnicate --wait web", "resource frobnicate --help",
-		"help resource frobnicate", "help nonsense", "node shoot n1", "configure edit", "agent tset", "key rotate", "completion powershell",
-		"resource move", "resource move web n1 n2", "resource move web nosuch", "resource move nosuch", "resource move web/nginx", "resource move nginx",
+		"", "frobnicate", "statsu", "cluster", "resource frobnicate", "resource mvoe web", "resource frobnicate --wait web", "resource frobnicate --help",
+		"help resource frobnicate", "help nonsense", "node shoot n1", "agent tset", "key rotate", "completion powershell",
+		"resource move", "resource move web n1 n2", "resource move web nosuch", "resource move nosuch", "resource move web n1 P5M", "resource ban web n1 PT5M",
 		"resource cleanup web/nosuch", "resource stop web --timeout -1s", "resource stop web --tiemout 1s", "node standby n9", "node list n9",
 		"status now", "list", "link n2", "history a b", "history nosuch",
 		"history -n -1", "agent test IPaddr2", "agent test IPaddr2 restart",
 		"configure verify a b", "configure verify --heartbeat /etc/ha.d file", "configure verify --split-brain accepted",
-		"resource maintenance", "resource maintenance web maybe", "resource maintenance web/nginx",
+		"resource maintenance", "resource maintenance web maybe",
 		"node maintenance --all n1", "node ready n9", "node fence", "node fence n1 n2", "node fence n9",
 		"node confirm-fenced n9", "node forget", "configure apply", "configure apply --timeout 0s x",
 		"resource stop web --wait=abc", "resource stop web --timeout soon", "history -n many",
@@ -75,11 +75,12 @@ func TestNaturalGuesses(t *testing.T) {
 
 func TestHelp(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
-	for _, args := range []string{"--help", "help", "resource --help", "help resource", "resource move --help", "help resource move", "status -h"} {
+	for _, args := range []string{"--help", "help", "resource --help", "help resource", "resource move --help", "resource help move", "help ra", "help resource move", "status -h"} {
 		if text, code := x.Haven(t, strings.Fields(args)...); code != 0 || !strings.Contains(text, "Usage:") {
 			t.Errorf("haven %s: exit code %d:\n%s", args, code, text)
 		}
 	}
+	clitest.Golden(t, "help", x.Show(t, "help", "resource help", "help cluster stop"))
 }
 
 func TestVersion(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
+	"haven/cmd/haven/crm"
 	"haven/cmd/haven/status"
 	"haven/control"
 	"haven/internal/instance"
@@ -19,16 +20,31 @@ import (
 // Run executes a command line, without the program's name, and returns the exit code.
 func Run(ctx context.Context, env *cli.Env, args []string) int {
 	root := Command(env)
-	root.SetArgs(args)
+	args, err := crm.Translate(root, args)
+	if err != nil {
+		_ = root.PersistentFlags().Parse(args) // only for --json; args has nothing but global flags
+		return reportError(env, err, false)
+	}
+	root.SetArgs(append([]string{}, args...)) // with nil, cobra would use os.Args
 	root.SetIn(env.In)
 	root.SetOut(env.Out)
 	root.SetErr(env.Err)
 
-	err := root.ExecuteContext(ctx)
+	err = root.ExecuteContext(ctx)
 	if err == nil {
 		err = env.HelpError
 	}
+	if unknown, ok := errors.AsType[*cli.UnknownCommand](err); ok {
+		err = withSuggestion(unknown)
+	}
 	return reportError(env, err, status.IsPluginCall(args))
+}
+
+func withSuggestion(e *cli.UnknownCommand) error {
+	if meant := crm.Suggest(e.Parent, e.Word); len(meant) > 0 {
+		return cli.Usagef("%v; did you mean %s?", e, strings.Join(meant, " or "))
+	}
+	return cli.Usagef("%v; see %s --help", e, e.Parent.CommandPath())
 }
 
 // reportError prints an error and returns its exit code. With asPlugin it follows the conventions of status -s.
@@ -89,7 +105,7 @@ func explainNoDaemon(env *cli.Env) string {
 		for _, i := range others {
 			names = append(names, i.Name)
 		}
-		return fmt.Sprintf("this machine is a witness of other clusters: choose one with --instance %s",
+		return fmt.Sprintf("this host is a witness for other clusters: choose one with --instance %s",
 			strings.Join(names, ", --instance "))
 	}
 	switch {

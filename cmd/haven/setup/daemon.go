@@ -63,14 +63,6 @@ func disableDaemon(ctx context.Context, env *cli.Env) error {
 	return err
 }
 
-// RestartDaemon restarts the daemon, and returns when the new one is ready.
-func RestartDaemon(ctx context.Context, env *cli.Env) error {
-	if unit := env.Instance.Unit(); unit != "" {
-		return systemctl(ctx, "restart", unit)
-	}
-	return supervisor.Restart(ctx, env.Instance, env.Socket)
-}
-
 // checkCommandLine returns the command that checks whether this instance's next daemon would start.
 func checkCommandLine(ctx context.Context, env *cli.Env) ([]string, error) {
 	if env.Instance.Unit() == "" {

@@ -1,0 +1,71 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// ShowHelp prints a command's description, usage, subcommands and flags. Unlike cobra's template it leaves out
+// aliases, so that each action has one documented name.
+func ShowHelp(cmd *cobra.Command) {
+	out := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 3, ' ', 0)
+	defer out.Flush()
+	usage := cmd.UseLine()
+	if cmd.HasAvailableSubCommands() {
+		usage = cmd.CommandPath() + " COMMAND"
+	}
+	fmt.Fprintf(out, "%s\n\nUsage:\n  %s\n", strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short)), usage)
+	if cmd.Example != "" {
+		fmt.Fprintf(out, "\nExamples:\n%s\n", cmd.Example)
+	}
+	for _, group := range cmd.Groups() {
+		writeCommands(out, group.Title, cmd, group.ID)
+	}
+	writeCommands(out, "Commands:", cmd, "")
+	writeFlags(out, cmd.LocalFlags())
+	if cmd.HasParent() {
+		fmt.Fprint(out, "\nFor global flags such as --json, see haven --help.\n")
+	}
+}
+
+func writeCommands(out io.Writer, title string, parent *cobra.Command, groupID string) {
+	var rows []string
+	for _, cmd := range parent.Commands() {
+		if cmd.IsAvailableCommand() && cmd.GroupID == groupID {
+			rows = append(rows, fmt.Sprintf("%-10s\t%s", cmd.Name(), cmd.Short))
+		}
+	}
+	writeSection(out, title, rows)
+}
+
+func writeFlags(out io.Writer, flags *pflag.FlagSet) {
+	var rows []string
+	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Hidden || f.Name == "help" {
+			return
+		}
+		short := "    "
+		if f.Shorthand != "" {
+			short = "-" + f.Shorthand + ", "
+		}
+		value, usage := pflag.UnquoteUsage(f)
+		if !slices.Contains([]string{"", "false", "0", "0s", "[]"}, f.DefValue) {
+			usage += " (default " + f.DefValue + ")"
+		}
+		rows = append(rows, fmt.Sprintf("%s--%s %s\t%s", short, f.Name, strings.ToUpper(value), usage))
+	})
+	writeSection(out, "Flags:", rows)
+}
+
+func writeSection(out io.Writer, title string, rows []string) {
+	if len(rows) > 0 {
+		fmt.Fprintf(out, "\n%s\n  %s\n", title, strings.Join(rows, "\n  "))
+	}
+}

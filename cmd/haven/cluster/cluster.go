@@ -1,0 +1,169 @@
+// Package cluster implements haven cluster: it stops and starts the whole cluster or this node's daemon, and shows
+// the quorum.
+package cluster
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/control"
+	"haven/control/health"
+)
+
+// Command returns the command "haven cluster".
+func Command(env *cli.Env) *cobra.Command {
+	return env.ParentCommand(&cobra.Command{
+		Use:   "cluster",
+		Short: "Stop and start the whole cluster, and show its quorum",
+	},
+		powerCommand(env, (*invocation).stop, &cobra.Command{
+			Use:   "stop [--all]",
+			Short: "Stop all groups in a safe order (--all), or this node's daemon",
+			Long: `With --all, stops every group in dependency order, without failovers. The nodes can then be
+powered off in any order. The daemons keep running until then. The groups start again with
+haven cluster start --all, or when all nodes have rebooted. Safe to interrupt and to run again.
+
+Without --all, stops this node's daemon, like systemctl stop havend. Its groups move to other nodes.`,
+			Example: "  haven cluster stop --all",
+		}),
+		powerCommand(env, (*invocation).start, &cobra.Command{
+			Use:   "start [--all]",
+			Short: "Start a stopped cluster (--all), or this node's daemon",
+			Long: `Starts this node's daemon if it is not running. With --all, also undoes haven cluster stop --all.
+Groups that were stopped by name stay stopped, and nodes in standby stay in standby.`,
+			Example: "  haven cluster start --all",
+		}),
+		powerCommand(env, (*invocation).restart, &cobra.Command{
+			Use:     "restart [--all]",
+			Short:   "Stop and start all groups (--all), or this node's daemon",
+			Example: "  haven cluster restart --all",
+		}),
+		bootCommand(env, "enable", "Start this node's daemon at boot"),
+		bootCommand(env, "disable", "Do not start this node's daemon at boot"),
+		quorumCommand(env),
+	)
+}
+
+// invocation is one run of stop, start or restart.
+type invocation struct {
+	env    *cli.Env
+	client *control.Client
+	wait   cli.WaitFlags
+	all    bool
+}
+
+func powerCommand(env *cli.Env, run func(*invocation, context.Context) error, cmd *cobra.Command) *cobra.Command {
+	in := &invocation{env: env}
+	cmd.Args = cli.NoArgs
+	cmd.ValidArgsFunction = cobra.NoFileCompletions
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		in.client = env.Dial()
+		defer in.client.Close()
+		return run(in, cmd.Context())
+	}
+	in.wait.AddTo(cmd)
+	cmd.Flags().BoolVar(&in.all, "all", false, "the whole cluster")
+	return cmd
+}
+
+func (in *invocation) stop(ctx context.Context) error {
+	if in.all {
+		return in.send(ctx, &in.wait, api.OrderStopAll)
+	}
+	return in.endDaemon(ctx, "stop", "havend is stopped on this node; undo: haven cluster start")
+}
+
+func (in *invocation) start(ctx context.Context) error {
+	report, err := in.client.Status(ctx)
+	if err != nil && cli.AsError(err).Code == api.CodeDisconnected && !in.wait.DryRun {
+		if err := in.env.Host.ControlDaemon(ctx, "start"); err != nil {
+			return cli.Errorf(api.CodeError, "failed to start havend: %v", err)
+		}
+		report, err = in.client.Status(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	if in.all {
+		defer in.warnOfOfflineNodes(ctx)
+		return in.send(ctx, &in.wait, api.OrderStartAll)
+	}
+	text := "havend is running on " + report.Node
+	if report.Stopped {
+		text += "; the whole cluster is still stopped: haven cluster start --all"
+	}
+	in.env.PrintOrderResult(api.Order{}, api.OrderResult{Text: text})
+	return nil
+}
+
+func (in *invocation) restart(ctx context.Context) error {
+	if !in.all {
+		return in.endDaemon(ctx, "restart", "havend was restarted on this node")
+	}
+	untilStopped := in.wait
+	untilStopped.Wait = true // an earlier start would cancel the stop
+	if err := in.send(ctx, &untilStopped, api.OrderStopAll); err != nil || in.wait.DryRun {
+		return err
+	}
+	return in.send(ctx, &in.wait, api.OrderStartAll)
+}
+
+// endDaemon stops or restarts this node's daemon. For its groups that is the same as a standby, so a dry run asks for one.
+func (in *invocation) endDaemon(ctx context.Context, action, result string) error {
+	if !in.wait.DryRun {
+		return controlDaemon(ctx, in.env, action, result)
+	}
+	report, err := in.client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	standby := api.Order{Verb: api.OrderStandby, Node: report.Node, Force: true}
+	return in.env.SendOrders(ctx, in.client, &in.wait, report.Status, standby)
+}
+
+func (in *invocation) send(ctx context.Context, w *cli.WaitFlags, verb api.Verb) error {
+	report, err := in.client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	return in.env.SendOrders(ctx, in.client, w, report.Status, api.Order{Verb: verb})
+}
+
+// warnOfOfflineNodes names the daemons that crmsh would have started over ssh.
+func (in *invocation) warnOfOfflineNodes(ctx context.Context) {
+	report, err := in.client.Status(ctx)
+	if err != nil || in.env.JSON {
+		return
+	}
+	for _, n := range report.Nodes {
+		if !health.Present(n) && n.State != api.NodePending {
+			fmt.Fprintf(in.env.Err, "warning: %s is offline, and Haven cannot start it from here\n    fix: on %[1]s: haven cluster start\n", n.Name)
+		}
+	}
+}
+
+// bootCommand returns enable or disable. They are hidden because systemctl is the documented way.
+func bootCommand(env *cli.Env, action, short string) *cobra.Command {
+	return &cobra.Command{
+		Use:    action,
+		Short:  short,
+		Hidden: true,
+		Args:   cli.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return controlDaemon(cmd.Context(), env, action, "havend is "+action+"d at boot on this node")
+		},
+	}
+}
+
+// controlDaemon runs an action of Host.ControlDaemon, and prints result if it succeeds.
+func controlDaemon(ctx context.Context, env *cli.Env, action, result string) error {
+	if err := env.Host.ControlDaemon(ctx, action); err != nil {
+		return cli.Errorf(api.CodeError, "failed to %s havend: %v", action, err)
+	}
+	env.PrintOrderResult(api.Order{}, api.OrderResult{Text: result})
+	return nil
+}

@@ -1,0 +1,19 @@
+package crm
+
+// Fixes returns the advice of all rules.
+func Fixes() (fixes []string) {
+	for _, r := range rules {
+		fixes = append(fixes, r.fix)
+	}
+	return fixes
+}
+
+// Patterns returns the pattern of each rule that runs a command.
+func Patterns() (lines []string) {
+	for _, r := range rules {
+		if r.why == "" {
+			lines = append(lines, r.typed)
+		}
+	}
+	return lines
+}

@@ -1,0 +1,55 @@
+package crm
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// sectionFlag matches the flags of crm_mon(8) and pcs status that choose what is shown. Haven's status always has
+// the inactive resources, fail counts and bans. A lone -t is missing: it is the timeout of haven status -s.
+var sectionFlag = regexp.MustCompile(`^-([1AbcDfjLmnorRV]|[1AbcDfjLmnorRtV]{2,})$|` +
+	`^--(one-shot|inactive|hide-inactive|failcounts|show-node-attributes|group-by-node|operations|timing-details|` +
+	`show-detail|neg-locations|brief|groups|include=.*|exclude=.*)$`)
+
+// statusFlags converts the flags of crm_mon and pcs status to those of haven status.
+func statusFlags(args []string) (converted []string) {
+	for _, arg := range args {
+		switch {
+		case arg == "--full":
+			converted = append(converted, "--why")
+		case !sectionFlag.MatchString(arg):
+			converted = append(converted, arg)
+		}
+	}
+	return converted
+}
+
+var (
+	oneShotFlag  = regexp.MustCompile(`^(-[a-zA-Z]*1[a-zA-Z]*|--one-shot|-s|--simple-status)$`)
+	intervalFlag = regexp.MustCompile(`^(-i|--interval=)\d+s?$`)
+)
+
+// monitorFlags converts the flags of crm_mon, which shows a live view unless it is told otherwise. Haven's view is
+// redrawn at each change, so it needs no interval.
+func monitorFlags(args []string) (converted []string) {
+	for i := 0; i < len(args); i++ {
+		switch arg := args[i]; {
+		case arg == "-i" || arg == "--interval":
+			i++
+		case arg != "-t" && !intervalFlag.MatchString(arg):
+			converted = append(converted, arg)
+		}
+	}
+	if !slices.ContainsFunc(converted, oneShotFlag.MatchString) {
+		converted = append(converted, "--watch")
+	}
+	return converted
+}
+
+// without returns a conversion that drops flags which Haven does not need.
+func without(flags string) func([]string) []string {
+	return func(args []string) []string {
+		return slices.DeleteFunc(args, func(arg string) bool { return slices.Contains(strings.Fields(flags), arg) })
+	}
+}

@@ -1,0 +1,268 @@
+package crm
+
+// rule says what a command of crmsh, pcs, Pacemaker or Heartbeat means in Haven. It has either run, or why.
+type rule struct {
+	// typed matches the first words of a command line. A word may have alternatives, as in "a|b". A final "*" matches
+	// any ending, and a lone "*" any word that is not a flag. As the last word, "$" matches the end of the line, and
+	// "..." discards the rest of it.
+	typed string
+	// run replaces the matched words. In it and in fix, $N stands for the Nth word of the line.
+	run string
+	// flags converts the rest of the line. It may be nil.
+	flags func([]string) []string
+	// why says why the command cannot be run, and fix what to do instead.
+	why, fix string
+}
+
+const (
+	editConfig = "haven configure edit"
+	noSSH      = "Haven does not log in to other nodes"
+	groupLine  = `haven configure group NAME "NODE VIP/BITS SERVICE…"`
+)
+
+// rules are applied in this order, each to the result of those before it. What Haven's own commands accept, such as
+// `resource migrate web n2 PT5M`, needs no rule.
+var rules = []rule{
+	{typed: "version", run: "--version"},
+
+	// Heartbeat's and Pacemaker's tools.
+	{typed: "hb_standby", why: "in Haven a standby lasts until you end it", fix: "haven node standby"},
+	{typed: "takeover|hb_takeover", why: "Haven moves groups by name",
+		fix: "haven resource move GROUP NODE; for all groups of a node: haven node standby NODE"},
+	{typed: "cl_status listnodes|nodestatus|nodetype", run: "node list"},
+	{typed: "cl_status listhblinks|hblinkstatus ...", run: "link"},
+	{typed: "cl_status hbparameter ...", run: "configure show"},
+	{typed: "cl_status ...", run: "status"},
+	{typed: "crm_verify ...", run: "configure verify"},
+	{typed: "crm_report|hb_report ...", run: "report"},
+	{typed: "crm_node -l|--list", run: "node list"},
+	{typed: "corosync-quorumtool|crm_node ...", run: "cluster quorum"},
+	{typed: "corosync-cfgtool ...", run: "link"},
+	{typed: "cibadmin -Q|--query ...", run: "configure show"},
+	{typed: "cibadmin|cib|crm_attribute", why: "the configuration is one TOML file, not a CIB", fix: editConfig},
+	{typed: "crm_resource|crm_standby|crm_failcount|stonith_admin", why: "Haven has crmsh's verbs instead of this tool's flags",
+		fix: "haven resource --help, or haven node --help"},
+	{typed: "crm_simulate|simulate", run: "configure simulate"},
+
+	// Other names of the levels, and verbs without their level.
+	{typed: "config|cfg $", run: "configure show"},
+	{typed: "config|cfg", run: "configure"},
+	{typed: "ra", run: "agent"},
+	{typed: "verify ...", run: "configure verify"},
+	{typed: "start|stop|restart --all", run: "cluster $1 --all"},
+	{typed: "enable|disable|refresh|reprobe|failcount", run: "resource $1"},
+	{typed: "unstandby|unmaintenance|offline", run: "node $1"},
+
+	// The whole cluster.
+	{typed: "maintenance on|true", run: "node maintenance --all"},
+	{typed: "maintenance off|false", run: "node ready --all"},
+	{typed: "maintenance action * *", run: "agent test $3 $4"},
+	{typed: "cluster start|stop|restart|enable|disable *", why: noSSH, fix: "on $3: haven cluster $2"},
+	{typed: "cluster enable|disable --all", why: noSSH, fix: "on each node: haven cluster $2"},
+	{typed: "cluster status|pcsd-status", run: "status"},
+	{typed: "cluster health ...", run: "doctor"},
+	{typed: "cluster report", run: "report"},
+	{typed: "cluster standby|unstandby", run: "node $2"},
+	{typed: "cluster init -n", run: "cluster init --name"},
+	{typed: "cluster init", run: "init", flags: without("-y --yes")},
+	{typed: "cluster join", run: "join", flags: without("-y --yes -c --cluster-node")},
+	{typed: "cluster setup", why: "a cluster is created on one node, and the others join it", fix: "haven init"},
+	{typed: "cluster node add", run: "cluster add"},
+	{typed: "cluster node remove|delete", run: "cluster remove"},
+	{typed: "cluster add|auth", why: noSSH, fix: "haven invite; then on the new node: haven join ADDRESS"},
+	{typed: "cluster remove|destroy", why: noSSH,
+		fix: "on the node to remove: haven leave; if it is lost: haven node forget NODE"},
+	{typed: "cluster rename", why: "the name of a cluster cannot be changed"},
+	{typed: "cluster run|copy", why: noSSH + "; it distributes only its own configuration"},
+	{typed: "cluster sync", why: "the configuration is distributed when it is applied", fix: "haven configure apply FILE"},
+	{typed: "cluster cib|config|corosync $", run: "configure show"},
+	{typed: "cluster cib-push", run: "configure apply"},
+	{typed: "cluster edit", run: "configure edit"},
+	{typed: "cluster verify ...", run: "configure verify"},
+	{typed: "cluster diff ...", run: "configure diff"},
+	{typed: "cluster reload ...", run: "configure reload"},
+	{typed: "cluster crash_test|kill", why: "Haven tests the failover of one group at a time", fix: "haven drill GROUP"},
+	{typed: "cluster wait_for_startup", why: "the start command waits by itself", fix: "haven cluster start"},
+
+	// Quorum and links.
+	{typed: "corosync status ring|link", run: "link"},
+	{typed: "corosync link ...", run: "link"},
+	{typed: "corosync status ...", run: "cluster quorum"},
+	{typed: "corosync show|get ...", run: "configure show"},
+	{typed: "corosync", why: "Haven does not use Corosync; addresses and timeouts are in haven.toml", fix: editConfig},
+	{typed: "quorum device status ...", run: "cluster quorum"},
+	{typed: "qdevice", run: "quorum device"},
+	{typed: "quorum device", why: "Haven's quorum device is a witness",
+		fix: "to add one: haven invite --witness; then on that host: haven join --witness ADDRESS"},
+	{typed: "quorum unblock|expected-votes", why: "to continue after quorum loss, confirm that the missing nodes are powered off",
+		fix: "haven node confirm-fenced NODE…"},
+	{typed: "quorum update", why: "the quorum options are two_node, boot_alone and no_quorum", fix: editConfig},
+	{typed: "quorum status|config", run: "quorum"},
+	{typed: "quorum", run: "cluster quorum"},
+
+	// Fencing.
+	{typed: "stonith fence", run: "node fence"},
+	{typed: "stonith confirm", run: "node confirm-fenced"},
+	{typed: "stonith history cleanup", why: "a fencing failure is no longer reported once fencing has succeeded"},
+	{typed: "stonith history ...", run: "history"},
+	{typed: "stonith status|show ...", run: "status"},
+	{typed: "stonith $", run: "status"},
+	{typed: "stonith config ...", run: "configure show"},
+	{typed: "stonith list|describe", why: "Haven uses the standard fence agents", fix: "see man fence_NAME, or ls /usr/sbin/fence_*"},
+	{typed: "stonith sbd", run: "sbd"},
+	{typed: "sbd", why: "a [watchdog] table takes the place of SBD", fix: editConfig},
+	{typed: "stonith", why: "fence devices are [fencing.NAME] tables", fix: editConfig},
+
+	// Nodes.
+	{typed: "node $", run: "node list"},
+	{typed: "node unstandby", run: "node online"},
+	{typed: "node unmaintenance", run: "node ready"},
+	{typed: "node maintenance on", run: "node maintenance"},
+	{typed: "node maintenance off", run: "node ready"},
+	{typed: "node maintenance * on", run: "node maintenance $3"},
+	{typed: "node maintenance * off", run: "node ready $3"},
+	{typed: "node offline|stop|disable|drain", why: "a node that runs no groups is in standby", fix: "haven node standby NODE"},
+	{typed: "node start|enable|unfence", why: "a node rejoins when its daemon starts",
+		fix: "on that node: haven cluster start; to end a standby: haven node online NODE"},
+	{typed: "node add", why: noSSH, fix: "haven invite; then on the new node: haven join ADDRESS"},
+	{typed: "node remove", why: noSSH, fix: "on the node to remove: haven leave; if it is lost: haven node forget NODE"},
+	{typed: "node server ...", run: "link"},
+	{typed: "node attribute|status-attr|utilization", why: "Haven has no node attributes; a group's nodes and needs decide where it runs",
+		fix: editConfig},
+
+	// Resources.
+	{typed: "resource $", run: "status"},
+	{typed: "resource enable", run: "resource start"},
+	{typed: "resource disable|safe-disable", run: "resource stop"},
+	{typed: "resource move-with*", run: "resource move"},
+	{typed: "resource refresh|reprobe", run: "resource cleanup"},
+	{typed: "resource standby|online", why: "$2 applies to nodes", fix: "haven node $2 NODE"},
+	{typed: "resource failcount show", run: "resource failcount"},
+	{typed: "resource failcount reset", run: "resource cleanup"},
+	{typed: "resource failcount * show", run: "resource failcount $3"},
+	{typed: "resource failcount * delete|reset", run: "resource cleanup $3"},
+	{typed: "resource failcount * set * 0", run: "resource cleanup $3 $5"},
+	{typed: "resource failcount * set", why: "a fail count can only be set to 0",
+		fix: "to keep a group off a node: haven resource ban $3 NODE"},
+	{typed: "resource meta * set target-role Stopped|stopped", run: "resource stop $3"},
+	{typed: "resource meta * set target-role Started|started", run: "resource start $3"},
+	{typed: "resource meta * set is-managed false", run: "resource unmanage $3"},
+	{typed: "resource meta * set is-managed true", run: "resource manage $3"},
+	{typed: "resource meta * target-role=Stopped", run: "resource stop $3"},
+	{typed: "resource meta * target-role=Started", run: "resource start $3"},
+	{typed: "resource meta * is-managed=false", run: "resource unmanage $3"},
+	{typed: "resource meta * is-managed=true", run: "resource manage $3"},
+	{typed: "resource param * show ...", run: "agent info $3"},
+	{typed: "resource meta|param|update|op|secret", why: "a resource's parameters, timeouts and failure_limit are in [resources.NAME]",
+		fix: editConfig},
+	{typed: "resource defaults update|set", run: "property"},
+	{typed: "resource defaults", run: "property"},
+	{typed: "resource config ...", run: "configure show"},
+	{typed: "resource create|group|ungroup", run: "configure primitive"},
+	{typed: "resource delete|remove", run: "configure delete"},
+	{typed: "resource clone|promotable|unclone|bundle", run: "configure clone"},
+	{typed: "resource promote|demote", why: "the primary runs where its group runs", fix: "haven resource move GROUP NODE"},
+	{typed: "resource utilization", why: "Haven does not place groups by capacity; apart keeps groups on different nodes"},
+	{typed: "resource relocate", why: "a group returns to its preferred node with auto_failback, or when it is moved there",
+		fix: "haven resource move GROUP NODE"},
+	{typed: "resource scores|why", run: "status --why"},
+	{typed: "resource relations", run: "resource constraints"},
+	{typed: "resource operations * ...", run: "history $3"},
+	{typed: "resource operations", run: "history"},
+	{typed: "resource debug-start * ...", run: "agent test $3 start"},
+	{typed: "resource debug-stop * ...", run: "agent test $3 stop"},
+	{typed: "resource debug-monitor * ...", run: "agent test $3 monitor"},
+	{typed: "resource trace|untrace", why: "Haven does not trace agents, but can run one operation and show its output",
+		fix: "haven agent test GROUP/RESOURCE monitor"},
+	{typed: "resource describe", run: "agent info"},
+	{typed: "resource agents", run: "agent list"},
+	{typed: "resource list ocf|ocf:*|lsb|lsb:*|systemd|systemd:*", run: "agent list $3"},
+	{typed: "resource standards|providers", run: "agent classes"},
+	{typed: "resource status|show|list", run: "resource status", flags: statusFlags},
+
+	// Agents.
+	{typed: "agent info|meta stonith:*|fence_*", why: "Haven uses the standard fence agents", fix: "see man fence_NAME"},
+	{typed: "agent list stonith", why: "Haven uses the standard fence agents", fix: "ls /usr/sbin/fence_*"},
+	{typed: "agent info|meta * ocf *", run: "agent info ocf:$5:$3"},
+	{typed: "agent meta|describe", run: "agent info"},
+	{typed: "agent providers", run: "agent list"},
+	{typed: "agent validate", why: "parameters are validated with the configuration", fix: "haven configure verify FILE"},
+
+	// Constraints.
+	{typed: "constraint location|order|colocation $", run: "constraint"},
+	{typed: "constraint location|order|colocation show|config|list", run: "constraint"},
+	{typed: "constraint location|order|colocation", run: "configure $2"},
+	{typed: "constraint remove|delete", why: "moves and bans are cleared by group; other constraints are in the configuration",
+		fix: "haven resource clear GROUP, or " + editConfig},
+	{typed: "constraint show|config|list|ref", run: "constraint"},
+	{typed: "constraint", run: "resource constraints", flags: without("--full --all")},
+
+	// The configuration.
+	{typed: "configure primitive|modgroup", why: "resources are defined in their group's line, in start order", fix: groupLine},
+	{typed: "configure location", why: "a group prefers the node at the start of its line, and its key nodes limits where it runs",
+		fix: editConfig},
+	{typed: "configure colocation|collocation", why: "the resources of a group run together, and its key apart separates groups",
+		fix: editConfig},
+	{typed: "configure order", why: "resources start in the order of their group's line, and its key after orders groups",
+		fix: editConfig},
+	{typed: "configure clone|ms|master", why: "Haven has no clones; use drbddisk::RESOURCE for DRBD, and primary::UNIT for a database",
+		fix: editConfig},
+	{typed: "configure monitor|rename|node|alert|fencing_topology|filter|erase", why: "this is a change to haven.toml", fix: editConfig},
+	{typed: "configure edit *", run: "configure edit"},
+	{typed: "configure commit", why: "there is nothing to commit: each change is applied at once"},
+	{typed: "configure save|backup", why: "the configuration is printed to standard output", fix: "haven configure show > FILE"},
+	{typed: "configure load replace|push", run: "configure apply"},
+	{typed: "configure load", why: "a file always replaces the whole configuration", fix: "haven configure apply FILE"},
+	{typed: "configure simulate|ptest", why: "each command predicts its own effect with --dry-run",
+		fix: "for the loss of a node: haven what-if NODE down"},
+	{typed: "configure show xml", why: "Haven prints TOML or JSON, not XML", fix: "haven configure show --json"},
+	{typed: "configure checkpoint restore", run: "configure rollback"},
+	{typed: "configure checkpoint ...", run: "configure history"},
+	{typed: "configure get-property|get_property", run: "property show"},
+	{typed: "configure property|rsc_defaults|op_defaults", run: "property"},
+
+	// Cluster properties and defaults.
+	{typed: "property set", run: "property"},
+	{typed: "property maintenance-mode=true|maintenance-mode=yes|maintenance-mode=on|maintenance-mode=1", run: "node maintenance --all"},
+	{typed: "property maintenance-mode=false|maintenance-mode=no|maintenance-mode=off|maintenance-mode=0", run: "node ready --all"},
+	{typed: "property maintenance-mode=", run: "node ready --all"},
+	{typed: "property unset maintenance-mode", run: "node ready --all"},
+	{typed: "property maintenance-mode=*", why: "maintenance-mode must be true or false"},
+	{typed: "property stop-all-resources=true", run: "cluster stop --all"},
+	{typed: "property stop-all-resources=false", run: "cluster start --all"},
+	{typed: "property show|config|list maintenance-mode", run: "status"},
+	{typed: "property show|config|list ...", run: "configure show"},
+	{typed: "property $", run: "configure show"},
+	{typed: "property stonith-enabled=*", why: "fencing is enabled if there is a [fencing.NAME] table", fix: editConfig},
+	{typed: "property stonith-action=*", why: "the equivalent key is action in [fencing.NAME]", fix: editConfig},
+	{typed: "property stonith-timeout=*", why: "the equivalent key is timeout in [fencing.NAME]", fix: editConfig},
+	{typed: "property stonith-watchdog-timeout=*", why: "the equivalent key is timeout in [watchdog]", fix: editConfig},
+	{typed: "property priority-fencing-delay=*", why: "the equivalent key is fence_delay", fix: editConfig},
+	{typed: "property no-quorum-policy=*", why: "the equivalent key is no_quorum", fix: editConfig},
+	{typed: "property dc-deadtime=*", why: "the equivalent key is initdead", fix: editConfig},
+	{typed: "property symmetric-cluster=*", why: "the equivalent key is nodes in [groups.NAME]", fix: editConfig},
+	{typed: "property resource-stickiness=*|default-resource-stickiness=*", why: "groups stay where they run, unless auto_failback is true",
+		fix: editConfig},
+	{typed: "property migration-threshold=*", why: "the equivalent key is failure_limit in [resources.NAME]", fix: editConfig},
+	{typed: "property failure-timeout=*", why: "the equivalent key is failure_timeout in [resources.NAME]", fix: editConfig},
+	{typed: "property timeout=*", why: "the equivalent keys are start, stop and monitor in [resources.NAME]", fix: editConfig},
+	{typed: "property", why: "Haven has no such property; its settings are keys in haven.toml", fix: editConfig},
+
+	// Other levels.
+	{typed: "history resource *", run: "history $3"},
+	{typed: "alert", why: "alerts are [alerts.NAME] tables", fix: editConfig},
+	{typed: "acl", why: "the system group haven has full access, and haven-read has read-only access"},
+	{typed: "host|pcsd", why: "Haven needs no pcsd; a node is authenticated when it joins", fix: "haven invite"},
+	{typed: "booth|site", why: "Haven has no geo clusters or tickets"},
+
+	// The status.
+	{typed: "status nodes|corosync ...", run: "node list"},
+	{typed: "status quorum|qdevice ...", run: "cluster quorum"},
+	{typed: "status xml|html", why: "Haven prints JSON, not XML or HTML", fix: "haven status --json"},
+	{typed: "status resources|groups|cluster|bynode|inactive|failcounts|ops|timing|brief|noheaders", run: "status"},
+	{typed: "status full|detail|verbose", run: "status --why"},
+	{typed: "status simple", run: "status -s"},
+	{typed: "mon|crm_mon -X|--as-xml|--output-as*", why: "Haven prints text or JSON", fix: "haven status --json"},
+	{typed: "mon|crm_mon", run: "status", flags: monitorFlags},
+	{typed: "status", run: "status", flags: statusFlags},
+}
