@@ -21,6 +21,7 @@ import (
 // otherwise lists the commands that have no JSON form, with the reason. docs/reference/json.md names them.
 var otherwise = map[string]string{
 	"run":               "the daemon's log",
+	"configure edit":    "it is interactive",
 	"database prepare":  "the exit code tells",
 	"database copy":     "the exit code tells",
 	"drbd create":       "the exit code tells",
