@@ -10,13 +10,13 @@ package agents
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net/url"
 	"strings"
 	"time"
 
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -145,6 +145,9 @@ func (o Outcome) Valid() bool {
 type Report struct {
 	Outcome Outcome
 	Reason  string // human-readable; may be empty
+	// Cause is the part of Reason that Haven has written itself, which read-only users may see. The rest counts as
+	// a program's output. Reportf, Fail and Missing set it.
+	Cause string
 	// Inconclusive qualifies Stopped: the agent cannot detect an instance that another manager has started.
 	// Such a report does not prevent the group from being adopted; see Call.Adopt.
 	Inconclusive bool
@@ -156,16 +159,26 @@ type Report struct {
 // Fail returns a Failed report with a formatted reason. It trims a trailing ": ", so the
 // format may end with a program's possibly empty output.
 func Fail(format string, args ...any) Report {
-	return newReport(Failed, fmt.Errorf(format, args...))
+	return newReport(Failed, diag.Errorf(format, args...))
 }
 
 // Missing returns an Unable report for a missing prerequisite, with a formatted reason.
 func Missing(format string, args ...any) Report {
-	return newReport(Unable, fmt.Errorf(format, args...))
+	return newReport(Unable, diag.Errorf(format, args...))
+}
+
+// Reportf returns a report with a formatted reason. diag.Errorf says which part of it is the Cause.
+func Reportf(outcome Outcome, format string, args ...any) Report {
+	return newReport(outcome, diag.Errorf(format, args...))
+}
+
+// Message returns the reason, divided into Haven's own words and the rest.
+func (r Report) Message() diag.Message {
+	return diag.Split(r.Reason, r.Cause)
 }
 
 func newReport(outcome Outcome, err error) Report {
-	r := Report{Outcome: outcome, Reason: strings.TrimRight(err.Error(), ": ")}
+	r := Report{Outcome: outcome, Reason: strings.TrimRight(err.Error(), ": "), Cause: diag.Of(err).Cause}
 	if process.IsShortage(err) {
 		r.Shortage = err
 	}

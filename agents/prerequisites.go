@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -40,7 +41,7 @@ func (r *Registry) MissingPrerequisite(ctx context.Context, c *Call) string {
 		return err.Error()
 	}
 	if err := f.Agent.Check(c.Resource); err != nil { // another version may have accepted it
-		return err.Error()
+		return describeInvalid(err)
 	}
 	return MissingPrerequisite(ctx, f.Agent, c)
 }
@@ -147,4 +148,13 @@ func resolveLinks(path string, links int) string {
 type DuplicateDetector interface {
 	// Duplicate says which other machine has the resource, or returns "" if none is known to. It changes nothing.
 	Duplicate(ctx context.Context, r config.Resource) string
+}
+
+// describeInvalid describes an invalid definition without quoting it, since read-only users see the text.
+func describeInvalid(err error) string {
+	m := diag.Of(err).Or("its definition is invalid")
+	if m.Output == "" {
+		return m.Cause
+	}
+	return m.Cause + "; for details, run on that node: haven configure verify"
 }

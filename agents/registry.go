@@ -2,7 +2,6 @@ package agents
 
 import (
 	"errors"
-	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -11,10 +10,11 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/internal/diag"
 )
 
 // ErrNotFound means that this node has no agent of that name.
-var ErrNotFound = errors.New("no such agent")
+var ErrNotFound = diag.New("no such agent")
 
 // Kind is the type of an agent: built in, script, unit or OCF.
 type Kind string
@@ -123,7 +123,7 @@ func (r *Registry) Find(name string) (Found, error) {
 		// Accept a unit without a file: the agent reports it as missing, and can still stop it.
 		a, path, err := r.options.Unit(rest)
 		if err != nil {
-			return Found{}, fmt.Errorf("agent %q: %w", name, err)
+			return Found{}, diag.Errorf("agent %q: %w", name, err)
 		}
 		return Found{Agent: a, Kind: Systemd, Path: path}, nil
 	case qualified && scheme == "ocf" && r.options.OCF != nil:
@@ -133,7 +133,7 @@ func (r *Registry) Find(name string) (Found, error) {
 		}
 		return Found{Agent: a, Kind: OCF, Path: path}, nil
 	case qualified && (scheme == "systemd" || scheme == "ocf"):
-		return Found{}, fmt.Errorf("agent %q: this version has no %s agents; use a script in %s or %s, or the native agent exec",
+		return Found{}, diag.Errorf("agent %q: this version has no %s agents; use a script in %s or %s, or the native agent exec",
 			name, scheme, r.options.ResourceDirs[0], r.options.InitDir)
 	}
 	return r.findUnqualified(name)
@@ -144,14 +144,14 @@ func (r *Registry) Find(name string) (Found, error) {
 func (r *Registry) findUnqualified(name string) (Found, error) {
 	f, err := r.findScriptOrUnit(name)
 	if errors.Is(err, ErrNotFound) && slices.Contains(plannedAgents, name) {
-		err = fmt.Errorf("agent %q: %w: this version has no native %s agent, and there is no script of that name in %s or %s",
+		err = diag.Errorf("agent %q: %w: this version has no native %s agent, and there is no script of that name in %s or %s",
 			name, ErrNotFound, name, strings.Join(r.options.ResourceDirs, ", "), r.options.InitDir)
 		if name == "Route" {
-			return f, fmt.Errorf("%w; write route::TO::VIA", err)
+			return f, diag.Errorf("%w; write route::TO::VIA", err)
 		}
 	}
 	if form, ok := nativeForms[strings.ToLower(name)]; ok && errors.Is(err, ErrNotFound) {
-		return f, fmt.Errorf("%w; for Haven's own agent, write %s", err, form)
+		return f, diag.Errorf("%w; for Haven's own agent, write %s", err, form)
 	}
 	if errors.Is(err, ErrNotFound) && r.options.OCF != nil {
 		return r.findWrappedOCF(name, err)
@@ -169,10 +169,10 @@ func (r *Registry) findWrappedOCF(name string, err error) (Found, error) {
 	case !errors.Is(wrapperErr, ErrNotFound):
 		return Found{}, wrapperErr
 	case wrapperErr != ErrNotFound: //nolint:errorlint // only a wrapped error adds detail
-		return Found{}, fmt.Errorf("%w; %w", err, wrapperErr)
+		return Found{}, diag.Errorf("%w; %w", err, wrapperErr)
 	}
 	if named := r.options.OCF.Suggest(name); len(named) > 0 {
-		err = fmt.Errorf("%w; an OCF agent needs its full name: %s", err, strings.Join(named, " or "))
+		err = diag.Errorf("%w; an OCF agent needs its full name: %s", err, strings.Join(named, " or "))
 	}
 	return Found{}, err
 }
@@ -193,7 +193,7 @@ func (r *Registry) findScriptOrUnit(name string) (Found, error) {
 	}
 	f, err = r.findScript(name, all)
 	if unitErr == nil && errors.Is(err, ErrNotFound) {
-		err = fmt.Errorf("%w; there is no systemd unit file of that name either", err)
+		err = diag.Errorf("%w; there is no systemd unit file of that name either", err)
 	}
 	return f, err
 }
@@ -206,7 +206,7 @@ func (r *Registry) scriptDirs() []string {
 // findScript looks for an executable regular file.
 func (r *Registry) findScript(name string, dirs []string) (Found, error) {
 	if name == "" || name == "." || name == ".." || strings.ContainsAny(name, "/\x00") {
-		return Found{}, fmt.Errorf("agent %q: not a valid script name", name)
+		return Found{}, diag.Errorf("agent %q: not a valid script name", name)
 	}
 	var unusable []string
 	for _, dir := range dirs {
@@ -235,13 +235,13 @@ func (r *Registry) findScript(name string, dirs []string) (Found, error) {
 	if len(unusable) > 0 {
 		text += " (" + strings.Join(unusable, "; ") + ")"
 	}
-	return Found{}, r.addSuggestions(name, fmt.Errorf("agent %q: %w: %s", name, ErrNotFound, text))
+	return Found{}, r.addSuggestions(name, diag.Errorf("agent %q: %w: %s", name, ErrNotFound, text))
 }
 
 // addSuggestions adds similar names to a not-found error.
 func (r *Registry) addSuggestions(name string, err error) error {
 	if near := SimilarNames(name, r.Names()); errors.Is(err, ErrNotFound) && len(near) > 0 {
-		return fmt.Errorf("%w; did you mean %s?", err, strings.Join(near, " or "))
+		return diag.Errorf("%w; did you mean %s?", err, strings.Join(near, " or "))
 	}
 	return err
 }

@@ -82,7 +82,11 @@ func (f *firstListener) Probe(ctx context.Context) (v Result) {
 		}
 		tried = append(tried, f.addresses[i].String())
 	}
-	v.Reason += " (at " + strings.Join(tried, " and ") + ")"
+	where := " (at " + strings.Join(tried, " and ") + ")"
+	if v.Cause == v.Reason {
+		v.Cause += where
+	}
+	v.Reason += where
 	return v
 }
 

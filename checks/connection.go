@@ -2,10 +2,11 @@ package checks
 
 import (
 	"context"
-	"errors"
 	"net"
 	"net/netip"
 	"time"
+
+	"haven/internal/diag"
 )
 
 const (
@@ -16,7 +17,7 @@ const (
 )
 
 // errResponseTooLarge aborts an answer that exceeds maxResponseBytes.
-var errResponseTooLarge = errors.New("the server's response exceeds 1 MiB")
+var errResponseTooLarge = diag.New("the server's response exceeds 1 MiB")
 
 // dial connects to a target over TCP. The connection has the deadline of ctx, and
 // reading from it fails after maxResponseBytes bytes: a hostile server can only

@@ -3,11 +3,11 @@ package checks
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"time"
 
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -60,5 +60,5 @@ func noAnswerError(err, stray error) error {
 	if stray == nil {
 		return err
 	}
-	return fmt.Errorf("%s, only unrelated packets: %s", describeError(err), stray.Error())
+	return diag.Errorf("%s, only unrelated packets: %s", describeError(err), stray.Error())
 }

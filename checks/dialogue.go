@@ -5,11 +5,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"strconv"
 	"strings"
+
+	"haven/internal/diag"
 )
 
 // dialogue is a line-based exchange of commands and replies. Its errors name
@@ -27,7 +28,7 @@ func newDialogue(conn io.ReadWriter) *dialogue {
 func (d *dialogue) writeLine(line string) error {
 	// A newline in a user name or password would inject a command.
 	if strings.ContainsAny(line, "\r\n\x00") {
-		return errors.New("nothing was sent: the login, password or send value contains a line break")
+		return diag.New("nothing was sent: the login, password or send value contains a line break")
 	}
 	if _, err := io.WriteString(d.w, line+"\r\n"); err != nil {
 		return stepError("sending a command", err)
@@ -61,7 +62,7 @@ func (d *dialogue) readReply(what string) (reply, error) {
 	r := reply{text: line}
 	code, more, ok := parseReplyLine(line)
 	if !ok {
-		return reply{}, fmt.Errorf("%s is %s, not a valid reply in this protocol", what, excerpt([]byte(line)))
+		return reply{}, diag.Errorf("%s is %s, not a valid reply in this protocol", what, excerpt([]byte(line)))
 	}
 	r.code = code
 	for more {
@@ -107,7 +108,7 @@ func (d *dialogue) expect(what string, code int) error {
 		return err
 	}
 	if r.code != code {
-		return fmt.Errorf("%s is %s, not %d", what, excerpt([]byte(r.text)), code)
+		return diag.Errorf("%s is %s, not %d", what, excerpt([]byte(r.text)), code)
 	}
 	return nil
 }
@@ -132,7 +133,7 @@ func dialogueProbe(dial dialFunc, talk func(*dialogue, net.Conn) error) Probe {
 // would have no effect.
 func plainDialer(t Target) (dialFunc, error) {
 	if t.Check.Verify {
-		return nil, fmt.Errorf("verify: the %s check does not use TLS, so there is no certificate", t.Check.Type)
+		return nil, diag.Errorf("verify: the %s check does not use TLS, so there is no certificate", t.Check.Type)
 	}
 	if _, err := endpoint(t); err != nil {
 		return nil, err
@@ -153,7 +154,7 @@ func tlsDialer(t Target) (dialFunc, error) {
 }
 
 // errLongLine aborts a line that exceeds maxLine.
-var errLongLine = errors.New("the server sent a line of more than 64 KiB")
+var errLongLine = diag.New("the server sent a line of more than 64 KiB")
 
 // readLine reads one line of a text protocol without its line end. A line of
 // more than maxLine bytes is an error; so is one that is cut off.

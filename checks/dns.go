@@ -2,7 +2,6 @@ package checks
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -12,6 +11,7 @@ import (
 	"github.com/miekg/dns"
 
 	"haven/config"
+	"haven/internal/diag"
 )
 
 func init() { register(config.CheckDNS, prepareDNS) }
@@ -53,7 +53,7 @@ func prepareDNS(t Target, _ Options) (Probe, error) {
 		var known bool
 		p.record, known = dns.StringToType[strings.ToUpper(t.Check.Record)]
 		if !known || p.record == dns.TypeNone {
-			return nil, fmt.Errorf("record %q is not a DNS record type such as A, AAAA, PTR, SOA, NS, MX, TXT or SRV",
+			return nil, diag.Errorf("record %q is not a DNS record type such as A, AAAA, PTR, SOA, NS, MX, TXT or SRV",
 				t.Check.Record)
 		}
 	}
@@ -64,7 +64,7 @@ func prepareDNS(t Target, _ Options) (Probe, error) {
 		}
 	}
 	if _, ok := dns.IsDomainName(p.name); !ok {
-		return nil, fmt.Errorf("send %q is not a DNS name", t.Check.Send)
+		return nil, diag.Errorf("send %q is not a DNS name", t.Check.Send)
 	}
 	p.name = dns.Fqdn(p.name)
 	c := t.Check
@@ -138,17 +138,17 @@ func parseDNSResponse(q *dns.Msg, b []byte) (*dns.Msg, error) {
 	err := a.Unpack(b)
 	// A truncated packet may still have a complete header and question.
 	if err != nil && !a.Truncated {
-		return nil, fmt.Errorf("a packet that is not a DNS message (%w)", err)
+		return nil, diag.Errorf("a packet that is not a DNS message (%w)", err)
 	}
 	switch {
 	case a.Id != q.Id:
-		return nil, errors.New("a packet whose ID does not match the query")
+		return nil, diag.New("a packet whose ID does not match the query")
 	case !a.Response:
-		return nil, errors.New("a packet that is a query, not a response")
+		return nil, diag.New("a packet that is a query, not a response")
 	case len(a.Question) == 0 && a.Rcode != dns.RcodeSuccess:
 		return a, nil // a server that could not read the question does not repeat it
 	case len(a.Question) != 1 || a.Question[0].Qtype != q.Question[0].Qtype || !strings.EqualFold(a.Question[0].Name, q.Question[0].Name):
-		return nil, errors.New("a response to a different query")
+		return nil, diag.New("a response to a different query")
 	}
 	return a, nil
 }
@@ -160,7 +160,7 @@ func (p *dnsProbe) validate(a *dns.Msg) error {
 		if name == "" {
 			name = fmt.Sprintf("code %d", a.Rcode)
 		}
-		return fmt.Errorf("answered %s", name)
+		return diag.Errorf("answered %s", name)
 	}
 	var found []string
 	for _, rr := range a.Answer {
@@ -174,10 +174,10 @@ func (p *dnsProbe) validate(a *dns.Msg) error {
 		found = append(found, text)
 	}
 	if len(found) == 0 {
-		return errors.New("answered without such a record")
+		return diag.New("answered without such a record")
 	}
 	slices.Sort(found) // servers rotate records; keep the reason stable
-	return fmt.Errorf("returned the unexpected answer %s", excerpt([]byte(strings.Join(found, ", "))))
+	return diag.Errorf("returned the unexpected answer %s", excerpt([]byte(strings.Join(found, ", "))))
 }
 
 // matches reports whether a record matches the expectation.

@@ -185,6 +185,7 @@ func TestHealth(t *testing.T) {
 			{Known: true, Since: down, Passed: s.began, Weight: NoWeight, Probes: 3, Failed: 2, Took: 30 * time.Millisecond, Reason: "the 2. failure"},
 			{Known: true, Up: true, Since: back, Passed: s.began.Add(6 * time.Second), Weight: NoWeight, Probes: 4, Failed: 2, Took: 40 * time.Millisecond},
 		} {
+			want.Cause = want.Reason
 			pass(time.Second)
 			if h, _ := e.Health(target.Key()); h != want {
 				t.Errorf("%+v, want %+v", h, want)

@@ -2,13 +2,13 @@ package checks
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strconv"
 
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -24,13 +24,13 @@ type execProbe struct {
 func prepareExec(t Target, o Options) (Probe, error) {
 	c := t.Check
 	if len(c.Command) == 0 {
-		return nil, errors.New("the exec check has no command")
+		return nil, diag.New("the exec check has no command")
 	}
 	if !filepath.IsAbs(c.Command[0]) {
-		return nil, fmt.Errorf("the exec check's executable is %q: use an absolute path", c.Command[0])
+		return nil, diag.Errorf("the exec check's executable is %q: use an absolute path", c.Command[0])
 	}
 	if o.Programs == nil {
-		return nil, errors.New("this check has no runner for programs")
+		return nil, diag.New("this check has no runner for programs")
 	}
 	server := t.Server.Addr()
 	port := int(t.Server.Port())
@@ -68,7 +68,7 @@ func prepareExec(t Target, o Options) (Probe, error) {
 	case config.ConventionLdirectord:
 		p.command.Args = append(p.command.Args, virtual, virtualPort, server.String(), strconv.Itoa(port))
 	default:
-		return nil, fmt.Errorf("convention %q is not one of %s, %s or %s",
+		return nil, diag.Errorf("convention %q is not one of %s, %s or %s",
 			c.Convention, config.ConventionPlain, config.ConventionLdirectord, config.ConventionKeepalived)
 	}
 	return p, nil
@@ -84,20 +84,20 @@ func (p *execProbe) Probe(ctx context.Context) Result {
 	case err != nil:
 		return failed("%s: %v", p.command.Path, err)
 	case out.Exit == 0:
-		return Result{OK: true, Reason: out.Tail(), Weight: NoWeight}
+		return Result{OK: true, Reason: string(out.Tail()), Weight: NoWeight}
 	case !out.Killed && (out.Exit == 126 || out.Exit == 127):
 		// These codes mean that the program could not be run. Read as weights,
 		// they would mark a server up although its check is missing.
 		return failed("%s cannot be run (%d): %s", p.command.Path, out.Exit, out.Tail())
 	case p.setsWeight && out.Exit >= 2 && out.Exit <= 255 && !out.Killed:
-		return Result{OK: true, Reason: out.Tail(), Weight: out.Exit - 2}
+		return Result{OK: true, Reason: string(out.Tail()), Weight: out.Exit - 2}
 	}
 	reason := fmt.Sprintf("%s exited with code %d", name, out.Exit)
 	if out.Killed {
 		reason = fmt.Sprintf("%s was killed by signal %d", name, out.Exit-128)
 	}
 	if tail := out.Tail(); tail != "" {
-		reason += ": " + tail
+		return failed("%s: %s", diag.Own(reason), tail)
 	}
-	return Result{Reason: reason, Weight: NoWeight}
+	return failed("%s", diag.Own(reason))
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -74,9 +75,9 @@ func TestExecResults(t *testing.T) {
 		want       Result
 	}{
 		{"", process.Output{}, passed()},
-		{"", process.Output{Exit: 1, All: "no\nroom\n"}, failed("check exited with code 1: no | room")},
+		{"", process.Output{Exit: 1, All: "no\nroom\n"}, failed("check exited with code 1: %s", diag.Output("no | room"))},
 		{"", process.Output{Exit: 7}, failed("check exited with code 7")},
-		{"", process.Output{Exit: 127, All: "haven: run it"}, failed("/usr/bin/check cannot be run (127): haven: run it")},
+		{"", process.Output{Exit: 127, All: "haven: run it"}, failed("/usr/bin/check cannot be run (127): %s", diag.Output("haven: run it"))},
 		{"", process.Output{Exit: 137, Killed: true}, failed("check was killed by signal 9")},
 		{config.ConventionLdirectord, process.Output{Exit: 2}, failed("check exited with code 2")},
 		{config.ConventionKeepalived, process.Output{}, passed()},

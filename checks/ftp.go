@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/internal/diag"
 )
 
 func init() { register(config.CheckFTP, prepareFTP) }
@@ -34,7 +35,7 @@ func prepareFTP(t Target, _ Options) (Probe, error) {
 		return nil, err
 	}
 	if !m.empty() && t.Check.Send == "" {
-		return nil, errors.New("expect and match of an ftp check apply to a file: name it in send")
+		return nil, diag.New("expect and match of an ftp check apply to a file: name it in send")
 	}
 	return &ftpProbe{t, dial, m}, nil
 }
@@ -91,7 +92,7 @@ func ftpLogin(d *dialogue, login, pass string) error {
 		return err
 	}
 	if r.code != 220 {
-		return fmt.Errorf("the greeting is %s, not 220", excerpt([]byte(r.text)))
+		return diag.Errorf("the greeting is %s, not 220", excerpt([]byte(r.text)))
 	}
 	if err := d.writeLine("USER " + login); err != nil {
 		return err
@@ -103,7 +104,7 @@ func ftpLogin(d *dialogue, login, pass string) error {
 	case r.code == 230: // no password is wanted
 		return nil
 	case r.code != 331:
-		return fmt.Errorf("the answer to USER %s is %s, not 331", login, excerpt([]byte(r.text)))
+		return diag.Errorf("the answer to USER %s is %s, not 331", login, excerpt([]byte(r.text)))
 	}
 	return d.command("PASS "+pass, "PASS", 230)
 }
@@ -130,12 +131,12 @@ func ftpFetch(d *dialogue, file string, open func(port uint16) (net.Conn, error)
 	case err != nil:
 		return nil, err
 	case r.code != 150 && r.code != 125:
-		return nil, fmt.Errorf("the answer to RETR %s is %s, not 150", file, excerpt([]byte(r.text)))
+		return nil, diag.Errorf("the answer to RETR %s is %s, not 150", file, excerpt([]byte(r.text)))
 	}
 	text, err := io.ReadAll(data)
 	switch {
 	case errors.Is(err, errResponseTooLarge):
-		return nil, fmt.Errorf("the file %s exceeds 1 MiB: use a small file for the check", file)
+		return nil, diag.Errorf("the file %s exceeds 1 MiB: use a small file for the check", file)
 	case err != nil:
 		return nil, stepError("reading the file "+file, err)
 	}
@@ -157,7 +158,7 @@ func ftpPassive(d *dialogue) (uint16, error) {
 		if port, ok := epsvPort(r.text); ok {
 			return port, nil
 		}
-		return 0, fmt.Errorf("the answer to EPSV is %s: it contains no port", excerpt([]byte(r.text)))
+		return 0, diag.Errorf("the answer to EPSV is %s: it contains no port", excerpt([]byte(r.text)))
 	}
 	if err := d.writeLine("PASV"); err != nil {
 		return 0, err
@@ -171,7 +172,7 @@ func ftpPassive(d *dialogue) (uint16, error) {
 			return port, nil
 		}
 	}
-	return 0, fmt.Errorf("the answer to PASV is %s: it contains no port", excerpt([]byte(r.text)))
+	return 0, diag.Errorf("the answer to PASV is %s: it contains no port", excerpt([]byte(r.text)))
 }
 
 // epsvPort returns the port of "229 … (|||6446|)"; any printable character may stand for the bar.

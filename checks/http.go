@@ -7,7 +7,6 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"hash"
 	"net"
@@ -19,6 +18,7 @@ import (
 	"sync"
 
 	"haven/config"
+	"haven/internal/diag"
 )
 
 // maxRedirects is how many redirects of one probe are followed.
@@ -113,7 +113,7 @@ func prepareHTTP(t Target, _ Options) (Probe, error) {
 		return nil, err
 	}
 	if !isToken(c.Method) {
-		return nil, fmt.Errorf("method %q is not an HTTP method", c.Method)
+		return nil, diag.Errorf("method %q is not an HTTP method", c.Method)
 	}
 	p.request = p.buildRequest(p.first)
 	return p, nil
@@ -127,10 +127,10 @@ func firstPage(t Target) (page, error) {
 		g.path = "/"
 	}
 	if strings.ContainsFunc(g.path+g.host, func(r rune) bool { return r < ' ' || r == 0x7f }) {
-		return g, fmt.Errorf("the path %q or the host %q contains a control character", g.path, g.host)
+		return g, diag.Errorf("the path %q or the host %q contains a control character", g.path, g.host)
 	}
 	if strings.ContainsAny(g.host, " /") {
-		return g, fmt.Errorf("host %q is not a host name", g.host)
+		return g, diag.Errorf("host %q is not a host name", g.host)
 	}
 	// An absolute URL is for checking a server that is itself a proxy.
 	if rest, whole := strings.CutPrefix(g.path, "http://"); whole {
@@ -161,7 +161,7 @@ func firstPage(t Target) (page, error) {
 		host, portText, err := net.SplitHostPort(c.Proxy)
 		_, validPort := parsePort(portText)
 		if err != nil || host == "" || !validPort {
-			return g, fmt.Errorf("proxy %q is not written as host:port", c.Proxy)
+			return g, diag.Errorf("proxy %q is not written as host:port", c.Proxy)
 		}
 		g.proxy = true
 	}
@@ -206,7 +206,7 @@ func parseStatus(list []string) ([]statusRange, error) {
 		b, err2 := strconv.Atoi(to)
 		validRange := 100 <= a && a <= b && b <= 999
 		if err1 != nil || err2 != nil || !validRange {
-			return nil, fmt.Errorf(`status %q is neither a status such as "200" nor a range such as "200-299"`, text)
+			return nil, diag.Errorf(`status %q is neither a status such as "200" nor a range such as "200-299"`, text)
 		}
 		spans = append(spans, statusRange{a, b})
 	}
@@ -222,7 +222,7 @@ func parseDigest(text string) (func() hash.Hash, []byte, error) {
 	newHash := map[string]func() hash.Hash{"sha256": sha256.New, "md5": md5.New}[name]
 	sum, err := hex.DecodeString(digits)
 	if newHash == nil || err != nil || len(sum) != newHash().Size() {
-		return nil, nil, fmt.Errorf("digest %q is neither sha256: with 64 hexadecimal digits nor md5: with 32", text)
+		return nil, nil, diag.Errorf("digest %q is neither sha256: with 64 hexadecimal digits nor md5: with 32", text)
 	}
 	return newHash, sum, nil
 }
@@ -310,7 +310,7 @@ func (p *httpProbe) fetch(ctx context.Context, g page, request []byte) (next *st
 		return &location, nil
 	}
 	if !slices.ContainsFunc(p.status, func(s statusRange) bool { return s.from <= status && status <= s.to }) {
-		return nil, fmt.Errorf("status %s", formatStatus(status))
+		return nil, diag.Errorf("status %s", diag.Own(formatStatus(status)))
 	}
 	return nil, p.validate(response.Body)
 }
@@ -325,11 +325,11 @@ func (p *httpProbe) connect(ctx context.Context, g page) (net.Conn, error) {
 	}
 	to, err := resolve(ctx, host, port)
 	if err != nil {
-		return nil, fmt.Errorf("the proxy %s: %w", p.target.Check.Proxy, err)
+		return nil, diag.Errorf("the proxy %s: %w", p.target.Check.Proxy, err)
 	}
 	conn, err := dialTo(ctx, "tcp", to, p.target.Check.Source)
 	if err != nil {
-		return nil, fmt.Errorf("the proxy %s: %s", p.target.Check.Proxy, describeError(err))
+		return nil, diag.Errorf("the proxy %s: %s", p.target.Check.Proxy, describeError(err))
 	}
 	return conn, nil
 }
@@ -341,13 +341,13 @@ func openTunnel(conn net.Conn, r *bufio.Reader, g page) error {
 	}
 	response, err := readResponse(conn, r, "CONNECT")
 	if err != nil {
-		return fmt.Errorf("the proxy: %s", describeError(err))
+		return diag.Errorf("the proxy: %s", describeError(err))
 	}
 	if response.StatusCode/100 != 2 {
-		return fmt.Errorf("the proxy answered CONNECT with status %s", formatStatus(response.StatusCode))
+		return diag.Errorf("the proxy answered CONNECT with status %s", diag.Own(formatStatus(response.StatusCode)))
 	}
 	if r.Buffered() > 0 {
-		return errors.New("the proxy sent data before the request")
+		return diag.New("the proxy sent data before the request")
 	}
 	return nil
 }
@@ -375,10 +375,10 @@ func (p *httpProbe) followRedirect(ctx context.Context, from page, location stri
 	}
 	u, err := base.Parse(location)
 	if err != nil {
-		return page{}, errors.New("not a URL")
+		return page{}, diag.New("not a URL")
 	}
 	if u.Scheme != "http" && u.Scheme != "https" {
-		return page{}, fmt.Errorf("only http and https are followed")
+		return page{}, diag.Errorf("only http and https are followed")
 	}
 	to := page{secure: u.Scheme == "https", proxy: from.proxy, host: u.Host, path: escapePath(u.RequestURI()), to: from.to}
 	if strings.EqualFold(u.Host, from.host) && to.secure == from.secure {
@@ -394,7 +394,7 @@ func (p *httpProbe) followRedirect(ctx context.Context, from page, location stri
 	if strings.EqualFold(u.Hostname(), hostOnly(from.host)) {
 		n, err := strconv.ParseUint(port, 10, 16)
 		if err != nil || n == 0 {
-			return page{}, fmt.Errorf("invalid port %s", port)
+			return page{}, diag.Errorf("invalid port %s", port)
 		}
 		to.to = netip.AddrPortFrom(from.to.Addr(), uint16(n))
 		return to, nil
@@ -428,14 +428,14 @@ func hostOnly(host string) string {
 func resolve(ctx context.Context, host, port string) (netip.AddrPort, error) {
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || n == 0 {
-		return netip.AddrPort{}, fmt.Errorf("invalid port %s", port)
+		return netip.AddrPort{}, diag.Errorf("invalid port %s", port)
 	}
 	if a, err := netip.ParseAddr(host); err == nil {
 		return netip.AddrPortFrom(a.Unmap(), uint16(n)), nil
 	}
 	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
-		return netip.AddrPort{}, fmt.Errorf("cannot resolve its name: %w", err)
+		return netip.AddrPort{}, diag.Errorf("cannot resolve its name: %w", err)
 	}
 	return netip.AddrPortFrom(found[0].Unmap(), uint16(n)), nil
 }

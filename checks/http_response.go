@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"haven/internal/diag"
 )
 
 const (
@@ -23,8 +25,8 @@ const (
 )
 
 var (
-	errNotHTTP       = errors.New("the server does not speak HTTP")
-	errHeaderTooLong = errors.New("the server sent a header of more than 64 KiB")
+	errNotHTTP       = diag.New("the server does not speak HTTP")
+	errHeaderTooLong = diag.New("the server sent a header of more than 64 KiB")
 )
 
 // readResponse reads the header of the final response to a request with the given method. It
@@ -43,15 +45,15 @@ func readResponse(conn io.Reader, buf *bufio.Reader, method string) (*http.Respo
 		case limiter.err != nil:
 			return nil, limiter.err
 		case err != nil && strings.HasPrefix(start, "HTTP/"):
-			return nil, fmt.Errorf("%w: %s", errNotHTTP, excerptOf([]byte(err.Error()), 100))
+			return nil, diag.Errorf("%w: %s", errNotHTTP, excerptOf([]byte(err.Error()), 100))
 		case err != nil || response.StatusCode < 100:
-			return nil, fmt.Errorf("%w: it sent %s", errNotHTTP, excerpt([]byte(start)))
+			return nil, diag.Errorf("%w: it sent %s", errNotHTTP, excerpt([]byte(start)))
 		case response.StatusCode >= 200:
 			limiter.remaining = math.MaxInt // the connection has its own limit for the body
 			return response, nil
 		}
 	}
-	return nil, fmt.Errorf("the server sent more than %d interim (1xx) responses", maxInterim)
+	return nil, diag.Errorf("the server sent more than %d interim (1xx) responses", maxInterim)
 }
 
 // peekLine waits for data and returns what has arrived of the next line, without consuming it.
@@ -116,7 +118,7 @@ func (p *httpProbe) validate(body io.Reader) error {
 		readerPool.Put(runes)
 		readOK := scanner.err == nil || errors.Is(scanner.err, io.EOF) || errors.Is(scanner.err, errResponseTooLarge)
 		if !matched && readOK {
-			return fmt.Errorf("the page, %s, does not match %q", excerpt(scanner.start), p.match.match)
+			return diag.Errorf("the page, %s, does not match %q", excerpt(scanner.start), p.match.match)
 		}
 	}
 
@@ -126,13 +128,13 @@ func (p *httpProbe) validate(body io.Reader) error {
 	complete := errors.Is(scanner.err, io.EOF)
 	switch {
 	case !complete && !errors.Is(scanner.err, errResponseTooLarge):
-		return fmt.Errorf("the page is truncated: %s", describeError(scanner.err))
+		return diag.Errorf("the page is truncated: %s", describeError(scanner.err))
 	case !scanner.found:
-		return fmt.Errorf("the page, %s, does not contain %q", excerpt(scanner.start), p.match.expect)
+		return diag.Errorf("the page, %s, does not contain %q", excerpt(scanner.start), p.match.expect)
 	case scanner.hash != nil && !complete:
 		return errResponseTooLarge
 	case scanner.hash != nil && !bytes.Equal(scanner.hash.Sum(nil), p.digest):
-		return fmt.Errorf("the page digest does not match: got %x", scanner.hash.Sum(nil))
+		return diag.Errorf("the page digest does not match: got %x", scanner.hash.Sum(nil))
 	}
 	return nil
 }

@@ -128,6 +128,29 @@ func TestHTTP(t *testing.T) {
 	}
 }
 
+// Read-only users see the Cause of a failed check. It must say what has failed, and not quote the server.
+func TestCauseDoesNotQuoteTheServer(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/broken" {
+			w.WriteHeader(http.StatusBadGateway)
+		}
+		_, _ = io.WriteString(w, "CANARY")
+	}))
+	defer server.Close()
+	wantCause := func(check config.HealthCheck, cause string) {
+		t.Helper()
+		check.Type = config.CheckHTTP
+		v := once(t, netip.MustParseAddrPort(server.Listener.Addr().String()), check)
+		if v.OK || !strings.Contains(v.Cause, cause) || strings.Contains(v.Cause, "CANARY") {
+			t.Errorf("%+v, want the cause %q", v, cause)
+		}
+	}
+	wantCause(config.HealthCheck{Path: "/broken"}, "502")
+	wantCause(config.HealthCheck{Expect: "fine"}, "")
+	server.Close()
+	wantCause(config.HealthCheck{}, "connection refused")
+}
+
 func TestHTTPS(t *testing.T) {
 	s, to, asked := site(true, t)
 	ca := filepath.Join(t.TempDir(), "ca.pem")

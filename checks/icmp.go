@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"os"
@@ -16,13 +15,15 @@ import (
 	"golang.org/x/net/icmp"
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
+
+	"haven/internal/diag"
 )
 
 // icmpWriteTimeout is the timeout for sending one request.
 const icmpWriteTimeout = 100 * time.Millisecond
 
 // ErrPingSocket is wrapped by the error of a ping for which no socket can be opened.
-var ErrPingSocket = errors.New("open a socket for pings")
+var ErrPingSocket = diag.New("open a socket for pings")
 
 // hostPings has the sockets of Ping. They are apart from those of the checks: requests to many dead servers
 // fill a socket's send buffer while they wait for ARP, and that must not look like a lost uplink.
@@ -88,7 +89,7 @@ func openICMP(v6 bool, onReply func(echoReply)) (*icmpSocket, error) {
 		s.conn, err = icmp.ListenPacket(networks[1], address)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w (it needs CAP_NET_RAW, or this group in net.ipv4.ping_group_range): %w",
+		return nil, diag.Errorf("%w (it needs CAP_NET_RAW, or this group in net.ipv4.ping_group_range): %w",
 			ErrPingSocket, err)
 	}
 	if s.raw {

@@ -1,11 +1,11 @@
 package checks
 
 import (
-	"fmt"
 	"net"
 	"strings"
 
 	"haven/config"
+	"haven/internal/diag"
 )
 
 func init() {
@@ -44,7 +44,7 @@ func checkIMAP(d *dialogue, login, pass string) error {
 	}
 	greeting := imapStatus(line, "*")
 	if greeting != "OK" && greeting != "PREAUTH" {
-		return fmt.Errorf("the greeting is %s, not * OK", excerpt([]byte(line)))
+		return diag.Errorf("the greeting is %s, not * OK", excerpt([]byte(line)))
 	}
 	if login != "" && greeting == "OK" {
 		if err := d.writeLine("h1 LOGIN " + imapQuote(login) + " " + imapQuote(pass)); err != nil {
@@ -60,11 +60,11 @@ func checkIMAP(d *dialogue, login, pass string) error {
 				break
 			}
 			if !strings.HasPrefix(line, "* ") || imapStatus(line, "*") == "BYE" {
-				return fmt.Errorf("the answer to LOGIN is %s", excerpt([]byte(line)))
+				return diag.Errorf("the answer to LOGIN is %s", excerpt([]byte(line)))
 			}
 		}
 		if imapStatus(line, "h1") != "OK" {
-			return fmt.Errorf("the answer to LOGIN is %s, not OK", excerpt([]byte(strings.TrimPrefix(line, "h1 "))))
+			return diag.Errorf("the answer to LOGIN is %s, not OK", excerpt([]byte(strings.TrimPrefix(line, "h1 "))))
 		}
 	}
 	_ = d.writeLine("h2 LOGOUT")

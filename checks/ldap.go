@@ -9,6 +9,7 @@ import (
 	"github.com/go-ldap/ldap/v3"
 
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -49,17 +50,17 @@ func prepareLDAP(t Target, dial dialFunc) (Probe, error) {
 		return nil, err
 	}
 	if !m.empty() && t.Check.Send == "" {
-		return nil, fmt.Errorf("expect and match of an %s check apply to the DN of an entry: name it in send", t.Check.Type)
+		return nil, diag.Errorf("expect and match of an %s check apply to the DN of an entry: name it in send", t.Check.Type)
 	}
 	if t.Check.Send != "" {
 		if _, err := ldap.ParseDN(t.Check.Send); err != nil {
-			return nil, fmt.Errorf("send %q is not a DN: %w", t.Check.Send, err)
+			return nil, diag.Errorf("send %q is not a DN: %w", t.Check.Send, err)
 		}
 	}
 	if t.Check.Login != "" && t.Check.Password == "" && t.Check.PasswordFile == "" {
 		// RFC 4513, 5.1.2: a bind without a password is unauthenticated and
 		// proves nothing.
-		return nil, fmt.Errorf("the %s check has a login but no password: set password or password_file", t.Check.Type)
+		return nil, diag.Errorf("the %s check has a login but no password: set password or password_file", t.Check.Type)
 	}
 	return &ldapProbe{t, dial, m}, nil
 }
@@ -107,10 +108,10 @@ func (p *ldapProbe) bindAndSearch(ctx context.Context, conn net.Conn, pass strin
 		return wire.describeError(ctx, "the search for "+p.t.Check.Send, err)
 	}
 	if n := len(found.Entries); n != 1 {
-		return fmt.Errorf("the search for %s returned %d entries, not one", p.t.Check.Send, n)
+		return diag.Errorf("the search for %s returned %d entries, not one", p.t.Check.Send, n)
 	}
 	if err := p.match.check([]byte(found.Entries[0].DN)); err != nil {
-		return fmt.Errorf("the DN %w", err)
+		return diag.Errorf("the DN %w", err)
 	}
 	return nil
 }
@@ -125,7 +126,7 @@ type ldapConn struct {
 
 func (w *ldapConn) Read(b []byte) (n int, err error) {
 	if w.remaining <= 0 {
-		err = errors.New("the server's response exceeds 32 KiB")
+		err = diag.New("the server's response exceeds 32 KiB")
 	} else {
 		n, err = w.Conn.Read(b[:min(len(b), w.remaining)])
 		w.remaining -= n
@@ -148,7 +149,7 @@ func (w *ldapConn) describeError(ctx context.Context, what string, err error) er
 		if answered.Err != nil && answered.Err.Error() != "" {
 			text += ", " + excerpt([]byte(answered.Err.Error()))
 		}
-		return fmt.Errorf("%s: the server returned %s", what, text)
+		return diag.Errorf("%s: the server returned %s", what, text)
 	}
 	if ctx.Err() != nil {
 		return stepError(what, ctx.Err())
@@ -158,5 +159,5 @@ func (w *ldapConn) describeError(ctx context.Context, what string, err error) er
 		return stepError(what, w.err)
 	default:
 	}
-	return fmt.Errorf("%s: the server's response is not LDAP: %s", what, excerpt([]byte(err.Error())))
+	return diag.Errorf("%s: the server's response is not LDAP: %s", what, excerpt([]byte(err.Error())))
 }

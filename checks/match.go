@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"haven/config"
+	"haven/internal/diag"
 )
 
 // matcher compares an answer with a check's Expect and Match, both optional.
@@ -24,7 +25,7 @@ func newMatcher(c config.HealthCheck) (matcher, error) {
 	}
 	re, err := regexp.Compile(c.Match)
 	if err != nil {
-		return m, fmt.Errorf("match %q is not a regular expression: %w", c.Match, err)
+		return m, diag.Errorf("match %q is not a regular expression: %w", c.Match, err)
 	}
 	m.match = re
 	return m, nil
@@ -36,10 +37,10 @@ func (m matcher) empty() bool { return len(m.expect) == 0 && m.match == nil }
 // check returns nil if text matches.
 func (m matcher) check(text []byte) error {
 	if len(m.expect) > 0 && !bytes.Contains(text, m.expect) {
-		return fmt.Errorf("%s does not contain %q", excerpt(text), m.expect)
+		return diag.Errorf("%s does not contain %q", excerpt(text), m.expect)
 	}
 	if m.match != nil && !m.match.Match(text) {
-		return fmt.Errorf("%s does not match %q", excerpt(text), m.match)
+		return diag.Errorf("%s does not match %q", excerpt(text), m.match)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"haven/config"
+	"haven/internal/diag"
 )
 
 func init() { register(config.CheckMySQL, prepareMySQL) }
@@ -84,9 +85,9 @@ func prepareMySQL(t Target, _ Options) (Probe, error) {
 func validateQuery(c config.HealthCheck, m matcher) error {
 	switch {
 	case c.Send != "" && c.Login == "":
-		return fmt.Errorf("the %s check has a query (send) but no login", c.Type)
+		return diag.Errorf("the %s check has a query (send) but no login", c.Type)
 	case c.Send == "" && !m.empty():
-		return fmt.Errorf("expect and match of a %s check apply to the rows of a query: name it in send", c.Type)
+		return diag.Errorf("expect and match of a %s check apply to the rows of a query: name it in send", c.Type)
 	}
 	return nil
 }
@@ -141,14 +142,14 @@ func (p *mysqlProbe) loginAndQuery(ctx context.Context, conf *mysql.Config) (err
 	case errors.As(err, &refused) && p.t.Check.Login == "" && mysqlRefusals[refused.Number]:
 		return nil
 	case errors.As(err, &refused):
-		return fmt.Errorf("login as %s: error %d: %s", conf.User, refused.Number, excerpt([]byte(refused.Message)))
+		return diag.Errorf("login as %s: error %d: %s", conf.User, refused.Number, excerpt([]byte(refused.Message)))
 	case err != nil:
 		return err
 	}
 	defer conn.Close()
 	queryer, ok := conn.(driver.QueryerContext)
 	if !ok {
-		return errors.New("the MySQL driver does not support queries")
+		return diag.New("the MySQL driver does not support queries")
 	}
 	if maxLag := p.t.Check.Behind; maxLag > 0 {
 		if err := p.replication.check(ctx, queryer, maxLag); err != nil {
@@ -189,7 +190,7 @@ func mysqlText(v driver.Value) string {
 
 func mysqlQueryError(err error) error {
 	if refused, ok := errors.AsType[*mysql.MySQLError](err); ok {
-		return fmt.Errorf("the query: error %d: %s", refused.Number, excerpt([]byte(refused.Message)))
+		return diag.Errorf("the query: error %d: %s", refused.Number, excerpt([]byte(refused.Message)))
 	}
 	return err
 }
@@ -201,11 +202,11 @@ func matchRows(m matcher, next func() (string, error)) error {
 		text, err := next()
 		switch {
 		case errors.Is(err, io.EOF) && n == 0:
-			return errors.New("the query returned no rows")
+			return diag.New("the query returned no rows")
 		case errors.Is(err, io.EOF) && n == 1:
-			return fmt.Errorf("the row %w", firstMismatch)
+			return diag.Errorf("the row %w", firstMismatch)
 		case errors.Is(err, io.EOF):
-			return fmt.Errorf("none of the %d rows matches: the first %w", n, firstMismatch)
+			return diag.Errorf("none of the %d rows matches: the first %w", n, firstMismatch)
 		case err != nil:
 			return err
 		}
@@ -265,7 +266,7 @@ func (w *mysqlConn) scanPackets(b []byte) error {
 		w.headerLen = 0
 		w.bodyRemaining = int(w.header[0]) | int(w.header[1])<<8 | int(w.header[2])<<16
 		if w.bodyRemaining > maxMySQLPacket {
-			return fmt.Errorf("the server announces a packet of %d bytes: it does not speak the protocol of MySQL, or the check's query returns too much data",
+			return diag.Errorf("the server announces a packet of %d bytes: it does not speak the protocol of MySQL, or the check's query returns too much data",
 				w.bodyRemaining)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/go-sql-driver/mysql"
+
+	"haven/internal/diag"
 )
 
 // replicationCheck checks that a MySQL or MariaDB server is a replica with little lag.
@@ -42,7 +44,7 @@ func (r *replicationCheck) check(ctx context.Context, server driver.QueryerConte
 	}
 	if errors.As(err, &refused) {
 		// long enough to name the missing privileges
-		return fmt.Errorf("%s: error %d: %s", replicaStatusQueries[r.queryIndex], refused.Number,
+		return diag.Errorf("%s: error %d: %s", replicaStatusQueries[r.queryIndex], refused.Number,
 			excerptOf([]byte(refused.Message), 200))
 	}
 	if err != nil {
@@ -68,9 +70,9 @@ func (r *replicationCheck) check(ctx context.Context, server driver.QueryerConte
 	}
 	switch {
 	case longest < 0:
-		return errors.New("the server is not a replica")
+		return diag.New("the server is not a replica")
 	case longest > maxLag:
-		return fmt.Errorf("the replica is %d s behind", longest/time.Second)
+		return diag.Errorf("the replica is %d s behind", longest/time.Second)
 	}
 	r.detail = fmt.Sprintf("%d s behind", longest/time.Second)
 	return nil
@@ -96,11 +98,11 @@ func replicaLag(columns []string, row []driver.Value) (time.Duration, error) {
 		if text := field(strings.HasPrefix, "Last_"+thread+"_Error"); text != "" {
 			reason = ": " + excerptOf([]byte(text), 200)
 		}
-		return 0, fmt.Errorf("replication is not running (%s thread: %s)%s", thread, state, reason)
+		return 0, diag.Errorf("replication is not running (%s thread: %s)%s", thread, state, reason)
 	}
 	seconds, err := strconv.Atoi(field(strings.HasPrefix, "Seconds_Behind_"))
 	if err != nil {
-		return 0, errors.New("the replication lag is unknown")
+		return 0, diag.New("the replication lag is unknown")
 	}
 	return time.Duration(seconds) * time.Second, nil
 }

@@ -1,10 +1,10 @@
 package checks
 
 import (
-	"fmt"
 	"net"
 
 	"haven/config"
+	"haven/internal/diag"
 )
 
 func init() {
@@ -32,7 +32,7 @@ func checkNNTP(d *dialogue, login, pass string) error {
 		return err
 	}
 	if r.code/100 != 2 {
-		return fmt.Errorf("the greeting is %s, not 200 or 201", excerpt([]byte(r.text)))
+		return diag.Errorf("the greeting is %s, not 200 or 201", excerpt([]byte(r.text)))
 	}
 	if login != "" {
 		if err := d.writeLine("AUTHINFO USER " + login); err != nil {
@@ -45,7 +45,7 @@ func checkNNTP(d *dialogue, login, pass string) error {
 		case r.code == 381:
 			err = d.command("AUTHINFO PASS "+pass, "AUTHINFO PASS", 281)
 		case r.code != 281: // no password is wanted
-			err = fmt.Errorf("the answer to AUTHINFO USER is %s, not 381", excerpt([]byte(r.text)))
+			err = diag.Errorf("the answer to AUTHINFO USER is %s, not 381", excerpt([]byte(r.text)))
 		}
 		if err != nil {
 			return err

@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"haven/config"
+	"haven/internal/diag"
 )
 
 func init() { register(config.CheckPgSQL, preparePgSQL) }
@@ -54,7 +55,7 @@ func preparePgSQL(t Target, _ Options) (Probe, error) {
 		return nil, err
 	}
 	if strings.ContainsRune(t.Check.Database, 0) {
-		return nil, errors.New("the database name contains a NUL byte")
+		return nil, diag.New("the database name contains a NUL byte")
 	}
 	c, err := tlsConfig(t, "")
 	if err != nil {
@@ -93,7 +94,7 @@ func (p *pgsqlProbe) negotiateTLS(ctx context.Context, conn net.Conn) (net.Conn,
 	}
 	if !yes {
 		if p.t.Check.Verify {
-			return nil, errors.New("verify: the server does not support TLS")
+			return nil, diag.New("verify: the server does not support TLS")
 		}
 		return conn, nil
 	}
@@ -116,7 +117,7 @@ func pgRequestTLS(conn io.ReadWriter) (bool, error) {
 	case 'N':
 		return false, nil
 	}
-	return false, fmt.Errorf("the server answered the TLS request with %q, not S or N: it does not speak the protocol of PostgreSQL", b[0])
+	return false, diag.Errorf("the server answered the TLS request with %q, not S or N: it does not speak the protocol of PostgreSQL", b[0])
 }
 
 // pgStartup starts a login. It returns nil if the server asks for credentials,
@@ -150,9 +151,9 @@ func pgStartup(conn io.ReadWriter, database string) error {
 			if strings.HasPrefix(code, "28") || code == "3D000" {
 				return nil
 			}
-			return fmt.Errorf("the server refuses connections: %s %s", code, excerpt([]byte(message)))
+			return diag.Errorf("the server refuses connections: %s %s", code, excerpt([]byte(message)))
 		}
-		return fmt.Errorf("the answer to the startup message has the unknown type %q", kind)
+		return diag.Errorf("the answer to the startup message has the unknown type %q", kind)
 	}
 }
 
@@ -165,7 +166,7 @@ func readPgMessage(r *bufio.Reader) (kind byte, body []byte, err error) {
 	}
 	n := binary.BigEndian.Uint32(head[1:])
 	if n < 4 || n > maxPgMessage {
-		return 0, nil, fmt.Errorf("%s is not a PostgreSQL message", excerpt(head[:]))
+		return 0, nil, diag.Errorf("%s is not a PostgreSQL message", excerpt(head[:]))
 	}
 	var b bytes.Buffer
 	if _, err := io.CopyN(&b, r, int64(n-4)); err != nil {
@@ -200,7 +201,7 @@ func (p *pgsqlProbe) loginAndQuery(ctx context.Context, conn net.Conn, pass stri
 	c, err := pgconn.ParseConfig(fmt.Sprintf("host=%s port=%d user=haven database=postgres password=none sslmode=disable target_session_attrs=any",
 		p.to.Addr(), p.to.Port()))
 	if err != nil {
-		return fmt.Errorf("the daemon's PG… environment variables are invalid: %w", err)
+		return diag.Errorf("the daemon's PG… environment variables are invalid: %w", err)
 	}
 	c.User = p.t.Check.Login
 	c.Password = pass
@@ -220,7 +221,7 @@ func (p *pgsqlProbe) loginAndQuery(ctx context.Context, conn net.Conn, pass stri
 		case conn := <-once:
 			return conn, nil
 		default: // the driver dials again only to cancel the query, which closing does too
-			return nil, errors.New("a check has one connection")
+			return nil, diag.New("a check has one connection")
 		}
 	}
 	c.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
@@ -256,7 +257,7 @@ func (p *pgsqlProbe) loginAndQuery(ctx context.Context, conn net.Conn, pass stri
 // describePgError rewords a driver error for operators.
 func describePgError(what string, err error) error {
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
-		return fmt.Errorf("%s: %s %s %s", what, refused.Severity, refused.Code, excerpt([]byte(refused.Message)))
+		return diag.Errorf("%s: %s %s %s", what, refused.Severity, refused.Code, excerpt([]byte(refused.Message)))
 	}
 	_, isNet := errors.AsType[net.Error](err)
 	if isNet || isAnyOf(err, io.EOF, io.ErrUnexpectedEOF, context.DeadlineExceeded, errResponseTooLarge) {
@@ -266,5 +267,5 @@ func describePgError(what string, err error) error {
 	if i := strings.LastIndex(text, "\n"); i >= 0 { // the driver lists one attempt per line
 		text = strings.TrimSpace(text[i:])
 	}
-	return fmt.Errorf("%s: %s", what, text)
+	return diag.Errorf("%s: %s", what, text)
 }

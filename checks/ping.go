@@ -3,7 +3,6 @@ package checks
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -79,7 +79,7 @@ func (p *pingProbe) Probe(ctx context.Context) Result {
 // opened on first use.
 var pings = pinger{}
 
-var errClosedSocket = errors.New("the socket for pings is closed")
+var errClosedSocket = diag.New("the socket for pings is closed")
 
 type pinger struct {
 	mu      sync.Mutex
@@ -138,7 +138,7 @@ func (p *pinger) send(v6 bool, from, to netip.Addr, round uint64) error {
 		return errClosedSocket
 	}
 	if err := socket.Send(from, to, token, round); err != nil {
-		return fmt.Errorf("ping: %w", err)
+		return diag.Errorf("ping: %w", err)
 	}
 	return nil
 }

@@ -1,11 +1,11 @@
 package checks
 
 import (
-	"fmt"
 	"net"
 	"strings"
 
 	"haven/config"
+	"haven/internal/diag"
 )
 
 func init() {
@@ -61,7 +61,7 @@ func popExpectOK(d *dialogue, what string) error {
 		return err
 	}
 	if line != "+OK" && !strings.HasPrefix(line, "+OK ") {
-		return fmt.Errorf("%s is %s, not +OK", what, excerpt([]byte(line)))
+		return diag.Errorf("%s is %s, not +OK", what, excerpt([]byte(line)))
 	}
 	return nil
 }

@@ -2,13 +2,13 @@ package checks
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"log/slog"
 	"net/netip"
 	"syscall"
 
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -18,6 +18,8 @@ type Result struct {
 	// Reason explains a failure to an operator. After a success it is usually
 	// empty, or holds a detail such as replica lag or a program's output.
 	Reason string
+	// Cause is the part of Reason that Haven has written itself. The rest counts as the server's output.
+	Cause string
 	// Weight is the weight requested by an exec check, or NoWeight.
 	Weight int
 	// Unable means that the probe could not begin on this node (see process.IsShortage). It has neither
@@ -33,7 +35,8 @@ func passed() Result { return Result{OK: true, Weight: NoWeight} }
 
 // failed returns the result of a server that does not.
 func failed(format string, args ...any) Result {
-	return Result{Reason: fmt.Sprintf(format, args...), Weight: NoWeight}
+	err := diag.Errorf(format, args...)
+	return Result{Reason: err.Error(), Cause: diag.Of(err).Cause, Weight: NoWeight}
 }
 
 // resultOf passes without an error, and fails with it.
@@ -127,7 +130,7 @@ func Prepare(t Target, o Options) (Probe, error) {
 		c, ok = o.Types[t.Check.Type]
 	}
 	if !ok {
-		return nil, fmt.Errorf("unknown check type %q", t.Check.Type)
+		return nil, diag.Errorf("unknown check type %q", t.Check.Type)
 	}
 	return c(t, o)
 }
@@ -139,10 +142,10 @@ func address(t Target) (netip.Addr, error) {
 		addr = t.Check.Address
 	}
 	if !addr.IsValid() {
-		return netip.Addr{}, fmt.Errorf("the %s check has no address", t.Check.Type)
+		return netip.Addr{}, diag.Errorf("the %s check has no address", t.Check.Type)
 	}
 	if s := t.Check.Source; s.IsValid() && s.Is4() != addr.Is4() {
-		return netip.Addr{}, fmt.Errorf("the %s check of %s cannot use the source address %s: one is IPv4 and the other IPv6",
+		return netip.Addr{}, diag.Errorf("the %s check of %s cannot use the source address %s: one is IPv4 and the other IPv6",
 			t.Check.Type, addr, s)
 	}
 	return addr.Unmap(), nil
@@ -158,7 +161,7 @@ func endpoint(t Target) (netip.AddrPort, error) {
 	port := t.Server.Port()
 	if t.Check.Port != 0 {
 		if t.Check.Port < 0 || t.Check.Port > 65535 {
-			return netip.AddrPort{}, fmt.Errorf("port %d: a port is a number from 1 to 65535", t.Check.Port)
+			return netip.AddrPort{}, diag.Errorf("port %d: a port is a number from 1 to 65535", t.Check.Port)
 		}
 		port = uint16(t.Check.Port)
 	}
@@ -166,7 +169,7 @@ func endpoint(t Target) (netip.AddrPort, error) {
 		port = t.Check.Type.Port()
 	}
 	if port == 0 {
-		return netip.AddrPort{}, fmt.Errorf("the %s check of %s has no port: a service with a firewall mark has none, so the check needs port = …",
+		return netip.AddrPort{}, diag.Errorf("the %s check of %s has no port: a service with a firewall mark has none, so the check needs port = …",
 			t.Check.Type, addr)
 	}
 	return netip.AddrPortFrom(addr, port), nil

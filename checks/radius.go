@@ -8,11 +8,11 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 
 	"haven/config"
+	"haven/internal/diag"
 )
 
 func init() { register(config.CheckRadius, prepareRadius) }
@@ -59,10 +59,10 @@ func prepareRadius(t Target, _ Options) (Probe, error) {
 		return nil, err
 	}
 	if t.Check.Secret == "" && t.Check.SecretFile == "" {
-		return nil, errors.New("the radius check needs the secret it shares with the server: secret or secret_file")
+		return nil, diag.New("the radius check needs the secret it shares with the server: secret or secret_file")
 	}
 	if len(t.Check.Login) > 253 {
-		return nil, errors.New("the login of a radius check is limited to 253 bytes")
+		return nil, diag.New("the login of a radius check is limited to 253 bytes")
 	}
 	m, err := newMatcher(t.Check)
 	if err != nil {
@@ -112,15 +112,15 @@ func (p *radiusProbe) validate(a radiusReply) error {
 	switch a.code {
 	case radiusAccept:
 		if err := p.match.check(a.message); err != nil {
-			return fmt.Errorf("Access-Accept, but its message %w", err)
+			return diag.Errorf("Access-Accept, but its message %w", err)
 		}
 		return nil
 	case radiusReject:
-		return fmt.Errorf("Access-Reject for %s%s", p.t.Check.Login, text)
+		return diag.Errorf("Access-Reject for %s%s", p.t.Check.Login, text)
 	case radiusChallenge:
-		return fmt.Errorf("Access-Challenge for %s: the check can answer with its password only%s", p.t.Check.Login, text)
+		return diag.Errorf("Access-Challenge for %s: the check can answer with its password only%s", p.t.Check.Login, text)
 	}
-	return fmt.Errorf("an answer with the code %d, not Access-Accept%s", a.code, text)
+	return diag.Errorf("an answer with the code %d, not Access-Accept%s", a.code, text)
 }
 
 // radiusPacket builds a request. It is resent unchanged, so the server
@@ -162,7 +162,7 @@ func appendRadiusAttribute(b []byte, kind byte, value []byte) []byte {
 // radiusHide hides a password (RFC 2865, 5.2).
 func radiusHide(pass string, secret, authenticator []byte) ([]byte, error) {
 	if len(pass) > 128 {
-		return nil, errors.New("request not sent: a RADIUS password is limited to 128 bytes")
+		return nil, diag.New("request not sent: a RADIUS password is limited to 128 bytes")
 	}
 	hidden := make([]byte, max((len(pass)+15)/16, 1)*16)
 	copy(hidden, pass)
@@ -189,15 +189,15 @@ type radiusReply struct {
 // secret.
 func parseRadiusReply(request, b, secret []byte) (radiusReply, error) {
 	if len(b) < radiusHeader {
-		return radiusReply{}, fmt.Errorf("a packet of %d bytes, too short for RADIUS", len(b))
+		return radiusReply{}, diag.Errorf("a packet of %d bytes, too short for RADIUS", len(b))
 	}
 	n := int(binary.BigEndian.Uint16(b[2:]))
 	if n < radiusHeader || n > len(b) || n > maxRadius {
-		return radiusReply{}, fmt.Errorf("a packet of %d bytes that claims %d", len(b), n)
+		return radiusReply{}, diag.Errorf("a packet of %d bytes that claims %d", len(b), n)
 	}
 	b = b[:n] // what follows is padding
 	if b[1] != request[1] {
-		return radiusReply{}, errors.New("a packet whose ID does not match the request")
+		return radiusReply{}, diag.New("a packet whose ID does not match the request")
 	}
 	// The signature covers the answer with the request's authenticator in place
 	// of its own.
@@ -207,12 +207,12 @@ func parseRadiusReply(request, b, secret []byte) (radiusReply, error) {
 	h.Write(signed)
 	h.Write(secret)
 	if !hmac.Equal(h.Sum(nil), b[4:radiusHeader]) {
-		return radiusReply{}, errors.New("an answer that is not signed with our secret: the server has a different one, or the answer is forged")
+		return radiusReply{}, diag.New("an answer that is not signed with our secret: the server has a different one, or the answer is forged")
 	}
 	a := radiusReply{code: b[0]}
 	for i := radiusHeader; i < len(b); {
 		if len(b)-i < 2 || b[i+1] < 2 || int(b[i+1]) > len(b)-i {
-			return radiusReply{}, errors.New("an answer with a malformed attribute")
+			return radiusReply{}, diag.New("an answer with a malformed attribute")
 		}
 		kind := b[i]
 		value := b[i+2 : i+int(b[i+1])]
@@ -222,13 +222,13 @@ func parseRadiusReply(request, b, secret []byte) (radiusReply, error) {
 		case radiusMessageAuth:
 			zeroed := bytes.Clone(signed)
 			if len(value) != md5.Size {
-				return radiusReply{}, errors.New("an answer with a malformed Message-Authenticator")
+				return radiusReply{}, diag.New("an answer with a malformed Message-Authenticator")
 			}
 			clear(zeroed[i+2 : i+2+md5.Size])
 			sum := hmac.New(md5.New, secret)
 			sum.Write(zeroed)
 			if !hmac.Equal(sum.Sum(nil), value) {
-				return radiusReply{}, errors.New("an answer whose Message-Authenticator is wrong")
+				return radiusReply{}, diag.New("an answer whose Message-Authenticator is wrong")
 			}
 		}
 		i += int(b[i+1])

@@ -2,11 +2,11 @@ package checks
 
 import (
 	"errors"
-	"fmt"
 	"net"
 	"strings"
 
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/resp"
 )
 
@@ -23,7 +23,7 @@ func init() {
 		command := strings.Fields(t.Check.Send)
 		if len(command) == 0 {
 			if !m.empty() {
-				return nil, errors.New("expect and match of a redis check apply to the answer to a command: name it in send")
+				return nil, diag.New("expect and match of a redis check apply to the answer to a command: name it in send")
 			}
 			command = []string{"PING"}
 		}
@@ -56,10 +56,10 @@ func checkRedis(d *dialogue, login, pass string, command []string, m matcher) er
 		return err
 	}
 	if len(command) == 1 && strings.EqualFold(command[0], "PING") && text != "PONG" {
-		return fmt.Errorf("the answer to PING is %s, not PONG", excerpt([]byte(text)))
+		return diag.Errorf("the answer to PING is %s, not PONG", excerpt([]byte(text)))
 	}
 	if err := m.check([]byte(text)); err != nil {
-		return fmt.Errorf("the answer to %s: %w", strings.Join(command, " "), err)
+		return diag.Errorf("the answer to %s: %w", strings.Join(command, " "), err)
 	}
 	return nil
 }
@@ -70,7 +70,7 @@ func redisCommand(d *dialogue, words []string) (string, error) {
 	var refused resp.Error
 	switch {
 	case errors.As(err, &refused):
-		return "", fmt.Errorf("%s is %s", what, excerpt([]byte(refused)))
+		return "", diag.Errorf("%s is %s", what, excerpt([]byte(refused)))
 	case err != nil:
 		return "", stepError(what, err)
 	}

@@ -1,9 +1,8 @@
 package checks
 
 import (
-	"fmt"
-
 	"haven/config"
+	"haven/internal/diag"
 )
 
 // password returns the check's password. It is read for each probe, so a
@@ -19,7 +18,7 @@ func secretOf(text, file string) (string, error) {
 	}
 	s, err := config.ReadSecret(file)
 	if err != nil {
-		return "", fmt.Errorf("request not sent: cannot read the secret: %w", err)
+		return "", diag.Errorf("request not sent: cannot read the secret: %w", err)
 	}
 	return s, nil
 }

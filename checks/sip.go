@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/internal/diag"
 )
 
 func init() { register(config.CheckSIP, prepareSIP) }
@@ -42,14 +43,14 @@ func prepareSIP(t Target, _ Options) (Probe, error) {
 	p := &sipProbe{t: t, to: to, network: "udp"}
 	if s := strings.ToLower(t.Check.Send); s != "" {
 		if s != "udp" && s != "tcp" {
-			return nil, fmt.Errorf("send %q: for a sip check, send selects the transport, udp or tcp",
+			return nil, diag.Errorf("send %q: for a sip check, send selects the transport, udp or tcp",
 				t.Check.Send)
 		}
 		p.network = s
 	}
 	for _, s := range []string{t.Check.Login, t.Check.Host} {
 		if strings.ContainsAny(s, " \t\r\n\x00<>\"") {
-			return nil, fmt.Errorf("%q cannot be part of a SIP address", s)
+			return nil, diag.Errorf("%q cannot be part of a SIP address", s)
 		}
 	}
 	p.match, err = newMatcher(t.Check)
@@ -126,14 +127,14 @@ func (p *sipProbe) buildRequest(local, id string) []byte {
 func (p *sipProbe) validate(a sipResponse, id string) (answer bool, err error) {
 	switch {
 	case a.callID != id:
-		return false, errors.New("an answer to another call")
+		return false, diag.New("an answer to another call")
 	case a.code < 200:
-		return false, fmt.Errorf("%s, which is not final", excerpt([]byte(a.status)))
+		return false, diag.Errorf("%s, which is not final", excerpt([]byte(a.status)))
 	case a.code != 200:
-		return true, fmt.Errorf("the answer to OPTIONS is %s, not 200", excerpt([]byte(a.status)))
+		return true, diag.Errorf("the answer to OPTIONS is %s, not 200", excerpt([]byte(a.status)))
 	}
 	if err := p.match.check([]byte(a.text)); err != nil {
-		return true, fmt.Errorf("the answer to OPTIONS: %w", err)
+		return true, diag.Errorf("the answer to OPTIONS: %w", err)
 	}
 	return true, nil
 }
@@ -157,7 +158,7 @@ func readSIP(r *bufio.Reader) (sipResponse, error) {
 	}
 	code, ok := sipStatus(line)
 	if !ok {
-		return sipResponse{}, fmt.Errorf("%s is not a SIP response", excerpt([]byte(line)))
+		return sipResponse{}, diag.Errorf("%s is not a SIP response", excerpt([]byte(line)))
 	}
 	a := sipResponse{code: code, status: line}
 	var text strings.Builder

@@ -43,6 +43,7 @@ func (s *state) record(result Result, connectOnly bool, c config.HealthCheck, no
 	if !result.OK {
 		h.Failed++
 		h.Reason = result.Reason
+		h.Cause = result.Cause
 		s.successes = 0
 		if h.Up && s.retries < c.Retry {
 			s.retries++
@@ -71,6 +72,7 @@ func (s *state) record(result Result, connectOnly bool, c config.HealthCheck, no
 	}
 	if h.Up {
 		h.Reason = ""
+		h.Cause = ""
 		return h.Weight != weight, false
 	}
 	if s.successes < c.Rise {
@@ -80,5 +82,6 @@ func (s *state) record(result Result, connectOnly bool, c config.HealthCheck, no
 	h.Known = true
 	h.Since = now
 	h.Reason = ""
+	h.Cause = ""
 	return true, false
 }

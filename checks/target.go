@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/internal/diag"
 )
 
 // Target is one server under one check. Services that have the same server
@@ -55,6 +56,7 @@ type Health struct {
 	// Reason is why the server is down or, if it is up, why its last probe
 	// failed.
 	Reason string
+	Cause  string // the part of Reason that Haven has written itself
 	// Detail is the Result.Reason of the last good probe, usually empty.
 	Detail string
 	// Weight is the weight requested by an exec check, or NoWeight.
@@ -63,3 +65,6 @@ type Health struct {
 	Failed uint64        // failed probes so far
 	Took   time.Duration // duration of the last probe
 }
+
+// Failure returns Reason, divided into Haven's own words and the server's output.
+func (h Health) Failure() diag.Message { return diag.Split(h.Reason, h.Cause).Or("the probe failed") }

@@ -153,7 +153,7 @@ func TestExplain(t *testing.T) {
 		"dial: no such thing":             &net.OpError{Op: "dial", Err: errors.New("no such thing"), Addr: &net.TCPAddr{Port: 1}},
 		"whatever":                        errors.New("whatever"),
 	} {
-		if got := describeError(err); got != want {
+		if got := describeError(err).String(); got != want {
 			t.Errorf("%v is explained as %q, want %q", err, got, want)
 		}
 	}

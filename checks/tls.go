@@ -4,9 +4,9 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"fmt"
 	"net"
 
+	"haven/internal/diag"
 	"haven/internal/safefile"
 )
 
@@ -28,11 +28,11 @@ func tlsConfig(t Target, name string) (*tls.Config, error) {
 	if t.Check.CA != "" {
 		pem, err := safefile.Read(t.Check.CA, maxCAFileBytes)
 		if err != nil {
-			return nil, fmt.Errorf("cannot read the CA certificates (ca): %w", err)
+			return nil, diag.Errorf("cannot read the CA certificates (ca): %w", err)
 		}
 		c.RootCAs = x509.NewCertPool()
 		if !c.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("there is no certificate in %s (ca)", t.Check.CA)
+			return nil, diag.Errorf("there is no certificate in %s (ca)", t.Check.CA)
 		}
 	}
 	return c, nil
@@ -47,7 +47,7 @@ const maxCAFileBytes = 8 << 20
 func startTLS(ctx context.Context, conn net.Conn, c *tls.Config) (net.Conn, error) {
 	secured := tls.Client(conn, c)
 	if err := secured.HandshakeContext(ctx); err != nil {
-		return nil, fmt.Errorf("TLS: %w", err)
+		return nil, diag.Errorf("TLS: %w", err)
 	}
 	return secured, nil
 }

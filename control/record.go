@@ -8,8 +8,14 @@ import (
 	"haven/cluster/api"
 )
 
-// Describe formats the record with its group, node and operator.
-func (r Record) Describe() string { return r.subject() + r.Text + r.location() + r.orderedBy() }
+// Describe formats the record with its group, node, operator and output.
+func (r Record) Describe() string {
+	text := r.subject() + r.Text + r.location() + r.orderedBy()
+	if r.Output != "" {
+		text += "; output: " + string(r.Output)
+	}
+	return text
+}
 
 // subject names the group, unless the sentence does.
 func (r Record) subject() string {

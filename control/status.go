@@ -13,7 +13,7 @@ type Report struct {
 	Timestamp int64          `json:"timestamp"` // Unix milliseconds when this was answered
 	Links     []health.Link  `json:"links"`
 	Health    health.Verdict `json:"health"`
-	Public    bool           `json:"public,omitempty"` // texts are redacted for an unprivileged reader
+	Public    bool           `json:"public,omitempty"` // every api.Output is hidden, for a read-only user
 }
 
 // About restricts the report to some groups; see health.Verdict.About.

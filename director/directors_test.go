@@ -128,6 +128,7 @@ func (s *fixture) is(up bool, servers ...string) {
 		h := checks.Health{Known: true, Up: up, Weight: -1}
 		if !up {
 			h.Reason = "connection refused"
+			h.Cause = h.Reason
 		}
 		s.health[x] = h
 	}
@@ -720,7 +721,7 @@ func TestFileIsFollowed(t *testing.T) {
 		}
 		// Alerts, the log and status need one line. It names the command for the details.
 		want := path + ":2: wrong (and 1 more error; haven configure verify shows how to fix it); the previous version stays active"
-		if got := s.Status()[0].Trouble; got != want {
+		if got := string(s.Status()[0].Output); got != want {
 			t.Fatalf("got %q, want %q", got, want)
 		}
 		sample()
@@ -731,7 +732,7 @@ func TestFileIsFollowed(t *testing.T) {
 			t.Fatal(err)
 		}
 		sample()
-		if got, want := s.Status()[0].Trouble, path+": no such file or directory; the previous version stays active"; got != want {
+		if got, want := string(s.Status()[0].Output), path+": no such file or directory; the previous version stays active"; got != want {
 			t.Fatalf("got %q, want %q", got, want)
 		}
 		if got := s.kinds(); got != "file-refused" {

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"haven/config"
+	"haven/internal/diag"
 )
 
 // Event is a change in a director on this node.
@@ -20,6 +21,7 @@ type Event struct {
 	Virtual  config.Virtual // zero if the event is about the whole director
 	Server   netip.AddrPort // zero if the event is about the whole service
 	Text     string         // a sentence
+	Output   diag.Output    // of a check, or the error in an ldirectord.cf
 }
 
 // EventKind identifies the type of an Event.

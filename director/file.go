@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/internal/diag"
 )
 
 // File is an ldirectord.cf that has been read.
@@ -161,7 +162,8 @@ func (d *Directors) loadFile(u *unit, from, w *watchedFile, changed time.Time) {
 		}
 		event.Kind = EventRefused
 		event.Level = config.AlertError
-		event.Text = "ldirectord.cf cannot be used: " + w.err.Error()
+		event.Text = fileTrouble
+		event.Output = diag.Output(w.err.Error())
 		d.emit([]Event{event})
 		return
 	}
@@ -246,3 +248,6 @@ func listDir(dir string) []string {
 func (w *watchedFile) inMaintenance(d config.Director, s config.RealServer) bool {
 	return len(w.maintenance) > 0 && w.file.InMaintenance != nil && w.file.InMaintenance(d, s, w.maintenance)
 }
+
+// fileTrouble stands before the error in a file. That counts as output, since it may quote a password.
+const fileTrouble = "ldirectord.cf cannot be used"

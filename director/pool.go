@@ -10,6 +10,7 @@ import (
 	"haven/cluster/api"
 	"haven/config"
 	"haven/director/ipvs"
+	"haven/internal/diag"
 )
 
 // pool computes the kernel's table entry for one virtual service,
@@ -299,14 +300,15 @@ func (p *pool) recordHealth(m *member, now time.Time, d *decision) {
 			m.slowStart = now // slow start only after the server was down
 		}
 	} else {
-		reason := m.health.Reason
+		reason := m.health.Failure()
 		if m.inMaintenance {
-			reason = maintenanceReason
+			reason = diag.Message{Cause: maintenanceReason}
 		}
 		m.slowStart = time.Time{}
 		e.Kind = EventServerDown
 		e.Level = config.AlertWarn
-		e.Text = fmt.Sprintf("real server %s of %s is down: %s", m.address, p.virtual, reason)
+		e.Text = fmt.Sprintf("real server %s of %s is down: %s", m.address, p.virtual, reason.Cause)
+		e.Output = reason.Output
 	}
 	d.events = append(d.events, e)
 }

@@ -8,6 +8,7 @@ import (
 
 	"haven/config"
 	"haven/director/status"
+	"haven/internal/diag"
 )
 
 // Status returns every director of this node, sorted by group, resource and
@@ -47,7 +48,8 @@ func (d *Directors) Status() []status.Director {
 			if len(u.Directors) == 0 {
 				all = append(all, status.Director{Name: u.File, Group: u.Group, Resource: u.Resource, Role: status.RoleStandby})
 			}
-			all[len(all)-1].Trouble = u.file.err.Error()
+			all[len(all)-1].Trouble = fileTrouble
+			all[len(all)-1].Output = diag.Output(u.file.err.Error())
 		}
 	}
 	return all
@@ -96,7 +98,8 @@ func (d *Directors) serviceStatus(p *pool, installed bool) status.Service {
 			Forward:    m.def.Forward,
 			State:      status.ServerUnproven,
 			Configured: m.fullWeight(),
-			Reason:     m.health.Reason,
+			Reason:     m.health.Failure().Cause,
+			Output:     m.health.Failure().Output,
 			Ordered:    string(m.order.Want),
 			OrderedBy:  m.order.By,
 			OrderedAt:  m.order.Timestamp,
@@ -105,6 +108,7 @@ func (d *Directors) serviceStatus(p *pool, installed bool) status.Service {
 		case m.inMaintenance:
 			x.State = status.ServerDown
 			x.Reason = maintenanceReason
+			x.Output = ""
 		case m.health.Known && m.health.Up:
 			x.State = status.ServerUp
 		case m.health.Known:

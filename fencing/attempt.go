@@ -9,6 +9,7 @@ import (
 
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -56,48 +57,50 @@ func hasAgent(d config.FenceDevice) bool {
 
 // powerOff turns the target off and names the devices that did it, or the failure
 // at each level.
-func (a *attempt) powerOff(ctx context.Context) (bool, string) {
+func (a *attempt) powerOff(ctx context.Context) (bool, diag.Message) {
 	if len(a.fence.Devices) == 0 {
-		return false, "there is no fence device for " + a.fence.Target
+		return false, diag.Message{Cause: "there is no fence device for " + a.fence.Target}
 	}
 	if a.fence.Target == a.fencer.options.Node {
-		return false, "a node does not fence itself"
+		return false, diag.Message{Cause: "a node does not fence itself"}
 	}
 	if !a.fence.Before.IsZero() && a.fencer.options.Now().Reached(a.fence.Before) {
-		return false, "not started in time: this node's permission to fence has expired"
+		return false, diag.Message{Cause: "not started in time: this node's permission to fence has expired"}
 	}
 	var failures []string
+	var output diag.Output
 	for _, level := range groupByLevel(a.fence.Devices) {
 		if ctx.Err() != nil {
 			break
 		}
-		if failure := a.powerOffLevel(ctx, level); failure != "" {
-			failures = append(failures, failure)
+		if failure := a.powerOffLevel(ctx, level); failure.Cause != "" {
+			failures = append(failures, failure.Cause)
+			output = diag.Combine(output, failure.Output)
 			continue
 		}
-		return true, "powered off by " + joinNames(level)
+		return true, diag.Message{Cause: "powered off by " + joinNames(level)}
 	}
 	if len(a.poweredOff) > 0 {
 		failures = append(failures, a.fence.Target+" was powered off by "+joinNames(a.poweredOff)+", which will not power it on again")
 	}
-	return false, strings.Join(failures, "; ")
+	return false, diag.Message{Cause: strings.Join(failures, "; "), Output: output}
 }
 
 // powerOffLevel switches the target off at all devices of a level, in sequence.
 // Nothing is switched on in between: redundant power supplies must all be off
 // at once. It returns "" on success.
-func (a *attempt) powerOffLevel(ctx context.Context, devices []config.FenceDevice) (failure string) {
+func (a *attempt) powerOffLevel(ctx context.Context, devices []config.FenceDevice) (failure diag.Message) {
 	for _, d := range devices { // fail early if the level cannot succeed
 		if reason, ok := builtinReason(d, a.fence.Target); ok {
-			return d.Name + " " + reason
+			return diag.Message{Cause: d.Name + " " + reason}
 		}
 	}
 	for _, d := range devices {
 		if err := a.powerOffDevice(ctx, d); err != nil {
-			return fmt.Sprintf("%s (%s): %v", d.Name, d.Agent, err)
+			return diag.Sprintf("%s (%s): %v", diag.Own(d.Name), diag.Own(d.Agent), err)
 		}
 	}
-	return ""
+	return diag.Message{}
 }
 
 func joinNames(devices []config.FenceDevice) string {
@@ -139,7 +142,7 @@ func (a *attempt) callWithRetries(ctx context.Context, d config.FenceDevice, act
 		case err == nil:
 			last = exitError(action, exit, reason)
 		default:
-			last = fmt.Errorf("%s: %w", action, err)
+			last = diag.Errorf("%s: %w", action, err)
 		}
 		a.fencer.options.Log.Warn("a fence device failed", "device", d.Name, "target", a.fence.Target, "action", action, "try", n+1, "error", last)
 		if ctx.Err() != nil || errors.Is(err, errTimeout) || errors.Is(err, errNotFound) {
@@ -153,7 +156,7 @@ func (a *attempt) callWithRetries(ctx context.Context, d config.FenceDevice, act
 // device's timeout. An unknown state is a failure.
 func (a *attempt) verifyOff(ctx context.Context, d config.FenceDevice) error {
 	limit := agentTimeout(d)
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w after %s", errTimeout, limit))
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, diag.Errorf("%w after %s", errTimeout, limit))
 	defer cancel()
 	var last error
 	for failed := 0; failed <= max(d.Retries, 0); {
@@ -163,22 +166,22 @@ func (a *attempt) verifyOff(ctx context.Context, d config.FenceDevice) error {
 			return nil
 		case err == nil && exit == exitOK:
 			failed = 0
-			last = errors.New("the device reports that the target is still powered on")
+			last = diag.New("the device reports that the target is still powered on")
 		case err == nil:
 			failed++
 			last = exitError("status", exit, reason)
 		case ctx.Err() == nil || last == nil: // otherwise the previous error is more useful
 			failed++
-			last = fmt.Errorf("status: %w", err)
+			last = diag.Errorf("status: %w", err)
 		}
 		if err := process.Pause(ctx, a.fencer.options.RetryInterval); err != nil {
 			if !errors.Is(last, errTimeout) {
-				last = fmt.Errorf("%w; %w", last, err)
+				last = diag.Errorf("%w; %w", last, err)
 			}
 			break
 		}
 	}
-	return fmt.Errorf("off succeeded but status did not confirm it: %w", last)
+	return diag.Errorf("off succeeded but status did not confirm it: %w", last)
 }
 
 // powerOn switches the target back on at the devices whose action is reboot. An
@@ -193,7 +196,7 @@ func (a *attempt) powerOn(ctx context.Context) error {
 		err := a.callWithRetries(ctx, d, "on")
 		release()
 		if err != nil {
-			errs = append(errs, fmt.Errorf("%s (%s): %w", d.Name, d.Agent, err))
+			errs = append(errs, diag.Errorf("%s (%s): %w", d.Name, d.Agent, err))
 		}
 	}
 	return errors.Join(errs...)
@@ -202,7 +205,7 @@ func (a *attempt) powerOn(ctx context.Context) error {
 // exitError describes an action that has failed. output is the agent's, and may be empty.
 func exitError(action string, exit int, output string) error {
 	if output == "" {
-		return fmt.Errorf("%s failed with exit code %d", action, exit)
+		return diag.Errorf("%s failed with exit code %d", action, exit)
 	}
-	return fmt.Errorf("%s failed with exit code %d: %s", action, exit, output)
+	return diag.Errorf("%s failed with exit code %d: %s", action, exit, diag.Output(output))
 }

@@ -95,7 +95,7 @@ func TestStatusMustConfirmOff(t *testing.T) {
 			return answer{}
 		}
 		wantResult(t, s.fenceNode("n1", device("a", 1, "n1")), false, "status did not confirm it",
-			"status failed with exit code 1: no route to host", "was powered off by a")
+			"status failed with exit code 1", "no route to host", "was powered off by a")
 		s.wantCalls("fence_a off n1", "fence_a status n1", "fence_a status n1", "fence_a status n1")
 	})
 }
@@ -153,7 +153,7 @@ func TestRetries(t *testing.T) {
 				wantResult(t, r, true)
 			} else {
 				wantResult(t, r, false, "a (fence_a): off failed with exit code 1: Failed: Unable to connect/login to fencing device")
-				if strings.Contains(r.Reason, "usage") || strings.Contains(r.Reason, "2026") {
+				if output := string(r.Output); output == "" || strings.Contains(output, "usage") || strings.Contains(output, "2026") {
 					t.Errorf("reason %q", r.Reason)
 				}
 			}
@@ -253,7 +253,7 @@ func TestNativeAgents(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeAgents) {
 		s.Do = func(call) answer { return answer{exit: 1, out: "broken"} }
 		manual.Level = 9
-		wantResult(t, s.fenceNode("n1", device("a", 1, "n1"), manual), false, "broken; operator is waiting", "haven node confirm-fenced n1")
+		wantResult(t, s.fenceNode("n1", device("a", 1, "n1"), manual), false, "broken", "exit code 1; operator is waiting", "haven node confirm-fenced n1")
 	})
 }
 

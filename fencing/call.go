@@ -3,7 +3,6 @@ package fencing
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -22,7 +22,7 @@ const (
 )
 
 // errTimeout is the cause when a call exceeds its deadline.
-var errTimeout = errors.New("timed out")
+var errTimeout = diag.New("timed out")
 
 // request is the text that an agent gets on its standard input.
 type request struct {
@@ -44,7 +44,7 @@ func newRequest(d config.FenceDevice, m *agentMetadata, action, target string) (
 		if base, ok := fileParam(m, name); ok {
 			secret, err := config.ReadSecret(value)
 			if err != nil {
-				return r, fmt.Errorf("parameter %s: %w", name, err)
+				return r, diag.Errorf("parameter %s: %w", name, err)
 			}
 			name = base
 			value = secret
@@ -53,7 +53,7 @@ func newRequest(d config.FenceDevice, m *agentMetadata, action, target string) (
 			r.secrets = append(r.secrets, value)
 		}
 		if !isOneLine(name) || !isOneLine(value) || name == "" || strings.Contains(name, "=") {
-			return r, fmt.Errorf("parameter %q cannot be sent: its name and value must not contain line breaks", name)
+			return r, diag.Errorf("parameter %q cannot be sent: its name and value must not contain line breaks", name)
 		}
 		fmt.Fprintf(&b, "%s=%s\n", name, value)
 	}
@@ -121,7 +121,7 @@ func agentTimeout(d config.FenceDevice) time.Duration {
 // error output.
 func (p *Programs) call(ctx context.Context, d config.FenceDevice, action, target string) (exit int, reason string, err error) {
 	limit := agentTimeout(d)
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w after %s", errTimeout, limit))
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, diag.Errorf("%w after %s", errTimeout, limit))
 	defer cancel()
 	path, err := p.find(d.Agent)
 	if err != nil {
@@ -141,14 +141,14 @@ func (p *Programs) call(ctx context.Context, d config.FenceDevice, action, targe
 	if err != nil {
 		return 0, "", err
 	}
-	return out.Exit, r.maskSecrets(errorText(out)), nil
+	return out.Exit, r.maskSecrets(string(errorText(out))), nil
 }
 
 // logPrefix matches the log prefix that many agents use.
 var logPrefix = regexp.MustCompile(`^(?:\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d+ (?:[A-Z]+: )?|[A-Z]+:root:)`)
 
 // errorText returns the end of an agent's output in one line, without boilerplate.
-func errorText(out process.Output) string {
+func errorText(out process.Output) diag.Output {
 	var kept []string
 	for line := range strings.Lines(out.All) {
 		line = logPrefix.ReplaceAllString(strings.TrimSpace(line), "")

@@ -14,6 +14,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -97,7 +98,8 @@ func newFakeAgents(t testing.TB) *fakeAgents {
 				t.Errorf("delivered %T", ev)
 			}
 		},
-		Notify: func(node, text string) {
+		Notify: func(node, text string, output diag.Output) {
+			text += ": " + string(output)
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.notified = append(s.notified, node+": "+text)
@@ -262,7 +264,7 @@ func wantResult(t *testing.T, r protocol.FenceResult, off bool, words ...string)
 		t.Errorf("off = %v: %s", r.Off, r.Reason)
 	}
 	for _, w := range words {
-		if !strings.Contains(r.Reason, w) {
+		if !strings.Contains(r.Reason+": "+string(r.Output), w) {
 			t.Errorf("reason %q has no %q", r.Reason, w)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -29,7 +30,7 @@ type Options struct {
 	Now     func() clock.Instant // reads the clocks
 	// Notify notifies the operator of a target that could not be switched on again;
 	// no event covers that. Nil: it is only logged.
-	Notify func(node, text string)
+	Notify func(node, text string, output diag.Output)
 	Log    *slog.Logger
 
 	Dirs          []string      // where agents are; see Programs.Dirs
@@ -67,7 +68,7 @@ func New(o Options) *Fencer {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	if o.Notify == nil {
-		o.Notify = func(string, string) {}
+		o.Notify = func(string, string, diag.Output) {}
 	}
 	if o.RetryInterval <= 0 {
 		o.RetryInterval = time.Second
@@ -146,13 +147,13 @@ func (f *Fencer) fence(ctx context.Context, e protocol.Fence) {
 	f.Cancel(e.ID) // releases the context; with the result, the ID is free again
 	level := slog.LevelWarn
 	if cancelled {
-		reason = "cancelled"
+		reason = diag.Message{Cause: "cancelled"}
 	} else if !off {
 		level = slog.LevelError
 	}
 	f.options.Log.Log(context.Background(), level, "fencing finished", "target", e.Target, "why",
-		e.Reason, "off", off, "reason", reason, "took", time.Since(began).Round(time.Millisecond))
-	f.options.Deliver(protocol.FenceResult{ID: e.ID, Off: off, Reason: reason})
+		e.Reason, "off", off, "reason", reason.String(), "took", time.Since(began).Round(time.Millisecond))
+	f.options.Deliver(protocol.FenceResult{ID: e.ID, Off: off, Reason: reason.Cause, Output: reason.Output})
 	if off || cancelled {
 		f.restorePower(a, queue)
 	}
@@ -176,7 +177,7 @@ func (f *Fencer) restorePower(a *attempt, queue *targetQueue) {
 	if err != nil && ctx.Err() == nil {
 		text := strings.ReplaceAll(err.Error(), "\n", "; ")
 		f.options.Log.Error("a fenced node could not be powered on again", "target", e.Target, "error", text)
-		f.options.Notify(e.Target, e.Target+" was fenced and could not be powered on again: "+text+"; power it on manually")
+		f.options.Notify(e.Target, e.Target+" was fenced and could not be powered on again; power it on manually", diag.Output(text))
 	}
 }
 

@@ -3,13 +3,13 @@ package fencing
 import (
 	"context"
 	"errors"
-	"fmt"
 	"hash/fnv"
 	"reflect"
 	"time"
 
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -115,9 +115,12 @@ func (f *Fencer) check(ctx context.Context, m *monitor) (protocol.FenceHealth, b
 		if err == nil {
 			health.OK = true
 			health.Reason = ""
+			health.Output = ""
 			return health, true
 		}
-		health.Reason = err.Error()
+		failure := diag.Of(err).Or("its fence agent failed")
+		health.Reason = failure.Cause
+		health.Output = failure.Output
 		if errors.Is(err, errTimeout) || errors.Is(err, errNotFound) {
 			break
 		}
@@ -143,7 +146,7 @@ func (f *Fencer) monitorDevice(ctx context.Context, d config.FenceDevice) error 
 	exit, reason, err := f.programs.call(ctx, d, action, target)
 	switch {
 	case err != nil:
-		return fmt.Errorf("%s: %w", action, err)
+		return diag.Errorf("%s: %w", action, err)
 	case exit == exitOK || exit == exitOff:
 		return nil
 	}

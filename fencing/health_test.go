@@ -93,7 +93,7 @@ func TestHealthFails(t *testing.T) {
 		if h := <-s.health; h.OK || calls.Load() != 4 || h.Took != 30*time.Second || !strings.Contains(h.Reason, "timed out after 30s") {
 			t.Errorf("got %+v after %d calls", h, calls.Load())
 		}
-		if h := <-s.health; h.OK || calls.Load() != 7 || h.Reason != "monitor failed with exit code 1: no route" {
+		if h := <-s.health; h.OK || calls.Load() != 7 || h.Reason != "monitor failed with exit code 1" || h.Output != "no route" {
 			t.Errorf("got %+v after %d calls", h, calls.Load())
 		}
 	})

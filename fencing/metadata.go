@@ -3,10 +3,10 @@ package fencing
 import (
 	"bytes"
 	"encoding/xml"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
+
+	"haven/internal/diag"
 )
 
 // agentMetadata describes a fence agent: the XML that its action metadata prints
@@ -60,7 +60,7 @@ func parseMetadata(text []byte) (*agentMetadata, error) {
 		} `xml:"actions>action"`
 	}
 	if err := xml.Unmarshal(text, &doc); err != nil {
-		return nil, fmt.Errorf("read metadata: %w", err)
+		return nil, diag.Errorf("read metadata: %w", err)
 	}
 	m := &agentMetadata{Name: doc.Name}
 	for _, p := range doc.Params {
@@ -77,7 +77,7 @@ func parseMetadata(text []byte) (*agentMetadata, error) {
 		}
 	}
 	if len(m.Actions) == 0 {
-		return nil, errors.New("read metadata: no actions defined")
+		return nil, diag.New("read metadata: no actions defined")
 	}
 	return m, nil
 }

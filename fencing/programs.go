@@ -2,8 +2,6 @@ package fencing
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -12,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -37,7 +36,7 @@ type cachedMetadata struct {
 const metadataTimeout = 10 * time.Second
 
 // errNotFound means that no fence agent of that name is on this machine.
-var errNotFound = errors.New("there is no fence agent")
+var errNotFound = diag.New("there is no fence agent")
 
 // agentPrefix starts the name of every fence agent. Requiring it keeps a
 // configuration from running other programs.
@@ -47,7 +46,7 @@ var agentNamePattern = regexp.MustCompile(`^` + agentPrefix + `[a-zA-Z0-9_.+-]+$
 
 func validateAgentName(name string) error {
 	if !agentNamePattern.MatchString(name) {
-		return fmt.Errorf("%q is not the name of a fence agent: expected manual, watchdog, or an executable named %s…", name, agentPrefix)
+		return diag.Errorf("%q is not the name of a fence agent: expected manual, watchdog, or an executable named %s…", name, agentPrefix)
 	}
 	return nil
 }
@@ -65,10 +64,10 @@ func (p *Programs) find(name string) (string, error) {
 			continue
 		}
 		if info.Mode().Perm()&0o111 == 0 {
-			return "", fmt.Errorf("fence agent %s: %s is not executable: chmod +x %s", name, path, path)
+			return "", diag.Errorf("fence agent %s: %s is not executable: chmod +x %s", name, path, path)
 		}
 		if err := (process.Command{Path: path}).CheckSafe(); err != nil {
-			return "", fmt.Errorf("fence agent %s: %w", name, err)
+			return "", diag.Errorf("fence agent %s: %w", name, err)
 		}
 		return path, nil
 	}
@@ -76,7 +75,7 @@ func (p *Programs) find(name string) (string, error) {
 	if where == "" {
 		where = "PATH, /usr/local/sbin or /usr/sbin"
 	}
-	return "", fmt.Errorf("%w %s in %s (Debian: apt install fence-agents)", errNotFound, name, where)
+	return "", diag.Errorf("%w %s in %s (Debian: apt install fence-agents)", errNotFound, name, where)
 }
 
 func (p *Programs) dirs() []string {
@@ -101,7 +100,7 @@ func (p *Programs) metadata(ctx context.Context, name string) (*agentMetadata, e
 	}
 	info, err := os.Stat(path)
 	if err != nil {
-		return nil, fmt.Errorf("get the metadata of fence agent %s: %w", name, err)
+		return nil, diag.Errorf("get the metadata of fence agent %s: %w", name, err)
 	}
 	p.mu.Lock()
 	d := p.cache[path]
@@ -109,7 +108,7 @@ func (p *Programs) metadata(ctx context.Context, name string) (*agentMetadata, e
 	if d != nil && d.modified.Equal(info.ModTime()) && d.size == info.Size() {
 		return d.metadata, nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, metadataTimeout, fmt.Errorf("timed out after %s", metadataTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, metadataTimeout, diag.Errorf("timed out after %s", metadataTimeout))
 	defer cancel()
 	// Try standard input first, like every other call. Some agents only know the
 	// option.
@@ -122,7 +121,7 @@ func (p *Programs) metadata(ctx context.Context, name string) (*agentMetadata, e
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("get the metadata of fence agent %s: %w", name, err)
+		return nil, diag.Errorf("get the metadata of fence agent %s: %w", name, err)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -139,7 +138,7 @@ func (p *Programs) readMetadata(ctx context.Context, c process.Command) (*agentM
 		return nil, err
 	}
 	if out.Exit != 0 {
-		return nil, fmt.Errorf("exit code %d: %s", out.Exit, errorText(out))
+		return nil, diag.Errorf("exit code %d: %s", out.Exit, errorText(out))
 	}
 	return parseMetadata([]byte(out.Stdout))
 }

@@ -224,7 +224,7 @@ echo; echo "the end" >&2
 	d.Agent, d.Retries = "fence_y", 0
 	r := s.fenceN1(t, d)
 	wantResult(t, r, false, "exit code 1", "what matters")
-	if len(r.Reason) > 2000 {
+	if len(r.Reason)+len(r.Output) > 2000 {
 		t.Errorf("a reason of %d bytes", len(r.Reason))
 	}
 	if err := os.WriteFile(filepath.Join(s.dir, "fence_z"), []byte("#!/bin/sh\nexec </dev/null\necho deaf; exit 1\n"), 0o755); err != nil {
@@ -302,7 +302,7 @@ func TestDeviceAway(t *testing.T) {
 		Params: map[string]string{"ip": "127.0.0.1", "ipport": "1", "username": "x", "password": "hush-hush", "ssl_insecure": "1"}}
 	s.Configure(configuration(d))
 	if h := s.checked(t); h.OK || !strings.Contains(h.Reason, "monitor failed with exit code 1") ||
-		!strings.Contains(h.Reason, "Max retries exceeded") || strings.Contains(h.Reason, "hush") {
+		!strings.Contains(string(h.Output), "Max retries exceeded") || strings.Contains(h.Reason+string(h.Output), "hush") {
 		t.Errorf("health %+v", h)
 	}
 	wantResult(t, s.fenceN1(t, d), false, "off failed with exit code 1", "Max retries exceeded")

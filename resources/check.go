@@ -15,6 +15,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -148,7 +149,7 @@ func (m *Manager) stopLaterChecks(ctx context.Context, op protocol.Operation) {
 // operateChecked is operate with the resource's check.
 func (m *Manager) operateChecked(
 	ctx context.Context, op protocol.Operation, standbyDone <-chan struct{},
-) (outcome api.Outcome, reason string) {
+) (outcome api.Outcome, reason diag.Message) {
 	monitors := op.Action == api.Monitor && !op.Idle
 	if !monitors || op.Resource.Check == nil {
 		m.stopCheck(ctx, agents.Key(op.Group, op.Resource.Name))
@@ -168,9 +169,9 @@ func (m *Manager) operateChecked(
 		c := m.ensureCheck(ctx, op)
 		if err := c.await(ctx, func() error { return m.verifyRunning(ctx, op, outcome) }); err != nil {
 			if c.health().Unable != "" {
-				return api.Late, err.Error() // no failure: it is stopped, and started again
+				return api.Late, diag.Of(err) // no failure: it is stopped, and started again
 			}
-			return api.Failed, err.Error()
+			return api.Failed, diag.Of(err)
 		}
 		return m.applyDirtyMark(op, outcome, reason)
 	case monitors && checkable:
@@ -194,8 +195,9 @@ func (c *check) await(ctx context.Context, verifyRunning func() error) error {
 		h := c.health()
 		switch {
 		case ctx.Err() != nil:
-			return fmt.Errorf("%s did not pass (%w): %s",
-				c.name, context.Cause(ctx), cmp.Or(h.Unable, h.Reason, "too few probes have completed"))
+			return diag.Errorf("%s did not pass (%w): %s",
+				diag.Own(c.name), context.Cause(ctx),
+				cmp.Or(diag.Split(h.Unable, ""), h.Failure(), diag.Message{Cause: "too few probes have completed"}))
 		case h.Up:
 			return nil
 		case h.Passed.IsZero():
@@ -203,7 +205,7 @@ func (c *check) await(ctx context.Context, verifyRunning func() error) error {
 		}
 		if wait == time.Second {
 			if err := verifyRunning(); err != nil {
-				return fmt.Errorf("it exited before %s passed: %w", c.name, err)
+				return diag.Errorf("it exited before %s passed: %w", diag.Own(c.name), err)
 			}
 		}
 	}
@@ -218,21 +220,21 @@ func (m *Manager) verifyRunning(ctx context.Context, op protocol.Operation, star
 	outcome, reason := m.operate(ctx, op, nil)
 	gone := outcome == api.Stopped || outcome == api.Failed
 	if gone && ctx.Err() == nil {
-		return fmt.Errorf("%s", cmp.Or(reason, "it is "+string(outcome)))
+		return diag.Errorf("%s", cmp.Or(reason, diag.Message{Cause: "it is " + string(outcome)}))
 	}
 	return nil
 }
 
 // checkOutcome returns the outcome of a monitor according to the check of an active resource.
-func (m *Manager) checkOutcome(ctx context.Context, op protocol.Operation) (api.Outcome, string) {
+func (m *Manager) checkOutcome(ctx context.Context, op protocol.Operation) (api.Outcome, diag.Message) {
 	reason, err := missingCheckFileContext(ctx, op.Resource)
 	if err != nil {
-		return api.Failed, err.Error()
+		return api.Failed, diag.Of(err)
 	}
 	if reason != "" {
 		m.stopCheck(ctx, agents.Key(op.Group, op.Resource.Name)) // its failures say nothing about the resource
 		m.inspectNow(op.Group)
-		return api.Soft, reason // not Unable: the resource can still be stopped
+		return api.Soft, diag.Message{Cause: reason} // not Unable: the resource can still be stopped
 	}
 
 	c := m.ensureCheck(ctx, op)
@@ -244,19 +246,19 @@ func (m *Manager) checkOutcome(ctx context.Context, op protocol.Operation) (api.
 	if h.Unable != "" {
 		c.failureReported = true
 		m.scheduleMonitor(shortageInterval, op)
-		return api.Soft, fmt.Sprintf("%s cannot run: %s", c.name, h.Unable)
+		return api.Soft, diag.Sprintf("%s cannot run: %s", diag.Own(c.name), h.Unable)
 	}
 	if h.Up {
-		return api.Running, ""
+		return api.Running, diag.Message{}
 	}
 
 	left := time.Until(h.Since.Add(op.Resource.StartTimeout))
 	if left > 0 && m.restartedSince(ctx, op, h.Passed) {
 		m.scheduleMonitor(min(left, time.Second), op)
-		return api.Soft, fmt.Sprintf("it was restarted or reloaded, and %s has not passed since", c.name)
+		return api.Soft, diag.Sprintf("it was restarted or reloaded, and %s has not passed since", diag.Own(c.name))
 	}
 	c.failureReported = true
-	return api.Failed, fmt.Sprintf("%s fails: %s", c.name, h.Reason)
+	return api.Failed, diag.Sprintf("%s fails: %s", diag.Own(c.name), h.Failure())
 }
 
 // missingCheckFile returns the file that this node is missing to run the resource's check, as a reason, or "". No start
@@ -294,7 +296,7 @@ func missingCheckFileContext(ctx context.Context, r config.Resource) (string, er
 	case reason := <-found:
 		return reason, nil
 	case <-ctx.Done():
-		return "", fmt.Errorf("timed out looking for the files of its check: %w", context.Cause(ctx))
+		return "", diag.Errorf("timed out looking for the files of its check: %w", context.Cause(ctx))
 	}
 }
 
@@ -346,7 +348,7 @@ func (m *Manager) TestCheck(ctx context.Context, op protocol.Operation) error {
 	}
 	h := c.probeNow(ctx)
 	if h.Passed.IsZero() {
-		return fmt.Errorf("%s fails: %s", c.name, cmp.Or(h.Unable, h.Reason, "no result"))
+		return diag.Errorf("%s fails: %s", c.name, cmp.Or(h.Unable, h.Reason, "no result"))
 	}
 	return nil
 }

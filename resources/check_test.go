@@ -110,7 +110,7 @@ func TestStartWaitsForCheck(t *testing.T) {
 
 	s.result.Store(&bad)
 	if res := b.do(protocol.Operation{Action: api.Start, Resource: r, Timeout: time.Second}); res.Outcome != api.Failed ||
-		!strings.Contains(res.Reason, bad.Reason) {
+		!strings.Contains(message(res), bad.Reason) {
 		t.Errorf("%+v", res)
 	}
 	b.want(api.Stopped, api.Stop, r)

@@ -2,13 +2,13 @@ package resources
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"haven/agents"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -126,4 +126,4 @@ func (transientRunner) Spawn(context.Context, process.Command) (int, error) {
 	return 0, errNoSpawn
 }
 
-var errNoSpawn = errors.New("start a program: only an operation may leave a program running")
+var errNoSpawn = diag.New("start a program: only an operation may leave a program running")

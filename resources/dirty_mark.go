@@ -13,6 +13,7 @@ import (
 	"haven/agents"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
+	"haven/internal/diag"
 )
 
 // A dirtyMark records that a "stopped" status cannot be trusted. A resource without a usable
@@ -68,20 +69,20 @@ func (m *Manager) startWasInterrupted(op protocol.Operation) bool {
 }
 
 // applyDirtyMark corrects a probe's outcome if the resource is marked dirty, and updates the mark.
-func (m *Manager) applyDirtyMark(op protocol.Operation, outcome api.Outcome, reason string) (api.Outcome, string) {
+func (m *Manager) applyDirtyMark(op protocol.Operation, outcome api.Outcome, reason diag.Message) (api.Outcome, diag.Message) {
 	usesMark := op.Action == api.Probe && !op.Cleaned
 	switch {
 	case op.Action == api.Monitor:
 	// Monitors neither read nor change the mark.
 	case usesMark && outcome == api.Running && m.startWasInterrupted(op):
-		return api.Failed, "it is running, but its last start on this node ended before its check had passed"
+		return api.Failed, diag.Message{Cause: "it is running, but its last start on this node ended before its check had passed"}
 	case usesMark && outcome == api.Stopped:
 		switch d := m.readDirtyMark(op); {
 		case d == dirtyMark{}:
 		case d.Outcome == api.Unmonitored:
-			return api.Unmonitored, "it was started here and has not been stopped since; it has no usable status"
+			return api.Unmonitored, diag.Message{Cause: "it was started here and has not been stopped since; it has no usable status"}
 		default:
-			return api.Failed, fmt.Sprintf("its status is stopped, but its last %s on this node did not succeed", d.Action)
+			return api.Failed, diag.Sprintf("its status is stopped, but its last %s on this node did not succeed", d.Action)
 		}
 	case outcome == api.Running, outcome == api.Soft, outcome == api.Stopped,
 		outcome == api.Contested, outcome == api.Unable && op.Action == api.Start:

@@ -69,7 +69,7 @@ func TestFailedStopIsNotForgotten(t *testing.T) {
 	b.touch("stuck")
 	b.want(api.Failed, api.Stop, r)
 	b.restart()
-	if res := b.want(api.Failed, api.Probe, r); !strings.Contains(res.Reason, "last stop") {
+	if res := b.want(api.Failed, api.Probe, r); !strings.Contains(message(res), "last stop") {
 		t.Errorf("reason: %s", res.Reason)
 	}
 	if res := b.do(protocol.Operation{Action: api.Probe, Resource: r, Cleaned: true}); res.Outcome != api.Stopped {
@@ -94,7 +94,7 @@ func TestStartCutShortIsNotForgotten(t *testing.T) {
 	cmd.Process.Kill()
 	cmd.Wait()
 	b.restart()
-	if res := b.want(api.Failed, api.Probe, r); !strings.Contains(res.Reason, "last start") {
+	if res := b.want(api.Failed, api.Probe, r); !strings.Contains(message(res), "last start") {
 		t.Errorf("reason: %s", res.Reason)
 	}
 	b.script("hang", "#!/bin/sh\n[ -e DIR/gone ] || echo running\n")

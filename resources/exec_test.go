@@ -90,7 +90,7 @@ func TestExecReason(t *testing.T) {
 	b := newFixture(t)
 	r := b.command("command", "test -e DIR/again || echo old trouble; touch DIR/again; exit 1", "settle", "5s")
 	for _, want := range []string{"old trouble", "no output"} {
-		if res := b.want(api.Failed, api.Start, r); !strings.HasSuffix(res.Reason, ": "+want) {
+		if res := b.want(api.Failed, api.Start, r); !strings.HasSuffix(message(res), ": "+want) {
 			t.Errorf("want %q: %s", want, res.Reason)
 		}
 	}
@@ -156,12 +156,12 @@ func TestExecAdopted(t *testing.T) {
 func TestExecEndsAtOnce(t *testing.T) {
 	b := newFixture(t)
 	r := b.command("command", "echo cannot bind to port 80 >&2; exit 1", "settle", "10s")
-	if res := b.want(api.Failed, api.Start, r); !strings.Contains(res.Reason, "exited") || !strings.Contains(res.Reason, "cannot bind to port 80") {
+	if res := b.want(api.Failed, api.Start, r); !strings.Contains(message(res), "exited") || !strings.Contains(message(res), "cannot bind to port 80") {
 		t.Errorf("reason: %s", res.Reason)
 	}
 	b.want(api.Stopped, api.Probe, r)
 	if res := b.want(api.Unable, api.Start,
-		config.Resource{Name: "svc", Agent: "exec", Args: []string{"/no/such/program"}}); !strings.Contains(res.Reason, "was not found on this node") {
+		config.Resource{Name: "svc", Agent: "exec", Args: []string{"/no/such/program"}}); !strings.Contains(message(res), "was not found on this node") {
 		t.Errorf("reason: %s", res.Reason)
 	}
 	b.noSuspect(50 * time.Millisecond)
@@ -191,7 +191,7 @@ while :; do sleep 1; done`)
 		}
 	}
 	<-b.suspects
-	if res := b.want(api.Failed, api.Monitor, r); !strings.Contains(res.Reason, "has exited, but its child processes are still running") {
+	if res := b.want(api.Failed, api.Monitor, r); !strings.Contains(message(res), "has exited, but its child processes are still running") {
 		t.Errorf("reason: %s", res.Reason)
 	}
 	b.want(api.Stopped, api.Stop, r)

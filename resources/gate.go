@@ -2,7 +2,6 @@ package resources
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"os/user"
@@ -14,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -116,11 +116,11 @@ func (g *gate) close() {
 func (g *gate) setUser(name string) error {
 	u, err := user.Lookup(name)
 	if err != nil {
-		return fmt.Errorf("look up user %s: %w", name, err)
+		return diag.Errorf("look up user %s: %w", name, err)
 	}
 	credential, err := credentialOf(u)
 	if err != nil {
-		return fmt.Errorf("look up user %s: %w", name, err)
+		return diag.Errorf("look up user %s: %w", name, err)
 	}
 	g.cmd.SysProcAttr.Credential = credential
 	g.cmd.Env = append(g.cmd.Env, "HOME="+u.HomeDir, "USER="+name, "LOGNAME="+name)

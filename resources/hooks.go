@@ -3,20 +3,20 @@ package resources
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"os"
 	"path/filepath"
 
 	"haven/agents"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
 // RunHook runs a hook of a group. At the timeout, or when the context ends, all its processes are killed.
 // If it exits by itself, its background processes keep running.
 func (m *Manager) RunHook(ctx context.Context, h protocol.RunHook) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, h.Timeout, fmt.Errorf("timed out after %s",
+	ctx, cancel := context.WithTimeoutCause(ctx, h.Timeout, diag.Errorf("timed out after %s",
 		config.FormatDuration(h.Timeout)))
 	defer cancel()
 
@@ -38,10 +38,10 @@ func (m *Manager) RunHook(ctx context.Context, h protocol.RunHook) error {
 // HookError returns why a hook has failed, given the results of its Run, or nil.
 func HookError(out process.Output, err error) error {
 	if err == nil && out.Exit != 0 {
-		err = fmt.Errorf("exit code %d", out.Exit)
+		err = diag.Errorf("exit code %d", out.Exit)
 	}
 	if tail := out.Tail(); err != nil && tail != "" {
-		return fmt.Errorf("%w: %s", err, tail)
+		return diag.Errorf("%w: %s", err, tail)
 	}
 	return err
 }

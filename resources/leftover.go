@@ -5,6 +5,7 @@ import (
 	"os"
 
 	"haven/agents"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -20,7 +21,7 @@ type leftover struct {
 	readOnly bool
 }
 
-var errNotReturned = errors.New("the agent of an earlier operation is still running")
+var errNotReturned = diag.New("the agent of an earlier operation is still running")
 
 func (l *leftover) kill() error {
 	if l.returned != nil {

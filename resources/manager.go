@@ -9,7 +9,6 @@ package resources
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -21,6 +20,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -76,8 +76,8 @@ type Manager struct {
 }
 
 var (
-	errTimeout   = errors.New("timed out")
-	errCancelled = errors.New("cancelled")
+	errTimeout   = diag.New("timed out")
+	errCancelled = diag.New("cancelled")
 )
 
 // returnTimeout is how long an agent may take to return after its deadline.
@@ -134,7 +134,7 @@ func (m *Manager) Run(op protocol.Operation) {
 	standbyDone := m.standbys.begin(key)
 	m.work.Go(func() {
 		defer cancel(nil)
-		limited, stop := context.WithTimeoutCause(ctx, op.Timeout, fmt.Errorf("%w after %s", errTimeout, op.Timeout))
+		limited, stop := context.WithTimeoutCause(ctx, op.Timeout, diag.Errorf("%w after %s", errTimeout, op.Timeout))
 		defer stop()
 
 		began := time.Now()
@@ -153,8 +153,9 @@ func (m *Manager) Run(op protocol.Operation) {
 		level := resultLevel(op.Action, outcome, errors.Is(context.Cause(ctx), errCancelled))
 		m.options.Log.Log(context.Background(), level, "operation finished",
 			"action", op.Action, "group", op.Group, "resource", op.Resource.Name,
-			"outcome", outcome, "reason", reason, "took", time.Since(began).Round(time.Millisecond))
-		m.options.Deliver(protocol.Result{ID: op.ID, Action: op.Action, Outcome: outcome, Reason: reason})
+			"outcome", outcome, "reason", reason.String(), "took", time.Since(began).Round(time.Millisecond))
+		reason = reason.Or("see the output of its agent")
+		m.options.Deliver(protocol.Result{ID: op.ID, Action: op.Action, Outcome: outcome, Reason: reason.Cause, Output: reason.Output})
 		if outcome == api.Unable {
 			m.inspectNow(op.Group)
 		}

@@ -221,7 +221,7 @@ func TestLeaseExpiredBeforeStart(t *testing.T) {
 	b := newFixture(t)
 	r := b.script("svc", wellBehaved)
 	res := b.do(protocol.Operation{Action: api.Start, Resource: r, Before: now().Add(-time.Millisecond)})
-	if res.Outcome != api.Late || !strings.Contains(res.Reason, "permission to start") {
+	if res.Outcome != api.Late || !strings.Contains(message(res), "permission to start") {
 		t.Errorf("got %s (%s)", res.Outcome, res.Reason)
 	}
 	if calls := b.lines("calls"); len(calls) > 0 {
@@ -241,7 +241,7 @@ func TestAddressThroughManager(t *testing.T) {
 	r := config.Resource{Name: "ip", Agent: "10.9.0.100/24"}
 
 	res := b.do(protocol.Operation{Action: api.Start, Resource: r})
-	if res.Outcome != api.Late || !strings.Contains(res.Reason, "no lease for virtual IPs") {
+	if res.Outcome != api.Late || !strings.Contains(message(res), "no lease for virtual IPs") {
 		t.Fatalf("started without a lease: %s (%s)", res.Outcome, res.Reason)
 	}
 	b.SetNodeLease(now().Add(10 * time.Second))

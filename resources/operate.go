@@ -11,6 +11,7 @@ import (
 	"haven/agents"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -18,12 +19,12 @@ import (
 // that is not nil.
 func (m *Manager) operate(
 	ctx context.Context, op protocol.Operation, standbyDone <-chan struct{},
-) (outcome api.Outcome, reason string) {
+) (outcome api.Outcome, reason diag.Message) {
 	if standbyDone != nil {
 		select {
 		case <-standbyDone:
 		case <-ctx.Done():
-			return api.Unfinished, fmt.Sprintf("%s on %s: %v: %v", op.Action, m.options.Node, context.Cause(ctx), errStandbyTimeout)
+			return api.Unfinished, diag.Sprintf("%s on %s: %v: %v", op.Action, m.options.Node, context.Cause(ctx), errStandbyTimeout)
 		}
 	}
 	if err := m.checkShortage(op); err != nil {
@@ -37,7 +38,7 @@ func (m *Manager) operate(
 	}
 	found, err := m.findAgent(ctx, op)
 	if errors.Is(err, errFindTimeout) {
-		return api.Failed, err.Error()
+		return api.Failed, diag.Of(err)
 	}
 	if err != nil {
 		return m.outcomeWithoutAgent(ctx, call, op.Action, err)
@@ -47,7 +48,7 @@ func (m *Manager) operate(
 	key := call.Key()
 	if isAddress {
 		ended := m.watchAddress(found.Agent, op.Action, call)
-		defer func() { ended(outcome, reason) }()
+		defer func() { ended(outcome, reason.String()) }()
 	}
 	if isAddress && op.Action != api.Stop {
 		m.renewer.beginStart(op.Group)
@@ -57,7 +58,7 @@ func (m *Manager) operate(
 	switch op.Action {
 	case api.Start:
 		if late := m.beforeStart(ctx, op, call, isAddress); late != "" {
-			return api.Late, late
+			return api.Late, diag.Message{Cause: late}
 		}
 	case api.Stop:
 		// From now on, do not restore the resource or report it as missing.
@@ -70,7 +71,7 @@ func (m *Manager) operate(
 		return api.NoResult, noResult(op, err)
 	}
 	if err != nil {
-		return api.Unfinished, fmt.Sprintf("%s on %s: %v", op.Action, m.options.Node, err)
+		return api.Unfinished, diag.Sprintf("%s on %s: %v", op.Action, m.options.Node, err)
 	}
 
 	outcome, reason = m.execute(ctx, op, m.wrap(found), call)
@@ -81,7 +82,7 @@ func (m *Manager) operate(
 
 	if cause := m.whyExpired(op, key, outcome); cause != "" {
 		m.stopLaterChecks(ctx, op)
-		return api.Expired, cause
+		return api.Expired, diag.Message{Cause: cause}
 	}
 	return outcome, reason
 }
@@ -115,7 +116,7 @@ func (m *Manager) beforeStart(ctx context.Context, op protocol.Operation, call *
 	return ""
 }
 
-var errFindTimeout = errors.New("timed out looking for its agent")
+var errFindTimeout = diag.New("timed out looking for its agent")
 
 // findAgent returns the agent, if it accepts the definition. The search reads directories, which can hang.
 func (m *Manager) findAgent(ctx context.Context, op protocol.Operation) (agents.Found, error) {
@@ -126,6 +127,8 @@ func (m *Manager) findAgent(ctx context.Context, op protocol.Operation) (agents.
 		found, err = m.options.Registry.Find(op.Resource.Agent)
 		if err == nil {
 			err = found.Agent.Check(op.Resource)
+		} else if errors.Is(err, agents.ErrNotFound) {
+			err = diag.OwnError(err) // it quotes only the agent's name
 		}
 		ended <- err
 	}
@@ -138,7 +141,7 @@ func (m *Manager) findAgent(ctx context.Context, op protocol.Operation) (agents.
 	case err := <-ended:
 		return found, err
 	case <-ctx.Done():
-		return agents.Found{}, fmt.Errorf("%w: %w", errFindTimeout, context.Cause(ctx))
+		return agents.Found{}, diag.Errorf("%w: %w", errFindTimeout, context.Cause(ctx))
 	}
 }
 
@@ -194,7 +197,7 @@ func (m *Manager) detacher(group, resource string) func(ctx context.Context, pid
 // execute calls the agent in a new scope and returns the outcome.
 func (m *Manager) execute(
 	ctx context.Context, op protocol.Operation, a agents.Agent, call *agents.Call,
-) (outcome api.Outcome, reason string) {
+) (outcome api.Outcome, reason diag.Message) {
 	s := openScope(m.options.Dir, m.options.Boot, op.Group, op.Resource.Name, string(op.Action))
 	if op.Action == api.Start {
 		s.detach = m.detacher(op.Group, op.Resource.Name)
@@ -215,7 +218,7 @@ func (m *Manager) execute(
 	outcome, reason = m.adjustForShortage(op, s, shortage, outcome, reason)
 	if s.refused != nil && outcome == api.Failed && !s.started() {
 		outcome = api.Unable
-		reason = s.refused.Error()
+		reason = diag.Of(s.refused)
 	}
 	outcome, reason = m.applyDirtyMark(op, outcome, reason)
 	if outcome == api.Stopped && op.Foreign && report.Inconclusive {
@@ -252,14 +255,14 @@ func (m *Manager) track(op protocol.Operation, a agents.Agent, call *agents.Call
 // until then.
 func (m *Manager) outcomeWithoutAgent(
 	ctx context.Context, c *agents.Call, action api.Action, err error,
-) (api.Outcome, string) {
+) (api.Outcome, diag.Message) {
 	switch {
 	case action == api.Stop || m.options.Registry.MissingPrerequisite(ctx, c) != "":
-		return api.Unable, err.Error()
+		return api.Unable, diag.Of(err)
 	case action == api.Start:
-		return api.Failed, fmt.Sprintf("start on %s: %v", m.options.Node, err)
+		return api.Failed, diag.Sprintf("start on %s: %v", m.options.Node, err)
 	}
-	return api.Stopped, err.Error()
+	return api.Stopped, diag.Of(err)
 }
 
 // call calls the agent and turns a panic into a failure. If the agent does not return in
@@ -300,7 +303,7 @@ func invoke(ctx context.Context, a agents.Agent, action api.Action, c *agents.Ca
 	switch action {
 	case api.Start:
 		if reason := agents.MissingPrerequisite(ctx, a, c); reason != "" {
-			return agents.Report{Outcome: agents.Unable, Reason: reason}
+			return agents.Missing("%s", diag.Own(reason))
 		}
 		return a.Start(ctx, c)
 	case api.Stop:
@@ -311,7 +314,7 @@ func invoke(ctx context.Context, a agents.Agent, action api.Action, c *agents.Ca
 		stoppedIdle := report.Outcome == agents.Stopped && c.Idle
 		if failedUnstarted || stoppedIdle {
 			if reason := agents.MissingPrerequisite(ctx, a, c); reason != "" {
-				return agents.Report{Outcome: agents.Unable, Reason: reason}
+				return agents.Missing("%s", diag.Own(reason))
 			}
 		}
 		return report
@@ -326,12 +329,15 @@ const lingerTimeout = time.Second
 // start may leave processes. Those of a failed operation are killed at once, those of a stop
 // at the deadline, and those of a monitor after one second.
 func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Operation,
-	report agents.Report, late <-chan agents.Report) (api.Outcome, string) {
+	report agents.Report, late <-chan agents.Report) (api.Outcome, diag.Message) {
 	outcome := api.Outcome(report.Outcome)
-	reason := report.Reason
+	reason := report.Message()
+	if agents.IsAddress(op.Resource.Agent) { // its agent runs no program
+		reason = diag.Message{Cause: report.Reason}
+	}
 	if !report.Outcome.Valid() {
 		outcome = api.Failed
-		reason = fmt.Sprintf("the agent returned the unknown state %q", report.Outcome)
+		reason = diag.Sprintf("the agent returned the unknown state %q", report.Outcome)
 	}
 
 	started := op.Action == api.Start && (outcome == api.Running || outcome == api.Unmonitored)
@@ -341,14 +347,14 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Ope
 	case late != nil:
 		err = s.kill()
 		outcome = api.Unfinished
-		reason = fmt.Sprintf("the agent was still running %s after its timeout (%v)", returnTimeout, context.Cause(ctx))
+		reason = diag.Sprintf("the agent was still running %s after its timeout (%v)", returnTimeout, context.Cause(ctx))
 	case started && ctx.Err() == nil:
 		s.close()
 		return outcome, reason
 	case op.Action == api.Start || failed:
 		if !failed && outcome != api.Contested && outcome != api.Unable {
 			outcome = api.Failed
-			reason = fmt.Sprintf("the start completed too late: %v", context.Cause(ctx))
+			reason = diag.Sprintf("the start completed too late: %v", context.Cause(ctx))
 		}
 		err = s.kill()
 	default:
@@ -356,7 +362,7 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Ope
 		killed, err = m.drain(ctx, s, op)
 		if len(killed) > 0 && op.Action == api.Stop {
 			outcome = api.Failed
-			reason = fmt.Sprintf("killed processes that were still running when the stop timed out: %s", describeProcesses(killed))
+			reason = diag.Sprintf("killed processes that were still running when the stop timed out: %s", diag.Own(describeProcesses(killed)))
 		}
 	}
 
@@ -375,9 +381,11 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Ope
 	var left *unkillableError
 	switch {
 	case errors.As(err, &left):
-		return api.Unfinished, strings.TrimPrefix(reason+"; "+left.Error(), "; ")
+		reason.Cause = strings.TrimPrefix(reason.Cause+"; "+left.Error(), "; ")
+		return api.Unfinished, reason
 	case err != nil:
-		return api.Unfinished, strings.TrimPrefix(reason+"; cannot check whether its processes have exited: "+err.Error(), "; ")
+		reason.Cause = strings.TrimPrefix(reason.Cause+"; cannot check whether its processes have exited: "+err.Error(), "; ")
+		return api.Unfinished, reason
 	}
 	return outcome, reason
 }

@@ -12,6 +12,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
+	"haven/internal/diag"
 )
 
 // fakeAgent delegates to its functions.
@@ -53,7 +54,7 @@ func op(id uint64, action api.Action) protocol.Operation {
 func TestAgentPanics(t *testing.T) {
 	with(t, &fakeAgent{start: func(context.Context, *agents.Call) agents.Report { panic("oh no") }}, func(m *Manager, results <-chan protocol.Result) {
 		m.Run(op(1, api.Start))
-		if r := <-results; r.Outcome != api.Failed || !strings.Contains(r.Reason, "panicked: oh no") || r.ID != 1 {
+		if r := <-results; r.Outcome != api.Failed || !strings.Contains(message(r), "panicked: oh no") || r.ID != 1 {
 			t.Errorf("got %+v", r)
 		}
 	})
@@ -62,11 +63,11 @@ func TestAgentPanics(t *testing.T) {
 func TestUnknownAnswer(t *testing.T) {
 	with(t, &fakeAgent{stop: func(context.Context, *agents.Call) agents.Report { return agents.Report{} }}, func(m *Manager, results <-chan protocol.Result) {
 		m.Run(op(1, api.Stop))
-		if r := <-results; r.Outcome != api.Failed || !strings.Contains(r.Reason, "unknown state") {
+		if r := <-results; r.Outcome != api.Failed || !strings.Contains(message(r), "unknown state") {
 			t.Errorf("got %+v", r)
 		}
 		m.Run(op(2, "dance"))
-		if r := <-results; r.Outcome != api.Failed || !strings.Contains(r.Reason, `unknown action "dance"`) {
+		if r := <-results; r.Outcome != api.Failed || !strings.Contains(message(r), `unknown action "dance"`) {
 			t.Errorf("got %+v", r)
 		}
 	})
@@ -84,7 +85,7 @@ func TestAgentThatDoesNotReturn(t *testing.T) {
 		began := time.Now()
 		m.Run(op(1, api.Stop))
 		r := <-results
-		if r.Outcome != api.Unfinished || !strings.Contains(r.Reason, "still running") || !strings.Contains(r.Reason, "timed out after 10s") {
+		if r.Outcome != api.Unfinished || !strings.Contains(message(r), "still running") || !strings.Contains(message(r), "timed out after 10s") {
 			t.Errorf("got %+v", r)
 		}
 		if took := time.Since(began); took != 10*time.Second+returnTimeout {
@@ -92,7 +93,7 @@ func TestAgentThatDoesNotReturn(t *testing.T) {
 		}
 		// Until it returns, the resource's state is unknown.
 		m.Run(op(2, api.Stop))
-		if r := <-results; r.Outcome != api.Unfinished || !strings.Contains(r.Reason, "still running") {
+		if r := <-results; r.Outcome != api.Unfinished || !strings.Contains(message(r), "still running") {
 			t.Errorf("got %+v", r)
 		}
 		close(release)
@@ -112,13 +113,13 @@ func TestLateStart(t *testing.T) {
 		return agents.Report{Outcome: agents.Running}
 	}}, func(m *Manager, results <-chan protocol.Result) {
 		m.Run(op(1, api.Start))
-		if r := <-results; r.Outcome != api.Failed || !strings.Contains(r.Reason, "too late: timed out after 10s") {
+		if r := <-results; r.Outcome != api.Failed || !strings.Contains(message(r), "too late: timed out after 10s") {
 			t.Errorf("got %+v", r)
 		}
 		m.Run(op(2, api.Start))
 		m.Cancel(2)
 		m.Cancel(77) // unknown: nothing happens
-		if r := <-results; r.Outcome != api.Failed || !strings.Contains(r.Reason, "cancelled") || r.ID != 2 {
+		if r := <-results; r.Outcome != api.Failed || !strings.Contains(message(r), "cancelled") || r.ID != 2 {
 			t.Errorf("got %+v", r)
 		}
 	})
@@ -156,7 +157,7 @@ func TestGroupsAreIndependent(t *testing.T) {
 		m.Run(op(3, api.Probe))
 		for range 2 {
 			switch r := <-results; {
-			case r.ID == 2 && r.Outcome == api.Soft && r.Reason == "no carrier":
+			case r.ID == 2 && r.Outcome == api.Soft && r.Output == "no carrier":
 			case r.ID == 3 && r.Outcome == api.Running: // a probe asks only whether it is here
 			default:
 				t.Errorf("got %+v", r)
@@ -177,7 +178,7 @@ func TestUnfinished(t *testing.T) {
 	with(t, &fakeAgent{start: unfinished, stop: unfinished}, func(m *Manager, results <-chan protocol.Result) {
 		for i, action := range []api.Action{api.Start, api.Stop} {
 			m.Run(op(uint64(i+1), action))
-			if r := <-results; r.Outcome != api.Unfinished || r.Reason != "a job is queued" {
+			if r := <-results; r.Outcome != api.Unfinished || r.Output != "a job is queued" {
 				t.Errorf("%s: got %+v", action, r)
 			}
 		}
@@ -263,3 +264,6 @@ func TestOutcomesMatch(t *testing.T) {
 		}
 	}
 }
+
+// message returns all that root sees of a result.
+func message(r protocol.Result) string { return diag.Join(r.Reason, r.Output) }

@@ -2,7 +2,6 @@ package resources
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +10,7 @@ import (
 
 	"haven/agents"
 	"haven/cluster/api"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -71,7 +71,7 @@ func (m *Manager) killOrphan(r record, path string) (wait func() error) {
 
 	wait = sync.OnceValue(func() error {
 		if err := l.kill(); err != nil {
-			return fmt.Errorf("%s of %s/%s: %w", r.Action, r.Group, r.Resource, err)
+			return diag.Errorf("%s of %s/%s: %w", r.Action, r.Group, r.Resource, err)
 		}
 		m.mu.Lock()
 		defer m.mu.Unlock()

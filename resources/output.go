@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -64,7 +65,7 @@ func newCollector(separateStdout bool) (*collector, error) {
 		read, write, err := os.Pipe()
 		if err != nil {
 			c.closeWriters() // this also ends the readers
-			return nil, fmt.Errorf("open pipe: %w", err)
+			return nil, diag.Errorf("open pipe: %w", err)
 		}
 		t := &outputPipe{read: read, write: write, done: make(chan struct{})}
 		c.pipes = append(c.pipes, t)

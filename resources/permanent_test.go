@@ -129,7 +129,7 @@ func TestLifetimeOfTheDaemon(t *testing.T) {
 	remove(t)
 	until(t, 10*time.Second, "put back", func() bool { return present(t) })
 	// Nothing is newly started.
-	if res := b.do(protocol.Operation{Action: api.Start, Resource: vip}); res.Outcome != api.Late || !strings.Contains(res.Reason, "has expired") {
+	if res := b.do(protocol.Operation{Action: api.Start, Resource: vip}); res.Outcome != api.Late || !strings.Contains(message(res), "has expired") {
 		t.Errorf("started after the lease expiry: %s (%s)", res.Outcome, res.Reason)
 	}
 	b.Close()

@@ -89,7 +89,7 @@ func TestPredecessorsPrograms(t *testing.T) {
 func TestProgramThatDaemonizes(t *testing.T) {
 	p := resources.Programs{Dir: t.TempDir(), Boot: "boot", Purpose: "test"}
 	out, err := p.Run(t.Context(), process.Command{Path: "/bin/sh", Args: []string{"-c", "sleep 600 & echo $!"}, Daemonizes: true})
-	pid, _ := strconv.Atoi(out.Tail())
+	pid, _ := strconv.Atoi(string(out.Tail()))
 	left, readErr := process.Read(pid)
 	if err != nil || readErr != nil || left.Exited() {
 		t.Fatalf("got %+v, %v, %v", out, err, readErr)

@@ -3,7 +3,6 @@ package resources
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
+	"haven/internal/diag"
 	"haven/internal/network"
 )
 
@@ -241,7 +241,7 @@ func (rn *renewer) lifetime() (time.Duration, error) {
 	rn.leaseMu.Lock()
 	defer rn.leaseMu.Unlock()
 	if rn.until.IsZero() {
-		return 0, fmt.Errorf("this node has no lease for virtual IPs yet")
+		return 0, diag.Errorf("this node has no lease for virtual IPs yet")
 	}
 	if rn.until.Boot == Forever.Boot && rn.until.Raw == Forever.Raw {
 		return network.Forever, nil
@@ -283,13 +283,13 @@ func (rn *renewer) startLifetime(group string) agents.Lifetime {
 func lifetime(left time.Duration, short bool) (time.Duration, error) {
 	switch {
 	case left <= 0:
-		return 0, fmt.Errorf("this node's lease for virtual IPs has expired")
+		return 0, diag.Errorf("this node's lease for virtual IPs has expired")
 	case left >= minExpiry:
 		return min(left/6*5/time.Second, math.MaxInt32) * time.Second, nil
 	case short:
 		return time.Second, nil
 	}
-	return 0, fmt.Errorf("this node's lease for virtual IPs expires in %s, too soon to set a kernel address lifetime",
+	return 0, diag.Errorf("this node's lease for virtual IPs expires in %s, too soon to set a kernel address lifetime",
 		left.Round(time.Millisecond))
 }
 

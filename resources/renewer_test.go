@@ -106,7 +106,7 @@ func TestLeaseExpires(t *testing.T) {
 		t.Errorf("gone %s before the lease expiry", early)
 	}
 	res := b.do(protocol.Operation{Action: api.Start, Resource: vip})
-	if res.Outcome != api.Late || !strings.Contains(res.Reason, "lease for virtual IPs") {
+	if res.Outcome != api.Late || !strings.Contains(message(res), "lease for virtual IPs") {
 		t.Errorf("started after the lease expiry: %s (%s)", res.Outcome, res.Reason)
 	}
 	never(t, 300*time.Millisecond, func() bool { return present(t) })
@@ -129,7 +129,7 @@ func TestLeaseExpires(t *testing.T) {
 func (b *fixture) wantExpired(address config.Resource, ip, cause string) {
 	b.t.Helper()
 	until(b.t, 20*time.Second, "removed by the kernel", func() bool { return find(b.t, ip) == nil })
-	if res := b.want(api.Expired, api.Monitor, address); !strings.Contains(res.Reason, cause) {
+	if res := b.want(api.Expired, api.Monitor, address); !strings.Contains(message(res), cause) {
 		b.t.Errorf("the cause is %q, want %q in it", res.Reason, cause)
 	}
 }
@@ -271,7 +271,7 @@ func TestErrorsOfArm(t *testing.T) {
 	b := lab(t, slow)
 	b.SetNodeLease(now().Add(time.Second))
 	res := b.do(protocol.Operation{Action: api.Start, Resource: vip})
-	if res.Outcome != api.Late || !strings.Contains(res.Reason, "too soon to set a kernel address lifetime") {
+	if res.Outcome != api.Late || !strings.Contains(message(res), "too soon to set a kernel address lifetime") {
 		t.Errorf("got %s (%s)", res.Outcome, res.Reason)
 	}
 }

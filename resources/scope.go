@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -21,6 +20,7 @@ import (
 	"haven/agents"
 	"haven/cluster/api"
 	"haven/internal/atomicfile"
+	"haven/internal/diag"
 	"haven/internal/process"
 	"haven/internal/safefile"
 )
@@ -90,10 +90,10 @@ func (s *scope) writeRecord(id *process.ID) error {
 	s.recorded = true
 	b, err := json.Marshal(s.file)
 	if err != nil {
-		return fmt.Errorf("record operation: %w", err)
+		return diag.Errorf("record operation: %w", err)
 	}
 	if err := replaceFile(s.record, b); err != nil {
-		return fmt.Errorf("record operation: %w", err)
+		return diag.Errorf("record operation: %w", err)
 	}
 	return nil
 }
@@ -196,7 +196,7 @@ func (s *scope) startProgram(
 
 	g, err := newGate(c, environment(s.token, c.Env), execPipe)
 	if err != nil {
-		return nil, process.ID{}, fmt.Errorf("start %s: %w", c.Path, err)
+		return nil, process.ID{}, diag.Errorf("start %s: %w", c.Path, err)
 	}
 	defer g.close()
 	g.cmd.Stdout = stdout
@@ -204,20 +204,20 @@ func (s *scope) startProgram(
 	if c.Stdin != "" {
 		in, err := stdinFile(c.Stdin)
 		if err != nil {
-			return nil, process.ID{}, fmt.Errorf("start %s: %w", c.Path, err)
+			return nil, process.ID{}, diag.Errorf("start %s: %w", c.Path, err)
 		}
 		defer in.Close()
 		g.cmd.Stdin = in
 	}
 
 	if err := g.start(); err != nil {
-		return nil, process.ID{}, fmt.Errorf("start %s: %w", c.Path, err)
+		return nil, process.ID{}, diag.Errorf("start %s: %w", c.Path, err)
 	}
 	id, err := s.release(ctx, g, c.Daemonizes || execPipe != nil) // only Spawn passes a pipe
 	if err != nil {
 		_ = g.cmd.Process.Kill()
 		_ = g.cmd.Wait()
-		return nil, process.ID{}, fmt.Errorf("start %s: %w", c.Path, err)
+		return nil, process.ID{}, diag.Errorf("start %s: %w", c.Path, err)
 	}
 	return g.cmd, id, nil
 }
@@ -273,7 +273,7 @@ func (s *scope) Run(ctx context.Context, c process.Command) (process.Output, err
 func (s *scope) overrunError(ctx context.Context, killed error) error {
 	var left *unkillableError
 	if errors.As(killed, &left) {
-		return fmt.Errorf("%w; %w", context.Cause(ctx), left)
+		return diag.Errorf("%w; %w", context.Cause(ctx), left)
 	}
 	return context.Cause(ctx)
 }
@@ -287,7 +287,7 @@ func (s *scope) runDaemonizing(ctx context.Context, c process.Command) (process.
 		f, err = os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	}
 	if err != nil {
-		return process.Output{}, fmt.Errorf("open output file: %w", err)
+		return process.Output{}, diag.Errorf("open output file: %w", err)
 	}
 	defer f.Close()
 	_ = f.Truncate(0)
@@ -315,13 +315,13 @@ func (s *scope) Spawn(ctx context.Context, c process.Command) (int, error) {
 	}
 	log, err := safefile.Open(c.Log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o640)
 	if err != nil {
-		return 0, fmt.Errorf("open log of %s: %w", c.Path, err)
+		return 0, diag.Errorf("open log of %s: %w", c.Path, err)
 	}
 	defer log.Close()
 
 	execDone, execPipe, err := os.Pipe()
 	if err != nil {
-		return 0, fmt.Errorf("start %s: %w", c.Path, err)
+		return 0, diag.Errorf("start %s: %w", c.Path, err)
 	}
 	defer execDone.Close()
 	cmd, id, err := s.startProgram(ctx, c, log, log, execPipe)
@@ -346,7 +346,7 @@ func (s *scope) Spawn(ctx context.Context, c process.Command) (int, error) {
 func stdinFile(text string) (*os.File, error) {
 	fd, err := unix.MemfdCreate("stdin", unix.MFD_CLOEXEC)
 	if err != nil {
-		return nil, fmt.Errorf("create its standard input: %w", err)
+		return nil, diag.Errorf("create its standard input: %w", err)
 	}
 	f := os.NewFile(uintptr(fd), "stdin")
 	_, err = f.WriteString(text)
@@ -355,7 +355,7 @@ func stdinFile(text string) (*os.File, error) {
 	}
 	if err != nil {
 		f.Close()
-		return nil, fmt.Errorf("create its standard input: %w", err)
+		return nil, diag.Errorf("create its standard input: %w", err)
 	}
 	return f, nil
 }
@@ -395,10 +395,10 @@ func readRecord(path string) (record, error) {
 	}
 	var r record
 	if err := json.Unmarshal(b, &r); err != nil {
-		return record{}, fmt.Errorf("read %s: %w", path, err)
+		return record{}, diag.Errorf("read %s: %w", path, err)
 	}
 	if r.Token == "" {
-		return record{}, fmt.Errorf("read %s: no token in it", path)
+		return record{}, diag.Errorf("read %s: no token in it", path)
 	}
 	return r, nil
 }

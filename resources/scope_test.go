@@ -76,7 +76,7 @@ for p in $(cat DIR/pids); do [ $p = $$ ] || kill -9 $p; done; : > DIR/pids
 `)
 			began := time.Now()
 			res := b.do(protocol.Operation{Action: action, Resource: r, Timeout: time.Second})
-			if res.Outcome != api.Failed || !strings.Contains(res.Reason, "timed out after 1s") {
+			if res.Outcome != api.Failed || !strings.Contains(message(res), "timed out after 1s") {
 				t.Errorf("got %s (%s)", res.Outcome, res.Reason)
 			}
 			if took := time.Since(began); took > 10*time.Second {
@@ -94,7 +94,7 @@ func TestCancel(t *testing.T) {
 	until(t, 10*time.Second, "five processes", func() bool { return len(b.lines("pids")) == 5 })
 	b.Cancel(id)
 	res := <-c
-	if res.Outcome != api.Failed || !strings.Contains(res.Reason, "cancelled") {
+	if res.Outcome != api.Failed || !strings.Contains(message(res), "cancelled") {
 		t.Errorf("got %s (%s)", res.Outcome, res.Reason)
 	}
 	b.gone("pids", 5)
@@ -139,7 +139,7 @@ func TestFailedStartLeavesNothing(t *testing.T) {
 	b := newFixture(t)
 	r := b.script("svc", strings.Replace(daemonScript, "CODE", "7", 1))
 	res := b.want(api.Failed, api.Start, r)
-	if !strings.Contains(res.Reason, "exit code 7") || !strings.Contains(res.Reason, "hello from the daemon") {
+	if !strings.Contains(message(res), "exit code 7") || !strings.Contains(message(res), "hello from the daemon") {
 		t.Errorf("reason: %s", res.Reason)
 	}
 	b.gone("pids", 1)
@@ -162,7 +162,7 @@ esac
 exit 0
 `)
 	res := b.do(protocol.Operation{Action: api.Stop, Resource: r, Timeout: 5 * time.Second})
-	if res.Outcome != api.Failed || !strings.Contains(res.Reason, "when the stop timed out") || !strings.Contains(res.Reason, "sleep") {
+	if res.Outcome != api.Failed || !strings.Contains(message(res), "when the stop timed out") || !strings.Contains(message(res), "sleep") {
 		t.Errorf("got %s (%s)", res.Outcome, res.Reason)
 	}
 	b.gone("pids", 1)

@@ -99,7 +99,7 @@ func TestOddScripts(t *testing.T) {
 			r := b.put(dir, "svc", c.text)
 			for _, s := range c.steps {
 				res := b.want(s.outcome, s.action, r)
-				if !strings.Contains(res.Reason, s.reason) {
+				if !strings.Contains(message(res), s.reason) {
 					t.Errorf("%s: reason %q, want %q in it", s.action, res.Reason, s.reason)
 				}
 			}
@@ -116,7 +116,7 @@ func TestMissingScript(t *testing.T) {
 	b := newFixture(t)
 	r := config.Resource{Name: "svc", Agent: "svc"}
 	for _, a := range []api.Action{api.Probe, api.Start, api.Stop, api.Monitor} {
-		if res := b.want(api.Unable, a, r); !strings.Contains(res.Reason,
+		if res := b.want(api.Unable, a, r); !strings.Contains(message(res),
 			"agent \"svc\": no such agent: it is not a native agent, and was not found in "+b.scripts) {
 			t.Errorf("%s: %s", a, res.Reason)
 		}
@@ -125,7 +125,7 @@ func TestMissingScript(t *testing.T) {
 	if err := os.Chmod(filepath.Join(b.scripts, "svc"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if res := b.want(api.Unable, api.Start, r); !strings.Contains(res.Reason, "is not executable: chmod +x") {
+	if res := b.want(api.Unable, api.Start, r); !strings.Contains(message(res), "is not executable: chmod +x") {
 		t.Error(res.Reason)
 	}
 	if err := os.Symlink("/shared/svc", filepath.Join(b.scripts, "other")); err != nil {
@@ -146,7 +146,7 @@ func TestUnknownParameter(t *testing.T) {
 	b := newFixture(t)
 	r := b.command("comand", "sleep 1")
 	for _, a := range []api.Action{api.Probe, api.Start, api.Stop} {
-		if res := b.want(api.Unable, a, r); !strings.Contains(res.Reason, "unknown parameter") {
+		if res := b.want(api.Unable, a, r); !strings.Contains(message(res), "unknown parameter") {
 			t.Errorf("%s: %s", a, res.Reason)
 		}
 	}
@@ -170,7 +170,7 @@ func TestDelay(t *testing.T) {
 	b.want(api.Stopped, api.Stop, r)
 	r.Args = []string{"60"}
 	res := b.do(protocol.Operation{Action: api.Start, Resource: r, Timeout: 50 * time.Millisecond})
-	if res.Outcome != api.Failed || !strings.Contains(res.Reason, "timed out after 50ms") {
+	if res.Outcome != api.Failed || !strings.Contains(message(res), "timed out after 50ms") {
 		t.Errorf("got %s (%s)", res.Outcome, res.Reason)
 	}
 	b.want(api.Stopped, api.Probe, r)

@@ -15,6 +15,7 @@ import (
 	"haven/agents"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -137,8 +138,8 @@ func (m *Manager) spareDescriptors(op protocol.Operation) error {
 // adjustForShortage replaces an outcome that may be due to a shortage. cause is the shortage that the agent or
 // one of its programs has encountered, or nil.
 func (m *Manager) adjustForShortage(
-	op protocol.Operation, s *scope, cause error, outcome api.Outcome, reason string,
-) (api.Outcome, string) {
+	op protocol.Operation, s *scope, cause error, outcome api.Outcome, reason diag.Message,
+) (api.Outcome, diag.Message) {
 	var nodeShortage error
 	if outcome == api.Running || outcome == api.Soft || outcome == api.Contested {
 		cause = nil // a shortage cannot cause these outcomes
@@ -159,7 +160,7 @@ func (m *Manager) adjustForShortage(
 	case cause == nil, tries > maxShortageRetries && outcome == api.Unfinished:
 		return outcome, reason
 	case tries > maxShortageRetries:
-		return api.Failed, cmp.Or(reason, cause.Error())
+		return api.Failed, cmp.Or(reason, diag.Of(cause))
 	}
 
 	reason = noResult(op, cmp.Or(cause, nodeShortage))
@@ -189,8 +190,8 @@ func (m *Manager) onlyRunsPrograms(op protocol.Operation) bool {
 	return err == nil && isExternal(found)
 }
 
-func noResult(op protocol.Operation, err error) string {
-	return fmt.Sprintf("its %s operation returned no result and will be retried: %v", op.Action, err)
+func noResult(op protocol.Operation, err error) diag.Message {
+	return diag.Sprintf("its %s operation returned no result and will be retried: %v", op.Action, err)
 }
 
 // shortageScope is a scope that remembers a shortage, even if the agent ignores the error.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"haven/agents"
 	"haven/cluster/api"
 	"haven/config"
+	"haven/internal/diag"
 )
 
 // standbyTimeout limits one Standby or Retire call.
@@ -65,7 +65,7 @@ func (s *standbys) begin(key string) <-chan struct{} {
 	return x.ended
 }
 
-var errStandbyTimeout = errors.New("the agent's standby call has not returned")
+var errStandbyTimeout = diag.New("the agent's standby call has not returned")
 
 // end records an operation's outcome. A failed probe or monitor leaves the state unknown.
 func (s *standbys) end(key string, action api.Action, outcome api.Outcome) {
@@ -153,7 +153,7 @@ func (m *Manager) retire(ctx context.Context, s standbyResource) (done bool, err
 			return err
 		}
 		if err := os.Remove(m.standbyFile(c.Key())); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("remove standby record: %w", err)
+			return diag.Errorf("remove standby record: %w", err)
 		}
 		return nil
 	})
@@ -191,14 +191,14 @@ func (m *Manager) standbyFile(key string) string {
 func (m *Manager) recordStandby(key string, s standbyResource) error {
 	b, err := json.Marshal(s)
 	if err != nil {
-		return fmt.Errorf("write standby record: %w", err)
+		return diag.Errorf("write standby record: %w", err)
 	}
 	file := m.standbyFile(key)
 	if old, err := os.ReadFile(file); err == nil && string(old) == string(b) {
 		return nil
 	}
 	if err := replaceFile(file, b); err != nil {
-		return fmt.Errorf("write standby record: %w", err)
+		return diag.Errorf("write standby record: %w", err)
 	}
 	return nil
 }
@@ -212,7 +212,7 @@ func (m *Manager) readStandbyRecords() (all []standbyResource, err error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("list standby records: %w", err)
+		return nil, diag.Errorf("list standby records: %w", err)
 	}
 
 	var errs []error
@@ -226,7 +226,7 @@ func (m *Manager) readStandbyRecords() (all []standbyResource, err error) {
 			err = json.Unmarshal(b, &s)
 		}
 		if err != nil {
-			errs = append(errs, fmt.Errorf("read standby record %s: %w", filepath.Join(dir, e.Name()), err))
+			errs = append(errs, diag.Errorf("read standby record %s: %w", filepath.Join(dir, e.Name()), err))
 			continue
 		}
 		all = append(all, s)

@@ -238,7 +238,7 @@ func TestStandbyThatDoesNotEnd(t *testing.T) {
 	go func() { _, err := b.StandBy(context.Background(), "web", lo); ended <- err }()
 	<-a.entered
 	r := b.do(protocol.Operation{Action: api.Start, Resource: lo, Timeout: 50 * time.Millisecond})
-	if r.Outcome != api.Unfinished || !strings.Contains(r.Reason, "standby call has not returned") {
+	if r.Outcome != api.Unfinished || !strings.Contains(message(r), "standby call has not returned") {
 		t.Errorf("got %s (%s)", r.Outcome, r.Reason)
 	}
 	close(a.hold)

@@ -13,6 +13,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -38,7 +39,7 @@ func TestAgent(ctx context.Context, reg *agents.Registry, group string, r config
 
 	dir, err := os.MkdirTemp("", "haven-test-")
 	if err != nil {
-		return api.Failed, "", fmt.Errorf("test agent %s: %w", r.Agent, err)
+		return api.Failed, "", diag.Errorf("test agent %s: %w", r.Agent, err)
 	}
 	defer os.RemoveAll(dir)
 
@@ -50,13 +51,13 @@ func TestAgent(ctx context.Context, reg *agents.Registry, group string, r config
 		Lifetime: func() (time.Duration, error) { return time.Minute, nil },
 	}
 	op := protocol.Operation{Action: action, Group: group, Resource: r, Timeout: timeout}
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("%w after %s", errTimeout, timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, diag.Errorf("%w after %s", errTimeout, timeout))
 	defer cancel()
 
 	report, late := m.call(ctx, found.Agent, action, call)
 	outcome, reason := m.finishOperation(ctx, s, op, report, late)
 	if outcome == api.Failed || outcome == api.Unfinished || outcome == api.Unable {
-		return outcome, tee.text.String(), fmt.Errorf("%s %s: %s", action, r.Agent, reason)
+		return outcome, tee.text.String(), diag.Errorf("%s %s: %s", action, r.Agent, reason)
 	}
 	return outcome, tee.text.String(), nil
 }
@@ -72,7 +73,7 @@ func testTimeout(a agents.Agent, r config.Resource, action api.Action) (time.Dur
 	case api.Probe, api.Monitor:
 		return cmp.Or(r.MonitorTimeout, defaults.Monitor), nil
 	}
-	return 0, fmt.Errorf("test agent %s: unknown action %q; known: start, stop, monitor, probe", r.Agent, action)
+	return 0, diag.Errorf("test agent %s: unknown action %q; known: start, stop, monitor, probe", r.Agent, action)
 }
 
 // teeRunner records the programs' output.

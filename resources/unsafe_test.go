@@ -61,7 +61,7 @@ func TestUnsafeLog(t *testing.T) {
 	}
 	b.want(api.Failed, api.Start, b.command("command", "sleep 1000", "log", dir+"/pipe"))
 	r := b.command("command", "ln -sf "+precious+" "+dir+"/log", "log", dir+"/log", "settle", "10s")
-	if got := b.want(api.Failed, api.Start, r); strings.Contains(got.Reason, "CANARY") {
+	if got := b.want(api.Failed, api.Start, r); strings.Contains(message(got), "CANARY") {
 		t.Error(got.Reason)
 	}
 }

@@ -3,8 +3,6 @@ package database
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"maps"
 	"path"
@@ -18,6 +16,7 @@ import (
 	"haven/agents/systemd"
 	"haven/cluster/replication"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -140,16 +139,16 @@ func (a *Agent) parseDefinition(r config.Resource) (def definition, err error) {
 		case hasValue && name != "unit":
 			def.params[name] = value
 		default:
-			return def, fmt.Errorf("primary: %q: expected one unit, and then NAME=VALUE", arg)
+			return def, diag.Errorf("primary: %q: expected one unit, and then NAME=VALUE", arg)
 		}
 	}
 
 	def.unit = strings.TrimSuffix(def.unit, ".service")
 	if def.unit == "" {
-		return def, errors.New("primary needs the server's systemd unit: primary::postgresql@15-main")
+		return def, diag.New("primary needs the server's systemd unit: primary::postgresql@15-main")
 	}
 	if _, err := a.Unit(def.unit); err != nil {
-		return def, fmt.Errorf("primary: %w", err)
+		return def, diag.Errorf("primary: %w", err)
 	}
 	def.dialect, err = a.findDialect(def.unit, def.params["dialect"])
 	if err != nil {
@@ -162,7 +161,7 @@ func (a *Agent) parseDefinition(r config.Resource) (def definition, err error) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(def.params)) {
 		if !slices.Contains(known, name) {
-			return def, fmt.Errorf("primary::%s has no parameter %q; known: %s", def.unit, name, strings.Join(known, ", "))
+			return def, diag.Errorf("primary::%s has no parameter %q; known: %s", def.unit, name, strings.Join(known, ", "))
 		}
 	}
 	err = def.parseReplication()
@@ -182,9 +181,9 @@ func (a *Agent) findDialect(unit, name string) (Dialect, error) {
 		}
 	}
 	if name != "" {
-		return Dialect{}, fmt.Errorf("primary: dialect %q: expected one of %s", name, strings.Join(names, ", "))
+		return Dialect{}, diag.Errorf("primary: dialect %q: expected one of %s", name, strings.Join(names, ", "))
 	}
-	return Dialect{}, fmt.Errorf("primary: cannot determine the server type from the name %s: "+
+	return Dialect{}, diag.Errorf("primary: cannot determine the server type from the name %s: "+
 		"name the unit of a single server, such as postgresql@15-main, "+
 		"or add ::dialect= with one of %s", unit, strings.Join(names, ", "))
 }
@@ -197,9 +196,9 @@ func (def *definition) parseReplication() (err error) {
 	mode := cmp.Or(config.Replication(def.params["replication"]), defaultMode)
 	switch {
 	case mode != config.Synchronous && mode != config.Strict && mode != config.Asynchronous:
-		return fmt.Errorf("primary: replication %q: expected synchronous, strict or asynchronous", mode)
+		return diag.Errorf("primary: replication %q: expected synchronous, strict or asynchronous", mode)
 	case def.dialect.Asynchronous && mode != defaultMode:
-		return fmt.Errorf("primary: replication %q: %s supports only asynchronous replication", mode, def.unit)
+		return diag.Errorf("primary: replication %q: %s supports only asynchronous replication", mode, def.unit)
 	}
 	def.replication = mode
 
@@ -209,11 +208,11 @@ func (def *definition) parseReplication() (err error) {
 		return nil
 	}
 	if mode != config.Asynchronous {
-		return errors.New("primary: max_lag needs replication=asynchronous: otherwise only a replica that has every write is promoted")
+		return diag.New("primary: max_lag needs replication=asynchronous: otherwise only a replica that has every write is promoted")
 	}
 	def.maxLag, err = time.ParseDuration(text)
 	if err != nil || def.maxLag < 2*time.Second {
-		return fmt.Errorf("primary: max_lag %q: expected a duration of at least 2s", text)
+		return diag.Errorf("primary: max_lag %q: expected a duration of at least 2s", text)
 	}
 	return nil
 }
@@ -238,7 +237,7 @@ func (a *Agent) Configure(c *config.Cluster) { a.cluster.Store(c) }
 func (a *Agent) Assign(group string, r config.Resource, task replication.Task) {
 	d, err := a.database(r)
 	if err != nil { // a newer version has accepted it
-		a.host.Report(group, replication.Report{Index: task.Index, Trouble: "invalid definition: " + err.Error()})
+		a.host.Report(group, replication.Report{Index: task.Index, Trouble: "invalid definition", Output: diag.Output(err.Error())})
 		return
 	}
 	a.mu.Lock()
@@ -299,5 +298,5 @@ func (a *Agent) databaseOfGroup(group string) (*database, error) {
 			return d, nil
 		}
 	}
-	return nil, fmt.Errorf("%s has no database for group %s", a.Node, group)
+	return nil, diag.Errorf("%s has no database for group %s", a.Node, group)
 }

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"haven/internal/diag"
 	"haven/internal/phrase"
 	"haven/internal/process"
 	"haven/internal/safefile"
@@ -58,7 +59,7 @@ func makeAside(path string) (directory, error) {
 	var s unix.Stat_t
 	err = unix.Fstat(int(d.Fd()), &s)
 	if err != nil || int(s.Uid) != os.Geteuid() {
-		return d, errors.Join(fmt.Errorf("%s is owned by another user", path), d.Close())
+		return d, errors.Join(diag.Errorf("%s is owned by another user", path), d.Close())
 	}
 	return d, nil
 }
@@ -105,7 +106,7 @@ func moveAside(ctx context.Context, runner process.Runner, data, aside string, b
 				err = runProgram(ctx, runner, "cp", "-a", "--remove-destination", "--reflink=auto", from.path(name), to.path("."))
 			}
 			if err != nil {
-				return fmt.Errorf("%s: %w", name, err)
+				return diag.Errorf("%s: %w", name, err)
 			}
 		}
 		return syncFileSystem(to.path("."))
@@ -129,7 +130,7 @@ func checkMove(from, to directory) error {
 		s := stat(from.path(name))
 		need += s.Blocks * 512
 		if err == nil && s.Mnt_id != source.Mnt_id {
-			return fmt.Errorf("%s is a mount point: move the data away manually", name)
+			return diag.Errorf("%s is a mount point: move the data away manually", name)
 		}
 		return err
 	})
@@ -137,7 +138,7 @@ func checkMove(from, to directory) error {
 		return err
 	}
 	if free, err := freeSpace(to.path(".")); err == nil && free < need+need/10 {
-		return fmt.Errorf("the data takes %s, but only %s are free at the destination: free up space, or move the data away manually",
+		return diag.Errorf("the data takes %s, but only %s are free at the destination: free up space, or move the data away manually",
 			phrase.Size(need), phrase.Size(free))
 	}
 	return nil
@@ -180,7 +181,7 @@ func syncFileSystem(dir string) error {
 func runProgram(ctx context.Context, runner process.Runner, program string, args ...string) error {
 	path := process.Find(program)
 	if path == "" {
-		return fmt.Errorf("executable %s not found", program)
+		return diag.Errorf("executable %s not found", program)
 	}
 	_, err := process.RunChecked(ctx, runner, process.Command{Path: path, Args: args})
 	return err

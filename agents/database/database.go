@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"maps"
@@ -23,6 +22,7 @@ import (
 	"haven/cluster/replication"
 	"haven/config"
 	"haven/internal/atomicfile"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -252,7 +252,7 @@ func (d *database) probe(ctx context.Context) (s observation) {
 	case s.err == nil:
 	case err != nil:
 		s.State = State{}
-		s.err = fmt.Errorf("%w: %w", errUnitStateUnknown, err)
+		s.err = diag.Errorf("%w: %w", errUnitStateUnknown, err)
 	case s.Starting || errors.Is(s.err, ErrStarting):
 		s.State = State{Role: replication.RoleStarting}
 	case s.Any == 0 && !provesAlive(s.err) && !errors.Is(s.err, errUnresponsive):
@@ -265,9 +265,9 @@ func (d *database) probe(ctx context.Context) (s observation) {
 }
 
 var (
-	errUnresponsive     = errors.New("the server is not responding")
-	errMainExited       = errors.New("the server's main process has exited")
-	errUnitStateUnknown = errors.New("systemd is not responding")
+	errUnresponsive     = diag.New("the server is not responding")
+	errMainExited       = diag.New("the server's main process has exited")
+	errUnitStateUnknown = diag.New("systemd is not responding")
 )
 
 // provesAlive reports whether an error is the server's own response, which shows that it is alive.
@@ -333,7 +333,7 @@ func (d *database) acquire(ctx context.Context, urgent bool) (release func(), er
 	select {
 	case d.changeLock <- struct{}{}:
 	case <-ctx.Done():
-		err = fmt.Errorf("an earlier request to the server is still pending: %w", context.Cause(ctx))
+		err = diag.Errorf("an earlier request to the server is still pending: %w", context.Cause(ctx))
 	}
 
 	d.stateMu.Lock()

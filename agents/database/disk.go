@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"haven/internal/diag"
 )
 
 // disk probes the server's directories. Any access may block forever, so it runs in a goroutine of its own, with at
@@ -88,7 +90,7 @@ func (k *disk) probe(ctx context.Context, s Server, write bool) error {
 			var info unix.Stat_t
 			err := unix.Stat(dir, &info)
 			if errors.Is(err, unix.EIO) {
-				return nil, fmt.Errorf("the server's disk is failing: %s: %w", dir, err)
+				return nil, diag.Errorf("the server's disk is failing: %s: %w", dir, err)
 			}
 			if err != nil || tried[info.Dev] {
 				continue
@@ -104,7 +106,7 @@ func (k *disk) probe(ctx context.Context, s Server, write bool) error {
 			}
 			err = tryWrite(dir)
 			if errors.Is(err, unix.EIO) || errors.Is(err, unix.EROFS) {
-				return nil, fmt.Errorf("the server's disk is failing: %s: %w", dir, errors.Unwrap(err))
+				return nil, diag.Errorf("the server's disk is failing: %s: %w", dir, errors.Unwrap(err))
 			}
 		}
 		return nil, nil
@@ -115,7 +117,7 @@ func (k *disk) probe(ctx context.Context, s Server, write bool) error {
 // CheckSpace returns an error if the disk of a server's directory is known to be full.
 func CheckSpace(dir string) error {
 	if free, err := freeSpace(dir); err == nil && free < minFreeSpace {
-		return fmt.Errorf("the server's disk is full: %s", dir)
+		return diag.Errorf("the server's disk is full: %s", dir)
 	}
 	return nil
 }

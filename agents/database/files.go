@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"haven/internal/diag"
 	"haven/internal/phrase"
 )
 
@@ -28,7 +29,7 @@ func OpenFile(path string) (*os.File, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s is not a regular file", path)
+		return nil, diag.Errorf("%s is not a regular file", path)
 	}
 	fd, err := unix.Open(fmt.Sprint("/proc/self/fd/", found.Fd()), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -49,7 +50,7 @@ func ReadFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	if info.Size() > maxFileSize {
-		return nil, fmt.Errorf("%s is longer than %s", path, phrase.Size(maxFileSize))
+		return nil, diag.Errorf("%s is longer than %s", path, phrase.Size(maxFileSize))
 	}
 	return io.ReadAll(io.LimitReader(f, info.Size())) // the files of /proc have no size, and may have no end
 }

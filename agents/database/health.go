@@ -12,6 +12,7 @@ import (
 
 	"haven/agents"
 	"haven/cluster/replication"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -35,11 +36,11 @@ func (d *database) monitor(ctx context.Context, s observation) agents.Report {
 	case hung != nil:
 		return agents.Fail("%w", hung)
 	case s.stopped():
-		return agents.Report{Outcome: agents.Stopped, Reason: "the server has exited"}
+		return agents.Reportf(agents.Stopped, "the server has exited")
 	case s.mainExited():
 		return agents.Fail("%w", errMainExited)
 	case s.readOnly():
-		return agents.Report{Outcome: agents.Stopped, Reason: "the server is read-only: it has been restarted or demoted"}
+		return agents.Reportf(agents.Stopped, "the server is read-only: it has been restarted or demoted")
 	case s.Role == replication.RoleStarting && ctx.Err() == nil:
 		return d.reportImpaired(s.err)
 	}
@@ -50,7 +51,7 @@ func (d *database) monitor(ctx context.Context, s observation) agents.Report {
 		return r
 	}
 	if s.err != nil {
-		return agents.Report{Outcome: agents.Soft, Reason: "the server is running, but cannot be queried: " + s.err.Error()}
+		return agents.Reportf(agents.Soft, "the server is running, but cannot be queried: %v", s.err)
 	}
 	return agents.Report{Outcome: agents.Running}
 }
@@ -61,7 +62,7 @@ func (d *database) reportImpaired(reason error) agents.Report {
 	if len(d.assignment().InSync) > 0 {
 		return agents.Fail("%w", reason)
 	}
-	return agents.Report{Outcome: agents.Soft, Reason: reason.Error() + "; no replica could take over"}
+	return agents.Reportf(agents.Soft, "%v; no replica could take over", reason)
 }
 
 // failureGraceFor returns failureGrace, or less if the monitor timeout is too short for it.
@@ -113,13 +114,13 @@ func (d *database) detectHang(ctx context.Context, s observation) (last observat
 		return s, nil
 	}
 	if threads.suspended == threads.samples {
-		return s, errors.New("the server is hung: it is not responding, and its main process is suspended")
+		return s, diag.New("the server is hung: it is not responding, and its main process is suspended")
 	}
 	timedOut := unresponsive && time.Since(began) >= limit
 	mostlyAsleep := threads.working*4 < threads.samples
 	wroteNothing := d.lastAdvance.Load() < began.UnixNano()
 	if timedOut && mostlyAsleep && wroteNothing {
-		return s, errors.New("the server is hung: it is not responding, writes nothing, and all its threads are sleeping")
+		return s, diag.New("the server is hung: it is not responding, writes nothing, and all its threads are sleeping")
 	}
 	return s, nil
 }
@@ -184,7 +185,7 @@ func hasActiveThread(pid int) bool {
 	return false
 }
 
-var errDiskHangs = errors.New("the server's disk is hung")
+var errDiskHangs = diag.New("the server's disk is hung")
 
 // diskFullGrace is how long a disk must be full: a query may fill it with a temporary file, and fail.
 const diskFullGrace = 3 * time.Second

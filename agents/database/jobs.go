@@ -14,6 +14,7 @@ import (
 	"haven/cluster/replication"
 	"haven/config"
 	"haven/internal/atomicfile"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -152,7 +153,7 @@ func (rc *reconciler) superviseJob(ctx context.Context) bool {
 	case o.Error != "":
 		rc.reportNeedsCopy("copying the data failed: %s", o.Error)
 	case rc.task.Duty != replication.Follow || err != nil:
-		rc.report.Trouble = "copying the data is incomplete; it will resume when there is a primary"
+		rc.setTrouble("copying the data is incomplete; it will resume when there is a primary")
 	default: // interrupted by a reboot or by the loss of its primary
 		if err := rc.launchJob(ctx, replication.RoleCopying, primary, 0); err != nil {
 			rc.reportNeedsCopy("cannot resume copying the data: %v", err)
@@ -232,11 +233,11 @@ func (rc *reconciler) rewind(ctx context.Context, primary Peer, port uint16, rea
 	case tried && futile:
 		rc.reportNeedsCopy("%v; a rewind cannot fix this: %s", ErrDiverged, cmp.Or(o.Error, reason.Error()))
 	case tried && time.Since(rc.asReplica.rewoundAt) < rewindRetryInterval:
-		rc.report.Trouble = "the rewind failed and will be retried: " + o.Error
+		rc.setTrouble("the rewind failed and will be retried: %s", diag.Output(o.Error))
 	default:
 		rc.log.Warn("rewinding the database server; its diverged writes are moved aside", "reason", reason)
 		if err := rc.launchJob(ctx, replication.RoleRewind, primary, port); err != nil {
-			rc.report.Trouble = "cannot start the rewind: " + err.Error()
+			rc.setTrouble("cannot start the rewind: %v", err)
 			return
 		}
 		rc.asReplica.rewoundAt = time.Now()
@@ -254,7 +255,7 @@ func (a *Agent) Copy(ctx context.Context, group string) error {
 	}
 	for d.assignment().Duty != replication.Follow && d.assignment().Duty != replication.Lead && !d.jobLaunched() {
 		if process.Pause(ctx, fastPollInterval) != nil {
-			return errors.New("there is no primary to copy from, or the group is in maintenance")
+			return diag.New("there is no primary to copy from, or the group is in maintenance")
 		}
 	}
 
@@ -265,7 +266,7 @@ func (a *Agent) Copy(ctx context.Context, group string) error {
 	}
 	task := d.assignment()
 	if task.Duty != replication.Follow {
-		return fmt.Errorf("%s is the primary, from which the other nodes copy their data", a.Node)
+		return diag.Errorf("%s is the primary, from which the other nodes copy their data", a.Node)
 	}
 	primary, err := d.peer(task.Primary.Member())
 	if err != nil {

@@ -3,12 +3,12 @@ package database
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"haven/agents"
 	"haven/agents/systemd"
 	"haven/cluster/replication"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -34,10 +34,10 @@ func (d *database) promote(ctx context.Context, contested bool) error {
 	task := d.assignment()
 	server := d.server()
 	if task.Duty != replication.Lead {
-		return errors.New("the cluster has not selected this node's server as primary; use haven resource move")
+		return diag.New("the cluster has not selected this node's server as primary; use haven resource move")
 	}
 	if d.jobLaunched() || d.readUnfinished() != nil {
-		return errors.New("a copy or rewind of the data is incomplete")
+		return diag.New("a copy or rewind of the data is incomplete")
 	}
 
 	s := d.probe(ctx)
@@ -52,7 +52,7 @@ func (d *database) promote(ctx context.Context, contested bool) error {
 	case s.err != nil:
 		return s.err
 	case s.stopped():
-		return errors.New("the server exited after it was selected as primary")
+		return diag.New("the server exited after it was selected as primary")
 	}
 
 	if err := d.setMark(markWritable); err != nil {
@@ -95,14 +95,14 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	if killErr := d.kill(ctx, err); killErr != nil {
 		return agents.Fail("%w; %w", err, killErr)
 	}
-	return agents.Report{Outcome: agents.Stopped, Reason: "the server was killed: " + err.Error()}
+	return agents.Reportf(agents.Stopped, "the server was killed: %v", err)
 }
 
 // demote ends the writes gracefully. After an error the server must be killed.
 func (d *database) demote(ctx context.Context) error {
 	wasHung := d.hung.Swap(false)
 	if wasHung {
-		return errors.New("the server or its disk is hung")
+		return diag.New("the server or its disk is hung")
 	}
 	s := d.probe(ctx)
 	switch {
@@ -111,18 +111,18 @@ func (d *database) demote(ctx context.Context) error {
 	case s.mainExited():
 		return errMainExited
 	case isSuspended(s.Main):
-		return errors.New("its main process is suspended")
+		return diag.New("its main process is suspended")
 	}
 
 	server := d.server()
 	drain := d.assignment().InSync
 	_, err := runCancelable(ctx, func(ctx context.Context) (any, error) { return nil, server.Demote(ctx, drain) })
 	if err != nil {
-		return fmt.Errorf("demote: %w", err)
+		return diag.Errorf("demote: %w", err)
 	}
 	s = d.probe(ctx)
 	if !s.stopped() && !s.readOnly() {
-		return errors.New("the server is neither stopped nor read-only after its demotion")
+		return diag.New("the server is neither stopped nor read-only after its demotion")
 	}
 	d.recordStop(stopGraceful)
 	return d.stopForRestart(ctx, s)
@@ -152,7 +152,7 @@ func (d *database) kill(ctx context.Context, reason error) error {
 			s := d.probe(ctx)
 			mayRunOutsideUnit := s.Any == 0 && !s.stopped() && !s.readOnly()
 			if s.Role == replication.RolePrimary || mayRunOutsideUnit {
-				return fmt.Errorf("a server may still be running outside the unit %s: stop it", d.name)
+				return diag.Errorf("a server may still be running outside the unit %s: stop it", d.name)
 			}
 		}
 		if err == nil || errors.Is(err, systemd.ErrLingers) {

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"reflect"
 	"time"
 
 	"haven/cluster/replication"
 	"haven/config"
+	"haven/internal/diag"
 )
 
 // reconciler brings the server into the state of its task, step by step, and reports. Only its goroutine uses it.
@@ -51,7 +51,7 @@ const (
 	asideListInterval = 10 * time.Second
 )
 
-var errRemoved = errors.New("the database was removed from the configuration")
+var errRemoved = diag.New("the database was removed from the configuration")
 
 // assign hands a task to the reconciler, and starts that if need be.
 func (d *database) assign(group string, r config.Resource, task replication.Task) {
@@ -108,7 +108,7 @@ func (d *database) publishLocked(task assignment, r replication.Report) {
 		return
 	}
 	if r.Trouble != "" && r.Trouble != d.reported.Trouble {
-		d.log.Warn("the database server has a problem", "problem", r.Trouble, "remedy", r.Remedy)
+		d.log.Warn("the database server has a problem", "problem", r.Trouble, "output", r.Output, "remedy", r.Remedy)
 	}
 	d.reported = r
 	d.reportedSerial = task.serial
@@ -257,6 +257,7 @@ func (rc *reconciler) publishReport() {
 	r.Identity = rc.identity
 	r.KeptAside = rc.aside
 	r.Trouble = redactPassword(rc.password(), r.Trouble)
+	r.Output = diag.Output(redactPassword(rc.password(), string(r.Output)))
 	if r.Trouble == "" && rc.settingsProblem != "" && rc.isReplicating() {
 		r.Trouble = rc.settingsProblem
 		r.Remedy = "haven database prepare " + rc.task.group
@@ -278,6 +279,13 @@ func (rc *reconciler) observe(ctx context.Context) observation {
 	return s
 }
 
+// setTrouble reports why the server cannot do its duty. What the server itself has said is kept apart.
+func (rc *reconciler) setTrouble(format string, args ...any) {
+	trouble := diag.Sprintf(format, args...).Or("the server reported an error")
+	rc.report.Trouble = trouble.Cause
+	rc.report.Output = trouble.Output
+}
+
 // errorReportDelay is how long the errors of a new task are assumed to be transient, and are not reported.
 const errorReportDelay = 3 * time.Second
 
@@ -285,13 +293,13 @@ const errorReportDelay = 3 * time.Second
 func (rc *reconciler) backOffAfter(what string, err error) time.Duration {
 	rc.backoff = min(max(rc.backoff*3/2, minBackoff), stepInterval)
 	if time.Since(rc.taskStart) > errorReportDelay && rc.backoff > stepInterval/4 {
-		rc.report.Trouble = fmt.Sprintf("%s: %v", what, err)
+		rc.setTrouble("%s: %v", diag.Own(what), err)
 	}
 	return rc.backoff
 }
 
 // reportNeedsCopy reports a problem that only a new copy of the data can fix.
 func (rc *reconciler) reportNeedsCopy(format string, args ...any) {
-	rc.report.Trouble = fmt.Sprintf(format, args...)
+	rc.setTrouble(format, args...)
 	rc.report.Remedy = "haven database copy " + rc.task.group
 }

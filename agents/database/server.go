@@ -2,13 +2,13 @@ package database
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net/netip"
 
 	"haven/agents"
 	"haven/cluster/replication"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -140,11 +140,11 @@ type Progress func(step string, doneBytes, totalBytes uint64)
 
 // Errors that a Server wraps, with the details.
 var (
-	ErrBusy       = errors.New("the server has no free connection")
-	ErrStarting   = errors.New("the server is starting or recovering")
-	ErrIncomplete = errors.New("the server may be missing writes that it acknowledged")
-	ErrForeign    = errors.New("the server holds a different database than the primary")
-	ErrDiverged   = errors.New("the server has diverged from the primary")
-	ErrNeedsCopy  = errors.New("the server needs a new copy of the data")
-	ErrUnchanged  = errors.New("the data is unchanged")
+	ErrBusy       = diag.New("the server has no free connection")
+	ErrStarting   = diag.New("the server is starting or recovering")
+	ErrIncomplete = diag.New("the server may be missing writes that it acknowledged")
+	ErrForeign    = diag.New("the server holds a different database than the primary")
+	ErrDiverged   = diag.New("the server has diverged from the primary")
+	ErrNeedsCopy  = diag.New("the server needs a new copy of the data")
+	ErrUnchanged  = diag.New("the data is unchanged")
 )

@@ -14,6 +14,7 @@ import (
 
 	"haven/cluster/replication"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/safefile"
 )
 
@@ -179,7 +180,7 @@ func (a *Agent) Prepare(ctx context.Context, c *config.Cluster, g *config.Group)
 	defer closeServer(server)
 	p.Unit = def.unit
 	if !slices.Contains(g.Nodes, a.Node) {
-		return p, fmt.Errorf("group %s is not running on this node", g.Name)
+		return p, diag.Errorf("group %s is not running on this node", g.Name)
 	}
 	if reason := unit.MissingPrerequisite(ctx); reason != "" {
 		return p, errors.New(reason)
@@ -205,7 +206,7 @@ func (p *PrepareResult) fixSettings(ctx context.Context, server Server) error {
 	for {
 		settings, err := server.Settings(ctx)
 		if err != nil {
-			return fmt.Errorf("read the settings of %s: %w", p.Unit, err)
+			return diag.Errorf("read the settings of %s: %w", p.Unit, err)
 		}
 		written := len(p.Written)
 		p.Manual = nil

@@ -3,12 +3,12 @@ package database
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/netip"
 	"slices"
 	"time"
 
 	"haven/cluster/replication"
+	"haven/internal/diag"
 )
 
 const (
@@ -71,7 +71,7 @@ func (rc *reconciler) reportPosition(ctx context.Context, wasPrimary bool) time.
 		err = rc.disk.probe(limited, rc.server(), false)
 	}
 	if err != nil {
-		rc.report.Trouble = "it cannot be promoted: " + err.Error()
+		rc.setTrouble("it cannot be promoted: %v", err)
 	} else {
 		rc.report.Position = position
 	}
@@ -118,7 +118,7 @@ func (rc *reconciler) ensureReadOnly(ctx context.Context, s observation) (_ obse
 				return s, rc.backOffAfter("cannot stop the server", err), false
 			}
 		}
-		return s, rc.backOffAfter("the server does not stay read-only", errors.New("check its settings with haven doctor")), false
+		return s, rc.backOffAfter("the server does not stay read-only", diag.New("check its settings with haven doctor")), false
 	}
 
 	if s.stopped() {
@@ -127,7 +127,7 @@ func (rc *reconciler) ensureReadOnly(ctx context.Context, s observation) (_ obse
 			if errors.Is(rc.bootErr, ErrNeedsCopy) && rc.task.Duty == replication.Follow {
 				rc.reportNeedsCopy("%v", rc.bootErr)
 			} else if rc.bootErr != nil {
-				rc.report.Trouble = "the server failed to start: " + rc.bootErr.Error()
+				rc.setTrouble("the server failed to start: %v", rc.bootErr)
 			}
 			return s, min(max(time.Until(rc.nextBoot), minBackoff), stepInterval), false
 		}
@@ -155,7 +155,7 @@ func (rc *reconciler) handleUnresponsive(ctx context.Context, s observation) tim
 		hung = errMainExited
 	}
 	if hung != nil {
-		rc.report.Trouble = hung.Error()
+		rc.setTrouble("%v", hung)
 		_ = rc.kill(ctx, hung) // the next step sees the result
 	}
 	if hung != nil || s.err == nil {
@@ -243,13 +243,13 @@ func (rc *reconciler) confirmFollowing(ctx context.Context, s observation) time.
 		s = rc.observe(ctx)
 	}
 	if s.Role != replication.RoleReplica {
-		return rc.backOffAfter("not replicating from "+rc.task.Primary.String(), errors.New("no data received"))
+		return rc.backOffAfter("not replicating from "+rc.task.Primary.String(), diag.New("no data received"))
 	}
 	rc.backoff = 0
 	limited, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	if err := rc.disk.probe(limited, rc.server(), false); err != nil && limited.Err() == nil {
-		rc.report.Trouble = "it cannot be promoted: " + err.Error()
+		rc.setTrouble("it cannot be promoted: %v", err)
 	}
 	return stepInterval
 }
@@ -276,5 +276,5 @@ func (d *database) peer(node string) (Peer, error) {
 			return p, nil
 		}
 	}
-	return Peer{}, fmt.Errorf("%s is not a node of the group", node)
+	return Peer{}, diag.Errorf("%s is not a node of the group", node)
 }

@@ -17,6 +17,7 @@ import (
 	"haven/agents/systemd"
 	"haven/cluster/replication"
 	"haven/internal/atomicfile"
+	"haven/internal/diag"
 	"haven/internal/phrase"
 	"haven/internal/process"
 )
@@ -70,7 +71,7 @@ func (a *Agent) RunJob(ctx context.Context, file string, log *slog.Logger) error
 func (w *worker) run(ctx context.Context) error {
 	dirs, err := w.server.Directories(ctx)
 	if err != nil || len(dirs) == 0 {
-		return fmt.Errorf("find the data directory: %w", err)
+		return diag.Errorf("find the data directory: %w", err)
 	}
 	w.data = filepath.Clean(dirs[0])
 	if err := w.reachPrimary(ctx); err != nil {
@@ -111,7 +112,7 @@ func (w *worker) reachPrimary(ctx context.Context) (err error) {
 		}
 		_ = process.Pause(ctx, pollInterval) // the loop checks the context
 	}
-	return fmt.Errorf("the primary cannot be reached: %w; run haven database prepare on %s, and check the firewall",
+	return diag.Errorf("the primary cannot be reached: %w; run haven database prepare on %s, and check the firewall",
 		errors.Join(err, ctx.Err()), p.Node)
 }
 
@@ -129,7 +130,7 @@ func (w *worker) stopServer(ctx context.Context) error {
 	limited, cancel = context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	if _, err := w.server.Observe(limited); err == nil || provesAlive(err) {
-		return fmt.Errorf("a server is running outside the unit %s: stop it", w.name)
+		return diag.Errorf("a server is running outside the unit %s: stop it", w.name)
 	}
 	return nil
 }
@@ -212,7 +213,7 @@ func (w *worker) copy(ctx context.Context) error {
 		}
 		if !retry {
 			if _, statErr := os.Stat(u.Aside); statErr == nil {
-				err = fmt.Errorf("%w; the old data is in %s", err, u.Aside)
+				err = diag.Errorf("%w; the old data is in %s", err, u.Aside)
 			}
 			return errors.Join(err, cleanupErr)
 		}
@@ -235,7 +236,7 @@ func (w *worker) clearDataDir(ctx context.Context) (u unfinishedMarker, err erro
 	if u.Filling.IsZero() {
 		w.reportProgress("moving the old data to "+u.Aside, 0, 0)
 		if err := moveAside(ctx, w.Runner, w.data, u.Aside, func() error { return w.setUnfinished(u) }); err != nil {
-			return u, fmt.Errorf("move the old data to %s: %w", u.Aside, err)
+			return u, diag.Errorf("move the old data to %s: %w", u.Aside, err)
 		}
 		// Across file systems the old files are still here. If the power fails before they are deleted, they are moved
 		// aside again.
@@ -254,7 +255,7 @@ func (w *worker) fetchData(ctx context.Context) error {
 	free, statErr := freeSpace(w.data)
 	err := w.server.Copy(ctx, w.job.Primary, func(step string, done, total uint64) {
 		if statErr == nil && total > free {
-			cancel(fmt.Errorf("the copy needs %s, but only %s are free in %s", phrase.Size(total), phrase.Size(free), w.data))
+			cancel(diag.Errorf("the copy needs %s, but only %s are free in %s", phrase.Size(total), phrase.Size(free), w.data))
 		}
 		w.reportProgress(step, done, total)
 	})

@@ -4,7 +4,6 @@ package delay
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -44,13 +44,13 @@ func parseDelays(r config.Resource) (durations, error) {
 	names := []string{"startdelay", "stopdelay", "mondelay"}
 	values := make([]string, len(names))
 	if len(r.Args) > len(names) {
-		return durations{}, fmt.Errorf("delay takes at most three arguments, got %d", len(r.Args))
+		return durations{}, diag.Errorf("delay takes at most three arguments, got %d", len(r.Args))
 	}
 	copy(values, r.Args)
 	for _, name := range slices.Sorted(maps.Keys(r.Params)) {
 		i := slices.Index(names, name)
 		if i < 0 {
-			return durations{}, fmt.Errorf("delay: unknown parameter %q; known: startdelay, stopdelay, mondelay", name)
+			return durations{}, diag.Errorf("delay: unknown parameter %q; known: startdelay, stopdelay, mondelay", name)
 		}
 		values[i] = r.Params[name]
 	}
@@ -78,7 +78,7 @@ func parseSeconds(name, value string, fallback time.Duration) (time.Duration, er
 	seconds, err := strconv.ParseFloat(value, 64)
 	inRange := seconds >= 0 && seconds <= 86400 // false for NaN
 	if err != nil || !inRange {
-		return 0, fmt.Errorf("delay: %s %q: expected seconds from 0 to 86400", name, value)
+		return 0, diag.Errorf("delay: %s %q: expected seconds from 0 to 86400", name, value)
 	}
 	return time.Duration(seconds * float64(time.Second)), nil
 }

@@ -2,10 +2,10 @@ package delay
 
 import (
 	"context"
-	"errors"
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/diag"
 )
 
 // Dummy is the agent that does nothing: a Delay without delays. A file in Dir marks a resource as running.
@@ -28,7 +28,7 @@ func (*Dummy) Metadata(config.Resource) agents.Metadata {
 // Check refuses arguments and parameters.
 func (*Dummy) Check(r config.Resource) error {
 	if len(r.Args)+len(r.Params) > 0 {
-		return errors.New("the agent Dummy takes no arguments or parameters")
+		return diag.New("the agent Dummy takes no arguments or parameters")
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/internal/diag"
 )
 
 // Conf holds the parts of drbd.conf that matter to a cluster. The parser accepts the
@@ -87,7 +88,7 @@ func (k *Kernel) Conf() (*Conf, error) {
 	r := confReader{conf: c, root: k.Root}
 	top, err := r.readFile("/etc/drbd.conf", 0)
 	if err != nil {
-		return c, fmt.Errorf("read drbd.conf: %w", err)
+		return c, diag.Errorf("read drbd.conf: %w", err)
 	}
 	c.collect(top)
 	return c, nil
@@ -111,7 +112,7 @@ type confReader struct {
 
 func (r *confReader) readFile(path string, depth int) ([]statement, error) {
 	if depth > maxDepth || len(r.conf.Files) >= maxFiles {
-		return nil, fmt.Errorf("%s: too many files include each other", path)
+		return nil, diag.Errorf("%s: too many files include each other", path)
 	}
 	fullPath := path
 	if r.root != "" {
@@ -122,7 +123,7 @@ func (r *confReader) readFile(path string, depth int) ([]statement, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() || info.Size() > maxFileSize {
-		return nil, fmt.Errorf("%s is not a regular file of at most %d MiB", path, maxFileSize>>20)
+		return nil, diag.Errorf("%s is not a regular file of at most %d MiB", path, maxFileSize>>20)
 	}
 	b, err := os.ReadFile(fullPath)
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/diag"
 )
 
 // Agent makes this node Primary. The zero value is ready.
@@ -60,7 +61,7 @@ type definition struct {
 func parseDefinition(r config.Resource) (definition, error) {
 	d := definition{connectWait: 5 * time.Second}
 	if len(r.Args) > 1 {
-		return d, fmt.Errorf("drbddisk: takes the name of one resource, got %q; write drbddisk::%s for each", r.Args, r.Args[0])
+		return d, diag.Errorf("drbddisk: takes the name of one resource, got %q; write drbddisk::%s for each", r.Args, r.Args[0])
 	}
 	name := ""
 	if len(r.Args) == 1 {
@@ -72,7 +73,7 @@ func parseDefinition(r config.Resource) (definition, error) {
 
 	if v, ok := r.Params["resource"]; ok {
 		if name != "" {
-			return d, fmt.Errorf("drbddisk: given both the argument %q and resource = %q", name, v)
+			return d, diag.Errorf("drbddisk: given both the argument %q and resource = %q", name, v)
 		}
 		if v == "" {
 			return d, errors.New(`drbddisk: resource = "" is empty`)
@@ -82,19 +83,19 @@ func parseDefinition(r config.Resource) (definition, error) {
 	if v, ok := r.Params["connect_wait"]; ok {
 		wait, err := time.ParseDuration(v)
 		if err != nil || wait < 0 {
-			return d, fmt.Errorf("drbddisk: connect_wait = %q: expected a duration such as 5s", v)
+			return d, diag.Errorf("drbddisk: connect_wait = %q: expected a duration such as 5s", v)
 		}
 		d.connectWait = wait
 	}
 	for _, key := range slices.Sorted(maps.Keys(r.Params)) {
 		v := r.Params[key]
 		if key != "resource" && key != "connect_wait" {
-			return d, fmt.Errorf("drbddisk: %s = %q: unknown parameter; known: resource, connect_wait", key, v)
+			return d, diag.Errorf("drbddisk: %s = %q: unknown parameter; known: resource, connect_wait", key, v)
 		}
 	}
 
 	if name != "" && !isValidName(name) {
-		return d, fmt.Errorf("drbddisk: %q is not a valid DRBD resource name", name)
+		return d, diag.Errorf("drbddisk: %q is not a valid DRBD resource name", name)
 	}
 	if name != "" && name != "all" {
 		d.names = []string{name}
@@ -217,7 +218,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	}
 	k := a.kernel(c)
 	if idle, reason := k.isIdle(); idle {
-		return agents.Report{Outcome: agents.Stopped, Reason: reason}
+		return agents.Reportf(agents.Stopped, "%s", diag.Own(reason))
 	}
 	all, err := statuses(ctx, k, d)
 	if err != nil {
@@ -246,6 +247,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		}
 	}
 	report.Reason = strings.Join(reasons, "; ")
+	report.Cause = report.Reason // these describe the kernel's states
 	if len(primaries) > 0 && len(others) > 0 {
 		return agents.Fail("this node is Primary for %s but not for %s; %s",
 			strings.Join(primaries, ", "), strings.Join(others, ", "), report.Reason)

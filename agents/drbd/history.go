@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"haven/internal/diag"
 )
 
 // history tells why a resource is disconnected or Diskless, which DRBD reports only in the kernel log. That log
@@ -94,12 +96,12 @@ func (s *Status) logPrefixes() []string {
 func (k *Kernel) kernelLog() ([]byte, error) {
 	f, err := os.OpenFile(k.path("/dev/kmsg"), os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
-		return nil, fmt.Errorf("read the kernel's log: %w", err)
+		return nil, diag.Errorf("read the kernel's log: %w", err)
 	}
 	defer f.Close()
 	raw, err := f.SyscallConn()
 	if err != nil {
-		return nil, fmt.Errorf("read the kernel's log: %w", err)
+		return nil, diag.Errorf("read the kernel's log: %w", err)
 	}
 
 	var all []byte
@@ -133,7 +135,7 @@ func (k *Kernel) kernelLog() ([]byte, error) {
 		err = readErr
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the kernel's log: %w", err)
+		return nil, diag.Errorf("read the kernel's log: %w", err)
 	}
 	return all, nil
 }

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -20,7 +21,7 @@ type Kernel struct {
 	Root string
 }
 
-var errNoPrograms = errors.New("drbdadm is not installed: install drbd-utils")
+var errNoPrograms = diag.New("drbdadm is not installed: install drbd-utils")
 
 // findProgram finds one of DRBD's programs. Distributions have them in different places.
 func (k *Kernel) findProgram(name string) (string, error) {
@@ -33,7 +34,7 @@ func (k *Kernel) findProgram(name string) (string, error) {
 	if name == "drbdadm" {
 		return "", errNoPrograms
 	}
-	return "", fmt.Errorf("%s is not installed: install drbd-utils", name)
+	return "", diag.Errorf("%s is not installed: install drbd-utils", name)
 }
 
 func (k *Kernel) path(p string) string {
@@ -61,7 +62,7 @@ func (k *Kernel) run(ctx context.Context, separateStdout bool, name string, args
 	}
 	out, err := k.Runner.Run(ctx, process.Command{Path: path, Args: args, SeparateStdout: separateStdout})
 	if err != nil {
-		return out, fmt.Errorf("%s %s: %w", name, strings.Join(args, " "), err)
+		return out, diag.Errorf("%s %s: %w", name, strings.Join(args, " "), err)
 	}
 	if out.Exit != 0 {
 		return out, &commandError{command: name + " " + strings.Join(args, " "), exit: out.Exit, text: failureReason(out)}
@@ -102,7 +103,7 @@ func failureReason(out process.Output) string {
 	}
 	if len(kept) == 0 {
 		if tail := out.Tail(); tail != "" {
-			return tail
+			return string(tail)
 		}
 		return "no output"
 	}
@@ -117,7 +118,7 @@ func (k *Kernel) version() (string, []device, error) {
 		return "", nil, nil
 	}
 	if err != nil {
-		return "", nil, fmt.Errorf("query the DRBD status: %w", err)
+		return "", nil, diag.Errorf("query the DRBD status: %w", err)
 	}
 	return parseProc(b)
 }

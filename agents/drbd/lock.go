@@ -3,13 +3,13 @@ package drbd
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -19,7 +19,7 @@ const (
 	lockTimeout = time.Minute
 )
 
-var errLocked = errors.New("another command is using the resource")
+var errLocked = diag.New("another command is using the resource")
 
 // Lock keeps the agent from bringing a resource up, attaching or connecting it on this node, until unlock is
 // called or the process exits. It waits up to a minute for another holder.
@@ -34,22 +34,22 @@ func (k *Kernel) Lock(ctx context.Context, resource string) (unlock func(), err 
 // tryLock is like Lock, but fails with errLocked instead of waiting.
 func (k *Kernel) tryLock(resource string) (unlock func(), err error) {
 	if !isValidName(resource) {
-		return nil, fmt.Errorf("%q is not a valid DRBD resource name", resource)
+		return nil, diag.Errorf("%q is not a valid DRBD resource name", resource)
 	}
 	dir := k.path(lockDir)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, fmt.Errorf("lock %s: %w", resource, err)
+		return nil, diag.Errorf("lock %s: %w", resource, err)
 	}
 	f, err := os.OpenFile(filepath.Join(dir, resource+".lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("lock %s: %w", resource, err)
+		return nil, diag.Errorf("lock %s: %w", resource, err)
 	}
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
 		if errors.Is(err, unix.EWOULDBLOCK) {
 			err = errLocked
 		}
-		return nil, fmt.Errorf("lock %s: %w", resource, err)
+		return nil, diag.Errorf("lock %s: %w", resource, err)
 	}
 	return func() { f.Close() }, nil
 }

@@ -3,10 +3,11 @@ package drbd
 import (
 	"bufio"
 	"bytes"
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
+
+	"haven/internal/diag"
 )
 
 // device is one minor in DRBD 8's /proc/drbd. It has a single, unnamed peer.
@@ -44,10 +45,10 @@ func parseProc(b []byte) (version string, devices []device, err error) {
 		}
 	}
 	if err := lines.Err(); err != nil {
-		return "", nil, fmt.Errorf("read /proc/drbd: %w", err)
+		return "", nil, diag.Errorf("read /proc/drbd: %w", err)
 	}
 	if version == "" {
-		return "", nil, fmt.Errorf("read /proc/drbd: it does not begin with a version: %.60q", b)
+		return "", nil, diag.Errorf("read /proc/drbd: it does not begin with a version: %.60q", b)
 	}
 	return version, devices, nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/internal/diag"
 	"haven/internal/phrase"
 	"haven/internal/process"
 )
@@ -153,14 +154,14 @@ func (a *Agent) promote(ctx context.Context, c *agents.Call, s Status, connectWa
 		case current[0].Primary():
 			return nil
 		case !current[0].Configured:
-			return fmt.Errorf("%s is down: see haven drbd status", s.Resource)
+			return diag.Errorf("%s is down: see haven drbd status", s.Resource)
 		}
 
 		contacted := a.contacts.observe(&current[0])
 		decision, reason := current[0].DecidePromotion(time.Since(began), process.Remaining(ctx)-deadlineMargin, contacted, connectWait)
 		switch decision {
 		case PromoteNever:
-			return fmt.Errorf("cannot promote %s to Primary: %s%s", s.Resource, reason, splitBrainSuffix(k, &current[0]))
+			return diag.Errorf("cannot promote %s to Primary: %s%s", s.Resource, diag.Own(reason.String()), diag.Own(splitBrainSuffix(k, &current[0])))
 		case PromoteLater:
 			lastReason = reason.String()
 		case PromoteNow:
@@ -182,7 +183,7 @@ func (a *Agent) promote(ctx context.Context, c *agents.Call, s Status, connectWa
 
 		retry := waitForRetry(ctx, backoff)
 		if !retry {
-			return fmt.Errorf("%s did not become Primary within %v (%s): %s",
+			return diag.Errorf("%s did not become Primary within %v (%s): %s",
 				s.Resource, time.Since(began).Round(time.Second/10), phrase.Count(tries, "try"), lastReason)
 		}
 	}
@@ -233,7 +234,7 @@ func demote(ctx context.Context, k *Kernel, s Status) error {
 			if holders := k.holders(minors); len(holders) > 0 {
 				text = "it is held open by " + strings.Join(holders, ", ")
 			}
-			return fmt.Errorf("%s did not become Secondary within %v (%s): %s; %s",
+			return diag.Errorf("%s did not become Secondary within %v (%s): %s; %s",
 				s.Resource, time.Since(began).Round(time.Second/10), phrase.Count(tries, "try"), lastReason, text)
 		}
 	}

@@ -3,7 +3,6 @@ package drbd
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/netip"
 	"slices"
@@ -11,6 +10,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/network"
 )
 
@@ -81,7 +81,7 @@ func (k *Kernel) keepUp(ctx context.Context, log *slog.Logger, s *Status) error 
 		_, err = k.run(ctx, false, "drbdadm", command, s.Resource)
 	}
 	if err != nil {
-		return fmt.Errorf("%s %s: %w; see haven drbd status", s.Resource, reason, err)
+		return diag.Errorf("%s %s: %w; see haven drbd status", s.Resource, reason, err)
 	}
 	log.Info("ran drbdadm "+command, "resource", s.Resource, "reason", "it "+reason)
 	return nil

@@ -2,9 +2,10 @@ package drbd
 
 import (
 	"encoding/json"
-	"fmt"
 	"strings"
 	"time"
+
+	"haven/internal/diag"
 )
 
 // resourceV9 is one resource in the output of DRBD 9's `drbdsetup status --json`; see drbdsetup(8).
@@ -48,7 +49,7 @@ func parseV9(b []byte, version string) ([]Status, error) {
 	}
 	var reports []resourceV9
 	if err := json.Unmarshal(b, &reports); err != nil {
-		return nil, fmt.Errorf("read the output of drbdsetup status --json: %w: %.80q", err, b)
+		return nil, diag.Errorf("read the output of drbdsetup status --json: %w: %.80q", err, b)
 	}
 
 	var all []Status

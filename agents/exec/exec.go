@@ -23,6 +23,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/atomicfile"
+	"haven/internal/diag"
 	"haven/internal/process"
 	"haven/internal/safefile"
 )
@@ -74,18 +75,18 @@ func (a *Agent) parseDefinition(group string, r config.Resource) (definition, er
 	for _, name := range slices.Sorted(maps.Keys(r.Params)) { // sorted, so that the first error is always the same
 		v := r.Params[name]
 		if err := d.set(name, v); err != nil {
-			return definition{}, fmt.Errorf("exec: %s = %q: %w", name, v, err)
+			return definition{}, diag.Errorf("exec: %s = %q: %w", name, v, err)
 		}
 	}
 	switch {
 	case len(r.Args) > 0 && d.command.Path != "":
-		return definition{}, fmt.Errorf("exec: given both arguments %q and command = %q", r.Args, r.Params["command"])
+		return definition{}, diag.Errorf("exec: given both arguments %q and command = %q", r.Args, r.Params["command"])
 	case len(r.Args) > 0 && !filepath.IsAbs(r.Args[0]):
-		return definition{}, fmt.Errorf("exec: program %q: expected an absolute path", r.Args[0])
+		return definition{}, diag.Errorf("exec: program %q: expected an absolute path", r.Args[0])
 	case len(r.Args) > 0:
 		d.command = process.Command{Path: r.Args[0], Args: r.Args[1:]}
 	case d.command.Path == "":
-		return definition{}, errors.New("exec: no command; write exec::/path/of/program::argument or params = { command = \"…\" }")
+		return definition{}, diag.New("exec: no command; write exec::/path/of/program::argument or params = { command = \"…\" }")
 	}
 	d.command.User = r.Params["user"]
 	d.command.Dir = r.Params["directory"]
@@ -99,7 +100,7 @@ func (d *definition) set(name, v string) error {
 	case "command":
 		d.command = process.Command{Path: "/bin/sh", Args: []string{"-c", v}}
 		if strings.TrimSpace(v) == "" {
-			err = errors.New("is empty")
+			err = diag.New("is empty")
 		}
 	case "user":
 		d.command.User = v
@@ -113,14 +114,14 @@ func (d *definition) set(name, v string) error {
 	case "stop_wait":
 		d.stopWait, err = parseDuration(v)
 	default:
-		err = errors.New("unknown parameter; known: command, user, directory, settle, stop_wait, log")
+		err = diag.New("unknown parameter; known: command, user, directory, settle, stop_wait, log")
 	}
 	return err
 }
 
 func checkAbsolute(path string) error {
 	if !filepath.IsAbs(path) {
-		return errors.New("expected an absolute path")
+		return diag.New("expected an absolute path")
 	}
 	return nil
 }
@@ -131,7 +132,7 @@ func parseDuration(text string) (time.Duration, error) {
 		return 0, err
 	}
 	if d < 0 {
-		return 0, errors.New("must not be negative")
+		return 0, diag.New("must not be negative")
 	}
 	return d, nil
 }
@@ -200,12 +201,12 @@ func (a *Agent) load(c *agents.Call) (service, bool, error) {
 		return service{}, false, nil
 	}
 	if err != nil {
-		return service{}, false, fmt.Errorf("read process id: %w", err)
+		return service{}, false, diag.Errorf("read process id: %w", err)
 	}
 	var s service
 	err = json.Unmarshal(b, &s)
 	if err != nil || s.PID <= 0 || s.Token == "" {
-		return service{}, false, fmt.Errorf("read process id: %s is damaged; stop the command manually and remove the file", a.stateFile(c))
+		return service{}, false, diag.Errorf("read process id: %s is damaged; stop the command manually and remove the file", a.stateFile(c))
 	}
 	return s, true, nil
 }
@@ -213,10 +214,10 @@ func (a *Agent) load(c *agents.Call) (service, bool, error) {
 func (a *Agent) save(c *agents.Call, s service) error {
 	b, err := json.Marshal(s)
 	if err != nil {
-		return fmt.Errorf("write process id: %w", err)
+		return diag.Errorf("write process id: %w", err)
 	}
 	if err := atomicfile.Write(a.stateFile(c), b, 0o600); err != nil {
-		return fmt.Errorf("write process id: %w", err)
+		return diag.Errorf("write process id: %w", err)
 	}
 	return nil
 }
@@ -279,7 +280,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		if lasted := time.Since(began).Round(time.Second); lasted > 0 {
 			ended = "after " + lasted.String()
 		}
-		return agents.Fail("start: the command exited %s: %s", ended, s.tail(d.log))
+		return agents.Fail("start: the command exited %s: %s", diag.Own(ended), s.tail(d.log))
 	case !errors.Is(err, context.DeadlineExceeded):
 		return agents.Fail("start: %w", err)
 	}
@@ -333,13 +334,13 @@ func (a *Agent) terminate(ctx context.Context, c *agents.Call, s service, wait t
 		for i, p := range survivors {
 			names[i] = p.String()
 		}
-		return fmt.Errorf("still alive after SIGKILL: %s", strings.Join(names, ", "))
+		return diag.Errorf("still alive after SIGKILL: %s", strings.Join(names, ", "))
 	}
 	if err != nil {
 		return err
 	}
 	if err := os.Remove(a.stateFile(c)); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("remove process id: %w", err)
+		return diag.Errorf("remove process id: %w", err)
 	}
 	return nil
 }
@@ -368,7 +369,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 		case len(members) > 0:
 			return agents.Fail("the command has exited, but its child processes are still running, including %s", members[0])
 		}
-		return agents.Report{Outcome: agents.Stopped, Reason: "the command has exited: " + s.tail(d.log)}
+		return agents.Reportf(agents.Stopped, "the command has exited: %s", s.tail(d.log))
 	}
 	return agents.Report{Outcome: agents.Running}
 }
@@ -389,7 +390,7 @@ func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 }
 
 // tail returns the service's last log lines, for use in a reason.
-func (s service) tail(path string) string {
+func (s service) tail(path string) diag.Output {
 	f, err := safefile.Open(path, os.O_RDONLY, 0)
 	if err != nil {
 		return "no output"

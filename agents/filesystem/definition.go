@@ -2,7 +2,6 @@ package filesystem
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/internal/diag"
 )
 
 // kind is the type of mount, as derived from the definition.
@@ -67,7 +67,7 @@ func parseDefinition(r config.Resource) (definition, error) {
 	values := map[string]string{}
 	argNames := []string{"device", "directory", "fstype", "options"}
 	if len(r.Args) > len(argNames) {
-		return d, fmt.Errorf("takes device::directory::fstype::options, got %d arguments: %q", len(r.Args), r.Args)
+		return d, diag.Errorf("takes device::directory::fstype::options, got %d arguments: %q", len(r.Args), r.Args)
 	}
 	for i, word := range r.Args {
 		values[argNames[i]] = word
@@ -79,11 +79,11 @@ func parseDefinition(r config.Resource) (definition, error) {
 			name = other
 		}
 		if old, ok := values[name]; ok && old != v {
-			return d, fmt.Errorf("%s is given twice: %q and %q", name, old, v)
+			return d, diag.Errorf("%s is given twice: %q and %q", name, old, v)
 		}
 		values[name] = v
 		if err := d.set(name, v); err != nil {
-			return d, fmt.Errorf("%s = %q: %w", key, v, err)
+			return d, diag.Errorf("%s = %q: %w", key, v, err)
 		}
 	}
 	return d, d.validate(values)
@@ -96,7 +96,7 @@ func (d *definition) set(name, v string) (err error) {
 	case "fsck":
 		d.fsck = v
 		if !slices.Contains([]string{"auto", "force", "no"}, v) {
-			err = errors.New("expected auto, force or no")
+			err = diag.New("expected auto, force or no")
 		}
 	case "check":
 		switch v {
@@ -104,7 +104,7 @@ func (d *definition) set(name, v string) (err error) {
 		case "writable", "20":
 			d.namedFile = true
 		default:
-			err = errors.New("expected mounted or writable")
+			err = diag.New("expected mounted or writable")
 		}
 	case "kill":
 		switch v {
@@ -113,12 +113,12 @@ func (d *definition) set(name, v string) (err error) {
 		case "no", "false":
 			d.kill = false
 		default:
-			err = errors.New("expected yes or no")
+			err = diag.New("expected yes or no")
 		}
 	case "stop_wait":
 		d.stopWait, err = time.ParseDuration(v)
 		if err == nil && d.stopWait < 0 {
-			err = errors.New("must not be negative")
+			err = diag.New("must not be negative")
 		}
 	default:
 		err = errors.New("unknown parameter; known: " + knownParams)
@@ -134,11 +134,11 @@ func (d *definition) validate(values map[string]string) error {
 		return errors.New(`no device or no directory; write Filesystem::/dev/drbd0::/srv::ext4 or params = { device = "…", directory = "…" }`)
 	}
 	if !filepath.IsAbs(d.directory) || strings.ContainsRune(d.directory, 0) {
-		return fmt.Errorf("directory %q: expected an absolute path", d.directory)
+		return diag.Errorf("directory %q: expected an absolute path", d.directory)
 	}
 	d.directory = filepath.Clean(d.directory)
 	if d.directory == "/" {
-		return errors.New("directory /: the root file system cannot be a resource")
+		return diag.New("directory /: the root file system cannot be a resource")
 	}
 
 	d.fstype = values["fstype"]
@@ -147,7 +147,7 @@ func (d *definition) validate(values map[string]string) error {
 	}
 	if strings.ContainsAny(d.fstype, ", =/\t\n\x00") || strings.HasPrefix(d.fstype, "-") ||
 		slices.Contains([]string{"ro", "rw", "defaults", "noatime", "sync", "acl", "discard", "nobarrier"}, d.fstype) {
-		return fmt.Errorf("fstype %q looks like options; an empty argument between :: is dropped: write auto::%s", d.fstype, d.fstype)
+		return diag.Errorf("fstype %q looks like options; an empty argument between :: is dropped: write auto::%s", d.fstype, d.fstype)
 	}
 
 	for o := range strings.SplitSeq(values["options"], ",") {
@@ -158,10 +158,10 @@ func (d *definition) validate(values map[string]string) error {
 	}
 	for _, o := range d.options {
 		if strings.HasPrefix(o, "-") || strings.ContainsRune(o, 0) {
-			return fmt.Errorf("option %q: expected comma-separated options, as for mount -o", o)
+			return diag.Errorf("option %q: expected comma-separated options, as for mount -o", o)
 		}
 		if o == "remount" || o == "move" {
-			return fmt.Errorf("option %q changes an existing mount", o)
+			return diag.Errorf("option %q changes an existing mount", o)
 		}
 	}
 	return d.classify()
@@ -173,11 +173,11 @@ func (d *definition) classify() error {
 		d.kind = kindBind
 		d.fstype = ""
 		if !filepath.IsAbs(d.device) {
-			return fmt.Errorf("device %q: expected the absolute path of the directory to bind", d.device)
+			return diag.Errorf("device %q: expected the absolute path of the directory to bind", d.device)
 		}
 		d.device = filepath.Clean(d.device)
 		if d.device == d.directory {
-			return fmt.Errorf("%s bound to itself", d.device)
+			return diag.Errorf("%s bound to itself", d.device)
 		}
 		if !slices.Contains(d.options, "rbind") && !slices.Contains(d.options, "bind") {
 			d.options = append(d.options, "bind")
@@ -199,7 +199,7 @@ func (d *definition) classify() error {
 		return err
 	}
 	if d.fsck == "force" && d.fstype != "" && !slices.Contains(extTypes, d.fstype) {
-		return fmt.Errorf("fsck = %q: only ext2, ext3 and ext4 are checked, not %s", d.fsck, d.fstype)
+		return diag.Errorf("fsck = %q: only ext2, ext3 and ext4 are checked, not %s", d.fsck, d.fstype)
 	}
 	return nil
 }
@@ -225,15 +225,15 @@ func (d *definition) normalizeDevice() error {
 	case slices.Contains(deviceTags, tag) && tagged:
 		value = strings.Trim(value, `"`)
 		if value == "" {
-			return fmt.Errorf("device %q: no value after %s=", d.device, tag)
+			return diag.Errorf("device %q: no value after %s=", d.device, tag)
 		}
 		d.device = tag + "=" + value
 	case filepath.IsAbs(d.device):
 		d.device = filepath.Clean(d.device)
 	case strings.HasPrefix(d.device, "-"):
-		return fmt.Errorf("device %q: the only mount options accepted as a device are -Llabel and -Uuuid", d.device)
+		return diag.Errorf("device %q: the only mount options accepted as a device are -Llabel and -Uuuid", d.device)
 	case slices.Contains(diskTypes, d.fstype) || d.kind == kindCluster:
-		return fmt.Errorf("device %q: expected a path, LABEL=…, UUID=…, server:/path or //server/share", d.device)
+		return diag.Errorf("device %q: expected a path, LABEL=…, UUID=…, server:/path or //server/share", d.device)
 	}
 	return nil
 }

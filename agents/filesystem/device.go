@@ -12,12 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
+	"haven/internal/diag"
 	"haven/internal/process"
 	"haven/internal/safefile"
 )
 
 // errNoDevice means that the device is currently not on this node.
-var errNoDevice = errors.New("no such device on this node")
+var errNoDevice = diag.New("no such device on this node")
 
 // device is a definition's device as currently resolved on this node.
 type device struct {
@@ -85,20 +86,20 @@ func (a *Agent) locate(ctx context.Context, c *agents.Call, d definition, mounts
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return device{missing: fmt.Errorf("%s: %w", d.device, errNoDevice)}, nil
+		return device{missing: diag.Errorf("%s: %w", d.device, errNoDevice)}, nil
 	case err != nil:
-		return device{}, fmt.Errorf("find device %s: %w", d.device, err)
+		return device{}, diag.Errorf("find device %s: %w", d.device, err)
 	case info.Mode().IsRegular():
 		return a.resolveImage(path)
 	case info.IsDir():
-		return device{missing: fmt.Errorf("%s is a directory, not a device; to mount a local directory, set options = bind", d.device)}, nil
+		return device{missing: diag.Errorf("%s is a directory, not a device; to mount a local directory, set options = bind", d.device)}, nil
 	case info.Mode()&os.ModeDevice == 0 || info.Mode()&os.ModeCharDevice != 0:
-		return device{missing: fmt.Errorf("%s is not a block device", d.device)}, nil
+		return device{missing: diag.Errorf("%s is not a block device", d.device)}, nil
 	}
 
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); err != nil {
-		return device{}, fmt.Errorf("find device %s: %w", d.device, err)
+		return device{}, diag.Errorf("find device %s: %w", d.device, err)
 	}
 	x := device{path: path, block: true}
 	number := fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev))
@@ -125,7 +126,7 @@ func locateBind(d definition, mounts mountTable) (device, error) {
 func locateBindSource(d definition, source string, mounts mountTable) (device, error) {
 	dev, part, ok := mounts.location(source)
 	if !ok {
-		return device{}, fmt.Errorf("find %s: the root mount is not visible to this process", source)
+		return device{}, diag.Errorf("find %s: the root mount is not visible to this process", source)
 	}
 	return device{path: d.device, devs: []string{dev}, names: []string{part}}, nil
 }
@@ -173,7 +174,7 @@ func (a *Agent) findByTag(ctx context.Context, c *agents.Call, tag, value string
 		return link, nil
 	}
 	if c.Runner == nil { // nothing may be run
-		return "", fmt.Errorf("%s=%s: %w", tag, value, errNoDevice)
+		return "", diag.Errorf("%s=%s: %w", tag, value, errNoDevice)
 	}
 	findfs, err := a.findProgram("findfs")
 	if err != nil {
@@ -181,12 +182,12 @@ func (a *Agent) findByTag(ctx context.Context, c *agents.Call, tag, value string
 	}
 	out, err := c.Runner.Run(ctx, process.Command{Path: findfs, Args: []string{tag + "=" + value}, SeparateStdout: true})
 	if err != nil {
-		return "", fmt.Errorf("find the device with %s %s: %w", tag, value, err)
+		return "", diag.Errorf("find the device with %s %s: %w", tag, value, err)
 	}
 	if path := strings.TrimSpace(out.Stdout); out.Exit == 0 && filepath.IsAbs(path) {
 		return path, nil
 	}
-	return "", fmt.Errorf("%s=%s: %w", tag, value, errNoDevice)
+	return "", diag.Errorf("%s=%s: %w", tag, value, errNoDevice)
 }
 
 // udevEncode escapes a label as udev does in its links: all but letters, digits and #+-.:=@_
@@ -299,5 +300,5 @@ func (a *Agent) findProgram(names ...string) (string, error) {
 			}
 		}
 	}
-	return "", fmt.Errorf("%s was not found on this node; looked in %s", strings.Join(names, " or "), strings.Join(a.Path, ", "))
+	return "", diag.Errorf("%s was not found on this node; looked in %s", strings.Join(names, " or "), strings.Join(a.Path, ", "))
 }

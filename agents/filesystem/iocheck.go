@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
+	"haven/internal/diag"
 )
 
 // ioCheck tests a mounted file system with real I/O. The mount table cannot replace that: it lists an ext4 with an
@@ -57,7 +58,7 @@ var (
 		unix.EACCES, unix.EPERM, unix.ENOKEY, unix.ENOTDIR, unix.EOPNOTSUPP, unix.ENOSYS, unix.EINVAL,
 	}
 
-	errNoInodes = errors.New("no free inodes")
+	errNoInodes = diag.New("no free inodes")
 )
 
 func isAny(err error, targets []error) bool {
@@ -72,7 +73,7 @@ func ignoreRefusal(err error) error {
 }
 
 func warning(format string, args ...any) agents.Report {
-	return agents.Report{Outcome: agents.Soft, Reason: fmt.Sprintf(format, args...)}
+	return agents.Reportf(agents.Soft, format, args...)
 }
 
 // report decides what the result of run means. Only a proven fault is a failure: a full file system would be just as
@@ -107,14 +108,14 @@ func (c ioCheck) run() error {
 
 	// stat fails on an xfs that has shut down, and statfs asks the server of a network file system.
 	if err := unix.Fstat(root, new(unix.Stat_t)); ignoreRefusal(err) != nil {
-		return fmt.Errorf("stat: %w", err)
+		return diag.Errorf("stat: %w", err)
 	}
 	var usage unix.Statfs_t
 	if err := unix.Fstatfs(root, &usage); ignoreRefusal(err) != nil {
-		return fmt.Errorf("statfs: %w", err)
+		return diag.Errorf("statfs: %w", err)
 	}
 	if err := c.readDevice(); err != nil {
-		return fmt.Errorf("read %s: %w", c.Device, err)
+		return diag.Errorf("read %s: %w", c.Device, err)
 	}
 	if c.ReadOnly {
 		return nil
@@ -124,7 +125,7 @@ func (c ioCheck) run() error {
 	err = c.write(root)
 	explained := full != nil && errors.Is(err, unix.ENOSPC)
 	if err != nil && !explained {
-		return fmt.Errorf("write a test file: %w", err)
+		return diag.Errorf("write a test file: %w", err)
 	}
 	return full
 }
@@ -133,12 +134,12 @@ func (c ioCheck) run() error {
 func (c ioCheck) openRoot() (int, error) {
 	root, err := unix.Open(c.Directory, unix.O_PATH, 0)
 	if err != nil {
-		return -1, fmt.Errorf("open: %w", err)
+		return -1, diag.Errorf("open: %w", err)
 	}
 	// The owner of a parent directory must not choose where root writes.
 	if mountIDOf(fmt.Sprintf("/proc/self/fdinfo/%d", root)) != c.MountID {
 		unix.Close(root)
-		return -1, errors.New("the mount has changed")
+		return -1, diag.New("the mount has changed")
 	}
 	if !c.Bind {
 		return root, nil

@@ -2,7 +2,6 @@ package filesystem
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -55,7 +55,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		}
 	}
 	if len(mounts) > 0 {
-		return agents.Report{Outcome: agents.Stopped, Reason: fmt.Sprintf("something else is mounted on %s: %s", d.directory, mounts[len(mounts)-1])}
+		return agents.Reportf(agents.Stopped, "something else is mounted on %s: %s", d.directory, mounts[len(mounts)-1])
 	}
 	return agents.Report{Outcome: agents.Stopped}
 }
@@ -192,12 +192,12 @@ func watchMounts(proc string) (*mountChanges, error) {
 	// Use the process's file, because a thread may exit.
 	file, err := unix.Open(proc+"/self/mountinfo", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return nil, fmt.Errorf("watch mounts: %w", err)
+		return nil, diag.Errorf("watch mounts: %w", err)
 	}
 	wake, err := unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK)
 	if err != nil {
 		unix.Close(file)
-		return nil, fmt.Errorf("watch mounts: %w", err)
+		return nil, diag.Errorf("watch mounts: %w", err)
 	}
 	return &mountChanges{file, wake}, nil
 }
@@ -232,7 +232,7 @@ func (c *mountChanges) wait(ctx context.Context) error {
 			return ctx.Err()
 		}
 		if err != nil {
-			return fmt.Errorf("watch mounts: %w", err)
+			return diag.Errorf("watch mounts: %w", err)
 		}
 		_ = process.Pause(ctx, minInterval)
 		return ctx.Err()

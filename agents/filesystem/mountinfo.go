@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"haven/internal/diag"
 )
 
 // mount is one line of /proc/PID/mountinfo, see proc_pid_mountinfo(5).
@@ -72,12 +74,12 @@ func parseMount(line string) (mount, error) {
 	f := strings.Split(line, " ")
 	dash := slices.Index(f, "-")
 	if dash < 6 || len(f) < dash+4 || f[dash+1] == "" {
-		return mount{}, fmt.Errorf("read mounts: unexpected line %q", line)
+		return mount{}, diag.Errorf("read mounts: unexpected line %q", line)
 	}
 	id, err := strconv.Atoi(f[0])
 	parent, err2 := strconv.Atoi(f[1])
 	if err != nil || err2 != nil {
-		return mount{}, fmt.Errorf("read mounts: unexpected line %q", line)
+		return mount{}, diag.Errorf("read mounts: unexpected line %q", line)
 	}
 	return mount{
 		id:           id,

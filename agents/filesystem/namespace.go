@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -37,7 +38,7 @@ func (v view) describe(m mount) string {
 func (a *Agent) ownView() (view, error) {
 	b, err := os.ReadFile(filepath.Join(a.Proc, "thread-self/mountinfo"))
 	if err != nil {
-		return view{}, fmt.Errorf("read mounts: %w", err)
+		return view{}, diag.Errorf("read mounts: %w", err)
 	}
 	t, err := parseTable(b)
 	if err != nil {
@@ -45,7 +46,7 @@ func (a *Agent) ownView() (view, error) {
 	}
 	name, err := os.Readlink(filepath.Join(a.Proc, "thread-self/ns/mnt"))
 	if err != nil {
-		return view{}, fmt.Errorf("read mounts: %w", err)
+		return view{}, diag.Errorf("read mounts: %w", err)
 	}
 	return view{name: name, mounts: t}, nil
 }
@@ -109,10 +110,10 @@ func (a *Agent) unmountIn(v view, m mount) error {
 	}
 	return onThread(func() error {
 		if err := unix.Unshare(unix.CLONE_FS); err != nil {
-			return fmt.Errorf("leave the daemon's root: %w", err)
+			return diag.Errorf("leave the daemon's root: %w", err)
 		}
 		if err := unix.Setns(int(ns.Fd()), unix.CLONE_NEWNS); err != nil {
-			return fmt.Errorf("enter %s: %w", v.name, err)
+			return diag.Errorf("enter %s: %w", v.name, err)
 		}
 		return unix.Unmount(m.point, unix.UMOUNT_NOFOLLOW)
 	})

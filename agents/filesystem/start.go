@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
+	"haven/internal/diag"
 	"haven/internal/process"
 	"haven/internal/safefile"
 )
@@ -185,19 +186,19 @@ func (a *Agent) createMountPoint(d definition) error {
 	if errors.Is(err, os.ErrNotExist) {
 		err := os.Mkdir(d.directory, 0o755)
 		if errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("directory %s: %s is missing: create it, or mount its file system first",
+			return diag.Errorf("directory %s: %s is missing: create it, or mount its file system first",
 				d.directory, filepath.Dir(d.directory))
 		}
 		if err != nil {
-			return fmt.Errorf("create the directory: %w", err)
+			return diag.Errorf("create the directory: %w", err)
 		}
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("check the directory: %w", err)
+		return diag.Errorf("check the directory: %w", err)
 	}
 	if !info.IsDir() && d.kind != kindBind { // a file can be bound to a file
-		return fmt.Errorf("%s is not a directory", d.directory)
+		return diag.Errorf("%s is not a directory", d.directory)
 	}
 	return nil
 }
@@ -238,7 +239,7 @@ func (a *Agent) fsck(ctx context.Context, c *agents.Call, d *definition, x devic
 		return err
 	}
 	if typesConflict(d.fstype, found) {
-		return fmt.Errorf("%s contains %s, but fstype is %s", d.device, found, d.fstype)
+		return diag.Errorf("%s contains %s, but fstype is %s", d.device, found, d.fstype)
 	}
 	if d.fstype == "" && slices.Contains(diskTypes, found) {
 		d.fstype = found // mount need not detect it again, and needs no scope: see mayLeaveProcess
@@ -252,7 +253,7 @@ func (a *Agent) fsck(ctx context.Context, c *agents.Call, d *definition, x devic
 	case !d.wantsFsck(), !ext && d.fsck == "auto":
 		return nil
 	case !ext:
-		return fmt.Errorf("fsck = force: %s contains %q, but only ext2, ext3 and ext4 are checked", d.device, found)
+		return diag.Errorf("fsck = force: %s contains %q, but only ext2, ext3 and ext4 are checked", d.device, found)
 	}
 	return a.e2fsck(ctx, c, d, x)
 }
@@ -312,9 +313,9 @@ func (a *Agent) e2fsck(ctx context.Context, c *agents.Call, d *definition, x dev
 	})
 	switch {
 	case err != nil:
-		return fmt.Errorf("check %s (e2fsck -p; a longer start_timeout lets it finish): %w", x.path, err)
+		return diag.Errorf("check %s (e2fsck -p; a longer start_timeout lets it finish): %w", x.path, err)
 	case out.Exit&^3 != 0: // 1: errors fixed; 2: reboot advised, which only matters for a mounted root
-		return fmt.Errorf("check %s: e2fsck -p could not fix it (exit code %d): run e2fsck -f %s manually, then haven resource cleanup; output: %s",
+		return diag.Errorf("check %s: e2fsck -p could not fix it (exit code %d): run e2fsck -f %s manually, then haven resource cleanup; output: %s",
 			x.path, out.Exit, x.path, out.Tail())
 	case out.Exit != 0:
 		c.Log.Warn("file system had errors, which e2fsck has fixed",
@@ -332,7 +333,7 @@ func (a *Agent) detectType(ctx context.Context, c *agents.Call, x device) (strin
 	args := []string{"-p", "-s", "TYPE", "-o", "value", x.path}
 	out, err := c.Runner.Run(ctx, process.Command{Path: blkid, Args: args, SeparateStdout: true})
 	if err != nil {
-		return "", fmt.Errorf("detect the file system on %s: %w", x.path, err)
+		return "", diag.Errorf("detect the file system on %s: %w", x.path, err)
 	}
 	return strings.TrimSpace(out.Stdout), nil
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -165,7 +166,7 @@ func (s *stopper) unmount(ctx context.Context) (done bool, err error) {
 // unmountOne unmounts one mount.
 func (s *stopper) unmountOne(ctx context.Context, j unmountJob) error {
 	if top, ok := j.view.mounts.covering(j.point); ok && top.id != j.id {
-		return fmt.Errorf("%s is hidden by %s, which has to be unmounted first", j.view.describe(j.mount), top)
+		return diag.Errorf("%s is hidden by %s, which has to be unmounted first", j.view.describe(j.mount), top)
 	}
 	if j.view.pid != 0 {
 		err := s.agent.unmountIn(j.view, j.mount)
@@ -173,7 +174,7 @@ func (s *stopper) unmountOne(ctx context.Context, j unmountJob) error {
 			s.locked[j.view.name] = true // locked by a user namespace, whose processes must exit
 		}
 		if err != nil {
-			return fmt.Errorf("unmount %s: %w", j.view.describe(j.mount), err)
+			return diag.Errorf("unmount %s: %w", j.view.describe(j.mount), err)
 		}
 		return nil
 	}
@@ -191,10 +192,10 @@ func (s *stopper) unmountOne(ctx context.Context, j unmountJob) error {
 	}
 	out, err := s.call.Runner.Run(ctx, process.Command{Path: umount, Args: append(args, j.point)})
 	if err != nil {
-		return fmt.Errorf("umount %s: %w", j.point, err)
+		return diag.Errorf("umount %s: %w", j.point, err)
 	}
 	if out.Exit != 0 {
-		return fmt.Errorf("umount %s: exit code %d: %s", j.point, out.Exit, out.Tail())
+		return diag.Errorf("umount %s: exit code %d: %s", j.point, out.Exit, out.Tail())
 	}
 	return nil
 }
@@ -205,7 +206,7 @@ func (s *stopper) checkReleased() (bool, error) {
 		return true, nil
 	}
 	if s.device.inUseByKernel(s.agent.Sys) || s.progressed && s.device.isBusy() {
-		s.lastErr = fmt.Errorf("%s has no visible mount any more, but the kernel still uses its file system", s.def.device)
+		s.lastErr = diag.Errorf("%s has no visible mount any more, but the kernel still uses its file system", s.def.device)
 		return false, nil
 	}
 	return true, nil

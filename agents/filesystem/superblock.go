@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"haven/agents"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -30,7 +31,7 @@ func (a *Agent) readExtState(ctx context.Context, c *agents.Call, x device) (ext
 	args := []string{"if=" + x.path, fmt.Sprintf("bs=%d", superblockSize), "skip=1", "count=1"}
 	out, err := c.Runner.Run(ctx, process.Command{Path: dd, Args: args, SeparateStdout: true})
 	if err != nil {
-		return extUnsure, fmt.Errorf("read the superblock of %s: %w", x.path, err)
+		return extUnsure, diag.Errorf("read the superblock of %s: %w", x.path, err)
 	}
 	return parseExtState([]byte(out.Stdout)), nil
 }

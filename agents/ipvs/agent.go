@@ -4,12 +4,12 @@ package ipvs
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"haven/agents"
 	"haven/config"
 	"haven/director/ipvs"
+	"haven/internal/diag"
 )
 
 // Directors is the part of director.Directors that the agent uses.
@@ -45,7 +45,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 // Check requires the name of a director.
 func (*Agent) Check(r config.Resource) error {
 	if _, ok := r.DirectorName(); !ok {
-		return fmt.Errorf("%s takes one argument, the name of a director: ipvs::www for [ipvs.www]", r.Name)
+		return diag.Errorf("%s takes one argument, the name of a director: ipvs::www for [ipvs.www]", r.Name)
 	}
 	return nil
 }

@@ -1,10 +1,9 @@
 package ipvs
 
 import (
-	"fmt"
-
 	"haven/agents"
 	"haven/config"
+	"haven/internal/diag"
 )
 
 // Sync is the agent LVSSyncDaemonSwap: a director without services that only synchronizes connections.
@@ -26,7 +25,7 @@ func (*Sync) Metadata(config.Resource) agents.Metadata {
 func (s *Sync) Check(r config.Resource) error {
 	wrongRole := len(r.Args) > 0 && r.Args[0] != "master"
 	if len(r.Params) > 0 || len(r.Args) > 2 || wrongRole {
-		return fmt.Errorf("write it as %s: the node that runs the group is the sync master", s.Metadata(r).Usage)
+		return diag.Errorf("write it as %s: the node that runs the group is the sync master", s.Metadata(r).Usage)
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"haven/config"
 	"haven/config/ldirectord"
 	table "haven/director/ipvs"
+	"haven/internal/diag"
 	"haven/internal/safefile"
 )
 
@@ -74,7 +75,7 @@ func (a *Agent) ExpectedPath(r config.Resource) string {
 // Check allows at most one argument.
 func (*Agent) Check(r config.Resource) error {
 	if len(r.Args) > 1 {
-		return fmt.Errorf("%s takes one argument, the name of a file: ldirectord::www.cf", r.Name)
+		return diag.Errorf("%s takes one argument, the name of a file: ldirectord::www.cf", r.Name)
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 	"haven/agents"
 	"haven/agents/delay"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/mailclient"
 	"haven/internal/process"
 )
@@ -50,17 +51,17 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 // parseResource returns a definition's recipients and subject.
 func parseResource(r config.Resource) (to []string, subject string, err error) {
 	if len(r.Args) > 2 {
-		return nil, "", fmt.Errorf("the agent MailTo takes addresses and a subject, not %d arguments", len(r.Args))
+		return nil, "", diag.Errorf("the agent MailTo takes addresses and a subject, not %d arguments", len(r.Args))
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Params)) {
 		if name != "email" && name != "subject" {
-			return nil, "", fmt.Errorf("the agent MailTo has no parameter %q; known: email, subject", name)
+			return nil, "", diag.Errorf("the agent MailTo has no parameter %q; known: email, subject", name)
 		}
 	}
 	args := append(slices.Clone(r.Args), "", "")
 	to = strings.FieldsFunc(cmp.Or(r.Params["email"], args[0]), func(r rune) bool { return r == ',' || r <= ' ' })
 	if len(to) == 0 || slices.ContainsFunc(to, func(a string) bool { return a[0] == '-' }) { // mail would take it for an option
-		return nil, "", errors.New("the agent MailTo needs mail addresses: MailTo::ops@example.org")
+		return nil, "", diag.New("the agent MailTo needs mail addresses: MailTo::ops@example.org")
 	}
 	return to, strings.Join(strings.Fields(cmp.Or(r.Params["subject"], args[1])), " "), nil
 }
@@ -122,7 +123,7 @@ func (a *Agent) send(ctx context.Context, c *agents.Call, verb string) error {
 	if err != nil {
 		server := cmp.Or(a.SMTP, config.DefaultSMTP)
 		if err := sendSMTP(ctx, server, "haven@"+cmp.Or(host, "localhost"), to, subject, body); err != nil {
-			return fmt.Errorf("the mail command is not installed, and the mail server %s failed: %w", server, err)
+			return diag.Errorf("the mail command is not installed, and the mail server %s failed: %w", server, err)
 		}
 		return nil
 	}
@@ -130,7 +131,7 @@ func (a *Agent) send(ctx context.Context, c *agents.Call, verb string) error {
 	args := append([]string{"-s", subject}, to...)
 	out, err := c.Runner.Run(ctx, process.Command{Path: program, Args: args, Stdin: body, Daemonizes: true})
 	if err == nil && out.Exit != 0 {
-		err = fmt.Errorf("%s: exit code %d: %s", program, out.Exit, out.Tail())
+		err = diag.Errorf("%s: exit code %d: %s", program, out.Exit, out.Tail())
 	}
 	return err
 }

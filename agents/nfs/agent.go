@@ -26,6 +26,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/atomicfile"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -63,7 +64,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 // Check requires exports, which package config has validated, and nothing else.
 func (*Agent) Check(r config.Resource) error {
 	if len(r.Exports) == 0 || len(r.Args) > 0 || len(r.Params) > 0 {
-		return fmt.Errorf("nfs takes neither args nor params; write each export in the group's line as %s", config.ExportForm)
+		return diag.Errorf("nfs takes neither args nor params; write each export in the group's line as %s", config.ExportForm)
 	}
 	return nil
 }
@@ -131,7 +132,7 @@ func (a *Agent) load() (server, error) {
 		return s, err
 	}
 	if err := json.Unmarshal(b, &s); err != nil {
-		return s, fmt.Errorf("read %s: %w", a.recordFile(), err)
+		return s, diag.Errorf("read %s: %w", a.recordFile(), err)
 	}
 	return s, nil
 }
@@ -144,7 +145,7 @@ func (a *Agent) save(s server) error {
 	return atomicfile.Write(a.recordFile(), b, 0o600)
 }
 
-var errVolumeBusy = errors.New("the exported file system is not responding")
+var errVolumeBusy = diag.New("the exported file system is not responding")
 
 // withVolume calls f, which accesses the group's file systems. That blocks for as long as DRBD has frozen them,
 // so f is abandoned when ctx ends. Only one runs at a time, or blocked threads would pile up.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -54,7 +55,7 @@ func (a *Agent) startDaemons(ctx context.Context, c *agents.Call, s server) (map
 		Path: "/bin/sh", Args: []string{"-exc", strings.Join(script, "\n")}, Env: []string{scope.Variable}, Daemonizes: true,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("start the helper daemons: %w", err)
+		return nil, diag.Errorf("start the helper daemons: %w", err)
 	}
 
 	members, err := scope.Members()
@@ -84,7 +85,7 @@ func awaitTracker(ctx context.Context, id process.ID) error {
 		return slices.ContainsFunc(descriptors, isInotify), err
 	})
 	if err == nil && !ready {
-		return fmt.Errorf("%s did not become ready; see journalctl -t %[1]s", clientTracker)
+		return diag.Errorf("%s did not become ready; see journalctl -t %[1]s", clientTracker)
 	}
 	return err
 }
@@ -96,7 +97,7 @@ func isInotify(descriptor string) bool {
 
 // exitedAtStart returns the error for a daemon that has exited after it detached.
 func exitedAtStart(name string) error {
-	return fmt.Errorf("%s exited immediately; see journalctl -t %[1]s. If its files are damaged, "+
+	return diag.Errorf("%s exited immediately; see journalctl -t %[1]s. If its files are damaged, "+
 		"mount the volume and delete %s; clients then lose their locks", name, imageName)
 }
 
@@ -115,7 +116,7 @@ func (a *Agent) killTrackerAfterPipe(ctx context.Context, tracker process.ID) {
 func (a *Agent) killDaemons(ctx context.Context, s server) error {
 	survivors, err := a.daemonScope(s).Kill(ctx)
 	if len(survivors) > 0 {
-		return fmt.Errorf("still alive after SIGKILL: %v", survivors)
+		return diag.Errorf("still alive after SIGKILL: %v", survivors)
 	}
 	return err
 }

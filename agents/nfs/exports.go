@@ -16,6 +16,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/atomicfile"
+	"haven/internal/diag"
 	"haven/internal/exports"
 )
 
@@ -77,7 +78,7 @@ func (a *Agent) applyExports(ctx context.Context, c *agents.Call, s server) erro
 		case errors.Is(err, errVolumeBusy):
 			return err
 		case err != nil:
-			faulty = fmt.Errorf("export %s: %w", e.Directory, err)
+			faulty = diag.Errorf("export %s: %w", e.Directory, err)
 		default:
 			usable = append(usable, e)
 		}
@@ -143,7 +144,7 @@ func prepareDirectory(e config.Export, volumes []string) error {
 	return dir.Sync() // or a power cut could make the clients' handles stale
 }
 
-var errMisplaced = errors.New("it is not exported")
+var errMisplaced = diag.New("it is not exported")
 
 // checkLocation returns errMisplaced unless a directory is on one of the volumes, with no symbolic link below the
 // mount point. exportfs follows links, and a client of an enclosing export could make one to /etc.
@@ -153,7 +154,7 @@ func checkLocation(directory string, volumes []string) error {
 	for dir := directory; dir != "/"; dir = filepath.Dir(dir) {
 		if resolved, _ := filepath.EvalSymlinks(dir); slices.Contains(volumes, resolved) {
 			if link != "" {
-				return fmt.Errorf("%w, because %s is a symbolic link", errMisplaced, link)
+				return diag.Errorf("%w, because %s is a symbolic link", errMisplaced, link)
 			}
 			onVolume = true
 		}
@@ -162,7 +163,7 @@ func checkLocation(directory string, volumes []string) error {
 		}
 	}
 	if !onVolume {
-		return fmt.Errorf("%w, because it is not on a file system of the group", errMisplaced)
+		return diag.Errorf("%w, because it is not on a file system of the group", errMisplaced)
 	}
 	return nil
 }
@@ -203,20 +204,20 @@ func compareExports(configured []config.Export, active []exports.Entry, volumes 
 	wanted := map[string]bool{}
 	for _, e := range configured {
 		if err := checkLocation(e.Directory, volumes); err != nil {
-			return fmt.Errorf("export %s: %w", e.Directory, err)
+			return diag.Errorf("export %s: %w", e.Directory, err)
 		}
 		dir, err := filepath.EvalSymlinks(e.Directory) // as exportfs does
 		if err != nil {
-			return fmt.Errorf("export %s: %w", e.Directory, err)
+			return diag.Errorf("export %s: %w", e.Directory, err)
 		}
 		if !slices.ContainsFunc(active, func(x exports.Entry) bool { return x.Path == dir }) {
-			return fmt.Errorf("exportfs ignored %s: check that its clients' names resolve", e.Directory)
+			return diag.Errorf("exportfs ignored %s: check that its clients' names resolve", e.Directory)
 		}
 		wanted[dir] = true
 	}
 	for _, x := range active {
 		if !wanted[x.Path] {
-			return fmt.Errorf("%s is exported by this node's local configuration, and would not fail over: "+
+			return diag.Errorf("%s is exported by this node's local configuration, and would not fail over: "+
 				"remove it from /etc/exports or /etc/exports.d, and run exportfs -r", x.Path)
 		}
 	}

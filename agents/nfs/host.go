@@ -14,6 +14,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/atomicfile"
+	"haven/internal/diag"
 	"haven/internal/exports"
 	"haven/internal/process"
 )
@@ -69,7 +70,7 @@ func (a *Agent) checkForeignServer() error {
 	if len(active) == 0 || exists(a.recordFile()) { // a start may have begun meanwhile
 		return nil
 	}
-	return fmt.Errorf("this node's own NFS server exports %s, and the kernel has only one server: "+
+	return diag.Errorf("this node's own NFS server exports %s, and the kernel has only one server: "+
 		"remove the export from /etc/exports, and run exportfs -r", active[0].Path)
 }
 
@@ -158,7 +159,7 @@ func mountOnce(fstype, dir string) error {
 	}
 	err := unix.Mount(fstype, dir, fstype, 0, "")
 	if err != nil && !errors.Is(err, unix.EBUSY) {
-		return fmt.Errorf("mount %s on %s: %w", fstype, dir, err)
+		return diag.Errorf("mount %s on %s: %w", fstype, dir, err)
 	}
 	return nil
 }
@@ -245,7 +246,7 @@ func (a *Agent) checkClientMounts() error {
 		}
 		options := strings.Split(fields[3], ",")
 		if slices.Contains(options, "vers=3") && !slices.Contains(options, "nolock") {
-			return fmt.Errorf("this node mounts %s with NFS 3, so NFS 3 clients lose their locks in a failover to it: "+
+			return diag.Errorf("this node mounts %s with NFS 3, so NFS 3 clients lose their locks in a failover to it: "+
 				"mount it with vers=4 or nolock", fields[1])
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/atomicfile"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -42,7 +43,7 @@ func findImage(c *agents.Call, volumes []string) (string, error) {
 	first := c.Resource.Exports[0].Directory
 	volume := config.VolumeOf(first, c.Earlier)
 	if volume == "" {
-		return "", fmt.Errorf("%s is not on a file system of the group", first)
+		return "", diag.Errorf("%s is not on a file system of the group", first)
 	}
 	return filepath.Join(volume, imageName), nil
 }
@@ -81,7 +82,7 @@ func (a *Agent) openState(ctx context.Context, c *agents.Call, image string) (re
 		}
 	}
 	if err := a.createImage(ctx, c, image); err != nil {
-		return restartState{}, fmt.Errorf("create it (the volume must be writable, with %d MiB free): %w", imageSize>>20, err)
+		return restartState{}, diag.Errorf("create it (the volume must be writable, with %d MiB free): %w", imageSize>>20, err)
 	}
 	return open()
 }
@@ -108,7 +109,7 @@ func (a *Agent) createImage(ctx context.Context, c *agents.Call, image string) e
 	return atomicfile.WriteSynced(image, content, 0o600, 0, 0)
 }
 
-var errDamaged = errors.New("it is not a valid file system")
+var errDamaged = diag.New("it is not a valid file system")
 
 // mountImage mounts an image through a loop device, which disappears with the mount.
 func mountImage(ctx context.Context, image, dir string) error {
@@ -123,13 +124,13 @@ func mountImage(ctx context.Context, image, dir string) error {
 		return unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil, nil
 	})
 	if !locked {
-		return cmp.Or(err, errors.New("it is still in use; see losetup --list"))
+		return cmp.Or(err, diag.New("it is still in use; see losetup --list"))
 	}
 	_ = unix.Fallocate(int(file.Fd()), 0, 0, imageSize) // fstrim or a restore may have left holes
 
 	device, err := attachLoop(ctx, file)
 	if err != nil {
-		return fmt.Errorf("set up a loop device: %w", err)
+		return diag.Errorf("set up a loop device: %w", err)
 	}
 	defer device.Close()
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -139,7 +140,7 @@ func mountImage(ctx context.Context, image, dir string) error {
 	const flags = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC | unix.MS_NOATIME
 	err = unix.Mount(device.Name(), dir, "ext4", flags, "commit=1,nodelalloc,errors=remount-ro")
 	if errors.Is(err, unix.EINVAL) {
-		return fmt.Errorf("%w: %w", errDamaged, err)
+		return diag.Errorf("%w: %w", errDamaged, err)
 	}
 	return err
 }
@@ -188,7 +189,7 @@ func (a *Agent) unmountState(ctx context.Context) error {
 		return false, err
 	})
 	if !unmounted {
-		return fmt.Errorf("unmount %s: %w", dir, cmp.Or(err, errors.New("it is busy; fuser -vm shows who uses it")))
+		return diag.Errorf("unmount %s: %w", dir, cmp.Or(err, diag.New("it is busy; fuser -vm shows who uses it")))
 	}
 	// This also removes copies of the mount in other namespaces, which would keep the volume busy.
 	return os.RemoveAll(dir)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -39,22 +39,22 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		err = cmp.Or(changeErr, exportErr, a.checkState(ctx, s), a.checkClientMounts())
 	}
 	if err != nil {
-		return agents.Report{Outcome: agents.Soft, Reason: err.Error()}
+		return agents.Reportf(agents.Soft, "%v", err)
 	}
 	return agents.Report{Outcome: agents.Running}
 }
 
 // errDown means that a part of the server is certainly gone, and not just slow.
-var errDown = errors.New("is down")
+var errDown = diag.New("is down")
 
 // checkServer checks the helper daemons, and calls each RPC service that clients need.
 func (a *Agent) checkServer(ctx context.Context, s server) error {
 	if s.Daemons == nil {
-		return fmt.Errorf("the server %w: its start was interrupted", errDown)
+		return diag.Errorf("the server %w: its start was interrupted", errDown)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Daemons)) {
 		if s.Daemons[name].Exited() {
-			return fmt.Errorf("%s %w; see journalctl -t %[1]s", name, errDown)
+			return diag.Errorf("%s %w; see journalctl -t %[1]s", name, errDown)
 		}
 	}
 
@@ -108,7 +108,7 @@ func (a *Agent) checkState(ctx context.Context, s server) error {
 		default:
 			return nil
 		}
-		return fmt.Errorf("the recovery state %s %s, so clients may lose their locks in a failover; "+
+		return diag.Errorf("the recovery state %s %s, so clients may lose their locks in a failover; "+
 			"when they hold none, run haven resource restart %s", s.Image, problem, s.Group)
 	})
 }

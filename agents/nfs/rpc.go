@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -13,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"haven/internal/diag"
 )
 
 // This file has the three calls of ONC RPC (RFC 5531) that the agent makes.
@@ -86,15 +87,15 @@ func (p peer) call(ctx context.Context, s service, procedure uint32, args []byte
 	reply, err := p.exchange(ctx, address, request)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return nil, fmt.Errorf("%s %w: nothing listens on %s", s.name, errDown, address)
+		return nil, diag.Errorf("%s %w: nothing listens on %s", s.name, errDown, address)
 	case err != nil && ctx.Err() != nil:
-		return nil, fmt.Errorf("%s is not responding on %s", s.name, address)
+		return nil, diag.Errorf("%s is not responding on %s", s.name, address)
 	case err != nil:
-		return nil, fmt.Errorf("call %s: %w", s.name, err)
+		return nil, diag.Errorf("call %s: %w", s.name, err)
 	}
 	result, ok := parseReply(reply, id)
 	if !ok {
-		return nil, fmt.Errorf("%s on %s has rejected a call", s.name, address)
+		return nil, diag.Errorf("%s on %s has rejected a call", s.name, address)
 	}
 	return result, nil
 }
@@ -110,14 +111,14 @@ func (p peer) portOf(ctx context.Context, s service) (uint16, error) {
 	result, err := p.call(ctx, rpcbind, procedureGetAddr, args)
 	if errors.Is(err, errDown) {
 		// An upgrade of its package stops it for a while. That says nothing about the service.
-		return 0, errors.New("rpcbind is not running, and NFS 3 needs it: systemctl start rpcbind")
+		return 0, diag.New("rpcbind is not running, and NFS 3 needs it: systemctl start rpcbind")
 	}
 	if err != nil {
 		return 0, err
 	}
 	port, ok := parsePort(result)
 	if !ok {
-		return 0, fmt.Errorf("%s %w: it is not registered with rpcbind", s.name, errDown)
+		return 0, diag.Errorf("%s %w: it is not registered with rpcbind", s.name, errDown)
 	}
 	return port, nil
 }

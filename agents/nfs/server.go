@@ -2,8 +2,6 @@ package nfs
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +9,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -64,7 +63,7 @@ func (a *Agent) start(ctx context.Context, c *agents.Call) error {
 		return err
 	}
 	if a.nfsdRuns() {
-		return errors.New("nfsd was already running, without the clients' recovery state")
+		return diag.New("nfsd was already running, without the clients' recovery state")
 	}
 
 	image, err := findImage(c, s.Volumes)
@@ -77,7 +76,7 @@ func (a *Agent) start(ctx context.Context, c *agents.Call) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("open the recovery state %s: %w", image, err)
+		return diag.Errorf("open the recovery state %s: %w", image, err)
 	}
 	s.Image = image
 	s.Restart = restart
@@ -121,13 +120,13 @@ func mountPoints(resources []config.Resource) []string {
 // startNFSD starts the kernel's threads.
 func (a *Agent) startNFSD(ctx context.Context, c *agents.Call, restart restartState) error {
 	if err := runNFSD(ctx, c, restart.Name); err != nil {
-		return fmt.Errorf("start nfsd: %w", err)
+		return diag.Errorf("start nfsd: %w", err)
 	}
 
 	// If nfsdcld is slow to answer, the kernel removes their pipe and silently uses a local list of clients.
 	// None has connected yet, so a failed start loses no lock.
 	if a.servesVersion("4") && !exists(a.trackerPipe()) {
-		return errors.New("the kernel did not connect to nfsdcld, so NFS 4 clients would lose their locks; see journalctl -t nfsdcld")
+		return diag.New("the kernel did not connect to nfsdcld, so NFS 4 clients would lose their locks; see journalctl -t nfsdcld")
 	}
 
 	// lockd's grace period delays the locks of all versions, and does not end early by itself.
@@ -213,7 +212,7 @@ func (a *Agent) stopNFSD(ctx context.Context, c *agents.Call, s server) error {
 	}
 	err := run(ctx, c, "rpc.nfsd", "0")
 	if err != nil && a.nfsdRuns() {
-		return fmt.Errorf("stop nfsd: %w", err)
+		return diag.Errorf("stop nfsd: %w", err)
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -124,30 +125,30 @@ func (a *Agent) params(r config.Resource) (map[string]string, error) {
 	for i, word := range r.Args {
 		k, v, ok := strings.Cut(word, "=")
 		if !ok && i > 0 && strings.Contains(r.Args[i-1], "=") {
-			return nil, fmt.Errorf(
+			return nil, diag.Errorf(
 				"%s: argument %q is not parameter=value; a value with :: in it is written in [resources.NAME], as params = { parameter = \"value\" }",
 				a.name(), word)
 		}
 		if !ok {
-			return nil, fmt.Errorf("%s: argument %q is not parameter=value, as in %s::%s=%s", a.name(), word, a.name(), a.exampleParam(), word)
+			return nil, diag.Errorf("%s: argument %q is not parameter=value, as in %s::%s=%s", a.name(), word, a.name(), a.exampleParam(), word)
 		}
 		if _, twice := all[k]; twice {
-			return nil, fmt.Errorf("%s: parameter %s is given twice", a.name(), k)
+			return nil, diag.Errorf("%s: parameter %s is given twice", a.name(), k)
 		}
 		all[k] = v
 	}
 
 	for _, k := range slices.Sorted(maps.Keys(all)) {
 		if !validParam(k) {
-			return nil, fmt.Errorf("%s: %q is not the name of a parameter", a.name(), k)
+			return nil, diag.Errorf("%s: %q is not the name of a parameter", a.name(), k)
 		}
 		if strings.ContainsRune(all[k], 0) {
-			return nil, fmt.Errorf("%s: the value of %s contains a NUL byte", a.name(), k)
+			return nil, diag.Errorf("%s: the value of %s contains a NUL byte", a.name(), k)
 		}
 	}
 	if level, ok := all[checkLevel]; ok {
 		if n, err := strconv.Atoi(level); err != nil || n < 0 {
-			return nil, fmt.Errorf("%s: %s = %q is not a monitor depth: 0, 10 or 20", a.name(), checkLevel, level)
+			return nil, diag.Errorf("%s: %s = %q is not a monitor depth: 0, 10 or 20", a.name(), checkLevel, level)
 		}
 	}
 	return all, nil
@@ -221,7 +222,7 @@ func (a *Agent) Validate(r config.Resource) error {
 		if p.Summary != "" {
 			text += " (" + p.Summary + ")"
 		}
-		return fmt.Errorf("%s: %s::%s=… in the line, or params = { %s = \"…\" } in [resources.NAME]", text, a.name(), p.Name, p.Name)
+		return diag.Errorf("%s: %s::%s=… in the line, or params = { %s = \"…\" } in [resources.NAME]", text, a.name(), p.Name, p.Name)
 	}
 	return nil
 }
@@ -231,9 +232,9 @@ func (a *Agent) checkSupported(given map[string]string) error {
 	isDatabase := a.key() == "heartbeat:mysql" || a.key() == "heartbeat:pgsql"
 	switch {
 	case a.key() == "heartbeat:SAPInstance" && parseBool(given["IS_ERS"]):
-		return fmt.Errorf("%s: IS_ERS = true needs Pacemaker's node attributes; omit it for an instance that runs on one node at a time", a.name())
+		return diag.Errorf("%s: IS_ERS = true needs Pacemaker's node attributes; omit it for an instance that runs on one node at a time", a.name())
 	case isDatabase && given["rep_mode"] != "" && given["rep_mode"] != "none":
-		return fmt.Errorf(
+		return diag.Errorf(
 			"%s: rep_mode = %q needs Pacemaker's promotion; use primary::UNIT, which is native, or omit it for a database on shared storage",
 			a.name(), given["rep_mode"])
 	}
@@ -397,28 +398,28 @@ func makeStateDir(dir string) error {
 		err = os.Chmod(dir, 0o755|os.ModeSticky) // set the sticky bit separately
 	}
 	if err != nil {
-		return fmt.Errorf("create the agents' state directory: %w", err)
+		return diag.Errorf("create the agents' state directory: %w", err)
 	}
 	return nil
 }
 
 // run calls the agent. An exit code that the API does not define counts as 1.
-func (a *Agent) run(ctx context.Context, c *agents.Call, action string) (exitCode, string, error) {
+func (a *Agent) run(ctx context.Context, c *agents.Call, action string) (exitCode, diag.Message, error) {
 	if _, reason := process.WhyNotRunnable(a.path()); reason != "" {
-		return exitNotInstalled, reason, nil
+		return exitNotInstalled, diag.Message{Cause: reason}, nil
 	}
 	cmd, err := a.command(ctx, c, action)
 	if err != nil {
-		return exitGeneric, "", fmt.Errorf("%s %s: %w", a.name(), action, err)
+		return exitGeneric, diag.Message{}, diag.Errorf("%s %s: %w", a.name(), action, err)
 	}
 	out, err := c.Runner.Run(ctx, cmd)
 	exitReason := parseExitReason(out)
 	if err != nil {
-		err = fmt.Errorf("%s %s: %w", a.name(), action, err)
+		err = diag.Errorf("%s %s: %w", a.name(), action, err)
 		if exitReason != "" {
-			err = fmt.Errorf("%w; last output: %s", err, exitReason)
+			err = diag.Errorf("%w; last output: %s", err, exitReason)
 		}
-		return exitGeneric, exitReason, err
+		return exitGeneric, diag.Message{}, err
 	}
 
 	result := exitCode(out.Exit)
@@ -427,15 +428,12 @@ func (a *Agent) run(ctx context.Context, c *agents.Call, action string) (exitCod
 		result = exitGeneric
 		what = "not an OCF exit code, treated as failed"
 	}
-	text := fmt.Sprintf("%s %s: exit code %d (%s)", a.name(), action, out.Exit, what)
-	if exitReason != "" {
-		text += ": " + exitReason
-	}
-	return result, text, nil
+	cause := fmt.Sprintf("%s %s: exit code %d (%s)", a.name(), action, out.Exit, what)
+	return result, diag.Message{Cause: cause, Output: exitReason}, nil
 }
 
 // parseExitReason returns the agent's last exit reason, or else the end of its output.
-func parseExitReason(out process.Output) string {
+func parseExitReason(out process.Output) diag.Output {
 	lines := strings.Split(out.All, "\n")
 	for _, line := range slices.Backward(lines) {
 		if _, text, ok := strings.Cut(line, reasonPrefix); ok && strings.TrimSpace(text) != "" {
@@ -456,23 +454,23 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	case result == exitSuccess:
 		return agents.Report{Outcome: agents.Running}
 	case result == exitDegraded:
-		return agents.Report{Outcome: agents.Running, Reason: text}
+		return agents.Reportf(agents.Running, "%s", text)
 	}
 	if result == exitNotConfigured {
-		text += "; this error would occur on every node: correct the resource's definition"
+		text.Cause += "; this error would occur on every node: correct the resource's definition"
 	}
 	if result.isMissingPrerequisite() {
 		idle := *c
 		idle.Idle = true
 		r := a.Monitor(ctx, &idle)
 		if r.Outcome == agents.Unable {
-			return agents.Report{Outcome: agents.Unable, Reason: text}
+			return agents.Reportf(agents.Unable, "%s", text)
 		}
 	}
 	if result.isHardError() && result != exitNotConfigured {
-		text += "; a retry on this node would not help"
+		text.Cause += "; a retry on this node would not help"
 	}
-	return agents.Report{Outcome: agents.Failed, Reason: text}
+	return agents.Reportf(agents.Failed, "%s", text)
 }
 
 // Stop runs the stop action. Only exit code 0 is success: an agent that lacks a program, for
@@ -489,13 +487,13 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 		probe.Probe = true
 		r := a.Monitor(ctx, &probe)
 		if r.Outcome != agents.Stopped && r.Outcome != agents.Unable {
-			return agents.Fail("%s; status afterwards: %s, %s", text, r.Outcome, r.Reason)
+			return agents.Fail("%s; status afterwards: %s, %s", text, r.Outcome, r.Message())
 		}
 		return agents.Report{Outcome: agents.Stopped}
 	case result.isMissingPrerequisite():
-		return agents.Report{Outcome: agents.Unable, Reason: text}
+		return agents.Reportf(agents.Unable, "%s", text)
 	}
-	return agents.Report{Outcome: agents.Failed, Reason: text}
+	return agents.Reportf(agents.Failed, "%s", text)
 }
 
 // Monitor runs the monitor action.
@@ -510,17 +508,17 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	case result == exitNotRunning && c.Probe:
 		return agents.Report{Outcome: agents.Stopped}
 	case result == exitNotRunning:
-		return agents.Report{Outcome: agents.Stopped, Reason: text}
+		return agents.Reportf(agents.Stopped, "%s", text)
 	case result == exitDegraded, result == exitDegradedPromoted:
-		return agents.Report{Outcome: agents.Soft, Reason: text}
+		return agents.Reportf(agents.Soft, "%s", text)
 	case result == exitPromoted:
-		return agents.Report{Outcome: agents.Soft, Reason: text + ": the agent reports the promoted role, which Haven does not support for OCF agents"}
+		return agents.Reportf(agents.Soft, "%s: the agent reports the promoted role, which Haven does not support for OCF agents", text)
 	case result == exitUnimplemented && !c.Probe:
-		return agents.Report{Outcome: agents.Soft, Reason: text + ": it cannot be monitored"}
+		return agents.Reportf(agents.Soft, "%s: it cannot be monitored", text)
 	case result.isMissingPrerequisite() && expectStopped && c.MayProvide(""):
-		return agents.Report{Outcome: agents.Stopped, Reason: text} // an earlier resource may provide the missing part
+		return agents.Reportf(agents.Stopped, "%s", text) // an earlier resource may provide the missing part
 	case result.isMissingPrerequisite() && expectStopped, result == exitNotInstalled:
-		return agents.Report{Outcome: agents.Unable, Reason: text}
+		return agents.Reportf(agents.Unable, "%s", text)
 	}
-	return agents.Report{Outcome: agents.Failed, Reason: text}
+	return agents.Reportf(agents.Failed, "%s", text)
 }

@@ -3,8 +3,6 @@ package ocf
 import (
 	"bytes"
 	"encoding/xml"
-	"errors"
-	"fmt"
 	"io"
 	"math"
 	"slices"
@@ -13,6 +11,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/internal/diag"
 )
 
 // Metadata is the parsed output of an agent's meta-data action (ra-api.rng of
@@ -57,7 +56,7 @@ func parseMetadata(text []byte) (*Metadata, error) {
 		text = text[i:]
 	}
 	if len(text) > maxMetadata {
-		return nil, fmt.Errorf("read meta-data: %d bytes exceed the limit of %d", len(text), maxMetadata)
+		return nil, diag.Errorf("read meta-data: %d bytes exceed the limit of %d", len(text), maxMetadata)
 	}
 
 	var doc struct {
@@ -87,17 +86,17 @@ func parseMetadata(text []byte) (*Metadata, error) {
 	decoder := xml.NewDecoder(bytes.NewReader(text))
 	decoder.CharsetReader = decodeLatin1
 	if err := decoder.Decode(&doc); err != nil {
-		return nil, fmt.Errorf("read meta-data: %w", err)
+		return nil, diag.Errorf("read meta-data: %w", err)
 	}
 	if len(doc.Params) > maxParams || len(doc.Actions) > maxParams {
-		return nil, fmt.Errorf("read meta-data: %d parameters and %d actions exceed the limit of %d",
+		return nil, diag.Errorf("read meta-data: %d parameters and %d actions exceed the limit of %d",
 			len(doc.Params), len(doc.Actions), maxParams)
 	}
 
 	m := &Metadata{Name: doc.Name, Summary: oneLine(doc.Summary)}
 	for _, p := range doc.Params {
 		if !validParam(p.Name) {
-			return nil, fmt.Errorf("read meta-data: %.40q is not a valid parameter name", p.Name)
+			return nil, diag.Errorf("read meta-data: %.40q is not a valid parameter name", p.Name)
 		}
 		param := Param{
 			Name:       p.Name,
@@ -121,7 +120,7 @@ func parseMetadata(text []byte) (*Metadata, error) {
 		}
 	}
 	if len(m.Actions) == 0 {
-		return nil, errors.New("read meta-data: no actions defined")
+		return nil, diag.New("read meta-data: no actions defined")
 	}
 	return m, nil
 }

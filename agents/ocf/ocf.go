@@ -8,7 +8,6 @@ package ocf
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -58,7 +58,7 @@ const (
 	scheme            = "ocf:"
 )
 
-var errMetadataDisabled = errors.New("agent meta-data is not queried here")
+var errMetadataDisabled = diag.New("agent meta-data is not queried here")
 
 func (t *Tree) root() string { return cmp.Or(t.Root, defaultRoot) }
 
@@ -70,7 +70,7 @@ func (t *Tree) Find(name string) (agents.Agent, string, error) {
 		return nil, "", err
 	}
 	if reason := unsupportedReason(provider, kind); reason != "" {
-		return nil, "", fmt.Errorf("agent %q: %s", name, reason)
+		return nil, "", diag.Errorf("agent %q: %s", name, reason)
 	}
 	path := filepath.Join(t.root(), "resource.d", provider, kind)
 	info, err := os.Stat(path)
@@ -82,11 +82,11 @@ func (t *Tree) Find(name string) (agents.Agent, string, error) {
 		} else if provider == heartbeatProvider {
 			text += " (Debian: apt install resource-agents)"
 		}
-		return nil, "", fmt.Errorf("agent %q: %w: %s", name, agents.ErrNotFound, text)
+		return nil, "", diag.Errorf("agent %q: %w: %s", name, agents.ErrNotFound, text)
 	case !info.Mode().IsRegular():
-		return nil, "", fmt.Errorf("agent %q: %w: %s is not a regular file", name, agents.ErrNotFound, path)
+		return nil, "", diag.Errorf("agent %q: %w: %s is not a regular file", name, agents.ErrNotFound, path)
 	case info.Mode().Perm()&0o111 == 0:
-		return nil, "", fmt.Errorf("agent %q: %w: %s is not executable: chmod +x %s", name, agents.ErrNotFound, path, path)
+		return nil, "", diag.Errorf("agent %q: %w: %s is not executable: chmod +x %s", name, agents.ErrNotFound, path, path)
 	}
 	return &Agent{Provider: provider, Type: kind, tree: t}, path, nil
 }
@@ -100,9 +100,9 @@ func (t *Tree) parseName(name string) (provider, kind string, err error) {
 		if len(suggestions) == 0 {
 			suggestions = []string{scheme + heartbeatProvider + ":" + provider}
 		}
-		return "", "", fmt.Errorf("agent %q: an OCF agent is named with its provider: %s", name, strings.Join(suggestions, " or "))
+		return "", "", diag.Errorf("agent %q: an OCF agent is named with its provider: %s", name, strings.Join(suggestions, " or "))
 	case !full || !validPart(provider) || !validPart(kind):
-		return "", "", fmt.Errorf("agent %q: an OCF agent is named ocf:PROVIDER:TYPE, such as ocf:heartbeat:apache", name)
+		return "", "", diag.Errorf("agent %q: an OCF agent is named ocf:PROVIDER:TYPE, such as ocf:heartbeat:apache", name)
 	}
 	return provider, kind, nil
 }
@@ -156,7 +156,7 @@ func (t *Tree) Metadata(ctx context.Context, provider, kind string) (*Metadata, 
 	}
 	info, err := os.Stat(path)
 	if err != nil {
-		return nil, fmt.Errorf("get the meta-data of %s: %w", path, err)
+		return nil, diag.Errorf("get the meta-data of %s: %w", path, err)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock() // one at a time, so that listing agents does not overload the machine
@@ -164,12 +164,12 @@ func (t *Tree) Metadata(ctx context.Context, provider, kind string) (*Metadata, 
 		return d.metadata, d.err
 	}
 
-	limited, cancel := context.WithTimeoutCause(ctx, metadataTimeout, fmt.Errorf("timed out after %s", metadataTimeout))
+	limited, cancel := context.WithTimeoutCause(ctx, metadataTimeout, diag.Errorf("timed out after %s", metadataTimeout))
 	defer cancel()
 	d := &cachedMetadata{modified: info.ModTime(), size: info.Size()}
 	d.metadata, d.err = t.runMetadata(limited, path)
 	if d.err != nil {
-		d.err = fmt.Errorf("get the meta-data of %s: %w", path, d.err)
+		d.err = diag.Errorf("get the meta-data of %s: %w", path, d.err)
 		switch {
 		case ctx.Err() != nil:
 			return nil, d.err // the caller gave up: do not cache
@@ -195,7 +195,7 @@ func (t *Tree) runMetadata(ctx context.Context, path string) (*Metadata, error) 
 		return nil, err
 	}
 	if out.Exit != 0 {
-		return nil, fmt.Errorf("exit code %d: %s", out.Exit, out.Tail())
+		return nil, diag.Errorf("exit code %d: %s", out.Exit, out.Tail())
 	}
 	return parseMetadata([]byte(out.Stdout))
 }

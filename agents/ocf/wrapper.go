@@ -2,12 +2,12 @@ package ocf
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/diag"
 )
 
 // wrapper describes one of Heartbeat's resource.d scripts that called the OCF agent of the
@@ -48,7 +48,7 @@ func (t *Tree) Wrapped(name string) (agents.Agent, string, error) {
 	}
 	found, path, err := t.Find(scheme + heartbeatProvider + ":" + name)
 	if err != nil {
-		return nil, "", fmt.Errorf("Heartbeat's script of this name is a wrapper for an OCF agent: %w", err)
+		return nil, "", diag.Errorf("Heartbeat's script of this name is a wrapper for an OCF agent: %w", err)
 	}
 	a := found.(*Agent)
 	a.wrapped = &w
@@ -79,12 +79,12 @@ func (w *wrapper) params(r config.Resource) (map[string]string, error) {
 		args = append(args[:last:last], strings.Join(args[last:], " "))
 	}
 	if len(args) < w.required || len(args) > len(w.names) {
-		return nil, fmt.Errorf("%s takes %s%s, but got %d arguments", r.Agent, r.Agent, w.usage, len(r.Args))
+		return nil, diag.Errorf("%s takes %s%s, but got %d arguments", r.Agent, r.Agent, w.usage, len(r.Args))
 	}
 	all := map[string]string{}
 	for i, arg := range args {
 		if strings.ContainsRune(arg, 0) {
-			return nil, fmt.Errorf("%s: argument %q contains a NUL byte", r.Agent, arg)
+			return nil, diag.Errorf("%s: argument %q contains a NUL byte", r.Agent, arg)
 		}
 		all[w.names[i]] = arg
 	}

@@ -79,7 +79,7 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 		if stateErr != nil || len(suspended) > 0 { // the stop could not even be recorded
 			return agents.Fail("stop %s: %w", c.Resource.Name, errors.Join(err, stateErr))
 		}
-		return agents.Report{Outcome: agents.Stopped, Reason: "this node is not a real server: " + err.Error()}
+		return agents.Reportf(agents.Stopped, "this node is not a real server: %v", err)
 	}
 	return agents.Report{Outcome: agents.Stopped}
 }

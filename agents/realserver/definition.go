@@ -1,7 +1,6 @@
 package realserver
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -11,6 +10,7 @@ import (
 	"haven/agents/address"
 	"haven/config"
 	"haven/director/realserver"
+	"haven/internal/diag"
 )
 
 // maxAddresses is a sanity limit, higher than any director needs.
@@ -23,10 +23,10 @@ func parseAddresses(r config.Resource) ([]netip.Addr, error) {
 	for _, name := range slices.Sorted(maps.Keys(r.Params)) {
 		v := r.Params[name]
 		if name != "ip" {
-			return nil, fmt.Errorf("realserver: unknown parameter %q; known: ip", name)
+			return nil, diag.Errorf("realserver: unknown parameter %q; known: ip", name)
 		}
 		if len(words) > 0 {
-			return nil, fmt.Errorf("realserver: the addresses are given twice, in the line and as parameter ip = %q", v)
+			return nil, diag.Errorf("realserver: the addresses are given twice, in the line and as parameter ip = %q", v)
 		}
 		words = strings.FieldsFunc(v, func(c rune) bool { return c == ',' || c == ' ' || c == '\t' })
 	}
@@ -42,18 +42,18 @@ func parseAddresses(r config.Resource) ([]netip.Addr, error) {
 			}
 		}
 		if err != nil {
-			return nil, fmt.Errorf("realserver: %w", err)
+			return nil, diag.Errorf("realserver: %w", err)
 		}
 		if slices.Contains(addrs, a) {
-			return nil, fmt.Errorf("realserver: %s is given twice", a)
+			return nil, diag.Errorf("realserver: %s is given twice", a)
 		}
 		addrs = append(addrs, a)
 		if len(addrs) > maxAddresses {
-			return nil, fmt.Errorf("realserver: more than %d addresses", maxAddresses)
+			return nil, diag.Errorf("realserver: more than %d addresses", maxAddresses)
 		}
 	}
 	if len(addrs) == 0 {
-		return nil, errors.New("realserver: no address is given: " +
+		return nil, diag.New("realserver: no address is given: " +
 			"write realserver::10.0.0.100, the address of the IPaddr after it; a script of that name in init.d is lsb:realserver")
 	}
 	slices.SortFunc(addrs, netip.Addr.Compare)

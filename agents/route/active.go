@@ -12,6 +12,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/network"
 )
 
@@ -113,13 +114,13 @@ func (s *activeRoutes) ensure(v *network.View, h *activeRoute, lifetime agents.L
 func explainAddError(v *network.View, x config.Route, err error) error {
 	switch {
 	case x.Source.IsValid() && len(v.Find(x.Source)) == 0:
-		err = fmt.Errorf("this node does not have the source address %s", x.Source)
+		err = diag.Errorf("this node does not have the source address %s", x.Source)
 	case x.Via.IsValid() && (errors.Is(err, unix.ENETUNREACH) || errors.Is(err, unix.EHOSTUNREACH)):
-		err = fmt.Errorf("its gateway %s is not in the subnet of any interface that is up; see ip address", x.Via)
+		err = diag.Errorf("its gateway %s is not in the subnet of any interface that is up; see ip address", x.Via)
 	case errors.Is(err, unix.ENETDOWN):
-		err = errors.New("its interface is down; see ip link")
+		err = diag.New("its interface is down; see ip link")
 	}
-	return fmt.Errorf("add the route to %s: %w", x.To, err)
+	return diag.Errorf("add the route to %s: %w", x.To, err)
 }
 
 // keepOnly gives up the resource's other routes, and removes those that have no other user.
@@ -131,7 +132,7 @@ func (s *activeRoutes) keepOnly(v *network.View, h *activeRoute, keep []network.
 		}
 		if s.users[r] == 1 {
 			if err := s.remove(v, r); err != nil {
-				return fmt.Errorf("remove the route to %s: %w", r.To, err)
+				return diag.Errorf("remove the route to %s: %w", r.To, err)
 			}
 		}
 		s.users[r]--
@@ -168,7 +169,7 @@ func (h *activeRoute) verify(v *network.View) error {
 	wanted, err := planRoutes(v, h.Route)
 	for _, r := range wanted {
 		if r.To.Addr().Is4() && !v.HasRoute(r) {
-			return fmt.Errorf("the route to %s is missing", h.To)
+			return diag.Errorf("the route to %s is missing", h.To)
 		}
 	}
 	return err

@@ -10,13 +10,13 @@ package route
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/netip"
 	"slices"
 	"time"
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/network"
 )
 
@@ -134,7 +134,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 		a.setProblem(h, h.verify(v))
 	}
 	if h.problem != nil {
-		return agents.Report{Outcome: agents.Soft, Reason: h.problem.Error()}
+		return agents.Reportf(agents.Soft, "%v", h.problem)
 	}
 	return agents.Report{Outcome: agents.Running}
 }
@@ -209,7 +209,7 @@ func (*Agent) Announce(context.Context, ...config.Resource) error { return nil }
 func (a *Agent) Watch(ctx context.Context, changed func()) error {
 	v, err := network.Shared()
 	if err != nil {
-		return fmt.Errorf("watch the network: %w", err)
+		return diag.Errorf("watch the network: %w", err)
 	}
 	unsubscribe := v.Subscribe(func(c network.Change) {
 		if !c.Own || a.problems.Load() > 0 {

@@ -13,6 +13,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -61,10 +62,10 @@ func (a *Agent) Metadata(config.Resource) agents.Metadata {
 // Check rejects params, and arguments to init scripts.
 func (a *Agent) Check(r config.Resource) error {
 	if len(r.Params) > 0 {
-		return fmt.Errorf("script %s takes arguments after \"::\", not params", a.Path)
+		return diag.Errorf("script %s takes arguments after \"::\", not params", a.Path)
 	}
 	if a.Kind == agents.LSB && len(r.Args) > 0 {
-		return fmt.Errorf("init script %s takes no arguments, got %q", a.Path, r.Args)
+		return diag.Errorf("init script %s takes no arguments, got %q", a.Path, r.Args)
 	}
 	return nil
 }
@@ -112,9 +113,9 @@ func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, proc
 	if reason := a.unusableReason(); reason != "" {
 		if a.MissingPrerequisite(ctx, c) == "" {
 			// An earlier resource provides what is missing, so the service cannot be running now.
-			return agents.Report{Outcome: agents.Stopped, Reason: reason}, process.Output{}
+			return agents.Reportf(agents.Stopped, "%s", diag.Own(reason)), process.Output{}
 		}
-		return agents.Missing("%s", reason), process.Output{}
+		return agents.Missing("%s", diag.Own(reason)), process.Output{}
 	}
 	if ignoresAction(a.Path) {
 		return noStatus, process.Output{}
@@ -162,7 +163,7 @@ func (a *Agent) parseLSBStatus(out process.Output) agents.Report {
 	case out.Exit == exitNotInstalled:
 		return agents.Missing("%s status: exit code %d, its program is not installed: %s", a.Path, out.Exit, out.Tail())
 	}
-	return agents.Fail("%s status: exit code %d (%s): %s", a.Path, out.Exit, describeStatus(out.Exit), out.Tail())
+	return agents.Fail("%s status: exit code %d (%s): %s", a.Path, out.Exit, diag.Own(describeStatus(out.Exit)), out.Tail())
 }
 
 // LSB exit codes.
@@ -194,7 +195,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		}
 		// A stale pid or lock file indicates a crash. For a monitor that means stopped.
 		if out.Exit == 1 || out.Exit == 2 {
-			return agents.Report{Outcome: agents.Stopped, Reason: describeStatus(out.Exit)}
+			return agents.Reportf(agents.Stopped, "%s", diag.Own(describeStatus(out.Exit)))
 		}
 	case a.Kind == agents.Heartbeat && r.Outcome == agents.Stopped:
 		if r.Reason == "" && isUsage(out) {
@@ -223,7 +224,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		}
 	}
 	if reason := a.unusableReason(); reason != "" { // though the earlier resources run
-		return agents.Fail("%s start: %s", a.Path, reason)
+		return agents.Fail("%s start: %s", a.Path, diag.Own(reason))
 	}
 
 	out, err := c.Runner.Run(ctx, a.command(c, "start"))
@@ -255,7 +256,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		c.Log.Warn("script has no usable status: it is not monitored",
 			"script", a.Path, "group", c.Group, "resource", c.Resource.Name)
 	}
-	return agents.Report{Outcome: agents.Unmonitored, Reason: reason}
+	return agents.Reportf(agents.Unmonitored, "%s", diag.Own(reason))
 }
 
 // isUsage recognises a script without a status action: it prints its usage, or nothing.
@@ -266,7 +267,7 @@ func isUsage(out process.Output) bool {
 // Stop runs the stop action. It fails if the status is still "running", whatever the exit code.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	if reason := a.unusableReason(); reason != "" {
-		return agents.Missing("%s", reason)
+		return agents.Missing("%s", diag.Own(reason))
 	}
 	out, err := c.Runner.Run(ctx, a.command(c, "stop"))
 	if err != nil {

@@ -21,6 +21,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/diag"
 )
 
 // Agent runs one unit.
@@ -53,7 +54,7 @@ func (a *Agent) Metadata(config.Resource) agents.Metadata {
 // Check rejects arguments and params.
 func (a *Agent) Check(r config.Resource) error {
 	if len(r.Args) > 0 || len(r.Params) > 0 {
-		return fmt.Errorf("systemd unit %s takes neither arguments nor params; configure it in its unit file, or use a template instance", a.unit)
+		return diag.Errorf("systemd unit %s takes neither arguments nor params; configure it in its unit file, or use a template instance", a.unit)
 	}
 	return nil
 }
@@ -160,20 +161,20 @@ func (a *Agent) Prepare(ctx context.Context) error {
 	defer t.close()
 	s, err := t.query(ctx, a.unit)
 	if err != nil {
-		return fmt.Errorf("prepare %s: %w", a.unit, err)
+		return diag.Errorf("prepare %s: %w", a.unit, err)
 	}
 	if a.unusableReason(s) != "" {
 		return nil // Start reports it
 	}
 	members, err := t.members(ctx, s, nil)
 	if err != nil {
-		return fmt.Errorf("prepare %s: %w", a.unit, err)
+		return diag.Errorf("prepare %s: %w", a.unit, err)
 	}
 	if err := a.installOrdering(ctx, t, managedUnits(s, members)); err != nil {
-		return fmt.Errorf("prepare %s: %w", a.unit, err)
+		return diag.Errorf("prepare %s: %w", a.unit, err)
 	}
 	if err := a.units.activateTarget(ctx, t); err != nil {
-		return fmt.Errorf("prepare %s: %w", a.unit, err)
+		return diag.Errorf("prepare %s: %w", a.unit, err)
 	}
 	return nil
 }
@@ -185,7 +186,7 @@ func (a *Agent) Release(ctx context.Context) (released bool, err error) {
 	defer t.close()
 	s, members, err := t.queryWithMembers(ctx, a.unit, nil)
 	if err != nil {
-		return false, fmt.Errorf("remove the drop-in of %s: %w", a.unit, err)
+		return false, diag.Errorf("remove the drop-in of %s: %w", a.unit, err)
 	}
 	if !s.isDown() || anyMemberActive(members) {
 		return false, nil
@@ -207,7 +208,7 @@ func (a *Agent) Release(ctx context.Context) (released bool, err error) {
 		return true, nil
 	}
 	if err := a.units.reload(ctx, t); err != nil {
-		return false, fmt.Errorf("remove the drop-in of %s (systemctl daemon-reload does the rest): %w", a.unit, err)
+		return false, diag.Errorf("remove the drop-in of %s (systemctl daemon-reload does the rest): %w", a.unit, err)
 	}
 	return true, nil
 }

@@ -241,7 +241,7 @@ func TestResults(t *testing.T) {
 		}{
 			{"done", "active", state{Type: "notify"}, agents.Running, nil},
 			{"failed", "failed", state{Type: "notify", Result: "exit-code", ExecMainCode: 1, ExecMainStatus: 3}, agents.Failed,
-				[]string{`its job ended with "failed"; Result=exit-code, main process exit code 3; journal: it says | why`}},
+				[]string{`its job ended with "failed"; Result=exit-code, main process exit code 3: journal: it says | why`}},
 			{"failed", "failed", state{Type: "notify", Result: "signal", ExecMainCode: 2, ExecMainStatus: 11},
 				agents.Failed, []string{"main process killed by signal 11 (segmentation fault)"}},
 			{"timeout", "failed", state{Type: "notify", Result: "timeout", StartTimeout: 90 * time.Second}, agents.Failed,
@@ -283,7 +283,7 @@ func TestEndsAtOnce(t *testing.T) {
 			})
 		}})
 		r, _ := try(w.agent(t, "web").Start)
-		expect(t, r, agents.Failed, "it is failed afterwards; Result=exit-code, main process exit code 7; journal: it says | why")
+		expect(t, r, agents.Failed, "it is failed afterwards; Result=exit-code, main process exit code 7: journal: it says | why")
 	})
 }
 
@@ -294,7 +294,7 @@ func TestStartBeyondItsDeadline(t *testing.T) {
 	within(t, func(t *testing.T, w *fakeSystemd) {
 		w.put(&unit{state: state{ID: web, Type: "notify", Sub: "start", StartTimeout: 90 * time.Second, SendSIGKILL: true}, start: never})
 		r, took := try(w.agent(t, "web").Start)
-		expect(t, r, agents.Failed, "timed out after 10s; its state was activating (start), job 2, its own TimeoutStartSec is 1m30s; journal: it says | why")
+		expect(t, r, agents.Failed, "timed out after 10s; its state was activating (start), job 2, its own TimeoutStartSec is 1m30s: journal: it says | why")
 		if took > 10*time.Second+cleanupTimeout {
 			t.Errorf("it took %s", took)
 		}
@@ -467,7 +467,7 @@ func TestMonitor(t *testing.T) {
 			{state{Active: "reloading", Job: 7}, agents.Running, ""},
 			{state{Active: "inactive"}, agents.Stopped, ""},
 			{state{Active: "failed", Result: "signal", ExecMainCode: 2, ExecMainStatus: 9}, agents.Stopped,
-				"web.service has failed; Result=signal, main process killed by signal 9 (killed); journal: it says | why"},
+				"web.service has failed; Result=signal, main process killed by signal 9 (killed): journal: it says | why"},
 			{state{Active: "inactive", Job: 9}, agents.Failed, "inactive, job 9: timed out after 10s"}, // it is going to be started
 			{state{Active: "activating", Sub: "start-pre"}, agents.Failed, "activating (start-pre): timed out after 10s"},
 			{state{Active: "active", Load: "masked"}, agents.Running, ""}, // it was masked while it ran

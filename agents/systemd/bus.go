@@ -13,6 +13,8 @@ import (
 
 	sd "github.com/coreos/go-systemd/v22/dbus"
 	"github.com/godbus/dbus/v5"
+
+	"haven/internal/diag"
 )
 
 // bus is a connection to systemd (org.freedesktop.systemd1(5)).
@@ -140,7 +142,7 @@ func dial(ctx context.Context) (bus, error) {
 		conn.private = true
 		return conn, nil
 	}
-	return nil, fmt.Errorf("reach systemd over the system bus: %w; over its private socket: %w", err, privateErr)
+	return nil, diag.Errorf("reach systemd over the system bus: %w; over its private socket: %w", err, privateErr)
 }
 
 // connect opens a connection. The context passed to open governs the connection's whole

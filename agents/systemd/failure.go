@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"haven/internal/diag"
 	"haven/internal/phrase"
 	"haven/internal/process"
 )
@@ -23,9 +24,10 @@ func (s state) describe() string {
 	return text
 }
 
-// failureDetail returns a suffix for a reason: the result of the start, and the unit's journal since then.
-func (a *Agent) failureDetail(ctx context.Context, runner process.Runner, s state, since time.Time) string {
+// describeFailure continues the sentence what with the result of the start, and quotes the unit's journal since then.
+func (a *Agent) describeFailure(ctx context.Context, runner process.Runner, what string, s state, since time.Time) diag.Message {
 	var b strings.Builder
+	b.WriteString(what)
 	switch {
 	case !s.isDown():
 		fmt.Fprintf(&b, "; its state was %s", s.describe())
@@ -44,15 +46,15 @@ func (a *Agent) failureDetail(ctx context.Context, runner process.Runner, s stat
 	case s.FailedCommand != "":
 		b.WriteString(", " + s.FailedCommand)
 	}
-	return b.String() + a.journalTail(ctx, runner, since)
+	return diag.Message{Cause: b.String(), Output: a.journalTail(ctx, runner, since)}
 }
 
 // journalTimeout limits the journal query.
 const journalTimeout = time.Second
 
-// journalTail returns the unit's last journal lines as a suffix for a reason. A zero since
+// journalTail returns the unit's last journal lines. A zero since
 // selects the unit's own output of the last minute.
-func (a *Agent) journalTail(ctx context.Context, runner process.Runner, since time.Time) string {
+func (a *Agent) journalTail(ctx context.Context, runner process.Runner, since time.Time) diag.Output {
 	if runner == nil {
 		return ""
 	}
@@ -75,7 +77,7 @@ func (a *Agent) journalTail(ctx context.Context, runner process.Runner, since ti
 			return ""
 		}
 		if text := (process.Output{All: out.Stdout}).Tail(); text != "" {
-			return "; journal: " + text
+			return "journal: " + text
 		}
 	}
 	return ""

@@ -18,6 +18,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -356,7 +357,7 @@ func (r runner) Run(context.Context, process.Command) (process.Output, error) {
 
 func (runner) Spawn(context.Context, process.Command) (int, error) { return 0, errors.New("no") }
 
-var errDeadline = errors.New("timed out after 10s")
+var errDeadline = diag.New("timed out after 10s")
 
 // try runs one operation with a deadline of 10 s and returns how long it took.
 func try(operation func(context.Context, *agents.Call) agents.Report) (agents.Report, time.Duration) {

@@ -2,7 +2,6 @@ package systemd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -142,7 +142,7 @@ func (t *session) settle(ctx context.Context, members []member) error {
 		}
 		s, err := t.pollUntil(ctx, t.inspect, m.ID, func(s state) bool { return s.isUp() || s.isDown() })
 		if err != nil {
-			return fmt.Errorf("its member %s is %s: %w", m.ID, m.describe(), err)
+			return diag.Errorf("its member %s is %s: %w", m.ID, m.describe(), err)
 		}
 		members[i].state = s
 	}
@@ -170,13 +170,13 @@ func findDeadMember(members []member) (member, bool) {
 }
 
 // deadMemberReason says which member should run and does not; empty if there is none.
-func (a *Agent) deadMemberReason(ctx context.Context, runner process.Runner, members []member, since time.Time) string {
+func (a *Agent) deadMemberReason(ctx context.Context, runner process.Runner, members []member, since time.Time) diag.Message {
 	m, found := findDeadMember(members)
 	if !found {
-		return ""
+		return diag.Message{}
 	}
-	detail := a.agentOf(m).failureDetail(ctx, runner, m.state, since)
-	return fmt.Sprintf("its member %s is %s%s", m.ID, m.describe(), detail)
+	what := fmt.Sprintf("its member %s is %s", m.ID, m.describe())
+	return a.agentOf(m).describeFailure(ctx, runner, what, m.state, since)
 }
 
 // awaitMembers completes a start: it returns the members' states once they have started or failed.
@@ -254,8 +254,8 @@ func (s state) stopsBefore(other state) bool {
 // checkMembers returns an error if a member of an active unit does not run.
 func (a *Agent) checkMembers(ctx context.Context, t *session, s state) error {
 	members, err := t.members(ctx, s, nil)
-	if reason := a.deadMemberReason(ctx, nil, members, time.Time{}); reason != "" {
-		return errors.New(a.unit + ": " + reason)
+	if reason := a.deadMemberReason(ctx, nil, members, time.Time{}); reason.Cause != "" {
+		return diag.Errorf("%s: %s", a.unit, reason)
 	}
 	return err
 }

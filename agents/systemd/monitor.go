@@ -2,10 +2,12 @@ package systemd
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"haven/agents"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -36,12 +38,12 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 			s = detailed
 		}
 		if reason := a.abandonedReason(s); reason != "" {
-			return agents.Fail("%s", reason)
+			return agents.Fail("%s", diag.Own(reason))
 		}
-		return agents.Report{Outcome: agents.Stopped, Reason: a.unit + " has failed" + a.failureDetail(ctx, c.Runner, s, time.Time{})}
+		return agents.Reportf(agents.Stopped, "%s", a.describeFailure(ctx, c.Runner, a.unit+" has failed", s, time.Time{}))
 	}
 	if reason := a.unusableReason(s); reason != "" {
-		return agents.Report{Outcome: agents.Stopped, Reason: reason}
+		return agents.Reportf(agents.Stopped, "%s", diag.Own(reason))
 	}
 	return agents.Report{Outcome: agents.Stopped}
 }
@@ -52,7 +54,7 @@ func (a *Agent) monitorRunning(ctx context.Context, t *session, c *agents.Call, 
 	if c.Probe {
 		return agents.Report{Outcome: agents.Running}
 	}
-	if reason := a.deadMemberReason(ctx, c.Runner, members, time.Time{}); reason != "" && !c.Idle {
+	if reason := a.deadMemberReason(ctx, c.Runner, members, time.Time{}); reason.Cause != "" && !c.Idle {
 		return agents.Fail("%s: %s", a.unit, reason)
 	}
 	if !s.isUp() && !c.Idle {
@@ -61,8 +63,8 @@ func (a *Agent) monitorRunning(ctx context.Context, t *session, c *agents.Call, 
 			return agents.Missing("%w", err)
 		}
 		if !detailed.oneshot() || detailed.Active == "failed" {
-			detail := a.failureDetail(ctx, c.Runner, detailed, time.Time{})
-			return agents.Fail("%s is %s%s, and some of its members are still running", a.unit, s.describe(), detail)
+			what := fmt.Sprintf("%s is %s, and some of its members are still running", a.unit, s.describe())
+			return agents.Fail("%s", a.describeFailure(ctx, c.Runner, what, detailed, time.Time{}))
 		}
 	}
 

@@ -2,14 +2,13 @@ package systemd
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"haven/agents"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -33,14 +32,14 @@ func (u *Units) Active(ctx context.Context, name string) error {
 		return a.checkMembers(ctx, t, s)
 	}
 	if reason := a.unusableReason(s); reason != "" {
-		return errors.New(reason)
+		return diag.New(reason)
 	}
 	if s.Active == "failed" {
 		if detailed, err := t.inspect(ctx, a.unit); err == nil && detailed.Active == "failed" {
-			return fmt.Errorf("%s is %s%s", a.unit, detailed.describe(), a.failureDetail(ctx, nil, detailed, time.Time{}))
+			return diag.Errorf("%s", a.describeFailure(ctx, nil, a.unit+" is "+detailed.describe(), detailed, time.Time{}))
 		}
 	}
-	return fmt.Errorf("%s is %s", a.unit, s.describe())
+	return diag.Errorf("%s is %s", a.unit, s.describe())
 }
 
 // Timing of KeepRunning.
@@ -154,7 +153,7 @@ func (rs *restarter) check(ctx context.Context) time.Duration {
 
 // start starts the stopped unit. Only the unit's own timeout applies.
 func (rs *restarter) start(ctx context.Context, t *session, s state) {
-	rs.log.Info("this unit is not active: starting it", "was", s.describe()+rs.failureDetail(ctx, rs.runner, s, time.Time{}))
+	rs.log.Info("this unit is not active: starting it", "was", rs.describeFailure(ctx, rs.runner, s.describe(), s, time.Time{}).String())
 	rs.backoff = min(max(2*rs.backoff, minBackoff), maxBackoff)
 	rs.nextStart = time.Time{}
 	// It may have failed too often for systemd to start it.
@@ -166,7 +165,7 @@ func (rs *restarter) start(ctx context.Context, t *session, s state) {
 	case err != nil:
 		rs.log.Warn("this unit failed to start: retrying", "after", rs.backoff, "reason", err)
 	case !s.isUp():
-		reason := rs.notRunningReason(s, result) + rs.failureDetail(ctx, rs.runner, s, began)
+		reason := rs.describeFailure(ctx, rs.runner, rs.notRunningReason(s, result), s, began).String()
 		rs.log.Warn("this unit failed to start: retrying", "after", rs.backoff, "reason", reason)
 	default:
 		rs.log.Info("this unit is active")

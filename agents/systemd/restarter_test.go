@@ -87,7 +87,7 @@ func TestKeep(t *testing.T) {
 			t.Errorf("the end of keeping it calls %q, and it is %s", got, u.Active)
 		}
 		for _, part := range []string{
-			"Result=exit-code, main process exit code 3; journal: it says | why",
+			"Result=exit-code, main process exit code 3: journal: it says | why",
 			`after=1m0s reason="its job ended with \"failed\"`, "this unit is active",
 		} {
 			if !strings.Contains(logged, part) {

@@ -10,6 +10,8 @@ import (
 
 	sd "github.com/coreos/go-systemd/v22/dbus"
 	"github.com/godbus/dbus/v5"
+
+	"haven/internal/diag"
 )
 
 // Supervised reports whether this process runs in the named systemd service.
@@ -46,7 +48,7 @@ func (u *Units) Scope(ctx context.Context, group, resource string, pid int) erro
 		err = nil
 	}
 	if err != nil {
-		return fmt.Errorf("start %s: %w", name, err)
+		return diag.Errorf("start %s: %w", name, err)
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package systemd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"github.com/godbus/dbus/v5"
 
 	"haven/agents"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -249,7 +249,7 @@ func (c *connection) Running(ctx context.Context) (names []string, err error) {
 func (c *connection) Hold(ctx context.Context, name, description string, units []string) error {
 	idle := process.Find("true")
 	if idle == "" {
-		return errors.New("the executable \"true\" was not found")
+		return diag.New("the executable \"true\" was not found")
 	}
 	_, err := c.StartTransientUnitContext(ctx, name, "fail", []sd.Property{
 		sd.PropDescription(description), sd.PropBefore(orderingTarget), sd.PropAfter(units...),

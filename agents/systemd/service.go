@@ -14,6 +14,7 @@ import (
 	"github.com/godbus/dbus/v5"
 
 	"haven/agents"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -38,7 +39,7 @@ type Processes struct {
 }
 
 // ErrLingers means that processes remain after SIGKILL. They are blocked in the kernel and will never run again.
-var ErrLingers = errors.New("its processes were killed, but are stuck in the kernel")
+var ErrLingers = diag.New("its processes were killed, but are stuck in the kernel")
 
 // MissingPrerequisite says why this node cannot run the service; empty if it can.
 func (s *Service) MissingPrerequisite(ctx context.Context) string {
@@ -86,7 +87,7 @@ func (s *Service) Start(ctx context.Context, env ...string) error {
 			return err
 		}
 		if reason := a.unusableReason(current); reason != "" {
-			return errors.New(reason)
+			return diag.New(reason)
 		}
 
 		t.resetFailed(ctx, current.ID)
@@ -97,7 +98,7 @@ func (s *Service) Start(ctx context.Context, env ...string) error {
 
 		result, err := t.runJob(ctx, current.ID, bus.Start)
 		if err != nil && !errors.Is(err, errResultLost) {
-			return fmt.Errorf("start %s: %w", a.unit, err)
+			return diag.Errorf("start %s: %w", a.unit, err)
 		}
 		if err := s.setEnvironment(nil); err != nil {
 			return err
@@ -107,8 +108,8 @@ func (s *Service) Start(ctx context.Context, env ...string) error {
 			return err
 		}
 		if !current.isUp() {
-			return fmt.Errorf("start %s: %s%s; see journalctl -u %[1]s",
-				a.unit, a.notRunningReason(current, result), a.failureDetail(ctx, nil, current, time.Time{}))
+			return diag.Errorf("start %s: %s; see journalctl -u %[1]s",
+				a.unit, a.describeFailure(ctx, nil, a.notRunningReason(current, result), current, time.Time{}))
 		}
 		return nil
 	})
@@ -150,7 +151,7 @@ func (s *Service) Stop(ctx context.Context) error {
 			_, err = t.pollUntil(ctx, t.inspect, s.agent.unit, s.isFullyStopped)
 		}
 		if err != nil {
-			return fmt.Errorf("stop %s: %w", s.agent.unit, err)
+			return diag.Errorf("stop %s: %w", s.agent.unit, err)
 		}
 		return s.setEnvironment(nil)
 	})
@@ -193,7 +194,7 @@ func (s *Service) Kill(ctx context.Context) error {
 		case killed && ctx.Err() != nil:
 			err = ErrLingers
 		}
-		return fmt.Errorf("kill %s: %w", unit, err)
+		return diag.Errorf("kill %s: %w", unit, err)
 	})
 }
 
@@ -266,7 +267,7 @@ func (s *Service) Launch(ctx context.Context, description string, command ...str
 			err = errors.New(result)
 		}
 		if err != nil && !errors.Is(err, errResultLost) {
-			return fmt.Errorf("start %s: %w", s.agent.unit, err)
+			return diag.Errorf("start %s: %w", s.agent.unit, err)
 		}
 		return nil
 	})

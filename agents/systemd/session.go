@@ -2,11 +2,10 @@ package systemd
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"sync"
 	"time"
 
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -74,7 +73,7 @@ func (t *session) retry(ctx context.Context, request func(context.Context, bus) 
 		}
 		t.dropConnection()
 		if pauseErr := process.Pause(ctx, wait); pauseErr != nil {
-			return fmt.Errorf("%w; systemd is not responding: %w", context.Cause(ctx), err)
+			return diag.Errorf("%w; systemd is not responding: %w", context.Cause(ctx), err)
 		}
 	}
 }
@@ -126,7 +125,7 @@ func (t *session) read(ctx context.Context, unit string, method func(bus, contex
 		return err
 	})
 	if err != nil {
-		return s, fmt.Errorf("ask for the state of %s: %w", unit, err)
+		return s, diag.Errorf("ask for the state of %s: %w", unit, err)
 	}
 	return s, nil
 }
@@ -155,7 +154,7 @@ func (t *session) stopMethod(ctx context.Context) jobFunc {
 }
 
 // errResultLost means that a job's result was lost. Use the unit's state instead.
-var errResultLost = errors.New("the job has ended, but its result was lost")
+var errResultLost = diag.New("the job has ended, but its result was lost")
 
 // jobResultTimeout is how long to wait for the result of a job that has disappeared.
 const jobResultTimeout = 200 * time.Millisecond

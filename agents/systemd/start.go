@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -28,7 +29,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		return agents.Missing("start: %w", err)
 	}
 	if reason := a.unusableReason(s); reason != "" {
-		return agents.Missing("%s", reason)
+		return agents.Missing("%s", diag.Own(reason))
 	}
 	members, err := t.members(ctx, s, c)
 	if err != nil {
@@ -45,7 +46,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 
 	began := time.Now()
 	undo := func(reason any) agents.Report {
-		return a.undoStart(ctx, t, c, members, began, fmt.Sprintf("start %s: %v", a.unit, reason))
+		return a.undoStart(ctx, t, c, members, began, diag.Sprintf("start %s: %v", a.unit, reason))
 	}
 	s, result, err := a.launch(ctx, t, s.ID)
 	exitedCleanly := s.isDown() && s.Active == "inactive" && result == "done"
@@ -54,23 +55,23 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	case err != nil:
 		return undo(err)
 	case s.isDown() && s.ConditionFailed && len(members) == 0:
-		return agents.Fail("start %s: %s", a.unit, a.notRunningReason(s, result))
+		return agents.Fail("start %s: %s", a.unit, diag.Own(a.notRunningReason(s, result)))
 	case !s.isUp() && !oneshotSucceeded:
-		return undo(a.notRunningReason(s, result))
+		return undo(diag.Own(a.notRunningReason(s, result)))
 	}
 
 	started, err := a.awaitMembers(ctx, t, units[0], c)
 	if err != nil {
 		return undo(err)
 	}
-	if reason := a.deadMemberReason(ctx, c.Runner, started, began); reason != "" {
+	if reason := a.deadMemberReason(ctx, c.Runner, started, began); reason.Cause != "" {
 		return undo(reason)
 	}
 	if s.isUp() || anyMemberActive(started) {
 		return agents.Report{Outcome: agents.Running}
 	}
-	return agents.Report{Outcome: agents.Unmonitored, Reason: a.unit + " completed and left nothing running " +
-		"(Type=oneshot), so it is not monitored; set RemainAfterExit=yes in the unit to keep it active"}
+	return agents.Reportf(agents.Unmonitored, "%s completed and left nothing running "+
+		"(Type=oneshot), so it is not monitored; set RemainAfterExit=yes in the unit to keep it active", a.unit)
 }
 
 // launch starts a unit and returns its state and the job's result. The unit may be down even
@@ -151,7 +152,9 @@ func (a *Agent) awaitEarlyExit(ctx context.Context, t *session, s state) (state,
 }
 
 // undoStart undoes a start that failed or timed out.
-func (a *Agent) undoStart(ctx context.Context, t *session, c *agents.Call, members []member, began time.Time, reason string) agents.Report {
+func (a *Agent) undoStart(
+	ctx context.Context, t *session, c *agents.Call, members []member, began time.Time, reason diag.Message,
+) agents.Report {
 	grace := 10 * time.Second
 	if ctx.Err() != nil {
 		grace = cleanupTimeout / 3
@@ -159,7 +162,7 @@ func (a *Agent) undoStart(ctx context.Context, t *session, c *agents.Call, membe
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), grace+cleanupTimeout/2)
 	defer cancel()
 	unfinished := func(detail string) agents.Report {
-		return agents.Report{Outcome: agents.Unfinished, Reason: reason + "; " + detail}
+		return agents.Reportf(agents.Unfinished, "%s; %s", reason, detail)
 	}
 
 	s, err := t.inspect(ctx, a.unit)
@@ -167,7 +170,8 @@ func (a *Agent) undoStart(ctx context.Context, t *session, c *agents.Call, membe
 		return unfinished("it could not be stopped: " + err.Error())
 	}
 	if len(members) == 0 || !s.isUp() { // otherwise the reason is about a member
-		reason += a.failureDetail(ctx, c.Runner, s, began)
+		failure := a.describeFailure(ctx, c.Runner, reason.Cause, s, began)
+		reason = diag.Message{Cause: failure.Cause, Output: diag.Combine(reason.Output, failure.Output)}
 	}
 
 	switch {
@@ -185,5 +189,5 @@ func (a *Agent) undoStart(ctx context.Context, t *session, c *agents.Call, membe
 			return unfinished("it did not stop either: it is still " + s.describe())
 		}
 	}
-	return agents.Report{Outcome: agents.Failed, Reason: reason}
+	return agents.Fail("%s", reason)
 }

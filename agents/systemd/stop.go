@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/internal/diag"
 )
 
 // stopOrKill stops a unit. After the grace period it kills the unit, unless that is forbidden,
@@ -94,7 +95,7 @@ func (a *Agent) stop(ctx context.Context, t *session, c *agents.Call, grace time
 	s, result, killed, err := a.stopOrKill(ctx, t, unit, grace)
 	switch {
 	case err != nil:
-		return a.stopFailed(ctx, c, s, began, fmt.Sprintf("stop %s: %v", a.unit, err))
+		return a.stopFailed(ctx, c, s, began, diag.Sprintf("stop %s: %v", a.unit, err))
 	case s.isDown() && killed:
 		reason := fmt.Sprintf("%s did not stop in %s and was killed (its own TimeoutStopSec is %s)",
 			a.unit, formatDuration(grace), formatDuration(s.StopTimeout))
@@ -102,10 +103,10 @@ func (a *Agent) stop(ctx context.Context, t *session, c *agents.Call, grace time
 	case s.isDown():
 		return a.finishStop(ctx, t, s, "")
 	case result != "":
-		return a.stopFailed(ctx, c, s, began, fmt.Sprintf("stop %s: its job ended with %q, and it is %s", a.unit, result, s.describe()))
+		return a.stopFailed(ctx, c, s, began, diag.Sprintf("stop %s: its job ended with %q, and it is %s", a.unit, diag.Own(result), diag.Own(s.describe())))
 	}
-	return a.stopFailed(ctx, c, s, began, fmt.Sprintf("stop %s: it is still %s after %s (its own TimeoutStopSec is %s)",
-		a.unit, s.describe(), formatDuration(time.Since(began)), formatDuration(s.StopTimeout)))
+	return a.stopFailed(ctx, c, s, began, diag.Sprintf("stop %s: it is still %s after %s (its own TimeoutStopSec is %s)",
+		a.unit, diag.Own(s.describe()), formatDuration(time.Since(began)), formatDuration(s.StopTimeout)))
 }
 
 // finishStop completes the stop of a unit that is down. If systemd gave up on the unit, it waits
@@ -117,7 +118,7 @@ func (a *Agent) finishStop(ctx context.Context, t *session, s state, reason stri
 			return agents.Report{Outcome: agents.Unfinished, Reason: cmp.Or(a.abandonedReason(s), err.Error())}
 		}
 	}
-	return agents.Report{Outcome: agents.Stopped, Reason: reason}
+	return agents.Reportf(agents.Stopped, "%s", diag.Own(reason))
 }
 
 // abandonedReason describes a failed unit that still has processes. It returns "" for any other unit.
@@ -130,12 +131,12 @@ func (a *Agent) abandonedReason(s state) string {
 }
 
 // stopFailed reports an unsuccessful stop: Unfinished if it may still complete, else Failed.
-func (a *Agent) stopFailed(ctx context.Context, c *agents.Call, s state, began time.Time, reason string) agents.Report {
+func (a *Agent) stopFailed(ctx context.Context, c *agents.Call, s state, began time.Time, reason diag.Message) agents.Report {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout/2)
 	defer cancel()
-	reason += a.journalTail(ctx, c.Runner, began)
+	reason.Output = diag.Combine(reason.Output, a.journalTail(ctx, c.Runner, began))
 	if s.isUp() && s.Job == 0 {
-		return agents.Report{Outcome: agents.Failed, Reason: reason}
+		return agents.Fail("%s", reason)
 	}
-	return agents.Report{Outcome: agents.Unfinished, Reason: reason}
+	return agents.Reportf(agents.Unfinished, "%s", reason)
 }

@@ -3,7 +3,6 @@ package systemd
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +12,7 @@ import (
 
 	"haven/agents"
 	"haven/internal/atomicfile"
+	"haven/internal/diag"
 )
 
 // Units finds systemd units and creates their agents. It is safe for concurrent use.
@@ -28,7 +28,7 @@ type Units struct {
 }
 
 // ErrAbsent means that systemd is not running on this node.
-var ErrAbsent = fmt.Errorf("%w: systemd is not running on this node (there is no /run/systemd/system)", agents.ErrNotFound)
+var ErrAbsent = diag.Errorf("%w: systemd is not running on this node (there is no /run/systemd/system)", agents.ErrNotFound)
 
 // Unit returns the agent for a unit; ".service" is added to a name without a type. path is
 // the unit file, or empty if none is found, although systemd may still know the unit. The
@@ -102,7 +102,7 @@ func unitName(name string) (string, error) {
 	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:-_.\\@"
 	switch ext := filepath.Ext(name); {
 	case slices.Contains(otherTypes, ext):
-		return "", fmt.Errorf("unit %q: a %s unit cannot be run as a resource; supported types: %s", name, ext, strings.Join(resourceTypes, ", "))
+		return "", diag.Errorf("unit %q: a %s unit cannot be run as a resource; supported types: %s", name, ext, strings.Join(resourceTypes, ", "))
 	case !slices.Contains(resourceTypes, ext):
 		name += ".service"
 	}
@@ -110,9 +110,9 @@ func unitName(name string) (string, error) {
 	malformed := base == "" || strings.HasPrefix(base, "@") || strings.Trim(name, letters) != ""
 	switch {
 	case malformed || len(name) > 255:
-		return "", fmt.Errorf("unit %q: not a valid unit name (systemd-escape(1) converts a path)", name)
+		return "", diag.Errorf("unit %q: not a valid unit name (systemd-escape(1) converts a path)", name)
 	case strings.HasSuffix(base, "@"):
-		return "", fmt.Errorf("unit %q is a template: write %sINSTANCE%s", name, base, filepath.Ext(name))
+		return "", diag.Errorf("unit %q is a template: write %sINSTANCE%s", name, base, filepath.Ext(name))
 	}
 	return name, nil
 }
@@ -175,7 +175,7 @@ func (u *Units) reload(ctx context.Context, t *session) error {
 	serves := r.requested.Load()
 	err := t.retry(ctx, func(ctx context.Context, b bus) error { return b.Reload(ctx) })
 	if err != nil {
-		return fmt.Errorf("daemon-reload: %w", err)
+		return diag.Errorf("daemon-reload: %w", err)
 	}
 	r.served = serves
 	return nil
@@ -191,7 +191,7 @@ func (u *Units) activateTarget(ctx context.Context, t *session) error {
 		_, err = t.runJob(ctx, orderingTarget, bus.Start)
 	}
 	if err != nil && !errors.Is(err, errResultLost) {
-		return fmt.Errorf("reach %s: %w", orderingTarget, err)
+		return diag.Errorf("reach %s: %w", orderingTarget, err)
 	}
 	u.targetActive.Store(true)
 	return nil
@@ -238,7 +238,7 @@ func writeOrdering(path, text string) (written bool, err error) {
 		return false, nil
 	}
 	if err := replaceFile(path, text); err != nil {
-		return false, fmt.Errorf("order it before havend: %w", err)
+		return false, diag.Errorf("order it before havend: %w", err)
 	}
 	return true, nil
 }
@@ -269,7 +269,7 @@ func replaceFile(path, text string) error {
 func (u *Units) removeDropIn(unit string) error {
 	path := u.dropIn(unit)
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("remove its drop-in: %w", err)
+		return diag.Errorf("remove its drop-in: %w", err)
 	}
 	_ = os.Remove(filepath.Dir(path)) // fails if it holds other drop-ins
 	return nil

@@ -14,6 +14,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -166,9 +167,11 @@ func (r *runner) report(reasons bool) {
 		if !h.Known {
 			continue
 		}
-		now := protocol.Checked{Check: c.Name, OK: h.Up, Reason: h.Reason}
+		failure := h.Failure()
+		now := protocol.Checked{Check: c.Name, OK: h.Up, Reason: failure.Cause, Output: failure.Output}
 		if h.Up {
-			now.Reason = h.Detail
+			now.Reason = ""
+			now.Output = diag.Output(h.Detail)
 		}
 		old, known := r.reported[c.Name]
 		sameVerdict := known && now.OK == old.OK

@@ -81,7 +81,7 @@ func (s *fixture) deliver(ev protocol.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := ev.(protocol.Checked)
-	s.events = append(s.events, fmt.Sprintf("%s %s %v %s", time.Since(s.began), c.Check, c.OK, c.Reason))
+	s.events = append(s.events, fmt.Sprintf("%s %s %v %s", time.Since(s.began), c.Check, c.OK, c.Output))
 }
 
 func (s *fixture) active(_ context.Context, unit string) error {

@@ -3,7 +3,6 @@ package needs
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"math/rand/v2"
 	"net/netip"
@@ -16,6 +15,7 @@ import (
 
 	"haven/checks"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/network"
 	"haven/internal/process"
 )
@@ -60,7 +60,7 @@ func (p *nodeProbe) Probe(ctx context.Context) checks.Result {
 		go func() {
 			defer func() {
 				if r := recover(); r != nil {
-					answer <- fmt.Errorf("the check panicked: %v", r)
+					answer <- diag.Errorf("the check panicked: %v", r)
 				}
 			}()
 			answer <- p.query(ctx)
@@ -71,10 +71,10 @@ func (p *nodeProbe) Probe(ctx context.Context) checks.Result {
 	case err = <-p.pending:
 		p.pending = nil
 	case <-ctx.Done():
-		err = fmt.Errorf("%s: timed out", p.description)
+		err = diag.Errorf("%s: timed out", diag.Own(p.description))
 	}
 	if err != nil {
-		return checks.Result{Reason: err.Error(), Weight: checks.NoWeight, Unable: process.IsShortage(err)}
+		return checks.Result{Reason: err.Error(), Cause: diag.Cause(err), Weight: checks.NoWeight, Unable: process.IsShortage(err)}
 	}
 	return checks.Result{OK: true, Weight: checks.NoWeight}
 }
@@ -99,21 +99,21 @@ func checkProcess(name string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("process %s is not running", name)
+	return diag.Errorf("process %s is not running", name)
 }
 
 // checkCarrier returns nil if an interface is up and has a carrier.
 func checkCarrier(name string) error {
 	v, err := network.Current()
 	if err != nil {
-		return fmt.Errorf("look up interface %s: %w", name, err)
+		return diag.Errorf("look up interface %s: %w", name, err)
 	}
 	i := v.InterfaceByName(name)
 	if i == nil {
-		return fmt.Errorf("interface %s does not exist", name)
+		return diag.Errorf("interface %s does not exist", name)
 	}
 	if reason := v.Settled(i.Index).Problem(); reason != "" {
-		return errors.New(reason)
+		return diag.New(reason)
 	}
 	return nil
 }
@@ -159,9 +159,9 @@ func routeExists(to string) error {
 	}
 	v, err := network.Shared()
 	if err != nil {
-		return fmt.Errorf("look up the route to %s: %w", prefix, err)
+		return diag.Errorf("look up the route to %s: %w", prefix, err)
 	}
-	missing := fmt.Errorf("there is no route to %s", prefix)
+	missing := diag.Errorf("there is no route to %s", prefix)
 	random := rand.NewPCG(0, 0) // the same addresses in each probe, so that the result is steady
 	var hidden, gap bool
 	for range routeSamples {
@@ -178,7 +178,7 @@ func routeExists(to string) error {
 			hidden = true
 			gap = gap || r.Dead
 		case r.Dead:
-			return fmt.Errorf("the route to %s is unusable: its link is down", prefix)
+			return diag.Errorf("the route to %s is unusable: its link is down", prefix)
 		default:
 			return nil
 		}
@@ -202,7 +202,7 @@ func addressIn(p netip.Prefix, random rand.Source) netip.Addr {
 func fileExists(path string) error {
 	_, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("there is no %s", path)
+		return diag.Errorf("there is no %s", path)
 	}
 	return err
 }

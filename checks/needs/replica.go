@@ -49,7 +49,7 @@ func (p *replicaProbe) Probe(context.Context) checks.Result {
 		p.lastInSync = time.Time{}
 	}
 	// A daemon that has just started has no result yet: a failure would raise an alert at every boot.
-	return checks.Result{OK: ok, Reason: reason, Weight: checks.NoWeight, Unable: time.Since(p.began) < startGracePeriod}
+	return checks.Result{OK: ok, Reason: reason, Cause: reason, Weight: checks.NoWeight, Unable: time.Since(p.began) < startGracePeriod}
 }
 
 // evaluate passes a server for a while after it was last known to be current. So a move or a failover, which

@@ -43,6 +43,7 @@ type DatabaseServer struct {
 	Lag       int64 `json:"lag_ms,omitempty"`
 	// These are as in replication.Report.
 	Trouble   string   `json:"trouble,omitempty"`
+	Output    Output   `json:"output,omitempty"`
 	Remedy    string   `json:"remedy,omitempty"`
 	Progress  string   `json:"progress,omitempty"`
 	KeptAside []string `json:"kept_aside,omitempty"`

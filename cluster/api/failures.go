@@ -11,6 +11,7 @@ type Failure struct {
 	Fatal     bool   `json:"fatal,omitempty"` // a failed start, which excludes the node until cleanup or failure_timeout
 	Action    Action `json:"action"`
 	Reason    string `json:"reason"`
+	Output    Output `json:"output,omitempty"`
 	Timestamp int64  `json:"timestamp"`       // of the last one
 	Index     uint64 `json:"index,omitempty"` // entry of the last one
 	// Until is when it expires (failure_timeout), in Unix milliseconds by the coordinator's
@@ -32,6 +33,7 @@ type FailureReport struct {
 	Block    bool   `json:"b,omitempty"` // a failed stop: nothing may start elsewhere
 	NeverRan bool   `json:"s,omitempty"` // the node has not run the group in this boot, whoever owns it
 	Reason   string `json:"t"`
+	Output   Output `json:"o,omitempty"`
 }
 
 // BlockingFailure is a failure that blocks a group: the group starts nowhere. Every block ends with `cleanup`, or
@@ -40,6 +42,7 @@ type BlockingFailure struct {
 	Node     string `json:"node"`
 	Resource string `json:"resource"`
 	Reason   string `json:"reason"`
+	Output   Output `json:"output,omitempty"`
 	Fence    bool   `json:"fence,omitempty"`     // the node is to be fenced for it
 	NeverRan bool   `json:"never_ran,omitempty"` // see FailureReport
 	Boot     string `json:"boot,omitempty"`      // in which the stop failed; the log may learn of that boot only later
@@ -55,6 +58,7 @@ type HookFailure struct {
 	Hook      config.Hook `json:"hook"`
 	Node      string      `json:"node"`
 	Reason    string      `json:"reason"`
+	Output    Output      `json:"output,omitempty"`
 	Timestamp int64       `json:"timestamp"`
 	Cleaned   uint64      `json:"cleaned,omitempty"` // entry of the group's newest cleanup before it
 }

@@ -10,7 +10,7 @@ import (
 // GroupStatus is one group.
 type GroupStatus struct {
 	Name  string     `json:"name"`
-	Line  string     `json:"line"` // as configured
+	Line  Output     `json:"line"` // as configured; its arguments may be secret
 	State GroupState `json:"state"`
 	Owner string     `json:"owner,omitempty"`
 	Grant uint64     `json:"grant,omitempty"` // index of the newest entry about its ownership
@@ -108,6 +108,7 @@ type Outage struct {
 	Node     string `json:"node"`
 	Resource string `json:"resource,omitempty"` // that has failed on Node; empty: Node was the owner
 	Reason   string `json:"reason,omitempty"`   // of that failure
+	Output   Output `json:"output,omitempty"`
 	// Lost means that the owner is silent or fenced. Without it and a Resource, the group has stopped there for another
 	// reason, such as a lease expiry.
 	Lost bool `json:"lost,omitempty"`
@@ -120,6 +121,7 @@ type ResourceStatus struct {
 	Node   string        `json:"node,omitempty"`
 	State  ResourceState `json:"state"`
 	Reason string        `json:"reason,omitempty"`
+	Output Output        `json:"output,omitempty"`
 	Detail string        `json:"detail,omitempty"` // of CopyState
 	// Unmonitored means that its agent cannot tell whether it runs, so a failure goes unnoticed.
 	Unmonitored bool `json:"unmonitored,omitempty"`

@@ -19,7 +19,7 @@ type NodeStatus struct {
 	// is behind. It is 0 within five seconds.
 	ClockAhead int64 `json:"clock_ahead_ms,omitempty"`
 	// Ended is the exit reason of an absent node's daemon. The local daemon fills it in.
-	Ended string `json:"ended,omitempty"`
+	Ended Output `json:"ended,omitempty"`
 	Late  int    `json:"late,omitempty"` // silences longer than warntime since the coordinator was elected
 
 	Maintenance bool `json:"maintenance,omitempty"`
@@ -92,8 +92,8 @@ const (
 type FileStatus struct {
 	State   FileState `json:"state"`
 	Path    string    `json:"path"`
-	Reason  string    `json:"reason,omitempty"`  // the error, in FileBroken and FileUnwritten
-	Refused string    `json:"refused,omitempty"` // why a reload of this file has changed nothing
+	Reason  Output    `json:"reason,omitempty"`  // the error, in FileBroken and FileUnwritten
+	Refused Output    `json:"refused,omitempty"` // why a reload of this file has changed nothing; like Reason, it may quote the file
 	// ByHand means that Haven cannot write the file: this node, or the active configuration, uses
 	// heartbeat's files.
 	ByHand bool `json:"by_hand,omitempty"`
@@ -118,7 +118,8 @@ type FencingStatus struct {
 	Executor string       `json:"executor,omitempty"`
 	Tries    int          `json:"tries,omitempty"`  // failed attempts
 	Reason   string       `json:"reason,omitempty"` // of the newest failure, and what to do
-	By       string       `json:"by,omitempty"`     // who ordered it
+	Output   Output       `json:"output,omitempty"`
+	By       string       `json:"by,omitempty"` // who ordered it
 }
 
 // Shortage says that this node may be unable to run its agents: it is out of descriptors, processes,

@@ -14,11 +14,12 @@ type Notice struct {
 	// Others lists the further subjects of a summary, as GROUP or GROUP/RESOURCE, separated by spaces (Summarize).
 	Others string     `json:"others,omitempty"`
 	Fence  FenceStage `json:"fence,omitempty"`  // of a NoticeFencing from the log
-	Cause  string     `json:"cause,omitempty"`  // why Resource has failed, as its agent says
+	Cause  string     `json:"cause,omitempty"`  // why Resource has failed
 	By     string     `json:"by,omitempty"`     // who ordered it
 	Digest string     `json:"digest,omitempty"` // of the configuration that was ordered
 	Since  int64      `json:"since,omitempty"`  // start of the outage that has ended, in Unix milliseconds
 	Text   string     `json:"text"`             // a sentence
+	Output Output     `json:"output,omitempty"`
 	// Replayed means that the entry was already in the store when the daemon started.
 	Replayed bool `json:"-"`
 }

@@ -74,7 +74,7 @@ func (s *Status) AllChecks() []CheckStatus {
 	for _, g := range s.Groups {
 		for _, r := range g.Resources {
 			if r.Check != "" {
-				all = append(all, CheckStatus{Name: g.Name + "/" + r.Name, Node: r.Node, State: r.Check, Reason: r.Reason})
+				all = append(all, CheckStatus{Name: g.Name + "/" + r.Name, Node: r.Node, State: r.Check, Reason: r.Reason, Output: r.Output})
 			}
 		}
 	}
@@ -96,8 +96,9 @@ type CheckStatus struct {
 	Name   string     `json:"name"`
 	Node   string     `json:"node"`
 	State  CheckState `json:"state"`
-	Reason string     `json:"reason,omitempty"` // what failed, or the last output of a passing check
-	Since  int64      `json:"since,omitempty"`  // of the state, in Unix milliseconds by the node's own clock
+	Reason string     `json:"reason,omitempty"` // what failed
+	Output Output     `json:"output,omitempty"`
+	Since  int64      `json:"since,omitempty"` // of the state, in Unix milliseconds by the node's own clock
 	// Group is set for a check of type replica: the group whose database it looks at.
 	Group string `json:"group,omitempty"`
 }
@@ -109,6 +110,7 @@ type DeviceStatus struct {
 	Targets []string   `json:"targets"`
 	State   CheckState `json:"state"`
 	Reason  string     `json:"reason,omitempty"`
+	Output  Output     `json:"output,omitempty"`
 }
 
 // OrderOrigin is who ordered something, and when in Unix milliseconds.

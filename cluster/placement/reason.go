@@ -3,6 +3,8 @@ package placement
 import (
 	"fmt"
 	"strings"
+
+	"haven/internal/diag"
 )
 
 // Reason explains why a group runs, or does not run, on a node. Text is the whole sentence, for
@@ -15,6 +17,8 @@ type Reason struct {
 	// same on several nodes.
 	What  string `json:"what,omitempty"`
 	Cause string `json:"cause,omitempty"`
+	// Output is what the program that failed has printed. Text never contains it.
+	Output diag.Output `json:"output,omitempty"`
 	// Command removes the reason. If it is set, Text ends with it, in brackets.
 	Command string `json:"command,omitempty"`
 }
@@ -27,6 +31,12 @@ func ReasonOn(node string, code ReasonCode, what, cause string) Reason {
 // ReasonPending says that a check has no result on a node yet.
 func ReasonPending(node, check string) Reason {
 	return Reason{Node: node, Code: ReasonCheckPending, Text: fmt.Sprintf("check %s has no result on %s yet", check, node)}
+}
+
+// Quoting adds the output of the program that failed.
+func (r Reason) Quoting(output diag.Output) Reason {
+	r.Output = output
+	return r
 }
 
 // Until adds the command that removes the reason.

@@ -53,6 +53,7 @@ type (
 		Action  api.Action
 		Outcome api.Outcome
 		Reason  string // what failed and why
+		Output  api.Output
 	}
 
 	// CopyReported reports the state of this node's copy of a resource's data, whether or not the
@@ -68,7 +69,8 @@ type (
 	Checked struct {
 		Check  string
 		OK     bool
-		Reason string // what failed, or the last output of a passing check
+		Reason string // what failed
+		Output api.Output
 	}
 
 	// Inspected reports whether this node has the agents, scripts and programs that a group
@@ -119,13 +121,15 @@ type (
 		ID     uint64
 		Off    bool
 		Reason string // by what device, or what failed
+		Output api.Output
 	}
 
 	// FenceHealth is the result of this node's newest check of a fence device.
 	FenceHealth struct {
 		Device string
 		OK     bool
-		Reason string        // what failed
+		Reason string // what failed
+		Output api.Output
 		Took   time.Duration // by the agent's call
 	}
 

@@ -22,6 +22,7 @@ type (
 	HookEnded struct {
 		Group   string
 		Failure string // empty if the hook has succeeded
+		Output  api.Output
 	}
 
 	// KeepRole keeps a Role for the next daemon of this boot (Options.Roles), before any later RunHook begins.

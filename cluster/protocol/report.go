@@ -175,17 +175,19 @@ func (r *DatabaseReport) FormerState() *state.Database {
 // A group can depend on a service that belongs to the machine, such as a proxy that runs on
 // every node. Each node checks the service and reports the result, which placement uses.
 type CheckReport struct {
-	Check  string `json:"n"`
-	OK     bool   `json:"o"`
-	Reason string `json:"t,omitempty"`
-	Since  int64  `json:"w"` // when OK last changed, in Unix milliseconds
+	Check  string     `json:"n"`
+	OK     bool       `json:"o"`
+	Reason string     `json:"t,omitempty"`
+	Output api.Output `json:"u,omitempty"`
+	Since  int64      `json:"w"` // when OK last changed, in Unix milliseconds
 }
 
 // FenceReport is an executor's report of the fencing attempt in entry Index. Off means
 // success.
 type FenceReport struct {
-	Index  uint64 `json:"i"`
-	Begun  bool   `json:"b,omitempty"` // still running: Off and Reason are not set
-	Off    bool   `json:"o"`
-	Reason string `json:"t"`
+	Index  uint64     `json:"i"`
+	Begun  bool       `json:"b,omitempty"` // still running: Off and Reason are not set
+	Off    bool       `json:"o"`
+	Reason string     `json:"t"`
+	Output api.Output `json:"u,omitempty"`
 }

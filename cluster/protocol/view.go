@@ -12,11 +12,6 @@ type View struct {
 	Total int    `json:"total,omitempty"`
 }
 
-// Public returns what a witness may see of a view: names, states and numbers.
-func (v *View) Public() *View {
-	return &View{Status: v.Status.Public(), Base: v.Base, At: v.At, Total: v.Total}
-}
-
 // MergeGroups applies an incremental view to the groups of last. ok is false if the two do not fit.
 func (v *View) MergeGroups(last *api.Status) (groups []api.GroupStatus, ok bool) {
 	if last == nil || len(v.At) != len(v.Groups) {

@@ -39,8 +39,8 @@ func (a *Answer) SanitizeWitness() *Answer {
 	file := api.FileStatus{
 		State:   api.FileState(SanitizeWord(string(a.File.State))),
 		Path:    SanitizeWord(a.File.Path),
-		Reason:  sanitizeText(a.File.Reason),
-		Refused: sanitizeText(a.File.Refused),
+		Reason:  api.Output(sanitizeText(string(a.File.Reason))),
+		Refused: api.Output(sanitizeText(string(a.File.Refused))),
 		ByHand:  a.File.ByHand,
 	}
 	progress := WitnessProgress{

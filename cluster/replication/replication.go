@@ -8,7 +8,11 @@
 // and no server is promoted, before the log allows it.
 package replication
 
-import "time"
+import (
+	"time"
+
+	"haven/internal/diag"
+)
 
 // Duty is what a node's server is to do.
 type Duty string
@@ -72,8 +76,9 @@ type Report struct {
 	Replicas []Replica `json:"s,omitempty"`
 	// Trouble says why the server cannot do its duty, or could not be promoted. Remedy is a command
 	// that fixes it on this node; empty if none is known, or if the problem is transient.
-	Trouble string `json:"t,omitempty"`
-	Remedy  string `json:"m,omitempty"`
+	Trouble string      `json:"t,omitempty"`
+	Remedy  string      `json:"m,omitempty"`
+	Output  diag.Output `json:"o,omitempty"` // what the server has said about Trouble
 	// Progress is one line about a copy or a rewind that is running.
 	Progress string `json:"g,omitempty"`
 	// KeptAside lists files and directories with data that this node had and the primary has not.

@@ -34,7 +34,8 @@ func (s *Notices) checkEvents(st *api.Status) []Event {
 		s.failing[c.Name] = level
 		e := s.checkEvent(c.Name, "failed", "is failing")
 		e.Level = level
-		e.Output = api.Output(c.Reason)
+		e.Cause = c.Reason
+		e.Output = c.Output
 		if stuck != "" {
 			e.Impact = stuck + " needs this check, and no other node can take it over"
 		}

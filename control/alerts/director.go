@@ -17,6 +17,7 @@ func FromDirector(d director.Event, node string) Event {
 		Resource: d.Resource,
 		Node:     node,
 		Text:     d.Text,
+		Output:   d.Output,
 		Fields:   map[string]string{"director": d.Director},
 	}
 	hasVirtual := d.Virtual != (config.Virtual{})

@@ -153,6 +153,7 @@ func (s *Notices) event(n api.Notice) (e Event, ok bool) {
 		Node:     n.Node,
 		By:       n.By,
 		Text:     n.Text,
+		Output:   n.Output,
 		At:       time.UnixMilli(n.Timestamp),
 		Fields:   map[string]string{"notice": string(n.Kind)},
 	}

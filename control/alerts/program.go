@@ -26,7 +26,7 @@ func execSender(r process.Runner, s sender, argv []string) deliverFunc {
 }
 
 func outputSuffix(out process.Output) string {
-	if tail := out.Tail(); tail != "" {
+	if tail := string(out.Tail()); tail != "" {
 		return ": " + tail
 	}
 	return " and no output"

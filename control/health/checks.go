@@ -70,15 +70,18 @@ func (a *assessment) rateCheck(c api.CheckStatus) checkFailure {
 func (a *assessment) reportCheck(name string, failures []checkFailure) {
 	p := Problem{Since: failures[0].Since}
 	var nodes, causes []string
+	var outputs []api.Output
 	for _, f := range failures {
 		p.Level = max(p.Level, f.level)
 		p.Since = min(p.Since, f.Since)
 		p.Impact = lines(p.Impact, f.impact)
 		nodes = append(nodes, f.Node)
 		causes = append(causes, f.Reason)
+		outputs = append(outputs, f.Output)
 	}
 	p.Headline = headline("check %s is failing on %s", name, abbreviate(nodes))
 	p.Cause = attribute(nodes, causes)
+	p.Output = attribute(nodes, outputs)
 	p.Fix = lines("correct the cause; Haven then recovers automatically", "to see the result on each node: haven check "+name)
 	if g := a.passesOnlyWith(name); g != "" {
 		p.Fix = lines(p.Fix, fmt.Sprintf("the check passes only where %s is running; if it tests a service of that group, "+

@@ -48,15 +48,16 @@ func ExplainFile(node string, f api.FileStatus) Problem {
 	case api.FileMissing:
 		p.Cause = f.Path + " is missing"
 	case api.FileUnwritten:
-		p.Cause = "it cannot be written: " + f.Reason
+		p.Cause = "it cannot be written"
+		p.Output = f.Reason
 		p.Fix = fmt.Sprintf("make %s writable on %s; Haven retries every second", path.Dir(f.Path), node)
 	default:
 		p.Cause = "it is invalid or unreadable"
-		p.Output = api.Output(f.Reason) // an error may quote the file, which holds passwords
+		p.Output = f.Reason
 	}
 	if f.Refused != "" {
 		p.Cause = lines(p.Cause, "the last reload on "+node+" failed")
-		p.Output = cmp.Or(p.Output, api.Output(f.Refused))
+		p.Output = cmp.Or(p.Output, f.Refused)
 	}
 	return p
 }

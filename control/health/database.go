@@ -22,6 +22,7 @@ type serverFault struct {
 	text, cause, fix string
 	offline          bool // its node is absent, which is a problem of that node
 	transient        bool // it should end by itself within seconds, as after a move
+	output           api.Output
 }
 
 func (f serverFault) String() string { return f.text + detail(oneLine(f.cause)) }
@@ -42,11 +43,11 @@ func (a *assessment) assessDatabase(g api.GroupStatus) {
 		if len(faults) > 0 {
 			first, faults = faults[0], faults[1:]
 		}
-		a.report(Problem{Level: level, Headline: headline("%s: %s", g.Name, text), Cause: first.String(), Fix: first.fix})
+		a.report(Problem{Level: level, Headline: headline("%s: %s", g.Name, text), Cause: first.String(), Output: first.output, Fix: first.fix})
 	}
 	for _, f := range faults {
 		if !f.offline {
-			a.report(Problem{Level: Warn, Headline: headline("%s: %s", g.Name, f.text), Cause: f.cause, Fix: f.fix})
+			a.report(Problem{Level: Warn, Headline: headline("%s: %s", g.Name, f.text), Cause: f.cause, Output: f.output, Fix: f.fix})
 		}
 	}
 }
@@ -168,7 +169,7 @@ func replicaFault(g api.GroupStatus, x api.DatabaseServer) serverFault {
 }
 
 func reportedFault(g api.GroupStatus, x api.DatabaseServer, role string) serverFault {
-	f := serverFault{text: fmt.Sprintf("the %s on %s is unhealthy", role, x.Node), cause: x.Trouble,
+	f := serverFault{text: fmt.Sprintf("the %s on %s is unhealthy", role, x.Node), cause: x.Trouble, output: x.Output,
 		fix: "if this persists, " + serverLogHint(g, x)}
 	if x.Remedy != "" {
 		f.fix = runOn(x.Node, x.Remedy)

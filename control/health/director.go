@@ -4,31 +4,35 @@ import (
 	"fmt"
 	"slices"
 
+	"haven/cluster/api"
 	"haven/director/status"
+	"haven/internal/diag"
 )
 
 // assessDirector reports the problems of a director. It ignores drained, disabled and unchecked servers.
 func (a *assessment) assessDirector(d status.Director) {
-	report := func(level Level, headline, cause string) {
-		a.report(Problem{Level: level, Headline: headline, Cause: cause, Fix: "haven ipvs status " + d.Name})
+	report := func(level Level, headline, cause string, output api.Output) {
+		a.report(Problem{Level: level, Headline: headline, Cause: cause, Output: output, Fix: "haven ipvs status " + d.Name})
 	}
 	if d.Trouble != "" {
-		report(Warn, headline("director %s has an error on %s", d.Name, a.status.Node), d.Trouble)
+		report(Warn, headline("director %s has an error on %s", d.Name, a.status.Node), d.Trouble, d.Output)
 	}
 	if d.Sync != nil && d.Sync.Trouble != "" {
-		report(Warn, headline("director %s is not synchronizing connections on %s", d.Name, a.status.Node), d.Sync.Trouble)
+		report(Warn, headline("director %s is not synchronizing connections on %s", d.Name, a.status.Node), d.Sync.Trouble, "")
 	}
 	for _, v := range d.Services {
 		switch {
 		case !d.Role.InTable():
 		case v.FallbackInUse:
-			report(Warn, headline("director %s is using the fallback server %s for %s", d.Name, v.Fallback, v.Virtual.String()), belowQuorumReason(v))
+			report(Warn, headline("director %s is using the fallback server %s for %s", d.Name, v.Fallback, v.Virtual.String()),
+				belowQuorumReason(v), "")
 		case v.QuorumLost:
-			report(Crit, headline("director %s has no server available for %s", d.Name, v.Virtual.String()), belowQuorumReason(v))
+			report(Crit, headline("director %s has no server available for %s", d.Name, v.Virtual.String()),
+				belowQuorumReason(v), "")
 		}
 	}
 
-	down := downServers(d)
+	down, outputs := downServers(d)
 	if len(down) == 0 {
 		return
 	}
@@ -36,7 +40,8 @@ func (a *assessment) assessDirector(d status.Director) {
 	if !d.Role.InTable() {
 		where = ", as seen from " + a.status.Node
 	}
-	report(Warn, headline("director %s has %d of %d servers down%s", d.Name, len(down), d.Count().Servers, where), lines(truncate(down)...))
+	report(Warn, headline("director %s has %d of %d servers down%s", d.Name, len(down), d.Count().Servers, where),
+		lines(truncate(down)...), api.Output(lines(truncate(outputs)...)))
 }
 
 // belowQuorumReason explains why a service is below its quorum.
@@ -49,9 +54,9 @@ func belowQuorumReason(v status.Service) string {
 	return text
 }
 
-// downServers lists the servers that are down, with reasons, except drained and disabled ones.
-func downServers(d status.Director) []string {
-	var named, down []string
+// downServers lists the servers that are down, with reasons and outputs, except drained and disabled ones.
+func downServers(d status.Director) (down, outputs []string) {
+	var named []string
 	for _, v := range d.Services {
 		for _, r := range v.Servers {
 			name := serverText(r)
@@ -60,9 +65,12 @@ func downServers(d status.Director) []string {
 			}
 			named = append(named, name)
 			down = append(down, name+detail(r.Reason))
+			if r.Output != "" {
+				outputs = append(outputs, diag.Join(name, r.Output))
+			}
 		}
 	}
-	return down
+	return down, outputs
 }
 
 func serverText(r status.Server) string {

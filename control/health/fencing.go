@@ -22,6 +22,7 @@ func (a *assessment) assessFenceDevice(d api.DeviceStatus) {
 		Level:    Warn,
 		Headline: headline("fence device %s (%s) is failing", d.Name, d.Agent),
 		Cause:    d.Reason,
+		Output:   d.Output,
 		Impact:   fmt.Sprintf("%s cannot fence %s with this device", a.status.Node, abbreviate(d.Targets)),
 		Fix:      "check the device, the network path to it, and its parameters in [fencing." + d.Name + "]",
 	})
@@ -41,6 +42,7 @@ func (a *assessment) assessFencing(n api.NodeStatus) {
 		p.Level = Crit
 		p.Plural = "could not be fenced"
 		p.Cause = x.Reason
+		p.Output = x.Output
 		if x.Why != "" {
 			p.Cause = lines(x.Reason, "reason for fencing: "+x.Why)
 		}

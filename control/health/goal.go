@@ -9,6 +9,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/cluster/replication"
+	"haven/internal/diag"
 	"haven/internal/phrase"
 )
 
@@ -262,7 +263,7 @@ func (g *Goal) checkMoved(x api.GroupStatus) Progress {
 	}
 	for _, w := range x.Why {
 		if w.Node == to && w.Excludes() {
-			return failed(api.CodeUnsatisfied, "%s cannot run on %s: %s", x.Name, to, w.Text)
+			return failed(api.CodeUnsatisfied, "%s cannot run on %s: %s", x.Name, to, diag.Join(w.Text, w.Output))
 		}
 	}
 	return g.notRunningProgress(x)
@@ -307,9 +308,9 @@ func (g *Goal) checkCleanup(x api.GroupStatus) Progress {
 		case g.order.Resource != "" && f.Resource != g.order.Resource:
 		case g.order.Node != "" && f.Node != g.order.Node:
 		case f.Index <= g.accepted.Index:
-			return pending("%s/%s still has failures on %s: %s", x.Name, f.Resource, f.Node, f.Reason)
+			return pending("%s/%s still has failures on %s: %s", x.Name, f.Resource, f.Node, diag.Join(f.Reason, f.Output))
 		default:
-			again += fmt.Sprintf("; %s of %s failed again on %s: %s", f.Action, f.Resource, f.Node, f.Reason)
+			again += fmt.Sprintf("; %s of %s failed again on %s: %s", f.Action, f.Resource, f.Node, diag.Join(f.Reason, f.Output))
 		}
 	}
 	if again != "" && x.State == api.GroupFailed {
@@ -429,7 +430,7 @@ func (g *Goal) checkFenced(s api.Status) Progress {
 		return failed(api.CodeError,
 			"failed to fence %s in %d attempts; Haven keeps retrying\ncause: %s\n"+
 				"fix: if you have verified that it is powered off, run: haven node confirm-fenced %[1]s",
-			n.Name, x.Tries, x.Reason)
+			n.Name, x.Tries, diag.Join(x.Reason, x.Output))
 	default:
 		g.fencing = true
 		return pending("%s", fencingText(n))

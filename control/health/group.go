@@ -62,6 +62,7 @@ func (a *assessment) assessBlocked(g api.GroupStatus) {
 		Headline: headline("%s is BLOCKED%s", g.Name, phrase.On(blockedOn(g))),
 		Plural:   "are BLOCKED" + phrase.On(blockedOn(g)),
 		Cause:    cause,
+		Output:   outputOf(g),
 		Impact:   "a resource may still be active, so no other node may start the group",
 		Fix: lines("correct the cause; Haven retries a failed stop automatically",
 			"or verify that all its resources have stopped, then: haven resource cleanup "+g.Name),
@@ -78,6 +79,7 @@ func (a *assessment) assessFailed(g api.GroupStatus) {
 		Headline: headline("%s has FAILED%s and is DOWN", g.Name, phrase.On(g.Owner)),
 		Plural:   "have FAILED and are DOWN",
 		Cause:    causeOf(g),
+		Output:   outputOf(g),
 		Retry:    g.NextTry,
 		Fix:      fix,
 	})
@@ -101,6 +103,7 @@ func (a *assessment) assessTransition(g api.GroupStatus) {
 		p.Cause = "unplanned stop on " + o.Node
 	default:
 		p.Cause = fmt.Sprintf("%s failed on %s%s", o.Resource, o.Node, detail(o.Reason))
+		p.Output = o.Output
 		p.Fix = retriesAutomatically
 	}
 	a.report(p)
@@ -121,6 +124,7 @@ func (a *assessment) assessDegraded(g api.GroupStatus) {
 			Headline: headline("%s/%s "+state+"%s", g.Name, r.Name, phrase.On(r.Node)),
 			Plural:   "are degraded" + phrase.On(r.Node),
 			Cause:    r.Reason,
+			Output:   r.Output,
 			Fix:      a.degradedFix(g, r),
 		})
 	}
@@ -153,7 +157,7 @@ func (a *assessment) assessNotRunning(g api.GroupStatus) {
 	if a.fencingOf(g.Owner) != nil {
 		fix = fmt.Sprintf("failover follows automatically as soon as %s is fenced", g.Owner)
 	}
-	p := Problem{Level: Crit, Headline: headline("%s is DOWN", g.Name), Plural: "are DOWN", Cause: causeOf(g), Fix: fix}
+	p := Problem{Level: Crit, Headline: headline("%s is DOWN", g.Name), Plural: "are DOWN", Cause: causeOf(g), Output: outputOf(g), Fix: fix}
 	if owner, ok := findNode(a.status, g.Owner); ok && g.State == api.GroupUnknown && !Present(owner) {
 		p.Headline = headline("%s has not failed over, and may still be running on %s", g.Name, g.Owner)
 		p.Plural = "have not failed over, and may still be running on " + g.Owner
@@ -362,6 +366,7 @@ func (a *assessment) assessUnmanagedFailures(g api.GroupStatus, reason, undo str
 		Headline: headline("%s is %s%s and is not being recovered", g.Name, g.State, phrase.On(g.Owner)),
 		Plural:   fmt.Sprintf("are %s and are not being recovered", g.State),
 		Cause:    lines(causeOf(g), reason),
+		Output:   outputOf(g),
 	}, undo)
 }
 
@@ -383,11 +388,13 @@ func (a *assessment) assessFailures(g api.GroupStatus) {
 // reportFailures reports the past failures of one resource on all nodes.
 func (a *assessment) reportFailures(g api.GroupStatus, resource string) {
 	var nodes, causes []string
+	var outputs []api.Output
 	count := 0
 	for _, f := range g.Failures {
 		if f.Resource == resource {
 			nodes = append(nodes, f.Node)
 			causes = append(causes, f.Reason)
+			outputs = append(outputs, f.Output)
 			count += f.Count
 		}
 	}
@@ -396,6 +403,7 @@ func (a *assessment) reportFailures(g api.GroupStatus, resource string) {
 		Headline: headline("%s/%s failed %s on %s", g.Name, resource, phrase.Times(count), abbreviate(nodes)),
 		Plural:   "had failures on " + abbreviate(nodes),
 		Cause:    attribute(nodes, causes),
+		Output:   attribute(nodes, outputs),
 		Fix:      fmt.Sprintf("correct the cause, then: haven resource cleanup %s/%s", g.Name, resource),
 	})
 }

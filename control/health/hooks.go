@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"haven/cluster/api"
+	"haven/internal/diag"
 )
 
 // assessHooks reports the hooks of a group whose last run has failed.
@@ -14,6 +15,7 @@ func (a *assessment) assessHooks(g api.GroupStatus) {
 			Headline: headline("hook %s of group %s has failed on %s", f.Hook, g.Name, f.Node),
 			Plural:   fmt.Sprintf("have a failed %s hook on %s", f.Hook, f.Node),
 			Cause:    f.Reason,
+			Output:   f.Output,
 			Since:    f.Timestamp,
 			Fix:      lines("repair the hook on "+f.Node+", and complete its work manually", "then: haven resource cleanup "+g.Name),
 		})
@@ -26,7 +28,7 @@ func afterHooks(g api.GroupStatus, reached Progress) Progress {
 		return pending("%s, but its hooks have not ended", reached.Text)
 	}
 	for _, f := range g.HookFailures {
-		reached.Text += fmt.Sprintf("; its hook %s has failed on %s: %s", f.Hook, f.Node, f.Reason)
+		reached.Text += fmt.Sprintf("; its hook %s has failed on %s: %s", f.Hook, f.Node, diag.Join(f.Reason, f.Output))
 	}
 	return reached
 }

@@ -191,7 +191,7 @@ func (a *assessment) assessMembership(n api.NodeStatus) {
 		a.reportAbsent(n, Problem{
 			Headline: headline("havend on %s keeps restarting (%s within a minute)", n.Name, phrase.Times(n.Starts)),
 			Plural:   "keep restarting havend",
-			Cause:    n.Ended,
+			Output:   n.Ended,
 			Impact:   "groups that are running there keep running",
 			Fix:      runOn(n.Name, "journalctl -u havend -n 50"),
 		})
@@ -260,7 +260,8 @@ func (a *assessment) assessOffline(n api.NodeStatus) {
 	p := Problem{Headline: headline("node %s is OFFLINE", n.Name), Plural: "are OFFLINE"}
 	p.Cause, p.Fix = a.explainSilence([]string{n.Name})
 	if n.Ended != "" {
-		p.Cause = "havend has exited: " + n.Ended
+		p.Cause = "havend has exited with an error"
+		p.Output = n.Ended
 		p.Fix = "correct the cause, then " + runOn(n.Name, startDaemon)
 	}
 	if n.Silent > 0 {

@@ -8,6 +8,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
+	"haven/internal/diag"
 	"haven/internal/phrase"
 )
 
@@ -16,8 +17,10 @@ func hasReason(g api.GroupStatus, code placement.ReasonCode) bool {
 	return slices.ContainsFunc(g.Why, func(r api.Reason) bool { return r.Code == code })
 }
 
-// reasonSuffix returns causeOf in one line after a colon, or "".
-func reasonSuffix(g api.GroupStatus) string { return detail(oneLine(causeOf(g))) }
+// reasonSuffix returns causeOf and outputOf in one line after a colon, or "". It is for root, who has given a command.
+func reasonSuffix(g api.GroupStatus) string {
+	return detail(oneLine(diag.Join(causeOf(g), outputOf(g))))
+}
 
 // causeOf explains why a group is not in its wanted state: by a resource's error, or else by the
 // reasons against the nodes, one per line.
@@ -32,6 +35,27 @@ func causeOf(g api.GroupStatus) string {
 		reasons = append(reasons, p.String())
 	}
 	return lines(reasons...)
+}
+
+// outputOf returns what programs have printed about the cause that causeOf gives.
+func outputOf(g api.GroupStatus) api.Output {
+	for _, r := range g.Resources {
+		if r.Reason != "" && r.State != api.ResourceRunning {
+			return r.Output
+		}
+	}
+	var nodes []string
+	var outputs []api.Output
+	for _, w := range g.Why {
+		if w.Output != "" {
+			nodes = append(nodes, w.Node)
+			outputs = append(outputs, w.Output)
+		}
+	}
+	if len(outputs) == 0 {
+		return ""
+	}
+	return attribute(nodes, outputs)
 }
 
 // clause is a reason that may hold on several nodes. Without nodes, what is all of it.

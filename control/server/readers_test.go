@@ -70,17 +70,14 @@ func TestReadersOnlyLook(t *testing.T) {
 	wantError(t, err, 77, "run this as root")
 }
 
-func TestReadersGetNoWordsOfPrograms(t *testing.T) {
+func TestReadersGetCausesButNoOutput(t *testing.T) {
 	s := healthy()
-	s.Checks = []api.CheckStatus{{Name: "sql", Node: "n1", State: api.CheckFailed, Reason: "CANARY"}}
+	s.Checks = []api.CheckStatus{{Name: "sql", Node: "n1", State: api.CheckFailed, Reason: "exit code 1", Output: "CANARY"}}
 	d, j := controltest.New(s), server.NewJournal(10)
-	d.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) {
-		return api.OrderResult{Changes: []api.Transition{{Text: "sql would stop: CANARY"}}}, nil
-	}
-	j.Append(api.Notice{Kind: api.NoticeCheck, Text: "check sql fails: CANARY"})
+	j.Append(api.Notice{Kind: api.NoticeCheck, Text: "check sql is failing: exit code 1", Output: "CANARY"})
 	root := controltest.Serve(t, d, j)
 	for socket, sees := range map[string]bool{root: true, control.ReaderSocket(root): false} {
-		for _, path := range []string{"status", "checks", "history", "what-if?node=n1", "status/watch", "events"} {
+		for _, path := range []string{"status", "checks", "history", "status/watch", "events"} {
 			response, err := request(t, socket, "GET /v1/"+path)
 			if err != nil {
 				t.Fatal(path, err)
@@ -89,7 +86,7 @@ func TestReadersGetNoWordsOfPrograms(t *testing.T) {
 			for lines := bufio.NewReader(response.Body); err == nil && !strings.Contains(line, "sql"); {
 				line, err = lines.ReadString('\n')
 			}
-			if err != nil || strings.Contains(line, "CANARY") != sees {
+			if err != nil || strings.Contains(line, "CANARY") != sees || !strings.Contains(line, "exit code 1") {
 				t.Errorf("%s at %s: %v: %s", path, socket, err, line)
 			}
 		}

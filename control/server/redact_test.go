@@ -8,83 +8,85 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/placement"
 	"haven/control"
 	"haven/control/health"
 )
 
-func TestPublicWithholdsNewFields(t *testing.T) {
-	type answer struct {
-		Name, Text, Added string
-		State             api.NodeState
-		List              []string
-		Table             map[string]string
-		Next              *answer
-		Any               any
-	}
-	fresh := func() answer {
-		return answer{"n1", "it fails: CANARY", "CANARY", "online", []string{"CANARY"}, map[string]string{"k": "CANARY"}, &answer{Added: "CANARY"}, "CANARY"}
-	}
-	all := fresh()
-	want := answer{"n1", "it fails …", "…", "online", []string{"…"}, map[string]string{"k": "…"}, &answer{Added: "…"}, "…"}
-	if got := Redact(all); !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v", got)
-	}
-	if !reflect.DeepEqual(all, fresh()) {
-		t.Errorf("the original has changed: %+v", all)
-	}
-}
-
-// Redact withholds a field that it does not know. So that this never hides a plain name, each has to be listed.
-func TestEveryTextIsPublicOrNot(t *testing.T) {
-	secret := strings.Fields(`Cause Caveat Detail DiskFault DiskLow Drift Ended Line LogUnwritable Pinned Reason Refused Summary`)
-	listed, seen := slices.Concat(publicFields, headlineFields, secret), map[reflect.Type]bool{}
-	var visit func(typ reflect.Type, field string, in reflect.Type)
-	visit = func(typ reflect.Type, field string, in reflect.Type) {
-		switch kind := typ.Kind(); {
-		case typ == reflect.TypeFor[string]() && !slices.Contains(listed, field):
-			t.Errorf("readers do not see %s.%s: list it in redact.go, or here as secret", in, field)
-		case kind == reflect.Slice, kind == reflect.Map, kind == reflect.Pointer:
-			visit(typ.Elem(), field, in)
-		case kind == reflect.Struct && !seen[typ]:
-			seen[typ] = true
-			for f := range typ.Fields() {
-				if f.IsExported() {
-					visit(f.Type, f.Name, typ)
-				}
+// plant sets every Output in v to the canary, and gives every list one element.
+func plant(v reflect.Value, canary api.Output) {
+	switch v.Kind() {
+	case reflect.String:
+		if v.Type() == reflect.TypeFor[api.Output]() {
+			v.SetString(string(canary))
+		}
+	case reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		plant(v.Index(0), canary)
+	case reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		plant(v.Elem(), canary)
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if v.Field(i).CanSet() {
+				plant(v.Field(i), canary)
 			}
 		}
 	}
-	for _, answer := range []any{control.Report{}, control.Record{}, control.DirectorReport{}, api.OrderResult{}, control.Error{}} {
-		visit(reflect.TypeOf(answer), "", nil)
+}
+
+func TestRedactHidesEveryOutput(t *testing.T) {
+	for _, answer := range []any{&control.Report{}, &control.Record{}, &control.DirectorReport{}, &api.OrderResult{}} {
+		plant(reflect.ValueOf(answer).Elem(), "CANARY")
+		if text := mustMarshal(t, Redact(answer)); strings.Contains(text, "CANARY") {
+			t.Errorf("%T: %s", answer, text)
+		}
 	}
 }
 
-func TestPublicReport(t *testing.T) {
+// The health package writes sentences about the status. It must copy no Output into them.
+func TestPublicReportHasCausesButNoOutput(t *testing.T) {
 	const said = "CANARY"
+	why := placement.ReasonOn("n1", placement.ReasonFailed, "start of sql failed", "exit code 1").Quoting(said)
 	s := api.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Quorum: true,
-		Checks:  []api.CheckStatus{{Name: "sql", Node: "n1", State: api.CheckFailed, Reason: said}},
-		Devices: []api.DeviceStatus{{Name: "ipmi", State: api.CheckFailed, Reason: said}},
+		Checks:  []api.CheckStatus{{Name: "sql", Node: "n1", State: api.CheckFailed, Reason: "connection refused", Output: said}},
+		Devices: []api.DeviceStatus{{Name: "ipmi", State: api.CheckFailed, Reason: "timed out after 20s", Output: said}},
 		Nodes: []api.NodeStatus{{Name: "n1", State: "online", File: api.FileStatus{State: api.FileBroken, Reason: said, Refused: said}},
-			{Name: "n2", State: "offline", Ended: said, Fencing: &api.FencingStatus{State: "failed", Tries: 1, Reason: said}}},
+			{Name: "n2", State: "offline", Ended: said, Fencing: &api.FencingStatus{State: "failed", Tries: 1, Reason: "exit code 2", Output: said}}},
 		Groups: []api.GroupStatus{{Name: "db", Line: "n1 exec::" + said, State: "failed", Wanted: true,
-			Resources: []api.ResourceStatus{{Name: "sql", State: "failed", Reason: said, Detail: said}},
-			Failures:  []api.Failure{{Resource: "sql", Node: "n1", Count: 1, Reason: said}},
-			Why:       []api.Reason{{Node: "n1", Text: "sql failed on n1: " + said, What: "sql failed", Cause: said}}}}}
+			Resources:    []api.ResourceStatus{{Name: "sql", State: "failed", Reason: "exit code 1", Output: said}},
+			Failures:     []api.Failure{{Resource: "sql", Node: "n1", Count: 1, Reason: "exit code 1", Output: said}},
+			HookFailures: []api.HookFailure{{Hook: "start", Node: "n1", Reason: "exit code 3", Output: said}},
+			Why:          []api.Reason{why}}}}
 	all := control.Report{Status: s, Health: health.Assess(s, nil)}
-	r := Redact(all)
-	if b, err := json.Marshal(r); err != nil || strings.Contains(string(b), said) {
-		t.Errorf("%v: %s", err, b)
+	public := Redact(all)
+	if text := mustMarshal(t, public); strings.Contains(text, said) || !public.Public {
+		t.Errorf("the public report: %s", text)
 	}
-	if !r.Public || r.Health.Level != health.Crit || len(r.Health.Problems) != len(all.Health.Problems) || len(r.Health.Summary) < 10 {
-		t.Errorf("the verdict: %+v", r.Health)
+	verdict := mustMarshal(t, public.Health)
+	for _, cause := range []string{"exit code 1", "exit code 2", "exit code 3", "timed out after 20s"} {
+		if !strings.Contains(verdict, cause) {
+			t.Errorf("the public verdict does not have the cause %q: %s", cause, verdict)
+		}
 	}
+	if text := mustMarshal(t, all.Health); !strings.Contains(text, said) {
+		t.Errorf("root's verdict has no output: %s", text)
+	}
+}
+
+func mustMarshal(t *testing.T, v any) string {
+	t.Helper()
+	b, err := json.Marshal(v)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(b)
 }
 
 func TestReadersGetATenthOfTheTime(t *testing.T) {

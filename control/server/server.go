@@ -173,8 +173,8 @@ func (s *Server) Report() control.Report {
 	}
 	status.Groups = slices.Clone(status.Groups)
 	for i, g := range status.Groups {
-		if strings.Contains(g.Line, "::") { // it has arguments
-			status.Groups[i].Line = redact.HidePasswords(g.Line)
+		if line := string(g.Line); strings.Contains(line, "::") { // it has arguments
+			status.Groups[i].Line = api.Output(redact.HidePasswords(line))
 		}
 	}
 	return control.Report{Status: withDirectorDetails(status, directors), Timestamp: s.now().UnixMilli(), Links: links,

@@ -142,7 +142,7 @@ func TestApply(t *testing.T) {
 	_, err = c.Apply(t.Context(), control.ApplyRequest{File: "haven.toml"})
 	wantError(t, err, 124, "apply haven.toml: no response within 30s")
 	_, err = control.Dial(filepath.Join(t.TempDir(), "none")).Apply(t.Context(), a)
-	wantError(t, err, 102, "does not answer")
+	wantError(t, err, 102, "cannot connect to havend")
 }
 
 func TestReload(t *testing.T) {
@@ -379,9 +379,9 @@ func TestClientErrors(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	_, err = dial(t, hung.Addr().String()).Status(ctx)
-	wantError(t, err, 124, "did not answer in time")
+	wantError(t, err, 124, "did not respond in time")
 	for _, err := range dial(t, hung.Addr().String()).Watch(ctx) {
-		wantError(t, err, 124, "did not answer in time")
+		wantError(t, err, 124, "did not respond in time")
 	}
 }
 

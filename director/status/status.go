@@ -8,6 +8,7 @@ import (
 	"net/netip"
 
 	"haven/config"
+	"haven/internal/diag"
 )
 
 // Director is this node's view of one director, for `haven ipvs status`. It
@@ -29,7 +30,8 @@ type Director struct {
 	Drift    string `json:"drift,omitempty"`
 	// Trouble explains why the kernel's table is wrong, and what to do; empty: it
 	// is correct.
-	Trouble string `json:"trouble,omitempty"`
+	Trouble string      `json:"trouble,omitempty"`
+	Output  diag.Output `json:"output,omitempty"` // the error in an ldirectord.cf, which may quote it
 }
 
 // Role is what a node does for a director.
@@ -87,6 +89,7 @@ type Server struct {
 	State  ServerState `json:"state"`
 	Since  int64       `json:"since,omitempty"` // of the State; 0: not known
 	Reason string      `json:"reason,omitempty"`
+	Output diag.Output `json:"output,omitempty"` // what the server or the check's program has said
 
 	// InTable is set if the server is in the kernel's table, with Weight.
 	// Configured is the weight from the configuration, or from the server's

@@ -2,12 +2,13 @@ package process
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"haven/internal/diag"
 )
 
 // Command is a program to run.
@@ -38,7 +39,7 @@ type Output struct {
 }
 
 // Tail joins the last three non-empty lines of the output, for use in a reason.
-func (o Output) Tail() string {
+func (o Output) Tail() diag.Output {
 	lines := strings.FieldsFunc(o.All, func(r rune) bool { return r == '\n' || r == '\r' })
 	kept := make([]string, 0, 3)
 	for i := len(lines) - 1; i >= 0 && len(kept) < 3; i-- {
@@ -50,7 +51,7 @@ func (o Output) Tail() string {
 		}
 	}
 	slices.Reverse(kept)
-	return strings.Join(kept, " | ")
+	return diag.Output(strings.Join(kept, " | "))
 }
 
 // RunChecked runs a program that must exit with 0, and returns its output. An error includes the program's name and
@@ -58,10 +59,10 @@ func (o Output) Tail() string {
 func RunChecked(ctx context.Context, r Runner, c Command) (string, error) {
 	out, err := r.Run(ctx, c)
 	if err != nil {
-		return "", fmt.Errorf("%s failed: %w", filepath.Base(c.Path), err)
+		return "", diag.Errorf("%s failed: %w", filepath.Base(c.Path), err)
 	}
 	if out.Exit != 0 {
-		return "", fmt.Errorf("%s failed with exit code %d: %s", filepath.Base(c.Path), out.Exit, out.Tail())
+		return "", diag.Errorf("%s failed with exit code %d: %s", filepath.Base(c.Path), out.Exit, out.Tail())
 	}
 	return out.All, nil
 }

@@ -16,7 +16,7 @@ func TestTail(t *testing.T) {
 		strings.Repeat("ä", 150):       strings.Repeat("ä", 100) + "…",
 		"x" + strings.Repeat("ä", 150): "x" + strings.Repeat("ä", 99) + "…",
 	} {
-		if got := (Output{All: in}).Tail(); got != want {
+		if got := (Output{All: in}).Tail(); string(got) != want {
 			t.Errorf("%q: got %q, want %q", in, got, want)
 		}
 	}

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"haven/internal/diag"
 )
 
 // ID identifies a process uniquely within one boot, even if its PID is reused.
@@ -48,13 +50,13 @@ func Read(pid int) (Process, error) {
 	// system calls.
 	fd, err := unix.Open("/proc/"+strconv.Itoa(pid)+"/stat", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return Process{}, fmt.Errorf("read process %d: %w", pid, err)
+		return Process{}, diag.Errorf("read process %d: %w", pid, err)
 	}
 	defer unix.Close(fd)
 	var line [2048]byte // 52 numbers and a name
 	n, err := unix.Read(fd, line[:])
 	if err != nil {
-		return Process{}, fmt.Errorf("read process %d: %w", pid, err)
+		return Process{}, diag.Errorf("read process %d: %w", pid, err)
 	}
 	return parse(pid, line[:n])
 }
@@ -65,11 +67,11 @@ func parse(pid int, b []byte) (Process, error) {
 	open := bytes.IndexByte(b, '(')
 	end := bytes.LastIndexByte(b, ')')
 	if open < 0 || end < open {
-		return Process{}, fmt.Errorf("read process %d: unexpected stat line", pid)
+		return Process{}, diag.Errorf("read process %d: unexpected stat line", pid)
 	}
 	f := strings.Fields(string(b[end+1:]))
 	if len(f) < 20 {
-		return Process{}, fmt.Errorf("read process %d: short stat line", pid)
+		return Process{}, diag.Errorf("read process %d: short stat line", pid)
 	}
 	p := Process{ID: ID{PID: pid}, State: f[0][0], Command: string(b[open+1 : end])}
 	var errs [4]error
@@ -84,12 +86,12 @@ func parse(pid int, b []byte) (Process, error) {
 func PIDs() ([]int, error) {
 	dir, err := os.Open("/proc")
 	if err != nil {
-		return nil, fmt.Errorf("list processes: %w", err)
+		return nil, diag.Errorf("list processes: %w", err)
 	}
 	defer dir.Close()
 	names, err := dir.Readdirnames(-1)
 	if err != nil {
-		return nil, fmt.Errorf("list processes: %w", err)
+		return nil, diag.Errorf("list processes: %w", err)
 	}
 	var pids []int
 	for _, name := range names {
@@ -138,14 +140,14 @@ func (id ID) Signal(sig syscall.Signal) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("signal process %d: %w", id.PID, err)
+		return diag.Errorf("signal process %d: %w", id.PID, err)
 	}
 	defer unix.Close(fd)
 	if id.Exited() { // the PID may have been reused; the pidfd cannot be
 		return nil
 	}
 	if err := unix.PidfdSendSignal(fd, sig, nil, 0); err != nil && !errors.Is(err, unix.ESRCH) {
-		return fmt.Errorf("signal process %d: %w", id.PID, err)
+		return diag.Errorf("signal process %d: %w", id.PID, err)
 	}
 	return nil
 }
@@ -157,7 +159,7 @@ func (id ID) Wait(ctx context.Context) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("wait for process %d: %w", id.PID, err)
+		return diag.Errorf("wait for process %d: %w", id.PID, err)
 	}
 
 	f := os.NewFile(uintptr(fd), "pidfd")
@@ -169,7 +171,7 @@ func (id ID) Wait(ctx context.Context) error {
 	defer stop()
 	c, err := f.SyscallConn()
 	if err != nil {
-		return fmt.Errorf("wait for process %d: %w", id.PID, err)
+		return diag.Errorf("wait for process %d: %w", id.PID, err)
 	}
 
 	first := true // readable means exited; the first call comes before any wait
@@ -186,7 +188,7 @@ func (id ID) Wait(ctx context.Context) error {
 		return ctx.Err()
 	}
 	if err != nil {
-		return fmt.Errorf("wait for process %d: %w", id.PID, err)
+		return diag.Errorf("wait for process %d: %w", id.PID, err)
 	}
 	return nil
 }

@@ -3,12 +3,13 @@ package process
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"os/exec"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"haven/internal/diag"
 )
 
 // IsShortage reports whether err means that the kernel had no descriptor, process, memory or
@@ -69,7 +70,7 @@ func CheckDiskSpace(dir string) error {
 	lowOnBlocks := fs.Blocks > 0 && fs.Bfree < 8
 	lowOnInodes := fs.Files > 0 && fs.Ffree < 8
 	if lowOnBlocks || lowOnInodes {
-		return fmt.Errorf("%s: %w", dir, unix.ENOSPC)
+		return diag.Errorf("%s: %w", dir, unix.ENOSPC)
 	}
 	return nil
 }

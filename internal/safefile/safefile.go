@@ -20,10 +20,12 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"haven/internal/diag"
 )
 
 // ErrUnsafe is wrapped by the errors for a path that breaks a rule.
-var ErrUnsafe = errors.New("not safe for root")
+var ErrUnsafe = diag.New("not safe for root")
 
 // maxLinks is the kernel's limit for the symbolic links in one path.
 const maxLinks = 40
@@ -139,7 +141,7 @@ func splitPath(path string) []string {
 
 // unsafeError returns the error for something that another user may have put at a path.
 func (r resolvedPath) unsafeError(path, what string) error {
-	return fmt.Errorf("%s is %s, which is %w since %s: remove it, or name the real file in the configuration",
+	return diag.Errorf("%s is %s, which is %w since %s: remove it, or name the real file in the configuration",
 		path, what, ErrUnsafe, r.who)
 }
 
@@ -155,7 +157,7 @@ func CheckProtected(path string) error {
 		r.exposure = exposureOf(r.safe, &st)
 	}
 	if r.who != "" {
-		return fmt.Errorf("%s is %w, since %s: move it to a directory owned by root, or run: %s", path, ErrUnsafe, r.who, r.fix)
+		return diag.Errorf("%s is %w, since %s: move it to a directory owned by root, or run: %s", path, ErrUnsafe, r.who, r.fix)
 	}
 	return nil
 }
@@ -263,11 +265,11 @@ func Read(path string, limit int64) ([]byte, error) {
 	}
 	defer f.Close()
 	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
-		return nil, errors.Join(err, fmt.Errorf("%s is not a regular file", path))
+		return nil, errors.Join(err, diag.Errorf("%s is not a regular file", path))
 	}
 	b, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if int64(len(b)) > limit {
-		return nil, fmt.Errorf("%s is longer than %d bytes", path, limit)
+		return nil, diag.Errorf("%s is longer than %d bytes", path, limit)
 	}
 	return b, err
 }

@@ -173,7 +173,8 @@ func TestHeartbeatFilesOfTheDirectors(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, text)
 	}
-	if g := converted.Cluster.Groups; len(g) != 1 || g[0].Text != report.Groups[0].Line || !g[0].AutoFailback || converted.Cluster.Deadtime != 30*time.Second {
+	if g := converted.Cluster.Groups; len(g) != 1 || g[0].Text != string(report.Groups[0].Line) ||
+		!g[0].AutoFailback || converted.Cluster.Deadtime != 30*time.Second {
 		t.Errorf("the converted configuration differs:\n%s", text)
 	}
 	if o := probe.Outage(killed); o > 5*time.Second {

@@ -128,7 +128,7 @@ func coreMayImport(file, imported string) bool {
 	case within(imported, "haven/cluster"):
 		return true
 	case host == "haven":
-		return slices.Contains([]string{"haven/config", "haven/internal/clock", "haven/internal/phrase"}, imported)
+		return slices.Contains([]string{"haven/config", "haven/internal/clock", "haven/internal/diag", "haven/internal/phrase"}, imported)
 	case strings.Contains(host, "."):
 		isRaft := within(imported, "go.etcd.io/raft/v3") || within(imported, "google.golang.org/protobuf")
 		return isRaft && within(file, "cluster/internal/consensus")

@@ -446,7 +446,7 @@ var logMutants = []mutant{
 		rule:   "a witness gets only the public part of a view",
 		breaks: "I19",
 		script: "attack-witness-stolen", file: "internal/coordinator/publish.go",
-		old: "out = out.Public()",
+		old: "out = diag.Hide(out)",
 		new: "_ = out",
 	},
 	{

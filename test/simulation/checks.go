@@ -114,6 +114,7 @@ func (n *node) checkLater(check string, after time.Duration) {
 		ev := protocol.Checked{Check: check, OK: !n.failing[check]}
 		if !ev.OK {
 			ev.Reason = "connection refused"
+			ev.Output = canary
 		}
 		if was, known := d.checkResults[check]; !known || was != ev.OK {
 			d.checkResults[check] = ev.OK

@@ -266,7 +266,7 @@ func (f *fenceOp) answer(off bool, reason string) {
 	} else {
 		w.tracef("%s could not fence %s: %s", f.by.name, f.target.name, reason)
 	}
-	f.by.deliver(protocol.FenceResult{ID: f.effect.ID, Off: off, Reason: reason})
+	f.by.deliver(protocol.FenceResult{ID: f.effect.ID, Off: off, Reason: reason, Output: outputWith(reason)})
 }
 
 // bootLater switches the machine on again, unless something else is done to
@@ -330,6 +330,7 @@ func (n *node) checkDevices() {
 			if d.unpowered(n.w) || m.kind == "dead" || m.kind == "fails" || m.kind == "times-out" {
 				h.OK = false
 				h.Reason = "it does not answer"
+				h.Output = canary
 			}
 			n.deliver(h)
 			again(def.MonitorInterval + took)

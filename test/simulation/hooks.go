@@ -37,6 +37,7 @@ func (n *node) runHook(d *daemon, h protocol.RunHook) {
 	if takes > h.Timeout {
 		takes = h.Timeout
 		ended.Failure = "timed out"
+		ended.Output = canary
 	}
 	w.after(takes, func() {
 		if n.daemon == d {

@@ -40,11 +40,19 @@ func (c *command) rotate() error {
 	return nil
 }
 
-// secretMarkers matches the JSON of everything that may hold a password or a command, and what agents say here.
-var secretMarkers = []string{
-	`"args"`, `"params"`, `"source"`, `"targets"`, `"verb"`, `::`,
-	`the start fails`, `the stop fails`, `is missing`,
+// canary is the output of every agent, check, hook and fence device that fails here.
+const canary api.Output = "CANARY"
+
+// outputWith returns what a simulated program prints when it ends with the reason.
+func outputWith(reason string) api.Output {
+	if reason == "" {
+		return ""
+	}
+	return canary
 }
+
+// secretMarkers matches the JSON of everything that may hold a password or a command, and the output of programs.
+var secretMarkers = []string{`"args"`, `"params"`, `"source"`, `"targets"`, `"verb"`, `::`, string(canary)}
 
 // checkWitnessTraffic checks I19 for a message.
 func (r *rules) checkWitnessTraffic(from *node, e *protocol.Send) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 )
 
 // A server accepts the acknowledgement of any replica, but the cluster's log relies only on those in WaitFor. A write
@@ -104,7 +105,7 @@ func (c *session) createAccount(ctx context.Context, user, password string) erro
 	}
 	// Not translated: MySQL has kept the privilege's name.
 	if _, err := c.conn.ExecContext(ctx, "grant "+privileges+" on *.* to "+draft); err != nil {
-		return fmt.Errorf("cannot grant the account %s its privileges: %w", user, err)
+		return diag.Errorf("cannot grant the account %s its privileges: %w", user, err)
 	}
 	return c.run(ctx, "drop user if exists "+user+"@'%'", "rename user "+draft+" to "+user+"@'%'")
 }

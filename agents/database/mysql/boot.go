@@ -3,13 +3,13 @@ package mysql
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -35,7 +35,7 @@ func (s *server) Boot(ctx context.Context, superseded bool) error {
 	}
 	if err := s.start(ctx, o, o.login, flags...); err != nil {
 		if !exists(o.inDataDir("mysql")) {
-			return fmt.Errorf("%w: %s holds no database", database.ErrNeedsCopy, o.dataDir())
+			return diag.Errorf("%w: %s holds no database", database.ErrNeedsCopy, o.dataDir())
 		}
 		return err
 	}

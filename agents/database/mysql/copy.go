@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -67,7 +68,7 @@ func (s *server) measureTables(ctx context.Context, from source) (uint64, error)
 		return 0, err
 	}
 	if len(nonTransactional) > 0 {
-		return 0, fmt.Errorf("non-transactional tables cannot be copied while they are in use, "+
+		return 0, diag.Errorf("non-transactional tables cannot be copied while they are in use, "+
 			"and do not survive a crash: run ALTER TABLE … ENGINE = InnoDB on the "+
 			"primary for %s", strings.Join(nonTransactional, ", "))
 	}
@@ -99,7 +100,7 @@ func (s *server) initialize(ctx context.Context, o *options) (login, error) {
 
 func (s *server) runTool(ctx context.Context, name, path string, args ...string) error {
 	if path == "" {
-		return fmt.Errorf("%s is not installed", name)
+		return diag.Errorf("%s is not installed", name)
 	}
 	_, err := process.RunChecked(ctx, s.Runner, process.Command{Path: path, Args: args})
 	return err
@@ -141,7 +142,7 @@ func (s *server) restore(ctx context.Context, o *options, as login, from source,
 		err = c.run(ctx, "reset binary logs and gtids")
 	}
 	if err != nil {
-		return fmt.Errorf("cannot empty the binary log: %w", err)
+		return diag.Errorf("cannot empty the binary log: %w", err)
 	}
 
 	err = c.run(ctx,
@@ -215,14 +216,14 @@ func (s *server) loadDump(ctx context.Context, o *options, as login, from source
 		"--binary-mode", "--max-allowed-packet=1G", "--init-command=set sql_log_bin = 0",
 	}
 	if dump[0] == "" || load[0] == "" {
-		return errors.New("the server's client and dump program are not installed; Debian has them in mariadb-client")
+		return diag.New("the server's client and dump program are not installed; Debian has them in mariadb-client")
 	}
 
 	// A pipeline has the exit status of its last command, so a file records the success of the dump.
 	script := fmt.Sprintf("{ %s && : >%s; } | %s && test -e %[2]s",
 		process.Quote(dump...), process.Quote(done), process.Quote(load...))
 	if err := s.runTool(ctx, "sh", "/bin/sh", "-c", script); err != nil {
-		return fmt.Errorf("load the dump of %s: %w", from.Node, err)
+		return diag.Errorf("load the dump of %s: %w", from.Node, err)
 	}
 	return nil
 }

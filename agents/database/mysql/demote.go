@@ -2,13 +2,12 @@ package mysql
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -19,7 +18,7 @@ const (
 	drainTimeout   = 2 * time.Second
 )
 
-var errCommitsWait = errors.New("commits are waiting for an unresponsive replica")
+var errCommitsWait = diag.New("commits are waiting for an unresponsive replica")
 
 // Demote implements database.Server. It avoids a restart, which takes longer than a whole move may.
 // It leaves semi-synchronous replication on, so the commits of privileged accounts are not acknowledged either.
@@ -79,7 +78,7 @@ func (s *server) quiesce(ctx context.Context, st status) error {
 	}
 	killed, err := s.stopWrites(ctx)
 	if killed && err == nil {
-		return fmt.Errorf("%w: the server was killed to stop its writes", database.ErrStarting)
+		return diag.Errorf("%w: the server was killed to stop its writes", database.ErrStarting)
 	}
 	return err
 }

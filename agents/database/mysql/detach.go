@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"haven/agents/database"
 	"haven/cluster/replication"
 	"haven/internal/atomicfile"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -48,7 +48,7 @@ func (s *server) saveLastConnect(ctx context.Context, m lastConnect) error {
 	}
 	p, err := process.Read(pid)
 	if err != nil {
-		return fmt.Errorf("cannot find the server's process: %w", err)
+		return diag.Errorf("cannot find the server's process: %w", err)
 	}
 	m.Server = p.ID
 	text, err := json.Marshal(m)
@@ -85,7 +85,7 @@ func (s *server) detach(ctx context.Context, c *session) (uint64, error) {
 		return 0, err
 	}
 	if h.applied() < h.received() && !st.isApplying() {
-		return 0, fmt.Errorf("%w: it has stopped applying the transactions that it received; see SHOW SLAVE STATUS",
+		return 0, diag.Errorf("%w: it has stopped applying the transactions that it received; see SHOW SLAVE STATUS",
 			database.ErrIncomplete)
 	}
 	if !isHavenAccount(st.slave["master_user"]) { // it has acknowledged nothing that the cluster counts on
@@ -95,9 +95,9 @@ func (s *server) detach(ctx context.Context, c *session) (uint64, error) {
 	m, ok := s.readLastConnect()
 	switch {
 	case !ok || h.received() < m.MaxAcknowledged:
-		return 0, fmt.Errorf("%w: it has not caught up with its primary since it was restarted", database.ErrIncomplete)
+		return 0, diag.Errorf("%w: it has not caught up with its primary since it was restarted", database.ErrIncomplete)
 	case h.executed.countFrom(h.self) > m.OwnTransactions:
-		return 0, fmt.Errorf("%w: a privileged account has written to it, so its replication position is unreliable",
+		return 0, diag.Errorf("%w: a privileged account has written to it, so its replication position is unreliable",
 			database.ErrIncomplete)
 	}
 	return h.received(), nil

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -92,7 +93,7 @@ func (s *server) queryPrimary(ctx context.Context, primary database.Peer, port u
 	from = source{Peer: primary, address: endpoint(primary, 0, port), account: sharedAccount}
 	c, err := s.connectRemote(ctx, from.address)
 	if err != nil {
-		return from, fmt.Errorf("cannot query the primary on %s: %w", primary.Node, err)
+		return from, diag.Errorf("cannot query the primary on %s: %w", primary.Node, err)
 	}
 	defer c.close()
 
@@ -107,10 +108,10 @@ func (s *server) queryPrimary(ctx context.Context, primary database.Peer, port u
 		return from, err
 	}
 	if st.on("read_only") || st.slave != nil || from.identity == "" {
-		return from, fmt.Errorf("the server on %s is not the primary yet", primary.Node)
+		return from, diag.Errorf("the server on %s is not the primary yet", primary.Node)
 	}
 	if err := st.checkBinlog(); err != nil {
-		return from, fmt.Errorf("on %s %w", primary.Node, err)
+		return from, diag.Errorf("on %s %w", primary.Node, err)
 	}
 
 	me := s.Peers[slices.IndexFunc(s.Peers, func(p database.Peer) bool { return p.Node == s.Node })]
@@ -220,13 +221,13 @@ func (s *server) ensureCompatible(ctx context.Context, c *session, st status, h 
 	case err != nil:
 		return err
 	case identity == "" && !st.hasFollowed(ctx, h, from.Peer):
-		return fmt.Errorf("%w: its data is not a copy of the primary's", database.ErrNeedsCopy)
+		return diag.Errorf("%w: its data is not a copy of the primary's", database.ErrNeedsCopy)
 	case identity != "" && identity != from.identity:
 		return database.ErrForeign
 	case st.checkBinlog() != nil:
 		return st.checkBinlog()
 	case st.vars["server_id"] == from.serverID:
-		return fmt.Errorf("the server has the same server_id as the one on %s; change its server_id and restart it", from.Node)
+		return diag.Errorf("the server has the same server_id as the one on %s; change its server_id and restart it", from.Node)
 	}
 
 	// MySQL lists a commit only when its wait is over, so the primary's own transactions are left out here. The primary
@@ -235,7 +236,7 @@ func (s *server) ensureCompatible(ctx context.Context, c *session, st status, h 
 	local := h.executed.latestPerDomain().union(h.retrieved)
 	errant := local.notIn(from.transactions.executed).without(fromPrimary)
 	if len(errant) > 0 {
-		return fmt.Errorf("%w: it has errant transactions that are not on the primary, among %s", database.ErrNeedsCopy, errant)
+		return diag.Errorf("%w: it has errant transactions that are not on the primary, among %s", database.ErrNeedsCopy, errant)
 	}
 	if err := st.permanentError("sql"); err != nil || identity != "" {
 		return err
@@ -260,7 +261,7 @@ func (st status) permanentError(thread string) error {
 		permanent = number == "1236" || number == "13114" // the primary does not have what comes next
 	}
 	if permanent && st.slave["slave_"+thread+"_running"] == "No" {
-		return fmt.Errorf("%w: replication has stopped with error %s: %s",
+		return diag.Errorf("%w: replication has stopped with error %s: %s",
 			database.ErrNeedsCopy, number, st.slave["last_"+thread+"_error"])
 	}
 	return nil
@@ -278,7 +279,7 @@ func (c *session) adjustServerID(ctx context.Context, h transactions, from sourc
 	})
 	own, err := strconv.ParseUint(h.self, 10, 32)
 	if err != nil {
-		return fmt.Errorf("read its server_id: %w", err)
+		return diag.Errorf("read its server_id: %w", err)
 	}
 
 	for high := range uint64(256) { // the low bytes keep it distinct from the other servers
@@ -288,7 +289,7 @@ func (c *session) adjustServerID(ctx context.Context, h transactions, from sourc
 			return c.exec(ctx, "set global server_id = ?", id)
 		}
 	}
-	return fmt.Errorf("%w: no unused server_id is available for fetching its own transactions", database.ErrNeedsCopy)
+	return diag.Errorf("%w: no unused server_id is available for fetching its own transactions", database.ErrNeedsCopy)
 }
 
 // changeMaster makes the server replicate from the primary, from what it has applied.
@@ -338,7 +339,7 @@ func (c *session) awaitStream(ctx context.Context, startPosition uint64, from so
 		return done, errors.Join(err, st.permanentError("io"), st.permanentError("sql"))
 	})
 	if err == nil && !last.isStreaming() {
-		return fmt.Errorf("replication from %s has not started: %s%s",
+		return diag.Errorf("replication from %s has not started: %s%s",
 			from.Node, last.slave["last_io_error"], last.slave["last_sql_error"])
 	}
 	return err
@@ -346,5 +347,5 @@ func (c *session) awaitStream(ctx context.Context, startPosition uint64, from so
 
 // Rewind implements database.Server. It always fails: Boot has already truncated whatever can be undone.
 func (s *server) Rewind(context.Context, database.Peer, string, database.Progress) error {
-	return fmt.Errorf("%w (%w): committed transactions cannot be undone", database.ErrNeedsCopy, database.ErrUnchanged)
+	return diag.Errorf("%w (%w): committed transactions cannot be undone", database.ErrNeedsCopy, database.ErrUnchanged)
 }

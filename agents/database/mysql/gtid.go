@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"haven/internal/diag"
 )
 
 // gtidSet is a set of transactions, in ascending order and without overlaps.
@@ -26,7 +28,7 @@ func parseGTIDSet(texts ...string) (gtidSet, error) {
 	for _, word := range strings.FieldsFunc(strings.Join(texts, ","), isSeparator) {
 		spans, err := parseGTIDRanges(word)
 		if err != nil {
-			return nil, fmt.Errorf("the server has a GTID in an unknown format: %q", word)
+			return nil, diag.Errorf("the server has a GTID in an unknown format: %q", word)
 		}
 		h = append(h, spans...)
 	}

@@ -3,7 +3,6 @@ package mysql
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -13,6 +12,7 @@ import (
 	"strings"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -65,7 +65,7 @@ func (o *options) read(file string, sections *regexp.Regexp, depth int) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("cannot read the server's settings: %w", err)
+		return diag.Errorf("cannot read the server's settings: %w", err)
 	}
 	if depth == 0 {
 		o.lastFile = file

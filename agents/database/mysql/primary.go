@@ -3,7 +3,6 @@ package mysql
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"net/netip"
 	"slices"
 	"sync"
@@ -11,6 +10,7 @@ import (
 
 	"haven/agents/database"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -54,7 +54,7 @@ func (s *server) WaitFor(ctx context.Context, nodes []string) error {
 }
 
 // errNotPrimary keeps a server that has restarted from being taken for a primary without replicas.
-var errNotPrimary = errors.New("the server is read-only")
+var errNotPrimary = diag.New("the server is read-only")
 
 // configurePrimary sets up the identity, the accounts and semi-synchronous replication on a promoted or adopted
 // primary.
@@ -114,7 +114,7 @@ func (s *server) resetReplication(ctx context.Context, c *session) error {
 		return err
 	}
 	if !applied {
-		return errors.New("the server cannot apply all transactions that it received; SHOW SLAVE STATUS shows why, and RESET SLAVE ALL discards the rest")
+		return diag.New("the server cannot apply all transactions that it received; SHOW SLAVE STATUS shows why, and RESET SLAVE ALL discards the rest")
 	}
 	return c.run(ctx, "stop slave", "reset slave all")
 }
@@ -148,7 +148,7 @@ func (s *server) enableSemiSync(ctx context.Context, c *session, st status) erro
 
 	semi, err = c.semiSyncStatus(ctx)
 	if err == nil && semi["rpl_semi_sync_master_status"] != "ON" {
-		return errors.New("the server failed to enable semi-synchronous replication; see its log")
+		return diag.New("the server failed to enable semi-synchronous replication; see its log")
 	}
 	return err
 }

@@ -7,7 +7,6 @@ package mysql
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"haven/agents"
 	"haven/agents/database"
 	"haven/cluster/replication"
+	"haven/internal/diag"
 )
 
 // Dialect is MariaDB or MySQL, whichever is installed.
@@ -99,7 +99,7 @@ func (st status) checkBinlog() error {
 	if st.on("log_bin") && st.on("log_slave_updates") {
 		return nil
 	}
-	return errors.New("the server runs without log_bin or log_slave_updates; run haven database prepare to set them")
+	return diag.New("the server runs without log_bin or log_slave_updates; run haven database prepare to set them")
 }
 
 // identityTable holds a random identifier of the database. The servers have nothing that distinguishes one database

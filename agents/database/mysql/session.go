@@ -5,7 +5,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	driver "github.com/go-sql-driver/mysql"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -87,7 +87,7 @@ func open(ctx context.Context, network, address, user, password string) (*sessio
 		if hasErrorNumber(err, errTooManyConnections) {
 			err = database.ErrBusy
 		}
-		return nil, fmt.Errorf("cannot log in at %s as %s: %w", address, user, err)
+		return nil, diag.Errorf("cannot log in at %s as %s: %w", address, user, err)
 	}
 	c.maria = strings.Contains(c.version, "MariaDB")
 	return c, nil
@@ -113,11 +113,11 @@ func (s *server) connectAs(ctx context.Context, o *options, as login) (*session,
 	c, err := open(ctx, "unix", o.socket(), as.user, as.password)
 	if _, closed := errors.AsType[*net.OpError](err); closed && ctx.Err() == nil {
 		if pid, _ := s.Service.PID(ctx); pid != 0 { // it creates its socket only after crash recovery
-			return nil, fmt.Errorf("%w: %w", database.ErrStarting, err)
+			return nil, diag.Errorf("%w: %w", database.ErrStarting, err)
 		}
 	}
 	if isAccessDenied(err) {
-		return nil, fmt.Errorf("%w; allow root to log in through the socket, or put its password in the [client] section of %s",
+		return nil, diag.Errorf("%w; allow root to log in through the socket, or put its password in the [client] section of %s",
 			err, loginFile)
 	}
 	if err != nil {
@@ -172,10 +172,10 @@ func (c *session) exec(ctx context.Context, statement string, args ...any) error
 	statement = c.translate(statement)
 	_, err := c.conn.ExecContext(ctx, statement, args...)
 	if len(args) > 0 && hasErrorNumber(err, errSyntax) {
-		return fmt.Errorf("the server does not support a statement: %s", statement)
+		return diag.Errorf("the server does not support a statement: %s", statement)
 	}
 	if err != nil {
-		return fmt.Errorf("statement failed: %s: %w", statement, err)
+		return diag.Errorf("statement failed: %s: %w", statement, err)
 	}
 	return nil
 }
@@ -194,7 +194,7 @@ func (c *session) rows(ctx context.Context, query string, args ...any) (all []ma
 	query = c.translate(query)
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("query failed: %.40s: %w", query, err)
+			err = diag.Errorf("query failed: %.40s: %w", query, err)
 		}
 	}()
 	rows, err := c.conn.QueryContext(ctx, query, args...)

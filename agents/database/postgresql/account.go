@@ -7,6 +7,8 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+
+	"haven/internal/diag"
 )
 
 // account is the role with which replicas log in.
@@ -40,7 +42,7 @@ func (s *server) ensureAccount(ctx context.Context, c *session) error {
 		grant connect, temporary on database postgres to %[2]s; grant execute on function %[4]s to %[2]s`,
 		verb, account, quoteLiteral(secret), rewindFunctions)
 	if _, err := c.rows(ctx, statements); err != nil {
-		return fmt.Errorf("cannot create the replication account: %w", err)
+		return diag.Errorf("cannot create the replication account: %w", err)
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"regexp"
 	"strconv"
@@ -12,12 +11,13 @@ import (
 	"time"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
 // errNoHotStandby means that a standby has replayed its WAL and still refuses connections. It is waiting for
 // WAL that shows which transactions are open, because one of them had very many subtransactions.
-var errNoHotStandby = errors.New("PostgreSQL has recovered, but is not accepting connections as a standby")
+var errNoHotStandby = diag.New("PostgreSQL has recovered, but is not accepting connections as a standby")
 
 // Boot implements database.Server. It drops no writes: only a rewind does.
 func (s *server) Boot(ctx context.Context, superseded bool) error {
@@ -27,7 +27,7 @@ func (s *server) Boot(ctx context.Context, superseded bool) error {
 	}
 	before, err := l.readControl()
 	if errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%w: %s holds no database", database.ErrNeedsCopy, l.data)
+		return diag.Errorf("%w: %s holds no database", database.ErrNeedsCopy, l.data)
 	}
 	if err != nil {
 		return err
@@ -100,11 +100,11 @@ func (s *server) start(ctx context.Context, l *layout, crashedPrimary bool) erro
 		if pid, err := s.Service.PID(ctx); pid != 0 && startErr == nil {
 			return false, err
 		}
-		err = fmt.Errorf("PostgreSQL failed to start: see its log, and journalctl -u %s", s.Unit)
+		err = diag.Errorf("PostgreSQL failed to start: see its log, and journalctl -u %s", s.Unit)
 		return false, errors.Join(err, startErr)
 	})
 	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("%w: %w", database.ErrStarting, err)
+		return diag.Errorf("%w: %w", database.ErrStarting, err)
 	}
 	return err
 }

@@ -2,7 +2,6 @@ package postgresql
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,6 +9,7 @@ import (
 	"strings"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 )
 
 // settings has the last value of each setting in a server's files (PostgreSQL, "Setting Parameters").
@@ -44,7 +44,7 @@ func formatLine(name, value string) string { return name + " = '" + quoter.Repla
 // read adds a file, and those that it includes.
 func (s settings) read(file string, depth int) error {
 	if depth > maxIncludeDepth {
-		return fmt.Errorf("%s includes itself", file)
+		return diag.Errorf("%s includes itself", file)
 	}
 	text, err := database.ReadFile(file)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -27,7 +28,7 @@ func (s *server) Copy(ctx context.Context, primary database.Peer, progress datab
 	// The owner chooses the path in its settings, so root must not create it. The server refuses a wider mode.
 	err = l.owner.runAs(func() error { return errors.Join(os.MkdirAll(l.data, 0o700), os.Chmod(l.data, 0o700)) })
 	if err != nil {
-		return fmt.Errorf("%w; run install -d -o %s %s", err, l.owner.name, l.data)
+		return diag.Errorf("%w; run install -d -o %s %s", err, l.owner.name, l.data)
 	}
 
 	name := fmt.Sprint("haven copy ", s.Node)

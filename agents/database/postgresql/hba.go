@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 )
 
 // hbaRule is a line of pg_hba.conf (PostgreSQL, "The pg_hba.conf File").
@@ -93,7 +94,7 @@ func (s *server) checkHBA(l *layout) (problems []database.Setting, err error) {
 	file := l.hbaFile()
 	text, err := database.ReadFile(file)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the settings of PostgreSQL: %w", err)
+		return nil, diag.Errorf("cannot read the settings of PostgreSQL: %w", err)
 	}
 	rules := parseHBA(string(text))
 	add := func(who, line string, refusal int) {

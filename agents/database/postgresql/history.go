@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 )
 
 const walPageSize = 8192 // bytes
@@ -61,7 +62,7 @@ func parseHistory(id uint32, text string) (history, error) {
 			begin, err = parseLSN(end)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s has the line %q: %w", historyName(id), line, err)
+			return nil, diag.Errorf("%s has the line %q: %w", historyName(id), line, err)
 		}
 		h = append(h, t)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"strconv"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -48,20 +48,20 @@ func (s *server) locate() (*layout, error) {
 		l.data = at("var/lib/postgresql", m[1], m[2])
 		l.binDir = at("usr/lib/postgresql", m[1], "bin")
 		if _, err := os.Stat(l.config); errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("there is no %s: %s", l.config, unitNameHint)
+			return nil, diag.Errorf("there is no %s: %s", l.config, unitNameHint)
 		}
 	} else if m := rpmUnit().FindStringSubmatch(s.Unit); m != nil {
 		version, _ = strconv.Atoi(m[1])
 		l.data = at("var/lib/pgsql", m[1], "data")
 		l.binDir = at("usr/pgsql-"+m[1], "bin")
 	} else if exists(at("etc/postgresql")) {
-		return nil, fmt.Errorf("the unit %s is not a PostgreSQL server on this node: %s", s.Unit, unitNameHint)
+		return nil, diag.Errorf("the unit %s is not a PostgreSQL server on this node: %s", s.Unit, unitNameHint)
 	} else {
 		l.data = at("var/lib/pgsql/data")
 		l.binDir = at("usr/bin")
 	}
 	if version < minVersion {
-		return nil, fmt.Errorf("PostgreSQL %d is too old: Haven needs %d or later", version, minVersion)
+		return nil, diag.Errorf("PostgreSQL %d is too old: Haven needs %d or later", version, minVersion)
 	}
 
 	l.config = cmp.Or(l.config, l.dataPath("postgresql.conf"))
@@ -80,11 +80,11 @@ func (s *server) locate() (*layout, error) {
 func (l *layout) readSettings() error {
 	l.settings = settings{}
 	if err := l.settings.read(l.config, 0); err != nil && (l.debian || exists(l.config)) {
-		return fmt.Errorf("cannot read the settings of PostgreSQL: %w", err)
+		return diag.Errorf("cannot read the settings of PostgreSQL: %w", err)
 	}
 	l.data = filepath.Clean(cmp.Or(l.settings["data_directory"].value, l.data))
 	if err := l.settings.read(l.autoFile(), 0); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("cannot read the settings of PostgreSQL: %w", err)
+		return diag.Errorf("cannot read the settings of PostgreSQL: %w", err)
 	}
 	return nil
 }

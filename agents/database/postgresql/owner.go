@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 )
 
 // owner is the account that runs the server. Its superuser has the same name.
@@ -34,7 +35,7 @@ func ownerOf(files ...string) (owner, error) {
 	}
 	u, err := lookup()
 	if err != nil {
-		return owner{}, fmt.Errorf("PostgreSQL does not seem to be installed: %w", err)
+		return owner{}, diag.Errorf("PostgreSQL does not seem to be installed: %w", err)
 	}
 	uid, _ := strconv.Atoi(u.Uid)
 	gid, _ := strconv.Atoi(u.Gid)
@@ -61,7 +62,7 @@ func (o owner) runAs(f func() error) error {
 		if err == nil {
 			err = f()
 		} else {
-			err = fmt.Errorf("cannot act as the user %s: %w", o.name, err)
+			err = diag.Errorf("cannot act as the user %s: %w", o.name, err)
 		}
 
 		restoreErr := setThreadID(unix.SYS_SETRESUID, uid)

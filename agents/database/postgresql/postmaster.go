@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -23,7 +24,7 @@ const (
 	statusStopping = "stopping"
 )
 
-var errStopped = errors.New("PostgreSQL is not running")
+var errStopped = diag.New("PostgreSQL is not running")
 
 func (l *layout) postmaster() (postmaster, error) {
 	text, err := database.ReadFile(l.dataPath("postmaster.pid"))

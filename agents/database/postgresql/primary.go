@@ -2,13 +2,13 @@ package postgresql
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"haven/agents/database"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -90,7 +90,7 @@ func (s *server) WaitFor(ctx context.Context, nodes []string) error {
 		return err
 	}
 	if standby {
-		return errors.New("PostgreSQL is not a primary")
+		return diag.New("PostgreSQL is not a primary")
 	}
 
 	current, _, err := c.role(ctx)

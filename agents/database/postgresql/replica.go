@@ -3,12 +3,12 @@ package postgresql
 import (
 	"context"
 	"errors"
-	"fmt"
 	"syscall"
 	"time"
 
 	"haven/agents/database"
 	"haven/cluster/replication"
+	"haven/internal/diag"
 )
 
 // stepTimeout limits each wait in Detach and Follow. After it they return an error, and are retried.
@@ -31,7 +31,7 @@ type standbyStatus struct {
 	paused    bool
 }
 
-var errPrimary = errors.New("PostgreSQL is a primary, or is becoming one")
+var errPrimary = diag.New("PostgreSQL is a primary, or is becoming one")
 
 func (c *session) standbyStatus(ctx context.Context) (standbyStatus, error) {
 	promoting := exists(c.dataPath("promote"))
@@ -111,7 +111,7 @@ func (s *server) detach(ctx context.Context, c *session, replayedEnough func(sta
 	// A receiver that is still running is hung. Killing it makes the server restart, with all the WAL that it has
 	// acknowledged.
 	killErr := c.signal(st.receiver, syscall.SIGKILL)
-	return st, errors.Join(fmt.Errorf("%w: it has replayed up to %s", database.ErrStarting, lsn(st.replayed)), killErr)
+	return st, errors.Join(diag.Errorf("%w: it has replayed up to %s", database.ErrStarting, lsn(st.replayed)), killErr)
 }
 
 func (l *layout) signal(pid int, sig syscall.Signal) error {
@@ -167,7 +167,7 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 		return st.streaming, err
 	})
 	if !ok && err == nil {
-		return fmt.Errorf("PostgreSQL is not streaming from %s yet; see its log", primary.Node)
+		return diag.Errorf("PostgreSQL is not streaming from %s yet; see its log", primary.Node)
 	}
 	return err
 }
@@ -185,7 +185,7 @@ func (s *server) checkCanFollow(ctx context.Context, l *layout, primary database
 	}
 	shared, fork, err := up.findFork(ctx, l, own, end)
 	if err == nil && (fork < end || shared < len(own)) {
-		return fmt.Errorf("%w: its WAL ends at %s on timeline %d, but matches the WAL of %s only up to %s",
+		return diag.Errorf("%w: its WAL ends at %s on timeline %d, but matches the WAL of %s only up to %s",
 			database.ErrDiverged, lsn(end), own.newest(), primary.Node, lsn(fork))
 	}
 	return err

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 )
 
 const (
@@ -26,13 +27,13 @@ func (s *server) Rewind(ctx context.Context, primary database.Peer, aside string
 	progress("waiting for a checkpoint on "+primary.Node, 0, 0)
 	l, up, err := s.prepareRewind(ctx, primary)
 	if err != nil {
-		return fmt.Errorf("%w (%w)", err, database.ErrUnchanged)
+		return diag.Errorf("%w (%w)", err, database.ErrUnchanged)
 	}
 	defer up.close()
 
 	err = s.rewind(ctx, l, up, primary, aside, progress)
 	if err != nil && !errors.Is(err, database.ErrNeedsCopy) {
-		return fmt.Errorf("%w: the rewind failed: %w", database.ErrNeedsCopy, err)
+		return diag.Errorf("%w: the rewind failed: %w", database.ErrNeedsCopy, err)
 	}
 	return err
 }
@@ -44,14 +45,14 @@ func (s *server) prepareRewind(ctx context.Context, primary database.Peer) (*lay
 		return nil, nil, err
 	}
 	if _, err := l.postmaster(); !errors.Is(err, errStopped) {
-		return nil, nil, errors.New("PostgreSQL is still running")
+		return nil, nil, diag.New("PostgreSQL is still running")
 	}
 	hints, checksums, err := s.rewindSupport(ctx, l)
 	if err != nil {
 		return nil, nil, err
 	}
 	if !hints && !checksums {
-		return nil, nil, fmt.Errorf("%w: it cannot be rewound, because it has run without wal_log_hints",
+		return nil, nil, diag.Errorf("%w: it cannot be rewound, because it has run without wal_log_hints",
 			database.ErrNeedsCopy)
 	}
 
@@ -84,7 +85,7 @@ func (s *server) rewind(
 		return err
 	}
 	if err := s.saveWAL(l, own[shared-1:], fork, up.segmentSize, aside); err != nil {
-		return fmt.Errorf("cannot save its WAL: %w", err)
+		return diag.Errorf("cannot save its WAL: %w", err)
 	}
 
 	// pg_rewind relies on the history files alone. If they hide the fork, let the local timeline begin a little later:
@@ -130,7 +131,7 @@ func (s *server) forkTimeline(ctx context.Context, l *layout, avoid uint32) (h h
 			return nil, err
 		}
 		if len(h) > 0 && c.Timeline == h.newest() {
-			return nil, errors.New("PostgreSQL did not create a new timeline")
+			return nil, diag.New("PostgreSQL did not create a new timeline")
 		}
 		h, err = l.history(c.Timeline)
 		if err != nil {
@@ -262,12 +263,12 @@ var firstSegment = database.LazyRegexp(`\b[0-9A-F]{24}\b`)
 func (s *server) catchUp(ctx context.Context, l *layout, primary database.Peer) error {
 	label, err := database.ReadFile(l.dataPath("backup_label"))
 	if err != nil {
-		return fmt.Errorf("pg_rewind made no changes: %w", err)
+		return diag.Errorf("pg_rewind made no changes: %w", err)
 	}
 	name := firstSegment().FindString(string(label))
 	onAnyTimeline := "????????" + name[min(len(name), 8):]
 	if found, _ := filepath.Glob(l.dataPath("pg_wal", onAnyTimeline)); len(found) == 0 {
-		return fmt.Errorf("%s no longer has the WAL segment %s; increase wal_keep_size to retain WAL longer",
+		return diag.Errorf("%s no longer has the WAL segment %s; increase wal_keep_size to retain WAL longer",
 			primary.Node, name)
 	}
 	if err := s.saveRole(l, s.replicaRole(l, primary, agentAppName)); err != nil { // under this name it releases no commit

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 )
 
 // role is what Haven sets in a running server.
@@ -87,7 +88,7 @@ func (l *layout) writeStandbySignal() error { return l.owner.write(l.dataPath("s
 // saveRole puts a role into the server's files.
 func (s *server) saveRole(l *layout, r role) error {
 	if err := s.writeRoleFiles(l, r); err != nil {
-		return fmt.Errorf("cannot write the settings of PostgreSQL: %w", err)
+		return diag.Errorf("cannot write the settings of PostgreSQL: %w", err)
 	}
 	return nil
 }

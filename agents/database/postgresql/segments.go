@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"os"
+
+	"haven/internal/diag"
 )
 
 // The segment in which a timeline begins exists twice: under that timeline, and under its parent. The server reads
@@ -37,7 +39,7 @@ func (l *layout) removeUnfinishedSegments() error {
 	return nil
 }
 
-var errUnwritten = errors.New("nothing has been written there")
+var errUnwritten = diag.New("nothing has been written there")
 
 // checkPageBefore returns errUnwritten if the page that leads up to a position is missing from a segment. The file may
 // be a recycled one, so this checks the address in the page header (xlog_internal.h).

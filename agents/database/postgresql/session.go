@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -91,10 +92,10 @@ func (l *layout) connect(ctx context.Context) (*session, error) {
 		}
 	}
 	if hasCode(err, cannotConnectNow) {
-		return nil, fmt.Errorf("%w: %w", database.ErrStarting, connectCause(err))
+		return nil, diag.Errorf("%w: %w", database.ErrStarting, connectCause(err))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot log in to PostgreSQL as %s: %w", c.User, connectCause(err))
+		return nil, diag.Errorf("cannot log in to PostgreSQL as %s: %w", c.User, connectCause(err))
 	}
 	return &session{conn, l}, nil
 }
@@ -103,7 +104,7 @@ func (l *layout) connect(ctx context.Context) (*session, error) {
 func clientConfig(conninfo string) (*pgconn.Config, error) {
 	c, err := pgconn.ParseConfig("user=" + account + " dbname=postgres password=none target_session_attrs=any " + conninfo)
 	if err != nil {
-		return nil, fmt.Errorf("the daemon's PG… environment variables are invalid: %w", err)
+		return nil, diag.Errorf("the daemon's PG… environment variables are invalid: %w", err)
 	}
 	c.RuntimeParams = map[string]string{"application_name": agentAppName, "default_transaction_read_only": "off"}
 	return c, nil
@@ -126,7 +127,7 @@ func (s *server) connectTo(ctx context.Context, p database.Peer, replication boo
 	c.RuntimeParams["replication"] = strconv.FormatBool(replication)
 	conn, err := pgconn.ConnectConfig(ctx, c)
 	if err != nil {
-		return nil, fmt.Errorf("cannot log in to the primary on %s at %s: %w", p.Node, p.Addresses[0], connectCause(err))
+		return nil, diag.Errorf("cannot log in to the primary on %s at %s: %w", p.Node, p.Addresses[0], connectCause(err))
 	}
 	return &session{conn: conn}, nil
 }
@@ -157,7 +158,7 @@ func (c *session) close() {
 func (c *session) rows(ctx context.Context, sql string) ([]row, error) {
 	results, err := c.conn.Exec(ctx, sql).ReadAll()
 	if err != nil {
-		return nil, fmt.Errorf("PostgreSQL statement failed: %w", err)
+		return nil, diag.Errorf("PostgreSQL statement failed: %w", err)
 	}
 	var rows []row
 	for _, values := range results[len(results)-1].Rows {
@@ -177,7 +178,7 @@ func (c *session) row(ctx context.Context, sql string) (row, error) {
 		return nil, err
 	}
 	if len(rows) != 1 {
-		return nil, fmt.Errorf("PostgreSQL returned %d rows instead of one", len(rows))
+		return nil, diag.Errorf("PostgreSQL returned %d rows instead of one", len(rows))
 	}
 	return rows[0], nil
 }
@@ -209,7 +210,7 @@ func await(ctx context.Context, what string, done func() (bool, error)) error {
 func awaitFor(ctx context.Context, limit time.Duration, what string, done func() (bool, error)) (bool, error) {
 	ok, err := process.Await(ctx, limit, done)
 	if err != nil && ctx.Err() != nil {
-		err = fmt.Errorf("waiting for %s: %w", what, err)
+		err = diag.Errorf("waiting for %s: %w", what, err)
 	}
 	return ok, err
 }

@@ -3,7 +3,6 @@ package postgresql
 import (
 	"context"
 	"encoding/binary"
-	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -12,6 +11,7 @@ import (
 
 	"haven/agents/database"
 	"haven/cluster/replication"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -145,7 +145,7 @@ func (l *layout) awaitShutdown(ctx context.Context, p postmaster, senders []proc
 			return err
 		}
 		if !ok {
-			return fmt.Errorf("shutdown timed out after %s waiting for %s", step.limit.Round(time.Millisecond), step.what)
+			return diag.Errorf("shutdown timed out after %s waiting for %s", step.limit.Round(time.Millisecond), step.what)
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 )
 
 // upstream is a replication connection to the primary (PostgreSQL, "Streaming Replication Protocol").
@@ -46,7 +47,7 @@ func (up *upstream) identify(ctx context.Context, l *layout) error {
 		return err
 	}
 	if !promoted {
-		return fmt.Errorf("the server on %s has not been promoted yet", up.node)
+		return diag.Errorf("the server on %s has not been promoted yet", up.node)
 	}
 
 	own, err := l.readControl()
@@ -58,7 +59,7 @@ func (up *upstream) identify(ctx context.Context, l *layout) error {
 		return err
 	}
 	if r.number(0) != own.Identity {
-		return fmt.Errorf("%w: its system identifier is %d, but that of %s is %s",
+		return diag.Errorf("%w: its system identifier is %d, but that of %s is %s",
 			database.ErrForeign, own.Identity, up.node, r[0])
 	}
 
@@ -82,7 +83,7 @@ func (up *upstream) identify(ctx context.Context, l *layout) error {
 	}
 	up.segmentSize = parseMegabytes(r[0]) << 20
 	if up.segmentSize == 0 {
-		return fmt.Errorf("the server on %s has the wal_segment_size %q", up.node, r[0])
+		return diag.Errorf("the server on %s has the wal_segment_size %q", up.node, r[0])
 	}
 	return nil
 }
@@ -95,7 +96,7 @@ func (up *upstream) identify(ctx context.Context, l *layout) error {
 func (up *upstream) findFork(ctx context.Context, l *layout, own history, end uint64) (shared int, fork uint64, err error) {
 	shared, fork = own.commonPrefix(up.history, end)
 	if shared == 0 {
-		return 0, 0, fmt.Errorf("%w: it has no timeline in common with %s", database.ErrNeedsCopy, up.node)
+		return 0, 0, diag.Errorf("%w: it has no timeline in common with %s", database.ErrNeedsCopy, up.node)
 	}
 
 	last := shared - 1
@@ -113,7 +114,7 @@ func (up *upstream) findFork(ctx context.Context, l *layout, own history, end ui
 	case same:
 		return shared, fork, nil
 	case last == 0:
-		return 0, 0, fmt.Errorf("%w: it and the server on %s have each written to timeline %d",
+		return 0, 0, diag.Errorf("%w: it and the server on %s have each written to timeline %d",
 			database.ErrNeedsCopy, up.node, own[0].id)
 	}
 	return last, own[last].begin, nil
@@ -138,7 +139,7 @@ func (up *upstream) walMatchesBefore(ctx context.Context, l *layout, h history, 
 
 	theirs, err := up.readWAL(ctx, id, from, max(position-from, 1))
 	if hasCode(err, undefinedFile) {
-		return false, fmt.Errorf("%w: %s no longer has the WAL from %s on; increase wal_keep_size to retain WAL longer",
+		return false, diag.Errorf("%w: %s no longer has the WAL from %s on; increase wal_keep_size to retain WAL longer",
 			database.ErrNeedsCopy, up.node, lsn(from))
 	}
 	if err != nil || from == position {
@@ -157,7 +158,7 @@ func (up *upstream) walMatchesBefore(ctx context.Context, l *layout, h history, 
 		_, err = f.ReadAt(ours, int64(from%up.segmentSize))
 		return bytes.Equal(ours, theirs), errors.Join(err, f.Close())
 	}
-	return false, fmt.Errorf("%w: it no longer has its own WAL from %s on", database.ErrNeedsCopy, lsn(from))
+	return false, diag.Errorf("%w: it no longer has its own WAL from %s on", database.ErrNeedsCopy, lsn(from))
 }
 
 // readWAL returns a range of the primary's WAL, without acknowledging it.
@@ -180,10 +181,10 @@ func (up *upstream) readWAL(ctx context.Context, id uint32, from, length uint64)
 		case *pgproto3.ErrorResponse:
 			err = pgconn.ErrorResponseToPgError(m)
 		case *pgproto3.CopyDone, *pgproto3.ReadyForQuery:
-			err = errors.New("the timeline ends too early")
+			err = diag.New("the timeline ends too early")
 		}
 		if err != nil {
-			return nil, fmt.Errorf("cannot read the WAL of the primary on %s: %w", up.node, err)
+			return nil, diag.Errorf("cannot read the WAL of the primary on %s: %w", up.node, err)
 		}
 	}
 	return wal[:length], nil

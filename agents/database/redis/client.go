@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 	"haven/internal/resp"
 )
 
@@ -64,11 +65,11 @@ func (c *client) call(words ...string) (string, error) {
 	case strings.Contains(string(refused), "max number of clients"):
 		return "", database.ErrBusy
 	case refused.Code() == "LOADING":
-		return "", fmt.Errorf("%w: it is loading its data", database.ErrStarting)
+		return "", diag.Errorf("%w: it is loading its data", database.ErrStarting)
 	case refused.Code() == "NOAUTH":
-		return "", fmt.Errorf("the server requires a password that is not in its configuration file; set the parameter password_file: %w", err)
+		return "", diag.Errorf("the server requires a password that is not in its configuration file; set the parameter password_file: %w", err)
 	}
-	return "", fmt.Errorf("the command %s failed: %w", words[0], err)
+	return "", diag.Errorf("the command %s failed: %w", words[0], err)
 }
 
 // do sends commands until one fails.
@@ -100,7 +101,7 @@ func (c *client) info() (info, error) {
 	}
 	i := parseFields(text, "\r\n", ":")
 	if i["loading"] == "1" {
-		return nil, fmt.Errorf("%w: it has loaded %s%% of its data", database.ErrStarting, i["loading_loaded_perc"])
+		return nil, diag.Errorf("%w: it has loaded %s%% of its data", database.ErrStarting, i["loading_loaded_perc"])
 	}
 	return i, nil
 }

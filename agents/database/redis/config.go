@@ -3,7 +3,6 @@ package redis
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -13,6 +12,7 @@ import (
 	"syscall"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 )
 
 // conf is a server's configuration file, with those that it includes.
@@ -43,14 +43,14 @@ func (s *server) confPath() string {
 func (s *server) readConf() (*conf, error) {
 	c := &conf{path: s.confPath()}
 	if err := c.read(c.path, 0); err != nil {
-		return nil, fmt.Errorf("cannot read the server's configuration; if it is elsewhere, set the parameter config: %w", err)
+		return nil, diag.Errorf("cannot read the server's configuration; if it is elsewhere, set the parameter config: %w", err)
 	}
 	return c, nil
 }
 
 func (c *conf) read(path string, depth int) error {
 	if depth > 8 {
-		return fmt.Errorf("%s includes itself", path)
+		return diag.Errorf("%s includes itself", path)
 	}
 	text, err := database.ReadFile(path)
 	if err != nil {
@@ -166,11 +166,11 @@ func (s *server) locate() (*conf, string, error) {
 	}
 	dir := c.get("dir")
 	if !filepath.IsAbs(dir) {
-		return nil, "", fmt.Errorf("%s does not give the data directory (dir) as an absolute path", c.path)
+		return nil, "", diag.Errorf("%s does not give the data directory (dir) as an absolute path", c.path)
 	}
 	// The server's user can write the file, and must not make root move other people's files by that.
 	if user := ownerUID(c.path); user > 0 && ownerUID(dir) >= 0 && ownerUID(dir) != user {
-		return nil, "", fmt.Errorf("%s and its data directory %s have different owners", c.path, dir)
+		return nil, "", diag.Errorf("%s and its data directory %s have different owners", c.path, dir)
 	}
 	return c, filepath.Clean(dir), nil
 }

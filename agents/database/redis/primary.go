@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -48,7 +49,7 @@ func (s *server) Promote(ctx context.Context, waitFor []string, contested bool) 
 	return s.withClient(ctx, func(c *client, i info) error {
 		if contested && !i.isPrimary() {
 			if err := process.Pause(ctx, selfFenceDelay); err != nil {
-				return fmt.Errorf("the former primary may still accept writes for %s: %w", selfFenceDelay, err)
+				return diag.Errorf("the former primary may still accept writes for %s: %w", selfFenceDelay, err)
 			}
 		}
 		if err := s.configurePrimary(c, i, waitFor); err != nil {

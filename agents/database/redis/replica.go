@@ -3,8 +3,6 @@ package redis
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -12,6 +10,7 @@ import (
 	"time"
 
 	"haven/agents/database"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -45,9 +44,9 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 		other, err := s.remoteInfo(ctx, at)
 		switch {
 		case err != nil: // not wrapped: it is not this server that is busy or starting
-			return fmt.Errorf("cannot query the primary at %s: %s", at, err.Error())
+			return diag.Errorf("cannot query the primary at %s: %s", at, err.Error())
 		case !other.isPrimary():
-			return fmt.Errorf("the server at %s is not the primary yet", at)
+			return diag.Errorf("the server at %s is not the primary yet", at)
 		}
 		if loss := s.checkDataLoss(own, other); loss != nil {
 			detachErr := c.do(replicaOf(noPrimary))
@@ -74,9 +73,9 @@ func (s *server) checkDataLoss(own, primary info) error {
 	case own.offset() == 0 && last == primary.replicationID(): // it has started from its append-only file, which keeps no offset
 		return nil
 	case last == "":
-		return fmt.Errorf("%w: it has keys of its own, and has never been a part of this database", database.ErrForeign)
+		return diag.Errorf("%w: it has keys of its own, and has never been a part of this database", database.ErrForeign)
 	}
-	return fmt.Errorf("%w: its offset %d is not in the primary's history", database.ErrDiverged, own.offset())
+	return diag.Errorf("%w: its offset %d is not in the primary's history", database.ErrDiverged, own.offset())
 }
 
 // saveSnapshot writes a snapshot of all data to disk, so that it can be kept aside.
@@ -89,7 +88,7 @@ func saveSnapshot(ctx context.Context, c *client) error {
 			return err
 		case i["rdb_bgsave_in_progress"] == "1":
 		case begun && i["rdb_last_bgsave_status"] != "ok":
-			return errors.New("the server has data that is not on the primary, and failed to save it: see its log")
+			return diag.New("the server has data that is not on the primary, and failed to save it: see its log")
 		case i["rdb_changes_since_last_save"] == "0" && i["rdb_saves"] != "0" && i["rdb_last_bgsave_status"] == "ok":
 			return nil
 		default:
@@ -99,7 +98,7 @@ func saveSnapshot(ctx context.Context, c *client) error {
 			begun = true
 		}
 		if process.Pause(ctx, 20*time.Millisecond) != nil {
-			return fmt.Errorf("%w: it is saving data that is not on the primary", database.ErrStarting)
+			return diag.Errorf("%w: it is saving data that is not on the primary", database.ErrStarting)
 		}
 	}
 }
@@ -121,7 +120,7 @@ func (s *server) Rewind(ctx context.Context, _ database.Peer, aside string, _ da
 	// Unlike a rename, mv also works if the data directory is a file system of its own.
 	move := process.Command{Path: "/bin/mv", Args: slices.Concat([]string{"-t", aside, "--"}, files)}
 	if _, err := process.RunChecked(ctx, s.Runner, move); err != nil {
-		return fmt.Errorf("the data cannot be moved to %s: %w", aside, err)
+		return diag.Errorf("the data cannot be moved to %s: %w", aside, err)
 	}
 	return nil
 }

@@ -6,7 +6,6 @@ package redis
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -17,6 +16,7 @@ import (
 	"haven/agents/database"
 	"haven/cluster/replication"
 	"haven/config"
+	"haven/internal/diag"
 )
 
 // Dialect is Redis and Valkey.
@@ -47,7 +47,7 @@ func (s *server) withClient(ctx context.Context, do func(*client, info) error) e
 	if file := s.Params["password_file"]; file != "" {
 		password, err = config.ReadSecret(file)
 		if err != nil {
-			return fmt.Errorf("the server's password cannot be read: %w", err)
+			return diag.Errorf("the server's password cannot be read: %w", err)
 		}
 	}
 
@@ -125,7 +125,7 @@ func (s *server) Detach(ctx context.Context, wasPrimary bool) (p replication.Pos
 		if s.hasBeenPrimary(i) || wasLinked {
 			offset = max(offset, 1) // ahead of a server that has started empty
 		} else if !wasPrimary {
-			return fmt.Errorf("%w: it has not synchronized with its primary since it started", database.ErrIncomplete)
+			return diag.Errorf("%w: it has not synchronized with its primary since it started", database.ErrIncomplete)
 		}
 		p = replication.Position{Known: true, Offset: offset, Unit: replication.Bytes}
 		return nil

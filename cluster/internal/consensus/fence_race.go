@@ -28,6 +28,7 @@ type raceProgress struct {
 	op     uint64        // Fence in progress
 	tries  int           // failed attempts
 	reason string
+	output api.Output
 
 	calledAt  clock.Instant // when that Fence began
 	cancelled bool
@@ -255,7 +256,8 @@ func (fr *fenceRace) handleResult(ev protocol.FenceResult) {
 	if !ev.Off {
 		fr.tries++
 		fr.reason = ev.Reason
-		m.Note(api.LevelError, api.NoticeFencing, "", "",
+		fr.output = ev.Output
+		m.Publish(api.Notice{Level: api.LevelError, Kind: api.NoticeFencing, Output: ev.Output},
 			"fencing of %s failed: %s; running groups continue, but no others can start (if you have verified that %s is "+
 				"powered off: `haven node confirm-fenced %s`)",
 			peer, ev.Reason, peer, peer)

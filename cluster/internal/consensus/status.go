@@ -88,6 +88,7 @@ func (m *Member) FenceRaceStatus(node string) *api.FencingStatus {
 		Executor: m.Self,
 		Tries:    fr.tries,
 		Reason:   fr.reason,
+		Output:   fr.output,
 	}
 	switch {
 	case fr.op != 0:

@@ -58,7 +58,8 @@ func (pl *placer) fitness(g *state.Group, node string) (f placement.Fitness) {
 			}
 			r.Reason = "no result yet"
 		}
-		addFailure(&f, need, placement.ReasonOn(node, placement.ReasonNeeds, "check "+need.Check+" is failing", r.Reason))
+		reason := placement.ReasonOn(node, placement.ReasonNeeds, "check "+need.Check+" is failing", r.Reason)
+		addFailure(&f, need, reason.Quoting(r.Output))
 	}
 	return f
 }

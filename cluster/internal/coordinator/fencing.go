@@ -174,7 +174,7 @@ func (f *fencer) followAttempt(node string, job *state.FenceJob) bool {
 	if res := f.resultOf(job); res != nil {
 		c.proposeOnce(&state.FenceResultRecord{
 			Node: node, Boot: job.Boot, Executor: job.Executor, Prev: job.Index,
-			Off: res.Off, Reason: res.Reason,
+			Off: res.Off, Reason: res.Reason, Output: res.Output,
 		})
 		return true
 	}

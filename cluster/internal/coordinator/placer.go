@@ -306,12 +306,12 @@ func (pl *placer) whyExcluded(g *state.Group, node string) api.Reason {
 			"banned from %s by an operator", node).Until("haven resource clear %s %s", g.Spec.Name, node)
 	case f != nil && f.Fatal:
 		what := fmt.Sprintf("%s of %s failed", f.Action, f.Resource)
-		return placement.ReasonOn(node, placement.ReasonFailed, what, f.Reason).Until("haven resource cleanup %s",
-			g.Spec.Name)
+		return placement.ReasonOn(node, placement.ReasonFailed, what, f.Reason).
+			Quoting(f.Output).Until("haven resource cleanup %s", g.Spec.Name)
 	case f != nil:
 		return no(placement.ReasonFailed,
 			"%s failed %d times on %s (limit %d): %s", f.Resource, f.Count, node, f.Limit, f.Reason).
-			Until("haven resource cleanup %s", g.Spec.Name)
+			Quoting(f.Output).Until("haven resource cleanup %s", g.Spec.Name)
 	}
 	return pl.whyUnfit(g, node)
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"haven/cluster/protocol"
+	"haven/internal/diag"
 )
 
 // UpdateWitnesses tells the witnesses of a new state at once.
@@ -62,7 +63,8 @@ func (c *Coordinator) sendView(node string, p *peer) {
 		return
 	}
 	if c.consensus.IsWitness(node) {
-		out = out.Public()
+		out = diag.Hide(out)
+		out.Status.Devices = nil // a witness knows nothing of fencing
 	}
 	p.viewSent = c.Now
 	c.consensus.Send(node, protocol.Message{View: out})

@@ -37,7 +37,7 @@ func blocksOf(node string, p *peer) []state.GroupBlock {
 	for _, name := range slices.Sorted(maps.Keys(p.report)) {
 		for _, res := range p.report[name].Resources {
 			if res.State == api.ResourceStopFailed || res.State == api.ResourceBlocked {
-				block := api.BlockingFailure{Node: node, Resource: res.Name, Reason: res.Reason}
+				block := api.BlockingFailure{Node: node, Resource: res.Name, Reason: res.Reason, Output: res.Output}
 				if res.State == api.ResourceStopFailed {
 					block.Boot = p.boot
 				}

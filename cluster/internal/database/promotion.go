@@ -181,7 +181,7 @@ func (db Rules) explainIneligible(g *state.Group, b *ballot, node, cause string)
 	if r.Trouble != "" {
 		cause += "; " + r.Trouble
 	}
-	reason := placement.ReasonOn(node, placement.ReasonOlder, "it cannot be promoted", cause)
+	reason := placement.ReasonOn(node, placement.ReasonOlder, "it cannot be promoted", cause).Quoting(r.Output)
 	if r.Remedy != "" {
 		reason.Text += fmt.Sprintf(" (on %s: `%s`)", node, r.Remedy)
 	}

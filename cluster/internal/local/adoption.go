@@ -117,6 +117,7 @@ func (ln *Node) foreignMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 	if ev.Outcome == api.Failed {
 		lr.state = api.ResourceFailed // a probe runs no check, and would pass again
 		lr.reason = ev.Reason
+		lr.output = ev.Output
 	}
 	ln.InvalidateGroup(lg.name)
 	return true

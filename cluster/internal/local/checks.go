@@ -13,7 +13,7 @@ func (ln *Node) handleCheck(ev protocol.Checked) {
 	r := ln.checkResult(ev.Check)
 	switch {
 	case r == nil:
-		first := protocol.CheckReport{Check: ev.Check, OK: ev.OK, Reason: ev.Reason, Since: ln.Now.Wall}
+		first := protocol.CheckReport{Check: ev.Check, OK: ev.OK, Reason: ev.Reason, Output: ev.Output, Since: ln.Now.Wall}
 		ln.checks = append(ln.checks, first)
 		if !ev.OK {
 			ln.logCheck(ev)
@@ -21,10 +21,12 @@ func (ln *Node) handleCheck(ev protocol.Checked) {
 	case r.OK != ev.OK:
 		r.OK = ev.OK
 		r.Reason = ev.Reason
+		r.Output = ev.Output
 		r.Since = ln.Now.Wall
 		ln.logCheck(ev)
-	case r.Reason != ev.Reason:
+	case r.Reason != ev.Reason || r.Output != ev.Output:
 		r.Reason = ev.Reason
+		r.Output = ev.Output
 	default:
 		return
 	}
@@ -35,7 +37,8 @@ func (ln *Node) logCheck(ev protocol.Checked) {
 	if ev.OK {
 		ln.Note(api.LevelInfo, api.NoticeCheck, "", "", "check %s is passing again", ev.Check)
 	} else {
-		ln.Note(api.LevelWarn, api.NoticeCheck, "", "", "check %s is failing: %s", ev.Check, ev.Reason)
+		n := api.Notice{Level: api.LevelWarn, Kind: api.NoticeCheck, Output: ev.Output}
+		ln.Publish(n, "check %s is failing: %s", ev.Check, ev.Reason)
 	}
 }
 

@@ -39,7 +39,7 @@ func (ln *Node) stopFailed(lg *localGroup, lr *localResource, ev protocol.Result
 		lr.retry.action = api.Probe
 	}
 	lr.retry.due = ln.Now.Add(lr.retry.pause)
-	ln.queueFailure(lg, lr, api.FailureReport{Action: ev.Action, Block: true, Reason: ev.Reason})
+	ln.queueFailure(lg, lr, api.FailureReport{Action: ev.Action, Block: true, Reason: ev.Reason, Output: ev.Output})
 }
 
 // retryDue reports whether it is time to retry that action after a failed stop. If not yet, it schedules a wake-up.
@@ -103,7 +103,7 @@ func (ln *Node) renewBlocks(lg *localGroup, g *state.Group) {
 			return f.Block && f.Resource == lr.def.Name
 		})
 		if lr.state == api.ResourceStopFailed && !queued && !g.HasFailedStop(ln.Self, lr.def.Name) {
-			ln.queueFailure(lg, lr, api.FailureReport{Action: lr.retry.action, Block: true, Reason: lr.reason})
+			ln.queueFailure(lg, lr, api.FailureReport{Action: lr.retry.action, Block: true, Reason: lr.reason, Output: lr.output})
 		}
 	}
 }

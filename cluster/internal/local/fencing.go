@@ -162,7 +162,7 @@ func (x *executor) handleResult(ev protocol.FenceResult) {
 		if call.op == ev.ID {
 			call.op = 0
 			call.done = true
-			call.result = protocol.FenceReport{Index: call.index, Off: ev.Off, Reason: ev.Reason}
+			call.result = protocol.FenceReport{Index: call.index, Off: ev.Off, Reason: ev.Reason, Output: ev.Output}
 			if ln.consensus.Lead == nil {
 				ln.consensus.ContactNow(true) // report it at once
 			}
@@ -226,6 +226,7 @@ func (x *executor) handleHealth(ev protocol.FenceHealth) {
 	} else {
 		d.State = api.CheckFailed
 		d.Reason = ev.Reason
+		d.Output = ev.Output
 	}
 	x.devices[ev.Device] = d
 	if known && old.State == d.State {
@@ -234,7 +235,7 @@ func (x *executor) handleHealth(ev protocol.FenceHealth) {
 
 	ln.Invalidate()
 	if !ev.OK {
-		ln.Note(api.LevelError, api.NoticeFencing, "", "",
+		ln.Publish(api.Notice{Level: api.LevelError, Kind: api.NoticeFencing, Output: ev.Output},
 			"fence device %s is not working from this node: %s", ev.Device, ev.Reason)
 	} else if known {
 		ln.Note(api.LevelInfo, api.NoticeFencing, "", "", "fence device %s is working again", ev.Device)

@@ -72,6 +72,7 @@ type localResource struct {
 	state          api.ResourceState
 	reason         string
 	softFailure    string             // a soft failure, which causes no restart
+	output         api.Output         // of the newest operation
 	unchecked      bool               // the soft failure is that the status cannot be checked
 	started        bool               // started by this daemon or in an abandoned lineage, and not stopped since
 	grant          uint64             // the grant of its last start
@@ -122,12 +123,14 @@ func (lr *localResource) define(def config.Resource) {
 func (lr *localResource) reprobe() {
 	lr.state = api.ResourceUnknown
 	lr.reason = ""
+	lr.output = ""
 	lr.next = clock.Instant{}
 }
 
 // noteResource logs a notice about a resource. text is appended to "group/resource".
 func (ln *Node) noteResource(level api.NoticeLevel, kind api.NoticeKind, lg *localGroup, lr *localResource, text string) {
-	ln.Note(level, kind, lg.name, lr.def.Name, "%s/%s%s", lg.name, lr.def.Name, text)
+	n := api.Notice{Level: level, Kind: kind, Group: lg.name, Resource: lr.def.Name, Output: lr.output}
+	ln.Publish(n, "%s/%s%s", lg.name, lr.def.Name, text)
 }
 
 func newLocalGroup(g config.Group, leaseExpired bool) *localGroup {

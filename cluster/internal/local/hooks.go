@@ -172,9 +172,9 @@ func (ln *Node) hookEnded(ev protocol.HookEnded) {
 	if ev.Failure == "" {
 		ln.Note(api.LevelInfo, api.NoticeHook, lg.name, "", "hook %s of group %s succeeded", hook, lg.name)
 	} else {
-		failure := api.HookFailure{Hook: hook, Reason: ev.Failure, Timestamp: ln.Now.Wall, Cleaned: lg.cleaned}
+		failure := api.HookFailure{Hook: hook, Reason: ev.Failure, Output: ev.Output, Timestamp: ln.Now.Wall, Cleaned: lg.cleaned}
 		h.done.Failures = append(h.done.Failures, failure)
-		ln.Publish(api.Notice{Level: api.LevelWarn, Kind: api.NoticeHookFailed, Group: lg.name, Cause: ev.Failure},
+		ln.Publish(api.Notice{Level: api.LevelWarn, Kind: api.NoticeHookFailed, Group: lg.name, Cause: ev.Failure, Output: ev.Output},
 			"hook %s of group %s failed on %s: %s", hook, lg.name, ln.Self, ev.Failure)
 	}
 	ln.finishHook(h)

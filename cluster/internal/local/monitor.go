@@ -221,6 +221,7 @@ func (ln *Node) monitorEnded(lg *localGroup, lr *localResource, ev protocol.Resu
 
 // stoppedMonitorEnded handles the monitor result of a resource that should not be running.
 func (ln *Node) stoppedMonitorEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
+	ln.setOutput(lg, lr, ev.Output)
 	missing := ""
 	if ev.Outcome == api.Unable {
 		missing = ev.Reason
@@ -250,6 +251,7 @@ func (ln *Node) stoppedMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 
 // runningMonitorEnded handles the monitor result of a resource that should be running.
 func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
+	ln.setOutput(lg, lr, ev.Output)
 	soft := ""
 	lr.failing = false
 	switch {
@@ -276,7 +278,7 @@ func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 			ev.Reason = "it stopped unexpectedly"
 		}
 		if lr.reason != ev.Reason {
-			ln.NoteFailure(api.NoticeFailed, lg.name, lr.def.Name, "%s/%s: %s", ev.Reason)
+			ln.NoteFailure(api.NoticeFailed, lg.name, lr.def.Name, "%s/%s: %s", ev.Reason, ev.Output)
 		}
 		lr.reason = ev.Reason
 		lr.failing = true
@@ -285,13 +287,21 @@ func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 			ln.InvalidateGroup(lg.name)
 			return // only shown in the status
 		}
-		ln.queueFailure(lg, lr, api.FailureReport{Action: api.Monitor, Reason: ev.Reason})
+		ln.queueFailure(lg, lr, api.FailureReport{Action: api.Monitor, Reason: ev.Reason, Output: ev.Output})
 		lr.state = api.ResourceFailed
 		if lr.def.OnFailure == config.FailBlock || lr.def.OnFailure == config.FailFence {
 			lr.state = api.ResourceBlocked
 		}
 	}
 	ln.setSoftFailure(lg, lr, soft, ev.Outcome == api.Unable)
+}
+
+// setOutput records what a monitor has printed.
+func (ln *Node) setOutput(lg *localGroup, lr *localResource, output api.Output) {
+	if output != lr.output {
+		lr.output = output
+		ln.InvalidateGroup(lg.name)
+	}
 }
 
 // setSoftFailure records and logs a soft failure; "" clears it.

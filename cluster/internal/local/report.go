@@ -124,6 +124,7 @@ func (lr *localResource) status(node string, inMaintenance bool) api.ResourceSta
 		Node:        node,
 		State:       lr.state,
 		Reason:      cmp.Or(lr.softFailure, lr.missing, lr.reason),
+		Output:      lr.output,
 		Unchecked:   lr.softFailure != "" && lr.unchecked,
 		Detail:      lr.copyState.Detail,
 		Check:       lr.checkState(inMaintenance),

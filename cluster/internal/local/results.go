@@ -99,6 +99,7 @@ func (ln *Node) operationEnded(lg *localGroup, lr *localResource, ev protocol.Re
 // recordResult replaces what earlier operations have found out about the resource.
 func (lr *localResource) recordResult(ev protocol.Result) {
 	lr.reason = ev.Reason
+	lr.output = ev.Output
 	lr.noStatus = ev.Outcome == api.Unmonitored
 	lr.undetectable = ev.Outcome == api.Undetectable
 	lr.cleaned = false
@@ -166,7 +167,7 @@ func (ln *Node) startEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		if ln.MaybeElapsed(lr.contestedSince, ln.consensus.LongestGrace()+addressExpiryMargin) {
 			lr.state = api.ResourceFailed
 			lr.contestedSince = clock.Instant{}
-			ln.failStart(lg, lr, ev.Reason)
+			ln.failStart(lg, lr, ev)
 		}
 	case api.Late:
 		lr.state = api.ResourceFailed
@@ -182,16 +183,16 @@ func (ln *Node) startEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		if lg.cancelled || lg.leaseExpired || ln.Leaving {
 			return // cancelled, so not a failure
 		}
-		ln.NoteFailure(api.NoticeStartFailed, lg.name, lr.def.Name, "%s/%s: start failed: %s", ev.Reason)
-		ln.failStart(lg, lr, ev.Reason)
+		ln.NoteFailure(api.NoticeStartFailed, lg.name, lr.def.Name, "%s/%s: start failed: %s", ev.Reason, ev.Output)
+		ln.failStart(lg, lr, ev)
 	}
 }
 
 // failStart queues a failed start. One is enough to exclude this node, so the rest of its stage adds none to the log.
-func (ln *Node) failStart(lg *localGroup, lr *localResource, reason string) {
+func (ln *Node) failStart(lg *localGroup, lr *localResource, ev protocol.Result) {
 	lr.expired = false // the later resources cannot keep running without it
 	if !slices.ContainsFunc(lg.failures, func(f api.FailureReport) bool { return f.Fatal }) {
-		ln.queueFailure(lg, lr, api.FailureReport{Action: api.Start, Fatal: true, Reason: reason})
+		ln.queueFailure(lg, lr, api.FailureReport{Action: api.Start, Fatal: true, Reason: ev.Reason, Output: ev.Output})
 	}
 }
 
@@ -204,7 +205,7 @@ func (ln *Node) stopEnded(lg *localGroup, lr *localResource, ev protocol.Result)
 		ln.noteResource(api.LevelInfo, api.NoticeStopped, lg, lr, " stopped")
 		return
 	}
-	ln.NoteFailure(api.NoticeStopFailed, lg.name, lr.def.Name, "%s/%s: stop failed: %s", ev.Reason)
+	ln.NoteFailure(api.NoticeStopFailed, lg.name, lr.def.Name, "%s/%s: stop failed: %s", ev.Reason, ev.Output)
 	ln.stopFailed(lg, lr, ev)
 }
 
@@ -266,6 +267,7 @@ func (ln *Node) rememberStarts() {
 // of a resource: the node keeps what runs, and gets no new group while another node can take it.
 func (ln *Node) retryLater(lr *localResource, ev protocol.Result) {
 	lr.reason = ev.Reason
+	lr.output = ev.Output
 	switch ev.Action {
 	case api.Start:
 		lr.state = api.ResourceStopped

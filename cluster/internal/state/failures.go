@@ -47,6 +47,7 @@ func (r *FailureRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	n := api.Notice{Level: api.LevelError, Kind: api.NoticeFailure, Group: r.Group, Node: r.Node}
 	n.Resource = f.Resource
 	n.Cause = f.Reason
+	n.Output = f.Output
 	if r.Reset {
 		return s.applyReset(n, g, r), true
 	}
@@ -85,6 +86,7 @@ func (g *Group) countFailure(at entryInfo, r *FailureRecord, res config.Resource
 	total.Fatal = total.Fatal || f.Fatal
 	total.Action = f.Action
 	total.Reason = f.Reason
+	total.Output = f.Output
 	total.Timestamp = at.timestamp
 	total.Index = at.index
 
@@ -98,7 +100,7 @@ func (g *Group) countFailure(at entryInfo, r *FailureRecord, res config.Resource
 // applyOnFailure applies the resource's on_failure policy, and returns a text for the history, or "".
 func (g *Group) applyOnFailure(r *FailureRecord, res config.Resource) string {
 	f := r.Failure
-	block := api.BlockingFailure{Node: r.Node, Resource: f.Resource, Reason: f.Reason}
+	block := api.BlockingFailure{Node: r.Node, Resource: f.Resource, Reason: f.Reason, Output: f.Output}
 	switch res.OnFailure {
 	case config.FailStop:
 		g.Halted = fmt.Sprintf("%s failed on %s (%s) and on_failure is \"stop\"", f.Resource, r.Node, f.Reason)
@@ -123,6 +125,7 @@ func (s *State) applyBlock(n api.Notice, g *Group, r *FailureRecord) api.Notice 
 		Node:     r.Node,
 		Resource: f.Resource,
 		Reason:   f.Reason,
+		Output:   f.Output,
 		Fence:    fence,
 		NeverRan: f.NeverRan,
 		Boot:     r.Boot,
@@ -207,9 +210,9 @@ func (g *Group) BlockReason(b api.BlockingFailure, code placement.ReasonCode, mo
 	if !b.IsFailedStop() {
 		res, _ := g.Resource(b.Resource)
 		text := fmt.Sprintf("%s failed on %s, and on_failure = %q: %s", b.Resource, b.Node, res.OnFailure, b.Reason)
-		return api.Reason{Node: b.Node, Code: code, Text: text + more}
+		return api.Reason{Node: b.Node, Code: code, Text: text + more, Output: b.Output}
 	}
-	return placement.ReasonOn(b.Node, code, b.Resource+" failed to stop", b.Reason+more)
+	return placement.ReasonOn(b.Node, code, b.Resource+" failed to stop", b.Reason+more).Quoting(b.Output)
 }
 
 // FailedOn returns the failure that keeps the group off the node, or nil.

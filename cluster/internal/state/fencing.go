@@ -23,9 +23,10 @@ type FenceJob struct {
 	By       string `json:"by,omitempty"`       // who ordered it, if anybody
 	// EvenIfOnline means that the node is fenced although it answers: by order, or because a resource
 	// cannot be stopped.
-	EvenIfOnline bool   `json:"even_if_online,omitempty"`
-	Tries        int    `json:"tries,omitempty"`  // failed attempts
-	LastError    string `json:"reason,omitempty"` // of the newest failed attempt
+	EvenIfOnline bool       `json:"even_if_online,omitempty"`
+	Tries        int        `json:"tries,omitempty"`  // failed attempts
+	LastError    string     `json:"reason,omitempty"` // of the newest failed attempt
+	LastOutput   api.Output `json:"output,omitempty"`
 }
 
 // FenceRecord begins an attempt to fence Node. It is a no-op if the node has rebooted or is off, or if
@@ -56,6 +57,7 @@ func (r *FenceRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		if next.Executor != "" {
 			next.Tries++
 			next.LastError = next.Executor + " went offline before reporting the result"
+			next.LastOutput = ""
 		}
 	}
 	if r.EvenIfOnline {
@@ -77,14 +79,15 @@ func (r *FenceRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 // FenceResultRecord is the result of an attempt. It counts only for the targeted boot: a late success proves
 // nothing about the next one.
 type FenceResultRecord struct {
-	Node         string `json:"n,omitempty"`
-	Boot         string `json:"b,omitempty"`
-	Prev         uint64 `json:"p,omitempty"` // the entry of the attempt, or 0
-	Executor     string `json:"e,omitempty"`
-	Off          bool   `json:"x,omitempty"` // the attempt has succeeded
-	Group        string `json:"g,omitempty"` // whose failure is the reason, if any
-	EvenIfOnline bool   `json:"l,omitempty"` // see FenceJob
-	Reason       string `json:"y,omitempty"`
+	Node         string     `json:"n,omitempty"`
+	Boot         string     `json:"b,omitempty"`
+	Prev         uint64     `json:"p,omitempty"` // the entry of the attempt, or 0
+	Executor     string     `json:"e,omitempty"`
+	Off          bool       `json:"x,omitempty"` // the attempt has succeeded
+	Group        string     `json:"g,omitempty"` // whose failure is the reason, if any
+	EvenIfOnline bool       `json:"l,omitempty"` // see FenceJob
+	Reason       string     `json:"y,omitempty"`
+	Output       api.Output `json:"u,omitempty"`
 }
 
 func (r *FenceResultRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
@@ -99,6 +102,8 @@ func (r *FenceResultRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 		ns.Fencing.Tries++
 		ns.Fencing.Executor = ""
 		ns.Fencing.LastError = r.Reason
+		ns.Fencing.LastOutput = r.Output
+		n.Output = r.Output
 		n.Level = api.LevelError
 		n.Fence = api.FenceFailed
 		n.Text = fmt.Sprintf("fencing of %s by %s failed: %s; groups that require fencing cannot fail over (if you have "+

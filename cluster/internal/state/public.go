@@ -1,5 +1,7 @@
 package state
 
+import "haven/internal/diag"
+
 // A witness cannot apply the log, which is sealed. The coordinator sends it the public part of the state instead.
 // Public lists the fields that it copies, so a new field stays private until somebody adds it.
 
@@ -56,7 +58,7 @@ func (s *State) Public(after uint64) *State {
 	}
 	for _, n := range s.History {
 		if n.Index > after || after == 0 {
-			p.History = append(p.History, n.Public())
+			p.History = append(p.History, diag.Hide(n))
 		}
 	}
 	return p

@@ -36,7 +36,7 @@ func databaseStatus(g *state.Group, reports map[string]protocol.GroupReport) *ap
 		r := reportOf(n)
 		server := api.DatabaseServer{
 			Node: n, Role: r.Role, InSync: d.Current(n) || !leads && slices.Contains(d.InSync, n),
-			Trouble: r.Trouble, Remedy: r.Remedy, Progress: r.Progress, KeptAside: r.KeptAside,
+			Trouble: r.Trouble, Output: r.Output, Remedy: r.Remedy, Progress: r.Progress, KeptAside: r.KeptAside,
 		}
 		i := slices.IndexFunc(primary.Replicas, func(x replication.Replica) bool { return x.Node == n })
 		if leads && i >= 0 {

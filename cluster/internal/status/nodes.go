@@ -86,6 +86,7 @@ func (rep *Reporter) checkStatuses(cfg *config.Cluster) []api.CheckStatus {
 				if r.Check == check.Name {
 					st.State = api.CheckFailed
 					st.Reason = r.Reason
+					st.Output = r.Output
 					st.Since = r.Since
 					if r.OK {
 						st.State = api.CheckOK
@@ -104,7 +105,7 @@ func (rep *Reporter) fencingStatus(node string, ns *state.Node) *api.FencingStat
 		job := ns.Fencing
 		out := &api.FencingStatus{
 			State: api.FencingWanted, Why: job.Cause, Executor: job.Executor, Tries: job.Tries,
-			Reason: job.LastError, By: job.By,
+			Reason: job.LastError, Output: job.LastOutput, By: job.By,
 		}
 		switch {
 		case job.Executor != "":

@@ -17,7 +17,7 @@ func (rep *Reporter) outageOf(g *api.GroupStatus, logged *state.Group, position 
 	}
 	before := rep.viewedGroup(g.Name, position)
 	if f := newestFailure(g.Failures); f.Index > newestFailure(before.Failures).Index {
-		return &api.Outage{Node: f.Node, Resource: f.Resource, Reason: f.Reason}
+		return &api.Outage{Node: f.Node, Resource: f.Resource, Reason: f.Reason, Output: f.Output}
 	}
 	if before.Owner != "" && rep.coordinator.IsLost(before.Owner) {
 		return &api.Outage{Node: before.Owner, Lost: true}

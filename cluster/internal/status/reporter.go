@@ -79,7 +79,7 @@ func (rep *Reporter) clusterStatus() *api.Status {
 	if !rep.consensus.Log.HasState() {
 		for _, g := range rep.consensus.Config().Groups {
 			s.Groups = append(s.Groups, api.GroupStatus{
-				Name: g.Name, Line: g.Text, State: api.GroupWaiting, Wanted: true, Requires: string(g.Requires),
+				Name: g.Name, Line: api.Output(g.Text), State: api.GroupWaiting, Wanted: true, Requires: string(g.Requires),
 				Why: []api.Reason{{Code: placement.ReasonNoCluster, Text: s.Waiting}},
 			})
 		}

@@ -67,8 +67,8 @@ func (s *Context) NotePeer(level api.NoticeLevel, kind api.NoticeKind, peer, for
 }
 
 // NoteFailure is Note for a failure of a resource. The format gets group, resource and cause.
-func (s *Context) NoteFailure(kind api.NoticeKind, group, resource, format, cause string) {
-	n := api.Notice{Level: api.LevelError, Kind: kind, Group: group, Resource: resource, Cause: cause}
+func (s *Context) NoteFailure(kind api.NoticeKind, group, resource, format, cause string, output api.Output) {
+	n := api.Notice{Level: api.LevelError, Kind: kind, Group: group, Resource: resource, Cause: cause, Output: output}
 	s.Publish(n, format, group, resource, cause)
 }
 

@@ -12,6 +12,7 @@ import (
 	"haven/cluster/replication"
 	"haven/cmd/haven/cli"
 	"haven/control"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -137,7 +138,7 @@ func followCopy(ctx context.Context, env *cli.Env, client *control.Client, group
 			lastActive = time.Now()
 		case s.Remedy != "" || time.Since(lastActive) > primaryTimeout:
 			return cli.Errorf(api.CodeError, "the data was copied, but the server is not a replica yet: %s",
-				cmp.Or(s.Trouble, "see haven status "+group))
+				cmp.Or(diag.Join(s.Trouble, s.Output), "see haven status "+group))
 		}
 		if s.Progress != "" && s.Progress != shown {
 			shown = s.Progress

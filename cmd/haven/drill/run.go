@@ -12,6 +12,7 @@ import (
 	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
+	"haven/internal/diag"
 	"haven/internal/phrase"
 )
 
@@ -243,7 +244,7 @@ func describeFailures(g api.GroupStatus, home string) string {
 	var all []string
 	for _, f := range g.Failures {
 		if f.Node != home {
-			all = append(all, fmt.Sprintf("%s of %s failed on %s: %s", f.Action, f.Resource, f.Node, f.Reason))
+			all = append(all, fmt.Sprintf("%s of %s failed on %s: %s", f.Action, f.Resource, f.Node, diag.Join(f.Reason, f.Output)))
 		}
 	}
 	return cmp.Or(strings.Join(all, "; "), "haven history "+g.Name)

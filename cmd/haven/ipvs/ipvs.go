@@ -14,6 +14,7 @@ import (
 	"haven/cmd/haven/cli"
 	"haven/control/health"
 	"haven/director/status"
+	"haven/internal/diag"
 	"haven/internal/phrase"
 )
 
@@ -134,7 +135,7 @@ func printDirector(env *cli.Env, d *status.Director, s api.Status) {
 		env.Printf("  the table was changed outside Haven, and restored at %s: %s\n", env.FormatTime(d.Repaired), d.Drift)
 	}
 	if d.Trouble != "" {
-		env.Printf("  ! %s\n", d.Trouble)
+		env.Printf("  ! %s\n", diag.Join(d.Trouble, d.Output))
 	}
 }
 
@@ -217,7 +218,7 @@ func serverNotes(env *cli.Env, r status.Server) string {
 		notes = append(notes, text)
 	}
 	if r.Reason != "" {
-		notes = append(notes, r.Reason)
+		notes = append(notes, diag.Join(r.Reason, r.Output))
 	}
 	return strings.Join(notes, "; ")
 }

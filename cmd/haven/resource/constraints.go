@@ -73,7 +73,7 @@ func constraintsOf(s api.Status, g api.GroupStatus) (all []Constraint) {
 		}
 	}
 	var preferred, resources, checks []string
-	for _, word := range strings.Fields(strings.ReplaceAll(g.Line, ",", " ")) {
+	for _, word := range strings.Fields(strings.ReplaceAll(string(g.Line), ",", " ")) {
 		if cli.CheckNode(s, word) != nil {
 			break
 		}

@@ -19,6 +19,7 @@ import (
 	"haven/config/key"
 	"haven/control"
 	"haven/control/health"
+	"haven/internal/diag"
 	"haven/internal/network"
 	"haven/membership/invitation"
 )
@@ -149,7 +150,7 @@ func warnIfDown(ctx context.Context, env *cli.Env) {
 				doctor.PrintFinding(env, control.Finding{
 					Level:    health.Warn,
 					Headline: "group " + r.Groups[0].Name + " is not running",
-					Cause:    x.Reason,
+					Cause:    diag.Join(x.Reason, x.Output),
 					Fix:      reinitHint,
 				}, "")
 				return

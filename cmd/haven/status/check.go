@@ -10,6 +10,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/control/health"
+	"haven/internal/diag"
 	"haven/internal/phrase"
 )
 
@@ -83,7 +84,7 @@ func printChecks(env *cli.Env, s api.Status, checks []api.CheckStatus) {
 	for _, x := range checks {
 		state := string(x.State)
 		since := "-"
-		words := x.Reason
+		words := diag.Join(x.Reason, x.Output)
 		switch x.State {
 		case api.CheckOK:
 			state = env.Paint(health.OK, state)

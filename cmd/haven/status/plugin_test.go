@@ -10,9 +10,9 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/clitest"
 	"haven/cmd/haven/status"
-	"haven/control"
 	"haven/control/health"
 	"haven/control/server"
+	"haven/internal/diag"
 )
 
 // plugin runs a command, and expects one line on stdout, nothing on stderr, and the exit code of a state.
@@ -46,7 +46,7 @@ func TestPluginSaysUnknown(t *testing.T) {
 
 	for code, want := range map[api.Code]health.Level{api.CodeNoPermission: status.PluginUnknown, api.CodeUnavailable: health.Crit} {
 		x.Socket = filepath.Join(filepath.Dir(x.Socket), "refuses")
-		server, err := server.ServeError(x.Socket, control.Error{Code: code, Text: "two\nlines"})
+		server, err := server.ServeError(x.Socket, code, diag.Message{Cause: "two\nlines"})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,6 +10,7 @@ import (
 	"haven/cmd/haven/cli"
 	"haven/control"
 	"haven/control/health"
+	"haven/internal/diag"
 	"haven/internal/phrase"
 )
 
@@ -220,7 +221,7 @@ func (t *statusText) writeDevices(s api.Status) {
 			}
 		}
 		if d.Reason != "" {
-			state += " - " + d.Reason
+			state += " - " + diag.Join(d.Reason, d.Output)
 		}
 		t.writeLine("  * %s (%s) for %s:  %s", d.Name, d.Agent, strings.Join(d.Targets, ", "), state)
 	}
@@ -247,7 +248,7 @@ func (t *statusText) writeGroups(s api.Status) {
 	for _, g := range s.Groups {
 		title := g.Name
 		if g.Line != "" { // a witness does not know it
-			title += " (" + phrase.Shorten(g.Line, 60) + ")"
+			title += " (" + phrase.Shorten(string(g.Line), 60) + ")"
 		}
 		t.writeLine("  * Group %s:%s", title, t.groupFlags(g))
 		for _, r := range g.Resources {
@@ -344,7 +345,7 @@ func (t *statusText) resourceState(g api.GroupStatus, r api.ResourceStatus) stri
 		text += " (blocked)"
 	}
 	if r.Reason != "" {
-		text += " - " + r.Reason
+		text += " - " + diag.Join(r.Reason, r.Output)
 	}
 	return text
 }
@@ -362,6 +363,9 @@ func (t *statusText) writeReasons(g api.GroupStatus) {
 			t.writeLine("      %s", w.Text)
 		} else {
 			t.writeLine("      %s: %s", w.Node, strings.TrimPrefix(w.Text, w.Node+" "))
+		}
+		if w.Output != "" {
+			t.writeLine("        output: %s", w.Output)
 		}
 	}
 }
@@ -393,7 +397,7 @@ func (t *statusText) writeFailures(s api.Status) {
 				verdict += fmt.Sprintf("; %s is a last resort for %s until %s", f.Node, g.Name, t.failureExpiry(f))
 			}
 			t.writeLine("  * %s/%s on %s: %s", g.Name, f.Resource, f.Node, verdict)
-			t.writeLine("    %s at %s: %s", f.Action, t.env.FormatTime(f.Timestamp), f.Reason)
+			t.writeLine("    %s at %s: %s", f.Action, t.env.FormatTime(f.Timestamp), diag.Join(f.Reason, f.Output))
 			t.writeLine("    to clear: haven resource cleanup %s/%s", g.Name, f.Resource)
 		}
 	}

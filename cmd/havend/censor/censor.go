@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/config/redact"
@@ -50,30 +51,41 @@ func (c *Censor) Clean(text string) string {
 	return text
 }
 
+// CleanOutput is Clean for a program's output.
+func (c *Censor) CleanOutput(output api.Output) api.Output {
+	return api.Output(c.Clean(string(output)))
+}
+
 // CleanEvent cleans the events that quote a program or a server.
 func (c *Censor) CleanEvent(ev protocol.Event) protocol.Event {
 	switch e := ev.(type) {
 	case protocol.Result:
 		e.Reason = c.Clean(e.Reason)
+		e.Output = c.CleanOutput(e.Output)
 		return e
 	case protocol.HookEnded:
 		e.Failure = c.Clean(e.Failure)
+		e.Output = c.CleanOutput(e.Output)
 		return e
 	case protocol.Checked:
 		e.Reason = c.Clean(e.Reason)
+		e.Output = c.CleanOutput(e.Output)
 		return e
 	case protocol.Inspected:
 		e.Missing = c.Clean(e.Missing)
 		return e
 	case protocol.DatabaseReported:
 		e.Report.Trouble = c.Clean(e.Report.Trouble)
+		e.Report.Output = c.CleanOutput(e.Report.Output)
 		e.Report.Progress = c.Clean(e.Report.Progress)
 		return e
 	case protocol.FenceResult:
 		e.Reason = c.Clean(e.Reason)
+		e.Output = c.CleanOutput(e.Output)
 		return e
 	case protocol.FenceHealth:
 		e.Reason = c.Clean(e.Reason)
+		e.Output = c.CleanOutput(e.Output)
 		return e
 	}
 	return ev
@@ -83,9 +95,11 @@ func (c *Censor) CleanEvent(ev protocol.Event) protocol.Event {
 func (c *Censor) CleanDirectors(all []status.Director) []status.Director {
 	for i := range all {
 		all[i].Trouble = c.Clean(all[i].Trouble)
+		all[i].Output = c.CleanOutput(all[i].Output)
 		for _, v := range all[i].Services {
 			for j := range v.Servers {
 				v.Servers[j].Reason = c.Clean(v.Servers[j].Reason)
+				v.Servers[j].Output = c.CleanOutput(v.Servers[j].Output)
 			}
 		}
 	}
@@ -104,7 +118,7 @@ func (h censoredLog) Handle(ctx context.Context, r slog.Record) error {
 	r.Attrs(func(a slog.Attr) bool {
 		text := fmt.Sprint(a.Value)
 		_, isError := a.Value.Any().(error)
-		isFreeText := isError || a.Key == "reason" || strings.Contains(text, " ")
+		isFreeText := isError || a.Key == "reason" || a.Key == "output" || strings.Contains(text, " ")
 		if isFreeText && a.Key != "stack" {
 			a.Value = slog.StringValue(h.censor.Clean(text))
 		}

@@ -210,7 +210,7 @@ func (f *File) check() {
 	f.replaceDue = (f.isStale(s.State) || oldComments || discard) && !f.isManual(in)
 	if f.replaceDue {
 		if _, err := f.write(in); err != nil {
-			s = api.FileStatus{State: api.FileUnwritten, Reason: rootCause(err).Error()}
+			s = api.FileStatus{State: api.FileUnwritten, Reason: api.Output(rootCause(err).Error())}
 		} else {
 			s = f.compare(in)
 			f.replaceDue = false
@@ -220,8 +220,8 @@ func (f *File) check() {
 	if s.State != "" {
 		s.Path = f.path()
 		s.ByHand = f.isManual(in)
-		s.Reason = shorten(s.Reason)
-		s.Refused = shorten(f.refusal)
+		s.Reason = api.Output(shorten(string(s.Reason)))
+		s.Refused = api.Output(shorten(f.refusal))
 	}
 	if s == f.Status() {
 		return
@@ -271,7 +271,7 @@ func (f *File) compare(in protocol.Configured) api.FileStatus {
 	case errors.Is(err, fs.ErrNotExist) && f.options.HeartbeatDir == "":
 		return api.FileStatus{State: api.FileMissing}
 	case err != nil:
-		return api.FileStatus{State: api.FileBroken, Reason: FirstError(err)}
+		return api.FileStatus{State: api.FileBroken, Reason: api.Output(FirstError(err))}
 	case f.digest == in.Digest, f.digest == in.Pending, in.Digest == "" && f.digest == f.origin:
 		return api.FileStatus{}
 	case slices.Contains(in.Earlier, f.digest), in.Public && f.digest == f.origin:

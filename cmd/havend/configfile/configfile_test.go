@@ -26,7 +26,7 @@ func TestFileStatusHasNoPassword(t *testing.T) {
 	k := newKeptFile(t)
 	k.put(fileOther)
 	k.MarkRefused(t.Context(), "cannot use mysql::password=CANARY")
-	if got, want := k.Status().Refused, "cannot use mysql::password=REMOVED"; got != want {
+	if got, want := string(k.Status().Refused), "cannot use mysql::password=REMOVED"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -66,7 +66,7 @@ func (d *daemon) Status() api.Status {
 			n.Silent = max(time.Now().UnixMilli()-n.SilentSince, 0)
 		}
 		if !health.Present(*n) {
-			n.Ended = d.exits.reason(n.Name)
+			n.Ended = api.Output(d.exits.reason(n.Name))
 		}
 	}
 	return s

@@ -71,6 +71,7 @@ func (d *daemon) Database(ctx context.Context, r control.DatabaseRequest) (contr
 		Node:      d.self.node,
 		Role:      now.Role,
 		Trouble:   now.Trouble,
+		Output:    now.Output,
 		Remedy:    now.Remedy,
 		Progress:  now.Progress,
 		KeptAside: now.KeptAside,

@@ -18,14 +18,14 @@ func (d *daemon) startFencing(ctx context.Context) (func(), error) {
 		Node:    d.self.node,
 		Runner:  fencePrograms{resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "fencing"}, d.awaitOrphans},
 		Deliver: d.deliver, Now: sysclock.Now, Log: d.log,
-		Notify: func(node, text string) {
-			text = d.censor.Clean(text)
+		Notify: func(node, text string, output api.Output) {
 			d.reporter.note(api.Notice{
 				Timestamp: time.Now().UnixMilli(),
 				Level:     api.LevelError,
 				Kind:      api.NoticeFencing,
 				Node:      node,
 				Text:      text,
+				Output:    d.censor.CleanOutput(output),
 			})
 		},
 	})

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"haven/cluster/protocol"
+	"haven/internal/diag"
 )
 
 // runHooks carries out the effects RunHook and KeepRole in their order, until ctx ends.
@@ -36,7 +37,9 @@ func (d *daemon) runGroupHook(ctx context.Context, h protocol.RunHook) {
 	_ = d.awaitOrphans(h.Group) // the previous daemon's hook must not overlap this one; startOperations logs the error
 	ended := protocol.HookEnded{Group: h.Group}
 	if err := d.manager.RunHook(ctx, h); err != nil {
-		ended.Failure = err.Error()
+		failure := diag.Of(err).Or("it could not be run")
+		ended.Failure = failure.Cause
+		ended.Output = failure.Output
 	}
 	d.deliver(ended)
 }

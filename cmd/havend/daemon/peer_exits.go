@@ -53,7 +53,7 @@ func (e *peerExits) handleEnded(_ context.Context, r rpc.Request) rpc.Reply {
 	}
 	e.reporter.journal.Append(api.Notice{
 		Timestamp: time.Now().UnixMilli(), Level: api.LevelError, Kind: api.NoticeEnded, Node: node,
-		Text: "havend on " + node + " has exited: " + reason,
+		Text: "havend on " + node + " has exited", Output: api.Output(reason),
 	})
 	e.view.notifyChange()
 	return rpc.Reply{}

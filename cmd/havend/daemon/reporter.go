@@ -114,7 +114,8 @@ func (rep *reporter) note(n api.Notice) {
 		level = slog.LevelError
 	}
 	var attrs []any
-	for _, a := range [][2]string{{"kind", string(n.Kind)}, {"group", n.Group}, {"resource", n.Resource}, {"by", n.By}} {
+	for _, a := range [][2]string{{"kind", string(n.Kind)}, {"group", n.Group}, {"resource", n.Resource}, {"by", n.By},
+		{"output", string(n.Output)}} {
 		if a[1] != "" {
 			attrs = append(attrs, a[0], a[1])
 		}
@@ -144,8 +145,9 @@ func (rep *reporter) recordProblems(notices []api.Notice, v health.Verdict) {
 // to the history.
 func (rep *reporter) onDirectorEvent(e director.Event) {
 	e.Text = rep.censor.Clean(e.Text)
+	e.Output = rep.censor.CleanOutput(e.Output)
 	n := api.Notice{Timestamp: time.Now().UnixMilli(), Level: api.NoticeLevel(e.Level), Kind: api.NoticeKind(e.Kind),
-		Node: rep.self.node, Group: e.Group, Resource: e.Resource, Text: e.Text}
+		Node: rep.self.node, Group: e.Group, Resource: e.Resource, Text: e.Text, Output: e.Output}
 	rep.alertDirector(e)
 	if !e.Active {
 		rep.log.Debug("on standby: "+e.Text, "group", e.Group, "resource", e.Resource)

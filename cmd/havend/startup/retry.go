@@ -11,8 +11,8 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/havend/sdnotify"
-	"haven/control"
 	"haven/control/server"
+	"haven/internal/diag"
 )
 
 // PermanentError is a fatal error that a restart does not fix.
@@ -35,16 +35,17 @@ func (s *Settings) Retry(log *slog.Logger, try func() error) error {
 	logged := ""
 	for {
 		err := try()
-		if !errors.As(err, new(TemporaryError)) {
+		var temporary TemporaryError
+		if !errors.As(err, &temporary) {
 			if errorServer != nil {
 				_ = errorServer.Close()
 			}
 			return err
 		}
 
-		reason := control.Error{Code: api.CodeUnavailable, Text: "havend " + err.Error()}
-		if reason.Text != logged {
-			logged = reason.Text
+		reason := diag.Split("havend "+err.Error(), "havend "+temporary.What)
+		if reason.String() != logged {
+			logged = reason.String()
 			log.Error(logged)
 			// Report readiness, since startup can get no further.
 			sdnotify.Send(sd.SdNotifyReady + "\nSTATUS=" + strings.ReplaceAll(logged, "\n", " "))
@@ -53,7 +54,7 @@ func (s *Settings) Retry(log *slog.Logger, try func() error) error {
 		if errorServer != nil {
 			errorServer.Set(reason)
 		} else {
-			errorServer, err = server.ServeError(s.Socket, reason)
+			errorServer, err = server.ServeError(s.Socket, api.CodeUnavailable, reason)
 			if err != nil {
 				return err
 			}
