@@ -75,7 +75,8 @@ func TestNaturalGuesses(t *testing.T) {
 
 func TestHelp(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
-	for _, args := range []string{"--help", "help", "resource --help", "help resource", "resource move --help", "resource help move", "help ra", "help resource move", "status -h"} {
+	for _, args := range []string{"--help", "help", "resource --help", "help resource", "resource move --help",
+		"resource help move", "help ra", "help resource move", "status -h"} {
 		if text, code := x.Haven(t, strings.Fields(args)...); code != 0 || !strings.Contains(text, "Usage:") {
 			t.Errorf("haven %s: exit code %d:\n%s", args, code, text)
 		}
