@@ -144,7 +144,8 @@ func (s *story) cutAll(at int64) {
 }
 
 // cutN2 cuts the power of n2 for good. n1 takes its groups over, but one fails to start.
-func (s *story) cutN2(at int64, fails, resource, cause string) {
+func (s *story) cutN2(at int64, fails, resource string, output api.Output) {
+	const cause = "exit code 1"
 	s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Boot: "b", SilentSince: at, Silent: ago(0) - at}
 	s.Checks = slices.DeleteFunc(s.Checks, func(c api.CheckStatus) bool { return c.Node == "n2" })
 	s.tell(api.Notice{Timestamp: at + 2000, Kind: "coordinator", Node: "n1"}, "coordinator of term 4")
@@ -161,13 +162,14 @@ func (s *story) cutN2(at int64, fails, resource, cause string) {
 			s.place(g.Name, g.Owner)
 		}
 	}
-	s.tell(api.Notice{Timestamp: at + 6000, Index: 182, Level: "error", Kind: "failure", Group: fails, Resource: resource, Node: "n1", Cause: cause},
+	s.tell(api.Notice{Timestamp: at + 6000, Index: 182, Level: "error", Kind: "failure", Group: fails, Resource: resource, Node: "n1",
+		Cause: cause, Output: output},
 		"%s/%s: start failed on n1 (failure 1): %s", fails, resource, cause)
 	s.tell(api.Notice{Timestamp: at + 6001, Kind: "release", Group: fails, Node: "n1"}, "stopping %s on n1", fails)
 	s.place(fails, "")
 	g := s.group(fails)
-	g.Why = append(g.Why, placement.ReasonOn("n1", placement.ReasonFailed, resource+" failed to start", cause))
-	g.Failures = []api.Failure{{Resource: resource, Node: "n1", Count: 1, Fatal: true, Reason: cause}}
+	g.Why = append(g.Why, placement.ReasonOn("n1", placement.ReasonFailed, resource+" failed to start", cause).Quoting(output))
+	g.Failures = []api.Failure{{Resource: resource, Node: "n1", Count: 1, Fatal: true, Reason: cause, Output: output}}
 }
 
 func office() *story {

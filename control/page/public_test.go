@@ -13,13 +13,15 @@ import (
 func TestPublicPageHasCausesButNoOutput(t *testing.T) {
 	s := badNight()
 	s.directors = databases().directors
+	s.Checks[0].Output = "CANARY"
+	s.directors[0].Services[0].Servers[1].Output = "CANARY"
 	j := s.journal
 	j.Append(api.Notice{Timestamp: ago(0), Kind: api.NoticeFailed, Group: "db", Resource: "mariadb", Text: "db/mariadb: exit code 9", Output: "CANARY"})
 	j.Append(api.Notice{Timestamp: ago(0), Kind: api.NoticeCheck, Text: "check sql fails: timed out", Output: "CANARY"})
 	j.Append(api.Notice{Timestamp: ago(0), Kind: api.NoticeOrder, Node: "n2", Text: "n2: standby"})
 	shown := get(t, Public(s.source(), http.NotFoundHandler(), func() []string { return nil }), "?all")
 	for text, want := range map[string]bool{
-		"CANARY": false, "no space left": true, "connection refused": true, "exit code 9": true,
+		"CANARY": false, "no space left": false, "exit code 1": true, "connection refused": true, "exit code 9": true,
 		"db is DOWN": true, "haven resource cleanup db": true, "db/mariadb: start failed on n1": true,
 		"web is failing over from n2 to n1": true, "check sql fails: timed out": true, "n2: standby": true, "1 of 2 servers down": true,
 	} {
