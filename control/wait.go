@@ -201,7 +201,8 @@ func (r *waitRun) observe(report Report) {
 		r.quiet.Reset(quietTime)
 	}
 
-	reached, busy, wasBusy := true, false, false
+	reached := true
+	var busy, wasBusy bool
 	for _, a := range r.orders {
 		if a.finished() {
 			continue
