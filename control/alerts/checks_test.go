@@ -28,8 +28,8 @@ func TestChecks(t *testing.T) {
 				st.Checks = append(st.Checks, api.CheckStatus{Name: "haproxy", Node: node, State: api.CheckState(state), Reason: "refused"})
 			}
 			for _, e := range s.FromStatus(st) {
-				if stuck := e.Level == config.AlertError; !e.Resolved && (e.Output != "refused" || stuck != (e.Impact != "")) {
-					t.Errorf("wrong output or impact: %+v", e)
+				if stuck := e.Level == config.AlertError; !e.Resolved && (e.Cause != "refused" || stuck != (e.Impact != "")) {
+					t.Errorf("wrong cause or impact: %+v", e)
 				}
 				x.Send(e)
 			}
