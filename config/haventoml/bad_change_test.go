@@ -29,7 +29,7 @@ func TestAbsurdTiming(t *testing.T) {
 	for line, want := range map[string]string{
 		`deadtime = "3m"`:    "",
 		`deadtime = "200m"`:  `deadtime = "3m" or less; "200m" means minutes, "200ms" milliseconds`,
-		`deadtime = 200`:     `deadtime = "3m" or less; 200 means seconds, "200ms" milliseconds`,
+		`deadtime = "200s"`:  `deadtime = "3m" or less`,
 		`keepalive = "500m"`: `keepalive = "1m" or less; "500m" means minutes, "500ms" milliseconds`,
 		`initdead = "15m"`:   "",
 		`initdead = "900m"`:  `initdead = "1h" or less; "900m" means minutes, "900ms" milliseconds`,

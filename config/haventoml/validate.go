@@ -160,8 +160,6 @@ func (v *validator) validateAtMost(key string, d, limit time.Duration) bool {
 	fix := fmt.Sprintf("%s = %q or less", key, config.FormatDuration(limit))
 	if d%time.Minute == 0 {
 		fix += fmt.Sprintf(`; "%dm" means minutes, "%[1]dms" milliseconds`, d/time.Minute)
-	} else if d%time.Second == 0 {
-		fix += fmt.Sprintf(`; %d means seconds, "%[1]dms" milliseconds`, d/time.Second)
 	}
 	v.fail(v.at(key), fmt.Sprintf("%s %s is too long: a failed node would not be replaced for at least that long", key, config.FormatDuration(d)), fix)
 	return false
