@@ -27,6 +27,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
+	"haven/internal/diag"
 	"haven/internal/process"
 	"haven/resources"
 )
@@ -74,6 +75,7 @@ func (b *fixture) restart() {
 		Deliver: func(e protocol.Event) {
 			switch e := e.(type) {
 			case protocol.Result:
+				e.Reason = diag.Join(e.Reason, e.Output) // as root sees it
 				b.mu.Lock()
 				defer b.mu.Unlock()
 				b.results[e.ID] <- e

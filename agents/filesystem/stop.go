@@ -294,7 +294,8 @@ func (s *stopper) failure(ctx context.Context, err error) agents.Report {
 	if err == nil {
 		err = s.lastErr
 	}
-	text := fmt.Sprintf("stop: %s is still in use (%v)", s.def.device, context.Cause(ctx))
+	inUse := diag.Errorf("stop: %s is still in use (%v)", s.def.device, context.Cause(ctx))
+	text := inUse.Error()
 	if len(s.locations) > 0 {
 		text = fmt.Sprintf("stop: %s is still mounted on %s (%v)", s.def.device, joinFirst(s.locations), context.Cause(ctx))
 	}
@@ -329,7 +330,8 @@ func (s *stopper) failure(ctx context.Context, err error) agents.Report {
 	if err != nil {
 		text += "; " + err.Error()
 	}
-	return agents.Report{Outcome: agents.Failed, Reason: text}
+	// The text names the files that other users have open, so read-only users see only the cause.
+	return agents.Report{Outcome: agents.Failed, Reason: text, Cause: diag.Cause(inUse)}
 }
 
 // joinFirst joins the first few items of a list.

@@ -25,6 +25,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
+	"haven/internal/diag"
 	"haven/internal/process"
 	"haven/resources"
 )
@@ -49,6 +50,7 @@ func newNode(t *testing.T) *node {
 		Node: "n1", Boot: "b", Dir: n.dir, Registry: n.registry, Log: slog.New(slog.DiscardHandler),
 		Deliver: func(e protocol.Event) {
 			if r, ok := e.(protocol.Result); ok {
+				r.Reason = diag.Join(r.Reason, r.Output) // as root sees it
 				n.results <- r
 			}
 		},

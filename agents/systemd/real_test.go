@@ -18,6 +18,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
+	"haven/internal/diag"
 	"haven/resources"
 	"haven/test/lab/nspawn"
 	"haven/test/scenario"
@@ -150,8 +151,8 @@ func (m *machine) holds(want api.Outcome, parts ...string) {
 		m.t.Errorf("%s: %s, want %s: %s", r.Action, r.Outcome, want, r.Reason)
 	}
 	for _, p := range parts {
-		if !strings.Contains(r.Reason, p) {
-			m.t.Errorf("%s: no %q in %q", r.Action, p, r.Reason)
+		if said := diag.Join(r.Reason, r.Output); !strings.Contains(said, p) {
+			m.t.Errorf("%s: no %q in %q", r.Action, p, said)
 		}
 	}
 }
