@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"testing"
 
+	"haven/agents/drbd"
 	"haven/control/health"
 	"haven/test/scenario"
 )
@@ -34,9 +35,14 @@ func TestTwentyFaultsHaveEachKindTwice(t *testing.T) {
 }
 
 func TestAdviceIsConfirmedButNotForced(t *testing.T) {
+	diskless := drbd.Problem{
+		Headline: "n2 is Diskless and cannot take over",
+		Fix:      "after fixing or replacing its disk, run: haven drbd resync r0 n2",
+	}
 	got := advice("n1", []health.Problem{
 		{
-			Headline: "nfs/drbddisk on n1: r0: the copy on n2 is Diskless. When its disk is fixed: haven drbd resync r0 n2",
+			Headline: "nfs/drbddisk on n1 is degraded",
+			Cause:    "r0: " + diskless.String(),
 			Fix:      "for details, on both nodes: haven drbd status",
 		},
 		{Fix: "haven resource move nfs n2 --force"},
