@@ -35,7 +35,7 @@ DATABASE ?= postgresql # of `make chaos-databases`: postgresql, mariadb or redis
 FAULTS ?= 100       # for each of them
 PARALLEL ?= 6       # end-to-end tests at a time: they mostly wait
 VERBOSE ?=          # 1: print the output of tests that pass too
-COMPLETE ?=         # 1: a test fails if this machine lacks what it needs
+COMPLETE ?=         # 1: a test fails if this machine is missing a prerequisite
 
 GOTEST = go run ./test/gotest $(if $(strip $(VERBOSE)),-v) $(if $(strip $(COMPLETE)),-complete)
 UNITS = $(filter-out haven/test/e2e haven/test/packages haven/test/pairs,$(shell go list ./...))
@@ -188,7 +188,7 @@ chaos: build ## random faults on real daemons for CHAOS, audited from outside; S
 	@bin/chaos -havend bin/havend -haven bin/haven -for $(strip $(CHAOS)) -seed $(strip $(SEED)) -steps $(strip $(STEPS))
 
 .PHONY: chaos-life
-chaos-life: build ## init, join, apply, reboots and broken machines for CHAOS: is OK true, does do: help? SEED=n STEPS=n replays
+chaos-life: build ## init, join, apply, reboots and broken machines for CHAOS: is OK true, does fix: help? SEED=n STEPS=n replays
 	@go build $(GOFLAGS_BUILD) -o bin/lifecycle ./test/lifecycle
 	@bin/lifecycle -for $(strip $(CHAOS)) -seed $(strip $(SEED)) -steps $(strip $(STEPS)) -clusters $(strip $(CLUSTERS))
 
