@@ -47,7 +47,7 @@ func (r Record) orderedBy() string {
 	if r.By == "" || strings.Contains(r.Text, r.By) {
 		return ""
 	}
-	return " (ordered by " + r.By + ")"
+	return " (by " + r.By + ")"
 }
 
 // Deduplicate drops local records of failures that the cluster's log also has.

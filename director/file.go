@@ -141,7 +141,7 @@ func (d *Directors) loadFile(u *unit, from, w *watchedFile, changed time.Time) {
 	if err == nil {
 		f, err = d.options.Open(w.path)
 		if err == nil && len(f.Directors) == 0 && len(w.file.Directors) > 0 {
-			err = fmt.Errorf("%s has no virtual service any more", w.path) // probably half written or truncated
+			err = fmt.Errorf("%s no longer has any virtual service", w.path) // probably half written or truncated
 		}
 	}
 

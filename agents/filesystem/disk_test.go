@@ -91,7 +91,7 @@ func TestRenamed(t *testing.T) {
 	r := fs(link, dir, "", "")
 	b.want(api.Start, r, api.Running)
 	os.Remove(link)
-	b.want(api.Monitor, r, api.Soft, "its device cannot be found any more")
+	b.want(api.Monitor, r, api.Soft, "its device can no longer be found")
 	if err := os.Symlink(other, link); err != nil {
 		t.Fatal(err)
 	}

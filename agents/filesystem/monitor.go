@@ -110,7 +110,7 @@ func (a *Agent) checkHealth(ctx context.Context, c *agents.Call, d definition, x
 	case r.Outcome != agents.Running:
 		return r
 	case x.missing != nil:
-		return warning("it is mounted, but its device cannot be found any more: %v", x.missing)
+		return warning("it is mounted, but its device can no longer be found: %v", x.missing)
 	case !a.hasRecordedErrors(check.Device):
 		return r
 	case d.wantsFsck():

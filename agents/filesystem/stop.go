@@ -206,7 +206,7 @@ func (s *stopper) checkReleased() (bool, error) {
 		return true, nil
 	}
 	if s.device.inUseByKernel(s.agent.Sys) || s.progressed && s.device.isBusy() {
-		s.lastErr = diag.Errorf("%s has no visible mount any more, but the kernel still uses its file system", s.def.device)
+		s.lastErr = diag.Errorf("%s is no longer visibly mounted, but the kernel still uses its file system", s.def.device)
 		return false, nil
 	}
 	return true, nil

@@ -21,7 +21,7 @@ func Diagnoses() []control.Diagnosis {
 		Headline: "failures are not reported", Cause: "there are no [alerts] and no metrics",
 		Fix: "email = [\"YOU@example.org\"] in [alerts.me] of haven.toml; then haven alerts test"}
 	shut := control.Finding{Check: "firewall",
-		Level: health.Crit, Symptom: "nodes do not hear each other, perhaps only after the next boot",
+		Level: health.Crit, Symptom: "nodes cannot reach each other, now or after the next boot",
 		Headline: "firewalld will block port 694/udp on eth0 after the next boot or reload", Cause: "no rule accepts it in zone public",
 		Fix: "firewall-cmd --permanent --zone=public --add-port=694/udp --add-port=694/tcp && firewall-cmd --reload"}
 	return []control.Diagnosis{
@@ -55,7 +55,7 @@ func Office() api.Status {
 				Grant: 180, Wanted: true, Requires: "nothing",
 				Resources: []api.ResourceStatus{resource("10.0.0.100", "IPaddr2", "n2"), resource("nginx", "nginx", "n2")},
 				Why: []api.Reason{
-					{Node: "n2", Code: "owner", Text: "it runs here and has no reason to move"},
+					{Node: "n2", Code: "owner", Text: "it is running here and has no reason to move"},
 					{Node: "n1", Code: "ready", Text: "n1 could run it"},
 				}},
 			{Name: "db", Line: "n1 10.0.0.101/24/eth0 Filesystem::/dev/vg0/db::/var/lib/mysql::xfs mysql",
@@ -65,7 +65,7 @@ func Office() api.Status {
 					resource("mysql", "mysql", "n1"),
 				},
 				Why: []api.Reason{
-					{Node: "n1", Code: "owner", Text: "it runs here and has no reason to move"},
+					{Node: "n1", Code: "owner", Text: "it is running here and has no reason to move"},
 					{Node: "n2", Code: "ready", Text: "n2 could run it"},
 				}},
 		},
@@ -156,7 +156,7 @@ web = "n2 10.0.0.100/24 nginx"
 }
 
 // StoredHere is the core's caveat for an order that only one of two nodes has stored.
-const StoredHere = "; stored on this node only, because the other one is away"
+const StoredHere = "; stored on this node only, because its peer is offline"
 
 // ReasonOn makes a reason about a node as the core does.
 func ReasonOn(node string, code placement.ReasonCode, what, cause string) api.Reason {
@@ -210,7 +210,7 @@ func Pool() status.Director {
 		Flags: []string{"fallback", "port"}, OnePacket: true, Quorum: 2, QuorumLost: true,
 		Servers: []status.Server{{Address: netip.MustParseAddrPort("[fd00::21]:0"),
 			Forward: config.ForwardTunnel, State: status.ServerDown, Since: Now3am - Minute, Configured: 1,
-			InTable: true, Reason: "no answer within 3s", Traffic: &status.Traffic{}}}}
+			InTable: true, Reason: "timed out", Traffic: &status.Traffic{}}}}
 	return status.Director{Name: "www", Group: "web", Resource: "ipvs",
 		Role: status.RoleActive, Services: []status.Service{web, dns},
 		Sync: &status.Sync{State: "master", Interface: "eth0",
@@ -246,15 +246,15 @@ func FailedEverywhere(g *api.GroupStatus) {
 func FillJournal(j *server.Journal) {
 	for _, n := range []api.Notice{
 		{Timestamp: Now3am - 200*Minute, Level: "info", Kind: "order", Index: 170, Group: "web", By: "alice",
-			Text: "group web is to run on n2"},
+			Text: "move web to n2"},
 		{Timestamp: Now3am - 200*Minute + 4, Level: "info", Kind: "grant", Index: 171, Group: "web", Node: "n2",
-			Text: "group web goes to n2: moved by hand"},
+			Text: "starting web on n2: moved to n2 manually"},
 		{Timestamp: Now3am - 30*Minute, Level: "warn", Kind: "failure", Index: 176, Group: "web",
-			Resource: "nginx", Node: "n2", Text: "monitor failed on n2: its process has ended"},
+			Resource: "nginx", Node: "n2", Text: "monitor failed on n2: its process has exited"},
 		{Timestamp: Now3am - 13*Minute, Level: "error", Kind: "silent", Node: "n2",
-			Text: "n2 has been silent for deadtime"},
+			Text: "no heartbeat from n2 for 2s"},
 		{Timestamp: Now3am - 13*Minute + 2, Level: "info", Kind: "grant", Index: 180, Group: "web", Node: "n1",
-			Text: "group web goes to n1: n2 is silent"},
+			Text: "web is failing over from n2 to n1: no heartbeat from n2 for 2s"},
 	} {
 		j.Append(n)
 	}

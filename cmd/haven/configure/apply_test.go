@@ -97,9 +97,9 @@ func TestApply(t *testing.T) {
 		s.Groups = slices.DeleteFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == "web" })
 	}
 	overtaken := func(s *api.Status) { s.Digest = "00000000" }
-	start := []api.Transition{{Group: "mail", What: "start", To: "n1", Text: "mail starts on n1, or is adopted where it runs already"}}
-	joining := append(slices.Clone(start), api.Transition{What: "join", To: "n3", Text: "n3 will join the cluster"})
-	stop := append([]api.Transition{{Group: "web", What: "stop", From: "n2", Text: "web is stopped on n2 and removed"}}, start...)
+	start := []api.Transition{{Group: "mail", What: "start", To: "n1", Text: "mail will start on n1, or be adopted where it is already running"}}
+	joining := append(slices.Clone(start), api.Transition{What: "join", To: "n3", Text: "n3 will join the cluster when havend starts there with this file and the cluster key"})
+	stop := append([]api.Transition{{Group: "web", What: "stop", From: "n2", Text: "web will be stopped on n2 and removed"}}, start...)
 
 	var b strings.Builder
 	for _, c := range []struct {

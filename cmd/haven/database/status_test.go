@@ -21,7 +21,7 @@ func TestDatabaseStatus(t *testing.T) {
 	d.Replication, d.Exposure, d.Servers[1].Lag = config.Asynchronous, api.ExposureLag, 2000
 	lost := clitest.Office()
 	lost.Groups, lost.Nodes[0].State = []api.GroupStatus{controltest.LoneDatabase()}, api.NodeOffline
-	if text, _ := clitest.NewFixture(t, lost).Haven(t, "node", "confirm-fenced", "n1"); !strings.Contains(text, "Database shop stays down") {
+	if text, _ := clitest.NewFixture(t, lost).Haven(t, "node", "confirm-fenced", "n1"); !strings.Contains(text, "Database shop will stay down") {
 		t.Errorf("confirm-fenced says: %s", text)
 	}
 	clitest.Golden(t, "database",

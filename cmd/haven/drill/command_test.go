@@ -246,6 +246,6 @@ func TestDrillPower(t *testing.T) {
 	action = "off"
 	dry(107, "n2 would stay off")
 	action = config.FenceReboot
-	fate = []api.Transition{{Group: "db", What: "stop", From: "n2", Text: "db would run nowhere: banned"}}
-	dry(107, "db would run nowhere")
+	fate = []api.Transition{{Group: "db", What: "stop", From: "n2", Text: "db would be DOWN: banned"}}
+	dry(107, "db would be DOWN")
 }

@@ -33,7 +33,7 @@ func TestHistory(t *testing.T) {
 		t.Errorf("a check in the history: %q", text)
 	}
 	x.Journal.Append(api.Notice{Timestamp: clitest.Now3am - 20*clitest.Minute, Level: "info", Kind: "in", Text: "n2 has joined"})
-	if text, _ := x.Haven(t, "history"); strings.Index(text, "n2 has joined") > strings.Index(text, "n2 has been silent") ||
+	if text, _ := x.Haven(t, "history"); strings.Index(text, "n2 has joined") > strings.Index(text, "no heartbeat from n2") ||
 		!strings.Contains(text, "n2 has joined") {
 		t.Errorf("a late record is not sorted by its time:\n%s", text)
 	}
@@ -43,9 +43,9 @@ func TestHistory(t *testing.T) {
 func TestHistoryNamesWhoAndWhere(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
 	for i, n := range []api.Notice{
-		{Level: "info", Kind: "order", Node: "n2", By: "alice as root", Text: "n2 is to be fenced by order"},
+		{Level: "info", Kind: "order", Node: "n2", By: "alice as root", Text: "n2 will be fenced at an operator's request"},
 		{Level: "warn", Kind: "fencing", Node: "n2", Text: "n2 has been fenced: ipmi2"},
-		{Level: "warn", Kind: "order", Node: "n2", By: "bob", Text: "n2 is off: confirmed by an operator"},
+		{Level: "warn", Kind: "order", Node: "n2", By: "bob", Text: "n2 is powered off: confirmed by an operator"},
 		{Level: "info", Kind: "order", By: "root", Text: "the whole cluster: maintenance"},
 		{Level: "info", Kind: "stopped", Node: "n2", Group: "web", Resource: "nginx", Text: "web/nginx stopped"},
 		{Level: "error", Kind: "start", Node: "n1", Group: "web", Resource: "nginx", Cause: "exit code 1", Text: "web/nginx: start failed: exit code 1"},
@@ -64,7 +64,7 @@ func TestFollow(t *testing.T) {
 	clitest.FillJournal(x.Journal)
 	clitest.Golden(t, "events", x.Show(t, "events"))
 	ctx, cancel := clitest.TimeoutContext(t)
-	out := &clitest.WatchedBuffer{Want: "silent for deadtime", Seen: make(chan struct{})}
+	out := &clitest.WatchedBuffer{Want: "no heartbeat from n2 for 2s", Seen: make(chan struct{})}
 	later := &clitest.WatchedBuffer{Want: `"text":"something new"`, Seen: make(chan struct{})}
 	var errs bytes.Buffer
 	go func() {

@@ -25,7 +25,7 @@ func TestIPVSStatus(t *testing.T) {
 	s.Node = "n2"
 	standby := clitest.KeepServers(clitest.Pool(), 0, 1)
 	standby.Role, standby.Repaired = status.RoleStandby, 0
-	standby.Sync = &status.Sync{State: "off", ID: 1, Trouble: "eth0 is not there"}
+	standby.Sync = &status.Sync{State: "off", ID: 1, Trouble: "there is no interface eth0 on this node, or it is down or cannot do multicast"}
 	for i := range standby.Services[0].Servers {
 		x := &standby.Services[0].Servers[i]
 		x.InTable, x.Traffic, x.Weight = false, nil, 0

@@ -41,7 +41,7 @@ This applies wherever the director runs. haven status lists drained and disabled
 // orderPersistsText ends the help texts of drain and disable.
 const orderPersistsText = `
 
-The order applies wherever the director runs, and survives a reboot of all nodes, until it
+The override applies wherever the director runs, and survives a reboot of all nodes, until it
 is undone or the server is taken out of the configuration.`
 
 // serverOrderCommand returns the command for an order about real servers.
@@ -158,7 +158,7 @@ func scopeRemark(o api.Order, r control.DirectorReport) string {
 	case len(names) == 0 && len(r.Directors) > 0:
 		return fmt.Sprintf("; no director on %s has such a server now", r.Node)
 	case len(names) > 1:
-		return "; it is " + strings.Join(names, ", ")
+		return "; this affects " + strings.Join(names, ", ")
 	}
 	return ""
 }
@@ -204,7 +204,7 @@ func waitForServer(ctx context.Context, env *cli.Env, client *control.Client, w 
 				return accepted.WithOutcome(api.CodeOK, text), nil
 			case orderSeen && !ordered && o.Verb != api.OrderEnable:
 				return accepted.WithOutcome(api.CodeError,
-					fmt.Sprintf("%s is no longer %s: another order has come, or the configuration has changed (haven history)",
+					fmt.Sprintf("%s is no longer %s: another command or a configuration change has overridden it (see haven history)",
 						o.Server, health.PastParticiple(o.Verb))), nil
 			}
 			orderSeen = orderSeen || ordered
@@ -267,7 +267,7 @@ func (p serverInService) pending(verb api.Verb) bool {
 // orderProgress describes the progress of an order, and reports whether it has taken effect.
 func orderProgress(o api.Order, node string, found []serverInService) (text string, finished bool) {
 	if len(found) == 0 {
-		return fmt.Sprintf("%s is in no director on %s any longer", o.Server, node), true
+		return fmt.Sprintf("%s is no longer in any director on %s", o.Server, node), true
 	}
 	active, inactive := activeConnections(found), 0
 	var pending []string
@@ -293,18 +293,18 @@ func orderProgress(o api.Order, node string, found []serverInService) (text stri
 		}
 		return text, true
 	case o.Verb == api.OrderDisable:
-		return o.Server + " is disabled: it is in no table of " + node, true
+		return o.Server + " is disabled: it was removed from the IPVS table on " + node, true
 	}
 
 	for _, p := range found {
 		if p.server.State != status.ServerUp {
-			return fmt.Sprintf("%s is enabled, and down: %s", o.Server, cmp.Or(p.server.Reason, "its check fails")), true
+			return fmt.Sprintf("%s is enabled, but down: %s", o.Server, cmp.Or(p.server.Reason, "its check fails")), true
 		}
 	}
 	if !slices.ContainsFunc(found, func(p serverInService) bool { return p.director.Role.InTable() }) {
 		return fmt.Sprintf("%s is enabled; %s is on standby and has no table", o.Server, node), true
 	}
-	return o.Server + " serves", true
+	return o.Server + " is in service", true
 }
 
 // liveDirectors returns this node's directors for completion, or none if no daemon answers.

@@ -68,7 +68,7 @@ func reportError(env *cli.Env, err error, asPlugin bool) int {
 		e.Text = cmp.Or(explainNoDaemon(env), e.Text)
 	}
 	if reason := env.RemovalMessage(); e.Code == api.CodeDisconnected && reason != "" {
-		e.Text = "havend has ended: " + reason
+		e.Text = "havend has exited: " + reason
 	}
 
 	if asPlugin {

@@ -27,19 +27,19 @@ var situations = []struct {
 		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000}
 		clitest.SetGroupState(clitest.Group(s, "web"), "running", "n1")
 		clitest.Group(s, "web").Why = []api.Reason{
-			{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"},
-			{Node: "n1", Code: "first", Text: "first of its nodes that can run it"},
+			{Node: "n2", Code: "silent", Text: "no heartbeat from n2 within deadtime"},
+			{Node: "n1", Code: "first", Text: "first eligible node"},
 		}
 	}, func(l []health.Link) { l[0].Up, l[1].Up = false, false }, 1},
 	{"readiness", func(s *api.Status) {
-		s.Nodes[2].DiskSlow = "a commit takes 1s or more, and the limit is 409ms"
+		s.Nodes[2].DiskSlow = "a commit takes at least 1s (limit 409ms)"
 		web := clitest.Group(s, "web")
 		web.Takeover = "n1"
 		web.Risks = []api.Risk{
 			{Code: api.RiskDiffers, Node: "n1", Text: "n1 differs from n2: ufw blocks port 80/tcp", Fix: "on n1: ufw allow 80/tcp"},
 			{Code: api.RiskSlowDisk, Node: "w1", Text: "the disk of w1 is too slow for that"},
 		}
-		clitest.Group(s, "db").Stranded = "without n1, db would run nowhere: banned from n2 by hand"
+		clitest.Group(s, "db").Stranded = "without n1, db would be DOWN: banned from n2 by an operator"
 	}, nil, 1},
 	{"ready", func(s *api.Status) {
 		clitest.Group(s, "web").Takeover = "n1"
@@ -69,7 +69,7 @@ var situations = []struct {
 	}, nil, 1},
 	{"taking-over", func(s *api.Status) {
 		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 2_140}
-		clitest.SetUnplaced(clitest.Group(s, "web"), api.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"},
+		clitest.SetUnplaced(clitest.Group(s, "web"), api.Reason{Node: "n2", Code: "silent", Text: "no heartbeat from n2 within deadtime"},
 			api.Reason{Code: "waiting-lapse", Text: "waits until n2 has surely let go, at most 3.1 s more"})
 		clitest.Group(s, "db").State = "starting"
 		clitest.Group(s, "db").Resources[1].State = "starting"
@@ -266,7 +266,7 @@ var situations = []struct {
 			{Name: "ipmi1", Agent: "fence_ipmilan", Targets: []string{"n1"}, State: "unknown"},
 			{Name: "ipmi2", Agent: "fence_ipmilan", Targets: []string{"n2"}, State: "ok"},
 		}
-		clitest.SetUnplaced(clitest.Group(s, "web"), api.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"})
+		clitest.SetUnplaced(clitest.Group(s, "web"), api.Reason{Node: "n2", Code: "silent", Text: "no heartbeat from n2 within deadtime"})
 		clitest.Group(s, "web").Owner = "n2"
 	}, nil, 2},
 	{"cannot-be-fenced", func(s *api.Status) {
@@ -276,8 +276,8 @@ var situations = []struct {
 			{Name: "ipmi2", Agent: "fence_ipmilan", Targets: []string{"n2"}, State: "failed", Reason: "monitor: exit code 1: Unable to connect"},
 		}
 		clitest.SetGroupState(clitest.Group(s, "web"), "unknown", "n2")
-		clitest.Group(s, "web").Why = append(clitest.Group(s, "web").Why[:0], api.Reason{Node: "n2", Code: "silent", Text: "n2 has been silent for deadtime"},
-			api.Reason{Node: "n1", Code: "first", Text: "first of its nodes that can run it"},
+		clitest.Group(s, "web").Why = append(clitest.Group(s, "web").Why[:0], api.Reason{Node: "n2", Code: "silent", Text: "no heartbeat from n2 within deadtime"},
+			api.Reason{Node: "n1", Code: "first", Text: "first eligible node"},
 			api.Reason{
 				Node: "n2", Code: "waiting-fencing",
 				Text: "n2 has to be fenced first (failed): ipmi2 from n1: timed out after 1m0s; " +

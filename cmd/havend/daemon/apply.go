@@ -103,7 +103,7 @@ func (cf *configurator) reloadConfig(ctx context.Context, by string, force bool)
 	case len(out.Mistakes) > 0:
 		r.Text += "\n" + out.Mistakes.Error()
 		if base != "" && base != cf.view.active.Load().digest {
-			r.Text += "\nthe file also lacks newer changes, such as a node that has joined: run haven configure rollback current, and edit it again"
+			r.Text += "\nthe file is also missing newer changes, such as a node that has joined: run haven configure rollback current, and edit it again"
 		}
 		cf.file.MarkRefused(ctx, configfile.FirstError(out.Mistakes))
 	case r.Code != api.CodeOK:
