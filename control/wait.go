@@ -24,24 +24,11 @@ const (
 	MaxWait = time.Hour
 )
 
-// Wait watches the status until an accepted order has taken effect, or cannot, as Waiter.Wait does. It
-// knows no downtime, since it has not seen the cluster before the order.
-func (c *Client) Wait(ctx context.Context, o api.Order, accepted api.OrderResult) (api.OrderResult, error) {
-	w := c.newWaiter(ctx)
-	defer w.Close()
-	results, err := w.Wait(ctx, []api.Order{o}, []api.OrderResult{accepted}, func(string) {})
-	if err != nil {
-		return accepted, err
-	}
-	return results[0], nil
-}
-
 // Waiter follows the effect of orders. It is not safe for concurrent use.
 type Waiter struct {
-	updates  <-chan update
-	stop     context.CancelFunc
-	activity *health.Activity // nil if the status from before the orders is not known
-	before   *Report          // that status, until Wait has evaluated it
+	updates <-chan update
+	stop    context.CancelFunc
+	before  Report // the status from before the orders
 }
 
 // update is one element of the stream of statuses.
@@ -60,8 +47,7 @@ func (c *Client) NewWaiter(ctx context.Context) (*Waiter, error) {
 			w.Close()
 			return nil, first.err
 		}
-		w.activity = new(health.Activity)
-		w.before = &first.report
+		w.before = first.report
 		return w, nil
 	case <-ctx.Done():
 		w.Close()
@@ -95,7 +81,7 @@ func (w *Waiter) Close() { w.stop() }
 // a deadline, IdleTimeout and MaxWait apply. show is called with a line for each step. Call Wait once.
 func (w *Waiter) Wait(ctx context.Context, orders []api.Order, accepted []api.OrderResult,
 	show func(string)) ([]api.OrderResult, error) {
-	run := newWaitRun(orders, accepted, w.activity, show)
+	run := newWaitRun(orders, accepted, show)
 	defer run.stopTimers()
 	if _, limited := ctx.Deadline(); limited {
 		run.idle.Stop()
@@ -105,9 +91,7 @@ func (w *Waiter) Wait(ctx context.Context, orders []api.Order, accepted []api.Or
 		ctx, cancel = context.WithTimeout(ctx, MaxWait)
 		defer cancel()
 	}
-	if w.before != nil {
-		run.observe(*w.before)
-	}
+	run.observe(w.before)
 
 	for !run.finished() {
 		select {
@@ -155,7 +139,7 @@ func (a *awaited) finished() bool { return a.goal == nil || a.progress.Final && 
 // waitRun is one call of Waiter.Wait.
 type waitRun struct {
 	orders   []*awaited
-	activity *health.Activity // may be nil
+	activity health.Activity
 	show     func(string)
 	shown    string // the newest line about what is pending
 	settling bool   // all goals are reached, and settle is running
@@ -164,14 +148,14 @@ type waitRun struct {
 	settle, quiet, idle *time.Timer
 }
 
-func newWaitRun(orders []api.Order, accepted []api.OrderResult, activity *health.Activity, show func(string)) *waitRun {
+func newWaitRun(orders []api.Order, accepted []api.OrderResult, show func(string)) *waitRun {
 	run := &waitRun{
-		activity: activity, show: show, idleTimeout: IdleTimeout,
+		show: show, idleTimeout: IdleTimeout,
 		settle: time.NewTimer(settleTime), quiet: time.NewTimer(quietTime), idle: time.NewTimer(IdleTimeout),
 	}
 	run.settle.Stop()
 	for i, o := range orders {
-		a := &awaited{order: o, accepted: accepted[i], progress: health.Progress{Text: "no status received yet"}}
+		a := &awaited{order: o, accepted: accepted[i]}
 		if a.accepted.Code == api.CodeOK && (!a.accepted.Unchanged || o.Verb == api.OrderConfig) {
 			a.goal = health.NewGoal(o, a.accepted)
 		}
@@ -192,10 +176,7 @@ func (r *waitRun) finished() bool {
 
 // observe shows the steps in a new status, evaluates the goals, and sets the timers.
 func (r *waitRun) observe(report Report) {
-	var steps []string
-	if r.activity != nil {
-		steps = r.activity.Observe(report.Status, time.UnixMilli(report.Timestamp))
-	}
+	steps := r.activity.Observe(report.Status, time.UnixMilli(report.Timestamp))
 	for _, step := range steps {
 		r.show(step)
 		r.quiet.Reset(quietTime)
@@ -246,7 +227,7 @@ func (r *waitRun) results() []api.OrderResult {
 	for _, a := range r.orders {
 		results = append(results, r.resultOf(a))
 	}
-	if r.activity != nil && len(results) > 0 {
+	if len(results) > 0 {
 		results[len(results)-1].Groups = r.activity.Outcomes()
 	}
 	return results
@@ -258,7 +239,7 @@ func (r *waitRun) resultOf(a *awaited) api.OrderResult {
 		return a.accepted
 	case !a.progress.Final:
 		return a.accepted.WithOutcome(api.CodeTimeout, a.progress.Text)
-	case a.progress.Code != api.CodeOK || r.activity == nil:
+	case a.progress.Code != api.CodeOK:
 		return a.accepted.WithOutcome(a.progress.Code, a.progress.Text)
 	}
 	result := a.accepted.WithOutcome(api.CodeOK, a.progress.Text+r.activity.Remarks(a.order.Group))

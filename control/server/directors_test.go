@@ -74,7 +74,7 @@ func TestOrdersAboutServers(t *testing.T) {
 			t.Errorf("%s: %+v, %v; the daemon is given %+v", verb, r, err, got)
 		}
 		// The order is complete once it is stored, so Wait returns at once.
-		if w, err := client.Wait(t.Context(), o, r); err != nil || w.Code != 0 || w.Text != r.Text {
+		if w, err := waitFor(t.Context(), newWaiter(t, client), o, r); err != nil || w.Code != 0 || w.Text != r.Text {
 			t.Errorf("waiting for %s: %+v, %v", verb, w, err)
 		}
 	}

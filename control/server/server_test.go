@@ -460,6 +460,24 @@ func TestStreamGoesOn(t *testing.T) {
 	}
 }
 
+func newWaiter(t *testing.T, client *control.Client) *control.Waiter {
+	t.Helper()
+	w, err := client.NewWaiter(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(w.Close)
+	return w
+}
+
+func waitFor(ctx context.Context, w *control.Waiter, o api.Order, accepted api.OrderResult) (api.OrderResult, error) {
+	results, err := w.Wait(ctx, []api.Order{o}, []api.OrderResult{accepted}, func(string) {})
+	if err != nil {
+		return api.OrderResult{}, err
+	}
+	return results[0], nil
+}
+
 func TestWait(t *testing.T) {
 	s := healthy()
 	s.Groups[0].State, s.Groups[0].Wanted = "stopping", false
@@ -467,33 +485,20 @@ func TestWait(t *testing.T) {
 	client := dial(t, controltest.Serve(t, d, server.NewJournal(1)))
 	order, accepted := api.Order{Verb: api.OrderStop, Group: "web"}, api.OrderResult{Index: 40, Text: "web is to stop"}
 
-	var r api.OrderResult
-	var err error
-	// On a busy machine the time may be over before the first status arrives.
-	for limit := 100 * time.Millisecond; limit < time.Minute; limit *= 2 {
-		short, cancel := context.WithTimeout(t.Context(), limit)
-		r, err = client.Wait(short, order, accepted)
-		cancel()
-		if r.Text != "no status received yet" {
-			break
-		}
-	}
+	short, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	r, err := waitFor(short, newWaiter(t, client), order, accepted)
 	if err != nil || r.Code != 124 || r.Text != "web is stopping on n1" || r.Index != 40 {
 		t.Errorf("after a timeout: %+v, %v", r, err)
 	}
 
 	long, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	for len(d.Asked()) > 0 {
-		<-d.Asked()
-	}
-	go func() {
-		<-d.Asked()
-		s := healthy()
-		s.Groups[0].State, s.Groups[0].Wanted = "stopped", false
-		d.Set(s)
-	}()
-	r, err = client.Wait(long, order, accepted)
+	waiter := newWaiter(t, client)
+	s = healthy()
+	s.Groups[0].State, s.Groups[0].Wanted = "stopped", false
+	d.Set(s)
+	r, err = waitFor(long, waiter, order, accepted)
 	if err != nil || r.Code != 0 || r.Text != "web is stopped" || r.Index != 40 {
 		t.Errorf("%+v, %v", r, err)
 	}
