@@ -324,6 +324,10 @@ func TestPrepare(t *testing.T) {
 	if got := strings.Join(describeFixes(fresh), "; "); got != "add `a`, `b` to x; make `c` the only line of y" {
 		t.Error(got)
 	}
+	preview, err := f.agent.PreviewPrepare(t.Context(), twoLinks, g)
+	if text, _ := os.ReadFile(old); err != nil || !preview.Restart || len(preview.Written) != 2 || string(text) != "a = 1" {
+		t.Errorf("preview: %+v, %v: %q", preview, err, text)
+	}
 	for _, first := range []bool{true, false} {
 		p, err := f.agent.Prepare(t.Context(), twoLinks, g)
 		if text, _ := os.ReadFile(old); err != nil || p.Restart != first || len(p.Manual) != 1 || string(text) != "a = 1\nb = 2\n" {

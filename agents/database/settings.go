@@ -171,7 +171,16 @@ type PrepareResult struct {
 
 // Prepare configures this node's server of a group for failover: it writes the lines that Verify names, and keeps the
 // unit from starting at boot. It needs no daemon, and restarts nothing.
-func (a *Agent) Prepare(ctx context.Context, c *config.Cluster, g *config.Group) (p PrepareResult, err error) {
+func (a *Agent) Prepare(ctx context.Context, c *config.Cluster, g *config.Group) (PrepareResult, error) {
+	return a.prepare(ctx, c, g, false)
+}
+
+// PreviewPrepare returns what Prepare would do, and changes nothing. It misses a line whose need another uncovers.
+func (a *Agent) PreviewPrepare(ctx context.Context, c *config.Cluster, g *config.Group) (PrepareResult, error) {
+	return a.prepare(ctx, c, g, true)
+}
+
+func (a *Agent) prepare(ctx context.Context, c *config.Cluster, g *config.Group, dryRun bool) (p PrepareResult, err error) {
 	r, _ := g.Database()
 	def, unit, server, err := a.openLocal(c, g.Name, r)
 	if err != nil {
@@ -186,11 +195,11 @@ func (a *Agent) Prepare(ctx context.Context, c *config.Cluster, g *config.Group)
 		return p, errors.New(reason)
 	}
 
-	if err := p.fixSettings(ctx, server); err != nil {
+	if err := p.fixSettings(ctx, server, dryRun); err != nil {
 		return p, err
 	}
 	p.Disabled, err = unit.Enabled(ctx)
-	if p.Disabled { // this also runs the generators, which have read the old files
+	if p.Disabled && !dryRun { // this also runs the generators, which have read the old files
 		err = runProgram(ctx, a.Runner, "systemctl", "disable", def.unit)
 	}
 	if err != nil {
@@ -202,7 +211,7 @@ func (a *Agent) Prepare(ctx context.Context, c *config.Cluster, g *config.Group)
 }
 
 // fixSettings fixes the settings. One line may uncover the need for another, but none is written twice.
-func (p *PrepareResult) fixSettings(ctx context.Context, server Server) error {
+func (p *PrepareResult) fixSettings(ctx context.Context, server Server, dryRun bool) error {
 	for {
 		settings, err := server.Settings(ctx)
 		if err != nil {
@@ -218,12 +227,14 @@ func (p *PrepareResult) fixSettings(ctx context.Context, server Server) error {
 				p.Manual = append(p.Manual, s)
 				continue
 			}
-			if err := s.write(); err != nil {
-				return err
+			if !dryRun {
+				if err := s.write(); err != nil {
+					return err
+				}
 			}
 			p.Written = append(p.Written, s)
 		}
-		if len(p.Written) == written {
+		if dryRun || len(p.Written) == written {
 			return nil
 		}
 	}

@@ -167,7 +167,8 @@ func printAgent(env *cli.Env, a control.AgentInfo) {
 }
 
 func agentTestCommand(env *cli.Env) *cobra.Command {
-	return &cobra.Command{
+	var dryRun bool
+	cmd := &cobra.Command{
 		Use:     "test NAME ACTION [ARGUMENT…] [KEY=VALUE…]",
 		Short:   "Run one operation of an agent manually, and show its output",
 		Example: "  haven agent test web/nginx monitor",
@@ -208,6 +209,9 @@ Exit codes: 0 success, 7 not running, 1 failed.`,
 
 			client := env.Dial()
 			defer client.Close()
+			if dryRun {
+				return previewTest(cmd.Context(), env, client, args[0], call.Action)
+			}
 			run, err := client.TestAgent(cmd.Context(), args[0], call)
 			if err != nil {
 				return err
@@ -220,6 +224,22 @@ Exit codes: 0 success, 7 not running, 1 failed.`,
 			return outcomeCode(call.Action, run.Outcome)
 		},
 	}
+	cmd.Flags().BoolVarP(&dryRun, "dry-run", "n", false, "show what would be run and which group it affects, and change nothing")
+	return cmd
+}
+
+// previewTest is the dry run of haven agent test. The cluster has no part in the operation, so it predicts nothing.
+func previewTest(ctx context.Context, env *cli.Env, client *control.Client, name string, action api.Action) error {
+	report, err := client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	text := fmt.Sprintf("would run %s of %s on %s, outside the cluster's control\n", action, name, report.Node)
+	if g, _, err := cli.FindGroup(report.Status, name); err == nil && g.Owner != "" {
+		text += fmt.Sprintf("group %s is %s on %s\n", g.Name, g.State, g.Owner)
+	}
+	env.PrintOrderResult(api.Order{}, api.OrderResult{Text: text + cli.DryRunText})
+	return nil
 }
 
 func printRun(env *cli.Env, name string, action api.Action, run control.AgentRun) {

@@ -10,6 +10,9 @@ import (
 	"haven/control/health"
 )
 
+// DryRunText ends the output of a dry run.
+const DryRunText = "dry run: nothing was changed"
+
 // Predict asks the coordinator what the orders would do together. If it would refuse one, that is the error.
 func Predict(ctx context.Context, client *control.Client, orders ...api.Order) ([]api.Transition, error) {
 	r, err := client.Order(ctx, api.DryRunOf(orders...))
@@ -28,7 +31,13 @@ func (env *Env) printDryRun(ctx context.Context, client *control.Client, orders 
 	if err != nil {
 		return err
 	}
-	result := api.OrderResult{Text: "dry run: nothing was changed", Changes: changes}
+	env.PrintPrediction(changes)
+	return nil
+}
+
+// PrintPrediction prints the result of a dry run.
+func (env *Env) PrintPrediction(changes []api.Transition) {
+	result := api.OrderResult{Text: DryRunText, Changes: changes}
 	switch {
 	case env.JSON:
 		env.PrintJSON(result)
@@ -37,7 +46,6 @@ func (env *Env) printDryRun(ctx context.Context, client *control.Client, orders 
 	default:
 		env.Printf("%s%s\n", describeChanges(changes), result.Text)
 	}
-	return nil
 }
 
 // describeChanges returns a line for each predicted change.

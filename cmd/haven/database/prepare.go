@@ -2,6 +2,7 @@ package database
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,7 +15,8 @@ import (
 )
 
 func databasePrepareCommand(env *cli.Env) *cobra.Command {
-	return &cobra.Command{
+	var w cli.WaitFlags
+	cmd := &cobra.Command{
 		Use:     "prepare [GROUP]",
 		Short:   "Configure this node's database server for failover",
 		Example: "  haven database prepare",
@@ -33,6 +35,9 @@ Exit codes: 0 the server is ready, 1 a setting must be fixed manually.`,
 				return err
 			}
 
+			if w.DryRun {
+				return previewPrepare(cmd.Context(), env, client, db)
+			}
 			p, err := prepareServer(cmd.Context(), env, db)
 			if err == nil && p.Restart {
 				err = restartServer(cmd.Context(), env, client, db, p.Unit)
@@ -47,6 +52,8 @@ Exit codes: 0 the server is ready, 1 a setting must be fixed manually.`,
 			return nil
 		},
 	}
+	w.AddDryRunTo(cmd)
+	return cmd
 }
 
 const (
@@ -77,6 +84,44 @@ func prepareServer(ctx context.Context, env *cli.Env, db localServer) (database.
 		env.Printf("fix manually: %s\n", s)
 	}
 	return p, nil
+}
+
+// previewPrepare prints what prepare would change, and which groups the restart of a primary would stop.
+func previewPrepare(ctx context.Context, env *cli.Env, client *control.Client, db localServer) error {
+	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
+	defer cancel()
+	p, err := db.agent.PreviewPrepare(ctx, db.cluster, db.group)
+	if err != nil {
+		return cli.Errorf(api.CodeError, "%v", err)
+	}
+	for _, s := range p.Written {
+		env.Printf("would fix: %s\n", s)
+	}
+	if p.Disabled {
+		env.Printf("would disable the start of %s at boot\n", p.Unit)
+	}
+	for _, s := range p.Manual {
+		env.Printf("fix manually: %s\n", s)
+	}
+	if p.Restart {
+		env.Printf("would restart %s\n", p.Unit)
+	}
+
+	var changes []api.Transition
+	if p.Restart && db.inForce {
+		report, err := client.Status(ctx)
+		if err != nil {
+			return err
+		}
+		if slices.Contains(cli.GroupsOn(report.Status, report.Node), db.group.Name) {
+			changes, err = cli.Predict(ctx, client, api.Order{Verb: api.OrderRestart, Group: db.group.Name})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	env.PrintPrediction(changes)
+	return nil
 }
 
 // restartServer restarts the server. If the cluster manages it, the restart goes through the cluster, which
