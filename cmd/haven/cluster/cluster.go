@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -27,7 +28,8 @@ func Command(env *cli.Env) *cobra.Command {
 powered off in any order. The daemons keep running until then. The groups start again with
 haven cluster start --all, or when all nodes have rebooted. Safe to interrupt and to run again.
 
-Without --all, stops this node's daemon, like systemctl stop havend. Its groups move to other nodes.`,
+Without --all, stops this node's daemon, like systemctl stop havend. Its groups move to other nodes.
+It asks for confirmation if a group would be DOWN, or the cluster would lose quorum.`,
 			Example: "  haven cluster stop --all",
 		}),
 		powerCommand(env, (*invocation).start, &cobra.Command{
@@ -50,10 +52,12 @@ Groups that were stopped by name stay stopped, and nodes in standby stay in stan
 
 // invocation is one run of stop, start or restart.
 type invocation struct {
-	env    *cli.Env
-	client *control.Client
-	wait   cli.WaitFlags
-	all    bool
+	env     *cli.Env
+	client  *control.Client
+	wait    cli.WaitFlags
+	confirm cli.ConfirmFlags
+	all     bool
+	sent    bool // an order may have reached the cluster
 }
 
 func powerCommand(env *cli.Env, run func(*invocation, context.Context) error, cmd *cobra.Command) *cobra.Command {
@@ -61,11 +65,17 @@ func powerCommand(env *cli.Env, run func(*invocation, context.Context) error, cm
 	cmd.Args = cli.NoArgs
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if !in.all && cmd.Flags().Changed("no-wait") {
+			return cli.Usagef("%s: --no-wait requires --all; for this node's daemon use systemctl --no-block", cmd.CommandPath())
+		}
 		in.client = env.Dial()
 		defer in.client.Close()
 		return run(in, cmd.Context())
 	}
 	in.wait.AddTo(cmd)
+	if cmd.Name() != "start" {
+		in.confirm.AddTo(cmd)
+	}
 	cmd.Flags().BoolVar(&in.all, "all", false, "the whole cluster")
 	return cmd
 }
@@ -80,8 +90,8 @@ func (in *invocation) stop(ctx context.Context) error {
 func (in *invocation) start(ctx context.Context) error {
 	report, err := in.client.Status(ctx)
 	if err != nil && cli.AsError(err).Code == api.CodeDisconnected && !in.wait.DryRun {
-		if err := in.env.Host.ControlDaemon(ctx, "start"); err != nil {
-			return cli.Errorf(api.CodeError, "failed to start havend: %v", err)
+		if err := in.controlDaemon(ctx, "start"); err != nil {
+			return err
 		}
 		report, err = in.client.Status(ctx)
 	}
@@ -106,23 +116,37 @@ func (in *invocation) restart(ctx context.Context) error {
 	}
 	untilStopped := in.wait
 	untilStopped.Wait = true // an earlier start would cancel the stop
-	if err := in.send(ctx, &untilStopped, api.OrderStopAll); err != nil || in.wait.DryRun {
+	err := in.send(ctx, &untilStopped, api.OrderStopAll)
+	if in.wait.DryRun {
 		return err
 	}
-	return in.send(ctx, &in.wait, api.OrderStartAll)
+	if err == nil {
+		err = in.send(ctx, &in.wait, api.OrderStartAll)
+	}
+	if err != nil {
+		return in.withStoppedNote(ctx, err)
+	}
+	return nil
 }
 
-// endDaemon stops or restarts this node's daemon. For its groups that is the same as a standby, so a dry run asks for one.
-func (in *invocation) endDaemon(ctx context.Context, action, result string) error {
-	if !in.wait.DryRun {
-		return controlDaemon(ctx, in.env, action, result)
+// withStoppedNote adds to the error of an incomplete restart that nothing will start the cluster again.
+func (in *invocation) withStoppedNote(ctx context.Context, failure error) error {
+	report, err := in.client.Status(context.WithoutCancel(ctx))
+	var state string
+	switch {
+	case err == nil && report.Stopped:
+		state = "remains stopped"
+	case in.sent && (err != nil || ctx.Err() != nil): // the stop may be stored, or still on its way
+		state = "may remain stopped"
+	default:
+		return failure
 	}
-	report, err := in.client.Status(ctx)
-	if err != nil {
-		return err
+	note := "the restart did not complete, and the cluster " + state + "\n    fix: haven cluster start --all"
+	if _, printed := errors.AsType[cli.ExitCode](failure); printed {
+		fmt.Fprintln(in.env.Err, note)
+		return failure
 	}
-	standby := api.Order{Verb: api.OrderStandby, Node: report.Node, Force: true}
-	return in.env.SendOrders(ctx, in.client, &in.wait, report.Status, standby)
+	return cli.Errorf(cli.AsError(failure).Code, "%v\n%s", failure, note)
 }
 
 func (in *invocation) send(ctx context.Context, w *cli.WaitFlags, verb api.Verb) error {
@@ -130,6 +154,7 @@ func (in *invocation) send(ctx context.Context, w *cli.WaitFlags, verb api.Verb)
 	if err != nil {
 		return err
 	}
+	in.sent = true
 	return in.env.SendOrders(ctx, in.client, w, report.Status, api.Order{Verb: verb})
 }
 
@@ -154,16 +179,12 @@ func bootCommand(env *cli.Env, action, short string) *cobra.Command {
 		Hidden: true,
 		Args:   cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return controlDaemon(cmd.Context(), env, action, "havend is "+action+"d at boot on this node")
+			in := invocation{env: env}
+			if err := in.controlDaemon(cmd.Context(), action); err != nil {
+				return err
+			}
+			env.PrintOrderResult(api.Order{}, api.OrderResult{Text: "havend is " + action + "d at boot on this node"})
+			return nil
 		},
 	}
-}
-
-// controlDaemon runs an action of Host.ControlDaemon, and prints result if it succeeds.
-func controlDaemon(ctx context.Context, env *cli.Env, action, result string) error {
-	if err := env.Host.ControlDaemon(ctx, action); err != nil {
-		return cli.Errorf(api.CodeError, "failed to %s havend: %v", action, err)
-	}
-	env.PrintOrderResult(api.Order{}, api.OrderResult{Text: result})
-	return nil
 }
