@@ -18,7 +18,7 @@ func nodeMaintenanceCommand(env *cli.Env, verb api.Verb, use, short string) *cob
 		ValidArgsFunction: env.CompleteNodes,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if all && len(names) > 0 {
-				return cli.Usagef("%s: --all means the whole cluster, and cannot be combined with %s", cmd.CommandPath(), names[0])
+				return allWithNameError(cmd, names[0])
 			}
 			client := env.Dial()
 			defer client.Close()

@@ -47,6 +47,9 @@ func nodeOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Com
 			}
 
 			names, lifetime := cutLifetime(report.Status, names)
+			if all && len(names) > 0 {
+				return allWithNameError(cmd, names[0])
+			}
 			if all {
 				names = idleNodesFirst(report.Status)
 			}
@@ -66,6 +69,10 @@ func nodeOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Com
 	}))
 	cmd.Flags().BoolVar(&all, "all", false, "all nodes")
 	return cmd
+}
+
+func allWithNameError(cmd *cobra.Command, name string) error {
+	return cli.Usagef("%s: --all means the whole cluster, and cannot be combined with %s", cmd.CommandPath(), name)
 }
 
 // cutLifetime removes the last word if it is one of crmsh's lifetimes, and not the name of a node.
