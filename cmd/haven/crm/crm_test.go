@@ -102,6 +102,7 @@ var crmsh = []example{
 	{"node standby reboot", "> standby n1 until reboot"},
 	{"node standby n2 forever", "> standby n2"},
 	{"node standby --all", "> standby n1, standby n2"},
+	{"node standby --all reboot", "> standby n1 until reboot, standby n2 until reboot"},
 	{"node online --all", "> online n1, online n2"},
 	{"node maintenance n2", "> maintenance n2"},
 	{"node maintenance n2 off", "> ready n2"},
@@ -114,10 +115,16 @@ var crmsh = []example{
 	{"node attribute n1 set rack 1", "? no node attributes"},
 	{"-w resource stop web", "> stop web"},
 	{"-F -w resource move web n1", "> move web n1"},
-	{"--force resource move web n1", "> move web n1 by force"},
+	{"--force resource move web n1", "> move web n1"},
+	{"--force node standby n2", "> standby n2"},
+	{"--force node fence n2", "> fence n2"},
+	{"resource move web n1 --force", "> move web n1 by force"},
 	{"-w status", "= status"},
 	{"maintenance on", "> maintenance"},
 	{"maintenance off", "> ready"},
+	{"maintenance on nginx", "> maintenance web"},
+	{"maintenance off web", "> ready web"},
+	{"maintenance on web --dry-run", "> "},
 	{"configure property maintenance-mode=false", "> ready"},
 	{"configure property maintenance-mode=maybe", "? true or false"},
 	{"configure property stonith-enabled=false", "? [fencing.NAME]"},
@@ -130,6 +137,16 @@ var crmsh = []example{
 	{"configure commit", "? nothing to commit"},
 	{"configure save backup.txt", "? haven configure show > FILE"},
 	{"verify", "= configure verify"},
+	{"verify new.toml", "= configure verify new.toml"},
+	{"cluster verify --full new.toml", "= configure verify new.toml"},
+	{"crm_verify -LV", "= configure verify"},
+	{"crm_verify -V -x new.toml", "= configure verify new.toml"},
+	{"crm_verify --xml-file=new.toml", "= configure verify new.toml"},
+	{"crm_node -R n2", "? haven node forget"},
+	{"crm_node --force -R n2", "? unknown flag"},
+	{"corosync-quorumtool -s", "= cluster quorum"},
+	{"corosync-quorumtool -e 1", "? haven node confirm-fenced"},
+	{"corosync link remove 1", "? haven configure edit"},
 	{"ra classes", "= agent classes"},
 	{"ra list ocf heartbeat", "= agent list ocf:heartbeat"},
 	{"ra meta ocf::heartbeat:apache", "= agent info ocf:heartbeat:apache"},
@@ -183,6 +200,7 @@ var pcs = []example{
 	{"resource config web", "= configure show"},
 	{"resource update nginx port=81", "? haven configure edit"},
 	{"resource debug-start web/nginx --full", "= agent test web/nginx start"},
+	{"resource debug-stop web/nginx --dry-run", "= agent test web/nginx stop --dry-run"},
 	{"node unmaintenance --all", "> ready"},
 	{"cluster standby n2", "> standby n2"},
 	{"cluster unstandby n2", "> online n2"},
@@ -314,9 +332,74 @@ func TestOutput(t *testing.T) {
 
 func TestLiveView(t *testing.T) {
 	for _, typed := range []string{"mon", "crm_mon -Arf", "mon -i 2", "mon -i2 -t"} {
-		args, err := crm.Translate(root.Command(&cli.Env{}), strings.Fields(typed))
+		args, err := crm.Translate(root.Command(&cli.Env{}), strings.Fields(typed), noGroups)
 		if got := strings.Join(args, " "); err != nil || got != "status --watch" {
 			t.Errorf("%s becomes %q, %v", typed, got, err)
+		}
+	}
+}
+
+func noGroups([]string, string) bool { return false }
+
+func TestArgumentsAreKept(t *testing.T) {
+	for typed, want := range map[string]string{
+		"cluster reload corosync":             "configure reload",
+		"cluster reload --dry-run":            "configure apply --dry-run",
+		"cluster diff new.toml":               "configure diff new.toml",
+		"config checkpoint diff 3 4":          "configure diff 3 4",
+		"crm_report -f 03:00 -t 04:00 out.gz": "report out.gz",
+	} {
+		args, err := crm.Translate(root.Command(&cli.Env{}), strings.Fields(typed), noGroups)
+		if got := strings.Join(args, " "); err != nil || got != want {
+			t.Errorf("%s becomes %q, %v; want %q", typed, got, err, want)
+		}
+	}
+}
+
+// No rule drops an operand or a flag that it does not know, except where that cannot change the meaning.
+func TestRulesDropNothing(t *testing.T) {
+	// These commands change nothing, and take no operands.
+	views := []string{"link", "doctor", "cluster quorum"}
+	// The last operand of these only selects a part of what Haven shows as a whole.
+	selecting := []string{
+		"cl_status hbparameter -p *", "corosync get *", "stonith history *", "stonith status|show *", "stonith config *",
+		"resource param * show *", "resource operations * *", "configure edit *", "property show|config|list *",
+	}
+	for _, pattern := range crm.Patterns() {
+		var words, operands []string
+		for i, word := range strings.Fields(regexp.MustCompile(`\|\S+|\$|\.\.\.`).ReplaceAllString(pattern, "")) {
+			if word == "*" {
+				word = fmt.Sprint("operand", i)
+				operands = append(operands, word)
+			}
+			words = append(words, word)
+		}
+		if slices.Contains(selecting, pattern) {
+			operands = operands[:len(operands)-1]
+		}
+		for _, extra := range [][]string{nil, {"new.toml"}, {"--dry-run"}, {"--timeout", "5s"}, {"--unknown"}} {
+			args, matches := crm.Rewrite(pattern, slices.Concat(words, extra))
+			if !matches && extra == nil {
+				t.Errorf("%q does not match %q", pattern, words)
+			}
+			line := strings.Join(args, " ")
+			for _, word := range slices.Concat(operands, extra) {
+				if matches && !strings.Contains(line, word) && !slices.Contains(views, line) {
+					t.Errorf("the rule %q drops %s: haven %s", pattern, word, line)
+				}
+			}
+		}
+	}
+}
+
+func TestGroupWinsOverStatusKeyword(t *testing.T) {
+	for _, name := range []string{"nodes", "full", "cluster", "quorum", "xml", "simple"} {
+		s := clitest.Office()
+		clitest.Group(&s, "web").Name = name
+		x := clitest.NewFixture(t, s)
+		got, code := x.Haven(t, "status", name)
+		if want, _ := x.Haven(t, "status", "--", name); code != 0 || got != want {
+			t.Errorf("haven status %s has exit code %d:\n%s\nwant:\n%s", name, code, got, want)
 		}
 	}
 }
@@ -331,7 +414,7 @@ func TestRulesNameRealCommands(t *testing.T) {
 	for _, pattern := range crm.Patterns() {
 		first := regexp.MustCompile(`\|\S+|\$|\.\.\.`).ReplaceAllString(pattern, "")
 		words := strings.Fields(strings.ReplaceAll(first, "*", "x"))
-		args, err := crm.Translate(tree, words)
+		args, err := crm.Translate(tree, words, noGroups)
 		isLevel := len(words) == 1 && len(args) == 1 // such as "ra"
 		if err == nil && !exists(args) && !isLevel {
 			t.Errorf("%q becomes %q, which does not exist", words, args)
@@ -364,7 +447,7 @@ var opposites = []struct{ level, these, those string }{
 func TestNeverTheOpposite(t *testing.T) {
 	tree := root.Command(&cli.Env{})
 	check := func(level, typed string, forbidden []string) {
-		args, err := crm.Translate(tree, append(strings.Fields(level), typed))
+		args, err := crm.Translate(tree, append(strings.Fields(level), typed), noGroups)
 		if err != nil {
 			return // the hints are written by hand, and tested above
 		}

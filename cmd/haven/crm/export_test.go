@@ -17,3 +17,13 @@ func Patterns() (lines []string) {
 	}
 	return lines
 }
+
+// Rewrite applies only the rule that has the pattern, and reports whether it has matched.
+func Rewrite(pattern string, words []string) ([]string, bool) {
+	for _, r := range rules {
+		if rest, ok := r.match(words); ok && r.typed == pattern {
+			return r.rewrite(words, rest), true
+		}
+	}
+	return nil, false
+}

@@ -47,6 +47,33 @@ func monitorFlags(args []string) (converted []string) {
 	return converted
 }
 
+// verifyFlag matches the flags of crm_verify(8) and pcs cluster verify that have no effect on haven configure verify,
+// which is always verbose, and takes the file as an operand.
+var verifyFlag = regexp.MustCompile(`^(-[LV]*[LVx]|--live-check|--verbose|--full|--xml-file)$`)
+
+// verifyFlags converts the flags of crm_verify.
+func verifyFlags(args []string) (converted []string) {
+	for _, arg := range args {
+		if !verifyFlag.MatchString(arg) {
+			converted = append(converted, strings.TrimPrefix(arg, "--xml-file="))
+		}
+	}
+	return converted
+}
+
+// withoutPeriod drops the period that crm_report(8) requires. Haven's report has the whole history.
+func withoutPeriod(args []string) (converted []string) {
+	for i := 0; i < len(args); i++ {
+		switch args[i] {
+		case "-f", "--from", "-t", "--to":
+			i++
+		default:
+			converted = append(converted, args[i])
+		}
+	}
+	return converted
+}
+
 // without returns a conversion that drops flags which Haven does not need.
 func without(flags string) func([]string) []string {
 	return func(args []string) []string {

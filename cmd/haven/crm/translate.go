@@ -16,7 +16,8 @@ import (
 
 // Translate returns the arguments that make root do what args asks for. Haven's own commands pass unchanged. For a
 // foreign command that cannot be run, it returns only the global flags, and a usage error that names the alternative.
-func Translate(root *cobra.Command, args []string) ([]string, error) {
+// isGroup reports whether the cluster that the global flags select has a group. It is called only for an ambiguous word.
+func Translate(root *cobra.Command, args []string, isGroup func(global []string, name string) bool) ([]string, error) {
 	if slices.Contains(args, cobra.ShellCompRequestCmd) || slices.Contains(args, cobra.ShellCompNoDescRequestCmd) {
 		return args, nil
 	}
@@ -25,20 +26,13 @@ func Translate(root *cobra.Command, args []string) ([]string, error) {
 	words = expand(root, helpAsFlag(root, words))
 	for _, r := range rules {
 		rest, matches := r.match(words)
-		if !matches {
+		if !matches || r.unlessGroup && isGroup(global, words[1]) {
 			continue
 		}
 		if r.why != "" {
 			return global, r.refusal(words)
 		}
-		if r.flags != nil {
-			rest = r.flags(rest)
-		}
-		replacement := strings.Fields(r.run)
-		for i := range replacement {
-			replacement[i] = fillIn(replacement[i], words)
-		}
-		words = expand(root, append(replacement, rest...))
+		words = expand(root, r.rewrite(words, rest))
 	}
 	return slices.Concat(global, words, supportedFlags(root, words, leading)), nil
 }
@@ -67,17 +61,15 @@ func cutGlobalFlags(root *cobra.Command, args []string) (global, words []string)
 }
 
 // cutLeadingFlags removes the flags that crmsh takes before the command, and returns the names of their equivalents.
-// -F only skips confirmations: crmsh users type it by habit, and Haven's --force can accept the loss of data.
+// -F and --force only skip confirmations: crmsh users type them by habit, and Haven's --force can accept data loss.
 func cutLeadingFlags(words []string) (names, rest []string) {
 	for len(words) > 0 {
 		switch words[0] {
 		case "crm", "pcs":
 		case "-w", "--wait":
 			names = append(names, "wait")
-		case "-F":
+		case "-F", "--force":
 			names = append(names, "yes")
-		case "--force":
-			names = append(names, "force")
 		default:
 			return names, words
 		}
@@ -126,6 +118,18 @@ func (r rule) match(words []string) (rest []string, ok bool) {
 		}
 	}
 	return slices.Clone(words[len(patterns):]), true
+}
+
+// rewrite returns the command line that replaces words. rest is the result of match.
+func (r rule) rewrite(words, rest []string) []string {
+	if r.flags != nil {
+		rest = r.flags(rest)
+	}
+	replacement := strings.Fields(r.run)
+	for i := range replacement {
+		replacement[i] = fillIn(replacement[i], words)
+	}
+	return append(replacement, rest...)
 }
 
 func matchWord(pattern, word string) bool {

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"time"
 
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
@@ -20,7 +22,8 @@ import (
 // Run executes a command line, without the program's name, and returns the exit code.
 func Run(ctx context.Context, env *cli.Env, args []string) int {
 	root := Command(env)
-	args, err := crm.Translate(root, args)
+	isGroup := func(global []string, name string) bool { return hasGroup(ctx, *env, global, name) }
+	args, err := crm.Translate(root, args, isGroup)
 	if err != nil {
 		_ = root.PersistentFlags().Parse(args) // only for --json; args has nothing but global flags
 		return reportError(env, err, false)
@@ -38,6 +41,24 @@ func Run(ctx context.Context, env *cli.Env, args []string) int {
 		err = withSuggestion(unknown)
 	}
 	return reportError(env, err, status.IsPluginCall(args))
+}
+
+// lookupTimeout limits hasGroup, so that a daemon that hangs hardly delays the command's own timeout.
+const lookupTimeout = 2 * time.Second
+
+// hasGroup reports whether the cluster that the global flags select has a group. It works on a copy of env, because the
+// command line is yet to be parsed. Errors are left for the command to report.
+func hasGroup(ctx context.Context, env cli.Env, global []string, name string) bool {
+	root := Command(&env)
+	if root.PersistentFlags().Parse(global) != nil || root.PersistentPreRunE(root, nil) != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	client := env.Dial()
+	defer client.Close()
+	report, err := client.Status(ctx)
+	return err == nil && slices.ContainsFunc(report.Groups, func(g api.GroupStatus) bool { return g.Name == name })
 }
 
 func withSuggestion(e *cli.UnknownCommand) error {
