@@ -7,7 +7,6 @@ package director
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"net/netip"
 	"path/filepath"
@@ -19,6 +18,7 @@ import (
 	"haven/cluster/api"
 	"haven/config"
 	"haven/director/ipvs"
+	"haven/internal/diag"
 )
 
 // Table is this node's IPVS table: ipvs.Table, or a fake in tests.
@@ -197,7 +197,7 @@ func (d *Directors) lockWork(ctx context.Context) error {
 	case d.work <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("wait for the kernel to finish an earlier change of the IPVS table: %w", context.Cause(ctx))
+		return diag.Errorf("wait for the kernel to finish an earlier change of the IPVS table: %w", context.Cause(ctx))
 	}
 }
 

@@ -91,7 +91,7 @@ func (d *Directors) readFile(ctx context.Context, u *unit) error {
 	case w.lock <- struct{}{}:
 		defer func() { <-w.lock }()
 	case <-ctx.Done():
-		return fmt.Errorf("wait for %s to be read (its host names may be slow to resolve): %w", w.path, context.Cause(ctx))
+		return diag.Errorf("wait for %s to be read (its host names may be slow to resolve): %w", w.path, context.Cause(ctx))
 	}
 	d.mu.Lock()
 	w = *from
@@ -141,7 +141,7 @@ func (d *Directors) loadFile(u *unit, from, w *watchedFile, changed time.Time) {
 	if err == nil {
 		f, err = d.options.Open(w.path)
 		if err == nil && len(f.Directors) == 0 && len(w.file.Directors) > 0 {
-			err = fmt.Errorf("%s no longer has any virtual service", w.path) // probably half written or truncated
+			err = diag.Errorf("%s no longer has any virtual service", w.path) // probably half written or truncated
 		}
 	}
 

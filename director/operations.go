@@ -2,13 +2,13 @@ package director
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 	"time"
 
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -51,7 +51,16 @@ func (d *Directors) errorOfUnits(err error, units ...*unit) error {
 	for _, u := range units {
 		services = append(services, u.services()...)
 	}
-	return errorOfServices(err, services)
+	return tableError(err, services)
+}
+
+// tableError is errorOfServices for an operation. All of it is the cause, as in the status: it describes the kernel's table.
+func tableError(err error, services []config.Virtual) error {
+	err = errorOfServices(err, services)
+	if err == nil {
+		return nil
+	}
+	return diag.OwnError(err)
 }
 
 // services returns the virtual services of all the unit's directors.
@@ -72,7 +81,7 @@ func (u *unit) releaseConnections() {
 }
 
 // errUnknown means that no unit of that name is configured.
-var errUnknown = errors.New("no such director in the active configuration")
+var errUnknown = diag.New("no such director in the active configuration")
 
 // await returns the unit once it is configured: an operation may come a moment
 // before its configuration.
@@ -100,15 +109,15 @@ func (d *Directors) await(ctx context.Context, key unitKey) (*unit, error) {
 				return nil, err
 			}
 			if err := limit.Err(); err != nil {
-				return nil, fmt.Errorf("%s/%s: its file is replaced faster than it can be read: %w",
-					key.group, key.resource, err)
+				return nil, diag.Errorf("%s/%s: its file is replaced faster than it can be read: %w",
+					key.group, diag.Own(key.resource), err)
 			}
 			continue
 		}
 		select {
 		case <-changed:
 		case <-timeout:
-			return nil, fmt.Errorf("%s/%s: %w", key.group, key.resource, errUnknown)
+			return nil, diag.Errorf("%s/%s: %w", key.group, diag.Own(key.resource), errUnknown)
 		}
 	}
 }
@@ -128,7 +137,7 @@ func (d *Directors) retryFile(ctx context.Context, u *unit) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if u.file != nil && !u.file.loaded {
-		return u.file.err
+		return diag.Errorf("its file cannot be used: %w", u.file.err)
 	}
 	return nil
 }
@@ -155,7 +164,7 @@ func (d *Directors) Start(ctx context.Context, group, resource string) (string, 
 
 	d.mu.Lock()
 	if err == nil && (u.retired || d.units[unitKey{group, resource}] != u) {
-		err = fmt.Errorf("%s/%s: the configuration has changed meanwhile: %w", group, resource, errUnknown)
+		err = diag.Errorf("%s/%s: the configuration has changed meanwhile: %w", group, diag.Own(resource), errUnknown)
 	}
 	if err != nil {
 		// Services that were installed keep serving until the address has gone.
@@ -209,7 +218,7 @@ func (d *Directors) Stop(ctx context.Context, group, resource string) error {
 		// services.
 		d.record.drop(key)
 		_, err := d.reconcile(ctx)
-		return errorOfServices(err, d.foreignServices())
+		return tableError(err, d.foreignServices())
 	}
 	wasActive := u.active
 	exclusive := d.ownsAllServices(group)
@@ -262,7 +271,7 @@ func (d *Directors) Stop(ctx context.Context, group, resource string) error {
 			leave = append(leave, def.Virtual...)
 		}
 	}
-	return errorOfServices(err, leave)
+	return tableError(err, leave)
 }
 
 // foreignServices returns the services in the table that no unit has.

@@ -3,7 +3,6 @@ package director
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"haven/config"
 	"haven/director/ipvs"
 	"haven/internal/atomicfile"
+	"haven/internal/diag"
 )
 
 // record lists the services that this node has added to the kernel's table,
@@ -34,7 +34,7 @@ type recordedUnit struct {
 // openRecord reads the record; there is none after a boot.
 func openRecord(dir string) (*record, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, fmt.Errorf("create the directors' state directory: %w", err)
+		return nil, diag.Errorf("create the directors' state directory: %w", err)
 	}
 	r := &record{path: filepath.Join(dir, "table.json")}
 	b, err := os.ReadFile(r.path)
@@ -45,7 +45,7 @@ func openRecord(dir string) (*record, error) {
 		err = json.Unmarshal(b, r)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the record of this node's IPVS table: %w; run ipvsadm --clear, then remove %s", err, r.path)
+		return nil, diag.Errorf("read the record of this node's IPVS table: %w; run ipvsadm --clear, then remove %s", err, r.path)
 	}
 	return r, nil
 }
@@ -114,10 +114,10 @@ func (r *record) writeDaemons(d []ipvs.Daemon) error {
 func (r *record) save(content *record) error {
 	b, err := json.Marshal(content)
 	if err != nil {
-		return fmt.Errorf("record the IPVS table: %w", err)
+		return diag.Errorf("record the IPVS table: %w", err)
 	}
 	if err := atomicfile.Write(r.path, b, 0o600); err != nil {
-		return fmt.Errorf("record the IPVS table: %w", err)
+		return diag.Errorf("record the IPVS table: %w", err)
 	}
 	return nil
 }

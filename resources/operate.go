@@ -213,6 +213,9 @@ func (m *Manager) execute(
 		}
 	}
 
+	if _, isAddress := a.(agents.Expiring); isAddress { // the agents of addresses and routes run no program
+		report.Cause = report.Reason
+	}
 	outcome, reason = m.finishOperation(ctx, s, op, report, late)
 	shortage := s.noteShortage(report.Shortage)
 	outcome, reason = m.adjustForShortage(op, s, shortage, outcome, reason)
@@ -258,12 +261,15 @@ func (m *Manager) outcomeWithoutAgent(
 ) (api.Outcome, diag.Message) {
 	switch {
 	case action == api.Stop || m.options.Registry.MissingPrerequisite(ctx, c) != "":
-		return api.Unable, diag.Of(err)
+		return api.Unable, diag.Of(err).Or(invalidDefinition)
 	case action == api.Start:
 		return api.Failed, diag.Sprintf("start on %s: %v", m.options.Node, err)
 	}
-	return api.Stopped, diag.Of(err)
+	return api.Stopped, diag.Of(err).Or(invalidDefinition)
 }
+
+// invalidDefinition is the cause of an error that begins by quoting the configuration.
+const invalidDefinition = "its definition is invalid"
 
 // call calls the agent and turns a panic into a failure. If the agent does not return in
 // time, late will carry its report.
@@ -332,9 +338,6 @@ func (m *Manager) finishOperation(ctx context.Context, s *scope, op protocol.Ope
 	report agents.Report, late <-chan agents.Report) (api.Outcome, diag.Message) {
 	outcome := api.Outcome(report.Outcome)
 	reason := report.Message()
-	if agents.IsAddress(op.Resource.Agent) { // its agent runs no program
-		reason = diag.Message{Cause: report.Reason}
-	}
 	if !report.Outcome.Valid() {
 		outcome = api.Failed
 		reason = diag.Sprintf("the agent returned the unknown state %q", report.Outcome)

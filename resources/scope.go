@@ -65,6 +65,9 @@ func (u *unkillableError) Error() string {
 	return "still alive after SIGKILL: " + describeProcesses(u.processes)
 }
 
+// Message declares all of the error to be its cause.
+func (u *unkillableError) Message() diag.Message { return diag.Message{Cause: u.Error()} }
+
 // openScope begins an operation in the run directory.
 func openScope(dir, boot, group, resource, action string) *scope {
 	random := make([]byte, 12)

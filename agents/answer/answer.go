@@ -16,6 +16,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -47,10 +48,10 @@ func parsePort(r config.Resource) (string, error) {
 	if len(r.Args) == 1 && text == "" {
 		text = r.Args[0]
 	} else if len(r.Args) > 0 || len(r.Params) != 1 {
-		return "", fmt.Errorf("answer takes one argument, the port: answer::61000")
+		return "", diag.Errorf("answer takes one argument, the port: answer::61000")
 	}
 	if n, err := strconv.ParseUint(text, 10, 16); err != nil || n == 0 {
-		return "", fmt.Errorf("answer: port %q: expected a number from 1 to 65535", text)
+		return "", diag.Errorf("answer: port %q: expected a number from 1 to 65535", text)
 	}
 	return text, nil
 }
@@ -85,7 +86,7 @@ func (a *Agent) Start(_ context.Context, c *agents.Call) agents.Report {
 	}
 	l, err := net.Listen("tcp", ":"+p)
 	if err != nil {
-		return agents.Fail("answer probes: %w", err)
+		return agents.Fail("answer probes: %w", diag.OwnError(err))
 	}
 
 	s := &http.Server{
@@ -146,7 +147,7 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 	if s := a.servers[c.Key()]; s != nil {
 		delete(a.servers, c.Key())
 		if err := s.Close(); err != nil {
-			return agents.Fail("stop answering probes: %w", err)
+			return agents.Fail("stop answering probes: %w", diag.OwnError(err))
 		}
 	}
 	return agents.Report{Outcome: agents.Stopped}

@@ -139,7 +139,7 @@ func checkMove(from, to directory) error {
 	}
 	if free, err := freeSpace(to.path(".")); err == nil && free < need+need/10 {
 		return diag.Errorf("the data takes %s, but only %s are free at the destination: free up space, or move the data away manually",
-			phrase.Size(need), phrase.Size(free))
+			diag.Own(phrase.Size(need)), diag.Own(phrase.Size(free)))
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func ReadFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	if info.Size() > maxFileSize {
-		return nil, diag.Errorf("%s is longer than %s", path, phrase.Size(maxFileSize))
+		return nil, diag.Errorf("%s is longer than %s", path, diag.Own(phrase.Size(maxFileSize)))
 	}
 	return io.ReadAll(io.LimitReader(f, info.Size())) // the files of /proc have no size, and may have no end
 }

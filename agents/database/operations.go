@@ -25,7 +25,10 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		err = d.promote(ctx, !c.Uncontested)
 	}
 	if err != nil {
-		return agents.Fail("promote %s: %s", d.name, redactPassword(d.password(), err.Error()))
+		m := diag.Of(err)
+		m.Cause = redactPassword(d.password(), m.Cause)
+		m.Output = diag.Output(redactPassword(d.password(), string(m.Output)))
+		return agents.Fail("promote %s: %s", d.name, m)
 	}
 	return agents.Report{Outcome: agents.Running}
 }

@@ -192,7 +192,7 @@ func (a *Agent) prepare(ctx context.Context, c *config.Cluster, g *config.Group,
 		return p, diag.Errorf("group %s is not running on this node", g.Name)
 	}
 	if reason := unit.MissingPrerequisite(ctx); reason != "" {
-		return p, errors.New(reason)
+		return p, diag.New(reason)
 	}
 
 	if err := p.fixSettings(ctx, server, dryRun); err != nil {

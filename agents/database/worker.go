@@ -255,7 +255,7 @@ func (w *worker) fetchData(ctx context.Context) error {
 	free, statErr := freeSpace(w.data)
 	err := w.server.Copy(ctx, w.job.Primary, func(step string, done, total uint64) {
 		if statErr == nil && total > free {
-			cancel(diag.Errorf("the copy needs %s, but only %s are free in %s", phrase.Size(total), phrase.Size(free), w.data))
+			cancel(diag.Errorf("the copy needs %s, but only %s are free in %s", diag.Own(phrase.Size(total)), diag.Own(phrase.Size(free)), w.data))
 		}
 		w.reportProgress(step, done, total)
 	})

@@ -83,7 +83,7 @@ func TestStart(t *testing.T) {
 				return map[string]func() process.Output{"drbdsetup primary 0": h.becomes("proc/alone")}
 			}},
 		{name: "the handler does not answer", recording: "proc/consistent", state: agents.Failed,
-			reason: "(-7) Refusing to be Primary while peer is not outdated (DRBD's fence-peer handler has not confirmed that n2 is outdated or fenced",
+			reason: "exit code 17 (DRBD's fence-peer handler has not confirmed that n2 is outdated or fenced",
 			steps: func(*host) map[string]func() process.Output {
 				return map[string]func() process.Output{
 					"drbdsetup primary 0": refuses(17, "0: State change failed: (-7) Refusing to be Primary while peer is not outdated\n"+

@@ -250,7 +250,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	report.Cause = report.Reason // these describe the kernel's states
 	if len(primaries) > 0 && len(others) > 0 {
 		return agents.Fail("this node is Primary for %s but not for %s; %s",
-			strings.Join(primaries, ", "), strings.Join(others, ", "), report.Reason)
+			diag.Own(strings.Join(primaries, ", ")), diag.Own(strings.Join(others, ", ")), report.Message())
 	}
 	return report
 }

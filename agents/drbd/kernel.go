@@ -62,7 +62,7 @@ func (k *Kernel) run(ctx context.Context, separateStdout bool, name string, args
 	}
 	out, err := k.Runner.Run(ctx, process.Command{Path: path, Args: args, SeparateStdout: separateStdout})
 	if err != nil {
-		return out, diag.Errorf("%s %s: %w", name, strings.Join(args, " "), err)
+		return out, diag.Errorf("%s %s: %w", name, diag.Own(strings.Join(args, " ")), err)
 	}
 	if out.Exit != 0 {
 		return out, &commandError{command: name + " " + strings.Join(args, " "), exit: out.Exit, text: failureReason(out)}
@@ -77,8 +77,11 @@ type commandError struct {
 	text    string
 }
 
-func (e *commandError) Error() string {
-	return fmt.Sprintf("%s: exit code %d: %s", e.command, e.exit, e.text)
+func (e *commandError) Error() string { return e.Message().String() }
+
+// Message separates the command, which Haven has composed from a resource's name, from its output.
+func (e *commandError) Message() diag.Message {
+	return diag.Message{Cause: fmt.Sprintf("%s: exit code %d", e.command, e.exit), Output: diag.Output(e.text)}
 }
 
 // failureReason extracts the kernel's failure message and its details from drbdadm's output. It

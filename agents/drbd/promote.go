@@ -145,7 +145,7 @@ func (a *Agent) promote(ctx context.Context, c *agents.Call, s Status, connectWa
 	}
 
 	tries := 0
-	lastReason := ""
+	var lastReason diag.Message
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		current, err := k.Status(ctx, s.Resource)
 		switch {
@@ -163,7 +163,7 @@ func (a *Agent) promote(ctx context.Context, c *agents.Call, s Status, connectWa
 		case PromoteNever:
 			return diag.Errorf("cannot promote %s to Primary: %s%s", s.Resource, diag.Own(reason.String()), diag.Own(splitBrainSuffix(k, &current[0])))
 		case PromoteLater:
-			lastReason = reason.String()
+			lastReason = diag.Message{Cause: reason.String()}
 		case PromoteNow:
 			tries++
 			err := k.setRole(ctx, &current[0], "primary")
@@ -173,10 +173,11 @@ func (a *Agent) promote(ctx context.Context, c *agents.Call, s Status, connectWa
 				if err == nil && current[0].Primary() {
 					return nil
 				}
-				lastReason = "drbdsetup primary succeeded, but the resource is not Primary"
+				lastReason = diag.Message{Cause: "drbdsetup primary succeeded, but the resource is not Primary"}
 			case ctx.Err() == nil:
-				lastReason = err.Error() + promoteHint(err.Error(), &current[0])
-			case lastReason == "": // timed out, and there is no better reason to report
+				lastReason = diag.Of(err)
+				lastReason.Cause += promoteHint(err.Error(), &current[0])
+			case lastReason == (diag.Message{}): // timed out, and there is no better reason to report
 				return err
 			}
 		}
@@ -184,7 +185,7 @@ func (a *Agent) promote(ctx context.Context, c *agents.Call, s Status, connectWa
 		retry := waitForRetry(ctx, backoff)
 		if !retry {
 			return diag.Errorf("%s did not become Primary within %v (%s): %s",
-				s.Resource, time.Since(began).Round(time.Second/10), phrase.Count(tries, "try"), lastReason)
+				s.Resource, time.Since(began).Round(time.Second/10), diag.Own(phrase.Count(tries, "try")), lastReason)
 		}
 	}
 }
@@ -207,12 +208,12 @@ func demote(ctx context.Context, k *Kernel, s Status) error {
 	}
 	began := time.Now()
 	tries := 0
-	lastReason := ""
+	var lastReason diag.Message
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		tries++
 		err := k.setRole(ctx, &s, "secondary")
-		if err != nil && (ctx.Err() == nil || lastReason == "") {
-			lastReason = err.Error()
+		if err != nil && (ctx.Err() == nil || lastReason == diag.Message{}) {
+			lastReason = diag.Of(err)
 		}
 		current, err := k.Status(ctx, s.Resource)
 		if err == nil {
@@ -235,7 +236,7 @@ func demote(ctx context.Context, k *Kernel, s Status) error {
 				text = "it is held open by " + strings.Join(holders, ", ")
 			}
 			return diag.Errorf("%s did not become Secondary within %v (%s): %s; %s",
-				s.Resource, time.Since(began).Round(time.Second/10), phrase.Count(tries, "try"), lastReason, text)
+				s.Resource, time.Since(began).Round(time.Second/10), diag.Own(phrase.Count(tries, "try")), diag.Own(text), lastReason)
 		}
 	}
 }

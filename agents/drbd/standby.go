@@ -81,7 +81,7 @@ func (k *Kernel) keepUp(ctx context.Context, log *slog.Logger, s *Status) error 
 		_, err = k.run(ctx, false, "drbdadm", command, s.Resource)
 	}
 	if err != nil {
-		return diag.Errorf("%s %s: %w; see haven drbd status", s.Resource, reason, err)
+		return diag.Errorf("%s %s: %w; see haven drbd status", s.Resource, diag.Own(reason), err)
 	}
 	log.Info("ran drbdadm "+command, "resource", s.Resource, "reason", "it "+reason)
 	return nil

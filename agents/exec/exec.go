@@ -334,7 +334,7 @@ func (a *Agent) terminate(ctx context.Context, c *agents.Call, s service, wait t
 		for i, p := range survivors {
 			names[i] = p.String()
 		}
-		return diag.Errorf("still alive after SIGKILL: %s", strings.Join(names, ", "))
+		return diag.Errorf("still alive after SIGKILL: %s", diag.Own(strings.Join(names, ", ")))
 	}
 	if err != nil {
 		return err
@@ -367,7 +367,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 		case err != nil:
 			return agents.Fail("monitor: %w", err)
 		case len(members) > 0:
-			return agents.Fail("the command has exited, but its child processes are still running, including %s", members[0])
+			return agents.Fail("the command has exited, but its child processes are still running, including %s", diag.Own(members[0].String()))
 		}
 		return agents.Reportf(agents.Stopped, "the command has exited: %s", s.tail(d.log))
 	}

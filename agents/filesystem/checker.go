@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -54,7 +55,7 @@ func startChecker(check ioCheck) (*checker, error) {
 		output, _ := io.ReadAll(stdout) // unlike Wait, it occupies no thread; incomplete output is invalid JSON
 		_ = cmd.Wait()
 		if err := json.Unmarshal(output, &k.report); err != nil {
-			k.report = warning("cannot check the file system on %s: %s: %v", check.Directory, checkerName, cmd.ProcessState)
+			k.report = warning("cannot check the file system on %s: %s: %v", check.Directory, checkerName, diag.Own(cmd.ProcessState.String()))
 		}
 	}()
 	return k, nil

@@ -15,6 +15,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/diag"
 )
 
 // A start whose server or path is missing returns Unable, and MissingPrerequisite reports it until
@@ -41,10 +42,10 @@ type missingDependency struct {
 func (d *definition) key() string { return fmt.Sprint(d.device, d.options, d.directory) }
 
 // recordMissing records the missing server or path and returns the start's report.
-func (a *Agent) recordMissing(key string, x missingDependency) agents.Report {
+func (a *Agent) recordMissing(key string, x missingDependency, output diag.Output) agents.Report {
 	x.since = time.Now()
 	a.missing.Store(key, x)
-	return agents.Missing("%s", x.reason)
+	return agents.Missing("%s: %s", diag.Own(x.reason), output)
 }
 
 // recheckMissing describes the server or path that is still missing since the last start, if any.

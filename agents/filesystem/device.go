@@ -86,20 +86,20 @@ func (a *Agent) locate(ctx context.Context, c *agents.Call, d definition, mounts
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return device{missing: diag.Errorf("%s: %w", d.device, errNoDevice)}, nil
+		return device{missing: diag.Errorf("%s: %w", showSource(d.device), errNoDevice)}, nil
 	case err != nil:
-		return device{}, diag.Errorf("find device %s: %w", d.device, err)
+		return device{}, diag.Errorf("find device %s: %w", showSource(d.device), err)
 	case info.Mode().IsRegular():
 		return a.resolveImage(path)
 	case info.IsDir():
-		return device{missing: diag.Errorf("%s is a directory, not a device; to mount a local directory, set options = bind", d.device)}, nil
+		return device{missing: diag.Errorf("%s is a directory, not a device; to mount a local directory, set options = bind", showSource(d.device))}, nil
 	case info.Mode()&os.ModeDevice == 0 || info.Mode()&os.ModeCharDevice != 0:
-		return device{missing: diag.Errorf("%s is not a block device", d.device)}, nil
+		return device{missing: diag.Errorf("%s is not a block device", showSource(d.device))}, nil
 	}
 
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); err != nil {
-		return device{}, diag.Errorf("find device %s: %w", d.device, err)
+		return device{}, diag.Errorf("find device %s: %w", showSource(d.device), err)
 	}
 	x := device{path: path, block: true}
 	number := fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev))
@@ -300,5 +300,5 @@ func (a *Agent) findProgram(names ...string) (string, error) {
 			}
 		}
 	}
-	return "", diag.Errorf("%s was not found on this node; looked in %s", strings.Join(names, " or "), strings.Join(a.Path, ", "))
+	return "", diag.Errorf("%s was not found on this node; looked in %s", diag.Own(strings.Join(names, " or ")), diag.Own(strings.Join(a.Path, ", ")))
 }

@@ -37,6 +37,9 @@ func (h holder) String() string {
 	return s
 }
 
+// name identifies the process without saying what it holds.
+func (h holder) name() string { return fmt.Sprintf("%d (%s)", h.PID, h.Command) }
+
 // holderSearch finds the processes that hold a set of mounts.
 type holderSearch struct {
 	proc      string

@@ -42,7 +42,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	}
 
 	if i := slices.IndexFunc(mounts, d.isOccupiedBy); i >= 0 {
-		return agents.Fail("something else is mounted instead of %s: %s", d.device, mounts[i])
+		return agents.Fail("something else is mounted instead of %s: %s", showSource(d.device), mounts[i].show())
 	}
 	if d.kind == kindStorage {
 		// The device must be unused everywhere on this node: after Stopped, another node may mount it.
@@ -51,11 +51,11 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 			return agents.Fail("monitor: %w", err)
 		}
 		if usage != "" {
-			return agents.Fail("not mounted on %s, but %s", d.directory, usage)
+			return agents.Fail("not mounted on %s, but %s", d.directory, diag.Own(usage))
 		}
 	}
 	if len(mounts) > 0 {
-		return agents.Reportf(agents.Stopped, "something else is mounted on %s: %s", d.directory, mounts[len(mounts)-1])
+		return agents.Reportf(agents.Stopped, "something else is mounted on %s: %s", d.directory, mounts[len(mounts)-1].show())
 	}
 	return agents.Report{Outcome: agents.Stopped}
 }
@@ -68,17 +68,17 @@ func (a *Agent) checkMount(d definition, x device, t mountTable) agents.Report {
 		i--
 	}
 	if i < 0 {
-		return agents.Fail("%s is not what is mounted on %s", d.device, d.directory)
+		return agents.Fail("%s is not what is mounted on %s", showSource(d.device), d.directory)
 	}
 	m := mounts[i]
 	if top, ok := t.covering(d.directory); ok && top.id != m.id {
-		return agents.Fail("%s is mounted on %s, but hidden by %s", d.device, d.directory, top)
+		return agents.Fail("%s is mounted on %s, but hidden by %s", showSource(d.device), d.directory, top.show())
 	}
 	// A subvolume that was renamed since the start is still the right one.
 	subvolume := d.subvolume()
 	otherSubvolume := m.fstype == "btrfs" && subvolume != "" && subvolume != m.root
 	if otherSubvolume && m.id != d.mountID {
-		return agents.Fail("%s has subvolume %s mounted on %s instead of %s", d.device, m.root, d.directory, subvolume)
+		return agents.Fail("%s has subvolume %s mounted on %s instead of %s", showSource(d.device), m.root, d.directory, subvolume)
 	}
 	switch {
 	case hasOption(m.superOptions, "shutdown"):

@@ -75,6 +75,9 @@ func (b *fixture) restart() {
 		Deliver: func(e protocol.Event) {
 			switch e := e.(type) {
 			case protocol.Result:
+				if strings.HasPrefix(e.Reason, "see the output") {
+					b.t.Errorf("%s has no cause: %s", e.Action, e.Output)
+				}
 				e.Reason = diag.Join(e.Reason, e.Output) // as root sees it
 				b.mu.Lock()
 				defer b.mu.Unlock()
@@ -454,7 +457,7 @@ func TestNotKilled(t *testing.T) {
 	h := hold(t, "open", dir+"/file")
 	x := b.do(api.Stop, r, time.Second)
 	p, _ := process.Read(h.id.PID)
-	if want := fmt.Sprintf("held by %d (%s: has open %s/file)", h.id.PID, p.Command, dir); x.Outcome != api.Failed ||
+	if want := fmt.Sprintf("%d (%s: has open %s/file)", h.id.PID, p.Command, dir); x.Outcome != api.Failed ||
 		!strings.Contains(x.Reason, want) || !strings.Contains(x.Reason, "kill = no") ||
 		!strings.Contains(x.Reason, "still mounted on "+dir) {
 		t.Errorf("%s: %s; want %q", x.Outcome, x.Reason, want)

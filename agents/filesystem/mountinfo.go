@@ -29,6 +29,27 @@ func (m mount) String() string {
 	return fmt.Sprintf("%s (its %s) on %s", m.source, m.root, m.point)
 }
 
+// show returns the mount as an argument of diag.Errorf.
+func (m mount) show() diag.Message {
+	if mayHoldLogin(m.source) {
+		return diag.Message{Output: diag.Output(m.String())}
+	}
+	return diag.Message{Cause: m.String()}
+}
+
+// showSource returns a device or another source of a mount as an argument of diag.Errorf.
+func showSource(source string) diag.Message {
+	if mayHoldLogin(source) {
+		return diag.Message{Output: diag.Output(source)}
+	}
+	return diag.Message{Cause: source}
+}
+
+// mayHoldLogin reports whether a source has a user, a URL or options, as those of FUSE file systems can.
+func mayHoldLogin(source string) bool {
+	return strings.ContainsAny(source, "@,?") || strings.Contains(source, "://")
+}
+
 // share returns the //server/share of a CIFS mount. All mounts of a share show the source of
 // the first one, including its subdirectory, so root identifies the mounted part. Only if
 // this node cannot access the parent directories is root / and the source exact.

@@ -39,13 +39,13 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 		if slices.ContainsFunc(mounts, func(m mount) bool { return x.matches(d, m) }) {
 			return a.checkMount(d, x, here.mounts)
 		}
-		return agents.Fail("start: something else is mounted on %s: %s; unmount it, or choose another directory", d.directory, mounts[len(mounts)-1])
+		return agents.Fail("start: something else is mounted on %s: %s; unmount it, or choose another directory", d.directory, mounts[len(mounts)-1].show())
 	}
 	if err := d.checkLinks(); err != nil {
 		return agents.Fail("start: %w", err)
 	}
 	if path := d.missingPath(c); path != "" {
-		return a.recordMissing(key, missingDependency{path: path, reason: path + " is missing: create it, or mount its file system first"})
+		return a.recordMissing(key, missingDependency{path: path, reason: path + " is missing: create it, or mount its file system first"}, "")
 	}
 	if x.missing != nil {
 		return agents.Fail("start: %w", x.missing)
@@ -56,7 +56,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 			return agents.Fail("start: not mounted on %s: %w", d.directory, err)
 		}
 		if usage != "" {
-			return agents.Fail("start: not mounted on %s: %s", d.directory, usage)
+			return agents.Fail("start: not mounted on %s: %s", d.directory, diag.Own(usage))
 		}
 	}
 
@@ -83,7 +83,7 @@ func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x devic
 		reason: fmt.Sprintf("the server is not responding (%v): check it and the network, or set another port with the option port=", dialErr),
 	}
 	if dialErr != nil && !mountMayReach(dialErr) {
-		return a.recordMissing(key, unreachable)
+		return a.recordMissing(key, unreachable, "")
 	}
 	if dialErr != nil && d.isNFS() {
 		d.options = append(d.options, "retry=0") // else mount.nfs tries for two minutes, with long pauses
@@ -105,12 +105,12 @@ func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x devic
 	done()
 	switch {
 	case err != nil:
-		return agents.Fail("start: mount %s on %s: %w", x.path, d.directory, err)
+		return agents.Fail("start: mount %s on %s: %w", showSource(x.path), d.directory, err)
 	case out.Exit != 0 && dialErr != nil:
-		unreachable.reason += fmt.Sprintf("; mount: exit code %d: %s%s", out.Exit, out.Tail(), mountHint(out.All))
-		return a.recordMissing(key, unreachable)
+		unreachable.reason += fmt.Sprintf("; mount: exit code %d%s", out.Exit, mountHint(out.All))
+		return a.recordMissing(key, unreachable, out.Tail())
 	case out.Exit != 0:
-		return agents.Fail("start: mount %s on %s: exit code %d: %s%s", x.path, d.directory, out.Exit, out.Tail(), mountHint(out.All))
+		return agents.Fail("start: mount %s on %s: exit code %d%s: %s", showSource(x.path), d.directory, out.Exit, mountHint(out.All), out.Tail())
 	}
 
 	here, err := a.ownView()
@@ -239,7 +239,7 @@ func (a *Agent) fsck(ctx context.Context, c *agents.Call, d *definition, x devic
 		return err
 	}
 	if typesConflict(d.fstype, found) {
-		return diag.Errorf("%s contains %s, but fstype is %s", d.device, found, d.fstype)
+		return diag.Errorf("%s contains %s, but fstype is %s", showSource(d.device), found, d.fstype)
 	}
 	if d.fstype == "" && slices.Contains(diskTypes, found) {
 		d.fstype = found // mount need not detect it again, and needs no scope: see mayLeaveProcess
@@ -253,7 +253,7 @@ func (a *Agent) fsck(ctx context.Context, c *agents.Call, d *definition, x devic
 	case !d.wantsFsck(), !ext && d.fsck == "auto":
 		return nil
 	case !ext:
-		return diag.Errorf("fsck = force: %s contains %q, but only ext2, ext3 and ext4 are checked", d.device, found)
+		return diag.Errorf("fsck = force: %s contains %q, but only ext2, ext3 and ext4 are checked", showSource(d.device), diag.Own(found))
 	}
 	return a.e2fsck(ctx, c, d, x)
 }
@@ -315,7 +315,7 @@ func (a *Agent) e2fsck(ctx context.Context, c *agents.Call, d *definition, x dev
 	case err != nil:
 		return diag.Errorf("check %s (e2fsck -p; a longer start_timeout lets it finish): %w", x.path, err)
 	case out.Exit&^3 != 0: // 1: errors fixed; 2: reboot advised, which only matters for a mounted root
-		return diag.Errorf("check %s: e2fsck -p could not fix it (exit code %d): run e2fsck -f %s manually, then haven resource cleanup; output: %s",
+		return diag.Errorf("check %s: e2fsck -p could not fix it (exit code %d): run e2fsck -f %s manually, then haven resource cleanup: %s",
 			x.path, out.Exit, x.path, out.Tail())
 	case out.Exit != 0:
 		c.Log.Warn("file system had errors, which e2fsck has fixed",
@@ -339,7 +339,7 @@ func (a *Agent) detectType(ctx context.Context, c *agents.Call, x device) (strin
 }
 
 // mountHint explains terse errors of mount(8).
-func mountHint(output string) string {
+func mountHint(output string) diag.Own {
 	output = strings.ToLower(output)
 	switch {
 	case strings.Contains(output, "wrong medium type"):

@@ -166,7 +166,7 @@ func (s *stopper) unmount(ctx context.Context) (done bool, err error) {
 // unmountOne unmounts one mount.
 func (s *stopper) unmountOne(ctx context.Context, j unmountJob) error {
 	if top, ok := j.view.mounts.covering(j.point); ok && top.id != j.id {
-		return diag.Errorf("%s is hidden by %s, which has to be unmounted first", j.view.describe(j.mount), top)
+		return diag.Errorf("%s is hidden by %s, which has to be unmounted first", diag.Own(j.view.describe(j.mount)), top.show())
 	}
 	if j.view.pid != 0 {
 		err := s.agent.unmountIn(j.view, j.mount)
@@ -174,7 +174,7 @@ func (s *stopper) unmountOne(ctx context.Context, j unmountJob) error {
 			s.locked[j.view.name] = true // locked by a user namespace, whose processes must exit
 		}
 		if err != nil {
-			return diag.Errorf("unmount %s: %w", j.view.describe(j.mount), err)
+			return diag.Errorf("unmount %s: %w", diag.Own(j.view.describe(j.mount)), err)
 		}
 		return nil
 	}
@@ -206,7 +206,7 @@ func (s *stopper) checkReleased() (bool, error) {
 		return true, nil
 	}
 	if s.device.inUseByKernel(s.agent.Sys) || s.progressed && s.device.isBusy() {
-		s.lastErr = diag.Errorf("%s is no longer visibly mounted, but the kernel still uses its file system", s.def.device)
+		s.lastErr = diag.Errorf("%s is no longer visibly mounted, but the kernel still uses its file system", showSource(s.def.device))
 		return false, nil
 	}
 	return true, nil
@@ -294,16 +294,20 @@ func (s *stopper) failure(ctx context.Context, err error) agents.Report {
 	if err == nil {
 		err = s.lastErr
 	}
-	inUse := diag.Errorf("stop: %s is still in use (%v)", s.def.device, context.Cause(ctx))
-	text := inUse.Error()
+	device := s.def.device
+	if mayHoldLogin(device) {
+		device = "the file system"
+	}
+	text := fmt.Sprintf("stop: %s is still in use (%v)", device, context.Cause(ctx))
 	if len(s.locations) > 0 {
-		text = fmt.Sprintf("stop: %s is still mounted on %s (%v)", s.def.device, joinFirst(s.locations), context.Cause(ctx))
+		text = fmt.Sprintf("stop: %s is still mounted on %s (%v)", device, joinFirst(s.locations), context.Cause(ctx))
 	}
 
-	var held []string
+	var held, usages []string
 	for _, h := range s.holders {
 		if !h.Exited() {
-			held = append(held, h.String())
+			held = append(held, h.name())
+			usages = append(usages, h.String())
 		}
 	}
 	points := make([]string, len(s.remaining))
@@ -327,11 +331,15 @@ func (s *stopper) failure(ctx context.Context, err error) agents.Report {
 	if !s.def.kill && len(held) > 0 {
 		text += "; kill = no is set: stop them manually"
 	}
+	var last diag.Message
 	if err != nil {
-		text += "; " + err.Error()
+		last = diag.Of(err)
 	}
-	// The text names the files that other users have open, so read-only users see only the cause.
-	return agents.Report{Outcome: agents.Failed, Reason: text, Cause: diag.Cause(inUse)}
+	if last.Cause != "" {
+		text += "; " + last.Cause
+	}
+	// Read-only users must not see which files other users have open.
+	return agents.Fail("%s: %s", diag.Own(text), diag.Combine(last.Output, diag.Output(joinFirst(usages))))
 }
 
 // joinFirst joins the first few items of a list.

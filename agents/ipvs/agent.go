@@ -91,7 +91,7 @@ func Start(ctx context.Context, d Directors, c *agents.Call) agents.Report {
 	if err != nil {
 		return agents.Fail("%w", err)
 	}
-	return agents.Report{Outcome: agents.Running, Reason: warning}
+	return agents.Reportf(agents.Running, "%s", diag.Own(warning))
 }
 
 // Stop deactivates a director of any kind.
@@ -118,5 +118,5 @@ func Monitor(ctx context.Context, d Directors, c *agents.Call) agents.Report {
 		// The table in the kernel does not show whether this node is the active director.
 		return agents.Report{Outcome: agents.Stopped, Inconclusive: true}
 	}
-	return agents.Report{Outcome: agents.Running, Reason: warning}
+	return agents.Reportf(agents.Running, "%s", diag.Own(warning))
 }

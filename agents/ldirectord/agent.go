@@ -173,7 +173,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	if a.Directors != nil {
 		running, warning, err := a.Directors.Monitor(ctx, c.Group, c.Resource.Name, c.Probe)
 		if err == nil && running {
-			return agents.Report{Outcome: agents.Running, Reason: warning}
+			return agents.Reportf(agents.Running, "%s", diag.Own(warning))
 		}
 	}
 	return s.Monitor(ctx, c)

@@ -94,7 +94,7 @@ func (a *Agent) transition(ctx context.Context, c *agents.Call, mark func(contex
 	defer cancel()
 	if err := a.send(ctx, c, verb); err != nil {
 		c.Log.Warn("MailTo could not send its mail", "group", c.Group, "error", err)
-		report.Reason = "the mail was not sent: " + err.Error()
+		return agents.Reportf(report.Outcome, "the mail was not sent: %v", err)
 	}
 	return report
 }

@@ -64,7 +64,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 // Check requires exports, which package config has validated, and nothing else.
 func (*Agent) Check(r config.Resource) error {
 	if len(r.Exports) == 0 || len(r.Args) > 0 || len(r.Params) > 0 {
-		return diag.Errorf("nfs takes neither args nor params; write each export in the group's line as %s", config.ExportForm)
+		return diag.Errorf("nfs takes neither args nor params; write each export in the group's line as %s", diag.Own(config.ExportForm))
 	}
 	return nil
 }

@@ -116,7 +116,7 @@ func (a *Agent) killTrackerAfterPipe(ctx context.Context, tracker process.ID) {
 func (a *Agent) killDaemons(ctx context.Context, s server) error {
 	survivors, err := a.daemonScope(s).Kill(ctx)
 	if len(survivors) > 0 {
-		return diag.Errorf("still alive after SIGKILL: %v", survivors)
+		return diag.Errorf("still alive after SIGKILL: %s", diag.Own(fmt.Sprint(survivors)))
 	}
 	return err
 }

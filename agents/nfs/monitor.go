@@ -109,7 +109,7 @@ func (a *Agent) checkState(ctx context.Context, s server) error {
 			return nil
 		}
 		return diag.Errorf("the recovery state %s %s, so clients may lose their locks in a failover; "+
-			"when they hold none, run haven resource restart %s", s.Image, problem, s.Group)
+			"when they hold none, run haven resource restart %s", s.Image, diag.Own(problem), s.Group)
 	})
 }
 

@@ -87,15 +87,15 @@ func (p peer) call(ctx context.Context, s service, procedure uint32, args []byte
 	reply, err := p.exchange(ctx, address, request)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return nil, diag.Errorf("%s %w: nothing listens on %s", s.name, errDown, address)
+		return nil, diag.Errorf("%s %w: nothing listens on %s", s.name, errDown, diag.Own(address))
 	case err != nil && ctx.Err() != nil:
-		return nil, diag.Errorf("%s is not responding on %s", s.name, address)
+		return nil, diag.Errorf("%s is not responding on %s", s.name, diag.Own(address))
 	case err != nil:
 		return nil, diag.Errorf("call %s: %w", s.name, err)
 	}
 	result, ok := parseReply(reply, id)
 	if !ok {
-		return nil, diag.Errorf("%s on %s has rejected a call", s.name, address)
+		return nil, diag.Errorf("%s on %s has rejected a call", s.name, diag.Own(address))
 	}
 	return result, nil
 }

@@ -130,25 +130,25 @@ func (a *Agent) params(r config.Resource) (map[string]string, error) {
 				a.name(), word)
 		}
 		if !ok {
-			return nil, diag.Errorf("%s: argument %q is not parameter=value, as in %s::%s=%s", a.name(), word, a.name(), a.exampleParam(), word)
+			return nil, diag.Errorf("%s: argument %q is not parameter=value, as in %s::%s=%s", diag.Own(a.name()), word, a.name(), a.exampleParam(), word)
 		}
 		if _, twice := all[k]; twice {
-			return nil, diag.Errorf("%s: parameter %s is given twice", a.name(), k)
+			return nil, diag.Errorf("%s: parameter %s is given twice", diag.Own(a.name()), k)
 		}
 		all[k] = v
 	}
 
 	for _, k := range slices.Sorted(maps.Keys(all)) {
 		if !validParam(k) {
-			return nil, diag.Errorf("%s: %q is not the name of a parameter", a.name(), k)
+			return nil, diag.Errorf("%s: %q is not the name of a parameter", diag.Own(a.name()), k)
 		}
 		if strings.ContainsRune(all[k], 0) {
-			return nil, diag.Errorf("%s: the value of %s contains a NUL byte", a.name(), k)
+			return nil, diag.Errorf("%s: the value of %s contains a NUL byte", diag.Own(a.name()), k)
 		}
 	}
 	if level, ok := all[checkLevel]; ok {
 		if n, err := strconv.Atoi(level); err != nil || n < 0 {
-			return nil, diag.Errorf("%s: %s = %q is not a monitor depth: 0, 10 or 20", a.name(), checkLevel, level)
+			return nil, diag.Errorf("%s: %s = %q is not a monitor depth: 0, 10 or 20", diag.Own(a.name()), checkLevel, level)
 		}
 	}
 	return all, nil
@@ -232,7 +232,7 @@ func (a *Agent) checkSupported(given map[string]string) error {
 	isDatabase := a.key() == "heartbeat:mysql" || a.key() == "heartbeat:pgsql"
 	switch {
 	case a.key() == "heartbeat:SAPInstance" && parseBool(given["IS_ERS"]):
-		return diag.Errorf("%s: IS_ERS = true needs Pacemaker's node attributes; omit it for an instance that runs on one node at a time", a.name())
+		return diag.Errorf("%s: IS_ERS = true needs Pacemaker's node attributes; omit it for an instance that runs on one node at a time", diag.Own(a.name()))
 	case isDatabase && given["rep_mode"] != "" && given["rep_mode"] != "none":
 		return diag.Errorf(
 			"%s: rep_mode = %q needs Pacemaker's promotion; use primary::UNIT, which is native, or omit it for a database on shared storage",
@@ -410,14 +410,14 @@ func (a *Agent) run(ctx context.Context, c *agents.Call, action string) (exitCod
 	}
 	cmd, err := a.command(ctx, c, action)
 	if err != nil {
-		return exitGeneric, diag.Message{}, diag.Errorf("%s %s: %w", a.name(), action, err)
+		return exitGeneric, diag.Message{}, diag.Errorf("%s %s: %w", diag.Own(a.name()), action, err)
 	}
 	out, err := c.Runner.Run(ctx, cmd)
 	exitReason := parseExitReason(out)
 	if err != nil {
-		err = diag.Errorf("%s %s: %w", a.name(), action, err)
+		err = diag.Errorf("%s %s: %w", diag.Own(a.name()), action, err)
 		if exitReason != "" {
-			err = diag.Errorf("%w; last output: %s", err, exitReason)
+			err = diag.Errorf("%w: %s", err, exitReason)
 		}
 		return exitGeneric, diag.Message{}, err
 	}
@@ -487,7 +487,8 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 		probe.Probe = true
 		r := a.Monitor(ctx, &probe)
 		if r.Outcome != agents.Stopped && r.Outcome != agents.Unable {
-			return agents.Fail("%s; status afterwards: %s, %s", text, r.Outcome, r.Message())
+			return agents.Fail("%s; status afterwards: %s, %s", diag.Own(text.Cause), r.Outcome,
+				diag.Message{Cause: r.Cause, Output: diag.Combine(text.Output, r.Message().Output)})
 		}
 		return agents.Report{Outcome: agents.Stopped}
 	case result.isMissingPrerequisite():
@@ -512,9 +513,10 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	case result == exitDegraded, result == exitDegradedPromoted:
 		return agents.Reportf(agents.Soft, "%s", text)
 	case result == exitPromoted:
-		return agents.Reportf(agents.Soft, "%s: the agent reports the promoted role, which Haven does not support for OCF agents", text)
+		return agents.Reportf(agents.Soft, "%s: the agent reports the promoted role, which Haven does not support for OCF agents: %s",
+			diag.Own(text.Cause), text.Output)
 	case result == exitUnimplemented && !c.Probe:
-		return agents.Reportf(agents.Soft, "%s: it cannot be monitored", text)
+		return agents.Reportf(agents.Soft, "%s: it cannot be monitored: %s", diag.Own(text.Cause), text.Output)
 	case result.isMissingPrerequisite() && expectStopped && c.MayProvide(""):
 		return agents.Reportf(agents.Stopped, "%s", text) // an earlier resource may provide the missing part
 	case result.isMissingPrerequisite() && expectStopped, result == exitNotInstalled:

@@ -204,7 +204,7 @@ func TestKilledCall(t *testing.T) {
 	}}
 	c := &agents.Call{Group: "g", Runner: runner, Resource: config.Resource{Name: "r", Agent: "ocf:acme:thing"}}
 	for _, do := range []func(context.Context, *agents.Call) agents.Report{a.Start, a.Stop, a.Monitor} {
-		if r := do(t.Context(), c); r.Outcome != agents.Failed || !strings.Contains(r.Reason, "timed out after 9s; last output: INFO: waiting for the disk") {
+		if r := do(t.Context(), c); r.Outcome != agents.Failed || !strings.Contains(r.Reason, "timed out after 9s: INFO: waiting for the disk") {
 			t.Errorf("got %+v", r)
 		}
 	}

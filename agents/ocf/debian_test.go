@@ -50,6 +50,9 @@ func newNode(t *testing.T) *node {
 		Node: "n1", Boot: "b", Dir: n.dir, Registry: n.registry, Log: slog.New(slog.DiscardHandler),
 		Deliver: func(e protocol.Event) {
 			if r, ok := e.(protocol.Result); ok {
+				if strings.HasPrefix(r.Reason, "see the output") {
+					t.Errorf("%s has no cause: %s", r.Action, r.Output)
+				}
 				r.Reason = diag.Join(r.Reason, r.Output) // as root sees it
 				n.results <- r
 			}
@@ -253,7 +256,7 @@ func TestDebianIPaddr2(t *testing.T) {
 	}
 	r = n.resource("IPaddr2", "ip=10.9.9.9", "nic=nowhere")
 	n.want(api.Stopped, api.Probe, r)
-	n.want(api.Failed, api.Start, r, "exit code 6 (not configured correctly): [findif] failed", "on every node")
+	n.want(api.Failed, api.Start, r, "exit code 6 (not configured correctly)", ": [findif] failed", "on every node")
 	n.want(api.Stopped, api.Stop, r)
 }
 
@@ -383,7 +386,7 @@ func TestDebianApache(t *testing.T) {
 	// The agent waits for a server that has ended at once; its time is limited all the same.
 	write(t, conf, "Nonsense on\n")
 	r.StartTimeout = 15 * time.Second // on a busy machine the agent needs several seconds to begin waiting
-	n.want(api.Failed, api.Start, r, "start: timed out after 15s; last output", "waiting for apache")
+	n.want(api.Failed, api.Start, r, "start: timed out after 15s", "waiting for apache")
 	n.want(api.Stopped, api.Probe, r)
 }
 

@@ -16,6 +16,7 @@ import (
 	"haven/agents/address"
 	"haven/config"
 	"haven/director/realserver"
+	"haven/internal/diag"
 )
 
 // Agent takes addresses off lo and puts them back.
@@ -52,15 +53,15 @@ func (*Agent) Check(r config.Resource) error {
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	addrs, err := parseAddresses(c.Resource)
 	if err != nil {
-		return agents.Fail("start %s: %w", c.Resource.Name, err)
+		return failure("start", c, err)
 	}
 	if ctx.Err() != nil {
-		return agents.Fail("start %s: %w", c.Resource.Name, context.Cause(ctx))
+		return failure("start", c, context.Cause(ctx))
 	}
 	changed, err := a.Host.Suspend(c.Key(), addrs...)
 	address.LogLoopbackChanges(c, changed)
 	if err != nil {
-		return agents.Fail("start %s: %w", c.Resource.Name, err)
+		return failure("start", c, err)
 	}
 	return agents.Report{Outcome: agents.Running}
 }
@@ -70,16 +71,16 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 	addrs, err := parseAddresses(c.Resource)
 	if err != nil {
-		return agents.Fail("stop %s: %w", c.Resource.Name, err)
+		return failure("stop", c, err)
 	}
 	changed, err := a.Host.Set(c.Key(), addrs...)
 	address.LogLoopbackChanges(c, changed)
 	if err != nil {
 		suspended, stateErr := a.Host.Suspended(c.Key())
 		if stateErr != nil || len(suspended) > 0 { // the stop could not even be recorded
-			return agents.Fail("stop %s: %w", c.Resource.Name, errors.Join(err, stateErr))
+			return failure("stop", c, errors.Join(err, stateErr))
 		}
-		return agents.Reportf(agents.Stopped, "this node is not a real server: %v", err)
+		return agents.Reportf(agents.Stopped, "this node is not a real server: %v", diag.OwnError(err))
 	}
 	return agents.Report{Outcome: agents.Stopped}
 }
@@ -89,11 +90,11 @@ func (a *Agent) Stop(_ context.Context, c *agents.Call) agents.Report {
 func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 	addrs, err := parseAddresses(c.Resource)
 	if err != nil {
-		return agents.Fail("monitor %s: %w", c.Resource.Name, err)
+		return failure("monitor", c, err)
 	}
 	suspended, err := a.Host.Suspended(c.Key())
 	if err != nil {
-		return agents.Fail("monitor %s: %w", c.Resource.Name, err)
+		return failure("monitor", c, err)
 	}
 	if len(suspended) == 0 {
 		return agents.Report{Outcome: agents.Stopped, Inconclusive: true}
@@ -106,7 +107,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 		present, err := realserver.OnLoopback(x)
 		switch {
 		case err != nil:
-			return agents.Fail("monitor %s: %w", c.Resource.Name, err)
+			return failure("monitor", c, err)
 		case present:
 			problems = append(problems, fmt.Sprintf("%s is back on lo", x))
 		case !slices.Contains(suspended, x):
@@ -114,7 +115,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 		}
 	}
 	if len(problems) > 0 {
-		return agents.Report{Outcome: agents.Failed, Reason: strings.Join(problems, "; ")}
+		return agents.Fail("%s", diag.Own(strings.Join(problems, "; ")))
 	}
 	return agents.Report{Outcome: agents.Running}
 }
@@ -138,4 +139,9 @@ func (a *Agent) Retire(_ context.Context, c *agents.Call) error {
 	changed, err := a.Host.Release(c.Key())
 	address.LogLoopbackChanges(c, changed)
 	return err
+}
+
+// failure reports a failed action. The agent runs no program, so all of an error is the cause.
+func failure(action string, c *agents.Call, err error) agents.Report {
+	return agents.Fail("%s %s: %w", action, diag.Own(c.Resource.Name), diag.OwnError(err))
 }

@@ -1,12 +1,12 @@
 package route
 
 import (
-	"errors"
 	"net/netip"
 
 	"golang.org/x/sys/unix"
 
 	"haven/config"
+	"haven/internal/diag"
 	"haven/internal/network"
 )
 
@@ -44,7 +44,7 @@ func planRoutes(v *network.View, x config.Route) ([]network.Route, error) {
 	if x.Interface != "" {
 		l := v.InterfaceByName(x.Interface)
 		if l == nil {
-			return nil, errors.New("interface " + x.Interface + " does not exist")
+			return nil, diag.New("interface " + x.Interface + " does not exist")
 		}
 		r.Index = l.Index
 	}
@@ -103,7 +103,7 @@ func inheritRoutes(v *network.View, r network.Route) (all []network.Route, err e
 	case usable && parts == nil:
 		return append(all, r), nil
 	case parts == nil:
-		return nil, errors.New("this node has no route to " + r.To.String())
+		return nil, diag.New("this node has no route to " + r.To.String())
 	case usable && own.To.Bits() == 0 && own.Table == unix.RT_TABLE_MAIN:
 		return append(all, splitDefault(r, parts)...), nil
 	}

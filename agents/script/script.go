@@ -148,7 +148,9 @@ func reportsRunning(stdout string) bool {
 }
 
 // noStatus is the report for a script without a status action.
-var noStatus = agents.Report{Outcome: agents.Stopped, Reason: "the script has no status action", Inconclusive: true}
+var noStatus = agents.Report{Outcome: agents.Stopped, Reason: noStatusReason, Cause: noStatusReason, Inconclusive: true}
+
+const noStatusReason = "the script has no status action"
 
 // parseLSBStatus interprets the status of an init script. Many exit with 0 or 3 after printing their usage,
 // and some exit with 0 whatever they have found.
@@ -218,10 +220,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	printedUsage := strings.TrimSpace(statusOutput.All) != "" && isUsage(statusOutput)
 	if c.Adopt && (before.Inconclusive || printedUsage) {
 		// A second start may do harm. A silent script is started anyway, because silence may mean "stopped".
-		return agents.Report{
-			Outcome: agents.Unmonitored,
-			Reason:  a.Path + " has no status action, and is assumed to be running with the rest of its group",
-		}
+		return agents.Reportf(agents.Unmonitored, "%s has no status action, and is assumed to be running with the rest of its group", a.Path)
 	}
 	if reason := a.unusableReason(); reason != "" { // though the earlier resources run
 		return agents.Fail("%s start: %s", a.Path, diag.Own(reason))

@@ -142,7 +142,7 @@ func (t *session) settle(ctx context.Context, members []member) error {
 		}
 		s, err := t.pollUntil(ctx, t.inspect, m.ID, func(s state) bool { return s.isUp() || s.isDown() })
 		if err != nil {
-			return diag.Errorf("its member %s is %s: %w", m.ID, m.describe(), err)
+			return diag.Errorf("its member %s is %s: %w", m.ID, diag.Own(m.describe()), err)
 		}
 		members[i].state = s
 	}

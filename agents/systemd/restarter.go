@@ -39,7 +39,7 @@ func (u *Units) Active(ctx context.Context, name string) error {
 			return diag.Errorf("%s", a.describeFailure(ctx, nil, a.unit+" is "+detailed.describe(), detailed, time.Time{}))
 		}
 	}
-	return diag.Errorf("%s is %s", a.unit, s.describe())
+	return diag.Errorf("%s is %s", a.unit, diag.Own(s.describe()))
 }
 
 // Timing of KeepRunning.

@@ -43,12 +43,12 @@ func (u *Units) Scope(ctx context.Context, group, resource string, pid int) erro
 	case isErrorNamed(err, "UnitExists"): // processes of an earlier start remain
 		err = t.retry(ctx, func(ctx context.Context, b bus) error { return b.Attach(ctx, name, pid) })
 	case err == nil && result != "done":
-		err = errors.New(result)
+		err = diag.New(result)
 	case errors.Is(err, errResultLost):
 		err = nil
 	}
 	if err != nil {
-		return diag.Errorf("start %s: %w", name, err)
+		return diag.Errorf("start %s: %w", diag.Own(name), err)
 	}
 	return nil
 }

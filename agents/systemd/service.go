@@ -264,7 +264,7 @@ func (s *Service) Launch(ctx context.Context, description string, command ...str
 			return b.Launch(ctx, name, description, command, done)
 		})
 		if err == nil && result != "done" {
-			err = errors.New(result)
+			err = diag.New(result)
 		}
 		if err != nil && !errors.Is(err, errResultLost) {
 			return diag.Errorf("start %s: %w", s.agent.unit, err)

@@ -161,13 +161,15 @@ func (a *Agent) undoStart(
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), grace+cleanupTimeout/2)
 	defer cancel()
-	unfinished := func(detail string) agents.Report {
-		return agents.Reportf(agents.Unfinished, "%s; %s", reason, detail)
+	unfinished := func(format string, args ...any) agents.Report {
+		detail := diag.Sprintf(format, args...)
+		detail.Output = diag.Combine(detail.Output, reason.Output)
+		return agents.Reportf(agents.Unfinished, "%s; %s", diag.Own(reason.Cause), detail)
 	}
 
 	s, err := t.inspect(ctx, a.unit)
 	if err != nil {
-		return unfinished("it could not be stopped: " + err.Error())
+		return unfinished("it could not be stopped: %v", err)
 	}
 	if len(members) == 0 || !s.isUp() { // otherwise the reason is about a member
 		failure := a.describeFailure(ctx, c.Runner, reason.Cause, s, began)
@@ -178,15 +180,15 @@ func (a *Agent) undoStart(
 	case len(members) > 0:
 		r := a.stopAll(ctx, c, s, members, grace)
 		if r.Outcome != agents.Stopped {
-			return unfinished(r.Reason)
+			return unfinished("%s", r.Message())
 		}
 	case !s.isDown():
 		s, _, _, err = a.stopOrKill(ctx, t, s.ID, grace)
 		if err != nil {
-			return unfinished("it could not be stopped: " + err.Error())
+			return unfinished("it could not be stopped: %v", err)
 		}
 		if !s.isDown() {
-			return unfinished("it did not stop either: it is still " + s.describe())
+			return unfinished("it did not stop either: it is still %s", diag.Own(s.describe()))
 		}
 	}
 	return agents.Fail("%s", reason)

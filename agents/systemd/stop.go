@@ -115,7 +115,7 @@ func (a *Agent) finishStop(ctx context.Context, t *session, s state, reason stri
 	if s.Active == "failed" {
 		s, err := t.pollUntil(ctx, t.inspect, a.unit, func(s state) bool { return !a.units.hasAbandonedProcesses(s) })
 		if err != nil {
-			return agents.Report{Outcome: agents.Unfinished, Reason: cmp.Or(a.abandonedReason(s), err.Error())}
+			return agents.Reportf(agents.Unfinished, "%s", cmp.Or(diag.Message{Cause: a.abandonedReason(s)}, diag.Of(err)))
 		}
 	}
 	return agents.Reportf(agents.Stopped, "%s", diag.Own(reason))

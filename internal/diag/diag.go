@@ -62,7 +62,7 @@ func Split(text, cause string) Message {
 	if text == cause || text == "" {
 		return Message{Cause: text}
 	}
-	for _, separator := range clauseSeparators {
+	for _, separator := range append([]string{"\n"}, clauseSeparators...) {
 		if rest, ok := strings.CutPrefix(text, cause+separator); ok {
 			return Message{Cause: cause, Output: Output(rest)}
 		}
@@ -96,7 +96,8 @@ func OwnError(err error) error { return &ownError{err: err, cause: err.Error()} 
 
 // Errorf is fmt.Errorf, and also records the cause: the clauses before the first argument that is not known to be
 // Haven's own. Known are numbers, addresses, single names and paths that are not quoted with %q, values of type Own,
-// errors of the operating system, and the causes of Messages and of this package's errors.
+// errors of the operating system, and the causes of Messages, of this package's errors, also after errors.Join, and of
+// errors that have a method Message() Message.
 func Errorf(format string, args ...any) error {
 	e := &ownError{err: fmt.Errorf(format, args...)}
 
@@ -140,11 +141,33 @@ func leadingCause(err error) string {
 		return e.cause
 	case syscall.Errno, *fs.PathError, *os.LinkError, *os.SyscallError:
 		return err.Error()
+	case interface{ Message() Message }:
+		return e.Message().Cause
+	case interface{ Unwrap() []error }:
+		return joinedCause(err.Error(), e.Unwrap())
 	}
 	for _, known := range []error{context.Canceled, context.DeadlineExceeded, os.ErrDeadlineExceeded, io.EOF, io.ErrUnexpectedEOF} {
 		if err == known { //nolint:errorlint // as above
 			return err.Error()
 		}
+	}
+	return ""
+}
+
+// joinedCause is leadingCause for the result of errors.Join, which has each part on a line of its own.
+func joinedCause(text string, parts []error) string {
+	var causes []string
+	for _, part := range parts {
+		cause := leadingCause(part)
+		if cause != "" {
+			causes = append(causes, cause)
+		}
+		if cause != part.Error() {
+			break
+		}
+	}
+	if all := strings.Join(causes, "\n"); strings.HasPrefix(text, all) {
+		return all
 	}
 	return ""
 }

@@ -33,6 +33,10 @@ func TestCauseQuotesNoOtherProgram(t *testing.T) {
 		{Errorf("failed: %s", "-pCANARY"), "failed", "-pCANARY"},
 		{Errorf("failed: %v", []string{"CANARY"}), "failed", "[CANARY]"},
 		{Errorf("%s failed", Output("CANARY")), "", "CANARY failed"},
+		{Errorf("stop: %w", errors.Join(timeout, nil)), "stop: timed out after 20s", ""},
+		{errors.Join(timeout, exit), "timed out after 20s\nexit code 1", "CANARY"},
+		{errors.Join(timeout, errors.New("CANARY"), timeout), "timed out after 20s", "CANARY\ntimed out after 20s"},
+		{fmt.Errorf("CANARY: %w, %w", timeout, timeout), "", "CANARY: timed out after 20s, timed out after 20s"},
 		{fmt.Errorf("CANARY: %w", timeout), "", "CANARY: timed out after 20s"},
 		{fmt.Errorf("CANARY: %w", syscall.ECONNREFUSED), "connection refused", "CANARY: connection refused"},
 	} {

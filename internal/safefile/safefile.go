@@ -142,7 +142,7 @@ func splitPath(path string) []string {
 // unsafeError returns the error for something that another user may have put at a path.
 func (r resolvedPath) unsafeError(path, what string) error {
 	return diag.Errorf("%s is %s, which is %w since %s: remove it, or name the real file in the configuration",
-		path, what, ErrUnsafe, r.who)
+		path, diag.Own(what), ErrUnsafe, diag.Own(r.who))
 }
 
 // CheckProtected returns an error if another user can change the file at path, or put another in its
@@ -157,7 +157,7 @@ func CheckProtected(path string) error {
 		r.exposure = exposureOf(r.safe, &st)
 	}
 	if r.who != "" {
-		return diag.Errorf("%s is %w, since %s: move it to a directory owned by root, or run: %s", path, ErrUnsafe, r.who, r.fix)
+		return diag.Errorf("%s is %w, since %s: move it to a directory owned by root, or run: %s", path, ErrUnsafe, diag.Own(r.who), diag.Own(r.fix))
 	}
 	return nil
 }

@@ -48,14 +48,14 @@ func (s *server) locate() (*layout, error) {
 		l.data = at("var/lib/postgresql", m[1], m[2])
 		l.binDir = at("usr/lib/postgresql", m[1], "bin")
 		if _, err := os.Stat(l.config); errors.Is(err, fs.ErrNotExist) {
-			return nil, diag.Errorf("there is no %s: %s", l.config, unitNameHint)
+			return nil, diag.Errorf("there is no %s: %s", l.config, diag.Own(unitNameHint))
 		}
 	} else if m := rpmUnit().FindStringSubmatch(s.Unit); m != nil {
 		version, _ = strconv.Atoi(m[1])
 		l.data = at("var/lib/pgsql", m[1], "data")
 		l.binDir = at("usr/pgsql-"+m[1], "bin")
 	} else if exists(at("etc/postgresql")) {
-		return nil, diag.Errorf("the unit %s is not a PostgreSQL server on this node: %s", s.Unit, unitNameHint)
+		return nil, diag.Errorf("the unit %s is not a PostgreSQL server on this node: %s", s.Unit, diag.Own(unitNameHint))
 	} else {
 		l.data = at("var/lib/pgsql/data")
 		l.binDir = at("usr/bin")

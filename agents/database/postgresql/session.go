@@ -210,7 +210,7 @@ func await(ctx context.Context, what string, done func() (bool, error)) error {
 func awaitFor(ctx context.Context, limit time.Duration, what string, done func() (bool, error)) (bool, error) {
 	ok, err := process.Await(ctx, limit, done)
 	if err != nil && ctx.Err() != nil {
-		err = diag.Errorf("waiting for %s: %w", what, err)
+		err = diag.Errorf("waiting for %s: %w", diag.Own(what), err)
 	}
 	return ok, err
 }

@@ -145,7 +145,7 @@ func (l *layout) awaitShutdown(ctx context.Context, p postmaster, senders []proc
 			return err
 		}
 		if !ok {
-			return diag.Errorf("shutdown timed out after %s waiting for %s", step.limit.Round(time.Millisecond), step.what)
+			return diag.Errorf("shutdown timed out after %s waiting for %s", step.limit.Round(time.Millisecond), diag.Own(step.what))
 		}
 	}
 	return nil

@@ -44,7 +44,7 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 		other, err := s.remoteInfo(ctx, at)
 		switch {
 		case err != nil: // not wrapped: it is not this server that is busy or starting
-			return diag.Errorf("cannot query the primary at %s: %s", at, err.Error())
+			return diag.Errorf("cannot query the primary at %s: %s", at, diag.Of(err))
 		case !other.isPrimary():
 			return diag.Errorf("the server at %s is not the primary yet", at)
 		}
