@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"slices"
 
 	"haven/cluster/api"
@@ -29,7 +30,8 @@ func (r *ActivateConfigRecord) apply(s *State, at entryInfo) (api.Notice, bool) 
 		return api.Notice{}, false
 	}
 	s.activate(at.index)
-	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeActivate, Text: r.Reason}, true
+	text := fmt.Sprintf("configuration version %d is active", s.ActiveVersion().Number)
+	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeActivate, Text: text}, true
 }
 
 // maxDigests is how many earlier configurations are recognised in a node's file.

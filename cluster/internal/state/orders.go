@@ -206,11 +206,17 @@ func (s *State) offerConfig(o *appliedOrder) {
 		s.refuse(o, res)
 		return
 	}
+	summary := summarizeChange(s.Config, *o.Config)
+	before := s.ActiveVersion().Number
 	s.offer(o.index, o.notice.Timestamp, o.Order)
-	o.notice.Text = "new configuration " + o.Digest
 	o.notice.Digest = o.Digest
-	if s.Pending != nil {
-		o.notice.Text += ", active once a majority of its voters has stored it"
+	switch number := s.ActiveVersion().Number; {
+	case s.Pending != nil:
+		o.notice.Text = fmt.Sprintf("new configuration %s (%s), active once a majority of its voters has stored it", o.Digest, summary)
+	case number == before:
+		o.notice.Text = fmt.Sprintf("canceled the pending configuration; version %d stays active", number)
+	default:
+		o.notice.Text = fmt.Sprintf("new configuration version %d (%s)", number, summary)
 	}
 }
 
