@@ -31,14 +31,23 @@ type Applied struct {
 	api.OrderResult
 	Changed  bool            `json:"changed"` // something is, or would be, different
 	DryRun   bool            `json:"dry_run,omitempty"`
-	Digest   string          `json:"digest,omitempty"` // of the file
-	Base     string          `json:"base,omitempty"`   // of the active configuration before
-	Diff     []config.Change `json:"diff,omitempty"`   // in the configuration; Changes is what becomes of the groups
+	Digest   string          `json:"digest,omitempty"`  // of the file
+	Version  int             `json:"version,omitempty"` // of the file, once it is active
+	Base     string          `json:"base,omitempty"`    // of the active configuration before
+	Diff     []config.Change `json:"diff,omitempty"`    // in the configuration; Changes is what becomes of the groups
 	Mistakes config.Problems `json:"mistakes,omitempty"`
 	Warnings config.Problems `json:"warnings,omitempty"`
 	// MissingDependencies lists the groups that some node cannot run at present. Until the file is in force, it
 	// covers only the node that checked the file.
 	MissingDependencies []api.MissingDependency `json:"lacks,omitempty"`
+}
+
+// Name returns how messages refer to the configuration: by its version, or by its digest while it has none.
+func (a Applied) Name() string {
+	if a.Version > 0 {
+		return "configuration version " + strconv.Itoa(a.Version)
+	}
+	return "configuration " + a.Digest
 }
 
 // Reloaded is the answer to a reload.

@@ -12,3 +12,11 @@ type ConfigVersion struct {
 	// Text is its haven.toml, which may hold passwords. It is empty for Heartbeat's files.
 	Text string `json:"text,omitempty"`
 }
+
+// VersionOf returns the number of the active version, which is the last one, if it has that digest. Otherwise it returns 0.
+func VersionOf(versions []ConfigVersion, digest string) int {
+	if len(versions) == 0 || versions[len(versions)-1].Digest != digest {
+		return 0
+	}
+	return versions[len(versions)-1].Number
+}

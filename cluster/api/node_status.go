@@ -93,7 +93,11 @@ type FileStatus struct {
 	State   FileState `json:"state"`
 	Path    string    `json:"path"`
 	Reason  Output    `json:"reason,omitempty"`  // the error, in FileBroken and FileUnwritten
-	Refused Output    `json:"refused,omitempty"` // why a reload of this file has changed nothing; like Reason, it may quote the file
+	Refused Output    `json:"refused,omitempty"` // the details of Refusal; like Reason, they may quote the file
+	// Cause is what read-only users may know of Reason, and Refusal is why a reload of this file has changed nothing.
+	// Neither quotes the file.
+	Cause   string `json:"cause,omitempty"`
+	Refusal string `json:"refusal,omitempty"`
 	// ByHand means that Haven cannot write the file: this node, or the active configuration, uses
 	// heartbeat's files.
 	ByHand bool `json:"by_hand,omitempty"`

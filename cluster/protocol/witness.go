@@ -41,6 +41,8 @@ func (a *Answer) SanitizeWitness() *Answer {
 		Path:    SanitizeWord(a.File.Path),
 		Reason:  api.Output(sanitizeText(string(a.File.Reason))),
 		Refused: api.Output(sanitizeText(string(a.File.Refused))),
+		Cause:   sanitizeText(a.File.Cause),
+		Refusal: sanitizeText(a.File.Refusal),
 		ByHand:  a.File.ByHand,
 	}
 	progress := WitnessProgress{

@@ -42,21 +42,28 @@ func ExplainFile(node string, f api.FileStatus) Problem {
 		p.Cause = "it is an earlier version"
 	case api.FileEdited:
 		p.Cause = "it has edits that are not applied"
-		if f.Refused == "" {
+		if f.Refusal == "" {
 			p.Cause += " (haven configure diff there shows them, and haven configure apply applies them)"
 		}
 	case api.FileMissing:
 		p.Cause = f.Path + " is missing"
 	case api.FileUnwritten:
 		p.Cause = "it cannot be written"
-		p.Output = f.Reason
+		if f.Cause == "" {
+			p.Output = f.Reason
+		}
+		p.Cause += detail(f.Cause)
 		p.Fix = fmt.Sprintf("make %s writable on %s; Haven retries every second", path.Dir(f.Path), node)
 	default:
-		p.Cause = "it is invalid or unreadable"
+		p.Cause = cmp.Or(f.Cause, "it is invalid or unreadable")
 		p.Output = f.Reason
 	}
-	if f.Refused != "" {
-		p.Cause = lines(p.Cause, "the last reload on "+node+" failed")
+	if f.Refusal != "" {
+		failure := "the last reload on " + node + " failed"
+		if f.Refusal != p.Cause {
+			failure += detail(f.Refusal)
+		}
+		p.Cause = lines(p.Cause, failure)
 		p.Output = cmp.Or(p.Output, f.Refused)
 	}
 	return p

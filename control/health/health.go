@@ -204,7 +204,7 @@ func (a *assessment) assessPending() {
 		Level:    Warn,
 		Headline: headline("configuration %s is stored, but not active yet", a.status.Pending),
 		Cause:    cause,
-		Fix:      lines("bring the missing nodes online", "or cancel the change: haven configure show | haven configure apply -"),
+		Fix:      lines("bring the missing nodes online", "or cancel the change: haven configure rollback"),
 	})
 }
 

@@ -61,11 +61,17 @@ type File struct {
 	// origin is the digest that the file had when it was last active: the base of an edit. It
 	// is kept in the state directory, because the edit may be reloaded after a reboot.
 	origin  string
-	content string // of the file at the last check
-	digest  string // of that content; empty if it is invalid
-	discard bool   // an operator has asked to replace that content
-	stamp   stamp  // of the file with that content
-	refusal string // why a reload of that content was refused
+	content string  // of the file at the last check
+	digest  string  // of that content; empty if it is invalid
+	discard bool    // an operator has asked to replace that content
+	stamp   stamp   // of the file with that content
+	refusal refusal // of a reload of that content
+}
+
+// refusal is why a reload has failed. Only details may quote the file.
+type refusal struct {
+	headline string
+	details  api.Output
 }
 
 // New returns the file of a node. report is called after each change of status, and must not block.
@@ -153,14 +159,15 @@ func (f *File) Repair(ctx context.Context) { _ = f.do(ctx, func() { f.replaceDue
 func (f *File) MarkAccepted(ctx context.Context, digest string) {
 	_ = f.do(ctx, func() {
 		f.setOrigin(digest)
-		f.refusal = ""
+		f.refusal = refusal{}
 		f.discard = false
 	})
 }
 
-// MarkRefused records why a reload has failed. The status shows that until the file changes.
-func (f *File) MarkRefused(ctx context.Context, reason string) {
-	_ = f.do(ctx, func() { f.refusal = reason })
+// MarkRefused records why a reload has failed. The status shows that until the file changes. Read-only users see
+// the headline, so it must not quote the file.
+func (f *File) MarkRefused(ctx context.Context, headline string, details api.Output) {
+	_ = f.do(ctx, func() { f.refusal = refusal{headline, details} })
 }
 
 // Base returns the digest of the configuration that the file is, or is an edit of.
@@ -210,7 +217,7 @@ func (f *File) check() {
 	f.replaceDue = (f.isStale(s.State) || oldComments || discard) && !f.isManual(in)
 	if f.replaceDue {
 		if _, err := f.write(in); err != nil {
-			s = api.FileStatus{State: api.FileUnwritten, Reason: api.Output(rootCause(err).Error())}
+			s = api.FileStatus{State: api.FileUnwritten, Cause: rootCause(err).Error(), Reason: api.Output(rootCause(err).Error())}
 		} else {
 			s = f.compare(in)
 			f.replaceDue = false
@@ -221,7 +228,8 @@ func (f *File) check() {
 		s.Path = f.path()
 		s.ByHand = f.isManual(in)
 		s.Reason = api.Output(shorten(string(s.Reason)))
-		s.Refused = api.Output(shorten(f.refusal))
+		s.Refusal = shorten(f.refusal.headline)
+		s.Refused = api.Output(shorten(string(f.refusal.details)))
 	}
 	if s == f.Status() {
 		return
@@ -261,7 +269,7 @@ func (f *File) isStored(in protocol.Configured) bool {
 	return slices.ContainsFunc(in.Versions, func(v api.ConfigVersion) bool { return v.Text == f.content })
 }
 
-// compare reads the file, and returns its State and Reason.
+// compare reads the file, and returns its State, Cause and Reason.
 func (f *File) compare(in protocol.Configured) api.FileStatus {
 	err := f.read()
 	if err == nil && (f.digest == in.Digest || f.origin == "") {
@@ -271,7 +279,7 @@ func (f *File) compare(in protocol.Configured) api.FileStatus {
 	case errors.Is(err, fs.ErrNotExist) && f.options.HeartbeatDir == "":
 		return api.FileStatus{State: api.FileMissing}
 	case err != nil:
-		return api.FileStatus{State: api.FileBroken, Reason: api.Output(FirstError(err))}
+		return api.FileStatus{State: api.FileBroken, Cause: LocateError(err), Reason: api.Output(FirstError(err))}
 	case f.digest == in.Digest, f.digest == in.Pending, in.Digest == "" && f.digest == f.origin:
 		return api.FileStatus{}
 	case slices.Contains(in.Earlier, f.digest), in.Public && f.digest == f.origin:
@@ -303,7 +311,7 @@ func (f *File) read() error {
 	if string(text) != f.content {
 		f.content = string(text)
 		f.digest = ""
-		f.refusal = ""
+		f.refusal = refusal{}
 		f.discard = false
 	}
 	if err != nil {
@@ -383,6 +391,18 @@ func FirstError(err error) string {
 		return fmt.Sprintf("%s:%d: %s", problems[0].File, problems[0].Line, problems[0].What)
 	}
 	return err.Error()
+}
+
+// LocateError describes a load error without any text of the file, which even FirstError may quote.
+func LocateError(err error) string {
+	var problems config.Problems
+	if errors.As(err, &problems) && len(problems) > 0 && problems[0].Line > 0 {
+		return fmt.Sprintf("%s has an error in line %d", filepath.Base(problems[0].File), problems[0].Line)
+	}
+	if failure, ok := errors.AsType[*fs.PathError](err); ok {
+		return "it cannot be read: " + failure.Err.Error()
+	}
+	return "it is invalid or unreadable"
 }
 
 // rootCause returns the innermost error. The outer ones name temporary files, which differ at each try.

@@ -25,8 +25,17 @@ const (
 func TestFileStatusHasNoPassword(t *testing.T) {
 	k := newKeptFile(t)
 	k.put(fileOther)
-	k.MarkRefused(t.Context(), "cannot use mysql::password=CANARY")
+	k.MarkRefused(t.Context(), "it has an error", "cannot use mysql::password=CANARY")
 	if got, want := string(k.Status().Refused), "cannot use mysql::password=REMOVED"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestCauseDoesNotQuoteTheFile(t *testing.T) {
+	k := newKeptFile(t)
+	k.put("CANARY = 1\n" + fileOne)
+	k.Sync(t.Context())
+	if got, want := k.Status().Cause, "haven.toml has an error in line 1"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -166,8 +175,8 @@ func TestBaseOfAnEdit(t *testing.T) {
 	if base, err := k.Base(t.Context()); err != nil || base != k.digestOf(fileOne) {
 		t.Errorf("the base is %q, %v", base, err)
 	}
-	k.MarkRefused(t.Context(), "no")
-	if k.Status().Refused != "no" {
+	k.MarkRefused(t.Context(), "no", "because")
+	if k.Status().Refusal != "no" || k.Status().Refused != "because" {
 		t.Errorf("a refusal is not shown: %+v", k.Status())
 	}
 	k.put(fileTwo)

@@ -62,7 +62,7 @@ func (cf *configurator) Apply(ctx context.Context, by string, a control.ApplyReq
 	if out.Unchanged && !a.DryRun {
 		cf.peers.callAll(ctx, methodRepair, func(api.NodeStatus) (string, bool) { return "", true }, cf.handleRepair)
 	}
-	return out, err
+	return out.Applied, err
 }
 
 func refusal(code api.Code, format string, args ...any) control.Applied {
@@ -99,29 +99,35 @@ func (cf *configurator) reloadConfig(ctx context.Context, by string, force bool)
 	r := out.OrderResult
 	switch {
 	case err != nil:
-		cf.file.MarkRefused(ctx, err.Error())
+		cf.file.MarkRefused(ctx, "the file could not be read or submitted", api.Output(err.Error()))
 	case len(out.Mistakes) > 0:
 		r.Text += "\n" + out.Mistakes.Error()
 		if base != "" && base != cf.view.active.Load().digest {
 			r.Text += "\nthe file is also missing newer changes, such as a node that has joined: run haven configure rollback current, and edit it again"
 		}
-		cf.file.MarkRefused(ctx, configfile.FirstError(out.Mistakes))
+		cf.file.MarkRefused(ctx, configfile.LocateError(out.Mistakes), api.Output(configfile.FirstError(out.Mistakes)))
+	case len(out.objections) > 0:
+		first := out.objections[0]
+		cf.file.MarkRefused(ctx, first.Headline, api.Output(strings.Join(first.Causes, "; ")))
 	case r.Code != api.CodeOK:
-		cf.file.MarkRefused(ctx, r.Text)
+		cf.file.MarkRefused(ctx, r.Text, "")
 	default:
 		cf.file.MarkAccepted(ctx, out.Digest)
-		r = cf.describeReload(r, out.Digest)
+		r = cf.describeReload(out.Applied)
 	}
 	return control.Reloaded{OrderResult: r, Warnings: out.Warnings}, err
 }
 
 // describeReload says what a successful reload has done, and what it could not do.
-func (cf *configurator) describeReload(r api.OrderResult, digest string) api.OrderResult {
+func (cf *configurator) describeReload(a control.Applied) api.OrderResult {
+	r := a.OrderResult
 	switch {
+	case r.Unchanged && a.Version > 0:
+		r = r.WithOutcome(r.Code, "nothing has changed: "+a.Name()+" is already active")
 	case r.InForce:
-		r = r.WithOutcome(r.Code, "configuration "+digest+" is active"+r.Caveat)
+		r = r.WithOutcome(r.Code, a.Name()+" is active"+r.Caveat)
 	case r.Bare:
-		r = r.WithOutcome(r.Code, "configuration "+digest+" is pending until its new voters have stored it: see haven status"+r.Caveat)
+		r = r.WithOutcome(r.Code, a.Name()+" is pending until its new voters have stored it: see haven status"+r.Caveat)
 	}
 	if src, err := cf.settings.Load(); err != nil {
 		r.Text += "; warning: " + err.Error()
@@ -131,11 +137,17 @@ func (cf *configurator) describeReload(r api.OrderResult, digest string) api.Ord
 	return r
 }
 
+// A proposal is the outcome of propose.
+type proposal struct {
+	control.Applied
+	objections []objection // if vet has refused it
+}
+
 // propose is the only path by which a configuration reaches the cluster. It reads and validates the files, has the nodes
 // vet the change, and completes o. Files without a Text are this node's own. For force, see vet.
-func (cf *configurator) propose(ctx context.Context, files standard.Source, o api.Order, force bool) (control.Applied, error) {
+func (cf *configurator) propose(ctx context.Context, files standard.Source, o api.Order, force bool) (proposal, error) {
 	in := cf.view.active.Load()
-	out := control.Applied{DryRun: o.DryRun, Base: o.Base}
+	out := proposal{Applied: control.Applied{DryRun: o.DryRun, Base: o.Base}}
 	r, err := cf.read(ctx, files)
 	if r != nil {
 		out.Warnings = r.Warnings
@@ -148,9 +160,9 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 	case err != nil:
 		return out, err
 	case r.Node == "":
-		return refusal(api.CodeError, "this node (%s) is not listed in %s: to remove a node, "+
+		return proposal{Applied: refusal(api.CodeError, "this node (%s) is not listed in %s: to remove a node, "+
 			"apply the file on a remaining node; to rename it, run haven leave, then haven join under the new name",
-			cf.self.node, r.Loaded.Source.Files[0]), nil
+			cf.self.node, r.Loaded.Source.Files[0])}, nil
 	}
 	for _, p := range r.MissingPrerequisites {
 		out.MissingDependencies = append(out.MissingDependencies, api.MissingDependency{Group: p.Group, Node: r.Node, Text: p.Resource + ": " + p.Text})
@@ -168,9 +180,10 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 	o.Origin = cf.self.node
 	o.Summary = summarize(out.Diff)
 	found := cf.inspect(ctx, &in.config, o.Config, out.Diff)
-	if refused := cf.vet(ctx, &in.config, o.Config, found, force); refused != "" {
+	out.objections = cf.vet(ctx, &in.config, o.Config, found, force)
+	if len(out.objections) > 0 {
 		out.Code = api.CodeBadConfig
-		out.Text = refused
+		out.Text = describeObjections(out.objections)
 		return out, nil
 	}
 	o.MissingDependencies = found.missingDependencies()
@@ -186,6 +199,9 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 	out.Changed = err == nil && out.Code == api.CodeOK && !out.Unchanged
 	if out.InForce {
 		cf.file.Sync(ctx) // a script may read the file next
+	}
+	if out.InForce || out.Unchanged {
+		out.Version = api.VersionOf(cf.file.Active().Versions, out.Digest)
 	}
 	return out, err
 }

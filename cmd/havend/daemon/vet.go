@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/placement"
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/membership/rpc"
@@ -19,7 +20,7 @@ import (
 
 // An objection is a reason to refuse a valid configuration.
 type objection struct {
-	// Headline must not have a program's output, because the status shows it after a refused reload.
+	// Headline must quote neither a program nor the file, because read-only users see it after a refused reload.
 	Headline string   `json:"headline"`
 	Causes   []string `json:"causes,omitempty"`
 	Fix      string   `json:"fix"`
@@ -33,14 +34,22 @@ func (o objection) String() string {
 	return text + "\n  fix: " + o.Fix
 }
 
-// vet returns why a valid configuration would do harm, or "". force accepts a group that no node can run, but never a
+func describeObjections(objections []objection) string {
+	var texts []string
+	for _, o := range objections {
+		texts = append(texts, o.String())
+	}
+	return strings.Join(texts, "\n")
+}
+
+// vet returns why a valid configuration would do harm, if it would. force accepts a group that no node can run, but never a
 // running one: automation passes --force to skip confirmations, and must not stop a service with a typo.
-func (cf *configurator) vet(ctx context.Context, old, next *config.Cluster, found inspected, force bool) string {
+func (cf *configurator) vet(ctx context.Context, old, next *config.Cluster, found inspected, force bool) []objection {
 	if len(found.noAddress) > 0 {
-		return objection{
+		return []objection{{
 			Headline: strings.Join(found.noAddress, "; ") + ", and would be isolated at its next start",
 			Fix:      "correct [nodes], or give the node its new address first",
-		}.String()
+		}}
 	}
 
 	status := cf.view.status.Load()
@@ -50,7 +59,7 @@ func (cf *configurator) vet(ctx context.Context, old, next *config.Cluster, foun
 		was, _ := old.Group(g.Name)
 		owner := activeOwner(status, g.Name)
 		missing, asked := found.missing[g.Name]
-		if asked && !slices.EqualFunc(was.Resources, g.Resources, hasSamePrerequisites) && (owner != "" || !force) {
+		if asked && mayBecomeUnrunnable(status, next, was, g) && (owner != "" || !force) {
 			objections = append(objections, whyUnrunnable(status, g, missing)...)
 		}
 		if owner != "" {
@@ -60,15 +69,26 @@ func (cf *configurator) vet(ctx context.Context, old, next *config.Cluster, foun
 			trials[owner].add(owner, old, next, was, g)
 		}
 	}
-	if len(objections) == 0 {
-		objections = cf.try(ctx, trials)
+	if len(objections) > 0 {
+		return objections
 	}
+	return cf.try(ctx, trials)
+}
 
-	var texts []string
-	for _, o := range objections {
-		texts = append(texts, o.String())
+// mayBecomeUnrunnable reports whether g, which replaces was in next, has new prerequisites or loses a node that it may depend on.
+// A node that leaves the cluster does not count: haven leave has a guard of its own, and a dead node must be removable.
+func mayBecomeUnrunnable(s *api.Status, next *config.Cluster, was, g config.Group) bool {
+	if !slices.EqualFunc(was.Resources, g.Resources, hasSamePrerequisites) {
+		return true
 	}
-	return strings.Join(texts, "\n")
+	isDropped := func(node string) bool {
+		_, isMember := next.Node(node)
+		return isMember && !slices.Contains(g.Nodes, node)
+	}
+	if owner := activeOwner(s, g.Name); owner != "" {
+		return isDropped(owner)
+	}
+	return slices.ContainsFunc(was.Nodes, isDropped)
 }
 
 // activeOwner returns the node on which a change of the group would disturb a running service, or "". In maintenance
@@ -110,11 +130,12 @@ func isSameProbe(a, b *config.ResourceCheck) bool {
 // whyUnrunnable objects to a group that no node can run. missing has the answers of the nodes. A node that has not answered
 // may be able to: that is enough for a group that is down anyway, but not to stop a running one.
 func whyUnrunnable(s *api.Status, g config.Group, missing map[string]string) []objection {
-	running := activeOwner(s, g.Name) != ""
+	owner := activeOwner(s, g.Name)
+	running := owner != ""
 	var causes []string
 	for _, node := range g.Nodes {
 		text, answered := missing[node]
-		inStandby := slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Name == node && n.Standby })
+		exclusion := whyExcluded(s, g.Name, node)
 		switch {
 		case text != "":
 			causes = append(causes, "on "+node+": "+text)
@@ -122,17 +143,49 @@ func whyUnrunnable(s *api.Status, g config.Group, missing map[string]string) []o
 			return nil
 		case !answered:
 			causes = append(causes, node+" is offline or did not respond")
-		case inStandby && node != activeOwner(s, g.Name):
-			causes = append(causes, node+" is in standby")
+		case exclusion != "" && node != owner:
+			causes = append(causes, exclusion)
 		default:
 			return nil
 		}
 	}
 	fix := "correct the configuration, or install what is missing"
-	if !running {
+	if running {
+		fix += ", or make one of these nodes available first"
+	} else {
 		fix += "; to apply it anyway, use --force"
 	}
 	return []objection{{Headline: "no node can run group " + g.Name + " as configured", Causes: causes, Fix: fix}}
+}
+
+// whyExcluded returns why a node cannot take over a group however that is defined, or "".
+func whyExcluded(s *api.Status, group, node string) string {
+	for _, n := range s.Nodes {
+		switch {
+		case n.Name != node:
+		case n.Standby:
+			return node + " is in standby"
+		case n.Maintenance:
+			return node + " is in maintenance"
+		}
+	}
+	for _, g := range s.Groups {
+		if g.Name != group {
+			continue
+		}
+		for _, reason := range g.Why {
+			if reason.Node == node && slices.Contains(lastingReasons, reason.Code) {
+				return reason.Text
+			}
+		}
+	}
+	return ""
+}
+
+// lastingReasons are the reasons against a node that a new definition of the group does not remove.
+var lastingReasons = []placement.ReasonCode{
+	placement.ReasonBanned, placement.ReasonFailed, placement.ReasonNotIn, placement.ReasonDisk, placement.ReasonShortage,
+	placement.ReasonResetting,
 }
 
 // A trial is the part of a change that the owner of running groups tries before it is applied.
