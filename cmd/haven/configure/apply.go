@@ -23,13 +23,9 @@ import (
 type applyFlags struct {
 	confirm          cli.ConfirmFlags
 	dryRun, exitCode bool
-	noWait           bool
+	wait             cli.WaitFlags
 	from, to         string // digests; empty: any
-	timeout          time.Duration
 }
-
-// defaultTimeout is the default of --timeout.
-const defaultTimeout = time.Minute
 
 // addTo adds the flags to cmd, and returns cmd.
 func (f *applyFlags) addTo(cmd *cobra.Command) *cobra.Command {
@@ -37,20 +33,21 @@ func (f *applyFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringVar(&f.from, "from", "", "only if the active configuration has this digest")
 	cmd.Flags().StringVar(&f.to, "to", "", "only if the result has this digest")
 	cmd.Flags().BoolVar(&f.exitCode, "exit-code", false, "exit with 2 if something changed, otherwise with 0")
-	cmd.Flags().DurationVar(&f.timeout, "timeout", defaultTimeout, "how long to wait; then exit code 124")
-	cmd.Flags().BoolVar(&f.noWait, "no-wait", false, "return as soon as the cluster has stored the change")
-	cmd.Flags().BoolP("wait", "w", true, "")
-	_ = cmd.Flags().MarkHidden("wait") // crmsh and pcs have it
-	cmd.PreRunE = func(*cobra.Command, []string) error {
-		if f.timeout <= 0 {
-			return cli.Usagef("--timeout %v: expected a duration above 0, such as 30s", f.timeout)
+	f.wait.AddWaitTo(cmd)
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error { // so that nobody edits in vain
+		_, cancel, err := f.wait.Limit(cmd.Context())
+		if err == nil {
+			cancel()
 		}
-		return nil
+		return err
 	}
 	f.confirm.AddTo(cmd)
 	cmd.Flags().Lookup("force").Hidden = false
 	return cmd
 }
+
+// stepTimeout bounds the steps that show no progress: storing a configuration, and waiting for nodes to confirm it.
+func (f *applyFlags) stepTimeout() time.Duration { return cmp.Or(f.wait.Timeout, control.IdleTimeout) }
 
 // An applier applies configurations for one command.
 type applier struct {
@@ -66,6 +63,10 @@ type applier struct {
 	review func(preview control.Applied) []string
 	// alwaysAsk asks at a terminal even if the change has no risk.
 	alwaysAsk bool
+	// cancels is the digest of the pending configuration, if the command only takes that back.
+	cancels string
+	// submitted is when the change was sent to the cluster. --timeout counts from then.
+	submitted time.Time
 	// waiter watches the groups from before the change, or is nil. stopWatching ends it.
 	waiter *control.Waiter
 }
@@ -121,11 +122,13 @@ func (ap *applier) applyOwnFile(ctx context.Context) error {
 	// The daemon must read the files itself if they are not a cluster's haven.toml. With nothing to apply, it
 	// still reads its key file and the directors' files again.
 	isPreviewable := !current.Heartbeat && !report.OnWitness() && report.Index > 0
+	needsPreview := ap.dryRun || ap.from != "" || ap.to != ""
 	switch {
-	case !isPreviewable && ap.dryRun:
-		return cli.Usagef("--dry-run is not available for this node's configuration; haven configure diff shows the changes")
-	case !isPreviewable, current.FileState == "" && !ap.dryRun:
-		return reload(ctx, ap.env, ap.client, ap.confirm.Force)
+	case !isPreviewable && needsPreview:
+		return cli.Usagef("--dry-run, --from and --to are not available with Heartbeat's files, on a witness, or before the cluster has formed: " +
+			"nothing was changed\n  fix: review the changes with haven configure diff, then apply them without these options")
+	case !isPreviewable, current.FileState == "" && !needsPreview:
+		return ap.reloadOwnFile(ctx, report.Index == 0 && current.FileState == "")
 	case !ap.confirm.Force && (report.Pending != "" || current.FileBase != current.Digest):
 		return cli.Errorf(api.CodeAgain, "the configuration has changed since %s was edited, and applying it would undo that\n"+
 			"  fix: review it with haven configure diff, then use --force; or discard the edits: haven configure rollback current", current.Source)
@@ -136,6 +139,21 @@ func (ap *applier) applyOwnFile(ctx context.Context) error {
 		return err
 	}
 	return ap.applyAndFinish(ctx, control.ApplyRequest{File: file, Text: text, Base: cmp.Or(ap.from, current.Digest)})
+}
+
+// reloadOwnFile has the daemon read and apply its files, and reports that as any other apply. unedited means
+// that the files are known to be unchanged: before the cluster has formed, the daemon's answer does not say.
+func (ap *applier) reloadOwnFile(ctx context.Context, unedited bool) error {
+	r, err := ap.client.Reload(ctx, ap.confirm.Force)
+	if err != nil {
+		return err
+	}
+	r.Unchanged = r.Unchanged || unedited && r.Code == api.CodeOK
+	result := control.Applied{OrderResult: r.OrderResult, Changed: r.Code == api.CodeOK && !r.Unchanged, Warnings: r.Warnings}
+	if !ap.env.JSON {
+		printWarnings(ap.env, r.Warnings)
+	}
+	return ap.finish(result)
 }
 
 // applyAndFinish applies a request, waits for its effect on the groups, and prints the result.
@@ -188,7 +206,7 @@ func (ap *applier) apply(ctx context.Context, request control.ApplyRequest) (con
 	if ap.interim {
 		preview.Warnings = nil
 	}
-	if !env.JSON {
+	if !env.JSON && (ap.cancels == "" || preview.Code != api.CodeOK) {
 		printPreview(env, request.File, preview, ap.dryRun)
 	}
 	if preview.Code != api.CodeOK || ap.dryRun {
@@ -202,7 +220,14 @@ func (ap *applier) apply(ctx context.Context, request control.ApplyRequest) (con
 	if err := ap.watchEffects(ctx, preview); err != nil {
 		return preview, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, ap.timeout)
+	return ap.submit(ctx, request, preview)
+}
+
+// submit applies a request whose preview is accepted, and waits until the configuration is active.
+func (ap *applier) submit(ctx context.Context, request control.ApplyRequest, preview control.Applied) (control.Applied, error) {
+	env, client := ap.env, ap.client
+	ap.submitted = time.Now()
+	ctx, cancel := context.WithTimeout(ctx, ap.stepTimeout())
 	defer cancel()
 	request.DryRun = false
 	request.Base = preview.Base
@@ -211,12 +236,14 @@ func (ap *applier) apply(ctx context.Context, request control.ApplyRequest) (con
 		return result, err
 	}
 	result.Changes = preview.Changes
-	if ap.noWait {
-		result.Text = fmt.Sprintf("configuration %s is stored%s", result.Digest, singleCopySuffix(result.OrderResult))
+	if !ap.wait.Wait {
+		result.Text = result.Name() + " is stored" + singleCopySuffix(result.OrderResult)
 		return result, nil
 	}
-	result.OrderResult = awaitInForce(ctx, env, client, result, ap.timeout)
+	result.OrderResult = awaitInForce(ctx, env, client, result, ap.stepTimeout())
 	if result.Code == api.CodeOK {
+		result.Version = awaitVersion(ctx, client, result)
+		result.OrderResult = result.WithOutcome(api.CodeOK, result.Name()+" is active"+singleCopySuffix(result.OrderResult))
 		result.MissingDependencies = awaitPrerequisites(ctx, env, client, result.Diff)
 	}
 	if result.Code == api.CodeOK && changesTiming(preview) {
@@ -370,8 +397,8 @@ func printApplyResult(env *cli.Env, a control.Applied) error {
 		env.PrintJSON(a)
 	case a.Code != api.CodeOK:
 		fmt.Fprintf(env.Err, "haven: %s\n", a.Text)
-	case a.Unchanged:
-		env.Printf("nothing has changed: configuration %s is already active\n", a.Digest)
+	case a.Unchanged && a.Digest != "": // a reload has no digest, and its text tells of the key file too
+		env.Printf("nothing has changed: %s is already active\n", a.Name())
 	case a.DryRun:
 		env.Printf("dry run: nothing was changed\n")
 	default:

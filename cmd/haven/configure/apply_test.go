@@ -26,6 +26,7 @@ const newDigest = "55aa0c1d22e3f401"
 // next step of after.
 func applying(x *clitest.Fixture, changes []api.Transition, after ...func(s *api.Status)) *[]control.ApplyRequest {
 	var got []control.ApplyRequest
+	x.Daemon.Versions = []api.ConfigVersion{{Number: 7, Digest: newDigest}}
 	x.Daemon.ApplyFunc = func(_ context.Context, by string, a control.ApplyRequest) (control.Applied, error) {
 		got = append(got, a)
 		out := control.Applied{DryRun: a.DryRun, Base: clitest.Office().Digest, Digest: newDigest}
@@ -40,6 +41,7 @@ func applying(x *clitest.Fixture, changes []api.Transition, after ...func(s *api
 			return out, nil
 		case a.Text == "same":
 			out.Digest = out.Base
+			out.Version = 6
 			out.OrderResult = api.OrderResult{Text: "nothing has changed", Unchanged: true}
 			return out, nil
 		}
@@ -51,7 +53,7 @@ func applying(x *clitest.Fixture, changes []api.Transition, after ...func(s *api
 			{Kind: config.ChangeSettings, What: "failback_delay: 0s → 1m"},
 			{Kind: config.ChangeAdded, Group: "mail", What: "group mail added: n1 10.0.0.102"},
 		}
-		if len(changes) > 0 && changes[0].What == api.TransitionStop {
+		if len(changes) > 0 && changes[0].What == api.TransitionStop && !strings.Contains(a.Text, "strand") {
 			out.Diff = append(out.Diff, config.Change{Kind: config.ChangeRemoved, Group: "web", What: "group web removed: it is stopped"})
 		}
 		for _, l := range out.MissingDependencies {
@@ -98,7 +100,8 @@ func TestApply(t *testing.T) {
 	}
 	overtaken := func(s *api.Status) { s.Digest = "00000000" }
 	start := []api.Transition{{Group: "mail", What: "start", To: "n1", Text: "mail will start on n1, or be adopted where it is already running"}}
-	joining := append(slices.Clone(start), api.Transition{What: "join", To: "n3", Text: "n3 will join the cluster when havend starts there with this file and the cluster key"})
+	joining := append(slices.Clone(start), api.Transition{What: "join", To: "n3",
+		Text: "n3 will join the cluster when havend starts there with this file and the cluster key"})
 	stop := append([]api.Transition{{Group: "web", What: "stop", From: "n2", Text: "web will be stopped on n2 and removed"}}, start...)
 
 	var b strings.Builder
@@ -173,7 +176,7 @@ func TestApplyATypingError(t *testing.T) {
 	if err := os.WriteFile(file, []byte("ngnix"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	restart := []api.Transition{{Group: "web", What: "restart", From: "n2", To: "n2", Text: "web is stopped on n2 and started again: its resources change"}}
+	restart := []api.Transition{{Group: "web", What: "restart", From: "n2", To: "n2", Text: "web will restart on n2: its resources change"}}
 	x := clitest.NewFixture(t, clitest.Office())
 	got := applying(x, restart)
 	text, code := x.Haven(t, "configure", "apply", file)
@@ -224,5 +227,70 @@ func TestApplyFromStandardInput(t *testing.T) {
 	x.Typed = strings.Repeat("#", config.MaxFileSize+1)
 	if text, code := x.Haven(t, "configure", "apply", "-"); code != 1 || !strings.Contains(text, "more than") || len(*got) != 2 {
 		t.Errorf("a file that is too large: %d %q", code, text)
+	}
+}
+
+func TestApplyReportsAStrandedGroup(t *testing.T) {
+	x := clitest.NewFixture(t, clitest.Office())
+	applying(x, []api.Transition{{Group: "web", What: api.TransitionStop, From: "n2", Text: "web will stop on n2"}}, func(s *api.Status) {
+		s.Digest = newDigest
+		clitest.SetUnplaced(clitest.Group(s, "web"), clitest.ReasonOn("n1", "apart", "it cannot run", "db is there"))
+	})
+	x.Typed = "strand"
+	if text, code := x.Haven(t, "configure", "apply", "--yes", "-"); code != int(api.CodeUnsatisfied) || !strings.Contains(text, "no node can run web") {
+		t.Errorf("exit code %d:\n%s", code, text)
+	}
+}
+
+// The group never starts, so only the options end these waits.
+func TestApplyWaitsAsOtherCommands(t *testing.T) {
+	for _, c := range []struct {
+		hook, flag string
+		code       int
+	}{{"start", "--yes", 0}, {"", "--wait=1", 124}, {"start", "--wait=100ms", 124}, {"", "--timeout=-1s", int(api.CodeUsage)}} {
+		t.Setenv("HAVEN_HOOK", c.hook)
+		x := clitest.NewFixture(t, clitest.Office())
+		applying(x, []api.Transition{{Group: "web", What: api.TransitionRestart}}, func(s *api.Status) {
+			s.Digest = newDigest
+			clitest.Group(s, "web").State = api.GroupStarting
+		})
+		x.Typed = "deadtime"
+		if text, code := x.Haven(t, "configure", "apply", c.flag, "-"); code != c.code {
+			t.Errorf("%+v: exit code %d:\n%s", c, code, text)
+		}
+	}
+}
+
+func TestGuardsOfApplyWithoutAFile(t *testing.T) {
+	source := filepath.Join(t.TempDir(), "haven.toml")
+	if err := os.WriteFile(source, []byte("same"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	digest := clitest.Office().Digest
+	for _, c := range []struct {
+		flags                string
+		heartbeat, unchanged bool
+		code, reloads        int
+	}{
+		{"--exit-code", true, false, 2, 1},
+		{"--exit-code", true, true, 0, 1},
+		{"--exit-code", false, true, 0, 1},
+		{"--from " + digest, true, false, int(api.CodeUsage), 0},
+		{"--to " + newDigest, true, false, int(api.CodeUsage), 0},
+		{"--from " + digest + " --to " + newDigest, false, true, 75, 0}, // the edit was reverted after the dry run
+	} {
+		x := clitest.NewFixture(t, clitest.Office())
+		applying(x, nil)
+		x.Daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) {
+			return control.Configuration{Digest: digest, FileBase: digest, Source: source, Heartbeat: c.heartbeat}, nil
+		}
+		reloads := 0
+		x.Daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
+			reloads++
+			return control.Reloaded{OrderResult: api.OrderResult{Text: "reloaded", Unchanged: c.unchanged}}, nil
+		}
+		if text, code := x.Haven(t, strings.Fields("configure apply "+c.flags)...); code != c.code || reloads != c.reloads {
+			t.Errorf("%+v: exit code %d after %d reloads:\n%s", c, code, reloads, text)
+		}
 	}
 }

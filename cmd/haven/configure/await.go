@@ -15,6 +15,7 @@ import (
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
+	"haven/internal/process"
 )
 
 // prerequisitesTimeout bounds the wait for the nodes to report missing prerequisites of a new configuration.
@@ -61,7 +62,7 @@ func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Clien
 	return missing
 }
 
-// awaitInForce waits until the configuration is active, and prints what it is waiting for.
+// awaitInForce waits until the configuration is active, and prints what it is waiting for. It returns a's result, or the failure.
 func awaitInForce(ctx context.Context, env *cli.Env, client *control.Client, a control.Applied,
 	timeout time.Duration) api.OrderResult {
 	r := a.OrderResult
@@ -74,7 +75,7 @@ func awaitInForce(ctx context.Context, env *cli.Env, client *control.Client, a c
 		switch {
 		case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
 			return end(api.CodeTimeout,
-				"configuration %s is not active after %v: %s; it stays pending and is activated automatically; see haven status",
+				"configuration %s is not active after %v: %s; it stays pending and is activated automatically; to cancel it: haven configure rollback",
 				a.Digest, timeout, waitingFor)
 		case err != nil:
 			return end(cli.AsError(err).Code, "%s (configuration %s is stored: %s)",
@@ -83,7 +84,7 @@ func awaitInForce(ctx context.Context, env *cli.Env, client *control.Client, a c
 			continue
 		case report.Pending == "" && report.Digest == a.Digest,
 			a.InForce && report.Digest != a.Base: // a later change, based on this one, has superseded it
-			return end(api.CodeOK, "configuration %s is active%s", a.Digest, singleCopySuffix(r))
+			return r
 		case report.Pending == "" && printed != "":
 			return end(api.CodeError, "configuration %s was not activated; the active one is %s", a.Digest, report.Digest)
 		case report.Pending != "" && report.Pending != a.Digest:
@@ -102,6 +103,21 @@ func awaitInForce(ctx context.Context, env *cli.Env, client *control.Client, a c
 		}
 	}
 	return end(api.CodeDisconnected, "the daemon's stream ended; configuration %s is stored", a.Digest)
+}
+
+// awaitVersion returns the version of a configuration that has become active, or 0 if that is not known. One that was
+// pending has got its number only now.
+func awaitVersion(ctx context.Context, client *control.Client, a control.Applied) int {
+	number := a.Version
+	if number > 0 || a.InForce {
+		return number
+	}
+	_, _ = process.Await(ctx, catchUpTimeout, func() (bool, error) { // messages can use the digest instead
+		versions, err := client.ConfigVersions(ctx)
+		number = api.VersionOf(versions, a.Digest)
+		return number > 0, err
+	})
+	return number
 }
 
 func singleCopySuffix(r api.OrderResult) string {
@@ -149,7 +165,7 @@ func awaitTimingChange(ctx context.Context, env *cli.Env, client *control.Client
 // downtime. A change that adds a node may stay pending for longer than the daemon keeps a stream that nobody reads.
 func (ap *applier) watchEffects(ctx context.Context, preview control.Applied) (err error) {
 	addsNode := slices.ContainsFunc(preview.Changes, func(x api.Transition) bool { return x.What == api.TransitionJoin })
-	if ap.waiter == nil && !ap.noWait && !addsNode && len(affectedGroups(preview)) > 0 {
+	if ap.waiter == nil && ap.wait.Wait && !addsNode && len(affectedGroups(preview)) > 0 {
 		ap.waiter, err = ap.client.NewWaiter(ctx)
 	}
 	return err
@@ -163,7 +179,7 @@ func (ap *applier) stopWatching() {
 
 // awaitEffects waits until groups have followed a configuration that is active, and adds the outcomes to the result.
 func (ap *applier) awaitEffects(ctx context.Context, a control.Applied, groups []string) control.Applied {
-	if a.Code != api.CodeOK || a.DryRun || ap.noWait || len(groups) == 0 {
+	if a.Code != api.CodeOK || a.DryRun || !ap.wait.Wait || len(groups) == 0 {
 		return a
 	}
 	outcomes, err := ap.awaitGroups(ctx, a, groups)
@@ -174,7 +190,7 @@ func (ap *applier) awaitEffects(ctx context.Context, a control.Applied, groups [
 	code := api.CodeOK
 	for _, outcome := range outcomes {
 		if outcome.Code == api.CodeTimeout {
-			outcome.Text = fmt.Sprintf("timed out after %v: %s", ap.timeout, outcome.Text)
+			outcome.Text = ap.wait.TimeoutText(outcome.Text)
 		}
 		lines = append(lines, outcome.Text)
 		code = cmp.Or(code, outcome.Code)
@@ -189,13 +205,16 @@ func (ap *applier) awaitEffects(ctx context.Context, a control.Applied, groups [
 
 // awaitGroups returns the outcome of an accepted configuration for each group, and shows the steps.
 func (ap *applier) awaitGroups(ctx context.Context, a control.Applied, groups []string) (outcomes []api.OrderResult, err error) {
-	ctx, cancel := context.WithTimeout(ctx, ap.timeout)
-	defer cancel()
 	if ap.waiter == nil {
 		ap.waiter, err = ap.client.NewWaiter(ctx)
 		if err != nil {
 			return nil, err
 		}
+	}
+	if ap.wait.Timeout > 0 { // otherwise the waiter continues as long as there is progress
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, ap.submitted.Add(ap.wait.Timeout))
+		defer cancel()
 	}
 	replaced := a.Base
 	if a.Digest == a.Base {
@@ -208,16 +227,12 @@ func (ap *applier) awaitGroups(ctx context.Context, a control.Applied, groups []
 	return ap.waiter.Wait(ctx, orders, slices.Repeat([]api.OrderResult{a.OrderResult}, len(orders)), func(step string) { ap.progress("%s", step) })
 }
 
-// affectedGroups returns the groups that a configuration is predicted to start, change or remove.
+// affectedGroups returns the groups that a configuration is predicted to start, change or stop.
 func affectedGroups(a control.Applied) (names []string) {
 	for _, x := range a.Changes {
 		switch x.What {
-		case api.TransitionStart, api.TransitionRestart, api.TransitionMove, api.TransitionChange:
+		case api.TransitionStart, api.TransitionRestart, api.TransitionMove, api.TransitionChange, api.TransitionStop:
 			names = append(names, x.Group)
-		case api.TransitionStop:
-			if removesGroup(a, x.Group) {
-				names = append(names, x.Group)
-			}
 		}
 	}
 	return names

@@ -21,7 +21,7 @@ const catchUpTimeout = 2 * time.Second
 // edit applies a change to the active configuration. If another change comes first, the cluster refuses this one,
 // and it is made again on top of the other: neither is lost.
 func (ap *applier) edit(ctx context.Context, change editor) (control.Applied, error) {
-	deadline := time.Now().Add(ap.timeout)
+	deadline := time.Now().Add(ap.stepTimeout())
 	for {
 		request, err := ap.prepare(ctx, change)
 		if err != nil {
@@ -94,7 +94,8 @@ func checkEditable(s *api.Status, c *control.Configuration) error {
 			"edit them on every node, then run haven configure apply", c.Source)
 	case s.Pending != "":
 		return cli.Errorf(api.CodeAgain,
-			"configuration %s is pending, and this would cancel it: nothing was changed; see haven status", s.Pending)
+			"configuration %s is pending, and this would cancel it: nothing was changed\n"+
+				"  fix: bring the nodes that haven status names online, or cancel it: haven configure rollback", s.Pending)
 	case c.FileState == api.FileEdited, c.FileState == api.FileBroken:
 		return cli.Errorf(api.CodeUnsafe, "%s has edits that are not applied: nothing was changed\n"+
 			"  fix: review them with haven configure diff; then apply them with haven configure apply, "+

@@ -117,5 +117,6 @@ func (ap *applier) editGroup(ctx context.Context, name string, change editor) er
 	if len(result.Mistakes) > 0 {
 		result.Text = "the configuration would have errors: nothing was changed" // the file has none
 	}
-	return ap.finish(ap.awaitEffects(ctx, result, []string{name}))
+	others := slices.DeleteFunc(affectedGroups(result), func(group string) bool { return group == name })
+	return ap.finish(ap.awaitEffects(ctx, result, append([]string{name}, others...)))
 }

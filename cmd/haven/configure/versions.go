@@ -164,6 +164,7 @@ func rollbackCommand(env *cli.Env) *cobra.Command {
 		Long: `Applies a version from haven configure history, by default the previous one. It is verified,
 shown and applied as by haven configure apply, and becomes a new version. So a second rollback
 undoes the first. It asks for confirmation, unless --yes, if it would add or remove a node.
+While a change is pending, because it waits for a new node, rollback cancels that change.
 
 "rollback current" changes nothing in the cluster. It replaces this node's file by the active
 configuration, and so discards edits that were not applied.`,
@@ -192,8 +193,18 @@ func (ap *applier) discardEdits(ctx context.Context) error {
 
 // rollBack applies the version in ap.args, or the previous one.
 func (ap *applier) rollBack(ctx context.Context) error {
+	report, err := ap.client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	current, err := ap.configuration(ctx)
+	if err != nil {
+		return err
+	}
+	pending := report.Pending
+	report.Pending = "" // canceling it is the purpose here
 	// Whoever has unapplied edits, as after a refused reload, probably means to undo those, and not the last good change.
-	if _, err := ap.editable(ctx); err != nil {
+	if err := checkEditable(&report.Status, &current); err != nil {
 		return err
 	}
 	versions, err := ap.client.ConfigVersions(ctx)
@@ -201,6 +212,9 @@ func (ap *applier) rollBack(ctx context.Context) error {
 		return err
 	}
 	active := versions[len(versions)-1]
+	if pending != "" && len(ap.args) == 0 {
+		return ap.cancelPending(ctx, pending, active, &current)
+	}
 	if len(ap.args) == 0 && active.Number == 1 {
 		return cli.Errorf(api.CodeNoSuch, "there is no previous version: the configuration has never been changed")
 	}
@@ -211,7 +225,36 @@ func (ap *applier) rollBack(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return ap.applyAndFinish(ctx, control.ApplyRequest{File: versionName(v), Text: v.Text, Base: cmp.Or(ap.from, active.Digest), Verbatim: true})
+	if pending != "" {
+		ap.progress("this cancels the pending configuration %s", pending)
+	}
+	return ap.applyAndFinish(ctx, ap.requestFor(v, active))
+}
+
+// requestFor returns the request that replaces the active version by v.
+func (ap *applier) requestFor(v, active api.ConfigVersion) control.ApplyRequest {
+	return control.ApplyRequest{File: versionName(v), Text: v.Text, Base: cmp.Or(ap.from, active.Digest), Verbatim: true}
+}
+
+// cancelPending takes back the configuration with the digest pending, by applying the active version again.
+func (ap *applier) cancelPending(ctx context.Context, pending string, active api.ConfigVersion, current *control.Configuration) error {
+	defer ap.stopWatching()
+	ap.cancels = pending
+	ap.progress("this cancels the pending configuration %s", pending)
+	result, err := ap.apply(ctx, ap.requestFor(active, active))
+	if err != nil {
+		return err
+	}
+	// If the change came from this node's file, the next reload would make it pending again.
+	fileIsPending := current.FileState == "" && current.File != nil && len(haventoml.Diff(&current.InForce, current.File)) > 0
+	if result.Code == api.CodeOK && !result.DryRun && fileIsPending {
+		discarded, err := ap.client.DiscardEdits(ctx)
+		if err != nil {
+			return err
+		}
+		result.Text += "\n" + discarded.Text
+	}
+	return ap.finish(result)
 }
 
 // membershipRisks names the nodes that a rollback adds or removes. A join or a leave makes a version too, which is easily overlooked.

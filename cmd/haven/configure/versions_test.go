@@ -89,6 +89,22 @@ func TestHistoryAndRollback(t *testing.T) {
 	clitest.Golden(t, "versions", digestPattern.ReplaceAllString(text, newDigest))
 }
 
+func TestRollbackCancelsAPendingChange(t *testing.T) {
+	x := newVersioned(t)
+	x.store("bob", control.ApplyRequest{Text: clitest.SmallConfig + mailLine})
+	s := clitest.Office()
+	s.Digest = x.active().Digest
+	s.Pending = newDigest
+	x.Daemon.Set(s)
+	if text, code := x.Haven(t, "configure", "delete", "mail"); code != 75 || !strings.Contains(text, "cancel it: haven configure rollback") {
+		t.Errorf("delete: exit code %d:\n%s", code, text)
+	}
+	text, code := x.Haven(t, "configure", "rollback")
+	if code != 0 || !strings.Contains(text, "cancels the pending configuration "+newDigest) || x.active().Digest != s.Digest {
+		t.Errorf("exit code %d:\n%s", code, text)
+	}
+}
+
 // useEditor makes a shell script the editor. The file is $1.
 func useEditor(t *testing.T, script string) {
 	t.Setenv("VISUAL", "")

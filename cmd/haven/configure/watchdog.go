@@ -43,7 +43,7 @@ func OfferWatchdog(ctx context.Context, env *cli.Env, client *control.Client, ac
 	if err != nil {
 		return err
 	}
-	ap := applier{applyFlags: applyFlags{timeout: defaultTimeout}, env: env, client: client}
+	ap := applier{env: env, client: client}
 	switch c := &current.InForce; {
 	case len(c.Fencing) > 0:
 		return nil
@@ -147,7 +147,7 @@ func (ap *applier) askForWatchdog(ctx context.Context, accepted bool) (bool, err
 func (ap *applier) enableWatchdog(ctx context.Context) error {
 	step := *ap
 	step.interim = true
-	step.noWait = false
+	step.wait.Wait = true
 	result, err := step.edit(ctx, addWatchdog)
 	if err != nil {
 		return err
