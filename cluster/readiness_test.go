@@ -149,6 +149,26 @@ func TestNoStaleViewAfterAPartition(t *testing.T) {
 	}
 }
 
+// A follower applies an entry before it has the view with its effect. A command that waits must be able to tell.
+func TestStatusSaysWhenItsViewLags(t *testing.T) {
+	w := withService(t)
+	before := w.Status("n3").Index
+	play(t, w, "mtu 800 delay=200ms; order n1 stop web") // a view takes longer than an entry
+	lagged := false
+	for range 500 {
+		play(t, w, "run 1ms")
+		s := w.Status("n3")
+		lagged = lagged || s.ViewLag > 0
+		if s.Index-s.ViewLag > before && s.Groups[0].Wanted {
+			t.Fatalf("the view of entry %d does not show the stop", s.Index-s.ViewLag)
+		}
+	}
+	play(t, w, "run 10s")
+	if s := w.Status("n3"); !lagged || s.ViewLag != 0 {
+		t.Errorf("lagged: %v; the lag at rest is %d", lagged, s.ViewLag)
+	}
+}
+
 // readiness sums up what the status says about the failover of web.
 func readiness(w *simulation.World) string {
 	g := web(w)

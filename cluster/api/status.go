@@ -16,6 +16,9 @@ type Status struct {
 	Index       uint64 `json:"index"`  // newest log entry applied here
 	Quorum      bool   `json:"quorum"` // a coordinator with a majority is in contact with this node
 	Alone       bool   `json:"alone"`  // the coordinator is one of two nodes and decides alone
+	// ViewLag is how many entries this node has applied that the coordinator's view does not include yet. The
+	// nodes and groups are from that view.
+	ViewLag uint64 `json:"view_lag,omitempty"`
 	// Tiebreaker is the node that holds the only vote, while fewer than three voters are left.
 	Tiebreaker string `json:"tiebreaker,omitempty"`
 	// FailureTolerance is how many more voters can fail at once without stopping decisions. It is 0

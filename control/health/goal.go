@@ -84,8 +84,11 @@ func (g *Goal) Evaluate(s api.Status) Progress {
 	if s.Index < g.accepted.Index {
 		return pending("%s has not applied the command yet", s.Node)
 	}
+	if s.Index-s.ViewLag < g.accepted.Index {
+		return pending("the coordinator has not reported the command's effect yet")
+	}
 	if g.order.Verb == api.OrderConfig && g.order.Base != "" && s.Digest == g.order.Base {
-		// Index is this node's, but the groups are from the coordinator's view, which arrives later.
+		// A configuration can become active with a later entry than the one that was accepted.
 		return pending("the coordinator has not reported the new configuration yet")
 	}
 	progress := g.checkSubject(s)

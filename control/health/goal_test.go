@@ -232,3 +232,18 @@ func TestGoal(t *testing.T) {
 		})
 	}
 }
+
+func TestGoalIgnoresAViewFromBeforeTheCommand(t *testing.T) {
+	goal := NewGoal(api.Order{Verb: api.OrderClear, Group: "web"}, api.OrderResult{Index: 10})
+	s := api.Status{
+		Index: 10, ViewLag: 1, Quorum: true,
+		Groups: []api.GroupStatus{{Name: "web", Wanted: true, State: api.GroupRunning, Owner: "n1"}},
+	}
+	if progress := goal.Evaluate(s); progress.Final {
+		t.Errorf("with a view that lags: %+v", progress)
+	}
+	s.ViewLag = 0
+	if progress := goal.Evaluate(s); !progress.Final {
+		t.Errorf("with a current view: %+v", progress)
+	}
+}

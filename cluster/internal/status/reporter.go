@@ -103,6 +103,7 @@ func (rep *Reporter) updateView(view, own *api.Status) *api.Status {
 	s := *view
 	s.Node = own.Node
 	s.Index = own.Index
+	s.ViewLag = own.Index - min(own.Index, view.Index)
 	s.Devices = own.Devices
 	s.Lag = own.Lag
 	if own.Stalled || len(own.Behind) > len(view.Behind) {
