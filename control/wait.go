@@ -133,8 +133,15 @@ type awaited struct {
 	progress health.Progress
 }
 
-// finished reports whether the result is known, and can no longer change.
+// finished reports whether the order gives no reason to wait any longer.
 func (a *awaited) finished() bool { return a.goal == nil || a.progress.Final && !a.progress.Fresh }
+
+// needsEvaluation reports whether a new status can change the result. A failure stands. A success does not, because
+// the group may stop while the wait goes on for another order.
+func (a *awaited) needsEvaluation() bool {
+	failed := a.finished() && a.progress.Code != api.CodeOK
+	return a.goal != nil && !failed
+}
 
 // waitRun is one call of Waiter.Wait.
 type waitRun struct {
@@ -185,7 +192,7 @@ func (r *waitRun) observe(report Report) {
 	reached := true
 	var busy, wasBusy bool
 	for _, a := range r.orders {
-		if a.finished() {
+		if !a.needsEvaluation() {
 			continue
 		}
 		wasBusy = wasBusy || a.progress.Busy

@@ -42,6 +42,16 @@ func deadPrerequisite(s api.Status, x api.GroupStatus) *api.GroupStatus {
 	return nil
 }
 
+// inactivePrerequisite returns a group that x runs after, and that is known not to be running; or nil.
+func inactivePrerequisite(s api.Status, x api.GroupStatus) *api.GroupStatus {
+	for _, first := range reachable(s, []api.GroupStatus{x}, runsAfter) {
+		if first.State != api.GroupRunning && first.State != api.GroupUnknown {
+			return &first
+		}
+	}
+	return nil
+}
+
 // staysDown reports whether a group does not run, and needs an operator for a reason of its own.
 func staysDown(x api.GroupStatus) bool {
 	if !x.Wanted || excludedEverywhere(x) {

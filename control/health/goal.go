@@ -140,7 +140,7 @@ func (g *Goal) checkGroup(s api.Status) Progress {
 	if group.State == api.GroupBlocked && g.order.Verb != api.OrderCleanup && !beingFenced(group) {
 		return failedBlocked(group, blockedOn(group))
 	}
-	progress := g.checkPlacement(group)
+	progress := g.checkPlacement(s, group)
 	if g.order.Verb != api.OrderConfig { // a new database gets its replicas by later commands
 		progress = g.checkPromotion(s, group, progress)
 	}
@@ -182,7 +182,7 @@ func (g *Goal) checkPromotion(s api.Status, x api.GroupStatus, v Progress) Progr
 }
 
 // checkPlacement is the goal of the orders that start, stop or move a group.
-func (g *Goal) checkPlacement(group api.GroupStatus) Progress {
+func (g *Goal) checkPlacement(s api.Status, group api.GroupStatus) Progress {
 	switch g.order.Verb {
 	case api.OrderStop:
 		return g.checkStopped(group)
@@ -195,14 +195,14 @@ func (g *Goal) checkPlacement(group api.GroupStatus) Progress {
 	case api.OrderCleanup:
 		return g.checkCleanup(group)
 	case api.OrderConfig:
-		return g.checkConfigured(group)
+		return g.checkConfigured(s, group)
 	}
 	return g.checkRunning(group)
 }
 
 // checkConfigured is the goal of a configuration for one group: it runs with its new line, unless an order
 // prevents that. A removed group is no longer wanted, and leaves the status once it has stopped.
-func (g *Goal) checkConfigured(x api.GroupStatus) Progress {
+func (g *Goal) checkConfigured(s api.Status, x api.GroupStatus) Progress {
 	switch {
 	case hasReason(x, placement.ReasonFrozen):
 		return done("%s is in maintenance or unmanaged; the change takes effect when that ends", x.Name)
@@ -212,6 +212,10 @@ func (g *Goal) checkConfigured(x api.GroupStatus) Progress {
 		return pending("checking the requirements of %s on %s", x.Name, phrase.And(x.Uninspected))
 	case hasReason(x, placement.ReasonOldLine):
 		return pending("%s is not running with its new definition yet", x.Name)
+	}
+	if first := inactivePrerequisite(s, x); first != nil && staysRunning(x) {
+		// The coordinator interrupts the dependents only in a later log entry.
+		return pending("%s depends on %s, which is not running", x.Name, first.Name)
 	}
 	progress := g.checkSettled(x)
 	if progress.Code == api.CodeUnsatisfied {
@@ -259,17 +263,31 @@ func (g *Goal) checkMoved(x api.GroupStatus) Progress {
 	cancelled := before && !g.inForce
 	elsewhere := x.Owner != "" && x.Owner != to && x.Grant > g.accepted.Index
 	if cancelled || elsewhere {
-		return failed(api.CodeUnsatisfied, "failed to move %s to %s%s", x.Name, to, reasonSuffix(x))
+		return failed(api.CodeUnsatisfied, "failed to move %s to %s%s\n%s", x.Name, to, reasonSuffix(x), afterFailedMove(x))
 	}
 	if !g.inForce {
 		return pending("the move of %s to %s has not been applied yet", x.Name, to)
 	}
 	for _, w := range x.Why {
 		if w.Node == to && w.Excludes() {
-			return failed(api.CodeUnsatisfied, "%s cannot run on %s: %s", x.Name, to, diag.Join(w.Text, w.Output))
+			return failed(api.CodeUnsatisfied, "%s cannot run on %s: %s\n%s",
+				x.Name, to, diag.Join(w.Text, w.Output), afterFailedMove(x))
 		}
 	}
 	return g.notRunningProgress(x)
+}
+
+// afterFailedMove says what becomes of the group and of the move. A grant to another node clears the move.
+func afterFailedMove(x api.GroupStatus) string {
+	switch {
+	case x.Moved == "":
+		return fmt.Sprintf("%s is %s%s, and the move was cleared", x.Name, x.State, phrase.On(x.Owner))
+	case staysRunning(x):
+		return fmt.Sprintf("%s is still running on %s, and the move remains in effect; undo: haven resource clear %[1]s", x.Name, x.Owner)
+	case excludedEverywhere(x):
+		return x.Name + " is DOWN: no other node can run it"
+	}
+	return x.Name + " is failing back to another node, which clears the move; follow it with: haven status --watch"
 }
 
 func (g *Goal) checkBanned(x api.GroupStatus) Progress {

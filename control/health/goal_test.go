@@ -57,6 +57,7 @@ func TestGoal(t *testing.T) {
 		s.Maintenance = true
 		return s
 	}
+	afterDB := func(g *G) { g.After = []string{"db"} }
 	stopPending := func(g *G) { g.StopPending = true }
 	fenced := func(n *api.NodeStatus) { n.Fenced = true }
 	kept := func(g *G) { g.Permanent = true }
@@ -117,11 +118,16 @@ func TestGoal(t *testing.T) {
 				on(web("starting", "n2", moved)), on(web("running", "n2", moved))}, 0, "web is running on n2"},
 		{"move to where it cannot run", api.Order{Verb: api.OrderMove, Group: "web", Node: "n2"}, "n2",
 			[]api.Status{on(web("stopping", "n1", moved)), on(web("starting", "n1", moved, why("n2", "failed")))},
-			113, "web cannot run on n2: failed it is"},
+			113, "web cannot run on n2: failed it is\nweb is failing back"},
 		{"move to where a check fails", api.Order{Verb: api.OrderMove, Group: "web", Node: "n2"}, "n2",
-			[]api.Status{on(web("running", "n1", moved, why("n2", "needs")))}, 113, "web cannot run on n2: needs it is"},
+			[]api.Status{on(web("running", "n1", moved, why("n2", "needs")))}, 113,
+			"web cannot run on n2: needs it is\nweb is still running on n1, and the move remains in effect"},
 		{"move that is undone", api.Order{Verb: api.OrderMove, Group: "web", Node: "n2"}, "n2",
-			[]api.Status{on(web("running", "n1")), on(web("stopping", "n1", moved)), on(web("running", "n1"))}, 113, "failed to move web to n2"},
+			[]api.Status{on(web("running", "n1")), on(web("stopping", "n1", moved)), on(web("running", "n1"))}, 113,
+			"failed to move web to n2\nweb is running on n1, and the move was cleared"},
+		{"configuration with a new prerequisite that is not running", api.Order{Verb: api.OrderConfig, Group: "web"}, "",
+			[]api.Status{on(G{Name: "db", State: api.GroupStopped}, web("running", "n1", afterDB)),
+				on(G{Name: "db", State: api.GroupStopped}, web("waiting", "", afterDB))}, 113, "web is not running because it depends on db"},
 		{"ban", api.Order{Verb: api.OrderBan, Group: "web"}, "n1",
 			[]api.Status{on(web("running", "n1")), on(web("running", "n1", banned)),
 				on(web("starting", "n2", banned)), on(web("running", "n2", banned))}, 0, "web is running on n2"},
