@@ -25,6 +25,7 @@ type Activity struct {
 type groupActivity struct {
 	last     api.GroupStatus
 	changed  bool
+	updated  bool // it has got a new definition in place
 	downtime time.Duration
 	atMost   bool // downtime is an upper bound: no status fell between a stop and the start
 }
@@ -46,15 +47,10 @@ func (a *Activity) Observe(s api.Status, at time.Time) (steps []string) {
 			x.last = g
 			continue
 		}
-		if isPresent(s, x.last.Owner) {
-			steps = append(steps, fmt.Sprintf("stopping %s on %s", g.Name, x.last.Owner))
-		}
-		if g.Owner != "" {
-			steps = append(steps, fmt.Sprintf("starting %s on %s", g.Name, g.Owner))
-		}
-		if x.last.State == api.GroupRunning && g.State == api.GroupRunning && g.Owner != "" {
-			x.downtime += at.Sub(a.latestAt)
-			x.atMost = true
+		if updatedInPlace(x.last, g) {
+			steps = append(steps, x.observeUpdate(g)...)
+		} else {
+			steps = append(steps, x.observeGrant(s, g, at.Sub(a.latestAt))...)
 		}
 		x.changed = true
 		x.last = g
@@ -66,6 +62,39 @@ func (a *Activity) Observe(s api.Status, at time.Time) (steps []string) {
 	}
 	a.latest = s
 	a.latestAt = at
+	return steps
+}
+
+// updatedInPlace reports whether a new grant only gives the owner the group's new definition.
+func updatedInPlace(before, after api.GroupStatus) bool {
+	outdated := func(x api.GroupStatus) bool {
+		return hasReason(x, placement.ReasonOldLine) || hasReason(x, placement.ReasonOldRequires)
+	}
+	sameOwner := after.Owner != "" && after.Owner == before.Owner
+	return sameOwner && (outdated(before) || outdated(after) || before.Line != after.Line)
+}
+
+// observeUpdate returns one step for an update in place, although that takes several grants.
+func (x *groupActivity) observeUpdate(g api.GroupStatus) (steps []string) {
+	if x.updated {
+		return nil
+	}
+	x.updated = true
+	return []string{fmt.Sprintf("updating %s on %s", g.Name, g.Owner)}
+}
+
+// observeGrant returns the steps of a release, a grant or both. elapsed is the time since the previous status.
+func (x *groupActivity) observeGrant(s api.Status, g api.GroupStatus, elapsed time.Duration) (steps []string) {
+	if isPresent(s, x.last.Owner) {
+		steps = append(steps, fmt.Sprintf("stopping %s on %s", g.Name, x.last.Owner))
+	}
+	if g.Owner != "" {
+		steps = append(steps, fmt.Sprintf("starting %s on %s", g.Name, g.Owner))
+	}
+	if x.last.State == api.GroupRunning && g.State == api.GroupRunning && g.Owner != "" {
+		x.downtime += elapsed
+		x.atMost = true
+	}
 	return steps
 }
 

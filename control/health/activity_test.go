@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/placement"
 )
 
 // webAt returns a status in which web has an owner and a grant, and its resource is in a state on a node.
@@ -21,6 +22,13 @@ func webAt(owner string, grant uint64, state api.GroupState, node string) api.St
 func TestActivity(t *testing.T) {
 	const running, stopping, starting = api.GroupRunning, api.GroupStopping, api.GroupStarting
 	before := webAt("n1", 10, running, "n1")
+	outdated := func(s api.Status) api.Status {
+		s.Groups[0].Why = []api.Reason{{Code: placement.ReasonOldLine}}
+		return s
+	}
+	newLine := webAt("n1", 13, running, "n1")
+	newLine.Groups[0].Line = "n1 10.0.0.100 nginx"
+	update := []string{"updating web on n1"}
 	move := []string{"stopping web on n1", "starting web on n2"}
 	for _, c := range []struct {
 		name     string
@@ -35,6 +43,10 @@ func TestActivity(t *testing.T) {
 			[]string{"stopping web on n1", "starting web on n1"}, "web is running on n1; downtime 100ms"},
 		{"start", []api.Status{webAt("", 11, api.GroupStopped, ""), webAt("n2", 12, starting, "n2"), webAt("n2", 12, running, "n2")},
 			move[1:], "web is running on n2"},
+		{"update in place", []api.Status{before, outdated(webAt("n1", 12, running, "n1")), webAt("n1", 13, running, "n1")}, update, "web is running on n1"},
+		{"update between two statuses", []api.Status{before, newLine}, update, "web is running on n1"},
+		{"update that restarts a resource", []api.Status{before, outdated(webAt("n1", 12, stopping, "n1")), webAt("n1", 13, running, "n1")},
+			update, "web is running on n1; downtime 100ms"},
 		{"slow stop", []api.Status{before, webAt("", 11, stopping, "n1")}, move[:1], "web is stopping on n1 (nginx)"},
 	} {
 		var a Activity
