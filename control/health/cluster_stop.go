@@ -1,6 +1,8 @@
 package health
 
 import (
+	"slices"
+
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/internal/phrase"
@@ -24,8 +26,11 @@ func (g *Goal) checkClusterStopped(s api.Status) Progress {
 	if !s.Stopped {
 		return pending("the cluster is not stopped")
 	}
-	result := done("the cluster is stopped: the nodes can be powered off in any order\n"+
-		"it starts when all nodes have rebooted, or with: %s", g.order.Undo())
+	result := done("the cluster is stopped")
+	if unknown := nodesInUnknownState(s); len(unknown) > 0 {
+		result = done("the groups are stopped on the online nodes, but the state of %s is unknown: groups may still be running there",
+			phrase.And(unknown))
+	}
 	for _, x := range s.Groups {
 		progress := g.about(api.OrderStop, x).checkGroup(s)
 		if progress.Code != api.CodeOK {
@@ -38,6 +43,23 @@ func (g *Goal) checkClusterStopped(s api.Status) Progress {
 	return result
 }
 
+// nodesInUnknownState returns the offline nodes that are known neither to be powered off nor to have shut down cleanly.
+func nodesInUnknownState(s api.Status) (names []string) {
+	for _, n := range s.Nodes {
+		runsNothing := n.Witness || n.Fenced || n.Forgotten || n.State == api.NodeFenced || n.State == api.NodeLeft
+		if !Present(n) && !runsNothing {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// CanPowerOff reports whether the whole cluster is stopped, and no node can still be running a group.
+func CanPowerOff(s api.Status) bool {
+	active := func(x api.GroupStatus) bool { return x.State != api.GroupStopped }
+	return s.Stopped && !slices.ContainsFunc(s.Groups, active) && len(nodesInUnknownState(s)) == 0
+}
+
 // checkClusterStarted is the goal of OrderStartAll. A group that cannot start does not end the wait for the others.
 func (g *Goal) checkClusterStarted(s api.Status) Progress {
 	if s.Stopped {
@@ -47,7 +69,8 @@ func (g *Goal) checkClusterStarted(s api.Status) Progress {
 	fresh := false
 	var failures []Progress
 	for _, x := range s.Groups {
-		if !x.ShouldRun() || hasReason(x, placement.ReasonFrozen) {
+		unmonitored := hasReason(x, placement.ReasonFrozen) && x.Owner != "" && x.State == api.GroupUnknown
+		if !x.ShouldRun() || unmonitored {
 			continue
 		}
 		progress := g.about(api.OrderStart, x).checkGroup(s)

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"strings"
 	"testing"
 
 	"haven/cluster/api"
@@ -15,6 +16,9 @@ func TestGoalsOfTheWholeCluster(t *testing.T) {
 	starting := api.GroupStatus{Name: "db", State: api.GroupStarting, Owner: "n1", Wanted: true}
 	banned := api.GroupStatus{Name: "mail", State: api.GroupStopped, Wanted: true,
 		Why: []api.Reason{{Node: "n1", Code: placement.ReasonBanned}}}
+	frozen := []api.Reason{{Code: placement.ReasonFrozen}}
+	stoppedInMaintenance := api.GroupStatus{Name: "web", State: api.GroupStopped, Wanted: true, Why: frozen}
+	runningInMaintenance := api.GroupStatus{Name: "web", State: api.GroupRunning, Owner: "n1", Wanted: true, Why: frozen}
 	for _, c := range []struct {
 		name   string
 		verb   api.Verb
@@ -27,11 +31,32 @@ func TestGoalsOfTheWholeCluster(t *testing.T) {
 		{"one cannot be stopped", api.OrderStopAll, []api.GroupStatus{stopping, blocked}, true, api.CodeError},
 		{"one is stopped by name", api.OrderStartAll, []api.GroupStatus{stopped, running}, true, api.CodeOK},
 		{"one has no node, and one is starting", api.OrderStartAll, []api.GroupStatus{banned, starting}, false, api.CodeOK},
+		{"maintenance prevents a start", api.OrderStartAll, []api.GroupStatus{stoppedInMaintenance, running}, true, api.CodeUnsatisfied},
+		{"one is running in maintenance", api.OrderStartAll, []api.GroupStatus{runningInMaintenance}, true, api.CodeOK},
 		{"one has no node", api.OrderStartAll, []api.GroupStatus{banned, running}, true, api.CodeUnsatisfied},
 	} {
 		s := api.Status{Node: "n1", Coordinator: "n1", Quorum: true, Stopped: c.verb == api.OrderStopAll, Groups: c.groups}
 		if got := NewGoal(api.Order{Verb: c.verb}, api.OrderResult{}).Evaluate(s); got.Final != c.final || got.Code != c.code {
 			t.Errorf("%s: %+v", c.name, got)
+		}
+	}
+}
+
+func TestClusterStopWithAnOfflineNode(t *testing.T) {
+	for _, c := range []struct {
+		node    api.NodeStatus
+		unknown bool
+	}{
+		{api.NodeStatus{Name: "n2", State: api.NodeOffline}, true},
+		{api.NodeStatus{Name: "n2", State: api.NodePending}, true},
+		{api.NodeStatus{Name: "n2", State: api.NodeOffline, Witness: true}, false},
+		{api.NodeStatus{Name: "n2", State: api.NodeLeft}, false},
+		{api.NodeStatus{Name: "n2", State: api.NodeFenced}, false},
+	} {
+		s := api.Status{Quorum: true, Stopped: true, Nodes: []api.NodeStatus{c.node}}
+		text := NewGoal(api.Order{Verb: api.OrderStopAll}, api.OrderResult{}).Evaluate(s).Text
+		if strings.Contains(text, "the state of n2 is unknown") != c.unknown || CanPowerOff(s) == c.unknown {
+			t.Errorf("%+v: %q, CanPowerOff is %v", c.node, text, CanPowerOff(s))
 		}
 	}
 }

@@ -258,6 +258,12 @@ func resultText(o api.Order, r api.OrderResult) string {
 
 // describeOrder describes an order, including the node that the cluster chose.
 func describeOrder(o api.Order, r api.OrderResult) string {
+	switch o.Verb {
+	case api.OrderStopAll:
+		return "cluster stop --all"
+	case api.OrderStartAll:
+		return "cluster start --all"
+	}
 	what := o.Group + o.Server + " " + cmp.Or(o.Node, r.Node)
 	if what == " " {
 		what = "of the whole cluster"

@@ -82,9 +82,23 @@ func powerCommand(env *cli.Env, run func(*invocation, context.Context) error, cm
 
 func (in *invocation) stop(ctx context.Context) error {
 	if in.all {
-		return in.send(ctx, &in.wait, api.OrderStopAll)
+		return in.stopAll(ctx)
 	}
 	return in.endDaemon(ctx, "stop", "havend is stopped on this node; undo: haven cluster start")
+}
+
+// stopAll stops the whole cluster, and says what the operator can do next.
+func (in *invocation) stopAll(ctx context.Context) error {
+	err := in.send(ctx, &in.wait, api.OrderStopAll)
+	if err != nil || in.env.JSON || in.wait.DryRun || !in.wait.Wait {
+		return err
+	}
+	report, err := in.client.Status(ctx)
+	if err == nil && health.CanPowerOff(report.Status) {
+		in.env.Printf("the nodes can be powered off in any order\n")
+	}
+	in.env.Printf("the cluster starts when all nodes have rebooted, or with: haven cluster start --all\n")
+	return nil
 }
 
 func (in *invocation) start(ctx context.Context) error {
