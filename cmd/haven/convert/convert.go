@@ -231,7 +231,7 @@ func printConversion(env *cli.Env, v Conversion) {
 		fmt.Fprintf(env.Err, "%s\n", p)
 	}
 	if n := len(v.Mistakes); n > 0 {
-		fmt.Fprintf(env.Err, "haven: %s in %s: nothing was converted\n", phrase.Count(n, "mistake"), v.File)
+		fmt.Fprintf(env.Err, "haven: %s in %s: nothing was converted\n", phrase.Count(n, "error"), v.File)
 		return
 	}
 	for _, p := range v.Warnings {

@@ -98,7 +98,7 @@ func reportError(env *cli.Env, err error, asPlugin bool) int {
 	if env.JSON {
 		env.PrintJSON(e)
 	} else {
-		fmt.Fprintf(env.Err, "haven: %s\n", e.Text)
+		fmt.Fprintf(env.Err, "haven: %s\n", strings.TrimPrefix(e.Text, "haven ")) // a usage error begins with the command
 	}
 	return int(e.Code)
 }
