@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -167,14 +168,15 @@ func printAgent(env *cli.Env, a control.AgentInfo) {
 }
 
 func agentTestCommand(env *cli.Env) *cobra.Command {
-	var dryRun bool
+	var dryRun, force bool
 	cmd := &cobra.Command{
 		Use:     "test NAME ACTION [ARGUMENT…] [KEY=VALUE…]",
 		Short:   "Run one operation of an agent manually, and show its output",
 		Example: "  haven agent test web/nginx monitor",
 		Long: `Runs probe, start, stop or monitor of an agent on this node, as the daemon would.
 NAME is an agent, a name in [resources], or GROUP/RESOURCE. KEY=VALUE sets a parameter; other words are
-the arguments after ::. This bypasses the cluster: never start a resource that is running elsewhere.
+the arguments after ::. This bypasses the cluster, so it refuses (exit code 107) to start a resource
+that is running elsewhere, and to start or stop one of a running, managed group.
 Exit codes: 0 success, 7 not running, 1 failed.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
@@ -212,6 +214,11 @@ Exit codes: 0 success, 7 not running, 1 failed.`,
 			if dryRun {
 				return previewTest(cmd.Context(), env, client, args[0], call.Action)
 			}
+			if !force {
+				if err := checkHarmless(cmd.Context(), client, args[0], call.Action); err != nil {
+					return err
+				}
+			}
 			run, err := client.TestAgent(cmd.Context(), args[0], call)
 			if err != nil {
 				return err
@@ -220,11 +227,13 @@ Exit codes: 0 success, 7 not running, 1 failed.`,
 				env.PrintJSON(run)
 			} else {
 				printRun(env, args[0], call.Action, run)
+				printStopCommand(env, args, run)
 			}
 			return outcomeCode(call.Action, run.Outcome)
 		},
 	}
 	cmd.Flags().BoolVarP(&dryRun, "dry-run", "n", false, "show what would be run and which group it affects, and change nothing")
+	cmd.Flags().BoolVar(&force, "force", false, "start or stop the resource even if its group is running")
 	return cmd
 }
 
@@ -252,6 +261,24 @@ func printRun(env *cli.Env, name string, action api.Action, run control.AgentRun
 	}
 	env.Printf("%s\n", text)
 }
+
+// printStopCommand says how to undo a start, which the cluster knows nothing of. A failed start can leave processes too.
+func printStopCommand(env *cli.Env, args []string, run control.AgentRun) {
+	if api.Action(args[1]) != api.Start || run.Outcome == api.Stopped {
+		return
+	}
+	words := slices.Clone(args)
+	words[1] = string(api.Stop)
+	for i, word := range words {
+		if !plainWord.MatchString(word) {
+			words[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+		}
+	}
+	env.Printf("to stop it: haven agent test %s\n", strings.Join(words, " "))
+}
+
+// plainWord matches what a shell needs no quotes for.
+var plainWord = regexp.MustCompile(`^[\w/.:=,@+-]+$`)
 
 // outcomeCode maps the outcome of an action to the exit code of haven agent test.
 func outcomeCode(action api.Action, o api.Outcome) error {

@@ -68,7 +68,8 @@ func TestAgent(t *testing.T) {
 		return control.Configuration{InForce: in}, nil
 	}
 	clitest.Golden(t, "agent", x.Show(t, "agent list", "agent info IPaddr2", "agent info www", "agent info lvsDR", "agent info nosuch",
-		"agent test nginx start port=80 www", "agent test nginx monitor", "agent test nginx probe", "agent test nginx stop", "--json agent test nginx start"))
+		"agent test nginx start port=80 www --force", "agent test nginx monitor", "agent test nginx probe", "agent test nginx stop",
+		"--json agent test nginx start --force", "agent test web/nginx start", "agent test mysql stop"))
 	if asked[0] != "nginx start [www] map[port:80]\n" {
 		t.Errorf("the agent is called with %s", asked[0])
 	}
@@ -76,6 +77,42 @@ func TestAgent(t *testing.T) {
 		var v any
 		if text, code := x.Haven(t, strings.Fields("--json "+command)...); code != 0 || json.Unmarshal([]byte(text), &v) != nil {
 			t.Errorf("--json %s: %d %s", command, code, text)
+		}
+	}
+}
+
+// The commands run on n1, which runs db; web runs on n2.
+func TestManualActionsSpareRunningGroups(t *testing.T) {
+	healthy := func(*api.Status) {}
+	maintenance := func(s *api.Status) { s.Maintenance = true }
+	for _, c := range []struct {
+		typed  string
+		change func(*api.Status)
+		runs   bool
+	}{
+		{"resource debug-start nginx", healthy, false},
+		{"resource debug-start nginx", maintenance, false},
+		{"resource debug-start nginx --force", healthy, true},
+		{"resource debug-start nginx", func(s *api.Status) { clitest.SetGroupState(clitest.Group(s, "web"), "stopped", "") }, true},
+		{"resource debug-stop nginx", healthy, true},
+		{"resource debug-stop mysql", healthy, false},
+		{"resource debug-stop mysql", maintenance, true},
+		{"agent test db/mysql start", healthy, false},
+		{"agent test db/mysql monitor", healthy, true},
+		{"agent test db/mysql stop", func(s *api.Status) { clitest.Group(s, "db").State = api.GroupBlocked }, true},
+		{"agent test other start", healthy, true},
+	} {
+		s := clitest.Office()
+		c.change(&s)
+		x := clitest.NewFixture(t, s)
+		ran := false
+		x.Daemon.TestAgentFunc = func(context.Context, string, control.AgentCall) (control.AgentRun, error) {
+			ran = true
+			return control.AgentRun{Outcome: api.Running}, nil
+		}
+		text, code := x.Haven(t, strings.Fields(c.typed)...)
+		if refused := code == int(api.CodeUnsafe); ran != c.runs || refused == c.runs {
+			t.Errorf("%s: ran %v, want %v; exit code %d: %s", c.typed, ran, c.runs, code, text)
 		}
 	}
 }
