@@ -42,8 +42,9 @@ func ExplainFile(node string, f api.FileStatus) Problem {
 		p.Cause = "it is an earlier version"
 	case api.FileEdited:
 		p.Cause = "it has edits that are not applied"
-		if f.Refusal == "" {
-			p.Cause += " (haven configure diff there shows them, and haven configure apply applies them)"
+		if !f.ByHand {
+			p.Fix = lines("to review the edits, "+runOn(node, "haven configure diff"),
+				"then apply them: haven configure apply", "or discard them: haven configure rollback current")
 		}
 	case api.FileMissing:
 		p.Cause = f.Path + " is missing"

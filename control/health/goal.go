@@ -68,15 +68,19 @@ func failedBlocked(x api.GroupStatus, node string) Progress {
 }
 
 // failedFrozen returns the failure of a goal whose group is in maintenance or unmanaged.
-func failedFrozen(x api.GroupStatus) Progress {
+func (g *Goal) failedFrozen(x api.GroupStatus) Progress {
 	cause := ""
 	for _, w := range x.Why {
 		if w.Code == placement.ReasonFrozen {
 			cause = w.Text
 		}
 	}
-	return failed(api.CodeUnsatisfied, "%s is still %s%s; the command takes effect when Haven manages it again\ncause: %s",
-		x.Name, x.State, phrase.On(x.Owner), cause)
+	cancel := ""
+	if undo := Undo(g.order, g.accepted); undo != "" {
+		cancel = "\nto cancel the command: " + undo
+	}
+	return failed(api.CodeUnsatisfied, "%s is still %s%s; the command takes effect when Haven manages it again\ncause: %s%s",
+		x.Name, x.State, phrase.On(x.Owner), cause, cancel)
 }
 
 // Evaluate compares a status with the goal. It must be given the statuses in their order.
@@ -157,7 +161,7 @@ func (g *Goal) checkObstacles(s api.Status, x api.GroupStatus, waiting Progress)
 		if bannedElsewhere || g.order.Verb == api.OrderClear || g.order.Verb == api.OrderCleanup {
 			return done("%s is %s%s, and is not managed", x.Name, x.State, phrase.On(x.Owner))
 		}
-		return failedFrozen(x)
+		return g.failedFrozen(x)
 	}
 	if stopBlocker(x) != nil {
 		return failedByDependent(x)
@@ -402,7 +406,7 @@ func (g *Goal) checkEvacuated(s api.Status, n api.NodeStatus) Progress {
 		case here && x.State == api.GroupBlocked && !beingFenced(x):
 			return failedBlocked(x, n.Name)
 		case here && hasReason(x, placement.ReasonFrozen):
-			return failedFrozen(x)
+			return g.failedFrozen(x)
 		case here && stopBlocker(x) != nil:
 			return failedByDependent(x)
 		case here, g.inTransit(s, x):

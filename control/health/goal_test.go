@@ -213,7 +213,7 @@ func TestGoal(t *testing.T) {
 			[]api.Status{n2("fenced", fenced, web("unknown", "n2")), n2("fenced", fenced, web("starting", "n1", granted)),
 				n2("fenced", fenced, web("running", "n1", granted))}, 0, "node n2 is fenced"},
 		{"stop of an unmanaged group", api.Order{Verb: api.OrderStop, Group: "web"}, "",
-			[]api.Status{on(web("running", "n1", unwanted, why("", "frozen")))}, 113, "web is still running on n1"},
+			[]api.Status{on(web("running", "n1", unwanted, why("", "frozen")))}, 113, "to cancel the command: haven resource start web"},
 		{"standby with an unmanaged group", api.Order{Verb: api.OrderStandby, Node: "n2"}, "",
 			[]api.Status{status(50, "standby", web("running", "n2", why("", "frozen")))}, 113, "web is still running on n2"},
 		{"standby after which the start fails", api.Order{Verb: api.OrderStandby, Node: "n2"}, "",

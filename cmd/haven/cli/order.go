@@ -139,6 +139,7 @@ func (env *Env) SendOrders(ctx context.Context, client *control.Client, w *WaitF
 	}
 	results, err := env.SubmitOrders(ctx, client, w, orders)
 	if err == nil && w.Wait {
+		env.printOverrides(before, orders, results)
 		results, err = env.awaitOrders(ctx, waiter, w, orders, results)
 	}
 	if err != nil || len(results) == 0 {

@@ -343,3 +343,36 @@ func TestGroupNames(t *testing.T) {
 		}
 	}
 }
+
+// A command says which override it has set or cleared.
+func TestOverridesAreShown(t *testing.T) {
+	for typed, want := range map[string]string{
+		"resource ban web n1":           "web is banned from n1; undo: haven resource clear web n1\n",
+		"resource move web n2 PT5M":     "web now prefers n2 for 5m",
+		"resource clear web":            "cleared the move of web to n2\ncleared the ban of web from n1\n",
+		"resource clear web n1":         "cleared the ban of web from n1\n",
+		"resource cleanup web/nginx n1": "reset the fail counts of web/nginx on n1\n",
+		"node standby n2 reboot":        "n2 stays in standby until it reboots\n",
+	} {
+		s := clitest.Office()
+		clitest.Group(&s, "web").Moved = "n2"
+		clitest.Group(&s, "web").Bans = []api.Ban{{Node: "n1"}}
+		x := clitest.NewFixture(t, s)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		x.Obey(func(*api.Status, api.Order) api.OrderResult { return api.OrderResult{Index: 300} })
+		steps := &clitest.WatchedBuffer{Want: want, Seen: make(chan struct{})}
+		go func() {
+			select {
+			case <-steps.Seen:
+				cancel()
+			case <-ctx.Done():
+			}
+		}()
+		env := &cli.Env{Out: new(bytes.Buffer), Err: steps, Now: time.Now, Zone: time.UTC}
+		root.Run(ctx, env, append([]string{"--socket", x.Socket}, strings.Fields(typed)...))
+		cancel()
+		if !strings.HasPrefix(steps.String(), want) {
+			t.Errorf("%s prints %q, want %q", typed, steps, want)
+		}
+	}
+}

@@ -29,7 +29,7 @@ It refuses (exit code 107) while this node's file has edits that are not applied
 If the group has storage that only a watchdog can protect, it offers to enable that.`,
 		Example: `  haven configure group web "n1 10.0.0.100/24 nginx"
   haven configure group --dry-run web "n1 10.0.0.100/24 10.0.0.101/24 nginx"`,
-		Args:              cli.RangeArgs(2, 2, "which group, and which line?"),
+		Args:              groupArgs,
 		ValidArgsFunction: env.CompleteGroup,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := env.Dial()
@@ -40,6 +40,14 @@ If the group has storage that only a watchdog can protect, it offers to enable t
 	})
 	AddWatchdogFlag(cmd, &watchdog)
 	return cmd
+}
+
+// groupArgs requires a name and a line. More words are most likely a line without quotes.
+func groupArgs(cmd *cobra.Command, args []string) error {
+	if len(args) > 2 {
+		return cli.Usagef(`%s: quote the line, with the preferred node first: %[1]s %s "NODE RESOURCE…"`, cmd.CommandPath(), args[0])
+	}
+	return cli.MinArgs(2, "which group, and which line?")(cmd, args)
 }
 
 func deleteCommand(env *cli.Env) *cobra.Command {
@@ -100,11 +108,17 @@ func checkDeletable(c *config.Cluster, name string) error {
 				"remove it there first, or delete %[1]s", g.Name, name)
 		}
 	}
-	if !slices.Contains(names, name) {
-		return cli.Errorf(api.CodeNoSuch, "there is no group %s: the configuration has %s",
-			name, cmp.Or(strings.Join(names, ", "), "none"))
+	if slices.Contains(names, name) {
+		return nil
 	}
-	return nil
+	for _, g := range c.Groups {
+		if slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Name == name }) {
+			return cli.Errorf(api.CodeNoSuch, "%s is a resource in group %s, not a group\n"+
+				"    fix: remove it from the group's line: haven configure edit", name, g.Name)
+		}
+	}
+	return cli.Errorf(api.CodeNoSuch, "there is no group %s: the configuration has %s",
+		name, cmp.Or(strings.Join(names, ", "), "none"))
 }
 
 // editGroup applies a change, waits for its effect on the group, and prints the result.

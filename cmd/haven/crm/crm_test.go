@@ -179,7 +179,8 @@ var crmsh = []example{
 	{"st", "= status"},
 	{"conf sh", "= configure show"},
 	{"config prop maintenance-mode=true", "> maintenance"},
-	{"resource st web", "? unknown command"},
+	{"res st web", "? ambiguous: start, status, stop"},
+	{"history log", "= history"},
 	{"resource re web", "? unknown command"},
 }
 
@@ -211,7 +212,12 @@ var pcs = []example{
 	{"property", "= configure show"},
 	{"constraint location config --full", "= resource constraints"},
 	{"constraint location web prefers n1=50", "? prefers the node"},
-	{"constraint order db then web", "? after"},
+	{"constraint order db then web", `? after = ["db"]`},
+	{"constraint colocation add db with web", "? one group's line"},
+	{"constraint location web avoids n1", "> ban web n1"},
+	{"resource group list", "= status"},
+	{"resource group add web vip", "? replaces the group's whole line"},
+	{"config checkpoint view 1 --help", "= configure show --help"},
 	{"stonith", "= status"},
 	{"stonith fence n2 --force", "> fence n2"},
 	{"stonith confirm w1 --force", "> confirm w1"},

@@ -137,3 +137,17 @@ func isTypo(typed, word string) bool {
 	swapped := len(a) > 1 && len(b) > 1 && a[0] == b[1] && a[1] == b[0] && a[2:] == b[2:]
 	return swapped || a[1:] == b || a == b[1:] || a[1:] == b[1:]
 }
+
+// Ambiguous returns the verbs of a level that begin with word, if there are several.
+func Ambiguous(level *cobra.Command, word string) (verbs []string) {
+	for _, cmd := range level.Commands() {
+		if strings.HasPrefix(cmd.Name(), word) {
+			verbs = append(verbs, cmd.Name())
+		}
+	}
+	if len(verbs) < 2 || !level.HasParent() || word == "" {
+		return nil
+	}
+	slices.Sort(verbs)
+	return verbs
+}

@@ -19,7 +19,8 @@ type rule struct {
 const (
 	editConfig = "haven configure edit"
 	noSSH      = "Haven does not log in to other nodes"
-	groupLine  = `haven configure group NAME "NODE VIP/BITS SERVICE…"`
+	groupLine  = `haven configure group NAME "NODE VIP/BITS SERVICE…"` +
+		"\n         This replaces the group's whole line, so include the resources that it already has."
 )
 
 // rules are applied in this order, each to the result of those before it. What Haven's own commands accept, such as
@@ -170,6 +171,7 @@ var rules = []rule{
 	{typed: "resource defaults update|set", run: "property"},
 	{typed: "resource defaults", run: "property"},
 	{typed: "resource config", run: "configure show", flags: without("--full")},
+	{typed: "resource group list", run: "status"},
 	{typed: "resource create|group|ungroup", run: "configure primitive"},
 	{typed: "resource delete|remove", run: "configure delete"},
 	{typed: "resource clone|promotable|unclone|bundle", run: "configure clone"},
@@ -203,6 +205,7 @@ var rules = []rule{
 	// Constraints.
 	{typed: "constraint location|order|colocation $", run: "constraint"},
 	{typed: "constraint location|order|colocation show|config|list", run: "constraint"},
+	{typed: "constraint location * avoids *", run: "resource ban $3 $5"},
 	{typed: "constraint location|order|colocation", run: "configure $2"},
 	{typed: "constraint remove|delete", why: "moves and bans are cleared by group; other constraints are in the configuration",
 		fix: "haven resource clear GROUP, or " + editConfig},
@@ -211,12 +214,12 @@ var rules = []rule{
 
 	// The configuration.
 	{typed: "configure primitive|modgroup", why: "resources are defined in their group's line, in start order", fix: groupLine},
-	{typed: "configure location", why: "a group prefers the node at the start of its line, and its key nodes limits where it runs",
-		fix: editConfig},
-	{typed: "configure colocation|collocation", why: "the resources of a group run together, and its key apart separates groups",
-		fix: editConfig},
-	{typed: "configure order", why: "resources start in the order of their group's line, and its key after orders groups",
-		fix: editConfig},
+	{typed: "configure location", why: `a group prefers the node that begins its line; to limit it to some nodes, set nodes = ["n1"] in [groups.NAME]`,
+		fix: editConfig + "; or to keep a group off a node: haven resource ban GROUP NODE"},
+	{typed: "configure colocation|collocation", fix: editConfig,
+		why: `to keep resources together, put them in one group's line; to separate groups, set apart = ["db"] in [groups.NAME]`},
+	{typed: "configure order", fix: editConfig,
+		why: `resources start in the order of their group's line; to start a group after another, set after = ["db"] in [groups.NAME]`},
 	{typed: "configure clone|ms|master", why: "Haven has no clones; use drbddisk::RESOURCE for DRBD, and primary::UNIT for a database",
 		fix: editConfig},
 	{typed: "configure monitor|rename|node|alert|fencing_topology|filter|erase", why: "this is a change to haven.toml", fix: editConfig},
@@ -266,6 +269,7 @@ var rules = []rule{
 
 	// Other levels.
 	{typed: "history resource *", run: "history $3"},
+	{typed: "history log|info|events", run: "history", unlessGroup: true},
 	{typed: "alert", why: "alerts are [alerts.NAME] tables", fix: editConfig},
 	{typed: "acl", why: "the system group haven has full access, and haven-read has read-only access"},
 	{typed: "host|pcsd", why: "Haven needs no pcsd; a node is authenticated when it joins", fix: "haven invite"},

@@ -157,9 +157,8 @@ func placementCommand(env *cli.Env, verb api.Verb, use, short string, aliases ..
 // accept the loss of data.
 func parsePlacement(s api.Status, o *api.Order, words []string) (err error) {
 	for _, word := range words {
-		nodeErr := cli.CheckNode(s, word)
 		switch {
-		case nodeErr == nil && o.Node == "":
+		case cli.CheckNode(s, word) == nil && o.Node == "":
 			o.Node = word
 		case word == "force":
 		case lifetimeStart.MatchString(word) && o.Verb == api.OrderBan:
@@ -171,7 +170,8 @@ func parsePlacement(s api.Status, o *api.Order, words []string) (err error) {
 				return err
 			}
 		case o.Node == "":
-			return nodeErr
+			s.Nodes = slices.DeleteFunc(slices.Clone(s.Nodes), func(n api.NodeStatus) bool { return n.Witness })
+			return cli.CheckNode(s, word) // it offers only nodes that can run groups
 		default:
 			return cli.Usagef("haven resource %s: unexpected argument %q", o.Verb, word)
 		}

@@ -62,6 +62,9 @@ func hasGroup(ctx context.Context, env cli.Env, global []string, name string) bo
 }
 
 func withSuggestion(e *cli.UnknownCommand) error {
+	if verbs := crm.Ambiguous(e.Parent, e.Word); len(verbs) > 0 {
+		return cli.Usagef("%s %s is ambiguous: %s", e.Parent.CommandPath(), e.Word, strings.Join(verbs, ", "))
+	}
 	if meant := crm.Suggest(e.Parent, e.Word); len(meant) > 0 {
 		return cli.Usagef("%v; did you mean %s?", e, strings.Join(meant, " or "))
 	}
