@@ -71,7 +71,7 @@ func (p *sipProbe) Probe(ctx context.Context) Result {
 	return resultOf(exchangeDatagram(ctx, conn, request, func(b []byte) (bool, error) {
 		a, err := readSIP(bufio.NewReader(bytes.NewReader(b)))
 		if err != nil {
-			return false, stepError("a packet that is not a SIP response", err)
+			return false, stepError("invalid reply", err)
 		}
 		return p.validate(a, id)
 	}))

@@ -49,7 +49,7 @@ func TestSIP(t *testing.T) {
 		{"never done", config.HealthCheck{Timeout: time.Second}, []string{"SIP/2.0 100 Trying\nCall-ID: CALL\n\n"},
 			`timed out, only unrelated packets: "SIP/2.0 100 Trying", which is not final`},
 		{"another protocol", config.HealthCheck{Timeout: time.Second}, []string{"HTTP/1.1 200 OK\n\n"},
-			`timed out, only unrelated packets: a packet that is not a SIP response: "HTTP/1.1 200 OK" is not a SIP response`},
+			`timed out, only unrelated packets: invalid reply: "HTTP/1.1 200 OK" is not a SIP response`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

@@ -89,10 +89,11 @@ func TestExec(t *testing.T) {
 func TestExecReason(t *testing.T) {
 	b := newFixture(t)
 	r := b.command("command", "test -e DIR/again || echo old trouble; touch DIR/again; exit 1", "settle", "5s")
-	for _, want := range []string{"old trouble", "no output"} {
-		if res := b.want(api.Failed, api.Start, r); !strings.HasSuffix(message(res), ": "+want) {
-			t.Errorf("want %q: %s", want, res.Reason)
-		}
+	if res := b.want(api.Failed, api.Start, r); !strings.HasSuffix(message(res), ": old trouble") {
+		t.Errorf("the output is missing: %s", message(res))
+	}
+	if res := b.want(api.Failed, api.Start, r); res.Output != "" || strings.Contains(message(res), "old trouble") {
+		t.Errorf("want no output: %s", message(res))
 	}
 }
 

@@ -389,16 +389,16 @@ func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 	return s.ID.Wait(ctx)
 }
 
-// tail returns the service's last log lines, for use in a reason.
+// tail returns the service's last log lines, for use in a reason, or "" if there are none.
 func (s service) tail(path string) diag.Output {
 	f, err := safefile.Open(path, os.O_RDONLY, 0)
 	if err != nil {
-		return "no output"
+		return ""
 	}
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil || !info.Mode().IsRegular() {
-		return "no output"
+		return ""
 	}
 	from := s.LogOffset
 	if info.Size() < from { // it has been truncated since
@@ -407,8 +407,5 @@ func (s service) tail(path string) diag.Output {
 	const maxTail = 2048
 	b, _ := io.ReadAll(io.NewSectionReader(f, max(from, info.Size()-maxTail), maxTail))
 	output := process.Output{All: string(b)}
-	if tail := output.Tail(); tail != "" {
-		return tail
-	}
-	return "no output"
+	return output.Tail()
 }

@@ -111,7 +111,7 @@ func (a *Agent) Monitor(_ context.Context, c *agents.Call) agents.Report {
 		case present:
 			problems = append(problems, fmt.Sprintf("%s is back on lo", x))
 		case !slices.Contains(suspended, x):
-			problems = append(problems, fmt.Sprintf("%s has not been removed from lo", x))
+			problems = append(problems, fmt.Sprintf("the last start of this resource did not include %s", x))
 		}
 	}
 	if len(problems) > 0 {

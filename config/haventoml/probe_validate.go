@@ -375,7 +375,7 @@ func (v *probeValidator) validateLogin(c *config.HealthCheck) {
 		}
 		if (c.Login != "") != password {
 			v.fail(v.place("login"), v.description+" needs both a login and a password, or neither",
-				`add login = "haven", password_file = "/etc/haven/check.pass"; without them it asks for the server's status`)
+				`add login = "haven", password_file = "/etc/haven/check.pass"; or omit both to send a Status-Server request`)
 		}
 	case config.CheckRedis: // a password alone is enough
 	default:

@@ -104,7 +104,7 @@ func (v *validator) validateRequirement(g *config.Group) {
 		}
 		if c.NoQuorum == config.QuorumFreeze || c.NoQuorum == config.QuorumIgnore {
 			v.fail(where,
-				fmt.Sprintf("group %q requires quorum: another node starts it when the owner's lease has expired, but no_quorum = %q keeps it running",
+				fmt.Sprintf("group %q requires quorum, but no_quorum = %q keeps it running after quorum loss, so it could run on two nodes",
 					g.Name, c.NoQuorum),
 				`use no_quorum = "stop", or requires = "fencing"`)
 		}

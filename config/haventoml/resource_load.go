@@ -30,7 +30,7 @@ func (f *fileReader) reportUnused(names map[string]bool, groups []config.Group) 
 		if same >= 0 {
 			fix = fmt.Sprintf("rename the table to %q, as in the group's line", words[same])
 		} else if suggestion := config.Nearest(name, words); suggestion != "" {
-			fix = fmt.Sprintf("did you mean %q? Otherwise %s", suggestion, fix)
+			fix = fmt.Sprintf("a group's line has %q: if one of the two is a typo, correct it; otherwise %s", suggestion, fix)
 		}
 		report(f.doc.at("resources", name), fmt.Sprintf("[resources.%s] is not used by any group", tomltext.QuoteKey(name)), fix)
 	}

@@ -41,6 +41,8 @@ func oneFinding(fix, format string, a ...any) []finding {
 	return []finding{{headline: fmt.Sprintf(format, a...), fix: fix}}
 }
 
+const configurationCheck = "configuration"
+
 const falseFailure = "late heartbeats can get a healthy node declared dead, causing a needless failover"
 
 // checks are ordered by how many outages they would have prevented.
@@ -52,7 +54,7 @@ var checks = []check{
 	{"networkmanager", health.Warn, "virtual IPs are lost after the link has been down for a few seconds",
 		checkNetworkManager},
 	{"nm-cloud-setup", health.Warn, "virtual IPs disappear intermittently", checkCloudSetup},
-	{"configuration", health.Warn, "a group may fail to start on this node, or not run as intended", checkConfiguration},
+	{configurationCheck, health.Warn, "a group may fail to start on this node, or not run as intended", checkConfiguration},
 	{"managers", health.Crit, "two cluster managers claim the same virtual IP, or stop each other's services",
 		checkOtherManagers},
 	{"cloud", health.Warn, "clients cannot reach a virtual IP after it has moved", checkCloud},
@@ -89,6 +91,9 @@ var checks = []check{
 func runChecks(ctx context.Context, m *Machine) []control.Finding {
 	found := []control.Finding{}
 	for _, c := range checks {
+		if c.name == configurationCheck && m.Cluster != nil && m.Cluster.IsWitness(m.Node) {
+			c.symptom = "the witness may expose secrets, or not work as intended" // it runs no groups
+		}
 		for _, f := range c.find(ctx, m) {
 			found = append(found, control.Finding{Check: c.name, Level: c.level, Headline: f.headline, Cause: f.cause, Symptom: c.symptom, Fix: f.fix})
 		}

@@ -171,7 +171,7 @@ func (k *keyManager) checkCompatible(ctx context.Context, file, inUse []key.ID) 
 		}
 		var theirs []key.ID
 		if err := json.Unmarshal([]byte(replies[n.Name].Text), &theirs); err != nil {
-			return fmt.Errorf("%s is not responding, and could be locked out", n.Name)
+			return fmt.Errorf("cannot check that %s has the new key: it is not responding", n.Name)
 		}
 		if !key.Compatible(file, theirs) {
 			return fmt.Errorf("%s and this node could no longer communicate; use haven key rotate to change the key safely",
