@@ -25,7 +25,7 @@ func TestUsage(t *testing.T) {
 		"configure verify a b", "configure verify --heartbeat /etc/ha.d file", "configure verify --split-brain accepted",
 		"resource maintenance", "resource maintenance web maybe",
 		"node maintenance --all n1", "node ready n9", "node fence", "node fence n1 n2", "node fence n9",
-		"node confirm-fenced n9", "node forget", "configure apply --timeout 0s x",
+		"node confirm-fenced n9", "node forget", "configure apply --timeout -1s x",
 		"resource stop web --wait=abc", "resource stop web --timeout soon", "history -n many",
 		"join", "join 10.0.0.11 TOKEN", "init 10.0.0.100 10.0.0.101", "drill", "what-if n1",
 		"ipvs", "ipvs drian 10.0.0.21", "ipvs drain", "ipvs drain web1", "ipvs drain 10.0.0.21:0",
