@@ -192,7 +192,8 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	r, out := a.status(ctx, c)
 	switch {
 	case a.Kind == agents.LSB && r.Outcome == agents.Failed:
-		if isUsage(out) {
+		hasExited := ctx.Err() == nil && !out.Killed // the silence of one that has timed out means nothing
+		if hasExited && isUsage(out) {
 			return noStatus
 		}
 		// A stale pid or lock file indicates a crash. For a monitor that means stopped.
