@@ -190,6 +190,11 @@ func (ap *applier) applyDraft(ctx context.Context, d draft) (control.Applied, er
 	if err != nil {
 		return control.Applied{}, err
 	}
+	isTextChanged := d.copied != "" && cmp.Or(current.FileText, current.Text) != d.copied
+	if current.Digest == d.base && isTextChanged { // the digest ignores comments and layout
+		return control.Applied{}, cli.Errorf(api.CodeAgain, "comments or layout have changed since you began this edit: see haven configure show\n"+
+			"nothing was changed; add these changes to your edit, or it undoes them")
+	}
 	if current.Digest != d.base {
 		meanwhile := "the configuration has changed since you began this edit:" + ap.changesSince(ctx, d.base)
 		if d.copied != "" {

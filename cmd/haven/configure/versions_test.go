@@ -159,6 +159,22 @@ func TestEdit(t *testing.T) {
 	}
 }
 
+func TestEditMeetsANewComment(t *testing.T) {
+	t.Setenv("XDG_STATE_HOME", t.TempDir())
+	x := newVersioned(t)
+	useEditor(t, fmt.Sprintf(`printf '%s' >>"$1"`, mailLine))
+	configuration := x.Daemon.ConfigurationFunc
+	x.Daemon.ConfigurationFunc = func(ctx context.Context) (control.Configuration, error) {
+		if len(drafts(t)) == 1 && x.active().Number == 1 {
+			x.store("bob", control.ApplyRequest{Text: "# ask bob first\n" + clitest.SmallConfig})
+		}
+		return configuration(ctx)
+	}
+	if text, code := x.Haven(t, "configure", "edit"); code != 75 || !strings.Contains(text, "comments or layout") || len(drafts(t)) != 1 {
+		t.Fatalf("exit code %d:\n%s", code, text)
+	}
+}
+
 // An edit undoes a concurrent change only after the operator has been told of it, and has agreed.
 func TestEditMeetsAnotherChange(t *testing.T) {
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
