@@ -384,6 +384,9 @@ func printPreview(env *cli.Env, file string, a control.Applied, dryRun bool) {
 		for _, step := range x.Steps() {
 			env.Printf("    %s\n", step)
 		}
+		if x.What == api.TransitionChange && len(x.Starts) > 0 {
+			env.Printf("    if a start fails, the whole group is restarted or moved\n")
+		}
 	}
 }
 

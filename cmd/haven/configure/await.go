@@ -227,12 +227,18 @@ func (ap *applier) awaitGroups(ctx context.Context, a control.Applied, groups []
 	return ap.waiter.Wait(ctx, orders, slices.Repeat([]api.OrderResult{a.OrderResult}, len(orders)), func(step string) { ap.progress("%s", step) })
 }
 
-// affectedGroups returns the groups that a configuration is predicted to start, change or stop.
+// affectedGroups returns the groups that a configuration is predicted to start, change or stop. If it stops one, the groups
+// that cannot start count too: they may be its replacement.
 func affectedGroups(a control.Applied) (names []string) {
+	stopsGroup := slices.ContainsFunc(a.Changes, func(x api.Transition) bool { return x.What == api.TransitionStop })
 	for _, x := range a.Changes {
 		switch x.What {
 		case api.TransitionStart, api.TransitionRestart, api.TransitionMove, api.TransitionChange, api.TransitionStop:
 			names = append(names, x.Group)
+		case api.TransitionNowhere:
+			if stopsGroup {
+				names = append(names, x.Group)
+			}
 		}
 	}
 	return names
