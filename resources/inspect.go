@@ -181,6 +181,20 @@ func (m *Manager) MissingPrerequisite(ctx context.Context, g config.Group) strin
 	return ""
 }
 
+// startPredictor is an agent that can tell, beyond its prerequisites, why a start would fail now.
+type startPredictor interface {
+	PredictStart(c *agents.Call) string
+}
+
+// PredictStart returns why r would not start on this node once the resources pending have started, or "" if no reason
+// is known. It changes nothing, and is safe for concurrent use.
+func (m *Manager) PredictStart(r config.Resource, pending []config.Resource) string {
+	if p, ok := m.agent(r.Agent).(startPredictor); ok {
+		return p.PredictStart(&agents.Call{Resource: r, Earlier: pending, Log: m.options.Log})
+	}
+	return ""
+}
+
 // Duplicates returns the virtual IPs that next adds to this node's groups, and that another machine uses.
 // It probes the network, which takes a moment. It is safe for concurrent use.
 func (m *Manager) Duplicates(ctx context.Context, old, next *config.Cluster) []api.MissingDependency {

@@ -2,6 +2,7 @@ package address
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -97,7 +98,51 @@ func (k kernel) choosePlacement(s Spec, previous placement) (placement, error) {
 	case gateway != nil && !gateway.Loopback() && s.Bits >= 0:
 		return placement{link: gateway}, nil
 	}
-	return placement{}, interfaceError("no interface of this node has a connected route to it; specify the interface: " + exampleSpec(s))
+	return placement{}, noSubnetError(s)
+}
+
+func noSubnetError(s Spec) error {
+	return interfaceError("no interface of this node has a connected route to it; specify the interface: " + exampleSpec(s))
+}
+
+// PredictStart returns why the address could not start, or would be useless, in this node's present network, or "". That is
+// no missing prerequisite, because a subnet may come and go. It changes nothing.
+func (a *Agent) PredictStart(c *agents.Call) string {
+	x, err := a.definitions.parse(&c.Resource)
+	if err != nil {
+		return ""
+	}
+	k, err := openKernel()
+	if err != nil {
+		return ""
+	}
+	p, err := k.choosePlacement(x.Spec, placement{})
+	switch {
+	case errors.Is(err, noSubnetError(x.Spec)) && !a.mayGetRoute(c, x.Addr):
+		return err.Error()
+	case err != nil || !x.Addr.Is4() || p.bits == 0 || p.bits > 30: // RFC 3021: a /31 has no reserved addresses
+		return ""
+	}
+	subnet := netip.PrefixFrom(x.Addr, p.bits).Masked()
+	switch {
+	case x.Addr == subnet.Addr():
+		return "it is the network address of " + subnet.String()
+	case !subnet.Contains(x.Addr.Next()):
+		return "it is the broadcast address of " + subnet.String()
+	}
+	return ""
+}
+
+// mayGetRoute reports whether an earlier resource of the group may add a route to ip.
+func (a *Agent) mayGetRoute(c *agents.Call, ip netip.Addr) bool {
+	addsRoute := func(r config.Resource) bool {
+		if !r.Address {
+			return r.Agent == config.RouteAgent
+		}
+		x, err := a.definitions.parse(&r)
+		return err == nil && netip.PrefixFrom(x.Addr, x.Bits).Contains(ip)
+	}
+	return len(c.InterfaceCreators()) > 0 || slices.ContainsFunc(c.Earlier, addsRoute)
 }
 
 // bestSubnet returns the most specific subnet with the address, and an interface that would have one if it were up.

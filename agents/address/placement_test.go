@@ -176,3 +176,23 @@ func TestManyTogether(t *testing.T) {
 	wantAddresses(t, "v0")
 	wantOwnRoutes(t, 0)
 }
+
+func TestPredictStart(t *testing.T) {
+	cable(t, []string{"10.9.0.1/24"}, nil)
+	for word, expected := range map[string]string{
+		"10.9.0.100/24":    "",
+		"10.9.9.100/24/v0": "",
+		"10.9.9.100/24":    "no interface of this node has a connected route to it; specify the interface: 10.9.9.100/24/eth0",
+		"10.9.0.255/24":    "it is the broadcast address of 10.9.0.0/24",
+		"10.9.0.0":         "it is the network address of 10.9.0.0/24",
+	} {
+		if got := New().PredictStart(call(word)); got != expected {
+			t.Errorf("%s: %q, want %q", word, got, expected)
+		}
+	}
+	c := call("10.9.9.100/24")
+	c.Earlier = []config.Resource{{Name: "tunnel", Agent: "systemd:wg-quick@wg0"}}
+	if got := New().PredictStart(c); got != "" {
+		t.Errorf("after a resource that may create the subnet: %s", got)
+	}
+}

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -27,6 +28,8 @@ type inspection struct {
 type findings struct {
 	NoAddress string                  `json:"no_address,omitempty"`
 	Unmet     []api.MissingDependency `json:"lacks,omitempty"`
+	// Unstartable has, by group, why the start of a new resource would fail although nothing is missing.
+	Unstartable map[string]string `json:"unstartable,omitempty"`
 }
 
 // inspectLimit bounds the groups of one request, in bytes of JSON, because it is retransmitted until it is answered.
@@ -38,6 +41,8 @@ type inspected struct {
 	// missing has, by group and node, what is missing there to run the group, or "". Only new and changed groups are
 	// in it, and only the nodes that have answered.
 	missing map[string]map[string]string
+	// obstacles is like missing, but also has the starts that would fail.
+	obstacles map[string]map[string]string
 }
 
 func (found inspected) missingDependencies() (all []api.MissingDependency) {
@@ -54,13 +59,14 @@ func (found inspected) missingDependencies() (all []api.MissingDependency) {
 // inspect has the online nodes check a new configuration. If one does not answer, watchAddresses and its periodic
 // inspections report later what it is missing.
 func (cf *configurator) inspect(ctx context.Context, old, next *config.Cluster, diff []config.Change) inspected {
-	found := inspected{missing: map[string]map[string]string{}}
+	found := inspected{missing: map[string]map[string]string{}, obstacles: map[string]map[string]string{}}
 	if cf.self.witness {
 		return found // it cannot change anything
 	}
 	for _, request := range inspections(old, next, diff) {
 		for _, g := range request.Groups {
 			found.missing[g.Name] = map[string]string{}
+			found.obstacles[g.Name] = map[string]string{}
 		}
 		replies := cf.peers.callAll(ctx, methodInspect, request.requestFor, cf.handleInspect)
 		for _, node := range slices.Sorted(maps.Keys(replies)) {
@@ -89,6 +95,7 @@ func (found *inspected) add(node string, request inspection, f findings) {
 	for _, g := range request.Groups {
 		if slices.Contains(g.Nodes, node) {
 			found.missing[g.Name][node] = unmet[g.Name]
+			found.obstacles[g.Name][node] = cmp.Or(unmet[g.Name], f.Unstartable[g.Name])
 		}
 	}
 }
@@ -147,7 +154,7 @@ func (cf *configurator) handleInspect(ctx context.Context, r rpc.Request) rpc.Re
 		return rpc.Reply{Code: int(api.CodeUsage), Text: err.Error()}
 	}
 	node := cf.self.node
-	var f findings
+	f := findings{Unstartable: map[string]string{}}
 	if !cf.settings.Listen.Address.IsValid() { // otherwise its address in [nodes] is not meant to be its own
 		f.NoAddress = missingAddresses(request.Addresses[node])
 	}
@@ -157,9 +164,32 @@ func (cf *configurator) handleInspect(ctx context.Context, r rpc.Request) rpc.Re
 		}
 		if text := cf.manager.MissingPrerequisite(ctx, g); text != "" {
 			f.Unmet = append(f.Unmet, api.MissingDependency{Group: g.Name, Node: node, Text: text})
+		} else if text := cf.predictStart(g); text != "" {
+			f.Unstartable[g.Name] = text
 		}
 	}
 	return rpc.Reply{Text: asJSON(f)}
+}
+
+// predictStart returns why a resource of g that is new to this node would not start here, or "".
+func (cf *configurator) predictStart(g config.Group) string {
+	was, _ := cf.view.active.Load().config.Group(g.Name)
+	// What the running resources provide, the owner has already. If that is not enough there, it is not on a standby either.
+	status := cf.view.status.Load()
+	isRunning := status != nil && slices.Contains(g.Nodes, activeOwner(status, g.Name))
+	var pending []config.Resource
+	for _, r := range g.Resources {
+		isKnown := slices.Contains(was.Nodes, cf.self.node) && hasService(was, r)
+		if !isKnown {
+			if text := cf.manager.PredictStart(r, pending); text != "" {
+				return r.Name + ": " + text
+			}
+		}
+		if !isKnown || !isRunning {
+			pending = append(pending, r)
+		}
+	}
+	return ""
 }
 
 func asJSON(v any) string {

@@ -55,18 +55,29 @@ func (cf *configurator) vet(ctx context.Context, old, next *config.Cluster, foun
 	status := cf.view.status.Load()
 	var objections []objection
 	trials := map[string]*trial{} // by owner
+	protected := protectedGroups(status, old, next)
 	for _, g := range next.Groups {
-		was, _ := old.Group(g.Name)
-		owner := activeOwner(status, g.Name)
-		missing, asked := found.missing[g.Name]
-		if asked && mayBecomeUnrunnable(status, next, was, g) && (owner != "" || !force) {
-			objections = append(objections, whyUnrunnable(status, g, missing)...)
-		}
-		if owner != "" {
-			if trials[owner] == nil {
-				trials[owner] = new(trial)
+		p, isProtected := protected[g.Name]
+		if !isProtected {
+			was, _ := old.Group(g.Name)
+			missing, asked := found.missing[g.Name]
+			if asked && !force && mayBecomeUnrunnable(next, was, g, "") {
+				objections = append(objections, whyUnrunnable(status, g, missing, nil)...)
 			}
-			trials[owner].add(owner, old, next, was, g)
+			continue
+		}
+
+		obstacles, asked := found.obstacles[g.Name]
+		if asked && mayBecomeUnrunnable(next, p.was, g, p.owner) {
+			objections = append(objections, whyUnrunnable(status, g, obstacles, &p)...)
+		}
+		objections = append(objections, whyTimeoutsTooShort(p.was, g)...)
+		objections = append(objections, whyLeftWaiting(status, p, g, found)...)
+		if p.tester != "" {
+			if trials[p.tester] == nil {
+				trials[p.tester] = new(trial)
+			}
+			trials[p.tester].add(p, old, next, g)
 		}
 	}
 	if len(objections) > 0 {
@@ -75,9 +86,123 @@ func (cf *configurator) vet(ctx context.Context, old, next *config.Cluster, foun
 	return cf.try(ctx, trials)
 }
 
+// A protection says why a group of a new configuration must be able to run.
+type protection struct {
+	was    config.Group // what it replaces: its old definition, or the group that it takes resources from
+	owner  string       // where was is running; empty if it is not
+	tester string       // the node that runs its trial; empty: none
+}
+
+// protectedGroups returns the groups of next that a service depends on: those that are running or only suspended by a stop
+// of the cluster, new ones that take over their resources, and all that these run after.
+func protectedGroups(s *api.Status, old, next *config.Cluster) map[string]protection {
+	protected := map[string]protection{}
+	var queue []config.Group
+	for _, g := range next.Groups {
+		if was, ok := predecessor(s, old, next, g); ok {
+			owner := activeOwner(s, was.Name)
+			protected[g.Name] = protection{was: was, owner: owner, tester: owner}
+			queue = append(queue, g)
+		}
+	}
+	for i := 0; i < len(queue); i++ {
+		dependent := queue[i]
+		for _, name := range dependent.After {
+			was, _ := old.Group(name)
+			_, isProtected := protected[name]
+			if isProtected || isFrozen(s, groupStatus(s, name)) {
+				continue
+			}
+			g, _ := next.Group(name)
+			protected[name] = protection{was: was, tester: protected[dependent.Name].tester}
+			queue = append(queue, g)
+		}
+	}
+	return protected
+}
+
+// predecessor returns the group in service that g replaces, if any. A renamed group is recognized by its resources.
+func predecessor(s *api.Status, old, next *config.Cluster, g config.Group) (config.Group, bool) {
+	if was, exists := old.Group(g.Name); exists {
+		return was, isInService(s, g.Name)
+	}
+	for _, was := range old.Groups {
+		remains, _ := next.Group(was.Name)
+		isTaken := func(r config.Resource) bool { return hasService(g, r) && !hasService(remains, r) }
+		if slices.ContainsFunc(was.Resources, isTaken) && isInService(s, was.Name) {
+			return was, true
+		}
+	}
+	return config.Group{}, false
+}
+
+// isInService reports whether a group is running, or will be expected to when the cluster is started again.
+func isInService(s *api.Status, group string) bool {
+	g := groupStatus(s, group)
+	return activeOwner(s, group) != "" || g.Suspended && !isFrozen(s, g)
+}
+
+func isFrozen(s *api.Status, g api.GroupStatus) bool {
+	return g.Maintenance || g.Unmanaged || s.Maintenance
+}
+
+// groupStatus returns the status of a group, which is zero for a new one.
+func groupStatus(s *api.Status, group string) api.GroupStatus {
+	i := slices.IndexFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == group })
+	if i < 0 {
+		return api.GroupStatus{}
+	}
+	return s.Groups[i]
+}
+
+// whyLeftWaiting objects if a running group is to run after one that is down, and that the change does not bring up.
+func whyLeftWaiting(s *api.Status, p protection, g config.Group, found inspected) (objections []objection) {
+	if p.owner == "" {
+		return nil
+	}
+	for _, name := range g.After {
+		first := groupStatus(s, name)
+		_, isChanged := found.missing[name]
+		mayStart := first.Name == "" || first.Wanted && isChanged
+		if slices.Contains(p.was.After, name) || first.Owner != "" || mayStart {
+			continue
+		}
+		objections = append(objections, objection{
+			Headline: "group " + g.Name + " would stop, because it would depend on " + name + ", which is not running",
+			Fix:      "start " + name + " first",
+		})
+	}
+	return objections
+}
+
+// minTimeout is the shortest timeout of an operation that a change may set. A busy node needs that long to run a script.
+const minTimeout = 500 * time.Millisecond
+
+// whyTimeoutsTooShort objects to new timeouts by which a healthy resource would fail, as after "20ms" for "20s".
+func whyTimeoutsTooShort(was, g config.Group) (objections []objection) {
+	for _, r := range g.Resources {
+		var before config.Resource
+		if i := slices.IndexFunc(was.Resources, func(x config.Resource) bool { return x.Name == r.Name }); i >= 0 {
+			before = was.Resources[i]
+		}
+		check := func(action string, old, next time.Duration) {
+			if next != old && next > 0 && next < minTimeout {
+				objections = append(objections, objection{
+					Headline: fmt.Sprintf("the %s timeout of %s is so short that group %s would fail", action, r.Name, g.Name),
+					Fix:      fmt.Sprintf("set it to at least %v, not %v", minTimeout, next),
+				})
+			}
+		}
+		check("start", before.StartTimeout, r.StartTimeout)
+		check("stop", before.StopTimeout, r.StopTimeout)
+		check("monitor", before.MonitorTimeout, r.MonitorTimeout)
+	}
+	return objections
+}
+
 // mayBecomeUnrunnable reports whether g, which replaces was in next, has new prerequisites or loses a node that it may depend on.
 // A node that leaves the cluster does not count: haven leave has a guard of its own, and a dead node must be removable.
-func mayBecomeUnrunnable(s *api.Status, next *config.Cluster, was, g config.Group) bool {
+func mayBecomeUnrunnable(next *config.Cluster, was, g config.Group, owner string) bool {
 	if !slices.EqualFunc(was.Resources, g.Resources, hasSamePrerequisites) {
 		return true
 	}
@@ -85,7 +210,7 @@ func mayBecomeUnrunnable(s *api.Status, next *config.Cluster, was, g config.Grou
 		_, isMember := next.Node(node)
 		return isMember && !slices.Contains(g.Nodes, node)
 	}
-	if owner := activeOwner(s, g.Name); owner != "" {
+	if owner != "" {
 		return isDropped(owner)
 	}
 	return slices.ContainsFunc(was.Nodes, isDropped)
@@ -94,12 +219,8 @@ func mayBecomeUnrunnable(s *api.Status, next *config.Cluster, was, g config.Grou
 // activeOwner returns the node on which a change of the group would disturb a running service, or "". In maintenance
 // it would not, which lets an operator apply a change first and prepare the nodes afterwards.
 func activeOwner(s *api.Status, group string) string {
-	i := slices.IndexFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == group })
-	if i < 0 {
-		return ""
-	}
-	g := s.Groups[i]
-	if !g.Wanted || g.Maintenance || g.Unmanaged || s.Maintenance {
+	g := groupStatus(s, group)
+	if !g.Wanted || isFrozen(s, g) {
 		return ""
 	}
 	return g.Owner
@@ -108,6 +229,10 @@ func activeOwner(s *api.Status, group string) string {
 // isSameService reports whether b is a, and so keeps running when it replaces it.
 func isSameService(a, b config.Resource) bool {
 	return a.Name == b.Name && a.Agent == b.Agent && slices.Equal(a.Args, b.Args) && maps.Equal(a.Params, b.Params)
+}
+
+func hasService(g config.Group, r config.Resource) bool {
+	return slices.ContainsFunc(g.Resources, func(x config.Resource) bool { return isSameService(x, r) })
 }
 
 // hasSamePrerequisites reports whether a node that can run a can also run b.
@@ -128,10 +253,8 @@ func isSameProbe(a, b *config.ResourceCheck) bool {
 }
 
 // whyUnrunnable objects to a group that no node can run. missing has the answers of the nodes. A node that has not answered
-// may be able to: that is enough for a group that is down anyway, but not to stop a running one.
-func whyUnrunnable(s *api.Status, g config.Group, missing map[string]string) []objection {
-	owner := activeOwner(s, g.Name)
-	running := owner != ""
+// may be able to: that is enough for a group that is down anyway, but not for a protected one, whose p is not nil.
+func whyUnrunnable(s *api.Status, g config.Group, missing map[string]string, p *protection) []objection {
 	var causes []string
 	for _, node := range g.Nodes {
 		text, answered := missing[node]
@@ -139,18 +262,18 @@ func whyUnrunnable(s *api.Status, g config.Group, missing map[string]string) []o
 		switch {
 		case text != "":
 			causes = append(causes, "on "+node+": "+text)
-		case !running:
+		case p == nil:
 			return nil
 		case !answered:
 			causes = append(causes, node+" is offline or did not respond")
-		case exclusion != "" && node != owner:
+		case exclusion != "" && node != p.owner:
 			causes = append(causes, exclusion)
 		default:
 			return nil
 		}
 	}
 	fix := "correct the configuration, or install what is missing"
-	if running {
+	if p != nil {
 		fix += ", or make one of these nodes available first"
 	} else {
 		fix += "; to apply it anyway, use --force"
@@ -203,8 +326,9 @@ type trialCheck struct {
 	Earlier  []config.Resource `json:"earlier,omitempty"` // the running resources before it
 }
 
-// add adds what has to be tried before g, of the configuration next, replaces the running group was.
-func (t *trial) add(owner string, old, next *config.Cluster, was, g config.Group) {
+// add adds what has to be tried before g, of the configuration next, is applied.
+func (t *trial) add(p protection, old, next *config.Cluster, g config.Group) {
+	owner, was := p.tester, p.was
 	added := config.Group{Name: g.Name, Nodes: []string{owner}}
 	for _, r := range g.Resources {
 		if a, ok := r.ServiceAddress(); ok && !slices.Contains(was.Addresses(), a) {
@@ -214,17 +338,20 @@ func (t *trial) add(owner string, old, next *config.Cluster, was, g config.Group
 	if len(added.Resources) > 0 {
 		t.Addresses = append(t.Addresses, added)
 	}
+	if p.owner == "" {
+		return // its checks cannot pass before it runs
+	}
 	canProbe := func(a netip.Addr) bool { return !slices.Contains(added.Addresses(), a) }
 
 	for _, r := range g.Resources {
 		i := slices.IndexFunc(was.Resources, func(running config.Resource) bool { return isSameService(running, r) })
 		if i >= 0 && r.Check != nil && !isSameProbe(was.Resources[i].Check, r.Check) && canProbe(r.Check.Address) {
-			t.Checks = append(t.Checks, trialCheck{Name: "the check of " + r.Name, Group: g.Name, Resource: r, Earlier: was.Resources[:i]})
+			t.Checks = append(t.Checks, trialCheck{Name: "the check of " + r.Name, Group: was.Name, Resource: r, Earlier: was.Resources[:i]})
 		}
 	}
 	for _, need := range g.Needs {
 		if check := neededProbe(owner, old, next, was, need); check != nil && canProbe(check.Address) {
-			t.Checks = append(t.Checks, trialCheck{Name: "check " + need.Check, Group: g.Name, Resource: config.Resource{Check: check}})
+			t.Checks = append(t.Checks, trialCheck{Name: "check " + need.Check, Group: was.Name, Resource: config.Resource{Check: check}})
 		}
 	}
 }

@@ -1,7 +1,9 @@
 package daemon
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
@@ -43,9 +45,48 @@ func TestVetProtectsARunningGroup(t *testing.T) {
 		nodes := []config.Node{{Name: "n1"}, {Name: "n2"}}
 		old := &config.Cluster{Nodes: nodes, Groups: []config.Group{was}}
 		next := &config.Cluster{Nodes: nodes, Groups: []config.Group{c.next}}
-		objections := cf.vet(t.Context(), old, next, inspected{missing: map[string]map[string]string{"web": c.missing}}, true)
+		objections := cf.vet(t.Context(), old, next, inspected{obstacles: map[string]map[string]string{"web": c.missing}}, true)
 		if (len(objections) > 0) != c.refused {
 			t.Errorf("%s: %v", c.name, objections)
+		}
+	}
+}
+
+// Every change is forced. No node can run the group that is named as broken.
+func TestVetProtectsWhatAServiceDependsOn(t *testing.T) {
+	nginx, php, typo := config.Resource{Name: "nginx"}, config.Resource{Name: "php"}, config.Resource{Name: "phpp"}
+	hasty := config.Resource{Name: "php", MonitorTimeout: time.Millisecond}
+	group := func(name string, after []string, resources ...config.Resource) config.Group {
+		return config.Group{Name: name, Nodes: []string{"n1"}, After: after, Resources: resources}
+	}
+	web, idle := group("web", nil, nginx, php), group("idle", nil)
+	running := api.GroupStatus{Name: "web", Owner: "n1", Wanted: true}
+	suspended := api.GroupStatus{Name: "web", Suspended: true}
+	stopped := api.GroupStatus{Name: "web"}
+
+	for _, c := range []struct {
+		name         string
+		web          api.GroupStatus
+		next         []config.Group
+		broken, want string
+	}{
+		{"suspended", suspended, []config.Group{group("web", nil, nginx, typo)}, "web", "no node can run group web"},
+		{"stopped", stopped, []config.Group{group("web", nil, nginx, typo)}, "web", ""},
+		{"renamed", running, []config.Group{group("www", nil, nginx, php)}, "", ""},
+		{"renamed with a typo", running, []config.Group{group("www", nil, nginx, typo)}, "www", "no node can run group www"},
+		{"copied with a typo", running, []config.Group{web, group("www", nil, nginx, typo)}, "www", ""},
+		{"after a new group", running, []config.Group{group("web", []string{"db"}, nginx, php), group("db", nil, typo)}, "", ""},
+		{"after a broken group", running, []config.Group{group("web", []string{"db"}, nginx, php), group("db", nil, typo)}, "db", "no node can run group db"},
+		{"after a stopped group", running, []config.Group{group("web", []string{"idle"}, nginx, php), idle}, "", "idle, which is not running"},
+		{"timeout", running, []config.Group{group("web", nil, nginx, hasty)}, "", "the monitor timeout of php"},
+	} {
+		cf := configurator{view: new(view)}
+		cf.view.status.Store(&api.Status{Groups: []api.GroupStatus{c.web, {Name: "idle"}}})
+		answers := map[string]map[string]string{c.broken: {"n1": "phpp is missing"}}
+		old := &config.Cluster{Groups: []config.Group{web, idle}}
+		got := describeObjections(cf.vet(t.Context(), old, &config.Cluster{Groups: c.next}, inspected{missing: answers, obstacles: answers}, true))
+		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
 	}
 }
