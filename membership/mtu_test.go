@@ -125,7 +125,7 @@ func TestReducedPathMTU(t *testing.T) {
 		}
 	}
 	messages("direct")
-	n1.log.waitFor(t, "carries packets of 1500 bytes, and this node sends up to 65535")
+	n1.log.waitFor(t, "carries packets of 1500 bytes, but this node sends up to 65535")
 	until(t, "the path MTU of this link", func() bool { return n1.Links()[0].PathMTU != 0 }) // the line may be of another
 	if s := n1.waitLink(t, "n2", 0, true); s.PathMTU != 1500 || s.MTU != 65535 {
 		t.Errorf("%+v", s)

@@ -307,7 +307,7 @@ func (t *stepRun) stopCluster() error {
 	}
 	for _, g := range t.groups {
 		if node, err := t.servingNode(g); err == nil {
-			return fmt.Errorf("the cluster is stopped, but %s serves on %s", g, node)
+			return fmt.Errorf("the cluster is stopped, but %s serves on %s", g.name(), node)
 		}
 	}
 	starter := cmp.Or(t.otherNode(), t.target)
