@@ -131,7 +131,8 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 		if noticed {
 			r.stopped = time.Time{}
 		}
-		if !noticed || g.State != api.GroupRunning {
+		released := g.Owner == "" // it may still be shown as running
+		if !noticed || released || g.State != api.GroupRunning {
 			return false
 		}
 		if g.Owner != home || r.opts.How == byService {

@@ -18,8 +18,9 @@ func TestFailbackDuringRecovery(t *testing.T) {
 		runningOn := func(node string) api.GroupStatus {
 			return api.GroupStatus{Name: "web", State: api.GroupRunning, Owner: node}
 		}
-		statuses := make(chan api.Status, 2)
+		statuses := make(chan api.Status, 3)
 		statuses <- api.Status{Groups: []api.GroupStatus{runningOn("n2")}}
+		statuses <- api.Status{Groups: []api.GroupStatus{runningOn("")}} // released, and not yet stopping
 		statuses <- api.Status{Groups: []api.GroupStatus{runningOn("n1")}}
 		healthy := &prober{maxInFlight: 1, probe: func(context.Context) error { return nil }}
 		go healthy.run(ctx)
