@@ -66,11 +66,17 @@ func TestAProblemIsSaidOnceForAllNodes(t *testing.T) {
 			s.Nodes[0].DiskFault, s.Nodes[1].DiskFault = "full", "broken"
 		},
 		"web/nginx failed 3 times on n1 and n2: 502": func(s *api.Status) {
-			s.Groups[0].Failures = []api.Failure{{Resource: "nginx", Node: "n1", Count: 1, Reason: "502"}, {Resource: "nginx", Node: "n2", Count: 2, Reason: "502"}}
+			s.Groups[0].Failures = []api.Failure{
+				{Resource: "nginx", Node: "n1", Count: 1, Reason: "502"},
+				{Resource: "nginx", Node: "n2", Count: 2, Reason: "502"},
+			}
 		},
 		"check c is failing on n1 and n2: 502": func(s *api.Status) {
 			s.Groups[0].Needs, s.Groups[0].Why = []config.Need{{Check: "c"}}, []api.Reason{{Node: "n2", Code: placement.ReasonNeeds}}
-			s.Checks = []api.CheckStatus{{Name: "c", Node: "n1", State: api.CheckFailed, Reason: "502"}, {Name: "c", Node: "n2", State: api.CheckFailed, Reason: "502"}}
+			s.Checks = []api.CheckStatus{
+				{Name: "c", Node: "n1", State: api.CheckFailed, Reason: "502"},
+				{Name: "c", Node: "n2", State: api.CheckFailed, Reason: "502"},
+			}
 		},
 	} {
 		if diff := cmp.Diff([]string{want}, merged(pair(change))); diff != "" {

@@ -84,7 +84,8 @@ func TestWhatThePageSays(t *testing.T) {
 			"test stopped by an operator", "undo: haven resource start test", "link 0 down"}},
 		"databases": {databases(), []string{
 			"PostgreSQL 15, synchronous primary running 10.0.0.110 running replica, in sync, lag < 1s", "replica, in sync, 3s behind",
-			"NO REPLICA IN SYNC; only n1 has the newest writes", "backup of diverged data: /var/lib/mysql.aside", "10.0.0.22:80 down connect: connection refused"}},
+			"NO REPLICA IN SYNC; only n1 has the newest writes", "backup of diverged data: /var/lib/mysql.aside",
+			"10.0.0.22:80 down connect: connection refused"}},
 		"cut off": {cutOff(), []string{
 			"CRIT n1 is without quorum", "n1 lost quorum", "unknown since 02:59:00", "n2 last seen online"}},
 		"no groups": {newStory(), []string{"No groups are configured."}},

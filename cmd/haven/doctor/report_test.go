@@ -118,7 +118,8 @@ func TestReportAlone(t *testing.T) {
 		t.Fatalf("%d %s", code, text)
 	}
 	names, texts := unpacked(t, path)
-	if len(names) != 2 || !strings.Contains(texts["summary.txt"], "cannot connect to havend") || !strings.Contains(texts["machine/havend.log"], "has mistakes") {
+	if len(names) != 2 || !strings.Contains(texts["summary.txt"], "cannot connect to havend") ||
+		!strings.Contains(texts["machine/havend.log"], "has mistakes") {
 		t.Errorf("%q", texts)
 	}
 }

@@ -276,7 +276,8 @@ var situations = []struct {
 			{Name: "ipmi2", Agent: "fence_ipmilan", Targets: []string{"n2"}, State: "failed", Reason: "monitor: exit code 1: Unable to connect"},
 		}
 		clitest.SetGroupState(clitest.Group(s, "web"), "unknown", "n2")
-		clitest.Group(s, "web").Why = append(clitest.Group(s, "web").Why[:0], api.Reason{Node: "n2", Code: "silent", Text: "no heartbeat from n2 within deadtime"},
+		clitest.Group(s, "web").Why = append(clitest.Group(s, "web").Why[:0],
+			api.Reason{Node: "n2", Code: "silent", Text: "no heartbeat from n2 within deadtime"},
 			api.Reason{Node: "n1", Code: "first", Text: "first eligible node"},
 			api.Reason{
 				Node: "n2", Code: "waiting-fencing",

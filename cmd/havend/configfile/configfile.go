@@ -190,7 +190,7 @@ func (f *File) Discard(ctx context.Context) (string, error) {
 		case f.digest == in.Digest && (f.content == in.Text || f.isManual(in)):
 			// The file is up to date.
 		case f.isManual(in):
-			failed = errors.New("Heartbeat's files are not stored in the cluster: copy them from another node")
+			failed = errors.New("the cluster does not store Heartbeat's files: copy them from another node")
 		default:
 			old, failed = f.write(in)
 			f.discard = failed != nil
