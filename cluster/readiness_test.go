@@ -169,6 +169,22 @@ func TestStatusSaysWhenItsViewLags(t *testing.T) {
 	}
 }
 
+// The file with which a daemon has started may be long out of date, so it must not count while a fork is stored.
+func TestConfigurationOutlastsAFork(t *testing.T) {
+	w := withService(t)
+	play(t, w, `group mail "n2 10.0.0.101"; apply n1; run 5s; crash n1; crash n3; run 10s; slowdisk n2 200ms`)
+	play(t, w, "order n2 confirm n1; order n2 confirm n3")
+	for range 500 {
+		play(t, w, "run 10ms")
+		if s := w.Status("n2"); len(s.Groups) != 2 {
+			t.Fatalf("n2 shows %d groups", len(s.Groups))
+		}
+	}
+	if !w.Status("n2").Quorum {
+		t.Error("n2 has not forced quorum")
+	}
+}
+
 // readiness sums up what the status says about the failover of web.
 func readiness(w *simulation.World) string {
 	g := web(w)

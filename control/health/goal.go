@@ -88,6 +88,10 @@ func (g *Goal) Evaluate(s api.Status) Progress {
 	if s.Index < g.accepted.Index {
 		return pending("%s has not applied the command yet", s.Node)
 	}
+	forcedQuorum := g.accepted.Recovered || g.accepted.Alone
+	if forcedQuorum && !s.Quorum {
+		return pending("%s has no quorum yet", s.Node)
+	}
 	if s.Index-s.ViewLag < g.accepted.Index {
 		return pending("the coordinator has not reported the command's effect yet")
 	}

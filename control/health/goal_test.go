@@ -253,3 +253,11 @@ func TestGoalIgnoresAViewFromBeforeTheCommand(t *testing.T) {
 		t.Errorf("with a current view: %+v", progress)
 	}
 }
+
+// While a node stores the state with which it continues alone, its status says nothing about the cluster.
+func TestGoalOfForcedQuorumWaitsForQuorum(t *testing.T) {
+	goal := NewGoal(api.Order{Verb: api.OrderConfirm, Node: "w1"}, api.OrderResult{Recovered: true})
+	if progress := goal.Evaluate(api.Status{Node: "n2"}); progress.Final {
+		t.Errorf("got %+v", progress)
+	}
+}

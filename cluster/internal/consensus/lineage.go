@@ -73,6 +73,7 @@ func (hl *healer) hasNoDecisions() bool {
 
 // beginLineage stores a first or forked state, opens the log on it, and calls then.
 func (m *Member) beginLineage(s *state.State, id, index, term uint64, then func()) {
+	m.rememberFormer()
 	m.setIdentity(s.Lineage, s.Parent, id)
 	m.endLead()
 	var failures map[uint64]clock.Instant
@@ -125,14 +126,20 @@ func (m *Member) restartEmpty(to string) {
 func (m *Member) dropLineage() {
 	m.observer.LineageAbandoned()
 	m.endLead()
-	if m.Formed() {
-		m.former = m.Log.State
-		m.formerID = m.identity.RaftID
-	}
+	m.rememberFormer()
 	m.Log = nil
 	m.unfollow()
 	m.setIdentity("", "", 0)
 	m.Invalidate()
+}
+
+// rememberFormer keeps the state of a log that is about to be closed. Its configuration counts until the next log is
+// open; the node's file may be much older.
+func (m *Member) rememberFormer() {
+	if m.Formed() {
+		m.former = m.Log.State
+		m.formerID = m.identity.RaftID
+	}
 }
 
 // beginAlone begins a new lineage with s, in which this node is the only voter, and calls then once that is stored.
