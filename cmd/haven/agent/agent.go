@@ -180,7 +180,7 @@ that is running elsewhere, and to start or stop one of a running, managed group.
 Exit codes: 0 success, 7 not running, 1 failed.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return cli.Usagef("%s: which agent, and probe, start, stop or monitor?", cmd.CommandPath())
+				return cli.Usagef("%s: which agent, and probe, start, stop or monitor?", cli.Name(cmd))
 			}
 			return nil
 		},

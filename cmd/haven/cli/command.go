@@ -52,7 +52,7 @@ func subcommandError(cmd *cobra.Command, args []string) error {
 			verbs = append(verbs, v.Name())
 		}
 	}
-	return Usagef("%s needs a command: %s", cmd.CommandPath(), strings.Join(verbs, ", "))
+	return Usagef("%s needs a command: %s", Name(cmd), strings.Join(verbs, ", "))
 }
 
 // MaintenanceText is the help text that the maintenance of groups and of nodes share.
@@ -64,7 +64,7 @@ When maintenance ends, Haven probes the resources before it acts.`
 func MinArgs(n int, question string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < n {
-			return Usagef("%s: %s (%s)", cmd.CommandPath(), question, cmd.UseLine())
+			return Usagef("%s: %s (%s)", Name(cmd), question, cmd.UseLine())
 		}
 		return nil
 	}
@@ -74,10 +74,10 @@ func MinArgs(n int, question string) cobra.PositionalArgs {
 func RangeArgs(low, high int, question string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < low {
-			return Usagef("%s: %s (%s)", cmd.CommandPath(), question, cmd.UseLine())
+			return Usagef("%s: %s (%s)", Name(cmd), question, cmd.UseLine())
 		}
 		if len(args) > high {
-			return Usagef("%s: unexpected argument %q (%s)", cmd.CommandPath(), args[high], cmd.UseLine())
+			return Usagef("%s: unexpected argument %q (%s)", Name(cmd), args[high], cmd.UseLine())
 		}
 		return nil
 	}
@@ -86,7 +86,12 @@ func RangeArgs(low, high int, question string) cobra.PositionalArgs {
 // NoArgs rejects any argument.
 func NoArgs(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return Usagef("%s takes no argument, but got %q", cmd.CommandPath(), args[0])
+		return Usagef("%s takes no argument, but got %q", Name(cmd), args[0])
 	}
 	return nil
+}
+
+// Name returns a command as it is typed after the program's name, with which every error already begins.
+func Name(cmd *cobra.Command) string {
+	return strings.Join(strings.Fields(cmd.CommandPath())[1:], " ")
 }

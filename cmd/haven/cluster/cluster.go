@@ -66,7 +66,7 @@ func powerCommand(env *cli.Env, run func(*invocation, context.Context) error, cm
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if !in.all && cmd.Flags().Changed("no-wait") {
-			return cli.Usagef("%s: --no-wait requires --all; for this node's daemon use systemctl --no-block", cmd.CommandPath())
+			return cli.Usagef("%s: --no-wait requires --all; for this node's daemon use systemctl --no-block", cli.Name(cmd))
 		}
 		in.client = env.Dial()
 		defer in.client.Close()

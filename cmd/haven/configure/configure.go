@@ -110,7 +110,7 @@ func restoreCommand() *cobra.Command {
 		Hidden:             true,
 		DisableFlagParsing: true,
 		RunE: func(*cobra.Command, []string) error {
-			return cli.Usagef("haven configure restore has been replaced\n" +
+			return cli.Usagef("configure restore has been replaced\n" +
 				"  to discard the edits in a node's file, run there: haven configure rollback current\n" +
 				"  to return to an earlier version: haven configure rollback [VERSION]")
 		},

@@ -45,7 +45,7 @@ If the group has storage that only a watchdog can protect, it offers to enable t
 // groupArgs requires a name and a line. More words are most likely a line without quotes.
 func groupArgs(cmd *cobra.Command, args []string) error {
 	if len(args) > 2 {
-		return cli.Usagef(`%s: quote the line, with the preferred node first: %[1]s %s "NODE RESOURCE…"`, cmd.CommandPath(), args[0])
+		return cli.Usagef(`%s: quote the line, with the preferred node first: haven %[1]s %s "NODE RESOURCE…"`, cli.Name(cmd), args[0])
 	}
 	return cli.MinArgs(2, "which group, and which line?")(cmd, args)
 }

@@ -59,7 +59,7 @@ func serverOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.C
 			for _, word := range words {
 				server, err := api.ParseServer(word)
 				if err != nil {
-					return cli.Usagef("%s: %v", cmd.CommandPath(), err)
+					return cli.Usagef("%s: %v", cli.Name(cmd), err)
 				}
 				orders = append(orders, api.Order{Verb: verb, Server: server, Director: name})
 			}

@@ -72,7 +72,7 @@ func nodeOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Com
 }
 
 func allWithNameError(cmd *cobra.Command, name string) error {
-	return cli.Usagef("%s: --all means the whole cluster, and cannot be combined with %s", cmd.CommandPath(), name)
+	return cli.Usagef("%s: --all means the whole cluster, and cannot be combined with %s", cli.Name(cmd), name)
 }
 
 // cutLifetime removes the last word if it is one of crmsh's lifetimes, and not the name of a node.

@@ -31,7 +31,7 @@ func groupMaintenanceCommand(env *cli.Env) *cobra.Command {
 				case "off", "false", "no":
 					verb = api.OrderReady
 				default:
-					return cli.Usagef("%s: %q is neither on nor off (%s)", cmd.CommandPath(), words[1], cmd.UseLine())
+					return cli.Usagef("%s: %q is neither on nor off (%s)", cli.Name(cmd), words[1], cmd.UseLine())
 				}
 			}
 

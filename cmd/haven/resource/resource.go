@@ -173,7 +173,7 @@ func parsePlacement(s api.Status, o *api.Order, words []string) (err error) {
 			s.Nodes = slices.DeleteFunc(slices.Clone(s.Nodes), func(n api.NodeStatus) bool { return n.Witness })
 			return cli.CheckNode(s, word) // it offers only nodes that can run groups
 		default:
-			return cli.Usagef("haven resource %s: unexpected argument %q", o.Verb, word)
+			return cli.Usagef("resource %s: unexpected argument %q", o.Verb, word)
 		}
 	}
 	return nil

@@ -63,7 +63,8 @@ func hasGroup(ctx context.Context, env cli.Env, global []string, name string) bo
 
 func withSuggestion(e *cli.UnknownCommand) error {
 	if verbs := crm.Ambiguous(e.Parent, e.Word); len(verbs) > 0 {
-		return cli.Usagef("%s %s is ambiguous: %s", e.Parent.CommandPath(), e.Word, strings.Join(verbs, ", "))
+		typed := strings.TrimSpace(cli.Name(e.Parent) + " " + e.Word)
+		return cli.Usagef("%s is ambiguous: %s", typed, strings.Join(verbs, ", "))
 	}
 	if meant := crm.Suggest(e.Parent, e.Word); len(meant) > 0 {
 		return cli.Usagef("%v; did you mean %s?", e, strings.Join(meant, " or "))
@@ -101,7 +102,7 @@ func reportError(env *cli.Env, err error, asPlugin bool) int {
 	if env.JSON {
 		env.PrintJSON(e)
 	} else {
-		fmt.Fprintf(env.Err, "haven: %s\n", strings.TrimPrefix(e.Text, "haven ")) // a usage error begins with the command
+		fmt.Fprintf(env.Err, "haven: %s\n", e.Text)
 	}
 	return int(e.Code)
 }

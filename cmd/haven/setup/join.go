@@ -96,7 +96,7 @@ it succeeds without changing anything and needs no token.`,
 		Example: "  haven join 10.0.0.11\n  haven join --witness 10.0.0.11 < token",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 {
-				return cli.Usagef("haven join %s prompts for the token: as an argument, it would be visible in the process list",
+				return cli.Usagef("join %s prompts for the token: as an argument, it would be visible in the process list",
 					args[0])
 			}
 			return cli.RangeArgs(1, 1, "specify the address of an existing node")(cmd, args)

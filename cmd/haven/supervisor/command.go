@@ -29,7 +29,7 @@ neither. Without arguments it waits for haven init or haven join.`,
 				env.SelectInstance(own)
 			}
 			if env.Instance.Unit() != "" {
-				return cli.Usagef("haven run needs --dir: %s is started by systemd", env.Instance.Unit())
+				return cli.Usagef("run needs --dir: %s is started by systemd", env.Instance.Unit())
 			}
 			if len(join) == 0 {
 				join = strings.Fields(os.Getenv("HAVEN_JOIN"))
