@@ -44,7 +44,8 @@ func ExplainFile(node string, f api.FileStatus) Problem {
 		p.Cause = "it has edits that are not applied"
 		if !f.ByHand {
 			p.Fix = lines("to review the edits, "+runOn(node, "haven configure diff"),
-				"then apply them: haven configure apply", "or discard them: haven configure rollback current")
+				"to keep them, apply that file with haven configure apply",
+				"to discard them, "+runOn(node, "haven configure rollback current"))
 		}
 	case api.FileMissing:
 		p.Cause = f.Path + " is missing"
