@@ -215,7 +215,7 @@ var ordersMutants = []mutant{
 	},
 	{
 		rule:   "what a node had for an earlier definition says nothing of this one",
-		script: "story-typo-later", file: "internal/coordinator/redefinition.go",
+		script: "story-after-line", file: "internal/coordinator/redefinition.go",
 		old: "p == nil || p.report[name].InspectedDigest != c.log.State.Digest {",
 		new: "p == nil {",
 	},
