@@ -292,14 +292,9 @@ func whyExcluded(s *api.Status, group, node string) string {
 			return node + " is in maintenance"
 		}
 	}
-	for _, g := range s.Groups {
-		if g.Name != group {
-			continue
-		}
-		for _, reason := range g.Why {
-			if reason.Node == node && slices.Contains(lastingReasons, reason.Code) {
-				return reason.Text
-			}
+	for _, reason := range groupStatus(s, group).Why {
+		if reason.Node == node && slices.Contains(lastingReasons, reason.Code) {
+			return reason.Text
 		}
 	}
 	return ""
@@ -460,7 +455,7 @@ func (cf *configurator) tryCheck(ctx context.Context, c trialCheck) []objection 
 }
 
 func isServing(s *api.Status, group string) bool {
-	return slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool { return g.Name == group && g.State == api.GroupRunning })
+	return groupStatus(s, group).State == api.GroupRunning
 }
 
 // warnOfUsedAddresses warns of the virtual IPs of groups that are not running, if another host has them.
