@@ -14,6 +14,7 @@ func (s *State) WithOrders(index uint64, orders []api.Order) (*State, error) {
 	short := *s // without the parts that are large, and that no decision reads
 	short.History = nil
 	short.Source = ""
+	short.Versions = nil
 	trial, err := Unmarshal(short.Marshal())
 	if err != nil {
 		return nil, err
