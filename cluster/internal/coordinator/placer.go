@@ -47,6 +47,14 @@ func (pl *placer) noteGrant(group string) {
 	pl.failovers[group] = append(earlier[max(len(earlier)+1-maxCountedStarts, 0):], pl.coordinator.Now)
 }
 
+func (pl *placer) forgetGroup(name string) {
+	delete(pl.failovers, name)
+	delete(pl.retries, name)
+	delete(pl.samplings, name)
+	delete(pl.firstSeen, name)
+	delete(pl.elections, name)
+}
+
 // noteSilent restarts a node's failback_delay. It may have written since ranks were last asked for.
 func (pl *placer) noteSilent(node string) {
 	delete(pl.ready, node)

@@ -149,6 +149,10 @@ func (c *Coordinator) RecordApplied(record state.Record, ok bool) {
 		if ok {
 			c.placer.noteGrant(r.Group)
 		}
+	case *state.DeleteGroupRecord:
+		if ok {
+			c.forgetGroup(r.Group)
+		}
 	case *state.JoinRecord:
 		if p := c.peers[r.Node]; p != nil {
 			p.Rejoining = false
@@ -179,4 +183,13 @@ func (c *Coordinator) RecordApplied(record state.Record, ok bool) {
 			c.markOut(r.Order.Node)
 		}
 	}
+}
+
+// forgetGroup drops the counts and timers of a deleted group, so that a later group of that name does not inherit them.
+func (c *Coordinator) forgetGroup(name string) {
+	delete(c.released, name)
+	delete(c.losingReplicas, name)
+	delete(c.stalledMoves, name)
+	delete(c.stopping, name)
+	c.placer.forgetGroup(name)
 }
