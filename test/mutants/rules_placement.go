@@ -11,14 +11,14 @@ var placementMutants = []mutant{
 	{
 		rule:   "an unplugged standby takes nothing over",
 		script: "story-pair-unplugged", file: "internal/coordinator/placer.go",
-		old: "return node != g.Owner || g.Spec.Hooks.Failed",
-		new: "return g.Spec.Hooks.Failed",
+		old: "\tif node != g.Owner {\n\t\treturn true\n\t}\n\thasFailedHook",
+		new: "\thasFailedHook",
 	},
 	{
 		rule:   "an unplugged owner stops only a group with a failed hook",
 		script: "story-pair-unplugged", file: "internal/coordinator/placer.go",
-		old: "g.Spec.Hooks.Failed != nil && pl.hasSoftFailure(g, node)",
-		new: "pl.hasSoftFailure(g, node)",
+		old: "hasFailedHook := g.Spec.Hooks.Failed != nil",
+		new: "hasFailedHook := true",
 	},
 	{
 		rule:   "after a partition, the side that has had its link keeps the group",

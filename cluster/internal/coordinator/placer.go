@@ -203,7 +203,11 @@ func (pl *placer) isUnplugged(g *state.Group, node string) bool {
 	if !c.peers[node].report[g.Spec.Name].NoLink || c.log.MayBeAloneToo(c.Self) == "" {
 		return false
 	}
-	return node != g.Owner || g.Spec.Hooks.Failed != nil && pl.hasSoftFailure(g, node)
+	if node != g.Owner {
+		return true
+	}
+	hasFailedHook := g.Spec.Hooks.Failed != nil
+	return hasFailedHook && pl.hasSoftFailure(g, node)
 }
 
 // Without a failback_delay, a group fails back at once, as with keepalived and Heartbeat, until it has been started

@@ -140,9 +140,15 @@ func (in *invocation) voteIsNeeded(ctx context.Context, s api.Status) (bool, err
 			othersOnline++
 		}
 	}
-	if !s.Quorum || !votes || othersOnline == 0 || othersOnline > voters/2 || s.Tiebreaker != "" {
+	if !s.Quorum || !votes || s.Tiebreaker != "" {
 		return false, nil
 	}
+	isLastVoter := othersOnline == 0 // no node is left to lose the quorum
+	othersHaveMajority := othersOnline > voters/2
+	if isLastVoter || othersHaveMajority {
+		return false, nil
+	}
+
 	configuration, err := in.client.Configuration(ctx)
 	if err != nil {
 		return false, err
