@@ -339,7 +339,7 @@ func realFailures(t *testing.T) {
 	m.run(api.Start, "test-cond", api.Failed, "condition")
 	m.unit("test-limit.service", "[Service]\nType=notify\nTimeoutStartSec=1\nExecStart=/bin/sleep infinity\n")
 	m.run(api.Start, "test-limit", api.Failed, "timeout", "TimeoutStartSec is 1s")
-	m.run(api.Start, "test-nowhere", api.Unable, "not on this node")
+	m.run(api.Start, "test-nowhere", api.Unable, "was not found on this node")
 	m.run(api.Probe, "test-nowhere", api.Stopped)
 	m.run(api.Stop, "test-nowhere", api.Stopped)
 	if err := os.Symlink("/dev/null", "/run/systemd/system/test-masked.service"); err != nil {
