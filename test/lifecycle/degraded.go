@@ -23,7 +23,8 @@ func (t *stepRun) slowDisk() error {
 		latency.Microseconds(), daemonPID)
 	return t.degrade(diskEvidenceTime, fault{
 		begin: "setsid sh -c 'echo $$ >/run/tracer.pid; while :; do " + tracer + "; sleep 0.2; done' >/dev/null 2>&1 &",
-		end:   "kill -TERM -$(cat /run/tracer.pid)",
+		// On SIGTERM strace detaches the threads one by one. It deadlocks on one that is in vfork, and the daemon stays frozen.
+		end: "kill -KILL -$(cat /run/tracer.pid)",
 	})
 }
 
