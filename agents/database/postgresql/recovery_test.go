@@ -203,6 +203,40 @@ func TestWithAnArchive(t *testing.T) {
 	n2.ExpectRows(1, 2, 3, 4, 6)
 }
 
+// With archiving, a promotion renames the last segment of the old timeline to ".partial". After two promotions in one
+// segment the primary cannot stream its beginning, although it has all earlier ones.
+func TestTwoPromotionsInOneSegment(t *testing.T) {
+	machine.Slow(t)
+	var archive string
+	n1, n2 := pair(t, true, func(n *node) {
+		if archive == "" {
+			archive = n.MakeOwnedDir("archive")
+		}
+		n.WriteFile(debianEtc+"/conf.d/archive.conf", fmt.Sprintf(`archive_mode = on
+			archive_command = 'cp %%p %[1]s/new && mv %[1]s/new %[1]s/%%f'
+			restore_command = 'cp %[1]s/%%f %%p'
+			`, archive))
+	})
+	n2.Do("Stop", n2.Service.Stop)
+	n1.SetWaitFor()
+
+	// This record ends in the next segment, so the replica's replay stops before the one that is missing.
+	sql(n1, "select pg_logical_emit_message(false, '', repeat('x', pg_size_bytes(current_setting('wal_segment_size'))::int))")
+	for row := 2; row <= 3; row++ {
+		n1.Write(row)
+		n1.Do("Kill", n1.Service.Kill)
+		n1.EnsureRunning(false)
+		n1.Position(true)
+		n1.MakePrimary(true)
+	}
+	sql(n1, "select pg_switch_wal()")
+	awaitEmptyQueue(n1)
+
+	n2.EnsureRunning(true)
+	must(t, n2.Join(n1))
+	n2.ExpectRows(1, 2, 3)
+}
+
 func TestPromotionWithABrokenRestoreCommand(t *testing.T) {
 	machine.Slow(t)
 	n1, n2 := pair(t, true, func(n *node) {

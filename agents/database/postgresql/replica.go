@@ -182,6 +182,9 @@ func (s *server) Follow(ctx context.Context, primary database.Peer) error {
 // that it cannot replay. So each new WAL receiver is verified.
 func (s *server) verify(ctx context.Context, c *session, primary database.Peer, st standbyStatus) error {
 	err := s.checkCanFollow(ctx, c.layout, primary, st.replayed)
+	if err == nil {
+		err = s.checkNoGap(ctx, c.layout, primary, st)
+	}
 	switch {
 	case errors.Is(err, errWALRemoved) && st.streaming && st.received > st.replayed:
 		return s.checkCanFollow(ctx, c.layout, primary, st.received) // only its replay is far behind
@@ -197,6 +200,19 @@ func (s *server) verify(ctx context.Context, c *session, primary database.Peer, 
 		return errors.Join(err, s.applyRole(ctx, c, detachedRole))
 	}
 	return err
+}
+
+// checkNoGap returns errWALRemoved if streaming has stopped in the middle of a record, because the primary cannot send
+// the next segment. A promotion renames its last segment to ".partial" for the archive, so two promotions within one
+// segment leave such a gap. Other errors do not count: an incomplete record may differ from the primary's.
+func (s *server) checkNoGap(ctx context.Context, l *layout, primary database.Peer, st standbyStatus) error {
+	if st.streaming || st.received <= st.replayed {
+		return nil
+	}
+	if err := s.checkCanFollow(ctx, l, primary, st.received); errors.Is(err, errWALRemoved) {
+		return err
+	}
+	return nil
 }
 
 // stream gives a verified server the role of a replica, and waits until it receives WAL.
