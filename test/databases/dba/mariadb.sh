@@ -78,7 +78,7 @@ restore_replica() {
 restore_primary() {
 	systemctl stop mariadb
 	saved=$(mktemp -d -p /var/tmp)
-	mv /srv/log/binary/binary.[0-9]* "$saved"
+	mv /srv/log/binary/binary.*[0-9] "$saved" # not the .idx files of MariaDB 11.4
 	restore
 	systemctl start mariadb
 	mariadb -e 'reset slave all'
