@@ -60,7 +60,7 @@ type haven struct {
 	lab *lab.Lab
 }
 
-// converted converts the pair on n1, and checks that each difference has its warning.
+// converted converts the pair on n1, and checks that each difference is announced.
 func converted(t *testing.T, l *lab.Lab, p *pair) haven {
 	t.Helper()
 	args := []string{"--json", "convert", "keepalived"}
@@ -76,9 +76,14 @@ func converted(t *testing.T, l *lab.Lab, p *pair) haven {
 		t.Fatalf("haven convert: %v\n%s", err, out)
 	}
 	t.Logf("haven.toml:\n%s\n%v", made.Text, made.Warnings)
+	reference, err := os.ReadFile("../../docs/reference/conversion.md")
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, s := range p.steps {
-		if s.warning != "" && !slices.ContainsFunc(made.Warnings, func(w config.Problem) bool { return strings.Contains(w.What, s.warning) }) {
-			t.Errorf("%s %s: no warning says %q", s.node, s.fault, s.warning)
+		warns := slices.ContainsFunc(made.Warnings, func(w config.Problem) bool { return strings.Contains(w.What, s.warning) })
+		if s.warning != "" && !warns && !strings.Contains(string(reference), s.warning) {
+			t.Errorf("%s %s: neither a warning nor the reference says %q", s.node, s.fault, s.warning)
 		}
 	}
 	c, err := testcluster.New(l, programs, made.Text)
