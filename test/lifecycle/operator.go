@@ -217,7 +217,7 @@ func (t *stepRun) leave() error {
 	return t.target.exec(t.ctx, "haven leave --force --timeout 15s")
 }
 
-// withTargetOffline switches t.on off, and calls then with another member once that one has noticed. Nothing
+// withTargetOffline switches t.target off, and calls then with another member once that one has noticed. Nothing
 // switches the machine on meanwhile, so the operator may confirm that it is off.
 func (t *stepRun) withTargetOffline(then func(other *machine) error) error {
 	if !t.canLoseTarget() {
@@ -241,10 +241,22 @@ func (t *stepRun) withTargetOffline(then func(other *machine) error) error {
 	return fmt.Errorf("%s does not go on without it", other.Name())
 }
 
+// declareOff runs a command that declares t.target powered off. Just after the power cut it may be told to try again.
+func (t *stepRun) declareOff(other *machine, command string) error {
+	const longestDeadtime = 3 * time.Second // of timings
+	script := command + " --force --no-wait " + t.target.Name()
+	err := other.exec(t.ctx, script)
+	if exit, ok := errors.AsType[campaign.ExitError](err); !ok || exit.Code != int(api.CodeAgain) {
+		return err
+	}
+	t.pause(longestDeadtime)
+	return other.exec(t.ctx, script)
+}
+
 // forget runs `haven node forget` for a lost node. It comes back with its old disk, or with an empty one.
 func (t *stepRun) forget() error {
 	return t.withTargetOffline(func(other *machine) error {
-		if err := other.exec(t.ctx, "haven node forget --force --no-wait "+t.target.Name()); err != nil {
+		if err := t.declareOff(other, "haven node forget"); err != nil {
 			return err
 		}
 		if t.random.IntN(2) == 0 {
@@ -275,7 +287,7 @@ func (t *stepRun) remove() error {
 	}
 	defer t.keyMu.Unlock()
 	return t.withTargetOffline(func(other *machine) error {
-		if err := other.exec(t.ctx, "haven node confirm-fenced --force --no-wait "+t.target.Name()); err != nil {
+		if err := t.declareOff(other, "haven node confirm-fenced"); err != nil {
 			return err
 		}
 		return t.applyOn(other, func(f *file) {

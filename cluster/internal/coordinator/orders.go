@@ -337,6 +337,11 @@ func (c *Coordinator) checkConfirm(o *api.Order) *api.OrderResult {
 	}
 	out := c.isOut(o.Node)
 	if c.stillAnswers(o.Node, out) {
+		if c.isSilent(o.Node) {
+			// Silence counts from when a heartbeat was sent, so the status says "offline" up to a keepalive earlier.
+			return state.Refuse(api.CodeAgain, "%s is offline, but was heard less than deadtime ago: if it is powered off, try again in %v",
+				o.Node, c.consensus.LongestDeadtime())
+		}
 		return state.Refuse(api.CodeUnsafe, "%s is reachable, so it is not powered off", o.Node)
 	}
 	if out && o.Verb == api.OrderConfirm {
