@@ -81,7 +81,7 @@ func (n *Node) Run(timeout time.Duration, path string, args ...string) (string, 
 	cmd := exec.Command(path, args...)
 	cmd.Dir = "/"
 	cmd.Env = n.environment()
-	cmd.WaitDelay = time.Second
+	cmd.WaitDelay = 10 * time.Second // on a busy machine the output is read long after the exit
 	var out strings.Builder
 	cmd.Stdout = &out
 	cmd.Stderr = &out
