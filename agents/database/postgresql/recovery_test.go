@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"haven/agents/database"
@@ -115,18 +116,22 @@ func TestRestoreOnTheSameTimeline(t *testing.T) {
 	n2.ExpectRows(1, 2)
 }
 
-func TestWithAnArchive(t *testing.T) {
-	machine.Slow(t)
-	var archive string
-	n1, n2 := pair(t, true, func(n *node) {
+// archivingPair returns a pair that shares a WAL archive, and has one more setting. ARCHIVE in it is that directory.
+func archivingPair(t *testing.T, setting string) (n1, n2 *node, archive string) {
+	t.Helper()
+	const archiving = "archive_mode = on\narchive_command = 'cp %p ARCHIVE/new && mv ARCHIVE/new ARCHIVE/%f'\n"
+	n1, n2 = pair(t, true, func(n *node) {
 		if archive == "" {
 			archive = n.MakeOwnedDir("archive")
 		}
-		n.WriteFile(debianEtc+"/conf.d/archive.conf", fmt.Sprintf(`archive_mode = on
-			archive_command = 'cp %%p %[1]s/new && mv %[1]s/new %[1]s/%%f'
-			recovery_end_command = 'sleep 1000'
-			`, archive))
+		n.WriteFile(debianEtc+"/conf.d/archive.conf", strings.ReplaceAll(archiving+setting+"\n", "ARCHIVE", archive))
 	})
+	return n1, n2, archive
+}
+
+func TestWithAnArchive(t *testing.T) {
+	machine.Slow(t)
+	n1, n2, archive := archivingPair(t, "recovery_end_command = 'sleep 1000'")
 	restoreLine := fmt.Sprintf("restore_command = 'cp %s/%%f %%p'", archive)
 	flush := func(n *node) {
 		name := sql(n, "select pg_logical_emit_message(false, '', ''::text); select pg_walfile_name(pg_switch_wal())")[0][0]
@@ -207,16 +212,7 @@ func TestWithAnArchive(t *testing.T) {
 // segment the primary cannot stream its beginning, although it has all earlier ones.
 func TestTwoPromotionsInOneSegment(t *testing.T) {
 	machine.Slow(t)
-	var archive string
-	n1, n2 := pair(t, true, func(n *node) {
-		if archive == "" {
-			archive = n.MakeOwnedDir("archive")
-		}
-		n.WriteFile(debianEtc+"/conf.d/archive.conf", fmt.Sprintf(`archive_mode = on
-			archive_command = 'cp %%p %[1]s/new && mv %[1]s/new %[1]s/%%f'
-			restore_command = 'cp %[1]s/%%f %%p'
-			`, archive))
-	})
+	n1, n2, _ := archivingPair(t, "restore_command = 'cp ARCHIVE/%f %p'")
 	n2.Do("Stop", n2.Service.Stop)
 	n1.SetWaitFor()
 
