@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"haven/agents/database"
 	"haven/cluster/replication"
@@ -208,11 +209,9 @@ func TestWithAnArchive(t *testing.T) {
 	n2.ExpectRows(1, 2, 3, 4, 6)
 }
 
-// With archiving, a promotion renames the last segment of the old timeline to ".partial". After two promotions in one
-// segment the primary cannot stream its beginning, although it has all earlier ones.
-func TestTwoPromotionsInOneSegment(t *testing.T) {
-	machine.Slow(t)
-	n1, n2, _ := archivingPair(t, "restore_command = 'cp ARCHIVE/%f %p'")
+// promoteTwice lets the replica n2 miss two promotions of n1 within one segment. With archiving, a promotion renames
+// the last segment of the old timeline to ".partial". So n1 cannot stream its beginning, although it has all earlier ones.
+func promoteTwice(n1, n2 *node) {
 	n2.Do("Stop", n2.Service.Stop)
 	n1.SetWaitFor()
 
@@ -227,10 +226,32 @@ func TestTwoPromotionsInOneSegment(t *testing.T) {
 	}
 	sql(n1, "select pg_switch_wal()")
 	awaitEmptyQueue(n1)
-
 	n2.EnsureRunning(true)
-	must(t, n2.Join(n1))
-	n2.ExpectRows(1, 2, 3)
+
+	// The replica streams only for a moment, up to the gap. If Follow misses that, it waits for stepTimeout, which is a
+	// minute in these tests. The next call finds the gap.
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	defer cancel()
+	_ = n2.Follow(ctx, n1.Peer)
+}
+
+func TestTwoPromotionsInOneSegment(t *testing.T) {
+	machine.Slow(t)
+	t.Run("with restore_command", func(t *testing.T) {
+		n1, n2, _ := archivingPair(t, "restore_command = 'cp ARCHIVE/%f %p'")
+		promoteTwice(n1, n2)
+		must(t, n2.Join(n1))
+		n2.ExpectRows(1, 2, 3)
+	})
+	t.Run("without restore_command", func(t *testing.T) {
+		n1, n2, _ := archivingPair(t, "")
+		promoteTwice(n1, n2)
+		if err := n2.Join(n1); !errors.Is(err, database.ErrNeedsCopy) {
+			t.Fatalf("Follow: %v, want ErrNeedsCopy", err)
+		}
+		n2.Clone(n1)
+		n2.ExpectRows(1, 2, 3)
+	})
 }
 
 func TestPromotionWithABrokenRestoreCommand(t *testing.T) {
