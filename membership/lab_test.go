@@ -272,7 +272,7 @@ func (n *labNode) expect(t testing.TB, text string) {
 			t.Fatalf("%s received %.40q, want %.40q", n.name, got, text)
 		}
 	case <-time.After(10 * time.Second):
-		t.Fatalf("%s did not receive %.40q; counts %+v; log:\n%s", n.name, text, n.counts(), n.log)
+		t.Fatalf("%s did not receive the %d bytes %.40q; counts %+v; log:\n%s", n.name, len(text), text, n.counts(), n.log)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"testing"
+	"time"
 )
 
 // mtuPath simulates the probing of one link.
@@ -114,8 +115,10 @@ func TestMTUSearchAtRest(t *testing.T) {
 func TestReducedPathMTU(t *testing.T) {
 	l := newLab(t, 3, 2)
 	l.carry(1500, 1500)
-	all := l.startAll()
-	n1, n2, n3 := all[0], all[1], all[2]
+	// A late answer counts as loss, which brings bursts of probes. At the lab's usual rate, those of twelve
+	// links are 4,800 packets per second, and a busy machine with the race detector never catches up.
+	slower := func(o *Options) { o.Keepalive, o.probeInterval = 200*time.Millisecond, 400*time.Millisecond }
+	n1, n2, n3 := l.start("n1", slower), l.start("n2", slower), l.start("n3", slower)
 	messages := func(way string) {
 		t.Helper()
 		for _, size := range []int{1, 1100, 1200, 1300, 1472, 1500, 4000, 50_000} {

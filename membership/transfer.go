@@ -218,7 +218,7 @@ func (n *transfer) rewind() {
 func (o *outgoing) nextChunks(now int64) (bodies [][]byte, wait time.Duration, done bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.remove(func(n *transfer) bool { return now-max(n.queued, o.lastProgress) > int64(transferTimeout) })
+	o.remove(func(n *transfer) bool { return o.hasExpired(n, now) })
 	if len(o.transfers) == 0 {
 		o.running = false
 		return nil, 0, true
@@ -246,6 +246,15 @@ func (o *outgoing) nextChunks(now int64) (bodies [][]byte, wait time.Duration, d
 		timeout -= now - o.inFlight[0].sent
 	}
 	return bodies, max(time.Duration(timeout), time.Millisecond), false
+}
+
+// hasExpired reports whether to give a transfer up. A message is kept as long as the node acknowledges anything.
+// A stream is useless after its deadline, and would only slow the messages down.
+func (o *outgoing) hasExpired(n *transfer, now int64) bool {
+	if n.content == contentRequest || n.content == contentReply {
+		return now-n.queued > int64(streamTimeout)
+	}
+	return now-max(n.queued, o.lastProgress) > int64(transferTimeout)
 }
 
 // next takes the number of a chunk to send.

@@ -131,6 +131,24 @@ func TestTransfersTakeTurns(t *testing.T) {
 	}
 }
 
+// On a slow link memberlist opens streams faster than they end. Those that it has given up must not take
+// turns with the messages.
+func TestExpiredStreamsAreDropped(t *testing.T) {
+	o := newOutgoing()
+	for _, c := range []contentType{contentRequest, contentMessage, contentReply} {
+		o.enqueue(&transfer{content: c})
+	}
+	o.lastProgress = int64(streamTimeout)
+	o.nextChunks(int64(streamTimeout))
+	if len(o.transfers) != 3 {
+		t.Fatalf("%d of 3 transfers are left before the timeout", len(o.transfers))
+	}
+	o.nextChunks(int64(streamTimeout) + 1)
+	if len(o.transfers) != 1 || o.transfers[0].content != contentMessage {
+		t.Errorf("%d transfers are left, want only the message", len(o.transfers))
+	}
+}
+
 func TestTransferSurvivesARestartOfTheReceiver(t *testing.T) {
 	o, in := newOutgoing(), &incoming{}
 	o.resetWindow(0)
