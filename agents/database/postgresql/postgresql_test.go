@@ -94,6 +94,7 @@ func install(t testing.TB, n *databasetest.Node, debian, withData bool) {
 		must(t, os.Remove(n.Path(data+"/postgresql.conf")))
 	}
 	conf := "listen_addresses = '*'\nshared_buffers = 4MB\nwal_log_hints = on\nwal_keep_size = 32MB\n"
+	conf += "dynamic_shared_memory_type = mmap\n" // a server that is killed would leave its segments in /dev/shm
 	if debian {
 		conf += fmt.Sprintf("data_directory = '%s'\ninclude_dir = 'conf.d'\n", n.Path(data))
 		n.WriteFile(etc+"/start.conf", "# a comment\nmanual\n")
