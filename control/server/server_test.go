@@ -367,7 +367,7 @@ func TestClientErrors(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = dial(t, socket).Status(t.Context())
-		wantError(t, err, 77, "no permission")
+		wantError(t, err, 77, "permission denied")
 	}
 
 	// A hung daemon: the connection succeeds, but no answer comes.
