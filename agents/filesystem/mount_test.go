@@ -559,6 +559,15 @@ func TestHangingProgram(t *testing.T) {
 	b.want(api.Stop, r, api.Stopped)
 }
 
+// mount(8) lists a missing helper among the possible causes of many errors. That is no reason to name a package.
+func TestWrongOptionNamesNoPackage(t *testing.T) {
+	b, dir := newFixture(t), place(t)
+	x := b.want(api.Start, fs("tmpfs", dir+"/data", "tmpfs", "no-such-option"), api.Failed, "exit code 32")
+	if strings.Contains(x.Reason, "nfs-common") {
+		t.Error(x.Reason)
+	}
+}
+
 // TestLinksOfAnotherUser: the owner of a mount point's parent cannot choose where root mounts or unmounts.
 func TestLinksOfAnotherUser(t *testing.T) {
 	b, dir := newFixture(t), place(t)

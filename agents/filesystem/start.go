@@ -175,7 +175,9 @@ func (d definition) targetArgs() (args []string, done func(), err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	descriptor := fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), f.Fd())
+	// With the dot, the descriptor's link is not the last part of the path. Debian 13's mount uses move_mount(2),
+	// which would not follow it there.
+	descriptor := fmt.Sprintf("/proc/%d/fd/%d/.", os.Getpid(), f.Fd())
 	return []string{"--no-canonicalize", descriptor}, func() { f.Close() }, nil
 }
 
@@ -346,7 +348,7 @@ func mountHint(output string) diag.Own {
 		return " (a DRBD device can only be mounted where it is Primary)"
 	case strings.Contains(output, "unknown filesystem type"):
 		return " (the kernel does not support this file system, or its module is not installed)"
-	case strings.Contains(output, "helper program"):
+	case strings.Contains(output, "/sbin/mount.<type>"): // its message for any other EINVAL mentions a helper too
 		return " (the mount helper is missing: package nfs-common or cifs-utils)"
 	}
 	return ""
