@@ -224,7 +224,7 @@ func (m *Machine) qemuArgs(monitorFD, channelFD int) []string {
 	args := []string{
 		"-name", m.name, "-M", "pc", "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
 		"-accel", "tcg,thread=multi,tb-size=256", "-cpu", cpuModel, "-smp", "1", "-m", fmt.Sprint(m.lab.options.Memory),
-		"-kernel", m.lab.kernel.image, "-initrd", filepath.Join(m.dir, "initramfs"), "-append", kernelCommandLine,
+		"-kernel", m.lab.kernel.image, "-initrd", filepath.Join(m.dir, "initramfs"), "-append", kernelCommandLine + clockParameters(),
 		"-chardev", "file,id=console,append=on,path=" + m.consoleFile(), "-serial", "chardev:console",
 		"-chardev", fmt.Sprintf("socket,id=monitor,fd=%d", monitorFD), "-mon", "chardev=monitor,mode=control",
 		"-device", "virtio-serial-pci",
