@@ -12,11 +12,13 @@ import (
 type cut struct {
 	name       string
 	begin, end func(n *lab.Node, link int) error
+	rest       time.Duration // after its end, before the next one begins
 }
 
 var cuts = []cut{
-	{"cable pulled", (*lab.Node).Cut, (*lab.Node).Join},
-	{"partition", (*lab.Node).CutUplink, (*lab.Node).JoinUplink}, // no carrier change signals its end
+	// One of two nodes takes nothing over from a silent peer until its own link has been back for 5 s.
+	{"cable pulled", (*lab.Node).Cut, (*lab.Node).Join, 5 * time.Second},
+	{"partition", (*lab.Node).CutUplink, (*lab.Node).JoinUplink, 0}, // no carrier change signals its end
 }
 
 // heal cuts the owner off, and measures for how long both nodes answer ARP when it is back.
@@ -67,6 +69,7 @@ func (h *healTimes) measure(p product, c cut, runs int, lengths []time.Duration)
 			if err := h.measureOnce(s, c, lengths[i%len(lengths)]+jitter); err != nil {
 				return err
 			}
+			time.Sleep(c.rest)
 		}
 		return nil
 	})
