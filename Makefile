@@ -52,7 +52,7 @@ UNITS = $(LONGEST) $(filter-out $(LONGEST) haven/test/e2e haven/test/packages ha
 PACKAGES_AT_ONCE = -p $(shell echo $$(($$(nproc) + 2)))
 # The end-to-end tests run many daemons for minutes: they come last and alone,
 # so that the others do not slow them down.
-# With the slow cases and the race detector they take half an hour.
+# With the slow cases and the race detector they take over 20 minutes.
 E2E = -timeout $(if $(RACE),1h,20m) -count 1 -parallel $(strip $(PARALLEL)) ./test/e2e
 
 .DEFAULT_GOAL := help

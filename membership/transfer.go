@@ -248,8 +248,8 @@ func (o *outgoing) nextChunks(now int64) (bodies [][]byte, wait time.Duration, d
 	return bodies, max(time.Duration(timeout), time.Millisecond), false
 }
 
-// hasExpired reports whether to give a transfer up. A message is kept as long as the node acknowledges anything.
-// A stream is useless after its deadline, and would only slow the messages down.
+// hasExpired reports whether a transfer has timed out. A message is kept as long as the node acknowledges anything.
+// A stream is useless after its deadline, and would only delay messages.
 func (o *outgoing) hasExpired(n *transfer, now int64) bool {
 	if n.content == contentRequest || n.content == contentReply {
 		return now-n.queued > int64(streamTimeout)

@@ -348,7 +348,7 @@ func mountHint(output string) diag.Own {
 		return " (a DRBD device can only be mounted where it is Primary)"
 	case strings.Contains(output, "unknown filesystem type"):
 		return " (the kernel does not support this file system, or its module is not installed)"
-	case strings.Contains(output, "/sbin/mount.<type>"): // its message for any other EINVAL mentions a helper too
+	case strings.Contains(output, "/sbin/mount.<type>"): // not "helper program": the generic error mentions that too
 		return " (the mount helper is missing: package nfs-common or cifs-utils)"
 	}
 	return ""

@@ -10,7 +10,7 @@ import (
 func readTSC() uint64
 
 // clockParameters returns the kernel parameters that tell a machine the rate of its time stamp counter
-// (kernel-parameters.txt). Its own calibration is unreliable while other machines take the processors.
+// (kernel-parameters.txt). Its own calibration is unreliable when the host is overloaded.
 // With a wrong result its clock drifts, until the kernel changes to the HPET, which is much slower to read.
 var clockParameters = sync.OnceValue(func() string {
 	begin, first := sampleTSC()
