@@ -189,20 +189,57 @@ func TestStartAfterDeath(t *testing.T) {
 	}
 }
 
-// TestStartWaits for a resynchronisation that ends within the deadline.
-func TestStartWaits(t *testing.T) {
-	h := newHost(t, "")
-	h.put("/proc/drbd", strings.NewReplacer("0:14:02", "0:00:05").Replace(recorded(t, "proc/target")), 0o644)
-	h.answers(map[string]func() process.Output{"drbdsetup primary 0": h.becomes("proc/connected")})
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
-		defer cancel()
-		done := time.AfterFunc(5*time.Second, func() { h.record("proc/secondary") })
-		defer done.Stop()
-		if r := h.agent().Start(ctx, h.call()); r.Outcome != agents.Running {
-			t.Errorf("got %+v", r)
-		}
-	})
+// A start waits for a resync that will finish before its deadline, through all the phases that the kernel reports.
+func TestStartWaitsForResync(t *testing.T) {
+	resync := func(progress string) string {
+		return strings.Replace(recorded(t, "proc/target"), "finish: 0:14:02 speed: 112,144 (109,128)", progress, 1)
+	}
+	handshake := strings.NewReplacer("cs:Connected", "cs:WFBitMapT", "ds:UpToDate", "ds:Outdated").Replace(recorded(t, "proc/secondary"))
+	unmeasured := resync("finish: 0:01:52 speed: 0 (0)") // without any progress, the estimate is meaningless
+	running := resync("finish: 0:00:05 speed: 11,264 (11,264)")
+	lastSecond := resync("finish: 0:00:00 speed: 16,384 (16,384)")
+	waiting := recorded(t, "proc/waiting")
+	finished := recorded(t, "proc/secondary")
+
+	for _, c := range []struct {
+		name   string
+		phases []string // /proc/drbd, for two seconds each; the last one stays
+		want   agents.Outcome
+	}{
+		{"under way", []string{running, finished}, agents.Running},
+		{"the last second", []string{running, lastSecond, finished}, agents.Running},
+		{"no speed yet", []string{unmeasured, running, finished}, agents.Running},
+		{"the peer connects late", []string{waiting, waiting, handshake, unmeasured, running, lastSecond, finished}, agents.Running},
+		{"the handshake hangs", []string{handshake}, agents.Failed},
+		{"no progress", []string{unmeasured}, agents.Failed},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			h := newHost(t, "")
+			h.answers(map[string]func() process.Output{"drbdsetup primary 0": h.becomes("proc/connected")})
+			synctest.Test(t, func(t *testing.T) {
+				h.put("/proc/drbd", c.phases[0], 0o644)
+				for i, phase := range c.phases[1:] {
+					// The extra microsecond keeps the change apart from the agent's readings.
+					at := time.Duration(i+1)*2*time.Second + time.Microsecond
+					change := time.AfterFunc(at, func() { h.put("/proc/drbd", phase, 0o644) })
+					defer change.Stop()
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
+				defer cancel()
+				began := time.Now()
+				r := h.agent().Start(ctx, h.call())
+				if r.Outcome != c.want {
+					t.Errorf("got %s, want %s: %s", r.Outcome, c.want, r.Reason)
+				}
+				if took := time.Since(began); r.Outcome == agents.Failed && took > 9*time.Second {
+					t.Errorf("the start failed only after %v, which delays the failover to the peer", took)
+				}
+				if strings.Contains(r.Reason, "--force") {
+					t.Errorf("the peer is connected and has the data, but the advice is to discard it: %s", r.Reason)
+				}
+			})
+		})
+	}
 }
 
 // TestUnpromotable: whatever is recorded, a copy that is neither UpToDate nor

@@ -134,7 +134,7 @@ func (d *device) ensureSync() *Sync {
 	return d.sync
 }
 
-// parseTimeLeft reads hours:minutes:seconds.
+// parseTimeLeft reads hours:minutes:seconds. It returns 0 for anything else.
 func parseTimeLeft(s string) time.Duration {
 	var total int64
 	parts := strings.Split(s, ":")
@@ -148,7 +148,7 @@ func parseTimeLeft(s string) time.Duration {
 		}
 		total = total*60 + n
 	}
-	return time.Duration(total) * time.Second
+	return timeLeft(total)
 }
 
 // assembleStatus converts a DRBD 8 resource's minors into a DRBD 9 style status.

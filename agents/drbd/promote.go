@@ -52,7 +52,10 @@ func (s *Status) DecidePromotion(elapsed, remaining time.Duration, contacted boo
 			continue
 		}
 		resync := Problem{Headline: fmt.Sprintf("this node's data is %s and is resyncing from %s", disk, p.name()), Cause: "the resync is at " + progress(&v)}
-		if v.syncEndsWithin(remaining) {
+		// The kernel's estimate means nothing until data flows, and the peer may have connected at the end of connectWait.
+		hasSpeed := v.Sync != nil && v.Sync.Speed > 0
+		isStarting := !hasSpeed && elapsed < connectWait+settleTimeout
+		if isStarting || v.syncEndsWithin(remaining) {
 			return PromoteLater, resync
 		}
 		resync.Impact = "it cannot become Primary until the resync finishes"
@@ -83,7 +86,7 @@ func (s *Status) diskDecision(elapsed time.Duration) (PromoteDecision, Problem) 
 		if elapsed < settleTimeout {
 			return PromoteLater, Problem{Headline: "its disk is " + disk}
 		}
-		return PromoteNever, Problem{Headline: "its disk is stuck in " + disk, Fix: "read the kernel log: journalctl -k"}
+		return PromoteNever, Problem{Headline: "its disk is still " + disk, Fix: "read the kernel log: journalctl -k"}
 	case disk == UpToDate, disk == Consistent:
 		if !s.anyConnected() && elapsed < staleCopyDelay[disk] {
 			return PromoteLater, Problem{

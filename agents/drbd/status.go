@@ -55,6 +55,12 @@ type Sync struct {
 	Stalled bool          `json:"stalled,omitempty"`
 }
 
+// timeLeft converts the kernel's estimate. The kernel rounds it down, so it reports 0 during the last second of a
+// resync. That must not be taken for a missing estimate.
+func timeLeft(seconds int64) time.Duration {
+	return time.Duration(max(seconds, 1)) * time.Second
+}
+
 // String returns the percentage and, if known, the speed and the time left.
 func (s *Sync) String() string {
 	text := fmt.Sprintf("%.1f %%", s.Percent)
@@ -132,10 +138,7 @@ func (p *Peer) inTransition() bool {
 	case "Disconnecting", "Unconnected", "Timeout", "BrokenPipe", "NetworkFailure", "ProtocolError", "TearDown", "WFReportParams":
 		return true
 	}
-	preparingSync := []string{"WFBitMapS", "WFBitMapT", "WFSyncUUID", "StartingSyncS", "StartingSyncT"}
-	return p.Connected() && slices.ContainsFunc(p.Volumes, func(v PeerVolume) bool {
-		return slices.Contains(preparingSync, v.Replication)
-	})
+	return p.Connected() && slices.ContainsFunc(p.Volumes, func(v PeerVolume) bool { return v.preparesSync() })
 }
 
 // name returns the peer's name for messages.
@@ -164,7 +167,8 @@ func (p *Peer) diskState() string {
 // because both copies stay current.
 func (p *Peer) syncing() (v PeerVolume, ok bool) {
 	for _, w := range p.Volumes {
-		if !strings.HasPrefix(w.Replication, "Sync") && !strings.HasPrefix(w.Replication, "PausedSync") {
+		hasBegun := strings.HasPrefix(w.Replication, "Sync") || strings.HasPrefix(w.Replication, "PausedSync")
+		if !hasBegun && !w.preparesSync() {
 			continue
 		}
 		takesLonger := w.Sync != nil && (v.Sync == nil || w.Sync.Left > v.Sync.Left)
@@ -198,6 +202,15 @@ func (s *Status) mismatch(p *Peer) (kib int64) {
 		}
 	}
 	return kib
+}
+
+// preparesSync reports whether the nodes are in the handshake that precedes a resync.
+func (v *PeerVolume) preparesSync() bool {
+	switch v.Replication {
+	case "WFBitMapS", "WFBitMapT", "WFSyncUUID", "StartingSyncS", "StartingSyncT":
+		return true
+	}
+	return false
 }
 
 // isSyncTarget reports whether this node is the target of a resync from the peer.

@@ -106,6 +106,12 @@ func TestParseV9(t *testing.T) {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, want)
 		}
 	}
+	lastSecond := strings.Replace(recorded(t, "nine/target.json"), `"estimated-seconds-to-finish": 751`, `"estimated-seconds-to-finish": 0`, 1)
+	if all, err := parseV9([]byte(lastSecond), "9.2.14"); err != nil || len(all) != 1 {
+		t.Errorf("the last second of a resync: %v, %v", all, err)
+	} else if decision, why := all[0].DecidePromotion(time.Minute, time.Minute, true, 0); decision != PromoteLater {
+		t.Errorf("a start does not wait for the last second of a resync: %s", why)
+	}
 	verified := strings.NewReplacer("SyncSource", "VerifyS", "Inconsistent", "UpToDate", `"has-sync-details": true`, `"has-sync-details": false`,
 		`"has-online-verify-details": false`, `"has-online-verify-details": true`).Replace(recorded(t, "nine/source.json"))
 	if all, err := parseV9([]byte(verified), "9.2.14"); err != nil || len(all) != 1 {

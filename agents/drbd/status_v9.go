@@ -3,7 +3,6 @@ package drbd
 import (
 	"encoding/json"
 	"strings"
-	"time"
 
 	"haven/internal/diag"
 )
@@ -67,8 +66,8 @@ func parseV9(b []byte, version string) ([]Status, error) {
 					if v.Done != nil {
 						sync.Percent = *v.Done
 					}
-					if v.Left != nil && *v.Left > 0 && *v.Left < 1e9 {
-						sync.Left = time.Duration(*v.Left) * time.Second
+					if v.Left != nil && *v.Left >= 0 && *v.Left < 1e9 {
+						sync.Left = timeLeft(int64(*v.Left))
 					}
 					for _, speed := range []*float64{v.Speed1, v.Speed} { // the overall average wins: it is steadier
 						if speed != nil && *speed > 0 && *speed < 1e9 {

@@ -43,7 +43,7 @@ func (c *volumeCopy) status() *drbd.Status {
 		if target == c {
 			remote.Replication = "SyncTarget"
 		}
-		remote.Sync = &drbd.Sync{Left: c.v.syncLeft.Truncate(time.Second) + time.Second}
+		remote.Sync = &drbd.Sync{Left: c.v.syncLeft.Truncate(time.Second) + time.Second, Speed: 100 << 10}
 	}
 	peer.Volumes = []drbd.PeerVolume{remote}
 	s := &drbd.Status{
