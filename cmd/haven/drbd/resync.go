@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -13,7 +14,11 @@ import (
 	"haven/agents/drbd/volume"
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
+	"haven/control"
 )
+
+// recordTimeout limits the wait for the cluster to record a finished resync. It needs quorum for that.
+const recordTimeout = 15 * time.Second
 
 func resyncCommand(env *cli.Env) *cobra.Command {
 	var confirmed []string
@@ -28,7 +33,7 @@ a different path. A new host gets the resource file from its peer. The command a
 that drbdadm verify found out of sync. A healthy replica is left unchanged.
 
 Data is discarded only after confirmation, and never on a Primary. The command waits
-until both nodes are UpToDate. After an interruption, repeat it.`,
+until both nodes are UpToDate and the group can be moved. After an interruption, repeat it.`,
 		Args: cli.RangeArgs(2, 2, "which resource, and which node's data should be overwritten?"),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 			if len(args) == 0 {
@@ -62,10 +67,39 @@ func (s *session) resync(ctx context.Context, word string) error {
 	}
 	s.command.Disks[target] = disk
 	result, err := s.run(ctx, nodes, volume.Resync{Cluster: &s.cluster, Target: target, Newest: s.newestCopy()})
-	if err == nil && !result.Changed {
+	if err != nil {
+		return err
+	}
+	if !result.Changed {
 		s.printf("No new resync was needed.\n")
 	}
-	return err
+	group, resource, isManaged := drbd.GroupOf(&s.cluster, s.command.Resource)
+	if !isManaged {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+	defer cancel()
+	if !awaitMovable(ctx, s.client, group.Name, resource.Name) {
+		s.printf("%s cannot fail over yet; see: haven status\n", group.Name)
+	}
+	return nil
+}
+
+// awaitMovable waits until the cluster has recorded that a resource has two complete copies, and reports whether it has
+// before ctx ends. That takes a few seconds longer than the resync, and a move is refused until then.
+func awaitMovable(ctx context.Context, client *control.Client, group, resource string) bool {
+	isMovable := func(g api.GroupStatus) bool {
+		return g.Name == group && g.Newest[resource] == "" && g.Pinned == ""
+	}
+	for report, err := range client.Watch(ctx) {
+		if err != nil {
+			return false
+		}
+		if slices.ContainsFunc(report.Groups, isMovable) {
+			return true
+		}
+	}
+	return false
 }
 
 // newestCopy returns the node that alone has the resource's newest data, or "".
