@@ -52,7 +52,7 @@ func (s *Status) DecidePromotion(elapsed, remaining time.Duration, contacted boo
 			continue
 		}
 		resync := Problem{Headline: fmt.Sprintf("this node's data is %s and is resyncing from %s", disk, p.name()), Cause: "the resync is at " + progress(&v)}
-		// The kernel's estimate means nothing until data flows, and the peer may have connected at the end of connectWait.
+		// The kernel's estimate is unreliable until it has measured a speed. The resync may begin as late as connectWait.
 		hasSpeed := v.Sync != nil && v.Sync.Speed > 0
 		isStarting := !hasSpeed && elapsed < connectWait+settleTimeout
 		if isStarting || v.syncEndsWithin(remaining) {

@@ -17,7 +17,7 @@ import (
 	"haven/control"
 )
 
-// recordTimeout limits the wait for the cluster to record a finished resync. It needs quorum for that.
+// recordTimeout limits the wait for the cluster to record a finished resync, which requires quorum.
 const recordTimeout = 15 * time.Second
 
 func resyncCommand(env *cli.Env) *cobra.Command {
@@ -85,17 +85,15 @@ func (s *session) resync(ctx context.Context, word string) error {
 	return nil
 }
 
-// awaitMovable waits until the cluster has recorded that a resource has two complete copies, and reports whether it has
-// before ctx ends. That takes a few seconds longer than the resync, and a move is refused until then.
+// awaitMovable waits until the cluster has recorded that both replicas are up to date. It lags a few seconds behind
+// DRBD, and refuses a move until then. The result is false if ctx ends first, or the daemon is unreachable.
 func awaitMovable(ctx context.Context, client *control.Client, group, resource string) bool {
-	isMovable := func(g api.GroupStatus) bool {
-		return g.Name == group && g.Newest[resource] == "" && g.Pinned == ""
-	}
 	for report, err := range client.Watch(ctx) {
 		if err != nil {
 			return false
 		}
-		if slices.ContainsFunc(report.Groups, isMovable) {
+		g, found := report.FindGroup(group)
+		if found && g.Newest[resource] == "" && g.Pinned == "" {
 			return true
 		}
 	}
@@ -105,10 +103,6 @@ func awaitMovable(ctx context.Context, client *control.Client, group, resource s
 // newestCopy returns the node that alone has the resource's newest data, or "".
 func (s *session) newestCopy() string {
 	group, resource, _ := drbd.GroupOf(&s.cluster, s.command.Resource)
-	for _, g := range s.status.Groups {
-		if g.Name == group.Name {
-			return g.Newest[resource.Name]
-		}
-	}
-	return ""
+	g, _ := s.status.FindGroup(group.Name)
+	return g.Newest[resource.Name]
 }
