@@ -95,7 +95,7 @@ func (k *keptFile) put(text string) {
 	if text == "" {
 		err = os.Remove(k.options.Path)
 	} else {
-		err = writeAtomic(k.options.Path, text, nil)
+		err = writePrivate(k.options.Path, text)
 	}
 	if err != nil {
 		k.t.Fatal(err)

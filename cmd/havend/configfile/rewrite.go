@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"syscall"
 
 	"haven/config"
 	"haven/internal/atomicfile"
@@ -18,7 +17,7 @@ const backupSuffix = ".discarded"
 
 // replaceConfig atomically replaces the file by text. With backup it saves the old content, and returns
 // that path, or "" if the file was missing or has that text already.
-// It follows root's symbolic links, and keeps mode and owner. On error the file is unchanged.
+// It follows root's symbolic links, and leaves both files private. On error the file is unchanged.
 func replaceConfig(file, text string, backup bool) (old string, err error) {
 	path, _, err := safefile.Resolve(file)
 	if err != nil {
@@ -35,7 +34,7 @@ func replaceConfig(file, text string, backup bool) (old string, err error) {
 	missing := errors.Is(err, fs.ErrNotExist)
 	switch {
 	case missing:
-		if err := writeAtomic(path, text, nil); err != nil {
+		if err := writePrivate(path, text); err != nil {
 			return "", fmt.Errorf("replace %s: %w", file, err)
 		}
 		return "", nil
@@ -48,11 +47,11 @@ func replaceConfig(file, text string, backup bool) (old string, err error) {
 	if backup {
 		old = path + backupSuffix
 		if saved, _ := config.ReadLimited(old); saved == nil || !bytes.Equal(saved, before) { // a retry need not write it again
-			err = writeAtomic(old, string(before), st)
+			err = writePrivate(old, string(before))
 		}
 	}
 	if err == nil {
-		err = writeAtomic(path, text, st)
+		err = writePrivate(path, text)
 	}
 	if err != nil {
 		return "", fmt.Errorf("replace %s: %w", file, err)
@@ -60,17 +59,9 @@ func replaceConfig(file, text string, backup bool) (old string, err error) {
 	return old, nil
 }
 
-// writeAtomic replaces a file atomically, even across a power cut. The file gets the mode and owner
-// of like, or 0600 because it may hold passwords.
-func writeAtomic(path, text string, like fs.FileInfo) error {
-	mode := fs.FileMode(0o600)
-	uid := os.Geteuid()
-	gid := os.Getegid()
-	if like != nil {
-		mode = like.Mode().Perm()
-		if st, ok := like.Sys().(*syscall.Stat_t); ok {
-			uid, gid = int(st.Uid), int(st.Gid)
-		}
-	}
-	return atomicfile.WriteSynced(path, []byte(text), mode, uid, gid)
+// writePrivate replaces a file atomically, even across a power cut, by one that only the daemon's user can read.
+// The old mode, owner and ACL were chosen for the old content. The new one may have secrets, and no search finds
+// them all: any command, URL or comment can hold one.
+func writePrivate(path, text string) error {
+	return atomicfile.WriteSynced(path, []byte(text), 0o600, os.Geteuid(), os.Getegid())
 }
