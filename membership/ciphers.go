@@ -9,7 +9,10 @@ import (
 	"haven/config/key"
 )
 
-// ciphers are derived from one cluster key, for the frames and messages from one daemon to one node.
+// ciphers are derived from one cluster key, for the frames and messages to one node.
+//
+// They depend on nothing that a frame says, so a receiver makes them once. Otherwise each forged frame would cost
+// it a key derivation. A rate limit is no way out: only the tag tells a peer that has restarted from a forger.
 type ciphers struct {
 	// common comes from the witness key. It makes tags, and encrypts what goes to or comes from a witness.
 	common *siv
@@ -18,11 +21,10 @@ type ciphers struct {
 	private *siv
 }
 
-func newCiphers(k key.Key, id instance, from, to string) ciphers {
-	sender := string(appendName(id[:], from))
-	c := ciphers{common: newSIV(k.Witness(), "frames of "+sender)}
+func newCiphers(k key.Key, to string) ciphers {
+	c := ciphers{common: newSIV(k.Witness(), "frames")}
 	if !k.IsWitness() {
-		c.private = newSIV(k, "proofs of "+sender+to)
+		c.private = newSIV(k, "proofs for "+to)
 	}
 	return c
 }
@@ -40,6 +42,7 @@ func newSIV(k key.Key, purpose string) *siv {
 	return &siv{cipher}
 }
 
+// seal encrypts plain, and authenticates it together with associated.
 func (s *siv) seal(plain, associated []byte) []byte {
 	sealed, err := s.cipher.EncryptDeterministically(plain, associated)
 	if err != nil {
@@ -53,17 +56,23 @@ func (s *siv) appendTag(b []byte) []byte { return append(b, s.seal(nil, b)...) }
 
 // verify reports whether tag is the authentication tag of signed.
 func (s *siv) verify(signed, tag []byte) bool {
-	_, err := s.cipher.DecryptDeterministically(tag, signed)
-	return err == nil
+	_, ok := s.open(tag, signed)
+	return ok
 }
 
-// encrypt returns the ciphertext of a message. The id makes that of equal messages differ.
-func (s *siv) encrypt(id uint64, plain []byte) []byte {
-	return s.seal(plain, binary.BigEndian.AppendUint64(nil, id))
-}
-
-// decrypt undoes encrypt, into a new slice.
-func (s *siv) decrypt(id uint64, ciphertext []byte) (plain []byte, ok bool) {
-	plain, err := s.cipher.DecryptDeterministically(ciphertext, binary.BigEndian.AppendUint64(nil, id))
+// open undoes seal, into a new slice.
+func (s *siv) open(sealed, associated []byte) (plain []byte, ok bool) {
+	plain, err := s.cipher.DecryptDeterministically(sealed, associated)
 	return plain, err == nil
+}
+
+// messageContext returns the associated data of a message. It binds the ciphertext to the daemon that has sent it,
+// and makes that of equal messages differ. It never begins like a frame, so no ciphertext is the tag of one.
+func messageContext(from string, daemon instance, id uint64) []byte {
+	const prefix = "message"
+	b := make([]byte, 0, len(prefix)+instanceSize+messageIDSize+len(from))
+	b = append(b, prefix...)
+	b = append(b, daemon[:]...)
+	b = binary.BigEndian.AppendUint64(b, id)
+	return append(b, from...)
 }

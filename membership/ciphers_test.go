@@ -49,3 +49,25 @@ func TestEqualMessagesLookDifferent(t *testing.T) {
 		t.Error("the same message has the same ciphertext")
 	}
 }
+
+// All daemons encrypt with the same keys, so only the associated data ties a message to its sender.
+func TestMessageOpensOnlyAsThatOfItsSender(t *testing.T) {
+	n2 := newSealer(ring(testKey), "lab", "n2")
+	body := n2.appendMessage(nil, []byte("a message"), toN1)
+	n3 := newSealer(ring(testKey), "lab", "n3")
+	n3.id = n2.id
+	restarted := newSealer(ring(testKey), "lab", "n2")
+	for s, want := range map[*sealer]bool{n2: true, n3: false, restarted: false} {
+		f, err := parseFrame(seal(s, kindMessage, body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		from, err := newSenders(ring(testKey), "n1").authenticate(&f)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, got := from.openMessage(f.body); got != want {
+			t.Errorf("opened in a frame of %s, instance %x: %t, want %t", s.node, s.id, got, want)
+		}
+	}
+}

@@ -17,13 +17,13 @@ import (
 //	proof                         16 bytes, under the node key; zeros if the sender has none
 //	tag                           16 bytes, under the witness key
 //
-// Proof and tag are AES-SIV with all that precedes them as associated data, under keys made for this one
-// instance (ciphers.go). Nothing is encrypted here; a message is encrypted as a whole.
+// Proof and tag are AES-SIV with all that precedes them as associated data (ciphers.go). Nothing is encrypted
+// here; a message is encrypted as a whole.
 //
 // Without any key, an attacker cannot forge a heartbeat, have a frame relayed, or make the real frame look
 // like a duplicate. A witness can make tags but no proofs, so it cannot do any of that in the name of a node.
 const (
-	frameVersion    = 2
+	frameVersion    = 3
 	instanceSize    = 16
 	ageSize         = 4
 	tagSize         = 16

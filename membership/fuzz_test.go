@@ -57,7 +57,7 @@ func FuzzReceive(f *testing.F) {
 	f.Add(packet[:len(packet)-1])
 	f.Add(packet[:fixedHeaderSize])
 	f.Add([]byte("Hv"))
-	f.Add([]byte("Hv\x03\x01"))
+	f.Add([]byte("Hv\x04\x01"))
 	f.Add([]byte{})
 	f.Add(seal(s, kindRelay, []byte("\x02n3"), packet))
 	f.Add(seal(s, kindForwarded, packet))

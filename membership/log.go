@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"strings"
 	"sync"
@@ -68,8 +69,9 @@ func (a *asyncLog) Write(line []byte) (int, error) {
 type rejectionLog struct {
 	asyncLog *asyncLog
 
-	mu   sync.Mutex
-	last map[rejection]time.Time
+	mu    sync.Mutex
+	last  map[rejection]time.Time
+	swept time.Time // when expired entries were last removed
 }
 
 type rejection struct {
@@ -80,6 +82,8 @@ type rejection struct {
 const (
 	rejectionLogInterval = time.Minute
 	maxRejections        = 1024 // addresses can be forged: no more than this many are remembered
+	// sweepInterval keeps a flood from forged addresses from costing a search of all those for each packet.
+	sweepInterval = time.Second
 )
 
 const (
@@ -105,15 +109,12 @@ func (r *rejectionLog) allow(address netip.Addr, reason string) bool {
 	if t, ok := r.last[key]; ok && now.Sub(t) < rejectionLogInterval {
 		return false
 	}
+	if now.Sub(r.swept) >= sweepInterval {
+		r.swept = now
+		maps.DeleteFunc(r.last, func(_ rejection, t time.Time) bool { return now.Sub(t) >= rejectionLogInterval })
+	}
 	if len(r.last) >= maxRejections {
-		for k, t := range r.last {
-			if now.Sub(t) >= rejectionLogInterval {
-				delete(r.last, k)
-			}
-		}
-		if len(r.last) >= maxRejections {
-			return false
-		}
+		return false
 	}
 	if r.last == nil {
 		r.last = make(map[rejection]time.Time)

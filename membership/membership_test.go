@@ -459,7 +459,7 @@ func TestGarbageReplayTruncationAndHugePackets(t *testing.T) {
 	s := n1.transport.sealer
 	make := func(kind frameKind, body []byte) []byte { return s.seal(append(s.begin(nil, kind), body...), "n2") }
 	good := make(kindProbe, probe{link: 0, seq: 1}.append(nil))
-	attempts := [][]byte{{}, {'H'}, []byte("Hv"), []byte(strings.Repeat("garbage", 9000)), append([]byte("Hv\x02\x01"), strings.Repeat("\xff", 60000)...)}
+	attempts := [][]byte{{}, {'H'}, []byte("Hv"), []byte(strings.Repeat("garbage", 9000)), append([]byte("Hv\x03\x01"), strings.Repeat("\xff", 60000)...)}
 	for i := range good {
 		attempts = append(attempts, good[:i])
 		flipped := slices.Clone(good)
@@ -476,7 +476,7 @@ func TestGarbageReplayTruncationAndHugePackets(t *testing.T) {
 	until(t, "the attempts to be counted", func() bool { return n2.transport.counts.rejected.Load() >= kept+uint64(len(attempts)) })
 
 	// Authentic frames with invalid bodies do no harm.
-	for _, body := range [][]byte{nil, {0}, {255}, []byte("\x02n1x"), []byte("\x02n2Hv\x02\x01"), make(kindRelay, nil)} {
+	for _, body := range [][]byte{nil, {0}, {255}, []byte("\x02n1x"), []byte("\x02n2Hv\x03\x01"), make(kindRelay, nil)} {
 		for kind := range kindReturned + 2 {
 			outside.Write(make(kind, body))
 		}

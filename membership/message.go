@@ -5,7 +5,7 @@ import "encoding/binary"
 // A short message is the body of one frame:
 //
 //	id                             8 bytes, counted together with those of long messages
-//	tag and payload                AES-SIV (ciphers.go), with the id as associated data
+//	tag and payload                AES-SIV (ciphers.go), with the sender and the id as associated data
 //
 // It bypasses memberlist, which would pass it through two more goroutines.
 const messageIDSize = 8

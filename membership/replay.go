@@ -93,17 +93,34 @@ type pendingQueue struct {
 	mu     sync.Mutex
 	frames []pendingFrame
 	size   int
+	// counts has the number of frames of each daemon. Replays can fill the queue, and each echo of a live peer
+	// would otherwise search all of it.
+	counts map[instance]int
 }
 
 func (w *pendingQueue) add(f pendingFrame) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.counts == nil {
+		w.counts = make(map[instance]int)
+	}
 	w.frames = append(w.frames, f)
 	w.size += len(f.datagram)
+	w.counts[f.instance]++
 	for w.size > maxPendingBytes {
-		w.size -= len(w.frames[0].datagram)
-		w.frames[0] = pendingFrame{}
-		w.frames = w.frames[1:] // moving thousands for each packet would keep a processor busy
+		dropOldest(w)
+	}
+}
+
+// dropOldest is called with w.mu held.
+func dropOldest(w *pendingQueue) {
+	oldest := w.frames[0]
+	w.frames[0] = pendingFrame{}
+	w.frames = w.frames[1:] // moving thousands for each packet would keep a processor busy
+	w.size -= len(oldest.datagram)
+	w.counts[oldest.instance]--
+	if w.counts[oldest.instance] == 0 {
+		delete(w.counts, oldest.instance)
 	}
 }
 
@@ -112,14 +129,19 @@ func (w *pendingQueue) add(f pendingFrame) {
 func (w *pendingQueue) take(id instance, now int64) (taken []pendingFrame) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	for len(w.frames) > 0 && now-w.frames[0].at > int64(proofLifetime) {
+		dropOldest(w)
+	}
+	if w.counts[id] == 0 {
+		return nil
+	}
+
+	delete(w.counts, id)
 	w.frames = slices.DeleteFunc(w.frames, func(f pendingFrame) bool {
-		expired := now-f.at > int64(proofLifetime)
-		if !expired && f.instance != id {
+		if f.instance != id {
 			return false
 		}
-		if !expired {
-			taken = append(taken, f)
-		}
+		taken = append(taken, f)
 		w.size -= len(f.datagram)
 		return true
 	})

@@ -103,7 +103,7 @@ func TestWaitingPacketsAreBounded(t *testing.T) {
 	if got := w.take(instance{99}, 99); len(got) != 1 {
 		t.Errorf("%d packets of the newest instance are queued, want 1", len(got))
 	}
-	if w.take(instance{}, int64(time.Hour)); w.size != 0 || len(w.frames) != 0 {
+	if w.take(instance{}, int64(time.Hour)); w.size != 0 || len(w.frames) != 0 || len(w.counts) != 0 {
 		t.Errorf("%d bytes did not expire", w.size)
 	}
 }

@@ -50,7 +50,7 @@ func (s *sealer) ciphers(to string) ciphers {
 	defer k.mu.Unlock()
 	c, ok := k.to[to]
 	if !ok {
-		c = newCiphers(k.key, s.id, s.node, to)
+		c = newCiphers(k.key, to)
 		k.to[to] = c
 	}
 	return c
@@ -92,5 +92,5 @@ func (s *sealer) encrypt(b []byte, id uint64, plain []byte, p *peer) []byte {
 	if cipher == nil || hasOnlyWitnessKey {
 		cipher = c.common
 	}
-	return append(b, cipher.encrypt(id, plain)...)
+	return append(b, cipher.seal(plain, messageContext(s.node, s.id, id))...)
 }

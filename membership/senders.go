@@ -24,6 +24,7 @@ const maxFrameAge = 10
 type senders struct {
 	node string // the receiver
 	ring *key.Ring
+	keys atomic.Pointer[acceptedKeys] // see currentKeys
 
 	mu    sync.Mutex
 	known map[origin]*sender
@@ -54,7 +55,7 @@ type sender struct {
 	newestAt int64  // when that came, or was last returned
 }
 
-// acceptedKeys has a sender's ciphers for each key. It never changes.
+// acceptedKeys has the receiver's ciphers for each key. It never changes.
 type acceptedKeys struct {
 	keys    key.Keys
 	ciphers []ciphers
@@ -66,12 +67,7 @@ func newSenders(ring *key.Ring, node string) *senders {
 
 // authenticate checks the frame's tag and its proof. It returns errWrongKey if no key fits the tag.
 func (s *senders) authenticate(f *frame) (*sender, error) {
-	s.mu.Lock()
-	trusted := s.known[origin{string(f.from), f.instance, true}]
-	untrusted := s.known[origin{string(f.from), f.instance, false}]
-	s.mu.Unlock()
-	keys := s.keysOf(f, trusted, untrusted)
-
+	keys := s.currentKeys()
 	for _, c := range keys.ciphers {
 		if !c.common.verify(f.signed, f.tag) {
 			continue
@@ -80,13 +76,13 @@ func (s *senders) authenticate(f *frame) (*sender, error) {
 			at := len(f.signed) - tagSize
 			f.proved = c.private.verify(f.signed[:at], f.signed[at:])
 		}
-		from := untrusted
-		trust := f.proved || c.private == nil
-		if trust {
-			from = trusted
-		}
+		trusted := f.proved || c.private == nil
+		claimed := origin{string(f.from), f.instance, trusted}
+		s.mu.Lock()
+		from := s.known[claimed]
+		s.mu.Unlock()
 		if from == nil {
-			from = &sender{origin: origin{string(f.from), f.instance, trust}}
+			from = &sender{origin: claimed}
 		}
 		from.keys.Store(keys)
 		return from, nil
@@ -94,32 +90,30 @@ func (s *senders) authenticate(f *frame) (*sender, error) {
 	return nil, errWrongKey
 }
 
-// keysOf returns the ciphers for a frame: those of a known sender, unless the keys have changed.
-func (s *senders) keysOf(f *frame, known ...*sender) *acceptedKeys {
+// currentKeys returns the ciphers for the keys of the ring. It derives them only if those have changed.
+func (s *senders) currentKeys() *acceptedKeys {
 	keys := s.ring.Keys()
-	for _, from := range known {
-		if from != nil {
-			if k := from.keys.Load(); slices.Equal(k.keys, keys) {
-				return k
-			}
-		}
+	if last := s.keys.Load(); last != nil && slices.Equal(last.keys, keys) {
+		return last
 	}
 	accepted := &acceptedKeys{keys: keys}
 	for _, k := range keys {
-		accepted.ciphers = append(accepted.ciphers, newCiphers(k, f.instance, string(f.from), s.node))
+		accepted.ciphers = append(accepted.ciphers, newCiphers(k, s.node))
 	}
+	s.keys.Store(accepted)
 	return accepted
 }
 
 // decrypt undoes sealer.encrypt, into a new slice. The key may be another than that of the frame.
 func (s *sender) decrypt(id uint64, ciphertext []byte) (plain []byte, ok bool) {
+	associated := messageContext(s.name, s.instance, id)
 	for _, c := range s.keys.Load().ciphers {
 		if c.private != nil && s.trusted {
-			if plain, ok := c.private.decrypt(id, ciphertext); ok {
+			if plain, ok := c.private.open(ciphertext, associated); ok {
 				return plain, true
 			}
 		}
-		if plain, ok := c.common.decrypt(id, ciphertext); ok {
+		if plain, ok := c.common.open(ciphertext, associated); ok {
 			return plain, true
 		}
 	}
