@@ -47,7 +47,7 @@ type Result struct {
 
 // Run works until the goal is reached. If ctx ends, a step in progress continues on its node.
 func (c *Command) Run(ctx context.Context, goal Goal) (Result, error) {
-	s := &situation{resource: c.Resource, confirmed: slices.Clone(c.Confirmed)}
+	s := &situation{resource: c.Resource, confirmed: slices.Clone(c.Confirmed), scans: map[string]Scan{}}
 	var w waiter
 	for {
 		if err := c.observe(ctx, s); err != nil {
@@ -64,6 +64,9 @@ func (c *Command) Run(ctx context.Context, goal Goal) (Result, error) {
 			for _, question := range d.confirm {
 				s.confirmed = append(s.confirmed, question.Target)
 			}
+		case d.scan != nil:
+			err = continueScans(ctx, c, s, d.scan)
+			w = waiter{}
 		case d.wait != "":
 			err = w.wait(ctx, d.wait, c.Progress)
 		case d.step.Action == "":

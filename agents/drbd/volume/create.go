@@ -48,14 +48,8 @@ func (g Create) decide(s *situation) (decision, error) {
 	if err != nil {
 		return decision{}, err
 	}
-	var questions []Overwrite
-	for _, c := range s.copies {
-		if content := c.content(); content != "" {
-			questions = append(questions, s.unconfirmed(c, "is not blank ("+content+"): its data would be lost")...)
-		}
-	}
-	if questions != nil {
-		return decision{confirm: questions}, nil
+	if d, ok := protectData(s, s.copies[:]...); !ok {
+		return d, nil
 	}
 	return g.build(s, files), nil
 }

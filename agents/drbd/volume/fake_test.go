@@ -80,7 +80,10 @@ func enlarge(n1, n2 *Copy) {
 	n2.Disk.Size *= 2
 }
 
-var errCrash = errors.New("crash")
+var (
+	errCrash        = errors.New("crash")
+	errNotConfirmed = errors.New("not confirmed")
+)
 
 // fakePair models DRBD on two nodes, behind real servers.
 type fakePair struct {
@@ -90,7 +93,11 @@ type fakePair struct {
 	copies     [2]*Copy
 	discarding *Copy // it connects with --discard-my-data
 	formats    int
-	grownTo    int64 // the size of the file system, if it was grown
+	// rawData has, by node, the position of data that only a scan finds.
+	rawData map[string]int64
+	scanned int64 // bytes, on both nodes
+	readErr error
+	grownTo int64 // the size of the file system, if it was grown
 	// crashAt is the number of the change that is not made any more, counted from 1.
 	crashAt, changes int
 }
@@ -105,6 +112,7 @@ func (p *fakePair) restartDaemons() {
 	p.servers = map[string]*Server{}
 	for _, c := range p.copies {
 		p.servers[c.Node] = newServer(fakeNode{p, c}, slog.New(slog.DiscardHandler))
+		p.servers[c.Node].scan = fakeNode{p, c}.scan
 	}
 }
 
@@ -116,7 +124,7 @@ func (p *fakePair) command(confirmed ...string) *Command {
 		Call: func(ctx context.Context, node string, r Request) (Reply, error) {
 			return p.servers[node].Serve(ctx, r)
 		},
-		Confirm:  func(context.Context, []Overwrite) error { return errors.New("not confirmed") },
+		Confirm:  func(context.Context, []Overwrite) error { return errNotConfirmed },
 		Progress: func(string) {},
 	}
 }
@@ -159,6 +167,21 @@ func (n fakeNode) observe(context.Context, string, string) (Copy, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return *n.own, nil
+}
+
+// scan reads 256 MiB for each request.
+func (n fakeNode) scan(_ string, scan Scan) (Scan, error) {
+	time.Sleep(scanDuration) // on synctest's clock
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	end := min(scan.End, scan.Next+256<<20)
+	if at, ok := n.rawData[n.own.Node]; ok && scan.Next <= at && at < end {
+		scan.Found = true
+		end = at
+	}
+	n.scanned += end - scan.Next
+	scan.Next = end
+	return scan, n.readErr
 }
 
 func (n fakeNode) perform(_ context.Context, _ string, _ *Copy, step Step) error {

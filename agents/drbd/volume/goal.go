@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -18,15 +19,17 @@ type Goal interface {
 type situation struct {
 	resource  string
 	copies    [2]*Copy
-	confirmed []string // NODE:DEVICE
-	taken     []Step   // by this run
+	confirmed []string        // NODE:DEVICE
+	taken     []Step          // by this run
+	scans     map[string]Scan // of this run, by NODE:DEVICE
 }
 
 // decision has at most one field set. The zero value means that the goal is reached.
 type decision struct {
 	step    Step
 	confirm []Overwrite
-	wait    string // what DRBD is doing
+	scan    []*Copy // their disks are to be searched for data
+	wait    string  // what DRBD is doing
 }
 
 // Overwrite is a loss of data that the operator must confirm.
@@ -107,17 +110,18 @@ func (s *situation) isRepetition(step Step) bool {
 	return false
 }
 
+// targetOf returns NODE:DEVICE, by which the operator confirms that a copy may be overwritten.
+func targetOf(c *Copy) string { return c.Node + ":" + storageOf(c) }
+
+// storageOf returns the path of a copy's disk or, if it has no single one, that of the DRBD device.
+func storageOf(c *Copy) string { return cmp.Or(c.Disk.Path, c.DevicePath()) }
+
 // unconfirmed returns the question about overwriting a copy, or nil if the operator has answered it.
 func (s *situation) unconfirmed(c *Copy, reason string) []Overwrite {
-	device := c.Disk.Path
-	if device == "" {
-		device = c.DevicePath()
-	}
-	target := c.Node + ":" + device
-	if slices.Contains(s.confirmed, target) {
+	if slices.Contains(s.confirmed, targetOf(c)) {
 		return nil
 	}
-	return []Overwrite{{Target: target, Reason: fmt.Sprintf("%s on %s %s.", device, c.Node, reason)}}
+	return []Overwrite{{Target: targetOf(c), Reason: fmt.Sprintf("%s on %s %s.", storageOf(c), c.Node, reason)}}
 }
 
 // awaitSync waits until both copies are connected and UpToDate.

@@ -37,7 +37,15 @@ func testDecisions(t *testing.T, goal Goal, initial func() [2]*Copy, tests []dec
 		if test.change != nil {
 			test.change(s.copies[0], s.copies[1])
 		}
-		if got := describe(s.next(goal)); !strings.Contains(got, test.want) {
+		d, err := s.next(goal)
+		if d.scan != nil { // it finds only zeros
+			s.scans = map[string]Scan{}
+			for _, c := range d.scan {
+				s.scans[targetOf(c)] = Scan{Next: c.Disk.Size}
+			}
+			d, err = s.next(goal)
+		}
+		if got := describe(d, err); !strings.Contains(got, test.want) {
 			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
 		}
 	}
@@ -50,6 +58,7 @@ func TestCreateDecides(t *testing.T) {
 	testDecisions(t, createExt4(), blankPair, []decisionTest{
 		{"blank", nil, "", "do n1 write-file"},
 		{"signature", luks, "", "confirm n2:/dev/a"},
+		{"no signature", func(_, n2 *Copy) { n2.Disk.Written = true }, "", "n2 is not blank (unknown data; its size is 1"},
 		{"confirmation of another node or disk", luks, "n1:/dev/a n2:/dev/b", "confirm n2:/dev/a"},
 		{"confirmed", luks, "n2:/dev/a", "do n2 wipe"},
 		{"foreign metadata", func(_, n2 *Copy) { n2.Disk.Metadata = usedMetadata }, "", "confirm n2"},

@@ -76,7 +76,7 @@ func (m *system) runDisconnected(ctx context.Context, resource string, c *Copy, 
 	return m.run(ctx, "drbdadm", append(args, resource)...)
 }
 
-// wipe makes a disk blank.
+// wipe erases the signatures and the metadata of a disk.
 func (m *system) wipe(ctx context.Context, resource string, c *Copy) error {
 	if c.isAttached() {
 		if err := m.run(ctx, "drbdadm", "down", resource); err != nil {

@@ -39,6 +39,14 @@ func (g Resync) decide(s *situation) (decision, error) {
 	case needsOverwrite(s, source, target):
 		return g.overwrite(s, source, target)
 	}
+
+	// Somebody may have created the metadata by hand, behind data. Connecting overwrites that.
+	isNew := target.Disk.Metadata == freshMetadata && !target.Device.Connected
+	if isNew && !s.hasTaken(target, createMetadata) {
+		if d, ok := protectData(s, target); !ok {
+			return d, nil
+		}
+	}
 	return reconnect(s, source, target), nil
 }
 
@@ -125,15 +133,18 @@ func (g Resync) attach(s *situation, source, target *Copy) (decision, error) {
 	}
 
 	stale := g.staleSource(source)
-	content := target.content()
-	question := s.unconfirmed(target, cmp.Or(stale, "is not blank ("+content+"): its data would be lost"))
+	question := s.unconfirmed(target, stale)
 	isOwnCopy := target.ownsDisk() && target.Disk.Metadata == usedMetadata && !target.Disk.isUnrelatedTo(&source.Disk)
 	switch {
-	case question != nil && isOwnCopy && stale == "" && !s.hasTaken(target, bringUp):
-		return do(target, bringUp), nil // DRBD sends what it has missed, and discards nothing
-	case question != nil && (content != "" || stale != ""):
+	case question != nil && stale != "":
 		return decision{confirm: question}, nil
-	case content != "":
+	case question != nil && isOwnCopy && !s.hasTaken(target, bringUp):
+		return do(target, bringUp), nil // DRBD sends what it has missed, and discards nothing
+	}
+	if d, ok := protectData(s, target); !ok {
+		return d, nil
+	}
+	if target.content() != "" {
 		return do(target, wipe), nil
 	}
 	return attachBlank(source, target, files), nil

@@ -24,11 +24,12 @@ const (
 // errChanged means that a step was not taken, because the node is no longer as the command has seen it.
 var errChanged = errors.New("the node's state has changed since it was checked")
 
-// Request asks a node for its Copy or, if it has a Step, to take that.
+// Request asks a node for its Copy or, if it has a Step or a Scan, to take or continue that.
 type Request struct {
 	Resource string `json:"resource"`
 	Disk     string `json:"disk,omitempty"` // default: that in the resource file
 	Step     Step   `json:"step,omitzero"`
+	Scan     Scan   `json:"scan,omitzero"`
 	// ID is unique to the step. Repeating a request asks for the step's result.
 	ID string `json:"id,omitempty"`
 	// Seen is the observation on which the step was decided.
@@ -38,6 +39,7 @@ type Request struct {
 // Reply answers a Request. It is the zero value for a step that has succeeded.
 type Reply struct {
 	Copy    Copy `json:"copy,omitzero"`
+	Scan    Scan `json:"scan,omitzero"`
 	Running bool `json:"running,omitempty"` // the step has not ended yet
 	Changed bool `json:"changed,omitempty"` // the node is not as seen: observe it again
 }
@@ -45,6 +47,9 @@ type Reply struct {
 func (r *Request) check() error {
 	if err := CheckNames(r.Resource, r.Disk); err != nil {
 		return err
+	}
+	if r.Scan.Next < 0 {
+		return fmt.Errorf("a scan cannot begin at byte %d", r.Scan.Next)
 	}
 	switch r.Step.Action {
 	case writeFile:
@@ -71,6 +76,7 @@ type machine interface {
 // Its callers must be as trusted as root.
 type Server struct {
 	machine machine
+	scan    func(disk string, scan Scan) (Scan, error) // tests replace it too
 	log     *slog.Logger
 	// latest holds the latest job. Receiving it locks the server; unlike with a mutex, a request can give up
 	// when another hangs on a dead disk.
@@ -101,7 +107,7 @@ func NewServer(runner process.Runner, stateDir string, log *slog.Logger) *Server
 }
 
 func newServer(m machine, log *slog.Logger) *Server {
-	s := &Server{machine: m, log: log, latest: make(chan *job, 1)}
+	s := &Server{machine: m, scan: scanDisk, log: log, latest: make(chan *job, 1)}
 	none := &job{id: rand.Text(), done: make(chan struct{})}
 	close(none.done)
 	s.latest <- none
@@ -112,6 +118,10 @@ func newServer(m machine, log *slog.Logger) *Server {
 func (s *Server) Serve(ctx context.Context, r Request) (Reply, error) {
 	if err := r.check(); err != nil {
 		return Reply{}, err
+	}
+	if r.Scan.End > 0 { // it only reads, so it needs no lock
+		scan, err := s.scan(r.Disk, r.Scan)
+		return Reply{Scan: scan}, err
 	}
 	var j *job
 	select {

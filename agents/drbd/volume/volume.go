@@ -115,7 +115,7 @@ func (d *Device) isComplete() bool {
 // ownsDisk reports whether the node's resource file names the observed disk.
 func (c *Copy) ownsDisk() bool { return c.isDefined() && c.File.Disk == c.Disk.Path }
 
-// content describes what overwriting the disk would destroy; empty if it is blank.
+// content lists the signatures and metadata on the disk. One without any can still have data; see protectData.
 func (c *Copy) content() string {
 	found := slices.Clone(c.Disk.Signatures)
 	// An interrupted command leaves fresh metadata only on a disk that it has zeroed and put into the file.

@@ -28,7 +28,8 @@ func createCommand(env *cli.Env) *cobra.Command {
 metadata and the file system, without an initial sync. Name the nodes if their
 devices differ, or if the cluster has more than two.
 
-A disk with a signature is overwritten only after confirmation; a disk in use is never overwritten.
+It reads each disk to the end, and overwrites one that is not all zeros only after confirmation.
+--overwrite skips that check. A disk in use is never overwritten.
 After an interruption, repeat the command. A finished volume is left unchanged.`,
 		Args:              cli.RangeArgs(2, 3, "which resource, on which device?"),
 		ValidArgsFunction: cobra.NoFileCompletions,
