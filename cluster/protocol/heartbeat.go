@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/internal/state"
 	"haven/internal/clock"
 )
 
@@ -77,6 +78,8 @@ type Condition struct {
 	// history.
 	Dropped          []api.Notice `json:"d,omitempty"`
 	AbandonedLineage string       `json:"f,omitempty"` // that lineage
+	// FormerDatabases has the records of the databases in that lineage, until this node has joined.
+	FormerDatabases []state.ShelvedDatabase `json:"db,omitempty"`
 }
 
 // Differs reports whether the conditions differ in a way that matters to placement or to the status.

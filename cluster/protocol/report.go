@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"haven/cluster/api"
-	"haven/cluster/internal/state"
 	"haven/cluster/placement"
 	"haven/cluster/replication"
 )
@@ -159,20 +158,10 @@ type DatabaseReport struct {
 	PrimaryEnded bool `json:"x,omitempty"`
 	// EndedInMaintenance means that the probe at the end of a maintenance has found that.
 	EndedInMaintenance bool `json:"xm,omitempty"`
-	// Former is the record in the lineage that the node has abandoned. It is set until the node has joined.
-	Former *state.Database `json:"f,omitempty"`
 }
 
 // NeedsElection reports whether the database needs a new election before it can start again. r may be nil.
 func (r *DatabaseReport) NeedsElection() bool { return r != nil && r.PrimaryEnded }
-
-// FormerState returns Former. r may be nil.
-func (r *DatabaseReport) FormerState() *state.Database {
-	if r == nil {
-		return nil
-	}
-	return r.Former
-}
 
 // CheckReport is the newest result of a check on one node.
 //

@@ -358,8 +358,20 @@ var dataMutants = []mutant{
 	{
 		rule:   "a node brings its record of a database along from another lineage",
 		script: "story-database-record-boots-alone", file: "internal/state/database.go",
-		old: "case kept, former.Version.After(d.Version) &&",
-		new: "case kept, false &&",
+		old: "kept || former.Version.After(d.Version) &&",
+		new: "kept || false &&",
+	},
+	{
+		rule:   "a join also updates the record of a database that no group contains",
+		script: "story-database-added-again-after-a-split", breaks: "I7", file: "internal/state/database.go",
+		old: "range s.Shelved {\n\t\tshelved :=",
+		new: "range s.Shelved[:0] {\n\t\tshelved :=",
+	},
+	{
+		rule:   "a node also brings the record of a database that it has removed",
+		script: "story-database-removed-by-the-loser", file: "internal/state/database.go",
+		old: "all := slices.Clone(s.Shelved)",
+		new: "all := slices.Clone(s.Shelved[:0])",
 	},
 	{
 		rule:   "an uncommitted entry does not make the record of a database the newer one",

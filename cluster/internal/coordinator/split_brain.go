@@ -14,6 +14,7 @@ import (
 func (c *Coordinator) joinOf(node string, p *peer) splitbrain.Join {
 	return splitbrain.Join{
 		Member: c.consensus, Nodes: joinNodes{c}, Node: node, Reports: p.report, Overruled: p.Overruled,
+		Databases: p.FormerDatabases,
 	}
 }
 

@@ -22,7 +22,6 @@ type localDatabase struct {
 	elected bool
 	// thawed means that a maintenance has ended, and that neither has the primary been found running nor does the log know.
 	thawed bool
-	former *state.Database // the record of an abandoned lineage, until this node has joined the next
 }
 
 // updateDatabase gives the server a new task if the log or the group's state calls for one.
@@ -173,10 +172,6 @@ func (ln *Node) reportDatabase(lg *localGroup) *protocol.DatabaseReport {
 		r.Index = 0
 		r.Position = replication.Position{}
 	}
-	if ln.hasJoined() {
-		db.former = nil
-	}
-	r.Former = db.former
 	return r
 }
 
@@ -188,15 +183,17 @@ func (ln *Node) rememberDatabases() {
 		return
 	}
 	s, _ := l.StateAtEnd(func(*state.State) bool { return true })
-	for _, lg := range ln.sortedGroups() {
-		ln.updateDatabase(lg)
-		if s == nil || s.Groups[lg.name] == nil || lg.database == nil {
-			continue
-		}
+	if s == nil {
+		return
+	}
+	for _, record := range state.DatabaseRecords(s) {
 		// A node that never joined the lineage that it now gives up may know more from the one before.
-		record := s.Groups[lg.name].Database
-		if db := lg.database; db.former == nil || record.Version.After(db.former.Version) {
-			db.former = &record
+		known := state.FindDatabase(ln.formerDatabases, record.Of)
+		switch {
+		case known == nil:
+			ln.formerDatabases = append(ln.formerDatabases, record)
+		case record.Version.After(known.Version):
+			*known = record.Database
 		}
 	}
 }

@@ -66,6 +66,9 @@ func (ln *Node) Condition() protocol.Condition {
 	if !ln.hasJoined() && ln.hardware != nil {
 		hardware = *ln.hardware
 	}
+	if ln.hasJoined() {
+		ln.formerDatabases = nil
+	}
 	return protocol.Condition{
 		DuplicateNodes:   ln.consensus.DuplicateNodes(),
 		Hardware:         hardware,
@@ -86,6 +89,7 @@ func (ln *Node) Condition() protocol.Condition {
 		Rejoining:        ln.consensus.Rejoining(),
 		Dropped:          ln.consensus.Rejoin().Dropped,
 		AbandonedLineage: ln.consensus.Rejoin().Lineage,
+		FormerDatabases:  slices.Clone(ln.formerDatabases),
 	}
 }
 

@@ -28,6 +28,7 @@ type Join struct {
 	Node      string                          // the node that joins
 	Reports   map[string]protocol.GroupReport // its reports, by group
 	Overruled bool                            // see protocol.Condition
+	Databases []state.ShelvedDatabase         // its records from the lineage that it has abandoned
 }
 
 // compareServingTimes returns how many milliseconds a group has served on a joining node and on its
@@ -125,7 +126,7 @@ func (j Join) KeptGroups() []state.KeptGroup {
 		name := g.Spec.Name
 		r, reported := j.Reports[name]
 		active := reported && r.State != api.GroupStopped && !r.Foreign
-		if !active || !j.mayKeep(g) || !mayKeepDatabase(g, j.Node, &r) {
+		if !active || !j.mayKeep(g) || !mayKeepDatabase(g, j.Node, &r, j.Databases) {
 			continue
 		}
 		if reports, known := j.Nodes.Reports(g.Owner); g.Owner != "" && known {
@@ -191,29 +192,31 @@ func prefers(g *state.Group, a string, ra protocol.GroupReport, b string, rb pro
 
 // mayKeepDatabase reports whether a joining node may keep the group: it has had the primary in its own
 // lineage, and that still runs, or this lineage has no newer one.
-func mayKeepDatabase(g *state.Group, node string, r *protocol.GroupReport) bool {
-	if !g.HasDatabase() {
+func mayKeepDatabase(g *state.Group, node string, r *protocol.GroupReport, records []state.ShelvedDatabase) bool {
+	res, ok := g.Spec.Database()
+	if !ok {
 		return true
 	}
-	former := r.Database.FormerState()
+	former := state.FindDatabase(records, res)
 	if former == nil || !former.Primary.Is(node) {
 		return false
 	}
 	return r.State == api.GroupRunning || !g.Database.Version.After(former.Version)
 }
 
-// FormerDatabases returns the records that a joining node brings along, by group. If both sides have
+// FormerDatabases returns the records that a joining node brings along. If both sides have
 // written a database, keptCopy chooses the newer copy, as it does for storage.
-func (j Join) FormerDatabases(kept []state.KeptGroup) map[string]*state.Database {
-	all := map[string]*state.Database{}
+func (j Join) FormerDatabases(kept []state.KeptGroup) []state.ShelvedDatabase {
+	all := slices.Clone(j.Databases)
+	for i := range all {
+		all[i].Diverged = nil
+	}
 	for _, g := range j.Member.Log.State.OrderedGroups() {
-		known := j.Reports[g.Spec.Name].Database.FormerState()
-		if known == nil {
+		res, ok := g.Spec.Database()
+		former := state.FindDatabase(all, res)
+		if !ok || former == nil {
 			continue
 		}
-		former := *known
-		former.Diverged = nil
-		all[g.Spec.Name] = &former
 		if winner, diverged := j.keptCopy(g, kept); winner == j.Node && former.Primary.Is(j.Node) {
 			former.Diverged = &diverged
 			former.Version = g.Database.Version.Next()

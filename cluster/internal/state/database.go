@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -81,6 +82,32 @@ func laterVersion(a, b Version) Version {
 type ShelvedDatabase struct {
 	Of config.Resource `json:"of"`
 	Database
+}
+
+// shelve returns the record d of the database res, in the form that belongs to no group.
+func shelve(res config.Resource, d Database) ShelvedDatabase {
+	return ShelvedDatabase{Of: config.Resource{Agent: res.Agent, Args: []string{res.DatabaseUnit()}}, Database: d}
+}
+
+// DatabaseRecords returns copies of the records of all databases in s, whether or not a group contains them.
+func DatabaseRecords(s *State) []ShelvedDatabase {
+	all := slices.Clone(s.Shelved)
+	for _, g := range s.OrderedGroups() {
+		if res, ok := g.Spec.Database(); ok && !g.Removed {
+			all = append(all, shelve(res, g.Database))
+		}
+	}
+	return all
+}
+
+// FindDatabase returns the record of the database res among records, or nil.
+func FindDatabase(records []ShelvedDatabase, res config.Resource) *Database {
+	for i := range records {
+		if SameDatabase(records[i].Of, res) {
+			return &records[i].Database
+		}
+	}
+	return nil
 }
 
 // SynchronousRecord changes the synchronous replicas of the primary on Node. It is a no-op if the database
@@ -204,8 +231,7 @@ func (s *State) carryDatabases(index uint64, next *config.Cluster) map[string]Da
 			carried[def.Name] = d
 		}
 		if !SameDatabase(old, now) && (!d.Primary.IsZero() || d.MayHaveDiverged != nil) {
-			of := config.Resource{Agent: old.Agent, Args: []string{old.DatabaseUnit()}}
-			s.Shelved = append(s.Shelved, ShelvedDatabase{Of: of, Database: d})
+			s.Shelved = append(s.Shelved, shelve(old, d))
 		}
 		g.Database = Database{}
 	}
@@ -257,10 +283,9 @@ func (s *State) OutdateOtherLineages() {
 	}
 }
 
-// mergeDatabase merges the record that a joining node has from the lineage that it has abandoned. former is nil if it
-// has none. kept means that the node keeps the group. The result is a text for the history, or "".
-func (g *Group) mergeDatabase(index uint64, node string, former *Database, kept bool) string {
-	d := &g.Database
+// mergeDatabase merges into d the record that a joining node has from the lineage that it has abandoned. former is nil
+// if it has none. replace means that former takes the place of d.
+func mergeDatabase(d *Database, index uint64, node string, former *Database, replace bool) {
 	mayHaveDiverged := slices.Contains(d.MayHaveDiverged, replication.On(node))
 	if former != nil || d.Primary.IsZero() || d.Primary.Is(node) {
 		isNode := func(m replication.Machine) bool { return m.Is(node) }
@@ -270,12 +295,11 @@ func (g *Group) mergeDatabase(index uint64, node string, former *Database, kept 
 		if mayHaveDiverged && d.Primary.Is(node) {
 			d.clearInSync(index) // it may have continued without its replicas
 		}
-		return ""
+		return
 	}
 
-	noOtherPrimary := g.Owner == "" || !g.Wanted || former.Primary.Is(g.Owner)
 	switch {
-	case kept, former.Version.After(d.Version) && noOtherPrimary:
+	case replace:
 		// Positions cannot be compared across two histories, so only the primary counts.
 		*d = Database{
 			Index:           index,
@@ -289,27 +313,39 @@ func (g *Group) mergeDatabase(index uint64, node string, former *Database, kept 
 	case former.Primary.Is(node) && slices.Contains(d.InSync, node):
 		d.clearInSync(index)
 	}
-
-	if former.Diverged == nil {
-		return ""
-	}
-	d.Diverged = former.Diverged
-	return fmt.Sprintf("; split brain: both sides wrote to %s; keeping the data of %s, "+
-		"which served for %s during the partition; %s served for %s",
-		g.Spec.Name, d.Primary, FormatMillis(d.Diverged.Kept), d.Diverged.Node, FormatMillis(d.Diverged.Served))
+	d.Diverged = cmp.Or(former.Diverged, d.Diverged)
 }
 
-// mergeDatabases applies a JoinRecord to all databases, and adds to its notice.
+// mergeDatabases applies a JoinRecord to all databases, and adds to its notice. That includes the shelved ones:
+// the node brings its records only once, and a group may get the database back at any time.
 func (s *State) mergeDatabases(index uint64, r *JoinRecord, n *api.Notice) {
+	for i := range s.Shelved {
+		shelved := &s.Shelved[i]
+		former := FindDatabase(r.Former, shelved.Of)
+		isNewer := former != nil && former.Version.After(shelved.Version)
+		mergeDatabase(&shelved.Database, index, r.Node, former, isNewer)
+	}
+
 	for _, g := range s.OrderedGroups() {
-		if !g.HasDatabase() || g.Removed {
+		res, ok := g.Spec.Database()
+		if !ok || g.Removed {
 			continue
 		}
+		d := &g.Database
+		former := FindDatabase(r.Former, res)
+		if former == nil {
+			mergeDatabase(d, index, r.Node, nil, false)
+			continue
+		}
+
 		kept := g.Owner == r.Node && g.Index == index
-		text := g.mergeDatabase(index, r.Node, r.Former[g.Spec.Name], kept)
-		if text != "" {
+		noOtherPrimary := g.Owner == "" || !g.Wanted || former.Primary.Is(g.Owner)
+		mergeDatabase(d, index, r.Node, former, kept || former.Version.After(d.Version) && noOtherPrimary)
+		if former.Diverged != nil {
 			n.Level = api.LevelWarn
-			n.Text = n.Text + text
+			n.Text += fmt.Sprintf("; split brain: both sides wrote to %s; keeping the data of %s, "+
+				"which served for %s during the partition; %s served for %s",
+				g.Spec.Name, d.Primary, FormatMillis(d.Diverged.Kept), d.Diverged.Node, FormatMillis(d.Diverged.Served))
 		}
 	}
 }

@@ -10,17 +10,17 @@ import (
 
 // JoinRecord admits one boot and daemon start of Node to the cluster.
 type JoinRecord struct {
-	Node             string               `json:"n,omitempty"`
-	Boot             string               `json:"b,omitempty"`
-	Start            string               `json:"s,omitempty"`
-	Hardware         api.Hardware         `json:"hw,omitzero"`
-	Blocks           []GroupBlock         `json:"c,omitempty"`
-	Reason           string               `json:"y,omitempty"`
-	AbandonedLineage string               `json:"z,omitempty"` // this and the following are set after a partition
-	Kept             []KeptGroup          `json:"a,omitempty"`
-	Contested        []string             `json:"ct,omitempty"` // groups that have run on both sides
-	Former           map[string]*Database `json:"fd,omitempty"` // its databases in that lineage, by group
-	Dropped          []api.Notice         `json:"d,omitempty"`  // orders that are lost with that lineage
+	Node             string            `json:"n,omitempty"`
+	Boot             string            `json:"b,omitempty"`
+	Start            string            `json:"s,omitempty"`
+	Hardware         api.Hardware      `json:"hw,omitzero"`
+	Blocks           []GroupBlock      `json:"c,omitempty"`
+	Reason           string            `json:"y,omitempty"`
+	AbandonedLineage string            `json:"z,omitempty"` // this and the following are set after a partition
+	Kept             []KeptGroup       `json:"a,omitempty"`
+	Contested        []string          `json:"ct,omitempty"` // groups that have run on both sides
+	Former           []ShelvedDatabase `json:"fd,omitempty"` // its databases in that lineage
+	Dropped          []api.Notice      `json:"d,omitempty"`  // orders that are lost with that lineage
 }
 
 func (r *JoinRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
