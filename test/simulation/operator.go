@@ -37,8 +37,8 @@ type issuedOrder struct {
 	took     time.Duration
 	failed   map[*node]*failedStop // the failed stops that a cleanup clears
 
-	lineage string // of the node's store when it got the order,
-	last    uint64 // and its last entry
+	lineage string // of the node's store when it got a confirmation, or acknowledged another order
+	last    uint64 // the last entry of that store when it got a confirmation
 
 	forgotten bool  // see rules.allowLossAfter
 	recovered int64 // Status.Recovered of the node when it answered
@@ -165,8 +165,8 @@ func (ops *operators) reply(w *World, n *node, id string, result api.OrderResult
 		w.rules.offered[issued.order.Digest] = result.Index
 	}
 	if issued.durable(w) && result.Index > 0 {
-		lineage := n.lineage()
-		w.rules.acked[lineage] = max(w.rules.acked[lineage], result.Index)
+		issued.lineage = n.lineage()
+		w.rules.acked[issued.lineage] = max(w.rules.acked[issued.lineage], result.Index)
 		if issued.order.Verb == api.OrderMaintenance || issued.order.Verb == api.OrderUnmanage {
 			w.rules.recordFreeze(n, issued)
 		}
@@ -179,8 +179,22 @@ func (r *rules) onReply(n *node, issued *issuedOrder) {
 	switch {
 	case issued.order.Verb == api.OrderCleanup && !ok && !r.w.isOrderStored(issued.order.ID):
 		r.restoreFailedStops(issued.order.Group, issued.failed)
-	case issued.order.Verb == api.OrderConfirm && ok && issued.result.Alone && n.disk.restored:
-		r.allowLossAfter(issued.lineage, issued.last) // the operator has told it not to wait for the only node that knows more
+	case issued.order.Verb == api.OrderConfirm && ok && issued.result.Alone:
+		r.w.ops.forgetOrdersOfPeer(issued)
+		if n.disk.restored {
+			r.allowLossAfter(issued.lineage, issued.last) // the operator has told it not to wait for the only node that knows more
+		}
+	}
+}
+
+// forgetOrdersOfPeer allows the loss of the orders that a node has acknowledged alone, if an operator has told its peer
+// to continue without them. The command warns of that.
+func (ops *operators) forgetOrdersOfPeer(confirmation *issuedOrder) {
+	for _, o := range ops.orders {
+		received := o.lineage == confirmation.lineage && o.result.Index <= confirmation.last
+		if o.node == confirmation.order.Node && o.result.Alone && !received {
+			o.forgotten = true
+		}
 	}
 }
 

@@ -107,6 +107,11 @@ func explainConfirmation(r control.Report, names []string) (string, error) {
 		}
 	}
 	text += databaseWarnings(r.Status, names)
+	if !r.Quorum && r.Index > 0 && len(r.Lost) == 0 {
+		text += fmt.Sprintf(`This node will continue with its own state: configuration %s, and the commands that
+haven history shows here. Changes that were stored only on %s may be lost.
+`, r.Digest, phrase.And(names))
+	}
 	if len(names) > 1 {
 		return text + fmt.Sprintf(`You are about to confirm that %s are powered off, or have been reset since then.
 Their groups fail over at once. If one of them is still running, two nodes will use the same

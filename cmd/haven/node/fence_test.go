@@ -63,6 +63,19 @@ func TestConfirmation(t *testing.T) {
 	clitest.Golden(t, "confirm", b.String())
 }
 
+// One of two nodes cannot know what its peer has decided alone.
+func TestConfirmationWarnsOfLostChanges(t *testing.T) {
+	for _, quorum := range []bool{true, false} {
+		s := away()
+		s.Quorum = quorum
+		shown := clitest.NewFixture(t, s).Show(t, "node confirm-fenced n2")
+		warns := strings.Contains(shown, "Changes that were stored only on n2 may be lost")
+		if warns == quorum {
+			t.Errorf("quorum %t: got warning %t, want %t:\n%s", quorum, warns, !quorum, shown)
+		}
+	}
+}
+
 // An interrupt at the prompt ends the command without waiting for input.
 func TestConfirmationInterrupted(t *testing.T) {
 	x := clitest.NewFixture(t, away())
