@@ -46,6 +46,12 @@ var operationsMutants = []mutant{
 		new: "case false:",
 	},
 	{
+		rule:   "a retry that is unable to stop a service is not a stop",
+		script: "story-failed-stop-and-a-missing-program", file: "internal/local/failed_stop.go",
+		old: "ev.Outcome == api.Unable && lr.def.Address",
+		new: "ev.Outcome == api.Unable",
+	},
+	{
 		rule:   "a block ends with the silence that the group requires",
 		script: "story-failed-stop-and-silence", file: "internal/coordinator/failures.go",
 		old: "return stopped\n",

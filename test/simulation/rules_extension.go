@@ -12,7 +12,8 @@ import (
 )
 
 // Without a coordinator, a lease may be extended only while it is valid, and only by a majority (I28) of voters whose
-// promises have ended (I30). A voter counts only once the node has applied all that this voter has.
+// promises have ended, and that do not coordinate (I30). A voter counts only in its own lineage, and only once the node
+// has applied all that this voter has.
 
 // extensionAudit is what entitles a daemon to extend its lease.
 type extensionAudit struct {
@@ -26,16 +27,18 @@ type extensionAudit struct {
 	forks    bool // it emits that Store, or learns that it is saved
 }
 
-// extender is the sender of a Hello, with the index that it had applied then.
+// extender is the sender of a Hello, with the lineage that it had and the index that it had applied then.
 type extender struct {
 	node    string
+	lineage string
 	applied uint64
 }
 
-// returnedBy returns the newest send time that a voter has returned before it had applied more than that index.
-func (a *extensionAudit) returnedBy(voter string, applied uint64) (newest clock.Instant) {
+// returnedBy returns the newest send time that a voter has returned in that lineage, before it had applied more than
+// that index.
+func (a *extensionAudit) returnedBy(voter, lineage string, applied uint64) (newest clock.Instant) {
 	for from, sent := range a.returned {
-		if from.node == voter && from.applied <= applied {
+		if from.node == voter && from.lineage == lineage && from.applied <= applied {
 			newest = later(newest, sent)
 		}
 	}
@@ -58,7 +61,7 @@ func (n *node) beginExtensionAudit(ev protocol.Event) {
 		audit.gotHello = true
 		stamp := ev.Message.Hello.Extends
 		if stamp.Boot == n.bootID() && stamp.Start == n.daemon.start {
-			from := extender{ev.Message.From, ev.Message.Applied.Index}
+			from := extender{ev.Message.From, ev.Message.Lineage, ev.Message.Applied.Index}
 			audit.returned[from] = later(audit.returned[from], stamp.Sent)
 		}
 	}
@@ -93,7 +96,7 @@ func (n *node) extendedAt() clock.Instant {
 		if voter == n.nodeName() {
 			times = append(times, n.clocks())
 		} else {
-			times = append(times, audit.returnedBy(voter, n.daemon.status().Index))
+			times = append(times, audit.returnedBy(voter, n.lineage(), n.daemon.status().Index))
 		}
 	}
 	if len(times) == 0 {
@@ -105,6 +108,10 @@ func (n *node) extendedAt() clock.Instant {
 
 // checkExtension checks I30 for a Hello that helps to extend another node's lease.
 func (r *rules) checkExtension(n *node, m *protocol.Message) {
+	if m.Hello.Lead {
+		r.w.violate("I30", "%s extends a lease while it coordinates, and will not wait for that lease", n.name)
+		return
+	}
 	p := n.promise
 	if p.to == nil || p.to.lineage != m.Lineage || p.to.released() {
 		return

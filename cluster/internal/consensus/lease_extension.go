@@ -42,7 +42,7 @@ func (x *leaseExtension) mayGrant() bool {
 func (x *leaseExtension) grant(node string) protocol.HelloStamp {
 	m := x.member
 	last := x.hellos[node]
-	if last.stamp.Sent.IsZero() || last.lineage != m.identity.Lineage || !m.Hears(node) || !x.mayGrant() {
+	if last.stamp.Sent.IsZero() || !m.Hears(node) || !x.mayGrant() {
 		return protocol.HelloStamp{}
 	}
 	x.granted++
@@ -89,7 +89,7 @@ func (x *leaseExtension) returnedBy(voter string) clock.Instant {
 	}
 	last := x.hellos[voter]
 	if last.lineage != m.identity.Lineage {
-		return clock.Instant{}
+		return clock.Instant{} // its position, and whether it has a coordinator, say nothing about this lineage
 	}
 	if m.Log.appliedPosition().Before(last.applied) {
 		return clock.Instant{} // the missing entries may change the voters, or take a group from this node
