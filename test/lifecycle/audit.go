@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -37,11 +38,30 @@ func (l *harness) audit() error {
 	if len(l.groups) == 0 {
 		return nil
 	}
-	var err error
 	random := l.newRandom(5)
-	if random.IntN(3) == 0 {
-		err = l.rebootAll(random.IntN(2) == 0)
-	} else {
+	hasNewPast := slices.Contains(pastSteps, l.lastStep)
+	withSnapshot := hasNewPast && random.IntN(3) == 0
+	withRestart := hasNewPast || random.IntN(4) == 0
+	// A fault may well delay a restart until the groups fail over, or slow a majority down.
+	healthy := !l.hasFaults()
+	if healthy && withSnapshot {
+		if err := l.forceSnapshot(); err != nil {
+			return err
+		}
+	}
+	if healthy && withRestart {
+		if err := l.auditRestart(); err != nil {
+			return err
+		}
+	}
+
+	var err error
+	switch choice := random.IntN(6); {
+	case choice < 2:
+		err = l.rebootAll(choice == 0)
+	case choice == 2 && healthy && len(l.members) == 3:
+		err = l.auditMajority()
+	default:
 		err = l.auditFailover(pick(random, l.members))
 	}
 	if err != nil {
@@ -96,10 +116,14 @@ func (l *harness) restoreHealth() error {
 			continue
 		}
 
-		err = errors.Join(err, l.checkServing(groupsOf(r)))
+		active, unread := l.readActive(v)
+		err = errors.Join(err, unread, l.checkServing(groupsOf(r)))
+		if err == nil {
+			err = l.checkStopped(active, slices.Collect(maps.Keys(v.reports)))
+		}
 		switch {
 		case err == nil && healthyPolls == 2: // a single OK may be about to change
-			return l.recordHealthy(v, r)
+			return l.recordHealthy(v, r, active)
 		case err == nil:
 			healthyPolls++
 			sinceFalseOK = nil
@@ -113,11 +137,25 @@ func (l *harness) restoreHealth() error {
 	return context.Cause(l.ctx)
 }
 
-// recordHealthy records the current members and groups, and verifies the ledger. r is one of the reports of v.
-func (l *harness) recordHealthy(v view, r *control.Report) error {
+// readActive returns the active configuration, from a node of v.
+func (l *harness) readActive(v view) (*file, error) {
+	var shown control.Configuration
+	for m, r := range v.reports {
+		if !r.OnWitness() {
+			err := m.query(l.ctx, "configure show", &shown)
+			return fileOf(&shown.Active), err
+		}
+	}
+	return nil, errors.New("only a witness answers")
+}
+
+// recordHealthy records the current members and groups, releases what active lacks, and verifies the ledger. r is one
+// of the reports of v.
+func (l *harness) recordHealthy(v view, r *control.Report, active *file) error {
 	l.count("audit: all say OK, and every group serves")
 	before := l.groups
 	l.groups = groupsOf(r)
+	l.active = active
 	l.members = nil
 	l.witness = nil
 	for _, m := range l.machines {
@@ -128,7 +166,7 @@ func (l *harness) recordHealthy(v view, r *control.Report) error {
 			l.witness = m
 		}
 	}
-	return l.ledger.verify(before, l.groups)
+	return errors.Join(l.ledger.verify(before, l.groups), l.release(active))
 }
 
 // applyFixes repairs the injected faults, which no command can know of, and then runs the recommended commands.

@@ -12,7 +12,7 @@ import (
 	"haven/config"
 )
 
-// group is the number of a group, from 1. Each has an address and a service.
+// group is the number of a group, from 1. Each has an address, a service and a unit.
 type group int
 
 const (
@@ -26,7 +26,15 @@ func (g group) address() netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 77, 1, byte(100 + g)}), uint16(8000+g))
 }
 
-// groupNamed is the reverse of name. It returns 0 for any other name.
+// command returns the command line of the group's service. dir is shared by all machines.
+func (g group) command(dir string) string {
+	return fmt.Sprintf("%s %s %s %d", serviceName, dir, g.name(), g.address().Port())
+}
+
+// processPattern matches that command line. It is quoted for a shell.
+func (g group) processPattern() string { return fmt.Sprintf("'^%s .* %s '", serviceName, g.name()) }
+
+// groupNamed is the reverse of file.nameOf. It returns 0 for any other name.
 func groupNamed(name string) (g group) {
 	_, _ = fmt.Sscanf(name, "g%d", &g)
 	return g
@@ -37,21 +45,43 @@ type file struct {
 	nodes          []config.Node
 	groups         map[group]string // with the preferred node
 	spare          map[group]int    // the position of the spare address in the group's line, from 1; 0: it has none
+	renamed        map[group]bool   // the group has its other name
+	shortened      map[group]bool   // its line lacks the unit
 	timing         config.Timing
 	large          bool          // it does not fit into a few packets
 	warntimeOffset time.Duration // added to warntime, so that no file is the same as an earlier one
 }
 
 func fileOf(c *config.Cluster) *file {
-	f := &file{nodes: c.Nodes, timing: c.Timing(), groups: map[group]string{}, spare: map[group]int{}}
+	f := &file{
+		nodes:     c.Nodes,
+		timing:    c.Timing(),
+		groups:    map[group]string{},
+		spare:     map[group]int{},
+		renamed:   map[group]bool{},
+		shortened: map[group]bool{},
+	}
 	for _, g := range c.Groups {
 		number := groupNamed(g.Name)
 		isSpare := func(r config.Resource) bool { return r.Name == number.spare().String() }
+		isUnit := func(r config.Resource) bool { return r.Name == number.unit() }
 		f.groups[number] = g.Nodes[0]
+		f.renamed[number] = g.Name != number.name()
+		f.shortened[number] = !slices.ContainsFunc(g.Resources, isUnit)
 		f.spare[number] = 1 + slices.IndexFunc(g.Resources, isSpare)
 	}
 	return f
 }
+
+// nameOf returns the name that a group has in this file.
+func (f *file) nameOf(g group) string {
+	if f.renamed[g] {
+		return g.name() + "-renamed"
+	}
+	return g.name()
+}
+
+func (f *file) hasUnit(g group) bool { return f.groups[g] != "" && !f.shortened[g] }
 
 // eligibleNodes lists the nodes that can run groups.
 func (f *file) eligibleNodes() (names []string) {
@@ -89,16 +119,16 @@ func (f *file) text(dir string) string {
 		if g%2 == 0 { // every move of these waits for a hook
 			hooks = `start = "/bin/true", stop = ["/bin/sleep", "0.1"], standby = "/bin/true", shutdown = "/bin/true"`
 		}
-		fmt.Fprintf(&b, "%s = { line = %q, hooks = { %s } }\n", g.name(), f.line(g), hooks)
+		fmt.Fprintf(&b, "%s = { line = %q, hooks = { %s } }\n", f.nameOf(g), f.line(g), hooks)
 	}
 	for _, g := range groups {
 		fmt.Fprintf(&b, `
 [resources.%[1]s-service]
 agent = "exec"
-params = { command = "exec %[2]s %[3]s %[1]s %[4]d", stop_wait = "1s" }
-check = { type = "http", port = %[4]d, path = "/", interval = "1s", timeout = "2s", fall = 1 }
+params = { command = "exec %[2]s", stop_wait = "1s" }
+check = { type = "http", port = %[3]d, path = "/", interval = "1s", timeout = "2s", fall = 1 }
 monitor = { interval = "1s" }
-`, g.name(), serviceName, dir, g.address().Port())
+`, g.name(), g.command(dir), g.address().Port())
 	}
 
 	if f.large {

@@ -91,7 +91,7 @@ func (t *stepRun) hangService() error {
 	for _, m := range t.members {
 		if m.runs(g) {
 			t.logf("the service of %s hangs on %s", g.name(), m.Name())
-			return m.exec(t.ctx, fmt.Sprintf("pkill -STOP -f '^%s .* %s '", serviceName, g.name()))
+			return m.exec(t.ctx, "pkill -STOP -f "+g.processPattern())
 		}
 	}
 	return errSkipped
@@ -137,7 +137,7 @@ func (t *stepRun) exhaustProcesses() error {
 
 // daemonHostPID returns the daemon's PID in this program's PID namespace.
 func (m *machine) daemonHostPID() (int, error) {
-	conn, err := net.DialTimeout("unix", fmt.Sprintf("/proc/%d/root/run/haven/haven.sock", m.PID()), queryTimeout)
+	conn, err := net.DialTimeout("unix", m.socket(), queryTimeout)
 	if err != nil {
 		return 0, err
 	}

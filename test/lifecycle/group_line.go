@@ -17,6 +17,9 @@ func (f *file) line(g group) string {
 	if at := f.spare[g]; at > 0 {
 		words = slices.Insert(words, at, g.spare().String()+"/24")
 	}
+	if f.hasUnit(g) {
+		words = append(words, g.unit())
+	}
 	return strings.Join(words, " ")
 }
 

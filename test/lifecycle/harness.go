@@ -26,7 +26,7 @@ var shapes = []shape{{"three nodes", 3, 0}, {"two nodes", 2, 0}, {"two nodes and
 // harness is one cluster under test, from `haven init` on.
 type harness struct {
 	trial    *campaign.Trial
-	ctx      context.Context // cancelled when the watcher finds two owners
+	ctx      context.Context // cancelled when the watcher finds a violation
 	shape    shape
 	lab      *namespaces.Lab
 	machines []*machine
@@ -39,6 +39,7 @@ type harness struct {
 	members []*machine
 	witness *machine // nil if there is none
 	groups  []group
+	active  *file
 
 	ledger ledger
 	keyMu  sync.RWMutex // locked to remove a node that is off, read-locked to rotate the key
@@ -55,7 +56,7 @@ func newHarness(ctx context.Context, t *campaign.Trial, bin string, deck campaig
 	for _, name := range topology.Nodes {
 		host, _ := lab.Host(name) // it is in the topology
 		m := &machine{Host: host.(*namespaces.Host), faults: map[string]fault{}}
-		if err := m.install(ctx, bin); err != nil {
+		if err := m.install(ctx, bin, lab.Dir()); err != nil {
 			return nil, errors.Join(err, lab.Close())
 		}
 		l.machines = append(l.machines, m)
@@ -162,8 +163,7 @@ func (l *harness) playRound(s step, building bool) error {
 		l.repair()
 	}
 	l.lastStep = first.name
-	hasFaults := slices.ContainsFunc(l.machines, func(m *machine) bool { return len(m.faults) > 0 })
-	undisturbed := !concurrent && !interrupted && !hasFaults
+	undisturbed := !concurrent && !interrupted && !l.hasFaults()
 
 	var others sync.WaitGroup
 	if concurrent {
@@ -189,6 +189,11 @@ func (l *harness) playRound(s step, building bool) error {
 		l.members = []*machine{first.target}
 	}
 	return nil
+}
+
+// hasFaults reports whether a machine has a fault. It must not be called while a step runs.
+func (l *harness) hasFaults() bool {
+	return slices.ContainsFunc(l.machines, func(m *machine) bool { return len(m.faults) > 0 })
 }
 
 // interrupt kills a daemon or the step's command, or cuts a machine's power, while the step runs.

@@ -50,8 +50,8 @@ type machine struct {
 // scripts. It persists across reboots.
 type fault struct{ begin, end string }
 
-// install puts the programs on the machine, as a package does.
-func (m *machine) install(ctx context.Context, bin string) error {
+// install puts the programs on the machine, as a package does. dir is shared by all machines.
+func (m *machine) install(ctx context.Context, bin, dir string) error {
 	programs := map[string]string{
 		"/usr/local/sbin/havend":        filepath.Join(bin, "havend"),
 		"/usr/local/bin/haven":          filepath.Join(bin, "haven"),
@@ -63,6 +63,11 @@ func (m *machine) install(ctx context.Context, bin string) error {
 			return err
 		}
 		if err := m.Put(ctx, to, program, 0o755); err != nil {
+			return err
+		}
+	}
+	for g := group(1); g <= lastGroup; g++ {
+		if err := m.Put(ctx, unitDir+g.unit(), fmt.Appendf(nil, unitScript, dir, g.unit()), 0o755); err != nil {
 			return err
 		}
 	}
@@ -94,6 +99,9 @@ func (m *machine) query(ctx context.Context, words string, answer any) error {
 }
 
 func (m *machine) isOn() bool { return m.PID() != 0 }
+
+// socket returns the path of the daemon's control socket, for this program.
+func (m *machine) socket() string { return fmt.Sprintf("/proc/%d/root/run/haven/haven.sock", m.PID()) }
 
 // boot powers the machine on if it is off. The audit will notice if the daemon does not start.
 func (m *machine) boot(ctx context.Context) error {

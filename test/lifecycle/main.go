@@ -6,8 +6,10 @@
 //
 //   - While a node does not say OK, the commands after `fix:` are run. They must bring it back.
 //   - When all nodes say OK, every group must serve. Then one node loses power, and every group must
-//     serve again within the time that `haven what-if` has named; or all machines are rebooted.
-//   - No group has two owners at any time.
+//     serve again within the time that `haven what-if` has named; or all machines are rebooted; or all
+//     shut down, and a bare majority boots and must decide.
+//   - Restarting a daemon or rebooting a standby disturbs no service, with or without a snapshot of the log.
+//   - No group has two owners at any time, and a resource that has left the configuration sees no operation.
 //
 // A fault stays for as long as the status says OK. Package campaign has the flags, besides -mutants.
 package main

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"haven/control"
+	"haven/internal/process"
 )
 
 // loseMajority powers all other members off, and tells the target to continue without them. They come back
@@ -45,4 +46,42 @@ func (t *stepRun) loseMajority() error {
 		t.pause(pollInterval)
 	}
 	return fmt.Errorf("%s does not name the lost voters", t.target.Name())
+}
+
+// auditMajority shuts three members down in turn, and boots any two. They must run every group, and store an order.
+func (l *harness) auditMajority() error {
+	l.count("audit: only a majority boots")
+	random := l.newRandom(6)
+	for n, i := range random.Perm(len(l.members)) {
+		l.logf("audit: %s shuts down", l.members[i].Name())
+		if err := l.members[i].shutDown(l.ctx); err != nil {
+			return err
+		}
+		if n == 0 { // the other two go on for a while, so that its log falls behind
+			_ = process.Pause(l.ctx, l.timeOff())
+		}
+	}
+
+	absent := pick(random, l.members)
+	l.logf("audit: all but %s boot", absent.Name())
+	var node *machine
+	for _, m := range l.members {
+		if m == absent {
+			continue
+		}
+		if err := m.boot(l.ctx); err != nil {
+			return err
+		}
+		if m != l.witness {
+			node = m
+		}
+	}
+	err := l.await(l.watcher.stopwatch(), bootTimeout, func() error { return l.checkServing(l.groups) })
+	if err == nil {
+		err = node.exec(l.ctx, "haven node online --no-wait "+node.Name())
+	}
+	if err != nil {
+		return fmt.Errorf("all members but %s are healthy and connected, and do not decide: %w", absent.Name(), err)
+	}
+	return nil
 }

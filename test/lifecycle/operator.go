@@ -56,6 +56,7 @@ func (t *stepRun) edit(on *machine, path string, change func(*file)) (base strin
 	f.large = t.random.IntN(2) == 0
 	f.warntimeOffset = randomDuration(t.random, time.Second/2)
 	change(f)
+	t.reclaim(f)
 	return now.Digest, on.Put(t.ctx, path, []byte(f.text(t.lab.Dir())), 0o600)
 }
 
@@ -169,7 +170,7 @@ func (t *stepRun) rollBack() error {
 		return err
 	}
 	g := lastFixed + 1 + group(t.random.IntN(int(lastGroup-lastFixed)))
-	_, had := before.Active.Group(g.name())
+	had := fileOf(&before.Active).groups[g] != ""
 	path := fmt.Sprintf("/root/new-%d.toml", t.random.Uint32())
 	base, err := t.edit(t.target, path, func(f *file) {
 		f.groups[g] = pick(t.random, f.eligibleNodes())
@@ -299,10 +300,11 @@ func (t *stepRun) remove() error {
 
 // maintenance restarts the daemon during the maintenance of its node, of a group or of the cluster.
 func (t *stepRun) maintenance() error {
+	ofGroup := "haven resource maintenance " + t.active.nameOf(1)
 	commands := pick(t.random, [][]string{
 		{"haven node maintenance", "systemctl restart havend", "haven node ready --no-wait"},
 		{"haven node maintenance --all", "systemctl restart havend", "haven node ready --all --no-wait"},
-		{"haven resource maintenance g1 on", "sleep 0.5", "haven resource maintenance g1 off --no-wait"},
+		{ofGroup + " on", "sleep 0.5", ofGroup + " off --no-wait"},
 	})
 	t.logf("%s", strings.Join(commands, "; "))
 	return t.target.exec(t.ctx, strings.Join(commands, " && "))

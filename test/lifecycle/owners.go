@@ -19,7 +19,8 @@ import (
 // sampleInterval is how often the kernels are asked for their addresses.
 const sampleInterval = 100 * time.Millisecond
 
-// watcher aborts the test of a cluster as soon as a group has two owners. It does not ask the daemons.
+// watcher aborts the test of a cluster as soon as a group has two owners, or a released resource is touched.
+// It does not ask the daemons.
 type watcher struct {
 	done sync.WaitGroup
 	// stalled is the total time for which the test machine itself has stalled, in nanoseconds. It does
@@ -40,6 +41,9 @@ func watch(l *harness) *watcher {
 			}
 			if err := l.checkSingleOwner(); err != nil {
 				l.trial.Abort(fmt.Errorf("two owners: %w", err))
+			}
+			if err := l.checkReleased(); err != nil {
+				l.trial.Abort(err)
 			}
 		}
 	})
