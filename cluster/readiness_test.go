@@ -210,12 +210,6 @@ func TestStatusNamesTheTakeover(t *testing.T) {
 	expectReadiness(t, w, "crash n1; run 10s", "without n2, web would be DOWN until n2 is back: without it there is no quorum")
 }
 
-func TestStatusSaysWhyThereWouldBeNoQuorum(t *testing.T) {
-	w := withService(t)
-	expectReadiness(t, w, "crash n1; run 90s",
-		"without n2, web would be DOWN until n2 is back: without it there is no quorum, because it holds the tiebreaker vote")
-}
-
 func TestSlowDiskIsARisk(t *testing.T) {
 	for node, want := range map[string]string{
 		"n1": "n1 slow-disk n1", // the coordinator

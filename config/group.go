@@ -103,3 +103,10 @@ func (g *Group) RestrictNodes(nodes []string) {
 func (g *Group) HoldsData() bool {
 	return slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Exclusive || r.Replication != "" })
 }
+
+// RisksTwoPrimaries reports whether the group must not keep running on an isolated node: its asynchronous primary
+// would accept writes beside a new one, and the group does not accept split brain.
+func (g *Group) RisksTwoPrimaries() bool {
+	r, ok := g.Database()
+	return ok && r.Replication == Asynchronous && !g.SplitBrain
+}

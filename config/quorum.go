@@ -10,11 +10,8 @@ const (
 	Takeover TwoNode = "takeover"
 	// TwoNodeFence continues alone after the other has been fenced.
 	TwoNodeFence TwoNode = "fence"
-	// StopAlone lets neither node continue alone.
+	// StopAlone lets neither node continue alone. It is the only value for three or more voters.
 	StopAlone TwoNode = "stop"
-	// Tiebreaker is for the last two voters of a larger cluster. One of them, preferably the owner of the
-	// groups, holds the only vote. So it survives the loss of the other, and the two can never split.
-	Tiebreaker TwoNode = "tiebreaker"
 )
 
 // ContinuesAlone reports whether either of two voters may continue without the other, although it has no majority.
@@ -38,7 +35,8 @@ const (
 type NoQuorum string
 
 const (
-	// QuorumStop stops every group when the node's lease expires.
+	// QuorumStop stops every group when the node's lease expires. While another voter is absent, the groups that
+	// require nothing keep running under any value.
 	QuorumStop NoQuorum = "stop"
 	// QuorumFreeze keeps running and monitoring the groups that require fencing, and stops the others.
 	// It starts nothing.
@@ -47,14 +45,14 @@ const (
 	QuorumIgnore NoQuorum = "ignore"
 )
 
-// DefaultTwoNode returns the default two_node: fence if there are fence devices. Otherwise it is tiebreaker
-// with three or more voters, because the third vote was added to rule out a split brain, and takeover with fewer.
+// DefaultTwoNode returns the default two_node: stop with three or more voters, where only a majority decides.
+// Otherwise it is fence if there are fence devices, and takeover if not.
 func DefaultTwoNode(c *Cluster) TwoNode {
 	switch {
+	case len(c.Voters()) > 2:
+		return StopAlone
 	case len(c.Fencing) > 0:
 		return TwoNodeFence
-	case len(c.Voters()) > 2:
-		return Tiebreaker
 	}
 	return Takeover
 }

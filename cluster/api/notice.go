@@ -61,7 +61,6 @@ const (
 	NoticeActivate     NoticeKind = "activate"      // a configuration is in force
 	NoticeTiming       NoticeKind = "timing"        // a new keepalive and deadtime are in force
 	NoticeRemove       NoticeKind = "remove"        // Node is no longer part of the cluster
-	NoticeDemoted      NoticeKind = "demoted"       // Node has no vote until it is back
 	NoticeOutage       NoticeKind = "outage"        // the whole cluster was down
 	NoticeBlocked      NoticeKind = "blocked"       // Resource cannot be stopped on Node
 	NoticeUnblocked    NoticeKind = "unblocked"     // that no longer blocks Group

@@ -110,6 +110,7 @@ const (
 	ReasonFound          ReasonCode = "found"           // another manager has started the group there, and it is not adopted yet
 	ReasonCheckPending   ReasonCode = "check-pending"   // a check has no result there yet
 	ReasonWaitingStop    ReasonCode = "waiting-stop"    // it may still run the group
+	ReasonBootedAlone    ReasonCode = "booted-alone"    // the sole voter has not heard it since its own boot
 	ReasonWaitingApart   ReasonCode = "waiting-apart"   // a group that must be apart from it has yet to stop there, or to get a node
 	ReasonSwitchover     ReasonCode = "switchover"      // the primary of the database is preparing for a planned move to it
 	ReasonWaitingFencing ReasonCode = "waiting-fencing" // it must be fenced first

@@ -9,25 +9,23 @@ import (
 // Hello is sent twice per keepalive by a node without a coordinator, and in reply to nodes
 // of another lineage.
 type Hello struct {
-	Digest         string `json:"d"`            // of the configuration file
-	Voters         int    `json:"n"`            // number of voters in the sender's log
-	Empty          bool   `json:"e"`            // nothing stored
-	Lead           bool   `json:"c"`            // an active coordinator
-	Led            bool   `json:"ld,omitempty"` // it has just abandoned a lineage in which it was coordinator
-	Alone          bool   `json:"o"`            // the only voter of its lineage
-	JoinedThisBoot bool   `json:"h,omitempty"`  // it has joined in this boot, so its groups may be running
-	Index          uint64 `json:"i"`            // with Term: the end of its log
-	Term           uint64 `json:"t,omitempty"`
-	PeerLost       bool   `json:"des,omitempty"`    // a witness that has lost the only other voter
-	StoreDelay     int64  `json:"d99,omitempty"`    // 99th percentile of a store commit, nanoseconds
-	Meet           string `json:"m,omitempty"`      // the other lineage that has been met
-	MeetStart      string `json:"ms,omitempty"`     // the daemon start of the node that was met
-	LedFor         int64  `json:"led,omitempty"`    // nanoseconds as coordinator from the fork until the meeting
-	Rank           int    `json:"rank"`             // the sender's config.Cluster.Rank
-	Superseded     string `json:"p,omitempty"`      // the receiver's lineage, if it was abandoned for the sender's
-	Origin         string `json:"origin,omitempty"` // first ancestor of the sender's lineage
-	Forks          int    `json:"forks,omitempty"`  // how often it has been forked since
-	Descendant     bool   `json:"desc,omitempty"`   // the sender's lineage descends from the receiver's
+	Digest     string `json:"d"`            // of the configuration file
+	Voters     int    `json:"n"`            // number of voters in the sender's log
+	Empty      bool   `json:"e"`            // nothing stored
+	Lead       bool   `json:"c"`            // an active coordinator
+	Led        bool   `json:"ld,omitempty"` // it has just abandoned a lineage in which it was coordinator
+	Alone      bool   `json:"o"`            // the only voter of its lineage
+	Index      uint64 `json:"i"`            // with Term: the end of its log
+	Term       uint64 `json:"t,omitempty"`
+	StoreDelay int64  `json:"d99,omitempty"`    // 99th percentile of a store commit, nanoseconds
+	Meet       string `json:"m,omitempty"`      // the other lineage that has been met
+	MeetStart  string `json:"ms,omitempty"`     // the daemon start of the node that was met
+	LedFor     int64  `json:"led,omitempty"`    // nanoseconds as coordinator from the fork until the meeting
+	Rank       int    `json:"rank"`             // the sender's config.Cluster.Rank
+	Superseded string `json:"p,omitempty"`      // the receiver's lineage, if it was abandoned for the sender's
+	Origin     string `json:"origin,omitempty"` // first ancestor of the sender's lineage
+	Forks      int    `json:"forks,omitempty"`  // how often it has been forked since
+	Descendant bool   `json:"desc,omitempty"`   // the sender's lineage descends from the receiver's
 
 	Recovered int64 `json:"rec,omitempty"` // see state.State.Recovered
 	// FormedWithout means that the sender's cluster was formed while the receiver was confirmed to be off, and

@@ -7,9 +7,6 @@ type Identity struct {
 	Lineage string `json:"lineage"` // 128 random bits in hex; empty: belongs to none yet
 	Parent  string `json:"parent"`  // the lineage this one was forked from
 	RaftID  uint64 `json:"raft_id"` // this node's voter or learner id in the lineage
-	// RivalSeen means that this sole voter heard the coordinator of another lineage while it
-	// was not coordinator itself.
-	RivalSeen bool `json:"rival_seen,omitempty"`
 }
 
 // FenceIntent records that one of two nodes is about to fence the other. It is stored first, so

@@ -15,6 +15,11 @@ func (v *validator) validateQuorumAndFencing() {
 	if len(c.Voters()) == 2 {
 		v.validateTwoNode()
 	}
+	if voters := len(c.Voters()); voters > 2 && c.TwoNode.ContinuesAlone() {
+		v.fail(v.at("quorum", "two_node"),
+			fmt.Sprintf("two_node = %q applies only to two voters; with %d, a majority decides", c.TwoNode, voters),
+			`use two_node = "stop", or remove the line`)
+	}
 	for i := range c.Groups {
 		g := &c.Groups[i]
 		v.validateRequirement(g)
@@ -39,13 +44,8 @@ func (v *validator) validateTwoNode() {
 		device = append(device, c.Fencing[0].Name)
 	}
 	where := v.at.First([]string{"quorum", "two_node"}, device)
-	if c.TwoNode == config.Tiebreaker {
-		v.fail(where, `two_node = "tiebreaker" needs at least three voters, but there are only two`,
-			"remove two_node, or add a witness as a third vote")
-		return
-	}
 	unfenceable := c.Unfenceable(c.Voters())
-	if conflict := config.VoterFencingConflict(c); conflict != "" {
+	if conflict := voterFencingConflict(c); conflict != "" {
 		v.fail(where, conflict,
 			suggestDevice(unfenceable[0])+`, or set two_node = "takeover" or "stop", or add a witness as a third vote`)
 	}
@@ -80,7 +80,7 @@ func (v *validator) validateNonVoters() {
 	c := v.cluster
 	for i := range c.Groups {
 		g := &c.Groups[i]
-		conflict := config.NonVoterFencingConflict(c, g)
+		conflict := nonVoterFencingConflict(c, g)
 		if conflict == "" {
 			continue
 		}
@@ -93,7 +93,7 @@ func (v *validator) validateNonVoters() {
 // validateRequirement checks a group's requires against the quorum settings and fence devices.
 func (v *validator) validateRequirement(g *config.Group) {
 	c := v.cluster
-	conflict := config.TakeoverConflict(c, g)
+	conflict := takeoverConflict(c, g)
 	where := v.at("groups", g.Name, "requires")
 	switch g.Requires {
 	case config.RequiresQuorum:
@@ -135,7 +135,7 @@ func (v *validator) validateDevices() {
 			continue
 		}
 		where := v.at("fencing", d.Name, "agent")
-		if conflict := config.WatchdogConflict(c, d); conflict != "" {
+		if conflict := watchdogConflict(c, d); conflict != "" {
 			v.fail(where, conflict,
 				"add a witness as a third vote, or use a power fencing agent such as fence_ipmilan")
 		}

@@ -1,7 +1,6 @@
 package failover
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,39 +9,6 @@ import (
 	"haven/config"
 	"haven/internal/phrase"
 )
-
-// describeLastNode describes whether the last of three or more nodes continues alone.
-func describeLastNode(c *config.Cluster) string {
-	voters := c.Voters()
-	if len(voters) < 3 {
-		return ""
-	}
-	if c.TwoNode == config.Tiebreaker {
-		return "when only two voters are left, the owner holds the tiebreaker vote; if it fails, an operator must intervene\n"
-	}
-	var eligible, ineligible []string
-	reason := ""
-	for i, one := range voters {
-		for _, other := range voters[i+1:] {
-			_, conflict := c.Pair(one, other)
-			if conflict == "" {
-				eligible = append(eligible, one+" and "+other)
-			} else {
-				ineligible = append(ineligible, one+" and "+other)
-				reason = cmp.Or(reason, conflict)
-			}
-		}
-	}
-	const last = "if nodes fail one at a time, at least a minute apart, the last one continues alone"
-	switch {
-	case len(ineligible) == 0:
-		return fmt.Sprintf("%s (two_node = %q)\n", last, c.TwoNode)
-	case len(eligible) == 0:
-		return fmt.Sprintf("two of the %d voting nodes must be online: %s\n", len(voters), reason)
-	}
-	return fmt.Sprintf("%s (two_node = %q), unless the last two are %s: %s\n", last, c.TwoNode,
-		strings.Join(ineligible, ", or "), reason)
-}
 
 // describeDatabase says when the group's database fails over, and what that can lose.
 func (t Estimate) describeDatabase() []string {
@@ -139,8 +105,8 @@ func Report(c *config.Cluster) string {
 			"  an isolated node feeds its watchdog for another %s (stop_time); if stopping then exceeds the watchdog timeout, the node is reset\n",
 			config.FormatDuration(c.Watchdog.EffectiveStopTime()))
 	}
-	if last := describeLastNode(c); last != "" {
-		b.WriteString("  " + last)
+	if voters := len(c.Voters()); voters > 2 {
+		fmt.Fprintf(&b, "  %d of the %d voters must be online for a failover\n", voters/2+1, voters)
 	}
 	fmt.Fprintf(&b, "  this assumes a one-way latency of at most %s between nodes\n",
 		config.FormatDuration(delayLimit(c).Truncate(time.Millisecond)))
@@ -185,6 +151,11 @@ func twoOwnerRisks(c *config.Cluster) (risks []string) {
 	if !c.UsesTwoNodeFencing() && some(func(g *config.Group) bool { return g.Requires == config.RequiresQuorum }) {
 		risks = append(risks,
 			`with requires = "quorum", if the owner is a virtual machine that resumes after a pause; only fencing prevents that`)
+	}
+	keptWithoutQuorum := func(g *config.Group) bool { return g.Requires == config.RequiresNothing && !g.RisksTwoPrimaries() }
+	if len(c.Voters()) > 2 && some(keptWithoutQuorum) {
+		risks = append(risks,
+			`with requires = "nothing", if the owner is isolated while another voter is off, and that one returns on the other side`)
 	}
 	if len(c.Voters()) == 2 && c.BootAlone == config.BootTakeover {
 		risks = append(risks,

@@ -95,7 +95,7 @@ func TestWhatHappens(t *testing.T) {
 	}
 	_, section, _ := strings.Cut(string(text), "\n## Failover behavior\n")
 	two, more, found := strings.Cut(section, "\n**Three votes or more")
-	more, _, ok := strings.Cut(more, "\n**One of two nodes boots")
+	more, _, ok := strings.Cut(more, "\n### While a voter is absent")
 	if !found || !ok {
 		t.Fatal("the section lacks one of its three tables")
 	}

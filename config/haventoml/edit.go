@@ -22,11 +22,16 @@ func InitialFile(cluster, node string, addresses []string, service string) strin
 	return text
 }
 
-// AddNode adds a line to [nodes] in the text of a haven.toml and leaves the rest unchanged. It
-// fails if the name is taken or the result is invalid.
+// AddNode adds a line to [nodes] in the text of a haven.toml. If that is the third voter, it removes the keys
+// for a pair from [quorum]. It fails if the name is taken or the result is invalid.
 func AddNode(text string, n config.Node) (string, error) {
 	if _, ok := tomltext.Find(text, "nodes", n.Name); ok {
 		return "", fmt.Errorf("[nodes] already contains %s", n.Name)
+	}
+	before, err := Parse("haven.toml", []byte(text))
+	if err == nil && len(before.Cluster.Voters()) == 2 && n.Votes > 0 && before.Cluster.TwoNode.ContinuesAlone() {
+		text = tomltext.Delete(text, "quorum", "two_node")
+		text = tomltext.Delete(text, "quorum", "boot_alone")
 	}
 	return verifyEdit(tomltext.Set(text, formatNode(n).value, "nodes", n.Name))
 }

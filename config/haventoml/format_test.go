@@ -71,6 +71,9 @@ func clusterText(t *rapid.T) string {
 		if fenced {
 			from = append(from, "fence", "")
 		}
+		if voters > 2 {
+			from = []string{"stop", ""}
+		}
 		if twoNode = pick("two_node", from...); twoNode != "" {
 			line("two_node = %q", twoNode)
 		}

@@ -46,7 +46,7 @@ var clusterKeys = section[config.Cluster]{
 // quorumKeys is [quorum].
 var quorumKeys = section[config.Cluster]{
 	choiceKey("two_node", func(c *config.Cluster) *config.TwoNode { return &c.TwoNode }, config.Takeover,
-		config.TwoNodeFence, config.StopAlone, config.Tiebreaker).
+		config.TwoNodeFence, config.StopAlone).
 		withDefaultFunc(config.DefaultTwoNode),
 	choiceKey("boot_alone", func(c *config.Cluster) *config.BootAlone { return &c.BootAlone }, config.BootWait,
 		config.BootTakeover, config.BootFence).

@@ -381,6 +381,11 @@ func (f *fileReader) readNodes() []config.Node {
 // readQuorum runs after the groups are read, because its defaults depend on them.
 func (f *fileReader) readQuorum(c *config.Cluster) {
 	t, _ := f.subtable("quorum", "add [quorum] with two_node, boot_alone, no_quorum or fence_delay below it")
+	if t.values["two_node"] == "tiebreaker" {
+		t.fail(t.at("two_node"), `two_node = "tiebreaker" is no longer supported: with three or more voters, a majority decides`,
+			`use two_node = "stop", or remove the line`)
+		delete(t.values, "two_node") // it has been reported
+	}
 	quorumKeys.read(t, c)
 	if voters := len(c.Voters()); voters != 2 && t.has("boot_alone") {
 		verb := "vote"

@@ -174,6 +174,7 @@ func (v *validator) validateNodes() {
 		v.fail(v.at("nodes"), noNodesMessage, "add [nodes] with one line per node: n1 = [\"10.0.0.11\"]")
 		return
 	}
+	witness := ""
 	names := map[string]string{}
 	addresses := map[netip.Addr]string{}
 	voters, workers := 0, 0
@@ -208,8 +209,15 @@ func (v *validator) validateNodes() {
 						tomltext.QuoteKey(n.Name)))
 			}
 		}
-		if !n.Witness {
+		switch {
+		case !n.Witness:
 			workers++
+		case witness == "":
+			witness = n.Name
+		default:
+			// Witnesses cannot lead, so two of them could be a majority that decides nothing.
+			v.fail(v.at("nodes", n.Name, "witness"), fmt.Sprintf("%q is a second witness, but a cluster can have only one", n.Name),
+				fmt.Sprintf("remove %s from [nodes], and keep %s", tomltext.QuoteKey(n.Name), tomltext.QuoteKey(witness)))
 		}
 		v.add(nodeKeys.check(&n, fmt.Sprintf("node %q", n.Name), v.below("nodes", n.Name)))
 		v.validateLinkCount(n)

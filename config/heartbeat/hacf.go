@@ -251,6 +251,10 @@ func (cf *haCF) baseCluster() config.Cluster {
 		}
 		c.Nodes = append(c.Nodes, n)
 	}
+	if len(c.Nodes) > 2 {
+		c.TwoNode = config.StopAlone
+		c.BootAlone = config.BootWait
+	}
 	return c
 }
 
@@ -266,8 +270,8 @@ func addNode(cf *haCF, args []string, p config.Place) error {
 	cf.places["node "+name] = p
 	cf.nodes = append(cf.nodes, name)
 	if len(cf.nodes) == 3 {
-		cf.warn(p, "with three or more nodes, the last node runs everything only if the others failed at least a minute apart. "+
-			"If two fail at once, it loses quorum and stops its groups; Heartbeat would continue", "")
+		cf.warn(p, "with three or more nodes, a failover needs a majority of them. A node without one starts nothing, "+
+			"and may stop its groups; Heartbeat would continue", "")
 	}
 	if len(cf.nodes) == config.MaxVoters+1 {
 		cf.warn(p, fmt.Sprintf("the first %d nodes vote; %s and later nodes are non-voting",

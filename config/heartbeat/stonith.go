@@ -248,8 +248,10 @@ func (cf *haCF) configureFencing(c *config.Cluster) {
 		cf.addDevice(config.FenceDevice{Name: "operator", Agent: config.FenceManual, Targets: unfenced}, cf.unsupportedDevice)
 	}
 	c.Fencing = cf.fencing
-	c.TwoNode = config.TwoNodeFence
-	c.BootAlone = config.BootFence
+	if len(c.Nodes) <= 2 {
+		c.TwoNode = config.TwoNodeFence
+		c.BootAlone = config.BootFence
+	}
 	c.NoQuorum = config.DefaultNoQuorum(c, nil)
 	c.FenceDelay = config.DefaultFenceDelay(c)
 }

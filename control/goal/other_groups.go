@@ -102,7 +102,7 @@ func waitsForOthers(s api.Status, x api.GroupStatus) bool {
 		case placement.ReasonWaitingStop, placement.ReasonWaitingFencing, placement.ReasonAwaited:
 			return !s.IsPresent(w.Node)
 		}
-		return w.Code == placement.ReasonFound
+		return w.Code == placement.ReasonFound || w.Code == placement.ReasonBootedAlone
 	}
 	chain := append(reachable(s, []api.GroupStatus{x}, runsAfter), x)
 	return slices.ContainsFunc(chain, func(y api.GroupStatus) bool { return slices.ContainsFunc(y.Why, waits) })

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"haven/cluster/api"
+	"haven/cluster/placement"
 	"haven/internal/phrase"
 )
 
@@ -32,9 +33,6 @@ func (a *assessment) assessQuorum() {
 			Cause:    s.Waiting,
 			Impact:   lines(s.Node+" cannot start groups, and its view of the other nodes may be stale", a.runsHere()),
 		}
-		if s.Tiebreaker != "" && s.Tiebreaker != s.Node {
-			p.Cause = lines(p.Cause, s.Tiebreaker+" holds the tiebreaker vote")
-		}
 		causes, fix := a.quorumAdvice()
 		p.Cause = lines(p.Cause, causes)
 		p.Fix = fix
@@ -55,12 +53,21 @@ func (a *assessment) runsHere() string {
 	}
 	active := has(func(s api.ResourceState) bool { return s != api.ResourceStopped && s != api.ResourceUnknown })
 	if len(active) > 0 {
-		return "still active on " + a.status.Node + ": " + abbreviate(active)
+		return lines("still active on "+a.status.Node+": "+abbreviate(active), whyKept(a.status))
 	}
 	if len(has(func(s api.ResourceState) bool { return s == api.ResourceStopped })) > 0 {
 		return "no group is running on " + a.status.Node
 	}
 	return ""
+}
+
+// whyKept explains why a node without quorum keeps the groups that require nothing, or returns "".
+func whyKept(s api.Status) string {
+	if len(s.Absent) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("groups that require nothing keep running, because quorum was lost while %s was offline; "+
+		"they run twice if the other voters regain quorum without %s", phrase.And(s.Absent), s.Node)
 }
 
 // describeNeededVotes names the missing voters, of which need must return.
@@ -140,19 +147,28 @@ func (a *assessment) explainSilence(nodes []string) (causes, fix string) {
 }
 
 func (a *assessment) assessRunningAlone() {
-	switch s := a.status; {
-	case s.Coordinator == "":
-	case s.Alone:
-		a.report(Problem{
-			Level:    Warn,
-			Headline: headline("%s is running without its peer", s.Coordinator),
-			Impact:   "there is no failover, and changes are stored only on " + s.Coordinator,
-		})
-	case s.Tiebreaker != "":
-		a.report(Problem{
-			Level:    Warn,
-			Headline: headline("%s holds the tiebreaker vote until three voters are online", s.Tiebreaker),
-			Impact:   "if " + s.Tiebreaker + " fails, there is no failover",
-		})
+	s := a.status
+	if s.Coordinator == "" || !s.Alone {
+		return
 	}
+	a.report(Problem{
+		Level:    Warn,
+		Headline: headline("%s is running without its peer", s.Coordinator),
+		Impact:   "there is no failover, and changes are stored only on " + s.Coordinator,
+	})
+}
+
+// bootFix returns the fix for a group that waits because the sole voter has booted alone, or "".
+func bootFix(g api.GroupStatus) string {
+	var awaited []string
+	for _, w := range g.Why {
+		if w.Code == placement.ReasonBootedAlone {
+			awaited = append(awaited, w.Node)
+		}
+	}
+	if len(awaited) == 0 {
+		return ""
+	}
+	return lines("bring "+phrase.Or(awaited)+" back online; the group then starts automatically",
+		"or power off "+phrase.And(awaited)+", then: haven node confirm-fenced "+strings.Join(awaited, " "))
 }

@@ -43,7 +43,6 @@ var (
 	quorum        = gauge("cluster_quorum", "1 if this node has quorum.")
 	alone         = gauge("cluster_alone", "1 if one node of a two-node cluster is running without its peer.")
 	coordinator   = gauge("cluster_coordinator", "1 for the coordinator, as seen by this node.", "node")
-	tiebreaker    = gauge("cluster_tiebreaker", "1 for the node that holds the tiebreaker vote; absent if none does.", "node")
 	isCoordinator = gauge("coordinator", "1 if this node is the coordinator.")
 	term          = gauge("cluster_term", "Election term; increases with every coordinator election.")
 	index         = gauge("cluster_log_index", "Index of the last cluster state change applied on this node.")
@@ -240,9 +239,6 @@ func (c *collector) collectCluster(put emitter, links []health.Link, directors [
 	put(alone, boolValue(s.Alone))
 	if s.Coordinator != "" {
 		put(coordinator, 1, s.Coordinator)
-	}
-	if s.Tiebreaker != "" {
-		put(tiebreaker, 1, s.Tiebreaker)
 	}
 	put(isCoordinator, boolValue(s.Coordinator == s.Node && s.Node != ""))
 	put(term, float64(s.Term))

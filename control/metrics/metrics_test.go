@@ -37,7 +37,7 @@ func full() Source {
 	return Source{
 		Version: "1.2",
 		Status: func() api.Status {
-			return api.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 4, Index: 99, Quorum: true, Pending: "abc", Tiebreaker: "n1",
+			return api.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 4, Index: 99, Quorum: true, Pending: "abc",
 				Nodes: []api.NodeStatus{
 					{Name: "n1", State: "online", Voter: true, Boot: "b", File: api.FileStatus{State: api.FileEdited}},
 					{Name: "n2", State: "offline", Voter: true, Late: 3, Fencing: &api.FencingStatus{}},
@@ -107,7 +107,7 @@ func TestValues(t *testing.T) {
 		`haven_check_ok{check="haproxy",node="n1"} 1`, `haven_check_ok{check="haproxy",node="n2"} 0`,
 		`haven_group_state{group="web",state="running"} 1`, `haven_group_owner{group="web",node="n1"} 1`,
 		`haven_group_takeover{group="web",node="n2"} 1`, `haven_group_failover_ready{group="web"} 1`,
-		`haven_node_disk_slow{node="n1"} 0`, `haven_cluster_tiebreaker{node="n1"} 1`,
+		`haven_node_disk_slow{node="n1"} 0`,
 		`haven_group_here{group="web"} 1`, `haven_group_here{group="db"} 0`,
 		`haven_group_moves_total{group="web"} 1`, `haven_resource_failures{group="web",node="n2",resource="site"} 2`,
 		`haven_link_up{link="0",peer="n2"} 1`, `haven_link_rtt_seconds{link="0",peer="n2"} 0.0015`,

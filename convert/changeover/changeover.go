@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/config/consistency"
 	"haven/config/haventoml"
 )
 
@@ -153,7 +154,7 @@ func (c *Conversion) AcceptSplitBrain(verified *config.Cluster) (changed bool) {
 		g, _ := verified.Group(c.Cluster.Groups[i].Name)
 		selfFences := g.Requires == config.RequiresQuorum && verified.Watchdog.Mode == config.WatchdogRequired
 		guarded := g.Requires == config.RequiresFencing || selfFences
-		if config.TwoPrimaries(verified, &g) != "" {
+		if consistency.TwoPrimaries(verified, &g) != "" {
 			c.Cluster.Groups[i].SplitBrain = true
 			changed = true
 			c.Warnings = append(c.Warnings, config.Problem{

@@ -98,8 +98,8 @@ func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
 
 	r.convertLocalServices(nodes)
 	if len(nodes) > 2 {
-		r.warn(config.Place{}, "with three or more nodes, the last node keeps the virtual IPs only if the others failed at least a minute apart. "+
-			"If two fail at once, it loses quorum and stops its groups; keepalived would continue", "")
+		r.warn(config.Place{}, "with three or more nodes, a failover needs a majority of them. A node without one takes over no virtual IP, "+
+			"and may remove its own; keepalived would continue", "")
 	}
 
 	groups := r.buildGroups(nodes)

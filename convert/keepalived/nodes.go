@@ -16,7 +16,6 @@ func newCluster(nodes []*node) config.Cluster {
 		names = append(names, n.name)
 	}
 	c := changeover.Defaults("haven", names...)
-	c.TwoNode = config.Takeover // any keepalived that is left takes the addresses
 	if len(nodes) == 2 {
 		c.BootAlone = config.BootTakeover // keepalived waits for no other node
 	}

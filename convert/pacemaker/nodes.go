@@ -199,11 +199,10 @@ func (c *converter) convertQuorum() {
 		}
 	}
 
-	if policy != "ignore" && !parseBool(votes.get("last_man_standing"), false) {
-		k.TwoNode = config.StopAlone // one of three has no quorum in Corosync, however the others were lost
-	}
-	if k.TwoNode == config.Tiebreaker {
-		k.TwoNode = config.Takeover // these settings let any last node continue
+	k.TwoNode = config.StopAlone
+	if len(k.Voters()) > 2 && parseBool(votes.get("last_man_standing"), false) {
+		c.warn(pair, "last_man_standing: in Haven the votes are fixed, so a majority of all voters must stay online",
+			"after the loss of the majority, see /usr/share/doc/haven/how-to/quorum-loss.md")
 	}
 	switch {
 	case policy == "stop":

@@ -296,7 +296,7 @@ var examples = []example{
 	{name: "SBD with two votes", options: fenced, resources: vip + resource("sbd", "stonith:fence_sbd"),
 		has: []string{`agent = "manual"`}, lost: []string{"needs a third vote"}},
 	{name: "a quorum device", resources: vip, corosync: "device {\nmodel: net\nnet {\nhost: 10.0.0.13\nalgorithm: ffsplit\n}\nheuristics {\nmode: on\n}\n}\n",
-		has: []string{`witness = { addresses = ["10.0.0.13"], witness = true }`, `two_node = "stop"`}, lost: []string{"heuristics"}},
+		has: []string{`witness = { addresses = ["10.0.0.13"], witness = true }`}, lost: []string{"heuristics"}},
 	{name: "two nodes without two_node", resources: vip, corosync: "\n", has: []string{`two_node = "stop"`}},
 	{name: "quorum is ignored", options: []string{"no-quorum-policy=ignore"}, resources: vip, corosync: "\n",
 		has: []string{`boot_alone = "takeover"`}, lacks: []string{"two_node"}},

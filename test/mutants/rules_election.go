@@ -206,24 +206,6 @@ var electionMutants = []mutant{
 		new: "if until.Boot > ln.nodeLease.Boot {",
 	},
 	{
-		rule:   "witness: it is not the second voter while a node could be",
-		script: "story-tiebreaker-node-votes-first", file: "internal/coordinator/dynamic_quorum.go",
-		old: "if ad.nodeVotesFirst(node) {",
-		new: "if false {",
-	},
-	{
-		rule:   "witness: if it is offline, a node that shuts down leaves the only vote to the other",
-		script: "story-tiebreaker-shutdown", file: "internal/coordinator/admission.go",
-		old: " || ad.waitsToLeave(node)",
-		new: "",
-	},
-	{
-		rule:   "witness: if it is offline, the tie-breaking vote does not wait for it",
-		script: "story-tiebreaker-moves-at-once", file: "internal/coordinator/tiebreaker.go",
-		old: " && c.consensus.Hears(node)",
-		new: "",
-	},
-	{
 		rule:   "status: the view of a lost coordinator is not shown",
 		script: "story-slow-election-status", file: "internal/status/reporter.go",
 		old: "return rep.view != nil && !rep.stale && ",

@@ -108,8 +108,8 @@ var fencingMutants = []mutant{
 	{
 		rule:   "... but not while the peer does not hear this node",
 		script: "story-fence-race-cancelled", file: "internal/consensus/fence_race.go",
-		old: "m.Follow.Contact.Boot <= fr.calledAt.Boot",
-		new: "m.heard[fr.intent.Target].Boot <= fr.calledAt.Boot",
+		old: "m.Follow.Contact.Boot > fr.calledAt.Boot",
+		new: "m.heard[fr.intent.Target].Boot > fr.calledAt.Boot",
 	},
 	{
 		rule:   "the intent is stored before fencing (21)",
@@ -197,8 +197,8 @@ var fencingMutants = []mutant{
 	{
 		rule:   "stop time: a leaving voter stays for a node that is still stopping",
 		script: "story-shutdown-with-a-slow-stop", file: "internal/coordinator/admission.go",
-		old: "return needed && staying <= len(s.Voters)/2",
-		new: "return needed && staying < 0",
+		old: "needed = needed || stops",
+		new: "needed = needed && stops",
 	},
 	{
 		rule:   "nothing exclusive starts before the watchdog is in the log",

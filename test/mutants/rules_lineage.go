@@ -29,7 +29,7 @@ var lineageMutants = []mutant{
 	{
 		rule:   "recovery: an owner that has lapsed has no grant",
 		script: "story-majority-lost-owner-lapsed", file: "internal/state/fork.go",
-		old: " && (s.Frozen(g) || g.SurvivesLeaseExpiry(s.QuorumConfig(), g.Owner))",
+		old: " && (s.Frozen(g) || g.SurvivesLeaseExpiry(s, g.Owner))",
 		new: "",
 	},
 	{
@@ -48,7 +48,7 @@ var lineageMutants = []mutant{
 	{
 		rule:   "recovery: it overrules an old majority",
 		breaks: "I1",
-		script: "attack-29-old-majority-forks", file: "internal/state/fork.go",
+		script: "attack-29-old-majority-decides", file: "internal/state/fork.go",
 		old: "s.Recovered = max(r.Timestamp, s.Recovered+1)",
 		new: "",
 	},
@@ -76,13 +76,6 @@ var lineageMutants = []mutant{
 		script: "attack-22-booted-with-an-old-log", file: "internal/consensus/two_node.go",
 		old: "\t\ts.AssumeStale(m.Self, peer)\n",
 		new: "",
-	},
-	{
-		rule:   "where only the daemon has restarted the groups run (8)",
-		breaks: "I1",
-		script: "attack-08-fence-back-at-a-restart", file: "internal/consensus/two_node.go",
-		old: "\tcase last.Hello.JoinedThisBoot:\n",
-		new: "\tcase false:\n",
 	},
 	{
 		rule:   "of three voters two do not fence each other",
@@ -124,21 +117,15 @@ var lineageMutants = []mutant{
 	{
 		rule:   "what two have confirmed outlives what one has decided alone (28)",
 		breaks: "I6",
-		script: "attack-28-confirmed-by-two", file: "internal/consensus/heal.go",
+		script: "attack-27-backup-that-was-alone-longer", file: "internal/consensus/heal.go",
 		old: "forks > 0 && h.Forks > 0 && forks != h.Forks {",
 		new: "false {",
 	},
 	{
 		rule:   "a node that was away follows those that went on (28)",
-		script: "attack-28-cut-off-and-not-counted", file: "internal/consensus/heal.go",
+		script: "attack-27-from-when-three-voted", file: "internal/consensus/heal.go",
 		old: "len(m.Log.State.Voters) > 1 && !h.Descendant",
 		new: "len(m.Log.State.Voters) > 1",
-	},
-	{
-		rule:   "a node that has heard another lineage decide does not decide by its own (22)",
-		script: "attack-22-both-saw-a-rival", file: "internal/consensus/heal.go",
-		old: "if !m.Active() && m.Log.SoleVoter() {",
-		new: "if false {",
 	},
 	{
 		rule:   "a log is abandoned until another is stored (14)",
@@ -149,28 +136,8 @@ var lineageMutants = []mutant{
 	{
 		rule:   "a node that came back without a vote may miss decisions (22)",
 		script: "story-back-after-the-peer-died-and-waiting", file: "internal/consensus/two_node.go",
-		old: "s.Node(m.Self).Boot != m.Options.Boot || !m.upToDate()",
-		new: "s.Node(m.Self).Boot != m.Options.Boot",
-	},
-	{
-		rule:   "... nor when it has booted once more (22)",
-		script: "attack-22-heal-broken-off-and-power-cut", file: "internal/consensus/heal.go",
-		old: "\t\tm.disk.store(protocol.Store{Identity: &id})",
-		new: "\t\t_ = id",
-	},
-	{
-		rule:   "of two last voters that boot and hear each other one decides (22)",
-		breaks: "I1",
-		script: "attack-22-two-last-voters-boot", file: "internal/consensus/two_node.go",
-		old:  "(rival || fencesAtBoot)",
-		new:  "fencesAtBoot",
-		also: []edit{{"internal/consensus/two_node.go", "\trival := ", "\t_ = "}},
-	},
-	{
-		rule:   "a node that waits for the other does not say that it will decide (22)",
-		script: "attack-22-both-saw-a-rival", file: "internal/consensus/discovery.go",
-		old: "m.joinedThisBoot() && !m.identity.RivalSeen",
-		new: "m.joinedThisBoot()",
+		old: "wasOff || !m.upToDate()",
+		new: "wasOff",
 	},
 	{
 		rule:   "a node that has forgotten something does not go on alone (27)",
@@ -303,12 +270,6 @@ var lineageMutants = []mutant{
 		rule:   "a witness never goes on alone",
 		script: "story-witness-of-one-node", file: "internal/consensus/two_node.go",
 		old: " || m.IsWitness(m.Self)",
-		new: "",
-	},
-	{
-		rule:   "a node goes on in the place of a deserted witness",
-		script: "story-witness-last-of-three", file: "internal/consensus/discovery.go",
-		old: "\t\tm.forkForWitness(msg)\n",
 		new: "",
 	},
 	{

@@ -118,12 +118,6 @@ var ordersMutants = []mutant{
 		new: "!c.pending(aboutConfig) {",
 	},
 	{
-		rule:   "the last two get no configuration that would part them (28)",
-		script: "attack-28-configuration-for-more", file: "internal/coordinator/orders.go",
-		old: "if reason := c.admission.invalidForPair(o.Config); reason != \"\" {",
-		new: "if reason := c.admission.invalidForPair(o.Config); false {",
-	},
-	{
 		rule:   "a node whose join is cancelled counts as removed",
 		script: "story-join-is-cancelled", file: "internal/state/configuration.go",
 		old: "s.cancelPending(index, o.Config)",

@@ -184,7 +184,7 @@ var ownerMutants = []mutant{
 		breaks: "I32",
 		seed:   77,
 		script: "attack-24-silence-is-not-enough", file: "internal/coordinator/grant.go",
-		old: "if c.consensus.QuorumConfig().UsesTwoNodeFencing() {\n\t\treturn config.RequiresFencing",
+		old: "if c.consensus.Config().UsesTwoNodeFencing() {\n\t\treturn config.RequiresFencing",
 		new: "if false {\n\t\treturn config.RequiresFencing",
 		also: []edit{
 			{"internal/coordinator/decide.go", "|| c.lease.isDeaf() || c.lead.Resigned {", "|| c.lead.Resigned {"},
@@ -194,14 +194,14 @@ var ownerMutants = []mutant{
 	{
 		rule:   "what requires fencing runs on at the lapse (7)",
 		script: "attack-11-owner-away", file: "internal/state/group.go",
-		old: "case g.Requires == config.RequiresFencing, cfg.UsesTwoNodeFencing()",
-		new: "case cfg.UsesTwoNodeFencing()",
+		old: "g.Requires == config.RequiresFencing || cfg.UsesTwoNodeFencing()",
+		new: "cfg.UsesTwoNodeFencing()",
 	},
 	{
 		rule:   "of two in a fence race everything runs on at the lapse (24)",
 		script: "attack-24-the-survivor-keeps-its-address", file: "internal/state/group.go",
-		old: "case g.Requires == config.RequiresFencing, cfg.UsesTwoNodeFencing():",
-		new: "case g.Requires == config.RequiresFencing:",
+		old: " || cfg.UsesTwoNodeFencing()",
+		new: "",
 	},
 	{
 		rule:   "silence never counts in maintenance (9)",

@@ -16,7 +16,7 @@ import (
 //
 //	cluster [seed=N] nodes=n1,n2 [witness=w1] [learner=n4] [profile=normal|fast|classic]
 //	        [keepalive=D deadtime=D warntime=D initdead=D] [links=N]
-//	        [two_node=takeover|fence|stop|tiebreaker] [boot_alone=wait|takeover|fence] [no_quorum=stop|freeze|ignore]
+//	        [two_node=takeover|fence|stop] [boot_alone=wait|takeover|fence] [no_quorum=stop|freeze|ignore]
 //	        [fence_delay=D] [watchdog=required|automatic[,TIMEOUT[,STOP_TIME]]] [ping=ADDRESS] [failback_delay=D]
 //	        [snapshots=N applied entries]
 //	fence DEVICE targets=n1,n2 [agent=manual|watchdog|…] [level=N] [action=reboot|off] [timeout=D] [retries=N]
@@ -92,7 +92,7 @@ import (
 //	run D                                   seed=N above: with noise drawn from it
 //	failover                                the owner of the first running group loses power; if the status was OK, its
 //	                                        groups must run elsewhere
-//	tiebreak                                isolates the node that runs all groups while a voter is away: it must keep them
+//	isolateowner                            isolates the node that runs all groups while a voter is absent: it must keep them
 //	endfaults                               all faults end
 //	settle                                  endfaults, and check that the cluster comes to rest
 //	settlewithout NODE…                     all faults end, but these stay off: the others do without them
@@ -196,36 +196,36 @@ func init() {
 			}
 			return n.restore()
 		},
-		"snapshot":   forEachNode((*node).takeSnapshot),
-		"revert":     forEachNode((*node).revert),
-		"file":       (*command).file,
-		"forge":      (*command).forge,
-		"rotate":     (*command).rotate,
-		"reload":     (*command).reload,
-		"apply":      (*command).apply,
-		"change":     (*command).change,
-		"addnode":    (*command).addNode,
-		"removenode": (*command).removeNode,
-		"fence":      (*command).fence,
-		"rename":     (*command).rename,
-		"unfence":    (*command).unfence,
-		"device":     (*command).device,
-		"watchdog":   (*command).watchdog,
-		"ping":       (*command).ping,
-		"operator":   (*command).operator,
-		"order":      (*command).order,
-		"fail":       (*command).fail,
-		"copystate":  (*command).copyState,
-		"volume":     (*command).volume,
-		"drbd":       (*command).drbd,
-		"database":   (*command).database,
-		"foreign":    (*command).foreign,
-		"repair":     (*command).repair,
-		"die":        (*command).die,
-		"failover":   (*command).failover,
-		"tiebreak":   (*command).tiebreak,
-		"run":        (*command).run,
-		"endfaults":  func(c *command) error { c.w.endFaults(); return nil },
+		"snapshot":     forEachNode((*node).takeSnapshot),
+		"revert":       forEachNode((*node).revert),
+		"file":         (*command).file,
+		"forge":        (*command).forge,
+		"rotate":       (*command).rotate,
+		"reload":       (*command).reload,
+		"apply":        (*command).apply,
+		"change":       (*command).change,
+		"addnode":      (*command).addNode,
+		"removenode":   (*command).removeNode,
+		"fence":        (*command).fence,
+		"rename":       (*command).rename,
+		"unfence":      (*command).unfence,
+		"device":       (*command).device,
+		"watchdog":     (*command).watchdog,
+		"ping":         (*command).ping,
+		"operator":     (*command).operator,
+		"order":        (*command).order,
+		"fail":         (*command).fail,
+		"copystate":    (*command).copyState,
+		"volume":       (*command).volume,
+		"drbd":         (*command).drbd,
+		"database":     (*command).database,
+		"foreign":      (*command).foreign,
+		"repair":       (*command).repair,
+		"die":          (*command).die,
+		"failover":     (*command).failover,
+		"isolateowner": (*command).isolateOwner,
+		"run":          (*command).run,
+		"endfaults":    func(c *command) error { c.w.endFaults(); return nil },
 		"settlewithout": func(c *command) error {
 			nodes, err := c.nodes()
 			if err == nil {

@@ -222,6 +222,10 @@ func (c *command) addNode() error {
 	}
 	w.net.grow(w, w.net.links)
 	w.file.Nodes = append(slices.Clone(w.file.Nodes), def)
+	if len(w.file.Voters()) > 2 && w.file.TwoNode.ContinuesAlone() {
+		w.explicit["two_node"] = false // as haven join removes the keys for a pair
+		w.file.BootAlone = config.BootWait
+	}
 	w.applyTwoNodeDefault()
 	if !def.Witness {
 		w.file.Groups = slices.Clone(w.file.Groups)

@@ -52,7 +52,6 @@ func (d *generator) drawAllStages(seed uint64) {
 	d.mtu(seed)
 	d.replays(seed)
 	d.backups(seed)
-	d.tiebreaker(seed)
 	d.voterLosses(seed)
 	d.edits(seed)
 	d.timings(seed)
@@ -142,7 +141,10 @@ func pick[T any](d *generator, from ...T) T { return from[d.random.IntN(len(from
 
 func (d *generator) cluster(seed uint64) {
 	two, extra := d.shape()
-	line := fmt.Sprintf("cluster seed=%d nodes=%s%s two_node=%s", seed, strings.Join(d.workers, ","), extra, two)
+	line := fmt.Sprintf("cluster seed=%d nodes=%s%s", seed, strings.Join(d.workers, ","), extra)
+	if d.voters == 2 {
+		line += " two_node=" + two
+	}
 	d.nodes = append(slices.Clone(d.workers), d.nodes...)
 	if strings.Contains(extra, "learner") {
 		d.workers = d.nodes

@@ -20,7 +20,7 @@ func (d *generator) drawDirected(seed uint64) {
 		d.partitionsInFenceRace, d.silenceBeforeAdoption, d.silenceDuringAdoption,
 		d.twinOfOwner, d.twinOfStandby, d.twinOfLastVoter, d.twinLeaves, d.twinReboots,
 		d.watchdogBecomesDevice, d.requiresRaisedInIsolation, d.longLeaseAfterRetiming, d.promiseFromOldStore,
-		d.lastTwoFence, d.partitionsWithTiebreaker,
+		d.soleVoterBootsAlone, d.partitionsWhileVoterIsAbsent,
 	}
 	d.keepalive = 500 * time.Millisecond
 	d.deadtime = 2 * time.Second

@@ -178,40 +178,44 @@ func (d *generator) promiseFromOldStore(seed uint64) {
 	d.at += 70 * time.Second
 }
 
-// lastTwoFence lets one of the last two voters be fenced. It boots in isolation, and the third voter returns.
-func (d *generator) lastTwoFence(seed uint64) {
-	d.directedCluster(seed, "n1 n2 n3", "two_node=fence boot_alone=fence")
+// soleVoterBootsAlone lets the winner of a fence race die, and boot in isolation after its peer has continued without it.
+func (d *generator) soleVoterBootsAlone(seed uint64) {
+	d.directedCluster(seed, "n1 n2", "two_node=fence boot_alone="+pick(d, "wait", "fence"))
 	owner := pick(d, "n1", "n2")
-	d.setUp("fence pdu targets=n1,n2,n3 latency=1s")
+	other := otherOwner(owner)
+	d.setUp("fence pdu targets=n1,n2 latency=1s")
 	d.setUp(`group nfs "%s 10.0.9.1 Filesystem" requires=fencing`, owner)
 	d.rest()
-	d.then("crash n3")
-	d.at += tiebreakAfterFailure
-	d.then("cut %s", otherOwner(owner))
-	d.wait(20*time.Second, 40*time.Second)
-	d.then("boot n3")
+	d.then("crash %s", other)
+	d.at += time.Minute
+	d.then("crash %s", owner)
+	d.then("boot %s", other)
+	d.rest()
+	d.then("order %s confirm %s", other, owner)
+	d.rest()
+	d.then("cut n1 n2")
+	d.then("boot %s", owner)
 	d.at += 2 * time.Minute
 }
 
-// partitionsWithTiebreaker isolates the owner while the witness is away, after a move, and after a shutdown (I34).
-func (d *generator) partitionsWithTiebreaker(seed uint64) {
+// partitionsWhileVoterIsAbsent isolates the owner while the witness is away, after a move, and after a shutdown (I34).
+func (d *generator) partitionsWhileVoterIsAbsent(seed uint64) {
 	d.directedCluster(seed, "n1 n2 w1", "")
 	owner := pick(d, d.workers...)
 	other := otherOwner(owner)
-	d.setUp(`group web "%s 10.0.9.1" requires=quorum`, owner)
-	tiebreakAfter := func(delay time.Duration) {
+	d.setUp(`group web "%s 10.0.9.1" requires=nothing`, owner)
+	isolateAfter := func(delay time.Duration) {
 		d.wait(delay+d.deadtime, delay+3*d.deadtime)
-		d.then("tiebreak")
-		d.rest() // the command takes time of its own
-		d.rest()
+		d.then("isolateowner")
+		d.at += 30 * time.Second // the command takes time of its own
 	}
 	d.rest()
 	d.then("crash w1")
-	tiebreakAfter(tiebreakAfterFailure)
+	isolateAfter(absentAfterFailure)
 	d.then("order %s move web %s", owner, other)
-	tiebreakAfter(tiebreakAfterMove)
+	isolateAfter(steadyAfter)
 	d.then("boot w1")
 	d.rest()
 	d.then("leave %s", owner)
-	tiebreakAfter(tiebreakAfterShutdown)
+	isolateAfter(absentAfterShutdown)
 }

@@ -6,48 +6,19 @@ import (
 	"time"
 )
 
-// tiebreaker leaves two_node at its default in half of the clusters with three or more voters. With fence devices
-// that is "fence", so some of those choose the tie-breaking vote explicitly.
-func (d *generator) tiebreaker(seed uint64) {
-	d.random = newRandom(seed, 18)
-	if d.voters < 3 || d.chance(0.5) {
-		return
-	}
-	choice := ""
-	if d.fencing {
-		if d.resized {
-			return // two voters could be left
-		}
-		choice = " two_node=tiebreaker"
-	}
-	d.script.Setup[0] = strings.Replace(d.script.Setup[0], " two_node=takeover", choice, 1)
-}
-
-// voterLosses removes voters one by one, slowly enough for the rest to drop their
-// votes. It brings them back in another order, on both sides of a partition.
+// voterLosses removes voters one by one, slowly enough for the rest to count them as
+// absent. It brings them back in another order, on both sides of a partition.
 func (d *generator) voterLosses(seed uint64) {
 	d.random = newRandom(seed, 17)
 	if d.voters < 3 || d.chance(0.5) || d.ended() {
 		return
-	}
-	// One of the last two may continue without its peer only with settings that are
-	// valid for two nodes.
-	if two := d.fencing && !d.selfFencing; two || d.chance(0.7) {
-		for i, line := range d.script.Setup {
-			if two {
-				line = strings.Replace(line, "two_node=takeover", "two_node=fence", 1)
-			} else {
-				line = strings.Replace(line, "requires=quorum", "requires=nothing", 1)
-			}
-			d.script.Setup[i] = line
-		}
 	}
 	nodes := slices.Clone(d.nodes)
 	shuffle := func() { d.random.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] }) }
 	shuffle()
 	at := d.script.Length
 	gap := func() time.Duration {
-		return pick(d, d.faultDuration(), voteLossDelay, voteLossDelay, voteLossDelay) + d.upTo(4*d.deadtime)
+		return pick(d, d.faultDuration(), offlineDelay, offlineDelay, offlineDelay) + d.upTo(4*d.deadtime)
 	}
 	d.set++
 	for _, n := range nodes[:len(nodes)-d.random.IntN(2)] {
@@ -67,8 +38,8 @@ func (d *generator) voterLosses(seed uint64) {
 	d.script.Length = at
 }
 
-// voteLossDelay is a little longer than an absent node keeps its vote.
-const voteLossDelay = 65 * time.Second
+// offlineDelay is a little longer than a silent voter takes to count as absent.
+const offlineDelay = 65 * time.Second
 
 // majorityLoss crashes a majority at once, and has an operator confirm that. The lost machines return later,
 // in half of the cases partitioned from the survivors.

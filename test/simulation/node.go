@@ -24,18 +24,19 @@ type node struct {
 	exactCopy      bool  // it has the original's hardware identity
 	twinHasAddress bool  // packets for this node go to its twin
 
-	powered          bool
-	supplyCut        bool          // its supply is cut: nothing but `boot` brings it back
-	powerGeneration  int           // incremented on every power action
-	falselyOffAt     time.Duration // when it was last falsely reported as off
-	recovered        int64         // the newest Status.Recovered that it has had
-	stillIsolated    bool          // it was falsely reported as off, and lost power again before it reached the others
-	clock            nodeClock
-	boots            int // number of boots; the boot ID derives from it
-	starts           int
-	leaveRequestedAt time.Duration // when a daemon was last asked to leave
-	repairedAt       time.Duration // when a missing program last came back
-	fencing          *fenceOp      // the last fencing that it has requested
+	powered           bool
+	supplyCut         bool          // its supply is cut: nothing but `boot` brings it back
+	powerGeneration   int           // incremented on every power action
+	falselyOffAt      time.Duration // when it was last falsely reported as off
+	recovered         int64         // the newest Status.Recovered that it has had
+	stillIsolated     bool          // it was falsely reported as off, and lost power again before it reached the others
+	bootedAsSoleVoter bool          // by the store that it has booted with
+	clock             nodeClock
+	boots             int // number of boots; the boot ID derives from it
+	starts            int
+	leaveRequestedAt  time.Duration // when a daemon was last asked to leave
+	repairedAt        time.Duration // when a missing program last came back
+	fencing           *fenceOp      // the last fencing that it has requested
 
 	// suspended: the machine does not run, though its clocks may (suspended, or
 	// paused by its hypervisor in a way the guest can see). Its events wait in
@@ -176,7 +177,9 @@ func (n *node) powerOn() error {
 	if !n.isMember() {
 		return nil // its daemon has no configuration to start with
 	}
-	return n.startDaemon()
+	err := n.startDaemon()
+	n.bootedAsSoleVoter = n.daemon != nil && slices.Equal(n.daemon.core.Voters(), []string{n.name})
+	return err
 }
 
 // crash is a power cut.

@@ -40,6 +40,7 @@ import (
 //	    acknowledged writes is kept; clients write steadily to every node they reach
 //	I18 a new configuration changes what its dry run predicts, and not the unchanged prefix of a group
 //	I19 a witness receives nothing that may hold a password or a command, and never coordinates
+//	I20 a connected, healthy majority decides
 //	I21 a lineage that has recovered from a lost majority wins over all earlier ones
 //	I22 a group that is found whole on one node is not stopped without a cause, and no group
 //	    starts beside what a node is known to run for another manager
@@ -52,7 +53,7 @@ import (
 //	    Only an operator can accept a loss: by a forced move, split_brain, boot_alone, or a node that is confirmed to be off
 //	I27 no node serves replicated storage without a write that was acknowledged; rules_volume.go has the exemptions
 //	I28 a lease ends one grace after a send time that was confirmed, and then the node stops its groups, unless
-//	    no_quorum or maintenance keeps them
+//	    no_quorum, an absent voter or maintenance keeps them
 //	I29 each start has its own echo, which names the grant; no echo permits one while the node's fencing is pending
 //	I30 a vote is on disk, and is not given within the promise to a coordinator, nor as soon after the daemon's start
 //	I31 a coordinator renews leases only within the promises of a majority, and never once it has resigned or
@@ -60,7 +61,7 @@ import (
 //	I32 a group is granted only when it has stopped elsewhere or, with requires = "nothing", that node is silent;
 //	    a lease does not count as expired within a grace after a change of voters
 //	I33 if the status is OK, a group survives the loss of its owner, also with slow disks and a bad network
-//	I34 while one of three voters is away, the node that runs all groups keeps them in a partition
+//	I34 while one of three voters is absent, and only then, an owner keeps the groups that require nothing without quorum
 //
 // and "contract", "codec", "store", "start", "spin", "panic" for a core that
 // does not keep to its interface.
@@ -84,7 +85,8 @@ type rules struct {
 	hadPrerequisites bool                    // some group has had prerequisites
 
 	disturbedAt     time.Duration // the last time anything was broken or healed
-	aloneAt         time.Duration // the last time a group was on two nodes and one of more than two decided alone
+	absentAt        time.Duration // the last time a node counted a voter as absent
+	undecidedSince  time.Duration // since when a healthy majority has decided nothing
 	maintenanceAt   time.Duration // the last time maintenance was ordered, or shown by a node
 	policyChangedAt time.Duration // the last change of nodes, quorum, watchdog or fencing, in the file or on a node
 	orderedAt       time.Duration // the last time an operator ordered anything

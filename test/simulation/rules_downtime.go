@@ -26,7 +26,9 @@ func (r *rules) watchDown() {
 	r.sampleStopCauses()
 	for _, n := range w.nodes {
 		r.watchLease(n)
+		r.watchAbsent(n)
 	}
+	r.watchMajority()
 	reaction := 2*w.timing.Deadtime + 2*r.graceWithDrift() + recoveryTimeout // time to detect a silent node and react
 	quiet := r.faultFreeFor(reaction) && !slices.ContainsFunc(w.nodes, func(n *node) bool {
 		return w.recent(n.endedAt, reaction)
@@ -106,6 +108,9 @@ func (r *rules) keepsDown(def *config.Group, reason api.Reason) bool {
 		return len(g.failedAt) > 0 || r.mayHoldUp(w.byName[reason.Node], def)
 	case placement.ReasonWaitingStop, placement.ReasonWaitingFencing:
 		return r.mayHoldUp(w.byName[reason.Node], def)
+	case placement.ReasonBootedAlone:
+		n := w.byName[reason.Node]
+		return r.mayHoldUp(n, def) || !r.faultFreeFor(w.healTimeout()) || n != nil && !n.upFor(w.healTimeout())
 	case placement.ReasonWaitingAfter:
 		return slices.ContainsFunc(prerequisites(&w.file, def.Name), r.isUnsettled)
 	case placement.ReasonWaitingApart:

@@ -87,7 +87,7 @@ func (r *rules) checkFenceQuorum(op *fenceOp) {
 	e := &op.effect
 	voters := w.voters()
 	votes := n.knownVoters()
-	op.race = len(voters) == 2 || len(votes) == 2
+	op.race = len(voters) == 2 || len(n.activeConfig().Voters()) == 2
 	if len(votes) > 0 {
 		voters = slices.DeleteFunc(voters, func(v *node) bool { return !slices.Contains(votes, v.name) })
 	}

@@ -135,6 +135,8 @@ func (r *rules) whyMayRunWithoutLease(n *node, g *groupState) exemption {
 		return exemptMaintenance
 	case n.mayKeepWithoutQuorum(g.name):
 		return "no_quorum keeps it"
+	case n.keepsForAbsentVoter(g):
+		return "another voter is absent"
 	}
 	return ""
 }
@@ -150,9 +152,20 @@ func (n *node) mayKeepWithoutQuorum(group string) bool {
 		return false
 	}
 	requires := config.Requires(gs.Requires) // that of the grant
-	fencingPair := c.TwoNode == config.TwoNodeFence && min(len(c.Voters()), len(n.knownVoters())) <= 2
+	fencingPair := c.TwoNode == config.TwoNodeFence && len(c.Voters()) == 2
 	ignoresQuorum := requires == config.RequiresNothing && c.NoQuorum == config.QuorumIgnore
 	return requires == config.RequiresFencing || fencingPair || ignoresQuorum
+}
+
+// keepsForAbsentVoter reports whether the node knows of an absent voter (I34), and that lets a group outlive the lease.
+func (n *node) keepsForAbsentVoter(g *groupState) bool {
+	c := n.activeConfig()
+	def, _ := c.Group(g.name)
+	gs := n.groupStatus(g.name)
+	if gs == nil || gs.Owner != n.nodeName() || config.Requires(gs.Requires) != config.RequiresNothing {
+		return false
+	}
+	return len(n.daemon.status().Absent) > 0 && !def.RisksTwoPrimaries() && !isWatchdogFenced(c, n.nodeName())
 }
 
 func isWatchdogFenced(c *config.Cluster, node string) bool {

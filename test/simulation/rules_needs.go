@@ -116,7 +116,7 @@ func (r *rules) betterNode(def *config.Group) string {
 // elsewhere.
 func (r *rules) forbidsAnyStart(reason api.Reason) bool {
 	switch reason.Code {
-	case placement.ReasonWaitingStop, placement.ReasonWaitingFencing, placement.ReasonWaitingAfter,
+	case placement.ReasonWaitingStop, placement.ReasonWaitingFencing, placement.ReasonWaitingAfter, placement.ReasonBootedAlone,
 		placement.ReasonFencing, placement.ReasonBlocked, placement.ReasonHalted, placement.ReasonFrozen:
 		return true
 	}

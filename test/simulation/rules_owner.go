@@ -19,7 +19,7 @@ func (g *groupState) countsAsRunningOn(n *node) bool {
 			return false // a suspended machine serves no client; only fencing guarantees more
 		}
 	}
-	if n.falselyOffAt > 0 {
+	if n.falselyOffAt > 0 && !n.mustWaitAfterBoot(g) {
 		return false // it was falsely reported as off
 	}
 	for _, r := range n.resources {
@@ -44,6 +44,20 @@ func (g *groupState) countsAsRunningOn(n *node) bool {
 		}
 	}
 	return false
+}
+
+// mustWaitAfterBoot reports whether the node has booted as the sole voter of a pair, and nothing has allowed it since to
+// start a group that requires quorum or fencing. That it was confirmed to be off is then no excuse for doing so.
+func (n *node) mustWaitAfterBoot(g *groupState) bool {
+	w := n.w
+	if g.def.Requires == config.RequiresNothing || w.rules.isRedefining(g) || w.rules.policyChangedAt > 0 {
+		return false
+	}
+	if !n.bootedAsSoleVoter || len(w.nodes) != 2 || w.file.BootAlone != config.BootWait {
+		return false
+	}
+	allows := func(o *issuedOrder) bool { return o.at >= n.falselyOffAt && o.order.Verb.PowersOff() }
+	return n.daemon != nil && len(n.daemon.core.Voters()) == 1 && !slices.ContainsFunc(w.ops.orders, allows)
 }
 
 // hasAddressOf reports whether the node has an address of the group.
@@ -87,7 +101,6 @@ func (r *rules) checkSingleOwner(group string) {
 func (r *rules) beginOverlap(g *groupState, on []*node) {
 	g.overlap = true
 	g.overlapSince = r.w.now
-	r.w.mayContinueWithoutPeer() // records that a node decides alone, which may be over by the deadline
 	g.overlapID++
 	g.overlapNodes = ""
 	resumed := g.cleanedAt > 0 && g.cleanedAt == r.w.now
@@ -260,22 +273,12 @@ func (r *rules) overlapLimit(g *groupState) time.Duration {
 }
 
 // mayContinueWithoutPeer reports whether one of two voters may continue without its peer, by the
-// operator's file or by an older configuration still in force. It is also true
-// for the time of a heal after the last node of a larger cluster has done so.
-// As a side effect it records when it last saw such a node.
+// operator's file or by an older configuration still in force.
 func (w *World) mayContinueWithoutPeer() bool {
-	if w.anyConfig(func(c *config.Cluster) bool { return len(c.Voters()) == 2 && c.TwoNode == config.Takeover }) {
-		return true
-	}
-	alone := func(n *node) bool { return n.daemon != nil && n.daemon.status().Alone }
-	if w.file.TwoNode == config.Takeover && slices.ContainsFunc(w.nodes, alone) {
-		w.rules.aloneAt = w.now
-	}
-	return w.recent(w.rules.aloneAt, w.healTimeout()+w.rules.graceWithDrift())
+	return w.anyConfig(func(c *config.Cluster) bool { return len(c.Voters()) == 2 && c.TwoNode == config.Takeover })
 }
 
-// knownVoters returns the voters as the node knows them. Lost nodes drop out over
-// time.
+// knownVoters returns the voters as the node knows them.
 func (n *node) knownVoters() (voters []string) {
 	for _, s := range n.daemon.status().Nodes {
 		if s.Voter {
@@ -349,9 +352,10 @@ func (r *rules) checkOverlapDeadline(g *groupState, turn uint64) {
 	}
 	limit := r.overlapLimit(g)
 	ignoresQuorum := func(c *config.Cluster) bool { return c.NoQuorum == config.QuorumIgnore }
+	voterWasAbsent := r.absentAt >= g.overlapSince
 	if r.forbidsOverlap(g) {
 		limit = g.def.StopBudget() + time.Second
-	} else if w.mayContinueWithoutPeer() || w.anyConfig(ignoresQuorum) {
+	} else if w.mayContinueWithoutPeer() || w.anyConfig(ignoresQuorum) || voterWasAbsent {
 		// Both may decide for themselves until they meet again.
 		limit += w.healTimeout()
 		if !r.faultFreeFor(limit) || slices.ContainsFunc(w.nodes, func(n *node) bool { return n.powered && !n.upFor(limit) }) {

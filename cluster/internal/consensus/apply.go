@@ -151,7 +151,7 @@ func (l *Log) FailureTime(index uint64) (at clock.Instant, known bool) {
 func (l *Log) AssumeFailureTime(index uint64, at clock.Instant) { l.failureTimes[index] = at }
 
 // StoreCommitIndex stores the commit index if it has moved. Safety does not depend on it, but a daemon
-// that restarts without contact needs it to know its grants.
+// that restarts without contact needs it to know its grants, and which voters are absent.
 func (m *Member) StoreCommitIndex() {
 	l := m.Log
 	if l.ready == nil && l.Committed() > l.commit {

@@ -65,7 +65,6 @@ func (d *discovery) sendHello(node string) {
 	m := d.member
 	h := &protocol.Hello{
 		Digest:     m.digestFor(node),
-		PeerLost:   m.peerLost(),
 		Empty:      m.identity.Lineage == "",
 		Lead:       m.Active(),
 		StoreDelay: m.Options.StoreDelay,
@@ -80,7 +79,6 @@ func (d *discovery) sendHello(node string) {
 		h.Recovered = m.Log.State.Recovered
 		h.Voters = len(m.Log.State.Voters)
 		h.Alone = m.Log.SoleVoter()
-		h.JoinedThisBoot = m.joinedThisBoot() && !m.identity.RivalSeen
 		h.Origin = m.Log.State.Origin()
 		h.Forks = m.Log.State.Forks
 		h.FormedWithout = m.Log.State.FormedWithout(node)
@@ -174,7 +172,6 @@ func (d *discovery) compareLogs(msg *protocol.Message) {
 		m.healer.raftIDRevoked(msg.From) // this store predates the peer's return as a voter
 	case m.Log != nil && !m.hasRecentHeartbeat():
 		m.handOverLog(msg, h.End())
-		m.forkForWitness(msg)
 	}
 }
 

@@ -170,7 +170,7 @@ func (e *election) stepRaft(msg *protocol.Message, late bool) {
 //	has won                         becomes coordinator
 //	has no vote, or raft is saving  never campaigns; forgets a leader that is silent for the promise
 //	is a witness                    the same
-//	is the only voter               elects itself, unless its peer may be deciding too
+//	is the only voter               elects itself, after it has listened for the others
 //	is no longer configured         leaves the election to the others for three deadtimes
 //	is a candidate                  repeats its request for as long as it may win (awaitsVotes)
 //	misses a known decision         forgets the leader after the promise, and does not campaign
@@ -207,20 +207,15 @@ func (e *election) run() {
 	}
 }
 
-// campaignAlone elects the only voter, unless its peer may be deciding too.
+// campaignAlone elects the only voter. After a boot that does not let it start every group (BootedAlone).
 func (e *election) campaignAlone() {
 	m := e.member
 	if m.duplicates.mayBeDisplaced() {
 		return
 	}
-	for _, peer := range m.QuorumConfig().Voters() {
-		if peer != m.Self && m.mustHear(peer) {
-			return
-		}
-	}
 	// A sole voter listens for deadtime after its start. The other nodes may have continued without it
 	// meanwhile, and both sides would start the same groups.
-	if len(m.QuorumConfig().Voters()) > 1 && !e.forked && !m.SurelyElapsed(e.start, m.Deadtime()) {
+	if len(m.Config().Voters()) > 1 && !e.forked && !m.SurelyElapsed(e.start, m.Deadtime()) {
 		return
 	}
 	// A coordinator that gave up its vote may still have a leader lease from this node's answer,

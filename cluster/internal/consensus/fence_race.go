@@ -143,10 +143,11 @@ func (fr *fenceRace) handleSilentPeer(peer string, since clock.Instant) {
 	m := fr.member
 	ns := m.Log.State.Node(peer)
 	exempt := m.Log.State.Maintenance || ns.Maintenance || m.Log.State.HasOnlyUnadopted(peer)
-	if exempt && ns.MayBeRunning(ns.Boot) {
+	leftOrFenced := ns.EverJoined && !ns.Joined
+	if exempt && !leftOrFenced {
 		return
 	}
-	if len(m.QuorumConfig().Devices(peer)) == 0 {
+	if len(m.Config().Devices(peer)) == 0 {
 		return
 	}
 
@@ -162,7 +163,6 @@ func (fr *fenceRace) handleSilentPeer(peer string, since clock.Instant) {
 	}
 
 	_, ever := m.heardInLineage[peer]
-	leftOrFenced := ns.EverJoined && !ns.Joined
 	if ever && leftOrFenced && m.Log.Applied == m.Log.Last() {
 		m.fork(peer, since, fmt.Sprintf("%s is confirmed to be powered off: this node continues without it", peer), true)
 		return
@@ -179,7 +179,7 @@ func (fr *fenceRace) forkAfterFencing(peer string, since clock.Instant, result s
 // fenceAfterDelay waits for this node's delay, stores the intent, and then calls the devices.
 func (fr *fenceRace) fenceAfterDelay(peer string) {
 	m := fr.member
-	cfg := m.QuorumConfig()
+	cfg := m.Config()
 	ns := m.Log.State.Node(peer)
 	delay := m.RaceDelay(m.Self, m.Options.Boot, peer)
 	if fr.since.IsZero() {
@@ -220,7 +220,8 @@ func (fr *fenceRace) fenceAfterDelay(peer string) {
 // A device may act all the same. That is safe: the peer counts as off only if the devices have confirmed it.
 func (fr *fenceRace) cancelIfInContact() {
 	m := fr.member
-	if fr.cancelled || m.Follow.Contact.Boot <= fr.calledAt.Boot {
+	inContact := m.Follow.Contact.Boot > fr.calledAt.Boot && !m.Log.Alone() // a sole voter always has quorum
+	if fr.cancelled || !inContact {
 		return
 	}
 	fr.cancelled = true
@@ -245,7 +246,7 @@ func (fr *fenceRace) handleResult(ev protocol.FenceResult) {
 	if m.Log == nil || peer == "" {
 		return
 	}
-	if m.Log.SoleVoter() && !m.mustHear(peer) {
+	if m.continuesWithout(peer) {
 		return
 	}
 

@@ -63,9 +63,6 @@ func (hl *healer) meet(msg *protocol.Message) {
 		v = meetAnswer
 	case m.Log == nil:
 	case h.Lead:
-		if !m.Active() && m.Log.SoleVoter() {
-			hl.setRivalSeen(true)
-		}
 		v = hl.meetCoordinator(msg)
 	case h.Descendant && !hl.staysWithCoordinator(msg):
 		v = meetYield // this store predates the fork, so neither node can use the other's vote
@@ -161,17 +158,6 @@ func (hl *healer) staysWithCoordinator(msg *protocol.Message) bool {
 	}
 	followsFork := h.Descendant && m.SurelyElapsed(m.election.heard, m.promiseDuration())
 	return !followsFork
-}
-
-// setRivalSeen stores whether another lineage has a coordinator. A daemon that restarts before
-// it has joined that lineage must not decide from its own log either.
-func (hl *healer) setRivalSeen(seen bool) {
-	m := hl.member
-	if m.identity.RivalSeen != seen {
-		m.identity.RivalSeen = seen
-		id := m.identity
-		m.disk.store(protocol.Store{Identity: &id})
-	}
 }
 
 // ledAtMeeting returns how long this node had been coordinator of its lineage when it first

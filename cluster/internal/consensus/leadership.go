@@ -31,7 +31,6 @@ func (m *Member) TryActivate() bool {
 		return false
 	}
 	m.Lead.Active = true
-	m.healer.setRivalSeen(false)
 	return true
 }
 

@@ -143,11 +143,10 @@ func (m *Member) rememberFormer() {
 }
 
 // beginAlone begins a new lineage with s, in which this node is the only voter, and calls then once that is stored.
-// absent is the other one of two nodes, or "".
-func (m *Member) beginAlone(s *state.State, absent string, then func()) {
+func (m *Member) beginAlone(s *state.State, then func()) {
 	l := m.Log
 	id := max(l.ID, 1)
-	s.Fork(hex.EncodeToString(m.Options.Random(16)), m.Self, id, absent)
+	s.Fork(hex.EncodeToString(m.Options.Random(16)), m.Self, id)
 	// This node is now a majority by itself. Its lease must outlast two writes: the fork, and its own vote.
 	m.observer.LeaseExtended(m.Now)
 	m.beginLineage(s, id, l.Last()+1, l.Term()+1, func() {

@@ -111,6 +111,10 @@ func (m *Member) Advance() {
 	m.watchDisk()
 	m.ProcessReady()
 	m.election.run()
+	lostCoordinator := m.Log.HasState() && m.Follow.From != "" && !m.hasRecentHeartbeat()
+	if lostCoordinator && len(m.Log.State.AbsentVoters(m.Self)) > 0 && !m.Log.OfWitness() {
+		m.StoreCommitIndex() // nobody would tell the next daemon why it may keep the groups
+	}
 }
 
 // SeekQuorum does what an election cannot: it continues without the peer where that is allowed, and looks for
@@ -231,14 +235,6 @@ func (m *Member) DiscountPause(later func(clock.Instant) clock.Instant) {
 	m.election.discountPause(later)
 	m.fenceRace.discountPause()
 	m.disk.waitingSince = m.Now // the Saved event may already be queued
-}
-
-// QuorumConfig returns the state's QuorumConfig, or Config while there is no log.
-func (m *Member) QuorumConfig() *config.Cluster {
-	if m.Log != nil && len(m.Log.State.Config.Nodes) > 0 {
-		return m.Log.State.QuorumConfig()
-	}
-	return m.Config()
 }
 
 // Related returns the groups that are related to a group, and that group; or nil if there are none.

@@ -54,7 +54,7 @@ func (rc *recovery) isEmpty(node string) bool {
 func (rc *recovery) survives(node string) bool { return rc.member.Hears(node) && !rc.isEmpty(node) }
 
 // lostVoters returns the voters that are not heard or have an empty store, if the others are no
-// majority. That includes those whose vote was taken: they may have got it back since.
+// majority. That includes learners that are configured to vote: they may have been promoted since.
 func (rc *recovery) lostVoters() (lost []string) {
 	m := rc.member
 	if !m.Log.HasState() {
@@ -81,7 +81,7 @@ func (rc *recovery) lostVoters() (lost []string) {
 // There are none if this is one of two nodes and the other is silent: two_node applies then.
 func (m *Member) AwaitedVoters() []string {
 	rc := &m.recovery
-	if m.isOneOfTwoVoters() && !slices.ContainsFunc(m.QuorumConfig().Voters(), rc.isEmpty) {
+	if m.isOneOfTwoVoters() && !slices.ContainsFunc(m.Config().Voters(), rc.isEmpty) {
 		return nil
 	}
 	return rc.lostVoters()
@@ -174,7 +174,7 @@ func (rc *recovery) fork(by string, done func(api.OrderResult)) error {
 	s.AppendHistory(notice)
 
 	clear(rc.confirmed)
-	m.beginAlone(s, "", func() {
+	m.beginAlone(s, func() {
 		done(api.OrderResult{Recovered: true, Text: fmt.Sprintf(
 			"confirmed: %s forced quorum without %s; start a lost node again only if it can reach %[1]s, or with an empty state directory",
 			m.Self, lost)})

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"haven/cluster/protocol"
@@ -102,7 +103,7 @@ func (m *Member) ServedSinceSplit(on, other string, report protocol.GroupReport)
 
 	// Only two nodes know when they were split: followers do not talk to each other.
 	runs := report.Since != 0
-	ofTwo := m.Log.Alone() && (m.Log.State.AbsentPeer == m.Self || m.Log.State.AbsentPeer == other)
+	ofTwo := m.Log.Alone() && m.isOneOfTwoVoters() && slices.Contains(m.Config().Voters(), other)
 	if !runs && (!ofTwo || on != m.Self) {
 		return s
 	}

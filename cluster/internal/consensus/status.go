@@ -16,7 +16,7 @@ func (m *Member) ObstacleToQuorum() (reason string, unheard []string) {
 	if reason := m.localObstacle(); reason != "" {
 		return reason, nil
 	}
-	for _, voter := range m.QuorumConfig().Voters() {
+	for _, voter := range m.Config().Voters() {
 		switch {
 		case voter == m.Self:
 		case !m.Hears(voter):
@@ -79,7 +79,7 @@ func (m *Member) blockedByEmptyPeer(peer string) bool {
 // log entry that would show it.
 func (m *Member) FenceRaceStatus(node string) *api.FencingStatus {
 	fr := &m.fenceRace
-	if fr.since.IsZero() || node == m.Self || m.Log.SoleVoter() {
+	if fr.since.IsZero() || node == m.Self || m.continuesWithout(node) {
 		return nil
 	}
 	status := &api.FencingStatus{

@@ -24,7 +24,7 @@ import (
 //
 // Under "takeover", a node that may be missing decisions acts as if it had never heard the peer.
 func (m *Member) continueWithoutPeer() {
-	cfg := m.QuorumConfig()
+	cfg := m.Config()
 	if m.healer.abandoned != nil {
 		m.healer.resumeAbandoned()
 		return
@@ -38,7 +38,7 @@ func (m *Member) continueWithoutPeer() {
 	}
 
 	peer := voters[1-slices.Index(voters, m.Self)]
-	if m.Log != nil && m.Log.SoleVoter() && !m.mustHear(peer) {
+	if m.continuesWithout(peer) {
 		m.fenceRace.end()
 		return
 	}
@@ -135,7 +135,7 @@ func (l *Log) MayBeAloneToo(self string) string {
 	if !l.Alone() {
 		return ""
 	}
-	for _, peer := range l.State.QuorumConfig().Voters() {
+	for _, peer := range l.State.Config.Voters() {
 		if ns := l.State.Node(peer); peer != self && ns.MayBeRunning(ns.Boot) {
 			return peer
 		}
@@ -158,7 +158,7 @@ func (m *Member) fork(peer string, since clock.Instant, reason string, off bool)
 	if !m.upToDate() && !off && m.bootAlone() != config.BootTakeover {
 		return false // a learner without a complete copy
 	}
-	s, err := l.StateAtEnd(func(s *state.State) bool { return off || len(s.QuorumConfig().Voters()) == 2 })
+	s, err := l.StateAtEnd(func(s *state.State) bool { return off || len(s.Config.Voters()) == 2 })
 	switch {
 	case err != nil:
 		// The peer may have acted on the unreadable entry, so it cannot be skipped.
@@ -174,29 +174,26 @@ func (m *Member) fork(peer string, since clock.Instant, reason string, off bool)
 		return false // only a commit after that change proves that the peer knows of it
 	}
 
-	if off {
-		s.ConfirmPeerOff(peer)
-	}
-	if s.Node(m.Self).Boot != m.Options.Boot || !m.upToDate() {
+	wasOff := s.Node(m.Self).Boot != m.Options.Boot || s.Node(peer).Unconfirmed
+	if wasOff || !m.upToDate() {
 		s.AssumeStale(m.Self, peer)
 		if _, met := m.RecentHello(peer); !met {
 			s.PresumeNewest(l.Last()+1, peer)
 		}
 	}
+	if off {
+		s.ConfirmPeerOff(peer)
+	}
 	s.OutdateOtherLineages()
-	m.forkFrom(s, peer, since, reason)
-	return true
-}
-
-// forkFrom continues without the peer. s is the state at the end of this node's log.
-func (m *Member) forkFrom(s *state.State, peer string, since clock.Instant, reason string) {
 	s.EvictPeer(peer)
+
 	m.Note(api.LevelWarn, api.NoticeAlone, "", "", "%s", reason)
 	s.AppendHistory(m.forkNotice(m.Self + " continued without " + peer + ": " + reason))
-	m.beginAlone(s, peer, func() {
+	m.beginAlone(s, func() {
 		m.election.setPreviousLeader(peer)
 		m.heard[peer] = since // its silence has lasted deadtime already
 	})
+	return true
 }
 
 // upToDate reports whether this node has every decision of its lineage, as far as it can
@@ -209,49 +206,25 @@ func (m *Member) upToDate() bool {
 // Alone reports whether one of two nodes is the only voter, so orders are stored on one node
 // only. l may be nil.
 func (l *Log) Alone() bool {
-	return l != nil && len(l.State.Voters) == 1 && len(l.State.QuorumConfig().Voters()) == 2
+	return l != nil && len(l.State.Voters) == 1 && len(l.State.Config.Voters()) == 2
 }
 
-// mustHear reports whether this sole voter must hear or fence its peer before it decides.
-// That is so if it has booted under boot_alone = "fence" (the peer may have fenced it and
-// continued), if it has heard the peer act as coordinator, or if the peer is the sole voter of
-// another lineage and has booted too. Otherwise, under "wait", the peer never continues alone.
-func (m *Member) mustHear(peer string) bool {
-	cfg := m.QuorumConfig()
-	if len(cfg.Voters()) != 2 || cfg.TwoNode == config.Takeover {
-		return false
-	}
-	if m.Log.Applied == 0 || m.election.forked || m.IsWitness(peer) {
-		return false
-	}
-	if _, follows := m.heardInLineage[peer]; follows {
-		return false // the peer follows this node's log
-	}
-
-	last, heard := m.RecentHello(peer)
-	rival := heard && last.Hello.Alone && last.Lineage != m.identity.Lineage
-	fencesAtBoot := cfg.UsesTwoNodeFencing() && cfg.BootAlone == config.BootFence
-	uncertainAfterBoot := !m.joinedThisBoot() && (rival || fencesAtBoot)
-	if !m.identity.RivalSeen && !uncertainAfterBoot {
-		return false
-	}
-
-	switch {
-	case !heard:
-		return true
-	case last.Lineage == "":
-		return false // the peer's store is empty
-	case last.Hello.Lead || last.Hello.Voters == 0:
-		return true // the peer is a coordinator and the two will meet, or it has sent no Hello yet
-	case last.Hello.JoinedThisBoot:
-		return true // only the peer's daemon restarted: its groups run, and it will decide again
-	}
-	// Both sole voters have just booted and run nothing, so the rank decides.
-	return last.Hello.Alone && cfg.Rank(peer) < cfg.Rank(m.Self)
+// BootedAlone reports whether this node is the sole voter from an earlier boot, and has heard no member of its
+// lineage since. Another node may have continued without it meanwhile (state.AwaitedAfterBoot).
+func (m *Member) BootedAlone() bool {
+	rebooted := m.Log.State.Node(m.Self).Boot != m.Options.Boot && !m.election.fresh
+	return m.Log.SoleVoter() && rebooted && len(m.heardInLineage) == 0
 }
 
-// joinedThisBoot reports whether the log has admitted this node during its current boot.
-func (m *Member) joinedThisBoot() bool { return m.Log.State.Node(m.Self).Boot == m.Options.Boot }
+// continuesWithout reports whether this node is the sole voter already, and has no reason to fence its peer. It has
+// one under boot_alone = "fence", if it has booted alone and the peer is still silent.
+func (m *Member) continuesWithout(peer string) bool {
+	if m.Log == nil || !m.Log.SoleVoter() {
+		return false
+	}
+	mustFence := m.bootAlone() == config.BootFence && m.Log.State.Node(peer).Unconfirmed && !m.Hears(peer)
+	return !mustFence
+}
 
 // isRetiring reports whether self is the only configured voter, while the peer, which is no
 // longer configured, still has its vote.
@@ -269,7 +242,7 @@ func (l *Log) isRetiring(self, peer string) bool {
 
 // isOneOfTwoVoters reports whether the rules for two nodes apply to this one.
 func (m *Member) isOneOfTwoVoters() bool {
-	voters := m.QuorumConfig().Voters()
+	voters := m.Config().Voters()
 	return len(voters) == 2 && slices.Contains(voters, m.Self)
 }
 
@@ -278,12 +251,8 @@ func (m *Member) HasForked() bool { return m.election.forked }
 
 // bootAlone returns the policy for booting without hearing the peer. An operator can change it
 // without quorum, in this node's file. A file that is merely old, or another cluster's, does not
-// count. The last two of a larger cluster always wait: the peer may have a majority with a third
-// node by now.
+// count.
 func (m *Member) bootAlone() config.BootAlone {
-	if len(m.file.Voters()) > 2 || len(m.Config().Voters()) > 2 {
-		return config.BootWait
-	}
 	s := m.KnownState()
 	if s == nil {
 		return m.file.BootAlone

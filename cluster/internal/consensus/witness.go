@@ -1,14 +1,12 @@
 package consensus
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
@@ -82,7 +80,6 @@ func (m *Member) filterWitnessMessage(msg *protocol.Message) *protocol.Message {
 			Index:      h.Index,
 			Term:       h.Term,
 			StoreDelay: h.StoreDelay,
-			PeerLost:   h.PeerLost,
 			Extends:    h.Extends,
 		}
 	case msg.Form != nil && msg.Form.Stored:
@@ -109,57 +106,6 @@ func (m *Member) ChangesRole(next *config.Cluster) string {
 		}
 	}
 	return ""
-}
-
-// peerLost reports whether this witness is one of the last two voters, and a node in its place would continue
-// alone now (takeOver).
-func (m *Member) peerLost() bool {
-	l := m.Log
-	if !l.OfWitness() || len(l.State.Voters) != 2 || !l.State.IsVoter(l.ID) {
-		return false
-	}
-	if l.State.PairIndex >= l.KnownIndex() || m.election.missesDecisions() {
-		return false
-	}
-	peer := l.State.OtherVoter(m.Self)
-	if since, ever := m.heardInLineage[peer]; ever {
-		return m.SurelyElapsed(since, m.Deadtime())
-	}
-	return !l.State.Node(peer).Joined && m.SurelyElapsed(m.Started, m.Deadtime()) // it has left
-}
-
-// forkForWitness lets this node continue alone in the place of a witness that has lost its peer, once it has the
-// witness's log. That is the third of three voters coming back after the other node was lost too. The log itself
-// must allow it.
-func (m *Member) forkForWitness(msg *protocol.Message) {
-	l := m.Log
-	h := msg.Hello
-	if !h.PeerLost || !l.HasState() || l.OfWitness() {
-		return
-	}
-	if l.ready != nil || l.end() != h.End() || m.duplicates.mayBeDisplaced() {
-		return
-	}
-	s, err := l.StateAtEnd(func(*state.State) bool { return true })
-	if err != nil {
-		return
-	}
-	shrunkToTwo := len(s.Voters) == 2 && s.QuorumConfig() != &s.Config
-	if !shrunkToTwo || !s.IsVoter(s.Node(msg.From).RaftID) {
-		return
-	}
-
-	peer := s.OtherVoter(msg.From)
-	since, ever := m.heard[peer]
-	if !ever {
-		since = m.Started
-	}
-	if peer == m.Self || !slices.Contains(s.Config.Voters(), m.Self) || !m.SurelyElapsed(since, m.Deadtime()) {
-		return
-	}
-	s.RevokeRaftID(msg.From)
-	reason := fmt.Sprintf("%s is lost, and witness %s has supplied its cluster state: this node continues without its peer", peer, msg.From)
-	m.forkFrom(s, peer, since, reason)
 }
 
 // needsWitness reports whether this node depends on a witness for a coordinator: it has none, and the other voters

@@ -8,7 +8,6 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/consensus"
 	"haven/cluster/internal/state"
-	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
@@ -18,10 +17,8 @@ import (
 // admission decides which nodes have joined the cluster, and which of them vote.
 type admission struct {
 	coordinator *Coordinator
-	welcomed    map[string]welcome   // raft ids given to nodes with empty stores in this term
-	resigned    uint64               // entry that took this node's vote
-	offline     step.Stopwatches     // by node: this voter is silent or out
-	demoting    *state.DemotedRecord // the demotion that is not committed yet
+	welcomed    map[string]welcome // raft ids given to nodes with empty stores in this term
+	resigned    uint64             // entry that took this node's vote
 
 	coldStarted   []string // nodes admitted in this term with nothing running; see decideOutage
 	outageDecided bool
@@ -57,7 +54,7 @@ func (ad *admission) decideNode(n config.Node) {
 	spec, configured := c.consensus.Config().Node(n.Name)
 	shouldVote := configured && spec.Votes > 0 && !p.Leaving
 	joinedAsLearner := ns.RaftID != 0 && !s.IsVoter(ns.RaftID) && ns.HasJoined(p.boot, p.start)
-	if shouldVote && joinedAsLearner && ad.mayPromote(n.Name) {
+	if shouldVote && joinedAsLearner {
 		ad.promote(n.Name, ns.RaftID)
 	}
 }
@@ -103,6 +100,7 @@ func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 	}
 	join := c.joinOf(node, p)
 	r.Hardware = p.Hardware
+	r.BootedAlone = node == c.Self && c.consensus.BootedAlone()
 	r.Blocks = c.replacedBlocks(node, ns)
 	switch {
 	case p.Rejoining:
@@ -163,7 +161,7 @@ func (ad *admission) decideLeave(node string, ns *state.Node, p *peer) {
 	if !ad.runsNothing(node) || ad.voterChangePending() {
 		return
 	}
-	if c.VoteNeeded(node) || ad.waitsToLeave(node) {
+	if c.VoteNeeded(node) {
 		return
 	}
 	if s.IsVoter(ns.RaftID) && len(s.Voters) == 2 && c.consensus.HasOtherNodeVoter(node) {
@@ -175,18 +173,17 @@ func (ad *admission) decideLeave(node string, ns *state.Node, p *peer) {
 	}
 }
 
-// VoteNeeded reports whether a leaving voter must stay for another node that is leaving too, has a
-// watchdog, and is still stopping its groups. Without quorum that node would lose its lease, and a
-// shutdown of the whole cluster would end a slow stop with a reset. The stop timeouts limit the wait.
-// It also stays for one that has yet to be told when to stop a prerequisite, and until another node can
-// take its tie-breaking vote.
+// VoteNeeded reports whether a leaving voter must stay, because it would take the quorum with it too early:
+//
+//   - Another node is leaving too, has a watchdog, and is still stopping its groups. Without quorum it would lose its
+//     lease, and a slow stop would end with a reset. Or it has yet to be told when to stop a prerequisite.
+//   - A group is being moved to a node that stays. That node can keep it without quorum, but cannot start it.
+//
+// The timeouts of the stops and starts limit the wait.
 func (c *Coordinator) VoteNeeded(node string) bool {
 	s := c.log.State
 	if len(s.Voters) == 2 || !s.IsVoter(s.Node(node).RaftID) {
 		return false // one of two gives up its vote
-	}
-	if node == s.Tiebreaker() && c.admission.chooseTiebreaker() != "" {
-		return true
 	}
 	needed, staying := false, 0
 	for _, n := range c.consensus.NodeNames() {
@@ -197,7 +194,21 @@ func (c *Coordinator) VoteNeeded(node string) bool {
 			staying++
 		}
 	}
-	return needed && staying <= len(s.Voters)/2
+	if staying > len(s.Voters)/2 {
+		return false
+	}
+	return needed || len(s.Voters) > 2 && slices.ContainsFunc(s.OrderedGroups(), c.admission.isMoving)
+}
+
+// isMoving reports whether a running group was released, and is about to run again.
+func (ad *admission) isMoving(g *state.Group) bool {
+	c := ad.coordinator
+	released := c.released[g.Spec.Name]
+	if released.IsZero() || len(g.Blocks) > 0 || c.ownersReport(g).State == api.GroupRunning {
+		return false
+	}
+	overdue := c.SurelyElapsed(released, g.Spec.StopBudget()+g.Spec.StartBudget())
+	return !overdue && c.placer.place(g).Node != ""
 }
 
 // hasActiveGroup reports whether the node starts, runs or stops a group.

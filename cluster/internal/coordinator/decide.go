@@ -26,6 +26,7 @@ func (c *Coordinator) Decide() {
 	c.fencer.unmark()
 	for _, n := range c.consensus.Nodes() {
 		c.admission.decideNode(n)
+		c.admission.decideOffline(n.Name)
 	}
 	for _, n := range c.consensus.OtherNodes() {
 		c.admission.assignRaftID(n)
@@ -36,8 +37,6 @@ func (c *Coordinator) Decide() {
 		c.fencer.decideFencing(n)
 	}
 	c.admission.decideConfiguration()
-	c.admission.decideDemotion()
-	c.admission.decideTiebreaker()
 	c.decideTiming()
 	c.admission.decideOutage()
 }

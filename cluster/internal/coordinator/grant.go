@@ -28,6 +28,9 @@ func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision
 		return // it does not know the active configuration
 	}
 
+	if len(c.log.State.AwaitedAfterBoot(g)) > 0 {
+		return
+	}
 	safe, uncontested := c.stoppedOnOthers(name, g, p.Node, c.requiredProof(g))
 	if !safe || c.conflictingGroup(name, p.Node) != "" {
 		return
@@ -132,7 +135,7 @@ func (c *Coordinator) releasedRecently(name string, g *state.Group) bool {
 // requiredProof returns the condition for starting a group elsewhere. Under two_node = "fence" it
 // is always fencing, because those nodes keep all groups when their lease ends.
 func (c *Coordinator) requiredProof(g *state.Group) config.Requires {
-	if c.consensus.QuorumConfig().UsesTwoNodeFencing() {
+	if c.consensus.Config().UsesTwoNodeFencing() {
 		return config.RequiresFencing
 	}
 	return g.EffectiveRequires()

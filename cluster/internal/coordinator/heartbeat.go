@@ -329,6 +329,9 @@ func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 	if c.log.State.Frozen(g) || !c.prerequisitesRun(g) {
 		return 0, false
 	}
+	if len(c.log.State.AwaitedAfterBoot(g)) > 0 {
+		return 0, false // an owner keeps its grant over a reboot
+	}
 	if g.Unproven {
 		for _, n := range c.possibleHosts(group, g) {
 			if ok, _ := c.knownStopped(group, g, n, c.requiredProof(g)); n != g.Owner && !ok {

@@ -153,14 +153,6 @@ func (c *Coordinator) checkConfig(o *api.Order) *api.OrderResult {
 				"or power it off and run `haven node confirm-fenced %s`; then apply again", peer,
 			peer)
 	}
-	if c.admission.demoting != nil {
-		return retryLater // a voter is being demoted, which may leave only two
-	}
-	if reason := c.admission.invalidForPair(o.Config); reason != "" {
-		return state.Refuse(api.CodeUnsatisfied,
-			"only %s can vote now, and this configuration is not valid for two nodes (%s): apply it when another node is back online",
-			strings.Join(s.RemainingVoters(), " and "), reason)
-	}
 
 	if o.DryRun {
 		return &api.OrderResult{Text: "this is what would change", Changes: c.predictor.Preview(c.Rules(), o)}
@@ -313,7 +305,7 @@ func (c *Coordinator) checkFence(o *api.Order) *api.OrderResult {
 	case len(c.log.State.DevicesOf(o.Node)) == 0:
 		return state.Refuse(api.CodeUnsatisfied,
 			"no fence device is configured for %s: see [fencing] in the configuration", o.Node)
-	case c.isOut(o.Node):
+	case c.isOut(o.Node) && !ns.Unconfirmed:
 		return &api.OrderResult{
 			Text: o.Node + " has already shut down or been fenced, and runs nothing", Unchanged: true,
 		}
@@ -344,7 +336,7 @@ func (c *Coordinator) checkConfirm(o *api.Order) *api.OrderResult {
 		}
 		return state.Refuse(api.CodeUnsafe, "%s is reachable, so it is not powered off", o.Node)
 	}
-	if out && o.Verb == api.OrderConfirm {
+	if out && o.Verb == api.OrderConfirm && !c.log.State.Node(o.Node).Unconfirmed {
 		return &api.OrderResult{
 			Text: o.Node + " has already shut down or been fenced, and runs nothing", Unchanged: true,
 		}

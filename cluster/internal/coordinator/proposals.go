@@ -82,7 +82,7 @@ func subjectOf(record state.Record) string {
 		return aboutNode(r.Node)
 	case *state.RemoveNodeRecord:
 		return aboutNode(r.Node)
-	case *state.DemotedRecord:
+	case *state.OfflineRecord:
 		return aboutNode(r.Node)
 	case *state.InterruptRecord:
 		return aboutDependents(r.Group)

@@ -43,12 +43,25 @@ func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 	}
 
 	c.explainWaits(out, g, p)
-	if reason := c.explainAdoption(name, g); reason != nil {
+	switch adoption, boot := c.explainAdoption(name, g), explainBoot(c.log.State, g, c.Self); {
+	case adoption != nil:
 		out.State = api.GroupWaiting
-		out.Why = reason
-	} else if g.Owner == "" && out.State == api.GroupStopped && out.ShouldRun() {
+		out.Why = adoption
+	case boot != nil && out.ShouldRun() && out.State != api.GroupRunning:
+		out.State = api.GroupWaiting
+		out.Why = boot
+	case g.Owner == "" && out.State == api.GroupStopped && out.ShouldRun():
 		out.State = c.ownerlessState(name, g, p)
 	}
+}
+
+// explainBoot returns a reason for each node that a group waits for, because the sole voter has booted alone.
+func explainBoot(s *state.State, g *state.Group, voter string) (reasons []api.Reason) {
+	for _, n := range s.AwaitedAfterBoot(g) {
+		text := voter + " has booted without contact to " + n + ", which may have taken over meanwhile"
+		reasons = append(reasons, api.Reason{Node: n, Code: placement.ReasonBootedAlone, Text: text})
+	}
+	return reasons
 }
 
 // explainWaits adds a reason for everything that delays the placement p.

@@ -102,7 +102,7 @@ func (x *executor) mayFence() bool {
 // needsIntent reports whether the intent to fence the target has yet to be stored. With two nodes, a restarted daemon
 // could not ask any other node for the result.
 func (x *executor) needsIntent(target string) bool {
-	cfg := x.local.consensus.QuorumConfig()
+	cfg := x.local.consensus.Config()
 	isPeer := cfg.UsesTwoNodeFencing() && slices.Contains(cfg.Voters(), target)
 	return isPeer && x.local.consensus.FenceIntent().Target != target
 }

@@ -64,7 +64,7 @@ func (ln *Node) CheckLease() {
 	}
 	if kept {
 		ln.Note(api.LevelError, api.NoticeLeaseExpired, "", "",
-			"no contact with a coordinator for %v: groups that cannot fail over without fencing keep running; no group can start",
+			"no contact with a coordinator for %v: groups that may run without quorum keep running; no group can start",
 			ln.consensus.Grace())
 	}
 }
@@ -91,8 +91,7 @@ func (ln *Node) rememberPolicy(lg *localGroup) {
 	}
 }
 
-// survivesLeaseExpiry reports whether a group keeps running when the node lease ends, because no other node
-// may take it over without fencing or an operator's order.
+// survivesLeaseExpiry reports whether a group keeps running when the node lease ends.
 func (ln *Node) survivesLeaseExpiry(lg *localGroup) bool {
 	if ln.isFrozen(lg) {
 		return true
@@ -107,7 +106,7 @@ func (ln *Node) survivesLeaseExpiry(lg *localGroup) bool {
 	if g == nil || g.Owner != ln.Self {
 		return false
 	}
-	return g.SurvivesLeaseExpiry(ln.consensus.QuorumConfig(), ln.Self)
+	return g.SurvivesLeaseExpiry(ln.consensus.Log.State, ln.Self)
 }
 
 // updateLifetimes sets the kernel lifetime of each group's addresses in advance; when the lease expires it would be too

@@ -32,13 +32,13 @@ type loss struct {
 // predictLoss begins the prediction for a node that is present.
 func predictLoss(c coordinator.Rules, node string) *loss {
 	s := c.State
-	cfg := c.Member.QuorumConfig()
+	cfg := c.Member.Config()
 	l := &loss{Sandbox: c.Without(node), lost: node, predicted: map[*state.Group]api.Transition{}}
 	leader, cutOff := c.CutOffWithout(node)
 	l.AssumeCutOff(cutOff)
 	voter := s.IsVoter(s.Node(node).RaftID)
-	left := slices.DeleteFunc(s.RemainingVoters(), func(n string) bool { return n == node })
 	pair := voter && len(cfg.Voters()) == 2
+	left := slices.DeleteFunc(cfg.Voters(), func(n string) bool { return n == node || !pair && !s.IsVoter(s.Node(n).RaftID) })
 	l.elects = leader != c.Self || pair
 
 	// Silence counts from the last answer. A node that takes over allows 2% for the clocks.
@@ -56,8 +56,6 @@ func predictLoss(c coordinator.Rules, node string) *loss {
 	switch {
 	case len(cutOff) > 0 && l.SpareVoters() < 0:
 		l.noQuorum = fmt.Sprintf("there is no quorum, because %s cannot reach %s", leader, phrase.And(cutOff))
-	case node == s.Tiebreaker():
-		l.noQuorum = "there is no quorum, because it holds the tiebreaker vote"
 	case voter && l.SpareVoters() < 0 || onlyWitnessesLeft:
 		l.noQuorum = "there is no quorum"
 	case pair && cfg.UsesTwoNodeFencing():
@@ -157,7 +155,7 @@ func (l *loss) afterApart(g *state.Group, x api.Transition) api.Transition {
 func (l *loss) predictBystander(g *state.Group) api.Transition {
 	owner := g.Owner
 	grace := config.FormatDuration(l.Member.LongestGrace().Round(100 * time.Millisecond))
-	stopsOnExpiry := !l.State.Frozen(g) && !g.SurvivesLeaseExpiry(l.Member.QuorumConfig(), owner)
+	stopsOnExpiry := !l.State.Frozen(g) && !g.SurvivesLeaseExpiry(l.State, owner)
 	var p placement.Decision
 	if l.noQuorum == "" && !l.State.Frozen(g) && len(g.Blocks) == 0 {
 		p = l.Place(g)

@@ -183,8 +183,6 @@ func (s *State) configure(index uint64, c *config.Cluster, digest string) {
 	}
 
 	s.indexCache = nil
-	s.quorumCache = nil
-	s.pairCache = nil
 	s.shelveCopies(copies)
 	s.closeForFormerHolders(index)
 }

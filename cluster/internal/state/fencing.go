@@ -187,13 +187,13 @@ func (s *State) previouslyFenced(except string) (group, node string) {
 	return "", ""
 }
 
-// MayBeRunning reports whether the node may be running something in that boot: it has joined, or it is
-// configured and has never joined. n may be nil.
+// MayBeRunning reports whether the node may be running something in that boot: it has joined, it is
+// configured and has never joined, or it is Unconfirmed. n may be nil.
 func (n *Node) MayBeRunning(boot string) bool {
 	if n == nil || n.Boot != boot {
 		return false
 	}
-	return n.Joined || !n.EverJoined
+	return n.Joined || !n.EverJoined || n.Unconfirmed
 }
 
 // markOff records that a node is off, and runs nothing from its last known boot.
@@ -201,6 +201,7 @@ func (s *State) markOff(node string, ns *Node) {
 	ns.FencedBoot = ns.Boot
 	ns.Joined = false
 	ns.EverJoined = true
+	ns.Unconfirmed = false
 	ns.endBoot()
 	s.unblock(node)
 }

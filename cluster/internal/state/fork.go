@@ -54,24 +54,21 @@ func (s *State) ConfirmPeerOff(peer string) {
 	}
 }
 
-// RevokeRaftID leaves a node out of the new lineage. It gets a new id when it returns.
-func (s *State) RevokeRaftID(node string) { s.ensureNode(node).RaftID = 0 }
-
-// EvictPeer is like RevokeRaftID, but the peer must also join again, and so report the groups that it runs.
+// EvictPeer leaves the peer out of the new lineage. When it returns it gets a new raft id, and must join again, and
+// so report the groups that it runs.
 func (s *State) EvictPeer(peer string) {
-	s.RevokeRaftID(peer)
-	s.ensureNode(peer).Start = ""
+	ns := s.ensureNode(peer)
+	ns.RaftID = 0
+	ns.Start = ""
 }
 
-// Fork begins a new lineage whose only voter is node, with the given raft id. absentPeer is the other one
-// of two nodes, or "".
-func (s *State) Fork(lineage, node string, id uint64, absentPeer string) {
+// Fork begins a new lineage whose only voter is node, with the given raft id.
+func (s *State) Fork(lineage, node string, id uint64) {
 	s.forkLineage(lineage)
 	s.ensureNode(node).RaftID = id
 	s.Voters = []uint64{id}
 	s.Learners = nil
 	s.PairIndex = 0
-	s.AbsentPeer = absentPeer
 }
 
 // Recovery is what a node knows when it continues after the permanent loss of a majority.
@@ -114,7 +111,7 @@ func (s *State) recoverGroup(g *Group, r Recovery) {
 	g.Unproven = g.Owner != ""
 	if g.Owner != "" && r.Survives(g.Owner) {
 		sameBoot := r.Boot(g.Owner) == s.Node(g.Owner).Boot
-		if sameBoot && (s.Frozen(g) || g.SurvivesLeaseExpiry(s.QuorumConfig(), g.Owner)) {
+		if sameBoot && (s.Frozen(g) || g.SurvivesLeaseExpiry(s, g.Owner)) {
 			return // it has kept running there
 		}
 		g.Last = g.Owner

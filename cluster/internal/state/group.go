@@ -293,16 +293,20 @@ func (g *Group) WithOldResources() config.Group {
 type KeepPolicy struct{ Frozen, InMaintenance, SurvivesLeaseExpiry bool }
 
 // SurvivesLeaseExpiry reports whether a group keeps running on a node whose lease has ended.
-func (g *Group) SurvivesLeaseExpiry(cfg *config.Cluster, node string) bool {
-	switch {
-	case cfg.NoQuorum == config.QuorumStop || WatchdogFenced(cfg, node):
-		return false
-	case g.Requires == config.RequiresFencing, cfg.UsesTwoNodeFencing():
-		// Under two_node = "fence" all groups stay: the peer cannot decide before it has
-		// fenced this node.
-		return true
+func (g *Group) SurvivesLeaseExpiry(s *State, node string) bool {
+	cfg := &s.Config
+	if WatchdogFenced(cfg, node) {
+		return false // the others will count the node as off
 	}
-	return g.EffectiveRequires() == config.RequiresNothing && cfg.NoQuorum == config.QuorumIgnore
+	// Under two_node = "fence" that is every group: the peer cannot decide before it has fenced this node.
+	needsFencing := g.Requires == config.RequiresFencing || cfg.UsesTwoNodeFencing()
+	if needsFencing {
+		return cfg.NoQuorum != config.QuorumStop
+	}
+	if g.EffectiveRequires() != config.RequiresNothing {
+		return false
+	}
+	return cfg.NoQuorum == config.QuorumIgnore || len(s.AbsentVoters(node)) > 0 && !g.Spec.RisksTwoPrimaries()
 }
 
 // DownReason returns why a group must not run anywhere, or a zero Reason.

@@ -2,16 +2,6 @@ package state
 
 import "haven/cluster/api"
 
-// DemotedRecord only adds to the history that Node has no vote until it is back.
-type DemotedRecord struct {
-	Node   string `json:"n,omitempty"`
-	Reason string `json:"y,omitempty"`
-}
-
-func (r *DemotedRecord) apply(_ *State, _ entryInfo) (api.Notice, bool) {
-	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeDemoted, Node: r.Node, Text: r.Reason}, true
-}
-
 // OutageRecord only adds to the history that the whole cluster was down.
 type OutageRecord struct {
 	Since  int64  `json:"i,omitempty"` // the earliest possible start, in Unix milliseconds; 0: unknown

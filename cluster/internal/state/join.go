@@ -16,7 +16,8 @@ type JoinRecord struct {
 	Hardware         api.Hardware      `json:"hw,omitzero"`
 	Blocks           []GroupBlock      `json:"c,omitempty"`
 	Reason           string            `json:"y,omitempty"`
-	AbandonedLineage string            `json:"z,omitempty"` // this and the following are set after a partition
+	BootedAlone      bool              `json:"ba,omitempty"` // it is the sole voter, and has heard no member since its boot
+	AbandonedLineage string            `json:"z,omitempty"`  // this and the following are set after a partition
 	Kept             []KeptGroup       `json:"a,omitempty"`
 	Contested        []string          `json:"ct,omitempty"` // groups that have run on both sides
 	Former           []ShelvedDatabase `json:"fd,omitempty"` // its databases in that lineage
@@ -81,11 +82,13 @@ func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 	s.supersedeLineage(r.AbandonedLineage)
 	ns.FencedBoot = ""
 	ns.Forgotten = false
+	ns.Offline = false
 	ns.Joined = true
 	ns.EverJoined = true
 	ns.Boot = r.Boot
 	ns.Start = r.Start
 
+	s.updateUnconfirmed(r)
 	s.keepGroups(index, r.Kept)
 	s.markContested(r.Contested)
 	s.mergeBlocks(r.Blocks)

@@ -17,6 +17,12 @@ type Node struct {
 	Standby    bool         `json:"standby,omitempty"`
 	Hardware   api.Hardware `json:"hardware,omitzero"` // of Boot
 
+	// Offline means that it is Joined, but has been silent for a minute; see AbsentVoters.
+	Offline bool `json:"offline,omitempty"`
+	// Unconfirmed means that the sole voter has booted alone, and does not know what this node has done
+	// meanwhile; see AwaitedAfterBoot.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
+
 	// StandbyUntilReboot means that Standby ends when the node joins after a reboot.
 	StandbyUntilReboot bool `json:"standby_until_reboot,omitempty"`
 

@@ -31,8 +31,6 @@ func (s *State) Public(after uint64) *State {
 		Removed:     s.Removed,
 		Voters:      s.Voters,
 		Learners:    s.Learners,
-		PairIndex:   s.PairIndex,
-		AbsentPeer:  s.AbsentPeer,
 		Maintenance: s.Maintenance,
 		Stop:        s.Stop,
 		Nodes:       map[string]*Node{},

@@ -94,7 +94,7 @@ var recordTypes = map[string]reflect.Type{
 	"in":            reflect.TypeFor[JoinRecord](),
 	"out":           reflect.TypeFor[LeaveRecord](),
 	"remove":        reflect.TypeFor[RemoveNodeRecord](),
-	"demoted":       reflect.TypeFor[DemotedRecord](),
+	"offline":       reflect.TypeFor[OfflineRecord](),
 	"outage":        reflect.TypeFor[OutageRecord](),
 	"armed":         reflect.TypeFor[WatchdogArmedRecord](),
 	"thawed":        reflect.TypeFor[ThawedRecord](),

@@ -29,9 +29,6 @@ type State struct {
 	// PairIndex is the entry that reduced the voters to two. Both have stored any entry committed
 	// after it.
 	PairIndex uint64 `json:"pair_index,omitempty"`
-	// AbsentPeer is the node that a sole voter continues without. It is cleared when there is a
-	// second voter.
-	AbsentPeer string `json:"absent_peer,omitempty"`
 	// Ancestors lists this lineage's ancestors: the first, then the most recent ones.
 	Ancestors []string `json:"ancestors,omitempty"`
 	Forks     int      `json:"forks,omitempty"` // number of ancestors
@@ -67,11 +64,9 @@ type State struct {
 	// noOpOrderID is the id of the newest order that had nothing to change. It is not stored.
 	noOpOrderID string
 
-	// These are derived from the fields above on first use, and are not stored. Whatever changes their
-	// inputs must reset them to nil.
-	indexCache  *groupIndex     // see index; depends on Config and Groups
-	quorumCache *config.Cluster // see QuorumConfig; depends on Config and the voters
-	pairCache   map[string]Pair // see Pair; depends on Config
+	// indexCache is derived from Config and Groups on first use (index), and is not stored. Whatever changes
+	// them must reset it to nil.
+	indexCache *groupIndex
 }
 
 // Limits of the lists that would otherwise grow forever.

@@ -2,8 +2,8 @@ package state
 
 import (
 	"slices"
-	"strings"
 
+	"haven/cluster/api"
 	"haven/config"
 )
 
@@ -20,12 +20,6 @@ type VoterChange struct {
 func (s *State) ApplyVoterChange(index uint64, change VoterChange) {
 	if len(s.Voters) > 2 && len(change.Voters) == 2 {
 		s.PairIndex = index
-	}
-	switch {
-	case len(change.Voters) > 1:
-		s.AbsentPeer = ""
-	case len(s.Voters) == 2:
-		s.AbsentPeer = s.NodeByID(change.ID)
 	}
 	s.SetVoters(change.Voters, change.Learners)
 	s.NextID = max(s.NextID, change.ID+1)
@@ -47,7 +41,6 @@ func (s *State) ApplyVoterChange(index uint64, change VoterChange) {
 func (s *State) SetVoters(voters, learners []uint64) {
 	s.Voters = slices.Clone(voters)
 	s.Learners = slices.Clone(learners)
-	s.quorumCache = nil
 }
 
 // NodeByID returns the name of the node that has the raft id, or "".
@@ -62,14 +55,6 @@ func (s *State) NodeByID(id uint64) string {
 
 // IsVoter reports whether the raft id has a vote.
 func (s *State) IsVoter(id uint64) bool { return id != 0 && slices.Contains(s.Voters, id) }
-
-// OtherVoter returns the other of two voters.
-func (s *State) OtherVoter(node string) string {
-	if first := s.NodeByID(s.Voters[0]); first != node {
-		return first
-	}
-	return s.NodeByID(s.Voters[1])
-}
 
 // OnlyVoters reports whether there are no voters other than these two.
 func (s *State) OnlyVoters(one, other string) bool {
@@ -92,66 +77,77 @@ func (s *State) HasBorrowedVote(node string) bool {
 	if !configured || n.Votes != 0 {
 		return false
 	}
-	return s.IsVoter(s.Node(node).RaftID) && len(s.RemainingVoters()) == len(s.Config.Voters())
+	lacksVote := func(voter string) bool { return !s.IsVoter(s.Node(voter).RaftID) }
+	return !lacksVote(node) && !slices.ContainsFunc(s.Config.Voters(), lacksVote)
 }
 
-// Lost nodes lose their votes. A cluster of three or more can shrink to two voters, and the
-// rules for two nodes then apply to them.
+// OfflineRecord says that the voter Node has been silent for a minute, or that it answers again.
+type OfflineRecord struct {
+	Node    string `json:"n,omitempty"`
+	Offline bool   `json:"o,omitempty"`
+}
 
-// QuorumConfig returns the configuration that decides about quorum: the one in force or, if only
-// two voters remain, a copy in which only they vote.
-func (s *State) QuorumConfig() *config.Cluster {
-	if s.quorumCache != nil {
-		return s.quorumCache
+func (r *OfflineRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	ns := s.Nodes[r.Node]
+	if ns == nil {
+		return api.Notice{}, false
 	}
-	s.quorumCache = &s.Config
-	remaining := s.RemainingVoters()
-	if len(remaining) == 2 && len(s.Voters) <= 2 && len(s.Config.Voters()) > 2 {
-		if p := s.Pair(remaining); p.Reason == "" {
-			s.quorumCache = p.config
+	ns.Offline = r.Offline
+	return api.Notice{}, true
+}
+
+// AbsentVoters returns the voters other than owner that have shut down, were fenced, or have been offline for a
+// minute. It returns nil for a pair, and if the remaining voters could lose one more and still have quorum.
+//
+// While there are any, owner keeps the groups that require nothing when it loses quorum: the others have no majority
+// without it, so a stop would only cause an outage. That is wrong only if an absent voter returns unseen by owner.
+func (s *State) AbsentVoters(owner string) (absent []string) {
+	configured, present := 0, 0
+	for _, n := range s.Config.Nodes {
+		if n.Votes == 0 {
+			continue
+		}
+		configured++
+		ns := s.Node(n.Name)
+		if n.Name != owner && (!ns.Joined || ns.Offline) {
+			absent = append(absent, n.Name)
+		} else if s.IsVoter(ns.RaftID) {
+			present++
 		}
 	}
-	return s.quorumCache
-}
-
-// RemainingVoters returns the configured voters that still vote, plus the peer of a sole
-// voter.
-func (s *State) RemainingVoters() []string {
-	return slices.DeleteFunc(s.Config.Voters(), func(n string) bool {
-		return !s.IsVoter(s.Node(n).RaftID) && (len(s.Voters) != 1 || n != s.AbsentPeer)
-	})
-}
-
-// UsesTiebreaker reports whether one node gets the only vote when fewer than three voters are left.
-func (s *State) UsesTiebreaker() bool {
-	return s.Config.TwoNode == config.Tiebreaker && len(s.Config.Voters()) > 2
-}
-
-// Tiebreaker returns the node that holds the tie-breaking vote, or "".
-func (s *State) Tiebreaker() string {
-	if len(s.Voters) != 1 || !s.UsesTiebreaker() {
-		return ""
+	hasSpareVoter := present > len(s.Voters)/2+1
+	if configured < 3 || hasSpareVoter {
+		return nil
 	}
-	return s.NodeByID(s.Voters[0])
+	return absent
 }
 
-// Pair is the configuration reduced to two voters.
-type Pair struct {
-	config *config.Cluster
-	Reason string // why neither may continue without the other; empty if both may
-}
-
-// Pair checks whether two nodes of a larger cluster may act as a two-node cluster. That
-// configuration must be valid, so groups that require quorum or fencing stay safe.
-func (s *State) Pair(nodes []string) Pair {
-	key := strings.Join(nodes, " ")
-	p, known := s.pairCache[key]
-	if !known {
-		p.config, p.Reason = s.Config.Pair(nodes[0], nodes[1])
-		if s.pairCache == nil {
-			s.pairCache = map[string]Pair{}
+// AwaitedAfterBoot returns the nodes that a group must not start without, because the sole voter has booted alone
+// (Node.Unconfirmed). Its vote proves nothing then: another node may have continued without it while it was off.
+//
+// A group that requires nothing accepts that risk, except under boot_alone = "fence". There the peer continues
+// without an operator, and is about to be fenced anyway.
+func (s *State) AwaitedAfterBoot(g *Group) (nodes []string) {
+	fencesFirst := s.Config.BootAlone == config.BootFence && s.Config.UsesTwoNodeFencing()
+	if g.EffectiveRequires() == config.RequiresNothing && !fencesFirst {
+		return nil
+	}
+	for _, n := range s.Config.Nodes {
+		if s.Node(n.Name).Unconfirmed {
+			nodes = append(nodes, n.Name)
 		}
-		s.pairCache[key] = p
 	}
-	return p
+	return nodes
+}
+
+// updateUnconfirmed marks the other nodes when the sole voter has booted alone. It clears the marks when any other
+// member joins: that one follows no other lineage.
+func (s *State) updateUnconfirmed(r *JoinRecord) {
+	isSoleVoter := len(s.Voters) == 1 && s.IsVoter(s.Node(r.Node).RaftID)
+	if isSoleVoter && !r.BootedAlone {
+		return
+	}
+	for name, ns := range s.Nodes {
+		ns.Unconfirmed = r.BootedAlone && name != r.Node && !s.Config.IsWitness(name)
+	}
 }

@@ -20,7 +20,7 @@ func (rep *Reporter) nodeStatus(n config.Node) api.NodeStatus {
 		out.Boot = ns.Boot
 		out.Standby = ns.Standby
 		out.Maintenance = ns.Maintenance
-		out.Fenced = ns.FencedBoot != "" && !ns.Joined
+		out.Fenced = ns.FencedBoot != "" && !ns.Joined && !ns.Unconfirmed
 		out.Watchdog = ns.Watchdog.Milliseconds()
 		required := st.Config.Watchdog.Mode == config.WatchdogRequired && !n.Witness
 		out.Unarmed = required && ns.Joined && ns.Watchdog == 0
@@ -121,6 +121,8 @@ func (rep *Reporter) fencingStatus(node string, ns *state.Node) *api.FencingStat
 // summarizeNode returns the state of a node for the status. n may be nil.
 func summarizeNode(n *state.Node, p coordinator.Presence, crashLooping bool) api.NodeState {
 	switch {
+	case n != nil && n.Unconfirmed && p != coordinator.Awaited:
+		return api.NodeOffline // what the log says about it may be outdated
 	case n != nil && n.FencedBoot != "" && !n.Joined:
 		return api.NodeFenced
 	case crashLooping && (p == coordinator.Present || p == coordinator.Awaited):

@@ -105,6 +105,7 @@ func (rep *Reporter) updateView(view, own *api.Status) *api.Status {
 	s.Index = own.Index
 	s.ViewLag = own.Index - min(own.Index, view.Index)
 	s.Devices = own.Devices
+	s.Absent = own.Absent
 	s.Lag = own.Lag
 	if own.Stalled || len(own.Behind) > len(view.Behind) {
 		s.FailureTolerance = 0 // the view that says how many can be lost has not arrived
@@ -181,7 +182,7 @@ func (rep *Reporter) buildStatus() *api.Status {
 	s.Digest = st.Digest
 	s.LogID = st.Lineage[:min(8, len(st.Lineage))]
 	s.Alone = rep.consensus.Log.Alone()
-	s.Tiebreaker = st.Tiebreaker()
+	s.Absent = st.AbsentVoters(rep.step.Self)
 	s.Recovered = st.Recovered
 	s.Maintenance = st.Maintenance
 	s.Stopped = st.Stop != nil

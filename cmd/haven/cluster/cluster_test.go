@@ -12,7 +12,6 @@ import (
 	"haven/cmd/haven/clitest"
 	"haven/cmd/haven/root"
 	"haven/config"
-	"haven/control"
 )
 
 func expect(t *testing.T, x *clitest.Fixture, line string, want api.Code, parts ...string) {
@@ -30,18 +29,12 @@ func expect(t *testing.T, x *clitest.Fixture, line string, want api.Code, parts 
 
 var dbStops = api.OrderResult{Changes: []api.Transition{{Group: "db", What: api.TransitionStop, From: "n1", Text: "db would stop on n1"}}}
 
-// withoutWitness returns a cluster whose witness is offline, and still counts as a voter.
-func withoutWitness(t *testing.T, twoNode config.TwoNode) *clitest.Fixture {
+// withoutWitness returns a cluster whose witness is offline, and whose group db requires quorum.
+func withoutWitness(t *testing.T) *clitest.Fixture {
 	s := clitest.Office()
 	s.Nodes[2].State = api.NodeOffline
-	x := clitest.NewFixture(t, s)
-	x.Daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) {
-		c := clitest.OfficeConfig()
-		c.TwoNode = twoNode
-		return control.Configuration{Active: c}, nil
-	}
-	x.Daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) { return dbStops, nil } // what-if
-	return x
+	clitest.Group(&s, "db").Requires = string(config.RequiresQuorum)
+	return clitest.NewFixture(t, s)
 }
 
 func TestShutdownAsksBeforeAnOutage(t *testing.T) {
@@ -62,7 +55,7 @@ func TestShutdownAsksBeforeAnOutage(t *testing.T) {
 		"would leave it DOWN": stranded,
 		"cannot be predicted": unpredictable,
 		"n2 is resyncing":     pinned,
-		"would lose quorum":   withoutWitness(t, config.StopAlone),
+		"would lose quorum":   withoutWitness(t),
 	} {
 		expect(t, x, "cluster stop", api.CodeUnsafe, warning, "--yes")
 		expect(t, x, "cluster restart", api.CodeUnsafe, warning)
@@ -76,8 +69,7 @@ func TestShutdownAsksBeforeAnOutage(t *testing.T) {
 }
 
 func TestDryRunCountsTheVote(t *testing.T) {
-	expect(t, withoutWitness(t, config.StopAlone), "cluster stop --dry-run", api.CodeOK, "would lose quorum", "db would stop")
-	expect(t, withoutWitness(t, config.Tiebreaker), "cluster stop --dry-run", api.CodeOK, "no group would")
+	expect(t, withoutWitness(t), "cluster stop --dry-run", api.CodeOK, "would lose quorum", "db may stop")
 }
 
 func TestShutdownWithoutDaemon(t *testing.T) {

@@ -96,21 +96,13 @@ func (in *invocation) confirmShutdown(ctx context.Context, s api.Status) error {
 }
 
 // predictShutdown asks the coordinator what the end of this node's daemon would do. For the groups that is the same as
-// a standby, or as the loss of the node if the quorum goes with it. warnings has what the changes do not show.
+// a standby. warnings has what the changes do not show.
 func (in *invocation) predictShutdown(ctx context.Context, s api.Status) (changes []api.Transition, warnings []string, err error) {
-	needed, err := in.voteIsNeeded(ctx, s)
-	if err != nil {
-		return nil, nil, err
-	}
-	if needed {
-		r, err := in.client.WhatIf(ctx, s.Node)
-		if err == nil && r.Code != api.CodeOK {
-			err = cli.Errorf(r.Code, "%s", r.Text)
-		}
-		return r.Changes, []string{"Without the vote of " + s.Node + " the cluster would lose quorum."}, err
+	if voteIsNeeded(s) {
+		warnings = append(warnings, quorumWarning(s))
 	}
 	if s.OnWitness() {
-		return nil, nil, nil
+		return nil, warnings, nil
 	}
 
 	// A shutdown is never refused, hence Force. But unlike a forced standby it does not move a pinned group.
@@ -122,11 +114,27 @@ func (in *invocation) predictShutdown(ctx context.Context, s api.Status) (change
 			changes[i] = api.Transition{Group: g.Name, What: api.TransitionStop, From: s.Node, Text: text}
 		}
 	}
-	return changes, nil, err
+	return changes, warnings, err
+}
+
+// quorumWarning describes the quorum loss that the shutdown of this node would cause.
+func quorumWarning(s api.Status) string {
+	text := "Without the vote of " + s.Node + " the cluster would lose quorum, and nothing would fail over."
+	var atRisk []string
+	for _, g := range s.Groups {
+		mayStop := g.Requires != string(config.RequiresNothing) || g.Database != nil
+		if g.State == api.GroupRunning && mayStop {
+			atRisk = append(atRisk, g.Name)
+		}
+	}
+	if len(atRisk) > 0 {
+		text += " " + phrase.And(atRisk) + " may stop."
+	}
+	return text
 }
 
 // voteIsNeeded reports whether the other voters would be left without a majority by a clean shutdown of this node.
-func (in *invocation) voteIsNeeded(ctx context.Context, s api.Status) (bool, error) {
+func voteIsNeeded(s api.Status) bool {
 	var voters, othersOnline int
 	var votes bool
 	for _, n := range s.Nodes {
@@ -140,23 +148,13 @@ func (in *invocation) voteIsNeeded(ctx context.Context, s api.Status) (bool, err
 			othersOnline++
 		}
 	}
-	if !s.Quorum || !votes || s.Tiebreaker != "" {
-		return false, nil
+	if !s.Quorum || !votes {
+		return false
 	}
 	isLastVoter := othersOnline == 0 // no node is left to lose the quorum
 	othersHaveMajority := othersOnline > voters/2
-	if isLastVoter || othersHaveMajority {
-		return false, nil
-	}
-
-	configuration, err := in.client.Configuration(ctx)
-	if err != nil {
-		return false, err
-	}
-	twoNode := configuration.Active.TwoNode
-	peerContinues := voters == 2 && twoNode != config.StopAlone
-	passesVote := voters == 3 && twoNode == config.Tiebreaker && !s.OnWitness()
-	return !peerContinues && !passesVote, nil
+	givesUpVote := voters == 2
+	return !isLastVoter && !othersHaveMajority && !givesUpVote
 }
 
 // follow shows each stop and start of a group for as long as the daemon reports them. finish ends that, and returns the

@@ -18,7 +18,6 @@ type Quorum struct {
 	Voters           int    `json:"voters"`
 	VotersOnline     int    `json:"voters_online"`
 	FailureTolerance int    `json:"failure_tolerance"`
-	Tiebreaker       string `json:"tiebreaker,omitempty"`
 }
 
 func quorumCommand(env *cli.Env) *cobra.Command {
@@ -49,7 +48,7 @@ func quorumCommand(env *cli.Env) *cobra.Command {
 }
 
 func quorumOf(s api.Status) Quorum {
-	q := Quorum{Quorum: s.Quorum, Coordinator: s.Coordinator, FailureTolerance: s.FailureTolerance, Tiebreaker: s.Tiebreaker}
+	q := Quorum{Quorum: s.Quorum, Coordinator: s.Coordinator, FailureTolerance: s.FailureTolerance}
 	for _, n := range s.Nodes {
 		if n.Voter {
 			q.Voters++
@@ -73,9 +72,6 @@ func printQuorum(env *cli.Env, s api.Status) {
 		}
 	} else if s.Waiting != "" {
 		summary = append(summary, []string{"Cause:", s.Waiting})
-	}
-	if q.Tiebreaker != "" {
-		summary = append(summary, []string{"Tiebreaker:", q.Tiebreaker})
 	}
 	env.PrintTable(summary...)
 	env.Printf("\n")

@@ -88,9 +88,7 @@ func roleRemarks(s api.Status, n api.NodeStatus) []string {
 	}
 
 	switch {
-	case n.Name == s.Tiebreaker:
-		remarks = append(remarks, "tiebreaker vote")
-	case n.Learner && s.Tiebreaker == "":
+	case n.Learner:
 		remarks = append(remarks, "catching up")
 	case !n.Voter && n.State != api.NodeLeft:
 		remarks = append(remarks, "no vote")

@@ -122,8 +122,6 @@ func (t *statusText) writeNodeCounts(s api.Status) {
 	}
 	switch {
 	case s.Coordinator == "" || !s.Quorum:
-	case s.Tiebreaker != "":
-		text += "; quorum depends on " + s.Tiebreaker + " (tiebreaker)"
 	case s.FailureTolerance == 0:
 		text += "; quorum tolerates no node failure"
 	default:

@@ -1,4 +1,4 @@
-# The inventory group that has all machines of the cluster, also the witnesses.
+# The inventory group that has all machines of the cluster, also the witness.
 haven_group: haven
 # The cluster's name. It must be the one in the template.
 haven_cluster: haven

@@ -1,0 +1,108 @@
+package coordinator
+
+import (
+	"slices"
+	"time"
+
+	"haven/cluster/internal/consensus"
+	"haven/cluster/internal/state"
+	"haven/config"
+)
+
+// offlineAfter is how long a voter has to be silent before the log records it as offline.
+const offlineAfter = time.Minute
+
+// decideOffline records that a voter has been silent for offlineAfter, and that it answers again. An owner must know
+// that before it loses quorum (state.AbsentVoters), so it has to be in the log.
+func (ad *admission) decideOffline(node string) {
+	c := ad.coordinator
+	ns := c.log.State.Node(node)
+	if !ns.Joined || !c.log.State.IsVoter(ns.RaftID) {
+		return
+	}
+	switch presence := c.presenceOf(node); {
+	case ns.Offline && presence == Present:
+		c.proposeOnce(&state.OfflineRecord{Node: node})
+	case !ns.Offline && presence == Silent && c.SurelyElapsed(c.silentSince(node), offlineAfter):
+		c.proposeOnce(&state.OfflineRecord{Node: node, Offline: true})
+	}
+}
+
+// failureTolerance returns how many voters can fail at once without stopping decisions.
+func (ad *admission) failureTolerance() int {
+	return max(ad.spareVoters()-ad.coordinator.votesBehindOneRelay(), 0)
+}
+
+// spareVoters returns how many more dependable voters there are than decisions need. It is negative
+// if there are too few.
+func (ad *admission) spareVoters() int {
+	c := ad.coordinator
+	s, present := c.log.State, 0
+	for _, id := range s.Voters {
+		if c.isHealthyVoter(s.NodeByID(id)) {
+			present++
+		}
+	}
+	cfg := c.consensus.Config()
+	if len(cfg.Voters()) == 2 && cfg.TwoNode != config.StopAlone && len(s.Voters) <= 2 {
+		return present - 1
+	}
+	return present - len(s.Voters)/2 - 1
+}
+
+// decideBorrowedVote takes the vote from a survivor that is configured without one, once all voters are back.
+func (ad *admission) decideBorrowedVote() {
+	c := ad.coordinator
+	s := c.log.State
+	for _, id := range s.Voters {
+		node := s.NodeByID(id)
+		borrowed := node != c.Self && s.HasBorrowedVote(node)
+		if borrowed && len(c.proposed) == 0 && ad.leavesTwoInContact(id) {
+			ad.proposeVoters(consensus.ToLearner, id, node, "it is configured without a vote")
+		}
+	}
+}
+
+// cutOffWithout returns the node that would be in the best position to coordinate after the loss of another, and the
+// present nodes that it is not known to reach then. This coordinator stays if it keeps its majority. leader is
+// empty if no node could be elected.
+func (c *Coordinator) cutOffWithout(lost string) (leader string, cutOff []string) {
+	s := c.log.State
+	most := 0
+	for _, candidate := range slices.Concat([]string{c.Self}, s.Config.Voters()) {
+		canLead := s.IsVoter(s.Node(candidate).RaftID) && !c.consensus.IsWitness(candidate)
+		if candidate == lost || !canLead || c.presenceOf(candidate) != Present {
+			continue
+		}
+		var unreached []string
+		votes := 0
+		for _, node := range c.consensus.NodeNames() {
+			switch {
+			case node == lost || c.presenceOf(node) != Present:
+			case !c.Gossip.Connected(candidate, node, lost):
+				unreached = append(unreached, node)
+			case s.IsVoter(s.Node(node).RaftID):
+				votes++
+			}
+		}
+		if len(unreached) == 0 || candidate == c.Self && votes > len(s.Voters)/2 {
+			return candidate, unreached
+		}
+		if votes > most {
+			most = votes
+			leader, cutOff = candidate, unreached
+		}
+	}
+	return leader, cutOff
+}
+
+// votesBehindOneRelay returns the most voters that the loss of one node would cut off, beside that node itself.
+func (c *Coordinator) votesBehindOneRelay() (most int) {
+	s := c.log.State
+	for _, lost := range c.consensus.NodeNames() {
+		_, cutOff := c.cutOffWithout(lost)
+		voters := slices.DeleteFunc(cutOff, func(node string) bool { return !s.IsVoter(s.Node(node).RaftID) })
+		most = max(most, len(voters))
+	}
+	return most
+}
