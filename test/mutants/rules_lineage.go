@@ -47,8 +47,7 @@ var lineageMutants = []mutant{
 	},
 	{
 		rule:   "recovery: it overrules an old majority",
-		breaks: "I1",
-		script: "attack-29-old-majority-decides", file: "internal/state/fork.go",
+		script: "attack-29-old-majority-returns", file: "internal/state/fork.go",
 		old: "s.Recovered = max(r.Timestamp, s.Recovered+1)",
 		new: "",
 	},
@@ -116,7 +115,6 @@ var lineageMutants = []mutant{
 	},
 	{
 		rule:   "what two have confirmed outlives what one has decided alone (28)",
-		breaks: "I6",
 		script: "attack-27-backup-that-was-alone-longer", file: "internal/consensus/heal.go",
 		old: "forks > 0 && h.Forks > 0 && forks != h.Forks {",
 		new: "false {",
