@@ -3,10 +3,12 @@ package simulation
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
 )
@@ -34,11 +36,12 @@ type extender struct {
 	applied uint64
 }
 
-// returnedBy returns the newest send time that a voter has returned in that lineage, before it had applied more than
-// that index.
-func (a *extensionAudit) returnedBy(voter, lineage string, applied uint64) (newest clock.Instant) {
+// returnedBy returns the newest send time that a voter has returned in the lineage of a status, before it had applied
+// more than its index. The store may have an earlier lineage, if the disk is full.
+func (a *extensionAudit) returnedBy(voter string, s *api.Status) (newest clock.Instant) {
 	for from, sent := range a.returned {
-		if from.node == voter && from.lineage == lineage && from.applied <= applied {
+		sameLineage := s.LogID != "" && strings.HasPrefix(from.lineage, s.LogID)
+		if from.node == voter && sameLineage && from.applied <= s.Index {
 			newest = later(newest, sent)
 		}
 	}
@@ -96,7 +99,7 @@ func (n *node) extendedAt() clock.Instant {
 		if voter == n.nodeName() {
 			times = append(times, n.clocks())
 		} else {
-			times = append(times, audit.returnedBy(voter, n.lineage(), n.daemon.status().Index))
+			times = append(times, audit.returnedBy(voter, n.daemon.status()))
 		}
 	}
 	if len(times) == 0 {
