@@ -58,7 +58,6 @@ func New(o protocol.Options, now clock.Instant) (*Core, error) {
 	s.Changes.Related = c.consensus.Related
 	c.local = local.New(s, c.consensus)
 	c.status = status.New(s, c.consensus, c.local)
-	c.local.SyncGroups()
 	if err := c.replay(); err != nil {
 		return nil, err
 	}

@@ -46,7 +46,6 @@ func (c *Core) activate() {
 func (c observer) Applied() {
 	c.step.Changed = true
 	c.step.Stale = true
-	c.local.SyncGroups()
 	if c.consensus.TryActivate() {
 		c.activate()
 	}

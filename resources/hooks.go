@@ -3,7 +3,6 @@ package resources
 import (
 	"context"
 	"encoding/json"
-	"os"
 	"path/filepath"
 
 	"haven/agents"
@@ -65,17 +64,8 @@ func (m *Manager) SaveRole(r protocol.Role) error {
 // what it cannot read: the hook of that role then runs once more.
 func LoadRoles(dir, boot string) []protocol.Role {
 	var roles []protocol.Role
-	entries, _ := os.ReadDir(filepath.Join(dir, "roles"))
-	for _, e := range entries {
-		if filepath.Ext(e.Name()) != ".json" {
-			continue
-		}
-		b, err := os.ReadFile(filepath.Join(dir, "roles", e.Name()))
-		if err != nil {
-			continue
-		}
-		var kept roleFile
-		if err := json.Unmarshal(b, &kept); err == nil && kept.Boot == boot {
+	for _, kept := range readJSONFiles[roleFile](filepath.Join(dir, "roles")) {
+		if kept.Boot == boot {
 			roles = append(roles, kept.Role)
 		}
 	}

@@ -20,6 +20,8 @@ type Options struct {
 	NodeLease clock.Instant
 	// Roles has the last KeepRole effect for each group in this boot.
 	Roles []Role
+	// Holdings has the last KeepHolding effect for each group in this boot.
+	Holdings []Holding
 	// WatchdogOpen means that a previous daemon of this boot armed the watchdog, so it must
 	// be fed at once.
 	WatchdogOpen bool

@@ -214,12 +214,6 @@ var operationsMutants = []mutant{
 		new: "false &&",
 	},
 	{
-		rule:   "what an owner has of an earlier definition is asked for after a restart (11)",
-		script: "attack-11-adopted-with-the-old-definition", file: "internal/local/sync.go",
-		old: "if !g.GrantedTo(ln.Self) {",
-		new: "if g.Owner != ln.Self {",
-	},
-	{
 		rule:   "what has no usable status runs on under the next daemon",
 		script: "story-no-status", file: "internal/local/results.go",
 		old: "case api.Running, api.Soft, api.Unmonitored:",
@@ -254,12 +248,6 @@ var operationsMutants = []mutant{
 		script: "story-no-status", file: "internal/local/operate.go",
 		old: "op.Cleaned = lr.cleaned",
 		new: "op.Cleaned = false",
-	},
-	{
-		rule:   "what a node may still run it asks for, though it is no longer to run it (11)",
-		script: "attack-11-restarted-where-it-may-not-run", file: "internal/local/sync.go",
-		old: "!slices.Contains(g.Spec.Nodes, ln.Self) && !g.MayRunOn(ln.Self)",
-		new: "!slices.Contains(g.Spec.Nodes, ln.Self) && g.Owner != ln.Self",
 	},
 	{
 		rule:   "a failed stop of one that is taken out is heard of (11)",
@@ -301,12 +289,6 @@ var operationsMutants = []mutant{
 		rule:   "an address that has expired between two daemons restarts nothing",
 		script: "story-address-expires", file: "internal/local/operate.go",
 		old: "ln.markExpiredBetweenDaemons(lg)",
-		new: "",
-	},
-	{
-		rule:   "a name with two definitions is not monitored (11)",
-		script: "attack-11-line-with-one-name-twice", file: "internal/local/monitor.go",
-		old: " || lr.ambiguous",
 		new: "",
 	},
 	{

@@ -87,6 +87,10 @@ import (
 //	database NODE GROUP replica-of=NODE     another manager has set up its replication
 //	database NODE GROUP backup|restore|roll-back   a backup is made; is restored by mistake; is restored to undo the later writes
 //	foreign NODE GROUP [RESOURCE… [again]]  another manager starts these, or all; again: although the group has had an owner
+//	handback                                systemd takes over the resources that the configuration has released, on each
+//	                                        node where they have stopped: Haven must not touch them again
+//	renew NODE   reboot NODE                restarts the daemon as an upgrade does; reboots a standby cleanly. On a cluster
+//	                                        at rest, no running group may notice
 //	repair NODE [GROUP/RESOURCE]
 //	die NODE GROUP/RESOURCE [silently]
 //	run D                                   seed=N above: with noise drawn from it
@@ -222,6 +226,9 @@ func init() {
 		"foreign":      (*command).foreign,
 		"repair":       (*command).repair,
 		"die":          (*command).die,
+		"handback":     (*command).handBack,
+		"renew":        (*command).renew,
+		"reboot":       (*command).reboot,
 		"failover":     (*command).failover,
 		"isolateowner": (*command).isolateOwner,
 		"run":          (*command).run,

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -59,11 +60,12 @@ type node struct {
 	failingChangedAt time.Duration   // when that last changed
 	nonMembers       map[string]bool // names that its membership layer does not talk to
 
-	nodeLease      clock.Instant            // the last NodeLease of this boot
-	roles          map[string]protocol.Role // the last KeepRole of this boot, by group
-	timing         protocol.Timing          // the last such effect
-	shortLease     bool                     // its lease is too short for whole seconds
-	addressCheckAt time.Duration            // when the next evAddress is due; zero: none
+	nodeLease      clock.Instant               // the last NodeLease of this boot
+	roles          map[string]protocol.Role    // the last KeepRole of this boot, by group
+	holdings       map[string]protocol.Holding // the last KeepHolding of this boot, by group
+	timing         protocol.Timing             // the last such effect
+	shortLease     bool                        // its lease is too short for whole seconds
+	addressCheckAt time.Duration               // when the next evAddress is due; zero: none
 
 	resources []*resource // in the order they were first touched in this boot
 	byKey     map[string]*resource
@@ -166,6 +168,7 @@ func (n *node) powerOn() error {
 	n.nodeLease = clock.Instant{}
 	n.addressCheckAt = 0
 	n.roles = map[string]protocol.Role{}
+	n.holdings = map[string]protocol.Holding{}
 	n.leaselessSince = map[string]time.Duration{}
 	n.resources = nil
 	n.byKey = map[string]*resource{}
@@ -260,6 +263,7 @@ func (n *node) startDaemon() error {
 		Stored:        n.readStore(),
 		NodeLease:     n.nodeLease,
 		Roles:         n.savedRoles(),
+		Holdings:      slices.Collect(maps.Values(n.holdings)),
 		WatchdogOpen:  n.watchdog.open,
 		StoreDelay:    int64(maxStoreLatency),
 		SnapshotEvery: w.snapshots,
@@ -563,6 +567,8 @@ func (n *node) execute(d *daemon, e protocol.Effect) {
 		n.runHook(d, e)
 	case protocol.KeepRole:
 		n.roles[e.Role.Group] = e.Role
+	case protocol.KeepHolding:
+		n.holdings[e.Holding.Group] = e.Holding
 	case protocol.Cancel:
 		n.cancel(e.ID)
 		n.cancelFence(e.ID)

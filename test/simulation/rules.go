@@ -62,6 +62,8 @@ import (
 //	    a lease does not count as expired within a grace after a change of voters
 //	I33 if the status is OK, a group survives the loss of its owner, also with slow disks and a bad network
 //	I34 while one of three voters is absent, and only then, an owner keeps the groups that require nothing without quorum
+//	I40 a resource that the configuration has released gets no operation and no hook
+//	I41 restarting a daemon or rebooting a standby disturbs no running group
 //
 // and "contract", "codec", "store", "start", "spin", "panic" for a core that
 // does not keep to its interface.
@@ -79,6 +81,7 @@ type rules struct {
 	newestTerm map[string]*term // by lineage
 
 	fencing          fenceRules
+	released         []releasedResource
 	offered          map[string]uint64       // digest: entry of the newest order that offered it
 	frozen           []*freeze               // maintenance orders in force
 	changeOps        map[string][]*operation // by group: its starts and stops during the command change
@@ -188,6 +191,7 @@ func (r *rules) group(name string) *groupState {
 // onConfigured records the group definitions of the operator's file.
 func (r *rules) onConfigured(c *config.Cluster) {
 	for _, def := range c.Groups {
+		r.reclaim(&def)
 		g := r.group(def.Name)
 		g.def = def
 		g.splitBrain = g.splitBrain || def.SplitBrain
@@ -280,6 +284,7 @@ func (r *rules) faultFreeFor(d time.Duration) bool {
 // checkOperation checks an operation before it begins.
 func (r *rules) checkOperation(o *operation) {
 	op := &o.op
+	r.checkReleased(o.n, op.Group, op.Resource, string(op.Action))
 	for _, other := range o.n.daemon.ops {
 		if other.op.ID == op.ID {
 			r.w.violate("contract", "%s uses operation id %d twice", o.n.name, op.ID)

@@ -452,6 +452,9 @@ func (w *World) checkSettled() *Violation {
 	if violation := w.checkApartSettled(first); violation != nil {
 		return violation
 	}
+	if violation := w.checkHoldings(first); violation != nil {
+		return violation
+	}
 	// Nothing else may run, except after a failed stop of a group whose
 	// configuration was dropped in a heal: there is no group to clean up. Nor is there one
 	// for what another manager runs of a group that was never applied.

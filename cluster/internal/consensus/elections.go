@@ -85,7 +85,7 @@ func (e *election) promise(heartbeat *protocol.Message) {
 // also runs between heartbeats, because the next one may never come.
 func (e *election) checkCaughtUp() {
 	m := e.member
-	if m.Follow.From != "" && m.Log.Applied >= m.Follow.leaderApplied {
+	if m.Follow.From != "" && m.Log.Applied >= m.Follow.LeaderApplied {
 		e.caughtUp = true
 	}
 }

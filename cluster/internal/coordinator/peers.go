@@ -202,7 +202,8 @@ func (c *Coordinator) updateReport(node string, p *peer, rep protocol.Report) {
 		p.report[r.Group] = *r
 		g := c.log.State.Groups[r.Group]
 		ownedElsewhere := g != nil && g.Owner != "" && g.Owner != node
-		justStopped := r.State == api.GroupStopped && known && was.State != api.GroupStopped
+		wasFound := known && was.State != api.GroupStopped && was.State != api.GroupUnknown
+		justStopped := r.State == api.GroupStopped && wasFound
 		if ownedElsewhere && justStopped {
 			c.lease.announceAgain(r.Group)
 		}

@@ -38,14 +38,15 @@ func (lg *localGroup) trimDone(g *state.Group, node string) bool {
 	return !slices.ContainsFunc(lg.resources, func(lr *localResource) bool { return lr.trimmed && !lr.fullyStopped() })
 }
 
-// replaceResources replaces the definition, and reports whether it could: the resources that the new one does not keep
-// must have stopped. Resources that are new to this node are probed next.
-func (lg *localGroup) replaceResources(def config.Group) bool {
+// replaceResources replaces the definition, unless a resource that the new one does not keep is being operated on, or
+// may still run. Resources that are new to this node are probed next.
+func (lg *localGroup) replaceResources(def config.Group) {
 	keep := state.UnchangedResources(lg.def.Resources, def.Resources)
 	before := map[string]*localResource{}
-	for _, lr := range slices.Backward(lg.resources) {
-		if (!keep[lr.def.Name] || lr.ambiguous) && !lr.fullyStopped() {
-			return false
+	for _, lr := range lg.resources {
+		gone := lr.fullyStopped() || !lg.held && lg.idle()
+		if !keep[lr.def.Name] && !gone {
+			return
 		}
 		before[lr.def.Name] = lr
 	}
@@ -56,12 +57,10 @@ func (lg *localGroup) replaceResources(def config.Group) bool {
 		lr := &localResource{def: r, state: api.ResourceUnknown}
 		if old := before[r.Name]; keep[r.Name] {
 			lr = old
-			lr.ambiguous = false
 		} else if old != nil && state.SameResource(old.def, r) {
-			lr.state = api.ResourceStopped
+			lr.state = old.state
 		}
 		lr.define(r)
 		lg.resources = append(lg.resources, lr)
 	}
-	return true
 }

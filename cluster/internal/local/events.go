@@ -69,12 +69,12 @@ func (ln *Node) Reconcile() {
 // LogOpened must be called when this node switches to another log. It then sends a full report.
 func (ln *Node) LogOpened() {
 	ln.forceFullReport()
-	ln.SyncGroups()
 }
 
 // LineageAbandoned must be called before this node gives up its log. Permissions to start become
 // stale, and what only that log knows about this node's resources is kept for the next one.
 func (ln *Node) LineageAbandoned() {
+	ln.catchUp.fallBehind()
 	ln.cancelStarts()
 	ln.rememberStarts()
 	ln.rememberDatabases()

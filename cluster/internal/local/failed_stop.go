@@ -33,6 +33,13 @@ type stopRetry struct {
 
 // stopFailed blocks the group for a resource that may still run, and schedules the first retry.
 func (ln *Node) stopFailed(lg *localGroup, lr *localResource, ev protocol.Result) {
+	if lr.lastAttempt {
+		lr.lastAttempt = false
+		lr.state = api.ResourceStopped
+		ln.noteResource(api.LevelWarn, api.NoticeStopFailed, lg, lr,
+			" is no longer configured and cannot be stopped: Haven has given it up; if it still runs, stop it manually")
+		return
+	}
 	lr.state = api.ResourceStopFailed
 	lr.retry = stopRetry{action: api.Stop, pause: minStopRetryPause}
 	if ev.Action == api.Probe {

@@ -23,6 +23,12 @@ type localGroup struct {
 	cancelled      bool   // the last such batch was cancelled
 	addressMonitor uint64 // first ID of the running batch of monitors of plain addresses, or 0
 
+	// held means that a part of it may run here under def: this node has started it, is about to, or has found it running.
+	held       bool
+	recorded   *config.Group // as in the last KeepHolding
+	released   bool          // it is not held, and no longer configured for this node
+	superseded bool          // it is not held, and gets new resources as soon as its operations have ended
+
 	ranAsOwner bool // this daemon has run it as its owner
 	operated   bool // this daemon has started or stopped one of its resources
 
@@ -95,7 +101,8 @@ type localResource struct {
 	failing         bool // its last monitor failed, and it has not been stopped or probed since
 	failedUnmanaged bool // its monitor failed while it was unmanaged
 
-	retry stopRetry // after a failed stop
+	retry       stopRetry // after a failed stop
+	lastAttempt bool      // it is no longer configured, and was cleaned up: if its stop fails again, it is given up
 
 	interference interference // how often another manager has undone its start or stop
 
@@ -108,9 +115,6 @@ type localResource struct {
 	trimmed bool // it is in state.Group.Trimmed
 	added   bool // it is in state.Group.Added
 	ran     bool // this daemon has started it or found it running
-	// ambiguous means that an old and a new definition have its name, until both are stopped. The driver
-	// knows resources by their names, so a monitor of one would overlap the stop of the other.
-	ambiguous bool
 }
 
 // define gives the resource its newest options. A monitor puts a changed check or changed exports into force.
@@ -132,19 +136,6 @@ func (lr *localResource) reprobe() {
 func (ln *Node) noteResource(level api.NoticeLevel, kind api.NoticeKind, lg *localGroup, lr *localResource, text string) {
 	n := api.Notice{Level: level, Kind: kind, Group: lg.name, Resource: lr.def.Name, Output: lr.output}
 	ln.Publish(n, "%s/%s%s", lg.name, lr.def.Name, text)
-}
-
-func newLocalGroup(g config.Group, leaseExpired bool) *localGroup {
-	lg := &localGroup{name: g.Name, def: g, leaseExpired: leaseExpired}
-	uses := make(map[string]int, len(g.Resources))
-	for _, res := range g.Resources {
-		uses[res.Name]++
-	}
-	for _, res := range g.Resources {
-		lr := &localResource{def: res, state: api.ResourceUnknown, ambiguous: uses[res.Name] > 1}
-		lg.resources = append(lg.resources, lr)
-	}
-	return lg
 }
 
 func (lg *localGroup) resource(name string) *localResource {

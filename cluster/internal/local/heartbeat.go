@@ -128,6 +128,7 @@ func (ln *Node) Contacted(sent clock.Instant, index func(protocol.Permission) (u
 	newer := ln.consensus.Follow.Echoed(sent)
 	if newer {
 		ln.renewLease(sent)
+		ln.Stale = ln.Stale || ln.catchUp.behind
 	}
 
 	ln.executor.recordPermits(sent, index)

@@ -13,7 +13,7 @@ import (
 
 // groupIndex finds the groups of this node that a step concerns, without a walk over the others.
 type groupIndex struct {
-	operated, synced uint64        // the newest changes that operate and SyncGroups have handled
+	operated, synced uint64        // the newest changes that operate and syncGroups have handled
 	queue            []*localGroup // for the next operate, whether or not they change
 	timers           timers
 

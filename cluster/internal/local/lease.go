@@ -45,6 +45,7 @@ func (ln *Node) CheckLease() {
 	}
 
 	ln.leaseExpired = true
+	ln.catchUp.fallBehind()
 	ln.Invalidate()
 	var stopping, kept bool
 	for _, lg := range ln.sortedGroups() {

@@ -39,7 +39,7 @@ func (ln *Node) monitor(lg *localGroup) {
 // An address needs no interval. It is monitored after each probe, start and stop until the answer is
 // clear. From then on the driver sends a Suspect when the answer changes.
 func (ln *Node) monitorDue(lg *localGroup, lr *localResource) bool {
-	if !ln.wantsMonitor(lg, lr) || lr.monitor != 0 || lr.ambiguous {
+	if !ln.wantsMonitor(lg, lr) || lr.monitor != 0 {
 		return false
 	}
 	if lg.followsExpiredAddress(lr) {

@@ -26,7 +26,7 @@ type Node struct {
 	sortedCache   []*localGroup // see sortedGroups
 	index         groupIndex
 	hadLog        bool                     // this daemon has had a log, so it knows the groups that may run here
-	groupsAddedAt uint64                   // the change at which addGroups last ran
+	groupsAddedAt uint64                   // the change at which syncGroups last looked for new groups
 	roles         map[string]protocol.Role // of the previous daemon, by group, until beginHooks takes them
 
 	batches          map[uint64]*batch // in progress, by the ID of each operation
@@ -53,12 +53,14 @@ type Node struct {
 	key       api.KeyStatus
 	shortage  api.Shortage
 
+	catchUp  catchUp
+	holdings holdings
 	leave    leaveProgress
 	executor executor
 	watchdog watchdog
 }
 
-// New returns the Node of a starting daemon. It has no groups until SyncGroups is called.
+// New returns the Node of a starting daemon. It has no groups until Reconcile is called.
 func New(ctx *step.Context, member *consensus.Member) *Node {
 	// Groups left by the previous daemon may run until its lease expires. Without a lease, none may run.
 	lease := ctx.Options.NodeLease
@@ -81,6 +83,8 @@ func New(ctx *step.Context, member *consensus.Member) *Node {
 		devices: map[string]api.DeviceStatus{},
 	}
 	ln.watchdog = watchdog{local: ln}
+	ln.holdings = holdings{local: ln}
+	ln.catchUp = catchUp{local: ln, behind: true, since: ctx.Now}
 	for _, role := range ctx.Options.Roles {
 		ln.roles[role.Group] = role
 	}
@@ -103,6 +107,9 @@ func (ln *Node) readyToJoin() bool {
 	awaitsHardware := ln.Options.AwaitHardware && ln.hardware == nil
 	if ln.watchdog.pending() || awaitsHardware || ln.leaseTooLong() {
 		return false
+	}
+	if ln.catchUp.behind && !ln.hasJoined() {
+		return false // it does not know yet what to probe
 	}
 	for lg := range ln.index.unprobed.all() {
 		if !ln.probeOverdue(lg) {

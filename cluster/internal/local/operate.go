@@ -76,6 +76,7 @@ func (ln *Node) ownedElsewhere(lg *localGroup) bool {
 // operate starts the next operations of the groups that have changed or whose time has come. It
 // then asks for all their permissions at once.
 func (ln *Node) operate() {
+	ln.syncGroups()
 	ln.advanced = ln.takeDue(ln.advanced[:0])
 	for _, lg := range ln.advanced {
 		ln.advanceAndSchedule(lg)
@@ -91,9 +92,6 @@ func (ln *Node) operate() {
 	if !ln.index.awaitingPermit.empty() && !ln.leaseExpired && ln.hasJoined() {
 		ln.consensus.ContactNow(false)
 	}
-	if ln.consensus.Log != nil {
-		ln.SyncGroups()
-	}
 }
 
 // advanceAndSchedule advances a group and its hooks. The earliest wake-up that they ask for becomes the group's own
@@ -105,6 +103,7 @@ func (ln *Node) advanceAndSchedule(lg *localGroup) {
 
 	effects := len(ln.Effects)
 	ln.advance(lg)
+	ln.holdings.update(lg)
 	if len(ln.Effects) > effects {
 		ln.enqueue(lg) // what it has begun may have consequences
 	}
@@ -131,6 +130,13 @@ func (ln *Node) advance(lg *localGroup) {
 		if lg.leaseExpired || ln.ownedElsewhere(lg) {
 			ln.cancelStart(lg)
 		}
+		return
+	}
+
+	outdated := lg.allStopped() && !ln.catchUp.trusts(lg.def)
+	if outdated || lg.released || lg.superseded {
+		lg.leaseExpired = false
+		lg.awaitsPermit = false
 		return
 	}
 

@@ -8,6 +8,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
+	"haven/config"
 	"haven/internal/clock"
 )
 
@@ -280,4 +281,8 @@ func (ln *Node) retryLater(lr *localResource, ev protocol.Result) {
 // that another node has taken over. A failed stop gets this node fenced or reset.
 func (ln *Node) cannotWait(lg *localGroup, a api.Action) bool {
 	return a == api.Stop && state.HasStorage(lg.def) && ln.ownedElsewhere(lg)
+}
+
+func containsResource(list []config.Resource, res config.Resource) bool {
+	return slices.ContainsFunc(list, func(r config.Resource) bool { return state.SameResource(r, res) })
 }

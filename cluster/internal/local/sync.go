@@ -8,17 +8,27 @@ import (
 	"haven/config"
 )
 
-// SyncGroups keeps a localGroup for each group that this node may run or still runs, and
+// syncGroups keeps a localGroup for each group that this node may run or still holds, and
 // updates it from the log.
-func (ln *Node) SyncGroups() {
+func (ln *Node) syncGroups() {
 	if !ln.consensus.Log.HasState() {
 		return
 	}
-	ln.hadLog = true
 	s := ln.consensus.Log.State
+	if !ln.hadLog {
+		ln.hadLog = true
+		ln.holdings.inherit(s)
+	}
+
+	ln.catchUp.update()
 	if ln.groupsAddedAt != ln.Changes.Common { // only such a change can add a group
 		ln.groupsAddedAt = ln.Changes.Common
-		ln.addGroups(s)
+		for name, g := range s.Groups {
+			concerned := slices.Contains(g.Spec.Nodes, ln.Self) || g.MayRunOn(ln.Self)
+			if ln.groups[name] == nil && concerned && ln.catchUp.trusts(g.Spec) {
+				ln.addGroup(g.Spec)
+			}
+		}
 	}
 
 	known := len(ln.groups)
@@ -28,56 +38,47 @@ func (ln *Node) SyncGroups() {
 	}
 }
 
-// addGroups creates a localGroup for each group that has none.
-func (ln *Node) addGroups(s *state.State) {
-	for name, g := range s.Groups {
-		if ln.groups[name] != nil || !slices.Contains(g.Spec.Nodes, ln.Self) && !g.MayRunOn(ln.Self) {
-			continue
-		}
-		def := g.Definition(ln.Self)
-		if !g.GrantedTo(ln.Self) {
-			def.Resources = withOldResources(def.Resources, g.Old)
-		}
-
-		lg := newLocalGroup(def, ln.leaseExpired)
-		ln.groups[name] = lg
-		ln.sortedCache = nil
-		ln.enqueue(lg)
-	}
-}
-
-// withOldResources returns current plus the resources of earlier definitions that it does not have. They may still
-// run, so they must be probed and stopped too.
-func withOldResources(current, old []config.Resource) []config.Resource {
-	all := slices.Clone(current)
-	for _, res := range old {
-		if !containsResource(current, res) {
-			all = append(all, res)
-		}
-	}
-	return all
-}
-
-func containsResource(list []config.Resource, res config.Resource) bool {
-	return slices.ContainsFunc(list, func(r config.Resource) bool { return state.SameResource(r, res) })
+// addGroup creates a localGroup whose resources have yet to be probed.
+func (ln *Node) addGroup(def config.Group) *localGroup {
+	// What runs after a boot was started without a lease, so it does not wait for the join to be stopped.
+	afterBoot := !ln.inheritedLease() && !ln.hasJoined() && !ln.consensus.Rejoining()
+	lg := &localGroup{name: def.Name, leaseExpired: ln.leaseExpired || afterBoot}
+	lg.replaceResources(def)
+	ln.groups[def.Name] = lg
+	ln.sortedCache = nil
+	ln.enqueue(lg)
+	ln.reindex(lg)
+	return lg
 }
 
 // syncGroup updates one group from the log. g is nil if the log no longer has it.
 func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
+	ln.holdings.update(lg)
 	if g == nil {
-		if lg.allStopped() && lg.idle() && !lg.hooks.unfinished() {
+		ln.holdings.release(lg)
+		if lg.released && lg.idle() && !lg.hooks.unfinished() {
 			ln.forget(lg)
 		}
 		return
 	}
 
-	replaced := lg.updateDefinition(g, ln.Self)
+	// An owner must follow its grant at once, or it would stop the group for having the wrong resources.
+	granted := g.GrantedTo(ln.Self) && ln.hasJoined()
+	if granted || ln.catchUp.trusts(g.Spec) {
+		def := g.Spec
+		if ln.consensus.Log.State.Node(ln.Self).Boot == ln.Options.Boot {
+			def = g.Definition(ln.Self) // nothing of an earlier resource list outlasts a reboot
+		}
+		lg.updateDefinition(def, g.GrantedTo(ln.Self))
+		if g.Removed || !slices.Contains(g.Spec.Nodes, ln.Self) {
+			ln.holdings.release(lg)
+		} else if lg.released {
+			ln.holdings.reclaim(lg)
+		}
+		ln.holdings.update(lg)
+	}
 	lg.markChanges(g, ln.Self)
 	lg.applyCleanup(g)
-	if replaced {
-		ln.enqueue(lg)
-		ln.Stale = true
-	}
 
 	// Drop the failures that the log has, including those from a snapshot.
 	if len(lg.failures) > 0 {
@@ -89,37 +90,29 @@ func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 }
 
 // updateDefinition applies the log's definition of the group. Changed resources take effect only after the old ones
-// have stopped. It reports whether it has replaced them.
-func (lg *localGroup) updateDefinition(g *state.Group, node string) (replaced bool) {
-	def := g.Definition(node)
+// have stopped: all of them, unless the new ones are granted.
+func (lg *localGroup) updateDefinition(def config.Group, granted bool) {
 	if state.SameResources(lg.def.Resources, def.Resources) {
 		lg.def = def
+		lg.superseded = false
 		for i, lr := range lg.resources {
 			lr.define(def.Resources[i])
 		}
-		return false
+		return
 	}
-
-	granted := g.GrantedTo(node)
-	if granted || lg.allStopped() && lg.idle() {
-		replaced = lg.replaceResources(def)
+	if granted || !lg.held {
+		lg.replaceResources(def)
 	}
-	if replaced {
-		return true
-	}
-
-	if !lg.operated && lg.idle() && granted {
-		// This daemon has not acted on the group yet, and knew an old definition from a
-		// snapshot. The running resources were granted under the current one.
-		lg.def = def
-		lg.resources = newLocalGroup(def, lg.leaseExpired).resources
-		return true
-	}
-	return false
+	lg.superseded = !lg.held && !state.SameResources(lg.def.Resources, def.Resources)
 }
 
-// applyCleanup carries out an operator's cleanup: the failed resources are probed again.
+// applyCleanup carries out an operator's cleanup: the failed resources are probed again. Those that are no longer
+// configured get one more attempt to stop.
 func (lg *localGroup) applyCleanup(g *state.Group) {
+	configured := func(lr *localResource) bool { return !g.Removed && containsResource(g.Spec.Resources, lr.def) }
+	for _, lr := range lg.resources {
+		lr.lastAttempt = lr.lastAttempt && !configured(lr)
+	}
 	if g.Cleaned <= lg.cleaned {
 		return
 	}
@@ -128,6 +121,7 @@ func (lg *localGroup) applyCleanup(g *state.Group) {
 		if lr.state == api.ResourceStopFailed || lr.state == api.ResourceBlocked || lr.state == api.ResourceFailed {
 			lr.reprobe()
 			lr.cleaned = true
+			lr.lastAttempt = !configured(lr)
 		}
 	}
 }

@@ -88,8 +88,8 @@ type Group struct {
 	IgnoreChecks bool `json:"ignore_checks,omitempty"`
 
 	Spec config.Group `json:"group,omitzero"` // the definition in force
-	// Old lists the resources of earlier definitions that may still run somewhere, so that a
-	// restarted daemon can stop them too.
+	// Old lists the resources of earlier definitions that may still run somewhere, so that no
+	// other group starts them meanwhile.
 	Old []config.Resource `json:"old,omitempty"`
 }
 

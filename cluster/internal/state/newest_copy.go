@@ -102,9 +102,10 @@ func (g *Group) NewestIndex(resource string) uint64 {
 
 // releaseOutdated takes from a node that has rebooted the groups whose newest data is elsewhere. An owner whose disk
 // has failed writes to its peer's. The old disk may work again now, and placement does not check an owner's data.
+// It also takes those whose resource list has changed: the node would otherwise start the old one first.
 func (s *State) releaseOutdated(index uint64, node string) {
 	for _, g := range s.Groups {
-		if g.Owner == node && g.NewerCopyThan(node) != nil {
+		if g.Owner == node && (g.Changed || g.NewerCopyThan(node) != nil) {
 			g.release(index)
 		}
 	}

@@ -9,14 +9,14 @@ import (
 	"haven/internal/diag"
 )
 
-// runHooks carries out the effects RunHook and KeepRole in their order, until ctx ends.
+// runHooks carries out the effects RunHook, KeepRole and KeepHolding in their order, until ctx ends.
 func (d *daemon) runHooks(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	for ended := false; !ended; {
 		select {
 		case <-ctx.Done():
-			ended = true // the last roles must still be written
+			ended = true // the last roles and holdings must still be written
 		case <-d.hooks.ready:
 		}
 		for _, e := range d.hooks.take(nil, math.MaxInt) {
@@ -25,6 +25,11 @@ func (d *daemon) runHooks(ctx context.Context) {
 				if err := d.manager.SaveRole(e.Role); err != nil {
 					d.log.Warn("cannot record which hooks have run: if havend restarts, it may repeat one",
 						"group", e.Role.Group, "error", err)
+				}
+			case protocol.KeepHolding:
+				if err := d.manager.SaveHolding(e.Holding); err != nil {
+					d.log.Warn("cannot record which resources run here: if havend restarts, it relies on its stored state",
+						"group", e.Holding.Group, "error", err)
 				}
 			case protocol.RunHook:
 				running.Go(func() { d.runGroupHook(ctx, e) })

@@ -227,7 +227,7 @@ func (l *eventLoop) step(ev protocol.Event) (o outcome) {
 		case protocol.Cancel:
 			d.manager.Cancel(e.ID)
 			d.fencer.Cancel(e.ID)
-		case protocol.RunHook, protocol.KeepRole:
+		case protocol.RunHook, protocol.KeepRole, protocol.KeepHolding:
 			d.hooks.put(e)
 		case protocol.Replicate:
 			d.replicate(e)

@@ -56,6 +56,7 @@ func (d *daemon) initCore(lease clock.Instant) error {
 		WatchdogOpen:  d.guard.Inherited(),
 		StoreDelay:    int64(delay),
 		AwaitHardware: true, LastAlive: d.lastAlive(), Roles: resources.LoadRoles(s.RunDir, d.boot),
+		Holdings: resources.LoadHoldings(s.RunDir, d.boot),
 	})
 	if err == nil {
 		err = s.CheckKeyKind(state)

@@ -1,0 +1,62 @@
+package resources
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+
+	"haven/agents"
+	"haven/cluster/protocol"
+)
+
+// holdingFile is the file of a protocol.Holding in the run directory.
+type holdingFile struct {
+	Boot string `json:"boot"`
+	protocol.Holding
+}
+
+// SaveHolding writes a holding for the next daemon of this boot. If that fails, it removes the previous one, which
+// may say that a running group has stopped.
+func (m *Manager) SaveHolding(h protocol.Holding) error {
+	path := filepath.Join(m.options.Dir, "holdings", agents.Key(h.Group, "holding")+".json")
+	b, err := json.Marshal(holdingFile{m.options.Boot, h})
+	if err == nil {
+		err = replaceFile(path, b)
+	}
+	if err != nil {
+		_ = os.Remove(path) // there may be none
+	}
+	return err
+}
+
+// LoadHoldings returns the holdings that SaveHolding has written to the run directory in this boot. It leaves out
+// what it cannot read: the stored log then decides.
+func LoadHoldings(dir, boot string) []protocol.Holding {
+	var holdings []protocol.Holding
+	for _, kept := range readJSONFiles[holdingFile](filepath.Join(dir, "holdings")) {
+		if kept.Boot == boot {
+			holdings = append(holdings, kept.Holding)
+		}
+	}
+	return holdings
+}
+
+// readJSONFiles returns the contents of those JSON files in a directory that can be read.
+func readJSONFiles[T any](dir string) []T {
+	var contents []T
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		if filepath.Ext(e.Name()) != ".json" {
+			continue
+		}
+		b, err := os.ReadFile(filepath.Join(dir, e.Name()))
+		if err != nil {
+			continue
+		}
+		var content T
+		if err := json.Unmarshal(b, &content); err == nil {
+			contents = append(contents, content)
+		}
+	}
+	return contents
+}

@@ -1,0 +1,232 @@
+package simulation
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+// The rules for a cluster with a past: I40 and I41.
+
+// releasedResource is a resource that systemd has taken over on a node. What systemd does with it is not simulated:
+// any operation of Haven's is a violation.
+type releasedResource struct {
+	n       *node
+	group   string
+	def     config.Resource
+	lineage string // in which the configuration has released it
+}
+
+// gives reports whether the group's definition has the resource on that node.
+func gives(def *config.Group, n *node, resource config.Resource) bool {
+	same := func(other config.Resource) bool { return sameResource(other, resource) }
+	return slices.Contains(def.Nodes, n.nodeName()) && slices.ContainsFunc(def.Resources, same)
+}
+
+// handBack releases the resources of all earlier configurations, if the operator's newest one is in force.
+func (c *command) handBack() error {
+	w := c.w
+	i := slices.IndexFunc(w.nodes, func(n *node) bool {
+		return n.acceptsOrders() && n.leaseValid() && n.daemon.status().Digest == w.file.Digest()
+	})
+	if i < 0 {
+		return fmt.Errorf("the newest configuration is not in force")
+	}
+	status := w.nodes[i].daemon.status()
+	for _, digest := range slices.Sorted(maps.Keys(w.ops.configs)) {
+		for _, old := range w.ops.configs[digest].Groups {
+			for _, n := range w.nodes {
+				w.rules.release(n, &old, status)
+			}
+		}
+	}
+	return nil
+}
+
+// release hands back those resources of an earlier definition that the node is done with.
+func (r *rules) release(n *node, old *config.Group, status *api.Status) {
+	held := n.holdings[old.Name].Definition
+	owns := slices.ContainsFunc(status.Groups, func(g api.GroupStatus) bool { return g.Name == old.Name && g.Owner == n.nodeName() })
+	uninformed := n.daemon != nil && n.leaseValid() && n.daemon.status().Digest != status.Digest
+	if uninformed || owns && n.powered && held == nil {
+		return // an owner keeps its old resources until it is granted the new ones
+	}
+
+	present, _ := r.w.file.Group(old.Name)
+	for _, res := range old.Resources {
+		isRes := func(other config.Resource) bool { return sameResource(other, res) }
+		stillHeld := n.powered && held != nil && slices.ContainsFunc(held.Resources, isRes)
+		actual := n.byKey[old.Name+"/"+res.Name]
+		runs := actual != nil && actual.present()
+		if gives(old, n, res) && !gives(&present, n, res) && !stillHeld && !runs && r.findReleased(n, old.Name, res) < 0 {
+			r.released = append(r.released, releasedResource{n: n, group: old.Name, def: res, lineage: status.LogID})
+			r.w.tracef("systemd takes over %s/%s on %s", old.Name, res.Name, n.name)
+		}
+	}
+}
+
+// reclaim ends the release of the resources that a new definition has again.
+func (r *rules) reclaim(def *config.Group) {
+	r.released = slices.DeleteFunc(r.released, func(x releasedResource) bool {
+		return x.group == def.Name && gives(def, x.n, x.def)
+	})
+}
+
+// findReleased returns the index of a resource in released, or -1.
+func (r *rules) findReleased(n *node, group string, res config.Resource) int {
+	return slices.IndexFunc(r.released, func(x releasedResource) bool {
+		return x.n == n && x.group == group && sameResource(x.def, res)
+	})
+}
+
+// checkReleased checks I40 for an operation or a hook.
+func (r *rules) checkReleased(n *node, group string, res config.Resource, what string) {
+	if len(r.released) == 0 {
+		return
+	}
+	i := r.findReleased(n, group, res)
+	if i < 0 {
+		r.w.countCheck("I40")
+		return
+	}
+	if r.w.applies("I40", r.whyMayTouch(r.released[i])) {
+		r.w.violate("I40", "%s orders %s of %s/%s, which the configuration has released", n.name, what, group, res.Name)
+	}
+	r.released = slices.DeleteFunc(r.released, func(x releasedResource) bool { return x.n == n && x.group == group })
+}
+
+// checkReleasedHook checks I40 for a hook of a group that has been removed. The stop hook may follow the stop.
+func (r *rules) checkReleasedHook(n *node, group string, hook config.Hook) {
+	_, configured := r.w.file.Group(group)
+	i := slices.IndexFunc(r.released, func(x releasedResource) bool { return x.n == n && x.group == group })
+	queuedBefore := r.w.recent(r.group(group).removedAt, r.w.timing.Deadtime) && n.startedAt < r.group(group).removedAt
+	if !configured && i >= 0 && hook != config.HookStop && !queuedBefore {
+		r.checkReleased(n, group, r.released[i].def, "the hook "+string(hook))
+	}
+}
+
+// whyMayTouch returns why a node cannot know that a resource is released.
+func (r *rules) whyMayTouch(x releasedResource) exemption {
+	n := x.n
+	def, _ := n.activeConfig().Group(x.group)
+	if !gives(&def, n, x.def) && n.leaseValid() {
+		return ""
+	}
+	storage := slices.ContainsFunc(def.Resources, func(res config.Resource) bool { return res.Exclusive })
+	exclusive := storage || def.Requires != config.RequiresNothing
+	waited := r.w.now-n.startedAt > r.w.timing.Initdead*9/10
+	switch {
+	case n.leaseValid() && n.lineage() != x.lineage:
+		return "it is configured on this side of a partition"
+	case exclusive && waited && !n.leaseValid():
+		return "the node reaches no coordinator, and the group must not run twice"
+	}
+	return ""
+}
+
+// checkHoldings checks that at rest only a group's owner has a record of it. I40 relies on these records.
+func (w *World) checkHoldings(status *api.Status) *Violation {
+	for _, n := range w.nodes {
+		for _, name := range slices.Sorted(maps.Keys(n.holdings)) {
+			owns := func(g api.GroupStatus) bool { return g.Name == name && g.Owner == n.nodeName() }
+			stale := n.daemon != nil && n.holdings[name].Definition != nil && !slices.ContainsFunc(status.Groups, owns)
+			if stale && !n.hasPartOf(name) && w.rules.group(name).failedAt[n.name] == 0 {
+				return w.notSettled("%s still holds %s, which it neither owns nor runs", n.name, name)
+			}
+		}
+	}
+	return nil
+}
+
+// renew restarts a daemon as a package upgrade does, and checks I41.
+func (c *command) renew() error {
+	n, err := c.node()
+	if err != nil {
+		return err
+	}
+	return c.w.checkUndisturbed("the restart of the daemon of "+n.name, func() error {
+		if err := n.kill(); err != nil {
+			return err
+		}
+		c.w.Run(n.timing.Keepalive / 4)
+		return n.startDaemon()
+	})
+}
+
+// reboot shuts down a node that runs nothing, boots it again, and checks I41.
+func (c *command) reboot() error {
+	w := c.w
+	n, err := c.node()
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(n.resources, (*resource).present) {
+		return fmt.Errorf("%s is no standby", n.name)
+	}
+	return w.checkUndisturbed("the reboot of "+n.name, func() error {
+		if err := n.leave(); err != nil {
+			return err
+		}
+		w.Run(4*w.timing.Deadtime + 5*time.Second)
+		w.rules.recordDisturbance()
+		if err := n.crash(); err != nil {
+			return err
+		}
+		w.Run(20 * time.Second)
+		w.rules.recordDisturbance()
+		return n.powerOn()
+	})
+}
+
+// checkUndisturbed carries out some routine work, and checks that no running resource has stopped meanwhile.
+func (w *World) checkUndisturbed(what string, work func() error) error {
+	checked := w.applies("I41", w.whyMayBeDisturbed())
+	began := w.now
+	var running []*resource
+	for _, n := range w.nodes {
+		for _, r := range n.resources {
+			if r.state == stateRunning && !r.foreign {
+				running = append(running, r)
+			}
+		}
+	}
+	if err := work(); err != nil {
+		return err
+	}
+
+	w.Run(w.timing.Initdead + 2*w.timing.Deadtime)
+	for _, r := range running {
+		if checked && (r.state != stateRunning || r.changedAt > began) {
+			w.violate("I41", "%s on %s has not survived %s", r.key, r.n.name, what)
+			break
+		}
+	}
+	return nil
+}
+
+// whyMayBeDisturbed returns why a running group may stop in the next minute without any fault.
+func (w *World) whyMayBeDisturbed() exemption {
+	status, violation := w.agreedStatus()
+	isFaulty := func(n *node) bool {
+		hasFault := slices.ContainsFunc(slices.Collect(maps.Values(n.faults)), (*resourceFaults).anyButNoStatus)
+		return n.inNewestFile() && (!n.upFor(w.timing.Initdead) || n.disk.full || hasFault)
+	}
+	if violation != nil || !w.rules.faultFreeFor(w.timing.Initdead) || slices.ContainsFunc(w.nodes, isFaulty) {
+		return exemptFault
+	}
+	if w.recent(w.rules.orderedAt, w.timing.Initdead) || w.checkSettled() != nil {
+		return exemptOrder
+	}
+	for _, g := range status.Groups {
+		def, _ := w.definition(status.Digest, g.Name)
+		failsBack := def.AutoFailback && g.Owner != def.Nodes[0]
+		if failsBack || def.MoveByWeight || g.Home != "" {
+			return "a group may return to a better node"
+		}
+	}
+	return ""
+}
