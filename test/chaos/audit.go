@@ -136,7 +136,11 @@ func (r *harness) evidence(g group, o *observer) (list []evidence) {
 
 // auditOwners checks that no group had two owners at once.
 func (r *harness) auditOwners(o *observer, kinds []string) (violations []string) {
-	isAmbiguous := slices.ContainsFunc(kinds, func(k string) bool { return slices.Contains(ambiguousFaults, k) })
+	isFencing := func(x lab.PowerRequest) bool { return x.Action == "off" && x.Done.After(o.begin) }
+	faults := circumstances{
+		ambiguous:   containsAny(kinds, ambiguousFaults),
+		absentVoter: containsAny(kinds, shutdownFaults) || r.fencing && slices.ContainsFunc(r.lab.Power().Requests(), isFencing),
+	}
 	for _, s := range r.serviceLog.since(o.begin) {
 		if g := r.groupOf(s.Service); s.LockHolder != "" && s.started.After(o.begin) && g.requires != "nothing" {
 			violations = append(violations, fmt.Sprintf("%s: %s requires %s and was started on %s while %s",
@@ -154,7 +158,7 @@ func (r *harness) auditOwners(o *observer, kinds []string) (violations []string)
 				}
 				r.recordOverlap(g, e.service, d.length())
 				if g.requires == "nothing" {
-					unexplained, limit = r.unexplainedOverlap(g, d, e.service, isAmbiguous, o.begin)
+					unexplained, limit = r.unexplainedOverlap(g, d, e.service, faults, o.begin)
 				}
 				if unexplained > limit {
 					violations = append(violations, fmt.Sprintf("%s on %s and on %s for %v from %s (group %s requires %s; not excused %v, allowed %v)",
@@ -176,18 +180,25 @@ func (r *harness) recordOverlap(g group, service bool, length time.Duration) {
 	r.stats.Time(fmt.Sprintf("two owners of %s that requires %s", what, g.requires), length)
 }
 
+// circumstances are the facts about a step that can excuse two owners of a group that requires nothing.
+type circumstances struct {
+	ambiguous   bool // it has one of ambiguousFaults
+	absentVoter bool // a member has shut down or was fenced
+}
+
 // unexplainedOverlap judges an overlap of two owners of a group that requires nothing. It
 // returns the time that no fault explains, and the limit for that time.
-func (r *harness) unexplainedOverlap(g group, d overlap, service, isAmbiguous bool, begin time.Time) (unexplained, limit time.Duration) {
+func (r *harness) unexplainedOverlap(g group, d overlap, service bool, faults circumstances, begin time.Time) (unexplained, limit time.Duration) {
 	stalled := r.stalls.Total(d.from.Add(-r.nodeLease()), d.to)
 	if r.twoNode == "fence" {
 		return d.length(), 0 // no node takes over without fencing
 	}
-	if !isAmbiguous {
+	if !faults.ambiguous {
 		return d.length(), stalled
 	}
 	var excuses []span
-	if r.twoNode == "takeover" {
+	// An owner that is cut off while a voter is absent keeps the group, even if that voter returns to the other side.
+	if r.twoNode == "takeover" || faults.absentVoter {
 		for _, s := range r.net.partitions(d.a, d.b, begin) {
 			excuses = append(excuses, span{s.from, s.to.Add(2*r.keepalive + arpRetryInterval + slack)})
 		}
@@ -205,6 +216,10 @@ func (r *harness) unexplainedOverlap(g group, d overlap, service, isAmbiguous bo
 	const expiryDelay = 1200 * time.Millisecond
 	limit = r.nodeLease() - r.deadtime + r.keepalive + expiryDelay + slack + stalled
 	return total(d.subtract(excuses)), limit
+}
+
+func containsAny(kinds, wanted []string) bool {
+	return slices.ContainsFunc(kinds, func(k string) bool { return slices.Contains(wanted, k) })
 }
 
 func (r *harness) groupOf(service string) group {

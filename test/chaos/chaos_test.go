@@ -195,7 +195,7 @@ func TestHangingStopExplainsOverlap(t *testing.T) {
 		{"other nodes", web, overlap{"n2", "n3", long}, true, true, false},
 		{"without a cut", web, overlap{"n1", "n2", long}, true, false, false},
 	} {
-		if bad, limit := r.unexplainedOverlap(c.g, c.d, c.service, c.unclear, o.begin); (bad <= limit) != c.excused {
+		if bad, limit := r.unexplainedOverlap(c.g, c.d, c.service, circumstances{ambiguous: c.unclear}, o.begin); (bad <= limit) != c.excused {
 			t.Errorf("%s: not excused %v, allowed %v", c.what, bad, limit)
 		}
 	}

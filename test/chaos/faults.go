@@ -38,6 +38,9 @@ var ambiguousFaults = []string{
 	"daemon paused", "node paused", "daemon killed", "all daemons killed", "interface removed", "events lost",
 }
 
+// shutdownFaults are the faults that make a voter absent. No fault lasts long enough to do that by silence.
+var shutdownFaults = []string{"daemon stopped", "all daemons stopped"}
+
 // generateStep draws step number n of a cluster, the same for the same seed.
 func generateStep(c clusterSpec, n int) step {
 	r := rand.New(rand.NewPCG(c.seed, uint64(n)))
