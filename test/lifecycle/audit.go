@@ -56,11 +56,14 @@ func (l *harness) audit() error {
 	}
 
 	var err error
-	switch choice := random.IntN(6); {
+	hasSpareVote := healthy && len(l.members) == 3
+	switch choice := random.IntN(7); {
 	case choice < 2:
 		err = l.rebootAll(choice == 0)
-	case choice == 2 && healthy && len(l.members) == 3:
+	case choice == 2 && hasSpareVote:
 		err = l.auditMajority()
+	case choice == 3 && hasSpareVote:
+		err = l.auditAbsentVoter()
 	default:
 		err = l.auditFailover(pick(random, l.members))
 	}

@@ -8,6 +8,7 @@
 //   - When all nodes say OK, every group must serve. Then one node loses power, and every group must
 //     serve again within the time that `haven what-if` has named; or all machines are rebooted; or all
 //     shut down, and a bare majority boots and must decide.
+//   - While one of three members has shut down, an owner keeps its groups without quorum.
 //   - Restarting a daemon or rebooting a standby disturbs no service, with or without a snapshot of the log.
 //   - No group has two owners at any time, and a resource that has left the configuration sees no operation.
 //

@@ -85,3 +85,35 @@ func (l *harness) auditMajority() error {
 	}
 	return nil
 }
+
+// longestLease is more than a lease and the expiry of an address take, with any of the timings.
+const longestLease = 8 * time.Second
+
+// auditAbsentVoter shuts one of three members down, and then cuts the power of another that runs no group. The last one
+// has no quorum, and must keep the groups.
+func (l *harness) auditAbsentVoter() error {
+	random := l.newRandom(6)
+	absent := pick(random, l.members)
+	l.logf("audit: %s shuts down", absent.Name())
+	if err := absent.shutDown(l.ctx); err != nil {
+		return err
+	}
+	if err := l.await(l.watcher.stopwatch(), startTimeout, func() error { return l.checkServing(l.groups) }); err != nil {
+		return fmt.Errorf("all nodes said OK, and then %s shut down: %w", absent.Name(), err)
+	}
+
+	isIdle := func(m *machine) bool { return m != absent && !slices.ContainsFunc(l.groups, m.runs) }
+	i := slices.IndexFunc(l.members, isIdle)
+	if i < 0 {
+		return nil
+	}
+	lost := l.members[i]
+	l.logf("audit: the plug of %s is pulled too", lost.Name())
+	l.count("audit: quorum is lost while a voter is absent")
+	_ = lost.PowerCut()
+	_ = process.Pause(l.ctx, longestLease)
+	if err := l.checkServing(l.groups); err != nil { // without quorum, none can have been started again
+		return fmt.Errorf("%s had shut down, so the groups should have outlasted the loss of %s: %w", absent.Name(), lost.Name(), err)
+	}
+	return nil
+}
