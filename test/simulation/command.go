@@ -97,6 +97,7 @@ import (
 //	failover                                the owner of the first running group loses power; if the status was OK, its
 //	                                        groups must run elsewhere
 //	isolateowner                            isolates the node that runs all groups while a voter is absent: it must keep them
+//	await GROUP                             while the faults last: if healthy members may decide, the group must come to run
 //	endfaults                               all faults end
 //	settle                                  endfaults, and check that the cluster comes to rest
 //	settlewithout NODE…                     all faults end, but these stay off: the others do without them
@@ -232,6 +233,7 @@ func init() {
 		"failover":     (*command).failover,
 		"isolateowner": (*command).isolateOwner,
 		"run":          (*command).run,
+		"await":        (*command).await,
 		"endfaults":    func(c *command) error { c.w.endFaults(); return nil },
 		"settlewithout": func(c *command) error {
 			nodes, err := c.nodes()

@@ -109,13 +109,17 @@ func (w *World) onPolicyChanged() {
 	w.rules.policyChangedAt = w.now
 }
 
-// validateFile returns the first error that `haven configure verify` finds in the
-// newest file.
-func (w *World) validateFile() error {
+// Verify returns what `haven configure verify` finds in the operator's newest file.
+func (w *World) Verify() (errs, warnings config.Problems) {
 	file := w.file
-	errs, _ := haventoml.Validate(&file, config.Nowhere)
-	more, _ := consistency.DefaultRequires(&file, config.Nowhere)
-	errs = append(errs, more...)
+	errs, warnings = haventoml.Validate(&file, config.Nowhere)
+	moreErrs, moreWarnings := consistency.DefaultRequires(&file, config.Nowhere)
+	return append(errs, moreErrs...), append(warnings, moreWarnings...)
+}
+
+// validateFile returns the first error of Verify.
+func (w *World) validateFile() error {
+	errs, _ := w.Verify()
 	if len(errs) > 0 {
 		return fmt.Errorf("the file is refused: %s", errs[0].What)
 	}

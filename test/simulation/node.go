@@ -525,6 +525,9 @@ func (n *node) step(ev protocol.Event) {
 		if _, ok := e.(protocol.Wake); ok {
 			woke = true
 		}
+		if w.opts.Effect != nil {
+			w.opts.Effect(n.name, e)
+		}
 		n.execute(d, e)
 	}
 	w.rules.afterStep(n)

@@ -47,6 +47,8 @@ type Options struct {
 	// Notes, when set with Trace, receives the cores' notes; without it the notes
 	// are kept for the log command of transcripts.
 	Notes func(line string)
+	// Effect, if set, receives each effect of a core before it is carried out.
+	Effect func(node string, e protocol.Effect)
 }
 
 // Violation describes a broken rule.
