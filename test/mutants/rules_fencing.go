@@ -11,6 +11,13 @@ var fencingMutants = []mutant{
 		new: "if ns == nil {",
 	},
 	{
+		rule:   "a join records the node's watchdog",
+		breaks: "I16",
+		script: "story-watchdog-owner-lost-at-its-join", file: "internal/state/join.go",
+		old: "ns.Watchdog = r.Watchdog",
+		new: "",
+	},
+	{
 		rule:   "without its store a node does not know what it runs",
 		seed:   29,
 		breaks: "I32",

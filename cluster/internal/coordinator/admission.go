@@ -95,7 +95,7 @@ func (ad *admission) proposeArmed(node string, p *peer) {
 func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 	c := ad.coordinator
 	r := &state.JoinRecord{
-		Node: node, Boot: p.boot, Start: p.start,
+		Node: node, Boot: p.boot, Start: p.start, Watchdog: p.Watchdog,
 		Reason: node + " has joined", Dropped: p.Dropped, AbandonedLineage: p.AbandonedLineage,
 	}
 	join := c.joinOf(node, p)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"haven/cluster/api"
 )
@@ -14,6 +15,7 @@ type JoinRecord struct {
 	Boot             string            `json:"b,omitempty"`
 	Start            string            `json:"s,omitempty"`
 	Hardware         api.Hardware      `json:"hw,omitzero"`
+	Watchdog         time.Duration     `json:"t,omitempty"` // its timeout, if it is armed already
 	Blocks           []GroupBlock      `json:"c,omitempty"`
 	Reason           string            `json:"y,omitempty"`
 	BootedAlone      bool              `json:"ba,omitempty"` // it is the sole voter, and has heard no member since its boot
@@ -87,6 +89,7 @@ func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 	ns.EverJoined = true
 	ns.Boot = r.Boot
 	ns.Start = r.Start
+	ns.Watchdog = r.Watchdog // not in a later entry: if the node is lost before that, its groups never fail over
 
 	s.updateUnconfirmed(r)
 	s.keepGroups(index, r.Kept)
