@@ -41,6 +41,7 @@ DEBIAN ?=           # 12 or 13: the release of `make lab-systemd`, `make chaos-d
 PARALLEL ?= 6       # end-to-end tests at a time: they mostly wait
 VERBOSE ?=          # 1: print the output of tests that pass too
 COMPLETE ?=         # 1: a test fails if this machine is missing a prerequisite
+QUICK ?=            # 1: the short form of `make enumerate`
 SLOW ?=             # 1: `make test` and `make race` include the slow cases (machine.Slow)
 
 SHORT = $(if $(strip $(SLOW)),,-short)
@@ -126,7 +127,7 @@ e2e: build ## all tests with real daemons, the slow ones too (E2E_RUN=regexp cho
 # the race detector. Their only possible race is a variable that two clusters share, and a few
 # seeds side by side show that. `make test` runs the rest.
 # The converters and the tests of the repository's text have no goroutines either.
-NO_GOROUTINES = $(addprefix haven/,cluster test/simulation convert/keepalived convert/pacemaker test/layout test/mutants test/pages)
+NO_GOROUTINES = $(addprefix haven/,cluster test/simulation test/enumerate convert/keepalived convert/pacemaker test/layout test/mutants test/pages)
 # The packages of the product that start goroutines or use locks themselves.
 CONCURRENT = $(shell grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=test '^\s+go [a-z]|^\s"sync(/atomic)?"' . | \
 	xargs dirname | sed 's,^\.,haven,')
@@ -148,6 +149,10 @@ vulncheck: ## known vulnerabilities in the code that Haven calls, if govulncheck
 .PHONY: sim
 sim: ## whole clusters in simulation, SEEDS=n of them; a failing seed prints its shortest script
 	go run ./test/sim -seeds $(strip $(SEEDS))
+
+.PHONY: enumerate
+enumerate: ## each fault at each step, and pairs of faults, for all valid settings in simulation (QUICK=1: a short form; ONLY=regexp)
+	go run ./test/enumerate $(if $(strip $(QUICK)),-short) -only '$(strip $(ONLY))'
 
 .PHONY: sim-mutants
 sim-mutants: ## removes the core's rules one at a time: a script has to notice each

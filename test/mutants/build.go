@@ -22,7 +22,7 @@ const selector = "HAVEN_MUTANT"
 const switchSource = "package %s\n\nimport \"os\"\n\nvar activeMutant = os.Getenv(%q)\n"
 
 // build compiles the simulator once, with all the given mutants in it, and returns the
-// program's path in dir. A build for each mutant would take a hundred times as long.
+// program's path in dir; the enumeration is beside it. A build for each mutant would take a hundred times as long.
 //
 // A function that a mutant changes gets a first statement: if that mutant is switched on,
 // run its version of the body instead. Only the compiler sees this (go build -overlay).
@@ -60,12 +60,11 @@ func build(dir string, mutants []mutant) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	program := filepath.Join(dir, "sim")
-	command := exec.Command("go", "build", "-overlay", overlay, "-o", program, "./test/sim")
+	command := exec.Command("go", "build", "-overlay", overlay, "-o", dir, "./test/sim", "./test/enumerate")
 	if out, err := command.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build the mutants: %w\n%s", err, out)
 	}
-	return program, nil
+	return filepath.Join(dir, "sim"), nil
 }
 
 // branch is a statement that runs a mutant's version of a function, and where to insert it.

@@ -4,7 +4,7 @@
 //
 // Run it at the root of the module. It fails if a mutant no longer matches the source, or if
 // the script that it names does not notice it. It then looks for other scripts that do. The mutants of the
-// rules on leases, grants and votes must also be caught by the random seeds alone.
+// rules on leases, grants and votes must also be caught by the random seeds alone, and some by the enumeration.
 package main
 
 import (
@@ -15,6 +15,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"slices"
@@ -35,6 +36,9 @@ type mutant struct {
 	// seed, if not 0, says that the seeds of `make sim` must catch the mutant too, and which to try first. That
 	// only saves time: if this seed no longer catches it, the others are tried.
 	seed uint64
+	// enumerated, if set, says that the short form of test/enumerate must catch the mutant too. It is an expression for
+	// the names of the cases to try, to save time.
+	enumerated string
 	// crashes says that the rule prevents a panic. For other mutants a panic does not count.
 	crashes bool
 	// also lists further edits, for rules that are enforced in several places.
@@ -147,6 +151,11 @@ func (m *mutant) try(program string, baseline func() error, seeds uint64) verdic
 	if err != nil && !expectedCrash {
 		v = verdict{"NOT NOTICED", err}
 	}
+	if m.enumerated != "" {
+		caught, err := sim.enumerate(m.enumerated)
+		v.summary += "; " + cmp.Or(caught, "NOT ENUMERATED")
+		v.err = errors.Join(v.err, err)
+	}
 	if m.seed == 0 && seeds == 0 {
 		return v
 	}
@@ -227,6 +236,22 @@ func (s simulator) checkDetected(script string) error {
 		return errors.New("no script notices it: write one, or remove a rule that the core does not need")
 	}
 	return fmt.Errorf("set its script in test/mutants to one of those that notice it: %s", strings.Join(others, " "))
+}
+
+var failedCasePattern = regexp.MustCompile(`(?m)^# (.*): rule (I\d+) broken$`)
+
+// enumerate plays the cases of the short enumeration that match an expression, and says which breaks an invariant first.
+func (s simulator) enumerate(only string) (string, error) {
+	s.program = filepath.Join(filepath.Dir(s.program), "enumerate")
+	out, _, err := s.run("-short", "-stop", "1", "-only", only)
+	if err != nil {
+		return "", err
+	}
+	hit := failedCasePattern.FindStringSubmatch(out)
+	if hit == nil {
+		return "", fmt.Errorf("the enumeration does not catch it: %s", strings.TrimSpace(out))
+	}
+	return fmt.Sprintf("%q breaks %s", hit[1], hit[2]), nil
 }
 
 var failurePattern = regexp.MustCompile(`(?m)^seed (\d+): rule (I\d+) broken`)

@@ -3,9 +3,10 @@ package main
 // pastMutants make a daemon act on configurations that are no longer in force.
 var pastMutants = []mutant{
 	{
-		rule:   "past: a replay causes no operation",
-		breaks: "I40",
-		script: "story-past-renamed-and-deleted", file: "observer.go",
+		rule:       "past: a replay causes no operation",
+		enumerated: "^pair requires=nothing no_quorum=stop boot_alone=wait: at rest",
+		breaks:     "I40",
+		script:     "story-past-renamed-and-deleted", file: "observer.go",
 		old: "\tc.step.Stale = true\n",
 		new: "\tc.step.Stale = true\n\tif !c.stepped {\n\t\tc.local.Reconcile()\n\t}\n",
 		also: []edit{{

@@ -6,8 +6,9 @@ var votesMutants = []mutant{
 		rule:   "votes: a node that shuts down keeps its vote among three",
 		breaks: "I20",
 		script: "story-majority-after-shutdowns", file: "internal/coordinator/admission.go",
-		old: "len(s.Voters) == 2 && c.consensus.HasOtherNodeVoter(node)",
-		new: "(len(s.Voters) == 2 || len(s.Voters) == 3) && node != c.Self && c.consensus.HasOtherNodeVoter(node)",
+		enumerated: "^witness requires=nothing no_quorum=stop .*: shutdown of n2, later",
+		old:        "len(s.Voters) == 2 && c.consensus.HasOtherNodeVoter(node)",
+		new:        "(len(s.Voters) == 2 || len(s.Voters) == 3) && node != c.Self && c.consensus.HasOtherNodeVoter(node)",
 	},
 	{
 		rule:   "absent: an owner keeps what requires nothing",
