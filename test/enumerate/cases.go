@@ -48,8 +48,10 @@ type transition struct {
 	commands []string
 }
 
+const atRest = "at rest"
+
 var transitions = []transition{
-	{"at rest", []string{longWait}},
+	{atRest, []string{longWait}},
 	{"start", []string{"crash all", "boot all"}},
 	{"move", []string{"order n1 move web n2"}},
 	{"failover", []string{"crash n1"}},
@@ -70,7 +72,7 @@ func (c cluster) singleFaults() []testCase {
 				cases = append(cases, testCase{
 					name:      fmt.Sprintf("%s: %s, step %d: %s", c, t.name, i, in.name),
 					commands:  slices.Concat(before, []string{"run " + delay.String()}, in.begin, endure),
-					essential: c.isDefault() && len(steps) == 0,
+					essential: c.isDefault() && t.name == atRest,
 				})
 			}
 		}
@@ -79,7 +81,7 @@ func (c cluster) singleFaults() []testCase {
 }
 
 // steps plays a transition without faults. It returns for each member how long after the commands it writes to its
-// disk, starts or stops a resource, or fences. What it does between two such steps is only lost or repeated by a fault.
+// disk, starts or stops a resource, or fences.
 func (c cluster) steps(t transition) map[string][]time.Duration {
 	var w *simulation.World
 	var began time.Duration

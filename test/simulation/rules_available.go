@@ -44,7 +44,7 @@ func (w *World) mustRunOneOf(def *config.Group) (able []*node) {
 		if !slices.Contains(def.Nodes, n.name) || !n.isHealthy() || n.hasFault(def) {
 			continue
 		}
-		if n.mayDecide() && n.canOutlastOthers(def) {
+		if n.mayDecide(def) && n.canOutlastOthers(def) {
 			able = append(able, n)
 		}
 	}
@@ -59,8 +59,9 @@ func (n *node) hears(other *node) bool {
 	return other == n || other.responsive() && n.w.connected(n, other)
 }
 
-// mayDecide reports whether the node is part of a healthy, connected majority, or of a pair that lets it continue alone.
-func (n *node) mayDecide() bool {
+// mayDecide reports whether the node is part of a healthy, connected majority, or of a pair that lets it run the
+// group alone.
+func (n *node) mayDecide(def *config.Group) bool {
 	w := n.w
 	voters := w.voters()
 	votes := 0
@@ -82,8 +83,12 @@ func (n *node) mayDecide() bool {
 	if w.file.TwoNode == config.TwoNodeFence && !n.canFence() {
 		return false
 	}
+	if w.file.BootAlone != config.BootWait {
+		return true
+	}
 	hasJoined := !n.daemon.lease.echoed.IsZero() || n.daemon.term != nil
-	return hasJoined || w.file.BootAlone != config.BootWait
+	bootedAlone := !slices.ContainsFunc(n.daemon.gossip.contacted, func(at time.Duration) bool { return at > 0 })
+	return hasJoined && (!bootedAlone || def.Requires == config.RequiresNothing)
 }
 
 // canOutlastOthers reports whether the node can learn that the group runs on no silent node, as far as it requires that.
@@ -112,6 +117,3 @@ func (w *World) Serving(group string) (names []string) {
 	}
 	return names
 }
-
-// Powered reports whether a node has power.
-func (w *World) Powered(node string) bool { return w.byName[node].powered }
