@@ -208,7 +208,7 @@ var nodesMutants = []mutant{
 		breaks: "I32",
 		seed:   173,
 		script: "attack-twin-leaves-at-once", file: "internal/coordinator/admission.go",
-		old: " && !ad.coordinator.isReplaced(node)",
+		old: " && !c.isReplaced(node)",
 		new: "",
 	},
 	{

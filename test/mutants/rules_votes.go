@@ -107,4 +107,42 @@ var votesMutants = []mutant{
 		old: " || s.Node(peer).Unconfirmed\n",
 		new: "\n",
 	},
+	{
+		rule:   "boot: to hear a member does not end the wait before it has joined",
+		script: "attack-28-rival-cut-off-before-its-join", file: "internal/consensus/two_node.go",
+		old:    "&& !m.election.sharedVote",
+		new:    "&& len(m.heardInLineage) == 0",
+		breaks: "I1",
+	},
+	{
+		rule:   "boot: ... nor spare it the fencing",
+		script: "attack-28-rival-cut-off-before-its-join", file: "internal/consensus/fence_race.go",
+		old:    "leftOrFenced && !ns.Unconfirmed",
+		new:    "leftOrFenced",
+		breaks: "I1",
+	},
+	{
+		rule:   "boot: a member that has joined before ends the wait too",
+		script: "story-sole-voter-boots-before-its-learner-returns", file: "internal/coordinator/admission.go",
+		old: "endsWait := node != c.Self &&",
+		new: "endsWait := false &&",
+	},
+	{
+		rule:   "boot: an awaited node that continues alone does not wait for itself",
+		script: "story-awaited-node-continues", file: "internal/state/fork.go",
+		old: "ns.Unconfirmed = false",
+		new: "_ = ns",
+	},
+	{
+		rule:   "boot: of three, the confirmation counts as a recovery",
+		script: "story-majority-lost-sole-voter-confirmed", file: "internal/state/fencing.go",
+		old: "if wasLast && len(s.Config.Voters()) > 2 {",
+		new: "if wasLast && false {",
+	},
+	{
+		rule:   "recovery: a witness of another lineage is lost",
+		script: "story-majority-lost-witness-of-a-recovery", file: "internal/consensus/recovery.go",
+		old: "h.Hello.Empty || strayWitness",
+		new: "h.Hello.Empty || strayWitness && false",
+	},
 }

@@ -25,9 +25,10 @@ type election struct {
 
 	candidacy candidacy
 
-	caughtUp bool // this daemon has caught up with the coordinator at least once
-	fresh    bool // the lineage began under this daemon, so there are no earlier promises
-	forked   bool // this daemon has continued alone itself
+	caughtUp   bool // this daemon has caught up with the coordinator at least once
+	fresh      bool // the lineage began under this daemon, so there are no earlier promises
+	forked     bool // this daemon has continued alone itself
+	sharedVote bool // this daemon has been one of several voters
 
 	knownApplied   appliedMark   // newest entry that any node of this lineage has applied
 	witnessApplied appliedMark   // the same, as a witness claims
@@ -183,6 +184,9 @@ func (e *election) run() {
 	}
 	if l == nil || m.DiskBusy() || m.Removed() {
 		return
+	}
+	if l.State.IsVoter(l.ID) && !l.SoleVoter() {
+		e.sharedVote = true
 	}
 	switch {
 	case l.IsLeader():

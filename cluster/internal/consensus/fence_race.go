@@ -163,7 +163,7 @@ func (fr *fenceRace) handleSilentPeer(peer string, since clock.Instant) {
 	}
 
 	_, ever := m.heardInLineage[peer]
-	if ever && leftOrFenced && m.Log.Applied == m.Log.Last() {
+	if ever && leftOrFenced && !ns.Unconfirmed && m.Log.Applied == m.Log.Last() {
 		m.fork(peer, since, fmt.Sprintf("%s is confirmed to be powered off: this node continues without it", peer), true)
 		return
 	}

@@ -44,10 +44,13 @@ func (rc *recovery) leaderlessHello(node string) (LastHello, bool) {
 	return h, ok && !h.Hello.Lead && rc.member.Now.Longest(h.at) <= rc.member.Deadtime()
 }
 
-// isEmpty reports whether a node is up, and has no store.
+// isEmpty reports whether a node is up, and has no store. So it is for a witness of another lineage: it has no vote
+// here, and cannot make this node give up its log.
 func (rc *recovery) isEmpty(node string) bool {
+	m := rc.member
 	h, ok := rc.leaderlessHello(node)
-	return ok && h.Hello.Empty
+	strayWitness := m.IsWitness(node) && h.Lineage != m.identity.Lineage
+	return ok && (h.Hello.Empty || strayWitness)
 }
 
 // survives reports whether a node is up, and has a store.
@@ -195,7 +198,7 @@ func (rc *recovery) currentBoot(node string) string {
 // reports whether it does. Neither votes nor the length of a log count then.
 func (rc *recovery) resolveMeeting(msg *protocol.Message) bool {
 	m := rc.member
-	if !m.Log.HasState() || msg.Lineage == "" {
+	if !m.Log.HasState() || msg.Lineage == "" || msg.Lineage == m.identity.Lineage {
 		return false
 	}
 	order := m.Log.State.CompareRecovery(msg.Hello.Origin, msg.Hello.Recovered)

@@ -209,11 +209,11 @@ func (l *Log) Alone() bool {
 	return l != nil && len(l.State.Voters) == 1 && len(l.State.Config.Voters()) == 2
 }
 
-// BootedAlone reports whether this node is the sole voter from an earlier boot, and has heard no member of its
-// lineage since. Another node may have continued without it meanwhile (state.AwaitedAfterBoot).
+// BootedAlone reports whether this node is the sole voter from an earlier boot. Another node may have continued
+// without it meanwhile (state.AwaitedAfterBoot). To hear that node proves nothing: it may still run its groups.
 func (m *Member) BootedAlone() bool {
 	rebooted := m.Log.State.Node(m.Self).Boot != m.Options.Boot && !m.election.fresh
-	return m.Log.SoleVoter() && rebooted && len(m.heardInLineage) == 0
+	return m.Log.SoleVoter() && rebooted && !m.election.sharedVote
 }
 
 // continuesWithout reports whether this node is the sole voter already, and has no reason to fence its peer. It has

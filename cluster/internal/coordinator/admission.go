@@ -61,14 +61,18 @@ func (ad *admission) decideNode(n config.Node) {
 
 // decideMembership brings the log up to date with the answers of a node.
 func (ad *admission) decideMembership(node string, ns *state.Node, p *peer) {
+	c := ad.coordinator
+	// Only a join ends the wait of a sole voter that has booted. So a member that has joined before does so again.
+	isUnconfirmed := func(n config.Node) bool { return c.log.State.Node(n.Name).Unconfirmed }
+	endsWait := node != c.Self && slices.ContainsFunc(c.log.State.Config.Nodes, isUnconfirmed)
 	switch {
-	case p.Leaving && !ad.coordinator.isReplaced(node):
+	case p.Leaving && !c.isReplaced(node):
 		ad.decideLeave(node, ns, p)
 	case p.out && !p.survivedFencing && ns.FencedBoot == p.boot:
 		// Its newest answer is from before it was fenced.
 	case ns.FencedBoot != "" && ns.FencedBoot == p.boot && !ad.allStoppedOn(p):
 	// It counts as fenced but is still up. It is admitted once it has stopped everything.
-	case ns.HasJoined(p.boot, p.start) && !p.Rejoining:
+	case ns.HasJoined(p.boot, p.start) && !p.Rejoining && !endsWait:
 		thawing := ad.decideThaw(node, ns, p)
 		if !thawing && p.Probed && p.Watchdog != ns.Watchdog {
 			ad.proposeArmed(node, p)
@@ -108,7 +112,7 @@ func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 		r.Kept = join.KeptGroups()
 		r.Blocks = append(r.Blocks, blocksOf(node, p)...)
 		r.Contested = c.contestedGroups(node, p)
-	case ns.Joined && ns.Boot == p.boot:
+	case ns.Joined && ns.Boot == p.boot && ns.Start != p.start:
 		r.Reason = node + ": havend was restarted"
 	}
 	if c.pending(aboutNode(node)) {

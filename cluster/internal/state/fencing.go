@@ -90,7 +90,7 @@ type FenceResultRecord struct {
 	Output       api.Output `json:"u,omitempty"`
 }
 
-func (r *FenceResultRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+func (r *FenceResultRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	ns := s.Nodes[r.Node]
 	stale := !ns.MayBeRunning(r.Boot) || r.Prev != 0 && FenceIndex(ns) != r.Prev
 	if stale {
@@ -115,6 +115,7 @@ func (r *FenceResultRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	if r.EvenIfOnline {
 		s.recordFencedNode(r.Group, r.Node)
 	}
+	overrule(s, ns, at.timestamp)
 	s.markOff(r.Node, ns)
 	n.Level = api.LevelWarn
 	n.Fence = api.FenceSucceeded
@@ -196,6 +197,17 @@ func (n *Node) MayBeRunning(boot string) bool {
 	return n.Joined || !n.EverJoined || n.Unconfirmed
 }
 
+// overrule is called when a node is known to be off. If it is the last that a sole voter of three or more waits for,
+// that counts as a recovery. One of those nodes may have recovered meanwhile: its lineage would otherwise keep the
+// witness, and win when it returns.
+func overrule(s *State, off *Node, timestamp int64) {
+	awaitsOther := func(n config.Node) bool { return s.Nodes[n.Name] != off && s.Node(n.Name).Unconfirmed }
+	wasLast := off.Unconfirmed && !slices.ContainsFunc(s.Config.Nodes, awaitsOther)
+	if wasLast && len(s.Config.Voters()) > 2 {
+		s.Recovered = max(timestamp, s.Recovered+1)
+	}
+}
+
 // markOff records that a node is off, and runs nothing from its last known boot.
 func (s *State) markOff(node string, ns *Node) {
 	ns.FencedBoot = ns.Boot
@@ -262,6 +274,7 @@ func (s *State) confirmOff(o *appliedOrder) {
 	o.notice.Level = api.LevelWarn
 	o.notice.Text = o.Node + " is powered off: confirmed by an operator"
 	if ns.MayBeRunning(ns.Boot) {
+		overrule(s, ns, o.notice.Timestamp)
 		s.markOff(o.Node, ns)
 	}
 	s.unblock(o.Node)

@@ -65,7 +65,9 @@ func (s *State) EvictPeer(peer string) {
 // Fork begins a new lineage whose only voter is node, with the given raft id.
 func (s *State) Fork(lineage, node string, id uint64) {
 	s.forkLineage(lineage)
-	s.ensureNode(node).RaftID = id
+	ns := s.ensureNode(node)
+	ns.RaftID = id
+	ns.Unconfirmed = false // the former sole voter was waiting for it
 	s.Voters = []uint64{id}
 	s.Learners = nil
 	s.PairIndex = 0

@@ -18,7 +18,7 @@ type JoinRecord struct {
 	Watchdog         time.Duration     `json:"t,omitempty"` // its timeout, if it is armed already
 	Blocks           []GroupBlock      `json:"c,omitempty"`
 	Reason           string            `json:"y,omitempty"`
-	BootedAlone      bool              `json:"ba,omitempty"` // it is the sole voter, and has heard no member since its boot
+	BootedAlone      bool              `json:"ba,omitempty"` // it has booted as the sole voter
 	AbandonedLineage string            `json:"z,omitempty"`  // this and the following are set after a partition
 	Kept             []KeptGroup       `json:"a,omitempty"`
 	Contested        []string          `json:"ct,omitempty"` // groups that have run on both sides
