@@ -127,7 +127,7 @@ e2e: build ## all tests with real daemons, the slow ones too (E2E_RUN=regexp cho
 # the race detector. Their only possible race is a variable that two clusters share, and a few
 # seeds side by side show that. `make test` runs the rest.
 # The converters and the tests of the repository's text have no goroutines either.
-NO_GOROUTINES = $(addprefix haven/,cluster test/simulation test/enumerate convert/keepalived convert/pacemaker test/layout test/mutants test/pages)
+NO_GOROUTINES = $(addprefix haven/,cluster test/simulation test/enumerate convert/keepalived convert/pacemaker test/layout test/model test/mutants test/pages)
 # The packages of the product that start goroutines or use locks themselves.
 CONCURRENT = $(shell grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=test '^\s+go [a-z]|^\s"sync(/atomic)?"' . | \
 	xargs dirname | sed 's,^\.,haven,')
@@ -157,6 +157,10 @@ enumerate: ## each fault at each step, and pairs of faults, for all valid settin
 .PHONY: sim-mutants
 sim-mutants: ## removes the core's rules one at a time: a script has to notice each
 	go run ./test/mutants
+
+.PHONY: model
+model: ## spin searches the models of leases and quorum, and then again without each rule; needs spin and gcc
+	go run ./test/model
 
 .PHONY: fuzz
 fuzz: ## every fuzz target with FUZZTIME inputs each
