@@ -59,7 +59,8 @@ func (d *generator) drawAllStages(seed uint64) {
 	d.replacement(seed)
 	d.adoptions(seed)
 	d.prerequisites(seed)
-	d.unusableStatus(seed) // last: it depends on the repair commands
+	d.unusableStatus(seed) // it depends on the repair commands
+	d.past(seed)
 }
 
 func newRandom(seed, of uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, of)) }

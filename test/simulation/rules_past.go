@@ -101,7 +101,11 @@ func (r *rules) checkReleased(n *node, group string, res config.Resource, what s
 
 // checkReleasedHook checks I40 for a hook of a group that has been removed. The stop hook may follow the stop.
 func (r *rules) checkReleasedHook(n *node, group string, hook config.Hook) {
-	_, configured := r.w.file.Group(group)
+	if len(r.released) == 0 {
+		return
+	}
+	known, _ := n.activeConfig().Group(group)
+	configured := slices.ContainsFunc(known.Resources, func(res config.Resource) bool { return r.findReleased(n, group, res) < 0 })
 	i := slices.IndexFunc(r.released, func(x releasedResource) bool { return x.n == n && x.group == group })
 	queuedBefore := r.w.recent(r.group(group).removedAt, r.w.timing.Deadtime) && n.startedAt < r.group(group).removedAt
 	if !configured && i >= 0 && hook != config.HookStop && !queuedBefore {
