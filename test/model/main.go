@@ -17,7 +17,7 @@ import (
 const dir = "test/model"
 
 func main() {
-	trace := flag.String("trace", "", "print a shortest counterexample to this `model`, or to the model without this rule")
+	trace := flag.String("trace", "", "print a short counterexample to this `model`, or to the model without this rule")
 	flag.Parse()
 
 	err := run(*trace)
@@ -64,7 +64,7 @@ type tally struct{ passed, failed int }
 
 // check runs one search, judges its result, and prints a line.
 func (t *tally) check(title string, v *verifier, without string, judge func(result) error) {
-	r, err := v.search(without)
+	r, err := v.search(without, maxDepth)
 	if err == nil {
 		err = judge(r)
 	}
@@ -114,7 +114,7 @@ func printCounterexample(models []model, work, name string) error {
 		if err != nil {
 			return err
 		}
-		r, err := v.search(o.without)
+		r, err := v.searchShallowFirst(o.without)
 		if err != nil {
 			return err
 		}

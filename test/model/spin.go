@@ -29,7 +29,7 @@ type verifier struct {
 
 // options say how a verifier is built.
 type options struct {
-	// replay is for one search whose counterexample is printed. It is breadth first, and without that rule, if any.
+	// replay is for one search whose counterexample is printed. It is without that rule, if any.
 	replay  bool
 	without string
 }
@@ -72,9 +72,6 @@ func build(m model, dir string, o options) (*verifier, error) {
 		return nil, err
 	}
 	compile := []string{"gcc", "-w", "-O1", "-o", "pan", "pan.c", "-DSAFETY", "-DNOREDUCE", "-DPEG", fmt.Sprint("-DMEMLIM=", maxMegabytes)}
-	if o.replay {
-		compile = append(compile, "-DBFS")
-	}
 	_, err = execute(dir, compile)
 	if err != nil {
 		return nil, err
@@ -92,16 +89,27 @@ func build(m model, dir string, o options) (*verifier, error) {
 }
 
 // search runs the verifier without a rule, or with all if without is "".
-func (v *verifier) search(without string) (result, error) {
+func (v *verifier) search(without string, depth int) (result, error) {
 	number, known := v.numbers[without]
 	if !known {
 		return result{}, fmt.Errorf("the verifier has no number for %s: has spin's pan.c changed?", without)
 	}
-	output, err := execute(v.dir, []string{"env", "WITHOUT=" + number, "./pan", "-n", "-w21", fmt.Sprint("-m", maxDepth)})
+	output, err := execute(v.dir, []string{"env", "WITHOUT=" + number, "./pan", "-n", "-w21", fmt.Sprint("-m", depth)})
 	if err != nil {
 		return result{}, err
 	}
 	return parseResult(output)
+}
+
+// searchShallowFirst finds a short counterexample by limiting the depth. A search breadth first would take minutes.
+func (v *verifier) searchShallowFirst(without string) (result, error) {
+	for depth := 30; depth < 1000; depth *= 2 {
+		r, err := v.search(without, depth)
+		if err == nil { // otherwise it has only reached that depth
+			return r, nil
+		}
+	}
+	return v.search(without, maxDepth)
 }
 
 // execute runs a command in a directory, and returns its output.
