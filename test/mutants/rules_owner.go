@@ -425,6 +425,12 @@ var ownerMutants = []mutant{
 		new: "",
 	},
 	{
+		rule:   "a shutdown does not wait for the hook of a group that was removed",
+		script: "story-hooks-group-removed-while-one-runs", file: "internal/local/index.go",
+		old: "ln.index.runningHooks.set(lg, false)",
+		new: "",
+	},
+	{
 		rule:   "a prerequisite is released on purpose only when its dependents have stopped",
 		breaks: "I25",
 		script: "story-after", file: "internal/coordinator/decide.go",

@@ -43,6 +43,7 @@ func (ln *Node) forget(lg *localGroup) {
 	ln.dropDatabase(lg)
 	ln.reindex(lg)
 	ln.index.permanent.set(lg, false)
+	ln.index.runningHooks.set(lg, false)
 	ln.index.reported.set(lg, false)
 	ln.index.timers.set(lg, 0)
 	delete(ln.groups, lg.name)
