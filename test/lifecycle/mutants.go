@@ -53,6 +53,14 @@ var mutants = []mutant{
 		replacements: []replacement{{"cmd/havend/main.go", "NewHandler(stderr, ", "NewHandler(os.Stderr, "}},
 	},
 	{
+		name: "deleted-group-is-left-alone", only: "shorten|delete|rename", seed: 4, wantError: "released resource|has disturbed a service",
+		replacements: []replacement{
+			{"cluster/observer.go", "\tc.step.Stale = true\n", "\tc.step.Stale = true\n\tif !c.stepped {\n\t\tc.local.Reconcile()\n\t}\n"},
+			{"cluster/internal/local/sync.go", " && ln.catchUp.trusts(g.Spec) {\n\t\t\t\tln.addGroup(g.Spec)\n",
+				" {\n\t\t\t\tln.addGroup(g.Spec).held = ln.Now == ln.Started\n"},
+		},
+	},
+	{
 		name: "a service hangs, and nothing checks it", only: "service-hangs", seed: 1, wantError: "does not answer the client",
 		replacements: []replacement{{"resources/check.go", "case op.Resource.Check == nil:", "case true:"}},
 	},
