@@ -46,6 +46,18 @@ var operationsMutants = []mutant{
 		new: "case false:",
 	},
 	{
+		rule:   "a report from before the group's newest entry ends no block",
+		script: "attack-failed-stop-and-a-stale-report", breaks: "I9", file: "internal/coordinator/failures.go",
+		old: "known && report.Index >= g.Index &&",
+		new: "known &&",
+	},
+	{
+		rule:   "a block outlasts a silence that the group does not accept",
+		script: "story-failed-stop-and-silence", file: "internal/coordinator/failures.go",
+		old: "g, b.Node, requires)",
+		new: "g, b.Node, config.RequiresNothing)",
+	},
+	{
 		rule:   "a retry that is unable to stop a service is not a stop",
 		script: "story-failed-stop-and-a-missing-program", file: "internal/local/failed_stop.go",
 		old: "ev.Outcome == api.Unable && lr.def.Address",

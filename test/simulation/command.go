@@ -65,6 +65,7 @@ import (
 //	arp NODE                                of a node and its twin, this one gets the packets
 //	backup NODE                             keeps a copy of its store as it is now
 //	restore NODE [known]                    puts that back while no daemon runs; known: only if the others know what is lost
+//	noholdings NODE                         its records of the groups that it holds are lost, as if they could not be written
 //	snapshot NODE   revert NODE             the same for a running virtual machine, whose clocks go back too
 //	forge WITNESS NODE order|entry|term|handover|removal|lineage|failure|future|extension [GROUP]
 //	                                        one message of a stolen witness
@@ -185,12 +186,13 @@ func init() {
 			n.timeTestWrites(n.disk.slowdowns, 0)
 			return err
 		},
-		"full":      forEachNode(func(n *node) error { n.disk.fill(n.w.now); return nil }),
-		"freespace": forEachNode(func(n *node) error { n.freeSpace(); return nil }),
-		"replace":   forEachNode((*node).replace),
-		"clone":     (*command).clone,
-		"arp":       (*command).arp,
-		"backup":    forEachNode((*node).backUp),
+		"full":       forEachNode(func(n *node) error { n.disk.fill(n.w.now); return nil }),
+		"freespace":  forEachNode(func(n *node) error { n.freeSpace(); return nil }),
+		"replace":    forEachNode((*node).replace),
+		"clone":      (*command).clone,
+		"arp":        (*command).arp,
+		"noholdings": forEachNode(func(n *node) error { clear(n.holdings); return nil }),
+		"backup":     forEachNode((*node).backUp),
 		"restore": func(c *command) error {
 			n, err := c.node()
 			if err != nil {

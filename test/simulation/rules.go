@@ -109,6 +109,7 @@ type groupState struct {
 	strict          bool          // it requires "quorum" or "fencing", since its last start
 	requiresFencing bool          // it requires "fencing"
 	version         int           // how often the definition changed
+	storageUpTo     int           // all versions up to this one have storage, and require nothing
 	redefinedAt     time.Duration // when it last changed, in the file or on a node
 	removedAt       time.Duration // when the operator last took it out of the file
 
@@ -196,6 +197,7 @@ func (r *rules) onConfigured(c *config.Cluster) {
 		g.def = def
 		g.splitBrain = g.splitBrain || def.SplitBrain
 		r.redefine(g)
+		g.noteStorage()
 		r.hadPrerequisites = r.hadPrerequisites || len(def.After) > 0
 		if g.version == 1 {
 			g.setRequires(def.Requires)

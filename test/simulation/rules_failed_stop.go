@@ -43,10 +43,21 @@ func (r *rules) recordRecovery(o *operation) {
 	}
 }
 
+// noteStorage updates storageUpTo for a new version of the group.
+func (g *groupState) noteStorage() {
+	requiresProof := g.def.Requires == config.RequiresQuorum || g.def.Requires == config.RequiresFencing
+	if g.hasStorage() && !requiresProof && g.storageUpTo == g.version-1 {
+		g.storageUpTo = g.version
+	}
+}
+
+func (g *groupState) hasStorage() bool {
+	return slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Exclusive })
+}
+
 // whyMayStartBeside returns why I9 lets the node starter start a group whose stop has failed on n.
 func (r *rules) whyMayStartBeside(g *groupState, n, starter *node) exemption {
 	f := g.failedStops[n]
-	hasStorage := slices.ContainsFunc(g.def.Resources, func(d config.Resource) bool { return d.Exclusive })
 	switch {
 	case f == nil:
 		return ""
@@ -54,7 +65,7 @@ func (r *rules) whyMayStartBeside(g *groupState, n, starter *node) exemption {
 		return "the failure may not be in the log"
 	case !n.hasPartOf(g.name):
 		return "the resource has ended since"
-	case hasStorage && g.version == 1 && !g.strict:
+	case g.storageUpTo == g.version && !g.strict:
 		return ""
 	}
 	return exemptIf(r.mayHaveBeenSilent(n, f.at), "its node may have been silent: I1 and I32 apply")
