@@ -50,6 +50,12 @@ var pastMutants = []mutant{
 		new: "false && exclusive",
 	},
 	{
+		rule:   "past: no shutdown waits for the hooks of a forgotten group",
+		script: "story-past-hook-outlasts-its-group", file: "internal/local/index.go",
+		old: "\tln.index.runningHooks.set(lg, false)\n",
+		new: "",
+	},
+	{
 		rule:   "past: a cleanup frees a deleted group",
 		script: "story-past-cleanup", file: "internal/local/failed_stop.go",
 		old: "if lr.lastAttempt {",
