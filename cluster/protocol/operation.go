@@ -35,6 +35,9 @@ type Operation struct {
 	// Idle means that the resource is believed to be stopped. A Monitor then also checks
 	// whether it could run.
 	Idle bool `json:"idle,omitempty"`
+	// Watch qualifies Idle: the Monitor only asks whether something else has started the resource. Any outcome but
+	// Running or Soft is ignored.
+	Watch bool `json:"watch,omitempty"`
 	// NoStatus means that the resource has no usable status. A Monitor then asks only its check.
 	NoStatus bool `json:"no_status,omitempty"`
 	// Foreign means that the group may be adopted. A Probe then also looks where only another manager

@@ -41,7 +41,7 @@ func (a *assessment) assessInterference(g api.GroupStatus) {
 			Headline: headline("another program keeps starting %s/%s on %s", g.Name, x.Resource, x.Node),
 			Plural:   "keep being started by another program on " + x.Node,
 			Impact:   "the resource is active on a node where it must not run",
-			Fix: lines(fmt.Sprintf("stop and disable the other manager on %s (keepalived, Heartbeat, Pacemaker?)", x.Node),
+			Fix: lines(fmt.Sprintf("stop and disable what starts it on %s (a socket or timer unit, keepalived, Pacemaker?)", x.Node),
 				"this problem clears a minute later"),
 		}
 		if x.Removes {

@@ -70,6 +70,72 @@ var operationsMutants = []mutant{
 		new: "return stopped && false\n",
 	},
 	{
+		rule:   "another node's failed stop leaves the owner's instance supervised",
+		script: "story-blocked-and-supervised", file: "internal/local/operate.go",
+		old: "!state.OwnerMayStart(g)",
+		new: "len(g.Blocks) > 0",
+	},
+	{
+		rule:   "an unproven owner restarts beside a failed stop too",
+		script: "story-blocked-and-supervised", file: "internal/coordinator/heartbeat.go",
+		old: "tolerated := blocks && ",
+		new: "tolerated := false && blocks && ",
+	},
+	{
+		rule:   "an owner that a failed stop keeps from moving is retried",
+		script: "story-blocked-and-supervised", file: "internal/coordinator/failures.go",
+		old: "cannotMove := ",
+		new: "cannotMove := false && ",
+	},
+	{
+		rule:   "what requires proof does not restart beside a failed stop",
+		script: "story-blocked-and-supervised", file: "internal/state/failures.go",
+		old: " || g.EffectiveRequires() != config.RequiresNothing",
+		new: "",
+	},
+	{
+		rule:   "storage does not restart beside a failed stop",
+		script: "story-blocked-and-supervised", file: "internal/state/failures.go",
+		old: "holdsData := HasStorage(g.WithOldResources()) || ",
+		new: "holdsData := ",
+	},
+	{
+		rule:   "an inconclusive probe blocks nothing",
+		script: "story-inconclusive-probe", file: "internal/local/results.go",
+		old: "if ln.presumedStopped(lg, lr, ev) {",
+		new: "if false {",
+	},
+	{
+		rule:   "an inconclusive probe does not count for what was started here",
+		script: "story-inconclusive-probe", file: "internal/local/inconclusive.go",
+		old: "if couldStart && ",
+		new: "if false && couldStart && ",
+	},
+	{
+		rule:   "an inconclusive probe does not count for storage",
+		script: "story-inconclusive-probe-of-storage", file: "internal/local/inconclusive.go",
+		old: " || lr.def.Exclusive",
+		new: "",
+	},
+	{
+		rule:   "after an inconclusive probe an owner starts the earlier resources first",
+		script: "story-inconclusive-probe", file: "internal/local/operate.go",
+		old: " && !lr.inconclusive",
+		new: "",
+	},
+	{
+		rule:   "a stray resource is stopped",
+		script: "story-stray", file: "internal/local/monitor.go",
+		old: " || ln.watchesStopped(lg, lr)",
+		new: "",
+	},
+	{
+		rule:   "a stray resource's failure does not count against the owner",
+		script: "story-stray", file: "internal/local/monitor.go",
+		old: "case ln.ownedElsewhere(lg):",
+		new: "case false:",
+	},
+	{
 		rule:   "silence ends no block of storage",
 		script: "story-failed-stop-and-storage", breaks: "I9", file: "internal/coordinator/failures.go",
 		old: "state.HasStorage(g.WithOldResources())",
@@ -132,8 +198,8 @@ var operationsMutants = []mutant{
 	{
 		rule:   "a failed address leaves its neighbours running",
 		script: "story-neighbouring-addresses", file: "internal/local/operate.go",
-		old: "ln.advanceDown(lg, to)",
-		new: "ln.advanceDown(lg, i+1)",
+		old: "ln.stopWhere(lg, to, ",
+		new: "ln.stopWhere(lg, i+1, ",
 	},
 	{
 		rule:   "the failed starts of a stage are one failure",

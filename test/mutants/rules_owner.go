@@ -113,12 +113,6 @@ var ownerMutants = []mutant{
 		new: "case false:",
 	},
 	{
-		rule:   "adoption: what another manager has run on a standby is watched",
-		script: "story-interference", file: "internal/local/monitor.go",
-		old: " || ln.watchesStopped(lg, lr)",
-		new: "",
-	},
-	{
 		rule:   "\"stopped\" counts only for the newest entry (4)",
 		breaks: "I29",
 		seed:   23,
@@ -176,7 +170,7 @@ var ownerMutants = []mutant{
 		also: []edit{
 			{"internal/coordinator/decide.go", "p.Node != g.Owner && len(g.Blocks) == 0 {", "p.Node != g.Owner {"},
 			{"internal/state/grant.go", "len(g.Blocks) > 0 || ", ""},
-			{"internal/local/operate.go", "len(g.Blocks) > 0 || ", ""},
+			{"internal/local/operate.go", "!state.OwnerMayStart(g) || ", ""},
 		},
 	},
 	{

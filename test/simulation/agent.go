@@ -75,7 +75,16 @@ type resourceFaults struct {
 	late                             bool          // its starts miss their deadline
 	unable                           bool          // the node lacks a prerequisite: every operation returns Unable
 	shortage                         bool          // the node has a shortage: no operation of it has a result
+	needsEarlier                     bool          // its agent fails while the resource before it is not running
 	addressTaken                     bool          // a machine outside the cluster has the address
+}
+
+// lacksEarlier reports whether the operation fails because the resource before its own is not running.
+func lacksEarlier(o *operation) bool {
+	if !o.n.faultsOf(o.r.key).needsEarlier || len(o.op.Earlier) == 0 {
+		return false
+	}
+	return o.n.resource(o.op.Group, o.op.Earlier[len(o.op.Earlier)-1]).state != stateRunning
 }
 
 // anyButNoStatus reports whether there is a fault other than an unusable status, which is permanent.
@@ -326,6 +335,10 @@ func (o *operation) beginStop(r *resource, t *resourceFaults) {
 		o.outcome = api.Unable
 		o.effect = r.state
 		o.reason = "its program is missing"
+	case lacksEarlier(o):
+		o.outcome = api.Failed
+		o.effect = r.state
+		o.reason = "the resource before it is down"
 	case t.alwaysRunning:
 		o.outcome = api.Failed
 		o.effect = r.state
@@ -426,6 +439,9 @@ func (o *operation) finishCheck() {
 	case o.op.Action == api.Probe && t.hangMonitor && t.unkillable:
 		o.outcome = api.Unfinished
 		o.reason = "the probe cannot be killed"
+	case lacksEarlier(o):
+		o.outcome = api.Failed
+		o.reason = "the resource before it is down"
 	default:
 		found := r.monitor()
 		o.outcome = found.outcome

@@ -78,7 +78,7 @@ import (
 //	order NODE [dry-run] VERB [ARGUMENT…]   start, stop, move, ban, maintenance, fence, … as on the command line;
 //	                                        drain, disable, enable SERVER [DIRECTOR]
 //	fail NODE GROUP/RESOURCE start|stop|monitor|hang-start|hang-stop|hang-monitor|unkillable|
-//	                         no-status|soft|unable|short|late|always-running|address-taken|dies=D|slow-stop=D
+//	                         no-status|soft|unable|short|late|always-running|address-taken|needs-earlier|dies=D|slow-stop=D
 //	drbd NODE VOLUME cut|heal|slow-status=D   the replication link alone; the age of the agent's reports
 //	drbd NODE VOLUME disk-error|new-disk|resync   detached until a reboot; blank; `haven drbd resync`
 //	copystate NODE GROUP/RESOURCE [rank=N] [unfit] [sole] [peer-uptodate]   of storage that is no volume;
@@ -92,6 +92,7 @@ import (
 //	                                        node where they have stopped: Haven must not touch them again
 //	renew NODE   reboot NODE                restarts the daemon as an upgrade does; reboots a standby cleanly. On a cluster
 //	                                        at rest, no running group may notice
+//	stray                                   on a cluster at rest: a resource is started on a standby, and must be stopped
 //	repair NODE [GROUP/RESOURCE]
 //	die NODE GROUP/RESOURCE [silently]
 //	run D                                   seed=N above: with noise drawn from it
@@ -227,6 +228,7 @@ func init() {
 		"drbd":         (*command).drbd,
 		"database":     (*command).database,
 		"foreign":      (*command).foreign,
+		"stray":        (*command).stray,
 		"repair":       (*command).repair,
 		"die":          (*command).die,
 		"handback":     (*command).handBack,

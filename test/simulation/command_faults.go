@@ -242,6 +242,8 @@ func (c *command) fail() error {
 			t.unkillable = true
 		case word == "no-status":
 			t.noStatus = true
+		case word == "needs-earlier":
+			t.needsEarlier = true
 		case word == "address-taken":
 			t.addressTaken = true
 		case word == "always-running":

@@ -26,7 +26,7 @@ import (
 //	    runs once, and all nodes agree
 //	I8  a healthy group is neither stopped nor restarted without a cause
 //	I9  a group that could not be stopped starts nowhere else while it is there, until a cleanup or, unless it has
-//	    storage, the silence of that node
+//	    storage, the silence of that node; an owner may restart it if it requires nothing
 //	I10 nothing is started over and over
 //	I11 a group in maintenance is neither started, stopped nor taken over
 //	I12 a node that answers is not fenced without a cause, nor for a group that has
@@ -62,6 +62,7 @@ import (
 //	    a lease does not count as expired within a grace after a change of voters
 //	I33 if the status is OK, a group survives the loss of its owner, also with slow disks and a bad network
 //	I34 while one of three voters is absent, and only then, an owner keeps the groups that require nothing without quorum
+//	I35 a resource that something else starts on a standby is stopped within its monitor interval
 //	I40 a resource that the configuration has released gets no operation and no hook
 //	I41 restarting a daemon or rebooting a standby disturbs no running group
 //
@@ -156,6 +157,7 @@ type groupState struct {
 type failedStop struct {
 	known bool // it has had time to get into the log
 	at    time.Duration
+	owner string // of the group, as the node knew it then
 }
 
 // lostBy reports whether the node cannot know of the failure: it has lost its disk since,
@@ -698,6 +700,9 @@ func (r *rules) onOperationEnd(o *operation) {
 	}
 	if o.op.Action == api.Stop && o.outcome != api.Stopped {
 		g.stopFailedAt[o.n] = r.w.now
+	}
+	if o.op.Watch {
+		return // its failure explains no stop and no fencing
 	}
 	if !o.failed() {
 		r.recordRecovery(o)

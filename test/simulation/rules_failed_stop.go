@@ -14,6 +14,7 @@ func (r *rules) recordFailedStop(g *groupState, n *node) {
 		return
 	}
 	f := &failedStop{at: r.w.now}
+	f.owner, _ = n.ownerOf(g.name)
 	g.failedStops[n] = f
 	r.watchFailedStop(g, n, f)
 	r.checkSingleOwner(g.name)
@@ -65,6 +66,8 @@ func (r *rules) whyMayStartBeside(g *groupState, n, starter *node) exemption {
 		return "the failure may not be in the log"
 	case !n.hasPartOf(g.name):
 		return "the resource has ended since"
+	case g.storageUpTo != g.version && !g.strict && f.owner == starter.nodeName():
+		return "the owner restarts a group that may run twice"
 	case g.storageUpTo == g.version && !g.strict:
 		return ""
 	}

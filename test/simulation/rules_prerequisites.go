@@ -144,6 +144,9 @@ func (r *rules) checkDependents(o *operation) {
 	if !r.isPlannedStop(o) {
 		return
 	}
+	if p := o.n.byKey[o.op.Group+"/"+o.op.Resource.Name]; p != nil && p.foreign && r.group(p.group).started {
+		return // a stray instance: the dependents use the owner's
+	}
 	blocked := func(g api.GroupStatus) bool { return g.State == api.GroupBlocked }
 	if o.n.daemon.leaving && (r.recentMaintenance() || slices.ContainsFunc(o.n.daemon.status().Groups, blocked)) {
 		return // a shutdown does not wait for an operator

@@ -52,6 +52,9 @@ func (s *Script) Play(w *World) {
 	if w.violation == nil {
 		w.perform("settle")
 	}
+	if w.violation == nil {
+		w.perform("stray")
+	}
 }
 
 // perform executes a command and treats a panic as a violation.
@@ -79,5 +82,6 @@ func (s *Script) String() string {
 		fmt.Fprintf(&b, "run %s\n", s.Length-at)
 	}
 	fmt.Fprintln(&b, "settle")
+	fmt.Fprintln(&b, "stray")
 	return b.String()
 }

@@ -87,6 +87,8 @@ func (c *Coordinator) reportsRecovery(g *state.Group, b api.BlockingFailure) boo
 }
 
 // silenceEndsBlock reports whether a node with a failed stop has been silent for as long as knownStopped asks.
+// Waiting longer would make nothing safer for a group that requires nothing: the virtual IPs of a silent node expire,
+// so the group would be down, and after a power loss it would stay down.
 func (c *Coordinator) silenceEndsBlock(g *state.Group, b api.BlockingFailure) bool {
 	ns := c.log.State.Node(b.Node)
 	if !ns.Joined || ns.Boot != b.Boot || !c.isSilent(b.Node) {
@@ -132,11 +134,13 @@ func (retry *retryState) count() int {
 //
 // Failures exclude a node so that another one takes the group. When no node is left, that
 // rule would only keep the service down. The cause may have gone, so the node that failed
-// longest ago is retried.
+// longest ago is retried. So is the owner of a group that a block keeps from moving.
 func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision) {
 	c := pl.coordinator
 	retry := pl.retries[name]
-	if g.Owner != "" && c.presenceOf(g.Owner) != Silent && c.presenceOf(g.Owner) != Absent {
+	ownerPresent := g.Owner != "" && c.presenceOf(g.Owner) != Silent && c.presenceOf(g.Owner) != Absent
+	cannotMove := len(g.Blocks) > 0 && state.OwnerMayStart(g) && g.FailedOn(g.Owner) != nil
+	if ownerPresent && !cannotMove {
 		if retry == nil {
 			return
 		}
@@ -151,6 +155,11 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 	}
 
 	node := g.NextRetry(p, retry.count())
+	why := "it has failed on all nodes, and least recently there"
+	if ownerPresent {
+		node = g.Owner
+		why = "another node's failed stop keeps it from moving"
+	}
 	if node == "" {
 		return
 	}
@@ -175,7 +184,7 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 		if f.Node == node {
 			r := &state.ExpireFailuresRecord{
 				Group: name, Node: node, Resource: f.Resource,
-				Reason: name + " is being retried on " + node + ": it has failed on all nodes, and least recently there",
+				Reason: name + " is being retried on " + node + ": " + why,
 			}
 			c.proposeOnce(r)
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
@@ -334,7 +335,10 @@ func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 	}
 	if g.Unproven {
 		for _, n := range c.possibleHosts(group, g) {
-			if ok, _ := c.knownStopped(group, g, n, c.requiredProof(g)); n != g.Owner && !ok {
+			stopped, _ := c.knownStopped(group, g, n, c.requiredProof(g))
+			blocks := slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == n })
+			tolerated := blocks && state.OwnerMayStart(g)
+			if n != g.Owner && !stopped && !tolerated {
 				return 0, false
 			}
 		}

@@ -60,7 +60,6 @@ func (ln *Node) endAdoption(lg *localGroup) {
 	g := ln.consensus.Log.State.Groups[lg.name]
 	ln.inheritStartedRole(lg, g)
 	if g == nil || g.Owner != ln.Self {
-		lg.watchUntil = ln.Now.Add(interferenceWindow)
 		lg.presumeFullyRunning()
 		return
 	}

@@ -36,8 +36,6 @@ type localGroup struct {
 	foreign         bool // it was found running, and is left alone until the log decides on its adoption
 	lifetimePending bool // it is no longer foreign, but its addresses may still have no kernel lifetime
 
-	watchUntil clock.Instant // see watchesStopped
-
 	probingSince clock.Instant // since when it waits for probes; zero: it does not
 
 	leaseExpired bool // the node lease ended, and the group has not fully stopped since
@@ -90,12 +88,14 @@ type localResource struct {
 	copyStateAfter uint64             // see CopyReport.After
 	newestAtReport uint64             // index of the record of the newest copy when copyState arrived
 	monitor        uint64             // ID of the running monitor, or 0
+	strayWatch     bool               // that monitor is a protocol.Operation.Watch
 	next           clock.Instant      // when the next monitor or probe is due
 	contestedSince clock.Instant      // when a start first found it on another machine
 	noStatus       bool               // it has no usable status
 	cleaned        bool               // it has not been probed since an operator's cleanup
 	watched        bool               // its last monitor had a clear answer, which for an address holds until a Suspect
 	suspect        bool               // a Suspect came: monitor at once
+	inconclusive   bool               // its probe failed while an earlier resource was stopped
 	unprobed       bool               // it was started here, and the probe could not check its status
 
 	failing         bool // its last monitor failed, and it has not been stopped or probed since

@@ -22,8 +22,7 @@ type interference struct {
 	removes bool // the other manager removes the resource; otherwise it starts it
 }
 
-// recordInterference counts a round. Whoever brings back a part of the group may bring back the rest, so all of it is
-// watched.
+// recordInterference counts a round.
 func (ln *Node) recordInterference(lg *localGroup, lr *localResource, removes bool) {
 	r := &lr.interference
 	if r.removes != removes {
@@ -31,9 +30,6 @@ func (ln *Node) recordInterference(lg *localGroup, lr *localResource, removes bo
 	}
 	r.count++
 	r.last = ln.Now
-	if !removes {
-		lg.watchUntil = ln.Now.Add(interferenceWindow)
-	}
 	ln.InvalidateGroup(lg.name)
 }
 
@@ -44,13 +40,6 @@ func (ln *Node) expireInterference(lg *localGroup) {
 			lr.interference = interference{}
 		}
 	}
-}
-
-// watchesStopped reports whether a stopped resource is monitored, because another manager has run its group here
-// lately.
-func (ln *Node) watchesStopped(lg *localGroup, lr *localResource) bool {
-	watching := !lg.watchUntil.IsZero() && !ln.Now.Reached(lg.watchUntil)
-	return watching && lr.def.MonitorInterval > 0 && !ln.mayKeep(lg)
 }
 
 // interferenceOf returns GroupReport.Interference.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
@@ -67,6 +68,18 @@ func (ln *Node) wantsMonitor(lg *localGroup, lr *localResource) bool {
 	return wanted && lg.op == 0 && !lg.awaitsPermit
 }
 
+// watchesStopped reports whether a stopped resource is monitored because something else may start it here: a package
+// script, a socket unit, an administrator. What is found gets stopped, so this node must be sure that the resource is
+// still the cluster's, and that another node or none should run it. A database is watched by its replication.
+func (ln *Node) watchesStopped(lg *localGroup, lr *localResource) bool {
+	g := ln.loggedGroup(lg)
+	if g == nil || !ln.hasJoined() || ln.leaseExpired || ln.Leaving {
+		return false
+	}
+	configured := !lg.released && state.SameResources(lg.def.Resources, g.Spec.Resources)
+	return g.Owner != ln.Self && configured && lr.def.MonitorInterval > 0 && lr.def.Replication == ""
+}
+
 func (ln *Node) beginMonitors(lg *localGroup, members []int) uint64 {
 	return ln.beginBatch(lg, api.Monitor, members, func(lr *localResource, op *protocol.Operation) {
 		lr.monitor = op.ID
@@ -74,6 +87,8 @@ func (ln *Node) beginMonitors(lg *localGroup, members []int) uint64 {
 		lr.next = ln.Now.Add(lr.interval())
 		lr.foreign = ln.adoptable(lg)
 		op.Idle = lr.state == api.ResourceStopped
+		op.Watch = op.Idle && !lr.def.Address && lr.missing == ""
+		lr.strayWatch = op.Watch
 		op.NoStatus = lr.noStatus
 		if lr.def.Check != nil {
 			// Its check must not probe an address that is not here yet.
@@ -170,9 +185,14 @@ func (ln *Node) monitorsEnded(b *batch) {
 		lr := b.members[k]
 		lr.monitor = 0
 		lr.watched = false
+		strayWatch := lr.strayWatch
+		lr.strayWatch = false
 		if b.cancelled {
 			lr.suspect = lr.suspect || lr.def.Address // no second Suspect comes for the same change
 			continue
+		}
+		if strayWatch && ev.Outcome != api.Running && ev.Outcome != api.Soft {
+			continue // it was known to be stopped, and doubt alone must not block the owner
 		}
 		before := lr.state
 		ln.monitorEnded(lg, lr, ev)
@@ -242,9 +262,7 @@ func (ln *Node) stoppedMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 		ln.noteResource(api.LevelWarn, api.NoticeFound, lg, lr, " is running on this node, but was not started by Haven")
 		ln.recordInterference(lg, lr, false)
 	case api.Stopped:
-		if lr.def.Address || !ln.watchesStopped(lg, lr) {
-			soft = ev.Reason
-		}
+		soft = ev.Reason
 	}
 	ln.setSoftFailure(lg, lr, soft, false)
 }
@@ -273,6 +291,12 @@ func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 		soft = ev.Reason
 	case ev.Outcome == api.Expired:
 		ln.addressExpired(lg, lr, ev.Reason)
+	case ln.ownedElsewhere(lg):
+		// It should not run here, so this is no failure: on_failure would act against the owner.
+		if ev.Outcome == api.Stopped && ln.isFrozen(lg) {
+			lr.reprobe() // no stop follows that would show it as stopped
+			ln.InvalidateGroup(lg.name)
+		}
 	default:
 		if ev.Reason == "" {
 			ev.Reason = "it stopped unexpectedly"

@@ -125,6 +125,11 @@ func (ln *Node) advance(lg *localGroup) {
 	ln.rememberPolicy(lg)
 	ln.updateDatabase(lg)
 	ln.updateLink(lg)
+	for _, lr := range lg.resources {
+		if lr.strayWatch && !ln.watchesStopped(lg, lr) {
+			ln.cancelMonitor(lr) // a slow one must not delay a start, a new definition or a shutdown
+		}
+	}
 	if lg.op != 0 {
 		// Cancel a running start if the node lease has ended, or the group has another owner.
 		if lg.leaseExpired || ln.ownedElsewhere(lg) {
@@ -179,7 +184,7 @@ func (ln *Node) advance(lg *localGroup) {
 		for _, lr := range lg.resources {
 			lr.contestedSince = clock.Instant{}
 		}
-		ln.advanceDown(lg, 0)
+		ln.stopWhere(lg, 0, func(lr *localResource) bool { return lr.state != api.ResourceStopped })
 	}
 	ln.monitor(lg)
 }
@@ -239,14 +244,9 @@ func (ln *Node) cancelStart(lg *localGroup) {
 	}
 }
 
-// advanceDown stops stages in reverse order, down to the resource with the index first, and reports whether they are
-// all stopped. After a lease expiry all addresses go first, because another node may take them over. A resource that
-// cannot be stopped keeps the earlier stages running, since it may depend on them.
-func (ln *Node) advanceDown(lg *localGroup, first int) (stopped bool) {
-	return ln.stopWhere(lg, first, func(lr *localResource) bool { return lr.state != api.ResourceStopped })
-}
-
-// stopWhere is advanceDown for the resources that match mustStop.
+// stopWhere stops the resources that match mustStop in reverse order, stage by stage, down to the index first. It
+// reports whether they are all stopped. After a lease expiry all addresses go first, because another node may take them
+// over. A resource that cannot be stopped keeps the earlier stages running, since it may depend on them.
 func (ln *Node) stopWhere(lg *localGroup, first int, mustStop func(*localResource) bool) (stopped bool) {
 	var members []int
 	if lg.leaseExpired {
@@ -321,8 +321,10 @@ func (ln *Node) completeStage(lg *localGroup, i int) {
 
 	needed := slices.ContainsFunc(stage, func(lr *localResource) bool { return lr.needsStart() && !lr.startsLate() })
 	if needed {
-		// The later stages depend on this one.
-		laterStopped := ln.advanceDown(lg, to)
+		// The later stages depend on this one. After an inconclusive probe, so does their stop.
+		laterStopped := ln.stopWhere(lg, to, func(lr *localResource) bool {
+			return lr.state != api.ResourceStopped && !lr.inconclusive
+		})
 		if !laterStopped {
 			return
 		}
@@ -371,7 +373,7 @@ func (ln *Node) startForbidden(lg *localGroup) bool {
 	if g == nil || !g.Wanted || g.Halted != "" {
 		return true
 	}
-	return g.FailedOn(ln.Self) != nil || len(g.Blocks) > 0 || ln.pendingFailuresExclude(lg, g)
+	return g.FailedOn(ln.Self) != nil || !state.OwnerMayStart(g) || ln.pendingFailuresExclude(lg, g)
 }
 
 // pendingFailuresExclude reports whether the failures that are not in the log yet will exclude this node.

@@ -53,6 +53,9 @@ func (ln *Node) batchEnded(b *batch) {
 func (ln *Node) operationEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
 	// A stop that follows from a usable status proves that the resource was there, whoever started it.
 	seen := ev.Action == api.Stop && !lr.unprobed && !lr.noStatus
+	if ln.presumedStopped(lg, lr, ev) {
+		ev.Outcome = api.Stopped
+	}
 	lr.recordResult(ev)
 
 	inconclusiveProbe := ev.Action == api.Probe && ev.Outcome == api.Unable && !lr.def.Address
@@ -106,6 +109,7 @@ func (lr *localResource) recordResult(ev protocol.Result) {
 	lr.cleaned = false
 	lr.failedUnmanaged = false
 	lr.unprobed = false
+	lr.inconclusive = false
 	lr.failing = false
 	lr.watched = false
 	lr.adopted = false
@@ -134,6 +138,9 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 	case api.Stopped, api.Undetectable:
 		lr.state = api.ResourceStopped
 		lr.reason = ""
+		if !lr.def.Address {
+			lr.next = ln.Now.Add(lr.interval())
+		}
 	case api.Unable: // it was started here, and an unknown state stops nothing
 		lr.state = api.ResourceRunning
 		lr.reason = ""
@@ -145,6 +152,7 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 	default:
 		// Its state is unknown, so stop it first.
 		lr.state = api.ResourceFailed
+		lr.inconclusive = len(stoppedBefore(lg, lr)) > 0
 		ln.noteResource(api.LevelWarn, api.NoticeProbeFailed, lg, lr, ": probe failed: "+ev.Reason)
 	}
 }

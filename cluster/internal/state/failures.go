@@ -151,6 +151,20 @@ func (g *Group) HasFailedStop(node, resource string) bool {
 	return slices.ContainsFunc(g.Blocks, failedStopOf(node, resource))
 }
 
+// OwnerMayStart reports whether the blocks of a group, if any, let its owner start resources. Another node's failed
+// stop does if the group may run twice anyway: the owner's instance serves the clients, and must stay supervised.
+// Storage and groups that require proof are never started beside an instance that may still run.
+func OwnerMayStart(g *Group) bool {
+	if len(g.Blocks) == 0 {
+		return true
+	}
+	holdsData := HasStorage(g.WithOldResources()) || g.HasDatabase()
+	if g.Owner == "" || holdsData || g.EffectiveRequires() != config.RequiresNothing {
+		return false
+	}
+	return !slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == g.Owner || !b.IsFailedStop() })
+}
+
 // UnblockRecord ends the block for a failed stop of Resource on Node. It permits no start by itself: a grant, or a
 // start by another owner, still needs proof that the whole group has stopped there.
 type UnblockRecord struct {

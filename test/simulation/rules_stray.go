@@ -1,0 +1,66 @@
+package simulation
+
+import (
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+// I35: a service or storage that something else starts on a standby is stopped within a monitor interval. I8 checks
+// that the owner does not notice.
+
+// stray starts a resource of a running group on one of its standbys, if there is one, and waits for its stop. The
+// cluster must be at rest.
+func (c *command) stray() error {
+	w := c.w
+	r := strayCandidate(w)
+	if r == nil {
+		return nil
+	}
+	w.countCheck("I35")
+	w.tracef("something starts %s on %s", r.key, r.n.name)
+	r.foreign = true
+	r.set(stateRunning)
+
+	limit := r.def.MonitorInterval + 2*time.Second
+	for end := w.now + limit; r.present() && w.now < end && w.violation == nil; {
+		w.Run(time.Second)
+	}
+	if r.present() {
+		w.violate("I35", "%s still runs on the standby %s after %s", r.key, r.n.name, limit)
+	}
+	return nil
+}
+
+// strayCandidate returns a resource that a standby can detect, or nil. Groups that are apart from others are left out,
+// and so are replicated resources: their own invariants allow no such start.
+func strayCandidate(w *World) *resource {
+	s := w.quorateStatus()
+	if s == nil {
+		return nil
+	}
+	for _, g := range s.Groups {
+		def, ok := w.definition(s.Digest, g.Name)
+		if !ok || g.State != api.GroupRunning || len(g.Apart) > 0 {
+			continue
+		}
+		for _, n := range w.nodes {
+			if n.name == g.Owner || !n.responsive() || !slices.Contains(def.Nodes, n.name) {
+				continue
+			}
+			i := slices.IndexFunc(def.Resources, func(res config.Resource) bool {
+				r := n.resource(g.Name, res)
+				replicated := res.Replication != "" || r.volumeCopy() != nil
+				return !res.Address && !replicated && res.MonitorInterval > 0 && !n.faultsOf(r.key).noStatus
+			})
+			if i >= 0 {
+				r := n.resource(g.Name, def.Resources[i])
+				r.def = def.Resources[i]
+				return r
+			}
+		}
+	}
+	return nil
+}
