@@ -92,6 +92,9 @@ type Call struct {
 	// Idle is true if the resource is believed to be stopped here. A Monitor then also checks
 	// whether it could run.
 	Idle bool
+	// Watch qualifies Idle: the Monitor is a standby's periodic look for an instance that something else has started.
+	// Only Running and Soft count, so an instance is Running whatever its health.
+	Watch bool
 	// Lifetime is the kernel lifetime for the start of an Expiring agent's resource.
 	Lifetime Lifetime
 	// Runner runs programs in the scope of this operation.

@@ -69,6 +69,29 @@ func (reg *Registry) sharedResources(c *config.Cluster) []Problem {
 	return problems
 }
 
+// IsShared reports whether r, a resource of the named group, is also in another group that may run on the same node.
+// It reads the agents' directories.
+func IsShared(reg *Registry, c *config.Cluster, group string, r config.Resource) bool {
+	own, ok := c.Group(group)
+	if !ok {
+		return false
+	}
+	current := groupResource{group: &own, resource: &r, file: reg.agentIdentity(r.Agent)}
+	for gi := range c.Groups {
+		g := &c.Groups[gi]
+		if g.Name == group {
+			continue
+		}
+		for ri := range g.Resources {
+			other := &g.Resources[ri]
+			if current.conflictsWith(groupResource{group: g, resource: other, file: reg.agentIdentity(other.Agent)}) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // agentIdentity returns an identity that all names of one script or unit share. It is empty for
 // native agents and MailTo, whose resources are independent of each other.
 func (reg *Registry) agentIdentity(name string) string {

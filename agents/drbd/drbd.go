@@ -248,6 +248,9 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	}
 	report.Reason = strings.Join(reasons, "; ")
 	report.Cause = report.Reason // these describe the kernel's states
+	if len(primaries) > 0 && c.Watch {
+		return agents.Report{Outcome: agents.Running}
+	}
 	if len(primaries) > 0 && len(others) > 0 {
 		return agents.Fail("this node is Primary for %s but not for %s; %s",
 			diag.Own(strings.Join(primaries, ", ")), diag.Own(strings.Join(others, ", ")), report.Message())

@@ -34,6 +34,9 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 
 	mounts := here.mounts.at(d.directory)
 	if slices.ContainsFunc(mounts, func(m mount) bool { return x.matches(d, m) }) {
+		if c.Watch {
+			return agents.Report{Outcome: agents.Running}
+		}
 		r := a.checkMount(d, x, here.mounts)
 		if r.Outcome != agents.Running || c.Probe || c.Idle {
 			return r
@@ -49,6 +52,9 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 		usage, err := a.describeUsage(d, x)
 		if err != nil {
 			return agents.Fail("monitor: %w", err)
+		}
+		if usage != "" && c.Watch {
+			return agents.Reportf(agents.Running, "%s", diag.Own(usage))
 		}
 		if usage != "" {
 			return agents.Fail("not mounted on %s, but %s", d.directory, diag.Own(usage))

@@ -60,6 +60,22 @@ func forTypes(t *testing.T, types string, test func(t *testing.T, fstype string)
 	}
 }
 
+// TestStandbyFindsAnyMount: a volume must not be in use on a standby, wherever and however it is mounted.
+func TestStandbyFindsAnyMount(t *testing.T) {
+	v := startVolume(t, "ext4", "")
+	v.want(api.Stop, v.resource, api.Stopped)
+	v.standby = true
+	for _, point := range []string{v.point, place(t)} {
+		v.monitor(api.Stopped)
+		run(t, "mount", "-o", "ro", v.device, point)
+		v.monitor(api.Running)
+		v.want(api.Stop, v.resource, api.Stopped)
+		if mountedOn(point) != 0 {
+			t.Errorf("still mounted on %s", point)
+		}
+	}
+}
+
 func TestHealthy(t *testing.T) {
 	machine.Need(t, "chattr")
 	forTypes(t, "ext4 xfs btrfs", func(t *testing.T, fstype string) {

@@ -34,6 +34,8 @@ import (
 
 // fixture is a daemon's resource layer with this one agent.
 type fixture struct {
+	standby bool // monitors are those of a standby
+
 	t        testing.TB
 	dir      string // run directory
 	agent    *filesystem.Agent
@@ -98,7 +100,10 @@ func (b *fixture) do(action api.Action, r config.Resource, timeout time.Duration
 	id, c := b.id, make(chan protocol.Result, 1)
 	b.results[id] = c
 	b.mu.Unlock()
-	b.manager.Run(protocol.Operation{ID: id, Action: action, Group: "web", Resource: r, Earlier: b.earlier, Timeout: timeout})
+	watch := b.standby && action == api.Monitor
+	b.manager.Run(protocol.Operation{
+		ID: id, Action: action, Group: "web", Resource: r, Earlier: b.earlier, Timeout: timeout, Idle: watch, Watch: watch,
+	})
 	select {
 	case x := <-c:
 		return x

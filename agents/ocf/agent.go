@@ -348,9 +348,10 @@ func (a *Agent) command(ctx context.Context, c *agents.Call, action string) (pro
 	if deadline, ok := ctx.Deadline(); ok {
 		env = append(env, "OCF_RESKEY_CRM_meta_timeout="+milliseconds(time.Until(deadline)))
 	}
+	probe := c.Probe || c.Watch
 	if action == "monitor" {
 		interval := "0" // marks a probe, for which "not running" is not an error
-		if !c.Probe {
+		if !probe {
 			interval = milliseconds(a.interval(c.Resource))
 		}
 		env = append(env, "OCF_RESKEY_CRM_meta_interval="+interval)
@@ -359,7 +360,7 @@ func (a *Agent) command(ctx context.Context, c *agents.Call, action string) (pro
 	level := given[checkLevel]
 	delete(given, checkLevel)
 	delete(given, agents.InstanceParameter)
-	if level == "" || action != "monitor" || c.Probe {
+	if level == "" || action != "monitor" || probe {
 		level = "0"
 	}
 	env = append(env, "OCF_CHECK_LEVEL="+level)
