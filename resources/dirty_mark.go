@@ -31,11 +31,16 @@ type dirtyMark struct {
 	Outcome api.Outcome `json:"outcome,omitempty"` // Unmonitored, or empty if the action did not succeed
 }
 
-// dirtyMarkFile includes a hash of the definition, because a changed definition is a different resource.
-func (m *Manager) dirtyMarkFile(op protocol.Operation) string {
+// resourceFile returns the name of a file about the operation's resource. It includes a hash of the definition, because
+// a changed definition is a different resource.
+func resourceFile(op protocol.Operation) string {
 	r := op.Resource
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", r.Agent, r.Args, r.Params))
-	return filepath.Join(m.options.Dir, "doubts", fmt.Sprintf("%s-%x.json", agents.Key(op.Group, r.Name), sum[:4]))
+	return fmt.Sprintf("%s-%x.json", agents.Key(op.Group, r.Name), sum[:4])
+}
+
+func (m *Manager) dirtyMarkFile(op protocol.Operation) string {
+	return filepath.Join(m.options.Dir, "doubts", resourceFile(op))
 }
 
 // markDirty writes the mark of a resource.

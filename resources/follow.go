@@ -30,6 +30,7 @@ type View interface {
 // Before it returns it undoes the preparations, which may take 20 seconds. Standby settings
 // stay in place.
 func (m *Manager) Follow(ctx context.Context, v View) {
+	m.view.Store(&v)
 	var loops sync.WaitGroup
 	loops.Go(func() { m.inspectGroups(ctx, v) })
 	loops.Go(func() { m.reportCopies(ctx, v) })

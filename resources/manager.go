@@ -64,6 +64,8 @@ type Manager struct {
 	shortages       shortages
 	inspectRequests chan string // groups for which an operation returned Unable
 
+	view atomic.Pointer[View] // as given to Follow
+
 	sample    atomic.Int64  // see SampleCopies
 	sampleNow chan struct{} // signals a new sample number
 
@@ -150,7 +152,7 @@ func (m *Manager) Run(op protocol.Operation) {
 			return // the Manager is closing
 		}
 
-		level := resultLevel(op.Action, outcome, errors.Is(context.Cause(ctx), errCancelled))
+		level := resultLevel(op, outcome, errors.Is(context.Cause(ctx), errCancelled))
 		m.options.Log.Log(context.Background(), level, "operation finished",
 			"action", op.Action, "group", op.Group, "resource", op.Resource.Name,
 			"outcome", outcome, "reason", reason.String(), "took", time.Since(began).Round(time.Millisecond))
@@ -175,14 +177,14 @@ func withTimeout(ctx context.Context, op protocol.Operation) (context.Context, c
 }
 
 // resultLevel returns the level at which the result of an operation is logged.
-func resultLevel(action api.Action, outcome api.Outcome, cancelled bool) slog.Level {
-	obsolete := action == api.Monitor && cancelled // the core ignores its result
+func resultLevel(op protocol.Operation, outcome api.Outcome, cancelled bool) slog.Level {
+	obsolete := op.Watch || op.Action == api.Monitor && cancelled // the core ignores its failure
 	switch {
 	case outcome == api.Unfinished, outcome == api.Failed && !obsolete:
 		return slog.LevelWarn
 	case outcome == api.Contested, outcome == api.NoResult:
 		return slog.LevelDebug // these are retried often, and their cause is logged once
-	case action == api.Start, action == api.Stop:
+	case op.Action == api.Start, op.Action == api.Stop:
 		return slog.LevelInfo
 	}
 	return slog.LevelDebug

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"runtime/debug"
 	"strings"
 	"time"
@@ -34,7 +35,8 @@ func (m *Manager) operate(
 	call := &agents.Call{
 		Group: op.Group, Resource: op.Resource, Earlier: op.Earlier, Later: op.Later,
 		Uncontested: op.Uncontested, Restart: op.Restart,
-		Probe: op.Action == api.Probe, Idle: op.Idle, Foreign: op.Foreign, Adopt: op.Adopt, Log: m.options.Log,
+		Probe: op.Action == api.Probe, Idle: op.Idle, Watch: op.Watch,
+		Foreign: op.Foreign, Adopt: op.Adopt, Log: m.options.Log,
 	}
 	found, err := m.findAgent(ctx, op)
 	if errors.Is(err, errFindTimeout) {
@@ -74,9 +76,14 @@ func (m *Manager) operate(
 		return api.Unfinished, diag.Sprintf("%s on %s: %v", op.Action, m.options.Node, err)
 	}
 
-	outcome, reason = m.execute(ctx, op, m.wrap(found), call)
+	outcome, reason = m.execute(ctx, op, found, call)
 	if op.Action == api.Probe && outcome == api.Soft {
 		outcome = api.Running // a probe only asks whether the resource is here
+	}
+	stray := op.Watch && (outcome == api.Running || outcome == api.Soft)
+	if stray && isShared(m.options.Registry, m.view.Load(), op) {
+		// The standby of each group would keep stopping what the owner of the other runs.
+		return api.Stopped, diag.Message{Cause: "it is running, but another group has it too"}
 	}
 	m.track(op, found.Agent, call, outcome)
 
@@ -85,6 +92,15 @@ func (m *Manager) operate(
 		return api.Expired, diag.Message{Cause: cause}
 	}
 	return outcome, reason
+}
+
+// isShared reports whether another group of the active configuration has the operation's resource too. view may be nil.
+func isShared(reg *agents.Registry, view *View, op protocol.Operation) bool {
+	if view == nil {
+		return false
+	}
+	c, _ := (*view).Config()
+	return c != nil && agents.IsShared(reg, c, op.Group, op.Resource)
 }
 
 // whyExpired returns why the lifetime of an address that a monitor has missed ran out, or "" if it did not.
@@ -180,24 +196,31 @@ func (m *Manager) prepareCall(op protocol.Operation, found agents.Found, key str
 }
 
 // detacher returns the detach function for a scope whose programs may outlive it, or nil.
-func (m *Manager) detacher(group, resource string) func(ctx context.Context, pid int) {
+func (m *Manager) detacher(group, resource string) func(ctx context.Context, pid int) string {
 	if m.options.Detach == nil {
 		return nil
 	}
-	return func(ctx context.Context, pid int) {
+	return func(ctx context.Context, pid int) string {
 		ctx, cancel := context.WithTimeout(ctx, detachTimeout)
 		defer cancel()
 		if err := m.options.Detach(ctx, group, resource, pid); err != nil {
 			m.options.Log.Info("starting this service in havend's control group",
 				"group", group, "resource", resource, "reason", err)
+			return ""
 		}
+		cgroup := process.Cgroup(pid)
+		if cgroup == process.Cgroup(os.Getpid()) {
+			return "" // it has not moved yet, and the daemon's other programs are not part of the service
+		}
+		return cgroup
 	}
 }
 
 // execute calls the agent in a new scope and returns the outcome.
 func (m *Manager) execute(
-	ctx context.Context, op protocol.Operation, a agents.Agent, call *agents.Call,
+	ctx context.Context, op protocol.Operation, found agents.Found, call *agents.Call,
 ) (outcome api.Outcome, reason diag.Message) {
+	a := m.wrap(found)
 	s := openScope(m.options.Dir, m.options.Boot, op.Group, op.Resource.Name, string(op.Action))
 	if op.Action == api.Start {
 		s.detach = m.detacher(op.Group, op.Resource.Name)
@@ -216,7 +239,10 @@ func (m *Manager) execute(
 	if _, isAddress := a.(agents.Expiring); isAddress { // the agents of addresses and routes run no program
 		report.Cause = report.Reason
 	}
+	service := serviceOf(&m.options, op, found)
+	service.remember(s, report.Outcome) // while the operation's own record still exists
 	outcome, reason = m.finishOperation(ctx, s, op, report, late)
+	outcome, reason = service.endAfterStop(ctx, s, outcome, reason)
 	shortage := s.noteShortage(report.Shortage)
 	outcome, reason = m.adjustForShortage(op, s, shortage, outcome, reason)
 	if s.refused != nil && outcome == api.Failed && !s.started() {
@@ -224,6 +250,7 @@ func (m *Manager) execute(
 		reason = diag.Of(s.refused)
 	}
 	outcome, reason = m.applyDirtyMark(op, outcome, reason)
+	outcome, reason = service.checkAfterProbe(outcome, reason)
 	if outcome == api.Stopped && op.Foreign && report.Inconclusive {
 		return api.Undetectable, reason
 	}
@@ -316,6 +343,9 @@ func invoke(ctx context.Context, a agents.Agent, action api.Action, c *agents.Ca
 		return a.Stop(ctx, c)
 	case api.Probe, api.Monitor:
 		report := a.Monitor(ctx, c)
+		if c.Watch {
+			return report
+		}
 		failedUnstarted := report.Outcome == agents.Failed && (c.Probe || c.Idle)
 		stoppedIdle := report.Outcome == agents.Stopped && c.Idle
 		if failedUnstarted || stoppedIdle {

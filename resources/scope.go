@@ -34,8 +34,9 @@ type scope struct {
 	// record is the path of the file that describes the running operation to the next daemon.
 	// Empty: none.
 	record string
-	output string                             // the output file of programs that daemonize
-	detach func(ctx context.Context, pid int) // Options.Detach; nil: not wanted
+	output string // the output file of programs that daemonize
+	// detach calls Options.Detach, and returns the new control group of the process, or "". nil: not wanted.
+	detach func(ctx context.Context, pid int) string
 
 	mu       sync.Mutex
 	file     record
@@ -52,7 +53,8 @@ type record struct {
 	Group     string       `json:"group"`
 	Resource  string       `json:"resource"`
 	Action    string       `json:"action"`
-	Processes []process.ID `json:"processes"` // leaders of its sessions
+	Processes []process.ID `json:"processes"`        // leaders of its sessions
+	Cgroup    string       `json:"cgroup,omitempty"` // to which Options.Detach has moved its long-lived programs
 }
 
 // killTimeout limits the wait for a killed process, which may be stuck in uninterruptible sleep.
@@ -124,7 +126,7 @@ func (s *scope) Processes() process.Scope {
 }
 
 func (r record) scope() process.Scope {
-	return process.Scope{Variable: operationVariable(r.Token), Sessions: r.Processes, Since: r.Since}
+	return process.Scope{Variable: operationVariable(r.Token), Sessions: r.Processes, Cgroup: r.Cgroup, Since: r.Since}
 }
 
 // kill kills all processes of the scope. The error names any survivors.
@@ -231,11 +233,17 @@ func (s *scope) release(ctx context.Context, g *gate, longLived bool) (process.I
 	if err != nil {
 		return process.ID{}, err
 	}
+	cgroup := ""
+	if longLived && s.detach != nil {
+		cgroup = s.detach(ctx, p.PID)
+	}
+	if cgroup != "" && s.file.Action == string(api.Start) { // a hook shares it with what its earlier runs have left
+		s.mu.Lock()
+		s.file.Cgroup = cgroup
+		s.mu.Unlock()
+	}
 	if err := s.recordError(s.writeRecord(&p.ID)); err != nil {
 		return process.ID{}, err
-	}
-	if longLived && s.detach != nil {
-		s.detach(ctx, p.PID)
 	}
 	return p.ID, g.pass()
 }

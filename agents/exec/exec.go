@@ -17,7 +17,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"haven/agents"
@@ -312,20 +311,8 @@ func (a *Agent) terminate(ctx context.Context, c *agents.Call, s service, wait t
 	graceCtx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	scope := s.scope()
-	members, err := scope.Members()
-	if err != nil {
+	if _, err := process.AskToExit(graceCtx, scope); err != nil {
 		return err
-	}
-	for _, p := range members {
-		// A stopped process handles SIGTERM only once it continues.
-		if err := errors.Join(p.Signal(syscall.SIGTERM), p.Signal(syscall.SIGCONT)); err != nil {
-			return err
-		}
-	}
-	for _, p := range members {
-		if err := p.Wait(graceCtx); err != nil {
-			break
-		}
 	}
 
 	survivors, err := scope.Kill(ctx)

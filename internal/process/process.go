@@ -202,12 +202,30 @@ func Ticks() uint64 {
 	return uint64(t.Nano() / int64(10*time.Millisecond))
 }
 
-// Scope selects related processes: members of the sessions, processes with the variable in
-// their environment, their descendants, and the sessions that any of them lead. A process
-// escapes only if it leaves its session, clears its environment and loses its parent.
+// Cgroup returns the control group in which systemd keeps a process, or "" if that is unknown; see cgroups(7).
+func Cgroup(pid int) string {
+	b, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cgroup")
+	unified := ""
+	for line := range strings.Lines(string(b)) {
+		line = strings.TrimSuffix(line, "\n")
+		if _, path, ok := strings.Cut(line, ":name=systemd:"); ok {
+			return path
+		}
+		if path, ok := strings.CutPrefix(line, "0::"); ok {
+			unified = path
+		}
+	}
+	return unified
+}
+
+// Scope selects related processes: the known ones, members of the sessions or of the control group, processes with
+// the variable in their environment, their descendants, and the sessions that any of them lead. Without a
+// control group, a process escapes if it leaves its session, clears its environment and loses its parent.
 type Scope struct {
 	Variable string // NAME=value
 	Sessions []ID   // session leaders
+	Known    []ID   // processes that were members before
+	Cgroup   string // as returned by Cgroup; empty: none
 	Since    uint64 // in Ticks; older processes are excluded
 }
 
@@ -238,6 +256,8 @@ func (s Scope) Members() ([]Process, error) {
 			continue
 		}
 		member := slices.ContainsFunc(sessions, func(id ID) bool { return p.Session == id.PID && p.Start >= id.Start })
+		member = member || slices.Contains(s.Known, p.ID)
+		member = member || s.Cgroup != "" && Cgroup(p.PID) == s.Cgroup
 		if !member {
 			member, err = s.hasVariable(p)
 			if IsShortage(err) {
@@ -274,6 +294,27 @@ func (s Scope) hasVariable(p Process) (bool, error) {
 		return false, err
 	}
 	return bytes.HasPrefix(env, want) || bytes.Contains(env, append([]byte{0}, want...)), nil
+}
+
+// AskToExit sends SIGTERM to the members of a scope, and waits until they have exited or the context ends. It
+// returns the members that it has found.
+func AskToExit(ctx context.Context, s Scope) ([]Process, error) {
+	members, err := s.Members()
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range members {
+		// A stopped process handles SIGTERM only once it continues.
+		if err := errors.Join(p.Signal(syscall.SIGTERM), p.Signal(syscall.SIGCONT)); err != nil {
+			return members, err
+		}
+	}
+	for _, p := range members {
+		if p.Wait(ctx) != nil {
+			break
+		}
+	}
+	return members, nil
 }
 
 // Kill kills all members. It returns those that are still alive when the context ends.

@@ -1,0 +1,137 @@
+package resources
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"haven/agents"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/internal/diag"
+	"haven/internal/process"
+)
+
+// A service is the processes that the starts of a script, an OCF agent or a command have left running. Such an
+// agent knows its main process at best. If that is killed, it reports "stopped" while the workers keep their ports and
+// files, and the next start fails. So the resource counts as stopped only when they are gone too.
+//
+// They are recorded in the run directory, so the next daemon knows them. All methods do nothing on a nil service, or
+// for another action than they name.
+type service struct {
+	options *Options
+	op      protocol.Operation
+	path    string // of its serviceRecord
+}
+
+// serviceRecord selects the processes of each start since the last stop.
+type serviceRecord struct {
+	Boot   string          `json:"boot"`
+	Starts []process.Scope `json:"starts"`
+}
+
+// serviceOf returns the service of an operation's resource, or nil. The other built-in agents manage their processes
+// themselves, and some leave one on purpose, such as a mail in delivery.
+func serviceOf(o *Options, op protocol.Operation, found agents.Found) *service {
+	if !isExternal(found) && op.Resource.Agent != "exec" {
+		return nil
+	}
+	return &service{options: o, op: op, path: filepath.Join(o.Dir, "services", resourceFile(op))}
+}
+
+// starts returns the recorded starts of this boot.
+func (s *service) starts() []process.Scope {
+	b, err := os.ReadFile(s.path)
+	if err != nil {
+		return nil
+	}
+	var r serviceRecord
+	if err := json.Unmarshal(b, &r); err != nil || r.Boot != s.options.Boot {
+		return nil
+	}
+	return r.Starts
+}
+
+// remember records the processes of a successful start.
+func (s *service) remember(start *scope, outcome agents.Outcome) {
+	running := outcome == agents.Running || outcome == agents.Unmonitored
+	if s == nil || s.op.Action != api.Start || !running || !start.started() {
+		return
+	}
+
+	processes := start.Processes()
+	if processes.Cgroup == "" {
+		// Without a control group, some can be recognized only now, by their session or parent.
+		members, _ := processes.Members() // the variable still finds most of them
+		processes.Known = idsOf(members)
+	}
+	processes.Sessions = nil // their IDs may be reused long before the stop
+
+	b, err := json.Marshal(serviceRecord{Boot: s.options.Boot, Starts: append(s.starts(), processes)})
+	if err == nil {
+		err = replaceFile(s.path, b)
+	}
+	if err != nil {
+		s.options.Log.Warn("cannot record the processes of a service: those that its stop misses will keep running",
+			"group", s.op.Group, "resource", s.op.Resource.Name, "error", err)
+	}
+}
+
+// endAfterStop ends the processes that a successful stop has missed, and returns the final outcome. They may be
+// shutting down already, so they get SIGTERM and a quarter of the remaining time before SIGKILL.
+func (s *service) endAfterStop(
+	ctx context.Context, stop *scope, outcome api.Outcome, reason diag.Message,
+) (api.Outcome, diag.Message) {
+	if s == nil || s.op.Action != api.Stop || outcome != api.Stopped {
+		return outcome, reason
+	}
+
+	grace, cancel := context.WithTimeout(ctx, process.Remaining(ctx)/4)
+	defer cancel()
+	for _, processes := range s.starts() {
+		left, err := process.AskToExit(grace, processes)
+		if len(left) > 0 {
+			s.options.Log.Warn("terminating processes that the stop of their service has left running",
+				"group", s.op.Group, "resource", s.op.Resource.Name, "processes", describeProcesses(left))
+			processes.Known = slices.Concat(processes.Known, idsOf(left)) // they may have lost their parents
+			err = kill(processes)
+		}
+		if err != nil {
+			_ = stop.noteShortage(err)
+			return api.Unfinished, diag.Sprintf("cannot end the processes that its stop has left running: %v", err)
+		}
+	}
+	_ = os.Remove(s.path) // a stale record only costs a search
+	return outcome, reason
+}
+
+// checkAfterProbe turns a probe's "stopped" into a failure while processes remain, so that a stop comes before the next
+// start. The main process may have died between two daemons, or in maintenance.
+func (s *service) checkAfterProbe(outcome api.Outcome, reason diag.Message) (api.Outcome, diag.Message) {
+	if s == nil || s.op.Action != api.Probe || s.op.Cleaned || outcome != api.Stopped {
+		return outcome, reason
+	}
+
+	for _, processes := range s.starts() {
+		left, err := processes.Members()
+		if err != nil {
+			return outcome, reason // the record stays for the next stop
+		}
+		if len(left) > 0 {
+			return api.Failed, diag.Sprintf("its status is stopped, but its processes are still running, including %s",
+				diag.Own(left[0].String()))
+		}
+	}
+	_ = os.Remove(s.path)
+	return outcome, reason
+}
+
+func idsOf(list []process.Process) []process.ID {
+	ids := make([]process.ID, len(list))
+	for i, p := range list {
+		ids[i] = p.ID
+	}
+	return ids
+}
