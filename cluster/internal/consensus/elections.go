@@ -129,13 +129,13 @@ func (e *election) stepRaft(msg *protocol.Message, late bool) {
 	if in.raisesTerm(m.Log) && m.IsWitness(msg.From) && !e.acceptWitnessTerm() {
 		return
 	}
-	switch in.kind {
-	case raftAppendResponse:
+	switch in.GetType() {
+	case pb.MsgAppResp:
 		m.Stale = true // a learner may have caught up
 		if !late && m.Log.followerLostEntries(in) {
 			m.Log.resetProgress(in.GetFrom())
 		}
-	case raftVote:
+	case pb.MsgVote, pb.MsgPreVote, pb.MsgPreVoteResp: // the last makes this node vote for itself
 		m.handOverLog(msg, in.candidate(m.Log))
 		if !e.mayVote() || e.unelectable(in.candidate(m.Log)) {
 			return
@@ -143,7 +143,7 @@ func (e *election) stepRaft(msg *protocol.Message, late bool) {
 		if m.Lead != nil && m.Lead.Resigned {
 			in.handOver()
 		}
-	case raftFromLeader:
+	case pb.MsgApp, pb.MsgHeartbeat, pb.MsgSnap:
 		if in.GetTerm() >= m.Log.Term() && !late && !m.Follow.hasResigned(msg.From, in.GetTerm()) {
 			e.heard = m.Now
 			e.leader = msg.From

@@ -14,21 +14,8 @@ import (
 
 // What happens to another node's message before raft sees it.
 
-// raftKind classifies raft messages for elections.
-type raftKind int
-
-const (
-	raftOther          raftKind = iota
-	raftVote                    // it asks for this node's vote, or makes it vote for itself
-	raftFromLeader              // a leader's heartbeat
-	raftAppendResponse          // a follower has stored something
-)
-
 // incoming is a raft message from another node.
-type incoming struct {
-	*pb.Message
-	kind raftKind
-}
+type incoming struct{ *pb.Message }
 
 // decode decodes a raft message. ok is false if it is invalid, or uses an outdated id of the
 // sender or the receiver.
@@ -49,18 +36,11 @@ func (l *Log) decode(msg *protocol.Message) (in incoming, ok bool) {
 	}
 
 	switch in.GetType() {
-	case pb.MsgAppResp:
-		in.kind = raftAppendResponse
-	case pb.MsgVote, pb.MsgPreVote, pb.MsgPreVoteResp:
-		in.kind = raftVote
-	case pb.MsgApp, pb.MsgHeartbeat, pb.MsgSnap:
-		in.kind = raftFromLeader
-	case pb.MsgHup, pb.MsgBeat, pb.MsgProp, pb.MsgTransferLeader, pb.MsgTimeoutNow, pb.MsgForgetLeader,
-		pb.MsgCheckQuorum, pb.MsgUnreachable, pb.MsgSnapStatus, pb.MsgReadIndex, pb.MsgReadIndexResp,
-		pb.MsgStorageAppend, pb.MsgStorageAppendResp, pb.MsgStorageApply, pb.MsgStorageApplyResp:
-		return in, false // local to a node, or never used
+	case pb.MsgApp, pb.MsgAppResp, pb.MsgHeartbeat, pb.MsgHeartbeatResp, pb.MsgSnap,
+		pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgVote, pb.MsgVoteResp:
+		return in, true
 	}
-	return in, true
+	return in, false // local to a node, or never used
 }
 
 // raisesTerm reports whether raft would move to the term of a response. A granted pre-vote names a future one.
