@@ -35,8 +35,8 @@ func (m *Member) applyConfChange(e *pb.Entry) {
 	if err := proto.Unmarshal(e.GetData(), cc); err != nil {
 		panic("cluster: committed change of voters cannot be read: " + err.Error())
 	}
-	conf := l.raw.ApplyConfChange(cc)
-	changeVoters(l.State, e.GetIndex(), cc, conf)
+	l.raw.ApplyConfChange(cc)
+	changeVoters(l.State, e.GetIndex(), cc)
 	m.observer.VotersChanged()
 	// A sole voter that restarted believing in two voters would wait for ever for its peer.
 	m.storeCommitAndConfirm()

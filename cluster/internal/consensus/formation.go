@@ -177,8 +177,8 @@ func (fm *formation) handleForm(msg *protocol.Message) {
 		return
 	}
 
-	s, err := decodeFirstState(f.Initial)
-	if err != nil || s.Lineage != f.Lineage || s.Nodes[m.Self] == nil {
+	s, index, err := decodeSnapshot(f.Initial)
+	if err != nil || index != 1 || s.Lineage != f.Lineage || s.Nodes[m.Self] == nil {
 		return
 	}
 	if s.Nodes[m.Self].RaftID == 0 {

@@ -6,7 +6,6 @@ import (
 	"math"
 
 	pb "go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
@@ -115,11 +114,7 @@ func (m *Member) witnessSnapshot(whole bool, after uint64) *pb.Snapshot {
 
 // DecodePublicState decodes the result of Member.PublicState.
 func DecodePublicState(b []byte) (*state.State, error) {
-	snap := new(pb.Snapshot)
-	if err := proto.Unmarshal(b, snap); err != nil {
-		return nil, err
-	}
-	s, err := snapshotState(snap)
+	s, _, err := decodeSnapshot(b)
 	if err != nil {
 		return nil, err
 	}

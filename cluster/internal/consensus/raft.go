@@ -111,11 +111,10 @@ func (l *Log) StateAtEnd(fits func(*state.State) bool) (*state.State, error) {
 	if err != nil {
 		panic("cluster: the state is always readable: " + err.Error())
 	}
-	s.SetVoters(l.State.Voters, l.State.Learners)
 	at := l.Applied
 	if snap, _ := l.mem.Snapshot(); snap.GetMetadata().GetIndex() > at {
 		// A snapshot is on its way to the disk, and has replaced the entries before it.
-		s, err = snapshotState(snap)
+		s, err = state.Unmarshal(snap.GetData())
 		if err != nil || !fits(s) {
 			return nil, err
 		}
@@ -134,7 +133,7 @@ func (l *Log) StateAtEnd(fits func(*state.State) bool) (*state.State, error) {
 		case e.GetType() == pb.EntryConfChange:
 			cc := new(pb.ConfChange)
 			if err := proto.Unmarshal(e.GetData(), cc); err == nil {
-				changeVoters(s, e.GetIndex(), cc, confStateAfter(s, cc))
+				changeVoters(s, e.GetIndex(), cc)
 			}
 		case len(e.GetData()) > 0:
 			entry, err := state.UnmarshalEntry(e.GetIndex(), e.GetData())

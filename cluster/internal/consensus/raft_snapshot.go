@@ -2,8 +2,6 @@ package consensus
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -60,26 +58,14 @@ func firstStored(id protocol.Identity, s *state.State, index, term uint64) proto
 	}
 }
 
-// decodeFirstState decodes the first state of a lineage from a Form.
-func decodeFirstState(data []byte) (*state.State, error) {
+// decodeSnapshot returns the state in a marshalled snapshot, and the index of its last entry.
+func decodeSnapshot(data []byte) (*state.State, uint64, error) {
 	snap := new(pb.Snapshot)
 	if err := proto.Unmarshal(data, snap); err != nil {
-		return nil, fmt.Errorf("read the initial state: %w", err)
+		return nil, 0, err
 	}
-	if snap.GetMetadata().GetIndex() != 1 {
-		return nil, errors.New("read the initial state: it has changed since the cluster was formed")
-	}
-	return snapshotState(snap)
-}
-
-func snapshotState(snap *pb.Snapshot) (*state.State, error) {
 	s, err := state.Unmarshal(snap.GetData())
-	if err != nil {
-		return nil, err
-	}
-	conf := snap.GetMetadata().GetConfState()
-	s.SetVoters(conf.GetVoters(), conf.GetLearners())
-	return s, nil
+	return s, snap.GetMetadata().GetIndex(), err
 }
 
 // newestSnapshot returns the current state as a marshalled snapshot, or nil.
@@ -92,7 +78,7 @@ func (l *Log) newestSnapshot() []byte {
 }
 
 func (l *Log) restore(snap *pb.Snapshot) error {
-	s, err := snapshotState(snap)
+	s, err := state.Unmarshal(snap.GetData())
 	if err != nil {
 		return err
 	}

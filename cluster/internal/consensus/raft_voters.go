@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"encoding/json"
-	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
@@ -23,8 +22,8 @@ const (
 
 // ProposeChange offers a change of one voter. raft refuses a second one while
 // the first is not applied.
-func (m *Member) ProposeChange(to RoleChange, id uint64, node, reason string) bool {
-	ctx, err := json.Marshal(ChangeContext{Node: node, Reason: reason, Timestamp: m.Now.Wall})
+func (m *Member) ProposeChange(to RoleChange, id uint64, node string) bool {
+	ctx, err := json.Marshal(ChangeContext{Node: node})
 	if err != nil {
 		panic("cluster: a change is always marshallable: " + err.Error())
 	}
@@ -34,37 +33,17 @@ func (m *Member) ProposeChange(to RoleChange, id uint64, node, reason string) bo
 
 // ChangeContext is the context of a raft ConfChange.
 type ChangeContext struct {
-	Node      string `json:"n"`
-	Reason    string `json:"y"`
-	Timestamp int64  `json:"w"`
+	Node string `json:"n"`
 }
 
-// changeVoters applies a change of voters, whose result is conf.
-func changeVoters(s *state.State, index uint64, cc *pb.ConfChange, conf *pb.ConfState) {
-	change := state.VoterChange{
-		ID:       cc.GetNodeId(),
-		Removed:  cc.GetType() == pb.ConfChangeRemoveNode,
-		Voters:   conf.GetVoters(),
-		Learners: conf.GetLearners(),
-	}
-	var ch ChangeContext
-	if err := json.Unmarshal(cc.GetContext(), &ch); err == nil {
-		change.Node = ch.Node
-	}
-	s.ApplyVoterChange(index, change)
-}
-
-// confStateAfter returns the voters and learners that raft will have after a change.
-func confStateAfter(s *state.State, cc *pb.ConfChange) *pb.ConfState {
-	without := func(ids []uint64) []uint64 {
-		return slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return id == cc.GetNodeId() })
-	}
-	conf := &pb.ConfState{Voters: without(s.Voters), Learners: without(s.Learners)}
-	switch cc.GetType() {
-	case pb.ConfChangeAddNode:
-		conf.Voters = append(conf.Voters, cc.GetNodeId())
-	case pb.ConfChangeAddLearnerNode:
-		conf.Learners = append(conf.Learners, cc.GetNodeId())
-	}
-	return conf
+// changeVoters applies a change of voters to s. The change need not be committed.
+func changeVoters(s *state.State, index uint64, cc *pb.ConfChange) {
+	var ctx ChangeContext
+	_ = json.Unmarshal(cc.GetContext(), &ctx) // raft applies the change even if it names no node
+	s.ApplyVoterChange(index, state.VoterChange{
+		ID:      cc.GetNodeId(),
+		Node:    ctx.Node,
+		Voter:   cc.GetType() == ToVoter,
+		Learner: cc.GetType() == ToLearner,
+	})
 }

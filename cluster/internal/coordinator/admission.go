@@ -152,7 +152,7 @@ func (ad *admission) promote(node string, id uint64) {
 		return
 	}
 	if c.log.Match(id) == c.log.Last() {
-		ad.proposeVoters(consensus.ToVoter, id, node, "it has caught up with the cluster state")
+		ad.proposeVoters(consensus.ToVoter, id, node)
 	}
 }
 
@@ -169,7 +169,7 @@ func (ad *admission) decideLeave(node string, ns *state.Node, p *peer) {
 		return
 	}
 	if s.IsVoter(ns.RaftID) && len(s.Voters) == 2 && c.consensus.HasOtherNodeVoter(node) {
-		ad.proposeVoters(consensus.ToLearner, ns.RaftID, node, "goodbye")
+		ad.proposeVoters(consensus.ToLearner, ns.RaftID, node)
 		return
 	}
 	if ns.Joined {
@@ -270,10 +270,10 @@ func (ad *admission) assignRaftID(node string) {
 		return // the last voter cannot be removed
 	}
 	if ns.RaftID != 0 {
-		ad.proposeVoters(consensus.ToRemoved, ns.RaftID, node, "it has no stored state")
+		ad.proposeVoters(consensus.ToRemoved, ns.RaftID, node)
 	} else {
 		ad.welcomed[node] = welcome{id: s.NextID, start: hello.Start}
-		ad.proposeVoters(consensus.ToLearner, s.NextID, node, "it joins without stored state")
+		ad.proposeVoters(consensus.ToLearner, s.NextID, node)
 	}
 }
 
@@ -331,14 +331,12 @@ func (ad *admission) voterChangePending() bool {
 	return ok
 }
 
-// proposeVoters proposes a new role for a raft id, and reports whether raft took the proposal.
-func (ad *admission) proposeVoters(to consensus.RoleChange, id uint64, node, reason string) bool {
+// proposeVoters proposes a new role for a raft id.
+func (ad *admission) proposeVoters(to consensus.RoleChange, id uint64, node string) {
 	c := ad.coordinator
-	ok := c.consensus.ProposeChange(to, id, node, reason)
-	if ok {
+	if c.consensus.ProposeChange(to, id, node) {
 		c.proposed.Set(aboutVoters, c.Now)
 	}
-	return ok
 }
 
 // VotersChanged is called for each committed change of voters.

@@ -77,11 +77,7 @@ func (ad *admission) decideRemoval(name string) {
 	switch {
 	case ns.RaftID != 0:
 		if !s.IsVoter(ns.RaftID) || len(s.Voters) > 1 && ad.leavesTwoInContact(ns.RaftID) {
-			reason := "it is no longer configured"
-			if ns.Forgotten {
-				reason = "an operator told the cluster to forget it"
-			}
-			ad.proposeVoters(consensus.ToRemoved, ns.RaftID, name, reason)
+			ad.proposeVoters(consensus.ToRemoved, ns.RaftID, name)
 		}
 	case ns.Retired != nil:
 		c.proposeOnce(&state.RemoveNodeRecord{Node: name, Reason: name + " is no longer part of the cluster"})

@@ -58,7 +58,7 @@ func (ad *admission) decideBorrowedVote() {
 		node := s.NodeByID(id)
 		borrowed := node != c.Self && s.HasBorrowedVote(node)
 		if borrowed && len(c.proposed) == 0 && ad.leavesTwoInContact(id) {
-			ad.proposeVoters(consensus.ToLearner, id, node, "it is configured without a vote")
+			ad.proposeVoters(consensus.ToLearner, id, node)
 		}
 	}
 }

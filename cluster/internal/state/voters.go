@@ -7,21 +7,22 @@ import (
 	"haven/config"
 )
 
-// VoterChange is a committed change of raft's configuration.
+// VoterChange gives a raft id a new role. If that is neither Voter nor Learner, the id is removed.
 type VoterChange struct {
-	ID       uint64   // the raft id that is added, promoted, demoted or removed
-	Node     string   // the node that has this id; empty if the entry does not say
-	Removed  bool     // the id is removed
-	Voters   []uint64 // after the change
-	Learners []uint64 // after the change
+	ID      uint64
+	Node    string // the node that has this id; empty if the entry does not say
+	Voter   bool
+	Learner bool
 }
 
 // ApplyVoterChange is Apply for an entry that changes raft's configuration.
 func (s *State) ApplyVoterChange(index uint64, change VoterChange) {
-	if len(s.Voters) > 2 && len(change.Voters) == 2 {
+	before := len(s.Voters)
+	s.Voters = withID(s.Voters, change.ID, change.Voter)
+	s.Learners = withID(s.Learners, change.ID, change.Learner)
+	if before > 2 && len(s.Voters) == 2 {
 		s.PairIndex = index
 	}
-	s.SetVoters(change.Voters, change.Learners)
 	s.NextID = max(s.NextID, change.ID+1)
 	if change.Node == "" {
 		return
@@ -29,7 +30,7 @@ func (s *State) ApplyVoterChange(index uint64, change VoterChange) {
 
 	n := s.ensureNode(change.Node)
 	switch {
-	case !change.Removed:
+	case change.Voter || change.Learner:
 		n.RaftID = change.ID
 	case n.RaftID == change.ID:
 		n.RaftID = 0
@@ -37,10 +38,13 @@ func (s *State) ApplyVoterChange(index uint64, change VoterChange) {
 	}
 }
 
-// SetVoters copies raft's configuration into the state, such as the one in the metadata of a snapshot.
-func (s *State) SetVoters(voters, learners []uint64) {
-	s.Voters = slices.Clone(voters)
-	s.Learners = slices.Clone(learners)
+// withID returns a sorted copy of ids that has id if included is set, and lacks it otherwise.
+func withID(ids []uint64, id uint64, included bool) []uint64 {
+	ids = slices.DeleteFunc(slices.Clone(ids), func(other uint64) bool { return other == id })
+	if included {
+		ids = append(ids, id)
+	}
+	return slices.Sorted(slices.Values(ids))
 }
 
 // NodeByID returns the name of the node that has the raft id, or "".
