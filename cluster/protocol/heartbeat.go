@@ -14,7 +14,6 @@ type Heartbeat struct {
 	Term     uint64        `json:"t"`
 	Sent     clock.Instant `json:"s"` // on the coordinator's clocks; comes back in the Answer
 	Applied  uint64        `json:"a"`
-	View     uint64        `json:"v"`           // number of the newest View
 	RaftID   uint64        `json:"i"`           // the id this node has in the log
 	Announce []string      `json:"g,omitempty"` // groups the node should announce again
 	Sample   int64         `json:"c,omitempty"` // the newest request for the state of the copies; see SampleCopies

@@ -179,7 +179,6 @@ type CheckReport struct {
 // success.
 type FenceReport struct {
 	Index  uint64     `json:"i"`
-	Begun  bool       `json:"b,omitempty"` // still running: Off and Reason are not set
 	Off    bool       `json:"o"`
 	Reason string     `json:"t"`
 	Output api.Output `json:"u,omitempty"`

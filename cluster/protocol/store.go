@@ -5,7 +5,6 @@ type Identity struct {
 	Format  int    `json:"format"`  // of everything in the store
 	Node    string `json:"node"`    // whose store it is
 	Lineage string `json:"lineage"` // 128 random bits in hex; empty: belongs to none yet
-	Parent  string `json:"parent"`  // the lineage this one was forked from
 	RaftID  uint64 `json:"raft_id"` // this node's voter or learner id in the lineage
 }
 

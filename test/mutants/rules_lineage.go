@@ -110,8 +110,8 @@ var lineageMutants = []mutant{
 	{
 		rule:   "a node that went on alone gives way to a majority of the same origin (22)",
 		script: "attack-22-confirmed-and-booted-alone", file: "internal/consensus/lineage.go",
-		old: "return sameParent || sameOrigin",
-		new: "return false && (sameParent || sameOrigin)",
+		old: `return h.Origin != "" && h.Origin == s.Origin()`,
+		new: "return false",
 	},
 	{
 		rule:   "what two have confirmed outlives what one has decided alone (28)",

@@ -185,7 +185,7 @@ func (d *discovery) handleWelcome(msg *protocol.Message) {
 	if w.Boot != m.Options.Boot || w.Start != m.Options.Start || msg.Lineage == "" {
 		return
 	}
-	m.setIdentity(msg.Lineage, msg.Parent, w.RaftID)
+	m.setIdentity(msg.Lineage, w.RaftID)
 	// The store keeps its old log until the first snapshot arrives (ProcessReady).
 	m.openLog(&protocol.Stored{Identity: m.identity})
 }

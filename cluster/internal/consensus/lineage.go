@@ -15,12 +15,11 @@ import (
 func (m *Member) Lineage() string { return m.identity.Lineage }
 
 // setIdentity sets this node's lineage and its raft id there, in memory only.
-func (m *Member) setIdentity(lineage, parent string, raftID uint64) {
+func (m *Member) setIdentity(lineage string, raftID uint64) {
 	m.identity = protocol.Identity{
 		Format:  protocol.StoreFormat,
 		Node:    m.Self,
 		Lineage: lineage,
-		Parent:  parent,
 		RaftID:  raftID,
 	}
 }
@@ -34,9 +33,7 @@ func (hl *healer) isSibling(msg *protocol.Message) bool {
 	if msg.Lineage == m.identity.Lineage || h.Descendant || slices.Contains(s.Ancestors, msg.Lineage) {
 		return false // one descends from the other
 	}
-	sameParent := m.identity.Parent != "" && msg.Parent == m.identity.Parent
-	sameOrigin := h.Origin != "" && h.Origin == s.Origin()
-	return sameParent || sameOrigin
+	return h.Origin != "" && h.Origin == s.Origin()
 }
 
 // superseded returns lineage if it was given up for this log, or "". l may be nil.
@@ -74,7 +71,7 @@ func (hl *healer) hasNoDecisions() bool {
 // beginLineage stores a first or forked state, opens the log on it, and calls then.
 func (m *Member) beginLineage(s *state.State, id, index, term uint64, then func()) {
 	m.rememberFormer()
-	m.setIdentity(s.Lineage, s.Parent, id)
+	m.setIdentity(s.Lineage, id)
 	m.endLead()
 	var failures map[uint64]clock.Instant
 	if m.Log != nil {
@@ -129,7 +126,7 @@ func (m *Member) dropLineage() {
 	m.rememberFormer()
 	m.Log = nil
 	m.unfollow()
-	m.setIdentity("", "", 0)
+	m.setIdentity("", 0)
 	m.Invalidate()
 }
 

@@ -130,10 +130,10 @@ func (m *Member) Send(to string, msg protocol.Message) {
 	msg.Start = m.Options.Start
 	msg.Count = m.sentCount
 	msg.Lineage = m.identity.Lineage
-	msg.Parent = m.identity.Parent
 	msg.ID = m.ownID()
 	msg.ToBoot = cmp.Or(msg.ToBoot, m.duplicates.currentBoot(to))
 	if m.Log != nil {
+		msg.Parent = m.Log.State.Parent
 		msg.Applied = m.Log.appliedPosition()
 		m.attachTiming(&msg)
 	}

@@ -52,7 +52,7 @@ func (ad *admission) decideActivation(p *state.PendingConfig) {
 		}
 	}
 	if stored > len(voters)/2 && missing == 0 {
-		c.proposeOnce(&state.ActivateConfigRecord{Prev: p.Index, Reason: "configuration " + p.Digest + " is active"})
+		c.proposeOnce(&state.ActivateConfigRecord{Prev: p.Index})
 	}
 }
 

@@ -243,7 +243,7 @@ func (c *Coordinator) KeepsQuorumWithout(node string) bool {
 func (f *fencer) resultOf(job *state.FenceJob) *protocol.FenceReport {
 	if p := f.coordinator.peers[job.Executor]; p != nil {
 		for _, res := range p.Fencings {
-			if res.Index == job.Index && !res.Begun {
+			if res.Index == job.Index {
 				return &res
 			}
 		}

@@ -149,7 +149,7 @@ func (ls *leaderLease) sendHeartbeats(nodes []string, announced []*state.Group) 
 	lag := c.lagStatus()
 	for _, node := range nodes {
 		b := &protocol.Heartbeat{
-			Term: c.lead.Term, Sent: c.Now, Applied: c.log.Applied, View: c.views.ViewVersion(),
+			Term: c.lead.Term, Sent: c.Now, Applied: c.log.Applied,
 			Deaf: c.lead.Deaf, Lag: lag, Sample: c.placer.sample,
 		}
 		if ns := c.log.State.Nodes[node]; ns != nil {

@@ -172,14 +172,11 @@ func (x *executor) handleResult(ev protocol.FenceResult) {
 	}
 }
 
-// fenceReports returns this node's running and finished attempts, for the coordinator.
+// fenceReports returns this node's finished attempts, for the coordinator.
 func (x *executor) fenceReports() []protocol.FenceReport {
 	var out []protocol.FenceReport
 	for _, target := range slices.Sorted(maps.Keys(x.calls)) {
-		switch call := x.calls[target]; {
-		case call.op != 0:
-			out = append(out, protocol.FenceReport{Index: call.index, Begun: true})
-		case call.done:
+		if call := x.calls[target]; call.done {
 			out = append(out, call.result)
 		}
 	}

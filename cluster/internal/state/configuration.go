@@ -21,8 +21,7 @@ type PendingConfig struct {
 
 // ActivateConfigRecord puts the pending configuration in force.
 type ActivateConfigRecord struct {
-	Prev   uint64 `json:"p,omitempty"` // the entry of that configuration
-	Reason string `json:"y,omitempty"`
+	Prev uint64 `json:"p,omitempty"` // the entry of that configuration
 }
 
 func (r *ActivateConfigRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
