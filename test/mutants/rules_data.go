@@ -328,8 +328,8 @@ var dataMutants = []mutant{
 	{
 		rule:   "ranks: a copy without a report is the worst",
 		script: "story-ranks-before-preference", file: "internal/coordinator/replicated_storage.go",
-		old: "p == nil || p.report[g.Spec.Name].Sampled == 0 ||",
-		new: "p == nil ||",
+		old: "report.Sampled == 0 ||",
+		new: "",
 	},
 	{
 		rule:   "ranks: a better copy outranks the previous owner",

@@ -345,8 +345,8 @@ var ownerMutants = []mutant{
 	{
 		rule:   "... also after an owner that never had it",
 		script: "story-address-taken", file: "internal/coordinator/decide.go",
-		old: "p != nil && p.report[name].State == api.GroupRunning {\n\t\t\tc.released",
-		new: "p != nil {\n\t\t\tc.released",
+		old: "c.peers.report(g.Owner, name).State == api.GroupRunning {\n\t\t\tc.released",
+		new: "true {\n\t\t\tc.released",
 	},
 	{
 		rule:   "... and after an address was added",

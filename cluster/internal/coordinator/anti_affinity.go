@@ -7,7 +7,6 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/placement"
-	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
 )
@@ -80,12 +79,8 @@ func (pl *placer) describeApart(g *state.Group, out *placement.Group) {
 		out.Owner = g.Adoption.Found[i] // it is about to be adopted there
 	}
 	for _, node := range c.possibleHosts(name, g) {
-		r := protocol.GroupReport{}
-		reported := false
-		if p := c.peers[node]; p != nil {
-			r, reported = p.report[name]
-		}
-		active := reported && r.State != api.GroupStopped
+		reported := c.peers.report(node, name).State
+		active := reported != "" && reported != api.GroupStopped
 		if out.Fixed && (node == g.Owner || active) {
 			out.Occupies = append(out.Occupies, node)
 		}

@@ -38,7 +38,7 @@ type Coordinator struct {
 	previousHeard  clock.Instant // when that leader was last heard
 	testIndex      uint64        // entry that tests which nodes can write while this one cannot
 	commitLag      lagTracker
-	peers          map[string]*peer
+	peers          peerSet
 	seen           map[string]Presence // as of the last UpdatePresence
 	assumption
 
@@ -66,7 +66,7 @@ type Coordinator struct {
 func New(member *consensus.Member, local LocalNode, views ViewSource, predictor Predictor) *Coordinator {
 	c := &Coordinator{
 		Context: member.Context, lead: member.Lead, consensus: member, log: member.Log, local: local, views: views,
-		predictor: predictor, since: member.Now, previousLeader: member.PreviousLeader(), peers: map[string]*peer{},
+		predictor: predictor, since: member.Now, previousLeader: member.PreviousLeader(), peers: peerSet{},
 		seen: map[string]Presence{}, stopping: map[string]stoppingAt{},
 	}
 	c.lease = leaderLease{coordinator: c, next: member.Now, announce: map[string]int{}}
@@ -76,20 +76,9 @@ func New(member *consensus.Member, local LocalNode, views ViewSource, predictor 
 		samplings: map[string]sampling{},
 	}
 	c.fencer = fencer{coordinator: c}
-	if c.previousLeader == c.Self {
-		c.previousLeader = ""
-	}
 	c.previousHeard, _ = member.LastHeard(c.previousLeader)
-	own := local.ReportSince(0)
-	me := &peer{
-		boot: c.Options.Boot, start: c.Options.Start, version: own.Version,
-		report: map[string]protocol.GroupReport{},
-	}
-	for _, g := range own.Groups {
-		me.report[g.Group] = g
-	}
-	c.placer.updateChecks(c.Self, me, own.Checks)
-	c.peers[c.Self] = me
+	c.peers[c.Self] = &peer{boot: c.Options.Boot, start: c.Options.Start, report: map[string]protocol.GroupReport{}}
+	c.LocalReportChanged()
 	return c
 }
 

@@ -45,10 +45,9 @@ func aboutDatabase(group string) string { return "database " + group }
 
 // databaseReport returns what a node has reported of its server, if it answers.
 func (c *Coordinator) databaseReport(g *state.Group, node string) protocol.DatabaseReport {
-	if p := c.peers[node]; p != nil && (c.presenceOf(node) == Present || c.IsLeaving(node)) {
-		if r := p.report[g.Spec.Name].Database; r != nil {
-			return *r
-		}
+	r := c.peers.report(node, g.Spec.Name).Database
+	if r != nil && (c.presenceOf(node) == Present || c.IsLeaving(node)) {
+		return *r
 	}
 	return protocol.DatabaseReport{}
 }

@@ -175,7 +175,7 @@ func (c *Coordinator) decideOwned(name string, g *state.Group, p placement.Decis
 			return
 		}
 		delete(c.released, name)
-		if p := c.peers[g.Owner]; p != nil && p.report[name].State == api.GroupRunning {
+		if c.peers.report(g.Owner, name).State == api.GroupRunning {
 			c.released.Set(name, c.Now)
 		}
 		c.proposeOnce(&state.ReleaseRecord{Group: name, Prev: g.Index, Reason: reason})

@@ -146,7 +146,7 @@ func (pl *placer) decideRetry(name string, g *state.Group, p placement.Decision)
 		}
 		retry.due = 0
 		hasReplica := g.HasDatabase() && !g.Database.Alone() // with a replica in sync, both servers work
-		if c.peers[g.Owner] == nil || c.peers[g.Owner].report[name].State != api.GroupRunning {
+		if c.peers.report(g.Owner, name).State != api.GroupRunning {
 			retry.since = c.Now
 		} else if hasReplica || c.SurelyElapsed(retry.since, retryMax) {
 			delete(pl.retries, name) // the group is stable again

@@ -241,11 +241,9 @@ func (c *Coordinator) KeepsQuorumWithout(node string) bool {
 
 // resultOf returns the result of the current attempt, or nil if the executor has not reported one.
 func (f *fencer) resultOf(job *state.FenceJob) *protocol.FenceReport {
-	if p := f.coordinator.peers[job.Executor]; p != nil {
-		for _, res := range p.Fencings {
-			if res.Index == job.Index {
-				return &res
-			}
+	for _, res := range f.coordinator.peers.condition(job.Executor).Fencings {
+		if res.Index == job.Index {
+			return &res
 		}
 	}
 	return nil

@@ -10,8 +10,7 @@ import (
 // nodeRunningHooks returns the node whose stop hook a group waits for after a planned stop, or "". People stop services
 // in it. A takeover never waits: then the group still has its owner, or that node is silent.
 func (c *Coordinator) nodeRunningHooks(g *state.Group) string {
-	p := c.peers[g.Last]
-	awaitsHooks := g.Owner == "" && p != nil && p.report[g.Spec.Name].AwaitHooks
+	awaitsHooks := g.Owner == "" && c.peers.report(g.Last, g.Spec.Name).AwaitHooks
 	if !awaitsHooks || g.Last != c.Self && c.isSilent(g.Last) {
 		return ""
 	}
@@ -42,10 +41,9 @@ func (c *Coordinator) decideRegained(name string, g *state.Group) {
 		return
 	}
 	for _, n := range c.possibleHosts(name, g) {
-		if p := c.peers[n]; p != nil && n != g.Owner && !c.isSilent(n) {
-			if r := p.report[name]; r.AwaitHooks || isActive(r.State) {
-				return
-			}
+		r := c.peers.report(n, name)
+		if n != g.Owner && !c.isSilent(n) && (r.AwaitHooks || isActive(r.State)) {
+			return
 		}
 	}
 	c.proposeOnce(&state.RegainedRecord{

@@ -47,10 +47,7 @@ func (c *Coordinator) diskFault(node string) string {
 	if node == c.Self {
 		return c.consensus.DiskState().Fault
 	}
-	if p := c.peers[node]; p != nil {
-		return p.Disk.Fault
-	}
-	return ""
+	return c.peers.condition(node).Disk.Fault
 }
 
 // canWrite reports whether a voter answers and can write.
@@ -203,7 +200,7 @@ const commitsPerElection = 4
 // slowDisk returns NodeStatus.DiskSlow. A failover is late if the election is not over when a cut-off owner has
 // stopped its groups, which is one grace after its last heartbeat.
 func (c *Coordinator) slowDisk(node string) string {
-	latency := c.conditionOf(node).Disk.Latency
+	latency := c.peers.condition(node).Disk.Latency
 	limit := (c.consensus.Grace() - c.consensus.Deadtime()) / commitsPerElection
 	if latency <= limit {
 		return ""

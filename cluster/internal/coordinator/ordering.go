@@ -232,10 +232,7 @@ func (c *Coordinator) pendingStops(g *state.Group, p placement.Decision) (all []
 func (c *Coordinator) activeOn(g *state.Group) (node string, active bool) {
 	name := g.Spec.Name
 	for _, n := range c.possibleHosts(name, g) {
-		var state api.GroupState
-		if p := c.peers[n]; p != nil {
-			state = p.report[name].State
-		}
+		state := c.peers.report(n, name).State
 		reportedActive := state != "" && state != api.GroupStopped && state != api.GroupUnknown
 		if !g.MayRunOn(n) && !g.Adoption.FoundOn(n) && !reportedActive {
 			continue

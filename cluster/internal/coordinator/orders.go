@@ -232,7 +232,7 @@ func (c *Coordinator) whyPinned(o *api.Order) string {
 	}
 	for _, g := range c.log.State.OrderedGroups() {
 		name := g.Spec.Name
-		reason := cmp.Or(c.placer.copyState(name, g.Owner).Sole, c.databases().WhyPinned(g))
+		reason := cmp.Or(c.peers.report(g.Owner, name).CopyState.Sole, c.databases().WhyPinned(g))
 		if reason == "" || g.Owner == "" || !evicts(o, g) {
 			continue
 		}

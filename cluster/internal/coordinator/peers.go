@@ -46,6 +46,25 @@ type peer struct {
 	publicStateSent uint64                   // index of the newest public state that was sent to it
 }
 
+// peerSet has the peers by name.
+type peerSet map[string]*peer
+
+// condition returns what a node has last reported about itself, or a zero Condition.
+func (peers peerSet) condition(node string) protocol.Condition {
+	if p := peers[node]; p != nil {
+		return p.Condition
+	}
+	return protocol.Condition{}
+}
+
+// report returns what a node has last reported about a group, or a zero report.
+func (peers peerSet) report(node, group string) protocol.GroupReport {
+	if p := peers[node]; p != nil {
+		return p.report[group]
+	}
+	return protocol.GroupReport{}
+}
+
 // hasAnswered reports whether the node has answered in this term. p may be nil.
 func (p *peer) hasAnswered() bool { return p != nil && !p.contact.IsZero() }
 
@@ -218,12 +237,4 @@ func (c *Coordinator) updateReport(node string, p *peer, rep protocol.Report) {
 	}
 	c.Changed = true
 	c.Stale = true
-}
-
-// conditionOf returns what a node has last reported about itself, or a zero Condition.
-func (c *Coordinator) conditionOf(node string) protocol.Condition {
-	if p := c.peers[node]; p != nil {
-		return p.Condition
-	}
-	return protocol.Condition{}
 }

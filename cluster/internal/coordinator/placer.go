@@ -170,23 +170,18 @@ const softFailureDelay = 3 * time.Second
 func (pl *placer) forgetSoftFailures(g *state.Group) {
 	name := g.Spec.Name
 	for _, n := range g.Spec.Nodes {
-		if _, was := pl.soft[name+" "+n]; was && !pl.reportsSoft(name, n) {
+		if _, was := pl.soft[name+" "+n]; was && !pl.coordinator.peers.report(n, name).Soft {
 			delete(pl.soft, name+" "+n)
 			delete(pl.soft, name+" "+g.Owner)
 		}
 	}
 }
 
-func (pl *placer) reportsSoft(group, node string) bool {
-	p := pl.coordinator.peers[node]
-	return p != nil && p.report[group].Soft
-}
-
 // hasSoftFailure reports whether a node has a soft failure of a group. On the owner it counts
 // only after softFailureDelay.
 func (pl *placer) hasSoftFailure(g *state.Group, node string) bool {
 	c, name := pl.coordinator, g.Spec.Name
-	if !pl.reportsSoft(name, node) {
+	if !c.peers.report(node, name).Soft {
 		return false
 	}
 	since := pl.soft.Start(name+" "+node, c.Now)
@@ -361,11 +356,10 @@ func (pl *placer) whyExcluded(g *state.Group, node string) api.Reason {
 // shortage returns the shortage that keeps a node from starting the group, or "". An owner on which it
 // may be running has nothing to start.
 func (pl *placer) shortage(g *state.Group, node string) string {
-	p := pl.coordinator.peers[node]
-	if p == nil || pl.mayBeRunning(g, node) {
+	if pl.mayBeRunning(g, node) {
 		return ""
 	}
-	return p.Shortage.Text
+	return pl.coordinator.peers.condition(node).Shortage.Text
 }
 
 // mayBeRunning reports whether the node is the owner, and runs the group or has not said yet whether it does.

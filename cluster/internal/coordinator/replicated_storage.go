@@ -12,14 +12,6 @@ import (
 	"haven/internal/clock"
 )
 
-// copyState returns what a node has reported of its copies of a group's data.
-func (pl *placer) copyState(group, node string) protocol.CopyState {
-	if p := pl.coordinator.peers[node]; p != nil {
-		return p.report[group].CopyState
-	}
-	return protocol.CopyState{}
-}
-
 // sampleTimeout is how long a grant waits for new ranks. It then uses the answers that it has.
 //
 // Nodes report their copies every few seconds, so a rank may be from before the owner's last writes. Before a grant
@@ -38,11 +30,12 @@ type sampling struct {
 	late   []string // the nodes that have not answered within sampleTimeout
 }
 
-// rankedCopy is copyState for placement: a copy is the worst if its node has not reported it, or not in time
-// when asked.
+// rankedCopy returns the state of a node's copy for placement. A copy is the worst if its node has not reported it, or
+// not in time when asked.
 func (pl *placer) rankedCopy(g *state.Group, node string) protocol.CopyState {
 	c := pl.coordinator
-	copyState := pl.copyState(g.Spec.Name, node)
+	report := c.peers.report(node, g.Spec.Name)
+	copyState := report.CopyState
 	if !slices.ContainsFunc(g.Spec.Resources, state.ReportsCopies) {
 		return copyState
 	}
@@ -52,7 +45,7 @@ func (pl *placer) rankedCopy(g *state.Group, node string) protocol.CopyState {
 	if g.Owner != "" && slices.Contains(s.late, node) {
 		overdue = overdue || !c.SurelyElapsed(s.since, lateSampleDelay)
 	}
-	if p := c.peers[node]; p == nil || p.report[g.Spec.Name].Sampled == 0 || overdue {
+	if report.Sampled == 0 || overdue {
 		copyState.Rank = placement.RankUnknown
 	}
 	return copyState
@@ -60,11 +53,7 @@ func (pl *placer) rankedCopy(g *state.Group, node string) protocol.CopyState {
 
 // hasSampled reports whether a node has sampled its copies since the request for a group.
 func (pl *placer) hasSampled(g *state.Group, node string) bool {
-	p := pl.coordinator.peers[node]
-	if p == nil {
-		return false
-	}
-	number := p.report[g.Spec.Name].Sampled
+	number := pl.coordinator.peers.report(node, g.Spec.Name).Sampled
 	return number >= pl.samplings[g.Spec.Name].number && number <= pl.sample // a higher one is another coordinator's
 }
 
@@ -137,11 +126,10 @@ func aboutNewest(group, resource string) string { return "newest " + group + "/"
 // one is complete again.
 func (c *Coordinator) decideNewest(name string, g *state.Group) {
 	for _, n := range c.consensus.NodeNames() {
-		p := c.peers[n]
-		if p == nil || n != c.Self && c.isSilent(n) {
+		if c.isSilent(n) {
 			continue
 		}
-		for _, r := range p.report[name].Copies {
+		for _, r := range c.peers.report(n, name).Copies {
 			if record := newestRecord(g, n, r); record != nil {
 				c.proposeOnce(record)
 			}

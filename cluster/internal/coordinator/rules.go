@@ -46,14 +46,11 @@ func (r Rules) IsSilent(node string) bool { return r.c.isSilent(node) }
 func (r Rules) IsOut(node string) bool { return r.c.isOut(node) }
 
 // ConditionOf returns what a node has last reported about itself, or a zero Condition.
-func (r Rules) ConditionOf(node string) protocol.Condition { return r.c.conditionOf(node) }
+func (r Rules) ConditionOf(node string) protocol.Condition { return r.c.peers.condition(node) }
 
 // ReportOf returns what a node has last reported about a group, or a zero report.
 func (r Rules) ReportOf(node string, g *state.Group) protocol.GroupReport {
-	if p := r.c.peers[node]; p != nil {
-		return p.report[g.Spec.Name]
-	}
-	return protocol.GroupReport{}
+	return r.c.peers.report(node, g.Spec.Name)
 }
 
 // LinkProblem returns why a virtual IP of the group would not work on a standby node, or "".

@@ -63,7 +63,7 @@ func (r Rules) WithState(s *state.State, missing []api.MissingDependency) Sandbo
 	member.Log = &log
 	w.log = &log
 	w.consensus = &member
-	w.peers = map[string]*peer{}
+	w.peers = peerSet{}
 	for node, p := range c.peers {
 		q := *p
 		q.report = map[string]protocol.GroupReport{}

@@ -7,28 +7,15 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/splitbrain"
 	"haven/cluster/internal/state"
-	"haven/cluster/protocol"
 )
 
 // joinOf returns the rules for what a joining node keeps.
 func (c *Coordinator) joinOf(node string, p *peer) splitbrain.Join {
 	return splitbrain.Join{
-		Member: c.consensus, Nodes: joinNodes{c}, Node: node, Reports: p.report, Overruled: p.Overruled,
-		Databases: p.FormerDatabases,
+		Member: c.consensus, Node: node, Overruled: p.Overruled, Databases: p.FormerDatabases,
+		Report:   c.peers.report,
+		Deciding: func(group string) bool { return c.pending(aboutGroup(group)) },
 	}
-}
-
-// joinNodes implements [splitbrain.Nodes].
-type joinNodes struct{ c *Coordinator }
-
-func (n joinNodes) Deciding(group string) bool { return n.c.pending(aboutGroup(group)) }
-
-func (n joinNodes) Reports(node string) (map[string]protocol.GroupReport, bool) {
-	p := n.c.peers[node]
-	if p == nil {
-		return nil, false
-	}
-	return p.report, true
 }
 
 // blocksOf returns the resources that a joining node cannot stop. They were recorded only in

@@ -137,11 +137,11 @@ func (c *Coordinator) withLinkProblems(g *state.Group, reasons []api.Reason) []a
 
 // linkProblem returns why an address of the group would not work if a node started it, such as no carrier; or "".
 func (c *Coordinator) linkProblem(g *state.Group, node string) string {
-	p := c.peers[node]
-	if p == nil || node == g.Owner || !p.report[g.Spec.Name].Soft {
+	report := c.peers.report(node, g.Spec.Name)
+	if node == g.Owner || !report.Soft {
 		return ""
 	}
-	for _, r := range p.report[g.Spec.Name].Resources {
+	for _, r := range report.Resources {
 		if def, _ := g.Resource(r.Name); def.Address && r.State == api.ResourceStopped && r.Reason != "" {
 			return r.Name + ": " + r.Reason
 		}
@@ -240,11 +240,7 @@ func (c *Coordinator) CollectReports(group string, byNode map[string]protocol.Gr
 // OutlivesDaemon reports whether the owner of a group has said that stopping its daemon would not affect
 // the group: its addresses are permanent, or it is stopped.
 func (c *Coordinator) OutlivesDaemon(g *state.Group) bool {
-	p := c.peers[g.Owner]
-	if p == nil {
-		return false
-	}
-	r := p.report[g.Spec.Name]
+	r := c.peers.report(g.Owner, g.Spec.Name)
 	return r.Permanent || r.State == api.GroupStopped
 }
 

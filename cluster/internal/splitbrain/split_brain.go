@@ -13,33 +13,28 @@ import (
 	"haven/cluster/protocol"
 )
 
-// Nodes is the coordinator's knowledge of the nodes.
-type Nodes interface {
-	// Reports returns a node's reports by group, and whether the coordinator knows the node.
-	Reports(node string) (map[string]protocol.GroupReport, bool)
-	// Deciding reports whether a proposal about the owner of a group is not committed yet.
-	Deciding(group string) bool
-}
-
 // Join is the admission of one node. It is valid for one Step.
 type Join struct {
-	Member    *consensus.Member // of the coordinator
-	Nodes     Nodes
-	Node      string                          // the node that joins
-	Reports   map[string]protocol.GroupReport // its reports, by group
-	Overruled bool                            // see protocol.Condition
-	Databases []state.ShelvedDatabase         // its records from the lineage that it has abandoned
+	Member    *consensus.Member       // of the coordinator
+	Node      string                  // the node that joins
+	Overruled bool                    // see protocol.Condition
+	Databases []state.ShelvedDatabase // its records from the lineage that it has abandoned
+
+	// Report returns what a node has last reported about a group, or a zero report.
+	Report func(node, group string) protocol.GroupReport
+	// Deciding reports whether a proposal about the owner of a group is not committed yet.
+	Deciding func(group string) bool
 }
 
 // compareServingTimes returns how many milliseconds a group has served on a joining node and on its
 // owner since they were split. For a group without an owner, this node takes the owner's place.
 func (j Join) compareServingTimes(g *state.Group) (joinerTime, ownerTime int64) {
-	r := j.Reports[g.Spec.Name]
+	r := j.Report(j.Node, g.Spec.Name)
 	joiner := consensus.ServingTime{Total: r.Served, Unpinged: r.Unpinged}
 	var owner consensus.ServingTime
 	ours := cmp.Or(g.Owner, j.Member.Self)
-	if reports, known := j.Nodes.Reports(ours); known && ours != j.Node {
-		owner = j.Member.ServedSinceSplit(ours, j.Node, reports[g.Spec.Name])
+	if ours != j.Node {
+		owner = j.Member.ServedSinceSplit(ours, j.Node, j.Report(ours, g.Spec.Name))
 	}
 	return joiner.Against(owner), owner.Against(joiner)
 }
@@ -124,20 +119,19 @@ func (j Join) KeptGroups() []state.KeptGroup {
 	s := j.Member.Log.State
 	for _, g := range s.OrderedGroups() {
 		name := g.Spec.Name
-		r, reported := j.Reports[name]
-		active := reported && r.State != api.GroupStopped && !r.Foreign
+		r := j.Report(j.Node, name)
+		active := r.State != "" && r.State != api.GroupStopped && !r.Foreign
 		if !active || !j.mayKeep(g) || !mayKeepDatabase(g, j.Node, &r, j.Databases) {
 			continue
 		}
-		if reports, known := j.Nodes.Reports(g.Owner); g.Owner != "" && known {
-			o, ok := reports[name]
+		if o := j.Report(g.Owner, name); o.State != "" && o.State != api.GroupStopped {
 			r.Served, o.Served = j.compareServingTimes(g)
 			if g.Spec.AutoFailback && s.Config.FailbackDelay == 0 {
 				// The preferred node would get the group back at once, and restart it.
 				r.NoLink = false
 				o.NoLink = false
 			}
-			if ok && o.State != api.GroupStopped && !prefers(g, j.Node, r, g.Owner, o) {
+			if !prefers(g, j.Node, r, g.Owner, o) {
 				continue
 			}
 		}
@@ -151,7 +145,7 @@ func (j Join) mayKeep(g *state.Group) bool {
 	if g.Owner == j.Node || !g.Wanted || g.Removed {
 		return false
 	}
-	return !j.Nodes.Deciding(g.Spec.Name) && !j.Member.Log.State.Node(j.Node).Standby && !g.Banned(j.Node)
+	return !j.Deciding(g.Spec.Name) && !j.Member.Log.State.Node(j.Node).Standby && !g.Banned(j.Node)
 }
 
 // prefers reports whether a group that runs on both a and b stays on a. A group without data
