@@ -311,8 +311,8 @@ var fencingMutants = []mutant{
 	{
 		rule:   "no node is fenced without whom nobody decides",
 		script: "story-not-fenced-executor-lost", file: "internal/coordinator/fencing.go",
-		old: "\treturn left > len(s.Voters)/2\n",
-		new: "\treturn left > 0\n",
+		old: "voter != node && c.isHealthyVoter(voter)",
+		new: "true",
 	},
 	{
 		rule:   "... and a restart in place waits for the reset of a node that cannot stop the group (11)",

@@ -316,13 +316,13 @@ var logMutants = []mutant{
 	{
 		rule:   "a coordinator that cannot write lets others decide",
 		script: "story-disk-full-coordinator", file: "internal/coordinator/log_health.go",
-		old: "\tif writable > len(c.log.State.Voters)/2 && c.consensus.HasOtherNodeVoter(c.Self) {\n\t\tc.Note",
+		old: "\tif c.consensus.IsMajority(canTakeOver) && c.consensus.HasOtherNodeVoter(c.Self) {\n\t\tc.Note",
 		new: "\tif false {\n\t\tc.Note",
 	},
 	{
 		rule:   "a coordinator that cannot write stays where nobody else could",
 		script: "story-disk-full-coordinator", file: "internal/coordinator/log_health.go",
-		old: "node != c.Self && stays && c.canWrite(node) && c.log.Match(id) >= c.testIndex",
+		old: "node != c.Self && stays && c.canWrite(node) && c.log.Match(c.log.State.Node(node).RaftID) >= c.testIndex",
 		new: "node != c.Self && stays",
 	},
 	{

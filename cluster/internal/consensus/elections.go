@@ -307,7 +307,7 @@ func (e *election) awaitsVotes(rank, pace time.Duration) bool {
 	}
 	backoff := min(c.failures, maxBackoff)
 	refused := c.refusedIn == c.term
-	if refused || !m.isMajority(m.Hears) || m.SurelyElapsed(c.began, electionTimeout<<backoff) {
+	if refused || !m.IsMajority(m.Hears) || m.SurelyElapsed(c.began, electionTimeout<<backoff) {
 		stagger := pace / 2 << backoff
 		return !m.SurelyElapsed(c.hopeful, pace+rank*stagger)
 	}
@@ -336,8 +336,8 @@ func (e *election) noteVote(in incoming) {
 	}
 }
 
-// isMajority reports whether a majority of the voters meets a condition.
-func (m *Member) isMajority(meets func(node string) bool) bool {
+// IsMajority reports whether a majority of the voters meets a condition.
+func (m *Member) IsMajority(meets func(node string) bool) bool {
 	s := m.Log.State
 	count := 0
 	for _, id := range s.Voters {

@@ -112,7 +112,7 @@ func (m *Member) ChangesRole(next *config.Cluster) string {
 // that it hears are no majority. Otherwise nothing that a witness says may hold up a decision.
 func (m *Member) needsWitness() bool {
 	heardNode := func(voter string) bool { return m.Hears(voter) && !m.IsWitness(voter) }
-	return !m.hasRecentHeartbeat() && !m.isMajority(heardNode)
+	return !m.hasRecentHeartbeat() && !m.IsMajority(heardNode)
 }
 
 // witnessTermInterval is the shortest time between two elections that a witness causes without being needed.

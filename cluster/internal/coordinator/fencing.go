@@ -230,13 +230,7 @@ func (c *Coordinator) KeepsQuorumWithout(node string) bool {
 	if len(s.Voters) <= 2 && c.consensus.Config().TwoNode.ContinuesAlone() {
 		return true
 	}
-	left := 0
-	for _, id := range s.Voters {
-		if name := s.NodeByID(id); name != node && c.isHealthyVoter(name) {
-			left++
-		}
-	}
-	return left > len(s.Voters)/2
+	return c.consensus.IsMajority(func(voter string) bool { return voter != node && c.isHealthyVoter(voter) })
 }
 
 // resultOf returns the result of the current attempt, or nil if the executor has not reported one.

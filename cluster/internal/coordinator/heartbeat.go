@@ -204,13 +204,7 @@ func (ls *leaderLease) heardMajority() clock.Instant {
 // it hears a majority again, its heartbeats only ask for answers, and raft sends nothing.
 func (ls *leaderLease) isDeaf() bool {
 	c := ls.coordinator
-	hearing := 0
-	for _, id := range c.log.State.Voters {
-		if node := c.log.State.NodeByID(id); node == c.Self || ls.hears(node) {
-			hearing++
-		}
-	}
-	return hearing <= len(c.log.State.Voters)/2
+	return !c.consensus.IsMajority(func(node string) bool { return node == c.Self || ls.hears(node) })
 }
 
 // hears reports whether a node has answered within two keepalives, or this coordinator was

@@ -27,15 +27,11 @@ func (c *Coordinator) HandOverIfDiskFails() {
 		c.consensus.ProposeEmpty()
 		c.testIndex = c.log.Last()
 	}
-	writable := 0
-	for _, id := range c.log.State.Voters {
-		node := c.log.State.NodeByID(id)
+	canTakeOver := func(node string) bool {
 		stays := c.Leaving || !c.IsLeaving(node) // a leaving node counts if this one is leaving too
-		if node != c.Self && stays && c.canWrite(node) && c.log.Match(id) >= c.testIndex {
-			writable++
-		}
+		return node != c.Self && stays && c.canWrite(node) && c.log.Match(c.log.State.Node(node).RaftID) >= c.testIndex
 	}
-	if writable > len(c.log.State.Voters)/2 && c.consensus.HasOtherNodeVoter(c.Self) {
+	if c.consensus.IsMajority(canTakeOver) && c.consensus.HasOtherNodeVoter(c.Self) {
 		c.Note(api.LevelWarn, api.NoticeCoordinator, "", "",
 			"stepping down as coordinator: this node cannot write the cluster state")
 		c.consensus.SendLeave()
