@@ -1,17 +1,11 @@
 package cluster
 
-import "haven/cluster/api"
-
 // startLeaving begins an orderly shutdown: the groups stop, and advanceLeave ends the daemon.
 func (c *Core) startLeaving(requested bool) {
 	first := c.local.BeginLeave(requested)
-	if !first {
-		return
+	if first {
+		c.contactNow(true)
 	}
-	for _, id := range c.pendingIDs() {
-		c.reply(id, api.OrderResult{Code: api.CodeAgain, Text: c.step.Self + " is shutting down: run the command on another node"})
-	}
-	c.contactNow(true)
 }
 
 // advanceLeave ends the daemon once its shutdown is complete.

@@ -99,15 +99,6 @@ func (c *Core) invalidateFor(record state.Record) {
 	}
 }
 
-// EntryApplied is called for each committed entry, on every node.
-func (c observer) EntryApplied(entry state.Entry) {
-	for _, record := range entry.Records {
-		if r, ok := record.(*state.OrderRecord); ok {
-			c.orderApplied(&r.Order)
-		}
-	}
-}
-
 // VotersChanged is called for each committed change of voters.
 func (c observer) VotersChanged() {
 	c.step.Invalidate()
@@ -128,7 +119,7 @@ func (c observer) LineageAbandoned() {
 	c.local.LineageAbandoned()
 	for _, w := range c.pending {
 		w.sent = clock.Instant{}
-		w.index = 0
+		w.applied = nil
 	}
 }
 

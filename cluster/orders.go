@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"haven/cluster/api"
-	"haven/cluster/internal/consensus"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
@@ -20,10 +19,10 @@ const orderTimeout = 8 * time.Second
 
 // pendingOrder is an order given on this node that is not in the log yet.
 type pendingOrder struct {
-	order api.Order
-	since clock.Instant
-	sent  clock.Instant
-	index uint64 // its entry, if the reply still waits for permanent addresses
+	order   api.Order
+	since   clock.Instant
+	sent    clock.Instant
+	applied *api.OrderResult // set if it is in the log, and the reply waits for permanent addresses
 }
 
 // handleOrder takes an operator's order. The reply comes when this node has applied the order, so
@@ -31,10 +30,6 @@ type pendingOrder struct {
 func (c *Core) handleOrder(o api.Order) {
 	if c.consensus.IsWitness(c.step.Self) {
 		c.reply(o.ID, c.refuseOnWitness())
-		return
-	}
-	if c.step.Leaving {
-		c.reply(o.ID, api.OrderResult{Code: api.CodeAgain, Text: c.step.Self + " is shutting down: run the command on another node"})
 		return
 	}
 	c.pending[o.ID] = &pendingOrder{order: o, since: c.step.Now}
@@ -49,7 +44,11 @@ func (c *Core) reply(id string, r api.OrderResult) {
 func (c *Core) advanceOrders() {
 	for _, id := range c.pendingIDs() {
 		w := c.pending[id]
-		if w.index > 0 {
+		if c.step.Leaving {
+			c.reply(id, api.OrderResult{Code: api.CodeAgain, Text: c.step.Self + " is shutting down: run the command on another node"})
+			continue
+		}
+		if w.applied != nil {
 			c.replyWhenPermanent(w)
 			continue
 		}
@@ -97,17 +96,8 @@ func (c *Core) replyWhenPermanent(w *pendingOrder) {
 	if !ok && !c.step.SurelyElapsed(w.since, orderTimeout) {
 		return
 	}
-	res := api.OrderResult{
-		Text:         "done",
-		Bare:         true,
-		Index:        w.index,
-		Node:         w.order.Node,
-		Alone:        c.consensus.Log.Alone(),
-		NotPermanent: !ok,
-	}
-	if res.Alone {
-		res.Warn(consensus.StoredHere)
-	}
+	res := *w.applied
+	res.NotPermanent = !ok
 	if res.NotPermanent {
 		res.Warn("; but the virtual IPs of " + where + " are not confirmed to be permanent: do not stop havend there yet")
 	}
@@ -170,15 +160,15 @@ func (c *Core) handleRefusal(m *protocol.Message) {
 	}
 }
 
-// orderApplied answers the order if it was given here.
-func (c *Core) orderApplied(o *api.Order) {
+// OrderApplied answers a committed order if it was given here.
+func (c observer) OrderApplied(o *api.Order) {
 	w, ok := c.pending[o.ID]
 	if !ok {
 		return
 	}
 	switch o.Verb {
 	case api.OrderMaintenance, api.OrderUnmanage:
-		w.index = c.consensus.Log.Applied // answered when addresses are permanent
+		w.applied = c.consensus.Log.OrderResult(o) // answered when addresses are permanent
 	default:
 		c.reply(o.ID, *c.consensus.Log.OrderResult(o))
 	}

@@ -204,7 +204,7 @@ var logMutants = []mutant{
 	{
 		rule:   "an order whose lineage is given up is not acknowledged",
 		script: "attack-09-maintenance-in-a-split", file: "observer.go",
-		old: "w.index = 0",
+		old: "w.applied = nil",
 		new: "",
 	},
 	{

@@ -69,7 +69,7 @@ func (m *Member) appliedIndexMoved() {
 	m.observer.Applied()
 }
 
-// entryApplied does this package's part for a committed entry, and then tells the observer.
+// entryApplied does this package's part for a committed entry, and tells the observer of its orders.
 func (m *Member) entryApplied(entry state.Entry) {
 	l := m.Log
 	if slices.ContainsFunc(entry.Records, isFailure) {
@@ -87,13 +87,13 @@ func (m *Member) entryApplied(entry state.Entry) {
 		switch record := record.(type) {
 		case *state.OrderRecord:
 			m.storeCommitFor(&record.Order)
+			m.observer.OrderApplied(&record.Order)
 		case *state.JoinRecord:
 			if record.Node == m.Self && record.Start == m.Options.Start {
 				m.healer.finishRejoin()
 			}
 		}
 	}
-	m.observer.EntryApplied(entry)
 }
 
 func isFailure(record state.Record) bool {

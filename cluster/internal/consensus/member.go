@@ -135,7 +135,7 @@ type Observer interface {
 
 	Applied()                                   // the applied index has moved
 	RecordApplied(record state.Record, ok bool) // ok is false if the record was stale, and changed nothing
-	EntryApplied(entry state.Entry)             // after all its records, and their notices
+	OrderApplied(o *api.Order)                  // after its RecordApplied, and its notice
 	VotersChanged()
 
 	Opened()                // this node has switched to another log

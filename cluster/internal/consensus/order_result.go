@@ -8,9 +8,6 @@ import (
 	"haven/cluster/internal/state"
 )
 
-// StoredHere is the warning in the result of an order while the log is Alone.
-const StoredHere = "; stored on this node only, because its peer is offline"
-
 // OrderResult returns the answer to an order that is in the log.
 func (l *Log) OrderResult(o *api.Order) *api.OrderResult {
 	res := &api.OrderResult{Text: "done", Bare: true, Index: l.Applied, Node: o.Node, Alone: l.Alone()}
@@ -30,17 +27,11 @@ func (l *Log) OrderResult(o *api.Order) *api.OrderResult {
 		res.Active = l.State.Digest == o.Digest
 	case api.OrderDrain, api.OrderDisable, api.OrderEnable:
 		res.Bare = false
-		s := l.State
-		if reason := s.UnknownServer(&s.Config, api.ServerOrder{Director: o.Director, Server: o.Server}); reason != "" {
-			res.Code = api.CodeNoSuch
-			res.Text = reason // a new configuration has removed the server
-			return res
-		}
-		res.Unchanged = s.ChangedNothing(o.ID)
+		res.Unchanged = l.State.ChangedNothing(o.ID)
 		res.Text = serverOrderReply(o, res.Unchanged)
 	}
 	if res.Alone {
-		res.Warn(StoredHere)
+		res.Warn("; stored on this node only, because its peer is offline")
 	}
 	return res
 }

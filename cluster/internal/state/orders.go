@@ -27,10 +27,7 @@ func (r *OrderRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if slices.Contains(s.OrderIDs, o.ID) {
 		return o.notice, false
 	}
-	s.OrderIDs = append(s.OrderIDs, o.ID)
-	if len(s.OrderIDs) > maxOrderIDs {
-		s.OrderIDs = slices.Clone(s.OrderIDs[len(s.OrderIDs)-maxOrderIDs:])
-	}
+	s.OrderIDs = lastN(append(s.OrderIDs, o.ID), maxOrderIDs)
 	if o.Ends > 0 && !o.group.hasTimedMove(o.Ends) {
 		return o.notice, false // a newer order has replaced the move that this one ends
 	}

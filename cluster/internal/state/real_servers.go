@@ -20,8 +20,8 @@ func (s *State) orderServer(o *appliedOrder) {
 		By:        o.By,
 		Timestamp: o.notice.Timestamp,
 	}
-	if s.UnknownServer(&s.Config, want) != "" {
-		o.noOp = true // a new configuration has removed the server
+	if reason := s.UnknownServer(&s.Config, want); reason != "" {
+		s.refuse(o, Refuse(api.CodeNoSuch, "%s", reason)) // a new configuration has removed the server
 		return
 	}
 	if !s.ServerOrders.Changes(want) {
