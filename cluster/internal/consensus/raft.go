@@ -78,9 +78,7 @@ func openRaftLog(st *protocol.Stored) (*Log, error) {
 		if err := proto.Unmarshal(st.HardState, hs); err != nil {
 			return nil, fmt.Errorf("read stored hard state: %w", err)
 		}
-		if err := l.mem.SetHardState(hs); err != nil {
-			return nil, fmt.Errorf("read stored hard state: %w", err)
-		}
+		_ = l.mem.SetHardState(hs) // never fails
 		if hs.GetCommit() < l.Applied {
 			hs.Commit = proto.Uint64(l.Applied)
 		}
@@ -107,17 +105,15 @@ func openRaftLog(st *protocol.Stored) (*Log, error) {
 // StateAtEnd returns the state as it would be if every stored entry were committed. It
 // returns nil if fits rejects the state after any record.
 func (l *Log) StateAtEnd(fits func(*state.State) bool) (*state.State, error) {
-	s, err := state.Unmarshal(l.State.Marshal())
-	if err != nil {
-		panic("cluster: the state is always readable: " + err.Error())
-	}
+	s := l.State.Clone()
 	at := l.Applied
 	if snap, _ := l.mem.Snapshot(); snap.GetMetadata().GetIndex() > at {
 		// A snapshot is on its way to the disk, and has replaced the entries before it.
-		s, err = state.Unmarshal(snap.GetData())
-		if err != nil || !fits(s) {
+		received, err := state.Unmarshal(snap.GetData())
+		if err != nil || !fits(received) {
 			return nil, err
 		}
+		s = received
 		at = snap.GetMetadata().GetIndex()
 	}
 	if at == l.Last() {
@@ -178,10 +174,7 @@ func (l *Log) HasState() bool { return l != nil && l.Applied > 0 }
 
 // Last returns the index of the last entry, which may not be committed yet.
 func (l *Log) Last() uint64 {
-	i, err := l.mem.LastIndex()
-	if err != nil {
-		panic("cluster: log in memory has a last index: " + err.Error())
-	}
+	i, _ := l.mem.LastIndex() // never fails
 	return i
 }
 
@@ -198,10 +191,7 @@ func (l *Log) position(index uint64) api.Position {
 
 // hasAppliedTerm reports whether an entry of the term has been applied here. The term's
 // leader then knows all earlier decisions.
-func (l *Log) hasAppliedTerm(term uint64) bool {
-	t, err := l.mem.Term(l.Applied)
-	return err == nil && t == term
-}
+func (l *Log) hasAppliedTerm(term uint64) bool { return l.appliedPosition().Term == term }
 
 // IsLeader reports whether raft is in the leader state.
 func (l *Log) IsLeader() bool { return l.raw.BasicStatus().RaftState == raft.StateLeader }
@@ -220,12 +210,7 @@ func (l *Log) votedFor() uint64 { return l.raw.BasicStatus().HardState.GetVote()
 func (l *Log) hasLeader() bool { return l.raw.BasicStatus().Lead != raft.None }
 
 // Leader returns the node that raft believes to lead, if it is known.
-func (l *Log) Leader() string {
-	if !l.hasLeader() {
-		return ""
-	}
-	return l.State.NodeByID(l.raw.BasicStatus().Lead)
-}
+func (l *Log) Leader() string { return l.State.NodeByID(l.raw.BasicStatus().Lead) }
 
 // Committed returns the newest entry that raft knows to be stored by a majority.
 func (l *Log) Committed() uint64 { return l.raw.BasicStatus().HardState.GetCommit() }
@@ -269,10 +254,7 @@ func (l *Log) SoleVoter() bool { return len(l.State.Voters) == 1 && l.State.Vote
 
 // hardStateToStore returns raft's term, vote and commit index for a Store, and counts that index as stored.
 func (l *Log) hardStateToStore() []byte {
-	hs, _, err := l.mem.InitialState()
-	if err != nil {
-		panic("cluster: log in memory has a hard state: " + err.Error())
-	}
+	hs, _, _ := l.mem.InitialState() // never fails
 	l.commit = hs.GetCommit()
 	return MustMarshal(hs)
 }

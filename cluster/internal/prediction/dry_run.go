@@ -14,11 +14,7 @@ import (
 // DryRun applies the orders to a copy of the state, and asks the rules that decide. The simulator checks the result
 // (TestDryRunHolds).
 func (p Predictor) DryRun(c coordinator.Rules, orders []api.Order) *api.OrderResult {
-	s, err := c.State.WithOrders(c.Member.Log.Applied+1, orders)
-	if err != nil {
-		return state.Refuse(api.CodeError, "failed to copy the cluster state for a dry run: %v", err)
-	}
-
+	s := c.State.WithOrders(c.Member.Log.Applied+1, orders)
 	after := prediction{c.WithState(s, nil)}
 	for _, o := range orders {
 		if !o.Verb.PowersOff() {

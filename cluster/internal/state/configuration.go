@@ -234,14 +234,11 @@ func (g *Group) keepOldResources(next []config.Resource) {
 
 // WithConfig returns a deep copy of the state in which the entry index has put next in force, for a dry run.
 // The digest stays, and with it the nodes' inspections of unchanged groups.
-func (s *State) WithConfig(index uint64, next *config.Cluster) (*State, error) {
-	preview, err := Unmarshal(s.Marshal())
-	if err != nil {
-		return nil, err
-	}
+func (s *State) WithConfig(index uint64, next *config.Cluster) *State {
+	preview := s.Clone()
 	preview.offer(index, 0, &api.Order{Config: next, Digest: s.Digest})
 	if preview.Pending != nil {
 		preview.activate(index)
 	}
-	return preview, nil
+	return preview
 }

@@ -10,15 +10,12 @@ import (
 
 // WithOrders returns a deep copy of the state in which the orders have been applied, from the entry index on.
 // A fencing counts as successful.
-func (s *State) WithOrders(index uint64, orders []api.Order) (*State, error) {
+func (s *State) WithOrders(index uint64, orders []api.Order) *State {
 	short := *s // without the parts that are large, and that no decision reads
 	short.History = nil
 	short.Source = ""
 	short.Versions = nil
-	trial, err := Unmarshal(short.Marshal())
-	if err != nil {
-		return nil, err
-	}
+	trial := short.Clone()
 	for _, o := range orders {
 		o.ID = fmt.Sprintf("dry run %d", index)
 		if o.Verb == api.OrderFence {
@@ -28,7 +25,7 @@ func (s *State) WithOrders(index uint64, orders []api.Order) (*State, error) {
 		record.apply(trial, entryInfo{index: index})
 		index++
 	}
-	return trial, nil
+	return trial
 }
 
 // Itemize adds to a transition what happens to each resource, and how long that can take by the timeouts.

@@ -61,6 +61,15 @@ func Unmarshal(b []byte) (*State, error) {
 	return s, nil
 }
 
+// Clone returns a deep copy of the state.
+func (s *State) Clone() *State {
+	clone, err := Unmarshal(s.Marshal())
+	if err != nil {
+		panic("state: its own snapshot is always readable: " + err.Error())
+	}
+	return clone
+}
+
 // forSnapshot returns a copy for a snapshot, without what it has in common with its definition in the
 // configuration. Unmarshal restores that by sharing, so each definition is in memory only once, too.
 func (g *Group) forSnapshot(configured *config.Group) *Group {
