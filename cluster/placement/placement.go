@@ -142,10 +142,6 @@ type Decision struct {
 //
 // Two groups that must be apart get the same node only while one is Fixed, or waits to yield.
 func Plan(groups []Group) []Decision {
-	if len(groups) == 1 {
-		return []Decision{new(Planner).Place(&groups[0])}
-	}
-
 	members := newMembers(groups)
 	for _, m := range members {
 		m.admit()
@@ -209,15 +205,7 @@ func (p *Planner) FailbackTargets(g *Group) (targets []int) {
 // MainReason returns the main reason for the decision. If the new node is merely the next in line, that is why the
 // group cannot stay on the node before.
 func (d Decision) MainReason(before string) string {
-	var here, there Reason
-	for _, r := range d.Reasons {
-		switch r.Node {
-		case d.Node:
-			here = r
-		case before:
-			there = r
-		}
-	}
+	here, there := d.On(d.Node), d.On(before)
 	if here.Code == ReasonFirst && there.Excludes() {
 		return there.Text
 	}

@@ -154,7 +154,7 @@ func TestPlace(t *testing.T) {
 				}
 				g.Candidates = append(g.Candidates, c)
 			}
-			p := Plan([]Group{g})[0]
+			p := new(Planner).Place(&g)
 			got := p.Node
 			switch {
 			case p.Wait != "":
@@ -187,7 +187,7 @@ func TestWeightsAreExplained(t *testing.T) {
 	} {
 		g := Group{Name: "web", Owner: owner, Preferred: 1,
 			Candidates: []Candidate{{Node: "n1", Checks: Fitness{Weight: 20, Lower: "nginx fails", Failing: true}}, {Node: "n2"}}}
-		if got := Plan([]Group{g})[0].On("n1").Text; got != want {
+		if got := new(Planner).Place(&g).On("n1").Text; got != want {
 			t.Errorf("on %s: %s", owner, got)
 		}
 	}
