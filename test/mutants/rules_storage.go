@@ -140,14 +140,14 @@ var storageMutants = []mutant{
 	{
 		rule:   "storage: ... and a node that has an empty store even more",
 		script: "story-old-copy-empty-store", breaks: lostWrite, file: "internal/state/fork.go",
-		old: "\t\tif n != node {\n\t\t\ts.PresumeNewest(1, n)",
-		new: "\t\tif n != node {\n\t\t\t_ = n",
+		old: "if s.IsVoter(ns.RaftID) {\n\t\ts.PresumeNewest",
+		new: "if off {\n\t\ts.PresumeNewest",
 	},
 	{
 		rule:   "storage: ... also when an operator says that the other is off",
 		script: "story-old-copy-confirmed", breaks: lostWrite, file: "internal/state/fork.go",
-		old: "\t\tif confirmedOff[n] {\n\t\t\ts.PresumeNewest(1, n)",
-		new: "\t\tif confirmedOff[n] {\n\t\t\t_ = n",
+		old: "if s.IsVoter(ns.RaftID) {\n\t\ts.PresumeNewest",
+		new: "if !off {\n\t\ts.PresumeNewest",
 	},
 	{
 		rule:   "storage: another name of its group makes no new copy of an old one",

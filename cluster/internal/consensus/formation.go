@@ -68,14 +68,13 @@ func (fm *formation) firstState() *state.State {
 
 // createAlone creates a cluster on one of two nodes whose peer never appeared, under
 // boot_alone = "takeover".
-func (fm *formation) createAlone() {
+func (fm *formation) createAlone(peer string) {
 	m := fm.member
 	s := fm.firstState()
-	me := s.Nodes[m.Self].RaftID
-	s.FormAlone(m.Self)
+	s.FormWithout(peer, false)
 	s.StoreDelay = time.Duration(m.Options.StoreDelay)
 	m.election.markForked()
-	m.beginLineage(s, me, 1, 1, nil)
+	m.beginLineage(s, s.Nodes[m.Self].RaftID, 1, 1, nil)
 }
 
 // create stores the first state and sends it to the other founders. delay is the slowest
@@ -83,7 +82,11 @@ func (fm *formation) createAlone() {
 func (fm *formation) create(delay int64) {
 	m := fm.member
 	s := fm.firstState()
-	s.FormWithout(fm.confirmedOff)
+	for _, n := range s.Config.Nodes {
+		if fm.confirmedOff[n.Name] {
+			s.FormWithout(n.Name, true)
+		}
+	}
 	s.StoreDelay = time.Duration(delay)
 	m.beginLineage(s, s.Nodes[m.Self].RaftID, 1, 1, fm.sendForms)
 }

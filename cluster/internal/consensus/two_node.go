@@ -92,7 +92,7 @@ func (m *Member) takeOver(peer string) {
 		if m.identity.Lineage == "" {
 			m.Note(api.LevelWarn, api.NoticeAlone, "", "",
 				"no heartbeat from %s within initdead: forming the cluster without it", peer)
-			m.formation.createAlone()
+			m.formation.createAlone(peer)
 		}
 		return
 	}

@@ -9,39 +9,19 @@ import (
 // continues without its peer, and after the loss of a majority. No log entry can describe these changes, because
 // there is no quorum to commit one. Call them only on a private copy of the state.
 
-// FormAlone makes node the only voter of a state from New. The other voters have never appeared.
-func (s *State) FormAlone(node string) {
-	for name, n := range s.Nodes {
-		if name != node {
-			n.RaftID = 0
-		}
+// FormWithout removes the vote of an absent node from a state from New. It joins as a learner when it comes up.
+// off means that an operator has confirmed that it is off.
+func (s *State) FormWithout(node string, off bool) {
+	ns := s.ensureNode(node)
+	if s.IsVoter(ns.RaftID) {
+		s.PresumeNewest(1, node) // an empty store cannot tell which copy is newer
 	}
-	s.Voters = []uint64{s.Nodes[node].RaftID}
-	s.Learners = nil
-	for _, n := range s.Config.Voters() {
-		if n != node {
-			s.PresumeNewest(1, n) // an empty store cannot tell which copy is newer
-		}
-	}
+	s.Voters = withID(s.Voters, ns.RaftID, false)
+	ns.RaftID = 0
+	ns.EverJoined = off
 }
 
-// FormWithout removes from a state from New the votes of the nodes that an operator has confirmed to be off.
-// They join as learners when they come up.
-func (s *State) FormWithout(confirmedOff map[string]bool) {
-	for name := range confirmedOff {
-		ns := s.ensureNode(name)
-		s.Voters = slices.DeleteFunc(s.Voters, func(id uint64) bool { return id == ns.RaftID })
-		ns.RaftID = 0
-		ns.EverJoined = true
-	}
-	for _, n := range s.Config.Voters() {
-		if confirmedOff[n] {
-			s.PresumeNewest(1, n) // a node that is off may still have newer data
-		}
-	}
-}
-
-// FormedWithout reports whether FormWithout has left the node out, and it has not joined since.
+// FormedWithout reports whether FormWithout has left the node out as confirmed off, and it has not joined since.
 func (s *State) FormedWithout(node string) bool {
 	ns := s.Node(node)
 	return ns.EverJoined && ns.Boot == ""
