@@ -70,7 +70,7 @@ func (ad *admission) decideMembership(node string, ns *state.Node, p *peer) {
 		ad.decideLeave(node, ns, p)
 	case p.out && !p.survivedFencing && ns.FencedBoot == p.boot:
 		// Its newest answer is from before it was fenced.
-	case ns.FencedBoot != "" && ns.FencedBoot == p.boot && !ad.allStoppedOn(p):
+	case ns.FencedBoot != "" && ns.FencedBoot == p.boot && (!p.Probed || p.hasGroup(isNotStopped)):
 	// It counts as fenced but is still up. It is admitted once it has stopped everything.
 	case ns.HasJoined(p.boot, p.start) && !p.Rejoining && !endsWait:
 		thawing := ad.decideThaw(node, ns, p)
@@ -134,16 +134,6 @@ func (ad *admission) proposeJoin(node string, ns *state.Node, p *peer) {
 	}
 }
 
-// allStoppedOn reports whether a node says that it runs nothing.
-func (ad *admission) allStoppedOn(p *peer) bool {
-	for _, r := range p.report {
-		if r.State != api.GroupStopped {
-			return false
-		}
-	}
-	return p.Probed
-}
-
 // promote makes a learner a voter, once it has stored the whole log and no proposal is
 // pending.
 func (ad *admission) promote(node string, id uint64) {
@@ -192,7 +182,7 @@ func (c *Coordinator) VoteNeeded(node string) bool {
 	needed, staying := false, 0
 	for _, n := range c.consensus.NodeNames() {
 		needsQuorum := s.Node(n).Watchdog > 0 || s.OwnsPrerequisite(n)
-		stops := n != node && c.IsLeaving(n) && needsQuorum && c.peers[n].hasActiveGroup()
+		stops := n != node && c.IsLeaving(n) && needsQuorum && c.peers[n].hasGroup(isActive)
 		needed = needed || stops
 		if s.IsVoter(s.Node(n).RaftID) && (stops || c.presenceOf(n) == Present) {
 			staying++
@@ -215,15 +205,17 @@ func (ad *admission) isMoving(g *state.Group) bool {
 	return !overdue && c.placer.place(g).Node != ""
 }
 
-// hasActiveGroup reports whether the node starts, runs or stops a group.
-func (p *peer) hasActiveGroup() bool {
+// hasGroup reports whether the node has reported a group in a state that matches.
+func (p *peer) hasGroup(matches func(api.GroupState) bool) bool {
 	for _, r := range p.report {
-		if isActive(r.State) {
+		if matches(r.State) {
 			return true
 		}
 	}
 	return false
 }
+
+func isNotStopped(s api.GroupState) bool { return s != api.GroupStopped }
 
 func isActive(s api.GroupState) bool {
 	return s == api.GroupStarting || s == api.GroupRunning || s == api.GroupStopping
@@ -368,10 +360,7 @@ func (ad *admission) decideThaw(node string, ns *state.Node, p *peer) bool {
 
 // noteColdStart notes a node that is admitted with a new daemon, and has no group left running.
 func (ad *admission) noteColdStart(node string, ns *state.Node, p *peer) {
-	runs := false
-	for _, r := range p.report {
-		runs = runs || r.State == api.GroupRunning
-	}
+	runs := p.hasGroup(func(s api.GroupState) bool { return s == api.GroupRunning })
 	newCluster := !ns.EverJoined && node == ad.coordinator.Self // it has not been down
 	if !runs && !p.Rejoining && !newCluster {
 		ad.coldStarted = append(ad.coldStarted, node)
