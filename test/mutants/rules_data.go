@@ -219,7 +219,7 @@ var dataMutants = []mutant{
 	{
 		rule:   "switchover: a shutdown waits for it",
 		script: "story-database-switchover-shutdown", file: "internal/local/leave_switchover.go",
-		old: " || ln.keepsForSwitchover(lg)",
+		old: " || ln.keepsForSwitchover(g)",
 		new: "",
 	},
 	{

@@ -15,17 +15,9 @@ import (
 // keepsForDependents reports whether this node, which is leaving, still runs a group for the sake of its dependents.
 // It starts nothing for them, and gives up when they have had time to stop. Without a lease it waits only for the
 // dependents on this node.
-func (ln *Node) keepsForDependents(lg *localGroup) bool {
-	if !ln.leave.requested || !ln.hasJoined() || ln.consensus.Removed() {
-		return false
-	}
-	if !lg.allIn(api.ResourceRunning) {
-		return false
-	}
-
+func (ln *Node) keepsForDependents(g *state.Group) bool {
 	s := ln.consensus.Log.State
-	g := s.Groups[lg.name]
-	if g == nil || g.Owner != ln.Self || len(s.Dependents(g)) == 0 {
+	if len(s.Dependents(g)) == 0 {
 		return false
 	}
 	if ln.leaseExpired && !slices.ContainsFunc(config.Reachable(s.Dependents, g), ln.isStopping) {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/internal/state"
 )
 
 // switchoverTimeout is how long a shutdown waits for a replica to catch up. It leaves most of havend.service's
@@ -12,7 +13,14 @@ const switchoverTimeout = 5 * time.Minute
 
 // keepsWhileLeaving reports whether this node, which is leaving, still runs a group until the coordinator releases it.
 func (ln *Node) keepsWhileLeaving(lg *localGroup) bool {
-	return ln.keepsForDependents(lg) || ln.keepsForSwitchover(lg)
+	if !ln.leave.requested || !ln.hasJoined() || ln.consensus.Removed() {
+		return false
+	}
+	g := ln.loggedGroup(lg)
+	if g == nil || g.Owner != ln.Self || !lg.allIn(api.ResourceRunning) {
+		return false
+	}
+	return ln.keepsForDependents(g) || ln.keepsForSwitchover(g)
 }
 
 // keepsAnyWhileLeaving reports whether keepsWhileLeaving holds for some group.
@@ -26,12 +34,8 @@ func (ln *Node) keepsAnyWhileLeaving() bool {
 }
 
 // keepsForSwitchover reports whether this node, which is leaving, still runs a database while its switchover is prepared.
-func (ln *Node) keepsForSwitchover(lg *localGroup) bool {
-	if !ln.leave.requested || !ln.hasJoined() || ln.consensus.Removed() || ln.leaseExpired {
-		return false
-	}
-	g := ln.consensus.Log.State.Groups[lg.name]
-	if g == nil || g.Owner != ln.Self || !g.HasDatabase() || g.Database.Alone() || !lg.allIn(api.ResourceRunning) {
+func (ln *Node) keepsForSwitchover(g *state.Group) bool {
+	if ln.leaseExpired || !g.HasDatabase() || g.Database.Alone() {
 		return false
 	}
 	timeout := ln.decisionTimeout()

@@ -66,10 +66,7 @@ func (ln *Node) expectedRestarts(lg *localGroup) map[string]bool {
 
 // ownedElsewhere reports whether the log has given the group to another node.
 func (ln *Node) ownedElsewhere(lg *localGroup) bool {
-	if ln.consensus.Log == nil {
-		return false
-	}
-	g := ln.consensus.Log.State.Groups[lg.name]
+	g := ln.loggedGroup(lg)
 	return g != nil && g.Owner != "" && g.Owner != ln.Self
 }
 
@@ -366,10 +363,7 @@ func (ln *Node) start(lg *localGroup, members []int) {
 
 // startForbidden reports whether failures or an order forbid another start on this node.
 func (ln *Node) startForbidden(lg *localGroup) bool {
-	if ln.consensus.Log == nil {
-		return true
-	}
-	g := ln.consensus.Log.State.Groups[lg.name]
+	g := ln.loggedGroup(lg)
 	if g == nil || !g.Wanted || g.Halted != "" {
 		return true
 	}
@@ -447,10 +441,7 @@ func (ln *Node) prepareStart(lg *localGroup, lr *localResource, op *protocol.Ope
 	op.Before = ln.nodeLease
 	op.Adopt = lr.adopted
 
-	g := ln.consensus.Log.State.Groups[lg.name]
-	if g == nil {
-		return
-	}
+	g := ln.loggedGroup(lg)
 	// Only the first start under a grant is uncontested. Later, another machine may have the address.
 	op.Uncontested = g.HandedOver && lr.grant != g.Index
 	lr.grant = g.Index
