@@ -94,11 +94,6 @@ func (g *Group) Addresses() []netip.Addr {
 	return all
 }
 
-// RestrictNodes restricts the group to the listed nodes.
-func (g *Group) RestrictNodes(nodes []string) {
-	g.Nodes = slices.DeleteFunc(g.Nodes, func(n string) bool { return !slices.Contains(nodes, n) })
-}
-
 // HoldsData reports whether the group has storage or a database.
 func (g *Group) HoldsData() bool {
 	return slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Exclusive || r.Replication != "" })

@@ -510,7 +510,7 @@ func (f *fileReader) restrictNodes(t table, g *config.Group, nodes []config.Node
 		}
 	}
 	if len(f.errs) == before {
-		g.RestrictNodes(names)
+		g.Nodes = slices.DeleteFunc(g.Nodes, func(n string) bool { return !slices.Contains(names, n) })
 	}
 }
 
