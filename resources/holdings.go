@@ -15,11 +15,11 @@ type holdingFile struct {
 	protocol.Holding
 }
 
-// SaveHolding writes a holding for the next daemon of this boot. If that fails, it removes the previous one, which
-// may say that a running group has stopped.
-func (m *Manager) SaveHolding(h protocol.Holding) error {
-	path := filepath.Join(m.options.Dir, "holdings", agents.Key(h.Group, "holding")+".json")
-	b, err := json.Marshal(holdingFile{m.options.Boot, h})
+// SaveHolding writes a holding to the run directory, for the next daemon of this boot. If that fails, it removes the
+// previous one, which may say that a running group has stopped.
+func SaveHolding(dir, boot string, h protocol.Holding) error {
+	path := filepath.Join(dir, "holdings", agents.Key(h.Group, "holding")+".json")
+	b, err := json.Marshal(holdingFile{boot, h})
 	if err == nil {
 		err = replaceFile(path, b)
 	}

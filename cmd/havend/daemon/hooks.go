@@ -7,6 +7,7 @@ import (
 
 	"haven/cluster/protocol"
 	"haven/internal/diag"
+	"haven/resources"
 )
 
 // runHooks carries out the effects RunHook, KeepRole and KeepHolding in their order, until ctx ends.
@@ -27,7 +28,7 @@ func (d *daemon) runHooks(ctx context.Context) {
 						"group", e.Role.Group, "error", err)
 				}
 			case protocol.KeepHolding:
-				if err := d.manager.SaveHolding(e.Holding); err != nil {
+				if err := resources.SaveHolding(d.settings.RunDir, d.boot, e.Holding); err != nil {
 					d.log.Warn("cannot record which resources run here: if havend restarts, it relies on its stored state",
 						"group", e.Holding.Group, "error", err)
 				}
