@@ -317,7 +317,7 @@ var logMutants = []mutant{
 		rule:   "a coordinator that cannot write lets others decide",
 		script: "story-disk-full-coordinator", file: "internal/coordinator/log_health.go",
 		old: "\tif c.consensus.IsMajority(canTakeOver) && c.consensus.HasOtherNodeVoter(c.Self) {\n\t\tc.Note",
-		new: "\tif false {\n\t\tc.Note",
+		new: "\tif false && c.consensus.IsMajority(canTakeOver) {\n\t\tc.Note",
 	},
 	{
 		rule:   "a coordinator that cannot write stays where nobody else could",
