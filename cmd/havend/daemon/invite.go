@@ -136,6 +136,9 @@ func (ad *admission) add(ctx context.Context, n config.Node, by string, sendFile
 	if old, known := ad.view.Active().Config.Node(n.Name); known {
 		return ad.replace(ctx, replacement{old: old, next: n, by: by, text: before, base: base}, sendFile)
 	}
+	if err := refuseSecondWitness(&ad.view.Active().Config, n); err != nil {
+		return err
+	}
 	with, err := haventoml.AddNode(before, n)
 	if err != nil {
 		return err
@@ -161,6 +164,18 @@ func (ad *admission) add(ctx context.Context, n config.Node, by string, sendFile
 	}
 	return fmt.Errorf("%w; %s is still in a pending configuration: apply one without it (%w)",
 		err, n.Name, rollbackErr)
+}
+
+// refuseSecondWitness fails if guest would be a second witness. Validation refuses that too, but a witness is not told
+// why: see redactError.
+func refuseSecondWitness(c *config.Cluster, guest config.Node) error {
+	for _, n := range c.Nodes {
+		if n.Witness && guest.Witness {
+			return fmt.Errorf("%s is already the witness, and a cluster can have only one: "+
+				"to replace it, remove it from [nodes] on a node, apply the file, and join again", n.Name)
+		}
+	}
+	return nil
 }
 
 // redactError redacts an error for a joining witness. Validation errors quote the file, and the witness can

@@ -1,9 +1,12 @@
 package daemon
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/cmd/havend/startup"
 	"haven/config"
@@ -33,6 +36,38 @@ func TestWitnessDiagnosisIsOnlyShown(t *testing.T) {
 	})
 	if _, kept := e.Files["journal.txt"]; e.Node != "w1" || !kept || len(e.Files) != 1 || strings.Contains(e.Findings[0].Fix, "\x1b") {
 		t.Errorf("%+v", e)
+	}
+}
+
+func TestSecondWitnessIsToldWhy(t *testing.T) {
+	text := haventoml.InitialFile("office", "n1", []string{"10.0.0.1"}, "")
+	for _, n := range []config.Node{
+		{Name: "n2", Addresses: []string{"10.0.0.2"}, Votes: 1},
+		{Name: "w1", Addresses: []string{"10.0.0.3"}, Votes: 1, Witness: true},
+	} {
+		var err error
+		text, err = haventoml.AddNode(text, n)
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	file := filepath.Join(t.TempDir(), "haven.toml")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	loaded, err := haventoml.Load(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := testDaemon("n1", &startup.Settings{ConfigFile: file, Node: "n1", RunDir: t.TempDir()})
+	d.view.SetStatus(&api.Status{Quorum: true, Digest: loaded.Digest})
+	d.view.SetActive(loaded.Cluster, loaded.Digest)
+	d.file.SetActive(protocol.Configured{Digest: loaded.Digest})
+
+	guest := config.Node{Name: "w2", Addresses: []string{"10.0.0.4"}, Votes: 1, Witness: true}
+	told := d.admission.redactError(guest, d.admission.add(t.Context(), guest, "alice", nil))
+	if told == nil || !strings.Contains(told.Error(), "w1 is already the witness") {
+		t.Errorf("the second witness is told: %v", told)
 	}
 }
 
