@@ -18,7 +18,7 @@ func (v *validator) validateQuorumAndFencing() {
 	if voters := len(c.Voters()); voters > 2 && c.TwoNode.ContinuesAlone() {
 		v.fail(v.at("quorum", "two_node"),
 			fmt.Sprintf("two_node = %q applies only to two voters; with %d, a majority decides", c.TwoNode, voters),
-			`use two_node = "stop", or remove the line`)
+			`remove the line, or use two_node = "stop", the default for three or more voters`)
 	}
 	for i := range c.Groups {
 		g := &c.Groups[i]

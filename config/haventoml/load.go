@@ -383,7 +383,7 @@ func (f *fileReader) readQuorum(c *config.Cluster) {
 	t, _ := f.subtable("quorum", "add [quorum] with two_node, boot_alone, no_quorum or fence_delay below it")
 	if t.values["two_node"] == "tiebreaker" {
 		t.fail(t.at("two_node"), `two_node = "tiebreaker" is no longer supported: with three or more voters, a majority decides`,
-			`use two_node = "stop", or remove the line`)
+			`remove the line, or use two_node = "stop", the default for three or more voters`)
 		delete(t.values, "two_node") // it has been reported
 	}
 	quorumKeys.read(t, c)
