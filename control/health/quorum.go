@@ -66,7 +66,7 @@ func whyKept(s api.Status) string {
 	if len(s.Absent) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("groups that require nothing keep running, because quorum was lost while %s was offline; "+
+	return fmt.Sprintf("groups that require nothing keep running, because quorum was lost with %s offline; "+
 		"they run twice if the other voters regain quorum without %s", phrase.And(s.Absent), s.Node)
 }
 

@@ -40,3 +40,14 @@ force quorum (recent changes may be lost): haven node confirm-fenced n2`},
 		}
 	}
 }
+
+// A node without quorum says why it keeps its groups, and only if a voter was absent.
+func TestWhyKept(t *testing.T) {
+	if got := whyKept(api.Status{Node: "n1"}); got != "" {
+		t.Errorf("no voter is absent: %q", got)
+	}
+	got := whyKept(api.Status{Node: "n1", Absent: []string{"n2", "w1"}})
+	if want := "quorum was lost with n2 and w1 offline"; !strings.Contains(got, want) {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
