@@ -25,7 +25,7 @@ func (v *validator) validateDatabase(g *config.Group) {
 		}
 		v.validateDatabaseUnit(g, r, where)
 		if reason := TwoPrimaries(v.cluster, g); reason != "" {
-			v.fail(where, reason, v.TwoPrimariesFix(g))
+			v.fail(where, reason, v.twoPrimariesFix(g))
 		}
 		if r.OnFailure == config.FailIgnore {
 			v.fail(v.at("resources", r.Name, "on_failure"),
@@ -47,8 +47,8 @@ func (v *validator) validateDatabase(g *config.Group) {
 	}
 }
 
-// TwoPrimariesFix returns the fix for twoPrimaries.
-func (v *validator) TwoPrimariesFix(g *config.Group) string {
+// twoPrimariesFix returns the fix for TwoPrimaries.
+func (v *validator) twoPrimariesFix(g *config.Group) string {
 	accept := fmt.Sprintf(`to accept the risk of two primaries, set split_brain = "accepted" in group %q`, g.Name)
 	if len(v.cluster.Voters()) != 2 {
 		return `set no_quorum = "stop"; or, ` + accept
