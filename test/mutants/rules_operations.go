@@ -114,7 +114,7 @@ var operationsMutants = []mutant{
 	{
 		rule:   "an inconclusive probe does not count for storage",
 		script: "story-inconclusive-probe-of-storage", file: "internal/local/inconclusive.go",
-		old: " || lr.def.Exclusive",
+		old: " || holdsData(lr.def)",
 		new: "",
 	},
 	{

@@ -61,4 +61,10 @@ var pastMutants = []mutant{
 		old: "if lr.lastAttempt {",
 		new: "if false {",
 	},
+	{
+		rule:   "past: a cleanup does not give up storage",
+		script: "story-past-cleanup-of-storage", file: "internal/local/sync.go",
+		old: " && !holdsData(lr.def)",
+		new: "",
+	},
 }

@@ -138,6 +138,9 @@ func (ln *Node) noteResource(level api.NoticeLevel, kind api.NoticeKind, lg *loc
 	ln.Publish(n, "%s/%s%s", lg.name, lr.def.Name, text)
 }
 
+// holdsData reports whether a resource is storage or a database.
+func holdsData(r config.Resource) bool { return r.Exclusive || r.Replication != "" }
+
 func (lg *localGroup) resource(name string) *localResource {
 	for _, lr := range lg.resources {
 		if lr.def.Name == name {

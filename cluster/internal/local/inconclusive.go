@@ -26,7 +26,7 @@ func stoppedBefore(lg *localGroup, lr *localResource) (stopped []*localResource)
 // presumedStopped reports whether a resource counts as stopped although this probe or stop of it has failed. Storage
 // never does: it must not be active twice, whoever has started it.
 func (ln *Node) presumedStopped(lg *localGroup, lr *localResource, ev protocol.Result) bool {
-	if ev.Outcome != api.Failed || lr.def.Exclusive || lr.def.Replication != "" {
+	if ev.Outcome != api.Failed || holdsData(lr.def) {
 		return false
 	}
 

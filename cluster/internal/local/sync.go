@@ -107,7 +107,8 @@ func (lg *localGroup) updateDefinition(def config.Group, granted bool) {
 }
 
 // applyCleanup carries out an operator's cleanup: the failed resources are probed again. Those that are no longer
-// configured get one more attempt to stop.
+// configured get one more attempt to stop. Storage and databases are never given up: a renamed or changed group would
+// then start them a second time.
 func (lg *localGroup) applyCleanup(g *state.Group) {
 	configured := func(lr *localResource) bool { return !g.Removed && containsResource(g.Spec.Resources, lr.def) }
 	for _, lr := range lg.resources {
@@ -121,7 +122,7 @@ func (lg *localGroup) applyCleanup(g *state.Group) {
 		if lr.state == api.ResourceStopFailed || lr.state == api.ResourceBlocked || lr.state == api.ResourceFailed {
 			lr.reprobe()
 			lr.cleaned = true
-			lr.lastAttempt = !configured(lr)
+			lr.lastAttempt = !configured(lr) && !holdsData(lr.def)
 		}
 	}
 }
