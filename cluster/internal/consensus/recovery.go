@@ -44,8 +44,8 @@ func (rc *recovery) leaderlessHello(node string) (LastHello, bool) {
 	return h, ok && !h.Hello.Lead && rc.member.Now.Longest(h.at) <= rc.member.Deadtime()
 }
 
-// isEmpty reports whether a node is up, and has no store. So it is for a witness of another lineage: it has no vote
-// here, and cannot make this node give up its log.
+// isEmpty reports whether a node is up, and has no store. A witness of another lineage counts as empty too: it has no
+// vote here, and cannot make this node give up its log.
 func (rc *recovery) isEmpty(node string) bool {
 	m := rc.member
 	h, ok := rc.leaderlessHello(node)

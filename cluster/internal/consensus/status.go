@@ -29,8 +29,12 @@ func (m *Member) ObstacleToQuorum() (reason string, unheard []string) {
 
 	empty := slices.DeleteFunc(m.recovery.lostVoters(), func(n string) bool { return !m.recovery.isEmpty(n) })
 	if len(empty) > 0 {
-		reason = fmt.Sprintf("no stored state on %s; the majority may have committed changes that %s is missing",
-			strings.Join(empty, ", "), m.Self)
+		lacks := "no stored state"
+		if slices.ContainsFunc(empty, func(n string) bool { return !m.recovery.hellos[n].Hello.Empty }) {
+			lacks = "no matching cluster state" // a witness of another lineage
+		}
+		reason = fmt.Sprintf("%s on %s; the majority may have committed changes that %s is missing",
+			lacks, strings.Join(empty, ", "), m.Self)
 		if len(unheard) > 0 {
 			reason += "; unreachable: " + strings.Join(unheard, ", ")
 		}
