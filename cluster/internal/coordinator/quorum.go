@@ -20,7 +20,8 @@ func (ad *admission) decideOffline(node string) {
 	if !ns.Joined || !c.log.State.IsVoter(ns.RaftID) {
 		return
 	}
-	switch presence := c.presenceOf(node); {
+	presence := c.presenceOf(node)
+	switch {
 	case ns.Offline && presence == Present:
 		c.proposeOnce(&state.OfflineRecord{Node: node})
 	case !ns.Offline && presence == Silent && c.SurelyElapsed(c.silentSince(node), offlineAfter):

@@ -43,7 +43,9 @@ func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 	}
 
 	c.explainWaits(out, g, p)
-	switch adoption, boot := c.explainAdoption(name, g), explainBoot(c.log.State, g, c.Self); {
+	adoption := c.explainAdoption(name, g)
+	boot := explainBoot(c.log.State, g, c.Self)
+	switch {
 	case adoption != nil:
 		out.State = api.GroupWaiting
 		out.Why = adoption

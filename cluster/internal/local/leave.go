@@ -22,7 +22,8 @@ type leaveProgress struct {
 
 // Coordinator is what a node that shuts down asks of the coordinator that it runs itself.
 type Coordinator interface {
-	// VoteNeeded reports whether another node still needs this node's vote to finish its own shutdown.
+	// VoteNeeded reports whether another node still needs this node's vote to finish its own shutdown, or to start
+	// a group that is moving there.
 	VoteNeeded(node string) bool
 	// AppliedByPeers reports whether other nodes are in contact, and all of them have applied the entry.
 	AppliedByPeers(index uint64) bool

@@ -8,7 +8,6 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
-	"haven/config"
 	"haven/internal/clock"
 )
 
@@ -246,7 +245,7 @@ func (ln *Node) startRecordedIn(s *state.State, lg *localGroup, lr *localResourc
 	if ns := s.Nodes[ln.Self]; ns != nil && ns.Boot != ln.Options.Boot {
 		return false
 	}
-	return g.Granted == nil || containsResource(g.Granted, lr.def) || containsResource(g.Old, lr.def)
+	return g.Granted == nil || state.ContainsSame(g.Granted, lr.def) || state.ContainsSame(g.Old, lr.def)
 }
 
 // mayHaveStarted reports whether an entry that is stored but not yet applied grants the
@@ -289,8 +288,4 @@ func (ln *Node) retryLater(lr *localResource, ev protocol.Result) {
 // that another node has taken over. A failed stop gets this node fenced or reset.
 func (ln *Node) cannotWait(lg *localGroup, a api.Action) bool {
 	return a == api.Stop && state.HasStorage(lg.def) && ln.ownedElsewhere(lg)
-}
-
-func containsResource(list []config.Resource, res config.Resource) bool {
-	return slices.ContainsFunc(list, func(r config.Resource) bool { return state.SameResource(r, res) })
 }

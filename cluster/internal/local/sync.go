@@ -110,7 +110,7 @@ func (lg *localGroup) updateDefinition(def config.Group, granted bool) {
 // configured get one more attempt to stop. Storage and databases are never given up: a renamed or changed group would
 // then start them a second time.
 func (lg *localGroup) applyCleanup(g *state.Group) {
-	configured := func(lr *localResource) bool { return !g.Removed && containsResource(g.Spec.Resources, lr.def) }
+	configured := func(lr *localResource) bool { return !g.Removed && state.ContainsSame(g.Spec.Resources, lr.def) }
 	for _, lr := range lg.resources {
 		lr.lastAttempt = lr.lastAttempt && !configured(lr)
 	}

@@ -38,7 +38,10 @@ func predictLoss(c coordinator.Rules, node string) *loss {
 	l.AssumeCutOff(cutOff)
 	voter := s.IsVoter(s.Node(node).RaftID)
 	pair := voter && len(cfg.Voters()) == 2
-	left := slices.DeleteFunc(cfg.Voters(), func(n string) bool { return n == node || !pair && !s.IsVoter(s.Node(n).RaftID) })
+	left := slices.DeleteFunc(cfg.Voters(), func(n string) bool {
+		lacksVote := !pair && !s.IsVoter(s.Node(n).RaftID)
+		return n == node || lacksVote
+	})
 	l.elects = leader != c.Self || pair
 
 	// Silence counts from the last answer. A node that takes over allows 2% for the clocks.

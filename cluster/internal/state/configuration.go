@@ -225,11 +225,11 @@ func (g *Group) deferWithAddress(before []config.Resource) {
 // keepOldResources adds to Old the resources that the next definition drops.
 func (g *Group) keepOldResources(next []config.Resource) {
 	for _, r := range g.Spec.Resources {
-		if !containsSame(g.Old, r) {
+		if !ContainsSame(g.Old, r) {
 			g.Old = append(g.Old, r)
 		}
 	}
-	g.Old = slices.DeleteFunc(g.Old, func(r config.Resource) bool { return containsSame(next, r) })
+	g.Old = slices.DeleteFunc(g.Old, func(r config.Resource) bool { return ContainsSame(next, r) })
 }
 
 // WithConfig returns a deep copy of the state in which the entry index has put next in force, for a dry run.

@@ -258,8 +258,8 @@ func sameAgentCall(x, y config.Resource) bool {
 	return x.Agent == y.Agent && slices.Equal(x.Args, y.Args) && maps.Equal(x.Params, y.Params)
 }
 
-// containsSame reports whether a list has the resource under the same name.
-func containsSame(list []config.Resource, r config.Resource) bool {
+// ContainsSame reports whether a list has the resource under the same name.
+func ContainsSame(list []config.Resource, r config.Resource) bool {
 	return slices.ContainsFunc(list, func(x config.Resource) bool { return SameResource(x, r) })
 }
 
@@ -275,7 +275,7 @@ func (g *Group) PossibleOn(node string) config.Group {
 	all := g.WithOldResources()
 	if node == g.Owner && g.Redefined() && !g.Unproven {
 		all.Resources = slices.DeleteFunc(all.Resources, func(r config.Resource) bool {
-			return !containsSame(g.Granted, r) && !containsResource(r, g.Old)
+			return !ContainsSame(g.Granted, r) && !containsResource(r, g.Old)
 		})
 	}
 	return all
