@@ -80,8 +80,7 @@ func (m *Manager) operate(
 	if op.Action == api.Probe && outcome == api.Soft {
 		outcome = api.Running // a probe only asks whether the resource is here
 	}
-	stray := op.Watch && (outcome == api.Running || outcome == api.Soft)
-	if stray && isShared(m.options.Registry, m.view.Load(), op) {
+	if foundShared(m.options.Registry, m.view.Load(), op, outcome) {
 		// The standby of each group would keep stopping what the owner of the other runs.
 		return api.Stopped, diag.Message{Cause: "it is running, but another group has it too"}
 	}
@@ -94,9 +93,11 @@ func (m *Manager) operate(
 	return outcome, reason
 }
 
-// isShared reports whether another group of the active configuration has the operation's resource too. view may be nil.
-func isShared(reg *agents.Registry, view *View, op protocol.Operation) bool {
-	if view == nil {
+// foundShared reports whether a standby's monitor has found a running resource that another group of the active
+// configuration has too. view may be nil.
+func foundShared(reg *agents.Registry, view *View, op protocol.Operation, outcome api.Outcome) bool {
+	found := op.Watch && (outcome == api.Running || outcome == api.Soft)
+	if !found || view == nil {
 		return false
 	}
 	c, _ := (*view).Config()

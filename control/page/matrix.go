@@ -254,7 +254,7 @@ var obstacles = map[placement.ReasonCode]string{
 	placement.ReasonOlder: "data outdated", placement.ReasonUnfit: "data unusable", placement.ReasonApart: "anti-colocation",
 	placement.ReasonNoLink: "link down", placement.ReasonWaitingFencing: "fencing pending", placement.ReasonWaitingStop: "stop not confirmed",
 	placement.ReasonBootedAlone: "not heard since boot",
-	placement.ReasonReady: "ready",
+	placement.ReasonReady:       "ready",
 }
 
 // eligibility says whether a node that runs nothing of a group could run it.

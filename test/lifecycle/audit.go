@@ -75,10 +75,8 @@ func (l *harness) audit() error {
 
 // restoreHealth returns when all nodes report OK and every group serves. Meanwhile it runs the recommended fixes.
 func (l *harness) restoreHealth() error {
-	for _, m := range l.machines {
-		if err := m.boot(l.ctx); err != nil {
-			return err
-		}
+	if err := bootMachines(l); err != nil {
+		return err
 	}
 
 	total := l.watcher.stopwatch()
@@ -138,6 +136,16 @@ func (l *harness) restoreHealth() error {
 		}
 	}
 	return context.Cause(l.ctx)
+}
+
+// bootMachines powers on the machines that are off.
+func bootMachines(l *harness) error {
+	for _, m := range l.machines {
+		if err := m.boot(l.ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // readActive returns the active configuration, from a node of v.

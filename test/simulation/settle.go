@@ -455,9 +455,13 @@ func (w *World) checkSettled() *Violation {
 	if violation := w.checkHoldings(first); violation != nil {
 		return violation
 	}
-	// Nothing else may run, except after a failed stop of a group whose
-	// configuration was dropped in a heal: there is no group to clean up. Nor is there one
-	// for what another manager runs of a group that was never applied.
+	return w.checkRemovedGroups(first)
+}
+
+// checkRemovedGroups checks that nothing runs of a group that the status lacks. The exceptions have no group to clean
+// up: a failed stop under a configuration that a heal has dropped, and what another manager runs of a group that was
+// never applied.
+func (w *World) checkRemovedGroups(first *api.Status) *Violation {
 	for _, n := range w.nodes {
 		for _, r := range n.resources {
 			configured := slices.ContainsFunc(first.Groups, func(g api.GroupStatus) bool { return g.Name == r.group })

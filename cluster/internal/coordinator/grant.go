@@ -46,20 +46,26 @@ func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision
 		return
 	}
 
-	reason := fmt.Sprintf("starting %s on %s: %s", name, p.Node, p.MainReason(g.Last))
-	if g.Owner != "" {
-		reason = fmt.Sprintf("%s is failing over from %s to %s: %s", name, g.Owner, p.Node, c.takeoverReason(g.Owner))
-	} else if adopted {
-		reason = fmt.Sprintf("adopted %s on %s: it is already running there, and nowhere else", name, p.Node)
-	}
 	grant := &state.GrantRecord{
 		Group: name, Node: p.Node, Prev: g.Index, Adopted: adopted, Requires: g.Spec.Requires,
 		Uncontested: uncontested, HandedOver: uncontested && c.releasedRecently(name, g),
-		Reason: reason,
+		Reason: grantReason(c, g, p, adopted),
 	}
 	if !g.HasDatabase() || c.elect(g, p, grant) {
 		c.proposeOnce(grant)
 	}
+}
+
+// grantReason returns the text of a grant for the history.
+func grantReason(c *Coordinator, g *state.Group, p placement.Decision, adopted bool) string {
+	name := g.Spec.Name
+	switch {
+	case g.Owner != "":
+		return fmt.Sprintf("%s is failing over from %s to %s: %s", name, g.Owner, p.Node, c.takeoverReason(g.Owner))
+	case adopted:
+		return fmt.Sprintf("adopted %s on %s: it is already running there, and nowhere else", name, p.Node)
+	}
+	return fmt.Sprintf("starting %s on %s: %s", name, p.Node, p.MainReason(g.Last))
 }
 
 // stoppedOnOthers applies knownStopped to every node but the target, and to other groups that

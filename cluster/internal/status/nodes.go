@@ -120,22 +120,25 @@ func (rep *Reporter) fencingStatus(node string, ns *state.Node) *api.FencingStat
 
 // summarizeNode returns the state of a node for the status. n may be nil.
 func summarizeNode(n *state.Node, p coordinator.Presence, crashLooping bool) api.NodeState {
+	if n == nil {
+		n = &state.Node{}
+	}
 	switch {
-	case n != nil && n.Unconfirmed && p != coordinator.Awaited:
+	case n.Unconfirmed && p != coordinator.Awaited:
 		return api.NodeOffline // what the log says about it may be outdated
-	case n != nil && n.FencedBoot != "" && !n.Joined:
+	case n.FencedBoot != "" && !n.Joined:
 		return api.NodeFenced
 	case crashLooping && (p == coordinator.Present || p == coordinator.Awaited):
 		return api.NodeRestarting
-	case p == coordinator.Present && n != nil && n.Maintenance:
+	case p == coordinator.Present && n.Maintenance:
 		return api.NodeMaintenance
-	case p == coordinator.Present && n != nil && n.Standby:
+	case p == coordinator.Present && n.Standby:
 		return api.NodeStandby
 	case p == coordinator.Present:
 		return api.NodeOnline
 	case p == coordinator.Awaited:
 		return api.NodePending
-	case n != nil && n.EverJoined && !n.Joined:
+	case n.EverJoined && !n.Joined:
 		return api.NodeLeft
 	}
 	return api.NodeOffline
