@@ -104,7 +104,8 @@ func (r *OfflineRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 // minute. It returns nil for a pair, and if the remaining voters could lose one more and still have quorum.
 //
 // While there are any, owner keeps the groups that require nothing when it loses quorum: the others have no majority
-// without it, so a stop would only cause an outage. That is wrong only if an absent voter returns unseen by owner.
+// without it, so a stop would only cause an outage. That is wrong if an absent voter returns unseen by owner,
+// or if owner has no vote and is isolated. It cannot tell either from the loss of another voter.
 func (s *State) AbsentVoters(owner string) (absent []string) {
 	configured, present := 0, 0
 	for _, n := range s.Config.Nodes {
