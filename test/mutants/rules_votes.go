@@ -64,6 +64,12 @@ var votesMutants = []mutant{
 		new: "return needed || false &&",
 	},
 	{
+		rule:   "... also those that wait for a prerequisite",
+		script: "story-absent-and-dependents-move", file: "internal/coordinator/admission.go",
+		old: "append(config.Reachable(s.Prerequisites, g), g)",
+		new: "[]*state.Group{g}",
+	},
+	{
 		rule:   "boot: a sole voter does not start what it has owned",
 		breaks: "I1",
 		seed:   269,

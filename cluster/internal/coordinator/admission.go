@@ -152,6 +152,9 @@ func (ad *admission) promote(node string, id uint64) {
 func (ad *admission) decideLeave(node string, ns *state.Node, p *peer) {
 	c := ad.coordinator
 	s := c.log.State
+	if p.leavingSince.IsZero() {
+		p.leavingSince = c.Now
+	}
 	if !ad.runsNothing(node) || ad.voterChangePending() {
 		return
 	}
@@ -171,7 +174,7 @@ func (ad *admission) decideLeave(node string, ns *state.Node, p *peer) {
 //
 //   - Another node is leaving too, has a watchdog, and is still stopping its groups. Without quorum it would lose its
 //     lease, and a slow stop would end with a reset. Or it has yet to be told when to stop a prerequisite.
-//   - A group is being moved to a node that stays. That node can keep it without quorum, but cannot start it.
+//   - A group is about to run on a node that stays. That node can keep it without quorum, but cannot start it.
 //
 // The timeouts of the stops and starts limit the wait.
 func (c *Coordinator) VoteNeeded(node string) bool {
@@ -191,17 +194,28 @@ func (c *Coordinator) VoteNeeded(node string) bool {
 	if staying > len(s.Voters)/2 {
 		return false
 	}
-	return needed || len(s.Voters) > 2 && slices.ContainsFunc(s.OrderedGroups(), c.admission.isMoving)
+	awaited := func(g *state.Group) bool { return c.admission.isAboutToRun(g, c.peers[node].leavingSince) }
+	return needed || len(s.Voters) > 2 && slices.ContainsFunc(s.OrderedGroups(), awaited)
 }
 
-// isMoving reports whether a running group was released, and is about to run again.
-func (ad *admission) isMoving(g *state.Group) bool {
+// isAboutToRun reports whether a group is down but has a node to run on, and its timeouts have not passed since a
+// shutdown began. It may have to wait for its prerequisites to move, and those for their other dependents to stop.
+func (ad *admission) isAboutToRun(g *state.Group, since clock.Instant) bool {
 	c := ad.coordinator
-	released := c.released[g.Spec.Name]
-	if released.IsZero() || len(g.Blocks) > 0 || c.ownersReport(g).State == api.GroupRunning {
+	s := c.log.State
+	if len(g.Blocks) > 0 || s.Frozen(g) || c.ownersReport(g).State == api.GroupRunning {
 		return false
 	}
-	overdue := c.SurelyElapsed(released, g.Spec.StopBudget()+g.Spec.StartBudget())
+
+	var timeout time.Duration
+	stopTimes := map[*state.Group]time.Duration{}
+	for _, moved := range append(config.Reachable(s.Prerequisites, g), g) {
+		hooks := state.HooksTimeout(&moved.Spec.Hooks)
+		timeout += s.DependentsStopTime(moved, 0, stopTimes)
+		timeout += moved.Spec.StopBudget() + hooks
+		timeout += moved.Spec.StartBudget() + hooks
+	}
+	overdue := !since.IsZero() && c.SurelyElapsed(since, timeout)
 	return !overdue && c.placer.place(g).Node != ""
 }
 

@@ -22,6 +22,7 @@ type peer struct {
 	extensions      uint64        // as in its newest answer
 	extendedBy      clock.Instant // it has helped to extend no lease since then; see lastExtension
 	silentSince     clock.Instant // start of its silence: answered, shifted by pauses of this node
+	leavingSince    clock.Instant // when this coordinator first saw it shut down
 	applied         uint64        // newest entry that it has applied and stored
 	appliedInMemory uint64        // newest entry that it acts on
 	joinIndex       uint64        // entry by which it was admitted

@@ -101,7 +101,7 @@ func (s *State) DependentsStopTime(g *Group, extra time.Duration, cache map[*Gro
 	cache[g] = 0 // ends the recursion in a cycle
 	var longest time.Duration
 	for _, d := range s.Dependents(g) {
-		own := d.Spec.StopBudget() + stopHooksTimeout(&d.Spec.Hooks) + extra
+		own := d.Spec.StopBudget() + HooksTimeout(&d.Spec.Hooks) + extra
 		longest = max(longest, s.DependentsStopTime(d, extra, cache)+own)
 	}
 	cache[g] = longest
@@ -118,8 +118,8 @@ func (s *State) OwnsPrerequisite(node string) bool {
 	return false
 }
 
-// stopHooksTimeout returns how long the hooks may take that a planned stop waits for: stop, and the one before it.
-func stopHooksTimeout(hooks *config.GroupHooks) time.Duration {
+// HooksTimeout returns how long a planned stop, or a start, may wait for hooks: for its own, and the one before it.
+func HooksTimeout(hooks *config.GroupHooks) time.Duration {
 	if !hooks.Any() {
 		return 0
 	}
