@@ -22,6 +22,8 @@ type GroupStatus struct {
 	Wanted    bool   `json:"wanted"`
 	Suspended bool   `json:"suspended,omitempty"`
 	Requires  string `json:"requires"`
+	// Removed means that it is no longer configured, and is listed only until every node has confirmed its stop.
+	Removed bool `json:"removed,omitempty"`
 	// After names the groups that it runs after, as configured. StoppedWith is one of those, or of theirs,
 	// that is stopped by order.
 	After       []string `json:"after,omitempty"`

@@ -43,7 +43,7 @@ func ActiveOrders(s api.Status) []ActiveOrder {
 		if g.Unmanaged {
 			addOrder(api.OrderUnmanage, g.Name, "", "group "+g.Name+" was set to unmanaged")
 		}
-		if !g.Wanted && !g.Suspended {
+		if !g.Wanted && !g.Suspended && !g.Removed {
 			addOrder(api.OrderStop, g.Name, "", "group "+g.Name+" was stopped")
 		}
 		if g.Moved != "" {

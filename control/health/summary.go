@@ -43,7 +43,7 @@ func summary(s api.Status, problems []Problem) string {
 	for _, g := range s.Groups {
 		if g.ShouldRun() {
 			running++
-		} else {
+		} else if !g.Removed {
 			stopped++
 		}
 	}

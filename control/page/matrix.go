@@ -182,6 +182,8 @@ func (v *view) worstOf(items []item) excerpt[item] {
 func describeGroup(g *api.GroupStatus) string {
 	words := string(g.State) + phrase.On(g.Owner)
 	switch {
+	case g.State == api.GroupStopped && g.Removed:
+		words = "deleted"
 	case g.State == api.GroupStopped && !g.ShouldRun():
 		words = "stopped by an operator"
 	case g.State == api.GroupWaiting:

@@ -39,7 +39,7 @@ func (rep *Reporter) groupStatus(g *state.Group, unknown []api.Reason) api.Group
 		Bans: slices.Clone(g.Bans), Failures: slices.Clone(g.Failures), Maintenance: g.Maintenance,
 		Unmanaged: g.Unmanaged, Needs: slices.Clone(g.Spec.Needs),
 		HasServices: !g.Spec.AddressesOnly(), Apart: st.ApartFrom(name), After: g.Spec.After,
-		StoppedWith: st.StoppedWith(g), Suspended: g.Suspended,
+		StoppedWith: st.StoppedWith(g), Suspended: g.Suspended, Removed: g.Removed,
 	}
 	if g.Owner != "" {
 		out.Requires = string(g.Requires)
@@ -163,13 +163,16 @@ func hookFailures(g *state.Group, node string, rep protocol.GroupReport) (failur
 }
 
 // mergeReports fills in the state and the resources from the nodes' reports. It prefers the
-// report of a node where the group is blocked, then the owner's.
+// report of an owner that runs the group, then that of a node where it is blocked, then the owner's.
 func mergeReports(g *api.GroupStatus, reports map[string]protocol.GroupReport) {
 	nodes := slices.Sorted(maps.Keys(reports))
 	seen := g.Owner
+	ownerRuns := reports[g.Owner].State == api.GroupRunning // its instance must never be shown as the duplicate
 	for _, node := range nodes {
 		hasOwnersReport := seen != "" && seen == g.Owner && reports[seen].State != ""
-		if r := reports[node]; r.State != api.GroupStopped && (!hasOwnersReport || r.State == api.GroupBlocked) {
+		r := reports[node]
+		outranksOwner := !hasOwnersReport || r.State == api.GroupBlocked && !ownerRuns
+		if r.State != api.GroupStopped && outranksOwner {
 			seen = node
 		}
 	}

@@ -140,7 +140,7 @@ func (t *statusText) writeGroupCounts(r control.Report) {
 	blocked := 0
 	for _, g := range r.Groups {
 		resources += len(g.Resources)
-		if !g.ShouldRun() {
+		if !g.ShouldRun() && !g.Removed {
 			stopped++
 		}
 		if g.State == api.GroupBlocked {
@@ -286,9 +286,12 @@ func (t *statusText) groupFlags(g api.GroupStatus) string {
 	case g.State == api.GroupWaiting || g.State == api.GroupUnknown:
 		flags = append(flags, t.red(strings.ToUpper(string(g.State))))
 	}
-	if !g.Wanted {
+	switch {
+	case g.Removed:
+		flags = append(flags, t.yellow("(deleted; listed until every node has confirmed its stop)"))
+	case !g.Wanted:
 		flags = append(flags, t.yellow("(stopped by an operator)"))
-	} else if g.StoppedWith != "" {
+	case g.StoppedWith != "":
 		flags = append(flags, t.yellow("(stopped with "+g.StoppedWith+")"))
 	}
 	if g.Maintenance {
