@@ -259,7 +259,7 @@ var fencingMutants = []mutant{
 	},
 	{
 		rule:   "fencing by order says nothing of the peer's next boot (5)",
-		breaks: "I1",
+		breaks: "I13",
 		script: "attack-05-booted-since-fencing", file: "internal/consensus/fence_race.go",
 		old: "attempt.Succeeded && !fr.bootedSince(peer)",
 		new: "attempt.Succeeded",

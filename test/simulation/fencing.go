@@ -60,6 +60,9 @@ type fenceOp struct {
 	unkillable  bool // it cannot be cancelled
 	race        bool // one of two nodes fences the other
 	reasons     []string
+
+	fencedBoot    string // ID of the boot that is off, until the log or a new lineage has that result
+	heardNextBoot bool   // the fencing daemon has got a message of another boot since
 }
 
 // fence executes a Fence effect.
@@ -262,6 +265,7 @@ func (f *fenceOp) answer(off bool, reason string) {
 		return
 	}
 	if off {
+		f.fencedBoot = f.target.bootID()
 		w.tracef("%s has fenced %s", f.by.name, f.target.name)
 	} else {
 		w.tracef("%s could not fence %s: %s", f.by.name, f.target.name, reason)

@@ -600,6 +600,7 @@ func (n *node) execute(d *daemon, e protocol.Effect) {
 		w.ops.reply(w, n, e.ID, e.Result)
 	case protocol.Note:
 		w.rules.onNotice(n, e.Note)
+		n.recordFenceOutcome(e.Note)
 		n.recordNotice(e.Note)
 	case protocol.Wake:
 		d.wakeAt = w.now + max(unscale(e.After, n.clock.bootRate), 0) + w.between(0, time.Millisecond)

@@ -31,7 +31,7 @@ import (
 //	I11 a group in maintenance is neither started, stopped nor taken over
 //	I12 a node that answers is not fenced without a cause, nor for a group that has
 //	    not run there in its present boot; a minority never fences
-//	I13 two nodes do not both lose one fence race
+//	I13 two nodes do not both lose one fence race, and none wins it by having fenced an earlier boot
 //	I14 no storage without the watchdog that is required, no reset without a cause
 //	I15 a group does not stay where its needs fail if another node meets them
 //	I16 a group that is down runs again soon after the cause has passed, and the address of a
@@ -832,6 +832,7 @@ func (r *rules) beforeStep(n *node, ev protocol.Event) {
 		d.leaving = true
 		n.leaveRequestedAt = r.w.now
 	case protocol.Received:
+		n.recordNextBoot(&ev.Message)
 		if ev.Message.Answer != nil {
 			d.recordAnswer(&ev.Message)
 		}

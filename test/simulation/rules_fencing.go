@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/config"
 )
 
@@ -153,6 +154,41 @@ func (r *rules) checkFenceRace(op *fenceOp, regular bool) {
 	// Both nodes lost the same fence race.
 	w.violate("I13", "%s and %s have fenced each other: ordered %s and %s ago",
 		op.by.name, op.target.name, w.now-op.orderedAt, w.now-previous.by.orderedAt)
+}
+
+// recordNextBoot notices a message from a node that has booted since this one has fenced it.
+func (n *node) recordNextBoot(m *protocol.Message) {
+	op := n.fencing
+	if op == nil || op.fencedBoot == "" || m.From != op.target.name {
+		return
+	}
+	op.heardNextBoot = m.Boot != op.fencedBoot // a late message of the fenced boot leaves that open again
+}
+
+// recordFenceOutcome notices that the log has the result of this node's fencing, or has admitted its target again.
+func (n *node) recordFenceOutcome(notice api.Notice) {
+	op := n.fencing
+	if op == nil || notice.Index == 0 || notice.Node != op.target.name {
+		return
+	}
+	if notice.Kind == api.NoticeIn || notice.Fence == api.FenceSucceeded {
+		op.fencedBoot = ""
+	}
+}
+
+// checkFencedBoot checks I13 when a node continues alone: a peer that it has heard in a new boot is not off, and may
+// win the race too.
+func (r *rules) checkFencedBoot(n *node) {
+	op := n.fencing
+	if op == nil || op.fencedBoot == "" || !n.runsDaemon(op.generation) {
+		return
+	}
+	op.fencedBoot = ""
+	peer := op.target
+	racing := r.w.file.TwoNode == config.TwoNodeFence && r.policyChangedAt == 0
+	if racing && op.heardNextBoot && peer.daemon != nil && peer.falselyOffAt == 0 {
+		r.w.violate("I13", "%s continues without %s, which it has heard in a new boot since fencing it", n.name, peer.name)
+	}
 }
 
 // headStart returns how long fencing may take in a race. A device that both daemons have checked may be slower than
