@@ -158,8 +158,8 @@ var operationsMutants = []mutant{
 	{
 		rule:   "that echo names the grant acted on (23)",
 		breaks: "I2",
-		seed:   23,
-		script: "story-removed-after-a-previous-owner", file: "internal/local/heartbeat.go",
+		seed:   45,
+		script: "attack-23-stopped-before-the-grant-is-stored", file: "internal/local/heartbeat.go",
 		old: "lg.permitIndex == g.Index && ",
 		new: "g != nil && ",
 	},
@@ -383,7 +383,7 @@ var operationsMutants = []mutant{
 	},
 	{
 		rule:   "what a node lacks is looked for again",
-		script: "story-lacks", file: "internal/local/monitor.go",
+		script: "story-lacks-database", file: "internal/local/monitor.go",
 		old: "(lr.def.Address || lr.missing != \"\")",
 		new: "lr.def.Address",
 	},

@@ -115,7 +115,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "\"stopped\" counts only for the newest entry (4)",
 		breaks: "I29",
-		seed:   23,
+		seed:   45,
 		script: "attack-grant-overtaken", file: "internal/coordinator/grant.go",
 		old:  "return p.Probed && r.State == api.GroupStopped && r.Index >= g.Index && node != g.Owner, true",
 		new:  "return p.Probed && r.State == api.GroupStopped, true",

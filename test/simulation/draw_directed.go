@@ -110,6 +110,20 @@ func (d *generator) voterChangeInIsolation(seed uint64) {
 		d.rest()
 	})
 	d.rounds(4, d.maintenanceOutlastsLease)
+	d.rounds(4, d.stopOvertakesGrant)
+}
+
+// stopOvertakesGrant stops a group again while its owner's slow disk still holds up the start.
+func (d *generator) stopOvertakesGrant(n string) {
+	group := groupOf(n)
+	d.then("order n3 stop %s", group)
+	d.wait(d.deadtime, 2*d.deadtime)
+	d.then("slowdisk %s %s", n, d.deadtime)
+	d.then("order n3 start %s", group)
+	d.wait(d.deadtime, 2*d.deadtime)
+	d.then("order n3 stop %s", group)
+	d.rest()
+	d.then("order n3 start %s", group)
 }
 
 // maintenanceOutlastsLease ends the maintenance of a node that still receives the log, but whose answers have been
