@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"haven/cluster"
 	"haven/cluster/api"
 	"haven/config"
 )
@@ -64,7 +65,15 @@ func (w *World) whyMajorityMayWait() exemption {
 		withoutQuorum := o.order.Verb == api.OrderConfirm && o.result.Index == 0 && !o.result.Unchanged
 		return withoutQuorum || o.order.Verb == api.OrderForget || o.order.Verb == api.OrderReplace
 	}
+	isStandIn := func(n *node) bool {
+		if n.daemon == nil {
+			return false
+		}
+		_, isReal := n.daemon.core.(*cluster.Core)
+		return !isReal
+	}
 	return cmp.Or(
+		exemptIf(slices.ContainsFunc(w.nodes, isStandIn), "the core is a test's stand-in"),
 		exemptIf(w.net.loss > 0 || w.net.delay > 0 || w.net.mtu > 0, "the network is degraded"),
 		exemptIf(w.rules.policyIsChanging(), exemptPolicyChanged),
 		exemptIf(len(w.machines()) > len(w.nodes), "a node has a twin"),
