@@ -38,7 +38,7 @@ func (v View) SameTopology(other View) bool {
 func (v View) Alive(name string) bool { return v.member(name).Alive }
 
 // Path returns the direct path from a to b, if both are alive and there is one. A probe goes there and back, so
-// the report of either end is enough. That of a witness counts only towards another witness: a node has its own.
+// the report of either end is enough. That of the witness does not count: a node has its own.
 func (v View) Path(a, b string) (api.Path, bool) {
 	from, to := v.member(a), v.member(b)
 	if !from.Alive || !to.Alive {
@@ -53,7 +53,7 @@ func (v View) Path(a, b string) (api.Path, bool) {
 }
 
 func reportedPath(by, to protocol.Member) (api.Path, bool) {
-	if by.Witness && !to.Witness {
+	if by.Witness {
 		return api.Path{}, false
 	}
 	i := slices.IndexFunc(by.Paths, func(p api.Path) bool { return p.Peer == to.Name })
@@ -118,11 +118,10 @@ func (v View) Suspicion(node string) string {
 	return reason
 }
 
-// unreached returns the live members to which a live member has no direct path. Two witnesses need none.
+// unreached returns the live members to which a live member has no direct path.
 func (v View) unreached(m protocol.Member) (names []string) {
 	for _, other := range v.Members {
-		needed := other.Name != m.Name && !(m.Witness && other.Witness)
-		if needed && m.Alive && other.Alive && !v.direct(m.Name, other.Name) {
+		if other.Name != m.Name && m.Alive && other.Alive && !v.direct(m.Name, other.Name) {
 			names = append(names, other.Name)
 		}
 	}
