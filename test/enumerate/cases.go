@@ -111,7 +111,7 @@ func isStep(e protocol.Effect) bool {
 // faultPairs returns the cases in which two members fail, one after the other. After a short wait they return
 // together. After a long one, either returns alone first.
 func (c cluster) faultPairs() []testCase {
-	lasting := slices.DeleteFunc(c.injections(), func(in injection) bool { return len(in.end) == 0 })
+	lasting := c.lastingInjections()
 	var cases []testCase
 	for _, first := range lasting {
 		for _, second := range lasting {
@@ -135,4 +135,39 @@ func (c cluster) faultPairs() []testCase {
 		}
 	}
 	return cases
+}
+
+// faultPairsInTransitions returns the cases in which a member fails halfway through its steps in a transition, and
+// another one while the cluster is still reacting.
+func (c cluster) faultPairsInTransitions() []testCase {
+	lasting := c.lastingInjections()
+	var cases []testCase
+	for _, t := range transitions {
+		if t.name == atRest {
+			continue
+		}
+		steps := c.steps(t)
+		for _, first := range lasting {
+			delays := steps[first.member]
+			if len(delays) == 0 {
+				continue // it is the owner that has failed
+			}
+			halfway := []string{"run " + delays[len(delays)/2].String()}
+			for _, second := range lasting {
+				if first.member == second.member {
+					continue
+				}
+				cases = append(cases, testCase{
+					name:     fmt.Sprintf("%s: %s, halfway: %s, soon %s", c, t.name, first.name, second.name),
+					commands: slices.Concat(c.past(), t.commands, halfway, first.begin, []string{shortWait}, second.begin, endure),
+				})
+			}
+		}
+	}
+	return cases
+}
+
+// lastingInjections returns the faults that last until they are repaired.
+func (c cluster) lastingInjections() []injection {
+	return slices.DeleteFunc(c.injections(), func(in injection) bool { return len(in.end) == 0 })
 }

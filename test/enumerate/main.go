@@ -61,6 +61,7 @@ func allCases(short bool) []testCase {
 	for _, c := range validClusters() {
 		all = append(all, c.singleFaults()...)
 		all = append(all, c.faultPairs()...)
+		all = append(all, c.faultPairsInTransitions()...)
 	}
 	for i, t := range all {
 		if !short || t.essential || i%shortStride == 0 {
