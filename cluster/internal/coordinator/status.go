@@ -121,6 +121,10 @@ func (c *Coordinator) explainFormerHolders(g *state.Group) (reasons []api.Reason
 			text = fmt.Sprintf("%s has not confirmed that it stopped the removed group %s, which shares a resource with this group",
 				node, other)
 		}
+		if c.log.State.Frozen(o) {
+			text = fmt.Sprintf("it shares a resource with %s, which may run on %s and is not being stopped: %s",
+				other, node, c.log.State.FrozenBy(o))
+		}
 		reasons = append(reasons, api.Reason{Node: node, Code: placement.ReasonWaitingStop, Text: text})
 	})
 	return reasons
