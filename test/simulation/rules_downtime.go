@@ -131,6 +131,10 @@ func (r *rules) mayHoldUp(n *node, def *config.Group) bool {
 	if !n.responsive() || n.twin != nil || n.falselyOffAt > 0 || n.disk.full || r.fenceExpected(n) {
 		return true
 	}
+	removedInMaintenance := func(o api.GroupStatus) bool { return o.Removed && o.HasReason(placement.ReasonFrozen) }
+	if r.recentMaintenance() && slices.ContainsFunc(n.daemon.status().Groups, removedInMaintenance) {
+		return true // it may run under its former name
+	}
 	busy := n.hasPartOf(def.Name) || n.operatesOn(def.Name) || n.daemon.hooks[def.Name]
 	g := r.group(def.Name)
 	return busy || n.hasFault(def) || r.isRedefining(g) || r.awaitsStopRetry(g, n)
@@ -142,7 +146,10 @@ func (r *rules) isUnsettled(def config.Group) bool {
 	runsWell := func(n *node) bool { return n.responsive() && n.runs(&def) && !n.hasFault(&def) }
 	changing := r.w.recent(g.operatedAt, lookback) || g.failedWithin(r.w.now, lookback) || r.isRedefining(g)
 	changing = changing || r.w.preparesSwitchover(def.Name)
-	return changing || len(g.failedStops) > 0 || r.recentMaintenance() || !slices.ContainsFunc(r.w.nodes, runsWell)
+	// Such a group stays blocked until a cleanup, even if its service has recovered.
+	blocks := func(res config.Resource) bool { return res.OnFailure == config.FailBlock }
+	blocked := len(g.failedAt) > 0 && slices.ContainsFunc(def.Resources, blocks)
+	return changing || blocked || len(g.failedStops) > 0 || r.recentMaintenance() || !slices.ContainsFunc(r.w.nodes, runsWell)
 }
 
 // candidates returns the nodes that could run the group and have been up longer than

@@ -134,7 +134,9 @@ func (r *rules) beginOverlap(g *groupState, on []*node) {
 		return
 	}
 	grace := r.graceWithDrift()
-	bothUp := on[0].upFor(grace) && on[1].upFor(grace)
+	// A daemon that was restarted may still be stopping what it has found.
+	cleanedUp := grace + g.def.StopBudget()
+	bothUp := on[0].upFor(cleanedUp) && on[1].upFor(cleanedUp)
 	if !resumed && r.faultFreeFor(2*grace+g.def.StopBudget()+10*time.Second) && bothUp {
 		r.w.violate("I1", "%s is on %s, though no node had been silent", g.name, g.overlapNodes)
 		return
