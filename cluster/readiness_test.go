@@ -7,6 +7,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/control/health"
+	"haven/problem"
 	"haven/test/simulation"
 )
 
@@ -279,7 +280,7 @@ func TestFailedStandbyIsARisk(t *testing.T) {
 func TestManualFailoverWarns(t *testing.T) {
 	w := simulation.NewWorld(simulation.Options{})
 	play(t, w, `cluster nodes=n1,n3 witness=w1 profile=normal; group web "n1 httpd" requires=quorum; boot all; run 10s`)
-	if verdict := health.Assess(*w.Status("n3"), nil); verdict.Level != health.Warn {
+	if verdict := health.Assess(*w.Status("n3"), nil); verdict.Level != problem.Warn {
 		t.Errorf("a service that requires quorum has no watchdog, and the verdict is %+v", verdict)
 	}
 }

@@ -21,7 +21,7 @@ func ParseWord(word string) (Resource, []WordProblem) {
 	invalid := func(what, fix string) (Resource, []WordProblem) {
 		r.Name = word
 		r.Agent = word
-		return r, []WordProblem{{Word: word, What: what, Fix: fix}}
+		return r, []WordProblem{{Word: word, Headline: what, Fix: fix}}
 	}
 	switch {
 	case strings.HasPrefix(word, "#"):
@@ -76,11 +76,11 @@ func ParseWord(word string) (Resource, []WordProblem) {
 		return r, nil
 	}
 	if len(r.Args) == 0 {
-		return r, []WordProblem{{Word: word, What: agent + " needs an address", Fix: "use " + agent + "::10.0.0.100/24"}}
+		return r, []WordProblem{{Word: word, Headline: agent + " needs an address", Fix: "use " + agent + "::10.0.0.100/24"}}
 	}
 	if len(r.Args) > 1 {
 		return r, []WordProblem{{Word: word,
-			What: fmt.Sprintf("%s takes one argument, an address, not %d", agent,
+			Headline: fmt.Sprintf("%s takes one argument, an address, not %d", agent,
 				len(r.Args)), Fix: "use " + agent + "::" + r.Args[0]}}
 	}
 	if _, ok := parseAddress(r.Args[0]); ok {
@@ -138,7 +138,7 @@ func looksLikeIPv4(word string) bool {
 func AddressProblems(word, arg string) []WordProblem {
 	invalid := func(format string, args ...any) []WordProblem {
 		return []WordProblem{
-			{Word: word, What: fmt.Sprintf(format, args...),
+			{Word: word, Headline: fmt.Sprintf(format, args...),
 				Fix: "use address/bits/interface[:label]/broadcast, as in 10.0.0.100/24/eth0 (all but the address may be left out)"},
 		}
 	}
@@ -215,7 +215,7 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 	words := strings.Fields(text)
 	g := Group{Name: name, Requires: RequiresNothing, Text: strings.Join(words, " ")}
 	if len(words) == 0 {
-		return g, []WordProblem{{What: fmt.Sprintf("the line of group %q is empty", name),
+		return g, []WordProblem{{Headline: fmt.Sprintf("the line of group %q is empty", name),
 			Fix: `use "NODE RESOURCE…", as in "n1 10.0.0.100/24"`}}
 	}
 	preferred, errs := preferredNodes(name, words[0], nodes)
@@ -228,7 +228,7 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 	}
 	if len(words) == 1 {
 		return g, append(errs, WordProblem{
-			What: fmt.Sprintf("group %q has no resources", name),
+			Headline: fmt.Sprintf("group %q has no resources", name),
 			Fix: fmt.Sprintf(`use "%s RESOURCE…", as in "%[1]s 10.0.0.100/24", or "%[1]s %s" for a group that has only hooks`,
 				words[0], DummyAgent),
 		})
@@ -240,7 +240,7 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 	for i, word := range words[1:] {
 		if seen[word] {
 			errs = append(errs,
-				WordProblem{Word: word, What: fmt.Sprintf("group %q lists %q twice", name, word),
+				WordProblem{Word: word, Headline: fmt.Sprintf("group %q lists %q twice", name, word),
 					Fix: "list each resource once per group"})
 			continue
 		}
@@ -254,7 +254,7 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 			base, _, _ := strings.Cut(word, "::")
 			if _, ok := defined[base]; ok {
 				errs = append(errs, WordProblem{
-					Word: word, What: fmt.Sprintf("%q passes arguments to [resources.%s]", word, base),
+					Word: word, Headline: fmt.Sprintf("%q passes arguments to [resources.%s]", word, base),
 					Fix: fmt.Sprintf("write %q in the line and args = […] in [resources.%s]", base, base),
 				})
 			}
@@ -265,7 +265,7 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 			bareWord := len(bad) == 0 && len(r.Args) == 0
 			if i == 0 && bareWord && slices.ContainsFunc(nodes, func(n Node) bool { return n.Name == word }) {
 				errs = append(errs, WordProblem{
-					Word: word, What: fmt.Sprintf("group %q lists the node %q as a resource", name, word),
+					Word: word, Headline: fmt.Sprintf("group %q lists the node %q as a resource", name, word),
 					Fix: fmt.Sprintf("separate preferred nodes with commas: %q", words[0]+","+word),
 				})
 			}
@@ -330,21 +330,21 @@ func preferredNodes(name, word string, nodes []Node) ([]string, []WordProblem) {
 		switch {
 		case n == "":
 			errs = append(errs,
-				WordProblem{Word: word, What: fmt.Sprintf("%q has an empty node name", word),
+				WordProblem{Word: word, Headline: fmt.Sprintf("%q has an empty node name", word),
 					Fix: "use n1,n2 without spaces or empty names"})
 		case i < 0:
 			errs = append(errs, WordProblem{
-				Word: word, What: fmt.Sprintf("group %q lists %q, which is not a node", name, n),
+				Word: word, Headline: fmt.Sprintf("group %q lists %q, which is not a node", name, n),
 				Fix: "start the line with the preferred node; " + SuggestNode(nodes, n),
 			})
 		case nodes[i].Witness:
 			errs = append(errs, WordProblem{
-				Word: word, What: fmt.Sprintf("group %q lists the witness %q, which cannot run resources", name, n),
+				Word: word, Headline: fmt.Sprintf("group %q lists the witness %q, which cannot run resources", name, n),
 				Fix: SuggestNode(nodes, n),
 			})
 		case slices.Contains(preferred, n):
 			errs = append(errs,
-				WordProblem{Word: word, What: fmt.Sprintf("group %q lists node %q twice", name, n), Fix: "list each node once"})
+				WordProblem{Word: word, Headline: fmt.Sprintf("group %q lists node %q twice", name, n), Fix: "list each node once"})
 		default:
 			preferred = append(preferred, n)
 		}

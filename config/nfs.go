@@ -162,7 +162,7 @@ func checkExportOption(option string) error {
 // addExport adds a word of ExportForm to the group's NFS server, which the first one creates. The other
 // arguments are those of NewGroup.
 func (g *Group) addExport(word string, line int, defined map[string]Resource) []WordProblem {
-	invalid := func(what, fix string) []WordProblem { return []WordProblem{{Word: word, What: what, Fix: fix}} }
+	invalid := func(what, fix string) []WordProblem { return []WordProblem{{Word: word, Headline: what, Fix: fix}} }
 
 	if !slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Agent == NFSAgent }) {
 		g.Resources = append(g.Resources, newNFSServer(line, defined))

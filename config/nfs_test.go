@@ -53,7 +53,7 @@ func TestBadExports(t *testing.T) {
 		"nfs::/srv/a::* 10.0.0.1 nfs::/srv/b::*":         "not adjacent in its line",
 	} {
 		_, problems := nfsGroup(words)
-		if len(problems) != 1 || !strings.Contains(problems[0].What, want) {
+		if len(problems) != 1 || !strings.Contains(problems[0].Headline, want) {
 			t.Errorf("%s: got %+v, want %q", words, problems, want)
 		}
 	}

@@ -3,6 +3,8 @@ package config
 import (
 	"regexp"
 	"strings"
+
+	"haven/problem"
 )
 
 var placeholder = regexp.MustCompile(
@@ -15,11 +17,11 @@ func Placeholder(line string) string {
 }
 
 // AnnotateTemplates adds the likely cause to each problem whose line has a placeholder. It modifies ps.
-func (ps Problems) AnnotateTemplates() {
+func AnnotateTemplates(ps problem.List) {
 	for i := range ps {
 		uncommented, _, _ := strings.Cut(ps[i].Excerpt, " #")
 		if word := Placeholder(uncommented); word != "" {
-			ps[i].What += "; the file looks like a template, in which " + printable(word) + " is a placeholder"
+			ps[i].Headline += "; the file looks like a template, in which " + problem.Printable(word) + " is a placeholder"
 		}
 	}
 }

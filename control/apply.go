@@ -8,6 +8,7 @@ import (
 	"haven/cluster/api"
 	"haven/config"
 	"haven/control/internal/wire"
+	"haven/problem"
 )
 
 // ApplyRequest is a request to apply a configuration file to every node.
@@ -35,8 +36,8 @@ type Applied struct {
 	Version  int             `json:"version,omitempty"` // of the file, once it is active
 	Base     string          `json:"base,omitempty"`    // of the active configuration before
 	Diff     []config.Change `json:"diff,omitempty"`    // in the configuration; Changes is what becomes of the groups
-	Errors   config.Problems `json:"errors,omitempty"`
-	Warnings config.Problems `json:"warnings,omitempty"`
+	Errors   problem.List    `json:"errors,omitempty"`
+	Warnings problem.List    `json:"warnings,omitempty"`
 	// MissingDependencies lists the groups that some node cannot run at present. Until the file is in force, it
 	// covers only the node that checked the file.
 	MissingDependencies []api.MissingDependency `json:"missing_dependencies,omitempty"`
@@ -53,7 +54,7 @@ func (a Applied) Name() string {
 // Reloaded is the answer to a reload.
 type Reloaded struct {
 	api.OrderResult
-	Warnings config.Problems `json:"warnings,omitempty"` // about the file
+	Warnings problem.List `json:"warnings,omitempty"` // about the file
 }
 
 // Apply sends a configuration file to the daemon, which checks it and, unless

@@ -4,8 +4,8 @@ import (
 	"context"
 	"net/http"
 
-	"haven/control/health"
 	"haven/control/internal/wire"
+	"haven/problem"
 )
 
 // Diagnosis is the result of haven doctor on one node.
@@ -24,9 +24,9 @@ type Diagnosis struct {
 
 // Finding is a known cause of outages that was found on a machine.
 type Finding struct {
-	Check string       `json:"check"` // its name in the table of checks
-	Level health.Level `json:"level"`
-	// Headline is what was found on this machine, in one line. With names of a usual length it fits health.MaxHeadline.
+	Check string        `json:"check"` // its name in the table of checks
+	Level problem.Level `json:"level"`
+	// Headline is what was found on this machine, in one line. With names of a usual length it fits problem.MaxHeadline.
 	Headline string `json:"headline"`
 	Cause    string `json:"cause,omitempty"` // the evidence or the reason, unless the headline says it all
 	Symptom  string `json:"impact"`          // what people see when it goes wrong

@@ -20,6 +20,7 @@ import (
 	"haven/director/ipvs/ipvstest"
 	"haven/director/status"
 	"haven/internal/network"
+	"haven/problem"
 )
 
 // fixture is one node's directors on a table in memory, with servers whose health
@@ -86,8 +87,8 @@ func (s *fixture) boot() {
 				return File{}, err
 			}
 			if strings.Contains(string(text), "wrong") {
-				place := config.Place{File: path, Line: 2, Excerpt: "wrong", Column: 1}
-				return File{}, config.Problems{{Place: place, What: "wrong", Fix: "right, so:\nright"}, {Place: place, What: "also wrong"}}
+				place := problem.Place{File: path, Line: 2, Excerpt: "wrong", Column: 1}
+				return File{}, problem.List{{Place: place, Headline: "wrong", Fix: "right, so:\nright"}, {Place: place, Headline: "also wrong"}}
 			}
 			return File{Directors: []config.Director{pair("10.0.0.100:80", strings.Fields(string(text))...)},
 				Autoreload: true, MaintenanceDir: filepath.Join(filepath.Dir(path), "maintenance"),

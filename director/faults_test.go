@@ -16,6 +16,7 @@ import (
 	"haven/cluster/api"
 	"haven/config"
 	"haven/director/ipvs"
+	"haven/problem"
 )
 
 // in returns a unit with the given group and resource name.
@@ -911,7 +912,7 @@ func (s *fixture) named(open func() error) (units []Unit) {
 	parse := s.Directors.options.Open
 	s.Directors.options.Open = func(path string) (File, error) {
 		if err := open(); err != nil {
-			return File{}, config.Problems{{Place: config.Place{File: path, Line: 2}, What: err.Error()}}
+			return File{}, problem.List{{Place: problem.Place{File: path, Line: 2}, Headline: err.Error()}}
 		}
 		return parse(path)
 	}

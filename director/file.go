@@ -14,6 +14,7 @@ import (
 
 	"haven/config"
 	"haven/internal/diag"
+	"haven/problem"
 )
 
 // File is an ldirectord.cf that has been read.
@@ -201,7 +202,7 @@ func (d *Directors) loadFile(u *unit, from, w *watchedFile, changed time.Time) {
 // and alerts. `haven configure verify` lists all errors.
 func (w *watchedFile) describeError(err error) string {
 	text := err.Error()
-	var problems config.Problems
+	var problems problem.List
 	var file *fs.PathError
 	switch {
 	case errors.As(err, &problems) && len(problems) > 0:
@@ -209,7 +210,7 @@ func (w *watchedFile) describeError(err error) string {
 		if line := problems[0].Line; line > 0 {
 			place += fmt.Sprintf(":%d", line)
 		}
-		text = place + ": " + problems[0].What
+		text = place + ": " + problems[0].Headline
 		more := ""
 		switch n := len(problems) - 1; {
 		case n == 1:

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // Check validates the configured fence devices against the fence agents on
@@ -18,7 +19,7 @@ import (
 // the actions for fencing, get its parameters, and distinguish its targets.
 // All agents run once, in parallel, for their metadata. Package config checks
 // everything that needs no agent. at locates the devices in the files.
-func (p *Programs) Check(ctx context.Context, c *config.Cluster, at config.Locate) (errs, warnings config.Problems) {
+func (p *Programs) Check(ctx context.Context, c *config.Cluster, at config.Locate) (errs, warnings problem.List) {
 	type answer struct {
 		metadata *agentMetadata
 		err      error
@@ -63,16 +64,16 @@ type checker struct {
 	device         config.FenceDevice
 	at             config.Locate
 	metadata       *agentMetadata
-	errs, warnings config.Problems
+	errs, warnings problem.List
 }
 
 // problem returns a problem at a key of the device, such as params.NAME or agent; with "", at the device itself.
-func (k *checker) problem(key, what, fix string) config.Problem {
+func (k *checker) problem(key, what, fix string) problem.Problem {
 	path := []string{"fencing", k.device.Name}
 	if key != "" {
 		path = append(path, strings.SplitN(key, ".", 2)...)
 	}
-	return config.Problem{Place: k.at(path...), What: fmt.Sprintf("fence device %q: %s", k.device.Name, what), Fix: fix}
+	return problem.Problem{Place: k.at(path...), Headline: fmt.Sprintf("fence device %q: %s", k.device.Name, what), Fix: fix}
 }
 
 func (k *checker) fail(key, what, fix string) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"haven/config"
+	"haven/problem"
 )
 
 func TestCheck(t *testing.T) {
@@ -88,13 +89,13 @@ func TestCheck(t *testing.T) {
 			if test.change != nil {
 				test.change(&d)
 			}
-			at := func(path ...string) config.Place { return config.Place{File: strings.Join(path[2:], ".")} }
+			at := func(path ...string) problem.Place { return problem.Place{File: strings.Join(path[2:], ".")} }
 			p := &Programs{Runner: s, Dirs: []string{s.dir, dir}}
 			c := configuration(d, config.FenceDevice{Name: "m", Agent: config.FenceManual}, config.FenceDevice{Name: "w", Agent: config.FenceWatchdog})
 			mistakes, warnings := p.Check(t.Context(), &c, at)
 			for _, got := range []struct {
 				kind string
-				list config.Problems
+				list problem.List
 				want string
 			}{{"mistake", mistakes, test.mistake}, {"warning", warnings, test.warnings}} {
 				if got.want == "" {
@@ -107,7 +108,7 @@ func TestCheck(t *testing.T) {
 					t.Errorf("%d of %s: %v", len(got.list), got.kind, got.list)
 					continue
 				}
-				text := got.list[0].File + strings.TrimPrefix(got.list[0].What, `fence device "a"`)
+				text := got.list[0].File + strings.TrimPrefix(got.list[0].Headline, `fence device "a"`)
 				if !strings.HasPrefix(text, got.want) {
 					t.Errorf("%s %q, want %q", got.kind, text, got.want)
 				}
@@ -126,7 +127,7 @@ func TestDevicesOfOneAgent(t *testing.T) {
 		d.Agent = "fence_nowhere"
 		c.Fencing = append(c.Fencing, d)
 	}
-	at := func(...string) config.Place { return config.Place{} }
+	at := func(...string) problem.Place { return problem.Place{} }
 	for range 100 {
 		if mistakes, _ := (&Programs{}).Check(t.Context(), &c, at); len(mistakes) != len(c.Fencing) {
 			t.Fatalf("%d of %d devices were reported as wrong", len(mistakes), len(c.Fencing))

@@ -49,7 +49,7 @@ web = { line = "n1 10.0.0.100/24", requires = "fencing" }
 		p := &Programs{Runner: resources.Programs{}, Dirs: []string{"/usr/sbin"}}
 		mistakes, warnings := p.Check(t.Context(), &l.Cluster, l.At)
 		for _, problem := range append(mistakes, warnings...) {
-			if !strings.Contains(problem.What, "_file: open /etc/haven/") {
+			if !strings.Contains(problem.Headline, "_file: open /etc/haven/") {
 				t.Errorf("%s\n%v", b[1], problem)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // A secret parameter is masked in the agent's output, and gets a warning if its value is in the configuration.
@@ -29,7 +30,7 @@ func TestSecretParameters(t *testing.T) {
 				t.Errorf("masked = %t, want %t", masked, secret)
 			}
 
-			k := checker{device: device, metadata: metadata, at: func(...string) config.Place { return config.Place{} }}
+			k := checker{device: device, metadata: metadata, at: func(...string) problem.Place { return problem.Place{} }}
 			k.checkParams()
 			if warned := len(k.warnings) > 0; warned != secret {
 				t.Errorf("warned = %t, want %t: %v", warned, secret, k.warnings)

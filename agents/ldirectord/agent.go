@@ -131,7 +131,7 @@ func fileWarnings(path string) []string {
 	}
 	var texts []string
 	for _, w := range f.Warnings {
-		text := fmt.Sprintf("%s:%d: %s", w.File, w.Line, w.What)
+		text := fmt.Sprintf("%s:%d: %s", w.File, w.Line, w.Headline)
 		if w.Fix != "" {
 			text += "; " + w.Fix
 		}

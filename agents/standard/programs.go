@@ -10,17 +10,18 @@ import (
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // hookWarnings returns a warning for each hook that a node could not run. An empty node stands for any.
-func hookWarnings(l *haventoml.Loaded, node string) config.Problems {
-	var warnings config.Problems
+func hookWarnings(l *haventoml.Loaded, node string) problem.List {
+	var warnings problem.List
 	for _, g := range l.Cluster.Groups {
 		if !g.Hooks.Any() || node != "" && !slices.Contains(g.Nodes, node) {
 			continue
 		}
 		warn := func(key, what, fix string) {
-			warnings = append(warnings, config.Problem{Place: l.At("groups", g.Name, "hooks", key), What: what, Fix: fix, Blocking: true})
+			warnings = append(warnings, problem.Problem{Place: l.At("groups", g.Name, "hooks", key), Headline: what, Fix: fix, Code: config.Unusable, Level: problem.Warn})
 		}
 		if isUnknownUser(g.Hooks.User) {
 			problem := fmt.Sprintf("the hooks of group %q will fail: there is no user %s on this node", g.Name, g.Hooks.User)
@@ -39,8 +40,8 @@ func hookWarnings(l *haventoml.Loaded, node string) config.Problems {
 }
 
 // checkWarnings returns a warning for each check whose program a node could not run. An empty node stands for any.
-func checkWarnings(l *haventoml.Loaded, node string) config.Problems {
-	var warnings config.Problems
+func checkWarnings(l *haventoml.Loaded, node string) problem.List {
+	var warnings problem.List
 	for _, s := range l.Cluster.Checks {
 		if s.Type != config.CheckExec || len(s.Command) == 0 {
 			continue
@@ -55,11 +56,11 @@ func checkWarnings(l *haventoml.Loaded, node string) config.Problems {
 			reason = "there is no user " + s.User + " on this node"
 		}
 		if reason != "" {
-			warnings = append(warnings, config.Problem{
+			warnings = append(warnings, problem.Problem{
 				Place:    l.At("checks", s.Name, key),
-				What:     fmt.Sprintf("check %q will fail: %s", s.Name, reason),
+				Headline: fmt.Sprintf("check %q will fail: %s", s.Name, reason),
 				Fix:      "correct this before starting Haven here: groups that need the check will move off this node",
-				Blocking: true,
+				Code:     config.Unusable, Level: problem.Warn,
 			})
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"haven/config/haventoml"
 	"haven/config/heartbeat"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // Source holds the path of a node's configuration, and the settings that are not in its files.
@@ -27,7 +28,7 @@ type Source struct {
 	// Lenient is passed on as agents.Options.Lenient.
 	Lenient bool
 	// Check runs further checks, such as those of fence agents. It may be nil.
-	Check func(c *config.Cluster, at config.Locate) (errs, warnings config.Problems)
+	Check func(c *config.Cluster, at config.Locate) (errs, warnings problem.List)
 }
 
 // Reading is a checked configuration, completed by this machine's agents.
@@ -35,7 +36,7 @@ type Reading struct {
 	Loaded   *haventoml.Loaded
 	Registry *agents.Registry
 	Node     string // this node; empty where the configuration does not name it
-	Warnings config.Problems
+	Warnings problem.List
 	// MissingPrerequisites lists the warnings that currently keep a group from running on this node.
 	MissingPrerequisites []agents.Problem
 
@@ -44,7 +45,7 @@ type Reading struct {
 }
 
 // Read loads the files and fills in the agents' defaults. Errors in the files yield a
-// config.Problems error, possibly with a Reading that holds the warnings. I/O errors have
+// problem.List error, possibly with a Reading that holds the warnings. I/O errors have
 // other types.
 func (s Source) Read() (*Reading, error) {
 	var r Reading
@@ -63,7 +64,7 @@ func (s Source) Read() (*Reading, error) {
 	n, _ := r.Loaded.Cluster.Node(r.Node)
 	r.Registry = s.Registry(r.Node, n.Witness)
 
-	var errs config.Problems
+	var errs problem.List
 	r.Warnings = r.Loaded.Warnings
 	for _, p := range agents.Complete(&r.Loaded.Cluster, r.Registry) {
 		if g, _ := r.Loaded.Cluster.Group(p.Group); p.MissingPrerequisite && p.Warning && r.Node != "" {
@@ -72,12 +73,15 @@ func (s Source) Read() (*Reading, error) {
 			}
 			r.MissingPrerequisites = append(r.MissingPrerequisites, p)
 		}
-		problem := config.Problem{Place: consistency.ResourcePlace(&r.Loaded.Cluster, r.Loaded.At, p.Group, p.Resource), What: p.Error()}
-		problem.Blocking = p.MissingPrerequisite
+		found := problem.Problem{Place: consistency.ResourcePlace(&r.Loaded.Cluster, r.Loaded.At, p.Group, p.Resource), Headline: p.Error()}
+		if p.MissingPrerequisite && p.Warning {
+			found.Code = config.Unusable
+			found.Level = problem.Warn
+		}
 		if p.Warning {
-			r.Warnings = append(r.Warnings, problem)
+			r.Warnings = append(r.Warnings, found)
 		} else {
-			errs = append(errs, problem)
+			errs = append(errs, found)
 		}
 	}
 
@@ -90,7 +94,8 @@ func (s Source) Read() (*Reading, error) {
 		errs = append(errs, moreErrs...)
 		r.Warnings = append(r.Warnings, moreWarnings...)
 	}
-	return &r, errs.Err()
+	r.Warnings.Classify(config.Doubtful, problem.Warn)
+	return &r, errs.Classify(config.Invalid, problem.Crit).Err()
 }
 
 // Registry returns this machine's agents. It reads no file.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"haven/config"
+	"haven/problem"
 )
 
 // TestProblems: problems that agents find are shown with their position, like the
@@ -22,7 +22,7 @@ web = "n1 10.0.0.100/24 Dleay::1 db exec::/usr/bin/no-such exec::/etc/passwd exe
 agent = "exec"
 params = { comand = "sleep 1" }
 `}.Read()
-	var mistakes config.Problems
+	var mistakes problem.List
 	if !errors.As(err, &mistakes) || r == nil {
 		t.Fatalf("%v", err)
 	}

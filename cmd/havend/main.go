@@ -16,7 +16,7 @@ import (
 	"haven/cmd/havend/logging"
 	"haven/cmd/havend/realtime"
 	"haven/cmd/havend/startup"
-	"haven/config"
+	"haven/problem"
 	"haven/resources"
 )
 
@@ -61,7 +61,7 @@ func run(args []string) int {
 
 // reportFatal prints a fatal error and returns its exit code.
 func reportFatal(stderr io.Writer, err error) int {
-	var problems config.Problems
+	var problems problem.List
 	if errors.As(err, &problems) {
 		fmt.Fprintf(stderr, "havend: invalid configuration:\n%v\n", problems)
 		return exitConfig

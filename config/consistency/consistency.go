@@ -5,10 +5,13 @@
 // All functions are safe for concurrent use on different configurations.
 package consistency
 
-import "haven/config"
+import (
+	"haven/config"
+	"haven/problem"
+)
 
 // Check returns the contradictions in a configuration, which may have other errors too. Warnings do not prevent its use.
-func Check(c *config.Cluster, at config.Locate) (errs, warnings config.Problems) {
+func Check(c *config.Cluster, at config.Locate) (errs, warnings problem.List) {
 	v := validator{cluster: c, at: at}
 	v.validateRelations()
 	v.validateDirectorGroups()
@@ -20,20 +23,20 @@ func Check(c *config.Cluster, at config.Locate) (errs, warnings config.Problems)
 type validator struct {
 	cluster        *config.Cluster
 	at             config.Locate
-	errs, warnings config.Problems
+	errs, warnings problem.List
 }
 
-func (v *validator) fail(p config.Place, what, fix string) {
-	v.errs = append(v.errs, config.Problem{Place: p, What: what, Fix: fix})
+func (v *validator) fail(p problem.Place, what, fix string) {
+	v.errs = append(v.errs, problem.Problem{Place: p, Headline: what, Fix: fix})
 }
 
-func (v *validator) warn(p config.Place, what, fix string) {
-	v.warnings = append(v.warnings, config.Problem{Place: p, What: what, Fix: fix})
+func (v *validator) warn(p problem.Place, what, fix string) {
+	v.warnings = append(v.warnings, problem.Problem{Place: p, Headline: what, Fix: fix})
 }
 
 // ResourcePlace returns the place of a group's resource: its [resources.NAME], or its word in the group's
 // line.
-func ResourcePlace(c *config.Cluster, at config.Locate, group, resource string) config.Place {
+func ResourcePlace(c *config.Cluster, at config.Locate, group, resource string) problem.Place {
 	g, _ := c.Group(group)
 	line := at("groups", group, "line")
 	for i := range g.Resources {

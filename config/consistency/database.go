@@ -6,6 +6,7 @@ import (
 
 	"haven/config"
 	"haven/config/services"
+	"haven/problem"
 )
 
 // validateDatabase checks a group with a replicated database. It needs neither fencing nor a watchdog: a
@@ -59,7 +60,7 @@ func (v *validator) twoPrimariesFix(g *config.Group) string {
 }
 
 // validateDatabaseUnit rejects anything else that starts or stops the server's unit.
-func (v *validator) validateDatabaseUnit(g *config.Group, r *config.Resource, where config.Place) {
+func (v *validator) validateDatabaseUnit(g *config.Group, r *config.Resource, where problem.Place) {
 	unit := services.UnitWithSuffix(r.DatabaseUnit())
 	overlaps := func(nodes []string) bool {
 		return slices.ContainsFunc(nodes, func(n string) bool { return slices.Contains(g.Nodes, n) })

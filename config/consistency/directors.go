@@ -8,6 +8,7 @@ import (
 
 	"haven/config"
 	"haven/config/internal/tomltext"
+	"haven/problem"
 )
 
 // validateDirectorGroups checks the directors against the groups that run them.
@@ -113,7 +114,7 @@ func (v *validator) isNodeAddress(a netip.Addr) bool {
 // validateServerNodes warns about servers that are directors too, and about moves that break connections.
 func (v *validator) validateServerNodes(g *config.Group, d *config.Director) {
 	everywhereIsSafe := true // everywhere = true would be safe
-	check := func(s config.RealServer, what string, at config.Place) {
+	check := func(s config.RealServer, what string, at problem.Place) {
 		i := slices.IndexFunc(v.cluster.Nodes,
 			func(n config.Node) bool { return slices.Contains(n.Addresses, s.Address.Addr().String()) })
 		if i < 0 || !slices.Contains(g.Nodes, v.cluster.Nodes[i].Name) {
@@ -151,7 +152,7 @@ func (v *validator) validateServerNodes(g *config.Group, d *config.Director) {
 
 // validateLoopbackAddress warns about a real server that is a node and lacks the virtual address on lo while the
 // group runs elsewhere. Such a server drops the packets.
-func (v *validator) validateLoopbackAddress(g *config.Group, d *config.Director, what string, s config.RealServer, node string, at config.Place) {
+func (v *validator) validateLoopbackAddress(g *config.Group, d *config.Director, what string, s config.RealServer, node string, at problem.Place) {
 	for _, service := range d.Virtual {
 		a := service.Address.Addr()
 		held := slices.ContainsFunc(g.Resources, func(r config.Resource) bool {

@@ -8,6 +8,7 @@ import (
 	"haven/config"
 	"haven/config/internal/tomltext"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 // validateRelations checks apart and after.
@@ -59,7 +60,7 @@ func (r *relationValidator) names(set []int) (names []string) {
 }
 
 // resolve finds the group that the j-th entry of a key of group i names. names are all entries.
-func (r *relationValidator) resolve(i int, key string, names []string, j int) (position int, where config.Place, ok bool) {
+func (r *relationValidator) resolve(i int, key string, names []string, j int) (position int, where problem.Place, ok bool) {
 	own := r.name(i)
 	name := names[j]
 	where = r.at("groups", own, key, fmt.Sprintf("[%d]", j))
@@ -237,7 +238,7 @@ func (r *relationValidator) validateCapacity(set []int) {
 }
 
 // apartPlace returns the place of the last apart that names one of the groups in another.
-func (r *relationValidator) apartPlace(set []int) config.Place {
+func (r *relationValidator) apartPlace(set []int) problem.Place {
 	for _, i := range slices.Backward(set) {
 		for j, a := range r.cluster.Groups[i].Apart {
 			if slices.Contains(set, r.position[a.Group]) {
@@ -297,8 +298,8 @@ func (r *relationValidator) validateNodeLoss(sets [][]int) {
 	}
 }
 
-func (r *relationValidator) warnConsequence(p config.Place, what, fix string) {
-	r.warnings = append(r.warnings, config.Problem{Place: p, What: what, Fix: fix, Consequence: true})
+func (r *relationValidator) warnConsequence(p problem.Place, what, fix string) {
+	r.warnings = append(r.warnings, problem.Problem{Place: p, Headline: what, Fix: fix, Code: config.Consequence})
 }
 
 // displacedGroups returns the groups of a set that find no node beside the earlier ones, if one node is lost.

@@ -6,6 +6,7 @@ import (
 
 	"haven/config"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 // validateQuorumAndFencing checks the quorum settings, the fence devices and what the groups require against each other.
@@ -221,7 +222,7 @@ func suggestDevice(node string) string {
 // devices, and is refused if it could get two primaries. It also calls MarkAddressBound.
 //
 // Call it after agents.Complete, which sets the resources' traits. It is idempotent.
-func DefaultRequires(c *config.Cluster, at config.Locate) (errs, warnings config.Problems) {
+func DefaultRequires(c *config.Cluster, at config.Locate) (errs, warnings problem.List) {
 	c.MarkAddressBound()
 	v := validator{cluster: c, at: at}
 	used := c.UsesTwoNodeFencing()

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/config"
+	"haven/problem"
 )
 
 const twoNodesAndWeb = "cluster = \"office\"\n[nodes]\nn1 = [\"10.0.0.1\"]\nn2 = [\"10.0.0.2\"]\n[groups]\nweb = \"n1 10.0.0.100/24 nginx\"\n"
@@ -15,7 +15,7 @@ const twoNodesAndWeb = "cluster = \"office\"\n[nodes]\nn1 = [\"10.0.0.1\"]\nn2 =
 func onlyFix(t *testing.T, text string) string {
 	t.Helper()
 	_, err := Parse("haven.toml", []byte(text))
-	problems, _ := errors.AsType[config.Problems](err)
+	problems, _ := errors.AsType[problem.List](err)
 	if len(problems) > 1 {
 		t.Errorf("more than one error:\n%v", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"haven/config"
 	"haven/config/internal/ipvstext"
 	"haven/config/internal/tomltext"
+	"haven/problem"
 )
 
 // directorTables are the keys of a director that can be tables of their own.
@@ -95,7 +96,7 @@ func (d *directorReader) read(name, cluster string) config.Director {
 	return v
 }
 
-func (d *directorReader) errs() config.Problems { return d.table.reader.errs }
+func (d *directorReader) errs() problem.List { return d.table.reader.errs }
 
 // readVirtual reads the services, one or a list.
 func (d *directorReader) readVirtual(protocol string) []config.Virtual {
@@ -115,7 +116,7 @@ func (d *directorReader) readVirtual(protocol string) []config.Virtual {
 		where := t.at("virtual", fmt.Sprintf("[%d]", i))
 		s, m := ipvstext.ParseVirtual(text, protocol)
 		if m != nil {
-			t.fail(where, m.What, m.Fix)
+			t.fail(where, m.Headline, m.Fix)
 			continue
 		}
 		d.file.recordPath(slices.Concat(t.path, []string{"virtual", s.Text()}),
@@ -265,7 +266,7 @@ func (d *directorReader) readServer(t table, key []string, value any, pool confi
 		return nil, false
 	}
 	if m != nil {
-		t.fail(where.On(m.Word), m.What, m.Fix)
+		t.fail(where.On(m.Word), m.Headline, m.Fix)
 		return nil, false
 	}
 	var all []config.RealServer

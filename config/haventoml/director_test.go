@@ -18,6 +18,7 @@ import (
 	"haven/config/consistency"
 	"haven/config/failover"
 	"haven/config/internal/configtest"
+	"haven/problem"
 	"haven/test/golden"
 )
 
@@ -188,12 +189,12 @@ func testMistakes(t *testing.T, path string) {
 			}
 			return l.Warnings.Error()
 		}
-		var problems config.Problems
+		var problems problem.List
 		if !errors.As(err, &problems) || len(problems) == 0 {
 			t.Fatalf("no mistake found: %v", err)
 		}
 		for _, p := range problems {
-			if p.What == "" || p.Fix == "" || p.Line == 0 {
+			if p.Headline == "" || p.Fix == "" || p.Line == 0 {
 				t.Errorf("problem without line, description or fix: %+v", p)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"haven/config"
 	"haven/config/internal/ipvstext"
 	"haven/config/internal/tomltext"
+	"haven/problem"
 )
 
 // Limits of a director.
@@ -56,7 +57,7 @@ type directorValidator struct {
 	director *config.Director
 }
 
-func (v *directorValidator) place(path ...string) config.Place {
+func (v *directorValidator) place(path ...string) problem.Place {
 	return v.at(slices.Concat([]string{"ipvs", v.director.Name}, path)...)
 }
 
@@ -107,7 +108,7 @@ func (v *directorValidator) validateVirtual(owners map[string]string) {
 }
 
 // claim records which director has a virtual service, and reports a duplicate.
-func (v *directorValidator) claim(service config.Virtual, where config.Place, owners map[string]string) {
+func (v *directorValidator) claim(service config.Virtual, where problem.Place, owners map[string]string) {
 	d := v.director
 	if other, ok := owners[service.String()]; ok {
 		what := fmt.Sprintf("virtual service %s is in director %q and in director %q", service.Text(), other, d.Name)
@@ -265,7 +266,7 @@ func (v *directorValidator) validateServer(s *config.RealServer, path ...string)
 		v.fail(where, fmt.Sprintf("server %s of director %q is one of its virtual IPs: packets would loop", s, d.Name),
 			`use the server's own address, or "local" for a service on the director itself`)
 	}
-	v.add(serverKeys.check(s, "server "+s.String(), func(...string) config.Place { return where }))
+	v.add(serverKeys.check(s, "server "+s.String(), func(...string) problem.Place { return where }))
 	if s.Lower != 0 && s.Upper == 0 {
 		v.fail(where, fmt.Sprintf("server %s has a lower connection limit but no upper limit", s),
 			"add upper=, or remove lower=")
@@ -278,7 +279,7 @@ func (v *directorValidator) validateServer(s *config.RealServer, path ...string)
 }
 
 // validateServerPort rejects a server's port if the forwarding method cannot deliver packets to it.
-func (v *directorValidator) validateServerPort(s *config.RealServer, where config.Place) {
+func (v *directorValidator) validateServerPort(s *config.RealServer, where problem.Place) {
 	d := v.director
 	a := s.Address.Addr()
 	for _, service := range d.Virtual {
@@ -402,7 +403,7 @@ func (v *directorValidator) validateHooks() {
 
 // validateProgram checks that a command names a file: there is no search path and no shell.
 // what is the command's name for messages.
-func (v *validator) validateProgram(where config.Place, what string, command []string) {
+func (v *validator) validateProgram(where problem.Place, what string, command []string) {
 	const example = `use ["/etc/haven/script", "argument"]`
 	switch {
 	case len(command) == 0 || command[0] == "":

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"haven/config"
 	"haven/config/internal/tomltext"
 	"haven/config/redact"
+	"haven/problem"
 )
 
 // document records the position of every key in a TOML text. The decoder returns only values, but
@@ -53,7 +53,7 @@ func newDocument(file, text string) *document {
 
 // at returns the place of the longest known prefix of path: its value, or its table header. An
 // unknown top-level key has no line.
-func (d *document) at(path ...string) config.Place {
+func (d *document) at(path ...string) problem.Place {
 	for n := len(path); n > 0; n-- {
 		if i, ok := d.index[joinPath(path[:n])]; ok {
 			e := d.entries[i]
@@ -63,11 +63,11 @@ func (d *document) at(path ...string) config.Place {
 			return d.place(e.Value)
 		}
 	}
-	return config.Place{File: d.file}
+	return problem.Place{File: d.file}
 }
 
 // keyAt returns the place of a key itself.
-func (d *document) keyAt(path ...string) config.Place {
+func (d *document) keyAt(path ...string) problem.Place {
 	if i, ok := d.index[joinPath(path)]; ok {
 		return d.place(d.entries[i].Key)
 	}
@@ -81,13 +81,13 @@ func (d *document) keyAt(path ...string) config.Place {
 	return d.at(path...)
 }
 
-func (d *document) place(s tomltext.Span) config.Place {
+func (d *document) place(s tomltext.Span) problem.Place {
 	line, _ := slices.BinarySearch(d.starts, s.Begin+1)
 	line--
 	start := d.starts[line]
 	excerpt := strings.TrimSuffix(d.lines[line], "\r")
 	column := s.Begin - start
-	return config.Place{
+	return problem.Place{
 		File: d.file, Line: line + 1, Column: column + 1,
 		Length:  max(min(s.End-s.Begin, len(excerpt)-column), 1),
 		Excerpt: excerpt,

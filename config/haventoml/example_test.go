@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"log"
 
-	"haven/config"
 	"haven/config/haventoml"
+	"haven/problem"
 )
 
 const office = `cluster = "office"
@@ -36,11 +36,11 @@ func ExampleParse() {
 }
 
 // The error lists every mistake, each with its line and a fix.
-func ExampleProblems() {
+func ExampleParse_errors() {
 	_, err := haventoml.Parse("haven.toml", []byte("deadtime = 5\nport = 70000\n"+office))
-	problems, _ := errors.AsType[config.Problems](err)
+	problems, _ := errors.AsType[problem.List](err)
 	for _, p := range problems {
-		fmt.Printf("%d: %s (%s)\n", p.Line, p.What, p.Fix)
+		fmt.Printf("%d: %s (%s)\n", p.Line, p.Headline, p.Fix)
 	}
 	// Output:
 	// 1: deadtime is the number 5, not a duration (use deadtime = "5s" for seconds)

@@ -15,6 +15,7 @@ import (
 	"haven/config"
 	"haven/config/internal/configtest"
 	"haven/config/internal/tomltext"
+	"haven/problem"
 )
 
 // ignoreLines makes cmp ignore source line numbers.
@@ -552,12 +553,12 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		l, err := Parse("f", []byte(text))
 		if err != nil {
-			problems, ok := errors.AsType[config.Problems](err)
+			problems, ok := errors.AsType[problem.List](err)
 			if !ok || len(problems) == 0 {
 				t.Fatalf("%T %v", err, err)
 			}
 			for _, p := range problems {
-				if p.What == "" || p.Fix == "" || p.Line > strings.Count(text, "\n")+1 || p.Line > 0 && p.Column > len(p.Excerpt)+1 {
+				if p.Headline == "" || p.Fix == "" || p.Line > strings.Count(text, "\n")+1 || p.Line > 0 && p.Column > len(p.Excerpt)+1 {
 					t.Fatalf("%+v", p)
 				}
 			}

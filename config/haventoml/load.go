@@ -15,6 +15,7 @@ import (
 
 	"haven/config"
 	"haven/config/internal/tomltext"
+	"haven/problem"
 )
 
 // fileDigest is like Cluster.Digest, but distinguishes an explicit requires = "nothing" from the default,
@@ -36,7 +37,7 @@ func fileDigest(c *config.Cluster) string {
 // Loaded is a checked configuration. It lacks only the defaults and traits that the agents add.
 type Loaded struct {
 	Cluster  config.Cluster
-	Warnings config.Problems // problems that do not prevent its use
+	Warnings problem.List // problems that do not prevent its use
 	// Digest is Cluster.Digest as loaded, before the agents' defaults are
 	// filled in: two nodes with the same files have the same digest.
 	Digest string
@@ -85,8 +86,8 @@ func Parse(name string, text []byte) (*Loaded, error) {
 	var values map[string]any
 	if _, err := toml.Decode(doc.text, &values); err != nil {
 		// The scan has a better message for a duplicate key. Any other syntax error comes first.
-		if p := doc.syntaxProblem(err); len(r.errs) == 0 || !strings.Contains(p.What, "already") {
-			r.errs = append(config.Problems{p}, r.errs...)
+		if p := doc.syntaxProblem(err); len(r.errs) == 0 || !strings.Contains(p.Headline, "already") {
+			r.errs = append(problem.List{p}, r.errs...)
 		}
 		return nil, r.errs
 	}
@@ -95,7 +96,7 @@ func Parse(name string, text []byte) (*Loaded, error) {
 	f := fileReader{table: top, intended: intended}
 	c := f.readCluster()
 	errs, warnings := Validate(&c, f.locate)
-	errs = slices.DeleteFunc(errs, func(p config.Problem) bool { return f.suppressed[p.What] })
+	errs = slices.DeleteFunc(errs, func(p problem.Problem) bool { return f.suppressed[p.Headline] })
 	r.errs = append(r.errs, errs...)
 	r.warnings = append(r.warnings, warnings...)
 	sortProblems(r.errs)
@@ -107,33 +108,33 @@ func Parse(name string, text []byte) (*Loaded, error) {
 	return &Loaded{Cluster: c, Warnings: r.warnings, Digest: fileDigest(&c), Source: source, At: f.locate, AutoFailback: values["auto_failback"] == true}, nil
 }
 
-func sortProblems(ps config.Problems) {
-	slices.SortStableFunc(ps, func(a, b config.Problem) int { return a.Line - b.Line })
+func sortProblems(ps problem.List) {
+	slices.SortStableFunc(ps, func(a, b problem.Problem) int { return a.Line - b.Line })
 }
 
 // syntaxProblem converts the decoder's error to a Problem.
-func (d *document) syntaxProblem(err error) config.Problem {
+func (d *document) syntaxProblem(err error) problem.Problem {
 	var pe toml.ParseError
 	if !errors.As(err, &pe) {
-		return config.Problem{Place: config.Place{File: d.file}, What: strings.TrimPrefix(err.Error(), "toml: ")}
+		return problem.Problem{Place: problem.Place{File: d.file}, Headline: strings.TrimPrefix(err.Error(), "toml: ")}
 	}
 	begin := max(0, min(pe.Position.Start, len(d.text)))
 	end := max(begin, min(begin+pe.Position.Len, len(d.text)))
 	p := d.place(tomltext.Span{Begin: begin, End: end})
 	if p.Line != pe.Position.Line && pe.Position.Line >= 1 && pe.Position.Line <= len(d.lines) {
-		p = config.Place{File: d.file, Line: pe.Position.Line, Excerpt: strings.TrimSuffix(d.lines[pe.Position.Line-1], "\r")}
+		p = problem.Place{File: d.file, Line: pe.Position.Line, Excerpt: strings.TrimSuffix(d.lines[pe.Position.Line-1], "\r")}
 	}
 	if fix := d.haresourcesFix(p.Line); fix != "" {
-		return config.Problem{Place: p, What: "a haresources line needs a group name and quotes", Fix: fix}
+		return problem.Problem{Place: p, Headline: "a haresources line needs a group name and quotes", Fix: fix}
 	}
 	what := pe.Message
 	if what == "" {
 		what = strings.TrimPrefix(pe.Error(), "toml: ")
 	}
-	return config.Problem{
-		Place: p,
-		What:  "invalid TOML: " + what,
-		Fix:   `use key = "text", key = 1, key = true, key = ["a", "b"], or a [table]; strings need quotes`,
+	return problem.Problem{
+		Place:    p,
+		Headline: "invalid TOML: " + what,
+		Fix:      `use key = "text", key = 1, key = true, key = ["a", "b"], or a [table]; strings need quotes`,
 	}
 }
 
@@ -265,9 +266,9 @@ type fileReader struct {
 }
 
 // locate finds the values of a Cluster in the file.
-func (f *fileReader) locate(path ...string) config.Place {
+func (f *fileReader) locate(path ...string) problem.Place {
 	if len(path) == 0 {
-		return config.Place{File: f.doc.file}
+		return problem.Place{File: f.doc.file}
 	}
 	if len(path) == 3 && path[0] == "nodes" && strings.HasPrefix(path[2], "[") {
 		nested := []string{path[0], path[1], "addresses", path[2]}

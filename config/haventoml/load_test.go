@@ -17,6 +17,7 @@ import (
 	"haven/config"
 	"haven/config/consistency"
 	"haven/config/internal/configtest"
+	"haven/problem"
 	"haven/test/golden"
 )
 
@@ -44,12 +45,12 @@ func mistakesIn(t *testing.T, file string) {
 			}
 			return l.Warnings.Error()
 		}
-		var problems config.Problems
+		var problems problem.List
 		if !errors.As(err, &problems) || len(problems) == 0 {
 			t.Fatalf("no mistake found: %v", err)
 		}
 		for _, p := range problems {
-			if p.File != "haven.toml" || p.What == "" || p.Fix == "" {
+			if p.File != "haven.toml" || p.Headline == "" || p.Fix == "" {
 				t.Errorf("problem without file, description or fix: %+v", p)
 			}
 			if p.Line == 0 && p.Excerpt != "" || p.Line > 0 && p.Excerpt == "" {

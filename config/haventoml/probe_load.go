@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/problem"
 )
 
 func (t table) pages(key string) []config.Page {
@@ -59,7 +60,7 @@ func (t table) checkAt(key string, base config.HealthCheck) config.HealthCheck {
 
 // checkType looks up a type. It reports an unknown one and returns the closest match, so that the
 // other keys can still be checked.
-func (t table) checkType(where config.Place, text string, fallback config.CheckType, known []config.CheckType) config.CheckType {
+func (t table) checkType(where problem.Place, text string, fallback config.CheckType, known []config.CheckType) config.CheckType {
 	if slices.Contains(known, config.CheckType(text)) {
 		return config.CheckType(text)
 	}

@@ -16,6 +16,7 @@ import (
 	"haven/config/internal/ipvstext"
 	"haven/config/internal/tomltext"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 // Limits of a check.
@@ -113,7 +114,7 @@ func (v *probeValidator) validateCheck(c *config.HealthCheck, types []config.Che
 	v.validatePingAddresses(c)
 	v.validateRequest(c)
 	for i, p := range c.Also {
-		place := func(path ...string) config.Place {
+		place := func(path ...string) problem.Place {
 			return v.place(append([]string{"also", fmt.Sprintf("[%d]", i)}, path...)...)
 		}
 		pageValidator := probeValidator{validator: v.validator, description: v.description, place: place}

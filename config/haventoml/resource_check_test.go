@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"haven/config"
 	"haven/config/internal/configtest"
+	"haven/problem"
 )
 
 // TestResourceCheck: a table without an agent changes only the check of what its name means, and survives Format.
@@ -65,8 +65,8 @@ func TestNeedThatOnlyPassesOnTheOwner(t *testing.T) {
 	} {
 		_, err := Parse("haven.toml", []byte(configtest.CompleteFile(fmt.Sprintf(
 			"[groups]\nweb = { line = 'n1 10.0.0.100 %s', needs = ['c'] }\n[checks.c]\n%s\n", c.line, c.check))))
-		problems, _ := err.(config.Problems) //nolint:errorlint // Parse returns it unwrapped
-		hinted := slices.ContainsFunc(problems, func(p config.Problem) bool { return strings.Contains(p.Fix, "check = {") })
+		problems, _ := err.(problem.List) //nolint:errorlint // Parse returns it unwrapped
+		hinted := slices.ContainsFunc(problems, func(p problem.Problem) bool { return strings.Contains(p.Fix, "check = {") })
 		if (err != nil) != c.refused || hinted != c.refused {
 			t.Errorf("%s with %q: %v", c.line, c.check, err)
 		}

@@ -115,7 +115,7 @@ func (f *fileReader) readResource(name string, t table) config.Resource {
 	// Validate would miss a resource that is in no group.
 	for _, p := range resourceKeys.check(&r, "", t.at) {
 		f.errs = append(f.errs, p)
-		f.suppressed[p.What] = true
+		f.suppressed[p.Headline] = true
 	}
 	return r
 }

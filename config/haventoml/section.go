@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // section lists the keys of one TOML table, whose values are stored in a T. Keys are read
@@ -54,11 +55,11 @@ func (s section[T]) write(v *T) settings {
 }
 
 // check validates each value on its own. at locates a key of this section.
-func (s section[T]) check(v *T, owner string, at config.Locate) config.Problems {
-	var errs config.Problems
+func (s section[T]) check(v *T, owner string, at config.Locate) problem.List {
+	var errs problem.List
 	for _, r := range s {
 		if what, fix := r.check(v, owner); what != "" {
-			errs = append(errs, config.Problem{Place: at(r.key()), What: what, Fix: fix})
+			errs = append(errs, problem.Problem{Place: at(r.key()), Headline: what, Fix: fix})
 		}
 	}
 	return errs

@@ -10,6 +10,7 @@ import (
 	"haven/config"
 	"haven/config/internal/tomltext"
 	"haven/config/services"
+	"haven/problem"
 )
 
 // subjectExamples has an example Subject for each of NodeCheckTypes.
@@ -220,7 +221,7 @@ func (v *validator) validateNeeds() {
 	}
 }
 
-func (v *validator) validateNeedWeight(where config.Place, g *config.Group, n config.Need) {
+func (v *validator) validateNeedWeight(where problem.Place, g *config.Group, n config.Need) {
 	switch {
 	case n.Weight < 0 || n.Weight > config.MaxNeedWeight:
 		fix := fmt.Sprintf("use a number from 1 to %d: a higher weight ranks a node with a failing check lower; without a weight, "+
@@ -239,7 +240,7 @@ func (v *validator) validateNeedWeight(where config.Place, g *config.Group, n co
 //
 // A needed check must pass on a node before the group moves there. If it probes something that the group
 // itself provides, it fails on every standby, and no planned move or failback is possible.
-func (v *validator) validateNeedTarget(where config.Place, g *config.Group, s *config.ServiceCheck) {
+func (v *validator) validateNeedTarget(where problem.Place, g *config.Group, s *config.ServiceCheck) {
 	for i := range g.Resources {
 		r := &g.Resources[i]
 		what := services.ProvidedTarget(g, r, s)

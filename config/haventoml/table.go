@@ -12,25 +12,26 @@ import (
 	"haven/config"
 	"haven/config/internal/tomltext"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 // reader collects problems while a decoded document is read.
 type reader struct {
 	doc      *document
-	errs     config.Problems
-	warnings config.Problems
+	errs     problem.List
+	warnings problem.List
 	// skip holds the paths of keys already reported as a whole.
 	skip map[string]bool
 	// suppressed holds messages of Validate to drop, because they only follow from an error already reported.
 	suppressed map[string]bool
 }
 
-func (r *reader) fail(p config.Place, what, fix string) {
-	r.errs = append(r.errs, config.Problem{Place: p, What: what, Fix: fix})
+func (r *reader) fail(p problem.Place, what, fix string) {
+	r.errs = append(r.errs, problem.Problem{Place: p, Headline: what, Fix: fix})
 }
 
-func (r *reader) warn(p config.Place, what, fix string) {
-	r.warnings = append(r.warnings, config.Problem{Place: p, What: what, Fix: fix})
+func (r *reader) warn(p problem.Place, what, fix string) {
+	r.warnings = append(r.warnings, problem.Problem{Place: p, Headline: what, Fix: fix})
 }
 
 // table is a decoded TOML table with its path.
@@ -40,9 +41,9 @@ type table struct {
 	values map[string]any
 }
 
-func (t table) at(keys ...string) config.Place { return t.doc.at(slices.Concat(t.path, keys)...) }
+func (t table) at(keys ...string) problem.Place { return t.doc.at(slices.Concat(t.path, keys)...) }
 
-func (t table) keyAt(key string) config.Place {
+func (t table) keyAt(key string) problem.Place {
 	return t.doc.keyAt(slices.Concat(t.path, []string{key})...)
 }
 

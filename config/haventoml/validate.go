@@ -15,13 +15,14 @@ import (
 	"haven/config/internal/ipvstext"
 	"haven/config/internal/tomltext"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 const maxFailureLimit = 1000000
 
 // Validate validates a configuration, whatever file format it came from. Every reader calls it last.
 // Warnings do not prevent the configuration's use.
-func Validate(c *config.Cluster, at config.Locate) (errs, warnings config.Problems) {
+func Validate(c *config.Cluster, at config.Locate) (errs, warnings problem.List) {
 	v := validator{cluster: c, at: at}
 	v.validateName()
 	v.add(clusterKeys.check(c, "", at))
@@ -47,26 +48,26 @@ func Validate(c *config.Cluster, at config.Locate) (errs, warnings config.Proble
 type validator struct {
 	cluster        *config.Cluster
 	at             config.Locate
-	errs, warnings config.Problems
+	errs, warnings problem.List
 }
 
-func (v *validator) fail(p config.Place, what, fix string) {
-	v.errs = append(v.errs, config.Problem{Place: p, What: what, Fix: fix})
+func (v *validator) fail(p problem.Place, what, fix string) {
+	v.errs = append(v.errs, problem.Problem{Place: p, Headline: what, Fix: fix})
 }
 
-func (v *validator) warn(p config.Place, what, fix string) {
-	v.warnings = append(v.warnings, config.Problem{Place: p, What: what, Fix: fix})
+func (v *validator) warn(p problem.Place, what, fix string) {
+	v.warnings = append(v.warnings, problem.Problem{Place: p, Headline: what, Fix: fix})
 }
 
-func (v *validator) add(errs config.Problems) { v.errs = append(v.errs, errs...) }
+func (v *validator) add(errs problem.List) { v.errs = append(v.errs, errs...) }
 
 // below returns a Locate relative to a table.
 func (v *validator) below(table ...string) config.Locate {
-	return func(path ...string) config.Place { return v.at(slices.Concat(table, path)...) }
+	return func(path ...string) problem.Place { return v.at(slices.Concat(table, path)...) }
 }
 
 // validateSectionName checks the NAME of a [section.NAME] and adds it to seen. what is a noun with its article.
-func (v *validator) validateSectionName(where config.Place, what, name string, seen map[string]string) {
+func (v *validator) validateSectionName(where problem.Place, what, name string, seen map[string]string) {
 	if !isName(name, 64) {
 		v.fail(where, fmt.Sprintf("%q is not a valid name for %s", name, what),
 			"use 1 to 64 letters, digits, dots, dashes or underscores, starting with a letter or digit")
@@ -384,7 +385,7 @@ func newAddressUse(nodes []config.Node) addressUse {
 }
 
 // validateServiceAddress checks that the resource's virtual IP, if it has one, is not used elsewhere.
-func (v *validator) validateServiceAddress(g *config.Group, r *config.Resource, line config.Place, used addressUse) {
+func (v *validator) validateServiceAddress(g *config.Group, r *config.Resource, line problem.Place, used addressUse) {
 	a, ok := r.ServiceAddress()
 	if !ok {
 		return
@@ -410,7 +411,7 @@ func (v *validator) validateServiceAddress(g *config.Group, r *config.Resource, 
 
 // validateLinkLocal checks that a link-local address that is used several times always names its interface:
 // the route might choose the same one again. links has the previous zone of each address.
-func (v *validator) validateLinkLocal(where config.Place, a netip.Addr, links map[netip.Addr]string) {
+func (v *validator) validateLinkLocal(where problem.Place, a netip.Addr, links map[netip.Addr]string) {
 	plain := a.WithZone("")
 	if zone, seen := links[plain]; seen && (zone == "") != (a.Zone() == "") {
 		v.fail(where, fmt.Sprintf("address %s is used with and without an interface", plain),

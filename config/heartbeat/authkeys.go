@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"haven/config"
+	"haven/problem"
 )
 
 // authkeys holds the keys of an authkeys file, 32 bytes each.
@@ -58,7 +58,7 @@ func parseAuthkeys(file, text string) *authkeys {
 	var secrets []keyLine
 	for t := range strings.SplitSeq(text, "\n") {
 		line++
-		p := config.Place{File: file, Line: line} // no excerpt: it may hold a secret
+		p := problem.Place{File: file, Line: line} // no excerpt: it may hold a secret
 		words := strings.Fields(t)
 		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
 			continue
@@ -97,7 +97,7 @@ func parseAuthkeys(file, text string) *authkeys {
 		}
 	}
 
-	whole := config.Place{File: file}
+	whole := problem.Place{File: file}
 	switch {
 	case len(ak.errors) > 0:
 		return ak
@@ -105,12 +105,12 @@ func parseAuthkeys(file, text string) *authkeys {
 		ak.fail(whole, "no auth line selects the key to use", form)
 		return ak
 	case chosen < 0:
-		ak.fail(config.Place{File: file, Line: wantedLine},
+		ak.fail(problem.Place{File: file, Line: wantedLine},
 			fmt.Sprintf("key %d of the auth line is not found below it", wanted), form+", in this order")
 		return ak
 	}
 	if chosen != wanted {
-		ak.warn(config.Place{File: file, Line: wantedLine},
+		ak.warn(problem.Place{File: file, Line: wantedLine},
 			fmt.Sprintf("key %d is not found below this line; key %d is used for sending", wanted, chosen), "")
 	}
 	ak.derive(secrets, chosen)
@@ -132,7 +132,7 @@ func (ak *authkeys) derive(secrets []keyLine, chosen int) {
 	i := slices.IndexFunc(secrets, func(s keyLine) bool { return s.number == chosen })
 	secrets = slices.Concat(secrets[i:i+1], secrets[:i], secrets[i+1:])
 	for i, s := range secrets {
-		p := config.Place{File: ak.file, Line: s.line}
+		p := problem.Place{File: ak.file, Line: s.line}
 		if s.method == "crc" && i == 0 {
 			ak.warn(p, fmt.Sprintf("key %d is crc, which has no secret: Haven uses its own key file instead of authkeys", s.number),
 				"unless the nodes have that file, run haven key generate on one and copy /etc/haven/key to the others")
@@ -156,11 +156,11 @@ func (ak *authkeys) derive(secrets []keyLine, chosen int) {
 func (ak *authkeys) checkMode(path string) {
 	info, err := os.Stat(path)
 	if err != nil {
-		ak.fail(config.Place{File: path}, err.Error(), "")
+		ak.fail(problem.Place{File: path}, err.Error(), "")
 		return
 	}
 	if mode := info.Mode().Perm(); mode&0o066 != 0 {
-		ak.fail(config.Place{File: path},
+		ak.fail(problem.Place{File: path},
 			fmt.Sprintf("insecure permissions %04o on the key file: others could read or change it", mode), "run chmod 600 "+path)
 	}
 }

@@ -9,10 +9,11 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // setter applies the arguments of a directive to cf.
-type setter func(cf *haCF, args []string, p config.Place) error
+type setter func(cf *haCF, args []string, p problem.Place) error
 
 // directive is one row of the table below.
 type directive struct {
@@ -148,12 +149,12 @@ var directives = map[string]directive{
 	"enable_config_writes":  ignored(notePacemakerOnly),
 }
 
-func setClusterName(cf *haCF, args []string, _ config.Place) error {
+func setClusterName(cf *haCF, args []string, _ problem.Place) error {
 	cf.name = args[0]
 	return nil
 }
 
-func setFailback(cf *haCF, args []string, _ config.Place) error {
+func setFailback(cf *haCF, args []string, _ problem.Place) error {
 	if strings.EqualFold(args[0], "legacy") {
 		cf.failback = true
 		cf.legacyFailback = true
@@ -168,7 +169,7 @@ func setFailback(cf *haCF, args []string, _ config.Place) error {
 }
 
 // setNiceFailback handles the obsolete inverse of auto_failback.
-func setNiceFailback(cf *haCF, args []string, _ config.Place) error {
+func setNiceFailback(cf *haCF, args []string, _ problem.Place) error {
 	v, err := parseBool(args[0])
 	if err != nil {
 		return err
@@ -178,7 +179,7 @@ func setNiceFailback(cf *haCF, args []string, _ config.Place) error {
 	return nil
 }
 
-func setPort(cf *haCF, args []string, _ config.Place) error {
+func setPort(cf *haCF, args []string, _ problem.Place) error {
 	port, err := strconv.Atoi(args[0])
 	if err != nil || port < 1 || port > 65535 {
 		return fmt.Errorf("%q is not a number from 1 to 65535", args[0])
@@ -187,13 +188,13 @@ func setPort(cf *haCF, args []string, _ config.Place) error {
 	return nil
 }
 
-func setRealtime(cf *haCF, args []string, _ config.Place) (err error) {
+func setRealtime(cf *haCF, args []string, _ problem.Place) (err error) {
 	cf.realtime, err = parseBool(args[0])
 	return err
 }
 
 // setEnv reports a variable, which Heartbeat passed to its scripts with the prefix HA_.
-func setEnv(cf *haCF, args []string, p config.Place) error {
+func setEnv(cf *haCF, args []string, p problem.Place) error {
 	report := cf.warn
 	if cf.partial {
 		report = cf.reportUnsupported
@@ -210,7 +211,7 @@ const DRBDHandler = `the handler "haven drbd fence-peer" (/usr/share/doc/haven/r
 
 // setRespawn handles Heartbeat's own programs. Other commands become systemd units in a conversion.
 // Otherwise they are refused, because nothing would start them.
-func setRespawn(cf *haCF, args []string, p config.Place) error {
+func setRespawn(cf *haCF, args []string, p problem.Place) error {
 	if len(args) < 2 || !strings.HasPrefix(args[1], "/") {
 		return fmt.Errorf("it needs a user and an absolute command")
 	}

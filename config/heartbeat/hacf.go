@@ -11,13 +11,14 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // haCF is a parsed ha.cf.
 type haCF struct {
 	reader
-	places   map[string]config.Place // of directives, "node NAME", "nodes"
-	settings []setting               // the lines that should be the same on all nodes
+	places   map[string]problem.Place // of directives, "node NAME", "nodes"
+	settings []setting                // the lines that should be the same on all nodes
 
 	keepalive, deadtime, warntime, initdead, deadping time.Duration
 
@@ -30,26 +31,26 @@ type haCF struct {
 	pings             []pingNode
 	plugins           []pluginFile
 	fencing           []config.FenceDevice
-	unsupportedDevice config.Place // of a device without an equivalent
+	unsupportedDevice problem.Place // of a device without an equivalent
 	watchdog          string
 
 	legacyFailback bool // auto_failback is neither on nor off; ipfail then refuses to run
 	runsIpfail     bool
 	runsDopd       bool
-	respawns       []Respawn       // commands other than Heartbeat's own; only for LoadPartial
-	pacemaker      bool            // Pacemaker manages the resources
-	omitted        config.Problems // see Partial.Unsupported
+	respawns       []Respawn    // commands other than Heartbeat's own; only for LoadPartial
+	pacemaker      bool         // Pacemaker manages the resources
+	omitted        problem.List // see Partial.Unsupported
 }
 
 // setting is a directive with its arguments, separated by single spaces.
 type setting struct {
 	text  string
-	place config.Place
+	place problem.Place
 }
 
 // link is one network path between the nodes.
 type link struct {
-	place  config.Place
+	place  problem.Place
 	media  string
 	iface  string
 	ifaces map[string]string // by node, where the node's own file is known
@@ -64,7 +65,7 @@ func (l *link) interfaceOf(node string) string { return cmp.Or(l.ifaces[node], l
 // peer is the other end of a ucast line.
 type peer struct {
 	host  string
-	place config.Place
+	place problem.Place
 	// senders are the nodes whose file has this line, but not one for each node. So the line is not about them.
 	senders []string
 }
@@ -88,7 +89,7 @@ func (cf *haCF) belongTo(node string) {
 // Arguments are separated by spaces, for most directives by commas too; of several values for one
 // directive the last counts. Directive names are case-sensitive.
 func parseHaCF(file, text string, partial bool) *haCF {
-	cf := &haCF{reader: reader{file: file, text: text, partial: partial}, places: map[string]config.Place{},
+	cf := &haCF{reader: reader{file: file, text: text, partial: partial}, places: map[string]problem.Place{},
 		keepalive: time.Second, deadtime: 30 * time.Second,
 		name: "linux-ha", port: config.DefaultPort, realtime: true, failback: true, legacyFailback: true}
 	number := 0
@@ -110,7 +111,7 @@ func parseHaCF(file, text string, partial bool) *haCF {
 func isBlank(r rune) bool { return r == ' ' || r == '\t' || r == '\f' || r == '\v' }
 
 // applyDirective applies one line of the file.
-func (cf *haCF) applyDirective(name string, args []string, p config.Place) {
+func (cf *haCF) applyDirective(name string, args []string, p problem.Place) {
 	d, ok := directives[name]
 	if !ok {
 		fix := "use a lower-case directive from ha.cf(5)"
@@ -163,7 +164,7 @@ func (cf *haCF) applyDirective(name string, args []string, p config.Place) {
 }
 
 // refuse reports a directive that Haven does not follow, unless it is switched off.
-func (cf *haCF) refuse(name string, d directive, args []string, p config.Place) {
+func (cf *haCF) refuse(name string, d directive, args []string, p problem.Place) {
 	switch {
 	case d.isDisabled == nil:
 		cf.reportUnsupported(p, name+": "+d.note, d.fix)
@@ -176,7 +177,7 @@ func (cf *haCF) refuse(name string, d directive, args []string, p config.Place) 
 
 // validate runs the validations that need the whole file.
 func (cf *haCF) validate() {
-	whole := config.Place{File: cf.file}
+	whole := problem.Place{File: cf.file}
 	cf.resolveTimeouts()
 	if cf.legacyFailback {
 		cf.note(cf.firstPlace("auto_failback", "nice_failback"),
@@ -227,13 +228,13 @@ func (cf *haCF) resolveTimeouts() {
 }
 
 // firstPlace returns the place of the first of the directives that the file has.
-func (cf *haCF) firstPlace(names ...string) config.Place {
+func (cf *haCF) firstPlace(names ...string) problem.Place {
 	for _, n := range names {
 		if p, ok := cf.places[n]; ok {
 			return p
 		}
 	}
-	return config.Place{File: cf.file}
+	return problem.Place{File: cf.file}
 }
 
 // baseCluster returns the configuration from ha.cf alone, without addresses and groups.
@@ -259,7 +260,7 @@ func (cf *haCF) baseCluster() config.Cluster {
 }
 
 // addNode is the setter of node.
-func addNode(cf *haCF, args []string, p config.Place) error {
+func addNode(cf *haCF, args []string, p problem.Place) error {
 	name := strings.ToLower(args[0])
 	if slices.Contains(cf.nodes, name) {
 		return fmt.Errorf("%s is listed twice", name)
@@ -281,7 +282,7 @@ func addNode(cf *haCF, args []string, p config.Place) error {
 }
 
 // addInterface is the setter of bcast.
-func addInterface(cf *haCF, args []string, p config.Place) error {
+func addInterface(cf *haCF, args []string, p problem.Place) error {
 	return cf.addLink(&link{place: p, media: "bcast", iface: args[0], port: cf.port})
 }
 
@@ -302,7 +303,7 @@ func (cf *haCF) addLink(l *link) error {
 
 // addPeer returns the setter of ucast and ucast6.
 func addPeer(media string) setter {
-	return func(cf *haCF, args []string, p config.Place) error {
+	return func(cf *haCF, args []string, p problem.Place) error {
 		if len(args) != 2 {
 			return fmt.Errorf("it takes 2 values, not %d", len(args))
 		}
@@ -321,7 +322,7 @@ func addPeer(media string) setter {
 // addMulticast returns the setter of mcast and mcast6: interface, multicast group, port,
 // ttl, loop. Haven sends to each node's own address instead of the group.
 func addMulticast(media string) setter {
-	return func(cf *haCF, args []string, p config.Place) error {
+	return func(cf *haCF, args []string, p problem.Place) error {
 		if len(args) != 5 {
 			return fmt.Errorf("it takes 5 values, not %d", len(args))
 		}
@@ -335,7 +336,7 @@ func addMulticast(media string) setter {
 
 // durationSetter returns a setter for a positive duration.
 func durationSetter(field func(*haCF) *time.Duration) setter {
-	return func(cf *haCF, args []string, p config.Place) error {
+	return func(cf *haCF, args []string, p problem.Place) error {
 		d, err := parseTime(args[0])
 		if err != nil {
 			return err

@@ -9,20 +9,21 @@ import (
 	"unicode"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // haresources is the parsed file of that name.
 type haresources struct {
 	reader
 	groups []config.Group
-	places map[string]config.Place // by the first resource of a line, and of "resource NAME"
+	places map[string]problem.Place // by the first resource of a line, and of "resource NAME"
 }
 
 // logicalLine is one line after joining, and the physical lines it came from.
 type logicalLine struct {
 	text   string
 	words  []string // the node and its resources
-	places []config.Place
+	places []problem.Place
 }
 
 // parseHaresources reads the text of haresources. It never panics, whatever the text.
@@ -34,7 +35,7 @@ type logicalLine struct {
 // The lines of a node are one group, named by its first resource: Heartbeat starts them one after
 // the other, and they always move together.
 func parseHaresources(file, text string, nodes []config.Node, partial bool) *haresources {
-	rs := &haresources{reader: reader{file: file, text: text, partial: partial}, places: map[string]config.Place{}}
+	rs := &haresources{reader: reader{file: file, text: text, partial: partial}, places: map[string]problem.Place{}}
 	var merged []*logicalLine
 	for _, l := range rs.splitLines(text) {
 		merged = rs.mergeByNode(merged, &l)
@@ -181,7 +182,7 @@ func (rs *haresources) addGroup(l *logicalLine, nodes []config.Node) {
 }
 
 // placeOf returns the physical line that holds the word.
-func (l *logicalLine) placeOf(word string) config.Place {
+func (l *logicalLine) placeOf(word string) problem.Place {
 	for _, p := range l.places {
 		if q := p.On(word); word != "" && q != p {
 			return q

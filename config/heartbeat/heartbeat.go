@@ -18,6 +18,7 @@ import (
 
 	"haven/config"
 	"haven/config/haventoml"
+	"haven/problem"
 )
 
 // Options holds the settings that the files cannot express.
@@ -34,7 +35,7 @@ type Options struct {
 }
 
 // Load reads ha.cf, haresources and authkeys in dir. The error is of type
-// config.Problems if the files could be read but are wrong; it then holds
+// problem.List if the files could be read but are wrong; it then holds
 // every error of all three.
 func Load(dir string, o Options) (*haventoml.Loaded, error) {
 	node, err := LocalName(dir, o.Node)
@@ -131,7 +132,7 @@ func (cf *haCF) configureGroups(groups []config.Group, c *config.Cluster, o Opti
 // validate checks c, and collects the problems of the files that it was built from.
 func validate(c config.Cluster, cf *haCF, rs *haresources, node string, others ...*reader) (*haventoml.Loaded, error) {
 	var paths []string
-	var errs, warnings config.Problems
+	var errs, warnings problem.List
 	for _, r := range append([]*reader{&cf.reader, &rs.reader}, others...) {
 		paths = append(paths, r.file)
 		errs = append(errs, r.errors...)
@@ -143,7 +144,7 @@ func validate(c config.Cluster, cf *haCF, rs *haresources, node string, others .
 	if slices.ContainsFunc(c.Nodes, missesAddress) {
 		checked.Nodes = withPlaceholderAddresses(c.Nodes)
 	}
-	at := func(path ...string) config.Place { return locate(cf, rs, path) }
+	at := func(path ...string) problem.Place { return locate(cf, rs, path) }
 	if len(c.Nodes) > 0 { // otherwise there would only be follow-up errors
 		moreErrs, moreWarnings := haventoml.Validate(&checked, at)
 		errs = append(errs, moreErrs...)
@@ -152,8 +153,8 @@ func validate(c config.Cluster, cf *haCF, rs *haresources, node string, others .
 
 	errs.Sort(paths...)
 	warnings.Sort(paths...)
-	errs.AnnotateTemplates()
-	warnings.AnnotateTemplates()
+	config.AnnotateTemplates(errs)
+	config.AnnotateTemplates(warnings)
 	if len(errs) > 0 {
 		return nil, errs
 	}
@@ -174,7 +175,7 @@ func withPlaceholderAddresses(nodes []config.Node) []config.Node {
 }
 
 // locate returns the file and line that a setting came from.
-func locate(cf *haCF, rs *haresources, path []string) config.Place {
+func locate(cf *haCF, rs *haresources, path []string) problem.Place {
 	switch path[0] {
 	case "groups":
 		if len(path) > 1 {
@@ -182,7 +183,7 @@ func locate(cf *haCF, rs *haresources, path []string) config.Place {
 				return p
 			}
 		}
-		return config.Place{File: rs.file}
+		return problem.Place{File: rs.file}
 	case "resources":
 		if len(path) > 1 {
 			if p, ok := rs.places["resource "+path[1]]; ok {
@@ -232,28 +233,28 @@ func LocalName(dir, given string) (string, error) {
 type reader struct {
 	file, text       string
 	partial          bool // the file is read for a conversion; see LoadPartial
-	errors, warnings config.Problems
+	errors, warnings problem.List
 }
 
-func (r *reader) fail(p config.Place, what, fix string) {
-	r.errors = append(r.errors, config.Problem{Place: p, What: what, Fix: fix})
+func (r *reader) fail(p problem.Place, what, fix string) {
+	r.errors = append(r.errors, problem.Problem{Place: p, Headline: what, Fix: fix})
 }
 
-func (r *reader) warn(p config.Place, what, fix string) {
-	r.warnings = append(r.warnings, config.Problem{Place: p, What: what, Fix: fix})
+func (r *reader) warn(p problem.Place, what, fix string) {
+	r.warnings = append(r.warnings, problem.Problem{Place: p, Headline: what, Fix: fix})
 }
 
 // note warns about something that does not change where and when services run. A conversion omits that, so that it
 // does not hide the warnings that matter.
-func (r *reader) note(p config.Place, what, fix string) {
+func (r *reader) note(p problem.Place, what, fix string) {
 	if !r.partial {
 		r.warn(p, what, fix)
 	}
 }
 
 // place returns the place of a whole line.
-func (r *reader) place(number int, text string) config.Place {
+func (r *reader) place(number int, text string) problem.Place {
 	trimmed := strings.TrimLeft(text, " \t\r\n\f")
-	return config.Place{File: r.file, Line: number, Excerpt: text,
+	return problem.Place{File: r.file, Line: number, Excerpt: text,
 		Column: len(text) - len(trimmed) + 1, Length: max(len(strings.TrimRight(trimmed, " \t")), 1)}
 }

@@ -18,6 +18,7 @@ import (
 
 	"haven/config"
 	"haven/config/haventoml"
+	"haven/problem"
 	"haven/test/golden"
 )
 
@@ -188,7 +189,7 @@ func TestFiles(t *testing.T) {
 		l, err := Load(dir, Options{Node: "n1", Network: pair})
 		var out string
 		if err != nil {
-			if !errors.As(err, new(config.Problems)) {
+			if !errors.As(err, new(problem.List)) {
 				t.Fatal(err)
 			}
 			out = "refused\n" + err.Error()
@@ -351,7 +352,7 @@ func TestUnresolved(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			dir := directory(t, "node n1 n2\n"+c.media+"\nauto_failback on\n", "n1 10.0.0.100\n", goodKeys)
 			_, err := Load(dir, Options{Node: "n1", Network: machine(c.hosts, c.interfaces)})
-			if !errors.As(err, new(config.Problems)) || !strings.Contains(err.Error(), c.want) {
+			if !errors.As(err, new(problem.List)) || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("got %v\nwant %s", err, c.want)
 			}
 		})
@@ -555,7 +556,7 @@ func TestMissingFiles(t *testing.T) {
 func TestAllMistakesTogether(t *testing.T) {
 	dir := directory(t, "node n1 n2\nbcast eth0\nkeepalive 0.001\nhbaping x\ncluster our,office\ncluster a/b\n", "n3 10.0.0.100\nn2 10.0.0.100\n", "auth 1\n")
 	_, err := Load(dir, Options{Node: "n9", Network: pair})
-	var problems config.Problems
+	var problems problem.List
 	if !errors.As(err, &problems) {
 		t.Fatal(err)
 	}
@@ -581,7 +582,7 @@ func FuzzHaCF(f *testing.F) {
 			return
 		}
 		c := cf.baseCluster()
-		mistakes, _ := haventoml.Validate(&c, func(path ...string) config.Place { return cf.firstPlace(path[0]) })
+		mistakes, _ := haventoml.Validate(&c, func(path ...string) problem.Place { return cf.firstPlace(path[0]) })
 		checkProblems(t, mistakes, text)
 	})
 }
@@ -601,8 +602,8 @@ func FuzzHaresources(f *testing.F) {
 		c.Nodes, c.Groups = nodes, rs.groups
 		mistakes, _ := haventoml.Validate(&c, config.Nowhere)
 		for _, m := range mistakes {
-			if !strings.Contains(m.What, "address") && !strings.Contains(m.What, "name for a group") && !strings.Contains(m.What, "differ only in case") {
-				t.Fatalf("%q: %s", text, m.What)
+			if !strings.Contains(m.Headline, "address") && !strings.Contains(m.Headline, "name for a group") && !strings.Contains(m.Headline, "differ only in case") {
+				t.Fatalf("%q: %s", text, m.Headline)
 			}
 		}
 	})
@@ -625,9 +626,9 @@ func FuzzAuthkeys(f *testing.F) {
 	})
 }
 
-func checkProblems(t *testing.T, ps config.Problems, text string) {
+func checkProblems(t *testing.T, ps problem.List, text string) {
 	for _, p := range ps {
-		if p.What == "" || p.Line > strings.Count(text, "\n")+1 || p.Column > len(p.Excerpt)+1 {
+		if p.Headline == "" || p.Line > strings.Count(text, "\n")+1 || p.Column > len(p.Excerpt)+1 {
 			t.Fatalf("%+v", p)
 		}
 	}
@@ -709,7 +710,7 @@ func TestLastOfThree(t *testing.T) {
 	for nodes, want := range map[string]bool{"node a b\n": false, "node a b c\n": true} {
 		cf := parseHaCF("ha.cf", nodes, false)
 		if warned := slices.ContainsFunc(cf.warnings,
-			func(p config.Problem) bool { return strings.HasPrefix(p.What, "with three or more nodes") }); warned != want {
+			func(p problem.Problem) bool { return strings.HasPrefix(p.Headline, "with three or more nodes") }); warned != want {
 			t.Errorf("%q: warned is %t: %v", nodes, warned, cf.warnings)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"haven/config"
 	"haven/config/consistency"
 	"haven/config/haventoml"
+	"haven/problem"
 	"haven/test/noneignored"
 )
 
@@ -132,13 +133,13 @@ crm off
 autojoin none
 `
 	const haresources = "N1 10.0.0.100/24/eth0 Filesystem::/dev/sdb1::/srv::ext4::ro httpd\nn2 10.0.0.101 exec::/opt/a::-b\nn1 mysql httpd\n"
-	read := func(hacf, haresources string) (string, config.Problems) {
+	read := func(hacf, haresources string) (string, problem.List) {
 		l, err := Load(directory(t, hacf, haresources, goodKeys), Options{Node: "n1", Network: pair})
 		if err != nil {
 			return err.Error(), nil
 		}
 		return haventoml.Format(&l.Cluster), l.Warnings
 	}
-	noneignored.Check(t, hacf, func(text string) (string, config.Problems) { return read(text, haresources) })
-	noneignored.Check(t, haresources, func(text string) (string, config.Problems) { return read(hacf, text) })
+	noneignored.Check(t, hacf, func(text string) (string, problem.List) { return read(text, haresources) })
+	noneignored.Check(t, haresources, func(text string) (string, problem.List) { return read(hacf, text) })
 }

@@ -13,6 +13,7 @@ import (
 	"haven/config"
 	"haven/internal/network"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 // Network looks up addresses. ha.cf names interfaces and hosts only; Haven needs one address of
@@ -96,7 +97,7 @@ func (cf *haCF) resolveLinks(ctx context.Context, c *config.Cluster, local strin
 }
 
 // reportUnknown reports an address that the daemon would need. A conversion has other ways to find it.
-func (r *resolver) reportUnknown(p config.Place, l *link, what, fix string) {
+func (r *resolver) reportUnknown(p problem.Place, l *link, what, fix string) {
 	if !r.partial {
 		r.fail(p, fmt.Sprintf("%s %s: %s", l.media, l.iface, what), fix)
 	}

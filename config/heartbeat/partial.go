@@ -9,6 +9,7 @@ import (
 
 	"haven/config"
 	"haven/config/haventoml"
+	"haven/problem"
 )
 
 // Source is a directory with a node's ha.cf and haresources.
@@ -38,7 +39,7 @@ type Partial struct {
 	// Interfaces has each node's interface on each link, in the order of the nodes' addresses. It is empty for IPv6.
 	Interfaces map[string][]string
 	// Unsupported lists the settings that were omitted because they have no equivalent.
-	Unsupported config.Problems
+	Unsupported problem.List
 	// RunsDopd reports whether Heartbeat runs DRBD's outdate-peer daemon.
 	RunsDopd bool
 }
@@ -130,9 +131,9 @@ func (cf *haCF) merge(other *haCF, node string) {
 }
 
 // appendNew appends the problems that all does not have yet for another file.
-func appendNew(all, more config.Problems) config.Problems {
+func appendNew(all, more problem.List) problem.List {
 	for _, p := range more {
-		if !slices.ContainsFunc(all, func(q config.Problem) bool { return q.What == p.What }) {
+		if !slices.ContainsFunc(all, func(q problem.Problem) bool { return q.Headline == p.Headline }) {
 			all = append(all, p)
 		}
 	}
@@ -196,16 +197,16 @@ func (l *link) join(end *link, node string) {
 
 // reportUnsupported reports a Heartbeat feature that Haven does not have. That is an error for Load.
 // LoadPartial only records it, because the rest is still worth converting.
-func (cf *haCF) reportUnsupported(p config.Place, what, fix string) {
+func (cf *haCF) reportUnsupported(p problem.Place, what, fix string) {
 	if cf.partial {
-		cf.omitted = append(cf.omitted, config.Problem{Place: p, What: what, Fix: fix})
+		cf.omitted = append(cf.omitted, problem.Problem{Place: p, Headline: what, Fix: fix})
 	} else {
 		cf.fail(p, what, fix)
 	}
 }
 
 // reportIgnored reports a setting that has no effect on where and when a service runs.
-func (cf *haCF) reportIgnored(p config.Place, name, reason string) {
+func (cf *haCF) reportIgnored(p problem.Place, name, reason string) {
 	cf.note(p, fmt.Sprintf("%s has no effect: %s", name, reason), "")
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // pingNode is what ipfail counts as one: a host of ping or ping6, or a whole ping_group.
@@ -17,19 +18,19 @@ type pingNode struct {
 	name  string
 	hosts []string
 	ipv6  bool
-	place config.Place
+	place problem.Place
 }
 
 // addPing returns the setter of ping and ping6.
 func addPing(ipv6 bool) setter {
-	return func(cf *haCF, args []string, p config.Place) error {
+	return func(cf *haCF, args []string, p problem.Place) error {
 		cf.pings = append(cf.pings, pingNode{args[0], args, ipv6, p})
 		return nil
 	}
 }
 
 // addPingGroup is the setter of ping_group. One answer from the group is enough.
-func addPingGroup(cf *haCF, args []string, p config.Place) error {
+func addPingGroup(cf *haCF, args []string, p problem.Place) error {
 	if len(args) < 2 {
 		return fmt.Errorf("it needs a name and hosts")
 	}

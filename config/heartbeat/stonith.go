@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // plugin describes how one of Heartbeat's stonith plugins is translated. Its parameters are
@@ -104,7 +105,7 @@ func IPMI(p map[string]string) (config.FenceDevice, error) {
 
 // addStonith handles stonith_host: the fencing node, the plugin and its parameters. In Haven any
 // node may fence, so the first argument is ignored. All lines apply; Heartbeat used only the last.
-func addStonith(cf *haCF, args []string, p config.Place) error {
+func addStonith(cf *haCF, args []string, p problem.Place) error {
 	if len(args) < 2 {
 		return fmt.Errorf("it needs a node or *, a plugin and its parameters")
 	}
@@ -155,7 +156,7 @@ func addStonith(cf *haCF, args []string, p config.Place) error {
 }
 
 // addDevice adds a device with default settings, at a level above the earlier devices for its targets.
-func (cf *haCF) addDevice(d config.FenceDevice, p config.Place) {
+func (cf *haCF) addDevice(d config.FenceDevice, p problem.Place) {
 	d.Level = 1
 	d.Action = "reboot"
 	d.Timeout = config.DefaultFenceTimeout
@@ -179,11 +180,11 @@ func (cf *haCF) addDevice(d config.FenceDevice, p config.Place) {
 // pluginFile is a stonith line: a plugin, and the file that has its parameters.
 type pluginFile struct {
 	plugin, path string
-	place        config.Place
+	place        problem.Place
 }
 
 // addPluginFile is the setter of stonith.
-func addPluginFile(cf *haCF, args []string, p config.Place) error {
+func addPluginFile(cf *haCF, args []string, p problem.Place) error {
 	if len(args) != 2 {
 		return fmt.Errorf("it needs a plugin and a file")
 	}
@@ -223,7 +224,7 @@ func (cf *haCF) readPlugins() {
 
 // configureFencing configures fencing as in Heartbeat: no failover until fencing has succeeded.
 func (cf *haCF) configureFencing(c *config.Cluster) {
-	omittedDevice := cf.partial && cf.unsupportedDevice != config.Place{}
+	omittedDevice := cf.partial && cf.unsupportedDevice != problem.Place{}
 	if len(cf.fencing) == 0 && !omittedDevice {
 		return
 	}
@@ -258,7 +259,7 @@ func (cf *haCF) configureFencing(c *config.Cluster) {
 
 // setWatchdog is the setter of watchdog. Heartbeat continued if it could not open the device. Its
 // timeout was deadtime plus 10 ms, in whole seconds.
-func setWatchdog(cf *haCF, args []string, _ config.Place) error {
+func setWatchdog(cf *haCF, args []string, _ problem.Place) error {
 	cf.watchdog = args[0]
 	return nil
 }

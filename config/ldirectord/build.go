@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // build converts the parsed file to directors.
@@ -65,7 +66,7 @@ func (r *reader) build() *File {
 			"ldirectord also did reverse DNS lookups", "use files named ADDRESS or ADDRESS:PORT")
 	}
 	if len(r.blocks) == 0 && len(r.errors) == 0 {
-		r.warnOnce(config.Place{File: r.file}, "the file has no virtual service",
+		r.warnOnce(problem.Place{File: r.file}, "the file has no virtual service",
 			"add virtual=ADDRESS:PORT in the first column, and its lines below it, indented by four spaces")
 	}
 	return f

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // service describes a value of service=: its check type, its well-known port, and the directives
@@ -129,7 +130,7 @@ const (
 )
 
 // placeOf returns the place of a directive in the block, or else of the block.
-func (b *block) placeOf(key string) config.Place {
+func (b *block) placeOf(key string) problem.Place {
 	if l := b.at[key]; l != nil {
 		return l.place
 	}

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // DefaultName is the default file name, and Dir the default directory.
@@ -59,7 +60,7 @@ type File struct {
 	// Mails has the mail settings of each director that sends mail, by name.
 	Mails map[string]Mail
 	// Warnings lists differences from ldirectord, and directives without effect. The latter are marked as Consequence.
-	Warnings config.Problems
+	Warnings problem.List
 
 	names map[netip.Addr][]string // of servers that the file names
 }
@@ -104,7 +105,7 @@ func Find(dir, name string) (string, error) {
 		strings.Join(places, ", "), fs.ErrNotExist)
 }
 
-// Load reads the file at path. The error is of type config.Problems if the
+// Load reads the file at path. The error is of type problem.List if the
 // file could be read but is wrong.
 func Load(path string, resolve Resolver) (*File, error) {
 	text, err := config.ReadLimited(path)
@@ -116,7 +117,7 @@ func Load(path string, resolve Resolver) (*File, error) {
 
 // Parse reads the text of an ldirectord.cf; file is its name, for messages. It never panics,
 // whatever the text. A nil resolver means the system's. Host names are resolved now and once,
-// within five seconds for all of them. The error is of type config.Problems and holds every
+// within five seconds for all of them. The error is of type problem.List and holds every
 // error (the first 200).
 func Parse(file string, text []byte, resolve Resolver) (*File, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), resolveTimeout)
@@ -133,7 +134,7 @@ func Parse(file string, text []byte, resolve Resolver) (*File, error) {
 		names:            map[netip.Addr][]string{},
 	}
 	if len(text) > config.MaxFileSize {
-		r.fail(config.Place{File: file},
+		r.fail(problem.Place{File: file},
 			fmt.Sprintf("the file has %d bytes; a configuration file has at most %d", len(text), config.MaxFileSize), "")
 		return nil, r.errors
 	}
@@ -142,7 +143,7 @@ func Parse(file string, text []byte, resolve Resolver) (*File, error) {
 	r.finish()
 	f.Warnings = r.warnings
 	if len(r.errors) > 0 {
-		r.errors.AnnotateTemplates()
+		config.AnnotateTemplates(r.errors)
 		return nil, r.errors
 	}
 	return f, nil

@@ -23,6 +23,7 @@ import (
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/internal/process"
+	"haven/problem"
 	"haven/test/golden"
 )
 
@@ -55,7 +56,7 @@ func TestFiles(t *testing.T) {
 				input = strings.NewReplacer("<CR>", "\r", "<TAB>", "\t", "<BLANK>", " ").Replace(input)
 				f, err := Parse("ldirectord.cf", []byte(input), known)
 				if err != nil {
-					var ps config.Problems
+					var ps problem.List
 					if !errors.As(err, &ps) || len(ps) == 0 {
 						t.Fatalf("%T: %v", err, err)
 					}
@@ -157,11 +158,11 @@ func checkDirectors(t *testing.T, f *File) {
 	}
 	mistakes, _ := haventoml.Validate(&c, config.Nowhere)
 	for _, m := range mistakes {
-		if strings.Contains(m.What, "is one of its virtual IPs") {
+		if strings.Contains(m.Headline, "is one of its virtual IPs") {
 			continue // the kernel treats this server as the local node, as ldirectord did
 		}
-		if strings.Contains(m.What, "director \"d") || strings.Contains(m.What, "server") || strings.Contains(m.What, "virtual") {
-			t.Errorf("%s; %s", m.What, m.Fix)
+		if strings.Contains(m.Headline, "director \"d") || strings.Contains(m.Headline, "server") || strings.Contains(m.Headline, "virtual") {
+			t.Errorf("%s; %s", m.Headline, m.Fix)
 		}
 	}
 }
@@ -200,7 +201,7 @@ func TestPublished(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = Parse("ldirectord.cf", text, nil)
-	var ps config.Problems
+	var ps problem.List
 	if !errors.As(err, &ps) || len(ps) != 1 {
 		t.Fatalf("%v", err)
 	}
@@ -222,7 +223,7 @@ func TestPublished(t *testing.T) {
 	if d := cmp.Diff(indented, f.Directors, addresses); d != "" {
 		t.Error(d)
 	}
-	if !f.Autoreload || len(f.Warnings) != 1 || !strings.Contains(f.Warnings[0].What, "logfile") {
+	if !f.Autoreload || len(f.Warnings) != 1 || !strings.Contains(f.Warnings[0].Headline, "logfile") {
 		t.Errorf("autoreload %t, warnings:\n%v", f.Autoreload, f.Warnings)
 	}
 }
@@ -505,7 +506,7 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		file, err := Parse("ldirectord.cf", []byte(text), known)
 		lines := strings.Count(text, "\n") + 1
-		var problems config.Problems
+		var problems problem.List
 		if err != nil && (!errors.As(err, &problems) || len(problems) == 0 || file != nil) {
 			t.Fatalf("%T %v", err, err)
 		}
@@ -513,7 +514,7 @@ func FuzzParse(f *testing.F) {
 			problems = append(problems, file.Warnings...)
 		}
 		for _, p := range problems {
-			if p.What == "" || p.File == "" || p.Line > lines || p.Column > len(p.Excerpt)+1 || p.Line == 0 && p.What != "the file has no virtual service" {
+			if p.Headline == "" || p.File == "" || p.Line > lines || p.Column > len(p.Excerpt)+1 || p.Line == 0 && p.Headline != "the file has no virtual service" {
 				t.Fatalf("%+v", p)
 			}
 			if strings.ContainsFunc(p.String(), func(c rune) bool { return c < ' ' && c != '\n' && c != '\t' }) {

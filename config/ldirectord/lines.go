@@ -6,13 +6,13 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"haven/config"
+	"haven/problem"
 )
 
 // line is one parsed line of the file.
 type line struct {
 	number        int
-	place         config.Place
+	place         problem.Place
 	indent        int // spaces and tabs
 	key           string
 	value         string // as written, quotes included, the comment cut off

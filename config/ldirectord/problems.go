@@ -10,12 +10,13 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // reader collects the settings and problems of one file.
 type reader struct {
 	file             string
-	errors, warnings config.Problems
+	errors, warnings problem.List
 	repeatedWarnings map[string]*repeatedWarning
 
 	ctx      context.Context
@@ -31,25 +32,25 @@ type reader struct {
 
 // repeatedWarning is a warning that is reported once per file, however many lines it concerns.
 type repeatedWarning struct {
-	config.Problem
+	problem.Problem
 	lines map[int]bool
 }
 
-func (r *reader) fail(p config.Place, what, fix string) {
+func (r *reader) fail(p problem.Place, what, fix string) {
 	switch {
 	case len(r.errors) < maxProblems:
-		r.errors = append(r.errors, config.Problem{Place: p, What: truncate(what), Fix: truncate(fix)})
+		r.errors = append(r.errors, problem.Problem{Place: p, Headline: truncate(what), Fix: truncate(fix)})
 	case len(r.errors) == maxProblems:
-		r.errors = append(r.errors, config.Problem{
-			Place: config.Place{File: r.file, Line: max(p.Line, r.errors[len(r.errors)-1].Line)},
-			What:  fmt.Sprintf("more than %d errors; the rest of the file is not checked", maxProblems),
+		r.errors = append(r.errors, problem.Problem{
+			Place:    problem.Place{File: r.file, Line: max(p.Line, r.errors[len(r.errors)-1].Line)},
+			Headline: fmt.Sprintf("more than %d errors; the rest of the file is not checked", maxProblems),
 		})
 	}
 }
 
-func (r *reader) warn(p config.Place, what, fix string) {
+func (r *reader) warn(p problem.Place, what, fix string) {
 	if len(r.warnings) < maxProblems {
-		r.warnings = append(r.warnings, config.Problem{Place: p, What: truncate(what), Fix: truncate(fix)})
+		r.warnings = append(r.warnings, problem.Problem{Place: p, Headline: truncate(what), Fix: truncate(fix)})
 	}
 }
 
@@ -64,14 +65,14 @@ func truncate(s string) string {
 }
 
 // warnOnce warns about the first of many lines and counts the others.
-func (r *reader) warnOnce(p config.Place, what, fix string) {
+func (r *reader) warnOnce(p problem.Place, what, fix string) {
 	n := r.repeatedWarnings[what]
 	if n == nil && len(r.repeatedWarnings) >= maxProblems {
 		return
 	}
 	if n == nil {
 		n = &repeatedWarning{
-			Problem: config.Problem{Place: p, What: truncate(what), Fix: truncate(fix)},
+			Problem: problem.Problem{Place: p, Headline: truncate(what), Fix: truncate(fix)},
 			lines:   map[int]bool{},
 		}
 		r.repeatedWarnings[what] = n
@@ -80,10 +81,10 @@ func (r *reader) warnOnce(p config.Place, what, fix string) {
 }
 
 // warnIgnored is warnOnce for a directive that has no effect on any service.
-func (r *reader) warnIgnored(p config.Place, what string) {
+func (r *reader) warnIgnored(p problem.Place, what string) {
 	r.warnOnce(p, what, "")
 	if n := r.repeatedWarnings[what]; n != nil {
-		n.Consequence = true
+		n.Code = config.Consequence
 	}
 }
 
@@ -93,27 +94,27 @@ func (r *reader) finish() {
 		switch len(n.lines) {
 		case 1:
 		case 2:
-			n.What += " (and in one more line)"
+			n.Headline += " (and in one more line)"
 		default:
-			n.What += fmt.Sprintf(" (and in %d more lines)", len(n.lines)-1)
+			n.Headline += fmt.Sprintf(" (and in %d more lines)", len(n.lines)-1)
 		}
 		r.warnings = append(r.warnings, n.Problem)
 	}
-	byLine := func(a, b config.Problem) int {
-		return cmp.Or(a.Line-b.Line, a.Column-b.Column, strings.Compare(a.What, b.What))
+	byLine := func(a, b problem.Problem) int {
+		return cmp.Or(a.Line-b.Line, a.Column-b.Column, strings.Compare(a.Headline, b.Headline))
 	}
-	slices.SortStableFunc(r.errors, func(a, b config.Problem) int { return a.Line - b.Line })
+	slices.SortStableFunc(r.errors, func(a, b problem.Problem) int { return a.Line - b.Line })
 	slices.SortFunc(r.warnings, byLine)
 }
 
 // linePlace returns the place of a line. It hides passwords and truncates a long line.
-func (r *reader) linePlace(number int, text string) config.Place {
+func (r *reader) linePlace(number int, text string) problem.Place {
 	text = redact(text)
 	if len(text) > maxExcerpt {
 		text = strings.ToValidUTF8(text[:maxExcerpt], "") + "…"
 	}
 	trimmed := strings.TrimLeft(text, " \t")
-	return config.Place{
+	return problem.Place{
 		File:    r.file,
 		Line:    number,
 		Excerpt: text,

@@ -9,7 +9,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
-	"haven/control/health"
+	"haven/problem"
 )
 
 // Event is something that an alert can report.
@@ -25,12 +25,12 @@ type Event struct {
 	At       time.Time         `json:"time"`           // zero: when it is sent
 	// Resolved marks a recovery. It is labelled RESOLVED, and goes to the alerts that got the problem.
 	Resolved bool `json:"resolved"`
-	// These explain Text, as in a health.Problem. More has further problems of the same group or node.
-	Cause  string           `json:"cause,omitempty"`
-	Output api.Output       `json:"output,omitempty"`
-	Impact string           `json:"impact,omitempty"`
-	Fix    string           `json:"fix,omitempty"`
-	More   []health.Problem `json:"more,omitempty"`
+	// These explain Text, as in a problem.Problem. More has further problems of the same group or node.
+	Cause  string            `json:"cause,omitempty"`
+	Output api.Output        `json:"output,omitempty"`
+	Impact string            `json:"impact,omitempty"`
+	Fix    string            `json:"fix,omitempty"`
+	More   []problem.Problem `json:"more,omitempty"`
 	// Fields are further details for programs. Their names are letters, digits
 	// and underscores.
 	Fields map[string]string `json:"fields,omitempty"`

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/control/health"
+	"haven/problem"
 )
 
 // resolvedLabel replaces the level in the text of a recovery.
@@ -44,7 +44,7 @@ func (e Event) title(s sender) string {
 
 // details returns the labelled lines that follow the headline.
 func (e Event) details() []string {
-	lines := explain(health.Problem{Cause: e.Cause, Output: e.Output, Impact: e.Impact, Fix: e.Fix})
+	lines := explain(problem.Problem{Cause: e.Cause, Output: e.Output, Impact: e.Impact, Fix: e.Fix})
 	for _, p := range e.More {
 		lines = append(lines, labelled("also", p.Headline)...)
 		lines = append(lines, explain(p)...)
@@ -52,7 +52,7 @@ func (e Event) details() []string {
 	return lines
 }
 
-func explain(p health.Problem) []string {
+func explain(p problem.Problem) []string {
 	return slices.Concat(
 		labelled("cause", p.Cause),
 		labelled("output", sanitize(string(p.Output))), // in one line, however much a program has printed

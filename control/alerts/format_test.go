@@ -8,13 +8,13 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
-	"haven/control/health"
+	"haven/problem"
 )
 
 func TestProblemHasItsPartsOnSeparateLines(t *testing.T) {
 	e := NewNotices("n2", nil).FromNotice(local(api.LevelError, api.NoticeProblem, "web", "all in one line"),
-		health.Problem{Headline: "web is DOWN", Cause: "nginx failed on n1\nn2 is in standby", Output: "bind:\nin use", Fix: "haven resource cleanup web"},
-		health.Problem{Headline: "a hook of web failed", Fix: "check the hook"})[0]
+		problem.Problem{Headline: "web is DOWN", Cause: "nginx failed on n1\nn2 is in standby", Output: "bind:\nin use", Fix: "haven resource cleanup web"},
+		problem.Problem{Headline: "a hook of web failed", Fix: "check the hook"})[0]
 	e.At = at
 	const details = `
 cause: nginx failed on n1

@@ -12,7 +12,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
-	"haven/control/health"
+	"haven/problem"
 )
 
 // Notices turns the core's notices into events, so that only one node reports
@@ -101,7 +101,7 @@ func (s *Notices) flushPending(coordinator string) []Event {
 // FromNotice returns the events for a notice about this node's own observations.
 // A NoticeProblem comes with its problems, worst first. A NoticeResolved must not be a summary.
 // Notices from the log are queued for FromStatus, which is called after every change.
-func (s *Notices) FromNotice(n api.Notice, problems ...health.Problem) []Event {
+func (s *Notices) FromNotice(n api.Notice, problems ...problem.Problem) []Event {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if n.Kind == api.NoticeResolved {
@@ -127,7 +127,7 @@ func (s *Notices) FromNotice(n api.Notice, problems ...health.Problem) []Event {
 }
 
 // describe replaces a notice's single line with the parts of its problems.
-func (e *Event) describe(problems []health.Problem) {
+func (e *Event) describe(problems []problem.Problem) {
 	worst := problems[0]
 	e.Text = worst.Headline
 	if count := e.Fields["count"]; count != "" {

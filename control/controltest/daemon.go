@@ -18,6 +18,7 @@ import (
 	"haven/control/health"
 	"haven/control/server"
 	"haven/director/status"
+	"haven/problem"
 )
 
 // Daemon is a server.Daemon made of functions. If a function is nil, its method returns nothing or an error.
@@ -38,7 +39,7 @@ type Daemon struct {
 	TestAlertsFunc func(ctx context.Context, name, by string) ([]control.AlertTested, error)
 	Versions       []api.ConfigVersion // of the configuration
 	MetricsText    string              // what Prometheus reads
-	Problems       []health.Problem    // of the daemon itself
+	Problems       []problem.Problem   // of the daemon itself
 
 	mu      sync.Mutex
 	status  api.Status
@@ -246,7 +247,7 @@ func ServeOn(t testing.TB, l net.Listener, d server.Daemon, j *server.Journal) (
 		o.Now = d.now
 		o.TestAlerts = d.testAlerts
 		o.Metrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, d.MetricsText) })
-		o.Problems = func() []health.Problem { return d.Problems }
+		o.Problems = func() []problem.Problem { return d.Problems }
 	}
 	s := server.New(o)
 	go func() { done <- s.Serve(ctx, l) }()

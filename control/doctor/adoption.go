@@ -10,8 +10,8 @@ import (
 	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
-	"haven/control/health"
 	"haven/internal/phrase"
+	"haven/problem"
 	"haven/resources"
 )
 
@@ -88,7 +88,7 @@ func (m *Machine) CheckAdoption(all []control.Diagnosis) (found []control.Findin
 		slices.SortStableFunc(finders, func(a, b probed) int { return len(a.missing) - len(b.missing) })
 		owner := finders[0]
 		if len(owner.missing) > 0 {
-			found = append(found, control.Finding{Check: adoptionCheck, Level: health.Crit,
+			found = append(found, control.Finding{Check: adoptionCheck, Level: problem.Crit,
 				Headline: fmt.Sprintf("%s is only partially running on %s", g.Name, owner.node),
 				Cause:    strings.Join(owner.missing, "\n"),
 				Symptom:  "Haven would restart the whole group instead of adopting it",
@@ -113,13 +113,13 @@ func (m *Machine) runsElsewhere(g *config.Group, owner string, other probed) con
 		found, _ := m.registry.Find(r.Agent) // one that is missing here is no unit
 		harmless = harmless && found.Kind == agents.Systemd && !r.Exclusive
 	}
-	f := control.Finding{Check: adoptionCheck, Level: health.Crit,
+	f := control.Finding{Check: adoptionCheck, Level: problem.Crit,
 		Headline: fmt.Sprintf("%s is running on both %s and %s", g.Name, owner, other.node),
 		Cause:    other.node + " reports " + phrase.And(names) + " as running",
 		Symptom:  "Haven would restart the group, or be unable to stop it on " + other.node,
 		Fix:      "stop what is running on the standby. If nothing is, correct the script's status action: " + statusRule}
 	if harmless {
-		f.Level = health.Warn
+		f.Level = problem.Warn
 		f.Symptom = "Haven will stop that on " + other.node
 		f.Fix = "if it must run on all nodes, remove it from the group in haven.toml"
 	}

@@ -11,7 +11,7 @@ import (
 	scriptagent "haven/agents/script"
 	"haven/config"
 	"haven/control"
-	"haven/control/health"
+	"haven/problem"
 )
 
 // probeScripts probes a group of the init scripts "first" and "second" on a node. They have these bodies.
@@ -54,7 +54,7 @@ func TestCheckAdoption(t *testing.T) {
 			if len(found) == 0 && test.want == "" {
 				return
 			}
-			if test.want == "" || len(found) != 1 || found[0].Level != health.Crit || !strings.Contains(found[0].Headline+": "+found[0].Cause, test.want) {
+			if test.want == "" || len(found) != 1 || found[0].Level != problem.Crit || !strings.Contains(found[0].Headline+": "+found[0].Cause, test.want) {
 				t.Errorf("found %+v", found)
 			}
 		})
@@ -78,7 +78,7 @@ func TestLinkTrial(t *testing.T) {
 		return trial, found
 	}
 
-	if _, found := open("n1", nil); len(found) != 1 || found[0].Level != health.Crit {
+	if _, found := open("n1", nil); len(found) != 1 || found[0].Level != problem.Crit {
 		t.Errorf("another program holds the port, and it found %+v", found)
 	}
 	trial, found := open("n1", map[string]string{show("heartbeat", "havend"): unitText("heartbeat", "active", "enabled")})

@@ -12,8 +12,8 @@ import (
 
 	"haven/config"
 	"haven/control"
-	"haven/control/health"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 // comparison is a fact that must be equal on all nodes, or must differ.
@@ -21,7 +21,7 @@ type comparison struct {
 	check      string
 	fact       string // prefix of the fact's name
 	mustDiffer bool   // true: equal values are the fault; false: different ones
-	level      health.Level
+	level      problem.Level
 	symptom    string
 	fix        string
 }
@@ -51,20 +51,20 @@ const (
 )
 
 var comparisons = []comparison{
-	{"files", factFile, false, health.Crit, "the nodes would not form one cluster, and each would start the groups",
+	{"files", factFile, false, problem.Crit, "the nodes would not form one cluster, and each would start the groups",
 		"copy the correct file to the other nodes"},
-	{"scripts", factScript, false, health.Warn, "none if that is intended: each node runs its own copy, as it does now",
+	{"scripts", factScript, false, problem.Warn, "none if that is intended: each node runs its own copy, as it does now",
 		"if it is not intended, copy the correct script to the other nodes"},
-	{"users", factUser, false, health.Crit, "after a failover, a service may be unable to read its own files",
+	{"users", factUser, false, problem.Crit, "after a failover, a service may be unable to read its own files",
 		fixUsers},
-	{"packages", "package ", false, health.Warn,
+	{"packages", "package ", false, problem.Warn,
 		"after a failover, a service may be incompatible with its data or configuration",
 		"install the same version on both: upgrade the node without the group first"},
-	{"images", factImage, false, health.Warn, "a failover waits for a registry, or fails",
+	{"images", factImage, false, problem.Warn, "a failover waits for a registry, or fails",
 		fixImages},
-	{"exports", factNFSSettings, false, health.Warn, "after a failover, clients may lose their locks or find their NFS version disabled",
+	{"exports", factNFSSettings, false, problem.Warn, "after a failover, clients may lose their locks or find their NFS version disabled",
 		fixNFSSettings},
-	{"reboots", "automatic reboot", true, health.Warn, "all nodes reboot at the same time",
+	{"reboots", "automatic reboot", true, problem.Warn, "all nodes reboot at the same time",
 		"stagger the reboot times: set Unattended-Upgrade::Automatic-Reboot-Time in /etc/apt/apt.conf.d"},
 }
 
@@ -196,7 +196,7 @@ func Compare(all []control.Diagnosis, received []int64) {
 		if e.Unknown == "" && skew.Abs() > maxClockSkew {
 			all[0].Findings = append(all[0].Findings, control.Finding{
 				Check:    "clocks",
-				Level:    health.Warn,
+				Level:    problem.Warn,
 				Headline: fmt.Sprintf("the clocks of %s and %s are %s apart", all[0].Node, e.Node, phrase.Duration(skew.Abs())),
 				Symptom:  "log timestamps cannot be compared, and certificate checks may fail",
 				Fix:      "run timedatectl on both nodes and correct the wrong clock; failover does not depend on it",

@@ -13,14 +13,14 @@ import (
 
 	"haven/config"
 	"haven/control"
-	"haven/control/health"
+	"haven/problem"
 )
 
 // check is one thing that can be wrong with a machine.
 type check struct {
 	name    string
-	level   health.Level // Crit: a failover, or the next boot, takes a service down
-	symptom string       // what people see when it goes wrong
+	level   problem.Level // Crit: a failover, or the next boot, takes a service down
+	symptom string        // what people see when it goes wrong
 	// find returns what is wrong on a machine, with a fix for its system. It reports nothing that
 	// it cannot determine.
 	find func(ctx context.Context, m *Machine) []finding
@@ -31,7 +31,7 @@ type finding struct {
 	headline, cause, fix string
 
 	// If set, these replace the level and the symptom of the check.
-	level   health.Level
+	level   problem.Level
 	symptom string
 }
 
@@ -54,48 +54,48 @@ const falseFailure = "late heartbeats can get a healthy node declared dead, caus
 
 // checks are ordered by how many outages they would have prevented.
 var checks = []check{
-	{"links", health.Warn, "nodes cannot reach each other, risking split brain or quorum loss", checkLinks},
-	{"firewall", health.Crit, "nodes cannot reach each other, now or after the next boot", checkFirewall},
-	{"replication", health.Crit, "no other node can copy or replicate the database from this one", checkReplicationPort},
-	{"networkd", health.Warn, "virtual IPs disappear briefly whenever systemd-networkd is updated or restarted",
+	{"links", problem.Warn, "nodes cannot reach each other, risking split brain or quorum loss", checkLinks},
+	{"firewall", problem.Crit, "nodes cannot reach each other, now or after the next boot", checkFirewall},
+	{"replication", problem.Crit, "no other node can copy or replicate the database from this one", checkReplicationPort},
+	{"networkd", problem.Warn, "virtual IPs disappear briefly whenever systemd-networkd is updated or restarted",
 		checkNetworkd},
-	{"networkmanager", health.Warn, "virtual IPs are lost after the link has been down for a few seconds",
+	{"networkmanager", problem.Warn, "virtual IPs are lost after the link has been down for a few seconds",
 		checkNetworkManager},
-	{"nm-cloud-setup", health.Warn, "virtual IPs disappear intermittently", checkCloudSetup},
-	{configurationCheck, health.Warn, "a group may fail to start on this node, or not run as intended", checkConfiguration},
-	{"scripts", health.Crit, "a check fails, or a hook does nothing", checkScripts},
-	{"checks", health.Warn, "a group avoids this node", checkTrials},
-	{"database", health.Warn, "a database may not fail over as intended", checkDatabases},
-	{"managers", health.Crit, "two cluster managers claim the same virtual IP, or stop each other's services",
+	{"nm-cloud-setup", problem.Warn, "virtual IPs disappear intermittently", checkCloudSetup},
+	{configurationCheck, problem.Warn, "a group may fail to start on this node, or not run as intended", checkConfiguration},
+	{"scripts", problem.Crit, "a check fails, or a hook does nothing", checkScripts},
+	{"checks", problem.Warn, "a group avoids this node", checkTrials},
+	{"database", problem.Warn, "a database may not fail over as intended", checkDatabases},
+	{"managers", problem.Crit, "two cluster managers claim the same virtual IP, or stop each other's services",
 		checkOtherManagers},
-	{"cloud", health.Warn, "clients cannot reach a virtual IP after it has moved", checkCloud},
-	{control.DaemonCheck, health.Crit, "this node is not in the cluster, so no group can fail over to it", checkDaemon},
-	{"confinement", health.Warn, "a service may fail to start on this node although it starts on others", checkConfinement},
-	{"hostname", health.Crit, "a new node cannot find itself in [nodes], and DRBD cannot find its resources",
+	{"cloud", problem.Warn, "clients cannot reach a virtual IP after it has moved", checkCloud},
+	{control.DaemonCheck, problem.Crit, "this node is not in the cluster, so no group can fail over to it", checkDaemon},
+	{"confinement", problem.Warn, "a service may fail to start on this node although it starts on others", checkConfinement},
+	{"hostname", problem.Crit, "a new node cannot find itself in [nodes], and DRBD cannot find its resources",
 		checkHostname},
-	{"names", health.Warn, "a fence device or mail server is unreachable when it is needed", checkNameResolution},
-	{"filter", health.Crit, "the second link receives nothing, so there is no redundancy", checkRPFilter},
-	{"neighbours", health.Warn, "only some clients can reach a virtual IP", checkARPFlux},
-	{"source", health.Crit, "when a group moves away, the node loses routes and may become unreachable", checkSourceRoutes},
-	{"masquerade", health.Warn, "connections through this firewall break when its virtual IP moves", checkMasquerade},
-	{"iscsi", health.Crit, "initiators find the target on the wrong node, or without its disks, and get I/O errors",
+	{"names", problem.Warn, "a fence device or mail server is unreachable when it is needed", checkNameResolution},
+	{"filter", problem.Crit, "the second link receives nothing, so there is no redundancy", checkRPFilter},
+	{"neighbours", problem.Warn, "only some clients can reach a virtual IP", checkARPFlux},
+	{"source", problem.Crit, "when a group moves away, the node loses routes and may become unreachable", checkSourceRoutes},
+	{"masquerade", problem.Warn, "connections through this firewall break when its virtual IP moves", checkMasquerade},
+	{"iscsi", problem.Crit, "initiators find the target on the wrong node, or without its disks, and get I/O errors",
 		checkISCSI},
-	{"containers", health.Crit, "the container engine starts the container itself, on both nodes after a reboot",
+	{"containers", problem.Crit, "the container engine starts the container itself, on both nodes after a reboot",
 		checkRestartPolicies},
-	{"shutdown", health.Warn, "the container exits before its group is stopped, and clients get errors", checkShutdownOrder},
-	{"dns", health.Warn, "clients that query the virtual IP discard the responses", checkDNSSource},
-	{"kubelet", health.Warn, "pods on this node lose connectivity when the virtual IP moves", checkKubelet},
-	{"cable", health.Warn, "both links fail at the same time", checkSharedNIC},
-	{"bridges", health.Warn, isolatedAtBoot, checkBridgeSTP},
-	{"pauses", health.Warn, falseFailure, checkPauses},
-	{"steal", health.Warn, falseFailure, checkStealTime},
-	{"quota", health.Warn, falseFailure, checkCPUQuota},
-	{"swap", health.Warn, falseFailure, checkSwap},
-	{"disk", health.Warn, "commands and failovers are slow", checkDiskLatency},
-	{"upgrade", health.Warn, "the new version will first start at an unplanned time, such as the next boot", checkUpgrade},
-	{"watchdog", health.Warn, "havend cannot arm the watchdog, so a hung node is not reset", checkWatchdog},
-	{"clock", health.Warn, "log timestamps cannot be compared, and certificate checks may fail", checkClock},
-	{"silence", health.Warn, "a failure goes unnoticed until a second one takes the service down", checkMonitoring},
+	{"shutdown", problem.Warn, "the container exits before its group is stopped, and clients get errors", checkShutdownOrder},
+	{"dns", problem.Warn, "clients that query the virtual IP discard the responses", checkDNSSource},
+	{"kubelet", problem.Warn, "pods on this node lose connectivity when the virtual IP moves", checkKubelet},
+	{"cable", problem.Warn, "both links fail at the same time", checkSharedNIC},
+	{"bridges", problem.Warn, isolatedAtBoot, checkBridgeSTP},
+	{"pauses", problem.Warn, falseFailure, checkPauses},
+	{"steal", problem.Warn, falseFailure, checkStealTime},
+	{"quota", problem.Warn, falseFailure, checkCPUQuota},
+	{"swap", problem.Warn, falseFailure, checkSwap},
+	{"disk", problem.Warn, "commands and failovers are slow", checkDiskLatency},
+	{"upgrade", problem.Warn, "the new version will first start at an unplanned time, such as the next boot", checkUpgrade},
+	{"watchdog", problem.Warn, "havend cannot arm the watchdog, so a hung node is not reset", checkWatchdog},
+	{"clock", problem.Warn, "log timestamps cannot be compared, and certificate checks may fail", checkClock},
+	{"silence", problem.Warn, "a failure goes unnoticed until a second one takes the service down", checkMonitoring},
 }
 
 // runChecks carries out every check.
@@ -111,7 +111,7 @@ func runChecks(ctx context.Context, m *Machine) []control.Finding {
 		}
 	}
 	if ctx.Err() != nil {
-		found = append(found, control.Finding{Check: "time", Level: health.Warn, Symptom: "some checks were not run on this node",
+		found = append(found, control.Finding{Check: "time", Level: problem.Warn, Symptom: "some checks were not run on this node",
 			Headline: "the checks timed out on this node", Fix: "check the load with uptime, then run haven doctor again"})
 	}
 	return found
@@ -129,12 +129,12 @@ func Diagnose(ctx context.Context, m *Machine, version string, files bool) contr
 
 // AddProblem records why the configuration cannot be used.
 func (m *Machine) AddProblem(err error) {
-	var problems config.Problems
+	var problems problem.List
 	if !errors.As(err, &problems) {
-		problems = config.Problems{{What: err.Error()}}
+		problems = problem.List{{Headline: err.Error()}}
 	}
 	for _, p := range problems {
-		p.Blocking = true
+		p.Code = config.Invalid
 		m.Problems = append(m.Problems, p)
 	}
 }
@@ -153,12 +153,13 @@ func checkConfiguration(_ context.Context, m *Machine) (found []finding) {
 		found = append(found, finding{headline: p.Headline, cause: strings.TrimSpace(p.Cause + "\n" + string(p.Output)), fix: p.Fix})
 	}
 	for _, p := range m.Problems {
-		if p.Consequence {
+		if p.Code == config.Consequence {
 			continue
 		}
 		f := configurationFinding(p)
-		if p.Blocking && m.Daemon == nil { // a running cluster already keeps the groups on other nodes
-			f.level = health.Crit
+		blocking := p.Code == config.Invalid || p.Code == config.Unusable
+		if blocking && m.Daemon == nil { // a running cluster already keeps the groups on other nodes
+			f.level = problem.Crit
 		}
 		found = append(found, f)
 	}
@@ -167,9 +168,9 @@ func checkConfiguration(_ context.Context, m *Machine) (found []finding) {
 
 // configurationFinding converts a problem that verify reports. Its text can have any length, because agents and other
 // programs contribute to it. If it is too long for a headline, all of it is the cause.
-func configurationFinding(p config.Problem) finding {
+func configurationFinding(p problem.Problem) finding {
 	f := finding{
-		headline: strings.Join(strings.Fields(p.What), " "),
+		headline: strings.Join(strings.Fields(p.Headline), " "),
 		fix:      cmp.Or(p.Fix, "run haven configure verify to see the file and line"),
 	}
 	place := "the configuration"
@@ -177,7 +178,7 @@ func configurationFinding(p config.Problem) finding {
 		place = fmt.Sprintf("%s:%d", p.File, p.Line)
 		f.cause = "see " + place
 	}
-	if len(f.headline) > health.MaxHeadline {
+	if len(f.headline) > problem.MaxHeadline {
 		f.cause = f.headline
 		f.headline = "there is a problem in " + place
 	}

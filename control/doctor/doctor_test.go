@@ -15,6 +15,7 @@ import (
 	"haven/config/haventoml"
 	"haven/control"
 	"haven/control/health"
+	"haven/problem"
 )
 
 // fixture describes a machine by its files and the output of its programs. Its entries
@@ -154,19 +155,19 @@ var fixtures = []fixture{
 
 	{name: "a configuration warning", check: "configuration", cause: "unit nginx.service is enabled: see haven.toml:6", fix: "haven configure verify",
 		change: func(m *Machine) {
-			m.Problems = config.Problems{{Place: config.Place{File: "haven.toml", Line: 6}, What: "systemd unit nginx.service is enabled"}}
+			m.Problems = problem.List{{Place: problem.Place{File: "haven.toml", Line: 6}, Headline: "systemd unit nginx.service is enabled"}}
 		}},
 	{name: "a long error without a place", check: "configuration", cause: "a problem in the configuration: a: b; a: b", change: func(m *Machine) {
-		m.Problems = config.Problems{{What: strings.Repeat("a: b; ", 50)}}
+		m.Problems = problem.List{{Headline: strings.Repeat("a: b; ", 50)}}
 	}},
 	{name: "a database's finding", check: "database", cause: "at risk: line 3\nsyntax error", fix: "correct", change: func(m *Machine) {
-		m.DatabaseProblems = []health.Problem{{Headline: "at risk", Cause: "line 3", Output: "syntax error", Fix: "correct it"}}
+		m.DatabaseProblems = []problem.Problem{{Headline: "at risk", Cause: "line 3", Output: "syntax error", Fix: "correct it"}}
 	}},
 	{name: "a file that differs", check: "configuration", cause: "it differs: it is invalid\nline 3", change: func(m *Machine) {
-		m.FileProblem = &health.Problem{Headline: "it differs", Cause: "it is invalid", Output: "line 3"}
+		m.FileProblem = &problem.Problem{Headline: "it differs", Cause: "it is invalid", Output: "line 3"}
 	}},
 	{name: "a consequence of apart", change: func(m *Machine) {
-		m.Problems = config.Problems{{What: `group "test" stops if n1 or n2 fails`, Consequence: true}}
+		m.Problems = problem.List{{Headline: `group "test" stops if n1 or n2 fails`, Code: config.Consequence}}
 	}},
 
 	{name: "keepalived", check: "managers", cause: "keepalived is running", fix: "systemctl disable --now keepalived",
@@ -365,7 +366,7 @@ func TestChecks(t *testing.T) {
 				t.Fatalf("found %+v; want %s", found, s.check)
 			}
 			f := found[0]
-			if f.Headline == "" || len("n1: "+f.Headline) > health.MaxHeadline {
+			if f.Headline == "" || len("n1: "+f.Headline) > problem.MaxHeadline {
 				t.Errorf("the headline is empty or too long: %q", f.Headline)
 			}
 			if f.Check != s.check || !strings.Contains(f.Headline+": "+f.Cause, s.cause) || !strings.Contains(f.Fix, s.fix) {

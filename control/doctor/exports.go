@@ -14,8 +14,8 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/control"
-	"haven/control/health"
 	"haven/internal/exports"
+	"haven/problem"
 )
 
 // factExports is followed by a group's name. Its value is an exportTable in JSON.
@@ -186,7 +186,7 @@ func compareExports(all []control.Diagnosis) {
 	for _, cause := range slices.Compact(causes) {
 		all[0].Findings = append(all[0].Findings, control.Finding{
 			Check:    "exports",
-			Level:    health.Crit,
+			Level:    problem.Crit,
 			Headline: "the NFS exports differ between the nodes",
 			Symptom:  "after a failover NFS clients get stale file handles, or are denied access",
 			Cause:    cause,

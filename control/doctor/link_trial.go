@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"haven/control"
-	"haven/control/health"
+	"haven/problem"
 )
 
 // A firewall on the way, such as a cloud's security group, may pass the old cluster manager's packets and drop Haven's.
@@ -49,7 +49,7 @@ func (m *Machine) OpenLinks(ctx context.Context) (*LinkTrial, []control.Finding)
 		if errors.Is(err, syscall.EADDRINUSE) && (units["heartbeat"].active() || units[m.unit()].active()) {
 			return t, nil
 		}
-		return t, []control.Finding{{Check: "links", Level: health.Crit, Headline: fmt.Sprintf("cannot use port %d/udp", m.port()),
+		return t, []control.Finding{{Check: "links", Level: problem.Crit, Headline: fmt.Sprintf("cannot use port %d/udp", m.port()),
 			Cause: err.Error(), Symptom: "havend could not reach the other nodes, and each would start the groups",
 			Fix: fmt.Sprintf("check this node's addresses in [nodes], and what holds the port: ss -ulpn sport = %d", m.port())}}
 	}
@@ -84,7 +84,7 @@ func (t *LinkTrial) Probe(node string) (found []control.Finding) {
 	for link, own := range t.m.linkAddresses()[:links] {
 		to := netip.AddrPortFrom(addresses[link].WithZone(own.Zone()), uint16(port))
 		if !answers(t.sockets[link], to) {
-			found = append(found, control.Finding{Check: "links", Level: health.Warn,
+			found = append(found, control.Finding{Check: "links", Level: problem.Warn,
 				Headline: fmt.Sprintf("no answer from %s on port %d/udp", node, port),
 				Cause:    fmt.Sprintf("packets between %s and %s are lost", own, to.Addr()),
 				Symptom:  "the nodes would have no redundant link",
@@ -95,7 +95,7 @@ func (t *LinkTrial) Probe(node string) (found []control.Finding) {
 		return found
 	}
 	for i := range found {
-		found[i].Level = health.Crit
+		found[i].Level = problem.Crit
 		found[i].Symptom = "the nodes would not form one cluster, and each would start the groups"
 	}
 	return found

@@ -16,6 +16,7 @@ import (
 	"haven/control/health"
 	"haven/internal/network"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // Machine is the machine under diagnosis.
@@ -36,11 +37,11 @@ type Machine struct {
 
 	Cluster  *config.Cluster // nil: there is none yet
 	Node     string          // this machine in Cluster; empty: it is not in it
-	Problems config.Problems // errors and warnings in its configuration
+	Problems problem.List    // errors and warnings in its configuration
 	// FileProblem says how its file differs from the active configuration; nil: it does not.
-	FileProblem *health.Problem
+	FileProblem *problem.Problem
 	// DatabaseProblems are the findings of its running database servers, which only the daemon knows.
-	DatabaseProblems []health.Problem
+	DatabaseProblems []problem.Problem
 	Links            []health.Link // where a daemon runs
 	Daemon           *Daemon       // nil: this program is not the daemon
 

@@ -13,7 +13,7 @@ import (
 	"haven/config"
 	"haven/config/services"
 	"haven/control"
-	"haven/control/health"
+	"haven/problem"
 )
 
 // A closed port is no fault by itself: a check may probe a port that no client needs. It is one if the port is open on
@@ -112,7 +112,7 @@ func comparePorts(all []control.Diagnosis) {
 			for _, own := range decodePorts(all[i].Facts[key]) {
 				if other := moreOpenOn(all, key, own); other != "" {
 					all[i].Findings = append(all[i].Findings, control.Finding{
-						Check: "ports", Level: health.Crit, Symptom: "after a failover to this node, clients cannot connect",
+						Check: "ports", Level: problem.Crit, Symptom: "after a failover to this node, clients cannot connect",
 						Headline: fmt.Sprintf("%s of group %s, which is open on %s", own.Fault, group, other), Fix: own.Fix,
 					})
 				}

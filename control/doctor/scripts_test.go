@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/control/health"
 	"haven/internal/process"
+	"haven/problem"
 	"haven/resources"
 )
 
@@ -198,7 +198,7 @@ func TestTryOwnerChecks(t *testing.T) {
 		if len(found) == 0 && test.want == "" {
 			continue
 		}
-		if test.want == "" || len(found) != 1 || found[0].level != health.Crit || !strings.Contains(found[0].headline, test.want) {
+		if test.want == "" || len(found) != 1 || found[0].level != problem.Crit || !strings.Contains(found[0].headline, test.want) {
 			t.Errorf("%+v: found %+v", test, found)
 		}
 	}
@@ -218,13 +218,13 @@ func TestTryChecks(t *testing.T) {
 		need         config.Need
 		serves       bool
 		runs         bool
-		level        health.Level
+		level        problem.Level
 	}{
-		{"it passes", "exit 0", config.Need{Strict: true}, true, true, health.OK},
-		{"strict, on the owner", "exit 1", config.Need{Strict: true}, true, true, health.Crit},
-		{"strict, on a standby", "exit 1", config.Need{Strict: true}, false, true, health.Warn},
-		{"with a weight", "exit 1", config.Need{Weight: 20}, true, true, health.Warn},
-		{"it may stop keepalived", "false && systemctl stop keepalived", config.Need{Weight: 20}, true, false, health.Crit},
+		{"it passes", "exit 0", config.Need{Strict: true}, true, true, problem.OK},
+		{"strict, on the owner", "exit 1", config.Need{Strict: true}, true, true, problem.Crit},
+		{"strict, on a standby", "exit 1", config.Need{Strict: true}, false, true, problem.Warn},
+		{"with a weight", "exit 1", config.Need{Weight: 20}, true, true, problem.Warn},
+		{"it may stop keepalived", "false && systemctl stop keepalived", config.Need{Weight: 20}, true, false, problem.Crit},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -240,7 +240,7 @@ func TestTryChecks(t *testing.T) {
 				t.Fatal(err)
 			}
 			found := runChecks(t.Context(), m)
-			level := health.OK
+			level := problem.OK
 			for _, f := range found {
 				level = max(level, f.Level)
 			}

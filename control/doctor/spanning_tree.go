@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"haven/control"
-	"haven/control/health"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 const isolatedAtBoot = "a booting node cannot reach the other nodes at first, and declares them dead"
@@ -100,7 +100,7 @@ func checkSwitchSTP(all []control.Diagnosis) {
 		older := slices.IndexFunc(all, func(o control.Diagnosis) bool { return fact(o, factAge) > fact(e, factAge) })
 		if isolated := fact(e, factIsolated); isolated > 0 && older >= 0 {
 			all[i].Findings = append(all[i].Findings,
-				control.Finding{Check: "switches", Level: health.Warn, Symptom: isolatedAtBoot,
+				control.Finding{Check: "switches", Level: problem.Warn, Symptom: isolatedAtBoot,
 					Headline: fmt.Sprintf("after booting, %s reached no node for %s although %s was up",
 						e.Node, phrase.Duration(isolated), all[older].Node),
 					Cause: "probably STP on its switch port",

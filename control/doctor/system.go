@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"haven/config"
-	"haven/control/health"
+	"haven/problem"
 )
 
 // conflictingPrograms are other programs that move addresses or services. Corosync alone does not, and Proxmox
@@ -36,7 +36,7 @@ func checkOtherManagers(ctx context.Context, m *Machine) (found []finding) {
 		}
 		f := finding{headline: name + " " + how, fix: "systemctl disable --now " + name + ", once Haven has adopted its groups"}
 		if m.Daemon == nil { // there is no conflict yet, and stopping it would stop its services
-			f.level = health.Warn
+			f.level = problem.Warn
 			f.fix = "to take over its services, follow the plan that haven convert prints; otherwise run systemctl disable --now " + name
 		}
 		found = append(found, f)

@@ -18,9 +18,9 @@ import (
 	"haven/checks/needs"
 	"haven/cluster/protocol"
 	"haven/config"
-	"haven/control/health"
 	"haven/director"
 	"haven/internal/process"
+	"haven/problem"
 	"haven/resources"
 )
 
@@ -32,7 +32,7 @@ const TrialSocket = "trial.sock"
 type trial struct {
 	name    string                // for messages: "check web"
 	targets []healthchecks.Target // it fails if all of them do
-	level   health.Level
+	level   problem.Level
 	impact  string
 }
 
@@ -78,7 +78,7 @@ func checkTrials(_ context.Context, m *Machine) []finding {
 	}
 	for _, c := range m.Cluster.ChecksOn(m.Node) {
 		if filepath.Base(unitOf(c.Subject)) == m.Replaces || filepath.Base(c.Subject) == m.Replaces+".pid" {
-			found = append(found, finding{headline: fmt.Sprintf("check %s monitors %s", c.Name, m.Replaces), level: health.Crit,
+			found = append(found, finding{headline: fmt.Sprintf("check %s monitors %s", c.Name, m.Replaces), level: problem.Crit,
 				symptom: "it fails on all nodes after the migration", fix: "remove it from haven.toml on all nodes"})
 		}
 	}
@@ -116,21 +116,21 @@ func (m *Machine) trials() (all []trial) {
 
 // impactOfCheck says what follows if a check fails here. Only a strict check on the owner takes a service down: on a
 // standby, the service that it monitors is often stopped.
-func (m *Machine) impactOfCheck(name string) (health.Level, string) {
+func (m *Machine) impactOfCheck(name string) (problem.Level, string) {
 	impact := "this node is a standby, and is avoided in a failover; that is normal if the service is stopped here"
 	for _, g := range m.groups() {
 		at := slices.IndexFunc(g.Needs, func(n config.Need) bool { return n.Check == name })
 		switch {
 		case at < 0:
 		case g.Needs[at].Strict && m.serves(g):
-			return health.Crit, "the check is strict, so Haven would stop " + g.Name + ", which this node is serving"
+			return problem.Crit, "the check is strict, so Haven would stop " + g.Name + ", which this node is serving"
 		case m.serves(g):
 			impact = "Haven may move " + g.Name + " to a node where the check passes"
 		case g.Needs[at].Strict:
 			impact = g.Name + " cannot fail over to this node until the check passes"
 		}
 	}
-	return health.Warn, impact
+	return problem.Warn, impact
 }
 
 // ownerTrials returns the checks of a running group's resources and real servers.
@@ -138,13 +138,13 @@ func (m *Machine) ownerTrials(g *config.Group) (all []trial) {
 	for i, r := range g.Resources {
 		if r.Check != nil {
 			target := resources.CheckTarget(protocol.Operation{Resource: r, Earlier: g.Resources[:i]})
-			all = append(all, trial{"the check of " + r.Name, []healthchecks.Target{target}, health.Crit,
+			all = append(all, trial{"the check of " + r.Name, []healthchecks.Target{target}, problem.Crit,
 				"Haven would restart or move " + g.Name + ", which this node is serving"})
 		}
 	}
 	for _, d := range m.Directors[g.Name] {
 		for _, v := range d.Virtual {
-			t := trial{name: "the check of every real server of " + v.String(), level: health.Crit,
+			t := trial{name: "the check of every real server of " + v.String(), level: problem.Crit,
 				impact: "Haven would remove all of them from the IPVS table"}
 			for _, s := range d.Servers {
 				t.targets = append(t.targets, director.Target(d, s, v))
@@ -241,7 +241,7 @@ func (m *Machine) standbyFinding(command string) finding {
 	f := finding{headline: "a check would put this node in standby", cause: "it has reached " + command + "; nothing was stopped",
 		symptom: "no group can fail over to this node", fix: "fix the service or the script"}
 	if slices.ContainsFunc(m.groups(), m.serves) {
-		f.level = health.Crit
+		f.level = problem.Crit
 		f.symptom = "Haven would stop the groups that this node is serving"
 	}
 	return f

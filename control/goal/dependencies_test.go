@@ -6,6 +6,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/control/health"
+	"haven/problem"
 )
 
 // chain returns a status in which web runs after db, and db after nfs. They are in these states.
@@ -25,7 +26,7 @@ func chain(nfs, db, web api.GroupState) api.Status {
 func TestStoppedWithItsPrerequisite(t *testing.T) {
 	s := chain(api.GroupStopped, api.GroupStopped, api.GroupStopped)
 	s.Groups[0].Wanted, s.Groups[1].StoppedWith, s.Groups[2].StoppedWith = false, "nfs", "nfs"
-	if v := health.Assess(s, nil); v.Level != health.OK {
+	if v := health.Assess(s, nil); v.Level != problem.OK {
 		t.Errorf("a stop by order is a problem: %+v", v)
 	}
 	if p := New(api.Order{Verb: api.OrderStop, Group: "nfs"}, api.OrderResult{}).Evaluate(s); !p.Final || p.Code != api.CodeOK {
@@ -52,7 +53,7 @@ func TestGoalIncludesDependents(t *testing.T) {
 	}
 	s = chain(running, running, running)
 	s.Groups[0].Grant, s.Groups[0].Why = 12, []api.Reason{{Code: placement.ReasonHeldUp}}
-	if p := goal.Evaluate(s); !p.Final || p.Code != api.CodeUnsatisfied || health.Assess(s, nil).Level != health.Warn {
+	if p := goal.Evaluate(s); !p.Final || p.Code != api.CodeUnsatisfied || health.Assess(s, nil).Level != problem.Warn {
 		t.Errorf("held up: %+v", p)
 	}
 }

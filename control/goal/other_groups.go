@@ -8,6 +8,7 @@ import (
 	"haven/cluster/placement"
 	"haven/control/health"
 	"haven/internal/diag"
+	"haven/problem"
 )
 
 // An order affects more than its subject: dependents restart, groups make room for each other, fail over and fail
@@ -148,10 +149,10 @@ func afterPromotion(s api.Status, g api.GroupStatus, v Progress) Progress {
 	}
 	level, text := health.RateExposure(g)
 	switch {
-	case level == health.OK:
+	case level == problem.OK:
 	case fault == "":
 		return pending("group %s: %s", g.Name, text)
-	case level == health.Crit:
+	case level == problem.Crit:
 		return failed(api.CodeUnsatisfied, "group %s: %s: %s", g.Name, text, fault)
 	default:
 		v.Text += "; " + text + ": " + fault

@@ -5,6 +5,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
+	"haven/problem"
 )
 
 // unadopted reports a group that another manager has started, and that waits for its adoption.
@@ -13,17 +14,17 @@ func (a *assessment) unadopted(g api.GroupStatus) bool {
 	if !g.HasReason(placement.ReasonFound) {
 		return false
 	}
-	level, fix := Warn, ""
+	level, fix := problem.Warn, ""
 	for _, w := range g.Why {
 		if n, ok := a.status.FindNode(w.Node); ok && !n.IsPresent() {
 			fix = lines(runOn(n.Name, startDaemon), confirmIfOff(n.Name))
 			if w.Code == placement.ReasonFound {
-				level = Crit // nobody knows whether it still runs
+				level = problem.Crit // nobody knows whether it still runs
 				break
 			}
 		}
 	}
-	a.report(Problem{
+	a.report(problem.Problem{
 		Level:    level,
 		Headline: headline("%s is not adopted yet and would not fail over", g.Name),
 		Plural:   "are not adopted yet and would not fail over",
@@ -36,8 +37,8 @@ func (a *assessment) unadopted(g api.GroupStatus) bool {
 // assessInterference reports another manager that works against Haven.
 func (a *assessment) assessInterference(g api.GroupStatus) {
 	for _, x := range g.Interference {
-		p := Problem{
-			Level:    Crit,
+		p := problem.Problem{
+			Level:    problem.Crit,
 			Headline: headline("another program keeps starting %s/%s on %s", g.Name, x.Resource, x.Node),
 			Plural:   "keep being started by another program on " + x.Node,
 			Impact:   "the resource is active on a node where it must not run",
@@ -45,7 +46,7 @@ func (a *assessment) assessInterference(g api.GroupStatus) {
 				"this problem clears a minute later"),
 		}
 		if x.Removes {
-			p.Level = Warn
+			p.Level = problem.Warn
 			p.Headline = headline("another program keeps removing %s/%s on %s", g.Name, x.Resource, x.Node)
 			p.Plural = "keep losing a virtual IP to another program on " + x.Node
 			p.Impact = "the virtual IP is down until Haven adds it again"

@@ -7,6 +7,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
+	"haven/problem"
 )
 
 // assessChecks reports each failing check once, for all nodes. A failure that affects no group is not reported.
@@ -18,7 +19,7 @@ func (a *assessment) assessChecks() {
 	failures := map[string][]checkFailure{}
 	for _, c := range a.status.Checks {
 		f := a.rateCheck(c)
-		if f.level == OK || f.level == Warn && a.faultyServer(c.Group, c.Node) {
+		if f.level == problem.OK || f.level == problem.Warn && a.faultyServer(c.Group, c.Node) {
 			continue
 		}
 		if failures[c.Name] == nil {
@@ -34,7 +35,7 @@ func (a *assessment) assessChecks() {
 // checkFailure is a check that fails on one node.
 type checkFailure struct {
 	api.CheckStatus
-	level  Level
+	level  problem.Level
 	impact string
 }
 
@@ -52,7 +53,7 @@ func (a *assessment) rateCheck(c api.CheckStatus) checkFailure {
 			continue
 		}
 		level, effect := a.checkEffect(g, g.Needs[i], c.Node)
-		if level == OK {
+		if level == problem.OK {
 			continue
 		}
 		f.level = max(f.level, level)
@@ -68,7 +69,7 @@ func (a *assessment) rateCheck(c api.CheckStatus) checkFailure {
 }
 
 func (a *assessment) reportCheck(name string, failures []checkFailure) {
-	p := Problem{Since: failures[0].Since}
+	p := problem.Problem{Since: failures[0].Since}
 	var nodes, causes []string
 	var outputs []api.Output
 	for _, f := range failures {
@@ -110,7 +111,7 @@ func (a *assessment) passesOnlyWith(check string) string {
 
 // checkEffect returns the level and the impact, as a format for the node and the groups, of a check that a
 // group needs and that fails on node. The level is OK if the group would not run there anyway.
-func (a *assessment) checkEffect(g api.GroupStatus, need config.Need, node string) (Level, string) {
+func (a *assessment) checkEffect(g api.GroupStatus, need config.Need, node string) (problem.Level, string) {
 	var here api.Reason
 	if i := slices.IndexFunc(g.Why, func(w api.Reason) bool { return w.Node == node }); i >= 0 {
 		here = g.Why[i]
@@ -120,17 +121,17 @@ func (a *assessment) checkEffect(g api.GroupStatus, need config.Need, node strin
 	forced := g.Moved == node && g.Movable()
 	switch {
 	case need.Weight > 0 && here.Node != "" && !here.Excludes():
-		return Warn, "%s ranks lower for %s"
+		return problem.Warn, "%s ranks lower for %s"
 	case need.Weight > 0:
-		return OK, ""
+		return problem.OK, ""
 	case runs && (unmanaged != "" || forced):
-		return Warn, "%s keeps running %s because of an operator's override"
+		return problem.Warn, "%s keeps running %s because of an operator's override"
 	case runs && !g.Movable():
-		return Crit, "%s keeps running %s, because no other node can take over"
+		return problem.Crit, "%s keeps running %s, because no other node can take over"
 	case runs:
-		return Crit, "%s is still running %s"
+		return problem.Crit, "%s is still running %s"
 	case here.Code == placement.ReasonNeeds:
-		return Warn, "%s cannot run %s"
+		return problem.Warn, "%s cannot run %s"
 	}
-	return OK, ""
+	return problem.OK, ""
 }

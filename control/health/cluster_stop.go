@@ -1,13 +1,16 @@
 package health
 
-import "haven/cluster/api"
+import (
+	"haven/cluster/api"
+	"haven/problem"
+)
 
 // assessClusterStop warns while the whole cluster is stopped. Unlike the stop of one group it is not a lasting
 // choice, and monitoring must not say OK about a cluster that serves nothing.
 func (a *assessment) assessClusterStop() {
 	if a.status.Stopped {
-		a.problems = append(a.problems, Problem{
-			Level:    Warn,
+		a.problems = append(a.problems, problem.Problem{
+			Level:    problem.Warn,
 			Headline: "the whole cluster is stopped",
 			Impact:   "no group runs until the cluster is started, or all nodes have rebooted",
 			Fix:      api.Order{Verb: api.OrderStopAll}.Undo(),

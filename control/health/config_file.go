@@ -6,6 +6,7 @@ import (
 	"path"
 
 	"haven/cluster/api"
+	"haven/problem"
 )
 
 // assessConfigFile reports a node whose file is not the active configuration.
@@ -18,8 +19,8 @@ func (a *assessment) assessConfigFile(n api.NodeStatus) {
 // assessAddresses reports a node that lacks one of its own addresses. Its daemon may still use a former one.
 func (a *assessment) assessAddresses(n api.NodeStatus) {
 	if n.NoAddress != "" {
-		a.report(Problem{
-			Level:    Warn,
+		a.report(problem.Problem{
+			Level:    problem.Warn,
 			Headline: fmt.Sprintf("node %s does not have its address %s", n.Name, n.NoAddress),
 			Impact:   "that link will be down after the next start of its daemon",
 			Fix:      lines("assign that address to "+n.Name+" permanently", "or correct [nodes] in the configuration"),
@@ -28,9 +29,9 @@ func (a *assessment) assessAddresses(n api.NodeStatus) {
 }
 
 // ExplainFile returns the problem of a node whose file differs from the active configuration.
-func ExplainFile(node string, f api.FileStatus) Problem {
-	p := Problem{
-		Level:    Warn,
+func ExplainFile(node string, f api.FileStatus) problem.Problem {
+	p := problem.Problem{
+		Level:    problem.Warn,
 		Headline: "the file on " + node + " differs from the active configuration",
 		Fix:      "to replace the file, " + runOn(node, "haven configure rollback current"),
 	}

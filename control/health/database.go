@@ -11,6 +11,7 @@ import (
 	"haven/cluster/replication"
 	"haven/config"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 // lagLimit is the lag at which a synchronous replica is a problem. It has every write, but must apply
@@ -38,16 +39,16 @@ func (a *assessment) assessDatabase(g api.GroupStatus) {
 		return
 	}
 	faults := serverFaults(a.status, g)
-	if level, text := RateExposure(g); level != OK {
+	if level, text := RateExposure(g); level != problem.OK {
 		first := serverFault{fix: "haven database " + g.Name}
 		if len(faults) > 0 {
 			first, faults = faults[0], faults[1:]
 		}
-		a.report(Problem{Level: level, Headline: headline("%s: %s", g.Name, text), Cause: first.String(), Output: first.output, Fix: first.fix})
+		a.report(problem.Problem{Level: level, Headline: headline("%s: %s", g.Name, text), Cause: first.String(), Output: first.output, Fix: first.fix})
 	}
 	for _, f := range faults {
 		if !f.offline {
-			a.report(Problem{Level: Warn, Headline: headline("%s: %s", g.Name, f.text), Cause: f.cause, Output: f.output, Fix: f.fix})
+			a.report(problem.Problem{Level: problem.Warn, Headline: headline("%s: %s", g.Name, f.text), Cause: f.cause, Output: f.output, Fix: f.fix})
 		}
 	}
 	a.assessFindings(g)
@@ -60,7 +61,7 @@ func (a *assessment) manualRoleChanges(g api.GroupStatus) (found bool) {
 		on := g
 		on.Owner = x.Node
 		reason, undo := a.unmanagedReason(on)
-		p := Problem{Level: Crit, Headline: headline("%s: the primary on %s is not accepting writes", g.Name, x.Node)}
+		p := problem.Problem{Level: problem.Crit, Headline: headline("%s: the primary on %s is not accepting writes", g.Name, x.Node)}
 		switch {
 		case reason == "":
 			continue
@@ -100,16 +101,16 @@ func (a *assessment) faultyServer(group, node string) bool {
 }
 
 // RateExposure rates the Exposure of a running database.
-func RateExposure(g api.GroupStatus) (Level, string) {
+func RateExposure(g api.GroupStatus) (problem.Level, string) {
 	switch d := g.Database; {
 	case d.Exposure == api.ExposureWaiting:
-		return Crit, fmt.Sprintf("commits on %s are waiting for a replica", g.Owner)
+		return problem.Crit, fmt.Sprintf("commits on %s are waiting for a replica", g.Owner)
 	case d.Exposure == api.ExposureAlone && len(d.Servers) > 1:
-		return Warn, fmt.Sprintf("the primary on %s has no replica in sync and cannot fail over", g.Owner)
+		return problem.Warn, fmt.Sprintf("the primary on %s has no replica in sync and cannot fail over", g.Owner)
 	case d.Exposure == "":
-		return Warn, fmt.Sprintf("the replication state of the primary on %s is not known yet", g.Owner)
+		return problem.Warn, fmt.Sprintf("the replication state of the primary on %s is not known yet", g.Owner)
 	}
-	return OK, ""
+	return problem.OK, ""
 }
 
 // serverFaults returns the faults of a running database: the primary's first, since the replicas' may

@@ -5,6 +5,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/replication"
+	"haven/problem"
 )
 
 // assessFindings reports the findings of a database's servers.
@@ -20,7 +21,7 @@ func (a *assessment) assessFindings(g api.GroupStatus) {
 }
 
 // DatabaseFindings returns the findings of one node's database servers as problems.
-func DatabaseFindings(s api.Status, node string) (problems []Problem) {
+func DatabaseFindings(s api.Status, node string) (problems []problem.Problem) {
 	for _, g := range s.Groups {
 		if g.Database == nil {
 			continue
@@ -34,12 +35,12 @@ func DatabaseFindings(s api.Status, node string) (problems []Problem) {
 	return problems
 }
 
-func findingProblems(g api.GroupStatus, x api.DatabaseServer) (problems []Problem) {
+func findingProblems(g api.GroupStatus, x api.DatabaseServer) (problems []problem.Problem) {
 	for _, f := range x.Findings {
 		if needsCopy(g, x) && f.Fix == replication.PrepareCommand(g.Name) {
 			continue
 		}
-		p := Problem{Level: Warn, Headline: g.Name + ": " + f.Describe(x.Node), Cause: f.Text, Output: f.Output}
+		p := problem.Problem{Level: problem.Warn, Headline: g.Name + ": " + f.Describe(x.Node), Cause: f.Text, Output: f.Output}
 		if f.Fix != "" {
 			p.Fix = runOn(x.Node, f.Fix)
 		}

@@ -8,6 +8,7 @@ import (
 	"haven/cluster/placement"
 	"haven/cluster/replication"
 	"haven/control/health"
+	"haven/problem"
 )
 
 func withFinding(effect replication.Effect) func(*trio) {
@@ -28,7 +29,7 @@ func TestFindings(t *testing.T) {
 	} {
 		x := newTrio(withFinding(effect))
 		v := health.Assess(x.Status, nil)
-		if v.Level != health.Warn || len(v.Problems) != 1 || v.Problems[0].Fix != "on n2: correct line 3" || !strings.HasSuffix(v.Summary, "has an error") {
+		if v.Level != problem.Warn || len(v.Problems) != 1 || v.Problems[0].Fix != "on n2: correct line 3" || !strings.HasSuffix(v.Summary, "has an error") {
 			t.Errorf("%s: %+v", effect, v)
 		}
 		d := health.Databases(x.Status)[0]

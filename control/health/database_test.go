@@ -12,6 +12,7 @@ import (
 	"haven/config"
 	"haven/control/goal"
 	"haven/control/health"
+	"haven/problem"
 )
 
 // trio is a healthy database on three nodes, with shortcuts to its parts.
@@ -140,7 +141,7 @@ func TestDatabase(t *testing.T) {
 		var got []string
 		for _, p := range health.Assess(c.status.Status, nil).Problems {
 			if p.Group == "db" {
-				got = append(got, fmt.Sprintf("%v %s | %s", p.Level, strings.TrimPrefix(p.String(), "db: "), oneLine(p.Fix)))
+				got = append(got, fmt.Sprintf("%v %s | %s", p.Level, strings.TrimPrefix(p.OneLine(), "db: "), oneLine(p.Fix)))
 			}
 		}
 		if got := strings.Join(got, "\n"); got != c.want {
@@ -168,7 +169,7 @@ func TestLagIsToldOnce(t *testing.T) {
 
 func TestOKSaysWhatCanBeLost(t *testing.T) {
 	v := health.Assess(newTrio(func(x *trio) { x.g.Database.Exposure = api.ExposureLag }).Status, nil)
-	if v.Level != health.OK || !strings.HasSuffix(v.Summary, "; a failover of db can lose recent writes") {
+	if v.Level != problem.OK || !strings.HasSuffix(v.Summary, "; a failover of db can lose recent writes") {
 		t.Errorf("got %+v", v)
 	}
 }
@@ -184,7 +185,7 @@ func TestABusyPrimaryIsNotToBeMoved(t *testing.T) {
 	x := newTrio(func(x *trio) {
 		x.g.Resources = []api.ResourceStatus{{Name: x.g.Database.Resource, Node: "n1", State: api.ResourceRunning, Reason: "no free connection"}}
 	})
-	if v := health.Assess(x.Status, nil); v.Level != health.Warn || strings.Contains(fmt.Sprint(v), "resource move") {
+	if v := health.Assess(x.Status, nil); v.Level != problem.Warn || strings.Contains(fmt.Sprint(v), "resource move") {
 		t.Errorf("got %+v", v)
 	}
 }

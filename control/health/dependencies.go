@@ -5,12 +5,13 @@ import (
 
 	"haven/cluster/api"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 func (a *assessment) assessBlockingDependent(g api.GroupStatus) {
 	if w := g.StopBlocker(); w != nil {
-		a.report(Problem{
-			Level:    Warn,
+		a.report(problem.Problem{
+			Level:    problem.Warn,
 			Headline: headline("%s is waiting to be stopped%s", g.Name, phrase.On(g.Owner)),
 			Plural:   "are waiting to be stopped",
 			Cause:    w.ShortText(),

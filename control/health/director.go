@@ -7,27 +7,28 @@ import (
 	"haven/cluster/api"
 	"haven/director/status"
 	"haven/internal/diag"
+	"haven/problem"
 )
 
 // assessDirector reports the problems of a director. It ignores drained, disabled and unchecked servers.
 func (a *assessment) assessDirector(d status.Director) {
-	report := func(level Level, headline, cause string, output api.Output) {
-		a.report(Problem{Level: level, Headline: headline, Cause: cause, Output: output, Fix: "haven ipvs status " + d.Name})
+	report := func(level problem.Level, headline, cause string, output api.Output) {
+		a.report(problem.Problem{Level: level, Headline: headline, Cause: cause, Output: output, Fix: "haven ipvs status " + d.Name})
 	}
 	if d.Error != "" {
-		report(Warn, headline("director %s has an error on %s", d.Name, a.status.Node), d.Error, d.Output)
+		report(problem.Warn, headline("director %s has an error on %s", d.Name, a.status.Node), d.Error, d.Output)
 	}
 	if d.Sync != nil && d.Sync.Error != "" {
-		report(Warn, headline("director %s is not synchronizing connections on %s", d.Name, a.status.Node), d.Sync.Error, "")
+		report(problem.Warn, headline("director %s is not synchronizing connections on %s", d.Name, a.status.Node), d.Sync.Error, "")
 	}
 	for _, v := range d.Services {
 		switch {
 		case !d.Role.InTable():
 		case v.FallbackInUse:
-			report(Warn, headline("director %s is using the fallback server %s for %s", d.Name, v.Fallback, v.Virtual.String()),
+			report(problem.Warn, headline("director %s is using the fallback server %s for %s", d.Name, v.Fallback, v.Virtual.String()),
 				belowQuorumReason(v), "")
 		case v.QuorumLost:
-			report(Crit, headline("director %s has no server available for %s", d.Name, v.Virtual.String()),
+			report(problem.Crit, headline("director %s has no server available for %s", d.Name, v.Virtual.String()),
 				belowQuorumReason(v), "")
 		}
 	}
@@ -40,7 +41,7 @@ func (a *assessment) assessDirector(d status.Director) {
 	if !d.Role.InTable() {
 		where = ", as seen from " + a.status.Node
 	}
-	report(Warn, headline("director %s has %d of %d servers down%s", d.Name, len(down), d.Count().Servers, where),
+	report(problem.Warn, headline("director %s has %d of %d servers down%s", d.Name, len(down), d.Count().Servers, where),
 		lines(truncate(down)...), api.Output(lines(truncate(outputs)...)))
 }
 

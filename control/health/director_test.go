@@ -8,6 +8,7 @@ import (
 	"haven/cluster/api"
 	"haven/config"
 	"haven/director/status"
+	"haven/problem"
 )
 
 // served is a director of group web with servers in these states.
@@ -47,29 +48,29 @@ func TestAssessDirectors(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		d     status.Director
-		level Level
+		level problem.Level
 		texts string
 	}{
-		{"all up", served(status.RoleActive, up, up), OK, ""},
-		{"no result yet", served(status.RoleStandby, unproven), OK, ""},
-		{"one down", served(status.RoleActive, up, down), Warn, "director www has 1 of 2 servers down: 10.0.0.22:80: refused"},
-		{"in two services", twice(served(status.RoleActive, up, down)), Warn, "director www has 1 of 2 servers down: 10.0.0.22:80: refused"},
-		{"many down", served(status.RoleActive, down, down, down, down, down, up), Warn,
+		{"all up", served(status.RoleActive, up, up), problem.OK, ""},
+		{"no result yet", served(status.RoleStandby, unproven), problem.OK, ""},
+		{"one down", served(status.RoleActive, up, down), problem.Warn, "director www has 1 of 2 servers down: 10.0.0.22:80: refused"},
+		{"in two services", twice(served(status.RoleActive, up, down)), problem.Warn, "director www has 1 of 2 servers down: 10.0.0.22:80: refused"},
+		{"many down", served(status.RoleActive, down, down, down, down, down, up), problem.Warn,
 			"director www has 5 of 6 servers down: 10.0.0.21:80: refused; 10.0.0.22:80: refused; 10.0.0.23:80: refused; and 2 more"},
-		{"drained", ordered(served(status.RoleActive, up, down), 1, "drain"), OK, ""},
-		{"no server available", lost(served(status.RoleActive, down)), Crit,
+		{"drained", ordered(served(status.RoleActive, up, down), 1, "drain"), problem.OK, ""},
+		{"no server available", lost(served(status.RoleActive, down)), problem.Crit,
 			"director www has no server available for tcp 10.0.0.100:80: " +
 				"0 of 1 servers up, 1 down | director www has 1 of 1 servers down: 10.0.0.21:80: refused"},
-		{"all drained, and a quorum of two", lost(ordered(served(status.RoleActive, up, up), 0, "drain")), Crit,
+		{"all drained, and a quorum of two", lost(ordered(served(status.RoleActive, up, up), 0, "drain")), problem.Crit,
 			"director www has no server available for tcp 10.0.0.100:80: 1 of 2 servers up, 1 drained; their weight is 1, below the quorum of 2"},
-		{"on a standby node", lost(served(status.RoleStandby, down)), Warn, "director www has 1 of 1 servers down, as seen from n1: 10.0.0.21:80: refused"},
-		{"trouble", status.Director{Name: "www", Role: status.RoleActive, Error: "no IPVS", Sync: &status.Sync{Error: "no eth0"}}, Warn,
+		{"on a standby node", lost(served(status.RoleStandby, down)), problem.Warn, "director www has 1 of 1 servers down, as seen from n1: 10.0.0.21:80: refused"},
+		{"trouble", status.Director{Name: "www", Role: status.RoleActive, Error: "no IPVS", Sync: &status.Sync{Error: "no eth0"}}, problem.Warn,
 			"director www has an error on n1: no IPVS | director www is not synchronizing connections on n1: no eth0"},
 	} {
 		h := Assess(api.Status{Node: "n1", Coordinator: "n1", Index: 40, Quorum: true}, nil, c.d)
 		var texts []string
 		for _, p := range h.Problems {
-			texts = append(texts, p.String())
+			texts = append(texts, p.OneLine())
 			if p.Fix != "haven ipvs status www" {
 				t.Errorf("%s: do %q", c.name, p.Fix)
 			}

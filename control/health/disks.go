@@ -1,17 +1,19 @@
 package health
 
+import "haven/problem"
+
 // assessDisks reports faults of the disks on which the nodes store the cluster state.
 func (a *assessment) assessDisks() {
 	fix := lines("free disk space or repair the disk; Haven retries every second", "to find the fault, run there: df -h; dmesg")
 	if reason := a.status.LogUnwritable; reason != "" {
-		a.report(Problem{Level: Crit, Headline: "the cluster cannot write its state", Cause: reason, Impact: noDecisions, Fix: fix})
+		a.report(problem.Problem{Level: problem.Crit, Headline: "the cluster cannot write its state", Cause: reason, Impact: noDecisions, Fix: fix})
 	}
 	for _, n := range a.status.Nodes {
-		a.subject = subject{node: n.Name}
+		a.subject = problem.Subject{Node: n.Name}
 		switch {
 		case n.DiskFault != "" && a.status.LogUnwritable == "":
-			a.report(Problem{
-				Level:    Warn,
+			a.report(problem.Problem{
+				Level:    problem.Warn,
 				Headline: headline("node %s cannot write the cluster state", n.Name),
 				Plural:   "cannot write the cluster state",
 				Cause:    n.DiskFault,
@@ -19,8 +21,8 @@ func (a *assessment) assessDisks() {
 				Fix:      fix,
 			})
 		case n.DiskFault == "" && n.DiskSlow != "":
-			a.report(Problem{
-				Level:    Warn,
+			a.report(problem.Problem{
+				Level:    problem.Warn,
 				Headline: headline("the disk of node %s is too slow for a timely failover", n.Name),
 				Plural:   "have disks that are too slow for a timely failover",
 				Cause:    n.DiskSlow,
@@ -28,8 +30,8 @@ func (a *assessment) assessDisks() {
 					"to learn how to move the cluster state to another disk: haven doctor"),
 			})
 		case n.DiskFault == "" && n.DiskLow != "":
-			a.report(Problem{
-				Level:    Warn,
+			a.report(problem.Problem{
+				Level:    problem.Warn,
 				Headline: headline("node %s is low on disk space for the cluster state", n.Name),
 				Plural:   "are low on disk space for the cluster state",
 				Cause:    n.DiskLow,
@@ -37,7 +39,7 @@ func (a *assessment) assessDisks() {
 			})
 		}
 	}
-	a.subject = subject{}
+	a.subject = problem.Subject{}
 }
 
 // noDecisions is the impact of a cluster that cannot store its decisions.

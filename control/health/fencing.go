@@ -7,6 +7,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 func (a *assessment) fencingOf(name string) *api.FencingStatus {
@@ -18,8 +19,8 @@ func (a *assessment) assessFenceDevice(d api.DeviceStatus) {
 	if d.State != api.CheckFailed {
 		return
 	}
-	a.report(Problem{
-		Level:    Warn,
+	a.report(problem.Problem{
+		Level:    problem.Warn,
 		Headline: headline("fence device %s (%s) is failing", d.Name, d.Agent),
 		Cause:    d.Reason,
 		Output:   d.Output,
@@ -34,12 +35,12 @@ func (a *assessment) assessFencing(n api.NodeStatus) {
 	if x == nil {
 		return
 	}
-	p := Problem{Level: Warn, Headline: fencingHeadline(n), Plural: "need to be fenced", Cause: x.Why}
+	p := problem.Problem{Level: problem.Warn, Headline: fencingHeadline(n), Plural: "need to be fenced", Cause: x.Why}
 	if waiting := a.groupsAwaitingFencing(n.Name); len(waiting) > 0 {
 		p.Impact = fmt.Sprintf("%s cannot start until %s is powered off", abbreviate(waiting), n.Name)
 	}
 	if x.Tries > 0 || x.State == api.FencingFailed {
-		p.Level = Crit
+		p.Level = problem.Crit
 		p.Plural = "could not be fenced"
 		p.Cause = x.Reason
 		p.Output = x.Output

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"haven/cluster/api"
+	"haven/problem"
 )
 
 // lossFix lists where to look: the probes cannot tell where they are lost.
@@ -16,7 +17,7 @@ func describeLoss(percent int) string { return fmt.Sprintf("about %d%% packet lo
 func (a *assessment) assessPacketLoss() {
 	for _, l := range a.links {
 		if l.Loss > 0 {
-			a.add(Warn, headline("link %d to %s (%s - %s) has %s", l.Link, l.Peer, l.Local, l.Remote, describeLoss(l.Loss)), lossFix)
+			a.add(problem.Warn, headline("link %d to %s (%s - %s) has %s", l.Link, l.Peer, l.Local, l.Remote, describeLoss(l.Loss)), lossFix)
 		}
 	}
 }
@@ -28,8 +29,8 @@ func (a *assessment) assessGossip() {
 	}
 	for _, n := range a.status.Nodes {
 		if n.Member.Suspected != "" && n.IsPresent() {
-			a.report(Problem{
-				Level:    Warn,
+			a.report(problem.Problem{
+				Level:    problem.Warn,
 				Headline: headline("node %s is not reliably reachable", n.Name),
 				Cause:    n.Member.Suspected,
 				Impact:   "it is not used for a switchover or failback",
@@ -42,8 +43,8 @@ func (a *assessment) assessGossip() {
 func (a *assessment) assessPaths(n api.NodeStatus) {
 	for _, peer := range n.Member.Unreached {
 		if a.reportsPath(n, peer) && !a.hasLinkDown(n.Name, peer) {
-			a.report(Problem{
-				Level:    Warn,
+			a.report(problem.Problem{
+				Level:    problem.Warn,
 				Headline: headline("%s and %s cannot reach each other directly", n.Name, peer),
 				Impact:   "their heartbeats depend on a third node as a relay",
 				Fix:      runOn(n.Name, "haven link"),
@@ -53,7 +54,7 @@ func (a *assessment) assessPaths(n api.NodeStatus) {
 	for _, p := range n.Member.Paths {
 		isOwn := n.Name == a.status.Node || p.Peer == a.status.Node // see assessPacketLoss
 		if p.Loss > 0 && a.reportsPath(n, p.Peer) && !isOwn {
-			a.add(Warn, headline("the path between %s and %s has %s", n.Name, p.Peer, describeLoss(p.Loss)), lossFix)
+			a.add(problem.Warn, headline("the path between %s and %s has %s", n.Name, p.Peer, describeLoss(p.Loss)), lossFix)
 		}
 	}
 }

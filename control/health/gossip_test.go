@@ -20,7 +20,7 @@ func TestEachPathIsReportedOnce(t *testing.T) {
 	}}
 	var got []string
 	for _, p := range Assess(s, []Link{{Peer: "n2", Local: "A", Remote: "B", Up: true, Loss: 20}}).Problems {
-		got = append(got, p.String())
+		got = append(got, p.OneLine())
 	}
 	want := []string{
 		"link 0 to n2 (A - B) has about 20% packet loss",

@@ -11,6 +11,7 @@ import (
 	"haven/cluster/placement"
 	"haven/config"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 func (a *assessment) assessGroup(g api.GroupStatus) {
@@ -58,8 +59,8 @@ func (a *assessment) assessBlocked(g api.GroupStatus) {
 			cause = lines(cause, w.Text)
 		}
 	}
-	a.report(Problem{
-		Level:    Crit,
+	a.report(problem.Problem{
+		Level:    problem.Crit,
 		Headline: headline("%s is BLOCKED%s", g.Name, phrase.On(g.BlockedOn())),
 		Plural:   "are BLOCKED" + phrase.On(g.BlockedOn()),
 		Cause:    cause,
@@ -75,8 +76,8 @@ func (a *assessment) assessFailed(g api.GroupStatus) {
 	if g.NextRetry > 0 {
 		fix = lines(retriesAutomatically, "to retry now: haven resource cleanup "+g.Name)
 	}
-	a.report(Problem{
-		Level:    Crit,
+	a.report(problem.Problem{
+		Level:    problem.Crit,
 		Headline: headline("%s has FAILED%s and is DOWN", g.Name, phrase.On(g.Owner)),
 		Plural:   "have FAILED and are DOWN",
 		Cause:    causeOf(g),
@@ -93,10 +94,10 @@ func (a *assessment) assessTransition(g api.GroupStatus) {
 	phase := string(g.State) + phrase.On(g.Owner)
 	o := g.Outage
 	if o == nil {
-		a.report(Problem{Level: Warn, Headline: headline("%s is %s", g.Name, phase), Plural: "are " + phase, Cause: recoveryOf(g)})
+		a.report(problem.Problem{Level: problem.Warn, Headline: headline("%s is %s", g.Name, phase), Plural: "are " + phase, Cause: recoveryOf(g)})
 		return
 	}
-	p := Problem{Level: Crit, Headline: headline("%s is DOWN and is %s", g.Name, phase), Plural: "are DOWN and are " + phase}
+	p := problem.Problem{Level: problem.Crit, Headline: headline("%s is DOWN and is %s", g.Name, phase), Plural: "are DOWN and are " + phase}
 	switch {
 	case o.Lost:
 		p.Cause = "node " + o.Node + " was lost"
@@ -124,8 +125,8 @@ func (a *assessment) assessDegraded(g api.GroupStatus) {
 		if r.State == api.ResourceFailed {
 			state = "has FAILED"
 		}
-		a.report(Problem{
-			Level:    Warn,
+		a.report(problem.Problem{
+			Level:    problem.Warn,
 			Headline: headline("%s/%s "+state+"%s", g.Name, r.Name, phrase.On(r.Node)),
 			Plural:   "are degraded" + phrase.On(r.Node),
 			Cause:    r.Reason,
@@ -162,7 +163,7 @@ func (a *assessment) assessNotRunning(g api.GroupStatus) {
 	if a.fencingOf(g.Owner) != nil {
 		fix = fmt.Sprintf("failover follows automatically as soon as %s is fenced", g.Owner)
 	}
-	p := Problem{Level: Crit, Headline: headline("%s is DOWN", g.Name), Plural: "are DOWN", Cause: causeOf(g), Output: outputOf(g), Fix: fix}
+	p := problem.Problem{Level: problem.Crit, Headline: headline("%s is DOWN", g.Name), Plural: "are DOWN", Cause: causeOf(g), Output: outputOf(g), Fix: fix}
 	if owner, ok := a.status.FindNode(g.Owner); ok && g.State == api.GroupUnknown && !owner.IsPresent() {
 		p.Headline = headline("%s has not failed over, and may still be running on %s", g.Name, g.Owner)
 		p.Plural = "have not failed over, and may still be running on " + g.Owner
@@ -176,8 +177,8 @@ func (a *assessment) assessDiverged(g api.GroupStatus) {
 		span := func(ms int64) time.Duration {
 			return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond)
 		}
-		a.report(Problem{
-			Level:    Warn,
+		a.report(problem.Problem{
+			Level:    problem.Warn,
 			Headline: headline("the data of %s on %s has diverged after a split brain", g.Name, p.Node),
 			Plural:   "have diverged data on " + p.Node + " after a split brain",
 			Cause:    fmt.Sprintf("during the partition %s served clients for %s, and the surviving node for %s", p.Node, span(p.Served), span(p.Kept)),
@@ -190,7 +191,7 @@ func (a *assessment) assessDiverged(g api.GroupStatus) {
 // assessMissingRequirements reports nodes that lack something that a running group needs.
 func (a *assessment) assessMissingRequirements(g api.GroupStatus) {
 	warn := func(singular, plural, cause, fix string) {
-		a.report(Problem{Level: Warn, Headline: headline("%s %s", g.Name, singular), Plural: plural, Cause: cause, Fix: fix})
+		a.report(problem.Problem{Level: problem.Warn, Headline: headline("%s %s", g.Name, singular), Plural: plural, Cause: cause, Fix: fix})
 	}
 	for _, w := range g.Why {
 		if w.Code == placement.ReasonOldRequires {
@@ -224,7 +225,7 @@ func (a *assessment) assessFailover(g api.GroupStatus) {
 	i := slices.IndexFunc(g.Why, func(w api.Reason) bool {
 		return w.Code == placement.ReasonNoWatchdog || isDataReason(w)
 	})
-	p := Problem{Level: Warn, Headline: headline("%s cannot fail over", g.Name), Plural: "cannot fail over", Cause: g.Stranded}
+	p := problem.Problem{Level: problem.Warn, Headline: headline("%s cannot fail over", g.Name), Plural: "cannot fail over", Cause: g.Stranded}
 	switch {
 	case i < 0 && g.ManualFailover:
 		p.Headline = headline("%s would not fail over automatically", g.Name)
@@ -238,7 +239,7 @@ func (a *assessment) assessFailover(g api.GroupStatus) {
 	case g.Database == nil:
 		p.Fix = runOn(g.Why[i].Node, "haven drbd status")
 	default:
-		if level, _ := RateExposure(g); level != OK || len(serverFaults(a.status, g)) > 0 {
+		if level, _ := RateExposure(g); level != problem.OK || len(serverFaults(a.status, g)) > 0 {
 			return // reported already
 		}
 		p.Fix = "haven database " + g.Name
@@ -255,8 +256,8 @@ func (a *assessment) assessRisks(g api.GroupStatus) {
 		if r.Fix == "" || r.Code == api.RiskFenceDevice && deviceFailsHere {
 			continue
 		}
-		a.report(Problem{
-			Level:    Warn,
+		a.report(problem.Problem{
+			Level:    problem.Warn,
 			Headline: headline("%s may not work after a failover to %s", g.Name, g.Takeover),
 			Plural:   "may not work after a failover to " + g.Takeover,
 			Cause:    r.Text,
@@ -313,14 +314,14 @@ func (a *assessment) assessStrayResources(g api.GroupStatus, unmanaged, undo str
 			found = append(found, r.Node+" is also running "+r.Name)
 		}
 	}
-	p := Problem{
-		Level:    Warn,
+	p := problem.Problem{
+		Level:    problem.Warn,
 		Headline: headline("%s is also active on %s", g.Name, abbreviate(nodes)),
 		Plural:   "are also active on " + abbreviate(nodes),
 		Cause:    lines(found...),
 	}
 	if unmanaged != "" {
-		p.Level = Crit
+		p.Level = problem.Crit
 		p.Cause = lines(p.Cause, "Haven does not stop it there, because "+unmanaged)
 		a.reportUnmanaged(p, undo)
 		return
@@ -346,17 +347,16 @@ func (a *assessment) unmanagedReason(g api.GroupStatus) (reason, undo string) {
 }
 
 // reportUnmanaged is report for a problem whose cause includes the result of unmanagedReason.
-func (a *assessment) reportUnmanaged(p Problem, undo string) {
+func (a *assessment) reportUnmanaged(p problem.Problem, undo string) {
 	p.Fix = undo
-	p.namesMaintenance = a.status.Maintenance
 	a.report(p)
 }
 
 // assessUnmanagedFailures reports failures that Haven does not recover from because of maintenance or unmanage.
 func (a *assessment) assessUnmanagedFailures(g api.GroupStatus, reason, undo string) {
 	if owner, ok := a.status.FindNode(g.Owner); ok && !owner.IsPresent() && a.status.Quorum {
-		a.reportUnmanaged(Problem{
-			Level:    Warn,
+		a.reportUnmanaged(problem.Problem{
+			Level:    problem.Warn,
 			Headline: headline("%s is not failing over from %s, which is %s", g.Name, g.Owner, owner.State),
 			Plural:   fmt.Sprintf("are not failing over from %s, which is %s", g.Owner, owner.State),
 			Cause:    reason,
@@ -366,8 +366,8 @@ func (a *assessment) assessUnmanagedFailures(g api.GroupStatus, reason, undo str
 	if g.State == api.GroupRunning || g.State == api.GroupUnknown || !g.ShouldRun() {
 		return
 	}
-	a.reportUnmanaged(Problem{
-		Level:    Warn,
+	a.reportUnmanaged(problem.Problem{
+		Level:    problem.Warn,
 		Headline: headline("%s is %s%s and is not being recovered", g.Name, g.State, phrase.On(g.Owner)),
 		Plural:   fmt.Sprintf("are %s and are not being recovered", g.State),
 		Cause:    lines(causeOf(g), reason),
@@ -403,8 +403,8 @@ func (a *assessment) reportFailures(g api.GroupStatus, resource string) {
 			count += f.Count
 		}
 	}
-	a.report(Problem{
-		Level:    Warn,
+	a.report(problem.Problem{
+		Level:    problem.Warn,
 		Headline: headline("%s/%s failed %s on %s", g.Name, resource, phrase.Times(count), abbreviate(nodes)),
 		Plural:   "had failures on " + abbreviate(nodes),
 		Cause:    attribute(nodes, causes),

@@ -9,34 +9,14 @@ import (
 	"haven/cluster/api"
 	"haven/director/status"
 	"haven/internal/phrase"
+	"haven/problem"
 )
-
-// Level is a severity. Its values are the exit codes of a Nagios plugin, and of `haven status -s`.
-type Level int
-
-// The levels, from best to worst.
-const (
-	OK   Level = 0 // every group is in its wanted state and could fail over, unless the summary names it
-	Warn Level = 1 // the groups run, but there is a fault or less redundancy
-	Crit Level = 2 // a wanted group is down, or the cluster cannot decide
-)
-
-// String returns OK, WARN or CRIT.
-func (l Level) String() string {
-	switch l {
-	case OK:
-		return "OK"
-	case Warn:
-		return "WARN"
-	}
-	return "CRIT"
-}
 
 // Verdict is the rating of a status, with the problems and their fixes.
 type Verdict struct {
-	Level    Level     `json:"level"`   // 0, 1 or 2
-	Summary  string    `json:"summary"` // one line, which quotes no other program
-	Problems []Problem `json:"problems,omitempty"`
+	Level    problem.Level     `json:"level"`   // 0, 1 or 2
+	Summary  string            `json:"summary"` // one line, which quotes no other program
+	Problems []problem.Problem `json:"problems,omitempty"`
 }
 
 // Assess rates a node's view of the cluster, of its links and of its directors.
@@ -54,33 +34,33 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	a.assessClusterStop()
 
 	for _, n := range s.Nodes {
-		a.subject = subject{node: n.Name}
+		a.subject = problem.Subject{Node: n.Name}
 		a.assessFencing(n) // before the groups that wait for it
 	}
 	for _, g := range s.Groups {
-		a.subject = subject{group: g.Name}
+		a.subject = problem.Subject{Group: g.Name}
 		a.assessGroup(g)
 	}
-	a.subject = subject{}
+	a.subject = problem.Subject{}
 	a.assessChecks()
 	for _, n := range s.Nodes {
-		a.subject = subject{node: n.Name}
+		a.subject = problem.Subject{Node: n.Name}
 		a.assessNode(n)
 		a.assessOrphans(n)
 	}
 
-	a.subject = subject{}
+	a.subject = problem.Subject{}
 	a.assessRunningAlone()
 	for _, d := range s.Devices {
 		a.assessFenceDevice(d)
 	}
 	for _, g := range s.Groups {
-		a.subject = subject{group: g.Name}
+		a.subject = problem.Subject{Group: g.Name}
 		a.assessFailures(g)
 		a.assessHooks(g)
 	}
 
-	a.subject = subject{}
+	a.subject = problem.Subject{}
 	for _, d := range directors {
 		a.assessDirector(d)
 	}
@@ -91,7 +71,7 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	a.assessTiming(s)
 	a.assessPending()
 	for _, n := range s.Nodes {
-		a.subject = subject{node: n.Name}
+		a.subject = problem.Subject{Node: n.Name}
 		a.assessConfigFile(n)
 		a.assessAddresses(n)
 	}
@@ -100,12 +80,12 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 }
 
 // With returns h, a verdict on s, with more problems added.
-func (h Verdict) With(s api.Status, more []Problem) Verdict {
+func (h Verdict) With(s api.Status, more []problem.Problem) Verdict {
 	h.Problems = slices.Concat(h.Problems, more)
 	for i, p := range h.Problems {
 		h.Problems[i] = p.Fit()
 	}
-	slices.SortStableFunc(h.Problems, func(x, y Problem) int { return int(y.Level) - int(x.Level) })
+	slices.SortStableFunc(h.Problems, func(x, y problem.Problem) int { return int(y.Level) - int(x.Level) })
 	if len(h.Problems) > 0 {
 		h.Level = h.Problems[0].Level
 	}
@@ -116,8 +96,8 @@ func (h Verdict) With(s api.Status, more []Problem) Verdict {
 // About restricts the verdict on s to some groups. Of the other problems it keeps only critical ones
 // that belong to no group.
 func (h Verdict) About(s api.Status, groups []string) Verdict {
-	return Verdict{}.With(s, slices.DeleteFunc(slices.Clone(h.Problems), func(p Problem) bool {
-		return !slices.Contains(groups, p.Group) && (p.Group != "" || p.Level != Crit)
+	return Verdict{}.With(s, slices.DeleteFunc(slices.Clone(h.Problems), func(p problem.Problem) bool {
+		return !slices.Contains(groups, p.Group) && (p.Group != "" || p.Level != problem.Crit)
 	}))
 }
 
@@ -125,21 +105,19 @@ func (h Verdict) About(s api.Status, groups []string) Verdict {
 type assessment struct {
 	status   api.Status
 	links    []Link
-	subject  subject // of the problems that are added next
-	problems []Problem
+	subject  problem.Subject // of the problems that are added next
+	problems []problem.Problem
 }
 
 // report adds a problem of the current subject.
-func (a *assessment) report(p Problem) {
-	p.subject = a.subject
-	p.Group = a.subject.group
-	p.Node = a.subject.node
+func (a *assessment) report(p problem.Problem) {
+	p.Subject = a.subject
 	a.problems = append(a.problems, p)
 }
 
 // add is report for a problem that its headline explains.
-func (a *assessment) add(l Level, headline, fix string) {
-	a.report(Problem{Level: l, Headline: headline, Fix: fix})
+func (a *assessment) add(l problem.Level, headline, fix string) {
+	a.report(problem.Problem{Level: l, Headline: headline, Fix: fix})
 }
 
 // unit returns the systemd unit of the daemon that has made the status.
@@ -149,16 +127,16 @@ func (a *assessment) unit() string { return cmp.Or(a.status.Unit, "havend") }
 func (a *assessment) assessRemoval() {
 	for _, name := range a.status.Removed {
 		if name == a.status.Node {
-			a.report(Problem{
-				Level:    Crit,
+			a.report(problem.Problem{
+				Level:    problem.Crit,
 				Headline: headline("%s has been removed from the cluster", name),
 				Impact:   lines("havend exits when all resources have stopped", a.runsHere()),
 				Fix:      "if this persists, stop those resources manually, then: systemctl restart " + a.unit(),
 			})
 			continue
 		}
-		a.report(Problem{
-			Level:    Warn,
+		a.report(problem.Problem{
+			Level:    problem.Warn,
 			Headline: headline("node %s has been removed from the cluster, but havend is still running there", name),
 			Impact:   "it may still be running groups",
 			Fix:      lines("on "+name+": systemctl disable --now havend", "or add the node to the configuration again"),
@@ -169,8 +147,8 @@ func (a *assessment) assessRemoval() {
 // assessDuplicateNodes reports names that two machines use. It comes first: other problems may follow from it.
 func (a *assessment) assessDuplicateNodes() {
 	for _, name := range a.status.DuplicateNodes {
-		a.report(Problem{
-			Level:    Crit,
+		a.report(problem.Problem{
+			Level:    problem.Crit,
 			Headline: headline("two machines are called %s", name),
 			Impact:   "the cluster ignores one of them",
 			Fix:      lines("power off the clone", "to see which machine is ignored, run on both: haven status"),
@@ -183,8 +161,8 @@ func (a *assessment) assessStuck() {
 	if s.Stuck == 0 {
 		return
 	}
-	a.report(Problem{
-		Level:    Crit,
+	a.report(problem.Problem{
+		Level:    problem.Crit,
 		Headline: headline("havend on %s has been stuck for %s", s.Node, milliseconds(s.Stuck)),
 		Impact:   "it sends no heartbeats, and the rest of this status is stale",
 		Fix:      runOn(s.Node, "systemctl kill --kill-who=main --signal=ABRT "+a.unit()),
@@ -200,8 +178,8 @@ func (a *assessment) assessPending() {
 	if missing := MissingVoters(a.status); len(missing) > 0 {
 		cause = lines(cause, "missing: "+strings.Join(missing, ", "))
 	}
-	a.report(Problem{
-		Level:    Warn,
+	a.report(problem.Problem{
+		Level:    problem.Warn,
 		Headline: headline("configuration %s is stored, but not active yet", a.status.Pending),
 		Cause:    cause,
 		Fix:      lines("bring the missing nodes online", "or cancel the change: haven configure rollback"),

@@ -6,6 +6,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/problem"
 )
 
 func TestDescribeReason(t *testing.T) {
@@ -56,7 +57,7 @@ func TestDiverged(t *testing.T) {
 		Name: "nfs", State: "running", Owner: "n2", Wanted: true, Diverged: []api.DivergedCopy{{Node: "n1", Served: 1040, Kept: 14000}},
 	}}}, nil)
 	want := "the data of nfs on n1 has diverged after a split brain: during the partition n1 served clients for 1s, and the surviving node for 14s"
-	if h.Level != Warn || len(h.Problems) != 1 || h.Problems[0].String() != want {
+	if h.Level != problem.Warn || len(h.Problems) != 1 || h.Problems[0].OneLine() != want {
 		t.Errorf("got %+v", h)
 	}
 }

@@ -3,6 +3,7 @@ package health
 import (
 	"haven/cluster/api"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 // assessKeys reports an unfinished rotation, and the key files of other nodes. The daemon reports its own
@@ -10,7 +11,7 @@ import (
 func (a *assessment) assessKeys(s api.Status) {
 	var changing []string
 	for _, n := range s.Nodes {
-		a.subject = subject{node: n.Name}
+		a.subject = problem.Subject{Node: n.Name}
 		if n.Key.File != "" && n.Name != s.Node {
 			a.report(KeyFileProblem(n.Name, n.Key.File))
 		}
@@ -18,10 +19,10 @@ func (a *assessment) assessKeys(s api.Status) {
 			changing = append(changing, n.Name)
 		}
 	}
-	a.subject = subject{}
+	a.subject = problem.Subject{}
 	if len(changing) > 0 {
-		a.report(Problem{
-			Level:    Warn,
+		a.report(problem.Problem{
+			Level:    problem.Warn,
 			Headline: "key rotation is not finished",
 			Impact:   "the old key is still accepted on " + phrase.And(changing),
 			Fix:      onANode(s, "haven key rotate"),
@@ -40,10 +41,10 @@ func onANode(s api.Status, command string) string {
 }
 
 // KeyFileProblem describes a key file that differs from the keys in use.
-func KeyFileProblem(node string, state api.KeyFileState) Problem {
-	p := Problem{
-		Level:    Warn,
-		Node:     node,
+func KeyFileProblem(node string, state api.KeyFileState) problem.Problem {
+	p := problem.Problem{
+		Level:    problem.Warn,
+		Subject:  problem.Subject{Node: node},
 		Headline: headline("the key file on %s is unusable", node),
 		Plural:   "have an unusable key file",
 		Impact:   "after a restart or reboot the node could not join the cluster",

@@ -3,6 +3,8 @@ package health
 import (
 	"fmt"
 	"slices"
+
+	"haven/problem"
 )
 
 // assessLag reports a stalled log, and the nodes that lag behind it.
@@ -13,8 +15,8 @@ func (a *assessment) assessLag() {
 		if len(s.Behind) > 0 {
 			fix = a.lagFix(s.Behind[0])
 		}
-		a.report(Problem{
-			Level:    Crit,
+		a.report(problem.Problem{
+			Level:    problem.Crit,
 			Headline: "replication of the cluster state has stalled",
 			Cause:    "a majority of the nodes is not storing updates",
 			Impact:   noDecisions,
@@ -22,9 +24,9 @@ func (a *assessment) assessLag() {
 		})
 	}
 	for _, n := range s.Behind {
-		a.subject = subject{node: n}
-		a.report(Problem{
-			Level:    Warn,
+		a.subject = problem.Subject{Node: n}
+		a.report(problem.Problem{
+			Level:    problem.Warn,
 			Headline: headline("node %s is lagging behind the cluster state", n),
 			Plural:   "are lagging behind the cluster state",
 			Cause:    "heartbeats arrive, but updates are not acknowledged",
@@ -32,7 +34,7 @@ func (a *assessment) assessLag() {
 			Fix:      a.lagFix(n),
 		})
 	}
-	a.subject = subject{}
+	a.subject = problem.Subject{}
 }
 
 // lagFix names a cause only if this node has measured it.

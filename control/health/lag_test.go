@@ -4,17 +4,18 @@ import (
 	"testing"
 
 	"haven/cluster/api"
+	"haven/problem"
 )
 
 func TestLag(t *testing.T) {
 	for _, x := range []struct {
 		lag  api.Lag
-		want Level
+		want problem.Level
 	}{
-		{api.Lag{}, OK},
-		{api.Lag{Behind: []string{"n2"}}, Warn},
-		{api.Lag{Stalled: true}, Crit},
-		{api.Lag{Stalled: true, Behind: []string{"n2"}}, Crit},
+		{api.Lag{}, problem.OK},
+		{api.Lag{Behind: []string{"n2"}}, problem.Warn},
+		{api.Lag{Stalled: true}, problem.Crit},
+		{api.Lag{Stalled: true, Behind: []string{"n2"}}, problem.Crit},
 	} {
 		v := Assess(api.Status{Quorum: true, Coordinator: "n1", Lag: x.lag}, nil)
 		if v.Level != x.want {
@@ -22,7 +23,7 @@ func TestLag(t *testing.T) {
 		}
 		for _, p := range v.Problems {
 			if p.Fix == "" {
-				t.Errorf("no remedy for: %s", p.String())
+				t.Errorf("no remedy for: %s", p.OneLine())
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/problem"
 )
 
 // Link is one path to one other node.
@@ -129,14 +130,14 @@ func DownLinks(s api.Status, links []Link) []Link {
 }
 
 // Problem describes a link that is down or loses packets.
-func (l Link) Problem() Problem {
+func (l Link) Problem() problem.Problem {
 	cause, fix := l.Explain()
 	state := "is losing packets"
 	if !l.Up {
 		state = "is down"
 	}
-	return Problem{
-		Level:    Warn,
+	return problem.Problem{
+		Level:    problem.Warn,
 		Headline: headline("link %d to %s (%s - %s) "+state, l.Link, l.Peer, l.Local, l.Remote),
 		Cause:    cause,
 		Fix:      cmp.Or(fix, "check the cable, the switch port and the firewall of that link"),
@@ -145,10 +146,10 @@ func (l Link) Problem() Problem {
 
 func (a *assessment) assessDownLinks() {
 	for _, l := range DownLinks(a.status, a.links) {
-		a.subject = subject{link: fmt.Sprintf("link %d to %s", l.Link, l.Peer), peer: l.Peer}
+		a.subject = problem.Subject{Part: fmt.Sprintf("link %d to %s", l.Link, l.Peer), Peer: l.Peer}
 		a.report(l.Problem())
 	}
-	a.subject = subject{}
+	a.subject = problem.Subject{}
 }
 
 // assessMTU reports links that lose large packets. It merges peers with the same limits.
@@ -167,6 +168,6 @@ func (a *assessment) assessMTU() {
 	}
 	for _, l := range reported {
 		what, fix := l.Explain()
-		a.report(Problem{Level: Warn, Headline: headline("MTU mismatch on link %d (%s)", l.Link, l.Local), Cause: what, Fix: fix})
+		a.report(problem.Problem{Level: problem.Warn, Headline: headline("MTU mismatch on link %d (%s)", l.Link, l.Local), Cause: what, Fix: fix})
 	}
 }

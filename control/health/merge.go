@@ -6,20 +6,21 @@ import (
 	"strings"
 
 	"haven/cluster/api"
+	"haven/problem"
 )
 
 // Merge returns the problems as people should read them: one that several groups or nodes have is said once, so that
 // 200 consequences do not hide their cause. A Verdict lists them one by one, for programs. The order stays.
-func Merge(problems []Problem) []Problem {
-	var sets [][]Problem
+func Merge(problems []problem.Problem) []problem.Problem {
+	var sets [][]problem.Problem
 	for _, p := range problems {
 		if i := findSet(sets, p); i >= 0 {
 			sets[i] = append(sets[i], p)
 		} else {
-			sets = append(sets, []Problem{p})
+			sets = append(sets, []problem.Problem{p})
 		}
 	}
-	merged := make([]Problem, len(sets))
+	merged := make([]problem.Problem, len(sets))
 	for i, set := range sets {
 		merged[i] = combine(set)
 	}
@@ -28,7 +29,7 @@ func Merge(problems []Problem) []Problem {
 
 // findSet returns the index of the set that p joins, or -1. Groups with different causes need different fixes, so
 // they stay apart until there are too many.
-func findSet(sets [][]Problem, p Problem) int {
+func findSet(sets [][]problem.Problem, p problem.Problem) int {
 	if p.Plural == "" {
 		return -1
 	}
@@ -36,7 +37,7 @@ func findSet(sets [][]Problem, p Problem) int {
 	for i, set := range sets {
 		last := set[len(set)-1]
 		sameKind := last.Plural == p.Plural && last.Level == p.Level && (last.Group == "") == (p.Group == "")
-		if !sameKind || last.name() == p.name() {
+		if !sameKind || nameOf(last) == nameOf(p) {
 			continue
 		}
 		sameCause := set[0].Cause == p.Cause && set[0].Output == p.Output
@@ -51,11 +52,11 @@ func findSet(sets [][]Problem, p Problem) int {
 	return -1
 }
 
-// name returns the group or node that the problem is about.
-func (p Problem) name() string { return cmp.Or(p.Group, p.Node) }
+// nameOf returns the group or node that a problem is about.
+func nameOf(p problem.Problem) string { return cmp.Or(p.Group, p.Node) }
 
 // combine makes one problem of those of several groups, or of several nodes. It keeps the Group or Node of the first.
-func combine(set []Problem) Problem {
+func combine(set []problem.Problem) problem.Problem {
 	p := set[0]
 	if len(set) == 1 {
 		return p
@@ -63,7 +64,7 @@ func combine(set []Problem) Problem {
 	var names, causes, impacts, fixes []string
 	var outputs []api.Output
 	for _, x := range set {
-		names = append(names, x.name())
+		names = append(names, nameOf(x))
 		causes = append(causes, x.Cause)
 		outputs = append(outputs, x.Output)
 		impacts = append(impacts, x.Impact)

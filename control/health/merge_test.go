@@ -10,6 +10,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
+	"haven/problem"
 )
 
 // downGroups returns a status in which n2 is offline, and that many groups are down for the reasons that why gives.
@@ -24,7 +25,7 @@ func downGroups(count int, why func(i int) api.Reason) api.Status {
 
 func merged(s api.Status) (texts []string) {
 	for _, p := range Merge(Assess(s, nil).Problems) {
-		texts = append(texts, p.String())
+		texts = append(texts, p.OneLine())
 	}
 	return texts
 }
@@ -96,7 +97,7 @@ func TestHeadlinesAreShortWithLongNames(t *testing.T) {
 		}
 		problems := Merge(Assess(s, nil).Problems)
 		for i, state := range []string{"DOWN", "OFFLINE"} {
-			if text := problems[i].Headline; !fits(text) || !strings.Contains(text, state) {
+			if text := problems[i].Headline; !problem.Fits(text) || !strings.Contains(text, state) {
 				t.Errorf("%d groups: %s", count, text)
 			}
 		}
@@ -107,11 +108,11 @@ func TestAnyHeadlineIsFittedWithoutLoss(t *testing.T) {
 	tail := strings.Repeat("x", 100)
 	clauses := "the disk of n1 is very slow: " + tail
 	for _, c := range []struct{ text, headline, cause string }{
-		{clauses, clauses[:MaxHeadline-1] + "…", clauses},
-		{tail, tail[:MaxHeadline-1] + "…", tail},
+		{clauses, clauses[:problem.MaxHeadline-1] + "…", clauses},
+		{tail, tail[:problem.MaxHeadline-1] + "…", tail},
 		{"two\nlines", "two lines", "two\nlines"},
 	} {
-		p := Verdict{}.With(api.Status{}, []Problem{{Level: Warn, Headline: c.text}}).Problems[0]
+		p := Verdict{}.With(api.Status{}, []problem.Problem{{Level: problem.Warn, Headline: c.text}}).Problems[0]
 		if p.Headline != c.headline || p.Cause != c.cause {
 			t.Errorf("%q: got %#v", c.text, p)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 // NodeState describes a node for display. It returns "" for a node that is simply online.
@@ -119,8 +120,8 @@ func MissingVoters(s api.Status) []string {
 // assessOrphans reports resources that no longer belong to a group, so that nothing prevents a second start.
 func (a *assessment) assessOrphans(n api.NodeStatus) {
 	if len(n.Leftovers) > 0 {
-		a.report(Problem{
-			Level:    Crit,
+		a.report(problem.Problem{
+			Level:    problem.Crit,
 			Headline: headline("failed to stop %s on %s", abbreviate(n.Leftovers), n.Name),
 			Impact:   "the active configuration has no such group, so nothing prevents a second start; do not start it elsewhere",
 			Fix:      lines("stop "+phrase.And(n.Leftovers)+" manually", "then, "+runOn(n.Name, "haven node renew")),
@@ -137,8 +138,8 @@ func unreachableFix(node string) string {
 
 func (a *assessment) assessNode(n api.NodeStatus) {
 	if n.NoPing {
-		a.report(Problem{
-			Level:    Warn,
+		a.report(problem.Problem{
+			Level:    problem.Warn,
 			Headline: headline("node %s cannot reach any ping host", n.Name),
 			Plural:   "cannot reach any ping host",
 			Impact:   "no group fails over to such a node",
@@ -146,8 +147,8 @@ func (a *assessment) assessNode(n api.NodeStatus) {
 		})
 	}
 	if n.Unarmed && n.IsPresent() {
-		a.report(Problem{
-			Level:    Warn,
+		a.report(problem.Problem{
+			Level:    problem.Warn,
 			Headline: headline("node %s has not armed the required watchdog", n.Name),
 			Plural:   "have not armed the required watchdog",
 			Fix:      runOn(n.Name, "haven doctor"),
@@ -159,14 +160,14 @@ func (a *assessment) assessNode(n api.NodeStatus) {
 	case n.Fencing != nil: // reported already
 	case a.rejectedNode(n):
 	case n.Forgotten && !n.IsPresent():
-		a.reportAbsent(n, Problem{
+		a.reportAbsent(n, problem.Problem{
 			Headline: headline("node %s was declared lost and has not rejoined", n.Name),
 			Plural:   "were declared lost and have not rejoined",
 			Fix:      lines("to bring it back, "+runOn(n.Name, startDaemon), "or remove it from the configuration: haven configure apply FILE"),
 		})
 	case n.Fenced && !n.IsPresent():
-		a.report(Problem{
-			Level:    Warn,
+		a.report(problem.Problem{
+			Level:    problem.Warn,
 			Headline: headline("node %s was fenced and has not rejoined", n.Name),
 			Plural:   "were fenced and have not rejoined",
 			Fix: lines("find out why: haven history", "correct the cause, then power on "+n.Name,
@@ -180,7 +181,7 @@ func (a *assessment) assessNode(n api.NodeStatus) {
 func (a *assessment) assessMembership(n api.NodeStatus) {
 	switch n.State {
 	case api.NodeRestarting:
-		a.reportAbsent(n, Problem{
+		a.reportAbsent(n, problem.Problem{
 			Headline: headline("havend on %s keeps restarting (%s within a minute)", n.Name, phrase.Times(n.Starts)),
 			Plural:   "keep restarting havend",
 			Output:   n.Ended,
@@ -190,18 +191,18 @@ func (a *assessment) assessMembership(n api.NodeStatus) {
 	case api.NodeOffline:
 		a.assessOffline(n)
 	case api.NodeLeft:
-		a.reportAbsent(n, Problem{
+		a.reportAbsent(n, problem.Problem{
 			Headline: headline("node %s has shut down", n.Name),
 			Plural:   "have shut down",
 			Fix:      lines("power on "+n.Name, "if only havend was stopped, "+runOn(n.Name, startDaemon)),
 		})
 	case api.NodeLeaving:
-		a.report(Problem{Level: Warn, Headline: headline("node %s is shutting down", n.Name), Plural: "are shutting down"})
+		a.report(problem.Problem{Level: problem.Warn, Headline: headline("node %s is shutting down", n.Name), Plural: "are shutting down"})
 	case api.NodePending:
 		if NotFormed(a.status) {
 			return // every node is pending then
 		}
-		a.reportAbsent(n, Problem{
+		a.reportAbsent(n, problem.Problem{
 			Headline: headline("node %s is reachable, but has not joined the cluster yet", n.Name),
 			Plural:   "are reachable, but have not joined the cluster yet",
 			Fix:      "if this persists, " + runOn(n.Name, "journalctl -u havend"),
@@ -217,8 +218,8 @@ func (a *assessment) assessClock(n api.NodeStatus) {
 			way = "behind"
 		}
 		off := time.Duration(max(n.ClockAhead, -n.ClockAhead)) * time.Millisecond
-		a.report(Problem{
-			Level:    Warn,
+		a.report(problem.Problem{
+			Level:    problem.Warn,
 			Headline: headline("the clock of node %s is %s "+way+" that of %s", n.Name, phrase.Duration(off.Round(time.Second)), a.status.Coordinator),
 			Plural:   "have clocks that differ from that of " + a.status.Coordinator,
 			Impact:   "times in the history cannot be compared; failover is not affected",
@@ -237,8 +238,8 @@ func (a *assessment) rejectedNode(n api.NodeStatus) bool {
 		return false
 	}
 	what, fix := explainLinks(a.links, n.Name)
-	a.report(Problem{
-		Level:    Warn,
+	a.report(problem.Problem{
+		Level:    problem.Warn,
 		Headline: headline("node %s is up, but cannot rejoin", n.Name),
 		Plural:   "are up, but cannot rejoin",
 		Cause:    what,
@@ -249,7 +250,7 @@ func (a *assessment) rejectedNode(n api.NodeStatus) bool {
 
 // assessOffline reports a silent node, with the cause if it is known.
 func (a *assessment) assessOffline(n api.NodeStatus) {
-	p := Problem{Headline: headline("node %s is OFFLINE", n.Name), Plural: "are OFFLINE"}
+	p := problem.Problem{Headline: headline("node %s is OFFLINE", n.Name), Plural: "are OFFLINE"}
 	p.Cause, p.Fix = a.explainSilence([]string{n.Name})
 	if n.Ended != "" {
 		p.Cause = "havend has exited with an error"
@@ -264,8 +265,8 @@ func (a *assessment) assessOffline(n api.NodeStatus) {
 
 // reportAbsent warns of a node whose daemon is not in the cluster. The fixes name havend.service, which
 // a witness may not have.
-func (a *assessment) reportAbsent(n api.NodeStatus, p Problem) {
-	p.Level = Warn
+func (a *assessment) reportAbsent(n api.NodeStatus, p problem.Problem) {
+	p.Level = problem.Warn
 	if n.Witness {
 		p.Fix = lines(p.Fix, "a witness may run as havend@NAME or without systemd; to find out, "+runOn(n.Name, "haven status"))
 	}
@@ -278,8 +279,8 @@ func (a *assessment) assessAutomaticStandby(n api.NodeStatus) {
 	if !n.Standby || !origin.Automatic {
 		return
 	}
-	a.report(Problem{
-		Level:    Warn,
+	a.report(problem.Problem{
+		Level:    problem.Warn,
 		Headline: headline("node %s was put in standby by a script", n.Name),
 		Cause:    "a check, hook or resource script ran haven node standby --or, in place of stopping the old cluster manager",
 		Impact:   "no group fails over to it",

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/problem"
 )
 
 // How long a problem must persist before it is reported. An ordinary failover is over within CritAfter,
@@ -25,16 +26,11 @@ type ProblemTracker struct {
 	reported  map[subject]bool
 }
 
-// subject is the group or node that a problem is about, if every node with quorum sees that
-// problem, or else a link of this node. The zero value stands for all other problems of this node's status.
-type subject struct {
-	group, node string
-	link, peer  string // the link's name, and the node at its other end
-}
+type subject problem.Subject
 
 // hidden reports whether a problem of the subject may persist although the status does not show it.
 func (x subject) hidden(s api.Status) bool {
-	peer, known := s.FindNode(x.peer)
+	peer, known := s.FindNode(x.Peer)
 	return !s.Quorum || known && !peer.IsPresent()
 }
 
@@ -42,7 +38,7 @@ func (x subject) hidden(s api.Status) bool {
 // problems of at least that level.
 type problemKey struct {
 	subject
-	level Level
+	level problem.Level
 	nth   int
 }
 
@@ -57,20 +53,20 @@ func (l *ProblemTracker) Observe(s api.Status, v Verdict, now time.Time) []api.N
 	report := func(x subject, kind api.NoticeKind, level api.NoticeLevel, text string) {
 		notices = append(notices, api.Notice{
 			Timestamp: now.UnixMilli(), Level: level, Kind: kind,
-			Node: s.Node, Group: x.group, Peer: x.node, Link: x.link, Text: text,
+			Node: s.Node, Group: x.Group, Peer: x.Node, Link: x.Part, Text: text,
 		})
 	}
 	for _, x := range due {
 		l.reported[x] = true
 		level := api.LevelWarn
-		if bySubject[x][0].Level == Crit {
+		if bySubject[x][0].Level == problem.Crit {
 			level = api.LevelError
 		}
 		report(x, api.NoticeProblem, level, describe(bySubject[x]))
 	}
 
 	byName := func(a, b subject) int {
-		return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.node, b.node), cmp.Compare(a.link, b.link))
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Part, b.Part))
 	}
 	for _, x := range slices.SortedFunc(maps.Keys(l.reported), byName) {
 		if len(bySubject[x]) > 0 || x.hidden(s) {
@@ -79,13 +75,13 @@ func (l *ProblemTracker) Observe(s api.Status, v Verdict, now time.Time) []api.N
 		delete(l.reported, x)
 		text := "the cluster-wide and local problems reported by " + s.Node + " have cleared"
 		switch {
-		case x.group != "":
-			text = x.group + " is healthy"
-		case x.node != "":
-			text = "node " + x.node + " is healthy"
-		case x.link != "":
-			text = x.link + " is up"
-		case v.Level == OK:
+		case x.Group != "":
+			text = x.Group + " is healthy"
+		case x.Node != "":
+			text = "node " + x.Node + " is healthy"
+		case x.Part != "":
+			text = x.Part + " is up"
+		case v.Level == problem.OK:
 			text = "the cluster is healthy, as seen from " + s.Node
 		}
 		report(x, api.NoticeResolved, api.LevelWarn, text)
@@ -105,19 +101,19 @@ func (l *ProblemTracker) Pending() bool {
 }
 
 // age returns the problems by subject, worst first, and the subjects with one that has just lasted long enough.
-func (l *ProblemTracker) age(s api.Status, v Verdict, now time.Time) (bySubject map[subject][]Problem, due []subject) {
-	bySubject = map[subject][]Problem{}
+func (l *ProblemTracker) age(s api.Status, v Verdict, now time.Time) (bySubject map[subject][]problem.Problem, due []subject) {
+	bySubject = map[subject][]problem.Problem{}
 	seen := map[problemKey]time.Time{}
 	for _, p := range v.Problems {
-		bySubject[p.subject] = append(bySubject[p.subject], p)
-		for level := Warn; level <= p.Level; level++ {
-			at := problemKey{p.subject, level, len(bySubject[p.subject])}
+		bySubject[subject(p.Subject)] = append(bySubject[subject(p.Subject)], p)
+		for level := problem.Warn; level <= p.Level; level++ {
+			at := problemKey{subject(p.Subject), level, len(bySubject[subject(p.Subject)])}
 			since, known := l.firstSeen[at]
 			if !known {
 				since = now
 			}
 			after := WarnAfter
-			if level == Crit && !NotFormed(s) { // machines are set up one after the other
+			if level == problem.Crit && !NotFormed(s) { // machines are set up one after the other
 				after = CritAfter
 			}
 			seen[at] = since
@@ -125,9 +121,9 @@ func (l *ProblemTracker) age(s api.Status, v Verdict, now time.Time) (bySubject 
 				continue
 			}
 			seen[at] = time.Time{}
-			seen[problemKey{p.subject, Warn, at.nth}] = time.Time{}
-			if !slices.Contains(due, p.subject) {
-				due = append(due, p.subject)
+			seen[problemKey{subject(p.Subject), problem.Warn, at.nth}] = time.Time{}
+			if !slices.Contains(due, subject(p.Subject)) {
+				due = append(due, subject(p.Subject))
 			}
 		}
 	}
@@ -136,7 +132,7 @@ func (l *ProblemTracker) age(s api.Status, v Verdict, now time.Time) (bySubject 
 }
 
 // describe joins problems and their fixes.
-func describe(problems []Problem) string {
+func describe(problems []problem.Problem) string {
 	var texts []string
 	for _, p := range problems {
 		text := p.Brief()

@@ -9,6 +9,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
+	"haven/problem"
 )
 
 // pair is a healthy cluster in which web runs on n1, after the changes.
@@ -86,9 +87,9 @@ func TestLasting(t *testing.T) {
 func TestAnyProblemIsTold(t *testing.T) {
 	var l ProblemTracker
 	got := play([]phase{{200, pair()}}, func(s api.Status, now time.Time) []api.Notice {
-		more := []Problem{{Level: Warn, Headline: now.String()}}
+		more := []problem.Problem{{Level: problem.Warn, Headline: now.String()}}
 		if now.Sub(dawn) >= 100*time.Second {
-			more = append(more, Problem{Level: Warn, Headline: "another"})
+			more = append(more, problem.Problem{Level: problem.Warn, Headline: "another"})
 		}
 		return l.Observe(s, Assess(s, nil).With(s, more), now)
 	})
@@ -143,7 +144,7 @@ func TestOutages(t *testing.T) {
 
 // OK does not hide a group that would not fail over. A fault as the cause is a problem; an order is not.
 func TestStranded(t *testing.T) {
-	for code, want := range map[placement.ReasonCode]Level{placement.ReasonBanned: OK, placement.ReasonNoWatchdog: Warn, placement.ReasonOlder: Warn} {
+	for code, want := range map[placement.ReasonCode]problem.Level{placement.ReasonBanned: problem.OK, placement.ReasonNoWatchdog: problem.Warn, placement.ReasonOlder: problem.Warn} {
 		s := pair()
 		s.Groups[0].Stranded, s.Groups[0].Why = "without n1, web would run nowhere", []api.Reason{{Node: "n2", Code: code}}
 		if v := Assess(s, nil); v.Level != want || !strings.Contains(v.Summary, "web") {

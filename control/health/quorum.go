@@ -9,6 +9,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 // NotFormed reports whether there has never been a cluster, as far as the node
@@ -20,15 +21,15 @@ func (a *assessment) assessQuorum() {
 	case slices.Contains(s.Removed, s.Node): // reported already
 	case NotFormed(s):
 		causes, fix := a.explainSilence(s.Unreachable)
-		a.report(Problem{
-			Level:    Crit,
+		a.report(problem.Problem{
+			Level:    problem.Crit,
 			Headline: "the cluster has not formed yet",
 			Cause:    lines(s.Waiting, causes),
 			Fix:      cmp.Or(fix, "to see which nodes are reachable: haven link"),
 		})
 	case !s.Quorum:
-		p := Problem{
-			Level:    Crit,
+		p := problem.Problem{
+			Level:    problem.Crit,
 			Headline: headline("%s is without quorum", s.Node),
 			Cause:    s.Waiting,
 			Impact:   lines(s.Node+" cannot start groups, and its view of the other nodes may be stale", a.runsHere()),
@@ -151,8 +152,8 @@ func (a *assessment) assessRunningAlone() {
 	if s.Coordinator == "" || !s.Alone {
 		return
 	}
-	a.report(Problem{
-		Level:    Warn,
+	a.report(problem.Problem{
+		Level:    problem.Warn,
 		Headline: headline("%s is running without its peer", s.Coordinator),
 		Impact:   "there is no failover, and changes are stored only on " + s.Coordinator,
 	})

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"haven/cluster/api"
+	"haven/problem"
 )
 
 // assessShortages reports the nodes that cannot run their agents. It is critical if a group is down and
@@ -22,18 +23,18 @@ func (a *assessment) assessShortages() {
 				waiting = append(waiting, g.Name)
 			}
 		}
-		p := Problem{
-			Level:    Warn,
+		p := problem.Problem{
+			Level:    problem.Warn,
 			Headline: headline("node %s ", n.Name) + n.Shortage.Text,
 			Impact:   "it may be unable to start, stop and monitor resources",
 			Fix:      runOn(n.Name, n.Shortage.Fix),
 		}
 		if len(waiting) > 0 {
-			p.Level = Crit
+			p.Level = problem.Crit
 			p.Impact = lines(p.Impact, "this delays the recovery of "+abbreviate(waiting))
 		}
-		a.subject = subject{node: n.Name}
+		a.subject = problem.Subject{Node: n.Name}
 		a.report(p)
 	}
-	a.subject = subject{}
+	a.subject = problem.Subject{}
 }

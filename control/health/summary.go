@@ -8,19 +8,20 @@ import (
 
 	"haven/cluster/api"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 // maxOKSummary is the longest summary of a healthy cluster, in characters. With its level it fits a line of 100.
 const maxOKSummary = 100 - len("OK: ")
 
-func summary(s api.Status, problems []Problem) string {
+func summary(s api.Status, problems []problem.Problem) string {
 	if len(problems) > 0 {
 		problems = Merge(problems)
 		text := problems[0].Brief()
 		if more := len(problems) - 1; more > 0 {
 			text += fmt.Sprintf(" (and %s)", phrase.Count(more, "more problem"))
 		}
-		if s.Maintenance && !problems[0].namesMaintenance {
+		if s.Maintenance && problems[0].Fix != (api.Order{Verb: api.OrderMaintenance}).Undo() {
 			text += maintenanceSummary(s, 0)
 		}
 		return text

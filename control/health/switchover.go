@@ -8,6 +8,7 @@ import (
 	"haven/cluster/placement"
 	"haven/cluster/replication"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 // switchoverOf returns the planned move that a running group's database is preparing for, or nil.
@@ -66,8 +67,8 @@ func (a *assessment) assessSwitchover(g api.GroupStatus) {
 	if cancel := cancelSwitchover(g); cancel != "" {
 		fix = lines(fix, "to cancel the move: "+cancel)
 	}
-	a.report(Problem{
-		Level:    Warn,
+	a.report(problem.Problem{
+		Level:    problem.Warn,
 		Headline: headline("%s is waiting to move from %s to %s", g.Name, g.Owner, s.Successor),
 		Plural:   "are waiting to move from " + g.Owner + " to " + s.Successor,
 		Cause:    cause,

@@ -9,6 +9,7 @@ import (
 	"haven/cluster/api"
 	"haven/config"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 // TimingChange describes the change of keepalive and deadtime that is in progress in s; s.Timing must
@@ -36,8 +37,8 @@ func (a *assessment) assessTiming(s api.Status) {
 		return
 	}
 	if text, away := TimingChange(s); len(away) > 0 {
-		a.report(Problem{
-			Level:    Warn,
+		a.report(problem.Problem{
+			Level:    problem.Warn,
 			Headline: headline("the change of keepalive and deadtime is waiting for %s", abbreviate(away)),
 			Cause:    text,
 			Fix:      lines("bring "+phrase.And(away)+" back online", confirmIfOff(away[0])),

@@ -10,6 +10,7 @@ import (
 	"haven/control"
 	"haven/control/health"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 // column is a node that can run groups.
@@ -29,8 +30,8 @@ type row struct {
 	Lane    *lane    // nil if there are too many groups
 	Details *details // likewise
 
-	level   health.Level // of its worst problem
-	changed int64        // see noteChanges
+	level   problem.Level // of its worst problem
+	changed int64         // see noteChanges
 }
 
 // cell is a group on a node.

@@ -9,6 +9,7 @@ import (
 	"haven/control"
 	"haven/control/health"
 	"haven/director/status"
+	"haven/problem"
 )
 
 // How much the page shows, unless the reader asks for all.
@@ -26,7 +27,7 @@ type view struct {
 	control.Report
 	Choice    options
 	Now       time.Time
-	Problems  excerpt[health.Problem]
+	Problems  excerpt[problem.Problem]
 	Members   []member
 	Columns   []column
 	Rows      excerpt[row]
@@ -65,11 +66,11 @@ func newView(s Source, c options) *view {
 	return v
 }
 
-func (v *view) problems() excerpt[health.Problem] {
+func (v *view) problems() excerpt[problem.Problem] {
 	all := health.Merge(v.Health.Problems)
 	e := excerptOf(all, maxProblems, v.Choice)
 	// Many groups in trouble must not hide the node that is the cause.
-	if i := slices.IndexFunc(all, func(p health.Problem) bool { return p.Group == "" }); i >= len(e.Shown) {
+	if i := slices.IndexFunc(all, func(p problem.Problem) bool { return p.Group == "" }); i >= len(e.Shown) {
 		e.Shown[len(e.Shown)-1] = all[i]
 	}
 	return e
@@ -94,7 +95,7 @@ const (
 )
 
 // Tone returns the tone of a level.
-func (*view) Tone(l health.Level) tone { return [...]tone{good, warning, bad}[l] }
+func (*view) Tone(l problem.Level) tone { return [...]tone{good, warning, bad}[l] }
 
 func (v *view) member(n api.NodeStatus) member {
 	n.Silent = 0 // its problem says for how long

@@ -8,8 +8,8 @@ import (
 	"haven/cluster/api"
 	"haven/control"
 	"haven/control/controltest"
-	"haven/control/health"
 	"haven/control/server"
+	"haven/problem"
 )
 
 func TestAlertsAndMetrics(t *testing.T) {
@@ -46,12 +46,12 @@ func TestDaemonProblemsAreInTheVerdict(t *testing.T) {
 	c := control.Dial(controltest.Serve(t, d, server.NewJournal(1)))
 	defer c.Close()
 	before, err := c.Status(t.Context())
-	if err != nil || before.Health.Level != health.OK {
+	if err != nil || before.Health.Level != problem.OK {
 		t.Fatalf("%+v, %v", before.Health, err)
 	}
-	d.Problems = []health.Problem{{Level: health.Warn, Headline: "a"}, {Level: health.Crit, Headline: "b"}}
+	d.Problems = []problem.Problem{{Level: problem.Warn, Headline: "a"}, {Level: problem.Crit, Headline: "b"}}
 	after, err := c.Status(t.Context())
-	if err != nil || after.Health.Level != health.Crit || len(after.Health.Problems) != 2 ||
+	if err != nil || after.Health.Level != problem.Crit || len(after.Health.Problems) != 2 ||
 		after.Health.Problems[0].Headline != "b" || after.Health.Summary == before.Health.Summary {
 		t.Errorf("%+v, %v", after.Health, err)
 	}

@@ -18,6 +18,7 @@ import (
 	"haven/control/health"
 	"haven/control/internal/wire"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // shutdownTimeout is how long running requests may take to finish at shutdown.
@@ -33,8 +34,8 @@ type Options struct {
 	// TestAlerts sends a test alert by the alert of that name, or by all of them; nil:
 	// there are none. An unknown name is an error from NotFound.
 	TestAlerts func(ctx context.Context, name, by string) ([]control.AlertTested, error)
-	Metrics    http.Handler            // what Prometheus reads; nil: nothing
-	Problems   func() []health.Problem // of the daemon itself, for its Health; nil: none
+	Metrics    http.Handler             // what Prometheus reads; nil: nothing
+	Problems   func() []problem.Problem // of the daemon itself, for its Health; nil: none
 }
 
 // Server answers the API's requests.
@@ -47,7 +48,7 @@ type Server struct {
 
 	alertTest func(ctx context.Context, name, by string) ([]control.AlertTested, error)
 	metrics   http.Handler
-	problems  func() []health.Problem
+	problems  func() []problem.Problem
 
 	closing chan struct{} // closed when streams are to end
 }

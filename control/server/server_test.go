@@ -24,6 +24,7 @@ import (
 	"haven/control/controltest"
 	"haven/control/health"
 	"haven/control/server"
+	"haven/problem"
 )
 
 func healthy() api.Status {
@@ -63,7 +64,7 @@ func TestStatus(t *testing.T) {
 	if !reflect.DeepEqual(r.Status, healthy()) {
 		t.Errorf("status changed in transit: %+v", r.Status)
 	}
-	if r.Timestamp != controltest.Now.UnixMilli() || len(r.Links) != 1 || r.Links[0] != link || r.Health.Level != health.OK {
+	if r.Timestamp != controltest.Now.UnixMilli() || len(r.Links) != 1 || r.Links[0] != link || r.Health.Level != problem.OK {
 		t.Errorf("report is %+v", r)
 	}
 }
@@ -123,7 +124,7 @@ func TestApply(t *testing.T) {
 	d.ApplyFunc = func(_ context.Context, by string, a control.ApplyRequest) (control.Applied, error) {
 		got = a
 		return control.Applied{OrderResult: api.OrderResult{Text: "by " + by, Changes: []api.Transition{{Group: "web", What: "stop"}}}, Changed: true,
-			Diff: []config.Change{{What: "deadtime"}}, Errors: config.Problems{{What: "none"}}}, nil
+			Diff: []config.Change{{What: "deadtime"}}, Errors: problem.List{{Headline: "none"}}}, nil
 	}
 	c := dial(t, controltest.Serve(t, d, server.NewJournal(10)))
 	a := control.ApplyRequest{File: "haven.toml", Text: strings.Repeat("\t# \"ü\"\n", config.MaxFileSize/9), DryRun: true, Base: "1af8"}

@@ -14,6 +14,7 @@ import (
 	"haven/config"
 	"haven/internal/phrase"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // VirtualIP is a virtual IP of a group.
@@ -85,9 +86,9 @@ func (c *Conversion) findAddresses(ctx context.Context, site Site) {
 		}
 	}
 	if len(unknown) > 0 {
-		c.Warnings = append(c.Warnings, config.Problem{
-			What: fmt.Sprintf("[nodes] has placeholders for the unknown addresses of %s", phrase.And(unknown)),
-			Fix:  "replace them as the plan says, or convert again with " + strings.Join(hints, " "),
+		c.Warnings = append(c.Warnings, problem.Problem{
+			Headline: fmt.Sprintf("[nodes] has placeholders for the unknown addresses of %s", phrase.And(unknown)),
+			Fix:      "replace them as the plan says, or convert again with " + strings.Join(hints, " "),
 		})
 	}
 }
@@ -117,9 +118,9 @@ func (c *Conversion) guessFirstLink(ctx context.Context, site Site) {
 		}
 	}
 	if len(known) == 0 && iface != "" && len(c.linkAddresses(0)) > 0 {
-		c.Warnings = append(c.Warnings, config.Problem{
-			What: fmt.Sprintf("[nodes] has the addresses of the nodes' names, which may not be those of the link on %s", iface),
-			Fix:  "check them, or convert on one of the nodes",
+		c.Warnings = append(c.Warnings, problem.Problem{
+			Headline: fmt.Sprintf("[nodes] has the addresses of the nodes' names, which may not be those of the link on %s", iface),
+			Fix:      "check them, or convert on one of the nodes",
 		})
 	}
 }

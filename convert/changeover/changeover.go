@@ -16,6 +16,7 @@ import (
 	"haven/config"
 	"haven/config/consistency"
 	"haven/config/haventoml"
+	"haven/problem"
 )
 
 // Conversion is the result of a converter.
@@ -27,7 +28,7 @@ type Conversion struct {
 	// reads an IPv4 address that is still unknown from that interface.
 	Interfaces map[string][]string
 	// Warnings lists differences from the old program, and between its files.
-	Warnings config.Problems
+	Warnings problem.List
 	// Unsupported lists the settings that have no equivalent, with what to do instead.
 	Unsupported []string
 	// Old describes the old cluster manager for the preflight.
@@ -157,8 +158,8 @@ func (c *Conversion) AcceptSplitBrain(verified *config.Cluster) (changed bool) {
 		if consistency.TwoPrimaries(verified, &g) != "" {
 			c.Cluster.Groups[i].SplitBrain = true
 			changed = true
-			c.Warnings = append(c.Warnings, config.Problem{
-				What: fmt.Sprintf(`group %s has a database but neither fencing nor quorum protects it, so it gets split_brain = "accepted": `+
+			c.Warnings = append(c.Warnings, problem.Problem{
+				Headline: fmt.Sprintf(`group %s has a database but neither fencing nor quorum protects it, so it gets split_brain = "accepted": `+
 					"as before, it may have two primaries in a network partition", g.Name),
 				Fix: `add a witness and no_quorum = "stop", or a [fencing.NAME] for each node; then remove split_brain`,
 			})
@@ -169,8 +170,8 @@ func (c *Conversion) AcceptSplitBrain(verified *config.Cluster) (changed bool) {
 		}
 		c.Cluster.Groups[i].SplitBrain = true
 		changed = true
-		c.Warnings = append(c.Warnings, config.Problem{
-			What: fmt.Sprintf(`group %s has storage and no fencing, so it gets split_brain = "accepted": `+
+		c.Warnings = append(c.Warnings, problem.Problem{
+			Headline: fmt.Sprintf(`group %s has storage and no fencing, so it gets split_brain = "accepted": `+
 				"as before, two nodes may write at once in a network partition", g.Name),
 			Fix: "add a [fencing.NAME] for each node, or a witness and [watchdog]; then remove split_brain",
 		})

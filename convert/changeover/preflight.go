@@ -10,6 +10,7 @@ import (
 
 	"haven/config"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // The cluster managers that Haven replaces, by the names of their systemd units.
@@ -88,7 +89,7 @@ func (o OldManager) fileArguments(c *config.Cluster) (args []string) {
 }
 
 // CheckFile compares a file of this machine with an argument of the plan's preflight command. node is this machine's name.
-func CheckFile(arg, node string) config.Problems {
+func CheckFile(arg, node string) problem.List {
 	path, sums, _ := strings.Cut(arg, "=")
 	for entry := range strings.SplitSeq(sums, ",") {
 		owner, want, named := strings.Cut(entry, ":")
@@ -99,11 +100,11 @@ func CheckFile(arg, node string) config.Problems {
 		}
 		content, err := config.ReadLimited(path)
 		if err != nil {
-			return config.Problems{{What: "cannot compare with the converted file: " + err.Error(), Blocking: true,
+			return problem.List{{Headline: "cannot compare with the converted file: " + err.Error(), Code: config.Unusable, Level: problem.Warn,
 				Fix: "if this node has the file at another path, use that path in this command"}}
 		}
 		if Checksum(string(content)) != want {
-			return config.Problems{{What: path + " is not the file that was converted for this node", Blocking: true,
+			return problem.List{{Headline: path + " is not the file that was converted for this node", Code: config.Unusable, Level: problem.Warn,
 				Fix: "convert again with a current copy of each node's file, or what differs is lost"}}
 		}
 	}

@@ -11,21 +11,22 @@ import (
 	"haven/config"
 	"haven/config/heartbeat"
 	"haven/convert/changeover"
+	"haven/problem"
 )
 
 // converter builds the result.
 type converter struct{ changeover.Conversion }
 
-func (c *converter) warn(p config.Place, what, fix string) {
-	c.Warnings = append(c.Warnings, config.Problem{Place: p, What: what, Fix: fix})
+func (c *converter) warn(p problem.Place, what, fix string) {
+	c.Warnings = append(c.Warnings, problem.Problem{Place: p, Headline: what, Fix: fix})
 }
 
-func (c *converter) omit(p config.Place, what, fix string) {
-	c.Unsupported = append(c.Unsupported, config.Problem{Place: p, What: what, Fix: fix}.String())
+func (c *converter) omit(p problem.Place, what, fix string) {
+	c.Unsupported = append(c.Unsupported, problem.Problem{Place: p, Headline: what, Fix: fix}.String())
 }
 
 // Convert converts ha.cf and haresources of one or more nodes. A node without a source is assumed to have the files
-// of the first, which the plan verifies. The error is of type config.Problems if the files are readable but invalid.
+// of the first, which the plan verifies. The error is of type problem.List if the files are readable but invalid.
 func Convert(sources []heartbeat.Source, o heartbeat.Options) (*changeover.Conversion, error) {
 	source, err := heartbeat.LoadPartial(sources, o)
 	if err != nil {
@@ -42,17 +43,17 @@ func Convert(sources []heartbeat.Source, o heartbeat.Options) (*changeover.Conve
 	c.Cluster.Groups = c.combineGroups(source.Nodes)
 
 	if slices.ContainsFunc(c.Cluster.Groups, hasService) {
-		c.warn(config.Place{}, "unlike Heartbeat, Haven monitors resources: it restarts a failed one, and moves its group after the third failure", "")
+		c.warn(problem.Place{}, "unlike Heartbeat, Haven monitors resources: it restarts a failed one, and moves its group after the third failure", "")
 	}
 	if changeover.UsesAgent(&c.Cluster, "ldirectord") {
-		c.warn(config.Place{}, "Haven replaces ldirectord, and reads its configuration file unchanged",
+		c.warn(problem.Place{}, "Haven replaces ldirectord, and reads its configuration file unchanged",
 			"run haven convert ldirectord FILE to list the differences")
 	}
 	for _, s := range sources {
 		for _, f := range otherFiles {
 			path := filepath.Join(s.Dir, f.name)
 			if _, err := os.Stat(path); err == nil {
-				c.omit(config.Place{File: path}, f.what, f.fix)
+				c.omit(problem.Place{File: path}, f.what, f.fix)
 			}
 		}
 	}

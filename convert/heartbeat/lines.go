@@ -13,6 +13,7 @@ import (
 	"haven/convert/changeover"
 	"haven/internal/phrase"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // Each Heartbeat follows its own haresources, and the files may differ. Haven has one line per group for all
@@ -86,7 +87,7 @@ func isSameResource(a, b string) bool {
 
 // addToLine adds the resources of a node's group to the line, each after the one that it follows in that file.
 func (c *converter) addToLine(l *line, g config.Group, f heartbeat.NodeFiles) {
-	file := config.Place{File: filepath.Join(f.Dir, "haresources")}
+	file := problem.Place{File: filepath.Join(f.Dir, "haresources")}
 	l.nodes = append(l.nodes, f.Node)
 	if g.Nodes[0] != l.group.Nodes[0] {
 		c.warn(file, fmt.Sprintf("the line of %s prefers %s here, but the output prefers %s", g.Name, g.Nodes[0], l.group.Nodes[0]), "")
@@ -115,7 +116,7 @@ func (c *converter) addToLine(l *line, g config.Group, f heartbeat.NodeFiles) {
 }
 
 // reconcile handles a word that has other arguments than the i-th word of the line.
-func (c *converter) reconcile(l *line, i int, word string, file config.Place) {
+func (c *converter) reconcile(l *line, i int, word string, file problem.Place) {
 	known := l.words[i]
 	r, _ := config.ParseWord(word)
 	if _, isVirtualIP := r.ServiceAddress(); !isVirtualIP {
@@ -139,7 +140,7 @@ func (c *converter) restrictToNodes(word string, listedBy []string, files []hear
 		if slices.Contains(listedBy, f.Node) {
 			continue
 		}
-		file := config.Place{File: filepath.Join(f.Dir, "haresources")}
+		file := problem.Place{File: filepath.Join(f.Dir, "haresources")}
 		what := fmt.Sprintf("%s is only in the haresources of %s", word, phrase.And(listedBy))
 		if found.Kind == agents.Native || changeover.UsesAgent(&config.Cluster{Groups: f.Groups}, r.Agent) {
 			c.omit(file, fmt.Sprintf("%s, but Haven starts it on %s too", what, f.Node),

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // readAlert reads the mail settings. It returns nil if keepalived sends no mail.
@@ -79,7 +80,7 @@ func mailEnabled(global, top *statement) (instances, servers bool) {
 }
 
 // normalizeMailAddress returns an address that is valid in haven.toml, or "".
-func (r *reader) normalizeMailAddress(place config.Place, word string) string {
+func (r *reader) normalizeMailAddress(place problem.Place, word string) string {
 	if a, err := mail.ParseAddress(word); err == nil && a.Address == word {
 		return word
 	}
@@ -112,7 +113,7 @@ func (r *reader) mergeAlerts(nodes []*node) []config.Alert {
 				all.Events = nil
 			}
 			if n.alert.SMTP != all.SMTP || n.alert.From != all.From {
-				r.warn(config.Place{}, fmt.Sprintf("smtp_server or notification_email_from differs on %s: the first file's values are used", n.name), "")
+				r.warn(problem.Place{}, fmt.Sprintf("smtp_server or notification_email_from differs on %s: the first file's values are used", n.name), "")
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"haven/config"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // state is the state of a VRRP instance, as keepalived passes it to a notify script.
@@ -116,7 +117,7 @@ func (r *reader) convertHooks(g *group, nodes []candidate) config.GroupHooks {
 	if h.Failed != nil {
 		what += ". A lost link runs no hook while the other nodes are shut down"
 	}
-	r.warn(config.Place{}, what, "")
+	r.warn(problem.Place{}, what, "")
 	return h
 }
 

@@ -15,12 +15,13 @@ import (
 
 	"haven/config"
 	"haven/convert/changeover"
+	"haven/problem"
 )
 
 // Source is the keepalived.conf of one node.
 type Source struct{ Node, Path string }
 
-// Load reads the files and converts them. The error is of type config.Problems
+// Load reads the files and converts them. The error is of type problem.List
 // if they could be read but are wrong.
 func Load(sources []Source) (*changeover.Conversion, error) {
 	r := newReader()
@@ -30,8 +31,8 @@ func Load(sources []Source) (*changeover.Conversion, error) {
 	var nodes []*node
 	for _, s := range sources {
 		if slices.ContainsFunc(nodes, func(n *node) bool { return n.name == s.Node }) {
-			return nil, config.Problems{
-				{Place: config.Place{File: s.Path}, What: fmt.Sprintf("there are two files for the node %s", s.Node),
+			return nil, problem.List{
+				{Place: problem.Place{File: s.Path}, Headline: fmt.Sprintf("there are two files for the node %s", s.Node),
 					Fix: "use NODE=FILE for each, as in n1=keepalived.conf"},
 			}
 		}
@@ -60,7 +61,7 @@ func (r *reader) readNode(s Source, text string) *node {
 	top := r.parse(s, text)
 	n.top = top
 	if len(findNested(top, topLevelBlocks...)) == 0 && len(r.errors) == before {
-		r.fail(config.Place{File: s.Path}, "the file has nothing to convert: no vrrp_instance, virtual_server or global_defs",
+		r.fail(problem.Place{File: s.Path}, "the file has nothing to convert: no vrrp_instance, virtual_server or global_defs",
 			"check that it is a keepalived.conf with one keyword per line; anything after ! or # is a comment")
 	}
 
@@ -84,7 +85,7 @@ func (r *reader) readNode(s Source, text string) *node {
 func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
 	c := newCluster(nodes)
 	if len(nodes) == 1 {
-		r.warn(config.Place{File: nodes[0].file},
+		r.warn(problem.Place{File: nodes[0].file},
 			fmt.Sprintf("only the file of one node (named %s here) was given: the other nodes are missing from the groups",
 				nodes[0].name),
 			"pass the files of all nodes: haven convert keepalived n1=FILE n2=FILE")
@@ -98,7 +99,7 @@ func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
 
 	r.convertLocalServices(nodes)
 	if len(nodes) > 2 {
-		r.warn(config.Place{}, "with three or more nodes, a failover needs a majority of them. A node without one takes over no virtual IP, "+
+		r.warn(problem.Place{}, "with three or more nodes, a failover needs a majority of them. A node without one takes over no virtual IP, "+
 			"and may remove its own; keepalived would continue", "")
 	}
 
@@ -147,19 +148,19 @@ func (r *reader) setDeadtime(c *config.Cluster, nodes []*node) {
 		changeover.SetDeadtime(c, longest)
 	}
 	if all[0] != all[len(all)-1] {
-		r.warn(config.Place{}, fmt.Sprintf("advert_int differs between the instances: Haven has one deadtime, %s",
+		r.warn(problem.Place{}, fmt.Sprintf("advert_int differs between the instances: Haven has one deadtime, %s",
 			config.FormatDuration(c.Deadtime)), "")
 	}
 }
 
 // reader collects the problems of all files.
 type reader struct {
-	errors            config.Problems
-	warnings          config.Problems
-	unsupported       map[string]bool         // statements without an equivalent, as written
-	ids               map[string]config.Place // nodes named in @ conditions
-	addressGroups     map[netip.Addr]string   // the group of each virtual IP
-	hookRoutes        []route                 // routes and rules that hooks add
+	errors            problem.List
+	warnings          problem.List
+	unsupported       map[string]bool          // statements without an equivalent, as written
+	ids               map[string]problem.Place // nodes named in @ conditions
+	addressGroups     map[netip.Addr]string    // the group of each virtual IP
+	hookRoutes        []route                  // routes and rules that hooks add
 	checks            []config.ServiceCheck
 	failbackInstances []*instance       // the preferred instance of each group that fails back
 	files             []changeover.File // all that were read
@@ -177,7 +178,7 @@ type reader struct {
 func newReader() *reader {
 	return &reader{
 		unsupported:   map[string]bool{},
-		ids:           map[string]config.Place{},
+		ids:           map[string]problem.Place{},
 		addressGroups: map[netip.Addr]string{},
 		users:         map[string]bool{},
 	}
@@ -186,16 +187,16 @@ func newReader() *reader {
 // maxProblems limits the number of errors, and of warnings.
 const maxProblems = 200
 
-func (r *reader) fail(p config.Place, what, fix string) {
+func (r *reader) fail(p problem.Place, what, fix string) {
 	if len(r.errors) < maxProblems {
-		r.errors = append(r.errors, config.Problem{Place: p, What: what, Fix: fix})
+		r.errors = append(r.errors, problem.Problem{Place: p, Headline: what, Fix: fix})
 	}
 }
 
 // warn adds a warning once, for the first line that it concerns: the nodes' files are nearly the same.
-func (r *reader) warn(p config.Place, what, fix string) {
-	known := slices.ContainsFunc(r.warnings, func(w config.Problem) bool { return w.What == what })
+func (r *reader) warn(p problem.Place, what, fix string) {
+	known := slices.ContainsFunc(r.warnings, func(w problem.Problem) bool { return w.Headline == what })
 	if !known && len(r.warnings) < maxProblems {
-		r.warnings = append(r.warnings, config.Problem{Place: p, What: what, Fix: fix})
+		r.warnings = append(r.warnings, problem.Problem{Place: p, Headline: what, Fix: fix})
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/convert/changeover"
+	"haven/problem"
 )
 
 // load converts files of the nodes n1, n2, …
@@ -43,9 +44,9 @@ func verify(c *changeover.Conversion) {
 		text += fmt.Sprintf("%q = [\"198.18.255.%d\"]\n", n.Name, i+1)
 	}
 	_, err := haventoml.Parse("", []byte(text+haventoml.FormatFragment(&c.Cluster)))
-	mistakes, _ := errors.AsType[config.Problems](err)
+	mistakes, _ := errors.AsType[problem.List](err)
 	for _, p := range mistakes {
-		c.Warnings = append(c.Warnings, config.Problem{What: "the output must be corrected: " + p.What, Fix: p.Fix})
+		c.Warnings = append(c.Warnings, problem.Problem{Headline: "the output must be corrected: " + p.Headline, Fix: p.Fix})
 	}
 }
 
@@ -457,7 +458,7 @@ func FuzzLoad(f *testing.F) {
 				t.Fatal(err)
 			}
 		}
-		var problems config.Problems
+		var problems problem.List
 		if err != nil && (!errors.As(err, &problems) || len(problems) == 0 || c != nil) {
 			t.Fatalf("%T %v", err, err)
 		}
@@ -466,7 +467,7 @@ func FuzzLoad(f *testing.F) {
 			problems = c.Warnings
 		}
 		for _, p := range problems {
-			if p.What == "" || p.Line > strings.Count(text, "\n")+1 || p.Column > len(p.Excerpt)+1 {
+			if p.Headline == "" || p.Line > strings.Count(text, "\n")+1 || p.Column > len(p.Excerpt)+1 {
 				t.Fatalf("%+v", p)
 			}
 		}
@@ -480,7 +481,7 @@ func TestLastOfThree(t *testing.T) {
 	for nodes, want := range map[int]bool{2: false, 3: true} {
 		c := convert(t, []string{file, file, file}[:nodes]...)
 		if warned := slices.ContainsFunc(c.Warnings,
-			func(p config.Problem) bool { return strings.HasPrefix(p.What, "with three or more nodes") }); warned != want {
+			func(p problem.Problem) bool { return strings.HasPrefix(p.Headline, "with three or more nodes") }); warned != want {
 			t.Errorf("%d nodes: warned is %t: %v", nodes, warned, c.Warnings)
 		}
 	}

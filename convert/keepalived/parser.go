@@ -10,6 +10,7 @@ import (
 
 	"haven/config"
 	"haven/convert/changeover"
+	"haven/problem"
 )
 
 // Limits on the expansion of includes and variables.
@@ -47,7 +48,7 @@ var (
 
 // parse reads a file as the block of a statement without words.
 func (r *reader) parse(s Source, text string) *statement {
-	top := &statement{place: config.Place{File: s.Path}}
+	top := &statement{place: problem.Place{File: s.Path}}
 	p := &parser{reader: r, node: s.Node, stack: []*statement{top}, variables: map[string]string{}}
 	p.files = append(p.files, changeover.File{Node: s.Node, Path: configDir + "keepalived.conf", Content: text})
 	p.parseFile(s.Path, text)
@@ -106,7 +107,7 @@ func (p *parser) parseFile(name, text string) {
 }
 
 // detectTemplate reports a placeholder in a line, and returns whether it proves the file a template.
-func (p *parser) detectTemplate(place config.Place, line string) bool {
+func (p *parser) detectTemplate(place problem.Place, line string) bool {
 	const fix = "use the rendered file, as each node has it in /etc/keepalived"
 	word := config.Placeholder(line)
 	switch {
@@ -138,7 +139,7 @@ func stripComment(line string) string {
 }
 
 // expand substitutes variables.
-func (p *parser) expand(place config.Place, line string) string {
+func (p *parser) expand(place problem.Place, line string) string {
 	p.expanded += len(line)
 	for depth := 0; strings.Contains(line, "$"); depth++ {
 		next := variable.ReplaceAllStringFunc(line, func(name string) string {
@@ -161,7 +162,7 @@ func (p *parser) expand(place config.Place, line string) string {
 	return line
 }
 
-func (p *parser) include(place config.Place, pattern string, required bool) {
+func (p *parser) include(place problem.Place, pattern string, required bool) {
 	path := pattern
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(filepath.Dir(place.File), path)
@@ -215,7 +216,7 @@ func pathOnNode(file, copyDir string) string {
 }
 
 // parseLine splits a line at unquoted braces.
-func (p *parser) parseLine(place config.Place, line string) {
+func (p *parser) parseLine(place problem.Place, line string) {
 	quoted := false
 	from := 0
 	for i := 0; i < len(line); i++ {
@@ -247,7 +248,7 @@ func (p *parser) parseLine(place config.Place, line string) {
 	p.addStatement(place, line[from:])
 }
 
-func (p *parser) addStatement(place config.Place, text string) {
+func (p *parser) addStatement(place problem.Place, text string) {
 	if words := splitWords(text); len(words) > 0 {
 		block := p.stack[len(p.stack)-1]
 		p.statements++
@@ -255,7 +256,7 @@ func (p *parser) addStatement(place config.Place, text string) {
 	}
 }
 
-func (p *parser) openBlock(place config.Place) {
+func (p *parser) openBlock(place problem.Place) {
 	block := p.stack[len(p.stack)-1]
 	if len(block.block) == 0 || block.block[len(block.block)-1].opened {
 		p.warn(place, "there is a { without a keyword: its block is omitted", "use KEYWORD {")
@@ -275,7 +276,7 @@ func (p *parser) openBlock(place config.Place) {
 	p.stack = append(p.stack, last)
 }
 
-func (p *parser) closeBlock(place config.Place) {
+func (p *parser) closeBlock(place problem.Place) {
 	if len(p.stack) == 1 {
 		p.warn(place, "there is a } without a matching {: it is ignored, as keepalived does", "check that no block ends too early")
 		return
@@ -321,14 +322,14 @@ func splitWords(text string) []string {
 }
 
 // linePlace returns the place of a line. It hides passwords and truncates a long line.
-func linePlace(file string, number int, line string) config.Place {
+func linePlace(file string, number int, line string) problem.Place {
 	const maxLength = 200
 	line = password.ReplaceAllString(line, "$1…")
 	if len(line) > maxLength {
 		line = strings.ToValidUTF8(line[:maxLength], "") + "…"
 	}
 	trimmed := strings.TrimLeft(line, " \t")
-	return config.Place{
+	return problem.Place{
 		File:    file,
 		Line:    number,
 		Excerpt: line,

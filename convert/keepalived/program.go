@@ -6,12 +6,12 @@ import (
 	"regexp"
 	"strings"
 
-	"haven/config"
+	"haven/problem"
 )
 
 // program is a command of the file: a check or a notify script.
 type program struct {
-	place config.Place
+	place problem.Place
 	argv  []string // begins with an absolute path
 	shell bool     // the last word is the whole command line, for a shell
 	user  string

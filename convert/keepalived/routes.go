@@ -11,6 +11,7 @@ import (
 	"haven/convert/changeover"
 	"haven/internal/network"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // routeKeys maps the keywords of virtual_routes to the parameters of a route.
@@ -76,7 +77,7 @@ func formatRoute(p map[string]string) string {
 
 // route is a line of virtual_routes or virtual_rules.
 type route struct {
-	place config.Place
+	place problem.Place
 	kind  string // route or rule
 	words []string
 }

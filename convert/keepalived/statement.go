@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // statement is a keyword with its values and its block.
 type statement struct {
-	place  config.Place
+	place  problem.Place
 	number int // counts the statements of a node's files, in the order in which keepalived reads them
 	words  []string
 	block  []*statement

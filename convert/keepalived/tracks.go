@@ -10,6 +10,7 @@ import (
 
 	"haven/config"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // tracker is something that an instance can track: a vrrp_script, a vrrp_track_process, a
@@ -19,7 +20,7 @@ type tracker struct {
 	program             *program            // of a vrrp_script
 	native              config.ServiceCheck // the same test as a native check; without a Type: there is none
 	keyword             string
-	place               config.Place
+	place               problem.Place
 	definition          *statement // nil: it needs none
 	weight              int
 	reverse             bool // the result is inverted
@@ -30,7 +31,7 @@ type tracker struct {
 type track struct {
 	*tracker
 	check  config.ServiceCheck
-	place  config.Place
+	place  problem.Place
 	weight int // how much the priority is lower while the check fails; 0: the instance is in FAULT then
 	bonus  int // how much it is above the configured one while the check passes
 }
@@ -245,7 +246,7 @@ func (r *reader) lookupTracker(line *statement, keyword string, known map[string
 }
 
 // newTrack returns the check for a tracker. In reverse, the priority is lowered or raised while the tracker fails.
-func (r *reader) newTrack(p *tracker, i *instance, place config.Place, weight int, reverse bool) track {
+func (r *reader) newTrack(p *tracker, i *instance, place problem.Place, weight int, reverse bool) track {
 	t := track{tracker: p, check: p.ServiceCheck, place: place, weight: max(weight, -weight), bonus: max(weight, 0)}
 	// Haven refuses a native check of the group's own address.
 	own := slices.ContainsFunc(i.addresses, func(a address) bool { return a.ip == p.native.Address })

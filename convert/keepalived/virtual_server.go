@@ -13,12 +13,13 @@ import (
 
 	"haven/config"
 	"haven/config/haventoml"
+	"haven/problem"
 )
 
 // director is a virtual_server in the file of one node.
 type director struct {
 	config.Director
-	place config.Place
+	place problem.Place
 	hooks []serverHook
 }
 
@@ -113,7 +114,7 @@ func directorName(v config.Virtual) string {
 }
 
 // parseVirtual reads ADDRESS PORT, FIRST-LAST PORT, as in 10.0.0.1-5 80, or fwmark N.
-func (r *reader) parseVirtual(place config.Place, words []string, protocol string, is6 bool) []config.Virtual {
+func (r *reader) parseVirtual(place problem.Place, words []string, protocol string, is6 bool) []config.Virtual {
 	if len(words) > 0 && words[0] == "fwmark" {
 		mark, err := strconv.ParseUint(strings.Join(words[1:], " "), 0, 32)
 		if err != nil || mark == 0 {
@@ -156,7 +157,7 @@ func (r *reader) parseVirtual(place config.Place, words []string, protocol strin
 }
 
 // parseAddressPort reads ADDRESS [PORT]; without a port it is every port.
-func (r *reader) parseAddressPort(place config.Place, words []string) (netip.AddrPort, bool) {
+func (r *reader) parseAddressPort(place problem.Place, words []string) (netip.AddrPort, bool) {
 	port := "0"
 	if len(words) > 1 {
 		port = words[1]

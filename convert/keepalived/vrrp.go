@@ -11,12 +11,13 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // instance is a vrrp_instance in the file of one node.
 type instance struct {
 	node, name string
-	place      config.Place
+	place      problem.Place
 	sync       string // the vrrp_sync_group that it is in; empty: none
 	routerID   int    // virtual_router_id
 	priority   int
@@ -35,7 +36,7 @@ type instance struct {
 
 // address is a line of virtual_ipaddress.
 type address struct {
-	place     config.Place
+	place     problem.Place
 	ip        netip.Addr
 	bits      int
 	nic       string // with its label; empty: the route selects the interface

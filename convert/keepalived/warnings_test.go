@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"haven/config"
 	"haven/config/haventoml"
+	"haven/problem"
 	"haven/test/noneignored"
 )
 
@@ -264,7 +264,7 @@ include /etc/keepalived/none.conf
 
 // TestNoWordIsIgnored: the converter drops no keyword or value silently.
 func TestNoWordIsIgnored(t *testing.T) {
-	read := func(texts ...string) (string, config.Problems) {
+	read := func(texts ...string) (string, problem.List) {
 		r := newReader()
 		var nodes []*node
 		for i, text := range texts {
@@ -282,11 +282,11 @@ func TestNoWordIsIgnored(t *testing.T) {
 	}
 	file := func(n int) string { return fmt.Sprintf(everything, fmt.Sprint(n), fmt.Sprint(3-n)) }
 	second := file(2)
-	noneignored.Check(t, file(1), func(text string) (string, config.Problems) { return read(text, second) },
+	noneignored.Check(t, file(1), func(text string) (string, problem.List) { return read(text, second) },
 		"example.org", "smtp_alert", // the other node's file has them too
 		"enable_script_security", "router_id", "vrrp_garp_interval", "state BACKUP", // they make no difference here
 	)
-	noneignored.Check(t, rarer, func(text string) (string, config.Problems) { return read(text) },
+	noneignored.Check(t, rarer, func(text string) (string, problem.List) { return read(text) },
 		"weight -5:reverse",               // track_script overrides this weight
 		"smtp_alert",                      // there is no recipient
 		"enable_sni",                      // always on in Haven
@@ -366,7 +366,7 @@ func TestAdvice(t *testing.T) {
 			if text := haventoml.Format(&c.Cluster); !strings.Contains(text, test.made) {
 				t.Errorf("%s is missing in:\n%s", test.made, text)
 			}
-			if len(test.warning) > 0 && !slices.ContainsFunc(c.Warnings, func(w config.Problem) bool {
+			if len(test.warning) > 0 && !slices.ContainsFunc(c.Warnings, func(w problem.Problem) bool {
 				return !slices.ContainsFunc(test.warning, func(s string) bool { return !strings.Contains(w.String(), s) })
 			}) {
 				t.Errorf("%q is missing in:\n%v", test.warning, c.Warnings)

@@ -10,6 +10,7 @@ import (
 
 	"haven/config"
 	"haven/config/ldirectord"
+	"haven/problem"
 )
 
 // Conversion is the haven.toml equivalent of an ldirectord.cf.
@@ -21,7 +22,7 @@ type Conversion struct {
 	// Resources are the resources for a group's line: the addresses, then the directors.
 	Resources []string
 	// Warnings lists the differences from ldirectord that affect a service.
-	Warnings config.Problems
+	Warnings problem.List
 	// Unsupported describes the settings that haven.toml cannot express.
 	Unsupported []string
 }
@@ -29,7 +30,7 @@ type Conversion struct {
 // Convert returns the haven.toml equivalent of the file.
 func Convert(f *ldirectord.File) Conversion {
 	var c Conversion
-	c.Warnings = slices.DeleteFunc(slices.Clone(f.Warnings), func(p config.Problem) bool { return p.Consequence })
+	c.Warnings = slices.DeleteFunc(slices.Clone(f.Warnings), func(p problem.Problem) bool { return p.Code == config.Consequence })
 	used := map[string]bool{}
 	for _, d := range f.Directors {
 		v := d.Virtual[0]
@@ -84,7 +85,7 @@ func Convert(f *ldirectord.File) Conversion {
 }
 
 func (c *Conversion) omit(what, fix string) {
-	c.Unsupported = append(c.Unsupported, config.Problem{What: what, Fix: fix}.String())
+	c.Unsupported = append(c.Unsupported, problem.Problem{Headline: what, Fix: fix}.String())
 }
 
 // qualifyAddress returns an address that is valid in haven.toml, adding @localhost to a local user.

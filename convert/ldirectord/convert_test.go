@@ -7,6 +7,7 @@ import (
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/config/ldirectord"
+	"haven/problem"
 	"haven/test/noneignored"
 )
 
@@ -67,7 +68,7 @@ virtual=10.0.0.102:5060
     ops=yes
     service=sip
 `
-	noneignored.Check(t, text, func(text string) (string, config.Problems) {
+	noneignored.Check(t, text, func(text string) (string, problem.List) {
 		f, err := ldirectord.Parse("ldirectord.cf", []byte(text), nil)
 		if err != nil {
 			return err.Error(), nil

@@ -4,20 +4,20 @@ import (
 	"fmt"
 	"strings"
 
-	"haven/config"
+	"haven/problem"
 )
 
 // readCorosync reads corosync.conf. A section becomes an element, and each "name: value" an nvpair in it.
 func readCorosync(file File) (*element, error) {
-	root := &element{Place: config.Place{File: file.Name}, kind: "corosync.conf", consumed: true}
-	newError := func(at config.Place, what string) error {
-		return config.Problems{{Place: at, What: what, Fix: "pass a node's /etc/corosync/corosync.conf after the CIB"}}
+	root := &element{Place: problem.Place{File: file.Name}, kind: "corosync.conf", consumed: true}
+	newError := func(at problem.Place, what string) error {
+		return problem.List{{Place: at, Headline: what, Fix: "pass a node's /etc/corosync/corosync.conf after the CIB"}}
 	}
 
 	at := root
 	depth := 0
 	for i, line := range strings.Split(string(file.Text), "\n") {
-		place := config.Place{File: file.Name, Line: i + 1}
+		place := problem.Place{File: file.Name, Line: i + 1}
 		line = strings.TrimSpace(line)
 		section, opens := strings.CutSuffix(line, "{")
 		name, value, pair := strings.Cut(line, ":")

@@ -15,12 +15,13 @@ import (
 	"unicode"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // element is a part of a CIB or of corosync.conf. It records what the converter has consumed, so
 // that the rest can be reported. A nil element is empty.
 type element struct {
-	config.Place
+	problem.Place
 	kind     string
 	attrs    map[string]string
 	parent   *element
@@ -34,7 +35,7 @@ type element struct {
 // maxDepth limits nesting. A real CIB has about ten levels.
 const maxDepth = 40
 
-func (e *element) add(kind string, at config.Place) *element {
+func (e *element) add(kind string, at problem.Place) *element {
 	child := &element{Place: at, kind: kind, parent: e, attrs: map[string]string{}, read: map[string]bool{"id": true}}
 	e.children = append(e.children, child)
 	return child
@@ -121,7 +122,7 @@ func (e *element) walkUnread(report func(e *element, attr string)) {
 // readCIB returns the <configuration> of a CIB. The rest of it is Pacemaker's state.
 func readCIB(file File) (*element, error) {
 	newError := func(line int, what string) error {
-		return config.Problems{{Place: config.Place{File: file.Name, Line: line}, What: what,
+		return problem.List{{Place: problem.Place{File: file.Name, Line: line}, Headline: what,
 			Fix: "run cibadmin --query > cib.xml on a cluster node; if Pacemaker is stopped, use /var/lib/pacemaker/cib/cib.xml"}}
 	}
 	text := bytes.TrimPrefix(file.Text, []byte("\ufeff"))
@@ -180,7 +181,7 @@ func readXML(name string, text []byte) (root *element, line int, err error) {
 			if depth > maxDepth {
 				return nil, line, fmt.Errorf("elements are nested more than %d deep", maxDepth)
 			}
-			at = at.add(t.Name.Local, config.Place{File: name, Line: line})
+			at = at.add(t.Name.Local, problem.Place{File: name, Line: line})
 			for _, a := range t.Attr {
 				at.attrs[a.Name.Local] = a.Value
 			}

@@ -12,6 +12,7 @@ import (
 	"haven/config"
 	"haven/convert/changeover"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 var hostName = regexp.MustCompile(`^\w[\w.-]*$`)
@@ -32,10 +33,10 @@ func (c *converter) convertNodes() error {
 			continue
 		}
 		if !hostName.MatchString(name) { // it goes into the commands of the plan
-			return config.Problems{{
-				Place: e.Place,
-				What:  fmt.Sprintf("%q is not a host name", name),
-				Fix:   "use the node's uname -n, in a copy of the CIB",
+			return problem.List{{
+				Place:    e.Place,
+				Headline: fmt.Sprintf("%q is not a host name", name),
+				Fix:      "use the node's uname -n, in a copy of the CIB",
 			}}
 		}
 		n := config.Node{Name: name, Votes: 1, Witness: e.get("type") == "ping"}
@@ -52,10 +53,10 @@ func (c *converter) convertNodes() error {
 		}
 	}
 	if len(c.resourceNodes()) == 0 {
-		return config.Problems{{
-			Place: c.cib.Place,
-			What:  "the CIB has no nodes",
-			Fix:   "run cibadmin --query > cib.xml on a node of the running cluster",
+		return problem.List{{
+			Place:    c.cib.Place,
+			Headline: "the CIB has no nodes",
+			Fix:      "run cibadmin --query > cib.xml on a node of the running cluster",
 		}}
 	}
 

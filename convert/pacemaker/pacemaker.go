@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/config"
 	"haven/convert/changeover"
+	"haven/problem"
 )
 
 // File is an input, with its name for messages.
@@ -41,11 +41,11 @@ type converter struct {
 	followUps []followUp // commands that restore what Haven keeps in its state, and not in its file
 	sbd       bool       // the nodes run sbd, which holds their watchdog
 
-	unsupported config.Problems
+	unsupported problem.List
 }
 
 // Convert converts a CIB. corosync may be nil. The registry tells which agents and parameters Haven accepts; no
-// resource is touched. An error is of type config.Problems.
+// resource is touched. An error is of type problem.List.
 func Convert(cib File, corosync *File, registry *agents.Registry) (*changeover.Conversion, error) {
 	c := &converter{agents: registry, attributes: map[string]settings{}, byID: map[string][]*primitive{}, groupNames: map[string]bool{}}
 	var err error
@@ -85,7 +85,7 @@ func Convert(cib File, corosync *File, registry *agents.Registry) (*changeover.C
 
 // warn reports a difference in behaviour, once. A nil element stands for the whole CIB.
 func (c *converter) warn(e *element, what, fix string) {
-	p := config.Problem{Place: cmp.Or(e, c.cib).Place, What: what, Fix: fix}
+	p := problem.Problem{Place: cmp.Or(e, c.cib).Place, Headline: what, Fix: fix}
 	if !slices.Contains(c.Warnings, p) {
 		c.Warnings = append(c.Warnings, p)
 	}
@@ -99,7 +99,7 @@ func (c *converter) dropElement(e *element, what, fix string) {
 
 // reportUnsupported reports that a part of an element's meaning is left out.
 func (c *converter) reportUnsupported(e *element, what, fix string) {
-	p := config.Problem{Place: e.Place, What: what, Fix: fix}
+	p := problem.Problem{Place: e.Place, Headline: what, Fix: fix}
 	if !slices.Contains(c.unsupported, p) {
 		c.unsupported = append(c.unsupported, p)
 	}

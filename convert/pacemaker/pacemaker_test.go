@@ -12,9 +12,9 @@ import (
 
 	"haven/agents"
 	"haven/agents/standard"
-	"haven/config"
 	"haven/config/haventoml"
 	"haven/convert/changeover"
+	"haven/problem"
 	"haven/resources"
 	"haven/test/machine"
 )
@@ -394,7 +394,7 @@ func TestMistakes(t *testing.T) {
 // fuzzed checks that any input gives mistakes or a result that can be printed.
 func fuzzed(t *testing.T, cib, corosync File) {
 	made, err := Convert(cib, &corosync, registry)
-	if _, mistakes := errors.AsType[config.Problems](err); err != nil && !mistakes {
+	if _, mistakes := errors.AsType[problem.List](err); err != nil && !mistakes {
 		t.Fatal(err)
 	} else if err == nil {
 		_ = haventoml.Format(&made.Cluster) + made.Plan.String()

@@ -11,8 +11,8 @@ import (
 	"haven/cluster/api"
 	"haven/config"
 	"haven/control"
-	"haven/control/health"
 	"haven/internal/process"
+	"haven/problem"
 	"haven/test/campaign"
 	"haven/test/remedy"
 	"haven/test/scenario"
@@ -104,7 +104,7 @@ func (h *haven) healthyPrimary(ctx context.Context) (p primary, err error) {
 		if err != nil {
 			return p, err
 		}
-		if r.Health.Level != health.OK {
+		if r.Health.Level != problem.OK {
 			return p, fmt.Errorf("%s says %s: %s", host, r.Health.Level, r.Health.Problems[0])
 		}
 		g := r.Groups[0]
@@ -136,7 +136,7 @@ func (h *haven) recommendedFixes(ctx context.Context) (commands []remedy.Command
 	for _, node := range h.Nodes {
 		r, _ := h.report(ctx, node) // a daemon that does not answer names none
 		for _, p := range r.Health.Problems {
-			for _, c := range remedy.Commands(node, p.String(), p.Fix) {
+			for _, c := range remedy.Commands(node, p.OneLine(), p.Fix) {
 				if c.Line != readOnlyCommand && !strings.Contains(c.Line, "--force") && !slices.Contains(commands, c) {
 					commands = append(commands, c)
 				}

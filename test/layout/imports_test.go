@@ -20,7 +20,7 @@ const root = "../.."
 
 // layers lists the top folders of the product from the bottom. Each imports only those before it.
 var layers = []string{
-	"internal", "config", "cluster", "checks", "director", "agents", "fencing", "membership", "resources",
+	"internal", "problem", "config", "cluster", "checks", "director", "agents", "fencing", "membership", "resources",
 	"control", "convert", "cmd",
 }
 
@@ -128,7 +128,8 @@ func coreMayImport(file, imported string) bool {
 	case within(imported, "haven/cluster"):
 		return true
 	case host == "haven":
-		return slices.Contains([]string{"haven/config", "haven/internal/clock", "haven/internal/diag", "haven/internal/phrase"}, imported)
+		pure := []string{"config", "problem", "internal/clock", "internal/diag", "internal/phrase"}
+		return slices.Contains(pure, strings.TrimPrefix(imported, "haven/"))
 	case strings.Contains(host, "."):
 		isRaft := within(imported, "go.etcd.io/raft/v3") || within(imported, "google.golang.org/protobuf")
 		return isRaft && within(file, "cluster/internal/consensus")

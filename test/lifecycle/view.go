@@ -10,16 +10,17 @@ import (
 	"haven/cluster/api"
 	"haven/control"
 	"haven/control/health"
+	"haven/problem"
 )
 
 // view is the status of all machines at one moment.
 type view struct {
 	reports  map[*machine]*control.Report // of the daemons that answer
-	problems []problem
+	problems []reported
 }
 
-// problem is a line of a machine's status, with its remedy.
-type problem struct {
+// reported is a line of a machine's status, with its remedy.
+type reported struct {
 	reporter  *machine
 	text, fix string
 }
@@ -46,8 +47,8 @@ func (l *harness) fetchStatus() view {
 			listed = append(listed, n.Name)
 		}
 		for _, p := range r.Health.Problems {
-			if p.Level != health.OK {
-				v.problems = append(v.problems, problem{m, p.String(), p.Fix})
+			if p.Level != problem.OK {
+				v.problems = append(v.problems, reported{m, p.OneLine(), p.Fix})
 			}
 		}
 	}
@@ -58,7 +59,7 @@ func (l *harness) fetchStatus() view {
 			expected = slices.Contains(l.members, m)
 		}
 		if expected && v.reports[m] == nil {
-			v.problems = append(v.problems, problem{reporter: m, text: "its daemon does not answer"})
+			v.problems = append(v.problems, reported{reporter: m, text: "its daemon does not answer"})
 		}
 	}
 	return v
@@ -77,7 +78,7 @@ func (v view) checkHeadlines() error {
 	for m, r := range v.reports {
 		problems := health.Merge(r.Health.Problems)
 		if len(problems) == 0 {
-			problems = []health.Problem{{Level: health.OK, Headline: r.Health.Summary}}
+			problems = []problem.Problem{{Level: problem.OK, Headline: r.Health.Summary}}
 		}
 		for _, p := range problems {
 			line := p.Level.String() + ": " + p.Headline

@@ -11,6 +11,7 @@ import (
 
 	"haven/control"
 	"haven/control/health"
+	"haven/problem"
 	"haven/test/campaign"
 	"haven/test/remedy"
 	"haven/test/scenario"
@@ -158,7 +159,7 @@ func (c *cluster) repair(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if verdict.Level != health.OK {
+		if verdict.Level != problem.OK {
 			c.followAdvice(ctx, host, verdict.Problems)
 			worst := verdict.Problems[0]
 			return fmt.Errorf("%s says %s: %s; fix: %s", host, verdict.Level, worst, worst.Fix)
@@ -202,7 +203,7 @@ func (c *cluster) verdict(ctx context.Context, host string) (health.Verdict, err
 	return report.Health, err
 }
 
-func (c *cluster) followAdvice(ctx context.Context, reporter string, problems []health.Problem) {
+func (c *cluster) followAdvice(ctx context.Context, reporter string, problems []problem.Problem) {
 	for _, command := range c.operator.Due(advice(reporter, problems)) {
 		c.remedies = append(c.remedies, command.Line)
 		if err := c.run(ctx, command.Node, command.Line); err != nil {
@@ -213,9 +214,9 @@ func (c *cluster) followAdvice(ctx context.Context, reporter string, problems []
 
 // advice returns the commands that the problems name, but none with --force. DRBD's are in the text, not after "fix:".
 // The operator confirms a resync: if that overwrites the wrong copy, the audit finds lost writes.
-func advice(reporter string, problems []health.Problem) (commands []remedy.Command) {
+func advice(reporter string, problems []problem.Problem) (commands []remedy.Command) {
 	for _, p := range problems {
-		for _, c := range remedy.Commands(reporter, p.String(), p.String()+"; "+p.Fix) {
+		for _, c := range remedy.Commands(reporter, p.OneLine(), p.OneLine()+"; "+p.Fix) {
 			if node, isResync := strings.CutPrefix(c.Line, "haven drbd resync r0 "); isResync {
 				c.Line += " --overwrite " + node + ":" + backingDisk
 			}

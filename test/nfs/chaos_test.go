@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"haven/agents/drbd"
-	"haven/control/health"
+	"haven/problem"
 	"haven/test/scenario"
 )
 
@@ -22,7 +22,7 @@ func TestAdviceIsConfirmedButNotForced(t *testing.T) {
 		Headline: "n2 is Diskless and cannot take over",
 		Fix:      "after fixing or replacing its disk, run: haven drbd resync r0 n2",
 	}
-	got := advice("n1", []health.Problem{
+	got := advice("n1", []problem.Problem{
 		{
 			Headline: "nfs/drbddisk on n1 is degraded",
 			Cause:    "r0: " + diskless.String(),

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"haven/config"
+	"haven/problem"
 )
 
 var wordPattern = regexp.MustCompile(`[^\s{}"]+`)
@@ -16,12 +16,12 @@ var wordPattern = regexp.MustCompile(`[^\s{}"]+`)
 // Check removes each value from text in turn. The output or the problems of read must then
 // change, or a problem must already quote the word. Each exception has the form "PART OF
 // LINE:WORD"; an empty WORD means all words of the line.
-func Check(t *testing.T, text string, read func(text string) (printed string, problems config.Problems), exceptions ...string) {
+func Check(t *testing.T, text string, read func(text string) (printed string, problems problem.List), exceptions ...string) {
 	t.Helper()
-	convert := func(text string) (string, config.Problems) {
+	convert := func(text string) (string, problem.List) {
 		printed, problems := read(text)
 		for _, p := range problems {
-			printed += fmt.Sprintln("\n", p.Line, p.What, p.Fix)
+			printed += fmt.Sprintln("\n", p.Line, p.Headline, p.Fix)
 		}
 		return printed, problems
 	}
@@ -39,7 +39,7 @@ func Check(t *testing.T, text string, read func(text string) (printed string, pr
 			without[i] = line[:at[0]] + line[at[1]:]
 			w := line[at[0]:at[1]]
 			output, _ := convert(strings.Join(without, "\n"))
-			quoted := slices.ContainsFunc(problems, func(p config.Problem) bool {
+			quoted := slices.ContainsFunc(problems, func(p problem.Problem) bool {
 				return p.Line == i+1 && strings.Contains(p.Excerpt, w)
 			})
 			if output != baseline || quoted {

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"haven/cluster/api"
-	"haven/config"
+	"haven/problem"
 	"haven/test/lab"
 	"haven/test/lab/testcluster"
 )
@@ -70,7 +70,7 @@ func converted(t *testing.T, l *lab.Lab, p *pair) haven {
 	out, err := l.Node("n1").Run(*patience, programs.Haven, args...)
 	var made struct {
 		Text     string
-		Warnings config.Problems
+		Warnings problem.List
 	}
 	if err != nil || json.Unmarshal([]byte(out), &made) != nil {
 		t.Fatalf("haven convert: %v\n%s", err, out)
@@ -81,7 +81,7 @@ func converted(t *testing.T, l *lab.Lab, p *pair) haven {
 		t.Fatal(err)
 	}
 	for _, s := range p.steps {
-		warns := slices.ContainsFunc(made.Warnings, func(w config.Problem) bool { return strings.Contains(w.What, s.warning) })
+		warns := slices.ContainsFunc(made.Warnings, func(w problem.Problem) bool { return strings.Contains(w.Headline, s.warning) })
 		if s.warning != "" && !warns && !strings.Contains(string(reference), s.warning) {
 			t.Errorf("%s %s: neither a warning nor the reference says %q", s.node, s.fault, s.warning)
 		}

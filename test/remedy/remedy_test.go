@@ -55,7 +55,7 @@ func TestCommandsOfTheStatus(t *testing.T) {
 		c.change(&s)
 		var got []Command
 		for _, p := range health.Assess(s, nil).Problems {
-			got = append(got, Commands("n1", p.String(), p.Fix)...)
+			got = append(got, Commands("n1", p.OneLine(), p.Fix)...)
 		}
 		if fmt.Sprint(got) != c.want {
 			t.Errorf("%s: got %v, want %s", c.name, got, c.want)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/problem"
 )
 
 var labs = []string{"systemd", "kernel", "namespaces"}
@@ -31,7 +32,7 @@ var (
 	debName  = regexp.MustCompile(`^[a-z0-9][a-z0-9.+-]+$`)
 )
 
-// Load reads a scenario from a file. Syntax errors are [config.Problems].
+// Load reads a scenario from a file. Syntax errors are [problem.List].
 func Load(path string) (*Scenario, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -41,9 +42,9 @@ func Load(path string) (*Scenario, error) {
 }
 
 // Parse reads a scenario from text; file names it in messages. It returns all
-// errors at once, as [config.Problems].
+// errors at once, as [problem.List].
 func Parse(file, text string) (*Scenario, error) {
-	p := &parser{scenario: &Scenario{File: file}, jobs: map[string]bool{}, disks: map[string]config.Place{}}
+	p := &parser{scenario: &Scenario{File: file}, jobs: map[string]bool{}, disks: map[string]problem.Place{}}
 	p.scenario.Topology.Links = 1
 	p.parseLines(strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n"), 1)
 	p.finish()
@@ -62,7 +63,7 @@ func (p *parser) parseLines(lines []string, first int) {
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
-		place := config.Place{File: p.scenario.File, Line: first + at, Excerpt: line, Column: 1, Length: len(line)}
+		place := problem.Place{File: p.scenario.File, Line: first + at, Excerpt: line, Column: 1, Length: len(line)}
 		if isBlank(line[0]) {
 			p.addProblem(place, "this line is indented, but there is no block above it", "begin it at the left margin")
 			continue
@@ -85,7 +86,7 @@ func (p *parser) parseLines(lines []string, first int) {
 }
 
 // parseInclude parses another file, whose path is relative to the scenario's. Its steps get the number of this line.
-func (p *parser) parseInclude(place config.Place, name string) {
+func (p *parser) parseInclude(place problem.Place, name string) {
 	if p.including || len(p.scenario.Steps) > 0 {
 		p.addProblem(place, "include must come before the first step, and cannot be nested", "")
 		return
@@ -110,7 +111,7 @@ func continuesBlock(line string) bool {
 }
 
 // parseRepeat reads the lines below it several times over.
-func (p *parser) parseRepeat(place config.Place, words, body []string) {
+func (p *parser) parseRepeat(place problem.Place, words, body []string) {
 	times := 0
 	if len(words) == 1 {
 		times, _ = strconv.Atoi(words[0])
@@ -178,19 +179,19 @@ func dedent(lines []string) string {
 type parser struct {
 	scenario *Scenario
 	jobs     map[string]bool // name → it is a watch
-	disks    map[string]config.Place
-	problems config.Problems
+	disks    map[string]problem.Place
+	problems problem.List
 
 	repeating bool
 	including bool
 }
 
-func (p *parser) addProblem(place config.Place, what, fix string) {
-	p.problems = append(p.problems, config.Problem{Place: place, What: what, Fix: fix})
+func (p *parser) addProblem(place problem.Place, what, fix string) {
+	p.problems = append(p.problems, problem.Problem{Place: place, Headline: what, Fix: fix})
 }
 
 // parseLine reads one line and the block below it.
-func (p *parser) parseLine(place config.Place, line, body string) {
+func (p *parser) parseLine(place problem.Place, line, body string) {
 	words := strings.Fields(line)
 	if len(words) == 0 {
 		return // only unusual white space
@@ -223,7 +224,7 @@ func (p *parser) parseLine(place config.Place, line, body string) {
 
 // finish runs the checks that need the whole file.
 func (p *parser) finish() {
-	whole := config.Place{File: p.scenario.File}
+	whole := problem.Place{File: p.scenario.File}
 	t := p.scenario.Topology
 	if len(p.scenario.Labs) == 0 {
 		p.addProblem(whole, "no lab is named that can play this", "a line such as: lab "+strings.Join(labs, " "))
@@ -254,7 +255,7 @@ func keywords() string {
 // reader parses the words of one line. It reports only the line's first error.
 type reader struct {
 	*parser
-	place    config.Place
+	place    problem.Place
 	line     string
 	words    []string // not read yet
 	body     string

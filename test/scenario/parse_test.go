@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/config"
+	"haven/problem"
 )
 
 const head = "lab systemd\nnodes n1 n2\nwitness w1\nclient c1\nlinks 2\n"
@@ -155,7 +155,7 @@ func TestMistakes(t *testing.T) {
 		}
 	}
 	_, err := Parse("x.txt", "    indented\nwait 1s\nfrob\n")
-	var problems config.Problems
+	var problems problem.List
 	if !errors.As(err, &problems) || len(problems) != 4 { // and no lab, no nodes
 		t.Errorf("not all mistakes are found at once: %v", err)
 	}
@@ -224,7 +224,7 @@ func FuzzParse(f *testing.F) {
 			}
 			return
 		}
-		var problems config.Problems
+		var problems problem.List
 		if s != nil || !errors.As(err, &problems) {
 			t.Fatalf("an error without a position: %v", err)
 		}

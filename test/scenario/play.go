@@ -13,9 +13,9 @@ import (
 	"sync"
 	"time"
 
-	"haven/config"
 	"haven/config/key"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // Programs holds the files that are installed on nodes and witnesses.
@@ -74,7 +74,7 @@ func (p *Player) Play(ctx context.Context, s *Scenario, l Lab) error {
 	}
 
 	pb.lastAction = time.Now()
-	var failures config.Problems
+	var failures problem.List
 	for _, step := range s.Steps {
 		fmt.Fprintf(p.Out, "%8.2f  %s", time.Since(pb.began).Seconds(), step.summary())
 		begin := time.Now()
@@ -90,9 +90,9 @@ func (p *Player) Play(ctx context.Context, s *Scenario, l Lab) error {
 			continue
 		}
 
-		failure := config.Problems{{
-			Place: config.Place{File: s.File, Line: step.Line, Excerpt: step.Text},
-			What:  err.Error(),
+		failure := problem.List{{
+			Place:    problem.Place{File: s.File, Line: step.Line, Excerpt: step.Text},
+			Headline: err.Error(),
 		}}
 		fmt.Fprintf(p.Out, "  FAILED\n%v\n", failure)
 		failures = append(failures, failure...)

@@ -12,6 +12,7 @@ import (
 	"haven/config"
 	"haven/config/consistency"
 	"haven/config/haventoml"
+	"haven/problem"
 )
 
 // apply offers the newest file to the whole cluster, as `haven configure apply`
@@ -110,7 +111,7 @@ func (w *World) onPolicyChanged() {
 }
 
 // Verify returns what `haven configure verify` finds in the operator's newest file.
-func (w *World) Verify() (errs, warnings config.Problems) {
+func (w *World) Verify() (errs, warnings problem.List) {
 	file := w.file
 	errs, warnings = haventoml.Validate(&file, config.Nowhere)
 	moreErrs, moreWarnings := consistency.DefaultRequires(&file, config.Nowhere)
@@ -121,7 +122,7 @@ func (w *World) Verify() (errs, warnings config.Problems) {
 func (w *World) validateFile() error {
 	errs, _ := w.Verify()
 	if len(errs) > 0 {
-		return fmt.Errorf("the file is refused: %s", errs[0].What)
+		return fmt.Errorf("the file is refused: %s", errs[0].Headline)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"haven/cluster/api"
 	"haven/config"
 	"haven/control/health"
+	"haven/problem"
 )
 
 // I33: OK implies failover. If the status is OK on every node, and does not say that a group has nowhere to go, then
@@ -54,7 +55,7 @@ func (c *command) failover() error {
 // whyMayNotFailOver returns why nothing promises that a group survives its owner.
 func (w *World) whyMayNotFailOver(g *api.GroupStatus, owner *node) exemption {
 	warns := func(n *node) bool {
-		return n.responsive() && !n.witness && health.Assess(*n.daemon.status(), nil).Level != health.OK
+		return n.responsive() && !n.witness && health.Assess(*n.daemon.status(), nil).Level != problem.OK
 	}
 	sharesSupply := func(d config.FenceDevice) bool { return w.fences.device(d.Name).power == owner.name }
 	switch {

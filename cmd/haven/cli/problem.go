@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"haven/control/health"
+	"haven/problem"
 )
 
 // Labels are aligned to the right, as in systemctl status.
@@ -16,7 +17,7 @@ const (
 
 // FormatProblem lays out a problem for people: the level and the headline, then a labelled line for each detail.
 // All commands show problems this way. On a terminal the text is wrapped, but no command is broken.
-func (env *Env) FormatProblem(p health.Problem) string {
+func (env *Env) FormatProblem(p problem.Problem) string {
 	p = p.Fit()
 	var b strings.Builder
 	level := p.Level.String()

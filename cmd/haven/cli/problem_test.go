@@ -6,15 +6,15 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"haven/control/health"
+	"haven/problem"
 )
 
 func terminal(columns int) *Env {
 	return &Env{Terminal: true, TerminalSize: func() (int, int) { return 24, columns }}
 }
 
-var longProblem = health.Problem{
-	Level:    health.Crit,
+var longProblem = problem.Problem{
+	Level:    problem.Crit,
 	Headline: "web has not failed over, and may still be running on n2",
 	Cause:    "the data on n2 is Diskless; when it is repaired: haven drbd resync r0 n2",
 	Output:   "bind() failed",
@@ -71,7 +71,7 @@ func TestPipedProblemIsNotWrapped(t *testing.T) {
 func TestColorsKeepATableAligned(t *testing.T) {
 	var b strings.Builder
 	env := &Env{Out: &b, Color: true}
-	env.PrintTable([]string{"STATE", "NODE"}, []string{env.Paint(health.OK, "up"), "n1"})
+	env.PrintTable([]string{"STATE", "NODE"}, []string{env.Paint(problem.OK, "up"), "n1"})
 	if got := colorPattern.ReplaceAllString(b.String(), ""); got != "STATE  NODE\nup     n1\n" {
 		t.Errorf("got %q", got)
 	}

@@ -5,16 +5,16 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"haven/control/health"
+	"haven/problem"
 )
 
 // levelColors are the terminal's escape sequences for green, yellow and bold red.
-var levelColors = map[health.Level]string{health.OK: "\x1b[32m", health.Warn: "\x1b[33m", health.Crit: "\x1b[1;31m"}
+var levelColors = map[problem.Level]string{problem.OK: "\x1b[32m", problem.Warn: "\x1b[33m", problem.Crit: "\x1b[1;31m"}
 
 const bold = "\x1b[1m"
 
 // Paint returns text in the color of a level, or unchanged if the output has no colors.
-func (env *Env) Paint(level health.Level, text string) string {
+func (env *Env) Paint(level problem.Level, text string) string {
 	return env.style(levelColors[level], text)
 }
 

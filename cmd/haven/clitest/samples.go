@@ -12,16 +12,17 @@ import (
 	"haven/control/health"
 	"haven/control/server"
 	"haven/director/status"
+	"haven/problem"
 )
 
 // Diagnoses returns sample findings of haven doctor.
 func Diagnoses() []control.Diagnosis {
 	silent := control.Finding{Check: "silence",
-		Level: health.Warn, Symptom: "a failure goes unnoticed until a second one takes the service down",
+		Level: problem.Warn, Symptom: "a failure goes unnoticed until a second one takes the service down",
 		Headline: "failures are not reported", Cause: "there are no [alerts] and no metrics",
 		Fix: "email = [\"YOU@example.org\"] in [alerts.me] of haven.toml; then haven alerts test"}
 	shut := control.Finding{Check: "firewall",
-		Level: health.Crit, Symptom: "nodes cannot reach each other, now or after the next boot",
+		Level: problem.Crit, Symptom: "nodes cannot reach each other, now or after the next boot",
 		Headline: "firewalld will block port 694/udp on eth0 after the next boot or reload", Cause: "no rule accepts it in zone public",
 		Fix: "firewall-cmd --permanent --zone=public --add-port=694/udp --add-port=694/tcp && firewall-cmd --reload"}
 	return []control.Diagnosis{

@@ -17,6 +17,7 @@ import (
 	"haven/control"
 	"haven/internal/phrase"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // applyFlags are the options of the commands that apply a configuration.
@@ -338,7 +339,7 @@ func risks(file string, a control.Applied) (texts []string) {
 // lineRisks lists the stops that need confirmation because a group's new line has a warning. Otherwise a typo
 // such as /dev/drbd1 for /dev/drbd0 would stop a healthy service before the warning can be read.
 func lineRisks(line string, a control.Applied) (texts []string) {
-	isAboutLine := func(p config.Problem) bool { return strings.Contains(p.Excerpt, line) }
+	isAboutLine := func(p problem.Problem) bool { return strings.Contains(p.Excerpt, line) }
 	if line == "" || !slices.ContainsFunc(a.Warnings, isAboutLine) {
 		return nil
 	}

@@ -17,6 +17,7 @@ import (
 	"haven/cmd/haven/configure"
 	"haven/config"
 	"haven/control"
+	"haven/problem"
 )
 
 const newDigest = "55aa0c1d22e3f401"
@@ -35,8 +36,8 @@ func applying(x *clitest.Fixture, changes []api.Transition, after ...func(s *api
 			return out, fmt.Errorf("nobody gave the order")
 		case strings.Contains(a.Text, "deadtme"):
 			out.Code, out.Text = api.CodeBadConfig, a.File+" has errors: nothing was changed"
-			out.Errors = config.Problems{
-				{Place: config.Place{File: a.File, Line: 2, Excerpt: `deadtme = "3s"`, Column: 1, Length: 7}, What: `unknown key "deadtme"`, Fix: "deadtime"},
+			out.Errors = problem.List{
+				{Place: problem.Place{File: a.File, Line: 2, Excerpt: `deadtme = "3s"`, Column: 1, Length: 7}, Headline: `unknown key "deadtme"`, Fix: "deadtime"},
 			}
 			return out, nil
 		case a.Text == "same":

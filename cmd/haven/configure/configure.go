@@ -12,6 +12,7 @@ import (
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/control"
+	"haven/problem"
 )
 
 // defaultConfig is the file the daemon reads.
@@ -27,7 +28,7 @@ func Command(env *cli.Env) *cobra.Command {
 }
 
 // printWarnings prints a configuration's warnings to standard error.
-func printWarnings(env *cli.Env, warnings config.Problems) {
+func printWarnings(env *cli.Env, warnings problem.List) {
 	for _, p := range warnings {
 		fmt.Fprintf(env.Err, "warning: %s\n", p)
 	}

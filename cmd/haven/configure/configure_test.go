@@ -12,9 +12,9 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/clitest"
 	"haven/cmd/haven/configure"
-	"haven/config"
 	"haven/config/haventoml"
 	"haven/control"
+	"haven/problem"
 )
 
 func TestConfigureShowAndDiff(t *testing.T) {
@@ -52,7 +52,7 @@ func TestConfigureReload(t *testing.T) {
 		t.Errorf("a refused reload: %d %q", code, text)
 	}
 	x.Daemon.ReloadFunc = func(context.Context, string, bool) (control.Reloaded, error) {
-		return control.Reloaded{OrderResult: api.OrderResult{Text: "done"}, Warnings: config.Problems{{What: "one link"}}}, nil
+		return control.Reloaded{OrderResult: api.OrderResult{Text: "done"}, Warnings: problem.List{{Headline: "one link"}}}, nil
 	}
 	if text, code := x.Haven(t, "configure", "reload"); code != 0 || text != "warning: one link\ndone\n" {
 		t.Errorf("a reload with a warning: %d %q", code, text)

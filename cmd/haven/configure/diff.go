@@ -9,6 +9,7 @@ import (
 	"haven/cmd/haven/cli"
 	"haven/config"
 	"haven/config/haventoml"
+	"haven/problem"
 )
 
 // DiffResult is what diff prints as JSON.
@@ -45,7 +46,7 @@ Exit codes as for diff(1): 0 equal, 1 different; others are errors.`,
 					return err
 				}
 				loaded, _, err := s.Load()
-				if mistakes, ok := errors.AsType[config.Problems](err); ok {
+				if mistakes, ok := errors.AsType[problem.List](err); ok {
 					return cli.Errorf(api.CodeBadConfig, "%s cannot be compared, it has errors:\n%v", s.path(), mistakes)
 				}
 				if err != nil {

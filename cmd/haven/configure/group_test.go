@@ -13,11 +13,11 @@ import (
 	"haven/cmd/haven/cli"
 	"haven/cmd/haven/clitest"
 	"haven/cmd/haven/configure"
-	"haven/config"
 	"haven/config/consistency"
 	"haven/config/haventoml"
 	"haven/control"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 const (
@@ -192,7 +192,7 @@ func TestGroupAsksBeforeStoppingForALineWithAWarning(t *testing.T) {
 		c := newEditedCluster(t, threeVotes+"[groups]\nweb = 'n1 nginx'\n")
 		c.Daemon.ApplyFunc = func(ctx context.Context, user string, a control.ApplyRequest) (control.Applied, error) {
 			out, err := c.apply(ctx, user, a)
-			out.Warnings = config.Problems{{Place: config.Place{Excerpt: test.warnedLine}, What: "a typo"}}
+			out.Warnings = problem.List{{Place: problem.Place{Excerpt: test.warnedLine}, Headline: "a typo"}}
 			out.Changes = []api.Transition{{Group: "web", What: api.TransitionRestart, Stops: test.stops}}
 			return out, err
 		}

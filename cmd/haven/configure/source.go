@@ -13,6 +13,7 @@ import (
 	"haven/config/haventoml"
 	"haven/control"
 	"haven/fencing"
+	"haven/problem"
 	"haven/resources"
 )
 
@@ -27,7 +28,7 @@ type Source struct {
 }
 
 // checkFenceDevices validates the fence devices against this machine's fence agents.
-func (s *Source) checkFenceDevices(c *config.Cluster, at config.Locate) (mistakes, warnings config.Problems) {
+func (s *Source) checkFenceDevices(c *config.Cluster, at config.Locate) (mistakes, warnings problem.List) {
 	if !s.CheckAgents {
 		return nil, nil
 	}
@@ -75,10 +76,10 @@ func (s *Source) path() string {
 }
 
 // Load reads the source and adds the defaults of this machine's agents. It returns mistakes as an
-// error of type config.Problems, possibly together with warnings.
-func (s *Source) Load() (*haventoml.Loaded, config.Problems, error) {
+// error of type problem.List, possibly together with warnings.
+func (s *Source) Load() (*haventoml.Loaded, problem.List, error) {
 	r, err := s.Read()
-	var warnings, mistakes config.Problems
+	var warnings, mistakes problem.List
 	if r != nil {
 		warnings = r.Warnings
 	}
@@ -89,7 +90,7 @@ func (s *Source) Load() (*haventoml.Loaded, config.Problems, error) {
 		return nil, warnings, cli.FileError(err)
 	}
 	if s.Node != "" && r.Node == "" {
-		return nil, warnings, config.Problems{{Place: config.Place{File: s.path()}, What: "there is no node " + s.Node,
+		return nil, warnings, problem.List{{Place: problem.Place{File: s.path()}, Headline: "there is no node " + s.Node,
 			Fix: "--node with one of its nodes"}}
 	}
 	return r.Loaded, warnings, nil

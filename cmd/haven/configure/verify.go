@@ -8,19 +8,19 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
-	"haven/config"
 	"haven/config/failover"
 	"haven/config/haventoml"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 // VerifyResult is what verify prints as JSON.
 type VerifyResult struct {
-	Files    []string        `json:"files"`
-	Valid    bool            `json:"valid"`
-	Errors   config.Problems `json:"errors,omitempty"`
-	Warnings config.Problems `json:"warnings,omitempty"`
-	Digest   string          `json:"digest,omitempty"`
+	Files    []string     `json:"files"`
+	Valid    bool         `json:"valid"`
+	Errors   problem.List `json:"errors,omitempty"`
+	Warnings problem.List `json:"warnings,omitempty"`
+	Digest   string       `json:"digest,omitempty"`
 	// Takeover is how long the takeover of each group takes; durations in nanoseconds.
 	Takeover []failover.Estimate `json:"takeover,omitempty"`
 }

@@ -19,6 +19,7 @@ import (
 	"haven/config/haventoml"
 	"haven/convert/changeover"
 	"haven/internal/network"
+	"haven/problem"
 )
 
 // addSiteFlags adds the --address flag to a converter's command, and the changeover plan to its help text.
@@ -78,8 +79,8 @@ func finishConversion(env *cli.Env, cmd *cobra.Command, files string, converted 
 
 // nothingToConvert returns the error for files that do not yield the thing named. An empty haven.toml
 // would replace a working cluster with one that runs nothing.
-func nothingToConvert(missing string) config.Problems {
-	return config.Problems{{What: "found no " + missing + " that can be converted", Fix: "check that these are the files that the cluster uses"}}
+func nothingToConvert(missing string) problem.List {
+	return problem.List{{Headline: "found no " + missing + " that can be converted", Fix: "check that these are the files that the cluster uses"}}
 }
 
 // verifyConversion validates the output as haven configure verify would, appended to the file's existing text.
@@ -92,9 +93,9 @@ func verifyConversion(converted *changeover.Conversion, before string, onNode bo
 		s.Text = before + converted.Text()
 		_, err = s.Read()
 	}
-	errs, _ := errors.AsType[config.Problems](err) // a text cannot be unreadable
+	errs, _ := errors.AsType[problem.List](err) // a text cannot be unreadable
 	for _, p := range errs {
-		p.What = "the output must be corrected: " + p.What
+		p.Headline = "the output must be corrected: " + p.Headline
 		converted.Warnings = append(converted.Warnings, p)
 	}
 }

@@ -29,6 +29,7 @@ import (
 	"haven/convert/ldirectord"
 	"haven/convert/pacemaker"
 	"haven/internal/phrase"
+	"haven/problem"
 	"haven/resources"
 )
 
@@ -51,8 +52,8 @@ type Conversion struct {
 	File        string          `json:"file"`
 	Text        string          `json:"text,omitempty"` // a haven.toml, or tables of one
 	Words       []string        `json:"words,omitempty"`
-	Errors      config.Problems `json:"errors,omitempty"`
-	Warnings    config.Problems `json:"warnings,omitempty"`
+	Errors      problem.List    `json:"errors,omitempty"`
+	Warnings    problem.List    `json:"warnings,omitempty"`
 	Unsupported []string        `json:"unsupported,omitempty"` // settings that haven.toml cannot express
 	Plan        changeover.Plan `json:"plan,omitzero"`
 }
@@ -225,9 +226,9 @@ Exit codes: 0 done, 66 file not found, 78 invalid input.`,
 				v.Warnings = made.Warnings
 				v.Unsupported = made.Unsupported
 				if slices.ContainsFunc(made.Directors, hasPassword) {
-					v.Warnings = append(v.Warnings, config.Problem{
-						Place: config.Place{File: args[0]},
-						What:  "the output contains this file's passwords in clear text",
+					v.Warnings = append(v.Warnings, problem.Problem{
+						Place:    problem.Place{File: args[0]},
+						Headline: "the output contains this file's passwords in clear text",
 						Fix: `use password_file = "/etc/haven/check.pass" instead of password, and secret_file instead of secret; ` +
 							"create the files with mode 0600 on every node that can run the director",
 					})

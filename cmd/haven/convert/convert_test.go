@@ -62,7 +62,7 @@ func TestConvertLdirectord(t *testing.T) {
 			t.Error("the converted configuration has no director")
 		}
 		for _, w := range loaded.Warnings {
-			if strings.Contains(w.What, "address") { // the group must list addresses before directors
+			if strings.Contains(w.Headline, "address") { // the group must list addresses before directors
 				t.Error(w)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/control/health"
+	"haven/problem"
 )
 
 func databaseStatusCommand(env *cli.Env) *cobra.Command {
@@ -52,7 +53,7 @@ func databaseStatus(env *cli.Env, cmd *cobra.Command, words []string) error {
 	var result error
 	for i, d := range all {
 		problems := report.Health.About(report.Status, []string{d.Group})
-		if problems.Level != health.OK {
+		if problems.Level != problem.OK {
 			result = cli.ExitCode(api.CodeError)
 		}
 		if !env.JSON {
@@ -84,7 +85,7 @@ func printDatabase(env *cli.Env, d health.Database, h health.Verdict) {
 				x.Node, path)
 		}
 	}
-	if h.Level != health.OK {
+	if h.Level != problem.OK {
 		env.Printf("%s", env.FormatVerdict(h))
 	}
 }

@@ -16,10 +16,10 @@ import (
 	"haven/cmd/haven/configure"
 	"haven/control"
 	"haven/control/doctor"
-	"haven/control/health"
 	"haven/internal/clock/sysclock"
 	"haven/internal/phrase"
 	"haven/internal/version"
+	"haven/problem"
 	"haven/resources"
 )
 
@@ -50,7 +50,7 @@ Exit codes: 0 no findings, 1 warnings, 2 a failover or the next boot will cause 
 				printWatchdogs(cmd.Context(), env)
 				printDiagnoses(env, all, alone)
 			}
-			if level := worstLevel(all); level != health.OK {
+			if level := worstLevel(all); level != problem.OK {
 				return cli.ExitCode(int(level))
 			}
 			return nil
@@ -153,11 +153,11 @@ func WarnAboutHost(ctx context.Context, env *cli.Env) {
 // PrintFinding prints a finding with its impact and its fix. where lists the nodes that have it, or is empty.
 // It precedes the headline if there is room.
 func PrintFinding(env *cli.Env, f control.Finding, where string) {
-	p := health.Problem{Level: f.Level, Headline: f.Headline, Cause: f.Cause, Impact: f.Symptom, Fix: f.Fix}
+	p := problem.Problem{Level: f.Level, Headline: f.Headline, Cause: f.Cause, Impact: f.Symptom, Fix: f.Fix}
 	prefixed := where + ": " + f.Headline
 	switch {
 	case where == "":
-	case len(prefixed) <= health.MaxHeadline:
+	case len(prefixed) <= problem.MaxHeadline:
 		p.Headline = prefixed
 	default:
 		p.Cause = strings.TrimSpace(f.Cause + "\nfound on " + where)
@@ -165,11 +165,11 @@ func PrintFinding(env *cli.Env, f control.Finding, where string) {
 	env.Printf("%s", env.FormatProblem(p))
 }
 
-func worstLevel(all []control.Diagnosis) health.Level {
-	level := health.OK
+func worstLevel(all []control.Diagnosis) problem.Level {
+	level := problem.OK
 	for _, e := range all {
 		if e.Unknown != "" {
-			level = max(level, health.Warn)
+			level = max(level, problem.Warn)
 		}
 		for _, f := range e.Findings {
 			level = max(level, f.Level)
@@ -194,7 +194,7 @@ func printFindings(env *cli.Env, all []control.Diagnosis) (found []control.Findi
 		}
 	}
 
-	for _, level := range []health.Level{health.Crit, health.Warn} {
+	for _, level := range []problem.Level{problem.Crit, problem.Warn} {
 		for _, f := range found {
 			if f.Level == level {
 				PrintFinding(env, f, strings.Join(nodes[f], ", "))
@@ -204,8 +204,8 @@ func printFindings(env *cli.Env, all []control.Diagnosis) (found []control.Findi
 
 	for _, e := range all {
 		if e.Unknown != "" {
-			env.Printf("%s", env.FormatProblem(health.Problem{
-				Level: health.Warn, Headline: e.Node + " could not be checked", Cause: e.Unknown, Fix: "on " + e.Node + ": haven doctor",
+			env.Printf("%s", env.FormatProblem(problem.Problem{
+				Level: problem.Warn, Headline: e.Node + " could not be checked", Cause: e.Unknown, Fix: "on " + e.Node + ": haven doctor",
 			}))
 		}
 	}

@@ -20,12 +20,12 @@ import (
 	"haven/config"
 	"haven/control"
 	"haven/control/doctor"
-	"haven/control/health"
 	"haven/convert/changeover"
 	"haven/internal/network"
 	"haven/internal/phrase"
 	"haven/internal/process"
 	"haven/internal/version"
+	"haven/problem"
 )
 
 const preflightExitCodes = "Exit codes: 0 the migration may continue (possibly with warnings), 2 it must not."
@@ -81,7 +81,7 @@ func preflight(ctx context.Context, env *cli.Env, manager string, files []string
 
 // checkOwnAddresses finds an address in [nodes] that this node does not have, such as a placeholder. The nodes
 // would not reach each other, and each would take over. A witness may be behind NAT.
-func checkOwnAddresses(m *doctor.Machine) (problems config.Problems) {
+func checkOwnAddresses(m *doctor.Machine) (problems problem.List) {
 	view, err := network.Current()
 	if err != nil || m.Cluster == nil || m.Cluster.IsWitness(m.Node) {
 		return nil
@@ -89,8 +89,8 @@ func checkOwnAddresses(m *doctor.Machine) (problems config.Problems) {
 	node, _ := m.Cluster.Node(m.Node)
 	for _, text := range node.Addresses {
 		if a, err := netip.ParseAddr(text); err == nil && len(view.Find(a.WithZone(""))) == 0 {
-			problems = append(problems, config.Problem{What: fmt.Sprintf("[nodes] has %s for %s, but this node does not have that address", a, m.Node),
-				Fix: "put the node's own address into haven.toml on all nodes", Blocking: true})
+			problems = append(problems, problem.Problem{Headline: fmt.Sprintf("[nodes] has %s for %s, but this node does not have that address", a, m.Node),
+				Fix: "put the node's own address into haven.toml on all nodes", Code: config.Unusable, Level: problem.Warn})
 		}
 	}
 	return problems
@@ -202,7 +202,7 @@ func fetchFacts(ctx context.Context, env *cli.Env, node, remote string) (control
 
 // showPreflight prints the findings. Unlike for haven doctor, warnings leave the exit code at 0.
 func showPreflight(env *cli.Env, all []control.Diagnosis) error {
-	failed := worstLevel(all) == health.Crit
+	failed := worstLevel(all) == problem.Crit
 	if env.JSON {
 		env.PrintJSON(all)
 	} else {
@@ -214,7 +214,7 @@ func showPreflight(env *cli.Env, all []control.Diagnosis) error {
 		env.Printf("preflight of %s %s\n", cmp.Or(phrase.And(nodes), "this machine"), verdict)
 	}
 	if failed {
-		return cli.ExitCode(int(health.Crit))
+		return cli.ExitCode(int(problem.Crit))
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/cmd/haven/drbd/handler"
-	"haven/control/health"
+	"haven/problem"
 	"haven/resources"
 )
 
@@ -112,8 +112,8 @@ func printDRBD(env *cli.Env, s *drbd.Status, problems []drbd.Problem) {
 	}
 	env.PrintTable(rows...)
 	for _, p := range problems {
-		env.Printf("%s", env.FormatProblem(health.Problem{
-			Level: health.Warn, Headline: s.Resource + ": " + p.Headline, Cause: p.Cause, Impact: p.Impact, Fix: p.Fix,
+		env.Printf("%s", env.FormatProblem(problem.Problem{
+			Level: problem.Warn, Headline: s.Resource + ": " + p.Headline, Cause: p.Cause, Impact: p.Impact, Fix: p.Fix,
 		}))
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"haven/config"
 	"haven/control"
 	"haven/control/health"
+	"haven/problem"
 )
 
 // The kinds of failure.
@@ -174,7 +175,7 @@ func (d *drill) failbackDelay() time.Duration {
 func (d *drill) refusals(ctx context.Context) (reasons []string, err error) {
 	add := func(format string, a ...any) { reasons = append(reasons, fmt.Sprintf(format, a...)) }
 	s, g := d.report.Status, d.group
-	if h := d.report.Health; h.Level != health.OK {
+	if h := d.report.Health; h.Level != problem.OK {
 		add("the cluster is not healthy (haven status): %s", h.Summary)
 	}
 	if s.Pending != "" || s.Timing != nil {

@@ -10,7 +10,7 @@ import (
 	"haven/cmd/haven/clitest"
 	"haven/config"
 	"haven/control"
-	"haven/control/health"
+	"haven/problem"
 )
 
 func TestAlertsTest(t *testing.T) {
@@ -67,7 +67,7 @@ func TestDaemonProblems(t *testing.T) {
 	if text, code := x.Haven(t, "status", "-s"); code != 0 {
 		t.Fatalf("%d %q", code, text)
 	}
-	x.Daemon.Problems = []health.Problem{{Level: health.Warn, Headline: "the address for metrics cannot be opened"}}
+	x.Daemon.Problems = []problem.Problem{{Level: problem.Warn, Headline: "the address for metrics cannot be opened"}}
 	if text, code := x.Haven(t, "status", "-s"); code != 1 || !strings.Contains(text, "the address for metrics cannot be opened") {
 		t.Errorf("%d %q", code, text)
 	}

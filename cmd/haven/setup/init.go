@@ -18,10 +18,10 @@ import (
 	"haven/config/haventoml"
 	"haven/config/key"
 	"haven/control"
-	"haven/control/health"
 	"haven/internal/diag"
 	"haven/internal/network"
 	"haven/membership/invitation"
+	"haven/problem"
 )
 
 // InitCommand returns the command "haven init".
@@ -102,7 +102,7 @@ func (inst *installer) initCluster(ctx context.Context, opts initOptions) error 
 	doctor.WarnAboutHost(ctx, inst.env)
 	if opts.virtualIP != "" && !inst.env.JSON && outsideNetworks(opts.virtualIP) {
 		doctor.PrintFinding(inst.env, control.Finding{
-			Level:    health.Warn,
+			Level:    problem.Warn,
 			Headline: opts.virtualIP + " is not in any subnet of this node",
 			Symptom:  "clients may be unable to reach it",
 			Fix:      reinitHint,
@@ -148,7 +148,7 @@ func warnIfDown(ctx context.Context, env *cli.Env) {
 		for _, x := range r.Groups[0].Resources {
 			if x.Reason != "" {
 				doctor.PrintFinding(env, control.Finding{
-					Level:    health.Warn,
+					Level:    problem.Warn,
 					Headline: "group " + r.Groups[0].Name + " is not running",
 					Cause:    diag.Join(x.Reason, x.Output),
 					Fix:      reinitHint,

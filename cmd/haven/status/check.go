@@ -9,9 +9,9 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
-	"haven/control/health"
 	"haven/internal/diag"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 // CheckCommand returns the command "haven check".
@@ -87,9 +87,9 @@ func printChecks(env *cli.Env, s api.Status, checks []api.CheckStatus) {
 		words := diag.Join(x.Reason, x.Output)
 		switch x.State {
 		case api.CheckOK:
-			state = env.Paint(health.OK, state)
+			state = env.Paint(problem.OK, state)
 		case api.CheckFailed:
-			state = env.Paint(health.Crit, "FAILED")
+			state = env.Paint(problem.Crit, "FAILED")
 		case api.CheckUnknown:
 			if words == "" && strings.Contains(x.Name, "/") {
 				words = "the resource is not running, or is in maintenance"

@@ -10,6 +10,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/control/health"
+	"haven/problem"
 )
 
 // LinkCommand returns the command "haven link".
@@ -63,11 +64,11 @@ func linkState(env *cli.Env, s api.Status, l health.Link) string {
 	})
 	switch {
 	case !l.Up:
-		return env.Paint(health.Crit, "DOWN")
+		return env.Paint(problem.Crit, "DOWN")
 	case silent:
-		return env.Paint(health.Warn, "no heartbeat")
+		return env.Paint(problem.Warn, "no heartbeat")
 	}
-	return env.Paint(health.OK, "up")
+	return env.Paint(problem.OK, "up")
 }
 
 func formatRTT(l health.Link) string {

@@ -12,6 +12,7 @@ import (
 	"haven/cmd/haven/cli"
 	"haven/control"
 	"haven/control/health"
+	"haven/problem"
 )
 
 // replicaStats returns how many replicas are connected and in sync, of how many, and their largest lag in seconds.
@@ -32,9 +33,9 @@ func replicaStats(r control.Report) (inSync, all, lag int) {
 // https://www.monitoring-plugins.org/doc/guidelines.html
 
 // pluginUnknown is the level of a plugin that could not determine the status.
-const pluginUnknown health.Level = 3
+const pluginUnknown problem.Level = 3
 
-var pluginStates = [...]string{health.OK: "OK", health.Warn: "WARNING", health.Crit: "CRITICAL", pluginUnknown: "UNKNOWN"}
+var pluginStates = [...]string{problem.OK: "OK", problem.Warn: "WARNING", problem.Crit: "CRITICAL", pluginUnknown: "UNKNOWN"}
 
 // maxPluginText is the length of the summary in bytes that leaves room for the performance data: NRPE 2 cuts a line
 // at 1024.
@@ -76,7 +77,7 @@ func runPlugin(ctx context.Context, env *cli.Env, client *control.Client, words 
 func ReportPluginError(env *cli.Env, e *control.Error) int {
 	level := pluginUnknown
 	if e.Code == api.CodeDisconnected || e.Code == api.CodeUnavailable {
-		level = health.Crit
+		level = problem.Crit
 	}
 	printPlugin(env, health.Verdict{Level: level, Summary: e.Text}, "")
 	return int(level)

@@ -10,13 +10,13 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/clitest"
 	"haven/cmd/haven/status"
-	"haven/control/health"
 	"haven/control/server"
 	"haven/internal/diag"
+	"haven/problem"
 )
 
 // plugin runs a command, and expects one line on stdout, nothing on stderr, and the exit code of a state.
-func plugin(t *testing.T, x *clitest.Fixture, command string, want health.Level) string {
+func plugin(t *testing.T, x *clitest.Fixture, command string, want problem.Level) string {
 	t.Helper()
 	var out, errs bytes.Buffer
 	code := x.Run(t, &out, &errs, strings.Fields(command)...)
@@ -33,7 +33,7 @@ func TestPluginSaysUnknown(t *testing.T) {
 		"status -s -t soon", "status -s -t 0", "status -s -t"} {
 		plugin(t, x, command, status.PluginUnknown)
 	}
-	plugin(t, x, "status -st 20 web", health.OK)
+	plugin(t, x, "status -st 20 web", problem.OK)
 
 	x = &clitest.Fixture{Socket: x.Socket + "2"}
 	mute, err := server.Listen(x.Socket)
@@ -42,9 +42,9 @@ func TestPluginSaysUnknown(t *testing.T) {
 	}
 	plugin(t, x, "status -s --timeout 10ms", status.PluginUnknown)
 	mute.Close()
-	plugin(t, x, "status -s", health.Crit)
+	plugin(t, x, "status -s", problem.Crit)
 
-	for code, want := range map[api.Code]health.Level{api.CodeNoPermission: status.PluginUnknown, api.CodeUnavailable: health.Crit} {
+	for code, want := range map[api.Code]problem.Level{api.CodeNoPermission: status.PluginUnknown, api.CodeUnavailable: problem.Crit} {
 		x.Socket = filepath.Join(filepath.Dir(x.Socket), "refuses")
 		server, err := server.ServeError(x.Socket, code, diag.Message{Cause: "two\nlines"})
 		if err != nil {
@@ -57,8 +57,8 @@ func TestPluginSaysUnknown(t *testing.T) {
 
 func TestPluginPrintsOneLineWithOneBar(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
-	x.Daemon.Problems = []health.Problem{{Level: health.Warn, Headline: "ps | grep x=1\nhas failed" + strings.Repeat(" ä", 1000)}}
-	if line := plugin(t, x, "status -s", health.Warn); !strings.Contains(line, "| problems=1;;;0 nodes_present=3;;;0;3 groups_running=2;;;0;2 ") {
+	x.Daemon.Problems = []problem.Problem{{Level: problem.Warn, Headline: "ps | grep x=1\nhas failed" + strings.Repeat(" ä", 1000)}}
+	if line := plugin(t, x, "status -s", problem.Warn); !strings.Contains(line, "| problems=1;;;0 nodes_present=3;;;0;3 groups_running=2;;;0;2 ") {
 		t.Errorf("the performance data: %s", line)
 	}
 }

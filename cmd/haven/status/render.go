@@ -12,6 +12,7 @@ import (
 	"haven/control/health"
 	"haven/internal/diag"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 // writeDatabase prints the two lines that haven status has for a database.
@@ -51,9 +52,9 @@ func (t *statusText) writeLine(format string, a ...any) {
 	t.b.WriteString(t.env.Wrap(line, indent+4) + "\n")
 }
 
-func (t *statusText) green(text string) string  { return t.env.Paint(health.OK, text) }
-func (t *statusText) yellow(text string) string { return t.env.Paint(health.Warn, text) }
-func (t *statusText) red(text string) string    { return t.env.Paint(health.Crit, text) }
+func (t *statusText) green(text string) string  { return t.env.Paint(problem.OK, text) }
+func (t *statusText) yellow(text string) string { return t.env.Paint(problem.Warn, text) }
+func (t *statusText) red(text string) string    { return t.env.Paint(problem.Crit, text) }
 
 func (t *statusText) render(r control.Report) string {
 	t.b.WriteString(t.env.FormatVerdict(r.Health))
@@ -193,12 +194,12 @@ func (t *statusText) writeNodes(s api.Status) {
 }
 
 // nodeLevel returns the color of a node that is not simply online.
-func nodeLevel(n api.NodeStatus) health.Level {
+func nodeLevel(n api.NodeStatus) problem.Level {
 	failed := n.State == api.NodeOffline || n.State == api.NodeFenced || n.State == api.NodeRestarting
 	if failed || n.Fencing != nil {
-		return health.Crit
+		return problem.Crit
 	}
-	return health.Warn
+	return problem.Warn
 }
 
 // writeDevices prints the results of this node's checks of the fence devices.

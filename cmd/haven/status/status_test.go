@@ -13,6 +13,7 @@ import (
 	"haven/cmd/haven/root"
 	"haven/control"
 	"haven/control/health"
+	"haven/problem"
 )
 
 // situations are cluster states, each with a golden file in testdata/status.
@@ -390,7 +391,7 @@ func TestStatusJSON(t *testing.T) {
 	if err := json.Unmarshal([]byte(text), &r); err != nil || code != 0 {
 		t.Fatalf("%d, %v:\n%s", code, err, text)
 	}
-	if r.Cluster != "office" || len(r.Groups) != 2 || len(r.Links) != 4 || r.Health.Level != health.OK {
+	if r.Cluster != "office" || len(r.Groups) != 2 || len(r.Links) != 4 || r.Health.Level != problem.OK {
 		t.Errorf("%+v", r)
 	}
 	var h health.Verdict

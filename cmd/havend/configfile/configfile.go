@@ -24,6 +24,7 @@ import (
 	"haven/config/redact"
 	"haven/internal/atomicfile"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // pollInterval is how often the file is compared with the active configuration, and a failed
@@ -343,14 +344,14 @@ func DigestFor(l *haventoml.Loaded, node string) string {
 }
 
 // CheckWitnessSecrets warns of a witness that has been given more than the public part of the configuration.
-func (f *File) CheckWitnessSecrets() (found []config.Problem) {
+func (f *File) CheckWitnessSecrets() (found []problem.Problem) {
 	if !f.Active().Public {
 		return nil
 	}
 	if l, err := haventoml.Load(f.options.Path); err == nil && l.Digest != l.Cluster.Public().Digest() {
-		found = append(found, config.Problem{
-			What: fmt.Sprintf("%s has more than a witness needs: whoever breaks into %s can read its commands and passwords", f.options.Path, f.node),
-			Fix:  fmt.Sprintf("on %s: haven configure rollback current", f.node),
+		found = append(found, problem.Problem{
+			Headline: fmt.Sprintf("%s has more than a witness needs: whoever breaks into %s can read its commands and passwords", f.options.Path, f.node),
+			Fix:      fmt.Sprintf("on %s: haven configure rollback current", f.node),
 		})
 	}
 	return found
@@ -386,16 +387,16 @@ func (f *File) isManual(in protocol.Configured) bool {
 
 // FirstError describes a load error in one line, without an excerpt: that may hold a password.
 func FirstError(err error) string {
-	var problems config.Problems
+	var problems problem.List
 	if errors.As(err, &problems) && len(problems) > 0 {
-		return fmt.Sprintf("%s:%d: %s", problems[0].File, problems[0].Line, problems[0].What)
+		return fmt.Sprintf("%s:%d: %s", problems[0].File, problems[0].Line, problems[0].Headline)
 	}
 	return err.Error()
 }
 
 // LocateError describes a load error without any text of the file, which even FirstError may quote.
 func LocateError(err error) string {
-	var problems config.Problems
+	var problems problem.List
 	if errors.As(err, &problems) && len(problems) > 0 && problems[0].Line > 0 {
 		return fmt.Sprintf("%s has an error in line %d", filepath.Base(problems[0].File), problems[0].Line)
 	}

@@ -11,6 +11,7 @@ import (
 	"haven/control"
 	"haven/control/health"
 	"haven/internal/clock/sysclock"
+	"haven/problem"
 )
 
 // TestResourceToTest: a manual agent test uses the resource defined under that name.
@@ -35,7 +36,7 @@ func TestStuckLoop(t *testing.T) {
 	d := &daemon{view: view.New("n1")}
 	d.view.SetDeadtime(10 * time.Second)
 	d.view.SetStatus(&api.Status{Node: "n1", Quorum: true})
-	for idle, want := range map[time.Duration]health.Level{0: health.OK, 11 * time.Second: health.Crit} {
+	for idle, want := range map[time.Duration]problem.Level{0: problem.OK, 11 * time.Second: problem.Crit} {
 		d.loopStats.lastStep.Store(int64(max(sysclock.Now().Boot-idle, 1)))
 		if v := health.Assess(d.Status(), nil); v.Level != want {
 			t.Errorf("after %v: %v: %s", idle, v.Level, v.Summary)

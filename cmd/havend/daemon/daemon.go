@@ -104,7 +104,7 @@ type daemon struct {
 }
 
 // Run runs the daemon until it has left the cluster after SIGTERM or SIGINT, ctx ends, or a fatal error occurs.
-// SIGHUP reloads the configuration. A restart is useless after a startup.PermanentError or config.Problems.
+// SIGHUP reloads the configuration. A restart is useless after a startup.PermanentError or problem.List.
 func Run(ctx context.Context, s *startup.Settings, log *slog.Logger) error {
 	d, err := newDaemon(s, log)
 	if err != nil {

@@ -24,6 +24,7 @@ import (
 	"haven/internal/safefile"
 	"haven/internal/version"
 	"haven/membership/rpc"
+	"haven/problem"
 	"haven/resources"
 )
 
@@ -149,18 +150,18 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 		file = filepath.Join(d.settings.HeartbeatDir, "haresources")
 	}
 	if err := safefile.CheckProtected(file); errors.Is(err, safefile.ErrUnsafe) && !d.self.witness {
-		m.Problems = append(m.Problems, config.Problem{
-			What: "anyone who can change the configuration gains root on every node",
-			Fix:  err.Error(),
+		m.Problems = append(m.Problems, problem.Problem{
+			Headline: "anyone who can change the configuration gains root on every node",
+			Fix:      err.Error(),
 		})
 	}
 	hasWebhook := slices.ContainsFunc(m.Cluster.Alerts, func(a config.Alert) bool { return a.Webhook != "" })
 	info, err := os.Stat(file)
 	worldReadable := err == nil && info.Mode()&0o004 != 0
 	if hasWebhook && worldReadable {
-		m.Problems = append(m.Problems, config.Problem{
-			What: "all users can read a webhook URL in " + file,
-			Fix:  "chmod 600 " + file + "*",
+		m.Problems = append(m.Problems, problem.Problem{
+			Headline: "all users can read a webhook URL in " + file,
+			Fix:      "chmod 600 " + file + "*",
 		})
 	}
 	return doctor.Diagnose(ctx, m, version.Number(), files)

@@ -9,6 +9,7 @@ import (
 	"haven/fencing"
 	"haven/internal/clock/sysclock"
 	"haven/internal/process"
+	"haven/problem"
 	"haven/resources"
 )
 
@@ -54,14 +55,14 @@ func (p fencePrograms) Run(ctx context.Context, c process.Command) (process.Outp
 }
 
 // checkFencing validates the fence devices against this machine's fence agents.
-func checkFencing(ctx context.Context, c *config.Cluster, at config.Locate) (errs, warnings config.Problems) {
+func checkFencing(ctx context.Context, c *config.Cluster, at config.Locate) (errs, warnings problem.List) {
 	p := fencing.Programs{Runner: resources.Programs{Purpose: "fencing"}}
 	return p.Check(ctx, c, at)
 }
 
 // fencingValidator returns checkFencing as an additional validation for a new configuration.
-func fencingValidator(ctx context.Context) func(*config.Cluster, config.Locate) (errs, warnings config.Problems) {
-	return func(c *config.Cluster, at config.Locate) (config.Problems, config.Problems) {
+func fencingValidator(ctx context.Context) func(*config.Cluster, config.Locate) (errs, warnings problem.List) {
+	return func(c *config.Cluster, at config.Locate) (problem.List, problem.List) {
 		return checkFencing(ctx, c, at)
 	}
 }

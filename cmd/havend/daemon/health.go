@@ -10,6 +10,7 @@ import (
 	"haven/control/health"
 	"haven/control/server"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // watchProblems records persistent problems and database events. It reads the same report as `haven status`, so it
@@ -18,7 +19,7 @@ func (d *daemon) watchProblems(ctx context.Context) {
 	var lasting health.ProblemTracker
 	var databases health.DatabaseEvents
 	var assessed *api.Status
-	var own []health.Problem
+	var own []problem.Problem
 	for process.Tick(ctx, time.Second) == nil {
 		changed := d.view.Changed()
 		published := d.view.Status()
@@ -44,7 +45,7 @@ func (d *daemon) watchProblems(ctx context.Context) {
 const problemPollInterval = 5 * time.Second
 
 // problemsWithoutGroups includes the problems that come without a new status: of the machine, its links and its loop.
-func (d *daemon) problemsWithoutGroups() []health.Problem {
+func (d *daemon) problemsWithoutGroups() []problem.Problem {
 	s := d.Status()
 	s.Groups = nil
 	return append(health.Assess(s, d.Links(), d.Directors()...).Problems, d.problems()...)
@@ -61,12 +62,12 @@ func (d *daemon) lastAlive() int64 {
 }
 
 // problems returns this daemon's local problems, which the core does not know.
-func (d *daemon) problems() []health.Problem {
+func (d *daemon) problems() []problem.Problem {
 	all := d.machine.check(d.inspectMachine)
 	for _, p := range []*server.Port{d.metricsPort, d.pagePort} {
 		if text := p.Problem(); text != "" {
-			all = append(all, health.Problem{
-				Level: health.Warn, Headline: text,
+			all = append(all, problem.Problem{
+				Level: problem.Warn, Headline: text,
 				Fix: "configure another address or port; ss -ltnp shows which process uses this one",
 			})
 		}

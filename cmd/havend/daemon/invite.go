@@ -19,6 +19,7 @@ import (
 	"haven/internal/version"
 	"haven/membership/invitation"
 	"haven/membership/rpc"
+	"haven/problem"
 )
 
 // admission adds, replaces and removes nodes, for haven invite, join and leave.
@@ -181,7 +182,7 @@ func refuseSecondWitness(c *config.Cluster, guest config.Node) error {
 // redactError redacts an error for a joining witness. Validation errors quote the file, and the witness can
 // provoke one with its name.
 func (ad *admission) redactError(guest config.Node, err error) error {
-	if !guest.Witness || !errors.As(err, new(config.Problems)) {
+	if !guest.Witness || !errors.As(err, new(problem.List)) {
 		return err
 	}
 	ad.log.Warn("the configuration would not be valid with this witness", "witness", guest.Name, "error", err)

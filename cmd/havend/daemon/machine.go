@@ -10,8 +10,8 @@ import (
 	"haven/cluster/protocol"
 	"haven/cmd/havend/startup"
 	"haven/config"
-	"haven/control/health"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // inspectMachineTimeout is how long a status waits for the key file.
@@ -20,13 +20,13 @@ const inspectMachineTimeout = 200 * time.Millisecond
 // machineWatch caches the result of inspectMachine, which may hang on a file.
 type machineWatch struct {
 	mu       sync.Mutex
-	problems []health.Problem
+	problems []problem.Problem
 	running  chan struct{} // closed when the inspection in progress ends; nil: there is none
 }
 
 // check starts inspect unless it is still running, and returns its result. After inspectMachineTimeout it returns
 // the previous result.
-func (w *machineWatch) check(inspect func() []health.Problem) []health.Problem {
+func (w *machineWatch) check(inspect func() []problem.Problem) []problem.Problem {
 	done := w.start(inspect)
 	select {
 	case <-done:
@@ -38,7 +38,7 @@ func (w *machineWatch) check(inspect func() []health.Problem) []health.Problem {
 	return slices.Clone(w.problems)
 }
 
-func (w *machineWatch) start(inspect func() []health.Problem) <-chan struct{} {
+func (w *machineWatch) start(inspect func() []problem.Problem) <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.running != nil {
@@ -63,23 +63,23 @@ func (d *daemon) logMachineProblems() {
 		d.log.Warn(oneLine(p))
 	}
 	for _, p := range d.inspectMachine() {
-		d.log.Warn(p.String(), "fix", p.Fix)
+		d.log.Warn(p.OneLine(), "fix", p.Fix)
 	}
 }
 
 // inspectMachine returns problems if the key file or the host name differ from those that the daemon uses.
-func (d *daemon) inspectMachine() (found []health.Problem) {
+func (d *daemon) inspectMachine() (found []problem.Problem) {
 	s, node := d.settings, d.self.node
 	found = d.keys.Inspect()
 	if host := s.MismatchedHostName(node); host != "" {
 		// Haven does not need the host name any more, so this alone leaves the status OK.
-		p := health.Problem{
-			Level:    health.OK,
+		p := problem.Problem{
+			Level:    problem.OK,
 			Fix:      "hostname " + node,
 			Headline: fmt.Sprintf("the hostname of node %s has changed to %s", node, host),
 		}
 		if usesDRBD(&d.view.Active().Config, node) {
-			p.Level = health.Warn
+			p.Level = problem.Warn
 			p.Impact = "DRBD identifies its resources by hostname"
 		}
 		found = append(found, p)

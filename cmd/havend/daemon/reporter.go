@@ -14,6 +14,7 @@ import (
 	"haven/control/metrics"
 	"haven/control/server"
 	"haven/director"
+	"haven/problem"
 	"haven/resources"
 )
 
@@ -48,7 +49,7 @@ func (rep *reporter) startAlerts(context.Context) (func(), error) {
 }
 
 // alertNotice sends the alerts for a local notice. Those for log entries follow in alertStatus.
-func (rep *reporter) alertNotice(n api.Notice, problems ...health.Problem) {
+func (rep *reporter) alertNotice(n api.Notice, problems ...problem.Problem) {
 	for _, e := range rep.notices.FromNotice(n, problems...) {
 		rep.alerts.Send(e)
 	}

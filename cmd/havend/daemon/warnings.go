@@ -6,7 +6,7 @@ import (
 
 	"haven/cluster/protocol"
 	"haven/cmd/havend/configfile"
-	"haven/config"
+	"haven/problem"
 )
 
 // readFile logs what is wrong with this node's file, and gives it to the core. digest is in force.
@@ -29,8 +29,8 @@ func (d *daemon) readFile(digest string) {
 }
 
 // oneLine formats a problem and its fix, if any, for the log.
-func oneLine(p config.Problem) string {
-	text := p.What
+func oneLine(p problem.Problem) string {
+	text := p.Headline
 	if p.Fix != "" {
 		text += "; " + p.Fix
 	}
@@ -38,7 +38,7 @@ func oneLine(p config.Problem) string {
 }
 
 // logWarnings logs each warning about a file on one line.
-func logWarnings(log *slog.Logger, warnings config.Problems) {
+func logWarnings(log *slog.Logger, warnings problem.List) {
 	for _, w := range warnings {
 		log.Warn(oneLine(w), "file", w.File, "line", w.Line)
 	}

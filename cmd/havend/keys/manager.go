@@ -17,12 +17,12 @@ import (
 	"haven/cmd/havend/peers"
 	"haven/cmd/havend/startup"
 	"haven/cmd/havend/view"
-	"haven/config"
 	"haven/config/key"
 	"haven/control/health"
 	"haven/membership"
 	"haven/membership/rotation"
 	"haven/membership/rpc"
+	"haven/problem"
 )
 
 // Options are what a Manager needs of its daemon.
@@ -87,7 +87,7 @@ func (k *Manager) keysChanged(before key.Keys) {
 }
 
 // Inspect compares the key file with the keys in use, tells the core, and returns the file's problem, if any.
-func (k *Manager) Inspect() (found []health.Problem) {
+func (k *Manager) Inspect() (found []problem.Problem) {
 	k.keeper.Inspect(func(file, inUse key.Keys, err error) {
 		status := api.KeyStatus{Changing: len(inUse) > 1 && !k.options.Settings.UsesAuthkeys()} // authkeys often keeps spare keys
 		if err == nil && file.IsWitness() && !k.options.Witness {
@@ -114,7 +114,7 @@ func (k *Manager) Inspect() (found []health.Problem) {
 }
 
 // keyFileProblem describes a problem of the key file, with the details that only this node knows.
-func (k *Manager) keyFileProblem(state api.KeyFileState, err error) health.Problem {
+func (k *Manager) keyFileProblem(state api.KeyFileState, err error) problem.Problem {
 	p := health.KeyFileProblem(k.options.Node, state)
 	path := k.options.Settings.KeyFile()
 	if state == api.KeyFileOther && k.isLockedOut() { // somebody has copied the cluster's key here
@@ -135,13 +135,13 @@ func (k *Manager) keyFileProblem(state api.KeyFileState, err error) health.Probl
 }
 
 // CheckWitnessKey warns of a witness that is as dangerous to lose as a node.
-func (k *Manager) CheckWitnessKey() []config.Problem {
+func (k *Manager) CheckWitnessKey() []problem.Problem {
 	if !k.options.Witness || k.options.Ring.IsWitness() {
 		return nil
 	}
-	return []config.Problem{{
-		What: "the witness " + k.options.Node + " has the nodes' key: anyone who obtains it gains root on every node",
-		Fix:  "run haven key rotate on a node, which gives witnesses only the witness key; to create a witness key manually, use haven key witness",
+	return []problem.Problem{{
+		Headline: "the witness " + k.options.Node + " has the nodes' key: anyone who obtains it gains root on every node",
+		Fix:      "run haven key rotate on a node, which gives witnesses only the witness key; to create a witness key manually, use haven key witness",
 	}}
 }
 

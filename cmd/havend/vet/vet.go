@@ -16,6 +16,7 @@ import (
 	"haven/cmd/havend/peers"
 	"haven/cmd/havend/view"
 	"haven/config"
+	"haven/problem"
 	"haven/resources"
 )
 
@@ -322,14 +323,14 @@ var lastingReasons = []placement.ReasonCode{
 }
 
 // WarnOfUsedAddresses warns of the virtual IPs of groups that are not running, if another host has them.
-func (v *Vetter) WarnOfUsedAddresses(ctx context.Context, old, next *config.Cluster) (warnings config.Problems) {
+func (v *Vetter) WarnOfUsedAddresses(ctx context.Context, old, next *config.Cluster) (warnings problem.List) {
 	status := v.View.Status()
 	isRunning := func(g config.Group) bool { return activeOwner(status, g.Name) != "" }
 	stopped := &config.Cluster{Groups: slices.DeleteFunc(slices.Clone(next.Groups), isRunning)}
 	for _, x := range v.Manager.Duplicates(ctx, old, stopped) {
-		warnings = append(warnings, config.Problem{
-			What: "group " + x.Group + " has a virtual IP that is already in use: " + x.Text,
-			Fix:  "choose another address, or remove it there first; but a group that already runs on one of its nodes will be adopted",
+		warnings = append(warnings, problem.Problem{
+			Headline: "group " + x.Group + " has a virtual IP that is already in use: " + x.Text,
+			Fix:      "choose another address, or remove it there first; but a group that already runs on one of its nodes will be adopted",
 		})
 	}
 	return warnings

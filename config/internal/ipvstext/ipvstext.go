@@ -28,7 +28,7 @@ var (
 func ParseVirtual(text, protocol string) (config.Virtual, *config.WordProblem) {
 	const forms = `use "10.0.0.100:80", "[2001:db8::100]:80", "10.0.0.100:53/udp", "fwmark:1" or "fwmark:1/ipv6"`
 	invalid := func(fix, format string, args ...any) (config.Virtual, *config.WordProblem) {
-		return config.Virtual{}, &config.WordProblem{Word: text, What: fmt.Sprintf(format, args...), Fix: fix}
+		return config.Virtual{}, &config.WordProblem{Word: text, Headline: fmt.Sprintf(format, args...), Fix: fix}
 	}
 	head, tail, cut := strings.Cut(text, "/")
 	if mark, ok := strings.CutPrefix(head, "fwmark:"); ok {
@@ -74,7 +74,7 @@ const serverForms = `use "10.0.0.21:80", "10.0.0.22:80 weight=2 forward=nat uppe
 func ParseServer(text string, s *config.RealServer, is6 bool) (first, last netip.AddrPort, m *config.WordProblem) {
 	words := strings.Fields(text)
 	if len(words) == 0 {
-		return first, last, &config.WordProblem{What: "a server entry is empty", Fix: serverForms}
+		return first, last, &config.WordProblem{Headline: "a server entry is empty", Fix: serverForms}
 	}
 	first, last, m = ParseRange(words[0], is6)
 	if m != nil {
@@ -88,7 +88,7 @@ func ParseServer(text string, s *config.RealServer, is6 bool) (first, last netip
 			if ok {
 				what = fmt.Sprintf("%s appears twice in server %q", key, words[0])
 			}
-			return first, last, &config.WordProblem{Word: word, What: what, Fix: serverWordFix(word)}
+			return first, last, &config.WordProblem{Word: word, Headline: what, Fix: serverWordFix(word)}
 		}
 		seen[key] = true
 		number, err := strconv.ParseUint(value, 10, 31)
@@ -104,19 +104,19 @@ func ParseServer(text string, s *config.RealServer, is6 bool) (first, last netip
 			err = nil
 			if !slices.Contains(Forwards, s.Forward) {
 				return first, last, &config.WordProblem{
-					Word: word, What: fmt.Sprintf("forward=%s of server %q is not a valid choice", value, words[0]),
+					Word: word, Headline: fmt.Sprintf("forward=%s of server %q is not a valid choice", value, words[0]),
 					Fix: serverWordFix(value),
 				}
 			}
 		default:
 			return first, last, &config.WordProblem{
-				Word: word, What: fmt.Sprintf("unknown key %q in server %q", key, words[0]),
+				Word: word, Headline: fmt.Sprintf("unknown key %q in server %q", key, words[0]),
 				Fix: "use only weight=, forward=, upper= and lower= in a string; " + `for a server-specific check, use { address = "…", check = { … } }`,
 			}
 		}
 		if err != nil {
 			return first, last, &config.WordProblem{
-				Word: word, What: fmt.Sprintf("%s=%s of server %q is not a non-negative integer", key, value, words[0]),
+				Word: word, Headline: fmt.Sprintf("%s=%s of server %q is not a non-negative integer", key, value, words[0]),
 				Fix: "use a number, such as " + key + "=2",
 			}
 		}
@@ -129,7 +129,7 @@ func ParseServer(text string, s *config.RealServer, is6 bool) (first, last netip
 // its own programs.
 func ParseRange(text string, is6 bool) (first, last netip.AddrPort, m *config.WordProblem) {
 	invalid := func(fix, format string, args ...any) (netip.AddrPort, netip.AddrPort, *config.WordProblem) {
-		return first, last, &config.WordProblem{Word: text, What: fmt.Sprintf(format, args...), Fix: fix}
+		return first, last, &config.WordProblem{Word: text, Headline: fmt.Sprintf(format, args...), Fix: fix}
 	}
 	if rest, ok := strings.CutPrefix(text, "local"); ok && (rest == "" || rest[0] == ':') {
 		local := "127.0.0.1"

@@ -19,7 +19,7 @@ func FuzzServer(f *testing.F) {
 		s := config.RealServer{Forward: config.ForwardRoute, Weight: 1}
 		first, last, m := ParseServer(text, &s, strings.Contains(text, "::"))
 		if m != nil {
-			if m.What == "" || m.Fix == "" {
+			if m.Headline == "" || m.Fix == "" {
 				t.Fatalf("%q: %+v", text, m)
 			}
 			return
@@ -45,7 +45,7 @@ func FuzzVirtual(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		v, m := ParseVirtual(text, "tcp")
 		if m != nil {
-			if m.What == "" || m.Fix == "" {
+			if m.Headline == "" || m.Fix == "" {
 				t.Fatalf("%q: %+v", text, m)
 			}
 			return
