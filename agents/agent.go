@@ -95,6 +95,11 @@ type Call struct {
 	// Watch qualifies Idle: the Monitor is a standby's periodic look for an instance that something else has started.
 	// Only Running and Soft count, so an instance is Running whatever its health.
 	Watch bool
+	// Depth is the effort that Diagnose may take.
+	Depth Depth
+	// Cluster and Definition are the configuration and the resource's group in it. They are set for a Review.
+	Cluster    *config.Cluster
+	Definition *config.Group
 	// Lifetime is the kernel lifetime for the start of an Expiring agent's resource.
 	Lifetime Lifetime
 	// Runner runs programs in the scope of this operation.
@@ -196,15 +201,18 @@ type Timing struct {
 	Interval time.Duration
 }
 
-// Metadata describes an agent, or one of its resources. Address, Exclusive, Shareable and
-// Claims must depend on the definition alone, so that all nodes agree on them.
+// Metadata describes an agent, or one of its resources. The traits, from Address on, must depend on the definition
+// alone, so that all nodes agree on them.
 type Metadata struct {
 	Name    string
 	Aliases []string // other names it is found by
-	Summary string   // one line
-	Usage   string   // its syntax in a group's line
-	Params  []Param
-	Timing  Timing
+	// Replaces lists names that users try for this job, mostly Pacemaker's. If no agent has such a name, the error
+	// suggests Usage.
+	Replaces []string
+	Summary  string // one line
+	Usage    string // its syntax in a group's line
+	Params   []Param
+	Timing   Timing
 
 	Address   bool // an IP address with a kernel lifetime
 	Exclusive bool // storage: must never be active on two nodes
@@ -216,6 +224,15 @@ type Metadata struct {
 	Claims []string
 	// Replication is set if the resource is the primary role of a replicated database.
 	Replication config.Replication
+	// Provides is what the resource may create for those after it. The zero value is anything.
+	Provides config.Provision
+	// Singleton names something that the resource controls and a node has only once, such as "NFS server". Two
+	// resources with the same Singleton must not meet on a node.
+	Singleton string
+	// FaultsFollow is true if moving the group does not help a degraded resource, as with a full file system.
+	FaultsFollow bool
+	// Details is the command that explains a degraded resource, if there is one.
+	Details string
 }
 
 // Param describes one parameter.

@@ -150,7 +150,7 @@ func (reg *Registry) checkResource(ctx context.Context, a Agent, c *Call, r conf
 	if reg.options.Witness {
 		return nil
 	}
-	if missing := MissingPrerequisite(ctx, a, c); missing != "" {
+	if missing := WhatIsMissing(ctx, a, c); missing != "" {
 		return []Problem{{Warning: true, MissingPrerequisite: true, Text: missing}}
 	}
 	return nil

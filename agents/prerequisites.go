@@ -22,8 +22,8 @@ type PrerequisiteChecker interface {
 	MissingPrerequisite(ctx context.Context, c *Call) string
 }
 
-// MissingPrerequisite asks the agent if it is a PrerequisiteChecker, and returns "" otherwise.
-func MissingPrerequisite(ctx context.Context, a Agent, c *Call) string {
+// WhatIsMissing asks the agent if it is a PrerequisiteChecker, and returns "" otherwise.
+func WhatIsMissing(ctx context.Context, a Agent, c *Call) string {
 	if checker, ok := a.(PrerequisiteChecker); ok {
 		return checker.MissingPrerequisite(ctx, c)
 	}
@@ -43,7 +43,7 @@ func (r *Registry) MissingPrerequisite(ctx context.Context, c *Call) string {
 	if err := f.Agent.Check(c.Resource); err != nil { // another version may have accepted it
 		return describeInvalid(err)
 	}
-	return MissingPrerequisite(ctx, f.Agent, c)
+	return WhatIsMissing(ctx, f.Agent, c)
 }
 
 // scriptPaths returns the paths where a script of that name could be.

@@ -54,12 +54,29 @@ type Resource struct {
 	// Claims lists the storage that the resource uses exclusively, such as a file system's device and
 	// mount point. Two resources that share a claim are the same storage.
 	Claims []string `json:"claims,omitempty"`
+	// Provides is what the resource may create for those after it.
+	Provides Provision `json:"provides,omitempty"`
+	// FaultsFollow is true if moving the group does not help the resource when it is degraded.
+	FaultsFollow bool `json:"faults_follow,omitempty"`
+	// Details is the command that explains the resource when it is degraded, if there is one.
+	Details string `json:"details,omitempty"`
 	// WithAddress is true if the resource has no effect without the group's addresses, like a director
 	// whose virtual addresses are all in the group, or a route that expires with them. consistency.DefaultRequires sets it.
 	WithAddress bool `json:"with_address,omitempty"`
 
 	Line int `json:"-"` // line number, for messages
 }
+
+// Provision is what a resource may create when it starts. Until then, a later resource of its group does not miss that.
+type Provision string
+
+// What a resource may provide.
+const (
+	ProvidesAnything   Provision = "" // files, devices and network interfaces, as a script may
+	ProvidesNothing    Provision = "nothing"
+	ProvidesMount      Provision = "mount"      // the files below the directories in its definition
+	ProvidesInterfaces Provision = "interfaces" // network interfaces, but no files or devices
+)
 
 // PlainAddress reports whether the resource is an address without a check. Neighbours of this kind in a line
 // start and stop together. An address with a check keeps its place, because the check may need earlier resources.

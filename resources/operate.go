@@ -336,7 +336,7 @@ func (m *Manager) call(
 func invoke(ctx context.Context, a agents.Agent, action api.Action, c *agents.Call) agents.Report {
 	switch action {
 	case api.Start:
-		if reason := agents.MissingPrerequisite(ctx, a, c); reason != "" {
+		if reason := agents.WhatIsMissing(ctx, a, c); reason != "" {
 			return agents.Missing("%s", diag.Own(reason))
 		}
 		return a.Start(ctx, c)
@@ -350,7 +350,7 @@ func invoke(ctx context.Context, a agents.Agent, action api.Action, c *agents.Ca
 		failedUnstarted := report.Outcome == agents.Failed && (c.Probe || c.Idle)
 		stoppedIdle := report.Outcome == agents.Stopped && c.Idle
 		if failedUnstarted || stoppedIdle {
-			if reason := agents.MissingPrerequisite(ctx, a, c); reason != "" {
+			if reason := agents.WhatIsMissing(ctx, a, c); reason != "" {
 				return agents.Missing("%s", diag.Own(reason))
 			}
 		}

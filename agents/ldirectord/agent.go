@@ -91,7 +91,7 @@ func (a *Agent) fallback(r config.Resource) (agents.Agent, bool) {
 // MissingPrerequisite reports a file that is missing or that another user can change, or a kernel without IPVS.
 func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string {
 	if s, ok := a.fallback(c.Resource); ok {
-		return agents.MissingPrerequisite(ctx, s, c)
+		return agents.WhatIsMissing(ctx, s, c)
 	}
 	path, err := a.Path(c.Resource)
 	if err == nil {

@@ -42,7 +42,7 @@ func holderName(c *agents.Call) string {
 }
 
 func (s *script) MissingPrerequisite(ctx context.Context, c *agents.Call) string {
-	return agents.MissingPrerequisite(ctx, s.Agent, c)
+	return agents.WhatIsMissing(ctx, s.Agent, c)
 }
 
 // Start holds the units that have become active during the script's start.

@@ -1,0 +1,121 @@
+package agents
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"haven/config"
+	"haven/problem"
+)
+
+// Diagnoser is an agent that can tell what is wrong with a resource on this node, without starting it.
+type Diagnoser interface {
+	// Diagnose returns the problems of a definition that Check has accepted. It changes nothing, and may be called
+	// at any time, even during an operation. Call.Depth limits its effort, and Call.Runner may be nil.
+	//
+	// Callers select by code and level, so it may return more than they need. It sets Subject.Part to tell apart
+	// its problems with one code; the caller fills in the rest of the subject. A zero Code means Doubtful, and a
+	// zero Level means problem.Warn. With problem.Crit, a Review refuses the configuration.
+	Diagnose(ctx context.Context, c *Call) []problem.Problem
+}
+
+// Depth is the effort that a diagnosis may take.
+type Depth int
+
+// The depths of a diagnosis.
+const (
+	// Routine precedes each start, and is repeated as often as every second, so it must be cheap. Only
+	// MissingPrerequisite counts.
+	Routine Depth = iota
+	// Review also checks the definition against this node's files and Call.Cluster, and may take seconds. Default
+	// timeouts may not be filled in yet.
+	Review
+	// Trial precedes a change that adds the resource. Call.Earlier has only the resources that are yet to start.
+	// It also looks for Unstartable and, unless Call.Uncontested, probes the network for a Duplicate.
+	Trial
+)
+
+// The codes that any agent may use. One that is linked into Haven may also declare its own.
+var (
+	// MissingPrerequisite makes the node ineligible. Files that an earlier resource of the group may provide do not
+	// count (Call.MayProvide).
+	MissingPrerequisite = problem.Declare("resource-prerequisite-missing", problem.Kind{
+		Meaning:           "A node lacks a program, device or file that a resource needs, so its group cannot run there.",
+		EndangersFailover: true,
+	})
+	Invalid = problem.Declare("resource-invalid", problem.Kind{
+		Meaning: "The agent on a node rejects the definition of a resource.",
+	})
+	// UnknownParameter has the name of the parameter as Subject.Part.
+	UnknownParameter = problem.Declare("resource-parameter-unknown", problem.Kind{
+		Meaning: "A resource has a parameter that its agent does not declare.",
+	})
+	Doubtful = problem.Declare("resource-doubtful", problem.Kind{
+		Meaning: "A resource can run, but probably does not behave as intended.",
+	})
+	FailoverRisk = problem.Declare("resource-failover-risk", problem.Kind{
+		Meaning:           "A resource can start on a node, but may not work there after a failover.",
+		EndangersFailover: true,
+	})
+	// Unstartable is no missing prerequisite, because its cause may come and go, like a subnet.
+	Unstartable = problem.Declare("resource-unstartable", problem.Kind{
+		Meaning: "A new resource would not start on a node as that is now.",
+	})
+	Duplicate = problem.Declare("resource-duplicate", problem.Kind{
+		Meaning: "Another machine already has a new resource, such as a virtual IP.",
+	})
+)
+
+// Diagnose asks the agent if it is a Diagnoser, and fills in the group, the resource and the defaults of its problems.
+func Diagnose(ctx context.Context, a Agent, c *Call) problem.List {
+	d, ok := a.(Diagnoser)
+	if !ok {
+		return nil
+	}
+	found := slices.Clone(d.Diagnose(ctx, c))
+	for i := range found {
+		p := &found[i]
+		p.Code = cmp.Or(p.Code, Doubtful)
+		p.Level = cmp.Or(p.Level, problem.Warn)
+		p.Group = c.Group
+		p.Resource = c.Resource.Name
+	}
+	return found
+}
+
+// First returns the first problem with a code, and whether there is one.
+func First(found []problem.Problem, code problem.Code) (problem.Problem, bool) {
+	i := slices.IndexFunc(found, func(p problem.Problem) bool { return p.Code == code })
+	if i < 0 {
+		return problem.Problem{}, false
+	}
+	return found[i], true
+}
+
+// Finding returns one problem with a code and a headline, or none if the headline is empty.
+func Finding(code problem.Code, headline string) []problem.Problem {
+	if headline == "" {
+		return nil
+	}
+	return []problem.Problem{{Code: code, Level: problem.Warn, Headline: headline}}
+}
+
+// Warningf returns a Doubtful problem with a Subject.Part and a formatted headline.
+func Warningf(part, format string, args ...any) problem.Problem {
+	return problem.Problem{
+		Code:     Doubtful,
+		Subject:  problem.Subject{Part: part},
+		Level:    problem.Warn,
+		Headline: fmt.Sprintf(format, args...),
+	}
+}
+
+// NewReview returns the call for a Review of the i-th resource of a group.
+func NewReview(c *config.Cluster, g *config.Group, i int) *Call {
+	return &Call{
+		Group: g.Name, Resource: g.Resources[i], Earlier: g.Resources[:i], Later: g.Resources[i+1:],
+		Depth: Review, Cluster: c, Definition: g,
+	}
+}
