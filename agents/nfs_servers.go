@@ -34,7 +34,7 @@ func (reg *Registry) sharedNFSServers(c *config.Cluster) []Problem {
 			}
 
 			other := seen[i]
-			native := r.Agent == config.NFSAgent || other.resource.Agent == config.NFSAgent
+			native := strings.HasPrefix(r.Agent, NativePrefix) || strings.HasPrefix(other.resource.Agent, NativePrefix)
 			p := Problem{Group: g.Name, Resource: r.Name, Line: r.Line}
 			p.Warning = !native || reg.options.Lenient || reg.options.Witness // Heartbeat has accepted the others
 			p.Text = fmt.Sprintf("group %s has an NFS server too, and a node can run only one: put all exports in one group, "+

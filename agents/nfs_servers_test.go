@@ -8,7 +8,7 @@ import (
 )
 
 func TestSharedNFSServers(t *testing.T) {
-	const native = config.NFSAgent
+	const native = "native:nfs"
 	group := func(name, nodes, agents string, apart ...config.Apart) config.Group {
 		g := config.Group{Name: name, Nodes: strings.Fields(nodes), Apart: apart}
 		for agent := range strings.FieldsSeq(agents) {

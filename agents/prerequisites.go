@@ -93,7 +93,7 @@ func (c *Call) InterfaceCreators() (creators []config.Resource) {
 // nor devices.
 var providesNothing = []string{
 	"Delay", "MailTo", "answer", "exec", "ipvs", "ldirectord", "realserver",
-	config.NFSAgent, config.SyncAgent, config.DummyAgent, config.RouteAgent, config.SourceAgent, config.OCFSourceAgent,
+	"native:nfs", "LVSSyncDaemonSwap", "Dummy", "route", "IPsrcaddr", "ocf:heartbeat:IPsrcaddr",
 }
 
 // systemDirs lists the directories of locally installed software.

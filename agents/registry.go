@@ -28,6 +28,9 @@ const (
 	OCF       Kind = "ocf"       // a resource agent of the Open Cluster Framework
 )
 
+// NativePrefix begins the name of a built-in agent whose word, without it, is also the usual name of a script or a unit.
+const NativePrefix = "native:"
+
 // Options configures a Registry.
 type Options struct {
 	// Natives are the built-in agents.
@@ -96,10 +99,10 @@ var plannedAgents = []string{"SendArp", "Route"}
 
 // nativeForms maps names that users try, mostly Pacemaker's, to the word of the native agent for that job.
 var nativeForms = map[string]string{
-	config.NFSName: config.ExportForm,
-	"nfsserver":    config.ExportForm,
-	"exportfs":     config.ExportForm,
-	"drbd":         "drbddisk::RESOURCE",
+	"nfs":       "nfs::DIRECTORY::CLIENTS[::OPTIONS]",
+	"nfsserver": "nfs::DIRECTORY::CLIENTS[::OPTIONS]",
+	"exportfs":  "nfs::DIRECTORY::CLIENTS[::OPTIONS]",
+	"drbd":      "drbddisk::RESOURCE",
 }
 
 // Find looks up a name among native agents, resource.d, systemd units and init.d, in that
@@ -109,11 +112,8 @@ func (r *Registry) Find(name string) (Found, error) {
 	if IsAddress(name) {
 		name = "IPaddr2"
 	}
-	for _, a := range r.options.Natives {
-		m := a.Metadata(config.Resource{})
-		if m.Name == name || slices.Contains(m.Aliases, name) {
-			return Found{Agent: a, Kind: Native}, nil
-		}
+	if a := r.Native(name); a != nil {
+		return Found{Agent: a, Kind: Native}, nil
 	}
 	scheme, rest, qualified := strings.Cut(name, ":")
 	switch {
@@ -137,6 +137,17 @@ func (r *Registry) Find(name string) (Found, error) {
 			name, scheme, r.options.ResourceDirs[0], r.options.InitDir)
 	}
 	return r.findUnqualified(name)
+}
+
+// Native returns the built-in agent of that name, or nil. Unlike Find it reads no directory, so it cannot hang.
+func (r *Registry) Native(name string) Agent {
+	for _, a := range r.options.Natives {
+		m := a.Metadata(config.Resource{})
+		if m.Name == name || slices.Contains(m.Aliases, name) {
+			return a
+		}
+	}
+	return nil
 }
 
 // findUnqualified looks up a name without a scheme: scripts and units first, then the OCF agents
@@ -338,8 +349,8 @@ type Info struct {
 
 // Info describes the agent that a name resolves to. Its errors are those of Find.
 func (r *Registry) Info(name string) (Info, error) {
-	if name == config.NFSName {
-		name = config.NFSAgent
+	if r.Native(NativePrefix+name) != nil {
+		name = NativePrefix + name
 	}
 	f, err := r.Find(name)
 	if err != nil {

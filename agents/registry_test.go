@@ -321,7 +321,7 @@ func TestNativeMetadata(t *testing.T) {
 			t.Fatal(err)
 		}
 		m := info.Metadata
-		takesParams := m.Name != config.DummyAgent && m.Name != config.NFSAgent
+		takesParams := m.Name != "Dummy"
 		if m.Summary == "" || strings.Contains(m.Summary, "\n") || m.Usage == "" || len(m.Params) == 0 && takesParams {
 			t.Errorf("%s: %+v", name, m)
 		}

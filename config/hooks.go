@@ -5,9 +5,6 @@ import (
 	"time"
 )
 
-// DummyAgent does nothing. It is the line of a group that consists of its hooks.
-const DummyAgent = "Dummy"
-
 // DefaultHookTimeout is how long a hook may run.
 const DefaultHookTimeout = 30 * time.Second
 

@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,7 +13,7 @@ import (
 const AgentNameFix = "use the name of an agent or of a script in resource.d or init.d, without a path, such as IPaddr2, exec or nginx"
 
 // ParseWord reads one word of a group's line: an agent with its arguments, `agent::arg::arg`, or a bare
-// address, `10.0.0.100/24/eth0`. Empty arguments are dropped, as in Heartbeat. An IPv6 address
+// address, `10.0.0.100/24/eth0`. The agent's Syntax may divide the arguments. An IPv6 address
 // keeps its own `::`, which Heartbeat split. NewGroup later makes the name unique.
 func ParseWord(word string) (Resource, []WordProblem) {
 	r := newResource()
@@ -49,17 +48,7 @@ func ParseWord(word string) (Resource, []WordProblem) {
 	}
 	r.Agent = agent
 	r.Name = agent
-	if _, ok := parseAddress(rest); ok && takesAddress(agent) {
-		r.Args = []string{rest}
-	} else if r.IsRoute() {
-		r.Args = splitRoute(rest)
-	} else {
-		for arg := range strings.SplitSeq(rest, "::") {
-			if arg != "" {
-				r.Args = append(r.Args, arg)
-			}
-		}
-	}
+	r.Args = splitArgs(agent, rest)
 	if strings.HasPrefix(agent, "/") {
 		return invalid(fmt.Sprintf("%q is a path, not the name of an agent", agent), fmt.Sprintf(
 			"to run it after the group starts or stops, add hooks = { start = %s, stop = … } beside the line; otherwise %s",
@@ -94,117 +83,6 @@ func newResource() Resource {
 	return Resource{OnFailure: FailRestart, FailureLimit: DefaultFailureLimit, FailureTimeout: DefaultFailureTimeout}
 }
 
-// IsAddressAgent reports whether the agent manages one IP address.
-func IsAddressAgent(agent string) bool {
-	return agent == "IPaddr" || agent == "IPaddr2" || agent == "IPv6addr"
-}
-
-// takesAddress reports whether the agent's argument may be an IPv6 address with `::`.
-func takesAddress(agent string) bool { return IsAddressAgent(agent) || agent == "IPsrcaddr" }
-
-func addressAgent(a netip.Addr) string {
-	if a.Is4() {
-		return "IPaddr2"
-	}
-	return "IPv6addr"
-}
-
-func firstField(word string) string {
-	first, _, _ := strings.Cut(word, "/")
-	return first
-}
-
-// parseAddress parses the address at the start of a word.
-func parseAddress(word string) (netip.Addr, bool) {
-	a, err := netip.ParseAddr(firstField(word))
-	return a, err == nil && a.Zone() == ""
-}
-
-// looksLikeIPv4 is Heartbeat's pattern for a bare address: [0-9]*.[0-9]*.[0-9]*.[0-9]*
-func looksLikeIPv4(word string) bool {
-	parts := strings.SplitN(firstField(word), ".", 4)
-	if len(parts) != 4 {
-		return false
-	}
-	for _, p := range parts {
-		if p == "" || p[0] < '0' || p[0] > '9' {
-			return false
-		}
-	}
-	return true
-}
-
-// AddressProblems checks that arg is addr[/bits[/iface[:label]][/broadcast]]. The problems refer to word.
-func AddressProblems(word, arg string) []WordProblem {
-	invalid := func(format string, args ...any) []WordProblem {
-		return []WordProblem{
-			{Word: word, Headline: fmt.Sprintf(format, args...),
-				Fix: "use address/bits/interface[:label]/broadcast, as in 10.0.0.100/24/eth0 (all but the address may be left out)"},
-		}
-	}
-	addr, ok := parseAddress(arg)
-	if !ok {
-		return invalid("%q is not an IP address", firstField(arg))
-	}
-	if addr.Is4In6() || addr.IsUnspecified() || addr.IsMulticast() {
-		return invalid("%s cannot be used as a virtual IP", addr)
-	}
-	fields := strings.Split(arg, "/")[1:]
-	omitsBits := len(fields) > 1 && fields[0] == ""
-	if len(fields) > 0 && !omitsBits && !isPrefixLength(fields[0], addr) {
-		return invalid("%q is not a prefix length from 1 to %d", fields[0], addr.BitLen())
-	}
-	if len(fields) > 1 {
-		rest := fields[1:]
-		if iface := rest[0]; iface != "" && (iface[0] < '0' || iface[0] > '9') {
-			if !isLabelledInterface(iface) {
-				return invalid("%q is not an interface, or interface:label, of at most 15 bytes", iface)
-			}
-			rest = rest[1:]
-		}
-		switch {
-		case len(rest) > 1:
-			return invalid("%q has too many parts", arg)
-		case len(rest) == 1:
-			b, err := netip.ParseAddr(rest[0])
-			if err != nil || !b.Is4() || !addr.Is4() {
-				return invalid("%q is neither an interface nor a broadcast address", rest[0])
-			}
-		}
-	}
-	return nil
-}
-
-// isPrefixLength reports whether text is a prefix length for the address, without a sign or leading zeros.
-func isPrefixLength(text string, addr netip.Addr) bool {
-	bits, err := strconv.Atoi(text)
-	return err == nil && bits >= 1 && bits <= addr.BitLen() && text == strconv.Itoa(bits)
-}
-
-// isLabelledInterface reports whether text is INTERFACE or INTERFACE:LABEL.
-func isLabelledInterface(text string) bool {
-	name, label, hasLabel := strings.Cut(text, ":")
-	if hasLabel && (label == "" || strings.Contains(label, ":")) {
-		return false
-	}
-	return len(text) <= 15 && IsInterfaceName(name)
-}
-
-// parseZonedAddress is like parseAddress, but gives an IPv6 link-local address the word's interface as zone.
-func parseZonedAddress(word string) (netip.Addr, bool) {
-	a, ok := parseAddress(word)
-	if ok && IsIPv6LinkLocal(a) {
-		if fields := strings.Split(word, "/"); len(fields) > 2 {
-			a = a.WithZone(fields[2])
-		}
-	}
-	return a, ok
-}
-
-// IsIPv6LinkLocal reports whether an address is identified only together with its interface: a router
-// is fe80::1 on each of its links (RFC 4007). Linux has no such zones in IPv4.
-func IsIPv6LinkLocal(a netip.Addr) bool { return a.Is6() && a.IsLinkLocalUnicast() }
-
 // NewGroup parses a group's line: the preferred nodes, joined by commas, then the resources in
 // start order. The other nodes follow in the order of nodes, except witnesses. A word that is a
 // key of defined refers to that resource. NewGroup returns the group with default settings, and
@@ -229,8 +107,8 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 	if len(words) == 1 {
 		return g, append(errs, WordProblem{
 			Headline: fmt.Sprintf("group %q has no resources", name),
-			Fix: fmt.Sprintf(`use "%s RESOURCE…", as in "%[1]s 10.0.0.100/24", or "%[1]s %s" for a group that has only hooks`,
-				words[0], DummyAgent),
+			Fix: fmt.Sprintf(`use "%s RESOURCE…", as in "%[1]s 10.0.0.100/24", or "%[1]s Dummy" for a group that has only hooks`,
+				words[0]),
 		})
 	}
 
@@ -245,8 +123,8 @@ func NewGroup(name, text string, line int, nodes []Node, defined map[string]Reso
 			continue
 		}
 		seen[word] = true
-		if isExportWord(word) {
-			errs = append(errs, g.addExport(word, line, defined)...)
+		if s, _ := itemSyntax(word); s != nil {
+			errs = append(errs, g.addItem(word, line, defined)...)
 			continue
 		}
 		r, ok := defined[word]
@@ -304,18 +182,19 @@ func (g *Group) WordOf(r *Resource) string {
 	return ""
 }
 
-// ResourceWords returns the word in the line of each resource. All exports together have the word NFSName.
+// ResourceWords returns the word in the line of each resource. Items together have the word that begins each.
 func (g *Group) ResourceWords() []string {
 	_, resources, _ := strings.Cut(g.Text, " ")
 	var words []string
-	hasExports := false
+	seen := map[*ItemSyntax]bool{}
 	for word := range strings.FieldsSeq(resources) {
+		s, name := itemSyntax(word)
 		switch {
-		case !isExportWord(word):
+		case s == nil:
 			words = append(words, word)
-		case !hasExports:
-			hasExports = true
-			words = append(words, NFSName)
+		case !seen[s]:
+			seen[s] = true
+			words = append(words, name)
 		}
 	}
 	return words

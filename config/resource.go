@@ -1,10 +1,11 @@
 package config
 
 import (
-	"net/netip"
 	"path/filepath"
 	"strings"
 	"time"
+
+	"haven/config/internal/tomltext"
 )
 
 // OnFailure is the reaction to a failed resource.
@@ -26,11 +27,12 @@ const (
 // the configuration is used.
 type Resource struct {
 	Name   string            `json:"name"`           // unique within its group
-	Agent  string            `json:"agent"`          // as written: IPaddr2, systemd:nfs-server, ocf:heartbeat:mysql
+	Agent  string            `json:"agent"`          // as written: IPaddr2, systemd:nginx, ocf:heartbeat:mysql
 	Args   []string          `json:"args,omitempty"` // the words after ::
 	Params map[string]string `json:"params,omitempty"`
-	// Exports are the directories of an NFSAgent. Unlike Args and Params, they change without a restart.
-	Exports []Export `json:"exports,omitempty"`
+	// Items are the words of a resource that has several in its line; see ItemSyntax. Unlike Args and Params, they
+	// change without a restart: the next monitor puts them into force.
+	Items []string `json:"items,omitempty"`
 
 	StartTimeout    time.Duration `json:"start_timeout,omitempty"`
 	StopTimeout     time.Duration `json:"stop_timeout,omitempty"`
@@ -63,6 +65,8 @@ type Resource struct {
 	// WithAddress is true if the resource has no effect without the group's addresses, like a director
 	// whose virtual addresses are all in the group, or a route that expires with them. consistency.DefaultRequires sets it.
 	WithAddress bool `json:"with_address,omitempty"`
+	// Implied is what the resource takes from earlier ones, such as a route's source address. A change restarts it.
+	Implied string `json:"implied,omitempty"`
 
 	Line int `json:"-"` // line number, for messages
 }
@@ -88,47 +92,18 @@ const (
 	DefaultFailureTimeout = 10 * time.Minute
 )
 
-// ServiceAddress returns the IP address that a resource brings up, if any: the argument of IPaddr,
-// IPaddr2 or IPv6addr, or the parameter ip or ipv6addr of the same agents, under any OCF provider.
-// An IPv6 link-local address has its interface as zone, if that is given: fe80::1%eth0.
-func (r *Resource) ServiceAddress() (netip.Addr, bool) {
-	agent := r.Agent
-	if strings.HasPrefix(agent, "ocf:") {
-		agent = agent[strings.LastIndexByte(agent, ':')+1:]
-	}
-	if !IsAddressAgent(agent) {
-		return netip.Addr{}, false
-	}
-	word, ok := r.Param("ip")
-	if !ok {
-		word, ok = r.Param("ipv6addr")
-	}
-	if !ok && len(r.Args) > 0 {
-		word = r.Args[0]
-	}
-	a, ok := parseZonedAddress(word)
-	if nic, given := r.Param("nic"); ok && given && IsIPv6LinkLocal(a) {
-		a = a.WithZone(nic)
-	}
-	return a, ok
-}
+// baseAgent returns the name of the agent without its scheme and provider.
+func (r *Resource) baseAgent() string { return r.Agent[strings.LastIndexByte(r.Agent, ':')+1:] }
 
-// MountPoint returns the directory of a Filesystem, of any provider, or of a mount unit; otherwise "".
+// Table returns the header of the resource's table in a haven.toml, for messages.
+func (r *Resource) Table() string { return "[resources." + tomltext.QuoteKey(r.Name) + "]" }
+
+// MountPoint returns the directory on which the resource mounts a file system, also as a mount unit; otherwise "".
 func (r *Resource) MountPoint() string {
-	agent := r.Agent[strings.LastIndexByte(r.Agent, ':')+1:]
-	if unit, ok := strings.CutSuffix(agent, ".mount"); ok { // systemd-escape(1)
+	if unit, ok := strings.CutSuffix(r.baseAgent(), ".mount"); ok { // systemd-escape(1)
 		return filepath.Clean("/" + strings.NewReplacer("-", "/", `\x2d`, "-").Replace(unit))
 	}
-	if agent != "Filesystem" {
-		return ""
-	}
-	if dir, ok := r.Param("directory"); ok {
-		return filepath.Clean(dir)
-	}
-	if len(r.Args) > 1 {
-		return filepath.Clean(r.Args[1])
-	}
-	return ""
+	return r.Describe().MountPoint
 }
 
 // Param returns a parameter, or the value of an argument key=value.

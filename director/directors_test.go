@@ -672,7 +672,7 @@ func TestSyncFollowsTheGroup(t *testing.T) {
 func TestSyncAgent(t *testing.T) {
 	play(t, func(t *testing.T, s *fixture) {
 		c := config.Cluster{Name: "office", Groups: []config.Group{{Name: "web", Nodes: []string{"n1"},
-			Resources: []config.Resource{{Name: "ipvs", Agent: config.SyncAgent, Args: []string{"master", "eth1"}}}}}}
+			Resources: []config.Resource{{Name: "ipvs", Agent: "LVSSyncDaemonSwap", Args: []string{"master", "eth1"}}}}}}
 		s.Configure(Units(&c, "n1", nil))
 		want := func(role string) {
 			t.Helper()

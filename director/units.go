@@ -17,14 +17,14 @@ func Units(c *config.Cluster, node string, file func(group string, r config.Reso
 		}
 		for _, r := range g.Resources {
 			u := Unit{Group: g.Name, Resource: r.Name, Addresses: g.Addresses()}
-			switch r.Agent {
-			case config.DirectorAgent:
+			switch {
+			case r.Agent == config.DirectorAgent:
 				name, _ := r.DirectorName()
 				if def, ok := c.Director(name); ok {
 					u.Directors = []config.Director{def}
 				}
-			case config.SyncAgent:
-				u.Directors = []config.Director{{Name: g.Name + "/" + r.Name, Sync: c.SyncOf(&r)}}
+			case r.Describe().SyncsConnections:
+				u.Directors = []config.Director{{Name: g.Name + "/" + r.Name, Sync: syncOf(c, &r)}}
 			default:
 				u.File = file(g.Name, r)
 				if u.File == "" {
@@ -38,6 +38,19 @@ func Units(c *config.Cluster, node string, file func(group string, r config.Reso
 		units = append(units, Unit{Resource: def.Name, Directors: []config.Director{def}})
 	}
 	return units
+}
+
+// syncOf returns the synchronisation that a resource of LVSSyncDaemonSwap asks for. The kernel has only one,
+// so that of a director wins.
+func syncOf(c *config.Cluster, r *config.Resource) *config.ConnectionSync {
+	if i := slices.IndexFunc(c.Directors, func(d config.Director) bool { return d.Sync != nil }); i >= 0 {
+		return c.Directors[i].Sync
+	}
+	s := config.ConnectionSync{ID: config.DefaultSyncID(c.Name)}
+	if len(r.Args) > 1 {
+		s.Interface = r.Args[1]
+	}
+	return &s
 }
 
 // ungrouped returns the directors that have everywhere = true and no group.

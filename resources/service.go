@@ -35,7 +35,7 @@ type serviceRecord struct {
 // serviceOf returns the service of an operation's resource, or nil. The other built-in agents manage their processes
 // themselves, and some leave one on purpose, such as a mail in delivery.
 func serviceOf(o *Options, op protocol.Operation, found agents.Found) *service {
-	if !isExternal(found) && op.Resource.Agent != "exec" {
+	if !isExternal(found) && op.Resource.Describe().Command == "" {
 		return nil
 	}
 	return &service{options: o, op: op, path: filepath.Join(o.Dir, "services", resourceFile(op))}

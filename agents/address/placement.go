@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
+	"haven/agents/route"
 	"haven/config"
 	"haven/internal/network"
 )
@@ -137,7 +138,7 @@ func (a *Agent) PredictStart(c *agents.Call) string {
 func (a *Agent) mayGetRoute(c *agents.Call, ip netip.Addr) bool {
 	addsRoute := func(r config.Resource) bool {
 		if !r.Address {
-			return r.Agent == config.RouteAgent
+			return r.Agent == route.Name
 		}
 		x, err := a.definitions.parse(&r)
 		return err == nil && netip.PrefixFrom(x.Addr, x.Bits).Contains(ip)

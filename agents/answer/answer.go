@@ -43,6 +43,18 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 	}
 }
 
+// Syntax tells validation the port.
+func (*Agent) Syntax() config.Syntax {
+	return config.Syntax{Describe: func(r *config.Resource) config.Description {
+		text, _ := parsePort(*r)
+		port, err := strconv.Atoi(text)
+		if err != nil {
+			return config.Description{}
+		}
+		return config.Description{Ports: []int{port}}
+	}}
+}
+
 func parsePort(r config.Resource) (string, error) {
 	text := r.Params["port"]
 	if len(r.Args) == 1 && text == "" {

@@ -111,6 +111,11 @@ func (a *Agent) Metadata(r config.Resource) agents.Metadata {
 	return m
 }
 
+// Syntax marks the resource as a database for validation.
+func (*Agent) Syntax() config.Syntax {
+	return config.Syntax{Describe: func(*config.Resource) config.Description { return config.Description{Database: true} }}
+}
+
 // definition is a parsed and validated resource.
 type definition struct {
 	unit        string

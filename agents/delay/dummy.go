@@ -8,6 +8,9 @@ import (
 	"haven/internal/diag"
 )
 
+// DummyName is the name of Dummy. It is the line of a group that consists of its hooks.
+const DummyName = "Dummy"
+
 // Dummy is the agent that does nothing: a Delay without delays. A file in Dir marks a resource as running.
 type Dummy struct {
 	Dir string
@@ -18,9 +21,9 @@ var noDelay = config.Resource{Args: []string{"0"}}
 // Metadata describes the agent.
 func (*Dummy) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:    config.DummyAgent,
+		Name:    DummyName,
 		Summary: "does nothing, for a group that has only hooks",
-		Usage:   config.DummyAgent,
+		Usage:   DummyName,
 		Timing:  timing(noDelay),
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/diag"
+	"haven/internal/process"
 )
 
 // Agent makes this node Primary. The zero value is ready.
@@ -33,6 +34,7 @@ type Agent struct {
 
 var (
 	_ agents.Agent               = (*Agent)(nil)
+	_ agents.ShutdownPreparer    = (*Agent)(nil)
 	_ agents.PrerequisiteChecker = (*Agent)(nil)
 )
 
@@ -50,6 +52,15 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 		Timing:    agents.Timing{Start: 60 * time.Second, Stop: 20 * time.Second, Monitor: 10 * time.Second, Interval: 10 * time.Second},
 		Exclusive: true,
 	}
+}
+
+// PrepareShutdown disconnects a Secondary, so that the Primary does not wait for it.
+func (*Agent) PrepareShutdown(ctx context.Context, runner process.Runner, r config.Resource) error {
+	k := Kernel{Runner: runner}
+	if err := k.DisconnectSecondary(ctx, r); err != nil {
+		return diag.Errorf("cannot disconnect DRBD, so the Primary's writes may stall briefly: %w", err)
+	}
+	return nil
 }
 
 // definition is a parsed and validated resource.

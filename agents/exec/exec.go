@@ -4,6 +4,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -25,6 +26,7 @@ import (
 	"haven/internal/diag"
 	"haven/internal/process"
 	"haven/internal/safefile"
+	"haven/problem"
 )
 
 // Agent supervises commands. Their process IDs and logs are in Dir, which must be empty
@@ -56,6 +58,27 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 		},
 		Timing: agents.Timing{Start: 20 * time.Second, Stop: 20 * time.Second, Monitor: 10 * time.Second, Interval: 10 * time.Second},
 	}
+}
+
+// Syntax tells validation which command a resource runs.
+func (*Agent) Syntax() config.Syntax {
+	describe := func(r *config.Resource) config.Description {
+		return config.Description{Command: cmp.Or(r.Params["command"], strings.Join(r.Args, " "))}
+	}
+	return config.Syntax{Describe: describe, CheckTable: checkTable}
+}
+
+// checkTable finds a check that was put among the parameters.
+func checkTable(r *config.Resource, at config.Locate) problem.List {
+	if _, ok := r.Params["check"]; !ok {
+		return nil
+	}
+	return problem.List{{
+		Place:    at("params", "check"),
+		Headline: "check is not a parameter of exec, but a key of " + r.Table(),
+		Fix: fmt.Sprintf(`move it out of params; use check = { type = "exec", command = ["/bin/sh", "-c", "COMMAND"], user = %q }, `+
+			`or use check = { type = "http", path = "/" }`, cmp.Or(r.Params["user"], "root")),
+	}}
 }
 
 // definition is a parsed and validated resource.

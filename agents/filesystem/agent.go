@@ -86,6 +86,19 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 	return m
 }
 
+// Syntax tells validation the mount point, also of the OCF agent, which has the same parameters.
+func (*Agent) Syntax() config.Syntax {
+	return config.Syntax{AnyProvider: true, Describe: func(r *config.Resource) config.Description {
+		if dir, ok := r.Param("directory"); ok {
+			return config.Description{MountPoint: filepath.Clean(dir)}
+		}
+		if len(r.Args) > 1 {
+			return config.Description{MountPoint: filepath.Clean(r.Args[1])}
+		}
+		return config.Description{}
+	}}
+}
+
 // Check validates the definition.
 func (*Agent) Check(r config.Resource) error {
 	_, err := parseDefinition(r)

@@ -13,12 +13,18 @@ type Sync struct{ Agent }
 // Metadata describes the agent.
 func (*Sync) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:    config.SyncAgent,
+		Name:    "LVSSyncDaemonSwap",
 		Summary: "synchronizes the owner's IPVS connections to the other nodes, so that they survive a failover",
-		Usage:   config.SyncAgent + "[::master[::interface]]",
+		Usage:   "LVSSyncDaemonSwap[::master[::interface]]",
 		Params:  []agents.Param{{Name: "interface", Doc: "the second argument; by default the one with the node's first address"}},
 		Timing:  defaultTiming,
 	}
+}
+
+// Syntax ties the resource to the group's addresses: without them there are no connections to send.
+func (*Sync) Syntax() config.Syntax {
+	describe := func(*config.Resource) config.Description { return config.Description{SyncsConnections: true} }
+	return config.Syntax{Describe: describe, Relate: config.BoundToAddresses}
 }
 
 // Check validates the arguments.

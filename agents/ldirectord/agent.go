@@ -33,6 +33,7 @@ type Agent struct {
 
 var (
 	_ agents.Agent               = (*Agent)(nil)
+	_ agents.DirectorReader      = (*Agent)(nil)
 	_ agents.Validator           = (*Agent)(nil)
 	_ agents.PrerequisiteChecker = (*Agent)(nil)
 	_ agents.Verifier            = (*Agent)(nil)
@@ -49,6 +50,19 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 			"or a path; as an argument: ldirectord::FILE"}},
 		Timing: agents.ScriptTiming,
 	}
+}
+
+// Syntax assumes that the virtual addresses are the group's, because only its own node knows the file's content.
+func (*Agent) Syntax() config.Syntax { return config.Syntax{Relate: config.BoundToAddresses} }
+
+// ReadDirectors implements agents.DirectorReader.
+func (a *Agent) ReadDirectors(r config.Resource) []config.Director {
+	path, _ := a.Path(r) // without one, Load fails
+	file, err := ldirectord.Load(path, nil)
+	if err != nil {
+		return nil
+	}
+	return file.Directors
 }
 
 // fileName returns the file name as written in the definition; empty for the default.

@@ -54,17 +54,27 @@ func New(dir string) *Agent {
 // Metadata describes the agent.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:    config.NFSAgent,
+		Name:    Name,
 		Summary: "the kernel's NFS server and its exports; clients keep their open files and locks",
-		Usage:   config.ExportForm,
-		Timing:  agents.Timing{Start: time.Minute, Stop: time.Minute, Monitor: 20 * time.Second, Interval: 10 * time.Second},
+		Usage:   exportForm,
+		Params: []agents.Param{
+			{Name: "DIRECTORY", Required: true, Doc: "in the word: a directory on an earlier file system of the group"},
+			{Name: "CLIENTS", Required: true, Doc: "in the word: addresses, networks, host names, @netgroups or *, separated by commas"},
+			{Name: "OPTIONS", Default: "rw,sync,no_subtree_check", Doc: "in the word: further options of exports(5), separated by commas"},
+		},
+		Timing: agents.Timing{Start: time.Minute, Stop: time.Minute, Monitor: 20 * time.Second, Interval: 10 * time.Second},
 	}
 }
 
-// Check requires exports, which package config has validated, and nothing else.
+// Check requires exports, and nothing else.
 func (*Agent) Check(r config.Resource) error {
-	if len(r.Exports) == 0 || len(r.Args) > 0 || len(r.Params) > 0 {
-		return diag.Errorf("nfs takes neither args nor params; write each export in the group's line as %s", diag.Own(config.ExportForm))
+	if len(r.Items) == 0 || len(r.Args) > 0 || len(r.Params) > 0 {
+		return diag.Errorf("nfs takes neither args nor params; write each export in the group's line as %s", diag.Own(exportForm))
+	}
+	for _, item := range r.Items {
+		if _, err := parseExport(item); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -76,12 +86,12 @@ func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
 		warnings = append(warnings, "no virtual IP follows the exports, so clients get errors or long delays in a failover: "+
 			"put it at the end of the line")
 	}
-	for _, e := range g.Resources[i].Exports {
+	for _, e := range exportsOf(g.Resources[i]) {
 		if slices.Contains(e.Options, "async") {
 			warnings = append(warnings, fmt.Sprintf(
 				"%s is exported with async, so a failover can lose acknowledged writes: remove the option", e.Directory))
 		}
-		wholeVolume := config.VolumeOf(e.Directory, g.Resources[:i]) == e.Directory
+		wholeVolume := volumeOf(e.Directory, g.Resources[:i]) == e.Directory
 		if wholeVolume && slices.Contains(e.Options, "no_root_squash") {
 			warnings = append(warnings, fmt.Sprintf(
 				"with no_root_squash, clients can delete the server's own file %s: export a subdirectory",

@@ -65,7 +65,7 @@ func (f *fakeExportfs) Run(context.Context, process.Command) (process.Output, er
 }
 
 func TestFormatExports(t *testing.T) {
-	_, got, _ := strings.Cut(formatExports([]config.Export{
+	_, got, _ := strings.Cut(formatExports([]export{
 		{Directory: "/srv/nfs/export", Clients: []string{"*"}},
 		{Directory: "/srv/b", Clients: []string{"a", "fd00::/64"}, Options: []string{"ro", "fsid=7"}},
 	}), "\n")
@@ -86,10 +86,10 @@ func TestExportsFollowTheConfiguration(t *testing.T) {
 	exportfs := &fakeExportfs{t: t, agent: a}
 	c := &agents.Call{Runner: exportfs, Log: slog.New(slog.DiscardHandler)}
 	add := func(name string) {
-		c.Resource.Exports = append(c.Resource.Exports, config.Export{
+		c.Resource.Items = append(c.Resource.Items, export{
 			Directory: filepath.Join(volume, name), Clients: []string{"*"},
 			Options: []string{fmt.Sprint("anonuid=", os.Getuid()), fmt.Sprint("anongid=", os.Getgid())},
-		})
+		}.String())
 	}
 	check := func(runs, active int) error {
 		t.Helper()
@@ -116,7 +116,7 @@ func TestExportsFollowTheConfiguration(t *testing.T) {
 	add("a/link/escaped")
 	wantError(t, check(4, 2), "is a symbolic link")
 
-	c.Resource.Exports = c.Resource.Exports[:2]
+	c.Resource.Items = c.Resource.Items[:2]
 	must(t, check(4, 2))
 	must(t, os.Remove(filepath.Join(volume, "b/c")))
 	must(t, os.Symlink(volume, filepath.Join(volume, "b/c")))

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/config"
 	"haven/internal/atomicfile"
 	"haven/internal/diag"
 	"haven/internal/exports"
@@ -36,7 +35,7 @@ func (a *Agent) exportsFile() string { return filepath.Join(a.dir, "exports") }
 func (a *Agent) appliedFile() string { return filepath.Join(a.dir, "exports.applied") }
 
 // formatExports returns the text of an exports(5) file.
-func formatExports(list []config.Export) string {
+func formatExports(list []export) string {
 	var text strings.Builder
 	text.WriteString("# Written by Haven. To change it, run haven configure group.\n")
 	for _, e := range list {
@@ -62,7 +61,7 @@ func fsid(directory string) string {
 func (a *Agent) activeExports() []exports.Entry { return exports.Parse(a.read(exportTable)) }
 
 // fingerprint changes with the configured exports, and with the active ones.
-func (a *Agent) fingerprint(list []config.Export) []byte {
+func (a *Agent) fingerprint(list []export) []byte {
 	sum := sha256.Sum256([]byte(formatExports(list) + a.read(exportTable)))
 	return sum[:]
 }
@@ -70,9 +69,9 @@ func (a *Agent) fingerprint(list []config.Export) []byte {
 // applyExports makes the configured exports the active ones in one step, so that clients of unchanged ones
 // notice nothing. If some are faulty, it applies the others and returns an error.
 func (a *Agent) applyExports(ctx context.Context, c *agents.Call, s server) error {
-	var usable []config.Export
+	var usable []export
 	var faulty error
-	for _, e := range c.Resource.Exports {
+	for _, e := range exportsOf(c.Resource) {
 		err := a.withVolume(ctx, func() error { return prepareDirectory(e, s.Volumes) })
 		switch {
 		case errors.Is(err, errVolumeBusy):
@@ -112,7 +111,7 @@ func (a *Agent) linkExports() error {
 
 // prepareDirectory checks that an export is on one of the volumes. If its directory is missing, it is created
 // so that root on a client can write to it.
-func prepareDirectory(e config.Export, volumes []string) error {
+func prepareDirectory(e export, volumes []string) error {
 	existing := e.Directory
 	for !exists(existing) {
 		existing = filepath.Dir(existing)
@@ -169,7 +168,7 @@ func checkLocation(directory string, volumes []string) error {
 }
 
 // anonymousID returns the user or group ID that a client's root has in the export.
-func anonymousID(e config.Export, option string) int {
+func anonymousID(e export, option string) int {
 	if slices.Contains(e.Options, "no_root_squash") && !slices.Contains(e.Options, "all_squash") {
 		return 0
 	}
@@ -183,8 +182,8 @@ func anonymousID(e config.Export, option string) int {
 // an error for one that clients cannot use, now or after a failover.
 func (a *Agent) checkExports(ctx context.Context, c *agents.Call, s server) error {
 	applied, _ := os.ReadFile(a.appliedFile())
-	compare := func() error { return compareExports(c.Resource.Exports, a.activeExports(), s.Volumes) }
-	changed := !bytes.Equal(applied, a.fingerprint(c.Resource.Exports))
+	compare := func() error { return compareExports(exportsOf(c.Resource), a.activeExports(), s.Volumes) }
+	changed := !bytes.Equal(applied, a.fingerprint(exportsOf(c.Resource)))
 	if !changed {
 		err := a.withVolume(ctx, compare)
 		if !errors.Is(err, errMisplaced) { // a misplaced export must be withdrawn
@@ -200,7 +199,7 @@ func (a *Agent) checkExports(ctx context.Context, c *agents.Call, s server) erro
 }
 
 // compareExports returns an error unless exactly the configured directories exist and are exported.
-func compareExports(configured []config.Export, active []exports.Entry, volumes []string) error {
+func compareExports(configured []export, active []exports.Entry, volumes []string) error {
 	wanted := map[string]bool{}
 	for _, e := range configured {
 		if err := checkLocation(e.Directory, volumes); err != nil {

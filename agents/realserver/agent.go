@@ -43,6 +43,15 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 	}
 }
 
+// Syntax tells validation the addresses. Where the resource runs it only keeps them off lo.
+func (*Agent) Syntax() config.Syntax {
+	describe := func(r *config.Resource) config.Description {
+		addresses, _ := parseAddresses(*r) // Check reports the error
+		return config.Description{Loopback: addresses}
+	}
+	return config.Syntax{Describe: describe, Relate: config.BoundToAddresses}
+}
+
 // Check validates the addresses.
 func (*Agent) Check(r config.Resource) error {
 	_, err := parseAddresses(r)

@@ -26,7 +26,7 @@ type activeRoutes struct {
 
 // activeRoute is a running resource.
 type activeRoute struct {
-	config.Route
+	Route
 	log     *slog.Logger
 	routes  []network.Route // those that it may have added
 	problem error           // why one of them is missing
@@ -40,7 +40,7 @@ func (s *activeRoutes) lookup(c *agents.Call) *activeRoute {
 }
 
 // register records the call's resource as running, unless it already is, and returns it.
-func (s *activeRoutes) register(c *agents.Call, x config.Route) *activeRoute {
+func (s *activeRoutes) register(c *agents.Call, x Route) *activeRoute {
 	if h := s.lookup(c); h != nil {
 		return h
 	}
@@ -54,7 +54,7 @@ func (s *activeRoutes) register(c *agents.Call, x config.Route) *activeRoute {
 }
 
 // adopt is like register, and takes over the routes that an earlier daemon may have added.
-func (s *activeRoutes) adopt(v *network.View, c *agents.Call, x config.Route) *activeRoute {
+func (s *activeRoutes) adopt(v *network.View, c *agents.Call, x Route) *activeRoute {
 	h := s.register(c, x)
 	if h.routes == nil {
 		h.routes, _ = planRoutes(v, x) // without their interface there are none
@@ -111,7 +111,7 @@ func (s *activeRoutes) ensure(v *network.View, h *activeRoute, lifetime agents.L
 }
 
 // explainAddError translates the kernel's error for a new route into its probable cause.
-func explainAddError(v *network.View, x config.Route, err error) error {
+func explainAddError(v *network.View, x Route, err error) error {
 	switch {
 	case x.Source.IsValid() && len(v.Find(x.Source)) == 0:
 		err = diag.Errorf("this node does not have the source address %s", x.Source)

@@ -185,7 +185,7 @@ func TestMistakes(t *testing.T) {
 			g.Resources = append(g.Resources, r)
 		}
 		for i, r := range g.Resources {
-			if r.IsRoute() {
+			if isRoute(r) {
 				got += a.MissingPrerequisite(t.Context(), &agents.Call{Resource: r, Earlier: g.Resources[:i]}) + strings.Join(a.Verify(nil, &g, i), "")
 			}
 		}

@@ -5,7 +5,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/config"
 	"haven/internal/diag"
 	"haven/internal/network"
 )
@@ -33,7 +32,7 @@ func prefixes(texts ...string) (all []netip.Prefix) {
 }
 
 // planRoutes returns the routes that a definition needs on this node now.
-func planRoutes(v *network.View, x config.Route) ([]network.Route, error) {
+func planRoutes(v *network.View, x Route) ([]network.Route, error) {
 	r := network.Route{To: x.To, Via: x.Via, Source: x.Source, Table: x.Table, Metric: x.Metric}
 	if x.To.Addr().Is6() {
 		r.Metric = max(r.Metric, 1) // 0 would mean 1024

@@ -50,7 +50,7 @@ func isAddress(want netip.Addr) func(config.Resource) bool {
 
 // mayReachGateway reports whether the gateway may be on-link once the earlier resources run. It returns true
 // if that cannot be determined.
-func mayReachGateway(v *network.View, x config.Route, earlier []config.Resource) bool {
+func mayReachGateway(v *network.View, x Route, earlier []config.Resource) bool {
 	flow := network.Flow{To: x.Via}
 	link := v.InterfaceByName(x.Interface)
 	if link != nil {
@@ -68,11 +68,11 @@ func mayReachGateway(v *network.View, x config.Route, earlier []config.Resource)
 }
 
 // leadsToGateway reports whether an earlier address or route may put the gateway on link, or on any if that is nil.
-func leadsToGateway(v *network.View, x config.Route, link *network.Interface, earlier []config.Resource) bool {
+func leadsToGateway(v *network.View, x Route, link *network.Interface, earlier []config.Resource) bool {
 	for i := range earlier {
 		r := &earlier[i]
-		if r.IsRoute() {
-			y, err := r.Route(nil)
+		if isRoute(*r) {
+			y, err := Parse(*r, nil)
 			connected := err == nil && !y.Inherited && !y.Via.IsValid()
 			if connected && y.To.Contains(x.Via) {
 				return true
@@ -98,13 +98,13 @@ func leadsToGateway(v *network.View, x config.Route, link *network.Interface, ea
 
 // Verify warns of a route that can start, but probably does not behave as intended.
 func (*Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
-	r := &g.Resources[i]
-	x, _ := r.Route(g.Resources[:i])
+	r := g.Resources[i]
+	x, _ := Parse(r, g.Resources[:i])
 	if slices.ContainsFunc(g.Resources, isAddress(x.Via)) && !x.Via.IsLinkLocalUnicast() {
 		return []string{fmt.Sprintf("its gateway %s is the group's own virtual IP: use the address of the next router", x.Via)}
 	}
 	first := slices.IndexFunc(g.Resources, func(r config.Resource) bool { return r.Address })
-	if late, _ := r.Route(g.Resources); first > i || late.Source != x.Source {
+	if late, _ := Parse(r, g.Resources); first > i || late.Source != x.Source {
 		return []string{r.Name + " should come after the virtual IP that it uses: it may need that address to start, " +
 			"and to be removed with it if havend crashes"}
 	}

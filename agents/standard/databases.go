@@ -3,7 +3,6 @@ package standard
 import (
 	"path/filepath"
 
-	"haven/agents"
 	"haven/agents/database"
 	"haven/agents/database/mysql"
 	"haven/agents/database/postgresql"
@@ -27,10 +26,4 @@ func (o Options) newDatabaseAgent(units *systemd.Units) *database.Agent {
 		Runner:   o.Programs,
 		Unit:     func(name string) (database.Unit, error) { return units.Service(name) },
 	}
-}
-
-// Databases returns the agent "primary" of a registry that New has made.
-func Databases(r *agents.Registry) *database.Agent {
-	found, _ := r.Find(database.Name) // it is native
-	return found.Agent.(*database.Agent)
 }

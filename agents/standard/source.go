@@ -33,8 +33,8 @@ type Source struct {
 
 // Reading is a checked configuration, completed by this machine's agents.
 type Reading struct {
-	Loaded   *haventoml.Loaded
-	Registry *agents.Registry
+	Loaded *haventoml.Loaded
+	*Set
 	Node     string // this node; empty where the configuration does not name it
 	Warnings problem.List
 	// MissingPrerequisites lists the warnings that currently keep a group from running on this node.
@@ -62,7 +62,7 @@ func (s Source) Read() (*Reading, error) {
 	}
 	s.resolveNodeName(&r)
 	n, _ := r.Loaded.Cluster.Node(r.Node)
-	r.Registry = s.Registry(r.Node, n.Witness)
+	r.Set = s.Agents(r.Node, n.Witness)
 
 	var errs problem.List
 	r.Warnings = r.Loaded.Warnings
@@ -98,14 +98,14 @@ func (s Source) Read() (*Reading, error) {
 	return &r, errs.Classify(config.Invalid, problem.Crit).Err()
 }
 
-// Registry returns this machine's agents. It reads no file.
-func (s Source) Registry(node string, witness bool) *agents.Registry {
+// Agents returns this machine's agents. It reads no file.
+func (s Source) Agents(node string, witness bool) *Set {
 	o := Options{Dir: s.RunDir, Node: node, Programs: s.Programs, Lenient: s.Lenient, Witness: witness}
 	if s.Heartbeat != "" {
 		o.HeartbeatDir = s.Heartbeat
 		o.ResourceDirs = []string{filepath.Join(s.Heartbeat, "resource.d"), "/etc/ha.d/resource.d"}
 	}
-	return New(o)
+	return NewSet(o)
 }
 
 // HostMatchesNode reports whether a host name stands for a node.

@@ -3,12 +3,16 @@ package standard
 
 import (
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"haven/agents"
 	"haven/agents/address"
 	"haven/agents/answer"
+	"haven/agents/database"
 	"haven/agents/delay"
 	"haven/agents/drbd"
+	"haven/agents/drbd/volume"
 	"haven/agents/exec"
 	"haven/agents/filesystem"
 	"haven/agents/ipvs"
@@ -20,6 +24,7 @@ import (
 	"haven/agents/route"
 	"haven/agents/script"
 	"haven/agents/systemd"
+	"haven/config"
 	"haven/director/realserver"
 	"haven/internal/process"
 )
@@ -48,8 +53,35 @@ type Options struct {
 	Witness bool
 }
 
+// The words in a line mean the same in every part of a program, whichever registry that has.
+func init() {
+	for _, a := range NewSet(Options{}).natives {
+		parser, ok := a.(agents.Parser)
+		if !ok {
+			continue
+		}
+		m := a.Metadata(config.Resource{})
+		word := strings.TrimPrefix(m.Name, agents.NativePrefix)
+		config.RegisterSyntax(parser.Syntax(), slices.Concat([]string{m.Name, word}, m.Aliases)...)
+	}
+}
+
+// Set is a registry together with the agents in it that need more from the daemon than calls.
+type Set struct {
+	Registry  *agents.Registry
+	Databases *database.Agent
+
+	natives    []agents.Agent
+	ipvs       ipvs.Agent
+	sync       ipvs.Sync
+	ldirectord ldirectord.Agent
+}
+
 // New returns a registry of all native agents, scripts, systemd units and OCF agents.
-func New(o Options) *agents.Registry {
+func New(o Options) *agents.Registry { return NewSet(o).Registry }
+
+// NewSet returns the agents of New. It reads no file and starts nothing.
+func NewSet(o Options) *Set {
 	var scripts script.Scripts
 	loopback := &realserver.Host{Dir: filepath.Join(o.Dir, "realserver")}
 	addresses := address.New()
@@ -58,25 +90,30 @@ func New(o Options) *agents.Registry {
 	mounts.Dir = filepath.Join(o.Dir, "filesystem")
 	routes, source := route.New()
 	units := &systemd.Units{Root: o.SystemdRoot}
-	return agents.NewRegistry(agents.Options{
-		Natives: []agents.Agent{
-			addresses,
-			&answer.Agent{},
-			&delay.Agent{Dir: filepath.Join(o.Dir, "delay")},
-			&drbd.Agent{},
-			&delay.Dummy{Dir: filepath.Join(o.Dir, "delay")},
-			&exec.Agent{Dir: filepath.Join(o.Dir, "exec")},
-			mounts,
-			&ipvs.Agent{},
-			&ipvs.Sync{},
-			&mailto.Agent{Dummy: delay.Dummy{Dir: filepath.Join(o.Dir, "mailto")}},
-			&ldirectord.Agent{Dir: o.HeartbeatDir, Script: o.ldirectordScriptFinder(&scripts)},
-			nfs.New(filepath.Join(o.Dir, "nfs")),
-			&realserveragent.Agent{Host: loopback},
-			routes,
-			source,
-			o.newDatabaseAgent(units),
-		},
+	s := &Set{
+		Databases:  o.newDatabaseAgent(units),
+		ldirectord: ldirectord.Agent{Dir: o.HeartbeatDir, Script: o.ldirectordScriptFinder(&scripts)},
+	}
+	s.natives = []agents.Agent{
+		addresses,
+		&answer.Agent{},
+		&delay.Agent{Dir: filepath.Join(o.Dir, "delay")},
+		&drbd.Agent{},
+		&delay.Dummy{Dir: filepath.Join(o.Dir, "delay")},
+		&exec.Agent{Dir: filepath.Join(o.Dir, "exec")},
+		mounts,
+		&s.ipvs,
+		&s.sync,
+		&mailto.Agent{Dummy: delay.Dummy{Dir: filepath.Join(o.Dir, "mailto")}},
+		&s.ldirectord,
+		nfs.New(filepath.Join(o.Dir, "nfs")),
+		&realserveragent.Agent{Host: loopback},
+		routes,
+		source,
+		s.Databases,
+	}
+	s.Registry = agents.NewRegistry(agents.Options{
+		Natives:      s.natives,
 		Script:       scripts.New,
 		Unit:         units.Unit,
 		OCF:          &ocf.Tree{Root: o.OCFRoot, Runner: o.Programs},
@@ -85,7 +122,18 @@ func New(o Options) *agents.Registry {
 		Lenient:      o.Lenient,
 		Witness:      o.Witness,
 	})
+	return s
 }
+
+// AttachDirectors gives the daemon's directors to the agents that activate them. Call it before their first operation.
+func (s *Set) AttachDirectors(d ipvs.Directors) {
+	s.ipvs.Directors = d
+	s.sync.Directors = d
+	s.ldirectord.Directors = d
+}
+
+// PeerHandlers returns the handlers of the calls that agents get from other nodes, by method.
+func PeerHandlers(h agents.Host) map[string]agents.PeerHandler { return volume.PeerHandlers(h) }
 
 // ldirectordScriptFinder finds a script of that name, for nodes without a file for the native
 // agent.

@@ -76,8 +76,8 @@ func reportFatal(stderr io.Writer, err error) int {
 // runDatabaseJob returns the exit code. SIGTERM ends the job as a power cut would.
 func runDatabaseJob(file string) int {
 	log := slog.New(logging.NewHandler(os.Stderr, false))
-	registry := standard.New(standard.Options{Programs: resources.Programs{Purpose: "database"}})
-	if err := standard.Databases(registry).RunJob(context.Background(), file, log); err != nil {
+	agents := standard.NewSet(standard.Options{Programs: resources.Programs{Purpose: "database"}})
+	if err := agents.Databases.RunJob(context.Background(), file, log); err != nil {
 		log.Error("failed to copy the primary's data to the database server", "error", err)
 		return exitError
 	}

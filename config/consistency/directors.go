@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"haven/config"
 	"haven/config/internal/tomltext"
@@ -142,7 +141,7 @@ func (v *validator) validateServerNodes(g *config.Group, d *config.Director) {
 				"a standby without the IPVS table does not keep each client's server, so new connections may go to a different one", d.Name),
 			"set everywhere = true, which is safe because no node of the group is a real server")
 	}
-	hasSyncResource := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent == config.SyncAgent })
+	hasSyncResource := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Describe().SyncsConnections })
 	if g.AutoFailback && d.Sync == nil && !hasSyncResource {
 		v.warn(v.at("ipvs", d.Name), fmt.Sprintf(
 			"group %q fails back automatically (auto_failback), but director %q has no connection sync: every failback breaks its connections",
@@ -156,9 +155,8 @@ func (v *validator) validateLoopbackAddress(g *config.Group, d *config.Director,
 	for _, service := range d.Virtual {
 		a := service.Address.Addr()
 		held := slices.ContainsFunc(g.Resources, func(r config.Resource) bool {
-			if r.Agent == config.RealserverAgent {
-				addresses := slices.Concat(r.Args, strings.Fields(r.Params["ip"]))
-				return slices.Contains(addresses, a.String())
+			if slices.Contains(r.Describe().Loopback, a) {
+				return true
 			}
 			own, ok := r.ServiceAddress()
 			return ok && own == a && r.Params["lvs_support"] == "true"

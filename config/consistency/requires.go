@@ -219,11 +219,11 @@ func suggestDevice(node string) string {
 // DefaultRequires sets the default requires of groups with storage: fencing if there are fence devices, else
 // quorum if there are at least three voters and a required watchdog. It then rejects storage that two nodes could
 // write at once, unless the group has `split_brain = "accepted"`. A database requires fencing if there are fence
-// devices, and is refused if it could get two primaries. It also calls MarkAddressBound.
+// devices, and is refused if it could get two primaries. It also calls Cluster.Relate.
 //
 // Call it after agents.Complete, which sets the resources' traits. It is idempotent.
 func DefaultRequires(c *config.Cluster, at config.Locate) (errs, warnings problem.List) {
-	c.MarkAddressBound()
+	c.Relate()
 	v := validator{cluster: c, at: at}
 	used := c.UsesTwoNodeFencing()
 	for i := range c.Groups {

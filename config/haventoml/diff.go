@@ -231,7 +231,7 @@ func diffLine(a, b *config.Group) []string {
 func diffResource(a, b *config.Resource) []string {
 	return slices.Concat(
 		resourceKeys.diff(a, b, ""),
-		diffExports(a.Exports, b.Exports),
+		diffItems(a.Items, b.Items),
 		diffValue("address", a.Address, b.Address),
 		diffValue("exclusive", a.Exclusive, b.Exclusive),
 		diffValue("a copy on each node", a.Replicated, b.Replicated),
@@ -240,9 +240,9 @@ func diffResource(a, b *config.Resource) []string {
 	)
 }
 
-// diffExports lists the exports that were added or removed. A changed one is both.
-func diffExports(a, b []config.Export) []string {
-	all, changes := matchByName(a, b, config.Export.String, "order of exports")
+// diffItems lists the items that were added or removed. A changed one is both.
+func diffItems(a, b []string) []string {
+	all, changes := matchByName(a, b, redact.Text, "order of items")
 	for _, v := range all {
 		switch {
 		case v.old == nil:

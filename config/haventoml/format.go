@@ -184,9 +184,9 @@ func needsOwnTable(word string, r *config.Resource) bool {
 	plain.Replication = r.Replication
 	plain.Claims = r.Claims
 	plain.WithAddress = r.WithAddress
-	if len(r.Exports) > 0 { // they are in the line
+	if len(r.Items) > 0 { // they are in the line
 		plain.Agent = r.Agent
-		plain.Exports = r.Exports
+		plain.Items = r.Items
 	}
 	if r.Name != word { // an address, whose timeouts are its agent's
 		plain.StartTimeout = r.StartTimeout

@@ -30,10 +30,10 @@ func TestFormatKeepsExportsAndTables(t *testing.T) {
 		t.Fatal(err)
 	}
 	server, cron := again.Cluster.Groups[0].Resources[1], again.Cluster.Groups[0].Resources[2]
-	if len(server.Exports) != 2 || server.FailureLimit != 7 || cron.FailureLimit != 8 {
+	if len(server.Items) != 2 || server.FailureLimit != 7 || cron.FailureLimit != 8 {
 		t.Errorf("got %+v and %+v", server, cron)
 	}
-	if got := diffExports(server.Exports[:1], server.Exports); !slices.Equal(got, []string{"nfs::/srv/b::*::ro added"}) {
+	if got := diffItems(server.Items[:1], server.Items); !slices.Equal(got, []string{"nfs::/srv/b::*::ro added"}) {
 		t.Errorf("diff: %q", got)
 	}
 }

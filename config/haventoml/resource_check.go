@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"haven/config"
-	"haven/config/internal/tomltext"
 	"haven/config/redact"
 )
 
@@ -25,6 +24,8 @@ func formatResourceCheck(c *config.ResourceCheck) string {
 
 const resourceCheckExample = `use check = { type = "http", path = "/" }`
 
+const shellCheckExample = `use check = { type = "exec", command = ["/bin/sh", "-c", "COMMAND"], user = "root" }`
+
 // resourceCheck reads the check of a resource: a table with the keys of [checks.NAME], or only a type.
 func (t table) resourceCheck(r *config.Resource) {
 	if !t.has("check") {
@@ -37,7 +38,7 @@ func (t table) resourceCheck(r *config.Resource) {
 	case string:
 		if kind := config.CheckType(v); !slices.Contains(config.CheckTypes, kind) && !slices.Contains(config.NodeCheckTypes, kind) {
 			t.fail(t.at("check"), fmt.Sprintf("the check of resource %q is not a valid check type", r.Name),
-				resourceCheckExample+", or "+shellCheckForm(""))
+				resourceCheckExample+", or "+shellCheckExample)
 			return
 		}
 		nested.values = map[string]any{"type": v}
@@ -60,21 +61,8 @@ func (t table) resourceCheck(r *config.Resource) {
 	}
 }
 
-// shellCheckForm shows a check that runs a shell command as a user; "" is root.
-func shellCheckForm(user string) string {
-	if user == "" {
-		user = "root"
-	}
-	return fmt.Sprintf(`use check = { type = "exec", command = ["/bin/sh", "-c", "COMMAND"], user = %s }`, tomltext.Quote(user))
-}
-
 // validateResourceCheck validates the check of a resource.
 func (v *validator) validateResourceCheck(r *config.Resource) {
-	if _, ok := r.Params["check"]; ok && r.Agent == "exec" {
-		v.fail(v.at("resources", r.Name, "params", "check"),
-			fmt.Sprintf("check is not a parameter of exec, but a key of [resources.%s]", tomltext.QuoteKey(r.Name)),
-			"move it out of params; "+shellCheckForm(r.Params["user"])+", or "+resourceCheckExample)
-	}
 	if r.Check != nil && r.Check.Type == config.CheckReplica {
 		v.fail(v.at("resources", r.Name, "check"),
 			fmt.Sprintf("the check of resource %q has the type replica, which is for a group", r.Name),

@@ -100,9 +100,7 @@ func (f *fileReader) readResource(name string, t table) config.Resource {
 			t.fail(t.at("agent"), fmt.Sprintf("%q is not a valid agent name", r.Agent), config.AgentNameFix)
 		}
 	}
-	if r.Agent == config.NFSName && len(r.Args) > 0 && strings.HasPrefix(r.Args[0], "/") {
-		t.fail(t.at("args"), "an NFS export must be written in the group's line", "write "+config.NFSName+"::"+strings.Join(r.Args, "::"))
-	}
+	f.errs = append(f.errs, r.CheckTable(t.at)...)
 	if config.IsAddressAgent(r.Agent) {
 		r.Name = config.ResourceName(name)
 		hasTimeouts := t.has("start") || t.has("stop") || t.has("monitor")

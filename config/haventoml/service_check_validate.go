@@ -279,7 +279,7 @@ func (v *validator) validateReplicaCheck(s *config.ServiceCheck) {
 	g, known := v.cluster.Group(s.Subject)
 	_, database := g.Database()
 	// agents.Complete may not have marked the database yet.
-	hasPrimary := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent == "primary" })
+	hasPrimary := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Describe().Database })
 	switch {
 	case !known:
 		v.fail(where,

@@ -23,7 +23,7 @@ func TestEndpoints(t *testing.T) {
 		"[{tcp 10.0.0.100:443}]":                     {Agent: "app", Check: check(config.CheckHTTPS, "10.0.0.100", 0)},
 		"[{udp 10.0.0.100:1812}]":                    {Agent: "app", Check: check(config.CheckRadius, "", 0)},
 		"[{udp 10.0.0.100:53}]":                      {Agent: "named"},
-		"[{tcp 10.0.0.100:2049}]":                    {Agent: config.NFSAgent},
+		"[{tcp 10.0.0.100:2049}]":                    {Agent: "native:nfs"},
 		"[{tcp 10.0.0.100:5432}]":                    {Agent: "primary", Args: []string{"postgresql@15-main"}, Replication: config.Synchronous},
 		"[{tcp 10.0.0.100:6379}]":                    {Agent: "primary", Args: []string{"valkey-server"}, Replication: config.Asynchronous},
 		"[{udp 10.0.0.101:123}]":                     {Agent: config.DirectorAgent, Args: []string{"www"}},

@@ -77,7 +77,7 @@ func LocalPort(c *config.HealthCheck) int {
 // isOnEveryNode reports whether the standbys may have the address on lo, as real servers.
 func isOnEveryNode(g *config.Group, address *config.Resource) bool {
 	return address.Params["lvs_support"] != "" || slices.ContainsFunc(g.Resources,
-		func(r config.Resource) bool { return r.Agent == "realserver" })
+		func(r config.Resource) bool { return len(r.Describe().Loopback) > 0 })
 }
 
 // mounts reports whether path is on a file system that the resource mounts.
@@ -86,17 +86,9 @@ func mounts(r *config.Resource, path string) bool {
 	return dir != "" && strings.HasPrefix(filepath.Clean(path), dir+"/")
 }
 
-// commandOf returns the command line of an exec resource, or "".
-func commandOf(r *config.Resource) string {
-	if r.Agent != "exec" {
-		return ""
-	}
-	return cmp.Or(r.Params["command"], strings.Join(r.Args, " "))
-}
-
 // programOf returns the name of a resource's unit or agent, or of the program that an exec resource ends with.
 func programOf(r *config.Resource) string {
-	command := commandOf(r)
+	command := r.Describe().Command
 	if i := strings.LastIndex(" "+command, " exec "); i >= 0 {
 		command = command[i+len("exec "):]
 	}
@@ -142,11 +134,10 @@ func portsOf(g *config.Group, r *config.Resource) (ports []int) {
 			configured = append(configured, strconv.Itoa(probed))
 		}
 	}
-	if r.Agent == "answer" {
-		configured = append(configured, r.Params["port"])
-		configured = append(configured, r.Args...)
+	for _, port := range r.Describe().Ports {
+		configured = append(configured, strconv.Itoa(port))
 	}
-	for _, m := range listenPattern.FindAllStringSubmatch(commandOf(r), -1) {
+	for _, m := range listenPattern.FindAllStringSubmatch(r.Describe().Command, -1) {
 		host := strings.Trim(m[1], "[]")
 		hasHost := func(other config.Resource) bool {
 			a, ok := other.ServiceAddress()

@@ -71,7 +71,7 @@ func nfsSettingFacts(ctx context.Context, m *Machine, known map[string]string) {
 
 // isDistributionNFS reports whether a resource is an NFS server that takes its exports from /etc/exports.
 func isDistributionNFS(r config.Resource) bool {
-	return agents.IsNFSServer(r.Agent) && r.Agent != config.NFSAgent
+	return agents.IsNFSServer(r.Agent) && !strings.HasPrefix(r.Agent, agents.NativePrefix)
 }
 
 // hasDanglingExports reports whether an exports file, or their directory, is a link to something missing.

@@ -71,7 +71,7 @@ func TestExportsOnTheVolume(t *testing.T) {
 func TestIsDistributionNFS(t *testing.T) {
 	for agent, want := range map[string]bool{
 		"nfs": true, "lsb:nfs-kernel-server": true, "systemd:nfs-server.service": true, "ocf:heartbeat:nfsserver": true,
-		config.NFSAgent: false, "nfs-ganesha": false,
+		"native:nfs": false, "nfs-ganesha": false,
 	} {
 		if got := isDistributionNFS(config.Resource{Agent: agent}); got != want {
 			t.Errorf("%s: %t, want %t", agent, got, want)

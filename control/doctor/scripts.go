@@ -12,9 +12,7 @@ import (
 	"strings"
 
 	"haven/agents"
-	ldirectordagent "haven/agents/ldirectord"
 	"haven/config"
-	"haven/config/ldirectord"
 	"haven/internal/process"
 )
 
@@ -54,16 +52,10 @@ func (m *Machine) directorsOf(r config.Resource, agent agents.Agent) []config.Di
 	if d, ok := m.Cluster.Director(name); ok {
 		return []config.Director{d}
 	}
-	reader, ok := agent.(*ldirectordagent.Agent)
-	if !ok {
-		return nil
+	if reader, ok := agent.(agents.DirectorReader); ok {
+		return reader.ReadDirectors(r)
 	}
-	path, _ := reader.Path(r)
-	file, err := ldirectord.Load(path, nil)
-	if err != nil {
-		return nil
-	}
-	return file.Directors
+	return nil
 }
 
 // commands returns the checks, hooks and resource scripts of this node.

@@ -141,7 +141,7 @@ func TestSurveyFindsFaultsOfAStandby(t *testing.T) {
 		},
 		{
 			fixture{
-				change:   func(m *Machine) { m.Cluster.Groups[0].Resources = []config.Resource{{Agent: config.NFSAgent}} },
+				change:   func(m *Machine) { m.Cluster.Groups[0].Resources = []config.Resource{{Agent: "native:nfs"}} },
 				programs: map[string]string{"nfsconf --dump": "[nfsd]\n vers3 = n\n"},
 			},
 			"vers3 = n",

@@ -9,7 +9,6 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
-	"haven/config"
 	"haven/internal/phrase"
 	"haven/problem"
 )
@@ -147,7 +146,7 @@ func (a *assessment) degradedFix(g api.GroupStatus, r api.ResourceStatus) string
 	n, _ := a.status.FindNode(r.Node)
 	// A full file system stays full, and a frozen one cannot be unmounted, which gets the node fenced.
 	// An NFS server is silent on a frozen one, and its faulty exports would move with it.
-	isStorage := r.Agent == "Filesystem" || r.Agent == config.NFSAgent
+	isStorage := r.Agent == "Filesystem" || r.Agent == "native:nfs"
 	if isDatabase || isStorage || r.Unchecked || n.Shortage.Text != "" {
 		return fix
 	}

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"haven/cluster/api"
-	"haven/config"
 	"haven/problem"
 )
 
@@ -39,7 +38,7 @@ func TestNoMoveWithoutAStop(t *testing.T) {
 }
 
 func TestNoMoveOfFrozenStorage(t *testing.T) {
-	for _, agent := range []string{"Filesystem", config.NFSAgent} {
+	for _, agent := range []string{"Filesystem", "native:nfs"} {
 		r := api.ResourceStatus{Name: "r", Agent: agent, Node: "n1", State: api.ResourceRunning, Reason: "no answer"}
 		h := Assess(api.Status{Node: "n1", Quorum: true, Index: 1, Groups: []api.GroupStatus{{
 			Name: "files", State: "running", Owner: "n1", Wanted: true, Resources: []api.ResourceStatus{r},

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	_ "haven/agents/standard" // the agents' syntax
 	"haven/config"
 	"haven/config/consistency"
 	"haven/config/haventoml"

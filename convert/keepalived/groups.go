@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"haven/agents/delay"
 	"haven/config"
 )
 
@@ -181,7 +182,7 @@ func (r *reader) convertGroup(g *group) (config.Group, bool) {
 		Hooks:     r.convertHooks(g, nodes),
 	}
 	if len(words) == 0 {
-		words = []string{config.DummyAgent}
+		words = []string{delay.DummyName}
 		if !result.Hooks.Any() {
 			r.warn(best.place, fmt.Sprintf("%s has neither an address nor a notify script: it is omitted", g.name), "")
 			return result, false

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	routeagent "haven/agents/route"
 	"haven/config"
 	"haven/convert/changeover"
 	"haven/internal/network"
@@ -62,14 +63,14 @@ func formatRoute(p map[string]string) string {
 	if strings.Contains(p["to"], ":") && !strings.Contains(p["to"], "/") {
 		p["to"] += "/128"
 	}
-	word := config.RouteAgent + "::" + p["to"] + "::" + cmp.Or(p["via"], p["dev"])
+	word := routeagent.Name + "::" + p["to"] + "::" + cmp.Or(p["via"], p["dev"])
 	for _, key := range []string{"dev", "src", "table", "metric"} {
 		if p[key] != "" && (key != "dev" || p["via"] != "") {
 			word += "::" + key + "=" + p[key]
 		}
 	}
 	resource, _ := config.ParseWord(word)
-	if _, err := resource.Route(nil); err != nil {
+	if _, err := routeagent.Parse(resource, nil); err != nil {
 		return ""
 	}
 	return word

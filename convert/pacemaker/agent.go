@@ -12,6 +12,7 @@ import (
 
 	"haven/agents"
 	"haven/agents/address"
+	"haven/agents/nfs"
 	"haven/agents/ocf"
 	"haven/config"
 )
@@ -171,7 +172,7 @@ func (c *converter) setServiceWord(p *primitive) {
 	bare := strings.TrimPrefix(word, "systemd:")
 	found, err := c.agents.Find(bare)
 	isOtherAgent := err == nil && found.Kind != agents.Systemd && found.Kind != agents.LSB
-	if _, isNode := c.Cluster.Node(bare); !isOtherAgent && !isNode && bare != config.NFSName {
+	if _, isNode := c.Cluster.Node(bare); !isOtherAgent && !isNode && bare != nfs.Word {
 		word = bare
 	}
 	if !slices.ContainsFunc(c.primitives, func(q *primitive) bool { return q != p && (q.id == word || q.unit() == p.unit()) }) {

@@ -318,8 +318,8 @@ var operationsMutants = []mutant{
 	{
 		rule:   "changed exports are applied at once",
 		script: "story-export-changed", file: "internal/local/group.go",
-		old: "lr.suspect || !reflect.DeepEqual(lr.def.Exports",
-		new: "lr.suspect && !reflect.DeepEqual(lr.def.Exports",
+		old: "lr.suspect || !reflect.DeepEqual(lr.def.Items",
+		new: "lr.suspect && !reflect.DeepEqual(lr.def.Items",
 	},
 	{
 		rule:   "an operator who has cleaned up is believed",

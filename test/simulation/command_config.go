@@ -249,8 +249,8 @@ func (w *World) addResources(g *config.Group, words []string, sample config.Reso
 			r.Args = strings.Split(args, "::")
 			r.Name = agent
 		}
-		if r.Agent == config.NFSName && len(r.Args) > 0 { // nfs::DIRECTORY
-			r.Exports = []config.Export{{Directory: r.Args[0]}}
+		if r.Agent == "nfs" && len(r.Args) > 0 { // nfs::DIRECTORY
+			r.Items = []string{word}
 			r.Args = nil
 		}
 		if _, err := netip.ParseAddr(word); err == nil {

@@ -62,7 +62,7 @@ func (w *World) updateDirectors() {
 		g := &w.file.Groups[i]
 		g.Resources = slices.Clone(g.Resources)
 	}
-	w.file.MarkAddressBound()
+	w.file.Relate()
 	for _, g := range w.file.Groups {
 		w.rules.group(g.Name).def = g
 	}

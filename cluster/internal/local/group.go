@@ -117,10 +117,10 @@ type localResource struct {
 	ran     bool // this daemon has started it or found it running
 }
 
-// define gives the resource its newest options. A monitor puts a changed check or changed exports into force.
+// define gives the resource its newest options. A monitor puts a changed check or changed items into force.
 func (lr *localResource) define(def config.Resource) {
 	lr.suspect = lr.suspect || !reflect.DeepEqual(lr.def.Check, def.Check)
-	lr.suspect = lr.suspect || !reflect.DeepEqual(lr.def.Exports, def.Exports)
+	lr.suspect = lr.suspect || !reflect.DeepEqual(lr.def.Items, def.Items)
 	lr.def = def
 }
 

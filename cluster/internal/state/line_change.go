@@ -90,23 +90,11 @@ func UnchangedResources(old, next []config.Resource) map[string]bool {
 		if !complete || i == len(old) || j == len(next) {
 			return keep
 		}
-		if !SameResource(old[i], next[j]) || !sameRoute(old[:i+1], next[:j+1]) {
+		if !SameResource(old[i], next[j]) || old[i].Implied != next[j].Implied {
 			return keep
 		}
 		keep[old[i].Name] = true
 	}
-}
-
-// sameRoute reports whether the last resource of both lines is no route, or the same one. A route
-// takes its source from the addresses before it.
-func sameRoute(a, b []config.Resource) bool {
-	last := &a[len(a)-1]
-	if !last.IsRoute() {
-		return true
-	}
-	x, _ := last.Route(a[:len(a)-1])
-	y, _ := last.Route(b[:len(b)-1])
-	return x == y
 }
 
 // LineChange is what a new line does to the resources on the owner.

@@ -17,6 +17,9 @@ func TestUnchanged(t *testing.T) {
 		}
 		for i := range g.Resources {
 			g.Resources[i].Address = g.Resources[i].Agent == "IPaddr2"
+			if g.Resources[i].Agent == "route" {
+				g.Resources[i].Implied = g.Resources[0].Name
+			}
 		}
 		return g.Resources
 	}

@@ -77,9 +77,9 @@ func localDatabase(ctx context.Context, env *cli.Env, client *control.Client, ar
 		return db, cli.Usagef("which group? This node has several databases, such as %s and %s",
 			groups[0].Name, groups[1].Name)
 	}
-	db.agent = standard.Databases(standard.New(standard.Options{
+	db.agent = standard.NewSet(standard.Options{
 		Dir: filepath.Dir(env.Socket), Node: node, Programs: resources.Programs{Purpose: "database"},
-	}))
+	}).Databases
 	return db, nil
 }
 

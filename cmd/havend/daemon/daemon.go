@@ -21,8 +21,7 @@ import (
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
 	"haven/agents"
-	"haven/agents/database"
-	"haven/agents/drbd/volume"
+	"haven/agents/standard"
 	"haven/agents/systemd"
 	"haven/checks/uplink"
 	"haven/cluster"
@@ -46,6 +45,7 @@ import (
 	"haven/internal/clock/sysclock"
 	"haven/internal/version"
 	"haven/membership"
+	"haven/membership/rpc"
 	"haven/membership/store"
 	"haven/resources"
 )
@@ -86,7 +86,7 @@ type daemon struct {
 	awaitOrphans func(group string) error // waits for the end of the previous daemon's operations
 	file         *configfile.File
 	directors    *directorSet
-	databases    *database.Agent
+	agents       *standard.Set
 
 	// These serve operators and other daemons.
 	peers        *peers.Client
@@ -95,7 +95,7 @@ type daemon struct {
 	vetter       *vet.Vetter
 	configurator *configurator
 	admission    *admission
-	volumes      *volume.Server
+	agentCalls   map[string]rpc.Handler // by method
 	reporter     *reporter
 	machine      machineWatch
 	report       func() control.Report // what `haven status` gets

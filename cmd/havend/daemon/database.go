@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"haven/agents/database"
-	"haven/agents/standard"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/cluster/replication"
@@ -21,8 +20,7 @@ const DatabaseJobCommand = "database-job"
 // attachDatabases connects the agent "primary" to this daemon. It starts nothing.
 func (d *daemon) attachDatabases() {
 	program, _ := os.Executable() // without it the start of a job fails, and says so
-	d.databases = standard.Databases(d.self.registry)
-	d.databases.Attach(database.Host{
+	d.agents.Databases.Attach(database.Host{
 		StateDir: d.settings.StateDir, JobCommand: []string{program, DatabaseJobCommand}, Log: d.log,
 		Runner: resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "database"},
 		// A witness, whose key would derive a different secret, has no databases.
@@ -41,21 +39,21 @@ func (d *daemon) attachDatabases() {
 // replicate hands a task to the agent. It does not wait.
 func (d *daemon) replicate(e protocol.Replicate) {
 	if e.Gone {
-		d.databases.Dismiss(e.Group)
+		d.agents.Databases.Dismiss(e.Group)
 		return
 	}
-	d.databases.Configure(new(d.core.Config())) // the group may be newer than the last status
-	d.databases.Assign(e.Group, e.Resource, e.Task)
+	d.agents.Databases.Configure(new(d.core.Config())) // the group may be newer than the last status
+	d.agents.Databases.Assign(e.Group, e.Resource, e.Task)
 }
 
 // Database implements server.DatabaseManager.
 func (d *daemon) Database(ctx context.Context, r control.DatabaseRequest) (control.DatabaseAnswer, error) {
 	switch r.Action {
 	case control.DatabaseRestart:
-		duty := d.databases.Restart(ctx, r.Group)
+		duty := d.agents.Databases.Restart(ctx, r.Group)
 		return control.DatabaseAnswer{Primary: duty == replication.Lead, Unmanaged: duty == replication.Watch}, nil
 	case control.DatabaseCopy:
-		if err := d.databases.Copy(ctx, r.Group); err != nil {
+		if err := d.agents.Databases.Copy(ctx, r.Group); err != nil {
 			return control.DatabaseAnswer{}, control.Errorf(api.CodeError, "%v; nothing was copied", err)
 		}
 	case control.DatabaseProgress:
@@ -63,7 +61,7 @@ func (d *daemon) Database(ctx context.Context, r control.DatabaseRequest) (contr
 		return control.DatabaseAnswer{}, control.Errorf(api.CodeUsage, "unknown database action %q", r.Action)
 	}
 
-	now, failure, err := d.databases.Progress(r.Group)
+	now, failure, err := d.agents.Databases.Progress(r.Group)
 	if err != nil {
 		return control.DatabaseAnswer{}, control.NotFound("%v", err)
 	}

@@ -6,8 +6,6 @@ import (
 	"strings"
 
 	"haven/agents"
-	ipvsagent "haven/agents/ipvs"
-	ldirectordagent "haven/agents/ldirectord"
 	"haven/checks"
 	"haven/cmd/havend/view"
 	"haven/config"
@@ -78,21 +76,7 @@ func (d *daemon) newDirectorSet() (*directorSet, error) {
 		x.engine.Close()
 		return nil, err
 	}
-
-	for _, name := range []string{"ipvs", "ldirectord", config.SyncAgent} {
-		found, err := d.self.registry.Find(name)
-		if err != nil {
-			continue
-		}
-		switch a := found.Agent.(type) {
-		case *ipvsagent.Agent:
-			a.Directors = x.Directors
-		case *ipvsagent.Sync:
-			a.Directors = x.Directors
-		case *ldirectordagent.Agent:
-			a.Directors = x.Directors
-		}
-	}
+	d.agents.AttachDirectors(x.Directors)
 	return x, nil
 }
 
@@ -146,19 +130,12 @@ func runHook(ctx context.Context, dir, boot string, argv []string) error {
 
 // units returns the directors that this node may run.
 func (x *directorSet) units(c *config.Cluster) []director.Unit {
-	return director.Units(c, x.self.node, x.ldirectordFile)
+	return director.Units(c, x.self.node, x.fileOf)
 }
 
-// ldirectordFile returns the path of a resource's ldirectord.cf, or "" if it has none.
-func (x *directorSet) ldirectordFile(group string, r config.Resource) string {
-	if r.Agent != "ldirectord" {
-		return "" // without a search for scripts, which could hang
-	}
-	found, err := x.self.registry.Find(r.Agent)
-	if err != nil {
-		return "" // the start will report the error
-	}
-	a, ok := found.Agent.(*ldirectordagent.Agent)
+// fileOf returns the path of the file that defines a resource's directors, or "" if it has none.
+func (x *directorSet) fileOf(group string, r config.Resource) string {
+	a, ok := x.self.registry.Native(r.Agent).(agents.DirectorReader)
 	if !ok {
 		return ""
 	}

@@ -25,7 +25,7 @@ func (d *daemon) configure() {
 	}
 
 	d.view.SetActive(c, digest)
-	d.databases.Configure(&c)
+	d.agents.Databases.Configure(&c)
 	if !d.self.witness { // its connectivity decides nothing, and it may lack the privilege
 		d.pinger.Configure(c.Ping)
 	}

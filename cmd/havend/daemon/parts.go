@@ -81,8 +81,8 @@ func (d *daemon) parts() []part {
 	return []part{
 		// Stops last, so that the reason for the shutdown is still sent.
 		{"alerts", d.reporter.startAlerts},
-		// Stops after the watchdog, which must not wait for DRBD.
-		{"DRBD", func(context.Context) (func(), error) { return d.disconnectDRBD, nil }},
+		// Stops after the watchdog, which must not wait for the agents.
+		{"agents' shutdown", func(context.Context) (func(), error) { return d.prepareShutdown, nil }},
 		// A watchdog armed by the previous daemon resets this machine unless it is fed soon. During
 		// shutdown it is fed for as long as the core allows.
 		{"watchdog", d.startWatchdog},
@@ -98,7 +98,7 @@ func (d *daemon) parts() []part {
 		{"operations", d.startOperations},
 		{"databases", backgroundWithin(diskCloseTimeout, func(ctx context.Context) {
 			<-ctx.Done()
-			d.databases.Close()
+			d.agents.Databases.Close()
 		})},
 		{"secrets", backgroundWithin(0, d.watchSecrets)}, // a password file may hang
 		{"directors", background(d.directors.run)},

@@ -12,7 +12,7 @@ import (
 func TestOrderOfParts(t *testing.T) {
 	order := []string{
 		"alerts",
-		"DRBD",
+		"agents' shutdown",
 		"watchdog",
 		"pings",
 		"membership",

@@ -1,21 +1,21 @@
 package daemon
 
 import (
+	"maps"
+
 	"haven/cmd/havend/peers"
 	"haven/internal/version"
 	"haven/membership/rpc"
 )
 
 func (d *daemon) newEndpoint(node string) *rpc.Endpoint {
-	return rpc.New(rpc.Options{
+	options := rpc.Options{
 		Node:    node,
 		Version: version.Number(),
 		Send:    func(to string, packet []byte) { d.members.Send(to, packet) },
 		// No other method may be added here that runs, reads or writes anything on a node.
 		Open: []string{peers.MethodEnded, peers.MethodKeyIDs},
 		Handlers: map[string]rpc.Handler{
-			peers.MethodOutdate:  d.handleOutdate,
-			peers.MethodVolume:   d.handleVolume,
 			peers.MethodLeave:    d.admission.handleLeave,
 			peers.MethodDiagnose: d.handleDiagnose,
 			peers.MethodInspect:  d.vetter.HandleInspect,
@@ -25,5 +25,7 @@ func (d *daemon) newEndpoint(node string) *rpc.Endpoint {
 			peers.MethodKeyIDs:   d.keys.HandleKeyIDs,
 			peers.MethodEnded:    d.exits.handleEnded,
 		},
-	})
+	}
+	maps.Copy(options.Handlers, d.agentCalls)
+	return rpc.New(options)
 }

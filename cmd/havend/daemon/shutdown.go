@@ -6,15 +6,20 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"sync"
 	"syscall"
 	"time"
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
+	"haven/agents"
+	"haven/agents/systemd"
 	"haven/cluster/protocol"
 	"haven/cmd/havend/sdnotify"
 	"haven/cmd/havend/startup"
 	"haven/internal/atomicfile"
+	"haven/resources"
 )
 
 // fail ends the loop with a fatal error. It does not block.
@@ -64,4 +69,30 @@ func (d *daemon) shutDownRemoved(reason string) error {
 	d.admission.wakeLeave()
 	_ = d.shutDown(reason)
 	return startup.PermanentError{Err: errors.New(text)}
+}
+
+// shutdownPreparationTimeout limits how long the agents together delay a shutdown.
+const shutdownPreparationTimeout = 10 * time.Second
+
+// prepareShutdown calls each agents.ShutdownPreparer if the machine is shutting down, and not only the daemon.
+func (d *daemon) prepareShutdown() {
+	cfg, _ := d.view.Config()
+	if cfg == nil || !systemd.Supervised("havend.service") {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), shutdownPreparationTimeout)
+	defer cancel()
+	shuttingDown := sync.OnceValue(func() bool { return new(systemd.Units).ShuttingDown(ctx) })
+
+	for _, g := range cfg.Groups {
+		for _, r := range g.Resources {
+			a, ok := d.self.registry.Native(r.Agent).(agents.ShutdownPreparer)
+			if !ok || !slices.Contains(g.Nodes, d.self.node) || !shuttingDown() {
+				continue
+			}
+			if err := a.PrepareShutdown(ctx, resources.Programs{Purpose: "shutdown"}, r); err != nil {
+				d.log.Warn("cannot prepare a resource for the machine's shutdown", "group", g.Name, "resource", r.Name, "error", err)
+			}
+		}
+	}
 }

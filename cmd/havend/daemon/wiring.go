@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"haven/agents/drbd/volume"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/cmd/havend/configfile"
@@ -70,9 +69,10 @@ func (d *daemon) initCore(lease clock.Instant) error {
 	d.core = state.Core
 	d.startConfig = state.Core.Config()
 	d.fromStore = state.File == nil
+	d.agents = s.ConfigSource().Agents(state.Node, state.IsWitness())
 	d.self = &identity{
 		node:     state.Node,
-		registry: s.ConfigSource().Registry(state.Node, state.IsWitness()),
+		registry: d.agents.Registry,
 		keys:     state.Keys,
 		witness:  state.IsWitness(),
 	}
@@ -146,13 +146,14 @@ func (d *daemon) makeServices() {
 		Links:    func() []membership.LinkStatus { return d.members.Links() },
 	})
 	d.vetter = &vet.Vetter{
-		Node:     d.self.node,
-		Witness:  d.self.witness,
-		Listen:   d.settings.Listen,
-		Registry: d.self.registry,
-		Manager:  d.manager,
-		View:     d.view,
-		Peers:    d.peers,
+		Node:    d.self.node,
+		Witness: d.self.witness,
+		Listen:  d.settings.Listen,
+		Manager: d.manager,
+		View:    d.view,
+		Peers:   d.peers,
+
+		WhyDatabaseRefused: d.agents.Databases.WhyRefused,
 	}
 	d.configurator = &configurator{
 		settings:    d.settings,
@@ -179,7 +180,6 @@ func (d *daemon) makeServices() {
 	}
 
 	d.admission.host = d.newHost()
-	programs := resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "drbd"}
-	d.volumes = volume.NewServer(programs, d.settings.StateDir, d.log)
+	d.agentCalls = d.newAgentCalls()
 	d.peers.Endpoint = d.newEndpoint(d.self.node)
 }

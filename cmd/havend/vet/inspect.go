@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"haven/agents/standard"
 	"haven/cluster/api"
 	"haven/cmd/havend/peers"
 	"haven/cmd/havend/startup"
@@ -187,7 +186,7 @@ func (v *Vetter) whyDatabaseRefused(ctx context.Context, g config.Group) string 
 	if !hasDatabase || slices.Contains(was.Nodes, v.Node) && hasService(was, r) {
 		return ""
 	}
-	return standard.Databases(v.Registry).WhyRefused(ctx, r)
+	return v.WhyDatabaseRefused(ctx, r)
 }
 
 // predictStart returns why a resource of g that is new to this node would not start here, or "".

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"haven/agents"
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/cmd/havend/peers"
@@ -47,13 +46,14 @@ func Describe(objections []Objection) string {
 
 // Vetter vets configurations for this node and for its peers. It is safe for concurrent use.
 type Vetter struct {
-	Node     string
-	Witness  bool
-	Listen   config.Listen
-	Registry *agents.Registry
-	Manager  *resources.Manager
-	View     *view.View
-	Peers    *peers.Client
+	Node    string
+	Witness bool
+	Listen  config.Listen
+	Manager *resources.Manager
+	View    *view.View
+	Peers   *peers.Client
+	// WhyDatabaseRefused returns why the server of a new database cannot be managed on this node, or "".
+	WhyDatabaseRefused func(ctx context.Context, r config.Resource) string
 }
 
 // Vet returns why the change from old to next, which is diff, would do harm; and what the nodes are missing for its groups.
@@ -255,7 +255,7 @@ func hasService(g config.Group, r config.Resource) bool {
 
 // hasSamePrerequisites reports whether a node that can run a can also run b.
 func hasSamePrerequisites(a, b config.Resource) bool {
-	return isSameService(a, b) && isSameProbe(a.Check, b.Check) && peers.JSON(a.Exports) == peers.JSON(b.Exports)
+	return isSameService(a, b) && isSameProbe(a.Check, b.Check) && slices.Equal(a.Items, b.Items)
 }
 
 // isSameProbe reports whether a probe of either check has the same result. Either may be nil.

@@ -1,4 +1,4 @@
-package config
+package nfs
 
 import (
 	"errors"
@@ -8,28 +8,43 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"haven/agents"
+	"haven/config"
+	"haven/problem"
 )
 
 const (
-	// NFSName begins each export in a group's line, and names the one resource that serves them all.
-	NFSName = "nfs"
-	// NFSAgent is the agent of that resource. It has a prefix because a bare nfs is an init script or a unit,
+	// Word begins each export in a group's line, and names the one resource that serves them all.
+	Word = "nfs"
+	// Name is the agent of that resource. It has a prefix because a bare nfs is an init script or a unit,
 	// as in many haresources files.
-	NFSAgent = "native:nfs"
-	// ExportForm is the syntax of an export in a group's line.
-	ExportForm = "nfs::DIRECTORY::CLIENTS[::OPTIONS]"
+	Name = agents.NativePrefix + Word
+	// exportForm is the syntax of an export in a group's line.
+	exportForm = "nfs::DIRECTORY::CLIENTS[::OPTIONS]"
 )
 
-// Export is a directory that an NFS server offers to some clients; see exports(5).
-type Export struct {
-	Directory string   `json:"directory"`         // absolute and clean
-	Clients   []string `json:"clients"`           // addresses, networks, host names with wildcards, or @netgroups
-	Options   []string `json:"options,omitempty"` // as written; the agent adds its defaults
+// Syntax makes all exports in a line one resource.
+func (*Agent) Syntax() config.Syntax {
+	return config.Syntax{CheckTable: checkTable, Items: &config.ItemSyntax{
+		Agent:  Name,
+		Plural: "exports",
+		Order:  "list the file systems first, then all exports, then the virtual IP",
+		Match:  isExportWord,
+		Parse:  parseItem,
+	}}
+}
+
+// export is a directory that an NFS server offers to some clients; see exports(5).
+type export struct {
+	Directory string   // absolute and clean
+	Clients   []string // addresses, networks, host names with wildcards, or @netgroups
+	Options   []string // as written; the agent adds its defaults
 }
 
 // String returns the export as a word of a group's line.
-func (e Export) String() string {
-	word := NFSName + "::" + e.Directory + "::" + strings.Join(e.Clients, ",")
+func (e export) String() string {
+	word := Word + "::" + e.Directory + "::" + strings.Join(e.Clients, ",")
 	if len(e.Options) > 0 {
 		word += "::" + strings.Join(e.Options, ",")
 	}
@@ -37,7 +52,7 @@ func (e Export) String() string {
 }
 
 // Option returns the value of an option NAME=VALUE, or "" if it is not set. The last one counts.
-func (e Export) Option(name string) string {
+func (e export) Option(name string) string {
 	for _, option := range slices.Backward(e.Options) {
 		if value, ok := strings.CutPrefix(option, name+"="); ok {
 			return value
@@ -47,28 +62,28 @@ func (e Export) Option(name string) string {
 }
 
 // fsid returns the option fsid, in which root means 0.
-func (e Export) fsid() string {
+func (e export) fsid() string {
 	if fsid := e.Option("fsid"); fsid != "root" {
 		return fsid
 	}
 	return "0"
 }
 
-// isExportWord reports whether a word of a group's line is meant as an export.
+// isExportWord reports whether a word nfs::… is meant as an export, and not for a script of that name.
 func isExportWord(word string) bool {
-	return strings.HasPrefix(word, NFSName+"::") && strings.Contains(word, "/")
+	return strings.Contains(word, "/")
 }
 
-// parseExport parses a word of ExportForm. It is strict, because exportfs(8) drops a running export
+// parseExport parses a word of exportForm. It is strict, because exportfs(8) drops a running export
 // whose new line it cannot parse.
-func parseExport(word string) (Export, error) {
-	directory, rest, _ := strings.Cut(strings.TrimPrefix(word, NFSName+"::"), "::")
-	e := Export{Directory: filepath.Clean(directory)}
+func parseExport(word string) (export, error) {
+	directory, rest, _ := strings.Cut(strings.TrimPrefix(word, Word+"::"), "::")
+	e := export{Directory: filepath.Clean(directory)}
 	if !filepath.IsAbs(directory) || !exportDirectory.MatchString(e.Directory) {
-		return Export{}, fmt.Errorf(`%q is not an absolute directory, or contains ", # or \`, directory)
+		return export{}, fmt.Errorf(`%q is not an absolute directory, or contains ", # or \`, directory)
 	}
 	if rest == "" {
-		return Export{}, fmt.Errorf("the export %s has no clients", directory)
+		return export{}, fmt.Errorf("the export %s has no clients", directory)
 	}
 
 	// An IPv6 address has "::" too, so options are only what cannot be a part of the clients.
@@ -79,16 +94,16 @@ func parseExport(word string) (Export, error) {
 		e.Options = strings.Split(rest[last+len("::"):], ",")
 	}
 	if err := checkExportClients(e.Clients); err != nil {
-		return Export{}, err
+		return export{}, err
 	}
 	for i, client := range e.Clients {
 		if slices.Contains(e.Clients[:i], client) {
-			return Export{}, fmt.Errorf("%s is exported to %s twice", e.Directory, client)
+			return export{}, fmt.Errorf("%s is exported to %s twice", e.Directory, client)
 		}
 	}
 	for _, option := range e.Options {
 		if err := checkExportOption(option); err != nil {
-			return Export{}, err
+			return export{}, err
 		}
 	}
 	return e, nil
@@ -153,58 +168,60 @@ func checkExportOption(option string) error {
 		}
 		return nil
 	}
-	if suggestion := Nearest(option, exportFlags); suggestion != "" {
+	if suggestion := config.Nearest(option, exportFlags); suggestion != "" {
 		return fmt.Errorf("unknown export option %q; did you mean %q?", option, suggestion)
 	}
 	return fmt.Errorf("unknown export option %q", option)
 }
 
-// addExport adds a word of ExportForm to the group's NFS server, which the first one creates. The other
-// arguments are those of NewGroup.
-func (g *Group) addExport(word string, line int, defined map[string]Resource) []WordProblem {
-	invalid := func(what, fix string) []WordProblem { return []WordProblem{{Word: word, Headline: what, Fix: fix}} }
-
-	if !slices.ContainsFunc(g.Resources, func(r Resource) bool { return r.Agent == NFSAgent }) {
-		g.Resources = append(g.Resources, newNFSServer(line, defined))
-	}
-	server := &g.Resources[len(g.Resources)-1]
-	if server.Agent != NFSAgent {
-		return invalid(fmt.Sprintf("the exports of group %q are not adjacent in its line", g.Name),
-			"list the file systems first, then all exports, then the virtual IP")
+// parseItem returns the canonical form of an export, which must fit the group's file systems and its other exports.
+func parseItem(word string, g *config.Group) (string, []config.WordProblem) {
+	invalid := func(what, fix string) (string, []config.WordProblem) {
+		return "", []config.WordProblem{{Word: word, Headline: what, Fix: fix}}
 	}
 
 	e, err := parseExport(word)
 	if err != nil {
-		return invalid(err.Error(), "use "+ExportForm+", as in nfs::/srv/nfs/export::10.0.0.0/24,10.0.1.5::ro")
+		return invalid(err.Error(), "use "+exportForm+", as in nfs::/srv/nfs/export::10.0.0.0/24,10.0.1.5::ro")
 	}
-	if VolumeOf(e.Directory, g.Resources) == "" {
+	if volumeOf(e.Directory, g.Resources) == "" {
 		return invalid(
 			fmt.Sprintf("%s is not on a file system that group %q mounts, so its data would not fail over", e.Directory, g.Name),
 			"put the export in the line that mounts its volume, after that Filesystem::DEVICE::DIRECTORY")
 	}
-	for _, other := range server.Exports {
+	for _, other := range exportsOf(g.Resources[len(g.Resources)-1]) {
 		if err := e.checkAgainst(other); err != nil {
 			return invalid(err.Error(), "list each client once per directory, and give each directory one unique fsid")
 		}
 	}
-	server.Exports = append(server.Exports, e)
-	return nil
+	return e.String(), nil
 }
 
-// newNFSServer returns a server without exports. [resources.nfs] may set its timeouts and failure policy.
-func newNFSServer(line int, defined map[string]Resource) Resource {
-	server := defined[NFSName]
-	if server.Agent != NFSName && server.Agent != NFSAgent {
-		server = newResource()
-		server.Name = NFSName
-		server.Line = line
+// exportsOf returns the exports of a server. It skips invalid ones, which Check refuses.
+func exportsOf(r config.Resource) []export {
+	var all []export
+	for _, item := range r.Items {
+		if e, err := parseExport(item); err == nil {
+			all = append(all, e)
+		}
 	}
-	server.Agent = NFSAgent
-	return server
+	return all
+}
+
+// checkTable refuses an export that is written as the args of a table, where it would be meant for a script.
+func checkTable(r *config.Resource, at config.Locate) problem.List {
+	if r.Agent != Word || len(r.Args) == 0 || !strings.HasPrefix(r.Args[0], "/") {
+		return nil
+	}
+	return problem.List{{
+		Place:    at("args"),
+		Headline: "an NFS export must be written in the group's line",
+		Fix:      "write " + Word + "::" + strings.Join(r.Args, "::"),
+	}}
 }
 
 // checkAgainst returns an error if one server cannot have both exports.
-func (e Export) checkAgainst(other Export) error {
+func (e export) checkAgainst(other export) error {
 	fsid := e.fsid()
 	sameFSID := fsid == other.fsid()
 	if e.Directory != other.Directory {
@@ -224,8 +241,8 @@ func (e Export) checkAgainst(other Export) error {
 	return nil
 }
 
-// VolumeOf returns the innermost of the resources' mount points that contains a clean path, or "".
-func VolumeOf(path string, resources []Resource) string {
+// volumeOf returns the innermost of the resources' mount points that contains a clean path, or "".
+func volumeOf(path string, resources []config.Resource) string {
 	volume := ""
 	for _, r := range resources {
 		dir := r.MountPoint()

@@ -1,4 +1,4 @@
-package config
+package nfs
 
 import (
 	"fmt"
@@ -6,12 +6,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"haven/config"
 )
 
 const nfsVolume = "n1 Filesystem::/dev/drbd0::/srv/ "
 
-func nfsGroup(words string) (Group, []WordProblem) {
-	return NewGroup("files", nfsVolume+words, 1, []Node{{Name: "n1"}}, nil)
+func nfsGroup(words string) (config.Group, []config.WordProblem) {
+	return config.NewGroup("files", nfsVolume+words, 1, []config.Node{{Name: "n1"}}, nil)
 }
 
 func TestParseExport(t *testing.T) {
@@ -64,7 +66,7 @@ func TestExportsAreOneResource(t *testing.T) {
 	if len(problems) > 0 || len(g.Resources) != 3 {
 		t.Fatalf("got %+v, %v", g.Resources, problems)
 	}
-	if r := g.Resources[1]; r.Name != "nfs" || r.Agent != NFSAgent || len(r.Exports) != 2 || len(r.Args) > 0 {
+	if r := g.Resources[1]; r.Name != "nfs" || r.Agent != Name || len(r.Items) != 2 || len(r.Args) > 0 {
 		t.Errorf("got %+v", r)
 	}
 	if words := g.ResourceWords(); !slices.Equal(words[1:], []string{"nfs", "10.0.0.1"}) {

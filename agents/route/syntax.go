@@ -1,23 +1,24 @@
-package config
+package route
 
 import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"net/netip"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"haven/config"
 )
 
 // The agents that add routes.
 const (
-	RouteAgent = "route"
-	// SourceAgent makes an address the source of the node's own connections. OCFSourceAgent is the same agent.
-	SourceAgent    = "IPsrcaddr"
-	OCFSourceAgent = "ocf:heartbeat:IPsrcaddr"
+	Name = "route"
+	// sourceName makes an address the source of the node's own connections. ocfSourceName is the same agent.
+	sourceName    = "IPsrcaddr"
+	ocfSourceName = "ocf:heartbeat:IPsrcaddr"
 )
 
 // mainTable is the number of the main routing table (rtnetlink(7)).
@@ -31,7 +32,7 @@ type Route struct {
 	Source    netip.Addr // zero: none
 	Table     uint32     // 0: the main table
 	Metric    uint32     // 0: better than the node's own routes
-	// Inherited is true for SourceAgent: gateway and interface are those of the node's own route to To.
+	// Inherited is true for sourceName: gateway and interface are those of the node's own route to To.
 	Inherited bool
 }
 
@@ -52,18 +53,53 @@ func splitRoute(text string) (args []string) {
 	return slices.DeleteFunc(args, func(arg string) bool { return arg == "" })
 }
 
-// IsRoute reports whether the resource's agent adds routes.
-func (r *Resource) IsRoute() bool {
-	return r.Agent == RouteAgent || r.Agent == SourceAgent || r.Agent == OCFSourceAgent
+// splitSource is splitRoute for sourceName, whose only argument may be an IPv6 address.
+func splitSource(text string) []string {
+	if _, ok := parseSource(text); ok {
+		return []string{text}
+	}
+	return splitRoute(text)
 }
 
-// Route returns the definition of a resource for which IsRoute is true. earlier are the resources before
-// it in its group, which give it a default source.
-func (r *Resource) Route(earlier []Resource) (Route, error) {
-	if r.Agent != RouteAgent {
-		return r.sourceRoute()
+// parseSource parses an address that may be followed by its prefix length and interface.
+func parseSource(text string) (netip.Addr, bool) {
+	text, _, _ = strings.Cut(text, "/")
+	a, err := netip.ParseAddr(text)
+	return a, err == nil && a.Zone() == ""
+}
+
+// Syntax keeps IPv6 addresses whole, and ties a route to the addresses before it.
+func (a *Agent) Syntax() config.Syntax {
+	if a.metadata.Name == sourceName {
+		return config.Syntax{Split: splitSource, Relate: relate}
 	}
-	p, err := r.namedArgs([]string{"to", "via"}, "dev", "src", "table", "metric")
+	return config.Syntax{Split: splitRoute, Relate: relate}
+}
+
+func relate(g *config.Group, i int) config.Relation {
+	route, err := Parse(g.Resources[i], g.Resources[:i])
+	if err != nil {
+		return config.Relation{}
+	}
+	relation := config.Relation{WithAddress: route.expiresWith(g.Addresses())}
+	if route.Source.IsValid() {
+		relation.Implied = route.Source.String()
+	}
+	return relation
+}
+
+// isRoute reports whether the resource's agent adds routes.
+func isRoute(r config.Resource) bool {
+	return r.Agent == Name || r.Agent == sourceName || r.Agent == ocfSourceName
+}
+
+// Parse returns the definition of a resource of either agent. earlier are the resources before
+// it in its group, which give it a default source.
+func Parse(r config.Resource, earlier []config.Resource) (Route, error) {
+	if r.Agent != Name {
+		return sourceRoute(r)
+	}
+	p, err := namedArgs(r, []string{"to", "via"}, "dev", "src", "table", "metric")
 	if err != nil {
 		return Route{}, err
 	}
@@ -103,9 +139,9 @@ func (route *Route) readPath(to, via string) (err error) {
 		return errors.New("route takes a destination, and a gateway or an interface: route::10.9.0.0/16::10.0.0.1")
 	case via != "" && !validGateway:
 		return fmt.Errorf("route: %q is not the address of a gateway", via)
-	case route.Interface != "" && !IsInterfaceName(route.Interface):
+	case route.Interface != "" && !config.IsInterfaceName(route.Interface):
 		return fmt.Errorf("route: %q is not a valid interface name", route.Interface)
-	case IsIPv6LinkLocal(route.Via) && route.Interface == "":
+	case config.IsIPv6LinkLocal(route.Via) && route.Interface == "":
 		return fmt.Errorf("route: the link-local gateway %s needs its interface: add ::dev=eth0", via)
 	}
 	route.To, err = parseDestination(to, route.Via.Is6())
@@ -146,7 +182,7 @@ func readNumber(p map[string]string, key string, to *uint32) error {
 
 // defaultSource returns the earlier address that is in the gateway's subnet or on the route's interface. The
 // kernel removes a route together with its source, but only in IPv4 and in the main table.
-func (route *Route) defaultSource(earlier []Resource) netip.Addr {
+func (route *Route) defaultSource(earlier []config.Resource) netip.Addr {
 	for i := range earlier {
 		a, ok := earlier[i].ServiceAddress()
 		if !ok || !a.Is4() || !route.To.Addr().Is4() || route.Table != 0 {
@@ -161,35 +197,17 @@ func (route *Route) defaultSource(earlier []Resource) netip.Addr {
 	return netip.Addr{}
 }
 
-// SubnetAndInterface returns the subnet and the interface of an address. Each is zero if the definition leaves it
-// to the node.
-func (r *Resource) SubnetAndInterface() (subnet netip.Prefix, nic string) {
-	a, _ := r.ServiceAddress()
-	fields := []string{"", r.Params["cidr_netmask"], r.Params["nic"]}
-	if len(r.Args) > 0 {
-		copy(fields, strings.Split(r.Args[0], "/"))
-	}
-	if mask, err := netip.ParseAddr(fields[1]); err == nil {
-		bits, _ := net.IPMask(mask.AsSlice()).Size()
-		fields[1] = strconv.Itoa(bits)
-	}
-	subnet, _ = netip.ParsePrefix(a.WithZone("").String() + "/" + fields[1])
-	if _, err := netip.ParseAddr(fields[2]); err != nil { // else it is the broadcast address
-		nic, _, _ = strings.Cut(fields[2], ":")
-	}
-	return subnet, nic
-}
-
-// sourceRoute reads a definition of SourceAgent. cidr_netmask, proto and metric tell the OCF agent which of
+// sourceRoute reads a definition of sourceName. cidr_netmask, proto and metric tell the OCF agent which of
 // the node's routes to change, and have no effect here.
-func (r *Resource) sourceRoute() (route Route, err error) {
-	p, err := r.namedArgs([]string{"ipaddress"}, "destination", "cidr_netmask", "proto", "metric", "table")
+func sourceRoute(r config.Resource) (route Route, err error) {
+	p, err := namedArgs(r, []string{"ipaddress"}, "destination", "cidr_netmask", "proto", "metric", "table")
 	if err != nil {
 		return route, err
 	}
-	route.Source, err = netip.ParseAddr(firstField(p["ipaddress"]))
-	if err != nil || route.Source.Zone() != "" {
-		return route, fmt.Errorf("%s takes an address: %s::10.0.0.100", r.Agent, SourceAgent)
+	source, ok := parseSource(p["ipaddress"])
+	route.Source = source
+	if !ok {
+		return route, fmt.Errorf("%s takes an address: %s::10.0.0.100", r.Agent, sourceName)
 	}
 	if t := p["table"]; t != "" && t != "main" {
 		return route,
@@ -207,7 +225,7 @@ func (r *Resource) sourceRoute() (route Route, err error) {
 }
 
 // namedArgs merges parameters and arguments. An argument is key=value, or else the next of positional.
-func (r *Resource) namedArgs(positional []string, others ...string) (map[string]string, error) {
+func namedArgs(r config.Resource, positional []string, others ...string) (map[string]string, error) {
 	known := slices.Concat(positional, others)
 	p := map[string]string{}
 	maps.Copy(p, r.Params)
@@ -231,9 +249,9 @@ func (r *Resource) namedArgs(positional []string, others ...string) (map[string]
 	return p, nil
 }
 
-// ExpiresWith reports whether the kernel removes the route together with these addresses if the daemon dies.
+// expiresWith reports whether the kernel removes the route together with these addresses if the daemon dies.
 // An IPv6 route has their lifetime.
-func (route Route) ExpiresWith(addresses []netip.Addr) bool {
+func (route Route) expiresWith(addresses []netip.Addr) bool {
 	if route.To.Addr().Is6() {
 		return len(addresses) > 0
 	}

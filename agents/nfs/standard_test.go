@@ -1,0 +1,3 @@
+package nfs_test
+
+import _ "haven/agents/standard" // registers the agents' syntax

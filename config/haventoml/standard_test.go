@@ -1,0 +1,3 @@
+package haventoml_test
+
+import _ "haven/agents/standard" // registers the agents' syntax
