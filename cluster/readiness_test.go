@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -202,6 +203,16 @@ func expectReadiness(t *testing.T, w *simulation.World, story, want string) {
 	if got := readiness(w); got != want {
 		t.Errorf("after %s: got %q, want %q", story, got, want)
 	}
+
+	// An operator acknowledges a problem by its key, so each risk must be exactly one.
+	s := w.Status("n3")
+	verdict := health.Assess(*s, nil)
+	for _, r := range web(w).Risks {
+		others := slices.DeleteFunc(slices.Clone(verdict.Problems), func(p problem.Problem) bool { return p.Key() == r.Key() })
+		if len(others) != len(verdict.Problems)-1 || verdict.Ready(web(w)) || verdict.About(*s, []string{web(w).Name}).Ready(web(w)) {
+			t.Errorf("after %s: the risk %v, and the verdict %+v", story, r.Key(), verdict)
+		}
+	}
 }
 
 func TestStatusNamesTheTakeover(t *testing.T) {
@@ -213,9 +224,9 @@ func TestStatusNamesTheTakeover(t *testing.T) {
 
 func TestSlowDiskIsARisk(t *testing.T) {
 	for node, want := range map[string]string{
-		"n1": "n1 slow-disk n1", // the coordinator
+		"n1": "n1 disk-slow n1", // the coordinator
 		"n2": "n1",              // the survivors do not need the owner's disk
-		"n3": "n1 slow-disk n3",
+		"n3": "n1 disk-slow n3",
 	} {
 		w := withService(t)
 		expectReadiness(t, w, "slowdisk "+node+" 300ms; run 20s", "n1")
@@ -233,7 +244,7 @@ func TestSlowDiskIsARisk(t *testing.T) {
 func TestSlowWitnessIsARisk(t *testing.T) {
 	w := simulation.NewWorld(simulation.Options{})
 	play(t, w, `cluster nodes=n1,n3 witness=w1 profile=normal; group web "n1 10.0.0.100"; boot all; run 10s`)
-	expectReadiness(t, w, "slowdisk w1 1s; run 20s", "n3 slow-disk w1")
+	expectReadiness(t, w, "slowdisk w1 1s; run 20s", "n3 disk-slow w1")
 }
 
 func TestEvidenceOnlyWarns(t *testing.T) {
@@ -246,13 +257,13 @@ func TestEvidenceOnlyWarns(t *testing.T) {
 		ev   protocol.Event
 		want string
 	}{
-		{"n1", faulty, "n1 doctor n1"},
+		{"n1", faulty, "n1 standby-differs n1"},
 		{"n1", closed, "n1"}, // the owner has not reported yet
 		{"n2", closed, "n1"},
 		{"n1", open, "n1"},
 		{"n2", open, "n1"},
-		{"n1", closed, "n1 differs n1"},
-		{"n1", protocol.Inspected{Group: "web", Digest: w.Status("n1").Digest, Overdue: true}, "n1 uninspected n1 differs n1"},
+		{"n1", closed, "n1 standby-differs n1"},
+		{"n1", protocol.Inspected{Group: "web", Digest: w.Status("n1").Digest, Overdue: true}, "n1 inspection-hangs n1 standby-differs n1"},
 	} {
 		w.Deliver(c.node, c.ev)
 		expectReadiness(t, w, "run 1s", c.want)
@@ -268,13 +279,47 @@ func TestFailingFenceDeviceIsARisk(t *testing.T) {
 	play(t, w, `cluster nodes=n1,n2,n3 profile=normal; fence pdu targets=n1,n2,n3 monitor=5s; `+
 		`group web "n2 10.0.0.100" requires=fencing; boot all; run 10s`)
 	expectReadiness(t, w, "device pdu fails n1; run 20s", "n1")
-	expectReadiness(t, w, "device pdu fails n1 n3; run 20s", "n1 fence-device n2")
+	expectReadiness(t, w, "device pdu fails n1 n3; run 20s", "n1 fence-device-failing n1 fence-device-failing n3")
 }
 
 func TestFailedStandbyIsARisk(t *testing.T) {
 	w := simulation.NewWorld(simulation.Options{})
 	play(t, w, `cluster nodes=n1,n3 witness=w1 profile=normal; group web "n1 10.0.0.100 httpd"; boot all; run 10s`)
-	expectReadiness(t, w, "fail n3 web/httpd start; order n1 move web n3; run 10s", "n3 failed n3")
+	expectReadiness(t, w, "fail n3 web/httpd start; order n1 move web n3; run 10s", "n3 resource-failed")
+}
+
+// withFailedStart returns a cluster in which web runs on n1, and its start on n3 has failed long ago.
+func withFailedStart(t *testing.T) *simulation.World {
+	w := simulation.NewWorld(simulation.Options{})
+	play(t, w, `cluster nodes=n1,n3 witness=w1 profile=normal; group web "n1 10.0.0.100 httpd" failure_timeout=20s; boot all; run 10s`)
+	expectReadiness(t, w, "fail n3 web/httpd start; order n1 move web n3; run 60s", "n3 start-failed n3")
+	return w
+}
+
+func TestFailedStartIsNotForgotten(t *testing.T) {
+	for story, want := range map[string]string{
+		"repair n3; run 10m":                                                      "n3 start-failed n3",
+		"crash all; run 5s; boot all; run 60s":                                    "n3 start-failed n3",
+		`ungroup web; group www "n1 10.0.0.100 httpd"; apply n1; run 20s`:         "n3 start-failed n3",
+		"order n1 cleanup web; run 5s":                                            "n3",
+		`group web "n1 10.0.0.100"; apply n1; run 10s`:                            "n3",
+		"repair n3; order n1 move web n3; run 10s; order n1 move web n1; run 10s": "n3",
+	} {
+		expectReadiness(t, withFailedStart(t), story, want)
+	}
+}
+
+func TestFailingCheckIsARisk(t *testing.T) {
+	for _, c := range []struct{ nodes, need, want string }{
+		{"nodes=n1,n3 witness=w1", "proxy", "n3 check-failing"},
+		{"nodes=n1,n3 witness=w1", "proxy:5", "n3 check-failing"},
+		{"nodes=n1,n3,n4", "proxy", "n4"},
+	} {
+		w := simulation.NewWorld(simulation.Options{})
+		play(t, w, "cluster "+c.nodes+`; check proxy; group web "n1 10.0.0.100" needs=`+c.need+"; boot all; run 10s")
+		w.Deliver("n3", protocol.Checked{Check: "proxy", Reason: "refused"})
+		expectReadiness(t, w, "run 1s", c.want)
+	}
 }
 
 func TestManualFailoverWarns(t *testing.T) {
@@ -291,5 +336,40 @@ func TestReadinessOfADatabaseDoesNotAdviseForce(t *testing.T) {
 	play(t, w, `cluster nodes=n1,n2 witness=n3; group db "n1 primary::postgresql 10.0.0.100"; boot all; run 10s; database n2 db cut; run 20s`)
 	if got := w.Status("n1").Groups[0].Stranded; got != "without n1, db would be DOWN: n2 is not in sync" {
 		t.Error(got)
+	}
+}
+
+// problemsOf returns the codes that one node's status shows for another.
+func problemsOf(w *simulation.World, viewer, node string) (codes []problem.Code) {
+	n, _ := w.Status(viewer).FindNode(node)
+	for _, p := range n.Problems {
+		codes = append(codes, p.Code)
+	}
+	return codes
+}
+
+func TestObservedProblemsReachEveryNode(t *testing.T) {
+	nodes := []string{"n1", "n2", "w1"}
+	for _, node := range nodes {
+		w := simulation.NewWorld(simulation.Options{})
+		play(t, w, `cluster nodes=n1,n2 witness=w1; group web "n1 10.0.0.100"; boot all; run 10s`)
+		low := protocol.LimitProblems(node, []problem.Problem{{Code: api.ProblemDiskLow, Level: problem.Warn}})
+		for _, list := range [][]problem.Problem{low, nil, low} {
+			w.Deliver(node, protocol.Observed{Problems: list})
+			play(t, w, "run 5s")
+			for _, viewer := range nodes {
+				if got := problemsOf(w, viewer, node); len(got) != len(list) {
+					t.Errorf("%s reports %d problems, and %s shows %v", node, len(list), viewer, got)
+				}
+			}
+		}
+		for _, other := range nodes {
+			if other != node {
+				play(t, w, "crash "+other+"; run 10s")
+				if got := problemsOf(w, node, node); len(got) != 1 {
+					t.Errorf("without %s, %s shows %v of itself", other, node, got)
+				}
+			}
+		}
 	}
 }

@@ -22,19 +22,23 @@ import (
 	"haven/internal/clock"
 	"haven/internal/diag"
 	"haven/internal/process"
+	"haven/problem"
 )
 
-// Options configures a Manager. Log, Grace, BeforeAddress, Detach, Script and CheckTypes are optional.
+// Options configures a Manager. Log, ReportShortage, Grace, BeforeAddress, Detach, Script and CheckTypes are
+// optional.
 type Options struct {
 	Node     string
 	Boot     string // boot ID; records of other boots are obsolete
 	Registry *agents.Registry
 	Dir      string // run directory, /run/haven; emptied by a boot
-	// Deliver takes Result, Suspect, LifetimeSet, CopyReported, Inspected and Shortage events. It is called
-	// from many goroutines, and must not call back into the Manager.
+	// Deliver takes Result, Suspect, LifetimeSet, CopyReported, Inspected and ShortageChanged events. It is
+	// called from many goroutines, and must not call back into the Manager.
 	Deliver func(protocol.Event)
-	Now     func() clock.Instant
-	Log     *slog.Logger
+	// ReportShortage gets the problem when a shortage begins, and nothing when it ends. It must not block.
+	ReportShortage func(...problem.Problem)
+	Now            func() clock.Instant
+	Log            *slog.Logger
 	// Grace is the length of a new lease. Below 2.4 s an address may outlive the lease by
 	// 1.2 s, which the core allows for. Zero: inferred from each SetNodeLease.
 	Grace time.Duration
@@ -93,6 +97,9 @@ const defaultTimeout = 20 * time.Second
 
 // New returns a Manager. Call KillOrphans before the first Run.
 func New(o Options) *Manager {
+	if o.ReportShortage == nil {
+		o.ReportShortage = func(...problem.Problem) {}
+	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}

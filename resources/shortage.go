@@ -17,6 +17,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/internal/diag"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // Without a free descriptor or process, an agent's answer says nothing about its resource: a status
@@ -43,12 +44,12 @@ type shortages struct {
 	spare atomic.Pointer[time.Time] // when there were last descriptors to spare
 
 	mu       sync.Mutex
-	reported api.Shortage
-	passed   int            // tests since the last one that failed
-	tries    map[string]int // see maxShortageRetries; by action and resource
+	reported problem.Problem // zero without a shortage
+	passed   int             // tests since the last one that failed
+	tries    map[string]int  // see maxShortageRetries; by action and resource
 }
 
-// WatchShortages tests the node until the context ends, and delivers a Shortage when one begins or is
+// WatchShortages tests the node until the context ends, and reports a shortage when it begins or is
 // over. A node on which nothing runs would otherwise find out only at a failover.
 func (m *Manager) WatchShortages(ctx context.Context) {
 	inShortage := false
@@ -69,25 +70,41 @@ func (m *Manager) recordShortageTest(err error) bool {
 	current := s.reported
 	s.passed++
 	if err != nil {
-		current = m.describeShortage(err)
+		current = m.shortageProblem(err)
 		s.passed = 0
 	} else if s.passed >= recoveryThreshold {
-		current = api.Shortage{}
+		current = problem.Problem{}
 	}
 
-	if current != s.reported {
-		s.reported = current
-		if err != nil {
-			m.options.Log.Error("this node "+current.Text+": operations that cannot start will be retried", "fix", current.Fix)
-		} else {
-			m.options.Log.Info("system resources are available again")
-		}
-		m.options.Deliver(protocol.ShortageChanged(current))
+	short := current.Code != ""
+	if current == s.reported {
+		return short
 	}
-	return current.Text != ""
+	s.reported = current
+	m.options.Deliver(protocol.ShortageChanged{Short: short})
+	if short {
+		m.options.Log.Error(current.Headline+": operations that cannot start will be retried", "fix", current.Fix)
+		m.options.ReportShortage(current)
+	} else {
+		m.options.Log.Info("system resources are available again")
+		m.options.ReportShortage()
+	}
+	return short
 }
 
-func (m *Manager) describeShortage(err error) api.Shortage {
+func (m *Manager) shortageProblem(err error) problem.Problem {
+	text, fix := m.describeShortage(err)
+	return problem.Problem{
+		Code:     api.ProblemShortage,
+		Level:    problem.Warn,
+		Headline: "node " + m.options.Node + " " + text,
+		Impact:   "it may be unable to start, stop and monitor resources",
+		Fix:      "on " + m.options.Node + ": " + fix,
+	}
+}
+
+// describeShortage returns a text that follows the node's name, and what to do on that node.
+func (m *Manager) describeShortage(err error) (text, fix string) {
 	switch {
 	case errors.Is(err, unix.EMFILE):
 		var limit unix.Rlimit
@@ -96,21 +113,18 @@ func (m *Manager) describeShortage(err error) api.Shortage {
 		if limit.Cur >= more {
 			more *= 2
 		}
-		return api.Shortage{Text: fmt.Sprintf("has run out of file descriptors in havend (limit %d)", limit.Cur),
-			Fix: fmt.Sprintf("prlimit --pid %d --nofile=%d", os.Getpid(), more)}
+		return fmt.Sprintf("has run out of file descriptors in havend (limit %d)", limit.Cur),
+			fmt.Sprintf("prlimit --pid %d --nofile=%d", os.Getpid(), more)
 	case errors.Is(err, unix.ENFILE):
-		return api.Shortage{Text: "has run out of file descriptors", Fix: "sysctl -w fs.file-max=9223372036854775807"}
+		return "has run out of file descriptors", "sysctl -w fs.file-max=9223372036854775807"
 	case errors.Is(err, unix.ENOSPC):
-		return api.Shortage{Text: "has no space left in " + m.options.Dir,
-			Fix: "free up space on that file system; df " + m.options.Dir + " identifies it, and du -x shows what is large"}
+		return "has no space left in " + m.options.Dir,
+			"free up space on that file system; df " + m.options.Dir + " identifies it, and du -x shows what is large"
 	case errors.Is(err, unix.ENOMEM):
-		return api.Shortage{
-			Text: "is out of memory",
-			Fix:  "stop the process that uses the most memory: the last line of ps -eo pid,rss,comm --sort=rss",
-		}
+		return "is out of memory", "stop the process that uses the most memory: the last line of ps -eo pid,rss,comm --sort=rss"
 	}
-	return api.Shortage{Text: "cannot start another process",
-		Fix: "stop the program that creates too many processes (ps -eLf), or raise the limit: kernel.pid_max, or pids.max of havend's control group"}
+	return "cannot start another process",
+		"stop the program that creates too many processes (ps -eLf), or raise the limit: kernel.pid_max, or pids.max of havend's control group"
 }
 
 // checkShortage returns an error if a shortage makes it pointless to call the agent.

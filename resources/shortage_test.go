@@ -16,6 +16,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/problem"
 	"haven/resources"
 	"haven/test/namespace"
 )
@@ -76,8 +77,10 @@ func TestShortageHidden(t *testing.T) {
 		}
 		return agents.Report{Outcome: agents.Stopped}
 	}}
+	problems := make(chan []problem.Problem, 8)
 	shortages := make(chan protocol.ShortageChanged, 8)
 	b := newFixture(t, a.register, func(o *resources.Options) {
+		o.ReportShortage = func(found ...problem.Problem) { problems <- found }
 		deliver := o.Deliver
 		o.Deliver = func(ev protocol.Event) {
 			if s, ok := ev.(protocol.ShortageChanged); ok {
@@ -89,8 +92,8 @@ func TestShortageHidden(t *testing.T) {
 	r := config.Resource{Name: "r", Agent: "reporting"}
 	b.want(api.NoResult, api.Stop, r)
 	b.want(api.NoResult, api.Start, r)
-	if s := <-shortages; !strings.HasPrefix(s.Fix, "prlimit --pid ") {
-		t.Errorf("%+v", s)
+	if s, found := <-shortages, <-problems; !s.Short || !strings.Contains(found[0].Fix, ": prlimit --pid ") {
+		t.Errorf("%+v, %+v", s, found)
 	}
 	release()
 	b.want(api.Stopped, api.Stop, r)

@@ -6,6 +6,7 @@ import (
 	"haven/cluster/placement"
 	"haven/cluster/replication"
 	"haven/config"
+	"haven/problem"
 )
 
 // GroupStatus is one group.
@@ -51,9 +52,9 @@ type GroupStatus struct {
 	// stopped by order. While State is unknown, it may turn out to have run all the time.
 	Outage *Outage `json:"outage,omitempty"`
 	// Takeover is the node that would take the running group over if its owner were lost now. If none would, it is
-	// empty and Stranded says why. Risks are those of that takeover.
-	Takeover string `json:"takeover,omitempty"`
-	Risks    []Risk `json:"risks,omitempty"`
+	// empty and Stranded says why. Risks are those of that takeover; see Transition.
+	Takeover string            `json:"takeover,omitempty"`
+	Risks    []problem.Problem `json:"risks,omitempty"`
 	// Stranded says which node the running group cannot do without, and why; empty if it would
 	// survive the loss of any one.
 	Stranded string `json:"single_point_of_failure,omitempty"`
@@ -93,11 +94,6 @@ type GroupStatus struct {
 
 // ShouldRun reports whether no order keeps the group stopped: neither its own, nor one for a group that it runs after.
 func (g GroupStatus) ShouldRun() bool { return g.Wanted && g.StoppedWith == "" }
-
-// FailoverReady reports whether the group runs, and would survive the loss of any one node without a known risk.
-func (g GroupStatus) FailoverReady() bool {
-	return g.Takeover != "" && g.Stranded == "" && len(g.Risks) == 0
-}
 
 // Movable reports whether a node other than the owner could run the group.
 func (g GroupStatus) Movable() bool {

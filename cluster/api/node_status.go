@@ -1,5 +1,11 @@
 package api
 
+import (
+	"slices"
+
+	"haven/problem"
+)
+
 // NodeStatus is one node.
 type NodeStatus struct {
 	Name    string    `json:"name"`
@@ -36,20 +42,12 @@ type NodeStatus struct {
 	Leftovers []string `json:"leftovers,omitempty"`
 	// Forgotten means that an operator has declared it lost, and it has not come back since.
 	Forgotten bool `json:"forgotten,omitempty"`
-	// DiskFault is why the node cannot write the cluster's log. DiskLow warns of low disk
-	// space.
+	// DiskFault is why the node cannot write the cluster's log.
 	DiskFault string `json:"disk_fault,omitempty"`
-	DiskLow   string `json:"disk_low,omitempty"`
 	// DiskSlow says how slow that disk is, if it is too slow for a failover in time.
 	DiskSlow string `json:"disk_slow,omitempty"`
-	// Shortage is why it may be unable to run its agents.
-	Shortage Shortage `json:"shortage,omitzero"`
-	// Key is zero if it has one key, which its key file has too, or the node is offline.
-	Key KeyStatus `json:"key,omitzero"`
-	// File is zero if its file is the active configuration, or the node is offline.
-	File FileStatus `json:"file,omitzero"`
-	// NoAddress lists its addresses in [nodes] that its machine does not have, with commas between them.
-	NoAddress string `json:"no_address,omitempty"`
+	// Problems are those that the node has found itself, the worst first. It is empty while the node is not in contact.
+	Problems []problem.Problem `json:"problems,omitempty"`
 	// SealedWith is, for a witness that is present, the KeyMark of the key that its log is sealed with.
 	SealedWith string `json:"sealed_with,omitempty"`
 	// Member is what the gossip says of it on the node that made the status. It needs no quorum.
@@ -63,6 +61,11 @@ func (n NodeStatus) IsPresent() bool {
 		return true
 	}
 	return false
+}
+
+// HasProblem reports whether the node has found a problem with one of these codes.
+func (n NodeStatus) HasProblem(codes ...problem.Code) bool {
+	return slices.ContainsFunc(n.Problems, func(p problem.Problem) bool { return slices.Contains(codes, p.Code) })
 }
 
 // MemberStatus is memberlist's view of a node. It is zero for one that this daemon has never met.
@@ -79,37 +82,6 @@ type Path struct {
 	Peer string `json:"peer"`
 	Loss int    `json:"loss,omitempty"` // packet loss, in percent of the probes; each goes there and back
 	RTT  int    `json:"rtt_ms"`         // round-trip time, in milliseconds; at least 1
-}
-
-// KeyStatus says what is unusual about a node's keys. The core only carries it to the status of all nodes.
-type KeyStatus struct {
-	Changing bool         `json:"changing,omitempty"` // its daemon has more than one key
-	File     KeyFileState `json:"file,omitempty"`
-}
-
-// KeyFileState is how a node's key file differs from the keys that its daemon uses. Empty: it does not.
-type KeyFileState string
-
-// The states of a key file.
-const (
-	KeyFileUnusable KeyFileState = "unusable"
-	KeyFileOther    KeyFileState = "other"   // with it, the other nodes would reject this node's packets
-	KeyFileChanged  KeyFileState = "changed" // it fits the keys in use
-)
-
-// FileStatus says how a node's configuration file differs from the active configuration.
-type FileStatus struct {
-	State   FileState `json:"state"`
-	Path    string    `json:"path"`
-	Reason  Output    `json:"reason,omitempty"`  // the error, in FileBroken and FileUnwritten
-	Refused Output    `json:"refused,omitempty"` // the details of Refusal; like Reason, they may quote the file
-	// Cause is what read-only users may know of Reason, and Refusal is why a reload of this file has changed nothing.
-	// Neither quotes the file.
-	Cause   string `json:"cause,omitempty"`
-	Refusal string `json:"refusal,omitempty"`
-	// Manual means that Haven cannot write the file: this node, or the active configuration, uses
-	// heartbeat's files.
-	Manual bool `json:"manual,omitempty"`
 }
 
 // FileState is what a node has found in its configuration file.
@@ -133,13 +105,6 @@ type FencingStatus struct {
 	Reason   string       `json:"reason,omitempty"`   // of the newest failure, and what to do
 	Output   Output       `json:"output,omitempty"`
 	By       string       `json:"by,omitempty"` // who ordered it
-}
-
-// Shortage says that this node may be unable to run its agents: it is out of descriptors, processes,
-// memory or room in /run. The zero value means that there is none.
-type Shortage struct {
-	Text string `json:"text"` // follows the node's name: "has no free memory"
-	Fix  string `json:"fix"`  // what to do on that node
 }
 
 // Hardware distinguishes machines with the same disk contents, such as clones. An empty field is unknown.

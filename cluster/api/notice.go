@@ -91,7 +91,6 @@ const (
 	NoticeLate          NoticeKind = "late"       // silent for warntime
 	NoticeSilent        NoticeKind = "silent"     // silent for deadtime
 	NoticeReturned      NoticeKind = "returned"   // it answers again
-	NoticeShortage      NoticeKind = "shortage"   // it has a Shortage, or no longer
 	NoticeCrashLoop     NoticeKind = "crash-loop" // its daemon keeps restarting
 	NoticeDuplicateNode NoticeKind = "twin"       // two machines have its name; it may be this node
 	NoticeBehind        NoticeKind = "behind"     // it answers, but does not keep up with the log
@@ -120,10 +119,9 @@ const (
 	NoticeWatchdog      NoticeKind = "watchdog"
 	NoticeCheck         NoticeKind = "check"
 	NoticeConfiguration NoticeKind = "configuration"
-	NoticeDisk          NoticeKind = "disk"     // the disk of the cluster's log
-	NoticeDiskLow       NoticeKind = "disk-low" // that disk is almost full
-	NoticeStalled       NoticeKind = "stalled"  // an entry is not committed, or the log moves again
-	NoticePaused        NoticeKind = "paused"   // the daemon was not scheduled
+	NoticeDisk          NoticeKind = "disk"    // the disk of the cluster's log
+	NoticeStalled       NoticeKind = "stalled" // an entry is not committed, or the log moves again
+	NoticePaused        NoticeKind = "paused"  // the daemon was not scheduled
 	NoticeLeaving       NoticeKind = "leaving"
 	NoticeLeft          NoticeKind = "left"
 	NoticeFatal         NoticeKind = "fatal" // the core cannot continue

@@ -129,7 +129,7 @@ func (s *Status) OnWitness() bool {
 // FileDiffers reports whether this node's file is not the active configuration.
 func (s Status) FileDiffers() bool {
 	self, _ := s.FindNode(s.Node)
-	return self.File.State != ""
+	return self.HasProblem(ProblemFileDiffers)
 }
 
 // CheckStatus is a check on one node.

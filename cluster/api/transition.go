@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // Transition is a predicted change of a group or node.
@@ -22,38 +23,16 @@ type Transition struct {
 	// Within is the longest time until the group runs again, by the timeouts: After, the fencing and
 	// the start; or the stop and the start, if a new configuration moves or restarts the group.
 	Within time.Duration `json:"within,omitempty"`
-	// Risks may keep the predicted start from working, or from coming in time. Text names them too.
-	Risks []Risk `json:"risks,omitempty"`
+	// Risks may keep the predicted start from working, or from coming in time. Text names them too. They only warn:
+	// no decision depends on them. Each headline is a clause that can follow "but". A risk whose cause is a problem of
+	// its own has the key of that problem.
+	Risks []problem.Problem `json:"risks,omitempty"`
 	// The resources that a new configuration stops on From, starts on To, and keeps running. Stops and
 	// starts are in the order in which they happen.
 	Stops  []string `json:"stops,omitempty"`
 	Starts []string `json:"starts,omitempty"`
 	Keeps  []string `json:"keeps,omitempty"`
 }
-
-// Risk is evidence that a failover may not work, or the lack of evidence that it will. It only warns: no
-// decision depends on it.
-type Risk struct {
-	Code RiskCode `json:"code"`
-	Node string   `json:"node"`          // where the cause is
-	Text string   `json:"text"`          // follows "but"
-	Fix  string   `json:"fix,omitempty"` // empty if the status reports the cause as a problem of its own
-}
-
-// RiskCode is the kind of a Risk.
-type RiskCode string
-
-// The kinds of risks.
-const (
-	RiskNoLink      RiskCode = "no-link"      // an address would not work on the standby
-	RiskSlowDisk    RiskCode = "slow-disk"    // the survivors need a disk that is too slow, or hangs
-	RiskDiffers     RiskCode = "differs"      // the standby's machine differs from the owner's, as in its firewall
-	RiskDoctor      RiskCode = "doctor"       // the checks of `haven doctor` find a fault on the standby, or hang there
-	RiskFailed      RiskCode = "failed"       // the group has failed on the standby, and was not cleaned up
-	RiskUninspected RiskCode = "uninspected"  // the standby cannot tell whether it has what the agents need
-	RiskFenceDevice RiskCode = "fence-device" // a fence device for the lost node works from no survivor
-	RiskDatabase    RiskCode = "database"     // the primary or the replica has a finding that affects a failover
-)
 
 // TransitionKind is what happens in a Transition.
 type TransitionKind string

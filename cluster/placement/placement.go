@@ -59,7 +59,7 @@ type Candidate struct {
 	Copy          CopyState // of its copy of the group's data
 	OldData       string    // why another node's copy may be newer, or empty
 	Checks        Fitness
-	Shortage      string // what it is short of, if it would have to start the group
+	Shortage      bool   // it would have to start the group, and may be unable to run its agents
 	Disk          string // why it cannot write the cluster's log, or empty
 	LinkDown      bool   // it has a soft failure, such as no carrier
 	Suspected     string // why the gossip doubts it, or empty; that never excludes it

@@ -167,12 +167,12 @@ func (c *choice) avoidFailingChecks() {
 
 // avoidShortages lets a node that may be unable to run its agents start the group only as a last resort.
 func (c *choice) avoidShortages() {
-	if !c.anyEligible(func(o *option) bool { return o.Shortage == "" }) {
+	if !c.anyEligible(func(o *option) bool { return !o.Shortage }) {
 		return
 	}
 	for i := range c.options {
-		if o := &c.options[i]; o.eligible() && o.Shortage != "" && !c.pinned(o) {
-			o.exclude(Reason{Node: o.Node, Code: ReasonShortage, Text: o.Node + " " + o.Shortage})
+		if o := &c.options[i]; o.eligible() && o.Shortage && !c.pinned(o) {
+			o.exclude(Reason{Node: o.Node, Code: ReasonShortage, Text: o.Node + " is short of system resources"})
 		}
 	}
 }

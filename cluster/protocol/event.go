@@ -7,6 +7,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/replication"
 	"haven/config"
+	"haven/problem"
 )
 
 // Event is something that happened; Core.Step takes one at a time.
@@ -38,14 +39,18 @@ type (
 	// then the disk counts as healthy. It is also part of a node's Condition.
 	DiskState struct {
 		Fault string `json:"f,omitempty"` // why writes fail; empty if they work
-		Low   string `json:"l,omitempty"` // a warning about low disk space, or empty
 		// Latency is how long a commit takes at least, judged by the recent test writes; 0 if the disk is fast. For
 		// a test write that hangs it is the time waited. Unlike Fault it only warns.
 		Latency time.Duration `json:"t,omitempty"`
 	}
 
-	// ShortageChanged reports this node's shortage. The zero value ends it.
-	ShortageChanged api.Shortage
+	// ShortageChanged reports whether this node may be unable to run its agents: it is out of descriptors, processes,
+	// memory or space in /run.
+	ShortageChanged struct{ Short bool }
+
+	// Observed reports all problems that this node has found itself, from LimitProblems. It comes when they have changed.
+	// The core carries them to the status of every node, and no decision reads them.
+	Observed struct{ Problems []problem.Problem }
 
 	// Result is the end of an operation, including a cancelled one.
 	Result struct {
@@ -104,16 +109,6 @@ type (
 	// Reload is like Ordered with an OrderConfig, for this node's own file. While there is no
 	// cluster, the node takes the file as the one to form it with.
 	Reload struct{ Order api.Order }
-
-	// AddressState reports which of its addresses in [nodes] this machine does not have, with
-	// commas between them. It comes when that has changed.
-	AddressState struct{ Missing string }
-
-	// KeyChecked reports a change of this node's KeyStatus.
-	KeyChecked struct{ Key api.KeyStatus }
-
-	// FileChecked reports a change of how this node's file relates to the active configuration.
-	FileChecked struct{ File api.FileStatus }
 
 	// FenceResult is the end of a Fence. Off means that the target has been seen off since the
 	// Fence, or that its device guarantees it. A timeout is not Off.
@@ -212,9 +207,7 @@ func (Inspected) event()        {}
 func (Surveyed) event()         {}
 func (Ordered) event()          {}
 func (Reload) event()           {}
-func (FileChecked) event()      {}
-func (KeyChecked) event()       {}
-func (AddressState) event()     {}
+func (Observed) event()         {}
 func (CopyReported) event()     {}
 func (DatabaseReported) event() {}
 func (FenceResult) event()      {}

@@ -50,20 +50,17 @@ type Answer struct {
 
 // Condition is the state of a node, apart from its groups.
 type Condition struct {
-	Probed         bool           `json:"p"`            // all resources have been probed, or are overdue
-	Fencings       []FenceReport  `json:"o,omitempty"`  // this node's fencing attempts, until the log has their results
-	Watchdog       time.Duration  `json:"w,omitempty"`  // timeout of the armed watchdog, or 0
-	Softdog        bool           `json:"sd,omitempty"` // that watchdog is softdog
-	NoPing         bool           `json:"k,omitempty"`  // this node reaches none of the ping hosts
-	Timing         uint64         `json:"tm,omitempty"` // the step of a change of timing that it confirms
-	Leaving        bool           `json:"x,omitempty"`
-	Disk           DiskState      `json:"z,omitzero"` // of its store
-	Shortage       api.Shortage   `json:"sh,omitzero"`
-	File           api.FileStatus `json:"fs,omitzero"`  // of its configuration file
-	NoAddress      string         `json:"na,omitempty"` // see AddressState
-	Key            api.KeyStatus  `json:"ky,omitzero"`
-	DuplicateNodes []string       `json:"t2,omitempty"` // names that it hears from two machines
-	Hardware       api.Hardware   `json:"hw,omitzero"`  // of this machine, until it has joined
+	Probed         bool          `json:"p"`            // all resources have been probed, or are overdue
+	Fencings       []FenceReport `json:"o,omitempty"`  // this node's fencing attempts, until the log has their results
+	Watchdog       time.Duration `json:"w,omitempty"`  // timeout of the armed watchdog, or 0
+	Softdog        bool          `json:"sd,omitempty"` // that watchdog is softdog
+	NoPing         bool          `json:"k,omitempty"`  // this node reaches none of the ping hosts
+	Timing         uint64        `json:"tm,omitempty"` // the step of a change of timing that it confirms
+	Leaving        bool          `json:"x,omitempty"`
+	Disk           DiskState     `json:"z,omitzero"`   // of its store
+	Shortage       bool          `json:"sh,omitempty"` // see ShortageChanged
+	DuplicateNodes []string      `json:"t2,omitempty"` // names that it hears from two machines
+	Hardware       api.Hardware  `json:"hw,omitzero"`  // of this machine, until it has joined
 
 	// FailedDevices names the fence devices whose newest check from this node has failed.
 	FailedDevices []string `json:"fd,omitempty"`
@@ -86,9 +83,9 @@ func (c *Condition) Differs(d *Condition) bool {
 	switch {
 	case c.Probed != d.Probed, c.Leaving != d.Leaving, c.Watchdog != d.Watchdog, c.Timing != d.Timing:
 		return true
-	case c.NoPing != d.NoPing, c.NoAddress != d.NoAddress, !slices.Equal(c.DuplicateNodes, d.DuplicateNodes):
+	case c.NoPing != d.NoPing, !slices.Equal(c.DuplicateNodes, d.DuplicateNodes):
 		return true
-	case c.Disk != d.Disk, c.Shortage != d.Shortage, c.File != d.File, c.Key != d.Key, c.Softdog != d.Softdog:
+	case c.Disk != d.Disk, c.Shortage != d.Shortage, c.Softdog != d.Softdog:
 		return true
 	}
 	return !slices.Equal(c.FailedDevices, d.FailedDevices)

@@ -7,6 +7,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/cluster/replication"
+	"haven/problem"
 )
 
 // Report is what runs on a node. Its versions rise for as long as the daemon runs.
@@ -17,6 +18,8 @@ type Report struct {
 	Base   uint64        `json:"rb,omitempty"`
 	Groups []GroupReport `json:"g,omitempty"`
 	Checks []CheckReport `json:"c,omitempty"` // all of them, unless Base is Version
+	// Problems are those of the newest Observed, unless Base is Version. So they do not lengthen every Answer.
+	Problems []problem.Problem `json:"pr,omitempty"`
 }
 
 // GroupReport is the state of one group on one node.

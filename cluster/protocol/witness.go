@@ -5,7 +5,7 @@ import (
 	"errors"
 	"strings"
 
-	"haven/cluster/api"
+	"haven/problem"
 )
 
 // WitnessProgress is what a witness has stored. It reports that in each Answer.
@@ -35,16 +35,7 @@ func DecodeWitnessPacket(b []byte) ([]Message, error) {
 }
 
 // SanitizeWitness returns the part of an answer that a witness may send: nothing about groups, fencing or lineages.
-func (a *Answer) SanitizeWitness() *Answer {
-	file := api.FileStatus{
-		State:   api.FileState(SanitizeWord(string(a.File.State))),
-		Path:    SanitizeWord(a.File.Path),
-		Reason:  api.Output(sanitizeText(string(a.File.Reason))),
-		Refused: api.Output(sanitizeText(string(a.File.Refused))),
-		Cause:   sanitizeText(a.File.Cause),
-		Refusal: sanitizeText(a.File.Refusal),
-		Manual:  a.File.Manual,
-	}
+func (a *Answer) SanitizeWitness(witness string) *Answer {
 	progress := WitnessProgress{
 		StateIndex: a.WitnessProgress.StateIndex,
 		Snapshot:   a.WitnessProgress.Snapshot,
@@ -61,32 +52,56 @@ func (a *Answer) SanitizeWitness() *Answer {
 		Busy:            a.Busy,
 		Extensions:      a.Extensions,
 		WitnessProgress: progress,
-		Report:          Report{Version: a.Version},
+		Report:          Report{Version: a.Version, Base: a.Base, Problems: sanitizeProblems(witness, a.Problems)},
 		Condition: Condition{
-			Probed:    a.Probed,
-			Leaving:   a.Leaving,
-			Timing:    a.Timing,
-			File:      file,
-			NoAddress: sanitizeText(a.NoAddress),
-			Key:       api.KeyStatus{Changing: a.Key.Changing, File: api.KeyFileState(SanitizeWord(string(a.Key.File)))},
-			Disk:      DiskState{Fault: sanitizeText(a.Disk.Fault), Low: sanitizeText(a.Disk.Low), Latency: a.Disk.Latency},
+			Probed:  a.Probed,
+			Leaving: a.Leaving,
+			Timing:  a.Timing,
+			Disk:    DiskState{Fault: sanitize(a.Disk.Fault, ""), Latency: a.Disk.Latency},
 		},
 	}
+}
+
+// sanitizeProblems returns the problems that a witness may report: known ones, about itself. None is critical, because
+// a witness runs no groups.
+func sanitizeProblems(witness string, found []problem.Problem) []problem.Problem {
+	var known []problem.Problem
+	for _, p := range found {
+		if !p.Code.Known() {
+			continue
+		}
+		known = append(known, problem.Problem{
+			Code:     p.Code,
+			Subject:  problem.Subject{Part: SanitizeWord(p.Part)},
+			Level:    min(max(p.Level, problem.OK), problem.Warn),
+			Headline: sanitize(p.Headline, prose),
+			Plural:   sanitize(p.Plural, prose),
+			Cause:    sanitize(p.Cause, prose+"\n"),
+			Output:   problem.Output(sanitize(string(p.Output), prose)),
+			Impact:   sanitize(p.Impact, prose+"\n"),
+			Fix:      sanitize(p.Fix, "[]\n"), // operators paste it
+		})
+	}
+	return LimitProblems(witness, known)
 }
 
 // maxWitnessText is the longest text that is accepted from a witness, in bytes.
 const maxWitnessText = 300
 
-// sanitizeText truncates a witness's text, and replaces whatever a terminal or a shell would act on.
-func sanitizeText(text string) string {
+// prose has the characters that sanitize lets pass in a sentence, but not in a command.
+const prose = "'();[]"
+
+// sanitize truncates a witness's text, and replaces whatever a terminal or a shell would act on, except allowed.
+func sanitize(text, allowed string) string {
+	allowed += " .,:/_-+=%@"
 	return strings.Map(func(c rune) rune {
 		switch {
-		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9', strings.ContainsRune(" .,:/_-+=%@", c):
+		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9', strings.ContainsRune(allowed, c):
 			return c
 		}
 		return '_'
 	}, text[:min(len(text), maxWitnessText)])
 }
 
-// SanitizeWord is sanitizeText for a name or a path.
-func SanitizeWord(text string) string { return strings.ReplaceAll(sanitizeText(text), " ", "_") }
+// SanitizeWord makes a name or a path from a witness safe to print.
+func SanitizeWord(text string) string { return strings.ReplaceAll(sanitize(text, ""), " ", "_") }

@@ -196,7 +196,7 @@ func (s *Notices) event(n api.Notice) (e Event, ok bool) {
 	case api.NoticeReturned:
 		e.Node = n.Peer
 		s.resolveLoss(&e)
-	case api.NoticeDuplicateNode, api.NoticeShortage, api.NoticeBehind, api.NoticeCaughtUp:
+	case api.NoticeDuplicateNode, api.NoticeBehind, api.NoticeCaughtUp:
 		e.Node = n.Peer
 	case api.NoticeLate:
 		// Either it is harmless, or a "lost" event follows.

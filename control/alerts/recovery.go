@@ -15,7 +15,6 @@ type recovery struct {
 var recoveries = map[recovery]config.AlertLevel{
 	{api.NoticeCaughtUp, api.LevelWarn}:          config.AlertError,
 	{api.NoticeDisk, api.LevelWarn}:              config.AlertError,
-	{api.NoticeShortage, api.LevelWarn}:          config.AlertError,
 	{api.NoticeStalled, api.LevelWarn}:           config.AlertError,
 	{api.NoticeUnblocked, api.LevelWarn}:         config.AlertError,
 	{api.NoticeInSync, api.LevelWarn}:            config.AlertWarn,

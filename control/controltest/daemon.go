@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -39,7 +40,7 @@ type Daemon struct {
 	TestAlertsFunc func(ctx context.Context, name, by string) ([]control.AlertTested, error)
 	Versions       []api.ConfigVersion // of the configuration
 	MetricsText    string              // what Prometheus reads
-	Problems       []problem.Problem   // of the daemon itself
+	Problems       []problem.Problem   // that the first node has found itself
 
 	mu      sync.Mutex
 	status  api.Status
@@ -84,7 +85,12 @@ func (d *Daemon) Status() api.Status {
 	default:
 	}
 	d.readAt = d.elapsed
-	return d.status
+	s := d.status
+	if len(d.Problems) > 0 {
+		s.Nodes = slices.Clone(s.Nodes)
+		s.Nodes[0].Problems = d.Problems
+	}
+	return s
 }
 
 // now returns the time of the status that was read last.
@@ -247,7 +253,6 @@ func ServeOn(t testing.TB, l net.Listener, d server.Daemon, j *server.Journal) (
 		o.Now = d.now
 		o.TestAlerts = d.testAlerts
 		o.Metrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, d.MetricsText) })
-		o.Problems = func() []problem.Problem { return d.Problems }
 	}
 	s := server.New(o)
 	go func() { done <- s.Serve(ctx, l) }()

@@ -149,7 +149,7 @@ func checkDatabases(_ context.Context, m *Machine) (found []finding) {
 
 // checkConfiguration reports the errors and warnings from reading the configuration.
 func checkConfiguration(_ context.Context, m *Machine) (found []finding) {
-	if p := m.FileProblem; p != nil {
+	for _, p := range m.Observed {
 		found = append(found, finding{headline: p.Headline, cause: strings.TrimSpace(p.Cause + "\n" + string(p.Output)), fix: p.Fix})
 	}
 	for _, p := range m.Problems {

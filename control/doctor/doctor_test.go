@@ -164,7 +164,7 @@ var fixtures = []fixture{
 		m.DatabaseProblems = []problem.Problem{{Headline: "at risk", Cause: "line 3", Output: "syntax error", Fix: "correct it"}}
 	}},
 	{name: "a file that differs", check: "configuration", cause: "it differs: it is invalid\nline 3", change: func(m *Machine) {
-		m.FileProblem = &problem.Problem{Headline: "it differs", Cause: "it is invalid", Output: "line 3"}
+		m.Observed = []problem.Problem{{Headline: "it differs", Cause: "it is invalid", Output: "line 3"}}
 	}},
 	{name: "a consequence of apart", change: func(m *Machine) {
 		m.Problems = problem.List{{Headline: `group "test" stops if n1 or n2 fails`, Code: config.Consequence}}

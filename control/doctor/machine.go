@@ -35,11 +35,10 @@ type Machine struct {
 	Host       string // as in uname -n
 	Unit       string // of the daemon; empty: havend
 
-	Cluster  *config.Cluster // nil: there is none yet
-	Node     string          // this machine in Cluster; empty: it is not in it
-	Problems problem.List    // errors and warnings in its configuration
-	// FileProblem says how its file differs from the active configuration; nil: it does not.
-	FileProblem *problem.Problem
+	Cluster  *config.Cluster   // nil: there is none yet
+	Node     string            // this machine in Cluster; empty: it is not in it
+	Problems problem.List      // errors and warnings in its configuration
+	Observed []problem.Problem // what the daemon has found itself
 	// DatabaseProblems are the findings of its running database servers, which only the daemon knows.
 	DatabaseProblems []problem.Problem
 	Links            []health.Link // where a daemon runs

@@ -69,7 +69,7 @@ func (a *assessment) rateCheck(c api.CheckStatus) checkFailure {
 }
 
 func (a *assessment) reportCheck(name string, failures []checkFailure) {
-	p := problem.Problem{Since: failures[0].Since}
+	p := problem.Problem{Code: api.ProblemCheckFailing, Subject: problem.Subject{Part: name}, Since: failures[0].Since}
 	var nodes, causes []string
 	var outputs []api.Output
 	for _, f := range failures {

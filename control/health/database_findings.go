@@ -41,6 +41,8 @@ func findingProblems(g api.GroupStatus, x api.DatabaseServer) (problems []proble
 			continue
 		}
 		p := problem.Problem{Level: problem.Warn, Headline: g.Name + ": " + f.Describe(x.Node), Cause: f.Text, Output: f.Output}
+		p.Code = api.ProblemDatabase
+		p.Node = x.Node
 		if f.Fix != "" {
 			p.Fix = runOn(x.Node, f.Fix)
 		}

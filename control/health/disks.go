@@ -1,6 +1,9 @@
 package health
 
-import "haven/problem"
+import (
+	"haven/cluster/api"
+	"haven/problem"
+)
 
 // assessDisks reports faults of the disks on which the nodes store the cluster state.
 func (a *assessment) assessDisks() {
@@ -22,20 +25,13 @@ func (a *assessment) assessDisks() {
 			})
 		case n.DiskFault == "" && n.DiskSlow != "":
 			a.report(problem.Problem{
+				Code:     api.ProblemDiskSlow,
 				Level:    problem.Warn,
 				Headline: headline("the disk of node %s is too slow for a timely failover", n.Name),
 				Plural:   "have disks that are too slow for a timely failover",
 				Cause:    n.DiskSlow,
 				Fix: lines("check the disk and its load: dmesg; iostat -x",
 					"to learn how to move the cluster state to another disk: haven doctor"),
-			})
-		case n.DiskFault == "" && n.DiskLow != "":
-			a.report(problem.Problem{
-				Level:    problem.Warn,
-				Headline: headline("node %s is low on disk space for the cluster state", n.Name),
-				Plural:   "are low on disk space for the cluster state",
-				Cause:    n.DiskLow,
-				Fix:      "free disk space; to see the usage, run there: df -h",
 			})
 		}
 	}

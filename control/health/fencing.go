@@ -20,6 +20,8 @@ func (a *assessment) assessFenceDevice(d api.DeviceStatus) {
 		return
 	}
 	a.report(problem.Problem{
+		Code:     api.ProblemDeviceFailing,
+		Subject:  problem.Subject{Node: a.status.Node, Part: d.Name},
 		Level:    problem.Warn,
 		Headline: headline("fence device %s (%s) is failing", d.Name, d.Agent),
 		Cause:    d.Reason,

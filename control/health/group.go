@@ -39,7 +39,6 @@ func (a *assessment) assessGroup(g api.GroupStatus) {
 	case g.State == api.GroupRunning:
 		a.assessMissingRequirements(g)
 		a.assessFailover(g)
-		a.assessRisks(g)
 		a.assessDegraded(g)
 	case g.State == api.GroupStarting || g.State == api.GroupStopping:
 		a.assessTransition(g)
@@ -147,7 +146,7 @@ func (a *assessment) degradedFix(g api.GroupStatus, r api.ResourceStatus) string
 	// A full file system stays full, and a frozen one cannot be unmounted, which gets the node fenced.
 	// An NFS server is silent on a frozen one, and its faulty exports would move with it.
 	isStorage := r.Agent == "Filesystem" || r.Agent == "native:nfs"
-	if isDatabase || isStorage || r.Unchecked || n.Shortage.Text != "" {
+	if isDatabase || isStorage || r.Unchecked || n.HasProblem(api.ProblemShortage) {
 		return fix
 	}
 	return lines(fix, "or move the group: haven resource move "+g.Name)
@@ -208,7 +207,11 @@ func (a *assessment) assessMissingRequirements(g api.GroupStatus) {
 	}
 	for _, p := range mergeReasons(g.Why, placement.ReasonNoLink) {
 		state := "would not work" + phrase.On(abbreviate(p.nodes))
-		warn(state, state, cmp.Or(p.cause, p.what), "check the cable and the switch port"+phrase.On(phrase.And(p.nodes))+": ip link")
+		a.report(problem.Problem{
+			Code: api.ProblemNoLink, Subject: problem.Subject{Node: p.nodes[0]}, Level: problem.Warn,
+			Headline: headline("%s %s", g.Name, state), Plural: state, Cause: cmp.Or(p.cause, p.what),
+			Fix: "check the cable and the switch port" + phrase.On(phrase.And(p.nodes)) + ": ip link",
+		})
 	}
 }
 
@@ -244,44 +247,6 @@ func (a *assessment) assessFailover(g api.GroupStatus) {
 		p.Fix = "haven database " + g.Name
 	}
 	a.report(p)
-}
-
-// assessRisks reports the evidence against the takeover of a running group, unless its cause is reported elsewhere.
-func (a *assessment) assessRisks(g api.GroupStatus) {
-	deviceFailsHere := slices.ContainsFunc(a.status.Devices, func(d api.DeviceStatus) bool {
-		return d.State == api.CheckFailed && slices.Contains(d.Targets, g.Owner)
-	})
-	for _, r := range g.Risks {
-		if r.Fix == "" || r.Code == api.RiskFenceDevice && deviceFailsHere {
-			continue
-		}
-		a.report(problem.Problem{
-			Level:    problem.Warn,
-			Headline: headline("%s may not work after a failover to %s", g.Name, g.Takeover),
-			Plural:   "may not work after a failover to " + g.Takeover,
-			Cause:    r.Text,
-			Fix:      r.Fix,
-		})
-	}
-}
-
-// Failover says which node would take a running group over and at what risk, and which loss the group would not
-// survive. It returns nothing for a group that does not run, or without a coordinator.
-func Failover(g api.GroupStatus) (texts []string) {
-	if g.Takeover != "" {
-		text := g.Takeover + " can take over"
-		if len(g.Risks) > 0 {
-			text = g.Takeover + " would take over"
-		}
-		for _, r := range g.Risks {
-			text += ", but " + r.Text
-		}
-		texts = append(texts, text)
-	}
-	if g.Stranded != "" {
-		texts = append(texts, g.Stranded)
-	}
-	return texts
 }
 
 // GroupsWithoutFailover names the running groups that would not survive the loss of some node, or returns "".
@@ -403,6 +368,8 @@ func (a *assessment) reportFailures(g api.GroupStatus, resource string) {
 		}
 	}
 	a.report(problem.Problem{
+		Code:     api.ProblemResourceFailed,
+		Subject:  problem.Subject{Resource: resource},
 		Level:    problem.Warn,
 		Headline: headline("%s/%s failed %s on %s", g.Name, resource, phrase.Times(count), abbreviate(nodes)),
 		Plural:   "had failures on " + abbreviate(nodes),

@@ -29,7 +29,7 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	a.assessRemoval()
 	a.assessQuorum()
 	a.assessDisks()
-	a.assessShortages()
+	a.addObserved()
 	a.assessLag()
 	a.assessClusterStop()
 
@@ -70,12 +70,7 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	a.assessGossip()
 	a.assessTiming(s)
 	a.assessPending()
-	for _, n := range s.Nodes {
-		a.subject = problem.Subject{Node: n.Name}
-		a.assessConfigFile(n)
-		a.assessAddresses(n)
-	}
-	a.assessKeys(s)
+	a.addRisks()
 	return Verdict{}.With(s, a.problems)
 }
 
@@ -94,10 +89,10 @@ func (h Verdict) With(s api.Status, more []problem.Problem) Verdict {
 }
 
 // About restricts the verdict on s to some groups. Of the other problems it keeps only critical ones
-// that belong to no group.
+// that belong to no group, and those that endanger a failover of these groups.
 func (h Verdict) About(s api.Status, groups []string) Verdict {
 	return Verdict{}.With(s, slices.DeleteFunc(slices.Clone(h.Problems), func(p problem.Problem) bool {
-		return !slices.Contains(groups, p.Group) && (p.Group != "" || p.Level != problem.Crit)
+		return !slices.Contains(groups, p.Group) && (p.Group != "" || p.Level != problem.Crit) && !isRiskOf(s, groups, p)
 	}))
 }
 
@@ -111,7 +106,10 @@ type assessment struct {
 
 // report adds a problem of the current subject.
 func (a *assessment) report(p problem.Problem) {
-	p.Subject = a.subject
+	p.Group = cmp.Or(p.Group, a.subject.Group)
+	p.Node = cmp.Or(p.Node, a.subject.Node)
+	p.Peer = cmp.Or(p.Peer, a.subject.Peer)
+	p.Part = cmp.Or(p.Part, a.subject.Part)
 	a.problems = append(a.problems, p)
 }
 

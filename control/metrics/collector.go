@@ -234,7 +234,8 @@ type emitter func(f *family, value float64, labels ...string)
 func (c *collector) collectCluster(put emitter, links []health.Link, directors []status.Director) {
 	s := c.source.Status()
 	put(buildInfo, 1, c.source.Version, s.Cluster, s.Node)
-	put(verdict, float64(health.Assess(s, links, directors...).Level))
+	assessed := health.Assess(s, links, directors...)
+	put(verdict, float64(assessed.Level))
 	put(quorum, boolValue(s.Quorum))
 	put(alone, boolValue(s.Alone))
 	if s.Coordinator != "" {
@@ -254,7 +255,7 @@ func (c *collector) collectCluster(put emitter, links []health.Link, directors [
 		put(nodeFencing, boolValue(n.Fencing != nil), n.Name)
 		if n.IsPresent() {
 			put(nodeDisk, boolValue(n.DiskFault == ""), n.Name)
-			put(nodeDiskLow, boolValue(n.DiskLow != ""), n.Name)
+			put(nodeDiskLow, boolValue(n.HasProblem(api.ProblemDiskLow)), n.Name)
 			put(nodeDiskSlow, boolValue(n.DiskSlow != ""), n.Name)
 		}
 	}
@@ -269,10 +270,10 @@ func (c *collector) collectCluster(put emitter, links []health.Link, directors [
 		}
 	}
 
-	c.collectGroups(put, s)
+	c.collectGroups(put, s, assessed)
 }
 
-func (c *collector) collectGroups(put emitter, s api.Status) {
+func (c *collector) collectGroups(put emitter, s api.Status, assessed health.Verdict) {
 	for _, g := range s.Groups {
 		// Export 0 too: Prometheus sees no increase in a counter that starts at
 		// 1.
@@ -285,7 +286,7 @@ func (c *collector) collectGroups(put emitter, s api.Status) {
 			put(groupTakeover, 1, g.Name, g.Takeover)
 		}
 		if g.State == api.GroupRunning {
-			put(groupReady, boolValue(g.FailoverReady()), g.Name)
+			put(groupReady, boolValue(assessed.Ready(g)), g.Name)
 		}
 		put(groupHere, boolValue(g.Owner == s.Node), g.Name)
 		put(groupWanted, boolValue(g.ShouldRun()), g.Name)

@@ -20,6 +20,7 @@ import (
 	"haven/control/controltest"
 	"haven/control/health"
 	"haven/director/status"
+	"haven/problem"
 )
 
 // full is a source with a value for everything.
@@ -39,7 +40,7 @@ func full() Source {
 		Status: func() api.Status {
 			return api.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Term: 4, Index: 99, Quorum: true, Pending: "abc",
 				Nodes: []api.NodeStatus{
-					{Name: "n1", State: "online", Voter: true, Boot: "b", File: api.FileStatus{State: api.FileEdited}},
+					{Name: "n1", State: "online", Voter: true, Boot: "b", Problems: []problem.Problem{{Code: api.ProblemFileDiffers}}},
 					{Name: "n2", State: "offline", Voter: true, Late: 3, Fencing: &api.FencingStatus{}},
 				},
 				Groups: []api.GroupStatus{{Name: "web", State: "running", Owner: "n1", Takeover: "n2",

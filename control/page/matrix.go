@@ -157,7 +157,7 @@ func (v *view) cell(r *row, n column, db health.Database, items []item) cell {
 		items = slices.Insert(items, 0, serverItem(db.Servers[i]))
 		c.Notes = serverNotes(db, db.Servers[i])
 	} else if len(items) == 0 {
-		c.Notes = []string{eligibility(r.GroupStatus, n.Name)}
+		c.Notes = []string{eligibility(v.Health, r.GroupStatus, n.Name)}
 	}
 	if c.Owner && r.Stranded != "" {
 		c.Notes = append(c.Notes, r.Stranded)
@@ -261,8 +261,8 @@ var obstacles = map[placement.ReasonCode]string{
 }
 
 // eligibility says whether a node that runs nothing of a group could run it.
-func eligibility(g *api.GroupStatus, node string) string {
-	if node == g.Takeover && len(g.Risks) == 0 {
+func eligibility(h health.Verdict, g *api.GroupStatus, node string) string {
+	if node == g.Takeover && len(h.Risks(*g)) == 0 {
 		return "failover target"
 	}
 	for _, w := range g.Why {

@@ -17,6 +17,7 @@ import (
 	"haven/cluster/placement"
 	"haven/control"
 	"haven/control/health"
+	"haven/problem"
 )
 
 // plant sets every Output in v to the canary, and gives every list one element.
@@ -54,11 +55,11 @@ func TestRedactHidesEveryOutput(t *testing.T) {
 func TestPublicReportHasCausesButNoOutput(t *testing.T) {
 	const said = "CANARY"
 	why := placement.ReasonOn("n1", placement.ReasonFailed, "start of sql failed", "exit code 1").Quoting(said)
-	file := api.FileStatus{State: api.FileBroken, Cause: "an error in line 7", Reason: said, Refusal: "no node can run group web", Refused: said}
+	file := problem.Problem{Code: api.ProblemFileDiffers, Level: problem.Warn, Cause: "an error in line 7", Output: said}
 	s := api.Status{Cluster: "office", Node: "n1", Coordinator: "n1", Quorum: true,
 		Checks:  []api.CheckStatus{{Name: "sql", Node: "n1", State: api.CheckFailed, Reason: "connection refused", Output: said}},
 		Devices: []api.DeviceStatus{{Name: "ipmi", State: api.CheckFailed, Reason: "timed out after 20s", Output: said}},
-		Nodes: []api.NodeStatus{{Name: "n1", State: "online", File: file},
+		Nodes: []api.NodeStatus{{Name: "n1", State: "online", Problems: []problem.Problem{file}},
 			{Name: "n2", State: "offline", Ended: said, Fencing: &api.FencingStatus{State: "failed", Tries: 1, Reason: "exit code 2", Output: said}}},
 		Groups: []api.GroupStatus{{Name: "db", Line: "n1 exec::" + said, State: "failed", Wanted: true,
 			Resources:    []api.ResourceStatus{{Name: "sql", State: "failed", Reason: "exit code 1", Output: said}},
@@ -71,7 +72,7 @@ func TestPublicReportHasCausesButNoOutput(t *testing.T) {
 		t.Errorf("the public report: %s", text)
 	}
 	verdict := mustMarshal(t, public.Health)
-	for _, cause := range []string{"exit code 1", "exit code 2", "exit code 3", "timed out after 20s", file.Cause, file.Refusal} {
+	for _, cause := range []string{"exit code 1", "exit code 2", "exit code 3", "timed out after 20s", file.Cause} {
 		if !strings.Contains(verdict, cause) {
 			t.Errorf("the public verdict does not have the cause %q: %s", cause, verdict)
 		}

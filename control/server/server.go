@@ -18,7 +18,6 @@ import (
 	"haven/control/health"
 	"haven/control/internal/wire"
 	"haven/internal/process"
-	"haven/problem"
 )
 
 // shutdownTimeout is how long running requests may take to finish at shutdown.
@@ -34,8 +33,7 @@ type Options struct {
 	// TestAlerts sends a test alert by the alert of that name, or by all of them; nil:
 	// there are none. An unknown name is an error from NotFound.
 	TestAlerts func(ctx context.Context, name, by string) ([]control.AlertTested, error)
-	Metrics    http.Handler             // what Prometheus reads; nil: nothing
-	Problems   func() []problem.Problem // of the daemon itself, for its Health; nil: none
+	Metrics    http.Handler // what Prometheus reads; nil: nothing
 }
 
 // Server answers the API's requests.
@@ -48,7 +46,6 @@ type Server struct {
 
 	alertTest func(ctx context.Context, name, by string) ([]control.AlertTested, error)
 	metrics   http.Handler
-	problems  func() []problem.Problem
 
 	closing chan struct{} // closed when streams are to end
 }
@@ -63,7 +60,6 @@ func New(o Options) *Server {
 		mux:       http.NewServeMux(),
 		alertTest: o.TestAlerts,
 		metrics:   o.Metrics,
-		problems:  o.Problems,
 		closing:   make(chan struct{}),
 	}
 	if s.log == nil {
@@ -169,9 +165,6 @@ func (s *Server) Report() control.Report {
 		links = []health.Link{}
 	}
 	h := health.Assess(status, links, directors...)
-	if s.problems != nil {
-		h = h.With(status, s.problems())
-	}
 	status.Groups = slices.Clone(status.Groups)
 	for i, g := range status.Groups {
 		if line := string(g.Line); strings.Contains(line, "::") { // it has arguments

@@ -120,7 +120,7 @@ func TestFullDiskTakesOver(t *testing.T) {
 		c.Lab.Node("n1").PowerCut()
 		c.runsOn("n2", c.others("n1")...)
 		c.soon("the full disk is reported", func() error {
-			return c.shows("n2", "n2", func(n api.NodeStatus) bool { return n.DiskLow != "" && n.DiskFault == "" })
+			return c.shows("n2", "n2", func(n api.NodeStatus) bool { return n.HasProblem(api.ProblemDiskLow) && n.DiskFault == "" })
 		})
 	})
 }

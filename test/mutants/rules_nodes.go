@@ -252,7 +252,7 @@ var nodesMutants = []mutant{
 	{
 		rule:   "a witness reports nothing about groups, and no control characters",
 		script: "attack-witness-stolen", file: "internal/consensus/witness.go",
-		old: "msg.Answer.SanitizeWitness()",
+		old: "msg.Answer.SanitizeWitness(msg.From)",
 		new: "msg.Answer",
 	},
 	{

@@ -99,9 +99,21 @@ var placementMutants = []mutant{
 		new: `case false:`,
 	},
 	{
+		rule:   "a failed start is a risk after its fail count has expired",
+		script: "story-failed-start-is-remembered", file: "internal/state/failures.go",
+		old: `if f.Action == api.Start {`,
+		new: `if false {`,
+	},
+	{
+		rule:   "a start that succeeds ends the risk of a failed one",
+		script: "story-failed-start-is-remembered", file: "internal/coordinator/failures.go",
+		old: `if hasStarted || !configured {`,
+		new: `if hasStarted && !configured {`,
+	},
+	{
 		rule:   "a group does not wait for a node with a shortage",
 		script: "story-shortage-before-a-start", file: "placement/rules.go",
-		old: `o.Shortage != "" && !c.pinned(o)`,
+		old: `o.Shortage && !c.pinned(o)`,
 		new: `false`,
 	},
 	{

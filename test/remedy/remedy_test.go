@@ -41,7 +41,6 @@ func TestCommandsOfTheStatus(t *testing.T) {
 		},
 			"[{n2 systemctl start havend} {n3 systemctl start havend}]"},
 		{"leftovers", func(s *api.Status) { s.Nodes[1].Leftovers = []string{"g2/app"} }, "[{n2 haven node renew}]"},
-		{"unfinished key rotation", func(s *api.Status) { s.Nodes[1].Key.Changing = true }, "[{n1 haven key rotate}]"},
 		{"blocked", func(s *api.Status) { s.Groups[0].State = api.GroupBlocked }, "[{n1 haven resource cleanup g1}]"},
 		{"no eligible node", func(s *api.Status) {
 			s.Groups[0].State = api.GroupWaiting

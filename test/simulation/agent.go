@@ -92,15 +92,13 @@ func (f *resourceFaults) anyButNoStatus() bool { return *f != resourceFaults{noS
 
 // reportShortage tells the daemon whether the node has a shortage.
 func (n *node) reportShortage() {
-	var s api.Shortage
+	short := false
 	for _, t := range n.faults {
-		if t.shortage {
-			s = api.Shortage{Text: "has no free file descriptor", Fix: "raise the limit"}
-		}
+		short = short || t.shortage
 	}
-	if n.daemon != nil && n.daemon.shortage != s {
-		n.daemon.shortage = s
-		n.deliver(protocol.ShortageChanged(s))
+	if n.daemon != nil && n.daemon.shortage != short {
+		n.daemon.shortage = short
+		n.deliver(protocol.ShortageChanged{Short: short})
 	}
 }
 

@@ -100,7 +100,7 @@ type daemon struct {
 
 	hasStarted    bool                         // it has started a resource, so it has been admitted to the cluster
 	feedsWatchdog bool                         // it has opened the watchdog
-	shortage      api.Shortage                 // as last delivered
+	shortage      bool                         // as last delivered
 	pingState     string                       // last reported state of the ping hosts: up or down
 	lifetimes     map[string]protocol.Lifetime // by group
 	configured    string                       // digest of the configuration in force, once there is a log

@@ -61,7 +61,7 @@ func (w *World) whyMayNotFailOver(g *api.GroupStatus, owner *node) exemption {
 	switch {
 	case slices.ContainsFunc(w.nodes, warns):
 		return "the status warns"
-	case !g.FailoverReady():
+	case g.Takeover == "", g.Stranded != "", len(g.Risks) > 0:
 		return "the status says that it cannot fail over"
 	case slices.ContainsFunc(owner.activeConfig().Devices(owner.name), sharesSupply):
 		return "a fence device shares the owner's power supply" // no node can know that

@@ -68,9 +68,6 @@ func (m *Member) DiskChanged(d protocol.DiskState) {
 	case d.Fault == "" && was.Fault != "":
 		m.Note(api.LevelWarn, api.NoticeDisk, "", "", "the cluster state is writable again on this node")
 	}
-	if d.Low != "" && was.Low == "" {
-		m.Note(api.LevelWarn, api.NoticeDiskLow, "", "", "low disk space for the cluster state: %s", d.Low)
-	}
 	m.skipFailedStore() // do not wait until the disk recovers
 	m.Invalidate()
 	m.observer.ContactNow(true)

@@ -65,7 +65,7 @@ func (m *Member) filterWitnessMessage(msg *protocol.Message) *protocol.Message {
 	case msg.Raft != nil && m.isResponse(msg.Raft):
 		out.Raft = msg.Raft
 	case msg.Answer != nil:
-		out.Answer = msg.Answer.SanitizeWitness()
+		out.Answer = msg.Answer.SanitizeWitness(msg.From)
 		// The answer to a heartbeat of the future would be a vote for the leader lease, and a sign of life, for ever.
 		if max(msg.Answer.Heartbeat.Boot, msg.Answer.Deaf.Boot) > m.Now.Boot {
 			out.Answer.Heartbeat = clock.Instant{}

@@ -44,7 +44,6 @@ func (ad *admission) decideNode(n config.Node) {
 		if p.Differs(&before) {
 			c.Changes.ToAll()
 		}
-		c.noteShortage(c.Self, p)
 	}
 	if !p.hasAnswered() || c.isSilent(n.Name) {
 		return

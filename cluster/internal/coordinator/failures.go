@@ -51,6 +51,15 @@ func (c *Coordinator) decideFailures(name string, g *state.Group) {
 			c.proposeOnce(r)
 		}
 	}
+
+	for _, f := range g.FailedStarts {
+		_, configured := g.Resource(f.Resource)
+		runs := func(r api.ResourceStatus) bool { return r.Name == f.Resource && r.State == api.ResourceRunning }
+		hasStarted := f.Node == g.Owner && slices.ContainsFunc(c.ownersReport(g).Resources, runs)
+		if hasStarted || !configured {
+			c.proposeOnce(&state.ExpireFailuresRecord{Group: name, Node: f.Node, Resource: f.Resource, Start: true})
+		}
+	}
 }
 
 // decideBlocks ends the block of a failed stop when the doubt has ended.

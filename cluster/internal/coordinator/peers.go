@@ -8,6 +8,7 @@ import (
 	"haven/cluster/internal/consensus"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
+	"haven/problem"
 )
 
 // peer is a node as the coordinator sees it in its own term.
@@ -31,6 +32,7 @@ type peer struct {
 	version         uint64 // of report
 	report          map[string]protocol.GroupReport
 	checks          map[string]protocol.CheckReport // by name
+	problems        []problem.Problem               // only for the status
 	out             bool                            // the log says that this daemon has left or been fenced
 	survivedFencing bool                            // it has answered after it was fenced
 	lateCount       int                             // how often it has been silent for warntime
@@ -38,7 +40,6 @@ type peer struct {
 	wasSilent       bool
 	starts          []clock.Instant // restarts of its daemon in the last minute, in this boot
 	crashLooping    bool            // its daemon keeps restarting
-	notedShortage   api.Shortage    // as last logged
 	clockAhead      int64           // offset of its wall clock, in milliseconds
 
 	logLag, viewLag lagTracker
@@ -212,6 +213,10 @@ func (c *Coordinator) updateReport(node string, p *peer, rep protocol.Report) {
 		return
 	}
 	c.placer.updateChecks(node, p, rep.Checks)
+	if !slices.Equal(p.problems, rep.Problems) {
+		p.problems = rep.Problems
+		c.Invalidate() // the forecast of each group cites them
+	}
 	p.version = rep.Version
 	for i := range rep.Groups {
 		r := &rep.Groups[i]

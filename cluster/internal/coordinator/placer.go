@@ -290,7 +290,7 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 	for _, node := range g.Spec.Nodes {
 		out.Candidates = append(out.Candidates, placement.Candidate{
 			Node: node, Excluded: pl.whyExcluded(g, node), Copy: pl.rankedCopy(g, node), OldData: g.WhyOutdated(node),
-			Checks: pl.fitness(g, node), Shortage: pl.shortage(g, node), Disk: c.diskFault(node),
+			Checks: pl.fitness(g, node), Shortage: pl.isShort(g, node), Disk: c.diskFault(node),
 			LinkDown: pl.hasSoftFailure(g, node), Suspected: c.Gossip.Suspicion(node),
 		})
 	}
@@ -353,13 +353,10 @@ func (pl *placer) whyExcluded(g *state.Group, node string) api.Reason {
 	return pl.whyUnfit(g, node)
 }
 
-// shortage returns the shortage that keeps a node from starting the group, or "". An owner on which it
+// isShort reports whether a shortage keeps a node from starting the group. An owner on which it
 // may be running has nothing to start.
-func (pl *placer) shortage(g *state.Group, node string) string {
-	if pl.mayBeRunning(g, node) {
-		return ""
-	}
-	return pl.coordinator.peers.condition(node).Shortage.Text
+func (pl *placer) isShort(g *state.Group, node string) bool {
+	return pl.coordinator.peers.condition(node).Shortage && !pl.mayBeRunning(g, node)
 }
 
 // mayBeRunning reports whether the node is the owner, and runs the group or has not said yet whether it does.
@@ -367,18 +364,4 @@ func (pl *placer) mayBeRunning(g *state.Group, node string) bool {
 	p := pl.coordinator.peers[node]
 	return p != nil && node == g.Owner &&
 		slices.Contains([]api.GroupState{api.GroupRunning, api.GroupUnknown, ""}, p.report[g.Spec.Name].State)
-}
-
-// noteShortage logs a change of a node's shortage. The coordinator does it, because that node may be
-// unable to send an alert.
-func (c *Coordinator) noteShortage(node string, p *peer) {
-	switch was := p.notedShortage; {
-	case was == p.Shortage:
-	case p.Shortage.Text == "":
-		c.NotePeer(api.LevelWarn, api.NoticeShortage, node, "the resource shortage on %s is resolved", node)
-	default:
-		c.NotePeer(api.LevelError, api.NoticeShortage, node,
-			"%s %s; fix on that node: %s", node, p.Shortage.Text, p.Shortage.Fix)
-	}
-	p.notedShortage = p.Shortage
 }

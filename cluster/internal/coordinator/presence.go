@@ -143,7 +143,6 @@ func (c *Coordinator) UpdatePresence() {
 			p = &peer{report: map[string]protocol.GroupReport{}}
 			c.peers[node] = p
 		}
-		c.noteShortage(node, p)
 		c.noteCrashLoop(node, p)
 		c.noteSilence(node, p)
 	}

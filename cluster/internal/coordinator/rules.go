@@ -9,6 +9,7 @@ import (
 	"haven/cluster/placement"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/problem"
 )
 
 // Predictor answers questions about the future. Package prediction implements it.
@@ -47,6 +48,17 @@ func (r Rules) IsOut(node string) bool { return r.c.isOut(node) }
 
 // ConditionOf returns what a node has last reported about itself, or a zero Condition.
 func (r Rules) ConditionOf(node string) protocol.Condition { return r.c.peers.condition(node) }
+
+// ProblemsOf returns the problems that a node has found itself. Callers must not modify the slice.
+func (r Rules) ProblemsOf(node string) []problem.Problem {
+	if p := r.c.peers[node]; p != nil {
+		return p.problems
+	}
+	return nil
+}
+
+// CheckReports returns the newest results of a node's checks, in any order.
+func (r Rules) CheckReports(node string) []protocol.CheckReport { return r.c.CheckReports(node) }
 
 // ReportOf returns what a node has last reported about a group, or a zero report.
 func (r Rules) ReportOf(node string, g *state.Group) protocol.GroupReport {

@@ -195,15 +195,11 @@ func (c *Coordinator) DescribeNode(out *api.NodeStatus) Presence {
 	out.Leftovers = p.leftovers(c.log.State)
 	if current == Present {
 		out.DiskSlow = c.slowDisk(out.Name)
-		out.Key = p.Key
-		out.File = p.File
-		out.NoAddress = p.NoAddress
+		out.Problems = p.problems
 		out.SealedWith = p.witness.Key
 	}
 	if out.Name != c.Self && current != Silent {
 		out.DiskFault = p.Disk.Fault
-		out.DiskLow = p.Disk.Low
-		out.Shortage = p.Shortage
 	}
 
 	joined := c.log.State.Node(out.Name).Joined

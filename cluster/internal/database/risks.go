@@ -8,10 +8,11 @@ import (
 	"haven/cluster/placement"
 	"haven/cluster/protocol"
 	"haven/cluster/replication"
+	"haven/problem"
 )
 
 // Risks returns what the servers' findings say against a failover of a group's database to the node target.
-func Risks(g *state.Group, target string, reportOf func(string, *state.Group) protocol.GroupReport) (risks []api.Risk) {
+func Risks(g *state.Group, target string, reportOf func(string, *state.Group) protocol.GroupReport) (risks []problem.Problem) {
 	if _, ok := g.Spec.Database(); !ok {
 		return nil
 	}
@@ -24,7 +25,11 @@ func Risks(g *state.Group, target string, reportOf func(string, *state.Group) pr
 	})
 	for _, node := range nodes {
 		if replication.WorstEffect(found[node]) != replication.Advisory {
-			risks = append(risks, api.Risk{Code: api.RiskDatabase, Node: node, Text: found[node][0].Describe(node)})
+			risks = append(risks, problem.Problem{
+				Code:     api.ProblemDatabase,
+				Subject:  problem.Subject{Group: g.Spec.Name, Node: node},
+				Headline: found[node][0].Describe(node),
+			})
 		}
 	}
 	return risks

@@ -1,7 +1,6 @@
 package local
 
 import (
-	"haven/cluster/api"
 	"haven/cluster/protocol"
 )
 
@@ -37,17 +36,13 @@ func (ln *Node) Handle(ev protocol.Event) {
 	}
 }
 
-// handleCondition records the events that change this node's Condition.
+// handleCondition records the events that change this node's Condition, or its list of problems.
 func (ln *Node) handleCondition(ev protocol.Event) {
 	switch ev := ev.(type) {
-	case protocol.AddressState:
-		ln.noAddress = ev.Missing
-	case protocol.KeyChecked:
-		ln.key = ev.Key
-	case protocol.FileChecked:
-		ln.file = ev.File
+	case protocol.Observed:
+		ln.problems = ev.Problems
 	case protocol.ShortageChanged:
-		ln.shortage = api.Shortage(ev)
+		ln.shortage = ev.Short
 	case protocol.Identified:
 		ln.hardware = &ev.Hardware
 	case protocol.Pinged:

@@ -10,6 +10,7 @@ import (
 	"haven/cluster/internal/step"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
+	"haven/problem"
 )
 
 // Node manages this node: its lease, its groups, the fencing it executes, and its watchdog.
@@ -43,15 +44,14 @@ type Node struct {
 	facts            map[string][]protocol.Fact    // the newest, by group
 	checks           []protocol.CheckReport        // in the order of their first results
 	reportedChecks   []protocol.CheckReport        // as in the newest report
+	reportedProblems []problem.Problem             // likewise
 	answers          answerState                   // use currentAnswers
 
 	// The condition of this machine, as the driver has last reported it.
-	hardware  *api.Hardware // nil until protocol.Identified
-	noPing    bool          // this node reaches none of the ping hosts
-	noAddress string        // see protocol.AddressState
-	file      api.FileStatus
-	key       api.KeyStatus
-	shortage  api.Shortage
+	hardware *api.Hardware     // nil until protocol.Identified
+	noPing   bool              // this node reaches none of the ping hosts
+	shortage bool              // see protocol.ShortageChanged
+	problems []problem.Problem // see protocol.Observed
 
 	catchUp  catchUp
 	holdings holdings

@@ -7,6 +7,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
+	"haven/problem"
 )
 
 // UpdateReport updates this node's report, and returns whether it has changed.
@@ -24,10 +25,11 @@ func (ln *Node) UpdateReport() bool {
 	}
 
 	checks := ln.configuredChecks()
-	if !renewed && slices.Equal(checks, ln.reportedChecks) {
+	if !renewed && slices.Equal(checks, ln.reportedChecks) && slices.Equal(ln.problems, ln.reportedProblems) {
 		return false
 	}
 	ln.reportedChecks = checks
+	ln.reportedProblems = ln.problems
 	ln.reportVersion++
 	ln.Changed = true
 	ln.Stale = true
@@ -51,6 +53,7 @@ func (ln *Node) ReportSince(base uint64) protocol.Report {
 	}
 
 	r.Checks = ln.reportedChecks
+	r.Problems = ln.reportedProblems
 	var changed []*localGroup // a GroupReport is too large to be copied while a slice grows
 	for lg := range ln.index.reported.backward() {
 		if lg.version <= base {
@@ -222,5 +225,5 @@ func (ln *Node) GroupReport(name string) (protocol.GroupReport, bool) {
 // CheckReports returns the checks as they are in the newest report. Callers must not modify the slice.
 func (ln *Node) CheckReports() []protocol.CheckReport { return ln.reportedChecks }
 
-// CurrentShortage returns what this machine is short of for running its agents.
-func (ln *Node) CurrentShortage() api.Shortage { return ln.shortage }
+// Problems returns those that this node has found itself. Callers must not modify the slice.
+func (ln *Node) Problems() []problem.Problem { return ln.problems }

@@ -10,52 +10,125 @@ import (
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/config"
+	"haven/problem"
 )
 
 // The rules say where a group would go. Whether it would work there, and in time, is a matter of evidence that the
 // nodes collect while nothing is wrong. That evidence may be old or mistaken, so only predictions read it: a
 // failover that may not work is better than none.
 
+var (
+	startFailed = problem.Declare("start-failed", problem.Kind{
+		Meaning:           "The last start of a resource on a group's standby has failed, and nobody has cleaned that up.",
+		EndangersFailover: true,
+	})
+	inspectionHangs = problem.Declare("inspection-hangs", problem.Kind{
+		Meaning:           "A group's standby cannot tell whether it has the programs and devices that the agents need.",
+		EndangersFailover: true,
+	})
+	standbyDiffers = problem.Declare("standby-differs", problem.Kind{
+		Meaning:           "A group's standby differs from its owner.",
+		EndangersFailover: true,
+	})
+)
+
 // withRisks adds to a prediction the evidence against it.
 func (l *loss) withRisks(g *state.Group, x api.Transition) api.Transition {
 	if x.What != api.TransitionMove {
 		return x
 	}
-	x.Risks = slices.Concat(l.standbyRisks(g, x.To), l.diskRisks(x.To), l.fencingRisks(x.After), database.Risks(g, x.To, l.ReportOf))
-	for _, r := range x.Risks {
-		x.Text += ", but " + r.Text
+	x.Risks = slices.Concat(
+		failureRisks(g, x.To), l.checkRisks(g, x.To), l.standbyRisks(g, x.To),
+		l.diskRisks(x.To), l.fencingRisks(x.After), database.Risks(g, x.To, l.ReportOf),
+	)
+	for i := range x.Risks {
+		x.Risks[i].Level = problem.Warn
+		x.Text += ", but " + x.Risks[i].Headline
 	}
 	return x
 }
 
-// standbyRisks returns why a group may not work on the node that it would go to.
-func (l *loss) standbyRisks(g *state.Group, node string) (risks []api.Risk) {
-	if reason := l.LinkProblem(g, node); reason != "" {
-		risks = append(risks, api.Risk{Code: api.RiskNoLink, Node: node, Text: "would not work there: " + reason})
+// failureRisks returns the failures of a group on the node that it would go to. A failed start outlasts its fail count:
+// that time has passed does not show that the cause is gone.
+func failureRisks(g *state.Group, node string) (risks []problem.Problem) {
+	name := g.Spec.Name
+	counted := g.FailedOn(node)
+	if counted != nil {
+		risks = append(risks, problem.Problem{
+			Code:     api.ProblemResourceFailed,
+			Subject:  problem.Subject{Group: name, Resource: counted.Resource},
+			Headline: counted.Resource + " has failed there",
+		})
 	}
-	if f := g.FailedOn(node); f != nil {
-		risks = append(risks, api.Risk{Code: api.RiskFailed, Node: node, Text: f.Resource + " has failed there"})
+	for _, f := range g.FailedStarts {
+		isCounted := counted != nil && counted.Resource == f.Resource
+		if f.Node != node || isCounted {
+			continue
+		}
+		risks = append(risks, problem.Problem{
+			Code:     startFailed,
+			Subject:  problem.Subject{Group: name, Resource: f.Resource, Node: node},
+			Headline: fmt.Sprintf("the last start of %s on %s failed", f.Resource, node),
+			Cause:    f.Reason,
+			Output:   f.Output,
+			Since:    f.Timestamp,
+			Fix:      fmt.Sprintf("correct the cause, then: haven resource cleanup %s/%s", name, f.Resource),
+		})
+	}
+	return risks
+}
+
+// checkRisks returns the checks that a group needs, and that fail on the node that it would go to.
+func (l *loss) checkRisks(g *state.Group, node string) (risks []problem.Problem) {
+	for _, need := range g.Spec.Needs {
+		fails := func(r protocol.CheckReport) bool { return r.Check == need.Check && !r.OK }
+		if slices.ContainsFunc(l.CheckReports(node), fails) {
+			risks = append(risks, problem.Problem{
+				Code:     api.ProblemCheckFailing,
+				Subject:  problem.Subject{Part: need.Check},
+				Headline: fmt.Sprintf("check %s is failing on %s", need.Check, node),
+			})
+		}
+	}
+	return risks
+}
+
+// standbyRisks returns what the node that a group would go to has found out about itself.
+func (l *loss) standbyRisks(g *state.Group, node string) (risks []problem.Problem) {
+	subject := problem.Subject{Group: g.Spec.Name, Node: node}
+	if reason := l.LinkProblem(g, node); reason != "" {
+		risks = append(risks, problem.Problem{Code: api.ProblemNoLink, Subject: subject, Headline: "would not work there: " + reason})
 	}
 	standby := l.ReportOf(node, g)
 	if standby.InspectionOverdue {
-		risks = append(risks, api.Risk{
-			Code: api.RiskUninspected, Node: node,
-			Text: node + " cannot verify the agents' prerequisites: the check is hanging",
-			Fix:  "on " + node + ": look for an unresponsive file system, and for processes in state D",
+		risks = append(risks, problem.Problem{
+			Code:     inspectionHangs,
+			Subject:  subject,
+			Headline: node + " cannot verify the agents' prerequisites: the check is hanging",
+			Fix:      "on " + node + ": look for an unresponsive file system, and for processes in state D",
 		})
+	}
+	for _, p := range l.ProblemsOf(node) {
+		concernsGroup := p.Group == "" || p.Group == g.Spec.Name
+		if concernsGroup && p.Code.Kind().EndangersFailover {
+			// The details are in the status of the node, and not again in that of each group.
+			risks = append(risks, problem.Problem{Code: p.Code, Subject: p.Subject, Headline: p.Headline})
+		}
 	}
 	for _, f := range standby.Facts {
 		if f.Unconditional {
-			risks = append(risks, api.Risk{
-				Code: api.RiskDoctor, Node: node, Text: "on " + node + ", " + f.Fault, Fix: "on " + node + ": " + f.Fix,
+			subject.Part = f.Name
+			risks = append(risks, problem.Problem{
+				Code: standbyDiffers, Subject: subject, Headline: "on " + node + ", " + f.Fault, Fix: "on " + node + ": " + f.Fix,
 			})
 		}
 	}
 	for _, f := range harmfulDifferences(standby.Facts, l.ReportOf(g.Owner, g).Facts) {
-		risks = append(risks, api.Risk{
-			Code: api.RiskDiffers, Node: node,
-			Text: fmt.Sprintf("%s differs from %s: %s", node, g.Owner, f.Fault),
-			Fix:  "on " + node + ": " + f.Fix,
+		subject.Part = f.Name
+		risks = append(risks, problem.Problem{
+			Code: standbyDiffers, Subject: subject,
+			Headline: fmt.Sprintf("%s differs from %s: %s", node, g.Owner, f.Fault),
+			Fix:      "on " + node + ": " + f.Fix,
 		})
 	}
 	return risks
@@ -75,7 +148,7 @@ func harmfulDifferences(standby, owner []protocol.Fact) (faults []protocol.Fact)
 
 // diskRisks returns the slow disks that the survivors cannot do without: that of target, which has to store its
 // grant, and those that a majority needs.
-func (l *loss) diskRisks(target string) (risks []api.Risk) {
+func (l *loss) diskRisks(target string) (risks []problem.Problem) {
 	slow := l.SlowVoters()
 	if len(slow) > 0 && l.SpareVoters() >= len(slow) {
 		slow = nil
@@ -84,13 +157,17 @@ func (l *loss) diskRisks(target string) (risks []api.Risk) {
 		slow = append(slow, target)
 	}
 	for _, n := range slow {
-		risks = append(risks, api.Risk{Code: api.RiskSlowDisk, Node: n, Text: "the disk of " + n + " is too slow for a failover"})
+		risks = append(risks, problem.Problem{
+			Code:     api.ProblemDiskSlow,
+			Subject:  problem.Subject{Node: n},
+			Headline: "the disk of " + n + " is too slow for a failover",
+		})
 	}
 	return risks
 }
 
-// fencingRisks returns a risk if a start waits for fencing, and each level has a device that works from no survivor.
-func (l *loss) fencingRisks(wait *config.Wait) []api.Risk {
+// fencingRisks returns risks if a start waits for fencing, and each level has a device that works from no survivor.
+func (l *loss) fencingRisks(wait *config.Wait) []problem.Problem {
 	if wait == nil || wait.Fencing == 0 {
 		return nil
 	}
@@ -105,17 +182,31 @@ func (l *loss) fencingRisks(wait *config.Wait) []api.Risk {
 		return nil
 	}
 	name := broken[0].Name
-	return []api.Risk{{
-		Code: api.RiskFenceDevice, Node: l.lost,
-		Text: fmt.Sprintf("fence device %s for %s is failing on the other nodes", name, l.lost),
-		Fix:  "run haven status on a node other than " + l.lost + " to see why",
-	}}
+	var risks []problem.Problem
+	for _, node := range l.survivors() {
+		risks = append(risks, problem.Problem{
+			Code:     api.ProblemDeviceFailing,
+			Subject:  problem.Subject{Node: node, Part: name},
+			Headline: fmt.Sprintf("fence device %s for %s is failing on %s", name, l.lost, node),
+			Fix:      "to see why, on " + node + ": haven status",
+		})
+	}
+	return risks
+}
+
+// survivors returns the nodes that could call a fence device after the loss.
+func (l *loss) survivors() (nodes []string) {
+	for _, n := range l.Member.Config().Nodes {
+		if !n.Witness && l.PresenceOf(n.Name) == coordinator.Present {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	return nodes
 }
 
 // mayWork reports whether a survivor could call a fence device, and has not found it failing.
 func (l *loss) mayWork(d config.FenceDevice) bool {
-	return slices.ContainsFunc(l.Member.Config().Nodes, func(n config.Node) bool {
-		survives := !n.Witness && l.PresenceOf(n.Name) == coordinator.Present
-		return survives && !slices.Contains(l.ConditionOf(n.Name).FailedDevices, d.Name)
+	return slices.ContainsFunc(l.survivors(), func(node string) bool {
+		return !slices.Contains(l.ConditionOf(node).FailedDevices, d.Name)
 	})
 }

@@ -90,6 +90,11 @@ func (g *Group) countFailure(at entryInfo, r *FailureRecord, res config.Resource
 	total.Timestamp = at.timestamp
 	total.Index = at.index
 
+	if f.Action == api.Start {
+		g.forgetFailedStarts(f.Resource, r.Node)
+		g.FailedStarts = append(g.FailedStarts, *total)
+	}
+
 	count := total.Count // sorting moves x
 	slices.SortFunc(g.Failures, func(a, b api.Failure) int {
 		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Node, b.Node))
@@ -194,12 +199,18 @@ type ExpireFailuresRecord struct {
 	Resource string `json:"m,omitempty"` // empty: all of them, and Group.FencedNode too
 	Node     string `json:"n,omitempty"`
 	Reason   string `json:"y,omitempty"`
+	// Start means that it clears the entry of Group.FailedStarts instead.
+	Start bool `json:"s,omitempty"`
 }
 
 func (r *ExpireFailuresRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	g := s.Groups[r.Group]
 	if g == nil {
 		return api.Notice{}, false
+	}
+	if r.Start {
+		g.forgetFailedStarts(r.Resource, r.Node)
+		return api.Notice{}, true
 	}
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeExpire, Group: r.Group, Node: r.Node, Text: r.Reason}
 	cleared := g.ClearFailures(r.Resource, r.Node)
@@ -247,6 +258,28 @@ func (g *Group) ClearFailures(resource, node string) bool {
 		return matches(resource, f.Resource) && matches(node, f.Node)
 	})
 	return len(g.Failures) != before
+}
+
+// forgetFailedStarts is ClearFailures for FailedStarts.
+func (g *Group) forgetFailedStarts(resource, node string) {
+	g.FailedStarts = slices.DeleteFunc(g.FailedStarts, func(f api.Failure) bool {
+		return matches(resource, f.Resource) && matches(node, f.Node)
+	})
+}
+
+// failedStartsOfRemoved returns the failed starts that a new group takes over with its resources: a group that is
+// renamed starts no better for it.
+func (s *State) failedStartsOfRemoved(def *config.Group) (inherited []api.Failure) {
+	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
+		old := s.Groups[name]
+		for _, f := range old.FailedStarts {
+			isResource := func(r config.Resource) bool { return r.Name == f.Resource }
+			if old.Removed && slices.ContainsFunc(def.Resources, isResource) {
+				inherited = append(inherited, f)
+			}
+		}
+	}
+	return inherited
 }
 
 // matches reports whether name passes a filter. An empty filter matches every name.

@@ -71,6 +71,9 @@ type Group struct {
 	Bans      []api.Ban             `json:"bans,omitempty"`
 	Failures  []api.Failure         `json:"failures,omitempty"`
 	Blocks    []api.BlockingFailure `json:"blocks,omitempty"`
+	// FailedStarts lists the starts that have failed on a node, and have not succeeded there since. Unlike Failures
+	// they do not expire, and no decision reads them.
+	FailedStarts []api.Failure `json:"failed_starts,omitempty"`
 	// FencedNode was fenced because the group could not be stopped there. No other node is
 	// fenced for a failure until this is cleared (MustFence).
 	FencedNode string           `json:"fenced_node,omitempty"`

@@ -151,6 +151,7 @@ func (s *State) clearGroup(o *appliedOrder) {
 func (s *State) cleanUpGroup(o *appliedOrder) {
 	g := o.group
 	g.ClearFailures(o.Resource, o.Node)
+	g.forgetFailedStarts(o.Resource, o.Node)
 	g.Halted = ""
 	if g.Owner == "" {
 		g.Last = "" // the node where it failed last has no claim to it

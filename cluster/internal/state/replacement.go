@@ -58,6 +58,7 @@ func (g *Group) forgetMachine(index uint64, node string) {
 		g.AcceptOldData = false // the operator has accepted another disk
 	}
 	g.ClearFailures("", node)
+	g.forgetFailedStarts("", node)
 	g.outdateCopiesOf(index, node)
 }
 

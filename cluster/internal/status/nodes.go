@@ -28,10 +28,7 @@ func (rep *Reporter) nodeStatus(n config.Node) api.NodeStatus {
 		out.Forgotten = ns.Forgotten && !ns.Joined
 	}
 	if n.Name == rep.step.Self {
-		disk := rep.consensus.DiskState()
-		out.DiskFault = disk.Fault
-		out.DiskLow = disk.Low
-		out.Shortage = rep.local.CurrentShortage()
+		out.DiskFault = rep.consensus.DiskState().Fault
 	}
 
 	p := coordinator.Absent
@@ -54,13 +51,6 @@ func (rep *Reporter) nodeStatus(n config.Node) api.NodeStatus {
 		out.State = api.NodePending // it waits for a majority too
 	}
 	return out
-}
-
-// addGossip adds what memberlist knows on this node. That is no part of the coordinator's view, so it needs no quorum.
-func (rep *Reporter) addGossip(nodes []api.NodeStatus) {
-	for i := range nodes {
-		nodes[i].Member = rep.step.Gossip.Describe(nodes[i].Name)
-	}
 }
 
 // checkStatuses returns the check results of all nodes on the coordinator, and only the local

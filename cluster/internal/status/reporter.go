@@ -11,12 +11,13 @@ import (
 	"haven/cluster/placement"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
+	"haven/problem"
 )
 
 // LocalNode is what the status shows of this node without the help of a coordinator.
 type LocalNode interface {
 	DeviceStatus() []api.DeviceStatus
-	CurrentShortage() api.Shortage
+	Problems() []problem.Problem
 	CheckReports() []protocol.CheckReport
 	GroupReport(name string) (protocol.GroupReport, bool)
 }
@@ -50,7 +51,14 @@ func (rep *Reporter) SetCoordinator(leader *coordinator.Coordinator) {
 // Status returns this node's view of the cluster. The caller may keep it, but must not modify its groups.
 func (rep *Reporter) Status() *api.Status {
 	s := rep.clusterStatus()
-	rep.addGossip(s.Nodes)
+	for i := range s.Nodes {
+		// These need no quorum, and are newer than the coordinator's view.
+		n := &s.Nodes[i]
+		n.Member = rep.step.Gossip.Describe(n.Name)
+		if n.Name == rep.step.Self {
+			n.Problems = rep.local.Problems()
+		}
+	}
 	return s
 }
 

@@ -62,14 +62,14 @@ func (t *statusText) render(r control.Report) string {
 		t.writeLine("This is a witness. Run commands that change the cluster on a node.")
 	}
 	if t.groupsOnly {
-		t.writeGroups(r.Status)
+		t.writeGroups(r.Status, r.Health)
 		t.writeFailures(r.Status)
 		return t.b.String()
 	}
 	t.writeSummary(r)
 	t.writeNodes(r.Status)
 	t.writeDevices(r.Status)
-	t.writeGroups(r.Status)
+	t.writeGroups(r.Status, r.Health)
 	t.writeFailures(r.Status)
 	t.writeActiveOrders(r.Status)
 	t.writeLinks(r)
@@ -236,7 +236,7 @@ func witnessSuffix(n api.NodeStatus) string {
 	return ""
 }
 
-func (t *statusText) writeGroups(s api.Status) {
+func (t *statusText) writeGroups(s api.Status, verdict health.Verdict) {
 	t.writeLine("")
 	if !t.groupsOnly {
 		t.writeLine("Full List of Groups:")
@@ -265,7 +265,7 @@ func (t *statusText) writeGroups(s api.Status) {
 		for _, r := range g.Elsewhere {
 			t.writeLine("    * %s (%s):  %s %s", r.Name, displayAgent(g, r), t.resourceState(g, r), t.red("(DUPLICATE)"))
 		}
-		for _, line := range health.Failover(g) {
+		for _, line := range verdict.Failover(g) {
 			t.writeLine("    failover: %s", line)
 		}
 		if t.why {

@@ -36,9 +36,12 @@ var situations = []struct {
 		s.Nodes[2].DiskSlow = "a commit takes at least 1s (limit 409ms)"
 		web := clitest.Group(s, "web")
 		web.Takeover = "n1"
-		web.Risks = []api.Risk{
-			{Code: api.RiskDiffers, Node: "n1", Text: "n1 differs from n2: ufw blocks port 80/tcp", Fix: "on n1: ufw allow 80/tcp"},
-			{Code: api.RiskSlowDisk, Node: "w1", Text: "the disk of w1 is too slow for that"},
+		web.Risks = []problem.Problem{
+			{
+				Code: "start-failed", Subject: problem.Subject{Group: "web", Node: "n1"}, Level: problem.Warn,
+				Headline: "n1 differs from n2: ufw blocks port 80/tcp", Fix: "on n1: ufw allow 80/tcp",
+			},
+			{Code: api.ProblemDiskSlow, Subject: problem.Subject{Node: "w1"}, Level: problem.Warn, Headline: "the disk of w1 is too slow for that"},
 		}
 		clitest.Group(s, "db").Stranded = "without n1, db would be DOWN: banned from n2 by an operator"
 	}, nil, 1},
@@ -198,7 +201,11 @@ var situations = []struct {
 	}, nil, 2},
 	{"disk-full", func(s *api.Status) {
 		s.Nodes[0].DiskFault = "/var/lib/haven: no space left on device"
-		s.Nodes[1].DiskLow = "3 % of the file system of /var/lib/haven"
+		s.Nodes[1].Problems = []problem.Problem{{
+			Code: api.ProblemDiskLow, Subject: problem.Subject{Node: "n2"}, Level: problem.Warn,
+			Headline: "node n2 is low on disk space for the cluster state",
+			Cause:    "3 % of the file system of /var/lib/haven is free",
+		}}
 	}, nil, 1},
 	{"disks-full", func(s *api.Status) {
 		for i := range s.Nodes {
@@ -259,7 +266,12 @@ var situations = []struct {
 		clitest.SetUnplaced(clitest.Group(s, "web"), api.Reason{Node: "n2", Code: "check-pending", Text: "check haproxy has no result on n2 yet"},
 			api.Reason{Node: "n1", Code: "ready", Text: "n1 could run it"}, api.Reason{Node: "n2", Code: "awaited", Text: "waiting for n2 to answer"})
 	}, nil, 2},
-	{"file-differs", func(s *api.Status) { s.Nodes[0].File.State = api.FileEdited }, nil, 1},
+	{"file-differs", func(s *api.Status) {
+		s.Nodes[0].Problems = []problem.Problem{{
+			Code: api.ProblemFileDiffers, Subject: problem.Subject{Node: "n1"}, Level: problem.Warn,
+			Headline: "the file on n1 differs from the active configuration", Cause: "it has edits that are not applied",
+		}}
+	}, nil, 1},
 	{"fencing", func(s *api.Status) {
 		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 4_000,
 			Fencing: &api.FencingStatus{State: "in-progress", Executor: "n1", Why: "db requires fencing"}}

@@ -15,6 +15,7 @@ import (
 	"haven/config/redact"
 	"haven/director/status"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // Censor sanitizes the output of programs and servers where it enters the daemon's state or its log.
@@ -55,6 +56,23 @@ func (c *Censor) Clean(text string) string {
 // CleanOutput is Clean for a program's output.
 func (c *Censor) CleanOutput(output api.Output) api.Output {
 	return api.Output(c.Clean(string(output)))
+}
+
+// CleanProblem cleans the texts of a problem. Those with several lines keep them.
+func (c *Censor) CleanProblem(p problem.Problem) problem.Problem {
+	p.Headline = c.Clean(p.Headline)
+	p.Cause = c.cleanLines(p.Cause)
+	p.Output = c.CleanOutput(p.Output)
+	p.Fix = c.cleanLines(p.Fix)
+	return p
+}
+
+func (c *Censor) cleanLines(text string) string {
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
+		lines[i] = c.Clean(line)
+	}
+	return strings.Join(lines, "\n")
 }
 
 // CleanEvent cleans the events that quote a program or a server.

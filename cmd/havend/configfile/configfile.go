@@ -48,10 +48,10 @@ type File struct {
 	options Options
 	node    string
 	log     *slog.Logger
-	report  func(api.FileStatus) // called after each change of status; must not block
+	report  func(...problem.Problem) // see New
 
 	configured atomic.Pointer[protocol.Configured]
-	lastStatus atomic.Pointer[api.FileStatus]
+	lastStatus atomic.Pointer[Status]
 	wake       chan struct{}
 	calls      chan func()
 
@@ -75,8 +75,8 @@ type refusal struct {
 	details  api.Output
 }
 
-// New returns the file of a node. report is called after each change of status, and must not block.
-func New(o Options, node string, log *slog.Logger, report func(api.FileStatus)) *File {
+// New returns the file of a node. report gets the file's problem, or nothing, after each change. It must not block.
+func New(o Options, node string, log *slog.Logger, report func(...problem.Problem)) *File {
 	f := &File{
 		options: o,
 		node:    node,
@@ -86,7 +86,7 @@ func New(o Options, node string, log *slog.Logger, report func(api.FileStatus)) 
 		calls:   make(chan func()),
 	}
 	f.configured.Store(new(protocol.Configured))
-	f.lastStatus.Store(new(api.FileStatus))
+	f.lastStatus.Store(new(Status))
 	return f
 }
 
@@ -106,7 +106,7 @@ func (f *File) SetActive(c protocol.Configured) {
 func (f *File) Active() protocol.Configured { return *f.configured.Load() }
 
 // Status returns the result of the last check.
-func (f *File) Status() api.FileStatus { return *f.lastStatus.Load() }
+func (f *File) Status() Status { return *f.lastStatus.Load() }
 
 // Run checks the file until ctx ends.
 func (f *File) Run(ctx context.Context) {
@@ -218,7 +218,7 @@ func (f *File) check() {
 	f.replaceDue = (f.isStale(s.State) || oldComments || discard) && !f.isManual(in)
 	if f.replaceDue {
 		if _, err := f.write(in); err != nil {
-			s = api.FileStatus{State: api.FileUnwritten, Cause: rootCause(err).Error(), Reason: api.Output(rootCause(err).Error())}
+			s = Status{State: api.FileUnwritten, Cause: rootCause(err).Error(), Reason: api.Output(rootCause(err).Error())}
 		} else {
 			s = f.compare(in)
 			f.replaceDue = false
@@ -226,7 +226,6 @@ func (f *File) check() {
 	}
 
 	if s.State != "" {
-		s.Path = f.path()
 		s.Manual = f.isManual(in)
 		s.Reason = api.Output(shorten(string(s.Reason)))
 		s.Refusal = shorten(f.refusal.headline)
@@ -237,10 +236,14 @@ func (f *File) check() {
 	}
 	if s.State == api.FileUnwritten {
 		f.log.Error("failed to write the active configuration to this node's file; retrying every second",
-			"file", s.Path, "error", s.Reason)
+			"file", f.path(), "error", s.Reason)
 	}
 	f.lastStatus.Store(&s)
-	f.report(s)
+	if s.State == "" {
+		f.report()
+	} else {
+		f.report(f.explain(s))
+	}
 }
 
 // isStale reports whether a file in this state may be replaced. An operator's work is never overwritten:
@@ -271,22 +274,22 @@ func (f *File) isStored(in protocol.Configured) bool {
 }
 
 // compare reads the file, and returns its State, Cause and Reason.
-func (f *File) compare(in protocol.Configured) api.FileStatus {
+func (f *File) compare(in protocol.Configured) Status {
 	err := f.read()
 	if err == nil && (f.digest == in.Digest || f.origin == "") {
 		f.setOrigin(f.digest)
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && f.options.HeartbeatDir == "":
-		return api.FileStatus{State: api.FileMissing}
+		return Status{State: api.FileMissing}
 	case err != nil:
-		return api.FileStatus{State: api.FileBroken, Cause: LocateError(err), Reason: api.Output(FirstError(err))}
+		return Status{State: api.FileBroken, Cause: LocateError(err), Reason: api.Output(FirstError(err))}
 	case f.digest == in.Digest, f.digest == in.Pending, in.Digest == "" && f.digest == f.origin:
-		return api.FileStatus{}
+		return Status{}
 	case slices.Contains(in.Earlier, f.digest), in.Public && f.digest == f.origin:
-		return api.FileStatus{State: api.FileEarlier}
+		return Status{State: api.FileEarlier}
 	}
-	return api.FileStatus{State: api.FileEdited}
+	return Status{State: api.FileEdited}
 }
 
 // read sets content and digest. It reads and parses a valid file only once.
@@ -414,7 +417,7 @@ func rootCause(err error) error {
 	return err
 }
 
-// shorten shortens a text to one short line, because it is sent with every heartbeat. It also hides
+// shorten shortens a text to one short line, for the status. It also hides
 // passwords: an error may quote the file.
 func shorten(text string) string {
 	const limit = 300

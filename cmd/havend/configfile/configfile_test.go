@@ -13,6 +13,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config/haventoml"
+	"haven/problem"
 )
 
 const (
@@ -59,7 +60,7 @@ func (k *keptFile) start(texts ...string) {
 	if k.stop != nil {
 		k.stop()
 	}
-	k.File = New(k.options, "n1", slog.New(slog.DiscardHandler), func(api.FileStatus) {})
+	k.File = New(k.options, "n1", slog.New(slog.DiscardHandler), func(...problem.Problem) {})
 	ctx, cancel := context.WithCancel(k.t.Context())
 	var running sync.WaitGroup
 	file := k.File
@@ -180,7 +181,7 @@ func TestBaseOfAnEdit(t *testing.T) {
 		t.Errorf("a refusal is not shown: %+v", k.Status())
 	}
 	k.put(fileTwo)
-	if base, err := k.Base(t.Context()); err != nil || base != k.digestOf(fileTwo) || k.Status() != (api.FileStatus{}) {
+	if base, err := k.Base(t.Context()); err != nil || base != k.digestOf(fileTwo) || k.Status() != (Status{}) {
 		t.Errorf("the base is %q, %v, and the file %+v", base, err, k.Status())
 	}
 }

@@ -59,7 +59,7 @@ func (d *daemon) Status() api.Status {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		if n.Name == d.self.node {
-			n.File = d.file.Status() // the coordinator's view may be older, or missing
+			n.Problems = d.problems.List() // the core may not have got them yet
 		}
 		if n.SilentSince > 0 {
 			n.Silent = max(time.Now().UnixMilli()-n.SilentSince, 0)

@@ -97,7 +97,7 @@ type daemon struct {
 	admission    *admission
 	agentCalls   map[string]rpc.Handler // by method
 	reporter     *reporter
-	machine      machineWatch
+	problems     *problemCollector
 	report       func() control.Report // what `haven status` gets
 	metricsPort  *server.Port
 	pagePort     *server.Port
@@ -164,11 +164,12 @@ func newDaemon(s *startup.Settings, log *slog.Logger) (d *daemon, err error) {
 
 	options := resources.Options{
 		Node: src.node, Boot: d.boot, Registry: src.registry, Dir: s.RunDir,
-		Deliver:       d.deliver,
-		Now:           sysclock.Now,
-		Log:           log,
-		Grace:         d.core.Timing().Grace,
-		BeforeAddress: d.directors.Preinstall,
+		Deliver:        d.deliver,
+		ReportShortage: d.problems.setter("shortage"),
+		Now:            sysclock.Now,
+		Log:            log,
+		Grace:          d.core.Timing().Grace,
+		BeforeAddress:  d.directors.Preinstall,
 	}
 	if systemd.Supervised("havend.service") {
 		units := new(systemd.Units)
@@ -209,7 +210,7 @@ func (d *daemon) run(ctx context.Context, signals <-chan os.Signal) error {
 	if d.fromStore {
 		go d.readFile(d.core.Digest())
 	}
-	go d.logMachineProblems()
+	go d.logKeyProblems()
 	d.log.Info("havend is up",
 		"version", version.Number(), "node", d.self.node, "cluster", d.startConfig.Name, "boot", d.boot)
 	sdnotify.Send(sd.SdNotifyReady + "\nSTATUS=")

@@ -139,10 +139,7 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 		m.AddProblem(err)
 	}
 	m.Problems = append(m.Problems, d.file.CheckWitnessSecrets()...)
-	if status := d.file.Status(); status.State != "" {
-		p := health.ExplainFile(d.self.node, status)
-		m.FileProblem = &p
-	}
+	m.Observed = d.problems.List()
 	m.Problems = append(m.Problems, d.keys.CheckWitnessKey()...)
 
 	file := d.settings.ConfigFile

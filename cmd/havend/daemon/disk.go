@@ -10,10 +10,12 @@ import (
 	"syscall"
 	"time"
 
+	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
 	"haven/internal/process"
 	"haven/membership/store"
+	"haven/problem"
 )
 
 const (
@@ -76,6 +78,7 @@ type logWriter struct {
 	}
 	dir      string
 	deliver  func(protocol.Event)
+	measured func(store.DiskSpace) // gets the free space after each check
 	reported protocol.DiskState
 	pending  []uint64 // Stores that are not on the disk yet
 	latency  commitLatency
@@ -100,7 +103,7 @@ func (l *logWriter) write(ctx context.Context, stores *queue[protocol.Store]) er
 					return fmt.Errorf("write the cluster state: %w", err)
 				}
 				l.pending = append(l.pending, s.Seq)
-				l.report(err, store.DiskSpace{})
+				l.report(err)
 			}
 		}
 		if l.reported.Fault != "" {
@@ -132,7 +135,10 @@ func (l *logWriter) checkDisk() {
 		err = <-done
 	}
 	l.latency.add(took)
-	l.report(err, space)
+	if space.Size > 0 {
+		l.measured(space)
+	}
+	l.report(err)
 }
 
 const (
@@ -172,13 +178,10 @@ func (c *commitLatency) checkInterval() time.Duration {
 }
 
 // report delivers the disk's state and the completed Stores to the core.
-func (l *logWriter) report(err error, space store.DiskSpace) {
-	now := protocol.DiskState{Low: l.reported.Low, Latency: l.latency.estimate}
+func (l *logWriter) report(err error) {
+	now := protocol.DiskState{Latency: l.latency.estimate}
 	if err != nil {
 		now.Fault = shortError(l.dir, err)
-	}
-	if space.Size > 0 {
-		now.Low = lowSpace(l.dir, space)
 	}
 	if now != l.reported {
 		l.reported = now
@@ -202,19 +205,28 @@ func shortError(dir string, err error) string {
 	return err.Error()
 }
 
-// lowSpace describes the free disk space if it is below both 5% and 1 GiB, and returns "" otherwise.
-// Whole percentages keep the text stable.
-func lowSpace(dir string, r store.DiskSpace) string {
+// lowSpace returns a problem if the free disk space is below both 5% and 1 GiB. Whole percentages keep the text stable.
+func lowSpace(node, dir string, r store.DiskSpace) []problem.Problem {
 	if r.Free >= r.Size/20 || r.Free >= 1<<30 {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("%d %% of the file system of %s", 100*r.Free/r.Size, dir)
+	return []problem.Problem{{
+		Code:     api.ProblemDiskLow,
+		Level:    problem.Warn,
+		Headline: fmt.Sprintf("node %s is low on disk space for the cluster state", node),
+		Plural:   "are low on disk space for the cluster state",
+		Cause:    fmt.Sprintf("%d %% of the file system of %s is free", 100*r.Free/r.Size, dir),
+		Fix:      "free disk space\nto see the usage, run there: df -h",
+	}}
 }
 
 // startLogWriter starts the writer of the cluster's log, which closes the store when it ends.
 func (d *daemon) startLogWriter(ctx context.Context) (func(), error) {
 	return backgroundWithin(diskCloseTimeout, func(ctx context.Context) {
 		l := &logWriter{store: d.store, dir: d.settings.StateDir, deliver: d.inbox.put}
+		l.measured = func(space store.DiskSpace) {
+			d.problems.Set("disk", lowSpace(d.self.node, l.dir, space)...)
+		}
 		if err := l.write(ctx, d.stores); err != nil {
 			d.fail(err)
 		}

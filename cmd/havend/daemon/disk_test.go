@@ -42,7 +42,7 @@ func TestUnwritableDisk(t *testing.T) {
 	disk := &failing{broken: fmt.Errorf("write store: %w", syscall.ENOSPC), room: store.DiskSpace{Size: 1 << 40, Free: 1 << 39}}
 	events := make(chan protocol.Event, 20)
 	stores := newQueue[protocol.Store]()
-	l := &logWriter{store: disk, dir: "/var/lib/haven", deliver: func(ev protocol.Event) { events <- ev }}
+	l := &logWriter{store: disk, dir: "/var/lib/haven", deliver: func(ev protocol.Event) { events <- ev }, measured: func(store.DiskSpace) {}}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() { ended <- l.write(ctx, stores) }()
@@ -69,12 +69,12 @@ func TestUnwritableDisk(t *testing.T) {
 	go func() { ended <- l.write(ctx, stores) }()
 	stores.put(protocol.Store{Seq: 3})
 	var saved []uint64
-	for low := false; !low || len(saved) < 3; { // the disk check and the writes start in any order
+	for len(saved) < 3 {
 		switch ev := (<-events).(type) {
 		case protocol.Saved:
 			saved = append(saved, ev.Seq)
 		case protocol.DiskState:
-			if low = ev.Low != ""; ev.Fault != "" {
+			if ev.Fault != "" {
 				t.Fatal(ev)
 			}
 		default:
@@ -106,7 +106,7 @@ func TestDiskLatency(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := &slowStore{}
 		events := make(chan protocol.Event, 20)
-		l := &logWriter{store: disk, deliver: func(ev protocol.Event) { events <- ev }}
+		l := &logWriter{store: disk, deliver: func(ev protocol.Event) { events <- ev }, measured: func(store.DiskSpace) {}}
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go func() { _ = l.write(ctx, newQueue[protocol.Store]()) }()
@@ -146,10 +146,14 @@ func TestLowSpace(t *testing.T) {
 	}{
 		{store.DiskSpace{Size: 100 << 30, Free: 3 << 30}, ""}, // only 3 %, but 3 GiB is enough
 		{store.DiskSpace{Size: 10 << 30, Free: 600 << 20}, ""},
-		{store.DiskSpace{Size: 10 << 30, Free: 400 << 20}, "3 % of the file system of /s"},
-		{store.DiskSpace{Size: 10 << 30}, "0 % of the file system of /s"},
+		{store.DiskSpace{Size: 10 << 30, Free: 400 << 20}, "3 % of the file system of /s is free"},
+		{store.DiskSpace{Size: 10 << 30}, "0 % of the file system of /s is free"},
 	} {
-		if got := lowSpace("/s", c.room); got != c.want {
+		got := ""
+		for _, p := range lowSpace("n1", "/s", c.room) {
+			got = p.Cause
+		}
+		if got != c.want {
 			t.Errorf("%+v: %q, want %q", c.room, got, c.want)
 		}
 	}

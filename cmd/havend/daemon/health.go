@@ -8,7 +8,6 @@ import (
 
 	"haven/cluster/api"
 	"haven/control/health"
-	"haven/control/server"
 	"haven/internal/process"
 	"haven/problem"
 )
@@ -44,11 +43,11 @@ func (d *daemon) watchProblems(ctx context.Context) {
 // problemPollInterval is the interval at which an idle daemon polls for problems that cause no event.
 const problemPollInterval = 5 * time.Second
 
-// problemsWithoutGroups includes the problems that come without a new status: of the machine, its links and its loop.
+// problemsWithoutGroups includes the problems that come without a new status: of the links, the directors and the loop.
 func (d *daemon) problemsWithoutGroups() []problem.Problem {
 	s := d.Status()
 	s.Groups = nil
-	return append(health.Assess(s, d.Links(), d.Directors()...).Problems, d.problems()...)
+	return health.Assess(s, d.Links(), d.Directors()...).Problems
 }
 
 // lastAlive returns when the previous daemon was last known to run, in Unix milliseconds, or 0.
@@ -59,18 +58,4 @@ func (d *daemon) lastAlive() int64 {
 		return 0
 	}
 	return info.ModTime().UnixMilli()
-}
-
-// problems returns this daemon's local problems, which the core does not know.
-func (d *daemon) problems() []problem.Problem {
-	all := d.machine.check(d.inspectMachine)
-	for _, p := range []*server.Port{d.metricsPort, d.pagePort} {
-		if text := p.Problem(); text != "" {
-			all = append(all, problem.Problem{
-				Level: problem.Warn, Headline: text,
-				Fix: "configure another address or port; ss -ltnp shows which process uses this one",
-			})
-		}
-	}
-	return all
 }

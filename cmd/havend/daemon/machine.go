@@ -1,90 +1,79 @@
 package daemon
 
 import (
-	"context"
 	"fmt"
 	"slices"
-	"sync"
-	"time"
 
-	"haven/cluster/protocol"
 	"haven/cmd/havend/startup"
 	"haven/config"
-	"haven/internal/process"
+	"haven/control/server"
 	"haven/problem"
 )
 
-// inspectMachineTimeout is how long a status waits for the key file.
-const inspectMachineTimeout = 200 * time.Millisecond
+var (
+	addressMissing = problem.Declare("address-missing", problem.Kind{
+		Meaning: "A node does not have one of its addresses in [nodes].",
+	})
+	hostnameChanged = problem.Declare("hostname-changed", problem.Kind{
+		Meaning: "The hostname of a node is no longer its name in the cluster.",
+	})
+	cannotListen = problem.Declare("cannot-listen", problem.Kind{
+		Meaning: "A node cannot open the port for its metrics or its status page.",
+	})
+)
 
-// machineWatch caches the result of inspectMachine, which may hang on a file.
-type machineWatch struct {
-	mu       sync.Mutex
-	problems []problem.Problem
-	running  chan struct{} // closed when the inspection in progress ends; nil: there is none
+// inspectMachine looks for the problems that cause no event. It runs every second, so it must not read files or run
+// programs.
+func (d *daemon) inspectMachine() {
+	node := d.self.node
+	active := &d.view.Active().Config
+	d.problems.Set("addresses", missingAddresses(d.settings, active, node)...)
+	d.problems.Set("hostname", changedHostname(d.settings, active, node)...)
+	d.problems.Set("metrics", closedPort(node, "metrics", d.metricsPort)...)
+	d.problems.Set("page", closedPort(node, "page", d.pagePort)...)
 }
 
-// check starts inspect unless it is still running, and returns its result. After inspectMachineTimeout it returns
-// the previous result.
-func (w *machineWatch) check(inspect func() []problem.Problem) []problem.Problem {
-	done := w.start(inspect)
-	select {
-	case <-done:
-	case <-time.After(inspectMachineTimeout):
-	}
-
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return slices.Clone(w.problems)
-}
-
-func (w *machineWatch) start(inspect func() []problem.Problem) <-chan struct{} {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.running != nil {
-		return w.running
-	}
-
-	done := make(chan struct{})
-	w.running = done
-	go func() {
-		found := inspect()
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.problems = found
-		w.running = nil
-		close(done)
-	}()
-	return done
-}
-
-func (d *daemon) logMachineProblems() {
-	for _, p := range d.keys.CheckWitnessKey() {
-		d.log.Warn(oneLine(p))
-	}
-	for _, p := range d.inspectMachine() {
-		d.log.Warn(p.OneLine(), "fix", p.Fix)
-	}
-}
-
-// inspectMachine returns problems if the key file or the host name differ from those that the daemon uses.
-func (d *daemon) inspectMachine() (found []problem.Problem) {
-	s, node := d.settings, d.self.node
-	found = d.keys.Inspect()
-	if host := s.MismatchedHostName(node); host != "" {
-		// Haven does not need the host name any more, so this alone leaves the status OK.
-		p := problem.Problem{
-			Level:    problem.OK,
-			Fix:      "hostname " + node,
-			Headline: fmt.Sprintf("the hostname of node %s has changed to %s", node, host),
+// missingAddresses finds the node's addresses that this machine lacks. The links do not show that: a running daemon
+// keeps a former address until it has the new one.
+func missingAddresses(s *startup.Settings, c *config.Cluster, node string) []problem.Problem {
+	own, _ := c.Node(node)
+	var needed []string
+	for _, at := range s.Listen.BindAddresses(&own, 0) {
+		if !at.Addr().IsUnspecified() {
+			needed = append(needed, at.Addr().String())
 		}
-		if usesDRBD(&d.view.Active().Config, node) {
-			p.Level = problem.Warn
-			p.Impact = "DRBD identifies its resources by hostname"
-		}
-		found = append(found, p)
 	}
-	return found
+	missing := startup.MissingAddresses(needed)
+	if missing == "" {
+		return nil
+	}
+	return []problem.Problem{{
+		Code:     addressMissing,
+		Level:    problem.Warn,
+		Headline: fmt.Sprintf("node %s does not have its address %s", node, missing),
+		Impact:   "that link will be down after the next start of its daemon",
+		Fix:      "assign that address to " + node + " permanently\nor correct [nodes] in the configuration",
+	}}
+}
+
+// changedHostname finds a hostname that is not the node's name. Haven does not need it any more, so this alone leaves
+// the status OK.
+func changedHostname(s *startup.Settings, c *config.Cluster, node string) []problem.Problem {
+	host := s.MismatchedHostName(node)
+	if host == "" {
+		return nil
+	}
+	p := problem.Problem{
+		Code:     hostnameChanged,
+		Level:    problem.OK,
+		Headline: fmt.Sprintf("the hostname of node %s has changed to %s", node, host),
+		Fix:      "on " + node + ": hostname " + node,
+	}
+	if usesDRBD(c, node) {
+		p.Level = problem.Warn
+		p.Impact = "DRBD identifies its resources by hostname"
+	}
+	return []problem.Problem{p}
 }
 
 // usesDRBD reports whether a group with a DRBD resource may run on a node.
@@ -95,21 +84,25 @@ func usesDRBD(c *config.Cluster, node string) bool {
 	})
 }
 
-// watchAddresses tells the core which of its own addresses this machine lacks. The links do not show
-// that: a running daemon keeps a former address until it has the new one.
-func (d *daemon) watchAddresses(ctx context.Context) {
-	reported := ""
-	for process.Tick(ctx, time.Second) == nil {
-		own, _ := d.view.Active().Config.Node(d.self.node)
-		var needed []string
-		for _, at := range d.settings.Listen.BindAddresses(&own, 0) {
-			if !at.Addr().IsUnspecified() {
-				needed = append(needed, at.Addr().String())
-			}
-		}
-		if missing := startup.MissingAddresses(needed); missing != reported {
-			reported = missing
-			d.inbox.put(protocol.AddressState{Missing: missing})
-		}
+// closedPort finds a port that cannot listen. key is its name in the configuration.
+func closedPort(node, key string, port *server.Port) []problem.Problem {
+	reason := port.Problem()
+	if reason == "" {
+		return nil
+	}
+	return []problem.Problem{{
+		Code:     cannotListen,
+		Subject:  problem.Subject{Part: key},
+		Level:    problem.Warn,
+		Headline: fmt.Sprintf("node %s cannot open its %s port", node, key),
+		Cause:    reason,
+		Fix:      "configure another address or port\nto see which process uses this one, on " + node + ": ss -ltnp",
+	}}
+}
+
+// logKeyProblems logs what is wrong with the keys when the daemon starts.
+func (d *daemon) logKeyProblems() {
+	for _, p := range slices.Concat(d.keys.CheckWitnessKey(), d.keys.Inspect()) {
+		d.log.Warn(p.OneLine(), "fix", p.Fix)
 	}
 }

@@ -119,7 +119,8 @@ func (d *daemon) parts() []part {
 		{"deadline", backgroundWithin(diskCloseTimeout, d.writeLeases)},
 		{"configuration file", backgroundWithin(diskCloseTimeout, d.file.Run)},
 		{"survey", backgroundWithin(time.Second, d.surveyMachine)},
-		{"own addresses", background(d.watchAddresses)},
+		{"machine", poll(time.Second, d.inspectMachine)},
+		{"key file", poll(2*time.Second, func() { d.keys.Inspect() })},
 		{"history", backgroundWithin(time.Second, d.persistHistory)},
 		{"memory", backgroundWithin(0, d.releaseMemory)},
 	}
@@ -193,7 +194,6 @@ func (d *daemon) startControl(ctx context.Context) (func(), error) {
 		Log:        d.log,
 		TestAlerts: d.reporter.testAlerts,
 		Metrics:    d.reporter.metrics.Handler(),
-		Problems:   d.problems,
 	})
 	facts := page.Source{
 		Report:    apiServer.Report,

@@ -36,7 +36,7 @@ func TestOrderOfParts(t *testing.T) {
 		"deadline",
 		"configuration file",
 		"survey",
-		"own addresses",
+		"machine", "key file",
 		"history", "memory",
 	}
 	var want []string

@@ -10,6 +10,7 @@ import (
 	"haven/config"
 	"haven/control/doctor"
 	"haven/internal/process"
+	"haven/problem"
 	"haven/resources"
 )
 
@@ -43,7 +44,7 @@ func (d *daemon) surveyMachine(ctx context.Context) {
 
 // hasSurveyedRisk reports whether a survey is the evidence against a takeover. Its remedy should be noticed soon.
 func hasSurveyedRisk(g api.GroupStatus) bool {
-	return slices.ContainsFunc(g.Risks, func(r api.Risk) bool { return r.Code == api.RiskDiffers || r.Code == api.RiskDoctor })
+	return slices.ContainsFunc(g.Risks, func(r problem.Problem) bool { return r.Code == "standby-differs" })
 }
 
 // reportFacts delivers the facts of the groups for which they have changed.

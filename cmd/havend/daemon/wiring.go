@@ -89,6 +89,7 @@ const journalLength = 5000
 func (d *daemon) makeLoop() {
 	d.eventLoop = &eventLoop{daemon: d}
 	d.view = view.New(d.self.node)
+	d.problems = &problemCollector{node: d.self.node, censor: d.censor, deliver: d.inbox.put}
 	d.orders = &orderQueue{
 		self:    d.self,
 		start:   d.start,
@@ -118,9 +119,7 @@ func (d *daemon) makeConfigFile() {
 		SplitBrainAccepted: d.settings.SplitBrain != "",
 		StateDir:           d.settings.StateDir,
 	}
-	d.file = configfile.New(options, d.self.node, d.log, func(f api.FileStatus) {
-		d.deliver(protocol.FileChecked{File: f})
-	})
+	d.file = configfile.New(options, d.self.node, d.log, d.problems.setter("file"))
 }
 
 // makeServices creates what answers operators and other daemons. It needs the resource manager and the directors.
@@ -140,7 +139,7 @@ func (d *daemon) makeServices() {
 		Boot:     d.boot,
 		Ring:     d.self.keys,
 		Log:      d.log,
-		Deliver:  d.inbox.put,
+		Report:   d.problems.setter("keys"),
 		View:     d.view,
 		Peers:    d.peers,
 		Links:    func() []membership.LinkStatus { return d.members.Links() },

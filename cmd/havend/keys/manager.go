@@ -7,18 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
-	"strings"
 	"sync"
 
 	"haven/cluster/api"
-	"haven/cluster/protocol"
 	"haven/cmd/havend/peers"
 	"haven/cmd/havend/startup"
 	"haven/cmd/havend/view"
 	"haven/config/key"
-	"haven/control/health"
 	"haven/membership"
 	"haven/membership/rotation"
 	"haven/membership/rpc"
@@ -33,7 +29,7 @@ type Options struct {
 	Boot     string    // the kernel's boot ID
 	Ring     *key.Ring // the keys in use
 	Log      *slog.Logger
-	Deliver  func(protocol.Event) // to the core; it must not block
+	Report   func(...problem.Problem) // gets the result of each Inspect; it must not block
 	View     *view.View
 	Peers    *peers.Client
 	Links    func() []membership.LinkStatus
@@ -41,10 +37,9 @@ type Options struct {
 
 // Manager manages the keys. It is safe for concurrent use.
 type Manager struct {
-	options   Options
-	keeper    *rotation.Keeper
-	keyStatus api.KeyStatus // last reported to the core; guarded by the keeper
-	rotating  sync.Mutex    // held by RotateKey
+	options  Options
+	keeper   *rotation.Keeper
+	rotating sync.Mutex // held by RotateKey
 }
 
 // NewManager returns a Manager. It does not read the key file yet.
@@ -84,54 +79,6 @@ func (k *Manager) keysChanged(before key.Keys) {
 			k.options.Peers.Endpoint.Notify(n.Name, peers.MethodKeyIDs, "")
 		}
 	}
-}
-
-// Inspect compares the key file with the keys in use, tells the core, and returns the file's problem, if any.
-func (k *Manager) Inspect() (found []problem.Problem) {
-	k.keeper.Inspect(func(file, inUse key.Keys, err error) {
-		status := api.KeyStatus{Changing: len(inUse) > 1 && !k.options.Settings.UsesAuthkeys()} // authkeys often keeps spare keys
-		if err == nil && file.IsWitness() && !k.options.Witness {
-			err = k.options.Settings.WitnessKeyError()
-		}
-		switch {
-		case err != nil:
-			status.File = api.KeyFileUnusable
-		case slices.Equal(file, inUse):
-		case key.Compatible(file.IDs(), inUse.IDs()):
-			status.File = api.KeyFileChanged
-		default:
-			status.File = api.KeyFileOther
-		}
-		if status != k.keyStatus {
-			k.keyStatus = status
-			k.options.Deliver(protocol.KeyChecked{Key: status})
-		}
-		if status.File != "" {
-			found = append(found, k.keyFileProblem(status.File, err))
-		}
-	})
-	return found
-}
-
-// keyFileProblem describes a problem of the key file, with the details that only this node knows.
-func (k *Manager) keyFileProblem(state api.KeyFileState, err error) problem.Problem {
-	p := health.KeyFileProblem(k.options.Node, state)
-	path := k.options.Settings.KeyFile()
-	if state == api.KeyFileOther && k.isLockedOut() { // somebody has copied the cluster's key here
-		return health.KeyFileProblem(k.options.Node, api.KeyFileChanged)
-	}
-	if err != nil {
-		p.Cause = strings.Join(strings.Fields(err.Error()), " ")
-	}
-
-	info, statErr := os.Stat(path)
-	unsafeMode := statErr == nil && info.Mode().Perm()&0o077 != 0
-	if err != nil && unsafeMode {
-		p.Fix = "chmod 600 " + path
-	} else if k.options.Settings.UsesAuthkeys() && state != api.KeyFileChanged {
-		p.Fix = fmt.Sprintf("copy %s from another node (scp -p)", path)
-	}
-	return p
 }
 
 // CheckWitnessKey warns of a witness that is as dangerous to lose as a node.

@@ -66,7 +66,7 @@ func (k *Manager) RotateKey(ctx context.Context, by string, force bool, progress
 	ctx, cancel := context.WithTimeout(ctx, peers.Timeout)
 	defer cancel()
 	_ = k.options.View.AwaitStatus(ctx, func(s *api.Status) bool {
-		return !slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.Key != api.KeyStatus{} })
+		return !slices.ContainsFunc(s.Nodes, func(n api.NodeStatus) bool { return n.HasProblem(rotationUnfinished, keyFileDiffers) })
 	})
 	out.Key = string(id)
 	return out, nil

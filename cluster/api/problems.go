@@ -1,0 +1,28 @@
+package api
+
+import "haven/problem"
+
+// The codes of the problems in NodeStatus.Problems that other packages select. All others are declared where they are
+// found.
+var (
+	ProblemShortage = problem.Declare("shortage", problem.Kind{
+		Meaning: "A node is out of descriptors, processes, memory or space in /run, and may be unable to run its agents.",
+		Delay:   problem.AtOnce,
+	})
+	ProblemDiskLow = problem.Declare("disk-low", problem.Kind{
+		Meaning: "The disk with a node's cluster state has less than 5 % and less than 1 GiB free.",
+	})
+	ProblemFileDiffers = problem.Declare("file-differs", problem.Kind{
+		Meaning: "A node's configuration file is not the active configuration.",
+	})
+)
+
+// The codes of problems that health declares and reports, and that a risk cites by their key.
+const (
+	ProblemCheckFailing   problem.Code = "check-failing"
+	ProblemDatabase       problem.Code = "database-finding"
+	ProblemDeviceFailing  problem.Code = "fence-device-failing"
+	ProblemDiskSlow       problem.Code = "disk-slow"
+	ProblemNoLink         problem.Code = "group-no-link"
+	ProblemResourceFailed problem.Code = "resource-failed"
+)

@@ -1,0 +1,70 @@
+package protocol
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"haven/problem"
+)
+
+// Limits of a node's list of problems. It goes to the coordinator when it has changed, and to all nodes in each view.
+const (
+	maxProblems     = 16
+	maxProblemBytes = 6000 // of all texts together
+	maxProblemText  = 600  // bytes of one text
+)
+
+var moreProblems = problem.Declare("more-problems", problem.Kind{
+	Meaning:           "A node has more problems than it can report. The least serious ones are left out.",
+	EndangersFailover: true, // one of those may
+})
+
+// LimitProblems returns the list that a node reports: the worst problems first, all about that node, and within the
+// limits. If some do not fit, the last one says so. It does not modify found.
+func LimitProblems(node string, found []problem.Problem) []problem.Problem {
+	found = slices.Clone(found)
+	slices.SortStableFunc(found, func(a, b problem.Problem) int { return cmp.Compare(b.Level, a.Level) })
+
+	var kept []problem.Problem
+	size := 0
+	for i, p := range found {
+		p = p.Fit()
+		p.Node = node
+		p.Place = problem.Place{}
+		for _, text := range textsOf(&p) {
+			*text = shorten(*text)
+			size += len(*text)
+		}
+		isFull := i == maxProblems-1 && len(found) > maxProblems
+		if isFull || size > maxProblemBytes {
+			return append(kept, problem.Problem{
+				Code:     moreProblems,
+				Subject:  problem.Subject{Node: node},
+				Level:    p.Level,
+				Headline: fmt.Sprintf("node %s has more problems than the status can show", node),
+				Fix:      "to see all of them: haven doctor",
+			})
+		}
+		kept = append(kept, p)
+	}
+	return kept
+}
+
+// textsOf returns the fields of a problem whose length nothing else limits.
+func textsOf(p *problem.Problem) []*string {
+	return []*string{&p.Part, &p.Headline, &p.Cause, (*string)(&p.Output), &p.Impact, &p.Fix, &p.Plural}
+}
+
+// shorten cuts a text to maxProblemText bytes, if possible after a whole line: half a command could do harm.
+func shorten(text string) string {
+	if len(text) <= maxProblemText {
+		return text
+	}
+	text = text[:maxProblemText]
+	if end := strings.LastIndexByte(text, '\n'); end > 0 {
+		return text[:end]
+	}
+	return strings.ToValidUTF8(text[:maxProblemText-len("…")], "") + "…"
+}

@@ -1,0 +1,71 @@
+package daemon
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"haven/cluster/protocol"
+	"haven/cmd/havend/censor"
+	"haven/internal/process"
+	"haven/problem"
+)
+
+// problemCollector gathers the problems that the parts of the daemon observe on this node. The core carries its list
+// to the status of every node. It is safe for concurrent use.
+type problemCollector struct {
+	node    string
+	censor  *censor.Censor
+	deliver func(protocol.Event) // must not block
+
+	mu       sync.Mutex
+	bySource map[string][]problem.Problem
+	reported []problem.Problem // never modified
+}
+
+// Set replaces the problems of a source, which is any name that no other caller uses. It costs little if they are
+// unchanged, so their texts should not have figures that keep changing. It fills in Subject.Node, and does not block.
+func (c *problemCollector) Set(source string, found ...problem.Problem) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if slices.Equal(c.bySource[source], found) {
+		return
+	}
+	if c.bySource == nil {
+		c.bySource = map[string][]problem.Problem{}
+	}
+	c.bySource[source] = slices.Clone(found)
+
+	var all []problem.Problem
+	for _, name := range slices.Sorted(maps.Keys(c.bySource)) {
+		for _, p := range c.bySource[name] {
+			all = append(all, c.censor.CleanProblem(p))
+		}
+	}
+	c.reported = protocol.LimitProblems(c.node, all)
+	c.deliver(protocol.Observed{Problems: c.reported})
+}
+
+// List returns what the node reports. Callers must not modify it.
+func (c *problemCollector) List() []problem.Problem {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.reported
+}
+
+// setter returns Set for one source.
+func (c *problemCollector) setter(source string) func(...problem.Problem) {
+	return func(found ...problem.Problem) { c.Set(source, found...) }
+}
+
+// poll returns the start function of a part that calls inspect at an interval. Shutdown does not wait for it, because
+// it may hang on a file.
+func poll(interval time.Duration, inspect func()) func(context.Context) (func(), error) {
+	return backgroundWithin(0, func(ctx context.Context) {
+		for process.Tick(ctx, interval) == nil {
+			inspect()
+		}
+	})
+}

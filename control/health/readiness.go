@@ -1,0 +1,72 @@
+package health
+
+import (
+	"slices"
+
+	"haven/cluster/api"
+	"haven/problem"
+)
+
+// Ready reports whether a group runs, and would survive the loss of any one node without a risk that counts.
+func (h Verdict) Ready(g api.GroupStatus) bool {
+	return g.Takeover != "" && g.Stranded == "" && len(h.Risks(g)) == 0
+}
+
+// Risks returns those risks of a group's takeover that count. Assess makes each of them a problem with the same key, so
+// a risk stops counting together with that problem.
+func (h Verdict) Risks(g api.GroupStatus) []problem.Problem {
+	return slices.DeleteFunc(slices.Clone(g.Risks), func(r problem.Problem) bool { return !hasKey(h.Problems, r.Key()) })
+}
+
+// Failover says which node would take a running group over and at what risk, and which loss the group would not
+// survive. It returns nothing for a group that does not run, or without a coordinator.
+func (h Verdict) Failover(g api.GroupStatus) (texts []string) {
+	if g.Takeover != "" {
+		risks := h.Risks(g)
+		text := g.Takeover + " can take over"
+		if len(risks) > 0 {
+			text = g.Takeover + " would take over"
+		}
+		for _, r := range risks {
+			text += ", but " + r.Headline
+		}
+		texts = append(texts, text)
+	}
+	if g.Stranded != "" {
+		texts = append(texts, g.Stranded)
+	}
+	return texts
+}
+
+// addRisks adds the risks of the takeovers whose cause is not reported already. So it must come last.
+func (a *assessment) addRisks() {
+	reported := map[problem.Key]bool{}
+	for _, p := range a.problems {
+		reported[p.Key()] = true
+	}
+	for _, g := range a.status.Groups {
+		for _, r := range g.Risks {
+			if reported[r.Key()] {
+				continue
+			}
+			reported[r.Key()] = true
+			if r.Group != "" {
+				r.Cause = lines(r.Headline, r.Cause)
+				r.Headline = headline("%s may not work after a failover to %s", g.Name, g.Takeover)
+				r.Plural = "may not work after a failover to " + g.Takeover
+			}
+			a.problems = append(a.problems, r)
+		}
+	}
+}
+
+// isRiskOf reports whether a problem is a risk for the takeover of one of these groups.
+func isRiskOf(s api.Status, groups []string, p problem.Problem) bool {
+	return slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool {
+		return slices.Contains(groups, g.Name) && hasKey(g.Risks, p.Key())
+	})
+}
+
+func hasKey(problems []problem.Problem, key problem.Key) bool {
+	return slices.ContainsFunc(problems, func(p problem.Problem) bool { return p.Key() == key })
+}
