@@ -4,8 +4,7 @@
 // context with a deadline, and returns a Report. A Registry maps names to agents; package
 // agents/standard builds the one with the agents that Haven ships.
 //
-// An agent may also implement PrerequisiteChecker, Validator, Verifier, Waiter, Restartable, Preparer,
-// Standby, Replicated, Expiring or DuplicateDetector.
+// An agent may also implement Diagnoser, Waiter, Restartable, Preparer, Standby, Replicated or Expiring.
 package agents
 
 import (
@@ -97,7 +96,7 @@ type Call struct {
 	Watch bool
 	// Depth is the effort that Diagnose may take.
 	Depth Depth
-	// Cluster and Definition are the configuration and the resource's group in it. They are set for a Review.
+	// Cluster and Definition are the configuration and the resource's group in it. They are set for a Survey and a Review.
 	Cluster    *config.Cluster
 	Definition *config.Group
 	// Lifetime is the kernel lifetime for the start of an Expiring agent's resource.
@@ -216,9 +215,6 @@ type Metadata struct {
 
 	Address   bool // an IP address with a kernel lifetime
 	Exclusive bool // storage: must never be active on two nodes
-	// Shareable marks a resource that may run on several nodes although its agent has
-	// the name of storage (see IsStorage), such as a Filesystem of type nfs.
-	Shareable bool
 	// Claims names the devices and directories that the resource needs for itself; see
 	// config.Resource.Claims.
 	Claims []string
@@ -234,6 +230,10 @@ type Metadata struct {
 	// Details is the command that explains a degraded resource, if there is one.
 	Details string
 }
+
+// InstanceParameter replaces the instance name that Haven derives from resource and group. Every OCF agent takes it.
+// Agents name files and devices after it, so a resource that comes from Pacemaker keeps its old one.
+const InstanceParameter = "OCF_RESOURCE_INSTANCE"
 
 // Param describes one parameter.
 type Param struct {

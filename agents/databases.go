@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // knownDatabase describes a well-known database server.
@@ -32,16 +33,16 @@ var knownDatabases = []knownDatabase{
 }
 
 // localDataWarning returns a warning if the i-th resource is a database server that would fail
-// over without its data, and "" otherwise.
-func localDataWarning(g *config.Group, i int) string {
+// over without its data.
+func localDataWarning(g *config.Group, i int) []problem.Problem {
 	name := strings.TrimSuffix(baseName(g.Resources[i].Agent), ".service")
 	known := slices.IndexFunc(knownDatabases, func(d knownDatabase) bool {
 		matched, _ := path.Match(d.pattern, name)
 		return matched
 	})
-	isStorage := func(r config.Resource) bool { return r.Exclusive || IsStorage(r.Agent) }
+	isStorage := func(r config.Resource) bool { return r.Exclusive || r.Provides == config.ProvidesMount }
 	if known < 0 || len(g.Nodes) < 2 || slices.ContainsFunc(g.Resources[:i], isStorage) {
-		return ""
+		return nil
 	}
 
 	fix := "put the storage that holds its data before it"
@@ -49,6 +50,6 @@ func localDataWarning(g *config.Group, i int) string {
 		fix = fmt.Sprintf("use %s instead, which replicates it (/usr/share/doc/haven/reference/databases.md), or %s",
 			strings.Replace(replacement, "%s", name, 1), fix)
 	}
-	return "this is a database, but no resource before it in the line provides its data, " +
-		"so after a failover it serves whatever data the other node has; " + fix
+	return []problem.Problem{Warningf("data", "this is a database, but no resource before it in the line provides its data, "+
+		"so after a failover it serves whatever data the other node has; %s", fix)}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"haven/config"
+	"haven/problem"
 )
 
 func TestStrandedData(t *testing.T) {
@@ -22,12 +23,13 @@ func TestStrandedData(t *testing.T) {
 		g := config.Group{Nodes: []string{"n1", "n2"}}
 		for word := range strings.FieldsSeq(line) {
 			r, _ := config.ParseWord(word)
+			r.Exclusive = IsStorage(r.Agent)
 			g.Resources = append(g.Resources, r)
 		}
-		if got := localDataWarning(&g, len(g.Resources)-1); !strings.Contains(got, want) || want == "" && got != "" {
+		if got := problem.List(localDataWarning(&g, len(g.Resources)-1)).Error(); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", line, got, want)
 		}
-		if g.Nodes = g.Nodes[:1]; localDataWarning(&g, len(g.Resources)-1) != "" {
+		if g.Nodes = g.Nodes[:1]; localDataWarning(&g, len(g.Resources)-1) != nil {
 			t.Errorf("%s: a warning for a group that never moves", line)
 		}
 	}

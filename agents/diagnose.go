@@ -5,8 +5,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"haven/config"
+	"haven/internal/process"
 	"haven/problem"
 )
 
@@ -29,8 +32,11 @@ const (
 	// Routine precedes each start, and is repeated as often as every second, so it must be cheap. Only
 	// MissingPrerequisite counts.
 	Routine Depth = iota
-	// Review also checks the definition against this node's files and Call.Cluster, and may take seconds. Default
-	// timeouts may not be filled in yet.
+	// Survey is repeated as often as every 30 seconds, and may read files or run one quick program. Only FailoverRisk
+	// counts, and other codes that endanger a failover.
+	Survey
+	// Review checks the definition against this node's files and Call.Cluster, and may take seconds. Everything
+	// counts. Default timeouts may not be filled in yet.
 	Review
 	// Trial precedes a change that adds the resource. Call.Earlier has only the resources that are yet to start.
 	// It also looks for Unstartable and, unless Call.Uncontested, probes the network for a Duplicate.
@@ -48,7 +54,7 @@ var (
 	Invalid = problem.Declare("resource-invalid", problem.Kind{
 		Meaning: "The agent on a node rejects the definition of a resource.",
 	})
-	// UnknownParameter has the name of the parameter as Subject.Part.
+	// UnknownParameter is a kind of Invalid. It has the name of the parameter as Subject.Part.
 	UnknownParameter = problem.Declare("resource-parameter-unknown", problem.Kind{
 		Meaning: "A resource has a parameter that its agent does not declare.",
 	})
@@ -112,10 +118,57 @@ func Warningf(part, format string, args ...any) problem.Problem {
 	}
 }
 
+// Rejection returns an Invalid problem.
+func Rejection(err error) problem.Problem {
+	return problem.Problem{Code: Invalid, Level: problem.Crit, Headline: err.Error()}
+}
+
+// Describe returns a problem in one line, for the reason of an operation. It leaves out the output.
+func Describe(p problem.Problem) string {
+	parts := slices.DeleteFunc([]string{p.Brief(), p.Impact, p.Fix}, func(text string) bool { return text == "" })
+	return strings.ReplaceAll(strings.Join(parts, "; "), "\n", "; ")
+}
+
 // NewReview returns the call for a Review of the i-th resource of a group.
 func NewReview(c *config.Cluster, g *config.Group, i int) *Call {
 	return &Call{
 		Group: g.Name, Resource: g.Resources[i], Earlier: g.Resources[:i], Later: g.Resources[i+1:],
 		Depth: Review, Cluster: c, Definition: g,
 	}
+}
+
+// Validate reviews a resource on its own, and returns the problems that make it invalid on this node.
+func Validate(a Agent, r config.Resource) problem.List {
+	c := &config.Cluster{Groups: []config.Group{{Resources: []config.Resource{r}}}}
+	found := review(a, NewReview(c, &c.Groups[0], 0))
+	return slices.DeleteFunc(found, func(p problem.Problem) bool { return p.Level != problem.Crit })
+}
+
+// reviewTimeout limits the Review of one resource.
+const reviewTimeout = 10 * time.Second
+
+func review(a Agent, c *Call) problem.List {
+	ctx, cancel := context.WithTimeout(context.Background(), reviewTimeout)
+	defer cancel()
+	return Diagnose(ctx, a, c)
+}
+
+// FailoverRisks surveys the resources of a group, and returns the problems that endanger a failover to this node.
+// Missing prerequisites are left out: they make the node ineligible, and the status says that. runner may be nil.
+func (reg *Registry) FailoverRisks(ctx context.Context, c *config.Cluster, g *config.Group, runner process.Spawner) (risks problem.List) {
+	for i, r := range g.Resources {
+		found, err := reg.Find(r.Agent)
+		if err != nil || found.Agent.Check(r) != nil {
+			continue // a missing prerequisite
+		}
+		call := NewReview(c, g, i)
+		call.Depth = Survey
+		call.Runner = runner
+		for _, p := range Diagnose(ctx, found.Agent, call) {
+			if p.Code.Kind().EndangersFailover && p.Code != MissingPrerequisite {
+				risks = append(risks, p)
+			}
+		}
+	}
+	return risks
 }

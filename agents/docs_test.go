@@ -7,6 +7,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/problem"
 )
 
 // TestDocumentation checks docs/reference/agents.md against the agents: its resource words are
@@ -31,10 +32,10 @@ func TestDocumentation(t *testing.T) {
 		r, _ := config.ParseWord(word)
 		name := r.Agent
 		for _, p := range agents.Complete(cluster(r), reg) {
-			if p.Warning && (p.MissingPrerequisite || name == "drbddisk" || name == "ldirectord" || name == "ipvs") {
+			if p.Level == problem.Warn && (p.Code == agents.MissingPrerequisite || name == "drbddisk" || name == "ldirectord" || name == "ipvs") {
 				continue // the reader supplies the program, the kernel, drbd.conf and ldirectord.cf
 			}
-			if p.Warning && name == "realserver" && strings.Contains(p.Text, "is not a virtual IP of the group") {
+			if p.Level == problem.Warn && name == "realserver" && strings.Contains(p.Headline, "is not a virtual IP of the group") {
 				continue // the word stands alone here
 			}
 			t.Errorf("%s: %v", word, p)

@@ -10,6 +10,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/problem"
 )
 
 // putOCF makes agents, each PROVIDER:TYPE.
@@ -43,10 +44,9 @@ func TestFindOCF(t *testing.T) {
 		"thing":               "an OCF agent needs its full name: ocf:acme:thing",
 		"portblock": "Heartbeat's script of this name is a wrapper for an OCF agent: agent \"ocf:heartbeat:portblock\": " +
 			"no such agent: not installed on this node",
-		"SendArp": "this version has no native SendArp agent, and there is no script of that name in " +
-			n.first + ", " + n.second + " or " + n.init + "; Heartbeat's script",
+		"SendArp":             "Heartbeat's script",
 		"exportfs":            "write nfs::DIRECTORY::CLIENTS",
-		"DRBD":                "write drbddisk::RESOURCE",
+		"DRBD":                "write drbddisk[::resource]",
 		"galera":              "no such agent",
 		"ocf:mysql":           "named with its provider: ocf:heartbeat:mysql",
 		"ocf:heartbeat:mysq":  "did you mean ocf:heartbeat:mysql?",
@@ -87,7 +87,7 @@ func TestCompleteOCF(t *testing.T) {
 		c := cluster(list...)
 		problems := agents.Complete(c, reg)
 		for _, p := range problems {
-			if !p.Warning || len(texts) == 0 || strings.Contains(p.Text, "meta-data is not known") {
+			if p.Level == problem.Crit || len(texts) == 0 || strings.Contains(p.Headline, "meta-data is not known") {
 				t.Errorf("registry %d: %v", len(texts), p)
 			}
 		}
@@ -116,18 +116,19 @@ func TestCompleteOCF(t *testing.T) {
 	unknown := config.Resource{Name: "x", Agent: "ocf:acme:thing"}
 	const says = `the defaults are start = "1m", stop = "1m", monitor = { interval = "20s", timeout = "20s" } on all nodes`
 	problems := agents.Complete(cluster(unknown), without.registry(false))
-	if len(problems) != 2 || !problems[0].Warning || !strings.Contains(problems[0].Text, says) || !problems[1].MissingPrerequisite {
+	if len(problems) != 2 || problems[0].Level == problem.Crit || !strings.Contains(problems[0].Headline, says) ||
+		problems[1].Code != agents.MissingPrerequisite {
 		t.Errorf("an unknown agent that is missing: %v", problems)
 	}
 	unknown.StartTimeout, unknown.StopTimeout, unknown.MonitorTimeout, unknown.MonitorInterval = time.Second, time.Second, time.Second, time.Second
 	problems = agents.Complete(cluster(unknown), without.registry(false))
-	if len(problems) != 1 || !problems[0].Warning || strings.Contains(problems[0].Text, "meta-data") {
+	if len(problems) != 1 || problems[0].Level == problem.Crit || strings.Contains(problems[0].Headline, "meta-data") {
 		t.Errorf("with all times written: %v", problems)
 	}
 	// An agent that cannot work here is an error on every node.
 	for _, reg := range []*agents.Registry{with.registry(false), without.registry(true)} {
 		problems := agents.Complete(cluster(config.Resource{Name: "x", Agent: "ocf:linbit:drbd"}), reg)
-		if len(problems) != 1 || problems[0].Warning || !strings.Contains(problems[0].Text, "use drbddisk::RESOURCE") {
+		if len(problems) != 1 || problems[0].Level == problem.Warn || !strings.Contains(problems[0].Headline, "use drbddisk::RESOURCE") {
 			t.Errorf("drbd: %v", problems)
 		}
 	}

@@ -11,27 +11,17 @@ import (
 	"haven/config"
 	"haven/internal/diag"
 	"haven/internal/process"
+	"haven/problem"
 )
 
-// PrerequisiteChecker is an agent that knows what a resource needs on its node.
-type PrerequisiteChecker interface {
-	// MissingPrerequisite describes what this node needs to run the resource, and how to fix that.
-	// It returns "" if nothing is known to be missing. Files that an earlier resource of the group
-	// may provide do not count (Call.MayProvide). It is called repeatedly, even while the
-	// resource runs, and must change nothing. Call.Runner may be nil.
-	MissingPrerequisite(ctx context.Context, c *Call) string
-}
-
-// WhatIsMissing asks the agent if it is a PrerequisiteChecker, and returns "" otherwise.
+// WhatIsMissing returns the agent's first MissingPrerequisite in one line, or "".
 func WhatIsMissing(ctx context.Context, a Agent, c *Call) string {
-	if checker, ok := a.(PrerequisiteChecker); ok {
-		return checker.MissingPrerequisite(ctx, c)
-	}
-	return ""
+	p, _ := First(Diagnose(ctx, a, c), MissingPrerequisite)
+	return Describe(p)
 }
 
-// MissingPrerequisite is like the method of PrerequisiteChecker, but first checks that the agent is
-// installed on this node and accepts the definition.
+// MissingPrerequisite is like WhatIsMissing, but first checks that the agent is installed on this node and accepts
+// the definition.
 func (r *Registry) MissingPrerequisite(ctx context.Context, c *Call) string {
 	f, err := r.Find(c.Resource.Agent)
 	if errors.Is(err, ErrNotFound) && slices.ContainsFunc(r.scriptPaths(c.Resource.Agent), c.MayProvide) {
@@ -44,6 +34,11 @@ func (r *Registry) MissingPrerequisite(ctx context.Context, c *Call) string {
 		return describeInvalid(err)
 	}
 	return WhatIsMissing(ctx, f.Agent, c)
+}
+
+// Lack returns the MissingPrerequisite of a group on a node. text is "RESOURCE: what is missing".
+func Lack(group, node, text string) problem.Problem {
+	return problem.Problem{Code: MissingPrerequisite, Subject: problem.Subject{Group: group, Node: node}, Level: problem.Warn, Headline: text}
 }
 
 // scriptPaths returns the paths where a script of that name could be.
@@ -81,19 +76,12 @@ func (c *Call) MayProvide(path string) bool {
 // InterfaceCreators returns the earlier resources of the group that may create a network interface.
 func (c *Call) InterfaceCreators() (creators []config.Resource) {
 	for _, r := range c.Earlier {
-		program := r.Agent == "exec" || !slices.Contains(providesNothing, r.Agent)
-		if program && !r.Address && !IsAddress(r.Agent) && !IsStorage(r.Agent) {
+		isProgram := r.Provides == config.ProvidesAnything && !r.Address && !r.Exclusive
+		if isProgram || r.Provides == config.ProvidesInterfaces {
 			creators = append(creators, r)
 		}
 	}
 	return creators
-}
-
-// providesNothing lists the native agents, other than addresses, that provide neither files
-// nor devices.
-var providesNothing = []string{
-	"Delay", "MailTo", "answer", "exec", "ipvs", "ldirectord", "realserver",
-	"native:nfs", "LVSSyncDaemonSwap", "Dummy", "route", "IPsrcaddr", "ocf:heartbeat:IPsrcaddr",
 }
 
 // systemDirs lists the directories of locally installed software.
@@ -115,10 +103,10 @@ func mayProvide(r config.Resource, path string) bool {
 	}
 
 	switch {
-	case r.Address, IsAddress(r.Agent), slices.Contains(providesNothing, r.Agent):
-		return false
-	case r.Agent == "Filesystem": // its directory and nothing else
+	case r.Provides == config.ProvidesMount: // its directory and nothing else
 		return path == ""
+	case r.Provides != config.ProvidesAnything, r.Address:
+		return false
 	}
 	return !slices.ContainsFunc(systemDirs, below) // a script, unit or OCF agent may mount anything
 }
@@ -142,12 +130,6 @@ func resolveLinks(path string, links int) string {
 		target = filepath.Join(filepath.Dir(path), target)
 	}
 	return resolveLinks(target, links+1)
-}
-
-// DuplicateDetector is an agent whose resource another machine may have already.
-type DuplicateDetector interface {
-	// Duplicate says which other machine has the resource, or returns "" if none is known to. It changes nothing.
-	Duplicate(ctx context.Context, r config.Resource) string
 }
 
 // describeInvalid describes an invalid definition without quoting it, since read-only users see the text.

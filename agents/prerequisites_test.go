@@ -16,7 +16,12 @@ func TestMayProvide(t *testing.T) {
 	if err := os.Symlink("/srv/app/run", link); err != nil {
 		t.Fatal(err)
 	}
-	resource := func(agent string, args ...string) config.Resource { return config.Resource{Agent: agent, Args: args} }
+	reg := newNode(t).registry(false)
+	resource := func(agent string, args ...string) config.Resource {
+		r := config.Resource{Agent: agent, Args: args}
+		reg.SetTraits(&r)
+		return r
+	}
 	for _, c := range []struct {
 		path    string
 		earlier config.Resource

@@ -47,7 +47,7 @@ type Options struct {
 	ResourceDirs []string
 	// InitDir holds LSB scripts; empty: /etc/init.d.
 	InitDir string
-	// Lenient turns Validate errors and storage shared between groups into warnings. A starting
+	// Lenient turns the errors of a Review, and what groups cannot share, into warnings. A starting
 	// daemon sets it, so that it joins the cluster anyway.
 	Lenient bool
 	// Witness is true if this node runs no resources. Complete then accepts missing agents.
@@ -91,18 +91,6 @@ type Found struct {
 	Agent Agent
 	Kind  Kind
 	Path  string // of a script or a unit
-}
-
-// plannedAgents lists native agents that are not implemented yet. A script of that name is used
-// instead, as under Heartbeat.
-var plannedAgents = []string{"SendArp", "Route"}
-
-// nativeForms maps names that users try, mostly Pacemaker's, to the word of the native agent for that job.
-var nativeForms = map[string]string{
-	"nfs":       "nfs::DIRECTORY::CLIENTS[::OPTIONS]",
-	"nfsserver": "nfs::DIRECTORY::CLIENTS[::OPTIONS]",
-	"exportfs":  "nfs::DIRECTORY::CLIENTS[::OPTIONS]",
-	"drbd":      "drbddisk::RESOURCE",
 }
 
 // Find looks up a name among native agents, resource.d, systemd units and init.d, in that
@@ -154,17 +142,16 @@ func (r *Registry) Native(name string) Agent {
 // behind Heartbeat's wrapper scripts.
 func (r *Registry) findUnqualified(name string) (Found, error) {
 	f, err := r.findScriptOrUnit(name)
-	if errors.Is(err, ErrNotFound) && slices.Contains(plannedAgents, name) {
-		err = diag.Errorf("agent %q: %w: this version has no native %s agent, and there is no script of that name in %s or %s",
-			name, ErrNotFound, name, strings.Join(r.options.ResourceDirs, ", "), r.options.InitDir)
-		if name == "Route" {
-			return f, diag.Errorf("%w; write route::TO::VIA", err)
+	if !errors.Is(err, ErrNotFound) {
+		return f, err
+	}
+	for _, a := range r.options.Natives {
+		m := a.Metadata(config.Resource{})
+		if slices.ContainsFunc(m.Replaces, func(other string) bool { return strings.EqualFold(other, name) }) {
+			return f, diag.Errorf("%w; for Haven's own agent, write %s", err, diag.Own(m.Usage))
 		}
 	}
-	if form, ok := nativeForms[strings.ToLower(name)]; ok && errors.Is(err, ErrNotFound) {
-		return f, diag.Errorf("%w; for Haven's own agent, write %s", err, form)
-	}
-	if errors.Is(err, ErrNotFound) && r.options.OCF != nil {
+	if r.options.OCF != nil {
 		return r.findWrappedOCF(name, err)
 	}
 	return f, err

@@ -12,6 +12,7 @@ import (
 	"haven/agents"
 	"haven/agents/standard"
 	"haven/config"
+	"haven/problem"
 )
 
 // node is a node's directories of scripts.
@@ -82,7 +83,7 @@ func TestFind(t *testing.T) {
 		{name: "dir", absent: true, wrong: "dir is not a regular file"},
 		{name: "nowhere", absent: true, wrong: `not a native agent, and was not found in ` + n.first + ", " + n.second + ", " + n.init},
 		{name: "Filesystem", kind: agents.Native, found: "Filesystem"},
-		{name: "Route", absent: true, wrong: "this version has no native Route agent"},
+		{name: "Route", absent: true, wrong: "write route::to::via"},
 		{name: "systemd:nginx", absent: true, wrong: "no such agent: systemd is not running on this node"},
 		{name: "ocf:heartbeat:mysql", absent: true, wrong: "not installed on this node"},
 		{name: "../init.d/nginx", wrong: "not a valid script name"},
@@ -184,7 +185,7 @@ func TestComplete(t *testing.T) {
 		config.Resource{Name: "d", Agent: "Delay", Args: []string{"90", "1"}, MonitorInterval: time.Minute},
 	)
 	for _, p := range agents.Complete(c, n.registry(false)) {
-		if p.Resource == "r0" && p.Warning {
+		if p.Resource == "r0" && p.Level == problem.Warn {
 			continue // what this machine lacks of DRBD
 		}
 		t.Errorf("problem: %v", p)
@@ -220,7 +221,7 @@ func TestExclusiveByDefinition(t *testing.T) {
 		for _, witness := range []bool{false, true} {
 			for range 2 { // it may be completed again
 				for _, p := range agents.Complete(c, newNode(t).registry(witness)) {
-					if !p.Warning {
+					if p.Level == problem.Crit {
 						t.Errorf("%s: %v", word, p)
 					}
 				}
@@ -263,17 +264,17 @@ func TestCompleteIsTheSameEverywhere(t *testing.T) {
 		texts = append(texts, string(b))
 		var fatal, warnings []string
 		for _, p := range problems {
-			if p.Resource == "drbddisk" && p.Warning {
+			if p.Resource == "drbddisk" && p.Level == problem.Warn {
 				continue // what this machine lacks of DRBD
 			}
-			if p.Warning {
+			if p.Level == problem.Warn {
 				warnings = append(warnings, p.Resource)
 			} else {
 				fatal = append(fatal, p.Resource)
 			}
 		}
 		got := strings.Join(fatal, " ") + "; " + strings.Join(warnings, " ")
-		want := []string{"; ", "Route; svc lsb:other LVM ldirectord", "; svc lsb:other Route LVM"}[len(texts)-1]
+		want := []string{"; ", "; svc lsb:other Route LVM ldirectord", "; svc lsb:other Route LVM"}[len(texts)-1]
 		if got != want {
 			t.Errorf("registry %d: problems %q, want %q", len(texts), got, want)
 		}
@@ -306,7 +307,8 @@ func TestCompleteRefuses(t *testing.T) {
 	} {
 		c.r.Name, c.r.Line = "x", 7
 		problems := agents.Complete(cluster(c.r), n.registry(false))
-		if len(problems) != 1 || problems[0].Warning || problems[0].Line != 7 || problems[0].Group != "web" || !strings.Contains(problems[0].Error(), c.wrong) {
+		if len(problems) != 1 || problems[0].Level == problem.Warn || problems[0].Line != 7 || problems[0].Group != "web" ||
+			!strings.Contains(problems[0].Headline, c.wrong) {
 			t.Errorf("%+v: got %v, want %q", c.r, problems, c.wrong)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // groupResource is a resource together with its group.
@@ -15,6 +16,19 @@ type groupResource struct {
 	resource *config.Resource
 	file     string // path of the script or unit; its name if it is not installed
 }
+
+// locate returns p with the resource as its subject, and its line.
+func (a groupResource) locate(p problem.Problem) problem.Problem {
+	p.Group = a.group.Name
+	p.Resource = a.resource.Name
+	p.Line = a.resource.Line
+	return p
+}
+
+// shared is the code of a resource that is in two groups, or twice in one.
+var shared = problem.Declare("resource-shared", problem.Kind{
+	Meaning: "Two resources that may meet on a node control the same service or storage.",
+})
 
 // conflictsWith reports whether a and b control the same thing from two groups that may share a node.
 func (a groupResource) conflictsWith(b groupResource) bool {
@@ -34,9 +48,8 @@ func intersects(a, b []string) bool {
 
 // sharedResources finds resources that appear in two groups. If both groups are on one node, stopping
 // one also stops the other's resource.
-func (reg *Registry) sharedResources(c *config.Cluster) []Problem {
+func (reg *Registry) sharedResources(c *config.Cluster) (problems []problem.Problem) {
 	var seen []groupResource
-	var problems []Problem
 	for gi := range c.Groups {
 		g := &c.Groups[gi]
 		for ri := range g.Resources {
@@ -45,7 +58,7 @@ func (reg *Registry) sharedResources(c *config.Cluster) []Problem {
 			earlier := seen
 			seen = append(seen, current)
 			independent := current.file == "" && !r.Exclusive
-			if independent || IsNFSServer(r.Agent) { // see sharedNFSServers
+			if independent || reg.singleton(*r) != "" { // see sharedSingletons
 				continue
 			}
 			i := slices.IndexFunc(earlier, current.conflictsWith)
@@ -54,16 +67,16 @@ func (reg *Registry) sharedResources(c *config.Cluster) []Problem {
 			}
 
 			other := earlier[i]
-			p := Problem{Group: g.Name, Resource: r.Name, Line: r.Line, Warning: true}
-			p.Text = fmt.Sprintf("it is also in group %s: if both groups are on one node, "+
+			p := problem.Problem{Code: shared, Level: problem.Warn}
+			p.Headline = fmt.Sprintf("it is also in group %s: if both groups are on one node, "+
 				"stopping one also stops it for the other; make both groups depend on a check of it instead "+
 				"([checks.NAME] with unit and everywhere = true)", other.group.Name)
 			if r.Exclusive {
-				p.Warning = reg.options.Lenient || reg.options.Witness
-				p.Text = fmt.Sprintf("it is the same storage as %s/%s: put it and everything that uses it in one group",
+				p.Level = reg.refusalLevel()
+				p.Headline = fmt.Sprintf("it is the same storage as %s/%s: put it and everything that uses it in one group",
 					other.group.Name, other.resource.Name)
 			}
-			problems = append(problems, p)
+			problems = append(problems, current.locate(p))
 		}
 	}
 	return problems

@@ -8,6 +8,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/problem"
 )
 
 // TestShared: if two groups share something, one group stops it for the other too.
@@ -43,17 +44,18 @@ func TestShared(t *testing.T) {
 				words := strings.Split(word, "::")
 				return config.Group{Name: name, Nodes: strings.Fields(nodes), Resources: []config.Resource{{Name: words[0], Agent: words[0], Args: words[1:]}}}
 			}
-			var got []agents.Problem
+			var got problem.List
 			for _, p := range agents.Complete(&config.Cluster{Groups: []config.Group{of("web", c.web, "n1 n2"), of("ftp", c.ftp, c.nodes)}},
 				n.registry(false)) {
-				if strings.Contains(p.Text, "it is also in group") || strings.Contains(p.Text, "the same storage") {
+				if p.Code == "resource-shared" {
 					got = append(got, p)
 				}
 			}
 			if len(got) == 0 && c.want == "" {
 				return
 			}
-			if len(got) != 1 || c.want == "" || !strings.HasPrefix(got[0].Error(), c.want) || got[0].Warning != c.warning {
+			if len(got) != 1 || c.want == "" || !strings.HasPrefix(got[0].Group+"/"+got[0].Resource+": "+got[0].Headline, c.want) ||
+				(got[0].Level == problem.Warn) != c.warning {
 				t.Errorf("got %v, want %q", got, c.want)
 			}
 		})

@@ -17,7 +17,7 @@ var (
 	// Unusable leaves the file valid for other nodes. But Haven must not take over from another cluster manager until it
 	// is fixed.
 	Unusable = problem.Declare("config-unusable", problem.Kind{
-		Meaning:           "A node lacks something that a resource, a check or a hook needs.",
+		Meaning:           "A node lacks something that a check or a hook needs.",
 		EndangersFailover: true,
 	})
 )

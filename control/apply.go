@@ -38,9 +38,11 @@ type Applied struct {
 	Diff     []config.Change `json:"diff,omitempty"`    // in the configuration; Changes is what becomes of the groups
 	Errors   problem.List    `json:"errors,omitempty"`
 	Warnings problem.List    `json:"warnings,omitempty"`
+	// Objections are the reasons to refuse a valid file. Text has them too.
+	Objections problem.List `json:"objections,omitempty"`
 	// MissingDependencies lists the groups that some node cannot run at present. Until the file is in force, it
 	// covers only the node that checked the file.
-	MissingDependencies []api.MissingDependency `json:"missing_dependencies,omitempty"`
+	MissingDependencies problem.List `json:"missing_dependencies,omitempty"`
 }
 
 // Name returns how messages refer to the configuration: by its version, or by its digest while it has none.

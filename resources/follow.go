@@ -23,7 +23,7 @@ type View interface {
 }
 
 // Follow runs the background work for the resources that this node may run, until the
-// context ends. It reports missing dependencies (agents.PrerequisiteChecker) and the state of local data
+// context ends. It reports missing dependencies (agents.Diagnoser) and the state of local data
 // (agents.Replicated), prepares starts (agents.Preparer) and does standby work
 // (agents.Standby). Call KillOrphans first.
 //

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"haven/agents"
-	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 const (
@@ -181,23 +181,23 @@ func (m *Manager) MissingPrerequisite(ctx context.Context, g config.Group) strin
 	return ""
 }
 
-// startPredictor is an agent that can tell, beyond its prerequisites, why a start would fail now.
-type startPredictor interface {
-	PredictStart(c *agents.Call) string
+// PredictStart returns the problems that r would have on this node once the resources pending have started. It does
+// not probe the network, and is safe for concurrent use.
+func (m *Manager) PredictStart(ctx context.Context, group string, r config.Resource, pending []config.Resource) problem.List {
+	return m.try(ctx, &agents.Call{Group: group, Resource: r, Earlier: pending, Uncontested: true})
 }
 
-// PredictStart returns why r would not start on this node once the resources pending have started, or "" if no reason
-// is known. It changes nothing, and is safe for concurrent use.
-func (m *Manager) PredictStart(r config.Resource, pending []config.Resource) string {
-	if p, ok := m.agent(r.Agent).(startPredictor); ok {
-		return p.PredictStart(&agents.Call{Resource: r, Earlier: pending, Log: m.options.Log})
-	}
-	return ""
+// try diagnoses a resource that a change would add.
+func (m *Manager) try(ctx context.Context, c *agents.Call) problem.List {
+	c.Depth = agents.Trial
+	c.Runner = transientRunner{Programs{Purpose: "inspection"}}
+	c.Log = m.options.Log
+	return agents.Diagnose(ctx, m.agent(c.Resource.Agent), c)
 }
 
 // Duplicates returns the virtual IPs that next adds to this node's groups, and that another machine uses.
 // It probes the network, which takes a moment. It is safe for concurrent use.
-func (m *Manager) Duplicates(ctx context.Context, old, next *config.Cluster) []api.MissingDependency {
+func (m *Manager) Duplicates(ctx context.Context, old, next *config.Cluster) problem.List {
 	known := map[netip.Addr]bool{}
 	for i := range old.Groups {
 		for _, a := range old.Groups[i].Addresses() {
@@ -205,36 +205,22 @@ func (m *Manager) Duplicates(ctx context.Context, old, next *config.Cluster) []a
 		}
 	}
 
-	var added []config.Resource
-	var duplicates []api.MissingDependency
+	var added []*agents.Call
 	for _, g := range next.Groups {
 		for _, r := range g.Resources {
 			if a, ok := r.ServiceAddress(); ok && !known[a] && slices.Contains(g.Nodes, m.options.Node) {
-				added = append(added, r)
-				duplicates = append(duplicates, api.MissingDependency{Group: g.Name, Node: m.options.Node})
+				added = append(added, &agents.Call{Group: g.Name, Resource: r})
 			}
 		}
 	}
 
-	for i, who := range m.probeAddresses(ctx, added) {
-		if who != "" {
-			duplicates[i].Text = added[i].Name + ": " + who
-		}
+	var probing sync.WaitGroup
+	found := make([]problem.List, len(added))
+	for i, c := range added {
+		probing.Go(func() { found[i] = m.try(ctx, c) })
 	}
-	return slices.DeleteFunc(duplicates, func(x api.MissingDependency) bool { return x.Text == "" })
-}
-
-// probeAddresses probes all addresses in parallel. For each it describes the machine that answered, or returns "".
-func (m *Manager) probeAddresses(ctx context.Context, addresses []config.Resource) []string {
-	var asking sync.WaitGroup
-	who := make([]string, len(addresses))
-	for i, r := range addresses {
-		if d, ok := m.agent(r.Agent).(agents.DuplicateDetector); ok {
-			asking.Go(func() { who[i] = d.Duplicate(ctx, r) })
-		}
-	}
-	asking.Wait()
-	return who
+	probing.Wait()
+	return slices.DeleteFunc(slices.Concat(found...), func(p problem.Problem) bool { return p.Code != agents.Duplicate })
 }
 
 // findMissing finds the first resource of a group that cannot run on this node as it is now.

@@ -17,6 +17,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/config"
 	"haven/internal/clock"
+	"haven/problem"
 )
 
 // fakePrerequisites is an agent whose prerequisites this node may lack.
@@ -27,14 +28,14 @@ type fakePrerequisites struct {
 	hangs string            // resource
 }
 
-func (a *fakePrerequisites) MissingPrerequisite(_ context.Context, c *agents.Call) string {
+func (a *fakePrerequisites) Diagnose(_ context.Context, c *agents.Call) []problem.Problem {
 	a.mu.Lock()
 	why, hangs := a.lacks[c.Resource.Name], a.hangs == c.Resource.Name
 	a.mu.Unlock()
 	if hangs {
 		time.Sleep(inspectOverdue + 20*time.Second) // no context helps
 	}
-	return why
+	return agents.Finding(agents.MissingPrerequisite, why)
 }
 
 func (a *fakePrerequisites) set(resource, why string) {

@@ -3,6 +3,7 @@ package resources
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -47,8 +48,8 @@ func runStandalone(ctx context.Context, reg *agents.Registry, call *agents.Call,
 	if err := found.Agent.Check(r); err != nil {
 		return api.Failed, "", err
 	}
-	if err := agents.Validate(found.Agent, r); err != nil {
-		return api.Failed, "", err
+	if invalid := agents.Validate(found.Agent, r); len(invalid) > 0 {
+		return api.Failed, "", errors.New(agents.Describe(invalid[0]))
 	}
 	timeout, err := testTimeout(found.Agent, r, action)
 	if err != nil {

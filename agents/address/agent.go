@@ -24,6 +24,7 @@ import (
 	"haven/config"
 	"haven/director/realserver"
 	"haven/internal/network"
+	"haven/problem"
 )
 
 // Agent is the address agent. It works in the network namespace of the process.
@@ -42,19 +43,19 @@ type Agent struct {
 func New() *Agent { return new(Agent) }
 
 var (
-	_ agents.Agent               = (*Agent)(nil)
-	_ agents.PrerequisiteChecker = (*Agent)(nil)
-	_ agents.DuplicateDetector   = (*Agent)(nil)
-	_ agents.Expiring            = (*Agent)(nil)
+	_ agents.Agent     = (*Agent)(nil)
+	_ agents.Diagnoser = (*Agent)(nil)
+	_ agents.Expiring  = (*Agent)(nil)
 )
 
 // Metadata describes the agent.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:    "IPaddr2",
-		Aliases: []string{"IPaddr", "IPv6addr"},
-		Summary: "a virtual IP (IPv4 or IPv6) that moves with its group",
-		Usage:   "addr[/bits[/iface[:label]][/broadcast]]",
+		Name:     "IPaddr2",
+		Aliases:  []string{"IPaddr", "IPv6addr"},
+		Summary:  "a virtual IP (IPv4 or IPv6) that moves with its group",
+		Usage:    "addr[/bits[/iface[:label]][/broadcast]]",
+		Provides: config.ProvidesNothing,
 		Params: []agents.Param{
 			{Name: "ip", Required: true, Doc: "the IP address; alias: ipv6addr"},
 			{Name: "cidr_netmask", Doc: "prefix length or IPv4 netmask; default: that of the most specific connected route, or a host address if nic is set"},
@@ -74,9 +75,24 @@ func (a *Agent) Check(r config.Resource) error {
 	return err
 }
 
-// MissingPrerequisite reports a configured interface that does not exist, which is probably a typo. It
+// Diagnose implements agents.Diagnoser.
+func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem {
+	found := agents.Finding(agents.MissingPrerequisite, a.missingPrerequisite(c))
+	if c.Depth == agents.Review {
+		found = append(found, a.review(c)...)
+	}
+	if c.Depth == agents.Trial {
+		found = append(found, agents.Finding(agents.Unstartable, a.predictStart(c))...)
+	}
+	if c.Depth == agents.Trial && !c.Uncontested {
+		found = append(found, agents.Finding(agents.Duplicate, a.findDuplicate(ctx, c.Resource))...)
+	}
+	return found
+}
+
+// missingPrerequisite reports a configured interface that does not exist, which is probably a typo. It
 // ignores an interface that is only down, or that an earlier resource may create.
-func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
+func (a *Agent) missingPrerequisite(c *agents.Call) string {
 	x, err := a.definitions.parse(&c.Resource)
 	if err != nil || x.Interface == "" {
 		return ""
@@ -154,8 +170,8 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	return a.removeFromLoopback(c, s, r)
 }
 
-// Duplicate runs the same duplicate address detection as a start.
-func (a *Agent) Duplicate(ctx context.Context, r config.Resource) string {
+// findDuplicate runs the same duplicate address detection as a start.
+func (a *Agent) findDuplicate(ctx context.Context, r config.Resource) string {
 	x, err := a.definitions.parse(&r)
 	if err != nil {
 		return ""

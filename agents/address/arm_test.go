@@ -270,7 +270,7 @@ func TestLacks(t *testing.T) {
 	}
 	for word, want := range map[string]string{"10.9.0.100": "", "10.9.0.100/24": "", "10.9.0.100/24/v0": "",
 		"10.9.0.100/24/vo": "interface vo does not exist"} {
-		if got := New().MissingPrerequisite(t.Context(), call(word)); got != want {
+		if got := agents.WhatIsMissing(t.Context(), New(), call(word)); got != want {
 			t.Errorf("%s lacks %q, want %q", word, got, want)
 		}
 	}

@@ -1,23 +1,23 @@
 package address
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"haven/agents"
 	"haven/config"
+	"haven/problem"
 )
 
 // A stopped address with lvs_support is kept on lo, which makes the node a real server of
 // the active director (see package director/realserver).
 
 var (
-	_ agents.Standby  = (*Agent)(nil)
-	_ agents.Verifier = (*Agent)(nil)
+	_ agents.Standby = (*Agent)(nil)
 )
 
 var errNoLoopback = errors.New("lvs_support: no state directory is configured")
@@ -92,30 +92,25 @@ func LogLoopbackChanges(c *agents.Call, changed []string) {
 	}
 }
 
-// Verify warns about an interface that may be a typo, and about forwarding loops caused by lvs_support.
-func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
-	s, err := FromResource(g.Resources[i])
+// review warns about an interface that may be a typo, and about forwarding loops caused by lvs_support.
+func (a *Agent) review(c *agents.Call) []problem.Problem {
+	s, err := FromResource(c.Resource)
 	if err != nil {
 		return nil
 	}
-	call := &agents.Call{Earlier: g.Resources[:i]}
-	warnings := a.unknownInterfaceWarnings(call, s)
-	warnings = append(warnings, guessedInterfaceWarnings(c, call, g, s)...)
+	warnings := agents.Finding(agents.Doubtful, cmp.Or(a.unknownInterfaceWarning(c, s), guessedInterfaceWarning(c, s)))
 	if s.RealServer {
-		warnings = append(warnings, ForwardingLoops(c, s.Addr)...)
+		warnings = append(warnings, ForwardingLoops(c.Cluster, s.Addr)...)
 	}
 	return warnings
 }
 
 // ForwardingLoops returns a warning for each director of the address that keeps its table on
 // standby nodes. With the address on lo, those nodes would balance forwarded packets again.
-func ForwardingLoops(c *config.Cluster, a netip.Addr) (warnings []string) {
-	if c == nil {
-		return nil
-	}
+func ForwardingLoops(c *config.Cluster, a netip.Addr) (warnings []problem.Problem) {
 	for _, d := range c.Directors {
 		if d.Everywhere && slices.ContainsFunc(d.Virtual, func(v config.Virtual) bool { return v.Address.Addr() == a }) {
-			warnings = append(warnings, fmt.Sprintf("[ipvs.%s] has everywhere = true, and %s is on lo of the standby nodes: "+
+			warnings = append(warnings, agents.Warningf(d.Name+" "+a.String(), "[ipvs.%s] has everywhere = true, and %s is on lo of the standby nodes: "+
 				"they balance forwarded packets again, so packets may loop; remove everywhere", d.Name, a))
 		}
 	}

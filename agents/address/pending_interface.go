@@ -47,18 +47,18 @@ func notCreatedError(c *agents.Call, s Spec) error {
 		s.Interface, joinNames(c.InterfaceCreators()))
 }
 
-// unknownInterfaceWarnings warns of an interface that is missing here, unless an earlier resource
+// unknownInterfaceWarning warns of an interface that is missing here, unless an earlier resource
 // mentions it, as wg-quick@wg0 does.
-func (a *Agent) unknownInterfaceWarnings(c *agents.Call, s Spec) []string {
+func (a *Agent) unknownInterfaceWarning(c *agents.Call, s Spec) string {
 	mentions := func(r config.Resource) bool {
 		words := slices.Concat([]string{r.Name, r.Agent}, r.Args, slices.Collect(maps.Values(r.Params)))
 		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(w, s.Interface) })
 	}
 	if !a.isInterfacePending(c, s) || slices.ContainsFunc(c.InterfaceCreators(), mentions) {
-		return nil
+		return ""
 	}
-	return []string{fmt.Sprintf("interface %s does not exist: the start will fail unless %s creates it; check the name with ip link",
-		s.Interface, joinNames(c.InterfaceCreators()))}
+	return fmt.Sprintf("interface %s does not exist: the start will fail unless %s creates it; check the name with ip link",
+		s.Interface, joinNames(c.InterfaceCreators()))
 }
 
 func joinNames(resources []config.Resource) string {

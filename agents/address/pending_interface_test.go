@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/agents/agentstest"
 	"haven/config"
 	"haven/test/namespace"
 )
@@ -15,9 +16,9 @@ func TestInterfaceFromGroup(t *testing.T) {
 	namespace.Need(t)
 	a, c := New(), call("10.8.0.1/24/wg0")
 	after := func(agent string) (lacks, warnings string) {
-		c.Earlier = []config.Resource{{Name: agent, Agent: agent}}
-		return a.MissingPrerequisite(t.Context(), c),
-			strings.Join(a.Verify(nil, &config.Group{Resources: []config.Resource{c.Earlier[0], c.Resource}}, 1), "\n")
+		c.Earlier = []config.Resource{{Name: agent, Agent: agent, Exclusive: agents.IsStorage(agent)}}
+		return agents.WhatIsMissing(t.Context(), a, c),
+			strings.Join(agentstest.Warnings(t, a, nil, &config.Group{Resources: []config.Resource{c.Earlier[0], c.Resource}}, 1), "\n")
 	}
 	if lacks, warnings := after("Filesystem"); !strings.Contains(lacks, "interface wg0 does not exist") || warnings != "" {
 		t.Errorf("after storage: lacks %q, warns %q", lacks, warnings)

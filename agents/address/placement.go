@@ -106,9 +106,9 @@ func noSubnetError(s Spec) error {
 	return interfaceError("no interface of this node has a connected route to it; specify the interface: " + exampleSpec(s))
 }
 
-// PredictStart returns why the address could not start, or would be useless, in this node's present network, or "". That is
+// predictStart returns why the address could not start, or would be useless, in this node's present network, or "". That is
 // no missing prerequisite, because a subnet may come and go. It changes nothing.
-func (a *Agent) PredictStart(c *agents.Call) string {
+func (a *Agent) predictStart(c *agents.Call) string {
 	x, err := a.definitions.parse(&c.Resource)
 	if err != nil {
 		return ""
@@ -238,31 +238,31 @@ func exampleSpec(s Spec) string {
 	return s.String()
 }
 
-// guessedInterfaceWarnings warns of an address without an interface, if no subnet of this node tells which one is meant.
-func guessedInterfaceWarnings(cluster *config.Cluster, c *agents.Call, g *config.Group, s Spec) []string {
+// guessedInterfaceWarning warns of an address without an interface, if no subnet of this node tells which one is meant.
+func guessedInterfaceWarning(c *agents.Call, s Spec) string {
 	if s.Interface != "" {
-		return nil
+		return ""
 	}
 	if config.IsIPv6LinkLocal(s.Addr) {
-		return []string{"every interface has the link-local subnet, so the choice is arbitrary; specify the interface: " + exampleSpec(s)}
+		return "every interface has the link-local subnet, so the choice is arbitrary; specify the interface: " + exampleSpec(s)
 	}
 	k, err := openKernel()
-	if err != nil || cluster == nil || !k.isNodeOf(cluster, g) {
-		return nil
+	if err != nil || !k.isNodeOf(c.Cluster, c.Definition) {
+		return ""
 	}
 	if len(k.Covering(s.Addr)) > 0 || len(c.InterfaceCreators()) > 0 {
-		return nil
+		return ""
 	}
 	p, err := k.choosePlacement(s, placement{})
 	switch {
 	case err != nil:
-		return []string{err.Error()}
+		return err.Error()
 	case p.bits == 0:
-		return []string{fmt.Sprintf("the address is in no subnet of this node, so it will be added to %s, "+
+		return fmt.Sprintf("the address is in no subnet of this node, so it will be added to %s, "+
 			"which has a gateway for it; specify the interface: %s",
-			p.link.Name, exampleSpec(s))}
+			p.link.Name, exampleSpec(s))
 	}
-	return nil
+	return ""
 }
 
 // isNodeOf reports whether this machine is one of the group's nodes. Otherwise its subnets are irrelevant.

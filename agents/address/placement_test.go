@@ -186,13 +186,13 @@ func TestPredictStart(t *testing.T) {
 		"10.9.0.255/24":    "it is the broadcast address of 10.9.0.0/24",
 		"10.9.0.0":         "it is the network address of 10.9.0.0/24",
 	} {
-		if got := New().PredictStart(call(word)); got != expected {
+		if got := New().predictStart(call(word)); got != expected {
 			t.Errorf("%s: %q, want %q", word, got, expected)
 		}
 	}
 	c := call("10.9.9.100/24")
 	c.Earlier = []config.Resource{{Name: "tunnel", Agent: "systemd:wg-quick@wg0"}}
-	if got := New().PredictStart(c); got != "" {
+	if got := New().predictStart(c); got != "" {
 		t.Errorf("after a resource that may create the subnet: %s", got)
 	}
 }

@@ -5,7 +5,6 @@ package answer
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -18,6 +17,7 @@ import (
 	"haven/config"
 	"haven/internal/diag"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // Agent keeps a port open while its resource runs. The daemon itself listens, so a node
@@ -28,18 +28,19 @@ type Agent struct {
 }
 
 var (
-	_ agents.Agent    = (*Agent)(nil)
-	_ agents.Verifier = (*Agent)(nil)
+	_ agents.Agent     = (*Agent)(nil)
+	_ agents.Diagnoser = (*Agent)(nil)
 )
 
 // Metadata describes the agent.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:    "answer",
-		Summary: "answers a load balancer's TCP and HTTP health checks on the node that runs the group",
-		Usage:   "answer::port",
-		Params:  []agents.Param{{Name: "port", Required: true, Doc: "the TCP port that the load balancer probes"}},
-		Timing:  agents.Timing{Start: 5 * time.Second, Stop: 5 * time.Second, Monitor: 5 * time.Second, Interval: 5 * time.Second},
+		Name:     "answer",
+		Summary:  "answers a load balancer's TCP and HTTP health checks on the node that runs the group",
+		Usage:    "answer::port",
+		Provides: config.ProvidesNothing,
+		Params:   []agents.Param{{Name: "port", Required: true, Doc: "the TCP port that the load balancer probes"}},
+		Timing:   agents.Timing{Start: 5 * time.Second, Stop: 5 * time.Second, Monitor: 5 * time.Second, Interval: 5 * time.Second},
 	}
 }
 
@@ -74,15 +75,13 @@ func (*Agent) Check(r config.Resource) error {
 	return err
 }
 
-// Verify warns unless the resource is the last of its group.
-func (*Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
-	if i == len(g.Resources)-1 {
+// Diagnose warns unless the resource is the last of its group.
+func (*Agent) Diagnose(_ context.Context, c *agents.Call) []problem.Problem {
+	if len(c.Later) == 0 {
 		return nil
 	}
-	return []string{
-		fmt.Sprintf("%s should be last in the line: clients arrive as soon as it starts, and the resources after it restart whenever havend restarts",
-			g.Resources[i].Name),
-	}
+	return agents.Finding(agents.Doubtful, c.Resource.Name+" should be last in the line: clients arrive as soon as it starts, "+
+		"and the resources after it restart whenever havend restarts")
 }
 
 // Start opens the port.

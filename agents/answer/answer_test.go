@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/agents/agentstest"
 	"haven/config"
 )
 
@@ -117,10 +118,10 @@ func TestCheck(t *testing.T) {
 
 func TestPositionInGroup(t *testing.T) {
 	g := &config.Group{Resources: []config.Resource{{Name: "answer"}, {Name: "nginx"}, {Name: "answer"}}}
-	if warnings := (&Agent{}).Verify(nil, g, 0); len(warnings) != 1 || !strings.Contains(warnings[0], "last in the line") {
+	if warnings := agentstest.Warnings(t, &Agent{}, nil, g, 0); len(warnings) != 1 || !strings.Contains(warnings[0], "last in the line") {
 		t.Errorf("%q", warnings)
 	}
-	if warnings := (&Agent{}).Verify(nil, g, 2); warnings != nil {
+	if warnings := agentstest.Warnings(t, &Agent{}, nil, g, 2); warnings != nil {
 		t.Errorf("%q", warnings)
 	}
 }

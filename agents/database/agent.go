@@ -18,6 +18,7 @@ import (
 	"haven/config"
 	"haven/internal/diag"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // Name is the agent's name in a group's line.
@@ -70,10 +71,9 @@ type Host struct {
 }
 
 var (
-	_ agents.Agent               = (*Agent)(nil)
-	_ agents.Waiter              = (*Agent)(nil)
-	_ agents.PrerequisiteChecker = (*Agent)(nil)
-	_ agents.Verifier            = (*Agent)(nil)
+	_ agents.Agent     = (*Agent)(nil)
+	_ agents.Waiter    = (*Agent)(nil)
+	_ agents.Diagnoser = (*Agent)(nil)
 )
 
 const defaultMaxLag = 10 * time.Second
@@ -92,10 +92,11 @@ var params = []agents.Param{
 // Metadata describes the agent.
 func (a *Agent) Metadata(r config.Resource) agents.Metadata {
 	m := agents.Metadata{
-		Name:    Name,
-		Summary: "the primary of a replicated database; on the group's other nodes its server runs as a replica",
-		Usage:   "primary::unit",
-		Params:  params,
+		Name:         Name,
+		Summary:      "the primary of a replicated database; on the group's other nodes its server runs as a replica",
+		Usage:        "primary::unit",
+		Params:       params,
+		FaultsFollow: true, // a move would only shift its load
 		Timing: agents.Timing{
 			Start:    10 * time.Minute,
 			Stop:     30 * time.Second,
@@ -223,8 +224,34 @@ func (def *definition) parseReplication() (err error) {
 	return nil
 }
 
-// MissingPrerequisite reports a unit that is not installed, or a server that Haven cannot identify.
-func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string {
+// unidentified refuses a change, because another node's server, which may be empty, would become the primary.
+var unidentified = problem.Declare("database-unidentified", problem.Kind{
+	Meaning: "A database is to be added while one of its servers is running, and Haven cannot identify that server.",
+})
+
+// Diagnose implements agents.Diagnoser. It leaves a Survey to the inspector, which reports on running servers.
+func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem {
+	if c.Depth == agents.Survey {
+		return nil
+	}
+	found := agents.Finding(agents.MissingPrerequisite, a.missingPrerequisite(ctx, c))
+	switch {
+	case c.Depth == agents.Review && len(found) == 0:
+		return a.review(ctx, c)
+	case c.Depth == agents.Trial && len(found) > 0 && a.isRunning(ctx, c.Resource):
+		return append(found, problem.Problem{
+			Code:     unidentified,
+			Level:    problem.Crit,
+			Headline: "a running database server cannot be managed",
+			Cause:    found[0].Headline,
+			Fix:      "correct the unit or the server's settings as the cause says, and apply the configuration again",
+		})
+	}
+	return found
+}
+
+// missingPrerequisite reports a unit that is not installed, or a server that Haven cannot identify.
+func (a *Agent) missingPrerequisite(ctx context.Context, c *agents.Call) string {
 	def, err := a.parseDefinition(c.Resource)
 	if err != nil {
 		return err.Error()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/agents/agentstest"
 	"haven/agents/systemd"
 	"haven/cluster/replication"
 	"haven/config"
@@ -298,7 +299,7 @@ func TestPrepare(t *testing.T) {
 	}
 	f.settings = []Setting{{Reason: "b", File: old, Line: "b = 2"}, {Reason: "c", File: made, Line: "c = 3", Restart: true}, {Reason: "ask a person"}}
 	g := &twoLinks.Groups[0]
-	if got := f.agent.Verify(twoLinks, g, 0); len(got) != 2 || !strings.Contains(got[1], "add `b = 2` to "+old+" (b); ") {
+	if got := agentstest.Warnings(t, f.agent, twoLinks, g, 0); len(got) != 2 || !strings.Contains(got[1], "add `b = 2` to "+old+" (b); ") {
 		t.Errorf("%q", got)
 	}
 	fresh := []Setting{{Reason: "a", File: "x", Line: "a"}, {Reason: "b", File: "x", Line: "b"}, {Reason: "c", File: "y", Line: "c", Replace: true}}

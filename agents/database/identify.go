@@ -88,16 +88,13 @@ func (a *Agent) WhyUnidentified(ctx context.Context, r config.Resource) string {
 	return ""
 }
 
-// WhyRefused is WhyUnidentified for a server that is running. Its database must not be added to the cluster: another
-// node's server, which may be empty, would become the primary.
-func (a *Agent) WhyRefused(ctx context.Context, r config.Resource) string {
+// isRunning reports whether this node's server of a resource has a process.
+func (a *Agent) isRunning(ctx context.Context, r config.Resource) bool {
 	def, err := a.parseDefinition(r)
 	if err != nil {
-		return ""
+		return false
 	}
 	unit, _ := a.Unit(def.unit) // parseDefinition has validated the name
-	if pid, _ := unit.PID(ctx); pid == 0 {
-		return ""
-	}
-	return a.WhyUnidentified(ctx, r)
+	pid, _ := unit.PID(ctx)
+	return pid != 0
 }

@@ -11,6 +11,7 @@ import (
 
 	"haven/agents"
 	"haven/cluster/replication"
+	"haven/problem"
 )
 
 func TestAnUnidentifiedServerIsLeftRunning(t *testing.T) {
@@ -34,7 +35,8 @@ func TestAnUnidentifiedServerIsLeftRunning(t *testing.T) {
 			if _, err := f.agent.Prepare(t.Context(), twoLinks, &twoLinks.Groups[0]); !errors.Is(err, ErrUnidentified) {
 				t.Errorf("prepare: %v", err)
 			}
-			if f.agent.WhyRefused(t.Context(), resource) == "" {
+			trial := f.agent.Diagnose(t.Context(), &agents.Call{Resource: resource, Depth: agents.Trial})
+			if p, _ := agents.First(trial, unidentified); p.Level != problem.Crit {
 				t.Error("the configuration is accepted")
 			}
 			f.did("")

@@ -12,12 +12,14 @@ import (
 	"strings"
 	"time"
 
+	"haven/agents"
 	"haven/agents/database/datadir"
 	"haven/cluster/replication"
 	"haven/config"
 	"haven/internal/diag"
 	"haven/internal/process"
 	"haven/internal/safefile"
+	"haven/problem"
 )
 
 // verifyTimeout limits the verification of one server's settings.
@@ -33,30 +35,27 @@ func (a *Agent) openLocal(c *config.Cluster, group string, r config.Resource) (d
 	return def, unit, a.open(def, peers(c, group), unit, func() string { return "" }), nil
 }
 
-// Verify warns of each unsuitable setting of this node's server, with the line that fixes it. Everything that
+// review warns of each unsuitable setting of this node's server, with the line that fixes it. Everything that
 // haven database prepare fixes is combined into one warning.
-func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) (warnings []string) {
-	def, unit, server, err := a.openLocal(c, g.Name, g.Resources[i])
+func (a *Agent) review(ctx context.Context, c *agents.Call) (warnings []problem.Problem) {
+	if a.Runner == nil || !slices.Contains(c.Definition.Nodes, a.Node) {
+		return nil
+	}
+	def, unit, server, err := a.openLocal(c.Cluster, c.Group, c.Resource)
 	if err != nil {
 		return nil
 	}
 	defer closeServer(server)
-	ctx, cancel := context.WithTimeout(context.Background(), verifyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
-	if a.Runner == nil || !slices.Contains(g.Nodes, a.Node) || unit.MissingPrerequisite(ctx) != "" {
-		return nil
-	}
-	if a.WhyUnidentified(ctx, g.Resources[i]) != "" { // MissingPrerequisite reports it
-		return nil
-	}
 
 	settings, err := runCancelable(ctx, server.Settings)
 	if err != nil && !errors.Is(err, fs.ErrPermission) {
-		warnings = append(warnings, fmt.Sprintf("the settings of %s cannot be read: %v", def.unit, err))
+		warnings = append(warnings, agents.Warningf("settings", "the settings of %s cannot be read: %v", def.unit, err))
 	}
 	for _, s := range settings {
 		if s.Line == "" {
-			warnings = append(warnings, s.String())
+			warnings = append(warnings, agents.Warningf(s.Reason, "%s", s))
 		}
 	}
 
@@ -65,8 +64,8 @@ func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) (warnings []st
 		todo = append(todo, "run systemctl disable "+def.unit+"; otherwise it starts at boot, before the cluster has assigned its role")
 	}
 	if len(todo) > 0 {
-		warnings = append(warnings, fmt.Sprintf("run haven database prepare %s, which makes these changes: %s",
-			g.Name, strings.Join(todo, "; ")))
+		warnings = append(warnings, agents.Warningf("prepare", "run haven database prepare %s, which makes these changes: %s",
+			c.Group, strings.Join(todo, "; ")))
 	}
 	return warnings
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"haven/agents"
+	"haven/problem"
 )
 
 var _ agents.Replicated = (*Agent)(nil)
@@ -73,7 +74,7 @@ func (s *Status) CopyState(contacted bool) agents.CopyState {
 	}
 
 	if p, found := s.promotionObstacle(); found {
-		out.Unfit = p.String()
+		out.Unfit = agents.Describe(p)
 	}
 	mayBeStale := !contacted && len(s.Peers) > 0
 	if s.diskState() != UpToDate || mayBeStale {
@@ -83,8 +84,9 @@ func (s *Status) CopyState(contacted bool) agents.CopyState {
 }
 
 // promotionObstacle returns why a start would fail to promote this Secondary after all its waits.
-func (s *Status) promotionObstacle() (p Problem, found bool) {
+func (s *Status) promotionObstacle() (p problem.Problem, found bool) {
 	decision, p := s.DecidePromotion(settleTimeout, 0, true, 0)
+	p.Code = codeUnpromotable
 	return p, decision == PromoteNever
 }
 

@@ -33,24 +33,27 @@ type Agent struct {
 }
 
 var (
-	_ agents.Agent               = (*Agent)(nil)
-	_ agents.ShutdownPreparer    = (*Agent)(nil)
-	_ agents.PrerequisiteChecker = (*Agent)(nil)
+	_ agents.Agent            = (*Agent)(nil)
+	_ agents.ShutdownPreparer = (*Agent)(nil)
+	_ agents.Diagnoser        = (*Agent)(nil)
 )
 
 // Metadata describes the agent.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:    "drbddisk",
-		Summary: "a DRBD resource, Primary where the group runs",
-		Usage:   "drbddisk[::resource]",
+		Name:     "drbddisk",
+		Summary:  "a DRBD resource, Primary where the group runs",
+		Usage:    "drbddisk[::resource]",
+		Replaces: []string{"drbd"},
 		Params: []agents.Param{
 			{Name: "resource", Default: "all", Doc: "resource name in drbd.conf (alternative to the argument); default: all resources in drbd.conf"},
 			{Name: "connect_wait", Default: "5s",
 				Doc: "how long to wait for the peer, whose data may be newer, if the resource has not connected since it came up"},
 		},
-		Timing:    agents.Timing{Start: 60 * time.Second, Stop: 20 * time.Second, Monitor: 10 * time.Second, Interval: 10 * time.Second},
-		Exclusive: true,
+		Timing:       agents.Timing{Start: 60 * time.Second, Stop: 20 * time.Second, Monitor: 10 * time.Second, Interval: 10 * time.Second},
+		Exclusive:    true,
+		FaultsFollow: true, // the other copy may be unusable
+		Details:      "haven drbd status",
 	}
 }
 
@@ -134,8 +137,8 @@ func (a *Agent) Check(r config.Resource) error {
 	return err
 }
 
-// MissingPrerequisite reports that DRBD is not installed, or that drbd.conf does not define the resource.
-func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
+// missingPrerequisite reports that DRBD is not installed, or that drbd.conf does not define the resource.
+func (a *Agent) missingPrerequisite(c *agents.Call) string {
 	k := Kernel{Root: a.Root}
 	if _, err := k.findProgram("drbdadm"); err != nil {
 		return "drbddisk: " + err.Error()
@@ -164,10 +167,10 @@ func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
 	if len(known) == 0 {
 		known = []string{"none"}
 	}
-	problem := strings.TrimSpace("drbd.conf has no resource " + name)
+	fault := strings.TrimSpace("drbd.conf has no resource " + name)
 	fix := fmt.Sprintf("if it exists on the peer, run haven drbd resync %s %s; if it is new, run haven drbd create %[1]s DEVICE",
 		cmp.Or(name, "RESOURCE"), k.hostname())
-	return fmt.Sprintf("drbddisk: %s; defined resources: %s; %s", problem, strings.Join(known, ", "), fix)
+	return fmt.Sprintf("drbddisk: %s; defined resources: %s; %s", fault, strings.Join(known, ", "), fix)
 }
 
 func (a *Agent) kernel(c *agents.Call) *Kernel { return &Kernel{Runner: c.Runner, Root: a.Root} }

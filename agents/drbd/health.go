@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"haven/agents"
+	"haven/problem"
 )
 
 // Health returns a monitor's outcome and reason.
@@ -19,83 +20,100 @@ func (s *Status) Health() (agents.Outcome, string) {
 	outcome, problems := s.primaryProblems()
 	var reasons []string
 	for _, p := range problems {
-		reasons = append(reasons, p.String())
+		reasons = append(reasons, agents.Describe(p))
 	}
 	return outcome, strings.Join(reasons, "; ")
 }
 
 // primaryProblems returns the problems of a Primary, and the outcome of its monitor.
-func (s *Status) primaryProblems() (agents.Outcome, []Problem) {
+func (s *Status) primaryProblems() (agents.Outcome, []problem.Problem) {
 	for _, d := range s.Volumes {
 		if d.Role != primary {
-			return agents.Failed, []Problem{{Headline: fmt.Sprintf("volume %d (/dev/drbd%d) is %s while others are Primary", d.Volume, d.Minor, d.Role)}}
+			text := fmt.Sprintf("volume %d (/dev/drbd%d) is %s while others are Primary", d.Volume, d.Minor, d.Role)
+			return agents.Failed, agents.Finding(codeDisk, text)
 		}
 	}
 
 	good, reachable := s.upToDatePeer()
-	var all []Problem
+	var all []problem.Problem
 	switch disk := s.diskState(); {
 	case disk == UpToDate:
 	case !reachable:
-		return agents.Failed, []Problem{{
+		return agents.Failed, []problem.Problem{{
+			Code:     codeDisk,
 			Headline: fmt.Sprintf("this node's disk is %s and no peer with good data is connected", disk),
 			Impact:   "nothing can be read or written",
 		}}
 	case diskStateRank(disk) > diskStateRank(Inconsistent):
-		all = append(all, Problem{
+		all = append(all, problem.Problem{
+			Code:     codeDisk,
 			Headline: fmt.Sprintf("LOCAL DISK LOST (%s)", disk),
 			Impact:   fmt.Sprintf("all I/O goes to %s only", good.name()),
 			Fix:      "move the group to " + good.name() + "\n" + s.replaceDiskFix(),
 		})
 	default:
-		all = append(all, Problem{Headline: "this node's disk is " + disk, Impact: "missing blocks are read from " + good.name()})
+		all = append(all, problem.Problem{
+			Code:     codeDisk,
+			Headline: "this node's disk is " + disk,
+			Impact:   "missing blocks are read from " + good.name(),
+		})
 	}
 	if s.Suspended != "" {
-		all = append(all, Problem{Headline: "writes are frozen", Cause: s.Suspended})
+		all = append(all, problem.Problem{Code: codeFrozen, Headline: "writes are frozen", Cause: s.Suspended})
 	}
-	all = append(all, s.peerProblems()...)
+	for i := range s.Peers {
+		p := &s.Peers[i]
+		if fault := s.peerProblem(p); fault.Headline != "" {
+			all = append(all, p.about(codePeer, fault))
+		}
+		if p.Role == primary {
+			fault := problem.Problem{Headline: p.name() + " IS ALSO PRIMARY", Impact: "writes from two nodes destroy a file system"}
+			all = append(all, p.about(codeSplitBrain, fault))
+		}
+	}
 	if len(all) > 0 {
 		return agents.Soft, all
 	}
 	return agents.Running, nil
 }
 
-// peerProblems returns the problems with a Primary's peers.
-func (s *Status) peerProblems() (all []Problem) {
-	for i := range s.Peers {
-		p := &s.Peers[i]
-		v, syncing := p.syncing()
-		switch {
-		case !p.Connected() && s.Suspended != "":
-			all = append(all, Problem{
-				Headline: p.notConnected(),
-				Fix: "after verifying that it is powered off, run: haven node confirm-fenced " + p.name() + "\n" +
-					"if writes stay frozen, run: drbdadm resume-io " + s.Resource,
-			})
-		case !p.Connected():
-			all = append(all, Problem{Headline: p.notConnected(), Impact: "new data is on this node only"})
-		case syncing && v.isSyncTarget():
-			all = append(all, Problem{Headline: fmt.Sprintf("resyncing from %s, %s", p.name(), coarseProgress(&v))})
-		case syncing:
-			all = append(all, Problem{
-				Headline: fmt.Sprintf("%s is resyncing, %s", p.name(), coarseProgress(&v)),
-				Impact:   "it cannot take over until the resync finishes",
-			})
-		case p.diskState() == Diskless:
-			all = append(all, Problem{
-				Headline: p.name() + " is Diskless and cannot take over",
-				Fix:      "after fixing or replacing its disk, run: " + s.resyncCommand(p.Name),
-			})
-		case s.mismatch(p) > 0:
-			all = append(all, s.mismatchProblem(p))
-		case p.diskState() != UpToDate:
-			all = append(all, Problem{Headline: fmt.Sprintf("the data on %s is %s", p.name(), p.diskState()), Impact: "that node cannot take over"})
+// peerProblem returns the problem with one of a Primary's peers, without a code. It is zero if there is none.
+func (s *Status) peerProblem(p *Peer) problem.Problem {
+	v, syncing := p.syncing()
+	switch {
+	case !p.Connected() && s.Suspended != "":
+		return problem.Problem{
+			Headline: p.notConnected(),
+			Fix: "after verifying that it is powered off, run: haven node confirm-fenced " + p.name() + "\n" +
+				"if writes stay frozen, run: drbdadm resume-io " + s.Resource,
 		}
-		if p.Role == primary {
-			all = append(all, Problem{Headline: p.name() + " IS ALSO PRIMARY", Impact: "writes from two nodes destroy a file system"})
+	case !p.Connected():
+		return problem.Problem{Headline: p.notConnected(), Impact: "new data is on this node only"}
+	case syncing && v.isSyncTarget():
+		return problem.Problem{Headline: fmt.Sprintf("resyncing from %s, %s", p.name(), coarseProgress(&v))}
+	case syncing:
+		return problem.Problem{
+			Headline: fmt.Sprintf("%s is resyncing, %s", p.name(), coarseProgress(&v)),
+			Impact:   "it cannot take over until the resync finishes",
 		}
+	case p.diskState() == Diskless:
+		return problem.Problem{
+			Headline: p.name() + " is Diskless and cannot take over",
+			Fix:      "after fixing or replacing its disk, run: " + s.resyncCommand(p.Name),
+		}
+	case s.mismatch(p) > 0:
+		return s.mismatchProblem(p)
+	case p.diskState() != UpToDate:
+		return problem.Problem{Headline: fmt.Sprintf("the data on %s is %s", p.name(), p.diskState()), Impact: "that node cannot take over"}
 	}
-	return all
+	return problem.Problem{}
+}
+
+// about returns a problem with a code, and with the peer as its subject.
+func (p *Peer) about(code problem.Code, fault problem.Problem) problem.Problem {
+	fault.Code = code
+	fault.Peer = p.Name
+	return fault
 }
 
 func (p *Peer) notConnected() string {
@@ -113,16 +131,16 @@ func (s *Status) replaceDiskFix() string {
 }
 
 // mismatchProblem reports the blocks that drbdadm verify has found out of sync. DRBD cannot tell which copy is right.
-func (s *Status) mismatchProblem(p *Peer) Problem {
-	return Problem{
+func (s *Status) mismatchProblem(p *Peer) problem.Problem {
+	return problem.Problem{
 		Headline: fmt.Sprintf("drbdadm verify found %d KiB out of sync with %s", s.mismatch(p), p.name()),
 		Fix:      "check both disks, then overwrite the bad replica: " + s.resyncCommand(""),
 	}
 }
 
 // downProblem explains why a resource may be down.
-func (k *Kernel) downProblem(s *Status) Problem {
-	p := Problem{Headline: "the resource is down", Impact: "nothing is replicated to this node"}
+func (k *Kernel) downProblem(s *Status) problem.Problem {
+	p := problem.Problem{Code: codeDown, Headline: "the resource is down", Impact: "nothing is replicated to this node"}
 	if k.history(s).diskFailed {
 		p.Cause = "its disk has failed"
 		p.Fix = s.replaceDiskFix()
@@ -165,10 +183,10 @@ func progress(v *PeerVolume) string {
 }
 
 // Problems returns the resource's problems on this node. A healthy Secondary has none.
-func (k *Kernel) Problems(s *Status) (all []Problem) {
+func (k *Kernel) Problems(s *Status) (all []problem.Problem) {
 	switch {
 	case !s.Configured:
-		all = []Problem{k.downProblem(s)}
+		all = []problem.Problem{k.downProblem(s)}
 	case s.Primary():
 		_, all = s.primaryProblems()
 	default:
@@ -177,19 +195,24 @@ func (k *Kernel) Problems(s *Status) (all []Problem) {
 	if p, found := k.splitBrainProblem(s); found {
 		all = append(all, p)
 	}
+	for i := range all {
+		all[i].Part = s.Resource
+		all[i].Level = problem.Warn
+	}
 	return all
 }
 
-func (s *Status) secondaryProblems() (all []Problem) {
+func (s *Status) secondaryProblems() (all []problem.Problem) {
 	if p, found := s.promotionObstacle(); found {
-		return []Problem{p}
+		return []problem.Problem{p}
 	}
 	for i := range s.Peers {
 		switch p := &s.Peers[i]; {
 		case s.mismatch(p) > 0:
-			all = append(all, s.mismatchProblem(p))
+			all = append(all, p.about(codePeer, s.mismatchProblem(p)))
 		case !p.Connected():
-			all = append(all, Problem{Headline: p.notConnected(), Impact: "its writes are not replicated to this node"})
+			fault := problem.Problem{Headline: p.notConnected(), Impact: "its writes are not replicated to this node"}
+			all = append(all, p.about(codePeer, fault))
 		}
 	}
 	return all

@@ -1,26 +1,14 @@
 package drbd
 
-import "strings"
+import "haven/problem"
 
-// Problem is something that is wrong with a resource on this node. Only Headline is required.
-type Problem struct {
-	Headline string // what is wrong, in one short line
-	Cause    string
-	Impact   string
-	Fix      string // one line per step or alternative; a command ends its line
-}
-
-// String returns the whole problem in one line, as the reason of a failed or degraded operation.
-func (p Problem) String() string {
-	text := p.Headline
-	if p.Cause != "" {
-		text += ": " + p.Cause
-	}
-	if p.Impact != "" {
-		text += "; " + p.Impact
-	}
-	if p.Fix != "" {
-		text += "; " + strings.ReplaceAll(p.Fix, "\n", "; ")
-	}
-	return text
-}
+// The codes of what haven drbd status reports.
+var (
+	codeDown         = problem.Declare("drbd-down", problem.Kind{Meaning: "A DRBD resource is not up on a node."})
+	codeDisk         = problem.Declare("drbd-disk", problem.Kind{Meaning: "A DRBD Primary cannot use its own disk, or not all of it."})
+	codeFrozen       = problem.Declare("drbd-frozen", problem.Kind{Meaning: "DRBD has suspended all writes to a resource."})
+	codePeer         = problem.Declare("drbd-peer", problem.Kind{Meaning: "A DRBD peer is disconnected, or its data differs."})
+	codeStandAlone   = problem.Declare("drbd-standalone", problem.Kind{Meaning: "DRBD has stopped trying to connect to its peer."})
+	codeSplitBrain   = problem.Declare("drbd-split-brain", problem.Kind{Meaning: "Two nodes have been Primary of one DRBD resource at once."})
+	codeUnpromotable = problem.Declare("drbd-unpromotable", problem.Kind{Meaning: "A node's copy of a DRBD resource cannot become Primary."})
+)

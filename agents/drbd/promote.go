@@ -11,6 +11,7 @@ import (
 	"haven/internal/diag"
 	"haven/internal/phrase"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // Waits for transient states.
@@ -40,18 +41,21 @@ const (
 // DecidePromotion decides whether to promote now, given the elapsed and the remaining time. If the
 // copy has not contacted its peer since it came up, the peer may have newer data, so it waits up
 // to connectWait for a connection.
-func (s *Status) DecidePromotion(elapsed, remaining time.Duration, contacted bool, connectWait time.Duration) (PromoteDecision, Problem) {
+func (s *Status) DecidePromotion(elapsed, remaining time.Duration, contacted bool, connectWait time.Duration) (PromoteDecision, problem.Problem) {
 	disk := s.diskState()
 	for i := range s.Peers {
 		p := &s.Peers[i]
 		if p.inTransition() && elapsed < settleTimeout {
-			return PromoteLater, Problem{Headline: fmt.Sprintf("the connection to %s is %s", p.name(), p.Connection)}
+			return PromoteLater, problem.Problem{Headline: fmt.Sprintf("the connection to %s is %s", p.name(), p.Connection)}
 		}
 		v, syncing := p.syncing()
 		if !syncing || !v.isSyncTarget() || disk == UpToDate {
 			continue
 		}
-		resync := Problem{Headline: fmt.Sprintf("this node's data is %s and is resyncing from %s", disk, p.name()), Cause: "the resync is at " + progress(&v)}
+		resync := problem.Problem{
+			Headline: fmt.Sprintf("this node's data is %s and is resyncing from %s", disk, p.name()),
+			Cause:    "the resync is at " + progress(&v),
+		}
 		// The kernel's estimate is unreliable until it has measured a speed. The resync may begin as late as connectWait.
 		hasSpeed := v.Sync != nil && v.Sync.Speed > 0
 		isStarting := !hasSpeed && elapsed < connectWait+settleTimeout
@@ -65,7 +69,7 @@ func (s *Status) DecidePromotion(elapsed, remaining time.Duration, contacted boo
 	mayConnect := slices.ContainsFunc(s.Peers, func(p Peer) bool { return p.Connection != StandAlone })
 	mayBeStale := !contacted && !s.anyConnected()
 	if mayBeStale && mayConnect && elapsed < connectWait {
-		return PromoteLater, Problem{Headline: fmt.Sprintf("no connection to %s yet, whose data may be newer", s.peerNames())}
+		return PromoteLater, problem.Problem{Headline: fmt.Sprintf("no connection to %s yet, whose data may be newer", s.peerNames())}
 	}
 	return s.diskDecision(elapsed)
 }
@@ -79,38 +83,38 @@ func (v *PeerVolume) syncEndsWithin(d time.Duration) bool {
 }
 
 // diskDecision decides by the state of this node's disk, once there is no peer to wait for.
-func (s *Status) diskDecision(elapsed time.Duration) (PromoteDecision, Problem) {
+func (s *Status) diskDecision(elapsed time.Duration) (PromoteDecision, problem.Problem) {
 	disk := s.diskState()
 	switch {
 	case disk == "Attaching" || disk == "Negotiating":
 		if elapsed < settleTimeout {
-			return PromoteLater, Problem{Headline: "its disk is " + disk}
+			return PromoteLater, problem.Problem{Headline: "its disk is " + disk}
 		}
-		return PromoteNever, Problem{Headline: "its disk is still " + disk, Fix: "read the kernel log: journalctl -k"}
+		return PromoteNever, problem.Problem{Headline: "its disk is still " + disk, Fix: "read the kernel log: journalctl -k"}
 	case disk == UpToDate, disk == Consistent:
 		if !s.anyConnected() && elapsed < staleCopyDelay[disk] {
-			return PromoteLater, Problem{
+			return PromoteLater, problem.Problem{
 				Headline: fmt.Sprintf("its disk is %s and %s is unreachable", disk, s.peerNames()),
 				Impact:   "waiting in case newer data becomes available",
 			}
 		}
-		return PromoteNow, Problem{}
+		return PromoteNow, problem.Problem{}
 	case disk == Outdated:
-		return PromoteNever, Problem{
+		return PromoteNever, problem.Problem{
 			Headline: "its data is Outdated",
 			Cause:    "the newer data is on " + s.peerNames(),
 			Fix: "bring that node back online\n" +
 				"only if it and its newer data are permanently lost, run: drbdadm primary --force " + s.Resource,
 		}
 	case disk == Inconsistent && s.bothInconsistent():
-		return PromoteNever, Problem{
+		return PromoteNever, problem.Problem{
 			Headline: "neither node is known to have good data",
 			Cause:    "both are Inconsistent",
 			Fix: "if the volume is new, finish it with haven drbd create " + s.Resource + " DEVICE\n" +
 				"if its metadata was lost, run once on the node whose data you want to keep: drbdadm primary --force " + s.Resource,
 		}
 	case disk == Inconsistent:
-		return PromoteNever, Problem{
+		return PromoteNever, problem.Problem{
 			Headline: "its data is Inconsistent (partly old, partly new)",
 			Cause:    "a resync was interrupted",
 			Fix: "bring " + s.peerNames() + " back online and let the resync finish\n" +
@@ -118,7 +122,7 @@ func (s *Status) diskDecision(elapsed time.Duration) (PromoteDecision, Problem) 
 				"after forcing it, check the file system",
 		}
 	}
-	return PromoteNever, Problem{Headline: fmt.Sprintf("this node has no disk for the resource (%s)", disk), Fix: s.replaceDiskFix()}
+	return PromoteNever, problem.Problem{Headline: fmt.Sprintf("this node has no disk for the resource (%s)", disk), Fix: s.replaceDiskFix()}
 }
 
 func (s *Status) bothInconsistent() bool {
@@ -164,9 +168,9 @@ func (a *Agent) promote(ctx context.Context, c *agents.Call, s Status, connectWa
 		decision, reason := current[0].DecidePromotion(time.Since(began), process.Remaining(ctx)-deadlineMargin, contacted, connectWait)
 		switch decision {
 		case PromoteNever:
-			return diag.Errorf("cannot promote %s to Primary: %s%s", s.Resource, diag.Own(reason.String()), diag.Own(splitBrainSuffix(k, &current[0])))
+			return diag.Errorf("cannot promote %s to Primary: %s%s", s.Resource, diag.Own(agents.Describe(reason)), diag.Own(splitBrainSuffix(k, &current[0])))
 		case PromoteLater:
-			lastReason = diag.Message{Cause: reason.String()}
+			lastReason = diag.Message{Cause: agents.Describe(reason)}
 		case PromoteNow:
 			tries++
 			err := k.setRole(ctx, &current[0], "primary")

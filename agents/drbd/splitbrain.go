@@ -2,13 +2,16 @@ package drbd
 
 import (
 	"fmt"
+
+	"haven/agents"
+	"haven/problem"
 )
 
 // splitBrainProblem detects a split brain, in which both nodes were Primary while disconnected and
-// DRBD refuses to reconnect them. found is false if none is visible
+// DRBD refuses to reconnect them. The result is false if none is visible
 // here. Only the kernel log records a split brain; once that is overwritten, StandAlone is
 // the only sign.
-func (k *Kernel) splitBrainProblem(s *Status) (problem Problem, found bool) {
+func (k *Kernel) splitBrainProblem(s *Status) (problem.Problem, bool) {
 	for i := range s.Peers {
 		p := &s.Peers[i]
 		disconnected := p.Connection == StandAlone || p.Connection == "WFConnection" || p.Connection == "Connecting"
@@ -17,30 +20,36 @@ func (k *Kernel) splitBrainProblem(s *Status) (problem Problem, found bool) {
 		}
 		cause := k.history(s).cause
 		if cause == causeSplitBrain {
-			return Problem{
+			return problem.Problem{
+				Code:     codeSplitBrain,
 				Headline: "SPLIT BRAIN",
 				Cause:    fmt.Sprintf("this node and %s have both written while disconnected, and DRBD refuses to reconnect them", p.name()),
 				Fix:      s.splitBrainRecovery(p),
 			}, true
 		}
 		if p.Connection == StandAlone && cause != causeUnknown {
-			return Problem{Headline: "Haven is trying to reconnect", Fix: "if this persists, read the kernel log: journalctl -k"}, true
+			return problem.Problem{
+				Code:     codeStandAlone,
+				Headline: "Haven is trying to reconnect",
+				Fix:      "if this persists, read the kernel log: journalctl -k",
+			}, true
 		}
 		if p.Connection == StandAlone {
-			return Problem{
+			return problem.Problem{
+				Code:     codeStandAlone,
 				Headline: "DRBD is not trying to reconnect to " + p.name(),
 				Fix: "after a drbdadm disconnect, run: drbdadm connect " + s.Resource + "\n" +
 					"if the connection drops again, it is a split brain; " + s.splitBrainRecovery(p),
 			}, true
 		}
 	}
-	return Problem{}, false
+	return problem.Problem{}, false
 }
 
 // splitBrainSuffix formats splitBrainProblem as a suffix for a reason.
 func splitBrainSuffix(k *Kernel, s *Status) string {
 	if p, found := k.splitBrainProblem(s); found {
-		return "; " + p.String()
+		return "; " + agents.Describe(p)
 	}
 	return ""
 }

@@ -1,6 +1,7 @@
 package drbd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -10,39 +11,32 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/problem"
 )
 
-var _ agents.Verifier = (*Agent)(nil)
-
-// Verify checks drbd.conf against the cluster configuration.
-func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
-	return a.verify(c, g, i).warnings
-}
-
-// FailoverFaults returns those warnings of Verify that keep this node from becoming Primary while its peer is down.
-func (a *Agent) FailoverFaults(c *config.Cluster, g *config.Group, i int) []string {
-	return a.verify(c, g, i).faults
-}
-
-func (a *Agent) verify(c *config.Cluster, g *config.Group, i int) verifier {
+// Diagnose reports what is missing, and checks drbd.conf against the cluster's configuration where that is known.
+func (a *Agent) Diagnose(_ context.Context, c *agents.Call) []problem.Problem {
+	found := agents.Finding(agents.MissingPrerequisite, a.missingPrerequisite(c))
+	if c.Cluster == nil {
+		return found
+	}
 	k := Kernel{Root: a.Root}
 	conf, err := k.Conf()
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return verifier{} // MissingPrerequisite reports it
+		return found
 	case err != nil:
-		return verifier{warnings: []string{"drbddisk: " + err.Error()}}
+		return append(found, agents.Warningf("drbd.conf", "drbddisk: %v", err))
 	}
 
-	v := verifier{kernel: &k, conf: conf, cluster: c, group: g, resource: g.Resources[i]}
+	v := verifier{kernel: &k, conf: conf, cluster: c.Cluster, group: c.Definition, resource: c.Resource, found: found}
 	v.version, _, _ = k.version()
-	first := slices.IndexFunc(g.Resources, func(r config.Resource) bool { return r.Agent == "drbddisk" }) == i
 	v.checkResources()
-	if first {
-		v.checkFilesystems(i)
+	if !slices.ContainsFunc(c.Earlier, func(r config.Resource) bool { return r.Agent == "drbddisk" }) {
+		v.checkFilesystems(len(c.Earlier))
 		v.checkFiles()
 	}
-	return v
+	return v.found
 }
 
 // verifier collects the warnings about one resource of a group.
@@ -53,8 +47,8 @@ type verifier struct {
 	group    *config.Group
 	resource config.Resource
 	version  string
-	warnings []string
-	faults   []string // the warnings that break a failover
+	volume   string // the DRBD resource that is being checked, if any
+	found    []problem.Problem
 }
 
 // Paths of the haven command. The suggested handlers name the first, unless this node has only the second.
@@ -68,21 +62,25 @@ func (v *verifier) fileExists(path string) bool {
 	return err == nil
 }
 
-func (v *verifier) warn(format string, args ...any) {
+// warn adds a warning. The topic tells it apart from the others about a volume.
+func (v *verifier) warn(topic, format string, args ...any) {
+	v.add(agents.Doubtful, topic, format, args...)
+}
+
+// fault is warn for what keeps this node from becoming Primary while its peer is down.
+func (v *verifier) fault(topic, format string, args ...any) {
+	v.add(agents.FailoverRisk, topic, format, args...)
+}
+
+func (v *verifier) add(code problem.Code, topic, format string, args ...any) {
 	if !v.fileExists(packagedPath) && v.fileExists(localPath) {
 		format = strings.ReplaceAll(format, packagedPath, localPath)
 	}
-	text := "drbddisk: " + fmt.Sprintf(format, args...)
-	if !slices.Contains(v.warnings, text) {
-		v.warnings = append(v.warnings, text)
+	p := agents.Warningf(strings.TrimSpace(v.volume+" "+topic), "drbddisk: "+format, args...)
+	p.Code = code
+	if !slices.ContainsFunc(v.found, func(other problem.Problem) bool { return other.Headline == p.Headline }) {
+		v.found = append(v.found, p)
 	}
-}
-
-// fault is warn for a finding that breaks a failover to this node.
-func (v *verifier) fault(format string, args ...any) {
-	known := len(v.warnings)
-	v.warn(format, args...)
-	v.faults = append(v.faults, v.warnings[known:]...)
 }
 
 // position formats a position in drbd.conf.
@@ -106,13 +104,14 @@ func (v *verifier) names(r config.Resource) []string {
 func (v *verifier) checkFiles() {
 	for n, p := range v.conf.Problems {
 		if n == 5 {
-			v.warn("%d more occurrences in drbd.conf", len(v.conf.Problems)-n)
+			v.warn("syntax", "%d more occurrences in drbd.conf", len(v.conf.Problems)-n)
 			break
 		}
-		v.warn("%s", p)
+		v.warn(p.String(), "%s", p)
 	}
 	if value, s, ok := findOption(v.conf.global, "", "usage-count"); ok && value != "no" {
-		v.warn("%s: usage-count %s: drbdadm reports to a server on the internet, and may wait for it: set usage-count no", s.position(), value)
+		v.warn("usage-count",
+			"%s: usage-count %s: drbdadm reports to a server on the internet, and may wait for it: set usage-count no", s.position(), value)
 	}
 }
 
@@ -120,20 +119,23 @@ func (v *verifier) checkFiles() {
 func (v *verifier) checkResources() {
 	names := v.names(v.resource)
 	if Resource(v.resource) == "" && v.hasOtherUsers() {
-		v.warn("without a name it manages every resource of drbd.conf (%s), and other groups use some of them: write drbddisk::NAME",
+		v.warn("name",
+			"without a name it manages every resource of drbd.conf (%s), and other groups use some of them: write drbddisk::NAME",
 			strings.Join(names, ", "))
 	}
 	for _, name := range names {
 		r, ok := v.conf.Resource(name)
 		if !ok {
-			continue // MissingPrerequisite reports it
+			continue // a missing prerequisite
 		}
+		v.volume = name
 		v.checkHosts(&r)
 		v.checkFencing(&r)
 		v.checkOptions(&r)
 		v.checkUnsupported(&r)
 		v.checkObsoleteKeywords(&r)
 	}
+	v.volume = ""
 }
 
 // hasOtherUsers reports whether another group, or another resource of this one, uses DRBD as well.
@@ -164,7 +166,7 @@ func (v *verifier) checkHosts(r *ConfResource) {
 		for _, name := range h.Names {
 			node, ok := v.cluster.Node(r.NodeOf(v.cluster, name))
 			if !ok {
-				v.warn(`%s: resource %s has "on %s", which matches no node of the cluster (%s) by name or address`,
+				v.warn("on "+name, `%s: resource %s has "on %s", which matches no node of the cluster (%s) by name or address`,
 					position(h.File, h.Line), r.Name, name, strings.Join(nodes, ", "))
 				continue
 			}
@@ -174,29 +176,31 @@ func (v *verifier) checkHosts(r *ConfResource) {
 	}
 
 	if len(r.Hosts) == 0 {
-		v.warn(`%s: resource %s has no "on HOST" section`, position(r.File, r.Line), r.Name)
+		v.warn("hosts", `%s: resource %s has no "on HOST" section`, position(r.File, r.Line), r.Name)
 	} else if !floating {
 		v.checkOwnHost(r)
 		for _, n := range v.group.Nodes {
 			if !slices.Contains(named, n) {
-				v.warn(`%s: group %s may run on %s, but resource %s has no "on %s": limit the group with nodes = […], or add the node to drbd.conf`,
+				v.warn("node "+n,
+					`%s: group %s may run on %s, but resource %s has no "on %s": limit the group with nodes = […], or add the node to drbd.conf`,
 					position(r.File, r.Line), v.group.Name, n, r.Name, n)
 			}
 		}
 	}
 	for _, other := range v.conf.Resources {
 		if other.Name == r.Name && position(other.File, other.Line) != position(r.File, r.Line) {
-			v.warn("resource %s is defined twice: %s and %s", r.Name, position(r.File, r.Line), position(other.File, other.Line))
+			v.warn("duplicate",
+				"resource %s is defined twice: %s and %s", r.Name, position(r.File, r.Line), position(other.File, other.Line))
 		}
 	}
 }
 
-// checkOwnHost warns if drbd.conf has this machine's address under a name other than its host name.
+// checkOwnHost reports if drbd.conf has this machine's address under a name other than its host name.
 func (v *verifier) checkOwnHost(r *ConfResource) {
 	host := v.kernel.hostname()
 	for _, h := range r.Hosts {
 		if slices.ContainsFunc(h.Addresses, isLocal) && !slices.Contains(h.Names, host) {
-			v.warn(`%s: DRBD finds this node's section by uname -n: write "on %s"`, position(h.File, h.Line), host)
+			v.fault("hostname", `%s: DRBD finds this node's section by uname -n: write "on %s"`, position(h.File, h.Line), host)
 		}
 	}
 }
@@ -215,7 +219,8 @@ func (v *verifier) checkAddresses(r *ConfResource, h *ConfHost, node *config.Nod
 				}
 				own = own.Unmap()
 				if own == a && n.Name != node.Name {
-					v.warn("%s: resource %s has address %s for %s, but that is an address of node %s", position(h.File, h.Line), r.Name, a, node.Name, n.Name)
+					v.warn(a.String(),
+						"%s: resource %s has address %s for %s, but that is an address of node %s", position(h.File, h.Line), r.Name, a, node.Name, n.Name)
 				}
 				bits := 24
 				if own.Is6() {
@@ -227,7 +232,7 @@ func (v *verifier) checkAddresses(r *ConfResource, h *ConfHost, node *config.Nod
 			}
 		}
 		if !onClusterLink && !a.IsLoopback() {
-			v.warn("%s: resource %s replicates over %s on %s, a network that is not a cluster link: "+
+			v.warn("link "+a.String(), "%s: resource %s replicates over %s on %s, a network that is not a cluster link: "+
 				"add an address on it to [nodes], so that Haven detects its failure", position(h.File, h.Line), r.Name, a, node.Name)
 		}
 	}
@@ -277,13 +282,14 @@ func (v *verifier) checkFilesystems(first int) {
 		}
 		switch {
 		case promoted[base] && i < first:
-			v.warn("%s mounts %s before drbddisk makes this node Primary: put drbddisk first", r.Name, device)
+			v.warn(r.Name, "%s mounts %s before drbddisk makes this node Primary: put drbddisk first", r.Name, device)
 		case promoted[base] || strings.HasPrefix(device, "/dev/drbd/by-disk/"):
 		case resourceOf[base] != "":
-			v.warn("%s mounts %s, which is resource %s of drbd.conf; the group makes this node Primary for a different resource: write drbddisk::%s",
+			v.warn(r.Name,
+				"%s mounts %s, which is resource %s of drbd.conf; the group makes this node Primary for a different resource: write drbddisk::%s",
 				r.Name, device, resourceOf[base], resourceOf[base])
 		default:
-			v.warn("%s mounts %s, which is not a device in drbd.conf", r.Name, device)
+			v.warn(r.Name, "%s mounts %s, which is not a device in drbd.conf", r.Name, device)
 		}
 	}
 }
@@ -293,7 +299,7 @@ func (v *verifier) checkNotBackingDisk(filesystem, device string) {
 	for _, r := range v.conf.Resources {
 		layout, _ := r.Layout(v.kernel.hostname())
 		if slices.Contains(layout.Disks, device) {
-			v.warn("%s mounts %s, the backing disk of resource %s, which bypasses replication: mount its /dev/drbdN",
+			v.warn(filesystem, "%s mounts %s, the backing disk of resource %s, which bypasses replication: mount its /dev/drbdN",
 				filesystem, device, r.Name)
 		}
 	}
@@ -304,7 +310,8 @@ func (v *verifier) checkFencing(r *ConfResource) {
 	policy, where := r.fencing()
 	handler, hs, hasHandler := r.option("handlers", "fence-peer")
 	if old, s, ok := r.option("handlers", "outdate-peer"); ok {
-		v.warn(`%s: handler outdate-peer is called fence-peer since DRBD 8.3: write fence-peer "/usr/bin/haven drbd fence-peer"`, s.position())
+		v.warn("outdate-peer",
+			`%s: handler outdate-peer is called fence-peer since DRBD 8.3: write fence-peer "/usr/bin/haven drbd fence-peer"`, s.position())
 		if !hasHandler {
 			handler = old
 			hs = s
@@ -313,15 +320,16 @@ func (v *verifier) checkFencing(r *ConfResource) {
 	}
 	switch {
 	case policy == "dont-care" && hasHandler:
-		v.warn("%s: resource %s has a fence-peer handler, but no fencing policy, so the handler is never called: set fencing resource-and-stonith in %s",
+		v.warn("policy",
+			"%s: resource %s has a fence-peer handler, but no fencing policy, so the handler is never called: set fencing resource-and-stonith in %s",
 			hs.position(), r.Name, v.fencingSection())
 	case policy == "dont-care" && !v.group.SplitBrain:
-		v.warn(`%s: resource %s has no fencing policy: if only the replication link fails, `+
+		v.warn("policy", `%s: resource %s has no fencing policy: if only the replication link fails, `+
 			`the standby does not know that its data is outdated, and is promoted with stale data when this node fails; `+
 			`set fencing resource-and-stonith in %s, and handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`,
 			position(r.File, r.Line), r.Name, v.fencingSection())
 	case policy != "dont-care" && !hasHandler:
-		v.fault(`%s: fencing %s without a fence-peer handler: the peer can never be outdated, `+
+		v.fault("handler", `%s: fencing %s without a fence-peer handler: the peer can never be outdated, `+
 			`and a failover is refused while the peer is offline; `+
 			`add handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`, where.position(), policy)
 	}
@@ -333,11 +341,11 @@ func (v *verifier) checkFencing(r *ConfResource) {
 	peerMayTakeOver := len(v.cluster.Fencing) > 0 || v.group.Requires == config.RequiresQuorum || quorumByDefault
 	switch {
 	case policy == "resource-and-stonith" && !peerMayTakeOver:
-		v.warn("%s: fencing resource-and-stonith, but the cluster has no [fencing]: when the peer fails, "+
+		v.warn("policy", "%s: fencing resource-and-stonith, but the cluster has no [fencing]: when the peer fails, "+
 			"writes stay frozen until it is confirmed down; add a witness or fencing, or set resource-only",
 			where.position())
 	case policy == "resource-only" && peerMayTakeOver && !v.group.SplitBrain:
-		v.warn("%s: fencing resource-only: an isolated node keeps acknowledging writes until it stops, "+
+		v.warn("policy", "%s: fencing resource-only: an isolated node keeps acknowledging writes until it stops, "+
 			"and the new owner does not have them; set resource-and-stonith", where.position())
 	}
 
@@ -347,11 +355,11 @@ func (v *verifier) checkFencing(r *ConfResource) {
 // checkUnsupported warns about the features of DRBD 9 that duplicate Haven's witness and conflict with it.
 func (v *verifier) checkUnsupported(r *ConfResource) {
 	if quorum, s, ok := r.option("options", "quorum"); ok && quorum != "off" {
-		v.warn("%s: quorum %s is not supported: without quorum DRBD freezes I/O, and the group cannot stop: "+
+		v.warn("quorum", "%s: quorum %s is not supported: without quorum DRBD freezes I/O, and the group cannot stop: "+
 			"remove it, and use a witness and the fence-peer handler", s.position(), quorum)
 	}
 	if s, ok := findDiskless(r.body); ok {
-		v.warn("%s: disk none: a diskless tiebreaker is not supported, and its loss can freeze all writes: "+
+		v.warn("diskless", "%s: disk none: a diskless tiebreaker is not supported, and its loss can freeze all writes: "+
 			"remove that host from resource %s, and make it a witness of the cluster", s.position(), r.Name)
 	}
 }
@@ -372,24 +380,29 @@ func findDiskless(block []statement) (statement, bool) {
 // checkOptions warns about options that can lose data.
 func (v *verifier) checkOptions(r *ConfResource) {
 	if s, ok := r.flag("net", "allow-two-primaries"); ok {
-		v.warn("%s: allow-two-primaries: DRBD then lets both nodes write, which destroys a file system such as ext4 or xfs: "+
-			"remove it; a group has only one owner", s.position())
+		v.warn("allow-two-primaries",
+			"%s: allow-two-primaries: DRBD then lets both nodes write, which destroys a file system such as ext4 or xfs: "+
+				"remove it; a group has only one owner", s.position())
 	}
 	if s, ok := r.flag("startup", "become-primary-on"); ok {
-		v.warn("%s: become-primary-on makes a node Primary at boot, outside the cluster's control: remove it", s.position())
+		v.warn("become-primary-on",
+			"%s: become-primary-on makes a node Primary at boot, outside the cluster's control: remove it", s.position())
 	}
 	if protocol, s, ok := r.protocol(); ok && (protocol == "A" || protocol == "B") {
-		v.warn("%s: protocol %s: a write is acknowledged before the peer has it on disk, and is lost in a failover; set protocol C", s.position(), protocol)
+		v.warn("protocol",
+			"%s: protocol %s: a write is acknowledged before the peer has it on disk, and is lost in a failover; set protocol C", s.position(), protocol)
 	}
 	if value, s, ok := r.option("disk", "on-io-error"); ok && value == "pass_on" {
-		v.warn("%s: on-io-error pass_on: a disk error reaches the file system although the peer's data is good; set on-io-error detach", s.position())
+		v.warn("on-io-error",
+			"%s: on-io-error pass_on: a disk error reaches the file system although the peer's data is good; set on-io-error detach", s.position())
 	}
 	if value, s, ok := r.option("options", "auto-promote"); strings.HasPrefix(v.version, "9") && (!ok || value != "no") {
 		place := position(r.File, r.Line)
 		if ok {
 			place = s.position()
 		}
-		v.warn("%s: resource %s: DRBD 9 promotes a node automatically when its device is opened; set options { auto-promote no; }", place, r.Name)
+		v.warn("auto-promote",
+			"%s: resource %s: DRBD 9 promotes a node automatically when its device is opened; set options { auto-promote no; }", place, r.Name)
 	}
 	v.checkSplitBrainPolicies(r)
 }
@@ -406,15 +419,17 @@ func (v *verifier) checkHandlers(r *ConfResource, handler string, hs statement) 
 	}
 	for _, other := range foreignHandlers {
 		if strings.Contains(handler, other.program) {
-			v.fault(`%s: fence-peer %q asks %s, which does not run here: write fence-peer "/usr/bin/haven drbd fence-peer"`,
+			v.fault("handler", `%s: fence-peer %q asks %s, which does not run here: write fence-peer "/usr/bin/haven drbd fence-peer"`,
 				hs.position(), handler, other.manager)
 		}
 	}
 	if after, s, ok := r.option("handlers", "after-resync-target"); ok && strings.Contains(after, "crm-unfence-peer") {
-		v.warn(`%s: after-resync-target %q is Pacemaker's: write after-resync-target "/usr/bin/haven drbd unfence-peer"`, s.position(), after)
+		v.warn("unfence",
+			`%s: after-resync-target %q is Pacemaker's: write after-resync-target "/usr/bin/haven drbd unfence-peer"`, s.position(), after)
 	}
 	if program, _, _ := strings.Cut(handler, " "); strings.HasPrefix(program, "/") && !v.fileExists(program) {
-		v.fault("%s: fence-peer: %s was not found on this node: DRBD gets no answer, and writes stay frozen when the peer fails (command -v haven)",
+		v.fault("program",
+			"%s: fence-peer: %s was not found on this node: DRBD gets no answer, and writes stay frozen when the peer fails (command -v haven)",
 			hs.position(), program)
 	}
 }
@@ -456,7 +471,8 @@ func (v *verifier) checkSplitBrainPolicies(r *ConfResource) {
 				if p.key == "after-sb-0pri" {
 					good = "discard-zero-changes"
 				}
-				v.warn("%s: %s %s discards one node's writes without confirmation: set %s %s; haven status then shows the split brain and how to resolve it",
+				v.warn(p.key,
+					"%s: %s %s discards one node's writes without confirmation: set %s %s; haven status then shows the split brain and how to resolve it",
 					s.position(), p.key, value, p.key, good)
 			}
 		}
@@ -507,19 +523,20 @@ func (v *verifier) checkObsoleteKeywords(r *ConfResource) {
 						replacements = append(replacements, strings.TrimSpace(to+" "+strings.Join(o.words[1:], " "))+"; }")
 					}
 				}
-				v.warn("%s: syncer { } is from DRBD 8.3 and before; %s: write %s", s.position(), verdict, strings.Join(replacements, " "))
+				v.warn("syncer "+s.position(),
+					"%s: syncer { } is from DRBD 8.3 and before; %s: write %s", s.position(), verdict, strings.Join(replacements, " "))
 			case s.word(0) == "incon-degr-cmd":
-				v.warn(`%s: incon-degr-cmd is from DRBD 0.7: write handlers { pri-on-incon-degr "…"; }`, s.position())
+				v.warn("incon-degr-cmd "+s.position(), `%s: incon-degr-cmd is from DRBD 0.7: write handlers { pri-on-incon-degr "…"; }`, s.position())
 			case s.word(0) == "disk" && s.block != nil:
 				for _, o := range s.block {
 					if rest, ok := strings.CutPrefix(o.word(0), "no-"); ok && (strings.HasPrefix(rest, "disk-") || strings.HasPrefix(rest, "md-")) {
-						v.warn("%s: %s is from DRBD 8.3 and before: write %s no", o.position(), o.word(0), rest)
+						v.warn(o.word(0)+" "+o.position(), "%s: %s is from DRBD 8.3 and before: write %s no", o.position(), o.word(0), rest)
 					}
 				}
 			case s.word(0) == "on":
 				for _, o := range s.block {
 					if o.word(0) == "flexible-meta-disk" {
-						v.warn("%s: flexible-meta-disk is from DRBD 8.3 and before: write meta-disk", o.position())
+						v.warn(o.word(0)+" "+o.position(), "%s: flexible-meta-disk is from DRBD 8.3 and before: write meta-disk", o.position())
 					}
 				}
 			}

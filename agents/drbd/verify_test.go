@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"haven/agents"
+	"haven/agents/agentstest"
 	"haven/config"
 )
 
@@ -32,8 +33,8 @@ func verifiedUnder(t *testing.T, requires config.Requires, h *host, c *config.Cl
 	}
 	c.Groups = append(c.Groups, g)
 	i := slices.IndexFunc(g.Resources, func(r config.Resource) bool { return r.Agent == "drbddisk" })
-	warnings := h.agent().Verify(c, &g, i)
-	if lacks := h.agent().MissingPrerequisite(t.Context(), &agents.Call{Group: "g", Resource: g.Resources[i]}); lacks != "" {
+	warnings := agentstest.Warnings(t, h.agent(), c, &g, i)
+	if lacks := agents.WhatIsMissing(t.Context(), h.agent(), &agents.Call{Group: "g", Resource: g.Resources[i]}); lacks != "" {
 		warnings = append(warnings, lacks)
 	}
 	return warnings

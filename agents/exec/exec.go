@@ -36,18 +36,18 @@ type Agent struct {
 }
 
 var (
-	_ agents.Agent               = (*Agent)(nil)
-	_ agents.Verifier            = (*Agent)(nil)
-	_ agents.Waiter              = (*Agent)(nil)
-	_ agents.PrerequisiteChecker = (*Agent)(nil)
+	_ agents.Agent     = (*Agent)(nil)
+	_ agents.Waiter    = (*Agent)(nil)
+	_ agents.Diagnoser = (*Agent)(nil)
 )
 
 // Metadata describes the agent.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:    "exec",
-		Summary: "runs and monitors one foreground command",
-		Usage:   "exec::/path/of/program[::argument…]",
+		Name:     "exec",
+		Summary:  "runs and monitors one foreground command",
+		Usage:    "exec::/path/of/program[::argument…]",
+		Provides: config.ProvidesInterfaces,
 		Params: []agents.Param{
 			{Name: "command", Required: true, Doc: "shell command that stays in the foreground (alternative to the executable and arguments in the line)"},
 			{Name: "user", Doc: "user to run the command as; default: the daemon's user"},
@@ -165,8 +165,17 @@ func (a *Agent) Check(r config.Resource) error {
 	return err
 }
 
-// MissingPrerequisite reports a missing user, directory or program.
-func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
+// Diagnose implements agents.Diagnoser.
+func (a *Agent) Diagnose(_ context.Context, c *agents.Call) []problem.Problem {
+	found := agents.Finding(agents.MissingPrerequisite, a.missingPrerequisite(c))
+	if c.Depth == agents.Review {
+		found = append(found, agents.Finding(agents.Doubtful, containerWarning(c.Resource))...)
+	}
+	return found
+}
+
+// missingPrerequisite reports a missing user, directory or program.
+func (a *Agent) missingPrerequisite(c *agents.Call) string {
 	d, err := a.parseDefinition(c.Group, c.Resource)
 	if err != nil {
 		return ""

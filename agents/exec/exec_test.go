@@ -22,12 +22,12 @@ func TestLacks(t *testing.T) {
 		{"run () { sleep 1; }; run", ""},
 	} {
 		r := config.Resource{Name: "svc", Agent: "exec", Params: map[string]string{"command": c.command}}
-		if got := (&Agent{}).MissingPrerequisite(t.Context(), &agents.Call{Resource: r}); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+		if got := agents.WhatIsMissing(t.Context(), &Agent{}, &agents.Call{Resource: r}); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: %q, want %q", c.command, got, c.want)
 		}
 	}
 	r := config.Resource{Name: "svc", Agent: "exec", Params: map[string]string{"command": "sleep 1", "user": "nobody-at-all"}}
-	if got := (&Agent{}).MissingPrerequisite(t.Context(), &agents.Call{Resource: r}); !strings.Contains(got, "user nobody-at-all was not found on this node") {
+	if got := agents.WhatIsMissing(t.Context(), &Agent{}, &agents.Call{Resource: r}); !strings.Contains(got, "user nobody-at-all was not found on this node") {
 		t.Errorf("user: %q", got)
 	}
 }

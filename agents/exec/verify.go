@@ -12,13 +12,12 @@ import (
 // not a child of that command.
 var containerClient = regexp.MustCompile(`(?:^|[\s/;&])(docker|podman|nerdctl)(?:-compose)?\s(?:[^;&|\n]*\s)?(?:run|start|up)(?:\s|$)`)
 
-// Verify warns about a command that runs a container, which a stop may leave running.
-func (*Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
-	r := g.Resources[i]
+// containerWarning warns about a command that runs a container, which a stop may leave running.
+func containerWarning(r config.Resource) string {
 	client := containerClient.FindStringSubmatch(cmp.Or(r.Params["command"], strings.Join(r.Args, " ")))
 	if client == nil {
-		return nil
+		return ""
 	}
-	return []string{"exec controls only the client " + client[1] + ": if that is killed, the container keeps running but " +
-		"is considered stopped; run it as a systemd unit: /usr/share/doc/haven/how-to/container-failover.md"}
+	return "exec controls only the client " + client[1] + ": if that is killed, the container keeps running but " +
+		"is considered stopped; run it as a systemd unit: /usr/share/doc/haven/how-to/container-failover.md"
 }

@@ -3,12 +3,13 @@ package exec
 import (
 	"testing"
 
+	"haven/agents/agentstest"
 	"haven/config"
 )
 
 func TestVerifyFindsContainerClients(t *testing.T) {
 	warns := func(r config.Resource) bool {
-		return len(new(Agent).Verify(nil, &config.Group{Resources: []config.Resource{r}}, 0)) > 0
+		return len(agentstest.Warnings(t, new(Agent), nil, &config.Group{Resources: []config.Resource{r}}, 0)) > 0
 	}
 	if !warns(config.Resource{Args: []string{"/usr/bin/docker", "run", "--rm", "nginx"}}) {
 		t.Error("no warning for arguments in the line")

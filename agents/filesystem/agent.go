@@ -24,6 +24,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // Agent mounts file systems. New fills in the standard paths.
@@ -39,10 +40,9 @@ type Agent struct {
 }
 
 var (
-	_ agents.Agent               = (*Agent)(nil)
-	_ agents.Waiter              = (*Agent)(nil)
-	_ agents.PrerequisiteChecker = (*Agent)(nil)
-	_ agents.Verifier            = (*Agent)(nil)
+	_ agents.Agent     = (*Agent)(nil)
+	_ agents.Waiter    = (*Agent)(nil)
+	_ agents.Diagnoser = (*Agent)(nil)
 )
 
 // New returns an agent with the standard paths.
@@ -54,9 +54,12 @@ func New() *Agent {
 // device and the directory.
 func (*Agent) Metadata(r config.Resource) agents.Metadata {
 	m := agents.Metadata{
-		Name:    "Filesystem",
-		Summary: "a mounted file system",
-		Usage:   "Filesystem::device::directory[::fstype[::options]]",
+		Name:     "Filesystem",
+		Summary:  "a mounted file system",
+		Usage:    "Filesystem::device::directory[::fstype[::options]]",
+		Provides: config.ProvidesMount,
+		// A full file system stays full, and a frozen one cannot be unmounted, which gets the node fenced.
+		FaultsFollow: true,
 		Params: []agents.Param{
 			{Name: "device", Required: true,
 				Doc: "a path, LABEL=… (-L…), UUID=… (-U…), PARTLABEL=…, PARTUUID=…, server:/path, //server/share, an image file, or the directory to bind"},
@@ -81,7 +84,6 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 		m.Claims = []string{d.device, d.directory}
 	default: // network and cluster file systems, bind mounts, tmpfs
 		m.Exclusive = false
-		m.Shareable = true
 	}
 	return m
 }
@@ -137,10 +139,19 @@ var mountHelpers = map[string]struct{ program, debianPackage string }{
 	"ceph":      {"mount.ceph", "ceph-common"},
 }
 
-// MissingPrerequisite reports a missing program, kernel driver or device, or the server or path that the
+// Diagnose implements agents.Diagnoser.
+func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem {
+	found := agents.Finding(agents.MissingPrerequisite, a.missingPrerequisite(ctx, c))
+	if c.Depth == agents.Review {
+		found = append(found, a.review(c.Resource)...)
+	}
+	return found
+}
+
+// missingPrerequisite reports a missing program, kernel driver or device, or the server or path that the
 // last start found missing. It accesses no other directories, because their file system may
 // hang.
-func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string {
+func (a *Agent) missingPrerequisite(ctx context.Context, c *agents.Call) string {
 	d, err := parseDefinition(c.Resource)
 	if err != nil {
 		return ""
@@ -200,22 +211,22 @@ func (a *Agent) supportsType(fstype string) bool {
 	return err == nil
 }
 
-// Verify warns if fstab(5) mounts the same at boot, or if this process has a private mount
+// review warns if fstab(5) mounts the same at boot, or if this process has a private mount
 // namespace.
-func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) (warnings []string) {
-	d, err := parseDefinition(g.Resources[i])
+func (a *Agent) review(r config.Resource) (warnings []problem.Problem) {
+	d, err := parseDefinition(r)
 	if err != nil {
 		return nil
 	}
 	if line := a.fstabLine(d); line != "" {
 		warnings = append(warnings,
-			fmt.Sprintf("Filesystem: %s/fstab mounts it at boot, outside the cluster's control (%q): remove the line, "+
+			agents.Warningf("fstab", "Filesystem: %s/fstab mounts it at boot, outside the cluster's control (%q): remove the line, "+
 				"or add noauto to its options", a.Etc, line))
 	}
 	if own, err := os.Readlink(filepath.Join(a.Proc, "self/ns/mnt")); err == nil {
 		if first, err := os.Readlink(filepath.Join(a.Proc, "1/ns/mnt")); err == nil && first != own {
-			warnings = append(warnings, "Filesystem: this process has its own mount namespace, "+
-				"so services may not see its mounts (havend.service must have no Private…= and Protect…=)")
+			warnings = append(warnings, agents.Warningf("namespace", "Filesystem: this process has its own mount namespace, "+
+				"so services may not see its mounts (havend.service must have no Private…= and Protect…=)"))
 		}
 	}
 	return warnings

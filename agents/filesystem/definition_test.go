@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/agents/agentstest"
 	"haven/config"
 	"haven/internal/process"
 )
@@ -332,13 +333,13 @@ func TestLacks(t *testing.T) {
 		{"filer:/x::/y::nfs4", nil, "nfs-common"},
 		{"tmpfs::/y::tmpfs", nil, ""},
 	} {
-		got := a.MissingPrerequisite(t.Context(), &agents.Call{Resource: config.Resource{Args: strings.Split(c.args, "::")}, Earlier: c.earlier})
+		got := agents.WhatIsMissing(t.Context(), a, &agents.Call{Resource: config.Resource{Args: strings.Split(c.args, "::")}, Earlier: c.earlier})
 		if c.want == "" && got != "" || !strings.Contains(got, c.want) {
 			t.Errorf("%s: %q, want %q", c.args, got, c.want)
 		}
 	}
 	a.Path = nil
-	if got := a.MissingPrerequisite(t.Context(), &agents.Call{Resource: config.Resource{Args: []string{"/dev/x", "/y"}}}); !strings.Contains(got,
+	if got := agents.WhatIsMissing(t.Context(), a, &agents.Call{Resource: config.Resource{Args: []string{"/dev/x", "/y"}}}); !strings.Contains(got,
 		"mount was not found on this node") {
 		t.Errorf("without mount: %q", got)
 	}
@@ -352,7 +353,7 @@ func TestVerify(t *testing.T) {
 	}
 	a := &Agent{Proc: t.TempDir(), Etc: etc}
 	verify := func(args string) string {
-		return strings.Join(a.Verify(nil, &config.Group{Resources: []config.Resource{{Args: strings.Split(args, "::")}}}, 0), "\n")
+		return strings.Join(agentstest.Warnings(t, a, nil, &config.Group{Resources: []config.Resource{{Args: strings.Split(args, "::")}}}, 0), "\n")
 	}
 	for _, c := range []struct{ args, want string }{
 		{"/dev/drbd0::/srv::ext4", ""},

@@ -73,13 +73,13 @@ func TestAwaits(t *testing.T) {
 			want("after a script that may bring it", agents.Failed)
 			c.Earlier = []config.Resource{{Agent: "IPaddr2", Address: true}}
 			want("without it", agents.Unable)
-			if why := a.MissingPrerequisite(t.Context(), c); !strings.Contains(why, x.missed) {
+			if why := agents.WhatIsMissing(t.Context(), a, c); !strings.Contains(why, x.missed) {
 				t.Errorf("without it: lacks %q", why)
 			}
 			if err := x.bring(t, x.missed); err != nil {
 				t.Fatal(err)
 			}
-			if reason := a.MissingPrerequisite(t.Context(), c); reason != "" {
+			if reason := agents.WhatIsMissing(t.Context(), a, c); reason != "" {
 				t.Fatal(reason)
 			}
 			want("with it", agents.Failed)
@@ -92,7 +92,7 @@ func TestAwaitsNotForEver(t *testing.T) {
 		a, c := unmountable(t, t.TempDir()+"/source", t.TempDir(), "bind")
 		a.Start(t.Context(), c)
 		time.Sleep(time.Minute)
-		if why := a.MissingPrerequisite(t.Context(), c); why != "" {
+		if why := agents.WhatIsMissing(t.Context(), a, c); why != "" {
 			t.Errorf("after a minute: lacks %q", why)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"haven/config"
 	"haven/director/ipvs"
 	"haven/internal/diag"
+	"haven/problem"
 )
 
 // Directors is the part of director.Directors that the agent uses.
@@ -26,19 +27,19 @@ var defaultTiming = agents.Timing{Start: 20 * time.Second, Stop: 20 * time.Secon
 type Agent struct{ Directors Directors }
 
 var (
-	_ agents.Agent               = (*Agent)(nil)
-	_ agents.Verifier            = (*Agent)(nil)
-	_ agents.PrerequisiteChecker = (*Agent)(nil)
+	_ agents.Agent     = (*Agent)(nil)
+	_ agents.Diagnoser = (*Agent)(nil)
 )
 
 // Metadata describes the agent.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:    "ipvs",
-		Summary: "an IPVS director: load-balances virtual services across health-checked real servers",
-		Usage:   "ipvs::NAME",
-		Params:  []agents.Param{{Name: "name", Required: true, Doc: "the NAME of [ipvs.NAME]; as an argument: ipvs::NAME"}},
-		Timing:  defaultTiming,
+		Name:     "ipvs",
+		Summary:  "an IPVS director: load-balances virtual services across health-checked real servers",
+		Usage:    "ipvs::NAME",
+		Provides: config.ProvidesNothing,
+		Params:   []agents.Param{{Name: "name", Required: true, Doc: "the NAME of [ipvs.NAME]; as an argument: ipvs::NAME"}},
+		Timing:   defaultTiming,
 	}
 }
 
@@ -50,17 +51,17 @@ func (*Agent) Check(r config.Resource) error {
 	return nil
 }
 
-// MissingPrerequisite reports a kernel without IPVS.
-func (*Agent) MissingPrerequisite(context.Context, *agents.Call) string { return ipvs.MissingSupport() }
-
-// Verify warns about missing programs and files, and about scripts that also change the IPVS table.
-func (*Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
-	var texts []string
-	name, _ := g.Resources[i].DirectorName()
-	if d, ok := c.Director(name); ok {
-		texts = MissingFiles(&d)
+// Diagnose reports a kernel without IPVS, missing programs and files, and scripts that also change the IPVS table.
+func (*Agent) Diagnose(_ context.Context, c *agents.Call) []problem.Problem {
+	found := agents.Finding(agents.MissingPrerequisite, ipvs.MissingSupport())
+	if c.Cluster == nil || c.Resource.Agent == syncName {
+		return found
 	}
-	return append(texts, agents.IpvsadmWarnings(g, i)...)
+	name, _ := c.Resource.DirectorName()
+	if d, ok := c.Cluster.Director(name); ok {
+		found = append(found, MissingFiles(d)...)
+	}
+	return append(found, ScriptWarnings(c)...)
 }
 
 // Start makes this node the active director.

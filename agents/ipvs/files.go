@@ -2,68 +2,79 @@ package ipvs
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"os/user"
 	"path/filepath"
 	"slices"
 
+	"haven/agents"
 	"haven/config"
+	"haven/problem"
 )
 
-// MissingFiles returns a warning for each program or file of a director that this node lacks. A
+// MissingFiles returns a problem for each program or file of the directors that this node lacks. A
 // missing check program marks all its servers down, which would only show after a failover.
 // Paths that an unprivileged caller cannot access are ignored.
-func MissingFiles(d *config.Director) []string {
-	var warnings []string
-	warn := func(format string, args ...any) {
-		if text := fmt.Sprintf(format, args...); !slices.Contains(warnings, text) {
-			warnings = append(warnings, text)
+func MissingFiles(directors ...config.Director) []problem.Problem {
+	var missing missingFiles
+	for _, d := range directors {
+		missing.addCheck(&d.Check)
+		for _, s := range d.Servers {
+			missing.addCheck(s.Check)
+		}
+		for _, argv := range [][]string{d.Hooks.ServerUp, d.Hooks.ServerDown, d.Hooks.QuorumUp, d.Hooks.QuorumDown, d.Hooks.Fallback} {
+			missing.addProgram(agents.Doubtful, argv, "the hook")
 		}
 	}
-	checkFile := func(path, what, consequence string) {
-		if path == "" {
-			return
-		}
-		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-			warn("%s %s was not found on this node: %s; put it on every node that may run the group", what, path, consequence)
+	return missing
+}
+
+// missingFiles collects the problems of MissingFiles, each once.
+type missingFiles []problem.Problem
+
+func (m *missingFiles) add(code problem.Code, name, fault, fix string) {
+	consequence := "it will not run"
+	if code == agents.FailoverRisk {
+		consequence = "every server that it checks will be reported down on this node"
+	}
+	p := agents.Warningf(name, "%s: %s; %s", fault, consequence, fix)
+	p.Code = code
+	if !slices.ContainsFunc(*m, func(other problem.Problem) bool { return other.Key() == p.Key() }) {
+		*m = append(*m, p)
+	}
+}
+
+func (m *missingFiles) addFile(code problem.Code, path, what string) {
+	if _, err := os.Stat(path); path != "" && errors.Is(err, fs.ErrNotExist) {
+		m.add(code, path, what+" "+path+" was not found on this node", "put it on every node that may run the group")
+	}
+}
+
+func (m *missingFiles) addProgram(code problem.Code, argv []string, what string) {
+	if len(argv) == 0 {
+		return
+	}
+	m.addFile(code, argv[0], what)
+	if info, err := os.Stat(argv[0]); err == nil && (info.IsDir() || info.Mode()&0o111 == 0) {
+		m.add(code, argv[0], what+" "+argv[0]+" is not executable", "chmod 755 "+argv[0])
+	}
+}
+
+func (m *missingFiles) addCheck(c *config.HealthCheck) {
+	if c == nil {
+		return
+	}
+	m.addProgram(agents.FailoverRisk, c.Command, "the check")
+	if len(c.Command) > 1 && filepath.Base(c.Command[0]) == "perl" && filepath.IsAbs(c.Command[1]) {
+		m.addFile(agents.FailoverRisk, c.Command[1], "the check") // external-perl of an ldirectord.cf
+	}
+	m.addFile(agents.FailoverRisk, c.PasswordFile, "password_file")
+	m.addFile(agents.FailoverRisk, c.SecretFile, "secret_file")
+	m.addFile(agents.FailoverRisk, c.CA, "ca")
+	if c.Type == config.CheckExec && c.User != "" {
+		if _, err := user.Lookup(c.User); errors.As(err, new(user.UnknownUserError)) {
+			m.add(agents.FailoverRisk, c.User, "there is no user "+c.User+" on this node to run a check as", "create it")
 		}
 	}
-	checkProgram := func(argv []string, what, consequence string) {
-		if len(argv) == 0 {
-			return
-		}
-		checkFile(argv[0], what, consequence)
-		if info, err := os.Stat(argv[0]); err == nil && (info.IsDir() || info.Mode()&0o111 == 0) {
-			warn("%s %s is not executable: %s; chmod 755 %[2]s", what, argv[0], consequence)
-		}
-	}
-	const down = "every server that it checks will be reported down on this node"
-	check := func(c *config.HealthCheck) {
-		if c == nil {
-			return
-		}
-		checkProgram(c.Command, "the check", down)
-		if len(c.Command) > 1 && filepath.Base(c.Command[0]) == "perl" && filepath.IsAbs(c.Command[1]) {
-			checkFile(c.Command[1], "the check", down) // external-perl of an ldirectord.cf
-		}
-		checkFile(c.PasswordFile, "password_file", down)
-		checkFile(c.SecretFile, "secret_file", down)
-		checkFile(c.CA, "ca", down)
-		if c.Type == config.CheckExec && c.User != "" {
-			var unknown user.UnknownUserError
-			if _, err := user.Lookup(c.User); errors.As(err, &unknown) {
-				warn("there is no user %s on this node to run a check as: %s", c.User, down)
-			}
-		}
-	}
-	check(&d.Check)
-	for _, s := range d.Servers {
-		check(s.Check)
-	}
-	for _, argv := range [][]string{d.Hooks.ServerUp, d.Hooks.ServerDown, d.Hooks.QuorumUp, d.Hooks.QuorumDown, d.Hooks.Fallback} {
-		checkProgram(argv, "the hook", "it will not run")
-	}
-	return warnings
 }

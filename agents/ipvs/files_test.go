@@ -39,14 +39,14 @@ func TestMissing(t *testing.T) {
 		"a server's own, once": {config.Director{Check: exec(good, ""), Servers: []config.RealServer{{Check: &own}, {Check: &own}}},
 			[]string{"the check " + none}},
 	} {
-		got := MissingFiles(&c.d)
+		got := MissingFiles(c.d)
 		if len(got) != len(c.want) {
-			t.Errorf("%s: got %q, want %q", name, got, c.want)
+			t.Errorf("%s: got %v, want %q", name, got, c.want)
 			continue
 		}
 		for i, part := range c.want {
-			if !strings.Contains(got[i], part) {
-				t.Errorf("%s: %q is not in %q", name, part, got[i])
+			if !strings.Contains(got[i].Headline, part) {
+				t.Errorf("%s: %q is not in %q", name, part, got[i].Headline)
 			}
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"haven/internal/diag"
 )
 
+const syncName = "LVSSyncDaemonSwap"
+
 // Sync is the agent LVSSyncDaemonSwap: a director without services that only synchronizes connections.
 // It is for directors that have no sync setting, such as those of an ldirectord.cf or of a script.
 type Sync struct{ Agent }
@@ -13,11 +15,12 @@ type Sync struct{ Agent }
 // Metadata describes the agent.
 func (*Sync) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:    "LVSSyncDaemonSwap",
-		Summary: "synchronizes the owner's IPVS connections to the other nodes, so that they survive a failover",
-		Usage:   "LVSSyncDaemonSwap[::master[::interface]]",
-		Params:  []agents.Param{{Name: "interface", Doc: "the second argument; by default the one with the node's first address"}},
-		Timing:  defaultTiming,
+		Name:     syncName,
+		Summary:  "synchronizes the owner's IPVS connections to the other nodes, so that they survive a failover",
+		Usage:    syncName + "[::master[::interface]]",
+		Provides: config.ProvidesNothing,
+		Params:   []agents.Param{{Name: "interface", Doc: "the second argument; by default the one with the node's first address"}},
+		Timing:   defaultTiming,
 	}
 }
 
@@ -35,6 +38,3 @@ func (s *Sync) Check(r config.Resource) error {
 	}
 	return nil
 }
-
-// Verify has nothing to warn about.
-func (*Sync) Verify(*config.Cluster, *config.Group, int) []string { return nil }

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -19,6 +18,7 @@ import (
 	table "haven/director/ipvs"
 	"haven/internal/diag"
 	"haven/internal/safefile"
+	"haven/problem"
 )
 
 // Agent activates the directors of an ldirectord.cf. Directors is nil outside the daemon.
@@ -32,20 +32,19 @@ type Agent struct {
 }
 
 var (
-	_ agents.Agent               = (*Agent)(nil)
-	_ agents.DirectorReader      = (*Agent)(nil)
-	_ agents.Validator           = (*Agent)(nil)
-	_ agents.PrerequisiteChecker = (*Agent)(nil)
-	_ agents.Verifier            = (*Agent)(nil)
+	_ agents.Agent          = (*Agent)(nil)
+	_ agents.DirectorReader = (*Agent)(nil)
+	_ agents.Diagnoser      = (*Agent)(nil)
 )
 
 // Metadata describes the agent. It uses the timing of scripts, because some node may fall
 // back to one.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:    "ldirectord",
-		Summary: "IPVS directors defined in an ldirectord.cf",
-		Usage:   "ldirectord[::FILE]",
+		Name:     "ldirectord",
+		Summary:  "IPVS directors defined in an ldirectord.cf",
+		Usage:    "ldirectord[::FILE]",
+		Provides: config.ProvidesNothing,
 		Params: []agents.Param{{Name: "file", Default: "ldirectord.cf", Doc: "a file in /etc/ha.d or /etc/ha.d/conf, " +
 			"or a path; as an argument: ldirectord::FILE"}},
 		Timing: agents.ScriptTiming,
@@ -102,63 +101,38 @@ func (a *Agent) fallback(r config.Resource) (agents.Agent, bool) {
 	return a.Script()
 }
 
-// MissingPrerequisite reports a file that is missing or that another user can change, or a kernel without IPVS.
-func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string {
+// Diagnose reports a file that is missing, invalid or writable by another user, a kernel without IPVS, missing
+// programs, and scripts that change the IPVS table.
+func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem {
 	if s, ok := a.fallback(c.Resource); ok {
-		return agents.WhatIsMissing(ctx, s, c)
+		return agents.Diagnose(ctx, s, c)
 	}
+	missing := table.MissingSupport()
 	path, err := a.Path(c.Resource)
-	if err == nil {
+	exists := err == nil
+	if exists {
 		err = safefile.CheckProtected(path)
 	}
 	if err != nil && !c.MayProvide(a.ExpectedPath(c.Resource)) {
-		return err.Error()
+		missing = err.Error()
 	}
-	return table.MissingSupport()
+	found := agents.Finding(agents.MissingPrerequisite, missing)
+	if !exists || c.Cluster == nil {
+		return found
+	}
+	return slices.Concat(found, fileProblems(path), ipvs.ScriptWarnings(c))
 }
 
-// Validate returns the errors in this node's file.
-func (a *Agent) Validate(r config.Resource) error {
-	path, err := a.Path(r)
-	if err != nil {
-		return nil // MissingPrerequisite reports it
-	}
-	_, err = ldirectord.Load(path, nil)
-	return err
-}
-
-// Verify returns the file's warnings. It also warns about missing programs, and about
-// scripts that change the IPVS table.
-func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
-	path, err := a.Path(g.Resources[i])
-	if err != nil {
-		return nil
-	}
-	return append(fileWarnings(path), agents.IpvsadmWarnings(g, i)...)
-}
-
-// fileWarnings returns the warnings about an ldirectord.cf and the files that it refers to.
-func fileWarnings(path string) []string {
+// fileProblems returns the problems of an ldirectord.cf and the files that it refers to.
+func fileProblems(path string) (found []problem.Problem) {
 	f, err := ldirectord.Load(path, nil)
 	if err != nil {
-		return nil // Validate reports it
+		return []problem.Problem{agents.Rejection(err)}
 	}
-	var texts []string
 	for _, w := range f.Warnings {
-		text := fmt.Sprintf("%s:%d: %s", w.File, w.Line, w.Headline)
-		if w.Fix != "" {
-			text += "; " + w.Fix
-		}
-		texts = append(texts, text)
+		found = append(found, agents.Warningf(w.Headline, "%s:%d: %s", w.File, w.Line, agents.Describe(w)))
 	}
-	for i := range f.Directors {
-		for _, text := range ipvs.MissingFiles(&f.Directors[i]) {
-			if !slices.Contains(texts, text) { // several services have the same check
-				texts = append(texts, text)
-			}
-		}
-	}
-	return texts
+	return append(found, ipvs.MissingFiles(f.Directors...)...)
 }
 
 // Start makes this node the active director.

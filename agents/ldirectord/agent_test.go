@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"haven/agents/agentstest"
 	"haven/config"
 )
 
@@ -27,7 +28,7 @@ func TestVerifyLooksForPrograms(t *testing.T) {
 			t.Fatal(err)
 		}
 		found := 0
-		for _, text := range (&Agent{}).Verify(nil, group, 0) {
+		for _, text := range agentstest.Warnings(t, &Agent{}, nil, group, 0) {
 			if strings.Contains(text, "the check "+none+" was not found on this node") {
 				found++
 			}

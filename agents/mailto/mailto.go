@@ -37,9 +37,10 @@ type Agent struct {
 // Metadata describes the agent.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:    "MailTo",
-		Summary: "sends a mail when its group starts or stops on a node",
-		Usage:   "MailTo::address[,address…][::subject]",
+		Name:     "MailTo",
+		Summary:  "sends a mail when its group starts or stops on a node",
+		Usage:    "MailTo::address[,address…][::subject]",
+		Provides: config.ProvidesNothing,
 		Params: []agents.Param{
 			{Name: "email", Required: true, Doc: "comma-separated recipients"},
 			{Name: "subject", Doc: "the subject prefix; default: the group's name"},

@@ -15,7 +15,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -28,6 +27,7 @@ import (
 	"haven/internal/atomicfile"
 	"haven/internal/diag"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // Agent runs the node's NFS server, for one group at a time. The server survives a restart of the daemon.
@@ -39,11 +39,10 @@ type Agent struct {
 }
 
 var (
-	_ agents.Agent               = (*Agent)(nil)
-	_ agents.PrerequisiteChecker = (*Agent)(nil)
-	_ agents.Standby             = (*Agent)(nil)
-	_ agents.Verifier            = (*Agent)(nil)
-	_ agents.Waiter              = (*Agent)(nil)
+	_ agents.Agent     = (*Agent)(nil)
+	_ agents.Diagnoser = (*Agent)(nil)
+	_ agents.Standby   = (*Agent)(nil)
+	_ agents.Waiter    = (*Agent)(nil)
 )
 
 // New returns the agent. dir is its run directory, which must be empty after a boot.
@@ -62,7 +61,12 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 			{Name: "CLIENTS", Required: true, Doc: "in the word: addresses, networks, host names, @netgroups or *, separated by commas"},
 			{Name: "OPTIONS", Default: "rw,sync,no_subtree_check", Doc: "in the word: further options of exports(5), separated by commas"},
 		},
-		Timing: agents.Timing{Start: time.Minute, Stop: time.Minute, Monitor: 20 * time.Second, Interval: 10 * time.Second},
+		Replaces:  []string{"nfs", "nfsserver", "exportfs"},
+		Provides:  config.ProvidesNothing,
+		Singleton: agents.NFSServer,
+		// It is silent on a frozen file system, and its faulty exports would move with it.
+		FaultsFollow: true,
+		Timing:       agents.Timing{Start: time.Minute, Stop: time.Minute, Monitor: 20 * time.Second, Interval: 10 * time.Second},
 	}
 }
 
@@ -79,27 +83,26 @@ func (*Agent) Check(r config.Resource) error {
 	return nil
 }
 
-// Verify warns of what would cost clients their data or their locks in a failover.
-func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
-	var warnings []string
-	if len(virtualIPs(g.Resources[i+1:])) == 0 {
-		warnings = append(warnings, "no virtual IP follows the exports, so clients get errors or long delays in a failover: "+
-			"put it at the end of the line")
+// review warns of what would cost clients their data or their locks in a failover.
+func (a *Agent) review(c *agents.Call) (warnings []problem.Problem) {
+	if len(virtualIPs(c.Later)) == 0 {
+		warnings = append(warnings, agents.Warningf("address", "no virtual IP follows the exports, "+
+			"so clients get errors or long delays in a failover: put it at the end of the line"))
 	}
-	for _, e := range exportsOf(g.Resources[i]) {
+	for _, e := range exportsOf(c.Resource) {
 		if slices.Contains(e.Options, "async") {
-			warnings = append(warnings, fmt.Sprintf(
+			warnings = append(warnings, agents.Warningf(e.Directory+" async",
 				"%s is exported with async, so a failover can lose acknowledged writes: remove the option", e.Directory))
 		}
-		wholeVolume := volumeOf(e.Directory, g.Resources[:i]) == e.Directory
+		wholeVolume := volumeOf(e.Directory, c.Earlier) == e.Directory
 		if wholeVolume && slices.Contains(e.Options, "no_root_squash") {
-			warnings = append(warnings, fmt.Sprintf(
+			warnings = append(warnings, agents.Warningf(e.Directory+" no_root_squash",
 				"with no_root_squash, clients can delete the server's own file %s: export a subdirectory",
 				filepath.Join(e.Directory, imageName)))
 		}
 	}
 	if err := a.checkClientMounts(); err != nil {
-		warnings = append(warnings, err.Error())
+		warnings = append(warnings, agents.Warningf("mounts", "%v", err))
 	}
 	return warnings
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/agents/agentstest"
 	"haven/config"
 	"haven/internal/exports"
 	"haven/internal/process"
@@ -161,7 +162,7 @@ func TestVerify(t *testing.T) {
 		a := newAgent(t)
 		write(t, a.path("/proc/self/mounts"), c.mounts)
 		g, _ := config.NewGroup("nfs", "n1 Filesystem::/dev/sdb::/srv "+c.words, 1, nil, nil)
-		got := strings.Join(a.Verify(nil, &g, 1), "\n")
+		got := strings.Join(agentstest.Warnings(t, a, nil, &g, 1), "\n")
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", c.words, got, c.want)
 		}

@@ -17,6 +17,7 @@ import (
 	"haven/internal/diag"
 	"haven/internal/exports"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // Debian starts its own NFS server at the installation, at each boot and at each upgrade. The kernel has only
@@ -35,8 +36,17 @@ var (
 
 const runtimeUnitDir = "/run/systemd/system"
 
-// MissingPrerequisite reports a missing package or kernel module, or another NFS server that is in use.
-func (a *Agent) MissingPrerequisite(ctx context.Context, c *agents.Call) string {
+// Diagnose implements agents.Diagnoser.
+func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem {
+	found := agents.Finding(agents.MissingPrerequisite, a.missingPrerequisite(ctx, c))
+	if c.Depth == agents.Review {
+		found = append(found, a.review(c)...)
+	}
+	return found
+}
+
+// missingPrerequisite reports a missing package or kernel module, or another NFS server that is in use.
+func (a *Agent) missingPrerequisite(ctx context.Context, c *agents.Call) string {
 	const nfsPackage = "nfs-kernel-server (nfs-utils on Red Hat)"
 	for _, need := range []struct{ program, in string }{
 		{"rpc.nfsd", nfsPackage}, {"exportfs", nfsPackage}, {clientTracker, nfsPackage}, {mountDaemon, nfsPackage},
@@ -79,7 +89,7 @@ func (*Agent) HasStandby(config.Resource) bool { return true }
 
 // Standby does all of a start that needs no storage, to shorten the failover.
 func (a *Agent) Standby(ctx context.Context, c *agents.Call) error {
-	if a.MissingPrerequisite(ctx, c) != "" {
+	if a.missingPrerequisite(ctx, c) != "" {
 		return nil // it is in the status already
 	}
 	if err := a.prepareHost(ctx, c); err != nil {

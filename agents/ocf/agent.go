@@ -19,11 +19,11 @@ import (
 	"haven/config"
 	"haven/internal/diag"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 var (
-	_ agents.PrerequisiteChecker = (*Agent)(nil)
-	_ agents.Verifier            = (*Agent)(nil)
+	_ agents.Diagnoser = (*Agent)(nil)
 )
 
 // Agent is one OCF resource agent.
@@ -182,15 +182,15 @@ func (a *Agent) Check(r config.Resource) error {
 	return a.checkSupported(given)
 }
 
-// Validate checks the parameters against the agent's meta-data, if available.
-func (a *Agent) Validate(r config.Resource) error {
+// validate checks the parameters against the agent's meta-data, if available.
+func (a *Agent) validate(r config.Resource) (found []problem.Problem) {
 	given, err := a.params(r)
 	if err != nil {
-		return err
+		return nil // Check reports it
 	}
 	m, err := a.tree.Metadata(context.Background(), a.Provider, a.Type)
 	if err != nil {
-		return nil // MissingPrerequisite or Verify reports it
+		return nil // a missing prerequisite, or a warning
 	}
 
 	names := make([]string, len(m.Params))
@@ -205,7 +205,15 @@ func (a *Agent) Validate(r config.Resource) error {
 		if near := agents.SimilarNames(k, names); len(near) > 0 {
 			hint = "; did you mean " + strings.Join(near, " or ") + "?"
 		}
-		return &agents.UnknownParameterError{Name: k, Text: fmt.Sprintf("%s has no parameter %s%s", a.name(), k, hint)}
+		found = append(found, problem.Problem{
+			Code:     agents.UnknownParameter,
+			Subject:  problem.Subject{Part: k},
+			Level:    problem.Crit,
+			Headline: fmt.Sprintf("%s has no parameter %s%s", a.name(), k, hint),
+		})
+	}
+	if len(found) > 0 {
+		return found // one of them may be a required one, misspelled
 	}
 
 	for _, p := range m.Params {
@@ -222,7 +230,8 @@ func (a *Agent) Validate(r config.Resource) error {
 		if p.Summary != "" {
 			text += " (" + p.Summary + ")"
 		}
-		return diag.Errorf("%s: %s::%s=… in the line, or params = { %s = \"…\" } in [resources.NAME]", text, a.name(), p.Name, p.Name)
+		err := diag.Errorf("%s: %s::%s=… in the line, or params = { %s = \"…\" } in [resources.NAME]", text, a.name(), p.Name, p.Name)
+		return []problem.Problem{agents.Rejection(err)}
 	}
 	return nil
 }
@@ -241,35 +250,33 @@ func (a *Agent) checkSupported(given map[string]string) error {
 	return nil
 }
 
-// MissingPrerequisite reports an agent that cannot be executed. The agent's own dependencies are not checked.
-func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
-	return c.CheckProgram(a.path())
+// Diagnose reports an agent that cannot be executed, but not its own dependencies. A review also finds invalid
+// parameters, address agents, unreadable meta-data, short timeouts and unsafe iSCSI disks.
+func (a *Agent) Diagnose(_ context.Context, c *agents.Call) []problem.Problem {
+	found := agents.Finding(agents.MissingPrerequisite, c.CheckProgram(a.path()))
+	if c.Depth != agents.Review {
+		return found
+	}
+	return slices.Concat(a.validate(c.Resource), found, agents.Finding(agents.Doubtful, a.warning(c.Resource)), iscsiWarnings(c))
 }
 
-// Verify warns about address agents, unreadable meta-data, short timeouts and unsafe iSCSI disks.
-func (a *Agent) Verify(c *config.Cluster, g *config.Group, i int) []string {
-	return append(a.warnings(g.Resources[i]), iscsiWarnings(c, g, i)...)
-}
-
-// warnings returns the warnings that are not specific to iSCSI.
-func (a *Agent) warnings(r config.Resource) []string {
+// warning returns the first warning that is not specific to iSCSI, or "".
+func (a *Agent) warning(r config.Resource) string {
 	if instead := nativeReplacements[a.key()]; instead != "" && a.wrapped == nil {
-		return []string{
-			fmt.Sprintf("%s: a virtual IP set by an OCF agent stays on a node whose daemon has crashed or hung, "+
-				"and becomes a duplicate after failover; a native virtual IP expires automatically: %s", a.name(), instead),
-		}
+		return fmt.Sprintf("%s: a virtual IP set by an OCF agent stays on a node whose daemon has crashed or hung, "+
+			"and becomes a duplicate after failover; a native virtual IP expires automatically: %s", a.name(), instead)
 	}
 	if _, reason := process.WhyNotRunnable(a.path()); reason != "" {
-		return nil // MissingPrerequisite reports it
+		return "" // that is a missing prerequisite
 	}
 	m, err := a.tree.Metadata(context.Background(), a.Provider, a.Type)
 	switch {
 	case errors.Is(err, errMetadataDisabled):
-		return nil
+		return ""
 	case err != nil:
-		return []string{fmt.Sprintf("%s: its parameters cannot be checked: %v", a.name(), err)}
+		return fmt.Sprintf("%s: its parameters cannot be checked: %v", a.name(), err)
 	case a.wrapped != nil:
-		return nil
+		return ""
 	}
 
 	defaults := a.timing()
@@ -284,12 +291,12 @@ func (a *Agent) warnings(r config.Resource) []string {
 	}
 	for _, t := range timeouts {
 		if t.configured == 0 && t.effective < t.suggested {
-			return []string{fmt.Sprintf("%s: the agent on this node recommends a timeout of %s for %s, "+
+			return fmt.Sprintf("%s: the agent on this node recommends a timeout of %s for %s, "+
 				"but the cluster uses %s: set %s = { timeout = %q } in [resources.NAME]",
-				a.name(), config.FormatDuration(t.suggested), t.name, config.FormatDuration(t.effective), t.name, config.FormatDuration(t.suggested))}
+				a.name(), config.FormatDuration(t.suggested), t.name, config.FormatDuration(t.effective), t.name, config.FormatDuration(t.suggested))
 		}
 	}
-	return nil
+	return ""
 }
 
 // instanceName returns OCF_RESOURCE_INSTANCE. Agents use it to name files, processes and

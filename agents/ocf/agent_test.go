@@ -14,8 +14,10 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/agents/agentstest"
 	"haven/config"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // fakeRunner answers calls by a function.
@@ -255,7 +257,7 @@ func TestCheck(t *testing.T) {
 		a := find(t, tr, c.agent)
 		err := a.Check(r)
 		if err == nil {
-			err = agents.Validate(a, r)
+			err = agents.Validate(a, r).Err()
 		}
 		if c.wrong == "" && err != nil || c.wrong != "" && (err == nil || !strings.Contains(err.Error(), c.wrong)) {
 			t.Errorf("%v %v: got %v, want %q", c.args, c.params, err, c.wrong)
@@ -274,7 +276,7 @@ func TestOtherVersion(t *testing.T) {
 			warning bool
 		}{{[]string{"config=x", "new=1"}, lenient}, {nil, lenient}, {[]string{"/x"}, false}} {
 			cfg := config.Cluster{Groups: []config.Group{{Name: "g", Resources: []config.Resource{{Name: "x", Agent: "ocf:acme:thing", Args: c.args}}}}}
-			if p := agents.Complete(&cfg, reg); len(p) != 1 || p[0].Warning != c.warning {
+			if p := agents.Complete(&cfg, reg); len(p) != 1 || (p[0].Level == problem.Warn) != c.warning {
 				t.Errorf("lenient %v, %v: %v", lenient, c.args, p)
 			}
 		}
@@ -353,10 +355,11 @@ func TestMetadataIsRemembered(t *testing.T) {
 		t.Errorf("asked %d times", asked)
 	}
 	a := find(t, tr, "ocf:acme:thing")
-	if err := agents.Validate(a, config.Resource{Agent: "ocf:acme:thing", Args: []string{"any=thing"}}); err != nil {
+	if err := agents.Validate(a, config.Resource{Agent: "ocf:acme:thing", Args: []string{"any=thing"}}).Err(); err != nil {
 		t.Errorf("without meta-data: %v", err)
 	}
-	if got := verify(a, config.Resource{Agent: "ocf:acme:thing"}); !strings.Contains(got, "its parameters cannot be checked: get the meta-data of "+tr.Root) {
+	if got := verify(t, a, config.Resource{Agent: "ocf:acme:thing"}); !strings.Contains(got,
+		"its parameters cannot be checked: get the meta-data of "+tr.Root) {
 		t.Errorf("says %q", got)
 	}
 }
@@ -373,7 +376,7 @@ func TestSilentAgent(t *testing.T) {
 		}}
 		c := config.Cluster{Groups: []config.Group{{Name: "g", Resources: []config.Resource{{Name: "x", Agent: "ocf:acme:thing"}}}}}
 		problems := agents.Complete(&c, agents.NewRegistry(agents.Options{OCF: tr}))
-		if len(problems) != 1 || !problems[0].Warning || !strings.Contains(problems[0].Text, "thing: timed out after 10s") || asked != 1 {
+		if len(problems) != 1 || problems[0].Level == problem.Crit || !strings.Contains(problems[0].Headline, "thing: timed out after 10s") || asked != 1 {
 			t.Errorf("asked %d times: %v", asked, problems)
 		}
 		if r := c.Groups[0].Resources[0]; r.StartTimeout != time.Minute {
@@ -408,16 +411,16 @@ func TestTiming(t *testing.T) {
 	}
 	r := config.Resource{Agent: "ocf:heartbeat:exportfs", Args: []string{"config=x"}}
 	a := find(t, tr, r.Agent)
-	if got := verify(a, r); !strings.Contains(got, "node recommends a timeout of 45s for monitor, but the cluster uses 20s") {
+	if got := verify(t, a, r); !strings.Contains(got, "node recommends a timeout of 45s for monitor, but the cluster uses 20s") {
 		t.Errorf("says %q", got)
 	}
-	if r.MonitorTimeout = s; verify(a, r) != "" {
-		t.Errorf("says %q", verify(a, r))
+	if r.MonitorTimeout = s; verify(t, a, r) != "" {
+		t.Errorf("says %q", verify(t, a, r))
 	}
 }
 
-func verify(a agents.Agent, r config.Resource) string {
-	return strings.Join(a.(agents.Verifier).Verify(nil, &config.Group{Resources: []config.Resource{r}}, 0), "\n")
+func verify(t *testing.T, a agents.Agent, r config.Resource) string {
+	return strings.Join(agentstest.Warnings(t, a, nil, &config.Group{Resources: []config.Resource{r}}, 0), "\n")
 }
 
 // TestLacksUntilMounted: what an agent lacks may be on the file system of an earlier

@@ -27,6 +27,7 @@ import (
 	"haven/internal/clock"
 	"haven/internal/diag"
 	"haven/internal/process"
+	"haven/problem"
 	"haven/resources"
 	"haven/test/machine"
 )
@@ -75,7 +76,7 @@ func (n *node) resource(agent string, params ...string) config.Resource {
 	r := config.Resource{Name: "r", Agent: "ocf:heartbeat:" + agent, Args: params}
 	c := config.Cluster{Groups: []config.Group{{Name: "g", Resources: []config.Resource{r}}}}
 	for _, p := range agents.Complete(&c, n.registry) {
-		if !p.Warning {
+		if p.Level == problem.Crit {
 			n.t.Fatal(p)
 		}
 	}

@@ -1,38 +1,39 @@
 package ocf
 
 import (
-	"fmt"
 	"strings"
 
 	"haven/agents"
 	"haven/config"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // logicalUnit is the agent that exports one disk over iSCSI.
 const logicalUnit = scheme + "heartbeat:iSCSILogicalUnit"
 
-// iscsiWarnings warns about settings of a group's i-th resource that can make initiators lose the disk or writes.
-func iscsiWarnings(c *config.Cluster, g *config.Group, i int) (warnings []string) {
-	r := &g.Resources[i]
+// iscsiWarnings warns about settings of a resource that can make initiators lose the disk or writes.
+func iscsiWarnings(c *agents.Call) (warnings []problem.Problem) {
+	r := &c.Definition.Resources[len(c.Earlier)]
 	if r.Agent != logicalUnit {
 		return nil
 	}
 	if missing := missingIdentity(r); len(missing) > 0 {
-		warnings = append(warnings, fmt.Sprintf("it has no %s: initiators identify the disk by a default ID that changes "+
+		warnings = append(warnings, agents.Warningf("identity", "it has no %s: initiators identify the disk by a default ID that changes "+
 			"with the resource and group names, and that two disks may share; set it in params (for a disk in use, "+
 			"to the value that its initiators see now)", strings.Join(missing, " and no ")))
 	}
-	if other := findDuplicateIdentity(c, r); other != "" {
-		warnings = append(warnings, fmt.Sprintf("it has the same scsi_id or scsi_sn as %s: "+
+	if other := findDuplicateIdentity(c.Cluster, r); other != "" {
+		warnings = append(warnings, agents.Warningf("duplicate", "it has the same scsi_id or scsi_sn as %s: "+
 			"initiators may treat the two as one disk; use unique values", other))
 	}
-	if hasUnblockedAddress(g.Resources[:i]) {
-		warnings = append(warnings, "a virtual IP starts before this disk and stops after it: "+
-			"initiators that find the target without the disk get I/O errors; put the virtual IP last in the line")
+	if hasUnblockedAddress(c.Earlier) {
+		warnings = append(warnings, agents.Warningf("address", "a virtual IP starts before this disk and stops after it: "+
+			"initiators that find the target without the disk get I/O errors; put the virtual IP last in the line"))
 	}
 	if usesTgt(r) && tgtCachesWrites(r) {
-		warnings = append(warnings, `tgt acknowledges writes that are only in memory, and a failover silently loses them: set tgt_bsoflags = "direct"`)
+		warnings = append(warnings, agents.Warningf("cache",
+			`tgt acknowledges writes that are only in memory, and a failover silently loses them: set tgt_bsoflags = "direct"`))
 	}
 	return warnings
 }

@@ -4,7 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"haven/agents"
 	"haven/config/haventoml"
+	"haven/problem"
 )
 
 func TestISCSIWarnings(t *testing.T) {
@@ -34,7 +36,7 @@ func TestISCSIWarnings(t *testing.T) {
 		var got []string
 		g := &loaded.Cluster.Groups[0]
 		for i := range g.Resources {
-			got = append(got, iscsiWarnings(&loaded.Cluster, g, i)...)
+			got = append(got, problem.List(iscsiWarnings(agents.NewReview(&loaded.Cluster, g, i))).Strings()...)
 		}
 		if len(got) != min(len(c.want), 1) || !strings.Contains(strings.Join(got, ""), c.want) {
 			t.Errorf("%s: says %q, want %q", c.name, got, c.want)

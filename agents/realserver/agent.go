@@ -25,17 +25,18 @@ type Agent struct {
 }
 
 var (
-	_ agents.Agent    = (*Agent)(nil)
-	_ agents.Standby  = (*Agent)(nil)
-	_ agents.Verifier = (*Agent)(nil)
+	_ agents.Agent     = (*Agent)(nil)
+	_ agents.Standby   = (*Agent)(nil)
+	_ agents.Diagnoser = (*Agent)(nil)
 )
 
 // Metadata describes the agent.
 func (*Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:    "realserver",
-		Summary: "keeps a director's virtual IP on lo while the group runs elsewhere, so that the node can be a real server",
-		Usage:   "realserver::addr[::addr…]",
+		Name:     "realserver",
+		Summary:  "keeps a director's virtual IP on lo while the group runs elsewhere, so that the node can be a real server",
+		Usage:    "realserver::addr[::addr…]",
+		Provides: config.ProvidesNothing,
 		Params: []agents.Param{
 			{Name: "ip", Required: true, Doc: "the addresses, separated by commas or spaces; can also be given in the line"},
 		},

@@ -15,6 +15,7 @@ import (
 
 	"haven/agents"
 	"haven/agents/address"
+	"haven/agents/agentstest"
 	"haven/config"
 	"haven/director/realserver"
 	"haven/test/namespace"
@@ -102,7 +103,7 @@ func TestVerify(t *testing.T) {
 		{[]config.Resource{here, lvs}, "use only one"},
 	} {
 		i := slices.IndexFunc(c.list, func(r config.Resource) bool { return r.Agent == "realserver" })
-		got := strings.Join((&Agent{}).Verify(nil, &config.Group{Resources: c.list}, i), "\n")
+		got := strings.Join(agentstest.Warnings(t, &Agent{}, nil, &config.Group{Resources: c.list}, i), "\n")
 		if c.want == "" && got != "" || !strings.Contains(got, c.want) {
 			t.Errorf("%v: got %q, want %q", c.list, got, c.want)
 		}
@@ -114,14 +115,14 @@ func TestVerify(t *testing.T) {
 	for _, everywhere := range []bool{false, true} {
 		table.Directors[0].Everywhere = everywhere
 		for _, doubts := range [][]string{
-			(&Agent{}).Verify(&table, &config.Group{Resources: []config.Resource{here, ip}}, 0),
-			address.New().Verify(&table, &config.Group{Resources: []config.Resource{lvs}}, 0),
+			agentstest.Warnings(t, &Agent{}, &table, &config.Group{Resources: []config.Resource{here, ip}}, 0),
+			agentstest.Warnings(t, address.New(), &table, &config.Group{Resources: []config.Resource{lvs}}, 0),
 		} {
 			if got := strings.Join(doubts, "\n"); strings.Contains(got, "[ipvs.www] has everywhere = true") != everywhere {
 				t.Errorf("everywhere = %v: %q", everywhere, got)
 			}
 		}
-		if got := address.New().Verify(&table, &config.Group{Resources: []config.Resource{ip}}, 0); len(got) > 0 {
+		if got := agentstest.Warnings(t, address.New(), &table, &config.Group{Resources: []config.Resource{ip}}, 0); len(got) > 0 {
 			t.Errorf("an address that is not on lo: %q", got)
 		}
 	}

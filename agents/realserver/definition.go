@@ -1,16 +1,18 @@
 package realserver
 
 import (
-	"fmt"
+	"context"
 	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 
+	"haven/agents"
 	"haven/agents/address"
 	"haven/config"
 	"haven/director/realserver"
 	"haven/internal/diag"
+	"haven/problem"
 )
 
 // maxAddresses is a sanity limit, higher than any director needs.
@@ -60,29 +62,31 @@ func parseAddresses(r config.Resource) ([]netip.Addr, error) {
 	return addrs, nil
 }
 
-// Verify warns unless a later resource of the group adds each address that this one removes from lo.
-func (*Agent) Verify(c *config.Cluster, g *config.Group, i int) (warnings []string) {
-	addrs, err := parseAddresses(g.Resources[i])
-	if err != nil {
-		return nil // Check reports it
+// Diagnose warns unless a later resource of the group adds each address that this one removes from lo.
+func (*Agent) Diagnose(_ context.Context, c *agents.Call) (warnings []problem.Problem) {
+	addrs, err := parseAddresses(c.Resource)
+	if err != nil || c.Depth != agents.Review {
+		return nil
 	}
+	g := c.Definition
 	for _, a := range addrs {
-		warnings = append(warnings, address.ForwardingLoops(c, a)...)
+		warnings = append(warnings, address.ForwardingLoops(c.Cluster, a)...)
 		at := slices.IndexFunc(g.Resources, func(r config.Resource) bool {
 			s, err := address.FromResource(r)
 			return r.Address && err == nil && s.Addr == a
 		})
 		switch {
 		case at < 0:
-			warnings = append(warnings, fmt.Sprintf(
+			warnings = append(warnings, agents.Warningf(a.String(),
 				"%s is not a virtual IP of the group: the node that runs the group would have it neither on lo nor on an "+
 					"interface; add IPaddr::%s after it", a, a))
-		case at < i:
-			warnings = append(warnings,
-				fmt.Sprintf("%s comes after %s in the line: for a moment the node has %s in both places; write realserver::%s before it",
-					g.Resources[i].Name, g.Resources[at].Name, a, a))
+		case at < len(c.Earlier):
+			warnings = append(warnings, agents.Warningf(a.String(),
+				"%s comes after %s in the line: for a moment the node has %s in both places; write realserver::%s before it",
+				c.Resource.Name, g.Resources[at].Name, a, a))
 		case address.HasLVSSupport(g.Resources[at]):
-			warnings = append(warnings, fmt.Sprintf("%s has lvs_support for %s already: the two conflict; use only one", g.Resources[at].Name, a))
+			warnings = append(warnings, agents.Warningf(a.String(),
+				"%s has lvs_support for %s already: the two conflict; use only one", g.Resources[at].Name, a))
 		}
 	}
 	return warnings

@@ -34,7 +34,7 @@ params = { ip = "10.0.0.100", cidr_netmask = "24", lvs_support = "true" }
 			t.Fatal(err)
 		}
 		for _, p := range agents.Complete(&l.Cluster, standard.New(standard.Options{Dir: t.TempDir()})) {
-			if strings.Contains(p.Text, "IPVS") || strings.Contains(p.Text, "ip_vs") {
+			if strings.Contains(p.Headline, "IPVS") || strings.Contains(p.Headline, "ip_vs") {
 				continue // the local kernel's features do not matter for the page
 			}
 			t.Errorf("%s: %v", text, p)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/agents/agentstest"
 	"haven/config"
 	"haven/internal/network"
 	"haven/test/machine"
@@ -186,7 +187,8 @@ func TestMistakes(t *testing.T) {
 		}
 		for i, r := range g.Resources {
 			if isRoute(r) {
-				got += a.MissingPrerequisite(t.Context(), &agents.Call{Resource: r, Earlier: g.Resources[:i]}) + strings.Join(a.Verify(nil, &g, i), "")
+				got += agents.WhatIsMissing(t.Context(), a, &agents.Call{Resource: r, Earlier: g.Resources[:i]})
+				got += strings.Join(agentstest.Warnings(t, a, nil, &g, i), "")
 			}
 		}
 		if !strings.Contains(got, text) || text == "" && got != "" {
@@ -198,7 +200,7 @@ func TestMistakes(t *testing.T) {
 	c.Earlier = nil
 	want(t, agents.Running, a.Start(t.Context(), c))
 	ip(t, "address flush dev v0")
-	if why := a.MissingPrerequisite(t.Context(), c); why != "" {
+	if why := agents.WhatIsMissing(t.Context(), a, c); why != "" {
 		t.Errorf("a lost route excludes its node: %s", why)
 	}
 }

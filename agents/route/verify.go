@@ -9,11 +9,21 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/network"
+	"haven/problem"
 )
 
-// MissingPrerequisite reports what would make a start fail: a missing interface or source, or a gateway in no
+// Diagnose implements agents.Diagnoser.
+func (a *Agent) Diagnose(_ context.Context, c *agents.Call) []problem.Problem {
+	found := agents.Finding(agents.MissingPrerequisite, a.missingPrerequisite(c))
+	if c.Depth == agents.Review {
+		found = append(found, agents.Finding(agents.Doubtful, warning(c.Definition, len(c.Earlier)))...)
+	}
+	return found
+}
+
+// missingPrerequisite reports what would make a start fail: a missing interface or source, or a gateway in no
 // subnet. So a typo is found before the group is stopped for it. An earlier script may provide any of these.
-func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
+func (a *Agent) missingPrerequisite(c *agents.Call) string {
 	x, v, err := parseCall(c)
 	if err != nil || len(c.InterfaceCreators()) > 0 {
 		return ""
@@ -96,31 +106,31 @@ func leadsToGateway(v *network.View, x Route, link *network.Interface, earlier [
 	return false
 }
 
-// Verify warns of a route that can start, but probably does not behave as intended.
-func (*Agent) Verify(_ *config.Cluster, g *config.Group, i int) []string {
+// warning warns of a route that can start, but probably does not behave as intended.
+func warning(g *config.Group, i int) string {
 	r := g.Resources[i]
 	x, _ := Parse(r, g.Resources[:i])
 	if slices.ContainsFunc(g.Resources, isAddress(x.Via)) && !x.Via.IsLinkLocalUnicast() {
-		return []string{fmt.Sprintf("its gateway %s is the group's own virtual IP: use the address of the next router", x.Via)}
+		return fmt.Sprintf("its gateway %s is the group's own virtual IP: use the address of the next router", x.Via)
 	}
 	first := slices.IndexFunc(g.Resources, func(r config.Resource) bool { return r.Address })
 	if late, _ := Parse(r, g.Resources); first > i || late.Source != x.Source {
-		return []string{r.Name + " should come after the virtual IP that it uses: it may need that address to start, " +
-			"and to be removed with it if havend crashes"}
+		return r.Name + " should come after the virtual IP that it uses: it may need that address to start, " +
+			"and to be removed with it if havend crashes"
 	}
 
 	v, err := network.Shared()
 	sourceChosen := r.Params["src"] != "" || slices.Contains(r.Args, "src=none") || x.Source.IsValid()
 	inMainIPv4Table := x.To.Addr().Is4() && x.Table == 0
 	if err != nil || sourceChosen || !inMainIPv4Table {
-		return nil
+		return ""
 	}
 	for _, own := range v.Covering(x.Via) {
 		for k := range i {
 			if a, ok := g.Resources[k].ServiceAddress(); ok && own.Subnet().Contains(a) {
-				return []string{fmt.Sprintf("this route remains if havend crashes: add ::src=%s so that it is removed with that address, or ::src=none", a)}
+				return fmt.Sprintf("this route remains if havend crashes: add ::src=%s so that it is removed with that address, or ::src=none", a)
 			}
 		}
 	}
-	return nil
+	return ""
 }

@@ -15,6 +15,7 @@ import (
 	"haven/config"
 	"haven/internal/diag"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // Agent runs one script.
@@ -24,7 +25,7 @@ type Agent struct {
 	warned *warnOnce
 }
 
-var _ agents.PrerequisiteChecker = (*Agent)(nil)
+var _ agents.Diagnoser = (*Agent)(nil)
 
 // Scripts creates agents for scripts, and ensures that each resource is warned about only
 // once. The zero value is ready to use.
@@ -70,8 +71,13 @@ func (a *Agent) Check(r config.Resource) error {
 	return nil
 }
 
-// MissingPrerequisite reports a script that cannot run on this node, or that exits early.
-func (a *Agent) MissingPrerequisite(_ context.Context, c *agents.Call) string {
+// Diagnose implements agents.Diagnoser.
+func (a *Agent) Diagnose(_ context.Context, c *agents.Call) []problem.Problem {
+	return agents.Finding(agents.MissingPrerequisite, a.missingPrerequisite(c))
+}
+
+// missingPrerequisite reports a script that cannot run on this node, or that exits early.
+func (a *Agent) missingPrerequisite(c *agents.Call) string {
 	if reason := c.CheckProgram(a.Path); reason != "" {
 		return reason
 	}
@@ -111,7 +117,7 @@ func (a *Agent) command(c *agents.Call, action string) process.Command {
 // is in its standard output alone, that of an LSB script in its exit code.
 func (a *Agent) status(ctx context.Context, c *agents.Call) (agents.Report, process.Output) {
 	if reason := a.unusableReason(); reason != "" {
-		if a.MissingPrerequisite(ctx, c) == "" {
+		if a.missingPrerequisite(c) == "" {
 			// An earlier resource provides what is missing, so the service cannot be running now.
 			return agents.Reportf(agents.Stopped, "%s", diag.Own(reason)), process.Output{}
 		}

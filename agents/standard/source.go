@@ -37,8 +37,8 @@ type Reading struct {
 	*Set
 	Node     string // this node; empty where the configuration does not name it
 	Warnings problem.List
-	// MissingPrerequisites lists the warnings that currently keep a group from running on this node.
-	MissingPrerequisites []agents.Problem
+	// MissingPrerequisites lists the warnings that currently keep a group from running on this node, as "RESOURCE: text".
+	MissingPrerequisites problem.List
 
 	host       string // this machine's name
 	hostOrigin string // where host came from; empty if it was given explicitly
@@ -67,21 +67,19 @@ func (s Source) Read() (*Reading, error) {
 	var errs problem.List
 	r.Warnings = r.Loaded.Warnings
 	for _, p := range agents.Complete(&r.Loaded.Cluster, r.Registry) {
-		if g, _ := r.Loaded.Cluster.Group(p.Group); p.MissingPrerequisite && p.Warning && r.Node != "" {
-			if !slices.Contains(g.Nodes, r.Node) {
+		if p.Code == agents.MissingPrerequisite && r.Node != "" {
+			if g, _ := r.Loaded.Cluster.Group(p.Group); !slices.Contains(g.Nodes, r.Node) {
 				continue // it never runs here
 			}
-			r.MissingPrerequisites = append(r.MissingPrerequisites, p)
+			r.MissingPrerequisites = append(r.MissingPrerequisites, agents.Lack(p.Group, r.Node, p.Resource+": "+agents.Describe(p)))
 		}
-		found := problem.Problem{Place: consistency.ResourcePlace(&r.Loaded.Cluster, r.Loaded.At, p.Group, p.Resource), Headline: p.Error()}
-		if p.MissingPrerequisite && p.Warning {
-			found.Code = config.Unusable
-			found.Level = problem.Warn
-		}
-		if p.Warning {
-			r.Warnings = append(r.Warnings, found)
+		p.Place = consistency.ResourcePlace(&r.Loaded.Cluster, r.Loaded.At, p.Group, p.Resource)
+		// Agents begin with their own name, which is often the resource's too.
+		p.Headline = p.Group + "/" + p.Resource + ": " + strings.TrimPrefix(p.Headline, p.Resource+": ")
+		if p.Level == problem.Crit {
+			errs = append(errs, p)
 		} else {
-			errs = append(errs, found)
+			r.Warnings = append(r.Warnings, p)
 		}
 	}
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"haven/config"
 	"haven/problem"
 )
 
@@ -47,5 +48,28 @@ params = { comand = "sleep 1" }
 	}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)
+	}
+}
+
+// TestEveryProblemHasACode: that holds for the errors and warnings of the syntax, the rules and the agents.
+func TestEveryProblemHasACode(t *testing.T) {
+	const head = "cluster = 'c'\n[nodes]\nn1 = ['10.0.0.11']\nn2 = ['10.0.0.12']\n[groups]\n"
+	for _, text := range []string{
+		"cluster = ", "colour = 1\n" + head, head + "web = 'n1 Delay::x'", head + "web = 'n1 no-such-agent answer::80 mongod'",
+		head + "a = 'n1 drbddisk::r0'\nb = 'n1 drbddisk::r0'",
+	} {
+		r, err := Source{File: "haven.toml", Text: text, Node: "n1", RunDir: t.TempDir()}.Read()
+		found, _ := errors.AsType[problem.List](err)
+		if r != nil {
+			found = append(found, r.Warnings...)
+		}
+		if len(found) == 0 {
+			t.Errorf("no problem in %q: %v", text, err)
+		}
+		for _, p := range found {
+			if !p.Code.Known() || p.Level == problem.OK && p.Code != config.Consequence {
+				t.Errorf("code %q, level %v: %s", p.Code, p.Level, p.Headline)
+			}
+		}
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/diag"
+	"haven/problem"
 )
 
 // Agent runs one unit.
@@ -33,11 +34,10 @@ type Agent struct {
 }
 
 var (
-	_ agents.Agent               = (*Agent)(nil)
-	_ agents.Waiter              = (*Agent)(nil)
-	_ agents.PrerequisiteChecker = (*Agent)(nil)
-	_ agents.Verifier            = (*Agent)(nil)
-	_ agents.Preparer            = (*Agent)(nil)
+	_ agents.Agent     = (*Agent)(nil)
+	_ agents.Waiter    = (*Agent)(nil)
+	_ agents.Diagnoser = (*Agent)(nil)
+	_ agents.Preparer  = (*Agent)(nil)
 )
 
 // Metadata describes the unit without querying systemd.
@@ -62,54 +62,56 @@ func (a *Agent) Check(r config.Resource) error {
 // queryTimeout limits the queries of MissingPrerequisite and Verify.
 const queryTimeout = 2 * time.Second
 
-// MissingPrerequisite reports a unit that is missing, masked or invalid. It returns "" if systemd is unreachable.
-func (a *Agent) MissingPrerequisite(ctx context.Context, _ *agents.Call) string {
+// Diagnose reports a unit that is missing, masked or invalid. It reports nothing if systemd is unreachable.
+func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem {
+	if c.Depth == agents.Survey {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	t := a.units.session()
 	defer t.close()
 	s, err := t.query(ctx, a.unit)
 	if err != nil {
-		return ""
+		return nil
 	}
-	return a.unusableReason(s)
+	if reason := a.unusableReason(s); reason != "" || c.Depth != agents.Review {
+		return agents.Finding(agents.MissingPrerequisite, reason)
+	}
+	return a.review(ctx, t, c.Resource)
 }
 
-// Verify warns if something other than Haven starts the unit, or if it may stop too slowly.
-func (a *Agent) Verify(_ *config.Cluster, g *config.Group, i int) (warnings []string) {
-	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
-	defer cancel()
-	t := a.units.session()
-	defer t.close()
+// review warns if something other than Haven starts the unit, or if it may stop too slowly.
+func (a *Agent) review(ctx context.Context, t *session, r config.Resource) (warnings []problem.Problem) {
 	s, err := t.inspect(ctx, a.unit)
-	if err != nil || a.unusableReason(s) != "" {
+	if err != nil {
 		return nil
 	}
 
 	if s.enabled() {
-		warnings = append(warnings,
-			fmt.Sprintf("systemd unit %s is enabled: it is started at boot, even if this node is not the owner; run systemctl disable %[1]s", a.unit))
+		warnings = append(warnings, agents.Warningf("enabled",
+			"systemd unit %s is enabled: it is started at boot, even if this node is not the owner; run systemctl disable %[1]s", a.unit))
 	}
 	if s.installedQuadlet() {
-		warnings = append(warnings, fmt.Sprintf("systemd unit %s is started at boot, even if this node is not the owner; "+
+		warnings = append(warnings, agents.Warningf("quadlet", "systemd unit %s is started at boot, even if this node is not the owner; "+
 			"remove [Install] from %s, and run systemctl daemon-reload", a.unit, s.Source))
 	}
 	for _, trigger := range s.TriggeredBy {
 		if other, err := t.query(ctx, trigger); err == nil && other.enabled() {
-			warnings = append(warnings,
-				fmt.Sprintf("systemd unit %s is also started by %s, which is enabled; run systemctl disable --now %[2]s, or use that unit as the resource",
-					a.unit, trigger))
+			warnings = append(warnings, agents.Warningf(trigger,
+				"systemd unit %s is also started by %s, which is enabled; run systemctl disable --now %[2]s, or use that unit as the resource",
+				a.unit, trigger))
 		}
 	}
 
 	members, err := t.members(ctx, s, nil)
 	if err == nil && len(members) == 0 && strings.HasSuffix(a.unit, ".target") {
-		warnings = append(warnings, fmt.Sprintf("no unit stops with systemd unit %s, "+
+		warnings = append(warnings, agents.Warningf("members", "no unit stops with systemd unit %s, "+
 			"so Haven neither stops nor monitors what it starts; give its units PartOf=%[1]s", a.unit))
 	}
-	limit := cmp.Or(g.Resources[i].StopTimeout, agents.ScriptTiming.Stop)
+	limit := cmp.Or(r.StopTimeout, agents.ScriptTiming.Stop)
 	if strings.HasSuffix(a.unit, ".service") && !s.SendSIGKILL && s.StopTimeout > limit {
-		warnings = append(warnings, fmt.Sprintf("systemd unit %s must not be killed (SendSIGKILL=no) and may take %s to "+
+		warnings = append(warnings, agents.Warningf("timeout", "systemd unit %s must not be killed (SendSIGKILL=no) and may take %s to "+
 			"stop, but its stop timeout here is %s: increase the timeout, "+
 			"or a slow stop counts as failed", a.unit, formatDuration(s.StopTimeout), formatDuration(limit)))
 	}

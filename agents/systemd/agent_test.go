@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/agents/agentstest"
 	"haven/config"
 )
 
@@ -176,7 +177,7 @@ func TestUnusable(t *testing.T) {
 			expect(t, r, agents.Stopped, c.text)
 			r, _ = try(a.Stop)
 			expect(t, r, agents.Stopped)
-			if got := a.MissingPrerequisite(t.Context(), &agents.Call{}); !strings.Contains(got, c.text) {
+			if got := agents.WhatIsMissing(t.Context(), a, &agents.Call{}); !strings.Contains(got, c.text) {
 				t.Errorf("says %q, want %q", got, c.text)
 			}
 			if got := w.called(); got != "" {
@@ -188,8 +189,8 @@ func TestUnusable(t *testing.T) {
 	})
 }
 
-func verify(a *Agent) string {
-	return strings.Join(a.Verify(nil, &config.Group{Resources: []config.Resource{{}}}, 0), "\n")
+func verify(t *testing.T, a *Agent) string {
+	return strings.Join(agentstest.Warnings(t, a, nil, &config.Group{Resources: []config.Resource{{}}}, 0), "\n")
 }
 
 func TestVerify(t *testing.T) {
@@ -209,21 +210,21 @@ func TestVerify(t *testing.T) {
 		} {
 			c.s.ID = web
 			w.put(&unit{state: c.s})
-			if got := verify(w.agent(t, "web")); (c.text == "") != (got == "") || !strings.Contains(got, c.text) {
+			if got := verify(t, w.agent(t, "web")); (c.text == "") != (got == "") || !strings.Contains(got, c.text) {
 				t.Errorf("%+v: says %q, want %q", c.s, got, c.text)
 			}
 		}
 		w.put(&unit{state: state{ID: web, UnitFileState: "static", SendSIGKILL: true, TriggeredBy: []string{"web.socket", "web.timer"}}})
 		w.put(&unit{state: state{ID: "web.socket", UnitFileState: "enabled"}})
 		w.put(&unit{state: state{ID: "web.timer", UnitFileState: "disabled"}})
-		if got := verify(w.agent(t, "web")); got != "systemd unit web.service is also started by web.socket, which is enabled; "+
+		if got := verify(t, w.agent(t, "web")); got != "systemd unit web.service is also started by web.socket, which is enabled; "+
 			"run systemctl disable --now web.socket, or use that unit as the resource" {
 			t.Errorf("says %q", got)
 		}
 		began := time.Now()
 		go w.drop(time.Hour)
 		synctest.Wait()
-		if got := verify(w.agent(t, "web")); got != "" || time.Since(began) > queryTimeout {
+		if got := verify(t, w.agent(t, "web")); got != "" || time.Since(began) > queryTimeout {
 			t.Errorf("without systemd: %q after %s", got, time.Since(began))
 		}
 		time.Sleep(2 * time.Hour)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"haven/agents"
+	"haven/agents/agentstest"
 	"haven/agents/systemd"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
@@ -417,7 +418,7 @@ func realEnabled(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return strings.Join(a.(agents.Verifier).Verify(nil, &config.Group{Resources: []config.Resource{{}}}, 0), "\n")
+		return strings.Join(agentstest.Warnings(t, a, nil, &config.Group{Resources: []config.Resource{{}}}, 0), "\n")
 	}
 	if got := doubts(); got != "" {
 		t.Errorf("disabled: %s", got)

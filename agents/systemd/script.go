@@ -16,6 +16,7 @@ import (
 	"haven/agents"
 	"haven/internal/diag"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // Script wraps a, the agent of the script at path. The wrapper preserves the group's stop order at
@@ -41,8 +42,9 @@ func holderName(c *agents.Call) string {
 	return strings.TrimSuffix(scopeName(c.Group, c.Resource.Name), ".scope") + ":order.service"
 }
 
-func (s *script) MissingPrerequisite(ctx context.Context, c *agents.Call) string {
-	return agents.WhatIsMissing(ctx, s.Agent, c)
+// Diagnose asks the script's agent.
+func (s *script) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem {
+	return agents.Diagnose(ctx, s.Agent, c)
 }
 
 // Start holds the units that have become active during the script's start.

@@ -47,7 +47,7 @@ func (s *Service) MissingPrerequisite(ctx context.Context) string {
 	if s.agent.units.checkRunning() != nil {
 		return "systemd is not running on this node"
 	}
-	return s.agent.MissingPrerequisite(ctx, &agents.Call{})
+	return agents.WhatIsMissing(ctx, &s.agent, &agents.Call{})
 }
 
 // Prepare installs the drop-in, so that a start needs no daemon-reload.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // Verb is the kind of an Order.
@@ -86,7 +87,7 @@ type Order struct {
 	// DryRun asks only what a new configuration would change.
 	DryRun bool `json:"dry_run,omitempty"`
 	// MissingDependencies is, for a dry run, what the nodes have found missing for the groups of Config.
-	MissingDependencies []MissingDependency `json:"missing_dependencies,omitempty"`
+	MissingDependencies problem.List `json:"missing_dependencies,omitempty"`
 	// Commands are what an OrderDryRun asks about, as if they were all given now.
 	Commands []Command `json:"commands,omitempty"`
 }
@@ -114,13 +115,6 @@ func DryRunOf(orders ...Order) Order {
 // Order returns the command as an order without an ID.
 func (c Command) Order() Order {
 	return Order{Verb: c.Verb, Group: c.Group, Resource: c.Resource, Node: c.Node, Force: c.Force}
-}
-
-// MissingDependency is something that a group needs and a node does not have.
-type MissingDependency struct {
-	Group string `json:"group"`
-	Node  string `json:"node"`
-	Text  string `json:"text"` // what is missing, and the remedy
 }
 
 // Code is the result of an order or a request, and the exit code of the command line.

@@ -89,7 +89,7 @@ func Parse(name string, text []byte) (*Loaded, error) {
 		if p := doc.syntaxProblem(err); len(r.errs) == 0 || !strings.Contains(p.Headline, "already") {
 			r.errs = append(problem.List{p}, r.errs...)
 		}
-		return nil, r.errs
+		return nil, r.errs.Classify(config.Invalid, problem.Crit)
 	}
 
 	top := table{reader: r, values: values}
@@ -101,8 +101,9 @@ func Parse(name string, text []byte) (*Loaded, error) {
 	r.warnings = append(r.warnings, warnings...)
 	sortProblems(r.errs)
 	sortProblems(r.warnings)
+	r.warnings.Classify(config.Doubtful, problem.Warn)
 	if len(r.errs) > 0 {
-		return nil, r.errs
+		return nil, r.errs.Classify(config.Invalid, problem.Crit)
 	}
 	source := Source{Files: []string{name}, Text: string(text)}
 	return &Loaded{Cluster: c, Warnings: r.warnings, Digest: fileDigest(&c), Source: source, At: f.locate, AutoFailback: values["auto_failback"] == true}, nil

@@ -156,10 +156,10 @@ func validate(c config.Cluster, cf *haCF, rs *haresources, node string, others .
 	config.AnnotateTemplates(errs)
 	config.AnnotateTemplates(warnings)
 	if len(errs) > 0 {
-		return nil, errs
+		return nil, errs.Classify(config.Invalid, problem.Crit)
 	}
 	return &haventoml.Loaded{
-		Cluster: c, Warnings: warnings, Digest: c.Digest(),
+		Cluster: c, Warnings: warnings.Classify(config.Doubtful, problem.Warn), Digest: c.Digest(),
 		Source: haventoml.Source{Files: paths}, At: at, Node: node,
 	}, nil
 }

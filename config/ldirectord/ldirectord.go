@@ -136,15 +136,15 @@ func Parse(file string, text []byte, resolve Resolver) (*File, error) {
 	if len(text) > config.MaxFileSize {
 		r.fail(problem.Place{File: file},
 			fmt.Sprintf("the file has %d bytes; a configuration file has at most %d", len(text), config.MaxFileSize), "")
-		return nil, r.errors
+		return nil, r.errors.Classify(config.Invalid, problem.Crit)
 	}
 	r.read(string(text))
 	f := r.build()
 	r.finish()
-	f.Warnings = r.warnings
+	f.Warnings = r.warnings.Classify(config.Doubtful, problem.Warn)
 	if len(r.errors) > 0 {
 		config.AnnotateTemplates(r.errors)
-		return nil, r.errors
+		return nil, r.errors.Classify(config.Invalid, problem.Crit)
 	}
 	return f, nil
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"haven/agents"
 	"haven/config"
 	"haven/control"
 	"haven/problem"
@@ -157,7 +158,7 @@ func checkConfiguration(_ context.Context, m *Machine) (found []finding) {
 			continue
 		}
 		f := configurationFinding(p)
-		blocking := p.Code == config.Invalid || p.Code == config.Unusable
+		blocking := p.Code == config.Invalid || p.Code == config.Unusable || p.Code == agents.MissingPrerequisite
 		if blocking && m.Daemon == nil { // a running cluster already keeps the groups on other nodes
 			f.level = problem.Crit
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"haven/agents"
 	"haven/agents/drbd"
 	"haven/cluster/protocol"
 	"haven/config"
@@ -97,15 +98,17 @@ func servesDNS(m *Machine, g *config.Group) bool {
 }
 
 // checkFencePeer finds what verify knows to keep DRBD from a promotion while its peer is down.
-func checkFencePeer(_ context.Context, m *Machine) (found []finding) {
+func checkFencePeer(ctx context.Context, m *Machine) (found []finding) {
 	agent := drbd.Agent{Root: m.Root}
 	for _, g := range m.groups() {
 		for i, r := range g.Resources {
 			if r.Agent != "drbddisk" {
 				continue
 			}
-			for _, fault := range agent.FailoverFaults(m.Cluster, g, i) {
-				found = append(found, finding{headline: fault, fix: "correct the error, then run haven configure verify"})
+			for _, p := range agent.Diagnose(ctx, agents.NewReview(m.Cluster, g, i)) {
+				if p.Code == agents.FailoverRisk {
+					found = append(found, finding{headline: p.Headline, fix: "correct the error, then run haven configure verify"})
+				}
 			}
 		}
 	}

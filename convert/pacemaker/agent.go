@@ -185,7 +185,7 @@ func (c *converter) setServiceWord(p *primitive) {
 // validateResource records whether the resource is storage or a database, and validates it with its agent.
 // A missing agent is not an error, because it may be installed later.
 func (c *converter) validateResource(r *config.Resource) error {
-	r.Exclusive = agents.IsStorage(r.Agent)
+	c.agents.SetTraits(r)
 	found, err := c.agents.Find(r.Agent)
 	if errors.Is(err, agents.ErrNotFound) {
 		return nil
@@ -193,9 +193,6 @@ func (c *converter) validateResource(r *config.Resource) error {
 	if err != nil {
 		return err
 	}
-	m := found.Agent.Metadata(*r)
-	r.Exclusive = (r.Exclusive || m.Exclusive) && !m.Shareable
-	r.Replication = m.Replication
 	return found.Agent.Check(*r)
 }
 
@@ -226,12 +223,14 @@ func (c *converter) convertOCF(p *primitive, r *config.Resource) {
 	}
 	if err == nil && found.Agent.Check(*r) == nil {
 		// Pacemaker passes on any parameter, but Haven refuses those that the agent does not declare.
-		var unknown *agents.UnknownParameterError
-		for errors.As(agents.Validate(found.Agent, *r), &unknown) {
-			c.dropElement(cmp.Or(p.params.find(unknown.Name), p.element),
-				fmt.Sprintf("parameter %s of %s: %v", unknown.Name, p.id, unknown),
+		for _, invalid := range agents.Validate(found.Agent, *r) {
+			if invalid.Code != agents.UnknownParameter {
+				continue
+			}
+			c.dropElement(cmp.Or(p.params.find(invalid.Part), p.element),
+				fmt.Sprintf("parameter %s of %s: %s", invalid.Part, p.id, invalid.Headline),
 				"check whether another parameter was meant")
-			delete(r.Params, unknown.Name)
+			delete(r.Params, invalid.Part)
 		}
 	}
 

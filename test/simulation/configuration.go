@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"haven/agents"
 	"haven/cluster"
 	"haven/cluster/api"
 	"haven/cluster/protocol"
@@ -21,11 +22,11 @@ func (w *World) apply(n *node, dry bool) *issuedOrder {
 	file := w.file
 	digest := file.Digest()
 	w.ops.configs[digest] = file
-	var missing []api.MissingDependency
+	var missing problem.List
 	for _, g := range file.Groups {
 		for _, node := range g.Nodes {
 			if text := w.byName[node].missingDependency(&g); dry && text != "" {
-				missing = append(missing, api.MissingDependency{Group: g.Name, Node: node, Text: text})
+				missing = append(missing, agents.Lack(g.Name, node, text))
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"haven/agents/agentstest"
 	"haven/agents/drbd"
 	"haven/config"
 )
@@ -44,7 +45,7 @@ func TestFileHasNoWarnings(t *testing.T) {
 			Resources: []config.Resource{{Agent: "drbddisk", Args: []string{"r0"}}},
 		}
 		agent := drbd.Agent{Root: root}
-		if warnings := agent.Verify(cluster, &group, 0); len(warnings) > 0 {
+		if warnings := agentstest.Warnings(t, &agent, cluster, &group, 0); len(warnings) > 0 {
 			t.Errorf("DRBD %s: %q", version, warnings)
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
+	"haven/problem"
 )
 
 // Sandbox is a copy of the coordinator on which the real rules run without effect. It has its own clock, placer and
@@ -55,7 +55,7 @@ func (c *Coordinator) copyWithout(node string) *Coordinator {
 
 // WithState returns a sandbox in which the state is s, and the nodes have inspected the groups that are
 // new to them. missing has the problems that they have found.
-func (r Rules) WithState(s *state.State, missing []api.MissingDependency) Sandbox {
+func (r Rules) WithState(s *state.State, missing problem.List) Sandbox {
 	c := r.c
 	w := c.copyWithout("")
 	log, member := *c.log, *c.consensus
@@ -78,9 +78,9 @@ func (r Rules) WithState(s *state.State, missing []api.MissingDependency) Sandbo
 			rep.Missing = ""
 			rep.Inspection = protocol.InspectionOK
 			rep.InspectedDigest = s.Digest
-			applies := func(x api.MissingDependency) bool { return x.Group == name && x.Node == node }
+			applies := func(x problem.Problem) bool { return x.Group == name && x.Node == node }
 			if i := slices.IndexFunc(missing, applies); i >= 0 {
-				rep.Inspection = missing[i].Text
+				rep.Inspection = missing[i].Headline
 			}
 			q.report[name] = rep
 		}

@@ -321,10 +321,10 @@ func risks(file string, a control.Applied) (texts []string) {
 			}
 			continue
 		}
-		i := slices.IndexFunc(a.MissingDependencies, func(l api.MissingDependency) bool { return l.Group == x.Group })
+		i := slices.IndexFunc(a.MissingDependencies, func(l problem.Problem) bool { return l.Group == x.Group })
 		if i >= 0 && x.From != "" {
 			texts = append(texts, fmt.Sprintf("Group %s is running, but as defined in %s it could not run on %s: %s",
-				x.Group, file, a.MissingDependencies[i].Node, a.MissingDependencies[i].Text))
+				x.Group, file, a.MissingDependencies[i].Node, a.MissingDependencies[i].Headline))
 		}
 	}
 	if len(stopped) > 0 {
@@ -410,7 +410,7 @@ func printApplyResult(env *cli.Env, a control.Applied) error {
 	}
 	if a.Changed && !a.DryRun && !env.JSON {
 		for _, l := range a.MissingDependencies {
-			fmt.Fprintf(env.Err, "warning: %s: %s\n", l.Group, l.Text)
+			fmt.Fprintf(env.Err, "warning: %s: %s\n", l.Group, l.Headline)
 		}
 	}
 	if a.Code != api.CodeOK {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"haven/agents"
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/cmd/haven/clitest"
@@ -37,7 +38,8 @@ func applying(x *clitest.Fixture, changes []api.Transition, after ...func(s *api
 		case strings.Contains(a.Text, "deadtme"):
 			out.Code, out.Text = api.CodeBadConfig, a.File+" has errors: nothing was changed"
 			out.Errors = problem.List{
-				{Place: problem.Place{File: a.File, Line: 2, Excerpt: `deadtme = "3s"`, Column: 1, Length: 7}, Headline: `unknown key "deadtme"`, Fix: "deadtime"},
+				{Place: problem.Place{File: a.File, Line: 2, Excerpt: `deadtme = "3s"`, Column: 1, Length: 7},
+					Headline: `unknown key "deadtme"`, Fix: "deadtime"},
 			}
 			return out, nil
 		case a.Text == "same":
@@ -47,7 +49,7 @@ func applying(x *clitest.Fixture, changes []api.Transition, after ...func(s *api
 			return out, nil
 		}
 		if strings.Contains(a.Text, "ngnix") {
-			out.MissingDependencies = []api.MissingDependency{{Group: "web", Node: "n1", Text: `ngnix: agent "ngnix": no such agent; did you mean nginx?`}}
+			out.MissingDependencies = problem.List{agents.Lack("web", "n1", `ngnix: agent "ngnix": no such agent; did you mean nginx?`)}
 		}
 		out.Changed = true
 		out.Diff = []config.Change{

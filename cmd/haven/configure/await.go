@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"haven/agents"
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/cmd/haven/cli"
@@ -16,6 +17,7 @@ import (
 	"haven/control"
 	"haven/control/health"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // prerequisitesTimeout bounds the wait for the nodes to report missing prerequisites of a new configuration.
@@ -24,7 +26,7 @@ const prerequisitesTimeout = 5 * time.Second
 // awaitPrerequisites waits until every node has checked the changed groups, and a stricter requires is active. It
 // returns what is missing where.
 func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Client,
-	diff []config.Change) (missing []api.MissingDependency) {
+	diff []config.Change) (missing problem.List) {
 	ctx, cancel := context.WithTimeout(ctx, prerequisitesTimeout)
 	defer cancel()
 	printed := ""
@@ -42,9 +44,11 @@ func awaitPrerequisites(ctx context.Context, env *cli.Env, client *control.Clien
 			for _, w := range g.Why {
 				switch w.Code {
 				case placement.ReasonMissingDependency:
-					missing = append(missing, api.MissingDependency{Group: g.Name, Node: w.Node, Text: w.Text})
+					missing = append(missing, agents.Lack(g.Name, w.Node, w.Text))
 				case placement.ReasonOldRequires:
-					missing = append(missing, api.MissingDependency{Group: g.Name, Text: w.Text})
+					missing = append(missing, problem.Problem{
+						Code: config.Consequence, Subject: problem.Subject{Group: g.Name}, Level: problem.Warn, Headline: w.Text,
+					})
 					pendingNodes = append(pendingNodes, g.Owner)
 				}
 			}

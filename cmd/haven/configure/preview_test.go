@@ -5,9 +5,11 @@ import (
 	"testing"
 	"time"
 
+	"haven/agents"
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/control"
+	"haven/problem"
 )
 
 func TestApplySaysHowLong(t *testing.T) {
@@ -21,7 +23,7 @@ func TestApplySaysHowLong(t *testing.T) {
 }
 
 func TestRiskEndsWithQuestion(t *testing.T) {
-	a := control.Applied{MissingDependencies: []api.MissingDependency{{Group: "web", Node: "n1", Text: "did you mean nginx?"}}}
+	a := control.Applied{MissingDependencies: problem.List{agents.Lack("web", "n1", "did you mean nginx?")}}
 	a.Changes = []api.Transition{{Group: "web", What: "restart", From: "n2"}}
 	if got := risks("haven.toml", a); len(got) != 1 || !strings.HasSuffix(got[0], "nginx?") {
 		t.Errorf("got %q", got)

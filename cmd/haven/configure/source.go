@@ -91,7 +91,7 @@ func (s *Source) Load() (*haventoml.Loaded, problem.List, error) {
 	}
 	if s.Node != "" && r.Node == "" {
 		return nil, warnings, problem.List{{Place: problem.Place{File: s.path()}, Headline: "there is no node " + s.Node,
-			Fix: "--node with one of its nodes"}}
+			Fix: "--node with one of its nodes", Code: config.Invalid, Level: problem.Crit}}
 	}
 	return r.Loaded, warnings, nil
 }

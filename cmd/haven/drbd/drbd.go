@@ -79,7 +79,7 @@ Exit codes: 0 healthy, 1 there is a problem, or the state is unknown.`,
 	}
 }
 
-func printDRBD(env *cli.Env, s *drbd.Status, problems []drbd.Problem) {
+func printDRBD(env *cli.Env, s *drbd.Status, problems []problem.Problem) {
 	head := s.Resource + ": "
 	switch {
 	case s.Version == "":
@@ -112,9 +112,8 @@ func printDRBD(env *cli.Env, s *drbd.Status, problems []drbd.Problem) {
 	}
 	env.PrintTable(rows...)
 	for _, p := range problems {
-		env.Printf("%s", env.FormatProblem(problem.Problem{
-			Level: problem.Warn, Headline: s.Resource + ": " + p.Headline, Cause: p.Cause, Impact: p.Impact, Fix: p.Fix,
-		}))
+		p.Headline = s.Resource + ": " + p.Headline
+		env.Printf("%s", env.FormatProblem(p))
 	}
 }
 

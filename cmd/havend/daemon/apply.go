@@ -66,7 +66,7 @@ func (cf *configurator) Apply(ctx context.Context, by string, a control.ApplyReq
 	if out.Unchanged && !a.DryRun {
 		cf.peers.CallAll(ctx, peers.MethodRepair, func(api.NodeStatus) (string, bool) { return "", true }, cf.handleRepair)
 	}
-	return out.Applied, err
+	return out, err
 }
 
 func refusal(code api.Code, format string, args ...any) control.Applied {
@@ -110,14 +110,14 @@ func (cf *configurator) reloadConfig(ctx context.Context, by string, force bool)
 			r.Text += "\nthe file is also missing newer changes, such as a node that has joined: run haven configure rollback current, and edit it again"
 		}
 		cf.file.MarkRefused(ctx, configfile.LocateError(out.Errors), api.Output(configfile.FirstError(out.Errors)))
-	case len(out.objections) > 0:
-		first := out.objections[0]
-		cf.file.MarkRefused(ctx, first.Headline, api.Output(strings.Join(first.Causes, "; ")))
+	case len(out.Objections) > 0:
+		first := out.Objections[0]
+		cf.file.MarkRefused(ctx, first.Headline, api.Output(strings.ReplaceAll(first.Cause, "\n", "; ")))
 	case r.Code != api.CodeOK:
 		cf.file.MarkRefused(ctx, r.Text, "")
 	default:
 		cf.file.MarkAccepted(ctx, out.Digest)
-		r = cf.describeReload(out.Applied)
+		r = cf.describeReload(out)
 	}
 	return control.Reloaded{OrderResult: r, Warnings: out.Warnings}, err
 }
@@ -141,17 +141,11 @@ func (cf *configurator) describeReload(a control.Applied) api.OrderResult {
 	return r
 }
 
-// A proposal is the outcome of propose.
-type proposal struct {
-	control.Applied
-	objections []vet.Objection
-}
-
 // propose is the only path by which a configuration reaches the cluster. It reads and validates the files, has the nodes
 // vet the change, and completes o. Files without a Text are this node's own. For force, see vet.Vetter.Vet.
-func (cf *configurator) propose(ctx context.Context, files standard.Source, o api.Order, force bool) (proposal, error) {
+func (cf *configurator) propose(ctx context.Context, files standard.Source, o api.Order, force bool) (control.Applied, error) {
 	in := cf.view.Active()
-	out := proposal{Applied: control.Applied{DryRun: o.DryRun, Base: o.Base}}
+	out := control.Applied{DryRun: o.DryRun, Base: o.Base}
 	r, err := cf.read(ctx, files)
 	if r != nil {
 		out.Warnings = r.Warnings
@@ -164,13 +158,11 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 	case err != nil:
 		return out, err
 	case r.Node == "":
-		return proposal{Applied: refusal(api.CodeError, "this node (%s) is not listed in %s: to remove a node, "+
+		return refusal(api.CodeError, "this node (%s) is not listed in %s: to remove a node, "+
 			"apply the file on a remaining node; to rename it, run haven leave, then haven join under the new name",
-			cf.self.node, r.Loaded.Source.Files[0])}, nil
+			cf.self.node, r.Loaded.Source.Files[0]), nil
 	}
-	for _, p := range r.MissingPrerequisites {
-		out.MissingDependencies = append(out.MissingDependencies, api.MissingDependency{Group: p.Group, Node: r.Node, Text: p.Resource + ": " + p.Text})
-	}
+	out.MissingDependencies = r.MissingPrerequisites
 	out.Digest = configfile.DigestFor(r.Loaded, r.Node)
 	if out.Digest != in.Digest {
 		out.Diff = haventoml.Diff(&in.Config, &r.Loaded.Cluster)
@@ -183,10 +175,10 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 	o.Source = r.Loaded.Source.Text
 	o.Origin = cf.self.node
 	o.Summary = summarize(out.Diff)
-	out.objections, o.MissingDependencies = cf.vetter.Vet(ctx, &in.Config, o.Config, out.Diff, force)
-	if len(out.objections) > 0 {
+	out.Objections, o.MissingDependencies = cf.vetter.Vet(ctx, &in.Config, o.Config, out.Diff, force)
+	if len(out.Objections) > 0 {
 		out.Code = api.CodeBadConfig
-		out.Text = vet.Describe(out.objections)
+		out.Text = vet.Describe(out.Objections)
 		return out, nil
 	}
 	if o.DryRun {

@@ -28,7 +28,7 @@ func (d *daemon) inspectMachine() {
 	node := d.self.node
 	active := &d.view.Active().Config
 	d.problems.Set("addresses", missingAddresses(d.settings, active, node)...)
-	d.problems.Set("hostname", changedHostname(d.settings, active, node)...)
+	d.problems.Set("hostname", changedHostname(d.settings, node)...)
 	d.problems.Set("metrics", closedPort(node, "metrics", d.metricsPort)...)
 	d.problems.Set("page", closedPort(node, "page", d.pagePort)...)
 }
@@ -57,31 +57,18 @@ func missingAddresses(s *startup.Settings, c *config.Cluster, node string) []pro
 }
 
 // changedHostname finds a hostname that is not the node's name. Haven does not need it any more, so this alone leaves
-// the status OK.
-func changedHostname(s *startup.Settings, c *config.Cluster, node string) []problem.Problem {
+// the status OK. An agent that needs it reports that itself.
+func changedHostname(s *startup.Settings, node string) []problem.Problem {
 	host := s.MismatchedHostName(node)
 	if host == "" {
 		return nil
 	}
-	p := problem.Problem{
+	return []problem.Problem{{
 		Code:     hostnameChanged,
 		Level:    problem.OK,
 		Headline: fmt.Sprintf("the hostname of node %s has changed to %s", node, host),
 		Fix:      "on " + node + ": hostname " + node,
-	}
-	if usesDRBD(c, node) {
-		p.Level = problem.Warn
-		p.Impact = "DRBD identifies its resources by hostname"
-	}
-	return []problem.Problem{p}
-}
-
-// usesDRBD reports whether a group with a DRBD resource may run on a node.
-func usesDRBD(c *config.Cluster, node string) bool {
-	return slices.ContainsFunc(c.Groups, func(g config.Group) bool {
-		hasDRBD := slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Agent == "drbddisk" })
-		return hasDRBD && slices.Contains(g.Nodes, node)
-	})
+	}}
 }
 
 // closedPort finds a port that cannot listen. key is its name in the configuration.

@@ -151,8 +151,6 @@ func (d *daemon) makeServices() {
 		Manager: d.manager,
 		View:    d.view,
 		Peers:   d.peers,
-
-		WhyDatabaseRefused: d.agents.Databases.WhyRefused,
 	}
 	d.configurator = &configurator{
 		settings:    d.settings,

@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strings"
 
+	"haven/agents"
 	"haven/cluster/api"
 	"haven/cmd/havend/peers"
 	"haven/cmd/havend/startup"
 	"haven/config"
 	"haven/membership/rpc"
+	"haven/problem"
 )
 
 // Inspection is the part of a new configuration that only each node can check for itself.
@@ -24,12 +26,9 @@ type Inspection struct {
 
 // Findings is a node's answer to an inspection.
 type Findings struct {
-	NoAddress string                  `json:"no_address,omitempty"`
-	Unmet     []api.MissingDependency `json:"missing_dependencies,omitempty"`
-	// Unstartable has, by group, why the start of a new resource would fail although nothing is missing.
-	Unstartable map[string]string `json:"unstartable,omitempty"`
-	// Unidentified has, by group, why Haven cannot identify the running server of a database that is new to the node.
-	Unidentified map[string]string `json:"unidentified,omitempty"`
+	NoAddress string `json:"no_address,omitempty"`
+	// Problems has the missing prerequisites of the groups, and what the agents expect of their new resources.
+	Problems problem.List `json:"problems,omitempty"`
 }
 
 // inspectLimit bounds the groups of one request, in bytes of JSON, because it is retransmitted until it is answered.
@@ -37,21 +36,19 @@ const inspectLimit = 64 << 10
 
 // inspected is what the nodes have found about a new configuration.
 type inspected struct {
-	noAddress []string // a sentence for each node that does not have its new address
+	objections problem.List // those that hold whatever the other nodes have found
 	// missing has, by group and node, what is missing there to run the group, or "". Only new and changed groups are
 	// in it, and only the nodes that have answered.
 	missing map[string]map[string]string
 	// obstacles is like missing, but also has the starts that would fail.
 	obstacles map[string]map[string]string
-	// unidentified has a sentence for each running database server that Haven cannot identify.
-	unidentified []string
 }
 
-func (found inspected) missingDependencies() (all []api.MissingDependency) {
+func (found inspected) missingDependencies() (all problem.List) {
 	for _, group := range slices.Sorted(maps.Keys(found.missing)) {
 		for _, node := range slices.Sorted(maps.Keys(found.missing[group])) {
 			if text := found.missing[group][node]; text != "" {
-				all = append(all, api.MissingDependency{Group: group, Node: node, Text: text})
+				all = append(all, agents.Lack(group, node, text))
 			}
 		}
 	}
@@ -88,18 +85,28 @@ func (v *Vetter) inspect(ctx context.Context, old, next *config.Cluster, diff []
 // add records a node's answer to a request.
 func (found *inspected) add(node string, request Inspection, f Findings) {
 	if f.NoAddress != "" {
-		found.noAddress = append(found.noAddress, fmt.Sprintf("%s does not have the address %s", node, f.NoAddress))
-	}
-	unmet := map[string]string{}
-	for _, x := range f.Unmet {
-		unmet[x.Group] = x.Text
+		found.objections = append(found.objections, problem.Problem{
+			Code:     isolates,
+			Subject:  problem.Subject{Node: node},
+			Level:    problem.Crit,
+			Headline: fmt.Sprintf("%s does not have the address %s, and would be isolated at its next start", node, f.NoAddress),
+			Fix:      "correct [nodes], or give the node its new address first",
+		})
 	}
 	for _, g := range request.Groups {
-		if slices.Contains(g.Nodes, node) {
-			found.missing[g.Name][node] = unmet[g.Name]
-			found.obstacles[g.Name][node] = cmp.Or(unmet[g.Name], f.Unstartable[g.Name])
-			if text := f.Unidentified[g.Name]; text != "" {
-				found.unidentified = append(found.unidentified, fmt.Sprintf("group %s on %s: %s", g.Name, node, text))
+		if !slices.Contains(g.Nodes, node) {
+			continue
+		}
+		own := slices.DeleteFunc(slices.Clone(f.Problems), func(p problem.Problem) bool { return p.Group != g.Name })
+		missing, _ := agents.First(own, agents.MissingPrerequisite)
+		unstartable, _ := agents.First(own, agents.Unstartable)
+		found.missing[g.Name][node] = missing.Headline
+		found.obstacles[g.Name][node] = cmp.Or(missing.Headline, agents.Describe(unstartable))
+		for _, p := range own {
+			if p.Level == problem.Crit {
+				p.Node = node
+				p.Cause = fmt.Sprintf("group %s on %s: %s", g.Name, node, cmp.Or(p.Cause, p.Resource))
+				found.objections = append(found.objections, p)
 			}
 		}
 	}
@@ -159,7 +166,7 @@ func (v *Vetter) HandleInspect(ctx context.Context, r rpc.Request) rpc.Reply {
 		return rpc.Reply{Code: int(api.CodeUsage), Text: err.Error()}
 	}
 	node := v.Node
-	f := Findings{Unstartable: map[string]string{}, Unidentified: map[string]string{}}
+	var f Findings
 	if !v.Listen.Address.IsValid() { // otherwise its address in [nodes] is not meant to be its own
 		f.NoAddress = startup.MissingAddresses(request.Addresses[node])
 	}
@@ -168,29 +175,15 @@ func (v *Vetter) HandleInspect(ctx context.Context, r rpc.Request) rpc.Reply {
 			continue
 		}
 		if text := v.Manager.MissingPrerequisite(ctx, g); text != "" {
-			f.Unmet = append(f.Unmet, api.MissingDependency{Group: g.Name, Node: node, Text: text})
-			if text := v.whyDatabaseRefused(ctx, g); text != "" {
-				f.Unidentified[g.Name] = text
-			}
-		} else if text := v.predictStart(g); text != "" {
-			f.Unstartable[g.Name] = text
+			f.Problems = append(f.Problems, agents.Lack(g.Name, node, text))
 		}
+		f.Problems = append(f.Problems, v.predictStart(ctx, g)...)
 	}
 	return rpc.Reply{Text: peers.JSON(f)}
 }
 
-// whyDatabaseRefused returns why the database of g cannot be added on this node, or "".
-func (v *Vetter) whyDatabaseRefused(ctx context.Context, g config.Group) string {
-	r, hasDatabase := g.Database()
-	was, _ := v.View.Active().Config.Group(g.Name)
-	if !hasDatabase || slices.Contains(was.Nodes, v.Node) && hasService(was, r) {
-		return ""
-	}
-	return v.WhyDatabaseRefused(ctx, r)
-}
-
-// predictStart returns why a resource of g that is new to this node would not start here, or "".
-func (v *Vetter) predictStart(g config.Group) string {
+// predictStart returns why the resources of g that are new to this node would not start here, or must not be added.
+func (v *Vetter) predictStart(ctx context.Context, g config.Group) (found problem.List) {
 	was, _ := v.View.Active().Config.Group(g.Name)
 	// What the running resources provide, the owner has already. If that is not enough there, it is not on a standby either.
 	status := v.View.Status()
@@ -199,13 +192,18 @@ func (v *Vetter) predictStart(g config.Group) string {
 	for _, r := range g.Resources {
 		isKnown := slices.Contains(was.Nodes, v.Node) && hasService(was, r)
 		if !isKnown {
-			if text := v.Manager.PredictStart(r, pending); text != "" {
-				return r.Name + ": " + text
+			for _, p := range v.Manager.PredictStart(ctx, g.Name, r, pending) {
+				if p.Code == agents.Unstartable {
+					p.Headline = r.Name + ": " + p.Headline
+				}
+				if p.Code == agents.Unstartable || p.Level == problem.Crit {
+					found = append(found, p)
+				}
 			}
 		}
 		if !isKnown || !isRunning {
 			pending = append(pending, r)
 		}
 	}
-	return ""
+	return found
 }

@@ -15,6 +15,7 @@ import (
 	"haven/cmd/havend/peers"
 	"haven/config"
 	"haven/membership/rpc"
+	"haven/problem"
 )
 
 // A trial is the part of a change that the owner of running groups tries before it is applied.
@@ -87,11 +88,11 @@ const (
 )
 
 // try has the owners run their trials. No answer is no objection: an owner that is unreachable loses its groups anyway.
-func (v *Vetter) try(ctx context.Context, trials map[string]*trial) (all []Objection) {
+func (v *Vetter) try(ctx context.Context, trials map[string]*trial) (all problem.List) {
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout+peers.Timeout)
 	defer cancel()
 	owners := slices.Sorted(maps.Keys(trials))
-	found := make([][]Objection, len(owners))
+	found := make([]problem.List, len(owners))
 	var wg sync.WaitGroup
 	for i, owner := range owners {
 		t := trials[owner]
@@ -120,28 +121,28 @@ func (v *Vetter) HandleTry(ctx context.Context, r rpc.Request) rpc.Reply {
 }
 
 // runTrial runs a trial on this node.
-func (v *Vetter) runTrial(ctx context.Context, t *trial) []Objection {
+func (v *Vetter) runTrial(ctx context.Context, t *trial) problem.List {
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
 	defer cancel()
-	found := make([][]Objection, len(t.Checks))
+	found := make([]problem.List, len(t.Checks))
 	var wg sync.WaitGroup
 	for i, c := range t.Checks {
 		wg.Go(func() { found[i] = v.tryCheck(ctx, c) })
 	}
-	var taken []Objection
-	for _, x := range v.Manager.Duplicates(ctx, &v.View.Active().Config, &config.Cluster{Groups: t.Addresses}) {
-		taken = append(taken, Objection{
-			Headline: "a new virtual IP of group " + x.Group + " is already in use",
-			Causes:   []string{x.Text},
-			Fix:      "choose another address, or remove it from that host first",
-		})
+	var taken problem.List
+	for _, p := range v.Manager.Duplicates(ctx, &v.View.Active().Config, &config.Cluster{Groups: t.Addresses}) {
+		p.Level = problem.Crit
+		p.Cause = p.Resource + ": " + p.Headline
+		p.Headline = "a new virtual IP of group " + p.Group + " is already in use"
+		p.Fix = "choose another address, or remove it from that host first"
+		taken = append(taken, p)
 	}
 	wg.Wait()
 	return append(taken, slices.Concat(found...)...)
 }
 
 // tryCheck objects to a check that fails. One that is too slow for the trial gets the benefit of the doubt.
-func (v *Vetter) tryCheck(ctx context.Context, c trialCheck) []Objection {
+func (v *Vetter) tryCheck(ctx context.Context, c trialCheck) problem.List {
 	if g, _ := v.View.Status().FindGroup(c.Group); g.State != api.GroupRunning {
 		return nil // the check may be right
 	}
@@ -158,9 +159,12 @@ func (v *Vetter) tryCheck(ctx context.Context, c trialCheck) []Objection {
 	if failure == nil {
 		return nil
 	}
-	return []Objection{{
+	return problem.List{{
+		Code:     checkFails,
+		Subject:  problem.Subject{Group: c.Group, Node: v.Node, Part: c.Name},
+		Level:    problem.Crit,
 		Headline: fmt.Sprintf("%s would fail on %s, where group %s is running", c.Name, v.Node, c.Group),
-		Causes:   []string{failure.Error()},
+		Cause:    failure.Error(),
 		Fix:      "correct the check, or make the service pass it first",
 	}}
 }

@@ -19,27 +19,32 @@ import (
 	"haven/resources"
 )
 
-// An Objection is a reason to refuse a valid configuration.
-type Objection struct {
-	// Headline must quote neither a program nor the file, because read-only users see it after a refused reload.
-	Headline string   `json:"headline"`
-	Causes   []string `json:"causes,omitempty"`
-	Fix      string   `json:"fix"`
-}
-
-func (o Objection) String() string {
-	text := o.Headline + ": nothing was changed"
-	for _, cause := range o.Causes {
-		text += "\n  cause: " + cause
-	}
-	return text + "\n  fix: " + o.Fix
-}
+// The codes of the objections, which are reasons to refuse a valid configuration. A headline must quote neither a
+// program nor the file, because read-only users see it after a refused reload.
+var (
+	isolates = problem.Declare("change-isolates-node", problem.Kind{
+		Meaning: "A change gives a node an address in [nodes] that it does not have.",
+	})
+	unrunnable = problem.Declare("change-unrunnable", problem.Kind{
+		Meaning: "After a change, no available node could run a group.",
+	})
+	leavesWaiting = problem.Declare("change-stops-group", problem.Kind{
+		Meaning: "A change makes a running group depend on one that is not running.",
+	})
+	timeoutTooShort = problem.Declare("change-timeout-too-short", problem.Kind{
+		Meaning: "A change sets a timeout by which a healthy resource would fail.",
+	})
+	checkFails = problem.Declare("change-check-fails", problem.Kind{
+		Meaning: "A new or changed check fails on the node where its group is running.",
+	})
+)
 
 // Describe returns the objections as one message, with the cause and fix of each.
-func Describe(objections []Objection) string {
+func Describe(objections problem.List) string {
 	var texts []string
-	for _, o := range objections {
-		texts = append(texts, o.String())
+	for _, p := range objections {
+		p.Headline += ": nothing was changed"
+		texts = append(texts, p.String())
 	}
 	return strings.Join(texts, "\n")
 }
@@ -52,38 +57,25 @@ type Vetter struct {
 	Manager *resources.Manager
 	View    *view.View
 	Peers   *peers.Client
-	// WhyDatabaseRefused returns why the server of a new database cannot be managed on this node, or "".
-	WhyDatabaseRefused func(ctx context.Context, r config.Resource) string
 }
 
 // Vet returns why the change from old to next, which is diff, would do harm; and what the nodes are missing for its groups.
 //
 // force accepts a group that no node can run, but never a running one: automation passes --force to skip confirmations,
 // and must not stop a service with a typo.
-func (v *Vetter) Vet(ctx context.Context, old, next *config.Cluster, diff []config.Change, force bool) ([]Objection, []api.MissingDependency) {
+func (v *Vetter) Vet(ctx context.Context, old, next *config.Cluster, diff []config.Change, force bool) (objections, missing problem.List) {
 	found := v.inspect(ctx, old, next, diff)
 	return v.object(ctx, old, next, found, force), found.missingDependencies()
 }
 
 // object returns the objections that follow from the inspection, or else from the owners' trials.
-func (v *Vetter) object(ctx context.Context, old, next *config.Cluster, found inspected, force bool) []Objection {
-	if len(found.noAddress) > 0 {
-		return []Objection{{
-			Headline: strings.Join(found.noAddress, "; ") + ", and would be isolated at its next start",
-			Fix:      "correct [nodes], or give the node its new address first",
-		}}
-	}
-
-	if len(found.unidentified) > 0 {
-		return []Objection{{
-			Headline: "a running database server cannot be managed",
-			Causes:   found.unidentified,
-			Fix:      "correct the unit or the server's settings as the cause says, and apply the configuration again",
-		}}
+func (v *Vetter) object(ctx context.Context, old, next *config.Cluster, found inspected, force bool) problem.List {
+	if len(found.objections) > 0 {
+		return found.objections
 	}
 
 	status := v.View.Status()
-	var objections []Objection
+	var objections problem.List
 	trials := map[string]*trial{} // by owner
 	protected := protectedGroups(status, old, next)
 	for _, g := range next.Groups {
@@ -174,7 +166,7 @@ func isInService(s *api.Status, group string) bool {
 }
 
 // whyLeftWaiting objects if a running group is to run after one that is down, and that the change does not bring up.
-func whyLeftWaiting(s *api.Status, p protection, g config.Group, found inspected) (objections []Objection) {
+func whyLeftWaiting(s *api.Status, p protection, g config.Group, found inspected) (objections problem.List) {
 	if p.owner == "" {
 		return nil
 	}
@@ -185,7 +177,10 @@ func whyLeftWaiting(s *api.Status, p protection, g config.Group, found inspected
 		if slices.Contains(p.was.After, name) || first.Owner != "" || mayStart {
 			continue
 		}
-		objections = append(objections, Objection{
+		objections = append(objections, problem.Problem{
+			Code:     leavesWaiting,
+			Subject:  problem.Subject{Group: g.Name, Part: name},
+			Level:    problem.Crit,
 			Headline: "group " + g.Name + " would stop, because it would depend on " + name + ", which is not running",
 			Fix:      "start " + name + " first",
 		})
@@ -197,7 +192,7 @@ func whyLeftWaiting(s *api.Status, p protection, g config.Group, found inspected
 const minTimeout = 500 * time.Millisecond
 
 // whyTimeoutsTooShort objects to new timeouts by which a healthy resource would fail, as after "20ms" for "20s".
-func whyTimeoutsTooShort(was, g config.Group) (objections []Objection) {
+func whyTimeoutsTooShort(was, g config.Group) (objections problem.List) {
 	for _, r := range g.Resources {
 		var before config.Resource
 		if i := slices.IndexFunc(was.Resources, func(x config.Resource) bool { return x.Name == r.Name }); i >= 0 {
@@ -205,7 +200,10 @@ func whyTimeoutsTooShort(was, g config.Group) (objections []Objection) {
 		}
 		check := func(action string, old, next time.Duration) {
 			if next != old && next > 0 && next < minTimeout {
-				objections = append(objections, Objection{
+				objections = append(objections, problem.Problem{
+					Code:     timeoutTooShort,
+					Subject:  problem.Subject{Group: g.Name, Resource: r.Name, Part: action},
+					Level:    problem.Crit,
 					Headline: fmt.Sprintf("the %s timeout of %s is so short that group %s would fail", action, r.Name, g.Name),
 					Fix:      fmt.Sprintf("set it to at least %v, not %v", minTimeout, next),
 				})
@@ -272,7 +270,7 @@ func isSameProbe(a, b *config.ResourceCheck) bool {
 
 // whyUnrunnable objects to a group that no node can run. missing has the answers of the nodes. A node that has not answered
 // may be able to: that is enough for a group that is down anyway, but not for a protected one, whose p is not nil.
-func whyUnrunnable(s *api.Status, g config.Group, missing map[string]string, p *protection) []Objection {
+func whyUnrunnable(s *api.Status, g config.Group, missing map[string]string, p *protection) problem.List {
 	var causes []string
 	for _, node := range g.Nodes {
 		text, answered := missing[node]
@@ -296,7 +294,14 @@ func whyUnrunnable(s *api.Status, g config.Group, missing map[string]string, p *
 	} else {
 		fix += "; to apply it anyway, use --force"
 	}
-	return []Objection{{Headline: "no node can run group " + g.Name + " as configured", Causes: causes, Fix: fix}}
+	return problem.List{{
+		Code:     unrunnable,
+		Subject:  problem.Subject{Group: g.Name},
+		Level:    problem.Crit,
+		Headline: "no node can run group " + g.Name + " as configured",
+		Cause:    strings.Join(causes, "\n"),
+		Fix:      fix,
+	}}
 }
 
 // whyExcluded returns why a node cannot take over a group however that is defined, or "".
@@ -327,11 +332,10 @@ func (v *Vetter) WarnOfUsedAddresses(ctx context.Context, old, next *config.Clus
 	status := v.View.Status()
 	isRunning := func(g config.Group) bool { return activeOwner(status, g.Name) != "" }
 	stopped := &config.Cluster{Groups: slices.DeleteFunc(slices.Clone(next.Groups), isRunning)}
-	for _, x := range v.Manager.Duplicates(ctx, old, stopped) {
-		warnings = append(warnings, problem.Problem{
-			Headline: "group " + x.Group + " has a virtual IP that is already in use: " + x.Text,
-			Fix:      "choose another address, or remove it there first; but a group that already runs on one of its nodes will be adopted",
-		})
+	for _, p := range v.Manager.Duplicates(ctx, old, stopped) {
+		p.Headline = "group " + p.Group + " has a virtual IP that is already in use: " + p.Resource + ": " + p.Headline
+		p.Fix = "choose another address, or remove it there first; but a group that already runs on one of its nodes will be adopted"
+		warnings = append(warnings, p)
 	}
 	return warnings
 }

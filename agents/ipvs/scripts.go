@@ -1,0 +1,41 @@
+package ipvs
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+
+	"haven/agents"
+	"haven/problem"
+)
+
+// ipvsadmScriptDirs are searched for a group's scripts.
+var ipvsadmScriptDirs = []string{"/etc/ha.d/resource.d", "/etc/init.d"}
+
+// maxScriptSize is the size in bytes of the largest script that is read.
+const maxScriptSize = 1 << 20
+
+// ScriptWarnings returns, in a review, a warning for each script after a director that calls ipvsadm, because the
+// director undoes its changes.
+func ScriptWarnings(c *agents.Call) (warnings []problem.Problem) {
+	if c.Depth != agents.Review {
+		return nil
+	}
+	for _, r := range c.Later {
+		for _, dir := range ipvsadmScriptDirs {
+			path := filepath.Join(dir, filepath.Base(r.Agent))
+			info, err := os.Stat(path)
+			if err != nil || !info.Mode().IsRegular() || info.Size() > maxScriptSize {
+				continue
+			}
+			text, err := os.ReadFile(path)
+			if err == nil && bytes.Contains(text, []byte("ipvsadm")) {
+				warnings = append(warnings, agents.Warningf(r.Name, "%s (%s) comes after it and calls ipvsadm: "+
+					"the director reverts its changes within seconds, and connections can fail meanwhile; "+
+					"remove %[1]s from the line, the director replaces it", r.Name, path))
+			}
+			break
+		}
+	}
+	return warnings
+}
