@@ -247,23 +247,25 @@ func TestSlowWitnessIsARisk(t *testing.T) {
 	expectReadiness(t, w, "slowdisk w1 1s; run 20s", "n3 disk-slow w1")
 }
 
+var dangerous = problem.Declare("dangerous", problem.Kind{Meaning: "For tests.", EndangersFailover: true})
+
 func TestEvidenceOnlyWarns(t *testing.T) {
 	w := withService(t)
-	open := protocol.Surveyed{Group: "web", Facts: []protocol.Fact{{Name: "port", Value: "open"}}}
-	closed := protocol.Surveyed{Group: "web", Facts: []protocol.Fact{{Name: "port", Value: "closed", Fault: "it is closed"}}}
-	faulty := protocol.Surveyed{Group: "web", Facts: []protocol.Fact{{Name: "iscsi", Unconditional: true, Fault: "tgt has the target"}}}
+	observed := func(node string, code problem.Code, group string) protocol.Event {
+		found := problem.Problem{Code: code, Subject: problem.Subject{Group: group}, Level: problem.Warn}
+		return protocol.Observed{Problems: protocol.LimitProblems(node, []problem.Problem{found})}
+	}
 	for _, c := range []struct {
 		node string
 		ev   protocol.Event
 		want string
 	}{
-		{"n1", faulty, "n1 standby-differs n1"},
-		{"n1", closed, "n1"}, // the owner has not reported yet
-		{"n2", closed, "n1"},
-		{"n1", open, "n1"},
-		{"n2", open, "n1"},
-		{"n1", closed, "n1 standby-differs n1"},
-		{"n1", protocol.Inspected{Group: "web", Digest: w.Status("n1").Digest, Overdue: true}, "n1 inspection-hangs n1 standby-differs n1"},
+		{"n2", observed("n2", dangerous, ""), "n1"}, // the owner
+		{"n1", observed("n1", api.ProblemDiskLow, ""), "n1"},
+		{"n1", observed("n1", dangerous, "mail"), "n1"},
+		{"n1", observed("n1", dangerous, "web"), "n1 dangerous n1"},
+		{"n1", observed("n1", dangerous, ""), "n1 dangerous n1"},
+		{"n1", protocol.Inspected{Group: "web", Digest: w.Status("n1").Digest, Overdue: true}, "n1 inspection-hangs n1 dangerous n1"},
 	} {
 		w.Deliver(c.node, c.ev)
 		expectReadiness(t, w, "run 1s", c.want)

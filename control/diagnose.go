@@ -15,26 +15,15 @@ type Diagnosis struct {
 	Timestamp int64  `json:"timestamp,omitempty"` // the node's clock, in Unix milliseconds
 	Version   string `json:"version,omitempty"`   // of the program that ran the checks
 
-	Findings []Finding `json:"findings,omitempty"`
+	Findings []problem.Problem `json:"findings,omitempty"`
 	// Facts are the values to compare between nodes, by name.
 	Facts map[string]string `json:"facts,omitempty"`
 	// Files are this machine's files for a bug report, by name. They are included only on request.
 	Files map[string]string `json:"files,omitempty"`
 }
 
-// Finding is a known cause of outages that was found on a machine.
-type Finding struct {
-	Check string        `json:"check"` // its name in the table of checks
-	Level problem.Level `json:"level"`
-	// Headline is what was found on this machine, in one line. With names of a usual length it fits problem.MaxHeadline.
-	Headline string `json:"headline"`
-	Cause    string `json:"cause,omitempty"` // the evidence or the reason, unless the headline says it all
-	Symptom  string `json:"impact"`          // what people see when it goes wrong
-	Fix      string `json:"fix,omitempty"`
-}
-
-// DaemonCheck is the Finding.Check that reports a havend that has failed or is not enabled.
-const DaemonCheck = "daemon"
+// DaemonCheck is the code of a havend that has failed or is not enabled.
+const DaemonCheck problem.Code = "daemon"
 
 // Diagnose runs the doctor's checks on every node. files also requests the files for a bug report.
 func (c *Client) Diagnose(ctx context.Context, files bool) ([]Diagnosis, error) {

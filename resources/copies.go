@@ -126,4 +126,7 @@ func (transientRunner) Spawn(context.Context, process.Command) (int, error) {
 	return 0, errNoSpawn
 }
 
+// Transient returns a runner for an agent's diagnosis, which may leave no program running.
+func (p Programs) Transient() process.Spawner { return transientRunner{p} }
+
 var errNoSpawn = diag.New("start a program: only an operation may leave a program running")

@@ -89,12 +89,6 @@ type (
 		Overdue bool
 	}
 
-	// Surveyed reports the facts about this machine that matter to a group. It comes when they have changed.
-	Surveyed struct {
-		Group string
-		Facts []Fact
-	}
-
 	// Suspect means that a resource should be monitored now: its process ended, its address
 	// vanished. Without a Resource it means all addresses of the group. An address may have no
 	// monitor interval, so the driver must send it when the last Monitor would now end differently.
@@ -187,7 +181,7 @@ func Combine(events []Event) []Event {
 
 func isResourceEvent(ev Event) bool {
 	switch ev.(type) {
-	case Result, HookEnded, Inspected, Surveyed, Suspect, LifetimeSet:
+	case Result, HookEnded, Inspected, Suspect, LifetimeSet:
 		return true
 	}
 	return false
@@ -204,7 +198,6 @@ func (Result) event()           {}
 func (Suspect) event()          {}
 func (Checked) event()          {}
 func (Inspected) event()        {}
-func (Surveyed) event()         {}
 func (Ordered) event()          {}
 func (Reload) event()           {}
 func (Observed) event()         {}

@@ -54,8 +54,6 @@ type GroupReport struct {
 	InspectedDigest string `json:"kd,omitempty"`
 	// InspectionOverdue is Inspected.Overdue.
 	InspectionOverdue bool `json:"ko,omitempty"`
-	// Facts are those of the newest Surveyed.
-	Facts []Fact `json:"fa,omitempty"`
 	// CopyState combines the CopyState of all its resources, without Detail.
 	CopyState CopyState `json:"d,omitzero"`
 	// Sampled is the lowest CopyReported.Sample of its storage, but at least 1; 0 until all of that has been reported.
@@ -71,19 +69,6 @@ type GroupReport struct {
 	// AwaitHooks means that the start hook has not ended, or the stop hook after a planned stop.
 	AwaitHooks   bool              `json:"h,omitempty"`
 	HookFailures []api.HookFailure `json:"hf,omitempty"`
-}
-
-// Fact is a property of a machine that should be the same on a group's standby as on its owner, such as
-// whether the firewall lets clients reach a port. Only a fact that both nodes report is compared.
-type Fact struct {
-	Name  string `json:"n"`
-	Value string `json:"v"`
-	// Unconditional means that Fault counts whatever the owner reports. Value is then not used.
-	Unconditional bool `json:"u,omitempty"`
-	// Fault describes Value, and Fix is its remedy. Both are empty for a Value that does no harm, whatever
-	// the owner has.
-	Fault string `json:"t,omitempty"`
-	Fix   string `json:"f,omitempty"`
 }
 
 // InspectionOK is the Inspection of a node that has everything.
@@ -110,7 +95,7 @@ func SameReport(x, y *GroupReport) bool {
 		return false
 	case !slices.Equal(x.Resources, y.Resources), !slices.Equal(x.Failures, y.Failures):
 		return false
-	case x.InspectionOverdue != y.InspectionOverdue, !slices.Equal(x.Facts, y.Facts):
+	case x.InspectionOverdue != y.InspectionOverdue:
 		return false
 	case !slices.Equal(x.Interference, y.Interference):
 		return false

@@ -7,6 +7,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"haven/problem"
 )
 
 // whileIdle is the safe time to reload a network manager.
@@ -17,7 +19,7 @@ var netplanSections = map[string]string{"": "ethernets", "bond": "bonds", "bridg
 
 // checkNetworkd finds interfaces from which systemd-networkd removes the addresses that it did not set
 // (systemd.network(5), KeepConfiguration=).
-func checkNetworkd(ctx context.Context, m *Machine) (found []finding) {
+func checkNetworkd(ctx context.Context, m *Machine) (found []problem.Problem) {
 	for _, i := range m.interfacesFor(m.virtualIPs()) {
 		text, _ := m.Run(ctx, "networkctl", "--no-pager", "status", i.Name)
 		_, file, ok := strings.Cut(text, "Network File: ")
@@ -43,14 +45,15 @@ func checkNetworkd(ctx context.Context, m *Machine) (found []finding) {
 			fix = fmt.Sprintf(`(umask 077; echo 'network: {%s: {%s: {critical: true}}}' > /etc/netplan/zz-haven-%[2]s.yaml); then, %s: netplan apply`,
 				section, id, whileIdle)
 		}
-		found = append(found, finding{headline: "systemd-networkd removes addresses from " + i.Name + " that it did not configure", fix: fix})
+		found = append(found, problem.Problem{Subject: problem.Subject{Part: i.Name},
+			Headline: "systemd-networkd removes addresses from " + i.Name + " that it did not configure", Fix: fix})
 	}
 	return found
 }
 
 // checkNetworkManager finds interfaces whose addresses NetworkManager removes when the carrier is lost
 // (NetworkManager.conf(5), ignore-carrier).
-func checkNetworkManager(ctx context.Context, m *Machine) []finding {
+func checkNetworkManager(ctx context.Context, m *Machine) []problem.Problem {
 	text, _ := m.Run(ctx, "nmcli", "-t", "-f", "DEVICE,STATE", "device")
 	var managed []string
 	for _, i := range m.interfacesFor(m.virtualIPs()) {
@@ -69,7 +72,7 @@ func checkNetworkManager(ctx context.Context, m *Machine) []finding {
 
 // checkCloudSetup finds an nm-cloud-setup that removes addresses which it did not set. It keeps them
 // since NetworkManager 1.42.
-func checkCloudSetup(ctx context.Context, m *Machine) []finding {
+func checkCloudSetup(ctx context.Context, m *Machine) []problem.Problem {
 	_, active := m.Run(ctx, "systemctl", "is-active", "nm-cloud-setup.timer")
 	noVirtualIPs := m.Cluster != nil && len(m.virtualIPs()) == 0
 	if !active || noVirtualIPs {
@@ -94,13 +97,13 @@ var clouds = []struct{ file, text, name, page, mover string }{
 }
 
 // checkCloud finds groups that do not move their address in the cloud's network.
-func checkCloud(_ context.Context, m *Machine) []finding {
+func checkCloud(_ context.Context, m *Machine) []problem.Problem {
 	// A guest cannot see what its port allows, so warn only before there is a cluster.
 	if m.Cluster == nil && strings.HasPrefix(m.read("/sys/class/dmi/id/product_name"), "OpenStack") {
-		return []finding{{
-			headline: "OpenStack may drop the traffic of virtual IPs",
-			cause:    "it drops addresses that the port of this node does not allow",
-			fix:      "for each node, run openstack port set --allowed-address ip-address=ADDRESS PORT; see /usr/share/doc/haven/how-to/clouds.md",
+		return []problem.Problem{{
+			Headline: "OpenStack may drop the traffic of virtual IPs",
+			Cause:    "it drops addresses that the port of this node does not allow",
+			Fix:      "for each node, run openstack port set --allowed-address ip-address=ADDRESS PORT; see /usr/share/doc/haven/how-to/clouds.md",
 		}}
 	}
 	for _, c := range clouds {
@@ -112,10 +115,10 @@ func checkCloud(_ context.Context, m *Machine) []finding {
 		}
 		fix := "add " + c.mover + " to the group's line; see " + c.page
 		if m.Cluster == nil {
-			return []finding{{
-				headline: "a virtual IP does not move without the cloud's help",
-				cause:    "this node runs in " + c.name,
-				fix:      fix,
+			return []problem.Problem{{
+				Headline: "a virtual IP does not move without the cloud's help",
+				Cause:    "this node runs in " + c.name,
+				Fix:      fix,
 			}}
 		}
 		var groups []string
@@ -132,10 +135,10 @@ func checkCloud(_ context.Context, m *Machine) []finding {
 			}
 		}
 		if len(groups) > 0 {
-			return []finding{{
-				headline: fmt.Sprintf("no resource moves the virtual IP of %s in the cloud", strings.Join(groups, ", ")),
-				cause:    "this node runs in " + c.name,
-				fix:      fix,
+			return []problem.Problem{{
+				Headline: fmt.Sprintf("no resource moves the virtual IP of %s in the cloud", strings.Join(groups, ", ")),
+				Cause:    "this node runs in " + c.name,
+				Fix:      fix,
 			}}
 		}
 	}
@@ -154,7 +157,7 @@ func sysctlCommand(settings ...string) string {
 }
 
 // checkRPFilter finds links with asymmetric routes, whose packets rp_filter = 1 drops.
-func checkRPFilter(ctx context.Context, m *Machine) (found []finding) {
+func checkRPFilter(ctx context.Context, m *Machine) (found []problem.Problem) {
 	if m.Cluster == nil {
 		return nil
 	}
@@ -176,10 +179,11 @@ func checkRPFilter(ctx context.Context, m *Machine) (found []finding) {
 				continue
 			}
 			reported[name] = true
-			found = append(found, finding{
-				headline: fmt.Sprintf("%s drops packets from %s (%s)", name, peer.Name, address),
-				cause:    "asymmetric route with rp_filter = 1",
-				fix:      sysctlCommand("net.ipv4.conf." + name + ".rp_filter = 2"),
+			found = append(found, problem.Problem{
+				Subject:  problem.Subject{Part: name},
+				Headline: fmt.Sprintf("%s drops packets from %s (%s)", name, peer.Name, address),
+				Cause:    "asymmetric route with rp_filter = 1",
+				Fix:      sysctlCommand("net.ipv4.conf." + name + ".rp_filter = 2"),
 			})
 		}
 	}
@@ -187,7 +191,7 @@ func checkRPFilter(ctx context.Context, m *Machine) (found []finding) {
 }
 
 // checkARPFlux finds two interfaces in one network that answer for each other's addresses.
-func checkARPFlux(_ context.Context, m *Machine) []finding {
+func checkARPFlux(_ context.Context, m *Machine) []problem.Problem {
 	answersForAll := func(name string) bool { return m.ipv4Sysctl("arp_ignore", name) == "0" }
 	seen := map[netip.Prefix]string{}
 	for _, i := range m.Interfaces {
@@ -199,10 +203,10 @@ func checkARPFlux(_ context.Context, m *Machine) []finding {
 			other := seen[p]
 			shared := other != "" && other != i.Name
 			if shared && (answersForAll(i.Name) || answersForAll(other)) {
-				return []finding{{
-					headline: fmt.Sprintf("%s and %s answer ARP for each other's addresses", other, i.Name),
-					cause:    fmt.Sprintf("both are in %s", p),
-					fix:      sysctlCommand("net.ipv4.conf.all.arp_ignore = 1", "net.ipv4.conf.all.arp_announce = 2"),
+				return []problem.Problem{{
+					Headline: fmt.Sprintf("%s and %s answer ARP for each other's addresses", other, i.Name),
+					Cause:    fmt.Sprintf("both are in %s", p),
+					Fix:      sysctlCommand("net.ipv4.conf.all.arp_ignore = 1", "net.ipv4.conf.all.arp_announce = 2"),
 				}}
 			}
 			seen[p] = i.Name
@@ -212,7 +216,7 @@ func checkARPFlux(_ context.Context, m *Machine) []finding {
 }
 
 // checkSharedNIC finds links that share a network card.
-func checkSharedNIC(_ context.Context, m *Machine) []finding {
+func checkSharedNIC(_ context.Context, m *Machine) []problem.Problem {
 	if m.Cluster == nil {
 		return nil
 	}

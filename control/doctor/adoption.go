@@ -18,7 +18,9 @@ import (
 // The daemon adopts a group only if all of it runs on one node, and restarts it otherwise. This file finds that out
 // while the old cluster manager still serves.
 
-const adoptionCheck = "adoption"
+var notAdoptable = problem.Declare("adoption", problem.Kind{
+	Meaning: "Before a migration, a group is only partially running, or is running on two nodes.",
+})
 
 // probeFact names the fact whose value is a probe's outcome, followed by a space and its reason.
 func probeFact(g *config.Group, r config.Resource) string { return "probe of " + g.Name + "/" + r.Name }
@@ -72,7 +74,7 @@ func readProbes(g *config.Group, d control.Diagnosis) probed {
 }
 
 // CheckAdoption returns what would keep the daemons from adopting the groups. all has the facts of ProbeResources.
-func (m *Machine) CheckAdoption(all []control.Diagnosis) (found []control.Finding) {
+func (m *Machine) CheckAdoption(all []control.Diagnosis) (found []problem.Problem) {
 	for i := range m.Cluster.Groups {
 		g := &m.Cluster.Groups[i]
 		var finders []probed
@@ -88,10 +90,10 @@ func (m *Machine) CheckAdoption(all []control.Diagnosis) (found []control.Findin
 		slices.SortStableFunc(finders, func(a, b probed) int { return len(a.missing) - len(b.missing) })
 		owner := finders[0]
 		if len(owner.missing) > 0 {
-			found = append(found, control.Finding{Check: adoptionCheck, Level: problem.Crit,
+			found = append(found, problem.Problem{Code: notAdoptable, Level: problem.Crit,
 				Headline: fmt.Sprintf("%s is only partially running on %s", g.Name, owner.node),
 				Cause:    strings.Join(owner.missing, "\n"),
-				Symptom:  "Haven would restart the whole group instead of adopting it",
+				Impact:   "Haven would restart the whole group instead of adopting it",
 				Fix:      "start what is stopped. If it is running, correct its definition or the script's status action: " + statusRule})
 		}
 		for _, other := range finders[1:] {
@@ -105,7 +107,7 @@ const statusRule = "a script in resource.d must print running or stopped, and on
 
 // runsElsewhere returns the finding for resources on another node than the owner. Only a unit is harmless there.
 // A script may merely claim to be running, and would then never be started, and fail each stop.
-func (m *Machine) runsElsewhere(g *config.Group, owner string, other probed) control.Finding {
+func (m *Machine) runsElsewhere(g *config.Group, owner string, other probed) problem.Problem {
 	harmless := len(other.missing) > 0
 	var names []string
 	for _, r := range other.running {
@@ -113,14 +115,14 @@ func (m *Machine) runsElsewhere(g *config.Group, owner string, other probed) con
 		found, _ := m.registry.Find(r.Agent) // one that is missing here is no unit
 		harmless = harmless && found.Kind == agents.Systemd && !r.Exclusive
 	}
-	f := control.Finding{Check: adoptionCheck, Level: problem.Crit,
+	f := problem.Problem{Code: notAdoptable, Level: problem.Crit,
 		Headline: fmt.Sprintf("%s is running on both %s and %s", g.Name, owner, other.node),
 		Cause:    other.node + " reports " + phrase.And(names) + " as running",
-		Symptom:  "Haven would restart the group, or be unable to stop it on " + other.node,
+		Impact:   "Haven would restart the group, or be unable to stop it on " + other.node,
 		Fix:      "stop what is running on the standby. If nothing is, correct the script's status action: " + statusRule}
 	if harmless {
 		f.Level = problem.Warn
-		f.Symptom = "Haven will stop that on " + other.node
+		f.Impact = "Haven will stop that on " + other.node
 		f.Fix = "if it must run on all nodes, remove it from the group in haven.toml"
 	}
 	return f

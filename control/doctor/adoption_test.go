@@ -69,7 +69,7 @@ func TestLinkTrial(t *testing.T) {
 	defer holder.Close()
 	cluster := &config.Cluster{Port: holder.LocalAddr().(*net.UDPAddr).Port,
 		Nodes: []config.Node{{Name: "n1", Addresses: []string{"127.0.9.1"}}, {Name: "n2", Addresses: []string{"127.0.9.2"}}}}
-	open := func(node string, programs map[string]string) (*LinkTrial, []control.Finding) {
+	open := func(node string, programs map[string]string) (*LinkTrial, []problem.Problem) {
 		m := (&fixture{programs: programs}).machine(t)
 		m.Cluster = cluster
 		m.Node = node

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -13,59 +14,161 @@ import (
 	"haven/config"
 	"haven/control"
 	"haven/internal/phrase"
+	"haven/internal/process"
 	"haven/problem"
 )
 
-// comparison is a fact that must be equal on all nodes, or must differ.
+// A fact is a property of a machine that is harmless by itself, and a problem only in comparison with another node.
+// Diagnosis.Facts maps their names to their values. haven doctor and the Surveyor use the same comparisons.
+
+// fact is the value of a fact on one node.
+type fact struct{ name, node, value string }
+
+// groupFact returns the key of a fact that concerns only one group.
+func groupFact(name, group string) string { return name + groupSeparator + group }
+
+const groupSeparator = " @"
+
+// The prefixes of the names of facts.
+const (
+	factUser   = "user "
+	factImage  = "image of "
+	factHook   = "start hook"
+	factFile   = "file "   // only from FactsWithFiles
+	factScript = "script " // likewise
+)
+
+// comparison finds what is wrong with the facts whose names begin with prefix.
 type comparison struct {
-	check      string
-	fact       string // prefix of the fact's name
-	mustDiffer bool   // true: equal values are the fault; false: different ones
-	level      problem.Level
-	symptom    string
-	fix        string
+	kind
+	prefix string
+	// compare returns what is wrong with own, given other. The problem has no headline if nothing is.
+	compare func(own, other fact) problem.Problem
+	fix     string // unless compare has one
+	// oneSided means that compare tells which of the two nodes is at fault.
+	oneSided bool
 }
-
-// relation says what is wrong with the fact on two nodes.
-func (c comparison) relation() string {
-	if c.mustDiffer {
-		return "is the same on"
-	}
-	return "differs between"
-}
-
-// The prefixes and remedies of facts that a Surveyor collects too.
-const (
-	factUser  = "user "
-	fixUsers  = "use the same IDs on both: usermod -u, groupmod -g, then chown the files with the old IDs"
-	factImage = "image of "
-	fixImages = "pull or load the same image on every node"
-
-	fixNFSSettings = "use the same /etc/nfs.conf and /etc/nfs.conf.d on both"
-)
-
-// The prefixes of the facts that FactsWithFiles adds.
-const (
-	factFile   = "file "
-	factScript = "script "
-)
 
 var comparisons = []comparison{
-	{"files", factFile, false, problem.Crit, "the nodes would not form one cluster, and each would start the groups",
-		"copy the correct file to the other nodes"},
-	{"scripts", factScript, false, problem.Warn, "none if that is intended: each node runs its own copy, as it does now",
-		"if it is not intended, copy the correct script to the other nodes"},
-	{"users", factUser, false, problem.Crit, "after a failover, a service may be unable to read its own files",
-		fixUsers},
-	{"packages", "package ", false, problem.Warn,
-		"after a failover, a service may be incompatible with its data or configuration",
-		"install the same version on both: upgrade the node without the group first"},
-	{"images", factImage, false, problem.Warn, "a failover waits for a registry, or fails",
-		fixImages},
-	{"exports", factNFSSettings, false, problem.Warn, "after a failover, clients may lose their locks or find their NFS version disabled",
-		fixNFSSettings},
-	{"reboots", "automatic reboot", true, problem.Warn, "all nodes reboot at the same time",
-		"stagger the reboot times: set Unattended-Upgrade::Automatic-Reboot-Time in /etc/apt/apt.conf.d"},
+	{
+		kind: endangers("files", problem.Crit, "Before a migration, haven.toml or the key differs between the nodes.",
+			"the nodes would not form one cluster, and each would start the groups"),
+		prefix: factFile, compare: mustBeEqual, fix: "copy the correct file to the other nodes",
+	},
+	{
+		kind: warns("script-copies", "Before a migration, a script differs between the nodes.",
+			"none if that is intended: each node runs its own copy, as it does now"),
+		prefix: factScript, compare: mustBeEqual, fix: "if it is not intended, copy the correct script to the other nodes",
+	},
+	{
+		kind: endangers("users", problem.Crit, "The user of a service with storage has different IDs on the nodes.",
+			"after a failover, a service may be unable to read its own files"),
+		prefix: factUser, compare: mustBeEqual, fix: "use the same IDs on both: usermod -u, groupmod -g, then chown the files with the old IDs",
+	},
+	{
+		kind: warns("packages", "A service has different versions on the nodes.",
+			"after a failover, a service may be incompatible with its data or configuration"),
+		prefix: "package ", compare: mustBeEqual, fix: "install the same version on both: upgrade the node without the group first",
+	},
+	{
+		kind:   endangers("images", problem.Warn, "A container image is missing on a node.", "a failover waits for a registry, or fails"),
+		prefix: factImage, compare: mustBeEqual, fix: "pull or load the same image on every node",
+	},
+	{
+		kind: endangers("exports", problem.Crit, "The NFS exports differ in meaning between the nodes of a group.",
+			"after a failover NFS clients get stale file handles, or are denied access"),
+		prefix: factExports, compare: compareExports,
+		fix: "make /etc/exports and /etc/exports.d the same on both, then run exportfs -r where the group runs",
+	},
+	{
+		kind: endangers("nfs-settings", problem.Warn, "Versions or times in nfs.conf differ between the nodes of a group.",
+			"after a failover, clients may lose their locks or find their NFS version disabled"),
+		prefix: factNFSSettings, compare: mustBeEqual, fix: "use the same /etc/nfs.conf and /etc/nfs.conf.d on both",
+	},
+	{
+		kind: endangers("ports", problem.Crit, "A port of a group is blocked on one of its nodes, and open on another.",
+			"after a failover to this node, clients cannot connect"),
+		prefix: factPorts, compare: comparePorts, oneSided: true,
+	},
+	{
+		kind: endangers("start-hook", problem.Warn, "The start hook of a group can run on one of its nodes, and not on another.",
+			"a failover to this node may stay unfinished"),
+		prefix: factHook, compare: compareHooks, oneSided: true, fix: "install that executable, as on the group's other nodes",
+	},
+	{
+		kind:   warns("reboots", "unattended-upgrades reboots several nodes at the same time.", "all nodes reboot at the same time"),
+		prefix: "automatic reboot", compare: mustDiffer,
+		fix: "stagger the reboot times: set Unattended-Upgrade::Automatic-Reboot-Time in /etc/apt/apt.conf.d",
+	},
+}
+
+// comparisonOf returns the comparison for the key of a fact.
+func comparisonOf(key string) (comparison, bool) {
+	i := slices.IndexFunc(comparisons, func(c comparison) bool { return strings.HasPrefix(key, c.prefix) })
+	if i < 0 {
+		return comparison{}, false
+	}
+	return comparisons[i], true
+}
+
+// run returns the problem that own has with a fact, given that of other. There is none unless both have the fact.
+func (c comparison) run(key string, own, other control.Diagnosis) (problem.Problem, bool) {
+	here, hasOwn := own.Facts[key]
+	there, hasOther := other.Facts[key]
+	if !hasOwn || !hasOther {
+		return problem.Problem{}, false
+	}
+	name, group, _ := strings.Cut(key, groupSeparator)
+	p := c.compare(fact{name, own.Node, here}, fact{name, other.Node, there})
+	p.Subject = problem.Subject{Group: group, Part: name}
+	p.Fix = cmp.Or(p.Fix, c.fix)
+	return c.complete(own.Node, p), p.Headline != ""
+}
+
+func mustBeEqual(own, other fact) problem.Problem {
+	if own.value == other.value {
+		return problem.Problem{}
+	}
+	return relate(own, other, "differs between")
+}
+
+func mustDiffer(own, other fact) problem.Problem {
+	if own.value != other.value {
+		return problem.Problem{}
+	}
+	return relate(own, other, "is the same on")
+}
+
+func relate(own, other fact, relation string) problem.Problem {
+	return problem.Problem{
+		Headline: fmt.Sprintf("%s %s %s and %s", own.name, relation, other.node, own.node),
+		Cause:    fmt.Sprintf("%s is %s on %s, and %s on %s", own.name, other.value, other.node, own.value, own.node),
+	}
+}
+
+// hookFacts adds why each start hook cannot run, or "". Such a hook often finishes a failover, as by moving a route.
+func hookFacts(m *Machine, known map[string]string) {
+	for _, g := range m.groups() {
+		if command := g.Hooks.Command(config.HookStart); command != nil {
+			_, known[groupFact(factHook, g.Name)] = process.WhyNotRunnableAs(command[0], g.Hooks.User)
+		}
+	}
+}
+
+func compareHooks(own, other fact) problem.Problem {
+	if own.value == "" || other.value != "" {
+		return problem.Problem{}
+	}
+	return problem.Problem{Headline: "its start hook will fail: " + own.value}
+}
+
+// userFacts adds the IDs of the users that own the files on a group's storage.
+func userFacts(ctx context.Context, m *Machine, known map[string]string) {
+	for name, u := range m.units(ctx, m.services(true)...) {
+		if group := m.groupOf(name); group != "" && u["User"] != "" {
+			known[groupFact(factUser+u["User"], group)] = cmp.Or(m.userIDs(u["User"]), "not in /etc/passwd")
+		}
+	}
 }
 
 // collectFacts collects the values to compare with other nodes.
@@ -76,15 +179,12 @@ func collectFacts(ctx context.Context, m *Machine) map[string]string {
 	addPortFacts(ctx, m, known)
 	nfsSettingFacts(ctx, m, known)
 	imageFacts(ctx, m, known)
+	hookFacts(m, known)
+	userFacts(ctx, m, known)
 	if at := m.automaticRebootTime(); at != "" {
 		known["automatic reboot"] = at
 	}
-	units := m.units(ctx, m.services(false)...)
-	stored := m.services(true)
-	for name, u := range units {
-		if ids := m.userIDs(u["User"]); ids != "" && slices.Contains(stored, name) {
-			known[factUser+u["User"]] = ids
-		}
+	for _, u := range m.units(ctx, m.services(false)...) {
 		if name, version := m.packageOf(ctx, u["FragmentPath"]); version != "" {
 			known["package "+name] = version
 		}
@@ -113,9 +213,6 @@ func FactsWithFiles(ctx context.Context, m *Machine, paths ...string) map[string
 
 // userIDs returns UID:GID of a local user, or "".
 func (m *Machine) userIDs(user string) string {
-	if user == "" {
-		return ""
-	}
 	for line := range strings.Lines(m.read("/etc/passwd")) {
 		if f := strings.Split(line, ":"); len(f) > 3 && f[0] == user {
 			return f[2] + ":" + f[3]
@@ -184,44 +281,48 @@ func (m *Machine) automaticRebootTime() string {
 // maxClockSkew is the tolerated clock difference between nodes. It allows for the answer's latency.
 const maxClockSkew = 2 * time.Second
 
-// Compare adds the findings that result from comparing the nodes. received[i] is when all[i] arrived,
-// in Unix milliseconds.
+var clocksApart = warns("clocks", "The clocks of two nodes are more than two seconds apart.",
+	"log timestamps cannot be compared, and certificate checks may fail")
+
+// Compare adds the findings that result from comparing the nodes: to the node at fault if that is known, and otherwise
+// to the first. received[i] is when all[i] arrived, in Unix milliseconds.
 func Compare(all []control.Diagnosis, received []int64) {
 	checkSwitchSTP(all)
-	compareExports(all)
-	comparePorts(all)
-	first := map[string]control.Diagnosis{} // the first node with each fact
 	for i, e := range all {
 		skew := time.Duration(received[i]-e.Timestamp) * time.Millisecond
 		if e.Unknown == "" && skew.Abs() > maxClockSkew {
-			all[0].Findings = append(all[0].Findings, control.Finding{
-				Check:    "clocks",
-				Level:    problem.Warn,
+			all[0].Findings = append(all[0].Findings, clocksApart.complete(e.Node, problem.Problem{
 				Headline: fmt.Sprintf("the clocks of %s and %s are %s apart", all[0].Node, e.Node, phrase.Duration(skew.Abs())),
-				Symptom:  "log timestamps cannot be compared, and certificate checks may fail",
 				Fix:      "run timedatectl on both nodes and correct the wrong clock; failover does not depend on it",
-			})
+			}))
 		}
-		for _, fact := range slices.Sorted(maps.Keys(e.Facts)) {
-			other, known := first[fact]
-			if !known {
-				first[fact] = e
-				continue
-			}
-			here := other.Facts[fact]
-			there := e.Facts[fact]
-			for _, c := range comparisons {
-				if strings.HasPrefix(fact, c.fact) && (here == there) == c.mustDiffer {
-					all[0].Findings = append(all[0].Findings, control.Finding{
-						Check:    c.check,
-						Level:    c.level,
-						Headline: fmt.Sprintf("%s %s %s and %s", fact, c.relation(), other.Node, e.Node),
-						Cause:    fmt.Sprintf("%s is %s on %s, and %s on %s", fact, here, other.Node, there, e.Node),
-						Symptom:  c.symptom,
-						Fix:      c.fix,
-					})
-				}
+		for _, key := range slices.Sorted(maps.Keys(e.Facts)) {
+			compareFact(all, i, key)
+		}
+	}
+}
+
+// compareFact compares a fact of all[i] with that of the other nodes.
+func compareFact(all []control.Diagnosis, i int, key string) {
+	c, ok := comparisonOf(key)
+	if !ok {
+		return
+	}
+	if c.oneSided {
+		for _, other := range all {
+			if p, found := c.run(key, all[i], other); found {
+				all[i].Findings = append(all[i].Findings, p)
+				return
 			}
 		}
+		return
+	}
+
+	first := slices.IndexFunc(all, func(d control.Diagnosis) bool {
+		_, has := d.Facts[key]
+		return has
+	})
+	if p, found := c.run(key, all[i], all[first]); found && i != first {
+		all[0].Findings = append(all[0].Findings, p)
 	}
 }

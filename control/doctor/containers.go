@@ -9,12 +9,15 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"haven/problem"
 )
 
 // containerUnit is a unit of a group whose command starts containers.
 type containerUnit struct {
 	unit
 	name    string
+	group   string
 	engine  string   // docker or podman
 	command []string // the program and its arguments
 }
@@ -26,8 +29,9 @@ var engineCommand = regexp.MustCompile(`argv\[\]=((?:\S*/)?(docker|podman)(?:-co
 func (m *Machine) containerUnits(ctx context.Context) (found []containerUnit) {
 	units := m.units(ctx, m.services(false)...)
 	for _, name := range slices.Sorted(maps.Keys(units)) {
-		if c := engineCommand.FindStringSubmatch(units[name]["ExecStart"]); c != nil && m.mayRun(name) {
-			found = append(found, containerUnit{units[name], name, c[2], strings.Fields(c[1])})
+		c := engineCommand.FindStringSubmatch(units[name]["ExecStart"])
+		if group := m.groupOf(name); c != nil && group != "" {
+			found = append(found, containerUnit{units[name], name, group, c[2], strings.Fields(c[1])})
 		}
 	}
 	return found
@@ -65,17 +69,18 @@ func (u containerUnit) option(name string) string {
 }
 
 // checkShutdownOrder finds containers that systemd stops at a shutdown without waiting for havend.
-func checkShutdownOrder(ctx context.Context, m *Machine) (found []finding) {
+func checkShutdownOrder(ctx context.Context, m *Machine) (found []problem.Problem) {
 	for _, u := range m.containerUnits(ctx) {
 		afterDocker := slices.Contains(strings.Fields(u.unit["After"]), "docker.service")
 		switch {
 		case u.engine == "docker" && !afterDocker && m.units(ctx, "docker")["docker"].loaded():
 			found = append(found, oneFinding("add After=docker.service to its [Unit] section", "at shutdown, Docker does not wait for unit %s", u.name)...)
 		case u.engine == "podman" && u.subcommand() == "run" && !slices.Contains([]string{"split", "disabled"}, u.option("--cgroups")):
-			found = append(found, finding{
-				headline: fmt.Sprintf("the container of unit %s runs in its own scope", u.name),
-				cause:    "systemd stops that scope early at shutdown, without waiting for havend",
-				fix:      "use podman run --cgroups=split, and add Delegate=yes to its [Service] section",
+			found = append(found, problem.Problem{
+				Subject:  problem.Subject{Part: u.name},
+				Headline: fmt.Sprintf("the container of unit %s runs in its own scope", u.name),
+				Cause:    "systemd stops that scope early at shutdown, without waiting for havend",
+				Fix:      "use podman run --cgroups=split, and add Delegate=yes to its [Service] section",
 			})
 		}
 	}
@@ -86,7 +91,7 @@ func checkShutdownOrder(ctx context.Context, m *Machine) (found []finding) {
 const inspectFormat = `{{.Name}} {{.HostConfig.RestartPolicy.Name}} {{index .Config.Labels "com.docker.compose.project.working_dir"}}`
 
 // checkRestartPolicies finds containers of groups that their engine starts by itself.
-func checkRestartPolicies(ctx context.Context, m *Machine) (found []finding) {
+func checkRestartPolicies(ctx context.Context, m *Machine) (found []problem.Problem) {
 	for _, u := range m.containerUnits(ctx) {
 		ids, _ := m.queryEngine(ctx, u.engine, "ps", "--all", "--quiet")
 		if strings.TrimSpace(ids) == "" {
@@ -99,8 +104,11 @@ func checkRestartPolicies(ctx context.Context, m *Machine) (found []finding) {
 			policy := f[1]
 			project := f[2]
 			if (policy == "always" || policy == "unless-stopped") && u.starts(name, project) {
-				found = append(found, oneFinding("remove --restart from its command, or restart: from its Compose file, and recreate the container",
-					"container %s of unit %s has the restart policy %s", name, u.name, policy)...)
+				found = append(found, problem.Problem{
+					Subject:  problem.Subject{Group: u.group, Part: name},
+					Headline: fmt.Sprintf("container %s of unit %s has the restart policy %s", name, u.name, policy),
+					Fix:      "remove --restart from its command, or restart: from its Compose file, and recreate the container",
+				})
 			}
 		}
 	}
@@ -142,7 +150,7 @@ func imageFacts(ctx context.Context, m *Machine, known map[string]string) {
 			return !slices.ContainsFunc(strings.Fields(local), func(image string) bool { return isImage(word, image) })
 		})
 		slices.Sort(words)
-		known[factImage+u.name] = cmp.Or(strings.Join(slices.Compact(words), " + "), "missing")
+		known[groupFact(factImage+u.name, u.group)] = cmp.Or(strings.Join(slices.Compact(words), " + "), "missing")
 	}
 }
 

@@ -72,14 +72,14 @@ func TestImageFacts(t *testing.T) {
 	} {
 		f := fixture{programs: engine(command, "", "")}
 		maps.Copy(f.programs, images)
-		if got := collectFacts(t.Context(), f.machine(t))["image of mariadb"]; got != want {
+		if got := collectFacts(t.Context(), f.machine(t))["image of mariadb @db"]; got != want {
 			t.Errorf("%s: the image is %q, want %q", command, got, want)
 		}
 	}
 	stopped := fixture{programs: engine("docker run mariadb:11", "", "")}
 	maps.Copy(stopped.programs, images)
 	stopped.programs[show("docker")] = unitText("docker", "inactive", "disabled")
-	if got := collectFacts(t.Context(), stopped.machine(t))["image of mariadb"]; got != "" {
+	if got := collectFacts(t.Context(), stopped.machine(t))["image of mariadb @db"]; got != "" {
 		t.Errorf("a stopped Docker was asked: %q", got)
 	}
 }

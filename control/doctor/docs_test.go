@@ -1,7 +1,9 @@
 package doctor
 
 import (
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -12,15 +14,8 @@ func TestDocs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := []string{"clocks", "switches", "exports", "ports", adoptionCheck}
-	for _, c := range checks {
-		names = append(names, c.name)
-	}
-	for _, c := range comparisons {
-		names = append(names, c.check)
-	}
-	for _, name := range names {
-		if !strings.Contains(string(text), "\n| "+name+" | ") {
+	for _, name := range append(slices.Collect(maps.Keys(declared)), notAdoptable) {
+		if !strings.Contains(string(text), "\n| "+string(name)+" | ") {
 			t.Errorf("docs/reference/commands.md has no row for the check %s", name)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"haven/cluster/api"
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/control"
@@ -163,8 +164,8 @@ var fixtures = []fixture{
 	{name: "a database's finding", check: "database", cause: "at risk: line 3\nsyntax error", fix: "correct", change: func(m *Machine) {
 		m.DatabaseProblems = []problem.Problem{{Headline: "at risk", Cause: "line 3", Output: "syntax error", Fix: "correct it"}}
 	}},
-	{name: "a file that differs", check: "configuration", cause: "it differs: it is invalid\nline 3", change: func(m *Machine) {
-		m.Observed = []problem.Problem{{Headline: "it differs", Cause: "it is invalid", Output: "line 3"}}
+	{name: "what the daemon has found", check: "disk-low", cause: "0 % is free", change: func(m *Machine) {
+		m.Observed = []problem.Problem{{Code: api.ProblemDiskLow, Level: problem.Warn, Headline: "it is low", Cause: "0 % is free"}}
 	}},
 	{name: "a consequence of apart", change: func(m *Machine) {
 		m.Problems = problem.List{{Headline: `group "test" stops if n1 or n2 fails`, Code: config.Consequence}}
@@ -369,14 +370,17 @@ func TestChecks(t *testing.T) {
 			if f.Headline == "" || len("n1: "+f.Headline) > problem.MaxHeadline {
 				t.Errorf("the headline is empty or too long: %q", f.Headline)
 			}
-			if f.Check != s.check || !strings.Contains(f.Headline+": "+f.Cause, s.cause) || !strings.Contains(f.Fix, s.fix) {
+			if string(f.Code) != s.check || !strings.Contains(f.Headline+": "+strings.TrimSpace(f.Cause+"\n"+string(f.Output)), s.cause) || !strings.Contains(f.Fix, s.fix) {
 				t.Errorf("found %+v; want %s: %s; do %s", found, s.check, s.cause, s.fix)
 			}
 		})
 	}
 	for _, c := range checks {
-		if !tried[c.name] {
-			t.Errorf("no scene for the check %s", c.name)
+		if c.level == problem.Crit && !c.code.Kind().EndangersFailover {
+			t.Errorf("the critical check %s does not count for readiness", c.code)
+		}
+		if !tried[string(c.code)] {
+			t.Errorf("no scene for the check %s", c.code)
 		}
 	}
 }
@@ -477,12 +481,12 @@ func TestCompare(t *testing.T) {
 		change: func(m *Machine) { m.Cluster.Groups[0].Resources[1].Exclusive = true }}
 	n1 := Diagnose(t.Context(), s.machine(t), "1.2.3", false)
 	n2, n3 := n1, control.Diagnosis{Node: "n3", Unknown: "it is offline"}
-	n2.Node, n2.Facts = "n2", map[string]string{"user mysql": "113:118", "package mariadb-server": "1:10.11.3", "automatic reboot": "at 02:00"}
+	n2.Node, n2.Facts = "n2", map[string]string{"user mysql @db": "113:118", "package mariadb-server": "1:10.11.3", "automatic reboot": "at 02:00"}
 	all := []control.Diagnosis{n1, n2, n3}
 	Compare(all, []int64{n1.Timestamp, n2.Timestamp - 90_000, 0})
 	var causes []string
 	for _, f := range all[0].Findings {
-		causes = append(causes, f.Check+": "+finding{headline: f.Headline, cause: f.Cause}.String())
+		causes = append(causes, string(f.Code)+": "+f.Brief())
 	}
 	want := `clocks: the clocks of n1 and n2 are 1m30s apart
 reboots: automatic reboot is the same on n1 and n2: automatic reboot is at 02:00 on n1, and at 02:00 on n2

@@ -13,13 +13,12 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/control"
 	"haven/internal/exports"
 	"haven/problem"
 )
 
-// factExports is followed by a group's name. Its value is an exportTable in JSON.
-const factExports = "exports:"
+// factExports has an exportTable in JSON.
+const factExports = "exports"
 
 // exportTable maps "DIRECTORY to CLIENT" to the export's normalized options.
 type exportTable map[string]string
@@ -43,12 +42,11 @@ func exportFacts(m *Machine, known map[string]string) {
 		}
 		delete(files, exports.HavenFile)
 		text, _ := json.Marshal(newExportTable(files)) // strings cannot fail
-		known[factExports+g.Name] = string(text)
+		known[groupFact(factExports, g.Name)] = string(text)
 	}
 }
 
-// factNFSSettings is followed by a group's name.
-const factNFSSettings = "nfs.conf for group "
+const factNFSSettings = "nfs.conf"
 
 // clientVisibleSetting matches the lines of nfsconf --dump that clients depend on.
 var clientVisibleSetting = regexp.MustCompile(`(vers[\d.]+|lease-time|grace-time|scope|manage-gids) = \S+`)
@@ -64,7 +62,7 @@ func nfsSettingFacts(ctx context.Context, m *Machine, known map[string]string) {
 			continue
 		}
 		if dump, ok := m.Run(ctx, "nfsconf", "--dump"); ok {
-			known[factNFSSettings+g.Name] = "{" + strings.Join(clientVisibleSetting.FindAllString(dump, -1), ", ") + "}"
+			known[groupFact(factNFSSettings, g.Name)] = "{" + strings.Join(clientVisibleSetting.FindAllString(dump, -1), ", ") + "}"
 		}
 	}
 }
@@ -165,32 +163,17 @@ func (a nodeExports) differences(b nodeExports) []string {
 	return found
 }
 
-// compareExports finds exports that differ between the nodes of a group.
-func compareExports(all []control.Diagnosis) {
-	var causes []string
-	first := map[string]nodeExports{} // by fact
-	for _, diagnosis := range all {
-		for fact, text := range diagnosis.Facts {
-			current := nodeExports{node: diagnosis.Node}
-			if !strings.HasPrefix(fact, factExports) || json.Unmarshal([]byte(text), &current.table) != nil {
-				continue
-			}
-			if reference, ok := first[fact]; ok {
-				causes = append(causes, reference.differences(current)...)
-			} else {
-				first[fact] = current
-			}
-		}
+// compareExports finds the exports in which two nodes differ.
+func compareExports(own, other fact) problem.Problem {
+	here := nodeExports{node: own.node}
+	there := nodeExports{node: other.node}
+	if json.Unmarshal([]byte(own.value), &here.table) != nil || json.Unmarshal([]byte(other.value), &there.table) != nil {
+		return problem.Problem{}
+	}
+	causes := there.differences(here)
+	if len(causes) == 0 {
+		return problem.Problem{}
 	}
 	slices.Sort(causes)
-	for _, cause := range slices.Compact(causes) {
-		all[0].Findings = append(all[0].Findings, control.Finding{
-			Check:    "exports",
-			Level:    problem.Crit,
-			Headline: "the NFS exports differ between the nodes",
-			Symptom:  "after a failover NFS clients get stale file handles, or are denied access",
-			Cause:    cause,
-			Fix:      "make /etc/exports and /etc/exports.d the same on both, then run exportfs -r where the group runs",
-		})
-	}
+	return problem.Problem{Headline: "the NFS exports differ between the nodes", Cause: strings.Join(causes, "\n")}
 }

@@ -33,7 +33,7 @@ func exportFindings(machines ...*Machine) string {
 	Compare(all, make([]int64, len(all)))
 	var causes []string
 	for _, f := range all[0].Findings {
-		causes = append(causes, strings.TrimPrefix(f.Cause, "the NFS export of "))
+		causes = append(causes, strings.ReplaceAll(f.Cause, "the NFS export of ", ""))
 	}
 	return strings.Join(causes, "\n")
 }
@@ -89,7 +89,7 @@ func TestNFSSettings(t *testing.T) {
 	}
 	all := []control.Diagnosis{diagnose("n1", "[nfsd]\n threads = 32\n"), diagnose("n2", "[nfsd]\n vers3 = n\n")}
 	Compare(all, make([]int64, len(all)))
-	const want = "nfs.conf for group nfs is {} on n1, and {vers3 = n} on n2"
+	const want = "nfs.conf is {} on n1, and {vers3 = n} on n2"
 	if found := all[0].Findings; len(found) != 1 || found[0].Cause != want {
 		t.Errorf("found %+v", found)
 	}

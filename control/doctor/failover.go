@@ -1,86 +1,30 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"slices"
-	"strings"
+	"time"
 
 	"haven/agents"
-	"haven/agents/drbd"
-	"haven/cluster/protocol"
 	"haven/config"
 	"haven/config/services"
-	"haven/internal/process"
+	"haven/problem"
 )
 
-// failoverCheck is a check whose findings break the failover of a group to this machine.
-type failoverCheck struct {
-	name string
-	find func(ctx context.Context, m *Machine) []finding
-	// affects narrows the groups for which a finding is certain; nil: all for which find reports it.
-	affects func(m *Machine, g *config.Group) bool
-}
+// agentRisks is only for a Surveyor: haven doctor has its findings with the configuration.
+var agentRisks = check{find: checkAgents, kind: kind{code: agents.FailoverRisk, level: problem.Warn}}
 
-// failoverChecks are the checks of doctor and verify that count for readiness, beside iscsi and the comparisons. A
-// warning in the status cannot be silenced, so a finding that may be harmless stays with doctor.
-var failoverChecks = []failoverCheck{
-	{"cloud", checkCloud, usesNIC},
-	{"masquerade", checkMasquerade, nil},
-	{"dns", checkDNSSource, servesDNS},
-	{"containers", checkRestartPolicies, nil},
-	{"drbd", checkFencePeer, nil},
-}
-
-// failoverFaults returns the findings of failoverChecks by group.
-func failoverFaults(ctx context.Context, m *Machine) map[string][]protocol.Fact {
-	cached := *m
-	cached.Run = cacheOutput(m.Run)
-	faults := map[string][]protocol.Fact{}
-	for _, c := range failoverChecks {
-		groups := slices.DeleteFunc(m.groups(), func(g *config.Group) bool { return c.affects != nil && !c.affects(m, g) })
-		if len(c.find(ctx, cached.withGroups(groups...))) == 0 {
-			continue // the usual case takes one pass, however many groups there are
-		}
-		for _, g := range groups {
-			for _, found := range c.find(ctx, cached.withGroups(g)) {
-				faults[g.Name] = append(faults[g.Name], protocol.Fact{Name: c.name, Unconditional: true, Fault: found.String(), Fix: found.fix})
-			}
-		}
+// affectedBy returns the machine with only those groups that the findings of a check would harm.
+func (m *Machine) affectedBy(c check) *Machine {
+	if c.affects == nil {
+		return m
 	}
-	return faults
-}
-
-// withGroups returns a copy of the machine whose cluster has only these groups.
-func (m *Machine) withGroups(groups ...*config.Group) *Machine {
 	cluster := *m.Cluster
-	cluster.Groups = nil
-	for _, g := range groups {
-		cluster.Groups = append(cluster.Groups, *g)
-	}
+	cluster.Groups = slices.DeleteFunc(slices.Clone(cluster.Groups), func(g config.Group) bool { return !c.affects(m, &g) })
 	narrowed := *m
 	narrowed.Cluster = &cluster
 	return &narrowed
-}
-
-// runFunc is the type of Machine.Run.
-type runFunc = func(ctx context.Context, program string, args ...string) (string, bool)
-
-// cacheOutput returns a runFunc that runs each command line once.
-func cacheOutput(run runFunc) runFunc {
-	type output struct {
-		text string
-		ok   bool
-	}
-	outputs := map[string]output{}
-	return func(ctx context.Context, program string, args ...string) (string, bool) {
-		line := program + "\x00" + strings.Join(args, "\x00")
-		out, known := outputs[line]
-		if !known {
-			out.text, out.ok = run(ctx, program, args...)
-			outputs[line] = out
-		}
-		return out.text, out.ok
-	}
 }
 
 // usesNIC reports whether a virtual IP of the group is on a network card. In a tunnel or a namespace, addresses move
@@ -97,36 +41,21 @@ func servesDNS(m *Machine, g *config.Group) bool {
 	return slices.ContainsFunc(services.Endpoints(m.Cluster, g), func(e services.Endpoint) bool { return e.Address.Port() == 53 })
 }
 
-// checkFencePeer finds what verify knows to keep DRBD from a promotion while its peer is down.
-func checkFencePeer(ctx context.Context, m *Machine) (found []finding) {
-	agent := drbd.Agent{Root: m.Root}
+// checkAgents asks the agents what would keep their resources from working after a failover.
+func checkAgents(ctx context.Context, m *Machine) (found []problem.Problem) {
+	if m.AgentRisks == nil {
+		return nil
+	}
 	for _, g := range m.groups() {
-		for i, r := range g.Resources {
-			if r.Agent != "drbddisk" {
-				continue
-			}
-			for _, p := range agent.Diagnose(ctx, agents.NewReview(m.Cluster, g, i)) {
-				if p.Code == agents.FailoverRisk {
-					found = append(found, finding{headline: p.Headline, fix: "correct the error, then run haven configure verify"})
-				}
-			}
+		limited, cancel := context.WithTimeout(ctx, agentTimeout)
+		for _, p := range m.AgentRisks(limited, g) {
+			p.Fix = cmp.Or(p.Fix, "correct the error, then run haven configure verify")
+			found = append(found, p)
 		}
+		cancel()
 	}
 	return found
 }
 
-// hookFacts returns whether the group's start hook can run. That often finishes a failover, as by moving a route.
-func hookFacts(g *config.Group) []protocol.Fact {
-	command := g.Hooks.Command(config.HookStart)
-	if command == nil {
-		return nil
-	}
-	_, reason := process.WhyNotRunnableAs(command[0], g.Hooks.User)
-	if reason == "" {
-		return []protocol.Fact{{Name: "start hook", Value: "runnable"}}
-	}
-	return []protocol.Fact{{
-		Name: "start hook", Value: "not runnable",
-		Fault: "its start hook will fail: " + reason, Fix: "install that executable, as on the group's current node",
-	}}
-}
+// agentTimeout limits the agents of one group.
+const agentTimeout = 10 * time.Second

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"haven/problem"
 )
 
 // filter is a set of firewall rules that an incoming packet has to pass.
@@ -16,7 +18,7 @@ type filter struct {
 	// passes reports whether the rules may accept a packet. If not, rule is as in packet.
 	passes func(p packet) (ok bool, rule string)
 	// explain returns the finding for dropped packets of peers.
-	explain func(dropped []packet) []finding
+	explain func(dropped []packet) []problem.Problem
 	// open returns the remedy for a dropped packet of a client.
 	open func(dropped packet) string
 }
@@ -35,7 +37,7 @@ func readFirewall(ctx context.Context, m *Machine) []filter {
 }
 
 // checkFirewall finds rules that drop the packets of peers.
-func checkFirewall(ctx context.Context, m *Machine) (found []finding) {
+func checkFirewall(ctx context.Context, m *Machine) (found []problem.Problem) {
 	for _, f := range m.firewall(ctx) {
 		if f.afterBoot && len(found) > 0 {
 			continue // the remedy covers that too

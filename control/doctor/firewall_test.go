@@ -11,7 +11,7 @@ func expectFirewall(t *testing.T, s fixture, want string) {
 	t.Helper()
 	got := ""
 	for _, c := range checkFirewall(t.Context(), s.machine(t)) {
-		got += c.String() + "; do: " + c.fix + "\n"
+		got += c.String() + "; do: " + c.Fix + "\n"
 	}
 	if (got == "") != (want == "") || !strings.Contains(got, want) {
 		t.Errorf("%s: found %q, want %q", s.name, got, want)

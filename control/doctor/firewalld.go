@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // readFirewalld returns the runtime and the permanent configuration.
@@ -56,7 +57,7 @@ func (f *firewalld) filter(ctx context.Context, text, format string) filter {
 			}
 			return ok, rule
 		},
-		explain: func(dropped []packet) []finding { return explainFirewalld(dropped, zoneName, format) },
+		explain: func(dropped []packet) []problem.Problem { return explainFirewalld(dropped, zoneName, format) },
 		open: func(p packet) string {
 			change := fmt.Sprintf("--add-port=%d/%s", p.port, p.protocol)
 			if p.rule != "" { // an open port would come after the rule that drops
@@ -136,7 +137,7 @@ func (p packet) toProtocolPort(text string) match {
 	return min(p.toPort(ports), p.hasProtocol(protocol))
 }
 
-func explainFirewalld(dropped []packet, name func(packet) string, format string) []finding {
+func explainFirewalld(dropped []packet, name func(packet) string, format string) []problem.Problem {
 	fix := joinFixes(dropped, func(p packet) string {
 		fix := "firewall-cmd --permanent --zone=" + name(p)
 		for _, protocol := range []string{"udp", "tcp"} {
@@ -149,10 +150,10 @@ func explainFirewalld(dropped []packet, name func(packet) string, format string)
 		}
 		return fix
 	})
-	return []finding{{
-		headline: fmt.Sprintf(format, dropped[0]),
-		cause:    dropped[0].droppingRule() + " in zone " + name(dropped[0]),
-		fix:      fix + " && firewall-cmd --reload",
+	return []problem.Problem{{
+		Headline: fmt.Sprintf(format, dropped[0]),
+		Cause:    dropped[0].droppingRule() + " in zone " + name(dropped[0]),
+		Fix:      fix + " && firewall-cmd --reload",
 	}}
 }
 

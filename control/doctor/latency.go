@@ -14,6 +14,7 @@ import (
 
 	"haven/config"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 // Pause is a time in which the daemon was not scheduled.
@@ -23,7 +24,7 @@ type Pause struct {
 }
 
 // checkPauses finds a stall of the daemon in the last day.
-func checkPauses(ctx context.Context, m *Machine) []finding {
+func checkPauses(ctx context.Context, m *Machine) []problem.Problem {
 	if m.Daemon == nil || m.Daemon.Pause == nil || time.Since(m.Daemon.Pause.End) > 24*time.Hour {
 		return nil
 	}
@@ -39,7 +40,7 @@ func checkPauses(ctx context.Context, m *Machine) []finding {
 }
 
 // checkStealTime finds a virtual machine with 10% steal time or more (proc_stat(5)).
-func checkStealTime(_ context.Context, m *Machine) []finding {
+func checkStealTime(_ context.Context, m *Machine) []problem.Problem {
 	fields := strings.Fields(m.read("/proc/stat"))
 	if len(fields) < 9 {
 		return nil
@@ -58,7 +59,7 @@ func checkStealTime(_ context.Context, m *Machine) []finding {
 
 // checkCPUQuota finds CPU quotas on the daemon's control group and its parents. An exhausted quota
 // throttles the daemon whatever its priority.
-func checkCPUQuota(ctx context.Context, m *Machine) (found []finding) {
+func checkCPUQuota(ctx context.Context, m *Machine) (found []problem.Problem) {
 	group, _ := m.Run(ctx, "systemctl", "show", "--property=ControlGroup", "--value", "havend.service")
 	group = strings.TrimSpace(group)
 	if !path.IsAbs(group) {
@@ -88,7 +89,7 @@ func checkCPUQuota(ctx context.Context, m *Machine) (found []finding) {
 }
 
 // checkSwap finds a daemon whose memory is partly swapped out.
-func checkSwap(_ context.Context, m *Machine) []finding {
+func checkSwap(_ context.Context, m *Machine) []problem.Problem {
 	_, rest, _ := strings.Cut(m.read("/proc/self/status"), "VmSwap:")
 	size, _, _ := strings.Cut(rest, "kB")
 	if m.Daemon == nil || parseInt(size) == 0 {
@@ -112,7 +113,15 @@ const (
 )
 
 // checkDiskLatency finds a slow disk under the cluster's log.
-func checkDiskLatency(ctx context.Context, m *Machine) []finding {
+func checkDiskLatency(ctx context.Context, m *Machine) []problem.Problem {
+	if m.Daemon != nil && m.Daemon.DiskFault != "" {
+		return []problem.Problem{{
+			Headline: "the cluster state cannot be written",
+			Cause:    m.Daemon.DiskFault,
+			Impact:   "this node does not count for quorum",
+			Fix:      "free disk space or repair the disk; to find the fault, run df -h; dmesg",
+		}}
+	}
 	dir := m.StateDir
 	if !m.exists(dir) {
 		dir = path.Dir(dir) // where the first start will make it
@@ -126,11 +135,11 @@ func checkDiskLatency(ctx context.Context, m *Machine) []finding {
 	if median <= slowWrite && worst < longWrite {
 		return nil
 	}
-	return []finding{{
-		headline: fmt.Sprintf("the disk of %s is slow", m.StateDir),
-		cause: fmt.Sprintf("writes take %s, at worst %s (recommended: up to %s)",
+	return []problem.Problem{{
+		Headline: fmt.Sprintf("the disk of %s is slow", m.StateDir),
+		Cause: fmt.Sprintf("writes take %s, at worst %s (recommended: up to %s)",
 			phrase.Duration(median), phrase.Duration(worst), phrase.Duration(slowWrite)),
-		fix: fmt.Sprintf("run systemctl stop %[2]s, which moves its groups away; "+
+		Fix: fmt.Sprintf("run systemctl stop %[2]s, which moves its groups away; "+
 			"move %[1]s to a disk that neither DRBD nor a database uses, and mount it at that path; run systemctl start %[2]s", m.StateDir, m.unit()),
 	}}
 }

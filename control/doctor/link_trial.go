@@ -11,7 +11,6 @@ import (
 	"syscall"
 	"time"
 
-	"haven/control"
 	"haven/problem"
 )
 
@@ -35,7 +34,7 @@ type LinkTrial struct {
 
 // OpenLinks binds this node's port. The trial has no links if Heartbeat or havend holds the port: that proves it
 // to be open, and they must get no strange packets. Call Close.
-func (m *Machine) OpenLinks(ctx context.Context) (*LinkTrial, []control.Finding) {
+func (m *Machine) OpenLinks(ctx context.Context) (*LinkTrial, []problem.Problem) {
 	t := &LinkTrial{m: m}
 	for _, a := range m.linkAddresses() {
 		socket, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(a, uint16(m.port()))))
@@ -49,8 +48,8 @@ func (m *Machine) OpenLinks(ctx context.Context) (*LinkTrial, []control.Finding)
 		if errors.Is(err, syscall.EADDRINUSE) && (units["heartbeat"].active() || units[m.unit()].active()) {
 			return t, nil
 		}
-		return t, []control.Finding{{Check: "links", Level: problem.Crit, Headline: fmt.Sprintf("cannot use port %d/udp", m.port()),
-			Cause: err.Error(), Symptom: "havend could not reach the other nodes, and each would start the groups",
+		return t, []problem.Problem{{Code: linkFault, Level: problem.Crit, Headline: fmt.Sprintf("cannot use port %d/udp", m.port()),
+			Cause: err.Error(), Impact: "havend could not reach the other nodes, and each would start the groups",
 			Fix: fmt.Sprintf("check this node's addresses in [nodes], and what holds the port: ss -ulpn sport = %d", m.port())}}
 	}
 	return t, nil
@@ -76,7 +75,7 @@ func (t *LinkTrial) Echo() bool {
 }
 
 // Probe tries each link to a node that runs Echo, and returns a finding for each that does not work.
-func (t *LinkTrial) Probe(node string) (found []control.Finding) {
+func (t *LinkTrial) Probe(node string) (found []problem.Problem) {
 	peer, _ := t.m.Cluster.Node(node)
 	port := cmp.Or(peer.Port, t.m.Cluster.Port)
 	addresses := parseAddresses(peer.Addresses)
@@ -84,10 +83,10 @@ func (t *LinkTrial) Probe(node string) (found []control.Finding) {
 	for link, own := range t.m.linkAddresses()[:links] {
 		to := netip.AddrPortFrom(addresses[link].WithZone(own.Zone()), uint16(port))
 		if !answers(t.sockets[link], to) {
-			found = append(found, control.Finding{Check: "links", Level: problem.Warn,
+			found = append(found, problem.Problem{Code: linkFault, Level: problem.Warn,
 				Headline: fmt.Sprintf("no answer from %s on port %d/udp", node, port),
 				Cause:    fmt.Sprintf("packets between %s and %s are lost", own, to.Addr()),
-				Symptom:  "the nodes would have no redundant link",
+				Impact:   "the nodes would have no redundant link",
 				Fix:      fmt.Sprintf("allow port %d/udp in both directions: on the nodes, and in any firewall or security group between them", port)})
 		}
 	}
@@ -96,7 +95,7 @@ func (t *LinkTrial) Probe(node string) (found []control.Finding) {
 	}
 	for i := range found {
 		found[i].Level = problem.Crit
-		found[i].Symptom = "the nodes would not form one cluster, and each would start the groups"
+		found[i].Impact = "the nodes would not form one cluster, and each would start the groups"
 	}
 	return found
 }

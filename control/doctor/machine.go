@@ -43,6 +43,8 @@ type Machine struct {
 	DatabaseProblems []problem.Problem
 	Links            []health.Link // where a daemon runs
 	Daemon           *Daemon       // nil: this program is not the daemon
+	// AgentRisks is agents.Registry.FailoverRisks, for a Surveyor; nil: the agents are not asked.
+	AgentRisks func(ctx context.Context, g *config.Group) problem.List
 
 	// Replaces is the cluster manager from which Haven is about to take over, by its unit's name; empty: none.
 	Replaces string
@@ -51,9 +53,9 @@ type Machine struct {
 	// Directors are those of each group, including those that an ldirectord.cf defines.
 	Directors map[string][]config.Director
 
-	registry     *agents.Registry // see LookUpAgents
-	failedChecks []finding        // see TryChecks
-	filters      []filter         // see firewall
+	registry     *agents.Registry  // see LookUpAgents
+	failedChecks []problem.Problem // see TryChecks
+	filters      []filter          // see firewall
 	firewallRead bool
 }
 
@@ -61,6 +63,7 @@ type Machine struct {
 type Daemon struct {
 	// Times since boot: its start, when it first heard another node (0: never), and now.
 	Started, FirstContact, Now time.Duration
+	DiskFault                  string // why it cannot write the cluster state; empty: it can
 	Pause                      *Pause // the newest that came near deadtime; nil: none
 }
 
@@ -238,9 +241,14 @@ func (m *Machine) resources() (all []config.Resource) {
 	return all
 }
 
-// mayRun reports whether a unit is a resource of a group that this node may run.
-func (m *Machine) mayRun(unit string) bool {
-	return slices.ContainsFunc(m.resources(), func(r config.Resource) bool { return unitOf(r.Agent) == unit })
+// groupOf returns the group of this node that has a unit as a resource, or "".
+func (m *Machine) groupOf(unit string) string {
+	for _, g := range m.groups() {
+		if slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return unitOf(r.Agent) == unit }) {
+			return g.Name
+		}
+	}
+	return ""
 }
 
 // unitOf returns the name of a unit without systemd: and .service.

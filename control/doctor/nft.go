@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"haven/problem"
 )
 
 var (
@@ -65,15 +67,16 @@ func (t table) filter(m *Machine, c inputChain) filter {
 			otherFamily := c.family == p.family("ip6", "ip")
 			return accepts || acceptedByPolicy || otherFamily, by
 		},
-		explain: func(dropped []packet) []finding {
+		explain: func(dropped []packet) []problem.Problem {
 			what := "has no accept rule for"
 			if dropped[0].rule != "" {
 				what = "blocks"
 			}
-			return []finding{{
-				headline: fmt.Sprintf("nft %s %s", what, dropped[0]),
-				cause:    dropped[0].droppingRule() + " in " + place,
-				fix:      nftFix(m, c.family, c.table, c.name, dropped),
+			return []problem.Problem{{
+				Subject:  problem.Subject{Part: c.family + " " + c.table + " " + c.name},
+				Headline: fmt.Sprintf("nft %s %s", what, dropped[0]),
+				Cause:    dropped[0].droppingRule() + " in " + place,
+				Fix:      nftFix(m, c.family, c.table, c.name, dropped),
 			}}
 		},
 		open: c.open,

@@ -4,22 +4,27 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 
-	"haven/cluster/protocol"
 	"haven/config"
 	"haven/config/services"
-	"haven/control"
 	"haven/problem"
 )
 
 // A closed port is no fault by itself: a check may probe a port that no client needs. It is one if the port is open on
 // another node of the group.
 
-// The values of a fact about a port.
+// portState says whether the firewall lets clients reach one port of a group.
+type portState struct {
+	Name    string `json:"name"`
+	Value   string `json:"value"`
+	Blocked string `json:"blocked,omitempty"` // what blocks which port of which group
+	Open    string `json:"open,omitempty"`    // the command that opens it
+}
+
+// The values of a portState.
 const (
 	portOpen       = "open"
 	portRestricted = "restricted" // open for some clients, but not for those in the network of the virtual IP
@@ -27,24 +32,24 @@ const (
 )
 
 // portFacts returns whether the firewall lets clients reach each of the group's ports.
-func portFacts(ctx context.Context, m *Machine, g *config.Group) (facts []protocol.Fact) {
+func portFacts(ctx context.Context, m *Machine, g *config.Group) (facts []portState) {
 	for _, e := range services.Endpoints(m.Cluster, g) {
 		p, ok := m.packetTo(e)
 		if !ok {
 			continue
 		}
-		fact := protocol.Fact{Name: fmt.Sprintf("port %d/%s of %s", p.port, p.protocol, p.to.Addr()), Value: portOpen}
+		state := portState{Name: fmt.Sprintf("port %d/%s of %s", p.port, p.protocol, p.to.Addr()), Value: portOpen}
 		fromNeighbour := p
 		fromNeighbour.from = m.neighbourOf(p.to.Addr())
 		if f, dropped, blocked := m.blockingFilter(ctx, fromNeighbour); blocked {
-			fact.Value = portRestricted
-			fact.Fault = fmt.Sprintf("%s blocks port %d/%s", f.name, p.port, p.protocol)
-			fact.Fix = f.open(dropped)
+			state.Value = portRestricted
+			state.Blocked = fmt.Sprintf("%s blocks port %d/%s of group %s", f.name, p.port, p.protocol, g.Name)
+			state.Open = f.open(dropped)
 			if _, _, forAll := m.blockingFilter(ctx, p); forAll {
-				fact.Value = portClosed
+				state.Value = portClosed
 			}
 		}
-		facts = append(facts, fact)
+		facts = append(facts, state)
 	}
 	return facts
 }
@@ -88,55 +93,41 @@ func (m *Machine) blockingFilter(ctx context.Context, p packet) (f filter, dropp
 	return filter{}, p, false
 }
 
-// factPorts is followed by a group's name. Its value is the result of portFacts in JSON.
-const factPorts = "ports:"
+// factPorts has the result of portFacts in JSON.
+const factPorts = "ports"
 
 // addPortFacts adds the state of the ports of this node's groups.
 func addPortFacts(ctx context.Context, m *Machine, known map[string]string) {
 	for _, g := range m.groups() {
 		if facts := portFacts(ctx, m, g); len(facts) > 0 {
 			text, _ := json.Marshal(facts) // strings cannot fail
-			known[factPorts+g.Name] = string(text)
+			known[groupFact(factPorts, g.Name)] = string(text)
 		}
 	}
 }
 
-// comparePorts finds ports of a group that are blocked on one of its nodes, and less so on another.
-func comparePorts(all []control.Diagnosis) {
-	for i := range all {
-		for _, key := range slices.Sorted(maps.Keys(all[i].Facts)) {
-			group, isPorts := strings.CutPrefix(key, factPorts)
-			if !isPorts {
-				continue
-			}
-			for _, own := range decodePorts(all[i].Facts[key]) {
-				if other := moreOpenOn(all, key, own); other != "" {
-					all[i].Findings = append(all[i].Findings, control.Finding{
-						Check: "ports", Level: problem.Crit, Symptom: "after a failover to this node, clients cannot connect",
-						Headline: fmt.Sprintf("%s of group %s, which is open on %s", own.Fault, group, other), Fix: own.Fix,
-					})
-				}
-			}
-		}
-	}
-}
-
-// moreOpenOn returns a node on which more clients reach a port, or "".
-func moreOpenOn(all []control.Diagnosis, key string, port protocol.Fact) string {
+// comparePorts finds the ports of a group that are blocked on one node, and less so on the other.
+func comparePorts(own, other fact) problem.Problem {
 	rank := []string{portClosed, portRestricted, portOpen}
-	moreOpen := func(f protocol.Fact) bool {
-		return f.Name == port.Name && slices.Index(rank, f.Value) > slices.Index(rank, port.Value)
-	}
-	for _, d := range all {
-		if slices.ContainsFunc(decodePorts(d.Facts[key]), moreOpen) {
-			return d.Node
+	theirs := decodePorts(other.value)
+	var blocked, fixes []string
+	for _, port := range decodePorts(own.value) {
+		moreOpen := func(s portState) bool {
+			return s.Name == port.Name && slices.Index(rank, s.Value) > slices.Index(rank, port.Value)
+		}
+		if slices.ContainsFunc(theirs, moreOpen) && !slices.Contains(fixes, port.Open) {
+			blocked = append(blocked, port.Blocked+", which is open on "+other.node)
+			fixes = append(fixes, port.Open)
 		}
 	}
-	return ""
+	if len(blocked) == 0 {
+		return problem.Problem{}
+	}
+	return problem.Problem{Headline: blocked[0], Cause: strings.Join(blocked[1:], "\n"), Fix: strings.Join(fixes, "\n")}
 }
 
 // decodePorts returns nothing for a text that is not valid.
-func decodePorts(text string) (facts []protocol.Fact) {
+func decodePorts(text string) (facts []portState) {
 	if json.Unmarshal([]byte(text), &facts) != nil {
 		return nil
 	}

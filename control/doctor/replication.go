@@ -8,11 +8,12 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // checkReplicationPort finds a firewall that keeps a database's other nodes from this node's server. Unlike another
 // service's port, this one is needed even if it is closed on all nodes alike, as it is by firewalld's defaults.
-func checkReplicationPort(ctx context.Context, m *Machine) (found []finding) {
+func checkReplicationPort(ctx context.Context, m *Machine) (found []problem.Problem) {
 	for _, g := range m.groups() {
 		r, isDatabase := g.Database()
 		if !isDatabase {
@@ -25,10 +26,11 @@ func checkReplicationPort(ctx context.Context, m *Machine) (found []finding) {
 			}
 			f, dropped, blocked := m.blocksAll(ctx, m.packetsFrom(peer, ports))
 			if blocked {
-				found = append(found, finding{
-					headline: fmt.Sprintf("%s blocks port %d/tcp, which %s needs for replication", f.name, dropped.port, g.Name),
-					cause:    fmt.Sprintf("%s cannot connect from %s: %s", peer.Name, dropped.from, dropped.droppingRule()),
-					fix:      f.open(dropped),
+				found = append(found, problem.Problem{
+					Subject:  problem.Subject{Group: g.Name},
+					Headline: fmt.Sprintf("%s blocks port %d/tcp, which %s needs for replication", f.name, dropped.port, g.Name),
+					Cause:    fmt.Sprintf("%s cannot connect from %s: %s", peer.Name, dropped.from, dropped.droppingRule()),
+					Fix:      f.open(dropped),
 				})
 				break // the fix opens it for all
 			}

@@ -6,13 +6,15 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"haven/problem"
 )
 
 var routeSource = regexp.MustCompile(`(?m)^.* src (\S+)`)
 
 // checkSourceRoutes finds routes of the node that the kernel deletes together with a group's address. It leaves out
 // those of routing daemons, which are many and are added again.
-func checkSourceRoutes(ctx context.Context, m *Machine) (found []finding) {
+func checkSourceRoutes(ctx context.Context, m *Machine) (found []problem.Problem) {
 	vips := m.virtualIPs()
 	if len(vips) == 0 {
 		return nil
@@ -21,10 +23,11 @@ func checkSourceRoutes(ctx context.Context, m *Machine) (found []finding) {
 		text, _ := m.Run(ctx, "ip", "-4", "route", "show", "proto", protocol)
 		for _, r := range routeSource.FindAllStringSubmatch(text, -1) {
 			if a, _ := netip.ParseAddr(r[1]); slices.Contains(vips, a) {
-				found = append(found, finding{
-					headline: "a route is deleted when the virtual IP " + r[1] + " moves",
-					cause:    "the route uses it as its source: " + r[0],
-					fix:      "remove src from that route; add IPsrcaddr::" + r[1] + " or route::TO::VIA to the group's line instead",
+				found = append(found, problem.Problem{
+					Subject:  problem.Subject{Part: strings.Fields(r[0])[0]},
+					Headline: "a route is deleted when the virtual IP " + r[1] + " moves",
+					Cause:    "the route uses it as its source: " + r[0],
+					Fix:      "remove src from that route; add IPsrcaddr::" + r[1] + " or route::TO::VIA to the group's line instead",
 				})
 			}
 		}
@@ -34,7 +37,7 @@ func checkSourceRoutes(ctx context.Context, m *Machine) (found []finding) {
 
 // checkMasquerade finds a firewall that copies its connections to its peer, but gives them an address that does
 // not move.
-func checkMasquerade(ctx context.Context, m *Machine) (found []finding) {
+func checkMasquerade(ctx context.Context, m *Machine) (found []problem.Problem) {
 	vips := m.virtualIPs()
 	if len(vips) == 0 || !strings.Contains(m.read("/etc/conntrackd/conntrackd.conf"), "Sync") {
 		return nil
@@ -45,8 +48,11 @@ func checkMasquerade(ctx context.Context, m *Machine) (found []finding) {
 			return p.Addr().Is4() && !slices.Contains(vips, p.Addr())
 		})
 		if own && regexp.MustCompile(`oif(name)? "`+regexp.QuoteMeta(i.Name)+`".*(?i:masquerade)`).MatchString(rules) {
-			found = append(found, oneFinding("use snat to the virtual IP instead; see /usr/share/doc/haven/how-to/firewall.md",
-				"masquerade on %s uses this node's own address, which does not fail over", i.Name)...)
+			found = append(found, problem.Problem{
+				Subject:  problem.Subject{Part: i.Name},
+				Headline: "masquerade on " + i.Name + " uses this node's own address, which does not fail over",
+				Fix:      "use snat to the virtual IP instead; see /usr/share/doc/haven/how-to/firewall.md",
+			})
 		}
 	}
 	return found

@@ -14,6 +14,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // Many scripts stop keepalived or Heartbeat to force a failover. Under Haven that does nothing, and the script
@@ -97,7 +98,7 @@ func (m *Machine) commands() []command {
 }
 
 // checkScripts finds scripts that cannot run, or that depend on the old cluster manager.
-func checkScripts(_ context.Context, m *Machine) (found []finding) {
+func checkScripts(_ context.Context, m *Machine) (found []problem.Problem) {
 	for _, c := range m.commands() {
 		for _, f := range slices.Concat(m.unrunnableScripts(c), m.oldManagerLines(c)) {
 			if !slices.Contains(found, f) {
@@ -128,9 +129,10 @@ func (m *Machine) ownPart(word string) string {
 }
 
 // unrunnableScripts checks what a command runs through a shell, an interpreter or env. verify checks only its first word.
-func (m *Machine) unrunnableScripts(c command) (found []finding) {
+func (m *Machine) unrunnableScripts(c command) (found []problem.Problem) {
 	report := func(reason string) {
-		found = append(found, finding{headline: c.owner + " cannot run", cause: reason, fix: "correct that on this node"})
+		found = append(found, problem.Problem{Subject: problem.Subject{Part: c.owner},
+			Headline: c.owner + " cannot run", Cause: reason, Fix: "correct that on this node"})
 	}
 	if len(c.argv) < 2 {
 		return nil
@@ -236,7 +238,7 @@ func (m *Machine) oldManagers() []string {
 }
 
 // oldManagerLines returns the lines of a command and of its scripts that stop or query the old cluster manager.
-func (m *Machine) oldManagerLines(c command) (found []finding) {
+func (m *Machine) oldManagerLines(c command) (found []problem.Problem) {
 	quoted := make([]string, len(c.argv))
 	for i, word := range c.argv {
 		quoted[i] = strconv.Quote(word)
@@ -316,7 +318,7 @@ func blank(pattern *regexp.Regexp, line string) string {
 }
 
 // findings returns what must change in a line.
-func (s search) findings(place, line string) (found []finding) {
+func (s search) findings(place, line string) (found []problem.Problem) {
 	if !s.mention.MatchString(line) || strings.Contains(line, ignoreMark) {
 		return nil
 	}
@@ -334,13 +336,15 @@ func (s search) findings(place, line string) (found []finding) {
 		if strings.Contains(line, "sudo") {
 			fix += "\nallow the new command in sudoers"
 		}
-		found = append(found, finding{headline: place + " stops " + s.manager, cause: line, fix: fix,
-			symptom: "under Haven this line causes no failover, so the service stays down"})
+		found = append(found, problem.Problem{Subject: problem.Subject{Part: place},
+			Headline: place + " stops " + s.manager, Cause: line, Fix: fix,
+			Impact: "under Haven this line causes no failover, so the service stays down"})
 	}
 	if queries {
-		found = append(found, finding{headline: place + " depends on " + s.manager, cause: line,
-			symptom: "the script behaves differently once " + s.manager + " no longer runs",
-			fix:     "remove the use of " + s.manager + " from the line; if it is harmless, append the comment # " + ignoreMark})
+		found = append(found, problem.Problem{Subject: problem.Subject{Part: place},
+			Headline: place + " depends on " + s.manager, Cause: line,
+			Impact: "the script behaves differently once " + s.manager + " no longer runs",
+			Fix:    "remove the use of " + s.manager + " from the line; if it is harmless, append the comment # " + ignoreMark})
 	}
 	return found
 }

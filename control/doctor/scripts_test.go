@@ -110,7 +110,7 @@ func TestLinesThatStopTheOldManager(t *testing.T) {
 		search := newSearch(manager, variables)
 		want := strings.ReplaceAll(marked, "^", withStandby("", []int{0}))
 		found := search.findings("x:1", strings.ReplaceAll(marked, "^", ""))
-		if len(found) != 1 || !slices.Contains(strings.Split(found[0].fix, "\n"), want) {
+		if len(found) != 1 || !slices.Contains(strings.Split(found[0].Fix, "\n"), want) {
 			t.Errorf("%s: found %+v", marked, found)
 		}
 		if found := search.findings("x:1", want); len(found) > 0 {
@@ -144,7 +144,7 @@ func TestOtherLines(t *testing.T) {
 		`[ "$(cl_status rscstatus)" = all ]`:                             true,
 	} {
 		found := append(newSearch("keepalived", line).findings("x:1", line), newSearch("heartbeat", line).findings("x:1", line)...)
-		if len(found) > 1 || (len(found) == 1) != depends || depends && !strings.Contains(found[0].headline, "depends") {
+		if len(found) > 1 || (len(found) == 1) != depends || depends && !strings.Contains(found[0].Headline, "depends") {
 			t.Errorf("%s: found %+v", line, found)
 		}
 	}
@@ -154,7 +154,7 @@ func TestOtherLines(t *testing.T) {
 func TestRestartGetsANote(t *testing.T) {
 	for line, want := range map[string]bool{"systemctl restart keepalived": true, "systemctl restart nginx || killall keepalived": false} {
 		found := newSearch("keepalived", line).findings("x:1", line)
-		if len(found) != 1 || strings.Contains(found[0].fix, "haven node online") != want {
+		if len(found) != 1 || strings.Contains(found[0].Fix, "haven node online") != want {
 			t.Errorf("%s: found %+v", line, found)
 		}
 	}
@@ -198,7 +198,7 @@ func TestTryOwnerChecks(t *testing.T) {
 		if len(found) == 0 && test.want == "" {
 			continue
 		}
-		if test.want == "" || len(found) != 1 || found[0].level != problem.Crit || !strings.Contains(found[0].headline, test.want) {
+		if test.want == "" || len(found) != 1 || found[0].Level != problem.Crit || !strings.Contains(found[0].Headline, test.want) {
 			t.Errorf("%+v: found %+v", test, found)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/miekg/dns"
 
 	"haven/config"
+	"haven/problem"
 )
 
 // listedAddress matches interface and address in a line of `ip -oneline address`.
@@ -20,7 +21,7 @@ var listedAddress = regexp.MustCompile(`(?m)^\d+: (\S+)\s+inet ([\d.]+)`)
 
 // checkKubelet finds a group's address that the kernel lists before the node's own, as it does after the
 // network was restarted.
-func checkKubelet(ctx context.Context, m *Machine) (found []finding) {
+func checkKubelet(ctx context.Context, m *Machine) (found []problem.Problem) {
 	vips := m.virtualIPs()
 	if len(vips) == 0 || !m.exists("/var/lib/kubelet") {
 		return nil
@@ -33,10 +34,11 @@ func checkKubelet(ctx context.Context, m *Machine) (found []finding) {
 		if !first[name].IsValid() {
 			first[name] = a
 		} else if slices.Contains(vips, first[name]) && !slices.Contains(vips, a) {
-			found = append(found, finding{
-				headline: fmt.Sprintf("Kubernetes takes the virtual IP %s as the node IP", first[name]),
-				cause:    fmt.Sprintf("%s precedes the node address %s on %s", first[name], a, name),
-				fix:      "move its group to another node with haven resource move; when it returns, the virtual IP is added last",
+			found = append(found, problem.Problem{
+				Subject:  problem.Subject{Part: name},
+				Headline: fmt.Sprintf("Kubernetes takes the virtual IP %s as the node IP", first[name]),
+				Cause:    fmt.Sprintf("%s precedes the node address %s on %s", first[name], a, name),
+				Fix:      "move its group to another node with haven resource move; when it returns, the virtual IP is added last",
 			})
 			first[name] = a // once is enough
 		}
@@ -50,7 +52,7 @@ var secondLoopback = netip.AddrFrom4([4]byte{127, 0, 0, 2})
 
 // checkDNSSource finds a DNS server that listens on all addresses, but lets the kernel choose the source of its
 // answers (RFC 2181, 4.1).
-func checkDNSSource(ctx context.Context, m *Machine) []finding {
+func checkDNSSource(ctx context.Context, m *Machine) []problem.Problem {
 	vips := m.virtualIPs()
 	if len(vips) == 0 {
 		return nil
@@ -100,12 +102,18 @@ var savedByLIO = []struct{ file, unit string }{
 	{"/etc/target/saveconfig.json", "target"},
 }
 
-func checkISCSI(ctx context.Context, m *Machine) []finding {
-	return foreignTargets(ctx, m, m.resources())
+func checkISCSI(ctx context.Context, m *Machine) (found []problem.Problem) {
+	for _, g := range m.groups() {
+		for _, p := range foreignTargets(ctx, m, g.Resources) {
+			p.Group = g.Name
+			found = append(found, p)
+		}
+	}
+	return found
 }
 
 // foreignTargets finds the targets of resources in the files from which tgt or LIO set up targets by themselves.
-func foreignTargets(ctx context.Context, m *Machine, resources []config.Resource) (found []finding) {
+func foreignTargets(ctx context.Context, m *Machine, resources []config.Resource) (found []problem.Problem) {
 	for _, r := range resources {
 		iqn, _ := r.Param("iqn")
 		if r.Agent != "ocf:heartbeat:iSCSITarget" || iqn == "" {
@@ -114,19 +122,21 @@ func foreignTargets(ctx context.Context, m *Machine, resources []config.Resource
 		defines := regexp.MustCompile(`(?m)^\s*<target\s+` + regexp.QuoteMeta(iqn) + `\s*>`)
 		for _, file := range append(m.glob("/etc/tgt/conf.d/*.conf"), "/etc/tgt/targets.conf") {
 			if defines.MatchString(m.read(file)) {
-				found = append(found, finding{
-					headline: fmt.Sprintf("tgt configures %s on every start", iqn),
-					cause:    "the target is defined in " + file,
-					fix:      "remove that target from the file",
+				found = append(found, problem.Problem{
+					Subject:  problem.Subject{Resource: r.Name, Part: file},
+					Headline: fmt.Sprintf("tgt configures %s on every start", iqn),
+					Cause:    "the target is defined in " + file,
+					Fix:      "remove that target from the file",
 				})
 			}
 		}
 		for _, saved := range savedByLIO {
 			if strings.Contains(m.read(saved.file), `"`+iqn+`"`) && m.units(ctx, saved.unit)[saved.unit].enabled() {
-				found = append(found, finding{
-					headline: fmt.Sprintf("%s restores %s at boot", saved.unit, iqn),
-					cause:    "the target is saved in " + saved.file,
-					fix:      "systemctl disable " + saved.unit + ", or remove that target from the file",
+				found = append(found, problem.Problem{
+					Subject:  problem.Subject{Resource: r.Name, Part: saved.file},
+					Headline: fmt.Sprintf("%s restores %s at boot", saved.unit, iqn),
+					Cause:    "the target is saved in " + saved.file,
+					Fix:      "systemctl disable " + saved.unit + ", or remove that target from the file",
 				})
 			}
 		}

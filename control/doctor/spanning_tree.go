@@ -17,7 +17,7 @@ const isolatedAtBoot = "a booting node cannot reach the other nodes at first, an
 
 // checkBridgeSTP finds links over a bridge whose spanning tree blocks a port for initdead or longer.
 // A port listens for one forward delay, and learns for another.
-func checkBridgeSTP(ctx context.Context, m *Machine) (found []finding) {
+func checkBridgeSTP(ctx context.Context, m *Machine) (found []problem.Problem) {
 	if m.Cluster == nil {
 		return nil
 	}
@@ -26,10 +26,11 @@ func checkBridgeSTP(ctx context.Context, m *Machine) (found []finding) {
 			dir := "/sys/class/net/" + name + "/bridge/"
 			blocked := 2 * time.Duration(parseInt(m.read(dir+"forward_delay"))) * time.Second / 100
 			if m.read(dir+"stp_state") == "1" && blocked >= m.Cluster.Initdead { // 2 is rapid STP, run by a daemon
-				found = append(found, finding{
-					headline: fmt.Sprintf("STP on %s blocks traffic for %s after a port comes up", name, phrase.Duration(blocked)),
-					cause:    "initdead is only " + phrase.Duration(m.Cluster.Initdead),
-					fix: fmt.Sprintf(
+				found = append(found, problem.Problem{
+					Subject:  problem.Subject{Part: name},
+					Headline: fmt.Sprintf("STP on %s blocks traffic for %s after a port comes up", name, phrase.Duration(blocked)),
+					Cause:    "initdead is only " + phrase.Duration(m.Cluster.Initdead),
+					Fix: fmt.Sprintf(
 						"if the bridge cannot form a loop, run ip link set %s type bridge stp_state 0, and %s; otherwise %s",
 						name, m.disableSTPFix(ctx, name), initdeadFix(blocked)),
 				})
@@ -90,6 +91,8 @@ func bootFacts(m *Machine, known map[string]string) {
 	}
 }
 
+var slowSwitch = warns("switches", "A node reached no peer for initdead after its boot, although another was up.", isolatedAtBoot)
+
 // checkSwitchSTP finds nodes that heard no other node after boot, although one was up.
 func checkSwitchSTP(all []control.Diagnosis) {
 	fact := func(e control.Diagnosis, name string) time.Duration {
@@ -99,12 +102,11 @@ func checkSwitchSTP(all []control.Diagnosis) {
 	for i, e := range all {
 		older := slices.IndexFunc(all, func(o control.Diagnosis) bool { return fact(o, factAge) > fact(e, factAge) })
 		if isolated := fact(e, factIsolated); isolated > 0 && older >= 0 {
-			all[i].Findings = append(all[i].Findings,
-				control.Finding{Check: "switches", Level: problem.Warn, Symptom: isolatedAtBoot,
-					Headline: fmt.Sprintf("after booting, %s reached no node for %s although %s was up",
-						e.Node, phrase.Duration(isolated), all[older].Node),
-					Cause: "probably STP on its switch port",
-					Fix:   "make its switch port an edge port (portfast); otherwise " + initdeadFix(isolated)})
+			all[i].Findings = append(all[i].Findings, slowSwitch.complete(e.Node, problem.Problem{
+				Headline: fmt.Sprintf("after booting, %s reached no node for %s although %s was up", e.Node, phrase.Duration(isolated), all[older].Node),
+				Cause:    "probably STP on its switch port",
+				Fix:      "make its switch port an edge port (portfast); otherwise " + initdeadFix(isolated),
+			}))
 		}
 	}
 }

@@ -6,37 +6,46 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
-	"haven/cluster/protocol"
 	"haven/config"
 	"haven/config/services"
+	"haven/control"
+	"haven/problem"
 )
 
-// surveyMaxAge is how long a Surveyor keeps the facts that are costly to collect, unless it sees a sign of a change.
-const surveyMaxAge = 10 * time.Minute
+const (
+	// surveyMaxAge is how long a Surveyor keeps what is costly to find out, unless it sees a sign of a change.
+	surveyMaxAge = 10 * time.Minute
+	// firstSurveyMaxAge replaces it after a new configuration, whose services may not have started yet.
+	firstSurveyMaxAge = time.Minute
+	// freshFault is for how long a new fault is likely to be repaired at any moment.
+	freshFault = time.Minute
+	// surveyAttempts is how many surveys in a row may time out before that is reported. One or two do on a busy machine.
+	surveyAttempts = 3
+)
 
-// surveyAttempts is how many surveys in a row may time out before that is reported. One or two do on a busy machine.
-const surveyAttempts = 3
-
-// Surveyor collects again and again what Diagnose knows to break a failover to this node: faults, and facts that must
-// be as on the owner. For groups of virtual IPs alone it runs no program, except beside conntrackd. The zero value is
-// ready for use. It is not safe for concurrent use.
+// Surveyor repeats the checks and comparisons that endanger a failover to this node, for the status. For groups of
+// virtual IPs alone, most surveys run no program. The zero value is ready for use. It is not safe for concurrent use.
 type Surveyor struct {
-	cluster   *config.Cluster
-	collected time.Time         // when all facts were last collected
-	hasPorts  bool              // a group of this node has a known port
-	firewall  [sha256.Size]byte // the fingerprint that ports is valid for
-	ports     map[string][]protocol.Fact
-	costly    map[string]string          // see imageFacts and nfsSettingFacts
-	faults    map[string][]protocol.Fact // see failoverFaults; as costly
-	timeouts  int                        // of consecutive surveys
+	cluster  *config.Cluster
+	expires  time.Time // of all that is costly
+	found    time.Time // when a check last began to report a fault
+	timeouts int       // of consecutive surveys
+	hanging  string    // the program that has caused the last of them
+
+	// A survey replaces these maps, and never modifies them.
+	faults   map[problem.Code][]problem.Problem
+	facts    map[string]string
+	costly   map[string]string // the facts of imageFacts and nfsSettingFacts
+	ports    map[string]string // those of addPortFacts
+	firewall [sha256.Size]byte // the fingerprint that ports is valid for
 }
 
-// Survey returns the facts by group. m must be a new Machine with a Cluster. If recheck is set, it also renews the facts
-// that are costly to collect. ok is false if a program has timed out, so that the previous facts are the best there
-// are. If that goes on, the timeout itself is the result: missing evidence must warn.
-func (s *Surveyor) Survey(ctx context.Context, m *Machine, recheck bool) (facts map[string][]protocol.Fact, ok bool) {
+// Survey examines m, which must be a new Machine with a Cluster. If recheck is set, it also renews the facts that are
+// costly to collect. If a program times out, the previous results are the best there are.
+func (s *Surveyor) Survey(ctx context.Context, m *Machine, recheck bool) {
 	hanging := ""
 	run := m.Run
 	m.Run = func(ctx context.Context, program string, args ...string) (string, bool) {
@@ -49,96 +58,71 @@ func (s *Surveyor) Survey(ctx context.Context, m *Machine, recheck bool) (facts 
 	}
 
 	next := *s
-	facts = next.collect(ctx, m, recheck)
-	if ctx.Err() != nil {
-		return nil, false
-	}
-	if hanging == "" {
+	next.collect(ctx, m, recheck)
+	switch {
+	case ctx.Err() != nil:
+	case hanging != "":
+		s.timeouts++
+		s.hanging = hanging
+	default:
 		*s = next
 		s.timeouts = 0
-		return facts, true
 	}
-	s.timeouts++
-	if s.timeouts < surveyAttempts {
-		return nil, false
-	}
-	return timeoutFacts(m, hanging), true
 }
 
-// collect returns the facts by group, and keeps the costly ones.
-func (s *Surveyor) collect(ctx context.Context, m *Machine, recheck bool) map[string][]protocol.Fact {
-	outdated := m.Cluster != s.cluster || time.Since(s.collected) >= surveyMaxAge
-	if outdated {
-		hasPorts := func(g *config.Group) bool { return len(services.Endpoints(m.Cluster, g)) > 0 }
-		*s = Surveyor{cluster: m.Cluster, collected: time.Now(), hasPorts: slices.ContainsFunc(m.groups(), hasPorts)}
+// collect renews what is cheap or due.
+func (s *Surveyor) collect(ctx context.Context, m *Machine, recheck bool) {
+	now := time.Now()
+	due := true
+	switch {
+	case m.Cluster != s.cluster:
+		*s = Surveyor{cluster: m.Cluster, expires: now.Add(firstSurveyMaxAge)}
+	case now.After(s.expires):
+		s.expires = now.Add(surveyMaxAge)
+	default:
+		due = false
 	}
-	if s.hasPorts {
-		s.updatePorts(ctx, m, recheck)
-	}
-	if outdated || recheck && len(s.costly) > 0 {
+
+	s.updatePorts(ctx, m, due || recheck)
+	if due || recheck && len(s.costly) > 0 {
 		s.costly = map[string]string{}
 		imageFacts(ctx, m, s.costly)
 		nfsSettingFacts(ctx, m, s.costly)
 	}
-	if outdated || recheck && len(s.faults) > 0 {
-		s.faults = failoverFaults(ctx, m)
-	}
-	known := maps.Clone(s.costly)
-	exportFacts(m, known)
-	storageUnits := m.units(ctx, m.services(true)...)
+	s.facts = maps.Clone(s.costly)
+	maps.Copy(s.facts, s.ports)
+	exportFacts(m, s.facts)
+	hookFacts(m, s.facts)
+	userFacts(ctx, m, s.facts)
 
-	facts := map[string][]protocol.Fact{}
-	for _, g := range m.groups() {
-		all := slices.Concat(s.ports[g.Name], m.unitFacts(g, storageUnits, known), nfsFacts(g, known), hookFacts(g), s.faults[g.Name])
-		for _, c := range foreignTargets(ctx, m, g.Resources) {
-			all = append(all, protocol.Fact{Name: "iscsi", Unconditional: true, Fault: c.String(), Fix: c.fix})
+	previous := s.faults
+	s.faults = map[problem.Code][]problem.Problem{}
+	for _, c := range append(slices.Clip(checks), agentRisks) {
+		isReported := len(previous[c.code]) > 0 // its remedy should be noticed soon
+		if c.code.Kind().EndangersFailover && (due || c.cheap || isReported) {
+			s.faults[c.code] = c.run(ctx, m.affectedBy(c))
 		}
-		if len(all) > 0 {
-			facts[g.Name] = all
-		}
-	}
-	return facts
-}
-
-// timeoutFacts tells the groups with services that nothing is known about them, because a program hangs.
-func timeoutFacts(m *Machine, program string) map[string][]protocol.Fact {
-	facts := map[string][]protocol.Fact{}
-	isService := func(r config.Resource) bool { return !r.Address }
-	for _, g := range m.groups() {
-		if slices.ContainsFunc(g.Resources, isService) {
-			facts[g.Name] = []protocol.Fact{{
-				Name: "survey", Unconditional: true,
-				Fault: fmt.Sprintf("%s did not respond within %s, so the node cannot be checked", program, runTimeout),
-				Fix:   "find out why " + program + " hangs",
-			}}
+		if len(s.faults[c.code]) == 0 {
+			delete(s.faults, c.code)
+		} else if !isReported {
+			s.found = now
 		}
 	}
-	return facts
 }
 
-// nfsFacts returns the exports and the settings of a group's NFS server.
-func nfsFacts(g *config.Group, known map[string]string) (facts []protocol.Fact) {
-	if table, has := known[factExports+g.Name]; has {
-		facts = append(facts, protocol.Fact{
-			Name: "exports", Value: fmt.Sprintf("%x", sha256.Sum256([]byte(table)))[:16],
-			Fault: "its NFS exports are different", Fix: "run haven doctor to list the differences",
-		})
-	}
-	if settings, has := known[factNFSSettings+g.Name]; has {
-		facts = append(facts, protocol.Fact{
-			Name: "nfs.conf", Value: settings,
-			Fault: "its NFS server has the settings " + settings, Fix: fixNFSSettings,
-		})
-	}
-	return facts
-}
+// HasFreshFault reports whether the next survey should follow soon, because a check has just found a fault.
+func (s *Surveyor) HasFreshFault() bool { return len(s.faults) > 0 && time.Since(s.found) < freshFault }
 
 // storedFirewallRules matches the files in which firewalld and ufw keep their rules. Neither needs the program nft.
 var storedFirewallRules = []string{"/etc/firewalld/zones/*.xml", "/etc/ufw/user*.rules", "/etc/ufw/ufw.conf"}
 
-// updatePorts reads the firewall if recheck is set, or its rules have changed in the kernel or on the disk. Listing
+// updatePorts reads the firewall if renew is set, or its rules have changed in the kernel or on the disk. Listing
 // those takes milliseconds, and asking firewalld a second.
-func (s *Surveyor) updatePorts(ctx context.Context, m *Machine, recheck bool) {
+func (s *Surveyor) updatePorts(ctx context.Context, m *Machine, renew bool) {
+	hasPorts := func(g *config.Group) bool { return len(services.Endpoints(m.Cluster, g)) > 0 }
+	if !slices.ContainsFunc(m.groups(), hasPorts) {
+		return
+	}
 	rules, _ := m.Run(ctx, "nft", "--stateless", "list", "ruleset")
 	for _, pattern := range storedFirewallRules {
 		for _, file := range m.glob(pattern) {
@@ -146,44 +130,77 @@ func (s *Surveyor) updatePorts(ctx context.Context, m *Machine, recheck bool) {
 		}
 	}
 	fingerprint := sha256.Sum256([]byte(rules))
-	if s.ports != nil && fingerprint == s.firewall && !recheck {
+	if fingerprint == s.firewall && !renew {
 		return
 	}
 	s.firewall = fingerprint
-	s.ports = map[string][]protocol.Fact{}
-	for _, g := range m.groups() {
-		s.ports[g.Name] = portFacts(ctx, m, g)
-	}
+	s.ports = map[string]string{}
+	addPortFacts(ctx, m, s.ports)
 }
 
-// unitFacts returns the IDs of the users that own a group's files, and the images of its containers.
-func (m *Machine) unitFacts(g *config.Group, storageUnits map[string]unit, images map[string]string) (facts []protocol.Fact) {
-	for _, r := range g.Resources {
-		name := unitOf(r.Agent)
-		user := storageUnits[name]["User"]
-		if user != "" {
-			facts = append(facts, m.userFact(user))
-		}
-		if image, has := images[factImage+name]; has {
-			facts = append(facts, protocol.Fact{
-				Name: factImage + name, Value: image,
-				Fault: fmt.Sprintf("the image of %s is %s", name, image), Fix: fixImages,
-			})
+// Facts returns the facts of the newest survey, for the other nodes. They are never modified.
+func (s *Surveyor) Facts() map[string]string { return s.facts }
+
+// Problems returns what endangers a failover to node, for the status: its faults, and the facts in which it differs
+// from a group's owner. One that both share cannot matter, since the group works with it. ownerOf returns the name and
+// the Facts of a group's owner, or the zero value.
+func (s *Surveyor) Problems(node string, ownerOf func(group string) control.Diagnosis) []problem.Problem {
+	var found []problem.Problem
+	for _, code := range slices.Sorted(maps.Keys(s.faults)) {
+		for _, p := range s.faults[code] {
+			p.Headline = "on " + node + ", " + p.Headline
+			found = append(found, p)
 		}
 	}
-	return facts
+	if s.timeouts >= surveyAttempts { // missing evidence must warn
+		found = append(found, timedOut.complete(node, problem.Problem{
+			Headline: fmt.Sprintf("%s cannot be checked: %s did not respond within %s", node, s.hanging, runTimeout),
+			Fix:      "find out why " + s.hanging + " hangs",
+		}))
+	}
+
+	own := control.Diagnosis{Node: node, Facts: s.facts}
+	for _, key := range slices.Sorted(maps.Keys(s.facts)) {
+		_, group, _ := strings.Cut(key, groupSeparator)
+		owner := ownerOf(group)
+		c, _ := comparisonOf(key) // a survey has no other facts
+		p, differs := c.run(key, own, owner)
+		if !differs {
+			continue
+		}
+		if c.oneSided {
+			p.Headline = fmt.Sprintf("%s differs from %s: %s", node, owner.Node, p.Headline)
+		}
+		found = append(found, p)
+	}
+	return forStatus(found)
 }
 
-func (m *Machine) userFact(user string) protocol.Fact {
-	ids := m.userIDs(user)
-	if ids == "" {
-		return protocol.Fact{
-			Name: factUser + user, Value: "none",
-			Fault: fmt.Sprintf("user %s is not in /etc/passwd", user), Fix: "create the user with the same IDs as on the group's current node",
+// forStatus adapts problems to the status, in which each has a key of its own, and only an outage is critical.
+func forStatus(found []problem.Problem) (adapted []problem.Problem) {
+	seen := map[problem.Key]bool{}
+	for _, p := range found {
+		if seen[p.Key()] {
+			continue
 		}
+		seen[p.Key()] = true
+		p.Level = problem.Warn
+
+		// Read-only users must not see the rules, routes and scripts that these quote.
+		if declared[p.Code] {
+			p.Output = problem.Output(strings.ReplaceAll(p.Cause, "\n", "; "))
+			p.Cause = ""
+		}
+		if p.Code == scriptFault {
+			p.Fix = "haven doctor"
+		}
+		p.Fix = "on " + p.Node + ": " + strings.ReplaceAll(p.Fix, "\n", "\non "+p.Node+": ")
+		adapted = append(adapted, p)
 	}
-	return protocol.Fact{
-		Name: factUser + user, Value: ids,
-		Fault: fmt.Sprintf("user %s has the IDs %s", user, ids), Fix: fixUsers,
-	}
+	return adapted
+}
+
+// IsDifference reports whether a problem comes from a comparison of two nodes, so that either may remedy it.
+func IsDifference(p problem.Problem) bool {
+	return slices.ContainsFunc(comparisons, func(c comparison) bool { return c.code == p.Code })
 }

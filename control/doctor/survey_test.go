@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -9,9 +10,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"haven/cluster/protocol"
+	"haven/agents"
+	"haven/agents/drbd"
 	"haven/config"
 	"haven/control"
+	"haven/problem"
 )
 
 func firewalldWith(zones string) map[string]string {
@@ -50,7 +53,7 @@ func TestPortFacts(t *testing.T) {
 	} {
 		m := (&fixture{files: files, programs: c.programs}).machine(t)
 		facts := portFacts(t.Context(), m, m.groups()[0])
-		if len(facts) != 1 || !strings.HasPrefix(facts[0].Value+" "+facts[0].Fix, c.want) {
+		if len(facts) != 1 || !strings.HasPrefix(facts[0].Value+" "+facts[0].Open, c.want) {
 			t.Errorf("%v: got %+v, want %s", c.programs, facts, c.want)
 		}
 	}
@@ -65,12 +68,12 @@ func TestPortsAreCompared(t *testing.T) {
 		return d
 	}
 	all := []control.Diagnosis{diagnose("n1", closed), diagnose("n2", closed)}
-	comparePorts(all)
+	Compare(all, []int64{0, 0})
 	if len(all[0].Findings)+len(all[1].Findings) > 0 {
 		t.Errorf("a port that is closed on all nodes is reported: %+v", all)
 	}
 	all = []control.Diagnosis{diagnose("n1", open), diagnose("n2", closed)}
-	comparePorts(all)
+	Compare(all, []int64{0, 0})
 	const want = "blocks port 3306/tcp of group db, which is open on n1"
 	if found := all[1].Findings; len(all[0].Findings) > 0 || len(found) != 1 || !strings.HasSuffix(found[0].Headline, want) {
 		t.Errorf("got %+v", all)
@@ -85,7 +88,7 @@ func TestSurvey(t *testing.T) {
 		cluster := (&fixture{}).machine(t).Cluster
 		survey := func(ports string, hangs bool) (value string, programs int) {
 			answers := map[string]string{"nft --stateless list ruleset": ports}
-			maps.Copy(answers, firewalldWith(zone("ssh", ports)))
+			maps.Copy(answers, firewalldWith(zone("ssh haven", ports)))
 			m := (&fixture{programs: answers}).machine(t)
 			m.Cluster = cluster
 			run := m.Run
@@ -97,14 +100,11 @@ func TestSurvey(t *testing.T) {
 				}
 				return run(ctx, program, args...)
 			}
-			facts, ok := s.Survey(t.Context(), m, false)
-			if !ok {
-				return "unknown", programs
+			s.Survey(t.Context(), m, false)
+			if found := s.Problems("n1", noOwner); len(found) > 0 {
+				return string(found[0].Code), programs
 			}
-			if facts["db"][0].Unconditional {
-				return "fault", programs
-			}
-			return facts["db"][0].Value, programs
+			return surveyedPort(&s), programs
 		}
 		if got, _ := survey("", false); got != portClosed {
 			t.Errorf("at first: %s", got)
@@ -112,7 +112,7 @@ func TestSurvey(t *testing.T) {
 		if got, programs := survey("", false); got != portClosed || programs != 1 {
 			t.Errorf("without a change: %s, after %d programs", got, programs)
 		}
-		if got, _ := survey("3306/tcp", true); got != "unknown" {
+		if got, _ := survey("3306/tcp", true); got != portClosed {
 			t.Errorf("after a timeout: %s", got)
 		}
 		if got, _ := survey("3306/tcp", false); got != portOpen {
@@ -121,7 +121,7 @@ func TestSurvey(t *testing.T) {
 		for range surveyAttempts - 1 {
 			survey("", true)
 		}
-		if got, _ := survey("", true); got != "fault" {
+		if got, _ := survey("", true); got != "time" {
 			t.Errorf("after %d timeouts: %q, want a fault", surveyAttempts, got)
 		}
 		if got, _ := survey("3306/tcp", false); got != portOpen {
@@ -130,34 +130,82 @@ func TestSurvey(t *testing.T) {
 	})
 }
 
-func TestSurveyFindsFaultsOfAStandby(t *testing.T) {
-	for _, c := range []struct {
-		fixture fixture
-		want    string
-	}{
-		{
-			fixture{change: exportsTarget, files: map[string]string{"/etc/tgt/targets.conf": "<target " + iqn + ">"}},
-			"tgt configures " + iqn,
-		},
-		{
-			fixture{
-				change:   func(m *Machine) { m.Cluster.Groups[0].Resources = []config.Resource{{Agent: "native:nfs"}} },
-				programs: map[string]string{"nfsconf --dump": "[nfsd]\n vers3 = n\n"},
-			},
-			"vers3 = n",
-		},
-	} {
-		facts, _ := new(Surveyor).Survey(t.Context(), c.fixture.machine(t), false)
-		if !slices.ContainsFunc(facts["db"], func(f protocol.Fact) bool { return strings.Contains(f.Fault, c.want) }) {
-			t.Errorf("got %+v, want the fault %q", facts, c.want)
+func noOwner(string) control.Diagnosis { return control.Diagnosis{} }
+
+func surveyedPort(s *Surveyor) string {
+	return decodePorts(s.Facts()[groupFact(factPorts, "db")])[0].Value
+}
+
+// TestSurveyHasEveryCriticalFinding: the status must not be OK while haven doctor says CRIT.
+func TestSurveyHasEveryCriticalFinding(t *testing.T) {
+	for _, f := range slices.Concat(fixtures, serviceFixtures, containerFixtures, replicationFixtures, scriptFixtures) {
+		m := f.machine(t)
+		if m.Cluster == nil || m.Replaces != "" {
+			continue
+		}
+		m.Daemon = cmp.Or(m.Daemon, new(Daemon))
+		var s Surveyor
+		s.Survey(t.Context(), m, false)
+		surveyed := s.Problems(m.Node, noOwner)
+		found := runChecks(t.Context(), m)
+		if len(found) == 0 && len(surveyed) > 0 {
+			t.Errorf("%s: only the survey has %v", f.name, surveyed)
+		}
+		for _, p := range found {
+			same := func(x problem.Problem) bool { return x.Key() == p.Key() && x.Level == problem.Warn }
+			if p.Level == problem.Crit && !slices.ContainsFunc(surveyed, same) {
+				t.Errorf("%s: the survey has %v, but not %v", f.name, surveyed, p.Key())
+			}
 		}
 	}
 }
 
-func TestMissingUserIsAFact(t *testing.T) {
-	m := (&fixture{}).machine(t)
-	if got := m.userFact("postgres"); got.Value == "" || !strings.Contains(got.Fault, "not in /etc/passwd") {
-		t.Errorf("got %+v", got)
+func TestSurveyOfVirtualIPsIsIdleUntilItFindsSomething(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s Surveyor
+		cluster := (&fixture{}).machine(t).Cluster
+		cluster.Groups[0].Resources = cluster.Groups[0].Resources[:1]
+		for _, c := range []struct {
+			after              time.Duration
+			state              string
+			problems, programs int // -1: any number
+		}{
+			{0, "enabled", 0, -1},
+			{30 * time.Second, "disabled", 0, 0},
+			{firstSurveyMaxAge, "disabled", 1, -1},
+			{30 * time.Second, "enabled", 0, 1},
+			{5 * time.Minute, "enabled", 0, 0},
+		} {
+			time.Sleep(c.after)
+			m := (&fixture{programs: map[string]string{show("havend"): unitText("havend", "active", c.state)}}).machine(t)
+			m.Cluster = cluster
+			run, programs := m.Run, 0
+			m.Run = func(ctx context.Context, program string, args ...string) (string, bool) {
+				programs++
+				return run(ctx, program, args...)
+			}
+			s.Survey(t.Context(), m, false)
+			if found := s.Problems("n1", noOwner); len(found) != c.problems || c.programs >= 0 && programs != c.programs {
+				t.Errorf("%+v: found %v with %d programs", c, found, programs)
+			}
+		}
+	})
+}
+
+func TestSurveyComparesWithTheOwner(t *testing.T) {
+	s := Surveyor{facts: map[string]string{
+		"user mysql @db": "not in /etc/passwd", "nfs.conf @db": "{}", "start hook @db": "it was not found", "image of app @web": "missing",
+	}}
+	owner := control.Diagnosis{Node: "n2", Facts: map[string]string{
+		"user mysql @db": "112:118", "nfs.conf @db": "{}", "start hook @db": "", "image of app @web": "app:1",
+	}}
+	var got []string
+	for _, p := range s.Problems("n1", func(group string) control.Diagnosis { return map[string]control.Diagnosis{"db": owner}[group] }) {
+		got = append(got, p.Group+": "+p.Headline)
+	}
+	want := []string{"db: n1 differs from n2: its start hook will fail: it was not found", "db: user mysql differs between n2 and n1"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
@@ -178,8 +226,9 @@ func TestSurveyNoticesAChangeWithoutNft(t *testing.T) {
 		files := map[string]string{"/etc/firewalld/zones/public.xml": c.stored}
 		m := (&fixture{files: files, programs: firewalldWith(zone("ssh", c.ports))}).machine(t)
 		m.Cluster = cluster
-		if facts, _ := s.Survey(t.Context(), m, c.recheck); facts["db"][0].Value != c.want {
-			t.Errorf("%s: got %+v, want %s", c.name, facts, c.want)
+		s.Survey(t.Context(), m, c.recheck)
+		if got := surveyedPort(&s); got != c.want {
+			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
 		}
 	}
 }
@@ -211,10 +260,10 @@ func TestFailoverChecksBlameTheRightGroup(t *testing.T) {
 		"a good machine":       {fixture{}, ""},
 		"a cloud":              {fixture{files: awsNIC}, "cloud"},
 		"a tunnel in a cloud":  {fixture{files: aws}, ""},
-		"a restart policy":     {fixture{programs: engine("docker start -a db", "docker.service", "/db always")}, "containers"},
+		"a restart policy":     {fixture{programs: engine("docker start -a db", "docker.service", "/db always")}, "containers db"},
 		"a resolver":           {fixture{programs: wrongSource, change: resolver}, "dns"},
 		"DNS beside the group": {fixture{programs: wrongSource, change: answersFrom("127.0.0.1")}, ""},
-		"a missing handler":    {fixture{files: drbdConf("/opt/haven drbd fence-peer"), change: runs("drbddisk")}, "drbd"},
+		"a missing handler":    {fixture{files: drbdConf("/opt/haven drbd fence-peer"), change: runs("drbddisk")}, "resource-failover-risk db"},
 		"a good handler":       {fixture{files: drbdConf("/usr/bin/haven drbd fence-peer"), change: runs("drbddisk")}, ""},
 		"masquerade": {fixture{
 			files:    map[string]string{"/etc/conntrackd/conntrackd.conf": "Sync {}"},
@@ -223,22 +272,30 @@ func TestFailoverChecksBlameTheRightGroup(t *testing.T) {
 	} {
 		m := c.fixture.machine(t)
 		m.Cluster.Groups = append(m.Cluster.Groups, config.Group{Name: "other", Nodes: []string{m.Node}})
-		facts, _ := new(Surveyor).Survey(t.Context(), m, false)
-		got := ""
-		for _, f := range facts["db"] {
-			if f.Unconditional {
-				got += f.Name
+		m.AgentRisks = func(ctx context.Context, g *config.Group) (risks problem.List) {
+			for i, r := range g.Resources {
+				if r.Agent == "drbddisk" {
+					risks = agents.Diagnose(ctx, &drbd.Agent{Root: m.Root}, agents.NewReview(m.Cluster, g, i))
+				}
 			}
+			return slices.DeleteFunc(risks, func(p problem.Problem) bool { return p.Code != agents.FailoverRisk })
 		}
-		if got != c.want || len(facts["other"]) > 0 {
-			t.Errorf("%s: got %+v, want the fault %q", name, facts, c.want)
+		var s Surveyor
+		s.Survey(t.Context(), m, false)
+		got := ""
+		for _, p := range s.Problems("n1", noOwner) {
+			got += strings.TrimSpace(string(p.Code) + " " + p.Group)
+		}
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
 }
 
 func TestMissingStartHookIsAFact(t *testing.T) {
-	g := config.Group{Hooks: config.GroupHooks{Start: []string{t.TempDir() + "/move-route"}}}
-	if got := hookFacts(&g); len(got) != 1 || !strings.Contains(got[0].Fault, "move-route was not found on this node") {
-		t.Errorf("got %+v", got)
+	m := (&fixture{}).machine(t)
+	m.Cluster.Groups[0].Hooks.Start = []string{t.TempDir() + "/move-route"}
+	if got := collectFacts(t.Context(), m)["start hook @db"]; !strings.Contains(got, "move-route was not found on this node") {
+		t.Errorf("got %q", got)
 	}
 }

@@ -20,7 +20,7 @@ var conflictingPrograms = []string{"pacemaker", "heartbeat", "keepalived", "ldir
 	"vrrpd"}
 
 // checkOtherManagers finds other cluster managers that are running or enabled. During a migration they are expected.
-func checkOtherManagers(ctx context.Context, m *Machine) (found []finding) {
+func checkOtherManagers(ctx context.Context, m *Machine) (found []problem.Problem) {
 	if m.Replaces != "" {
 		return nil
 	}
@@ -34,10 +34,11 @@ func checkOtherManagers(ctx context.Context, m *Machine) (found []finding) {
 		if !u.active() {
 			how = "is enabled at boot"
 		}
-		f := finding{headline: name + " " + how, fix: "systemctl disable --now " + name + ", once Haven has adopted its groups"}
+		f := problem.Problem{Subject: problem.Subject{Part: name},
+			Headline: name + " " + how, Fix: "systemctl disable --now " + name + ", once Haven has adopted its groups"}
 		if m.Daemon == nil { // there is no conflict yet, and stopping it would stop its services
-			f.level = problem.Warn
-			f.fix = "to take over its services, follow the plan that haven convert prints; otherwise run systemctl disable --now " + name
+			f.Level = problem.Warn
+			f.Fix = "to take over its services, follow the plan that haven convert prints; otherwise run systemctl disable --now " + name
 		}
 		found = append(found, f)
 	}
@@ -60,7 +61,7 @@ func (m *Machine) managesUnit(unit string) bool {
 }
 
 // checkDaemon finds a havend that has failed, keeps restarting, or is not enabled at boot.
-func checkDaemon(ctx context.Context, m *Machine) []finding {
+func checkDaemon(ctx context.Context, m *Machine) []problem.Problem {
 	unit := m.unit()
 	u := m.units(ctx, unit)[unit]
 	log := "see journalctl -u " + unit + " -n 20"
@@ -76,7 +77,7 @@ func checkDaemon(ctx context.Context, m *Machine) []finding {
 }
 
 // checkUpgrade finds a daemon whose program has been replaced (proc_pid_exe(5)).
-func checkUpgrade(_ context.Context, m *Machine) []finding {
+func checkUpgrade(_ context.Context, m *Machine) []problem.Problem {
 	link, _ := os.Readlink(m.Root + "/proc/self/exe")
 	if file, replaced := strings.CutSuffix(link, " (deleted)"); replaced && m.Daemon != nil {
 		return oneFinding("run haven node renew; services keep running",
@@ -86,7 +87,7 @@ func checkUpgrade(_ context.Context, m *Machine) []finding {
 }
 
 // checkHostname compares the machine's name with [nodes], now and after the next boot.
-func checkHostname(_ context.Context, m *Machine) []finding {
+func checkHostname(_ context.Context, m *Machine) []problem.Problem {
 	afterBoot, _, _ := strings.Cut(m.read("/etc/hostname"), "\n")
 	fix := "hostnamectl set-hostname NAME"
 	if m.exists("/etc/cloud/cloud.cfg") {
@@ -103,23 +104,24 @@ func checkHostname(_ context.Context, m *Machine) []finding {
 		for _, n := range m.Cluster.Nodes {
 			names = append(names, n.Name)
 		}
-		return []finding{{
-			headline: fmt.Sprintf("the host name %s is not in [nodes]", m.Host),
-			cause:    "[nodes] has " + strings.Join(names, ", "),
-			fix:      fix,
+		return []problem.Problem{{
+			Headline: fmt.Sprintf("the host name %s is not in [nodes]", m.Host),
+			Cause:    "[nodes] has " + strings.Join(names, ", "),
+			Fix:      fix,
 		}}
+	case short(afterBoot) == short(m.Node): // the next boot would repair it
 	case afterBoot != "" && afterBoot != "localhost" && short(afterBoot) != short(m.Host):
-		return []finding{{
-			headline: "the host name will change at the next boot",
-			cause:    fmt.Sprintf("it is %s, but /etc/hostname has %s", m.Host, afterBoot),
-			fix:      strings.Replace(fix, "NAME", m.Host, 1),
+		return []problem.Problem{{
+			Headline: "the host name will change at the next boot",
+			Cause:    fmt.Sprintf("it is %s, but /etc/hostname has %s", m.Host, afterBoot),
+			Fix:      strings.Replace(fix, "NAME", m.Host, 1),
 		}}
 	}
 	return nil
 }
 
 // checkNameResolution finds fence devices and mail servers whose host names do not resolve.
-func checkNameResolution(ctx context.Context, m *Machine) (found []finding) {
+func checkNameResolution(ctx context.Context, m *Machine) (found []problem.Problem) {
 	if m.Cluster == nil {
 		return nil
 	}
@@ -142,9 +144,10 @@ func checkNameResolution(ctx context.Context, m *Machine) (found []finding) {
 			continue
 		}
 		if _, ok := m.Run(ctx, "getent", "ahosts", n.name); !ok {
-			found = append(found, finding{
-				headline: fmt.Sprintf("%s of %s does not resolve on this node", n.name, n.what),
-				fix:      "use its address instead of the name, or add it to /etc/hosts",
+			found = append(found, problem.Problem{
+				Subject:  problem.Subject{Part: n.name},
+				Headline: fmt.Sprintf("%s of %s does not resolve on this node", n.name, n.what),
+				Fix:      "use its address instead of the name, or add it to /etc/hosts",
 			})
 		}
 	}
@@ -152,7 +155,7 @@ func checkNameResolution(ctx context.Context, m *Machine) (found []finding) {
 }
 
 // checkWatchdog finds a watchdog device that is missing or held by systemd.
-func checkWatchdog(ctx context.Context, m *Machine) []finding {
+func checkWatchdog(ctx context.Context, m *Machine) []problem.Problem {
 	if m.Cluster == nil || !m.Cluster.Watchdog.Enabled() || m.Cluster.IsWitness(m.Node) {
 		return nil
 	}
@@ -176,7 +179,7 @@ func checkWatchdog(ctx context.Context, m *Machine) []finding {
 var timeServices = []string{"chrony", "chronyd", "ntp", "ntpd", "ntpsec", "openntpd", "systemd-timesyncd"}
 
 // checkClock finds an unsynchronised clock. It skips containers, which use their host's.
-func checkClock(ctx context.Context, m *Machine) []finding {
+func checkClock(ctx context.Context, m *Machine) []problem.Problem {
 	units := m.units(ctx, timeServices...)
 	active := false
 	known := m.exists("/run/systemd/system") && !m.exists("/run/systemd/container")
@@ -210,7 +213,7 @@ var (
 
 // checkConfinement finds SELinux and AppArmor denials for the services of groups, and for Haven. havend runs
 // unconfined, but haven inherits the domain of a confined caller, such as NRPE or DRBD's handler.
-func checkConfinement(ctx context.Context, m *Machine) (found []finding) {
+func checkConfinement(ctx context.Context, m *Machine) (found []problem.Problem) {
 	names := map[string]string{"haven": "haven", "havend": "havend"} // by comm, which the kernel truncates
 	for name, u := range m.units(ctx, m.services(false)...) {
 		if path := execPath.FindStringSubmatch(u["ExecStart"]); path != nil {
@@ -232,10 +235,11 @@ func checkConfinement(ctx context.Context, m *Machine) (found []finding) {
 		}
 		if name := names[words["comm"]]; name != "" {
 			delete(names, words["comm"]) // once is enough
-			found = append(found, finding{
-				headline: fmt.Sprintf("%s has blocked %s in the last day", who, name),
-				cause:    "it denied access to " + what,
-				fix:      "allow it as described in /usr/share/doc/haven/how-to/selinux-apparmor.md; do not turn " + who + " off",
+			found = append(found, problem.Problem{
+				Subject:  problem.Subject{Part: name},
+				Headline: fmt.Sprintf("%s has blocked %s in the last day", who, name),
+				Cause:    "it denied access to " + what,
+				Fix:      "allow it as described in /usr/share/doc/haven/how-to/selinux-apparmor.md; do not turn " + who + " off",
 			})
 		}
 	}

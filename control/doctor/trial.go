@@ -60,8 +60,8 @@ func (m *Machine) TryChecks(ctx context.Context, programs process.Runner, runDir
 
 	for i, t := range trials {
 		if failures[i] != "" {
-			m.failedChecks = append(m.failedChecks, finding{headline: t.name + " fails", cause: failures[i], level: t.level, symptom: t.impact,
-				fix: "fix the service or the script; if the check is not needed, remove it from haven.toml on all nodes"})
+			m.failedChecks = append(m.failedChecks, problem.Problem{Headline: t.name + " fails", Cause: failures[i], Level: t.level, Impact: t.impact,
+				Fix: "fix the service or the script; if the check is not needed, remove it from haven.toml on all nodes"})
 		}
 	}
 	if command := standbyRequest(listener); command != "" {
@@ -71,15 +71,15 @@ func (m *Machine) TryChecks(ctx context.Context, programs process.Runner, runDir
 }
 
 // checkTrials reports the results of TryChecks, and checks that cannot pass after the migration.
-func checkTrials(_ context.Context, m *Machine) []finding {
+func checkTrials(_ context.Context, m *Machine) []problem.Problem {
 	found := slices.Clone(m.failedChecks)
 	if m.Cluster == nil || m.Replaces == "" {
 		return found
 	}
 	for _, c := range m.Cluster.ChecksOn(m.Node) {
 		if filepath.Base(unitOf(c.Subject)) == m.Replaces || filepath.Base(c.Subject) == m.Replaces+".pid" {
-			found = append(found, finding{headline: fmt.Sprintf("check %s monitors %s", c.Name, m.Replaces), level: problem.Crit,
-				symptom: "it fails on all nodes after the migration", fix: "remove it from haven.toml on all nodes"})
+			found = append(found, problem.Problem{Headline: fmt.Sprintf("check %s monitors %s", c.Name, m.Replaces), Level: problem.Crit,
+				Impact: "it fails on all nodes after the migration", Fix: "remove it from haven.toml on all nodes"})
 		}
 	}
 	return found
@@ -237,12 +237,12 @@ func standbyRequest(listener *net.UnixListener) string {
 	return "haven node standby --or " + process.Printable(strings.TrimSpace(string(text)))
 }
 
-func (m *Machine) standbyFinding(command string) finding {
-	f := finding{headline: "a check would put this node in standby", cause: "it has reached " + command + "; nothing was stopped",
-		symptom: "no group can fail over to this node", fix: "fix the service or the script"}
+func (m *Machine) standbyFinding(command string) problem.Problem {
+	f := problem.Problem{Headline: "a check would put this node in standby", Cause: "it has reached " + command + "; nothing was stopped",
+		Impact: "no group can fail over to this node", Fix: "fix the service or the script"}
 	if slices.ContainsFunc(m.groups(), m.serves) {
-		f.level = problem.Crit
-		f.symptom = "Haven would stop the groups that this node is serving"
+		f.Level = problem.Crit
+		f.Impact = "Haven would stop the groups that this node is serving"
 	}
 	return f
 }

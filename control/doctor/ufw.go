@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"haven/problem"
 )
 
 var (
@@ -18,7 +20,7 @@ func ufwFilter(status string) filter {
 	return filter{
 		name:    "ufw",
 		passes:  func(p packet) (bool, string) { return p.passesUfw(status) },
-		explain: func(dropped []packet) []finding { return explainUfw(status, dropped) },
+		explain: func(dropped []packet) []problem.Problem { return explainUfw(status, dropped) },
 		open: func(p packet) string {
 			if p.rule != "" {
 				return fmt.Sprintf("ufw prepend allow %d/%s", p.port, p.protocol)
@@ -28,7 +30,7 @@ func ufwFilter(status string) filter {
 	}
 }
 
-func explainUfw(status string, dropped []packet) []finding {
+func explainUfw(status string, dropped []packet) []problem.Problem {
 	fix := joinFixes(dropped, func(p packet) string {
 		allow := fmt.Sprintf("allow from %s to any port %d", p.source(), p.port)
 		if strings.Contains(status, " DENY IN ") || strings.Contains(status, " REJECT IN ") {
@@ -37,10 +39,10 @@ func explainUfw(status string, dropped []packet) []finding {
 		}
 		return "ufw " + allow
 	})
-	return []finding{{
-		headline: "ufw blocks " + dropped[0].String(),
-		cause:    dropped[0].droppingRule(),
-		fix:      fix,
+	return []problem.Problem{{
+		Headline: "ufw blocks " + dropped[0].String(),
+		Cause:    dropped[0].droppingRule(),
+		Fix:      fix,
 	}}
 }
 

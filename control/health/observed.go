@@ -17,7 +17,7 @@ func (a *assessment) addObserved() {
 			if p.Code == api.ProblemShortage {
 				p = a.rateShortage(p)
 			}
-			a.problems = append(a.problems, p)
+			a.problems = append(a.problems, asWarningOfGroup(p))
 		}
 	}
 }

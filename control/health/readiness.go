@@ -2,6 +2,7 @@ package health
 
 import (
 	"slices"
+	"strings"
 
 	"haven/cluster/api"
 	"haven/problem"
@@ -50,14 +51,22 @@ func (a *assessment) addRisks() {
 				continue
 			}
 			reported[r.Key()] = true
-			if r.Group != "" {
-				r.Cause = lines(r.Headline, r.Cause)
-				r.Headline = headline("%s may not work after a failover to %s", g.Name, g.Takeover)
-				r.Plural = "may not work after a failover to " + g.Takeover
-			}
-			a.problems = append(a.problems, r)
+			a.problems = append(a.problems, asWarningOfGroup(r))
 		}
 	}
+}
+
+// asWarningOfGroup gives a problem that endangers the failover of one group a headline that says so.
+func asWarningOfGroup(p problem.Problem) problem.Problem {
+	if p.Group == "" || !p.Code.Kind().EndangersFailover {
+		return p
+	}
+	if isShortened := strings.HasSuffix(p.Headline, "…"); !isShortened { // otherwise the cause has it in full
+		p.Cause = lines(p.Headline, p.Cause)
+	}
+	p.Headline = headline("%s may not work after a failover to %s", p.Group, p.Node)
+	p.Plural = "may not work after a failover to " + p.Node
+	return p
 }
 
 // isRiskOf reports whether a problem is a risk for the takeover of one of these groups.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"haven/control"
+	"haven/problem"
 )
 
 // For `haven doctor`, every node checks its own machine and reports to the calling node.
@@ -35,7 +36,7 @@ func TestEveryNodeIsDiagnosed(t *testing.T) {
 			t.Errorf("%s: %+v", name, e)
 		}
 		// A witness does not know the alerts.
-		if slices.ContainsFunc(e.Findings, func(f control.Finding) bool { return f.Check == "silence" }) != (name != "w1") {
+		if slices.ContainsFunc(e.Findings, func(f problem.Problem) bool { return f.Code == "silence" }) != (name != "w1") {
 			t.Errorf("%s has found %s", name, causes(e))
 		}
 	}

@@ -15,8 +15,6 @@ func (ln *Node) Handle(ev protocol.Event) {
 		ln.handleCheck(ev)
 	case protocol.Inspected:
 		ln.handleInspection(ev)
-	case protocol.Surveyed:
-		ln.handleSurvey(ev)
 	case protocol.Suspect:
 		ln.handleSuspect(ev)
 	case protocol.CopyReported:

@@ -41,7 +41,6 @@ type Node struct {
 	reportVersion    uint64
 	oldestReportBase uint64                        // oldest version that an incremental report may build on
 	inspections      map[string]protocol.Inspected // the newest, by group
-	facts            map[string][]protocol.Fact    // the newest, by group
 	checks           []protocol.CheckReport        // in the order of their first results
 	reportedChecks   []protocol.CheckReport        // as in the newest report
 	reportedProblems []problem.Problem             // likewise
@@ -74,7 +73,6 @@ func New(ctx *step.Context, member *consensus.Member) *Node {
 		roles:            map[string]protocol.Role{},
 		batches:          map[uint64]*batch{},
 		inspections:      map[string]protocol.Inspected{},
-		facts:            map[string][]protocol.Fact{},
 	}
 	ln.executor = executor{
 		local:   ln,

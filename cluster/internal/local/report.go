@@ -75,7 +75,6 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 		State:     ln.stateOf(lg),
 		Since:     lg.runningSince,
 		Failures:  slices.Clone(lg.failures),
-		Facts:     ln.facts[lg.name],
 		Foreign:   lg.foreign || lg.lifetimePending,
 		Permanent: lg.lifetime == protocol.LifetimeForever && lg.lifetimeSet && !ln.consensus.DiskBusy(),
 	}
@@ -201,16 +200,6 @@ func (ln *Node) handleInspection(ev protocol.Inspected) {
 		ln.inspections[ev.Group] = ev
 		ln.InvalidateGroup(ev.Group)
 	}
-}
-
-// handleSurvey records the facts about this machine that matter to a group.
-func (ln *Node) handleSurvey(ev protocol.Surveyed) {
-	if len(ev.Facts) == 0 {
-		delete(ln.facts, ev.Group)
-	} else {
-		ln.facts[ev.Group] = ev.Facts
-	}
-	ln.InvalidateGroup(ev.Group)
 }
 
 // GroupReport returns a group as it is in the newest report, and whether it is there.

@@ -26,10 +26,6 @@ var (
 		Meaning:           "A group's standby cannot tell whether it has the programs and devices that the agents need.",
 		EndangersFailover: true,
 	})
-	standbyDiffers = problem.Declare("standby-differs", problem.Kind{
-		Meaning:           "A group's standby differs from its owner.",
-		EndangersFailover: true,
-	})
 )
 
 // withRisks adds to a prediction the evidence against it.
@@ -99,8 +95,7 @@ func (l *loss) standbyRisks(g *state.Group, node string) (risks []problem.Proble
 	if reason := l.LinkProblem(g, node); reason != "" {
 		risks = append(risks, problem.Problem{Code: api.ProblemNoLink, Subject: subject, Headline: "would not work there: " + reason})
 	}
-	standby := l.ReportOf(node, g)
-	if standby.InspectionOverdue {
+	if l.ReportOf(node, g).InspectionOverdue {
 		risks = append(risks, problem.Problem{
 			Code:     inspectionHangs,
 			Subject:  subject,
@@ -115,35 +110,7 @@ func (l *loss) standbyRisks(g *state.Group, node string) (risks []problem.Proble
 			risks = append(risks, problem.Problem{Code: p.Code, Subject: p.Subject, Headline: p.Headline})
 		}
 	}
-	for _, f := range standby.Facts {
-		if f.Unconditional {
-			subject.Part = f.Name
-			risks = append(risks, problem.Problem{
-				Code: standbyDiffers, Subject: subject, Headline: "on " + node + ", " + f.Fault, Fix: "on " + node + ": " + f.Fix,
-			})
-		}
-	}
-	for _, f := range harmfulDifferences(standby.Facts, l.ReportOf(g.Owner, g).Facts) {
-		subject.Part = f.Name
-		risks = append(risks, problem.Problem{
-			Code: standbyDiffers, Subject: subject,
-			Headline: fmt.Sprintf("%s differs from %s: %s", node, g.Owner, f.Fault),
-			Fix:      "on " + node + ": " + f.Fix,
-		})
-	}
 	return risks
-}
-
-// harmfulDifferences returns the faults of a standby that the owner does not share. One that both have cannot matter:
-// the group works with it.
-func harmfulDifferences(standby, owner []protocol.Fact) (faults []protocol.Fact) {
-	for _, own := range standby {
-		differs := func(f protocol.Fact) bool { return f.Name == own.Name && f.Value != own.Value }
-		if own.Fault != "" && !own.Unconditional && slices.ContainsFunc(owner, differs) {
-			faults = append(faults, own)
-		}
-	}
-	return faults
 }
 
 // diskRisks returns the slow disks that the survivors cannot do without: that of target, which has to store its

@@ -17,17 +17,17 @@ import (
 
 // Diagnoses returns sample findings of haven doctor.
 func Diagnoses() []control.Diagnosis {
-	silent := control.Finding{Check: "silence",
-		Level: problem.Warn, Symptom: "a failure goes unnoticed until a second one takes the service down",
+	silent := problem.Problem{Code: "silence",
+		Level: problem.Warn, Impact: "a failure goes unnoticed until a second one takes the service down",
 		Headline: "failures are not reported", Cause: "there are no [alerts] and no metrics",
 		Fix: "email = [\"YOU@example.org\"] in [alerts.me] of haven.toml; then haven alerts test"}
-	shut := control.Finding{Check: "firewall",
-		Level: problem.Crit, Symptom: "nodes cannot reach each other, now or after the next boot",
+	shut := problem.Problem{Code: "firewall",
+		Level: problem.Crit, Impact: "nodes cannot reach each other, now or after the next boot",
 		Headline: "firewalld will block port 694/udp on eth0 after the next boot or reload", Cause: "no rule accepts it in zone public",
 		Fix: "firewall-cmd --permanent --zone=public --add-port=694/udp --add-port=694/tcp && firewall-cmd --reload"}
 	return []control.Diagnosis{
-		{Node: "n1", Version: "1.2.3", Timestamp: Now3am, Findings: []control.Finding{silent}},
-		{Node: "n2", Version: "1.2.3", Timestamp: Now3am, Findings: []control.Finding{shut, silent}},
+		{Node: "n1", Version: "1.2.3", Timestamp: Now3am, Findings: []problem.Problem{silent}},
+		{Node: "n2", Version: "1.2.3", Timestamp: Now3am, Findings: []problem.Problem{shut, silent}},
 		{Node: "w1", Unknown: "it is offline"},
 	}
 }

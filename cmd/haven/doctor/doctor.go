@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -143,7 +144,7 @@ func WarnAboutHost(ctx context.Context, env *cli.Env) {
 	}
 	own, _ := env.Host.Diagnose(ctx, false) // a failed diagnosis has no findings
 	for _, f := range own.Findings {
-		if f.Check == control.DaemonCheck { // the caller is about to enable and start it
+		if f.Code == control.DaemonCheck { // the caller is about to enable and start it
 			continue
 		}
 		PrintFinding(env, f, "")
@@ -152,15 +153,14 @@ func WarnAboutHost(ctx context.Context, env *cli.Env) {
 
 // PrintFinding prints a finding with its impact and its fix. where lists the nodes that have it, or is empty.
 // It precedes the headline if there is room.
-func PrintFinding(env *cli.Env, f control.Finding, where string) {
-	p := problem.Problem{Level: f.Level, Headline: f.Headline, Cause: f.Cause, Impact: f.Symptom, Fix: f.Fix}
-	prefixed := where + ": " + f.Headline
+func PrintFinding(env *cli.Env, p problem.Problem, where string) {
+	prefixed := where + ": " + p.Headline
 	switch {
 	case where == "":
 	case len(prefixed) <= problem.MaxHeadline:
 		p.Headline = prefixed
 	default:
-		p.Cause = strings.TrimSpace(f.Cause + "\nfound on " + where)
+		p.Cause = strings.TrimSpace(p.Cause + "\nfound on " + where)
 	}
 	env.Printf("%s", env.FormatProblem(p))
 }
@@ -180,13 +180,17 @@ func worstLevel(all []control.Diagnosis) problem.Level {
 
 // printFindings shows each finding once, the worst first, with the nodes that have it. It returns the findings, and
 // the nodes that were checked.
-func printFindings(env *cli.Env, all []control.Diagnosis) (found []control.Finding, diagnosed []string) {
-	nodes := map[control.Finding][]string{}
+func printFindings(env *cli.Env, all []control.Diagnosis) (found []problem.Problem, diagnosed []string) {
+	nodes := map[problem.Problem][]string{}
 	for _, e := range all {
 		if e.Unknown == "" {
 			diagnosed = append(diagnosed, e.Node)
 		}
 		for _, f := range e.Findings {
+			f.Subject = problem.Subject{} // it is not printed
+			if slices.Contains(nodes[f], e.Node) {
+				continue
+			}
 			if nodes[f] == nil {
 				found = append(found, f)
 			}

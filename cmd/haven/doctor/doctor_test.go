@@ -35,9 +35,9 @@ func TestDoctor(t *testing.T) {
 func TestWarnAboutHostIgnoresTheDaemon(t *testing.T) {
 	var out strings.Builder
 	diagnose := func(context.Context, bool) (control.Diagnosis, error) {
-		return control.Diagnosis{Findings: []control.Finding{
-			{Check: control.DaemonCheck, Level: problem.Crit, Headline: "havend has exited"},
-			{Check: "managers", Level: problem.Crit, Headline: "keepalived runs"},
+		return control.Diagnosis{Findings: []problem.Problem{
+			{Code: control.DaemonCheck, Level: problem.Crit, Headline: "havend has exited"},
+			{Code: "managers", Level: problem.Crit, Headline: "keepalived runs"},
 		}}, nil
 	}
 	doctor.WarnAboutHost(t.Context(), &cli.Env{Out: &out, Host: cli.Host{Diagnose: diagnose}})
@@ -49,7 +49,7 @@ func TestWarnAboutHostIgnoresTheDaemon(t *testing.T) {
 func TestManyNodesDoNotShortenTheHeadline(t *testing.T) {
 	var out strings.Builder
 	nodes := strings.Repeat("node, ", 20) + "n1"
-	doctor.PrintFinding(&cli.Env{Out: &out}, control.Finding{Level: problem.Warn, Headline: "a: b; c", Cause: "d"}, nodes)
+	doctor.PrintFinding(&cli.Env{Out: &out}, problem.Problem{Level: problem.Warn, Headline: "a: b; c", Cause: "d"}, nodes)
 	if want := "WARN: a: b; c\n  cause: d\n         found on " + nodes + "\n"; out.String() != want {
 		t.Errorf("got:\n%s", &out)
 	}
@@ -59,8 +59,8 @@ func TestManyNodesDoNotShortenTheHeadline(t *testing.T) {
 // machine.
 func TestDoctorAlone(t *testing.T) {
 	x := &clitest.Fixture{Machine: func(context.Context, bool) (control.Diagnosis, error) {
-		return control.Diagnosis{Findings: []control.Finding{{Check: "managers", Level: problem.Crit,
-			Symptom:  "two cluster managers claim the same virtual IP, or stop each other's services",
+		return control.Diagnosis{Findings: []problem.Problem{{Code: "managers", Level: problem.Crit,
+			Impact:   "two cluster managers claim the same virtual IP, or stop each other's services",
 			Headline: "keepalived runs", Fix: "systemctl disable --now keepalived, once Haven has adopted its groups"}}}, nil
 	}}
 	text := x.Show(t, "doctor")

@@ -17,7 +17,6 @@ import (
 	"haven/cmd/haven/doctor"
 	"haven/config/haventoml"
 	"haven/config/key"
-	"haven/control"
 	"haven/internal/diag"
 	"haven/internal/network"
 	"haven/membership/invitation"
@@ -101,10 +100,10 @@ func (inst *installer) initCluster(ctx context.Context, opts initOptions) error 
 
 	doctor.WarnAboutHost(ctx, inst.env)
 	if opts.virtualIP != "" && !inst.env.JSON && outsideNetworks(opts.virtualIP) {
-		doctor.PrintFinding(inst.env, control.Finding{
+		doctor.PrintFinding(inst.env, problem.Problem{
 			Level:    problem.Warn,
 			Headline: opts.virtualIP + " is not in any subnet of this node",
-			Symptom:  "clients may be unable to reach it",
+			Impact:   "clients may be unable to reach it",
 			Fix:      reinitHint,
 		}, "")
 	}
@@ -147,7 +146,7 @@ func warnIfDown(ctx context.Context, env *cli.Env) {
 		}
 		for _, x := range r.Groups[0].Resources {
 			if x.Reason != "" {
-				doctor.PrintFinding(env, control.Finding{
+				doctor.PrintFinding(env, problem.Problem{
 					Level:    problem.Warn,
 					Headline: "group " + r.Groups[0].Name + " is not running",
 					Cause:    diag.Join(x.Reason, x.Output),

@@ -97,6 +97,7 @@ type daemon struct {
 	admission    *admission
 	agentCalls   map[string]rpc.Handler // by method
 	reporter     *reporter
+	survey       *survey
 	problems     *problemCollector
 	report       func() control.Report // what `haven status` gets
 	metricsPort  *server.Port

@@ -3,6 +3,7 @@ package daemon
 import (
 	"log/slog"
 
+	"haven/agents/standard"
 	"haven/cluster/protocol"
 	"haven/cmd/havend/censor"
 	"haven/cmd/havend/startup"
@@ -14,6 +15,7 @@ func testDaemon(node string, s *startup.Settings) *daemon {
 		settings: s,
 		self:     &identity{node: node},
 		log:      slog.New(slog.DiscardHandler),
+		agents:   new(standard.Set),
 		censor:   new(censor.Censor),
 		inbox:    newQueue[protocol.Event](),
 	}

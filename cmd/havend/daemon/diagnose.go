@@ -110,18 +110,29 @@ func (d *daemon) handleDiagnose(ctx context.Context, r rpc.Request) rpc.Reply {
 	return rpc.Reply{Code: int(api.CodeOK), Text: string(b)}
 }
 
+// newMachine returns this machine for the doctor's checks. purpose names its programs.
+func (d *daemon) newMachine(purpose string) *doctor.Machine {
+	programs := resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: purpose}
+	m := doctor.Local(programs, d.settings.StateDir)
+	m.AgentRisks = func(ctx context.Context, g *config.Group) problem.List {
+		return d.agents.Registry.FailoverRisks(ctx, m.Cluster, g, programs.Transient())
+	}
+	m.Unit = d.unit
+	m.Cluster = &d.view.Active().Config
+	m.Node = d.self.node
+	own, _ := d.view.Status().FindNode(d.self.node)
+	m.Daemon = &doctor.Daemon{
+		Started: d.loopStats.started, FirstContact: time.Duration(d.loopStats.firstContact.Load()),
+		Now: sysclock.Now().Boot, Pause: d.loopStats.pause.Load(), DiskFault: own.DiskFault,
+	}
+	return m
+}
+
 // diagnose runs the doctor's checks on this machine.
 func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 	ctx, cancel := context.WithTimeout(ctx, diagnoseTimeout)
 	defer cancel()
-	m := doctor.Local(resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "doctor"}, d.settings.StateDir)
-	m.Unit = d.unit
-	m.Daemon = &doctor.Daemon{
-		Started: d.loopStats.started, FirstContact: time.Duration(d.loopStats.firstContact.Load()),
-		Now: sysclock.Now().Boot, Pause: d.loopStats.pause.Load(),
-	}
-	m.Cluster = &d.view.Active().Config
-	m.Node = d.self.node
+	m := d.newMachine("doctor")
 	m.DatabaseProblems = health.DatabaseFindings(d.Status(), d.self.node)
 	m.Links = slices.DeleteFunc(d.Links(), func(l health.Link) bool { return d.isExpectedOffline(l.Peer) })
 
@@ -179,15 +190,16 @@ func sanitizeDiagnosis(witness string, e control.Diagnosis) control.Diagnosis {
 		Facts: map[string]string{}, Files: map[string]string{},
 	}
 	for _, f := range e.Findings {
-		out.Findings = append(out.Findings,
-			control.Finding{
-				Check:    plain(f.Check),
-				Level:    f.Level,
-				Symptom:  plain(f.Symptom),
-				Headline: plain(f.Headline),
-				Cause:    plain(f.Cause),
-				Fix:      plain(f.Fix),
-			})
+		out.Findings = append(out.Findings, problem.Problem{
+			Code:     problem.Code(plain(string(f.Code))),
+			Subject:  problem.Subject{Node: witness, Part: plain(f.Part)},
+			Level:    f.Level,
+			Headline: plain(f.Headline),
+			Cause:    plain(f.Cause),
+			Output:   api.Output(plain(string(f.Output))),
+			Impact:   plain(f.Impact),
+			Fix:      plain(f.Fix),
+		})
 	}
 	for name, value := range e.Facts {
 		out.Facts[plain(name)] = plain(value)

@@ -118,7 +118,7 @@ func (d *daemon) parts() []part {
 		{"log", d.startLogWriter},
 		{"deadline", backgroundWithin(diskCloseTimeout, d.writeLeases)},
 		{"configuration file", backgroundWithin(diskCloseTimeout, d.file.Run)},
-		{"survey", backgroundWithin(time.Second, d.surveyMachine)},
+		{"survey", backgroundWithin(time.Second, func(ctx context.Context) { d.survey.run(ctx) })},
 		{"machine", poll(time.Second, d.inspectMachine)},
 		{"key file", poll(2*time.Second, func() { d.keys.Inspect() })},
 		{"history", backgroundWithin(time.Second, d.persistHistory)},

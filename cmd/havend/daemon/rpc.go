@@ -18,6 +18,7 @@ func (d *daemon) newEndpoint(node string) *rpc.Endpoint {
 		Handlers: map[string]rpc.Handler{
 			peers.MethodLeave:    d.admission.handleLeave,
 			peers.MethodDiagnose: d.handleDiagnose,
+			peers.MethodFacts:    d.survey.handleFacts,
 			peers.MethodInspect:  d.vetter.HandleInspect,
 			peers.MethodTry:      d.vetter.HandleTry,
 			peers.MethodRepair:   d.configurator.handleRepair,

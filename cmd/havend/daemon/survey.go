@@ -2,71 +2,117 @@ package daemon
 
 import (
 	"context"
+	"encoding/json"
+	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"haven/cluster/api"
-	"haven/cluster/protocol"
+	"haven/cmd/havend/peers"
+	"haven/cmd/havend/view"
 	"haven/config"
+	"haven/control"
 	"haven/control/doctor"
 	"haven/internal/process"
+	"haven/membership/rpc"
 	"haven/problem"
-	"haven/resources"
 )
 
 const (
 	// surveyInterval is the time between two surveys of this machine.
 	surveyInterval = 30 * time.Second
-	// surveyDelay is the pause after the daemon's start or a new configuration. Groups that start then come first.
+	// surveyDelay is the pause after the daemon's start, a new configuration or a move. Groups that start then come first.
 	surveyDelay = 3 * time.Second
 )
 
-// surveyMachine tells the core the facts in which a group's standby should not differ from its owner.
-func (d *daemon) surveyMachine(ctx context.Context) {
-	if d.self.witness {
+// survey keeps looking for what would break a failover to this node.
+type survey struct {
+	self       *identity
+	view       *view.View
+	peers      *peers.Client
+	newMachine func(purpose string) *doctor.Machine
+	report     func(...problem.Problem)
+
+	facts atomic.Pointer[map[string]string] // for the other nodes; nil before the first survey
+
+	// Only run uses these.
+	surveyor doctor.Surveyor
+	others   map[string]map[string]string // the facts that each node has last sent
+}
+
+// run surveys the machine until ctx ends.
+func (s *survey) run(ctx context.Context) {
+	if s.self.witness {
 		return
 	}
-	var surveyor doctor.Surveyor
-	var reported map[string][]protocol.Fact
+	s.others = map[string]map[string]string{}
 	for process.Pause(ctx, surveyDelay) == nil {
-		active, _ := d.view.Config()
-		m := doctor.Local(resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "survey"}, d.settings.StateDir)
-		m.Cluster = active
-		m.Node = d.self.node
-		facts, ok := surveyor.Survey(ctx, m, slices.ContainsFunc(d.view.Status().Groups, hasSurveyedRisk))
-		if ok && process.CheckDescriptors() == nil { // without a free descriptor no program has run
-			d.reportFacts(reported, facts)
-			reported = facts
+		m := s.newMachine("survey")
+		m.Cluster, _ = s.view.Config()
+		s.surveyor.Survey(ctx, m, slices.ContainsFunc(s.view.Status().Nodes, reportsDifference))
+		owners := s.owners(s.view.Status())
+		if process.CheckDescriptors() != nil {
+			s.surveyor = doctor.Surveyor{} // without a free descriptor no program has run
+			continue
 		}
-		d.awaitNewConfig(ctx, active, surveyInterval-surveyDelay)
+		s.facts.Store(new(s.surveyor.Facts()))
+		s.compare(ctx, owners)
+		if s.surveyor.HasFreshFault() || process.Pause(ctx, surveyDelay) != nil {
+			continue
+		}
+		s.compare(ctx, owners) // after a start or a new configuration, the owners have surveyed at the same time
+		s.awaitChange(ctx, m.Cluster, owners)
 	}
 }
 
-// hasSurveyedRisk reports whether a survey is the evidence against a takeover. Its remedy should be noticed soon.
-func hasSurveyedRisk(g api.GroupStatus) bool {
-	return slices.ContainsFunc(g.Risks, func(r problem.Problem) bool { return r.Code == "standby-differs" })
+// reportsDifference reports whether a node differs from an owner. The remedy should be noticed soon.
+func reportsDifference(n api.NodeStatus) bool {
+	return slices.ContainsFunc(n.Problems, doctor.IsDifference)
 }
 
-// reportFacts delivers the facts of the groups for which they have changed.
-func (d *daemon) reportFacts(old, facts map[string][]protocol.Fact) {
-	for group, now := range facts {
-		if !slices.Equal(old[group], now) {
-			d.inbox.put(protocol.Surveyed{Group: group, Facts: now})
+// owners returns the other nodes that own groups, by group. It is empty if there is nothing to compare with them.
+func (s *survey) owners(status *api.Status) map[string]string {
+	if len(s.surveyor.Facts()) == 0 {
+		return nil
+	}
+	owners := map[string]string{}
+	for _, g := range status.Groups {
+		if g.Owner != "" && g.Owner != s.self.node {
+			owners[g.Name] = g.Owner
 		}
 	}
-	for group := range old {
-		if facts[group] == nil {
-			d.inbox.put(protocol.Surveyed{Group: group})
-		}
-	}
+	return owners
 }
 
-// awaitNewConfig waits until another configuration than old is active, at most for limit.
-func (d *daemon) awaitNewConfig(ctx context.Context, old *config.Cluster, limit time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+// compare fetches the facts of the owners, and reports this node's problems. An owner that does not answer keeps its
+// previous facts.
+func (s *survey) compare(ctx context.Context, owners map[string]string) {
+	for _, node := range slices.Compact(slices.Sorted(maps.Values(owners))) {
+		limited, cancel := context.WithTimeout(ctx, peers.Timeout)
+		reply, err := s.peers.Call(limited, node, peers.MethodFacts, "")
+		cancel()
+		var facts map[string]string
+		if err == nil && json.Unmarshal([]byte(reply.Text), &facts) == nil && facts != nil {
+			s.others[node] = facts
+		}
+	}
+	s.report(s.surveyor.Problems(s.self.node, func(group string) control.Diagnosis {
+		return control.Diagnosis{Node: owners[group], Facts: s.others[owners[group]]}
+	})...)
+}
+
+// handleFacts handles peers.MethodFacts.
+func (s *survey) handleFacts(context.Context, rpc.Request) rpc.Reply {
+	return rpc.Reply{Text: peers.JSON(s.facts.Load())}
+}
+
+// awaitChange waits until the next survey is due, or the configuration or the owners are no longer those given.
+func (s *survey) awaitChange(ctx context.Context, old *config.Cluster, owners map[string]string) {
+	ctx, cancel := context.WithTimeout(ctx, surveyInterval-2*surveyDelay)
 	defer cancel()
-	_ = d.view.AwaitStatus(ctx, func(*api.Status) bool { // the caller continues either way
-		active, _ := d.view.Config()
-		return active != old
+	_ = s.view.AwaitStatus(ctx, func(status *api.Status) bool { // the caller continues either way
+		active, _ := s.view.Config()
+		return active != old || !maps.Equal(s.owners(status), owners)
 	})
 }

@@ -144,6 +144,13 @@ func (d *daemon) makeServices() {
 		Peers:    d.peers,
 		Links:    func() []membership.LinkStatus { return d.members.Links() },
 	})
+	d.survey = &survey{
+		self:       d.self,
+		view:       d.view,
+		peers:      d.peers,
+		newMachine: d.newMachine,
+		report:     d.problems.setter("survey"),
+	}
 	d.vetter = &vet.Vetter{
 		Node:    d.self.node,
 		Witness: d.self.witness,

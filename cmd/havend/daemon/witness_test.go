@@ -13,6 +13,7 @@ import (
 	"haven/config/haventoml"
 	"haven/control"
 	"haven/membership"
+	"haven/problem"
 )
 
 func TestWitnessSpeaksOnlyForItself(t *testing.T) {
@@ -31,7 +32,7 @@ func TestWitnessSpeaksOnlyForItself(t *testing.T) {
 func TestWitnessDiagnosisIsOnlyShown(t *testing.T) {
 	e := sanitizeDiagnosis("w1", control.Diagnosis{
 		Node:     "../n1",
-		Findings: []control.Finding{{Fix: "\x1b[2Jreboot"}},
+		Findings: []problem.Problem{{Fix: "\x1b[2Jreboot"}},
 		Files:    map[string]string{"journal.txt": "", "../../.profile": "", "/etc/passwd": "", ".\x00./.profile": ""},
 	})
 	if _, kept := e.Files["journal.txt"]; e.Node != "w1" || !kept || len(e.Files) != 1 || strings.Contains(e.Findings[0].Fix, "\x1b") {

@@ -13,6 +13,8 @@ const (
 	// MethodDiagnose has the node diagnose its machine, with the files for a report if the argument is
 	// "files". On success the reply's text is a control.Diagnosis as JSON.
 	MethodDiagnose = "diagnose"
+	// MethodFacts asks for the facts of the node's newest survey. The reply's text is a map in JSON, or null.
+	MethodFacts = "facts"
 	// MethodInspect asks what the node is missing for a new configuration. The argument is a vet.Inspection as
 	// JSON, and the reply's text its vet.Findings.
 	MethodInspect = "inspect"

@@ -1,0 +1,145 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+
+	"haven/config"
+	"haven/control"
+	"haven/problem"
+)
+
+// kind is what the problems of one check or comparison have in common.
+type kind struct {
+	code   problem.Code
+	level  problem.Level // Crit: a failover, or the next boot, takes a service down
+	impact string        // what people see when it goes wrong
+}
+
+// declared has the codes of this package.
+var declared = map[problem.Code]bool{}
+
+// warns declares a kind of problem that only haven doctor reports.
+func warns(code problem.Code, meaning, impact string) kind {
+	declared[code] = true
+	return kind{problem.Declare(code, problem.Kind{Meaning: meaning}), problem.Warn, impact}
+}
+
+// endangers declares a kind of problem that may break a failover. The daemon looks for it too; see Surveyor.
+func endangers(code problem.Code, level problem.Level, meaning, impact string) kind {
+	declared[code] = true
+	return kind{problem.Declare(code, problem.Kind{Meaning: meaning, EndangersFailover: true}), level, impact}
+}
+
+// complete returns p as a problem of a node. It keeps a code, a level or an impact that p has already.
+func (k kind) complete(node string, p problem.Problem) problem.Problem {
+	p.Node = node
+	p.Code = cmp.Or(p.Code, k.code)
+	p.Level = cmp.Or(p.Level, k.level)
+	p.Impact = cmp.Or(p.Impact, k.impact)
+	return p
+}
+
+// check is one thing that can be wrong with a machine.
+type check struct {
+	kind
+	// find returns what is wrong on a machine, with a fix for its system. It reports nothing that it cannot determine.
+	// Several problems must differ in their Subject.
+	find func(ctx context.Context, m *Machine) []problem.Problem
+	// affects narrows the groups that a Surveyor runs it for to those that it would harm; nil: all.
+	affects func(m *Machine, g *config.Group) bool
+	// cheap means that it usually runs no program, so that each survey can afford it.
+	cheap bool
+}
+
+func (c check) run(ctx context.Context, m *Machine) (found []problem.Problem) {
+	for _, p := range c.find(ctx, m) {
+		found = append(found, c.complete(m.Node, p))
+	}
+	return found
+}
+
+const (
+	linkFault   problem.Code = "links"
+	scriptFault problem.Code = "scripts"
+
+	falseFailure = "late heartbeats can get a healthy node declared dead, causing a needless failover"
+)
+
+var timedOut = endangers("time", problem.Warn, "The programs that check a node do not respond.", "some checks were not run on this node")
+
+// checks are ordered by how many outages they would have prevented.
+var checks = []check{
+	{find: checkLinks, kind: warns(linkFault, "A link that loses all packets, or large ones.",
+		"nodes cannot reach each other, risking split brain or quorum loss")},
+	{find: checkFirewall, kind: endangers("firewall", problem.Crit, "Port 694 is closed, now or after a boot.",
+		"nodes cannot reach each other, now or after the next boot")},
+	{find: checkReplicationPort, kind: endangers("replication", problem.Crit, "The port of a running database server is closed to another node of its group.",
+		"no other node can copy or replicate the database from this one")},
+	{find: checkNetworkd, kind: warns("networkd", "systemd-networkd or netplan removes addresses that it did not add.",
+		"virtual IPs disappear briefly whenever systemd-networkd is updated or restarted")},
+	{find: checkNetworkManager, kind: warns("networkmanager", "NetworkManager removes addresses when the carrier is lost.",
+		"virtual IPs are lost after the link has been down for a few seconds")},
+	{find: checkCloudSetup, kind: warns("nm-cloud-setup", "Its timer removes addresses, with a NetworkManager before 1.42.",
+		"virtual IPs disappear intermittently")},
+	{find: checkConfiguration, kind: warns("configuration", "The configuration has an error or a warning on a node.",
+		"a group may fail to start on this node, or not run as intended")},
+	{find: checkScripts, kind: endangers(scriptFault, problem.Crit, "A check, hook or resource script cannot run, or depends on keepalived or Heartbeat.",
+		"a check fails, or a hook does nothing")},
+	{find: checkTrials, kind: warns("checks", "A health check fails on a machine without a daemon.",
+		"a group avoids this node")},
+	{find: checkDatabases, kind: warns("database", "A running database server has a finding.",
+		"a database may not fail over as intended")},
+	{find: checkOtherManagers, kind: endangers("managers", problem.Crit, "Pacemaker, Heartbeat, keepalived or the like is running or enabled.",
+		"two cluster managers claim the same virtual IP, or stop each other's services")},
+	{find: checkCloud, affects: usesNIC, kind: endangers("cloud", problem.Warn, "A virtual IP in a cloud, without a resource that moves it.",
+		"clients cannot reach a virtual IP after it has moved")},
+	{find: checkDaemon, kind: endangers(control.DaemonCheck, problem.Crit, "A havend that has failed, keeps restarting, or is not enabled.",
+		"this node is not in the cluster, so no group can fail over to it")},
+	{find: checkConfinement, kind: warns("confinement", "A service, or Haven itself, that SELinux or AppArmor has denied access in the last day.",
+		"a service may fail to start on this node although it starts on others")},
+	{find: checkHostname, kind: endangers("hostname", problem.Crit, "A host name that is not in [nodes], now or after a boot.",
+		"a new node cannot find itself in [nodes], and DRBD cannot find its resources")},
+	{find: checkNameResolution, kind: warns("names", "A fence device or mail server whose name does not resolve.",
+		"a fence device or mail server is unreachable when it is needed")},
+	{find: checkRPFilter, kind: endangers("filter", problem.Crit, "rp_filter drops what arrives on the second link.",
+		"the second link receives nothing, so there is no redundancy")},
+	{find: checkARPFlux, kind: warns("neighbours", "Two interfaces in one network answer ARP for each other.",
+		"only some clients can reach a virtual IP")},
+	{find: checkSourceRoutes, kind: endangers("source", problem.Crit, "A route of the node has a virtual IP as its source.",
+		"when a group moves away, the node loses routes and may become unreachable")},
+	{find: checkMasquerade, kind: endangers("masquerade", problem.Warn, "masquerade with conntrackd, where it may pick the node's own address.",
+		"connections through this firewall break when its virtual IP moves")},
+	{find: checkISCSI, cheap: true, kind: endangers("iscsi", problem.Crit, "tgt or LIO sets up a group's iSCSI target by itself.",
+		"initiators find the target on the wrong node, or without its disks, and get I/O errors")},
+	{find: checkRestartPolicies, kind: endangers("containers", problem.Crit, "A group's container has a restart policy.",
+		"the container engine starts the container itself, on both nodes after a reboot")},
+	{find: checkShutdownOrder, kind: warns("shutdown", "A group's container is stopped before its group at a shutdown.",
+		"the container exits before its group is stopped, and clients get errors")},
+	{find: checkDNSSource, affects: servesDNS, kind: endangers("dns", problem.Warn, "A DNS server replies from a different address than the one queried.",
+		"clients that query the virtual IP discard the responses")},
+	{find: checkKubelet, kind: warns("kubelet", "An IPv4 virtual IP comes first on an interface of a Kubernetes node.",
+		"pods on this node lose connectivity when the virtual IP moves")},
+	{find: checkSharedNIC, kind: warns("cable", "Two links on one NIC.",
+		"both links fail at the same time")},
+	{find: checkBridgeSTP, kind: warns("bridges", "A bridge whose spanning tree blocks a link for longer than initdead.",
+		isolatedAtBoot)},
+	{find: checkPauses, kind: warns("pauses", "A daemon that was stalled for half of deadtime in the last day, as by a snapshot.",
+		falseFailure)},
+	{find: checkStealTime, kind: warns("steal", "A VM with 10 % or more CPU steal time.",
+		falseFailure)},
+	{find: checkCPUQuota, kind: warns("quota", "A CPU quota on havend, its slice or its container.",
+		falseFailure)},
+	{find: checkSwap, kind: warns("swap", "Memory of havend in swap.",
+		falseFailure)},
+	{find: checkDiskLatency, kind: warns("disk", "The disk with the cluster state is slow, or cannot be written.",
+		"commands and failovers are slow")},
+	{find: checkUpgrade, kind: warns("upgrade", "A daemon that is older than its executable on disk.",
+		"the new version will first start at an unplanned time, such as the next boot")},
+	{find: checkWatchdog, kind: warns("watchdog", "A watchdog that is missing, or used by systemd.",
+		"havend cannot arm the watchdog, so a hung node is not reset")},
+	{find: checkClock, kind: warns("clock", "No NTP service, or one that is not synchronized.",
+		"log timestamps cannot be compared, and certificate checks may fail")},
+	{find: checkMonitoring, kind: warns("silence", "Neither alerts nor metrics are configured.",
+		"a failure goes unnoticed until a second one takes the service down")},
+}
