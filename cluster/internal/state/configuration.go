@@ -163,8 +163,8 @@ func (s *State) configure(index uint64, c *config.Cluster, digest string) {
 		g := s.Groups[def.Name]
 		if g == nil {
 			g = newGroup(def)
-			g.FailedStarts = s.failedStartsOfRemoved(&def)
 			s.want(g)
+			g.FailedStarts = s.failedStartsOfRemoved(&def)
 			g.inheritNewest(copies)
 			s.Groups[def.Name] = g
 			continue
