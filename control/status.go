@@ -10,10 +10,9 @@ import (
 // Report is the cluster's state as one node sees it, with that node's links and verdict.
 type Report struct {
 	api.Status
-	Timestamp int64          `json:"timestamp"` // Unix milliseconds when this was answered
-	Links     []health.Link  `json:"links"`
-	Health    health.Verdict `json:"health"`
-	Public    bool           `json:"public,omitempty"` // every api.Output is hidden, for a read-only user
+	Links  []health.Link  `json:"links"`
+	Health health.Verdict `json:"health"`
+	Public bool           `json:"public,omitempty"` // every api.Output is hidden, for a read-only user
 }
 
 // About restricts the report to some groups; see health.Verdict.About.

@@ -32,7 +32,7 @@ const (
 	WarnDelay   = time.Minute
 	DefaultHold = 10 * time.Second
 	// AtOnce is for a problem that has already waited for a timeout of its own.
-	AtOnce = time.Nanosecond
+	AtOnce time.Duration = -1
 )
 
 var (

@@ -11,6 +11,7 @@
 package problem
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -53,10 +54,21 @@ type Subject struct {
 	Part string `json:"part,omitempty"`
 }
 
+// Names returns the fields that are not empty, in their order.
+func (s Subject) Names() []string {
+	all := []string{s.Group, s.Resource, s.Node, s.Peer, s.Part}
+	return slices.DeleteFunc(all, func(name string) bool { return name == "" })
+}
+
 // Key identifies a problem over time, although its level and its texts change.
 type Key struct {
 	Code Code `json:"code"`
 	Subject
+}
+
+// String returns the code and the subject's names with spaces between them, as haven problem ack takes them.
+func (k Key) String() string {
+	return strings.Join(append([]string{string(k.Code)}, k.Names()...), " ")
 }
 
 // MaxHeadline is the longest headline in the status, in characters. With its level it fits a line of 100.

@@ -1,16 +1,18 @@
 package api
 
+import "haven/problem"
+
 // Notice is one event for the log and the history. Text is human-readable; programs use the other fields.
 type Notice struct {
-	Timestamp int64       `json:"timestamp"` // Unix milliseconds
-	Level     NoticeLevel `json:"level"`
-	Kind      NoticeKind  `json:"kind"`
-	Index     uint64      `json:"index,omitempty"` // of its log entry; 0 for a local event
-	Node      string      `json:"node,omitempty"`
-	Peer      string      `json:"peer,omitempty"` // the node that Node has found late, silent, back or in a crash loop
-	Link      string      `json:"link,omitempty"` // the link of Node that a problem is about, such as "link 1 to n2"
-	Group     string      `json:"group,omitempty"`
-	Resource  string      `json:"resource,omitempty"`
+	Timestamp int64        `json:"timestamp"` // Unix milliseconds
+	Level     NoticeLevel  `json:"level"`
+	Kind      NoticeKind   `json:"kind"`
+	Index     uint64       `json:"index,omitempty"` // of its log entry; 0 for a local event
+	Node      string       `json:"node,omitempty"`
+	Peer      string       `json:"peer,omitempty"` // the node that Node has found late, silent, back or in a crash loop
+	Code      problem.Code `json:"code,omitempty"` // of the problem that it is about
+	Group     string       `json:"group,omitempty"`
+	Resource  string       `json:"resource,omitempty"`
 	// Others lists the further subjects of a summary, as GROUP or GROUP/RESOURCE, separated by spaces (Summarize).
 	Others string     `json:"others,omitempty"`
 	Fence  FenceStage `json:"fence,omitempty"`  // of a NoticeFencing from the log
@@ -40,6 +42,7 @@ type NoticeKind string
 // Entries of the cluster's log. Most have the kind of their record.
 const (
 	NoticeOrder        NoticeKind = "order"
+	NoticeAcknowledged NoticeKind = "acknowledged"  // an acknowledgement of a problem was given, or has ended
 	NoticeGrant        NoticeKind = "grant"         // Node owns Group
 	NoticeRelease      NoticeKind = "release"       // Node no longer owns Group
 	NoticeFoundRunning NoticeKind = "found-running" // Node has found Group running, and leaves it unmanaged
@@ -133,13 +136,11 @@ const (
 	NoticeUp         NoticeKind = "up"       // all of Group runs on Node
 	NoticeDown       NoticeKind = "down"     // it no longer does
 	NoticeNoNodeLeft NoticeKind = "deserted" // no node is left to run groups
-	NoticeProblem    NoticeKind = "problem"  // a problem lasts: of Group, of Peer, or else in the status of Node
-	NoticeResolved   NoticeKind = "resolved" // its problems are over
+	NoticeProblem    NoticeKind = "problem"  // Node has alerted an incident
+	NoticeResolved   NoticeKind = "resolved" // it is over
 
-	NoticePromoted     NoticeKind = "promoted"      // Node has the primary of Group's database now
-	NoticePrimaryAlone NoticeKind = "primary-alone" // that primary has been without a replica in sync for a while
-	NoticeInSync       NoticeKind = "in-sync"       // it has one again
-	NoticeKeptAside    NoticeKind = "kept-aside"    // Node keeps data that the primary may lack
+	NoticePromoted  NoticeKind = "promoted"   // Node has the primary of Group's database now
+	NoticeKeptAside NoticeKind = "kept-aside" // Node keeps data that the primary may lack
 )
 
 // FenceStage is how far the fencing of a node has come.

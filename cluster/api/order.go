@@ -44,6 +44,9 @@ const (
 	OrderDrain   Verb = "drain"   // SERVER [DIRECTOR]: no new connections; existing ones continue
 	OrderDisable Verb = "disable" // SERVER [DIRECTOR]: out of the table at once
 	OrderEnable  Verb = "enable"  // SERVER [DIRECTOR]: undo drain and disable
+
+	OrderAcknowledge   Verb = "ack"   // Order.Acknowledgements: these problems are known
+	OrderUnacknowledge Verb = "unack" // undo that for the keys of Order.Acknowledgements
 )
 
 // Order is an operator's command to the cluster, such as a move. Orders with the same ID are applied once.
@@ -88,6 +91,8 @@ type Order struct {
 	DryRun bool `json:"dry_run,omitempty"`
 	// MissingDependencies is, for a dry run, what the nodes have found missing for the groups of Config.
 	MissingDependencies problem.List `json:"missing_dependencies,omitempty"`
+	// Acknowledgements are those that the order gives or ends. Their By and Timestamp come from the order.
+	Acknowledgements []Acknowledgement `json:"acknowledgements,omitempty"`
 	// Commands are what an OrderDryRun asks about, as if they were all given now.
 	Commands []Command `json:"commands,omitempty"`
 }

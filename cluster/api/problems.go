@@ -2,7 +2,7 @@ package api
 
 import "haven/problem"
 
-// The codes of the problems in NodeStatus.Problems that other packages select. All others are declared where they are
+// The codes of problems that other packages select. All others are declared where they are
 // found.
 var (
 	ProblemShortage = problem.Declare("shortage", problem.Kind{
@@ -11,6 +11,10 @@ var (
 	})
 	ProblemDiskLow = problem.Declare("disk-low", problem.Kind{
 		Meaning: "The disk with a node's cluster state has less than 5 % and less than 1 GiB free.",
+	})
+	ProblemStartFailed = problem.Declare("start-failed", problem.Kind{
+		Meaning:           "The last start of a resource on a group's standby has failed, and nobody has cleaned that up.",
+		EndangersFailover: true,
 	})
 	ProblemFileDiffers = problem.Declare("file-differs", problem.Kind{
 		Meaning: "A node's configuration file is not the active configuration.",

@@ -31,6 +31,8 @@ type Status struct {
 	// Stuck is for how long this daemon's loop has not run, in milliseconds, if that is longer than deadtime.
 	// The rest of the status is as old. The daemon fills it in.
 	Stuck int64 `json:"stuck_ms,omitempty"`
+	// Timestamp is when the status was read, in Unix milliseconds. The daemon fills it in.
+	Timestamp int64 `json:"timestamp,omitempty"`
 	// Unit is this daemon's systemd unit if that is not havend: havend@NAME. The daemon fills it in.
 	Unit string `json:"unit,omitempty"`
 	// Unreachable lists the voters that this node does not hear, if that is the reason for Waiting.
@@ -58,6 +60,8 @@ type Status struct {
 	OrderedBy map[string]OrderOrigin `json:"overrides,omitempty"`
 	// ServerOrders lists the orders in force about real servers.
 	ServerOrders ServerOrders `json:"server_overrides,omitempty"`
+	// Acknowledgements lists the acknowledgements of problems, oldest first.
+	Acknowledgements []Acknowledgement `json:"acknowledgements,omitempty"`
 	// Pending is the digest of a configuration that is stored but not in force yet.
 	Pending string `json:"pending,omitempty"`
 	// Timing is a change of keepalive and deadtime that is in progress, or nil.

@@ -62,6 +62,9 @@ var verbs = map[Verb]VerbRules{
 	OrderDrain:   {undo: UndoServer},
 	OrderDisable: {undo: UndoServer},
 	OrderEnable:  {},
+
+	OrderAcknowledge:   {},
+	OrderUnacknowledge: {},
 }
 
 // Rules returns the rules of the verb, or the zero value if it is not Known.

@@ -16,6 +16,7 @@ import (
 	"haven/cmd/haven/root"
 	"haven/control"
 	"haven/control/controltest"
+	"haven/problem"
 )
 
 // otherwise lists the commands that have no JSON form, with the reason. docs/reference/json.md names them.
@@ -87,8 +88,11 @@ func TestJSON(t *testing.T) {
 	})
 	dead := clitest.Office()
 	dead.Nodes[1].State = "offline"
+	dead.Nodes[1].Boot = "b"
+	dead.Acknowledgements = []api.Acknowledgement{{Key: problem.Key{Code: "node-offline", Subject: problem.Subject{Node: "w1"}}}}
 	lost := clitest.NewFixture(t, dead)
 	lost.Daemon.OrderFunc = x.Daemon.OrderFunc
+	text += lost.Show(t, "--json problem list", "--json problem ack node-offline n2 --reason known", "--json problem unack node-offline")
 	text += lost.Show(t, "--json node confirm-fenced n2 --force", "--json node forget n2 --force")
 	x.Daemon.MetricsText = `# TYPE haven_cluster_quorum gauge
 haven_cluster_quorum 1

@@ -1,6 +1,7 @@
 package alerts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,10 +16,6 @@ import (
 	"haven/config"
 	"haven/internal/process"
 )
-
-// maxActive limits the conditions that are remembered. It exceeds the servers
-// of a director.
-const maxActive = 65536
 
 // Options configures an Alerter. All fields are required.
 type Options struct {
@@ -36,17 +33,9 @@ type Alerter struct {
 	alerts        []*alert
 	cluster       config.Cluster            // as configured last
 	byFile        map[string][]config.Alert // by the file they come from
-	active        map[string]condition      // by Condition
-	resolving     map[string]*time.Timer    // conditions that have ended, until Event.Debounce has passed
 	closed        bool
 	draining      sync.WaitGroup   // dispatchers of an older configuration
 	retiredCounts map[string]Count // counters of closed dispatchers, by alert and channel
-}
-
-// condition is the latest event about a state that has not ended.
-type condition struct {
-	Event
-	peak config.AlertLevel // the highest level that it has had
 }
 
 // alert is one running [alerts.NAME].
@@ -54,7 +43,7 @@ type alert struct {
 	config      config.Alert
 	cluster     string
 	dispatchers []*dispatcher
-	reminders   map[string]*time.Timer // by Condition
+	reminded    map[string]time.Time // when each open incident was last sent, or first seen
 }
 
 // New returns an Alerter that delivers nothing until it is configured.
@@ -62,8 +51,6 @@ func New(o Options) *Alerter {
 	return &Alerter{
 		options:       o,
 		byFile:        map[string][]config.Alert{},
-		active:        map[string]condition{},
-		resolving:     map[string]*time.Timer{},
 		retiredCounts: map[string]Count{},
 	}
 }
@@ -109,13 +96,7 @@ func (a *Alerter) configure() {
 			before = slices.Delete(slices.Clone(before), i, i+1)
 			continue
 		}
-		x := a.startAlert(next, c.Name)
-		a.alerts = append(a.alerts, x)
-		for _, active := range a.active {
-			if x.wants(active.Event) {
-				a.remind(x, active.Event)
-			}
-		}
+		a.alerts = append(a.alerts, a.startAlert(next, c.Name))
 	}
 	for _, b := range before {
 		a.stopAlert(b)
@@ -123,7 +104,7 @@ func (a *Alerter) configure() {
 }
 
 func (a *Alerter) startAlert(c config.Alert, cluster string) *alert {
-	x := &alert{config: c, cluster: cluster, reminders: map[string]*time.Timer{}}
+	x := &alert{config: c, cluster: cluster}
 	s := sender{Cluster: cluster, Node: a.options.Node, Alert: c.Name}
 	add := func(w *dispatcher) {
 		w.name = c.Name
@@ -149,10 +130,6 @@ func (a *Alerter) startAlert(c config.Alert, cluster string) *alert {
 
 // stopAlert removes an alert. Its dispatchers finish in the background.
 func (a *Alerter) stopAlert(x *alert) {
-	for _, t := range x.reminders {
-		t.Stop()
-	}
-	clear(x.reminders)
 	for _, c := range x.dispatchers {
 		a.draining.Go(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), 2*x.config.Timeout)
@@ -168,7 +145,10 @@ func (a *Alerter) stopAlert(x *alert) {
 
 func (x *alert) wants(e Event) bool {
 	directorMatches := x.config.Director == "" || x.config.Director == e.Fields["director"]
-	kindMatches := len(x.config.Events) == 0 || slices.Contains(x.config.Events, e.Kind)
+	// Whoever asks for the events of groups must learn of the loss of their node, into which those are folded.
+	isAboutGroups := e.Kind == config.AlertNode && len(e.Groups) > 0 && slices.Contains(x.config.Events, config.AlertGroup)
+	isFencing := (e.Code == "node-fencing" || e.Code == "node-fenced") && slices.Contains(x.config.Events, config.AlertFencing)
+	kindMatches := len(x.config.Events) == 0 || slices.Contains(x.config.Events, e.Kind) || isAboutGroups || isFencing
 	return e.Level.AtLeast(x.config.Level) && directorMatches && kindMatches
 }
 
@@ -184,121 +164,45 @@ func (a *Alerter) Send(e Event) {
 	e = e.sanitized(time.Now())
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if e.Resolved && e.Debounce > 0 {
-		a.resolveLater(e)
-		return
-	}
-	a.send(e)
-}
-
-// send queues an event. Called with mu.
-func (a *Alerter) send(e Event) {
-	if a.closed {
-		return
-	}
-	if e.Condition != "" {
-		previous, known := a.active[e.Condition]
-		recurred := a.cancelResolve(e.Condition)
-		switch {
-		case recurred && !e.Resolved && previous.Level.AtLeast(e.Level):
-			return
-		case e.Resolved:
-			// The recovery must reach every alert that got the problem.
-			e.Level = higher(e.Level, previous.peak)
-			a.forget(e.Condition)
-		case known && previous.What == e.What && previous.Level == e.Level && previous.oneLine() == e.oneLine():
-			return
-		case known || len(a.active) < maxActive:
-			a.active[e.Condition] = condition{e, higher(e.Level, previous.peak)}
-		}
-	}
 	for _, x := range a.alerts {
 		if x.wants(e) {
 			x.enqueue(e)
-			if e.Condition != "" && !e.Resolved {
-				a.remind(x, e)
-			}
 		}
 	}
 }
 
-// resolveLater sends the end of a condition after e.Debounce. Called with mu.
-func (a *Alerter) resolveLater(e Event) {
-	if _, known := a.active[e.Condition]; !known {
-		return
-	}
-	var timer *time.Timer
-	timer = time.AfterFunc(e.Debounce, func() {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		if a.resolving[e.Condition] == timer {
-			a.send(e)
-		}
-	})
-	a.resolving[e.Condition] = timer
-}
-
-// cancelResolve cancels the pending end of a condition, and reports whether
-// there was one. Called with mu.
-func (a *Alerter) cancelResolve(name string) bool {
-	t := a.resolving[name]
-	if t != nil {
-		t.Stop()
-		delete(a.resolving, name)
-	}
-	return t != nil
-}
-
-// Forget silently drops the conditions whose names have the prefix,
-// because another node reports them from now on.
-func (a *Alerter) Forget(prefix string) {
+// Remind takes the events of the open incidents, and repeats each at the repeat interval of each alert. It returns when
+// to call it again, or zero if nothing is to be repeated.
+func (a *Alerter) Remind(open []Event, now time.Time) (next time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, name := range slices.Collect(maps.Keys(a.active)) {
-		if strings.HasPrefix(name, prefix) {
-			a.forget(name)
-		}
-	}
-}
-
-func (a *Alerter) forget(name string) {
-	a.cancelResolve(name)
-	delete(a.active, name)
 	for _, x := range a.alerts {
-		if t := x.reminders[name]; t != nil {
-			t.Stop()
-			delete(x.reminders, name)
+		reminded := map[string]time.Time{}
+		for _, e := range open {
+			if x.config.Repeat == 0 || !x.wants(e) {
+				continue
+			}
+			last := cmp.Or(x.reminded[e.Incident], now)
+			if now.Sub(last) >= x.config.Repeat {
+				x.enqueue(reminderOf(e, now))
+				last = now
+			}
+			reminded[e.Incident] = last
+			if due := last.Add(x.config.Repeat); next.IsZero() || due.Before(next) {
+				next = due
+			}
 		}
+		x.reminded = reminded
 	}
+	return next
 }
 
-// remind repeats a condition at the alert's repeat interval.
-func (a *Alerter) remind(x *alert, e Event) {
-	if x.config.Repeat == 0 {
-		return
-	}
-	if t := x.reminders[e.Condition]; t != nil {
-		t.Stop()
-	}
-	var timer *time.Timer
-	timer = time.AfterFunc(x.config.Repeat, func() {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		if a.closed || x.reminders[e.Condition] != timer {
-			return // the condition is resolved, or has a newer event
-		}
-		now := time.Now()
-		reminder := e
-		reminder.At = now
-		reminder.Text = fmt.Sprintf("%s (unresolved for %s)", e.Text, config.FormatDuration(now.Sub(e.At).Round(time.Second)))
-		reminder.Fields = maps.Clone(e.Fields)
-		reminder.Fields["since"] = e.At.Format(time.RFC3339)
-		if a.resolving[e.Condition] == nil {
-			x.enqueue(reminder)
-		}
-		timer.Reset(x.config.Repeat)
-	})
-	x.reminders[e.Condition] = timer
+func reminderOf(e Event, now time.Time) Event {
+	e = e.sanitized(now)
+	e.Text = fmt.Sprintf("%s (unresolved for %s)", e.Text, config.FormatDuration(now.Sub(e.At).Round(time.Second)))
+	e.Fields["since"] = e.At.Format(time.RFC3339)
+	e.At = now
+	return e
 }
 
 // TestResult is the result of a test alert.
@@ -420,11 +324,6 @@ func (a *Alerter) Close(ctx context.Context) {
 	a.closed = true
 	alerts := a.alerts
 	a.alerts = nil
-	for _, x := range alerts {
-		for _, t := range x.reminders {
-			t.Stop()
-		}
-	}
 	a.mu.Unlock()
 
 	var all sync.WaitGroup

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/control/health"
+	"haven/problem"
 )
 
 var silent = slog.New(slog.DiscardHandler)
@@ -244,7 +246,7 @@ type recordingAlerter struct {
 func newRecordingAlerter(t *testing.T, alerts ...config.Alert) *recordingAlerter {
 	x := &recordingAlerter{Alerter: New(Options{Node: "n1", Log: silent}), got: map[string]*recordedBatches{}}
 	for _, c := range alerts {
-		w := &alert{config: c, cluster: "office", reminders: map[string]*time.Timer{}}
+		w := &alert{config: c, cluster: "office"}
 		x.got[c.Name] = new(recordedBatches)
 		k := &dispatcher{name: c.Name, send: x.got[c.Name].send, timeout: time.Second, maxBatch: 1, log: silent}
 		k.start()
@@ -280,54 +282,50 @@ func TestFilterByLevelAndKind(t *testing.T) {
 	})
 }
 
-func TestConditions(t *testing.T) {
-	down := func(text string) Event {
-		return Event{Kind: config.AlertServer, What: "down", Level: config.AlertError, Text: text, Condition: "director\nweb\n" + text}
-	}
-	up := func(text string) Event {
-		e := down(text)
-		e.What, e.Level, e.Text, e.Resolved = "up", config.AlertInfo, text+" is back", true
-		return e
-	}
+func TestReminders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newRecordingAlerter(t, config.Alert{Name: "once", Level: config.AlertWarn},
 			config.Alert{Name: "again", Level: config.AlertWarn, Repeat: time.Minute})
-		x.Send(down("s1"))
-		x.Send(down("s1"))
-		x.Send(down("s2"))
-		time.Sleep(150 * time.Second)
-		x.Send(up("s1"))
-		x.Forget("director\nweb\n")
-		time.Sleep(time.Hour)
-		if got, want := x.texts("once"), []string{"s1", "s2", "s1 is back"}; !slices.Equal(got, want) {
-			t.Errorf("once: %q, want %q", got, want)
+		down := Event{Level: config.AlertError, Text: "s1", Incident: "n1-1", At: time.Now()}
+		x.Send(down)
+		for range 2 {
+			time.Sleep(time.Until(x.Remind([]Event{down}, time.Now())))
 		}
-		got := x.texts("again")
-		slices.Sort(got)
-		if want := []string{"s1", "s1 (unresolved for 1m)", "s1 (unresolved for 2m)", "s1 is back",
-			"s2", "s2 (unresolved for 1m)", "s2 (unresolved for 2m)"}; !slices.Equal(got, want) {
-			t.Errorf("again: %q, want %q", got, want)
+		x.Remind([]Event{down}, time.Now())
+		time.Sleep(time.Hour)
+		if next := x.Remind(nil, time.Now()); !next.IsZero() {
+			t.Errorf("a resolved incident is due at %v", next)
 		}
 		x.Close(t.Context())
+		if got, want := x.texts("once"), []string{"s1"}; !slices.Equal(got, want) {
+			t.Errorf("once: %q, want %q", got, want)
+		}
+		if got, want := x.texts("again"), []string{"s1", "s1 (unresolved for 1m)", "s1 (unresolved for 2m)"}; !slices.Equal(got, want) {
+			t.Errorf("again: %q, want %q", got, want)
+		}
 	})
 }
 
-// A problem that has become less severe is still resolved for the alerts that got it at its worst.
-func TestRecoveryReachesThoseWhoGotTheProblem(t *testing.T) {
+// The RESOLVED goes to those who got the alert, and a filter for groups or fencing gets the loss of a node.
+func TestIncidentsReachTheirRecipients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newRecordingAlerter(t, config.Alert{Name: "pager", Level: config.AlertError})
-		for _, e := range []Event{
-			{Condition: "web", Level: config.AlertError, Text: "web is down"},
-			{Condition: "web", Level: config.AlertWarn, Text: "web cannot fail over"},
-			{Condition: "db", Level: config.AlertWarn, Text: "db cannot fail over"},
-			{Condition: "web", Level: config.AlertWarn, Resolved: true, Text: "web is healthy"},
-			{Condition: "db", Level: config.AlertWarn, Resolved: true, Text: "db is healthy"},
+		x := newRecordingAlerter(t, config.Alert{Name: "pager", Level: config.AlertError},
+			config.Alert{Name: "groups", Level: config.AlertWarn, Events: []config.AlertKind{config.AlertGroup}},
+			config.Alert{Name: "fencing", Level: config.AlertWarn, Events: []config.AlertKind{config.AlertFencing}})
+		for _, p := range []problem.Problem{
+			{Code: "node-fencing", Level: problem.Warn, Headline: "fenced"},
+			{Code: "resource-failed", Subject: problem.Subject{Group: "web"}, Level: problem.Warn, Headline: "failed"},
 		} {
-			x.Send(e)
+			incident := health.Incident{ID: "n1-1", Problem: p, Groups: []string{"web"}}
+			x.Send(FromIncident(incident))
+			incident.Resolved = 1000
+			x.Send(FromIncident(incident))
 		}
 		x.Close(t.Context())
-		if got := x.texts("pager"); !slices.Equal(got, []string{"web is down", "web is healthy"}) {
-			t.Errorf("got %q", got)
+		for name, want := range map[string]int{"pager": 2, "groups": 4, "fencing": 2} {
+			if got := x.texts(name); len(got) != want {
+				t.Errorf("%s: got %q", name, got)
+			}
 		}
 	})
 }

@@ -9,8 +9,7 @@ import (
 	"time"
 
 	"haven/config"
-	"haven/control/health"
-	"haven/director"
+	"haven/problem"
 )
 
 // docs/reference/alerts.md must list the kinds, event names, variables and limits of the code.
@@ -29,12 +28,14 @@ func TestDocumentation(t *testing.T) {
 			t.Errorf("no row for %s", kind)
 		}
 	}
-	for _, d := range []director.EventKind{director.EventServerUp, director.EventServerDown,
-		director.EventQuorumUp, director.EventQuorumDown, director.EventFallbackIn, director.EventFallbackOut,
-		director.EventDrifted, director.EventTrouble, director.EventRecovered, director.EventRefused, director.EventReread} {
-		e := FromDirector(director.Event{Kind: d}, "n1")
-		if !strings.Contains(rows[string(e.Kind)], "`"+e.What+"`") {
-			t.Errorf("%s: %s is not in its row", e.Kind, e.What)
+	for code, name := range conditionNames {
+		if !code.Known() {
+			t.Errorf("%s is not declared", code)
+		}
+		for _, word := range []string{name.begins, name.ends} {
+			if word != "" && !strings.Contains(page, "`"+word+"`") {
+				t.Errorf("%s is not documented", word)
+			}
 		}
 	}
 	for _, v := range (Event{}).environment(sender{}) {
@@ -52,8 +53,8 @@ func TestDocumentation(t *testing.T) {
 	last := len(pauses) - 1
 	for _, want := range []string{
 		strings.Join(pauses[:last], ", ") + " and " + pauses[last],
-		fmt.Sprintf("%d events wait", maxQueued), fmt.Sprintf("at most %d bytes", maxText), "after it has passed for " + words(recoveryDebounce),
-		"an error after " + words(health.CritAfter), "a warning after " + words(health.WarnAfter),
+		fmt.Sprintf("%d events wait", maxQueued), fmt.Sprintf("at most %d bytes", maxText),
+		"an error after " + words(problem.CritDelay), "a warning after " + words(problem.WarnDelay),
 		"within one second share a mail", "`timeout` (" + words(config.DefaultAlertTimeout) + ")",
 	} {
 		if !strings.Contains(page, want) {

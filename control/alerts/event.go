@@ -14,35 +14,32 @@ import (
 
 // Event is something that an alert can report.
 type Event struct {
-	Kind     config.AlertKind  `json:"kind"`
-	What     string            `json:"event"` // keyword for programs: moved, failed, down, …
-	Level    config.AlertLevel `json:"level"` // empty: info. Of a recovery: that of the problem
-	Group    string            `json:"group,omitempty"`
-	Resource string            `json:"resource,omitempty"`
-	Node     string            `json:"node,omitempty"` // where it happened, or the node that it is about
-	By       string            `json:"by,omitempty"`   // the operator
-	Text     string            `json:"text"`           // the headline
-	At       time.Time         `json:"time"`           // zero: when it is sent
+	Kind  config.AlertKind  `json:"kind"`
+	What  string            `json:"event"` // keyword for programs: moved, failed, down, …
+	Level config.AlertLevel `json:"level"` // empty: info. Of a recovery: that of the problem
+	// Code is that of the problem, and Incident is the same in an alert and in its RESOLVED. A one-off event has neither.
+	Code     problem.Code `json:"code,omitempty"`
+	Incident string       `json:"incident,omitempty"`
+	// Groups are all groups that the incident affects.
+	Groups []string `json:"groups,omitempty"`
+
+	Group    string    `json:"group,omitempty"`
+	Resource string    `json:"resource,omitempty"`
+	Node     string    `json:"node,omitempty"` // where it happened, or the node that it is about
+	By       string    `json:"by,omitempty"`   // the operator
+	Text     string    `json:"text"`           // the headline
+	At       time.Time `json:"time"`           // zero: when it is sent
 	// Resolved marks a recovery. It is labelled RESOLVED, and goes to the alerts that got the problem.
 	Resolved bool `json:"resolved"`
-	// These explain Text, as in a problem.Problem. More has further problems of the same group or node.
+	// These explain Text, as in a problem.Problem.
 	Cause  string            `json:"cause,omitempty"`
 	Output api.Output        `json:"output,omitempty"`
 	Impact string            `json:"impact,omitempty"`
 	Fix    string            `json:"fix,omitempty"`
-	More   []problem.Problem `json:"more,omitempty"`
+	More   []problem.Problem `json:"more,omitempty"` // further problems of the incident
 	// Fields are further details for programs. Their names are letters, digits
 	// and underscores.
 	Fields map[string]string `json:"fields,omitempty"`
-
-	// Condition names a state, such as a server being down, that begins with this
-	// event, or ends with it if Resolved is set. A state that has already begun is
-	// sent again only by alerts with a repeat. Empty: a one-off event.
-	Condition string `json:"-"`
-	// Debounce delays the report of an end. If the state begins again within that
-	// time, it counts as never having ended, and is reported only if its level is
-	// higher. Zero: no delay.
-	Debounce time.Duration `json:"-"`
 }
 
 // sender identifies the origin of an alert.

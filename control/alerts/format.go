@@ -27,7 +27,7 @@ func (e Event) label() string {
 func (e Event) headline() string {
 	text := e.Text
 	subject := strings.Trim(e.Group+"/"+e.Resource, "/")
-	if subject != "" && !strings.Contains(text, subject) {
+	if e.Incident == "" && subject != "" && !strings.Contains(text, subject) {
 		text = subject + ": " + text
 	}
 	if e.By != "" && !strings.Contains(text, e.By) {
@@ -44,7 +44,8 @@ func (e Event) title(s sender) string {
 
 // details returns the labelled lines that follow the headline.
 func (e Event) details() []string {
-	lines := explain(problem.Problem{Cause: e.Cause, Output: e.Output, Impact: e.Impact, Fix: e.Fix})
+	lines := labelled("groups", e.groupNames())
+	lines = append(lines, explain(problem.Problem{Cause: e.Cause, Output: e.Output, Impact: e.Impact, Fix: e.Fix})...)
 	for _, p := range e.More {
 		lines = append(lines, labelled("also", p.Headline)...)
 		lines = append(lines, explain(p)...)
@@ -59,6 +60,20 @@ func explain(p problem.Problem) []string {
 		labelled("impact", p.Impact),
 		labelled("fix", p.Fix),
 	)
+}
+
+// maxNamedGroups is how many groups a text names. Programs get all.
+const maxNamedGroups = 50
+
+// groupNames lists the affected groups, or returns "" if the headline names the only one.
+func (e Event) groupNames() string {
+	switch {
+	case slices.Equal(e.Groups, []string{e.Group}):
+		return ""
+	case len(e.Groups) > maxNamedGroups:
+		return fmt.Sprintf("%s and %d more", strings.Join(e.Groups[:maxNamedGroups], ", "), len(e.Groups)-maxNamedGroups)
+	}
+	return strings.Join(e.Groups, ", ")
 }
 
 // labelled puts a label before each line of a text.
@@ -112,7 +127,8 @@ func (e Event) environment(s sender) []string {
 	env := []string{
 		"HAVEN_CLUSTER=" + s.Cluster, "HAVEN_SENDER=" + s.Node, "HAVEN_ALERT=" + s.Alert,
 		"HAVEN_KIND=" + string(e.Kind), "HAVEN_EVENT=" + e.What, "HAVEN_LEVEL=" + string(p.Level),
-		"HAVEN_RESOLVED=" + fmt.Sprint(e.Resolved),
+		"HAVEN_RESOLVED=" + fmt.Sprint(e.Resolved), "HAVEN_CODE=" + sanitize(string(e.Code)), "HAVEN_INCIDENT=" + sanitize(e.Incident),
+		"HAVEN_GROUPS=" + sanitize(strings.Join(e.Groups, " ")),
 		"HAVEN_GROUP=" + e.Group, "HAVEN_RESOURCE=" + e.Resource, "HAVEN_NODE=" + e.Node, "HAVEN_BY=" + e.By,
 		"HAVEN_SUBJECT=" + sanitize(e.title(s)), "HAVEN_CAUSE=" + joinLines(e.Cause), "HAVEN_FIX=" + joinLines(e.Fix),
 		"HAVEN_TEXT=" + p.Text, "HAVEN_TIME=" + e.At.Format(time.RFC3339),

@@ -6,23 +6,23 @@ import (
 	"strings"
 	"testing"
 
-	"haven/cluster/api"
 	"haven/config"
+	"haven/control/health"
 	"haven/problem"
 )
 
 func TestProblemHasItsPartsOnSeparateLines(t *testing.T) {
-	e := NewNotices("n2", nil).FromNotice(local(api.LevelError, api.NoticeProblem, "web", "all in one line"),
-		problem.Problem{Headline: "web is DOWN", Cause: "nginx failed on n1\nn2 is in standby", Output: "bind:\nin use", Fix: "haven resource cleanup web"},
-		problem.Problem{Headline: "a hook of web failed", Fix: "check the hook"})[0]
+	e := FromIncident(health.Incident{ID: "n2-1", Groups: []string{"shop", "web"}, Problem: problem.Problem{
+		Level: problem.Crit, Headline: "web is DOWN", Cause: "nginx failed on n1\nn2 is in standby", Output: "bind:\nin use",
+		Fix: "haven resource cleanup web",
+	}})
 	e.At = at
 	const details = `
+groups: shop, web
 cause: nginx failed on n1
 cause: n2 is in standby
 output: bind: in use
-fix: haven resource cleanup web
-also: a hook of web failed
-fix: check the hook`
+fix: haven resource cleanup web`
 	for _, c := range []struct{ got, want string }{
 		{e.chatText(office), "[office via n2] ERROR: web is DOWN" + details},
 		{e.mailText(), "03:00:07  ERROR  web is DOWN" + strings.ReplaceAll(details, "\n", "\n    ")},

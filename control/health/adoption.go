@@ -8,6 +8,13 @@ import (
 	"haven/problem"
 )
 
+var (
+	groupUnadopted = declare("group-unadopted",
+		"A group that another manager has started is not adopted yet, and would not fail over.")
+	resourceContested = declare("resource-contested",
+		"Another program keeps starting a resource, or keeps removing a virtual IP.")
+)
+
 // unadopted reports a group that another manager has started, and that waits for its adoption.
 // It returns whether g is such a group.
 func (a *assessment) unadopted(g api.GroupStatus) bool {
@@ -25,6 +32,7 @@ func (a *assessment) unadopted(g api.GroupStatus) bool {
 		}
 	}
 	a.report(problem.Problem{
+		Code:     groupUnadopted,
 		Level:    level,
 		Headline: headline("%s is not adopted yet and would not fail over", g.Name),
 		Plural:   "are not adopted yet and would not fail over",
@@ -38,6 +46,8 @@ func (a *assessment) unadopted(g api.GroupStatus) bool {
 func (a *assessment) assessInterference(g api.GroupStatus) {
 	for _, x := range g.Interference {
 		p := problem.Problem{
+			Code:     resourceContested,
+			Subject:  problem.Subject{Resource: x.Resource, Node: x.Node},
 			Level:    problem.Crit,
 			Headline: headline("another program keeps starting %s/%s on %s", g.Name, x.Resource, x.Node),
 			Plural:   "keep being started by another program on " + x.Node,

@@ -3,12 +3,20 @@ package health
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"haven/cluster/api"
 	"haven/cluster/placement"
 	"haven/config"
 	"haven/problem"
 )
+
+var checkFailing = problem.Declare(api.ProblemCheckFailing, problem.Kind{
+	Meaning:           "A check that a group needs is failing.",
+	Delay:             problem.AtOnce,
+	Hold:              time.Minute,
+	EndangersFailover: true,
+})
 
 // assessChecks reports each failing check once, for all nodes. A failure that affects no group is not reported.
 func (a *assessment) assessChecks() {
@@ -69,7 +77,7 @@ func (a *assessment) rateCheck(c api.CheckStatus) checkFailure {
 }
 
 func (a *assessment) reportCheck(name string, failures []checkFailure) {
-	p := problem.Problem{Code: api.ProblemCheckFailing, Subject: problem.Subject{Part: name}, Since: failures[0].Since}
+	p := problem.Problem{Code: checkFailing, Subject: problem.Subject{Part: name}, Since: failures[0].Since}
 	var nodes, causes []string
 	var outputs []api.Output
 	for _, f := range failures {

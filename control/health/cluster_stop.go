@@ -5,11 +5,18 @@ import (
 	"haven/problem"
 )
 
+var clusterStopped = problem.Declare("cluster-stopped", problem.Kind{
+	Meaning: "An operator has stopped the whole cluster.",
+	Delay:   forgottenAfter,
+	Hold:    shortHold,
+})
+
 // assessClusterStop warns while the whole cluster is stopped. Unlike the stop of one group it is not a lasting
 // choice, and monitoring must not say OK about a cluster that serves nothing.
 func (a *assessment) assessClusterStop() {
 	if a.status.Stopped {
 		a.problems = append(a.problems, problem.Problem{
+			Code:     clusterStopped,
 			Level:    problem.Warn,
 			Headline: "the whole cluster is stopped",
 			Impact:   "no group runs until the cluster is started, or all nodes have rebooted",

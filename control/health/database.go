@@ -14,12 +14,26 @@ import (
 	"haven/problem"
 )
 
+var (
+	noReplica = problem.Declare("database-no-replica", problem.Kind{
+		Meaning:           "The primary of a database has no replica in sync, so it cannot fail over.",
+		Delay:             problem.CritDelay,
+		Hold:              shortHold,
+		EndangersFailover: true,
+	})
+	commitsWaiting  = declare("database-commits-waiting", "The commits of a database are waiting for a replica.")
+	serverUnhealthy = declare("database-server-unhealthy",
+		"A database server is faulty, disconnected, behind, or being copied.")
+	rolesChanged = declare("database-roles-changed", "The role of a database server has changed during maintenance.")
+)
+
 // lagLimit is the lag at which a synchronous replica is a problem. It has every write, but must apply
 // them all before it can take over. An asynchronous one has a limit of its own, max_lag.
 const lagLimit = 10 * time.Second
 
 // serverFault is what is wrong with one server of a database.
 type serverFault struct {
+	node             string // set by serverFaults
 	text, cause, fix string
 	offline          bool // its node is absent, which is a problem of that node
 	transient        bool // it should end by itself within seconds, as after a move
@@ -44,11 +58,30 @@ func (a *assessment) assessDatabase(g api.GroupStatus) {
 		if len(faults) > 0 {
 			first, faults = faults[0], faults[1:]
 		}
-		a.report(problem.Problem{Level: level, Headline: headline("%s: %s", g.Name, text), Cause: first.String(), Output: first.output, Fix: first.fix})
+		code := noReplica
+		if level == problem.Crit {
+			code = commitsWaiting
+		}
+		a.report(problem.Problem{
+			Code:     code,
+			Level:    level,
+			Headline: headline("%s: %s", g.Name, text),
+			Cause:    first.String(),
+			Output:   first.output,
+			Fix:      first.fix,
+		})
 	}
 	for _, f := range faults {
 		if !f.offline {
-			a.report(problem.Problem{Level: problem.Warn, Headline: headline("%s: %s", g.Name, f.text), Cause: f.cause, Output: f.output, Fix: f.fix})
+			a.report(problem.Problem{
+				Code:     serverUnhealthy,
+				Subject:  problem.Subject{Node: f.node},
+				Level:    problem.Warn,
+				Headline: headline("%s: %s", g.Name, f.text),
+				Cause:    f.cause,
+				Output:   f.output,
+				Fix:      f.fix,
+			})
 		}
 	}
 	a.assessFindings(g)
@@ -61,7 +94,12 @@ func (a *assessment) manualRoleChanges(g api.GroupStatus) (found bool) {
 		on := g
 		on.Owner = x.Node
 		reason, undo := a.unmanagedReason(on)
-		p := problem.Problem{Level: problem.Crit, Headline: headline("%s: the primary on %s is not accepting writes", g.Name, x.Node)}
+		p := problem.Problem{
+			Code:     rolesChanged,
+			Subject:  problem.Subject{Node: x.Node},
+			Level:    problem.Crit,
+			Headline: headline("%s: the primary on %s is not accepting writes", g.Name, x.Node),
+		}
 		switch {
 		case reason == "":
 			continue
@@ -130,9 +168,13 @@ func serverFaults(s api.Status, g api.GroupStatus) []serverFault {
 				fix: "bring " + x.Node + " back online; its replica then catches up automatically"})
 		default:
 			if f := replicaFault(g, x); f.text != "" {
+				f.node = x.Node
 				replicas = append(replicas, noteUnmanaged(s, g, n, x, f))
 			}
 		}
+	}
+	for i := range primary {
+		primary[i].node = g.Owner
 	}
 	return slices.Concat(primary, replicas, offline)
 }

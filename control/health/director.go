@@ -2,7 +2,7 @@ package health
 
 import (
 	"fmt"
-	"slices"
+	"net/netip"
 
 	"haven/cluster/api"
 	"haven/director/status"
@@ -10,39 +10,77 @@ import (
 	"haven/problem"
 )
 
+var (
+	serverDown = problem.Declare("server-down", problem.Kind{
+		Meaning: "A real server of a director fails its check.",
+		Delay:   problem.AtOnce,
+		Hold:    shortHold,
+	})
+	directorNoServer = problem.Declare("director-no-server", problem.Kind{
+		Meaning: "A virtual service is below its quorum of real servers.",
+		Delay:   problem.AtOnce,
+		Hold:    shortHold,
+	})
+	directorFallback = problem.Declare("director-fallback", problem.Kind{
+		Meaning: "A virtual service is using its fallback server.",
+		Delay:   problem.AtOnce,
+		Hold:    shortHold,
+	})
+	directorError = problem.Declare("director-error", problem.Kind{
+		Meaning: "A node cannot update its IPVS table, or has refused an ldirectord.cf.",
+		Delay:   problem.AtOnce,
+	})
+	directorNoSync = declare("director-no-sync", "A node does not synchronize the connections of a director.")
+)
+
 // assessDirector reports the problems of a director. It ignores drained, disabled and unchecked servers.
 func (a *assessment) assessDirector(d status.Director) {
-	report := func(level problem.Level, headline, cause string, output api.Output) {
-		a.report(problem.Problem{Level: level, Headline: headline, Cause: cause, Output: output, Fix: "haven ipvs status " + d.Name})
+	report := func(code problem.Code, part string, p problem.Problem) {
+		p.Code = code
+		p.Subject = problem.Subject{Group: d.Group, Resource: d.Name, Part: part}
+		p.Level = max(p.Level, problem.Warn)
+		p.Fix = "haven ipvs status " + d.Name
+		a.report(p)
 	}
+	self := a.status.Node
 	if d.Error != "" {
-		report(problem.Warn, headline("director %s has an error on %s", d.Name, a.status.Node), d.Error, d.Output)
+		text := headline("director %s has an error on %s", d.Name, self)
+		report(directorError, self, problem.Problem{Headline: text, Cause: d.Error, Output: d.Output})
 	}
 	if d.Sync != nil && d.Sync.Error != "" {
-		report(problem.Warn, headline("director %s is not synchronizing connections on %s", d.Name, a.status.Node), d.Sync.Error, "")
+		text := headline("director %s is not synchronizing connections on %s", d.Name, self)
+		report(directorNoSync, self, problem.Problem{Headline: text, Cause: d.Sync.Error})
 	}
 	for _, v := range d.Services {
+		virtual := v.Virtual.String()
 		switch {
 		case !d.Role.InTable():
 		case v.FallbackInUse:
-			report(problem.Warn, headline("director %s is using the fallback server %s for %s", d.Name, v.Fallback, v.Virtual.String()),
-				belowQuorumReason(v), "")
+			text := headline("director %s is using the fallback server %s for %s", d.Name, v.Fallback, virtual)
+			report(directorFallback, virtual, problem.Problem{Headline: text, Cause: belowQuorumReason(v)})
 		case v.QuorumLost:
-			report(problem.Crit, headline("director %s has no server available for %s", d.Name, v.Virtual.String()),
-				belowQuorumReason(v), "")
+			text := headline("director %s has no server available for %s", d.Name, virtual)
+			report(directorNoServer, virtual, problem.Problem{Level: problem.Crit, Headline: text, Cause: belowQuorumReason(v)})
 		}
 	}
 
-	down, outputs := downServers(d)
-	if len(down) == 0 {
-		return
-	}
+	down := downServers(d)
+	count := d.Count().Servers
 	where := ""
 	if !d.Role.InTable() {
-		where = ", as seen from " + a.status.Node
+		where = ", as seen from " + self
 	}
-	report(problem.Warn, headline("director %s has %d of %d servers down%s", d.Name, len(down), d.Count().Servers, where),
-		lines(truncate(down)...), api.Output(lines(truncate(outputs)...)))
+	for _, r := range down {
+		name := api.ServerName(r.Address)
+		p := problem.Problem{
+			Headline: headline("director %s has %d of %d servers down%s", d.Name, len(down), count, where),
+			Cause:    name + detail(r.Reason),
+		}
+		if r.Output != "" {
+			p.Output = api.Output(diag.Join(name, r.Output))
+		}
+		report(serverDown, name, p)
+	}
 }
 
 // belowQuorumReason explains why a service is below its quorum.
@@ -55,28 +93,16 @@ func belowQuorumReason(v status.Service) string {
 	return text
 }
 
-// downServers lists the servers that are down, with reasons and outputs, except drained and disabled ones.
-func downServers(d status.Director) (down, outputs []string) {
-	var named []string
+// downServers returns the servers that are down, each once, except drained and disabled ones.
+func downServers(d status.Director) (down []status.Server) {
+	listed := map[netip.AddrPort]bool{}
 	for _, v := range d.Services {
 		for _, r := range v.Servers {
-			name := serverText(r)
-			if r.State != status.ServerDown || r.Ordered != "" || slices.Contains(named, name) {
-				continue
-			}
-			named = append(named, name)
-			down = append(down, name+detail(r.Reason))
-			if r.Output != "" {
-				outputs = append(outputs, diag.Join(name, r.Output))
+			if r.State == status.ServerDown && r.Ordered == "" && !listed[r.Address] {
+				listed[r.Address] = true
+				down = append(down, r)
 			}
 		}
 	}
-	return down, outputs
-}
-
-func serverText(r status.Server) string {
-	if r.Address.Port() == 0 {
-		return r.Address.Addr().String()
-	}
-	return r.Address.String()
+	return down
 }

@@ -69,7 +69,7 @@ func TestAssessDirectors(t *testing.T) {
 	} {
 		h := Assess(api.Status{Node: "n1", Coordinator: "n1", Index: 40, Quorum: true}, nil, c.d)
 		var texts []string
-		for _, p := range h.Problems {
+		for _, p := range Merge(h.Problems) {
 			texts = append(texts, p.OneLine())
 			if p.Fix != "haven ipvs status www" {
 				t.Errorf("%s: do %q", c.name, p.Fix)

@@ -5,17 +5,37 @@ import (
 	"haven/problem"
 )
 
+var (
+	stateUnwritable = declare("state-unwritable", "Too many nodes cannot write the cluster state, so nothing can be decided.")
+	diskFault       = problem.Declare("disk-fault", problem.Kind{
+		Meaning: "A node cannot write the cluster state.",
+		Delay:   problem.CritDelay,
+	})
+	diskSlow = problem.Declare(api.ProblemDiskSlow, problem.Kind{
+		Meaning:           "The disk with a node's cluster state is too slow for a timely failover.",
+		EndangersFailover: true,
+	})
+)
+
 // assessDisks reports faults of the disks on which the nodes store the cluster state.
 func (a *assessment) assessDisks() {
 	fix := lines("free disk space or repair the disk; Haven retries every second", "to find the fault, run there: df -h; dmesg")
 	if reason := a.status.LogUnwritable; reason != "" {
-		a.report(problem.Problem{Level: problem.Crit, Headline: "the cluster cannot write its state", Cause: reason, Impact: noDecisions, Fix: fix})
+		a.report(problem.Problem{
+			Code:     stateUnwritable,
+			Level:    problem.Crit,
+			Headline: "the cluster cannot write its state",
+			Cause:    reason,
+			Impact:   noDecisions,
+			Fix:      fix,
+		})
 	}
 	for _, n := range a.status.Nodes {
 		a.subject = problem.Subject{Node: n.Name}
 		switch {
 		case n.DiskFault != "" && a.status.LogUnwritable == "":
 			a.report(problem.Problem{
+				Code:     diskFault,
 				Level:    problem.Warn,
 				Headline: headline("node %s cannot write the cluster state", n.Name),
 				Plural:   "cannot write the cluster state",
@@ -25,7 +45,7 @@ func (a *assessment) assessDisks() {
 			})
 		case n.DiskFault == "" && n.DiskSlow != "":
 			a.report(problem.Problem{
-				Code:     api.ProblemDiskSlow,
+				Code:     diskSlow,
 				Level:    problem.Warn,
 				Headline: headline("the disk of node %s is too slow for a timely failover", n.Name),
 				Plural:   "have disks that are too slow for a timely failover",

@@ -10,6 +10,23 @@ import (
 	"haven/problem"
 )
 
+var (
+	nodeFencing = problem.Declare("node-fencing", problem.Kind{
+		Meaning: "A node has to be fenced, or is being fenced.",
+		Delay:   problem.AtOnce,
+		Hold:    shortHold,
+	})
+	fencingFailed = problem.Declare("fencing-failed", problem.Kind{
+		Meaning: "A node could not be fenced. The groups that require fencing wait for it.",
+		Hold:    shortHold,
+	})
+	deviceFailing = problem.Declare(api.ProblemDeviceFailing, problem.Kind{
+		Meaning:           "A fence device fails its check on a node.",
+		Delay:             problem.CritDelay,
+		EndangersFailover: true,
+	})
+)
+
 func (a *assessment) fencingOf(name string) *api.FencingStatus {
 	n, _ := a.status.FindNode(name)
 	return n.Fencing
@@ -20,7 +37,7 @@ func (a *assessment) assessFenceDevice(d api.DeviceStatus) {
 		return
 	}
 	a.report(problem.Problem{
-		Code:     api.ProblemDeviceFailing,
+		Code:     deviceFailing,
 		Subject:  problem.Subject{Node: a.status.Node, Part: d.Name},
 		Level:    problem.Warn,
 		Headline: headline("fence device %s (%s) is failing", d.Name, d.Agent),
@@ -37,11 +54,18 @@ func (a *assessment) assessFencing(n api.NodeStatus) {
 	if x == nil {
 		return
 	}
-	p := problem.Problem{Level: problem.Warn, Headline: fencingHeadline(n), Plural: "need to be fenced", Cause: x.Why}
+	p := problem.Problem{
+		Code:     nodeFencing,
+		Level:    problem.Warn,
+		Headline: fencingHeadline(n),
+		Plural:   "need to be fenced",
+		Cause:    x.Why,
+	}
 	if waiting := a.groupsAwaitingFencing(n.Name); len(waiting) > 0 {
 		p.Impact = fmt.Sprintf("%s cannot start until %s is powered off", abbreviate(waiting), n.Name)
 	}
 	if x.Tries > 0 || x.State == api.FencingFailed {
+		p.Code = fencingFailed
 		p.Level = problem.Crit
 		p.Plural = "could not be fenced"
 		p.Cause = x.Reason

@@ -8,6 +8,12 @@ import (
 	"haven/problem"
 )
 
+var (
+	packetLoss    = declare("packet-loss", "A link or a path between two nodes loses packets.")
+	pathDown      = declare("path-down", "Two nodes reach each other only through a third.")
+	nodeSuspected = declare("node-suspected", "A node is not reliably reachable, so no planned move goes there.")
+)
+
 // lossFix lists where to look: the probes cannot tell where they are lost.
 const lossFix = "look for errors and drops on both nodes: ip -s link\ncheck the cables, the switch ports and their load"
 
@@ -17,7 +23,13 @@ func describeLoss(percent int) string { return fmt.Sprintf("about %d%% packet lo
 func (a *assessment) assessPacketLoss() {
 	for _, l := range a.links {
 		if l.Loss > 0 {
-			a.add(problem.Warn, headline("link %d to %s (%s - %s) has %s", l.Link, l.Peer, l.Local, l.Remote, describeLoss(l.Loss)), lossFix)
+			a.report(problem.Problem{
+				Code:     packetLoss,
+				Subject:  l.subject(a.status.Node),
+				Level:    problem.Warn,
+				Headline: headline("link %d to %s (%s - %s) has %s", l.Link, l.Peer, l.Local, l.Remote, describeLoss(l.Loss)),
+				Fix:      lossFix,
+			})
 		}
 	}
 }
@@ -30,6 +42,8 @@ func (a *assessment) assessGossip() {
 	for _, n := range a.status.Nodes {
 		if n.Member.Suspected != "" && n.IsPresent() {
 			a.report(problem.Problem{
+				Code:     nodeSuspected,
+				Subject:  problem.Subject{Node: n.Name},
 				Level:    problem.Warn,
 				Headline: headline("node %s is not reliably reachable", n.Name),
 				Cause:    n.Member.Suspected,
@@ -44,6 +58,8 @@ func (a *assessment) assessPaths(n api.NodeStatus) {
 	for _, peer := range n.Member.Unreached {
 		if a.reportsPath(n, peer) && !a.hasLinkDown(n.Name, peer) {
 			a.report(problem.Problem{
+				Code:     pathDown,
+				Subject:  problem.Subject{Node: n.Name, Peer: peer},
 				Level:    problem.Warn,
 				Headline: headline("%s and %s cannot reach each other directly", n.Name, peer),
 				Impact:   "their heartbeats depend on a third node as a relay",
@@ -54,7 +70,13 @@ func (a *assessment) assessPaths(n api.NodeStatus) {
 	for _, p := range n.Member.Paths {
 		isOwn := n.Name == a.status.Node || p.Peer == a.status.Node // see assessPacketLoss
 		if p.Loss > 0 && a.reportsPath(n, p.Peer) && !isOwn {
-			a.add(problem.Warn, headline("the path between %s and %s has %s", n.Name, p.Peer, describeLoss(p.Loss)), lossFix)
+			a.report(problem.Problem{
+				Code:     packetLoss,
+				Subject:  problem.Subject{Node: n.Name, Peer: p.Peer},
+				Level:    problem.Warn,
+				Headline: headline("the path between %s and %s has %s", n.Name, p.Peer, describeLoss(p.Loss)),
+				Fix:      lossFix,
+			})
 		}
 	}
 }

@@ -13,6 +13,48 @@ import (
 	"haven/problem"
 )
 
+var (
+	groupDown = problem.Declare("group-down", problem.Kind{
+		Meaning: "A group should be running, and is down or not known to run.",
+		Hold:    5 * time.Second,
+	})
+	groupBlocked = problem.Declare("group-blocked", problem.Kind{
+		Meaning: "A resource may still be active after a failure, so no node may start its group.",
+		Hold:    5 * time.Second,
+	})
+	groupChanging = problem.Declare("group-changing", problem.Kind{
+		Meaning: "A group is being started, stopped or moved, and not because of a fault.",
+		Delay:   plannedDelay,
+		Hold:    shortHold,
+	})
+	resourceFailed = problem.Declare(api.ProblemResourceFailed, problem.Kind{
+		Meaning:           "A resource has failed. Its fail count lasts until a cleanup, or until `failure_timeout`.",
+		Delay:             3 * time.Second,
+		Hold:              shortHold,
+		EndangersFailover: true,
+	})
+	resourceDegraded = declare("resource-degraded",
+		"A resource is running, but has a fault that no restart or move would cure.")
+	notRecovering = declare("group-not-recovering",
+		"A group has a fault, and Haven does not act because of maintenance or `unmanage`.")
+	activeElsewhere = declare("group-active-elsewhere", "Resources of a group are active on a node that does not own it.")
+	dataDiverged    = declare("data-diverged", "After a split brain, a node has writes that the surviving copy lacks.")
+	changePending   = declare("group-change-pending",
+		"A new definition of a group is not in force yet, because it waits for a node.")
+	cannotRun = problem.Declare("group-cannot-run", problem.Kind{
+		Meaning:           "A node lacks a program, an interface or a device that a group needs.",
+		EndangersFailover: true,
+	})
+	noCarrier = problem.Declare(api.ProblemNoLink, problem.Kind{
+		Meaning:           "The virtual IPs of a group would not work on a node, as without a carrier.",
+		EndangersFailover: true,
+	})
+	noFailover = problem.Declare("group-no-failover", problem.Kind{
+		Meaning:           "A running group would not fail over, or only with the help of an operator.",
+		EndangersFailover: true,
+	})
+)
+
 func (a *assessment) assessGroup(g api.GroupStatus) {
 	a.assessDiverged(g)
 	a.assessInterference(g)
@@ -49,7 +91,6 @@ func (a *assessment) assessGroup(g api.GroupStatus) {
 	}
 }
 
-// assessTransition reports a wanted group that is starting or stopping. That is critical if it follows a fault.
 func (a *assessment) assessBlocked(g api.GroupStatus) {
 	cause := causeOf(g)
 	for _, w := range g.Why {
@@ -58,6 +99,7 @@ func (a *assessment) assessBlocked(g api.GroupStatus) {
 		}
 	}
 	a.report(problem.Problem{
+		Code:     groupBlocked,
 		Level:    problem.Crit,
 		Headline: headline("%s is BLOCKED%s", g.Name, phrase.On(g.BlockedOn())),
 		Plural:   "are BLOCKED" + phrase.On(g.BlockedOn()),
@@ -75,6 +117,7 @@ func (a *assessment) assessFailed(g api.GroupStatus) {
 		fix = lines(retriesAutomatically, "to retry now: haven resource cleanup "+g.Name)
 	}
 	a.report(problem.Problem{
+		Code:     groupDown,
 		Level:    problem.Crit,
 		Headline: headline("%s has FAILED%s and is DOWN", g.Name, phrase.On(g.Owner)),
 		Plural:   "have FAILED and are DOWN",
@@ -92,10 +135,21 @@ func (a *assessment) assessTransition(g api.GroupStatus) {
 	phase := string(g.State) + phrase.On(g.Owner)
 	o := g.Outage
 	if o == nil {
-		a.report(problem.Problem{Level: problem.Warn, Headline: headline("%s is %s", g.Name, phase), Plural: "are " + phase, Cause: recoveryOf(g)})
+		a.report(problem.Problem{
+			Code:     groupChanging,
+			Level:    problem.Warn,
+			Headline: headline("%s is %s", g.Name, phase),
+			Plural:   "are " + phase,
+			Cause:    recoveryOf(g),
+		})
 		return
 	}
-	p := problem.Problem{Level: problem.Crit, Headline: headline("%s is DOWN and is %s", g.Name, phase), Plural: "are DOWN and are " + phase}
+	p := problem.Problem{
+		Code:     groupDown,
+		Level:    problem.Crit,
+		Headline: headline("%s is DOWN and is %s", g.Name, phase),
+		Plural:   "are DOWN and are " + phase,
+	}
 	switch {
 	case o.Lost:
 		p.Cause = "node " + o.Node + " was lost"
@@ -124,6 +178,8 @@ func (a *assessment) assessDegraded(g api.GroupStatus) {
 			state = "has FAILED"
 		}
 		a.report(problem.Problem{
+			Code:     resourceDegraded,
+			Subject:  problem.Subject{Resource: r.Name},
 			Level:    problem.Warn,
 			Headline: headline("%s/%s "+state+"%s", g.Name, r.Name, phrase.On(r.Node)),
 			Plural:   "are degraded" + phrase.On(r.Node),
@@ -161,12 +217,30 @@ func (a *assessment) assessNotRunning(g api.GroupStatus) {
 	if a.fencingOf(g.Owner) != nil {
 		fix = fmt.Sprintf("failover follows automatically as soon as %s is fenced", g.Owner)
 	}
-	p := problem.Problem{Level: problem.Crit, Headline: headline("%s is DOWN", g.Name), Plural: "are DOWN", Cause: causeOf(g), Output: outputOf(g), Fix: fix}
+	p := problem.Problem{
+		Code:     groupDown,
+		Level:    problem.Crit,
+		Headline: headline("%s is DOWN", g.Name),
+		Plural:   "are DOWN",
+		Cause:    causeOf(g),
+		Output:   outputOf(g),
+		Fix:      fix,
+	}
+	if a.isBetweenSteps(g) {
+		p.Code = groupChanging
+	}
 	if owner, ok := a.status.FindNode(g.Owner); ok && g.State == api.GroupUnknown && !owner.IsPresent() {
 		p.Headline = headline("%s has not failed over, and may still be running on %s", g.Name, g.Owner)
 		p.Plural = "have not failed over, and may still be running on " + g.Owner
 	}
 	a.report(p)
+}
+
+// isBetweenSteps reports whether a group that does not run is only waiting for the next step of an ordinary start or
+// a planned move, such as a hook or the start of its prerequisite.
+func (a *assessment) isBetweenSteps(g api.GroupStatus) bool {
+	isAbsent := func(n api.NodeStatus) bool { return !n.Witness && !n.IsPresent() }
+	return g.Outage == nil && !g.IsExcludedEverywhere() && !slices.ContainsFunc(a.status.Nodes, isAbsent)
 }
 
 // assessDiverged reports copies of the data with writes that the surviving copy does not have.
@@ -176,6 +250,8 @@ func (a *assessment) assessDiverged(g api.GroupStatus) {
 			return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond)
 		}
 		a.report(problem.Problem{
+			Code:     dataDiverged,
+			Subject:  problem.Subject{Node: p.Node},
 			Level:    problem.Warn,
 			Headline: headline("the data of %s on %s has diverged after a split brain", g.Name, p.Node),
 			Plural:   "have diverged data on " + p.Node + " after a split brain",
@@ -188,31 +264,43 @@ func (a *assessment) assessDiverged(g api.GroupStatus) {
 
 // assessMissingRequirements reports nodes that lack something that a running group needs.
 func (a *assessment) assessMissingRequirements(g api.GroupStatus) {
-	warn := func(singular, plural, cause, fix string) {
-		a.report(problem.Problem{Level: problem.Warn, Headline: headline("%s %s", g.Name, singular), Plural: plural, Cause: cause, Fix: fix})
+	warn := func(code problem.Code, node, singular, plural, cause, fix string) {
+		a.report(problem.Problem{
+			Code:     code,
+			Subject:  problem.Subject{Node: node},
+			Level:    problem.Warn,
+			Headline: headline("%s %s", g.Name, singular),
+			Plural:   plural,
+			Cause:    cause,
+			Fix:      fix,
+		})
 	}
 	for _, w := range g.Why {
 		if w.Code == placement.ReasonOldRequires {
-			warn("is not yet protected as configured", "are not yet protected as configured", w.Text,
+			warn(changePending, w.Node, "is not yet protected as configured", "are not yet protected as configured", w.Text,
 				"if this persists, bring that node back online")
 		}
 	}
 	if g.HasReason(placement.ReasonOldLine) {
 		state := "still running with the previous resource list" + phrase.On(g.Owner)
-		warn("is "+state, "are "+state, "", "if this persists, see which node it is waiting for: haven status --why")
+		warn(changePending, "", "is "+state, "are "+state, "", "if this persists, see which node it is waiting for: haven status --why")
 	}
 	for _, p := range mergeReasons(g.Why, placement.ReasonMissingDependency) {
 		state := "cannot run" + phrase.On(abbreviate(p.nodes))
-		warn(state, state, cmp.Or(p.cause, p.what), detectedAutomatically)
+		warn(cannotRun, firstOf(p.nodes), state, state, cmp.Or(p.cause, p.what), detectedAutomatically)
 	}
 	for _, p := range mergeReasons(g.Why, placement.ReasonNoLink) {
 		state := "would not work" + phrase.On(abbreviate(p.nodes))
-		a.report(problem.Problem{
-			Code: api.ProblemNoLink, Subject: problem.Subject{Node: p.nodes[0]}, Level: problem.Warn,
-			Headline: headline("%s %s", g.Name, state), Plural: state, Cause: cmp.Or(p.cause, p.what),
-			Fix: "check the cable and the switch port" + phrase.On(phrase.And(p.nodes)) + ": ip link",
-		})
+		fix := "check the cable and the switch port" + phrase.On(phrase.And(p.nodes)) + ": ip link"
+		warn(noCarrier, firstOf(p.nodes), state, state, cmp.Or(p.cause, p.what), fix)
 	}
+}
+
+func firstOf(nodes []string) string {
+	if len(nodes) == 0 {
+		return ""
+	}
+	return nodes[0]
 }
 
 const detectedAutomatically = "correct the cause; Haven detects that automatically"
@@ -227,7 +315,13 @@ func (a *assessment) assessFailover(g api.GroupStatus) {
 	i := slices.IndexFunc(g.Why, func(w api.Reason) bool {
 		return w.Code == placement.ReasonNoWatchdog || isDataReason(w)
 	})
-	p := problem.Problem{Level: problem.Warn, Headline: headline("%s cannot fail over", g.Name), Plural: "cannot fail over", Cause: g.Stranded}
+	p := problem.Problem{
+		Code:     noFailover,
+		Level:    problem.Warn,
+		Headline: headline("%s cannot fail over", g.Name),
+		Plural:   "cannot fail over",
+		Cause:    g.Stranded,
+	}
 	switch {
 	case i < 0 && g.ManualFailover:
 		p.Headline = headline("%s would not fail over automatically", g.Name)
@@ -279,6 +373,7 @@ func (a *assessment) assessStrayResources(g api.GroupStatus, unmanaged, undo str
 		}
 	}
 	p := problem.Problem{
+		Code:     activeElsewhere,
 		Level:    problem.Warn,
 		Headline: headline("%s is also active on %s", g.Name, abbreviate(nodes)),
 		Plural:   "are also active on " + abbreviate(nodes),
@@ -320,6 +415,7 @@ func (a *assessment) reportUnmanaged(p problem.Problem, undo string) {
 func (a *assessment) assessUnmanagedFailures(g api.GroupStatus, reason, undo string) {
 	if owner, ok := a.status.FindNode(g.Owner); ok && !owner.IsPresent() && a.status.Quorum {
 		a.reportUnmanaged(problem.Problem{
+			Code:     notRecovering,
 			Level:    problem.Warn,
 			Headline: headline("%s is not failing over from %s, which is %s", g.Name, g.Owner, owner.State),
 			Plural:   fmt.Sprintf("are not failing over from %s, which is %s", g.Owner, owner.State),
@@ -331,6 +427,7 @@ func (a *assessment) assessUnmanagedFailures(g api.GroupStatus, reason, undo str
 		return
 	}
 	a.reportUnmanaged(problem.Problem{
+		Code:     notRecovering,
 		Level:    problem.Warn,
 		Headline: headline("%s is %s%s and is not being recovered", g.Name, g.State, phrase.On(g.Owner)),
 		Plural:   fmt.Sprintf("are %s and are not being recovered", g.State),
@@ -358,6 +455,7 @@ func (a *assessment) assessFailures(g api.GroupStatus) {
 func (a *assessment) reportFailures(g api.GroupStatus, resource string) {
 	var nodes, causes []string
 	var outputs []api.Output
+	var newest int64
 	count := 0
 	for _, f := range g.Failures {
 		if f.Resource == resource {
@@ -365,16 +463,18 @@ func (a *assessment) reportFailures(g api.GroupStatus, resource string) {
 			causes = append(causes, f.Reason)
 			outputs = append(outputs, f.Output)
 			count += f.Count
+			newest = max(newest, f.Timestamp)
 		}
 	}
 	a.report(problem.Problem{
-		Code:     api.ProblemResourceFailed,
+		Code:     resourceFailed,
 		Subject:  problem.Subject{Resource: resource},
 		Level:    problem.Warn,
 		Headline: headline("%s/%s failed %s on %s", g.Name, resource, phrase.Times(count), abbreviate(nodes)),
 		Plural:   "had failures on " + abbreviate(nodes),
 		Cause:    attribute(nodes, causes),
 		Output:   attribute(nodes, outputs),
+		Since:    newest,
 		Fix:      fmt.Sprintf("correct the cause, then: haven resource cleanup %s/%s", g.Name, resource),
 	})
 }

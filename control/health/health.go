@@ -12,16 +12,25 @@ import (
 	"haven/problem"
 )
 
+var (
+	nodeRemoved   = declare("node-removed", "A node has been removed from the cluster, but its daemon is still running.")
+	nodeDuplicate = declare("node-duplicate", "Two machines have the same node name.")
+	daemonStuck   = declare("daemon-stuck", "The event loop of a daemon does not run.")
+	configPending = declare("config-pending", "A configuration is stored, and waits for voters before it becomes active.")
+)
+
 // Verdict is the rating of a status, with the problems and their fixes.
 type Verdict struct {
 	Level    problem.Level     `json:"level"`   // 0, 1 or 2
 	Summary  string            `json:"summary"` // one line, which quotes no other program
 	Problems []problem.Problem `json:"problems,omitempty"`
+	// Acknowledged has the problems that an operator has acknowledged. They are not in Problems, and do not count.
+	Acknowledged []Acknowledged `json:"acknowledged,omitempty"`
 }
 
 // Assess rates a node's view of the cluster, of its links and of its directors.
 // Operators' overrides (a stopped group, a node in standby, a ban) are
-// not problems. The worst problems come first.
+// not problems, unless they seem to be forgotten. The worst problems come first.
 func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	a := &assessment{status: s, links: links}
 	a.assessDuplicateNodes()
@@ -70,31 +79,53 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	a.assessGossip()
 	a.assessTiming(s)
 	a.assessPending()
+	a.subject = problem.Subject{}
+	a.assessForgotten()
 	a.addRisks()
 	return Verdict{}.With(s, a.problems)
 }
 
 // With returns h, a verdict on s, with more problems added.
 func (h Verdict) With(s api.Status, more []problem.Problem) Verdict {
-	h.Problems = slices.Concat(h.Problems, more)
-	for i, p := range h.Problems {
-		h.Problems[i] = p.Fit()
+	h.Problems = slices.Clone(h.Problems)
+	h.Acknowledged = slices.Clone(h.Acknowledged)
+	for _, p := range more {
+		if ack, ok := s.AcknowledgementOf(p); ok {
+			h.Acknowledged = append(h.Acknowledged, Acknowledged{Problem: p.Fit(), Acknowledgement: ack})
+		} else {
+			h.Problems = append(h.Problems, p.Fit())
+		}
 	}
 	slices.SortStableFunc(h.Problems, func(x, y problem.Problem) int { return int(y.Level) - int(x.Level) })
 	if len(h.Problems) > 0 {
 		h.Level = h.Problems[0].Level
 	}
 	h.Summary = summary(s, h.Problems)
+	if len(h.Acknowledged) > 0 {
+		h.Summary = h.summaryWithAcknowledged()
+	}
 	return h
 }
 
 // About restricts the verdict on s to some groups. Of the other problems it keeps only critical ones
 // that belong to no group, and those that endanger a failover of these groups.
 func (h Verdict) About(s api.Status, groups []string) Verdict {
-	return Verdict{}.With(s, slices.DeleteFunc(slices.Clone(h.Problems), func(p problem.Problem) bool {
+	return Verdict{}.With(s, slices.DeleteFunc(h.All(), func(p problem.Problem) bool {
 		return !slices.Contains(groups, p.Group) && (p.Group != "" || p.Level != problem.Crit) && !isRiskOf(s, groups, p)
 	}))
 }
+
+// declare declares a code with the usual delays.
+func declare(code problem.Code, meaning string) problem.Code {
+	return problem.Declare(code, problem.Kind{Meaning: meaning})
+}
+
+const (
+	// shortHold is the Hold of a problem whose end is certain at once.
+	shortHold = 2 * time.Second
+	// plannedDelay is the Delay of what belongs to a planned change, and matters only if it does not end.
+	plannedDelay = 5 * time.Minute
+)
 
 // assessment collects the problems of one status.
 type assessment struct {
@@ -108,14 +139,7 @@ type assessment struct {
 func (a *assessment) report(p problem.Problem) {
 	p.Group = cmp.Or(p.Group, a.subject.Group)
 	p.Node = cmp.Or(p.Node, a.subject.Node)
-	p.Peer = cmp.Or(p.Peer, a.subject.Peer)
-	p.Part = cmp.Or(p.Part, a.subject.Part)
 	a.problems = append(a.problems, p)
-}
-
-// add is report for a problem that its headline explains.
-func (a *assessment) add(l problem.Level, headline, fix string) {
-	a.report(problem.Problem{Level: l, Headline: headline, Fix: fix})
 }
 
 // unit returns the systemd unit of the daemon that has made the status.
@@ -126,6 +150,8 @@ func (a *assessment) assessRemoval() {
 	for _, name := range a.status.Removed {
 		if name == a.status.Node {
 			a.report(problem.Problem{
+				Code:     nodeRemoved,
+				Subject:  problem.Subject{Node: name},
 				Level:    problem.Crit,
 				Headline: headline("%s has been removed from the cluster", name),
 				Impact:   lines("havend exits when all resources have stopped", a.runsHere()),
@@ -134,6 +160,8 @@ func (a *assessment) assessRemoval() {
 			continue
 		}
 		a.report(problem.Problem{
+			Code:     nodeRemoved,
+			Subject:  problem.Subject{Node: name},
 			Level:    problem.Warn,
 			Headline: headline("node %s has been removed from the cluster, but havend is still running there", name),
 			Impact:   "it may still be running groups",
@@ -146,6 +174,8 @@ func (a *assessment) assessRemoval() {
 func (a *assessment) assessDuplicateNodes() {
 	for _, name := range a.status.DuplicateNodes {
 		a.report(problem.Problem{
+			Code:     nodeDuplicate,
+			Subject:  problem.Subject{Node: name},
 			Level:    problem.Crit,
 			Headline: headline("two machines are called %s", name),
 			Impact:   "the cluster ignores one of them",
@@ -160,6 +190,8 @@ func (a *assessment) assessStuck() {
 		return
 	}
 	a.report(problem.Problem{
+		Code:     daemonStuck,
+		Subject:  problem.Subject{Node: s.Node},
 		Level:    problem.Crit,
 		Headline: headline("havend on %s has been stuck for %s", s.Node, milliseconds(s.Stuck)),
 		Impact:   "it sends no heartbeats, and the rest of this status is stale",
@@ -177,6 +209,7 @@ func (a *assessment) assessPending() {
 		cause = lines(cause, "missing: "+strings.Join(missing, ", "))
 	}
 	a.report(problem.Problem{
+		Code:     configPending,
 		Level:    problem.Warn,
 		Headline: headline("configuration %s is stored, but not active yet", a.status.Pending),
 		Cause:    cause,

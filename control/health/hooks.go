@@ -2,15 +2,24 @@ package health
 
 import (
 	"fmt"
+	"time"
 
 	"haven/cluster/api"
 	"haven/problem"
 )
 
+var hookFailed = problem.Declare("hook-failed", problem.Kind{
+	Meaning: "The last run of a hook has failed.",
+	Delay:   3 * time.Second,
+	Hold:    shortHold,
+})
+
 // assessHooks reports the hooks of a group whose last run has failed.
 func (a *assessment) assessHooks(g api.GroupStatus) {
 	for _, f := range g.HookFailures {
 		a.report(problem.Problem{
+			Code:     hookFailed,
+			Subject:  problem.Subject{Node: f.Node, Part: string(f.Hook)},
 			Level:    problem.Warn,
 			Headline: headline("hook %s of group %s has failed on %s", f.Hook, g.Name, f.Node),
 			Plural:   fmt.Sprintf("have a failed %s hook on %s", f.Hook, f.Node),

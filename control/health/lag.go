@@ -7,6 +7,15 @@ import (
 	"haven/problem"
 )
 
+var (
+	stateStalled = declare("state-stalled",
+		"A majority does not store updates of the cluster state, so nothing can be decided.")
+	nodeLagging = problem.Declare("node-lagging", problem.Kind{
+		Meaning: "A node answers heartbeats, but does not keep up with the cluster state.",
+		Delay:   problem.CritDelay,
+	})
+)
+
 // assessLag reports a stalled log, and the nodes that lag behind it.
 func (a *assessment) assessLag() {
 	s := a.status
@@ -16,6 +25,7 @@ func (a *assessment) assessLag() {
 			fix = a.lagFix(s.Behind[0])
 		}
 		a.report(problem.Problem{
+			Code:     stateStalled,
 			Level:    problem.Crit,
 			Headline: "replication of the cluster state has stalled",
 			Cause:    "a majority of the nodes is not storing updates",
@@ -26,6 +36,7 @@ func (a *assessment) assessLag() {
 	for _, n := range s.Behind {
 		a.subject = problem.Subject{Node: n}
 		a.report(problem.Problem{
+			Code:     nodeLagging,
 			Level:    problem.Warn,
 			Headline: headline("node %s is lagging behind the cluster state", n),
 			Plural:   "are lagging behind the cluster state",

@@ -12,6 +12,11 @@ import (
 	"haven/problem"
 )
 
+var (
+	linkDown    = declare("link-down", "A link between two nodes is down.")
+	mtuMismatch = declare("link-mtu", "A link loses packets that are within the MTU.")
+)
+
 // Link is one path to one other node.
 type Link struct {
 	Peer      string        `json:"peer"`
@@ -137,6 +142,7 @@ func (l Link) Problem() problem.Problem {
 		state = "is down"
 	}
 	return problem.Problem{
+		Code:     linkDown,
 		Level:    problem.Warn,
 		Headline: headline("link %d to %s (%s - %s) "+state, l.Link, l.Peer, l.Local, l.Remote),
 		Cause:    cause,
@@ -146,10 +152,15 @@ func (l Link) Problem() problem.Problem {
 
 func (a *assessment) assessDownLinks() {
 	for _, l := range DownLinks(a.status, a.links) {
-		a.subject = problem.Subject{Part: fmt.Sprintf("link %d to %s", l.Link, l.Peer), Peer: l.Peer}
-		a.report(l.Problem())
+		p := l.Problem()
+		p.Subject = l.subject(a.status.Node)
+		a.report(p)
 	}
-	a.subject = problem.Subject{}
+}
+
+// subject returns the subject of a link of this node. It is the same at both ends, so that only one of them alerts.
+func (l Link) subject(self string) problem.Subject {
+	return problem.Subject{Node: min(self, l.Peer), Peer: max(self, l.Peer), Part: "link-" + strconv.Itoa(l.Link)}
 }
 
 // assessMTU reports links that lose large packets. It merges peers with the same limits.
@@ -168,6 +179,13 @@ func (a *assessment) assessMTU() {
 	}
 	for _, l := range reported {
 		what, fix := l.Explain()
-		a.report(problem.Problem{Level: problem.Warn, Headline: headline("MTU mismatch on link %d (%s)", l.Link, l.Local), Cause: what, Fix: fix})
+		a.report(problem.Problem{
+			Code:     mtuMismatch,
+			Subject:  problem.Subject{Node: a.status.Node, Part: fmt.Sprintf("link-%d/%d", l.Link, l.PathMTU)},
+			Level:    problem.Warn,
+			Headline: headline("MTU mismatch on link %d (%s)", l.Link, l.Local),
+			Cause:    what,
+			Fix:      fix,
+		})
 	}
 }

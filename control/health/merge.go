@@ -31,7 +31,7 @@ func Merge(problems []problem.Problem) []problem.Problem {
 // they stay apart until there are too many.
 func findSet(sets [][]problem.Problem, p problem.Problem) int {
 	if p.Plural == "" {
-		return -1
+		return slices.IndexFunc(sets, func(set []problem.Problem) bool { return areParts(set[0], p) })
 	}
 	var similar []int
 	for i, set := range sets {
@@ -52,6 +52,11 @@ func findSet(sets [][]problem.Problem, p problem.Problem) int {
 	return -1
 }
 
+// areParts reports whether two problems are about parts of one thing, such as servers of a director, and share a headline.
+func areParts(p, q problem.Problem) bool {
+	return p.Code == serverDown && q.Code == serverDown && p.Resource == q.Resource
+}
+
 // nameOf returns the group or node that a problem is about.
 func nameOf(p problem.Problem) string { return cmp.Or(p.Group, p.Node) }
 
@@ -69,6 +74,12 @@ func combine(set []problem.Problem) problem.Problem {
 		outputs = append(outputs, x.Output)
 		impacts = append(impacts, x.Impact)
 		fixes = append(fixes, x.Fix)
+	}
+
+	if p.Plural == "" {
+		p.Cause = lines(truncate(causes)...)
+		p.Output = truncateOutputs(outputs)
+		return p
 	}
 
 	// Plural is part of the format, so that it is not shortened like a name.
@@ -103,4 +114,15 @@ func attribute[T ~string](names []string, texts []T) T {
 		}
 	}
 	return T(lines(truncate(all)...))
+}
+
+// truncateOutputs returns the first few outputs, one to a line.
+func truncateOutputs(outputs []api.Output) api.Output {
+	var texts []string
+	for _, output := range outputs {
+		if output != "" {
+			texts = append(texts, string(output))
+		}
+	}
+	return api.Output(lines(truncate(texts)...))
 }

@@ -11,6 +11,40 @@ import (
 	"haven/problem"
 )
 
+var (
+	nodeOffline = problem.Declare("node-offline", problem.Kind{
+		Meaning: "A node does not answer heartbeats.",
+		Delay:   problem.AtOnce,
+		Hold:    shortHold,
+	})
+	nodeFenced = problem.Declare("node-fenced", problem.Kind{
+		Meaning: "A node was fenced or declared lost, and has not rejoined.",
+		Delay:   problem.AtOnce,
+		Hold:    shortHold,
+	})
+	nodeRestarting = problem.Declare("node-restarting", problem.Kind{
+		Meaning: "The daemon of a node keeps restarting.",
+		Delay:   problem.AtOnce,
+	})
+	nodeShutDown = problem.Declare("node-shut-down", problem.Kind{
+		Meaning: "A node has shut down cleanly, or is doing so.",
+		Hold:    shortHold,
+	})
+	nodeJoining = problem.Declare("node-joining", problem.Kind{
+		Meaning: "A node has not joined the cluster yet.",
+		Hold:    shortHold,
+	})
+	nodeRejected = problem.Declare("node-rejected", problem.Kind{
+		Meaning: "A node is up, but its packets are rejected, as after a change of the key.",
+		Hold:    shortHold,
+	})
+	nodeUnarmed     = declare("node-unarmed", "A node has not armed the watchdog that the configuration requires.")
+	noPing          = declare("node-no-ping", "A node reaches none of the ping hosts, so no group fails over to it.")
+	clockOffset     = declare("node-clock", "The clock of a node differs from that of the coordinator.")
+	standbyByScript = declare("standby-by-script", "A script has put a node in standby because of a failure.")
+	orphansRunning  = declare("orphans-running", "Resources of a group that is no longer configured could not be stopped.")
+)
+
 // NodeState describes a node for display. It returns "" for a node that is simply online.
 func NodeState(n api.NodeStatus) string {
 	var words []string
@@ -121,6 +155,7 @@ func MissingVoters(s api.Status) []string {
 func (a *assessment) assessOrphans(n api.NodeStatus) {
 	if len(n.Leftovers) > 0 {
 		a.report(problem.Problem{
+			Code:     orphansRunning,
 			Level:    problem.Crit,
 			Headline: headline("failed to stop %s on %s", abbreviate(n.Leftovers), n.Name),
 			Impact:   "the active configuration has no such group, so nothing prevents a second start; do not start it elsewhere",
@@ -139,6 +174,7 @@ func unreachableFix(node string) string {
 func (a *assessment) assessNode(n api.NodeStatus) {
 	if n.NoPing {
 		a.report(problem.Problem{
+			Code:     noPing,
 			Level:    problem.Warn,
 			Headline: headline("node %s cannot reach any ping host", n.Name),
 			Plural:   "cannot reach any ping host",
@@ -148,6 +184,7 @@ func (a *assessment) assessNode(n api.NodeStatus) {
 	}
 	if n.Unarmed && n.IsPresent() {
 		a.report(problem.Problem{
+			Code:     nodeUnarmed,
 			Level:    problem.Warn,
 			Headline: headline("node %s has not armed the required watchdog", n.Name),
 			Plural:   "have not armed the required watchdog",
@@ -161,12 +198,14 @@ func (a *assessment) assessNode(n api.NodeStatus) {
 	case a.rejectedNode(n):
 	case n.Forgotten && !n.IsPresent():
 		a.reportAbsent(n, problem.Problem{
+			Code:     nodeFenced,
 			Headline: headline("node %s was declared lost and has not rejoined", n.Name),
 			Plural:   "were declared lost and have not rejoined",
 			Fix:      lines("to bring it back, "+runOn(n.Name, startDaemon), "or remove it from the configuration: haven configure apply FILE"),
 		})
 	case n.Fenced && !n.IsPresent():
 		a.report(problem.Problem{
+			Code:     nodeFenced,
 			Level:    problem.Warn,
 			Headline: headline("node %s was fenced and has not rejoined", n.Name),
 			Plural:   "were fenced and have not rejoined",
@@ -182,6 +221,7 @@ func (a *assessment) assessMembership(n api.NodeStatus) {
 	switch n.State {
 	case api.NodeRestarting:
 		a.reportAbsent(n, problem.Problem{
+			Code:     nodeRestarting,
 			Headline: headline("havend on %s keeps restarting (%s within a minute)", n.Name, phrase.Times(n.Starts)),
 			Plural:   "keep restarting havend",
 			Output:   n.Ended,
@@ -192,17 +232,24 @@ func (a *assessment) assessMembership(n api.NodeStatus) {
 		a.assessOffline(n)
 	case api.NodeLeft:
 		a.reportAbsent(n, problem.Problem{
+			Code:     nodeShutDown,
 			Headline: headline("node %s has shut down", n.Name),
 			Plural:   "have shut down",
 			Fix:      lines("power on "+n.Name, "if only havend was stopped, "+runOn(n.Name, startDaemon)),
 		})
 	case api.NodeLeaving:
-		a.report(problem.Problem{Level: problem.Warn, Headline: headline("node %s is shutting down", n.Name), Plural: "are shutting down"})
+		a.report(problem.Problem{
+			Code:     nodeShutDown,
+			Level:    problem.Warn,
+			Headline: headline("node %s is shutting down", n.Name),
+			Plural:   "are shutting down",
+		})
 	case api.NodePending:
 		if NotFormed(a.status) {
 			return // every node is pending then
 		}
 		a.reportAbsent(n, problem.Problem{
+			Code:     nodeJoining,
 			Headline: headline("node %s is reachable, but has not joined the cluster yet", n.Name),
 			Plural:   "are reachable, but have not joined the cluster yet",
 			Fix:      "if this persists, " + runOn(n.Name, "journalctl -u havend"),
@@ -219,6 +266,7 @@ func (a *assessment) assessClock(n api.NodeStatus) {
 		}
 		off := time.Duration(max(n.ClockAhead, -n.ClockAhead)) * time.Millisecond
 		a.report(problem.Problem{
+			Code:     clockOffset,
 			Level:    problem.Warn,
 			Headline: headline("the clock of node %s is %s "+way+" that of %s", n.Name, phrase.Duration(off.Round(time.Second)), a.status.Coordinator),
 			Plural:   "have clocks that differ from that of " + a.status.Coordinator,
@@ -239,6 +287,7 @@ func (a *assessment) rejectedNode(n api.NodeStatus) bool {
 	}
 	what, fix := explainLinks(a.links, n.Name)
 	a.report(problem.Problem{
+		Code:     nodeRejected,
 		Level:    problem.Warn,
 		Headline: headline("node %s is up, but cannot rejoin", n.Name),
 		Plural:   "are up, but cannot rejoin",
@@ -250,7 +299,14 @@ func (a *assessment) rejectedNode(n api.NodeStatus) bool {
 
 // assessOffline reports a silent node, with the cause if it is known.
 func (a *assessment) assessOffline(n api.NodeStatus) {
-	p := problem.Problem{Headline: headline("node %s is OFFLINE", n.Name), Plural: "are OFFLINE"}
+	p := problem.Problem{
+		Code:     nodeOffline,
+		Headline: headline("node %s is OFFLINE", n.Name),
+		Plural:   "are OFFLINE",
+	}
+	if n.Boot == "" {
+		p.Code = nodeJoining // it has never been heard: machines are set up one after the other
+	}
 	p.Cause, p.Fix = a.explainSilence([]string{n.Name})
 	if n.Ended != "" {
 		p.Cause = "havend has exited with an error"
@@ -280,6 +336,7 @@ func (a *assessment) assessAutomaticStandby(n api.NodeStatus) {
 		return
 	}
 	a.report(problem.Problem{
+		Code:     standbyByScript,
 		Level:    problem.Warn,
 		Headline: headline("node %s was put in standby by a script", n.Name),
 		Cause:    "a check, hook or resource script ran haven node standby --or, in place of stopping the old cluster manager",

@@ -1,9 +1,17 @@
 package health
 
-import "haven/cluster/api"
+import (
+	"time"
+
+	"haven/cluster/api"
+	"haven/problem"
+)
 
 // ActiveOrder is an operator's order that is still in force.
 type ActiveOrder struct {
+	Verb    api.Verb        // empty for a ban or an order about a server
+	Subject problem.Subject // its group or node, if it has a Verb
+
 	Text      string // what was ordered
 	Expiry    string // how it expires, printed after By; often empty
 	By        string // empty: not known any more
@@ -19,6 +27,8 @@ func ActiveOrders(s api.Status) []ActiveOrder {
 	}
 	addOrder := func(v api.Verb, group, node, text string) {
 		add(s.OrderedBy[api.OrderKey(v, group, node)], api.Order{Verb: v, Group: group, Node: node}.Undo(), text)
+		all[len(all)-1].Verb = v
+		all[len(all)-1].Subject = problem.Subject{Group: group, Node: node}
 	}
 	for _, n := range s.Nodes {
 		if n.State == api.NodeStandby || n.Standby {
@@ -93,4 +103,42 @@ func PastParticiple(v api.Verb) string {
 		return "disabled"
 	}
 	return string(v) + "d"
+}
+
+// forgottenAfter is how long an order that takes redundancy away may last before it is a warning.
+const forgottenAfter = 4 * time.Hour
+
+var (
+	standbyForgotten     = declare("standby-forgotten", "A node has been in standby for four hours.")
+	maintenanceForgotten = declare("maintenance-forgotten",
+		"The cluster, a node or a group has been in maintenance, or a group unmanaged, for four hours.")
+)
+
+// assessForgotten warns of a standby or maintenance that has outlasted any ordinary work.
+func (a *assessment) assessForgotten() {
+	for _, o := range ActiveOrders(a.status) {
+		lasted := time.Duration(a.status.Timestamp-o.Timestamp) * time.Millisecond
+		if o.Timestamp == 0 || lasted < forgottenAfter {
+			continue
+		}
+		p := problem.Problem{
+			Subject:  o.Subject,
+			Level:    problem.Warn,
+			Headline: headline("%s %d hours ago", o.Text, int(lasted.Hours())),
+			Since:    o.Timestamp,
+		}
+		switch o.Verb {
+		case api.OrderStandby:
+			p.Code = standbyForgotten
+			p.Impact = "no group fails over to it"
+		case api.OrderMaintenance, api.OrderUnmanage:
+			p.Code = maintenanceForgotten
+			p.Part = string(o.Verb)
+			p.Impact = "Haven does not recover from failures there"
+		default:
+			continue
+		}
+		p.Fix = lines(o.Undo, "or, if it is meant to last, acknowledge this; see haven problem ack --help")
+		a.report(p)
+	}
 }

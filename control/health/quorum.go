@@ -12,6 +12,22 @@ import (
 	"haven/problem"
 )
 
+var (
+	noQuorum = problem.Declare("quorum-lost", problem.Kind{
+		Meaning: "A node is without quorum, so it starts no group.",
+		Hold:    shortHold,
+	})
+	notFormed = problem.Declare("cluster-not-formed", problem.Kind{
+		Meaning: "A new cluster is waiting for its nodes.",
+		Delay:   problem.WarnDelay,
+		Hold:    shortHold,
+	})
+	runningAlone = problem.Declare("running-alone", problem.Kind{
+		Meaning: "One node of a pair is running without its peer.",
+		Hold:    shortHold,
+	})
+)
+
 // NotFormed reports whether there has never been a cluster, as far as the node
 // knows.
 func NotFormed(s api.Status) bool { return s.Waiting != "" && s.Index == 0 }
@@ -22,6 +38,8 @@ func (a *assessment) assessQuorum() {
 	case NotFormed(s):
 		causes, fix := a.explainSilence(s.Unreachable)
 		a.report(problem.Problem{
+			Code:     notFormed,
+			Subject:  problem.Subject{Node: s.Node},
 			Level:    problem.Crit,
 			Headline: "the cluster has not formed yet",
 			Cause:    lines(s.Waiting, causes),
@@ -29,6 +47,8 @@ func (a *assessment) assessQuorum() {
 		})
 	case !s.Quorum:
 		p := problem.Problem{
+			Code:     noQuorum,
+			Subject:  problem.Subject{Node: s.Node},
 			Level:    problem.Crit,
 			Headline: headline("%s is without quorum", s.Node),
 			Cause:    s.Waiting,
@@ -153,6 +173,7 @@ func (a *assessment) assessRunningAlone() {
 		return
 	}
 	a.report(problem.Problem{
+		Code:     runningAlone,
 		Level:    problem.Warn,
 		Headline: headline("%s is running without its peer", s.Coordinator),
 		Impact:   "there is no failover, and changes are stored only on " + s.Coordinator,

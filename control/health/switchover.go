@@ -68,6 +68,7 @@ func (a *assessment) assessSwitchover(g api.GroupStatus) {
 		fix = lines(fix, "to cancel the move: "+cancel)
 	}
 	a.report(problem.Problem{
+		Code:     groupChanging,
 		Level:    problem.Warn,
 		Headline: headline("%s is waiting to move from %s to %s", g.Name, g.Owner, s.Successor),
 		Plural:   "are waiting to move from " + g.Owner + " to " + s.Successor,

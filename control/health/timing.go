@@ -12,6 +12,8 @@ import (
 	"haven/problem"
 )
 
+var timingPending = declare("timing-pending", "A change of `keepalive` and `deadtime` is waiting for a node that is offline.")
+
 // TimingChange describes the change of keepalive and deadtime that is in progress in s; s.Timing must
 // not be nil. away lists the nodes that it waits for and that are not in contact.
 func TimingChange(s api.Status) (text string, away []string) {
@@ -38,6 +40,7 @@ func (a *assessment) assessTiming(s api.Status) {
 	}
 	if text, away := TimingChange(s); len(away) > 0 {
 		a.report(problem.Problem{
+			Code:     timingPending,
 			Level:    problem.Warn,
 			Headline: headline("the change of keepalive and deadtime is waiting for %s", abbreviate(away)),
 			Cause:    text,

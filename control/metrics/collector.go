@@ -9,6 +9,7 @@ import (
 	"haven/cluster/api"
 	"haven/control/health"
 	"haven/director/status"
+	"haven/problem"
 )
 
 // family describes one metric.
@@ -37,8 +38,12 @@ func counter(name, help string, labels ...string) *family {
 }
 
 var (
-	buildInfo = gauge("build_info", "Always 1, labelled with the version of the daemon.", "version", "cluster", "node")
-	verdict   = gauge("health", "Cluster health as in haven status: 0 OK, 1 WARN, 2 CRIT (a group is down, or quorum is lost).")
+	buildInfo    = gauge("build_info", "Always 1, labelled with the version of the daemon.", "version", "cluster", "node")
+	verdict      = gauge("health", "Cluster health as in haven status: 0 OK, 1 WARN, 2 CRIT (a group is down, or quorum is lost).")
+	problemLevel = gauge("problem", "Level of each problem in haven status that is not acknowledged: 1 WARN, 2 CRIT.",
+		"code", "group", "resource", "node", "peer", "part")
+	problemAcknowledged = gauge("problem_acknowledged", "Level of each problem that an operator has acknowledged.",
+		"code", "group", "resource", "node", "peer", "part")
 
 	quorum        = gauge("cluster_quorum", "1 if this node has quorum.")
 	alone         = gauge("cluster_alone", "1 if one node of a two-node cluster is running without its peer.")
@@ -235,7 +240,7 @@ func (c *collector) collectCluster(put emitter, links []health.Link, directors [
 	s := c.source.Status()
 	put(buildInfo, 1, c.source.Version, s.Cluster, s.Node)
 	assessed := health.Assess(s, links, directors...)
-	put(verdict, float64(assessed.Level))
+	collectVerdict(put, assessed)
 	put(quorum, boolValue(s.Quorum))
 	put(alone, boolValue(s.Alone))
 	if s.Coordinator != "" {
@@ -271,6 +276,23 @@ func (c *collector) collectCluster(put emitter, links []health.Link, directors [
 	}
 
 	c.collectGroups(put, s, assessed)
+}
+
+func collectVerdict(put emitter, v health.Verdict) {
+	put(verdict, float64(v.Level))
+	exported := map[problem.Key]bool{}
+	export := func(f *family, p problem.Problem) {
+		if !exported[p.Key()] { // the worst come first, and a repeated sample would be an error
+			exported[p.Key()] = true
+			put(f, float64(p.Level), string(p.Code), p.Group, p.Resource, p.Node, p.Peer, p.Part)
+		}
+	}
+	for _, p := range v.Problems {
+		export(problemLevel, p)
+	}
+	for _, x := range v.Acknowledged {
+		export(problemAcknowledged, x.Problem)
+	}
 }
 
 func (c *collector) collectGroups(put emitter, s api.Status, assessed health.Verdict) {

@@ -159,6 +159,7 @@ func withTimeout(d time.Duration, h func(http.ResponseWriter, *http.Request)) ht
 // Report returns what GET /v1/status answers.
 func (s *Server) Report() control.Report {
 	status := s.daemon.Status()
+	status.Timestamp = s.now().UnixMilli()
 	links := s.daemon.Links()
 	directors := s.daemon.Directors()
 	if links == nil {
@@ -171,8 +172,7 @@ func (s *Server) Report() control.Report {
 			status.Groups[i].Line = api.Output(redact.HidePasswords(line))
 		}
 	}
-	return control.Report{Status: withDirectorDetails(status, directors), Timestamp: s.now().UnixMilli(), Links: links,
-		Health: h}
+	return control.Report{Status: withDirectorDetails(status, directors), Links: links, Health: h}
 }
 
 // History returns the journal sorted by time: decisions made while this node was offline arrive late.

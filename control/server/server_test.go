@@ -61,7 +61,9 @@ func TestStatus(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !reflect.DeepEqual(r.Status, healthy()) {
+	want := healthy()
+	want.Timestamp = controltest.Now.UnixMilli()
+	if !reflect.DeepEqual(r.Status, want) {
 		t.Errorf("status changed in transit: %+v", r.Status)
 	}
 	if r.Timestamp != controltest.Now.UnixMilli() || len(r.Links) != 1 || r.Links[0] != link || r.Health.Level != problem.OK {

@@ -67,11 +67,11 @@ func TestEachEventIsReportedOnce(t *testing.T) {
 		c.once("group/starts/info group=web node=n1 by ")
 
 		c.ok("n1", "resource", "move", "web", "n2")
-		c.once("order/order/info group=web", "group/moved/warn group=web node=n2 by ")
+		c.once("order/order/info group=web", "group/moved/info group=web node=n2 by ")
 
 		c.Lab.Node("n2").PowerCut()
 		c.runsOn("n1", c.others("n2")...)
-		c.once("node/lost/error group= node=n2 by ", "group/moved/warn group=web node=n1 by ")
+		c.once("node/lost/error group= node=n2 by ", "group/moved/info group=web node=n1 by ")
 
 		c.boot("n2")
 		c.formed()
@@ -93,14 +93,14 @@ func TestLossOfTheCoordinatorIsReported(t *testing.T) {
 		c.runsOn("n1", shape.all()...)
 		c.Lab.Node("n1").PowerCut()
 		c.runsOn("n2", c.others("n1")...)
-		c.once("group/moved/warn group=web node=n2 by ")
+		c.once("group/moved/info group=web node=n2 by ")
 		if lines := c.alerts("node/lost/error group= node=n1 "); len(lines) != 1 {
 			t.Errorf("the loss was reported %d times: %q", len(lines), lines)
 		}
 	})
 }
 
-// Fencing causes one alert when it starts and one when it succeeds.
+// Fencing is a step in the incident of a lost node.
 func TestFencingIsReported(t *testing.T) {
 	inShapes(t, []topology{andWitness, threeNodes}, func(t *testing.T, shape topology) {
 		c := begin(t, shape, options{
@@ -110,16 +110,8 @@ func TestFencingIsReported(t *testing.T) {
 		c.formed()
 		c.runsOn("n1", shape.all()...)
 		c.Lab.Node("n1").PowerCut()
-		c.once("fencing/fenced/warn group= node=n1 by ", "group/moved/warn group=web node=n2 by ")
-		started := 0
-		for _, line := range c.alerts("fencing/fencing/warn group= node=") {
-			if strings.Contains(line, ": fencing n1: ") {
-				started++
-			}
-		}
-		if started != 1 {
-			t.Errorf("the start of fencing was reported %d times: %q", started, c.alerts("fencing/"))
-		}
+		c.once("fencing/fenced/info group= node=n1 by ", "group/moved/info group=web node=n2 by ")
+		c.once("fencing/decided/info group=", "node/lost/error group= node=n1 by ")
 	})
 }
 
@@ -131,14 +123,9 @@ func TestAFailureIsReportedOnce(t *testing.T) {
 	c.runsOn("n1", threeNodes.nodes...)
 	pid := c.pid("n1", "web")
 	c.must(second(c.Lab.Node("n1").Run(5*time.Second, "/bin/sh", "-c", "kill -9 "+pid)))
-	c.once("group/failed/error group=web node=n1 by ")
-	c.soon("the recovery is reported", func() error {
-		lines := c.alerts("group/")
-		if !slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, ": RESOLVED: ") }) {
-			return fmt.Errorf("not in %q", lines)
-		}
-		return nil
-	})
+	c.once("group/failed/info group=web node=n1 by ", "group/problem/warn group=web ")
+	c.ok("n1", "resource", "cleanup", "web")
+	c.once("group/resolved/info group=web ")
 	c.runsOn("n1", threeNodes.nodes...)
 }
 

@@ -64,6 +64,8 @@ func (l *harness) audit() error {
 		err = l.auditMajority()
 	case choice == 3 && hasSpareVote:
 		err = l.auditAbsentVoter()
+	case choice == 4 && healthy:
+		err = auditAlerts(l)
 	default:
 		err = l.auditFailover(pick(random, l.members))
 	}
@@ -80,12 +82,13 @@ func (l *harness) restoreHealth() error {
 	}
 
 	total := l.watcher.stopwatch()
+	lasting := lastingProblems{}
 	sinceFix := l.watcher.stopwatch()
 	var sinceFalseOK func() time.Duration // time since a false OK was first seen; nil while there is none
 	healthyPolls := 0
 	for process.Pause(l.ctx, pollInterval) == nil {
 		v := l.fetchStatus()
-		if err := v.checkHeadlines(); err != nil {
+		if err := errors.Join(v.checkHeadlines(), v.checkKeys(), lasting.check(l, v)); err != nil {
 			return err
 		}
 		if len(v.problems) > 0 {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -130,6 +131,8 @@ check = { type = "http", port = %[3]d, path = "/", interval = "1s", timeout = "2
 monitor = { interval = "1s" }
 `, g.name(), g.command(dir), g.address().Port())
 	}
+
+	fmt.Fprintf(&b, "\n[alerts.log]\nexec = [\"/bin/sh\", \"-c\", %q]\n", "cat >>"+filepath.Join(dir, alertLog))
 
 	if f.large {
 		for range 1000 {

@@ -22,6 +22,7 @@ type admission struct {
 
 	coldStarted   []string // nodes admitted in this term with nothing running; see decideOutage
 	outageDecided bool
+	wasStopped    bool // the whole cluster was stopped by order when this term began
 }
 
 // welcome is a raft id given to one start of a node's daemon.
@@ -390,6 +391,7 @@ func (ad *admission) decideOutage() {
 	if ad.outageDecided {
 		return
 	}
+	ad.wasStopped = ad.wasStopped || c.log.State.Stop != nil // the last node's admission ends the stop
 	var present []string
 	waits := false
 	for _, n := range c.consensus.NodeNames() {
@@ -414,7 +416,7 @@ func (ad *admission) decideOutage() {
 			since = max(since, n.Timestamp)
 		}
 	}
-	r := &state.OutageRecord{Reason: "the whole cluster was down"}
+	r := &state.OutageRecord{Reason: "the whole cluster was down", Planned: ad.wasStopped}
 	if since > 0 && since < c.lead.ElectedAt.Wall { // a clock may be wrong after a boot
 		r.Since = since
 		r.Reason += " for up to " + phrase.Duration(time.Duration(c.lead.ElectedAt.Wall-since)*time.Millisecond)

@@ -18,10 +18,6 @@ import (
 // failover that may not work is better than none.
 
 var (
-	startFailed = problem.Declare("start-failed", problem.Kind{
-		Meaning:           "The last start of a resource on a group's standby has failed, and nobody has cleaned that up.",
-		EndangersFailover: true,
-	})
 	inspectionHangs = problem.Declare("inspection-hangs", problem.Kind{
 		Meaning:           "A group's standby cannot tell whether it has the programs and devices that the agents need.",
 		EndangersFailover: true,
@@ -62,7 +58,7 @@ func failureRisks(g *state.Group, node string) (risks []problem.Problem) {
 			continue
 		}
 		risks = append(risks, problem.Problem{
-			Code:     startFailed,
+			Code:     api.ProblemStartFailed,
 			Subject:  problem.Subject{Group: name, Resource: f.Resource, Node: node},
 			Headline: fmt.Sprintf("the last start of %s on %s failed", f.Resource, node),
 			Cause:    f.Reason,

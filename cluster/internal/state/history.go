@@ -4,12 +4,17 @@ import "haven/cluster/api"
 
 // OutageRecord only adds to the history that the whole cluster was down.
 type OutageRecord struct {
-	Since  int64  `json:"i,omitempty"` // the earliest possible start, in Unix milliseconds; 0: unknown
-	Reason string `json:"y,omitempty"`
+	Since   int64  `json:"i,omitempty"` // the earliest possible start, in Unix milliseconds; 0: unknown
+	Reason  string `json:"y,omitempty"`
+	Planned bool   `json:"p,omitempty"` // an operator had stopped the cluster
 }
 
 func (r *OutageRecord) apply(_ *State, _ entryInfo) (api.Notice, bool) {
-	return api.Notice{Level: api.LevelError, Kind: api.NoticeOutage, Since: r.Since, Text: r.Reason}, true
+	level := api.LevelError
+	if r.Planned {
+		level = api.LevelInfo
+	}
+	return api.Notice{Level: level, Kind: api.NoticeOutage, Since: r.Since, Text: r.Reason}, true
 }
 
 // AppendHistory adds a notice to the history, and drops the oldest ones beyond its limits. Outside Apply, it is

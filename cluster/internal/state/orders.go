@@ -85,6 +85,9 @@ var orderAppliers = map[api.Verb]func(*State, *appliedOrder){
 	api.OrderDrain:       (*State).orderServer,
 	api.OrderDisable:     (*State).orderServer,
 	api.OrderEnable:      (*State).orderServer,
+
+	api.OrderAcknowledge:   acknowledge,
+	api.OrderUnacknowledge: acknowledge,
 }
 
 func (s *State) startGroup(o *appliedOrder) {

@@ -47,6 +47,8 @@ type State struct {
 	Pending      *PendingConfig             `json:"pending,omitempty"`       // a configuration that is not in force yet
 	ServerOrders api.ServerOrders           `json:"server_orders,omitempty"` // orders about real servers
 
+	Acknowledgements []api.Acknowledgement `json:"acknowledgements,omitempty"` // replaced, never modified
+
 	// Versions has the newest versions of the configuration, oldest first. The last is the active one; its text is Source.
 	Versions []api.ConfigVersion `json:"versions,omitempty"`
 

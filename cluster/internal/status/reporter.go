@@ -125,6 +125,7 @@ func (rep *Reporter) updateView(view, own *api.Status) *api.Status {
 	s.Groups = rep.withOwnGrants(view.Groups)
 	if own.Index >= view.Index && !rep.consensus.Log.OfWitness() {
 		s.ServerOrders = own.ServerOrders
+		s.Acknowledgements = own.Acknowledgements
 	}
 	return &s
 }
@@ -196,6 +197,7 @@ func (rep *Reporter) buildStatus() *api.Status {
 	s.Stopped = st.Stop != nil
 	s.OrderedBy = maps.Clone(st.OrderedBy)
 	s.ServerOrders = slices.Clone(st.ServerOrders)
+	s.Acknowledgements = st.Acknowledgements
 	if st.Pending != nil {
 		s.Pending = st.Pending.Digest
 	}

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 
+	"haven/cluster/api"
 	"haven/control/health"
 	"haven/problem"
 )
@@ -42,17 +43,31 @@ func (env *Env) FormatProblem(p problem.Problem) string {
 	return b.String()
 }
 
-// FormatVerdict lays out the problems of a verdict, merged and worst first, or else its summary.
+// FormatVerdict lays out the problems of a verdict, merged and worst first, or else its summary. The acknowledged
+// ones follow.
 func (env *Env) FormatVerdict(h health.Verdict) string {
+	var b strings.Builder
 	if len(h.Problems) == 0 {
 		level := h.Level.String()
-		return env.Wrap(env.Paint(h.Level, level)+": "+h.Summary, len(level+": ")) + "\n"
+		fmt.Fprintln(&b, env.Wrap(env.Paint(h.Level, level)+": "+h.Summary, len(level+": ")))
 	}
-	var b strings.Builder
 	for _, p := range health.Merge(h.Problems) {
 		b.WriteString(env.FormatProblem(p))
 	}
+	for _, x := range h.Acknowledged {
+		fmt.Fprintln(&b, "ACK: "+x.Headline)
+		fmt.Fprintln(&b, env.wrapText(fmt.Sprintf(labelFormat, "reason:"), DescribeAcknowledgement(env, x.Acknowledgement)))
+	}
 	return b.String()
+}
+
+// DescribeAcknowledgement says why a problem is acknowledged, by whom, and for how long.
+func DescribeAcknowledgement(env *Env, a api.Acknowledgement) string {
+	until := "it changes"
+	if a.Until != 0 {
+		until = env.FormatTime(a.Until)
+	}
+	return fmt.Sprintf("%s (%s, until %s)", a.Reason, a.By, until)
 }
 
 func (env *Env) wrapText(label, line string) string { return env.Wrap(label+line, detailIndent) }

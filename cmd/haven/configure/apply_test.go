@@ -215,7 +215,7 @@ func TestLacks(t *testing.T) {
 	client := control.Dial(x.Socket)
 	defer client.Close()
 	got := configure.AwaitPrerequisites(t.Context(), &cli.Env{Out: &out}, client, []config.Change{{Group: "web"}})
-	if len(got) != 1 || got[0].Text != "ngnix is missing" || out.String() != "waiting for n1, n2 to check the groups' requirements\n" {
+	if len(got) != 1 || got[0].Headline != "ngnix is missing" || out.String() != "waiting for n1, n2 to check the groups' requirements\n" {
 		t.Errorf("%+v\n%s", got, out.String())
 	}
 }

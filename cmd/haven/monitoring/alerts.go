@@ -1,4 +1,4 @@
-// Package monitoring implements haven alerts and haven metrics.
+// Package monitoring implements haven problem, haven alerts and haven metrics.
 package monitoring
 
 import (

@@ -58,7 +58,7 @@ const rootExample = `  haven status                  # is everything OK, and wha
 
 // helpGroups are the parts of haven --help.
 var helpGroups = []struct{ title, commands string }{
-	{"Status and diagnosis:", "status history check link doctor report"},
+	{"Status and diagnosis:", "status problem history check link doctor report"},
 	{"Operation:", "resource node cluster what-if drill"},
 	{"Membership:", "init invite join leave key"},
 	{"Configuration:", "configure agent convert alerts"},
@@ -142,6 +142,7 @@ func Command(env *cli.Env) *cobra.Command {
 		status.LinkCommand(env),
 		doctor.Command(env),
 		doctor.ReportCommand(env, Run),
+		monitoring.ProblemCommand(env),
 		monitoring.AlertsCommand(env),
 		monitoring.MetricsCommand(env),
 		hidden(doctor.ProfileCommand(env)),

@@ -47,6 +47,7 @@ func (d *daemon) newControlAPI() controlAPI {
 func (d *daemon) Status() api.Status {
 	s := *d.view.Status()
 	s.Unit = d.unit
+	s.Timestamp = time.Now().UnixMilli()
 
 	// The loop runs at least once per keepalive.
 	lastStep := time.Duration(d.loopStats.lastStep.Load())

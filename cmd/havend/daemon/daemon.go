@@ -28,6 +28,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/cmd/havend/censor"
 	"haven/cmd/havend/configfile"
+	"haven/cmd/havend/incidents"
 	"haven/cmd/havend/keys"
 	"haven/cmd/havend/peers"
 	"haven/cmd/havend/realtime"
@@ -92,6 +93,7 @@ type daemon struct {
 	peers        *peers.Client
 	exits        *peerExits
 	keys         *keys.Manager
+	incidents    *incidents.Keeper
 	vetter       *vet.Vetter
 	configurator *configurator
 	admission    *admission

@@ -12,36 +12,42 @@ import (
 	"haven/problem"
 )
 
-// watchProblems records persistent problems and database events. It reads the same report as `haven status`, so it
-// misses none. That report assesses every group, so it is read only after a change, or while a problem is pending.
+// watchProblems has the lasting problems alerted. It reads the same report as `haven status`, so it misses none. That
+// report assesses every group, so it is read only after a change, or when something is due.
 func (d *daemon) watchProblems(ctx context.Context) {
-	var lasting health.ProblemTracker
 	var databases health.DatabaseEvents
 	var assessed *api.Status
 	var own []problem.Problem
-	for process.Tick(ctx, time.Second) == nil {
+	var due time.Time
+	for ctx.Err() == nil {
+		began := time.Now()
 		changed := d.view.Changed()
 		published := d.view.Status()
 		previous := own
 		own = d.problemsWithoutGroups()
-		pending := lasting.Pending() || databases.Pending()
-		if published != assessed || pending || !slices.Equal(own, previous) {
+		if published != assessed || !began.Before(due) || !slices.Equal(own, previous) {
 			r := d.report()
-			d.reporter.record(databases.Observe(r.Status, time.Now()))
-			d.reporter.recordProblems(lasting.Observe(r.Status, r.Health, time.Now()), r.Health)
+			d.reporter.record(databases.Observe(r.Status, began))
+			due = d.incidents.Observe(ctx, &r.Status, r.Health)
 			assessed = published
-			continue
 		}
+
+		// Many groups that change all the time must not keep a processor busy.
+		_ = process.Pause(ctx, min(max(minAssessPause, 20*time.Since(began)), problemPollInterval)) // the loop ends with ctx
 		select {
 		case <-changed:
-		case <-time.After(process.UntilTick(problemPollInterval)):
+		case <-time.After(min(process.UntilTick(problemPollInterval), time.Until(due))):
 		case <-ctx.Done():
 		}
 	}
 }
 
-// problemPollInterval is the interval at which an idle daemon polls for problems that cause no event.
-const problemPollInterval = 5 * time.Second
+const (
+	// minAssessPause is the shortest time between two assessments.
+	minAssessPause = 200 * time.Millisecond
+	// problemPollInterval is the interval at which an idle daemon polls for problems that cause no event.
+	problemPollInterval = 5 * time.Second
+)
 
 // problemsWithoutGroups includes the problems that come without a new status: of the links, the directors and the loop.
 func (d *daemon) problemsWithoutGroups() []problem.Problem {

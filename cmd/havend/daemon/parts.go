@@ -110,6 +110,7 @@ func (d *daemon) parts() []part {
 		{"metrics", d.startMetrics},
 		{"page", d.startPage},
 		{"problems", backgroundWithin(time.Second, d.watchProblems)},
+		{"incidents", backgroundWithin(time.Second, d.incidents.Share)},
 		// Its shutdown may take 20 seconds to undo preparations.
 		{"resources", background(func(ctx context.Context) { d.manager.Follow(ctx, d.view) })},
 		// Stops before resources: after the loop has ended, fencing must not continue for those 20 seconds.

@@ -30,6 +30,7 @@ func TestOrderOfParts(t *testing.T) {
 		"metrics",
 		"page",
 		"problems",
+		"incidents",
 		"resources",
 		"fencing",
 		"log",

@@ -10,11 +10,9 @@ import (
 	"haven/cmd/havend/censor"
 	"haven/control"
 	"haven/control/alerts"
-	"haven/control/health"
 	"haven/control/metrics"
 	"haven/control/server"
 	"haven/director"
-	"haven/problem"
 	"haven/resources"
 )
 
@@ -36,7 +34,7 @@ const alertCloseTimeout = 2 * time.Second
 func (d *daemon) makeAlerts(node string) {
 	d.reporter.alerts = alerts.New(alerts.Options{Node: node, Log: d.log,
 		Runner: resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: "alert"}})
-	d.reporter.notices = alerts.NewNotices(node, d.reporter.onGroupMoved)
+	d.reporter.notices = alerts.NewNotices(node, func(group string) { d.reporter.metrics.CountMove(group) })
 }
 
 // startAlerts only registers the shutdown: no alert is sent before startOperations.
@@ -49,8 +47,8 @@ func (rep *reporter) startAlerts(context.Context) (func(), error) {
 }
 
 // alertNotice sends the alerts for a local notice. Those for log entries follow in alertStatus.
-func (rep *reporter) alertNotice(n api.Notice, problems ...problem.Problem) {
-	for _, e := range rep.notices.FromNotice(n, problems...) {
+func (rep *reporter) alertNotice(n api.Notice) {
+	for _, e := range rep.notices.FromNotice(n) {
 		rep.alerts.Send(e)
 	}
 }
@@ -59,30 +57,6 @@ func (rep *reporter) alertNotice(n api.Notice, problems ...problem.Problem) {
 func (rep *reporter) alertStatus(s *api.Status) {
 	for _, e := range rep.notices.FromStatus(s) {
 		rep.alerts.Send(e)
-	}
-}
-
-// alertDirector handles a director's event. Only the active director sends alerts.
-func (rep *reporter) alertDirector(e director.Event) {
-	if e.Kind == director.EventDrifted {
-		rep.metrics.CountRepair(e.Director)
-	}
-	if e.Kind == director.EventLeft {
-		rep.alerts.Forget(alerts.DirectorPrefix("") + e.Resource + "\n")
-	}
-	if e.Active {
-		rep.alerts.Send(alerts.FromDirector(e, rep.self.node))
-	}
-}
-
-// onGroupMoved is called when a group has migrated or was released. From then on another node sends the
-// alerts of its directors.
-func (rep *reporter) onGroupMoved(group, from, to string) {
-	if to != "" {
-		rep.metrics.CountMove(group)
-	}
-	if from == rep.self.node {
-		rep.alerts.Forget(alerts.DirectorPrefix(group))
 	}
 }
 
@@ -107,7 +81,11 @@ func (rep *reporter) note(n api.Notice) {
 	rep.journal.Append(n)
 	rep.alertNotice(n)
 	rep.metrics.ObserveNotice(n)
+	rep.write(n)
+}
 
+// write writes a notice to the log.
+func (rep *reporter) write(n api.Notice) {
 	level := slog.LevelInfo
 	switch n.Level {
 	case api.LevelWarn:
@@ -126,20 +104,10 @@ func (rep *reporter) note(n api.Notice) {
 }
 
 // record adds notices that were derived from the status to the history and the alerts. Their causes are logged already.
-func (rep *reporter) record(notices []api.Notice) { rep.recordProblems(notices, health.Verdict{}) }
-
-// recordProblems is record for notices about the problems of a verdict, whose causes and fixes the alerts show.
-func (rep *reporter) recordProblems(notices []api.Notice, v health.Verdict) {
+func (rep *reporter) record(notices []api.Notice) {
 	for _, n := range api.Summarize(notices) {
 		rep.journal.Append(n)
-		if n.Kind != api.NoticeResolved {
-			rep.alertNotice(n, v.ReportedBy(n)...)
-		}
-	}
-	for _, n := range notices {
-		if n.Kind == api.NoticeResolved { // not summarized: the problems may have been reported separately
-			rep.alertNotice(n)
-		}
+		rep.alertNotice(n)
 	}
 }
 
@@ -150,10 +118,16 @@ func (rep *reporter) onDirectorEvent(e director.Event) {
 	e.Output = rep.censor.CleanOutput(e.Output)
 	n := api.Notice{Timestamp: time.Now().UnixMilli(), Level: api.NoticeLevel(e.Level), Kind: api.NoticeKind(e.Kind),
 		Node: rep.self.node, Group: e.Group, Resource: e.Resource, Text: e.Text, Output: e.Output}
-	rep.alertDirector(e)
+	if e.Kind == director.EventDrifted {
+		rep.metrics.CountRepair(e.Director)
+	}
 	if !e.Active {
 		rep.log.Debug("on standby: "+e.Text, "group", e.Group, "resource", e.Resource)
 		return
 	}
-	rep.note(n)
+	rep.journal.Append(n)
+	rep.write(n)
+	if event, ok := alerts.FromDirector(e, rep.self.node); ok {
+		rep.alerts.Send(event)
+	}
 }

@@ -16,15 +16,16 @@ func (d *daemon) newEndpoint(node string) *rpc.Endpoint {
 		// No other method may be added here that runs, reads or writes anything on a node.
 		Open: []string{peers.MethodEnded, peers.MethodKeyIDs},
 		Handlers: map[string]rpc.Handler{
-			peers.MethodLeave:    d.admission.handleLeave,
-			peers.MethodDiagnose: d.handleDiagnose,
-			peers.MethodFacts:    d.survey.handleFacts,
-			peers.MethodInspect:  d.vetter.HandleInspect,
-			peers.MethodTry:      d.vetter.HandleTry,
-			peers.MethodRepair:   d.configurator.handleRepair,
-			peers.MethodRotate:   d.keys.HandleRotate,
-			peers.MethodKeyIDs:   d.keys.HandleKeyIDs,
-			peers.MethodEnded:    d.exits.handleEnded,
+			peers.MethodLeave:     d.admission.handleLeave,
+			peers.MethodDiagnose:  d.handleDiagnose,
+			peers.MethodFacts:     d.survey.handleFacts,
+			peers.MethodInspect:   d.vetter.HandleInspect,
+			peers.MethodTry:       d.vetter.HandleTry,
+			peers.MethodRepair:    d.configurator.handleRepair,
+			peers.MethodRotate:    d.keys.HandleRotate,
+			peers.MethodKeyIDs:    d.keys.HandleKeyIDs,
+			peers.MethodIncidents: d.incidents.HandleExchange,
+			peers.MethodEnded:     d.exits.handleEnded,
 		},
 	}
 	maps.Copy(options.Handlers, d.agentCalls)

@@ -3,10 +3,12 @@ package daemon
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/cmd/havend/configfile"
+	"haven/cmd/havend/incidents"
 	"haven/cmd/havend/keys"
 	"haven/cmd/havend/peers"
 	"haven/cmd/havend/startup"
@@ -182,6 +184,16 @@ func (d *daemon) makeServices() {
 		file:         d.file,
 		configurator: d.configurator,
 	}
+
+	d.incidents = incidents.New(incidents.Options{
+		File:   filepath.Join(d.settings.StateDir, "incidents.json"),
+		Log:    d.log,
+		View:   d.view,
+		Peers:  d.peers,
+		Alerts: d.reporter.alerts,
+		Record: d.reporter.journal.Append,
+		Order:  d.orders.Order,
+	})
 
 	d.admission.host = d.newHost()
 	d.agentCalls = d.newAgentCalls()

@@ -23,6 +23,9 @@ const (
 	MethodTry = "try"
 	// MethodRepair has the node replace its file if that is missing or an earlier configuration.
 	MethodRepair = "repair"
+	// MethodIncidents exchanges what has been alerted. The argument and the reply's text are lists of health.Incident
+	// as JSON.
+	MethodIncidents = "incidents"
 	// MethodEnded reports the caller's fatal error, which is the argument. Unlike after a goodbye, its
 	// resources keep running.
 	MethodEnded = "ended"

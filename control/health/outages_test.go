@@ -35,7 +35,7 @@ func nodeIs(i int, state api.NodeState) func(*api.Status) {
 	return func(s *api.Status) { s.Nodes[i].State = state }
 }
 
-func noQuorum(s *api.Status) { s.Quorum, s.Coordinator = false, "" }
+func withoutQuorum(s *api.Status) { s.Quorum, s.Coordinator = false, "" }
 
 // phase is a status that lasts for some seconds.
 type phase struct {
@@ -59,45 +59,6 @@ func play(phases []phase, observe func(api.Status, time.Time) []api.Notice) (got
 	return got
 }
 
-func TestLasting(t *testing.T) {
-	left := nodeIs(1, api.NodeLeft)
-	for name, c := range map[string]struct {
-		phases []phase
-		want   []string
-	}{
-		"a quick reboot": {[]phase{{45, pair(left)}, {5, pair(nodeIs(1, api.NodePending))}, {100, pair()}}, nil},
-		"a node stays away": {[]phase{{5, pair(nodeIs(1, api.NodeLeaving))}, {200, pair(left)}, {5, pair()}},
-			[]string{"60 warn problem n2", "205 warn resolved n2"}},
-		"a failover": {[]phase{{3, pair(webIs("stopped", ""))}, {9, pair(webIs("starting", "n2"))}, {100, pair(webIs("running", "n2"))}}, nil},
-		"a group is down": {[]phase{{100, pair(webIs("stopped", ""))}, {1, pair()}},
-			[]string{"10 error problem web", "100 warn resolved web"}},
-		"a problem grows": {[]phase{{70, pair(webIs("starting", "n1"))}, {20, pair(webIs("failed", "n1"))}},
-			[]string{"60 warn problem web", "80 error problem web"}},
-		"lost quorum resolves nothing": {[]phase{{70, pair(left)}, {5, pair(left, noQuorum)}}, []string{"60 warn problem n2"}},
-	} {
-		var l ProblemTracker
-		got := play(c.phases, func(s api.Status, now time.Time) []api.Notice { return l.Observe(s, Assess(s, nil), now) })
-		if !slices.Equal(got, c.want) {
-			t.Errorf("%s: %q, want %q", name, got, c.want)
-		}
-	}
-}
-
-// A problem needs no code of its own to be told, and its text may change while it lasts.
-func TestAnyProblemIsTold(t *testing.T) {
-	var l ProblemTracker
-	got := play([]phase{{200, pair()}}, func(s api.Status, now time.Time) []api.Notice {
-		more := []problem.Problem{{Level: problem.Warn, Headline: now.String()}}
-		if now.Sub(dawn) >= 100*time.Second {
-			more = append(more, problem.Problem{Level: problem.Warn, Headline: "another"})
-		}
-		return l.Observe(s, Assess(s, nil).With(s, more), now)
-	})
-	if want := []string{"60 warn problem", "160 warn problem"}; !slices.Equal(got, want) {
-		t.Errorf("%q, want %q", got, want)
-	}
-}
-
 func TestOutages(t *testing.T) {
 	unknown, down := webIs("unknown", "n1"), webIs("stopped", "")
 	silent := func(s *api.Status) {
@@ -119,16 +80,16 @@ func TestOutages(t *testing.T) {
 		"a power cut":        {[]phase{{9, pair(unknown, silent)}, {1, pair(webIs("running", "n2"))}}, []string{"3 info down web", "14 warn up web"}},
 		"a power cut, and no status in between": {[]phase{{2, pair(silent)}, {1, pair(webIs("running", "n2"), silent)}},
 			[]string{"3 info down web", "7 warn up web"}},
-		"this node was cut off, and cannot tell": {[]phase{{9, pair(down, noQuorum)}, {1, pair(webIs("running", "n2"))}},
+		"this node was cut off, and cannot tell": {[]phase{{9, pair(down, withoutQuorum)}, {1, pair(webIs("running", "n2"))}},
 			[]string{"5 info down web", "14 info up web"}},
 		"it was cut off, and the group may have run elsewhere": {
-			[]phase{{9, pair(down, noQuorum, grant(4))}, {1, pair(down, grant(4))}, {1, pair(webIs("running", "n2"), grant(9))}},
+			[]phase{{9, pair(down, withoutQuorum, grant(4))}, {1, pair(down, grant(4))}, {1, pair(webIs("running", "n2"), grant(9))}},
 			[]string{"5 info down web", "15 info up web"}},
-		"it was cut off, and nobody took the group": {[]phase{{9, pair(down, noQuorum, grant(4))}, {1, pair(down, grant(4))}, {1, pair(grant(4))}},
+		"it was cut off, and nobody took the group": {[]phase{{9, pair(down, withoutQuorum, grant(4))}, {1, pair(down, grant(4))}, {1, pair(grant(4))}},
 			[]string{"5 info down web", "15 warn up web"}},
 		"it is back, and hears that it was silent": {
 			[]phase{{1, pair(down, silent, func(s *api.Status) { s.Node = "n1" })}, {1, pair()}}, []string{"3 info down web", "6 info up web"}},
-		"the majority was lost, and nobody knows since when": {[]phase{{9, pair(unknown, noQuorum)}, {9, pair(down)}, {1, pair(webIs("running", "n2"))}},
+		"the majority was lost, and nobody knows since when": {[]phase{{9, pair(unknown, withoutQuorum)}, {9, pair(down)}, {1, pair(webIs("running", "n2"))}},
 			[]string{"14 info down web", "23 info up web"}},
 		"the last node shuts down": {[]phase{{2, pair(nodeIs(0, api.NodeLeaving), nodeIs(1, api.NodeLeft))}}, []string{"5 error deserted"}},
 	} {

@@ -1,0 +1,90 @@
+package health
+
+import (
+	"slices"
+
+	"haven/cluster/api"
+	"haven/config"
+	"haven/problem"
+)
+
+// How problems follow from each other. A Tracker folds a consequence into the incident of its cause.
+
+var (
+	// absence lists the codes that say that a node is missing from the cluster. A node may pass through several.
+	absence = []problem.Code{
+		nodeOffline, nodeFencing, fencingFailed, nodeFenced, nodeRestarting, nodeShutDown, nodeJoining, nodeRejected,
+	}
+	// paralysis lists the codes that say that nothing can be decided. Anything may follow from them.
+	paralysis = []problem.Code{noQuorum, notFormed, stateStalled, stateUnwritable, daemonStuck}
+
+	// lessRedundancy lists what a group has while it misses a node, or has just moved.
+	lessRedundancy = []problem.Code{noFailover, noCarrier, noReplica, serverUnhealthy, resourceDegraded}
+	unreachable    = []problem.Code{linkDown, pathDown, packetLoss, nodeSuspected, nodeLagging}
+	waiting        = []problem.Code{runningAlone, configPending, timingPending, changePending, groupChanging, groupUnadopted}
+)
+
+// mayCause reports whether a problem with the code effect may merely follow from one with the code cause.
+func mayCause(cause, effect problem.Code) bool {
+	is := func(codes ...problem.Code) bool { return slices.Contains(codes, effect) }
+	switch {
+	case slices.Contains(paralysis, cause):
+		return effect != fencingFailed // in a pair, that is why there is no quorum
+	case slices.Contains(absence, cause):
+		return is(absence...) || is(lessRedundancy...) || is(unreachable...) || is(waiting...) || is(groupDown, notRecovering)
+	}
+	switch cause {
+	case groupDown, groupBlocked:
+		return is(lessRedundancy...) || is(groupChanging, groupHeldUp, resourceFailed, api.ProblemStartFailed, cannotRun)
+	case resourceFailed:
+		return is(noFailover, api.ProblemStartFailed)
+	case checkFailing, noPing, nodeUnarmed, cannotRun:
+		return is(noFailover)
+	case diskFault:
+		return is(noFailover, api.ProblemDiskLow, nodeLagging)
+	case api.ProblemShortage:
+		return is(noFailover, groupDown, resourceDegraded)
+	case linkDown, packetLoss, mtuMismatch:
+		return is(pathDown, packetLoss, nodeSuspected, nodeLagging)
+	case serverDown:
+		return is(directorFallback)
+	}
+	return false
+}
+
+// affectedGroups returns the groups that a problem takes down, or leaves with less redundancy.
+func affectedGroups(s *api.Status, p problem.Problem) (names []string) {
+	if p.Group != "" {
+		return []string{p.Group}
+	}
+	concernsNode := slices.Contains(absence, p.Code) || p.Code.Kind().EndangersFailover ||
+		slices.Contains([]problem.Code{noPing, nodeUnarmed, diskFault, api.ProblemShortage, standbyForgotten, standbyByScript}, p.Code)
+	for _, g := range s.Groups {
+		usesNode := g.Owner == p.Node || slices.ContainsFunc(g.Why, func(w api.Reason) bool { return w.Node == p.Node })
+		needsCheck := slices.ContainsFunc(g.Needs, func(n config.Need) bool { return n.Check == p.Part })
+		switch {
+		case !g.ShouldRun():
+		case slices.Contains(paralysis, p.Code), p.Code == diskSlow, p.Code == deviceFailing:
+			names = append(names, g.Name)
+		case p.Code == checkFailing && needsCheck, p.Code != checkFailing && concernsNode && usesNode:
+			names = append(names, g.Name)
+		}
+	}
+	return names
+}
+
+// isConcealed reports whether a problem may persist although the status does not show it.
+func isConcealed(s *api.Status, k problem.Key) bool {
+	isAbsent := func(name string) bool {
+		n, known := s.FindNode(name)
+		return known && !n.IsPresent()
+	}
+	if !s.Quorum || isAbsent(k.Node) || isAbsent(k.Peer) {
+		return true
+	}
+	if k.Group == "" {
+		return false
+	}
+	g, _ := s.FindGroup(k.Group)
+	return g.ShouldRun() && g.State != api.GroupRunning
+}
