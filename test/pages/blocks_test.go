@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	_ "haven/agents/standard" // registers the agents' syntax
 	"haven/config/haventoml"
 )
 

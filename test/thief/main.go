@@ -15,6 +15,7 @@ import (
 	"slices"
 	"time"
 
+	_ "haven/agents/standard" // registers the agents' syntax
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/config/key"

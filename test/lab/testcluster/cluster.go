@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	_ "haven/agents/standard" // registers the agents' syntax
 	"haven/config/haventoml"
 	"haven/config/key"
 	"haven/internal/atomicfile"
