@@ -254,6 +254,9 @@ func (a *Agent) checkSupported(given map[string]string) error {
 // parameters, address agents, unreadable meta-data, short timeouts and unsafe iSCSI disks.
 func (a *Agent) Diagnose(_ context.Context, c *agents.Call) []problem.Problem {
 	found := agents.Finding(agents.MissingPrerequisite, c.CheckProgram(a.path()))
+	if c.Depth == agents.Survey || c.Depth == agents.Review {
+		found = append(found, foreignTargets("/", &c.Resource)...)
+	}
 	if c.Depth != agents.Review {
 		return found
 	}

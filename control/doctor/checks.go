@@ -110,8 +110,6 @@ var checks = []check{
 		"when a group moves away, the node loses routes and may become unreachable")},
 	{find: checkMasquerade, kind: endangers("masquerade", problem.Warn, "masquerade with conntrackd, where it may pick the node's own address.",
 		"connections through this firewall break when its virtual IP moves")},
-	{find: checkISCSI, cheap: true, kind: endangers("iscsi", problem.Crit, "tgt or LIO sets up a group's iSCSI target by itself.",
-		"initiators find the target on the wrong node, or without its disks, and get I/O errors")},
 	{find: checkRestartPolicies, kind: endangers("containers", problem.Crit, "A group's container has a restart policy.",
 		"the container engine starts the container itself, on both nodes after a reboot")},
 	{find: checkShutdownOrder, kind: warns("shutdown", "A group's container is stopped before its group at a shutdown.",

@@ -75,15 +75,9 @@ var comparisons = []comparison{
 		prefix: factImage, compare: mustBeEqual, fix: "pull or load the same image on every node",
 	},
 	{
-		kind: endangers("exports", problem.Crit, "The NFS exports differ in meaning between the nodes of a group.",
-			"after a failover NFS clients get stale file handles, or are denied access"),
-		prefix: factExports, compare: compareExports,
-		fix: "make /etc/exports and /etc/exports.d the same on both, then run exportfs -r where the group runs",
-	},
-	{
-		kind: endangers("nfs-settings", problem.Warn, "Versions or times in nfs.conf differ between the nodes of a group.",
-			"after a failover, clients may lose their locks or find their NFS version disabled"),
-		prefix: factNFSSettings, compare: mustBeEqual, fix: "use the same /etc/nfs.conf and /etc/nfs.conf.d on both",
+		kind: endangers("settings", problem.Warn, "Local settings of a service, such as /etc/exports, differ between the nodes of a group.",
+			"after a failover, the service behaves differently"),
+		prefix: factSettings, compare: compareSettings,
 	},
 	{
 		kind: endangers("ports", problem.Crit, "A port of a group is blocked on one of its nodes, and open on another.",
@@ -175,9 +169,8 @@ func userFacts(ctx context.Context, m *Machine, known map[string]string) {
 func collectFacts(ctx context.Context, m *Machine) map[string]string {
 	known := map[string]string{}
 	bootFacts(m, known)
-	exportFacts(m, known)
+	settingFacts(ctx, m, known)
 	addPortFacts(ctx, m, known)
-	nfsSettingFacts(ctx, m, known)
 	imageFacts(ctx, m, known)
 	hookFacts(m, known)
 	userFacts(ctx, m, known)

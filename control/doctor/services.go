@@ -12,7 +12,6 @@ import (
 
 	"github.com/miekg/dns"
 
-	"haven/config"
 	"haven/problem"
 )
 
@@ -93,53 +92,4 @@ func askDNS(ctx context.Context, server netip.AddrPort) netip.Addr {
 	}
 	_, from, _ := conn.ReadFromUDPAddrPort(make([]byte, dns.MinMsgSize)) // on error it is invalid
 	return from.Addr()
-}
-
-// savedByLIO lists where targetcli saves the targets, and the unit that restores them at boot: on Debian, and
-// on Red Hat.
-var savedByLIO = []struct{ file, unit string }{
-	{"/etc/rtslib-fb-target/saveconfig.json", "rtslib-fb-targetctl"},
-	{"/etc/target/saveconfig.json", "target"},
-}
-
-func checkISCSI(ctx context.Context, m *Machine) (found []problem.Problem) {
-	for _, g := range m.groups() {
-		for _, p := range foreignTargets(ctx, m, g.Resources) {
-			p.Group = g.Name
-			found = append(found, p)
-		}
-	}
-	return found
-}
-
-// foreignTargets finds the targets of resources in the files from which tgt or LIO set up targets by themselves.
-func foreignTargets(ctx context.Context, m *Machine, resources []config.Resource) (found []problem.Problem) {
-	for _, r := range resources {
-		iqn, _ := r.Param("iqn")
-		if r.Agent != "ocf:heartbeat:iSCSITarget" || iqn == "" {
-			continue
-		}
-		defines := regexp.MustCompile(`(?m)^\s*<target\s+` + regexp.QuoteMeta(iqn) + `\s*>`)
-		for _, file := range append(m.glob("/etc/tgt/conf.d/*.conf"), "/etc/tgt/targets.conf") {
-			if defines.MatchString(m.read(file)) {
-				found = append(found, problem.Problem{
-					Subject:  problem.Subject{Resource: r.Name, Part: file},
-					Headline: fmt.Sprintf("tgt configures %s on every start", iqn),
-					Cause:    "the target is defined in " + file,
-					Fix:      "remove that target from the file",
-				})
-			}
-		}
-		for _, saved := range savedByLIO {
-			if strings.Contains(m.read(saved.file), `"`+iqn+`"`) && m.units(ctx, saved.unit)[saved.unit].enabled() {
-				found = append(found, problem.Problem{
-					Subject:  problem.Subject{Resource: r.Name, Part: saved.file},
-					Headline: fmt.Sprintf("%s restores %s at boot", saved.unit, iqn),
-					Cause:    "the target is saved in " + saved.file,
-					Fix:      "systemctl disable " + saved.unit + ", or remove that target from the file",
-				})
-			}
-		}
-	}
-	return found
 }

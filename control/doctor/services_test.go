@@ -6,8 +6,6 @@ import (
 	"net/netip"
 	"testing"
 	"time"
-
-	"haven/config"
 )
 
 const (
@@ -17,7 +15,6 @@ const (
 	otherLink     = "3: eth1    inet 192.168.9.11/24 scope global eth1\\       valid_lft forever preferred_lft forever\n"
 
 	listSockets = "ss --no-header --listening --udp --numeric --processes sport = :53"
-	iqn         = "iqn.2026-01.org.example:san"
 )
 
 func socket(address, program string) string {
@@ -29,15 +26,7 @@ func answersFrom(address string) func(*Machine) {
 	return func(m *Machine) { m.AskDNS = func(context.Context, netip.AddrPort) netip.Addr { return from } }
 }
 
-func exportsTarget(m *Machine) {
-	g := &m.Cluster.Groups[0]
-	g.Resources = append(g.Resources, config.Resource{Agent: "ocf:heartbeat:iSCSITarget", Args: []string{"iqn=" + iqn}})
-}
-
-var (
-	hasKubelet = map[string]string{"/var/lib/kubelet/config.yaml": ""}
-	savedLIO   = map[string]string{"/etc/target/saveconfig.json": `{"targets": [{"wwn": "` + iqn + `"}]}`}
-)
+var hasKubelet = map[string]string{"/var/lib/kubelet/config.yaml": ""}
 
 var serviceFixtures = []fixture{
 	{name: "kubelet, and the group's address first", check: "kubelet", cause: "10.0.0.100 precedes the node address 10.0.0.11 on eth0",
@@ -53,15 +42,6 @@ var serviceFixtures = []fixture{
 	{name: "DNS for this machine alone", programs: map[string]string{listSockets: socket("127.0.0.53%lo", "systemd-resolve")}},
 	{name: "DNS with a socket for the group", programs: map[string]string{listSockets: socket("0.0.0.0", "unbound") + socket("10.0.0.100", "unbound")}},
 	{name: "DNS on a port that Docker publishes", programs: map[string]string{listSockets: socket("0.0.0.0", "docker-proxy")}},
-
-	{name: "tgt has the target", check: "iscsi", cause: "defined in /etc/tgt/conf.d/san.conf", change: exportsTarget,
-		files: map[string]string{"/etc/tgt/conf.d/san.conf": "<target " + iqn + ">\n</target>"}},
-	{name: "tgt has other targets", change: exportsTarget,
-		files: map[string]string{"/etc/tgt/targets.conf": "#<target " + iqn + ">\n<target " + iqn + "2>\n</target>"}},
-	{name: "LIO restores the target", check: "iscsi", fix: "systemctl disable target", change: exportsTarget,
-		files: savedLIO, programs: map[string]string{show("target"): unitText("target", "active", "enabled")}},
-	{name: "LIO restores nothing", change: exportsTarget,
-		files: savedLIO, programs: map[string]string{show("target"): unitText("target", "inactive", "disabled")}},
 }
 
 // TestAskDNS: an answer is seen although it comes from another address.

@@ -38,7 +38,7 @@ type Surveyor struct {
 	// A survey replaces these maps, and never modifies them.
 	faults   map[problem.Code][]problem.Problem
 	facts    map[string]string
-	costly   map[string]string // the facts of imageFacts and nfsSettingFacts
+	costly   map[string]string // the facts of imageFacts
 	ports    map[string]string // those of addPortFacts
 	firewall [sha256.Size]byte // the fingerprint that ports is valid for
 }
@@ -87,11 +87,10 @@ func (s *Surveyor) collect(ctx context.Context, m *Machine, recheck bool) {
 	if due || recheck && len(s.costly) > 0 {
 		s.costly = map[string]string{}
 		imageFacts(ctx, m, s.costly)
-		nfsSettingFacts(ctx, m, s.costly)
 	}
 	s.facts = maps.Clone(s.costly)
 	maps.Copy(s.facts, s.ports)
-	exportFacts(m, s.facts)
+	settingFacts(ctx, m, s.facts)
 	hookFacts(m, s.facts)
 	userFacts(ctx, m, s.facts)
 

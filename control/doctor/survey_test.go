@@ -194,10 +194,10 @@ func TestSurveyOfVirtualIPsIsIdleUntilItFindsSomething(t *testing.T) {
 
 func TestSurveyComparesWithTheOwner(t *testing.T) {
 	s := Surveyor{facts: map[string]string{
-		"user mysql @db": "not in /etc/passwd", "nfs.conf @db": "{}", "start hook @db": "it was not found", "image of app @web": "missing",
+		"user mysql @db": "not in /etc/passwd", "start hook @db": "it was not found", "image of app @web": "missing",
 	}}
 	owner := control.Diagnosis{Node: "n2", Facts: map[string]string{
-		"user mysql @db": "112:118", "nfs.conf @db": "{}", "start hook @db": "", "image of app @web": "app:1",
+		"user mysql @db": "112:118", "start hook @db": "", "image of app @web": "app:1",
 	}}
 	var got []string
 	for _, p := range s.Problems("n1", func(group string) control.Diagnosis { return map[string]control.Diagnosis{"db": owner}[group] }) {
