@@ -13,6 +13,7 @@ import (
 	"haven/internal/diag"
 	"haven/internal/phrase"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 const (
@@ -35,7 +36,7 @@ const (
 // inspected is what the inspector adds to every report.
 type inspected struct {
 	version     string
-	findings    []replication.Finding
+	findings    []problem.Problem
 	settings    []replication.Setting
 	commitsHang bool
 }
@@ -60,7 +61,7 @@ type inspector struct {
 	*database
 	waitingSince map[string]time.Time // by the names in Commits.Waits
 	validatedKey string               // Validation.Key of invalid
-	invalid      []replication.Finding
+	invalid      []problem.Problem
 	failingSince time.Time // zero if the last inspection was complete
 	failure      error     // the first since then: a finding must not change with every attempt
 }
@@ -129,7 +130,7 @@ func (in *inspector) inspect(ctx context.Context) (result inspected, changed boo
 
 // watchFailure notes the outcome of an inspection. It returns a finding if they keep failing, because the promise of no
 // loss rests on them.
-func (in *inspector) watchFailure(err error) []replication.Finding {
+func (in *inspector) watchFailure(err error) []problem.Problem {
 	if err == nil {
 		in.failingSince = time.Time{}
 		return nil
@@ -142,18 +143,18 @@ func (in *inspector) watchFailure(err error) []replication.Finding {
 	if time.Since(in.failingSince) < failureTimeout {
 		return nil
 	}
-	return []replication.Finding{{
-		Effect:  replication.Degrades,
-		Summary: "Haven cannot inspect the server",
-		Text:    "Haven cannot inspect the server, so it may miss settings that endanger a failover",
-		Output:  diag.Output(in.failure.Error()),
-		Fix:     "correct the cause of this error; the server's log may have details",
+	return []problem.Problem{{
+		Code:     replication.Degrades,
+		Headline: "Haven cannot inspect the server",
+		Cause:    "Haven cannot inspect the server, so it may miss settings that endanger a failover",
+		Output:   diag.Output(in.failure.Error()),
+		Fix:      "correct the cause of this error; the server's log may have details",
 	}}
 }
 
 // watchCommits notes what a primary's commits wait for. It returns a finding if they do not wait although the cluster
 // counts on that.
-func (in *inspector) watchCommits(ctx context.Context, server serverHandle) ([]replication.Finding, error) {
+func (in *inspector) watchCommits(ctx context.Context, server serverHandle) ([]problem.Problem, error) {
 	watcher, ok := server.Server.(CommitWatcher)
 	if !ok || in.lastReport().Role != replication.RolePrimary {
 		in.waitingSince = nil
@@ -181,10 +182,10 @@ func (in *inspector) watchCommits(ctx context.Context, server serverHandle) ([]r
 	if commits.Synchronous || !mustWait {
 		return nil, nil
 	}
-	return []replication.Finding{{
-		Effect: replication.LosesWrites,
-		Text:   "synchronous replication has been switched off in the server, so commits do not wait for a replica",
-		Fix:    "find out what switches it off; Haven switches it on again within " + phrase.Duration(enforceInterval),
+	return []problem.Problem{{
+		Code:  replication.LosesWrites,
+		Cause: "synchronous replication has been switched off in the server, so commits do not wait for a replica",
+		Fix:   "find out what switches it off; Haven switches it on again within " + phrase.Duration(enforceInterval),
 	}}, nil
 }
 
@@ -215,14 +216,14 @@ func (in *inspector) validate(ctx context.Context, v Validation) {
 
 // bound makes findings fit for a heartbeat: few, short, and without the password. Of those with the same text, the
 // first stays.
-func (d *database) bound(findings []replication.Finding) (bounded []replication.Finding) {
+func (d *database) bound(findings []problem.Problem) (bounded []problem.Problem) {
 	replication.SortFindings(findings)
 	clean := func(text string) string { return phrase.Shorten(redactPassword(d.password(), text), maxFindingText) }
 	for _, f := range findings {
-		f.Text = clean(f.Text)
+		f.Cause = clean(f.Cause)
 		f.Output = diag.Output(clean(string(f.Output)))
 		f.Fix = clean(f.Fix)
-		isRepeated := slices.ContainsFunc(bounded, func(other replication.Finding) bool { return other.Text == f.Text })
+		isRepeated := slices.ContainsFunc(bounded, func(other problem.Problem) bool { return other.Cause == f.Cause })
 		if !isRepeated && len(bounded) < replication.MaxFindings {
 			bounded = append(bounded, f)
 		}
@@ -231,18 +232,18 @@ func (d *database) bound(findings []replication.Finding) (bounded []replication.
 }
 
 // unfitFindings turns settings into findings. All that haven database prepare fixes make one.
-func unfitFindings(group string, settings []Setting) (findings []replication.Finding) {
-	var fixable []replication.Finding
+func unfitFindings(group string, settings []Setting) (findings []problem.Problem) {
+	var fixable []problem.Problem
 	for _, s := range settings {
-		f := replication.Finding{Effect: cmp.Or(s.Effect, replication.Degrades), Summary: "a setting is unsafe for failover", Text: s.Reason}
+		f := problem.Problem{Code: cmp.Or(s.Code, replication.Degrades), Headline: "a setting is unsafe for failover", Cause: s.Reason}
 		switch {
 		case s.Line == "":
 			f.Fix = cmp.Or(s.Fix, "correct "+cmp.Or(s.File, "the server's configuration"))
 			findings = append(findings, f)
 		case !s.Preamble:
-			f.Text += " (" + s.describeFix() + ")"
+			f.Cause += " (" + s.describeFix() + ")"
 			f.Fix = replication.PrepareCommand(group)
-			f.Summary = "the server is not prepared for failover"
+			f.Headline = "the server is not prepared for failover"
 			fixable = append(fixable, f)
 		}
 	}
@@ -252,7 +253,7 @@ func unfitFindings(group string, settings []Setting) (findings []replication.Fin
 	replication.SortFindings(fixable)
 	worst := fixable[0]
 	if more := len(fixable) - 1; more > 0 {
-		worst.Text += fmt.Sprintf(", and %s", phrase.Count(more, "more unsafe setting"))
+		worst.Cause += fmt.Sprintf(", and %s", phrase.Count(more, "more unsafe setting"))
 	}
 	return append(findings, worst)
 }

@@ -10,6 +10,7 @@ import (
 
 	"haven/cluster/replication"
 	"haven/internal/diag"
+	"haven/problem"
 )
 
 var leadWithN2 = replication.Task{Duty: replication.Lead, Primary: replication.On("n1"), WaitFor: []string{"n2"}, InSync: []string{"n2"}}
@@ -18,7 +19,7 @@ func (f *fake) finds(want string) {
 	f.t.Helper()
 	var got []string
 	for _, x := range f.report().Findings {
-		got = append(got, fmt.Sprintf("%s: %s | %s", x.Effect, x.Text, x.Fix))
+		got = append(got, fmt.Sprintf("%s: %s | %s", x.Code, x.Cause, x.Fix))
 	}
 	if got := strings.Join(got, "\n"); got != want {
 		f.t.Errorf("findings:\n%s\nwant:\n%s", got, want)
@@ -37,13 +38,13 @@ func TestUnfitSettingsAreFindings(t *testing.T) {
 				f.inspection.Unfit = []Setting{
 					{Reason: "no section", Line: "[s]", File: "f", Preamble: true},
 					{Reason: "it starts at boot", Line: "manual", File: "f"},
-					{Reason: "it is deaf", Line: "bind *", File: "f", Effect: replication.BreaksFailover},
-					{Reason: "it filters", Fix: "remove it", Effect: replication.LosesWrites},
+					{Reason: "it is deaf", Line: "bind *", File: "f", Code: replication.BreaksFailover},
+					{Reason: "it filters", Fix: "remove it", Code: replication.LosesWrites},
 				}
 			})
 			f.pass(3 * time.Second)
-			f.finds("loses-writes: it filters | remove it\n" +
-				"breaks-failover: it is deaf (add `bind *` to f), and 1 more unsafe setting | haven database prepare db")
+			f.finds("database-loses-writes: it filters | remove it\n" +
+				"database-breaks-failover: it is deaf (add `bind *` to f), and 1 more unsafe setting | haven database prepare db")
 			f.set(func() { f.inspection = Inspection{} })
 			f.pass(3 * time.Second)
 			f.finds("")
@@ -56,14 +57,14 @@ func TestFindingsAreBoundedAndStable(t *testing.T) {
 		password := strings.Repeat("0", 32)
 		f.set(func() {
 			for i := range 20 {
-				f.inspection.Findings = append(f.inspection.Findings, replication.Finding{Text: fmt.Sprint(i, strings.Repeat("x", 5000))})
+				f.inspection.Findings = append(f.inspection.Findings, problem.Problem{Cause: fmt.Sprint(i, strings.Repeat("x", 5000))})
 			}
-			f.inspection.Findings[19] = replication.Finding{Effect: replication.LosesWrites, Output: diag.Output("a\n" + password)}
+			f.inspection.Findings[19] = problem.Problem{Code: replication.LosesWrites, Output: diag.Output("a\n" + password)}
 		})
 		f.assign(leadWithN2)
 		f.pass(5 * time.Second)
 		found := f.report().Findings
-		if len(found) != replication.MaxFindings || found[0].Output != "a REMOVED" || len(found[1].Text) > 2*maxFindingText {
+		if len(found) != replication.MaxFindings || found[0].Output != "a REMOVED" || len(found[1].Cause) > 2*maxFindingText {
 			t.Fatalf("%+v", found)
 		}
 
@@ -96,9 +97,9 @@ func TestAHungInspectionDelaysNoElection(t *testing.T) {
 func TestValidationRunsOnlyAfterAChange(t *testing.T) {
 	play(t, primary, func(f *fake) {
 		runs := 0
-		validation := func(key string, findings ...replication.Finding) {
+		validation := func(key string, findings ...problem.Problem) {
 			f.set(func() {
-				f.inspection.Validation = Validation{Key: key, Run: func(context.Context) ([]replication.Finding, error) {
+				f.inspection.Validation = Validation{Key: key, Run: func(context.Context) ([]problem.Problem, error) {
 					runs++
 					return findings, nil
 				}}
@@ -106,8 +107,8 @@ func TestValidationRunsOnlyAfterAChange(t *testing.T) {
 			f.pass(time.Minute)
 		}
 		f.assign(leadWithN2)
-		validation("a", replication.Finding{Effect: replication.Degrades, Text: "a typo"})
-		f.finds("degrades: a typo | ")
+		validation("a", problem.Problem{Code: replication.Degrades, Cause: "a typo"})
+		f.finds("database-degrades: a typo | ")
 		validation("b")
 		f.finds("")
 		if runs != 2 {
@@ -148,7 +149,7 @@ func TestCommitsThatDoNotWaitAreAFinding(t *testing.T) {
 		f.finds("")
 		f.set(func() { f.commits = &Commits{} })
 		f.pass(3 * time.Second)
-		if got := replication.WorstEffect(f.report().Findings); got != replication.LosesWrites {
+		if got := f.report().Findings; len(got) == 0 || got[0].Code != replication.LosesWrites {
 			t.Errorf("%+v", f.report())
 		}
 	})
@@ -156,28 +157,28 @@ func TestCommitsThatDoNotWaitAreAFinding(t *testing.T) {
 
 func TestFailingInspection(t *testing.T) {
 	play(t, primary, func(f *fake) {
-		f.set(func() { f.inspection.Findings = []replication.Finding{{Effect: replication.Advisory, Text: "old"}} })
+		f.set(func() { f.inspection.Findings = []problem.Problem{{Code: replication.Advisory, Cause: "old"}} })
 		f.assign(leadWithN2)
 		f.pass(5 * time.Second)
 		f.set(func() {
-			f.inspection.Findings = []replication.Finding{{Effect: replication.LosesWrites, Text: "new"}}
+			f.inspection.Findings = []problem.Problem{{Code: replication.LosesWrites, Cause: "new"}}
 			f.errs["Inspect"] = errors.New("permission denied")
 		})
 		f.pass(5 * time.Second)
-		f.finds("loses-writes: new | \nadvisory: old | ")
+		f.finds("database-loses-writes: new | \ndatabase-advisory: old | ")
 
 		f.pass(failureTimeout)
-		if found := f.report().Findings; len(found) != 3 || found[1].Effect != replication.Degrades || found[1].Output != "permission denied" {
+		if found := f.report().Findings; len(found) != 3 || found[1].Code != replication.Degrades || found[1].Output != "permission denied" {
 			t.Errorf("%+v", found)
 		}
 		f.set(func() { f.errs["Inspect"] = nil })
 		f.pass(5 * time.Second)
-		f.finds("loses-writes: new | ")
+		f.finds("database-loses-writes: new | ")
 	})
 }
 
 // Validate returns the findings of the fake's validation.
-func (f *fake) Validate(ctx context.Context) ([]replication.Finding, error) {
+func (f *fake) Validate(ctx context.Context) ([]problem.Problem, error) {
 	var v Validation
 	f.set(func() { v = f.inspection.Validation })
 	if v.Run == nil {
@@ -190,13 +191,13 @@ func TestAFailedBootNamesTheConfigurationError(t *testing.T) {
 	play(t, replication.RoleStopped, func(f *fake) {
 		f.set(func() {
 			f.errs["Boot"] = diag.New("its job failed")
-			f.inspection.Validation.Run = func(context.Context) ([]replication.Finding, error) {
-				return []replication.Finding{{Text: "line 1 has an error", Output: "syntax error", Fix: "correct line 1"}}, nil
+			f.inspection.Validation.Run = func(context.Context) ([]problem.Problem, error) {
+				return []problem.Problem{{Cause: "line 1 has an error", Output: "syntax error", Fix: "correct line 1"}}, nil
 			}
 		})
 		f.assign(replication.Task{Duty: replication.Follow, Primary: replication.On("n2")})
 		f.pass(time.Minute)
-		f.finds("breaks-failover: line 1 has an error | correct line 1; Haven then starts the server")
+		f.finds("database-breaks-failover: line 1 has an error | correct line 1; Haven then starts the server")
 		if r := f.report(); r.Error != "the server failed to start: line 1 has an error" || r.Output != "syntax error" {
 			t.Errorf("%+v", r)
 		}

@@ -11,6 +11,7 @@ import (
 	"haven/cluster/replication"
 	"haven/config"
 	"haven/internal/diag"
+	"haven/problem"
 )
 
 // reconciler brings the server into the state of its task, step by step, and reports. Only its goroutine uses it.
@@ -29,8 +30,8 @@ type reconciler struct {
 
 	nextBoot     time.Time
 	bootBackoff  time.Duration
-	bootErr      error                 // of the last boot
-	bootFindings []replication.Finding // the errors in the configuration that explain bootErr
+	bootErr      error             // of the last boot
+	bootFindings []problem.Problem // the errors in the configuration that explain bootErr
 
 	recovery progressWatch
 	stalls   int // how many recoveries in a row have stalled

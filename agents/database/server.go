@@ -13,6 +13,7 @@ import (
 	"haven/config"
 	"haven/internal/diag"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // Dialect is one kind of database server.
@@ -136,7 +137,7 @@ type Checker interface {
 type Validator interface {
 	// Validate reads the files anew, and returns the errors in them with which the server cannot start. The server may
 	// be running or stopped. It changes nothing. An error means that the result is unknown.
-	Validate(ctx context.Context) ([]replication.Finding, error)
+	Validate(ctx context.Context) ([]problem.Problem, error)
 }
 
 // ErrorClassifier is a Server that can tell its own answers from other errors.
@@ -184,7 +185,7 @@ type State struct {
 // Inspection is the result of Server.Inspect.
 type Inspection struct {
 	Version  string // see replication.Report
-	Findings []replication.Finding
+	Findings []problem.Problem
 	// Unfit is the result of Server.Settings, without those that an operator may well have chosen.
 	Unfit []Setting
 	// Settings are those that must agree between the servers.
@@ -194,8 +195,8 @@ type Inspection struct {
 
 // Validation checks that a server could start with its current files. That is too expensive for every inspection.
 type Validation struct {
-	Key string                                               // changes whenever the result may change; see FilesKey
-	Run func(context.Context) ([]replication.Finding, error) // nil: there is no such check
+	Key string                                           // changes whenever the result may change; see FilesKey
+	Run func(context.Context) ([]problem.Problem, error) // nil: there is no such check
 }
 
 // CommitWatcher is a Server whose commits can wait for a replica.
@@ -229,8 +230,8 @@ type Setting struct {
 	Restart bool   // the fix takes effect only after a restart of the server
 	// Preamble means that Line only makes the following ones possible, as a section header does.
 	Preamble bool
-	Fix      string             // what the operator has to do, if Line is empty
-	Effect   replication.Effect // empty: replication.Degrades; Prepare ignores an Advisory one without Line
+	Fix      string       // what the operator has to do, if Line is empty
+	Code     problem.Code // empty: replication.Degrades; Prepare ignores an Advisory one without Line
 }
 
 // Progress receives the progress of a copy or a rewind. totalBytes is 0 if it is unknown.

@@ -186,7 +186,7 @@ func (p *PrepareResult) fixSettings(ctx context.Context, server Server, dryRun b
 		written := len(p.Written)
 		p.Manual = nil
 		for _, s := range settings {
-			if s.Line == "" && s.Effect == replication.Advisory { // Verify mentions it, but the server is prepared
+			if s.Line == "" && s.Code == replication.Advisory { // a review mentions it, but the server is prepared
 				continue
 			}
 			alreadyWritten := slices.ContainsFunc(p.Written, func(w Setting) bool {

@@ -8,11 +8,12 @@ import (
 	"haven/cluster/replication"
 	"haven/config"
 	"haven/internal/diag"
+	"haven/problem"
 )
 
 // Validate returns the errors in the configuration files with which this node's server of a group could not start. It
 // needs no daemon. An error means that the result is unknown.
-func (a *Agent) Validate(ctx context.Context, c *config.Cluster, g *config.Group) ([]replication.Finding, error) {
+func (a *Agent) Validate(ctx context.Context, c *config.Cluster, g *config.Group) ([]problem.Problem, error) {
 	r, _ := g.Database()
 	_, _, server, err := a.openLocal(c, g.Name, r)
 	if err != nil {
@@ -22,7 +23,7 @@ func (a *Agent) Validate(ctx context.Context, c *config.Cluster, g *config.Group
 	return validateFiles(ctx, server)
 }
 
-func validateFiles(ctx context.Context, server Server) ([]replication.Finding, error) {
+func validateFiles(ctx context.Context, server Server) ([]problem.Problem, error) {
 	validator, ok := server.(Validator)
 	if !ok {
 		return nil, nil
@@ -33,14 +34,14 @@ func validateFiles(ctx context.Context, server Server) ([]replication.Finding, e
 }
 
 // diagnoseBoot looks for the cause of a failed boot in the configuration files. The service manager does not know it.
-func (rc *reconciler) diagnoseBoot(ctx context.Context) []replication.Finding {
+func (rc *reconciler) diagnoseBoot(ctx context.Context) []problem.Problem {
 	invalid, err := validateFiles(ctx, rc.server().Server)
 	if err != nil {
 		rc.log.Debug("cannot validate the configuration of the database server", "error", err)
 		return nil
 	}
 	for i := range invalid {
-		invalid[i].Effect = replication.BreaksFailover
+		invalid[i].Code = replication.BreaksFailover
 		invalid[i].Fix += "; Haven then starts the server"
 	}
 	return rc.bound(invalid)
@@ -55,7 +56,7 @@ func (rc *reconciler) reportFailedBoot() {
 		return
 	}
 	cause := rc.bootFindings[0]
-	rc.setError("%s failed to start: %s", subject, diag.Own(cause.Text))
+	rc.setError("%s failed to start: %s", subject, diag.Own(cause.Cause))
 	rc.report.Output = cause.Output
 	rc.report.Findings = rc.bootFindings
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"haven/cluster/replication"
 	"haven/config"
+	"haven/problem"
 )
 
 // DatabaseStatus is the replicated database of a group.
@@ -55,5 +56,5 @@ type DatabaseServer struct {
 	DivergedBackups []string `json:"diverged_backups,omitempty"`
 	Version         string   `json:"version,omitempty"`
 	// Findings include those of the comparison with the primary. The most serious comes first.
-	Findings []replication.Finding `json:"findings,omitempty"`
+	Findings []problem.Problem `json:"findings,omitempty"`
 }

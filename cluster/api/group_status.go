@@ -179,6 +179,10 @@ type ResourceStatus struct {
 	// Check is empty if the resource has no check. It is failed while the resource's monitor fails,
 	// and unknown while it is not monitored.
 	Check CheckState `json:"check,omitempty"`
+	// FaultsFollow and DetailsCommand are its agent's advice for a degraded resource: that a move does not help,
+	// and the command that tells more.
+	FaultsFollow   bool   `json:"faults_follow,omitempty"`
+	DetailsCommand string `json:"details_command,omitempty"`
 	// Changing means that it is an address that a new configuration adds or removes while the group keeps running.
 	Changing bool `json:"changing,omitempty"`
 }

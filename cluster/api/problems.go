@@ -24,7 +24,6 @@ var (
 // The codes of problems that health declares and reports, and that a risk cites by their key.
 const (
 	ProblemCheckFailing   problem.Code = "check-failing"
-	ProblemDatabase       problem.Code = "database-finding"
 	ProblemDeviceFailing  problem.Code = "fence-device-failing"
 	ProblemDiskSlow       problem.Code = "disk-slow"
 	ProblemNoLink         problem.Code = "group-no-link"

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"haven/problem"
 )
 
 // Setting is the value of a setting that must agree between the servers of a database. It holds no secret.
@@ -29,10 +31,10 @@ const (
 	SameVersion Rule = "version"  // it must be equal, and the fix is to upgrade the older one
 )
 
-// Findings returns the findings of these nodes' servers, the most serious first: those that each has reported, and
-// those that follow from a comparison with the primary's.
-func Findings(nodes []string, primary string, reportOf func(node string) Report) map[string][]Finding {
-	found := map[string][]Finding{}
+// Findings returns the findings of a group's servers on these nodes, the most serious first: those that each has
+// reported, and those that follow from a comparison with the primary's.
+func Findings(group string, nodes []string, primary string, reportOf func(node string) Report) map[string][]problem.Problem {
+	found := map[string][]problem.Problem{}
 	reference := reportOf(primary).comparable()
 	for _, node := range nodes {
 		report := reportOf(node)
@@ -51,7 +53,10 @@ func Findings(nodes []string, primary string, reportOf func(node string) Report)
 			}
 		}
 	}
-	for _, findings := range found {
+	for node, findings := range found {
+		for i, f := range findings {
+			findings[i] = complete(f, group, node)
+		}
 		SortFindings(findings)
 	}
 	return found
@@ -73,13 +78,13 @@ type nodeSetting struct {
 }
 
 // compare returns a finding if a setting differs in a harmful way, and the node on which to fix that.
-func compare(replica, primary nodeSetting) (node string, f Finding, differs bool) {
+func compare(replica, primary nodeSetting) (node string, f problem.Problem, differs bool) {
 	switch {
 	case replica.Rule == AtLeast && isBeingLowered(replica, primary):
-		return primary.node, Finding{
-			Effect:  Degrades,
-			Summary: "the lower " + primary.Name + " needs a restart",
-			Text: fmt.Sprintf("%s is being lowered from %s to %s; restart the primary first, because a replica must not have a lower limit",
+		return primary.node, problem.Problem{
+			Code:     Degrades,
+			Headline: "the lower " + primary.Name + " needs a restart",
+			Cause: fmt.Sprintf("%s is being lowered from %s to %s; restart the primary first, because a replica must not have a lower limit",
 				primary.Name, primary.Value, primary.Pending),
 			Fix: "haven database restart (the database is down meanwhile); then restart each replica the same way",
 		}, true
@@ -87,25 +92,25 @@ func compare(replica, primary nodeSetting) (node string, f Finding, differs bool
 		f, differs = compareLimits(replica, primary)
 		return replica.node, f, differs
 	case replica.Value == primary.Value:
-		return "", Finding{}, false
+		return "", problem.Problem{}, false
 	case replica.Rule == SameVersion:
 		older := replica
 		newer := primary
 		if slices.Compare(numbersIn(older.Value), numbersIn(newer.Value)) > 0 {
 			older, newer = newer, older
 		}
-		return older.node, Finding{
-			Effect:  Degrades,
-			Summary: older.Name + " is an older version",
-			Text: fmt.Sprintf("%s is %s on %s, but %s on %s; the older version may be unable to use the data of the newer one",
+		return older.node, problem.Problem{
+			Code:     Degrades,
+			Headline: older.Name + " is an older version",
+			Cause: fmt.Sprintf("%s is %s on %s, but %s on %s; the older version may be unable to use the data of the newer one",
 				older.Name, older.Value, older.node, newer.Value, newer.node),
 			Fix: fmt.Sprintf("upgrade %s to %s", older.node, newer.Value),
 		}, true
 	}
-	return replica.node, Finding{
-		Effect:  Degrades,
-		Summary: replica.Name + " differs from the primary's",
-		Text: fmt.Sprintf("%s is '%s' on %s, but '%s' on the primary %s, so it would change at a failover",
+	return replica.node, problem.Problem{
+		Code:     Degrades,
+		Headline: replica.Name + " differs from the primary's",
+		Cause: fmt.Sprintf("%s is '%s' on %s, but '%s' on the primary %s, so it would change at a failover",
 			replica.Name, replica.Value, replica.node, primary.Value, primary.node),
 		Fix: fmt.Sprintf("configure %s as on %s, then: haven database restart", replica.Name, primary.node),
 	}, true
@@ -120,20 +125,20 @@ func isBeingLowered(replica, primary nodeSetting) bool {
 func byLimit(a, b string) int { return cmp.Compare(parseLimit(a), parseLimit(b)) }
 
 // compareLimits compares the replica's lowest value with the primary's highest: either server may restart at any time.
-func compareLimits(replica, primary nodeSetting) (Finding, bool) {
+func compareLimits(replica, primary nodeSetting) (problem.Problem, bool) {
 	lowest := slices.MinFunc(replica.values(), byLimit)
 	highest := slices.MaxFunc(primary.values(), byLimit)
 	if byLimit(lowest, highest) >= 0 {
-		return Finding{}, false
+		return problem.Problem{}, false
 	}
 	fix := fmt.Sprintf("set %s to at least %s, then: haven database restart", replica.Name, highest)
 	if replica.Pending != "" && byLimit(replica.Pending, highest) >= 0 {
 		fix = "haven database restart"
 	}
-	return Finding{
-		Effect:  Degrades,
-		Summary: replica.Name + " is too low",
-		Text: fmt.Sprintf("%s is %s on %s, but %s on the primary %s; a replica with a lower limit may be unable to follow or to take the load",
+	return problem.Problem{
+		Code:     Degrades,
+		Headline: replica.Name + " is too low",
+		Cause: fmt.Sprintf("%s is %s on %s, but %s on the primary %s; a replica with a lower limit may be unable to follow or to take the load",
 			replica.Name, replica.describe(), replica.node, primary.describe(), primary.node),
 		Fix: fix,
 	}, true

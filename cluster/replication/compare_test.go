@@ -3,6 +3,8 @@ package replication
 import (
 	"strings"
 	"testing"
+
+	"haven/problem"
 )
 
 func TestFindingsOfDifferences(t *testing.T) {
@@ -37,7 +39,7 @@ func TestFindingsOfDifferences(t *testing.T) {
 	} {
 		reports := map[string]Report{"n1": c.primary, "n2": c.replica}
 		var got []string
-		for node, findings := range Findings([]string{"n1", "n2"}, "n1", func(n string) Report { return reports[n] }) {
+		for node, findings := range Findings("db", []string{"n1", "n2"}, "n1", func(n string) Report { return reports[n] }) {
 			for _, f := range findings {
 				got = append(got, node+": "+f.Fix)
 			}
@@ -45,5 +47,21 @@ func TestFindingsOfDifferences(t *testing.T) {
 		if strings.Join(got, "\n") != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
+	}
+}
+
+// TestFindingsHaveAnIdentity: a finding keeps its key when another one of its code comes or goes.
+func TestFindingsHaveAnIdentity(t *testing.T) {
+	of := func(findings ...problem.Problem) []problem.Problem {
+		return Findings("db", []string{"n1"}, "n1", func(string) Report { return Report{Findings: findings} })["n1"]
+	}
+	first := problem.Problem{Code: Degrades, Cause: "a library is missing"}
+	second := problem.Problem{Code: Degrades, Cause: "a certificate is missing"}
+	both := of(first, second)
+	if both[0].Key() == both[1].Key() || of(second)[0] != both[1] {
+		t.Errorf("%+v", both)
+	}
+	if p := both[0]; p.Group != "db" || p.Node != "n1" || p.Level != problem.Warn || p.Headline == "" {
+		t.Errorf("%+v", p)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"haven/internal/diag"
+	"haven/problem"
 )
 
 // Duty is what a node's server is to do.
@@ -101,7 +102,7 @@ type Report struct {
 	// DivergedBackups lists files and directories with data that this node had and the primary has not.
 	DivergedBackups []string `json:"k,omitempty"`
 	// Findings has at most MaxFindings entries, the most serious first.
-	Findings []Finding `json:"n,omitempty"`
+	Findings []problem.Problem `json:"n,omitempty"`
 	// Version is the product and its full version, such as "Redis 7.0.15". See Findings for it and for Settings.
 	Version  string    `json:"v,omitempty"`
 	Settings []Setting `json:"c,omitempty"`

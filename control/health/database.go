@@ -199,7 +199,7 @@ func replicaFault(g api.GroupStatus, x api.DatabaseServer) serverFault {
 		// If the primary's settings keep a replica from following, the fix is on the primary.
 		needsOperator := slices.ContainsFunc(g.Database.Servers, func(y api.DatabaseServer) bool {
 			// An unprepared server has one finding for all its settings, with the worst effect among them.
-			misconfigured := replication.WorstEffect(y.Findings) != replication.Advisory
+			misconfigured := slices.ContainsFunc(y.Findings, replication.Endangers)
 			return (y.Fix != "" || misconfigured) && (y.Node == x.Node || y.Node == g.Owner)
 		})
 		f.transient = !needsOperator && (x.InSync || g.Database.Exposure == api.ExposureAlone)

@@ -40,13 +40,11 @@ func findingProblems(g api.GroupStatus, x api.DatabaseServer) (problems []proble
 		if needsCopy(g, x) && f.Fix == replication.PrepareCommand(g.Name) {
 			continue
 		}
-		p := problem.Problem{Level: problem.Warn, Headline: g.Name + ": " + f.Describe(x.Node), Cause: f.Text, Output: f.Output}
-		p.Code = api.ProblemDatabase
-		p.Node = x.Node
+		f.Headline = g.Name + ": " + f.Headline
 		if f.Fix != "" {
-			p.Fix = runOn(x.Node, f.Fix)
+			f.Fix = runOn(x.Node, f.Fix)
 		}
-		problems = append(problems, p.Fit())
+		problems = append(problems, f.Fit())
 	}
 	return problems
 }
@@ -57,10 +55,10 @@ func needsCopy(g api.GroupStatus, x api.DatabaseServer) bool {
 }
 
 // blockingFinding returns the finding that keeps a server from working in a failover.
-func blockingFinding(x api.DatabaseServer) (replication.Finding, bool) {
-	i := slices.IndexFunc(x.Findings, func(f replication.Finding) bool { return f.Effect == replication.BreaksFailover })
+func blockingFinding(x api.DatabaseServer) (problem.Problem, bool) {
+	i := slices.IndexFunc(x.Findings, func(f problem.Problem) bool { return f.Code == replication.BreaksFailover })
 	if i < 0 {
-		return replication.Finding{}, false
+		return problem.Problem{}, false
 	}
 	return x.Findings[i], true
 }
@@ -83,17 +81,15 @@ func findingFix(g api.GroupStatus) string {
 
 // worstFinding describes the most serious finding of a database.
 func (d Database) worstFinding() string {
-	var worst replication.Finding
-	node := ""
+	var all []problem.Problem
 	for _, x := range d.Servers {
-		for _, f := range x.Findings {
-			if f.Effect.Severity() > worst.Effect.Severity() {
-				worst = f
-				node = x.Node
-			}
-		}
+		all = append(all, x.Findings...)
 	}
-	return worst.Describe(node)
+	if len(all) == 0 {
+		return "see haven status"
+	}
+	replication.SortFindings(all)
+	return all[0].Headline
 }
 
 // VersionsDiffer reports whether the servers are known to have different versions.

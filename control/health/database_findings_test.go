@@ -11,9 +11,12 @@ import (
 	"haven/problem"
 )
 
-func withFinding(effect replication.Effect) func(*trio) {
+func withFinding(effect problem.Code) func(*trio) { return withNamedFinding(effect, "") }
+
+func withNamedFinding(effect problem.Code, headline string) func(*trio) {
 	return func(x *trio) {
-		x.n2.Findings = []replication.Finding{{Effect: effect, Text: "line 3 has an error", Fix: "correct line 3"}}
+		report := replication.Report{Findings: []problem.Problem{{Code: effect, Headline: headline, Cause: "line 3 has an error", Fix: "correct line 3"}}}
+		x.n2.Findings = replication.Findings(x.g.Name, []string{"n2"}, "n2", func(string) replication.Report { return report })["n2"]
 		if effect != replication.Advisory {
 			x.g.Database.Exposure = api.ExposureUnsafe
 		}
@@ -21,7 +24,7 @@ func withFinding(effect replication.Effect) func(*trio) {
 }
 
 func TestFindings(t *testing.T) {
-	for effect, risk := range map[replication.Effect]string{
+	for effect, risk := range map[problem.Code]string{
 		replication.Advisory:       "a failover loses no acknowledged write",
 		replication.Degrades:       "AT RISK; a problem on n2 can affect the database after a failover",
 		replication.BreaksFailover: "AT RISK; a failover may not work because of a problem on n2",
@@ -67,7 +70,7 @@ func TestAnUnhealthyReplicaCannotTakeOver(t *testing.T) {
 }
 
 func TestTheHeadlineNamesTheFinding(t *testing.T) {
-	x := newTrio(withFinding(replication.Degrades), func(x *trio) { x.n2.Findings[0].Summary = "port differs" })
+	x := newTrio(withNamedFinding(replication.Degrades, "port differs"))
 	if p := health.Assess(x.Status, nil).Problems[0]; !strings.HasSuffix(p.Headline, ": port differs on n2") {
 		t.Errorf("%+v", p)
 	}

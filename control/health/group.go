@@ -192,17 +192,13 @@ func (a *assessment) assessDegraded(g api.GroupStatus) {
 
 // degradedFix advises a move only where that can help.
 func (a *assessment) degradedFix(g api.GroupStatus, r api.ResourceStatus) string {
-	if r.Agent == "drbddisk" { // its other copy may be unusable
-		return "for details, on both nodes: haven drbd status"
+	if r.DetailsCommand != "" {
+		return "for details, on both nodes: " + r.DetailsCommand
 	}
 	fix := "correct the cause" + phrase.On(r.Node)
-	// A move would only shift a database's load, and would stall on a node that cannot run the agent.
-	isDatabase := g.Database != nil && g.Database.Resource == r.Name
+	// A move would stall on a node that cannot run the agent.
 	n, _ := a.status.FindNode(r.Node)
-	// A full file system stays full, and a frozen one cannot be unmounted, which gets the node fenced.
-	// An NFS server is silent on a frozen one, and its faulty exports would move with it.
-	isStorage := r.Agent == "Filesystem" || r.Agent == "native:nfs"
-	if isDatabase || isStorage || r.Unchecked || n.HasProblem(api.ProblemShortage) {
+	if r.FaultsFollow || r.Unchecked || n.HasProblem(api.ProblemShortage) {
 		return fix
 	}
 	return lines(fix, "or move the group: haven resource move "+g.Name)

@@ -38,13 +38,13 @@ func TestNoMoveWithoutAStop(t *testing.T) {
 }
 
 func TestNoMoveOfFrozenStorage(t *testing.T) {
-	for _, agent := range []string{"Filesystem", "native:nfs"} {
-		r := api.ResourceStatus{Name: "r", Agent: agent, Node: "n1", State: api.ResourceRunning, Reason: "no answer"}
+	for details, want := range map[string]string{"": "correct the cause on n1", "tool status": "for details, on both nodes: tool status"} {
+		r := api.ResourceStatus{Name: "r", Node: "n1", State: api.ResourceRunning, Reason: "no answer", FaultsFollow: true, DetailsCommand: details}
 		h := Assess(api.Status{Node: "n1", Quorum: true, Index: 1, Groups: []api.GroupStatus{{
 			Name: "files", State: "running", Owner: "n1", Wanted: true, Resources: []api.ResourceStatus{r},
 		}}}, nil)
-		if len(h.Problems) != 1 || strings.Contains(h.Problems[0].Fix, "move") {
-			t.Errorf("%s: got %+v", agent, h)
+		if len(h.Problems) != 1 || h.Problems[0].Fix != want {
+			t.Errorf("%q: got %+v", details, h)
 		}
 	}
 }

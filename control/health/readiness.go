@@ -28,7 +28,7 @@ func (h Verdict) Failover(g api.GroupStatus) (texts []string) {
 		if len(risks) > 0 {
 			text = g.Takeover + " would take over"
 		}
-		for _, r := range risks {
+		for _, r := range slices.CompactFunc(risks, func(a, b problem.Problem) bool { return a.Headline == b.Headline }) {
 			text += ", but " + r.Headline
 		}
 		texts = append(texts, text)

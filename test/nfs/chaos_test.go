@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"haven/agents/drbd"
+	"haven/agents"
 	"haven/problem"
 	"haven/test/scenario"
 )
@@ -18,14 +18,14 @@ func TestSetUpsParse(t *testing.T) {
 }
 
 func TestAdviceIsConfirmedButNotForced(t *testing.T) {
-	diskless := drbd.Problem{
+	diskless := problem.Problem{
 		Headline: "n2 is Diskless and cannot take over",
 		Fix:      "after fixing or replacing its disk, run: haven drbd resync r0 n2",
 	}
 	got := advice("n1", []problem.Problem{
 		{
 			Headline: "nfs/drbddisk on n1 is degraded",
-			Cause:    "r0: " + diskless.String(),
+			Cause:    "r0: " + agents.Describe(diskless),
 			Fix:      "for details, on both nodes: haven drbd status",
 		},
 		{Fix: "haven resource move nfs n2 --force"},

@@ -10,7 +10,7 @@ import (
 )
 
 // ExpectFindings waits until an inspection, with its validation, has one finding or unfit setting for each text. A text
-// is a part of "EFFECT: TEXT | OUTPUT | FIX". It returns the inspection.
+// is a part of "CODE: CAUSE | OUTPUT | FIX". It returns the inspection.
 func (n *Node) ExpectFindings(want ...string) (found database.Inspection) {
 	n.t.Helper()
 	n.Until("Inspect", func(ctx context.Context) (err error) {
@@ -27,10 +27,10 @@ func (n *Node) ExpectFindings(want ...string) (found database.Inspection) {
 		}
 		var got []string
 		for _, f := range found.Findings {
-			got = append(got, fmt.Sprintf("%s: %s | %s | %s", f.Effect, f.Text, f.Output, f.Fix))
+			got = append(got, fmt.Sprintf("%s: %s | %s | %s", f.Code, f.Cause, f.Output, f.Fix))
 		}
 		for _, s := range found.Unfit {
-			got = append(got, fmt.Sprintf("%s: %s", s.Effect, s))
+			got = append(got, fmt.Sprintf("%s: %s", s.Code, s))
 		}
 		matches := len(got) == len(want)
 		for _, text := range want {
@@ -44,7 +44,7 @@ func (n *Node) ExpectFindings(want ...string) (found database.Inspection) {
 	return found
 }
 
-// ExpectInvalid checks that Validate finds one error, of whose "TEXT | OUTPUT" want is a part. If want is empty, it must
+// ExpectInvalid checks that Validate finds one error, of whose "CAUSE | OUTPUT" want is a part. If want is empty, it must
 // find none.
 func (n *Node) ExpectInvalid(want string) {
 	n.t.Helper()
@@ -53,7 +53,7 @@ func (n *Node) ExpectInvalid(want string) {
 		switch {
 		case err != nil, want == "" && len(found) == 0:
 			return err
-		case want != "" && len(found) == 1 && strings.Contains(fmt.Sprintf("%s | %s", found[0].Text, found[0].Output), want):
+		case want != "" && len(found) == 1 && strings.Contains(fmt.Sprintf("%s | %s", found[0].Cause, found[0].Output), want):
 			return nil
 		}
 		return fmt.Errorf("got %+v, want %q", found, want)

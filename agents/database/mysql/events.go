@@ -12,6 +12,7 @@ import (
 	"haven/cluster/replication"
 	"haven/internal/diag"
 	"haven/internal/phrase"
+	"haven/problem"
 )
 
 // A replica marks every event that it receives as disabled on the replica side, whatever its status on the primary
@@ -137,9 +138,9 @@ func (c *session) alterEvent(ctx context.Context, e event, action string) error 
 }
 
 // eventFindings reports the events that do not run on a primary, or would not if this server became the primary.
-func eventFindings(o *options, st status, events []event) (findings []replication.Finding) {
+func eventFindings(o *options, st status, events []event) (findings []problem.Problem) {
 	add := func(text, fix string) {
-		findings = append(findings, replication.Finding{Effect: replication.Degrades, Summary: "scheduled events may not run", Text: text, Fix: fix})
+		findings = append(findings, problem.Problem{Code: replication.Degrades, Headline: "scheduled events may not run", Cause: text, Fix: fix})
 	}
 	primary := st.role() == replication.RolePrimary
 	enabled := slices.ContainsFunc(events, func(e event) bool { return e.status == eventEnabled })

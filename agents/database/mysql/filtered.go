@@ -15,6 +15,7 @@ import (
 
 	"haven/cluster/replication"
 	"haven/internal/atomicfile"
+	"haven/problem"
 )
 
 // A filter leaves no trace in the GTIDs, so a replica that has missed writes looks complete once the filter is gone.
@@ -36,7 +37,7 @@ const filterStateFormat = "%d %q %q %q"
 func (s *server) filterStateFile() string { return filepath.Join(s.Dir, "filters") }
 
 // inspectMissedWrites reports that a filter, which is gone now, may have kept writes from this server.
-func (s *server) inspectMissedWrites(ctx context.Context, c *session, st status, running *options) ([]replication.Finding, error) {
+func (s *server) inspectMissedWrites(ctx context.Context, c *session, st status, running *options) ([]problem.Problem, error) {
 	if s.StateDir == "" {
 		return nil, nil
 	}
@@ -55,16 +56,16 @@ func (s *server) inspectMissedWrites(ctx context.Context, c *session, st status,
 	}
 
 	if st.role() == replication.RolePrimary {
-		return []replication.Finding{{
-			Effect: replication.Degrades,
-			Text:   fmt.Sprintf("the primary may lack writes, because %s was active while it was a replica", filter),
-			Fix:    "compare its data with the former primary's, restore what is missing, and remove " + s.filteredFile(),
+		return []problem.Problem{{
+			Code:  replication.Degrades,
+			Cause: fmt.Sprintf("the primary may lack writes, because %s was active while it was a replica", filter),
+			Fix:   "compare its data with the former primary's, restore what is missing, and remove " + s.filteredFile(),
 		}}, nil
 	}
-	return []replication.Finding{{
-		Effect: replication.LosesWrites,
-		Text:   fmt.Sprintf("the replica may lack writes, because %s was active since its data was copied", filter),
-		Fix:    "run haven database copy; or, if you have verified that it has all data, remove " + s.filteredFile(),
+	return []problem.Problem{{
+		Code:  replication.LosesWrites,
+		Cause: fmt.Sprintf("the replica may lack writes, because %s was active since its data was copied", filter),
+		Fix:   "run haven database copy; or, if you have verified that it has all data, remove " + s.filteredFile(),
 	}}, nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"haven/config"
 	"haven/internal/diag"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // filters are the options that keep writes from a replica, or make it skip them.
@@ -79,7 +80,7 @@ func (s *server) Inspect(ctx context.Context) (result database.Inspection, err e
 		result.Settings = sharedSettings(running)
 		result.Validation = database.Validation{
 			Key: fmt.Sprint(result.Version, plugins, datadir.FilesKey(o.filesRead)),
-			Run: func(ctx context.Context) ([]replication.Finding, error) { return s.validateOptions(ctx, o, plugins) },
+			Run: func(ctx context.Context) ([]problem.Problem, error) { return s.validateOptions(ctx, o, plugins) },
 		}
 		return err
 	})
@@ -109,10 +110,10 @@ func (c *session) runningOptions(ctx context.Context, st status) (*options, erro
 }
 
 // activeFilters reports the filters of the running server that are not in its files.
-func activeFilters(files, running *options) (findings []replication.Finding) {
+func activeFilters(files, running *options) (findings []problem.Problem) {
 	add := func(name, fix string) {
 		text := name + " in the running server" + filterReason
-		findings = append(findings, replication.Finding{Effect: replication.LosesWrites, Text: text, Fix: fix + recopy})
+		findings = append(findings, problem.Problem{Code: replication.LosesWrites, Cause: text, Fix: fix + recopy})
 	}
 	for _, name := range filters {
 		if isFilter(name, running.get(name)) && !isFilter(name, files.get(name)) {
@@ -132,7 +133,7 @@ func activeFilters(files, running *options) (findings []replication.Finding) {
 
 // inspectAcknowledgers reports semi-synchronous replicas that Haven has not chosen. The primary accepts the
 // acknowledgement of any replica, and does not tell which ones are semi-synchronous, only how many.
-func (s *server) inspectAcknowledgers(ctx context.Context, c *session, st status) ([]replication.Finding, error) {
+func (s *server) inspectAcknowledgers(ctx context.Context, c *session, st status) ([]problem.Problem, error) {
 	if st.on("read_only") || !st.on("rpl_semi_sync_master_enabled") || s.Replication == config.Asynchronous {
 		return nil, nil
 	}
@@ -166,9 +167,9 @@ func (s *server) inspectAcknowledgers(ctx context.Context, c *session, st status
 		return nil, err
 	}
 	slices.Sort(suspects)
-	return []replication.Finding{{
-		Effect: replication.LosesWrites,
-		Text:   "a semi-synchronous replica outside the group acknowledges commits, so a failover can lose them",
+	return []problem.Problem{{
+		Code:   replication.LosesWrites,
+		Cause:  "a semi-synchronous replica outside the group acknowledges commits, so a failover can lose them",
 		Output: diag.Output("other replicas: " + strings.Join(slices.Compact(suspects), ", ")),
 		Fix: c.translate("on each replica outside the group, turn rpl_semi_sync_slave_enabled off, also in its option files, " +
 			"and run this SQL there: stop slave; start slave"),
@@ -176,7 +177,7 @@ func (s *server) inspectAcknowledgers(ctx context.Context, c *session, st status
 }
 
 // changedAtRunTime reports the requirements that the files meet, but the running server does not.
-func (s *server) changedAtRunTime(files, running *options) (findings []replication.Finding) {
+func (s *server) changedAtRunTime(files, running *options) (findings []problem.Problem) {
 	configured := s.runTimeRules(files)
 	for i, r := range s.runTimeRules(running) {
 		if r.satisfied || !configured[i].satisfied {
@@ -187,11 +188,11 @@ func (s *server) changedAtRunTime(files, running *options) (findings []replicati
 		if r.dynamic {
 			fix = "run this SQL: SET GLOBAL " + r.line
 		}
-		findings = append(findings, replication.Finding{
-			Effect:  cmp.Or(r.effect, replication.Degrades),
-			Summary: name + " has an unsafe value",
-			Text:    fmt.Sprintf("%s is '%s' in the running server, so %s", name, running.get(name), r.reason),
-			Fix:     fix,
+		findings = append(findings, problem.Problem{
+			Code:     cmp.Or(r.code, replication.Degrades),
+			Headline: name + " has an unsafe value",
+			Cause:    fmt.Sprintf("%s is '%s' in the running server, so %s", name, running.get(name), r.reason),
+			Fix:      fix,
 		})
 	}
 
@@ -202,11 +203,11 @@ func (s *server) changedAtRunTime(files, running *options) (findings []replicati
 		if !running.maria {
 			statement = toMySQL.Replace(statement)
 		}
-		findings = append(findings, replication.Finding{
-			Effect:  replication.Degrades,
-			Summary: "the semi-synchronous wait point is unsafe",
-			Text:    "the semi-synchronous wait point is not AFTER_SYNC, so clients can read writes that a failover loses",
-			Fix:     "run this SQL: " + statement,
+		findings = append(findings, problem.Problem{
+			Code:     replication.Degrades,
+			Headline: "the semi-synchronous wait point is unsafe",
+			Cause:    "the semi-synchronous wait point is not AFTER_SYNC, so clients can read writes that a failover loses",
+			Fix:      "run this SQL: " + statement,
 		})
 	}
 	return findings
@@ -243,7 +244,7 @@ func (s *server) readPlugins(ctx context.Context, c *session) ([]string, error) 
 }
 
 // Validate implements database.Validator.
-func (s *server) Validate(ctx context.Context) ([]replication.Finding, error) {
+func (s *server) Validate(ctx context.Context) ([]problem.Problem, error) {
 	o, err := s.readOptions()
 	if err != nil {
 		return nil, err
@@ -264,7 +265,7 @@ func (s *server) Validate(ctx context.Context) ([]replication.Finding, error) {
 
 // validateOptions lets the server's program parse the option files. It gets no data directory, so that it cannot touch
 // the running server's. It then does not know the installed plugins and their options, so it is told to load them.
-func (s *server) validateOptions(ctx context.Context, o *options, plugins []string) ([]replication.Finding, error) {
+func (s *server) validateOptions(ctx context.Context, o *options, plugins []string) ([]problem.Problem, error) {
 	if !o.maria { // MySQL does not check its options for its help text
 		return nil, nil
 	}
@@ -297,12 +298,12 @@ func (s *server) validateOptions(ctx context.Context, o *options, plugins []stri
 			said = append(said, strings.TrimSpace(line))
 		}
 	}
-	return []replication.Finding{{
-		Effect:  replication.Degrades,
-		Summary: replication.ConfigurationError,
-		Text:    "the option files have an error, so the server cannot start again",
-		Output:  diag.Output(strings.Join(said, " ")),
-		Fix:     "correct the option; verify with: " + command.Path + " --help --verbose >/dev/null",
+	return []problem.Problem{{
+		Code:     replication.Degrades,
+		Headline: replication.ConfigurationError,
+		Cause:    "the option files have an error, so the server cannot start again",
+		Output:   diag.Output(strings.Join(said, " ")),
+		Fix:      "correct the option; verify with: " + command.Path + " --help --verbose >/dev/null",
 	}}, nil
 }
 

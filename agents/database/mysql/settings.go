@@ -11,15 +11,16 @@ import (
 
 	"haven/agents/database"
 	"haven/cluster/replication"
+	"haven/problem"
 )
 
 // rule is a requirement on the option files, with the line that satisfies it.
 type rule struct {
 	satisfied    bool
 	line, reason string
-	atBoot       bool               // it matters only when the server starts
-	dynamic      bool               // SET GLOBAL can satisfy it
-	effect       replication.Effect // see database.Setting
+	atBoot       bool         // it matters only when the server starts
+	dynamic      bool         // SET GLOBAL can satisfy it
+	code         problem.Code // see database.Setting
 }
 
 // Settings implements database.Server.
@@ -54,10 +55,10 @@ func (s *server) unfitOptions(o *options) (problems []database.Setting) {
 		}
 		if name, _, _ := strings.Cut(r.line, " "); o.isOnCommandLine(name) {
 			reason := fmt.Sprintf("the unit %s sets %s on the command line, and %s", s.Unit, name, r.reason)
-			problems = append(problems, database.Setting{Reason: reason, Fix: "remove that option", Effect: r.effect})
+			problems = append(problems, database.Setting{Reason: reason, Fix: "remove that option", Code: r.code})
 			continue
 		}
-		problems = append(problems, database.Setting{Reason: r.reason, File: o.lastFile, Line: r.line, Restart: !r.atBoot, Effect: r.effect})
+		problems = append(problems, database.Setting{Reason: r.reason, File: o.lastFile, Line: r.line, Restart: !r.atBoot, Code: r.code})
 	}
 	if len(problems) > 0 && !o.inSection[o.lastFile] {
 		section := database.Setting{Reason: "the settings need a section header", File: o.lastFile, Line: "[" + o.section + "]", Preamble: true}
@@ -67,7 +68,7 @@ func (s *server) unfitOptions(o *options) (problems []database.Setting) {
 	for _, filter := range filters {
 		if isFilter(filter, o.get(filter)) {
 			fix := "remove it from the option files, and run haven database restart" + recopy
-			problems = append(problems, database.Setting{Reason: filter + filterReason, Fix: fix, Effect: replication.LosesWrites})
+			problems = append(problems, database.Setting{Reason: filter + filterReason, Fix: fix, Code: replication.LosesWrites})
 		}
 	}
 	return problems
@@ -90,19 +91,19 @@ func (s *server) commonRules(o *options) []rule {
 			satisfied: o.listensOn(me.Addresses),
 			line:      "bind_address = *",
 			reason:    "the other nodes cannot reach the server",
-			effect:    replication.BreaksFailover,
+			code:      replication.BreaksFailover,
 		},
 		{
 			satisfied: !o.on("skip_networking"),
 			line:      "skip_networking = OFF",
 			reason:    "the server does not listen on the network",
-			effect:    replication.BreaksFailover,
+			code:      replication.BreaksFailover,
 		},
 		{
 			satisfied: logs,
 			line:      "log_bin = mysql-bin",
 			reason:    "replication requires a binary log",
-			effect:    replication.BreaksFailover,
+			code:      replication.BreaksFailover,
 		},
 		{
 			satisfied: o.hasValue("log_slave_updates", "OFF", "ON", "ON"),
@@ -126,14 +127,14 @@ func (s *server) commonRules(o *options) []rule {
 			line:      "sync_binlog = 1",
 			reason:    lost,
 			dynamic:   true,
-			effect:    replication.LosesWrites,
+			code:      replication.LosesWrites,
 		},
 		{
 			satisfied: o.hasValue("innodb_flush_log_at_trx_commit", "1", "1", "1"),
 			line:      "innodb_flush_log_at_trx_commit = 1",
 			reason:    lost,
 			dynamic:   true,
-			effect:    replication.LosesWrites,
+			code:      replication.LosesWrites,
 		},
 	}
 }
@@ -290,6 +291,6 @@ func (s *server) checkEngines(ctx context.Context, o *options) []database.Settin
 	return []database.Setting{{
 		Reason: "non-transactional tables can lose rows in a crash or a restart, and then break replication: " + strings.Join(tables, ", "),
 		Fix:    "on the primary, run ALTER TABLE … ENGINE = InnoDB",
-		Effect: replication.Advisory,
+		Code:   replication.Advisory,
 	}}
 }

@@ -10,6 +10,7 @@ import (
 	"haven/cluster/replication"
 	"haven/internal/diag"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // gapFile exists while the WAL archive may have a gap, and has the reason. Haven cannot tell whether a base backup has
@@ -42,7 +43,7 @@ func (s *server) confirmDuplicate(ctx context.Context, c *session, name string) 
 }
 
 // inspectArchiveGap reports a recorded gap, whatever the server's role has become since.
-func (s *server) inspectArchiveGap(context.Context, *session) ([]replication.Finding, error) {
+func (s *server) inspectArchiveGap(context.Context, *session) ([]problem.Problem, error) {
 	reason, err := os.ReadFile(s.gapFile())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -50,11 +51,11 @@ func (s *server) inspectArchiveGap(context.Context, *session) ([]replication.Fin
 	if err != nil {
 		return nil, err
 	}
-	return []replication.Finding{{
-		Effect:  replication.Advisory,
-		Summary: "the WAL archive may have a gap",
-		Text:    "the WAL archive may have a gap since this server's promotion, so older backups may not roll forward to the present",
-		Output:  diag.Output(reason),
-		Fix:     "take a new base backup, then run: " + process.Quote("rm", s.gapFile()),
+	return []problem.Problem{{
+		Code:     replication.Advisory,
+		Headline: "the WAL archive may have a gap",
+		Cause:    "the WAL archive may have a gap since this server's promotion, so older backups may not roll forward to the present",
+		Output:   diag.Output(reason),
+		Fix:      "take a new base backup, then run: " + process.Quote("rm", s.gapFile()),
 	}}, nil
 }

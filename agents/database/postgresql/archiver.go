@@ -12,6 +12,7 @@ import (
 
 	"haven/cluster/replication"
 	"haven/internal/diag"
+	"haven/problem"
 )
 
 // An inherited backlog may begin with files that the former primary archived in its last seconds. Backup tools accept
@@ -120,7 +121,7 @@ func (s *server) skipDuplicates(ctx context.Context, c *session, q archiveQueue)
 }
 
 // inspectArchiver reports an archiver that fails or is far behind.
-func (s *server) inspectArchiver(ctx context.Context, c *session) ([]replication.Finding, error) {
+func (s *server) inspectArchiver(ctx context.Context, c *session) ([]problem.Problem, error) {
 	a, err := c.archiverState(ctx)
 	if err != nil || !a.enabled {
 		return nil, err
@@ -133,19 +134,19 @@ func (s *server) inspectArchiver(ctx context.Context, c *session) ([]replication
 	waited := time.Duration(r.number(0)) * time.Millisecond
 
 	const impact = "; backups cannot be rolled forward to the present, and unarchived WAL fills the disk"
-	finding := replication.Finding{Effect: replication.Advisory}
+	finding := problem.Problem{Code: replication.Advisory}
 	switch {
 	case a.failedAt.After(a.archivedAt) && waited > failingArchiverGrace:
-		finding.Summary = "WAL archiving is failing"
-		finding.Text = finding.Summary + impact
+		finding.Headline = "WAL archiving is failing"
+		finding.Cause = finding.Headline + impact
 		finding.Output = diag.Output("the last attempt was for " + a.failed)
 		finding.Fix = "fix archive_command or archive_library, or the archive itself; PostgreSQL's log has the error"
 	case waited > slowArchiverGrace:
-		finding.Summary = "WAL archiving is behind"
-		finding.Text = "WAL archiving is more than 2 minutes behind" + impact
+		finding.Headline = "WAL archiving is behind"
+		finding.Cause = "WAL archiving is more than 2 minutes behind" + impact
 		finding.Fix = "check that archive_command or archive_library is set, is not hung, and is fast enough for the write load"
 	default:
 		return nil, nil
 	}
-	return []replication.Finding{finding}, nil
+	return []problem.Problem{finding}, nil
 }

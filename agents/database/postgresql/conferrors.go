@@ -17,6 +17,7 @@ import (
 	"haven/agents/database/postgresql/pgconf"
 	"haven/cluster/replication"
 	"haven/internal/diag"
+	"haven/problem"
 )
 
 // A syntax error or an unknown name in any file makes the server ignore a whole reload (PostgreSQL,
@@ -127,19 +128,19 @@ func (c *session) disableLine(ctx context.Context, e fileEntry, lines []string) 
 }
 
 // fileFindings reports the errors in postgresql.conf and the files that belong to it.
-func (l *layout) fileFindings(entries fileEntries, running runningSettings) (findings []replication.Finding) {
+func (l *layout) fileFindings(entries fileEntries, running runningSettings) (findings []problem.Problem) {
 	blockers := entries.blockers()
 	for _, e := range blockers {
-		f := replication.Finding{
-			Effect:  replication.BreaksFailover,
-			Summary: replication.ConfigurationError,
-			Text:    e.place() + " has an error, so PostgreSQL cannot start, reload its settings or change its role",
-			Output:  e.message(),
-			Fix:     e.fix(),
+		f := problem.Problem{
+			Code:     replication.BreaksFailover,
+			Headline: replication.ConfigurationError,
+			Cause:    e.place() + " has an error, so PostgreSQL cannot start, reload its settings or change its role",
+			Output:   e.message(),
+			Fix:      e.fix(),
 		}
 		if _, ok := l.linesToDisable(e); ok && len(blockers) <= maxDisabledLines {
-			f.Effect = replication.Degrades
-			f.Text = e.place() + " has an error, so PostgreSQL cannot start or reload its settings"
+			f.Code = replication.Degrades
+			f.Cause = e.place() + " has an error, so PostgreSQL cannot start or reload its settings"
 		}
 		findings = append(findings, f)
 	}
@@ -150,18 +151,18 @@ func (l *layout) fileFindings(entries fileEntries, running runningSettings) (fin
 		invalidValue := e.err != "" && len(blockers) == 0 && known && !now.pendingRestart && e.value != now.value
 		switch {
 		case invalidValue:
-			findings = append(findings, replication.Finding{
-				Effect:  replication.Degrades,
-				Summary: replication.ConfigurationError,
-				Text:    fmt.Sprintf("%s has an invalid value for %s, so PostgreSQL cannot start", e.place(), e.name),
-				Fix:     e.fix(),
+			findings = append(findings, problem.Problem{
+				Code:     replication.Degrades,
+				Headline: replication.ConfigurationError,
+				Cause:    fmt.Sprintf("%s has an invalid value for %s, so PostgreSQL cannot start", e.place(), e.name),
+				Fix:      e.fix(),
 			})
 		case e.name == disabledMarker:
-			findings = append(findings, replication.Finding{
-				Effect:  replication.Degrades,
-				Summary: replication.ConfigurationError,
-				Text:    e.place() + " had an error, and Haven has disabled it in order to change the server's role",
-				Fix:     "replace " + e.place() + " with the correct setting, then reload PostgreSQL",
+			findings = append(findings, problem.Problem{
+				Code:     replication.Degrades,
+				Headline: replication.ConfigurationError,
+				Cause:    e.place() + " had an error, and Haven has disabled it in order to change the server's role",
+				Fix:      "replace " + e.place() + " with the correct setting, then reload PostgreSQL",
 			})
 		}
 	}
@@ -181,7 +182,7 @@ var (
 
 // inspectAuthentication reports the errors in these files. The server keeps its earlier rules then.
 func (c *session) inspectAuthentication(ctx context.Context, running runningSettings,
-	files ...authenticationFile) (findings []replication.Finding, err error) {
+	files ...authenticationFile) (findings []problem.Problem, err error) {
 	for _, file := range files {
 		if running.major() < file.since {
 			continue
@@ -193,23 +194,23 @@ func (c *session) inspectAuthentication(ctx context.Context, running runningSett
 		refusal, refused := errors.AsType[*pgconn.PgError](err)
 		switch {
 		case refused && (refusal.Code == undefinedFile || refusal.Code == insufficientPrivilege):
-			findings = append(findings, replication.Finding{
-				Effect:  replication.Degrades,
-				Summary: replication.ConfigurationError,
-				Text:    fmt.Sprintf("%s cannot be read, so %s", path, file.consequence),
-				Output:  diag.Output(refusal.Message),
-				Fix:     "restore " + path + ", and make it readable for " + c.owner.Name,
+			findings = append(findings, problem.Problem{
+				Code:     replication.Degrades,
+				Headline: replication.ConfigurationError,
+				Cause:    fmt.Sprintf("%s cannot be read, so %s", path, file.consequence),
+				Output:   diag.Output(refusal.Message),
+				Fix:      "restore " + path + ", and make it readable for " + c.owner.Name,
 			})
 		case err != nil:
 			return nil, err
 		case len(rows) > 0:
 			e := fileEntry{file: cmp.Or(rows[0][0], path), line: int(rows[0].number(1)), err: rows[0][2]}
-			findings = append(findings, replication.Finding{
-				Effect:  replication.Degrades,
-				Summary: replication.ConfigurationError,
-				Text:    fmt.Sprintf("%s has an error, so %s", e.place(), file.consequence),
-				Output:  e.message(),
-				Fix:     e.fix(),
+			findings = append(findings, problem.Problem{
+				Code:     replication.Degrades,
+				Headline: replication.ConfigurationError,
+				Cause:    fmt.Sprintf("%s has an error, so %s", e.place(), file.consequence),
+				Output:   e.message(),
+				Fix:      e.fix(),
 			})
 		}
 	}
@@ -220,7 +221,7 @@ func (c *session) inspectAuthentication(ctx context.Context, running runningSett
 // loads it, which may be months later.
 
 // inspectTLSFiles reports the TLS files without which the next start would fail.
-func (s *server) inspectTLSFiles(ctx context.Context, c *session) (findings []replication.Finding, err error) {
+func (s *server) inspectTLSFiles(ctx context.Context, c *session) (findings []problem.Problem, err error) {
 	if !c.settings.On("ssl") {
 		return nil, nil
 	}
@@ -238,9 +239,9 @@ func (s *server) inspectTLSFiles(ctx context.Context, c *session) (findings []re
 		}
 		if !found {
 			path = datadir.AbsPath(c.data, path)
-			findings = append(findings, replication.Finding{
-				Effect: replication.Degrades,
-				Text:   fmt.Sprintf("the %s %s is missing or unreadable, so PostgreSQL cannot start", file.name, path),
+			findings = append(findings, problem.Problem{
+				Code:  replication.Degrades,
+				Cause: fmt.Sprintf("the %s %s is missing or unreadable, so PostgreSQL cannot start", file.name, path),
 				Fix: fmt.Sprintf("make %s readable for %s, or correct %s in %s",
 					path, c.owner.Name, file.name, cmp.Or(c.settings[file.name].File, c.config)),
 			})
@@ -250,7 +251,7 @@ func (s *server) inspectTLSFiles(ctx context.Context, c *session) (findings []re
 }
 
 // inspectLibraries reports the libraries that the server would fail to preload.
-func (s *server) inspectLibraries(ctx context.Context, c *session) (findings []replication.Finding, err error) {
+func (s *server) inspectLibraries(ctx context.Context, c *session) (findings []problem.Problem, err error) {
 	searchPath := cmp.Or(c.settings["dynamic_library_path"].Value, "$libdir")
 	lists := []struct{ name, searchPath, consequence string }{
 		{"shared_preload_libraries", searchPath, "PostgreSQL cannot start"},
@@ -264,10 +265,10 @@ func (s *server) inspectLibraries(ctx context.Context, c *session) (findings []r
 				return findings, err
 			}
 			if !found {
-				findings = append(findings, replication.Finding{
-					Effect: replication.Degrades,
-					Text:   fmt.Sprintf("the library %q in %s is not installed, so %s", library, list.name, list.consequence),
-					Fix:    fmt.Sprintf("install it, or correct %s in %s", list.name, c.settings[list.name].File),
+				findings = append(findings, problem.Problem{
+					Code:  replication.Degrades,
+					Cause: fmt.Sprintf("the library %q in %s is not installed, so %s", library, list.name, list.consequence),
+					Fix:   fmt.Sprintf("install it, or correct %s in %s", list.name, c.settings[list.name].File),
 				})
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"haven/agents/database"
 	"haven/cluster/replication"
 	"haven/internal/diag"
+	"haven/problem"
 )
 
 // From version 17 on, a standby can synchronize the primary's logical slots that have failover = true (PostgreSQL,
@@ -235,7 +236,7 @@ func (c *session) stopSlotSync(ctx context.Context) error {
 }
 
 // inspectFailoverSlots reports the primary's failover slots that a promotion of this replica would lose.
-func (s *server) inspectFailoverSlots(ctx context.Context, c *session) ([]replication.Finding, error) {
+func (s *server) inspectFailoverSlots(ctx context.Context, c *session) ([]problem.Problem, error) {
 	wanted, _ := s.primarySlots.get()
 	if len(wanted) == 0 || !c.supportsSlotSync() {
 		return nil, nil
@@ -253,7 +254,7 @@ func (s *server) inspectFailoverSlots(ctx context.Context, c *session) ([]replic
 		return nil, err
 	}
 
-	var findings []replication.Finding
+	var findings []problem.Problem
 	for _, name := range wanted {
 		if slices.Contains(ready, name) || len(findings) == maxSlotFindings {
 			continue
@@ -265,11 +266,11 @@ func (s *server) inspectFailoverSlots(ctx context.Context, c *session) ([]replic
 		case slices.Contains(pending, name):
 			fix = "make sure that the slot's consumer is running; the slot is synchronized once it has caught up"
 		}
-		findings = append(findings, replication.Finding{
-			Effect:  replication.Advisory,
-			Summary: "a failover slot is not synchronized",
-			Text:    "failover slot " + name + " is not synchronized to this replica yet, so a failover or move would lose it",
-			Fix:     fix,
+		findings = append(findings, problem.Problem{
+			Code:     replication.Advisory,
+			Headline: "a failover slot is not synchronized",
+			Cause:    "failover slot " + name + " is not synchronized to this replica yet, so a failover or move would lose it",
+			Fix:      fix,
 		})
 	}
 	return findings, nil

@@ -8,10 +8,11 @@ import (
 
 	"haven/agents/database"
 	"haven/cluster/replication"
+	"haven/problem"
 )
 
 // check looks for one kind of problem in a running server, which may be a primary or a standby.
-type check func(ctx context.Context, c *session) ([]replication.Finding, error)
+type check func(ctx context.Context, c *session) ([]problem.Problem, error)
 
 // Inspect implements database.Server.
 func (s *server) Inspect(ctx context.Context) (result database.Inspection, err error) {
@@ -39,7 +40,7 @@ func (s *server) Inspect(ctx context.Context) (result database.Inspection, err e
 
 // inspectReplay reports a paused replay. Haven resumes it only for a role change, because an operator may have paused it
 // on purpose. At a recovery target, resuming would end the restore.
-func inspectReplay(ctx context.Context, c *session) ([]replication.Finding, error) {
+func inspectReplay(ctx context.Context, c *session) ([]problem.Problem, error) {
 	st, err := c.standbyStatus(ctx)
 	if errors.Is(err, errPrimary) {
 		return nil, nil
@@ -51,17 +52,17 @@ func inspectReplay(ctx context.Context, c *session) ([]replication.Finding, erro
 	if err != nil {
 		return nil, err
 	}
-	return []replication.Finding{{
-		Effect:  replication.Advisory,
-		Summary: "WAL replay is paused",
-		Text:    "WAL replay is paused, so the replica falls behind, a move waits for it, and a failover takes longer",
-		Fix:     fmt.Sprintf(`runuser -u %s -- psql -p %s -c "select pg_wal_replay_resume()"`, c.owner.Name, port[0]),
+	return []problem.Problem{{
+		Code:     replication.Advisory,
+		Headline: "WAL replay is paused",
+		Cause:    "WAL replay is paused, so the replica falls behind, a move waits for it, and a failover takes longer",
+		Fix:      fmt.Sprintf(`runuser -u %s -- psql -p %s -c "select pg_wal_replay_resume()"`, c.owner.Name, port[0]),
 	}}, nil
 }
 
 // inspectStandbyNames reports standbys and subscribers that use a node's name. The primary knows its synchronous standbys
 // only by application_name, in any case, so such a client acknowledges commits in that node's place.
-func (s *server) inspectStandbyNames(ctx context.Context, c *session) (findings []replication.Finding, err error) {
+func (s *server) inspectStandbyNames(ctx context.Context, c *session) (findings []problem.Problem, err error) {
 	var names []string
 	for _, p := range s.Peers {
 		if p.Node != s.Node {
@@ -75,9 +76,9 @@ func (s *server) inspectStandbyNames(ctx context.Context, c *session) (findings 
 		if database.IsPeer(s.Peers, r[2]) { // a standby that predates Haven still has its own role
 			continue
 		}
-		findings = append(findings, replication.Finding{
-			Effect: replication.LosesWrites,
-			Text: fmt.Sprintf("the replication client %s@%s has the application_name %s, so its acknowledgements count as that node's",
+		findings = append(findings, problem.Problem{
+			Code: replication.LosesWrites,
+			Cause: fmt.Sprintf("the replication client %s@%s has the application_name %s, so its acknowledgements count as that node's",
 				r[1], r[2], r[0]),
 			Fix: "give that standby or subscription another application_name",
 		})

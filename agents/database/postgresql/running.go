@@ -12,6 +12,7 @@ import (
 	"haven/agents/database/postgresql/pgconf"
 	"haven/cluster/replication"
 	"haven/config"
+	"haven/problem"
 )
 
 // runningSetting is a row of pg_settings.
@@ -68,7 +69,7 @@ func (s *server) inspectSettings(ctx context.Context, c *session) (result databa
 }
 
 // staleSettings reports the requirements that the files meet, but the running server does not.
-func (s *server) staleSettings(running runningSettings, unfit []database.Setting) (findings []replication.Finding) {
+func (s *server) staleSettings(running runningSettings, unfit []database.Setting) (findings []problem.Problem) {
 	set := pgconf.Settings{}
 	for name, now := range running {
 		if !now.perSession {
@@ -84,11 +85,11 @@ func (s *server) staleSettings(running runningSettings, unfit []database.Setting
 		if rule.restart {
 			fix = "haven database restart"
 		}
-		findings = append(findings, replication.Finding{
-			Effect:  cmp.Or(rule.effect, replication.Degrades),
-			Summary: rule.name + " is not in effect yet",
-			Text:    fmt.Sprintf("%s is still '%s' in the running server, so %s", rule.name, set[rule.name].Value, rule.reason),
-			Fix:     fix,
+		findings = append(findings, problem.Problem{
+			Code:     cmp.Or(rule.code, replication.Degrades),
+			Headline: rule.name + " is not in effect yet",
+			Cause:    fmt.Sprintf("%s is still '%s' in the running server, so %s", rule.name, set[rule.name].Value, rule.reason),
+			Fix:      fix,
 		})
 	}
 	return findings
@@ -143,7 +144,7 @@ func (c *session) sharedSettings(ctx context.Context, entries fileEntries, runni
 
 // inspectCommitOverrides reports the roles and databases whose commits do not wait for a replica. The catalog is
 // replicated, so only the primary reports them.
-func (s *server) inspectCommitOverrides(ctx context.Context, c *session) (findings []replication.Finding, err error) {
+func (s *server) inspectCommitOverrides(ctx context.Context, c *session) (findings []problem.Problem, err error) {
 	if s.Replication == config.Asynchronous {
 		return nil, nil
 	}
@@ -170,10 +171,10 @@ func (s *server) inspectCommitOverrides(ctx context.Context, c *session) (findin
 		case role == "":
 			scope = "all roles"
 		}
-		findings = append(findings, replication.Finding{
-			Effect: replication.LosesWrites,
-			Text:   fmt.Sprintf("synchronous_commit is '%s' for %s, so those commits do not wait until a replica has flushed them to disk", value, scope),
-			Fix:    "run this SQL, then reconnect those clients: ALTER " + object + " RESET synchronous_commit",
+		findings = append(findings, problem.Problem{
+			Code:  replication.LosesWrites,
+			Cause: fmt.Sprintf("synchronous_commit is '%s' for %s, so those commits do not wait until a replica has flushed them to disk", value, scope),
+			Fix:   "run this SQL, then reconnect those clients: ALTER " + object + " RESET synchronous_commit",
 		})
 	}
 	return findings, err

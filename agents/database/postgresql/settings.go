@@ -12,6 +12,7 @@ import (
 	"haven/agents/database/postgresql/pgconf"
 	"haven/cluster/replication"
 	"haven/config"
+	"haven/problem"
 )
 
 // Settings implements database.Server. What Haven sets by itself is not among them: see role.settings.
@@ -41,7 +42,7 @@ func (s *server) Settings(ctx context.Context) ([]database.Setting, error) {
 		}
 		if _, isOption := l.options[rule.name]; isOption {
 			reason := fmt.Sprintf("the unit %s sets %s to %s, so %s", s.Unit, rule.name, current, rule.reason)
-			problems = append(problems, database.Setting{Reason: reason, Fix: "remove that option", Effect: rule.effect})
+			problems = append(problems, database.Setting{Reason: reason, Fix: "remove that option", Code: rule.code})
 			continue
 		}
 		problems = append(problems, database.Setting{
@@ -49,7 +50,7 @@ func (s *server) Settings(ctx context.Context) ([]database.Setting, error) {
 			File:    file,
 			Line:    pgconf.FormatLine(rule.name, rule.value),
 			Restart: rule.restart,
-			Effect:  rule.effect,
+			Code:    rule.code,
 		})
 	}
 
@@ -63,7 +64,7 @@ type settingRule struct {
 	name, value string
 	restart     bool
 	reason      string
-	effect      replication.Effect // see database.Setting
+	code        problem.Code // see database.Setting
 }
 
 // rules evaluates the requirements. checksums tells whether the data has page checksums.
@@ -74,7 +75,7 @@ func (s *server) rules(set pgconf.Settings, checksums bool) []settingRule {
 			broken: !s.listensOnAllLinks(set),
 			name:   "listen_addresses", value: "*", restart: true,
 			reason: "the other nodes cannot connect",
-			effect: replication.BreaksFailover,
+			code:   replication.BreaksFailover,
 		},
 		{
 			broken: set.IsOneOf("wal_level", "minimal"),
@@ -105,13 +106,13 @@ func (s *server) rules(set pgconf.Settings, checksums bool) []settingRule {
 			broken: set.Off("fsync"),
 			name:   "fsync", value: "on",
 			reason: "a power failure can destroy the data",
-			effect: replication.LosesWrites,
+			code:   replication.LosesWrites,
 		},
 		{
 			broken: s.Replication != config.Asynchronous && weakCommits(set),
 			name:   "synchronous_commit", value: "on",
 			reason: "commits do not wait until a replica has flushed them to disk",
-			effect: replication.LosesWrites,
+			code:   replication.LosesWrites,
 		},
 	}
 }

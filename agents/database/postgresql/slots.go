@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/cluster/replication"
+	"haven/problem"
 )
 
 // A slot keeps WAL until its consumer has confirmed it. The consumer follows the virtual IP to the new primary, and the
@@ -83,7 +84,7 @@ func (s slot) problem(unused time.Duration, free uint64) string {
 
 // inspectSlots reports the slots that threaten to fill the disk. It leaves out those that the server synchronizes from
 // its primary.
-func (s *server) inspectSlots(ctx context.Context, c *session) ([]replication.Finding, error) {
+func (s *server) inspectSlots(ctx context.Context, c *session) ([]problem.Problem, error) {
 	rows, err := c.rows(ctx, `select slot_name, active, concat(restart_lsn, ' ', confirmed_flush_lsn),
 		case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_lsn() end - restart_lsn,
 		pg_is_in_recovery(), current_setting('port')
@@ -105,7 +106,7 @@ func (s *server) inspectSlots(ctx context.Context, c *session) ([]replication.Fi
 		return nil, err
 	}
 
-	var findings []replication.Finding
+	var findings []problem.Problem
 	for i, one := range slots {
 		text := one.problem(unused[one.name], disk.Bavail*uint64(disk.Bsize))
 		if text == "" || len(findings) == maxSlotFindings {
@@ -116,7 +117,7 @@ func (s *server) inspectSlots(ctx context.Context, c *session) ([]replication.Fi
 		if !one.standby || one.active {
 			fix = "get its consumer to catch up, or, if none needs the slot, run " + fix
 		}
-		findings = append(findings, replication.Finding{Effect: replication.Advisory, Summary: "a replication slot is retaining WAL", Text: text, Fix: fix})
+		findings = append(findings, problem.Problem{Code: replication.Advisory, Headline: "a replication slot is retaining WAL", Cause: text, Fix: fix})
 	}
 	return findings, nil
 }

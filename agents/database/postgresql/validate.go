@@ -9,10 +9,11 @@ import (
 	"haven/agents/database"
 	"haven/cluster/replication"
 	"haven/internal/diag"
+	"haven/problem"
 )
 
 // Validate implements database.Validator. Only a running server can check pg_hba.conf.
-func (s *server) Validate(ctx context.Context) ([]replication.Finding, error) {
+func (s *server) Validate(ctx context.Context) ([]problem.Problem, error) {
 	l, err := s.locate()
 	if err != nil {
 		return nil, err
@@ -27,7 +28,7 @@ func (s *server) Validate(ctx context.Context) ([]replication.Finding, error) {
 		return nil, err
 	}
 	if said := logMessages(out.All); out.Exit != 0 && len(said) > 0 {
-		return []replication.Finding{l.startFinding(said)}, nil
+		return []problem.Problem{l.startFinding(said)}, nil
 	}
 
 	if _, err := l.postmaster(); err != nil {
@@ -59,7 +60,7 @@ func logMessages(output string) (messages []string) {
 }
 
 // startFinding describes the error for which the server has rejected its files.
-func (l *layout) startFinding(messages []string) replication.Finding {
+func (l *layout) startFinding(messages []string) problem.Problem {
 	place := "a configuration file"
 	for _, m := range namedFile().FindAllStringSubmatch(strings.Join(messages, "\n"), -1) {
 		if !slices.Contains(l.included, m[1]) && m[1] != l.autoFile() {
@@ -71,11 +72,11 @@ func (l *layout) startFinding(messages []string) replication.Finding {
 		}
 		break
 	}
-	return replication.Finding{
-		Effect:  replication.Degrades,
-		Summary: replication.ConfigurationError,
-		Text:    place + " has an error",
-		Output:  diag.Output(messages[0]),
-		Fix:     "correct " + place,
+	return problem.Problem{
+		Code:     replication.Degrades,
+		Headline: replication.ConfigurationError,
+		Cause:    place + " has an error",
+		Output:   diag.Output(messages[0]),
+		Fix:      "correct " + place,
 	}
 }

@@ -331,8 +331,8 @@ func (s *server) checkReachable(c *conf) []database.Setting {
 		return []database.Setting{{
 			Reason: "the server has no password, so Haven does not open it to the other nodes; set requirepass PASSWORD, " +
 				"the same on all nodes (or, if everybody on the network may use it, protected-mode no and " + open + ")",
-			File:   c.path,
-			Effect: replication.BreaksFailover,
+			File: c.path,
+			Code: replication.BreaksFailover,
 		}}
 	case !listens:
 		return []database.Setting{{
@@ -340,7 +340,7 @@ func (s *server) checkReachable(c *conf) []database.Setting {
 			File:    c.path,
 			Line:    c.ifDurable(open),
 			Restart: true,
-			Effect:  replication.BreaksFailover,
+			Code:    replication.BreaksFailover,
 		}}
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"haven/cluster/replication"
 	"haven/internal/diag"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 // Inspect implements database.Server.
@@ -28,7 +29,7 @@ func (s *server) Inspect(ctx context.Context) (result database.Inspection, err e
 		result.Version = product + " " + version
 		result.Validation = database.Validation{
 			Key: result.Version + datadir.FilesKey(conf.files),
-			Run: func(ctx context.Context) ([]replication.Finding, error) {
+			Run: func(ctx context.Context) ([]problem.Problem, error) {
 				return s.validateConf(ctx, conf, dir, product)
 			},
 		}
@@ -38,10 +39,10 @@ func (s *server) Inspect(ctx context.Context) (result database.Inspection, err e
 			return err
 		}
 		if readOnly == "no" && conf.get("replica-read-only") != "no" {
-			result.Findings = append(result.Findings, replication.Finding{
-				Effect: replication.LosesWrites,
-				Text:   "replica-read-only is 'no' in the running server, so as a replica it accepts writes, which are later lost",
-				Fix:    "run this command in the server: CONFIG SET replica-read-only yes",
+			result.Findings = append(result.Findings, problem.Problem{
+				Code:  replication.LosesWrites,
+				Cause: "replica-read-only is 'no' in the running server, so as a replica it accepts writes, which are later lost",
+				Fix:   "run this command in the server: CONFIG SET replica-read-only yes",
 			})
 		}
 		databases, err := c.configGet("databases")
@@ -80,7 +81,7 @@ func sharedSettings(i info, databases string) []replication.Setting {
 }
 
 // Validate implements database.Validator.
-func (s *server) Validate(ctx context.Context) ([]replication.Finding, error) {
+func (s *server) Validate(ctx context.Context) ([]problem.Problem, error) {
 	conf, dir, err := s.locate()
 	if err != nil {
 		return nil, err
@@ -94,7 +95,7 @@ func (s *server) Validate(ctx context.Context) ([]replication.Finding, error) {
 
 // validateConf lets the server's program parse the file. It has no option for that, but quotes the first invalid line
 // and exits. So it gets an invalid option, which comes last: if it quotes that, the file is valid.
-func (s *server) validateConf(ctx context.Context, c *conf, dir, product string) ([]replication.Finding, error) {
+func (s *server) validateConf(ctx context.Context, c *conf, dir, product string) ([]problem.Problem, error) {
 	const sentinel = "haven-validation"
 	program := cmp.Or(c.program, strings.ToLower(product)+"-server")
 	if !filepath.IsAbs(program) {
@@ -119,11 +120,11 @@ func (s *server) validateConf(ctx context.Context, c *conf, dir, product string)
 	if err != nil || out.Killed || strings.Contains(out.All, sentinel) {
 		return nil, err
 	}
-	return []replication.Finding{{
-		Effect:  replication.Degrades,
-		Summary: replication.ConfigurationError,
-		Text:    c.path + " has an error, so the server cannot start again",
-		Output:  diag.Output(strings.TrimSpace(out.All)),
-		Fix:     "correct " + c.path,
+	return []problem.Problem{{
+		Code:     replication.Degrades,
+		Headline: replication.ConfigurationError,
+		Cause:    c.path + " has an error, so the server cannot start again",
+		Output:   diag.Output(strings.TrimSpace(out.All)),
+		Fix:      "correct " + c.path,
 	}}, nil
 }

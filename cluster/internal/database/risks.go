@@ -3,7 +3,6 @@ package database
 import (
 	"slices"
 
-	"haven/cluster/api"
 	"haven/cluster/internal/state"
 	"haven/cluster/placement"
 	"haven/cluster/protocol"
@@ -12,27 +11,18 @@ import (
 )
 
 // Risks returns what the servers' findings say against a failover of a group's database to the node target.
-func Risks(g *state.Group, target string, reportOf func(string, *state.Group) protocol.GroupReport) (risks []problem.Problem) {
+func Risks(g *state.Group, target string, reportOf func(string, *state.Group) protocol.GroupReport) []problem.Problem {
 	if _, ok := g.Spec.Database(); !ok {
 		return nil
 	}
 	nodes := []string{g.Owner, target}
-	found := replication.Findings(nodes, g.Owner, func(node string) replication.Report {
+	found := replication.Findings(g.Spec.Name, nodes, g.Owner, func(node string) replication.Report {
 		if db := reportOf(node, g).Database; db != nil {
 			return db.Report
 		}
 		return replication.Report{}
 	})
-	for _, node := range nodes {
-		if replication.WorstEffect(found[node]) != replication.Advisory {
-			risks = append(risks, problem.Problem{
-				Code:     api.ProblemDatabase,
-				Subject:  problem.Subject{Group: g.Spec.Name, Node: node},
-				Headline: found[node][0].Describe(node),
-			})
-		}
-	}
-	return risks
+	return slices.DeleteFunc(slices.Concat(found[g.Owner], found[target]), func(f problem.Problem) bool { return !replication.Endangers(f) })
 }
 
 // BeforeFailure rewrites the reasons against a group's nodes for a prediction, while its primary is still running. The

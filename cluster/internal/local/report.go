@@ -133,6 +133,9 @@ func (lr *localResource) status(node string, inMaintenance bool) api.ResourceSta
 		Check:       lr.checkState(inMaintenance),
 		Unmonitored: running && lr.noStatus && lr.def.Check == nil,
 		Changing:    !running && addedOrRemoved,
+
+		FaultsFollow:   lr.def.FaultsFollow,
+		DetailsCommand: lr.def.Details,
 	}
 }
 

@@ -39,7 +39,7 @@ func databaseStatus(g *state.Group, reports map[string]protocol.GroupReport) *ap
 	}
 
 	waits := res.Replication == config.Strict && len(d.WaitFor) > 0
-	findings := replication.Findings(g.Spec.Nodes, d.Primary.Member(), reportOf)
+	findings := replication.Findings(g.Spec.Name, g.Spec.Nodes, d.Primary.Member(), reportOf)
 	for _, n := range g.Spec.Nodes {
 		r := reportOf(n)
 		inSync := d.Current(n) || !leads && slices.Contains(d.InSync, n)
@@ -70,7 +70,7 @@ func databaseStatus(g *state.Group, reports map[string]protocol.GroupReport) *ap
 
 // exposure returns the Exposure of a primary whose commits are not blocked.
 func exposure(d *state.Database, status *api.DatabaseStatus) api.Exposure {
-	unsafe := func(x api.DatabaseServer) bool { return replication.WorstEffect(x.Findings) != replication.Advisory }
+	unsafe := func(x api.DatabaseServer) bool { return slices.ContainsFunc(x.Findings, replication.Endangers) }
 	switch {
 	case d.Alone() || d.MayBeRestored:
 		return api.ExposureAlone

@@ -10,11 +10,11 @@ import (
 
 	"haven/agents/database"
 	"haven/cluster/api"
-	"haven/cluster/replication"
 	"haven/cmd/haven/cli"
 	"haven/control"
 	"haven/internal/diag"
 	"haven/internal/process"
+	"haven/problem"
 )
 
 func databasePrepareCommand(env *cli.Env) *cobra.Command {
@@ -172,6 +172,6 @@ func restartServer(ctx context.Context, env *cli.Env, client *control.Client, db
 }
 
 // errInvalidConfiguration refuses to stop a server that could not start again.
-func errInvalidConfiguration(f replication.Finding) error {
-	return cli.Errorf(api.CodeError, "refusing to restart: %s\n  fix: %s", process.Printable(diag.Join(f.Text, f.Output)), f.Fix)
+func errInvalidConfiguration(f problem.Problem) error {
+	return cli.Errorf(api.CodeError, "refusing to restart: %s\n  fix: %s", process.Printable(diag.Join(f.Cause, f.Output)), f.Fix)
 }

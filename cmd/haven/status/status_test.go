@@ -220,8 +220,9 @@ var situations = []struct {
 	}, nil, 1},
 	{"copy-behind", func(s *api.Status) {
 		clitest.Group(s, "db").Resources[1] = api.ResourceStatus{Name: "drbddisk", Agent: "drbddisk", Node: "n1", State: "running",
-			Reason: "r0: n2 is being brought up to date, more than 40 % done; until then its copy cannot take over",
-			Detail: "r0: Primary, UpToDate; n2: Secondary, Inconsistent, it is brought up to date: 41.0 %, 96 MiB/s, 1m32s left"}
+			Reason:       "r0: n2 is being brought up to date, more than 40 % done; until then its copy cannot take over",
+			Detail:       "r0: Primary, UpToDate; n2: Secondary, Inconsistent, it is brought up to date: 41.0 %, 96 MiB/s, 1m32s left",
+			FaultsFollow: true, DetailsCommand: "haven drbd status"}
 	}, nil, 1},
 	{"check-fails", func(s *api.Status) {
 		clitest.AddChecks(s)

@@ -10,7 +10,6 @@ import (
 
 	"haven/cluster/api"
 	"haven/cluster/protocol"
-	"haven/cluster/replication"
 	"haven/config"
 	"haven/config/redact"
 	"haven/director/status"
@@ -112,10 +111,10 @@ func (c *Censor) CleanEvent(ev protocol.Event) protocol.Event {
 }
 
 // cleanFindings returns a cleaned copy: the agent keeps the original.
-func (c *Censor) cleanFindings(findings []replication.Finding) (cleaned []replication.Finding) {
+func (c *Censor) cleanFindings(findings []problem.Problem) (cleaned []problem.Problem) {
 	for _, f := range findings {
-		f.Summary = c.Clean(f.Summary)
-		f.Text = c.Clean(f.Text)
+		f.Headline = c.Clean(f.Headline)
+		f.Cause = c.Clean(f.Cause)
 		f.Output = c.CleanOutput(f.Output)
 		f.Fix = c.Clean(f.Fix)
 		cleaned = append(cleaned, f)
