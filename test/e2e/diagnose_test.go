@@ -39,6 +39,10 @@ func TestEveryNodeIsDiagnosed(t *testing.T) {
 		if slices.ContainsFunc(e.Findings, func(f problem.Problem) bool { return f.Code == "silence" }) != (name != "w1") {
 			t.Errorf("%s has found %s", name, causes(e))
 		}
+		// That would be a warning in the status of every test.
+		if slices.ContainsFunc(e.Findings, func(f problem.Problem) bool { return f.Level == problem.Crit }) {
+			t.Errorf("%s is not ready for a failover: %s", name, causes(e))
+		}
 	}
 
 	path := filepath.Join(t.TempDir(), "report.tar.gz")

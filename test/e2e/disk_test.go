@@ -122,6 +122,9 @@ func TestFullDiskTakesOver(t *testing.T) {
 		c.soon("the full disk is reported", func() error {
 			return c.shows("n2", "n2", func(n api.NodeStatus) bool { return n.HasProblem(api.ProblemDiskLow) && n.DiskFault == "" })
 		})
+		if out, _, err := c.Haven("n2", "doctor"); err != nil || !strings.Contains(out, "0 % of the file system") {
+			t.Errorf("haven doctor does not show the full disk: %v\n%s", err, out)
+		}
 	})
 }
 
