@@ -16,6 +16,8 @@ type GroupStatus struct {
 	State GroupState `json:"state"`
 	Owner string     `json:"owner,omitempty"`
 	Grant uint64     `json:"grant,omitempty"` // index of the newest entry about its ownership
+	// Kept means that this entry has started nothing: it has left the group running on its owner.
+	Kept bool `json:"kept,omitempty"`
 	// StopPending means that the coordinator is about to stop the group on its owner, as for a failback.
 	StopPending bool `json:"stop_pending,omitempty"`
 	// Wanted is false after `resource stop`, and while the whole cluster is stopped. Suspended means that only the

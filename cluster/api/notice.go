@@ -17,6 +17,7 @@ type Notice struct {
 	Others string     `json:"others,omitempty"`
 	Fence  FenceStage `json:"fence,omitempty"`  // of a NoticeFencing from the log
 	Cause  string     `json:"cause,omitempty"`  // why Resource has failed
+	Verb   Verb       `json:"order,omitempty"`  // of a NoticeOrder
 	By     string     `json:"by,omitempty"`     // who ordered it
 	Digest string     `json:"digest,omitempty"` // of the configuration that was ordered
 	Since  int64      `json:"since,omitempty"`  // start of the outage that has ended, in Unix milliseconds

@@ -85,6 +85,8 @@ type Order struct {
 	UntilReboot bool `json:"until_reboot,omitempty"`
 	// Automatic says that a script has ordered a standby because of a failure. The status then warns of it.
 	Automatic bool `json:"automatic,omitempty"`
+	// Shutdown says, in a dry run, that a standby stands for the end of the node's daemon.
+	Shutdown bool `json:"shutdown,omitempty"`
 	// Ends is the log index of the timed move that this order ends. Only a coordinator sets it.
 	Ends uint64 `json:"ends,omitempty"`
 	// DryRun asks only what a new configuration would change.
@@ -104,6 +106,7 @@ type Command struct {
 	Resource string `json:"resource,omitempty"`
 	Node     string `json:"node,omitempty"`
 	Force    bool   `json:"force,omitempty"`
+	Shutdown bool   `json:"shutdown,omitempty"`
 }
 
 // DryRunOf returns the order that asks what these orders would do together. It is a verb of its own, so
@@ -111,7 +114,7 @@ type Command struct {
 func DryRunOf(orders ...Order) Order {
 	question := Order{Verb: OrderDryRun}
 	for _, o := range orders {
-		command := Command{Verb: o.Verb, Group: o.Group, Resource: o.Resource, Node: o.Node, Force: o.Force}
+		command := Command{Verb: o.Verb, Group: o.Group, Resource: o.Resource, Node: o.Node, Force: o.Force, Shutdown: o.Shutdown}
 		question.Commands = append(question.Commands, command)
 	}
 	return question
@@ -119,7 +122,7 @@ func DryRunOf(orders ...Order) Order {
 
 // Order returns the command as an order without an ID.
 func (c Command) Order() Order {
-	return Order{Verb: c.Verb, Group: c.Group, Resource: c.Resource, Node: c.Node, Force: c.Force}
+	return Order{Verb: c.Verb, Group: c.Group, Resource: c.Resource, Node: c.Node, Force: c.Force, Shutdown: c.Shutdown}
 }
 
 // Code is the result of an order or a request, and the exit code of the command line.

@@ -207,7 +207,7 @@ func (p *Planner) FailbackTargets(g *Group) (targets []int) {
 func (d Decision) MainReason(before string) string {
 	here, there := d.On(d.Node), d.On(before)
 	if here.Code == ReasonFirst && there.Excludes() {
-		return there.Text
+		return there.Brief()
 	}
 	return here.Text
 }
@@ -225,6 +225,15 @@ func Summary(reasons []Reason) string {
 	var texts []string
 	for _, r := range reasons {
 		texts = append(texts, r.Text)
+	}
+	return strings.Join(texts, "; ")
+}
+
+// Brief joins the brief texts of the decision's reasons, for the history.
+func (d Decision) Brief() string {
+	var texts []string
+	for _, r := range d.Reasons {
+		texts = append(texts, r.Brief())
 	}
 	return strings.Join(texts, "; ")
 }

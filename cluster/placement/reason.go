@@ -51,6 +51,14 @@ func (r Reason) hint() string { return " (`" + r.Command + "`)" }
 // ShortText returns Text without Command.
 func (r Reason) ShortText() string { return strings.TrimSuffix(r.Text, r.hint()) }
 
+// Brief returns Text without the error of a failed resource, which has a record of its own in the history.
+func (r Reason) Brief() string {
+	if r.Code != ReasonFailed || r.Cause == "" {
+		return r.Text
+	}
+	return strings.Replace(r.Text, ": "+r.Cause, "", 1)
+}
+
 // ReasonCode is the kind of a Reason.
 type ReasonCode string
 

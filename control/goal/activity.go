@@ -44,16 +44,17 @@ func (a *Activity) Observe(s api.Status, at time.Time) (steps []string) {
 			a.groups[g.Name] = &groupActivity{last: g}
 			continue
 		}
-		if g.Grant == x.last.Grant && g.Owner == x.last.Owner {
-			x.last = g
-			continue
-		}
-		if updatedInPlace(x.last, g) {
+		sameOwner := g.Owner == x.last.Owner
+		switch {
+		case sameOwner && g.Grant == x.last.Grant:
+		case updatedInPlace(x.last, g):
 			steps = append(steps, x.observeUpdate(g)...)
-		} else {
+			x.changed = true
+		case sameOwner && g.Kept:
+		default:
 			steps = append(steps, x.observeGrant(s, g, at.Sub(a.latestAt))...)
+			x.changed = true
 		}
-		x.changed = true
 		x.last = g
 	}
 	for _, n := range notices {
@@ -89,10 +90,11 @@ func (x *groupActivity) observeGrant(s api.Status, g api.GroupStatus, elapsed ti
 	if s.IsPresent(x.last.Owner) {
 		steps = append(steps, fmt.Sprintf("stopping %s on %s", g.Name, x.last.Owner))
 	}
-	if g.Owner != "" {
-		steps = append(steps, fmt.Sprintf("starting %s on %s", g.Name, g.Owner))
+	if g.Kept || !s.IsPresent(g.Owner) {
+		return steps
 	}
-	if x.last.State == api.GroupRunning && g.State == api.GroupRunning && g.Owner != "" {
+	steps = append(steps, fmt.Sprintf("starting %s on %s", g.Name, g.Owner))
+	if x.last.State == api.GroupRunning && g.State == api.GroupRunning {
 		x.downtime += elapsed
 		x.atMost = true
 	}

@@ -70,3 +70,21 @@ func TestGoalIsBusyDuringAnOperation(t *testing.T) {
 		t.Errorf("while nothing happens: %+v", p)
 	}
 }
+
+func TestActivityReportsNoStartThatDoesNotHappen(t *testing.T) {
+	kept := func(s api.Status) api.Status {
+		s.Groups[0].Kept = true
+		return s
+	}
+	for name, statuses := range map[string][2]api.Status{
+		"it keeps running":  {webAt("n1", 10, api.GroupRunning, "n1"), kept(webAt("n1", 12, api.GroupRunning, "n1"))},
+		"it is adopted":     {webAt("", 0, api.GroupWaiting, "n2"), kept(webAt("n2", 12, api.GroupRunning, "n2"))},
+		"its owner is dead": {webAt("n3", 10, api.GroupUnknown, "n3"), webAt("n3", 12, api.GroupUnknown, "n3")},
+	} {
+		var a Activity
+		a.Observe(statuses[0], time.UnixMilli(1000))
+		if steps := a.Observe(statuses[1], time.UnixMilli(1100)); len(steps) > 0 || a.Remarks("web") != "" {
+			t.Errorf("%s: steps %q, remarks %q", name, steps, a.Remarks("web"))
+		}
+	}
+}

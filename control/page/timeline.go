@@ -35,22 +35,12 @@ type timeline struct {
 	owner   string
 	// downSince is when this node saw the group go down, or 0. A grant does not reset it: the start may fail.
 	downSince int64
-	// ordered means that an operator may have stopped the group since it last started.
+	// ordered means that an operator has stopped the group since it last started.
 	ordered bool
 }
 
 // clockSkew is the tolerated difference between the timestamps of observations and decisions, in milliseconds.
 const clockSkew = 3000
-
-// mayStop reports whether an order can have been one to stop its group. The journal does not have the verb, but
-// the status has the time of the last stop, unless it is a witness's without quorum.
-func mayStop(s *api.Status, n *api.Notice) bool {
-	if n.Kind != api.NoticeOrder || n.Node != "" {
-		return false
-	}
-	lastStop := s.OrderedBy[api.OrderKey(api.OrderStop, n.Group, "")]
-	return !s.Quorum || n.Timestamp <= lastStop.Timestamp
-}
 
 // prerequisitesOf returns for each group those that it runs after, directly or through others.
 func prerequisitesOf(s *api.Status, groups []*api.GroupStatus) map[string][]string {
@@ -83,7 +73,7 @@ func timelinesOf(s *api.Status, groups []*api.GroupStatus, records []control.Rec
 		if n.Index > 0 || n.Kind == api.NoticeLeaseExpired {
 			known = max(known, n.Timestamp)
 		}
-		if mayStop(s, n) {
+		if n.Verb == api.OrderStop {
 			stops[n.Group] = append(stops[n.Group], n)
 		}
 		switch n.Kind {
@@ -193,7 +183,7 @@ func (t *timeline) apply(s *api.Status, n *api.Notice) {
 	case api.NoticeOutage:
 		t.resume(n)
 	case api.NoticeOrder:
-		t.applyOrder(n.Timestamp, mayStop(s, n))
+		t.applyOrder(n.Timestamp, n.Verb == api.OrderStop)
 	case api.NoticeForget:
 		t.ordered = true
 		t.applyOrder(n.Timestamp, true)

@@ -24,7 +24,8 @@ func TestTimeline(t *testing.T) {
 	all := api.Notice{Timestamp: 62, Since: 50, Kind: api.NoticeOutage}
 	many := api.Notice{Timestamp: 52, Since: 48, Kind: api.NoticeUp, Group: "db", Others: "mail web", Node: "n2"}
 	stop, start := at(19, "order", ""), at(70, "order", "")
-	stopFirst := api.Notice{Timestamp: 19, Kind: api.NoticeOrder, Group: "disk"}
+	stopFirst := api.Notice{Timestamp: 19, Kind: api.NoticeOrder, Verb: api.OrderStop, Group: "disk"}
+	stop.Verb = api.OrderStop
 	for name, c := range map[string]struct {
 		notices
 		state       api.GroupState

@@ -205,7 +205,7 @@ func (c *Coordinator) whyReleased(name string, g *state.Group, p placement.Decis
 		return fmt.Sprintf("stopping %s on %s: its primary is not running there; the servers will elect a new primary", name, g.Owner)
 	case p.Node == g.Owner || p.Wait != "":
 	case p.Node == "":
-		return fmt.Sprintf("no node can run %s: %s", name, placement.Summary(p.Reasons))
+		return fmt.Sprintf("no node can run %s: %s", name, p.Brief())
 	default:
 		return fmt.Sprintf("moving %s from %s to %s: %s", name, g.Owner, p.Node, p.MainReason(g.Owner))
 	}

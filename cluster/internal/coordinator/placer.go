@@ -334,6 +334,8 @@ func (pl *placer) whyExcluded(g *state.Group, node string) api.Reason {
 		return no(placement.ReasonAwaited, "%s has not responded yet", node)
 	}
 	switch f := g.FailedOn(node); {
+	case node == pl.coordinator.leaving:
+		return no(placement.ReasonStandby, "%s is shutting down", node)
 	case ns != nil && ns.Maintenance && node != g.Owner:
 		return no(placement.ReasonMaintenance, "%s is in maintenance", node).Until("haven node ready %s", node)
 	case ns != nil && ns.Standby:
@@ -346,9 +348,10 @@ func (pl *placer) whyExcluded(g *state.Group, node string) api.Reason {
 		return placement.ReasonOn(node, placement.ReasonFailed, what, f.Reason).
 			Quoting(f.Output).Until("haven resource cleanup %s", g.Spec.Name)
 	case f != nil:
-		return no(placement.ReasonFailed,
-			"%s failed %d times on %s (limit %d): %s", f.Resource, f.Count, node, f.Limit, f.Reason).
-			Quoting(f.Output).Until("haven resource cleanup %s", g.Spec.Name)
+		reason := no(placement.ReasonFailed,
+			"%s failed %d times on %s (limit %d): %s", f.Resource, f.Count, node, f.Limit, f.Reason)
+		reason.Cause = f.Reason
+		return reason.Quoting(f.Output).Until("haven resource cleanup %s", g.Spec.Name)
 	}
 	return pl.whyUnfit(g, node)
 }

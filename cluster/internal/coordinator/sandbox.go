@@ -20,6 +20,7 @@ type assumption struct {
 	lost    string       // the node that counts as silent
 	cutOff  []string     // the nodes that count as silent too, because lost is their only relay
 	lostOff bool         // it has been fenced since
+	leaving string       // the node whose standby stands for a shutdown
 	actual  *Coordinator // says which other nodes are silent, wherever the sandbox's clock stands
 }
 
@@ -116,6 +117,9 @@ func (s Sandbox) AssumeElection() { s.c.lead.ElectedAt = s.c.Now }
 
 // AssumeFenced makes the lost node count as fenced.
 func (s Sandbox) AssumeFenced() { s.c.lostOff = true }
+
+// AssumeShutdown gives a shutdown as the reason for a node's standby.
+func (s Sandbox) AssumeShutdown(node string) { s.c.leaving = node }
 
 // AssumePoweredOff makes a node count as off. The sandbox's state must have recorded that.
 func (s Sandbox) AssumePoweredOff(node string) {

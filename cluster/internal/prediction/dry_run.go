@@ -17,6 +17,9 @@ func (p Predictor) DryRun(c coordinator.Rules, orders []api.Order) *api.OrderRes
 	s := c.State.WithOrders(c.Member.Log.Applied+1, orders)
 	after := prediction{c.WithState(s, nil)}
 	for _, o := range orders {
+		if o.Shutdown {
+			after.AssumeShutdown(o.Node)
+		}
 		if !o.Verb.PowersOff() {
 			continue
 		}

@@ -44,6 +44,9 @@ func (r *GrantRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	g.promote(at, r)
 	g.grant(at.index, r.Node, r.Requires, r.Uncontested)
 	g.HandedOver = r.HandedOver
+	if !r.Adopted {
+		g.Started = at.index
+	}
 	if def, there := s.Configured(r.Group); there && r.Uncontested {
 		g.Spec = def // undo deferWithAddress: no other node runs any of it
 	}
@@ -118,7 +121,6 @@ func (r *DeleteGroupRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 	}
 	copies := s.newestCopies()
 	delete(s.Groups, r.Group)
-	s.forgetOrigins(r.Group)
 	s.indexCache = nil
 	s.shelveCopies(copies)
 	return api.Notice{Level: api.LevelInfo, Kind: api.NoticeForget, Group: r.Group, Text: r.Reason}, true

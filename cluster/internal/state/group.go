@@ -15,8 +15,10 @@ type Group struct {
 	// Index is the newest entry about who owns the group: a grant, a release, a
 	// heal, or a step towards a new resource list. It is the id of the grant.
 	Index uint64 `json:"index"`
-	Owner string `json:"owner,omitempty"`
-	Last  string `json:"last,omitempty"` // the previous owner, which placement prefers
+	// Started is the newest grant that has told a node to start the group.
+	Started uint64 `json:"started,omitempty"`
+	Owner   string `json:"owner,omitempty"`
+	Last    string `json:"last,omitempty"` // the previous owner, which placement prefers
 	// Destination is the target of a move that was cleared while the group had no owner. Placement
 	// prefers it to Last, until the group has an owner again.
 	Destination string `json:"destination,omitempty"`
@@ -119,6 +121,9 @@ func (g *Group) grant(index uint64, node string, requires config.Requires, uncon
 		g.Moved = "" // the target could not keep the group; leave no hidden constraint
 	}
 }
+
+// Kept reports whether the entry Index has left the group running on its owner, as an adoption or a heal does.
+func (g *Group) Kept() bool { return g.Owner != "" && g.Index != g.Started }
 
 // release takes the group from its owner.
 func (g *Group) release(index uint64) {

@@ -2,7 +2,9 @@ package state
 
 import (
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"haven/cluster/api"
 )
@@ -19,6 +21,7 @@ func (r *OrderRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		Level:     api.LevelInfo,
 		Kind:      api.NoticeOrder,
 		Index:     at.index,
+		Verb:      o.Verb,
 		By:        o.By,
 		Group:     o.Group,
 		Resource:  o.Resource,
@@ -235,12 +238,34 @@ func Refuse(code api.Code, format string, a ...any) *api.OrderResult {
 	return &api.OrderResult{Code: code, Text: fmt.Sprintf(format, a...)}
 }
 
-// forgetOrigins drops who has given orders for a deleted group, or the state would grow with every name ever used.
-func (s *State) forgetOrigins(group string) {
-	for _, verb := range []api.Verb{api.OrderStop, api.OrderMove, api.OrderUnmanage} {
-		delete(s.OrderedBy, api.OrderKey(verb, group, ""))
+// dropEndedOrigins forgets who has given the orders that are no longer in force. Many records can end one: a move
+// ends with a failover, a standby with a reboot, and all of a group's orders with its deletion.
+func (s *State) dropEndedOrigins() {
+	maps.DeleteFunc(s.OrderedBy, func(key string, _ api.OrderOrigin) bool {
+		verb, name, _ := strings.Cut(key, " ") // see api.OrderKey
+		return !isInForce(s, api.Verb(verb), name)
+	})
+}
+
+// isInForce reports whether an order holds for the group or node of that name, or for the cluster if name is empty.
+func isInForce(s *State, verb api.Verb, name string) bool {
+	g := s.Groups[name]
+	switch verb {
+	case api.OrderStopAll:
+		return s.Stop != nil
+	case api.OrderStandby:
+		return s.Node(name).Standby
+	case api.OrderMaintenance:
+		if name == "" {
+			return s.Maintenance
+		}
+		return s.Node(name).Maintenance || g != nil && g.Maintenance
+	case api.OrderStop:
+		return g != nil && !g.Wanted && !g.Suspended && !g.Removed
+	case api.OrderMove:
+		return g != nil && g.Moved != ""
+	case api.OrderUnmanage:
+		return g != nil && g.Unmanaged
 	}
-	if s.Nodes[group] == nil { // a node of that name has the same key
-		delete(s.OrderedBy, api.OrderKey(api.OrderMaintenance, group, ""))
-	}
+	return false
 }

@@ -42,17 +42,32 @@ func TestNoticeNamesWhoOrdered(t *testing.T) {
 	}
 }
 
-func TestDeletedGroupLeavesNoOrigins(t *testing.T) {
-	s := New(config.Cluster{Groups: []config.Group{{Name: "web"}, {Name: "old"}}}, "", "")
-	for _, group := range []string{"web", "old"} {
-		for _, verb := range []api.Verb{api.OrderStop, api.OrderMove, api.OrderUnmanage, api.OrderMaintenance} {
-			record := &OrderRecord{Order: api.Order{ID: group + string(verb), Verb: verb, Group: group, By: "alice"}}
-			record.apply(s, entryInfo{index: 1})
-		}
+func TestOriginEndsWithItsOrder(t *testing.T) {
+	order := func(verb api.Verb, group, node string) Record {
+		return &OrderRecord{Order: api.Order{ID: string(verb), Verb: verb, Group: group, Node: node, By: "alice"}}
 	}
-	s.Groups["old"].Removed = true
-	(&DeleteGroupRecord{Group: "old", Prev: s.Groups["old"].Index}).apply(s, entryInfo{index: 2})
-	if len(s.OrderedBy) != 4 || s.OrderedBy[api.OrderKey(api.OrderStop, "web", "")].By != "alice" {
-		t.Errorf("left: %v", s.OrderedBy)
+	for name, c := range map[string]struct{ order, end Record }{
+		"stop":                   {order(api.OrderStop, "web", ""), order(api.OrderStart, "web", "")},
+		"move":                   {order(api.OrderMove, "web", "n2"), order(api.OrderClear, "web", "")},
+		"move and ban":           {order(api.OrderMove, "web", "n2"), order(api.OrderBan, "web", "n2")},
+		"move and failover":      {order(api.OrderMove, "web", "n2"), &GrantRecord{Group: "web", Node: "n1"}},
+		"unmanage":               {order(api.OrderUnmanage, "web", ""), order(api.OrderManage, "web", "")},
+		"standby":                {order(api.OrderStandby, "", "n2"), order(api.OrderOnline, "", "n2")},
+		"cluster stop":           {order(api.OrderStopAll, "", ""), order(api.OrderStartAll, "", "")},
+		"maintenance of a group": {order(api.OrderMaintenance, "web", ""), order(api.OrderReady, "web", "")},
+		"maintenance of a node":  {order(api.OrderMaintenance, "", "n2"), order(api.OrderReady, "", "n2")},
+		"maintenance of all":     {order(api.OrderMaintenance, "", ""), order(api.OrderReady, "", "")},
+		"deleted group":          {order(api.OrderUnmanage, "old", ""), &DeleteGroupRecord{Group: "old"}},
+	} {
+		s := New(config.Cluster{Groups: []config.Group{{Name: "web"}, {Name: "old"}}}, "", "")
+		s.Groups["old"].Removed = true
+		s.Apply(1, Entry{Records: []Record{c.order}}, func(Record, bool) {})
+		if len(s.OrderedBy) != 1 {
+			t.Errorf("%s: in force: %v", name, s.OrderedBy)
+		}
+		s.Apply(2, Entry{Records: []Record{c.end}}, func(Record, bool) {})
+		if len(s.OrderedBy) != 0 {
+			t.Errorf("%s: left: %v", name, s.OrderedBy)
+		}
 	}
 }

@@ -55,6 +55,7 @@ func (s *State) Apply(index uint64, entry Entry, applied func(r Record, ok bool)
 		}
 		applied(r, ok)
 	}
+	s.dropEndedOrigins()
 
 	notices = api.Summarize(notices)
 	for _, n := range notices {

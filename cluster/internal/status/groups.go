@@ -34,7 +34,7 @@ func (rep *Reporter) groupStatus(g *state.Group, unknown []api.Reason) api.Group
 	name := g.Spec.Name
 	st := rep.consensus.Log.State
 	out := api.GroupStatus{
-		Name: name, Line: api.Output(g.Spec.Text), Owner: g.Owner, Grant: g.Index,
+		Name: name, Line: api.Output(g.Spec.Text), Owner: g.Owner, Grant: g.Index, Kept: g.Kept(),
 		Wanted: g.Wanted && !g.Removed, Requires: string(g.Spec.Requires), Moved: g.Moved,
 		Bans: slices.Clone(g.Bans), Failures: slices.Clone(g.Failures), Maintenance: g.Maintenance,
 		Unmanaged: g.Unmanaged, Needs: slices.Clone(g.Spec.Needs),

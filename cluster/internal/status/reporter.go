@@ -143,6 +143,7 @@ func (rep *Reporter) withOwnGrants(viewed []api.GroupStatus) []api.GroupStatus {
 			g := &groups[i]
 			g.Owner = own.Owner
 			g.Grant = own.Index
+			g.Kept = own.Kept()
 			g.Takeover = ""
 			g.Risks = nil
 			switch {

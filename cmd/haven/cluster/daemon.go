@@ -106,7 +106,7 @@ func (in *invocation) predictShutdown(ctx context.Context, s api.Status) (change
 	}
 
 	// A shutdown is never refused, hence Force. But unlike a forced standby it does not move a pinned group.
-	changes, err = cli.Predict(ctx, in.client, api.Order{Verb: api.OrderStandby, Node: s.Node, Force: true})
+	changes, err = cli.Predict(ctx, in.client, api.Order{Verb: api.OrderStandby, Node: s.Node, Force: true, Shutdown: true})
 	for i, x := range changes {
 		g, _, _ := cli.FindGroup(s, x.Group) // an unknown group is not pinned
 		if g.Pinned != "" && x.From == s.Node && x.What == api.TransitionMove && !x.Deferred {
