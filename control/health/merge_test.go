@@ -125,7 +125,7 @@ func TestTheOKLineIsShortAndKeepsItsWarning(t *testing.T) {
 		60:  "no problems; no failover for " + strings.Repeat("x", 60),
 		200: "no problems; no failover for 1 group",
 	} {
-		s := api.Status{Groups: []api.GroupStatus{{Name: strings.Repeat("x", length), Wanted: true, Stranded: "n2 is in standby"}}}
+		s := api.Status{Groups: []api.GroupStatus{{Name: strings.Repeat("x", length), State: api.GroupRunning, Stranded: "n2 is in standby"}}}
 		if got := summary(s, nil); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}

@@ -22,33 +22,40 @@ func summary(s api.Status, problems []problem.Problem) string {
 			text += fmt.Sprintf(" (and %s)", phrase.Count(more, "more problem"))
 		}
 		if s.Maintenance && problems[0].Fix != (api.Order{Verb: api.OrderMaintenance}).Undo() {
-			text += maintenanceSummary(s, 0)
+			text += maintenanceSummary(s)
 		}
 		return text
 	}
 
-	var online, standby, witnesses, running, stopped, inMaintenance int
-	for _, n := range s.Nodes {
-		if n.Maintenance {
-			inMaintenance++
+	text := countMembers(s.Nodes) + ", " + countGroups(s.Groups)
+
+	// What limits a failover matters more than the counts, which the rest of the status repeats.
+	const noProblems = "no problems"
+	limits := cmp.Or(maintenanceSummary(s), failoverLimits(s))
+	for _, line := range []string{text + limits, noProblems + limits} {
+		if utf8.RuneCountInString(line) <= maxOKSummary {
+			return line
 		}
+	}
+	return noProblems + countFailoverLimits(s)
+}
+
+// countMembers says who is online. The absence of problems does not show that: a verdict may be about one group only.
+func countMembers(nodes []api.NodeStatus) string {
+	var online, standby, witnesses int
+	var absent []string
+	for _, n := range nodes {
 		switch {
+		case !n.IsPresent():
+			absent = append(absent, n.Name)
 		case n.Witness:
 			witnesses++
-		case n.State == api.NodeOnline, n.State == api.NodeMaintenance:
-			online++
 		case n.State == api.NodeStandby:
 			standby++
+		default:
+			online++
 		}
 	}
-	for _, g := range s.Groups {
-		if g.ShouldRun() {
-			running++
-		} else if !g.Removed {
-			stopped++
-		}
-	}
-
 	text := phrase.Count(online, "node")
 	if witnesses > 0 {
 		text += " and " + phrase.Count(witnesses, "witness")
@@ -57,20 +64,27 @@ func summary(s api.Status, problems []problem.Problem) string {
 	if standby > 0 {
 		text += fmt.Sprintf(", %d in standby", standby)
 	}
-	text += ", " + phrase.Count(running, "group") + " running"
+	if len(absent) > 0 {
+		text += ", " + abbreviate(absent) + " not online"
+	}
+	return text
+}
+
+// countGroups says how many groups are known to run.
+func countGroups(groups []api.GroupStatus) string {
+	var running, stopped int
+	for _, g := range groups {
+		if g.State == api.GroupRunning {
+			running++
+		} else if !g.ShouldRun() && !g.Removed {
+			stopped++
+		}
+	}
+	text := phrase.Count(running, "group") + " running"
 	if stopped > 0 {
 		text += fmt.Sprintf(", %d stopped by an operator", stopped)
 	}
-
-	// What limits a failover matters more than the counts, which the rest of the status repeats.
-	const noProblems = "no problems"
-	limits := cmp.Or(maintenanceSummary(s, inMaintenance), failoverLimits(s))
-	for _, line := range []string{text + limits, noProblems + limits} {
-		if utf8.RuneCountInString(line) <= maxOKSummary {
-			return line
-		}
-	}
-	return noProblems + countFailoverLimits(s)
+	return text
 }
 
 // countFailoverLimits is failoverLimits without names, for when those are too long.
@@ -102,11 +116,16 @@ func failoverLimits(s api.Status) (text string) {
 }
 
 // maintenanceSummary summarises maintenance and unmanaged groups.
-func maintenanceSummary(s api.Status, nodes int) string {
+func maintenanceSummary(s api.Status) string {
 	if s.Maintenance {
 		return "; the cluster is in MAINTENANCE mode"
 	}
-	maintenance, unmanaged := 0, 0
+	var nodes, maintenance, unmanaged int
+	for _, n := range s.Nodes {
+		if n.Maintenance {
+			nodes++
+		}
+	}
 	for _, g := range s.Groups {
 		if g.Maintenance {
 			maintenance++

@@ -121,7 +121,7 @@ func (s *story) move(at, outage int64, name, to string) {
 
 func (s *story) stop(at int64, name string) {
 	g := s.group(name)
-	s.tell(api.Notice{Timestamp: at, Kind: "order", Group: name, By: "alice"}, "stop %s", name)
+	s.tell(api.Notice{Timestamp: at, Kind: "order", Verb: api.OrderStop, Group: name, By: "alice"}, "stop %s", name)
 	s.tell(api.Notice{Timestamp: at + 4, Kind: "release", Group: name, Node: g.Owner}, "stopping %s on %s", name, g.Owner)
 	s.down(at+10, name)
 	s.place(name, "")
