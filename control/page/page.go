@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"maps"
 	"net/http"
+	"regexp"
 	"sync"
 	"time"
 
@@ -40,9 +41,18 @@ var layout = template.Must(template.New("page").Funcs(template.FuncMap{
 	"script": func() template.JS { return template.JS(script) },
 	"count":  phrase.Count,
 	"text":   func(v any) string { return fmt.Sprint(v) },
+	"prose":  prose,
 	"span":   phrase.Duration,
 	"x":      func(percent float64) string { return fmt.Sprintf("%.2f%%", percent) },
 }).Parse(source))
+
+// quotedCommand matches a command that a message has put in backticks.
+var quotedCommand = regexp.MustCompile("`([^`\n]+)`")
+
+// prose returns one of Haven's own messages as HTML, with its commands as code.
+func prose(text string) template.HTML {
+	return template.HTML(quotedCommand.ReplaceAllString(template.HTMLEscapeString(text), "<code>$1</code>"))
+}
 
 // policy lets a browser load and run nothing but the page's own style and script.
 var policy = "default-src 'none'; img-src data:; style-src " + hashSource(style) + "; script-src " + hashSource(script) +

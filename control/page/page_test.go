@@ -211,3 +211,12 @@ func BenchmarkThousandGroups(b *testing.B) {
 		}
 	}
 }
+
+func TestCommandsAreShownAsCode(t *testing.T) {
+	s := office()
+	s.tell(api.Notice{Timestamp: ago(time.Minute), Kind: api.NoticeFailure, Group: "web"}, "<web> is blocked until `haven resource cleanup web`")
+	page := get(t, New(s.source()), "").Body.String()
+	if !strings.Contains(page, "&lt;web&gt; is blocked until <code>haven resource cleanup web</code>") {
+		t.Error(page)
+	}
+}
