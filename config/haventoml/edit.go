@@ -13,7 +13,7 @@ import (
 // InitialFile returns the haven.toml of a new one-node cluster. If service (address/bits) is not empty,
 // the file has a group for that address.
 func InitialFile(cluster, node string, addresses []string, service string) string {
-	text := fmt.Sprintf("# All keys: man haven.toml. To make changes, edit a copy of this file, then run: haven configure apply FILE\n"+
+	text := fmt.Sprintf("# All keys: man haven.toml. To make changes, edit this file on any one node, then run there: haven configure apply\n"+
 		"cluster = %s\n\n[nodes]\n%s\n\n[groups]\n",
 		tomltext.Quote(cluster), formatNode(config.Node{Name: node, Addresses: addresses, Votes: 1}))
 	if service != "" {

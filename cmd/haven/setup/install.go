@@ -35,7 +35,7 @@ func checkNotANode(ctx context.Context, env *cli.Env) error {
 	client := env.Dial()
 	defer client.Close()
 	if r, err := client.Status(ctx); err == nil {
-		return cli.Errorf(api.CodeError, "this machine is already a node of %s: run haven leave first", r.Cluster)
+		return cli.Errorf(api.CodeError, "this machine is already a member of %s: run haven leave first", r.Cluster)
 	}
 	if env.RemovalMessage() != "" {
 		return cli.Errorf(api.CodeError,

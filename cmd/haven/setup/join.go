@@ -173,7 +173,7 @@ func (inst *installer) join(ctx context.Context, g *invitation.Guest, address st
 	// The node has joined either way, but a status right after this command should not show it as pending.
 	awaitReport(ctx, inst.env, isOnline)
 	printJoined(inst.env, JoinResult{Cluster: granted.Cluster, Node: g.Name, Changed: true, Replaced: granted.Replaces},
-		granted.File)
+		g.Witness, granted.File)
 	inst.printBootHint()
 	return nil
 }
@@ -186,12 +186,20 @@ type JoinResult struct {
 	Replaced bool   `json:"replaced,omitempty"`
 }
 
-func printJoined(env *cli.Env, r JoinResult, file string) {
+// role names a member's part in messages.
+func role(witness bool) string {
+	if witness {
+		return "witness"
+	}
+	return "node"
+}
+
+func printJoined(env *cli.Env, r JoinResult, witness bool, file string) {
 	if env.JSON {
 		env.PrintJSON(r)
 		return
 	}
-	env.Printf("%s is a node of %s: %s\n", r.Node, r.Cluster, env.CommandLine("status"))
+	env.Printf("%s is a %s of %s: %s\n", r.Node, role(witness), r.Cluster, env.CommandLine("status"))
 	if r.Replaced {
 		env.Printf("It has replaced the old %s. Keep that machine powered off: it stops its groups only once it can reach another node.\n"+
 			"If %[1]s has a fence device, check that it controls this machine's power.\n", r.Node)

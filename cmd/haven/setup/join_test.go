@@ -44,7 +44,7 @@ func TestJoinJSON(t *testing.T) {
 		t.Fatal(err)
 	}
 	out.WriteString("$ haven --json join 10.0.0.11\n")
-	setup.PrintJoined(env, setup.JoinResult{Cluster: "office", Node: "n2", Changed: true, Replaced: true}, "")
+	setup.PrintJoined(env, setup.JoinResult{Cluster: "office", Node: "n2", Changed: true, Replaced: true}, false, "")
 	out.WriteString("$ haven --json leave --force\n")
 	setup.PrintLeft(env, "office", "n2")
 	clitest.Golden(t, "join", out.String())
@@ -54,7 +54,7 @@ func TestOnlyAPairIsAdvisedToAddAWitness(t *testing.T) {
 	for second, advised := range map[string]bool{`["10.0.0.12"]`: true, `{ addresses = ["10.0.0.12"], witness = true }`: false} {
 		var out strings.Builder
 		env := &cli.Env{Out: &out, Err: &out}
-		setup.PrintJoined(env, setup.JoinResult{Cluster: "office", Node: "n2"},
+		setup.PrintJoined(env, setup.JoinResult{Cluster: "office", Node: "n2"}, false,
 			"cluster = 'office'\n[nodes]\nn1 = ['10.0.0.11']\nn2 = "+second+"\n[groups]\nweb = 'n1 10.0.0.100'")
 		if strings.Contains(out.String(), "haven invite --witness") != advised {
 			t.Errorf("n2 = %s:\n%s", second, &out)

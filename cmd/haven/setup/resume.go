@@ -170,16 +170,16 @@ func (m *member) differsFrom(witness bool, addresses []string) string {
 func printMember(env *cli.Env, m *member, difference string) error {
 	switch {
 	case difference != "":
-		return cli.Errorf(api.CodeError, "this machine is already a node of %s, but %s: nothing has been changed; "+
+		return cli.Errorf(api.CodeError, "this machine is already a member of %s, but %s: nothing has been changed; "+
 			"use haven configure apply to change addresses, groups or timing; for anything else, run haven leave first",
 			m.Name, difference)
 	case env.JSON:
 		env.PrintJSON(JoinResult{Cluster: m.Name, Node: m.self.Name, Changed: m.resumed})
 	case m.resumed:
-		env.Printf("%s is a node of %s: the interrupted attempt has been completed\n", m.self.Name, m.Name)
+		env.Printf("%s is a %s of %s: the interrupted attempt has been completed\n", m.self.Name, role(m.self.Witness), m.Name)
 	default:
-		env.Printf("nothing has changed: %s is already a node of %s; to add another node, run haven invite\n",
-			m.self.Name, m.Name)
+		env.Printf("nothing has changed: %s is already a %s of %s; to add another node, run haven invite\n",
+			m.self.Name, role(m.self.Witness), m.Name)
 	}
 	return nil
 }

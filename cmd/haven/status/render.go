@@ -43,6 +43,7 @@ type statusText struct {
 	why        bool
 	groupsOnly bool
 	b          strings.Builder
+	shown      strings.Builder // the errors that have been written in full, each on one line
 }
 
 // writeLine writes a line. If it is wrapped, the rest is indented further than its beginning.
@@ -56,8 +57,28 @@ func (t *statusText) green(text string) string  { return t.env.Paint(problem.OK,
 func (t *statusText) yellow(text string) string { return t.env.Paint(problem.Warn, text) }
 func (t *statusText) red(text string) string    { return t.env.Paint(problem.Crit, text) }
 
+// maxRepeated is the length in characters up to which an error is repeated.
+const maxRepeated = 60
+
+// once returns an error in full the first time, and only its beginning if the status has shown it already.
+func (t *statusText) once(reason string, output api.Output) string {
+	text := diag.Join(reason, output)
+	shown := t.shown.String()
+	if strings.Contains(shown, oneLine(reason)) && strings.Contains(shown, oneLine(string(output))) {
+		if short := phrase.Shorten(text, maxRepeated); short != oneLine(text) {
+			return short + " (see above)"
+		}
+	}
+	t.shown.WriteString(oneLine(text) + "\n")
+	return text
+}
+
+func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
+
 func (t *statusText) render(r control.Report) string {
-	t.b.WriteString(t.env.FormatVerdict(r.Health))
+	verdict := t.env.FormatVerdict(r.Health)
+	t.b.WriteString(verdict)
+	t.shown.WriteString(oneLine(verdict) + "\n")
 	if r.OnWitness() && len(r.Health.Problems) > 0 {
 		t.writeLine("This is a witness. Run commands that change the cluster on a node.")
 	}
@@ -254,7 +275,7 @@ func (t *statusText) writeGroups(s api.Status, verdict health.Verdict) {
 		}
 		t.writeLine("  * Group %s:%s", title, t.groupFlags(g))
 		for _, r := range g.Resources {
-			t.writeLine("    * %s (%s):  %s", r.Name, displayAgent(g, r), t.resourceState(g, r))
+			t.writeLine("    * %s:  %s", resourceTitle(g, r), t.resourceState(g, r))
 			if r.Detail != "" {
 				t.writeLine("        %s", r.Detail)
 			}
@@ -263,7 +284,7 @@ func (t *statusText) writeGroups(s api.Status, verdict health.Verdict) {
 			}
 		}
 		for _, r := range g.Elsewhere {
-			t.writeLine("    * %s (%s):  %s %s", r.Name, displayAgent(g, r), t.resourceState(g, r), t.red("(DUPLICATE)"))
+			t.writeLine("    * %s:  %s %s", resourceTitle(g, r), t.resourceState(g, r), t.red("(DUPLICATE)"))
 		}
 		for _, line := range verdict.Failover(g) {
 			t.writeLine("    failover: %s", line)
@@ -313,13 +334,15 @@ func stoppedHere(g api.GroupStatus) bool {
 	return g.State == api.GroupUnknown && len(g.Resources) > 0 && !slices.ContainsFunc(g.Resources, mayRun)
 }
 
-// displayAgent returns a resource's agent for display. A database's agent, "primary", would only repeat the
-// resource's name.
-func displayAgent(g api.GroupStatus, r api.ResourceStatus) string {
-	if g.Database != nil && g.Database.Resource == r.Name {
-		return "database"
+// resourceTitle returns a resource's name, and its agent unless that would only repeat the name.
+func resourceTitle(g api.GroupStatus, r api.ResourceStatus) string {
+	switch {
+	case g.Database != nil && g.Database.Resource == r.Name:
+		return r.Name + " (database)"
+	case r.Agent == r.Name:
+		return r.Name
 	}
-	return r.Agent
+	return r.Name + " (" + r.Agent + ")"
 }
 
 func (t *statusText) resourceState(g api.GroupStatus, r api.ResourceStatus) string {
@@ -350,7 +373,7 @@ func (t *statusText) resourceState(g api.GroupStatus, r api.ResourceStatus) stri
 		text += " (blocked)"
 	}
 	if r.Reason != "" {
-		text += " - " + diag.Join(r.Reason, r.Output)
+		text += " - " + t.once(r.Reason, r.Output)
 	}
 	return text
 }
@@ -364,13 +387,16 @@ func (t *statusText) writeReasons(g api.GroupStatus) {
 		t.writeLine("      starts only after %s", phrase.And(g.After))
 	}
 	for _, w := range g.Why {
+		if w.Cause != "" {
+			w.Text = strings.Replace(w.Text, w.Cause, t.once(w.Cause, ""), 1)
+		}
 		if w.Node == "" {
 			t.writeLine("      %s", w.Text)
 		} else {
 			t.writeLine("      %s: %s", w.Node, strings.TrimPrefix(w.Text, w.Node+" "))
 		}
 		if w.Output != "" {
-			t.writeLine("        output: %s", w.Output)
+			t.writeLine("        output: %s", t.once("", w.Output))
 		}
 	}
 }
@@ -402,7 +428,7 @@ func (t *statusText) writeFailures(s api.Status) {
 				verdict += fmt.Sprintf("; %s is a last resort for %s until %s", f.Node, g.Name, t.failureExpiry(f))
 			}
 			t.writeLine("  * %s/%s on %s: %s", g.Name, f.Resource, f.Node, verdict)
-			t.writeLine("    %s at %s: %s", f.Action, t.env.FormatTime(f.Timestamp), diag.Join(f.Reason, f.Output))
+			t.writeLine("    %s at %s: %s", f.Action, t.env.FormatTime(f.Timestamp), t.once(f.Reason, f.Output))
 			t.writeLine("    to clear: haven resource cleanup %s/%s", g.Name, f.Resource)
 		}
 	}
