@@ -11,9 +11,5 @@ func prepareConnectOnly(t Target, o Options) (Probe, error) {
 	case config.CheckPing, config.CheckExec, config.CheckOn, config.CheckOff:
 		return Prepare(t, o) // there is nothing simpler
 	}
-	to, err := endpoint(t)
-	if err != nil {
-		return nil, err
-	}
-	return &tcpProbe{to: to, source: t.Check.Source}, nil
+	return prepareTCP(t, o)
 }

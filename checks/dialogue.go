@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"haven/config"
 	"haven/internal/diag"
 )
 
@@ -129,28 +130,49 @@ func dialogueProbe(dial dialFunc, talk func(*dialogue, net.Conn) error) Probe {
 	})
 }
 
-// plainDialer returns the dialer for a check without TLS. It rejects verify, which
-// would have no effect.
-func plainDialer(t Target) (dialFunc, error) {
-	if t.Check.Verify {
-		return nil, diag.Errorf("verify: the %s check does not use TLS, so there is no certificate", t.Check.Type)
+// withLogin returns the Constructor for a line-based protocol whose check has nothing but a login and a password.
+func withLogin(talk func(d *dialogue, login, pass string) error) Constructor {
+	return func(t Target, _ Options) (Probe, error) {
+		dial, err := dialerFor(t)
+		if err != nil {
+			return nil, err
+		}
+		return dialogueProbe(dial, func(d *dialogue, _ net.Conn) error {
+			pass, err := password(t.Check)
+			if err != nil {
+				return err
+			}
+			return talk(d, t.Check.Login, pass)
+		}), nil
 	}
-	if _, err := endpoint(t); err != nil {
-		return nil, err
-	}
-	return func(ctx context.Context) (net.Conn, error) { return dial(ctx, t) }, nil
 }
 
-// tlsDialer returns the dialer for a check with implicit TLS.
-func tlsDialer(t Target) (dialFunc, error) {
-	if _, err := endpoint(t); err != nil {
-		return nil, err
-	}
-	c, err := tlsConfig(t, "")
+// dialerFor returns the dialer for a check, with implicit TLS if its type has that.
+func dialerFor(t Target) (dialFunc, error) {
+	to, err := endpoint(t)
 	if err != nil {
 		return nil, err
 	}
-	return func(ctx context.Context) (net.Conn, error) { return dialTLS(ctx, t, c) }, nil
+	switch t.Check.Type {
+	case config.CheckIMAPS, config.CheckPOPS, config.CheckLDAPS:
+		c, err := tlsConfig(t, "")
+		if err != nil {
+			return nil, err
+		}
+		return func(ctx context.Context) (net.Conn, error) { return dialTLS(ctx, t, c) }, nil
+	}
+	if err := refuseVerify(t); err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context) (net.Conn, error) { return dialTo(ctx, "tcp", to, t.Check.Source) }, nil
+}
+
+// refuseVerify rejects verify in a check without TLS, where it would have no effect.
+func refuseVerify(t Target) error {
+	if t.Check.Verify {
+		return diag.Errorf("verify: the %s check does not use TLS, so there is no certificate", t.Check.Type)
+	}
+	return nil
 }
 
 // errLongLine aborts a line that exceeds maxLine.

@@ -33,7 +33,7 @@ type dnsProbe struct {
 }
 
 func prepareDNS(t Target, _ Options) (Probe, error) {
-	if _, err := plainDialer(t); err != nil {
+	if err := refuseVerify(t); err != nil {
 		return nil, err
 	}
 	to, err := endpoint(t)

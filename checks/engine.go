@@ -225,6 +225,15 @@ func (e *Engine) Retry(key string) bool {
 	return true
 }
 
+// Stats holds an engine's counters since New.
+type Stats struct {
+	Targets int
+	Running int    // probes in progress
+	Waiting int    // probes that are due but wait for a slot
+	Probes  uint64 // probes started, including retries
+	Failed  uint64
+}
+
 // Stats returns the engine's counters.
 func (e *Engine) Stats() Stats {
 	e.mu.Lock()
@@ -295,8 +304,10 @@ func (e *Engine) startProbe(t *target) {
 		return
 	}
 	e.stats.Probes++
-	e.stats.Lateness.add(time.Since(t.due))
 	began := time.Now()
+	if e.options.Began != nil {
+		e.options.Began(max(began.Sub(t.due), 0))
+	}
 	ctx, cancel := context.WithDeadline(e.ctx, began.Add(t.timeout()))
 	t.cancel = cancel
 	connectOnly := t.state.nextIsConnectOnly(t.Check)

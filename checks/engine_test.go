@@ -180,10 +180,10 @@ func TestHealth(t *testing.T) {
 		down := s.began.Add(4*time.Second + 30*time.Millisecond)
 		back := s.began.Add(6*time.Second + 40*time.Millisecond)
 		for _, want := range []Health{
-			{Known: true, Up: true, Since: up, Passed: s.began, Weight: NoWeight, Probes: 1, Took: 10 * time.Millisecond},
-			{Known: true, Up: true, Since: up, Passed: s.began, Weight: NoWeight, Probes: 2, Failed: 1, Took: 20 * time.Millisecond, Reason: "the 1. failure"},
-			{Known: true, Since: down, Passed: s.began, Weight: NoWeight, Probes: 3, Failed: 2, Took: 30 * time.Millisecond, Reason: "the 2. failure"},
-			{Known: true, Up: true, Since: back, Passed: s.began.Add(6 * time.Second), Weight: NoWeight, Probes: 4, Failed: 2, Took: 40 * time.Millisecond},
+			{Known: true, Up: true, Since: up, Passed: s.began, Weight: NoWeight, Probes: 1},
+			{Known: true, Up: true, Since: up, Passed: s.began, Weight: NoWeight, Probes: 2, Reason: "the 1. failure"},
+			{Known: true, Since: down, Passed: s.began, Weight: NoWeight, Probes: 3, Reason: "the 2. failure"},
+			{Known: true, Up: true, Since: back, Passed: s.began.Add(6 * time.Second), Weight: NoWeight, Probes: 4},
 		} {
 			want.Cause = want.Reason
 			pass(time.Second)
@@ -652,36 +652,4 @@ func TestClose(t *testing.T) {
 			t.Error("a closed engine takes targets")
 		}
 	})
-}
-
-func TestStats(t *testing.T) {
-	var h Histogram
-	for i := range 1000 {
-		h.add(time.Duration(i+1) * time.Millisecond)
-	}
-	for q, want := range map[float64]time.Duration{0.5: 500 * time.Millisecond, 0.99: 990 * time.Millisecond, 1: time.Second} {
-		if got := h.Quantile(q); got < want || got > want*110/100 {
-			t.Errorf("quantile %v is %s, want %s or 9 %% more", q, got, want)
-		}
-	}
-	if n := h.Within(200 * time.Millisecond); n < 180 || n > 200 {
-		t.Errorf("%d within 200 ms", n)
-	}
-	if h.Count() != 1000 || h.Sum != 500500*time.Millisecond {
-		t.Errorf("%d times, together %s", h.Count(), h.Sum)
-	}
-	h.add(-time.Hour)
-	h.add(time.Hour)
-	if got := h.Quantile(1); got < time.Minute {
-		t.Errorf("the longest is %s", got)
-	}
-	a := Stats{Probes: 10, Failed: 2, Lateness: h}
-	h.add(time.Second)
-	if d := (Stats{Probes: 15, Failed: 3, Lateness: h}).Since(a); d.Probes != 5 || d.Failed != 1 || d.Lateness.Count() != 1 || d.Lateness.Sum != time.Second {
-		t.Errorf("%d %d %d", d.Probes, d.Failed, d.Lateness.Count())
-	}
-	var none Histogram
-	if none.Quantile(0.5) != 0 {
-		t.Error("the median of an empty histogram is not 0")
-	}
 }

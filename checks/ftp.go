@@ -26,7 +26,7 @@ type ftpProbe struct {
 }
 
 func prepareFTP(t Target, _ Options) (Probe, error) {
-	dial, err := plainDialer(t)
+	dial, err := dialerFor(t)
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,6 @@
 package checks
 
 import (
-	"net"
 	"strings"
 
 	"haven/config"
@@ -9,30 +8,8 @@ import (
 )
 
 func init() {
-	register(config.CheckIMAP, func(t Target, _ Options) (Probe, error) {
-		dial, err := plainDialer(t)
-		if err != nil {
-			return nil, err
-		}
-		return imapProbe(t, dial), nil
-	})
-	register(config.CheckIMAPS, func(t Target, _ Options) (Probe, error) {
-		dial, err := tlsDialer(t)
-		if err != nil {
-			return nil, err
-		}
-		return imapProbe(t, dial), nil
-	})
-}
-
-func imapProbe(t Target, dial dialFunc) Probe {
-	return dialogueProbe(dial, func(d *dialogue, _ net.Conn) error {
-		pass, err := password(t.Check)
-		if err != nil {
-			return err
-		}
-		return checkIMAP(d, t.Check.Login, pass)
-	})
+	register(config.CheckIMAP, withLogin(checkIMAP))
+	register(config.CheckIMAPS, withLogin(checkIMAP))
 }
 
 // checkIMAP expects an OK or PREAUTH greeting and, with a login, a successful

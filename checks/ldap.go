@@ -14,20 +14,8 @@ import (
 )
 
 func init() {
-	register(config.CheckLDAP, func(t Target, _ Options) (Probe, error) {
-		dial, err := plainDialer(t)
-		if err != nil {
-			return nil, err
-		}
-		return prepareLDAP(t, dial)
-	})
-	register(config.CheckLDAPS, func(t Target, _ Options) (Probe, error) {
-		dial, err := tlsDialer(t)
-		if err != nil {
-			return nil, err
-		}
-		return prepareLDAP(t, dial)
-	})
+	register(config.CheckLDAP, prepareLDAP)
+	register(config.CheckLDAPS, prepareLDAP)
 }
 
 // ldapProbe binds to an LDAP server (RFC 4511 and 4513, simple
@@ -44,7 +32,11 @@ type ldapProbe struct {
 // memory when it is decoded.
 const maxLDAPBytes = 32 << 10
 
-func prepareLDAP(t Target, dial dialFunc) (Probe, error) {
+func prepareLDAP(t Target, _ Options) (Probe, error) {
+	dial, err := dialerFor(t)
+	if err != nil {
+		return nil, err
+	}
 	m, err := newMatcher(t.Check)
 	if err != nil {
 		return nil, err

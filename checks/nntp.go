@@ -1,26 +1,12 @@
 package checks
 
 import (
-	"net"
-
 	"haven/config"
 	"haven/internal/diag"
 )
 
 func init() {
-	register(config.CheckNNTP, func(t Target, _ Options) (Probe, error) {
-		dial, err := plainDialer(t)
-		if err != nil {
-			return nil, err
-		}
-		return dialogueProbe(dial, func(d *dialogue, _ net.Conn) error {
-			pass, err := password(t.Check)
-			if err != nil {
-				return err
-			}
-			return checkNNTP(d, t.Check.Login, pass)
-		}), nil
-	})
+	register(config.CheckNNTP, withLogin(checkNNTP))
 }
 
 // checkNNTP expects a 200 or 201 greeting (RFC 3977, 5.1), and with a login a

@@ -1,7 +1,6 @@
 package checks
 
 import (
-	"net"
 	"strings"
 
 	"haven/config"
@@ -9,30 +8,8 @@ import (
 )
 
 func init() {
-	register(config.CheckPOP, func(t Target, _ Options) (Probe, error) {
-		dial, err := plainDialer(t)
-		if err != nil {
-			return nil, err
-		}
-		return popProbe(t, dial), nil
-	})
-	register(config.CheckPOPS, func(t Target, _ Options) (Probe, error) {
-		dial, err := tlsDialer(t)
-		if err != nil {
-			return nil, err
-		}
-		return popProbe(t, dial), nil
-	})
-}
-
-func popProbe(t Target, dial dialFunc) Probe {
-	return dialogueProbe(dial, func(d *dialogue, _ net.Conn) error {
-		pass, err := password(t.Check)
-		if err != nil {
-			return err
-		}
-		return checkPOP(d, t.Check.Login, pass)
-	})
+	register(config.CheckPOP, withLogin(checkPOP))
+	register(config.CheckPOPS, withLogin(checkPOP))
 }
 
 // checkPOP expects a +OK greeting and, with a login, a successful USER and

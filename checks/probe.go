@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"syscall"
+	"time"
 
 	"haven/config"
 	"haven/internal/diag"
@@ -68,6 +69,9 @@ type Options struct {
 	// with no lock held. The target is not probed again until the call returns. A
 	// call may still be running after Set has removed its target.
 	Changed func(key string, h Health)
+	// Began is told how long after its due time each probe begins. It may be nil. It is called with the engine's
+	// lock held, so it must not block.
+	Began func(late time.Duration)
 	// Programs runs the programs of exec checks; nil: such checks always fail.
 	Programs process.Runner
 	// MaxConcurrent limits concurrent probes; 0: as many as the open-file

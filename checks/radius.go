@@ -51,7 +51,7 @@ const (
 )
 
 func prepareRadius(t Target, _ Options) (Probe, error) {
-	if _, err := plainDialer(t); err != nil {
+	if err := refuseVerify(t); err != nil {
 		return nil, err
 	}
 	to, err := endpoint(t)

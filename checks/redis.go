@@ -12,7 +12,7 @@ import (
 
 func init() {
 	register(config.CheckRedis, func(t Target, _ Options) (Probe, error) {
-		dial, err := plainDialer(t)
+		dial, err := dialerFor(t)
 		if err != nil {
 			return nil, err
 		}

@@ -1,7 +1,6 @@
 package checks
 
 import (
-	"context"
 	"errors"
 	"io"
 	"net"
@@ -12,7 +11,7 @@ import (
 
 func init() {
 	register(config.CheckSimpleTCP, func(t Target, _ Options) (Probe, error) {
-		dial, err := plainDialer(t)
+		dial, err := dialerFor(t)
 		if err != nil {
 			return nil, err
 		}
@@ -20,14 +19,7 @@ func init() {
 		if err != nil {
 			return nil, err
 		}
-		return ProbeFunc(func(ctx context.Context) Result {
-			conn, err := dial(ctx)
-			if err != nil {
-				return resultOf(err)
-			}
-			defer conn.Close()
-			return resultOf(checkSimpleTCP(conn, t.Check.Send, m))
-		}), nil
+		return dialogueProbe(dial, func(_ *dialogue, conn net.Conn) error { return checkSimpleTCP(conn, t.Check.Send, m) }), nil
 	})
 }
 

@@ -33,7 +33,7 @@ type sipProbe struct {
 }
 
 func prepareSIP(t Target, _ Options) (Probe, error) {
-	if _, err := plainDialer(t); err != nil {
+	if err := refuseVerify(t); err != nil {
 		return nil, err
 	}
 	to, err := endpoint(t)

@@ -8,7 +8,7 @@ import (
 
 func init() {
 	register(config.CheckSMTP, func(t Target, _ Options) (Probe, error) {
-		dial, err := plainDialer(t)
+		dial, err := dialerFor(t)
 		if err != nil {
 			return nil, err
 		}

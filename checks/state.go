@@ -33,7 +33,6 @@ func (s *state) record(result Result, connectOnly bool, c config.HealthCheck, no
 	}
 	h.Unable = ""
 	h.Probes++
-	h.Took = took
 	if connectOnly {
 		s.connects++
 	} else {
@@ -41,7 +40,6 @@ func (s *state) record(result Result, connectOnly bool, c config.HealthCheck, no
 	}
 
 	if !result.OK {
-		h.Failed++
 		h.Reason = result.Reason
 		h.Cause = result.Cause
 		s.successes = 0

@@ -61,9 +61,7 @@ type Health struct {
 	Detail string
 	// Weight is the weight requested by an exec check, or NoWeight.
 	Weight int
-	Probes uint64        // probes so far
-	Failed uint64        // failed probes so far
-	Took   time.Duration // duration of the last probe
+	Probes uint64 // probes so far
 }
 
 // Failure returns Reason, divided into Haven's own words and the server's output.

@@ -2,7 +2,6 @@ package metrics
 
 import (
 	"strconv"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -149,9 +148,6 @@ var (
 	checkWaiting  = gauge("checks_waiting", "Probes that are due and waiting for a free slot.")
 	checksStarted = counter("checks_total", "Probes started, including retries.")
 	checksFailed  = counter("checks_failed_total", "Failed probes.")
-
-	// lateness is a histogram that the engine keeps itself.
-	lateness = define(prometheus.UntypedValue, "check_lateness_seconds", "Delay between the scheduled and the actual start of a probe.")
 )
 
 // collector reads the source at each scrape.
@@ -220,18 +216,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		put(checkWaiting, float64(s.Waiting))
 		put(checksStarted, float64(s.Probes))
 		put(checksFailed, float64(s.Failed))
-		within := map[float64]uint64{}
-		for _, b := range latenessBuckets {
-			within[b.Seconds()] = s.Lateness.Within(b)
-		}
-		ch <- prometheus.MustNewConstHistogram(lateness.desc, s.Lateness.Count(), s.Lateness.Sum.Seconds(), within)
 	}
-}
-
-// latenessBuckets reach well beyond any acceptable delay.
-var latenessBuckets = []time.Duration{
-	time.Millisecond, 5 * time.Millisecond, 10 * time.Millisecond, 25 * time.Millisecond, 50 * time.Millisecond,
-	100 * time.Millisecond, 200 * time.Millisecond, 500 * time.Millisecond, time.Second, 5 * time.Second,
 }
 
 type emitter func(f *family, value float64, labels ...string)
@@ -372,7 +357,7 @@ func collectDirector(put emitter, d *status.Director) {
 			put(servicePackets, float64(t.PacketsOut), d.Name, service, "out")
 		}
 		for _, r := range v.Servers {
-			labels := []string{d.Name, service, address(r)}
+			labels := []string{d.Name, service, r.Name()}
 			and := func(more string) []string { return append(labels[:3:3], more) }
 			put(serverUp, boolValue(r.State == status.ServerUp), labels...)
 			weight := 0
@@ -391,14 +376,6 @@ func collectDirector(put emitter, d *status.Director) {
 			}
 		}
 	}
-}
-
-// address omits the port for a server of a firewall mark, which has none.
-func address(r status.Server) string {
-	if r.Address.Port() == 0 {
-		return r.Address.Addr().String()
-	}
-	return r.Address.String()
 }
 
 func boolValue(b bool) float64 {

@@ -35,6 +35,7 @@ type Source struct {
 type Metrics struct {
 	registry   *prometheus.Registry
 	late       prometheus.Histogram
+	checksLate prometheus.Histogram
 	operations *prometheus.HistogramVec
 	moves      *prometheus.CounterVec
 	repairs    *prometheus.CounterVec
@@ -62,6 +63,11 @@ func New(s Source) *Metrics {
 			Help:    "Scheduling latency of the daemon's event loop.",
 			Buckets: prometheus.ExponentialBuckets(.00025, 2, 15),
 		}),
+		checksLate: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name:    "haven_check_lateness_seconds",
+			Help:    "Delay between the scheduled and the actual start of a probe.",
+			Buckets: []float64{.001, .005, .01, .025, .05, .1, .2, .5, 1, 5},
+		}),
 		operations: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "haven_operation_duration_seconds",
 			Help:    "Duration of resource agent operations.",
@@ -78,13 +84,16 @@ func New(s Source) *Metrics {
 	}
 	// The default figures of the heap include garbage, which hides a leak.
 	liveHeap := collectors.WithGoCollectorRuntimeMetrics(collectors.GoRuntimeMetricsRule{Matcher: regexp.MustCompile(`^/gc/heap/live:bytes$`)})
-	m.registry.MustRegister(m.late, m.operations, m.moves, m.repairs, &collector{s, m.moves},
+	m.registry.MustRegister(m.late, m.checksLate, m.operations, m.moves, m.repairs, &collector{s, m.moves},
 		collectors.NewGoCollector(liveHeap), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
 
 // ObserveLateness records how late the daemon's loop woke up.
 func (m *Metrics) ObserveLateness(by time.Duration) { m.late.Observe(by.Seconds()) }
+
+// ProbeBegan records how late a probe of a real server began.
+func (m *Metrics) ProbeBegan(late time.Duration) { m.checksLate.Observe(late.Seconds()) }
 
 // OperationStarted notes that an operation has been given to its agent.
 func (m *Metrics) OperationStarted(o protocol.Operation) {

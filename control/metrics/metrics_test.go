@@ -87,6 +87,7 @@ func scrape(t *testing.T, m *Metrics) string {
 func filled() *Metrics {
 	m := New(full())
 	m.ObserveLateness(3 * time.Millisecond)
+	m.ProbeBegan(7 * time.Millisecond)
 	m.CountMove("web")
 	m.CountRepair("www")
 	m.OperationStarted(protocol.Operation{ID: 1, Resource: config.Resource{Agent: "IPaddr2"}})
@@ -128,7 +129,7 @@ func TestValues(t *testing.T) {
 		`haven_director_server_connections{director="www",server="10.0.0.21:80",service="tcp 10.0.0.100:80",state="active"} 5`,
 		`haven_director_repairs_total{director="www"} 1`,
 		`haven_director_repaired_timestamp_seconds{director="www"} 1.5`, `haven_director_error{director="www"} 1`,
-		`haven_check_targets 3`, `haven_checks_total 8`, `haven_checks_failed_total 2`, `haven_check_lateness_seconds_count 0`,
+		`haven_check_targets 3`, `haven_checks_total 8`, `haven_checks_failed_total 2`, `haven_check_lateness_seconds_count 1`,
 	} {
 		if !slices.Contains(lines, want) {
 			t.Errorf("missing: %s", want)

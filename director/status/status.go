@@ -109,6 +109,9 @@ type Server struct {
 	OrderedAt int64  `json:"override_at,omitempty"`
 }
 
+// Name returns the server as the configuration writes it.
+func (s Server) Name() string { return config.RealServer{Address: s.Address}.String() }
+
 // Traffic holds the counters since the service or server was added to the
 // table, and their rates. Rates are per second over the last few seconds; 0
 // when not known.

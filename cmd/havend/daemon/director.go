@@ -4,6 +4,7 @@ import (
 	"context"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"haven/agents"
 	"haven/checks"
@@ -45,6 +46,7 @@ func (d *daemon) newDirectorSet() (*directorSet, error) {
 	x.engine = checks.New(checks.Options{
 		Programs: programs,
 		Log:      d.log,
+		Began:    func(late time.Duration) { d.reporter.metrics.ProbeBegan(late) },
 		Changed: func(string, checks.Health) {
 			x.Changed()
 			d.view.NotifyChange()

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -57,7 +59,8 @@ func check(planJSON string) error {
 	var up atomic.Int64
 	ready := make(chan struct{})
 	began := time.Now()
-	e := checks.New(checks.Options{Changed: func(_ string, h checks.Health) {
+	var late lateness
+	e := checks.New(checks.Options{Began: late.add, Changed: func(_ string, h checks.Health) {
 		if !h.Up {
 			return
 		}
@@ -78,20 +81,45 @@ func check(planJSON string) error {
 	}
 	time.Sleep(p.Warm)
 
+	late.take()
 	before := e.Stats()
 	cpuBefore := cpuTime()
 	from := time.Now()
 	time.Sleep(p.Window)
-	after := e.Stats().Since(before)
+	after := e.Stats()
 	took := time.Since(from)
 	f.CPU = 100 * float64(cpuTime()-cpuBefore) / float64(took)
-	f.Rate = float64(after.Probes) / took.Seconds()
-	f.P50 = after.Lateness.Quantile(0.5)
-	f.P99 = after.Lateness.Quantile(0.99)
-	f.Max = after.Lateness.Quantile(1)
-	f.Failed = after.Failed
+	f.Rate = float64(after.Probes-before.Probes) / took.Seconds()
+	f.Failed = after.Failed - before.Failed
+	if samples := late.take(); len(samples) > 0 {
+		f.P50 = samples[len(samples)/2]
+		f.P99 = samples[len(samples)*99/100]
+		f.Max = samples[len(samples)-1]
+	}
 	f.Memory = peakResident()
 	return json.NewEncoder(os.Stdout).Encode(f)
+}
+
+// lateness collects how late probes began.
+type lateness struct {
+	mu      sync.Mutex
+	samples []time.Duration
+}
+
+func (l *lateness) add(d time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.samples = append(l.samples, d)
+}
+
+// take returns the samples since the last call, sorted.
+func (l *lateness) take() []time.Duration {
+	l.mu.Lock()
+	samples := l.samples
+	l.samples = nil
+	l.mu.Unlock()
+	slices.Sort(samples)
+	return samples
 }
 
 // cpuTime returns the processor time used so far.
