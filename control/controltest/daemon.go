@@ -3,6 +3,7 @@ package controltest
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -218,6 +219,36 @@ func (d *Daemon) testAlerts(ctx context.Context, name, by string) ([]control.Ale
 		return nil, missing("alerts")
 	}
 	return d.TestAlertsFunc(ctx, name, by)
+}
+
+// Database fails. A test that needs it embeds the Daemon in a type that has its own.
+func (d *Daemon) Database(context.Context, control.DatabaseRequest) (control.DatabaseAnswer, error) {
+	return control.DatabaseAnswer{}, missing("Database")
+}
+
+// Invite fails. A test that needs it embeds the Daemon in a type that has its own.
+func (d *Daemon) Invite(context.Context, string, bool) (control.Invitation, error) {
+	return control.Invitation{}, missing("Invite")
+}
+
+// Leave fails. A test that needs it embeds the Daemon in a type that has its own.
+func (d *Daemon) Leave(context.Context, string) (api.OrderResult, error) {
+	return api.OrderResult{}, missing("Leave")
+}
+
+// Outdate fails. A test that needs it embeds the Daemon in a type that has its own.
+func (d *Daemon) Outdate(context.Context, control.OutdateRequest) (control.Outdated, error) {
+	return control.Outdated{}, missing("Outdate")
+}
+
+// Volume fails. A test that needs it embeds the Daemon in a type that has its own.
+func (d *Daemon) Volume(context.Context, control.VolumeRequest) (json.RawMessage, error) {
+	return nil, missing("Volume")
+}
+
+// RotateKey fails. A test that needs it embeds the Daemon in a type that has its own.
+func (d *Daemon) RotateKey(context.Context, string, bool, func(string)) (control.Rotated, error) {
+	return control.Rotated{}, missing("RotateKey")
 }
 
 func missing(method string) error { return fmt.Errorf("this test's daemon has no %s", method) }

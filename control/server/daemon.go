@@ -44,42 +44,21 @@ type Daemon interface {
 	// TestAgent runs one operation of an agent by hand, outside the cluster's
 	// knowledge. A failed operation is an AgentRun, not an error.
 	TestAgent(ctx context.Context, name string, call control.AgentCall) (control.AgentRun, error)
-}
-
-// DatabaseManager is a Daemon that runs the servers of databases.
-type DatabaseManager interface {
+	// Database acts on the database server of a group on this node.
 	Database(ctx context.Context, r control.DatabaseRequest) (control.DatabaseAnswer, error)
-}
-
-// Diagnoser is a Daemon that can run the doctor's checks on all nodes.
-type Diagnoser interface {
-	// Diagnose changes nothing. The result includes unreachable nodes. files requests Diagnosis.Files.
+	// Diagnose runs the doctor's checks on all nodes, and changes nothing. The result includes unreachable nodes.
+	// files requests Diagnosis.Files.
 	Diagnose(ctx context.Context, files bool) []control.Diagnosis
-}
-
-// Inviter is a Daemon that supports haven invite and haven leave.
-type Inviter interface {
 	// Invite creates a token for one machine, and invalidates the previous token. With witness, that can only
 	// become a witness.
 	Invite(ctx context.Context, by string, witness bool) (control.Invitation, error)
 	// Leave asks another node to remove this one from the configuration.
 	Leave(ctx context.Context, by string) (api.OrderResult, error)
-}
-
-// Outdater is a Daemon that reaches the DRBD of other nodes through their daemons.
-type Outdater interface {
-	// Outdate asks the node until it answers, at most until ctx ends.
+	// Outdate has a node mark its DRBD data as outdated. It asks until the node answers, at most until ctx ends.
 	Outdate(ctx context.Context, o control.OutdateRequest) (control.Outdated, error)
-}
-
-// VolumeManager is a Daemon that supports haven drbd create, resync and grow.
-type VolumeManager interface {
-	// Volume asks the node until it answers, at most until ctx ends.
+	// Volume has a node do a step of haven drbd create, resync or grow. It asks until the node answers,
+	// at most until ctx ends.
 	Volume(ctx context.Context, r control.VolumeRequest) (json.RawMessage, error)
-}
-
-// KeyRotator is a Daemon that supports haven key rotate.
-type KeyRotator interface {
 	// RotateKey replaces the key on all machines; with force, on all that are online. It calls
 	// progress after each step, from its own goroutine.
 	RotateKey(ctx context.Context, by string, force bool, progress func(text string)) (control.Rotated, error)

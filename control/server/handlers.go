@@ -46,12 +46,7 @@ func (s *Server) serveDatabase(w http.ResponseWriter, r *http.Request) {
 	if !decode(w, r, &request) {
 		return
 	}
-	d, ok := s.daemon.(DatabaseManager)
-	if !ok {
-		s.respond(w, nil, control.NotFound("this daemon has no databases"))
-		return
-	}
-	answer, err := d.Database(r.Context(), request)
+	answer, err := s.daemon.Database(r.Context(), request)
 	if request.Action != control.DatabaseProgress {
 		s.log.Info("api: "+string(request.Action)+" this node's database", "group", request.Group,
 			"by", requester(r.Context()), "error", err)
@@ -60,34 +55,17 @@ func (s *Server) serveDatabase(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) serveDiagnose(w http.ResponseWriter, r *http.Request) {
-	d, ok := s.daemon.(Diagnoser)
-	if !ok {
-		s.respond(w, nil, errors.New("this daemon does not support haven doctor"))
-		return
-	}
-	writeJSON(w, http.StatusOK, d.Diagnose(r.Context(), r.FormValue("files") != ""))
-}
-
-func (s *Server) inviter(w http.ResponseWriter) (Inviter, bool) {
-	d, ok := s.daemon.(Inviter)
-	if !ok {
-		writeError(w, http.StatusNotFound, api.CodeUsage, "this daemon does not support invitations")
-	}
-	return d, ok
+	writeJSON(w, http.StatusOK, s.daemon.Diagnose(r.Context(), r.FormValue("files") != ""))
 }
 
 func (s *Server) serveInvite(w http.ResponseWriter, r *http.Request) {
-	if d, ok := s.inviter(w); ok {
-		invitation, err := d.Invite(r.Context(), requester(r.Context()), r.FormValue("witness") == "true")
-		s.respond(w, invitation, err)
-	}
+	invitation, err := s.daemon.Invite(r.Context(), requester(r.Context()), r.FormValue("witness") == "true")
+	s.respond(w, invitation, err)
 }
 
 func (s *Server) serveLeave(w http.ResponseWriter, r *http.Request) {
-	if d, ok := s.inviter(w); ok {
-		result, err := d.Leave(r.Context(), requester(r.Context()))
-		s.respondToOrder(w, r, result, err, "leave")
-	}
+	result, err := s.daemon.Leave(r.Context(), requester(r.Context()))
+	s.respondToOrder(w, r, result, err, "leave")
 }
 
 // serveMetrics serves the metrics in Prometheus' text format.
@@ -109,12 +87,7 @@ func (s *Server) serveOutdate(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, api.CodeUsage, "an outdate request requires a resource and a node")
 		return
 	}
-	d, ok := s.daemon.(Outdater)
-	if !ok {
-		writeError(w, http.StatusNotFound, api.CodeUsage, "this daemon cannot outdate DRBD data on other nodes")
-		return
-	}
-	out, err := d.Outdate(r.Context(), o)
+	out, err := s.daemon.Outdate(r.Context(), o)
 	s.log.Info("api: outdate DRBD data on another node", "node", o.Node, "resource", o.Resource,
 		"by", requester(r.Context()), "code", out.Code, "answer", out.Text, "error", err)
 	s.respond(w, out, err)
@@ -125,21 +98,11 @@ func (s *Server) serveVolume(w http.ResponseWriter, r *http.Request) {
 	if !decode(w, r, &request) {
 		return
 	}
-	d, ok := s.daemon.(VolumeManager)
-	if !ok {
-		writeError(w, http.StatusNotFound, api.CodeUsage, "this daemon cannot manage DRBD volumes")
-		return
-	}
-	reply, err := d.Volume(r.Context(), request)
+	reply, err := s.daemon.Volume(r.Context(), request)
 	s.respond(w, reply, err)
 }
 
 func (s *Server) serveRotateKey(w http.ResponseWriter, r *http.Request) {
-	d, ok := s.daemon.(KeyRotator)
-	if !ok {
-		writeError(w, http.StatusNotFound, api.CodeUsage, "this daemon cannot rotate the key")
-		return
-	}
 	// The rotation continues without the client: a lost ssh session should not leave two keys behind.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), wire.RotateTimeout)
 	defer cancel()
@@ -151,7 +114,7 @@ func (s *Server) serveRotateKey(w http.ResponseWriter, r *http.Request) {
 		_ = connection.Flush()
 	}
 	progress := func(text string) { send(control.RotateEvent{Progress: text}) }
-	done, err := d.RotateKey(ctx, requester(r.Context()), r.FormValue("force") == "true", progress)
+	done, err := s.daemon.RotateKey(ctx, requester(r.Context()), r.FormValue("force") == "true", progress)
 	if err == nil {
 		send(control.RotateEvent{Done: &done})
 		return

@@ -40,10 +40,4 @@ func TestOutdate(t *testing.T) {
 			t.Errorf("%+v: %v, want code %d", o, err, code)
 		}
 	}
-	// A daemon without an Outdate method gives an error.
-	plain := control.Dial(controltest.Serve(t, daemon.Daemon, server.NewJournal(1)))
-	defer plain.Close()
-	if _, err := plain.Outdate(t.Context(), control.OutdateRequest{Node: "n2", Resource: "r0"}); err == nil {
-		t.Error("no error")
-	}
 }

@@ -17,7 +17,7 @@ func TestUsage(t *testing.T) {
 	var b strings.Builder
 	for _, args := range []string{
 		"", "frobnicate", "statsu", "cluster", "resource frobnicate", "resource mvoe web", "resource frobnicate --wait web", "resource frobnicate --help",
-		"help resource frobnicate", "help nonsense", "node shoot n1", "agent tset", "key rotate", "completion powershell",
+		"help resource frobnicate", "help nonsense", "node shoot n1", "agent tset", "completion powershell",
 		"resource move", "resource move web n1 n2", "resource move web nosuch", "resource move nosuch", "resource move web n1 P5M", "resource ban web n1 PT5M",
 		"resource cleanup web/nosuch", "resource stop web --timeout -1s", "resource stop web --tiemout 1s", "node standby n9", "node list n9",
 		"status now", "list", "link n2", "history a b", "history nosuch",

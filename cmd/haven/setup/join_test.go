@@ -15,9 +15,6 @@ import (
 
 func TestInvite(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
-	if text, code := x.Haven(t, "invite"); code == 0 || !strings.Contains(text, "does not support invitations") {
-		t.Errorf("a daemon without invitations: exit code %d, %s", code, text)
-	}
 	x.Socket = controltest.Serve(t, clitest.InvitingDaemon{Daemon: x.Daemon}, x.Journal)
 	for _, c := range []struct{ args, want string }{
 		{"invite", "on the next machine, before 04:00: haven join 10.0.0.11\ntoken: K7\n"},

@@ -7,7 +7,6 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/havend/keys"
 	"haven/control/health"
-	"haven/control/server"
 	"haven/internal/clock/sysclock"
 )
 
@@ -21,16 +20,6 @@ type controlAPI struct {
 	*keys.Manager
 	*agentService
 }
-
-// The server finds its optional interfaces by type assertion.
-var _ interface {
-	server.DatabaseManager
-	server.Diagnoser
-	server.Inviter
-	server.KeyRotator
-	server.Outdater
-	server.VolumeManager
-} = controlAPI{}
 
 func (d *daemon) newControlAPI() controlAPI {
 	return controlAPI{

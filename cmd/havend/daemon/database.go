@@ -46,7 +46,7 @@ func (d *daemon) replicate(e protocol.Replicate) {
 	d.agents.Databases.Assign(e.Group, e.Resource, e.Task)
 }
 
-// Database implements server.DatabaseManager.
+// Database implements server.Daemon.
 func (d *daemon) Database(ctx context.Context, r control.DatabaseRequest) (control.DatabaseAnswer, error) {
 	switch r.Action {
 	case control.DatabaseRestart:
