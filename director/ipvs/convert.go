@@ -27,14 +27,11 @@ const (
 
 var protocols = map[string]uint16{"tcp": unix.IPPROTO_TCP, "udp": unix.IPPROTO_UDP, "sctp": unix.IPPROTO_SCTP}
 
-func ptr(n uint32) *uint32 { return &n }
-
-// forwards maps methods to the kernel's numbers. The pointer distinguishes
-// NAT, which is 0, from an unknown method.
-var forwards = map[config.Forward]*uint32{
-	config.ForwardNAT:    ptr(moby.ConnFwdMasq),
-	config.ForwardTunnel: ptr(moby.ConnFwdTunnel),
-	config.ForwardRoute:  ptr(moby.ConnFwdDirectRoute),
+// forwards maps methods to the kernel's numbers.
+var forwards = map[config.Forward]uint32{
+	config.ForwardNAT:    moby.ConnFwdMasq,
+	config.ForwardTunnel: moby.ConnFwdTunnel,
+	config.ForwardRoute:  moby.ConnFwdDirectRoute,
 }
 
 // flagBits returns the scheduler's flags as the kernel's bit mask.
@@ -166,9 +163,7 @@ func toDestination(r Server) *moby.Destination {
 		Address: net.IP(r.Address.Addr().AsSlice()), Port: r.Address.Port(), Weight: r.Weight,
 		UpperThreshold: r.Upper, LowerThreshold: r.Lower,
 	}
-	if f := forwards[r.Forward]; f != nil {
-		d.ConnectionFlags = *f
-	}
+	d.ConnectionFlags = forwards[r.Forward]
 	return d
 }
 

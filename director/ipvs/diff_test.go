@@ -156,14 +156,12 @@ func TestFromTo(t *testing.T) {
 			k := &ipvstest.Kernel{}
 			k.Set(c.have...)
 			table := ipvs.New(k)
-			drift, err := table.Compare(t.Context(), c.want, c.mine...)
+			have, err := k.List(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
+			drift := ipvs.Changes(ipvs.Diff(have, c.want, c.mine...))
 			wantLines(t, "words", strings.Split(drift.String(), "\n"), c.words)
-			if calls := k.Calls(); len(calls) > 0 {
-				t.Errorf("Compare has changed the table: %v", calls)
-			}
 			done, err := table.Apply(t.Context(), c.want, c.mine)
 			if err != nil {
 				t.Fatal(err)

@@ -1,13 +1,15 @@
 package ipvs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"strings"
 	"time"
+
+	"haven/internal/process"
 )
 
 // Module is the kernel module of IPVS itself, as a MissingError names it.
@@ -44,14 +46,7 @@ func (e *MissingError) Unwrap() error { return e.Reason }
 func modprobe(ctx context.Context, module string) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	program := "modprobe"
-	// A daemon's PATH may not include sbin.
-	for _, file := range []string{"/sbin/modprobe", "/usr/sbin/modprobe"} {
-		if _, err := os.Stat(file); err == nil {
-			program = file
-			break
-		}
-	}
+	program := cmp.Or(process.Find("modprobe"), "modprobe") // a daemon's PATH may not include sbin
 	cmd := exec.CommandContext(ctx, program, module)
 	cmd.WaitDelay = time.Second
 	out, err := cmd.CombinedOutput()

@@ -114,7 +114,7 @@ func (s Service) validate() error {
 				s.Virtual, serverName(r.Address), r.Lower, r.Upper)
 		case seen[r.Address]:
 			return fmt.Errorf("%s: server %s is listed twice", s.Virtual, serverName(r.Address))
-		case forwards[r.Forward] == nil:
+		case !isKnown(r.Forward):
 			return fmt.Errorf("%s: server %s: forward has to be dr, nat or tun, not %q",
 				s.Virtual, serverName(r.Address), r.Forward)
 		}
@@ -124,12 +124,12 @@ func (s Service) validate() error {
 }
 
 // serverName leaves out the port that a mark's server does not have.
-func serverName(a netip.AddrPort) string {
-	if a.Port() == 0 {
-		return a.Addr().String()
-	}
-	return a.String()
+func isKnown(f config.Forward) bool {
+	_, known := forwards[f]
+	return known
 }
+
+func serverName(a netip.AddrPort) string { return config.RealServer{Address: a}.String() }
 
 const (
 	maxWeight    = 65535 // moby/ipvs and ipvsadm have 16 bits

@@ -446,7 +446,7 @@ func TestRealSync(t *testing.T) {
 		if err := table.SetSync(t.Context(), want); err != nil {
 			t.Fatalf("%s: %v", want, err)
 		}
-		if got, err := table.Daemons(t.Context()); err != nil || got.String() != want.String() {
+		if got, err := k.Daemons(t.Context()); err != nil || got.String() != want.String() {
 			t.Fatalf("got %s, %v, want %s", got, err, want)
 		}
 	}
@@ -462,7 +462,7 @@ func TestRealSync(t *testing.T) {
 	if err := ipvs.New(k).SetSync(t.Context(), ipvs.Sync{}); err != nil {
 		t.Error(err)
 	}
-	if got, err := table.Daemons(t.Context()); err != nil || got.Master == nil {
+	if got, err := k.Daemons(t.Context()); err != nil || got.Master == nil {
 		t.Errorf("a foreign sync daemon was stopped: %s, %v", got, err)
 	}
 	if err := k.StopDaemon(t.Context(), ipvs.Master); err != nil {

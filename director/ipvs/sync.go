@@ -138,6 +138,3 @@ func (t *Table) restart(ctx context.Context, r Role, d Daemon, running bool) err
 	}
 	return t.kernel.StartDaemon(ctx, r, d)
 }
-
-// Daemons returns the running synchronisation daemons.
-func (t *Table) Daemons(ctx context.Context) (Sync, error) { return t.kernel.Daemons(ctx) }

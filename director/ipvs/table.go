@@ -258,13 +258,3 @@ func (t *Table) List(ctx context.Context) ([]Service, error) { return t.kernel.L
 func (t *Table) SetTimeouts(ctx context.Context, idle config.IdleTimeouts) error {
 	return t.kernel.SetTimeouts(ctx, idle)
 }
-
-// Compare reads the table and returns how it differs from the wanted one: the
-// drift. It changes nothing.
-func (t *Table) Compare(ctx context.Context, want []Service, mine ...config.Virtual) (Changes, error) {
-	have, err := t.kernel.List(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return Diff(have, want, mine...), nil
-}

@@ -44,8 +44,7 @@ type Host struct {
 //
 // No address is added while the kernel would answer ARP for it.
 func (h *Host) Add(owner string, addrs ...netip.Addr) (changed []string, err error) {
-	err = h.transact(func(c *transaction) error {
-		c.messages = &changed
+	changed, err = h.transact(func(c *transaction) error {
 		return c.add(owner, addrs)
 	})
 	return changed, wrap(err, "add %s to lo", joinAddresses(addrs))
@@ -66,8 +65,7 @@ func (c *transaction) add(owner string, addrs []netip.Addr) error {
 // Suspend takes the addresses off lo, whoever has put them there, while this
 // machine is the director. Only the same owner can put them back.
 func (h *Host) Suspend(owner string, addrs ...netip.Addr) (changed []string, err error) {
-	err = h.transact(func(c *transaction) error {
-		c.messages = &changed
+	changed, err = h.transact(func(c *transaction) error {
 		for _, a := range addrs {
 			x, err := c.claim(a)
 			if err != nil {
@@ -93,8 +91,7 @@ func (h *Host) Release(owner string, addrs ...netip.Addr) (changed []string, err
 	if _, err := os.Stat(h.file()); errors.Is(err, os.ErrNotExist) {
 		return nil, nil // there are no claims
 	}
-	err = h.transact(func(c *transaction) error {
-		c.messages = &changed
+	changed, err = h.transact(func(c *transaction) error {
 		for a, x := range c.state.Addresses {
 			if len(addrs) == 0 || slices.Contains(addrs, a) {
 				x.release(owner)
@@ -108,8 +105,7 @@ func (h *Host) Release(owner string, addrs ...netip.Addr) (changed []string, err
 // Set combines Add and Release, so that the owner claims exactly these
 // addresses.
 func (h *Host) Set(owner string, addrs ...netip.Addr) (changed []string, err error) {
-	err = h.transact(func(c *transaction) error {
-		c.messages = &changed
+	changed, err = h.transact(func(c *transaction) error {
 		for a, x := range c.state.Addresses {
 			if !slices.Contains(addrs, a) {
 				x.release(owner)
@@ -160,27 +156,28 @@ type transaction struct {
 	state     *state
 	kernel    kernel
 	kernelErr error // why the kernel cannot be changed; the request is still recorded
-	messages  *[]string
+	messages  []string
 }
 
-// transact opens the state and the kernel for one call.
-func (h *Host) transact(f func(*transaction) error) error {
+// transact opens the state and the kernel for one call. It returns the changes made, also with an error.
+func (h *Host) transact(f func(*transaction) error) ([]string, error) {
 	unlock, err := h.lock()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer unlock()
 	c := &transaction{host: h}
 	c.state, err = h.load()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	c.kernel, c.kernelErr = openKernel()
-	return f(c)
+	err = f(c)
+	return c.messages, err
 }
 
 func (c *transaction) report(format string, a ...any) {
-	*c.messages = append(*c.messages, fmt.Sprintf(format, a...))
+	c.messages = append(c.messages, fmt.Sprintf(format, a...))
 }
 
 // claim returns the claim for an address, creating it if necessary.

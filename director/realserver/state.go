@@ -10,12 +10,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"haven/internal/atomicfile"
+	"haven/internal/clock/sysclock"
 )
 
 // state records the claims and the original settings.
@@ -100,7 +100,8 @@ func (h *Host) load() (*state, error) {
 			return nil, fmt.Errorf("%s cannot be read: %w; the addresses on lo stay unchanged until you fix or remove the file", h.file(), err)
 		}
 	}
-	if boot := bootID(); s.Boot != boot {
+	boot, _ := sysclock.BootID() // without it, all state counts as of this boot
+	if s.Boot != boot {
 		s = &state{Boot: boot}
 	}
 	if s.Addresses == nil {
@@ -155,15 +156,6 @@ func (h *Host) save(s *state) error {
 	}
 	s.written = b
 	return nil
-}
-
-// bootID returns the id of this boot, or "" if it cannot be read.
-func bootID() string {
-	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil {
-		return ""
-	}
-	return strings.TrimSpace(string(b))
 }
 
 // sorted returns the addresses in order, to make the changes deterministic.

@@ -2,8 +2,11 @@ package realtime
 
 import (
 	"os"
+	"slices"
 	"strconv"
 	"time"
+
+	"haven/internal/process"
 
 	"golang.org/x/sys/unix"
 )
@@ -46,17 +49,9 @@ func hasOwnSession() bool {
 	}
 
 	// A shell may have started other programs before it exec'ed the daemon.
-	entries, err := os.ReadDir("/proc")
-	if err != nil {
-		return false
-	}
-	for _, entry := range entries {
-		pid, err := strconv.Atoi(entry.Name())
-		if err == nil && pid != self && inSession(pid, self) {
-			return false
-		}
-	}
-	return true
+	pids, err := process.PIDs()
+	isOtherMember := func(pid int) bool { return pid != self && inSession(pid, self) }
+	return err == nil && !slices.ContainsFunc(pids, isOtherMember)
 }
 
 func inSession(pid, session int) bool {
