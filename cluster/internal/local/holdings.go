@@ -11,13 +11,11 @@ import (
 	"haven/config"
 )
 
-// holdings tracks which groups may still run on this node, across the daemons of one boot. The log cannot tell that: it
-// may be outdated, or have been discarded after a partition.
-type holdings struct{ local *Node }
+// A node holds the groups that may still run on it, across the daemons of one boot. The log cannot tell which: it may
+// be outdated, or have been discarded after a partition.
 
-// inherit adds the groups that the previous daemon has held. Where that has left no record, a grant in s counts instead.
-func (h holdings) inherit(s *state.State) {
-	ln := h.local
+// inheritHoldings adds the groups that the previous daemon has held. Where that has left no record, a grant in s counts.
+func inheritHoldings(ln *Node, s *state.State) {
 	held := map[string]config.Group{}
 	for name, g := range s.Groups {
 		if g.Owner == ln.Self && s.Node(ln.Self).Boot == ln.Options.Boot {
@@ -36,8 +34,8 @@ func (h holdings) inherit(s *state.State) {
 	}
 }
 
-// update has the driver record whether the group may run here, and under which definition.
-func (h holdings) update(lg *localGroup) {
+// recordHolding has the driver record whether the group may run here, and under which definition.
+func recordHolding(ln *Node, lg *localGroup) {
 	found := slices.ContainsFunc(lg.resources, func(lr *localResource) bool {
 		return lr.state != api.ResourceStopped && lr.state != api.ResourceUnknown
 	})
@@ -55,11 +53,11 @@ func (h holdings) update(lg *localGroup) {
 	if lg.held {
 		lg.recorded = new(lg.def)
 	}
-	h.local.Emit(protocol.KeepHolding{Holding: protocol.Holding{Group: lg.name, Definition: lg.recorded}})
+	ln.Emit(protocol.KeepHolding{Holding: protocol.Holding{Group: lg.name, Definition: lg.recorded}})
 }
 
 // release ends all operations on a group that is no longer configured for this node, once it has stopped.
-func (holdings) release(lg *localGroup) {
+func (lg *localGroup) release() {
 	if lg.held {
 		return
 	}
@@ -70,7 +68,7 @@ func (holdings) release(lg *localGroup) {
 }
 
 // reclaim has a released group probed, because it is configured again.
-func (holdings) reclaim(lg *localGroup) {
+func (lg *localGroup) reclaim() {
 	lg.released = false
 	for _, lr := range lg.resources {
 		lr.reprobe()

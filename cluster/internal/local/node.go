@@ -53,7 +53,6 @@ type Node struct {
 	problems []problem.Problem // see protocol.Observed
 
 	catchUp  catchUp
-	holdings holdings
 	leave    leaveProgress
 	executor executor
 	watchdog watchdog
@@ -81,7 +80,6 @@ func New(ctx *step.Context, member *consensus.Member) *Node {
 		devices: map[string]api.DeviceStatus{},
 	}
 	ln.watchdog = watchdog{local: ln}
-	ln.holdings = holdings{local: ln}
 	ln.catchUp = catchUp{local: ln, behind: true, since: ctx.Now}
 	for _, role := range ctx.Options.Roles {
 		ln.roles[role.Group] = role

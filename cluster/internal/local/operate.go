@@ -100,7 +100,7 @@ func (ln *Node) advanceAndSchedule(lg *localGroup) {
 
 	effects := len(ln.Effects)
 	ln.advance(lg)
-	ln.holdings.update(lg)
+	recordHolding(ln, lg)
 	if len(ln.Effects) > effects {
 		ln.enqueue(lg) // what it has begun may have consequences
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // A resource that has left the configuration may run under systemd or in another group by now. So a node acts only
-// on the present configuration, and on the groups that it holds: those that may still run here (see holdings).
+// on the present configuration, and on the groups that it holds: those that may still run here (see holdings.go).
 
 // catchUp tracks whether this node's state is the cluster's present one.
 type catchUp struct {

@@ -17,7 +17,7 @@ func (ln *Node) syncGroups() {
 	s := ln.consensus.Log.State
 	if !ln.hadLog {
 		ln.hadLog = true
-		ln.holdings.inherit(s)
+		inheritHoldings(ln, s)
 	}
 
 	ln.catchUp.update()
@@ -53,9 +53,9 @@ func (ln *Node) addGroup(def config.Group) *localGroup {
 
 // syncGroup updates one group from the log. g is nil if the log no longer has it.
 func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
-	ln.holdings.update(lg)
+	recordHolding(ln, lg)
 	if g == nil {
-		ln.holdings.release(lg)
+		lg.release()
 		if lg.released && lg.idle() && !lg.hooks.unfinished() {
 			ln.forget(lg)
 		}
@@ -71,11 +71,11 @@ func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
 		}
 		lg.updateDefinition(def, g.GrantedTo(ln.Self))
 		if g.Removed || !slices.Contains(g.Spec.Nodes, ln.Self) {
-			ln.holdings.release(lg)
+			lg.release()
 		} else if lg.released {
-			ln.holdings.reclaim(lg)
+			lg.reclaim()
 		}
-		ln.holdings.update(lg)
+		recordHolding(ln, lg)
 	}
 	lg.markChanges(g, ln.Self)
 	lg.applyCleanup(g)

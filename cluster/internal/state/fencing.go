@@ -201,8 +201,9 @@ func (n *Node) MayBeRunning(boot string) bool {
 // that counts as a recovery. One of those nodes may have recovered meanwhile: its lineage would otherwise keep the
 // witness, and win when it returns.
 func overrule(s *State, off *Node, timestamp int64) {
-	awaitsOther := func(n config.Node) bool { return s.Nodes[n.Name] != off && s.Node(n.Name).Unconfirmed }
-	wasLast := off.Unconfirmed && !slices.ContainsFunc(s.Config.Nodes, awaitsOther)
+	awaited := UnconfirmedNodes(s)
+	isOther := func(name string) bool { return s.Nodes[name] != off }
+	wasLast := off.Unconfirmed && !slices.ContainsFunc(awaited, isOther)
 	if wasLast && len(s.Config.Voters()) > 2 {
 		s.Recovered = max(timestamp, s.Recovered+1)
 	}

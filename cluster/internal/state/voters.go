@@ -137,6 +137,11 @@ func (s *State) AwaitedAfterBoot(g *Group) (nodes []string) {
 	if g.EffectiveRequires() == config.RequiresNothing && !fencesFirst {
 		return nil
 	}
+	return UnconfirmedNodes(s)
+}
+
+// UnconfirmedNodes returns the configured nodes that are Node.Unconfirmed.
+func UnconfirmedNodes(s *State) (nodes []string) {
 	for _, n := range s.Config.Nodes {
 		if s.Node(n.Name).Unconfirmed {
 			nodes = append(nodes, n.Name)
