@@ -37,7 +37,6 @@ func agentInfoCommand(env *cli.Env) *cobra.Command {
 		ValidArgsFunction: completeAgents(env),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := env.Dial()
-			defer client.Close()
 			configuration, err := client.Configuration(cmd.Context())
 			if err != nil {
 				return err
@@ -210,7 +209,6 @@ Exit codes: 0 success, 7 not running, 1 failed.`,
 			}
 
 			client := env.Dial()
-			defer client.Close()
 			if dryRun {
 				return previewTest(cmd.Context(), env, client, args[0], call.Action)
 			}
@@ -294,14 +292,11 @@ func outcomeCode(action api.Action, o api.Outcome) error {
 }
 
 func completeAgents(env *cli.Env) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
-		if len(args) > 0 {
-			return nil, cli.NoFiles
-		}
+	return cli.CompleteOne(func(cmd *cobra.Command) []string {
 		var names []string
 		for _, a := range cli.QueryForCompletion(env, cmd, (*control.Client).Agents) {
 			names = append(names, a.Name)
 		}
-		return cli.Completions(names, nil, word)
-	}
+		return names
+	})
 }

@@ -18,9 +18,7 @@ func agentListCommand(env *cli.Env) *cobra.Command {
 		Args:              cobra.MaximumNArgs(2),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, words []string) error {
-			client := env.Dial()
-			defer client.Close()
-			list, err := client.Agents(cmd.Context())
+			list, err := env.Dial().Agents(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -55,11 +53,8 @@ func agentClassesCommand(env *cli.Env) *cobra.Command {
 		Use:    "classes",
 		Short:  "List the classes of agents, and the OCF providers",
 		Hidden: true,
-		Args:   cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := env.Dial()
-			defer client.Close()
-			list, err := client.Agents(cmd.Context())
+			list, err := env.Dial().Agents(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -73,11 +68,7 @@ func agentClassesCommand(env *cli.Env) *cobra.Command {
 			}
 			slices.Sort(classes)
 			classes = slices.Compact(classes)
-			if env.JSON {
-				env.PrintJSON(classes)
-			} else {
-				env.Printf("%s\n", strings.Join(classes, "\n"))
-			}
+			env.PrintResult(classes, "%s\n", strings.Join(classes, "\n"))
 			return nil
 		},
 	}

@@ -2,14 +2,24 @@ package cli
 
 import (
 	"fmt"
+	"math"
+	"slices"
 	"strings"
+
+	"haven/control"
 
 	"github.com/spf13/cobra"
 )
 
 // ParentCommand sets up a command that only has subcommands. By default cobra would print help for an
-// unknown subcommand and report success.
+// unknown subcommand and report success. A verb whose Use names no arguments accepts none.
 func (env *Env) ParentCommand(cmd *cobra.Command, verbs ...*cobra.Command) *cobra.Command {
+	for _, verb := range verbs {
+		if verb.Args == nil && !namesArguments(verb.Use) {
+			verb.Args = NoArgs
+			verb.ValidArgsFunction = cobra.NoFileCompletions
+		}
+	}
 	cmd.AddCommand(verbs...)
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.DisableFlagsInUseLine = true
@@ -23,6 +33,24 @@ func (env *Env) ParentCommand(cmd *cobra.Command, verbs ...*cobra.Command) *cobr
 		ShowHelp(cmd)
 	})
 	return cmd
+}
+
+// namesArguments reports whether a Use line has a word that is neither the command's name nor an optional flag.
+func namesArguments(use string) bool {
+	isArgument := func(word string) bool { return !strings.HasPrefix(word, "[--") }
+	return slices.ContainsFunc(strings.Fields(use)[1:], isArgument)
+}
+
+// WithStatus returns the RunE of a command that works from the cluster's status. If the daemon does not answer, that
+// is the command's error.
+func (env *Env) WithStatus(run func(*cobra.Command, []string, control.Report) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		report, err := env.Dial().Status(cmd.Context())
+		if err != nil {
+			return err
+		}
+		return run(cmd, args, report)
+	}
 }
 
 // UnknownCommand is the usage error for a word that is no subcommand of Parent.
@@ -62,12 +90,7 @@ When maintenance ends, Haven probes the resources before it acts.`
 
 // MinArgs requires at least n arguments. question asks for the missing ones in the error.
 func MinArgs(n int, question string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) < n {
-			return Usagef("%s: %s (%s)", Name(cmd), question, cmd.UseLine())
-		}
-		return nil
-	}
+	return RangeArgs(n, math.MaxInt, question)
 }
 
 // RangeArgs requires low to high arguments. question asks for the missing ones in the error.

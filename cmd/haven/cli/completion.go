@@ -23,9 +23,7 @@ func QueryForCompletion[T any](env *Env, cmd *cobra.Command, what func(*control.
 	}
 	ctx, cancel := context.WithTimeout(ctx, CompletionTimeout)
 	defer cancel()
-	client := env.Dial()
-	defer client.Close()
-	answer, err := what(client, ctx)
+	answer, err := what(env.Dial(), ctx)
 	if err != nil {
 		var zero T
 		return zero
@@ -46,6 +44,16 @@ func Completions(names, taken []string, word string) ([]string, cobra.ShellCompD
 	return slices.DeleteFunc(names, func(name string) bool {
 		return !strings.HasPrefix(name, word) || slices.Contains(taken, name)
 	}), NoFiles
+}
+
+// CompleteOne offers names as the only argument.
+func CompleteOne(names func(*cobra.Command) []string) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 {
+			return nil, NoFiles
+		}
+		return Completions(names(cmd), nil, word)
+	}
 }
 
 // CompleteGroups offers groups, and their resources as GROUP/RESOURCE.

@@ -35,6 +35,8 @@ type Env struct {
 	Host Host
 
 	HelpError error // set if help was requested for an unknown command
+
+	client *control.Client
 }
 
 // Host is what commands use on this machine without going through the daemon. Tests replace it.
@@ -56,5 +58,18 @@ type Host struct {
 	PollInterval time.Duration
 }
 
-// Dial returns a new client, which the caller must close.
-func (env *Env) Dial() *control.Client { return control.Dial(env.Socket) }
+// Dial returns the client for the selected daemon. The whole invocation shares it, and Close closes it.
+func (env *Env) Dial() *control.Client {
+	if env.client == nil {
+		env.client = control.Dial(env.Socket)
+	}
+	return env.client
+}
+
+// Close closes the client, if there is one. A later Dial makes a new one.
+func (env *Env) Close() {
+	if env.client != nil {
+		env.client.Close()
+		env.client = nil
+	}
+}

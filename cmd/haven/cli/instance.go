@@ -26,6 +26,7 @@ const HeartbeatDirectory = "/etc/ha.d"
 func (env *Env) SelectInstance(i instance.Instance) {
 	env.Instance = i
 	if env.Socket == control.DefaultSocket {
+		env.Close()
 		env.Socket = i.Socket()
 	}
 }

@@ -204,9 +204,7 @@ func (env *Env) printResults(before api.Status, orders []api.Order, results []ap
 	if code != api.CodeOK {
 		return ExitCode(code)
 	}
-	if !env.JSON {
-		env.Printf("%s", describeChanges(last.Changes))
-	}
+	env.PrintText("%s", describeChanges(last.Changes))
 	return nil
 }
 

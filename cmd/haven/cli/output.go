@@ -19,6 +19,21 @@ func (env *Env) PrintJSON(v any) {
 	}
 }
 
+// PrintText is Printf for what only people read, such as progress: with --json it prints nothing.
+func (env *Env) PrintText(format string, a ...any) {
+	if !env.JSON {
+		env.Printf(format, a...)
+	}
+}
+
+// PrintResult prints v with --json, and otherwise the text.
+func (env *Env) PrintResult(v any, format string, a ...any) {
+	if env.JSON {
+		env.PrintJSON(v)
+	}
+	env.PrintText(format, a...)
+}
+
 // PrintTable prints rows in columns. Cells may be colored, which text/tabwriter would count as width.
 func (env *Env) PrintTable(rows ...[]string) {
 	widths := map[int]int{}

@@ -62,14 +62,11 @@ type invocation struct {
 
 func powerCommand(env *cli.Env, run func(*invocation, context.Context) error, cmd *cobra.Command) *cobra.Command {
 	in := &invocation{env: env}
-	cmd.Args = cli.NoArgs
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if !in.all && cmd.Flags().Changed("no-wait") {
 			return cli.Usagef("%s: --no-wait requires --all; for this node's daemon use systemctl --no-block", cli.Name(cmd))
 		}
 		in.client = env.Dial()
-		defer in.client.Close()
 		return run(in, cmd.Context())
 	}
 	in.wait.AddTo(cmd)
@@ -191,7 +188,6 @@ func bootCommand(env *cli.Env, action, short string) *cobra.Command {
 		Use:    action,
 		Short:  short,
 		Hidden: true,
-		Args:   cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			in := invocation{env: env}
 			if err := in.controlDaemon(cmd.Context(), action); err != nil {

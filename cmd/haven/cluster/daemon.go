@@ -41,9 +41,7 @@ func (in *invocation) endDaemon(ctx context.Context, action, text string) error 
 		if g.Node == "" {
 			g.Text = "last seen: " + g.Text + "; check haven status on another node"
 		}
-		if !in.env.JSON {
-			in.env.Printf("%s\n", g.Text)
-		}
+		in.env.PrintText("%s\n", g.Text)
 	}
 	in.env.PrintOrderResult(api.Order{}, api.OrderResult{Text: text, Groups: outcomes})
 	return nil

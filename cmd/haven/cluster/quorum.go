@@ -8,6 +8,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
+	"haven/control"
 	"haven/internal/phrase"
 )
 
@@ -22,18 +23,10 @@ type Quorum struct {
 
 func quorumCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:               "quorum",
-		Short:             "Show the quorum and the votes; exit code 106 without quorum",
-		Example:           "  haven cluster quorum",
-		Args:              cli.NoArgs,
-		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := env.Dial()
-			defer client.Close()
-			report, err := client.Status(cmd.Context())
-			if err != nil {
-				return err
-			}
+		Use:     "quorum",
+		Short:   "Show the quorum and the votes; exit code 106 without quorum",
+		Example: "  haven cluster quorum",
+		RunE: env.WithStatus(func(_ *cobra.Command, _ []string, report control.Report) error {
 			if env.JSON {
 				env.PrintJSON(quorumOf(report.Status))
 			} else {
@@ -43,7 +36,7 @@ func quorumCommand(env *cli.Env) *cobra.Command {
 				return cli.ExitCode(api.CodeNoQuorum)
 			}
 			return nil
-		},
+		}),
 	}
 }
 

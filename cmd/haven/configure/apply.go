@@ -94,9 +94,7 @@ An unchanged file is not an error: exit code 0, and with --json "changed": false
 		Example: "  haven configure apply\n  haven configure apply --dry-run new.toml",
 		Args:    cli.RangeArgs(0, 1, "which file?"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client := env.Dial()
-			defer client.Close()
-			ap := applier{applyFlags: flags, env: env, client: client, verb: "apply", args: args}
+			ap := applier{applyFlags: flags, env: env, client: env.Dial(), verb: "apply", args: args}
 			if len(args) == 0 {
 				return ap.applyOwnFile(cmd.Context())
 			}
@@ -303,9 +301,7 @@ func (ap *applier) commandLine(options ...string) string {
 
 // progress prints a line, unless the output is JSON.
 func (ap *applier) progress(format string, args ...any) {
-	if !ap.env.JSON {
-		ap.env.Printf(format+"\n", args...)
-	}
+	ap.env.PrintText(format+"\n", args...)
 }
 
 // risks lists the effects that need confirmation: running groups that would stop, or that could

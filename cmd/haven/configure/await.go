@@ -101,9 +101,7 @@ func awaitActive(ctx context.Context, env *cli.Env, client *control.Client, a co
 		}
 		if report.Pending != "" && printed != waitingFor {
 			printed = waitingFor
-			if !env.JSON {
-				env.Printf("pending: %s\n", waitingFor)
-			}
+			env.PrintText("pending: %s\n", waitingFor)
 		}
 	}
 	return end(api.CodeDisconnected, "the daemon's stream ended; configuration %s is stored", a.Digest)

@@ -43,7 +43,6 @@ func showConfigCommand(env *cli.Env) *cobra.Command {
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := env.Dial()
-			defer client.Close()
 			configuration, err := client.Configuration(cmd.Context())
 			if err != nil {
 				return err
@@ -76,16 +75,12 @@ func defines(c *config.Cluster, name string) bool {
 func reloadCommand(env *cli.Env) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
-		Use:               "reload",
-		Short:             "Apply this node's file without a preview, as systemctl reload does",
-		Example:           "  haven configure reload",
-		Hidden:            true,
-		Args:              cli.NoArgs,
-		ValidArgsFunction: cobra.NoFileCompletions,
+		Use:     "reload",
+		Short:   "Apply this node's file without a preview, as systemctl reload does",
+		Example: "  haven configure reload",
+		Hidden:  true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := env.Dial()
-			defer client.Close()
-			return reload(cmd.Context(), env, client, force)
+			return reload(cmd.Context(), env, env.Dial(), force)
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "even if that undoes a newer change, or no node can run a new group")
@@ -109,6 +104,7 @@ func restoreCommand() *cobra.Command {
 		Use:                "restore",
 		Short:              "Replaced by haven configure rollback",
 		Hidden:             true,
+		Args:               cobra.ArbitraryArgs,
 		DisableFlagParsing: true,
 		RunE: func(*cobra.Command, []string) error {
 			return cli.Usagef("configure restore has been replaced\n" +

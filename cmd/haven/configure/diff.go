@@ -30,7 +30,6 @@ Exit codes as for diff(1): 0 equal, 1 different; others are errors.`,
 		Args: cli.RangeArgs(0, 2, "which file?"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := env.Dial()
-			defer client.Close()
 			if len(args) == 2 || len(args) == 1 && isVersion(args[0]) {
 				return diffVersions(cmd.Context(), env, client, append(args, activeVersion))
 			}

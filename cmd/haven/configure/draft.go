@@ -36,13 +36,9 @@ terminal, and applies it as haven configure apply does.
 
 Until the cluster has accepted it, your edit stays in ~/.local/state/haven-edits. Continue with
 --resume after an error, an interruption or --dry-run.`,
-		Example:           "  haven configure edit\n  EDITOR=nano haven configure edit",
-		Args:              cli.NoArgs,
-		ValidArgsFunction: cobra.NoFileCompletions,
+		Example: "  haven configure edit\n  EDITOR=nano haven configure edit",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := env.Dial()
-			defer client.Close()
-			ap := applier{applyFlags: flags, env: env, client: client, verb: "edit", alwaysAsk: true}
+			ap := applier{applyFlags: flags, env: env, client: env.Dial(), verb: "edit", alwaysAsk: true}
 			return ap.editInteractively(cmd.Context(), resume)
 		},
 	})

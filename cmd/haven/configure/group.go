@@ -33,7 +33,6 @@ If the group has storage that only a watchdog can protect, it offers to enable t
 		ValidArgsFunction: env.CompleteGroup,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := env.Dial()
-			defer client.Close()
 			ap := applier{applyFlags: flags, env: env, client: client, verb: "group", args: args, line: args[1]}
 			return ap.setGroup(cmd.Context(), args[0], args[1], watchdog)
 		},
@@ -65,9 +64,7 @@ group refers to this one, or this node's file has edits that are not applied.`,
 		Args:              cli.RangeArgs(1, 1, "which group?"),
 		ValidArgsFunction: env.CompleteGroup,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			client := env.Dial()
-			defer client.Close()
-			ap := applier{applyFlags: flags, env: env, client: client, verb: "delete", args: args}
+			ap := applier{applyFlags: flags, env: env, client: env.Dial(), verb: "delete", args: args}
 			return ap.deleteGroup(cmd.Context(), args[0])
 		},
 	})

@@ -33,12 +33,8 @@ of a large file. The list is the same on every node.`,
 		Example: `  haven configure history
   haven configure show 3      print version 3
   haven configure diff 3 4    compare two versions`,
-		Args:              cli.NoArgs,
-		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := env.Dial()
-			defer client.Close()
-			versions, err := client.ConfigVersions(cmd.Context())
+			versions, err := env.Dial().ConfigVersions(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -124,11 +120,7 @@ func showVersion(ctx context.Context, env *cli.Env, client *control.Client, arg 
 	if err != nil {
 		return err
 	}
-	if env.JSON {
-		env.PrintJSON(v)
-	} else {
-		env.Printf("%s", v.Text)
-	}
+	env.PrintResult(v, "%s", v.Text)
 	return nil
 }
 
@@ -173,7 +165,6 @@ configuration, and so discards edits that were not applied.`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := env.Dial()
-			defer client.Close()
 			ap := applier{applyFlags: flags, env: env, client: client, verb: "rollback", args: args, review: membershipRisks}
 			if slices.Contains(args, activeVersion) {
 				return ap.discardEdits(cmd.Context())

@@ -31,7 +31,6 @@ again to see its progress.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
 			client := env.Dial()
-			defer client.Close()
 			db, err := localDatabase(ctx, env, client, args)
 			if err != nil {
 				return err

@@ -32,7 +32,6 @@ Exit codes: 0 the server is ready, 1 a setting must be fixed manually.`,
 		ValidArgsFunction: env.CompleteGroups(false),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := env.Dial()
-			defer client.Close()
 			db, err := localDatabase(cmd.Context(), env, client, args)
 			if err != nil {
 				return err

@@ -35,7 +35,6 @@ Exit codes: 0 the server is back, 1 it is not, or the restart was refused.`,
 		ValidArgsFunction: env.CompleteGroups(false),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := env.Dial()
-			defer client.Close()
 			db, err := localDatabase(cmd.Context(), env, client, args)
 			if err != nil {
 				return err

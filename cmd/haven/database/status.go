@@ -29,9 +29,7 @@ Exit codes: 0 all databases are healthy, 1 there is a problem, 105 no such datab
 }
 
 func databaseStatus(env *cli.Env, cmd *cobra.Command, words []string) error {
-	client := env.Dial()
-	defer client.Close()
-	report, err := client.Status(cmd.Context())
+	report, err := env.Dial().Status(cmd.Context())
 	if err != nil {
 		return err
 	}

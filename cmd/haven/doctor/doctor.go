@@ -37,9 +37,7 @@ Every node checks itself. On a witness, only this machine is checked. So it is i
 runs yet; then each health check of haven.toml is also run once.
 
 Exit codes: 0 no findings, 1 warnings, 2 a failover or the next boot will cause an outage.`,
-		Example:           "  haven doctor",
-		Args:              cli.NoArgs,
-		ValidArgsFunction: cobra.NoFileCompletions,
+		Example: "  haven doctor",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			all, alone, err := diagnose(cmd.Context(), env, false)
 			if err != nil {
@@ -61,9 +59,7 @@ Exit codes: 0 no findings, 1 warnings, 2 a failover or the next boot will cause 
 
 // printWatchdogs says which watchdogs are armed. softdog is no finding: many machines have nothing better.
 func printWatchdogs(ctx context.Context, env *cli.Env) {
-	client := env.Dial()
-	defer client.Close()
-	report, err := client.Status(ctx)
+	report, err := env.Dial().Status(ctx)
 	if err != nil {
 		return // the diagnosis reports a daemon that does not answer
 	}
@@ -74,9 +70,7 @@ func printWatchdogs(ctx context.Context, env *cli.Env) {
 
 // diagnose asks the daemon to diagnose all nodes. Without a daemon it diagnoses only this machine.
 func diagnose(ctx context.Context, env *cli.Env, files bool) (all []control.Diagnosis, localOnly bool, err error) {
-	client := env.Dial()
-	defer client.Close()
-	all, err = client.Diagnose(ctx, files)
+	all, err = env.Dial().Diagnose(ctx, files)
 	var e *control.Error
 	if !errors.As(err, &e) || e.Code != api.CodeDisconnected {
 		return all, false, err

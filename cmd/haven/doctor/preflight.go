@@ -117,7 +117,6 @@ node's. It also makes haven doctor's other comparisons. Run it on one node, afte
 It sends packets to Haven's port on each link, and probes whether each group can be adopted.
 
 ` + preflightExitCodes,
-		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			m, err := configuredMachine(env)
 			if err != nil {

@@ -42,9 +42,7 @@ A profile contains function names and statistics, but no keys or passwords.`,
 				path = args[1]
 			}
 
-			client := env.Dial()
-			defer client.Close()
-			profile, err := client.Profile(cmd.Context(), kind, length)
+			profile, err := env.Dial().Profile(cmd.Context(), kind, length)
 			if err != nil {
 				return err
 			}

@@ -164,7 +164,6 @@ func capture(env *cli.Env, do func(*cli.Env)) string {
 // redactor returns a function that removes the secrets of the daemon's configuration and of the local file.
 func redactor(ctx context.Context, env *cli.Env) func(string) string {
 	client := env.Dial()
-	defer client.Close()
 	var known []*config.Cluster
 	if got, err := client.Configuration(ctx); err == nil {
 		known = append(known, &got.Active, got.File)

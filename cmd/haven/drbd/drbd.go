@@ -133,16 +133,12 @@ timeout. Writes resume after "haven node confirm-fenced PEER".
 
 Exit codes, for DRBD: 3 the peer's data is inconsistent, 4 the peer is outdated, 5 it is
 down, 7 it was fenced; any other code: state unknown, DRBD does not continue.`,
-		Args:              cli.NoArgs,
-		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			call, err := handler.CallFromEnvironment()
 			if err != nil {
 				return err
 			}
-			client := env.Dial()
-			defer client.Close()
-			h := handler.Handler{Client: client, Kernel: kernel(env), Log: handlerLogger(env)}
+			h := handler.Handler{Client: env.Dial(), Kernel: kernel(env), Log: handlerLogger(env)}
 			return cli.ExitCode(h.FencePeer(cmd.Context(), call, limit).Code)
 		},
 	}
@@ -159,8 +155,6 @@ func unfencePeerCommand(env *cli.Env) *cobra.Command {
 		Long: `DRBD calls this handler on a node that has finished resyncing. Haven sets no constraint when
 data is outdated, so there is none to remove: the node can take over as soon as its disk
 is UpToDate. Like fence-peer, this handler logs to syslog.`,
-		Args:              cli.NoArgs,
-		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(*cobra.Command, []string) error {
 			call, err := handler.CallFromEnvironment()
 			if err != nil {

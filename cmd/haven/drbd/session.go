@@ -33,7 +33,6 @@ func withSession(ctx context.Context, env *cli.Env, resource string, confirmed [
 		return cli.Usagef("%v", err)
 	}
 	client := env.Dial()
-	defer client.Close()
 	report, err := client.Status(ctx)
 	if err != nil {
 		return err

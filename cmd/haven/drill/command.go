@@ -45,9 +45,7 @@ Exit code 1: the downtime was longer than the configured timeouts allow.`,
 		Args:              cli.RangeArgs(1, 1, "which group?"),
 		ValidArgsFunction: env.CompleteGroup,
 		RunE: func(cmd *cobra.Command, words []string) error {
-			client := env.Dial()
-			defer client.Close()
-			return runDrill(cmd.Context(), env, client, d, words[0])
+			return runDrill(cmd.Context(), env, env.Dial(), d, words[0])
 		},
 	})
 	cmd.Flags().StringVar(&d.How, "how", byMove, "the kind of failure: move, service or power")
@@ -128,9 +126,7 @@ func printPlan(env *cli.Env, d *drill, dryRun bool) {
 }
 
 func printStage(env *cli.Env, s Stage) {
-	if !env.JSON {
-		env.Printf("  +%-6s %s\n", fmt.Sprintf("%.1fs", s.After.Seconds()), s.Text)
-	}
+	env.PrintText("  +%-6s %s\n", fmt.Sprintf("%.1fs", s.After.Seconds()), s.Text)
 }
 
 func printOutages(env *cli.Env, d *drill, r Result) {

@@ -14,14 +14,11 @@ import (
 func EventsCommand(env *cli.Env) *cobra.Command {
 	var follow bool
 	cmd := &cobra.Command{
-		Use:               "events",
-		Short:             "Print this node's events, one per line",
-		Example:           "  haven events --follow",
-		Args:              cli.NoArgs,
-		ValidArgsFunction: cobra.NoFileCompletions,
+		Use:     "events",
+		Short:   "Print this node's events, one per line",
+		Example: "  haven events --follow",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client := env.Dial()
-			defer client.Close()
 			if follow {
 				return followEvents(cmd.Context(), env, client, 0, "")
 			}

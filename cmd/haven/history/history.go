@@ -43,7 +43,6 @@ Local events appear only on the node that observed them.
 			}
 
 			client := env.Dial()
-			defer client.Close()
 			records, group, err := fetchRecords(cmd.Context(), client, strings.Join(words, ""), limit)
 			if err != nil {
 				return err

@@ -48,7 +48,6 @@ weights and connections.`,
 		ValidArgsFunction: completeDirectors(env),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			client := env.Dial()
-			defer client.Close()
 			r, err := client.Directors(cmd.Context())
 			if err != nil {
 				return err
@@ -181,7 +180,7 @@ func printService(env *cli.Env, d *status.Director, v status.Service) {
 			rate = formatRate(r.Traffic.PerSecond)
 		}
 		rows = append(rows,
-			[]string{"    " + serverName(r), state, since, formatWeight(d.Role, r), string(r.Forward), active, inactive,
+			[]string{"    " + r.Name(), state, since, formatWeight(d.Role, r), string(r.Forward), active, inactive,
 				rate, serverNotes(env, r)})
 	}
 	env.PrintTable(rows...)
@@ -223,14 +222,6 @@ func serverNotes(env *cli.Env, r status.Server) string {
 	return strings.Join(notes, "; ")
 }
 
-// serverName formats a real server's address, without the port if it has none.
-func serverName(r status.Server) string {
-	if r.Address.Port() == 0 {
-		return r.Address.Addr().String()
-	}
-	return r.Address.String()
-}
-
 // formatRate formats a rate, with one decimal below 10.
 func formatRate(f float64) string {
 	if f < 10 {
@@ -250,16 +241,13 @@ func formatBytes(f float64) string {
 }
 
 func completeDirectors(env *cli.Env) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
-		if len(args) > 0 {
-			return nil, cli.NoFiles
-		}
+	return cli.CompleteOne(func(cmd *cobra.Command) []string {
 		var names []string
 		for _, d := range liveDirectors(env, cmd) {
 			names = append(names, d.Name)
 		}
-		return cli.Completions(names, nil, word)
-	}
+		return names
+	})
 }
 
 // completeServers offers the servers of all directors, or of the one that is named.
@@ -273,7 +261,7 @@ func completeServers(env *cli.Env) cobra.CompletionFunc {
 		for _, d := range liveDirectors(env, cmd) {
 			for _, v := range d.Services {
 				for _, r := range v.Servers {
-					if name := serverName(r); cmp.Or(only, d.Name) == d.Name && !slices.Contains(names, name) {
+					if name := r.Name(); cmp.Or(only, d.Name) == d.Name && !slices.Contains(names, name) {
 						names = append(names, name)
 					}
 				}

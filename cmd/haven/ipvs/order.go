@@ -64,9 +64,7 @@ func serverOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.C
 				orders = append(orders, api.Order{Verb: verb, Server: server, Director: name})
 			}
 
-			client := env.Dial()
-			defer client.Close()
-			return sendServerOrders(cmd.Context(), env, client, &w, orders)
+			return sendServerOrders(cmd.Context(), env, env.Dial(), &w, orders)
 		},
 	})
 	cmd.Flags().StringVar(&name, "director", "", "only in this director; otherwise in every one that has the server")
@@ -127,7 +125,7 @@ type serverInService struct {
 	server   status.Server
 }
 
-func (p serverInService) String() string { return serverName(p.server) + " in " + p.director.Name }
+func (p serverInService) String() string { return p.server.Name() + " in " + p.director.Name }
 
 // matchingServers returns the real servers on this node that an order affects.
 func matchingServers(o api.Order, r control.DirectorReport) []serverInService {

@@ -77,11 +77,7 @@ func printPermanent(env *cli.Env, form string, addrs []netip.Addr) error {
 	if err != nil {
 		return cli.Usagef("realserver-setup: %v", err)
 	}
-	if env.JSON {
-		env.PrintJSON(map[string]string{"form": form, "text": text})
-	} else {
-		env.Printf("%s", text)
-	}
+	env.PrintResult(map[string]string{"form": form, "text": text}, "%s", text)
 	return nil
 }
 
@@ -113,10 +109,8 @@ func setupRealserver(env *cli.Env, host *realserver.Host, addrs []netip.Addr) er
 				"this node is the active director for it; it is added when the group moves away (see haven status)", a)
 		}
 	}
-	if !env.JSON {
-		env.Printf("this lasts until the next boot; to make it permanent, see haven ipvs realserver-setup --print systemd %s\n",
-			joinAddresses(addrs))
-	}
+	env.PrintText("this lasts until the next boot; to make it permanent, see haven ipvs realserver-setup --print systemd %s\n",
+		joinAddresses(addrs))
 	return nil
 }
 

@@ -33,16 +33,10 @@ group moves. A witness receives only the witness key. If interrupted, no node is
 
 The command is refused while a node is offline, because that node would be locked out. If a node was
 stolen, remove it from the configuration first.`,
-		Example:           "  haven key rotate",
-		Args:              cli.NoArgs,
-		ValidArgsFunction: cobra.NoFileCompletions,
+		Example: "  haven key rotate",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := env.Dial()
-			defer client.Close()
-			done, err := client.RotateKey(cmd.Context(), force, func(text string) {
-				if !env.JSON {
-					env.Printf("%s\n", text)
-				}
+			done, err := env.Dial().RotateKey(cmd.Context(), force, func(text string) {
+				env.PrintText("%s\n", text)
 			})
 			if err == nil {
 				printRotated(env, done)

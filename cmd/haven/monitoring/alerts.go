@@ -35,9 +35,7 @@ Exit codes: 0 all sent, 1 at least one failed, 105 no such alert.`,
 			if len(names) == 1 {
 				name = names[0]
 			}
-			client := env.Dial()
-			defer client.Close()
-			tested, err := client.TestAlerts(cmd.Context(), name)
+			tested, err := env.Dial().TestAlerts(cmd.Context(), name)
 			if err != nil {
 				return err
 			}
@@ -69,14 +67,11 @@ Exit codes: 0 all sent, 1 at least one failed, 105 no such alert.`,
 
 // completeAlert offers an alert of the active configuration as the only argument.
 func completeAlert(env *cli.Env) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
-		if len(args) > 0 {
-			return nil, cli.NoFiles
-		}
+	return cli.CompleteOne(func(cmd *cobra.Command) []string {
 		var names []string
 		for _, a := range cli.QueryForCompletion(env, cmd, (*control.Client).Configuration).Active.Alerts {
 			names = append(names, a.Name)
 		}
-		return cli.Completions(names, nil, word)
-	}
+		return names
+	})
 }

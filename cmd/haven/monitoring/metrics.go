@@ -19,20 +19,12 @@ func MetricsCommand(env *cli.Env) *cobra.Command {
 		Example: "  haven metrics | grep haven_group_state",
 		Long: `Prints this node's metrics in Prometheus' text format. With metrics = ":9694" in the
 configuration every node also serves them over HTTP. --json prints a list of samples.`,
-		Args:              cli.NoArgs,
-		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := env.Dial()
-			defer client.Close()
-			text, err := client.Metrics(cmd.Context())
+			text, err := env.Dial().Metrics(cmd.Context())
 			if err != nil {
 				return err
 			}
-			if env.JSON {
-				env.PrintJSON(parseSamples(text))
-			} else {
-				env.Printf("%s", text)
-			}
+			env.PrintResult(parseSamples(text), "%s", text)
 			return nil
 		},
 	}

@@ -39,7 +39,6 @@ empty disk; haven status lists them. This forces quorum, and recent changes may 
 
 func confirmFenced(ctx context.Context, env *cli.Env, w *cli.WaitFlags, f *cli.ConfirmFlags, names []string) error {
 	client := env.Dial()
-	defer client.Close()
 	report, err := client.Status(ctx)
 	if err != nil {
 		return err

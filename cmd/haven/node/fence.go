@@ -32,13 +32,7 @@ func irreversibleOrderCommand(env *cli.Env, verb api.Verb, use, short, long stri
 		Aliases:           aliases,
 		Args:              cli.RangeArgs(1, 1, "which node?"),
 		ValidArgsFunction: env.CompleteNode,
-		RunE: func(cmd *cobra.Command, names []string) error {
-			client := env.Dial()
-			defer client.Close()
-			report, err := client.Status(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: env.WithStatus(func(cmd *cobra.Command, names []string, report control.Report) error {
 			if err := cli.CheckNode(report.Status, names[0]); err != nil {
 				return err
 			}
@@ -50,16 +44,16 @@ func irreversibleOrderCommand(env *cli.Env, verb api.Verb, use, short, long stri
 				}
 			}
 
-			text, err := explain(cmd.Context(), client, report, node)
+			text, err := explain(cmd.Context(), env.Dial(), report, node)
 			if err != nil {
 				return err
 			}
 			o := api.Order{Verb: verb, Node: node.Name}
-			if err := env.ConfirmOrder(cmd.Context(), client, &w, &f, o, text); err != nil {
+			if err := env.ConfirmOrder(cmd.Context(), env.Dial(), &w, &f, o, text); err != nil {
 				return err
 			}
-			return env.SendOrders(cmd.Context(), client, &w, report.Status, o)
-		},
+			return env.SendOrders(cmd.Context(), env.Dial(), &w, report.Status, o)
+		}),
 	}))
 }
 

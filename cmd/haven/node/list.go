@@ -11,6 +11,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
+	"haven/control"
 	"haven/control/health"
 	"haven/internal/phrase"
 )
@@ -22,14 +23,7 @@ func nodeListCommand(env *cli.Env) *cobra.Command {
 		Example:           "  haven node list",
 		Aliases:           []string{"show", "status"},
 		ValidArgsFunction: env.CompleteNodes,
-		RunE: func(cmd *cobra.Command, names []string) error {
-			client := env.Dial()
-			defer client.Close()
-			report, err := client.Status(cmd.Context())
-			if err != nil {
-				return err
-			}
-
+		RunE: env.WithStatus(func(_ *cobra.Command, names []string, report control.Report) error {
 			for _, name := range names {
 				if err := cli.CheckNode(report.Status, name); err != nil {
 					return err
@@ -45,7 +39,7 @@ func nodeListCommand(env *cli.Env) *cobra.Command {
 
 			env.PrintTable(nodeRows(report.Status, nodes)...)
 			return nil
-		},
+		}),
 	}
 }
 

@@ -21,7 +21,6 @@ func nodeMaintenanceCommand(env *cli.Env, verb api.Verb, use, short string) *cob
 				return allWithNameError(cmd, names[0])
 			}
 			client := env.Dial()
-			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
 				return err

@@ -38,14 +38,7 @@ func nodeOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Com
 		Short:             short,
 		Example:           nodeExamples[verb],
 		ValidArgsFunction: env.CompleteNodes,
-		RunE: func(cmd *cobra.Command, names []string) error {
-			client := env.Dial()
-			defer client.Close()
-			report, err := client.Status(cmd.Context())
-			if err != nil {
-				return err
-			}
-
+		RunE: env.WithStatus(func(cmd *cobra.Command, names []string, report control.Report) error {
 			names, lifetime := cutLifetime(report.Status, names)
 			if all && len(names) > 0 {
 				return allWithNameError(cmd, names[0])
@@ -61,11 +54,11 @@ func nodeOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Com
 				orders[i].Force = force.Force
 				orders[i].UntilReboot = verb == api.OrderStandby && lifetime == "reboot"
 			}
-			if err := env.ConfirmOutage(cmd.Context(), client, &w, force, orders...); err != nil {
+			if err := env.ConfirmOutage(cmd.Context(), env.Dial(), &w, force, orders...); err != nil {
 				return err
 			}
-			return env.SendOrders(cmd.Context(), client, &w, report.Status, orders...)
-		},
+			return env.SendOrders(cmd.Context(), env.Dial(), &w, report.Status, orders...)
+		}),
 	}))
 	cmd.Flags().BoolVar(&all, "all", false, "all nodes")
 	return cmd

@@ -20,10 +20,8 @@ so no group stops or moves. The packages run this command when they are upgraded
 
 It is refused while another voting node is offline, because the restart could cause quorum loss,
 and if havend --check finds that the new daemon would not start.`,
-		Example:           "  haven node renew",
-		Args:              cli.NoArgs,
-		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE:              func(cmd *cobra.Command, _ []string) error { return renew(cmd.Context(), env, &w) },
+		Example: "  haven node renew",
+		RunE:    func(cmd *cobra.Command, _ []string) error { return renew(cmd.Context(), env, &w) },
 	}
 	cmd.Flags().DurationVar(&w.Timeout, "timeout", time.Minute,
 		"how long to wait for maintenance to begin, and to end; then exit code 124")
@@ -32,7 +30,6 @@ and if havend --check finds that the new daemon would not start.`,
 
 func renew(ctx context.Context, env *cli.Env, w *cli.WaitFlags) error {
 	client := env.Dial()
-	defer client.Close()
 	report, err := client.Status(ctx)
 	if err != nil {
 		return err

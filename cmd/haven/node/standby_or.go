@@ -50,7 +50,6 @@ func standbyOr(ctx context.Context, env *cli.Env, command []string) error {
 	}
 
 	client := env.Dial()
-	defer client.Close()
 	report, err := client.Status(ctx)
 	if err != nil && cli.AsError(err).Code == api.CodeDisconnected {
 		return runInShell(env, command)

@@ -7,6 +7,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
+	"haven/control"
 )
 
 // Constraint is one line of constraints.
@@ -34,14 +35,8 @@ func constraintsCommand(env *cli.Env) *cobra.Command {
 		Short:             "List what determines where groups run, and in which order",
 		Example:           "  haven resource constraints web",
 		ValidArgsFunction: env.CompleteGroups(false),
-		RunE: func(cmd *cobra.Command, words []string) error {
-			client := env.Dial()
-			defer client.Close()
-			report, err := client.Status(cmd.Context())
-			if err != nil {
-				return err
-			}
-			report, err = cli.FilterGroups(report, words)
+		RunE: env.WithStatus(func(_ *cobra.Command, words []string, report control.Report) error {
+			report, err := cli.FilterGroups(report, words)
 			if err != nil {
 				return err
 			}
@@ -62,7 +57,7 @@ func constraintsCommand(env *cli.Env) *cobra.Command {
 				env.Printf("\n")
 			}
 			return nil
-		},
+		}),
 	}
 }
 

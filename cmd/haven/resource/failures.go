@@ -10,6 +10,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
+	"haven/control"
 	"haven/internal/phrase"
 )
 
@@ -69,13 +70,7 @@ func cleanupCommand(env *cli.Env) *cobra.Command {
 		Example: "  haven resource cleanup                # all groups\n" +
 			"  haven resource cleanup web/nginx n1",
 		ValidArgsFunction: env.CompleteGroups(true),
-		RunE: func(cmd *cobra.Command, words []string) error {
-			client := env.Dial()
-			defer client.Close()
-			report, err := client.Status(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: env.WithStatus(func(cmd *cobra.Command, words []string, report control.Report) error {
 			if node != "" {
 				words = append(words, "node="+node)
 			}
@@ -92,8 +87,8 @@ func cleanupCommand(env *cli.Env) *cobra.Command {
 			for _, s := range selected {
 				orders = append(orders, api.Order{Verb: api.OrderCleanup, Group: s.group.Name, Resource: s.resource, Node: s.node})
 			}
-			return env.SendOrders(cmd.Context(), client, &w, report.Status, orders...)
-		},
+			return env.SendOrders(cmd.Context(), env.Dial(), &w, report.Status, orders...)
+		}),
 	})
 	cmd.Flags().StringVar(&node, "node", "", "as in pcs 0.9")
 	cmd.Flags().Lookup("node").Hidden = true
@@ -112,13 +107,7 @@ func failcountCommand(env *cli.Env) *cobra.Command {
 		Short:             "Show how often resources have failed on each node",
 		Example:           "  haven resource failcount web          # to reset them: haven resource cleanup web",
 		ValidArgsFunction: env.CompleteGroups(true),
-		RunE: func(cmd *cobra.Command, words []string) error {
-			client := env.Dial()
-			defer client.Close()
-			report, err := client.Status(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: env.WithStatus(func(_ *cobra.Command, words []string, report control.Report) error {
 			selected, err := selectResources(report.Status, words)
 			if err != nil {
 				return err
@@ -141,7 +130,7 @@ func failcountCommand(env *cli.Env) *cobra.Command {
 				env.Printf("no failures: fail-count=0\n")
 			}
 			return nil
-		},
+		}),
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
+	"haven/control"
 )
 
 // Location is one line of locate.
@@ -25,14 +26,7 @@ func locateCommand(env *cli.Env) *cobra.Command {
 		Long:              "Shows where a group or resource is running. Exit codes: 7 not running, 106 unknown.",
 		Example:           "  haven resource locate web",
 		ValidArgsFunction: env.CompleteGroups(true),
-		RunE: func(cmd *cobra.Command, words []string) error {
-			client := env.Dial()
-			defer client.Close()
-			report, err := client.Status(cmd.Context())
-			if err != nil {
-				return err
-			}
-
+		RunE: env.WithStatus(func(_ *cobra.Command, words []string, report control.Report) error {
 			if len(words) == 0 {
 				for _, g := range report.Groups {
 					words = append(words, g.Name)
@@ -55,17 +49,13 @@ func locateCommand(env *cli.Env) *cobra.Command {
 					code = cmp.Or(code, api.CodeNotRunning)
 					text = fmt.Sprintf("%s is not running (%s)", word, l.State)
 				}
-				if env.JSON {
-					env.PrintJSON(l)
-				} else {
-					env.Printf("%s\n", text)
-				}
+				env.PrintResult(l, "%s\n", text)
 			}
 			if code != api.CodeOK {
 				return cli.ExitCode(code)
 			}
 			return nil
-		},
+		}),
 	}
 }
 

@@ -36,7 +36,6 @@ func groupMaintenanceCommand(env *cli.Env) *cobra.Command {
 			}
 
 			client := env.Dial()
-			defer client.Close()
 			report, err := client.Status(cmd.Context())
 			if err != nil {
 				return err

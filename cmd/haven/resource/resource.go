@@ -11,6 +11,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/cmd/haven/status"
+	"haven/control"
 	"haven/internal/phrase"
 )
 
@@ -76,14 +77,7 @@ func groupOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Co
 		Example:           examples[verb],
 		Args:              cli.MinArgs(1, "which group?"),
 		ValidArgsFunction: env.CompleteGroups(false),
-		RunE: func(cmd *cobra.Command, words []string) error {
-			client := env.Dial()
-			defer client.Close()
-			report, err := client.Status(cmd.Context())
-			if err != nil {
-				return err
-			}
-
+		RunE: env.WithStatus(func(cmd *cobra.Command, words []string, report control.Report) error {
 			var orders []api.Order
 			for _, word := range words {
 				g, err := findWholeGroup(env, report.Status, word)
@@ -94,8 +88,8 @@ func groupOrderCommand(env *cli.Env, verb api.Verb, use, short string) *cobra.Co
 					orders = append(orders, api.Order{Verb: verb, Group: g.Name})
 				}
 			}
-			return env.SendOrders(cmd.Context(), client, &w, report.Status, orders...)
-		},
+			return env.SendOrders(cmd.Context(), env.Dial(), &w, report.Status, orders...)
+		}),
 	})
 }
 
@@ -110,14 +104,7 @@ func placementCommand(env *cli.Env, verb api.Verb, use, short string, aliases ..
 		Aliases: aliases, Example: examples[verb],
 		Args:              cli.MinArgs(1, "which group?"),
 		ValidArgsFunction: env.CompleteGroupNode,
-		RunE: func(cmd *cobra.Command, words []string) error {
-			client := env.Dial()
-			defer client.Close()
-			report, err := client.Status(cmd.Context())
-			if err != nil {
-				return err
-			}
-
+		RunE: env.WithStatus(func(cmd *cobra.Command, words []string, report control.Report) error {
 			g, err := findWholeGroup(env, report.Status, words[0])
 			if err != nil {
 				return err
@@ -138,11 +125,11 @@ func placementCommand(env *cli.Env, verb api.Verb, use, short string, aliases ..
 				})
 				return nil
 			}
-			if err := env.ConfirmOutage(cmd.Context(), client, &w, force, o); err != nil {
+			if err := env.ConfirmOutage(cmd.Context(), env.Dial(), &w, force, o); err != nil {
 				return err
 			}
-			return env.SendOrders(cmd.Context(), client, &w, report.Status, o)
-		},
+			return env.SendOrders(cmd.Context(), env.Dial(), &w, report.Status, o)
+		}),
 	}))
 	if verb == api.OrderMove {
 		cmd.Flags().DurationVar(&duration, "for", 0, "the same as LIFETIME")

@@ -9,12 +9,10 @@ import (
 func completionCommand(env *cli.Env) *cobra.Command {
 	shell := func(name, how string, write func(root *cobra.Command) error) *cobra.Command {
 		return &cobra.Command{
-			Use:               name,
-			Short:             "Print the completion script for " + name,
-			Example:           "  " + how,
-			Args:              cli.NoArgs,
-			ValidArgsFunction: cobra.NoFileCompletions,
-			RunE:              func(cmd *cobra.Command, _ []string) error { return write(cmd.Root()) },
+			Use:     name,
+			Short:   "Print the completion script for " + name,
+			Example: "  " + how,
+			RunE:    func(cmd *cobra.Command, _ []string) error { return write(cmd.Root()) },
 		}
 	}
 	return env.ParentCommand(&cobra.Command{

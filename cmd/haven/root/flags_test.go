@@ -52,3 +52,16 @@ func TestDryRunOfAgentTest(t *testing.T) {
 		t.Errorf("exit code %d: %s", code, text)
 	}
 }
+
+func TestCommandsWithoutArgumentsRefuseThem(t *testing.T) {
+	var walk func(cmd *cobra.Command)
+	walk = func(cmd *cobra.Command) {
+		for _, sub := range cmd.Commands() {
+			walk(sub)
+		}
+		if cmd.Use == cmd.Name() && cmd.Args == nil {
+			t.Errorf("%s ignores its arguments", cmd.CommandPath())
+		}
+	}
+	walk(root.Command(&cli.Env{}))
+}

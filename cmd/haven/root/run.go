@@ -21,6 +21,7 @@ import (
 
 // Run executes a command line, without the program's name, and returns the exit code.
 func Run(ctx context.Context, env *cli.Env, args []string) int {
+	defer env.Close()
 	root := Command(env)
 	isGroup := func(global []string, name string) bool { return hasGroup(ctx, *env, global, name) }
 	args, err := crm.Translate(root, args, isGroup)
@@ -49,15 +50,14 @@ const lookupTimeout = 2 * time.Second
 // hasGroup reports whether the cluster that the global flags select has a group. It works on a copy of env, because the
 // command line is yet to be parsed. Errors are left for the command to report.
 func hasGroup(ctx context.Context, env cli.Env, global []string, name string) bool {
+	defer env.Close()
 	root := Command(&env)
 	if root.PersistentFlags().Parse(global) != nil || root.PersistentPreRunE(root, nil) != nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	client := env.Dial()
-	defer client.Close()
-	report, err := client.Status(ctx)
+	report, err := env.Dial().Status(ctx)
 	return err == nil && slices.ContainsFunc(report.Groups, func(g api.GroupStatus) bool { return g.Name == name })
 }
 

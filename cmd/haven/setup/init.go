@@ -138,9 +138,7 @@ const reinitHint = "if the address is wrong, run haven leave, then haven init wi
 func warnIfDown(ctx context.Context, env *cli.Env) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	client := env.Dial()
-	defer client.Close()
-	for r, err := range client.Watch(ctx) {
+	for r, err := range env.Dial().Watch(ctx) {
 		if err != nil || len(r.Groups) == 0 || r.Groups[0].State == api.GroupRunning {
 			return
 		}

@@ -32,9 +32,7 @@ func checkNotANode(ctx context.Context, env *cli.Env) error {
 	if os.Geteuid() != 0 && env.Instance.Unit() != "" {
 		return cli.Errorf(api.CodeNoPermission, "only root can make this machine a node: run this as root")
 	}
-	client := env.Dial()
-	defer client.Close()
-	if r, err := client.Status(ctx); err == nil {
+	if r, err := env.Dial().Status(ctx); err == nil {
 		return cli.Errorf(api.CodeError, "this machine is already a member of %s: run haven leave first", r.Cluster)
 	}
 	if env.RemovalMessage() != "" {
@@ -141,7 +139,6 @@ func writeNew(path, text string) error {
 // awaitBootstrap waits until the first node's daemon has formed its cluster.
 func awaitBootstrap(ctx context.Context, env *cli.Env) error {
 	client := env.Dial()
-	defer client.Close()
 	waitingFor := "no response"
 	for r, err := range client.Watch(ctx) {
 		if err != nil {

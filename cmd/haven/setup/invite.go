@@ -18,10 +18,8 @@ func InviteCommand(env *cli.Env) *cobra.Command {
 		Short: "Create a token that lets one machine join",
 		Long: `Creates a single-use token that lets one machine join within an hour. Until it is used, protect it
 like the cluster key. A new token invalidates the previous one.`,
-		Example:           "  haven invite",
-		Args:              cli.NoArgs,
-		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE:              func(cmd *cobra.Command, _ []string) error { return invite(cmd.Context(), env, nil, witness) },
+		Example: "  haven invite",
+		RunE:    func(cmd *cobra.Command, _ []string) error { return invite(cmd.Context(), env, nil, witness) },
 	}
 	cmd.Flags().BoolVar(&witness, "witness", false,
 		"only allow joining as a witness, which never receives the node key")
@@ -36,9 +34,7 @@ network partition, they can give quorum to both nodes: only fencing protects aga
 
 // invite prints a new token. made is the result of init, or nil.
 func invite(ctx context.Context, env *cli.Env, initResult *JoinResult, witness bool) error {
-	client := env.Dial()
-	defer client.Close()
-	i, err := client.Invite(ctx, witness)
+	i, err := env.Dial().Invite(ctx, witness)
 	if err != nil {
 		return err
 	}

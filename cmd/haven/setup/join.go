@@ -136,9 +136,7 @@ func (inst *installer) join(ctx context.Context, g *invitation.Guest, address st
 		return cli.Errorf(api.CodeError, "%v", err)
 	}
 	g.Progress = func(format string, a ...any) {
-		if !inst.env.JSON {
-			inst.env.Printf(format+"\n", a...)
-		}
+		inst.env.PrintText(format+"\n", a...)
 	}
 	doctor.WarnAboutHost(ctx, inst.env)
 	if inst.env.Interactive {
@@ -222,7 +220,6 @@ const joinTimeout = 15 * time.Second
 // awaitReport returns when the status fulfils a condition, when the daemon does not answer, or after joinTimeout.
 func awaitReport(ctx context.Context, env *cli.Env, done func(control.Report) bool) {
 	client := env.Dial()
-	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	for r, err := range client.Watch(ctx) {
@@ -245,7 +242,6 @@ func hasJoined(ctx context.Context, env *cli.Env, file string) bool {
 		return inCluster && hasConfig && r.Pending == ""
 	}
 	client := env.Dial()
-	defer client.Close()
 	awaitReport(ctx, env, joined)
 	r, err := client.Status(context.WithoutCancel(ctx))
 	return err == nil && joined(r)

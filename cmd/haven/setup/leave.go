@@ -31,10 +31,8 @@ daemon, and deletes its key and cluster state. Its haven.toml is kept as haven.t
 On a node that was already removed, it only cleans up. To take a node out temporarily, use
 haven node standby. A witness cannot remove itself: first remove it from [nodes] on a node.
 A witness that cannot reach its cluster only cleans up.`,
-		Example:           "  haven leave",
-		Args:              cli.NoArgs,
-		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE:              func(cmd *cobra.Command, _ []string) error { return leave(cmd.Context(), env, &f, &w) },
+		Example: "  haven leave",
+		RunE:    func(cmd *cobra.Command, _ []string) error { return leave(cmd.Context(), env, &f, &w) },
 	})
 	cmd.Flags().DurationVar(&w.Timeout, "timeout", 0,
 		"time limit for moving the groups; then exit code 124, and the node stays (default: 1m without progress)")
@@ -44,7 +42,6 @@ A witness that cannot reach its cluster only cleans up.`,
 
 func leave(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, w *cli.WaitFlags) error {
 	client := env.Dial()
-	defer client.Close()
 	report, err := client.Status(ctx)
 	if w.DryRun && (env.RemovalMessage() != "" || err == nil && report.OnWitness()) {
 		env.PrintOrderResult(api.Order{}, api.OrderResult{Text: "dry run: this machine runs no groups; nothing was changed"})
@@ -179,9 +176,5 @@ type LeaveResult struct {
 }
 
 func printLeft(env *cli.Env, name, node string) {
-	if env.JSON {
-		env.PrintJSON(LeaveResult{name})
-		return
-	}
-	env.Printf("%s has left %s; its configuration is kept as %s.left\n", node, name, env.Instance.Config())
+	env.PrintResult(LeaveResult{name}, "%s has left %s; its configuration is kept as %s.left\n", node, name, env.Instance.Config())
 }

@@ -48,7 +48,6 @@ func (inst *installer) findMember(ctx context.Context) (*member, error) {
 		return nil, cli.Errorf(api.CodeError, "%v", err)
 	}
 	client := inst.env.Dial()
-	defer client.Close()
 	r, err := client.Status(ctx)
 	if err != nil {
 		return nil, checkNotANode(ctx, inst.env)
@@ -107,7 +106,6 @@ func (inst *installer) startAndAwaitOnline(ctx context.Context) (control.Report,
 		return control.Report{}, err
 	}
 	client := inst.env.Dial()
-	defer client.Close()
 	awaitReport(ctx, inst.env, isOnline)
 	return client.Status(ctx)
 }

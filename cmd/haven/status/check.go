@@ -9,6 +9,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
+	"haven/control"
 	"haven/internal/diag"
 	"haven/internal/phrase"
 	"haven/problem"
@@ -28,14 +29,7 @@ Exit codes: 0 no check is failing, 1 a check is failing, 105 unknown check.`,
 		Example:           "  haven check\n  haven check haproxy",
 		Args:              cli.RangeArgs(0, 1, "which check?"),
 		ValidArgsFunction: completeCheck(env),
-		RunE: func(cmd *cobra.Command, names []string) error {
-			client := env.Dial()
-			defer client.Close()
-			report, err := client.Status(cmd.Context())
-			if err != nil {
-				return err
-			}
-
+		RunE: env.WithStatus(func(_ *cobra.Command, names []string, report control.Report) error {
 			checks := report.AllChecks()
 			if len(names) == 1 {
 				checks = slices.DeleteFunc(slices.Clone(checks), func(x api.CheckStatus) bool { return x.Name != names[0] })
@@ -59,7 +53,7 @@ Exit codes: 0 no check is failing, 1 a check is failing, 105 unknown check.`,
 				return cli.ExitCode(api.CodeError)
 			}
 			return nil
-		},
+		}),
 	}
 }
 
@@ -136,10 +130,7 @@ func unknownCheckError(s api.Status, name string) error {
 
 // completeCheck offers a check as the only argument.
 func completeCheck(env *cli.Env) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
-		if len(args) > 0 {
-			return nil, cli.NoFiles
-		}
-		return cli.Completions(checkNames(env.CompletionStatus(cmd).Status), nil, word)
-	}
+	return cli.CompleteOne(func(cmd *cobra.Command) []string {
+		return checkNames(env.CompletionStatus(cmd).Status)
+	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
+	"haven/control"
 	"haven/control/health"
 	"haven/problem"
 )
@@ -16,19 +17,10 @@ import (
 // LinkCommand returns the command "haven link".
 func LinkCommand(env *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use:               "link",
-		Short:             "Show the network links from this node to the others",
-		Example:           "  haven link",
-		Args:              cli.NoArgs,
-		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := env.Dial()
-			defer client.Close()
-			report, err := client.Status(cmd.Context())
-			if err != nil {
-				return err
-			}
-
+		Use:     "link",
+		Short:   "Show the network links from this node to the others",
+		Example: "  haven link",
+		RunE: env.WithStatus(func(_ *cobra.Command, _ []string, report control.Report) error {
 			links := report.Links
 			if env.JSON {
 				env.PrintJSON(links)
@@ -53,7 +45,7 @@ func LinkCommand(env *cli.Env) *cobra.Command {
 				}
 			}
 			return nil
-		},
+		}),
 	}
 }
 

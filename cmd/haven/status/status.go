@@ -40,7 +40,6 @@ wrong usage, timeout). Without -s the exit code says only whether the daemon ans
 			}
 
 			client := env.Dial()
-			defer client.Close()
 			if simple {
 				return runPlugin(cmd.Context(), env, client, words, timeout)
 			}
@@ -56,7 +55,7 @@ wrong usage, timeout). Without -s the exit code says only whether the daemon ans
 			if err != nil {
 				return err
 			}
-			showStatus(env, report, why, len(words) > 0)
+			env.PrintResult(report, "%s", renderStatus(env, report, why, len(words) > 0))
 			return nil
 		},
 	}
@@ -65,14 +64,6 @@ wrong usage, timeout). Without -s the exit code says only whether the daemon ans
 	cmd.Flags().BoolVarP(&simple, "simple-status", "s", false, "one line for a monitoring system, exit code 0 to 3")
 	cmd.Flags().StringVarP(&timeout, "timeout", "t", "10", "with -s: `seconds` to wait for the daemon")
 	return cmd
-}
-
-func showStatus(env *cli.Env, r control.Report, why, groups bool) {
-	if env.JSON {
-		env.PrintJSON(r)
-		return
-	}
-	env.Printf("%s", renderStatus(env, r, why, groups))
 }
 
 func renderStatus(env *cli.Env, r control.Report, why, groups bool) string {

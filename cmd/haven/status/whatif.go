@@ -29,9 +29,7 @@ Exit code 113: a running group would be DOWN, or would wait for an operator.`,
 			if words[1] != "down" {
 				return cli.Usagef("unknown event %q; the only supported one is: haven what-if %s down", words[1], words[0])
 			}
-			client := env.Dial()
-			defer client.Close()
-			r, err := client.WhatIf(cmd.Context(), words[0])
+			r, err := env.Dial().WhatIf(cmd.Context(), words[0])
 			switch {
 			case err != nil:
 				return err
