@@ -79,17 +79,19 @@ func (v *Vetter) object(ctx context.Context, old, next *config.Cluster, found in
 	trials := map[string]*trial{} // by owner
 	protected := protectedGroups(status, old, next)
 	for _, g := range next.Groups {
+		obstacles, asked := found.obstacles[g.Name]
 		p, isProtected := protected[g.Name]
 		if !isProtected {
 			was, _ := old.Group(g.Name)
-			missing, asked := found.missing[g.Name]
+			if len(g.After) > 0 {
+				obstacles = found.missing[g.Name] // the groups before it may provide what a start needs, such as a subnet
+			}
 			if asked && !force && mayBecomeUnrunnable(next, was, g, "") {
-				objections = append(objections, whyUnrunnable(status, g, missing, nil)...)
+				objections = append(objections, whyUnrunnable(status, g, obstacles, nil)...)
 			}
 			continue
 		}
 
-		obstacles, asked := found.obstacles[g.Name]
 		if asked && mayBecomeUnrunnable(next, p.was, g, p.owner) {
 			objections = append(objections, whyUnrunnable(status, g, obstacles, &p)...)
 		}

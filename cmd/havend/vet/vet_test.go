@@ -91,3 +91,32 @@ func TestVetProtectsWhatAServiceDependsOn(t *testing.T) {
 		}
 	}
 }
+
+func TestVetRefusesANewGroupThatCannotStart(t *testing.T) {
+	const noSubnet = "10.99.0.5: no interface is in its subnet"
+	nowhere := map[string]string{"n1": noSubnet, "n2": noSubnet}
+	for _, c := range []struct {
+		name           string
+		obstacles      map[string]string
+		after          []string
+		force, refused bool
+	}{
+		{name: "on no node", obstacles: nowhere, refused: true},
+		{name: "forced", obstacles: nowhere, force: true},
+		{name: "on one node", obstacles: map[string]string{"n1": noSubnet, "n2": ""}},
+		{name: "one node does not answer", obstacles: map[string]string{"n1": noSubnet}},
+		{name: "after a group that may add the subnet", obstacles: nowhere, after: []string{"vlan"}},
+	} {
+		v := Vetter{View: view.New("n1")}
+		v.View.SetStatus(&api.Status{})
+		g := config.Group{Name: "new", Nodes: []string{"n1", "n2"}, After: c.after, Resources: []config.Resource{{Name: "10.99.0.5"}}}
+		found := inspected{
+			missing:   map[string]map[string]string{"new": {"n1": "", "n2": ""}},
+			obstacles: map[string]map[string]string{"new": c.obstacles},
+		}
+		objections := v.object(t.Context(), &config.Cluster{}, &config.Cluster{Groups: []config.Group{g}}, found, c.force)
+		if (len(objections) > 0) != c.refused {
+			t.Errorf("%s: %v", c.name, objections)
+		}
+	}
+}
