@@ -71,7 +71,7 @@ func isProductDir(dir string) bool {
 	name := path.Base(dir)
 	hidden := dir != "." && strings.HasPrefix(name, ".")
 	forTests := name == "testdata" || strings.HasSuffix(name, "test")
-	return !hidden && !forTests && dir != "scripts"
+	return !hidden && !forTests && dir != "scripts" && dir != "examples"
 }
 
 // within reports whether name is dir, or below it.

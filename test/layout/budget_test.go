@@ -1,0 +1,161 @@
+package layout
+
+import (
+	"bytes"
+	"go/ast"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"haven/cmd/haven/cli"
+	commands "haven/cmd/haven/root"
+)
+
+// The budgets keep the product from growing unnoticed. A change that exceeds one pays for itself: it deletes a mechanism,
+// an option or a duplicate. Compressing code, cutting comments or moving code to another folder does not count. Only a
+// maintainer raises a budget, in a commit of its own that says what users gain. Anybody may lower one.
+const (
+	totalLineBudget = 169_000
+	methodBudget    = 50  // of a type that largeTypes does not list
+	keyBudget       = 165 // of haven.toml
+	commandBudget   = 90  // of haven
+)
+
+// lineBudgets has the lines of each top folder, without tests.
+var lineBudgets = map[string]int{
+	"agents":     40_200,
+	"checks":     5_600,
+	"cluster":    31_600,
+	"cmd":        21_900,
+	"config":     16_800,
+	"control":    16_900,
+	"convert":    9_050,
+	"director":   5_750,
+	"fencing":    2_400,
+	"internal":   4_350,
+	"membership": 7_950,
+	"problem":    400,
+	"resources":  4_750,
+}
+
+// largeTypes has the methods of each type that has more than methodBudget. No type joins this list.
+var largeTypes = map[string]int{
+	"agents/database/mysql.server":             88,
+	"agents/database/postgresql.layout":        53,
+	"agents/database/postgresql.server":        106,
+	"agents/nfs.Agent":                         62,
+	"cluster/internal/consensus.Member":        165,
+	"cluster/internal/coordinator.Coordinator": 179,
+	"cluster/internal/local.Node":              185,
+	"cluster/internal/state.Group":             66,
+	"cluster/internal/state.State":             139,
+	"cmd/havend/daemon.daemon":                 68,
+	"control/doctor.Machine":                   63,
+	"control/health.assessment":                72,
+	"convert/keepalived.reader":                82,
+	"convert/pacemaker.converter":              96,
+	"director.Directors":                       52,
+	"membership.transport":                     89,
+	"resources.Manager":                        81,
+}
+
+// checkBudget fails if used exceeds the budget. remedy says how to get within it.
+func checkBudget(t *testing.T, what string, used, budget int, remedy string) {
+	t.Helper()
+	t.Logf("%s: %d of %d", what, used, budget)
+	if used > budget {
+		t.Errorf("%s: %d is %d over the budget of %d: %s", what, used, used-budget, budget, remedy)
+	}
+}
+
+func TestLineBudgets(t *testing.T) {
+	const remedy = "delete a mechanism, an option or a duplicate, and do not compress code"
+	total := 0
+	byFolder := map[string]int{}
+	for _, f := range productFiles(t) {
+		folder, _, _ := strings.Cut(f.path, "/")
+		lines := bytes.Count(f.text, []byte("\n"))
+		byFolder[folder] += lines
+		total += lines
+	}
+	for _, folder := range slices.Sorted(maps.Keys(byFolder)) {
+		budget, listed := lineBudgets[folder]
+		if !listed {
+			t.Errorf("%s has %d lines and no budget: add it to lineBudgets", folder, byFolder[folder])
+			continue
+		}
+		checkBudget(t, "lines of "+folder, byFolder[folder], budget, remedy)
+	}
+	checkBudget(t, "lines of the product", total, totalLineBudget, remedy)
+}
+
+func TestMethodBudgets(t *testing.T) {
+	const remedy = "write a function, or give a part of the type's state and its methods a type of their own"
+	methods := map[string]int{}
+	for _, f := range productFiles(t) {
+		for _, decl := range f.tree.Decls {
+			if fn, ok := decl.(*ast.FuncDecl); ok && fn.Recv != nil {
+				methods[path.Dir(f.path)+"."+typeName(fn.Recv.List[0].Type)]++
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(methods)) {
+		if methods[name] > methodBudget {
+			checkBudget(t, "methods of "+name, methods[name], max(largeTypes[name], methodBudget), remedy)
+		}
+	}
+	for name := range largeTypes {
+		if methods[name] <= methodBudget {
+			t.Errorf("%s has only %d methods: remove it from largeTypes", name, methods[name])
+		}
+	}
+}
+
+// typeName returns the name of a type without its star and its type parameters.
+func typeName(expr ast.Expr) string {
+	for node := range ast.Preorder(expr) {
+		if ident, ok := node.(*ast.Ident); ok {
+			return ident.Name
+		}
+	}
+	return ""
+}
+
+// Each row of a section in config/haventoml is a key.
+func TestKeyBudget(t *testing.T) {
+	keys := 0
+	for _, f := range productFiles(t) {
+		if !within(f.path, "config/haventoml") {
+			continue
+		}
+		for node := range ast.Preorder(f.tree) {
+			if table, ok := node.(*ast.CompositeLit); ok && table.Type != nil && typeName(table.Type) == "section" {
+				keys += len(table.Elts)
+			}
+		}
+	}
+	if keys == 0 {
+		t.Fatal("found no section in config/haventoml")
+	}
+	checkBudget(t, "keys of haven.toml", keys, keyBudget, "choose a default that suits everybody, or remove another key")
+}
+
+// Hidden commands count too. A shortcut such as haven move has the summary of its command, and counts once with that.
+func TestCommandBudget(t *testing.T) {
+	summaries := map[string]bool{}
+	var walk func(*cobra.Command)
+	walk = func(cmd *cobra.Command) {
+		if !cmd.HasSubCommands() {
+			summaries[cmd.Short] = true
+		}
+		for _, sub := range cmd.Commands() {
+			walk(sub)
+		}
+	}
+	walk(commands.Command(&cli.Env{}))
+	checkBudget(t, "commands of haven", len(summaries), commandBudget, "extend a command that exists, or remove another")
+}
