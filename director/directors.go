@@ -83,7 +83,11 @@ type Unit struct {
 
 func (u Unit) key() unitKey { return unitKey{u.Group, u.Resource} }
 
-type unitKey struct{ group, resource string }
+// unitKey identifies a unit, also in the record.
+type unitKey struct {
+	Group    string `json:"group"`
+	Resource string `json:"resource"`
+}
 
 // Directors maintains the tables and the checks of this node's directors. Run
 // has to be running; all methods may be called at any time and from many

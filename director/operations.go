@@ -110,14 +110,14 @@ func (d *Directors) await(ctx context.Context, key unitKey) (*unit, error) {
 			}
 			if err := limit.Err(); err != nil {
 				return nil, diag.Errorf("%s/%s: its file is replaced faster than it can be read: %w",
-					key.group, diag.Own(key.resource), err)
+					key.Group, diag.Own(key.Resource), err)
 			}
 			continue
 		}
 		select {
 		case <-changed:
 		case <-timeout:
-			return nil, diag.Errorf("%s/%s: %w", key.group, diag.Own(key.resource), errUnknown)
+			return nil, diag.Errorf("%s/%s: %w", key.Group, diag.Own(key.Resource), errUnknown)
 		}
 	}
 }

@@ -19,7 +19,7 @@ type plan struct {
 	want   []ipvs.Service
 	owned  []config.Virtual // ours in the kernel, wanted or not
 	keep   []config.Virtual // ours, and not to be touched: it is not known yet whether they run here
-	units  []recordedUnit
+	units  []unitKey
 	frozen map[config.Virtual]bool // services in want whose external changes are kept
 	sync   ipvs.Sync
 	idle   config.IdleTimeouts
@@ -66,12 +66,10 @@ func (d *Directors) plan(now time.Time) (_ plan, ok bool) {
 	// run.
 	for _, u := range d.units {
 		if !u.known {
-			p.units = append(p.units, recordedUnit{u.Group, u.Resource})
+			p.units = append(p.units, u.key())
 		}
 	}
-	slices.SortFunc(p.units, func(a, b recordedUnit) int {
-		return unitKey{a.Group, a.Resource}.compare(unitKey{b.Group, b.Resource})
-	})
+	slices.SortFunc(p.units, unitKey.compare)
 	return p, true
 }
 
@@ -85,7 +83,7 @@ func (d *Directors) planUnit(p *plan, u *unit, now time.Time) {
 		}
 	}
 	if u.active {
-		p.units = append(p.units, recordedUnit{u.Group, u.Resource})
+		p.units = append(p.units, u.key())
 	}
 	for _, def := range u.Directors {
 		for _, pool := range u.pools[def.Name] {
@@ -161,10 +159,7 @@ func (d *Directors) updateTargets() {
 }
 
 func (k unitKey) compare(o unitKey) int {
-	if c := strings.Compare(k.group, o.group); c != 0 {
-		return c
-	}
-	return strings.Compare(k.resource, o.resource)
+	return cmp.Or(strings.Compare(k.Group, o.Group), strings.Compare(k.Resource, o.Resource))
 }
 
 // updateServers updates the health and the orders of a pool's servers.

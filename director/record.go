@@ -22,13 +22,8 @@ type record struct {
 
 	mu       sync.Mutex
 	Services []config.Virtual `json:"services"`
-	Units    []recordedUnit   `json:"units"`   // whose group runs here
+	Units    []unitKey        `json:"units"`   // whose group runs here
 	Daemons  []ipvs.Daemon    `json:"daemons"` // of the synchronisation
-}
-
-type recordedUnit struct {
-	Group    string `json:"group"`
-	Resource string `json:"resource"`
 }
 
 // openRecord reads the record; there is none after a boot.
@@ -53,7 +48,7 @@ func openRecord(dir string) (*record, error) {
 func (r *record) hasUnit(k unitKey) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slices.Contains(r.Units, recordedUnit{k.group, k.resource})
+	return slices.Contains(r.Units, k)
 }
 
 func (r *record) services() []config.Virtual {
@@ -65,7 +60,7 @@ func (r *record) services() []config.Virtual {
 // drop forgets that a unit's group runs here.
 func (r *record) drop(k unitKey) {
 	r.mu.Lock()
-	units := slices.DeleteFunc(slices.Clone(r.Units), func(u recordedUnit) bool { return u == recordedUnit{k.group, k.resource} })
+	units := slices.DeleteFunc(slices.Clone(r.Units), func(u unitKey) bool { return u == k })
 	services := r.Services
 	r.mu.Unlock()
 	_ = r.write(services, units) // the next write reports the error
@@ -74,7 +69,7 @@ func (r *record) drop(k unitKey) {
 // write replaces the record if it has changed. It is written before a service
 // is added to the table and after one has left it, so that none is ever there
 // unrecorded.
-func (r *record) write(services []config.Virtual, units []recordedUnit) error {
+func (r *record) write(services []config.Virtual, units []unitKey) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if slices.Equal(r.Services, services) && slices.Equal(r.Units, units) {

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"fmt"
 	"sync"
 
@@ -106,21 +105,6 @@ func (j *Journal) Subscribe(after uint64) *Subscription {
 type Subscription struct {
 	journal *Journal
 	seen    uint64
-}
-
-// Next waits for the next record, at most until ctx ends.
-func (s *Subscription) Next(ctx context.Context) (control.Record, error) {
-	for {
-		r, ok, change := s.poll()
-		if ok {
-			return r, nil
-		}
-		select {
-		case <-change:
-		case <-ctx.Done():
-			return control.Record{}, ctx.Err()
-		}
-	}
 }
 
 // poll returns the next record if there is one, and otherwise a channel that is closed when one arrives.

@@ -186,3 +186,18 @@ func TestJournalRestoredLate(t *testing.T) {
 		t.Error(texts)
 	}
 }
+
+// Next waits for the next record, at most until ctx ends.
+func (s *Subscription) Next(ctx context.Context) (control.Record, error) {
+	for {
+		r, ok, change := s.poll()
+		if ok {
+			return r, nil
+		}
+		select {
+		case <-change:
+		case <-ctx.Done():
+			return control.Record{}, ctx.Err()
+		}
+	}
+}

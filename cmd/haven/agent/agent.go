@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"haven/config/haventoml"
 	"haven/control"
 	"haven/internal/phrase"
+	"haven/internal/process"
 )
 
 // Command returns the command "haven agent".
@@ -267,16 +267,8 @@ func printStopCommand(env *cli.Env, args []string, run control.AgentRun) {
 	}
 	words := slices.Clone(args)
 	words[1] = string(api.Stop)
-	for i, word := range words {
-		if !plainWord.MatchString(word) {
-			words[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-		}
-	}
-	env.Printf("to stop it: haven agent test %s\n", strings.Join(words, " "))
+	env.Printf("to stop it: haven agent test %s\n", process.Quote(words...))
 }
-
-// plainWord matches what a shell needs no quotes for.
-var plainWord = regexp.MustCompile(`^[\w/.:=,@+-]+$`)
 
 // outcomeCode maps the outcome of an action to the exit code of haven agent test.
 func outcomeCode(action api.Action, o api.Outcome) error {

@@ -31,21 +31,14 @@ func listCommand(env *cli.Env) *cobra.Command {
 		Use:     "list",
 		Short:   "List the problems of haven status with their codes, and the acknowledgements",
 		Example: "  haven problem list",
-		Args:    cli.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			client := env.Dial()
-			defer client.Close()
-			r, err := client.Status(cmd.Context())
-			if err != nil {
-				return err
-			}
+		RunE: env.WithStatus(func(_ *cobra.Command, _ []string, r control.Report) error {
 			if env.JSON {
 				env.PrintJSON(r.Health)
 				return nil
 			}
 			printProblems(env, r)
 			return nil
-		},
+		}),
 	}
 }
 
@@ -127,7 +120,6 @@ func unackCommand(env *cli.Env) *cobra.Command {
 // send orders those of the candidates that match the arguments, and shows which problems there are afterwards.
 func send(ctx context.Context, env *cli.Env, verb api.Verb, args []string, candidates func(control.Report) []api.Acknowledgement) error {
 	client := env.Dial()
-	defer client.Close()
 	r, err := client.Status(ctx)
 	if err != nil {
 		return err

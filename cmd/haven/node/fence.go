@@ -37,13 +37,7 @@ func irreversibleOrderCommand(env *cli.Env, verb api.Verb, use, short, long stri
 				return err
 			}
 
-			var node api.NodeStatus
-			for _, n := range report.Nodes {
-				if n.Name == names[0] {
-					node = n
-				}
-			}
-
+			node, _ := report.FindNode(names[0])
 			text, err := explain(cmd.Context(), env.Dial(), report, node)
 			if err != nil {
 				return err
