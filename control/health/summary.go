@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -43,11 +44,13 @@ func summary(s api.Status, problems []problem.Problem) string {
 // countMembers says who is online. The absence of problems does not show that: a verdict may be about one group only.
 func countMembers(nodes []api.NodeStatus) string {
 	var online, standby, witnesses int
-	var absent []string
+	var absent, doubtful []string
 	for _, n := range nodes {
 		switch {
 		case !n.IsPresent():
 			absent = append(absent, n.Name)
+		case isInDoubt(nodes, n):
+			doubtful = append(doubtful, n.Name)
 		case n.Witness:
 			witnesses++
 		case n.State == api.NodeStandby:
@@ -67,7 +70,18 @@ func countMembers(nodes []api.NodeStatus) string {
 	if len(absent) > 0 {
 		text += ", " + abbreviate(absent) + " not online"
 	}
+	if len(doubtful) > 0 {
+		text += ", " + abbreviate(doubtful) + " not reliably reachable"
+	}
 	return text
+}
+
+// isInDoubt reports whether the gossip misses a member. It does so before the deadtime has passed.
+func isInDoubt(nodes []api.NodeStatus, n api.NodeStatus) bool {
+	misses := func(peer api.NodeStatus) bool {
+		return peer.IsPresent() && slices.Contains(peer.Member.Unreached, n.Name)
+	}
+	return n.Member.Suspected != "" || slices.ContainsFunc(nodes, misses)
 }
 
 // countGroups says how many groups are known to run.

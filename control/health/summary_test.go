@@ -23,3 +23,14 @@ func TestSummaryOfAGroupCountsOnlyWhatIsUp(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
+
+func TestSummaryDoesNotCountAMemberThatHasJustFallenSilent(t *testing.T) {
+	got := countMembers([]api.NodeStatus{
+		{Name: "n1", State: api.NodeOnline, Member: api.MemberStatus{Unreached: []string{"w1"}}},
+		{Name: "n2", State: api.NodeOnline},
+		{Name: "w1", State: api.NodeOnline, Witness: true},
+	})
+	if want := "2 nodes online, w1 not reliably reachable"; got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
