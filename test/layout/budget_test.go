@@ -22,17 +22,17 @@ const (
 	totalLineBudget = 169_000
 	methodBudget    = 50  // of a type that largeTypes does not list
 	keyBudget       = 165 // of haven.toml
-	commandBudget   = 90  // of haven
+	commandBudget   = 92  // of haven
 )
 
 // lineBudgets has the lines of each top folder, without tests.
 var lineBudgets = map[string]int{
-	"agents":     40_200,
+	"agents":     40_600,
 	"checks":     5_600,
 	"cluster":    31_600,
-	"cmd":        21_900,
+	"cmd":        22_300,
 	"config":     16_800,
-	"control":    16_900,
+	"control":    17_100,
 	"convert":    9_050,
 	"director":   5_750,
 	"fencing":    2_400,
@@ -47,14 +47,14 @@ var largeTypes = map[string]int{
 	"agents/database/mysql.server":             88,
 	"agents/database/postgresql.layout":        53,
 	"agents/database/postgresql.server":        106,
-	"agents/nfs.Agent":                         62,
+	"agents/nfs.Agent":                         64,
 	"cluster/internal/consensus.Member":        165,
-	"cluster/internal/coordinator.Coordinator": 179,
-	"cluster/internal/local.Node":              185,
+	"cluster/internal/coordinator.Coordinator": 178,
+	"cluster/internal/local.Node":              184,
 	"cluster/internal/state.Group":             66,
-	"cluster/internal/state.State":             139,
-	"cmd/havend/daemon.daemon":                 68,
-	"control/doctor.Machine":                   63,
+	"cluster/internal/state.State":             138,
+	"cmd/havend/daemon.daemon":                 65,
+	"control/doctor.Machine":                   60,
 	"control/health.assessment":                72,
 	"convert/keepalived.reader":                82,
 	"convert/pacemaker.converter":              96,
