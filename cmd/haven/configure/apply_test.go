@@ -38,7 +38,8 @@ func applying(x *clitest.Fixture, changes []api.Transition, after ...func(s *api
 		case strings.Contains(a.Text, "deadtme"):
 			out.Code, out.Text = api.CodeBadConfig, a.File+" has errors: nothing was changed"
 			out.Errors = problem.List{
-				{Place: problem.Place{File: a.File, Line: 2, Excerpt: `deadtme = "3s"`, Column: 1, Length: 7},
+				{Code: config.Invalid, Level: problem.Crit,
+					Place:    problem.Place{File: a.File, Line: 2, Excerpt: `deadtme = "3s"`, Column: 1, Length: 7},
 					Headline: `unknown key "deadtme"`, Fix: "deadtime"},
 			}
 			return out, nil
