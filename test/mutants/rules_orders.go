@@ -17,8 +17,8 @@ var ordersMutants = []mutant{
 	{
 		rule:   "a group that is added to a stopped cluster does not start",
 		script: "story-cluster-stop-and-orders", file: "internal/state/configuration.go",
-		old: "s.want(g)\n\t\t\tg.inheritNewest(copies)",
-		new: "g.inheritNewest(copies)",
+		old: "g = newGroup(def)\n\t\t\ts.want(g)",
+		new: "g = newGroup(def)",
 	},
 	{
 		rule:   "a director counts as its addresses only from the next grant (1)",
