@@ -140,6 +140,7 @@ race: ## the tests of concurrent packages under the race detector; needs gcc (SL
 .PHONY: lint
 lint: ## gofmt, the linters of .golangci.yml, and actionlint
 	go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0 run
+	cd examples/nftables && go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0 run
 	go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 
 .PHONY: vulncheck

@@ -55,6 +55,10 @@ type AgentParam struct {
 	Text     string `json:"text,omitempty"`
 }
 
+// Conformance is the action of an AgentCall that tests the whole agent. If that could disturb a service, it is refused
+// with api.CodeUnsafe. Its outcome is api.Failed if a step has a violation, and otherwise api.Stopped.
+const Conformance api.Action = "conformance"
+
 // AgentCall is one operation to run by hand.
 type AgentCall struct {
 	Action api.Action        `json:"action"`
@@ -68,4 +72,13 @@ type AgentRun struct {
 	Reason  string        `json:"reason,omitempty"`
 	Output  string        `json:"output,omitempty"` // what it printed
 	Took    time.Duration `json:"took"`             // nanoseconds
+	Steps   []AgentStep   `json:"steps,omitempty"`  // of a Conformance run
+}
+
+// AgentStep is one step of a Conformance run. It has passed if it has no violations.
+type AgentStep struct {
+	Name       string        `json:"name"`
+	Violations []string      `json:"violations,omitempty"`
+	Output     string        `json:"output,omitempty"` // what the agent printed
+	Took       time.Duration `json:"took"`             // nanoseconds
 }

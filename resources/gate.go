@@ -4,7 +4,6 @@ import (
 	"errors"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -13,7 +12,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"haven/internal/diag"
 	"haven/internal/process"
 )
 
@@ -60,7 +58,7 @@ func newGate(c process.Command, env []string, execPipe *os.File) (*gate, error) 
 		g.cmd.Dir = "/"
 	}
 	if c.User != "" {
-		if err := g.setUser(c.User); err != nil {
+		if err := process.SetUser(g.cmd, c.User); err != nil {
 			g.close()
 			return nil, err
 		}
@@ -111,36 +109,6 @@ func (g *gate) pass() error {
 func (g *gate) close() {
 	g.open.Close()
 	g.cmd.ExtraFiles[0].Close()
-}
-
-func (g *gate) setUser(name string) error {
-	u, err := user.Lookup(name)
-	if err != nil {
-		return diag.Errorf("look up user %s: %w", name, err)
-	}
-	credential, err := credentialOf(u)
-	if err != nil {
-		return diag.Errorf("look up user %s: %w", name, err)
-	}
-	g.cmd.SysProcAttr.Credential = credential
-	g.cmd.Env = append(g.cmd.Env, "HOME="+u.HomeDir, "USER="+name, "LOGNAME="+name)
-	return nil
-}
-
-func credentialOf(u *user.User) (*syscall.Credential, error) {
-	groups, err := u.GroupIds()
-	if err != nil {
-		return nil, err
-	}
-	var ids []uint32
-	for _, text := range append([]string{u.Uid, u.Gid}, groups...) {
-		id, err := strconv.ParseUint(text, 10, 32)
-		if err != nil {
-			return nil, err
-		}
-		ids = append(ids, uint32(id))
-	}
-	return &syscall.Credential{Uid: ids[0], Gid: ids[1], Groups: ids[2:]}, nil
 }
 
 // environment returns a minimal environment that inherits nothing from the daemon.

@@ -153,13 +153,17 @@ func (s *scope) drain(ctx context.Context) (killed []process.Process, err error)
 	if !s.started() {
 		return nil, nil
 	}
+	return drainProcesses(ctx, s.Processes())
+}
+
+func drainProcesses(ctx context.Context, p process.Scope) (killed []process.Process, err error) {
 	for wait := time.Millisecond; ; wait = min(2*wait, 200*time.Millisecond) {
-		members, err := s.Processes().Members()
+		members, err := p.Members()
 		if err != nil || len(members) == 0 {
 			return nil, err
 		}
 		if process.Pause(ctx, wait) != nil {
-			return members, s.kill()
+			return members, kill(p)
 		}
 	}
 }

@@ -23,42 +23,52 @@ import (
 // timeout is the resource's own, or the agent's default. Group and name identify the state
 // of a resource that already runs here. Failed, Unfinished and Unable also yield an error.
 func TestAgent(ctx context.Context, reg *agents.Registry, group string, r config.Resource, action api.Action) (api.Outcome, string, error) {
-	return runStandalone(ctx, reg, &agents.Call{Group: group, Resource: r}, action)
+	reg.SetTraits(&r)
+	t, err := runStandalone(ctx, reg, &agents.Call{Group: group, Resource: r}, action)
+	return t.outcome, t.output, err
 }
 
 // ProbeForeign probes the i-th resource of a group outside any cluster, as the daemon does before an adoption.
 // The reason is that of a failure, and otherwise empty.
 func ProbeForeign(ctx context.Context, reg *agents.Registry, g *config.Group, i int) (outcome api.Outcome, reason string) {
 	call := &agents.Call{Group: g.Name, Resource: g.Resources[i], Earlier: g.Resources[:i], Later: g.Resources[i+1:], Foreign: true}
-	outcome, _, err := runStandalone(ctx, reg, call, api.Probe)
+	t, err := runStandalone(ctx, reg, call, api.Probe)
 	if err != nil {
-		return outcome, err.Error()
+		return t.outcome, err.Error()
 	}
-	return outcome, ""
+	return t.outcome, ""
+}
+
+// trial is the result of an operation outside any cluster.
+type trial struct {
+	outcome   api.Outcome
+	output    string            // of the agent's programs
+	scope     *scope            // nil if the agent was not called
+	lingering []process.Process // left by a probe or monitor, and killed
 }
 
 // runStandalone completes the call and runs it. See TestAgent for its results.
-func runStandalone(ctx context.Context, reg *agents.Registry, call *agents.Call, action api.Action) (api.Outcome, string, error) {
+func runStandalone(ctx context.Context, reg *agents.Registry, call *agents.Call, action api.Action) (trial, error) {
 	group := call.Group
 	r := call.Resource
 	found, err := reg.Find(r.Agent)
 	if err != nil {
-		return api.Failed, "", err
+		return trial{outcome: api.Failed}, err
 	}
 	if err := found.Agent.Check(r); err != nil {
-		return api.Failed, "", err
+		return trial{outcome: api.Failed}, err
 	}
 	if invalid := agents.Validate(found.Agent, r); len(invalid) > 0 {
-		return api.Failed, "", errors.New(agents.Describe(invalid[0]))
+		return trial{outcome: api.Failed}, errors.New(invalid[0].OneLine())
 	}
 	timeout, err := testTimeout(found.Agent, r, action)
 	if err != nil {
-		return api.Failed, "", err
+		return trial{outcome: api.Failed}, err
 	}
 
 	dir, err := os.MkdirTemp("", "haven-test-")
 	if err != nil {
-		return api.Failed, "", diag.Errorf("test agent %s: %w", r.Agent, err)
+		return trial{outcome: api.Failed}, diag.Errorf("test agent %s: %w", r.Agent, err)
 	}
 	defer os.RemoveAll(dir)
 
@@ -74,14 +84,20 @@ func runStandalone(ctx context.Context, reg *agents.Registry, call *agents.Call,
 	defer cancel()
 
 	report, late := m.call(ctx, found.Agent, action, call)
+	t := trial{scope: s}
+	if late == nil && (action == api.Probe || action == api.Monitor) {
+		t.lingering, _ = m.drain(ctx, s, op) // finishOperation reports those that survive
+	}
 	outcome, reason := m.finishOperation(ctx, s, op, report, late)
 	if outcome == api.Stopped && call.Foreign && report.Inconclusive {
 		outcome = api.Undetectable
 	}
+	t.outcome = outcome
+	t.output = tee.text.String()
 	if outcome == api.Failed || outcome == api.Unfinished || outcome == api.Unable {
-		return outcome, tee.text.String(), diag.Errorf("%s %s: %s", action, r.Agent, reason)
+		return t, diag.Errorf("%s %s: %s", action, r.Agent, reason)
 	}
-	return outcome, tee.text.String(), nil
+	return t, nil
 }
 
 // testTimeout returns the resource's timeout for an action, or else the agent's default.

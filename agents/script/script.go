@@ -265,6 +265,17 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Reportf(agents.Unmonitored, "%s", diag.Own(reason))
 }
 
+// CheckConformance runs the start action of a running service, which Start never does.
+func (a *Agent) CheckConformance(ctx context.Context, c *agents.Call, running bool) []string {
+	if !running {
+		return nil
+	}
+	if _, err := process.RunChecked(ctx, c.Runner, a.command(c, "start")); err != nil {
+		return []string{"the start of a running service must succeed: " + err.Error()}
+	}
+	return nil
+}
+
 // isUsage recognises a script without a status action: it prints its usage, or nothing.
 func isUsage(out process.Output) bool {
 	return strings.TrimSpace(out.All) == "" || strings.Contains(strings.ToLower(out.All), "usage")

@@ -208,10 +208,10 @@ func (s *Server) serveTestAgent(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	switch call.Action {
-	case api.Probe, api.Start, api.Stop, api.Monitor:
+	case api.Probe, api.Start, api.Stop, api.Monitor, control.Conformance:
 	default:
 		writeError(w, http.StatusBadRequest, api.CodeUsage,
-			fmt.Sprintf("unknown agent action %q: expected probe, start, stop or monitor", call.Action))
+			fmt.Sprintf("unknown agent action %q: expected probe, start, stop, monitor or conformance", call.Action))
 		return
 	}
 	s.log.Info("api: agent run manually", "agent", r.PathValue("name"), "action", call.Action, "by", requester(r.Context()))

@@ -61,6 +61,7 @@ var quick = []string{
 	"TestAddressFollowsAService/two_nodes",
 	"TestRealserverPowerCut",
 	"TestScenarios/after-another-group.txt",
+	"TestScenarios/agent-in-go.txt",
 	"TestScenarios/hooks.txt",
 	"TestScenarios/weights.txt",
 

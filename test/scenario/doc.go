@@ -42,7 +42,7 @@
 //	packages NAME…      Debian packages on every host; for the same list the tree is made once
 //	requires FEATURE…   privileges that an ordinary user's namespaces do not have; see machine.Feature.
 //	                    Mostly second-user, which every exec check needs, or loop-devices
-//	programs DIR…       Go programs of this module, built and put into /usr/local/bin of every
+//	programs DIR…       Go programs of this repository, built and put into /usr/local/bin of every
 //	                    host under their base name: test/traffic is traffic there; with .test their
 //	                    tests: director/ipvs.test, called ipvs.test there
 //	disk HOST SIZE      an extra empty disk: 64M, 2G

@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
-	"reflect"
 	"strings"
 	"time"
 )
@@ -18,7 +17,7 @@ const programDir = "/usr/local/bin/"
 // buildTimeout is how long one program may take to build.
 const buildTimeout = 10 * time.Minute
 
-// Program is a Go program of this module that a scenario wants on its hosts.
+// Program is a Go program of this repository that a scenario wants on its hosts.
 type Program struct {
 	Package string // its directory in the module: test/traffic
 	Test    bool   // build its test binary
@@ -59,9 +58,6 @@ func (p *Player) Build(ctx context.Context, s *Scenario) error {
 	return nil
 }
 
-// module is the import path of this repository. With it, a build works from any of its directories.
-var module = strings.TrimSuffix(reflect.TypeFor[Program]().PkgPath(), "/test/scenario")
-
 func (p Program) build(ctx context.Context) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, buildTimeout)
 	defer cancel()
@@ -76,8 +72,13 @@ func (p Program) build(ctx context.Context) ([]byte, error) {
 	if p.Test {
 		args = []string{"test", "-c"}
 	}
-	flags := []string{"-trimpath", "-buildvcs=false", "-ldflags", "-s -w", "-o", file, path.Join(module, p.Package)}
+	root, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}").Output()
+	if err != nil {
+		return nil, fmt.Errorf("build %s for the hosts: find the repository: %w", p.Package, err)
+	}
+	flags := []string{"-trimpath", "-buildvcs=false", "-ldflags", "-s -w", "-o", file}
 	cmd := exec.CommandContext(ctx, "go", append(args, flags...)...)
+	cmd.Dir = filepath.Join(strings.TrimSpace(string(root)), p.Package) // it may be a module of its own
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	cmd.WaitDelay = time.Second
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -170,31 +170,33 @@ func agentTestCommand(env *cli.Env) *cobra.Command {
 	var dryRun, force bool
 	cmd := &cobra.Command{
 		Use:     "test NAME ACTION [ARGUMENT…] [KEY=VALUE…]",
-		Short:   "Run one operation of an agent manually, and show its output",
+		Short:   "Run one operation of an agent manually, or test its conformance",
 		Example: "  haven agent test web/nginx monitor",
 		Long: `Runs probe, start, stop or monitor of an agent on this node, as the daemon would.
 NAME is an agent, a name in [resources], or GROUP/RESOURCE. KEY=VALUE sets a parameter; other words are
 the arguments after ::. This bypasses the cluster, so it refuses (exit code 107) to start a resource
 that is running elsewhere, and to start or stop one of a running, managed group.
+The action conformance starts and stops a spare resource twice, and checks that its agent is idempotent,
+keeps its exit codes and timeouts, and leaves nothing behind. It refuses a resource that is in use.
 Exit codes: 0 success, 7 not running, 1 failed.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return cli.Usagef("%s: which agent, and probe, start, stop or monitor?", cli.Name(cmd))
+				return cli.Usagef("%s: which agent, and probe, start, stop, monitor or conformance?", cli.Name(cmd))
 			}
 			return nil
 		},
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 			if len(args) == 1 {
-				return []string{"probe", "start", "stop", "monitor"}, cobra.ShellCompDirectiveNoFileComp
+				return []string{"probe", "start", "stop", "monitor", "conformance"}, cobra.ShellCompDirectiveNoFileComp
 			}
 			return completeAgents(env)(cmd, args, word)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			call := control.AgentCall{Action: api.Action(args[1])}
 			switch call.Action {
-			case api.Probe, api.Start, api.Stop, api.Monitor:
+			case api.Probe, api.Start, api.Stop, api.Monitor, control.Conformance:
 			default:
-				return cli.Usagef("unknown action %q: expected probe, start, stop or monitor", args[1])
+				return cli.Usagef("unknown action %q: expected probe, start, stop, monitor or conformance", args[1])
 			}
 
 			for _, word := range args[2:] {
@@ -211,6 +213,9 @@ Exit codes: 0 success, 7 not running, 1 failed.`,
 			client := env.Dial()
 			if dryRun {
 				return previewTest(cmd.Context(), env, client, args[0], call.Action)
+			}
+			if call.Action == control.Conformance {
+				return testConformance(cmd.Context(), env, client, args[0], call)
 			}
 			if !force {
 				if err := checkHarmless(cmd.Context(), client, args[0], call.Action); err != nil {

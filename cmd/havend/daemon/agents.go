@@ -5,6 +5,8 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"haven/agents"
@@ -21,6 +23,8 @@ type agentService struct {
 	self    *identity
 	view    *view.View
 	manager *resources.Manager
+
+	conformance sync.Mutex // two runs would see each other's resources
 }
 
 // Agents lists the agents that are installed on this node.
@@ -78,6 +82,9 @@ func (s *agentService) Agent(_ context.Context, name string) (control.AgentInfo,
 
 // TestAgent runs one action of an agent outside the cluster's control, and then the resource's health check.
 func (s *agentService) TestAgent(ctx context.Context, name string, call control.AgentCall) (control.AgentRun, error) {
+	if call.Action == control.Conformance {
+		return s.checkConformance(ctx, name, call)
+	}
 	group, r := resourceToTest(&s.view.Active().Config, name, call)
 	if _, err := s.Agent(ctx, r.Agent); err != nil {
 		return control.AgentRun{}, err
@@ -100,6 +107,42 @@ func (s *agentService) TestAgent(ctx context.Context, name string, call control.
 		run.Reason = err.Error()
 	}
 	return run, nil
+}
+
+// checkConformance tests an agent. name may also be the words of a line, for a resource that needs earlier ones.
+func (s *agentService) checkConformance(ctx context.Context, name string, call control.AgentCall) (control.AgentRun, error) {
+	c := &s.view.Active().Config
+	_, r := resourceToTest(c, name, call)
+	line := []config.Resource{r}
+	if strings.Contains(name, "::") {
+		g, mistakes := config.NewGroup("conformance", s.self.node+" "+name, 0, c.Nodes, nil)
+		if len(mistakes) > 0 {
+			return control.AgentRun{}, control.Errorf(api.CodeUsage, "%s", mistakes[0].Headline)
+		}
+		line = g.Resources
+	}
+
+	if !s.conformance.TryLock() {
+		return control.AgentRun{}, control.Errorf(api.CodeUnsafe, "another conformance run is in progress on this node")
+	}
+	defer s.conformance.Unlock()
+
+	began := time.Now()
+	steps, err := resources.CheckConformance(ctx, s.self.registry, c, line...)
+	if errors.Is(err, agents.ErrNotFound) {
+		return control.AgentRun{}, control.NotFound("%v", err)
+	}
+	if errors.Is(err, resources.ErrInUse) {
+		return control.AgentRun{}, control.Errorf(api.CodeUnsafe, "%v", err)
+	}
+	run := control.AgentRun{Outcome: api.Stopped, Took: time.Since(began)}
+	for _, step := range steps {
+		run.Steps = append(run.Steps, control.AgentStep(step))
+		if len(step.Violations) > 0 {
+			run.Outcome = api.Failed
+		}
+	}
+	return run, err
 }
 
 // resourceToTest resolves the NAME of haven agent test: a configured resource, or else an agent.

@@ -1,0 +1,74 @@
+package agents
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"haven/config"
+)
+
+// ConformanceChecker is an agent that calls a foreign program, and hides some of its faults from the cluster.
+type ConformanceChecker interface {
+	// CheckConformance returns the rules of the program's own interface that it violates. It is for haven agent
+	// test, which calls it once while the resource is stopped and once while it is running. It must leave that so.
+	CheckConformance(ctx context.Context, c *Call, running bool) []string
+}
+
+// Resembling returns a resource of the cluster, as GROUP/RESOURCE, that may control the same thing as r; or "". It
+// prefers a false match: a probe sees only this node, and only instances of the same name.
+func Resembling(reg *Registry, c *config.Cluster, r config.Resource) string {
+	for _, g := range c.Groups {
+		for _, other := range g.Resources {
+			if resembles(reg, r, other) {
+				return g.Name + "/" + other.Name
+			}
+		}
+	}
+	return ""
+}
+
+func resembles(reg *Registry, r, other config.Resource) bool {
+	otherAddress, isAddress := other.ServiceAddress()
+	if address, ok := r.ServiceAddress(); ok {
+		return address.WithZone("") == otherAddress.WithZone("")
+	}
+	values := definitionValues(r)
+	if isAddress {
+		return slices.Contains(values, otherAddress.String())
+	}
+
+	otherValues := definitionValues(other)
+	sharesPath := slices.ContainsFunc(values, func(v string) bool { return filepath.IsAbs(v) && slices.Contains(otherValues, v) })
+	if other.Exclusive && sharesPath {
+		return true
+	}
+
+	found, err := reg.Find(r.Agent)
+	if err != nil {
+		return false
+	}
+	if claims := found.Agent.Metadata(r).Claims; len(claims) > 0 && len(other.Claims) > 0 {
+		return intersects(claims, other.Claims)
+	}
+	sameAgent := r.Agent == other.Agent || found.Kind != Native && reg.agentIdentity(r.Agent) == reg.agentIdentity(other.Agent)
+	usesDefaults := len(values) == 0 || len(otherValues) == 0
+	takesNoValues := found.Kind == LSB || found.Kind == Systemd
+	return sameAgent && (usesDefaults || takesNoValues || intersects(values, otherValues))
+}
+
+// definitionValues returns the arguments and parameters of a resource, without the parameters' names.
+func definitionValues(r config.Resource) []string {
+	var values []string
+	for _, arg := range r.Args {
+		if _, value, ok := strings.Cut(arg, "="); ok {
+			arg = value
+		}
+		values = append(values, filepath.Clean(arg))
+	}
+	for _, value := range r.Params {
+		values = append(values, filepath.Clean(value))
+	}
+	return values
+}

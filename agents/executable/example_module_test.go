@@ -1,0 +1,56 @@
+package executable
+
+import (
+	"debug/elf"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// linked is all of Haven, and of other modules, that an outside agent may link.
+var linked = []string{
+	"example.com/nftables", "golang.org/x/sys/unix",
+	"haven/agents", "haven/agents/executable", "haven/config", "haven/config/internal/tomltext", "haven/problem",
+	"haven/internal/diag", "haven/internal/phrase", "haven/internal/process", "haven/internal/safefile",
+}
+
+// TestExampleBuildsOutside follows docs/how-to/write-an-agent.md. Go itself keeps the module from internal packages.
+func TestExampleBuildsOutside(t *testing.T) {
+	dir := t.TempDir()
+	repository, err := filepath.Abs("../..")
+	if err == nil {
+		err = os.Symlink(repository, filepath.Join(dir, "haven"))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", `
+		cp -r haven/examples/nftables myagent
+		cd myagent
+		go mod edit -replace haven=../haven
+		CGO_ENABLED=0 go build -o nftables
+		go list -deps -f '{{if not .Standard}}{{.ImportPath}}{{end}}'`)
+	cmd.Dir = dir
+	cmd.Stderr = t.Output()
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range strings.Fields(string(out)) {
+		if !slices.Contains(linked, name) {
+			t.Errorf("the example links %s", name)
+		}
+	}
+
+	program, err := elf.Open(filepath.Join(dir, "myagent/nftables"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer program.Close()
+	if program.Section(".interp") != nil {
+		t.Error("the example is not static")
+	}
+}
