@@ -218,6 +218,8 @@ type Metadata struct {
 	// Claims names the devices and directories that the resource needs for itself; see
 	// config.Resource.Claims.
 	Claims []string
+	// Replicated is true if the agent ranks the copies of the resource's data. It must then implement Replicated.
+	Replicated bool
 	// Replication is set if the resource is the primary role of a replicated database.
 	Replication config.Replication
 	// Provides is what the resource may create for those after it. The zero value is anything.

@@ -100,13 +100,32 @@ func (reg *Registry) SetTraits(r *config.Resource) Timing {
 	r.Address = m.Address
 	r.Claims = m.Claims
 	r.Exclusive = r.Exclusive || m.Exclusive
-	_, replicated := found.Agent.(Replicated)
-	r.Replicated = replicated || m.Replication != ""
+	r.Replicated = m.Replicated || m.Replication != ""
 	r.Replication = m.Replication
 	r.Provides = m.Provides
 	r.FaultsFollow = m.FaultsFollow
 	r.Details = m.Details
 	return m.Timing
+}
+
+// KeepTraits gives the OCF resources of c the storage traits that their agents have in the active configuration. This
+// node may lack such an agent, or have an older one, and must not take the fencing away from storage that is in use.
+func KeepTraits(c, active *config.Cluster) {
+	known := map[string]config.Resource{} // by agent
+	for _, g := range active.Groups {
+		for _, r := range g.Resources {
+			if strings.HasPrefix(r.Agent, "ocf:") && (r.Exclusive || r.Replicated) {
+				known[r.Agent] = r
+			}
+		}
+	}
+	for _, g := range c.Groups {
+		for i := range g.Resources {
+			r := &g.Resources[i]
+			r.Exclusive = r.Exclusive || known[r.Agent].Exclusive
+			r.Replicated = r.Replicated || known[r.Agent].Replicated
+		}
+	}
 }
 
 // checkResource returns the problems with a definition, and with what it needs on this node.

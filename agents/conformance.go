@@ -17,7 +17,7 @@ type ConformanceChecker interface {
 }
 
 // Resembling returns a resource of the cluster, as GROUP/RESOURCE, that may control the same thing as r; or "". It
-// prefers a false match: a probe sees only this node, and only instances of the same name.
+// prefers a false match: a probe sees only this node, and only instances of the same name. r must have its traits.
 func Resembling(reg *Registry, c *config.Cluster, r config.Resource) string {
 	for _, g := range c.Groups {
 		for _, other := range g.Resources {
@@ -44,13 +44,16 @@ func resembles(reg *Registry, r, other config.Resource) bool {
 	if other.Exclusive && sharesPath {
 		return true
 	}
+	if what := reg.singleton(r); what != "" && what == reg.singleton(other) {
+		return true
+	}
+	if len(r.Claims) > 0 && len(other.Claims) > 0 {
+		return intersects(r.Claims, other.Claims)
+	}
 
 	found, err := reg.Find(r.Agent)
 	if err != nil {
 		return false
-	}
-	if claims := found.Agent.Metadata(r).Claims; len(claims) > 0 && len(other.Claims) > 0 {
-		return intersects(claims, other.Claims)
 	}
 	sameAgent := r.Agent == other.Agent || found.Kind != Native && reg.agentIdentity(r.Agent) == reg.agentIdentity(other.Agent)
 	usesDefaults := len(values) == 0 || len(otherValues) == 0

@@ -34,6 +34,7 @@ type ConformanceStep struct {
 func CheckConformance(ctx context.Context, reg *agents.Registry, c *config.Cluster, line ...config.Resource) ([]ConformanceStep, error) {
 	line = slices.Clone(line)
 	for i := range line {
+		reg.SetTraits(&line[i])
 		if other := agents.Resembling(reg, c, line[i]); other != "" {
 			return nil, diag.Errorf("%w, and this may be the cluster's %s: give it other arguments, or use a test machine", ErrInUse, other)
 		}
@@ -47,7 +48,7 @@ func CheckConformance(ctx context.Context, reg *agents.Registry, c *config.Clust
 	if err := found.Agent.Check(r); err != nil {
 		return nil, err
 	}
-	if found.Agent.Metadata(r).Replication != "" {
+	if r.Replication != "" {
 		return nil, diag.Errorf("%w, and only the cluster may promote a database", ErrInUse)
 	}
 

@@ -94,8 +94,7 @@ func (m *Manager) replicatedGroups(c *config.Cluster) []config.Group {
 			continue
 		}
 		g.Resources = slices.DeleteFunc(slices.Clone(g.Resources), func(r config.Resource) bool {
-			_, ok := m.agent(r.Agent).(agents.Replicated)
-			return !ok
+			return !r.Replicated || r.Replication != ""
 		})
 		if len(g.Resources) > 0 {
 			all = append(all, g)

@@ -48,7 +48,7 @@ func TestReportCopies(t *testing.T) {
 				reports = append(reports, ev.Group+"/"+ev.Resource+" "+ev.CopyState.Sole)
 			},
 		}}
-		disk := config.Resource{Name: "drbddisk", Agent: "drbddisk"}
+		disk := config.Resource{Name: "drbddisk", Agent: "drbddisk", Replicated: true}
 		groups := []config.Group{
 			{Name: "web", Nodes: []string{"n1"}, Resources: []config.Resource{{Name: "nginx", Agent: "fake"}}},
 			{Name: "theirs", Nodes: []string{"n2"}, Resources: []config.Resource{disk}},
@@ -93,7 +93,7 @@ func TestSampleCopies(t *testing.T) {
 			Deliver: func(e protocol.Event) { samples <- e.(protocol.CopyReported).Sample },
 		}}
 		v := newFakeView()
-		v.groups(config.Group{Name: "nfs", Nodes: []string{"n1"}, Resources: []config.Resource{{Name: "drbddisk", Agent: "drbddisk"}}})
+		v.groups(config.Group{Name: "nfs", Nodes: []string{"n1"}, Resources: []config.Resource{{Name: "drbddisk", Agent: "drbddisk", Replicated: true}}})
 		go m.reportCopies(t.Context(), v)
 		before, began := <-samples, time.Now()
 		m.SampleCopies(7)

@@ -104,6 +104,9 @@ func (x *invocation) newCall(action string) *agents.Call {
 	if level, _ := strconv.Atoi(x.getenv("OCF_CHECK_LEVEL")); level >= 10 {
 		cluster := &config.Cluster{Groups: []config.Group{{Resources: []config.Resource{r}}}}
 		c = agents.NewReview(cluster, &cluster.Groups[0], 0)
+		if level < 20 {
+			c.Depth = agents.Survey
+		}
 	}
 	c.Probe = action == "monitor" && cmp.Or(x.getenv("OCF_RESKEY_CRM_meta_interval"), "0") == "0"
 	c.Runner = newRunner(cmp.Or(x.getenv("HA_RSCTMP"), "/run/resource-agents"), c.Key())
@@ -160,7 +163,7 @@ func timeoutOf(t agents.Timing, action string) time.Duration {
 // perform calls the agent for a valid definition.
 func (x *invocation) perform(ctx context.Context, action string, c *agents.Call) int {
 	// The API lets validate-all look at the node only from check level 10 on.
-	if action == "start" || action == "validate-all" && c.Depth == agents.Review {
+	if action == "start" || action == "validate-all" && c.Depth != agents.Routine {
 		if p, ok := agents.First(agents.Diagnose(ctx, x.agent, c), agents.MissingPrerequisite); ok {
 			return x.exit(exitNotInstalled, p.OneLine())
 		}

@@ -49,6 +49,8 @@ func (a *Agent) Metadata(config.Resource) agents.Metadata {
 		Exclusive: agents.IsStorage(a.Type),
 	}
 	known, err := a.tree.Metadata(context.Background(), a.Provider, a.Type)
+	m.Exclusive = m.Exclusive || known.declares(extStorage)
+	m.Replicated = known.declares(extCopyState)
 	if err == nil {
 		if known.Summary != "" {
 			m.Summary = known.Summary
@@ -250,10 +252,13 @@ func (a *Agent) checkSupported(given map[string]string) error {
 	return nil
 }
 
-// Diagnose reports an agent that cannot be executed, but not its own dependencies. A review also finds invalid
+// Diagnose reports an agent that cannot be executed, and what it reports itself. A review also finds invalid
 // parameters, address agents, unreadable meta-data, short timeouts and unsafe iSCSI disks.
-func (a *Agent) Diagnose(_ context.Context, c *agents.Call) []problem.Problem {
+func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem {
 	found := agents.Finding(agents.MissingPrerequisite, c.CheckProgram(a.path()))
+	if len(found) == 0 {
+		found = a.diagnoseExtensions(ctx, c)
+	}
 	if c.Depth == agents.Survey || c.Depth == agents.Review {
 		found = append(found, foreignTargets("/", &c.Resource)...)
 	}
@@ -373,6 +378,9 @@ func (a *Agent) command(ctx context.Context, c *agents.Call, action string) (pro
 	if level == "" || action != "monitor" || probe {
 		level = "0"
 	}
+	if action == extDiagnose {
+		level = cmp.Or(checkLevels[c.Depth], "0")
+	}
 	env = append(env, "OCF_CHECK_LEVEL="+level)
 
 	for k, v := range presets[a.key()] {
@@ -434,6 +442,7 @@ func (a *Agent) run(ctx context.Context, c *agents.Call, action string) (exitCod
 	}
 
 	result := exitCode(out.Exit)
+	a.tree.noteResult(c.Key(), action, result)
 	what := result.String()
 	if what == "" {
 		result = exitGeneric

@@ -382,7 +382,7 @@ func TestSilentAgent(t *testing.T) {
 		if r := c.Groups[0].Resources[0]; r.StartTimeout != time.Minute {
 			t.Errorf("completed to %+v", r)
 		}
-		time.Sleep(retryAfterTimeout)
+		time.Sleep(retryAfterError)
 		if _, err := tr.Metadata(t.Context(), "acme", "thing"); err == nil || asked != 2 {
 			t.Errorf("asked %d times: %v", asked, err)
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"haven/agents"
+	"haven/internal/diag"
 )
 
 var _ agents.ConformanceChecker = (*Agent)(nil)
@@ -36,6 +37,28 @@ func (a *Agent) CheckConformance(ctx context.Context, c *agents.Call, running bo
 	for _, name := range []string{"start", "stop", "monitor", "meta-data"} {
 		if !slices.ContainsFunc(m.Actions, func(x Action) bool { return x.Name == name && x.Timeout > 0 }) {
 			violations = append(violations, "its meta-data must list the action "+name+", with a timeout")
+		}
+	}
+	return append(violations, a.checkExtensions(ctx, c, m)...)
+}
+
+// checkExtensions checks the declaration of the extensions, and the answers to their actions.
+func (a *Agent) checkExtensions(ctx context.Context, c *agents.Call, m *Metadata) (violations []string) {
+	for _, extension := range m.Extensions {
+		ctx, cancel := withQueryTimeout(ctx)
+		var err error
+		switch extension {
+		case extStorage:
+		case extDiagnose:
+			_, err = a.askProblems(ctx, c)
+		case extCopyState:
+			_, err = a.askCopyState(ctx, c)
+		default:
+			err = diag.New("Haven does not know it")
+		}
+		cancel()
+		if err != nil {
+			violations = append(violations, fmt.Sprintf("the extension %q: %v", extension, err))
 		}
 	}
 	return violations

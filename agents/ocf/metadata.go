@@ -21,6 +21,8 @@ type Metadata struct {
 	Summary string // one line
 	Params  []Param
 	Actions []Action
+	// Extensions are the words of its <?haven …?>.
+	Extensions []string
 }
 
 // Param is one parameter of an agent.

@@ -33,13 +33,15 @@ type Tree struct {
 
 	mu    sync.Mutex
 	cache map[string]*cachedMetadata // by path
+
+	running sync.Map // the agents.Key of each resource that was last seen running here
 }
 
 // cachedMetadata caches an agent's meta-data until its file changes.
 type cachedMetadata struct {
 	modified time.Time
 	size     int64
-	expires  time.Time // when a cached timeout expires; zero for other results
+	expires  time.Time // when a cached error expires; zero for other results
 	metadata *Metadata
 	err      error
 }
@@ -51,11 +53,11 @@ func (c *cachedMetadata) isValid(file os.FileInfo) bool {
 }
 
 const (
-	defaultRoot       = "/usr/lib/ocf"
-	defaultState      = "/run/resource-agents"
-	metadataTimeout   = 10 * time.Second // for an agent to describe itself
-	retryAfterTimeout = time.Minute      // before a retry after a timeout
-	scheme            = "ocf:"
+	defaultRoot     = "/usr/lib/ocf"
+	defaultState    = "/run/resource-agents"
+	metadataTimeout = 10 * time.Second // for an agent to describe itself
+	retryAfterError = time.Minute      // before meta-data that has failed is asked for again
+	scheme          = "ocf:"
 )
 
 var errMetadataDisabled = diag.New("agent meta-data is not queried here")
@@ -148,7 +150,8 @@ func (t *Tree) Names() []string {
 }
 
 // Metadata runs an agent's meta-data action, for at most 10 s, and caches the result until
-// the file changes.
+// the file changes, or an error for a minute. With an error, the result is nil or has only the
+// Extensions: a mistake elsewhere in the text must not turn storage into an ordinary resource.
 func (t *Tree) Metadata(ctx context.Context, provider, kind string) (*Metadata, error) {
 	path := filepath.Join(t.root(), "resource.d", provider, kind)
 	if t.Runner == nil {
@@ -170,12 +173,10 @@ func (t *Tree) Metadata(ctx context.Context, provider, kind string) (*Metadata, 
 	d.metadata, d.err = t.runMetadata(limited, path)
 	if d.err != nil {
 		d.err = diag.Errorf("get the meta-data of %s: %w", path, d.err)
-		switch {
-		case ctx.Err() != nil:
+		if ctx.Err() != nil {
 			return nil, d.err // the caller gave up: do not cache
-		case limited.Err() != nil:
-			d.expires = time.Now().Add(retryAfterTimeout)
 		}
+		d.expires = time.Now().Add(retryAfterError)
 	}
 	if t.cache == nil {
 		t.cache = map[string]*cachedMetadata{}
@@ -194,8 +195,13 @@ func (t *Tree) runMetadata(ctx context.Context, path string) (*Metadata, error) 
 	if err != nil {
 		return nil, err
 	}
+	m, err := parseMetadata([]byte(out.Stdout))
 	if out.Exit != 0 {
-		return nil, diag.Errorf("exit code %d: %s", out.Exit, out.Tail())
+		err = diag.Errorf("exit code %d: %s", out.Exit, out.Tail())
 	}
-	return parseMetadata([]byte(out.Stdout))
+	if err != nil {
+		m = &Metadata{}
+	}
+	m.Extensions = parseExtensions([]byte(out.Stdout))
+	return m, err
 }

@@ -25,6 +25,8 @@ type Source struct {
 	Node       string         // this node's name; empty: nodeinfo's or the host's
 	RunDir     string         // where agents keep their state, /run/haven
 	Programs   process.Runner // asks OCF agents for their meta-data; nil: they are not asked
+	// Active is the configuration that this one would replace; see agents.KeepTraits. It may be nil.
+	Active *config.Cluster
 	// Lenient is passed on as agents.Options.Lenient.
 	Lenient bool
 	// Check runs further checks, such as those of fence agents. It may be nil.
@@ -83,6 +85,9 @@ func (s Source) Read() (*Reading, error) {
 		}
 	}
 
+	if s.Active != nil {
+		agents.KeepTraits(&r.Loaded.Cluster, s.Active)
+	}
 	r.Warnings = slices.Concat(r.Warnings, hookWarnings(r.Loaded, r.Node), checkWarnings(r.Loaded, r.Node))
 	moreErrs, moreWarnings := consistency.DefaultRequires(&r.Loaded.Cluster, r.Loaded.At)
 	errs = append(errs, moreErrs...)

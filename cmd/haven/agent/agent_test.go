@@ -116,3 +116,20 @@ func TestManualActionsSpareRunningGroups(t *testing.T) {
 		}
 	}
 }
+
+func TestConformance(t *testing.T) {
+	x := clitest.NewFixture(t, clitest.Office())
+	x.Daemon.TestAgentFunc = func(_ context.Context, name string, _ control.AgentCall) (control.AgentRun, error) {
+		start := control.AgentStep{Name: "start", Output: "started\n", Took: 120 * time.Millisecond}
+		stop := control.AgentStep{Name: "stop", Violations: []string{"it reports running instead of stopped"}, Output: "busy\x1b\n"}
+		switch name {
+		case "good":
+			return control.AgentRun{Outcome: api.Stopped, Steps: []control.AgentStep{start}}, nil
+		case "bad":
+			return control.AgentRun{Outcome: api.Failed, Steps: []control.AgentStep{start, stop}}, nil
+		}
+		return control.AgentRun{}, control.Errorf(api.CodeUnsafe, "it is running")
+	}
+	clitest.Golden(t, "conformance", x.Show(t, "agent test good conformance", "agent test bad conformance",
+		"--json agent test bad conformance", "agent test used conformance --force"))
+}

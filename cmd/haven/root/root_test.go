@@ -112,7 +112,7 @@ func TestCompletion(t *testing.T) {
 		{"node standby n1 |", "n2 w1"},
 		{"history |", "web db"},
 		{"agent info |", "IPaddr2 exec"},
-		{"agent test IPaddr2 |", "probe start stop monitor"},
+		{"agent test IPaddr2 |", "probe start stop monitor conformance"},
 		{"resource l|", "locate"},
 		{"node |", "confirm-fenced fence forget list maintenance online ready renew standby"},
 		{"node fence |", "n1 n2 w1"},

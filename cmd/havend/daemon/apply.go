@@ -203,6 +203,7 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 // read loads a configuration with all checks that this machine can make.
 func (cf *configurator) read(ctx context.Context, files standard.Source) (*standard.Reading, error) {
 	files.Node = cf.self.node
+	files.Active = &cf.view.Active().Config
 	files.RunDir = cf.settings.RunDir
 	files.Programs = resources.Programs{Purpose: "meta-data"}
 	files.Check = fencingValidator(ctx)
