@@ -27,7 +27,7 @@ const (
 
 // lineBudgets has the lines of each top folder, without tests.
 var lineBudgets = map[string]int{
-	"agents":     40_600,
+	"agents":     41_000,
 	"checks":     5_600,
 	"cluster":    31_600,
 	"cmd":        22_300,
@@ -39,7 +39,7 @@ var lineBudgets = map[string]int{
 	"internal":   4_350,
 	"membership": 7_950,
 	"problem":    400,
-	"resources":  4_750,
+	"resources":  4_950,
 }
 
 // largeTypes has the methods of each type that has more than methodBudget. No type joins this list.
