@@ -112,20 +112,20 @@ func joinLine(text, detail string) string {
 	return strings.ReplaceAll(text, "\n", "; ")
 }
 
-// String returns the whole problem on several lines: file and line, the headline, the excerpt with a caret, and a
-// labelled line for each cause and each step of the fix.
+// String returns the whole problem on several lines: file and line, the headline, the excerpt with a caret, and the
+// labelled details.
 func (p Problem) String() string {
 	var b strings.Builder
 	b.WriteString(p.position() + p.Headline + p.quote())
-	label := func(name, text string) {
-		for line := range strings.Lines(text) {
-			b.WriteString("\n  " + name + ": " + strings.TrimSuffix(line, "\n"))
+	for cause := range strings.Lines(p.Cause) {
+		b.WriteString("\n  cause: " + strings.TrimSuffix(cause, "\n"))
+	}
+	// The others stay in one piece: a fix may be a file to paste.
+	for _, detail := range [][2]string{{"output", string(p.Output)}, {"impact", p.Impact}, {"fix", p.Fix}} {
+		if label, text := detail[0], detail[1]; text != "" {
+			b.WriteString("\n  " + label + ": " + text)
 		}
 	}
-	label("cause", p.Cause)
-	label("output", string(p.Output))
-	label("impact", p.Impact)
-	label("fix", p.Fix)
 	return b.String()
 }
 

@@ -98,7 +98,7 @@ var checks = []check{
 		"this node is not in the cluster, so no group can fail over to it")},
 	{find: checkConfinement, kind: warns("confinement", "A service, or Haven itself, that SELinux or AppArmor has denied access in the last day.",
 		"a service may fail to start on this node although it starts on others")},
-	{find: checkHostname, kind: endangers("hostname", problem.Crit, "A host name that is not in [nodes], now or after a boot.",
+	{find: checkHostname, kind: warns("hostname", "A host name that is not in [nodes], now or after a boot.",
 		"a new node cannot find itself in [nodes], and DRBD cannot find its resources")},
 	{find: checkNameResolution, kind: warns("names", "A fence device or mail server whose name does not resolve.",
 		"a fence device or mail server is unreachable when it is needed")},

@@ -105,6 +105,7 @@ func checkHostname(_ context.Context, m *Machine) []problem.Problem {
 			names = append(names, n.Name)
 		}
 		return []problem.Problem{{
+			Level:    problem.Crit,
 			Headline: fmt.Sprintf("the host name %s is not in [nodes]", m.Host),
 			Cause:    "[nodes] has " + strings.Join(names, ", "),
 			Fix:      fix,

@@ -90,23 +90,6 @@ func setUpNode(spec initSpec) error {
 	if err := unix.Sethostname([]byte(spec.Name)); err != nil {
 		return fmt.Errorf("set host name %s: %w", spec.Name, err)
 	}
-	return coverHostnameFile(spec)
-}
-
-// coverHostnameFile hides the host's /etc/hostname, which the daemon would take for the node's name after a boot. A node
-// with a writable /etc of its own gets that file from its lab.
-func coverHostnameFile(spec initSpec) error {
-	const path = "/etc/hostname"
-	if _, err := os.Stat(path); err != nil || slices.Contains(spec.OverlayDirs, "/etc") {
-		return nil
-	}
-	own := filepath.Join(spec.Dir, "hostname")
-	if err := os.WriteFile(own, []byte(spec.Name+"\n"), 0o644); err != nil {
-		return err
-	}
-	if err := unix.Mount(own, path, "", unix.MS_BIND, ""); err != nil {
-		return fmt.Errorf("give the node a %s of its own: %w", path, err)
-	}
 	return nil
 }
 
