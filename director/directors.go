@@ -235,15 +235,11 @@ func (d *Directors) Configure(units []Unit) {
 		d.units[u.key()] = x
 	}
 
-	var left []Event
 	for key, x := range before {
-		switch {
-		case d.units[key] != nil:
-		case x.inTable(now) || x.release != nil:
+		inUse := x.inTable(now) || x.release != nil
+		if d.units[key] == nil && inUse {
 			x.retired = true
 			d.units[key] = x
-		case x.addressHere:
-			left = append(left, x.leftEvent())
 		}
 	}
 	d.hasConfig = true
@@ -252,7 +248,6 @@ func (d *Directors) Configure(units []Unit) {
 	d.configured = make(chan struct{})
 	d.mu.Unlock()
 
-	d.emit(left)
 	signal(d.reread)
 	d.wake()
 }

@@ -13,7 +13,7 @@ type Event struct {
 	Level config.AlertLevel
 	// Active is set if the director's group runs here or, without a group, its
 	// address is here. Every node that checks the servers sees the events; only
-	// the active one sends alerts.
+	// the active one reports them and runs the hooks.
 	Active   bool
 	Group    string
 	Resource string
@@ -47,7 +47,4 @@ const (
 	// EventReread: its new content is in force.
 	EventRefused EventKind = "file-refused"
 	EventReread  EventKind = "file-read"
-	// EventLeft: the address of a director without a group has gone, so another
-	// node reports its events.
-	EventLeft EventKind = "left"
 )

@@ -172,20 +172,10 @@ func TestDirectorOfNoGroupIsWhereItsAddressIs(t *testing.T) {
 		s.has()
 		pass()
 		daemons("no master; backup interface eth0, id 7")
-		if n := len(s.events); n != 1 || s.events[0].Kind != EventLeft {
-			t.Fatal(s.events)
-		}
 		s.is(true, a)
 		s.want("tcp 10.0.0.100:80 21:1")
 		if got := s.kinds(); got != "" {
 			t.Fatal("reported without the address: ", got)
-		}
-		s.has("10.0.0.100")
-		pass()
-		s.kinds()
-		s.Configure(nil)
-		if n := len(s.events); n != 1 || s.events[0].Kind != EventLeft {
-			t.Fatal("want one EventLeft, to end the open alerts: ", s.events)
 		}
 	})
 }

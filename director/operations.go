@@ -353,16 +353,8 @@ func (u *unit) addresses() []netip.Addr {
 	return all
 }
 
-// sendsAlerts reports whether this node sends the unit's alerts.
-func (u *unit) sendsAlerts() bool { return u.active || u.addressHere }
-
-// leftEvent returns the event that this node no longer sends the unit's alerts.
-func (u *unit) leftEvent() Event {
-	return Event{
-		Kind: EventLeft, Level: config.AlertInfo, Group: u.Group, Resource: u.Resource,
-		Text: "this node no longer sends alerts for director " + u.Resource,
-	}
-}
+// isServing reports whether clients reach the unit on this node.
+func (u *unit) isServing() bool { return u.active || u.addressHere }
 
 // updateAddressHere records which directors without a group have their address here. One
 // with only firewall marks counts as here on every node.
@@ -382,19 +374,14 @@ func (d *Directors) updateAddressHere() {
 	if err != nil {
 		return // they stay as they were
 	}
-	var left []Event
 	d.mu.Lock()
+	defer d.mu.Unlock()
 	for _, u := range groupless {
 		addresses := u.addresses()
 		here := len(addresses) == 0 || slices.ContainsFunc(addresses, present)
-		if u.addressHere && !here {
-			left = append(left, u.leftEvent())
-		}
 		u.becameActive = u.becameActive || here && !u.addressHere
 		u.addressHere = here
 	}
-	d.mu.Unlock()
-	d.emit(left)
 }
 
 // inTable reports whether the unit's services belong in the kernel, ignoring

@@ -94,7 +94,7 @@ func (d *Directors) planUnit(p *plan, u *unit, now time.Time) {
 			// The previous daemon's master keeps running until it is known
 			// whether the group runs here. Without a group an address may be on
 			// several nodes, so all of them listen.
-			sends := u.sendsAlerts() || installed || !u.known
+			sends := u.isServing() || installed || !u.known
 			listens := !sends || u.Group == ""
 			if err := d.wantSync(p, *def.Sync, sends, listens); err != nil {
 				d.syncError = err.Error()
@@ -113,7 +113,7 @@ func (d *Directors) planPool(p *plan, u *unit, def config.Director, pool *pool, 
 	decided := pool.decide(now)
 	p.wakeBy(decided.next)
 	for _, e := range decided.events {
-		e.Active = u.sendsAlerts()
+		e.Active = u.isServing()
 		e.Group = u.Group
 		e.Resource = u.Resource
 		e.Director = def.Name

@@ -314,7 +314,7 @@ func (p *pool) recordHealth(m *member, now time.Time, d *decision) {
 	d.events = append(d.events, e)
 }
 
-// repeatProblems makes the next decision report the current problems again.
+// repeatProblems makes the next decision report the current problems again, so that their hooks run on this node.
 func (p *pool) repeatProblems() {
 	p.reportAgain = true
 	for i := range p.members {
