@@ -193,7 +193,7 @@ func TestABusyPrimaryIsNotToBeMoved(t *testing.T) {
 func TestDatabaseEvents(t *testing.T) {
 	aside := func(x *trio) { x.n3.DivergedBackups = []string{"/var/lib/old"} }
 	moved := func(x *trio) { x.g.Owner, x.g.Database.Primary = "n2", "n2" }
-	var events health.DatabaseEvents
+	var events health.Outages
 	for _, c := range []struct {
 		second int64
 		status *trio
@@ -207,8 +207,10 @@ func TestDatabaseEvents(t *testing.T) {
 		{80, newTrio(moved, aside), ""},
 	} {
 		var got []string
-		for _, n := range events.Observe(c.status.Status, time.Unix(c.second, 0)) {
-			got = append(got, string(n.Kind), n.Node)
+		for _, n := range events.Observe(&c.status.Status, time.Unix(c.second, 0), time.Minute) {
+			if n.Kind != api.NoticeUp && n.Kind != api.NoticeDown {
+				got = append(got, string(n.Kind), n.Node)
+			}
 		}
 		if strings.Join(got, " ") != c.want {
 			t.Errorf("at %d s: got %q, want %q", c.second, got, c.want)

@@ -11,8 +11,8 @@ import (
 )
 
 // Outages follows the status and reports when groups go down and come up, on any node. The
-// cluster's log has only who owns a group. The zero value is ready for use. It is not safe for
-// concurrent use.
+// cluster's log has only who owns a group. Of a database it also reports a promotion, and data that
+// is kept aside. The zero value is ready for use. It is not safe for concurrent use.
 type Outages struct {
 	groups      map[string]*availability
 	round       uint64 // counts the statuses
@@ -32,6 +32,11 @@ type availability struct {
 	// partitionGrant is the grant under which it stopped while this node had no quorum, or 0. If the others have made
 	// another since, it may have run there meanwhile.
 	partitionGrant uint64
+
+	primary string // of its database
+	// keptAside has what was reported, by node and path; nil: no database has been seen. An offline node lists
+	// nothing, so entries are never removed.
+	keptAside map[string]bool
 }
 
 // Observe takes the newest status and returns what has changed. An outage that has lasted longer
@@ -53,6 +58,9 @@ func (o *Outages) Observe(s *api.Status, now time.Time, tolerated time.Duration)
 		x.round = o.round
 		x.startUnknown = x.startUnknown || self.SilentSince > 0 // this node is just back
 		notices = append(notices, x.observe(s, g, now.UnixMilli(), tolerated)...)
+		if s.Quorum && g.Database != nil {
+			notices = append(notices, x.observeDatabase(g, now.UnixMilli())...)
+		}
 	}
 	if len(o.groups) > len(s.Groups) {
 		maps.DeleteFunc(o.groups, func(_ string, x *availability) bool { return x.round != o.round })
@@ -101,6 +109,33 @@ func (x *availability) observe(s *api.Status, g *api.GroupStatus, now int64, tol
 	x.startUnknown = where == "" && (x.startUnknown || missedStop)
 	x.quorum = s.Quorum
 	x.watched = s.Quorum && where == ""
+	return notices
+}
+
+func (x *availability) observeDatabase(g *api.GroupStatus, now int64) (notices []api.Notice) {
+	d := g.Database
+	if x.keptAside == nil {
+		x.primary = d.Primary
+		x.keptAside = map[string]bool{}
+	}
+	if g.State == api.GroupRunning && d.Primary != x.primary {
+		x.primary = d.Primary
+		notices = append(notices, api.Notice{Timestamp: now, Level: api.LevelInfo, Kind: api.NoticePromoted, Group: g.Name, Node: d.Primary,
+			Text: fmt.Sprintf("the server on %s was promoted to primary of %s", d.Primary, g.Name)})
+	}
+
+	for _, server := range d.Servers {
+		for _, path := range server.DivergedBackups {
+			key := server.Node + " " + path
+			if x.keptAside[key] {
+				continue
+			}
+			x.keptAside[key] = true
+			notices = append(notices, api.Notice{Timestamp: now, Level: api.LevelWarn, Kind: api.NoticeKeptAside, Group: g.Name, Node: server.Node,
+				Text: fmt.Sprintf("%s has moved its old data of %s aside to %s; it may contain writes that the primary is missing, "+
+					"so check it before you delete it", server.Node, g.Name, path)})
+		}
+	}
 	return notices
 }
 

@@ -15,7 +15,6 @@ import (
 // watchProblems has the lasting problems alerted. It reads the same report as `haven status`, so it misses none. That
 // report assesses every group, so it is read only after a change, or when something is due.
 func (d *daemon) watchProblems(ctx context.Context) {
-	var databases health.DatabaseEvents
 	var assessed *api.Status
 	var own []problem.Problem
 	var due time.Time
@@ -27,7 +26,6 @@ func (d *daemon) watchProblems(ctx context.Context) {
 		own = d.problemsWithoutGroups()
 		if published != assessed || !began.Before(due) || !slices.Equal(own, previous) {
 			r := d.report()
-			d.reporter.record(databases.Observe(r.Status, began))
 			due = d.incidents.Observe(ctx, &r.Status, r.Health)
 			assessed = published
 		}
