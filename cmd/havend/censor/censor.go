@@ -113,11 +113,7 @@ func (c *Censor) CleanEvent(ev protocol.Event) protocol.Event {
 // cleanFindings returns a cleaned copy: the agent keeps the original.
 func (c *Censor) cleanFindings(findings []problem.Problem) (cleaned []problem.Problem) {
 	for _, f := range findings {
-		f.Headline = c.Clean(f.Headline)
-		f.Cause = c.Clean(f.Cause)
-		f.Output = c.CleanOutput(f.Output)
-		f.Fix = c.Clean(f.Fix)
-		cleaned = append(cleaned, f)
+		cleaned = append(cleaned, c.CleanProblem(f))
 	}
 	return cleaned
 }

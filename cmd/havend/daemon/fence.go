@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"haven/agents"
 	"haven/cluster/api"
 	"haven/config"
 	"haven/fencing"
@@ -36,7 +37,7 @@ func (d *daemon) startFencing(ctx context.Context) (func(), error) {
 		// and apply reject the same errors.
 		errs, warnings := checkFencing(ctx, &d.view.Active().Config, config.Nowhere)
 		for _, p := range append(errs, warnings...) {
-			d.log.Warn(oneLine(p))
+			d.log.Warn(agents.Describe(p))
 		}
 	}()
 	return d.fencer.Close, nil

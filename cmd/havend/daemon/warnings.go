@@ -2,8 +2,8 @@ package daemon
 
 import (
 	"log/slog"
-	"strings"
 
+	"haven/agents"
 	"haven/cluster/protocol"
 	"haven/cmd/havend/configfile"
 	"haven/problem"
@@ -28,18 +28,9 @@ func (d *daemon) readFile(digest string) {
 	d.inbox.put(protocol.FileRead{Config: r.Loaded.Cluster, Digest: r.Loaded.Digest})
 }
 
-// oneLine formats a problem and its fix, if any, for the log.
-func oneLine(p problem.Problem) string {
-	text := p.Headline
-	if p.Fix != "" {
-		text += "; " + p.Fix
-	}
-	return strings.Join(strings.Fields(text), " ")
-}
-
 // logWarnings logs each warning about a file on one line.
 func logWarnings(log *slog.Logger, warnings problem.List) {
 	for _, w := range warnings {
-		log.Warn(oneLine(w), "file", w.File, "line", w.Line)
+		log.Warn(agents.Describe(w), "file", w.File, "line", w.Line)
 	}
 }
