@@ -60,7 +60,6 @@ func (c check) run(ctx context.Context, m *Machine) (found []problem.Problem) {
 }
 
 const (
-	linkFault   problem.Code = "links"
 	scriptFault problem.Code = "scripts"
 
 	falseFailure = "late heartbeats can get a healthy node declared dead, causing a needless failover"
@@ -70,8 +69,6 @@ var timedOut = endangers("time", problem.Warn, "The programs that check a node d
 
 // checks are ordered by how many outages they would have prevented.
 var checks = []check{
-	{find: checkLinks, kind: warns(linkFault, "A link that loses all packets, or large ones.",
-		"nodes cannot reach each other, risking split brain or quorum loss")},
 	{find: checkFirewall, kind: endangers("firewall", problem.Crit, "Port 694 is closed, now or after a boot.",
 		"nodes cannot reach each other, now or after the next boot")},
 	{find: checkReplicationPort, kind: endangers("replication", problem.Crit, "The port of a running database server is closed to another node of its group.",
@@ -88,8 +85,6 @@ var checks = []check{
 		"a check fails, or a hook does nothing")},
 	{find: checkTrials, kind: warns("checks", "A health check fails on a machine without a daemon.",
 		"a group avoids this node")},
-	{find: checkDatabases, kind: warns("database", "A running database server has a finding.",
-		"a database may not fail over as intended")},
 	{find: checkOtherManagers, kind: endangers("managers", problem.Crit, "Pacemaker, Heartbeat, keepalived or the like is running or enabled.",
 		"two cluster managers claim the same virtual IP, or stop each other's services")},
 	{find: checkCloud, affects: usesNIC, kind: endangers("cloud", problem.Warn, "A virtual IP in a cloud, without a resource that moves it.",
@@ -130,7 +125,7 @@ var checks = []check{
 		falseFailure)},
 	{find: checkSwap, kind: warns("swap", "Memory of havend in swap.",
 		falseFailure)},
-	{find: checkDiskLatency, kind: warns("disk", "The disk with the cluster state is slow, or cannot be written.",
+	{find: checkDiskLatency, kind: warns("disk", "The disk with the cluster state is slow.",
 		"commands and failovers are slow")},
 	{find: checkUpgrade, kind: warns("upgrade", "A daemon that is older than its executable on disk.",
 		"the new version will first start at an unplanned time, such as the next boot")},

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -67,9 +66,6 @@ func (m *Machine) AddProblem(err error) {
 	}
 }
 
-// checkDatabases reports what the daemon has found in this node's running database servers.
-func checkDatabases(_ context.Context, m *Machine) []problem.Problem { return m.DatabaseProblems }
-
 // checkConfiguration reports the errors and warnings from reading the configuration.
 func checkConfiguration(_ context.Context, m *Machine) (found []problem.Problem) {
 	for _, p := range m.Problems {
@@ -90,39 +86,25 @@ func checkConfiguration(_ context.Context, m *Machine) (found []problem.Problem)
 }
 
 // configurationFinding converts a problem that verify reports. Its text can have any length, because agents and other
-// programs contribute to it. If it is too long for a headline, all of it is the cause.
+// programs contribute to it. If it is too long for a headline, it becomes the first cause.
 func configurationFinding(p problem.Problem) problem.Problem {
 	f := problem.Problem{
 		Code:     p.Code,
 		Subject:  p.Subject,
 		Headline: strings.Join(strings.Fields(p.Headline), " "),
+		Cause:    p.Cause,
 		Fix:      cmp.Or(p.Fix, "run haven configure verify to see the file and line"),
 	}
 	place := "the configuration"
 	if p.File != "" && p.Line > 0 {
 		place = fmt.Sprintf("%s:%d", p.File, p.Line)
-		f.Cause = "see " + place
+		f.Cause = strings.TrimSpace(p.Cause + "\nsee " + place)
 	}
 	if len(f.Headline) > problem.MaxHeadline {
-		f.Cause = f.Headline
+		f.Cause = strings.TrimSpace(f.Headline + "\n" + p.Cause)
 		f.Headline = "there is a problem in " + place
 	}
 	return f
-}
-
-// checkLinks finds links that lose some or all packets.
-func checkLinks(_ context.Context, m *Machine) (found []problem.Problem) {
-	for _, l := range m.Links {
-		state := "is down"
-		if l.Up {
-			state = "has packet loss"
-		}
-		if what, fix := l.Explain(); what != "" {
-			headline := fmt.Sprintf("link %d to %s (%s - %s) %s", l.Link, l.Peer, l.Local, l.Remote, state)
-			found = append(found, problem.Problem{Subject: problem.Subject{Peer: l.Peer, Part: strconv.Itoa(l.Link)}, Headline: headline, Cause: what, Fix: fix})
-		}
-	}
-	return found
 }
 
 // checkMonitoring finds a cluster without alerts and metrics.

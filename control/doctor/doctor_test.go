@@ -15,7 +15,6 @@ import (
 	"haven/config"
 	"haven/config/haventoml"
 	"haven/control"
-	"haven/control/health"
 	"haven/problem"
 )
 
@@ -75,11 +74,6 @@ func unitText(name, active, file string) string {
 var fixtures = []fixture{
 	{name: "a good machine"},
 	{name: "before there is a cluster", change: func(m *Machine) { m.Cluster, m.Node = nil, "" }},
-
-	{name: "a link that is refused", check: "links", cause: "link 1 to n2 (192.168.9.11 - 192.168.9.12) is down: n2 is up", fix: "systemctl start havend",
-		change: func(m *Machine) {
-			m.Links = []health.Link{{Peer: "n2", Link: 1, Local: "192.168.9.11", Remote: "192.168.9.12", Port: 694, DownReason: "refused"}}
-		}},
 
 	{name: "firewalld", check: "firewall", cause: "firewalld blocks port 694/udp from 10.0.0.12 on eth0: no rule accepts it in zone public",
 		fix: "firewall-cmd --permanent --zone=public --add-port=694/udp --add-port=694/tcp && firewall-cmd --reload",
@@ -161,8 +155,8 @@ var fixtures = []fixture{
 	{name: "a long error without a place", check: "configuration", cause: "a problem in the configuration: a: b; a: b", change: func(m *Machine) {
 		m.Problems = problem.List{{Headline: strings.Repeat("a: b; ", 50)}}
 	}},
-	{name: "a database's finding", check: "database", cause: "at risk: line 3\nsyntax error", fix: "correct", change: func(m *Machine) {
-		m.DatabaseProblems = []problem.Problem{{Headline: "at risk", Cause: "line 3", Output: "syntax error", Fix: "correct it"}}
+	{name: "an error with a cause", check: "configuration", cause: "it is wrong: too long\nsee haven.toml:6", change: func(m *Machine) {
+		m.Problems = problem.List{{Place: problem.Place{File: "haven.toml", Line: 6}, Headline: "it is wrong", Cause: "too long"}}
 	}},
 	{name: "what the daemon has found", check: "disk-low", cause: "0 % is free", change: func(m *Machine) {
 		m.Observed = []problem.Problem{{Code: api.ProblemDiskLow, Level: problem.Warn, Headline: "it is low", Cause: "0 % is free"}}

@@ -114,14 +114,6 @@ const (
 
 // checkDiskLatency finds a slow disk under the cluster's log.
 func checkDiskLatency(ctx context.Context, m *Machine) []problem.Problem {
-	if m.Daemon != nil && m.Daemon.DiskFault != "" {
-		return []problem.Problem{{
-			Headline: "the cluster state cannot be written",
-			Cause:    m.Daemon.DiskFault,
-			Impact:   "this node does not count for quorum",
-			Fix:      "free disk space or repair the disk; to find the fault, run df -h; dmesg",
-		}}
-	}
 	dir := m.StateDir
 	if !m.exists(dir) {
 		dir = path.Dir(dir) // where the first start will make it

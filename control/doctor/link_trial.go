@@ -14,6 +14,10 @@ import (
 	"haven/problem"
 )
 
+var linkFault = problem.Declare("links", problem.Kind{
+	Meaning: "Before a migration, a link between two nodes does not work.",
+})
+
 // A firewall on the way, such as a cloud's security group, may pass the old cluster manager's packets and drop Haven's.
 // Each daemon would then start the groups. No node can read those rules, so the links are tried with real packets.
 

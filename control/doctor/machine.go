@@ -13,7 +13,6 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/control/health"
 	"haven/internal/network"
 	"haven/internal/process"
 	"haven/problem"
@@ -38,11 +37,8 @@ type Machine struct {
 	Cluster  *config.Cluster   // nil: there is none yet
 	Node     string            // this machine in Cluster; empty: it is not in it
 	Problems problem.List      // errors and warnings in its configuration
-	Observed []problem.Problem // what the daemon has found itself
-	// DatabaseProblems are the findings of its running database servers, which only the daemon knows.
-	DatabaseProblems []problem.Problem
-	Links            []health.Link // where a daemon runs
-	Daemon           *Daemon       // nil: this program is not the daemon
+	Observed []problem.Problem // health.LocalProblems, where a daemon runs
+	Daemon   *Daemon           // nil: this program is not the daemon
 	// AgentRisks is agents.Registry.FailoverRisks, for a Surveyor; nil: the agents are not asked.
 	AgentRisks func(ctx context.Context, g *config.Group) problem.List
 	// AgentSettings is agents.Registry.LocalSettings; nil: the agents are not asked.
@@ -65,7 +61,6 @@ type Machine struct {
 type Daemon struct {
 	// Times since boot: its start, when it first heard another node (0: never), and now.
 	Started, FirstContact, Now time.Duration
-	DiskFault                  string // why it cannot write the cluster state; empty: it can
 	Pause                      *Pause // the newest that came near deadtime; nil: none
 }
 

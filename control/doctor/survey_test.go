@@ -140,7 +140,7 @@ func surveyedPort(s *Surveyor) string {
 func TestSurveyHasEveryCriticalFinding(t *testing.T) {
 	for _, f := range slices.Concat(fixtures, serviceFixtures, containerFixtures, replicationFixtures, scriptFixtures) {
 		m := f.machine(t)
-		if m.Cluster == nil || m.Replaces != "" {
+		if m.Cluster == nil || m.Node == "" || m.Replaces != "" { // no daemon runs there
 			continue
 		}
 		m.Daemon = cmp.Or(m.Daemon, new(Daemon))

@@ -114,7 +114,8 @@ func (a *assessment) manualRoleChanges(g api.GroupStatus) (found bool) {
 			continue
 		}
 		p.Cause = lines(p.Cause, notRecovered(reason))
-		a.reportUnmanaged(p, undo)
+		p.Fix = undo
+		a.report(p)
 		found = true
 	}
 	return found

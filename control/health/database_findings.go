@@ -20,21 +20,6 @@ func (a *assessment) assessFindings(g api.GroupStatus) {
 	}
 }
 
-// DatabaseFindings returns the findings of one node's database servers as problems.
-func DatabaseFindings(s api.Status, node string) (problems []problem.Problem) {
-	for _, g := range s.Groups {
-		if g.Database == nil {
-			continue
-		}
-		for _, x := range g.Database.Servers {
-			if x.Node == node {
-				problems = append(problems, findingProblems(g, x)...)
-			}
-		}
-	}
-	return problems
-}
-
 func findingProblems(g api.GroupStatus, x api.DatabaseServer) (problems []problem.Problem) {
 	for _, f := range x.Findings {
 		if needsCopy(g, x) && f.Fix == replication.PrepareCommand(g.Name) {

@@ -19,7 +19,6 @@ var (
 
 // assessDisks reports faults of the disks on which the nodes store the cluster state.
 func (a *assessment) assessDisks() {
-	fix := lines("free disk space or repair the disk; Haven retries every second", "to find the fault, run there: df -h; dmesg")
 	if reason := a.status.LogUnwritable; reason != "" {
 		a.report(problem.Problem{
 			Code:     stateUnwritable,
@@ -27,22 +26,14 @@ func (a *assessment) assessDisks() {
 			Headline: "the cluster cannot write its state",
 			Cause:    reason,
 			Impact:   noDecisions,
-			Fix:      fix,
+			Fix:      diskFix,
 		})
 	}
 	for _, n := range a.status.Nodes {
 		a.subject = problem.Subject{Node: n.Name}
 		switch {
 		case n.DiskFault != "" && a.status.LogUnwritable == "":
-			a.report(problem.Problem{
-				Code:     diskFault,
-				Level:    problem.Warn,
-				Headline: headline("node %s cannot write the cluster state", n.Name),
-				Plural:   "cannot write the cluster state",
-				Cause:    n.DiskFault,
-				Impact:   "a node that cannot write does not count for quorum",
-				Fix:      fix,
-			})
+			a.report(diskFaultOf(n))
 		case n.DiskFault == "" && n.DiskSlow != "":
 			a.report(problem.Problem{
 				Code:     diskSlow,
@@ -57,6 +48,21 @@ func (a *assessment) assessDisks() {
 	}
 	a.subject = problem.Subject{}
 }
+
+func diskFaultOf(n api.NodeStatus) problem.Problem {
+	return problem.Problem{
+		Code:     diskFault,
+		Subject:  problem.Subject{Node: n.Name},
+		Level:    problem.Warn,
+		Headline: headline("node %s cannot write the cluster state", n.Name),
+		Plural:   "cannot write the cluster state",
+		Cause:    n.DiskFault,
+		Impact:   "a node that cannot write does not count for quorum",
+		Fix:      diskFix,
+	}
+}
+
+const diskFix = "free disk space or repair the disk; Haven retries every second\nto find the fault, run there: df -h; dmesg"
 
 // noDecisions is the impact of a cluster that cannot store its decisions.
 const noDecisions = "no failover and no command is possible; running groups keep running"

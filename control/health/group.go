@@ -253,9 +253,19 @@ func (a *assessment) assessDiverged(g api.GroupStatus) {
 			Plural:   "have diverged data on " + p.Node + " after a split brain",
 			Cause:    fmt.Sprintf("during the partition %s served clients for %s, and the surviving node for %s", p.Node, span(p.Served), span(p.Kept)),
 			Impact:   fmt.Sprintf("what was written on %s in that time exists only there", p.Node),
-			Fix:      lines("save what you need from "+p.Node+", then discard its data", "for the steps, "+runOn(p.Node, "haven drbd status")),
+			Fix:      lines("save what you need from "+p.Node+", then discard its data", "for details, "+runOn(p.Node, detailsCommand(g))),
 		})
 	}
+}
+
+// detailsCommand returns the command that explains the state of a group's data: that of its agent, if there is one.
+func detailsCommand(g api.GroupStatus) string {
+	for _, r := range g.Resources {
+		if r.DetailsCommand != "" {
+			return r.DetailsCommand
+		}
+	}
+	return "haven resource why " + g.Name
 }
 
 // assessMissingRequirements reports nodes that lack something that a running group needs.
@@ -329,7 +339,7 @@ func (a *assessment) assessFailover(g api.GroupStatus) {
 	case g.Why[i].Code == placement.ReasonNoWatchdog:
 		p.Fix = runOn(g.Why[i].Node, "haven doctor")
 	case g.Database == nil:
-		p.Fix = runOn(g.Why[i].Node, "haven drbd status")
+		p.Fix = runOn(g.Why[i].Node, detailsCommand(g))
 	default:
 		if level, _ := RateExposure(g); level != problem.OK || len(serverFaults(a.status, g)) > 0 {
 			return // reported already
@@ -374,14 +384,13 @@ func (a *assessment) assessStrayResources(g api.GroupStatus, unmanaged, undo str
 		Headline: headline("%s is also active on %s", g.Name, abbreviate(nodes)),
 		Plural:   "are also active on " + abbreviate(nodes),
 		Cause:    lines(found...),
+		Fix:      "none needed; Haven is stopping it there",
 	}
 	if unmanaged != "" {
 		p.Level = problem.Crit
 		p.Cause = lines(p.Cause, "Haven does not stop it there, because "+unmanaged)
-		a.reportUnmanaged(p, undo)
-		return
+		p.Fix = undo
 	}
-	p.Fix = "none needed; Haven is stopping it there"
 	a.report(p)
 }
 
@@ -401,35 +410,31 @@ func (a *assessment) unmanagedReason(g api.GroupStatus) (reason, undo string) {
 	return "", ""
 }
 
-// reportUnmanaged is report for a problem whose cause includes the result of unmanagedReason.
-func (a *assessment) reportUnmanaged(p problem.Problem, undo string) {
-	p.Fix = undo
-	a.report(p)
-}
-
 // assessUnmanagedFailures reports failures that Haven does not recover from because of maintenance or unmanage.
 func (a *assessment) assessUnmanagedFailures(g api.GroupStatus, reason, undo string) {
 	if owner, ok := a.status.FindNode(g.Owner); ok && !owner.IsPresent() && a.status.Quorum {
-		a.reportUnmanaged(problem.Problem{
+		a.report(problem.Problem{
 			Code:     notRecovering,
 			Level:    problem.Warn,
 			Headline: headline("%s is not failing over from %s, which is %s", g.Name, g.Owner, owner.State),
 			Plural:   fmt.Sprintf("are not failing over from %s, which is %s", g.Owner, owner.State),
 			Cause:    reason,
-		}, undo)
+			Fix:      undo,
+		})
 		return
 	}
 	if g.State == api.GroupRunning || g.State == api.GroupUnknown || !g.ShouldRun() {
 		return
 	}
-	a.reportUnmanaged(problem.Problem{
+	a.report(problem.Problem{
 		Code:     notRecovering,
 		Level:    problem.Warn,
 		Headline: headline("%s is %s%s and is not being recovered", g.Name, g.State, phrase.On(g.Owner)),
 		Plural:   fmt.Sprintf("are %s and are not being recovered", g.State),
 		Cause:    lines(causeOf(g), reason),
 		Output:   outputOf(g),
-	}, undo)
+		Fix:      undo,
+	})
 }
 
 // assessFailures reports past failures, unless the group itself is reported as down.

@@ -134,15 +134,21 @@ func DownLinks(s api.Status, links []Link) []Link {
 	return down
 }
 
-// Problem describes a link that is down or loses packets.
-func (l Link) Problem() problem.Problem {
+// Problem describes a link of the node self that is down or loses packets.
+func (l Link) Problem(self string) problem.Problem {
 	cause, fix := l.Explain()
-	state := "is losing packets"
-	if !l.Up {
+	code := packetLoss
+	state := "has packet loss"
+	switch {
+	case !l.Up:
+		code = linkDown
 		state = "is down"
+	case l.LosesLargePackets():
+		code = mtuMismatch
 	}
 	return problem.Problem{
-		Code:     linkDown,
+		Code:     code,
+		Subject:  l.subject(self),
 		Level:    problem.Warn,
 		Headline: headline("link %d to %s (%s - %s) "+state, l.Link, l.Peer, l.Local, l.Remote),
 		Cause:    cause,
@@ -152,9 +158,7 @@ func (l Link) Problem() problem.Problem {
 
 func (a *assessment) assessDownLinks() {
 	for _, l := range DownLinks(a.status, a.links) {
-		p := l.Problem()
-		p.Subject = l.subject(a.status.Node)
-		a.report(p)
+		a.report(l.Problem(a.status.Node))
 	}
 }
 

@@ -7,6 +7,34 @@ import (
 	"haven/problem"
 )
 
+// LocalProblems returns what the node that has made the status knows of its own machine, disk, database servers and
+// links. Unlike a Verdict, it includes the links to nodes that are offline, since those may be the cause.
+func LocalProblems(s api.Status, links []Link) []problem.Problem {
+	self, _ := s.FindNode(s.Node)
+	found := slices.Clone(self.Problems)
+	if self.DiskFault != "" {
+		found = append(found, diskFaultOf(self))
+	}
+	for _, g := range s.Groups {
+		if g.Database == nil {
+			continue
+		}
+		for _, x := range g.Database.Servers {
+			if x.Node == s.Node {
+				found = append(found, findingProblems(g, x)...)
+			}
+		}
+	}
+	for _, l := range links {
+		peer, _ := s.FindNode(l.Peer)
+		isOff := peer.State == api.NodeLeft || peer.State == api.NodeFenced
+		if p := l.Problem(s.Node); p.Cause != "" && !isOff {
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
 // addObserved adds the problems that the nodes have found themselves.
 func (a *assessment) addObserved() {
 	for _, n := range a.status.Nodes {

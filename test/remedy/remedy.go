@@ -24,7 +24,7 @@ var (
 	clausePattern  = regexp.MustCompile(`; |\. |\)`)
 	// These commands are read-only, or are for a machine that is off. The audit has powered all machines on.
 	ignoredPattern = regexp.MustCompile(
-		`^haven (?:status|link|history|doctor|check|configure diff|drbd status|node confirm-fenced|node forget)\b|^systemctl status\b`)
+		`^haven (?:status|link|history|doctor|check|configure diff|resource why|drbd status|node confirm-fenced|node forget)\b|^systemctl status\b`)
 )
 
 // Commands extracts the commands from a problem's fix, as an operator would who follows it literally. reporter

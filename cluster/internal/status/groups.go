@@ -115,7 +115,7 @@ func (rep *Reporter) addResourceStatuses(out *api.GroupStatus, g *state.Group, a
 			state = api.ResourceUnknown
 		}
 		for _, r := range g.Spec.Resources {
-			out.Resources = append(out.Resources, api.ResourceStatus{Name: r.Name, Agent: r.Agent, State: state})
+			out.Resources = append(out.Resources, api.ResourceStatus{Name: r.Name, Agent: r.Agent, State: state, DetailsCommand: r.Details})
 		}
 	}
 }

@@ -40,7 +40,7 @@ func LinkCommand(env *cli.Env) *cobra.Command {
 			}
 			env.PrintTable(rows...)
 			for _, l := range links {
-				if p := l.Problem(); p.Cause != "" {
+				if p := l.Problem(report.Node); p.Cause != "" {
 					env.Printf("%s", env.FormatProblem(p))
 				}
 			}

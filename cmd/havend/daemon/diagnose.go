@@ -121,10 +121,9 @@ func (d *daemon) newMachine(purpose string) *doctor.Machine {
 	m.Unit = d.unit
 	m.Cluster = &d.view.Active().Config
 	m.Node = d.self.node
-	own, _ := d.view.Status().FindNode(d.self.node)
 	m.Daemon = &doctor.Daemon{
 		Started: d.loopStats.started, FirstContact: time.Duration(d.loopStats.firstContact.Load()),
-		Now: sysclock.Now().Boot, Pause: d.loopStats.pause.Load(), DiskFault: own.DiskFault,
+		Now: sysclock.Now().Boot, Pause: d.loopStats.pause.Load(),
 	}
 	return m
 }
@@ -134,8 +133,7 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 	ctx, cancel := context.WithTimeout(ctx, diagnoseTimeout)
 	defer cancel()
 	m := d.newMachine("doctor")
-	m.DatabaseProblems = health.DatabaseFindings(d.Status(), d.self.node)
-	m.Links = slices.DeleteFunc(d.Links(), func(l health.Link) bool { return d.isExpectedOffline(l.Peer) })
+	m.Observed = health.LocalProblems(d.Status(), d.Links())
 
 	// What counts is the active configuration, whatever the file has. Only heartbeat's files are not stored.
 	source := standard.Source{File: d.settings.ConfigFile, Text: d.file.Active().Text}
@@ -151,7 +149,6 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 		m.AddProblem(err)
 	}
 	m.Problems = append(m.Problems, d.file.CheckWitnessSecrets()...)
-	m.Observed = d.problems.List()
 	m.Problems = append(m.Problems, d.keys.CheckWitnessKey()...)
 
 	file := d.settings.ConfigFile
@@ -174,13 +171,6 @@ func (d *daemon) diagnose(ctx context.Context, files bool) control.Diagnosis {
 		})
 	}
 	return doctor.Diagnose(ctx, m, version.Number(), files)
-}
-
-// isExpectedOffline reports whether a node was shut down or fenced, so that its links are expected to be down.
-func (d *daemon) isExpectedOffline(node string) bool {
-	return slices.ContainsFunc(d.Status().Nodes, func(n api.NodeStatus) bool {
-		return n.Name == node && (n.State == api.NodeLeft || n.State == api.NodeFenced)
-	})
 }
 
 // sanitizeDiagnosis returns a witness's diagnosis under its own name, and without anything that a terminal or tar would act on.
