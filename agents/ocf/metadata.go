@@ -5,7 +5,6 @@ import (
 	"encoding/xml"
 	"io"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -204,15 +203,6 @@ func parseHint(s string) time.Duration {
 		return 0
 	}
 	return time.Duration(n * float64(unit))
-}
-
-// Param returns the named parameter.
-func (m *Metadata) Param(name string) (Param, bool) {
-	i := slices.IndexFunc(m.Params, func(p Param) bool { return p.Name == name })
-	if i < 0 {
-		return Param{}, false
-	}
-	return m.Params[i], true
 }
 
 // hints returns the longest suggested timeouts and the interval of the depth 0 monitor. Zero

@@ -115,7 +115,7 @@ func FuzzParseMetadata(f *testing.F) {
 			t.Error("meta-data without an action")
 		}
 		for _, p := range m.Params {
-			if _, ok := m.Param(p.Name); !ok || !validParam(p.Name) {
+			if !validParam(p.Name) {
 				t.Errorf("parameter %q", p.Name)
 			}
 		}

@@ -20,12 +20,18 @@ func hookWarnings(l *haventoml.Loaded, node string) problem.List {
 		if !g.Hooks.Any() || node != "" && !slices.Contains(g.Nodes, node) {
 			continue
 		}
-		warn := func(key, what, fix string) {
-			warnings = append(warnings, problem.Problem{Place: l.At("groups", g.Name, "hooks", key), Headline: what, Fix: fix, Code: config.Unusable, Level: problem.Warn})
+		warn := func(key, headline, fix string) {
+			warnings = append(warnings, problem.Problem{
+				Code:     config.Unusable,
+				Place:    l.At("groups", g.Name, "hooks", key),
+				Level:    problem.Warn,
+				Headline: headline,
+				Fix:      fix,
+			})
 		}
 		if isUnknownUser(g.Hooks.User) {
-			problem := fmt.Sprintf("the hooks of group %q will fail: there is no user %s on this node", g.Name, g.Hooks.User)
-			warn("user", problem, "add that user on every node")
+			headline := fmt.Sprintf("the hooks of group %q will fail: there is no user %s on this node", g.Name, g.Hooks.User)
+			warn("user", headline, "add that user on every node")
 		}
 		for _, hook := range config.AllHooks {
 			if command := g.Hooks.Command(hook); command != nil {

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"haven/control"
-
 	"github.com/spf13/cobra"
+
+	"haven/control"
 )
 
 // ParentCommand sets up a command that only has subcommands. By default cobra would print help for an
