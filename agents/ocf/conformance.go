@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"haven/agents"
 	"haven/internal/diag"
@@ -42,10 +43,13 @@ func (a *Agent) CheckConformance(ctx context.Context, c *agents.Call, running bo
 	return append(violations, a.checkExtensions(ctx, c, m)...)
 }
 
+// promptAnswer is how long an extension may take. Each start waits for diagnose.
+const promptAnswer = time.Second
+
 // checkExtensions checks the declaration of the extensions, and the answers to their actions.
 func (a *Agent) checkExtensions(ctx context.Context, c *agents.Call, m *Metadata) (violations []string) {
 	for _, extension := range m.Extensions {
-		ctx, cancel := withQueryTimeout(ctx)
+		ctx, cancel := context.WithTimeoutCause(ctx, promptAnswer, diag.New("it must answer within a second"))
 		var err error
 		switch extension {
 		case extStorage:

@@ -24,6 +24,8 @@ const (
 	extCopyState = "copy-state"
 )
 
+var extensions = []string{extStorage, extDiagnose, extCopyState}
+
 const (
 	queryTimeout = 5 * time.Second // of the actions diagnose and copy-state
 	maxProblems  = 20              // in one answer; further ones are ignored
@@ -51,11 +53,30 @@ func (m *Metadata) declares(extension string) bool {
 	return m != nil && slices.Contains(m.Extensions, extension)
 }
 
+// unknownExtension returns a declared word that is no extension, or "". m may be nil.
+func (m *Metadata) unknownExtension() string {
+	if m == nil {
+		return ""
+	}
+	for _, word := range m.Extensions {
+		if !slices.Contains(extensions, word) {
+			return word
+		}
+	}
+	return ""
+}
+
 // diagnoseExtensions returns the problems that the agent reports, and those of its declaration.
 func (a *Agent) diagnoseExtensions(ctx context.Context, c *agents.Call) []problem.Problem {
 	ctx, cancel := withQueryTimeout(ctx)
 	defer cancel()
 	m, _ := a.tree.Metadata(ctx, a.Provider, a.Type) // a review warns of an error
+
+	if word := m.unknownExtension(); word != "" { // it may be a misspelt "storage"
+		p := agents.Rejection(fmt.Errorf("%s declares the unknown extension %.40q", a.name(), word))
+		p.Fix = "correct <?haven …?> in its meta-data: the extensions are " + strings.Join(extensions, ", ")
+		return []problem.Problem{p}
+	}
 
 	// The node that has applied the configuration lacked this agent, or had an older one. The cluster would then
 	// start the resource without fencing, or on an old copy.

@@ -63,7 +63,7 @@ func FromIncident(x health.Incident) Event {
 		Group:    p.Group,
 		Groups:   x.Groups,
 		Resource: p.Resource,
-		Node:     cmp.Or(p.Node, x.Sender),
+		Node:     p.Node,
 		Text:     p.Headline,
 		At:       time.UnixMilli(x.Opened),
 		Fields:   map[string]string{},

@@ -93,7 +93,8 @@ func configurationFinding(p problem.Problem) problem.Problem {
 		Subject:  p.Subject,
 		Headline: strings.Join(strings.Fields(p.Headline), " "),
 		Cause:    p.Cause,
-		Fix:      cmp.Or(p.Fix, "run haven configure verify to see the file and line"),
+		Output:   p.Output,
+		Fix:      cmp.Or(p.Fix, "run haven configure verify on that node to see the file and line"),
 	}
 	place := "the configuration"
 	if p.File != "" && p.Line > 0 {

@@ -153,7 +153,8 @@ func TestSurveyHasEveryCriticalFinding(t *testing.T) {
 		}
 		for _, p := range found {
 			same := func(x problem.Problem) bool { return x.Key() == p.Key() && x.Level == problem.Warn }
-			if p.Level == problem.Crit && !slices.ContainsFunc(surveyed, same) {
+			hasJoined := m.Node != "" // no daemon runs before that
+			if p.Level == problem.Crit && hasJoined && !slices.ContainsFunc(surveyed, same) {
 				t.Errorf("%s: the survey has %v, but not %v", f.name, surveyed, p.Key())
 			}
 		}

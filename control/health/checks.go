@@ -18,25 +18,17 @@ var checkFailing = problem.Declare(api.ProblemCheckFailing, problem.Kind{
 	EndangersFailover: true,
 })
 
-// assessChecks reports each failing check once, for all nodes. A failure that affects no group is not reported.
+// assessChecks reports the failing checks. A failure that affects no group is not reported.
 func (a *assessment) assessChecks() {
 	if !a.status.Quorum {
 		return
 	}
-	var names []string
-	failures := map[string][]checkFailure{}
 	for _, c := range a.status.Checks {
 		f := a.rateCheck(c)
 		if f.level == problem.OK || f.level == problem.Warn && a.faultyServer(c.Group, c.Node) {
 			continue
 		}
-		if failures[c.Name] == nil {
-			names = append(names, c.Name)
-		}
-		failures[c.Name] = append(failures[c.Name], f)
-	}
-	for _, name := range names {
-		a.reportCheck(name, failures[name])
+		a.reportCheck(f)
 	}
 }
 
@@ -76,27 +68,28 @@ func (a *assessment) rateCheck(c api.CheckStatus) checkFailure {
 	return f
 }
 
-func (a *assessment) reportCheck(name string, failures []checkFailure) {
-	p := problem.Problem{Code: checkFailing, Subject: problem.Subject{Part: name}, Since: failures[0].Since}
-	var nodes, causes []string
-	var outputs []api.Output
-	for _, f := range failures {
-		p.Level = max(p.Level, f.level)
-		p.Since = min(p.Since, f.Since)
-		p.Impact = lines(p.Impact, f.impact)
-		nodes = append(nodes, f.Node)
-		causes = append(causes, f.Reason)
-		outputs = append(outputs, f.Output)
+func (a *assessment) reportCheck(f checkFailure) {
+	name := f.Name
+	p := problem.Problem{
+		Code:     checkFailing,
+		Subject:  problem.Subject{Node: f.Node, Part: name},
+		Level:    f.level,
+		Headline: checkHeadline(name, f.Node),
+		Cause:    f.Reason,
+		Output:   f.Output,
+		Impact:   f.impact,
+		Since:    f.Since,
 	}
-	p.Headline = headline("check %s is failing on %s", name, abbreviate(nodes))
-	p.Cause = attribute(nodes, causes)
-	p.Output = attribute(nodes, outputs)
 	p.Fix = lines("correct the cause; Haven then recovers automatically", "to see the result on each node: haven check "+name)
 	if g := a.passesOnlyWith(name); g != "" {
 		p.Fix = lines(p.Fix, fmt.Sprintf("the check passes only where %s is running; if it tests a service of that group, "+
 			"remove it from needs, and make it the check of that service in [resources.NAME]", g))
 	}
 	a.report(p)
+}
+
+func checkHeadline(check string, nodes ...string) string {
+	return headline("check %s is failing on %s", check, abbreviate(nodes))
 }
 
 // passesOnlyWith returns a group with services that needs the check, if its owner is the only node

@@ -443,39 +443,17 @@ func (a *assessment) assessFailures(g api.GroupStatus) {
 	if down || g.State == api.GroupBlocked || g.State == api.GroupFailed {
 		return
 	}
-	var resources []string
 	for _, f := range g.Failures {
-		if !slices.Contains(resources, f.Resource) {
-			resources = append(resources, f.Resource)
-			a.reportFailures(g, f.Resource)
-		}
+		a.report(problem.Problem{
+			Code:     resourceFailed,
+			Subject:  problem.Subject{Resource: f.Resource, Node: f.Node},
+			Level:    problem.Warn,
+			Headline: headline("%s/%s failed %s on %s", g.Name, f.Resource, phrase.Times(f.Count), f.Node),
+			Plural:   "had failures on " + f.Node,
+			Cause:    f.Reason,
+			Output:   f.Output,
+			Since:    f.Timestamp,
+			Fix:      fmt.Sprintf("correct the cause, then: haven resource cleanup %s/%s", g.Name, f.Resource),
+		})
 	}
-}
-
-// reportFailures reports the past failures of one resource on all nodes.
-func (a *assessment) reportFailures(g api.GroupStatus, resource string) {
-	var nodes, causes []string
-	var outputs []api.Output
-	var newest int64
-	count := 0
-	for _, f := range g.Failures {
-		if f.Resource == resource {
-			nodes = append(nodes, f.Node)
-			causes = append(causes, f.Reason)
-			outputs = append(outputs, f.Output)
-			count += f.Count
-			newest = max(newest, f.Timestamp)
-		}
-	}
-	a.report(problem.Problem{
-		Code:     resourceFailed,
-		Subject:  problem.Subject{Resource: resource},
-		Level:    problem.Warn,
-		Headline: headline("%s/%s failed %s on %s", g.Name, resource, phrase.Times(count), abbreviate(nodes)),
-		Plural:   "had failures on " + abbreviate(nodes),
-		Cause:    attribute(nodes, causes),
-		Output:   attribute(nodes, outputs),
-		Since:    newest,
-		Fix:      fmt.Sprintf("correct the cause, then: haven resource cleanup %s/%s", g.Name, resource),
-	})
 }

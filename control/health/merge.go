@@ -52,9 +52,9 @@ func findSet(sets [][]problem.Problem, p problem.Problem) int {
 	return -1
 }
 
-// areParts reports whether two problems are about parts of one thing, such as servers of a director, and share a headline.
+// areParts reports whether two problems are parts of one thing: servers of a director, or a check on several nodes.
 func areParts(p, q problem.Problem) bool {
-	return p.Code == serverDown && q.Code == serverDown && p.Resource == q.Resource
+	return p.Code == q.Code && (p.Code == serverDown && p.Resource == q.Resource || p.Code == checkFailing && p.Part == q.Part)
 }
 
 // nameOf returns the group or node that a problem is about.
@@ -76,9 +76,16 @@ func combine(set []problem.Problem) problem.Problem {
 		fixes = append(fixes, x.Fix)
 	}
 
-	if p.Plural == "" {
+	switch p.Code {
+	case serverDown:
 		p.Cause = lines(truncate(causes)...)
 		p.Output = truncateOutputs(outputs)
+		return p
+	case checkFailing:
+		p.Headline = checkHeadline(p.Part, names...)
+		p.Cause = attribute(names, causes)
+		p.Output = attribute(names, outputs)
+		p.Impact = lines(impacts...)
 		return p
 	}
 

@@ -215,7 +215,7 @@ func (t *Tracker) open(s *api.Status, waiting []problem.Problem, now time.Time) 
 // isDue reports whether a problem has waited long enough for this node to alert it.
 func (t *Tracker) isDue(s *api.Status, p problem.Problem, now time.Time) bool {
 	seen := t.seen[p.Key()]
-	due := seen.waitsFrom.Add(delayOf(p, seen) + turnOf(s, p))
+	due := seen.waitsFrom.Add(delayOf(p, seen) + turnOf(s))
 	if now.Before(due) {
 		t.wakeAt(due)
 	}
@@ -268,18 +268,15 @@ func delayOf(p problem.Problem, seen *sighting) time.Duration {
 	return delay
 }
 
-// turnOf returns how long this node leaves a problem to others. First comes the node that it is about, then the
-// coordinator, then the rest: they may see what those two do not.
-func turnOf(s *api.Status, p problem.Problem) time.Duration {
+// turnOf returns how long this node leaves a problem to others. The coordinator comes first. The rest follow, because they
+// may see what it does not, such as their own links.
+func turnOf(s *api.Status) time.Duration {
 	var order []string
 	add := func(name string) {
 		n, _ := s.FindNode(name)
 		if n.IsPresent() && !n.Witness && !slices.Contains(order, name) {
 			order = append(order, name)
 		}
-	}
-	if p.Group == "" {
-		add(p.Node)
 	}
 	add(s.Coordinator)
 	for _, n := range s.Nodes {

@@ -144,8 +144,15 @@ func TestTracker(t *testing.T) {
 		{"what is worse than its cause is not folded", func(x *site) { x.run(20, offline, webDown) },
 			[]string{"0 n1 alerts node-offline db,web", "10 n1 alerts group-down web", "22 n1 resolves node-offline db,web", "25 n1 resolves group-down web"}},
 		{"a consequence waits for its cause", func(x *site) { x.run(50, warning(nodeShutDown, "", "n4"), warning(noReplica, "db", "")) }, nil},
-		{"a node alerts its own problem", func(x *site) { x.run(70, warning(oneFault, "", "n2")) },
-			[]string{"60 n2 alerts test-one", "80 n2 resolves test-one"}},
+		{"two nodes have one problem at once", func(x *site) { x.run(70, warning(oneFault, "", "n2"), warning(oneFault, "", "n3")) },
+			[]string{"60 n1 alerts test-one", "80 n1 resolves test-one"}},
+		{"only one node sees it", func(x *site) {
+			for range 70 {
+				x.observe("n3", []problem.Problem{one})
+				x.observe("n1", nil)
+				x.now = x.now.Add(time.Second)
+			}
+		}, []string{"66 n3 alerts test-one web", "80 n3 resolves test-one web"}},
 		{"an acknowledged problem is not alerted, but its recurrence", func(x *site) { x.run(5, one); x.acknowledge(one, 0); x.run(200, one); x.run(15); x.run(70, one) },
 			[]string{"280 n1 alerts test-one web", "300 n1 resolves test-one web"}},
 		{"nor until its time is over", func(x *site) { x.acknowledge(one, 100*time.Second); x.run(30, one); x.run(30); x.run(110, one) },

@@ -183,7 +183,7 @@ func TestAgentNamesWithSlashes(t *testing.T) {
 	_, err := c.Agent(t.Context(), "nosuch")
 	wantError(t, err, 105, "there is no agent nosuch")
 	_, err = c.TestAgent(t.Context(), "IPaddr2", control.AgentCall{Action: "explode"})
-	wantError(t, err, 64, "probe, start, stop or monitor")
+	wantError(t, err, 64, "probe, start, stop, monitor or conformance")
 }
 
 func TestHistory(t *testing.T) {

@@ -104,7 +104,9 @@ groups:
           fix: "Run haven database {{ $labels.group }} to see its path. Recover any writes that the primary is missing, then delete it."
 
       - alert: HavenNodeLost
-        expr: max by (cluster, node) (haven_node_reachable and on (cluster, instance) haven_cluster_quorum == 1) == 0
+        expr: |
+          max by (cluster, node) (haven_node_reachable and on (cluster, instance) haven_cluster_quorum == 1) == 0
+          unless on (cluster, node) haven_problem_acknowledged{code=~"node-(offline|fenced|shut-down|joining)"}
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -191,9 +193,11 @@ groups:
 
       - alert: HavenMaintenanceForgotten
         expr: |
-          max by (cluster) (haven_cluster_maintenance) == 1
-          or max by (cluster, group) (haven_group_maintenance) == 1
-          or max by (cluster, node) (haven_node_state{state="maintenance"}) == 1
+          (
+            max by (cluster) (haven_cluster_maintenance) == 1
+            or max by (cluster, group) (haven_group_maintenance) == 1
+            or max by (cluster, node) (haven_node_state{state="maintenance"}) == 1
+          ) unless on (cluster, group, node) haven_problem_acknowledged{code="maintenance-forgotten"}
         for: 4h
         labels: {severity: warning}
         annotations:

@@ -48,7 +48,7 @@ func failureRisks(g *state.Group, node string) (risks []problem.Problem) {
 	if counted != nil {
 		risks = append(risks, problem.Problem{
 			Code:     api.ProblemResourceFailed,
-			Subject:  problem.Subject{Group: name, Resource: counted.Resource},
+			Subject:  problem.Subject{Group: name, Resource: counted.Resource, Node: node},
 			Headline: counted.Resource + " has failed there",
 		})
 	}
@@ -77,7 +77,7 @@ func (l *loss) checkRisks(g *state.Group, node string) (risks []problem.Problem)
 		if slices.ContainsFunc(l.CheckReports(node), fails) {
 			risks = append(risks, problem.Problem{
 				Code:     api.ProblemCheckFailing,
-				Subject:  problem.Subject{Part: need.Check},
+				Subject:  problem.Subject{Node: node, Part: need.Check},
 				Headline: fmt.Sprintf("check %s is failing on %s", need.Check, node),
 			})
 		}

@@ -12,6 +12,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/control"
+	"haven/control/health"
 	"haven/problem"
 )
 
@@ -48,7 +49,11 @@ func printProblems(env *cli.Env, r control.Report) {
 		rows = append(rows, []string{p.Level.String(), p.Key().String(), p.Headline})
 	}
 	for _, a := range r.Acknowledgements {
-		rows = append(rows, []string{"ACK", a.Key.String(), cli.DescribeAcknowledgement(env, a)})
+		text := cli.DescribeAcknowledgement(env, a)
+		if !slices.ContainsFunc(r.Health.Acknowledged, func(x health.Acknowledged) bool { return x.Key() == a.Key }) {
+			text += "; it covers nothing at present"
+		}
+		rows = append(rows, []string{"ACK", a.Key.String(), text})
 	}
 	if len(rows) == 1 {
 		env.Printf("no problems\n")
@@ -99,7 +104,7 @@ Exit codes: 0 acknowledged, 105 no such problem.`,
 		},
 	}
 	cmd.Flags().StringVarP(&reason, "reason", "m", "", "why the problem can wait; everybody who may read the status sees it")
-	cmd.Flags().DurationVar(&duration, "for", 0, "how long it lasts, even if the problem clears and recurs (default: until it changes)")
+	cmd.Flags().DurationVar(&duration, "for", 0, "how long it lasts, as 48h, even if the problem clears and recurs (default: until it changes)")
 	return cmd
 }
 
@@ -156,7 +161,8 @@ func send(ctx context.Context, env *cli.Env, verb api.Verb, args []string, candi
 
 // matches reports whether a key has the code in the first argument, and all the names in the others.
 func matches(k problem.Key, args []string) bool {
-	isMissing := func(name string) bool { return !slices.Contains(k.Names(), name) }
+	names := append(k.Names(), k.Group+"/"+k.Resource) // as the status spells it
+	isMissing := func(name string) bool { return !slices.Contains(names, name) }
 	return string(k.Code) == args[0] && !slices.ContainsFunc(args[1:], isMissing)
 }
 

@@ -19,6 +19,8 @@ type controlAPI struct {
 	*admission
 	*keys.Manager
 	*agentService
+
+	inspectKeys func()
 }
 
 func (d *daemon) newControlAPI() controlAPI {
@@ -29,7 +31,14 @@ func (d *daemon) newControlAPI() controlAPI {
 		admission:    d.admission,
 		Manager:      d.keys,
 		agentService: &agentService{self: d.self, view: d.view, manager: d.manager},
+		inspectKeys:  onDemand(func() { d.keys.Inspect() }),
 	}
+}
+
+// Status reads the key file first: whoever has just replaced it asks next whether that was right.
+func (c controlAPI) Status() api.Status {
+	c.inspectKeys()
+	return c.daemon.Status()
 }
 
 // Status returns a copy of the published status, completed with what only this daemon knows.

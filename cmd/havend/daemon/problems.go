@@ -69,3 +69,29 @@ func poll(interval time.Duration, inspect func()) func(context.Context) (func(),
 		}
 	})
 }
+
+// inspectTimeout is how long a status waits for an inspection.
+const inspectTimeout = 200 * time.Millisecond
+
+// onDemand returns a function that runs inspect, and waits briefly for it. At most one runs, because it may hang on a file.
+func onDemand(inspect func()) func() {
+	busy := make(chan struct{}, 1)
+	return func() {
+		timeout := time.After(inspectTimeout)
+		select {
+		case busy <- struct{}{}:
+		case <-timeout:
+			return
+		}
+		done := make(chan struct{})
+		go func() {
+			inspect()
+			<-busy
+			close(done)
+		}()
+		select {
+		case <-done:
+		case <-timeout:
+		}
+	}
+}
