@@ -287,7 +287,7 @@ func TestFailingFenceDeviceIsARisk(t *testing.T) {
 func TestFailedStandbyIsARisk(t *testing.T) {
 	w := simulation.NewWorld(simulation.Options{})
 	play(t, w, `cluster nodes=n1,n3 witness=w1 profile=normal; group web "n1 10.0.0.100 httpd"; boot all; run 10s`)
-	expectReadiness(t, w, "fail n3 web/httpd start; order n1 move web n3; run 10s", "n3 resource-failed")
+	expectReadiness(t, w, "fail n3 web/httpd start; order n1 move web n3; run 10s", "n3 resource-failed n3")
 }
 
 // withFailedStart returns a cluster in which web runs on n1, and its start on n3 has failed long ago.
@@ -313,8 +313,8 @@ func TestFailedStartIsNotForgotten(t *testing.T) {
 
 func TestFailingCheckIsARisk(t *testing.T) {
 	for _, c := range []struct{ nodes, need, want string }{
-		{"nodes=n1,n3 witness=w1", "proxy", "n3 check-failing"},
-		{"nodes=n1,n3 witness=w1", "proxy:5", "n3 check-failing"},
+		{"nodes=n1,n3 witness=w1", "proxy", "n3 check-failing n3"},
+		{"nodes=n1,n3 witness=w1", "proxy:5", "n3 check-failing n3"},
 		{"nodes=n1,n3,n4", "proxy", "n4"},
 	} {
 		w := simulation.NewWorld(simulation.Options{})

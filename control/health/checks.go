@@ -23,12 +23,18 @@ func (a *assessment) assessChecks() {
 	if !a.status.Quorum {
 		return
 	}
+	var failures []checkFailure
+	nodes := map[string][]string{} // by check
 	for _, c := range a.status.Checks {
 		f := a.rateCheck(c)
 		if f.level == problem.OK || f.level == problem.Warn && a.faultyServer(c.Group, c.Node) {
 			continue
 		}
-		a.reportCheck(f)
+		failures = append(failures, f)
+		nodes[c.Name] = append(nodes[c.Name], c.Node)
+	}
+	for _, f := range failures {
+		a.reportCheck(f, nodes[f.Name])
 	}
 }
 
@@ -68,13 +74,14 @@ func (a *assessment) rateCheck(c api.CheckStatus) checkFailure {
 	return f
 }
 
-func (a *assessment) reportCheck(f checkFailure) {
+// reportCheck reports a check on one of the nodes where it fails.
+func (a *assessment) reportCheck(f checkFailure, nodes []string) {
 	name := f.Name
 	p := problem.Problem{
 		Code:     checkFailing,
 		Subject:  problem.Subject{Node: f.Node, Part: name},
 		Level:    f.level,
-		Headline: checkHeadline(name, f.Node),
+		Headline: headline("check %s is failing on %s", name, abbreviate(nodes)),
 		Cause:    f.Reason,
 		Output:   f.Output,
 		Impact:   f.impact,
@@ -86,10 +93,6 @@ func (a *assessment) reportCheck(f checkFailure) {
 			"remove it from needs, and make it the check of that service in [resources.NAME]", g))
 	}
 	a.report(p)
-}
-
-func checkHeadline(check string, nodes ...string) string {
-	return headline("check %s is failing on %s", check, abbreviate(nodes))
 }
 
 // passesOnlyWith returns a group with services that needs the check, if its owner is the only node

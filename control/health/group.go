@@ -293,20 +293,17 @@ func (a *assessment) assessMissingRequirements(g api.GroupStatus) {
 	}
 	for _, p := range mergeReasons(g.Why, placement.ReasonMissingDependency) {
 		state := "cannot run" + phrase.On(abbreviate(p.nodes))
-		warn(cannotRun, firstOf(p.nodes), state, state, cmp.Or(p.cause, p.what), detectedAutomatically)
+		for _, node := range p.nodes {
+			warn(cannotRun, node, state, state, cmp.Or(p.cause, p.what), detectedAutomatically)
+		}
 	}
 	for _, p := range mergeReasons(g.Why, placement.ReasonNoLink) {
 		state := "would not work" + phrase.On(abbreviate(p.nodes))
 		fix := "check the cable and the switch port" + phrase.On(phrase.And(p.nodes)) + ": ip link"
-		warn(noCarrier, firstOf(p.nodes), state, state, cmp.Or(p.cause, p.what), fix)
+		for _, node := range p.nodes {
+			warn(noCarrier, node, state, state, cmp.Or(p.cause, p.what), fix)
+		}
 	}
-}
-
-func firstOf(nodes []string) string {
-	if len(nodes) == 0 {
-		return ""
-	}
-	return nodes[0]
 }
 
 const detectedAutomatically = "correct the cause; Haven detects that automatically"
@@ -443,13 +440,20 @@ func (a *assessment) assessFailures(g api.GroupStatus) {
 	if down || g.State == api.GroupBlocked || g.State == api.GroupFailed {
 		return
 	}
+	nodes := map[string][]string{} // by resource
+	counts := map[string]int{}
 	for _, f := range g.Failures {
+		nodes[f.Resource] = append(nodes[f.Resource], f.Node)
+		counts[f.Resource] += f.Count
+	}
+	for _, f := range g.Failures {
+		where := abbreviate(nodes[f.Resource])
 		a.report(problem.Problem{
 			Code:     resourceFailed,
 			Subject:  problem.Subject{Resource: f.Resource, Node: f.Node},
 			Level:    problem.Warn,
-			Headline: headline("%s/%s failed %s on %s", g.Name, f.Resource, phrase.Times(f.Count), f.Node),
-			Plural:   "had failures on " + f.Node,
+			Headline: headline("%s/%s failed %s on %s", g.Name, f.Resource, phrase.Times(counts[f.Resource]), where),
+			Plural:   "had failures on " + where,
 			Cause:    f.Reason,
 			Output:   f.Output,
 			Since:    f.Timestamp,

@@ -13,7 +13,7 @@ import (
 // 200 consequences do not hide their cause. A Verdict lists them one by one, for programs. The order stays.
 func Merge(problems []problem.Problem) []problem.Problem {
 	var sets [][]problem.Problem
-	for _, p := range problems {
+	for _, p := range joinParts(problems) {
 		if i := findSet(sets, p); i >= 0 {
 			sets[i] = append(sets[i], p)
 		} else {
@@ -31,7 +31,7 @@ func Merge(problems []problem.Problem) []problem.Problem {
 // they stay apart until there are too many.
 func findSet(sets [][]problem.Problem, p problem.Problem) int {
 	if p.Plural == "" {
-		return slices.IndexFunc(sets, func(set []problem.Problem) bool { return areParts(set[0], p) })
+		return -1
 	}
 	var similar []int
 	for i, set := range sets {
@@ -52,9 +52,40 @@ func findSet(sets [][]problem.Problem, p problem.Problem) int {
 	return -1
 }
 
-// areParts reports whether two problems are parts of one thing: servers of a director, or a check on several nodes.
-func areParts(p, q problem.Problem) bool {
-	return p.Code == q.Code && (p.Code == serverDown && p.Resource == q.Resource || p.Code == checkFailing && p.Part == q.Part)
+// joinParts makes one problem of those that share a headline: a check that fails on several nodes, or the servers of a
+// director that are down. They are apart in a Verdict so that each can be alerted and acknowledged.
+func joinParts(problems []problem.Problem) []problem.Problem {
+	type whole struct {
+		code                      problem.Code
+		group, resource, headline string
+	}
+	var order []whole
+	parts := map[whole][]problem.Problem{}
+	for _, p := range problems {
+		w := whole{p.Code, p.Group, p.Resource, p.Headline}
+		if parts[w] == nil {
+			order = append(order, w)
+		}
+		parts[w] = append(parts[w], p)
+	}
+
+	joined := make([]problem.Problem, len(order))
+	for i, w := range order {
+		p := parts[w][0]
+		var names, causes []string
+		var outputs []api.Output
+		for _, x := range parts[w] {
+			names = append(names, x.Node)
+			causes = append(causes, x.Cause)
+			outputs = append(outputs, x.Output)
+			p.Impact = lines(p.Impact, x.Impact)
+			p.Fix = lines(p.Fix, x.Fix)
+		}
+		p.Cause = attribute(names, causes)
+		p.Output = attribute(names, outputs)
+		joined[i] = p
+	}
+	return joined
 }
 
 // nameOf returns the group or node that a problem is about.
@@ -74,19 +105,6 @@ func combine(set []problem.Problem) problem.Problem {
 		outputs = append(outputs, x.Output)
 		impacts = append(impacts, x.Impact)
 		fixes = append(fixes, x.Fix)
-	}
-
-	switch p.Code {
-	case serverDown:
-		p.Cause = lines(truncate(causes)...)
-		p.Output = truncateOutputs(outputs)
-		return p
-	case checkFailing:
-		p.Headline = checkHeadline(p.Part, names...)
-		p.Cause = attribute(names, causes)
-		p.Output = attribute(names, outputs)
-		p.Impact = lines(impacts...)
-		return p
 	}
 
 	// Plural is part of the format, so that it is not shortened like a name.
@@ -109,7 +127,8 @@ func combine(set []problem.Problem) problem.Problem {
 	return p.Fit()
 }
 
-// attribute joins the texts of several groups or nodes. If they differ, each line says whose it is.
+// attribute joins the texts of several groups or nodes. If they differ, each line says whose it is, if that has
+// a name.
 func attribute[T ~string](names []string, texts []T) T {
 	if !slices.ContainsFunc(texts, func(text T) bool { return text != texts[0] }) {
 		return texts[0]
@@ -117,19 +136,8 @@ func attribute[T ~string](names []string, texts []T) T {
 	var all []string
 	for i, text := range texts {
 		if text != "" {
-			all = append(all, names[i]+": "+oneLine(string(text)))
+			all = append(all, strings.TrimPrefix(names[i]+": "+oneLine(string(text)), ": "))
 		}
 	}
 	return T(lines(truncate(all)...))
-}
-
-// truncateOutputs returns the first few outputs, one to a line.
-func truncateOutputs(outputs []api.Output) api.Output {
-	var texts []string
-	for _, output := range outputs {
-		if output != "" {
-			texts = append(texts, string(output))
-		}
-	}
-	return api.Output(lines(truncate(texts)...))
 }

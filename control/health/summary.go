@@ -22,7 +22,8 @@ func summary(s api.Status, problems []problem.Problem) string {
 		if more := len(problems) - 1; more > 0 {
 			text += fmt.Sprintf(" (and %s)", phrase.Count(more, "more problem"))
 		}
-		if s.Maintenance && problems[0].Fix != (api.Order{Verb: api.OrderMaintenance}).Undo() {
+		namesMaintenance := []problem.Code{notRecovering, rolesChanged, activeElsewhere, maintenanceForgotten}
+		if s.Maintenance && !slices.Contains(namesMaintenance, problems[0].Code) {
 			text += maintenanceSummary(s)
 		}
 		return text
