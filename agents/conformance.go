@@ -16,9 +16,18 @@ type ConformanceChecker interface {
 	CheckConformance(ctx context.Context, c *Call, running bool) []string
 }
 
-// Resembling returns a resource of the cluster, as GROUP/RESOURCE, that may control the same thing as r; or "". It
-// prefers a false match: a probe sees only this node, and only instances of the same name. r must have its traits.
+// Resembling returns a resource of the cluster, as GROUP/RESOURCE, that may control the same thing as r; or a node
+// whose address r names; or "". It prefers a false match: a probe sees only this node, and only instances of the same name. r must have its traits.
 func Resembling(reg *Registry, c *config.Cluster, r config.Resource) string {
+	values := definitionValues(r)
+	for _, n := range c.Nodes {
+		isNamed := func(address string) bool {
+			return slices.ContainsFunc(values, func(v string) bool { return v == address || strings.HasPrefix(v, address+"/") })
+		}
+		if slices.ContainsFunc(n.Addresses, isNamed) {
+			return "node " + n.Name
+		}
+	}
 	for _, g := range c.Groups {
 		for _, other := range g.Resources {
 			if resembles(reg, r, other) {
@@ -61,7 +70,8 @@ func resembles(reg *Registry, r, other config.Resource) bool {
 	return sameAgent && (usesDefaults || takesNoValues || intersects(values, otherValues))
 }
 
-// definitionValues returns the arguments and parameters of a resource, without the parameters' names.
+// definitionValues returns the arguments and parameters of a resource, without the parameters' names. A path
+// is listed with its links resolved too, because a disk has several names.
 func definitionValues(r config.Resource) []string {
 	var values []string
 	for _, arg := range r.Args {
@@ -72,6 +82,11 @@ func definitionValues(r config.Resource) []string {
 	}
 	for _, value := range r.Params {
 		values = append(values, filepath.Clean(value))
+	}
+	for _, value := range values { // the range does not see what is appended
+		if filepath.IsAbs(value) {
+			values = append(values, resolveLinks(value, 0))
+		}
 	}
 	return values
 }

@@ -164,8 +164,15 @@ func TestConformanceRefusesTheClustersResources(t *testing.T) {
 		{Name: "daemon", Agent: "daemon"},
 		{Name: "disk", Agent: "ocf:heartbeat:Filesystem", Params: map[string]string{"device": "/dev/sdx"}, Exclusive: true},
 	}}}}
+	cluster.Nodes = []config.Node{{Name: "n2", Addresses: []string{"192.0.2.12"}}}
+	alias := filepath.Join(t.TempDir(), "by-id")
+	if err := os.Symlink("/dev/sdx", alias); err != nil {
+		t.Fatal(err)
+	}
 	for _, r := range []config.Resource{
 		{Agent: "IPaddr2", Params: map[string]string{"ip": "192.0.2.1"}},
+		{Agent: "svc", Args: []string{"192.0.2.12/24"}},
+		{Agent: "svc", Args: []string{alias}},
 		{Agent: "svc", Args: []string{"a"}},
 		{Agent: "realserver", Args: []string{"192.0.2.1"}},
 		{Agent: "svc"},

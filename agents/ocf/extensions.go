@@ -90,17 +90,29 @@ func (a *Agent) diagnoseExtensions(ctx context.Context, c *agents.Call) []proble
 			Fix:      "apply the configuration, with any change, on a node that has this version of the agent",
 		}}
 	}
+
+	var found []problem.Problem
+	if m.declares(extCopyState) && c.Depth == agents.Survey {
+		if _, err := a.askCopyState(ctx, c); err != nil {
+			found = append(found, problem.Problem{
+				Code:     agents.FailoverRisk,
+				Subject:  problem.Subject{Part: extCopyState},
+				Headline: a.name() + " has not answered the action copy-state properly, so its replica may be stale",
+				Output:   diag.Output(err.Error()),
+			})
+		}
+	}
 	if !m.declares(extDiagnose) {
-		return nil
+		return found
 	}
 
-	found, err := a.askProblems(ctx, c)
+	reported, err := a.askProblems(ctx, c)
 	if err != nil { // doubt, which must not keep the resource from running
 		p := agents.Warningf(extDiagnose, "%s has not answered the action diagnose properly", a.name())
 		p.Output = diag.Output(err.Error())
-		return []problem.Problem{p}
+		return append(found, p)
 	}
-	return found
+	return append(found, reported...)
 }
 
 // withQueryTimeout leaves half of the time to the caller, which may yet have to start the resource.

@@ -2,6 +2,7 @@ package health
 
 import (
 	"slices"
+	"time"
 
 	"haven/cluster/api"
 	"haven/config"
@@ -30,6 +31,8 @@ func mayCause(cause, effect problem.Code) bool {
 	switch {
 	case slices.Contains(paralysis, cause):
 		return effect != fencingFailed // in a pair, that is why there is no quorum
+	case effect == nodeRestarting:
+		return cause == nodeOffline || cause == nodeRestarting // the alert of a clean shutdown is only a warning
 	case slices.Contains(absence, cause):
 		return is(absence...) || is(lessRedundancy...) || is(unreachable...) || is(waiting...) || is(groupDown, notRecovering)
 	}
@@ -45,7 +48,7 @@ func mayCause(cause, effect problem.Code) bool {
 	case api.ProblemShortage:
 		return is(noFailover, groupDown, resourceDegraded)
 	case linkDown, packetLoss, mtuMismatch:
-		return is(pathDown, packetLoss, nodeSuspected, nodeLagging)
+		return is(cause, pathDown, packetLoss, nodeSuspected, nodeLagging) // one cable carries the links to all peers
 	case serverDown:
 		return is(directorFallback)
 	}
@@ -79,7 +82,12 @@ func isConcealed(s *api.Status, k problem.Key) bool {
 		n, known := s.FindNode(name)
 		return known && !n.IsPresent()
 	}
-	if !s.Quorum || isAbsent(k.Node) || isAbsent(k.Peer) {
+	switch {
+	case !s.Quorum:
+		return true
+	case k.Code == fencingFailed: // it is over when the node is known to be off, and must not hide what goes wrong then
+		return false
+	case isAbsent(k.Node), isAbsent(k.Peer):
 		return true
 	}
 	if k.Group == "" {
@@ -87,4 +95,19 @@ func isConcealed(s *api.Status, k problem.Key) bool {
 	}
 	g, _ := s.FindGroup(k.Group)
 	return g.ShouldRun() && g.State != api.GroupRunning
+}
+
+// crashLoopHold is how long a group with failures must run before its outage is over. That outlasts the usual monitor
+// intervals, after which a service that dies at each start is found dead again.
+const crashLoopHold = 30 * time.Second
+
+// holdOf returns the Kind.Hold of a problem that the status no longer shows.
+func holdOf(s *api.Status, k problem.Key) time.Duration {
+	if k.Code != groupDown {
+		return k.Code.Kind().Hold
+	}
+	if g, _ := s.FindGroup(k.Group); len(g.Failures) > 0 {
+		return crashLoopHold
+	}
+	return k.Code.Kind().Hold
 }

@@ -37,19 +37,22 @@ var (
 func (a *assessment) assessDirector(d status.Director) {
 	report := func(code problem.Code, part string, p problem.Problem) {
 		p.Code = code
-		p.Subject = problem.Subject{Group: d.Group, Resource: d.Name, Part: part}
+		p.Group = d.Group
+		p.Resource = d.Name
+		p.Part = part
 		p.Level = max(p.Level, problem.Warn)
 		p.Fix = "haven ipvs status " + d.Name
 		a.report(p)
 	}
 	self := a.status.Node
+	here := problem.Subject{Node: self}
 	if d.Error != "" {
 		text := headline("director %s has an error on %s", d.Name, self)
-		report(directorError, self, problem.Problem{Headline: text, Cause: d.Error, Output: d.Output})
+		report(directorError, "", problem.Problem{Subject: here, Headline: text, Cause: d.Error, Output: d.Output})
 	}
 	if d.Sync != nil && d.Sync.Error != "" {
 		text := headline("director %s is not synchronizing connections on %s", d.Name, self)
-		report(directorNoSync, self, problem.Problem{Headline: text, Cause: d.Sync.Error})
+		report(directorNoSync, "", problem.Problem{Subject: here, Headline: text, Cause: d.Sync.Error})
 	}
 	for _, v := range d.Services {
 		virtual := v.Virtual.String()

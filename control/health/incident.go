@@ -55,6 +55,8 @@ func (x *Incident) explains(p problem.Problem, began time.Time) bool {
 	switch {
 	case p.Group != "":
 		return slices.Contains(x.Groups, p.Group)
+	case p.Code == x.Problem.Code && p.Part != x.Problem.Part:
+		return false // another link
 	case p.Node == "", slices.Contains(paralysis, x.Problem.Code):
 		return true
 	}

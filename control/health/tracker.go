@@ -133,7 +133,6 @@ func (t *Tracker) findCleared(s *api.Status, now time.Time) map[problem.Key]bool
 	cleared := map[problem.Key]bool{}
 	clearsAt := make(map[problem.Key]time.Time, len(watched))
 	for _, k := range watched {
-		hold := k.Code.Kind().Hold
 		at, known := t.clearsAt[k]
 		switch {
 		case t.seen[k] != nil:
@@ -141,9 +140,9 @@ func (t *Tracker) findCleared(s *api.Status, now time.Time) map[problem.Key]bool
 		case isConcealed(s, k):
 			at = concealed
 		case !known, at.Equal(concealed):
-			at = now.Add(cmp.Or(hold, settleTime))
+			at = now.Add(cmp.Or(holdOf(s, k), settleTime))
 		case at.IsZero():
-			at = now.Add(cmp.Or(hold, problem.DefaultHold))
+			at = now.Add(cmp.Or(holdOf(s, k), problem.DefaultHold))
 		}
 		clearsAt[k] = at
 		if at.After(now) {

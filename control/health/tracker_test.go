@@ -143,6 +143,28 @@ func TestTracker(t *testing.T) {
 				"280 n1 resolves resource-degraded web"}},
 		{"what is worse than its cause is not folded", func(x *site) { x.run(20, offline, webDown) },
 			[]string{"0 n1 alerts node-offline db,web", "10 n1 alerts group-down web", "22 n1 resolves node-offline db,web", "25 n1 resolves group-down web"}},
+		{"a failed fencing hides no later outage", func(x *site) {
+			x.status.Nodes[2].State = api.NodeOffline
+			x.run(30, critical(fencingFailed, "", "n3"), webDown)
+			x.run(30, webDown)
+		}, []string{"10 n1 alerts fencing-failed db,web", "32 n1 resolves fencing-failed db,web", "42 n1 alerts group-down web",
+			"65 n1 resolves group-down web"}},
+		{"a crash loop is one incident", func(x *site) {
+			x.status.Groups[1].Failures = []api.Failure{{Count: 1}}
+			x.run(15, webDown)
+			x.run(20)
+			x.run(15, webDown)
+		}, []string{"10 n1 alerts group-down web", "80 n1 resolves group-down web"}},
+		{"one cable is one incident", func(x *site) {
+			for range 100 {
+				for _, node := range []string{"n1", "n2"} {
+					p := warning(linkDown, "", "")
+					p.Subject = Link{Peer: "n3", Link: 1}.subject(node)
+					x.observe(node, []problem.Problem{p})
+				}
+				x.now = x.now.Add(time.Second)
+			}
+		}, []string{"60 n1 alerts link-down", "110 n1 resolves link-down"}},
 		{"a consequence waits for its cause", func(x *site) { x.run(50, warning(nodeShutDown, "", "n4"), warning(noReplica, "db", "")) }, nil},
 		{"two nodes have one problem at once", func(x *site) { x.run(70, warning(oneFault, "", "n2"), warning(oneFault, "", "n3")) },
 			[]string{"60 n1 alerts test-one", "80 n1 resolves test-one"}},

@@ -20,7 +20,7 @@ type controlAPI struct {
 	*keys.Manager
 	*agentService
 
-	inspectKeys func()
+	inspect func()
 }
 
 func (d *daemon) newControlAPI() controlAPI {
@@ -31,13 +31,13 @@ func (d *daemon) newControlAPI() controlAPI {
 		admission:    d.admission,
 		Manager:      d.keys,
 		agentService: &agentService{self: d.self, view: d.view, manager: d.manager},
-		inspectKeys:  onDemand(func() { d.keys.Inspect() }),
+		inspect:      onDemand(func() { inspectIdentity(d) }),
 	}
 }
 
-// Status reads the key file first: whoever has just replaced it asks next whether that was right.
+// Status inspects the hostname and the key file first: whoever has just changed them asks next whether that was right.
 func (c controlAPI) Status() api.Status {
-	c.inspectKeys()
+	c.inspect()
 	return c.daemon.Status()
 }
 

@@ -28,9 +28,14 @@ func (d *daemon) inspectMachine() {
 	node := d.self.node
 	active := &d.view.Active().Config
 	d.problems.Set("addresses", missingAddresses(d.settings, active, node)...)
-	d.problems.Set("hostname", changedHostname(d.settings, node)...)
 	d.problems.Set("metrics", closedPort(node, "metrics", d.metricsPort)...)
 	d.problems.Set("page", closedPort(node, "page", d.pagePort)...)
+}
+
+// inspectIdentity compares the hostname and the key file with those that the daemon uses.
+func inspectIdentity(d *daemon) {
+	d.problems.Set("hostname", changedHostname(d.settings, d.self.node)...)
+	d.keys.Inspect()
 }
 
 // missingAddresses finds the node's addresses that this machine lacks. The links do not show that: a running daemon

@@ -121,7 +121,7 @@ func (d *daemon) parts() []part {
 		{"configuration file", backgroundWithin(diskCloseTimeout, d.file.Run)},
 		{"survey", backgroundWithin(time.Second, func(ctx context.Context) { d.survey.run(ctx) })},
 		{"machine", poll(time.Second, d.inspectMachine)},
-		{"key file", poll(problemPollInterval, func() { d.keys.Inspect() })},
+		{"key file", poll(problemPollInterval, func() { inspectIdentity(d) })},
 		{"history", backgroundWithin(time.Second, d.persistHistory)},
 		{"memory", backgroundWithin(0, d.releaseMemory)},
 	}
