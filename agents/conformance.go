@@ -17,14 +17,10 @@ type ConformanceChecker interface {
 }
 
 // Resembling returns a resource of the cluster, as GROUP/RESOURCE, that may control the same thing as r; or a node
-// whose address r names; or "". It prefers a false match: a probe sees only this node, and only instances of the same name. r must have its traits.
+// whose address r would take; or "". It prefers a false match: a probe sees only this node, and only instances of the same name. r must have its traits.
 func Resembling(reg *Registry, c *config.Cluster, r config.Resource) string {
-	values := definitionValues(r)
 	for _, n := range c.Nodes {
-		isNamed := func(address string) bool {
-			return slices.ContainsFunc(values, func(v string) bool { return v == address || strings.HasPrefix(v, address+"/") })
-		}
-		if slices.ContainsFunc(n.Addresses, isNamed) {
+		if slices.Contains(n.Addresses, takenAddress(r)) {
 			return "node " + n.Name
 		}
 	}
@@ -36,6 +32,21 @@ func Resembling(reg *Registry, c *config.Cluster, r config.Resource) string {
 		}
 	}
 	return ""
+}
+
+// takenAddress returns the IP address that a resource adds to the node, or "". OCF agents call that parameter ip.
+func takenAddress(r config.Resource) string {
+	if address, ok := r.ServiceAddress(); ok {
+		return address.String()
+	}
+	ip := r.Params["ip"]
+	for _, arg := range r.Args {
+		if value, ok := strings.CutPrefix(arg, "ip="); ok {
+			ip = value
+		}
+	}
+	ip, _, _ = strings.Cut(ip, "/")
+	return ip
 }
 
 func resembles(reg *Registry, r, other config.Resource) bool {

@@ -171,7 +171,8 @@ func TestConformanceRefusesTheClustersResources(t *testing.T) {
 	}
 	for _, r := range []config.Resource{
 		{Agent: "IPaddr2", Params: map[string]string{"ip": "192.0.2.1"}},
-		{Agent: "svc", Args: []string{"192.0.2.12/24"}},
+		{Agent: "IPaddr2", Args: []string{"192.0.2.12/24"}},
+		{Agent: "ocf:heartbeat:IPaddr2", Params: map[string]string{"ip": "192.0.2.12"}},
 		{Agent: "svc", Args: []string{alias}},
 		{Agent: "svc", Args: []string{"a"}},
 		{Agent: "realserver", Args: []string{"192.0.2.1"}},
