@@ -97,7 +97,7 @@ func (s Source) Read() (*Reading, error) {
 		errs = append(errs, moreErrs...)
 		r.Warnings = append(r.Warnings, moreWarnings...)
 	}
-	r.Warnings.Classify(config.Doubtful, problem.Warn)
+	r.Warnings = r.Warnings.Classify(config.Doubtful, problem.Warn)
 	return &r, errs.Classify(config.Invalid, problem.Crit).Err()
 }
 

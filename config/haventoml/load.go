@@ -101,7 +101,7 @@ func Parse(name string, text []byte) (*Loaded, error) {
 	r.warnings = append(r.warnings, warnings...)
 	sortProblems(r.errs)
 	sortProblems(r.warnings)
-	r.warnings.Classify(config.Doubtful, problem.Warn)
+	r.warnings = r.warnings.Classify(config.Doubtful, problem.Warn)
 	if len(r.errs) > 0 {
 		return nil, r.errs.Classify(config.Invalid, problem.Crit)
 	}

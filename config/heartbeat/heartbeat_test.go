@@ -602,7 +602,8 @@ func FuzzHaresources(f *testing.F) {
 		c.Nodes, c.Groups = nodes, rs.groups
 		mistakes, _ := haventoml.Validate(&c, config.Nowhere)
 		for _, m := range mistakes {
-			if !strings.Contains(m.Headline, "address") && !strings.Contains(m.Headline, "name for a group") && !strings.Contains(m.Headline, "differ only in case") {
+			if !strings.Contains(m.Headline, "address") && !strings.Contains(m.Headline, "name for a group") &&
+				!strings.Contains(m.Headline, "differ only in case") {
 				t.Fatalf("%q: %s", text, m.Headline)
 			}
 		}

@@ -514,7 +514,8 @@ func FuzzParse(f *testing.F) {
 			problems = append(problems, file.Warnings...)
 		}
 		for _, p := range problems {
-			if p.Headline == "" || p.File == "" || p.Line > lines || p.Column > len(p.Excerpt)+1 || p.Line == 0 && p.Headline != "the file has no virtual service" {
+			if p.Headline == "" || p.File == "" || p.Line > lines || p.Column > len(p.Excerpt)+1 ||
+				p.Line == 0 && p.Headline != "the file has no virtual service" {
 				t.Fatalf("%+v", p)
 			}
 			if strings.ContainsFunc(p.String(), func(c rune) bool { return c < ' ' && c != '\n' && c != '\t' }) {

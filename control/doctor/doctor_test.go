@@ -364,7 +364,8 @@ func TestChecks(t *testing.T) {
 			if f.Headline == "" || len("n1: "+f.Headline) > problem.MaxHeadline {
 				t.Errorf("the headline is empty or too long: %q", f.Headline)
 			}
-			if string(f.Code) != s.check || !strings.Contains(f.Headline+": "+strings.TrimSpace(f.Cause+"\n"+string(f.Output)), s.cause) || !strings.Contains(f.Fix, s.fix) {
+			if string(f.Code) != s.check || !strings.Contains(f.Headline+": "+strings.TrimSpace(f.Cause+"\n"+string(f.Output)), s.cause) ||
+				!strings.Contains(f.Fix, s.fix) {
 				t.Errorf("found %+v; want %s: %s; do %s", found, s.check, s.cause, s.fix)
 			}
 		})

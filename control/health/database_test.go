@@ -183,7 +183,8 @@ func TestAnAcceptedSplitBrainIsARisk(t *testing.T) {
 
 func TestABusyPrimaryIsNotToBeMoved(t *testing.T) {
 	x := newTrio(func(x *trio) {
-		x.g.Resources = []api.ResourceStatus{{Name: x.g.Database.Resource, Node: "n1", State: api.ResourceRunning, Reason: "no free connection", FaultsFollow: true}}
+		x.g.Resources = []api.ResourceStatus{{Name: x.g.Database.Resource, Node: "n1", State: api.ResourceRunning,
+			Reason: "no free connection", FaultsFollow: true}}
 	})
 	if v := health.Assess(x.Status, nil); v.Level != problem.Warn || strings.Contains(fmt.Sprint(v), "resource move") {
 		t.Errorf("got %+v", v)

@@ -63,7 +63,8 @@ func TestAssessDirectors(t *testing.T) {
 				"0 of 1 servers up, 1 down | director www has 1 of 1 servers down: 10.0.0.21:80: refused"},
 		{"all drained, and a quorum of two", lost(ordered(served(status.RoleActive, up, up), 0, "drain")), problem.Crit,
 			"director www has no server available for tcp 10.0.0.100:80: 1 of 2 servers up, 1 drained; their weight is 1, below the quorum of 2"},
-		{"on a standby node", lost(served(status.RoleStandby, down)), problem.Warn, "director www has 1 of 1 servers down, as seen from n1: 10.0.0.21:80: refused"},
+		{"on a standby node", lost(served(status.RoleStandby, down)), problem.Warn,
+			"director www has 1 of 1 servers down, as seen from n1: 10.0.0.21:80: refused"},
 		{"trouble", status.Director{Name: "www", Role: status.RoleActive, Error: "no IPVS", Sync: &status.Sync{Error: "no eth0"}}, problem.Warn,
 			"director www has an error on n1: no IPVS | director www is not synchronizing connections on n1: no eth0"},
 	} {

@@ -105,7 +105,9 @@ func TestOutages(t *testing.T) {
 
 // OK does not hide a group that would not fail over. A fault as the cause is a problem; an order is not.
 func TestStranded(t *testing.T) {
-	for code, want := range map[placement.ReasonCode]problem.Level{placement.ReasonBanned: problem.OK, placement.ReasonNoWatchdog: problem.Warn, placement.ReasonOlder: problem.Warn} {
+	for code, want := range map[placement.ReasonCode]problem.Level{
+		placement.ReasonBanned: problem.OK, placement.ReasonNoWatchdog: problem.Warn, placement.ReasonOlder: problem.Warn,
+	} {
 		s := pair()
 		s.Groups[0].Stranded, s.Groups[0].Why = "without n1, web would run nowhere", []api.Reason{{Node: "n2", Code: code}}
 		if v := Assess(s, nil); v.Level != want || !strings.Contains(v.Summary, "web") {

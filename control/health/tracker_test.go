@@ -175,7 +175,8 @@ func TestTracker(t *testing.T) {
 				x.now = x.now.Add(time.Second)
 			}
 		}, []string{"66 n3 alerts test-one web", "80 n3 resolves test-one web"}},
-		{"an acknowledged problem is not alerted, but its recurrence", func(x *site) { x.run(5, one); x.acknowledge(one, 0); x.run(200, one); x.run(15); x.run(70, one) },
+		{"an acknowledged problem is not alerted, but its recurrence",
+			func(x *site) { x.run(5, one); x.acknowledge(one, 0); x.run(200, one); x.run(15); x.run(70, one) },
 			[]string{"280 n1 alerts test-one web", "300 n1 resolves test-one web"}},
 		{"nor until its time is over", func(x *site) { x.acknowledge(one, 100*time.Second); x.run(30, one); x.run(30); x.run(110, one) },
 			[]string{"120 n1 alerts test-one web", "180 n1 resolves test-one web"}},

@@ -240,8 +240,8 @@ Exit codes: 0 done, 66 file not found, 78 invalid input.`,
 }
 
 func showConversion(env *cli.Env, v Conversion) error {
-	v.Errors.Classify(config.Invalid, problem.Crit)
-	v.Warnings.Classify(config.Doubtful, problem.Warn)
+	v.Errors = v.Errors.Classify(config.Invalid, problem.Crit)
+	v.Warnings = v.Warnings.Classify(config.Doubtful, problem.Warn)
 	if env.JSON {
 		env.PrintJSON(v)
 	} else {
