@@ -3,6 +3,12 @@ package main
 // lineageMutants are about forks and their healing, and the recovery from a lost majority.
 var lineageMutants = []mutant{
 	{
+		rule:   "a rejoining node does not become the owner of a stray",
+		script: "story-stray-is-not-kept", file: "internal/splitbrain/split_brain.go", breaks: "I12",
+		old: "else if isStray(g, j.Node, &r)",
+		new: "else if false",
+	},
+	{
 		rule:   "recovery: every lost voter is confirmed",
 		script: "story-majority-lost", file: "internal/consensus/recovery.go",
 		old: "if len(missing) > 0 {",

@@ -134,10 +134,19 @@ func (j Join) KeptGroups() []state.KeptGroup {
 			if !prefers(g, j.Node, r, g.Owner, o) {
 				continue
 			}
+		} else if isStray(g, j.Node, &r) {
+			continue // as its owner, the node would be fenced if it cannot stop that
 		}
 		out = append(out, state.KeptGroup{Group: name, Node: j.Node, Prev: g.Index})
 	}
 	return out
+}
+
+// isStray reports whether a node has only a part of a group, and is not known to have been its owner. Stopping that
+// part disturbs no client. With data it may still be the newest copy, so that is never a stray.
+func isStray(g *state.Group, node string, r *protocol.GroupReport) bool {
+	wasOwner := g.MayRunOn(node) || r.OwnedAlone
+	return r.State != api.GroupRunning && !wasOwner && !g.HasData()
 }
 
 // mayKeep reports whether the log allows a group to pass to a joining node.
