@@ -587,6 +587,7 @@ func (r *rules) whyMayStop(n *node, g *groupState) exemption {
 func (r *rules) whyStopIsExpected(n *node, g *groupState) exemption {
 	w := r.w
 	movedTemporarily := func(s api.GroupStatus) bool { return s.Name == g.name && s.Home != "" }
+	movedAway := func(s api.GroupStatus) bool { return s.Name == g.name && s.Moved != "" && s.Moved != n.name }
 	switch {
 	case n.daemon.leaving:
 		return exemptLeaving
@@ -594,6 +595,8 @@ func (r *rules) whyStopIsExpected(n *node, g *groupState) exemption {
 		return exemptLeaving // the previous daemon has announced its leave
 	case w.recent(r.orderedAt, lookback):
 		return exemptOrder
+	case slices.ContainsFunc(n.daemon.status().Groups, movedAway):
+		return exemptOrder // a move that has had to wait, as for a blocked dependent
 	case r.isRedefining(g):
 		return exemptRedefined
 	case slices.ContainsFunc(n.daemon.status().Groups, movedTemporarily):

@@ -69,6 +69,9 @@ func (r *rules) checkGrant(coordinator *node, g *groupState, target string) {
 				coordinator.name, g.name, n.name)
 			return
 		}
+		if coordinator.falselyOffAt > 0 && coordinator.recovered < n.recovered {
+			continue // it was booted against the warning of a forced quorum, and has not heard of that yet
+		}
 		if !w.applies("I32", r.whyMayRunAtGrant(n, g)) || !g.countsAsRunningOn(n) {
 			continue
 		}
