@@ -86,6 +86,7 @@ func (c *volumeCopy) report() {
 		if report.CopyState.Sole != "" || report.CopyState.ServesPeer {
 			a.dueAt = now + soleCopyInterval
 		}
+		c.audit.reportedSole = report.CopyState.Sole != ""
 		c.n.deliver(*report)
 		return
 	}

@@ -33,7 +33,8 @@ type volumeAudit struct {
 
 // copyAudit is what I27 knows of one copy.
 type copyAudit struct {
-	servedAt time.Duration
+	servedAt     time.Duration
+	reportedSole bool // by its node's last report, the peer's copy is not up to date
 
 	// These end when the copies are in sync again.
 	protected      bool          // the cluster must know by now that this copy is written alone
@@ -111,7 +112,7 @@ func (v *volume) observe() {
 		v.audit.inSyncAt = v.w.now
 		v.audit.accepted = ""
 		for _, c := range v.copies {
-			c.audit = copyAudit{servedAt: c.audit.servedAt}
+			c.audit = copyAudit{servedAt: c.audit.servedAt, reportedSole: c.audit.reportedSole}
 		}
 		return
 	}
@@ -177,7 +178,9 @@ func (n *node) waitsForPeerCopy(gs *api.GroupStatus, def *config.Group) bool {
 	if c == nil || c.primary || c.peer.n.powered {
 		return false
 	}
-	presumedOld := n.w.logMayBeLost() && isOlderOn(gs, n)
+	// If the peer was lost between the end of a resync and its next report, nobody has evidence that this copy is current.
+	lacksEvidence := n.w.logMayBeLost() || c.peer.audit.reportedSole
+	presumedOld := lacksEvidence && isOlderOn(gs, n)
 	return c.behind() || !c.upToDate() || presumedOld
 }
 
