@@ -17,10 +17,12 @@ type ConformanceChecker interface {
 }
 
 // Resembling returns a resource of the cluster, as GROUP/RESOURCE, that may control the same thing as r; or a node
-// whose address r would take; or "". It prefers a false match: a probe sees only this node, and only instances of the same name. r must have its traits.
+// whose address r would take; or "". It prefers a false match: a probe sees only this node, and only instances of the
+// same name. r must have its traits.
 func Resembling(reg *Registry, c *config.Cluster, r config.Resource) string {
+	address := takenAddress(r)
 	for _, n := range c.Nodes {
-		if slices.Contains(n.Addresses, takenAddress(r)) {
+		if address != "" && slices.Contains(n.Addresses, address) {
 			return "node " + n.Name
 		}
 	}

@@ -40,7 +40,7 @@ func TestDeclaredTraits(t *testing.T) {
 	for declaration, want := range map[string][2]bool{
 		"":                                       {false, false},
 		"<?haven storage?>":                      {true, false},
-		"<?haven\n copy-state future storage ?>": {true, true},
+		"<?haven\n copy-state diagnose storage ?>": {true, true},
 		"<!-- <?haven storage?> -->":             {false, false},
 		"<?havenx storage?>":                     {false, false},
 	} {
@@ -55,6 +55,14 @@ func TestDeclaredTraits(t *testing.T) {
 		if _, refused := agents.First(a.Diagnose(t.Context(), c), agents.MissingPrerequisite); refused != want[0] {
 			t.Errorf("%q: refused is %v", declaration, refused)
 		}
+	}
+}
+
+// A misspelt "storage" would otherwise run without fencing.
+func TestUnknownExtensionIsRejected(t *testing.T) {
+	a, c := extended(t, "<?haven storge?>", map[string]string{})
+	if _, rejected := agents.First(a.Diagnose(t.Context(), c), agents.Invalid); !rejected {
+		t.Error("it is accepted")
 	}
 }
 
