@@ -48,7 +48,7 @@ start n2 0:0 "$node" HAVEN_JOIN=10.0.0.11 HAVEN_TOKEN="$(token)"
 eventually "grep -q 'n2 is a node' n2.log && grep -q 'a machine has joined' n1.log"
 token >w1/volume/token
 start w1 "" [] "HAVEN_JOIN=--witness 10.0.0.11" HAVEN_TOKEN_FILE=/data/token
-eventually "grep -q 'w1 is a node' w1.log && $ok"
+eventually "grep -q 'w1 is a witness' w1.log && $ok"
 grep -q '^CapBnd:.0*$' "/proc/$(cat w1/init)/status"
 within w1 $healthy
 
