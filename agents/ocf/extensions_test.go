@@ -38,11 +38,11 @@ func extended(t *testing.T, declaration string, answers map[string]string) (*Age
 
 func TestDeclaredTraits(t *testing.T) {
 	for declaration, want := range map[string][2]bool{
-		"":                                       {false, false},
-		"<?haven storage?>":                      {true, false},
+		"":                  {false, false},
+		"<?haven storage?>": {true, false},
 		"<?haven\n copy-state diagnose storage ?>": {true, true},
-		"<!-- <?haven storage?> -->":             {false, false},
-		"<?havenx storage?>":                     {false, false},
+		"<!-- <?haven storage?> -->":               {false, false},
+		"<?havenx storage?>":                       {false, false},
 	} {
 		a, c := extended(t, declaration, map[string]string{})
 		if m := a.Metadata(c.Resource); m.Exclusive != want[0] || m.Replicated != want[1] {
