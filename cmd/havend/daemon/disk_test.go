@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -26,20 +27,32 @@ import (
 	"haven/membership/store"
 )
 
-// failing is a store whose writes fail while broken is set.
+// failing is a store whose writes fail with the error that was set last. The writer checks the disk at times of its own.
 type failing struct {
-	broken error
-	room   store.DiskSpace
+	mu  sync.Mutex
+	err error
 }
 
-func (f *failing) Save(protocol.Store) error { return f.broken }
+func (f *failing) set(err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.err = err
+}
 
-func (f *failing) CheckDisk() (store.DiskSpace, error) { return f.room, f.broken }
+func (f *failing) Save(protocol.Store) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.err
+}
+
+func (f *failing) CheckDisk() (store.DiskSpace, error) {
+	return store.DiskSpace{}, f.Save(protocol.Store{})
+}
 
 // TestUnwritableDisk: the core gets the fault once, and no write is confirmed. When the
 // disk works again, all writes are confirmed in order.
 func TestUnwritableDisk(t *testing.T) {
-	disk := &failing{broken: fmt.Errorf("write store: %w", syscall.ENOSPC), room: store.DiskSpace{Size: 1 << 40, Free: 1 << 39}}
+	disk := &failing{err: fmt.Errorf("write store: %w", syscall.ENOSPC)}
 	events := make(chan protocol.Event, 20)
 	stores := newQueue[protocol.Store]()
 	l := &logWriter{store: disk, dir: "/var/lib/haven", deliver: func(ev protocol.Event) { events <- ev }, measured: func(store.DiskSpace) {}}
@@ -63,7 +76,7 @@ func TestUnwritableDisk(t *testing.T) {
 	if err := <-ended; err != nil || len(events) > 0 {
 		t.Fatalf("%v, %d more events", err, len(events))
 	}
-	disk.broken, disk.room.Free = nil, 1<<25 // the disk works again, with little space
+	disk.set(nil)
 	ctx, cancel = context.WithCancel(t.Context())
 	defer cancel()
 	go func() { ended <- l.write(ctx, stores) }()
@@ -84,7 +97,7 @@ func TestUnwritableDisk(t *testing.T) {
 	if want := []uint64{1, 2, 3}; !slices.Equal(saved, want) {
 		t.Errorf("got  %v\nwant %v", saved, want)
 	}
-	disk.broken = store.ErrNotContiguous
+	disk.set(store.ErrNotContiguous)
 	stores.put(protocol.Store{Seq: 4})
 	if err := <-ended; !errors.Is(err, store.ErrNotContiguous) {
 		t.Errorf("got %v, want ErrNotContiguous, which a retry cannot fix", err)
