@@ -14,6 +14,7 @@ import (
 	"haven/cluster/api"
 	"haven/config"
 	"haven/internal/diag"
+	"haven/internal/mountinfo"
 	"haven/internal/process"
 )
 
@@ -236,11 +237,10 @@ func (run *conformance) checkLeftovers(ctx context.Context, name string) {
 // own file systems, which agents mount once and for all, and the link-local addresses that the kernel adds.
 func mountsAndAddresses() []string {
 	var items []string
-	mounts, _ := os.ReadFile("/proc/self/mounts")
-	for line := range strings.Lines(string(mounts)) {
-		f := strings.Fields(line) // source, directory, type
-		if len(f) > 2 && (strings.Contains(f[0], "/") || f[2] == "tmpfs") {
-			items = append(items, "the mount on "+f[1])
+	mounts, _ := mountinfo.Read(mountinfo.Self)
+	for _, m := range mounts {
+		if strings.Contains(m.Source, "/") || m.FSType == "tmpfs" {
+			items = append(items, "the mount on "+m.Point)
 		}
 	}
 	addresses, _ := net.InterfaceAddrs()

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"haven/internal/mountinfo"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -54,11 +56,10 @@ func (k *Kernel) holders(minors []int) []string {
 			if err == nil {
 				seen[ns] = true
 			}
-			b, _ := os.ReadFile(dir + "/mountinfo")
-			for line := range strings.Lines(string(b)) {
-				// 36 35 147:0 / /export rw,noatime … proc_pid_mountinfo(5)
-				if f := strings.Fields(line); len(f) > 4 && device[f[2]] != "" {
-					add("the mount of %s on %s", device[f[2]], unescape(f[4]))
+			mounts, _ := mountinfo.Read(dir + "/mountinfo") // the process may have exited
+			for _, m := range mounts {
+				if device[m.Dev] != "" {
+					add("the mount of %s on %s", device[m.Dev], m.Point)
 				}
 			}
 		}
@@ -108,9 +109,4 @@ func openDevices(dir string, device map[string]string) (open []string) {
 		}
 	}
 	return open
-}
-
-// unescape decodes the octal escapes in a mountinfo path.
-func unescape(s string) string {
-	return strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(s)
 }

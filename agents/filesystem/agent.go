@@ -23,6 +23,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/internal/mountinfo"
 	"haven/internal/process"
 	"haven/problem"
 )
@@ -244,8 +245,8 @@ func (a *Agent) fstabLine(d definition) string {
 		if len(f) < 3 || strings.HasPrefix(f[0], "#") || noauto {
 			continue
 		}
-		device := strings.ReplaceAll(unescape(f[0]), `"`, "")
-		directory := filepath.Clean(unescape(f[1]))
+		device := strings.ReplaceAll(mountinfo.Unescape(f[0]), `"`, "")
+		directory := filepath.Clean(mountinfo.Unescape(f[1]))
 		if directory == d.directory || d.kind == kindStorage && device == d.device {
 			return strings.TrimSpace(line)
 		}

@@ -143,10 +143,10 @@ func TestTable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if x := m[5]; x.point != "/mnt/a b\tc\\d" || x.source != "filer:/ex port" || x.fstype != "nfs4" {
+	if x := m[5]; x.Point != "/mnt/a b\tc\\d" || x.Source != "filer:/ex port" || x.FSType != "nfs4" {
 		t.Errorf("got %+v", x)
 	}
-	if x := m[7]; x.source != "" || x.superOptions != "rw" {
+	if x := m[7]; x.Source != "" || x.SuperOptions != "rw" {
 		t.Errorf("empty source: %+v", x)
 	}
 	for _, c := range []struct {
@@ -161,13 +161,13 @@ func TestTable(t *testing.T) {
 	} {
 		x, ok := m.covering(c.path)
 		dev, root, ok2 := m.location(c.path)
-		if !ok || !ok2 || x.id != c.id || dev != c.dev || root != c.root {
-			t.Errorf("%s: %d %s %s", c.path, x.id, dev, root)
+		if !ok || !ok2 || x.ID != c.id || dev != c.dev || root != c.root {
+			t.Errorf("%s: %d %s %s", c.path, x.ID, dev, root)
 		}
 	}
 	var order []int
 	for _, x := range m.unmountOrder([]mount{m[2], m[4]}) {
-		order = append(order, x.id)
+		order = append(order, x.ID)
 	}
 	if want := []int{42, 44, 41, 40}; len(order) != 4 || order[0] != want[0] || order[1] != want[1] || order[2] != want[2] || order[3] != want[3] {
 		t.Errorf("order %v, want %v", order, want)
@@ -202,11 +202,11 @@ func TestNetworkMount(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m, err := parseMount("50 22 0:50 " + c.line)
+		table, err := parseTable([]byte("50 22 0:50 " + c.line))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if x := (device{path: c.device}); x.matches(d, m) != c.want {
+		if x := (device{path: c.device}); x.matches(d, table[0]) != c.want {
 			t.Errorf("%s is mounted by %q: %t, want %t", c.device, c.line, !c.want, c.want)
 		}
 	}
@@ -283,7 +283,7 @@ func TestOwnTable(t *testing.T) {
 	if err != nil || len(m) != strings.Count(string(b), "\n") {
 		t.Fatalf("%d mounts, %v", len(m), err)
 	}
-	if top, ok := m.covering("/proc/self"); !ok || top.fstype != "proc" {
+	if top, ok := m.covering("/proc/self"); !ok || top.FSType != "proc" {
 		t.Errorf("/proc is covered by %v", top)
 	}
 }
@@ -396,7 +396,7 @@ func TestKernelHolders(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	v := view{mounts: mountTable{{point: "/over", fstype: "overlay", superOptions: `rw,lowerdir=/usr:/srv/l\040w,upperdir=/up`}}}
+	v := view{mounts: mountTable{{Point: "/over", FSType: "overlay", SuperOptions: `rw,lowerdir=/usr:/srv/l\040w,upperdir=/up`}}}
 	got := strings.Join(a.kernelHolders([]string{"/srv"}, []view{v}), "; ")
 	want := "the NFS server exports /srv/a b (stop it first: in the group's line it belongs after the file system); " +
 		"/srv/swap is in use as swap; the loop device /dev/loop3 is backed by /srv/image; the overlay on /over uses /srv/l w"

@@ -47,8 +47,8 @@ func (a *Agent) resolveDevice(ctx context.Context, c *agents.Call, d definition,
 			continue
 		}
 		for _, m := range mounts.at(canonical(other.directory, mounts)) {
-			if m.fstype == "btrfs" && m.point != d.directory && x.matches(d, m) {
-				others = append(others, m.root)
+			if m.FSType == "btrfs" && m.Point != d.directory && x.matches(d, m) {
+				others = append(others, m.Root)
 			}
 		}
 	}
@@ -216,21 +216,21 @@ func (x *device) matches(d definition, m mount) bool {
 		}
 		return s
 	}
-	containsMount := func(subvolume string) bool { return within(m.root, subvolume) }
-	isSMB := m.fstype == "cifs" || m.fstype == "smb3"
+	containsMount := func(subvolume string) bool { return within(m.Root, subvolume) }
+	isSMB := m.FSType == "cifs" || m.FSType == "smb3"
 
 	switch {
-	case m.fstype == "btrfs" && m.point != d.directory && slices.ContainsFunc(x.otherSubvolumes, containsMount):
+	case m.FSType == "btrfs" && m.Point != d.directory && slices.ContainsFunc(x.otherSubvolumes, containsMount):
 		return false
-	case d.kind == kindNetwork && isSMB && trim(m.share()+m.root) == trim(d.device):
+	case d.kind == kindNetwork && isSMB && trim(m.share()+m.Root) == trim(d.device):
 		return true
 	case d.kind == kindNetwork:
-		return trim(m.source) == trim(d.device) && m.root == "/"
+		return trim(m.Source) == trim(d.device) && m.Root == "/"
 	case d.kind == kindMemory:
-		return m.fstype == d.fstype && m.point == d.directory
+		return m.FSType == d.fstype && m.Point == d.directory
 	case d.kind == kindBind:
 		// An NFS directory may get its own device number on first use.
-		return slices.Contains(x.names, m.fsPath()) && (m.isNFS() || slices.Contains(x.devs, m.dev))
+		return slices.Contains(x.names, m.fsPath()) && (m.isNFS() || slices.Contains(x.devs, m.Dev))
 	}
 	return x.matchesDevice(d, m)
 }
@@ -239,18 +239,18 @@ func (x *device) matches(d definition, m mount) bool {
 func (x *device) matchesDevice(d definition, m mount) bool {
 	switch {
 	case x.missing != nil:
-		return m.source == d.device || d.isOccupiedBy(m)
-	case slices.Contains(x.devs, m.dev):
+		return m.Source == d.device || d.isOccupiedBy(m)
+	case slices.Contains(x.devs, m.Dev):
 		return true
-	case x.block && strings.HasPrefix(m.dev, "0:") && strings.HasPrefix(m.source, "/dev/"):
+	case x.block && strings.HasPrefix(m.Dev, "0:") && strings.HasPrefix(m.Source, "/dev/"):
 		var st unix.Stat_t
-		if err := unix.Stat(m.source, &st); err != nil {
+		if err := unix.Stat(m.Source, &st); err != nil {
 			return false
 		}
 		return st.Mode&unix.S_IFMT == unix.S_IFBLK &&
 			slices.Contains(x.devs, fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev)))
 	case !x.block && len(x.devs) == 0 && !filepath.IsAbs(x.path):
-		return m.source == d.device && (d.fstype == "" || m.fstype == d.fstype)
+		return m.Source == d.device && (d.fstype == "" || m.FSType == d.fstype)
 	}
 	return false
 }
@@ -259,8 +259,8 @@ func (x *device) matchesDevice(d definition, m mount) bool {
 // last start. Device names can change, for example after a lost path, so a different name
 // does not prove that the resource is stopped.
 func (d *definition) isOccupiedBy(m mount) bool {
-	anyDevice := d.kind == kindStorage && strings.HasPrefix(m.source, "/dev/")
-	return m.point == d.directory && (m.id == d.mountID || anyDevice)
+	anyDevice := d.kind == kindStorage && strings.HasPrefix(m.Source, "/dev/")
+	return m.Point == d.directory && (m.ID == d.mountID || anyDevice)
 }
 
 // inUseByKernel reports whether the kernel still uses a file system on the device, even without a

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"haven/internal/mountinfo"
 	"haven/internal/process"
 )
 
@@ -320,12 +321,12 @@ func (a *Agent) kernelHolders(points []string, views []view) []string {
 	}
 	for _, v := range views {
 		for _, m := range v.mounts {
-			if m.fstype != "overlay" {
+			if m.FSType != "overlay" {
 				continue
 			}
-			for _, o := range strings.FieldsFunc(m.superOptions, func(r rune) bool { return r == ',' || r == ':' || r == '=' }) {
-				if inside(unescape(o)) {
-					add("the overlay on %s uses %s", v.describe(m), unescape(o))
+			for _, o := range strings.FieldsFunc(m.SuperOptions, func(r rune) bool { return r == ',' || r == ':' || r == '=' }) {
+				if inside(mountinfo.Unescape(o)) {
+					add("the overlay on %s uses %s", v.describe(m), mountinfo.Unescape(o))
 				}
 			}
 		}
@@ -342,7 +343,7 @@ func leadingPaths(path string) []string {
 	var words []string
 	for line := range bytes.Lines(b) {
 		if f := strings.Fields(string(line)); len(f) > 0 && strings.HasPrefix(f[0], "/") {
-			words = append(words, unescape(f[0]))
+			words = append(words, mountinfo.Unescape(f[0]))
 		}
 	}
 	return words

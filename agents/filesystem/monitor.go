@@ -77,23 +77,23 @@ func (a *Agent) checkMount(d definition, x device, t mountTable) agents.Report {
 		return agents.Fail("%s is not what is mounted on %s", showSource(d.device), d.directory)
 	}
 	m := mounts[i]
-	if top, ok := t.covering(d.directory); ok && top.id != m.id {
+	if top, ok := t.covering(d.directory); ok && top.ID != m.ID {
 		return agents.Fail("%s is mounted on %s, but hidden by %s", showSource(d.device), d.directory, top.show())
 	}
 	// A subvolume that was renamed since the start is still the right one.
 	subvolume := d.subvolume()
-	otherSubvolume := m.fstype == "btrfs" && subvolume != "" && subvolume != m.root
-	if otherSubvolume && m.id != d.mountID {
-		return agents.Fail("%s has subvolume %s mounted on %s instead of %s", showSource(d.device), m.root, d.directory, subvolume)
+	otherSubvolume := m.FSType == "btrfs" && subvolume != "" && subvolume != m.Root
+	if otherSubvolume && m.ID != d.mountID {
+		return agents.Fail("%s has subvolume %s mounted on %s instead of %s", showSource(d.device), m.Root, d.directory, subvolume)
 	}
 	switch {
-	case hasOption(m.superOptions, "shutdown"):
+	case hasOption(m.SuperOptions, "shutdown"):
 		return agents.Fail("the kernel has shut down the file system on %s after errors (see dmesg)", d.directory)
-	case d.readOnly() || slices.Contains(readOnlyTypes, m.fstype):
+	case d.readOnly() || slices.Contains(readOnlyTypes, m.FSType):
 		// It is meant to be read-only.
-	case hasOption(m.superOptions, "ro") || hasOption(m.superOptions, "emergency_ro"):
+	case hasOption(m.SuperOptions, "ro") || hasOption(m.SuperOptions, "emergency_ro"):
 		return agents.Fail("the file system on %s is read-only: the kernel has found errors (see dmesg), or the device cannot be written", d.directory)
-	case hasOption(m.options, "ro"):
+	case hasOption(m.Options, "ro"):
 		return agents.Fail("%s has been remounted read-only", d.directory)
 	}
 	return agents.Report{Outcome: agents.Running}
@@ -103,12 +103,12 @@ func (a *Agent) checkMount(d definition, x device, t mountTable) agents.Report {
 func (a *Agent) checkHealth(ctx context.Context, c *agents.Call, d definition, x device, m mount) agents.Report {
 	check := ioCheck{
 		Directory: d.directory,
-		MountID:   m.id,
+		MountID:   m.ID,
 		Device:    a.blockDevice(x, m),
 		Bind:      d.kind == kindBind,
-		ReadOnly:  d.readOnly() || slices.Contains(readOnlyTypes, m.fstype),
-		Network:   d.kind == kindNetwork || slices.Contains(networkTypes, m.fstype),
-		SoftMount: hasOption(m.superOptions, "soft"),
+		ReadOnly:  d.readOnly() || slices.Contains(readOnlyTypes, m.FSType),
+		Network:   d.kind == kindNetwork || slices.Contains(networkTypes, m.FSType),
+		SoftMount: hasOption(m.SuperOptions, "soft"),
 		NamedFile: d.namedFile,
 	}
 	r := a.checkIO(ctx, c, check)
@@ -133,7 +133,7 @@ func (a *Agent) blockDevice(x device, m mount) string {
 	if x.block && len(x.names) == 1 {
 		return filepath.Join("/dev", x.names[0])
 	}
-	link, err := os.Readlink(filepath.Join(a.Sys, "dev/block", m.dev))
+	link, err := os.Readlink(filepath.Join(a.Sys, "dev/block", m.Dev))
 	if err != nil {
 		return ""
 	}
@@ -169,7 +169,7 @@ func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 		dir := canonical(d.directory, here.mounts)
 		top, ok := here.mounts.covering(dir)
 		switch {
-		case !ok || top.point != dir:
+		case !ok || top.Point != dir:
 			return nil // unmounted
 		case watchedID == 0:
 			// It may have been hidden or replaced since the last monitor.
@@ -181,8 +181,8 @@ func (a *Agent) Wait(ctx context.Context, c *agents.Call) error {
 			if !x.matches(d, top) && !d.isOccupiedBy(top) {
 				return nil
 			}
-			watchedID = top.id
-		case top.id != watchedID:
+			watchedID = top.ID
+		case top.ID != watchedID:
 			return nil // hidden
 		}
 		if err := changes.wait(ctx); err != nil {

@@ -25,13 +25,13 @@ type view struct {
 // describe describes a mount's location for messages.
 func (v view) describe(m mount) string {
 	if v.pid == 0 {
-		return m.point
+		return m.Point
 	}
 	who := strconv.Itoa(v.pid)
 	if p, err := process.Read(v.pid); err == nil {
 		who += " (" + p.Command + ")"
 	}
-	return fmt.Sprintf("%s in the mount namespace of process %s", m.point, who)
+	return fmt.Sprintf("%s in the mount namespace of process %s", m.Point, who)
 }
 
 // ownView returns the calling thread's view. The daemon's main thread could be in another namespace.
@@ -85,7 +85,7 @@ func (a *Agent) views() ([]view, error) {
 		seen[name+root] = true
 		if root != "/" {
 			for i := range t {
-				t[i].point = strings.TrimSuffix(filepath.Join(root, t[i].point), "/")
+				t[i].Point = strings.TrimSuffix(filepath.Join(root, t[i].Point), "/")
 			}
 		}
 		views = append(views, view{name: name, pid: pid, mounts: t})
@@ -115,7 +115,7 @@ func (a *Agent) unmountIn(v view, m mount) error {
 		if err := unix.Setns(int(ns.Fd()), unix.CLONE_NEWNS); err != nil {
 			return diag.Errorf("enter %s: %w", v.name, err)
 		}
-		return unix.Unmount(m.point, unix.UMOUNT_NOFOLLOW)
+		return unix.Unmount(m.Point, unix.UMOUNT_NOFOLLOW)
 	})
 }
 

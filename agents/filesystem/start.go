@@ -118,7 +118,7 @@ func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x devic
 		return agents.Fail("start: %w", err)
 	}
 	if mounts := here.mounts.at(d.directory); len(mounts) > 0 {
-		d.mountID = mounts[len(mounts)-1].id
+		d.mountID = mounts[len(mounts)-1].ID
 		a.recordMountID(c, d.mountID)
 	}
 	if !x.block && filepath.IsAbs(x.path) && d.kind == kindStorage {

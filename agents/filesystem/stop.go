@@ -97,7 +97,7 @@ func (s *stopper) findMounts() (jobs []unmountJob, err error) {
 	for _, v := range s.views {
 		var roots []mount
 		for _, m := range v.mounts {
-			inScope := s.def.kind == kindStorage || m.point == s.def.directory // a device is unmounted everywhere
+			inScope := s.def.kind == kindStorage || m.Point == s.def.directory // a device is unmounted everywhere
 			isOurs := inScope && s.device.matches(s.def, m)
 			occupiesDirectory := v.pid == 0 && s.def.isOccupiedBy(m)
 			if isOurs || occupiesDirectory {
@@ -121,14 +121,14 @@ type unmountJob struct {
 
 // markParents adds the IDs of the mount's ancestors to tried.
 func (j unmountJob) markParents(tried map[int]bool) {
-	id := j.parent
+	id := j.Parent
 	for !tried[id] {
-		i := slices.IndexFunc(j.view.mounts, func(m mount) bool { return m.id == id && m.id != m.parent })
+		i := slices.IndexFunc(j.view.mounts, func(m mount) bool { return m.ID == id && m.ID != m.Parent })
 		if i < 0 {
 			return
 		}
 		tried[id] = true
-		id = j.view.mounts[i].parent
+		id = j.view.mounts[i].Parent
 	}
 }
 
@@ -145,12 +145,12 @@ func (s *stopper) unmount(ctx context.Context) (done bool, err error) {
 		if len(jobs) == 0 {
 			return s.checkReleased()
 		}
-		i := slices.IndexFunc(jobs, func(j unmountJob) bool { return !tried[j.id] })
+		i := slices.IndexFunc(jobs, func(j unmountJob) bool { return !tried[j.ID] })
 		if i < 0 {
 			return false, nil
 		}
 		j := jobs[i]
-		tried[j.id] = true
+		tried[j.ID] = true
 		if err := s.unmountOne(ctx, j); err != nil {
 			s.lastErr = err
 			j.markParents(tried) // they cannot be unmounted either
@@ -165,7 +165,7 @@ func (s *stopper) unmount(ctx context.Context) (done bool, err error) {
 
 // unmountOne unmounts one mount.
 func (s *stopper) unmountOne(ctx context.Context, j unmountJob) error {
-	if top, ok := j.view.mounts.covering(j.point); ok && top.id != j.id {
+	if top, ok := j.view.mounts.covering(j.Point); ok && top.ID != j.ID {
 		return diag.Errorf("%s is hidden by %s, which has to be unmounted first", diag.Own(j.view.describe(j.mount)), top.show())
 	}
 	if j.view.pid != 0 {
@@ -190,12 +190,12 @@ func (s *stopper) unmountOne(ctx context.Context, j unmountJob) error {
 	if s.def.kind == kindNetwork && time.Since(s.started) >= s.def.stopWait {
 		args = append(args, "-f") // abort pending requests
 	}
-	out, err := s.call.Runner.Run(ctx, process.Command{Path: umount, Args: append(args, j.point)})
+	out, err := s.call.Runner.Run(ctx, process.Command{Path: umount, Args: append(args, j.Point)})
 	if err != nil {
-		return diag.Errorf("umount %s: %w", j.point, err)
+		return diag.Errorf("umount %s: %w", j.Point, err)
 	}
 	if out.Exit != 0 {
-		return diag.Errorf("umount %s: exit code %d: %s", j.point, out.Exit, out.Tail())
+		return diag.Errorf("umount %s: exit code %d: %s", j.Point, out.Exit, out.Tail())
 	}
 	return nil
 }
@@ -226,13 +226,13 @@ func (s *stopper) findHolders() ([]holder, error) {
 	}
 	for _, v := range s.views {
 		for _, m := range v.mounts {
-			scan.known[m.id] = true
+			scan.known[m.ID] = true
 		}
 	}
 	for _, m := range s.remaining {
-		scan.mountIDs[m.id] = true
-		scan.mountDevs[m.dev] = true
-		scan.points = append(scan.points, m.point)
+		scan.mountIDs[m.ID] = true
+		scan.mountDevs[m.Dev] = true
+		scan.points = append(scan.points, m.Point)
 	}
 	if s.def.kind == kindStorage {
 		for _, dev := range s.device.devs {
@@ -312,7 +312,7 @@ func (s *stopper) failure(ctx context.Context, err error) agents.Report {
 	}
 	points := make([]string, len(s.remaining))
 	for i, m := range s.remaining {
-		points[i] = m.point
+		points[i] = m.Point
 	}
 	if len(points) == 0 {
 		points = []string{s.def.directory}

@@ -19,6 +19,7 @@ import (
 	"haven/agents/agentstest"
 	"haven/config"
 	"haven/internal/exports"
+	"haven/internal/mountinfo"
 	"haven/internal/process"
 	"haven/test/machine"
 )
@@ -153,14 +154,14 @@ func TestServerOfAnotherGroupIsLeftAlone(t *testing.T) {
 
 func TestVerify(t *testing.T) {
 	for _, c := range []struct{ words, mounts, want string }{
-		{"nfs::/srv/a::*::no_root_squash 10.0.0.1", "nas:/ /home nfs rw,vers=3,nolock 0 0", ""},
+		{"nfs::/srv/a::*::no_root_squash 10.0.0.1", "50 22 0:50 / /home rw - nfs nas:/ rw,vers=3,nolock", ""},
 		{"nfs::/srv/a::*", "", "no virtual IP follows"},
 		{"nfs::/srv/a::*::async 10.0.0.1", "", "can lose acknowledged writes"},
 		{"nfs::/srv::*::no_root_squash 10.0.0.1", "", "export a subdirectory"},
-		{"nfs::/srv::* 10.0.0.1", "nas:/ /home nfs rw,vers=3 0 0", "mounts /home with NFS 3"},
+		{"nfs::/srv::* 10.0.0.1", "50 22 0:50 / /home rw - nfs nas:/ rw,vers=3", "mounts /home with NFS 3"},
 	} {
 		a := newAgent(t)
-		write(t, a.path("/proc/self/mounts"), c.mounts)
+		write(t, a.path(mountinfo.Self), c.mounts)
 		g, _ := config.NewGroup("nfs", "n1 Filesystem::/dev/sdb::/srv "+c.words, 1, nil, nil)
 		got := strings.Join(agentstest.Warnings(t, a, nil, &g, 1), "\n")
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {

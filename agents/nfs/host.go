@@ -16,6 +16,7 @@ import (
 	"haven/internal/atomicfile"
 	"haven/internal/diag"
 	"haven/internal/exports"
+	"haven/internal/mountinfo"
 	"haven/internal/process"
 	"haven/problem"
 )
@@ -249,15 +250,12 @@ func wantsVersion3(ctx context.Context, c *agents.Call) bool {
 // checkClientMounts returns an error if this node is an NFS 3 client with locking. Its lockd then keeps
 // running, and begins no grace period when the server starts.
 func (a *Agent) checkClientMounts() error {
-	for line := range strings.Lines(a.read("/proc/self/mounts")) {
-		fields := strings.Fields(line)
-		if len(fields) < 4 || fields[2] != "nfs" {
-			continue
-		}
-		options := strings.Split(fields[3], ",")
-		if slices.Contains(options, "vers=3") && !slices.Contains(options, "nolock") {
+	mounts, _ := mountinfo.Read(a.path(mountinfo.Self)) // without the table there is nothing to warn of
+	for _, m := range mounts {
+		options := strings.Split(m.SuperOptions, ",")
+		if m.FSType == "nfs" && slices.Contains(options, "vers=3") && !slices.Contains(options, "nolock") {
 			return diag.Errorf("this node mounts %s with NFS 3, so NFS 3 clients lose their locks in a failover to it: "+
-				"mount it with vers=4 or nolock", fields[1])
+				"mount it with vers=4 or nolock", m.Point)
 		}
 	}
 	return nil
