@@ -32,6 +32,7 @@ type Group struct {
 	Hooks        GroupHooks `json:"hooks,omitzero"`
 	Apart        []Apart    `json:"apart,omitempty"` // groups that it does not share a node with, as this group names them
 	After        []string   `json:"after,omitempty"` // groups that must run, on whatever node, while it does
+	Files        []string   `json:"files,omitempty"` // paths that must be the same on its nodes; after "!", patterns of those that need not
 	Text         string     `json:"text"`            // the line as written, for messages
 
 	// MoveByWeight moves the running group to a node whose failing checks weigh less, also without AutoFailback.

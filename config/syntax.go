@@ -44,6 +44,7 @@ type Description struct {
 	MountPoint string       // the clean directory on which it mounts a file system
 	Command    string       // the operator's command line that it runs
 	Ports      []int        // the ports that the definition tells it to listen on
+	Unit       string       // the systemd unit that it manages, if the definition names one
 	Loopback   []netip.Addr // the addresses that it puts on lo of the nodes where the group does not run
 	// Database is true for the primary role of a replicated database. It is known before Resource.Replication.
 	Database bool

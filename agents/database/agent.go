@@ -114,7 +114,13 @@ func (a *Agent) Metadata(r config.Resource) agents.Metadata {
 
 // Syntax marks the resource as a database for validation.
 func (*Agent) Syntax() config.Syntax {
-	return config.Syntax{Describe: func(*config.Resource) config.Description { return config.Description{Database: true} }}
+	return config.Syntax{Describe: func(r *config.Resource) config.Description {
+		unit := r.Params["unit"]
+		if unit == "" && len(r.Args) > 0 {
+			unit = r.Args[0]
+		}
+		return config.Description{Database: true, Unit: unit}
+	}}
 }
 
 // definition is a parsed and validated resource.

@@ -83,12 +83,28 @@ var groupKeys = section[config.Group]{
 	rangeKey("preference", func(g *config.Group) *int { return &g.Preference }, 0, config.MaxNeedWeight),
 	valueKey("apart", func(g *config.Group) *[]config.Apart { return &g.Apart }, table.apart, formatApart),
 	listKey("after", func(g *config.Group) *[]string { return &g.After }, table.after),
+	filesKey(),
 	boolKey("move_by_weight", func(g *config.Group) *bool { return &g.MoveByWeight }),
 	// table.reads turns this shorthand into the keys above.
 	custom[config.Group]{name: "reads", format: func(*config.Group) string { return "" }},
 	valueKey("split_brain", func(g *config.Group) *bool { return &g.SplitBrain }, table.accepted, formatAccepted),
 	valueKey("hooks", func(g *config.Group) *config.GroupHooks { return &g.Hooks }, table.groupHooks, formatGroupHooks).
 		comparedBy(diffGroupHooks),
+}
+
+// filesKey is a group's files.
+func filesKey() field[config.Group, []string] {
+	const example = `use files = ["/etc/shop", "!/etc/shop/*.local"]`
+	f := listKey("files", func(g *config.Group) *[]string { return &g.Files }, stringList(example))
+	f.invalid = func(entries []string) (problem, fix string) {
+		for _, entry := range entries {
+			if fault := config.CheckFilesEntry(entry); fault != "" {
+				return "is invalid: " + tomltext.Quote(entry) + " " + fault, example
+			}
+		}
+		return "", ""
+	}
+	return f
 }
 
 // groupHookKeys is a group's hooks.

@@ -20,7 +20,7 @@ const root = "../.."
 
 // layers lists the top folders of the product from the bottom. Each imports only those before it.
 var layers = []string{
-	"internal", "problem", "config", "cluster", "checks", "director", "agents", "fencing", "membership", "resources",
+	"internal", "problem", "config", "servicefiles", "cluster", "checks", "director", "agents", "fencing", "membership", "resources",
 	"control", "convert", "cmd",
 }
 

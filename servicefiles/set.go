@@ -1,0 +1,132 @@
+// Package servicefiles finds the files that must be the same on all nodes of a group, compares them, and replaces them
+// with those of another node. No decision to start or stop a group reads any of this.
+package servicefiles
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"haven/config"
+	"haven/config/services"
+)
+
+// maxEntries limits the files and directories of a set, because they are examined every few seconds.
+const maxEntries = 5000
+
+// leftovers matches the names that editors, package managers and an interrupted copy leave behind.
+var leftovers = []string{
+	"*~", "#*#", ".#*", ".*.sw?", "*.bak", "*.dpkg-*", "*.ucf-*", "*.rpmnew", "*.rpmsave", "*.rpmorig", ".git", ".haven-*",
+}
+
+// Set says which files belong to a group. It depends on the configuration alone, and so is the same on all nodes.
+type Set struct {
+	Listed   []string // the paths in the group's key files
+	Defaults []string // the paths of its well-known services
+	// Local has the patterns of what is specific to a node. One without a slash matches a name in any directory.
+	Local []string
+	// Storage has the mount points of all groups. Their files move with a group, and are absent on its standbys.
+	Storage []string
+}
+
+// Of returns the set of a group of c.
+func Of(c *config.Cluster, g *config.Group) Set {
+	var s Set
+	if !slices.Contains(g.Files, config.NoDefaultFiles) {
+		for i := range g.Resources {
+			files := services.FilesOf(&g.Resources[i])
+			s.Defaults = append(s.Defaults, files.Paths...)
+			s.Local = append(s.Local, files.Local...)
+		}
+	}
+	for _, entry := range g.Files {
+		if pattern, excludes := strings.CutPrefix(entry, "!"); !excludes {
+			s.Listed = append(s.Listed, entry)
+		} else if entry != config.NoDefaultFiles {
+			s.Local = append(s.Local, pattern)
+		}
+	}
+	if len(s.Paths()) > 0 {
+		s.Storage = mountPoints(c)
+	}
+	return s
+}
+
+func mountPoints(c *config.Cluster) (dirs []string) {
+	for _, g := range c.Groups {
+		for i := range g.Resources {
+			if dir := g.Resources[i].MountPoint(); dir != "" {
+				dirs = append(dirs, dir)
+			}
+		}
+	}
+	return dirs
+}
+
+// Paths returns the files and directories of the set, sorted. They need not exist.
+func (s Set) Paths() []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Listed, s.Defaults))))
+}
+
+// matches reports whether a path matches one of the patterns.
+func matches(patterns []string, name string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		subject := name
+		if !strings.Contains(pattern, "/") {
+			subject = path.Base(name)
+		}
+		ok, _ := path.Match(pattern, subject) // the configuration has valid patterns
+		return ok
+	})
+}
+
+func (s Set) isOnStorage(name string) bool {
+	return slices.ContainsFunc(s.Storage, func(dir string) bool { return config.IsWithin(name, dir) })
+}
+
+// Stamp returns a value that changes when a file of the set changes on this node, also one that is specific to the
+// node, or that a symbolic link points to. It includes the paths in more. It reads no file, and so tells nothing about
+// contents. It may hang on an unresponsive file system.
+func (s Set) Stamp(more ...string) string {
+	sum := sha256.New()
+	entries := 0
+	visit := func(name string, _ fs.DirEntry, err error) error {
+		entries++
+		if entries > maxEntries {
+			return fs.SkipAll
+		}
+		info, _ := os.Lstat(name)
+		isSkipped := err != nil || info == nil || s.isOnStorage(name) || matches(leftovers, name)
+		if isSkipped && info != nil && info.IsDir() {
+			return fs.SkipDir
+		}
+		if !isSkipped {
+			fmt.Fprintf(sum, "%q %s\n", name, s.stampOf(name))
+		}
+		return nil
+	}
+	for _, root := range append(s.Paths(), more...) {
+		_ = filepath.WalkDir(root, visit) // visit returns no error
+	}
+	return fmt.Sprintf("%x", sum.Sum(nil)[:16])
+}
+
+// stampOf describes the file that a path leads to.
+func (s Set) stampOf(name string) string {
+	resolved, err := filepath.EvalSymlinks(name)
+	var st unix.Stat_t
+	if err != nil || s.isOnStorage(resolved) || unix.Stat(resolved, &st) != nil {
+		return ""
+	}
+	if st.Mode&unix.S_IFMT != unix.S_IFREG { // the times of a directory change with its leftovers
+		return fmt.Sprint(resolved, st.Mode, st.Uid, st.Gid)
+	}
+	return fmt.Sprint(resolved, st.Size, st.Ctim)
+}
