@@ -229,6 +229,9 @@ type Metadata struct {
 	Singleton string
 	// FaultsFollow is true if moving the group does not help a degraded resource, as with a full file system.
 	FaultsFollow bool
+	// Rehearsable is true if the resource can be started in a sandbox, which has the node's files and addresses, but no
+	// network, no devices and no privileges in the kernel. It is ignored for storage.
+	Rehearsable bool
 	// Details is the command that explains a degraded resource, if there is one.
 	Details string
 }

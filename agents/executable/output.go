@@ -22,6 +22,9 @@ func metadata(a agents.Agent) string {
 	if m.Exclusive {
 		extensions += " storage"
 	}
+	if !m.Rehearsable && !m.Exclusive {
+		extensions += " no-rehearsal"
+	}
 	if _, ok := a.(agents.Replicated); ok {
 		extensions += " copy-state"
 	}

@@ -51,6 +51,7 @@ func (a *Agent) Metadata(config.Resource) agents.Metadata {
 	known, err := a.tree.Metadata(context.Background(), a.Provider, a.Type)
 	m.Exclusive = m.Exclusive || known.declares(extStorage)
 	m.Replicated = known.declares(extCopyState)
+	m.Rehearsable = !known.declares(extNoRehearsal) && !agents.IsNFSServer(a.Type)
 	if err == nil {
 		if known.Summary != "" {
 			m.Summary = known.Summary

@@ -19,12 +19,13 @@ var _ agents.Replicated = (*Agent)(nil)
 
 // The extensions that an agent can declare in its meta-data. The last two are actions.
 const (
-	extStorage   = "storage"
-	extDiagnose  = "diagnose"
-	extCopyState = "copy-state"
+	extStorage     = "storage"
+	extNoRehearsal = "no-rehearsal"
+	extDiagnose    = "diagnose"
+	extCopyState   = "copy-state"
 )
 
-var extensions = []string{extStorage, extDiagnose, extCopyState}
+var extensions = []string{extStorage, extNoRehearsal, extDiagnose, extCopyState}
 
 const (
 	queryTimeout = 5 * time.Second // of the actions diagnose and copy-state

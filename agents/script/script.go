@@ -45,12 +45,13 @@ func (s *Scripts) New(path string, kind agents.Kind) agents.Agent {
 func (a *Agent) Metadata(config.Resource) agents.Metadata {
 	name := filepath.Base(a.Path)
 	m := agents.Metadata{
-		Name:      name,
-		Summary:   "heartbeat script " + a.Path,
-		Usage:     name + "[::argument…]",
-		Params:    []agents.Param{{Name: "argument", Doc: "passed to the script in order, before start, stop or status"}},
-		Timing:    agents.ScriptTiming,
-		Exclusive: agents.IsStorage(name),
+		Name:        name,
+		Summary:     "heartbeat script " + a.Path,
+		Usage:       name + "[::argument…]",
+		Rehearsable: !agents.IsNFSServer(name),
+		Params:      []agents.Param{{Name: "argument", Doc: "passed to the script in order, before start, stop or status"}},
+		Timing:      agents.ScriptTiming,
+		Exclusive:   agents.IsStorage(name),
 	}
 	if a.Kind == agents.LSB {
 		m.Summary = "LSB init script " + a.Path

@@ -43,11 +43,12 @@ var (
 // Metadata describes the unit without querying systemd.
 func (a *Agent) Metadata(config.Resource) agents.Metadata {
 	return agents.Metadata{
-		Name:      a.unit,
-		Summary:   "systemd unit " + a.unit,
-		Usage:     "systemd:" + a.unit,
-		Timing:    agents.ScriptTiming,
-		Exclusive: agents.IsStorage(a.unit),
+		Name:        a.unit,
+		Summary:     "systemd unit " + a.unit,
+		Usage:       "systemd:" + a.unit,
+		Rehearsable: !agents.IsNFSServer(a.unit),
+		Timing:      agents.ScriptTiming,
+		Exclusive:   agents.IsStorage(a.unit),
 	}
 }
 

@@ -11,12 +11,14 @@ import (
 	"os/signal"
 	"syscall"
 
+	"haven/agents"
 	"haven/agents/standard"
 	"haven/cmd/havend/daemon"
 	"haven/cmd/havend/logging"
 	"haven/cmd/havend/realtime"
 	"haven/cmd/havend/startup"
 	"haven/problem"
+	"haven/rehearsal"
 	"haven/resources"
 )
 
@@ -35,6 +37,9 @@ func main() {
 func run(args []string) int {
 	if len(args) == 2 && args[0] == daemon.DatabaseJobCommand {
 		return runDatabaseJob(args[1])
+	}
+	if len(args) == 2 && args[0] == rehearsal.Command {
+		return runRehearsal(args[1])
 	}
 	s, code := parse(args)
 	if s == nil {
@@ -82,4 +87,15 @@ func runDatabaseJob(file string) int {
 		return exitError
 	}
 	return exitOK
+}
+
+// runRehearsal runs a stage of a rehearsal's sandbox, and returns the exit code.
+func runRehearsal(stage string) int {
+	return rehearsal.Main(stage, rehearsal.Node{
+		Agents: func(p rehearsal.Plan, runDir string) *agents.Registry {
+			source := standard.Source{Heartbeat: p.HeartbeatDir, RunDir: runDir, Programs: resources.Programs{Purpose: "meta-data"}}
+			return source.Agents(p.Node, false).Registry
+		},
+		CheckTypes: daemon.NodeChecks(),
+	})
 }

@@ -39,6 +39,7 @@ var lineBudgets = map[string]int{
 	"internal":   4_350,
 	"membership": 7_950,
 	"problem":    400,
+	"rehearsal":  1_800,
 	"resources":  4_950,
 }
 

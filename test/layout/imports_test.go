@@ -21,7 +21,7 @@ const root = "../.."
 // layers lists the top folders of the product from the bottom. Each imports only those before it.
 var layers = []string{
 	"internal", "problem", "config", "servicefiles", "cluster", "checks", "director", "agents", "fencing", "membership", "resources",
-	"control", "convert", "cmd",
+	"rehearsal", "control", "convert", "cmd",
 }
 
 // sourceFile is a Go file of the product that is no test.

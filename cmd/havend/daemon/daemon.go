@@ -179,7 +179,7 @@ func newDaemon(s *startup.Settings, log *slog.Logger) (d *daemon, err error) {
 		options.Detach = units.Scope
 		options.Script = units.Script
 	}
-	options.CheckTypes = nodeChecks()
+	options.CheckTypes = NodeChecks()
 	d.manager = resources.New(options)
 	d.attachDatabases()
 	d.makeServices()

@@ -26,7 +26,7 @@ func (d *daemon) runNeeds(ctx context.Context) {
 	}, d.view)
 }
 
-// nodeChecks returns the types of checks that inspect this node.
-func nodeChecks() map[config.CheckType]checks.Constructor {
+// NodeChecks returns the types of checks that inspect this node.
+func NodeChecks() map[config.CheckType]checks.Constructor {
 	return needs.NodeTypes(new(systemd.Units).Active)
 }

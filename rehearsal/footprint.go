@@ -1,0 +1,127 @@
+package rehearsal
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"haven/internal/process"
+	"haven/problem"
+)
+
+// Footprint is what a group has used in its rehearsal. It was observed, so it needs no knowledge of the services. Its
+// methods look at the node as it is now. They are cheap, but may block on a disk that hangs.
+type Footprint struct {
+	Read    []string `json:"read,omitempty"`    // files and directories: programs, libraries, units, configuration
+	Written []string `json:"written,omitempty"` // files, and directories in which files were created
+	Ports   []Port   `json:"ports,omitempty"`
+}
+
+// volatileDirs have the state of running programs, which says nothing about the next start.
+var volatileDirs = []string{"/run", "/tmp", "/var/tmp", "/var/log/journal", "/dev"}
+
+// configurationDirs are those in which a new file may change a service.
+var configurationDirs = []string{"/etc", "/usr", "/opt"}
+
+func isBelow(path string, dirs []string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return strings.HasPrefix(path, dir+"/") })
+}
+
+// setPaths keeps those paths from the sandbox that exist on the node. A new file counts as the directory that would get it.
+func (f *Footprint) setPaths(opened, written []string) {
+	for _, path := range written {
+		for !exists(path) && path != filepath.Dir(path) {
+			path = filepath.Dir(path)
+		}
+		f.Written = append(f.Written, path)
+	}
+	slices.Sort(f.Written)
+	f.Written = slices.Compact(f.Written)
+
+	for _, path := range opened {
+		if !slices.Contains(written, path) && !isBelow(path, volatileDirs) && exists(path) {
+			f.Read = append(f.Read, path)
+		}
+	}
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// Stamp returns a digest that changes when a file that was read is changed or removed, when a directory of configuration gains
+// or loses an entry, or when any of the paths or the directories above them gets another owner or mode. It reads no content.
+func (f Footprint) Stamp() string {
+	read := map[string]bool{}
+	for _, path := range slices.Concat(f.Written, f.Read) {
+		for dir := path; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+			read[dir] = false
+		}
+	}
+	for _, path := range f.Read {
+		read[path] = true
+	}
+
+	digest := sha256.New()
+	for _, path := range slices.Sorted(maps.Keys(read)) {
+		var stat unix.Stat_t
+		if isBelow(path, volatileDirs) || unix.Lstat(path, &stat) != nil {
+			continue
+		}
+		fmt.Fprintln(digest, path, stat.Mode, stat.Uid, stat.Gid)
+		contentMatters := read[path]
+		if stat.Mode&unix.S_IFMT == unix.S_IFDIR {
+			contentMatters = isBelow(path, configurationDirs)
+		}
+		if contentMatters {
+			fmt.Fprintln(digest, stat.Size, stat.Mtim.Nano(), stat.Ctim.Nano())
+		}
+	}
+	return hex.EncodeToString(digest.Sum(nil)[:16])
+}
+
+// Obstacles returns what would keep the group from starting on the node, although its sandbox has not shown it: a port that is
+// taken, or a file system that takes no writes. It is only meaningful while the group is not active on the node.
+func (f Footprint) Obstacles(group string) []problem.Problem {
+	return slices.Concat(takenPorts(group, f.Ports), unwritable(group, f.Written))
+}
+
+var unwritableCode = problem.Declare("standby-disk-unwritable", problem.Kind{
+	Meaning:           "A file system that a group has written to in its rehearsal is full or read-only on a standby.",
+	EndangersFailover: true,
+})
+
+// minFreeSpace is what a service is assumed to need for its PID file, lock files and first log lines.
+const minFreeSpace = 256 << 10
+
+// unwritable returns a problem for the first path whose file system takes no writes.
+func unwritable(group string, paths []string) []problem.Problem {
+	for _, path := range paths {
+		var fs unix.Statfs_t
+		if unix.Statfs(path, &fs) != nil {
+			continue
+		}
+		p := problem.Problem{Code: unwritableCode, Subject: problem.Subject{Group: group}, Level: problem.Warn}
+		switch {
+		case fs.Flags&unix.ST_RDONLY != 0:
+			p.Headline = "a file system that group " + group + " writes to is read-only"
+			p.Fix = "to see its mount, run there: findmnt --target " + process.Quote(path)
+		case fs.Blocks > 0 && fs.Bavail*uint64(fs.Bsize) < minFreeSpace, fs.Files > 0 && fs.Ffree == 0:
+			p.Headline = "a file system that group " + group + " writes to is full"
+			p.Fix = "free space or inodes; to see them, run there: df --output " + process.Quote(path)
+		default:
+			continue
+		}
+		p.Cause = "in its rehearsal it has written to " + path
+		return []problem.Problem{p}
+	}
+	return nil
+}

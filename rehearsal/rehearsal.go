@@ -1,0 +1,184 @@
+// Package rehearsal tries whether a group starts on this node, without any effect on the node or the network. It starts
+// the group with its real agents in a sandbox, runs its health checks, and stops it again.
+//
+// A rehearsal only informs: no decision of the cluster reads its result. docs/internals/rehearsal.md has the design.
+package rehearsal
+
+import (
+	"context"
+	"encoding/json"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"haven/agents"
+	"haven/cluster/api"
+	"haven/config"
+	"haven/problem"
+	"haven/rehearsal/sandbox"
+)
+
+const (
+	setupTime = time.Minute      // for the sandbox itself
+	maxTime   = 10 * time.Minute // of a rehearsal, whatever the timeouts of its resources
+)
+
+// Plan is what one rehearsal does. It can be encoded as JSON.
+type Plan struct {
+	Node         string
+	HeartbeatDir string // where the node has Heartbeat's files; empty if it does not run from them
+	Group        string
+	Resources    []config.Resource // those that can be rehearsed, in start order
+	Omitted      []Omission
+
+	// The sandbox hides what any group may have started, so that it looks the same on a standby and on the owner.
+	MountPoints []string
+	VirtualIPs  []netip.Addr
+}
+
+// Omission names a resource that cannot be rehearsed. It never counts as passed.
+type Omission struct {
+	Resource string `json:"resource"`
+	Reason   string `json:"reason"` // a short clause, such as "its data is not on the standby"
+}
+
+// NewPlan returns the plan for a group of c. It may read the node's agents, but changes nothing.
+func NewPlan(c *config.Cluster, g *config.Group, reg *agents.Registry, node, heartbeatDir string) Plan {
+	p := Plan{Node: node, HeartbeatDir: heartbeatDir, Group: g.Name}
+	p.Resources, p.Omitted = divide(g, reg)
+	for i := range c.Groups {
+		other := &c.Groups[i]
+		p.VirtualIPs = append(p.VirtualIPs, other.Addresses()...)
+		for _, r := range other.Resources {
+			if dir := r.MountPoint(); dir != "" {
+				p.MountPoints = append(p.MountPoints, dir)
+			}
+		}
+	}
+	return p
+}
+
+// HasService reports whether a rehearsal of the group would start more than virtual IPs, routes and the like, whose agents
+// know beforehand whether they can start.
+func HasService(g *config.Group, reg *agents.Registry) bool {
+	rehearsed, _ := divide(g, reg)
+	return slices.ContainsFunc(rehearsed, func(r config.Resource) bool { return r.Provides != config.ProvidesNothing })
+}
+
+// Omitted returns the resources that a rehearsal of the group leaves out.
+func Omitted(g *config.Group, reg *agents.Registry) []Omission {
+	_, omitted := divide(g, reg)
+	return omitted
+}
+
+// divide returns the resources of a group that can be rehearsed, and the others.
+//
+// A service after a mount is tried without its data, which still finds a missing user or program. That is not possible after
+// storage that has no known mount point: the owner's sandbox would show its data, and so be no control.
+func divide(g *config.Group, reg *agents.Registry) (rehearsed []config.Resource, omitted []Omission) {
+	storage := "" // the last one, unless a mount point is known
+	for _, r := range g.Resources {
+		reason := ""
+		switch {
+		case r.MountPoint() != "":
+			reason = reasonData
+			storage = ""
+		case r.Exclusive || r.Replicated:
+			reason = reasonData
+			storage = r.Name
+		case !isRehearsable(r, reg):
+			reason = "it acts on the kernel or on other machines"
+		case storage != "" && r.Provides != config.ProvidesNothing:
+			reason = "it needs the data of " + storage
+		}
+
+		if reason == "" {
+			rehearsed = append(rehearsed, r)
+		} else {
+			omitted = append(omitted, Omission{Resource: r.Name, Reason: reason})
+		}
+	}
+	return rehearsed, omitted
+}
+
+const reasonData = "its data is not on the standby"
+
+// isRehearsable returns what the resource's agent declares. An agent that is missing makes the rehearsal fail, as it would a start.
+func isRehearsable(r config.Resource, reg *agents.Registry) bool {
+	found, err := reg.Find(r.Agent)
+	return err != nil || found.Agent.Metadata(r).Rehearsable
+}
+
+// Result is the verdict of a rehearsal. It can be encoded as JSON.
+type Result struct {
+	Omitted []Omission    `json:"omitted,omitempty"`
+	Failure *Failure      `json:"failure,omitempty"` // nil if all others have started, passed their checks, and stopped
+	Took    time.Duration `json:"took"`              // the start, until the last check had passed or the failure
+	// TriedNetwork is true if something has tried to reach another machine or a name server. A failure may be due to that.
+	TriedNetwork bool      `json:"tried_network,omitempty"`
+	Footprint    Footprint `json:"footprint,omitzero"`
+}
+
+// Failure is the first operation of a rehearsal that has failed.
+type Failure struct {
+	Resource string         `json:"resource"`
+	Action   api.Action     `json:"action"`           // api.Start, api.Monitor or api.Stop
+	Cause    string         `json:"cause"`            // in Haven's words
+	Output   problem.Output `json:"output,omitempty"` // the service's own error, which may have a secret
+}
+
+// Run rehearses the plan. It needs root, and a program that calls [Main]. It takes a few seconds, and at most ten minutes.
+// When ctx ends, the sandbox is killed at once.
+//
+// An error is no verdict on the node: there is no sandbox here, the group has exceeded its limits, or ctx has ended. It is
+// safe for concurrent use.
+func Run(ctx context.Context, p Plan) (Result, error) {
+	input, err := json.Marshal(p)
+	if err != nil {
+		return Result{}, err
+	}
+	timeout := setupTime
+	for _, r := range p.Resources {
+		timeout += r.StartTimeout + r.MonitorTimeout + r.StopTimeout
+	}
+
+	outcome, err := sandbox.Run(ctx, sandbox.Options{
+		Input:           input,
+		HiddenMounts:    resolveLinks(p.MountPoints),
+		HiddenAddresses: p.VirtualIPs,
+		Timeout:         min(timeout, maxTime),
+	})
+	if err != nil {
+		return Result{}, err
+	}
+	var r Result
+	if err := json.Unmarshal(outcome.Output, &r); err != nil {
+		return Result{}, err
+	}
+	r.Omitted = p.Omitted
+	r.Footprint.setPaths(outcome.Opened, outcome.Written)
+	return r, nil
+}
+
+// resolveLinks returns mount points as the kernel lists them. It does not look into them, because a mount may hang.
+func resolveLinks(points []string) (resolved []string) {
+	for _, point := range points {
+		if target, err := os.Readlink(point); err == nil {
+			point = resolveAgainst(filepath.Dir(point), target)
+		}
+		if parent, err := filepath.EvalSymlinks(filepath.Dir(point)); err == nil {
+			point = filepath.Join(parent, filepath.Base(point))
+		}
+		resolved = append(resolved, point)
+	}
+	return resolved
+}
+
+func resolveAgainst(dir, path string) string {
+	if filepath.IsAbs(path) {
+		return filepath.Clean(path)
+	}
+	return filepath.Join(dir, path)
+}

@@ -1,0 +1,147 @@
+package sandbox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	sd "github.com/coreos/go-systemd/v22/dbus"
+	"github.com/godbus/dbus/v5"
+	"golang.org/x/sys/unix"
+
+	"haven/internal/mountinfo"
+	"haven/internal/process"
+)
+
+const (
+	maxMemory      = 4 << 30 // bytes
+	maxTasks       = 4096
+	weight         = 20 // for processors and disks; a service has 100
+	memoryInterval = 20 * time.Millisecond
+	scopeTimeout   = 10 * time.Second
+)
+
+// memoryLimit lets a sandbox take half of the memory that is available when it begins.
+type memoryLimit struct {
+	available, limit uint64 // bytes
+}
+
+func newMemoryLimit() (memoryLimit, error) {
+	available, err := availableMemory()
+	return memoryLimit{available: available, limit: min(available/2, maxMemory)}, err
+}
+
+// watch returns an error when the machine has lost that much memory, or nil when ctx ends. The limit of a control group
+// is not enough: a machine may lack systemd or the memory controller, and its own services may want the memory back.
+func (m memoryLimit) watch(ctx context.Context) error {
+	for process.Pause(ctx, memoryInterval) == nil {
+		available, err := availableMemory()
+		if err != nil {
+			return err
+		}
+		if available+m.limit < m.available {
+			return fmt.Errorf("the sandbox has reached its memory limit of %d MiB", m.limit>>20)
+		}
+	}
+	return nil
+}
+
+// availableMemory returns MemAvailable of proc_meminfo(5), in bytes.
+func availableMemory() (uint64, error) {
+	text, err := os.ReadFile("/proc/meminfo")
+	if err != nil {
+		return 0, err
+	}
+	_, rest, _ := strings.Cut(string(text), "MemAvailable:")
+	var kibibytes uint64
+	if _, err := fmt.Sscan(rest, &kibibytes); err != nil {
+		return 0, fmt.Errorf("read MemAvailable in /proc/meminfo: %w", err)
+	}
+	return kibibytes << 10, nil
+}
+
+// confine takes the caller's privileges in scheduling from a process group that has not begun its work. With systemd, it
+// moves the process into a scope with limits, and returns the scope's name.
+func confine(ctx context.Context, pid int, memory uint64, timeout time.Duration) (scope string, err error) {
+	_ = unix.Setpriority(unix.PRIO_PGRP, pid, 0) // fails only if the caller is nicer than that
+	if err := os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", pid), []byte("1000"), 0); err != nil {
+		return "", fmt.Errorf("make the sandbox the OOM killer's first choice: %w", err)
+	}
+	if _, err := os.Stat("/run/systemd/system"); err != nil {
+		return "", nil // see sd_booted(3)
+	}
+
+	scope = "haven-rehearsal-" + strconv.Itoa(pid) + ".scope"
+	property := func(name string, value any) sd.Property {
+		return sd.Property{Name: name, Value: dbus.MakeVariant(value)}
+	}
+	err = startScope(ctx, scope, []sd.Property{
+		sd.PropDescription("Haven: rehearsal"),
+		sd.PropPids(uint32(pid)),
+		property("Delegate", true),
+		property("MemoryMax", memory),
+		property("MemorySwapMax", uint64(0)),
+		property("TasksMax", uint64(maxTasks)),
+		property("CPUWeight", uint64(weight)),
+		property("IOWeight", uint64(weight)),
+		property("RuntimeMaxUSec", uint64((timeout + scopeTimeout).Microseconds())),
+		property("KillSignal", int32(unix.SIGKILL)),
+		property("CollectMode", "inactive-or-failed"),
+	})
+	if err != nil {
+		return "", fmt.Errorf("start the systemd scope of a sandbox: %w", err)
+	}
+	return scope, nil
+}
+
+func startScope(ctx context.Context, name string, properties []sd.Property) error {
+	ctx, cancel := context.WithTimeout(ctx, scopeTimeout)
+	defer cancel()
+	conn, err := sd.NewWithContext(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+
+	done := make(chan string, 1)
+	if _, err := conn.StartTransientUnitContext(ctx, name, "fail", properties, done); err != nil {
+		return err
+	}
+	select {
+	case result := <-done:
+		if result != "done" {
+			return errors.New(result)
+		}
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// newCgroup makes the control group that the sandbox's systemd manages. It is below the scope's, so that nothing inside
+// can raise the limits, and systemd removes it with the scope.
+func newCgroup(scope string, mounts []mountinfo.Mount) (*os.File, error) {
+	text, err := os.ReadFile("/proc/self/cgroup")
+	if err != nil {
+		return nil, err
+	}
+	_, rest, _ := strings.Cut("\n"+string(text), "\n0::")
+	own, _, _ := strings.Cut(rest, "\n")
+
+	for _, m := range mounts {
+		if m.FSType != "cgroup2" || filepath.Base(own) != scope {
+			continue
+		}
+		dir := filepath.Join(m.Point, strings.TrimPrefix(own, m.Root), "sandbox")
+		if err := os.Mkdir(dir, 0o755); err != nil {
+			return nil, fmt.Errorf("make the control group of a sandbox: %w", err)
+		}
+		return os.Open(dir)
+	}
+	return nil, errors.New("a sandbox needs control groups of version 2, which this machine's systemd does not use")
+}

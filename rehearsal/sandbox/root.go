@@ -1,0 +1,192 @@
+package sandbox
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"haven/internal/mountinfo"
+)
+
+const (
+	// staging is where the supervisor mounts the tmpfs that takes all writes. It covers a directory that every machine has
+	// and the sandbox does not show, so that nothing has to be created on the machine.
+	staging = "/dev/shm"
+	newRoot = staging + "/root"
+)
+
+// localTypes are the file systems that a sandbox shows beside the root. Reading any other could send packets, hang, or
+// reach into the kernel.
+var localTypes = []string{"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "bcachefs", "tmpfs", "squashfs", "erofs"}
+
+// devices are those in the sandbox's /dev.
+var devices = []string{"null", "zero", "full", "random", "urandom", "tty"}
+
+// visibleMounts returns the mounts that the sandbox shows, parents first.
+func visibleMounts(all []mountinfo.Mount, hidden []string) (visible []mountinfo.Mount) {
+	topmost := map[string]mountinfo.Mount{}
+	for _, m := range all {
+		topmost[m.Point] = m
+	}
+
+	hidden = append([]string{"/proc", "/sys", "/dev"}, hidden...)
+	for _, point := range slices.Sorted(maps.Keys(topmost)) {
+		m := topmost[point]
+		isAbove := func(dir string) bool { return point == dir || strings.HasPrefix(point, dir+"/") }
+		switch {
+		case point == "/":
+			visible = append(visible, m)
+		case slices.ContainsFunc(hidden, isAbove):
+		case slices.Contains(localTypes, m.FSType):
+			visible = append(visible, m)
+		default:
+			hidden = append(hidden, point)
+		}
+	}
+	return visible
+}
+
+// buildRoot mounts the sandbox's file systems below newRoot, and calls overlaid for each overlay. It returns the mount
+// points that are read-only on the machine.
+//
+// It must not write below newRoot by a path from the machine: until init has made that its root, an absolute symbolic
+// link there leads to the machine's files.
+func buildRoot(mounts []mountinfo.Mount, writeLimit uint64, overlaid func(dir string)) (readOnly []string, err error) {
+	if err := mount("tmpfs", staging, "tmpfs", 0, fmt.Sprintf("mode=755,size=%d", writeLimit)); err != nil {
+		return nil, err
+	}
+	if err := os.Mkdir(newRoot, 0o755); err != nil {
+		return nil, err
+	}
+
+	for i, m := range mounts {
+		isDir, err := copyMount(m, filepath.Join(staging, strconv.Itoa(i)))
+		if err != nil && m.Point == "/" {
+			return nil, fmt.Errorf("a sandbox needs an overlay of the root file system: %w", err)
+		}
+		if err != nil || !isDir {
+			continue // such as a mount that has just gone; a service that misses it fails on every node
+		}
+		overlaid(newRoot + m.Point)
+		if hasOption(m.Options, "ro") || hasOption(m.SuperOptions, "ro") {
+			readOnly = append(readOnly, m.Point)
+		}
+	}
+	return readOnly, buildDev()
+}
+
+func hasOption(options, name string) bool { return slices.Contains(strings.Split(options, ","), name) }
+
+// copyMount shows a mount in the sandbox. layers is a new directory for what is written to it.
+func copyMount(m mountinfo.Mount, layers string) (isDir bool, err error) {
+	// The options of an overlay name it by its descriptor, because its path could have commas or colons.
+	lower, err := unix.Open(m.Point, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return false, err
+	}
+	defer unix.Close(lower)
+	var stat unix.Stat_t
+	if err := unix.Fstat(lower, &stat); err != nil {
+		return false, err
+	}
+	if stat.Mode&unix.S_IFMT == unix.S_IFREG { // as /etc/hosts in a container
+		return false, bindReadOnly(m.Point, newRoot+m.Point)
+	}
+	if stat.Mode&unix.S_IFMT != unix.S_IFDIR {
+		return false, nil
+	}
+
+	// The top directory of an overlay has the owner and mode of its upper layer.
+	upper, work := layers+"/upper", layers+"/work"
+	for _, dir := range []string{layers, upper, work} {
+		if err := os.Mkdir(dir, 0o755); err != nil {
+			return false, err
+		}
+	}
+	if err := unix.Chown(upper, int(stat.Uid), int(stat.Gid)); err != nil {
+		return false, err
+	}
+	if err := unix.Chmod(upper, stat.Mode&^unix.S_IFMT); err != nil {
+		return false, err
+	}
+
+	flags := uintptr(unix.MS_NODEV)
+	if hasOption(m.Options, "noexec") {
+		flags |= unix.MS_NOEXEC
+	}
+	if hasOption(m.Options, "nosuid") {
+		flags |= unix.MS_NOSUID
+	}
+	// metacopy lets a service rename directories, and change the owner of files without copying their data.
+	options := fmt.Sprintf("lowerdir=/proc/self/fd/%d,upperdir=%s,workdir=%s,index=off,metacopy=on", lower, upper, work)
+	return true, mount("overlay", newRoot+m.Point, "overlay", flags, options)
+}
+
+// buildDev gives the sandbox a /dev without disks, watchdog or console.
+func buildDev() error {
+	const dev = staging + "/dev"
+	for _, dir := range []string{dev, dev + "/pts", dev + "/shm"} {
+		if err := os.Mkdir(dir, 0o755); err != nil {
+			return err
+		}
+	}
+	if err := unix.Chmod(dev+"/shm", 0o1777); err != nil {
+		return err
+	}
+	for name, target := range map[string]string{
+		"fd": "/proc/self/fd", "stdin": "fd/0", "stdout": "fd/1", "stderr": "fd/2", "ptmx": "pts/ptmx",
+	} {
+		if err := os.Symlink(target, dev+"/"+name); err != nil {
+			return err
+		}
+	}
+	for _, name := range devices {
+		if err := os.WriteFile(dev+"/"+name, nil, 0o644); err != nil {
+			return err
+		}
+		// A read-only mount still lets a device be written, but not its mode or owner.
+		if err := bindReadOnly("/dev/"+name, dev+"/"+name); err != nil {
+			return err
+		}
+	}
+	if err := mount("devpts", dev+"/pts", "devpts", unix.MS_NOSUID|unix.MS_NOEXEC, "newinstance,ptmxmode=666,mode=620"); err != nil {
+		return err
+	}
+	return mount(dev, newRoot+"/dev", "", unix.MS_BIND|unix.MS_REC, "")
+}
+
+// mount is mount(2) with an error that names its target.
+func mount(source, target, fsType string, flags uintptr, options string) error {
+	if err := unix.Mount(source, target, fsType, flags, options); err != nil {
+		return fmt.Errorf("mount %s: %w", target, err)
+	}
+	return nil
+}
+
+// bindReadOnly mounts source on target. If that cannot be made read-only, it is unmounted again.
+func bindReadOnly(source, target string) error {
+	if err := mount(source, target, "", unix.MS_BIND, ""); err != nil {
+		return err
+	}
+	err := remountReadOnly(target)
+	if err != nil {
+		_ = unix.Unmount(target, unix.MNT_DETACH)
+	}
+	return err
+}
+
+// remountReadOnly keeps the other restrictions of the mount, whose flags in statfs(2) have the values of mount(2).
+func remountReadOnly(target string) error {
+	var fs unix.Statfs_t
+	if err := unix.Statfs(target, &fs); err != nil {
+		return fmt.Errorf("statfs %s: %w", target, err)
+	}
+	kept := uintptr(fs.Flags) & (unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC)
+	return mount("", target, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY|kept, "")
+}

@@ -1,0 +1,98 @@
+package sandbox
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"haven/internal/mountinfo"
+)
+
+// supervise builds the sandbox's file systems, starts its init, and waits for the reply of the payload.
+func supervise(s spec) (Outcome, error) {
+	go func() {
+		_, _ = io.Copy(io.Discard, os.Stdin)
+		os.Exit(1)
+	}()
+
+	// With this limit the kernel does not pass a crash to the machine's handler of core dumps; see core(5).
+	_ = unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{Cur: 1, Max: 1})
+	unix.Umask(0o022)
+
+	// No mount from here reaches the machine, and what the machine unmounts is not kept busy.
+	if err := mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
+		return Outcome{}, err
+	}
+	mounts, err := mountinfo.Read(mountinfo.Self)
+	if err != nil {
+		return Outcome{}, err
+	}
+	s.Network, err = copyNetwork(s.HiddenAddresses)
+	if err != nil {
+		return Outcome{}, fmt.Errorf("read the machine's network: %w", err)
+	}
+	files := newFileWatcher()
+	s.ReadOnly, err = buildRoot(visibleMounts(mounts, s.HiddenMounts), s.WriteLimit, files.watch)
+	if err != nil {
+		return Outcome{}, err
+	}
+
+	r, err := runUntilReply(s, mounts)
+	switch {
+	case isFull(staging):
+		return Outcome{}, fmt.Errorf("the sandbox has reached its limit of %d MiB of written files", s.WriteLimit>>20)
+	case err != nil:
+		return Outcome{}, err
+	case r.Error != "":
+		return Outcome{}, errors.New(r.Error)
+	}
+	r.Opened, r.Written = files.finish()
+	return r.Outcome, nil
+}
+
+// runUntilReply starts init, and kills it when there is a reply.
+func runUntilReply(s spec, mounts []mountinfo.Mount) (reply, error) {
+	cmd := stageCommand(context.Background(), stageInit)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: unix.CLONE_NEWPID | unix.CLONE_NEWNS}
+	if s.Scope != "" {
+		cgroup, err := newCgroup(s.Scope, mounts)
+		if err != nil {
+			return reply{}, err
+		}
+		defer cgroup.Close()
+		cmd.SysProcAttr.UseCgroupFD = true
+		cmd.SysProcAttr.CgroupFD = int(cgroup.Fd())
+	}
+	stdout, err := cmd.StdoutPipe()
+	if err != nil {
+		return reply{}, err
+	}
+	if err := startStage(cmd, s); err != nil {
+		return reply{}, fmt.Errorf("start the init of a sandbox: %w", err)
+	}
+
+	var r reply
+	err = json.NewDecoder(stdout).Decode(&r)
+	_ = cmd.Process.Kill()
+	_ = cmd.Wait()
+	if err != nil || r.Error == "" && r.Output == nil {
+		return reply{}, errors.New("the sandbox was shut down, or its processes were killed")
+	}
+	return r, nil
+}
+
+// isFull reports whether the file system of a directory has less than a hundredth of its space or inodes left. A write
+// that has failed may have been undone in part.
+func isFull(dir string) bool {
+	var fs unix.Statfs_t
+	if err := unix.Statfs(dir, &fs); err != nil {
+		return false
+	}
+	return fs.Bavail < fs.Blocks/100 || fs.Ffree < fs.Files/100
+}
