@@ -375,3 +375,20 @@ func TestObservedProblemsReachEveryNode(t *testing.T) {
 		}
 	}
 }
+
+func TestEvidenceOfTheTargetReachesEveryNode(t *testing.T) {
+	w := withService(t)
+	failed := api.Evidence{Kind: api.EvidenceFailed, Timestamp: 1}
+	w.Deliver("n3", protocol.Attested{Group: "web", Evidence: api.Evidence{Kind: api.EvidenceRehearsed, Timestamp: 2}})
+	for _, evidence := range []api.Evidence{failed, {}, failed} {
+		w.Deliver("n1", protocol.Attested{Group: "web", Evidence: evidence})
+		play(t, w, "run 2s")
+		if g := web(w); g.Takeover != "n1" || g.Evidence != evidence {
+			t.Errorf("n1 has %+v, and the status shows %+v for %s", evidence, g.Evidence, g.Takeover)
+		}
+	}
+	play(t, w, "crash n2; run 30s")
+	if owner := web(w).Owner; owner != "n1" {
+		t.Errorf("evidence has sent web to %q", owner)
+	}
+}

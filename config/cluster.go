@@ -27,8 +27,9 @@ type Cluster struct {
 	Warntime  time.Duration `json:"warntime"`  // silence that is logged and counted
 	Initdead  time.Duration `json:"initdead"`  // deadtime for a node never heard since this daemon started
 
-	Port     int  `json:"port"`     // UDP, and TCP for joining; 694 by default
-	Realtime bool `json:"realtime"` // run with raised priority and locked memory, where allowed
+	Port     int  `json:"port"`               // UDP, and TCP for joining; 694 by default
+	Realtime bool `json:"realtime"`           // run with raised priority and locked memory, where allowed
+	Rehearse bool `json:"rehearse,omitempty"` // standbys rehearse their groups by themselves
 
 	TwoNode   TwoNode   `json:"two_node"`
 	BootAlone BootAlone `json:"boot_alone"`

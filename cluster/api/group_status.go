@@ -57,6 +57,8 @@ type GroupStatus struct {
 	// empty and Stranded says why. Risks are those of that takeover; see Transition.
 	Takeover string            `json:"takeover,omitempty"`
 	Risks    []problem.Problem `json:"risks,omitempty"`
+	// Evidence is that of the node in Takeover.
+	Evidence Evidence `json:"evidence,omitzero"`
 	// Stranded says which node the running group cannot do without, and why; empty if it would
 	// survive the loss of any one.
 	Stranded string `json:"single_point_of_failure,omitempty"`

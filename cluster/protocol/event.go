@@ -52,6 +52,12 @@ type (
 	// The core carries them to the status of every node, and no decision reads them.
 	Observed struct{ Problems []problem.Problem }
 
+	// Attested reports this node's evidence for a group, when that has changed. Like Observed, it is only for the status.
+	Attested struct {
+		Group    string
+		Evidence api.Evidence
+	}
+
 	// Result is the end of an operation, including a cancelled one.
 	Result struct {
 		ID      uint64
@@ -200,6 +206,7 @@ func (Checked) event()          {}
 func (Inspected) event()        {}
 func (Ordered) event()          {}
 func (Reload) event()           {}
+func (Attested) event()         {}
 func (Observed) event()         {}
 func (CopyReported) event()     {}
 func (DatabaseReported) event() {}

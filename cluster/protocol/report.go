@@ -54,6 +54,8 @@ type GroupReport struct {
 	InspectedDigest string `json:"kd,omitempty"`
 	// InspectionOverdue is Inspected.Overdue.
 	InspectionOverdue bool `json:"ko,omitempty"`
+	// Evidence is that of the newest Attested.
+	Evidence api.Evidence `json:"ev,omitzero"`
 	// CopyState combines the CopyState of all its resources, without Detail.
 	CopyState CopyState `json:"d,omitzero"`
 	// Sampled is the lowest CopyReported.Sample of its storage, but at least 1; 0 until all of that has been reported.
@@ -95,7 +97,7 @@ func SameReport(x, y *GroupReport) bool {
 		return false
 	case !slices.Equal(x.Resources, y.Resources), !slices.Equal(x.Failures, y.Failures):
 		return false
-	case x.InspectionOverdue != y.InspectionOverdue:
+	case x.InspectionOverdue != y.InspectionOverdue, x.Evidence != y.Evidence:
 		return false
 	case !slices.Equal(x.Interference, y.Interference):
 		return false

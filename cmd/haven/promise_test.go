@@ -26,7 +26,7 @@ func TestPromisedJSON(t *testing.T) {
 		"haven database": health.Database{}, "haven check": api.CheckStatus{}, "haven link": health.Link{}, "Errors": control.Error{},
 		"haven doctor": control.Diagnosis{}, "haven what-if": api.OrderResult{},
 		"haven metrics": monitoring.Sample{}, "haven drill": drill.Result{}, "haven init, haven invite": control.Invitation{},
-		"haven join": setup.JoinResult{}, "haven leave": setup.LeaveResult{}}
+		"haven rehearse": control.Rehearsal{}, "haven join": setup.JoinResult{}, "haven leave": setup.LeaveResult{}}
 	for _, part := range strings.Split(string(text), "\n## ")[1:] {
 		heading, rows, _ := strings.Cut(part, "\n")
 		of, ok := printed[heading]

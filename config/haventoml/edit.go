@@ -14,12 +14,20 @@ import (
 // the file has a group for that address.
 func InitialFile(cluster, node string, addresses []string, service string) string {
 	text := fmt.Sprintf("# All keys: man haven.toml. To make changes, edit this file on any one node, then run there: haven configure apply\n"+
-		"cluster = %s\n\n[nodes]\n%s\n\n[groups]\n",
+		"cluster = %s\n"+
+		"rehearse = true # standbys try their services in a sandbox: daily, after a boot, and after changes\n"+
+		"\n[nodes]\n%s\n\n[groups]\n",
 		tomltext.Quote(cluster), formatNode(config.Node{Name: node, Addresses: addresses, Votes: 1}))
 	if service != "" {
 		text += "web = " + tomltext.Quote(node+" "+service) + "\n"
 	}
 	return text
+}
+
+// HasKey reports whether the text of a haven.toml sets a key of the top level, be it to its default.
+func HasKey(text, key string) bool {
+	_, ok := tomltext.Find(text, key)
+	return ok
 }
 
 // AddNode adds a line to [nodes] in the text of a haven.toml. If that is the third voter, it removes the keys

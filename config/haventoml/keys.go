@@ -33,6 +33,7 @@ var clusterKeys = section[config.Cluster]{
 		withDefaultFunc(func(c *config.Cluster) time.Duration { return config.DefaultInitdead(c.Deadtime) }),
 	rangeKey("port", func(c *config.Cluster) *int { return &c.Port }, 1, 65535).withDefault(config.DefaultPort),
 	boolKey("realtime", func(c *config.Cluster) *bool { return &c.Realtime }).withDefault(true),
+	boolKey("rehearse", func(c *config.Cluster) *bool { return &c.Rehearse }),
 	custom[config.Cluster]{name: "auto_failback", format: formatCommonFailback}, // stored in each group
 	durationKey("failback_delay", func(c *config.Cluster) *time.Duration { return &c.FailbackDelay }, 0, config.MaxDuration).
 		readBy(table.durationOrZero),

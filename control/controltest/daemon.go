@@ -30,6 +30,7 @@ type Daemon struct {
 	ReloadFunc        func(ctx context.Context, by string, force bool) (control.Reloaded, error)
 	DiscardEditsFunc  func(ctx context.Context) (api.OrderResult, error)
 	ApplyFunc         func(ctx context.Context, by string, a control.ApplyRequest) (control.Applied, error)
+	RehearseFunc      func(r control.RehearsalRequest) control.Rehearsal
 	LinksFunc         func() []health.Link
 	DirectorsFunc     func() []status.Director
 	ConfigurationFunc func(ctx context.Context) (control.Configuration, error)
@@ -180,6 +181,14 @@ func (d *Daemon) Configuration(ctx context.Context) (control.Configuration, erro
 		return control.Configuration{}, missing("Configuration")
 	}
 	return d.ConfigurationFunc(ctx)
+}
+
+// Rehearse calls RehearseFunc. Without one, every rehearsal passes.
+func (d *Daemon) Rehearse(_ context.Context, r control.RehearsalRequest) control.Rehearsal {
+	if d.RehearseFunc == nil {
+		return control.Rehearsal{Group: r.Group, Node: r.Node, Verdict: control.RehearsalPassed, Took: 400}
+	}
+	return d.RehearseFunc(r)
 }
 
 // Agents calls AgentsFunc.

@@ -3,8 +3,10 @@ package health
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"haven/cluster/api"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -20,11 +22,11 @@ func (h Verdict) Risks(g api.GroupStatus) []problem.Problem {
 }
 
 // Failover says which node would take a running group over and at what risk, and which loss the group would not
-// survive. It returns nothing for a group that does not run, or without a coordinator.
-func (h Verdict) Failover(g api.GroupStatus) (texts []string) {
+// survive. It returns nothing for a group that does not run, or without a coordinator. now is in Unix milliseconds.
+func (h Verdict) Failover(g api.GroupStatus, now int64) (texts []string) {
 	if g.Takeover != "" {
 		risks := h.Risks(g)
-		text := g.Takeover + " can take over"
+		text := g.Takeover + " can take over (" + describeEvidence(g.Evidence, now) + ")"
 		if len(risks) > 0 {
 			text = g.Takeover + " would take over"
 		}
@@ -37,6 +39,24 @@ func (h Verdict) Failover(g api.GroupStatus) (texts []string) {
 		texts = append(texts, g.Stranded)
 	}
 	return texts
+}
+
+// describeEvidence says why a standby without risks is believed to be ready.
+func describeEvidence(e api.Evidence, now int64) string {
+	ago := phrase.Ago(time.Duration(now-e.Timestamp) * time.Millisecond)
+	text := "no known obstacle"
+	switch e.Kind {
+	case api.EvidenceRan:
+		text = "ran there " + ago
+	case api.EvidenceRehearsed:
+		text = "rehearsed " + ago + ", started in " + phrase.Duration(time.Duration(e.Took)*time.Millisecond)
+	case api.EvidenceFailed: // and somebody has acknowledged that
+		text = "a rehearsal failed " + ago
+	}
+	if e.NotRehearsed != "" {
+		text += "; not rehearsed: " + e.NotRehearsed
+	}
+	return text
 }
 
 // addRisks adds the risks of the takeovers whose cause is not reported already. So it must come last.

@@ -71,6 +71,8 @@ var (
 	groupTakeover = gauge("group_takeover", "1 for the current failover target of a running group.", "group", "node")
 	groupReady    = gauge("group_failover_ready",
 		"1 if a group would survive the loss of any one node with no known risk; absent if it is not running.", "group")
+	groupEvidence = gauge("group_failover_evidence_timestamp_seconds",
+		"When a group last ran, or passed or failed a rehearsal, on its failover target; absent without evidence.", "group", "node", "kind")
 	groupHere        = gauge("group_here", "1 if this node owns a group.", "group")
 	groupWanted      = gauge("group_wanted", "1 if a group should be running.", "group")
 	groupMaintenance = gauge("group_maintenance", "1 if a group is in maintenance mode or unmanaged.", "group")
@@ -291,6 +293,9 @@ func (c *collector) collectGroups(put emitter, s api.Status, assessed health.Ver
 		}
 		if g.Takeover != "" {
 			put(groupTakeover, 1, g.Name, g.Takeover)
+		}
+		if e := g.Evidence; e.Kind != "" {
+			put(groupEvidence, float64(e.Timestamp)/1000, g.Name, g.Takeover, string(e.Kind))
 		}
 		if g.State == api.GroupRunning {
 			put(groupReady, boolValue(assessed.Ready(g)), g.Name)

@@ -49,6 +49,8 @@ type Daemon interface {
 	// Diagnose runs the doctor's checks on all nodes, and changes nothing. The result includes unreachable nodes.
 	// files requests Diagnosis.Files.
 	Diagnose(ctx context.Context, files bool) []control.Diagnosis
+	// Rehearse has a node rehearse a group. If that takes long, the verdict is control.RehearsalPending.
+	Rehearse(ctx context.Context, r control.RehearsalRequest) control.Rehearsal
 	// Invite creates a token for one machine, and invalidates the previous token. With witness, that can only
 	// become a witness.
 	Invite(ctx context.Context, by string, witness bool) (control.Invitation, error)

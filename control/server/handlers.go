@@ -58,6 +58,18 @@ func (s *Server) serveDiagnose(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, s.daemon.Diagnose(r.Context(), r.FormValue("files") != ""))
 }
 
+func (s *Server) serveRehearse(w http.ResponseWriter, r *http.Request) {
+	var request control.RehearsalRequest
+	if !decode(w, r, &request) {
+		return
+	}
+	if request.ID == "" {
+		writeError(w, http.StatusBadRequest, api.CodeUsage, "a rehearsal requires an id")
+		return
+	}
+	writeJSON(w, http.StatusOK, s.daemon.Rehearse(r.Context(), request))
+}
+
 func (s *Server) serveInvite(w http.ResponseWriter, r *http.Request) {
 	invitation, err := s.daemon.Invite(r.Context(), requester(r.Context()), r.FormValue("witness") == "true")
 	s.respond(w, invitation, err)

@@ -63,6 +63,21 @@ func Duration(d time.Duration) string {
 	return d.Round(time.Second).String()
 }
 
+// Ago formats an age in its largest unit, rounded down: 5m ago, 3h ago, 2d ago. Less than a minute is "just now", and
+// so is a negative age, which comes from another clock.
+func Ago(age time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case age < time.Minute:
+		return "just now"
+	case age < time.Hour:
+		return fmt.Sprintf("%dm ago", age/time.Minute)
+	case age < 2*day:
+		return fmt.Sprintf("%dh ago", age/time.Hour)
+	}
+	return fmt.Sprintf("%dd ago", age/day)
+}
+
 // Tenths formats a time to a tenth of a second, however long it is. Below a second it shows
 // milliseconds.
 func Tenths(d time.Duration) string {

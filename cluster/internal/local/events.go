@@ -1,6 +1,7 @@
 package local
 
 import (
+	"haven/cluster/api"
 	"haven/cluster/protocol"
 )
 
@@ -15,6 +16,12 @@ func (ln *Node) Handle(ev protocol.Event) {
 		ln.handleCheck(ev)
 	case protocol.Inspected:
 		ln.handleInspection(ev)
+	case protocol.Attested:
+		ln.evidence[ev.Group] = ev.Evidence
+		if ev.Evidence == (api.Evidence{}) {
+			delete(ln.evidence, ev.Group)
+		}
+		ln.InvalidateGroup(ev.Group)
 	case protocol.Suspect:
 		ln.handleSuspect(ev)
 	case protocol.CopyReported:

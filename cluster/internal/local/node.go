@@ -41,6 +41,7 @@ type Node struct {
 	reportVersion    uint64
 	oldestReportBase uint64                        // oldest version that an incremental report may build on
 	inspections      map[string]protocol.Inspected // the newest, by group
+	evidence         map[string]api.Evidence       // likewise
 	checks           []protocol.CheckReport        // in the order of their first results
 	reportedChecks   []protocol.CheckReport        // as in the newest report
 	reportedProblems []problem.Problem             // likewise
@@ -72,6 +73,7 @@ func New(ctx *step.Context, member *consensus.Member) *Node {
 		roles:            map[string]protocol.Role{},
 		batches:          map[uint64]*batch{},
 		inspections:      map[string]protocol.Inspected{},
+		evidence:         map[string]api.Evidence{},
 	}
 	ln.executor = executor{
 		local:   ln,

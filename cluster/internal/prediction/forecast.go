@@ -42,6 +42,7 @@ func (f Forecast) DescribeFailover(out *api.GroupStatus, g *state.Group) {
 	if x.What == api.TransitionMove {
 		out.Takeover = x.To
 		out.Risks = x.Risks
+		out.Evidence = f.rules.ReportOf(x.To, g).Evidence
 	}
 	needsOperator := x.What == api.TransitionWait && x.After != nil && x.After.Operator
 	isChosen := len(f.rules.State.DevicesOf(g.Owner)) > 0 // manual fencing is configured

@@ -146,6 +146,7 @@ func (rep *Reporter) withOwnGrants(viewed []api.GroupStatus) []api.GroupStatus {
 			g.Kept = own.Kept()
 			g.Takeover = ""
 			g.Risks = nil
+			g.Evidence = api.Evidence{}
 			switch {
 			case g.State != api.GroupRunning:
 			case g.Owner == "":

@@ -15,6 +15,8 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/cmd/haven/configure"
+	"haven/config"
+	"haven/config/haventoml"
 	"haven/control"
 	"haven/control/doctor"
 	"haven/internal/clock/sysclock"
@@ -48,6 +50,7 @@ Exit codes: 0 no findings, 1 warnings, 2 a failover or the next boot will cause 
 			} else {
 				printWatchdogs(cmd.Context(), env)
 				printDiagnoses(env, all, alone)
+				printRehearsalHint(cmd.Context(), env)
 			}
 			if level := worstLevel(all); level != problem.OK {
 				return cli.ExitCode(int(level))
@@ -65,6 +68,18 @@ func printWatchdogs(ctx context.Context, env *cli.Env) {
 	}
 	if armed := cli.ArmedWatchdogs(report.Nodes); len(armed) > 0 {
 		env.Printf("watchdog armed: %s\n", strings.Join(armed, " "))
+	}
+}
+
+// printRehearsalHint mentions the key rehearse to those who have services, and have not decided on it.
+func printRehearsalHint(ctx context.Context, env *cli.Env) {
+	c, err := env.Dial().Configuration(ctx)
+	if err != nil || c.Text == "" || haventoml.HasKey(c.Text, "rehearse") {
+		return
+	}
+	if slices.ContainsFunc(c.Active.Groups, func(g config.Group) bool { return !g.AddressesOnly() }) {
+		env.Printf("hint: with rehearse = true at the top of haven.toml, standbys try their services in a sandbox.\n" +
+			"      To try that once: haven rehearse\n")
 	}
 }
 

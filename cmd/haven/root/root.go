@@ -23,6 +23,7 @@ import (
 	"haven/cmd/haven/key"
 	"haven/cmd/haven/monitoring"
 	"haven/cmd/haven/node"
+	"haven/cmd/haven/rehearse"
 	"haven/cmd/haven/resource"
 	"haven/cmd/haven/setup"
 	"haven/cmd/haven/status"
@@ -59,7 +60,7 @@ const rootExample = `  haven status                  # is everything OK, and wha
 // helpGroups are the parts of haven --help.
 var helpGroups = []struct{ title, commands string }{
 	{"Status and diagnosis:", "status problem history check link doctor report"},
-	{"Operation:", "resource node cluster what-if drill"},
+	{"Operation:", "resource node cluster what-if rehearse drill"},
 	{"Membership:", "init invite join leave key"},
 	{"Configuration:", "configure agent convert alerts"},
 	{"Other:", "database drbd ipvs metrics run completion"},
@@ -134,6 +135,7 @@ func Command(env *cli.Env) *cobra.Command {
 		cluster.Command(env),
 		status.CheckCommand(env),
 		status.WhatIfCommand(env),
+		rehearse.Command(env),
 		drill.Command(env),
 		configure.Command(env),
 		agent.Command(env),

@@ -286,7 +286,7 @@ func (t *statusText) writeGroups(s api.Status, verdict health.Verdict) {
 		for _, r := range g.Elsewhere {
 			t.writeLine("    * %s:  %s %s", resourceTitle(g, r), t.resourceState(g, r), t.red("(DUPLICATE)"))
 		}
-		for _, line := range verdict.Failover(g) {
+		for _, line := range verdict.Failover(g, s.Timestamp) {
 			t.writeLine("    failover: %s", line)
 		}
 		if t.why {

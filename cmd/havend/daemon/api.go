@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cmd/havend/evidence"
 	"haven/cmd/havend/keys"
 	"haven/control/health"
 	"haven/internal/clock/sysclock"
@@ -19,6 +20,7 @@ type controlAPI struct {
 	*admission
 	*keys.Manager
 	*agentService
+	*evidence.Keeper
 
 	inspect func()
 }
@@ -30,6 +32,7 @@ func (d *daemon) newControlAPI() controlAPI {
 		configurator: d.configurator,
 		admission:    d.admission,
 		Manager:      d.keys,
+		Keeper:       d.evidence,
 		agentService: &agentService{self: d.self, view: d.view, manager: d.manager},
 		inspect:      onDemand(func() { inspectIdentity(d) }),
 	}

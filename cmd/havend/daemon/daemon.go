@@ -28,6 +28,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/cmd/havend/censor"
 	"haven/cmd/havend/configfile"
+	"haven/cmd/havend/evidence"
 	"haven/cmd/havend/incidents"
 	"haven/cmd/havend/keys"
 	"haven/cmd/havend/peers"
@@ -100,6 +101,8 @@ type daemon struct {
 	agentCalls   map[string]rpc.Handler // by method
 	reporter     *reporter
 	survey       *survey
+	evidence     *evidence.Keeper
+	gate         evidence.Gate
 	problems     *problemCollector
 	report       func() control.Report // what `haven status` gets
 	metricsPort  *server.Port

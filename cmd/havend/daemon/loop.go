@@ -223,6 +223,7 @@ func (l *eventLoop) step(ev protocol.Event) (o outcome) {
 			d.stores.put(e)
 		case protocol.Operate:
 			d.reporter.metrics.OperationStarted(e.Operation)
+			d.gate.OperationStarted(e.Operation)
 			d.manager.Run(e.Operation)
 		case protocol.Cancel:
 			d.manager.Cancel(e.ID)
@@ -311,6 +312,7 @@ func (l *eventLoop) backfillJournal(index uint64) {
 func (d *daemon) deliver(ev protocol.Event) {
 	if r, ok := ev.(protocol.Result); ok {
 		d.reporter.metrics.OperationFinished(r)
+		d.gate.OperationFinished(r)
 	}
 	d.inbox.put(d.censor.CleanEvent(ev))
 }

@@ -120,6 +120,7 @@ func (d *daemon) parts() []part {
 		{"deadline", backgroundWithin(diskCloseTimeout, d.writeLeases)},
 		{"configuration file", backgroundWithin(diskCloseTimeout, d.file.Run)},
 		{"survey", backgroundWithin(time.Second, func(ctx context.Context) { d.survey.run(ctx) })},
+		{"evidence", backgroundWithin(time.Second, d.evidence.Run)},
 		{"machine", poll(time.Second, d.inspectMachine)},
 		{"key file", poll(problemPollInterval, func() { inspectIdentity(d) })},
 		{"history", backgroundWithin(time.Second, d.persistHistory)},

@@ -36,7 +36,7 @@ func TestOrderOfParts(t *testing.T) {
 		"log",
 		"deadline",
 		"configuration file",
-		"survey",
+		"survey", "evidence",
 		"machine", "key file",
 		"history", "memory",
 	}

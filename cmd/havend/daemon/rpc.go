@@ -21,6 +21,7 @@ func (d *daemon) newEndpoint(node string) *rpc.Endpoint {
 			peers.MethodFacts:     d.survey.handleFacts,
 			peers.MethodInspect:   d.vetter.HandleInspect,
 			peers.MethodTry:       d.vetter.HandleTry,
+			peers.MethodRehearse:  d.evidence.HandleRehearse,
 			peers.MethodRepair:    d.configurator.handleRepair,
 			peers.MethodRotate:    d.keys.HandleRotate,
 			peers.MethodKeyIDs:    d.keys.HandleKeyIDs,

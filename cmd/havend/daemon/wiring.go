@@ -8,6 +8,7 @@ import (
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/cmd/havend/configfile"
+	"haven/cmd/havend/evidence"
 	"haven/cmd/havend/incidents"
 	"haven/cmd/havend/keys"
 	"haven/cmd/havend/peers"
@@ -19,6 +20,7 @@ import (
 	"haven/internal/clock/sysclock"
 	"haven/membership"
 	"haven/membership/store"
+	"haven/rehearsal"
 	"haven/resources"
 )
 
@@ -153,6 +155,21 @@ func (d *daemon) makeServices() {
 		newMachine: d.newMachine,
 		report:     d.problems.setter("survey"),
 	}
+	d.evidence = evidence.New(evidence.Options{
+		Node:         d.self.node,
+		Boot:         d.boot,
+		Dir:          filepath.Join(d.settings.StateDir, "evidence"),
+		HeartbeatDir: d.settings.HeartbeatDir,
+		Registry:     d.self.registry,
+		Log:          d.log,
+		Censor:       d.censor,
+		View:         d.view,
+		Gate:         &d.gate,
+		Sandbox:      rehearsal.Run,
+		Call:         d.peers.Call,
+		Deliver:      d.inbox.put,
+		Report:       d.problems.setter("rehearsals"),
+	})
 	d.vetter = &vet.Vetter{
 		Node:    d.self.node,
 		Witness: d.self.witness,

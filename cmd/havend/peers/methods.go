@@ -21,6 +21,9 @@ const (
 	// MethodTry has the owner of groups try a change before it is applied. The argument is a trial as JSON, and the
 	// reply's text a list of objections.
 	MethodTry = "try"
+	// MethodRehearse has the node rehearse a group. The argument is a control.RehearsalRequest as JSON, and on success
+	// the reply's text a control.Rehearsal.
+	MethodRehearse = "rehearse"
 	// MethodRepair has the node replace its file if that is missing or an earlier configuration.
 	MethodRepair = "repair"
 	// MethodIncidents exchanges what has been alerted. The argument and the reply's text are lists of health.Incident

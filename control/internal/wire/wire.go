@@ -45,6 +45,7 @@ const (
 	DiagnoseTimeout  = 25 * time.Second               // for all nodes
 	OutdateTimeout   = 20 * time.Second               // for another node's DRBD to answer
 	VolumeTimeout    = 25 * time.Second               // for a node to examine its disk
+	RehearsalTimeout = 25 * time.Second               // for a node to say how far a rehearsal is
 	RotateTimeout    = 3 * time.Minute
 )
 

@@ -1,0 +1,288 @@
+package evidence
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cmd/havend/peers"
+	"haven/control"
+	"haven/membership/rpc"
+	"haven/rehearsal"
+)
+
+const (
+	// answerTime is how long a request waits for the end of a rehearsal. Then the answer is that it is pending, and the
+	// caller repeats the request. So no call is longer than peers.SlowTimeout, however long a rehearsal takes.
+	answerTime = 10 * time.Second
+	// jobTimeout limits a rehearsal together with its control, and the wait for those of other groups.
+	jobTimeout = time.Hour
+)
+
+// request is the argument of peers.MethodRehearse.
+type request struct {
+	control.RehearsalRequest
+	// Line makes it a control: the node must have this definition, and need not repeat a rehearsal that it has passed.
+	Line string `json:"line,omitempty"`
+}
+
+// job is one rehearsal of a group, with its control.
+type job struct {
+	id      string // of the request; empty for an automatic one
+	done    chan struct{}
+	outcome control.Rehearsal // valid after done
+}
+
+// isRunning reports whether there is a job, and it has not ended.
+func (j *job) isRunning() bool {
+	if j == nil {
+		return false
+	}
+	select {
+	case <-j.done:
+		return false
+	default:
+		return true
+	}
+}
+
+// withoutResult returns an outcome that has only a verdict and a reason.
+func withoutResult(r control.RehearsalRequest, verdict control.RehearsalVerdict, reason string) control.Rehearsal {
+	return control.Rehearsal{Group: r.Group, Node: r.Node, Verdict: verdict, Reason: reason}
+}
+
+// Rehearse passes a request to its node, which may be this one. The verdict may be control.RehearsalPending.
+func (k *Keeper) Rehearse(ctx context.Context, r control.RehearsalRequest) control.Rehearsal {
+	return k.ask(ctx, request{RehearsalRequest: r})
+}
+
+func (k *Keeper) ask(ctx context.Context, r request) control.Rehearsal {
+	switch {
+	case k.options.View.IsUntrusted(r.Node):
+		return withoutResult(r.RehearsalRequest, control.RehearsalUnproven, r.Node+" runs no groups")
+	case r.Node == k.options.Node:
+		return k.answer(ctx, r)
+	case !k.options.View.Status().IsPresent(r.Node):
+		return withoutResult(r.RehearsalRequest, control.RehearsalPostponed, r.Node+" is not online")
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, peers.SlowTimeout)
+	defer cancel()
+	reply, err := k.options.Call(ctx, r.Node, peers.MethodRehearse, peers.JSON(r))
+	if err != nil {
+		return withoutResult(r.RehearsalRequest, control.RehearsalPostponed, "no response from "+r.Node)
+	}
+	var outcome control.Rehearsal
+	if reply.Code != int(api.CodeOK) || json.Unmarshal([]byte(reply.Text), &outcome) != nil {
+		return withoutResult(r.RehearsalRequest, control.RehearsalUnproven, reply.Text)
+	}
+	return outcome
+}
+
+// HandleRehearse handles peers.MethodRehearse.
+func (k *Keeper) HandleRehearse(ctx context.Context, call rpc.Request) rpc.Reply {
+	var r request
+	if err := json.Unmarshal([]byte(call.Arg), &r); err != nil {
+		return rpc.Reply{Code: int(api.CodeUsage), Text: "cannot decode the request: " + err.Error()}
+	}
+	return rpc.Reply{Code: int(api.CodeOK), Text: peers.JSON(k.answer(ctx, r))}
+}
+
+// answer rehearses on this node. It does not settle for a rehearsal that is in progress: that may predate a repair.
+func (k *Keeper) answer(ctx context.Context, r request) control.Rehearsal {
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	was, e := k.snapshot(r.Group)
+	isControl := r.Line != ""
+	switch {
+	case e == nil, isControl && r.Line != was.line:
+		return withoutResult(r.RehearsalRequest, control.RehearsalPostponed, r.Node+" does not have this definition of "+r.Group)
+	case !was.canRehearse:
+		outcome := withoutResult(r.RehearsalRequest, control.RehearsalUnproven, "it has no service that can be rehearsed")
+		outcome.Omitted = was.omitted
+		return outcome
+	case isControl && was.Trial.Outcome.Verdict == control.RehearsalPassed:
+		if !was.Trial.isDue(time.Now(), was.stamp(k.systemStamp(), was.Footprint), k.options.Boot) {
+			return was.Trial.Outcome
+		}
+	}
+
+	for {
+		k.mu.Lock()
+		j := e.job
+		if j == nil || !j.isRunning() && j.id != r.ID {
+			j = k.begin(e, r.ID)
+		}
+		k.mu.Unlock()
+		select {
+		case <-j.done:
+		case <-ctx.Done():
+			return withoutResult(r.RehearsalRequest, control.RehearsalPending, "")
+		}
+		if j.id == r.ID {
+			return j.outcome
+		}
+	}
+}
+
+// begin starts a job for a group that has none running. The caller holds mu.
+func (k *Keeper) begin(e *entry, id string) *job {
+	j := &job{id: id, done: make(chan struct{})}
+	e.job = j
+	was := *e
+	go func() {
+		ctx, cancel := context.WithTimeout(k.ctx, jobTimeout)
+		defer cancel()
+		t, footprint, err := k.try(ctx, was)
+		if err == nil {
+			j.outcome = k.conclude(e, t, footprint)
+		} else {
+			j.outcome = control.Rehearsal{Group: was.group.Name, Node: k.options.Node, Verdict: control.RehearsalPostponed, Reason: err.Error()}
+			k.locked(func() { e.notBefore = time.Now().Add(postponeTime) })
+		}
+		close(j.done)
+		select {
+		case k.wake <- struct{}{}:
+		default:
+		}
+	}()
+	return j
+}
+
+// try rehearses a group, and has a failure checked by its owner. An error means that it is postponed.
+func (k *Keeper) try(ctx context.Context, was entry) (trial, rehearsal.Footprint, error) {
+	t, result, err := k.runSandbox(ctx, was)
+	if err != nil || t.Outcome.Failure == nil {
+		return t, result.Footprint, err
+	}
+
+	f := failedTrial{group: was.group, own: t.Outcome, triedNetwork: result.TriedNetwork, hasPassed: was.HasPassed}
+	switch owner := k.ownerOf(was.group.Name); owner {
+	case k.options.Node:
+		t.Unjudged = true
+		t.Outcome.Verdict = control.RehearsalUnproven
+		t.Outcome.Reason = "it runs on this node"
+		return t, result.Footprint, nil
+	case "":
+	default:
+		f.owner, err = k.askOwner(ctx, was.definition, owner)
+	}
+	t.Outcome.Verdict, t.Outcome.Reason = f.judge()
+	return t, result.Footprint, err
+}
+
+func (k *Keeper) ownerOf(group string) string {
+	g, _ := k.options.View.Status().FindGroup(group)
+	return g.Owner
+}
+
+// askOwner has the owner rehearse as a control. No two nodes can wait for each other: the sandbox is free meanwhile,
+// an owner asks nobody, and the wait ends when the group moves.
+func (k *Keeper) askOwner(ctx context.Context, d *definition, owner string) (control.Rehearsal, error) {
+	r := request{RehearsalRequest: control.RehearsalRequest{Group: d.group.Name, Node: owner, ID: rand.Text()}, Line: d.line}
+	for {
+		outcome := k.ask(ctx, r)
+		switch {
+		case k.ownerOf(r.Group) != owner:
+			return outcome, fmt.Errorf("%s has left %s meanwhile", r.Group, owner)
+		case outcome.Verdict == control.RehearsalPostponed:
+			return outcome, fmt.Errorf("it has failed, and %s cannot check that now: %s", owner, outcome.Reason)
+		case outcome.Verdict != control.RehearsalPending:
+			return outcome, nil
+		}
+	}
+}
+
+// runSandbox waits for its turn, and rehearses. A trial with a Failure is yet to be judged.
+func (k *Keeper) runSandbox(ctx context.Context, was entry) (t trial, result rehearsal.Result, err error) {
+	o := &k.options
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	select {
+	case k.slot <- struct{}{}:
+		defer func() { <-k.slot }()
+	case <-ctx.Done():
+		return t, result, errors.New("havend is stopping, or busy with other rehearsals")
+	}
+	if err := o.Gate.enter(ctx, quietTime, cancel); err != nil {
+		return t, result, err
+	}
+
+	before := was.stamp(k.systemStamp(), was.Footprint)
+	result, err = o.Sandbox(ctx, rehearsal.NewPlan(was.cluster, was.group, o.Registry, o.Node, o.HeartbeatDir))
+	if ctx.Err() != nil {
+		return t, result, context.Cause(ctx)
+	}
+	t = trial{Boot: o.Boot, Outcome: k.outcomeOf(was.group.Name, result, err)}
+	if err != nil {
+		result.Footprint = was.Footprint
+	}
+	system := k.systemStamp()
+	if was.stamp(system, was.Footprint) == before { // otherwise it has expired already
+		t.Stamp = was.stamp(system, result.Footprint)
+	}
+	return t, result, nil
+}
+
+// outcomeOf converts what the sandbox has returned, and removes passwords from it.
+func (k *Keeper) outcomeOf(group string, result rehearsal.Result, err error) control.Rehearsal {
+	censor := k.options.Censor
+	outcome := control.Rehearsal{Group: group, Node: k.options.Node, Omitted: omissions(result.Omitted)}
+	switch f := result.Failure; {
+	case err != nil:
+		outcome.Verdict = control.RehearsalUnproven
+		outcome.Reason = censor.Clean(err.Error())
+	case f != nil:
+		outcome.Failure = &control.RehearsalFailure{
+			Resource: f.Resource, Action: f.Action, Cause: censor.Clean(f.Cause), Output: censor.CleanOutput(f.Output),
+		}
+	default:
+		outcome.Verdict = control.RehearsalPassed
+		outcome.Took = result.Took.Milliseconds()
+	}
+	return outcome
+}
+
+func omissions(all []rehearsal.Omission) (converted []control.Omission) {
+	for _, o := range all {
+		converted = append(converted, control.Omission{Resource: o.Resource, Reason: o.Reason})
+	}
+	return converted
+}
+
+// conclude records and publishes a rehearsal, and returns its outcome with the problems.
+func (k *Keeper) conclude(e *entry, t trial, footprint rehearsal.Footprint) control.Rehearsal {
+	var was entry
+	k.locked(func() { was = *e })
+	status := k.options.View.Status()
+	g, _ := status.FindGroup(was.group.Name)
+	obstacles := k.findObstacles(status, g, footprint)
+	system := k.systemStamp()
+	stamp := was.stamp(system, footprint)
+	ranHolds := was.Ran.holdsFor(was.stamp(system, was.Footprint))
+	t.At = time.Now()
+	if t.Outcome.Verdict != was.Trial.Outcome.Verdict {
+		k.options.Log.Info("rehearsal has ended", "group", g.Name, "verdict", t.Outcome.Verdict, "reason", t.Outcome.Reason)
+	}
+
+	outcome := t.Outcome
+	k.locked(func() {
+		e.add(t)
+		e.Footprint = footprint
+		if ranHolds { // a new footprint is no change of the files
+			e.Ran.Stamp = stamp
+		}
+		e.current = stamp
+		e.suspected = obstacles
+		e.obstacles = obstacles
+		e.notBefore = t.At
+		e.unsaved = true
+		outcome.Problems = e.problems(status, g.Owner)
+	})
+	k.publish()
+	return outcome
+}

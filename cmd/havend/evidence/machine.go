@@ -1,0 +1,91 @@
+package evidence
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"haven/cmd/havend/peers"
+	"haven/config"
+	"haven/internal/atomicfile"
+	"haven/internal/version"
+	"haven/membership"
+	"haven/servicefiles"
+)
+
+// systemFiles are what any service may depend on: the package databases, the local units and scripts, and the users.
+var systemFiles = []string{
+	"/var/lib/dpkg/status", "/var/lib/rpm/rpmdb.sqlite", "/var/lib/rpm/Packages", "/var/lib/rpm/Packages.db",
+	"/lib/apk/db/installed", "/etc/systemd/system", "/etc/init.d", "/etc/passwd", "/etc/group",
+}
+
+// packageLocks are the files that dpkg and rpm lock while they work.
+var packageLocks = []string{"/var/lib/dpkg/lock", "/var/lib/rpm/.rpm.lock"}
+
+// systemStamp changes with systemFiles, and with Haven's version, since the agents are part of it.
+func systemStamp() string { return version.Number() + servicefiles.Set{}.Stamp(systemFiles...) }
+
+// isInstalling reports whether a package manager is at work. Services may be broken until it has finished.
+func isInstalling() bool {
+	return slices.ContainsFunc(packageLocks, func(name string) bool {
+		f, err := os.Open(name)
+		if err != nil {
+			return false
+		}
+		defer f.Close()
+		lock := unix.Flock_t{Type: unix.F_RDLCK}
+		err = unix.FcntlFlock(f.Fd(), unix.F_GETLK, &lock)
+		return err == nil && lock.Type != unix.F_UNLCK
+	})
+}
+
+// machineID tells this machine from one with a copy of its disk, on which nothing has been tried.
+func machineID(node string) string { return node + " " + membership.Hardware(config.Node{}).UUID }
+
+func digest(values ...any) string {
+	sum := sha256.Sum256([]byte(peers.JSON(values)))
+	return fmt.Sprintf("%x", sum[:16])
+}
+
+// store is a directory with a record for each definition of a group. A file that is lost or damaged only costs a
+// rehearsal, so none is synced.
+type store string
+
+// load returns the record of a definition, or an empty one.
+func (dir store) load(machine, line string) record {
+	var r record
+	data, _ := os.ReadFile(filepath.Join(string(dir), line)) // nothing is not valid JSON
+	err := json.Unmarshal(data, &r)
+	if err != nil || r.Machine != machine || r.Line != line || !r.Trial.isWellFormed() {
+		return record{Machine: machine, Line: line}
+	}
+	return r
+}
+
+// save writes a record. If it cannot, it removes the previous one, which may no longer be true.
+func (dir store) save(r record) error {
+	name := filepath.Join(string(dir), r.Line)
+	err := os.MkdirAll(string(dir), 0o700)
+	if err == nil {
+		err = atomicfile.Write(name, []byte(peers.JSON(r)), 0o600)
+	}
+	if err != nil {
+		_ = os.Remove(name)
+	}
+	return err
+}
+
+// keepOnly removes the records of all other definitions.
+func (dir store) keepOnly(lines map[string]bool) {
+	files, _ := os.ReadDir(string(dir)) // it may not exist yet
+	for _, f := range files {
+		if !lines[f.Name()] {
+			_ = os.Remove(filepath.Join(string(dir), f.Name()))
+		}
+	}
+}

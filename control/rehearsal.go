@@ -1,0 +1,71 @@
+package control
+
+import (
+	"context"
+	"net/http"
+
+	"haven/cluster/api"
+	"haven/control/internal/wire"
+	"haven/problem"
+)
+
+// RehearsalRequest asks a node to rehearse a group.
+type RehearsalRequest struct {
+	Group string `json:"group"`
+	Node  string `json:"node"`
+	// ID is unique to the rehearsal. The same request again waits for its end, and begins no other.
+	ID string `json:"id"`
+}
+
+// RehearsalVerdict says how a rehearsal has ended.
+type RehearsalVerdict string
+
+// The verdicts of a rehearsal.
+const (
+	RehearsalPassed RehearsalVerdict = "passed"
+	RehearsalFailed RehearsalVerdict = "failed"
+	// RehearsalUnproven says nothing about the node: the group cannot be rehearsed there.
+	RehearsalUnproven RehearsalVerdict = "unproven"
+	// RehearsalPostponed says nothing either, but a later attempt may: a node was busy or unreachable.
+	RehearsalPostponed RehearsalVerdict = "postponed"
+	// RehearsalPending means that it has not ended yet.
+	RehearsalPending RehearsalVerdict = "pending"
+)
+
+// Rehearsal is the outcome of starting a group in a sandbox on one node.
+type Rehearsal struct {
+	Group   string           `json:"group"`
+	Node    string           `json:"node"`
+	Verdict RehearsalVerdict `json:"verdict"`
+	Reason  string           `json:"reason,omitempty"`   // why it is unproven or postponed, or a remark on a failure
+	Took    int64            `json:"start_ms,omitempty"` // the duration of the start
+	Omitted []Omission       `json:"omitted,omitempty"`
+	// Failure is what has failed in the sandbox. It counts against the node only if the verdict says so.
+	Failure *RehearsalFailure `json:"failure,omitempty"`
+	// Problems are those of a failed rehearsal, and the obstacles outside the sandbox.
+	Problems []problem.Problem `json:"problems,omitempty"`
+}
+
+// Omission is a resource that cannot be rehearsed.
+type Omission struct {
+	Resource string `json:"resource"`
+	Reason   string `json:"reason"`
+}
+
+// RehearsalFailure is the operation that has failed in a rehearsal.
+type RehearsalFailure struct {
+	Resource string     `json:"resource"`
+	Action   api.Action `json:"action"`
+	Cause    string     `json:"cause"`
+	Output   api.Output `json:"output,omitempty"`
+}
+
+// Rehearse has a node rehearse a group, and waits until that or ctx ends.
+func (c *Client) Rehearse(ctx context.Context, r RehearsalRequest) (Rehearsal, error) {
+	for {
+		outcome, err := call[Rehearsal](ctx, c, wire.RehearsalTimeout, http.MethodPost, "/v1/rehearsals", r)
+		if err != nil || outcome.Verdict != RehearsalPending {
+			return outcome, err
+		}
+	}
+}
