@@ -32,7 +32,7 @@ SEED ?= 0           # of its first cluster; 0: random
 STEPS ?= 0          # of that cluster alone; 0: one cluster after the other
 CLUSTERS ?= 3       # of `make chaos-life` side by side: they mostly wait
 SOAK ?= 1h          # how long `make soak` runs
-DATABASE ?= postgresql # of `make chaos-databases`: postgresql, mariadb or redis; several run side by side
+DATABASE ?= postgresql # of `make chaos-databases`: postgresql or mariadb; both run side by side
 FAULTS ?= 50        # for each of them
 NODES ?= 2          # and a witness, or 3; "2 3": half of the faults for each
 DATA ?= 500         # MB in PostgreSQL and MariaDB
@@ -195,7 +195,7 @@ bench-checks: ## the cost of checking 10,000 servers, RUNS of a minute each; com
 bench-databases: build ## the write outage of the three databases beside Patroni, RUNS of each fault, as root (DATABASE=name, LOAD=idle)
 	@go build $(GOFLAGS_BUILD) -o bin/databases ./test/databases
 	@bin/databases -bench $(strip $(if $(filter file,$(origin RUNS)),3,$(RUNS))) -only '$(strip $(ONLY))' -size $(strip $(DATA)) \
-		-load '$(strip $(LOAD))' -database '$(strip $(if $(filter file,$(origin DATABASE)),postgresql mariadb redis,$(DATABASE)))'
+		-load '$(strip $(LOAD))' -database '$(strip $(if $(filter file,$(origin DATABASE)),postgresql mariadb,$(DATABASE)))'
 
 .PHONY: bench-pacemaker
 bench-pacemaker: build ## failovers and memory beside Pacemaker with Corosync, each with its defaults, RUNS of each fault, as root

@@ -13,7 +13,7 @@ func TestStrandedData(t *testing.T) {
 		"10.0.0.100 mariadb":                         "use primary::mariadb instead",
 		"systemd:postgresql@15-main.service":         "use primary::postgresql@15-main instead",
 		"ocf:heartbeat:pgsql":                        "use primary::postgresql@VERSION-main instead",
-		"lsb:redis-server":                           "use primary::redis-server instead",
+		"lsb:redis-server":                           "has; put the storage",
 		"mongod":                                     "has; put the storage",
 		"drbddisk::r0 Filesystem::/dev/drbd0 mysql":  "",
 		"srv-db.mount mysql":                         "",

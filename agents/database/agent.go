@@ -83,7 +83,7 @@ var params = []agents.Param{
 	{
 		Name:    "replication",
 		Default: string(config.Synchronous),
-		Doc:     "synchronous, strict or asynchronous; Redis and Valkey support only asynchronous",
+		Doc:     "synchronous, strict or asynchronous",
 	},
 	{Name: "max_lag", Default: "10s", Doc: "asynchronous only: a replica that lags by more than this is not promoted"},
 	{Name: "dialect", Doc: "the server type, if the unit name does not identify it"},
@@ -193,6 +193,10 @@ func (a *Agent) findDialect(unit, name string) (Dialect, error) {
 			return a.Dialects[n], nil
 		}
 	}
+	if kind := cmp.Or(name, unit); strings.HasPrefix(kind, "redis") || strings.HasPrefix(kind, "valkey") {
+		return Dialect{}, diag.Errorf("primary: Haven does not promote Redis or Valkey: remove primary::%s from the line, "+
+			"let Sentinel promote, and give the group a strict redis check (/usr/share/doc/haven/how-to/redis.md)", unit)
+	}
 	if name != "" {
 		return Dialect{}, diag.Errorf("primary: dialect %q: expected one of %s", name, strings.Join(names, ", "))
 	}
@@ -202,16 +206,9 @@ func (a *Agent) findDialect(unit, name string) (Dialect, error) {
 }
 
 func (def *definition) parseReplication() (err error) {
-	defaultMode := config.Synchronous
-	if def.dialect.Asynchronous {
-		defaultMode = config.Asynchronous
-	}
-	mode := cmp.Or(config.Replication(def.params["replication"]), defaultMode)
-	switch {
-	case mode != config.Synchronous && mode != config.Strict && mode != config.Asynchronous:
+	mode := cmp.Or(config.Replication(def.params["replication"]), config.Synchronous)
+	if mode != config.Synchronous && mode != config.Strict && mode != config.Asynchronous {
 		return diag.Errorf("primary: replication %q: expected synchronous, strict or asynchronous", mode)
-	case def.dialect.Asynchronous && mode != defaultMode:
-		return diag.Errorf("primary: replication %q: %s supports only asynchronous replication", mode, def.unit)
 	}
 	def.replication = mode
 

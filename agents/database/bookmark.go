@@ -34,10 +34,7 @@ func (d *database) dropBookmark() error {
 // renewBookmark moves the bookmark forward. It returns ErrRolledBack, and keeps the bookmark, if the server no longer
 // has it.
 func (d *database) renewBookmark(ctx context.Context) error {
-	server, ok := d.server().Server.(Bookmarker)
-	if !ok {
-		return nil
-	}
+	server := d.server()
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	_, err := runCancelable(ctx, func(ctx context.Context) (any, error) {
@@ -53,12 +50,11 @@ func (d *database) renewBookmark(ctx context.Context) error {
 
 // acceptRollback lets a primary continue from the history that it has now.
 func (d *database) acceptRollback(ctx context.Context) error {
-	server, ok := d.server().Server.(Bookmarker)
-	if !ok || !errors.Is(d.renewBookmark(ctx), ErrRolledBack) {
+	if !errors.Is(d.renewBookmark(ctx), ErrRolledBack) {
 		return nil
 	}
 	d.log.Warn("the primary continues from restored data; replicas that have the undone writes need haven database copy")
-	if err := server.AcceptRollback(ctx); err != nil {
+	if err := d.server().AcceptRollback(ctx); err != nil {
 		return err
 	}
 	return d.dropBookmark()

@@ -243,7 +243,7 @@ type observation struct {
 	systemd.Processes
 	err          error // why the server did not respond; nil with RoleStopped
 	unidentified bool  // it must be left running; see identify.go
-	lasting      bool  // see ErrorClassifier
+	lasting      bool  // see Server.IsLastingError
 }
 
 // probe queries the server and its unit. A server that responds counts as running, even outside its unit.
@@ -255,9 +255,7 @@ func (d *database) probe(ctx context.Context) (s observation) {
 	if s.err != nil && limited.Err() != nil && !provesAlive(s.err) {
 		s.err = errUnresponsive
 	}
-	if classifier, ok := server.Server.(ErrorClassifier); ok {
-		s.lasting = classifier.IsLastingError(s.err)
-	}
+	s.lasting = server.IsLastingError(s.err)
 
 	limited, cancel = context.WithTimeout(ctx, queryTimeout)
 	defer cancel()

@@ -74,7 +74,7 @@ func (f *fake) newAgent(dir string) *Agent {
 	open := func(Instance) Server { return f }
 	return &Agent{
 		Node: "n1", Dir: dir, Runner: f,
-		Dialects: map[string]Dialect{"fake": {Units: []string{"fake*"}, Open: open}, "cache": {Units: []string{"cache"}, Asynchronous: true, Open: open}},
+		Dialects: map[string]Dialect{"fake": {Units: []string{"fake*"}, Open: open}},
 		Unit: func(name string) (Unit, error) {
 			return fakeUnit{f, strings.HasPrefix(name, "haven-")}, nil
 		},
@@ -196,7 +196,7 @@ func (f *fake) Detach(ctx context.Context, _ bool) (replication.Position, error)
 	return replication.Position{Known: true, Offset: 7}, f.call(ctx, "Detach", "detach", replication.RoleDetached)
 }
 
-func (f *fake) Promote(ctx context.Context, waitFor []string, _ bool) error {
+func (f *fake) Promote(ctx context.Context, waitFor []string) error {
 	return f.call(ctx, "Promote", fmt.Sprint("promote ", waitFor), replication.RolePrimary)
 }
 

@@ -155,14 +155,13 @@ func (in *inspector) watchFailure(err error) []problem.Problem {
 // watchCommits notes what a primary's commits wait for. It returns a finding if they do not wait although the cluster
 // counts on that.
 func (in *inspector) watchCommits(ctx context.Context, server serverHandle) ([]problem.Problem, error) {
-	watcher, ok := server.Server.(CommitWatcher)
-	if !ok || in.lastReport().Role != replication.RolePrimary {
+	if in.lastReport().Role != replication.RolePrimary {
 		in.waitingSince = nil
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	commits, err := runCancelable(ctx, watcher.Commits)
+	commits, err := runCancelable(ctx, server.Commits)
 	if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	defer release()
 	if err == nil {
 		stop := d.watchPromotion(ctx)
-		err = d.promote(ctx, !c.Uncontested)
+		err = d.promote(ctx)
 		stop()
 	}
 	if err != nil {
@@ -35,7 +35,7 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Running}
 }
 
-func (d *database) promote(ctx context.Context, contested bool) error {
+func (d *database) promote(ctx context.Context) error {
 	task := d.assignment()
 	server := d.server()
 	if task.Duty != replication.Lead {
@@ -72,7 +72,7 @@ func (d *database) promote(ctx context.Context, contested bool) error {
 	if s.Role == replication.RolePrimary {
 		return server.WaitFor(ctx, task.WaitFor)
 	}
-	err := server.Promote(ctx, task.WaitFor, contested)
+	err := server.Promote(ctx, task.WaitFor)
 	d.stateMu.Lock()
 	defer d.stateMu.Unlock()
 	d.promotedAt = time.Now()

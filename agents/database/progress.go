@@ -3,7 +3,6 @@ package database
 import (
 	"cmp"
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -146,13 +145,6 @@ func (rc *reconciler) bootWhileProgressing(ctx context.Context, superseded bool)
 	return err
 }
 
-// ApplyWatcher is a Server whose promotion may have to apply a long backlog.
-type ApplyWatcher interface {
-	// Applier describes what applies the backlog. It is called every second, during Promote. After an error all work of the
-	// server counts as progress.
-	Applier(ctx context.Context) (Applier, error)
-}
-
 // Applier is the part of a server that applies a primary's writes.
 type Applier struct {
 	Position uint64 // what it has applied, as an offset of replication.Position
@@ -168,13 +160,9 @@ type applierWatch struct {
 
 // sample reports whether the applier has made progress since the last sample.
 func (w *applierWatch) sample(ctx context.Context, server serverHandle) (advanced bool, err error) {
-	watcher, ok := server.Server.(ApplyWatcher)
-	if !ok {
-		return false, errors.ErrUnsupported
-	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	applier, err := runCancelable(ctx, watcher.Applier)
+	applier, err := runCancelable(ctx, server.Applier)
 	if err != nil {
 		return false, err
 	}

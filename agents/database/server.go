@@ -20,8 +20,6 @@ import (
 type Dialect struct {
 	// Units are patterns (path.Match) for the names of its systemd units, without ".service".
 	Units []string
-	// Asynchronous means that its commits cannot wait for a replica.
-	Asynchronous bool
 	// IdleBytes bounds what its server reads and writes in two minutes if it is stuck in a recovery; 0: next to nothing.
 	IdleBytes uint64
 	// Params are those that only this dialect takes.
@@ -79,12 +77,14 @@ type Service interface {
 
 // Server controls the local server. All methods are idempotent, return soon after the context ends, and keep
 // nothing in memory that a new daemon would need. Those that change the server are called one at a time;
-// Observe, Replicas, Settings, Inspect and Directories at any time. One that is an io.Closer is closed after its last
-// use.
+// those that only read at any time. One that is an io.Closer is closed after its last use.
 type Server interface {
 	// Observe asks a running server for its state, over a new connection. An error that wraps ErrBusy or
 	// ErrStarting shows that the server is alive.
 	Observe(ctx context.Context) (State, error)
+	// IsLastingError reports whether an error of Observe is the server's answer, and is not caused by load or a shutdown.
+	// Such a server does not hang, and would give the same answer again.
+	IsLastingError(err error) bool
 	// Boot starts a stopped server read-only, replicating from nobody. superseded means that another
 	// node has become the primary, so that writes which still wait for their acknowledgement may be dropped. It
 	// returns ErrNoData if the data directory is empty.
@@ -94,14 +94,23 @@ type Server interface {
 	// wasPrimary means that this node had the primary last, or that none has had it yet.
 	Detach(ctx context.Context, wasPrimary bool) (replication.Position, error)
 	// Promote applies all that a detached server has received, and then makes it writable. WaitFor(waitFor) is in
-	// effect from the first write. contested means that the former primary may still be running. If the server restarts
-	// by itself, it is read-only again.
-	Promote(ctx context.Context, waitFor []string, contested bool) error
+	// effect from the first write. If the server restarts by itself, it is read-only again.
+	Promote(ctx context.Context, waitFor []string) error
+	// Applier describes what applies the backlog. It is called every second, during Promote. After an error all work of the
+	// server counts as progress.
+	Applier(ctx context.Context) (Applier, error)
 	// WaitFor makes a primary's commits wait for any one of these nodes, or for none, and returns when that is in
 	// effect. It also keeps the replication account usable. Only this method may ever let a waiting commit succeed.
 	WaitFor(ctx context.Context, nodes []string) error
 	// Replicas returns a primary's position, and then its connected replicas.
 	Replicas(ctx context.Context) (position uint64, replicas []Replica, err error)
+	// Commits asks a primary about its commits. It is called every few seconds, and takes no lock that a waiting commit
+	// may hold.
+	Commits(ctx context.Context) (Commits, error)
+	// PrepareDemotion does in advance what Demote would otherwise have to wait for, such as a checkpoint. The primary
+	// keeps accepting writes, and any other method may be called meanwhile. It returns ErrLargeStatement if it should be
+	// called again later.
+	PrepareDemotion(ctx context.Context) error
 	// Demote ends all writes; waiting commits fail. It then gives the nodes in drain a moment to catch up. It leaves
 	// the server stopped, or read-only and detached. After an error the caller kills the server.
 	Demote(ctx context.Context, drain []string) error
@@ -117,6 +126,16 @@ type Server interface {
 	PlanCopy(ctx context.Context, primary Peer) (datadir.CopyPlan, error)
 	// Copy fills the emptied or missing directories of the plan from the primary. The server is stopped before and after.
 	Copy(ctx context.Context, primary Peer, plan datadir.CopyPlan, progress Progress) error
+	// Bookmark returns a short text that identifies a recent point in the history of a running server, or "" if there is
+	// none to keep. It returns ErrRolledBack if the history no longer has the point previous, which may be empty.
+	// A server that is not the primary can be sure of that only after Detach, unless the error is ErrOverwritten.
+	Bookmark(ctx context.Context, previous string) (string, error)
+	// AcceptRollback is called on a server that is to be the primary despite ErrRolledBack. Afterwards no server that has
+	// the lost part of the history can follow it.
+	AcceptRollback(ctx context.Context) error
+	// Validate reads the files anew, and returns the errors in them with which the server cannot start. The server may
+	// be running or stopped. It changes nothing. An error means that the result is unknown.
+	Validate(ctx context.Context) ([]problem.Problem, error)
 	// Settings returns the settings that are unsuitable for failover. It reads files, and needs no running server.
 	Settings(ctx context.Context) ([]Setting, error)
 	// Inspect asks a running server, primary or not, what endangers a failover or the data. It is called every few
@@ -133,20 +152,6 @@ type Checker interface {
 	CheckManageable() error
 }
 
-// Validator is a Server that can check its configuration files.
-type Validator interface {
-	// Validate reads the files anew, and returns the errors in them with which the server cannot start. The server may
-	// be running or stopped. It changes nothing. An error means that the result is unknown.
-	Validate(ctx context.Context) ([]problem.Problem, error)
-}
-
-// ErrorClassifier is a Server that can tell its own answers from other errors.
-type ErrorClassifier interface {
-	// IsLastingError reports whether an error of Observe is the server's answer, and is not caused by load or a shutdown.
-	// Such a server does not hang, and would give the same answer again.
-	IsLastingError(err error) bool
-}
-
 // OfflinePositioner is a Server that knows its position while it is stopped. An election then need not wait for its
 // boot.
 type OfflinePositioner interface {
@@ -159,17 +164,6 @@ type OfflinePositioner interface {
 type Reloader interface {
 	// Reload tells the server to read its files again, and does not wait for that. It does nothing if the server is stopped.
 	Reload(ctx context.Context) error
-}
-
-// Bookmarker is a Server whose durable history only grows, unless somebody restores a backup or resets its log.
-type Bookmarker interface {
-	// Bookmark returns a short text that identifies a recent point in the history of a running server, or "" if there is
-	// none to keep. It returns ErrRolledBack if the history no longer has the point previous, which may be empty.
-	// A server that is not the primary can be sure of that only after Detach, unless the error is ErrOverwritten.
-	Bookmark(ctx context.Context, previous string) (string, error)
-	// AcceptRollback is called on a server that is to be the primary despite ErrRolledBack. Afterwards no server that has
-	// the lost part of the history can follow it.
-	AcceptRollback(ctx context.Context) error
 }
 
 // State is the state that a running server reports.
@@ -197,13 +191,6 @@ type Inspection struct {
 type Validation struct {
 	Key string                                           // changes whenever the result may change; see FilesKey
 	Run func(context.Context) ([]problem.Problem, error) // nil: there is no such check
-}
-
-// CommitWatcher is a Server whose commits can wait for a replica.
-type CommitWatcher interface {
-	// Commits asks a primary about its commits. It is called every few seconds, at any time, and takes no lock that a
-	// waiting commit may hold.
-	Commits(ctx context.Context) (Commits, error)
 }
 
 // Commits is the state of a primary's commits.

@@ -13,20 +13,11 @@ import (
 	"haven/internal/process"
 )
 
-// DemotionPreparer is a Server whose Demote can be slow unless it is prepared.
-type DemotionPreparer interface {
-	// PrepareDemotion does in advance what Demote would otherwise have to wait for, such as a checkpoint. The primary
-	// keeps accepting writes, and any other method may be called meanwhile. It returns ErrLargeStatement if it should be
-	// called again later.
-	PrepareDemotion(ctx context.Context) error
-}
-
 // ErrLargeStatement means that a demotion would have to wait for a long rollback.
 var ErrLargeStatement = diag.New("a running statement has changed many rows")
 
 const (
-	// switchoverLag is the lag at which a successor has caught up. One that gets no closer may lag by maxSwitchoverLag:
-	// Redis reports a replica's position only once a second.
+	// switchoverLag is the lag at which a successor has caught up. One that gets no closer may lag by maxSwitchoverLag.
 	switchoverLag    = 250 * time.Millisecond
 	maxSwitchoverLag = 2 * time.Second
 	// A checkpoint is repeated if it is older than maxCheckpointAge when the successor has caught up, because the writes
@@ -101,12 +92,11 @@ func (s *switchover) run(ctx context.Context) {
 func (s *switchover) prepare(ctx context.Context) {
 	s.catchUp(ctx)
 	for range maxCheckpoints {
-		server, ok := s.db.server().Server.(DemotionPreparer)
-		if !ok || ctx.Err() != nil {
+		if ctx.Err() != nil {
 			return
 		}
 		began := time.Now()
-		s.prepareDemotion(ctx, server)
+		s.prepareDemotion(ctx)
 		s.catchUp(ctx)
 		if time.Since(began) <= maxCheckpointAge {
 			return
@@ -115,11 +105,11 @@ func (s *switchover) prepare(ctx context.Context) {
 }
 
 // prepareDemotion only logs a failure: a primary that cannot take a checkpoint is one more reason for the move.
-func (s *switchover) prepareDemotion(ctx context.Context, server DemotionPreparer) {
+func (s *switchover) prepareDemotion(ctx context.Context) {
 	s.setStep(replication.SwitchoverCheckpoint)
 	for {
 		limited, cancel := context.WithTimeout(ctx, checkpointTimeout)
-		err := server.PrepareDemotion(limited)
+		err := s.db.server().PrepareDemotion(limited)
 		cancel()
 		if err == nil || ctx.Err() != nil {
 			return

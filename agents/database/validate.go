@@ -24,13 +24,9 @@ func (a *Agent) Validate(ctx context.Context, c *config.Cluster, g *config.Group
 }
 
 func validateFiles(ctx context.Context, server Server) ([]problem.Problem, error) {
-	validator, ok := server.(Validator)
-	if !ok {
-		return nil, nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, validateTimeout)
 	defer cancel()
-	return runCancelable(ctx, validator.Validate)
+	return runCancelable(ctx, server.Validate)
 }
 
 // diagnoseBoot looks for the cause of a failed boot in the configuration files. The service manager does not know it.

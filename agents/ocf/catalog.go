@@ -75,7 +75,7 @@ var unsupportedAgents = map[string]struct{ reason, alternative string }{
 	"heartbeat:mariadb": {needsPromotion, "primary::mariadb, which is native"},
 	"heartbeat:galera": {needsPromotion,
 		"ocf:heartbeat:mysql or systemd:mariadb, with its data on drbddisk and Filesystem; Galera itself needs no cluster manager"},
-	"heartbeat:redis":   {needsPromotion, "primary::redis-server, which is native"},
+	"heartbeat:redis":   {needsPromotion, "Sentinel, and a strict redis check for the virtual IP (/usr/share/doc/haven/how-to/redis.md)"},
 	"heartbeat:pgsqlms": {needsPromotion, "primary::postgresql@VERSION-main, which is native"},
 	"heartbeat:rabbitmq-cluster": {needsPromotion,
 		"systemd:rabbitmq-server, with its data on drbddisk and Filesystem; RabbitMQ's own clusters need no cluster manager"},

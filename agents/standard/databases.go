@@ -6,7 +6,6 @@ import (
 	"haven/agents/database"
 	"haven/agents/database/mysql"
 	"haven/agents/database/postgresql"
-	"haven/agents/database/redis"
 	"haven/agents/systemd"
 )
 
@@ -14,7 +13,6 @@ import (
 var dialects = map[string]database.Dialect{
 	"mariadb":    mysql.Dialect,
 	"postgresql": postgresql.Dialect,
-	"redis":      redis.Dialect,
 }
 
 func (o Options) newDatabaseAgent(units *systemd.Units) *database.Agent {

@@ -34,7 +34,7 @@ func TestFindingsOfDifferences(t *testing.T) {
 		"other value":                  {port("1"), port("2"), "n2: configure port as on n1, then: haven database restart"},
 		"not known yet":                {port("1"), Report{}, ""},
 		"patch level":                  {version("PostgreSQL 15.8"), version("PostgreSQL 15.10"), ""},
-		"older primary":                {version("Redis 7.0.15"), version("Redis 8.0.2"), "n1: upgrade n1 to Redis 8.0"},
+		"older primary":                {version("MySQL 8.0.40"), version("MySQL 8.4.2"), "n1: upgrade n1 to MySQL 8.4"},
 		"older replica":                {version("MariaDB 10.11.6"), version("MariaDB 10.6.18"), "n2: upgrade n2 to MariaDB 10.11"},
 	} {
 		reports := map[string]Report{"n1": c.primary, "n2": c.replica}

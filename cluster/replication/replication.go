@@ -103,7 +103,7 @@ type Report struct {
 	DivergedBackups []string `json:"k,omitempty"`
 	// Findings has at most MaxFindings entries, the most serious first.
 	Findings []problem.Problem `json:"n,omitempty"`
-	// Version is the product and its full version, such as "Redis 7.0.15". See Findings for it and for Settings.
+	// Version is the product and its full version, such as "MariaDB 10.11.6". See Findings for it and for Settings.
 	Version  string    `json:"v,omitempty"`
 	Settings []Setting `json:"c,omitempty"`
 	// CommitsHang means that a primary's commits have been waiting for a replica for several seconds.

@@ -16,11 +16,7 @@ func (t Estimate) describeDatabase() []string {
 	case t.Replication == "" || t.CutOff.Never != "":
 		return nil
 	case t.Replication == config.Asynchronous:
-		lines := []string{"fails over only to a replica within max_lag; writes that it has not received are lost"}
-		if t.Overlap > 0 {
-			lines = append(lines, "Redis and Valkey wait about 4s more, until the old primary refuses writes")
-		}
-		return lines
+		return []string{"fails over only to a replica within max_lag; writes that it has not received are lost"}
 	case t.Endless:
 		return []string{"fails over only to a replica that is in sync; after a network partition, the writes of one side are lost"}
 	case t.Replication == config.Strict:
@@ -42,9 +38,6 @@ func (t Estimate) describeOverlap() string {
 	case t.Endless:
 		return both + " until the partition ends"
 	case t.Overlap > 0:
-		if t.Replication != "" {
-			both += " (not with Redis or Valkey)"
-		}
 		return fmt.Sprintf("%s for up to %s, plus the time that the previous owner takes to stop it", both,
 			config.RoundedDuration(t.Overlap-t.Stop))
 	}

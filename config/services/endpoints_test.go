@@ -25,7 +25,7 @@ func TestEndpoints(t *testing.T) {
 		"[{udp 10.0.0.100:53}]":                      {Agent: "named"},
 		"[{tcp 10.0.0.100:2049}]":                    {Agent: "native:nfs"},
 		"[{tcp 10.0.0.100:5432}]":                    {Agent: "primary", Args: []string{"postgresql@15-main"}, Replication: config.Synchronous},
-		"[{tcp 10.0.0.100:6379}]":                    {Agent: "primary", Args: []string{"valkey-server"}, Replication: config.Asynchronous},
+		"[{tcp 10.0.0.100:3306}]":                    {Agent: "primary", Args: []string{"mariadb"}, Replication: config.Asynchronous},
 		"[{udp 10.0.0.101:123}]":                     {Agent: config.DirectorAgent, Args: []string{"www"}},
 	} {
 		vip := config.Resource{Agent: "IPaddr2", Args: []string{"10.0.0.100/24"}, Address: true}
@@ -37,7 +37,7 @@ func TestEndpoints(t *testing.T) {
 }
 
 func TestDatabaseServer(t *testing.T) {
-	for unit, want := range map[string]string{"postgresql@17-main": "postgresql", "postgresql-17": "postgresql", "redis-server@6380": "redis-server"} {
+	for unit, want := range map[string]string{"postgresql@17-main": "postgresql", "postgresql-17": "postgresql", "mariadb@shop": "mariadb"} {
 		if got := databaseServer(&config.Resource{Args: []string{unit}}).Agent; got != want {
 			t.Errorf("%s: got %s, want %s", unit, got, want)
 		}

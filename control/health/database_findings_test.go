@@ -59,12 +59,12 @@ func TestAFindingThatBlocksTheElectionIsFixedWithoutForce(t *testing.T) {
 func TestAnUnhealthyReplicaCannotTakeOver(t *testing.T) {
 	x := newTrio(func(x *trio) {
 		x.n2.Error = "it cannot be promoted: its disk is full"
-		x.n2.Version = "Redis 7.0.15"
+		x.n2.Version = "MySQL 8.4.2"
 	})
 	if s := health.Databases(x.Status)[0].Servers[1]; s.CanTakeOver {
 		t.Errorf("%+v", s)
 	}
-	if fix := health.Assess(x.Status, nil).Problems[0].Fix; !strings.HasSuffix(fix, "read the log of Redis 7.0.15 on n2") {
+	if fix := health.Assess(x.Status, nil).Problems[0].Fix; !strings.HasSuffix(fix, "read the log of MySQL 8.4.2 on n2") {
 		t.Error(fix)
 	}
 }

@@ -223,7 +223,7 @@ func crowd(groups int) *story {
 func databases() *story {
 	s := newStory()
 	s.addDatabase("shop", "PostgreSQL 15", "10.0.0.110")
-	d := s.addDatabase("sessions", "Redis 7.0", "10.0.0.111")
+	d := s.addDatabase("sessions", "MySQL 8.4", "10.0.0.111")
 	d.Replication, d.Exposure, d.Servers[1].Lag = config.Asynchronous, api.ExposureLag, 3000
 	lone := controltest.LoneDatabase().Database
 	d = s.addDatabase("billing", "MariaDB 10.11", "10.0.0.112")

@@ -30,12 +30,6 @@ type Error string
 
 func (e Error) Error() string { return string(e) }
 
-// Code returns the kind of the error, which is its first word: ERR, LOADING, NOAUTH and so on.
-func (e Error) Code() string {
-	code, _, _ := strings.Cut(string(e), " ")
-	return code
-}
-
 // maxValues limits the values in one answer, because each needs an allocation.
 const maxValues = 10000
 

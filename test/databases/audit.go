@@ -11,22 +11,20 @@ import (
 )
 
 // awaitHealthy waits until the database is healthy, and audits its rows. Meanwhile it runs the commands that the
-// manager recommends. It returns the number of lost acknowledged rows, which are a violation unless mayLose.
-func (s *site) awaitHealthy(ctx context.Context, mayLose bool) (lost int, err error) {
-	before := len(s.lost)
+// manager recommends. A lost acknowledged row is a violation.
+func (s *site) awaitHealthy(ctx context.Context) error {
 	begin := time.Now()
-	err = s.await(ctx, func() error {
-		err := s.audit(ctx, begin, mayLose)
+	return s.await(ctx, func() error {
+		err := s.audit(ctx, begin)
 		if err != nil {
 			s.manager.applyFixes(ctx)
 		}
 		return err
 	})
-	return len(s.lost) - before, err
 }
 
 // audit returns nil if the manager reports a healthy cluster, and the servers' rows confirm that.
-func (s *site) audit(ctx context.Context, begin time.Time, mayLose bool) error {
+func (s *site) audit(ctx context.Context, begin time.Time) error {
 	p, err := s.manager.healthyPrimary(ctx)
 	if err != nil {
 		return err
@@ -39,7 +37,6 @@ func (s *site) audit(ctx context.Context, begin time.Time, mayLose bool) error {
 	}
 
 	writes := slices.Clone(s.client.ledger.since(time.Time{}))
-	writes = slices.DeleteFunc(writes, func(w write) bool { return s.lost[w.number] })
 	// The replicas are read first, so that the primary has all that they have.
 	rows := map[string]map[int64]int{}
 	for _, node := range append(without(s.Nodes, p.node), p.node) {
@@ -57,14 +54,7 @@ func (s *site) audit(ctx context.Context, begin time.Time, mayLose bool) error {
 		return err
 	}
 	if lost := missingWrites(writes, rows[p.node]); len(lost) > 0 {
-		for _, w := range lost {
-			s.lost[w.number] = true
-		}
-		err := fmt.Errorf("the primary on %s %s", p.node, describeLoss(lost))
-		if !mayLose {
-			return campaign.Violation{Err: err}
-		}
-		return err
+		return campaign.Violation{Err: fmt.Errorf("the primary on %s %s", p.node, describeLoss(lost))}
 	}
 	s.primary = p
 	return s.compareReplicas(writes, rows, begin)

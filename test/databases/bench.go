@@ -175,11 +175,9 @@ func (b *benchRun) measureAll(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%s, before the first fault: %w", b.name, err)
 	}
-	if b.site.engine.production {
-		b.outages.size, err = b.site.measureSize(ctx)
-		if err != nil {
-			return err
-		}
+	b.outages.size, err = b.site.measureSize(ctx)
+	if err != nil {
+		return err
 	}
 	for _, load := range b.loadsFor(b.site.engine) {
 		if err := b.measureUnder(ctx, load); err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,7 +15,7 @@ import (
 
 // chaos divides the faults among one cluster for each number of nodes.
 func chaos(ctx context.Context, o options, e *engine) error {
-	deck, err := campaign.NewDeck(e.faults(), func(f fault) string { return f.name }, o.Only)
+	deck, err := campaign.NewDeck(slices.Concat(faults, dataFaults), func(f fault) string { return f.name }, o.Only)
 	if err != nil {
 		return err
 	}
@@ -47,7 +48,7 @@ type cluster struct {
 }
 
 func (c *cluster) Start(ctx context.Context) error {
-	if err := c.start(ctx, 50*time.Millisecond); err != nil || !c.engine.production {
+	if err := c.start(ctx, 50*time.Millisecond); err != nil {
 		return err
 	}
 	size, err := c.measureSize(ctx)
@@ -65,9 +66,6 @@ func (c *cluster) Next(step int) campaign.Fault {
 }
 
 func (c *cluster) Finish(ctx context.Context) error {
-	if !c.engine.production {
-		return nil // the audit of each fault has compared all rows
-	}
 	verified, err := c.finalAudit(ctx)
 	if err == nil {
 		c.log.Announcef("%s", verified)
@@ -77,7 +75,6 @@ func (c *cluster) Finish(ctx context.Context) error {
 
 func (c *cluster) Close() error {
 	c.trial.Stats.Add("rows acknowledged", len(c.client.ledger.since(time.Time{})))
-	c.trial.Stats.Add("rows lost", len(c.lost))
 	return c.site.Close()
 }
 
@@ -100,9 +97,6 @@ func (r recordedRun) Audit(ctx context.Context) error {
 	stats := c.trial.Stats
 	stats.Time("outage: "+r.Name(), r.outage)
 	stats.Time("outage, all kinds", r.outage)
-	if r.lostRows > 0 {
-		stats.Add("rows lost: "+r.Name(), r.lostRows)
-	}
 	for _, command := range c.remedies {
 		stats.Count(fmt.Sprintf("fix after %s: %s", r.Name(), command))
 	}

@@ -3,31 +3,27 @@ package main
 import (
 	"context"
 	"net"
-	"slices"
 )
 
 // engine is one kind of server, from Debian's package. Its scripts run on a node, as root.
 type engine struct {
-	name  string
-	unit  string
-	port  uint16
-	lossy bool // a failover may lose acknowledged writes
+	name string
+	unit string
+	port uint16
 
-	production bool // it has one of dbaScripts; otherwise it keeps Debian's defaults, and has no other data
-	archives   bool // its transaction log is archived; otherwise a backup is a snapshot
+	archives bool // its transaction log is archived; otherwise a backup is a snapshot
 
 	login func(context.Context, net.Conn) (session, error)
 
 	// Statements of the client.
 	inserts   []string // each adds the number %d to a table without a key, so that duplicates can be detected
 	list      string   // returns all numbers
-	checksums string   // returns a checksum of each table; only for production
+	checksums string   // returns a checksum of each table
 	heavy     string   // keeps a CPU busy for a fraction of a second
 
 	dataDisk string // a directory that is a file system of its own
 	logDisk  string // prints a directory on the file system of the transaction log
 
-	grantAccess string // grants the application access, unless dba does; runs on every node before Haven starts
 	mainPID     string // prints the PID of the main process
 	receiverPID string // prints the PID of a replica's replication receiver
 	backendPID  string // prints the PID of a process that serves one client; empty if threads do that
@@ -46,10 +42,10 @@ const psql = "runuser -u postgres -- psql -qAt -v ON_ERROR_STOP=1 "
 
 var postgresql = engine{
 	name: "postgresql", unit: "postgresql@15-main", port: 5432,
-	production: true, archives: true,
-	login:   loginPostgres,
-	inserts: sqlInserts,
-	list:    sqlList,
+	archives: true,
+	login:    loginPostgres,
+	inserts:  sqlInserts,
+	list:     sqlList,
 	checksums: `select sum(hashtext(d::text)) from documents d; select sum(hashtext(a::text)) from pgbench_accounts a;
 		select sum(n) from numbers; select sum(n) from numbers_in_tablespace`,
 	heavy: "select count(*) from (select generate_series(1, 2000000)) s",
@@ -67,10 +63,9 @@ var postgresql = engine{
 
 var mariadb = engine{
 	name: "mariadb", unit: "mariadb", port: 3306,
-	production: true,
-	login:      loginMariaDB,
-	inserts:    sqlInserts,
-	list:       sqlList,
+	login:   loginMariaDB,
+	inserts: sqlInserts,
+	list:    sqlList,
 	checksums: `select sum(crc32(concat_ws(',', id, owner, revision, title, body))) from documents
 		union all select sum(crc32(concat_ws(',', id, owner, revision, title, body))) from messages
 		union all select sum(n) from numbers union all select sum(n) from numbers_in_tablespace`,
@@ -86,32 +81,4 @@ var mariadb = engine{
 	log:         "true",
 }
 
-var redis = engine{
-	name: "redis", unit: "redis-server", port: 6379, lossy: true,
-	login:   loginRedis,
-	inserts: []string{"rpush numbers %d"},
-	list:    "lrange numbers 0 -1",
-	heavy:   `eval_ro "for i = 1, 2000000 do end return 0" 0`,
-
-	dataDisk: "/var/lib/redis", logDisk: "echo /var/lib/redis",
-
-	grantAccess: `printf 'requirepass secret\nuser app on >app ~* +@all\nmaxclients 200\n' >>/etc/redis/redis.conf`,
-	mainPID:     "systemctl show -P MainPID redis-server",
-	receiverPID: "systemctl show -P MainPID redis-server",
-	pauseApply:  "kill -STOP $(systemctl show -P MainPID redis-server | grep -vx 0)",
-	resumeApply: "kill -CONT $(systemctl show -P MainPID redis-server | grep -vx 0) || true",
-	bulkWrite:   redisCLI + `eval "for i = 1, 30 do redis.call('set', 'ballast', string.rep('x', 1000000)) end return redis.call('del', 'ballast')" 0`,
-	log:         "tail -n 60 /var/log/redis/*.log",
-}
-
-const redisCLI = "redis-cli -e --user app --pass app --no-auth-warning "
-
-// faults returns the kinds of faults that the engine can have.
-func (e *engine) faults() []fault {
-	if e.production {
-		return slices.Concat(faults, dataFaults)
-	}
-	return slices.Clone(faults)
-}
-
-var engines = []*engine{&postgresql, &mariadb, &redis}
+var engines = []*engine{&postgresql, &mariadb}

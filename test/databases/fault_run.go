@@ -26,9 +26,8 @@ type faultRun struct {
 	err        error
 
 	// What the fault has cost, as of Audit:
-	outage   time.Duration // for the writers at the virtual IP
-	direct   time.Duration // for the writers at the nodes' own addresses
-	lostRows int           // of those that were acknowledged
+	outage time.Duration // for the writers at the virtual IP
+	direct time.Duration // for the writers at the nodes' own addresses
 }
 
 func (s *site) newFaultRun(f fault, random *rand.Rand) *faultRun {
@@ -49,9 +48,8 @@ func (t *faultRun) Inject(ctx context.Context) error {
 	return t.withSinglePrimary(t.err)
 }
 
-func (t *faultRun) Converge(ctx context.Context) (err error) {
-	t.lostRows, err = t.awaitHealthy(ctx, t.engine.lossy && t.fault.effect == unplanned)
-	return t.withSinglePrimary(err)
+func (t *faultRun) Converge(ctx context.Context) error {
+	return t.withSinglePrimary(t.awaitHealthy(ctx))
 }
 
 // withSinglePrimary adds an error if two servers have taken writes at once so far. That may be the cause of err.

@@ -18,7 +18,7 @@ type effect int
 
 const (
 	none      effect = iota // it stays, and is not restarted
-	planned                 // it moves, and not even Redis loses a write
+	planned                 // it moves
 	unplanned               // it may fail over
 )
 
@@ -112,7 +112,7 @@ func (t *faultRun) moveOnce() {
 func (t *faultRun) moveAndBack() {
 	t.moveOnce()
 	t.step(func() error {
-		_, err := t.awaitHealthy(t.ctx, false)
+		err := t.awaitHealthy(t.ctx)
 		return err
 	})
 	t.move(t.replicas[0], t.oldPrimary)
@@ -307,7 +307,7 @@ func (t *faultRun) upgrade() {
 	for _, i := range t.random.Perm(len(t.Members())) {
 		t.sh(t.Members()[i], "cd /usr/local/sbin && cp havend havend.new && mv havend.new havend && haven node renew")
 		t.step(func() error {
-			_, err := t.awaitHealthy(t.ctx, false)
+			err := t.awaitHealthy(t.ctx)
 			return err
 		})
 	}

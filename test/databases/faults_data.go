@@ -2,7 +2,7 @@ package main
 
 import "time"
 
-// dataFaults destroy or replace a server's data. They need a production-like server.
+// dataFaults destroy or replace a server's data.
 var dataFaults = []fault{
 	{"wipe-replica", none, func(t *faultRun) {
 		t.wipe(t.replicas[0])

@@ -45,7 +45,7 @@ run %[5]s within %[6]v: haven database copy
 
 // openHaven returns a site whose replicas have their initial copies.
 func openHaven(ctx context.Context, o options, log *campaign.Log, e *engine, nodes int) (*haven, error) {
-	t := topology(nodes, "mariadb-server", "pgbackrest", "postgresql", scenario.Translate("redis-server", o.debian))
+	t := topology(nodes, "mariadb-server", "pgbackrest", "postgresql")
 	play, err := scenario.Parse("the set-up", scenario.Translate(setUpText(t, e, o.replication), o.debian))
 	if err != nil {
 		return nil, err

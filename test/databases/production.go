@@ -40,9 +40,6 @@ const (
 
 // provision configures the nodes' servers, and creates the data on the first. No server runs afterwards.
 func (s *site) provision(ctx context.Context) error {
-	if !s.engine.production {
-		return s.runOnAll(ctx, s.Nodes, s.engine.grantAccess)
-	}
 	script, err := dbaScripts.ReadFile("dba/" + s.engine.name + ".sh")
 	if err != nil {
 		return err
@@ -81,7 +78,7 @@ func (s *site) backUp(ctx context.Context) error {
 	if err := s.run(ctx, node, "dba back_up"); err != nil {
 		return err
 	}
-	_, err := s.awaitHealthy(ctx, false)
+	err := s.awaitHealthy(ctx)
 	return err
 }
 

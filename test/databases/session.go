@@ -1,14 +1,12 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"database/sql"
 	"errors"
 	"fmt"
 	"net"
 	"strconv"
-	"strings"
 
 	"github.com/go-sql-driver/mysql"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -122,43 +120,3 @@ func (s mariadbSession) close() {
 	s.conn.Close()
 	s.db.Close()
 }
-
-// redisSession sends inline commands, and reads RESP2 without line ends in its strings.
-type redisSession struct {
-	conn    net.Conn
-	answers *bufio.Reader
-}
-
-func loginRedis(ctx context.Context, conn net.Conn) (session, error) {
-	s := redisSession{conn, bufio.NewReader(conn)}
-	_, err := s.query(ctx, "auth app app")
-	return s, err
-}
-
-func (s redisSession) query(ctx context.Context, statement string) (numbers []int64, err error) {
-	defer context.AfterFunc(ctx, s.close)()
-	if _, err := fmt.Fprintf(s.conn, "%s\r\n", statement); err != nil {
-		return nil, err
-	}
-	for lines := 1; lines > 0; lines-- {
-		line, err := s.answers.ReadString('\n')
-		if err != nil {
-			return nil, err
-		}
-		line = strings.TrimSpace(line)
-		n, _ := strconv.ParseInt(strings.TrimLeft(line, "*$:"), 10, 64)
-		switch {
-		case strings.HasPrefix(line, "-"):
-			return nil, fmt.Errorf("%w: %s", errRefused, line[1:])
-		case strings.HasPrefix(line, "*"):
-			lines += int(n)
-		case strings.HasPrefix(line, "$"):
-			lines += int(min(n+1, 1)) // the string follows, unless it is null
-		default:
-			numbers = append(numbers, n)
-		}
-	}
-	return numbers, nil
-}
-
-func (s redisSession) close() { s.conn.Close() }

@@ -45,9 +45,8 @@ type site struct {
 	engine  *engine
 	manager manager
 	client  *client
-	size    int            // of the data that a production-like server begins with, in MB
-	primary primary        // at the last audit
-	lost    map[int64]bool // acknowledged rows that are known to be lost
+	size    int     // of the data that a production-like server begins with, in MB
+	primary primary // at the last audit
 	log     *campaign.Log
 	since   time.Time // when the present fault began
 }
@@ -74,7 +73,7 @@ func openSite(ctx context.Context, o options, log *campaign.Log, t scenario.Topo
 		addresses[name], _ = t.Address(name, 1)
 	}
 	c := &client{host: l.Container(clientHost), engine: e, addresses: addresses}
-	s := &site{Lab: l, Topology: t, engine: e, client: c, size: o.size, lost: map[int64]bool{}, log: log, since: time.Now()}
+	s := &site{Lab: l, Topology: t, engine: e, client: c, size: o.size, log: log, since: time.Now()}
 	if err := s.provision(ctx); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -84,7 +83,7 @@ func openSite(ctx context.Context, o options, log *campaign.Log, t scenario.Topo
 // start starts the writers, and waits until the database is healthy. pause is the interval between two rows of a writer.
 func (s *site) start(ctx context.Context, pause time.Duration) error {
 	s.client.startWriters(ctx, s.Nodes, pause)
-	_, err := s.awaitHealthy(ctx, false)
+	err := s.awaitHealthy(ctx)
 	return err
 }
 

@@ -15,7 +15,6 @@ import (
 
 // readsWords lists the files that may match words, and whose words they are. Those offer nothing else.
 var readsWords = map[string]string{
-	"agents/database/redis/client.go": "Redis",
 	"agents/database/mysql/demote.go": "the server's list of sessions",
 	"agents/drbd/history.go":          "the kernel's log",
 	"agents/drbd/drbdtest/kernel.go":  "the arguments of drbdadm and drbdsetup",

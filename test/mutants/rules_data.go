@@ -174,13 +174,6 @@ var dataMutants = []mutant{
 		new: "case false:",
 	},
 	{
-		rule:   "promotion: a promotion knows that the old primary may still run",
-		breaks: "I26",
-		script: "story-database-asynchronous", file: "internal/local/operate.go",
-		old: "= g.Database.Uncontested",
-		new: "= true",
-	},
-	{
 		rule:   "promotion: an election does not wait for a node in maintenance",
 		script: "story-database-maintenance", file: "internal/database/promotion.go",
 		old: ", db.State.Node(n).Maintenance:",

@@ -17,19 +17,11 @@ var renames = map[int]*strings.Replacer{
 		"postgresql/15/", "postgresql/17/",
 		"PostgreSQL 15", "PostgreSQL 17",
 		"MariaDB 10.11", "MariaDB 11.8",
-		// Debian 13 has Redis too, but Valkey is what no other release can test.
-		"Redis 7", "Valkey 8",
-		"redis-server", "valkey-server",
-		"redis-cli", "valkey-cli",
-		"/etc/redis/redis", "/etc/valkey/valkey",
-		"/etc/redis", "/etc/valkey",
-		"/var/lib/redis", "/var/lib/valkey",
-		"/var/log/redis", "/var/log/valkey",
 	),
 }
 
 // Translate rewrites a scenario or a script for Debian 12 so that it names the database servers of another
-// release: on Debian 13, postgresql@15-main becomes postgresql@17-main, and redis-server valkey-server.
+// release: on Debian 13, postgresql@15-main becomes postgresql@17-main.
 func Translate(text string, release int) string {
 	replacer := renames[release]
 	if replacer == nil {

@@ -292,7 +292,7 @@ func (o *operation) beginStart(r *resource, t *resourceFaults) {
 	case r.state == stateRunning:
 		took = o.drawDuration(5*time.Millisecond, 50*time.Millisecond)
 	case r.server() != nil:
-		took += r.server().beginPromotion(o)
+		r.server().beginPromotion(o)
 	}
 	w.rules.checkSingleOwner(r.group)
 	if o.effect == stateRunning && t.dieAfter > 0 {

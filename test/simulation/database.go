@@ -86,8 +86,7 @@ type sentWrites struct {
 const (
 	// replicationInterval is how often clients write to a database, and its servers talk to each other.
 	replicationInterval = 100 * time.Millisecond
-	// streamTimeout is when a primary drops an unresponsive replica. An asynchronous primary that requires
-	// replicas accepts no writes without any, so a contested promotion waits that long.
+	// streamTimeout is when a primary drops an unresponsive replica.
 	streamTimeout = time.Second
 )
 
@@ -164,9 +163,6 @@ func (s *server) replicate() {
 		if s.canStreamTo(r) {
 			s.send(r)
 		}
-	}
-	if s.mode == config.Asynchronous && len(s.waitFor) > 0 && !slices.ContainsFunc(s.streams, s.waitsFor) {
-		return
 	}
 	if !w.opts.Noise || w.agentRandom.IntN(4) > 0 {
 		s.history.write(s.promotion)

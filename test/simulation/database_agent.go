@@ -358,18 +358,13 @@ func (s *server) recordStart() {
 	s.agent.start = promotionOrder{waitFor: s.agent.task.WaitFor, lineage: s.n.lineage(), grant: grant}
 }
 
-// beginPromotion prepares a start of the primary role, and returns how much longer it takes.
-func (s *server) beginPromotion(o *operation) (longer time.Duration) {
+// beginPromotion prepares a start of the primary role.
+func (s *server) beginPromotion(o *operation) {
 	a := &s.agent
 	promotable := a.daemon == s.n.daemon && a.task.Duty == replication.Lead && s.responsive()
 	if s.promotion == 0 && !promotable {
 		o.outcome = api.Failed
 		o.effect = stateStopped
 		o.reason = "the server cannot be promoted now"
-		return 0
 	}
-	if o.op.Resource.Replication == config.Asynchronous && !o.op.Uncontested {
-		return streamTimeout
-	}
-	return 0
 }

@@ -48,8 +48,8 @@ import (
 //	    are on different nodes, and a group is down only if there is no room for it beside the earlier ones
 //	I24 a group starts only where its strict checks have passed, and does not stay where one fails
 //	I25 a group starts only while those that it runs after run, and stops before they are stopped on purpose
-//	I26 a database loses no write that was acknowledged synchronously, and none at all in a planned move; a primary
-//	    acknowledges nothing new once the next one is promoted; at rest each server replicates, or names a remedy.
+//	I26 a database loses no write that was acknowledged synchronously, and none at all in a planned move; a synchronous
+//	    primary acknowledges nothing new once the next one is promoted; at rest each server replicates, or names a remedy.
 //	    Only an operator can accept a loss: by a forced move, split_brain, boot_alone, or a node that is confirmed to be off
 //	I27 no node serves replicated storage without a write that was acknowledged; rules_volume.go has the exemptions
 //	I28 a lease ends one grace after a send time that was confirmed, and then the node stops its groups, unless

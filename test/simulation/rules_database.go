@@ -168,6 +168,7 @@ func (db *database) checkAcknowledged(s *server) {
 		if s.mode != config.Asynchronous {
 			r.promised = s.confirmed
 		}
+	case s.mode == config.Asynchronous: // nothing but its stop ends its writes, and the rules on owners bound that
 	case s.promotion < r.excused || db.unprotected():
 	case s.history.commonPrefix(r.initialHistory) < s.confirmed:
 		w.violate("I26", "%s acknowledges a write to %s after %s has been promoted",

@@ -5,18 +5,13 @@ import (
 	"errors"
 	"fmt"
 
-	"haven/agents/database"
 	"haven/internal/process"
 )
 
 // expectApplier checks that a replica which names its applier names threads that exist.
 func (n *Node) expectApplier() {
-	watcher, ok := n.Server.(database.ApplyWatcher)
-	if !ok {
-		return
-	}
 	n.Until("Applier", func(ctx context.Context) error {
-		applier, err := watcher.Applier(ctx)
+		applier, err := n.Applier(ctx)
 		if errors.Is(err, errors.ErrUnsupported) {
 			return nil
 		}

@@ -118,13 +118,6 @@ func (l *scenario) pair() {
 	}
 }
 
-// awaitCatchUp waits until the replica has caught up. Only asynchronous replication needs it.
-func (l *scenario) awaitCatchUp() {
-	if l.f.Dialect.Asynchronous {
-		l.replica.must(l.replica.Join(l.primary))
-	}
-}
-
 func (l *scenario) demote(n *Node, drain ...string) {
 	l.t.Helper()
 	n.Do("Demote", func(ctx context.Context) error { return n.Demote(ctx, drain) })
@@ -135,7 +128,7 @@ func (l *scenario) bootstrap() {
 	for _, n := range []*Node{l.primary, l.replica} {
 		l.expectRole(n, replication.RoleDetached)
 		n.Position(true) // before the first promotion, each server has the only copy of its data
-		n.MakePrimary(false)
+		n.MakePrimary()
 		l.expectRole(n, replication.RolePrimary)
 		n.Do("Settings", func(ctx context.Context) error {
 			unfit, err := n.Settings(ctx)
@@ -163,20 +156,9 @@ func (l *scenario) replaceForeignData() {
 func (l *scenario) blockCommits() {
 	first := l.replica.Position(false)
 	l.expectRole(l.replica, replication.RoleDetached)
-	if l.f.Dialect.Asynchronous {
-		l.primary.Until("refuse writes", func(ctx context.Context) error {
-			if l.f.Write(ctx, l.primary, l.rows[0]) == nil { // a row that is there already
-				return errors.New("it takes writes without its replica")
-			}
-			return nil
-		})
-		l.primary.SetWaitFor()
-		l.write()
-	} else {
-		answer := l.writeBlocked(l.nextRow())
-		l.primary.SetWaitFor()
-		l.primary.must(<-answer)
-	}
+	answer := l.writeBlocked(l.nextRow())
+	l.primary.SetWaitFor()
+	l.primary.must(<-answer)
 	if again := l.replica.Position(false); again != first {
 		l.t.Fatalf("the position of a detached server has gone from %+v to %+v", first, again)
 	}
@@ -192,29 +174,27 @@ func (l *scenario) switchover() {
 		l.t.Fatalf("after a drain the primary is at %+v, and the replica at %+v", old, next)
 	}
 	l.primary, l.replica = l.replica, l.primary
-	l.primary.MakePrimary(false, l.replica.Peer.Node)
+	l.primary.MakePrimary(l.replica.Peer.Node)
 	l.pair()
 }
 
 func (l *scenario) restart() {
-	l.awaitCatchUp()
 	l.primary.Do("Kill", l.primary.Service.Kill)
 	l.expectRole(l.primary, replication.RoleDetached)
 	old := l.primary.Position(true)
 	other := l.replica.Position(false)
-	if old.Offset < other.Offset && !l.f.Dialect.Asynchronous {
+	if old.Offset < other.Offset {
 		l.t.Fatalf("the restarted primary is at %+v, behind its replica at %+v", old, other)
 	}
-	l.primary.MakePrimary(false)
+	l.primary.MakePrimary()
 	l.rejoin()
 }
 
 func (l *scenario) failover() {
-	l.awaitCatchUp()
 	l.primary.Do("Kill", l.primary.Service.Kill)
 	l.replica.Position(false)
 	l.primary, l.replica = l.replica, l.primary
-	l.primary.MakePrimary(true)
+	l.primary.MakePrimary()
 	l.primary.ExpectRows(l.rows...)
 	l.write()
 	l.replica.EnsureRunning(true)
@@ -222,22 +202,17 @@ func (l *scenario) failover() {
 }
 
 func (l *scenario) diverge() {
-	l.awaitCatchUp()
 	l.replica.Position(false)
 	l.primary.SetWaitFor()
 	l.primary.Write(divergedRow)
-	if l.f.Dialect.Asynchronous {
-		l.demote(l.primary)
-	} else {
-		l.primary.SetWaitFor(l.replica.Peer.Node)
-		answer := l.writeBlocked(waitingRow)
-		l.demote(l.primary, l.replica.Peer.Node)
-		if <-answer == nil {
-			l.t.Fatal("Demote has acknowledged a commit that no replica has")
-		}
+	l.primary.SetWaitFor(l.replica.Peer.Node)
+	answer := l.writeBlocked(waitingRow)
+	l.demote(l.primary, l.replica.Peer.Node)
+	if <-answer == nil {
+		l.t.Fatal("Demote has acknowledged a commit that no replica has")
 	}
 	l.primary, l.replica = l.replica, l.primary
-	l.primary.MakePrimary(false)
+	l.primary.MakePrimary()
 	l.write()
 	l.replica.EnsureRunning(true)
 	repaired := l.rejoin()

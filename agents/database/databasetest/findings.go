@@ -49,7 +49,7 @@ func (n *Node) ExpectFindings(want ...string) (found database.Inspection) {
 func (n *Node) ExpectInvalid(want string) {
 	n.t.Helper()
 	n.Do("Validate", func(ctx context.Context) error {
-		found, err := n.Server.(database.Validator).Validate(ctx)
+		found, err := n.Validate(ctx)
 		switch {
 		case err != nil, want == "" && len(found) == 0:
 			return err

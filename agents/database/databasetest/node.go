@@ -34,7 +34,6 @@ type Fixture struct {
 	// n.Address. It fills in n.Service and n.Instance.Unit, and may change the rest of n.Instance.
 	Install func(t testing.TB, n *Node)
 	// Write commits one row as an application would, over a new connection. It makes the table if there is none.
-	// If the dialect is asynchronous, writing a row again must succeed and change nothing.
 	Write func(ctx context.Context, n *Node, row int) error
 	// Read returns the rows, in any order.
 	Read func(ctx context.Context, n *Node) ([]int, error)
@@ -87,9 +86,6 @@ func (f Fixture) Nodes(t testing.TB, count int) []*Node {
 			Service:     n.Service,
 			Runner:      Runner{},
 			Log:         slog.New(slog.NewTextHandler(t.Output(), nil)).With("node", n.Peer.Node),
-		}
-		if f.Dialect.Asynchronous {
-			n.Instance.Replication = config.Asynchronous
 		}
 		n.must(errors.Join(os.Chmod(root, 0o755), os.Mkdir(n.Instance.Dir, 0o700)))
 		f.Install(t, n)
@@ -219,9 +215,9 @@ func (n *Node) Position(wasPrimary bool) (p replication.Position) {
 }
 
 // MakePrimary promotes a detached server, as the agent does.
-func (n *Node) MakePrimary(contested bool, waitFor ...string) {
+func (n *Node) MakePrimary(waitFor ...string) {
 	n.t.Helper()
-	n.Do("Promote", func(ctx context.Context) error { return n.Promote(ctx, waitFor, contested) })
+	n.Do("Promote", func(ctx context.Context) error { return n.Promote(ctx, waitFor) })
 	n.SetWaitFor(waitFor...)
 }
 
@@ -283,11 +279,7 @@ func (n *Node) Clone(primary *Node) {
 // Write commits a row.
 func (n *Node) Write(row int) {
 	n.t.Helper()
-	do := n.Do
-	if n.f.Dialect.Asynchronous { // it refuses writes whenever a replica is late
-		do = n.Until
-	}
-	do(fmt.Sprint("write row ", row), func(ctx context.Context) error { return n.f.Write(ctx, n, row) })
+	n.Do(fmt.Sprint("write row ", row), func(ctx context.Context) error { return n.f.Write(ctx, n, row) })
 }
 
 // ExpectRows waits until the server has exactly these rows, which are in ascending order.

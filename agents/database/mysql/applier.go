@@ -8,9 +8,7 @@ import (
 	"haven/agents/database"
 )
 
-var _ database.ApplyWatcher = (*server)(nil)
-
-// Applier implements database.ApplyWatcher. MySQL is not supported: it hands the work of an ALTER TABLE to other threads.
+// Applier implements database.Server. MySQL is not supported: it hands the work of an ALTER TABLE to other threads.
 func (s *server) Applier(ctx context.Context) (applier database.Applier, err error) {
 	err = s.withSession(ctx, func(c *session, st status) error {
 		if !c.maria {

@@ -28,9 +28,7 @@ type bookmark struct {
 // bookmarkFormat has the fields of a bookmark in their order.
 const bookmarkFormat = "%q %d %q %d"
 
-var _ database.Bookmarker = (*server)(nil)
-
-// Bookmark implements database.Bookmarker. A replica needs none: Detach does not trust one that has been restarted.
+// Bookmark implements database.Server. A replica needs none: Detach does not trust one that has been restarted.
 func (s *server) Bookmark(ctx context.Context, previous string) (next string, err error) {
 	err = s.withSession(ctx, func(c *session, st status) error {
 		if !st.on("log_bin") {
@@ -124,7 +122,7 @@ func digestBefore(file string, offset int64) (string, error) {
 	return database.Digest(file, from, max(offset-from, 0))
 }
 
-// AcceptRollback implements database.Bookmarker. The database gets a new identity, because a replica cannot tell by the
+// AcceptRollback implements database.Server. The database gets a new identity, because a replica cannot tell by the
 // GTIDs whether it has the undone transactions or the new ones.
 func (s *server) AcceptRollback(ctx context.Context) error {
 	return s.withSession(ctx, func(c *session, _ status) error { return c.setIdentity(ctx, rand.Text()) })

@@ -52,7 +52,7 @@ func TestResetHistory(t *testing.T) {
 		}
 
 		t.Log("after RESET MASTER the same GTIDs are other transactions, and the replica does not follow")
-		n1.MakePrimary(false)
+		n1.MakePrimary()
 		sqlOn(n1, "reset master")
 		for row := 10; row < 30; row++ {
 			n1.Write(row)

@@ -23,7 +23,7 @@ var errCommitsWait = diag.New("commits are waiting for an unresponsive replica")
 // largeStatementRows is the number of changed rows whose rollback takes a good part of a second.
 const largeStatementRows = 50_000
 
-// PrepareDemotion implements database.DemotionPreparer. A demotion needs no checkpoint, because the server keeps running.
+// PrepareDemotion implements database.Server. A demotion needs no checkpoint, because the server keeps running.
 // But it cannot become read-only until the statements that Demote kills are rolled back. An idle transaction is rolled
 // back in the background.
 func (s *server) PrepareDemotion(ctx context.Context) error {

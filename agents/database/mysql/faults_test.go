@@ -135,7 +135,7 @@ func TestReplica(t *testing.T) {
 			t.Fatalf("the replica is at %d, want %d", p.Offset, position)
 		}
 		n1.Do("Kill", n1.Service.Kill)
-		n2.MakePrimary(true)
+		n2.MakePrimary()
 		n2.ExpectRows(1, 2, 3, 4, 5, 6)
 		n1.EnsureRunning(true)
 		joins(t, n2, n1)
@@ -201,7 +201,7 @@ func TestThreeNodes(t *testing.T) {
 		if <-answers == nil || <-more == nil || <-more == nil {
 			t.Fatal("a commit was acknowledged")
 		}
-		n3.MakePrimary(false, "n2")
+		n3.MakePrimary("n2")
 		joins(t, n3, n2)
 		n3.Write(5)
 		if n1.Instance.Unit == "mysql" {
@@ -238,7 +238,7 @@ func TestAFormerPrimaryFetchesTheTransactionsOfAllItsServerIDs(t *testing.T) {
 		own, err := query(t.Context(), n1, "select @@global.server_id")
 		check(t, err)
 		n1.Do("Demote", func(ctx context.Context) error { return n1.Demote(ctx, nil) })
-		n2.MakePrimary(false)
+		n2.MakePrimary()
 		for row, other := range []int{0, 1 << 24, 1 << 30} {
 			sqlOn(n2, fmt.Sprintf("set session sql_log_bin = 1, server_id = %s ^ %d", own, other), fmt.Sprintf("insert into app.t values (%d)", row+2))
 		}
@@ -359,7 +359,7 @@ func TestCopyHasEverythingAndEventsRunOnlyOnThePrimary(t *testing.T) {
 		prepare(t, &server{Instance: n1.Instance})
 		n1.EnsureRunning(false)
 		says(n1, "select @@event_scheduler", "OFF")
-		n1.MakePrimary(false)
+		n1.MakePrimary()
 		says(n1, "select @@event_scheduler", "ON")
 		n1.Write(1)
 		sqlOn(n1, "create procedure app.p() select 1", "create event app.e on schedule every 1 day do do 1", "create view app.v as select n from app.t",

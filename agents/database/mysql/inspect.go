@@ -243,7 +243,7 @@ func (s *server) readPlugins(ctx context.Context, c *session) ([]string, error) 
 	return plugins, err
 }
 
-// Validate implements database.Validator.
+// Validate implements database.Server.
 func (s *server) Validate(ctx context.Context) ([]problem.Problem, error) {
 	o, err := s.readOptions()
 	if err != nil {
@@ -307,7 +307,7 @@ func (s *server) validateOptions(ctx context.Context, o *options, plugins []stri
 	}}, nil
 }
 
-// Commits implements database.CommitWatcher.
+// Commits implements database.Server.
 func (s *server) Commits(ctx context.Context) (commits database.Commits, err error) {
 	err = s.withSession(ctx, func(c *session, _ status) error {
 		semi, err := c.semiSyncStatus(ctx)

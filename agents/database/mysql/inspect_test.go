@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"haven/agents/database"
 	"haven/test/machine"
 )
 
@@ -17,7 +16,7 @@ func TestInspect(t *testing.T) {
 	n := mariaDB(t).Nodes(t, 1)[0]
 	restore := n.AppendToFile(file, "binlog_ignore_db = billing\nslave_skip_errors = 1062\n")
 	n.EnsureRunning(false)
-	n.MakePrimary(false)
+	n.MakePrimary()
 	n.ExpectInvalid("")
 	n.ExpectFindings("loses-writes: binlog_ignore_db excludes", "loses-writes: slave_skip_errors excludes")
 	restore()
@@ -47,7 +46,7 @@ func TestInspect(t *testing.T) {
 	n.SetWaitFor("n2")
 	go func() { _ = admin(t.Context(), n, "create table app.t (n int)") }()
 	n.Until("a commit to wait", func(ctx context.Context) error {
-		commits, err := n.Server.(database.CommitWatcher).Commits(ctx)
+		commits, err := n.Commits(ctx)
 		if err == nil && (!commits.Synchronous || len(commits.Waits) == 0) {
 			return fmt.Errorf("%+v", commits)
 		}
@@ -65,7 +64,7 @@ func TestEventsMoveWithThePrimary(t *testing.T) {
 		prepare(t, &server{Instance: n.Instance})
 	}
 	n1.EnsureRunning(false)
-	n1.MakePrimary(false)
+	n1.MakePrimary()
 	n1.Write(1)
 	n2.Clone(n1)
 	sqlOn(n1, "set names latin1", "create definer = app event app.active on schedule every 1 day do do 1",
@@ -87,7 +86,7 @@ func TestEventsMoveWithThePrimary(t *testing.T) {
 
 	n1.Do("Demote", func(ctx context.Context) error { return n1.Demote(ctx, []string{"n2"}) })
 	n2.Position(false) // it fails if the replica has logged a write of its own
-	n2.MakePrimary(false)
+	n2.MakePrimary()
 	found := n2.ExpectFindings("event `app`.`once` does not run")
 	_, statement, _ := strings.Cut(found.Findings[0].Fix, ": ")
 	sqlOn(n2, statement)
@@ -100,14 +99,14 @@ func TestWritesThatTheReplicaLacks(t *testing.T) {
 	n2 := nodes[1]
 	restore := n1.AppendToFile("/etc/mysql/conf.d/zz-haven.cnf", "binlog_ignore_db = billing\n")
 	n1.EnsureRunning(false)
-	n1.MakePrimary(false)
+	n1.MakePrimary()
 	n1.Write(1)
 	n2.Clone(n1)
 	n2.ExpectFindings()
 	restore()
 	n1.Do("Stop", n1.Service.Stop)
 	n1.EnsureRunning(false)
-	n1.MakePrimary(false)
+	n1.MakePrimary()
 	check(t, n2.Join(n1))
 	n2.ExpectFindings("loses-writes: the replica may lack writes, because binlog_ignore_db on the primary")
 	check(t, os.Remove(n2.Server.(*server).filteredFile()))

@@ -19,7 +19,7 @@ func TestACopyKeepsTheLayout(t *testing.T) {
 		n2.WriteFile(file, "old")
 	}
 	n1.EnsureRunning(false)
-	n1.MakePrimary(false)
+	n1.MakePrimary()
 	n1.Write(1)
 	n2.Clone(n1)
 	n2.ExpectRows(1)

@@ -18,7 +18,7 @@ import (
 
 // Promote implements database.Server. There is no need to wait for a former primary that is still running: no replica
 // acknowledges its commits.
-func (s *server) Promote(ctx context.Context, waitFor []string, _ bool) error {
+func (s *server) Promote(ctx context.Context, waitFor []string) error {
 	return s.withSession(ctx, func(c *session, st status) error {
 		if err := s.configurePrimary(ctx, c, st, waitFor); err != nil {
 			return err

@@ -41,7 +41,7 @@ func hasErrorNumber(err error, numbers ...uint16) bool {
 // ER_QUERY_INTERRUPTED, ER_CONNECTION_KILLED, ER_STATEMENT_TIMEOUT, and MySQL's ER_QUERY_TIMEOUT.
 var transientErrors = []uint16{1040, 1053, 1135, 1205, 1213, 1317, 1927, 1969, 3024}
 
-// IsLastingError implements database.ErrorClassifier.
+// IsLastingError implements database.Server.
 func (s *server) IsLastingError(err error) bool {
 	answer, ok := errors.AsType[*driver.MySQLError](err)
 	return ok && !slices.Contains(transientErrors, answer.Number)

@@ -20,7 +20,7 @@ func TestSlowDemotionsAndPromotions(t *testing.T) {
 	joins(t, n1, n2)
 
 	t.Log("a large transaction holds up a switchover only while it runs a statement")
-	preparer := n1.Server.(database.DemotionPreparer)
+	preparer := n1.Server
 	client, err := application(t.Context(), n1)
 	check(t, err)
 	t.Cleanup(client.close) // after the end of the context, which cancels its statement
@@ -62,10 +62,10 @@ func TestSlowDemotionsAndPromotions(t *testing.T) {
 
 	t.Log("the setting for that ends with a promotion")
 	says(n2, "select @@global.net_retry_count", "1")
-	n2.MakePrimary(false)
+	n2.MakePrimary()
 	says(n2, "select @@global.net_retry_count", "10")
 	n2.AppendToFile("/etc/mysql/my.cnf", "[mysqld]\nnet-retry-count = 7\n")
-	n2.Do("Promote", func(ctx context.Context) error { return n2.Promote(ctx, nil, false) })
+	n2.Do("Promote", func(ctx context.Context) error { return n2.Promote(ctx, nil) })
 	says(n2, "select @@global.net_retry_count", "7")
 }
 

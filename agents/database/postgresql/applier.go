@@ -11,9 +11,7 @@ import (
 const applierSQL = `select pid, coalesce(pg_last_wal_replay_lsn(), '0/0') - '0/0'::pg_lsn
 	from pg_stat_activity where backend_type in ('startup', 'checkpointer')`
 
-var _ database.ApplyWatcher = (*server)(nil)
-
-// Applier implements database.ApplyWatcher.
+// Applier implements database.Server.
 func (s *server) Applier(ctx context.Context) (applier database.Applier, err error) {
 	c, err := s.connect(ctx)
 	if err != nil {

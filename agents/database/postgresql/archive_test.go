@@ -115,7 +115,7 @@ func TestArchiveIsCompleteAfterFailover(t *testing.T) {
 	backlog := []string{fillSegment(n1), fillSegment(n1)}
 	demote(n1, "n2")
 	n2.Position(false)
-	n2.MakePrimary(false)
+	n2.MakePrimary()
 	backlog = append(backlog, fillSegment(n2), historyName(3))
 	n2.Until("report the failure", func(ctx context.Context) error {
 		result, err := n2.Inspect(ctx)
@@ -135,7 +135,7 @@ func TestArchiveIsCompleteAfterFailover(t *testing.T) {
 	n2.Do("Kill", n2.Service.Kill)
 	must(t, os.Remove(filepath.Join(archive, "down")))
 	n1.Position(false)
-	n1.MakePrimary(false)
+	n1.MakePrimary()
 	awaitEmptyQueue(n1)
 	for _, name := range append(backlog, duplicate) {
 		want, err := os.ReadFile(walPath(n2, name))
@@ -167,7 +167,7 @@ func TestArchiveGapIsAFinding(t *testing.T) {
 	n1.Do("Kill", n1.Service.Kill)
 	n2.Position(false)
 	shell(t, n2, "echo 000000010000000000000001 00000002.history >$DATA/"+archiveMarkFile) // from before the copy
-	n2.MakePrimary(false)
+	n2.MakePrimary()
 	expectGap("this server is missing")
 
 	c, err := s.connect(t.Context())

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"haven/agents/database"
 	"haven/agents/database/postgresql/pgconf"
 	"haven/test/machine"
 )
@@ -77,7 +76,7 @@ func TestPlannedStopArchivesEachFileOnce(t *testing.T) {
 	must(t, os.Remove(delay))
 	n1.EnsureRunning(false)
 	n1.Position(true)
-	n1.MakePrimary(false)
+	n1.MakePrimary()
 	awaitEmptyQueue(n1)
 	archive.expectComplete(n1, segments)
 
@@ -85,7 +84,7 @@ func TestPlannedStopArchivesEachFileOnce(t *testing.T) {
 	must(t, n2.Join(n1))
 	housekeep(n2, n1)
 	segments = archive.interrupt(n1, "1")
-	n1.Do("PrepareDemotion", n1.Server.(database.DemotionPreparer).PrepareDemotion)
+	n1.Do("PrepareDemotion", n1.PrepareDemotion)
 	archive.expectComplete(n1, segments)
 	must(t, os.Remove(delay))
 	segments = append(segments, fillSegment(n1))
@@ -94,7 +93,7 @@ func TestPlannedStopArchivesEachFileOnce(t *testing.T) {
 		t.Error("the archiver has started on another file after the preparation")
 	}
 	n2.Position(false)
-	n2.MakePrimary(false)
+	n2.MakePrimary()
 	awaitEmptyQueue(n2)
 	archive.expectComplete(n2, segments)
 }

@@ -23,9 +23,7 @@ const bookmarkSQL = `select
 	pg_size_bytes(current_setting('wal_segment_size')),
 	case when not pg_is_in_recovery() then ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int end`
 
-var _ database.Bookmarker = (*server)(nil)
-
-// Bookmark implements database.Bookmarker.
+// Bookmark implements database.Server.
 func (s *server) Bookmark(ctx context.Context, previous string) (string, error) {
 	c, err := s.borrowSession(ctx)
 	if err != nil {
@@ -76,5 +74,5 @@ func (l *layout) digestBefore(h history, position, segmentSize uint64) string {
 	return digest
 }
 
-// AcceptRollback implements database.Bookmarker. It has nothing to do, because Follow compares the WAL itself.
+// AcceptRollback implements database.Server. It has nothing to do, because Follow compares the WAL itself.
 func (s *server) AcceptRollback(context.Context) error { return nil }

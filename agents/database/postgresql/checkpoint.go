@@ -2,7 +2,7 @@ package postgresql
 
 import "context"
 
-// PrepareDemotion implements database.DemotionPreparer. The shutdown ends with a checkpoint, which then has little to
+// PrepareDemotion implements database.Server. The shutdown ends with a checkpoint, which then has little to
 // write. A restartpoint on the successor would gain nothing: a promotion does not wait for a checkpoint.
 func (s *server) PrepareDemotion(ctx context.Context) error {
 	c, err := s.connect(ctx)

@@ -31,7 +31,7 @@ func pair(t *testing.T, debian bool, change func(*node)) (n1, n2 *node) {
 	nodes := f.Nodes(t, 2)
 	n1, n2 = nodes[0], nodes[1]
 	n1.EnsureRunning(false)
-	n1.MakePrimary(false)
+	n1.MakePrimary()
 	n1.Write(1)
 	n2.Clone(n1)
 	n1.SetWaitFor(n2.Peer.Node)
@@ -92,10 +92,10 @@ func TestTimelineMadeTwice(t *testing.T) {
 	if one, other := n1.Position(true), n2.Position(false); one != other || atRest.Known && atRest != one {
 		t.Fatalf("after the drain the positions are %v (%v before the boot) and %v", one, atRest, other)
 	}
-	n2.MakePrimary(false)
+	n2.MakePrimary()
 	n2.Write(666)
 	n2.Do("Kill", n2.Service.Kill)
-	n1.MakePrimary(false)
+	n1.MakePrimary()
 	n1.Write(2)
 	sql(n1, "create table more as select generate_series(1, 5000)") // n2 is not even ahead
 
@@ -179,7 +179,7 @@ func TestAwkwardServers(t *testing.T) {
 	n1.EnsureRunning(false)
 	n2.EnsureRunning(true)
 	n1.Position(true)
-	n1.MakePrimary(false, "n2")
+	n1.MakePrimary("n2")
 	must(t, n2.Join(n1))
 	n2.ExpectRows(1, 2)
 
@@ -216,7 +216,7 @@ func TestCrashWithManySubtransactions(t *testing.T) {
 	t.Parallel()
 	n := fixture.Nodes(t, 1)[0]
 	n.EnsureRunning(false)
-	n.MakePrimary(false)
+	n.MakePrimary()
 	n.Write(1)
 	c, err := login(t.Context(), n)
 	must(t, err)
@@ -227,7 +227,7 @@ func TestCrashWithManySubtransactions(t *testing.T) {
 	n.Do("Kill", n.Service.Kill)
 	n.EnsureRunning(false)
 	n.Position(true)
-	n.MakePrimary(false)
+	n.MakePrimary()
 	n.ExpectRows(1)
 }
 
@@ -236,7 +236,7 @@ func TestSmartShutdownDoesNotWaitForHaven(t *testing.T) {
 	t.Parallel()
 	n := fixture.Nodes(t, 1)[0]
 	n.EnsureRunning(false)
-	n.MakePrimary(false)
+	n.MakePrimary()
 	n.Do("Replicas", func(ctx context.Context) error {
 		_, _, err := n.Replicas(ctx) // keeps its session
 		return err

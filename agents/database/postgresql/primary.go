@@ -12,9 +12,8 @@ import (
 	"haven/internal/process"
 )
 
-// Promote implements database.Server. A former primary that still runs has lost its replicas, so contested changes
-// nothing.
-func (s *server) Promote(ctx context.Context, waitFor []string, _ bool) error {
+// Promote implements database.Server.
+func (s *server) Promote(ctx context.Context, waitFor []string) error {
 	c, err := s.connect(ctx)
 	if err != nil {
 		return err

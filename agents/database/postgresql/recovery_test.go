@@ -61,7 +61,7 @@ func startManually(n *node) {
 
 func bookmark(n *node, previous string) (next string, err error) {
 	n.Do("Bookmark", func(ctx context.Context) error {
-		next, err = n.Server.(database.Bookmarker).Bookmark(ctx, previous)
+		next, err = n.Bookmark(ctx, previous)
 		return nil
 	})
 	return next, err
@@ -147,7 +147,7 @@ func TestWithAnArchive(t *testing.T) {
 	n1.SetWaitFor()
 	n1.Write(666)
 	n1.Do("Kill", n1.Service.Kill)
-	n2.MakePrimary(true)
+	n2.MakePrimary()
 	flush(n2)
 	n2.Write(2) // a rewound server waits for a record in the primary's current segment
 	shell(t, n1, "cp -p "+archive+"/00000003* $DATA/pg_wal")
@@ -222,7 +222,7 @@ func promoteTwice(n1, n2 *node) {
 		n1.Do("Kill", n1.Service.Kill)
 		n1.EnsureRunning(false)
 		n1.Position(true)
-		n1.MakePrimary(true)
+		n1.MakePrimary()
 	}
 	sql(n1, "select pg_switch_wal()")
 	awaitEmptyQueue(n1)
@@ -261,7 +261,7 @@ func TestPromotionWithABrokenRestoreCommand(t *testing.T) {
 	})
 	n1.Do("Kill", n1.Service.Kill)
 	n2.Position(false)
-	n2.MakePrimary(false)
+	n2.MakePrimary()
 	n2.ExpectRows(1)
 }
 
@@ -287,7 +287,7 @@ func TestPromotionUsesTheArchiveOnlyForATakenTimeline(t *testing.T) {
 	n2.Position(false)
 	n1.Do("Kill", n1.Service.Kill)
 	shell(t, n2, fmt.Sprintf(`{ cat $DATA/pg_wal/00000002.history; printf '2\t0/FF\tlost\n'; } >%s/00000003.history`, archive))
-	n2.MakePrimary(false)
+	n2.MakePrimary()
 	if got := sql(n2, "select left(pg_walfile_name(pg_current_wal_lsn()), 8)")[0][0]; got != "00000004" {
 		t.Errorf("the new timeline is %s, want 00000004", got)
 	}

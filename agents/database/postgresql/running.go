@@ -180,7 +180,7 @@ func (s *server) inspectCommitOverrides(ctx context.Context, c *session) (findin
 	return findings, err
 }
 
-// Commits implements database.CommitWatcher. Commits hang if the replicas flush nothing, even though clients give up
+// Commits implements database.Server. Commits hang if the replicas flush nothing, even though clients give up
 // and try again; or if one stays, as it can with remote_apply.
 func (s *server) Commits(ctx context.Context) (database.Commits, error) {
 	c, err := s.borrowSession(ctx)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"haven/agents/database"
 	"haven/agents/database/databasetest"
 	"haven/cluster/replication"
 	"haven/test/machine"
@@ -41,7 +40,7 @@ func TestInspectSettings(t *testing.T) {
 	n := fixture.Nodes(t, 2)[0]
 	n.AppendToFile(debianConf, "work_mem = 7MB\n")
 	n.EnsureRunning(false)
-	n.MakePrimary(false)
+	n.MakePrimary()
 	if found := n.ExpectFindings(); !strings.HasPrefix(found.Version, "PostgreSQL 1") {
 		t.Errorf("%+v", found)
 	}
@@ -146,7 +145,7 @@ func TestRoleChangesDespiteTypos(t *testing.T) {
 	n.EnsureRunning(false)
 	restore()
 	n.AppendToFile(debianConf, "work_mem = 8 MB\nmaintenance_work_men = 1GB\n")
-	n.MakePrimary(false, "n2")
+	n.MakePrimary("n2")
 	n.ExpectFindings("Haven has disabled it", "Haven has disabled it")
 	if got := runLocally(n, "show work_mem")[0][0]; got != "7MB" {
 		t.Errorf("work_mem is %s", got)
@@ -155,7 +154,7 @@ func TestRoleChangesDespiteTypos(t *testing.T) {
 	committed := make(chan error, 1)
 	go func() { committed <- fixture.Write(t.Context(), n, 1) }()
 	n.Until("a commit to wait", func(ctx context.Context) error {
-		commits, err := n.Server.(database.CommitWatcher).Commits(ctx)
+		commits, err := n.Commits(ctx)
 		if err == nil && (!commits.Synchronous || len(commits.Waits) != 2) {
 			return fmt.Errorf("%+v", commits)
 		}

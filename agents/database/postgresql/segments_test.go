@@ -16,7 +16,7 @@ func TestNoWrongSegmentHidesTheCheckpoint(t *testing.T) {
 	n1.SetWaitFor()
 	n1.Write(666)
 	n1.Do("Kill", n1.Service.Kill)
-	n2.MakePrimary(false)
+	n2.MakePrimary()
 	rewind(t, n1, n2)
 	if left, _ := filepath.Glob(n1.Path(wal + "00000004*")); len(left) > 0 {
 		t.Errorf("the rewind has left %v", left)

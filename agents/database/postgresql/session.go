@@ -173,7 +173,7 @@ func (s *server) connectTo(ctx context.Context, p database.Peer, replication boo
 // transientClasses are the classes of SQLSTATEs that a shutdown, load or a recovery conflict causes.
 var transientClasses = []string{"08", "40", "53", "57"}
 
-// IsLastingError implements database.ErrorClassifier.
+// IsLastingError implements database.Server.
 func (s *server) IsLastingError(err error) bool {
 	answer, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && !slices.ContainsFunc(transientClasses, func(class string) bool { return strings.HasPrefix(answer.Code, class) })

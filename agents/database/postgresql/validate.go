@@ -12,7 +12,7 @@ import (
 	"haven/problem"
 )
 
-// Validate implements database.Validator. Only a running server can check pg_hba.conf.
+// Validate implements database.Server. Only a running server can check pg_hba.conf.
 func (s *server) Validate(ctx context.Context) ([]problem.Problem, error) {
 	l, err := s.locate()
 	if err != nil {

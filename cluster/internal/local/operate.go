@@ -446,7 +446,6 @@ func (ln *Node) prepareStart(lg *localGroup, lr *localResource, op *protocol.Ope
 	op.Uncontested = g.HandedOver && lr.grant != g.Index
 	lr.grant = g.Index
 	if lr.def.Replication != "" {
-		op.Uncontested = g.Database.Uncontested
 		lg.database.elected = false
 	}
 }

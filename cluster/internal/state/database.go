@@ -32,9 +32,8 @@ type Database struct {
 	// Successor is the target of a planned move, from the SwitchoverRecord until the next promotion.
 	Successor string `json:"successor,omitempty"`
 
-	Electing    bool `json:"electing,omitempty"`    // all servers must detach, and report their positions
-	Uncontested bool `json:"uncontested,omitempty"` // GrantRecord.Uncontested of the promotion
-	Failed      bool `json:"failed,omitempty"`      // the primary has failed since its promotion
+	Electing bool `json:"electing,omitempty"` // all servers must detach, and report their positions
+	Failed   bool `json:"failed,omitempty"`   // the primary has failed since its promotion
 	// MayBeRestored means that an operator may have replaced the primary's data, so that InSync says nothing about it.
 	// It lasts until the primary accepts writes again.
 	MayBeRestored bool `json:"may_be_restored,omitempty"`

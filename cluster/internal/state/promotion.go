@@ -69,15 +69,14 @@ func (g *Group) promote(at entryInfo, r *GrantRecord) {
 	}
 	old := g.Database
 	g.Database = Database{
-		Index:       at.index,
-		Version:     old.Version.Next(),
-		Primary:     replication.On(r.Node),
-		Identity:    r.Promotion.Identity,
-		Set:         r.Promotion.Set,
-		Position:    r.Promotion.Position,
-		AloneSince:  at.timestamp,
-		Uncontested: r.Uncontested,
-		Unverified:  g.unverifiedAfter(r.Node),
+		Index:      at.index,
+		Version:    old.Version.Next(),
+		Primary:    replication.On(r.Node),
+		Identity:   r.Promotion.Identity,
+		Set:        r.Promotion.Set,
+		Position:   r.Promotion.Position,
+		AloneSince: at.timestamp,
+		Unverified: g.unverifiedAfter(r.Node),
 	}
 	if len(old.MayHaveDiverged) > 0 {
 		// An operator has discarded the writes of those nodes, whatever their Version.Changes.

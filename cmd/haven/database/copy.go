@@ -136,7 +136,7 @@ func followCopy(ctx context.Context, env *cli.Env, client *control.Client, group
 			env.Printf("%s is now a replica of %s\n", s.Node, group)
 			return nil
 		case s.Role == replication.RoleCopying, s.Role == replication.RoleRewind, s.Role == replication.RoleStarting,
-			s.Role == replication.RoleReplica && s.Error == "": // Redis gets its data only now
+			s.Role == replication.RoleReplica && s.Error == "": // the primary does not list it yet
 			lastActive = time.Now()
 		case s.Fix != "" || time.Since(lastActive) > primaryTimeout:
 			return cli.Errorf(api.CodeError, "the data was copied, but the server is not a replica yet: %s",
