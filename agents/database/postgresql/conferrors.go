@@ -10,26 +10,17 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
-	"golang.org/x/sys/unix"
 
 	"haven/agents/database"
 	"haven/agents/database/datadir"
-	"haven/agents/database/postgresql/pgconf"
 	"haven/cluster/replication"
 	"haven/internal/diag"
 	"haven/problem"
 )
 
 // A syntax error or an unknown name in any file makes the server ignore a whole reload (PostgreSQL,
-// "pg_file_settings"). Haven needs a reload to stop replication, to promote, and to release commits. So when it needs
-// one, it disables such a line, which cannot have any effect anyway, and reports that until an operator corrects it.
-
-// disabledMarker is the custom setting that replaces an invalid line, which becomes its comment. The server lists it
-// with its file and line. The line's text is not its value, because every user can read that.
-const disabledMarker = "haven.invalid_line"
-
-// maxDisabledLines is how many lines one reload may disable. A file with more errors is not a typo.
-const maxDisabledLines = 10
+// "pg_file_settings"). Haven needs a reload to stop replication, to promote, and to release commits. The files are the
+// administrator's, so Haven reports such a line, and changes no role until it is corrected.
 
 // fileEntry is a row of pg_file_settings.
 type fileEntry struct {
@@ -72,97 +63,40 @@ func (e fileEntry) message() diag.Output {
 
 func (e fileEntry) fix() string { return "correct " + e.place() + ", then reload PostgreSQL" }
 
-// linesToDisable returns the lines of the entry's file, or false if Haven cannot disable the entry. It leaves an include
-// directive alone: any number of settings may depend on it.
-func (l *layout) linesToDisable(e fileEntry) ([]string, bool) {
-	text, err := l.owner.Read(e.file)
-	lines := strings.Split(string(text), "\n")
-	if err != nil || e.line < 1 || e.line > len(lines) {
-		return nil, false
-	}
-	line := strings.ToLower(strings.TrimSpace(lines[e.line-1]))
-	if line == "" || line[0] == '#' || strings.HasPrefix(line, "include") {
-		return nil, false
-	}
-	err = l.owner.RunAs(func() error { return unix.Faccessat(unix.AT_FDCWD, filepath.Dir(e.file), unix.W_OK, unix.AT_EACCESS) })
-	return lines, err == nil
-}
-
-// unblockReload disables the lines for which the server would ignore a reload.
-func (s *server) unblockReload(ctx context.Context, c *session) error {
-	for disabled := 0; ; disabled++ {
-		entries, err := c.fileEntries(ctx)
-		blockers := entries.blockers()
-		if err != nil || len(blockers) == 0 {
-			return err
-		}
-		e := blockers[0]
-		lines, ok := c.linesToDisable(e)
-		if !ok || disabled == maxDisabledLines {
-			return diag.Errorf("PostgreSQL cannot reload its settings because of an error in %s: %v", diag.Own(e.place()), errors.New(string(e.message())))
-		}
-		s.Log.Warn("disabling an invalid line, for which PostgreSQL would ignore the change of its role", "file", e.file, "line", e.line)
-		if err := c.disableLine(ctx, e, lines); err != nil {
-			return err
-		}
-	}
-}
-
-// disableLine turns a line into a comment. If it was a valid one before an edit, its setting keeps the value in effect:
-// it must not fall back to the default.
-func (c *session) disableLine(ctx context.Context, e fileEntry, lines []string) error {
-	invalid := lines[e.line-1]
-	name, _ := pgconf.ParseLine(invalid)
-	inEffect, err := c.rows(ctx, fmt.Sprintf(`select name, reset_val from pg_settings
-		where sourcefile = %s and (lower(name) = %[2]s or sourceline = %d) order by lower(name) = %[2]s desc limit 1`,
-		quoteLiteral(e.file), quoteLiteral(name), e.line))
-	if err != nil {
+// checkReload returns an error that names the first line for which the server would ignore a reload.
+func (c *session) checkReload(ctx context.Context) error {
+	entries, err := c.fileEntries(ctx)
+	blockers := entries.blockers()
+	if err != nil || len(blockers) == 0 {
 		return err
 	}
-	replacement := disabledMarker + " = on # disabled by Haven: " + invalid
-	if len(inEffect) > 0 {
-		replacement = pgconf.FormatLine(inEffect[0][0], inEffect[0][1]) + " # kept by Haven, because the next line was invalid\n" + replacement
-	}
-	lines[e.line-1] = replacement
-	return c.owner.Write(e.file, strings.Join(lines, "\n"))
+	e := blockers[0]
+	return diag.Errorf("PostgreSQL cannot reload its settings because of an error in %s: %v", diag.Own(e.place()), errors.New(string(e.message())))
 }
 
-// fileFindings reports the errors in postgresql.conf and the files that belong to it.
-func (l *layout) fileFindings(entries fileEntries, running runningSettings) (findings []problem.Problem) {
+// findings reports the errors in postgresql.conf and the files that belong to it.
+func (entries fileEntries) findings(running runningSettings) (findings []problem.Problem) {
 	blockers := entries.blockers()
 	for _, e := range blockers {
-		f := problem.Problem{
+		findings = append(findings, problem.Problem{
 			Code:     replication.BreaksFailover,
 			Headline: replication.ConfigurationError,
 			Cause:    e.place() + " has an error, so PostgreSQL cannot start, reload its settings or change its role",
 			Output:   e.message(),
 			Fix:      e.fix(),
-		}
-		if _, ok := l.linesToDisable(e); ok && len(blockers) <= maxDisabledLines {
-			f.Code = replication.Degrades
-			f.Cause = e.place() + " has an error, so PostgreSQL cannot start or reload its settings"
-		}
-		findings = append(findings, f)
+		})
 	}
 
 	for _, e := range entries {
 		// A valid change that needs a restart counts as an error too, and so may a name from another database.
 		now, known := running[e.name]
 		invalidValue := e.err != "" && len(blockers) == 0 && known && !now.pendingRestart && e.value != now.value
-		switch {
-		case invalidValue:
+		if invalidValue {
 			findings = append(findings, problem.Problem{
 				Code:     replication.Degrades,
 				Headline: replication.ConfigurationError,
 				Cause:    fmt.Sprintf("%s has an invalid value for %s, so PostgreSQL cannot start", e.place(), e.name),
 				Fix:      e.fix(),
-			})
-		case e.name == disabledMarker:
-			findings = append(findings, problem.Problem{
-				Code:     replication.Degrades,
-				Headline: replication.ConfigurationError,
-				Cause:    e.place() + " had an error, and Haven has disabled it in order to change the server's role",
-				Fix:      "replace " + e.place() + " with the correct setting, then reload PostgreSQL",
 			})
 		}
 	}

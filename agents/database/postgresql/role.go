@@ -198,7 +198,7 @@ func (s *server) applyRole(ctx context.Context, c *session, r role) error {
 	}
 
 	if current != r {
-		if err := s.unblockReload(ctx, c); err != nil {
+		if err := c.checkReload(ctx); err != nil {
 			return err
 		}
 	}

@@ -63,7 +63,7 @@ func (s *server) inspectSettings(ctx context.Context, c *session) (result databa
 		return result, err
 	}
 	result.Version = fmt.Sprintf("PostgreSQL %d.%d", running.major(), running.versionNumber()%10000)
-	result.Findings = slices.Concat(c.fileFindings(entries, running), authentication, s.staleSettings(running, result.Unfit))
+	result.Findings = slices.Concat(entries.findings(running), authentication, s.staleSettings(running, result.Unfit))
 	result.Settings, err = c.sharedSettings(ctx, entries, running)
 	return result, err
 }

@@ -1,8 +1,10 @@
 package postgresql
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -46,8 +48,8 @@ func TestInspectSettings(t *testing.T) {
 	}
 
 	for _, c := range []struct{ file, line, want string }{
-		{debianConf, "work_men = 8MB", "postgresql.conf has an error, so PostgreSQL cannot start or reload its settings | work_men: "},
-		{debianConf, "work_mem = 8 MB", "degrades: line "},
+		{debianConf, "work_men = 8MB", "postgresql.conf has an error, so PostgreSQL cannot start, reload its settings or change its role | work_men: "},
+		{debianConf, "work_mem = 8 MB", "breaks-failover: line "},
 		{debianConf, "work_mem = 'much'", "invalid value for work_mem"},
 		{debianConf, "shared_buffers = 'much'", "invalid value for shared_buffers"},
 		{debianConf, "shared_preload_libraries = 'plpgsql, pg_stat_statments'", `"pg_stat_statments" in shared_preload_libraries is not installed`},
@@ -136,20 +138,13 @@ func TestInspectSettings(t *testing.T) {
 	})
 }
 
-// Neither a promotion nor the release of commits may depend on the operator's spelling.
-func TestRoleChangesDespiteTypos(t *testing.T) {
+// A line for which the server would ignore a reload is reported, and the file stays as its administrator has left it.
+func TestATypoBlocksRoleChangesUntilCorrected(t *testing.T) {
 	machine.Slow(t)
 	t.Parallel()
 	n := fixture.Nodes(t, 2)[0]
-	restore := n.AppendToFile(debianConf, "work_mem = 7MB\n")
 	n.EnsureRunning(false)
-	restore()
-	n.AppendToFile(debianConf, "work_mem = 8 MB\nmaintenance_work_men = 1GB\n")
 	n.MakePrimary("n2")
-	n.ExpectFindings("Haven has disabled it", "Haven has disabled it")
-	if got := runLocally(n, "show work_mem")[0][0]; got != "7MB" {
-		t.Errorf("work_mem is %s", got)
-	}
 
 	committed := make(chan error, 1)
 	go func() { committed <- fixture.Write(t.Context(), n, 1) }()
@@ -161,13 +156,19 @@ func TestRoleChangesDespiteTypos(t *testing.T) {
 		return err
 	})
 
-	restore = n.AppendToFile(debianConf, "include 'missing.conf'\n")
-	n.ExpectFindings("breaks-failover: line ", "Haven has disabled it", "Haven has disabled it")
-	if err := n.WaitFor(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "of "+n.Path(debianConf)) {
-		t.Errorf("the error does not name the line: %v", err)
+	for _, line := range []string{"fsynk = on", "work_mem = 8 MB", "include 'missing.conf'"} {
+		restore := n.AppendToFile(debianConf, line+"\n")
+		before, err := os.ReadFile(n.Path(debianConf))
+		must(t, err)
+		n.ExpectFindings("breaks-failover: line ")
+		if err := n.WaitFor(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "of "+n.Path(debianConf)) {
+			t.Errorf("%s: the error does not name the line: %v", line, err)
+		}
+		if after, _ := os.ReadFile(n.Path(debianConf)); !bytes.Equal(after, before) {
+			t.Errorf("%s: the file has been changed to:\n%s", line, after)
+		}
+		restore()
 	}
-	restore()
-	n.AppendToFile(debianConf, "fsynk = on")
 	n.SetWaitFor()
 	must(t, <-committed)
 }
