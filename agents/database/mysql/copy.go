@@ -55,10 +55,7 @@ func (s *server) Copy(ctx context.Context, primary database.Peer, plan datadir.C
 		return errors.Join(err, s.Service.Kill(context.WithoutCancel(ctx)))
 	}
 	progress("stopping the server", total, total)
-	if err := s.Service.Stop(ctx); err != nil {
-		return err
-	}
-	return s.forgetFilters()
+	return s.Service.Stop(ctx)
 }
 
 // userTables ends a query on all tables but the server's own.

@@ -84,6 +84,9 @@ func (s *server) detach(ctx context.Context, c *session) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
+	if err := c.refuseFilters(ctx, st); err != nil {
+		return 0, err
+	}
 	if h.applied() < h.received() && !st.isApplying() {
 		return 0, diag.Errorf("%w: it has stopped applying the transactions that it received; see SHOW SLAVE STATUS",
 			database.ErrIncomplete)

@@ -42,6 +42,9 @@ func (s *server) replicate(ctx context.Context, primary database.Peer) error {
 		return err
 	}
 	return s.withSession(ctx, func(c *session, st status) error {
+		if err := c.refuseFilters(ctx, st); err != nil {
+			return err
+		}
 		if err := s.dropNamedConnections(ctx, c); err != nil {
 			return err
 		}
@@ -160,6 +163,9 @@ func (s *server) queryPrimary(ctx context.Context, primary database.Peer, port u
 	}
 	if err := st.checkBinlog(); err != nil {
 		return from, diag.Errorf("on %s %w", primary.Node, err)
+	}
+	if err := c.refuseBinlogFilters(ctx); err != nil {
+		return from, diag.Errorf("on %s: %w", primary.Node, err)
 	}
 
 	me := s.Peers[slices.IndexFunc(s.Peers, func(p database.Peer) bool { return p.Node == s.Node })]

@@ -18,32 +18,6 @@ import (
 	"haven/problem"
 )
 
-// filters are the options that keep writes from a replica, or make it skip them.
-var filters = []string{
-	"binlog_do_db", "binlog_ignore_db", "replicate_do_db", "replicate_ignore_db", "replicate_rewrite_db",
-	"replicate_do_table", "replicate_ignore_table", "replicate_wild_do_table", "replicate_wild_ignore_table",
-	"slave_skip_errors",
-}
-
-// channelFilters are set by CHANGE MASTER, without the prefix replicate_.
-var channelFilters = []string{"replicate_ignore_server_ids", "replicate_do_domain_ids", "replicate_ignore_domain_ids"}
-
-const (
-	filterReason = " excludes writes from replication, so a failover loses them"
-	// recopy ends the fix of a filter: without the filter the replica still misses the earlier writes.
-	recopy = "; then, on each replica that has missed writes: haven database copy"
-	// markedEvents is MariaDB's filter for the writes of sessions with skip_replication.
-	markedEvents = "replicate_events_marked_for_skip"
-)
-
-func (o *options) skipsMarkedEvents() bool {
-	return !o.hasValue(markedEvents, "REPLICATE", "REPLICATE", "REPLICATE")
-}
-
-func isFilter(name, value string) bool {
-	return value != "" && (name != "slave_skip_errors" || !strings.EqualFold(value, valueOff))
-}
-
 // Inspect implements database.Server.
 func (s *server) Inspect(ctx context.Context) (result database.Inspection, err error) {
 	o, err := s.readOptions()
@@ -64,10 +38,6 @@ func (s *server) Inspect(ctx context.Context) (result database.Inspection, err e
 		if err != nil {
 			return err
 		}
-		missed, err := s.inspectMissedWrites(ctx, c, st, running)
-		if err != nil {
-			return err
-		}
 		outsiders, err := s.inspectAcknowledgers(ctx, c, st)
 		if err != nil {
 			return err
@@ -76,7 +46,7 @@ func (s *server) Inspect(ctx context.Context) (result database.Inspection, err e
 		number, _, _ := strings.Cut(c.version, "-")
 		product, _, _ := strings.Cut(c.engine(), " ")
 		result.Version = product + " " + number
-		result.Findings = slices.Concat(activeFilters(o, running), missed, outsiders, s.changedAtRunTime(o, running), eventFindings(o, st, events))
+		result.Findings = slices.Concat(activeFilters(o, running), outsiders, s.changedAtRunTime(o, running), eventFindings(o, st, events))
 		result.Settings = sharedSettings(running)
 		result.Validation = database.Validation{
 			Key: fmt.Sprint(result.Version, plugins, datadir.FilesKey(o.filesRead)),
@@ -107,28 +77,6 @@ func (c *session) runningOptions(ctx context.Context, st status) (*options, erro
 		}
 	}
 	return running, nil
-}
-
-// activeFilters reports the filters of the running server that are not in its files.
-func activeFilters(files, running *options) (findings []problem.Problem) {
-	add := func(name, fix string) {
-		text := name + " in the running server" + filterReason
-		findings = append(findings, problem.Problem{Code: replication.LosesWrites, Cause: text, Fix: fix + recopy})
-	}
-	for _, name := range filters {
-		if isFilter(name, running.get(name)) && !isFilter(name, files.get(name)) {
-			add(name, "run haven database restart")
-		}
-	}
-	for _, name := range channelFilters {
-		if running.get(name) != "" {
-			add(name, "stop replication, and run CHANGE MASTER TO "+strings.ToUpper(strings.TrimPrefix(name, "replicate_"))+" = ()")
-		}
-	}
-	if running.skipsMarkedEvents() {
-		add(markedEvents, "remove it from the option files, and run haven database restart")
-	}
-	return findings
 }
 
 // inspectAcknowledgers reports semi-synchronous replicas that Haven has not chosen. The primary accepts the

@@ -2,11 +2,13 @@ package mysql
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
+	"haven/agents/database"
+	"haven/cluster/replication"
 	"haven/test/machine"
 )
 
@@ -93,23 +95,31 @@ func TestEventsMoveWithThePrimary(t *testing.T) {
 	n2.ExpectFindings()
 }
 
-func TestWritesThatTheReplicaLacks(t *testing.T) {
+func TestWritesThatTheReplicaWouldLack(t *testing.T) {
 	nodes := mariaDB(t).Nodes(t, 2)
 	n1 := nodes[0]
 	n2 := nodes[1]
+	refused := func(err error, filter string) {
+		t.Helper()
+		if !strings.Contains(fmt.Sprint(err), filter+" is a replication filter") {
+			t.Fatalf("%s is not refused: %v", filter, err)
+		}
+	}
 	restore := n1.AppendToFile("/etc/mysql/conf.d/zz-haven.cnf", "binlog_ignore_db = billing\n")
+	refused(n1.Server.(database.Checker).CheckManageable(), "binlog_ignore_db")
+	n1.EnsureRunning(false)
+	_, err := n1.Detach(t.Context(), true)
+	refused(err, "binlog_ignore_db")
+	n1.MakePrimary() // as another manager may have done
+	n2.EnsureRunning(true)
+	refused(n2.Follow(t.Context(), n1.Peer), "on n1: binlog_ignore_db")
+	restore()
+	check(t, n1.Server.(database.Checker).CheckManageable())
+	n1.Do("Stop", n1.Service.Stop)
 	n1.EnsureRunning(false)
 	n1.MakePrimary()
 	n1.Write(1)
 	n2.Clone(n1)
-	n2.ExpectFindings()
-	restore()
-	n1.Do("Stop", n1.Service.Stop)
-	n1.EnsureRunning(false)
-	n1.MakePrimary()
-	check(t, n2.Join(n1))
-	n2.ExpectFindings("loses-writes: the replica may lack writes, because binlog_ignore_db on the primary")
-	check(t, os.Remove(n2.Server.(*server).filteredFile()))
 	n2.ExpectFindings()
 
 	setFilter := func(tables string) {
@@ -117,18 +127,17 @@ func TestWritesThatTheReplicaLacks(t *testing.T) {
 	}
 	setFilter("app.%")
 	n2.ExpectFindings("replicate_wild_ignore_table in the running server")
-	setFilter("")
-	n2.ExpectFindings() // nothing was written meanwhile
-
-	setFilter("app.%")
+	refused(n2.Follow(t.Context(), n1.Peer), "replicate_wild_ignore_table")
+	if role := n2.EnsureRunning(true).Role; role != replication.RoleDetached {
+		t.Errorf("a server with a filter has the role %s", role)
+	}
+	if _, err := n2.Detach(t.Context(), false); !errors.Is(err, database.ErrIncomplete) {
+		t.Errorf("a server with a filter could be promoted: %v", err)
+	}
 	n1.Write(2)
-	position, err := query(t.Context(), n1, "select @@gtid_binlog_pos")
-	check(t, err)
-	says(n2, "select @@gtid_slave_pos", position)
-	n2.ExpectFindings("replicate_wild_ignore_table in the running server")
 	setFilter("")
-	n2.ExpectFindings("loses-writes: the replica may lack writes, because replicate_wild_ignore_table")
-	n2.Clone(n1)
+	check(t, n2.Join(n1))
+	n2.ExpectRows(1, 2)
 	n2.ExpectFindings()
 
 	n1.SetWaitFor("n2")
