@@ -48,8 +48,6 @@ func (c *converter) convertResource(p *primitive) {
 	c.convertFailureLimit(p, r)
 
 	switch class, name, _ := strings.Cut(p.agent, ":"); {
-	case p.isDatabase():
-		c.convertDatabase(p, r)
 	case p.isPromotable():
 		r.Agent = "drbddisk"
 		r.Args = []string{r.Params["drbd_resource"]}
@@ -103,7 +101,7 @@ func (c *converter) dropNeedlessSettings(r *config.Resource) {
 		r.FailureLimit = config.DefaultFailureLimit
 		r.FailureTimeout = config.DefaultFailureTimeout
 		fallthrough
-	case r.Agent == "drbddisk" || r.Agent == "primary": // the timing was meant for another implementation
+	case r.Agent == "drbddisk": // the timing was meant for another implementation
 		defaults = agents.Timing{Start: config.MaxDuration, Stop: config.MaxDuration, Monitor: config.MaxDuration}
 		polled = false
 	case isUnit && r.StartTimeout == pcsUnitTimeout && r.StopTimeout == pcsUnitTimeout:

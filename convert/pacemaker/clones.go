@@ -3,15 +3,14 @@ package pacemaker
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
-
-	"haven/agents"
-	"haven/config"
 )
 
-const fixSharedStorage = "put it in a group and export it over NFS: Haven gives storage to one node at a time"
+const (
+	howTo            = "/usr/share/doc/haven/how-to/"
+	fixSharedStorage = "put it in a group and export it over NFS: Haven gives storage to one node at a time"
+)
 
 // classifyClone classifies a primitive that Pacemaker runs on several nodes.
 func (c *converter) classifyClone(p *primitive) {
@@ -24,12 +23,22 @@ func (c *converter) classifyClone(p *primitive) {
 	case strings.HasPrefix(p.agentType(), "IPaddr"):
 		c.omit(p, "a virtual IP runs on one node at a time",
 			"put it in a group, with a director if the nodes should share the load")
-	case instances < len(c.resourceNodes()) || parseBool(p.meta.get("globally-unique"), false):
-		c.omit(p, "Haven does not count or number the instances of a clone",
-			"write a group for each instance, and keep them apart")
+	case p.agentType() == "Filesystem" || strings.HasPrefix(p.agentType(), "LVM"):
+		c.omit(p, "it is storage that is active on several nodes at once", fixSharedStorage)
 	default:
-		p.use = asClone
+		c.omit(p, "Haven has no clones", "let systemd run the service on each node, and give the groups that need it "+
+			"a check of it, as in "+howTo+"haproxy.md")
 	}
+}
+
+// databaseHowTos names the page that sets up a database, by the type of its promotable agent.
+var databaseHowTos = map[string]string{
+	"pgsql":   "postgresql-takeover.md",
+	"pgsqlms": "postgresql-takeover.md",
+	"mysql":   "mariadb-pair.md",
+	"mariadb": "mariadb-pair.md",
+	"redis":   "redis.md",
+	"valkey":  "redis.md",
 }
 
 // classifyPromotable classifies a primitive with two roles. It counts as running where it is promoted.
@@ -37,10 +46,13 @@ func (c *converter) classifyPromotable(p *primitive) {
 	switch {
 	case p.promotedMax() > 1:
 		c.omit(p, "it is promoted on several nodes at once", fixSharedStorage)
-	case p.agentType() == "drbd" || p.isDatabase():
+	case p.agentType() == "drbd":
 		p.use = asGroupMember
+	case databaseHowTos[p.agentType()] != "":
+		c.omit(p, "a promotable database is not converted",
+			"run its servers in their systemd units, and set it up with its virtual IP as in "+howTo+databaseHowTos[p.agentType()])
 	default:
-		c.omit(p, "Haven promotes only DRBD, PostgreSQL, MariaDB, MySQL and Redis",
+		c.omit(p, "only a promotable DRBD is converted",
 			"set up replication outside Haven, and give the virtual IP's group a strict check that passes only on the primary; or keep its data on drbddisk")
 	}
 }
@@ -74,79 +86,15 @@ func (c *converter) isColocatedWithSingleton(p *primitive) bool {
 	return false
 }
 
-// addCloneGroups gives a clone one group per node.
-func (c *converter) addCloneGroups(p *primitive) {
-	p.consumeRuntimeSettings()
-	c.warn(p.element, fmt.Sprintf("the clone of %s becomes a group for each node, which haven status reports as down while that node is offline", p.id),
-		"preferably let systemd run the service, and add a [checks.NAME] with that unit and everywhere = true to the groups that need it")
-	for _, node := range slices.DeleteFunc(c.resourceNodes(), p.isBannedFrom) {
-		l := &havenGroup{members: []*primitive{p}}
-		host, _, _ := strings.Cut(node, ".")
-		l.Name = c.uniqueName(p.id + "-" + host)
-		l.Nodes = []string{node}
-		l.Preferred = 1
-		l.Resources = []config.Resource{p.resource}
-		l.Text = l.text()
-		c.groups = append(c.groups, l)
-	}
-}
-
-// convertCloneRelation converts a constraint between a group and a clone to a need.
-func (c *converter) convertCloneRelation(t relation) {
-	p, l := t.base, t.dependent.havenGroup
-	var s config.ServiceCheck
-	if p.isOCF() {
-		s.Name = config.SanitizeName(p.id)
-		s.HealthCheck = c.baseCheck(p)
-		s.Type = config.CheckExec
-		s.Convention = config.ConventionPlain
-		s.User = "root"
-		s.Command = p.monitorCommand()
-		s.Timeout = min(max(c.timeout(c.findOperation(p, "monitor")), agents.ScriptTiming.Monitor), config.MaxCheckTimeout)
-	} else {
-		s.Name = config.SanitizeName(p.unit())
-		s.HealthCheck = config.DefaultCheck(config.CheckUnit)
-		s.Subject = p.unit()
-		s.Everywhere = p.unit()
-		c.warn(p.element, fmt.Sprintf("Haven keeps %s running however often it fails, and does not stop it on a node in standby", p.unit()), "")
-	}
-	l.addNeed(config.Need{Check: c.addCheck(p, s), Strict: t.isMandatoryColocation()})
-
-	colocated := slices.ContainsFunc(c.relations, func(o relation) bool {
-		return o.isMandatoryColocation() && o.base == p && o.dependent.havenGroup == l
-	})
-	if !colocated {
-		c.warn(t.element, fmt.Sprintf("%s becomes an entry in needs: group %s leaves a node where %s fails, if a better node exists",
-			t.element, l.Name, p.id), "")
-	}
-}
-
-// monitorCommand returns the command that asks an OCF agent whether its resource runs.
-func (p *primitive) monitorCommand() []string {
-	command := []string{"/usr/bin/env", "OCF_ROOT=/usr/lib/ocf"}
-	if p.usesInstanceName() {
-		command = append(command, agents.InstanceParameter+"="+p.id)
-	}
-	params := p.params.toMap()
-	for _, name := range slices.Sorted(maps.Keys(params)) {
-		command = append(command, "OCF_RESKEY_"+name+"="+params[name])
-	}
-	return append(command, "/usr/lib/ocf/resource.d/"+strings.ReplaceAll(p.unit(), ":", "/"), "monitor")
-}
-
-// finishClones keeps the clones running that no check does, and reports what a check cannot replace.
-func (c *converter) finishClones() {
-	placed := c.groups
+// finishSensors reports what a check cannot replace.
+func (c *converter) finishSensors() {
 	for _, p := range c.primitives {
-		if p.checked && slices.ContainsFunc(placed, func(l *havenGroup) bool { return slices.ContainsFunc(l.Nodes, p.isBannedFrom) }) {
+		if p.checked && slices.ContainsFunc(c.groups, func(l *havenGroup) bool { return slices.ContainsFunc(l.Nodes, p.isBannedFrom) }) {
 			c.reportUnsupported(p.element, fmt.Sprintf("the locations of %s: a check runs on all nodes of the groups that need it", p.id),
 				"restrict those groups with nodes = […]")
 		}
-		switch {
-		case p.use == asSensor && !p.checked:
+		if p.use == asSensor && !p.checked {
 			c.omit(p, "no location rule uses its attribute", "if a group should follow it, add a [checks.NAME] to that group's needs")
-		case p.use == asClone && (p.isOCF() || !p.checked):
-			c.addCloneGroups(p)
 		}
 	}
 }

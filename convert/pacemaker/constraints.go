@@ -14,8 +14,6 @@ type relation struct {
 	score           int        // of an order: infinity if it is mandatory
 }
 
-func (r relation) isMandatoryColocation() bool { return !r.isOrder && r.score == infinity }
-
 // side is what a constraint names on one of its sides.
 type side struct {
 	primitives []*primitive
@@ -82,13 +80,6 @@ func (c *converter) readColocation(e *element) {
 		return
 	}
 	join := func(base, dependent side) {
-		withReplica := base.mode == "Slave" || base.mode == "Unpromoted"
-		if withReplica && parseScore(e.get("score")) > 0 && len(base.primitives) == 1 {
-			handled := c.markReaders(e, base.primitives[0], dependent.primitives)
-			if handled {
-				return
-			}
-		}
 		for _, s := range []side{base, dependent} {
 			if !slices.Contains([]string{"", "Started", "Master", "Promoted"}, s.mode) {
 				c.dropElement(e, fmt.Sprintf("%s, with the role %s", e, s.mode),
@@ -121,17 +112,14 @@ func (c *converter) readOrder(e *element) {
 	symmetrical := parseBool(e.get("symmetrical"), true)
 	join := func(first, then side) {
 		down := func(action string) bool { return action == "stop" || action == "demote" }
-		database := slices.ContainsFunc(first.primitives, (*primitive).isDatabase)
 		switch {
-		case database && first.mode == "demote" && then.mode == "stop":
-			return // it keeps the address for the replicas until the end; in Haven they follow the node's own address
 		case down(first.mode) != down(cmp.Or(then.mode, first.mode)):
 			c.dropElement(e, fmt.Sprintf("%s, between a start and a stop", e), "use apart, or a group's hooks")
 			return
 		case down(first.mode):
 			first, then = then, first
 		}
-		if !symmetrical && !database {
+		if !symmetrical {
 			c.warn(e, fmt.Sprintf("%s is not symmetrical; Haven always stops in the reverse order of the start", e), "")
 		}
 		c.addRelations(t, first, then)

@@ -28,12 +28,6 @@ func (c *converter) convertGroups() {
 	for _, p := range c.primitivesUsedAs(asGroupMember) {
 		c.convertResource(p)
 	}
-	for _, p := range c.primitivesUsedAs(asClone) {
-		c.convertResource(p)
-		if p.use != omitted && p.resource.Exclusive {
-			c.omit(p, "it is storage that is active on several nodes at once", fixSharedStorage)
-		}
-	}
 	c.groupColocated()
 	for _, l := range c.groups {
 		c.orderMembers(l)
@@ -46,8 +40,7 @@ func (c *converter) convertGroups() {
 	c.sortGroups()
 	c.placeGroups()
 	c.convertRelations()
-	c.convertReaders()
-	c.finishClones()
+	c.finishSensors()
 
 	for _, l := range c.groups {
 		c.Cluster.Groups = append(c.Cluster.Groups, l.Group)
@@ -200,9 +193,6 @@ func (c *converter) sortGroups() {
 			yields[t.dependent.havenGroup] = append(yields[t.dependent.havenGroup], t.base.havenGroup)
 		}
 	}
-	for _, l := range c.groups {
-		yields[l] = append(yields[l], l.databaseGroup())
-	}
 	c.groups = topologicalSort(c.groups, waits, yields)
 }
 
@@ -219,7 +209,6 @@ func (c *converter) convertRelations() {
 					fmt.Sprintf("%s, which contradicts other constraints of group %s", t.element, dependent.Name),
 					"check that the line is right")
 			}
-		case dependent.databaseGroup() == base: // a check of the replica takes its place
 		case t.isOrder:
 			c.convertGroupOrder(t, after)
 		default:
@@ -233,12 +222,6 @@ func (c *converter) convertUngroupedRelation(t relation) {
 	switch {
 	case t.base.use == asFenceDevice || t.dependent.use == asFenceDevice: // any node may use a fence device at any time
 	case t.isReportedWithDependent():
-	case t.base.use == asClone && t.score > 0 && t.dependent.use == asGroupMember:
-		c.convertCloneRelation(t)
-	case t.dependent.use == asClone:
-		c.reportUnsupported(t.element,
-			fmt.Sprintf("%s: %s runs on all nodes, regardless of %s", t.element, t.dependent.id, t.base.id),
-			"to order units, write After= and Requires= into the later one; to bind an address that is elsewhere, set net.ipv4.ip_nonlocal_bind")
 	case t.base.use == asSensor && t.isOrder: // a group waits for the first results of its checks
 	case t.base.isGroupedSensor() || t.dependent.isGroupedSensor(): // the relation holds for the rest of its group
 	case t.kind != "group":

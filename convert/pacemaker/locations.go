@@ -22,9 +22,6 @@ func (c *converter) readLocations() {
 				"let DRBD finish its resync before you migrate")
 			continue
 		}
-		if c.convertDatabaseRule(e, subjects) {
-			continue
-		}
 		subjects = slices.DeleteFunc(subjects, func(s side) bool { return !c.isPlaced(e, s) })
 		if len(subjects) == 0 {
 			e.consume()

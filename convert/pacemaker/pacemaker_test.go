@@ -127,11 +127,10 @@ func (e example) files(t testing.TB) (cib, corosync File) {
 }
 
 var (
-	fenced  = []string{"stonith-enabled=true"}
-	vip     = resource("vip", "ocf:heartbeat:IPaddr2", params("ip=10.0.0.100"))
-	drbd    = resource("r0", "ocf:linbit:drbd", params("drbd_resource=r0"))
-	readers = resource("ro", "ocf:heartbeat:IPaddr2", params("ip=10.0.0.101"))
-	pings   = in("clone", "c", resource("p", "ocf:pacemaker:ping", params("host_list=10.0.0.1 10.0.0.2", "multiplier=100")))
+	fenced = []string{"stonith-enabled=true"}
+	vip    = resource("vip", "ocf:heartbeat:IPaddr2", params("ip=10.0.0.100"))
+	drbd   = resource("r0", "ocf:linbit:drbd", params("drbd_resource=r0"))
+	pings  = in("clone", "c", resource("p", "ocf:pacemaker:ping", params("host_list=10.0.0.1 10.0.0.2", "multiplier=100")))
 )
 
 const onPrimary = `<rsc_colocation rsc="vip" with-rsc="m" with-rsc-role="Promoted" score="INFINITY"/>`
@@ -208,37 +207,18 @@ var examples = []example{
 		lacks:       []string{"nodes = "}, warned: []string{"a group by itself"}, lost: []string{"peer is outdated"}},
 	{name: "two primaries", resources: in("master", "m", drbd, meta("master-max=2")), lost: []string{"on several nodes at once"}},
 	{name: "a promotable agent", resources: vip + in("clone", "m", resource("db", "ocf:heartbeat:db2"), meta("promotable=true")), constraints: onPrimary,
-		lost: []string{"cib.xml:4: resource db (ocf:heartbeat:db2): Haven promotes only DRBD", "cib.xml:5: rsc_colocation, which ties vip to db"}},
-	{name: "PAF, with an address for readers", three: true,
-		resources: readers + vip + in("clone", "m", resource("db", "ocf:heartbeat:pgsqlms", params("pgdata=/etc/postgresql/15/shop", "maxlag=9"),
-			`<operations><op name="monitor" role="Promoted" interval="15s"/><op name="promote" timeout="30s"/></operations>`), meta("promotable=true")),
-		constraints: onPrimary + `<rsc_order first="m" first-action="promote" then="vip" then-action="start" symmetrical="false"/>` +
-			`<rsc_order first="m" first-action="demote" then="vip" then-action="stop" symmetrical="false"/>` +
-			`<rsc_colocation rsc="ro" with-rsc="m" with-rsc-role="Unpromoted" score="100"/><rsc_order first="m" then="ro"/>`,
-		has:    []string{`"n1 primary::postgresql@15-shop 10.0.0.100"`, `needs = ["db-replica"]`, `replica = "db"`},
-		lacks:  []string{"split_brain", "after", "15s", "30s", "replication"},
-		warned: []string{"does not show whether commits of db wait", "the settings from pgdata", "ro serves read-only clients of db"}},
-	{name: "pgsql on two nodes", resources: vip + readers +
-		in("master", "m", resource("db", "ocf:heartbeat:pgsql", params("rep_mode=async", "pgctl=/usr/pgsql-12/bin/pg_ctl", "master_ip=10.0.0.100"))),
-		constraints: onPrimary + `<rsc_location rsc="ro"><rule score="200">` +
-			`<expression attribute="db-status" operation="eq" value="HS:sync"/></rule></rsc_location>`,
-		has:    []string{`"postgresql-12"`, `replication = "asynchronous"`, `split_brain = "accepted"`, `needs = ["db-replica"]`},
-		warned: []string{"may have two primaries", "loses the newest commits", "older than PostgreSQL 13"}},
-	{name: "MariaDB with fencing", options: append(fenced, "db_REPL_INFO=n1"), constraints: onPrimary,
-		resources: vip + resource("a", "stonith:fence_apc", params("pcmk_host_list=n1 n2")) +
-			in("master", "m", resource("db", "ocf:heartbeat:mysql", params("binary=/usr/sbin/mariadbd", "replication_passwd=sesame"))),
-		has: []string{"primary::mariadb", "fence_apc"}, lacks: []string{"requires", "sesame", "split_brain"}},
-	{name: "Redis", three: true, constraints: onPrimary, has: []string{"primary::redis-server@cache"},
-		resources: vip + in("master", "m", resource("db", "ocf:heartbeat:redis", params("config=/etc/redis/redis-cache.conf")))},
-	{name: "cloned units", resources: vip + in("clone", "c", units("haproxy")) + in("clone", "d", units("cron")),
-		constraints: `<rsc_colocation rsc="vip" with-rsc="c" score="INFINITY"/>`,
-		has:         []string{`{ check = "haproxy", strict = true }`, "everywhere = true", `cron-n2 = { line = "n2 cron", nodes = ["n2"] }`}},
-	{name: "a cloned OCF agent", resources: vip + in("clone", "c", resource("www", "ocf:heartbeat:nginx", params("port=81"))),
-		constraints: `<rsc_colocation rsc="vip" with-rsc="c" score="INFINITY"/>`, warned: []string{"a group for each node"},
-		has: []string{`www-n2 = { line = "n2 www", nodes = ["n2"] }`, `{ check = "www", strict = true }`,
-			`"OCF_RESKEY_port=81", "/usr/lib/ocf/resource.d/heartbeat/nginx", "monitor",`}},
-	{name: "a clone that avoids a node", three: true, resources: vip + in("clone", "c", units("cron")),
-		constraints: `<rsc_location rsc="c" node="n3" score="-INFINITY"/>`, has: []string{"cron-n2"}, lacks: []string{"cron-n3"}},
+		lost: []string{"cib.xml:4: resource db (ocf:heartbeat:db2): only a promotable DRBD", "cib.xml:5: rsc_colocation, which ties vip to db"}},
+	{name: "PAF", constraints: onPrimary, lacks: []string{"primary::"},
+		resources: vip + in("clone", "m", resource("db", "ocf:heartbeat:pgsqlms", params("pgdata=/etc/postgresql/15/shop")), meta("promotable=true")),
+		lost:      []string{"how-to/postgresql-takeover.md", "ties vip to db"}},
+	{name: "a promotable MariaDB", constraints: onPrimary, lacks: []string{"primary::", "sesame"},
+		resources: vip + in("master", "m", resource("db", "ocf:heartbeat:mysql", params("replication_passwd=sesame"))),
+		lost:      []string{"how-to/mariadb-pair.md", "ties vip to db"}},
+	{name: "a promotable Redis", resources: in("master", "m", resource("db", "ocf:heartbeat:redis")), lost: []string{"how-to/redis.md"}},
+	{name: "a cloned unit", resources: vip + in("clone", "c", units("haproxy")), lacks: []string{"haproxy"},
+		constraints: `<rsc_colocation rsc="vip" with-rsc="c" score="INFINITY"/>`, lost: []string{"how-to/haproxy.md", "ties vip to haproxy"}},
+	{name: "a cloned OCF agent that avoids a node", resources: vip + in("clone", "c", resource("www", "ocf:heartbeat:nginx", params("port=81"))),
+		constraints: `<rsc_location rsc="c" node="n2" score="-INFINITY"/>`, lacks: []string{"www"}, lost: []string{"Haven has no clones"}},
 	{name: "cloned storage", resources: in("clone", "c", resource("vg", "ocf:heartbeat:LVM")) +
 		in("clone", "d", resource("fs", "ocf:heartbeat:Filesystem", params("device=/dev/a", "directory=/a", "fstype=gfs2"))),
 		lacks: []string{"[resources."}, lost: []string{"storage that is active on several nodes", "lock manager"}},

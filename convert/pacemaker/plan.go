@@ -17,11 +17,9 @@ import (
 func (c *converter) buildPlan() changeover.Plan {
 	nodes := c.resourceNodes()
 	drbdHandover, drbdRollback := c.drbdSteps()
-	db := c.databaseSteps()
 	return changeover.Plan{
-		Steps: slices.Concat(c.placeholderSteps(), db.stop, c.stopPacemaker(nodes), drbdHandover, db.prepare, c.adoptionSteps(db.check)),
-		Rollback: slices.Concat(db.failback, changeover.ReleaseSteps(&c.Cluster), drbdRollback, db.undo,
-			c.startPacemaker(nodes), db.start),
+		Steps:    slices.Concat(c.placeholderSteps(), c.stopPacemaker(nodes), drbdHandover, c.adoptionSteps()),
+		Rollback: slices.Concat(changeover.ReleaseSteps(&c.Cluster), drbdRollback, c.startPacemaker(nodes)),
 	}
 }
 
@@ -109,7 +107,7 @@ func (c *converter) drbdSteps() (steps, rollback []changeover.Step) {
 
 // adoptionSteps returns changeover.AdoptionSteps with the follow-up commands. Those that keep something from
 // running come as early as possible. The others come last, because they make the status a warning.
-func (c *converter) adoptionSteps(databases []changeover.Step) []changeover.Step {
+func (c *converter) adoptionSteps() []changeover.Step {
 	first := changeover.FirstNode(&c.Cluster)
 	early := changeover.Step{
 		Description: "Restore the overrides that were set in Pacemaker. Do this immediately after the previous step.",
@@ -130,7 +128,7 @@ func (c *converter) adoptionSteps(databases []changeover.Step) []changeover.Step
 	if len(early.Commands) > 0 {
 		steps = append(steps, early)
 	}
-	steps = slices.Concat(steps, databases, adoption[1:])
+	steps = append(steps, adoption[1:]...)
 	if len(late.Commands) > 0 {
 		steps = append(steps, late)
 	}

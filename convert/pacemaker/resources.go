@@ -15,7 +15,6 @@ type use int
 const (
 	omitted       use = iota
 	asGroupMember     // a resource of a group
-	asClone           // a service on all nodes, and a check of it
 	asSensor          // a check in place of the node attribute that it sets
 	asFenceDevice     // a fence device
 )
@@ -36,7 +35,6 @@ type primitive struct {
 	word       string         // the resource in a group's line
 	scores     map[string]int // of its location constraints, by node
 	havenGroup *havenGroup    // if it is in one
-	readsFrom  *primitive     // the database beside whose replicas it runs, if any
 	checked    bool           // a check stands for it
 }
 
