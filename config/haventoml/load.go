@@ -99,18 +99,14 @@ func Parse(name string, text []byte) (*Loaded, error) {
 	errs = slices.DeleteFunc(errs, func(p problem.Problem) bool { return f.suppressed[p.Headline] })
 	r.errs = append(r.errs, errs...)
 	r.warnings = append(r.warnings, warnings...)
-	sortProblems(r.errs)
-	sortProblems(r.warnings)
+	r.errs.Sort()
+	r.warnings.Sort()
 	r.warnings = r.warnings.Classify(config.Doubtful, problem.Warn)
 	if len(r.errs) > 0 {
 		return nil, r.errs.Classify(config.Invalid, problem.Crit)
 	}
 	source := Source{Files: []string{name}, Text: string(text)}
 	return &Loaded{Cluster: c, Warnings: r.warnings, Digest: fileDigest(&c), Source: source, At: f.locate, AutoFailback: values["auto_failback"] == true}, nil
-}
-
-func sortProblems(ps problem.List) {
-	slices.SortStableFunc(ps, func(a, b problem.Problem) int { return a.Line - b.Line })
 }
 
 // syntaxProblem converts the decoder's error to a Problem.
