@@ -9,11 +9,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"haven/config"
 	"haven/control"
-	"haven/internal/phrase"
 	"haven/internal/process"
 	"haven/problem"
 )
@@ -271,24 +269,11 @@ func (m *Machine) automaticRebootTime() string {
 	return at
 }
 
-// maxClockSkew is the tolerated clock difference between nodes. It allows for the answer's latency.
-const maxClockSkew = 2 * time.Second
-
-var clocksApart = warns("clocks", "The clocks of two nodes are more than two seconds apart.",
-	"log timestamps cannot be compared, and certificate checks may fail")
-
 // Compare adds the findings that result from comparing the nodes: to the node at fault if that is known, and otherwise
-// to the first. received[i] is when all[i] arrived, in Unix milliseconds.
-func Compare(all []control.Diagnosis, received []int64) {
+// to the first.
+func Compare(all []control.Diagnosis) {
 	checkSwitchSTP(all)
 	for i, e := range all {
-		skew := time.Duration(received[i]-e.Timestamp) * time.Millisecond
-		if e.Unknown == "" && skew.Abs() > maxClockSkew {
-			all[0].Findings = append(all[0].Findings, clocksApart.complete(e.Node, problem.Problem{
-				Headline: fmt.Sprintf("the clocks of %s and %s are %s apart", all[0].Node, e.Node, phrase.Duration(skew.Abs())),
-				Fix:      "run timedatectl on both nodes and correct the wrong clock; failover does not depend on it",
-			}))
-		}
 		for _, key := range slices.Sorted(maps.Keys(e.Facts)) {
 			compareFact(all, i, key)
 		}

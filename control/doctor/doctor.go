@@ -50,7 +50,7 @@ func Diagnose(ctx context.Context, m *Machine, version string, files bool) contr
 	if files {
 		e.Files = collectFiles(ctx, m)
 	}
-	e.Timestamp = time.Now().UnixMilli() // last, because clocks are compared by it
+	e.Timestamp = time.Now().UnixMilli()
 	return e
 }
 

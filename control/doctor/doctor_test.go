@@ -457,14 +457,14 @@ func TestSwitches(t *testing.T) {
 		m := new(fixture).machine(t)
 		m.Daemon = &Daemon{Started: x.started, FirstContact: x.heard, Now: time.Hour}
 		all := []control.Diagnosis{{Node: "n2", Facts: map[string]string{factAge: x.ageOfOther.String()}}, Diagnose(t.Context(), m, "1.2.3", false)}
-		Compare(all, []int64{0, all[1].Timestamp})
+		Compare(all)
 		if f := all[1].Findings; (len(f) == 1) != x.found || x.found && !strings.Contains(f[0].Headline, "n1 reached no node for 30s although n2 was up") {
 			t.Errorf("%s: found %+v", x.name, f)
 		}
 	}
 }
 
-// TestCompare: some faults show only when nodes are compared: different clocks, packages or
+// TestCompare: some faults show only when nodes are compared: different packages or
 // user IDs, or the same reboot time.
 func TestCompare(t *testing.T) {
 	s := fixture{files: map[string]string{"/etc/apt/apt.conf.d/50unattended-upgrades": "//Unattended-Upgrade::Automatic-Reboot \"false\";\n" +
@@ -478,13 +478,12 @@ func TestCompare(t *testing.T) {
 	n2, n3 := n1, control.Diagnosis{Node: "n3", Unknown: "it is offline"}
 	n2.Node, n2.Facts = "n2", map[string]string{"user mysql @db": "113:118", "package mariadb-server": "1:10.11.3", "automatic reboot": "at 02:00"}
 	all := []control.Diagnosis{n1, n2, n3}
-	Compare(all, []int64{n1.Timestamp, n2.Timestamp - 90_000, 0})
+	Compare(all)
 	var causes []string
 	for _, f := range all[0].Findings {
 		causes = append(causes, string(f.Code)+": "+f.Brief())
 	}
-	want := `clocks: the clocks of n1 and n2 are 1m30s apart
-reboots: automatic reboot is the same on n1 and n2: automatic reboot is at 02:00 on n1, and at 02:00 on n2
+	want := `reboots: automatic reboot is the same on n1 and n2: automatic reboot is at 02:00 on n1, and at 02:00 on n2
 packages: package mariadb-server differs between n1 and n2: package mariadb-server is 1:10.11.6 on n1, and 1:10.11.3 on n2
 users: user mysql differs between n1 and n2: user mysql is 112:118 on n1, and 113:118 on n2`
 	if got := strings.Join(causes, "\n"); got != want {
@@ -494,7 +493,7 @@ users: user mysql differs between n1 and n2: user mysql is 112:118 on n1, and 11
 	delete(n2.Facts, "automatic reboot")
 	n1.Findings = nil
 	all = []control.Diagnosis{n1, n2}
-	if Compare(all, []int64{n1.Timestamp, n2.Timestamp}); len(all[0].Findings) > 0 {
+	if Compare(all); len(all[0].Findings) > 0 {
 		t.Errorf("identical nodes: found %+v", all[0].Findings)
 	}
 }

@@ -37,7 +37,7 @@ func TestCompareSettings(t *testing.T) {
 			settingFacts(t.Context(), m, facts)
 			all = append(all, control.Diagnosis{Node: m.Node, Facts: facts})
 		}
-		Compare(all, make([]int64, len(all)))
+		Compare(all)
 
 		got := ""
 		for _, p := range all[0].Findings {

@@ -68,12 +68,12 @@ func TestPortsAreCompared(t *testing.T) {
 		return d
 	}
 	all := []control.Diagnosis{diagnose("n1", closed), diagnose("n2", closed)}
-	Compare(all, []int64{0, 0})
+	Compare(all)
 	if len(all[0].Findings)+len(all[1].Findings) > 0 {
 		t.Errorf("a port that is closed on all nodes is reported: %+v", all)
 	}
 	all = []control.Diagnosis{diagnose("n1", open), diagnose("n2", closed)}
-	Compare(all, []int64{0, 0})
+	Compare(all)
 	const want = "blocks port 3306/tcp of group db, which is open on n1"
 	if found := all[1].Findings; len(all[0].Findings) > 0 || len(found) != 1 || !strings.HasSuffix(found[0].Headline, want) {
 		t.Errorf("got %+v", all)

@@ -169,7 +169,6 @@ const sshTimeout = 2 * time.Minute
 // files, and runs no scripts.
 func compareNodes(ctx context.Context, env *cli.Env, m *doctor.Machine, own control.Diagnosis, remote string) ([]control.Diagnosis, error) {
 	all := []control.Diagnosis{own}
-	received := []int64{own.Timestamp}
 	for _, n := range m.Cluster.Nodes {
 		if n.Name == own.Node || n.Witness {
 			continue
@@ -179,9 +178,8 @@ func compareNodes(ctx context.Context, env *cli.Env, m *doctor.Machine, own cont
 			return nil, cli.Errorf(api.CodeError, "failed to run haven on %s over ssh: %v", n.Name, err)
 		}
 		all = append(all, other)
-		received = append(received, time.Now().UnixMilli())
 	}
-	doctor.Compare(all, received)
+	doctor.Compare(all)
 	all[0].Findings = append(all[0].Findings, m.CheckAdoption(all)...)
 	return all, nil
 }

@@ -52,18 +52,13 @@ func (d *daemon) Diagnose(ctx context.Context, files bool) []control.Diagnosis {
 		return n.Name == d.self.node || d.self.witness
 	})
 	all := make([]control.Diagnosis, 1+len(others))
-	receivedAt := make([]int64, len(all))
 	var wg sync.WaitGroup
 	for i, n := range others {
-		wg.Go(func() {
-			all[i+1] = d.callDiagnose(ctx, n, files)
-			receivedAt[i+1] = time.Now().UnixMilli()
-		})
+		wg.Go(func() { all[i+1] = d.callDiagnose(ctx, n, files) })
 	}
 	all[0] = d.diagnose(ctx, files)
-	receivedAt[0] = all[0].Timestamp
 	wg.Wait()
-	doctor.Compare(all, receivedAt)
+	doctor.Compare(all)
 	return all
 }
 
