@@ -45,9 +45,9 @@ var lineBudgets = map[string]int{
 
 // largeTypes has the methods of each type that has more than methodBudget. No type joins this list.
 var largeTypes = map[string]int{
-	"agents/database/mysql.server":             88,
-	"agents/database/postgresql.layout":        53,
-	"agents/database/postgresql.server":        106,
+	"agents/database/mysql.server":             83,
+	"agents/database/postgresql.layout":        51,
+	"agents/database/postgresql.server":        105,
 	"agents/nfs.Agent":                         64,
 	"cluster/internal/consensus.Member":        165,
 	"cluster/internal/coordinator.Coordinator": 178,
@@ -58,7 +58,7 @@ var largeTypes = map[string]int{
 	"control/doctor.Machine":                   60,
 	"control/health.assessment":                70,
 	"convert/keepalived.reader":                82,
-	"convert/pacemaker.converter":              96,
+	"convert/pacemaker.converter":              88,
 	"director.Directors":                       52,
 	"membership.transport":                     89,
 	"resources.Manager":                        81,
