@@ -249,7 +249,9 @@ func (h *Host) nspawnCommand(p *container, notifySocket string) *exec.Cmd {
 		fmt.Sprintf("--network-namespace-path=/proc/%d/fd/%d", os.Getpid(), int(p.network)),
 		"--resolv-conf=off", "--timezone=off", "--link-journal=no", "--console=read-only",
 		// havend's unit and the agents need these.
-		"--capability=CAP_NET_ADMIN,CAP_IPC_LOCK,CAP_SYS_NICE,CAP_SYS_RESOURCE")
+		"--capability=CAP_NET_ADMIN,CAP_IPC_LOCK,CAP_SYS_NICE,CAP_SYS_RESOURCE",
+		// A rehearsal records the files that it opens, as on a machine.
+		"--system-call-filter=fanotify_init fanotify_mark")
 	for i, v := range h.volumes {
 		cmd.Args = append(cmd.Args, "--bind="+h.volumeDir(i)+":"+v.Path)
 	}
