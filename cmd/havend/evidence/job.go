@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"haven/cluster/api"
@@ -106,7 +107,7 @@ func (k *Keeper) answer(ctx context.Context, r request) control.Rehearsal {
 		outcome.Omitted = was.omitted
 		return outcome
 	case isControl && was.Trial.Outcome.Verdict == control.RehearsalPassed:
-		if !was.Trial.isDue(time.Now(), was.stamp(k.systemStamp(), was.Footprint), k.options.Boot) {
+		if !was.isOutdated(time.Now(), was.stamp(k.systemStamp, was.Footprint), k.options.Boot) {
 			return was.Trial.Outcome
 		}
 	}
@@ -212,7 +213,7 @@ func (k *Keeper) runSandbox(ctx context.Context, was entry) (t trial, result reh
 		return t, result, err
 	}
 
-	before := was.stamp(k.systemStamp(), was.Footprint)
+	before := was.stamp(k.systemStamp, was.Footprint)
 	result, err = o.Sandbox(ctx, rehearsal.NewPlan(was.cluster, was.group, o.Registry, o.Node, o.HeartbeatDir))
 	if ctx.Err() != nil {
 		return t, result, context.Cause(ctx)
@@ -221,7 +222,7 @@ func (k *Keeper) runSandbox(ctx context.Context, was entry) (t trial, result reh
 	if err != nil {
 		result.Footprint = was.Footprint
 	}
-	system := k.systemStamp()
+	system := sync.OnceValue(k.systemStamp)
 	if was.stamp(system, was.Footprint) == before { // otherwise it has expired already
 		t.Stamp = was.stamp(system, result.Footprint)
 	}
@@ -261,7 +262,7 @@ func (k *Keeper) conclude(e *entry, t trial, footprint rehearsal.Footprint) cont
 	status := k.options.View.Status()
 	g, _ := status.FindGroup(was.group.Name)
 	obstacles := k.findObstacles(status, g, footprint)
-	system := k.systemStamp()
+	system := sync.OnceValue(k.systemStamp)
 	stamp := was.stamp(system, footprint)
 	ranHolds := was.Ran.holdsFor(was.stamp(system, was.Footprint))
 	t.At = time.Now()

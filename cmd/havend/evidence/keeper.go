@@ -91,11 +91,11 @@ type definition struct {
 }
 
 // stamp returns a value that changes with anything on this node that the group is known to depend on.
-func (d *definition) stamp(system string, footprint rehearsal.Footprint) string {
+func (d *definition) stamp(system func() string, footprint rehearsal.Footprint) string {
 	if d.group.AddressesOnly() {
 		return d.line
 	}
-	return digest(system, d.files.Stamp(), footprint.Stamp())
+	return digest(system(), d.files.Stamp(), footprint.Stamp())
 }
 
 // entry is the state of a group that may run on this node. A new line gets a new entry. Keeper.mu guards it.
@@ -142,10 +142,10 @@ func (k *Keeper) Run(ctx context.Context) {
 		k.noteRuns()
 		if time.Until(inspection) <= 0 {
 			inspection = time.Now().Add(k.inspect())
+			k.save() // not at each change: during a failover, the cluster's log needs the disk
 		}
 		k.schedule()
 		k.publish()
-		k.save()
 
 		select {
 		case <-changed:
@@ -226,7 +226,7 @@ func (k *Keeper) noteRuns() {
 		}
 		stamp := ""
 		if runsHere && k.options.Gate.takeStart(g.Name) {
-			stamp = was.stamp(system(), was.Footprint)
+			stamp = was.stamp(system, was.Footprint)
 		}
 
 		k.mu.Lock()
@@ -253,13 +253,13 @@ func (k *Keeper) inspect() time.Duration {
 		if e == nil {
 			continue
 		}
-		stamp := was.line
-		if !was.group.AddressesOnly() {
-			stamp = was.stamp(system(), was.Footprint)
+		stamp := was.stamp(system, was.Footprint)
+		if was.canRehearse {
 			services++
 		}
 		var found []problem.Problem
-		if was.cluster.Rehearse || was.Trial.holdsFor(stamp) { // otherwise the footprint stays outdated
+		isStale := !was.cluster.Rehearse && !was.Trial.holdsFor(stamp) // and nothing will renew the footprint
+		if was.canRehearse && !isStale {
 			found = k.findObstacles(status, g, was.Footprint)
 		}
 		lasting := slices.DeleteFunc(slices.Clone(found), func(p problem.Problem) bool {
@@ -357,7 +357,7 @@ func (e *entry) isDue(now time.Time, boot string) bool {
 	isSettled := e.current != "" && (e.unsettled == 0 || e.unsettled >= maxUnsettled)
 	isAllowed := !now.Before(e.notBefore) && e.spent.Sub(now) < burst*refillTime
 	isPossible := e.cluster.Rehearse && e.canRehearse && !e.job.isRunning()
-	return isPossible && isSettled && isAllowed && e.Trial.isDue(now, e.current, boot)
+	return isPossible && isSettled && isAllowed && e.isOutdated(now, e.current, boot)
 }
 
 // publish passes the evidence to the core, and reports the problems.

@@ -48,6 +48,7 @@ type machine struct {
 	unreachable bool
 	noSandbox   bool
 	takes       time.Duration
+	reads       []string
 
 	runs     int
 	inside   bool // a sandbox exists
@@ -87,7 +88,7 @@ func (n *node) sandbox(ctx context.Context, _ rehearsal.Plan) (rehearsal.Result,
 	case m.broken:
 		return rehearsal.Result{Failure: &rehearsal.Failure{Resource: "app", Action: api.Start, Output: "no such user"}}, err
 	}
-	return rehearsal.Result{Took: m.takes}, err
+	return rehearsal.Result{Took: m.takes, Footprint: rehearsal.Footprint{Read: m.reads}}, err
 }
 
 // pair is two keepers in a bubble of fake time. n1 owns web.
@@ -105,6 +106,7 @@ func withPair(t *testing.T, prepare func(n1, n2 *machine), play func(p *pair)) {
 			n.dir = t.TempDir()
 			n.view = view.New(n.name)
 			n.takes = time.Second
+			n.reads = []string{"/dev/null"} // no stamp includes it
 		}
 		if prepare != nil {
 			prepare(&p.n1.machine, &p.n2.machine)
@@ -387,4 +389,10 @@ func TestFilesThatKeepChanging(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestHourlyWithoutAFootprint(t *testing.T) {
+	withPair(t, func(_, n2 *machine) { n2.reads = nil }, func(p *pair) {
+		p.after(150*time.Minute, api.EvidenceRehearsed, 3)
+	})
 }

@@ -21,6 +21,7 @@ var rehearsalFailed = problem.Declare("rehearsal-failed", problem.Kind{
 // includes, so a failed one is repeated soon. The shorter intervals double each time.
 const (
 	repeatPassed       = 24 * time.Hour
+	repeatUnwatched    = time.Hour // if the kernel has not told which files it has read, as in most containers
 	firstRepeatFailed  = 30 * time.Second
 	lastRepeatFailed   = 15 * time.Minute
 	firstRepeatUnknown = 5 * time.Minute
@@ -77,14 +78,19 @@ func (r *record) started(m mark) {
 	}
 }
 
-// isDue reports whether the rehearsal should be repeated.
-func (t trial) isDue(now time.Time, stamp, boot string) bool {
+// isOutdated reports whether the rehearsal should be repeated.
+func (r *record) isOutdated(now time.Time, stamp, boot string) bool {
+	t := r.Trial
 	if !t.holdsFor(stamp) || t.Boot != boot || t.Unjudged || now.Before(t.At) {
 		return true
 	}
 	backoff := time.Duration(1) << min(t.Repeats, 16)
 	interval := repeatPassed
 	switch t.Outcome.Verdict {
+	case control.RehearsalPassed:
+		if len(r.Footprint.Read) == 0 {
+			interval = repeatUnwatched
+		}
 	case control.RehearsalFailed:
 		interval = min(backoff*firstRepeatFailed, lastRepeatFailed)
 	case control.RehearsalUnproven:
