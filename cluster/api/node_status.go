@@ -15,6 +15,11 @@ type NodeStatus struct {
 	Learner bool      `json:"learner,omitempty"`
 	Standby bool      `json:"standby,omitempty"` // by order, also while it is away
 	Boot    string    `json:"boot,omitempty"`
+	// Rebooting means that haven node reboot has got its turn, and that the node has not joined with its next boot yet.
+	// While it is present, its state is that of a standby.
+	Rebooting bool `json:"rebooting,omitempty"`
+	// Needed says why an orderly shutdown of the node would now leave a group down, or cost the quorum.
+	Needed string `json:"needed,omitempty"`
 	// SilentSince is when a silent node last answered, in Unix milliseconds by the
 	// coordinator's clock.
 	SilentSince int64 `json:"unresponsive_since,omitempty"`

@@ -25,6 +25,9 @@ const (
 	OrderOnline  Verb = "online"  // NODE: may run groups again
 	OrderConfig  Verb = "config"  // a new configuration
 
+	OrderReboot       Verb = "reboot"        // NODE: it is its turn to reboot, and it runs nothing until it has
+	OrderCancelReboot Verb = "cancel-reboot" // NODE: undo reboot, but no standby
+
 	OrderStopAll  Verb = "stop-all"  // stop every group, until start-all or until all nodes have rebooted
 	OrderStartAll Verb = "start-all" // undo stop-all
 

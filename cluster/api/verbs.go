@@ -50,6 +50,9 @@ var verbs = map[Verb]VerbRules{
 	OrderReplace: {Scope: ScopeNode, Witness: true},
 	OrderWhatIf:  {Scope: ScopeNode, Witness: true},
 
+	OrderReboot:       {Scope: ScopeNode, ShowsOrigin: true, undo: command("node reboot --cancel {node}")},
+	OrderCancelReboot: {Scope: ScopeNode},
+
 	OrderMaintenance: {Scope: ScopeAny, Witness: true, Removed: true, ShowsOrigin: true, undo: undoMaintenance},
 	OrderReady:       {Scope: ScopeAny, Witness: true, Removed: true, Retired: true},
 

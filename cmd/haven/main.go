@@ -38,6 +38,7 @@ func main() {
 		Syslog:           writeSyslog,
 		ControlDaemon:    func(ctx context.Context, action string) error { return setup.ControlDaemon(ctx, env, action) },
 		CheckDaemonStart: func(ctx context.Context) error { return setup.CheckStart(ctx, env) },
+		Reboot:           setup.Reboot,
 		Diagnose: func(ctx context.Context, files bool) (control.Diagnosis, error) {
 			return doctor.DiagnoseLocally(ctx, env, files)
 		},

@@ -90,7 +90,7 @@ var comparisons = []comparison{
 	{
 		kind:   warns("reboots", "unattended-upgrades reboots several nodes at the same time.", "all nodes reboot at the same time"),
 		prefix: "automatic reboot", compare: mustDiffer,
-		fix: "stagger the reboot times: set Unattended-Upgrade::Automatic-Reboot-Time in /etc/apt/apt.conf.d",
+		fix: "let haven node reboot do it: see /usr/share/doc/haven/how-to/reboot.md",
 	},
 }
 

@@ -113,7 +113,7 @@ func (g *Goal) Evaluate(s api.Status) Progress {
 // checkSubject is the goal for the group or node that the order names.
 func (g *Goal) checkSubject(s api.Status) Progress {
 	switch g.order.Verb {
-	case api.OrderStandby, api.OrderOnline:
+	case api.OrderStandby, api.OrderOnline, api.OrderReboot:
 		return g.checkNode(s)
 	case api.OrderFence, api.OrderConfirm:
 		return g.checkFenced(s)
@@ -126,6 +126,8 @@ func (g *Goal) checkSubject(s api.Status) Progress {
 	case api.OrderDrain, api.OrderDisable, api.OrderEnable:
 		// The cluster does not track connections; Client.Directors shows them.
 		return done("%s", g.accepted.Text)
+	case api.OrderCancelReboot:
+		return done("the reboot of %s is canceled", g.order.Node)
 	case api.OrderMaintenance, api.OrderReady:
 		if g.order.Group == "" {
 			return g.checkMaintenance(s)
@@ -372,7 +374,7 @@ func (g *Goal) checkSettled(x api.GroupStatus) Progress {
 	return g.notRunningProgress(x)
 }
 
-// checkNode is the goal of standby and online.
+// checkNode is the goal of standby, online and reboot.
 func (g *Goal) checkNode(s api.Status) Progress {
 	n, ok := s.FindNode(g.order.Node)
 	if !ok {

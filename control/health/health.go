@@ -81,6 +81,7 @@ func Assess(s api.Status, links []Link, directors ...status.Director) Verdict {
 	a.assessPending()
 	a.subject = problem.Subject{}
 	a.assessForgotten()
+	a.problems = append(a.problems, overdueReboots(s)...)
 	a.addRisks()
 	return Verdict{}.With(s, a.problems)
 }

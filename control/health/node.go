@@ -66,6 +66,9 @@ func NodeState(n api.NodeStatus) string {
 	if n.Standby && n.State != api.NodeStandby {
 		add("standby")
 	}
+	if n.Rebooting {
+		add("rebooting")
+	}
 	if n.Maintenance {
 		add("maintenance")
 	}

@@ -31,8 +31,11 @@ func ActiveOrders(s api.Status) []ActiveOrder {
 		all[len(all)-1].Subject = problem.Subject{Group: group, Node: node}
 	}
 	for _, n := range s.Nodes {
-		if n.State == api.NodeStandby || n.Standby {
+		if n.Standby || n.State == api.NodeStandby && !n.Rebooting {
 			addOrder(api.OrderStandby, "", n.Name, "node "+n.Name+" was put in standby")
+		}
+		if n.Rebooting {
+			addOrder(api.OrderReboot, "", n.Name, "node "+n.Name+" was told to reboot")
 		}
 	}
 	if s.Stopped {

@@ -170,7 +170,7 @@ func (t *faultRun) powerOffInTurn() {
 }
 
 func (t *faultRun) shutdown() {
-	t.sh(t.oldPrimary, "systemd-run --on-active=1ms --timer-property=AccuracySec=1ms systemctl poweroff")
+	t.sh(t.oldPrimary, "systemd-run --on-active=1ms --timer-property=AccuracySec=1ms systemctl start poweroff.target")
 	t.expectFailover()
 	t.step(func() error {
 		return t.await(t.ctx, func() error {

@@ -237,4 +237,34 @@ var ordersMutants = []mutant{
 		old: "if late && c.consensus.Log.State.OrderedAfter(m.Applied.Index) {",
 		new: "if false {",
 	},
+	{
+		rule:   "reboot: the turn is checked again when the order is applied",
+		script: "story-reboot-in-turn", file: "internal/state/reboot.go",
+		old: "res := RejectReboot(s, o.Node); res != nil {",
+		new: "res := RejectReboot(s, o.Node); false {",
+	},
+	{
+		rule:   "reboot: the turn ends with the next boot",
+		script: "story-reboot-in-turn", file: "internal/state/join.go",
+		old: "ns.Rebooting = false",
+		new: "",
+	},
+	{
+		rule:   "reboot: a node that is needed must wait",
+		script: "story-reboot-during-resync", file: "internal/coordinator/orders.go",
+		old: "WhyNeeded(c.Rules(), o.Node); reason != \"\" {",
+		new: "WhyNeeded(c.Rules(), o.Node); false {",
+	},
+	{
+		rule:   "reboot: the only disk with the newest data is needed, also without the group",
+		script: "story-reboot-during-resync", file: "internal/prediction/shutdown.go",
+		old: "if newest.Holder.Is(node) {",
+		new: "if false {",
+	},
+	{
+		rule:   "reboot: a vote that the quorum cannot spare is needed",
+		script: "story-reboot-refused", file: "internal/prediction/shutdown.go",
+		old: "if l.noQuorum != \"\" && !givesUpVote {",
+		new: "if false && !givesUpVote {",
+	},
 }

@@ -444,7 +444,8 @@ func (c *command) order() error {
 	case api.OrderNewest: // as the storage does, of its own node
 		o.Group, o.Resource, _ = strings.Cut(c.next(), "/")
 		o.Node = n.name
-	case api.OrderStandby, api.OrderOnline, api.OrderFence, api.OrderConfirm, api.OrderForget, api.OrderReplace, api.OrderWhatIf:
+	case api.OrderStandby, api.OrderOnline, api.OrderFence, api.OrderConfirm, api.OrderForget, api.OrderReplace, api.OrderWhatIf,
+		api.OrderReboot, api.OrderCancelReboot:
 		o.Node = c.next()
 	case api.OrderStopAll, api.OrderStartAll:
 	case api.OrderManage, api.OrderUnmanage:

@@ -29,6 +29,7 @@ var orderChecks = map[api.Verb]func(*Coordinator, *api.Order) *api.OrderResult{
 	api.OrderConfirm: (*Coordinator).checkConfirm,
 	api.OrderForget:  (*Coordinator).checkConfirm,
 	api.OrderReplace: (*Coordinator).checkReplace,
+	api.OrderReboot:  checkReboot,
 	api.OrderWhatIf:  (*Coordinator).whatIf,
 	api.OrderConfig:  (*Coordinator).checkConfig,
 	api.OrderDrain:   (*Coordinator).checkServer,
@@ -232,7 +233,7 @@ func (c *Coordinator) whyPinned(o *api.Order) string {
 	}
 	for _, g := range c.log.State.OrderedGroups() {
 		name := g.Spec.Name
-		reason := cmp.Or(c.peers.report(g.Owner, name).CopyState.Sole, c.databases().WhyPinned(g))
+		reason := whyOnlyCopy(c, g)
 		if reason == "" || g.Owner == "" || !evicts(o, g) {
 			continue
 		}
@@ -243,6 +244,11 @@ func (c *Coordinator) whyPinned(o *api.Order) string {
 		return fmt.Sprintf("%s must stay on %s for now: %s", name, g.Owner, reason)
 	}
 	return ""
+}
+
+// whyOnlyCopy returns why only the owner of a group has a complete copy of its data, or "".
+func whyOnlyCopy(c *Coordinator, g *state.Group) string {
+	return cmp.Or(c.peers.report(g.Owner, g.Spec.Name).CopyState.Sole, c.databases().WhyPinned(g))
 }
 
 // gossipDelay is how long the gossip may still suspect a node that has just come back.
@@ -318,6 +324,23 @@ func (c *Coordinator) checkFence(o *api.Order) *api.OrderResult {
 			"%s is in maintenance, so it cannot be fenced (`haven node ready` ends maintenance)", o.Node)
 	case c.fencer.chooseExecutor(o.Node, 0) == "":
 		return state.Refuse(api.CodeUnsatisfied, "no other node is online to fence %s", o.Node)
+	}
+	return nil
+}
+
+// checkReboot refuses a reboot that would cost more than the moves of the node's groups.
+func checkReboot(c *Coordinator, o *api.Order) *api.OrderResult {
+	if c.pending(aboutOrder(o.ID)) {
+		return nil // it is repeated, and may be committed whatever this check says now
+	}
+	if res := state.RejectReboot(c.log.State, o.Node); res != nil {
+		return res
+	}
+	if c.presenceOf(o.Node) != Present {
+		return state.Refuse(api.CodeAgain, "%s is not online", o.Node)
+	}
+	if reason := c.predictor.WhyNeeded(c.Rules(), o.Node); reason != "" {
+		return state.Refuse(api.CodeAgain, "%s", reason)
 	}
 	return nil
 }

@@ -340,6 +340,8 @@ func (pl *placer) whyExcluded(g *state.Group, node string) api.Reason {
 		return no(placement.ReasonMaintenance, "%s is in maintenance", node).Until("haven node ready %s", node)
 	case ns != nil && ns.Standby:
 		return no(placement.ReasonStandby, "%s is in standby", node).Until("haven node online %s", node)
+	case ns != nil && ns.Rebooting:
+		return no(placement.ReasonStandby, "%s is about to reboot", node)
 	case g.Banned(node):
 		return no(placement.ReasonBanned,
 			"banned from %s by an operator", node).Until("haven resource clear %s %s", g.Spec.Name, node)

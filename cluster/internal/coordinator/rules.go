@@ -16,6 +16,8 @@ import (
 type Predictor interface {
 	// WhatIf returns what would happen to each group if a node lost power now.
 	WhatIf(r Rules, node string) *api.OrderResult
+	// WhyNeeded returns why an orderly shutdown of a node would leave a group down or cost the quorum, or "".
+	WhyNeeded(r Rules, node string) string
 	// DryRun returns what orders, which have passed their checks, would do together.
 	DryRun(r Rules, orders []api.Order) *api.OrderResult
 	// Preview returns what an OrderConfig would do to groups and nodes.
@@ -87,6 +89,9 @@ func (r Rules) CutOffWithout(lost string) (leader string, cutOff []string) {
 
 // Place returns where a group should run.
 func (r Rules) Place(g *state.Group) placement.Decision { return r.c.placer.place(g) }
+
+// WhyPinned returns why only the owner of a group has a complete copy of its data, or "".
+func (r Rules) WhyPinned(g *state.Group) string { return whyOnlyCopy(r.c, g) }
 
 // Fitness returns what a group's checks say about a node.
 func (r Rules) Fitness(g *state.Group, node string) placement.Fitness {

@@ -135,7 +135,7 @@ func (ln *Node) mayGetSoon(g *state.Group) bool {
 		return true
 	case !g.Wanted, g.Halted != "":
 		return false
-	case g.Banned(ln.Self), g.FailedOn(ln.Self) != nil, ln.consensus.Log.State.Nodes[ln.Self].Standby:
+	case g.Banned(ln.Self), g.FailedOn(ln.Self) != nil, ln.consensus.Log.State.Nodes[ln.Self].Evacuated():
 		return false
 	case g.Owner == "", g.Owner == ln.Self, g.Moved == ln.Self:
 		return true

@@ -49,8 +49,8 @@ func (f Forecast) DescribeFailover(out *api.GroupStatus, g *state.Group) {
 	out.ManualFailover = needsOperator && !isChosen
 }
 
-// stranded returns why a running group would not survive the loss of one node, or "".
-func (f Forecast) stranded(g *state.Group) string {
+// decisiveNodes returns the nodes whose loss may affect a group. Some may be repeated, absent or empty.
+func (f Forecast) decisiveNodes(g *state.Group) []string {
 	c := f.rules
 	nodes := []string{g.Owner}
 	for _, first := range config.Reachable(c.State.Prerequisites, g) {
@@ -64,8 +64,13 @@ func (f Forecast) stranded(g *state.Group) string {
 	for _, other := range c.State.PlannedWith(g.Spec.Name) {
 		nodes = append(nodes, c.State.Groups[other].Owner) // it may need this group's node
 	}
-	for _, n := range nodes {
-		if n == "" || c.PresenceOf(n) != coordinator.Present {
+	return nodes
+}
+
+// stranded returns why a running group would not survive the loss of one node, or "".
+func (f Forecast) stranded(g *state.Group) string {
+	for _, n := range f.decisiveNodes(g) {
+		if n == "" || f.rules.PresenceOf(n) != coordinator.Present {
 			continue
 		}
 		if x := f.lossOf(n).predict(g); x.What == api.TransitionStop || x.What == api.TransitionWait {

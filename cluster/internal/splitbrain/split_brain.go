@@ -154,7 +154,7 @@ func (j Join) mayKeep(g *state.Group) bool {
 	if g.Owner == j.Node || !g.Wanted || g.Removed {
 		return false
 	}
-	return !j.Deciding(g.Spec.Name) && !j.Member.Log.State.Node(j.Node).Standby && !g.Banned(j.Node)
+	return !j.Deciding(g.Spec.Name) && !j.Member.Log.State.Node(j.Node).Evacuated() && !g.Banned(j.Node)
 }
 
 // prefers reports whether a group that runs on both a and b stays on a. A group without data

@@ -77,6 +77,7 @@ func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 	if ns.Boot != r.Boot {
 		s.applyReboot(r.Node, r.Boot, ns)
 		s.releaseOutdated(index, r.Node)
+		ns.Rebooting = false
 		if ns.StandbyUntilReboot {
 			ns.endStandby()
 		}

@@ -25,6 +25,8 @@ type Node struct {
 
 	// StandbyUntilReboot means that Standby ends when the node joins after a reboot.
 	StandbyUntilReboot bool `json:"standby_until_reboot,omitempty"`
+	// Rebooting means that it is the node's turn to reboot; see RejectReboot. It leaves Standby as it is.
+	Rebooting bool `json:"rebooting,omitempty"`
 
 	Maintenance bool `json:"maintenance,omitempty"`
 	// OldStopTime is how long the node may still feed its watchdog under an earlier configuration.
@@ -67,6 +69,9 @@ func (s *State) ensureNode(name string) *Node {
 	}
 	return n
 }
+
+// Evacuated reports whether an order keeps all groups off the node.
+func (n Node) Evacuated() bool { return n.Standby || n.Rebooting }
 
 func (n *Node) endStandby() {
 	n.Standby = false

@@ -89,6 +89,8 @@ var orderAppliers = map[api.Verb]func(*State, *appliedOrder){
 	api.OrderDisable:     (*State).orderServer,
 	api.OrderEnable:      (*State).orderServer,
 
+	api.OrderReboot:        beginReboot,
+	api.OrderCancelReboot:  cancelReboot,
 	api.OrderAcknowledge:   acknowledge,
 	api.OrderUnacknowledge: acknowledge,
 }
@@ -193,7 +195,9 @@ func (s *State) standbyNode(o *appliedOrder) {
 }
 
 func (s *State) onlineNode(o *appliedOrder) {
-	s.ensureNode(o.Node).endStandby()
+	n := s.ensureNode(o.Node)
+	n.endStandby()
+	n.Rebooting = false
 	ended := s.endMoves(o.Node)
 	o.notice.Text = o.Node + ": online" + ended
 }
@@ -255,6 +259,8 @@ func isInForce(s *State, verb api.Verb, name string) bool {
 		return s.Stop != nil
 	case api.OrderStandby:
 		return s.Node(name).Standby
+	case api.OrderReboot:
+		return s.Node(name).Rebooting
 	case api.OrderMaintenance:
 		if name == "" {
 			return s.Maintenance

@@ -47,6 +47,7 @@ func (s *State) Public(after uint64) *State {
 			Start:       n.Start,
 			EverJoined:  n.EverJoined,
 			Standby:     n.Standby,
+			Rebooting:   n.Rebooting,
 			Maintenance: n.Maintenance,
 			FencedBoot:  n.FencedBoot,
 			Retired:     n.Retired,

@@ -13,12 +13,13 @@ import (
 func (rep *Reporter) nodeStatus(n config.Node) api.NodeStatus {
 	st := rep.consensus.Log.State
 	ns := st.Nodes[n.Name]
-	out := api.NodeStatus{Name: n.Name, Witness: n.Witness}
+	out := api.NodeStatus{Name: n.Name, Witness: n.Witness, Needed: rep.draft.needed[n.Name]}
 	if ns != nil {
 		out.Voter = st.IsVoter(ns.RaftID)
 		out.Learner = slices.Contains(st.Learners, ns.RaftID)
 		out.Boot = ns.Boot
 		out.Standby = ns.Standby
+		out.Rebooting = ns.Rebooting
 		out.Maintenance = ns.Maintenance
 		out.Fenced = ns.FencedBoot != "" && !ns.Joined && !ns.Unconfirmed
 		out.Watchdog = ns.Watchdog.Milliseconds()
@@ -122,7 +123,7 @@ func summarizeNode(n *state.Node, p coordinator.Presence, crashLooping bool) api
 		return api.NodeRestarting
 	case p == coordinator.Present && n.Maintenance:
 		return api.NodeMaintenance
-	case p == coordinator.Present && n.Standby:
+	case p == coordinator.Present && n.Evacuated():
 		return api.NodeStandby
 	case p == coordinator.Present:
 		return api.NodeOnline

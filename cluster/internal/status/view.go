@@ -1,6 +1,7 @@
 package status
 
 import (
+	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -33,13 +34,15 @@ type draft struct {
 	differs     bool          // groups is no longer that of the last view
 
 	groups []api.GroupStatus
-	marks  []groupMark // for each of groups
+	marks  []groupMark       // for each of groups
+	needed map[string]string // by node: api.NodeStatus.Needed, as of the last pass
 }
 
 // groupMark says how current the status of a group is.
 type groupMark struct {
-	validAt uint64 // the change for which it is valid; 0: time alone may alter it
-	version uint64 // of the view in which it changed last
+	validAt uint64            // the change for which it is valid; 0: time alone may alter it
+	version uint64            // of the view in which it changed last
+	needs   map[string]string // by node: why the group needs it
 }
 
 // beginPass begins a pass over that many groups.
@@ -55,6 +58,15 @@ func (d *draft) beginPass(groups int, l *consensus.Log) {
 	d.next = 0
 	d.index = l.Applied
 	d.configIndex = l.State.ConfigIndex
+}
+
+// endPass gives each node the reason of the first group that needs it.
+func (d *draft) endPass() {
+	d.inPass = false
+	d.needed = map[string]string{}
+	for _, mark := range slices.Backward(d.marks) {
+		maps.Copy(d.needed, mark.needs)
+	}
 }
 
 // RefreshView builds a new view after a change, and sends it to all nodes. A follower only checks that its own
@@ -153,6 +165,7 @@ func (rep *Reporter) continuePass() bool {
 		if out.State == api.GroupRunning && g.Owner != "" {
 			forecast.DescribeFailover(&out, g.Group)
 		}
+		mark.needs = forecast.NeededNodes(g.Group)
 		mark.validAt = rep.coordinator.SettledAt(g.Group, changed, timers)
 		if !reflect.DeepEqual(&out, &d.groups[d.next]) {
 			d.groups[d.next] = out
@@ -161,7 +174,7 @@ func (rep *Reporter) continuePass() bool {
 		}
 	}
 
-	d.inPass = false
+	d.endPass()
 	if !d.outdated.IsZero() {
 		rep.step.WakeIn(0) // for the next pass
 	}

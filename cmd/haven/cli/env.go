@@ -50,11 +50,13 @@ type Host struct {
 	ControlDaemon func(ctx context.Context, action string) error
 	// CheckDaemonStart returns an error if the daemon would not come up after a restart.
 	CheckDaemonStart func(context.Context) error
+	// Reboot asks systemd to reboot this machine, and does not wait for that.
+	Reboot func(context.Context) error
 	// Diagnose examines this machine when no daemon answers. With files it also collects those for a report.
 	Diagnose func(ctx context.Context, files bool) (control.Diagnosis, error)
 	// Site returns what this machine knows about the nodes of a converted cluster. It may be nil.
 	Site func(*config.Cluster) changeover.Site
-	// PollInterval is how often haven ipvs drain polls the IPVS table. Zero means once a second.
+	// PollInterval is how often haven ipvs drain and haven node reboot poll. Zero means once a second.
 	PollInterval time.Duration
 }
 

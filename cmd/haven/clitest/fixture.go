@@ -35,6 +35,7 @@ type Fixture struct {
 	Typed   string // terminal input; empty: no terminal
 	Drbd    *drbd.Kernel
 	Restart func(context.Context) error
+	Reboot  func(context.Context) error
 	Actions []string // what the commands have done to the daemon, such as "stop"
 	Next    error    // why the next daemon would not start
 	Machine func(context.Context, bool) (control.Diagnosis, error)
@@ -78,6 +79,7 @@ func (x *Fixture) Run(t *testing.T, out, err *bytes.Buffer, args ...string) int 
 		Host: cli.Host{
 			DRBD: x.Drbd, ControlDaemon: x.controlDaemon, Diagnose: x.Machine, PollInterval: time.Millisecond,
 			CheckDaemonStart: func(context.Context) error { return x.Next },
+			Reboot:           x.Reboot,
 		},
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)

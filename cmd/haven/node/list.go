@@ -104,6 +104,9 @@ func nodeRemarks(s api.Status, n api.NodeStatus) []string {
 	if n.Standby && n.State != api.NodeStandby {
 		remarks = append(remarks, "standby")
 	}
+	if n.Rebooting {
+		remarks = append(remarks, "rebooting")
+	}
 	if n.Member.Suspected != "" && n.IsPresent() {
 		remarks = append(remarks, "suspected")
 	}

@@ -1,4 +1,4 @@
-// Package node implements haven node: listing nodes, standby, maintenance, fencing, and restarting the daemon.
+// Package node implements haven node: listing nodes, standby, maintenance, fencing, reboots, and restarting the daemon.
 package node
 
 import (
@@ -21,6 +21,7 @@ func Command(env *cli.Env) *cobra.Command {
 		nodeMaintenanceCommand(env, api.OrderMaintenance, "maintenance [NODE…|--all]",
 			"Put a node (default: this one) or the whole cluster in maintenance"),
 		nodeMaintenanceCommand(env, api.OrderReady, "ready [NODE…|--all]", "End the maintenance of a node or of the whole cluster"),
+		rebootCommand(env),
 		renewCommand(env),
 		fenceCommand(env),
 		confirmFencedCommand(env),

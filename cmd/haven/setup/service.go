@@ -24,3 +24,6 @@ func ControlDaemon(ctx context.Context, env *cli.Env, action string) error {
 	}
 	return errors.New("this daemon is not managed by systemd")
 }
+
+// Reboot implements cli.Host.Reboot.
+func Reboot(ctx context.Context) error { return systemctl(ctx, "reboot") }

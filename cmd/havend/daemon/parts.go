@@ -110,6 +110,7 @@ func (d *daemon) parts() []part {
 		{"metrics", d.startMetrics},
 		{"page", d.startPage},
 		{"problems", backgroundWithin(time.Second, d.watchProblems)},
+		{"inhibitor", backgroundWithin(time.Second, func(ctx context.Context) { inhibitShutdown(ctx, d) })},
 		{"incidents", backgroundWithin(time.Second, d.incidents.Share)},
 		// Its shutdown may take 20 seconds to undo preparations.
 		{"resources", background(func(ctx context.Context) { d.manager.Follow(ctx, d.view) })},

@@ -16,6 +16,7 @@ import (
 	"haven/agents"
 	"haven/agents/systemd"
 	"haven/cluster/protocol"
+	"haven/cmd/havend/inhibitor"
 	"haven/cmd/havend/sdnotify"
 	"haven/cmd/havend/startup"
 	"haven/internal/atomicfile"
@@ -94,5 +95,13 @@ func (d *daemon) prepareShutdown() {
 				d.log.Warn("cannot prepare a resource for the machine's shutdown", "group", g.Name, "resource", r.Name, "error", err)
 			}
 		}
+	}
+}
+
+// inhibitShutdown has logind refuse a shutdown that would cause an outage. Only the machine's own daemon may do that:
+// any other, as in a demo, has no say about the machine.
+func inhibitShutdown(ctx context.Context, d *daemon) {
+	if os.Geteuid() == 0 && systemd.Supervised("havend.service") {
+		inhibitor.Run(ctx, d.view, inhibitor.Logind, d.log)
 	}
 }
