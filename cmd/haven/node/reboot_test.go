@@ -45,10 +45,10 @@ func TestReboot(t *testing.T) {
 		{name: "all is well", done: "reboot systemctl", says: "n1 is rebooting"},
 		{name: "another node was faster", refusals: 2, done: "reboot reboot reboot systemctl", says: "waiting: n2 is rebooting"},
 		{
-			name: "it is needed", args: "--timeout 1s", before: func(s *api.Status) { s.Nodes[0].Needed = "n2 is resyncing" },
-			code: api.CodeTimeout, says: "timed out after 1s: n2 is resyncing",
+			name: "it is needed", args: "--timeout 4s", before: func(s *api.Status) { s.Nodes[0].Needed = "n2 is resyncing" },
+			code: api.CodeTimeout, says: "timed out after 4s: n2 is resyncing",
 		},
-		{name: "a warning", args: "--timeout 1s", before: atRisk, code: api.CodeTimeout, says: "haven problem ack start-failed db n2"},
+		{name: "a warning", args: "--timeout 4s", before: atRisk, code: api.CodeTimeout, says: "haven problem ack start-failed db n2"},
 		{
 			name: "the quorum is at stake after the moves", args: "--timeout 5s",
 			after: func(s *api.Status) { s.Nodes[0].Needed = "would lose quorum" },
