@@ -24,6 +24,7 @@
 //	POST /v1/agents/NAME/test AgentCall in, AgentRun out
 //	POST /v1/rehearsals       RehearsalRequest in, Rehearsal out
 //	POST /v1/database         DatabaseRequest in, DatabaseAnswer out: about this node's server
+//	POST /v1/files/copy       FilesRequest in, []FilesCopy out: one step of haven files copy
 //	POST /v1/drbd/volume      VolumeRequest in: one step of haven drbd create, resync or grow
 //	POST /v1/drbd/outdate     OutdateRequest in, Outdated out: asked of another node
 //

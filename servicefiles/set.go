@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"golang.org/x/sys/unix"
 
@@ -73,6 +74,29 @@ func mountPoints(c *config.Cluster) (dirs []string) {
 // Paths returns the files and directories of the set, sorted. They need not exist.
 func (s Set) Paths() []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Listed, s.Defaults))))
+}
+
+// roots returns the Paths that are compared. A default yields to the exclusion of any directory above it.
+func (s Set) roots() []string {
+	return slices.DeleteFunc(s.Paths(), func(name string) bool {
+		if slices.Contains(s.Listed, name) {
+			return s.isOnStorage(name)
+		}
+		return slices.ContainsFunc(lineage(name), s.excludes)
+	})
+}
+
+// excludes reports whether a path is left out of its directory.
+func (s Set) excludes(name string) bool {
+	return matches(s.Local, name) || matches(leftovers, name) || s.isOnStorage(name) || !utf8.ValidString(name)
+}
+
+// lineage returns a path and the directories above it.
+func lineage(name string) (all []string) {
+	for ; name != path.Dir(name); name = path.Dir(name) {
+		all = append(all, name)
+	}
+	return all
 }
 
 // matches reports whether a path matches one of the patterns.

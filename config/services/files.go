@@ -67,7 +67,10 @@ func accessRules(unit string) []string {
 	return []string{dir + "/pg_hba.conf", dir + "/pg_ident.conf"}
 }
 
-// LocalLines matches, by file, the settings in which an installer writes the name of its host.
+// LocalLines matches, by the name of a file, its lines that may differ between healthy nodes.
 var LocalLines = map[string]*regexp.Regexp{
-	"/etc/postfix/main.cf": regexp.MustCompile(`(?m)^(myhostname|mydestination)[ \t]*=.*\n([ \t].*\n)*`),
+	// Postfix's installer writes the name of its host.
+	"main.cf": regexp.MustCompile(`(?m)^(myhostname|mydestination)[ \t]*=.*\n([ \t].*\n)*`),
+	// Each node appends and checks the lines for Haven's replicas by itself. An old node has some for former members.
+	"pg_hba.conf": regexp.MustCompile(`(?m)^host(ssl)? replication,postgres haven\S* \S+ scram-sha-256\n`),
 }

@@ -255,6 +255,11 @@ func (d *Daemon) Volume(context.Context, control.VolumeRequest) (json.RawMessage
 	return nil, missing("Volume")
 }
 
+// CopyFiles fails. A test that needs it embeds the Daemon in a type that has its own.
+func (d *Daemon) CopyFiles(context.Context, control.FilesRequest) ([]control.FilesCopy, error) {
+	return nil, missing("CopyFiles")
+}
+
 // RotateKey fails. A test that needs it embeds the Daemon in a type that has its own.
 func (d *Daemon) RotateKey(context.Context, string, bool, func(string)) (control.Rotated, error) {
 	return control.Rotated{}, missing("RotateKey")

@@ -61,6 +61,8 @@ type Daemon interface {
 	// Volume has a node do a step of haven drbd create, resync or grow. It asks until the node answers,
 	// at most until ctx ends.
 	Volume(ctx context.Context, r control.VolumeRequest) (json.RawMessage, error)
+	// CopyFiles has the nodes show or carry out a copy of a group's files.
+	CopyFiles(ctx context.Context, r control.FilesRequest) ([]control.FilesCopy, error)
 	// RotateKey replaces the key on all machines; with force, on all that are online. It calls
 	// progress after each step, from its own goroutine.
 	RotateKey(ctx context.Context, by string, force bool, progress func(text string)) (control.Rotated, error)

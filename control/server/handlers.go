@@ -114,6 +114,16 @@ func (s *Server) serveVolume(w http.ResponseWriter, r *http.Request) {
 	s.respond(w, reply, err)
 }
 
+func (s *Server) serveCopyFiles(w http.ResponseWriter, r *http.Request) {
+	var request control.FilesRequest
+	if !decode(w, r, &request) {
+		return
+	}
+	request.By = requester(r.Context())
+	result, err := s.daemon.CopyFiles(r.Context(), request)
+	s.respond(w, result, err)
+}
+
 func (s *Server) serveRotateKey(w http.ResponseWriter, r *http.Request) {
 	// The rotation continues without the client: a lost ssh session should not leave two keys behind.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), wire.RotateTimeout)

@@ -91,6 +91,7 @@ func New(o Options) *Server {
 	s.mux.Handle("POST /v1/drbd/outdate", withTimeout(wire.OutdateTimeout, s.serveOutdate))
 	s.mux.Handle("POST /v1/drbd/volume", withTimeout(wire.VolumeTimeout, s.serveVolume))
 	s.mux.Handle("POST /v1/rehearsals", withTimeout(wire.RehearsalTimeout, s.serveRehearse))
+	s.mux.Handle("POST /v1/files/copy", withTimeout(wire.OrderTimeout, s.serveCopyFiles))
 	s.mux.Handle("POST /v1/invitations", withTimeout(wire.QueryTimeout, s.serveInvite))
 	s.mux.Handle("POST /v1/leave", withTimeout(wire.OrderTimeout, s.serveLeave))
 	s.mux.HandleFunc("POST /v1/key/rotate", s.serveRotateKey)

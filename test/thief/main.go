@@ -26,6 +26,8 @@ import (
 // calls are the RPCs that a witness must not be able to make.
 var calls = []struct{ method, argument string }{
 	{"diagnose", "files"},
+	{"files", `{"web":{}}`},
+	{"copy-files", `{"group":"web","from":"n2"}`},
 	{"inspect", "{}"},
 	{"restore", ""},
 	{"outdate", "r0"},

@@ -18,6 +18,7 @@ import (
 	"haven/cmd/haven/doctor"
 	"haven/cmd/haven/drbd"
 	"haven/cmd/haven/drill"
+	"haven/cmd/haven/files"
 	"haven/cmd/haven/history"
 	"haven/cmd/haven/ipvs"
 	"haven/cmd/haven/key"
@@ -62,7 +63,7 @@ var helpGroups = []struct{ title, commands string }{
 	{"Status and diagnosis:", "status problem history check link doctor report"},
 	{"Operation:", "resource node cluster what-if rehearse drill"},
 	{"Membership:", "init invite join leave key"},
-	{"Configuration:", "configure agent convert alerts"},
+	{"Configuration:", "configure files agent convert alerts"},
 	{"Other:", "database drbd ipvs metrics run completion"},
 }
 
@@ -138,6 +139,7 @@ func Command(env *cli.Env) *cobra.Command {
 		rehearse.Command(env),
 		drill.Command(env),
 		configure.Command(env),
+		files.Command(env),
 		agent.Command(env),
 		history.Command(env),
 		hidden(history.EventsCommand(env)),

@@ -6,6 +6,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/havend/evidence"
+	"haven/cmd/havend/files"
 	"haven/cmd/havend/keys"
 	"haven/control/health"
 	"haven/internal/clock/sysclock"
@@ -19,6 +20,7 @@ type controlAPI struct {
 	*configurator
 	*admission
 	*keys.Manager
+	*files.Service
 	*agentService
 	*evidence.Keeper
 
@@ -33,6 +35,7 @@ func (d *daemon) newControlAPI() controlAPI {
 		admission:    d.admission,
 		Manager:      d.keys,
 		Keeper:       d.evidence,
+		Service:      d.files,
 		agentService: &agentService{self: d.self, view: d.view, manager: d.manager},
 		inspect:      onDemand(func() { inspectIdentity(d) }),
 	}

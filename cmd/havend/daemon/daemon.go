@@ -29,6 +29,7 @@ import (
 	"haven/cmd/havend/censor"
 	"haven/cmd/havend/configfile"
 	"haven/cmd/havend/evidence"
+	"haven/cmd/havend/files"
 	"haven/cmd/havend/incidents"
 	"haven/cmd/havend/keys"
 	"haven/cmd/havend/peers"
@@ -103,6 +104,7 @@ type daemon struct {
 	survey       *survey
 	evidence     *evidence.Keeper
 	gate         evidence.Gate
+	files        *files.Service
 	problems     *problemCollector
 	report       func() control.Report // what `haven status` gets
 	metricsPort  *server.Port

@@ -122,6 +122,7 @@ func (d *daemon) parts() []part {
 		{"configuration file", backgroundWithin(diskCloseTimeout, d.file.Run)},
 		{"survey", backgroundWithin(time.Second, func(ctx context.Context) { d.survey.run(ctx) })},
 		{"evidence", backgroundWithin(time.Second, d.evidence.Run)},
+		{"files", backgroundWithin(0, d.files.Watch)}, // a file may hang
 		{"machine", poll(time.Second, d.inspectMachine)},
 		{"key file", poll(problemPollInterval, func() { inspectIdentity(d) })},
 		{"history", backgroundWithin(time.Second, d.persistHistory)},

@@ -37,6 +37,7 @@ func TestOrderOfParts(t *testing.T) {
 		"deadline",
 		"configuration file",
 		"survey", "evidence",
+		"files",
 		"machine", "key file",
 		"history", "memory",
 	}

@@ -19,6 +19,8 @@ func (d *daemon) newEndpoint(node string) *rpc.Endpoint {
 			peers.MethodLeave:     d.admission.handleLeave,
 			peers.MethodDiagnose:  d.handleDiagnose,
 			peers.MethodFacts:     d.survey.handleFacts,
+			peers.MethodFiles:     d.files.HandleQuery,
+			peers.MethodCopyFiles: d.files.HandleCopy,
 			peers.MethodInspect:   d.vetter.HandleInspect,
 			peers.MethodTry:       d.vetter.HandleTry,
 			peers.MethodRehearse:  d.evidence.HandleRehearse,

@@ -9,6 +9,7 @@ import (
 	"haven/cluster/protocol"
 	"haven/cmd/havend/configfile"
 	"haven/cmd/havend/evidence"
+	"haven/cmd/havend/files"
 	"haven/cmd/havend/incidents"
 	"haven/cmd/havend/keys"
 	"haven/cmd/havend/peers"
@@ -169,6 +170,14 @@ func (d *daemon) makeServices() {
 		Call:         d.peers.Call,
 		Deliver:      d.inbox.put,
 		Report:       d.problems.setter("rehearsals"),
+	})
+	d.files = files.New(files.Options{
+		Node:     d.self.node,
+		StateDir: d.settings.StateDir,
+		Log:      d.log,
+		View:     d.view,
+		Call:     d.peers.Call,
+		Report:   d.problems.setter("files"),
 	})
 	d.vetter = &vet.Vetter{
 		Node:    d.self.node,

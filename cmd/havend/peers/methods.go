@@ -15,6 +15,12 @@ const (
 	MethodDiagnose = "diagnose"
 	// MethodFacts asks for the facts of the node's newest survey. The reply's text is a map in JSON, or null.
 	MethodFacts = "facts"
+	// MethodFiles asks about the files of groups. The argument has a query for each as JSON, and the reply's text the
+	// answers: see package files.
+	MethodFiles = "files"
+	// MethodCopyFiles has the node fetch a group's files. The argument is a control.FilesRequest as JSON, and on success
+	// the reply's text a control.FilesCopy.
+	MethodCopyFiles = "copy-files"
 	// MethodInspect asks what the node is missing for a new configuration. The argument is a vet.Inspection as
 	// JSON, and the reply's text its vet.Findings.
 	MethodInspect = "inspect"

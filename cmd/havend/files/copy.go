@@ -1,0 +1,154 @@
+package files
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cmd/havend/peers"
+	"haven/control"
+	"haven/internal/atomicfile"
+	"haven/internal/process"
+	"haven/membership/rpc"
+	"haven/servicefiles"
+)
+
+// CopyFiles passes an operator's request to the nodes that it would change.
+func (s *Service) CopyFiles(ctx context.Context, r control.FilesRequest) ([]control.FilesCopy, error) {
+	g, _, err := s.find(r.Group, r.From)
+	if err != nil {
+		return nil, control.NotFound("%v", err)
+	}
+	copies := []control.FilesCopy{}
+	for _, node := range g.Nodes {
+		if node != r.From && (r.Plans == nil || r.Plans[node] != "") {
+			copies = append(copies, control.FilesCopy{Node: node})
+		}
+	}
+	var wg sync.WaitGroup
+	for i := range copies {
+		wg.Go(func() {
+			if err := s.copyOn(ctx, r, &copies[i]); err != nil {
+				copies[i].Error = process.Printable(err.Error())
+			}
+		})
+	}
+	wg.Wait()
+	return copies, nil
+}
+
+// copyOn has result.Node handle a request.
+func (s *Service) copyOn(ctx context.Context, r control.FilesRequest, result *control.FilesCopy) (err error) {
+	for _, name := range []string{r.From, result.Node} {
+		if n, _ := s.opts.View.Status().FindNode(name); !n.IsPresent() {
+			return fmt.Errorf("%s is not online: repeat the command when it is", name)
+		}
+	}
+	if result.Node != s.opts.Node {
+		return s.call(ctx, result.Node, peers.MethodCopyFiles, r, result)
+	}
+	*result, err = s.copyHere(ctx, r)
+	return err
+}
+
+// HandleCopy handles peers.MethodCopyFiles.
+func (s *Service) HandleCopy(ctx context.Context, call rpc.Request) rpc.Reply {
+	var r control.FilesRequest
+	var result control.FilesCopy
+	err := json.Unmarshal([]byte(call.Arg), &r)
+	if err == nil {
+		result, err = s.copyHere(ctx, r)
+	}
+	if err != nil {
+		return rpc.Reply{Code: int(api.CodeError), Text: err.Error()}
+	}
+	return rpc.Reply{Text: peers.JSON(result)}
+}
+
+// copyHere fetches the files from another node. It writes them only if the plan is still the confirmed one.
+func (s *Service) copyHere(ctx context.Context, r control.FilesRequest) (control.FilesCopy, error) {
+	result := control.FilesCopy{Node: s.opts.Node}
+	if !s.copying.TryLock() {
+		return result, errors.New("another copy is in progress")
+	}
+	defer s.copying.Unlock()
+	plan, err := s.plan(ctx, r.Group, r.From)
+	if err != nil {
+		return result, err
+	}
+	result.Plan = fingerprint(plan.Differences)
+	if r.Plans == nil {
+		result.Diff = plan.Diff(s.opts.Node, r.From)
+		return result, nil
+	}
+	if r.Plans[s.opts.Node] != result.Plan {
+		return result, errors.New("the files have changed since the diff was shown: repeat the command")
+	}
+
+	result.Backup, err = s.backUp(plan)
+	if err != nil {
+		return result, fmt.Errorf("cannot keep the previous files: %w", err)
+	}
+	if err := plan.Apply(); err != nil {
+		return result, err
+	}
+	s.opts.Log.Info("copied a group's files to this node", "group", r.Group, "from", r.From, "by", r.By,
+		"files", len(plan.Differences), "previous", result.Backup)
+	select {
+	case s.copied <- struct{}{}:
+	default:
+	}
+	return result, nil
+}
+
+func (s *Service) plan(ctx context.Context, group, from string) (*servicefiles.Plan, error) {
+	_, set, err := s.find(group, s.opts.Node, from)
+	if err != nil {
+		return nil, err
+	}
+	if len(set.Paths()) == 0 {
+		return nil, fmt.Errorf(`group %s has no files: list them in its table, as files = ["/etc/shop"]`, group)
+	}
+	ask := func(q query) (answer, error) {
+		q.Set = fingerprint(set)
+		var answers map[string]answer
+		err := s.call(ctx, from, peers.MethodFiles, map[string]query{group: q}, &answers)
+		a, ok := answers[group]
+		if err == nil && (!ok || a.Error != "") {
+			err = errors.New(cmp.Or(a.Error, from+" has another configuration: repeat the command"))
+		}
+		return a, err
+	}
+	there, err := ask(query{})
+	if err != nil {
+		return nil, err
+	}
+	here, err := s.scan(ctx, group, set)
+	if err != nil {
+		return nil, err
+	}
+	return set.Plan(here, there.Manifest, func(names []string) (map[string][]byte, error) {
+		a, err := ask(query{Known: fingerprint(there.Manifest), Read: names})
+		return a.Contents, err
+	})
+}
+
+// backUp stores what a plan replaces where no service looks for its configuration, and returns the path.
+func (s *Service) backUp(plan *servicefiles.Plan) (string, error) {
+	archive, err := plan.Backup()
+	if err != nil {
+		return "", err
+	}
+	name := filepath.Join(s.opts.StateDir, "previous-files", time.Now().UTC().Format("20060102-150405.000")+".tar")
+	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+		return "", err
+	}
+	return name, atomicfile.WriteSynced(name, archive, 0o600, os.Geteuid(), os.Getegid())
+}

@@ -1,0 +1,141 @@
+// Package files compares the files of groups with those on other nodes, and copies them when an operator says so.
+// Contents and digests travel only in calls that a witness may not make, and are never reported or logged.
+package files
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"haven/cluster/api"
+	"haven/cmd/havend/peers"
+	"haven/cmd/havend/view"
+	"haven/config"
+	"haven/internal/phrase"
+	"haven/membership/rpc"
+	"haven/problem"
+	"haven/servicefiles"
+)
+
+// Options configures a Service. All fields are required.
+type Options struct {
+	Node     string // this node
+	StateDir string
+	Log      *slog.Logger
+	View     *view.View
+	Call     func(ctx context.Context, to, method, arg string) (rpc.Reply, error)
+	Report   func(...problem.Problem)
+}
+
+// Service is the part of a daemon that handles the groups' files. It is safe for concurrent use.
+type Service struct {
+	opts    Options
+	copying sync.Mutex
+	copied  chan struct{} // wakes Watch
+
+	// scanning guards manifests. Unlike with a mutex, calls do not pile up behind a file system that hangs.
+	scanning  chan struct{}
+	manifests map[string]servicefiles.Manifest // this node's newest, by group
+}
+
+// New returns a Service, which compares nothing until Watch runs.
+func New(o Options) *Service {
+	return &Service{
+		opts:      o,
+		copied:    make(chan struct{}, 1),
+		scanning:  make(chan struct{}, 1),
+		manifests: map[string]servicefiles.Manifest{},
+	}
+}
+
+// query asks a node about the files of a group.
+type query struct {
+	Set   string   `json:"set"`             // the fingerprint of the caller's servicefiles.Set
+	Known string   `json:"known,omitempty"` // that of the manifest which the caller has already
+	Read  []string `json:"read,omitempty"`  // the files whose contents it wants
+}
+
+// answer is the reply to a query.
+type answer struct {
+	Manifest servicefiles.Manifest `json:"manifest"` // nil if it is the known one
+	Contents map[string][]byte     `json:"contents,omitempty"`
+	Error    string                `json:"error,omitempty"`
+}
+
+func fingerprint(v any) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(peers.JSON(v)))) }
+
+// find returns a group and its files, if it may run on all these nodes. No group may run on a witness.
+func (s *Service) find(name string, nodes ...string) (*config.Group, servicefiles.Set, error) {
+	c, _ := s.opts.View.Config()
+	i := slices.IndexFunc(c.Groups, func(g config.Group) bool { return g.Name == name })
+	if i < 0 {
+		return nil, servicefiles.Set{}, fmt.Errorf("%s has no group %s, or is a witness", s.opts.Node, name)
+	}
+	g := &c.Groups[i]
+	for _, node := range nodes {
+		if !slices.Contains(g.Nodes, node) {
+			return nil, servicefiles.Set{}, fmt.Errorf("group %s runs on %s, not on %q", name, phrase.Or(g.Nodes), node)
+		}
+	}
+	return g, servicefiles.Of(c, g), nil
+}
+
+// scan returns this node's present manifest, which must not be modified.
+func (s *Service) scan(ctx context.Context, group string, set servicefiles.Set) (servicefiles.Manifest, error) {
+	select {
+	case s.scanning <- struct{}{}:
+		defer func() { <-s.scanning }()
+	case <-ctx.Done():
+		return nil, errors.New("reading them takes too long")
+	}
+	m, err := set.Scan(s.manifests[group])
+	s.manifests[group] = m
+	return m, err
+}
+
+// HandleQuery handles peers.MethodFiles. It does not answer for a group that the two nodes define differently, as for
+// a moment after a change: files would seem to be missing.
+func (s *Service) HandleQuery(ctx context.Context, r rpc.Request) rpc.Reply {
+	var queries map[string]query
+	if err := json.Unmarshal([]byte(r.Arg), &queries); err != nil {
+		return rpc.Reply{Code: int(api.CodeUsage), Text: err.Error()}
+	}
+	answers := map[string]answer{}
+	for group, q := range queries {
+		_, set, err := s.find(group, s.opts.Node, r.From)
+		if err != nil || fingerprint(set) != q.Set {
+			continue
+		}
+		var a answer
+		a.Manifest, err = s.scan(ctx, group, set)
+		if err == nil {
+			a.Contents, err = set.Read(a.Manifest, q.Read)
+		}
+		if err != nil {
+			a = answer{Error: "on " + s.opts.Node + ", " + err.Error()}
+		} else if fingerprint(a.Manifest) == q.Known {
+			a.Manifest = nil
+		}
+		answers[group] = a
+	}
+	return rpc.Reply{Text: peers.JSON(answers)}
+}
+
+// call calls a method on a node, and decodes the reply into result.
+func (s *Service) call(ctx context.Context, node, method string, arg, result any) error {
+	ctx, cancel := context.WithTimeout(ctx, peers.SlowTimeout)
+	defer cancel()
+	reply, err := s.opts.Call(ctx, node, method, peers.JSON(arg))
+	if err != nil {
+		return err
+	}
+	if reply.Code != int(api.CodeOK) {
+		return errors.New(reply.Text)
+	}
+	return json.Unmarshal([]byte(reply.Text), result)
+}

@@ -1,0 +1,31 @@
+package control
+
+import (
+	"context"
+	"net/http"
+
+	"haven/control/internal/wire"
+)
+
+// FilesRequest asks for a group's files on its other nodes to be replaced by those on From.
+type FilesRequest struct {
+	Group string `json:"group"`
+	From  string `json:"from"`
+	// Plans has, by node, each Plan that an operator has confirmed. Without any, nothing is changed.
+	Plans map[string]string `json:"plans,omitempty"`
+	By    string            `json:"by,omitempty"` // the server sets it
+}
+
+// FilesCopy is what a FilesRequest would do on a node, or has done.
+type FilesCopy struct {
+	Node   string `json:"node"`
+	Diff   string `json:"diff,omitempty"`   // before a copy; empty if nothing differs
+	Plan   string `json:"plan,omitempty"`   // identifies the state of the differing files on both nodes
+	Backup string `json:"backup,omitempty"` // after a copy: the tar archive on Node that has its previous files
+	Error  string `json:"error,omitempty"`
+}
+
+// CopyFiles returns the result for each node concerned.
+func (c *Client) CopyFiles(ctx context.Context, r FilesRequest) ([]FilesCopy, error) {
+	return call[[]FilesCopy](ctx, c, wire.OrderTimeout, http.MethodPost, "/v1/files/copy", r)
+}

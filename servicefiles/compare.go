@@ -1,0 +1,206 @@
+package servicefiles
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/rogpeppe/go-internal/diff"
+
+	"haven/internal/phrase"
+	"haven/internal/process"
+)
+
+// maxCopied limits the contents of one copy, on each side. They and their diff travel in one message each.
+const maxCopied = 4 << 20
+
+// Difference is a path that is not the same on this node and on another.
+type Difference struct {
+	Path        string
+	Here, There Entry
+}
+
+// Compare returns the differences, each directory before what is in it.
+func Compare(here, there Manifest) (found []Difference) {
+	all := Manifest{}
+	maps.Copy(all, here)
+	maps.Copy(all, there)
+	isDoubtful := func(name string) bool { return here[name].Kind == Unknown || there[name].Kind == Unknown }
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		d := Difference{Path: name, Here: here[name], There: there[name]}
+		if len(d.Aspects()) > 0 && !slices.ContainsFunc(lineage(name), isDoubtful) {
+			found = append(found, d)
+		}
+	}
+	return found
+}
+
+// Aspects returns what differs: the type, or any of content, owner and mode.
+func (d Difference) Aspects() (aspects []string) {
+	if d.Here.Kind != d.There.Kind {
+		return []string{"type"}
+	}
+	if d.Here.Content != d.There.Content {
+		aspects = append(aspects, "content")
+	}
+	if d.Here.User != d.There.User || d.Here.Group != d.There.Group {
+		aspects = append(aspects, "owner")
+	}
+	if d.Here.Mode != d.There.Mode {
+		aspects = append(aspects, "mode")
+	}
+	return aspects
+}
+
+// String describes an entry without its digest.
+func (e Entry) String() string {
+	switch e.Kind {
+	case Missing:
+		return "missing"
+	case Link:
+		return "link to " + e.Content
+	}
+	return fmt.Sprintf("%s %s:%s %s", e.Kind, e.User, e.Group, e.Mode)
+}
+
+// Read returns the contents of those names that are files in m, this node's manifest. It fails if one has changed since,
+// or if they are too large together.
+func (s Set) Read(m Manifest, names []string) (map[string][]byte, error) {
+	contents := map[string][]byte{}
+	room := maxCopied
+	for _, name := range names {
+		if m[name].Kind != File {
+			continue
+		}
+		dir, _, err := openDir(path.Dir(name), maxLinks)
+		if err == nil {
+			contents[name], err = readFile(dir, path.Base(name), room)
+			dir.Close()
+		}
+		room -= len(contents[name])
+		switch {
+		case room < 0:
+			return nil, fmt.Errorf("with %s, the files that differ exceed %s: copy the large ones by hand, as with rsync -a",
+				name, phrase.Size(maxCopied))
+		case err == nil && s.digest(name, contents[name]) != m[name].Content:
+			err = errChanged
+		}
+		if err != nil {
+			return nil, fmt.Errorf("cannot read %s: %w", name, err)
+		}
+	}
+	return contents, nil
+}
+
+// Plan is what a copy from another node would do on this one.
+type Plan struct {
+	Differences []Difference
+	here, there map[string][]byte // the contents of their files, before and after
+}
+
+// Plan prepares a copy, and changes nothing. read has the other node Read some of its files. The error says why the
+// copy is impossible.
+func (s Set) Plan(here, there Manifest, read func(names []string) (map[string][]byte, error)) (*Plan, error) {
+	p := &Plan{Differences: Compare(here, there)}
+	var names []string
+	for _, d := range p.Differences {
+		if err := s.checkCopy(d, there); err != nil {
+			return nil, fmt.Errorf("cannot copy %s: %w", d.Path, err)
+		}
+		names = append(names, d.Path)
+	}
+	var err error
+	p.here, err = s.Read(here, names)
+	if err != nil {
+		return nil, err
+	}
+	p.there, err = read(names)
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range p.Differences {
+		if d.There.Kind != File {
+			continue
+		}
+		if s.digest(d.Path, p.there[d.Path]) != d.There.Content {
+			return nil, fmt.Errorf("cannot copy %s: %w", d.Path, errChanged)
+		}
+		p.there[d.Path] = s.withLocalLines(d.Path, p.there[d.Path], p.here[d.Path])
+	}
+	return p, nil
+}
+
+// reaches reports whether a walk from a root of the set through the directories of m comes to a path. So another node
+// cannot have anything written elsewhere, or through a link.
+func (s Set) reaches(m Manifest, name string) bool {
+	if slices.Contains(s.roots(), name) {
+		return true
+	}
+	dir := path.Dir(name)
+	return path.Clean(name) == name && dir != name && m[dir].Kind == Directory && !s.excludes(name) && s.reaches(m, dir)
+}
+
+// checkCopy returns why a difference must not be copied to this node.
+func (s Set) checkCopy(d Difference, there Manifest) error {
+	if d.There.Kind == Missing {
+		return nil
+	}
+	if !s.reaches(there, d.Path) {
+		return errors.New("it is not among the group's files")
+	}
+	if d.Here.Kind != Missing && (d.Here.Kind == Directory) != (d.There.Kind == Directory) {
+		return fmt.Errorf("it is a %s here, and a %s there: move one of them away", d.Here.Kind, d.There.Kind)
+	}
+	if _, err := os.Stat(path.Dir(d.Path)); err != nil && there[path.Dir(d.Path)].Kind != Directory {
+		return errors.New("its directory is missing here: create that, or list it in the group's files")
+	}
+	if d.There.Kind == Link {
+		return s.checkLink(d, there)
+	}
+	_, _, err := d.There.ids()
+	return err
+}
+
+// checkLink refuses a link that works on the other node, and would lead nowhere on this one.
+func (s Set) checkLink(d Difference, there Manifest) error {
+	destination := d.There.Content
+	if !path.IsAbs(destination) {
+		destination = path.Join(path.Dir(d.Path), destination)
+	}
+	_, err := os.Stat(destination)
+	if err != nil && d.There.Leads && there[destination].Kind == Missing && !s.isOnStorage(destination) {
+		return fmt.Errorf("it links to %s, which is missing here: install that, or add it to the group's files", destination)
+	}
+	return nil
+}
+
+// Diff shows the plan to an operator: a line for each path, and the changes to its text.
+func (p *Plan) Diff(thisNode, otherNode string) string {
+	var b strings.Builder
+	for _, d := range p.Differences {
+		b.WriteString(process.Printable(fmt.Sprintf("%s: %s on %s, %s on %s", d.Path, d.Here, thisNode, d.There, otherNode)) + "\n")
+		before, after := p.here[d.Path], p.there[d.Path]
+		if isShown(before) && isShown(after) {
+			name := process.Printable(d.Path)
+			b.Write(diff.Diff(thisNode+":"+name, before, otherNode+":"+name, after))
+		} else if !bytes.Equal(before, after) {
+			b.WriteString("the content is not shown: it is binary, or has a private key\n")
+		}
+	}
+	return strings.Map(func(r rune) rune { // a file must not control the terminal, and hide a part of the diff
+		if unicode.IsGraphic(r) || r == '\n' || r == '\t' {
+			return r
+		}
+		return unicode.ReplacementChar
+	}, b.String())
+}
+
+func isShown(content []byte) bool {
+	return !bytes.Contains(content, []byte{0}) && !bytes.Contains(content, []byte("PRIVATE KEY"))
+}

@@ -1,0 +1,260 @@
+package servicefiles
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/user"
+	"path"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+	"unicode/utf8"
+
+	"haven/config/services"
+)
+
+const (
+	// maxHashed is the size of the largest file that is read. Larger ones are compared by their size.
+	maxHashed = 16 << 20
+	// settleTime is longer than a tick of any file system's clock. Until then, a file may change without a new time.
+	settleTime = 2 * time.Second
+)
+
+// Kind is the type of an Entry.
+type Kind string
+
+// The kinds of entries.
+const (
+	Missing   Kind = ""
+	File      Kind = "file"
+	Directory Kind = "directory"
+	Link      Kind = "link"
+	// Unknown is a device, a pipe, or anything unreadable. It is neither compared nor copied, nor is what is below it.
+	Unknown Kind = "unknown"
+)
+
+// Entry describes a path on one node.
+type Entry struct {
+	Kind    Kind        `json:"kind"`
+	Content string      `json:"content,omitempty"` // a file's digest, or a link's destination
+	User    string      `json:"user,omitempty"`    // a name if it has one, because numbers differ between nodes
+	Group   string      `json:"group,omitempty"`
+	Mode    fs.FileMode `json:"mode,omitempty"`
+	Changed int64       `json:"changed,omitempty"` // content, owner or mode, in Unix seconds
+	Leads   bool        `json:"leads,omitempty"`   // a link's destination exists
+
+	version string // what stat said when the file was hashed; empty if that proves nothing
+}
+
+// Manifest has a node's entries by path. Whoever has it can test guesses at the contents, so it is as secret as those.
+type Manifest map[string]Entry
+
+// scan is one walk through a set.
+type scan struct {
+	set             Set
+	previous, found Manifest
+	owners          map[[2]uint32][2]string // the names of a user and a group, by their numbers
+}
+
+// Scan describes the set on this node. It reads only the files that have changed since previous, which may be nil. It
+// fails only if the set is too large, and may hang on an unresponsive file system.
+func (s Set) Scan(previous Manifest) (Manifest, error) {
+	w := scan{set: s, previous: previous, found: Manifest{}, owners: map[[2]uint32][2]string{}}
+	for _, name := range s.roots() {
+		dir, resolved, err := openDir(path.Dir(name), maxLinks)
+		if err == nil {
+			defer dir.Close()
+		}
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil, s.isOnStorage(path.Join(resolved, path.Base(name))):
+			w.found[name] = Entry{Kind: Unknown}
+		default:
+			w.visit(dir, name)
+		}
+	}
+	if len(w.found) > maxEntries {
+		return nil, fmt.Errorf("there are more than %d files", maxEntries)
+	}
+	return w.found, nil
+}
+
+// visit adds a path, which is in dir, and all below it.
+func (w *scan) visit(dir *os.Root, name string) {
+	info, err := dir.Lstat(path.Base(name))
+	if errors.Is(err, fs.ErrNotExist) || len(w.found) > maxEntries {
+		return
+	}
+	var e Entry
+	if err == nil {
+		e, err = w.describe(dir, name, info)
+	}
+	if err != nil || !utf8.ValidString(e.Content) { // JSON would alter it
+		e = Entry{Kind: Unknown}
+	}
+	w.found[name] = e
+}
+
+func (w *scan) describe(dir *os.Root, name string, info fs.FileInfo) (e Entry, err error) {
+	st := info.Sys().(*syscall.Stat_t)
+	changed := time.Unix(st.Ctim.Unix())
+	e = Entry{Mode: info.Mode() &^ fs.ModeType, Changed: changed.Unix()}
+	e.User, e.Group = w.ownerOf(st)
+	switch info.Mode().Type() {
+	case fs.ModeDir:
+		e.Kind = Directory
+		return e, w.visitChildren(dir, name, info)
+	case fs.ModeSymlink: // its owner and mode mean nothing
+		_, err = os.Stat(name)
+		e = Entry{Kind: Link, Changed: e.Changed, Leads: err == nil}
+		e.Content, err = dir.Readlink(path.Base(name))
+		return e, err
+	case 0:
+		e.Kind = File
+	default:
+		return Entry{Kind: Unknown}, nil
+	}
+
+	if time.Since(changed).Abs() > settleTime {
+		e.version = fmt.Sprint(st.Ino, st.Size, st.Ctim)
+	}
+	switch known := w.previous[name]; {
+	case e.version != "" && e.version == known.version:
+		e.Content = known.Content
+	case info.Size() > maxHashed:
+		e.Content = fmt.Sprint(info.Size(), " bytes")
+	default:
+		var content []byte
+		content, err = readFile(dir, path.Base(name), maxHashed)
+		e.Content = w.set.digest(name, content)
+	}
+	return e, err
+}
+
+func (w *scan) visitChildren(parent *os.Root, name string, info fs.FileInfo) error {
+	dir, err := openChild(parent, info)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	list, err := dir.Open(".")
+	if err != nil {
+		return err
+	}
+	defer list.Close()
+	children, err := list.Readdirnames(-1)
+	for _, child := range children {
+		if !w.set.excludes(path.Join(name, child)) {
+			w.visit(dir, path.Join(name, child))
+		}
+	}
+	return err
+}
+
+func (w *scan) ownerOf(st *syscall.Stat_t) (userName, groupName string) {
+	ids := [2]uint32{st.Uid, st.Gid}
+	names, known := w.owners[ids]
+	if !known {
+		names = [2]string{strconv.Itoa(int(st.Uid)), strconv.Itoa(int(st.Gid))}
+		if u, err := user.LookupId(names[0]); err == nil {
+			names[0] = u.Username
+		}
+		if g, err := user.LookupGroupId(names[1]); err == nil {
+			names[1] = g.Name
+		}
+		w.owners[ids] = names
+	}
+	return names[0], names[1]
+}
+
+// digest hashes a file without its lines that are specific to a node.
+func (s Set) digest(name string, content []byte) string {
+	return fmt.Sprintf("%x", sha256.Sum256(s.withLocalLines(name, content, nil)))
+}
+
+// withLocalLines returns content with the node-specific lines of own in place of its own. A file that the group lists
+// by name has none.
+func (s Set) withLocalLines(name string, content, own []byte) []byte {
+	pattern := services.LocalLines[path.Base(name)]
+	if pattern == nil || slices.Contains(s.Listed, name) {
+		return content
+	}
+	lines := pattern.FindAll(own, -1)
+	content = pattern.ReplaceAllFunc(content, func([]byte) (line []byte) {
+		if len(lines) > 0 {
+			line, lines = lines[0], lines[1:]
+		}
+		return line
+	})
+	return append(slices.Concat(lines...), content...) // the end may lack a newline
+}
+
+// maxLinks limits the symbolic links on the way to a directory.
+const maxLinks = 16
+
+// openDir opens a directory, and returns its path without links. It follows only the links of root and of this
+// process's user: a service that owns its directory must not be able to lead Haven elsewhere.
+func openDir(name string, links int) (dir *os.Root, resolved string, err error) {
+	if name == "/" {
+		dir, err = os.OpenRoot(name)
+		return dir, name, err
+	}
+	parent, resolved, err := openDir(path.Dir(name), links)
+	if err != nil {
+		return nil, "", err
+	}
+	defer parent.Close()
+	info, err := parent.Lstat(path.Base(name))
+	if err != nil {
+		return nil, "", err
+	}
+	if info.Mode().Type() != fs.ModeSymlink {
+		dir, err = openChild(parent, info)
+		return dir, path.Join(resolved, info.Name()), err
+	}
+
+	owner := int(info.Sys().(*syscall.Stat_t).Uid)
+	destination, err := parent.Readlink(info.Name())
+	if err != nil || links == 0 || owner != 0 && owner != os.Geteuid() {
+		return nil, "", fmt.Errorf("%s is a symbolic link that loops, or belongs to another user", name)
+	}
+	if !path.IsAbs(destination) {
+		destination = path.Join(resolved, destination)
+	}
+	return openDir(path.Clean(destination), links-1)
+}
+
+var errChanged = errors.New("it has just been changed")
+
+// openChild opens the directory that info describes, unless something else has taken its place.
+func openChild(parent *os.Root, info fs.FileInfo) (*os.Root, error) {
+	dir, err := parent.OpenRoot(info.Name() + "/.") // the dot refuses a pipe, whose opening would block
+	if err != nil {
+		return nil, err
+	}
+	if opened, err := dir.Stat("."); err != nil || !os.SameFile(info, opened) {
+		dir.Close()
+		return nil, errChanged
+	}
+	return dir, nil
+}
+
+// readFile reads a regular file, and at most one byte more than limit.
+func readFile(dir *os.Root, name string, limit int) ([]byte, error) {
+	f, err := dir.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	opened, openedErr := f.Stat()
+	named, namedErr := dir.Lstat(name)
+	if openedErr != nil || namedErr != nil || !named.Mode().IsRegular() || !os.SameFile(opened, named) {
+		return nil, errChanged
+	}
+	return io.ReadAll(io.LimitReader(f, int64(limit)+1))
+}
