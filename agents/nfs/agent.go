@@ -40,7 +40,6 @@ type Agent struct {
 
 var (
 	_ agents.Agent     = (*Agent)(nil)
-	_ agents.Comparer  = (*Agent)(nil)
 	_ agents.Diagnoser = (*Agent)(nil)
 	_ agents.Standby   = (*Agent)(nil)
 	_ agents.Waiter    = (*Agent)(nil)

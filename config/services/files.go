@@ -32,6 +32,8 @@ var wellKnownFiles = []struct{ names, paths, local string }{
 	{"dnsmasq", "/etc/dnsmasq.conf /etc/dnsmasq.d", ""},
 	{"kea-dhcp4 kea-dhcp6 kea-dhcp4-server kea-dhcp6-server", "/etc/kea", "kea-api-password"},
 	{"smbd smb nmbd nmb", "/etc/samba", "*.tdb"},
+	{"nfs", "/etc/nfs.conf /etc/nfs.conf.d", ""}, // its exports are in the group's line
+	{"nfs-server nfs-kernel-server nfsserver", "/etc/nfs.conf /etc/nfs.conf.d /etc/exports /etc/exports.d", "haven.exports"},
 	{"vsftpd", "/etc/vsftpd.conf /etc/vsftpd", ""},
 }
 

@@ -73,11 +73,6 @@ var comparisons = []comparison{
 		prefix: factImage, compare: mustBeEqual, fix: "pull or load the same image on every node",
 	},
 	{
-		kind: endangers("settings", problem.Warn, "Local settings of a service, such as /etc/exports, differ between the nodes of a group.",
-			"after a failover, the service behaves differently"),
-		prefix: factSettings, compare: compareSettings,
-	},
-	{
 		kind: endangers("ports", problem.Crit, "A port of a group is blocked on one of its nodes, and open on another.",
 			"after a failover to this node, clients cannot connect"),
 		prefix: factPorts, compare: comparePorts, oneSided: true,
@@ -167,7 +162,6 @@ func userFacts(ctx context.Context, m *Machine, known map[string]string) {
 func collectFacts(ctx context.Context, m *Machine) map[string]string {
 	known := map[string]string{}
 	bootFacts(m, known)
-	settingFacts(ctx, m, known)
 	addPortFacts(ctx, m, known)
 	imageFacts(ctx, m, known)
 	hookFacts(m, known)

@@ -41,8 +41,6 @@ type Machine struct {
 	Daemon   *Daemon           // nil: this program is not the daemon
 	// AgentRisks is agents.Registry.FailoverRisks, for a Surveyor; nil: the agents are not asked.
 	AgentRisks func(ctx context.Context, g *config.Group) problem.List
-	// AgentSettings is agents.Registry.LocalSettings; nil: the agents are not asked.
-	AgentSettings func(ctx context.Context, g *config.Group, run agents.RunFunc) []agents.Settings
 
 	// Replaces is the cluster manager from which Haven is about to take over, by its unit's name; empty: none.
 	Replaces string

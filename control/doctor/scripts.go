@@ -32,7 +32,6 @@ type command struct {
 // LookUpAgents adds the resource scripts and the directors of this node's groups.
 func (m *Machine) LookUpAgents(registry *agents.Registry) {
 	m.registry = registry
-	m.AgentSettings = registry.LocalSettings
 	m.Directors = map[string][]config.Director{}
 	for _, g := range m.groups() {
 		for _, r := range g.Resources {

@@ -90,7 +90,6 @@ func (s *Surveyor) collect(ctx context.Context, m *Machine, recheck bool) {
 	}
 	s.facts = maps.Clone(s.costly)
 	maps.Copy(s.facts, s.ports)
-	settingFacts(ctx, m, s.facts)
 	hookFacts(m, s.facts)
 	userFacts(ctx, m, s.facts)
 

@@ -109,7 +109,6 @@ func (d *daemon) handleDiagnose(ctx context.Context, r rpc.Request) rpc.Reply {
 func (d *daemon) newMachine(purpose string) *doctor.Machine {
 	programs := resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: purpose}
 	m := doctor.Local(programs, d.settings.StateDir)
-	m.AgentSettings = d.agents.Registry.LocalSettings
 	m.AgentRisks = func(ctx context.Context, g *config.Group) problem.List {
 		return d.agents.Registry.FailoverRisks(ctx, m.Cluster, g, programs.Transient())
 	}
