@@ -312,7 +312,7 @@ func (l *eventLoop) backfillJournal(index uint64) {
 func (d *daemon) deliver(ev protocol.Event) {
 	if r, ok := ev.(protocol.Result); ok {
 		d.reporter.metrics.OperationFinished(r)
-		d.gate.OperationFinished(r)
+		ev = d.gate.OperationFinished(r)
 	}
 	d.inbox.put(d.censor.CleanEvent(ev))
 }

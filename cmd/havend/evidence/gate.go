@@ -16,7 +16,10 @@ import (
 // busyTimeout is how long a rehearsal waits for the real operations to end.
 const busyTimeout = 30 * time.Second
 
-var errBusy = errors.New("a real start or stop on this node has priority")
+var (
+	errBusy = errors.New("a real start or stop on this node has priority")
+	errSeen = errors.New("the group's status on this node may have mistaken the sandbox for the real service")
+)
 
 // Gate keeps rehearsals out of the way of real starts and stops. The zero value is ready for use. It is safe for
 // concurrent use, and nothing waits or does I/O under its lock, because the event loop calls it.
@@ -24,26 +27,39 @@ type Gate struct {
 	mu       sync.Mutex
 	inFlight map[uint64]bool // the IDs of the starts and stops
 	lastEnd  time.Time
-	started  map[string]bool // the groups whose start has begun, until takeStart
-	cancel   context.CancelCauseFunc
+	started  map[string]bool  // the groups whose start has begun, until takeStart
+	probes   map[uint64]probe // those in progress, by ID
+
+	rehearsed string                  // the group that has a sandbox now, or empty
+	cancel    context.CancelCauseFunc // ends that sandbox
+}
+
+// probe is a probe, or the monitor of a stopped resource. Addresses need none: the sandbox has its own network.
+type probe struct {
+	group      string
+	overlapped bool // with a rehearsal of the group that has ended
 }
 
 // OperationStarted cancels the running rehearsal if op is a start or a stop. It does not wait for its end.
 func (g *Gate) OperationStarted(op protocol.Operation) {
-	if op.Action != api.Start && op.Action != api.Stop {
-		return
-	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.inFlight == nil {
 		g.inFlight = map[uint64]bool{}
 		g.started = map[string]bool{}
+		g.probes = map[uint64]probe{}
+	}
+	if op.Watch || op.Action == api.Probe && !op.Resource.Address {
+		g.probes[op.ID] = probe{group: op.Group}
+	}
+	if op.Action != api.Start && op.Action != api.Stop {
+		return
 	}
 	g.inFlight[op.ID] = true
 	if startsAllServices(op) {
 		g.started[op.Group] = true
 	}
-	if g.cancel != nil {
+	if g.rehearsed != "" {
 		g.cancel(errBusy)
 	}
 }
@@ -58,14 +74,28 @@ func startsAllServices(op protocol.Operation) bool {
 	return isService(op.Resource) || !slices.ContainsFunc(op.Later, isService)
 }
 
-// OperationFinished takes the result of any operation.
-func (g *Gate) OperationFinished(r protocol.Result) {
+// OperationFinished takes the result of any operation, and returns what the core may be told.
+//
+// A sandbox's processes are visible on the node. A status script that looks for a process by its name would find them,
+// and Haven would stop a duplicate that does not exist. So such a probe is repeated without the sandbox.
+func (g *Gate) OperationFinished(r protocol.Result) protocol.Result {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.inFlight[r.ID] {
 		delete(g.inFlight, r.ID)
 		g.lastEnd = time.Now()
 	}
+
+	p, isProbe := g.probes[r.ID]
+	delete(g.probes, r.ID)
+	hasFound := isProbe && (r.Outcome == api.Running || r.Outcome == api.Failed)
+	switch {
+	case hasFound && p.group == g.rehearsed:
+		g.cancel(errSeen)
+	case !hasFound || !p.overlapped:
+		return r
+	}
+	return protocol.Result{ID: r.ID, Action: r.Action, Outcome: api.NoResult}
 }
 
 // takeStart reports whether a group has been started since the last call.
@@ -77,15 +107,16 @@ func (g *Gate) takeStart(group string) bool {
 	return started
 }
 
-// enter waits until there has been no start or stop for the time quiet. The next one then calls cancel. Only one
+// enter waits until there has been no start or stop for quietTime. The next one then calls cancel. Only one
 // rehearsal may be inside at a time.
-func (g *Gate) enter(ctx context.Context, quiet time.Duration, cancel context.CancelCauseFunc) error {
+func (g *Gate) enter(ctx context.Context, group string, cancel context.CancelCauseFunc) error {
 	entered, err := process.Await(ctx, busyTimeout, func() (bool, error) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		if len(g.inFlight) > 0 || time.Since(g.lastEnd) < quiet {
+		if len(g.inFlight) > 0 || time.Since(g.lastEnd) < quietTime {
 			return false, nil
 		}
+		g.rehearsed = group
 		g.cancel = cancel
 		return true, nil
 	})
@@ -93,4 +124,16 @@ func (g *Gate) enter(ctx context.Context, quiet time.Duration, cancel context.Ca
 		return errBusy
 	}
 	return err
+}
+
+// leave follows a successful enter, when the sandbox is gone.
+func (g *Gate) leave() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for id, p := range g.probes {
+		if p.group == g.rehearsed {
+			g.probes[id] = probe{group: p.group, overlapped: true}
+		}
+	}
+	g.rehearsed = ""
 }

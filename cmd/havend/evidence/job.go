@@ -209,9 +209,10 @@ func (k *Keeper) runSandbox(ctx context.Context, was entry) (t trial, result reh
 	case <-ctx.Done():
 		return t, result, errors.New("havend is stopping, or busy with other rehearsals")
 	}
-	if err := o.Gate.enter(ctx, quietTime, cancel); err != nil {
+	if err := o.Gate.enter(ctx, was.group.Name, cancel); err != nil {
 		return t, result, err
 	}
+	defer o.Gate.leave()
 
 	before := was.stamp(k.systemStamp, was.Footprint)
 	result, err = o.Sandbox(ctx, rehearsal.NewPlan(was.cluster, was.group, o.Registry, o.Node, o.HeartbeatDir))

@@ -16,6 +16,7 @@ import (
 	"haven/cluster/placement"
 	"haven/cluster/protocol"
 	"haven/cmd/havend/censor"
+	"haven/cmd/havend/files"
 	"haven/cmd/havend/view"
 	"haven/config"
 	"haven/control"
@@ -400,7 +401,7 @@ func (e *entry) problems(s *api.Status, owner string) []problem.Problem {
 	}
 	self, _ := s.FindNode(s.Node)
 	differs := slices.ContainsFunc(self.Problems, func(p problem.Problem) bool {
-		return p.Code == "files-differ" && p.Group == e.group.Name
+		return p.Code == files.Differ && p.Group == e.group.Name
 	})
 	if !differs {
 		owner = ""

@@ -396,3 +396,30 @@ func TestHourlyWithoutAFootprint(t *testing.T) {
 		p.after(150*time.Minute, api.EvidenceRehearsed, 3)
 	})
 }
+
+func TestProbeThatMayHaveSeenTheSandboxIsRepeated(t *testing.T) {
+	withPair(t, func(_, n2 *machine) { n2.takes = time.Minute }, func(p *pair) {
+		gate := p.n2.gate
+		begin := func(id uint64, group string) {
+			gate.OperationStarted(protocol.Operation{ID: id, Action: api.Probe, Group: group})
+		}
+		end := func(id uint64, found, want api.Outcome, sandboxLasts bool) {
+			t.Helper()
+			got := gate.OperationFinished(protocol.Result{ID: id, Action: api.Probe, Outcome: found}).Outcome
+			if inside := p.after(0, "", 1).inside; got != want || inside != sandboxLasts {
+				t.Errorf("probe %d: the core gets %s, and the sandbox lasts: %t", id, got, inside)
+			}
+		}
+		begin(1, "web")
+		time.Sleep(10 * time.Second)
+		begin(2, "web")
+		begin(3, "other")
+		begin(4, "web")
+		end(2, api.Stopped, api.Stopped, true)
+		end(3, api.Running, api.Running, true)
+		end(1, api.Running, api.NoResult, false)
+		begin(5, "web")
+		end(4, api.Running, api.NoResult, false)
+		end(5, api.Running, api.Running, false)
+	})
+}

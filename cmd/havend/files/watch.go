@@ -24,7 +24,8 @@ const (
 )
 
 var (
-	filesDiffer = problem.Declare("files-differ", problem.Kind{
+	// Differ is the code of a difference between a standby and the owner.
+	Differ = problem.Declare("files-differ", problem.Kind{
 		Meaning:           "The content, owner or mode of a group's files is not the same on a standby as on the group's owner.",
 		Delay:             5 * time.Minute, // an operator edits one node, and then the next
 		EndangersFailover: true,
@@ -56,7 +57,7 @@ func (s *Service) Watch(ctx context.Context) {
 		known = s.compareAll(ctx, known)
 		interval = idleInterval
 		for _, c := range known {
-			if c.found.Code == filesDiffer {
+			if c.found.Code == Differ {
 				interval = alertInterval
 			}
 		}
@@ -144,7 +145,7 @@ func (s *Service) compare(ctx context.Context, group string, c *comparison, a an
 		return problem.Problem{}
 	}
 
-	p.Code = filesDiffer
+	p.Code = Differ
 	p.Headline = fmt.Sprintf("the files of %s differ between %s and %s", group, c.reference, s.opts.Node)
 	var causes []string
 	for _, d := range differences[:min(len(differences), maxNamed)] {
