@@ -30,6 +30,7 @@ func TestOrderOfParts(t *testing.T) {
 		"metrics",
 		"page",
 		"problems",
+		"inhibitor",
 		"incidents",
 		"resources",
 		"fencing",
