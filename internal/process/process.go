@@ -208,7 +208,8 @@ func Cgroup(pid int) string {
 	unified := ""
 	for line := range strings.Lines(string(b)) {
 		line = strings.TrimSuffix(line, "\n")
-		if _, path, ok := strings.Cut(line, ":name=systemd:"); ok {
+		// A rehearsal's systemd uses only version 2, even where the machine's has both.
+		if _, path, ok := strings.Cut(line, ":name=systemd:"); ok && path != "/" {
 			return path
 		}
 		if path, ok := strings.CutPrefix(line, "0::"); ok {
