@@ -3,6 +3,7 @@ package systemd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -67,7 +68,8 @@ func (a *Agent) journalTail(ctx context.Context, runner process.Runner, since ti
 		matches = matches[:1]
 	}
 	for _, match := range matches {
-		args := []string{"--quiet", "--no-pager", "--output=cat", "--lines=3", "--since=@" + strconv.FormatInt(since.Unix(), 10)}
+		// Without --reverse, the journalctl of Debian 12 takes the first lines since that time.
+		args := []string{"--quiet", "--no-pager", "--output=cat", "--reverse", "--lines=3", "--since=@" + strconv.FormatInt(since.Unix(), 10)}
 		out, err := runner.Run(ctx, process.Command{
 			Path:           "/bin/journalctl",
 			Args:           append(args, match...),
@@ -76,7 +78,9 @@ func (a *Agent) journalTail(ctx context.Context, runner process.Runner, since ti
 		if err != nil || out.Exit != 0 {
 			return ""
 		}
-		if text := (process.Output{All: out.Stdout}).Tail(); text != "" {
+		lines := strings.Split(strings.TrimSpace(out.Stdout), "\n")
+		slices.Reverse(lines)
+		if text := (process.Output{All: strings.Join(lines, "\n")}).Tail(); text != "" {
 			return "journal: " + text
 		}
 	}

@@ -364,7 +364,7 @@ func try(operation func(context.Context, *agents.Call) agents.Report) (agents.Re
 	ctx, cancel := context.WithTimeoutCause(context.Background(), 10*time.Second, errDeadline)
 	defer cancel()
 	began := time.Now()
-	r := operation(ctx, &agents.Call{Group: "g", Resource: config.Resource{Name: "r"}, Runner: runner("it says\nwhy\n"), Log: slog.New(slog.DiscardHandler)})
+	r := operation(ctx, &agents.Call{Group: "g", Resource: config.Resource{Name: "r"}, Runner: runner("why\nit says\n"), Log: slog.New(slog.DiscardHandler)})
 	return r, time.Since(began)
 }
 
