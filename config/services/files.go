@@ -25,7 +25,7 @@ var wellKnownFiles = []struct{ names, paths, local string }{
 	{"lighttpd", "/etc/lighttpd", ""},
 	{"caddy", "/etc/caddy", ""},
 	{"squid", "/etc/squid", ""},
-	{"postfix", "/etc/postfix", "*.db *.lmdb *.cdb *.proto makedefs.out"},
+	{"postfix", "/etc/postfix", "*.db *.lmdb *.cdb *.proto *.proto.old makedefs.out"},
 	{"dovecot", "/etc/dovecot", "dh.pem"},
 	{"named bind9", "/etc/bind /etc/named /etc/named.conf", "rndc.key *.jnl *.jbk *.signed"},
 	{"unbound", "/etc/unbound", "unbound_server.* unbound_control.* root.key"},
