@@ -40,7 +40,10 @@ func (f *Footprint) setPaths(opened, written []string) {
 		for !exists(path) && path != filepath.Dir(path) {
 			path = filepath.Dir(path)
 		}
-		f.Written = append(f.Written, path)
+		// systemd opens the machine ID for writing, and a file in a service's private mount has no path on the node.
+		if path != "/etc/machine-id" && path != "/" {
+			f.Written = append(f.Written, path)
+		}
 	}
 	slices.Sort(f.Written)
 	f.Written = slices.Compact(f.Written)

@@ -37,6 +37,12 @@ var remoteHosts = []string{"203.0.113.1", "2001:db8:ffff::1"}
 
 // copyNetwork reads the machine's network, without the hidden addresses and the ports of bonds and bridges.
 func copyNetwork(hidden []netip.Addr) (networkCopy, error) {
+	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
+	if err != nil {
+		return networkCopy{}, err
+	}
+	defer h.Close()
+
 	n := networkCopy{Sysctls: map[string]string{}}
 	for _, name := range copiedSysctls {
 		if value, err := os.ReadFile("/proc/sys/net/" + name); err == nil {
@@ -45,7 +51,7 @@ func copyNetwork(hidden []netip.Addr) (networkCopy, error) {
 	}
 	gateways := map[int][]netip.Addr{}
 	for _, host := range remoteHosts {
-		routes, _ := netlink.RouteGet(net.ParseIP(host)) // fails without a route
+		routes, _ := h.RouteGet(net.ParseIP(host)) // fails without a route
 		for _, r := range routes {
 			if gateway, ok := netip.AddrFromSlice(r.Gw); ok {
 				gateways[r.LinkIndex] = append(gateways[r.LinkIndex], gateway.Unmap())
@@ -53,11 +59,11 @@ func copyNetwork(hidden []netip.Addr) (networkCopy, error) {
 		}
 	}
 
-	links, err := netlink.LinkList()
+	links, err := h.LinkList()
 	if err != nil {
 		return n, err
 	}
-	addresses, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
+	addresses, err := h.AddrList(nil, netlink.FAMILY_ALL)
 	if err != nil {
 		return n, err
 	}
@@ -79,11 +85,17 @@ func copyNetwork(hidden []netip.Addr) (networkCopy, error) {
 
 // create sets up the copy in the caller's empty network namespace.
 func (n networkCopy) create() error {
+	h, err := netlink.NewHandle(unix.NETLINK_ROUTE)
+	if err != nil {
+		return err
+	}
+	defer h.Close()
+
 	for name, value := range n.Sysctls {
 		_ = os.WriteFile("/proc/sys/net/"+name, []byte(value), 0) // older kernels hide some from a user namespace
 	}
 	for number, i := range n.Interfaces {
-		if err := i.create("nowhere" + strconv.Itoa(number)); err != nil {
+		if err := i.create(h, "nowhere" + strconv.Itoa(number)); err != nil {
 			return fmt.Errorf("interface %s: %w", i.Name, err)
 		}
 	}
@@ -91,40 +103,40 @@ func (n networkCopy) create() error {
 }
 
 // create makes the interface as a veth pair, whose other end gives it a carrier and answers nothing.
-func (i interfaceCopy) create(otherEnd string) error {
-	link, err := netlink.LinkByName(i.Name) // lo, and the fallback devices of tunnels, exist in every namespace
+func (i interfaceCopy) create(h *netlink.Handle, otherEnd string) error {
+	link, err := h.LinkByName(i.Name) // lo, and the fallback devices of tunnels, exist in every namespace
 	if err != nil {
-		link, err = newDeadEnd(i.Name, otherEnd)
+		link, err = newDeadEnd(h, i.Name, otherEnd)
 	}
 	if err != nil || !i.Up {
 		return err
 	}
-	if err := netlink.LinkSetUp(link); err != nil {
+	if err := h.LinkSetUp(link); err != nil {
 		return err
 	}
 
 	// Some addresses exist already, and not every gateway is valid here. A service that misses one fails on every node.
 	for _, prefix := range i.Addresses {
 		ipNet := &net.IPNet{IP: prefix.Addr().AsSlice(), Mask: net.CIDRMask(prefix.Bits(), prefix.Addr().BitLen())}
-		_ = netlink.AddrAdd(link, &netlink.Addr{IPNet: ipNet, Flags: unix.IFA_F_NODAD})
+		_ = h.AddrAdd(link, &netlink.Addr{IPNet: ipNet, Flags: unix.IFA_F_NODAD})
 	}
 	for _, gateway := range i.Gateways {
-		_ = netlink.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Gw: gateway.AsSlice(), Flags: unix.RTNH_F_ONLINK})
+		_ = h.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Gw: gateway.AsSlice(), Flags: unix.RTNH_F_ONLINK})
 	}
 	return nil
 }
 
-func newDeadEnd(name, otherEnd string) (netlink.Link, error) {
+func newDeadEnd(h *netlink.Handle, name, otherEnd string) (netlink.Link, error) {
 	link := netlink.NewVeth(netlink.LinkAttrs{Name: name, TxQLen: -1})
 	link.PeerName = otherEnd
-	if err := netlink.LinkAdd(link); err != nil {
+	if err := h.LinkAdd(link); err != nil {
 		return nil, err
 	}
-	peer, err := netlink.LinkByName(otherEnd)
+	peer, err := h.LinkByName(otherEnd)
 	if err != nil {
 		return nil, err
 	}
-	if err := netlink.LinkSetARPOff(peer); err != nil {
+	if err := h.LinkSetARPOff(peer); err != nil {
 		return nil, err
 	}
 
@@ -136,7 +148,7 @@ func newDeadEnd(name, otherEnd string) (netlink.Link, error) {
 	} {
 		_ = os.WriteFile("/proc/sys/net/"+path, []byte(value), 0)
 	}
-	return link, netlink.LinkSetUp(peer)
+	return link, h.LinkSetUp(peer)
 }
 
 // unreachableCounters count packets without a route, and the ICMP errors for those that nobody has taken (RFC 4293).

@@ -22,7 +22,8 @@ import (
 
 const (
 	target      = "haven-rehearsal.target"
-	targetUnit  = "[Unit]\nDefaultDependencies=no\nWants=systemd-journald.service systemd-journald-dev-log.socket dbus.socket\n"
+	targetWants = "systemd-journald.service systemd-journald-dev-log.socket dbus.socket"
+	targetUnit  = "[Unit]\nDefaultDependencies=no\nWants=" + targetWants + "\nAfter=" + targetWants + "\n"
 	bootTimeout = time.Minute
 )
 
