@@ -45,6 +45,7 @@ type Description struct {
 	Command    string       // the operator's command line that it runs
 	Ports      []int        // the ports that the definition tells it to listen on
 	Unit       string       // the systemd unit that it manages, if the definition names one
+	Files      []string     // the files and directories of its settings, which all nodes should have alike
 	Loopback   []netip.Addr // the addresses that it puts on lo of the nodes where the group does not run
 	// Database is true for the primary role of a replicated database. It is known before Resource.Replication.
 	Database bool

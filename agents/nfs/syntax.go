@@ -26,13 +26,18 @@ const (
 
 // Syntax makes all exports in a line one resource.
 func (*Agent) Syntax() config.Syntax {
-	return config.Syntax{CheckTable: checkTable, Items: &config.ItemSyntax{
+	return config.Syntax{CheckTable: checkTable, Describe: describeFiles, Items: &config.ItemSyntax{
 		Agent:  Name,
 		Plural: "exports",
 		Order:  "list the file systems first, then all exports, then the virtual IP",
 		Match:  isExportWord,
 		Parse:  parseItem,
 	}}
+}
+
+// describeFiles names the server's settings. Its exports are in the group's line.
+func describeFiles(*config.Resource) config.Description {
+	return config.Description{Files: []string{"/etc/nfs.conf", "/etc/nfs.conf.d"}}
 }
 
 // export is a directory that an NFS server offers to some clients; see exports(5).

@@ -32,14 +32,17 @@ var wellKnownFiles = []struct{ names, paths, local string }{
 	{"dnsmasq", "/etc/dnsmasq.conf /etc/dnsmasq.d", ""},
 	{"kea-dhcp4 kea-dhcp6 kea-dhcp4-server kea-dhcp6-server", "/etc/kea", "kea-api-password"},
 	{"smbd smb nmbd nmb", "/etc/samba", "*.tdb"},
-	{"nfs", "/etc/nfs.conf /etc/nfs.conf.d", ""}, // its exports are in the group's line
 	{"nfs-server nfs-kernel-server nfsserver", "/etc/nfs.conf /etc/nfs.conf.d /etc/exports /etc/exports.d", "haven.exports"},
 	{"vsftpd", "/etc/vsftpd.conf /etc/vsftpd", ""},
 }
 
 // FilesOf returns the files of a resource's service, if that is well known.
 func FilesOf(r *config.Resource) Files {
-	program := cmp.Or(Name(r.Describe().Unit), programOf(r))
+	described := r.Describe()
+	if described.Files != nil {
+		return Files{Paths: described.Files}
+	}
+	program := cmp.Or(Name(described.Unit), programOf(r))
 	name, _, _ := strings.Cut(program, "@")
 	for _, w := range wellKnownFiles {
 		if !slices.Contains(strings.Fields(w.names), name) {
