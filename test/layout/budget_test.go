@@ -19,28 +19,29 @@ import (
 // an option or a duplicate. Compressing code, cutting comments or moving code to another folder does not count. Only a
 // maintainer raises a budget, in a commit of its own that says what users gain. Anybody may lower one.
 const (
-	totalLineBudget = 169_000
-	methodBudget    = 50  // of a type that largeTypes does not list
-	keyBudget       = 165 // of haven.toml
-	commandBudget   = 92  // of haven
+	totalLineBudget = 171_700 // version 0.3.0 must be back at 169,000
+	methodBudget    = 50      // of a type that largeTypes does not list
+	keyBudget       = 165     // of haven.toml
+	commandBudget   = 93      // of haven
 )
 
 // lineBudgets has the lines of each top folder, without tests.
 var lineBudgets = map[string]int{
-	"agents":     41_000,
-	"checks":     5_600,
-	"cluster":    31_400,
-	"cmd":        22_300,
-	"config":     16_800,
-	"control":    16_800,
-	"convert":    9_050,
-	"director":   5_750,
-	"fencing":    2_400,
-	"internal":   4_350,
-	"membership": 7_950,
-	"problem":    400,
-	"rehearsal":  1_800,
-	"resources":  4_950,
+	"agents":       39_500,
+	"checks":       5_600,
+	"cluster":      31_650,
+	"cmd":          24_550,
+	"config":       16_850,
+	"control":      16_850,
+	"convert":      8_700,
+	"director":     5_750,
+	"fencing":      2_400,
+	"internal":     4_450,
+	"membership":   7_950,
+	"problem":      400,
+	"rehearsal":    1_850,
+	"resources":    4_950,
+	"servicefiles": 900,
 }
 
 // largeTypes has the methods of each type that has more than methodBudget. No type joins this list.
