@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"context"
+	"errors"
 	"strings"
 
 	"haven/agents/database"
@@ -87,6 +88,9 @@ func (c *session) refuseFilters(ctx context.Context, st status) error {
 // refuseBinlogFilters returns an error if a primary keeps writes out of its binary log.
 func (c *session) refuseBinlogFilters(ctx context.Context) error {
 	binlog, err := c.binlogStatus(ctx)
+	if errors.Is(err, errCommitsWait) {
+		return nil // they may wait for the very replica that asks; the primary's own inspection reports its filters
+	}
 	if err != nil {
 		return err
 	}
