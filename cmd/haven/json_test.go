@@ -93,6 +93,7 @@ func TestJSON(t *testing.T) {
 	lost := clitest.NewFixture(t, dead)
 	lost.Daemon.OrderFunc = x.Daemon.OrderFunc
 	text += lost.Show(t, "--json problem list", "--json problem ack node-offline n2 --reason known", "--json problem unack node-offline")
+	text += lost.Show(t, "--json node reboot --cancel n2")
 	text += lost.Show(t, "--json node confirm-fenced n2 --force", "--json node forget n2 --force")
 	x.Daemon.MetricsText = `# TYPE haven_cluster_quorum gauge
 haven_cluster_quorum 1
