@@ -92,14 +92,14 @@ var votesMutants = []mutant{
 	{
 		rule:   "boot: a restart of its daemon does not end the wait",
 		script: "story-sole-voter-boots", file: "internal/state/voters.go",
-		old: "if isSoleVoter && !r.BootedAlone {",
+		old: "if isSoleVoter {",
 		new: "if isSoleVoter && false {",
 	},
 	{
 		rule:   "boot: what requires nothing does not wait",
 		script: "story-sole-voter-boots", file: "internal/state/voters.go",
-		old: "== config.RequiresNothing && !fencesFirst",
-		new: "== config.RequiresNothing && fencesFirst",
+		old: "== config.RequiresNothing && !fencesAtBoot(&s.Config)",
+		new: "== config.RequiresNothing && fencesAtBoot(&s.Config)",
 	},
 	{
 		rule:   "boot: under boot_alone = fence it fences its peer",
@@ -132,6 +132,13 @@ var votesMutants = []mutant{
 		script: "story-sole-voter-boots-before-its-learner-returns", file: "internal/coordinator/admission.go",
 		old: "endsWait := node != c.Self &&",
 		new: "endsWait := false &&",
+	},
+	{
+		rule:   "boot: ... but not the wait for a peer that fences at its boot",
+		script: "attack-28-learner-joins-the-fenced-voter", file: "internal/state/voters.go",
+		old:    "node != member && fencesAtBoot(&s.Config)",
+		new:    "node != member && false",
+		breaks: "I1",
 	},
 	{
 		rule:   "boot: an awaited node that continues alone does not wait for itself",

@@ -133,11 +133,15 @@ func (s *State) AbsentVoters(owner string) (absent []string) {
 // A group that requires nothing accepts that risk, except under boot_alone = "fence". There the peer continues
 // without an operator, and is about to be fenced anyway.
 func (s *State) AwaitedAfterBoot(g *Group) (nodes []string) {
-	fencesFirst := s.Config.BootAlone == config.BootFence && s.Config.UsesTwoNodeFencing()
-	if g.EffectiveRequires() == config.RequiresNothing && !fencesFirst {
+	if g.EffectiveRequires() == config.RequiresNothing && !fencesAtBoot(&s.Config) {
 		return nil
 	}
 	return UnconfirmedNodes(s)
+}
+
+// fencesAtBoot reports whether one of a pair that boots alone fences its peer, and so continues without an operator.
+func fencesAtBoot(c *config.Cluster) bool {
+	return c.BootAlone == config.BootFence && c.UsesTwoNodeFencing()
 }
 
 // UnconfirmedNodes returns the configured nodes that are Node.Unconfirmed.
@@ -150,14 +154,31 @@ func UnconfirmedNodes(s *State) (nodes []string) {
 	return nodes
 }
 
-// updateUnconfirmed marks the other nodes when the sole voter has booted alone. It clears the marks when any other
-// member joins: that one follows no other lineage.
+// ConfirmedByJoin returns the unconfirmed nodes that the sole voter no longer waits for once member has joined it.
+//
+// That is all of them, since no node has continued unless an operator confirmed that the others were off. A peer that
+// fences at its boot needs no operator, and may have fenced member too. Only its own join tells what it has done.
+func ConfirmedByJoin(s *State, member string) []string {
+	mayHaveContinued := func(node string) bool {
+		return node != member && fencesAtBoot(&s.Config) && slices.Contains(s.Config.Voters(), node)
+	}
+	return slices.DeleteFunc(UnconfirmedNodes(s), mayHaveContinued)
+}
+
+// updateUnconfirmed marks the other nodes when the sole voter has booted alone, and clears marks when another member
+// joins.
 func (s *State) updateUnconfirmed(r *JoinRecord) {
-	isSoleVoter := len(s.Voters) == 1 && s.IsVoter(s.Node(r.Node).RaftID)
-	if isSoleVoter && !r.BootedAlone {
+	if r.BootedAlone {
+		for name, ns := range s.Nodes {
+			ns.Unconfirmed = name != r.Node && !s.Config.IsWitness(name)
+		}
 		return
 	}
-	for name, ns := range s.Nodes {
-		ns.Unconfirmed = r.BootedAlone && name != r.Node && !s.Config.IsWitness(name)
+	isSoleVoter := len(s.Voters) == 1 && s.IsVoter(s.Node(r.Node).RaftID)
+	if isSoleVoter {
+		return
+	}
+	for _, name := range ConfirmedByJoin(s, r.Node) {
+		s.Nodes[name].Unconfirmed = false
 	}
 }
