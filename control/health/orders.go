@@ -19,6 +19,11 @@ type ActiveOrder struct {
 	Undo      string // the command that undoes it; empty: nothing does
 }
 
+// wasPutInStandby reports whether a node is in standby for another reason than a reboot, which implies standby.
+func wasPutInStandby(n api.NodeStatus) bool {
+	return n.Standby || n.State == api.NodeStandby && !n.Rebooting
+}
+
 // ActiveOrders returns the operators' orders that are still in force.
 func ActiveOrders(s api.Status) []ActiveOrder {
 	var all []ActiveOrder
@@ -31,7 +36,7 @@ func ActiveOrders(s api.Status) []ActiveOrder {
 		all[len(all)-1].Subject = problem.Subject{Group: group, Node: node}
 	}
 	for _, n := range s.Nodes {
-		if n.Standby || n.State == api.NodeStandby && !n.Rebooting {
+		if wasPutInStandby(n) {
 			addOrder(api.OrderStandby, "", n.Name, "node "+n.Name+" was put in standby")
 		}
 		if n.Rebooting {

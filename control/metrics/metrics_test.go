@@ -44,8 +44,9 @@ func full() Source {
 					{Name: "n1", State: "online", Voter: true, Boot: "b", Problems: []problem.Problem{{Code: api.ProblemFileDiffers}}},
 					{Name: "n2", State: "offline", Voter: true, Late: 3, Fencing: &api.FencingStatus{}},
 				},
-				Groups: []api.GroupStatus{{Name: "web", State: "running", Owner: "n1", Takeover: "n2", Evidence: api.Evidence{Kind: api.EvidenceRan, Timestamp: 1_773_450_000_000},
-					Wanted: true, Resources: []api.ResourceStatus{{Name: "site", State: "running"}},
+				Groups: []api.GroupStatus{{Name: "web", State: "running", Owner: "n1", Takeover: "n2",
+					Evidence: api.Evidence{Kind: api.EvidenceRan, Timestamp: 1_773_450_000_000},
+					Wanted:   true, Resources: []api.ResourceStatus{{Name: "site", State: "running"}},
 					Failures: []api.Failure{{Resource: "site", Node: "n2", Count: 2}}}, {Name: "db", State: "stopped"},
 					controltest.Database()},
 				Checks: []api.CheckStatus{

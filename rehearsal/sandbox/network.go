@@ -95,7 +95,7 @@ func (n networkCopy) create() error {
 		_ = os.WriteFile("/proc/sys/net/"+name, []byte(value), 0) // older kernels hide some from a user namespace
 	}
 	for number, i := range n.Interfaces {
-		if err := i.create(h, "nowhere" + strconv.Itoa(number)); err != nil {
+		if err := i.create(h, "nowhere"+strconv.Itoa(number)); err != nil {
 			return fmt.Errorf("interface %s: %w", i.Name, err)
 		}
 	}
