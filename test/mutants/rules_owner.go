@@ -286,6 +286,12 @@ var ownerMutants = []mutant{
 		new: "!stopped && false",
 	},
 	{
+		rule:   "... which the end of a lease does not prove of a group that required nothing (11)",
+		script: "attack-11-requires-raised-former-owner", breaks: "I1", file: "internal/coordinator/grant.go",
+		old: "&& mayOutliveLease(c, g)",
+		new: "&& false",
+	},
+	{
 		rule:   "a watchdog that could not be armed is tried again with new settings",
 		script: "story-requires-raised", file: "internal/local/watchdog.go",
 		old: "!w.armRequested || corrected",

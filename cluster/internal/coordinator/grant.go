@@ -144,7 +144,20 @@ func (c *Coordinator) requiredProof(g *state.Group) config.Requires {
 	if c.consensus.Config().UsesTwoNodeFencing() {
 		return config.RequiresFencing
 	}
+	if g.EffectiveRequires() == config.RequiresQuorum && mayOutliveLease(c, g) {
+		return config.RequiresFencing
+	}
 	return g.EffectiveRequires()
+}
+
+// mayOutliveLease reports whether a silent node may still run the group under requires = "nothing". The end of its lease
+// proves no stop then: the node may know nothing of a stricter value, and keep the group (SurvivesLeaseExpiry). The
+// settings in force do not rule that out, since it acts on those that it knew last.
+func mayOutliveLease(c *Coordinator, g *state.Group) bool {
+	if g.Requires != config.RequiresNothing {
+		return false
+	}
+	return slices.ContainsFunc(g.Ran, func(node string) bool { return c.isSilent(node) && !c.isOut(node) })
 }
 
 // takeoverReason explains why a group is taken over from a node.
