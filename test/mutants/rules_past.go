@@ -50,6 +50,13 @@ var pastMutants = []mutant{
 		new: "false && exclusive",
 	},
 	{
+		rule:   "past: a node that is back in contact waits to catch up",
+		breaks: "I40",
+		script: "story-past-storage-after-a-partition", file: "internal/local/lease.go",
+		old: "\t\tln.catchUp.connected = ln.Now\n",
+		new: "",
+	},
+	{
 		rule:   "past: no shutdown waits for the hooks of a forgotten group",
 		script: "story-past-hook-outlasts-its-group", file: "internal/local/index.go",
 		old: "\tln.index.runningHooks.set(lg, false)\n",

@@ -17,6 +17,7 @@ func (ln *Node) renewLease(sent clock.Instant) {
 	}
 	if ln.leaseExpired && !ln.Now.Reached(ln.nodeLease) {
 		ln.leaseExpired = false
+		ln.catchUp.connected = ln.Now
 		ln.Invalidate()
 		ln.Note(api.LevelInfo, api.NoticeContact, "", "", "connected to a coordinator")
 	}

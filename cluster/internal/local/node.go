@@ -82,7 +82,7 @@ func New(ctx *step.Context, member *consensus.Member) *Node {
 		devices: map[string]api.DeviceStatus{},
 	}
 	ln.watchdog = watchdog{local: ln}
-	ln.catchUp = catchUp{local: ln, behind: true, since: ctx.Now}
+	ln.catchUp = catchUp{local: ln, behind: true, since: ctx.Now, connected: ctx.Now}
 	for _, role := range ctx.Options.Roles {
 		ln.roles[role.Group] = role
 	}

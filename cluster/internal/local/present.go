@@ -13,8 +13,9 @@ import (
 type catchUp struct {
 	local       *Node
 	behind      bool          // the state may be outdated
-	since       clock.Instant // since when
-	overdue     bool          // that has lasted for initdead
+	since       clock.Instant // since when, or when the configuration has last changed
+	connected   clock.Instant // when this node has last gained a lease
+	overdue     bool          // it is behind, and no longer expects to catch up; see waitIsOver
 	configIndex uint64        // of the configuration at the last update
 }
 
@@ -31,8 +32,10 @@ func (c *catchUp) update() {
 	ln := c.local
 	log := ln.consensus.Log
 	lags := !ln.consensus.Active() && log.Applied < ln.consensus.Follow.LeaderApplied
-	if lags && log.State.ConfigIndex != c.configIndex {
-		c.fallBehind() // the next entries may replace this configuration again
+	if (lags || c.behind) && log.State.ConfigIndex != c.configIndex {
+		// The next entries may replace this configuration again.
+		c.behind = true
+		c.since = ln.Now
 	}
 	c.configIndex = log.State.ConfigIndex
 	if !c.behind {
@@ -44,10 +47,21 @@ func (c *catchUp) update() {
 		c.behind = false
 		c.overdue = false
 		ln.Invalidate()
-	case !c.overdue && ln.SurelyElapsed(c.since, ln.consensus.Initdead()):
-		c.overdue = true
+	case c.overdue != c.waitIsOver():
+		c.overdue = !c.overdue
 		ln.Invalidate()
 	}
+}
+
+// waitIsOver reports whether this node has waited for initdead to catch up. One that has just reached a coordinator is
+// about to learn the present state, so it waits again, however long it was isolated. It may schedule a wake-up.
+func (c *catchUp) waitIsOver() bool {
+	ln := c.local
+	initdead := ln.consensus.Initdead()
+	if !ln.leaseExpired && !ln.SurelyElapsed(c.connected, initdead) {
+		return false
+	}
+	return ln.SurelyElapsed(c.since, initdead)
 }
 
 // trusts reports whether this node may act on a definition that it does not hold. A node that reaches no coordinator
