@@ -39,25 +39,11 @@ type Rehearsal struct {
 	Verdict RehearsalVerdict `json:"verdict"`
 	Reason  string           `json:"reason,omitempty"`   // why it is unproven or postponed, or a remark on a failure
 	Took    int64            `json:"start_ms,omitempty"` // the duration of the start
-	Omitted []Omission       `json:"omitted,omitempty"`
+	Omitted []api.Omission   `json:"omitted,omitempty"`
 	// Failure is what has failed in the sandbox. It counts against the node only if the verdict says so.
-	Failure *RehearsalFailure `json:"failure,omitempty"`
+	Failure *api.RehearsalFailure `json:"failure,omitempty"`
 	// Problems are those of a failed rehearsal, and the obstacles outside the sandbox.
 	Problems []problem.Problem `json:"problems,omitempty"`
-}
-
-// Omission is a resource that cannot be rehearsed.
-type Omission struct {
-	Resource string `json:"resource"`
-	Reason   string `json:"reason"`
-}
-
-// RehearsalFailure is the operation that has failed in a rehearsal.
-type RehearsalFailure struct {
-	Resource string     `json:"resource"`
-	Action   api.Action `json:"action"`
-	Cause    string     `json:"cause"`
-	Output   api.Output `json:"output,omitempty"`
 }
 
 // Rehearse has a node rehearse a group, and waits until that or ctx ends.

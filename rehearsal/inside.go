@@ -97,7 +97,7 @@ func (g *groupRun) rehearse() Result {
 }
 
 // forAll runs an action on the resources, until it fails.
-func (g *groupRun) forAll(action api.Action, order iter.Seq2[int, config.Resource]) *Failure {
+func (g *groupRun) forAll(action api.Action, order iter.Seq2[int, config.Resource]) *api.RehearsalFailure {
 	for i, r := range order {
 		result := g.operate(action, i)
 		if result.Outcome == api.Unmonitored {
@@ -107,7 +107,7 @@ func (g *groupRun) forAll(action api.Action, order iter.Seq2[int, config.Resourc
 			continue
 		}
 		cause := cmp.Or(result.Reason, "it is "+string(result.Outcome))
-		return &Failure{Resource: r.Name, Action: action, Cause: cause, Output: result.Output}
+		return &api.RehearsalFailure{Resource: r.Name, Action: action, Cause: cause, Output: result.Output}
 	}
 	return nil
 }

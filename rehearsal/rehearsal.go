@@ -16,7 +16,6 @@ import (
 	"haven/agents"
 	"haven/cluster/api"
 	"haven/config"
-	"haven/problem"
 	"haven/rehearsal/sandbox"
 )
 
@@ -31,17 +30,11 @@ type Plan struct {
 	HeartbeatDir string // where the node has Heartbeat's files; empty if it does not run from them
 	Group        string
 	Resources    []config.Resource // those that can be rehearsed, in start order
-	Omitted      []Omission
+	Omitted      []api.Omission
 
 	// The sandbox hides what any group may have started, so that it looks the same on a standby and on the owner.
 	MountPoints []string
 	VirtualIPs  []netip.Addr
-}
-
-// Omission names a resource that cannot be rehearsed. It never counts as passed.
-type Omission struct {
-	Resource string `json:"resource"`
-	Reason   string `json:"reason"` // a short clause, such as "its data is not on the standby"
 }
 
 // NewPlan returns the plan for a group of c. It may read the node's agents, but changes nothing.
@@ -68,7 +61,7 @@ func HasService(g *config.Group, reg *agents.Registry) bool {
 }
 
 // Omitted returns the resources that a rehearsal of the group leaves out.
-func Omitted(g *config.Group, reg *agents.Registry) []Omission {
+func Omitted(g *config.Group, reg *agents.Registry) []api.Omission {
 	_, omitted := divide(g, reg)
 	return omitted
 }
@@ -77,7 +70,7 @@ func Omitted(g *config.Group, reg *agents.Registry) []Omission {
 //
 // A service after a mount is tried without its data, which still finds a missing user or program. That is not possible after
 // storage that has no known mount point: the owner's sandbox would show its data, and so be no control.
-func divide(g *config.Group, reg *agents.Registry) (rehearsed []config.Resource, omitted []Omission) {
+func divide(g *config.Group, reg *agents.Registry) (rehearsed []config.Resource, omitted []api.Omission) {
 	storage := "" // the last one, unless a mount point is known
 	for _, r := range g.Resources {
 		reason := ""
@@ -97,7 +90,7 @@ func divide(g *config.Group, reg *agents.Registry) (rehearsed []config.Resource,
 		if reason == "" {
 			rehearsed = append(rehearsed, r)
 		} else {
-			omitted = append(omitted, Omission{Resource: r.Name, Reason: reason})
+			omitted = append(omitted, api.Omission{Resource: r.Name, Reason: reason})
 		}
 	}
 	return rehearsed, omitted
@@ -113,20 +106,11 @@ func isRehearsable(r config.Resource, reg *agents.Registry) bool {
 
 // Result is the verdict of a rehearsal. It can be encoded as JSON.
 type Result struct {
-	Omitted []Omission    `json:"omitted,omitempty"`
-	Failure *Failure      `json:"failure,omitempty"` // nil if all others have started, passed their checks, and stopped
-	Took    time.Duration `json:"took"`              // the start, until the last check had passed or the failure
+	Failure *api.RehearsalFailure `json:"failure,omitempty"` // nil if all resources of the plan have started, passed their checks, and stopped
+	Took    time.Duration         `json:"took"`              // the start, until the last check had passed or the failure
 	// TriedNetwork is true if something has tried to reach another machine or a name server. A failure may be due to that.
 	TriedNetwork bool      `json:"tried_network,omitempty"`
 	Footprint    Footprint `json:"footprint,omitzero"`
-}
-
-// Failure is the first operation of a rehearsal that has failed.
-type Failure struct {
-	Resource string         `json:"resource"`
-	Action   api.Action     `json:"action"`           // api.Start, api.Monitor or api.Stop
-	Cause    string         `json:"cause"`            // in Haven's words
-	Output   problem.Output `json:"output,omitempty"` // the service's own error, which may have a secret
 }
 
 // Run rehearses the plan. It needs root, and a program that calls [Main]. It takes a few seconds, and at most ten minutes.
@@ -157,7 +141,6 @@ func Run(ctx context.Context, p Plan) (Result, error) {
 	if err := json.Unmarshal(outcome.Output, &r); err != nil {
 		return Result{}, err
 	}
-	r.Omitted = p.Omitted
 	r.Footprint.setPaths(outcome.Opened, outcome.Written)
 	return r, nil
 }

@@ -19,3 +19,17 @@ const (
 	EvidenceRehearsed EvidenceKind = "rehearsed" // it has passed a rehearsal
 	EvidenceFailed    EvidenceKind = "failed"    // it has failed one, and has not been started since
 )
+
+// Omission names a resource that cannot be rehearsed. It never counts as passed.
+type Omission struct {
+	Resource string `json:"resource"`
+	Reason   string `json:"reason"` // a short clause, such as "its data is not on the standby"
+}
+
+// RehearsalFailure is the first operation of a rehearsal that has failed.
+type RehearsalFailure struct {
+	Resource string `json:"resource"`
+	Action   Action `json:"action"`           // Start, Monitor or Stop
+	Cause    string `json:"cause"`            // in Haven's words
+	Output   Output `json:"output,omitempty"` // the service's own error, which may have a secret
+}

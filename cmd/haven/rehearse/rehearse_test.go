@@ -36,8 +36,8 @@ func TestRehearse(t *testing.T) {
 		return x.Show(t, commands...)
 	}
 
-	failure := &control.RehearsalFailure{Resource: "mysql", Action: api.Start, Cause: "its start failed", Output: "no data directory"}
-	omitted := []control.Omission{{Resource: "Filesystem", Reason: "its data is not on the standby"}}
+	failure := &api.RehearsalFailure{Resource: "mysql", Action: api.Start, Cause: "its start failed", Output: "no data directory"}
+	omitted := []api.Omission{{Resource: "Filesystem", Reason: "its data is not on the standby"}}
 	text := show(control.Rehearsal{Verdict: control.RehearsalFailed, Problems: []problem.Problem{{
 		Level: problem.Warn, Headline: "nginx failed in a rehearsal on n1", Cause: "its start failed",
 		Output: `cannot load certificate "/etc/ssl/shop.pem": No such file or directory`,

@@ -215,11 +215,12 @@ func (k *Keeper) runSandbox(ctx context.Context, was entry) (t trial, result reh
 	defer o.Gate.leave()
 
 	before := was.stamp(k.systemStamp, was.Footprint)
-	result, err = o.Sandbox(ctx, rehearsal.NewPlan(was.cluster, was.group, o.Registry, o.Node, o.HeartbeatDir))
+	plan := rehearsal.NewPlan(was.cluster, was.group, o.Registry, o.Node, o.HeartbeatDir)
+	result, err = o.Sandbox(ctx, plan)
 	if ctx.Err() != nil {
 		return t, result, context.Cause(ctx)
 	}
-	t = trial{Boot: o.Boot, Outcome: k.outcomeOf(was.group.Name, result, err)}
+	t = trial{Boot: o.Boot, Outcome: k.outcomeOf(plan, result, err)}
 	if err != nil {
 		result.Footprint = was.Footprint
 	}
@@ -231,15 +232,15 @@ func (k *Keeper) runSandbox(ctx context.Context, was entry) (t trial, result reh
 }
 
 // outcomeOf converts what the sandbox has returned, and removes passwords from it.
-func (k *Keeper) outcomeOf(group string, result rehearsal.Result, err error) control.Rehearsal {
+func (k *Keeper) outcomeOf(plan rehearsal.Plan, result rehearsal.Result, err error) control.Rehearsal {
 	censor := k.options.Censor
-	outcome := control.Rehearsal{Group: group, Node: k.options.Node, Omitted: omissions(result.Omitted)}
+	outcome := control.Rehearsal{Group: plan.Group, Node: plan.Node, Omitted: plan.Omitted}
 	switch f := result.Failure; {
 	case err != nil:
 		outcome.Verdict = control.RehearsalUnproven
 		outcome.Reason = censor.Clean(err.Error())
 	case f != nil:
-		outcome.Failure = &control.RehearsalFailure{
+		outcome.Failure = &api.RehearsalFailure{
 			Resource: f.Resource, Action: f.Action, Cause: censor.Clean(f.Cause), Output: censor.CleanOutput(f.Output),
 		}
 	default:
@@ -247,13 +248,6 @@ func (k *Keeper) outcomeOf(group string, result rehearsal.Result, err error) con
 		outcome.Took = result.Took.Milliseconds()
 	}
 	return outcome
-}
-
-func omissions(all []rehearsal.Omission) (converted []control.Omission) {
-	for _, o := range all {
-		converted = append(converted, control.Omission{Resource: o.Resource, Reason: o.Reason})
-	}
-	return converted
 }
 
 // conclude records and publishes a rehearsal, and returns its outcome with the problems.

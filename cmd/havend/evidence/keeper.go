@@ -88,7 +88,7 @@ type definition struct {
 	files   servicefiles.Set
 
 	canRehearse bool
-	omitted     []control.Omission
+	omitted     []api.Omission
 }
 
 // stamp returns a value that changes with anything on this node that the group is known to depend on.
@@ -192,7 +192,7 @@ func (k *Keeper) configure(c *config.Cluster) {
 		d := &definition{cluster: c, group: g, line: digest(g.Name, g.Resources), files: servicefiles.Of(c, g)}
 		if !g.AddressesOnly() {
 			d.canRehearse = rehearsal.HasService(g, o.Registry)
-			d.omitted = omissions(rehearsal.Omitted(g, o.Registry))
+			d.omitted = rehearsal.Omitted(g, o.Registry)
 		}
 		old, e := k.snapshot(g.Name)
 		if e == nil || old.line != d.line {

@@ -86,7 +86,7 @@ func (n *node) sandbox(ctx context.Context, _ rehearsal.Plan) (rehearsal.Result,
 	case m.noSandbox:
 		return rehearsal.Result{}, errors.New("no overlayfs")
 	case m.broken:
-		return rehearsal.Result{Failure: &rehearsal.Failure{Resource: "app", Action: api.Start, Output: "no such user"}}, err
+		return rehearsal.Result{Failure: &api.RehearsalFailure{Resource: "app", Action: api.Start, Output: "no such user"}}, err
 	}
 	return rehearsal.Result{Took: m.takes, Footprint: rehearsal.Footprint{Read: m.reads}}, err
 }

@@ -122,7 +122,7 @@ func (r *record) evidence(stamp string) (e api.Evidence) {
 	return e
 }
 
-func namesOf(omitted []control.Omission) string {
+func namesOf(omitted []api.Omission) string {
 	var names []string
 	for _, o := range omitted {
 		names = append(names, o.Resource)
@@ -148,7 +148,7 @@ func (f failedTrial) judge() (verdict control.RehearsalVerdict, reason string) {
 	if f.owner.Failure != nil {
 		ownerStep = f.stepOf(f.owner.Failure)
 	}
-	followsOmission := slices.ContainsFunc(f.own.Omitted, func(o control.Omission) bool {
+	followsOmission := slices.ContainsFunc(f.own.Omitted, func(o api.Omission) bool {
 		return f.indexOf(o.Resource) < f.indexOf(failure.Resource)
 	})
 
@@ -173,7 +173,7 @@ func (f failedTrial) indexOf(resource string) int {
 
 // stepOf says how far a rehearsal has come. A start and a check count as one step: which of them notices a process
 // that exits early is a matter of timing.
-func (f failedTrial) stepOf(failure *control.RehearsalFailure) int {
+func (f failedTrial) stepOf(failure *api.RehearsalFailure) int {
 	if failure.Action == api.Stop {
 		return 2*len(f.group.Resources) - f.indexOf(failure.Resource)
 	}

@@ -14,9 +14,9 @@ import (
 func TestJudge(t *testing.T) {
 	g := &config.Group{Resources: []config.Resource{{Name: "first"}, {Name: "fs"}, {Name: "app"}, {Name: "last"}}}
 	fails := func(resource string, action api.Action, omitted ...string) control.Rehearsal {
-		r := control.Rehearsal{Verdict: control.RehearsalUnproven, Failure: &control.RehearsalFailure{Resource: resource, Action: action}}
+		r := control.Rehearsal{Verdict: control.RehearsalUnproven, Failure: &api.RehearsalFailure{Resource: resource, Action: action}}
 		for _, name := range omitted {
-			r.Omitted = append(r.Omitted, control.Omission{Resource: name})
+			r.Omitted = append(r.Omitted, api.Omission{Resource: name})
 		}
 		return r
 	}
