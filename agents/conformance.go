@@ -98,7 +98,7 @@ func definitionValues(r config.Resource) []string {
 	}
 	for _, value := range values { // the range does not see what is appended
 		if filepath.IsAbs(value) {
-			values = append(values, resolveLinks(value, 0))
+			values = append(values, ResolveLinks(value))
 		}
 	}
 	return values

@@ -68,7 +68,7 @@ func (c *Call) CheckProgramAs(path, user string) string {
 // a file system or creating a device. An empty path stands for an unknown one.
 func (c *Call) MayProvide(path string) bool {
 	if path != "" {
-		path = resolveLinks(path, 0)
+		path = ResolveLinks(path)
 	}
 	return slices.ContainsFunc(c.Earlier, func(r config.Resource) bool { return mayProvide(r, path) })
 }
@@ -97,7 +97,7 @@ func mayProvide(r config.Resource, path string) bool {
 	for _, w := range words {
 		i := strings.IndexByte(w, '/')
 		isPath := i == 0 || i > 0 && w[i-1] == '=' // a directory, or parameter=directory
-		if isPath && below(resolveLinks(filepath.Clean(w[i:]), 0)) {
+		if isPath && below(ResolveLinks(filepath.Clean(w[i:]))) {
 			return true
 		}
 	}
@@ -114,7 +114,9 @@ func mayProvide(r config.Resource, path string) bool {
 // maxSymlinks is the number of symbolic links that Linux follows in one path; see path_resolution(7).
 const maxSymlinks = 40
 
-// resolveLinks resolves symbolic links, even if their target is missing.
+// ResolveLinks resolves the symbolic links in a clean path, even if their target is missing.
+func ResolveLinks(path string) string { return resolveLinks(path, 0) }
+
 func resolveLinks(path string, links int) string {
 	dir, name := filepath.Split(path)
 	dir = filepath.Clean(dir)
@@ -129,7 +131,7 @@ func resolveLinks(path string, links int) string {
 	if !filepath.IsAbs(target) {
 		target = filepath.Join(filepath.Dir(path), target)
 	}
-	return resolveLinks(target, links+1)
+	return resolveLinks(filepath.Clean(target), links+1)
 }
 
 // describeInvalid describes an invalid definition without quoting it, since read-only users see the text.

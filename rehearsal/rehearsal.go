@@ -8,8 +8,6 @@ import (
 	"context"
 	"encoding/json"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -33,11 +31,11 @@ type Plan struct {
 	Omitted      []api.Omission
 
 	// The sandbox hides what any group may have started, so that it looks the same on a standby and on the owner.
-	MountPoints []string
+	MountPoints []string // as the kernel lists them
 	VirtualIPs  []netip.Addr
 }
 
-// NewPlan returns the plan for a group of c. It may read the node's agents, but changes nothing.
+// NewPlan returns the plan for a group of c. It may read the node's agents and symbolic links, but changes nothing.
 func NewPlan(c *config.Cluster, g *config.Group, reg *agents.Registry, node, heartbeatDir string) Plan {
 	p := Plan{Node: node, HeartbeatDir: heartbeatDir, Group: g.Name}
 	p.Resources, p.Omitted = divide(g, reg)
@@ -46,7 +44,7 @@ func NewPlan(c *config.Cluster, g *config.Group, reg *agents.Registry, node, hea
 		p.VirtualIPs = append(p.VirtualIPs, other.Addresses()...)
 		for _, r := range other.Resources {
 			if dir := r.MountPoint(); dir != "" {
-				p.MountPoints = append(p.MountPoints, dir)
+				p.MountPoints = append(p.MountPoints, agents.ResolveLinks(dir))
 			}
 		}
 	}
@@ -130,7 +128,7 @@ func Run(ctx context.Context, p Plan) (Result, error) {
 
 	outcome, err := sandbox.Run(ctx, sandbox.Options{
 		Input:           input,
-		HiddenMounts:    resolveLinks(p.MountPoints),
+		HiddenMounts:    p.MountPoints,
 		HiddenAddresses: p.VirtualIPs,
 		Timeout:         min(timeout, maxTime),
 	})
@@ -143,25 +141,4 @@ func Run(ctx context.Context, p Plan) (Result, error) {
 	}
 	r.Footprint.setPaths(outcome.Opened, outcome.Written)
 	return r, nil
-}
-
-// resolveLinks returns mount points as the kernel lists them. It does not look into them, because a mount may hang.
-func resolveLinks(points []string) (resolved []string) {
-	for _, point := range points {
-		if target, err := os.Readlink(point); err == nil {
-			point = resolveAgainst(filepath.Dir(point), target)
-		}
-		if parent, err := filepath.EvalSymlinks(filepath.Dir(point)); err == nil {
-			point = filepath.Join(parent, filepath.Base(point))
-		}
-		resolved = append(resolved, point)
-	}
-	return resolved
-}
-
-func resolveAgainst(dir, path string) string {
-	if filepath.IsAbs(path) {
-		return filepath.Clean(path)
-	}
-	return filepath.Join(dir, path)
 }

@@ -61,12 +61,15 @@ func TestWhatIsRehearsed(t *testing.T) {
 	}
 }
 
-func TestResolveLinks(t *testing.T) {
+func TestMountPointsAreHiddenBehindLinks(t *testing.T) {
 	dir, _ := filepath.EvalSymlinks(t.TempDir())
-	must(t, os.MkdirAll(dir+"/real/data", 0o755), os.Symlink("real", dir+"/parent"), os.Symlink("parent/data", dir+"/link"))
-	for _, got := range resolveLinks([]string{dir + "/real/data", dir + "/parent/data", dir + "/link"}) {
-		if got != dir+"/real/data" {
-			t.Error(got)
+	must(t, os.MkdirAll(dir+"/real/data", 0o755), os.Symlink("real", dir+"/parent"), os.Symlink("parent/data", dir+"/link"),
+		os.Symlink(dir+"/link/", dir+"/chain"))
+	for _, name := range []string{"real/data", "parent/data", "link", "chain"} {
+		cluster, r := readGroup(t, "Filesystem::/dev/sdb::"+dir+"/"+name+"::ext4")
+		got := NewPlan(cluster, &cluster.Groups[0], r.Registry, "n1", "").MountPoints
+		if !slices.Equal(got, []string{dir + "/real/data"}) {
+			t.Errorf("%s: hides %q", name, got)
 		}
 	}
 }
