@@ -128,10 +128,11 @@ func (s Set) Plan(here, there Manifest, read func(names []string) (map[string][]
 		if d.There.Kind != File {
 			continue
 		}
-		if s.digest(d.Path, p.there[d.Path]) != d.There.Content {
+		content, wasRead := p.there[d.Path]
+		if !wasRead || s.digest(d.Path, content) != d.There.Content {
 			return nil, fmt.Errorf("cannot copy %s: %w", d.Path, errChanged)
 		}
-		p.there[d.Path] = s.withLocalLines(d.Path, p.there[d.Path], p.here[d.Path])
+		p.there[d.Path] = s.withLocalLines(d.Path, content, p.here[d.Path])
 	}
 	return p, nil
 }

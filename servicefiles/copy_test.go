@@ -3,6 +3,7 @@ package servicefiles
 import (
 	"archive/tar"
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -191,6 +192,16 @@ func TestRefusedCopies(t *testing.T) {
 		if _, err := p.plan(); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("got %v, want %q", err, test.want)
 		}
+	}
+}
+
+func TestEmptyFileThatIsRemovedMeanwhile(t *testing.T) {
+	p := newPair(t)
+	p.create("etc/empty=")
+	p.handOver()
+	p.contents = nil
+	if _, err := p.plan(); !errors.Is(err, errChanged) {
+		t.Errorf("got %v", err)
 	}
 }
 
