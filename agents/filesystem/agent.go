@@ -241,7 +241,7 @@ func (a *Agent) fstabLine(d definition) string {
 	}
 	for line := range strings.Lines(string(b)) {
 		f := strings.Fields(line)
-		noauto := len(f) > 3 && hasOption(f[3], "noauto")
+		noauto := len(f) > 3 && mountinfo.HasOption(f[3], "noauto")
 		if len(f) < 3 || strings.HasPrefix(f[0], "#") || noauto {
 			continue
 		}

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents"
+	"haven/config"
 	"haven/internal/diag"
 	"haven/internal/process"
 	"haven/internal/safefile"
@@ -216,7 +217,7 @@ func (x *device) matches(d definition, m mount) bool {
 		}
 		return s
 	}
-	containsMount := func(subvolume string) bool { return within(m.Root, subvolume) }
+	containsMount := func(subvolume string) bool { return config.IsWithin(m.Root, subvolume) }
 	isSMB := m.FSType == "cifs" || m.FSType == "smb3"
 
 	switch {

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"haven/config"
 	"haven/internal/mountinfo"
 	"haven/internal/process"
 )
@@ -126,7 +127,7 @@ func (s *holderSearch) leadsIntoMounts(link, text string) bool {
 		return strings.HasPrefix(text, "/") && s.isOnDevice(link)
 	}
 	path := strings.TrimSuffix(text, " (deleted)")
-	if !slices.ContainsFunc(s.points, func(point string) bool { return within(path, point) }) {
+	if !slices.ContainsFunc(s.points, func(point string) bool { return config.IsWithin(path, point) }) {
 		return false
 	}
 	fd, err := unix.Open(link, unix.O_PATH|unix.O_CLOEXEC, 0)
@@ -238,7 +239,7 @@ func (s *holderSearch) boundSockets(dir string) map[string]string {
 			continue
 		}
 		path := strings.Join(f[7:], " ")
-		if slices.ContainsFunc(s.points, func(point string) bool { return within(path, point) }) {
+		if slices.ContainsFunc(s.points, func(point string) bool { return config.IsWithin(path, point) }) {
 			m[f[6]] = path
 		}
 	}
@@ -292,7 +293,7 @@ func trimZeros(r string) string {
 // kernelHolders lists the kernel's own uses of files below the mount points. No signal frees those.
 func (a *Agent) kernelHolders(points []string, views []view) []string {
 	inside := func(path string) bool {
-		return slices.ContainsFunc(points, func(point string) bool { return within(path, point) })
+		return slices.ContainsFunc(points, func(point string) bool { return config.IsWithin(path, point) })
 	}
 	var found []string
 	add := func(format string, args ...any) {

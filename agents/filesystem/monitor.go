@@ -12,6 +12,7 @@ import (
 
 	"haven/agents"
 	"haven/internal/diag"
+	"haven/internal/mountinfo"
 	"haven/internal/process"
 )
 
@@ -87,13 +88,13 @@ func (a *Agent) checkMount(d definition, x device, t mountTable) agents.Report {
 		return agents.Fail("%s has subvolume %s mounted on %s instead of %s", showSource(d.device), m.Root, d.directory, subvolume)
 	}
 	switch {
-	case hasOption(m.SuperOptions, "shutdown"):
+	case mountinfo.HasOption(m.SuperOptions, "shutdown"):
 		return agents.Fail("the kernel has shut down the file system on %s after errors (see dmesg)", d.directory)
 	case d.readOnly() || slices.Contains(readOnlyTypes, m.FSType):
 		// It is meant to be read-only.
-	case hasOption(m.SuperOptions, "ro") || hasOption(m.SuperOptions, "emergency_ro"):
+	case mountinfo.HasOption(m.SuperOptions, "ro") || mountinfo.HasOption(m.SuperOptions, "emergency_ro"):
 		return agents.Fail("the file system on %s is read-only: the kernel has found errors (see dmesg), or the device cannot be written", d.directory)
-	case hasOption(m.Options, "ro"):
+	case mountinfo.HasOption(m.Options, "ro"):
 		return agents.Fail("%s has been remounted read-only", d.directory)
 	}
 	return agents.Report{Outcome: agents.Running}
@@ -108,7 +109,7 @@ func (a *Agent) checkHealth(ctx context.Context, c *agents.Call, d definition, x
 		Bind:      d.kind == kindBind,
 		ReadOnly:  d.readOnly() || slices.Contains(readOnlyTypes, m.FSType),
 		Network:   d.kind == kindNetwork || slices.Contains(networkTypes, m.FSType),
-		SoftMount: hasOption(m.SuperOptions, "soft"),
+		SoftMount: mountinfo.HasOption(m.SuperOptions, "soft"),
 		NamedFile: d.namedFile,
 	}
 	r := a.checkIO(ctx, c, check)

@@ -73,16 +73,6 @@ func parseTable(b []byte) (mountTable, error) {
 	return t, err
 }
 
-// hasOption reports whether a comma-separated list contains an option.
-func hasOption(options, one string) bool {
-	return slices.Contains(strings.Split(options, ","), one)
-}
-
-// within reports whether a path is the directory or below it.
-func within(path, dir string) bool {
-	return path == dir || dir == "/" || strings.HasPrefix(path, dir+"/")
-}
-
 // covering returns the topmost mount that contains a path. The path must have no symbolic links.
 func (t mountTable) covering(path string) (mount, bool) {
 	var at mount

@@ -93,3 +93,6 @@ func Unescape(s string) string {
 	}
 	return string(b)
 }
+
+// HasOption reports whether a comma-separated list of mount options contains one.
+func HasOption(options, name string) bool { return slices.Contains(strings.Split(options, ","), name) }

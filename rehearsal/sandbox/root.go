@@ -74,14 +74,12 @@ func buildRoot(mounts []mountinfo.Mount, writeLimit uint64, overlaid func(dir st
 			continue // such as a mount that has just gone; a service that misses it fails on every node
 		}
 		overlaid(newRoot + m.Point)
-		if hasOption(m.Options, "ro") || hasOption(m.SuperOptions, "ro") {
+		if mountinfo.HasOption(m.Options, "ro") || mountinfo.HasOption(m.SuperOptions, "ro") {
 			readOnly = append(readOnly, m.Point)
 		}
 	}
 	return readOnly, buildDev()
 }
-
-func hasOption(options, name string) bool { return slices.Contains(strings.Split(options, ","), name) }
 
 // copyMount shows a mount in the sandbox. layers is a new directory for what is written to it.
 func copyMount(m mountinfo.Mount, layers string) (isDir bool, err error) {
@@ -117,10 +115,10 @@ func copyMount(m mountinfo.Mount, layers string) (isDir bool, err error) {
 	}
 
 	flags := uintptr(unix.MS_NODEV)
-	if hasOption(m.Options, "noexec") {
+	if mountinfo.HasOption(m.Options, "noexec") {
 		flags |= unix.MS_NOEXEC
 	}
-	if hasOption(m.Options, "nosuid") {
+	if mountinfo.HasOption(m.Options, "nosuid") {
 		flags |= unix.MS_NOSUID
 	}
 	// metacopy lets a service rename directories, and change the owner of files without copying their data.
