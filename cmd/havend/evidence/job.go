@@ -222,6 +222,9 @@ func (k *Keeper) runSandbox(ctx context.Context, was entry) (t trial, result reh
 	}
 	t = trial{Boot: o.Boot, Outcome: k.outcomeOf(plan, result, err)}
 	if err != nil {
+		if was.Trial.Outcome.Verdict == control.RehearsalFailed { // a sandbox without a result is no sign of a repair
+			return t, result, errors.New(t.Outcome.Reason)
+		}
 		result.Footprint = was.Footprint
 	}
 	system := sync.OnceValue(k.systemStamp)

@@ -377,6 +377,21 @@ func TestNoSandboxIsNoWarning(t *testing.T) {
 	})
 }
 
+func TestNoSandboxDoesNotEndAWarning(t *testing.T) {
+	withPair(t, breakStandby, func(p *pair) {
+		p.after(6*time.Second, api.EvidenceFailed, 1)
+		p.n2.set(func(m *machine) { m.noSandbox = true })
+		if outcome := p.rehearse(); outcome.Verdict != control.RehearsalPostponed || outcome.Reason != "no overlayfs" {
+			t.Errorf("the outcome is %+v", outcome)
+		}
+		if runs := p.after(time.Hour, api.EvidenceFailed, -1).runs; runs > burst+8 {
+			t.Errorf("it has tried %d times", runs)
+		}
+		p.n2.set(func(m *machine) { m.noSandbox = false; m.broken = false })
+		p.after(refillTime+time.Minute, api.EvidenceRehearsed, -1)
+	})
+}
+
 func TestFilesThatKeepChanging(t *testing.T) {
 	for _, interval := range []time.Duration{time.Second, 25 * time.Second} {
 		withPair(t, nil, func(p *pair) {
