@@ -51,17 +51,12 @@ func NewPlan(c *config.Cluster, g *config.Group, reg *agents.Registry, node, hea
 	return p
 }
 
-// HasService reports whether a rehearsal of the group would start more than virtual IPs, routes and the like, whose agents
-// know beforehand whether they can start.
-func HasService(g *config.Group, reg *agents.Registry) bool {
-	rehearsed, _ := divide(g, reg)
-	return slices.ContainsFunc(rehearsed, func(r config.Resource) bool { return r.Provides != config.ProvidesNothing })
-}
-
-// Omitted returns the resources that a rehearsal of the group leaves out.
-func Omitted(g *config.Group, reg *agents.Registry) []api.Omission {
-	_, omitted := divide(g, reg)
-	return omitted
+// Coverage returns the resources that a rehearsal of the group leaves out. hasService is true if it would start more than
+// virtual IPs, routes and the like, whose agents know beforehand whether they can start.
+func Coverage(g *config.Group, reg *agents.Registry) (omitted []api.Omission, hasService bool) {
+	rehearsed, omitted := divide(g, reg)
+	isService := func(r config.Resource) bool { return r.Provides != config.ProvidesNothing }
+	return omitted, slices.ContainsFunc(rehearsed, isService)
 }
 
 // divide returns the resources of a group that can be rehearsed, and the others.

@@ -48,7 +48,8 @@ func TestWhatIsRehearsed(t *testing.T) {
 		for _, o := range p.Omitted {
 			omitted = append(omitted, o.Resource)
 		}
-		got := fmt.Sprint(strings.Join(rehearsed, " "), "|", strings.Join(omitted, " "), "|", HasService(&g, r.Registry))
+		_, hasService := Coverage(&g, r.Registry)
+		got := fmt.Sprint(strings.Join(rehearsed, " "), "|", strings.Join(omitted, " "), "|", hasService)
 		if want := fmt.Sprint(c.rehearsed, "|", c.omitted, "|", c.hasService); got != want {
 			t.Errorf("%s:\ngot  %s\nwant %s", c.line, got, want)
 		}

@@ -191,8 +191,7 @@ func (k *Keeper) configure(c *config.Cluster) {
 		}
 		d := &definition{cluster: c, group: g, line: digest(g.Name, g.Resources), files: servicefiles.Of(c, g)}
 		if !g.AddressesOnly() {
-			d.canRehearse = rehearsal.HasService(g, o.Registry)
-			d.omitted = rehearsal.Omitted(g, o.Registry)
+			d.omitted, d.canRehearse = rehearsal.Coverage(g, o.Registry)
 		}
 		old, e := k.snapshot(g.Name)
 		if e == nil || old.line != d.line {

@@ -60,6 +60,11 @@ type trial struct {
 	Unjudged bool `json:"unjudged"`
 }
 
+// isWellFormed reports whether a trial from a file can be used without a panic.
+func (t trial) isWellFormed() bool {
+	return t.Repeats >= 0 && (t.Outcome.Verdict != control.RehearsalFailed || t.Outcome.Failure != nil)
+}
+
 // add makes t the newest rehearsal.
 func (r *record) add(t trial) {
 	if t.Outcome.Verdict == r.Trial.Outcome.Verdict && t.Stamp == r.Trial.Stamp {
@@ -199,8 +204,4 @@ func problemOf(r control.Rehearsal, differsFrom string) problem.Problem {
 			"otherwise " + p.Fix
 	}
 	return p
-}
-
-func (t trial) isWellFormed() bool {
-	return t.Repeats >= 0 && (t.Outcome.Verdict != control.RehearsalFailed || t.Outcome.Failure != nil)
 }
