@@ -31,3 +31,27 @@ func TestTimingOfFirstFile(t *testing.T) {
 		}
 	}
 }
+
+func TestFirstFileRehearses(t *testing.T) {
+	text := haventoml.InitialFile("office", "n1", []string{"10.0.0.1"}, "")
+	got, err := haventoml.Parse("haven.toml", []byte(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !got.Cluster.Rehearse {
+		t.Errorf("rehearsals are off in:\n%s", text)
+	}
+}
+
+// doctor gives its hint only to those who have not decided.
+func TestHasKey(t *testing.T) {
+	for text, want := range map[string]bool{
+		"rehearse = false\n":              true,
+		"# rehearse = true\n":             false,
+		"[groups]\nrehearse = 'n1 app'\n": false,
+	} {
+		if got := haventoml.HasKey(text, "rehearse"); got != want {
+			t.Errorf("%q: %t", text, got)
+		}
+	}
+}
