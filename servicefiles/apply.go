@@ -182,10 +182,15 @@ func update(dir *os.Root, name string, flag int, change func(*os.File) error) er
 
 // inheritLabels gives a file the SELinux label and the ACL of the one that it replaces. Both are specific to a node.
 func inheritLabels(f *os.File, d Difference) error {
+	if d.Here.Kind != File {
+		return nil
+	}
+	_ = unix.Fremovexattr(int(f.Fd()), accessACL) // that of its directory, if there is one
+
 	value := make([]byte, 64<<10) // the kernel's limit
-	for _, attribute := range []string{"security.selinux", "system.posix_acl_access"} {
+	for _, attribute := range []string{"security.selinux", accessACL} {
 		n, err := unix.Lgetxattr(d.Path, attribute, value)
-		if err != nil || d.Here.Kind != File {
+		if err != nil {
 			continue
 		}
 		if err := unix.Fsetxattr(int(f.Fd()), attribute, value[:n], 0); err != nil {
@@ -201,14 +206,25 @@ func (e Entry) applyTo(f *os.File) error {
 	if err != nil {
 		return err
 	}
+	if _, err := unix.Fgetxattr(int(f.Fd()), accessACL, nil); err != nil && e.HasACL {
+		// The whole group would get what the ACL grants to a few, and those would not.
+		return errors.New("it has an ACL there, and none here: copy it by hand, as with rsync -aA")
+	}
 	if err := f.Chown(uid, gid); err != nil {
 		return err
 	}
 	return f.Chmod(e.Mode)
 }
 
-// ids returns the numbers of the entry's user and group on this node.
+// ids returns the numbers of the entry's user and group on this node. A number that has no name on the other node
+// must have none here, or a stranger would get the file.
 func (e Entry) ids() (uid, gid int, err error) {
+	if u, err := user.LookupId(e.User); err == nil {
+		return 0, 0, fmt.Errorf("its user %s has no name there, and is %s here: give it another owner there", e.User, u.Username)
+	}
+	if g, err := user.LookupGroupId(e.Group); err == nil {
+		return 0, 0, fmt.Errorf("its group %s has no name there, and is %s here: give it another group there", e.Group, g.Name)
+	}
 	if u, err := user.Lookup(e.User); err == nil {
 		e.User = u.Uid
 	}

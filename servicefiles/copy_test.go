@@ -3,6 +3,7 @@ package servicefiles
 import (
 	"archive/tar"
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -181,6 +182,8 @@ func TestRefusedCopies(t *testing.T) {
 		{func(p *pair) { p.there[p.dir+"/etc/link"] = p.there[p.dir+"/etc"] }, "move one of them away"},
 		{func(p *pair) { p.contents[p.dir+"/etc/a"] = []byte("later") }, "just been changed"},
 		{func(p *pair) { p.there[p.dir+"/etc/a"] = Entry{Kind: File, User: "no such user"} }, "does not exist here"},
+		{func(p *pair) { p.there[p.dir+"/etc/a"] = Entry{Kind: File, User: "0", Group: "root"} }, "is root here"},
+		{func(p *pair) { p.there[p.dir+"/etc/a"] = Entry{Kind: File, User: "root", Group: "0"} }, "is root here"},
 		{func(p *pair) { p.there[p.dir+"/etc/cert"] = Entry{Kind: Link, Content: "../archive/2", Leads: true} }, "missing here"},
 		{func(p *pair) { p.create("etc/a=" + strings.Repeat("x", maxCopied+1)) }, "by hand"},
 	} {
@@ -202,6 +205,50 @@ func TestEmptyFileThatIsRemovedMeanwhile(t *testing.T) {
 	p.contents = nil
 	if _, err := p.plan(); !errors.Is(err, errChanged) {
 		t.Errorf("got %v", err)
+	}
+}
+
+// setACL lets this user read by an entry of its own, and the group nothing. kind is "access" or "default"; see acl(5).
+func (p *pair) setACL(name, kind string) {
+	const version, owner, user, group, mask, others = 2, 0x01, 0x02, 0x04, 0x10, 0x20
+	entries := []struct {
+		Tag, Permissions uint16
+		ID               uint32
+	}{{owner, 6, 0}, {user, 4, uint32(os.Geteuid())}, {group, 0, 0}, {mask, 4, 0}, {others, 0, 0}}
+	acl, err := binary.Append(binary.LittleEndian.AppendUint32(nil, version), binary.LittleEndian, entries)
+	must(p.T, err)
+	must(p.T, unix.Setxattr(name, "system.posix_acl_"+kind, acl, 0))
+}
+
+func TestCopyLetsNobodyElseRead(t *testing.T) {
+	for name, test := range map[string]struct{ there, here, directory, refused bool }{
+		"the group would get the mask":    {there: true, refused: true},
+		"both have an ACL":                {there: true, here: true},
+		"only this node has one":          {here: true},
+		"the directory has a new default": {directory: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPair(t)
+			p.create("etc/key=new")
+			if test.there {
+				p.setACL("etc/key", "access")
+			}
+			p.handOver()
+			p.create("etc/key=old")
+			if test.here {
+				p.setACL("etc/key", "access")
+			}
+			if test.directory {
+				p.setACL("etc", "default")
+			}
+			plan, err := p.plan()
+			must(t, err)
+			err = plan.Apply()
+			hasACL := p.scan()[p.dir+"/etc/key"].HasACL
+			if (err != nil) != test.refused || hasACL != test.here {
+				t.Errorf("error %v, and it has an ACL: %v", err, hasACL)
+			}
+		})
 	}
 }
 

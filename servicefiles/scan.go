@@ -15,6 +15,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"golang.org/x/sys/unix"
+
 	"haven/config/services"
 )
 
@@ -23,6 +25,8 @@ const (
 	maxHashed = 16 << 20
 	// settleTime is longer than a tick of any file system's clock. Until then, a file may change without a new time.
 	settleTime = 2 * time.Second
+	// accessACL is the extended attribute that has a file's ACL; see acl(5).
+	accessACL = "system.posix_acl_access"
 )
 
 // Kind is the type of an Entry.
@@ -47,6 +51,7 @@ type Entry struct {
 	Mode    fs.FileMode `json:"mode,omitempty"`
 	Changed int64       `json:"changed,omitempty"` // content, owner or mode, in Unix seconds
 	Leads   bool        `json:"leads,omitempty"`   // a link's destination exists
+	HasACL  bool        `json:"has_acl,omitempty"` // then Mode has the ACL's mask in place of the group's permissions
 
 	version string // what stat said when the file was hashed; empty if that proves nothing
 }
@@ -105,6 +110,8 @@ func (w *scan) describe(dir *os.Root, name string, info fs.FileInfo) (e Entry, e
 	changed := time.Unix(st.Ctim.Unix())
 	e = Entry{Mode: info.Mode() &^ fs.ModeType, Changed: changed.Unix()}
 	e.User, e.Group = w.ownerOf(st)
+	_, err = unix.Lgetxattr(name, accessACL, nil)
+	e.HasACL = err == nil
 	switch info.Mode().Type() {
 	case fs.ModeDir:
 		e.Kind = Directory
@@ -132,8 +139,9 @@ func (w *scan) describe(dir *os.Root, name string, info fs.FileInfo) (e Entry, e
 		var content []byte
 		content, err = readFile(dir, path.Base(name), maxHashed)
 		e.Content = w.set.digest(name, content)
+		return e, err
 	}
-	return e, err
+	return e, nil
 }
 
 func (w *scan) visitChildren(parent *os.Root, name string, info fs.FileInfo) error {
