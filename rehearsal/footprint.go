@@ -21,6 +21,7 @@ import (
 type Footprint struct {
 	Read    []string `json:"read,omitempty"`    // files and directories: programs, libraries, units, configuration
 	Written []string `json:"written,omitempty"` // files, and directories in which files were created
+	Created []string `json:"created,omitempty"` // files that the node does not have
 	Ports   []Port   `json:"ports,omitempty"`
 }
 
@@ -37,6 +38,9 @@ func isBelow(path string, dirs []string) bool {
 // setPaths keeps those paths from the sandbox that exist on the node. A new file counts as the directory that would get it.
 func (f *Footprint) setPaths(opened, written []string) {
 	for _, path := range written {
+		if !exists(path) {
+			f.Created = append(f.Created, path)
+		}
 		for !exists(path) && path != filepath.Dir(path) {
 			path = filepath.Dir(path)
 		}
@@ -61,7 +65,8 @@ func exists(path string) bool {
 }
 
 // Stamp returns a digest that changes when a file that was read is changed or removed, when a directory of configuration gains
-// or loses an entry, or when any of the paths or the directories above them gets another owner or mode. It reads no content.
+// or loses an entry, or when any of the paths or the directories above them gets another owner, mode or mount options.
+// It also changes when a file that the group would create is there as another user's. It reads no content.
 func (f Footprint) Stamp() string {
 	read := map[string]bool{}
 	for _, path := range slices.Concat(f.Written, f.Read) {
@@ -82,13 +87,33 @@ func (f Footprint) Stamp() string {
 		fmt.Fprintln(digest, path, stat.Mode, stat.Uid, stat.Gid)
 		contentMatters := read[path]
 		if stat.Mode&unix.S_IFMT == unix.S_IFDIR {
+			fmt.Fprintln(digest, restrictionsOf(path))
 			contentMatters = isBelow(path, configurationDirs)
 		}
 		if contentMatters {
 			fmt.Fprintln(digest, stat.Size, stat.Mtim.Nano(), stat.Ctim.Nano())
 		}
 	}
+	for _, path := range f.Created {
+		if isForeign(path) {
+			fmt.Fprintln(digest, path)
+		}
+	}
 	return hex.EncodeToString(digest.Sum(nil)[:16])
+}
+
+// restrictionsOf returns what the mount of a directory forbids, as flags of statfs(2).
+func restrictionsOf(dir string) uint64 {
+	var fs unix.Statfs_t
+	_ = unix.Statfs(dir, &fs) // after an error no flag is set
+	return uint64(fs.Flags) & (unix.ST_RDONLY | unix.ST_NOEXEC | unix.ST_NOSUID)
+}
+
+// isForeign reports whether a file exists, and has another owner than its directory. A service that was once started by
+// hand as root leaves such logs and locks, and then cannot open them.
+func isForeign(path string) bool {
+	var file, dir unix.Stat_t
+	return unix.Lstat(path, &file) == nil && unix.Stat(filepath.Dir(path), &dir) == nil && file.Uid != dir.Uid
 }
 
 // Obstacles returns what would keep the group from starting on the node, although its sandbox has not shown it: a port that is

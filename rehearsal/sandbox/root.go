@@ -43,7 +43,7 @@ func visibleMounts(all []mountinfo.Mount, hidden []string) (visible []mountinfo.
 		case point == "/":
 			visible = append(visible, m)
 		case slices.ContainsFunc(hidden, isAbove):
-		case slices.Contains(localTypes, m.FSType):
+		case slices.Contains(localTypes, m.FSType), m.Dev == topmost["/"].Dev: // the latter is a bind mount
 			visible = append(visible, m)
 		default:
 			hidden = append(hidden, point)

@@ -325,13 +325,14 @@ func TestVisibleMounts(t *testing.T) {
 		"/srv2 ext4", "/home autofs", "/home nfs4", "/home/below tmpfs", "/mnt ext4", "/mnt fuse.sshfs", "/proc/fs/nfsd nfsd",
 	} {
 		point, fsType, _ := strings.Cut(m, " ")
-		all = append(all, mountinfo.Mount{Point: point, FSType: fsType})
+		all = append(all, mountinfo.Mount{Point: point, FSType: fsType, Dev: m})
 	}
+	all = append(all, mountinfo.Mount{Point: "/usr", FSType: "overlay", Dev: all[1].Dev}, mountinfo.Mount{Point: "/var/c", FSType: "overlay"})
 	var got []string
 	for _, m := range visibleMounts(all, []string{"/srv"}) {
 		got = append(got, m.Point)
 	}
-	if want := []string{"/", "/run", "/srv2", "/var", "/var/lib"}; !slices.Equal(got, want) {
+	if want := []string{"/", "/run", "/srv2", "/usr", "/var", "/var/lib"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
