@@ -20,13 +20,16 @@ import (
 // methods look at the node as it is now. They are cheap, but may block on a disk that hangs.
 type Footprint struct {
 	Read    []string `json:"read,omitempty"`    // files and directories: programs, libraries, units, configuration
-	Written []string `json:"written,omitempty"` // files, and directories in which files were created
+	Written []string `json:"written,omitempty"` // files, and directories in which files or sockets were created
 	Created []string `json:"created,omitempty"` // files that the node does not have
 	Ports   []Port   `json:"ports,omitempty"`
 }
 
 // volatileDirs have the state of running programs, which says nothing about the next start.
 var volatileDirs = []string{"/run", "/tmp", "/var/tmp", "/var/log/journal", "/dev"}
+
+// runtimeDirs are the volatileDirs whose subdirectories do matter: a service may rely on the boot to have made them.
+var runtimeDirs = []string{"/run"}
 
 // configurationDirs are those in which a new file may change a service.
 var configurationDirs = []string{"/etc", "/usr", "/opt"}
@@ -59,6 +62,22 @@ func (f *Footprint) setPaths(opened, written []string) {
 	}
 }
 
+// socketDirs returns the directories of the Unix sockets in the text of /proc/net/unix. Binding a socket opens no file, so
+// fanotify does not report them.
+func socketDirs(table string) (dirs []string) {
+	for line := range strings.Lines(table) {
+		_, path, isAbsolute := strings.Cut(line, " /")
+		if !isAbsolute {
+			continue
+		}
+		dir, err := filepath.EvalSymlinks(filepath.Dir("/" + path))
+		if err == nil && !slices.Contains(dirs, dir) {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
+
 func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil
@@ -81,12 +100,17 @@ func (f Footprint) Stamp() string {
 	digest := sha256.New()
 	for _, path := range slices.Sorted(maps.Keys(read)) {
 		var stat unix.Stat_t
-		if isBelow(path, volatileDirs) || unix.Lstat(path, &stat) != nil {
+		if unix.Lstat(path, &stat) != nil {
+			continue
+		}
+		isDir := stat.Mode&unix.S_IFMT == unix.S_IFDIR
+		isRuntimeDir := isDir && isBelow(path, runtimeDirs)
+		if isBelow(path, volatileDirs) && !isRuntimeDir {
 			continue
 		}
 		fmt.Fprintln(digest, path, stat.Mode, stat.Uid, stat.Gid)
 		contentMatters := read[path]
-		if stat.Mode&unix.S_IFMT == unix.S_IFDIR {
+		if isDir {
 			fmt.Fprintln(digest, restrictionsOf(path))
 			contentMatters = isBelow(path, configurationDirs)
 		}

@@ -78,8 +78,14 @@ func (g *groupRun) deliver(event protocol.Event) {
 	}
 }
 
-func (g *groupRun) rehearse() Result {
-	var r Result
+// report is what leaves the sandbox.
+type report struct {
+	Result
+	SocketDirs []string // as the sandbox has them; the node may not
+}
+
+func (g *groupRun) rehearse() report {
+	var r report
 	began := time.Now()
 	r.Failure = g.forAll(api.Start, slices.All(g.plan.Resources))
 	r.Took = time.Since(began)
@@ -90,6 +96,8 @@ func (g *groupRun) rehearse() Result {
 	}
 	if r.Failure == nil {
 		r.Footprint.Ports = servicePorts()
+		sockets, _ := os.ReadFile("/proc/net/unix") // without them the footprint is only smaller
+		r.SocketDirs = socketDirs(string(sockets))
 		r.Failure = g.forAll(api.Stop, slices.Backward(g.plan.Resources))
 	}
 	r.TriedNetwork = sandbox.TriedNetwork()

@@ -130,10 +130,12 @@ func Run(ctx context.Context, p Plan) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	var r Result
+	var r report
 	if err := json.Unmarshal(outcome.Output, &r); err != nil {
 		return Result{}, err
 	}
-	r.Footprint.setPaths(outcome.Opened, outcome.Written)
-	return r, nil
+	// A directory that the service makes for itself comes and goes with it.
+	needed := slices.DeleteFunc(r.SocketDirs, func(dir string) bool { return !exists(dir) })
+	r.Footprint.setPaths(outcome.Opened, append(outcome.Written, needed...))
+	return r.Result, nil
 }

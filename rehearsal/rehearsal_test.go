@@ -85,31 +85,36 @@ func must(t *testing.T, errs ...error) {
 }
 
 func TestStamp(t *testing.T) {
-	savedVolatile, savedConfiguration := volatileDirs, configurationDirs
-	t.Cleanup(func() { volatileDirs, configurationDirs = savedVolatile, savedConfiguration })
+	savedVolatile, savedRuntime, savedConfiguration := volatileDirs, runtimeDirs, configurationDirs
+	t.Cleanup(func() { volatileDirs, runtimeDirs, configurationDirs = savedVolatile, savedRuntime, savedConfiguration })
 	past := time.Now().Add(-time.Hour) // a change within one tick of the kernel's clock has the same time
 
 	for name, c := range map[string]struct {
 		change  func() error
 		expires bool
 	}{
-		"a file is edited":           {func() error { return os.WriteFile("etc/app/conf", []byte("b"), 0o644) }, true},
-		"a file is removed":          {func() error { return os.Remove("etc/app/conf") }, true},
-		"a file is added":            {func() error { return os.WriteFile("etc/app/more", nil, 0o644) }, true},
-		"a directory above is shut":  {func() error { return os.Chmod("var", 0o500) }, true},
-		"the log is made read-only":  {func() error { return os.Chmod("var/log/app.log", 0o400) }, true},
-		"the log grows":              {func() error { return os.WriteFile("var/log/app.log", []byte("line"), 0o644) }, false},
-		"the service makes its file": {func() error { return os.WriteFile("var/log/new.log", nil, 0o644) }, false},
-		"a volatile file changes":    {func() error { return os.Remove("run/state") }, false},
+		"a file is edited":                {func() error { return os.WriteFile("etc/app/conf", []byte("b"), 0o644) }, true},
+		"a file is removed":               {func() error { return os.Remove("etc/app/conf") }, true},
+		"a file is added":                 {func() error { return os.WriteFile("etc/app/more", nil, 0o644) }, true},
+		"a directory above is shut":       {func() error { return os.Chmod("var", 0o500) }, true},
+		"the log is made read-only":       {func() error { return os.Chmod("var/log/app.log", 0o400) }, true},
+		"the log grows":                   {func() error { return os.WriteFile("var/log/app.log", []byte("line"), 0o644) }, false},
+		"the service makes its file":      {func() error { return os.WriteFile("var/log/new.log", nil, 0o644) }, false},
+		"a volatile file changes":         {func() error { return os.Remove("run/state") }, false},
+		"a runtime directory goes":        {func() error { return os.RemoveAll("run/app") }, true},
+		"a runtime directory is shut":     {func() error { return os.Chmod("run/app", 0o700) }, true},
+		"a PID file goes":                 {func() error { return os.Remove("run/app/pid") }, false},
+		"the service makes its directory": {func() error { return os.Mkdir("run/own", 0o755) }, false},
 	} {
 		dir := t.TempDir()
 		t.Chdir(dir)
 		volatileDirs, configurationDirs = []string{dir + "/run"}, []string{dir + "/etc"}
-		for _, file := range []string{"etc/app/conf", "var/log/app.log", "run/state"} {
+		runtimeDirs = volatileDirs
+		for _, file := range []string{"etc/app/conf", "var/log/app.log", "run/state", "run/app/pid"} {
 			must(t, os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte("a"), 0o644))
 			must(t, os.Chtimes(file, past, past), os.Chtimes(filepath.Dir(file), past, past))
 		}
-		written := []string{dir + "/var/log/app.log", dir + "/var/log/new.log"}
+		written := []string{dir + "/var/log/app.log", dir + "/var/log/new.log", dir + "/run/app/pid", dir + "/run/own"}
 		var f Footprint
 		f.setPaths(append([]string{dir + "/etc/app/conf", dir + "/run/state"}, written...), written)
 
@@ -119,6 +124,18 @@ func TestStamp(t *testing.T) {
 			t.Errorf("%s: expired %t, want %t", name, got, c.expires)
 		}
 		must(t, os.Chmod("var", 0o755))
+	}
+}
+
+func TestSocketDirs(t *testing.T) {
+	dir, _ := filepath.EvalSymlinks(t.TempDir())
+	must(t, os.Mkdir(dir+"/my app", 0o755), os.Symlink("my app", dir+"/link"))
+	table := "Num RefCount Protocol Flags Type St Inode Path\n"
+	for _, path := range []string{"", "@/tmp/abstract", "private/relative", dir + "/gone/s", dir + "/link/s", dir + "/my app/s"} {
+		table += "0000000000000000: 00000002 00000000 00010000 0001 01 4711 " + path + "\n"
+	}
+	if got := socketDirs(table); !slices.Equal(got, []string{dir + "/my app"}) {
+		t.Errorf("got %q", got)
 	}
 }
 

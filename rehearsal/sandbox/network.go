@@ -32,6 +32,18 @@ var copiedSysctls = []string{
 	"ipv6/ip_nonlocal_bind", "ipv6/bindv6only", "ipv6/conf/lo/disable_ipv6", "ipv6/conf/default/disable_ipv6",
 }
 
+// Sysctls returns the present values of the settings that a sandbox takes from the machine, by their paths below
+// /proc/sys/net. It leaves out those that the kernel does not have.
+func Sysctls() map[string]string {
+	values := map[string]string{}
+	for _, name := range copiedSysctls {
+		if value, err := os.ReadFile("/proc/sys/net/" + name); err == nil {
+			values[name] = string(value)
+		}
+	}
+	return values
+}
+
 // remoteHosts are addresses that only a default route leads to (RFC 5737 and 3849).
 var remoteHosts = []string{"203.0.113.1", "2001:db8:ffff::1"}
 
@@ -43,12 +55,7 @@ func copyNetwork(hidden []netip.Addr) (networkCopy, error) {
 	}
 	defer h.Close()
 
-	n := networkCopy{Sysctls: map[string]string{}}
-	for _, name := range copiedSysctls {
-		if value, err := os.ReadFile("/proc/sys/net/" + name); err == nil {
-			n.Sysctls[name] = string(value)
-		}
-	}
+	n := networkCopy{Sysctls: Sysctls()}
 	gateways := map[int][]netip.Addr{}
 	for _, host := range remoteHosts {
 		routes, _ := h.RouteGet(net.ParseIP(host)) // fails without a route

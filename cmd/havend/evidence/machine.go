@@ -15,6 +15,7 @@ import (
 	"haven/internal/atomicfile"
 	"haven/internal/version"
 	"haven/membership"
+	"haven/rehearsal/sandbox"
 	"haven/servicefiles"
 )
 
@@ -27,8 +28,11 @@ var systemFiles = []string{
 // packageLocks are the files that dpkg and rpm lock while they work.
 var packageLocks = []string{"/var/lib/dpkg/lock", "/var/lib/rpm/.rpm.lock"}
 
-// systemStamp changes with systemFiles, and with Haven's version, since the agents are part of it.
-func systemStamp() string { return version.Number() + servicefiles.Set{}.Stamp(systemFiles...) }
+// systemStamp changes with systemFiles, with the sysctls that decide what a service may bind, and with Haven's version,
+// since the agents are part of it.
+func systemStamp() string {
+	return digest(servicefiles.Set{}.Stamp(systemFiles...), sandbox.Sysctls(), version.Number())
+}
 
 // isInstalling reports whether a package manager is at work. Services may be broken until it has finished.
 func isInstalling() bool {
