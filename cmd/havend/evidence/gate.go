@@ -18,7 +18,7 @@ const busyTimeout = 30 * time.Second
 
 var (
 	errBusy = errors.New("a real start or stop on this node has priority")
-	errSeen = errors.New("the group's status on this node may have mistaken the sandbox for the real service")
+	errSeen = errors.New("the group's status script may have mistaken the sandbox for the real service")
 )
 
 // Gate keeps rehearsals out of the way of real starts and stops. The zero value is ready for use. It is safe for

@@ -12,6 +12,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/havend/peers"
 	"haven/control"
+	"haven/internal/phrase"
 	"haven/membership/rpc"
 	"haven/rehearsal"
 )
@@ -143,7 +144,7 @@ func (k *Keeper) begin(e *entry, id string) *job {
 			j.outcome = k.conclude(e, t, footprint)
 		} else {
 			j.outcome = control.Rehearsal{Group: was.group.Name, Node: k.options.Node, Verdict: control.RehearsalPostponed, Reason: err.Error()}
-			k.locked(func() { e.notBefore = time.Now().Add(postponeTime) })
+			k.locked(func() { e.postpone(err) })
 		}
 		close(j.done)
 		select {
@@ -152,6 +153,14 @@ func (k *Keeper) begin(e *entry, id string) *job {
 		}
 	}()
 	return j
+}
+
+// postpone notes a rehearsal that has no verdict. Real operations end by themselves. Any other cause may return each time.
+func (e *entry) postpone(cause error) {
+	e.notBefore = time.Now().Add(postponeTime)
+	if !errors.Is(cause, errBusy) {
+		e.postponed = phrase.Shorten(cause.Error(), maxNotRehearsed)
+	}
 }
 
 // try rehearses a group, and has a failure checked by its owner. An error means that it is postponed.
@@ -279,6 +288,7 @@ func (k *Keeper) conclude(e *entry, t trial, footprint rehearsal.Footprint) cont
 		e.suspected = obstacles
 		e.obstacles = obstacles
 		e.notBefore = t.At
+		e.postponed = ""
 		e.unsaved = true
 		outcome.Problems = e.problems(status, g.Owner)
 	})

@@ -113,6 +113,7 @@ type entry struct {
 	obstacles []problem.Problem // those that the one before has found too
 
 	job       *job      // the newest; may be nil
+	postponed string    // why the rehearsals since Trial have had no verdict; may be empty
 	notBefore time.Time // of the next automatic rehearsal
 	spent     time.Time // until when the automatic ones have used up the refills
 	published api.Evidence
@@ -389,6 +390,10 @@ func (e *entry) toPublish() api.Evidence {
 	evidence := e.evidence(e.current)
 	if e.cluster.Rehearse && !e.canRehearse {
 		evidence.NotRehearsed = namesOf(e.omitted)
+	}
+	hasVerdict := evidence.Kind == api.EvidenceRehearsed || evidence.Kind == api.EvidenceFailed
+	if e.postponed != "" && !hasVerdict {
+		evidence.NotRehearsed = e.postponed
 	}
 	return evidence
 }

@@ -438,3 +438,20 @@ func TestProbeThatMayHaveSeenTheSandboxIsRepeated(t *testing.T) {
 		end(5, api.Running, api.Running, false)
 	})
 }
+
+func TestEvidenceSaysWhyThereIsNoVerdict(t *testing.T) {
+	withPair(t, func(_, n2 *machine) { n2.takes = time.Minute }, func(p *pair) {
+		time.Sleep(10 * time.Second)
+		p.n2.gate.OperationStarted(protocol.Operation{ID: 1, Action: api.Probe, Group: "web"})
+		p.n2.gate.OperationFinished(protocol.Result{ID: 1, Action: api.Probe, Outcome: api.Running})
+		if e := p.after(30*time.Second, "", 2).evidence; e.NotRehearsed != errSeen.Error() {
+			t.Errorf("during the next attempt the evidence is %+v", e)
+		}
+		p.after(time.Minute, api.EvidenceRehearsed, 2)
+
+		p.n2.set(func(m *machine) { m.files = "edited" })
+		if e := p.after(20*time.Second, "", 3).evidence; e.NotRehearsed != "" {
+			t.Errorf("the reason has outlived a verdict: %+v", e)
+		}
+	})
+}
