@@ -123,7 +123,7 @@ type entry struct {
 func New(o Options) *Keeper {
 	k := &Keeper{
 		options: o, slot: make(chan struct{}, 1), wake: make(chan struct{}, 1),
-		systemStamp: systemStamp, isInstalling: isInstalling,
+		systemStamp: systemStamp, isInstalling: servicefiles.IsInstalling,
 	}
 	k.ctx, k.stop = context.WithCancel(context.Background())
 	return k

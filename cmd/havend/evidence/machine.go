@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-
-	"golang.org/x/sys/unix"
 
 	"haven/cmd/havend/peers"
 	"haven/config"
@@ -25,27 +22,10 @@ var systemFiles = []string{
 	"/lib/apk/db/installed", "/etc/systemd/system", "/etc/init.d", "/etc/passwd", "/etc/group",
 }
 
-// packageLocks are the files that dpkg and rpm lock while they work.
-var packageLocks = []string{"/var/lib/dpkg/lock", "/var/lib/rpm/.rpm.lock"}
-
 // systemStamp changes with systemFiles, with the sysctls that decide what a service may bind, and with Haven's version,
 // since the agents are part of it.
 func systemStamp() string {
 	return digest(servicefiles.Set{}.Stamp(systemFiles...), sandbox.Sysctls(), version.Number())
-}
-
-// isInstalling reports whether a package manager is at work. Services may be broken until it has finished.
-func isInstalling() bool {
-	return slices.ContainsFunc(packageLocks, func(name string) bool {
-		f, err := os.Open(name)
-		if err != nil {
-			return false
-		}
-		defer f.Close()
-		lock := unix.Flock_t{Type: unix.F_RDLCK}
-		err = unix.FcntlFlock(f.Fd(), unix.F_GETLK, &lock)
-		return err == nil && lock.Type != unix.F_UNLCK
-	})
 }
 
 // machineID tells this machine from one with a copy of its disk, on which nothing has been tried.

@@ -38,6 +38,8 @@ type Service struct {
 	copying sync.Mutex
 	copied  chan struct{} // wakes Watch
 
+	isInstalling func() bool // tests replace it
+
 	// scanning guards manifests. Unlike with a mutex, calls do not pile up behind a file system that hangs.
 	scanning  chan struct{}
 	manifests map[string]servicefiles.Manifest // this node's newest, by group
@@ -46,10 +48,11 @@ type Service struct {
 // New returns a Service, which compares nothing until Watch runs.
 func New(o Options) *Service {
 	return &Service{
-		opts:      o,
-		copied:    make(chan struct{}, 1),
-		scanning:  make(chan struct{}, 1),
-		manifests: map[string]servicefiles.Manifest{},
+		opts:         o,
+		copied:       make(chan struct{}, 1),
+		isInstalling: servicefiles.IsInstalling,
+		scanning:     make(chan struct{}, 1),
+		manifests:    map[string]servicefiles.Manifest{},
 	}
 }
 
@@ -62,9 +65,10 @@ type query struct {
 
 // answer is the reply to a query.
 type answer struct {
-	Manifest servicefiles.Manifest `json:"manifest"` // nil if it is the known one
-	Contents map[string][]byte     `json:"contents,omitempty"`
-	Error    string                `json:"error,omitempty"`
+	Manifest   servicefiles.Manifest `json:"manifest"` // nil if it is the known one
+	Contents   map[string][]byte     `json:"contents,omitempty"`
+	Error      string                `json:"error,omitempty"`
+	Installing bool                  `json:"installing,omitempty"` // a package manager is at work there
 }
 
 func fingerprint(v any) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(peers.JSON(v)))) }
@@ -121,6 +125,7 @@ func (s *Service) HandleQuery(ctx context.Context, r rpc.Request) rpc.Reply {
 		} else if fingerprint(a.Manifest) == q.Known {
 			a.Manifest = nil
 		}
+		a.Installing = s.isInstalling()
 		answers[group] = a
 	}
 	return rpc.Reply{Text: peers.JSON(answers)}

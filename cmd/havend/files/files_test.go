@@ -22,6 +22,7 @@ import (
 type standby struct {
 	*Service
 	file, hidden string
+	installing   string // the node whose package manager is at work
 	replies      []string
 	reported     []problem.Problem
 }
@@ -49,6 +50,8 @@ func newStandby(t *testing.T) *standby {
 			return rpc.Reply{Text: peers.JSON(answers)}, err
 		},
 	})
+	owner.isInstalling = func() bool { return x.installing == "n1" }
+	x.isInstalling = func() bool { return x.installing == "n2" }
 	return x
 }
 
@@ -77,6 +80,23 @@ func TestDifferenceMustLast(t *testing.T) {
 	x.compareAll(t.Context(), known)
 	if len(x.reported) != 0 {
 		t.Errorf("reported while the owner is offline: %v", x.reported)
+	}
+}
+
+func TestUpgradeNeitherRaisesNorClearsAProblem(t *testing.T) {
+	for _, node := range []string{"n1", "n2"} {
+		x := newStandby(t)
+		var known map[string]*comparison
+		for i, step := range []struct {
+			installing string
+			problems   int
+		}{{node, 0}, {"", 1}, {node, 1}} {
+			x.installing = step.installing
+			known = x.compareAll(t.Context(), x.compareAll(t.Context(), known))
+			if len(x.reported) != step.problems {
+				t.Errorf("%s, step %d: reported %v", node, i, x.reported)
+			}
+		}
 	}
 }
 

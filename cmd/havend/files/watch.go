@@ -123,12 +123,16 @@ func (s *Service) compareAll(ctx context.Context, previous map[string]*compariso
 	return next
 }
 
-// compare takes the reference's answer, and returns the group's problem, if any.
+// compare takes the reference's answer, and returns the group's problem, if any. While a package manager is at work on
+// either node, files come and go, so the previous result stands.
 func (s *Service) compare(ctx context.Context, group string, c *comparison, a answer) problem.Problem {
 	if a.Manifest != nil {
 		c.there = a.Manifest
 	}
 	here, err := s.scan(ctx, group, c.set)
+	if a.Installing || s.isInstalling() { // after the scan, since it may have begun meanwhile
+		return c.found
+	}
 	if err != nil {
 		a.Error = "on " + s.opts.Node + ", " + err.Error()
 	}
