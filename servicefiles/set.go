@@ -37,9 +37,20 @@ type Set struct {
 	Storage []string
 }
 
-// Of returns the set of a group of c.
-func Of(c *config.Cluster, g *config.Group) Set {
-	var s Set
+// Of returns the sets of the groups of c, by name. It leaves out the groups without files.
+func Of(c *config.Cluster) map[string]Set {
+	sets := map[string]Set{}
+	storage := mountPoints(c)
+	for i := range c.Groups {
+		if s := ofGroup(&c.Groups[i], storage); len(s.Paths()) > 0 {
+			sets[c.Groups[i].Name] = s
+		}
+	}
+	return sets
+}
+
+func ofGroup(g *config.Group, storage []string) Set {
+	s := Set{Storage: storage}
 	if !slices.Contains(g.Files, config.NoDefaultFiles) {
 		for i := range g.Resources {
 			files := services.FilesOf(&g.Resources[i])
@@ -53,9 +64,6 @@ func Of(c *config.Cluster, g *config.Group) Set {
 		} else if entry != config.NoDefaultFiles {
 			s.Local = append(s.Local, pattern)
 		}
-	}
-	if len(s.Paths()) > 0 {
-		s.Storage = mountPoints(c)
 	}
 	return s
 }

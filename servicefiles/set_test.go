@@ -46,7 +46,7 @@ func TestPaths(t *testing.T) {
 		},
 	} {
 		g := config.Group{Resources: []config.Resource{test.resource}, Files: test.files}
-		if got := Of(&config.Cluster{}, &g).Paths(); !slices.Equal(got, test.want) {
+		if got := Of(&config.Cluster{Groups: []config.Group{g}})[g.Name].Paths(); !slices.Equal(got, test.want) {
 			t.Errorf("%s with %q: got %q, want %q", test.resource.Agent, test.files, got, test.want)
 		}
 	}

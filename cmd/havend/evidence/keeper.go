@@ -183,6 +183,7 @@ func (k *Keeper) locked(f func()) {
 func (k *Keeper) configure(c *config.Cluster) {
 	o := &k.options
 	machine := machineID(o.Node)
+	sets := servicefiles.Of(c)
 	groups := map[string]*entry{}
 	lines := map[string]bool{}
 	for i := range c.Groups {
@@ -190,7 +191,7 @@ func (k *Keeper) configure(c *config.Cluster) {
 		if !slices.Contains(g.Nodes, o.Node) {
 			continue
 		}
-		d := &definition{cluster: c, group: g, line: digest(g.Name, g.Resources), files: servicefiles.Of(c, g)}
+		d := &definition{cluster: c, group: g, line: digest(g.Name, g.Resources), files: sets[g.Name]}
 		if !g.AddressesOnly() {
 			d.omitted, d.canRehearse = rehearsal.Coverage(g, o.Registry)
 		}

@@ -22,7 +22,8 @@ import (
 
 // CopyFiles passes an operator's request to the nodes that it would change.
 func (s *Service) CopyFiles(ctx context.Context, r control.FilesRequest) ([]control.FilesCopy, error) {
-	g, _, err := s.find(r.Group, r.From)
+	cluster, _ := s.opts.View.Config()
+	g, err := s.find(cluster, r.Group, r.From)
 	if err != nil {
 		return nil, control.NotFound("%v", err)
 	}
@@ -109,11 +110,13 @@ func (s *Service) copyHere(ctx context.Context, r control.FilesRequest) (control
 }
 
 func (s *Service) plan(ctx context.Context, group, from string) (*servicefiles.Plan, error) {
-	_, set, err := s.find(group, s.opts.Node, from)
+	cluster, _ := s.opts.View.Config()
+	_, err := s.find(cluster, group, s.opts.Node, from)
 	if err != nil {
 		return nil, err
 	}
-	if len(set.Paths()) == 0 {
+	set, hasFiles := servicefiles.Of(cluster)[group]
+	if !hasFiles {
 		return nil, fmt.Errorf(`group %s has no files: list them in its table, as files = ["/etc/shop"]`, group)
 	}
 	ask := func(q query) (answer, error) {

@@ -73,20 +73,19 @@ type answer struct {
 
 func fingerprint(v any) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(peers.JSON(v)))) }
 
-// find returns a group and its files, if it may run on all these nodes. No group may run on a witness.
-func (s *Service) find(name string, nodes ...string) (*config.Group, servicefiles.Set, error) {
-	c, _ := s.opts.View.Config()
+// find returns a group of c, if it may run on all these nodes. No group may run on a witness.
+func (s *Service) find(c *config.Cluster, name string, nodes ...string) (*config.Group, error) {
 	i := slices.IndexFunc(c.Groups, func(g config.Group) bool { return g.Name == name })
 	if i < 0 {
-		return nil, servicefiles.Set{}, fmt.Errorf("%s has no group %s, or is a witness", s.opts.Node, name)
+		return nil, fmt.Errorf("%s has no group %s, or is a witness", s.opts.Node, name)
 	}
 	g := &c.Groups[i]
 	for _, node := range nodes {
 		if !slices.Contains(g.Nodes, node) {
-			return nil, servicefiles.Set{}, fmt.Errorf("group %s runs on %s, not on %q", name, phrase.Or(g.Nodes), node)
+			return nil, fmt.Errorf("group %s runs on %s, not on %q", name, phrase.Or(g.Nodes), node)
 		}
 	}
-	return g, servicefiles.Of(c, g), nil
+	return g, nil
 }
 
 // scan returns this node's present manifest, which must not be modified.
@@ -109,23 +108,26 @@ func (s *Service) HandleQuery(ctx context.Context, r rpc.Request) rpc.Reply {
 	if err := json.Unmarshal([]byte(r.Arg), &queries); err != nil {
 		return rpc.Reply{Code: int(api.CodeUsage), Text: err.Error()}
 	}
+	cluster, _ := s.opts.View.Config()
+	sets := servicefiles.Of(cluster)
+	isInstalling := s.isInstalling()
 	answers := map[string]answer{}
 	for group, q := range queries {
-		_, set, err := s.find(group, s.opts.Node, r.From)
+		set := sets[group]
+		_, err := s.find(cluster, group, s.opts.Node, r.From)
 		if err != nil || fingerprint(set) != q.Set {
 			continue
 		}
-		var a answer
+		a := answer{Installing: isInstalling}
 		a.Manifest, err = s.scan(ctx, group, set)
 		if err == nil {
 			a.Contents, err = set.Read(a.Manifest, q.Read)
 		}
 		if err != nil {
-			a = answer{Error: "on " + s.opts.Node + ", " + err.Error()}
+			a = answer{Installing: isInstalling, Error: "on " + s.opts.Node + ", " + err.Error()}
 		} else if fingerprint(a.Manifest) == q.Known {
 			a.Manifest = nil
 		}
-		a.Installing = s.isInstalling()
 		answers[group] = a
 	}
 	return rpc.Reply{Text: peers.JSON(answers)}

@@ -86,7 +86,7 @@ func TestDifferenceMustLast(t *testing.T) {
 func TestUpgradeNeitherRaisesNorClearsAProblem(t *testing.T) {
 	for _, node := range []string{"n1", "n2"} {
 		x := newStandby(t)
-		var known map[string]*comparison
+		known := x.compareAll(t.Context(), nil) // a first sight, just as the upgrade begins
 		for i, step := range []struct {
 			installing string
 			problems   int
@@ -123,7 +123,8 @@ func TestOnlyTheConfirmedPlanIsCarriedOut(t *testing.T) {
 
 func TestOnlyTheGroupsFilesGoToItsNodes(t *testing.T) {
 	x := newStandby(t)
-	_, set, _ := x.find("web")
+	cluster, _ := x.opts.View.Config()
+	set := servicefiles.Of(cluster)["web"]
 	for _, test := range []struct {
 		from, file string
 		set        servicefiles.Set

@@ -41,6 +41,7 @@ type comparison struct {
 	set       servicefiles.Set      // at the time of there
 	there     servicefiles.Manifest // the reference's; nil if it has not answered yet
 	found     problem.Problem       // zero if nothing is wrong
+	reported  problem.Problem       // found, if it has lasted
 }
 
 // Watch reports the files that differ between this node and the owners of its groups, until ctx ends.
@@ -81,15 +82,16 @@ func referenceOf(status *api.Status, g *config.Group) string {
 // compareAll is one round. It calls each node once, however many groups that has.
 func (s *Service) compareAll(ctx context.Context, previous map[string]*comparison) map[string]*comparison {
 	cluster, _ := s.opts.View.Config()
+	sets := servicefiles.Of(cluster)
 	next := map[string]*comparison{}
 	queries := map[string]map[string]query{} // by node and group
 	for i := range cluster.Groups {
 		g := &cluster.Groups[i]
-		c := &comparison{set: servicefiles.Of(cluster, g)}
-		if len(c.set.Paths()) == 0 || !slices.Contains(g.Nodes, s.opts.Node) {
+		set, hasFiles := sets[g.Name]
+		if !hasFiles || !slices.Contains(g.Nodes, s.opts.Node) {
 			continue
 		}
-		c.reference = referenceOf(s.opts.View.Status(), g)
+		c := &comparison{set: set, reference: referenceOf(s.opts.View.Status(), g)}
 		if c.reference == "" || c.reference == s.opts.Node {
 			continue
 		}
@@ -106,17 +108,21 @@ func (s *Service) compareAll(ctx context.Context, previous map[string]*compariso
 	for node, asked := range queries {
 		var answers map[string]answer
 		_ = s.call(ctx, node, peers.MethodFiles, asked, &answers) // without an answer, the previous result stands
+		isInstalling := s.isInstalling()
 		for group := range asked {
 			if a, ok := answers[group]; ok {
-				next[group].found = s.compare(ctx, group, next[group], a)
+				next[group].found = s.compare(ctx, group, next[group], a, isInstalling)
 			}
 		}
 	}
 
 	var lasting []problem.Problem
 	for _, group := range slices.Sorted(maps.Keys(next)) {
-		if old := previous[group]; old != nil && old.found.Code != "" && next[group].found.Code != "" {
-			lasting = append(lasting, next[group].found)
+		c := next[group]
+		c.reported = problem.Problem{}
+		if old := previous[group]; old != nil && old.found.Code != "" && c.found.Code != "" {
+			c.reported = c.found
+			lasting = append(lasting, c.reported)
 		}
 	}
 	s.opts.Report(lasting...)
@@ -124,15 +130,15 @@ func (s *Service) compareAll(ctx context.Context, previous map[string]*compariso
 }
 
 // compare takes the reference's answer, and returns the group's problem, if any. While a package manager is at work on
-// either node, files come and go, so the previous result stands.
-func (s *Service) compare(ctx context.Context, group string, c *comparison, a answer) problem.Problem {
+// either node, files come and go, so only what has been reported before stands.
+func (s *Service) compare(ctx context.Context, group string, c *comparison, a answer, isInstalling bool) problem.Problem {
 	if a.Manifest != nil {
 		c.there = a.Manifest
 	}
-	here, err := s.scan(ctx, group, c.set)
-	if a.Installing || s.isInstalling() { // after the scan, since it may have begun meanwhile
-		return c.found
+	if isInstalling || a.Installing {
+		return c.reported
 	}
+	here, err := s.scan(ctx, group, c.set)
 	if err != nil {
 		a.Error = "on " + s.opts.Node + ", " + err.Error()
 	}
