@@ -35,7 +35,9 @@ func rebootCommand(env *cli.Env) *cobra.Command {
 		Short: "Reboot this node as soon as that causes no outage",
 		Long: `Waits until no other member is rebooting, the quorum holds without this one, and other nodes are
 ready for its groups. Then it moves the groups away, and reboots. After the boot the node is online
-again, or in standby if it was before. A failure, the timeout or Ctrl-C cancels the reboot.`,
+again, or in standby if it was before. A failure, the timeout or Ctrl-C cancels the reboot.
+
+It asks only if a group has no other node, and so would be down during the reboot.`,
 		Example:           "  haven node reboot\n  haven node reboot --cancel n2   # n2 does not come back",
 		Args:              cli.RangeArgs(0, 1, ""),
 		ValidArgsFunction: env.CompleteNode,
@@ -45,6 +47,11 @@ again, or in standby if it was before. A failure, the timeout or Ctrl-C cancels 
 				return err
 			}
 			node := orders[0].Node
+			if n, _ := report.FindNode(node); cancel && report.Quorum && !n.Rebooting {
+				text := node + " has not begun to reboot, so nothing is canceled; if the command still waits there, end it"
+				env.PrintOrderResult(api.Order{}, api.OrderResult{Text: text})
+				return nil
+			}
 			if cancel {
 				return env.SendOrders(cmd.Context(), env.Dial(), &cli.WaitFlags{Wait: true}, report.Status, orders...)
 			}
@@ -198,7 +205,7 @@ func clusterObstacle(report control.Report) string {
 func takeoverRisk(report control.Report) string {
 	for _, g := range report.Groups {
 		if risks := report.Health.Risks(g); g.Owner == report.Node && len(risks) > 0 {
-			return fmt.Sprintf("%s would move to %s, but %s (correct that, or: haven problem ack %s)",
+			return fmt.Sprintf("%s would move to %s, but %s (correct that, or: haven problem ack %s --reason TEXT)",
 				g.Name, g.Takeover, risks[0].Headline, risks[0].Key())
 		}
 	}

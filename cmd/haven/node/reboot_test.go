@@ -48,7 +48,7 @@ func TestReboot(t *testing.T) {
 			name: "it is needed", args: "--timeout 4s", before: func(s *api.Status) { s.Nodes[0].Needed = "n2 is resyncing" },
 			code: api.CodeTimeout, says: "timed out after 4s: n2 is resyncing",
 		},
-		{name: "a warning", args: "--timeout 4s", before: atRisk, code: api.CodeTimeout, says: "haven problem ack start-failed db n2"},
+		{name: "a warning", args: "--timeout 4s", before: atRisk, code: api.CodeTimeout, says: "haven problem ack start-failed db n2 --reason"},
 		{
 			name: "the quorum is at stake after the moves", args: "--timeout 5s",
 			after: func(s *api.Status) { s.Nodes[0].Needed = "would lose quorum" },
@@ -69,7 +69,11 @@ func TestReboot(t *testing.T) {
 		{name: "a group has no other node", stops: true, code: api.CodeUnsafe, says: "--yes"},
 		{name: "that is accepted", args: "--yes", stops: true, done: "reboot systemctl"},
 		{name: "another node", args: "n2", code: api.CodeUsage, says: "run haven node reboot on n2"},
-		{name: "cancel", args: "--cancel n2", done: "cancel-reboot", says: "the reboot of n2 is canceled"},
+		{
+			name: "cancel", args: "--cancel n2", before: func(s *api.Status) { s.Nodes[1].Rebooting = true },
+			done: "cancel-reboot", says: "the reboot of n2 is canceled",
+		},
+		{name: "nothing to cancel", args: "--cancel n2", says: "nothing is canceled"},
 		{name: "a witness gives no order", before: func(s *api.Status) { s.Node = "w1" }, done: "systemctl"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
