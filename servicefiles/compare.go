@@ -181,11 +181,24 @@ func (s Set) checkLink(d Difference, there Manifest) error {
 	return nil
 }
 
+// action says what a copy does to the path on this node.
+func (d Difference) action(node string) string {
+	switch {
+	case d.There.Kind == Missing:
+		return fmt.Sprintf("remove %s on %s", d.Path, node)
+	case d.Here.Kind == Missing:
+		return fmt.Sprintf("create %s on %s: %s", d.Path, node, d.There)
+	case d.Here.String() == d.There.String():
+		return fmt.Sprintf("change %s on %s", d.Path, node)
+	}
+	return fmt.Sprintf("change %s on %s: %s → %s", d.Path, node, d.Here, d.There)
+}
+
 // Diff shows the plan to an operator: a line for each path, and the changes to its text.
 func (p *Plan) Diff(thisNode, otherNode string) string {
 	var b strings.Builder
 	for _, d := range p.Differences {
-		b.WriteString(process.Printable(fmt.Sprintf("%s: %s on %s, %s on %s", d.Path, d.Here, thisNode, d.There, otherNode)) + "\n")
+		b.WriteString(process.Printable(d.action(thisNode)) + "\n")
 		before, after := p.here[d.Path], p.there[d.Path]
 		if isShown(before) && isShown(after) {
 			name := process.Printable(d.Path)

@@ -127,6 +127,11 @@ func TestCopy(t *testing.T) {
 	if diff := plan.Diff("n2", "n1"); !strings.Contains(diff, "-old\n+new\n") || strings.Contains(diff, "KEY") || strings.Contains(diff, "\x1b") {
 		t.Errorf("the diff is %q", diff)
 	}
+	for _, line := range []string{"remove %s/etc/old on n2\n", "create %s/etc/new on n2: ", "change %s/etc/a on n2\n", "change %s/etc/mode on n2: "} {
+		if diff := plan.Diff("n2", "n1"); !strings.Contains(diff, fmt.Sprintf(line, p.dir)) {
+			t.Errorf("the diff lacks %q:\n%s", line, diff)
+		}
+	}
 	backup, err := plan.Backup()
 	must(t, err)
 	must(t, plan.Apply())

@@ -273,6 +273,7 @@ var rules = []rule{
 	{typed: "alert", why: "alerts are [alerts.NAME] tables", fix: editConfig},
 	{typed: "acl", why: "the system group haven has full access, and haven-read has read-only access"},
 	{typed: "host|pcsd", why: "Haven needs no pcsd; a node is authenticated when it joins", fix: "haven invite"},
+	{typed: "files diff", why: "a copy shows the diff first", fix: "haven files copy GROUP --from NODE --dry-run"},
 	{typed: "booth|site", why: "Haven has no geo clusters or tickets"},
 
 	// The status.

@@ -23,7 +23,12 @@ func Command(env *cli.Env) *cobra.Command {
 		Short: "Show how a group's files differ, and copy them from one node to the others",
 		Long: `Shows the diff, asks, and makes the group's files on its other nodes the same as on NODE. That removes
 files which NODE does not have. Each node is changed completely or not at all, and keeps its previous
-files in an archive. No service is reloaded.`,
+files in an archive. No service is reloaded.
+
+A group's files are the configuration of its well-known services, such as /etc/nginx, and what you
+list in haven.toml. An entry with "!" is specific to a node, and neither compared nor copied:
+
+  web = { line = "n1 10.0.0.100/24 nginx", files = ["/etc/ssl/shop.pem", "!*.local"] }`,
 		Example:           "  haven files copy web --from n1 --dry-run\n  haven files copy web --from n1",
 		Args:              cli.RangeArgs(1, 1, "which group?"),
 		ValidArgsFunction: env.CompleteGroup,
@@ -32,8 +37,8 @@ files in an archive. No service is reloaded.`,
 		}),
 	}
 	cmd.Flags().StringVar(&c.from, "from", "", "the `node` that has the right files")
-	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, "only show the diff")
-	return env.ParentCommand(&cobra.Command{Use: "files", Short: "Copy a group's files between nodes"}, c.confirm.AddTo(cmd))
+	cmd.Flags().BoolVarP(&c.dryRun, "dry-run", "n", false, "only show the diff")
+	return env.ParentCommand(&cobra.Command{Use: "files", Short: "Compare and copy a group's files between nodes"}, c.confirm.AddTo(cmd))
 }
 
 type copier struct {
@@ -44,6 +49,9 @@ type copier struct {
 }
 
 func (c *copier) run(ctx context.Context, status api.Status, word string) error {
+	if status.OnWitness() {
+		return cli.Usagef("a witness cannot issue commands: run this on a full node")
+	}
 	g, _, err := cli.FindGroup(status, word)
 	if err != nil {
 		return err
@@ -69,7 +77,7 @@ func (c *copier) run(ctx context.Context, status api.Status, word string) error 
 	if c.dryRun {
 		c.env.PrintText("%s\n", cli.DryRunText)
 	} else if len(request.Plans) > 0 {
-		if err := c.apply(ctx, request, copies); err != nil {
+		if err := c.apply(ctx, request, g.Owner, copies); err != nil {
 			return err
 		}
 	}
@@ -86,8 +94,8 @@ func (c *copier) run(ctx context.Context, status api.Status, word string) error 
 	return nil
 }
 
-// apply asks, has the plans carried out, and updates copies with the results.
-func (c *copier) apply(ctx context.Context, request control.FilesRequest, copies []control.FilesCopy) error {
+// apply asks, has the plans carried out, and updates copies with the results. owner runs the group.
+func (c *copier) apply(ctx context.Context, request control.FilesRequest, owner string, copies []control.FilesCopy) error {
 	nodes := phrase.And(slices.Sorted(maps.Keys(request.Plans)))
 	if err := c.env.Confirm(ctx, &c.confirm, "yes", "This makes these files on "+nodes+" the same as on "+c.from+"."); err != nil {
 		return err
@@ -97,10 +105,15 @@ func (c *copier) apply(ctx context.Context, request control.FilesRequest, copies
 		i := slices.IndexFunc(copies, func(planned control.FilesCopy) bool { return planned.Node == done.Node })
 		copies[i].Backup = done.Backup
 		copies[i].Error = done.Error
-		if done.Error == "" {
-			c.env.PrintText("copied to %s; its previous files are there in %s\n", done.Node, done.Backup)
-			c.env.PrintText("if the service runs on %s, reload it; a changed unit needs systemctl daemon-reload\n", done.Node)
+		if done.Error != "" {
+			continue
 		}
+		c.env.PrintText("copied to %s; to get the previous files back, run there: tar xpf %s -C /\n", done.Node, done.Backup)
+		next := "try them: haven rehearse " + request.Group
+		if done.Node == owner {
+			next = request.Group + " runs there: reload its services"
+		}
+		c.env.PrintText("%s (if a unit has changed, first run systemctl daemon-reload on %s)\n", next, done.Node)
 	}
 	return err
 }

@@ -178,6 +178,7 @@ func (d *daemon) makeServices() {
 		View:     d.view,
 		Call:     d.peers.Call,
 		Report:   d.problems.setter("files"),
+		Record:   d.reporter.journal.Append,
 	})
 	d.vetter = &vet.Vetter{
 		Node:    d.self.node,

@@ -102,6 +102,10 @@ func (s *Service) copyHere(ctx context.Context, r control.FilesRequest) (control
 	}
 	s.opts.Log.Info("copied a group's files to this node", "group", r.Group, "from", r.From, "by", r.By,
 		"files", len(plan.Differences), "previous", result.Backup)
+	s.opts.Record(api.Notice{
+		Timestamp: time.Now().UnixMilli(), Level: api.LevelInfo, Kind: api.NoticeConfiguration, Node: s.opts.Node, Group: r.Group, By: r.By,
+		Text: fmt.Sprintf("copied the files of %s from %s to %s; the previous ones are in %s", r.Group, r.From, s.opts.Node, result.Backup),
+	})
 	select {
 	case s.copied <- struct{}{}:
 	default:

@@ -30,6 +30,7 @@ type Options struct {
 	View     *view.View
 	Call     func(ctx context.Context, to, method, arg string) (rpc.Reply, error)
 	Report   func(...problem.Problem)
+	Record   func(api.Notice) // adds to this node's history
 }
 
 // Service is the part of a daemon that handles the groups' files. It is safe for concurrent use.
