@@ -30,8 +30,10 @@ func (h Verdict) Failover(g api.GroupStatus, now int64) (texts []string) {
 		if len(risks) > 0 {
 			text = g.Takeover + " would take over"
 		}
+		conjunction := ", but "
 		for _, r := range slices.CompactFunc(risks, func(a, b problem.Problem) bool { return a.Headline == b.Headline }) {
-			text += ", but " + r.Headline
+			text += conjunction + r.Headline
+			conjunction = ", and "
 		}
 		texts = append(texts, text)
 	}

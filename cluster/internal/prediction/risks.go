@@ -33,9 +33,11 @@ func (l *loss) withRisks(g *state.Group, x api.Transition) api.Transition {
 		failureRisks(g, x.To), l.checkRisks(g, x.To), l.standbyRisks(g, x.To),
 		l.diskRisks(x.To), l.fencingRisks(x.After), database.Risks(g, x.To, l.ReportOf),
 	)
+	conjunction := ", but "
 	for i := range x.Risks {
 		x.Risks[i].Level = problem.Warn
-		x.Text += ", but " + x.Risks[i].Headline
+		x.Text += conjunction + x.Risks[i].Headline
+		conjunction = ", and "
 	}
 	return x
 }

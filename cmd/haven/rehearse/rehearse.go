@@ -32,7 +32,8 @@ service that needs the network, cannot be rehearsed.
 
 With rehearse = true in haven.toml, the standbys do this by themselves.
 
-Exit codes: 1 a rehearsal has failed, 113 none has failed, but one has proven nothing.`,
+Exit codes: 1 a rehearsal has failed, or there is an obstacle outside the sandbox, such as a port
+that is taken; 113 none has failed, but one has proven nothing.`,
 		Example:           "  haven rehearse web",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: env.CompleteGroups(false),
@@ -117,7 +118,10 @@ func describe(env *cli.Env, r control.Rehearsal) (text string) {
 	case control.RehearsalFailed: // its problem says it all
 	case control.RehearsalPassed:
 		took := phrase.Duration(time.Duration(r.Took) * time.Millisecond)
-		text = fmt.Sprintf("%s: %s started in %s\n", r.Node, r.Group, took)
+		text = fmt.Sprintf("passed on %s: %s started in %s in the sandbox\n", r.Node, r.Group, took)
+		if len(r.Problems) > 0 {
+			text += "but a real start on " + r.Node + " may fail:\n"
+		}
 	case control.RehearsalPostponed:
 		text = fmt.Sprintf("%s: %s has no verdict: %s; try again later\n", r.Node, r.Group, r.Reason)
 	default:
