@@ -49,9 +49,6 @@ type copier struct {
 }
 
 func (c *copier) run(ctx context.Context, status api.Status, word string) error {
-	if status.OnWitness() {
-		return cli.Usagef("a witness cannot issue commands: run this on a full node")
-	}
 	g, _, err := cli.FindGroup(status, word)
 	if err != nil {
 		return err

@@ -35,9 +35,7 @@ func rebootCommand(env *cli.Env) *cobra.Command {
 		Short: "Reboot this node as soon as that causes no outage",
 		Long: `Waits until no other member is rebooting, the quorum holds without this one, and other nodes are
 ready for its groups. Then it moves the groups away, and reboots. After the boot the node is online
-again, or in standby if it was before. A failure, the timeout or Ctrl-C cancels the reboot.
-
-It asks only if a group has no other node, and so would be down during the reboot.`,
+again, or in standby if it was before. A failure, the timeout or Ctrl-C cancels the reboot.`,
 		Example:           "  haven node reboot\n  haven node reboot --cancel n2   # n2 does not come back",
 		Args:              cli.RangeArgs(0, 1, ""),
 		ValidArgsFunction: env.CompleteNode,

@@ -119,9 +119,6 @@ func describe(env *cli.Env, r control.Rehearsal) (text string) {
 	case control.RehearsalPassed:
 		took := phrase.Duration(time.Duration(r.Took) * time.Millisecond)
 		text = fmt.Sprintf("passed on %s: %s started in %s in the sandbox\n", r.Node, r.Group, took)
-		if len(r.Problems) > 0 {
-			text += "but a real start on " + r.Node + " may fail:\n"
-		}
 	case control.RehearsalPostponed:
 		text = fmt.Sprintf("%s: %s has no verdict: %s; try again later\n", r.Node, r.Group, r.Reason)
 	default:
