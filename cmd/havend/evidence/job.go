@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -170,7 +171,8 @@ func (k *Keeper) try(ctx context.Context, was entry) (trial, rehearsal.Footprint
 		return t, result.Footprint, err
 	}
 
-	f := failedTrial{group: was.group, own: t.Outcome, triedNetwork: result.TriedNetwork, hasPassed: was.HasPassed}
+	f := failedTrial{group: was.group, own: t.Outcome, triedNetwork: result.TriedNetwork}
+	f.hasPassed = slices.Contains(was.Passed, needsOf(was.group)[f.indexOf(t.Outcome.Failure.Resource)])
 	switch owner := k.ownerOf(was.group.Name); owner {
 	case k.options.Node:
 		t.Unjudged = true
@@ -279,7 +281,7 @@ func (k *Keeper) conclude(e *entry, t trial, footprint rehearsal.Footprint) cont
 
 	outcome := t.Outcome
 	k.locked(func() {
-		e.add(t)
+		e.add(t, was.group)
 		e.Footprint = footprint
 		if ranHolds { // a new footprint is no change of the files
 			e.Ran.Stamp = stamp

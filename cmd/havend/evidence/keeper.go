@@ -186,6 +186,10 @@ func (k *Keeper) configure(c *config.Cluster) {
 	sets := servicefiles.Of(c)
 	groups := map[string]*entry{}
 	lines := map[string]bool{}
+	passed := sync.OnceValue(func() map[string]bool {
+		k.save()
+		return store(o.Dir).passed(machine)
+	})
 	for i := range c.Groups {
 		g := &c.Groups[i]
 		if !slices.Contains(g.Nodes, o.Node) {
@@ -198,6 +202,8 @@ func (k *Keeper) configure(c *config.Cluster) {
 		old, e := k.snapshot(g.Name)
 		if e == nil || old.line != d.line {
 			e = &entry{record: store(o.Dir).load(machine, d.line), published: old.published}
+			e.Passed = slices.DeleteFunc(needsOf(g), func(need string) bool { return !passed()[need] })
+			e.unsaved = len(e.Passed) > 0
 		}
 		k.locked(func() { e.definition = d })
 		groups[g.Name] = e

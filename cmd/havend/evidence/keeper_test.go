@@ -94,14 +94,15 @@ func (n *node) sandbox(ctx context.Context, _ rehearsal.Plan) (rehearsal.Result,
 // pair is two keepers in a bubble of fake time. n1 owns web.
 type pair struct {
 	*testing.T
-	n1, n2 *node
+	n1, n2   *node
+	registry *agents.Registry
 }
 
 func withPair(t *testing.T, prepare func(n1, n2 *machine), play func(p *pair)) {
 	t.Helper()
 	registry := standard.New(standard.Options{})
 	synctest.Test(t, func(t *testing.T) {
-		p := &pair{T: t, n1: &node{name: "n1"}, n2: &node{name: "n2"}}
+		p := &pair{T: t, registry: registry, n1: &node{name: "n1"}, n2: &node{name: "n2"}}
 		for _, n := range p.nodes() {
 			n.dir = t.TempDir()
 			n.view = view.New(n.name)
@@ -127,6 +128,11 @@ func (p *pair) configure(text string) {
 	loaded, err := haventoml.Parse("haven.toml", []byte(text))
 	if err != nil {
 		p.Fatal(err)
+	}
+	for _, g := range loaded.Cluster.Groups {
+		for i := range g.Resources {
+			p.registry.SetTraits(&g.Resources[i])
+		}
 	}
 	for _, n := range p.nodes() {
 		n.view.SetActive(loaded.Cluster, text)
@@ -284,6 +290,41 @@ func TestEditThatBreaksBothNodes(t *testing.T) {
 		p.moveTo(p.n1)
 		p.after(time.Minute, api.EvidenceRan, 3)
 	})
+}
+
+func TestPassOutlastsChangesAroundTheService(t *testing.T) {
+	for name, test := range map[string]struct {
+		group, old, new string
+		whileDown       bool
+		want            api.EvidenceKind
+	}{
+		"a virtual IP":          {"web", "n1 app", "n1 10.0.0.9/24 app", false, api.EvidenceFailed},
+		"while havend was down": {"web", "n1 app", "n1 10.0.0.9/24 app", true, api.EvidenceFailed},
+		"a limit":               {"web", "params =", "failure_limit = 7\nparams =", false, api.EvidenceFailed},
+		"a new name":            {"shop", "web =", "shop =", false, api.EvidenceFailed},
+		"another command":       {"web", "infinity", "1000", false, ""},
+		"its data has moved":    {"web", "n1 app", "n1 Filesystem::/dev/sdb::/srv::ext4 app", false, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withPair(t, nil, func(p *pair) {
+				p.after(time.Minute, api.EvidenceRehearsed, 1)
+				for _, n := range p.nodes() {
+					n.set(func(m *machine) { m.broken = true; m.files = "edited" })
+				}
+				if test.whileDown {
+					p.n2.stop()
+				}
+				p.configure(strings.Replace(pairFile, test.old, test.new, 1))
+				p.show(func(g *api.GroupStatus) { g.Name = test.group })
+				if test.whileDown {
+					p.restart(p.n2, "second boot")
+				}
+				p.after(20*time.Second, test.want, -1)
+				p.restart(p.n2, "third boot")
+				p.after(time.Minute, test.want, -1)
+			})
+		})
+	}
 }
 
 func TestNoVerdictWithoutTheOwner(t *testing.T) {

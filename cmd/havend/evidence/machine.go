@@ -51,6 +51,18 @@ func (dir store) load(machine, line string) record {
 	return r
 }
 
+// passed returns what is in record.Passed of any definition.
+func (dir store) passed(machine string) map[string]bool {
+	all := map[string]bool{}
+	files, _ := os.ReadDir(string(dir)) // it may not exist yet
+	for _, f := range files {
+		for _, need := range dir.load(machine, f.Name()).Passed {
+			all[need] = true
+		}
+	}
+	return all
+}
+
 // save writes a record. If it cannot, it removes the previous one, which may no longer be true.
 func (dir store) save(r record) error {
 	name := filepath.Join(string(dir), r.Line)

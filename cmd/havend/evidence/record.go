@@ -38,8 +38,23 @@ type record struct {
 	Ran       mark                `json:"ran"`       // Stamp is that of the last real start, At the end of that run
 	Trial     trial               `json:"trial"`     // the newest rehearsal
 	Footprint rehearsal.Footprint `json:"footprint"` // of the newest rehearsal that had a sandbox
-	// HasPassed means that the sandbox is known to have what the group needs.
-	HasPassed bool `json:"has_passed"`
+	// Passed has the needsOf those resources for which the sandbox is known to have everything. Unlike the rest, it
+	// outlasts the definition.
+	Passed []string `json:"passed"`
+}
+
+// needsOf returns a digest for each resource of a group, of what decides whether it can work in a sandbox: itself, and
+// the services and mounts before it. Names, timeouts and other virtual IPs do not.
+func needsOf(g *config.Group) (needs []string) {
+	earlier := ""
+	for _, r := range g.Resources {
+		need := digest(earlier, r.Agent, r.Args, r.Params, r.Check)
+		needs = append(needs, need)
+		if r.Provides != config.ProvidesNothing && !r.Address {
+			earlier = need
+		}
+	}
+	return needs
 }
 
 // mark is a time, and the stamp of the node's files that it holds for.
@@ -65,13 +80,15 @@ func (t trial) isWellFormed() bool {
 	return t.Repeats >= 0 && (t.Outcome.Verdict != control.RehearsalFailed || t.Outcome.Failure != nil)
 }
 
-// add makes t the newest rehearsal.
-func (r *record) add(t trial) {
+// add makes t the newest rehearsal of g.
+func (r *record) add(t trial, g *config.Group) {
 	if t.Outcome.Verdict == r.Trial.Outcome.Verdict && t.Stamp == r.Trial.Stamp {
 		t.Repeats = r.Trial.Repeats + 1
 	}
 	r.Trial = t
-	r.HasPassed = r.HasPassed || t.Outcome.Verdict == control.RehearsalPassed
+	if t.Outcome.Verdict == control.RehearsalPassed {
+		r.Passed = needsOf(g)
+	}
 }
 
 // started records a real start. That refutes a failed rehearsal, and with it the trust in the sandbox.
@@ -79,7 +96,7 @@ func (r *record) started(m mark) {
 	r.Ran = m
 	if r.Trial.Outcome.Verdict == control.RehearsalFailed {
 		r.Trial = trial{}
-		r.HasPassed = false
+		r.Passed = nil
 	}
 }
 

@@ -70,18 +70,18 @@ func TestStartsAllServices(t *testing.T) {
 
 func TestStoreTrustsOnlyItsOwnRecords(t *testing.T) {
 	dir := store(t.TempDir())
-	if err := dir.save(record{Machine: "n1", Line: "a", HasPassed: true}); err != nil {
+	if err := dir.save(record{Machine: "n1", Line: "a", Passed: []string{"app"}}); err != nil {
 		t.Fatal(err)
 	}
-	if !dir.load("n1", "a").HasPassed || dir.load("clone", "a").HasPassed {
+	if len(dir.load("n1", "a").Passed) == 0 || len(dir.load("clone", "a").Passed) > 0 {
 		t.Error("a record must hold for its machine, and for no other")
 	}
-	const start = `{"machine":"n1","line":"a","has_passed":true`
+	const start = `{"machine":"n1","line":"a","passed":["app"]`
 	for _, text := range []string{"", start, start + `,"trial":{"outcome":{"verdict":"failed"}}}`, start + `,"trial":{"repeats":-1}}`} {
 		if err := os.WriteFile(filepath.Join(string(dir), "a"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if r := dir.load("n1", "a"); r.HasPassed || r.Line != "a" {
+		if r := dir.load("n1", "a"); len(r.Passed) > 0 || r.Line != "a" {
 			t.Errorf("%q is loaded as %+v", text, r)
 		}
 	}
