@@ -94,6 +94,13 @@ func (s Set) roots() []string {
 	})
 }
 
+// Absent returns the listed paths that are compared, and in neither manifest. A default may well be absent.
+func (s Set) Absent(here, there Manifest) []string {
+	return slices.DeleteFunc(slices.Clone(s.Listed), func(name string) bool {
+		return s.isOnStorage(name) || here[name].Kind != Missing || there[name].Kind != Missing
+	})
+}
+
 // excludes reports whether a path is left out of its directory.
 func (s Set) excludes(name string) bool {
 	return matches(s.Local, name) || matches(leftovers, name) || s.isOnStorage(name) || !utf8.ValidString(name)

@@ -142,3 +142,19 @@ func TestOnlyTheGroupsFilesGoToItsNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestListedPathThatNoNodeHas(t *testing.T) {
+	x := newStandby(t)
+	x.hidden = ""
+	typo := x.file + "x"
+	for _, test := range []struct {
+		files    []string
+		problems int
+	}{{[]string{x.file, typo}, 1}, {[]string{typo}, 1}, {[]string{x.file, "!" + typo}, 0}} {
+		x.opts.View.SetActive(config.Cluster{Groups: []config.Group{{Name: "web", Nodes: []string{"n1", "n2"}, Files: test.files}}}, "")
+		x.compareAll(t.Context(), x.compareAll(t.Context(), nil))
+		if len(x.reported) != test.problems || test.problems > 0 && !strings.Contains(x.reported[0].Cause, typo) {
+			t.Errorf("%v: reported %v", test.files, x.reported)
+		}
+	}
+}

@@ -31,7 +31,7 @@ var (
 		EndangersFailover: true,
 	})
 	notCompared = problem.Declare("files-not-compared", problem.Kind{
-		Meaning: "A group has too many files to compare them.",
+		Meaning: "A group has too many files to compare them, or lists a path that neither a standby nor the owner has.",
 	})
 )
 
@@ -151,6 +151,13 @@ func (s *Service) compare(ctx context.Context, group string, c *comparison, a an
 		return p
 	}
 	differences := servicefiles.Compare(here, c.there)
+	if absent := c.set.Absent(here, c.there); len(absent) > 0 && len(differences) == 0 {
+		p.Code = notCompared
+		p.Headline = fmt.Sprintf("%s lists files that neither %s nor %s has", group, c.reference, s.opts.Node)
+		p.Cause = process.Printable(strings.Join(absent, ", "))
+		p.Fix = "correct the group's files in haven.toml, or create them"
+		return p
+	}
 	if len(differences) == 0 {
 		return problem.Problem{}
 	}
