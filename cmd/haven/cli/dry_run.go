@@ -25,13 +25,26 @@ func Predict(ctx context.Context, client *control.Client, orders ...api.Order) (
 }
 
 // printDryRun prints what the orders would do.
-func (env *Env) printDryRun(ctx context.Context, client *control.Client, orders []api.Order) error {
+func (env *Env) printDryRun(ctx context.Context, client *control.Client, before api.Status, orders []api.Order) error {
 	changes, err := Predict(ctx, client, orders...)
 	if err != nil {
 		return err
 	}
+	for _, x := range changes {
+		env.warnOfRisks(before, x.Group, x.To)
+	}
 	env.PrintPrediction(changes)
 	return nil
+}
+
+// warnOfRisks shows what a node has found that may keep a group from working there, such as a failed rehearsal.
+func (env *Env) warnOfRisks(s api.Status, group, node string) {
+	n, _ := s.FindNode(node)
+	for _, p := range n.Problems {
+		if p.Group == group && p.Code.Kind().EndangersFailover {
+			env.PrintStep("warning: " + group + " may not work on " + node + ": " + p.Headline)
+		}
+	}
 }
 
 // PrintPrediction prints the result of a dry run.

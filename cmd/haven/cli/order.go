@@ -116,7 +116,7 @@ func (f *ForceFlags) AddTo(verb api.Verb, cmd *cobra.Command) *cobra.Command {
 func (env *Env) SendOrders(ctx context.Context, client *control.Client, w *WaitFlags, before api.Status,
 	orders ...api.Order) error {
 	if w.DryRun {
-		return env.printDryRun(ctx, client, orders)
+		return env.printDryRun(ctx, client, before, orders)
 	}
 	var waiter *control.Waiter
 	if w.Wait {
@@ -138,6 +138,11 @@ func (env *Env) SendOrders(ctx context.Context, client *control.Client, w *WaitF
 		later = predictLater(ctx, client, w, orders)
 	}
 	results, err := env.SubmitOrders(ctx, client, w, orders)
+	for i, r := range results {
+		if orders[i].Verb == api.OrderMove && r.Code == api.CodeOK && !r.Unchanged {
+			env.warnOfRisks(before, orders[i].Group, cmp.Or(r.Node, orders[i].Node))
+		}
+	}
 	if err == nil && w.Wait {
 		env.printOverrides(before, orders, results)
 		results, err = env.awaitOrders(ctx, waiter, w, orders, results)

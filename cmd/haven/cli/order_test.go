@@ -14,6 +14,7 @@ import (
 	"haven/cmd/haven/clitest"
 	"haven/cmd/haven/root"
 	"haven/control"
+	"haven/problem"
 )
 
 // Every verb sends the matching order and prints the cluster's answer.
@@ -373,6 +374,31 @@ func TestOverridesAreShown(t *testing.T) {
 		cancel()
 		if !strings.HasPrefix(steps.String(), want) {
 			t.Errorf("%s prints %q, want %q", typed, steps, want)
+		}
+	}
+}
+
+var testRisk = problem.Declare("test-risk", problem.Kind{Meaning: "A rehearsal has failed.", EndangersFailover: true})
+
+// A move warns of what its target has found out, and goes ahead.
+func TestMoveWarnsOfRisks(t *testing.T) {
+	for args, warns := range map[string]bool{
+		"web n2 --no-wait": true, "web --no-wait": true, "web n2 --dry-run": true, "db n2 --no-wait": false,
+	} {
+		s := clitest.Office()
+		s.Nodes[1].Problems = []problem.Problem{{
+			Code: testRisk, Subject: problem.Subject{Group: "web", Node: "n2"}, Level: problem.Warn, Headline: "nginx failed in a rehearsal on n2",
+		}}
+		x := clitest.NewFixture(t, s)
+		x.Daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) {
+			return api.OrderResult{Node: "n2"}, nil
+		}
+		x.Daemon.DryRunFunc = func([]api.Command) api.OrderResult {
+			return api.OrderResult{Changes: []api.Transition{{Group: "web", What: api.TransitionMove, From: "n1", To: "n2"}}}
+		}
+		text, code := x.Haven(t, strings.Fields("resource move "+args)...)
+		if code != 0 || strings.Contains(text, "warning: web may not work on n2: nginx failed in a rehearsal") != warns {
+			t.Errorf("%s: exit code %d, text %q", args, code, text)
 		}
 	}
 }
