@@ -138,6 +138,12 @@ var storageMutants = []mutant{
 		new: "_ = l",
 	},
 	{
+		rule:   "storage: ... also a sole voter, if its peer was only silent",
+		script: "story-old-copy-sole-voter", breaks: lostWrite, file: "internal/state/join.go",
+		old: "presumePeerContinued(s, index, r.Node)",
+		new: "_ = index",
+	},
+	{
 		rule:   "storage: ... and a node that has an empty store even more",
 		script: "story-old-copy-empty-store", breaks: lostWrite, file: "internal/state/fork.go",
 		old: "if s.IsVoter(ns.RaftID) {\n\t\ts.PresumeNewest",

@@ -74,6 +74,9 @@ func (r *LeaveRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
 func (s *State) applyJoin(index uint64, r *JoinRecord) (ended string) {
 	ns := s.ensureNode(r.Node)
 	joined := !ns.Joined || ns.Boot != r.Boot
+	if r.BootedAlone {
+		presumePeerContinued(s, index, r.Node)
+	}
 	if ns.Boot != r.Boot {
 		s.applyReboot(r.Node, r.Boot, ns)
 		s.releaseOutdated(index, r.Node)

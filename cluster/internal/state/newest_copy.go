@@ -217,6 +217,27 @@ func (s *State) PresumeNewest(index uint64, peer string) {
 	}
 }
 
+// presumePeerContinued is called when the sole voter of a pair has booted alone. A peer that was only silent may have
+// continued too, and has then written alone while this node was off. An existing record stays, so that a survivor
+// that has written alone can reboot.
+func presumePeerContinued(s *State, index uint64, node string) {
+	voters := s.Config.Voters()
+	if len(voters) != 2 || !slices.Contains(voters, node) {
+		return
+	}
+	peer := voters[1-slices.Index(voters, node)]
+	if !s.Node(peer).Joined {
+		return // it has shut down or was fenced, so it knows that it was off
+	}
+	for _, g := range s.Groups {
+		for _, r := range g.Spec.Resources {
+			if ReportsCopies(r) && slices.Contains(g.Spec.Nodes, peer) && g.NewestOf(r.Name) == nil {
+				g.presumeNewest(index, r.Name, peer)
+			}
+		}
+	}
+}
+
 // presumeNewest records that a node may have written a resource without this log's knowledge.
 func (g *Group) presumeNewest(index uint64, resource, node string) {
 	known := g.NewestOf(resource)
