@@ -144,6 +144,18 @@ var lineageMutants = []mutant{
 		new: "wasOff",
 	},
 	{
+		rule:   "a node that has caught up since its boot misses none, even before it has joined",
+		script: "story-database-record-caught-up", file: "internal/consensus/two_node.go",
+		old: "rebooted && !m.election.caughtUp",
+		new: "rebooted",
+	},
+	{
+		rule:   "... nor does one that its peer has elected",
+		script: "story-database-record-elected", file: "internal/consensus/leadership.go",
+		old: "m.election.caughtUp = true",
+		new: "_ = m",
+	},
+	{
 		rule:   "a node that has forgotten something does not go on alone (27)",
 		script: "attack-27-of-two", file: "internal/consensus/two_node.go",
 		old: "m.Log.State.IsVoter(m.Log.ID) && !m.election.missesDecisions() ||",

@@ -25,7 +25,7 @@ type election struct {
 
 	candidacy candidacy
 
-	caughtUp   bool // this daemon has caught up with the coordinator at least once
+	caughtUp   bool // this daemon has caught up with the coordinator at least once, or was elected by others
 	fresh      bool // the lineage began under this daemon, so there are no earlier promises
 	forked     bool // this daemon has continued alone itself
 	sharedVote bool // this daemon has been one of several voters

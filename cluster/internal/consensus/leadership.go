@@ -31,6 +31,9 @@ func (m *Member) TryActivate() bool {
 		return false
 	}
 	m.Lead.Active = true
+	if !m.Log.SoleVoter() {
+		m.election.caughtUp = true // another voter has accepted this log
+	}
 	return true
 }
 

@@ -174,7 +174,9 @@ func (m *Member) fork(peer string, since clock.Instant, reason string, off bool)
 		return false // only a commit after that change proves that the peer knows of it
 	}
 
-	wasOff := s.Node(m.Self).Boot != m.Options.Boot || s.Node(peer).Unconfirmed
+	// A node that has caught up since its boot has missed nothing, even if its probes still delay its join.
+	rebooted := s.Node(m.Self).Boot != m.Options.Boot
+	wasOff := rebooted && !m.election.caughtUp || s.Node(peer).Unconfirmed
 	if wasOff || !m.upToDate() {
 		s.AssumeStale(m.Self, peer)
 		if _, met := m.RecentHello(peer); !met {
