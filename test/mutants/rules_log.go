@@ -308,6 +308,12 @@ var logMutants = []mutant{
 		new: "",
 	},
 	{
+		rule:   "... however many decisions it has not acknowledged",
+		script: "story-disk-full-many-decisions", file: "internal/consensus/leadership.go",
+		old: "id != 0 && applied < m.Log.Applied",
+		new: "id != 0 && false",
+	},
+	{
 		rule:   "... also a node that has nothing of the log yet",
 		script: "story-disk-full-joining", file: "internal/consensus/disk.go",
 		old: "l.ready == nil || !l.isFollower()",
@@ -419,8 +425,8 @@ var logMutants = []mutant{
 	{
 		rule:   "a coordinator that cannot write still sends missing entries",
 		script: "story-disk-full-voter-returns", file: "internal/consensus/raft_ready.go",
-		old: "id == l.ID || after.Index >= l.Last()",
-		new: "true",
+		old: "id != l.ID && stores(",
+		new: "false && stores(",
 	},
 	{
 		rule:   "a recording from another lineage delays no failover (26)",

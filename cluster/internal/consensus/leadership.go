@@ -42,13 +42,17 @@ func (m *Member) TryActivate() bool {
 func (m *Member) SetDeaf(deaf bool) { m.Lead.Deaf = deaf }
 
 // NoteFollowerDisk tells this leader the state of a follower's disk, and the newest entry that the follower has
-// applied in memory.
+// applied in memory. A follower whose disk has failed gets the decisions that it is missing: it acknowledges
+// nothing, so raft stops sending entries after maxInflight appends.
 func (m *Member) NoteFollowerDisk(node string, disk protocol.DiskState, applied uint64) {
 	if disk.Fault == "" {
 		delete(m.Lead.unstored, node)
 		return
 	}
 	m.Lead.unstored[node] = applied
+	if id := m.Log.State.Node(node).RaftID; id != 0 && applied < m.Log.Applied {
+		sendEntries(m, id, applied)
+	}
 }
 
 // StepDown ends this node's leadership. Lead must not be nil.

@@ -95,16 +95,24 @@ func (m *Member) finishReady(rd *raft.Ready) {
 // others acknowledge nothing, and would get the same entries with every heartbeat.
 func (m *Member) ResendEntries(stores func(node string) bool) {
 	l := m.Log
-	first, _ := l.mem.FirstIndex() // never fails
 	for _, id := range l.State.Voters {
-		after := l.position(max(l.Match(id), first-1))
-		if id == l.ID || after.Index >= l.Last() || !stores(l.State.NodeByID(id)) {
-			continue
+		if id != l.ID && stores(l.State.NodeByID(id)) {
+			sendEntries(m, id, l.Match(id))
 		}
-		if entries, err := l.mem.Entries(after.Index+1, l.Last()+1, maxAppend); err == nil {
-			m.sendRaft(&pb.Message{Type: pb.MsgApp.Enum(), From: new(l.ID), To: new(id), Term: new(l.Term()),
-				Index: new(after.Index), LogTerm: new(after.Term), Entries: entries, Commit: new(l.Applied)})
-		}
+	}
+}
+
+// sendEntries sends a follower the entries after index, if there are any. It bypasses raft's flow control.
+func sendEntries(m *Member, id, index uint64) {
+	l := m.Log
+	first, _ := l.mem.FirstIndex() // never fails
+	after := l.position(max(index, first-1))
+	if after.Index >= l.Last() {
+		return
+	}
+	if entries, err := l.mem.Entries(after.Index+1, l.Last()+1, maxAppend); err == nil {
+		m.sendRaft(&pb.Message{Type: pb.MsgApp.Enum(), From: new(l.ID), To: new(id), Term: new(l.Term()),
+			Index: new(after.Index), LogTerm: new(after.Term), Entries: entries, Commit: new(l.Applied)})
 	}
 }
 
