@@ -47,12 +47,19 @@ func (n *node) missesRecovery() bool {
 	return w.net.faulty() || !slices.ContainsFunc(w.nodes, isSurvivor)
 }
 
+// gaveUpBackup reports whether the node has given up an obsolete backup. That stays on its disk until the node
+// has rejoined, but the others see an empty store.
+func (n *node) gaveUpBackup() bool {
+	return n.disk.obsolete && n.responsive() && n.daemon.status().LogID == ""
+}
+
 // confirmEmptyMajority has an operator recover from the remaining stores, if they are no majority. One lost disk
 // is enough for that if another voter has never been able to store the log, which looks like a second loss.
 func (w *World) confirmEmptyMajority() {
 	voters := w.voters()
-	empty := slices.DeleteFunc(slices.Clone(voters), func(n *node) bool { return n.lineage() != "" })
-	if 2*len(empty) < len(voters) || !slices.ContainsFunc(empty, func(n *node) bool { return n.disk.lostAt > 0 }) {
+	empty := slices.DeleteFunc(slices.Clone(voters), func(n *node) bool { return n.lineage() != "" && !n.gaveUpBackup() })
+	storeLost := func(n *node) bool { return n.disk.lostAt > 0 || n.disk.obsolete }
+	if 2*len(empty) < len(voters) || !slices.ContainsFunc(empty, storeLost) {
 		return
 	}
 	for _, at := range w.nodes {
