@@ -53,6 +53,10 @@ func (ln *Node) addGroup(def config.Group) *localGroup {
 
 // syncGroup updates one group from the log. g is nil if the log no longer has it.
 func (ln *Node) syncGroup(lg *localGroup, g *state.Group) {
+	if g == nil || g.Removed || g.Owner != ln.Self {
+		// The start that it waits for will not come, and must not hold the group past its release.
+		lg.awaitsPermit = false
+	}
 	recordHolding(ln, lg)
 	if g == nil {
 		lg.release()
