@@ -25,13 +25,21 @@ func (c *command) stray() error {
 	r.set(stateRunning)
 
 	limit := r.def.MonitorInterval + 2*time.Second
-	for end := w.now + limit; r.present() && w.now < end && w.violation == nil; {
+	for end := w.now + limit; r.onStandby() && w.now < end && w.violation == nil; {
 		w.Run(time.Second)
 	}
-	if r.present() {
+	if r.onStandby() {
 		w.violate("I35", "%s still runs on the standby %s after %s", r.key, r.n.name, limit)
 	}
 	return nil
+}
+
+// onStandby reports whether the resource runs on a node that does not own its group. Even a cluster at rest may move a
+// group, when a failback is due. The new owner then keeps the instance that it finds.
+func (r *resource) onStandby() bool {
+	owns := func(g api.GroupStatus) bool { return g.Name == r.group && g.Owner == r.n.nodeName() }
+	s := r.n.w.quorateStatus()
+	return r.present() && (s == nil || !slices.ContainsFunc(s.Groups, owns))
 }
 
 // strayCandidate returns a resource that a standby can detect, or nil. Groups that are apart from others are left out,
