@@ -49,6 +49,8 @@ type resource struct {
 	foreign bool // another manager has started it, and it has not been adopted
 	unarmed bool // its address still has the lifetime that the other manager gave it
 
+	givenUp bool // a cleanup has left its stop to the operator, and no operation of it was ordered since
+
 	ran bool // it ran here, and no daemon has seen it stopped since
 
 	// distrust is the reason why a probe distrusts a "stopped" status, as package
@@ -178,6 +180,9 @@ type operation struct {
 func (n *node) operate(op protocol.Operation) {
 	o := &operation{op: op, n: n, boot: n.boots, generation: n.daemon.generation}
 	n.w.rules.checkOperation(o)
+	if r := n.byKey[op.Group+"/"+op.Resource.Name]; r != nil {
+		r.givenUp = false
+	}
 	n.daemon.ops = append(n.daemon.ops, o)
 	n.w.push(n.w.between(200*time.Microsecond, 2*time.Millisecond), event{kind: evBegin, node: n, op: o})
 }

@@ -630,6 +630,9 @@ func (n *node) recordNotice(note api.Notice) {
 	if field := missingNoticeField(note); field != "" {
 		n.w.violate("contract", "%s: a notice of kind %s has no %s", n.name, note.Kind, field)
 	}
+	if note.Kind == api.NoticeStopFailed && note.Level == api.LevelWarn {
+		n.w.rules.onGivenUp(n, note)
+	}
 	if note.Kind == api.NoticeRequires {
 		n.w.rules.onRequiresRaised(n, note)
 	}

@@ -864,7 +864,7 @@ func (r *rules) checkExit(n *node, reason string) {
 	for _, p := range n.resources {
 		held := slices.ContainsFunc(n.resources, func(q *resource) bool { return q.group == p.group && q.stopUnable })
 		g := r.group(p.group)
-		if !p.present() || p.foreign || n.unawareOfAdoption(g) {
+		if !p.present() || p.foreign || p.givenUp || n.unawareOfAdoption(g) {
 			continue
 		}
 		stopFailed := g.failedStops[n] != nil || held || p.stuck != nil

@@ -20,6 +20,20 @@ func (r *rules) recordFailedStop(g *groupState, n *node) {
 	r.checkSingleOwner(g.name)
 }
 
+// onGivenUp handles the warning that a resource is left to the operator. It then no longer counts as a part of its
+// group. That takes a cleanup, and a resource that holds no data and is no longer configured.
+func (r *rules) onGivenUp(n *node, note api.Notice) {
+	g := r.group(note.Group)
+	p := n.byKey[note.Group+"/"+note.Resource]
+	def, _ := n.activeConfig().Group(g.name)
+	holdsData := p.def.Exclusive || p.def.Replication != ""
+	if g.cleanedAt == 0 || holdsData || gives(&def, n, p.def) {
+		return
+	}
+	p.givenUp = true
+	r.checkSingleOwner(g.name)
+}
+
 // longestStopRetryPause is how long a node may wait before it retries a failed stop.
 const longestStopRetryPause = 30 * time.Second
 

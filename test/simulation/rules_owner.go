@@ -23,7 +23,7 @@ func (g *groupState) countsAsRunningOn(n *node) bool {
 		return false // it was falsely reported as off
 	}
 	for _, r := range n.resources {
-		if r.group != g.name || !r.present() || r.foreign {
+		if r.group != g.name || !r.present() || r.foreign || r.givenUp {
 			continue
 		}
 		if strict && r.def.WithAddress && !n.hasAddressOf(g) {
@@ -67,9 +67,9 @@ func (n *node) hasAddressOf(g *groupState) bool {
 	})
 }
 
-// hasPartOf reports whether any resource of the group is present on the node.
+// hasPartOf reports whether any resource of the group is present on the node, and has not been given up.
 func (n *node) hasPartOf(group string) bool {
-	return slices.ContainsFunc(n.resources, func(p *resource) bool { return p.group == group && p.present() })
+	return slices.ContainsFunc(n.resources, func(p *resource) bool { return p.group == group && p.present() && !p.givenUp })
 }
 
 // checkSingleOwner checks I1 after any change to the group's resources.
