@@ -8,6 +8,8 @@ type Holding struct {
 	// Definition has the resources that may run, even if no configuration has them any more. It is nil once all
 	// have stopped. It may contain secrets.
 	Definition *config.Group `json:"definition,omitempty"`
+	// NeverRan means that it was only found here: no daemon of this boot has run it as its owner.
+	NeverRan bool `json:"never_ran,omitempty"`
 }
 
 // KeepHolding asks the driver to keep a Holding for the next daemon of this boot; see Options.Holdings.

@@ -329,6 +329,13 @@ var fencingMutants = []mutant{
 		new: "false",
 	},
 	{
+		rule:   "the next daemon knows that a group has never run on its node",
+		breaks: "I12",
+		script: "story-not-fenced-after-a-restart", file: "internal/local/holdings.go",
+		old: "lg.ranBefore && !held[name].NeverRan",
+		new: "ln.inheritedLease()",
+	},
+	{
 		rule:   "a boot clears only the blocks of earlier boots",
 		script: "story-blocked-while-joining", file: "internal/state/fencing.go",
 		old: "b.Boot != boot",

@@ -25,11 +25,12 @@ type localGroup struct {
 
 	// held means that a part of it may run here under def: this node has started it, is about to, or has found it running.
 	held       bool
-	recorded   *config.Group // as in the last KeepHolding
-	released   bool          // it is not held, and no longer configured for this node
-	superseded bool          // it is not held, and gets new resources as soon as its operations have ended
+	recorded   protocol.Holding // as in the last KeepHolding
+	released   bool             // it is not held, and no longer configured for this node
+	superseded bool             // it is not held, and gets new resources as soon as its operations have ended
 
 	ranAsOwner bool // this daemon has run it as its owner
+	ranBefore  bool // a previous daemon of this boot may have
 	operated   bool // this daemon has started or stopped one of its resources
 
 	wasAdoptable    bool // the last result of adoptable

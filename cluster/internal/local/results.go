@@ -222,7 +222,7 @@ func (ln *Node) queueFailure(lg *localGroup, lr *localResource, f api.FailureRep
 	ln.failSeq++
 	f.Number = ln.failSeq
 	f.Resource = lr.def.Name
-	f.NeverRan = !lg.ranAsOwner && !ln.inheritedLease()
+	f.NeverRan = lg.neverRan()
 	if f.Reason == "" {
 		f.Reason = "no reason given"
 	}

@@ -42,7 +42,7 @@ func (ln *Node) syncGroups() {
 func (ln *Node) addGroup(def config.Group) *localGroup {
 	// What runs after a boot was started without a lease, so it does not wait for the join to be stopped.
 	afterBoot := !ln.inheritedLease() && !ln.hasJoined() && !ln.consensus.Rejoining()
-	lg := &localGroup{name: def.Name, leaseExpired: ln.leaseExpired || afterBoot}
+	lg := &localGroup{name: def.Name, ranBefore: ln.inheritedLease(), leaseExpired: ln.leaseExpired || afterBoot}
 	lg.replaceResources(def)
 	ln.groups[def.Name] = lg
 	ln.sortedCache = nil
