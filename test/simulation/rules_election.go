@@ -155,13 +155,24 @@ func (r *rules) checkVote(n *node, m *protocol.Message) {
 }
 
 // majorityHeartbeat returns the send time of the newest heartbeat of this node that a majority has answered, or zero.
+// A step that changes the voters may use the former ones before it applies the change.
 func (n *node) majorityHeartbeat() clock.Instant {
 	d := n.daemon
 	if d.voters == nil {
 		d.voters = d.core.Voters()
 	}
+	heard := n.answeredByMajorityOf(d.voters)
+	if d.term != nil && !slices.Equal(d.term.voters, d.voters) {
+		return later(heard, n.answeredByMajorityOf(d.term.voters))
+	}
+	return heard
+}
+
+// answeredByMajorityOf is majorityHeartbeat for one set of voters.
+func (n *node) answeredByMajorityOf(voters []string) clock.Instant {
+	d := n.daemon
 	times := make([]clock.Instant, 0, 8)
-	for _, voter := range d.voters {
+	for _, voter := range voters {
 		switch {
 		case voter == n.nodeName():
 			times = append(times, n.clocks())
