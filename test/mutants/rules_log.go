@@ -326,6 +326,12 @@ var logMutants = []mutant{
 		new: "\tif false && c.consensus.IsMajority(canTakeOver) {\n\t\tc.Note",
 	},
 	{
+		rule:   "a coordinator that cannot write sends a snapshot to a voter that is far behind",
+		script: "story-disk-full-voter-far-behind", file: "internal/consensus/raft_ready.go",
+		old: "if l.Match(id) < first-1 {",
+		new: "if false && l.Match(id) < first-1 {",
+	},
+	{
 		rule:   "a coordinator that cannot write stays where nobody else could",
 		script: "story-disk-full-coordinator", file: "internal/coordinator/log_health.go",
 		old: "node != c.Self && stays && c.canWrite(node) && c.log.Match(c.log.State.Node(node).RaftID) >= c.testIndex",
@@ -425,8 +431,8 @@ var logMutants = []mutant{
 	{
 		rule:   "a coordinator that cannot write still sends missing entries",
 		script: "story-disk-full-voter-returns", file: "internal/consensus/raft_ready.go",
-		old: "id != l.ID && stores(",
-		new: "false && stores(",
+		old: "id == l.ID || !stores(",
+		new: "true || !stores(",
 	},
 	{
 		rule:   "a recording from another lineage delays no failover (26)",

@@ -90,15 +90,22 @@ func (m *Member) finishReady(rd *raft.Ready) {
 	m.compactLog()
 }
 
-// ResendEntries sends the voters the entries that they are missing. raft does that itself, but not
+// ResendEntries sends the voters the entries that they are missing, or a snapshot. raft does that itself, but not
 // while the leader's own write is pending. Only voters that can store them get them: the
 // others acknowledge nothing, and would get the same entries with every heartbeat.
 func (m *Member) ResendEntries(stores func(node string) bool) {
 	l := m.Log
+	first, _ := l.mem.FirstIndex() // never fails
 	for _, id := range l.State.Voters {
-		if id != l.ID && stores(l.State.NodeByID(id)) {
-			sendEntries(m, id, l.Match(id))
+		if id == l.ID || !stores(l.State.NodeByID(id)) {
+			continue
 		}
+		if l.Match(id) < first-1 { // what it is missing may have been compacted
+			snap := MakeSnapshot(l.Applied, l.appliedPosition().Term, l.State)
+			m.sendRaft(&pb.Message{Type: pb.MsgSnap.Enum(), From: new(l.ID), To: new(id), Term: new(l.Term()), Snapshot: snap})
+			continue
+		}
+		sendEntries(m, id, l.Match(id))
 	}
 }
 
