@@ -74,4 +74,10 @@ var pastMutants = []mutant{
 		old: " && !holdsData(lr.def)",
 		new: "",
 	},
+	{
+		rule:   "past: an echo tells a node that it is behind",
+		script: "story-past-echo-before-heartbeat", file: "internal/local/heartbeat.go",
+		old: "\tf.LeaderApplied = max(f.LeaderApplied, m.Applied.Index)\n",
+		new: "",
+	},
 }

@@ -16,7 +16,7 @@ type Following struct {
 	Deaf          clock.Instant // the same for heartbeats marked Deaf
 	receivedAt    clock.Instant // when the newest heartbeat was received
 	View          uint64        // newest View received
-	LeaderApplied uint64        // newest entry that the coordinator had applied at its newest heartbeat
+	LeaderApplied uint64        // newest entry that the coordinator has applied, by its heartbeats and echoes
 	resigned      bool          // the coordinator has sent its Leave
 	Lag           api.Lag       // of the newest heartbeat
 
@@ -64,7 +64,7 @@ func (m *Member) handleHeartbeat(msg *protocol.Message, late bool) bool {
 		return false // sent before the Leave; a new promise would delay the election by deadtime
 	}
 
-	f.LeaderApplied = hb.Applied
+	f.LeaderApplied = max(f.LeaderApplied, hb.Applied) // an echo may have overtaken it
 	if hb.Stalled != f.Lag.Stalled || !slices.Equal(hb.Behind, f.Lag.Behind) {
 		f.Lag = hb.Lag
 		m.Invalidate()

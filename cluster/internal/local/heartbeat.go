@@ -103,6 +103,9 @@ func (ln *Node) HandleEcho(m *protocol.Message) {
 		return // meant for a previous daemon
 	}
 
+	// After a partition an echo can precede the first heartbeat. The new lease must not make an old state look present.
+	f.LeaderApplied = max(f.LeaderApplied, m.Applied.Index)
+
 	answers := ln.currentAnswers()
 	answers.ackedVersion = e.Version
 	answers.echoed = ln.Now
