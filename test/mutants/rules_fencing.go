@@ -95,6 +95,12 @@ var fencingMutants = []mutant{
 		new: "\tif second && false {\n",
 	},
 	{
+		rule:   "a node whose disk has failed during its turn waits for the next one (13)",
+		script: "attack-13-missed-turn", breaks: "I13", file: "internal/consensus/disk.go",
+		old: "\t\tm.disk.recoveredAt = m.Now\n",
+		new: "",
+	},
+	{
 		rule:   "the second of two nodes waits one delay, whatever it owns",
 		script: "story-fence-race-survivor", file: "internal/state/fencing.go",
 		old: "case later && s.TimingIsChanging():",

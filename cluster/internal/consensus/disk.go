@@ -19,6 +19,7 @@ type disk struct {
 	protocol.DiskState
 	reported     protocol.DiskState // as the driver reported it
 	waitingSince clock.Instant      // when the oldest pending write began to wait
+	recoveredAt  clock.Instant      // when the last fault ended
 	hangs        bool               // a write exceeded writeTimeout; cleared when none is pending
 
 	callbacks  map[uint64]func() // callbacks that wait for a Store that is not raft's
@@ -66,6 +67,7 @@ func (m *Member) DiskChanged(d protocol.DiskState) {
 			"cannot write the cluster state on this node: %s; its groups keep running, but it cannot vote until this is fixed",
 			d.Fault)
 	case d.Fault == "" && was.Fault != "":
+		m.disk.recoveredAt = m.Now
 		m.Note(api.LevelWarn, api.NoticeDisk, "", "", "the cluster state is writable again on this node")
 	}
 	m.skipFailedStore() // do not wait until the disk recovers

@@ -27,6 +27,7 @@ type raceProgress struct {
 	stored bool          // the intent is on disk
 	op     uint64        // Fence in progress
 	tries  int           // failed attempts
+	missed int           // turns that began while the disk had failed
 	reason string
 	output api.Output
 
@@ -167,7 +168,7 @@ func (fr *fenceRace) handleSilentPeer(peer string, since clock.Instant) {
 		m.fork(peer, since, fmt.Sprintf("%s is confirmed to be powered off: this node continues without it", peer), true)
 		return
 	}
-	fr.fenceAfterDelay(peer)
+	fr.fenceAfterDelay(peer, since.Add(m.Deadtime()))
 }
 
 // forkAfterFencing continues without a peer that this node has fenced. result is the fence agent's report.
@@ -176,15 +177,18 @@ func (fr *fenceRace) forkAfterFencing(peer string, since clock.Instant, result s
 	fr.member.fork(peer, since, reason, true)
 }
 
-// fenceAfterDelay waits for this node's delay, stores the intent, and then calls the devices.
-func (fr *fenceRace) fenceAfterDelay(peer string) {
+// fenceAfterDelay waits for this node's delay, stores the intent, and then calls the devices. silentAt is when the
+// peer's silence reached deadtime.
+func (fr *fenceRace) fenceAfterDelay(peer string, silentAt clock.Instant) {
 	m := fr.member
 	cfg := m.Config()
 	ns := m.Log.State.Node(peer)
 	delay := m.RaceDelay(m.Self, m.Options.Boot, peer)
 	if fr.since.IsZero() {
 		fr.since = m.Now
-		if delay > 0 {
+		if m.disk.recoveredAt.Boot > silentAt.Boot {
+			fr.since = silentAt // the peer has not waited for this node's disk
+		} else if delay > 0 {
 			m.Note(api.LevelWarn, api.NoticeFencing, "", "",
 				"no heartbeat from %s for %v: fencing it in %v, unless it responds or fences this node first",
 				peer, m.Deadtime(), delay.Round(time.Millisecond))
@@ -192,8 +196,11 @@ func (fr *fenceRace) fenceAfterDelay(peer string) {
 		m.Invalidate()
 	}
 
-	// Each retry comes four units later, which keeps the two nodes' turns apart.
-	if !m.SurelyElapsed(fr.since, delay+time.Duration(fr.tries)*4*m.Log.State.RaceUnit()) {
+	// A node that cannot write misses its turn. To make up for that at once could meet the peer's turn.
+	for m.disk.recoveredAt.Boot > fr.since.Add(fr.nextTurn(delay)).Boot {
+		fr.missed++
+	}
+	if !m.SurelyElapsed(fr.since, fr.nextTurn(delay)) {
 		return
 	}
 	if !fr.stored {
@@ -212,6 +219,12 @@ func (fr *fenceRace) fenceAfterDelay(peer string) {
 	m.Note(api.LevelWarn, api.NoticeFencing, "", "", "fencing %s: %s", peer, reason)
 	m.Emit(protocol.Fence{ID: fr.op, Target: peer, Devices: cfg.Devices(peer), Before: m.Now.Add(m.Deadtime()), Reason: reason})
 	m.Invalidate()
+}
+
+// nextTurn returns how long after the start of the race this node may fence. Its turns are four units apart, which
+// keeps them apart from the peer's.
+func (fr *fenceRace) nextTurn(delay time.Duration) time.Duration {
+	return delay + time.Duration(fr.tries+fr.missed)*4*fr.member.Log.State.RaceUnit()
 }
 
 // cancelIfInContact cancels the running Fence once the two nodes have quorum again. It is not enough to hear the
@@ -304,4 +317,5 @@ func (fr *fenceRace) end() {
 func (fr *fenceRace) discountPause() {
 	fr.since = clock.Instant{}
 	fr.tries = 0
+	fr.missed = 0
 }
