@@ -144,6 +144,12 @@ var storageMutants = []mutant{
 		new: "_ = index",
 	},
 	{
+		rule:   "storage: ... also if a move to it was forced before",
+		script: "story-old-copy-forced-before", breaks: lostWrite, file: "internal/state/newest_copy.go",
+		old: "g.AcceptOldData = false // an earlier forced move",
+		new: "// an earlier forced move",
+	},
+	{
 		rule:   "storage: ... and a node that has an empty store even more",
 		script: "story-old-copy-empty-store", breaks: lostWrite, file: "internal/state/fork.go",
 		old: "if s.IsVoter(ns.RaftID) {\n\t\ts.PresumeNewest",

@@ -15,6 +15,7 @@ import (
 // The documented reasons for which writes may be lost.
 const (
 	exemptForced      exemption = "forced move"
+	exemptOverruled   exemption = "unaware of a forced move"
 	exemptOverwritten exemption = "overwritten by an operator"
 	exemptSplitBrain  exemption = "split_brain accepted"
 	exemptRemoved     exemption = "removed from the configuration"
@@ -40,6 +41,7 @@ type copyAudit struct {
 	protected      bool          // the cluster must know by now that this copy is written alone
 	reportingSince time.Duration // since when nothing keeps its node from reporting that
 	overtaken      bool          // the peer was Primary while this node was a paused Primary
+	overruled      bool          // a forced move has given up its writes, and its node has not been in contact since
 }
 
 // checkAcknowledged checks that a node which acknowledges a write has all earlier ones on the disk that it reads.
@@ -55,6 +57,9 @@ func (c *volumeCopy) checkAcknowledged(disk *volumeCopy) {
 			w.tracef("%s serves %s without %d acknowledged writes: %s", c.n.name, v.name, missing, why)
 		}
 		v.exempt(why, &disk.data)
+		if why == exemptForced {
+			disk.peer.audit.overruled = true
+		}
 	}
 	w.countCheck("I27")
 	if v.audit.server == c.peer && w.now-c.audit.servedAt > volumeTick {
@@ -81,6 +86,8 @@ func (c *volumeCopy) whyMayLackWrites() exemption {
 	switch {
 	case c.forced():
 		return exemptForced
+	case c.audit.overruled:
+		return exemptOverruled
 	case c.v.audit.accepted != "":
 		return c.v.audit.accepted
 	case !c.peer.audit.protected:
@@ -128,6 +135,9 @@ func (v *volume) observe() {
 		}
 		if c.primary && c.n.suspended && c.peer.primary {
 			c.audit.overtaken = true
+		}
+		if c.n.powered && c.peer.n.powered && !c.isSplitFromPeer() {
+			c.audit.overruled = false
 		}
 		c.audit.protected = c.audit.protected || c.hadTimeToReport()
 	}

@@ -246,6 +246,7 @@ func (g *Group) presumeNewest(index uint64, resource, node string) {
 	n := g.NewestOf(resource)
 	n.Presumed = true
 	n.Disputed = disputed
+	g.AcceptOldData = false // an earlier forced move has not accepted this loss
 }
 
 // WhyOutdated returns why another node may have newer data of the group than this one, or "".
