@@ -66,10 +66,12 @@ func (c *command) change() error {
 		if hasDatabase(&next) && !owned[name] {
 			continue // only its election can tell whether a server may be promoted
 		}
-		// A failback, the end of a timed move and the result of a check may come at any time.
+		// A failback, the end of a timed move and the result of a check may come at any time. A group that a new
+		// check moves displaces those that are kept apart from it.
 		moves := func(g config.Group) bool { return movesAutomatically(g) || returns[g.Name] }
-		newNeed := slices.ContainsFunc(next.Needs, func(need config.Need) bool {
-			return !slices.Contains(old.Needs, need)
+		newNeed := slices.ContainsFunc(append(keptApartFrom(&w.file, name), next), func(g config.Group) bool {
+			was, _ := before.Group(g.Name)
+			return slices.ContainsFunc(g.Needs, func(need config.Need) bool { return !slices.Contains(was.Needs, need) })
 		})
 		mayMove := newNeed || slices.ContainsFunc(append(prerequisites(&w.file, name), old, next), moves)
 		if w.applies("I18", exemptIf(mayMove || predicted[name].What == api.TransitionWait, "it may move or wait")) {
@@ -78,6 +80,28 @@ func (c *command) change() error {
 		}
 	}
 	return nil
+}
+
+// keptApartFrom returns the groups that anti-affinities connect with a group, directly or through others.
+func keptApartFrom(c *config.Cluster, name string) (all []config.Group) {
+	neighbours := func(name string) (names []string) {
+		for _, g := range c.Groups {
+			for _, a := range g.Apart {
+				switch name {
+				case g.Name:
+					names = append(names, a.Group)
+				case a.Group:
+					names = append(names, g.Name)
+				}
+			}
+		}
+		return names
+	}
+	for _, other := range config.Reachable(neighbours, name) {
+		g, _ := c.Group(other)
+		all = append(all, g)
+	}
+	return all
 }
 
 // recordChange records a start or a stop for change, and checks that a stop has the definition of the start.
