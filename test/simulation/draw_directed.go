@@ -147,14 +147,16 @@ func (d *generator) returnWhileFenced(seed uint64) {
 	d.groupOnEach("apache proftpd", "fencing")
 	d.rounds(12, func(n string) {
 		d.then("device pdu lies")
-		d.then("order %s restart %s", n, groupOf(n))
-		d.wait(0, 3*d.keepalive)
+		d.then("order %s stop %s", n, groupOf(n))
+		d.rest()
+		d.then("order %s start %s", n, groupOf(n))
+		d.wait(d.keepalive/10, d.keepalive/2) // the last resource has yet to ask for its permission
 		d.then("cut %s", n)
 		d.wait(d.deadtime+d.keepalive/2, d.deadtime+d.keepalive)
 		for _, other := range d.others(n) {
 			d.then("slowdisk %s %s", other, d.deadtime)
 		}
-		d.wait(2*d.keepalive, 3*d.keepalive)
+		d.wait(3*d.keepalive, 4*d.keepalive) // the device answers within twice its latency
 		d.then("heal")
 		d.rest()
 		d.then("crash %s", n) // it counts as fenced until it has rebooted
