@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"haven/cluster/api"
@@ -18,7 +19,7 @@ type releasedResource struct {
 	n       *node
 	group   string
 	def     config.Resource
-	lineage string // in which the configuration has released it
+	lineage string // the log ID, a prefix of the lineage in which the configuration has released it
 }
 
 // gives reports whether the group's definition has the resource on that node.
@@ -33,7 +34,7 @@ func (c *command) handBack() error {
 	i := slices.IndexFunc(w.nodes, func(n *node) bool {
 		return n.acceptsOrders() && n.leaseValid() && n.daemon.status().Digest == w.file.Digest()
 	})
-	if i < 0 {
+	if i < 0 || slices.ContainsFunc(w.nodes, (*node).isApplying) {
 		return fmt.Errorf("the newest configuration is not in force")
 	}
 	status := w.nodes[i].daemon.status()
@@ -45,6 +46,17 @@ func (c *command) handBack() error {
 		}
 	}
 	return nil
+}
+
+// isApplying reports whether the node's daemon has yet to answer an apply, which may bring back an earlier file.
+func (n *node) isApplying() bool {
+	if n.daemon == nil {
+		return false
+	}
+	return slices.ContainsFunc(n.w.ops.orders, func(o *issuedOrder) bool {
+		toThisDaemon := o.node == n.name && o.at >= n.daemon.startedAt
+		return toThisDaemon && o.order.Verb == api.OrderConfig && !o.answered
+	})
 }
 
 // release hands back those resources of an earlier definition that the node is done with.
@@ -124,7 +136,7 @@ func (r *rules) whyMayTouch(x releasedResource) exemption {
 	exclusive := storage || def.Requires != config.RequiresNothing
 	waited := r.w.now-n.startedAt > r.w.timing.Initdead*9/10
 	switch {
-	case n.leaseValid() && n.lineage() != x.lineage:
+	case n.leaseValid() && !strings.HasPrefix(n.lineage(), x.lineage):
 		return "it is configured on this side of a partition"
 	case exclusive && waited && !n.leaseValid():
 		return "the node reaches no coordinator, and the group must not run twice"
