@@ -38,6 +38,8 @@ NODES ?= 2          # and a witness, or 3; "2 3": half of the faults for each
 DATA ?= 500         # MB in PostgreSQL and MariaDB
 LOAD ?= idle pgbench # of `make bench-databases`
 DEBIAN ?=           # 12 or 13: the release of `make lab-systemd`, `make chaos-databases` and `make test-fresh`
+MODULES ?=          # a directory of extra modules for the kernel lab, such as those of DRBD 9
+STORAGE ?= drbd     # of `make chaos-nfs`
 PARALLEL ?= 6       # end-to-end tests at a time: they mostly wait
 VERBOSE ?=          # 1: print the output of tests that pass too
 COMPLETE ?=         # 1: a test fails if this machine is missing a prerequisite
@@ -205,7 +207,7 @@ bench-pacemaker: build ## failovers and memory beside Pacemaker with Corosync, e
 .PHONY: bench-nfs
 bench-nfs: build ## an NFS client's stall beside Pacemaker, both on DRBD in the kernel lab, RUNS of each fault, as root (ONLY=Haven)
 	@go build $(GOFLAGS_BUILD) -o bin/nfs ./test/nfs
-	@bin/nfs -bench $(strip $(if $(filter file,$(origin RUNS)),3,$(RUNS))) -only '$(strip $(ONLY))'
+	@bin/nfs -bench $(strip $(if $(filter file,$(origin RUNS)),3,$(RUNS))) -only '$(strip $(ONLY))' $(addprefix -modules=,$(MODULES))
 
 .PHONY: chaos
 chaos: build ## random faults on real daemons for CHAOS, audited from outside; SEED=n STEPS=n replays a failed cluster
@@ -229,9 +231,10 @@ chaos-databases: build ## FAULTS faults on a real DATABASE while a client writes
 		-nodes '$(strip $(NODES))' -size $(strip $(DATA)) $(addprefix -debian=,$(DEBIAN)) -database
 
 .PHONY: chaos-nfs
-chaos-nfs: build ## FAULTS=20 faults on NFS over DRBD in the kernel lab, as root: is a write or a lock lost? (SEED=n, ONLY=kind)
+chaos-nfs: build ## FAULTS=20 faults on NFS in the kernel lab, as root: is a write or a lock lost? (SEED=n, ONLY=kind, STORAGE=drbd, MODULES=dir)
 	@go build $(GOFLAGS_BUILD) -o bin/nfs ./test/nfs
-	@bin/nfs -steps $(strip $(if $(filter file,$(origin FAULTS)),20,$(FAULTS))) -seed $(strip $(SEED)) -only '$(strip $(ONLY))'
+	@bin/nfs -steps $(strip $(if $(filter file,$(origin FAULTS)),20,$(FAULTS))) -seed $(strip $(SEED)) -only '$(strip $(ONLY))' \
+		-storage $(strip $(STORAGE)) $(addprefix -modules=,$(MODULES))
 
 .PHONY: soak
 soak: build ## moves and applies on real daemons for SOAK=1h: do memory, descriptors, goroutines and the store level off?
@@ -256,9 +259,9 @@ lab-agent: ## the tests of the systemd agent in a container with a real systemd,
 	@HAVEN_TEST_SYSTEMD=lab $(GOTEST) -- -count 1 -timeout 20m -run '^TestReal$$' ./agents/systemd
 
 .PHONY: lab
-lab: build ## scenarios on virtual machines with Debian's kernel, as root (SCENARIO=name chooses, KEEP=1 leaves it running)
+lab: build ## scenarios on virtual machines with Debian's kernel, as root (SCENARIO=name chooses, MODULES=dir, KEEP=1 leaves it running)
 	@go build $(GOFLAGS_BUILD) -o bin/play ./test/play
-	@bin/play -lab kernel $(if $(KEEP),-keep) $(SCENARIO)
+	@bin/play -lab kernel $(addprefix -modules=,$(MODULES)) $(if $(KEEP),-keep) $(SCENARIO)
 
 .PHONY: clean
 clean: ## remove bin/ and dist/

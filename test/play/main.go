@@ -1,7 +1,8 @@
 // Command play plays scenarios (package scenario) in a lab: real systemd in
 // containers, virtual machines, or network namespaces.
 //
-//	play [-lab systemd|kernel|namespaces] [-debian N] [-keep] [-failures N] [-havend FILE -haven FILE -unit FILE] [-next DIR] [SCENARIO…]
+//	play [-lab systemd|kernel|namespaces] [-debian N] [-modules DIR] [-keep] [-failures N]
+//	     [-havend FILE -haven FILE -unit FILE] [-next DIR] [SCENARIO…]
 //
 // A SCENARIO is a file, or the name of one in test/scenarios. The default is
 // all that the lab can play. They run one after the other, each in a fresh lab.
@@ -52,12 +53,14 @@ func play() int {
 	return 0
 }
 
+var modules = flag.String("modules", "", "a directory of extra modules for the kernel lab, such as those of DRBD 9")
+
 // openers maps the name of each lab to the function that opens it.
 var openers = map[string]scenario.Open{
 	"systemd": func(ctx context.Context, t scenario.Topology) (scenario.Lab, error) { return nspawn.Open(ctx, t) },
 	"kernel": func(ctx context.Context, t scenario.Topology) (scenario.Lab, error) {
 		logf := func(format string, args ...any) { fmt.Printf("          "+format+"\n", args...) }
-		return vm.Open(ctx, t, vm.Options{Log: logf})
+		return vm.Open(ctx, t, vm.Options{Log: logf, Modules: *modules})
 	},
 	"namespaces": func(ctx context.Context, t scenario.Topology) (scenario.Lab, error) { return namespaces.Open(ctx, t) },
 }
@@ -208,6 +211,11 @@ func playOne(ctx context.Context, open scenario.Open, player *scenario.Player, s
 	defer func() { err = errors.Join(err, l.Close()) }()
 	fmt.Printf("%8.2f  %s are up\n", time.Since(begin).Seconds(), strings.Join(s.Topology.Hosts(), ", "))
 	err = player.Play(ctx, s, l)
+	if machines, ok := l.(*vm.Lab); ok {
+		if version := machines.DRBDVersion(ctx); version != "" {
+			fmt.Println("          the hosts have loaded DRBD", version)
+		}
+	}
 	if keep && ctx.Err() == nil {
 		printShells(s, l)
 		<-ctx.Done()

@@ -27,7 +27,8 @@ type kernel struct {
 var bootDrivers = []string{"virtio_pci", "virtio_blk", "virtio_net", "virtio_console", "ext4"}
 
 // findKernel takes the kernel from the cache, or fetches the current one of image.DefaultRelease.
-func findKernel(ctx context.Context) (*kernel, error) {
+// extraModules is a directory, or empty.
+func findKernel(ctx context.Context, extraModules string) (*kernel, error) {
 	base, err := cacheDir("kernel")
 	if err != nil {
 		return nil, err
@@ -50,6 +51,12 @@ func findKernel(ctx context.Context) (*kernel, error) {
 	}
 	release := strings.TrimPrefix(filepath.Base(images[0]), "vmlinuz-")
 	k := &kernel{image: images[0], modules: filepath.Join(dir, "modules.ext4")}
+	if extraModules != "" {
+		k.modules, err = imageWithModules(ctx, dir, release, extraModules)
+		if err != nil {
+			return nil, err
+		}
+	}
 	k.drivers, err = withDependencies(filepath.Join(dir, "lib/modules", release), bootDrivers)
 	return k, err
 }

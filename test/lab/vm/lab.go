@@ -27,6 +27,8 @@ type Options struct {
 	Memory int                  // of each machine, in MiB; 0: 512
 	Dir    string               // of the lab's files, which are large; empty: the directory for temporary files
 	Log    func(string, ...any) // reports progress; may be nil
+	// Modules is a directory of modules (*.ko) for the lab's kernel, which take precedence over its own; may be empty.
+	Modules string
 }
 
 // Lab is a network of virtual machines.
@@ -86,7 +88,7 @@ func Open(ctx context.Context, t scenario.Topology, o Options) (_ *Lab, err erro
 	if err != nil {
 		return nil, err
 	}
-	l.kernel, err = findKernel(ctx)
+	l.kernel, err = findKernel(ctx, o.Modules)
 	if err != nil {
 		return nil, err
 	}
