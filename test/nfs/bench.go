@@ -24,7 +24,7 @@ type manager struct {
 
 var haven = manager{
 	name:  "Haven",
-	setUp: havenWithFenceDevice,
+	setUp: fenceDeviceSetUp(),
 	ready: "haven status -s",
 	move:  "haven resource move nfs %s --no-wait",
 	clear: "haven resource clear nfs --no-wait",

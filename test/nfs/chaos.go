@@ -40,12 +40,12 @@ type cluster struct {
 
 // chaos injects the faults into one cluster, up to the first violation.
 func chaos(ctx context.Context, o options) error {
-	deck, err := campaign.NewDeck(faults, func(f fault) string { return f.name }, o.Only)
+	deck, err := campaign.NewDeck(slices.Concat(commonFaults, o.storage.faults), func(f fault) string { return f.name }, o.Only)
 	if err != nil {
 		return err
 	}
 	open := func(ctx context.Context, t *campaign.Trial) (campaign.Cluster, error) {
-		s, err := openSite(ctx, o, havenWithWatchdog, t.Log, t.Abort)
+		s, err := openSite(ctx, o, chaosSetUp(o.storage), t.Log, t.Abort)
 		return &cluster{site: s, trial: t, deck: deck}, err
 	}
 	return campaign.Run(ctx, o.Options, campaign.Program{Name: "nfs", Open: open})
@@ -80,7 +80,22 @@ func (c *cluster) Finish(ctx context.Context) error {
 			return err
 		}
 	}
-	return c.workload.finish(ctx)
+	if err := c.workload.finish(ctx); err != nil {
+		return err
+	}
+	return c.checkFilesystem(ctx)
+}
+
+// checkFilesystem stops the group, and checks what it has left on the disks.
+func (c *cluster) checkFilesystem(ctx context.Context) error {
+	if err := c.run(ctx, c.owner, "haven resource stop nfs"); err != nil {
+		return err
+	}
+	if err := onEach(c.Nodes, func(node string) error { return c.run(ctx, node, c.storage.check) }); err != nil {
+		return fmt.Errorf("the file system is not clean: %w", err)
+	}
+	c.log.Announcef("the file system is clean")
+	return nil
 }
 
 func (c *cluster) Close() error {
@@ -127,7 +142,7 @@ func (r *faultRun) Audit(ctx context.Context) error {
 	}
 
 	line := fmt.Sprintf("%-21s %s to %s in %3.0f s", r.name, r.oldOwner, c.owner, time.Since(r.begin).Seconds())
-	for _, host := range c.Clients {
+	for _, host := range writers {
 		stall, _ := c.workload.writes[host].stall(r.begin)
 		c.trial.Stats.Time(fmt.Sprintf("stall of %s: %s", host, r.name), stall)
 		line += fmt.Sprintf(", %s stalled %4.1f s", host, stall.Seconds())
@@ -149,7 +164,7 @@ func (c *cluster) audit(ctx context.Context) error {
 }
 
 // repair does what an operator would: it switches machines on, and follows the status's advice. It fails until all
-// members say OK, and DRBD agrees.
+// members say OK, and the storage agrees.
 func (c *cluster) repair(ctx context.Context) error {
 	if err := onEach(c.Members(), func(host string) error { return c.switchOn(ctx, host) }); err != nil {
 		return err

@@ -10,7 +10,11 @@ import (
 )
 
 func TestSetUpsParse(t *testing.T) {
-	for _, text := range []string{havenWithWatchdog, havenWithFenceDevice, pacemakerSetUp} {
+	setUps := []string{fenceDeviceSetUp(), pacemakerSetUp}
+	for _, s := range storages {
+		setUps = append(setUps, chaosSetUp(s))
+	}
+	for _, text := range setUps {
 		if _, err := scenario.Parse("the set-up", text); err != nil {
 			t.Error(err)
 		}

@@ -11,15 +11,13 @@ type fault struct {
 	inject func(*cluster, context.Context) error
 }
 
-var faults = []fault{
+// commonFaults are the faults for every storage.
+var commonFaults = []fault{
 	{"move", (*cluster).move},
 	{"move-and-back", (*cluster).moveAndBack},
 	{"power-cut", (*cluster).powerCutOwner},
 	{"partition", (*cluster).partitionOwner},
 	{"pause", (*cluster).pauseOwner},
-	{"disk-error", (*cluster).failDisk},
-	{"power-cut-sync-source", (*cluster).powerCutSyncSource},
-	{"power-cut-sync-target", (*cluster).powerCutSyncTarget},
 	{"reboot-all", (*cluster).shutDownAll},
 	{"power-cut-all", (*cluster).powerCutAll},
 }
@@ -73,77 +71,6 @@ func (c *cluster) isolateOwner(ctx context.Context, isolate, restore func() erro
 	}
 	c.log.Printf("the fault ends")
 	return restore()
-}
-
-// These scripts replace the table of the logical volume.
-const (
-	loadTable  = " | dmsetup load " + backingMapper + " && dmsetup resume --nolockfs " + backingMapper
-	breakDisk  = "dmsetup table " + backingMapper + " | tee /run/lab-table | sed 's/linear.*/error/'" + loadTable
-	repairDisk = "cat /run/lab-table" + loadTable
-)
-
-// failDisk makes all I/O on the owner's disk fail, until the clients have written without it.
-func (c *cluster) failDisk(ctx context.Context) error {
-	if err := c.run(ctx, c.owner, breakDisk); err != nil {
-		return err
-	}
-	if err := c.awaitScript(ctx, c.owner, "grep -q ds:Diskless/ /proc/drbd"); err != nil {
-		return err
-	}
-	if err := c.workload.awaitWrites(ctx); err != nil {
-		return err
-	}
-	// The status advises this in words, before the repair.
-	if err := c.move(ctx); err != nil {
-		return err
-	}
-	return c.run(ctx, c.owner, repairDisk)
-}
-
-// These scripts set the resync rate. Both nodes need them, since they exchange their rates when they connect. A reboot
-// restores the rate too.
-const (
-	throttleResync = "drbdsetup disk-options 0 --c-plan-ahead=0 --resync-rate=250"
-	restoreResync  = "drbdadm adjust r0" // drbdadm disk-options does not read the options from the file
-)
-
-// startResync lets the standby fall behind, and catch up so slowly that it would take half a minute.
-func (c *cluster) startResync(ctx context.Context) error {
-	for _, step := range []struct{ node, script string }{
-		{c.standby, "drbdadm disconnect r0 && " + throttleResync},
-		{c.owner, throttleResync},
-		{c.owner, "dd if=/dev/urandom of=" + export + "/ballast bs=1M count=8 conv=fsync status=none"},
-		{c.standby, "drbdadm connect r0"},
-	} {
-		if err := c.run(ctx, step.node, step.script); err != nil {
-			return err
-		}
-	}
-	return c.awaitScript(ctx, c.standby, "grep -q cs:SyncTarget /proc/drbd")
-}
-
-// powerCutSyncSource leaves only an inconsistent copy. The clients must wait for the owner.
-func (c *cluster) powerCutSyncSource(ctx context.Context) error {
-	if err := c.startResync(ctx); err != nil {
-		return err
-	}
-	if err := c.switchOff(c.owner); err != nil {
-		return err
-	}
-	return c.run(ctx, c.standby, "grep ds:Inconsistent/ /proc/drbd && "+restoreResync)
-}
-
-func (c *cluster) powerCutSyncTarget(ctx context.Context) error {
-	if err := c.startResync(ctx); err != nil {
-		return err
-	}
-	if err := c.switchOff(c.standby); err != nil {
-		return err
-	}
-	if err := c.workload.awaitWrites(ctx); err != nil {
-		return err
-	}
-	return c.run(ctx, c.owner, restoreResync)
 }
 
 // shutDownAll reboots all members at once. The lab keeps them off until the repair.

@@ -1,4 +1,4 @@
-// Command nfs injects faults into an NFS server on DRBD while two clients write and compete for locks. With -bench it
+// Command nfs injects faults into an NFS server while two clients write and compete for locks. With -bench it
 // compares a client's stall with that under Pacemaker. It uses the kernel lab, so it needs root.
 //
 // docs/internals/labs.md describes the audit, and docs/reference/performance.md the benchmark.
@@ -20,6 +20,8 @@ type options struct {
 	campaign.Options
 	programs scenario.Programs
 	runs     int
+	storage  storage
+	modules  string // see vm.Options
 }
 
 func main() {
@@ -38,7 +40,13 @@ func run(ctx context.Context) (err error) {
 	var o options
 	flag.IntVar(&o.runs, "bench", 0, "measure each stall this often, under Haven and under Pacemaker; -only chooses one of them")
 	flag.DurationVar(&waitTimeout, "limit", waitTimeout, "how long to wait for anything")
-	o.Options, err = campaign.ParseFlags(campaign.Options{Steps: 2 * len(faults), Logs: "bin/nfs-logs", Keep: true})
+	flag.StringVar(&o.modules, "modules", "", "a directory of extra kernel modules, such as those of DRBD 9")
+	storageName := flag.String("storage", "drbd", "what the faults' file system lies on")
+	o.Options, err = campaign.ParseFlags(campaign.Options{Steps: 20, Logs: "bin/nfs-logs", Keep: true})
+	if err != nil {
+		return err
+	}
+	o.storage, err = findStorage(*storageName)
 	if err != nil {
 		return err
 	}
@@ -47,6 +55,7 @@ func run(ctx context.Context) (err error) {
 		return err
 	}
 	if o.runs > 0 {
+		o.storage = drbdStorage
 		return bench(ctx, o)
 	}
 	return chaos(ctx, o)

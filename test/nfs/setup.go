@@ -3,6 +3,7 @@ package main
 import (
 	_ "embed"
 	"fmt"
+	"strings"
 )
 
 // What both set-ups have in common.
@@ -11,30 +12,20 @@ const (
 	export    = "/srv/nfs/export"
 )
 
-// Conditions on a node, as scripts.
-const (
-	hasAddress = "ip -o address | grep -qF ' " + virtualIP + "/'"
-	inSync     = "grep -q 'cs:Connected .* ds:UpToDate/UpToDate' /proc/drbd"
-)
+// hasAddress is a script that succeeds on the owner.
+const hasAddress = "ip -o address | grep -qF ' " + virtualIP + "/'"
 
 //go:embed pacemaker.txt
 var pacemakerSetUp string
 
-// The logical volume below Haven's DRBD device, and its name for dmsetup.
-const (
-	backingDisk   = "/dev/vg0/r0"
-	backingMapper = "vg0-r0"
-)
-
-// havenSetUp is a scenario with the commands of docs/how-to/nfs.md, and default timing. The stock units are enabled
+// havenTemplate is a scenario with the commands of docs/how-to/nfs.md, and default timing. The stock units are enabled
 // and running, as after the installation of their packages.
-const havenSetUp = `lab kernel
+const havenTemplate = `lab kernel
 nodes n1 n2
 witness w1
 client %[1]s
 packages drbd-utils nfs-kernel-server fio socat xfsprogs lvm2
-disk n1 260M
-disk n2 260M
+%[3]s
 config
 	cluster = "nfs"
 	[nodes]
@@ -42,16 +33,22 @@ config
 	n2 = ["10.77.1.12"]
 	w1 = { addresses = ["10.77.1.13"], witness = true }
 %[2]s
-run nodes:
-	SYSTEMCTL_SKIP_SYSV=1 systemctl enable --now rpcbind.service nfs-server.service nfs-client.target
-	vgcreate vg0 /dev/disk/by-id/virtio-disk1
-	lvcreate --name r0 --extents 100%%FREE vg0
+run nodes: SYSTEMCTL_SKIP_SYSV=1 systemctl enable --now rpcbind.service nfs-server.service nfs-client.target
+%[4]s
 run all: sync
 start all
 expect within 1m all online
-run n1: haven drbd create r0 /dev/vg0/r0 --fs ext4 %[3]s
-run n1: haven configure group nfs "n1 drbddisk::r0 Filesystem::/dev/drbd0::/srv/nfs nfs::/srv/nfs/export::10.77.1.0/24 10.77.1.100/24"
+%[5]s
+run n1: haven configure group nfs "n1 %[6]s nfs::/srv/nfs/export::10.77.1.0/24 10.77.1.100/24"
 `
+
+// havenSetUp returns the set-up for a storage. config is added to haven.toml.
+func havenSetUp(s storage, clients, config string) string {
+	return fmt.Sprintf(havenTemplate, clients, config, s.topology, s.prepare, s.create, s.resources)
+}
+
+// chaosSetUp returns the set-up of the chaos: a watchdog, and no fence device.
+func chaosSetUp(s storage) string { return havenSetUp(s, strings.Join(writers, " "), "") }
 
 const fenceDevice = `	[fencing.strip]
 	agent = "fence_strip"
@@ -59,7 +56,8 @@ const fenceDevice = `	[fencing.strip]
 	params = { ip = "10.77.1.1" }
 	action = "off"`
 
-var (
-	havenWithFenceDevice = fmt.Sprintf(havenSetUp, "c1", fenceDevice, "")
-	havenWithWatchdog    = fmt.Sprintf(havenSetUp, "c3 c4", "", "--watchdog")
-)
+func fenceDeviceSetUp() string {
+	s := drbdStorage
+	s.create = createVolume
+	return havenSetUp(s, "c1", fenceDevice)
+}

@@ -19,9 +19,10 @@ var waitTimeout = 3 * time.Minute
 // site is a kernel lab with an NFS server.
 type site struct {
 	scenario.Topology
-	lab   *vm.Lab
-	hosts map[string]scenario.Host
-	log   *campaign.Log
+	storage storage
+	lab     *vm.Lab
+	hosts   map[string]scenario.Host
+	log     *campaign.Log
 	// fail ends the run from the background: it cancels the context of everything that the site does.
 	fail context.CancelCauseFunc
 
@@ -35,8 +36,8 @@ func openSite(ctx context.Context, o options, setUp string, log *campaign.Log, f
 		return nil, err
 	}
 	log.Announcef("setting up")
-	s := &site{Topology: play.Topology, log: log, fail: fail, hosts: map[string]scenario.Host{}}
-	s.lab, err = vm.Open(ctx, s.Topology, vm.Options{Log: log.Printf})
+	s := &site{Topology: play.Topology, storage: o.storage, log: log, fail: fail, hosts: map[string]scenario.Host{}}
+	s.lab, err = vm.Open(ctx, s.Topology, vm.Options{Log: log.Printf, Modules: o.modules})
 	if err != nil {
 		return nil, err
 	}
@@ -48,6 +49,9 @@ func openSite(ctx context.Context, o options, setUp string, log *campaign.Log, f
 	if err := player.Play(ctx, play, s.lab); err != nil {
 		err = o.Report(ctx, log, s.Logs, err)
 		return nil, errors.Join(err, s.lab.Close())
+	}
+	if version := s.lab.DRBDVersion(ctx); version != "" {
+		log.Announcef("the nodes have loaded DRBD %s", version)
 	}
 	return s, nil
 }
@@ -84,11 +88,11 @@ func (s *site) awaitScript(ctx context.Context, host, script string) error {
 	})
 }
 
-// findOwner finds the node with the virtual IP. It fails unless there is exactly one, and both copies are up to date.
+// findOwner finds the node with the virtual IP. It fails unless there is exactly one, and the storage is in sync.
 func (s *site) findOwner(ctx context.Context) error {
 	var with, without []string
 	for _, node := range s.Nodes {
-		if _, err := s.query(ctx, node, inSync); err != nil {
+		if _, err := s.query(ctx, node, s.storage.inSync); err != nil {
 			return err
 		}
 		if _, err := s.query(ctx, node, hasAddress); err == nil {
@@ -129,7 +133,8 @@ const (
 )
 
 // printState touches no mount, since those may hang.
-const printState = `date -u; tail -n 99 /proc/uptime /proc/drbd /proc/locks 2>/dev/null; ss -tanoi
+const printState = `date -u; tail -n 99 /proc/uptime /proc/locks 2>/dev/null; ss -tanoi
+if [ -d /sys/module/drbd ]; then timeout 2 drbdsetup status --verbose --statistics; fi
 ps -eo pid,stat,time,wchan:25,args | grep -v ' I'
 if [ ! -d /run/systemd/system ]; then
 	dmesg --ctime | sed '1,/Run .init as init process/d'; cat /var/log/statd.log; ip neighbour; exit

@@ -13,6 +13,9 @@ import (
 	"haven/test/campaign"
 )
 
+// writers are the hosts of the workload. A storage may have further hosts without Haven.
+var writers = []string{"c3", "c4"}
+
 var mountOptions = map[string]string{"c3": "vers=3", "c4": "vers=4.2"}
 
 // startStatd starts what NFS 3 needs for locks. On a real client systemd does that.
@@ -42,7 +45,7 @@ func startWorkload(ctx context.Context, s *site) (*workload, error) {
 		writes: map[string]*progress{},
 		passes: map[string]*progress{},
 	}
-	for i, host := range s.Clients {
+	for i, host := range writers {
 		w.held = append(w.held, &lock{name: fmt.Sprint("lock-", i+1), lockState: lockState{previous: host}})
 		w.writes[host] = &progress{name: "writes under a lock on " + host}
 		w.passes[host] = &progress{name: "fio on " + host}
@@ -50,7 +53,7 @@ func startWorkload(ctx context.Context, s *site) (*workload, error) {
 	if err := s.run(ctx, "c3", startStatd); err != nil {
 		return nil, err
 	}
-	return w, onEach(s.Clients, func(host string) error {
+	return w, onEach(writers, func(host string) error {
 		c, err := s.openClient(ctx, host, mountOptions[host])
 		if err != nil {
 			return err
@@ -113,7 +116,7 @@ func (w *workload) compete(ctx context.Context, c *client, l *lock) error {
 // awaitWrites waits for a new write of each client.
 func (w *workload) awaitWrites(ctx context.Context) error {
 	now := time.Now()
-	return onEach(w.Clients, func(host string) error {
+	return onEach(writers, func(host string) error {
 		return w.await(ctx, func() error { return w.writes[host].checkSince(now) })
 	})
 }
@@ -154,7 +157,7 @@ func (w *workload) handOver(ctx context.Context) error {
 	}
 
 	return w.await(ctx, func() error {
-		for _, host := range w.Clients {
+		for _, host := range writers {
 			if w.passes[host].count() == passes[host] {
 				return fmt.Errorf("fio on %s has not completed its pass", host)
 			}
@@ -188,7 +191,7 @@ func (w *workload) finish(ctx context.Context) error {
 	if err := w.run(ctx, w.owner, "sync && echo 1 >/proc/sys/vm/drop_caches"); err != nil {
 		return err
 	}
-	return onEach(w.Clients, func(host string) error { return w.verify(ctx, host) })
+	return onEach(writers, func(host string) error { return w.verify(ctx, host) })
 }
 
 func (w *workload) verify(ctx context.Context, host string) error {
@@ -203,7 +206,7 @@ func (w *workload) verify(ctx context.Context, host string) error {
 }
 
 func (w *workload) addTotals(stats *campaign.Stats) {
-	for _, host := range w.Clients {
+	for _, host := range writers {
 		client := host + ", " + mountOptions[host]
 		stats.Add(client+": blocks written and verified by fio", w.passes[host].count()*fioBlocks)
 		stats.Add(client+": writes under a lock", w.writes[host].count())

@@ -1,0 +1,106 @@
+package main
+
+import "context"
+
+// The logical volume below Haven's DRBD device, and its name for dmsetup.
+const (
+	backingDisk   = "/dev/vg0/r0"
+	backingMapper = "vg0-r0"
+)
+
+// drbdStorage is that of docs/how-to/nfs.md, on DRBD 8.4 or 9.
+var drbdStorage = storage{
+	topology: "disk n1 260M\ndisk n2 260M",
+	prepare: `run nodes:
+	vgcreate vg0 /dev/disk/by-id/virtio-disk1
+	lvcreate --name r0 --extents 100%FREE vg0`,
+	create:    createVolume + " --watchdog",
+	resources: "drbddisk::r0 Filesystem::/dev/drbd0::/srv/nfs",
+	inSync:    hasState("disk:UpToDate .*replication:Established peer-disk:UpToDate"),
+	check:     "blockdev --flushbufs " + backingDisk + " && e2fsck -fn " + backingDisk, // each copy by itself
+	faults: []fault{
+		{"disk-error", (*cluster).failDisk},
+		{"power-cut-sync-source", (*cluster).powerCutSyncSource},
+		{"power-cut-sync-target", (*cluster).powerCutSyncTarget},
+	},
+}
+
+const createVolume = "run n1: haven drbd create r0 " + backingDisk + " --fs ext4"
+
+// printDRBD prints the state of r0 in one line. Both versions of DRBD have this format, unlike that of /proc/drbd.
+const printDRBD = "echo $(drbdsetup events2 --now r0)"
+
+// hasState returns a script that succeeds if the output of printDRBD has words that match a pattern.
+func hasState(pattern string) string { return printDRBD + " | grep ' " + pattern + " '" }
+
+// These scripts replace the table of the logical volume.
+const (
+	loadTable  = " | dmsetup load " + backingMapper + " && dmsetup resume --nolockfs " + backingMapper
+	breakDisk  = "dmsetup table " + backingMapper + " | tee /run/lab-table | sed 's/linear.*/error/'" + loadTable
+	repairDisk = "cat /run/lab-table" + loadTable
+)
+
+// failDisk makes all I/O on the owner's disk fail, until the clients have written without it.
+func (c *cluster) failDisk(ctx context.Context) error {
+	if err := c.run(ctx, c.owner, breakDisk); err != nil {
+		return err
+	}
+	if err := c.awaitScript(ctx, c.owner, hasState("disk:Diskless")); err != nil {
+		return err
+	}
+	if err := c.workload.awaitWrites(ctx); err != nil {
+		return err
+	}
+	// The status advises this in words, before the repair.
+	if err := c.move(ctx); err != nil {
+		return err
+	}
+	return c.run(ctx, c.owner, repairDisk)
+}
+
+// These scripts set the resync rate. Both nodes need them, since they exchange their rates when they connect. A reboot
+// restores the rate too.
+const (
+	slowRate       = " --c-plan-ahead=0 --resync-rate=250"
+	throttleResync = "{ drbdadm peer-device-options" + slowRate + " r0 || drbdsetup disk-options 0" + slowRate + "; }" // 9 or 8.4
+	restoreResync  = "drbdadm adjust r0"
+)
+
+// startResync lets the standby fall behind, and catch up so slowly that it would take half a minute.
+func (c *cluster) startResync(ctx context.Context) error {
+	for _, step := range []struct{ node, script string }{
+		{c.standby, "drbdadm disconnect r0 && " + throttleResync},
+		{c.owner, throttleResync},
+		{c.owner, "dd if=/dev/urandom of=" + export + "/ballast bs=1M count=8 conv=fsync status=none"},
+		{c.standby, "drbdadm connect r0"},
+	} {
+		if err := c.run(ctx, step.node, step.script); err != nil {
+			return err
+		}
+	}
+	return c.awaitScript(ctx, c.standby, hasState("replication:SyncTarget"))
+}
+
+// powerCutSyncSource leaves only an inconsistent copy. The clients must wait for the owner.
+func (c *cluster) powerCutSyncSource(ctx context.Context) error {
+	if err := c.startResync(ctx); err != nil {
+		return err
+	}
+	if err := c.switchOff(c.owner); err != nil {
+		return err
+	}
+	return c.run(ctx, c.standby, hasState("disk:Inconsistent")+" && "+restoreResync)
+}
+
+func (c *cluster) powerCutSyncTarget(ctx context.Context) error {
+	if err := c.startResync(ctx); err != nil {
+		return err
+	}
+	if err := c.switchOff(c.standby); err != nil {
+		return err
+	}
+	if err := c.workload.awaitWrites(ctx); err != nil {
+		return err
+	}
+	return c.run(ctx, c.owner, restoreResync)
+}
