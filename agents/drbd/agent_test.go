@@ -77,8 +77,8 @@ func TestStart(t *testing.T) {
 		{name: "new on both", recording: "proc/new", state: agents.Failed, reason: "keep: drbdadm primary --force r0", atMost: time.Second},
 		{name: "resynchronisation that takes too long", recording: "proc/target", state: agents.Failed,
 			reason: "9.9 %, 109 MiB/s, 14m2s left; it cannot become Primary until the resync finishes", atMost: time.Second},
-		{name: "consistent, peer away: comes later", recording: "proc/consistent", state: agents.Running,
-			asks: "drbdsetup primary 0", atLeast: time.Second, atMost: 3 * time.Second,
+		{name: "consistent after the loss of the Primary: no delay", recording: "proc/consistent", state: agents.Running,
+			asks: "drbdsetup primary 0", atMost: 100 * time.Millisecond,
 			steps: func(h *host) map[string]func() process.Output {
 				return map[string]func() process.Output{"drbdsetup primary 0": h.becomes("proc/alone")}
 			}},

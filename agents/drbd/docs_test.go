@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"haven/config"
 )
@@ -73,8 +72,5 @@ func TestDocumentation(t *testing.T) {
 		if !strings.Contains(text, fmt.Sprintf("\n| %d | ", code)) {
 			t.Errorf("code %d is not in it", code)
 		}
-	}
-	if staleCopyDelay[Consistent] != time.Second || !strings.Contains(text, "after 1 s it asks the kernel") {
-		t.Error("the delay of a Consistent copy")
 	}
 }

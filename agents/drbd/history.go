@@ -71,7 +71,10 @@ func (h *history) observe(line string) {
 		h.cause = causeNoAddress
 	case containsAny(line, "WFReportParams -> Disconnecting", "error receiving Report"):
 		h.cause = causeRejected
-	case containsAny(line, "StandAlone -> Unconnected", "-> WFConnection"):
+	case containsAny(line, "[connect-failed]", "[receive-disconnect]", "error receiving P_"):
+		// DRBD 9 has no state for the handshake. Only these tags tell its failure from drbdadm disconnect.
+		h.cause = causeRejected
+	case containsAny(line, "StandAlone -> Unconnected", "-> WFConnection", "-> Connecting"):
 		h.cause = causeUnknown
 	}
 }

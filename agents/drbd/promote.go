@@ -23,11 +23,6 @@ const (
 	deadlineMargin = time.Second
 )
 
-// staleCopyDelay delays the promotion of a possibly worse copy while the peer is unreachable, so that
-// a better copy becomes Primary first. The order follows drbd-reactor. States that cannot be
-// promoted are not listed.
-var staleCopyDelay = map[string]time.Duration{Consistent: time.Second}
-
 // PromoteDecision is the decision whether to promote a resource.
 type PromoteDecision int
 
@@ -91,13 +86,7 @@ func (s *Status) diskDecision(elapsed time.Duration) (PromoteDecision, problem.P
 			return PromoteLater, problem.Problem{Headline: "its disk is " + disk}
 		}
 		return PromoteNever, problem.Problem{Headline: "its disk is still " + disk, Fix: "read the kernel log: journalctl -k"}
-	case disk == UpToDate, disk == Consistent:
-		if !s.anyConnected() && elapsed < staleCopyDelay[disk] {
-			return PromoteLater, problem.Problem{
-				Headline: fmt.Sprintf("its disk is %s and %s is unreachable", disk, s.peerNames()),
-				Impact:   "waiting in case newer data becomes available",
-			}
-		}
+	case disk == UpToDate, disk == Consistent: // with DRBD 9, a Secondary that has lost its Primary is only Consistent
 		return PromoteNow, problem.Problem{}
 	case disk == Outdated:
 		return PromoteNever, problem.Problem{
@@ -200,9 +189,9 @@ func (a *Agent) promote(ctx context.Context, c *agents.Call, s Status, connectWa
 // promoteHint explains a refusal by the kernel. The numbers are drbd_state_rv in linux/drbd.h.
 func promoteHint(text string, s *Status) string {
 	switch {
-	case strings.Contains(text, "(-1)"):
+	case containsAny(text, "(-1)", "(-10)"):
 		return fmt.Sprintf(" (%s is Primary, or is not yet known to be dead)", s.peerNames())
-	case strings.Contains(text, "(-7)"):
+	case strings.Contains(text, "(-7)"), strings.Contains(text, "(-2)") && s.diskState() == Consistent:
 		return fmt.Sprintf(" (DRBD's fence-peer handler has not confirmed that %s is outdated or fenced: journalctl -t haven-drbd)", s.peerNames())
 	}
 	return ""

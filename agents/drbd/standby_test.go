@@ -59,6 +59,29 @@ func TestStandby(t *testing.T) {
 	}
 }
 
+func TestHistoryOfVersion9(t *testing.T) {
+	const (
+		connecting = "conn( Unconnected -> Connecting ) [connecting]\n"
+		rejected   = "conn( Connecting -> Disconnecting ) [connect-failed]\n"
+		manual     = "conn( Connecting -> Disconnecting ) [disconnect]\n"
+	)
+	for log, want := range map[string]disconnectCause{
+		connecting + rejected: causeRejected,
+		connecting + "conn( Connecting -> Disconnecting ) [receive-disconnect]\n": causeRejected,
+		connecting + manual: causeUnknown,
+		"error receiving P_STATE, e: -5 l: 0!\n" + connecting + manual: causeUnknown,
+		logSplitBrain + rejected: causeSplitBrain,
+	} {
+		var h history
+		for line := range strings.Lines(log) {
+			h.observe(line)
+		}
+		if h.cause != want {
+			t.Errorf("%q: cause %d, want %d", log, h.cause, want)
+		}
+	}
+}
+
 func TestStandbyRespectsLock(t *testing.T) {
 	h := newHost(t, "proc/down")
 	h.answers(map[string]func() process.Output{"drbdadm up r0": h.becomes("proc/secondary")})

@@ -129,6 +129,18 @@ func TestParseV9(t *testing.T) {
 	}
 }
 
+func TestNoEstimateWithoutProgress(t *testing.T) {
+	for name, edits := range map[string][]string{
+		"no speed yet": {": 106.95", ": 0.00", ": 104.31", ": 0.00"},
+		"stalled":      {`finish": 751`, `finish": 987654321`},
+	} {
+		all, err := parseV9([]byte(strings.NewReplacer(edits...).Replace(recorded(t, "nine/target.json"))), "9.2.16")
+		if err != nil || strings.Contains(all[0].String(), "left") {
+			t.Errorf("%s: %v, %v", name, all, err)
+		}
+	}
+}
+
 func FuzzProc(f *testing.F) {
 	files, err := filepath.Glob("testdata/proc/*")
 	if err != nil || len(files) == 0 {

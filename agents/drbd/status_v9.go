@@ -40,6 +40,9 @@ type resourceV9 struct {
 	} `json:"connections"`
 }
 
+// noEstimate is what drbdsetup prints as the seconds left while a resync makes no progress.
+const noEstimate = 987654321
+
 // parseV9 reads the status of every resource that is up.
 func parseV9(b []byte, version string) ([]Status, error) {
 	// If nothing is up, some versions print a comment instead of an empty list.
@@ -66,13 +69,13 @@ func parseV9(b []byte, version string) ([]Status, error) {
 					if v.Done != nil {
 						sync.Percent = *v.Done
 					}
-					if v.Left != nil && *v.Left >= 0 && *v.Left < 1e9 {
-						sync.Left = timeLeft(int64(*v.Left))
-					}
 					for _, speed := range []*float64{v.Speed1, v.Speed} { // the overall average wins: it is steadier
 						if speed != nil && *speed > 0 && *speed < 1e9 {
 							sync.Speed = int64(*speed * 1024)
 						}
+					}
+					if sync.Speed > 0 && v.Left != nil && *v.Left >= 0 && *v.Left < noEstimate {
+						sync.Left = timeLeft(int64(*v.Left))
 					}
 					pv.Sync = &sync
 				}

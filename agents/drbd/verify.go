@@ -349,6 +349,9 @@ func (v *verifier) checkFencing(r *ConfResource) {
 			"and the new owner does not have them; set resource-and-stonith", where.position())
 	}
 
+	if _, s, inDisk := r.option("disk", "fencing"); inDisk && strings.HasPrefix(v.version, "9") {
+		v.fault("section", "%s: DRBD 9, which this node runs, rejects fencing in disk { }: move it to net { }", s.position())
+	}
 	v.checkHandlers(r, handler, hs)
 }
 

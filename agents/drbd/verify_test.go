@@ -299,3 +299,14 @@ func TestVerifyNamesAProgramBuiltByHand(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestFencingSectionOfVersion9(t *testing.T) {
+	for section, want := range map[string]bool{"disk": true, "net": false} {
+		h := newHost(t, "nine/version")
+		h.put("/etc/drbd.conf", "resource r0 { "+section+" { fencing resource-and-stonith; } }", 0o644)
+		warnings := strings.Join(verified(t, h, pairOf("n1", "n2"), "drbddisk::r0"), "\n")
+		if strings.Contains(warnings, "move it to net") != want {
+			t.Errorf("in %s: %s", section, warnings)
+		}
+	}
+}

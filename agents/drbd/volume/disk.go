@@ -86,32 +86,46 @@ func (d *Disk) read(f *os.File, formerSize int64) (err error) {
 // has crashed.
 func parseSuperblock(block [blockSize]byte) (Metadata, []uint64) {
 	const (
-		uuidOffset    = 8
 		magicOffset   = 60
 		magic8        = 0x8374026b
 		magic8Unclean = 0x8374026c
 		magic9        = 0x8374026d
 		justCreated   = 4
 	)
-	uuid := func(i int) uint64 {
-		return binary.BigEndian.Uint64(block[uuidOffset+8*i:]) &^ 1 // the lowest bit is the role
+	uuid := func(offset int) uint64 {
+		return binary.BigEndian.Uint64(block[offset:]) &^ 1 // the lowest bit is the role
 	}
 	magic := binary.BigEndian.Uint32(block[magicOffset:])
 	switch {
 	case magic != magic8 && magic != magic8Unclean && magic != magic9:
 		return noMetadata, nil
-	case uuid(0) == justCreated:
+	case uuid(currentOffset) == justCreated:
 		return freshMetadata, nil
-	case magic == magic9:
-		return usedMetadata, nil
 	}
 	var generations []uint64
-	for i := range 4 {
-		if uuid(i) > justCreated {
-			generations = append(generations, uuid(i))
+	for _, offset := range generationOffsets(magic == magic9) {
+		if uuid(offset) > justCreated {
+			generations = append(generations, uuid(offset))
 		}
 	}
 	return usedMetadata, generations
+}
+
+// currentOffset is where a superblock has the current data generation.
+const currentOffset = 8
+
+// generationOffsets returns where a superblock has the current data generation, those of its bitmaps, and earlier ones.
+func generationOffsets(isVersion9 bool) []int {
+	if !isVersion9 {
+		return []int{currentOffset, 16, 24, 32}
+	}
+	const slots, peersOffset, peerSize = 32, 112, 32
+	const historyOffset = peersOffset + slots*peerSize
+	offsets := []int{currentOffset}
+	for i := range slots {
+		offsets = append(offsets, peersOffset+i*peerSize, historyOffset+i*8)
+	}
+	return offsets
 }
 
 // zeroEdges overwrites both ends of a disk.

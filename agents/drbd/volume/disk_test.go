@@ -37,6 +37,18 @@ func TestMetadataOnEnlargedDisk(t *testing.T) {
 	}
 }
 
+func TestGenerationsOfVersion9(t *testing.T) {
+	var block [blockSize]byte
+	binary.BigEndian.PutUint32(block[60:], 0x8374026d)
+	const members, secondBitmap, secondDagtag, lastHistory = 16, 144, 152, 1384
+	for offset, value := range map[int]uint64{currentOffset: 31, members: 6, secondBitmap: 20, secondDagtag: 8, lastHistory: 10} {
+		binary.BigEndian.PutUint64(block[offset:], value)
+	}
+	if metadata, generations := parseSuperblock(block); metadata != usedMetadata || !slices.Equal(generations, []uint64{30, 20, 10}) {
+		t.Errorf("got %q, %v", metadata, generations)
+	}
+}
+
 func TestOnlyBlockDevicesAreOpened(t *testing.T) {
 	if f, err := openDisk(os.DevNull, os.O_RDONLY); err == nil {
 		f.Close()

@@ -72,7 +72,7 @@ type Disk struct {
 	// PartialXFS means that mkfs.xfs was interrupted on it.
 	PartialXFS bool     `json:"partial_xfs,omitempty"`
 	Metadata   Metadata `json:"metadata,omitempty"`
-	// Generations has the current and earlier data generation UUIDs. It is empty for DRBD 9.
+	// Generations has the current and earlier data generation UUIDs.
 	Generations []uint64 `json:"generations,omitempty"`
 }
 
