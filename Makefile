@@ -38,6 +38,7 @@ NODES ?= 2          # and a witness, or 3; "2 3": half of the faults for each
 DATA ?= 500         # MB in PostgreSQL and MariaDB
 LOAD ?= idle pgbench # of `make bench-databases`
 DEBIAN ?=           # 12 or 13: the release of `make lab-systemd`, `make chaos-databases` and `make test-fresh`
+LONG_RUNS ?= 0      # of `make bench-nfs` under Pacemaker, and with an open file; 0: RUNS
 MODULES ?=          # a directory of extra modules for the kernel lab, such as those of DRBD 9
 STORAGE ?= drbd     # of `make chaos-nfs`
 PARALLEL ?= 6       # end-to-end tests at a time: they mostly wait
@@ -205,9 +206,10 @@ bench-pacemaker: build ## failovers and memory beside Pacemaker with Corosync, e
 	@bin/bench-pacemaker -runs $(strip $(if $(filter file,$(origin RUNS)),5,$(RUNS)))
 
 .PHONY: bench-nfs
-bench-nfs: build ## an NFS client's stall beside Pacemaker, both on DRBD in the kernel lab, RUNS of each fault, as root (ONLY=Haven)
+bench-nfs: build ## an NFS client's stall beside Pacemaker, both on DRBD in the kernel lab, RUNS of each row, as root (ONLY='.*/move/idle')
 	@go build $(GOFLAGS_BUILD) -o bin/nfs ./test/nfs
-	@bin/nfs -bench $(strip $(if $(filter file,$(origin RUNS)),3,$(RUNS))) -only '$(strip $(ONLY))' $(addprefix -modules=,$(MODULES))
+	@bin/nfs -bench $(strip $(if $(filter file,$(origin RUNS)),3,$(RUNS))) -long $(strip $(LONG_RUNS)) \
+		-only '$(strip $(ONLY))' $(addprefix -modules=,$(MODULES))
 
 .PHONY: chaos
 chaos: build ## random faults on real daemons for CHAOS, audited from outside; SEED=n STEPS=n replays a failed cluster

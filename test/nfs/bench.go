@@ -13,42 +13,6 @@ import (
 	"haven/test/campaign"
 )
 
-// manager is Haven or Pacemaker. ready, move and clear are scripts for a node.
-type manager struct {
-	name  string
-	setUp string // a scenario
-	ready string // succeeds when all three members are online, and nothing is pending
-	move  string // to the node %s; it does not wait
-	clear string // removes the constraint that move has created
-}
-
-var haven = manager{
-	name:  "Haven",
-	setUp: fenceDeviceSetUp(),
-	ready: "haven status -s",
-	move:  "haven resource move nfs %s --no-wait",
-	clear: "haven resource clear nfs --no-wait",
-}
-
-// pacemaker is ready when DRBD's handler has removed its constraint, and the agent gives both copies the full score.
-var pacemaker = manager{
-	name:  "Pacemaker",
-	setUp: pacemakerSetUp,
-	ready: `cibadmin --query | awk '/ join="member"/ { members++ } /name="master-r0" value="10000"/ { copies++ }
-		/drbd-fence-by-handler/ { fenced++ } END { exit !(members == 3 && copies == 2 && !fenced) }' && crm_resource --wait`,
-	move:  "crm_resource --resource nfs --move --node %s",
-	clear: "crm_resource --resource nfs --clear",
-}
-
-// failovers are the faults of the benchmark.
-var failovers = []struct {
-	name         string
-	inject, undo func(*benchmark, context.Context) error
-}{
-	{"planned move", (*benchmark).orderMove, (*benchmark).clearMove},
-	{"power cut", (*benchmark).switchOwnerOff, (*benchmark).switchOwnerOn},
-}
-
 const (
 	probeInterval = 100 * time.Millisecond
 	quietTime     = 3 * time.Second // before each fault
@@ -65,57 +29,50 @@ type measurement struct {
 	stages      []stage       // they add up to write
 }
 
-// results are the measurements of one manager.
-type results struct {
-	conditions string
-	byFailover map[string][]measurement
-}
+// results are the measurements by manager.key.
+type results map[string][]measurement
 
 // bench measures one manager after the other, each in a new lab.
 func bench(ctx context.Context, o options) error {
-	if !o.Only.MatchString(haven.name) && !o.Only.MatchString(pacemaker.name) {
-		return errors.New("-only matches neither Haven nor Pacemaker")
+	measured := results{}
+	var first string // the conditions of the first lab
+	for _, m := range managers {
+		plan := m.plan(o.Only, o.runs, cmp.Or(o.longRuns, o.runs))
+		if len(plan) == 0 {
+			continue
+		}
+		b := &benchmark{manager: m, results: measured, writes: progress{name: "writes"}, opens: progress{name: "new opens"}}
+		err := b.play(ctx, o, plan)
+		first = cmp.Or(first, b.conditions)
+		if err == nil && b.conditions != first {
+			err = fmt.Errorf("the settings differ: update test/nfs/pacemaker.txt\nHaven:\n%s\n%s:\n%s", first, m.name, b.conditions)
+		}
+		if err != nil {
+			measured.print(os.Stdout)
+			return err
+		}
 	}
-	ours, err := measureManager(ctx, o, haven)
-	if err != nil {
-		return err
+	if len(measured) == 0 {
+		return errors.New("-only matches no manager, and no row such as Haven-watchdog/power-cut/idle or Pacemaker/move/open-file")
 	}
-	theirs, err := measureManager(ctx, o, pacemaker)
-	printResults(os.Stdout, ours, theirs)
-	if err != nil {
-		return err
-	}
-	compared := ours.conditions != "" && theirs.conditions != ""
-	if compared && ours.conditions != theirs.conditions {
-		return fmt.Errorf("the settings differ: update test/nfs/pacemaker.txt\nHaven:\n%s\nPacemaker:\n%s",
-			ours.conditions, theirs.conditions)
-	}
+	measured.print(os.Stdout)
 	return nil
 }
 
-func measureManager(ctx context.Context, o options, m manager) (results, error) {
-	if !o.Only.MatchString(m.name) {
-		return results{}, nil
-	}
-	b := &benchmark{
-		manager: m,
-		results: results{byFailover: map[string][]measurement{}},
-		writes:  progress{name: "writes"},
-		opens:   progress{name: "new opens"},
-	}
+// play takes the measurements of a plan in a new lab.
+func (b *benchmark) play(ctx context.Context, o options, plan []row) (err error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	s, err := openSite(ctx, o, m.setUp, campaign.NewLog(m.name, o.Verbose), fail)
+	b.site, err = openSite(ctx, o, b.setUp, campaign.NewLog(b.name, o.Verbose), fail)
 	if err != nil {
-		return b.results, err
+		return err
 	}
-	b.site = s
 	err = b.start(ctx)
 	if err == nil {
-		err = b.measureAll(ctx, o.runs)
+		err = b.measureAll(ctx, plan)
 	}
-	err = o.Report(ctx, s.log, s.Logs, cmp.Or(context.Cause(ctx), err))
-	return b.results, errors.Join(err, s.lab.Close())
+	err = o.Report(ctx, b.log, b.Logs, cmp.Or(context.Cause(ctx), err))
+	return errors.Join(err, b.lab.Close())
 }
 
 // settle waits until a failover is possible, and finds the owner.
@@ -131,12 +88,15 @@ func (s *site) settle(ctx context.Context, m manager) error {
 	})
 }
 
-// benchmark is a site with a manager and a client.
+// benchmark is a site with a manager and its clients.
 type benchmark struct {
 	*site
 	manager
-	results
+	results       results
+	conditions    string // the output of printConditions
 	writes, opens progress
+	idle          []*idleClient
+	held          *file // of the first idle client; nil if it has none open
 }
 
 // start records the conditions, and starts the client's probes.
@@ -151,6 +111,10 @@ func (b *benchmark) start(ctx context.Context) (err error) {
 	b.log.Printf("%v", b.conditions)
 
 	c, err := b.openClient(ctx, "c1", "defaults")
+	if err != nil {
+		return err
+	}
+	b.idle, err = b.openIdleClients(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -197,30 +161,54 @@ func (b *benchmark) awaitProbes(ctx context.Context) error {
 	return b.await(ctx, func() error { return errors.Join(b.writes.checkSince(now), b.opens.checkSince(now)) })
 }
 
-func (b *benchmark) measureAll(ctx context.Context, runs int) error {
-	total := runs * len(failovers)
-	for i := range total {
-		f := failovers[i/runs]
-		b.log.Printf("===== %s from %s", f.name, b.owner)
-		m, err := b.measure(ctx, func() error { return f.inject(b, ctx) })
-		if err != nil {
-			return fmt.Errorf("%s: %w", f.name, err)
+func (b *benchmark) measureAll(ctx context.Context, plan []row) error {
+	for i, r := range plan {
+		b.log.Printf("===== %s from %s", r, b.owner)
+		if err := b.prepare(ctx, r); err != nil {
+			return fmt.Errorf("before %s: %w", r, err)
 		}
-		fmt.Printf("%-9s  %-12s  write %5.2f s, new open %5.2f s\n", b.name, f.name, m.write.Seconds(), m.open.Seconds())
+		m, err := b.measure(ctx, func() error { return r.inject(b, ctx) })
+		if err != nil {
+			return fmt.Errorf("%s: %w", r, err)
+		}
+		fmt.Printf("%-34s  write %6.2f s, new open %6.2f s\n", b.key(r), m.write.Seconds(), m.open.Seconds())
 		b.log.Printf("%v", m.stages)
-		b.byFailover[f.name] = append(b.byFailover[f.name], m)
-		if i == total-1 {
+		b.results[b.key(r)] = append(b.results[b.key(r)], m)
+		if i == len(plan)-1 {
 			break
 		}
 
-		if err := f.undo(b, ctx); err != nil {
+		if err := r.undo(b, ctx); err != nil {
 			return err
 		}
 		if err := b.settle(ctx, b.manager); err != nil {
-			return fmt.Errorf("after a %s: %w", f.name, err)
+			return fmt.Errorf("after %s: %w", r, err)
 		}
 	}
 	return nil
+}
+
+// prepare makes the idle clients known to the owner: after a failover they would stay away for up to a minute, and
+// the next one would be measured without them.
+func (b *benchmark) prepare(ctx context.Context, r row) (err error) {
+	deadline := time.AfterFunc(waitTimeout, func() { b.fail(errors.New("an idle client gets no answer")) })
+	defer deadline.Stop()
+	for _, c := range b.idle {
+		if err := c.visit(); err != nil {
+			return err
+		}
+	}
+	switch {
+	case r.openFile && b.held == nil:
+		b.held, err = b.idle[0].open("held", 0)
+	case !r.openFile && b.held != nil:
+		err = b.held.close()
+		b.held = nil
+	}
+	if err != nil || b.armed == "" {
+		return err
+	}
+	return b.awaitScript(ctx, b.owner, b.armed)
 }
 
 // awaitAddress blocks until the node gets the virtual IP. Polling would slow the failover down.

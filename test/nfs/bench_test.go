@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"haven/test/campaign"
 )
 
 func at(second int64) time.Time { return time.Unix(second, 0) }
@@ -42,5 +44,20 @@ func TestStagesAddUpToTheStall(t *testing.T) {
 	want := "[detection: 2.00 s; fencing: 0.50 s; start r0: 1.25 s; between these steps: 0.25 s; the client's reconnect: 1.00 s;]"
 	if got != want {
 		t.Errorf("got %s\nwant %s", got, want)
+	}
+}
+
+func TestRowsCanBeChosen(t *testing.T) {
+	for pattern, want := range map[string]string{
+		"Haven":             "[move/idle move/idle move/open-file power-cut/idle power-cut/idle power-cut/open-file] [] []",
+		".*/power-cut/idle": "[power-cut/idle power-cut/idle] [power-cut/idle power-cut/idle] [power-cut/idle]",
+	} {
+		only, err := campaign.Matching(pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(haven.plan(only, 2, 1), havenWithWatchdog.plan(only, 2, 1), pacemaker.plan(only, 2, 1)); got != want {
+			t.Errorf("%s: got %s", pattern, got)
+		}
 	}
 }

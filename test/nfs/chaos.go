@@ -18,8 +18,8 @@ import (
 )
 
 // handOverInterval is the number of faults after which the locks change hands. That has to wait for lockd's grace
-// period of 90 s. Most faults in between hit the server during it.
-const handOverInterval = 7
+// period, and for a pass of fio.
+const handOverInterval = 10
 
 // operatorDelay is how long Haven gets to solve a problem before its advice is followed.
 const operatorDelay = 12 * time.Second

@@ -10,7 +10,10 @@ import (
 )
 
 func TestSetUpsParse(t *testing.T) {
-	setUps := []string{fenceDeviceSetUp(), pacemakerSetUp}
+	var setUps []string
+	for _, m := range managers {
+		setUps = append(setUps, m.setUp)
+	}
 	for _, s := range storages {
 		setUps = append(setUps, chaosSetUp(s))
 	}

@@ -11,15 +11,16 @@ import (
 
 const mountPoint = "/mnt"
 
-// client is a host that has mounted the export. It is safe for concurrent use.
+// client has mounted the export. It is safe for concurrent use.
 type client struct {
 	name  string
+	dir   string // its mount point
 	files *rpc.Client
 }
 
 // mountCommand returns the command that mounts the export.
-func mountCommand(options string) string {
-	return fmt.Sprintf("mount -o %s %s:%s %s", options, virtualIP, export, mountPoint)
+func mountCommand(options, dir string) string {
+	return fmt.Sprintf("mount -o %s %s:%s %s", options, virtualIP, export, dir)
 }
 
 // openClient mounts the export on a host, and connects to its Files until ctx ends.
@@ -33,11 +34,11 @@ func (s *site) openClient(ctx context.Context, host, options string) (*client, e
 	}
 	// The runtime's signals would interrupt the calls that wait for the server.
 	start := "GODEBUG=asyncpreemptoff=1 " + clientProgram + " >/dev/console 2>&1 & "
-	if err := s.run(ctx, host, start+mountCommand(options)+" && grep "+mountPoint+" /proc/mounts"); err != nil {
+	if err := s.run(ctx, host, start+mountCommand(options, mountPoint)+" && grep "+mountPoint+" /proc/mounts"); err != nil {
 		return nil, err
 	}
 
-	c := &client{name: host}
+	c := &client{name: host, dir: mountPoint}
 	address, _ := s.Address(host, 1)
 	return c, s.await(ctx, func() error {
 		conn, err := s.lab.Dial(ctx, netip.AddrPortFrom(address, clientPort).String())
@@ -60,7 +61,7 @@ type file struct {
 
 func (c *client) open(name string, flags int) (*file, error) {
 	f := &file{client: c, name: name}
-	return f, f.call("Open", OpenArgs{path.Join(mountPoint, name), flags}, &f.fd)
+	return f, f.call("Open", OpenArgs{path.Join(c.dir, name), flags}, &f.fd)
 }
 
 func (f *file) call(method string, args, reply any) error {

@@ -20,6 +20,7 @@ type options struct {
 	campaign.Options
 	programs scenario.Programs
 	runs     int
+	longRuns int
 	storage  storage
 	modules  string // see vm.Options
 }
@@ -38,7 +39,8 @@ func main() {
 
 func run(ctx context.Context) (err error) {
 	var o options
-	flag.IntVar(&o.runs, "bench", 0, "measure each stall this often, under Haven and under Pacemaker; -only chooses one of them")
+	flag.IntVar(&o.runs, "bench", 0, "measure each stall this often, under Haven and under Pacemaker; -only chooses managers or rows")
+	flag.IntVar(&o.longRuns, "long", 0, "measure this often under Pacemaker, and with an open file; 0: as -bench")
 	flag.DurationVar(&waitTimeout, "limit", waitTimeout, "how long to wait for anything")
 	flag.StringVar(&o.modules, "modules", "", "a directory of extra kernel modules, such as those of DRBD 9")
 	storageName := flag.String("storage", "drbd", "what the faults' file system lies on")

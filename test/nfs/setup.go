@@ -18,6 +18,30 @@ const hasAddress = "ip -o address | grep -qF ' " + virtualIP + "/'"
 //go:embed pacemaker.txt
 var pacemakerSetUp string
 
+// tickleDir is where Pacemaker's portblock records the clients' connections.
+const tickleDir = "/srv/nfs/tickle"
+
+// portblock is a resource of that agent. The protocol is TCP: Debian 12's iptables lists it by number, and the agent
+// looks for what it was given.
+const portblock = `<primitive id="%[1]s" class="ocf" provider="heartbeat" type="portblock">
+<instance_attributes id="%[1]s-params">
+<nvpair id="%[1]s-action" name="action" value="%[1]s"/>
+<nvpair id="%[1]s-ip" name="ip" value="` + virtualIP + `"/>
+<nvpair id="%[1]s-port" name="portno" value="2049"/>
+<nvpair id="%[1]s-protocol" name="protocol" value="6"/>%[2]s
+</instance_attributes>
+<operations><op id="%[1]s-monitor" name="monitor" interval="%[3]s"/></operations>
+</primitive>`
+
+// withPortblock encloses Pacemaker's group in two such resources. The second sends tickle ACKs.
+func withPortblock(setUp string) string {
+	const begin, end = `<group id="nfs">`, "</group>"
+	block := fmt.Sprintf(portblock, "block", "", "30s")
+	unblock := fmt.Sprintf(portblock, "unblock", `<nvpair id="tickle" name="tickle_dir" value="`+tickleDir+`"/>`, "10s")
+	indent := strings.NewReplacer("\n", "\n\t")
+	return strings.NewReplacer(begin, begin+indent.Replace(block), end, indent.Replace(unblock)+end).Replace(setUp)
+}
+
 // havenTemplate is a scenario with the commands of docs/how-to/nfs.md, and default timing. The stock units are enabled
 // and running, as after the installation of their packages.
 const havenTemplate = `lab kernel

@@ -22,7 +22,7 @@ func (s stage) String() string { return fmt.Sprintf("%s: %.2f s;", s.name, s.too
 
 // The stages besides the stops and starts.
 const (
-	detectionStage = "detection"
+	detectionStage = "detection" // with a watchdog, also the wait until the first start
 	fencingStage   = "fencing"
 	restStage      = "between these steps"
 	reconnectStage = "the client's reconnect"
@@ -94,7 +94,7 @@ func breakDown(operations []operation, fault time.Time, stall, reconnect time.Du
 		if op.end.Before(fault) {
 			continue
 		}
-		if op.name == fencingStage && len(stages) == 0 {
+		if len(stages) == 0 && !strings.HasPrefix(op.name, "stop ") {
 			stages = append(stages, stage{detectionStage, op.end.Sub(fault) - op.took})
 		}
 		stages = append(stages, op.stage)

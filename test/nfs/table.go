@@ -3,47 +3,83 @@ package main
 import (
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"time"
 
 	"haven/test/sample"
 )
 
-// targetRatio is the most that Haven's stall should be of Pacemaker's.
-const targetRatio = 0.5
+// The targets, as ratios of medians.
+const (
+	targetToPacemaker = 0.25 // of each of Haven's stalls to Pacemaker's
+	targetToWrite     = 1.5  // of the stall of a new open to that of a write, if the other clients have nothing open
+)
 
-// figures are the rows for each failover. The last is independent of when the client happens to retransmit.
+// figures are the lines for each row. The last is independent of when the client happens to retransmit.
 var figures = []struct {
 	name string
 	of   func(measurement) time.Duration
 }{
-	{"a write", func(m measurement) time.Duration { return m.write }},
-	{"a new open", func(m measurement) time.Duration { return m.open }},
+	{"a write", writeStall},
+	{"a new open", openStall},
 	{"until the virtual IP is up", func(m measurement) time.Duration { return m.write - m.stageTime(reconnectStage) }},
 }
 
-func printResults(out io.Writer, ours, theirs results) {
+func writeStall(m measurement) time.Duration { return m.write }
+
+func openStall(m measurement) time.Duration { return m.open }
+
+func (all results) print(out io.Writer) {
 	table := sample.NewTable(out)
 	defer table.Flush()
 	fmt.Fprint(table, "\nthe client's stall\tHaven\t\tPacemaker\t\t\n\tmedian\tworst\tmedian\tworst\tratio\n")
-	for _, f := range failovers {
-		for _, figure := range figures {
-			a := collect(ours.byFailover[f.name], figure.of)
-			b := collect(theirs.byFailover[f.name], figure.of)
-			fmt.Fprintf(table, "%s: %s\t%s\t%s\t%s\n",
-				f.name, figure.name, sample.MedianAndWorst(a), sample.MedianAndWorst(b), formatRatio(a, b))
+	for _, r := range haven.rows() {
+		printRow(table, r.String(), all[haven.key(r)], all[pacemaker.key(r)])
+	}
+	for _, r := range havenWithWatchdog.rows() {
+		printRow(table, r.String()+", watchdog", all[havenWithWatchdog.key(r)], nil)
+	}
+
+	fmt.Fprint(table, "\na new open against a write\truns\tratio\n")
+	for _, m := range managers {
+		for _, r := range m.rows() {
+			runs := all[m.key(r)]
+			target := targetToWrite
+			if r.openFile || m.name == pacemaker.name {
+				target = math.Inf(1)
+			}
+			if len(runs) > 0 {
+				fmt.Fprintf(table, "%s\t%d\t%s\n", m.key(r), len(runs), formatRatio(collect(runs, openStall), collect(runs, writeStall), target))
+			}
 		}
 	}
-	for _, f := range failovers {
-		printStages(table, f.name, ours.byFailover[f.name])
+
+	for _, m := range []manager{haven, havenWithWatchdog} {
+		for _, f := range m.failovers {
+			key := m.key(row{failover: f})
+			printStages(table, key, all[key])
+		}
 	}
 }
 
-func printStages(table io.Writer, failover string, runs []measurement) {
+func printRow(table io.Writer, name string, ours, theirs []measurement) {
+	if len(ours)+len(theirs) == 0 {
+		return
+	}
+	for _, figure := range figures {
+		a := collect(ours, figure.of)
+		b := collect(theirs, figure.of)
+		fmt.Fprintf(table, "%s: %s\t%s\t%s\t%s\n",
+			name, figure.name, sample.MedianAndWorst(a), sample.MedianAndWorst(b), formatRatio(a, b, targetToPacemaker))
+	}
+}
+
+func printStages(table io.Writer, name string, runs []measurement) {
 	if len(runs) == 0 {
 		return
 	}
-	fmt.Fprintf(table, "\nHaven's %s by stage\tmedian\tworst\n", failover)
+	fmt.Fprintf(table, "\n%s by stage\tmedian\tworst\n", name)
 	var names []string
 	for _, m := range runs {
 		for _, s := range m.stages {
@@ -65,13 +101,13 @@ func collect(runs []measurement, figure func(measurement) time.Duration) (times 
 	return times
 }
 
-func formatRatio(ours, theirs []time.Duration) string {
+func formatRatio(ours, theirs []time.Duration, target float64) string {
 	if len(ours) == 0 || len(theirs) == 0 {
 		return "-"
 	}
 	ratio := sample.Median(ours).Seconds() / sample.Median(theirs).Seconds()
-	if ratio > targetRatio {
-		return fmt.Sprintf("%.2f MISSED: the target is %.2f", ratio, targetRatio)
+	if ratio > target {
+		return fmt.Sprintf("%.2f MISSED: the target is %.2f", ratio, target)
 	}
 	return fmt.Sprintf("%.2f", ratio)
 }

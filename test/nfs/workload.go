@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -26,6 +27,12 @@ until rpcinfo -u localhost status >/dev/null 2>&1; do sleep 0.2; done`
 // lockInterval is the pause between two steps of a client on a lock.
 const lockInterval = 250 * time.Millisecond
 
+// idleHost also has the idle clients.
+const idleHost = "c4"
+
+// idleTime is the longest pause of an idle client. So a fault may hit it at any time after its last open.
+const idleTime = 40 * time.Second
+
 // workload is what the clients do during the faults. An error of theirs fails the site.
 type workload struct {
 	*site
@@ -33,6 +40,8 @@ type workload struct {
 	busy   *lock                // changes hands all the time, so that faults hit requests too
 	writes map[string]*progress // under a lock, by client
 	passes map[string]*progress // of fio, by client
+
+	visits progress // of the idle clients
 
 	stopping atomic.Bool
 	workers  atomic.Int32
@@ -62,7 +71,14 @@ func startWorkload(ctx context.Context, s *site) (*workload, error) {
 		for _, l := range w.locks() {
 			w.start(func() error { return w.compete(ctx, c, l) })
 		}
-		return nil
+		if host != idleHost {
+			return nil
+		}
+		idle, err := s.openIdleClients(ctx, c)
+		for _, c := range idle {
+			w.start(func() error { return w.visitRarely(ctx, c) })
+		}
+		return err
 	})
 }
 
@@ -111,6 +127,26 @@ func (w *workload) compete(ctx context.Context, c *client, l *lock) error {
 		}
 	}
 	return nil // the file stays open: closing it would release the lock to a rival that has not stopped yet
+}
+
+// visitRarely ends with a visit, which checks the last write.
+func (w *workload) visitRarely(ctx context.Context, c *idleClient) error {
+	for {
+		isLast := w.stopping.Load()
+		begin := time.Now()
+		if err := c.visit(); err != nil {
+			return err
+		}
+		w.visits.record(begin)
+		if isLast {
+			return nil
+		}
+		for next := time.Now().Add(rand.N(idleTime)); time.Now().Before(next) && !w.stopping.Load(); {
+			if err := process.Pause(ctx, time.Second); err != nil {
+				return err
+			}
+		}
+	}
 }
 
 // awaitWrites waits for a new write of each client.
@@ -198,7 +234,7 @@ func (w *workload) verify(ctx context.Context, host string) error {
 	if err := w.awaitScript(ctx, host, "pkill -xf "+clientProgram+"; umount "+mountPoint); err != nil {
 		return err
 	}
-	if err := w.run(ctx, host, mountCommand(mountOptions[host])); err != nil {
+	if err := w.run(ctx, host, mountCommand(mountOptions[host], mountPoint)); err != nil {
 		return err
 	}
 	_, err := w.query(ctx, host, fioVerify(fioPrefix(host), w.passes[host].count()))
@@ -211,6 +247,7 @@ func (w *workload) addTotals(stats *campaign.Stats) {
 		stats.Add(client+": blocks written and verified by fio", w.passes[host].count()*fioBlocks)
 		stats.Add(client+": writes under a lock", w.writes[host].count())
 	}
+	stats.Add("idle clients: writes", w.visits.count())
 	for _, l := range w.locks() {
 		stats.Add(l.name+": granted", l.state().grants)
 		stats.Add(l.name+": refused", l.state().refusals)

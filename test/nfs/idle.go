@@ -1,0 +1,56 @@
+package main
+
+import (
+	"context"
+	"fmt"
+)
+
+// idleClientCount is how many idle clients a site has.
+const idleClientCount = 3
+
+// idleClient is an NFS 4.2 client that mostly has nothing open. It is not safe for concurrent use.
+type idleClient struct {
+	*client
+	counter uint64 // in its file, as last acknowledged
+}
+
+// mountIdle mounts the export from namespaces with an address and a host name of their own. The server takes that for
+// another machine, and it costs much less than one.
+const mountIdle = `ip netns add %[1]s && ip link add link eth0 name eth1 netns %[1]s type macvlan &&
+ip -n %[1]s address add 10.77.1.%[2]d/24 dev eth1 && ip -n %[1]s link set eth1 up && mkdir /%[1]s &&
+nsenter --net=/run/netns/%[1]s unshare --uts sh -c 'hostname %[1]s && %[3]s'`
+
+// openIdleClients adds the idle clients to the host of another client.
+func (s *site) openIdleClients(ctx context.Context, host *client) (list []*idleClient, err error) {
+	const firstAddress = 51
+	for i := range idleClientCount {
+		name := fmt.Sprint("idle", i+1)
+		c := &client{name: name, dir: "/" + name, files: host.files}
+		script := fmt.Sprintf(mountIdle, name, firstAddress+i, mountCommand("vers=4.2,nosharecache", c.dir))
+		if err := s.run(ctx, host.name, script); err != nil {
+			return nil, err
+		}
+		list = append(list, &idleClient{client: c})
+	}
+	return list, nil
+}
+
+// visit increments the counter in the client's file, and closes it again. Afterwards the server knows the client.
+func (c *idleClient) visit() error {
+	f, err := c.open(c.name, 0)
+	if err != nil {
+		return err
+	}
+	found, err := f.read()
+	if err != nil {
+		return err
+	}
+	if found != c.counter {
+		return fmt.Errorf("lost write: %s reads %d, but %d was acknowledged", c.name, found, c.counter)
+	}
+	if err := f.write(found + 1); err != nil {
+		return err
+	}
+	c.counter++
+	return f.close()
+}
