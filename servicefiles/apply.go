@@ -208,7 +208,7 @@ func (e Entry) applyTo(f *os.File) error {
 	}
 	if _, err := unix.Fgetxattr(int(f.Fd()), accessACL, nil); err != nil && e.HasACL {
 		// The whole group would get what the ACL grants to a few, and those would not.
-		return errors.New("it has an ACL there, and none here: copy it by hand, as with rsync -aA")
+		return errors.New("it has an ACL on the source node, and none on this one: copy it by hand, as with rsync -aA")
 	}
 	if err := f.Chown(uid, gid); err != nil {
 		return err
@@ -220,10 +220,10 @@ func (e Entry) applyTo(f *os.File) error {
 // must have none here, or a stranger would get the file.
 func (e Entry) ids() (uid, gid int, err error) {
 	if u, err := user.LookupId(e.User); err == nil {
-		return 0, 0, fmt.Errorf("its user %s has no name there, and is %s here: give it another owner there", e.User, u.Username)
+		return 0, 0, fmt.Errorf("its user ID %s is unassigned on the source node, and is %s on this one: change its owner at the source", e.User, u.Username)
 	}
 	if g, err := user.LookupGroupId(e.Group); err == nil {
-		return 0, 0, fmt.Errorf("its group %s has no name there, and is %s here: give it another group there", e.Group, g.Name)
+		return 0, 0, fmt.Errorf("its group ID %s is unassigned on the source node, and is %s on this one: change its group at the source", e.Group, g.Name)
 	}
 	if u, err := user.Lookup(e.User); err == nil {
 		e.User = u.Uid
@@ -233,11 +233,11 @@ func (e Entry) ids() (uid, gid int, err error) {
 	}
 	uid, err = strconv.Atoi(e.User)
 	if err != nil {
-		return 0, 0, fmt.Errorf("its user %q does not exist here: create it", e.User)
+		return 0, 0, fmt.Errorf("its user %q does not exist on this node: create it", e.User)
 	}
 	gid, err = strconv.Atoi(e.Group)
 	if err != nil {
-		return 0, 0, fmt.Errorf("its group %q does not exist here: create it", e.Group)
+		return 0, 0, fmt.Errorf("its group %q does not exist on this node: create it", e.Group)
 	}
 	return uid, gid, nil
 }
