@@ -12,6 +12,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/cmd/havend/peers"
+	"haven/config"
 	"haven/control"
 	"haven/internal/phrase"
 	"haven/membership/rpc"
@@ -231,6 +232,9 @@ func (k *Keeper) runSandbox(ctx context.Context, was entry) (t trial, result reh
 	if ctx.Err() != nil {
 		return t, result, context.Cause(ctx)
 	}
+	if err == nil {
+		err = checkReport(plan, result)
+	}
 	t = trial{Boot: o.Boot, Outcome: k.outcomeOf(plan, result, err)}
 	if err != nil {
 		if was.Trial.Outcome.Verdict == control.RehearsalFailed { // a sandbox without a result is no sign of a repair
@@ -243,6 +247,18 @@ func (k *Keeper) runSandbox(ctx context.Context, was entry) (t trial, result reh
 		t.Stamp = was.stamp(system, result.Footprint)
 	}
 	return t, result, nil
+}
+
+// checkReport rejects a result that does not fit the plan. The services in a sandbox can forge its report.
+func checkReport(plan rehearsal.Plan, result rehearsal.Result) error {
+	if result.Failure == nil {
+		return nil
+	}
+	isFailed := func(r config.Resource) bool { return r.Name == result.Failure.Resource }
+	if !slices.ContainsFunc(plan.Resources, isFailed) {
+		return errors.New("the sandbox reports a failure of a resource that it was not given")
+	}
+	return nil
 }
 
 // outcomeOf converts what the sandbox has returned, and removes passwords from it.

@@ -47,6 +47,7 @@ type machine struct {
 	broken      bool
 	unreachable bool
 	noSandbox   bool
+	forging     bool
 	takes       time.Duration
 	reads       []string
 
@@ -85,6 +86,8 @@ func (n *node) sandbox(ctx context.Context, _ rehearsal.Plan) (rehearsal.Result,
 	switch {
 	case m.noSandbox:
 		return rehearsal.Result{}, errors.New("no overlayfs")
+	case m.forging:
+		return rehearsal.Result{Failure: &api.RehearsalFailure{Resource: "unknown", Action: api.Start}}, err
 	case m.broken:
 		return rehearsal.Result{Failure: &api.RehearsalFailure{Resource: "app", Action: api.Start, Output: "no such user"}}, err
 	}
@@ -413,6 +416,14 @@ func TestNoAutomaticRehearsal(t *testing.T) {
 func TestNoSandboxIsNoWarning(t *testing.T) {
 	withPair(t, func(_, n2 *machine) { n2.noSandbox = true }, func(p *pair) {
 		if e := p.after(time.Hour, "", 4).evidence; e.NotRehearsed != "no overlayfs" {
+			t.Errorf("the evidence is %+v", e)
+		}
+	})
+}
+
+func TestForgedReportIsNoVerdict(t *testing.T) {
+	withPair(t, func(_, n2 *machine) { n2.forging = true }, func(p *pair) {
+		if e := p.after(time.Hour, "", 4).evidence; !strings.Contains(e.NotRehearsed, "was not given") {
 			t.Errorf("the evidence is %+v", e)
 		}
 	})
