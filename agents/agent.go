@@ -4,7 +4,7 @@
 // context with a deadline, and returns a Report. A Registry maps names to agents; package
 // agents/standard builds the one with the agents that Haven ships.
 //
-// An agent may also implement Diagnoser, Waiter, Restartable, Preparer, Standby, Replicated or Expiring.
+// An agent may also implement Diagnoser, Waiter, Restartable, Preparer, Standby, Replicated, Confined or Expiring.
 package agents
 
 import (
@@ -76,6 +76,11 @@ type Call struct {
 	// Uncontested is true if no other node can have the resource, so an address needs no
 	// duplicate detection.
 	Uncontested bool
+	// Grant is set for a Start. It grows with each grant of the group, so storage can refuse a former owner that was
+	// paused in its start. Only numbers of the same Lineage compare: a cluster that is formed anew, recovered or split
+	// has another.
+	Grant   uint64
+	Lineage string
 	// Restart is true if a Start on this node is expected right after this Stop, so an address
 	// keeps its connections.
 	Restart bool
@@ -215,6 +220,9 @@ type Metadata struct {
 
 	Address   bool // an IP address with a kernel lifetime
 	Exclusive bool // storage: must never be active on two nodes
+	// SelfFencing is true for storage whose start on another node can keep this one from writing. The agent must
+	// implement Confined, which tells whether the running resource does.
+	SelfFencing bool
 	// Claims names the devices and directories that the resource needs for itself; see
 	// config.Resource.Claims.
 	Claims []string

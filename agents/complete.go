@@ -100,6 +100,7 @@ func (reg *Registry) SetTraits(r *config.Resource) Timing {
 	r.Address = m.Address
 	r.Claims = m.Claims
 	r.Exclusive = r.Exclusive || m.Exclusive
+	r.SelfFencing = m.SelfFencing
 	r.Replicated = m.Replicated || m.Replication != ""
 	r.Replication = m.Replication
 	r.Provides = m.Provides

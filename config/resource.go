@@ -49,6 +49,8 @@ type Resource struct {
 	// Traits of the agent, known once it has been looked up.
 	Address   bool `json:"address,omitempty"`   // an IP address with a kernel lifetime
 	Exclusive bool `json:"exclusive,omitempty"` // storage: never in two places
+	// SelfFencing is true for storage whose start on another node can keep the old owner from writing.
+	SelfFencing bool `json:"self_fencing,omitempty"`
 	// Replicated is true for storage with a copy on each node (DRBD).
 	Replicated bool `json:"replicated,omitempty"`
 	// Replication is set for the primary role of a replicated database, which is Replicated too.

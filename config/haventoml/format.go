@@ -180,6 +180,7 @@ func needsOwnTable(word string, r *config.Resource) bool {
 	plain.Line = r.Line
 	plain.Address = r.Address
 	plain.Exclusive = r.Exclusive
+	plain.SelfFencing = r.SelfFencing
 	plain.Replicated = r.Replicated
 	plain.Replication = r.Replication
 	plain.Claims = r.Claims

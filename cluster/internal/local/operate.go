@@ -445,6 +445,8 @@ func (ln *Node) prepareStart(lg *localGroup, lr *localResource, op *protocol.Ope
 	// Only the first start under a grant is uncontested. Later, another machine may have the address.
 	op.Uncontested = g.HandedOver && lr.grant != g.Index
 	lr.grant = g.Index
+	op.Grant = g.Index
+	op.Lineage = ln.consensus.Log.State.Lineage
 	if lr.def.Replication != "" {
 		lg.database.elected = false
 	}
