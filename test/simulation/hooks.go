@@ -72,10 +72,7 @@ func (w *World) wrongRole() string {
 			}
 			role := n.roles[g.Name]
 			owns := g.Owner == n.nodeName()
-			wantHook := config.HookStandby
-			if owns {
-				wantHook = config.HookStart
-			}
+			wantHook := wantedHook(g, n.nodeName())
 			if role.Started != owns || role.LastHook != wantHook {
 				return fmt.Sprintf("%s runs on %s, but the last hook on %s was %q",
 					g.Name, g.Owner, n.name, role.LastHook)
@@ -83,4 +80,17 @@ func (w *World) wrongRole() string {
 		}
 	}
 	return ""
+}
+
+// wantedHook returns the hook that must have run last on a node, for a running group. A start may fail even after the
+// last cleanup, as on a replica that is being resynchronized.
+func wantedHook(g api.GroupStatus, node string) config.Hook {
+	excludesNode := func(f api.Failure) bool { return f.Node == node && f.Excludes() }
+	switch {
+	case g.Owner == node:
+		return config.HookStart
+	case slices.ContainsFunc(g.Failures, excludesNode):
+		return config.HookFailed
+	}
+	return config.HookStandby
 }
