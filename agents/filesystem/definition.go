@@ -52,7 +52,7 @@ var (
 var paramAliases = map[string]string{"run_fsck": "fsck", "force_unmount": "kill", "OCF_CHECK_LEVEL": "check"}
 
 // defaultStopWait is the default time between SIGTERM and SIGKILL. Services are already stopped by
-// then; the remaining holders are mostly shells, which ignore SIGTERM.
+// then; the remaining holders are mostly an operator's programs.
 const defaultStopWait = 5 * time.Second
 
 const knownParams = "device, directory, fstype, options, fsck, check, kill, stop_wait"

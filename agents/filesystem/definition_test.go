@@ -5,9 +5,11 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -402,5 +404,24 @@ func TestKernelHolders(t *testing.T) {
 		"/srv/swap is in use as swap; the loop device /dev/loop3 is backed by /srv/image; the overlay on /over uses /srv/l w"
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+func TestShellIsHungUp(t *testing.T) {
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", "trap '' TERM; echo; read line")
+	in, _ := cmd.StdinPipe()
+	out, _ := cmd.StdoutPipe()
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	_, _ = out.Read(make([]byte, 1)) // the trap is set
+	p, err := process.Read(cmd.Process.Pid)
+	if err == nil {
+		err = holder{Process: p}.terminate(syscall.SIGTERM)
+	}
+	in.Close()
+	_ = cmd.Wait() // its status is checked below
+	if status, _ := cmd.ProcessState.Sys().(syscall.WaitStatus); err != nil || status.Signal() != syscall.SIGHUP {
+		t.Errorf("the shell ended with %v, %v", cmd.ProcessState, err)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 
@@ -25,6 +26,18 @@ type holder struct {
 	process.Process
 	usage     string // how it holds the mount, for messages
 	protected bool   // never to be killed
+}
+
+// shells are the programs that ignore SIGTERM when they are interactive.
+var shells = []string{"sh", "ash", "bash", "dash", "ksh", "zsh", "csh", "tcsh", "fish"}
+
+// terminate sends a signal, and SIGHUP too to a shell. Another program might die of that before it has saved its data.
+func (h holder) terminate(sig syscall.Signal) error {
+	err := h.Signal(sig)
+	if err == nil && slices.Contains(shells, h.Command) {
+		return h.Signal(syscall.SIGHUP)
+	}
+	return err
 }
 
 func (h holder) String() string {

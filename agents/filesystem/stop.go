@@ -264,7 +264,7 @@ func (s *stopper) signalHolders(ctx context.Context, wait time.Duration) error {
 		if s.signalled[h.ID] != sig {
 			s.call.Log.Warn("a process is blocking an unmount", "group", s.call.Group, "resource", s.call.Resource.Name,
 				"process", h.String(), "signal", sig.String())
-			if err := h.Signal(sig); err != nil {
+			if err := h.terminate(sig); err != nil {
 				return err
 			}
 			s.signalled[h.ID] = sig
