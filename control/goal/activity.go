@@ -18,6 +18,7 @@ import (
 type Activity struct {
 	outages  health.Outages
 	groups   map[string]*groupActivity
+	resets   []string // the nodes whose reset has been announced
 	latest   api.Status
 	latestAt time.Time
 }
@@ -39,6 +40,7 @@ func (a *Activity) Observe(s api.Status, at time.Time) (steps []string) {
 		a.groups = map[string]*groupActivity{}
 	}
 	for _, g := range s.Groups {
+		steps = append(steps, a.observeResets(g)...)
 		x := a.groups[g.Name]
 		if x == nil {
 			a.groups[g.Name] = &groupActivity{last: g}
@@ -64,6 +66,17 @@ func (a *Activity) Observe(s api.Status, at time.Time) (steps []string) {
 	}
 	a.latest = s
 	a.latestAt = at
+	return steps
+}
+
+// observeResets announces the reset of a node at once, because the command may be running on that node.
+func (a *Activity) observeResets(g api.GroupStatus) (steps []string) {
+	for _, w := range g.Why {
+		if w.Code == placement.ReasonResetting && !slices.Contains(a.resets, w.Node) {
+			a.resets = append(a.resets, w.Node)
+			steps = append(steps, w.Text+"; all its groups fail over after that")
+		}
+	}
 	return steps
 }
 

@@ -88,3 +88,25 @@ func TestActivityReportsNoStartThatDoesNotHappen(t *testing.T) {
 		}
 	}
 }
+
+func TestMoveIsFollowedThroughAReset(t *testing.T) {
+	goal := New(api.Order{Verb: api.OrderMove, Group: "web", Node: "n2"}, api.OrderResult{Index: 11})
+	undecided := webAt("", 11, api.GroupBlocked, "n1")
+	resetting := webAt("", 11, api.GroupBlocked, "n1")
+	resetting.Groups[0].Why = []api.Reason{{Node: "n1", Code: placement.ReasonResetting, Text: "n1 is reset"}}
+	var a Activity
+	var steps []string
+	for _, s := range []api.Status{undecided, resetting, resetting} {
+		s.Groups[0].Moved = "n2"
+		steps = append(steps, a.Observe(s, time.UnixMilli(1000))...)
+		if p := goal.Evaluate(s); p.Final {
+			t.Errorf("the wait ends with %+v", p)
+		}
+	}
+	if !slices.Equal(steps, []string{"n1 is reset; all its groups fail over after that"}) {
+		t.Errorf("steps: %q", steps)
+	}
+	if p := goal.Evaluate(webAt("n2", 12, api.GroupRunning, "n2")); !p.Final || p.Code != api.CodeOK {
+		t.Errorf("at the end: %+v", p)
+	}
+}

@@ -56,7 +56,7 @@ func staysDown(x api.GroupStatus) bool {
 	if !x.Wanted || x.IsExcludedEverywhere() {
 		return true
 	}
-	if x.State == api.GroupBlocked && !x.AwaitsFencing() {
+	if needsCleanup(x) {
 		return true
 	}
 	unmanaged := x.HasReason(placement.ReasonFrozen) || x.HasReason(placement.ReasonHalted)

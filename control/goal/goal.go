@@ -150,6 +150,9 @@ func (g *Goal) checkGroup(s api.Status) Progress {
 		return g.checkManaged(s, group)
 	}
 	if group.State == api.GroupBlocked && g.order.Verb != api.OrderCleanup && !group.AwaitsFencing() {
+		if !needsCleanup(group) {
+			return pendingGroup(group)
+		}
 		return failedBlocked(group, group.BlockedOn())
 	}
 	progress := g.checkPlacement(s, group)
@@ -349,7 +352,7 @@ func (g *Goal) checkCleanup(x api.GroupStatus) Progress {
 	if again != "" && x.State == api.GroupFailed {
 		return failed(api.CodeError, "%s is DOWN%s", x.Name, again)
 	}
-	if again != "" && x.State == api.GroupBlocked && !x.AwaitsFencing() {
+	if again != "" && needsCleanup(x) {
 		return failedBlocked(x, x.BlockedOn())
 	}
 	if again != "" && staysRunning(x) {
@@ -411,7 +414,7 @@ func (g *Goal) checkEvacuated(s api.Status, n api.NodeStatus) Progress {
 	for _, x := range s.Groups {
 		here := activeOn(x, n.Name)
 		switch {
-		case here && x.State == api.GroupBlocked && !x.AwaitsFencing():
+		case here && needsCleanup(x):
 			return failedBlocked(x, n.Name)
 		case here && x.HasReason(placement.ReasonFrozen):
 			return g.failedFrozen(x)

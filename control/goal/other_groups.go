@@ -19,6 +19,16 @@ func staysRunning(x api.GroupStatus) bool {
 	return x.State == api.GroupRunning && x.Owner != "" && !x.StopPending
 }
 
+// needsCleanup reports whether a group stays blocked until an operator acts. After a release, a failed stop shows in the
+// status before the coordinator has chosen between a block, fencing and a reset.
+func needsCleanup(x api.GroupStatus) bool {
+	if x.State != api.GroupBlocked || x.AwaitsFencing() {
+		return false
+	}
+	mayEndByReset := x.Owner == "" || x.HasReason(placement.ReasonResetting)
+	return x.HasReason(placement.ReasonBlocked) || !mayEndByReset
+}
+
 func pendingGroup(x api.GroupStatus) Progress {
 	if x.AwaitHooks {
 		return pending("the hooks of %s are still running", x.Name)
@@ -82,7 +92,7 @@ func (g *Goal) inTransit(s api.Status, x api.GroupStatus) bool {
 	case x.AwaitHooks:
 		return true
 	case x.State == api.GroupBlocked:
-		return x.AwaitsFencing()
+		return !needsCleanup(x)
 	case staysRunning(x), x.HasReason(placement.ReasonFrozen), x.StopBlocker() != nil:
 		return false
 	case x.State == api.GroupRunning, x.State == api.GroupStarting, x.State == api.GroupStopping:
