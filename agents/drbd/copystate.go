@@ -74,6 +74,10 @@ func (s *Status) CopyState(contacted bool) agents.CopyState {
 	}
 
 	if p, found := s.promotionObstacle(); found {
+		if s.diskState() != Diskless {
+			// Only the first fix is harmless. The history keeps this text, and a healthy resync begins in the same states.
+			p.Fix, _, _ = strings.Cut(p.Fix, "\n")
+		}
 		out.Unfit = agents.Describe(p)
 	}
 	mayBeStale := !contacted && len(s.Peers) > 0

@@ -80,6 +80,7 @@ func (v *PeerVolume) syncEndsWithin(d time.Duration) bool {
 // diskDecision decides by the state of this node's disk, once there is no peer to wait for.
 func (s *Status) diskDecision(elapsed time.Duration) (PromoteDecision, problem.Problem) {
 	disk := s.diskState()
+	source, hasSource := s.upToDatePeer()
 	switch {
 	case disk == "Attaching" || disk == "Negotiating":
 		if elapsed < settleTimeout {
@@ -88,6 +89,8 @@ func (s *Status) diskDecision(elapsed time.Duration) (PromoteDecision, problem.P
 		return PromoteNever, problem.Problem{Headline: "its disk is still " + disk, Fix: "read the kernel log: journalctl -k"}
 	case disk == UpToDate, disk == Consistent: // with DRBD 9, a Secondary that has lost its Primary is only Consistent
 		return PromoteNow, problem.Problem{}
+	case hasSource && (disk == Outdated || disk == Inconsistent):
+		return PromoteNever, problem.Problem{Headline: fmt.Sprintf("its data is %s, and awaits the resync from %s", disk, source.name())}
 	case disk == Outdated:
 		return PromoteNever, problem.Problem{
 			Headline: "its data is Outdated",

@@ -210,3 +210,18 @@ func check(t *testing.T, s *Status) {
 		t.Errorf("copy state %+v of %+v", st, s)
 	}
 }
+
+func TestResyncNeverAdvisesForce(t *testing.T) {
+	for _, disk := range []string{Inconsistent, Outdated} {
+		s := Status{Resource: "r0", Configured: true, Role: "Secondary", Peers: []Peer{{Name: "n1", Connection: StandAlone}}}
+		s.Volumes = []Disk{{State: disk}}
+		if unfit := s.CopyState(true).Unfit; unfit == "" || strings.Contains(unfit, "--force") {
+			t.Errorf("%s, before the connection: %q", disk, unfit)
+		}
+		s.Peers[0].Connection = "Connected"
+		s.Peers[0].Volumes = []PeerVolume{{Replication: Established, Disk: UpToDate}}
+		if p, found := s.promotionObstacle(); !found || p.Fix != "" {
+			t.Errorf("%s, before the resync: %v", disk, p)
+		}
+	}
+}

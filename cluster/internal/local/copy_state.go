@@ -53,6 +53,9 @@ func (ln *Node) logCopyChange(lg *localGroup, lr *localResource, next protocol.C
 		}
 	}
 	if lr.state == api.ResourceRunning {
+		if next.Sole == "" && !next.PeerUpToDate {
+			return // it is being stopped, or its state is unknown: no other node has caught up
+		}
 		logChange(api.NoticePinned, lr.copyState.Sole, next.Sole, "must stay on this node", "can be moved again")
 	} else {
 		logChange(api.NoticeUnfit, lr.copyState.Unfit, next.Unfit, "cannot start on this node", "can start on this node again")
