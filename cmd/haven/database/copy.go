@@ -17,7 +17,8 @@ import (
 )
 
 func databaseCopyCommand(env *cli.Env) *cobra.Command {
-	return &cobra.Command{
+	var dryRun bool
+	cmd := &cobra.Command{
 		Use:     "copy [GROUP]",
 		Short:   "Rebuild this node's database server as a replica of the primary",
 		Example: "  haven database copy",
@@ -40,6 +41,11 @@ again to see its progress.`,
 					"group %s is not in the active configuration, or havend is not running; run haven configure apply", db.group.Name)
 			}
 
+			if dryRun {
+				env.Printf("unless %s is the primary, its server of %s would stop, and its data would be moved aside, "+
+					"and replaced by a copy of the primary's\n%s\n", db.agent.Node, db.group.Name, cli.DryRunText)
+				return nil
+			}
 			answer, err := client.Database(ctx, db.group.Name, control.DatabaseProgress)
 			if err == nil && answer.Server.Role != replication.RoleCopying {
 				err = beginCopy(ctx, env, client, db)
@@ -50,6 +56,8 @@ again to see its progress.`,
 			return followCopy(ctx, env, client, db.group.Name, answer.Server.DivergedBackups)
 		},
 	}
+	cmd.Flags().BoolVarP(&dryRun, "dry-run", "n", false, "only show what would happen")
+	return cmd
 }
 
 // primaryTimeout is how long a copy waits for a primary to copy from, and then for the new replica to follow.
