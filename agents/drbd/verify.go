@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -205,35 +204,14 @@ func (v *verifier) checkOwnHost(r *ConfResource) {
 	}
 }
 
-// checkAddresses checks a host's address against those of its node. The cluster configuration has
-// no masks, so it assumes /24 or /64.
+// checkAddresses checks that a host's address is not that of another node.
 func (v *verifier) checkAddresses(r *ConfResource, h *ConfHost, node *config.Node) {
-	for _, a := range h.Addresses {
-		a = a.Unmap()
-		onClusterLink := false
-		for _, n := range v.cluster.Nodes {
-			for _, text := range n.Addresses {
-				own, err := netip.ParseAddr(text)
-				if err != nil {
-					continue
-				}
-				own = own.Unmap()
-				if own == a && n.Name != node.Name {
-					v.warn(a.String(),
-						"%s: resource %s has address %s for %s, but that is an address of node %s", position(h.File, h.Line), r.Name, a, node.Name, n.Name)
-				}
-				bits := 24
-				if own.Is6() {
-					bits = 64
-				}
-				if net, err := own.Prefix(bits); err == nil && n.Name == node.Name && net.Contains(a) {
-					onClusterLink = true
-				}
+	for _, n := range v.cluster.Nodes {
+		for _, own := range n.Endpoints(0) {
+			if a := own.Addr(); n.Name != node.Name && slices.Contains(h.Addresses, a) {
+				v.warn(a.String(),
+					"%s: resource %s has address %s for %s, but that is an address of node %s", position(h.File, h.Line), r.Name, a, node.Name, n.Name)
 			}
-		}
-		if !onClusterLink && !a.IsLoopback() {
-			v.warn("link "+a.String(), "%s: resource %s replicates over %s on %s, a network that is not a cluster link: "+
-				"add an address on it to [nodes], so that Haven detects its failure", position(h.File, h.Line), r.Name, a, node.Name)
 		}
 	}
 }

@@ -110,7 +110,7 @@ func TestVerify(t *testing.T) {
 		{name: "a tiebreaker", old: "on n2 {", new: "on w1 { volume 0 { disk none; } } on n2 {",
 			want: "a diskless tiebreaker is not supported"},
 		{name: "another's address", old: "10.0.0.12", new: "10.0.0.11", want: "has address 10.0.0.11 for n2, but that is an address of node n1"},
-		{name: "a network of its own", old: "10.0.0.12", new: "172.16.0.12", want: "replicates over 172.16.0.12 on n2, a network that is not a cluster link"},
+		{name: "a network of its own", old: "10.0.0.12", new: "172.16.0.12"},
 		{name: "the wrong device", line: "drbddisk::r0 Filesystem::/dev/drbd1::/srv", want: "Filesystem mounts /dev/drbd1, which is not a device in drbd.conf"},
 		{name: "the device of another", old: "resource r0",
 			new:  "resource r9 { device /dev/drbd9; on n1 { address 10.0.0.11:1; } on n2 { address 10.0.0.12:1; } }\nresource r0",

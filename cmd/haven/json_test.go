@@ -30,6 +30,7 @@ var otherwise = map[string]string{
 	"database restart":  "the exit code tells",
 	"drbd create":       "the exit code tells",
 	"drbd resync":       "the exit code tells",
+	"drbd delete":       "the exit code tells",
 	"drbd grow":         "the exit code tells",
 	"drbd fence-peer":   "DRBD reads the exit code",
 	"drbd unfence-peer": "DRBD reads the exit code",

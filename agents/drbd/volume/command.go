@@ -21,7 +21,10 @@ const (
 	stallTimeout = time.Minute
 )
 
-// Command is one run of create, resync or grow. It is not safe for concurrent use.
+// ErrDryRun ends a dry run that has found something to do.
+var ErrDryRun = errors.New("dry run")
+
+// Command is one run of create, resync, grow or delete. It is not safe for concurrent use.
 type Command struct {
 	Resource string
 	// Nodes must be in the same order in every run: the first one makes the file system.
@@ -30,6 +33,8 @@ type Command struct {
 	Disks map[string]string
 	// Confirmed lists what may be overwritten, as NODE:DEVICE.
 	Confirmed []string
+	// DryRun shows the questions instead of asking them, and ends with ErrDryRun before the first step.
+	DryRun bool
 	// Call passes a request to a node's Server. It must be safe for concurrent use.
 	Call func(ctx context.Context, node string, r Request) (Reply, error)
 	// Confirm asks the operator, and returns an error unless all is confirmed.
@@ -60,18 +65,21 @@ func (c *Command) Run(ctx context.Context, goal Goal) (Result, error) {
 
 		switch {
 		case d.confirm != nil:
-			err = c.Confirm(ctx, d.confirm)
-			for _, question := range d.confirm {
-				s.confirmed = append(s.confirmed, question.Target)
-			}
+			err = c.confirm(ctx, s, d.confirm)
 		case d.scan != nil:
 			err = continueScans(ctx, c, s, d.scan)
 			w = waiter{}
+		case d.wait != "" && c.DryRun:
+			c.Progress(d.wait)
+			err = ErrDryRun
 		case d.wait != "":
 			err = w.wait(ctx, d.wait, c.Progress)
 		case d.step.Action == "":
 			resized := slices.ContainsFunc(s.taken, func(t Step) bool { return t.Action == resize })
 			return Result{Copies: s.copies, Changed: len(s.taken) > 0, Resized: resized}, nil
+		case c.DryRun:
+			c.Progress("the first step would be, on " + d.step.Node + ": " + descriptions[d.step.Action])
+			err = ErrDryRun
 		case s.isRepetition(d.step):
 			err = w.wait(ctx, d.step.Node+": waiting for the result of "+descriptions[d.step.Action], c.Progress)
 		default:
@@ -86,6 +94,20 @@ func (c *Command) Run(ctx context.Context, goal Goal) (Result, error) {
 			return Result{}, err
 		}
 	}
+}
+
+// confirm has the questions answered, and records that.
+func (c *Command) confirm(ctx context.Context, s *situation, questions []Overwrite) error {
+	for _, question := range questions {
+		s.confirmed = append(s.confirmed, question.Target)
+		if c.DryRun {
+			c.Progress(question.Reason)
+		}
+	}
+	if c.DryRun {
+		return nil
+	}
+	return c.Confirm(ctx, questions)
 }
 
 // observe fills in the copies.

@@ -2,6 +2,7 @@ package volume
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"haven/agents/drbd"
@@ -21,6 +22,8 @@ var minSize = map[string]int64{"ext4": 4 << 20, "xfs": 300 << 20, NoFilesystem: 
 type Create struct {
 	Cluster    *config.Cluster
 	Filesystem string // one of Filesystems
+	// Link has the networks or addresses over which the nodes replicate. The default is the cluster's first link.
+	Link []netip.Prefix
 	// Secret authenticates the nodes to each other: at most 63 letters and digits. An existing file keeps its own.
 	Secret string
 }
@@ -29,8 +32,12 @@ func (g Create) decide(s *situation) (decision, error) {
 	exists := false
 	for _, c := range s.copies {
 		if c.isDefined() && !c.ownsDisk() {
-			return decision{}, fmt.Errorf("%s already exists on %s with another disk (%s): choose another name",
-				s.resource, c.Node, c.File.Path)
+			return decision{}, fmt.Errorf("%s already exists on %s with another disk (%s): choose another name; "+
+				"or, if that disk was a mistake, first run haven drbd delete %[1]s, which keeps the data", s.resource, c.Node, c.File.Path)
+		}
+		if address := addressOf(c.File.Text, c.Host.Name).Addr(); address.IsValid() && g.Link != nil && !g.isOnLink(address) {
+			return decision{}, fmt.Errorf("%s already exists, and replicates over %s on %s: to change that, edit %s on both nodes",
+				s.resource, address, c.Node, c.File.Path)
 		}
 		mayHaveData := c.Disk.Metadata == usedMetadata || c.Device.isComplete() || c.Device.Primary
 		if c.isDefined() && mayHaveData {

@@ -238,6 +238,8 @@ func (n fakeNode) changesOf(step Step) []func() {
 			func() { c.Device.Primary = true },
 			mkfs, demote, unmark,
 		},
+		takeDown:       {func() { n.down(c) }},
+		removeFile:     {func() { c.File = File{} }},
 		finishFormat:   {demote, unmark},
 		discardChanges: {disconnect, func() { n.discarding = c }, connect},
 		invalidate:     {disconnect, func() { c.Device.State = drbd.Inconsistent }},

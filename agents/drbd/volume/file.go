@@ -71,13 +71,9 @@ func (g Create) resourceFiles(s *situation) (files [2]string, err error) {
 	if port > lastPort {
 		return files, fmt.Errorf("no TCP port from %d to %d is free on both nodes", firstPort, lastPort)
 	}
-	sections := ""
-	for _, c := range s.copies {
-		section, err := hostSection(g.Cluster, c, port)
-		if err != nil {
-			return files, err
-		}
-		sections += section
+	sections, err := g.hostSections(s, port)
+	if err != nil {
+		return files, err
 	}
 
 	const fencing = "\n\t\tfencing resource-and-stonith;"
@@ -107,19 +103,52 @@ func firstFree(n int, used []int) int {
 	return n
 }
 
-// hostSection returns a node's "on" section, with its address on the cluster's first link.
-func hostSection(cluster *config.Cluster, c *Copy, port int) (string, error) {
-	node, _ := cluster.Node(c.Node)
-	endpoints := node.Endpoints(port)
-	if len(endpoints) == 0 || node.NAT {
-		return "", fmt.Errorf("[nodes] has no local address of %s on which DRBD could listen", c.Node)
+// hostSections returns the "on" sections of both nodes.
+func (g Create) hostSections(s *situation, port int) (text string, err error) {
+	var addresses [2]netip.Addr
+	for i, c := range s.copies {
+		addresses[i], err = g.replicationAddress(c)
+		if err != nil {
+			return "", err
+		}
+		family := "ipv4"
+		if addresses[i].Is6() {
+			family = "ipv6"
+		}
+		text += fmt.Sprintf("\ton %q {\n\t\tdisk %q;\n\t\taddress %s %s;\n\t}\n",
+			c.Host.Name, c.Disk.Path, family, netip.AddrPortFrom(addresses[i], uint16(port)))
 	}
-	address := netip.AddrPortFrom(endpoints[0].Addr().Unmap(), uint16(port))
-	family := "ipv4"
-	if address.Addr().Is6() {
-		family = "ipv6"
+	if addresses[0] == addresses[1] || addresses[0].Is6() != addresses[1].Is6() {
+		return "", fmt.Errorf("DRBD cannot connect %s to %s: choose another --link", addresses[0], addresses[1])
 	}
-	return fmt.Sprintf("\ton %q {\n\t\tdisk %q;\n\t\taddress %s %s;\n\t}\n", c.Host.Name, c.Disk.Path, family, address), nil
+	return text, nil
+}
+
+// replicationAddress returns a node's address on the link. One in [nodes] is preferred, and a virtual IP never counts.
+func (g Create) replicationAddress(c *Copy) (netip.Addr, error) {
+	node, _ := g.Cluster.Node(c.Node)
+	for _, endpoint := range node.Endpoints(0) {
+		if !node.NAT && (g.Link == nil || g.isOnLink(endpoint.Addr())) {
+			return endpoint.Addr(), nil
+		}
+	}
+	if g.Link == nil {
+		return netip.Addr{}, fmt.Errorf("[nodes] has no local address of %s on which DRBD could listen: use --link", c.Node)
+	}
+
+	candidates := slices.DeleteFunc(slices.Clone(c.Host.Addresses), func(a netip.Addr) bool {
+		isVirtual := slices.ContainsFunc(g.Cluster.Groups, func(group config.Group) bool { return slices.Contains(group.Addresses(), a) })
+		return isVirtual || !g.isOnLink(a)
+	})
+	if len(candidates) != 1 {
+		return netip.Addr{}, fmt.Errorf("%s must have one address in %v, but has %d: configure it permanently, "+
+			"or give --link the address of each node", c.Node, g.Link, len(candidates))
+	}
+	return candidates[0], nil
+}
+
+func (g Create) isOnLink(a netip.Addr) bool {
+	return slices.ContainsFunc(g.Link, func(network netip.Prefix) bool { return network.Contains(a) })
 }
 
 func (h *Host) isVersion8() bool { return strings.HasPrefix(h.Version, "8.") }

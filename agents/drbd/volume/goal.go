@@ -9,7 +9,7 @@ import (
 	"haven/agents/drbd"
 )
 
-// Goal is [Create], [Resync] or [Grow].
+// Goal is [Create], [Resync], [Grow] or [Delete].
 type Goal interface {
 	// decide returns what to do next. It is pure. An error is a refusal.
 	decide(s *situation) (decision, error)
@@ -65,6 +65,8 @@ const (
 	invalidate     Action = "invalidate"
 	resize         Action = "resize"
 	growFilesystem Action = "grow-filesystem"
+	takeDown       Action = "down"
+	removeFile     Action = "remove-file"
 )
 
 // descriptions has the progress message of each action.
@@ -80,6 +82,8 @@ var descriptions = map[Action]string{
 	invalidate:     "starting a full resync",
 	resize:         "resizing the DRBD device",
 	growFilesystem: "growing the file system",
+	takeDown:       "taking the resource down",
+	removeFile:     "removing the resource file",
 }
 
 func (c *Copy) busyText() string {

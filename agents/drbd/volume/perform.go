@@ -38,6 +38,10 @@ func (m *system) perform(ctx context.Context, resource string, c *Copy, step Ste
 		return m.createMetadata(ctx, resource, c)
 	case bringUp:
 		return m.run(ctx, "drbdadm", "adjust", resource)
+	case takeDown:
+		return m.run(ctx, "drbdadm", "down", resource)
+	case removeFile:
+		return m.removeFile(resource, c)
 	case format:
 		return m.format(ctx, resource, c, step.Arg)
 	case finishFormat:
@@ -121,6 +125,17 @@ func (m *system) writeFile(ctx context.Context, resource string, c *Copy, text s
 		mode = 0o600
 	}
 	return atomicfile.WriteSynced(cmp.Or(c.File.Path, filePath(resource)), []byte(text), mode, 0, 0)
+}
+
+// removeFile makes DRBD forget a resource that is down. A later one with its name or minor must inherit nothing.
+func (m *system) removeFile(resource string, c *Copy) error {
+	if err := errors.Join(removeSynced(lastKnownSizePath(c)), removeSynced(m.formatMarker(resource))); err != nil {
+		return err
+	}
+	if err := os.Rename(c.File.Path, c.File.Path+deletedSuffix); err != nil {
+		return err
+	}
+	return atomicfile.SyncDir(filepath.Dir(c.File.Path))
 }
 
 func (m *system) createMetadata(ctx context.Context, resource string, c *Copy) error {

@@ -1,4 +1,4 @@
-// Package volume creates, resyncs and grows a DRBD resource on two nodes.
+// Package volume creates, resyncs, grows and deletes a DRBD resource on two nodes.
 //
 // A [Command] repeats three things: it observes both nodes, lets its [Goal] decide on one step, and has a
 // node's [Server] take it. Goals are pure functions of what was observed, so a command that was interrupted

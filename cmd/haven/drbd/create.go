@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -17,16 +18,18 @@ import (
 
 func createCommand(env *cli.Env) *cobra.Command {
 	var filesystem string
+	var link []string
 	var watchdog bool
-	var confirmed []string
+	var flags sessionFlags
 	cmd := &cobra.Command{
 		Use:   "create RESOURCE [NODE:]DEVICE...",
 		Short: "Create a replicated volume from a blank disk on each of two nodes",
 		Example: `  haven drbd create r0 /dev/vg0/r0 --fs ext4
-  haven drbd create r1 n1:/dev/vg0/r1 n3:/dev/vg1/r1 --fs xfs`,
+  haven drbd create r1 n1:/dev/vg0/r1 n3:/dev/vg1/r1 --fs xfs --link 192.168.7.0/24`,
 		Long: `Run it on one node. It checks both nodes, then writes /etc/drbd.d/RESOURCE.res, creates the
 metadata and the file system, without an initial sync. Name the nodes if their
-devices differ, or if the cluster has more than two.
+devices differ, or if the cluster has more than two. DRBD replicates over the cluster's first
+link. --link chooses another network, which need not be a cluster link.
 
 It reads each disk to the end, and overwrites one that is not all zeros only after confirmation.
 --overwrite skips that check. A disk in use is never overwritten.
@@ -37,24 +40,46 @@ After an interruption, repeat the command. A finished volume is left unchanged.`
 			if !slices.Contains(volume.Filesystems, filesystem) {
 				return cli.Usagef("--fs must be one of %s", strings.Join(volume.Filesystems, ", "))
 			}
-			return withSession(cmd.Context(), env, args[0], confirmed, func(s *session) error {
-				return s.create(cmd.Context(), args[1:], filesystem, watchdog)
+			networks, err := parseLink(link)
+			if err != nil {
+				return err
+			}
+			return withSession(cmd.Context(), env, args[0], flags, func(s *session) error {
+				goal := volume.Create{Cluster: &s.cluster, Filesystem: filesystem, Link: networks, Secret: rand.Text()}
+				return s.create(cmd.Context(), args[1:], goal, watchdog)
 			})
 		},
 	}
 	cmd.Flags().StringVar(&filesystem, "fs", "ext4", "the file system's `TYPE`: ext4, xfs or none")
 	_ = cmd.RegisterFlagCompletionFunc("fs", cobra.FixedCompletions(volume.Filesystems, cli.NoFiles)) // the flag exists
+	cmd.Flags().StringSliceVar(&link, "link", nil, "replicate over this `NETWORK`, or between these two addresses")
+	_ = cmd.RegisterFlagCompletionFunc("link", cobra.NoFileCompletions) // the flag exists
 	configure.AddWatchdogFlag(cmd, &watchdog)
-	addOverwriteFlag(cmd, &confirmed)
-	return cmd
+	addOverwriteFlag(cmd, &flags.confirmed)
+	return flags.addTo(cmd)
 }
 
-func (s *session) create(ctx context.Context, devices []string, filesystem string, watchdog bool) error {
+// parseLink reads the values of --link.
+func parseLink(words []string) (networks []netip.Prefix, err error) {
+	for _, word := range words {
+		if address, err := netip.ParseAddr(word); err == nil {
+			word = netip.PrefixFrom(address, address.BitLen()).String()
+		}
+		network, err := netip.ParsePrefix(word)
+		if err != nil {
+			return nil, cli.Usagef("--link %q: expected a network, such as 192.168.7.0/24, or two addresses with a comma", word)
+		}
+		networks = append(networks, network)
+	}
+	return networks, nil
+}
+
+func (s *session) create(ctx context.Context, devices []string, goal volume.Create, watchdog bool) error {
 	nodes, err := s.assignDisks(devices)
 	if err != nil {
 		return err
 	}
-	result, err := s.run(ctx, nodes, volume.Create{Cluster: &s.cluster, Filesystem: filesystem, Secret: rand.Text()})
+	result, err := s.run(ctx, nodes, goal)
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-// Package drbd implements haven drbd: status, create, resync, grow, and the commands that DRBD calls as handlers.
+// Package drbd implements haven drbd: status, create, resync, grow, delete, and the commands that DRBD calls as handlers.
 package drbd
 
 import (
@@ -25,8 +25,8 @@ const statusTimeout = 10 * time.Second
 func Command(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "drbd",
-		Short: "Create, resync, grow and inspect DRBD volumes",
-	}, drbdStatusCommand(env), createCommand(env), resyncCommand(env), growCommand(env),
+		Short: "Create, resync, grow, delete and inspect DRBD volumes",
+	}, drbdStatusCommand(env), createCommand(env), resyncCommand(env), growCommand(env), deleteCommand(env),
 		fencePeerCommand(env), unfencePeerCommand(env))
 }
 

@@ -12,7 +12,8 @@ import (
 )
 
 func growCommand(env *cli.Env) *cobra.Command {
-	return &cobra.Command{
+	var flags sessionFlags
+	return flags.addTo(&cobra.Command{
 		Use:     "grow RESOURCE",
 		Short:   "Grow a volume and its file system after enlarging both disks",
 		Example: "  haven drbd grow r0",
@@ -22,11 +23,11 @@ Until then, the standby cannot take over. After an interruption, repeat the comm
 		Args:              cli.RangeArgs(1, 1, "which resource?"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return withSession(cmd.Context(), env, args[0], nil, func(s *session) error {
+			return withSession(cmd.Context(), env, args[0], flags, func(s *session) error {
 				return s.grow(cmd.Context())
 			})
 		},
-	}
+	})
 }
 
 func (s *session) grow(ctx context.Context) error {

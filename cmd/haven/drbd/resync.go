@@ -21,7 +21,7 @@ import (
 const recordTimeout = 15 * time.Second
 
 func resyncCommand(env *cli.Env) *cobra.Command {
-	var confirmed []string
+	var flags sessionFlags
 	cmd := &cobra.Command{
 		Use:   "resync RESOURCE NODE[:DEVICE]",
 		Short: "Overwrite a node's data from its peer: new disk, host or split brain",
@@ -42,13 +42,13 @@ until both nodes are UpToDate and the group can be moved. After an interruption,
 			return env.CompleteNode(cmd, args[1:], word)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return withSession(cmd.Context(), env, args[0], confirmed, func(s *session) error {
+			return withSession(cmd.Context(), env, args[0], flags, func(s *session) error {
 				return s.resync(cmd.Context(), args[1])
 			})
 		},
 	}
-	addOverwriteFlag(cmd, &confirmed)
-	return cmd
+	addOverwriteFlag(cmd, &flags.confirmed)
+	return flags.addTo(cmd)
 }
 
 func (s *session) resync(ctx context.Context, word string) error {

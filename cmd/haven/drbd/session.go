@@ -3,6 +3,7 @@ package drbd
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,7 +19,7 @@ import (
 	"haven/internal/phrase"
 )
 
-// session connects a run of create, resync or grow to the daemon and the terminal.
+// session connects a run of create, resync, grow or delete to the daemon and the terminal.
 type session struct {
 	env     *cli.Env
 	client  *control.Client
@@ -27,8 +28,20 @@ type session struct {
 	command volume.Command
 }
 
-// withSession calls run with a session for a resource. confirmed has the values of --overwrite.
-func withSession(ctx context.Context, env *cli.Env, resource string, confirmed []string, run func(*session) error) error {
+// sessionFlags are the options that the commands share.
+type sessionFlags struct {
+	confirmed []string // the values of --overwrite
+	dryRun    bool
+}
+
+// addTo adds --dry-run to cmd, and returns cmd.
+func (f *sessionFlags) addTo(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().BoolVarP(&f.dryRun, "dry-run", "n", false, "only show what would be lost, and the first step")
+	return cmd
+}
+
+// withSession calls run with a session for a resource.
+func withSession(ctx context.Context, env *cli.Env, resource string, flags sessionFlags, run func(*session) error) error {
 	if err := volume.CheckNames(resource, ""); err != nil {
 		return cli.Usagef("%v", err)
 	}
@@ -49,12 +62,21 @@ func withSession(ctx context.Context, env *cli.Env, resource string, confirmed [
 	s.command = volume.Command{
 		Resource:  resource,
 		Disks:     map[string]string{},
-		Confirmed: confirmed,
+		Confirmed: flags.confirmed,
+		DryRun:    flags.dryRun,
 		Call:      s.call,
 		Confirm:   s.confirm,
 		Progress:  func(text string) { s.printf("%s\n", text) },
 	}
-	return run(s)
+	if flags.dryRun {
+		s.command.Confirmed = nil // so that it names what is on the disks
+	}
+	err = run(s)
+	if errors.Is(err, volume.ErrDryRun) {
+		s.printf("%s\n", cli.DryRunText)
+		return nil
+	}
+	return err
 }
 
 func addOverwriteFlag(cmd *cobra.Command, confirmed *[]string) {
@@ -171,5 +193,8 @@ func (s *session) run(ctx context.Context, nodes []string, goal volume.Goal) (vo
 	first := result.Copies[0]
 	s.printf("%s is UpToDate on %s and %s: %s, %s\n",
 		s.command.Resource, nodes[0], nodes[1], first.DevicePath(), phrase.Size(first.Device.Size))
+	if s.command.DryRun {
+		return result, volume.ErrDryRun
+	}
 	return result, nil
 }
