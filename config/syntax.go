@@ -23,6 +23,8 @@ type Syntax struct {
 	Describe func(r *Resource) Description
 	// Relate tells how the i-th resource of a group depends on the others. Their Address trait is set.
 	Relate func(g *Group, i int) Relation
+	// Withdrawn returns what the clients of r, a resource of g, lose if next becomes the configuration; see Withdrawals.
+	Withdrawn func(r *Resource, g *Group, next *Cluster) []string
 	// AnyProvider extends Describe to the agents of the same name under any prefix, such as ocf:heartbeat:.
 	AnyProvider bool
 }

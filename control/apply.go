@@ -38,6 +38,8 @@ type Applied struct {
 	Diff     []config.Change `json:"diff,omitempty"`    // in the configuration; Changes is what becomes of the groups
 	Errors   problem.List    `json:"errors,omitempty"`
 	Warnings problem.List    `json:"warnings,omitempty"`
+	// Withdrawn is what clients would lose, such as an export or a virtual IP. The caller must have that confirmed.
+	Withdrawn []string `json:"withdrawn,omitempty"`
 	// Objections are the reasons to refuse a valid file. Text has them too.
 	Objections problem.List `json:"objections,omitempty"`
 	// MissingDependencies lists the groups that some node cannot run at present. Until the file is in force, it
@@ -66,7 +68,8 @@ func (c *Client) Apply(ctx context.Context, a ApplyRequest) (Applied, error) {
 	return call[Applied](ctx, c, wire.OrderTimeout, http.MethodPost, "/v1/config", a)
 }
 
-// Reload has the daemon put its own file in force. force allows a file that undoes a newer change.
+// Reload has the daemon put its own file in force. force allows a file that undoes a newer change, or withdraws
+// something from clients.
 func (c *Client) Reload(ctx context.Context, force bool) (Reloaded, error) {
 	return call[Reloaded](ctx, c, wire.OrderTimeout, http.MethodPost, "/v1/reload?force="+strconv.FormatBool(force), nil)
 }

@@ -26,7 +26,7 @@ const (
 
 // Syntax makes all exports in a line one resource.
 func (*Agent) Syntax() config.Syntax {
-	return config.Syntax{CheckTable: checkTable, Describe: describeFiles, Items: &config.ItemSyntax{
+	return config.Syntax{CheckTable: checkTable, Describe: describeFiles, Withdrawn: withdrawn, Items: &config.ItemSyntax{
 		Agent:  Name,
 		Plural: "exports",
 		Order:  "list the file systems first, then all exports, then the virtual IP",

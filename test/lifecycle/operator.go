@@ -123,7 +123,8 @@ func (t *stepRun) editAndReload() error {
 		if _, err := t.edit(t.target, configFile, change); err != nil {
 			return err
 		}
-		return t.reload()
+		// A reload refuses to withdraw a virtual IP.
+		return t.target.exec(t.ctx, "systemctl reload havend || haven configure apply --yes --no-wait")
 	})
 }
 

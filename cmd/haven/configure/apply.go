@@ -55,7 +55,7 @@ type applier struct {
 	applyFlags
 	env    *cli.Env
 	client *control.Client
-	verb   string   // of haven configure
+	verb   string   // such as "configure apply"
 	args   []string // as typed
 	line   string   // the line that haven configure group sets; empty for other commands
 	// interim hides the warnings, such as that there are no groups: the step that adds the group shows those that remain.
@@ -82,9 +82,10 @@ cluster, and waits for that effect. Without FILE it applies this node's own file
 reload havend does; - is standard input. haven configure rollback undoes the change.
 
 It refuses (exit code 78) a group that no node can run, and a new check that fails against the
-running service. It asks for confirmation if a running group would stop permanently. It refuses
-this node's file if that would undo a newer change (75). --force overrides all of these, except
-the refusals that protect a running group.
+running service. It asks for confirmation if a running group would stop permanently, or clients
+would lose something, such as a virtual IP or an export. It refuses this node's file if that would
+undo a newer change (75). --force overrides all of these, except the refusals that protect a
+running group.
 
 An unchanged file is not an error: exit code 0, and with --json "changed": false. With
 --exit-code a change gives exit code 2, also with --dry-run.
@@ -94,7 +95,7 @@ An unchanged file is not an error: exit code 0, and with --json "changed": false
 		Example: "  haven configure apply\n  haven configure apply --dry-run new.toml",
 		Args:    cli.RangeArgs(0, 1, "which file?"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ap := applier{applyFlags: flags, env: env, client: env.Dial(), verb: "apply", args: args}
+			ap := applier{applyFlags: flags, env: env, client: env.Dial(), verb: "configure apply", args: args}
 			if len(args) == 0 {
 				return ap.applyOwnFile(cmd.Context())
 			}
@@ -282,7 +283,11 @@ func (ap *applier) finish(result control.Applied) error {
 		return err
 	}
 	if result.DryRun {
-		ap.progress("to apply exactly this: %s", ap.commandLine("--from", result.Base, "--to", result.Digest))
+		options := []string{"--from", result.Base, "--to", result.Digest}
+		if len(result.Withdrawn) > 0 {
+			options = append(options, "--yes") // the digests limit it to what was shown
+		}
+		ap.progress("to apply exactly this: %s", ap.commandLine(options...))
 	}
 	if ap.exitCode {
 		return cli.ExitCode(codeChanged)
@@ -292,7 +297,7 @@ func (ap *applier) finish(result control.Applied) error {
 
 // commandLine returns this command with other options, quoted for a shell.
 func (ap *applier) commandLine(options ...string) string {
-	words := append([]string{"haven", "configure", ap.verb}, options...)
+	words := append([]string{"haven", ap.verb}, options...)
 	for _, arg := range ap.args {
 		words = append(words, process.Quote(arg))
 	}
@@ -304,9 +309,12 @@ func (ap *applier) progress(format string, args ...any) {
 	ap.env.PrintText(format+"\n", args...)
 }
 
-// risks lists the effects that need confirmation: running groups that would stop, or that could
-// not run on the node that checked the file.
+// risks lists the effects that need confirmation: what clients would lose, and running groups that would stop, or that
+// could not run on the node that checked the file.
 func risks(file string, a control.Applied) (texts []string) {
+	for _, what := range a.Withdrawn {
+		texts = append(texts, "This withdraws "+what+".")
+	}
 	var stopped, stranded []string
 	for _, x := range a.Changes {
 		if x.What == api.TransitionStop {
@@ -367,11 +375,14 @@ func printPreview(env *cli.Env, file string, a control.Applied, dryRun bool) {
 	if len(a.Diff) == 0 {
 		env.Printf("  only comments, layout or defaults\n")
 	}
-	if len(a.Changes) == 0 {
+	if len(a.Changes) == 0 && len(a.Withdrawn) == 0 {
 		env.Printf("Nothing is stopped or started.\n")
 		return
 	}
 	env.Printf("Effects:\n")
+	for _, what := range a.Withdrawn {
+		env.Printf("  withdraws %s\n", what)
+	}
 	for _, x := range a.Changes {
 		if x.Within > 0 {
 			x.Text += fmt.Sprintf("; the stop and the start take at most %s by their timeouts",

@@ -38,7 +38,7 @@ Until the cluster has accepted it, your edit stays in ~/.local/state/haven-edits
 --resume after an error, an interruption or --dry-run.`,
 		Example: "  haven configure edit\n  EDITOR=nano haven configure edit",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ap := applier{applyFlags: flags, env: env, client: env.Dial(), verb: "edit", alwaysAsk: true}
+			ap := applier{applyFlags: flags, env: env, client: env.Dial(), verb: "configure edit", alwaysAsk: true}
 			return ap.editInteractively(cmd.Context(), resume)
 		},
 	})

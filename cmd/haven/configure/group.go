@@ -33,12 +33,39 @@ If the group has storage that only a watchdog can protect, it offers to enable t
 		ValidArgsFunction: env.CompleteGroup,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := env.Dial()
-			ap := applier{applyFlags: flags, env: env, client: client, verb: "group", args: args, line: args[1]}
+			ap := applier{applyFlags: flags, env: env, client: client, verb: "configure group", args: args, line: args[1]}
 			return ap.setGroup(cmd.Context(), args[0], args[1], watchdog)
 		},
 	})
 	AddWatchdogFlag(cmd, &watchdog)
 	return cmd
+}
+
+// A LineEditor returns a group of c and its new line, for a command's arguments. An error is a mistake in those.
+type LineEditor func(c *config.Cluster, args []string) (group, line string, err error)
+
+// EditsLine makes cmd change a group's line as haven configure group does, with the same flags. It returns cmd.
+func EditsLine(env *cli.Env, cmd *cobra.Command, edit LineEditor) *cobra.Command {
+	var flags applyFlags
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		ap := applier{applyFlags: flags, env: env, client: env.Dial(), verb: cli.Name(cmd), args: args}
+		current, err := ap.editable(cmd.Context())
+		if err != nil {
+			return err
+		}
+		name, _, _ := edit(&current.Active, args) // the call below reports an error
+		return ap.editGroup(cmd.Context(), name, func(text string, c *config.Cluster) (string, error) {
+			group, line, err := edit(c, args)
+			if err != nil {
+				return "", cli.Errorf(api.CodeBadConfig, "%v; nothing was changed", err)
+			}
+			if g, _ := c.Group(group); g.Text == line {
+				return text, nil // with the line's layout
+			}
+			return haventoml.SetGroup(text, group, line), nil
+		})
+	}
+	return flags.addTo(cmd)
 }
 
 // groupArgs requires a name and a line. More words are most likely a line without quotes.
@@ -58,13 +85,13 @@ func deleteCommand(env *cli.Env) *cobra.Command {
 shown and applied to every node as by haven configure apply. Then the command waits until the
 group has stopped. Its data is not touched.
 
-It asks for confirmation, unless --yes, if the group is running. It refuses while another
-group refers to this one, or this node's file has edits that are not applied.`,
+It asks for confirmation, unless --yes, if the group is running or has exports. It refuses while
+another group refers to this one, or this node's file has edits that are not applied.`,
 		Example:           "  haven configure delete web",
 		Args:              cli.RangeArgs(1, 1, "which group?"),
 		ValidArgsFunction: env.CompleteGroup,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ap := applier{applyFlags: flags, env: env, client: env.Dial(), verb: "delete", args: args}
+			ap := applier{applyFlags: flags, env: env, client: env.Dial(), verb: "configure delete", args: args}
 			return ap.deleteGroup(cmd.Context(), args[0])
 		},
 	})

@@ -13,6 +13,7 @@ import (
 	"haven/cmd/haven/cli"
 	"haven/cmd/haven/clitest"
 	"haven/cmd/haven/configure"
+	"haven/config"
 	"haven/config/consistency"
 	"haven/config/haventoml"
 	"haven/control"
@@ -91,6 +92,7 @@ func (c *editedCluster) apply(_ context.Context, _ string, a control.ApplyReques
 	default:
 		out.Changed = true
 		out.Diff = haventoml.Diff(&c.current.Active, &file.Cluster)
+		out.Withdrawn = config.Withdrawals(&c.current.Active, &file.Cluster, func(string) bool { return true })
 	}
 	if out.Changed && !a.DryRun {
 		c.activate(a.Text)
@@ -201,4 +203,22 @@ func TestGroupAsksBeforeStoppingForALineWithAWarning(t *testing.T) {
 			t.Errorf("%s:\n%s", test.name, text)
 		}
 	}
+}
+
+func TestWithdrawalsAreConfirmed(t *testing.T) {
+	c := newEditedCluster(t, threeVotes+"[groups]\nnfs = 'n1 Filesystem::/dev/a::/v 10.0.0.100/24' # ours\n")
+	clitest.Golden(t, "exports", c.show(t,
+		"nfs export /v/home 10.0.0.0/24",
+		"nfs export /v/home 10.0.0.0/24",
+		"--json nfs export /v/iso * ro",
+		"nfs export /srv *",
+		"nfs export /v/home 10.0.0.5 ro",
+		"configure group nfs n1+Filesystem::/dev/a::/v+nfs::/v/hoem::10.0.0.0/24+10.0.0.110/24",
+		"__complete nfs unexport /v/i",
+		"nfs unexport /v/iso --dry-run",
+		"nfs unexport /v/iso",
+		"--json nfs unexport /v/iso --yes",
+		"nfs unexport /v/iso",
+		"configure show",
+	))
 }

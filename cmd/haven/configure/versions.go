@@ -165,7 +165,7 @@ configuration, and so discards edits that were not applied.`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := env.Dial()
-			ap := applier{applyFlags: flags, env: env, client: client, verb: "rollback", args: args, review: membershipRisks}
+			ap := applier{applyFlags: flags, env: env, client: client, verb: "configure rollback", args: args, review: membershipRisks}
 			if slices.Contains(args, activeVersion) {
 				return ap.discardEdits(cmd.Context())
 			}

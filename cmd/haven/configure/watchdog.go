@@ -85,14 +85,15 @@ func (ap *applier) protect(ctx context.Context, change editor, accepted bool) (e
 		return change, err
 	}
 	if !accepted {
-		if valid, err := ap.isValid(ctx, change); err != nil || valid {
+		if preview, err := ap.preview(ctx, change); err != nil || len(preview.Errors) == 0 {
 			return change, err
 		}
 	}
 	both := func(text string, c *config.Cluster) (string, error) {
 		return change(haventoml.RequireWatchdog(text, watchdogTimeout), c)
 	}
-	valid, err := ap.isValid(ctx, both)
+	preview, err := ap.preview(ctx, both)
+	valid := len(preview.Errors) == 0
 	switch {
 	case err != nil:
 		return nil, err
@@ -113,21 +114,22 @@ func (ap *applier) protect(ctx context.Context, change editor, accepted bool) (e
 			ap.commandLine())
 	case ap.dryRun || ap.from != "" || ap.to != "":
 		return both, nil // the digests describe a single step
+	case len(preview.Withdrawn) > 0:
+		return both, nil // nothing may change before that is confirmed
 	}
 	// The watchdog comes first, or the group would start on whichever node has armed its own first.
 	return change, ap.enableWatchdog(ctx)
 }
 
-// isValid reports whether the configuration has no errors after a change.
-func (ap *applier) isValid(ctx context.Context, change editor) (bool, error) {
+// preview returns the dry run of a change.
+func (ap *applier) preview(ctx context.Context, change editor) (control.Applied, error) {
 	request, err := ap.prepare(ctx, change)
 	if err != nil {
-		return false, err
+		return control.Applied{}, err
 	}
 	request.DryRun = true
 	request.Force = ap.confirm.Force
-	preview, err := ap.client.Apply(ctx, request)
-	return len(preview.Errors) == 0, err
+	return ap.client.Apply(ctx, request)
 }
 
 // askForWatchdog makes the offer unless it is accepted already. Without a terminal the answer is no.

@@ -23,6 +23,7 @@ import (
 	"haven/cmd/haven/ipvs"
 	"haven/cmd/haven/key"
 	"haven/cmd/haven/monitoring"
+	"haven/cmd/haven/nfs"
 	"haven/cmd/haven/node"
 	"haven/cmd/haven/rehearse"
 	"haven/cmd/haven/resource"
@@ -64,7 +65,7 @@ var helpGroups = []struct{ title, commands string }{
 	{"Operation:", "resource node cluster what-if rehearse drill"},
 	{"Membership:", "init invite join leave key"},
 	{"Configuration:", "configure files agent convert alerts"},
-	{"Other:", "database drbd ipvs metrics run completion"},
+	{"Other:", "database drbd nfs ipvs metrics run completion"},
 }
 
 // hidden keeps a command out of the help, because it is rarely needed or has another documented name.
@@ -152,6 +153,7 @@ func Command(env *cli.Env) *cobra.Command {
 		hidden(doctor.ProfileCommand(env)),
 		database.Command(env),
 		drbd.Command(env),
+		nfs.Command(env),
 		ipvs.Command(env),
 		convert.Command(env),
 		key.Command(env),

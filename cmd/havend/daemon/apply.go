@@ -166,6 +166,7 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 	out.Digest = configfile.DigestFor(r.Loaded, r.Node)
 	if out.Digest != in.Digest {
 		out.Diff = haventoml.Diff(&in.Config, &r.Loaded.Cluster)
+		out.Withdrawn = cf.vetter.Withdrawals(&in.Config, &r.Loaded.Cluster)
 	}
 
 	o.ID = cf.orders.newID()
@@ -181,6 +182,14 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 		out.Text = vet.Describe(out.Objections)
 		return out, nil
 	}
+	// A reload has had no preview. If its base is outdated, the core refuses it with better advice.
+	isCurrent := o.Base == "" || o.Base == in.Digest
+	if len(out.Withdrawn) > 0 && !o.Force && isCurrent {
+		out.Objections = vet.Unconfirmed(out.Withdrawn)
+		out.Code = api.CodeUnsafe
+		out.Text = vet.Describe(out.Objections)
+		return out, nil
+	}
 	if o.DryRun {
 		out.Warnings = append(out.Warnings, cf.vetter.WarnOfUsedAddresses(ctx, &in.Config, o.Config)...)
 	}
@@ -189,7 +198,13 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 	if files.Text == "" {
 		ev = protocol.Reload{Order: o}
 	}
-	out.OrderResult, err = cf.orders.submit(ctx, o.ID, ev)
+	return cf.submit(ctx, o.ID, ev, out)
+}
+
+// submit passes the event of a vetted configuration to the core, and completes out with the result.
+func (cf *configurator) submit(ctx context.Context, id string, ev protocol.Event, out control.Applied) (control.Applied, error) {
+	var err error
+	out.OrderResult, err = cf.orders.submit(ctx, id, ev)
 	out.Changed = err == nil && out.Code == api.CodeOK && !out.Unchanged
 	if out.Active {
 		cf.file.Sync(ctx) // a script may read the file next

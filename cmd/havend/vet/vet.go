@@ -34,6 +34,9 @@ var (
 	timeoutTooShort = problem.Declare("change-timeout-too-short", problem.Kind{
 		Meaning: "A change sets a timeout by which a healthy resource would fail.",
 	})
+	withdraws = problem.Declare("change-withdraws", problem.Kind{
+		Meaning: "A reload, which cannot ask, would take something from clients, such as an export or a virtual IP.",
+	})
 	checkFails = problem.Declare("change-check-fails", problem.Kind{
 		Meaning: "A new or changed check fails on the node where its group is running.",
 	})
@@ -66,6 +69,29 @@ type Vetter struct {
 func (v *Vetter) Vet(ctx context.Context, old, next *config.Cluster, diff []config.Change, force bool) (objections, missing problem.List) {
 	found := v.inspect(ctx, old, next, diff)
 	return v.object(ctx, old, next, found, force), found.missingDependencies()
+}
+
+// Withdrawals returns what clients would lose by the change from old to next.
+func (v *Vetter) Withdrawals(old, next *config.Cluster) []string {
+	status := v.View.Status()
+	if v.Witness || status.Index == 0 { // a witness changes nothing, and a cluster that has not formed has no clients
+		return nil
+	}
+	return config.Withdrawals(old, next, func(group string) bool {
+		g, _ := status.FindGroup(group)
+		return g.Owner != "" || g.Suspended || g.Wanted && !g.IsExcludedEverywhere()
+	})
+}
+
+// Unconfirmed returns the objection to withdrawals that nobody has confirmed.
+func Unconfirmed(withdrawn []string) problem.List {
+	return problem.List{{
+		Code:     withdraws,
+		Level:    problem.Crit,
+		Headline: "the change takes something from clients",
+		Cause:    "it withdraws " + strings.Join(withdrawn, "\nit withdraws "),
+		Fix:      "if that is intended, run: haven configure reload --force",
+	}}
 }
 
 // object returns the objections that follow from the inspection, or else from the owners' trials.

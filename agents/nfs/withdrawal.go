@@ -1,0 +1,187 @@
+package nfs
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"haven/config"
+	"haven/internal/phrase"
+)
+
+// share is all exports of one directory.
+type share struct {
+	exports []export
+	fsid    string // the one in force
+	device  string // of its file system
+}
+
+// shareOf returns how a group exports a directory. ok is false if it does not.
+func shareOf(g *config.Group, directory string) (s share, ok bool) {
+	volume := volumeOf(directory, g.Resources)
+	for _, r := range g.Resources {
+		if r.MountPoint() == volume {
+			s.device, _ = r.Param("device")
+			if len(r.Args) > 0 {
+				s.device = r.Args[0]
+			}
+		}
+		for _, e := range exportsOf(r) {
+			if e.Directory == directory {
+				s.exports = append(s.exports, e)
+				s.fsid = cmp.Or(e.fsid(), fsid(directory))
+			}
+		}
+	}
+	return s, s.exports != nil
+}
+
+// withdrawn is the Syntax.Withdrawn of the server.
+func withdrawn(r *config.Resource, g *config.Group, next *config.Cluster) (lost []string) {
+	if len(r.Items) == 0 {
+		return nil // a script of the same name
+	}
+	successor := successorOf(g, next)
+	for _, directory := range Directories(g) {
+		before, _ := shareOf(g, directory)
+		after, remains := shareOf(&successor, directory)
+		handles := "the file handles of the export " + directory + ", whose clients must remount: "
+		switch {
+		case !remains:
+			lost = append(lost, "the export "+directory)
+			continue
+		case before.fsid != after.fsid:
+			lost = append(lost, handles+fmt.Sprintf("its fsid changes from %s to %s", before.fsid, after.fsid))
+		case before.device != after.device:
+			lost = append(lost, handles+fmt.Sprintf("its device changes from %s to %s", before.device, after.device))
+		}
+		lost = append(lost, lostAccess(directory, before, after)...)
+	}
+	if root := rootOf(&successor); root != "" && rootOf(g) == "" {
+		lost = append(lost, "the paths of all exports in NFS 4: with fsid=0, clients see only "+root+", as /")
+	}
+	return lost
+}
+
+// successorOf returns the group of next that replaces g: the one of that name, or else one that has taken an export of g.
+func successorOf(g *config.Group, next *config.Cluster) config.Group {
+	if same, _ := next.Group(g.Name); len(Directories(&same)) > 0 {
+		return same
+	}
+	wasExported := func(directory string) bool { return slices.Contains(Directories(g), directory) }
+	for _, other := range next.Groups {
+		if slices.ContainsFunc(Directories(&other), wasExported) {
+			return other
+		}
+	}
+	return config.Group{}
+}
+
+// Directories returns the directories that a group exports, sorted.
+func Directories(g *config.Group) (all []string) {
+	for _, r := range g.Resources {
+		for _, e := range exportsOf(r) {
+			all = append(all, e.Directory)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// rootOf returns the directory that a group exports as the root of NFS 4, or "".
+func rootOf(g *config.Group) string {
+	for _, directory := range Directories(g) {
+		if s, _ := shareOf(g, directory); s.fsid == "0" {
+			return directory
+		}
+	}
+	return ""
+}
+
+// lostAccess compares what each client may do. The new clients count too: an entry for one host overrides that of its network.
+func lostAccess(directory string, before, after share) (lost []string) {
+	var clients []string
+	for _, e := range slices.Concat(before.exports, after.exports) {
+		clients = append(clients, e.Clients...)
+	}
+	slices.Sort(clients)
+	for _, client := range slices.Compact(clients) {
+		was, had := before.exportFor(client)
+		now, has := after.exportFor(client)
+		rights := slices.DeleteFunc(was.rights(), func(right string) bool { return slices.Contains(now.rights(), right) })
+		switch {
+		case had && !has:
+			lost = append(lost, fmt.Sprintf("the export %s from the client %s", directory, client))
+		case had && len(rights) > 0:
+			lost = append(lost, fmt.Sprintf("%s to the export %s from the client %s", phrase.And(rights), directory, client))
+		}
+	}
+	return lost
+}
+
+// exportFor returns the export that applies to a client, by the precedence of exports(5): its own address or name, the
+// first network that contains it, and last *. Names are not resolved.
+func (s share) exportFor(client string) (export, bool) {
+	own, isNumeric := networkOf(client)
+	for _, matches := range []func(entry string) bool{
+		func(entry string) bool { return entry == client && !strings.Contains(entry, "/") },
+		func(entry string) bool {
+			network, _ := networkOf(entry)
+			return isNumeric && network.Bits() <= own.Bits() && network.Contains(own.Addr())
+		},
+		func(entry string) bool { return entry == "*" },
+	} {
+		for _, e := range s.exports {
+			if slices.ContainsFunc(e.Clients, matches) {
+				return e, true
+			}
+		}
+	}
+	return export{}, false
+}
+
+// networkOf returns the addresses of a client that is an address or a network.
+func networkOf(client string) (netip.Prefix, bool) {
+	if address, err := netip.ParseAddr(client); err == nil {
+		return netip.PrefixFrom(address, address.BitLen()), true
+	}
+	network, err := netip.ParsePrefix(client)
+	return network, err == nil
+}
+
+// rights returns what the options allow a client.
+func (e export) rights() (all []string) {
+	keepsUsers := !e.isSet("all_squash", "no_all_squash")
+	keepsRoot := keepsUsers && e.isSet("no_root_squash", "root_squash")
+	for _, right := range []struct {
+		name    string
+		granted bool
+	}{
+		{"write access (rw)", !e.isSet("ro", "rw")},
+		{"root access (no_root_squash)", keepsRoot},
+		{"access by user ID (no_all_squash)", keepsUsers},
+		{"access from unprivileged ports (insecure)", e.isSet("insecure", "secure")},
+		{"access across mounts (crossmnt)", e.isSet("crossmnt", "nocrossmnt")},
+		{"access as anonuid=" + e.Option("anonuid"), !keepsRoot && e.Option("anonuid") != ""},
+	} {
+		if right.granted {
+			all = append(all, right.name)
+		}
+	}
+	for flavor := range strings.SplitSeq(cmp.Or(e.Option("sec"), "sys"), ":") {
+		all = append(all, "access with sec="+flavor)
+	}
+	return all
+}
+
+// isSet reports whether the options have a flag, and not its opposite after that.
+func (e export) isSet(flag, opposite string) bool {
+	for _, option := range slices.Backward(e.Options) {
+		if option == flag || option == opposite {
+			return option == flag
+		}
+	}
+	return false
+}
