@@ -77,10 +77,10 @@ type Call struct {
 	// duplicate detection.
 	Uncontested bool
 	// Grant is set for a Start. It grows with each grant of the group, so storage can refuse a former owner that was
-	// paused in its start. Only numbers of the same Lineage compare: a cluster that is formed anew, recovered or split
-	// has another.
-	Grant   uint64
-	Lineage string
+	// paused in its start. Only numbers of the same Origin compare. That is a random ID which a cluster keeps until it
+	// is formed anew. Both are zero outside a cluster.
+	Grant  uint64
+	Origin string
 	// Restart is true if a Start on this node is expected right after this Stop, so an address
 	// keeps its connections.
 	Restart bool

@@ -29,9 +29,9 @@ type Operation struct {
 	// Uncontested means that the previous owner has just confirmed its stop, so an address
 	// need not be probed for a duplicate. For a database it means that no former primary can still run.
 	Uncontested bool `json:"uncontested,omitempty"`
-	// Grant is the entry of the log that allows a Start, and Lineage that of the log.
-	Grant   uint64 `json:"grant,omitempty"`
-	Lineage string `json:"lineage,omitempty"`
+	// Grant is the entry of the log that allows a Start, and Origin is the log's first lineage. A fork goes on counting.
+	Grant  uint64 `json:"grant,omitempty"`
+	Origin string `json:"origin,omitempty"`
 	// Restart means that an address is expected to start on this node again after this Stop, so it
 	// keeps its connections.
 	Restart bool `json:"restart,omitempty"`

@@ -446,7 +446,7 @@ func (ln *Node) prepareStart(lg *localGroup, lr *localResource, op *protocol.Ope
 	op.Uncontested = g.HandedOver && lr.grant != g.Index
 	lr.grant = g.Index
 	op.Grant = g.Index
-	op.Lineage = ln.consensus.Log.State.Lineage
+	op.Origin = ln.consensus.Log.State.Origin()
 	if lr.def.Replication != "" {
 		lg.database.elected = false
 	}
