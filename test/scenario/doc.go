@@ -46,6 +46,8 @@
 //	                    host under their base name: test/traffic is traffic there; with .test their
 //	                    tests: director/ipvs.test, called ipvs.test there
 //	disk HOST SIZE      an extra empty disk: 64M, 2G
+//	san CLIENT SIZE     an empty disk that all nodes share, [SharedDiskPath]. The client exports it
+//	                    over iSCSI, on the last link; the nodes log in at each boot
 //	include FILE        the topology and steps of a file, whose path is relative to this one
 //
 // Every host can resolve the names of all others. Nodes and witnesses have the

@@ -75,12 +75,24 @@ type Topology struct {
 	// Disks are extra empty disks of a host, in bytes: /dev/disk/by-id/virtio-disk1,
 	// disk2, … where the lab has disks.
 	Disks map[string][]int64
+	// SharedDisk is an empty disk that all nodes have as SharedDiskPath. The zero value means none.
+	SharedDisk SharedDisk
 	// Debian is the release of every host, such as 13, and then older releases whose packages can be
 	// installed too, as after a dist-upgrade. If it is empty, the lab chooses.
 	Debian []int
 	// Packages are additional Debian packages for every host.
 	Packages []string
 }
+
+// SharedDisk is a disk that a client exports over iSCSI, on the last link. It does not come back if that client is
+// switched off.
+type SharedDisk struct {
+	Target string // the client
+	Size   int64  // in bytes
+}
+
+// SharedDiskPath is the name of the SharedDisk on the nodes.
+const SharedDiskPath = "/dev/disk/by-id/wwn-0x60014050123456789abcdef012345678"
 
 // Hosts are all names: nodes, witnesses, clients. A host's place in this list
 // is its number.

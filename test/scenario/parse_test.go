@@ -20,6 +20,7 @@ const head = "lab systemd\nnodes n1 n2\nwitness w1\nclient c1\nlinks 2\n"
 func TestParse(t *testing.T) {
 	text := head + `disk n2 64M
 disk n2 2G
+san c1 1G
 debian 13 12
 packages nginx-light
 programs test/traffic director/ipvs.test
@@ -56,7 +57,8 @@ stall web below 500ms
 	}
 	topology := Topology{
 		Nodes: []string{"n1", "n2"}, Witnesses: []string{"w1"}, Clients: []string{"c1"}, Links: 2,
-		Disks: map[string][]int64{"n2": {64 << 20, 2 << 30}}, Debian: []int{13, 12}, Packages: []string{"nginx-light"},
+		Disks: map[string][]int64{"n2": {64 << 20, 2 << 30}}, Debian: []int{13, 12}, Packages: []string{"open-iscsi", "nginx-light"},
+		SharedDisk: SharedDisk{Target: "c1", Size: 1 << 30},
 	}
 	if !reflect.DeepEqual(s.Topology, topology) {
 		t.Errorf("topology %+v", s.Topology)
@@ -147,6 +149,7 @@ func TestMistakes(t *testing.T) {
 		{"nodes n1", "x.txt:6: n1 is already defined"},
 		{"nodes N1", "x.txt:6: N1 is not a valid host name"},
 		{"disk n9 5M", "x.txt:6: there is no host n9"},
+		{"san n1 5M", "x.txt:6: n1 is not a client"},
 		{"disk n1 5", "x.txt:6: 5 is not a size"},
 	} {
 		_, err := Parse("x.txt", head+c.line+"\n")

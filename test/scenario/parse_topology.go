@@ -22,6 +22,7 @@ var topologyParsers = map[string]func(*reader){
 	"requires": readRequires,
 	"programs": readPrograms,
 	"disk":     readDisk,
+	"san":      readSAN,
 }
 
 func readHosts(list func(*Topology) *[]string) func(*reader) {
@@ -118,6 +119,23 @@ func readDisk(r *reader) {
 		r.scenario.Topology.Disks = map[string][]int64{}
 	}
 	r.scenario.Topology.Disks[name] = append(r.scenario.Topology.Disks[name], size)
+}
+
+func readSAN(r *reader) {
+	t := &r.scenario.Topology
+	name := r.word("a client")
+	word := r.word("a size")
+	size, ok := parseSize(word)
+	switch {
+	case !slices.Contains(t.Clients, name):
+		r.fail(name, name+" is not a client", "name one from an earlier line")
+	case !ok:
+		r.fail(word, word+" is not a size", "such as 64M or 2G")
+	case t.SharedDisk.Target != "":
+		r.fail(name, "there is a shared disk already", "")
+	}
+	t.SharedDisk = SharedDisk{Target: name, Size: size}
+	t.Packages = append(t.Packages, "open-iscsi")
 }
 
 func parseSize(word string) (int64, bool) {

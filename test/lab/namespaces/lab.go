@@ -39,7 +39,7 @@ var ErrMissing = errors.New("the scenario needs Debian packages that are not ins
 
 // Open builds a lab. It does not install packages; see ErrMissing.
 func Open(ctx context.Context, t scenario.Topology) (*Lab, error) {
-	if len(t.Disks) > 0 {
+	if len(t.Disks) > 0 || t.SharedDisk.Target != "" {
 		return nil, errors.New("hosts of the lab of namespaces have no disks of their own: play it in the kernel lab")
 	}
 	if len(t.Debian) > 0 {

@@ -49,7 +49,7 @@ func Open(ctx context.Context, t scenario.Topology, volumes ...Volume) (_ *Lab, 
 	if err := machine.Probe(machine.Root); err != nil {
 		return nil, fmt.Errorf("a lab of systemd containers needs root (%w): use sudo, or docker run --privileged", err)
 	}
-	if len(t.Disks) > 0 {
+	if len(t.Disks) > 0 || t.SharedDisk.Target != "" {
 		return nil, errors.New("hosts of the systemd lab have no disks of their own: play it in the kernel lab")
 	}
 	err = image.Install(ctx, os.Stderr,

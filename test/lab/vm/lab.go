@@ -112,7 +112,7 @@ func Open(ctx context.Context, t scenario.Topology, o Options) (_ *Lab, err erro
 			lab: l, name: name, number: i + 1, client: slices.Contains(t.Clients, name),
 			dir: filepath.Join(l.dir, name), cut: make([]bool, t.Links),
 		}
-		if err := m.makeDisks(ctx, root, t.Disks[name]); err != nil {
+		if err := m.makeDisks(ctx, root, diskSizes(t, name)); err != nil {
 			return nil, fmt.Errorf("make the disks of %s: %w", name, err)
 		}
 		l.machines = append(l.machines, m)
@@ -124,7 +124,15 @@ func Open(ctx context.Context, t scenario.Topology, o Options) (_ *Lab, err erro
 	if err := l.bootAll(ctx); err != nil {
 		return nil, err
 	}
-	return l, l.putFenceStrip(ctx)
+	return l, l.equip(ctx)
+}
+
+// equip gives the running machines their fence agent and their shared disk.
+func (l *Lab) equip(ctx context.Context) error {
+	if err := l.shareDisk(ctx); err != nil {
+		return fmt.Errorf("set up the shared disk: %w", err)
+	}
+	return l.putFenceStrip(ctx)
 }
 
 // lockLabs waits for the end of any other lab.
