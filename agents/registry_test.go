@@ -107,7 +107,7 @@ func TestFind(t *testing.T) {
 		t.Errorf("nowhere: %v is not ErrNotFound", err)
 	}
 	want := "Delay Dummy Filesystem IPaddr IPaddr2 IPsrcaddr IPv6addr LVSSyncDaemonSwap MailTo answer both drbddisk exec ipvs " +
-		"ldirectord native:nfs nginx ocf:heartbeat:IPsrcaddr primary realserver route second web"
+		"ldirectord native:nfs nginx ocf:heartbeat:IPsrcaddr primary realserver reservation route second web"
 	if got := strings.Join(reg.Names(), " "); got != want {
 		t.Errorf("names: %s, want %s", got, want)
 	}

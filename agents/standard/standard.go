@@ -21,6 +21,7 @@ import (
 	"haven/agents/nfs"
 	"haven/agents/ocf"
 	realserveragent "haven/agents/realserver"
+	"haven/agents/reservation"
 	"haven/agents/route"
 	"haven/agents/script"
 	"haven/agents/systemd"
@@ -45,7 +46,7 @@ type Options struct {
 	SystemdRoot string
 	// OCFRoot holds OCF agents; empty: /usr/lib/ocf.
 	OCFRoot string
-	// Programs asks OCF agents for their meta-data; nil: they are not asked.
+	// Programs asks OCF agents for their meta-data, and shared disks for their reservations; nil: they are not asked.
 	Programs process.Runner
 	// Lenient is passed on as agents.Options.Lenient.
 	Lenient bool
@@ -108,6 +109,7 @@ func NewSet(o Options) *Set {
 		&s.ldirectord,
 		nfs.New(filepath.Join(o.Dir, "nfs")),
 		&realserveragent.Agent{Host: loopback},
+		&reservation.Agent{Dir: filepath.Join(o.Dir, "reservation"), Node: o.Node, Programs: o.Programs},
 		routes,
 		source,
 		s.Databases,
