@@ -114,7 +114,7 @@ func (k *checker) checkActions() {
 	switch {
 	case m.isFabric():
 		k.fail("agent", d.Agent+" isolates a node from its storage or network without powering it off, so its groups would keep running",
-			"use a power fencing device")
+			"use a power fencing device; or, for a shared disk, a watchdog and reservation::DISK (/usr/share/doc/haven/how-to/shared-disk.md)")
 	case !m.hasAction("off"):
 		k.fail("agent", d.Agent+" does not support the off action", "use another agent")
 	case !m.hasAction("status"):

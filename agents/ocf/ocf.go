@@ -97,6 +97,8 @@ func (t *Tree) Find(name string) (agents.Agent, string, error) {
 func (t *Tree) parseName(name string) (provider, kind string, err error) {
 	provider, kind, full := strings.Cut(strings.TrimPrefix(name, scheme), ":")
 	switch {
+	case !full && unsupportedReason(heartbeatProvider, provider) != "":
+		return heartbeatProvider, provider, nil // its full name would be bad advice
 	case !full && validPart(provider):
 		suggestions := t.Suggest(provider)
 		if len(suggestions) == 0 {
