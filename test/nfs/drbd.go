@@ -10,6 +10,7 @@ const (
 
 // drbdStorage is that of docs/how-to/nfs.md, on DRBD 8.4 or 9.
 var drbdStorage = storage{
+	packages: "drbd-utils nfs-kernel-server fio socat xfsprogs lvm2",
 	topology: "disk n1 260M\ndisk n2 260M",
 	prepare: `run nodes:
 	vgcreate vg0 /dev/disk/by-id/virtio-disk1

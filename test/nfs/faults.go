@@ -63,6 +63,9 @@ func (c *cluster) pauseOwner(ctx context.Context) error {
 // isolateOwner keeps the owner away until the clients write to the other node. Its watchdog may reset it.
 func (c *cluster) isolateOwner(ctx context.Context, isolate, restore func() error) error {
 	c.mayBeOff[c.owner] = true
+	if err := c.startMarking(ctx); err != nil {
+		return err
+	}
 	if err := isolate(); err != nil {
 		return err
 	}
@@ -70,7 +73,7 @@ func (c *cluster) isolateOwner(ctx context.Context, isolate, restore func() erro
 		return err
 	}
 	c.log.Printf("the fault ends")
-	return restore()
+	return c.auditMarks(ctx, restore)
 }
 
 // shutDownAll reboots all members at once. The lab keeps them off until the repair.

@@ -48,7 +48,6 @@ const havenTemplate = `lab kernel
 nodes n1 n2
 witness w1
 client %[1]s
-packages drbd-utils nfs-kernel-server fio socat xfsprogs lvm2
 %[3]s
 config
 	cluster = "nfs"
@@ -63,12 +62,12 @@ run all: sync
 start all
 expect within 1m all online
 %[5]s
-run n1: haven configure group nfs "n1 %[6]s nfs::/srv/nfs/export::10.77.1.0/24 10.77.1.100/24"
+run n1: haven configure group nfs "n1 %[6]s nfs::/srv/nfs/export::10.77.1.0/24 10.77.1.100/24" %[7]s
 `
 
 // havenSetUp returns the set-up for a storage. config is added to haven.toml.
 func havenSetUp(s storage, clients, config string) string {
-	return fmt.Sprintf(havenTemplate, clients, config, s.topology, s.prepare, s.create, s.resources)
+	return fmt.Sprintf(havenTemplate, clients, config, "packages "+s.packages+"\n"+s.topology, s.prepare, s.create, s.resources, s.flags)
 }
 
 // chaosSetUp returns the set-up of the chaos: a watchdog, and no fence device.

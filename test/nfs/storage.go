@@ -9,21 +9,26 @@ import (
 // storage is what lies below the exported file system, on the nodes n1 and n2.
 type storage struct {
 	// These are parts of the set-up.
+	packages  string // on all hosts
 	topology  string // the lines for its disks, and for any further hosts
 	prepare   string // steps before Haven starts
 	create    string // steps after that: they make an ext4 file system, and enable the watchdog
 	resources string // the beginning of the group's line; it mounts the file system on /srv/nfs
+	flags     string // of the command that adds the group
 
 	// These are scripts. Each must succeed on both nodes.
 	inSync string // either node could serve the newest data
 	check  string // the file system is clean; the group is stopped
 
+	shared bool    // both nodes write to one disk
 	faults []fault // in addition to commonFaults
 }
 
 // storages are the values of -storage.
 var storages = map[string]storage{
-	"drbd": drbdStorage,
+	"drbd":       drbdStorage,
+	"shared":     sharedStorage(reserveDisk + " " + mountVolume),
+	"unreserved": sharedStorage(mountVolume), // a pause must show a second writer, or the audit is blind
 }
 
 func findStorage(name string) (storage, error) {
