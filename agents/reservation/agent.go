@@ -52,6 +52,7 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 		Summary:     "reserves shared SCSI disks, which then reject the writes of all other nodes",
 		Usage:       "reservation::disk[::disk…]",
 		Replaces:    []string{"sg_persist", "scsi2reservation", "fence_scsi"},
+		Params:      []agents.Param{{Name: "disk", Required: true, Doc: "each argument is a whole disk in /dev/disk/by-id"}},
 		Timing:      agents.Timing{Start: 30 * time.Second, Stop: 10 * time.Second, Monitor: 20 * time.Second, Interval: 10 * time.Second},
 		Provides:    config.ProvidesNothing,
 		Exclusive:   true,
