@@ -4,7 +4,7 @@
 // context with a deadline, and returns a Report. A Registry maps names to agents; package
 // agents/standard builds the one with the agents that Haven ships.
 //
-// An agent may also implement Diagnoser, Waiter, Restartable, Preparer, Standby, Replicated, Confined or Expiring.
+// An agent may also implement Diagnoser, Waiter, Recoverer, Restartable, Preparer, Standby, Replicated, Confined or Expiring.
 package agents
 
 import (
@@ -46,6 +46,14 @@ type Waiter interface {
 	// Wait returns nil when the running resource has ended, and the context's
 	// error when that ended first.
 	Wait(ctx context.Context, c *Call) error
+}
+
+// Recoverer is a built-in agent whose resource runs for a while before it serves all requests. Later resources start
+// meanwhile. The status shows the recovery, commands wait for its end, and it counts as downtime.
+type Recoverer interface {
+	// Recovery returns what the clients of the running resource must wait for, or "". It is called after each start and
+	// monitor, and must not block. Read-only users see the text, which should not keep changing.
+	Recovery() string
 }
 
 // Restartable is an agent whose resource an administrator may restart or reload without Haven.

@@ -164,7 +164,10 @@ func (m *Manager) Run(op protocol.Operation) {
 			"action", op.Action, "group", op.Group, "resource", op.Resource.Name,
 			"outcome", outcome, "reason", reason.String(), "took", time.Since(began).Round(time.Millisecond))
 		reason = reason.Or("see the output of its agent")
-		m.options.Deliver(protocol.Result{ID: op.ID, Action: op.Action, Outcome: outcome, Reason: reason.Cause, Output: reason.Output})
+		m.options.Deliver(protocol.Result{
+			ID: op.ID, Action: op.Action, Outcome: outcome, Reason: reason.Cause, Output: reason.Output,
+			Recovering: recoveryOf(m.options.Registry, op, outcome),
+		})
 		if outcome == api.Unable {
 			m.inspectNow(op.Group)
 		}
@@ -172,6 +175,17 @@ func (m *Manager) Run(op protocol.Operation) {
 			m.scheduleMonitor(firstMonitorDelay, op)
 		}
 	})
+}
+
+// recoveryOf returns what the clients of a resource must wait for, if an operation has left it running.
+func recoveryOf(reg *agents.Registry, op protocol.Operation, outcome api.Outcome) string {
+	if outcome != api.Running && outcome != api.Soft {
+		return ""
+	}
+	if a, ok := reg.Native(op.Resource.Agent).(agents.Recoverer); ok {
+		return a.Recovery()
+	}
+	return ""
 }
 
 // withTimeout limits an operation. The promotion of a database must apply its whole backlog, so only the time without

@@ -175,6 +175,8 @@ type ResourceStatus struct {
 	Reason string        `json:"reason,omitempty"`
 	Output Output        `json:"output,omitempty"`
 	Detail string        `json:"detail,omitempty"` // of CopyState
+	// Recovering says what clients must still wait for, although the resource is running.
+	Recovering string `json:"recovering,omitempty"`
 	// Unmonitored means that its agent cannot tell whether it runs, so a failure goes unnoticed.
 	Unmonitored bool `json:"unmonitored,omitempty"`
 	// Unchecked means that the resource was started, and its agent can no longer be run to
@@ -189,6 +191,16 @@ type ResourceStatus struct {
 	DetailsCommand string `json:"details_command,omitempty"`
 	// Changing means that it is an address that a new configuration adds or removes while the group keeps running.
 	Changing bool `json:"changing,omitempty"`
+}
+
+// Recovery returns the first running resource of the group that does not serve all requests yet, if there is one.
+func (g GroupStatus) Recovery() (ResourceStatus, bool) {
+	for _, r := range g.Resources {
+		if r.Recovering != "" && r.State == ResourceRunning {
+			return r, true
+		}
+	}
+	return ResourceStatus{}, false
 }
 
 // Interference says that another program keeps starting a resource where it is not to run, or keeps removing

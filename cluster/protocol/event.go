@@ -65,6 +65,8 @@ type (
 		Outcome api.Outcome
 		Reason  string // what failed and why
 		Output  api.Output
+		// Recovering is api.ResourceStatus.Recovering.
+		Recovering string
 	}
 
 	// CopyReported reports the state of this node's copy of a resource's data, whether or not the

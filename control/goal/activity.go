@@ -138,8 +138,9 @@ func (a *Activity) Remarks(group string) string {
 	if x == nil || !x.changed || x.last.State != api.GroupRunning {
 		return ""
 	}
-	text := ""
+	text := recoveryRemark(x.last)
 	switch {
+	case text != "": // the downtime has not ended
 	case x.downtime > 0 && x.atMost:
 		text = "; downtime at most " + phrase.Duration(x.downtime)
 	case x.downtime > 0:
@@ -154,6 +155,14 @@ func (a *Activity) Remarks(group string) string {
 		}
 	}
 	return text
+}
+
+// recoveryRemark returns a clause about what the clients of a running group must still wait for, or "".
+func recoveryRemark(x api.GroupStatus) string {
+	if r, ok := x.Recovery(); ok {
+		return "; " + r.Recovering
+	}
+	return ""
 }
 
 // describeGroup returns a sentence about the state of a group, with the operations that are in progress or the

@@ -110,3 +110,30 @@ func TestMoveIsFollowedThroughAReset(t *testing.T) {
 		t.Errorf("at the end: %+v", p)
 	}
 }
+
+// A move has not ended, and its downtime neither, while clients wait for a resource that recovers.
+func TestRecoveryIsDowntime(t *testing.T) {
+	recovering := webAt("n2", 12, api.GroupRunning, "n2")
+	recovering.Groups[0].Resources[0].Recovering = "new opens wait"
+	recovered := webAt("n2", 12, api.GroupRunning, "n2")
+
+	goal := New(api.Order{Verb: api.OrderMove, Group: "web", Node: "n2"}, api.OrderResult{Index: 11})
+	if p := goal.Evaluate(recovering); p.Final || !p.Busy || p.Text != "web is running on n2; new opens wait" {
+		t.Errorf("during the recovery: %+v", p)
+	}
+	if p := goal.Evaluate(recovered); !p.Final {
+		t.Errorf("after the recovery: %+v", p)
+	}
+
+	var a Activity
+	a.Observe(webAt("n1", 10, api.GroupRunning, "n1"), time.Unix(1, 0))
+	a.Observe(webAt("n2", 12, api.GroupStarting, "n2"), time.Unix(2, 0))
+	a.Observe(recovering, time.Unix(3, 0))
+	if got := a.Remarks("web"); got != "; new opens wait" {
+		t.Errorf("during the recovery: %q", got)
+	}
+	a.Observe(recovered, time.Unix(62, 0))
+	if got := a.Outcomes()[0].Downtime; got != 60_000 {
+		t.Errorf("a downtime of %d ms", got)
+	}
+}

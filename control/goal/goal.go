@@ -53,6 +53,9 @@ func pending(format string, a ...any) Progress {
 
 // runningProgress returns the progress of a running group. The grant shows whether it started after the order.
 func (g *Goal) runningProgress(x api.GroupStatus) Progress {
+	if _, recovering := x.Recovery(); recovering && g.changed(x) {
+		return pending("%s%s", describeGroup(x), recoveryRemark(x))
+	}
 	v := afterHooks(x, done("%s", describeGroup(x)))
 	v.Fresh = x.HasServices && g.changed(x)
 	return v

@@ -132,7 +132,8 @@ func (g *Goal) busy(s api.Status) bool {
 	}
 	return slices.ContainsFunc(groups, func(x api.GroupStatus) bool {
 		names, _ := operationsOf(x)
-		return len(names) > 0 || x.AwaitHooks || health.DatabaseBusy(x)
+		_, recovering := x.Recovery()
+		return len(names) > 0 || recovering || x.AwaitHooks || health.DatabaseBusy(x)
 	})
 }
 

@@ -35,6 +35,11 @@ var (
 	})
 	resourceDegraded = declare("resource-degraded",
 		"A resource is running, but has a fault that no restart or move would cure.")
+	resourceRecovering = problem.Declare("resource-recovering", problem.Kind{
+		Meaning: "A resource has started, but some requests must still wait, as in the grace period of an NFS server.",
+		Delay:   plannedDelay,
+		Hold:    shortHold,
+	})
 	notRecovering = declare("group-not-recovering",
 		"A group has a fault, and Haven does not act because of maintenance or `unmanage`.")
 	activeElsewhere = declare("group-active-elsewhere", "Resources of a group are active on a node that does not own it.")
@@ -167,8 +172,18 @@ func (a *assessment) assessTransition(g api.GroupStatus) {
 	a.report(p)
 }
 
-// assessDegraded reports the faulty resources of a running group.
+// assessDegraded reports the faulty and the recovering resources of a running group.
 func (a *assessment) assessDegraded(g api.GroupStatus) {
+	if r, ok := g.Recovery(); ok {
+		a.report(problem.Problem{
+			Code:     resourceRecovering,
+			Subject:  problem.Subject{Resource: r.Name},
+			Level:    problem.Warn,
+			Headline: headline("%s/%s is recovering%s", g.Name, r.Name, phrase.On(r.Node)),
+			Plural:   "are recovering" + phrase.On(r.Node),
+			Cause:    r.Recovering,
+		})
+	}
 	for _, r := range g.Resources {
 		if r.State != api.ResourceFailed && r.Reason == "" {
 			continue

@@ -79,6 +79,9 @@ func (o *Outages) Observe(s *api.Status, now time.Time, tolerated time.Duration)
 
 func (x *availability) observe(s *api.Status, g *api.GroupStatus, now int64, tolerated time.Duration) (notices []api.Notice) {
 	where, known := runsOn(g)
+	if _, recovering := g.Recovery(); recovering && where != x.node {
+		where = "" // the outage goes on
+	}
 	if n, _ := s.FindNode(x.node); n.SilentSince > 0 && x.downSince == 0 {
 		x.downSince = min(n.SilentSince, now) // counts only if the group turns out to have stopped
 		x.watched = x.quorum                  // with many groups no status may fall into the takeover

@@ -78,6 +78,7 @@ type localResource struct {
 	state          api.ResourceState
 	reason         string
 	softFailure    string             // a soft failure, which causes no restart
+	recovering     string             // see api.ResourceStatus
 	output         api.Output         // of the newest operation
 	unchecked      bool               // the soft failure is that the status cannot be checked
 	started        bool               // started by this daemon or in an abandoned lineage, and not stopped since

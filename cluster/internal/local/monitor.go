@@ -127,6 +127,9 @@ func (lr *localResource) interval() time.Duration {
 	if lr.missing != "" {
 		return min(minRecheckInterval<<min(lr.missingCount, 5), maxRecheckInterval)
 	}
+	if lr.recovering != "" { // the downtime ends with it
+		return minRecheckInterval
+	}
 	return cmp.Or(lr.def.MonitorInterval, maxRecheckInterval)
 }
 
@@ -270,6 +273,10 @@ func (ln *Node) stoppedMonitorEnded(lg *localGroup, lr *localResource, ev protoc
 // runningMonitorEnded handles the monitor result of a resource that should be running.
 func (ln *Node) runningMonitorEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
 	ln.setOutput(lg, lr, ev.Output)
+	if lr.recovering != ev.Recovering {
+		lr.recovering = ev.Recovering
+		ln.InvalidateGroup(lg.name)
+	}
 	soft := ""
 	lr.failing = false
 	switch {

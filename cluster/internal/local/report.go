@@ -129,6 +129,7 @@ func (lr *localResource) status(node string, inMaintenance bool) api.ResourceSta
 		State:       lr.state,
 		Reason:      cmp.Or(lr.softFailure, lr.missing, lr.reason),
 		Output:      lr.output,
+		Recovering:  lr.recovering,
 		Unchecked:   lr.softFailure != "" && lr.unchecked,
 		Detail:      lr.copyState.Detail,
 		Check:       lr.checkState(inMaintenance),

@@ -103,6 +103,7 @@ func (ln *Node) operationEnded(lg *localGroup, lr *localResource, ev protocol.Re
 func (lr *localResource) recordResult(ev protocol.Result) {
 	lr.reason = ev.Reason
 	lr.output = ev.Output
+	lr.recovering = ev.Recovering
 	lr.noStatus = ev.Outcome == api.Unmonitored
 	lr.undetectable = ev.Outcome == api.Undetectable
 	lr.cleaned = false
@@ -185,6 +186,9 @@ func (ln *Node) startEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		lr.reason = ""
 		lr.contestedSince = clock.Instant{}
 		lr.next = ln.Now.Add(lr.def.MonitorInterval)
+		if lr.recovering != "" {
+			lr.next = ln.Now.Add(lr.interval())
+		}
 		ln.noteResource(api.LevelInfo, api.NoticeStarted, lg, lr, " started")
 	default:
 		lr.state = api.ResourceFailed
