@@ -6,8 +6,8 @@
 //   - the server's name, and its lists of the clients that may reclaim (state.go).
 //
 // The agent runs nfsd and its helper daemons itself (server.go, daemons.go), in place of the distribution's
-// units (host.go). Threads, versions, the lease time and the helpers' ports still come from nfs.conf(5).
-// Once the virtual IP is up, it tells the clients of the restart (clients.go).
+// units (host.go). Threads, versions and the helpers' ports still come from nfs.conf(5).
+// Once the virtual IP is up, it tells the clients of the restart (clients.go). grace.go keeps their wait short.
 package nfs
 
 import (
@@ -15,11 +15,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"haven/agents"
@@ -41,6 +41,7 @@ type Agent struct {
 var (
 	_ agents.Agent     = (*Agent)(nil)
 	_ agents.Diagnoser = (*Agent)(nil)
+	_ agents.Recoverer = (*Agent)(nil)
 	_ agents.Standby   = (*Agent)(nil)
 	_ agents.Waiter    = (*Agent)(nil)
 )
@@ -60,6 +61,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 			{Name: "DIRECTORY", Required: true, Doc: "in the word: a directory on an earlier file system of the group"},
 			{Name: "CLIENTS", Required: true, Doc: "in the word: addresses, networks, host names, @netgroups or *, separated by commas"},
 			{Name: "OPTIONS", Default: "rw,sync,no_subtree_check", Doc: "in the word: further options of exports(5), separated by commas"},
+			{Name: leaseParam, Default: "90s", Doc: "in params: how long an unreachable client keeps its locks, and an idle one can delay a failover"},
 		},
 		Replaces:  []string{"nfs", "nfsserver", "exportfs"},
 		Provides:  config.ProvidesNothing,
@@ -70,10 +72,18 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 	}
 }
 
-// Check requires exports, and nothing else.
+// Check requires exports, and accepts a lease time.
 func (*Agent) Check(r config.Resource) error {
-	if len(r.Items) == 0 || len(r.Args) > 0 || len(r.Params) > 0 {
-		return diag.Errorf("nfs takes neither args nor params; write each export in the group's line as %s", diag.Own(exportForm))
+	if len(r.Items) == 0 || len(r.Args) > 0 {
+		return diag.Errorf("nfs takes no args; write each export in the group's line as %s", diag.Own(exportForm))
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.Params)) {
+		if name != leaseParam {
+			return diag.Errorf("nfs has no parameter %q, only %s", name, diag.Own(leaseParam))
+		}
+	}
+	if _, err := leaseOf(r); err != nil {
+		return err
 	}
 	for _, item := range r.Items {
 		if _, err := parseExport(item); err != nil {
@@ -125,6 +135,8 @@ type server struct {
 	Addresses []netip.Addr          `json:"addresses"`       // the group's virtual IPs
 	Volumes   []string              `json:"volumes"`         // the group's mount points, without symbolic links
 	Image     string                `json:"image,omitempty"` // the file with the recovery state
+	Lease     time.Duration         `json:"lease"`
+	Delegated bool                  `json:"delegated,omitempty"` // the node allowed delegations before the start
 	Restart   restartState          `json:"restart"`
 	Threads   string                `json:"threads,omitempty"`  // their number, when the server last got its name
 	Ports     []uint16              `json:"ports,omitempty"`    // see serverPorts
@@ -189,12 +201,6 @@ func (a *Agent) withVolume(ctx context.Context, f func() error) error {
 // path returns the location of a file of the system.
 func (a *Agent) path(elements ...string) string {
 	return filepath.Join(a.root, filepath.Join(elements...))
-}
-
-// read returns the content of a small file of the system, or "" if it cannot be read.
-func (a *Agent) read(file string) string {
-	b, _ := os.ReadFile(a.path(file))
-	return strings.TrimSpace(string(b))
 }
 
 // run runs a program that must succeed.

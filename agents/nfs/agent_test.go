@@ -62,7 +62,7 @@ type fakeExportfs struct {
 
 func (f *fakeExportfs) Run(context.Context, process.Command) (process.Output, error) {
 	f.runs++
-	write(f.t, f.agent.path(exportTable), f.agent.read(exportsLink))
+	write(f.t, f.agent.path(exportTable), f.agent.kernel().read(exportsLink))
 	return process.Output{}, nil
 }
 
@@ -124,7 +124,7 @@ func TestExportsFollowTheConfiguration(t *testing.T) {
 	must(t, os.Symlink(volume, filepath.Join(volume, "b/c")))
 	wantError(t, check(5, 1), "is a symbolic link")
 
-	wantError(t, compareExports(nil, []exports.Entry{{Path: "/opt"}}, nil), "would not fail over")
+	wantError(t, compareExports(nil, []exports.Entry{{Path: "/opt"}}, nil, nil), "would not fail over")
 }
 
 func TestForeignServer(t *testing.T) {

@@ -80,9 +80,10 @@ func (a *Agent) updateClients(keepConnections bool) error {
 	}
 	// A client whose reclaim a second failover interrupts must be notified again. One that has missed a whole
 	// grace period must not, because another client may have held its lock since.
-	if !a.lockdInGrace() {
+	if !a.kernel().lockdInGrace() {
 		kept.Locking = nil
 	}
+	recovered := !a.kernel().nfsdInGrace()
 
 	var current clients
 	current.Locking, err = a.state().monitoredClients()
@@ -93,10 +94,14 @@ func (a *Agent) updateClients(keepConnections bool) error {
 		current.Connections = append(current.Connections, socket.Connection)
 		return nil
 	})
-	if !a.nfsdRuns() {
+	if !a.kernel().nfsdRuns() {
 		return nil // stopping nfsd deletes statd's records and aborts the grace period
 	}
-	return errors.Join(socketErr, a.state().saveClients(kept.with(current)))
+	var leaseErr error
+	if recovered && s.Lease > 0 { // each client has learned this server's lease, or has lost its state
+		leaseErr = a.state().saveLease(s.Lease)
+	}
+	return errors.Join(socketErr, leaseErr, a.state().saveClients(kept.with(current)))
 }
 
 // destroyConnections removes the sockets that a stopped server leaves behind. Clients reuse their port, so after
@@ -147,7 +152,7 @@ func serverPorts(ctx context.Context) []uint16 {
 func (a *Agent) notifyClient(ctx context.Context, log *slog.Logger, s server, client string) {
 	pending := s.Addresses
 	var lastErr error
-	for len(pending) > 0 && a.lockdInGrace() {
+	for len(pending) > 0 && a.kernel().lockdInGrace() {
 		var failed []netip.Addr
 		for _, address := range pending {
 			attempt, cancel := context.WithTimeout(ctx, notifyTimeout)

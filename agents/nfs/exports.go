@@ -2,6 +2,7 @@ package nfs
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -58,20 +59,35 @@ func fsid(directory string) string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
 }
 
-func (a *Agent) activeExports() []exports.Entry { return exports.Parse(a.read(exportTable)) }
+func (a *Agent) activeExports() []exports.Entry { return exports.Parse(a.kernel().read(exportTable)) }
 
-// fingerprint changes with the configured exports, and with the active ones.
-func (a *Agent) fingerprint(list []export) []byte {
-	sum := sha256.Sum256([]byte(formatExports(list) + a.read(exportTable)))
+// plan is what exportfs is to get.
+type plan struct {
+	exports    []export
+	unresolved error // names the clients that are missing from exports, or replaced
+}
+
+// resolveExports returns the configured exports, as far as their clients resolve. dir is the run directory.
+func resolveExports(ctx context.Context, c *agents.Call, dir string) plan {
+	configured := exportsOf(c.Resource)
+	known := loadHosts(dir)
+	failed := known.resolve(ctx, c.Runner, configured, startLookupLimit)
+	known.save(dir)
+	return plan{exports: known.replace(configured, failed), unresolved: known.unresolvedError(failed)}
+}
+
+// fingerprint changes with the plan, and with the active exports.
+func (a *Agent) fingerprint(p plan) []byte {
+	sum := sha256.Sum256(fmt.Append(nil, formatExports(p.exports), p.unresolved, a.kernel().read(exportTable)))
 	return sum[:]
 }
 
-// applyExports makes the configured exports the active ones in one step, so that clients of unchanged ones
+// applyExports makes the planned exports the active ones in one step, so that clients of unchanged ones
 // notice nothing. If some are faulty, it applies the others and returns an error.
-func (a *Agent) applyExports(ctx context.Context, c *agents.Call, s server) error {
+func (a *Agent) applyExports(ctx context.Context, c *agents.Call, s server, p plan) error {
 	var usable []export
 	var faulty error
-	for _, e := range exportsOf(c.Resource) {
+	for _, e := range p.exports {
 		err := a.withVolume(ctx, func() error { return prepareDirectory(e, s.Volumes) })
 		switch {
 		case errors.Is(err, errVolumeBusy):
@@ -95,7 +111,7 @@ func (a *Agent) applyExports(ctx context.Context, c *agents.Call, s server) erro
 	if faulty != nil {
 		return faulty
 	}
-	return atomicfile.Write(a.appliedFile(), a.fingerprint(usable), 0o600)
+	return atomicfile.Write(a.appliedFile(), a.fingerprint(p), 0o600)
 }
 
 func (a *Agent) linkExports() error {
@@ -178,30 +194,43 @@ func anonymousID(e export, option string) int {
 	return nobody
 }
 
-// checkExports applies the exports if they were changed, in the configuration or with exportfs. It returns
-// an error for one that clients cannot use, now or after a failover.
+// checkExports applies the exports if they were changed, in the configuration or with exportfs, and retries the names
+// that have not resolved. It returns an error for one that a client cannot use, now or after a failover.
 func (a *Agent) checkExports(ctx context.Context, c *agents.Call, s server) error {
 	applied, _ := os.ReadFile(a.appliedFile())
-	compare := func() error { return compareExports(exportsOf(c.Resource), a.activeExports(), s.Volumes) }
-	changed := !bytes.Equal(applied, a.fingerprint(exportsOf(c.Resource)))
-	if !changed {
+	p := plan{exports: exportsOf(c.Resource)}
+	complete := bytes.Equal(applied, a.fingerprint(p))
+	if !complete {
+		p = resolveExports(ctx, c, a.dir)
+	}
+	compare := func() error { return compareExports(p.exports, a.activeExports(), s.Volumes, loadHosts(a.dir)) }
+	if bytes.Equal(applied, a.fingerprint(p)) {
 		err := a.withVolume(ctx, compare)
-		if !errors.Is(err, errMisplaced) { // a misplaced export must be withdrawn
-			return err
+		if !errors.Is(err, errMisplaced) && !errors.Is(err, errIgnored) { // those must be withdrawn, and retried
+			return cmp.Or(err, p.unresolved)
 		}
 	}
 
-	if err := a.applyExports(ctx, c, s); err != nil {
+	if complete {
+		p = resolveExports(ctx, c, a.dir)
+	}
+	if err := a.applyExports(ctx, c, s, p); err != nil {
 		return err
 	}
 	c.Log.Info("applied the NFS exports", "group", c.Group)
-	return a.withVolume(ctx, compare)
+	return cmp.Or(a.withVolume(ctx, compare), p.unresolved)
 }
 
-// compareExports returns an error unless exactly the configured directories exist and are exported.
-func compareExports(configured []export, active []exports.Entry, volumes []string) error {
-	wanted := map[string]bool{}
-	for _, e := range configured {
+var errIgnored = diag.New("exportfs ignored")
+
+// compareExports returns an error unless the planned directories exist, and are exported to exactly their clients.
+func compareExports(planned []export, active []exports.Entry, volumes []string, known hosts) error {
+	admitted := map[string][]string{} // clients by directory
+	for _, x := range active {
+		admitted[x.Path] = append(admitted[x.Path], x.Client)
+	}
+	wanted := map[string][]string{}
+	for _, e := range planned {
 		if err := checkLocation(e.Directory, volumes); err != nil {
 			return diag.Errorf("export %s: %w", e.Directory, err)
 		}
@@ -209,15 +238,17 @@ func compareExports(configured []export, active []exports.Entry, volumes []strin
 		if err != nil {
 			return diag.Errorf("export %s: %w", e.Directory, err)
 		}
-		if !slices.ContainsFunc(active, func(x exports.Entry) bool { return x.Path == dir }) {
-			return diag.Errorf("exportfs ignored %s: check that its clients' names resolve", e.Directory)
+		for _, client := range e.Clients {
+			if !known.includes(admitted[dir], client) {
+				return diag.Errorf("%w the client %s of %s: exportfs -r shows why", errIgnored, client, e.Directory)
+			}
 		}
-		wanted[dir] = true
+		wanted[dir] = append(wanted[dir], e.Clients...)
 	}
 	for _, x := range active {
-		if !wanted[x.Path] {
-			return diag.Errorf("%s is exported by this node's local configuration, and would not fail over: "+
-				"remove it from /etc/exports or /etc/exports.d, and run exportfs -r", x.Path)
+		if !known.includes(wanted[x.Path], x.Client) {
+			return diag.Errorf("%s is exported by this node's local configuration to %s, which would not fail over: "+
+				"remove it from /etc/exports or /etc/exports.d, and run exportfs -r", x.Path, x.Client)
 		}
 	}
 	return nil

@@ -17,6 +17,7 @@ import (
 	"haven/internal/diag"
 	"haven/internal/exports"
 	"haven/internal/mountinfo"
+	"haven/internal/phrase"
 	"haven/internal/process"
 	"haven/problem"
 )
@@ -43,7 +44,29 @@ func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem 
 	if c.Depth == agents.Review {
 		found = append(found, a.review(c)...)
 	}
+	if c.Runner != nil && (c.Depth == agents.Survey || c.Depth == agents.Review) {
+		found = append(found, surveyNames(ctx, c, a.dir)...)
+	}
 	return found
+}
+
+// surveyNames reports the clients that do not resolve on this node. A Survey also remembers the others' addresses
+// in dir, for a failover during which the DNS is down.
+func surveyNames(ctx context.Context, c *agents.Call, dir string) []problem.Problem {
+	known := loadHosts(dir)
+	failed := known.resolve(ctx, c.Runner, exportsOf(c.Resource), surveyLookupLimit)
+	if c.Depth == agents.Survey {
+		known.save(dir)
+	}
+	if len(failed) == 0 {
+		return nil
+	}
+	return []problem.Problem{{
+		Code:     agents.FailoverRisk,
+		Subject:  problem.Subject{Part: "clients"},
+		Headline: "NFS clients do not resolve: " + phrase.And(failed),
+		Fix:      "correct the names, or add them to the DNS or to /etc/hosts on each node; Haven retries automatically",
+	}}
 }
 
 // missingPrerequisite reports a missing package or kernel module, or another NFS server that is in use.
@@ -57,7 +80,7 @@ func (a *Agent) missingPrerequisite(ctx context.Context, c *agents.Call) string 
 			return fmt.Sprintf("%s was not found on this node: install %s", need.program, need.in)
 		}
 	}
-	for _, module := range a.unloadedModules() {
+	for _, module := range a.kernel().unloadedModules() {
 		if !agents.KernelModuleAvailable(a.root, module) {
 			return fmt.Sprintf("this node's kernel has no module %s", module)
 		}
@@ -74,7 +97,7 @@ func (a *Agent) missingPrerequisite(ctx context.Context, c *agents.Call) string 
 // checkForeignServer returns an error if a server that Haven has not started exports something. It may have
 // clients, and is never stopped.
 func (a *Agent) checkForeignServer() error {
-	if exists(a.recordFile()) || !a.nfsdRuns() {
+	if exists(a.recordFile()) || !a.kernel().nfsdRuns() {
 		return nil
 	}
 	active := a.activeExports()
@@ -132,10 +155,8 @@ func (a *Agent) Retire(ctx context.Context, c *agents.Call) error {
 
 // prepareHost provides what the server needs from the kernel and from systemd. On a prepared node it runs no program.
 func (a *Agent) prepareHost(ctx context.Context, c *agents.Call) error {
-	if modules := a.unloadedModules(); len(modules) > 0 {
-		if err := run(ctx, c, "modprobe", append([]string{"-a"}, modules...)...); err != nil {
-			return err
-		}
+	if err := a.kernel().loadModules(ctx, c); err != nil {
+		return err
 	}
 	if err := mountOnce("nfsd", a.path(nfsdDir)); err != nil {
 		return err
@@ -154,10 +175,6 @@ func (a *Agent) prepareHost(ctx context.Context, c *agents.Call) error {
 		return err
 	}
 	return a.startRPCBind(ctx, c)
-}
-
-func (a *Agent) unloadedModules() []string {
-	return slices.DeleteFunc([]string{"nfsd", "loop"}, func(name string) bool { return exists(a.path("/sys/module", name)) })
 }
 
 // mountOnce mounts a file system of the kernel, unless it is there.

@@ -59,12 +59,12 @@ func isImage(path string) bool {
 }
 
 // openState mounts the image, after creating it if necessary, and prepares the state for a new server.
-func (a *Agent) openState(ctx context.Context, c *agents.Call, image string) (restartState, error) {
+func (a *Agent) openState(ctx context.Context, c *agents.Call, image string, lease time.Duration) (restartState, error) {
 	open := func() (restartState, error) {
 		if err := mountImage(ctx, image, a.state().dir); err != nil {
 			return restartState{}, err
 		}
-		return a.state().beginRestart()
+		return a.state().beginRestart(lease)
 	}
 
 	if isImage(image) {

@@ -78,8 +78,8 @@ func (a *Agent) followChanges(ctx context.Context, c *agents.Call, s server) err
 		s.Addresses = addresses
 		changed = true
 	}
-	threads := a.read(threadsFile)
-	if threads != s.Threads && a.nfsdRuns() {
+	threads := a.kernel().read(threadsFile)
+	if threads != s.Threads && a.kernel().nfsdRuns() {
 		if err := runNFSD(ctx, c, s.Restart.Name, threads); err != nil {
 			return err
 		}

@@ -2,24 +2,15 @@ package nfs
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"haven/agents"
 	"haven/config"
 	"haven/internal/diag"
 	"haven/internal/process"
-)
-
-// The kernel's control files; see nfsd(7).
-const (
-	nfsdDir        = "/proc/fs/nfsd"
-	threadsFile    = nfsdDir + "/threads"
-	versionsFile   = nfsdDir + "/versions"
-	unlockFile     = nfsdDir + "/unlock_filesystem"
-	lockdGraceFile = "/proc/fs/lockd/nlm_end_grace"
 )
 
 // Start starts the server with its exports. The grace period begins, in which clients reclaim their locks.
@@ -47,11 +38,17 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 }
 
 func (a *Agent) start(ctx context.Context, c *agents.Call) error {
+	lease, err := leaseOf(c.Resource)
+	if err != nil {
+		return err
+	}
 	if err := a.prepareHost(ctx, c); err != nil {
 		return err
 	}
 	s := server{
 		Group:     c.Group,
+		Lease:     lease,
+		Delegated: a.kernel().read(leasesFile) == "1",
 		Since:     process.Ticks(),
 		Addresses: virtualIPs(slices.Concat(c.Earlier, c.Later)),
 		Volumes:   mountPoints(c.Earlier),
@@ -62,7 +59,7 @@ func (a *Agent) start(ctx context.Context, c *agents.Call) error {
 	if err := a.stopUnits(ctx, c, replacedUnits); err != nil {
 		return err
 	}
-	if a.nfsdRuns() {
+	if a.kernel().nfsdRuns() {
 		return diag.New("nfsd was already running, without the clients' recovery state")
 	}
 
@@ -72,7 +69,7 @@ func (a *Agent) start(ctx context.Context, c *agents.Call) error {
 	}
 	var restart restartState
 	err = a.withVolume(ctx, func() (err error) {
-		restart, err = a.openState(ctx, c, image)
+		restart, err = a.openState(ctx, c, image, lease)
 		return err
 	})
 	if err != nil {
@@ -82,8 +79,8 @@ func (a *Agent) start(ctx context.Context, c *agents.Call) error {
 	s.Restart = restart
 
 	// Exports come before nfsd, which would answer "stale file handle" without them. One faulty export
-	// must not take the others down; the monitor reports it.
-	err = a.applyExports(ctx, c, s)
+	// or client must not take the others down; the monitor reports it.
+	err = a.applyExports(ctx, c, s, resolveExports(ctx, c, a.dir))
 	if err != nil && len(a.activeExports()) == 0 {
 		return err
 	}
@@ -91,12 +88,12 @@ func (a *Agent) start(ctx context.Context, c *agents.Call) error {
 	if err != nil {
 		return err
 	}
-	if err := a.startNFSD(ctx, c, restart); err != nil {
+	if err := a.startNFSD(ctx, c, s); err != nil {
 		return err
 	}
-	s.Threads = a.read(threadsFile)
+	s.Threads = a.kernel().read(threadsFile)
 	s.Ports = serverPorts(ctx)
-	s.Version3 = a.servesVersion("3")
+	s.Version3 = a.kernel().servesVersion("3")
 	if err := a.checkServer(ctx, s); err != nil {
 		return err
 	}
@@ -118,19 +115,26 @@ func mountPoints(resources []config.Resource) []string {
 }
 
 // startNFSD starts the kernel's threads.
-func (a *Agent) startNFSD(ctx context.Context, c *agents.Call, restart restartState) error {
-	if err := runNFSD(ctx, c, restart.Name); err != nil {
+func (a *Agent) startNFSD(ctx context.Context, c *agents.Call, s server) error {
+	if err := a.kernel().allowDelegations(false); err != nil {
+		c.Log.Warn("cannot turn NFS delegations off; idle clients may delay a move", "group", c.Group, "error", err)
+	}
+
+	// rpc.nfsd gives lockd the same grace period.
+	lease := fmt.Sprint(s.Lease.Seconds())
+	grace := fmt.Sprint(s.Restart.Grace.Seconds())
+	if err := runNFSD(ctx, c, s.Restart.Name, "--lease-time", lease, "--grace-time", grace); err != nil {
 		return diag.Errorf("start nfsd: %w", err)
 	}
 
 	// If nfsdcld is slow to answer, the kernel removes their pipe and silently uses a local list of clients.
 	// None has connected yet, so a failed start loses no lock.
-	if a.servesVersion("4") && !exists(a.trackerPipe()) {
+	if a.kernel().servesVersion("4") && !exists(a.trackerPipe()) {
 		return diag.New("the kernel did not connect to nfsdcld, so NFS 4 clients would lose their locks; see journalctl -t nfsdcld")
 	}
 
 	// lockd's grace period delays the locks of all versions, and does not end early by itself.
-	if len(restart.Clients.Locking) == 0 && a.lockdInGrace() {
+	if len(s.Restart.Clients.Locking) == 0 && a.kernel().lockdInGrace() {
 		return os.WriteFile(a.path(lockdGraceFile), []byte("Y"), 0)
 	}
 	return nil
@@ -141,20 +145,6 @@ func (a *Agent) startNFSD(ctx context.Context, c *agents.Call, restart restartSt
 func runNFSD(ctx context.Context, c *agents.Call, name string, args ...string) error {
 	const script = `echo "$0" >/proc/sys/kernel/hostname && exec rpc.nfsd "$@"`
 	return run(ctx, c, "unshare", append([]string{"--uts", "sh", "-c", script, name}, args...)...)
-}
-
-// nfsdRuns reports whether the kernel's server has threads.
-func (a *Agent) nfsdRuns() bool {
-	threads := a.read(threadsFile)
-	return threads != "" && threads != "0"
-}
-
-func (a *Agent) servesVersion(version string) bool {
-	return slices.Contains(strings.Fields(a.read(versionsFile)), "+"+version)
-}
-
-func (a *Agent) lockdInGrace() bool {
-	return strings.HasPrefix(a.read(lockdGraceFile), "N") // a zero byte follows
 }
 
 // Stop stops the server and releases its file systems. It also succeeds if they have failed.
@@ -181,9 +171,10 @@ func (a *Agent) stop(ctx context.Context, c *agents.Call, s server) error {
 	}
 	if s.Daemons != nil {
 		optional("save the list of clients", a.withVolume(ctx, func() error { return a.updateClients(true) }))
+		optional("expire the idle clients", a.withVolume(ctx, func() error { return s.expireIdleClients(ctx, a.kernel()) }))
 	}
 
-	if err := a.stopNFSD(ctx, c, s); err != nil {
+	if err := a.stopNFSD(ctx, s); err != nil {
 		return err
 	}
 	if err := a.killDaemons(ctx, s); err != nil {
@@ -191,6 +182,9 @@ func (a *Agent) stop(ctx context.Context, c *agents.Call, s server) error {
 	}
 	optional("close the clients' connections", s.destroyConnections())
 	optional("withdraw the exports", a.withdrawExports())
+	if s.Delegated {
+		optional("restore fs.leases-enable", a.kernel().allowDelegations(true))
+	}
 	if err := a.withVolume(ctx, func() error { return a.unmountState(ctx) }); err != nil {
 		return err
 	}
@@ -204,15 +198,21 @@ func (a *Agent) stop(ctx context.Context, c *agents.Call, s server) error {
 }
 
 // stopNFSD stops the kernel's threads.
-func (a *Agent) stopNFSD(ctx context.Context, c *agents.Call, s server) error {
+func (a *Agent) stopNFSD(ctx context.Context, s server) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if tracker, ok := s.Daemons[clientTracker]; ok {
 		go a.killTrackerAfterPipe(ctx, tracker)
 	}
-	err := run(ctx, c, "rpc.nfsd", "0")
-	if err != nil && a.nfsdRuns() {
-		return diag.Errorf("stop nfsd: %w", err)
+	stopped := make(chan error, 1)
+	go func() { stopped <- os.WriteFile(a.path(threadsFile), []byte("0\n"), 0) }() // it waits for the threads' I/O
+	select {
+	case err := <-stopped:
+		if err != nil && a.kernel().nfsdRuns() {
+			return diag.Errorf("stop nfsd: %w", err)
+		}
+		return nil
+	case <-ctx.Done():
+		return diag.Errorf("stop nfsd: %w", context.Cause(ctx))
 	}
-	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"haven/internal/atomicfile"
 	"haven/internal/tcp"
@@ -25,7 +26,8 @@ type state struct {
 
 // The files of the state.
 const (
-	nameFile        = "name" // the server's identity
+	nameFile        = "name"  // the server's identity
+	leaseFile       = "lease" // see beginGrace
 	clientsFile     = "clients.json"
 	trackerDir      = "nfsdcld"
 	statdDir        = "statd"
@@ -39,13 +41,14 @@ func (s state) path(name string) string { return filepath.Join(s.dir, name) }
 
 // restartState is what a starting server needs to know of its predecessors.
 type restartState struct {
-	Name        string  `json:"name"`
-	StateNumber uint32  `json:"state_number"`
-	Clients     clients `json:"clients"`
+	Name        string        `json:"name"`
+	StateNumber uint32        `json:"state_number"`
+	Clients     clients       `json:"clients"`
+	Grace       time.Duration `json:"grace"`
 }
 
 // beginRestart prepares the state for a new server, and initializes an empty one.
-func (s state) beginRestart() (restartState, error) {
+func (s state) beginRestart(lease time.Duration) (restartState, error) {
 	name, err := s.serverName()
 	if err != nil {
 		return restartState{}, err
@@ -58,8 +61,12 @@ func (s state) beginRestart() (restartState, error) {
 	if err := s.saveClients(known); err != nil {
 		return restartState{}, err
 	}
+	grace, err := s.beginGrace(lease)
+	if err != nil {
+		return restartState{}, err
+	}
 	number := s.nextStateNumber()
-	return restartState{Name: name, StateNumber: number, Clients: known}, s.resetStatd(number)
+	return restartState{Name: name, StateNumber: number, Clients: known, Grace: grace}, s.resetStatd(number)
 }
 
 // serverName returns the server's identity. It is random, because a client takes two servers of one name

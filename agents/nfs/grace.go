@@ -1,0 +1,130 @@
+package nfs
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"time"
+
+	"haven/config"
+	"haven/internal/atomicfile"
+	"haven/internal/diag"
+	"haven/internal/tcp"
+)
+
+// A new server begins with a grace period, in which nobody gets a new open or lock. It ends early when all clients that
+// nfsdcld has recorded are back. An idle one comes back only to renew its lease, and NFS 4.1 has no way to call it.
+//
+// So a stop removes the records of the clients that have no state. After a power cut they remain. Nothing can stand in
+// for that step: a client may lock a file just after any look at a server that it can reach, and then stay silent.
+// Only a shorter lease brings it back sooner.
+
+const (
+	leaseParam = "lease_time"
+	// defaultLease is the kernel's. A client renews after two thirds, so it can be unreachable for 30 s without risk.
+	defaultLease = 90 * time.Second
+	minLease     = 10 * time.Second // the limit of nfsd
+	maxLease     = 4 * time.Minute  // the limit of lockd's grace period
+	// minGrace leaves time for the virtual IP to follow the server, and for the clients' delay between two reconnects.
+	minGrace = 30 * time.Second
+	// expiryBudget limits what the removal of clients may add to a stop. Each takes a synchronous write.
+	expiryBudget = 10 * time.Second
+)
+
+// leaseOf returns the lease time of a server.
+func leaseOf(r config.Resource) (time.Duration, error) {
+	text, ok := r.Params[leaseParam]
+	if !ok {
+		return defaultLease, nil
+	}
+	lease, err := time.ParseDuration(text)
+	if err != nil || lease < minLease || lease > maxLease || lease%time.Second != 0 {
+		return 0, diag.Errorf(`%s = %q is invalid: use whole seconds from "10s" to "4m"`, diag.Own(leaseParam), text)
+	}
+	return lease, nil
+}
+
+// beginGrace returns the length of the grace period for a server with that lease time. Until they have reclaimed,
+// clients go by the lease of an earlier server, so the longest one stays saved until a grace period has ended.
+func (s state) beginGrace(lease time.Duration) (time.Duration, error) {
+	longest := max(lease, s.lease())
+	return max(longest, minGrace), s.saveLease(longest)
+}
+
+// lease returns the longest lease time that a client may go by.
+func (s state) lease() time.Duration {
+	b, _ := os.ReadFile(s.path(leaseFile))
+	lease, err := time.ParseDuration(string(b))
+	if err != nil {
+		return defaultLease
+	}
+	return lease
+}
+
+func (s state) saveLease(lease time.Duration) error {
+	if lease == s.lease() {
+		return nil
+	}
+	return atomicfile.WriteSynced(s.path(leaseFile), []byte(lease.String()), 0o644, os.Getuid(), os.Getgid())
+}
+
+// Recovery implements agents.Recoverer.
+func (a *Agent) Recovery() string {
+	s, _ := a.load() // the monitor reports an error
+	switch {
+	case a.kernel().nfsdInGrace():
+		return fmt.Sprintf("new opens and locks wait until the clients have reclaimed theirs, in a grace period of up to %.0fs", s.Restart.Grace.Seconds())
+	case a.kernel().lockdInGrace() && len(s.Restart.Clients.Locking) > 0:
+		return fmt.Sprintf("new locks wait while NFS 3 clients reclaim theirs, in a grace period of %.0fs", s.Restart.Grace.Seconds())
+	}
+	return ""
+}
+
+// expireIdleClients spares the next server the wait for the clients that have no state, if that is safe.
+func (s server) expireIdleClients(ctx context.Context, k kernel) error {
+	// In a grace period, a client without state may have yet to reclaim. Without nfsdcld, each removal would wait 30 s.
+	if k.nfsdInGrace() || s.Daemons[clientTracker].Exited() {
+		return nil
+	}
+	reachable, err := s.isReachable()
+	if reachable || err != nil {
+		return err
+	}
+	if err := s.destroyConnections(); err != nil { // a request that is in progress must get no reply
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, expiryBudget)
+	defer cancel()
+	return k.expireStateless(ctx)
+}
+
+// isReachable reports whether clients may still reach the server: it has no virtual IP, one of them is up, or somebody
+// is connected to an address of the node itself.
+func (s server) isReachable() (bool, error) {
+	if len(s.Addresses) == 0 {
+		return true, nil
+	}
+	all, err := net.InterfaceAddrs()
+	if err != nil {
+		return true, err
+	}
+	own := server{Ports: []uint16{nfsPort}}
+	for _, a := range all {
+		prefix, err := netip.ParsePrefix(a.String())
+		if err != nil || slices.Contains(s.Addresses, prefix.Addr()) {
+			return true, err
+		}
+		if !prefix.Addr().IsLoopback() { // the monitor's
+			own.Addresses = append(own.Addresses, prefix.Addr())
+		}
+	}
+	connected := false
+	err = own.eachSocket(func(*tcp.Table, tcp.Socket) error {
+		connected = true
+		return nil
+	})
+	return connected, err
+}

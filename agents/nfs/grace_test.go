@@ -1,0 +1,119 @@
+package nfs
+
+import (
+	"context"
+	"net/netip"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"haven/agents"
+	"haven/config"
+	"haven/internal/process"
+)
+
+func TestLeaseTime(t *testing.T) {
+	check := func(name, value string) error {
+		return new(Agent).Check(config.Resource{Items: []string{"nfs::/srv::*"}, Params: map[string]string{name: value}})
+	}
+	for _, valid := range []string{"10s", "90s", "4m"} {
+		must(t, check("lease_time", valid))
+	}
+	for _, invalid := range []string{"", "15", "9s", "241s", "10.5s"} {
+		wantError(t, check("lease_time", invalid), "use whole seconds")
+	}
+	wantError(t, check("lease", "15s"), "only lease_time")
+}
+
+func TestGraceCoversTheOldLease(t *testing.T) {
+	a := newAgent(t)
+	write(t, a.state().path(nameFile), "haven-x")
+	write(t, a.path(threadsFile), "8\n")
+	serve := func(lease, wantGrace time.Duration, graceEnded string) {
+		t.Helper()
+		grace, err := a.state().beginGrace(lease * time.Second)
+		if err != nil || grace != wantGrace*time.Second {
+			t.Errorf("got %v, %v, want %d s", grace, err, wantGrace)
+		}
+		must(t, a.save(server{Lease: lease * time.Second}))
+		write(t, a.path(nfsdGraceFile), graceEnded+"\n")
+		_ = a.updateClients(false) // this kernel may lack sock_diag
+	}
+	serve(120, 120, "Y")
+	serve(40, 120, "N")
+	serve(40, 120, "Y") // the previous grace period was interrupted
+	serve(10, 40, "Y")
+	serve(10, 30, "Y")
+}
+
+func TestOnlyClientsWithoutStateAreExpired(t *testing.T) {
+	a := newAgent(t)
+	states := map[string]string{"idle": "", "open": "- 0x01: { type: open }\n", "delegation": "- 0x02: { type: deleg }\n"}
+	for client, text := range states {
+		write(t, a.path(clientsDir, client, "states"), text)
+	}
+	clients := []string{"idle", "open", "delegation", "unreadable"}
+	for _, client := range clients {
+		write(t, a.path(clientsDir, client, "ctl"), "")
+	}
+	must(t, a.kernel().expireStateless(t.Context()))
+	for _, client := range clients {
+		if got := a.kernel().read(filepath.Join(clientsDir, client, "ctl")); (got == "expire") != (client == "idle") {
+			t.Errorf("%s got %q", client, got)
+		}
+	}
+}
+
+func TestReachableServer(t *testing.T) {
+	for _, addresses := range [][]netip.Addr{nil, {netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("127.0.0.1")}} {
+		if reachable, _ := (server{Addresses: addresses}).isReachable(); !reachable {
+			t.Errorf("a server with the virtual IPs %v counts as unreachable", addresses)
+		}
+	}
+}
+
+func TestRecovery(t *testing.T) {
+	a := newAgent(t)
+	must(t, a.save(server{Restart: restartState{Grace: 90 * time.Second, Clients: clients{Locking: []string{"c1"}}}}))
+	for _, c := range []struct{ nfsdEnded, lockdEnded, want string }{{"N", "Y", "up to 90s"}, {"Y", "N", "NFS 3"}, {"Y", "Y", ""}} {
+		write(t, a.path(nfsdGraceFile), c.nfsdEnded+"\n")
+		write(t, a.path(lockdGraceFile), c.lockdEnded+"\n\x00")
+		if got := a.Recovery(); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+// runnerFunc is a process.Spawner that only runs programs.
+type runnerFunc func(context.Context, process.Command) process.Output
+
+func (f runnerFunc) Run(ctx context.Context, c process.Command) (process.Output, error) {
+	return f(ctx, c), nil
+}
+
+func (runnerFunc) Spawn(context.Context, process.Command) (int, error) { panic("not used") }
+
+func TestLoadModules(t *testing.T) {
+	a := newAgent(t)
+	write(t, a.path("/sys/module/loop/uevent"), "") // built in
+	write(t, a.path("/sys/module/nfsd/initstate"), "coming\n")
+	synctest.Test(t, func(t *testing.T) {
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		runs := 0
+		modprobe := runnerFunc(func(ctx context.Context, c process.Command) process.Output {
+			runs++
+			if runs == 1 {
+				return process.Output{Exit: 1, All: "could not insert 'nfsd': Device or resource busy"}
+			}
+			interrupt()
+			if ctx.Err() != nil || strings.Join(c.Args, " ") != "-a nfsd" {
+				t.Errorf("modprobe %v: %v", c.Args, ctx.Err())
+			}
+			return process.Output{}
+		})
+		must(t, a.kernel().loadModules(ctx, &agents.Call{Runner: modprobe}))
+	})
+}
