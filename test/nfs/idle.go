@@ -16,8 +16,8 @@ type idleClient struct {
 
 // mountIdle mounts the export from namespaces with an address and a host name of their own. The server takes that for
 // another machine, and it costs much less than one.
-const mountIdle = `ip netns add %[1]s && ip link add link eth0 name eth1 netns %[1]s type macvlan &&
-ip -n %[1]s address add 10.77.1.%[2]d/24 dev eth1 && ip -n %[1]s link set eth1 up && mkdir /%[1]s &&
+const mountIdle = `ip netns add %[1]s && ip link add link eth0 name idle0 netns %[1]s type macvlan &&
+ip -n %[1]s address add 10.77.1.%[2]d/24 dev idle0 && ip -n %[1]s link set idle0 up && mkdir /%[1]s &&
 nsenter --net=/run/netns/%[1]s unshare --uts sh -c 'hostname %[1]s && %[3]s'`
 
 // openIdleClients adds the idle clients to the host of another client.

@@ -24,7 +24,7 @@ func sharedStorage(resources string) storage {
 		topology: "links 2\nsan c3 260M",
 		prepare: `run nodes: echo 'global { system_id_source = "uname" }' >>/etc/lvm/lvmlocal.conf
 run n1:
-	vgcreate --setautoactivation n san ` + scenario.SharedDiskPath + `
+	vgcreate --setautoactivation n --dataalignment 1m san ` + scenario.SharedDiskPath + `
 	lvcreate --name nfs --extents 100%FREE san
 	mkfs.ext4 /dev/san/nfs
 	vgchange --activate n san`,
