@@ -45,14 +45,15 @@ func (a *Agent) startDaemons(ctx context.Context, c *agents.Call, s server) (map
 		commands = append(commands, []string{statusMonitor, "--no-notify", "-P", a.state().path(statdDir)})
 	}
 
-	// With a common parent they are in one systemd scope.
+	// With a common parent they are in one systemd scope. They start side by side; one that fails is missed below.
 	var script []string
 	for _, command := range commands {
-		script = append(script, process.Quote(command...))
+		script = append(script, process.Quote(command...)+" &")
 	}
+	script = append(script, "wait")
 	scope := a.daemonScope(s)
 	_, err := process.RunChecked(ctx, c.Runner, process.Command{
-		Path: "/bin/sh", Args: []string{"-exc", strings.Join(script, "\n")}, Env: []string{scope.Variable}, Daemonizes: true,
+		Path: "/bin/sh", Args: []string{"-c", strings.Join(script, "\n")}, Env: []string{scope.Variable}, Daemonizes: true,
 	})
 	if err != nil {
 		return nil, diag.Errorf("start the helper daemons: %w", err)
