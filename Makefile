@@ -39,6 +39,7 @@ DATA ?= 500         # MB in PostgreSQL and MariaDB
 LOAD ?= idle pgbench # of `make bench-databases`
 DEBIAN ?=           # 12 or 13: the release of `make lab-systemd`, `make chaos-databases` and `make test-fresh`
 LONG_RUNS ?= 0      # of `make bench-nfs` under Pacemaker, and with an open file; 0: RUNS
+LEASE ?= 15s        # the NFS lease time in `make bench-nfs` and `make chaos-nfs`
 MODULES ?=          # a directory of extra modules for the kernel lab, such as those of DRBD 9
 STORAGE ?= drbd     # of `make chaos-nfs`
 PARALLEL ?= 6       # end-to-end tests at a time: they mostly wait
@@ -209,7 +210,7 @@ bench-pacemaker: build ## failovers and memory beside Pacemaker with Corosync, e
 bench-nfs: build ## an NFS client's stall beside Pacemaker, both on DRBD in the kernel lab, RUNS of each row, as root (ONLY='.*/move/idle')
 	@go build $(GOFLAGS_BUILD) -o bin/nfs ./test/nfs
 	@bin/nfs -bench $(strip $(if $(filter file,$(origin RUNS)),3,$(RUNS))) -long $(strip $(LONG_RUNS)) \
-		-only '$(strip $(ONLY))' $(addprefix -modules=,$(MODULES))
+		-only '$(strip $(ONLY))' -lease $(strip $(LEASE)) $(addprefix -modules=,$(MODULES))
 
 .PHONY: chaos
 chaos: build ## random faults on real daemons for CHAOS, audited from outside; SEED=n STEPS=n replays a failed cluster
@@ -236,7 +237,7 @@ chaos-databases: build ## FAULTS faults on a real DATABASE while a client writes
 chaos-nfs: build ## FAULTS=20 faults on NFS in the kernel lab, as root: is a write or a lock lost? (SEED=n, ONLY=kind, STORAGE=drbd, MODULES=dir)
 	@go build $(GOFLAGS_BUILD) -o bin/nfs ./test/nfs
 	@bin/nfs -steps $(strip $(if $(filter file,$(origin FAULTS)),20,$(FAULTS))) -seed $(strip $(SEED)) -only '$(strip $(ONLY))' \
-		-storage $(strip $(STORAGE)) $(addprefix -modules=,$(MODULES))
+		-storage $(strip $(STORAGE)) -lease $(strip $(LEASE)) $(addprefix -modules=,$(MODULES))
 
 .PHONY: soak
 soak: build ## moves and applies on real daemons for SOAK=1h: do memory, descriptors, goroutines and the store level off?

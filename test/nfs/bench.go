@@ -9,6 +9,8 @@ import (
 	"os"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"haven/internal/process"
 	"haven/test/campaign"
 )
@@ -34,6 +36,7 @@ type results map[string][]measurement
 
 // bench measures one manager after the other, each in a new lab.
 func bench(ctx context.Context, o options) error {
+	fmt.Printf("%d idle clients, lease time %v\n", idleClientCount, o.lease)
 	measured := results{}
 	var first string // the conditions of the first lab
 	for _, m := range managers {
@@ -63,7 +66,7 @@ func bench(ctx context.Context, o options) error {
 func (b *benchmark) play(ctx context.Context, o options, plan []row) (err error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	b.site, err = openSite(ctx, o, b.setUp, campaign.NewLog(b.name, o.Verbose), fail)
+	b.site, err = openSite(ctx, o, b.setUp(o.lease), campaign.NewLog(b.name, o.Verbose), fail)
 	if err != nil {
 		return err
 	}
@@ -124,7 +127,7 @@ func (b *benchmark) start(ctx context.Context) (err error) {
 }
 
 func (b *benchmark) probeWrites(ctx context.Context, c *client) error {
-	f, err := c.open("written", 0)
+	f, err := c.open("written", unix.O_RDWR)
 	if err != nil {
 		return err
 	}
@@ -134,7 +137,7 @@ func (b *benchmark) probeWrites(ctx context.Context, c *client) error {
 // probeOpens creates new files. With a delegation the client could reopen an old one without the server.
 func (b *benchmark) probeOpens(ctx context.Context, c *client) error {
 	return probe(ctx, &b.opens, func(number uint64) error {
-		f, err := c.open(fmt.Sprint("new-", number), 0)
+		f, err := c.open(fmt.Sprint("new-", number), unix.O_RDWR)
 		if err != nil {
 			return err
 		}
@@ -188,8 +191,8 @@ func (b *benchmark) measureAll(ctx context.Context, plan []row) error {
 	return nil
 }
 
-// prepare makes the idle clients known to the owner: after a failover they would stay away for up to a minute, and
-// the next one would be measured without them.
+// prepare makes the idle clients known to the owner: after a failover they may stay away until their next renewal,
+// and the next one would be measured without them.
 func (b *benchmark) prepare(ctx context.Context, r row) (err error) {
 	deadline := time.AfterFunc(waitTimeout, func() { b.fail(errors.New("an idle client gets no answer")) })
 	defer deadline.Stop()
@@ -200,7 +203,7 @@ func (b *benchmark) prepare(ctx context.Context, r row) (err error) {
 	}
 	switch {
 	case r.openFile && b.held == nil:
-		b.held, err = b.idle[0].open("held", 0)
+		b.held, err = b.idle[0].open("held", unix.O_RDWR)
 	case !r.openFile && b.held != nil:
 		err = b.held.close()
 		b.held = nil

@@ -45,7 +45,7 @@ func chaos(ctx context.Context, o options) error {
 		return err
 	}
 	open := func(ctx context.Context, t *campaign.Trial) (campaign.Cluster, error) {
-		s, err := openSite(ctx, o, chaosSetUp(o.storage), t.Log, t.Abort)
+		s, err := openSite(ctx, o, chaosSetUp(o.storage, o.lease), t.Log, t.Abort)
 		return &cluster{site: s, trial: t, deck: deck}, err
 	}
 	return campaign.Run(ctx, o.Options, campaign.Program{Name: "nfs", Open: open})
@@ -174,16 +174,21 @@ func (c *cluster) repair(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if verdict.Level != problem.OK {
-			c.followAdvice(ctx, host, verdict.Problems)
-			worst := verdict.Problems[0]
-			return fmt.Errorf("%s says %s: %s; fix: %s", host, verdict.Level, worst, worst.Fix)
+		if problems := slices.DeleteFunc(verdict.Problems, isHarmless); len(problems) > 0 {
+			c.followAdvice(ctx, host, problems)
+			worst := problems[0]
+			return fmt.Errorf("%s says %s: %s; fix: %s", host, worst.Level, worst, worst.Fix)
 		}
 	}
 	if err := c.findOwner(ctx); err != nil {
 		return fmt.Errorf("all say OK, but: %w", err)
 	}
 	return nil
+}
+
+// isHarmless lets the next fault hit the server during its grace period.
+func isHarmless(p problem.Problem) bool {
+	return p.Level == problem.OK || p.Code == "resource-recovering"
 }
 
 func (c *cluster) isOff(ctx context.Context, host string) bool {

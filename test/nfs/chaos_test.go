@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"haven/agents"
 	"haven/problem"
@@ -12,10 +13,10 @@ import (
 func TestSetUpsParse(t *testing.T) {
 	var setUps []string
 	for _, m := range managers {
-		setUps = append(setUps, m.setUp)
+		setUps = append(setUps, m.setUp(time.Minute))
 	}
 	for _, s := range storages {
-		setUps = append(setUps, chaosSetUp(s))
+		setUps = append(setUps, chaosSetUp(s, time.Minute))
 	}
 	for _, text := range setUps {
 		if _, err := scenario.Parse("the set-up", text); err != nil {

@@ -27,13 +27,17 @@ func (c *cluster) move(ctx context.Context) error { return c.moveTo(ctx, c.stand
 // moveAndBack does not wait for the clients, so they may not have reclaimed their locks yet.
 func (c *cluster) moveAndBack(ctx context.Context) error { return c.moveTo(ctx, c.standby, c.owner) }
 
+// moveTo does not wait for the grace period, as the command would.
 func (c *cluster) moveTo(ctx context.Context, nodes ...string) error {
 	for _, node := range nodes {
-		if err := c.run(ctx, node, "haven resource move nfs "+node+" && "+hasAddress); err != nil {
+		if err := c.run(ctx, node, "haven resource move nfs "+node+" --no-wait"); err != nil {
+			return err
+		}
+		if err := c.awaitScript(ctx, node, hasAddress); err != nil {
 			return err
 		}
 	}
-	return c.run(ctx, c.owner, "haven resource clear nfs")
+	return c.run(ctx, c.owner, "haven resource clear nfs --no-wait")
 }
 
 // switchOff cuts the power of a host, and lets the repair switch it on again.

@@ -36,7 +36,7 @@ type Files struct{}
 // OpenArgs are the arguments of Files.Open.
 type OpenArgs struct {
 	Path  string
-	Flags int // besides O_RDWR and O_CREAT
+	Flags int // besides O_CREAT
 }
 
 // WriteArgs are the arguments of Files.Write.
@@ -47,7 +47,7 @@ type WriteArgs struct {
 
 // Open opens or creates a file.
 func (Files) Open(args OpenArgs, fd *int) (err error) {
-	*fd, err = unix.Open(args.Path, unix.O_RDWR|unix.O_CREAT|args.Flags, 0o644)
+	*fd, err = unix.Open(args.Path, unix.O_CREAT|args.Flags, 0o644)
 	return err
 }
 

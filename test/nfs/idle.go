@@ -2,7 +2,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+
+	"golang.org/x/sys/unix"
 )
 
 // idleClientCount is how many idle clients a site has.
@@ -35,22 +38,29 @@ func (s *site) openIdleClients(ctx context.Context, host *client) (list []*idleC
 	return list, nil
 }
 
-// visit increments the counter in the client's file, and closes it again. Afterwards the server knows the client.
+// visit increments the counter in the client's file, and closes it again. Afterwards the server knows the client, but
+// has no state for it: even a server with delegations gives none for a file that is only written.
 func (c *idleClient) visit() error {
-	f, err := c.open(c.name, 0)
+	f, err := c.open(c.name, unix.O_WRONLY)
 	if err != nil {
 		return err
 	}
-	found, err := f.read()
-	if err != nil {
-		return err
-	}
-	if found != c.counter {
-		return fmt.Errorf("lost write: %s reads %d, but %d was acknowledged", c.name, found, c.counter)
-	}
-	if err := f.write(found + 1); err != nil {
+	if err := f.write(c.counter + 1); err != nil {
 		return err
 	}
 	c.counter++
 	return f.close()
+}
+
+// verify reads the counter from the server.
+func (c *idleClient) verify() error {
+	f, err := c.open(c.name, unix.O_RDONLY|unix.O_DIRECT)
+	if err != nil {
+		return err
+	}
+	found, err := f.read()
+	if err == nil && found != c.counter {
+		return fmt.Errorf("lost write: %s reads %d, but %d was acknowledged", c.name, found, c.counter)
+	}
+	return errors.Join(err, f.close())
 }

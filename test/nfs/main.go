@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"haven/test/campaign"
 	"haven/test/lab/vm"
@@ -21,6 +22,7 @@ type options struct {
 	programs scenario.Programs
 	runs     int
 	longRuns int
+	lease    time.Duration
 	storage  storage
 	modules  string // see vm.Options
 }
@@ -42,6 +44,7 @@ func run(ctx context.Context) (err error) {
 	flag.IntVar(&o.runs, "bench", 0, "measure each stall this often, under Haven and under Pacemaker; -only chooses managers or rows")
 	flag.IntVar(&o.longRuns, "long", 0, "measure this often under Pacemaker, and with an open file; 0: as -bench")
 	flag.DurationVar(&waitTimeout, "limit", waitTimeout, "how long to wait for anything")
+	flag.DurationVar(&o.lease, "lease", 15*time.Second, "the NFS server's lease time")
 	flag.StringVar(&o.modules, "modules", "", "a directory of extra kernel modules, such as those of DRBD 9")
 	storageName := flag.String("storage", "drbd", "what the faults' file system lies on")
 	o.Options, err = campaign.ParseFlags(campaign.Options{Steps: 20, Logs: "bin/nfs-logs", Keep: true})

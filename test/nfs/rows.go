@@ -3,12 +3,13 @@ package main
 import (
 	"context"
 	"regexp"
+	"time"
 )
 
 // manager is Haven or Pacemaker in one set-up. ready, armed, move and clear are scripts for a node.
 type manager struct {
 	name      string
-	setUp     string // a scenario
+	setUp     func(lease time.Duration) string // returns a scenario
 	failovers []failover
 	ready     string // succeeds when all three members are online, and nothing is pending
 	armed     string // succeeds on the owner when it has recorded what it needs to wake the writer up; may be empty
@@ -18,7 +19,7 @@ type manager struct {
 
 var haven = manager{
 	name:      "Haven",
-	setUp:     fenceDeviceSetUp(),
+	setUp:     fenceDeviceSetUp,
 	failovers: []failover{plannedMove, powerCut},
 	ready:     "haven status -s",
 	move:      "haven resource move nfs %s --no-wait",
@@ -28,7 +29,7 @@ var haven = manager{
 // havenWithWatchdog is the how-to's set-up. A planned move does not depend on the kind of fencing.
 var havenWithWatchdog = manager{
 	name:      "Haven-watchdog",
-	setUp:     havenSetUp(drbdStorage, "c1", ""),
+	setUp:     watchdogSetUp,
 	failovers: []failover{powerCut},
 	ready:     haven.ready,
 }
@@ -36,7 +37,7 @@ var havenWithWatchdog = manager{
 // pacemaker is ready when DRBD's handler has removed its constraint, and the agent gives both copies the full score.
 var pacemaker = manager{
 	name:      "Pacemaker",
-	setUp:     withPortblock(pacemakerSetUp),
+	setUp:     pacemakerSetUp,
 	failovers: haven.failovers,
 	ready: `cibadmin --query | awk '/ join="member"/ { members++ } /name="master-r0" value="10000"/ { copies++ }
 		/drbd-fence-by-handler/ { fenced++ } END { exit !(members == 3 && copies == 2 && !fenced) }' && crm_resource --wait`,
@@ -82,8 +83,8 @@ func (m manager) rows() (rows []row) {
 	return rows
 }
 
-// plan returns a row for each measurement. only may match the manager's name, or keys. The rows that wait for a lease
-// to be renewed or to expire take minutes, and have their own number of runs.
+// plan returns a row for each measurement. only may match the manager's name, or keys. Pacemaker's rows and those with
+// an open file take longer, and have their own number of runs.
 func (m manager) plan(only *regexp.Regexp, runs, longRuns int) (plan []row) {
 	for _, r := range m.rows() {
 		if !only.MatchString(m.name) && !only.MatchString(m.key(r)) {

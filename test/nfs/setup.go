@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"fmt"
 	"strings"
+	"time"
 )
 
 // What both set-ups have in common.
@@ -16,7 +17,7 @@ const (
 const hasAddress = "ip -o address | grep -qF ' " + virtualIP + "/'"
 
 //go:embed pacemaker.txt
-var pacemakerSetUp string
+var pacemakerScenario string
 
 // tickleDir is where Pacemaker's portblock records the clients' connections.
 const tickleDir = "/srv/nfs/tickle"
@@ -33,16 +34,31 @@ const portblock = `<primitive id="%[1]s" class="ocf" provider="heartbeat" type="
 <operations><op id="%[1]s-monitor" name="monitor" interval="%[3]s"/></operations>
 </primitive>`
 
-// withPortblock encloses Pacemaker's group in two such resources. The second sends tickle ACKs.
-func withPortblock(setUp string) string {
-	const begin, end = `<group id="nfs">`, "</group>"
+// leaseFile is a step that gives Pacemaker's server a lease time and a grace period, in seconds.
+const leaseFile = `file nodes /etc/nfs.conf.d/lease.conf
+	[nfsd]
+	lease-time = %.0f
+	grace-time = %.0f
+
+`
+
+// minGracePeriod is that of Haven's agent.
+const minGracePeriod = 30 * time.Second
+
+// pacemakerSetUp encloses Pacemaker's group in two portblock resources. The second sends tickle ACKs.
+func pacemakerSetUp(lease time.Duration) string {
+	const begin, end, early = `<group id="nfs">`, "</group>", "file all /etc/corosync/corosync.conf"
 	block := fmt.Sprintf(portblock, "block", "", "30s")
 	unblock := fmt.Sprintf(portblock, "unblock", `<nvpair id="tickle" name="tickle_dir" value="`+tickleDir+`"/>`, "10s")
 	indent := strings.NewReplacer("\n", "\n\t")
-	return strings.NewReplacer(begin, begin+indent.Replace(block), end, indent.Replace(unblock)+end).Replace(setUp)
+	return strings.NewReplacer(
+		begin, begin+indent.Replace(block),
+		end, indent.Replace(unblock)+end,
+		early, fmt.Sprintf(leaseFile, lease.Seconds(), max(lease, minGracePeriod).Seconds())+early,
+	).Replace(pacemakerScenario)
 }
 
-// havenTemplate is a scenario with the commands of docs/how-to/nfs.md, and default timing. The stock units are enabled
+// havenTemplate is a scenario for the cluster of docs/how-to/nfs.md, with default timing. The stock units are enabled
 // and running, as after the installation of their packages.
 const havenTemplate = `lab kernel
 nodes n1 n2
@@ -62,16 +78,25 @@ run all: sync
 start all
 expect within 1m all online
 %[5]s
-run n1: haven configure group nfs "n1 %[6]s nfs::/srv/nfs/export::10.77.1.0/24 10.77.1.100/24" %[7]s
+run n1:
+	cat >>/etc/haven/haven.toml <<EOF
+	[groups]
+	nfs = "n1 %[6]s nfs::/srv/nfs/export::10.77.1.0/24 10.77.1.100/24"
+	[resources.nfs]
+	params = { lease_time = "%[7]v" }
+	EOF
+	haven configure reload
 `
 
 // havenSetUp returns the set-up for a storage. config is added to haven.toml.
-func havenSetUp(s storage, clients, config string) string {
-	return fmt.Sprintf(havenTemplate, clients, config, "packages "+s.packages+"\n"+s.topology, s.prepare, s.create, s.resources, s.flags)
+func havenSetUp(s storage, clients, config string, lease time.Duration) string {
+	return fmt.Sprintf(havenTemplate, clients, config+s.config, "packages "+s.packages+"\n"+s.topology, s.prepare, s.create, s.resources, lease)
 }
 
 // chaosSetUp returns the set-up of the chaos: a watchdog, and no fence device.
-func chaosSetUp(s storage) string { return havenSetUp(s, strings.Join(writers, " "), "") }
+func chaosSetUp(s storage, lease time.Duration) string {
+	return havenSetUp(s, strings.Join(writers, " "), "", lease)
+}
 
 const fenceDevice = `	[fencing.strip]
 	agent = "fence_strip"
@@ -79,8 +104,10 @@ const fenceDevice = `	[fencing.strip]
 	params = { ip = "10.77.1.1" }
 	action = "off"`
 
-func fenceDeviceSetUp() string {
+func watchdogSetUp(lease time.Duration) string { return havenSetUp(drbdStorage, "c1", "", lease) }
+
+func fenceDeviceSetUp(lease time.Duration) string {
 	s := drbdStorage
 	s.create = createVolume
-	return havenSetUp(s, "c1", fenceDevice)
+	return havenSetUp(s, "c1", fenceDevice, lease)
 }

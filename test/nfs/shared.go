@@ -28,7 +28,7 @@ run n1:
 	lvcreate --name nfs --extents 100%FREE san
 	mkfs.ext4 /dev/san/nfs
 	vgchange --activate n san`,
-		flags:     "--watchdog",
+		config:    "\t[watchdog]\n\ttimeout = \"5s\"",
 		resources: resources,
 		inSync:    "test -b " + scenario.SharedDiskPath,
 		// The volume begins after LVM's first mebibyte. Unlike its activation, this works on both nodes.
@@ -68,6 +68,9 @@ func (c *cluster) pauseInStart(ctx context.Context) error {
 
 // cutStorage takes the disk from the owner until the status warns. That must not stop the group.
 func (c *cluster) cutStorage(ctx context.Context) error {
+	if err := c.awaitScript(ctx, c.standby, "haven status"); err != nil { // a grace period is a warning too
+		return err
+	}
 	owner := c.hosts[c.owner]
 	if err := owner.Cut(storageLink); err != nil {
 		return err

@@ -11,10 +11,10 @@ type storage struct {
 	// These are parts of the set-up.
 	packages  string // on all hosts
 	topology  string // the lines for its disks, and for any further hosts
+	config    string // indented lines of haven.toml
 	prepare   string // steps before Haven starts
-	create    string // steps after that: they make an ext4 file system, and enable the watchdog
+	create    string // steps after that: they make an ext4 file system, and enable the watchdog unless config does
 	resources string // the beginning of the group's line; it mounts the file system on /srv/nfs
-	flags     string // of the command that adds the group
 
 	// These are scripts. Each must succeed on both nodes.
 	inSync string // either node could serve the newest data

@@ -114,7 +114,7 @@ func (w *workload) runFio(ctx context.Context, host string) error {
 }
 
 func (w *workload) compete(ctx context.Context, c *client, l *lock) error {
-	f, err := c.open(l.name, unix.O_DIRECT)
+	f, err := c.open(l.name, unix.O_RDWR|unix.O_DIRECT)
 	if err != nil {
 		return err
 	}
@@ -129,24 +129,20 @@ func (w *workload) compete(ctx context.Context, c *client, l *lock) error {
 	return nil // the file stays open: closing it would release the lock to a rival that has not stopped yet
 }
 
-// visitRarely ends with a visit, which checks the last write.
 func (w *workload) visitRarely(ctx context.Context, c *idleClient) error {
-	for {
-		isLast := w.stopping.Load()
+	for !w.stopping.Load() {
 		begin := time.Now()
 		if err := c.visit(); err != nil {
 			return err
 		}
 		w.visits.record(begin)
-		if isLast {
-			return nil
-		}
 		for next := time.Now().Add(rand.N(idleTime)); time.Now().Before(next) && !w.stopping.Load(); {
 			if err := process.Pause(ctx, time.Second); err != nil {
 				return err
 			}
 		}
 	}
+	return c.verify()
 }
 
 // awaitWrites waits for a new write of each client.
