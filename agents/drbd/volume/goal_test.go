@@ -149,6 +149,10 @@ func TestResyncDecides(t *testing.T) {
 		{"split brain", splitBrain, "", "confirm n2"},
 		{"split brain, confirmed", splitBrain, both, "do n2 discard"},
 		{"no Primary", after(splitBrain, func(n1, _ *Copy) { n1.Device.Primary = false }), both, "do n2 invalidate"},
+		{"no Primary, DRBD 9", after(splitBrain, func(n1, n2 *Copy) {
+			n1.Device.Primary = false
+			n2.Host.Version = "9.2.16"
+		}), both, "do n2 wipe"},
 		{"Primary target", after(splitBrain, func(_, n2 *Copy) { n2.Device.Primary = true }), both, "n2 is Primary"},
 		{"unrelated data", unrelatedData, both, "do n2 wipe"},
 		{"out of sync", func(n1, _ *Copy) { n1.Device.OutOfSync = true }, "", "confirm n2"},

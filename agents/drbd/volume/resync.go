@@ -98,8 +98,11 @@ func (g Resync) overwrite(s *situation, source, target *Copy) (decision, error) 
 		return decision{confirm: question}, nil
 	}
 
+	// When two Secondaries connect, DRBD 9 resyncs from the one with the later generation, even if that was invalidated.
+	// Then neither copy is usable. Only new metadata makes the direction certain.
+	mayReverse := !source.Device.Primary && !target.Host.isVersion8()
 	switch {
-	case !target.Device.Connected && target.Disk.isUnrelatedTo(&source.Disk):
+	case !target.Device.Connected && (mayReverse || target.Disk.isUnrelatedTo(&source.Disk)):
 		return do(target, wipe), target.checkDisk(source.Device.Size)
 	case source.Device.Primary:
 		return do(target, discardChanges), nil
