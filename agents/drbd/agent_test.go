@@ -523,6 +523,20 @@ func TestOutdate(t *testing.T) {
 	}
 }
 
+func TestOutdateV9(t *testing.T) {
+	h := newHost(t, "nine/version")
+	state := "nine/waiting.json"
+	h.do = func(command string) process.Output {
+		if command == "drbdsetup outdate 0" {
+			state = "nine/outdated.json"
+		}
+		return process.Output{Stdout: recorded(t, state)}
+	}
+	if a := h.kernel().Outdate(t.Context(), "r0"); a.Code != PeerOutdated || len(h.asks) != 1 {
+		t.Errorf("ran %q: %+v", h.asks, a)
+	}
+}
+
 func TestDefinition(t *testing.T) {
 	for _, c := range []struct {
 		args   []string

@@ -45,6 +45,9 @@ func (k *Kernel) Outdate(ctx context.Context, resource string) Answer {
 		if before[0].Primary() {
 			return Answer{PeerPrimary, fmt.Sprintf("%s is Primary here: %s", resource, before[0].String())}
 		}
+		if before[0].Configured {
+			return k.confirmOutdated(ctx, resource, k.outdateVolumes(ctx, &before[0]))
+		}
 	}
 
 	_, err := k.run(ctx, false, "drbdadm", "outdate", resource)
@@ -62,12 +65,23 @@ func (k *Kernel) Outdate(ctx context.Context, resource string) Answer {
 	case exitConfigError: // drbdsetup still works
 		current, _ := k.Status(ctx, resource)
 		if len(current) > 0 && current[0].Configured {
-			for _, d := range current[0].Volumes {
-				_, err = k.run(ctx, false, "drbdsetup", "outdate", strconv.Itoa(d.Minor))
-			}
+			err = k.outdateVolumes(ctx, &current[0])
 		}
 	}
 	return k.confirmOutdated(ctx, resource, err)
+}
+
+// outdateVolumes outdates a resource that is up. With DRBD 9, drbdadm 9.22 cannot: it passes the wrong arguments.
+func (k *Kernel) outdateVolumes(ctx context.Context, s *Status) error {
+	for _, d := range s.Volumes {
+		if diskStateRank(d.State) >= diskStateRank(Outdated) {
+			continue
+		}
+		if _, err := k.run(ctx, false, "drbdsetup", "outdate", strconv.Itoa(d.Minor)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // confirmOutdated derives the answer from the status after an attempt to outdate the
@@ -90,7 +104,7 @@ func (k *Kernel) confirmOutdated(ctx context.Context, resource string, err error
 	case err != nil:
 		return Answer{PeerUnknown, fmt.Sprintf("cannot outdate the local data: %v", err)}
 	default:
-		return Answer{PeerUnknown, fmt.Sprintf("drbdadm outdate succeeded, but the local data of %s is %s", resource, s.diskState())}
+		return Answer{PeerUnknown, fmt.Sprintf("outdating succeeded, but the local data of %s is %s", resource, s.diskState())}
 	}
 }
 
