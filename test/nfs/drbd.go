@@ -62,7 +62,7 @@ func (c *cluster) failDisk(ctx context.Context) error {
 // These scripts set the resync rate. Both nodes need them, since they exchange their rates when they connect. A reboot
 // restores the rate too.
 const (
-	slowRate       = " --c-plan-ahead=0 --resync-rate=250"
+	slowRate       = " --c-plan-ahead=0 --resync-rate=250 --c-max-rate=250"                                            // DRBD 9 exceeds resync-rate
 	throttleResync = "{ drbdadm peer-device-options" + slowRate + " r0 || drbdsetup disk-options 0" + slowRate + "; }" // 9 or 8.4
 	restoreResync  = "drbdadm adjust r0"
 )
