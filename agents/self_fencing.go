@@ -1,6 +1,17 @@
 package agents
 
-import "context"
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"haven/config"
+	"haven/internal/diag"
+)
+
+// ErrUnconfined says that a resource may act on more than its agent can name.
+var ErrUnconfined = diag.New("it may act on more than the fenced storage")
 
 // Confined is an agent that can name all that its running resource acts on. If a group has only addresses and such
 // resources, and all that they use is fenced by one of them (Metadata.SelfFencing), its failover does not wait for the
@@ -20,4 +31,52 @@ type Footprint struct {
 	Fences []string
 	// Uses lists the devices that it writes to.
 	Uses []string
+}
+
+// CheckSelfFencing returns why a group that runs on this node must be proved stopped before it starts elsewhere, or nil
+// if only its addresses must. c is a call for any of its resources. sys is a sysfs(5).
+func CheckSelfFencing(ctx context.Context, reg *Registry, c *Call, sys string) error {
+	line := slices.Concat(c.Earlier, []config.Resource{c.Resource}, c.Later)
+	var fenced []string
+	for i, r := range line {
+		if r.Address || r.WithAddress {
+			continue
+		}
+		found, _ := reg.Find(r.Agent)
+		agent, ok := found.Agent.(Confined)
+		if !ok {
+			return diag.Errorf("%s: %w", diag.Own(r.Name), ErrUnconfined)
+		}
+		call := *c
+		call.Earlier = line[:i]
+		call.Resource = r
+		call.Later = line[i+1:]
+		footprint, err := agent.Footprint(ctx, &call)
+		if err != nil {
+			return diag.Errorf("%s: %w", diag.Own(r.Name), err)
+		}
+		// Only earlier resources count: the new owner must have fenced a device before it uses it.
+		fenced = append(fenced, footprint.Fences...)
+		for _, device := range footprint.Uses {
+			if !isFenced(sys, device, fenced) {
+				return diag.Errorf("%s: it uses %s, which no earlier resource fences", diag.Own(r.Name), diag.Own(device))
+			}
+		}
+	}
+	return nil
+}
+
+// isFenced reports whether a block device is one of the fenced ones, or is built on nothing else.
+func isFenced(sys, device string, fenced []string) bool {
+	if slices.Contains(fenced, device) {
+		return true
+	}
+	dir := filepath.Join(sys, "class/block", device)
+	if _, err := os.Stat(filepath.Join(dir, "partition")); err == nil {
+		link, err := os.Readlink(dir)
+		return err == nil && isFenced(sys, filepath.Base(filepath.Dir(link)), fenced)
+	}
+	below, _ := os.ReadDir(filepath.Join(dir, "slaves"))
+	unfenced := func(e os.DirEntry) bool { return !isFenced(sys, e.Name(), fenced) }
+	return len(below) > 0 && !slices.ContainsFunc(below, unfenced)
 }

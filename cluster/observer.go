@@ -80,6 +80,10 @@ func (c *Core) invalidateFor(record state.Record) {
 		c.step.InvalidateGroup(r.Group)
 	case *state.RequiresRecord:
 		c.step.InvalidateGroup(r.Group)
+	case *state.SelfFencingRecord:
+		c.step.InvalidateGroup(r.Group)
+	case *state.VacatedRecord:
+		c.step.InvalidateGroup(r.Group)
 	case *state.InterruptRecord:
 		c.step.InvalidateGroup(r.Group)
 	case *state.StoppedRecord:

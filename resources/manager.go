@@ -148,6 +148,7 @@ func (m *Manager) Run(op protocol.Operation) {
 
 		began := time.Now()
 		outcome, reason := m.operateChecked(limited, op, standbyDone)
+		selfFencing := checkSelfFencing(limited, &m.options, op, outcome)
 		if outcome == api.NoResult {
 			_ = process.Pause(ctx, shortageInterval) // the core repeats it at once
 		}
@@ -166,7 +167,7 @@ func (m *Manager) Run(op protocol.Operation) {
 		reason = reason.Or("see the output of its agent")
 		m.options.Deliver(protocol.Result{
 			ID: op.ID, Action: op.Action, Outcome: outcome, Reason: reason.Cause, Output: reason.Output,
-			Recovering: recoveryOf(m.options.Registry, op, outcome),
+			Recovering: recoveryOf(m.options.Registry, op, outcome), SelfFencing: selfFencing,
 		})
 		if outcome == api.Unable {
 			m.inspectNow(op.Group)

@@ -52,6 +52,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 		},
 		Timing:       agents.Timing{Start: 60 * time.Second, Stop: 20 * time.Second, Monitor: 10 * time.Second, Interval: 10 * time.Second},
 		Exclusive:    true,
+		SelfFencing:  true,
 		Replicated:   true,
 		FaultsFollow: true, // the other copy may be unusable
 		Details:      "haven drbd status",

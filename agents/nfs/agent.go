@@ -32,6 +32,8 @@ import (
 
 // Agent runs the node's NFS server, for one group at a time. The server survives a restart of the daemon.
 type Agent struct {
+	confinement
+
 	dir  string
 	root string // prepended to the system's paths; tests change it
 

@@ -65,6 +65,10 @@ type GroupStatus struct {
 	// ManualFailover means that a standby is ready, but nothing could prove that a lost owner has stopped the group. So
 	// the failover would wait for an operator. It is false if manual fencing is configured.
 	ManualFailover bool `json:"manual_failover,omitempty"`
+	// SelfFencing means that its storage fences itself, so a failover would not wait for the owner's watchdog. If it
+	// has such storage and would wait all the same, WhyNotSelfFencing names the resource that is in the way.
+	SelfFencing       bool   `json:"self_fencing,omitempty"`
+	WhyNotSelfFencing string `json:"why_not_self_fencing,omitempty"`
 	// Newest names, for each resource with replicated storage, the node that alone has its newest data, or had it
 	// before its machine was replaced.
 	Newest map[string]string `json:"newest,omitempty"`

@@ -67,6 +67,8 @@ type (
 		Output  api.Output
 		// Recovering is api.ResourceStatus.Recovering.
 		Recovering string
+
+		SelfFencing SelfFencing // see Operation.CheckSelfFencing
 	}
 
 	// CopyReported reports the state of this node's copy of a resource's data, whether or not the

@@ -41,6 +41,8 @@ type Operation struct {
 	// Watch qualifies Idle: the Monitor only asks whether something else has started the resource. Any outcome but
 	// Running or Soft is ignored.
 	Watch bool `json:"watch,omitempty"`
+	// CheckSelfFencing means that the whole group runs. The Result of this Monitor then says whether it fences itself.
+	CheckSelfFencing bool `json:"check_self_fencing,omitempty"`
 	// NoStatus means that the resource has no usable status. A Monitor then asks only its check.
 	NoStatus bool `json:"no_status,omitempty"`
 	// Foreign means that the group may be adopted. A Probe then also looks where only another manager

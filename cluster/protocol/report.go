@@ -62,6 +62,9 @@ type GroupReport struct {
 	Sampled int64 `json:"ds,omitempty"`
 	// Copies lists the resources whose copy is Sole or has an up-to-date peer.
 	Copies []CopyReport `json:"y,omitempty"`
+	// SelfFencing is what the owner has found under the grant Index, and the configuration in entry SelfFencingConfig.
+	SelfFencing       SelfFencing `json:"sf,omitzero"`
+	SelfFencingConfig uint64      `json:"sc,omitempty"`
 	// Database is nil unless the group has a replicated database.
 	Database *DatabaseReport `json:"db,omitempty"`
 	// Permanent means that the group's addresses outlive this node's daemon.
@@ -71,6 +74,13 @@ type GroupReport struct {
 	// AwaitHooks means that the start hook has not ended, or the stop hook after a planned stop.
 	AwaitHooks   bool              `json:"h,omitempty"`
 	HookFailures []api.HookFailure `json:"hf,omitempty"`
+}
+
+// SelfFencing says whether a running group's storage shuts this node out once another has started it, and nothing else
+// but its addresses must be proved stopped. The zero value means that this is not known.
+type SelfFencing struct {
+	Holds  bool   `json:"h,omitempty"`
+	WhyNot string `json:"y,omitempty"`
 }
 
 // InspectionOK is the Inspection of a node that has everything.
@@ -99,7 +109,7 @@ func SameReport(x, y *GroupReport) bool {
 		return false
 	case x.InspectionOverdue != y.InspectionOverdue, x.Evidence != y.Evidence:
 		return false
-	case !slices.Equal(x.Interference, y.Interference):
+	case !slices.Equal(x.Interference, y.Interference), x.SelfFencing != y.SelfFencing, x.SelfFencingConfig != y.SelfFencingConfig:
 		return false
 	}
 	return x.Database == y.Database || reflect.DeepEqual(x.Database, y.Database)

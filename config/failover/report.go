@@ -98,6 +98,9 @@ func Report(c *config.Cluster) string {
 			"  an isolated node feeds its watchdog for another %s (stop_time); if stopping then exceeds the watchdog timeout, the node is reset\n",
 			config.FormatDuration(c.Watchdog.EffectiveStopTime()))
 	}
+	if c.Watchdog.Enabled() && slices.ContainsFunc(c.Groups, mayFenceItself) {
+		b.WriteString("  a group whose storage fences itself does not wait for the watchdog; haven status --why says whether it does\n")
+	}
 	if voters := len(c.Voters()); voters > 2 {
 		fmt.Fprintf(&b, "  %d of the %d voters must be online for a failover\n", voters/2+1, voters)
 	}
@@ -107,6 +110,11 @@ func Report(c *config.Cluster) string {
 		b.WriteString("a group can also run on two nodes at once (split brain):\n  " + strings.Join(risks, "\n  ") + "\n")
 	}
 	return b.String()
+}
+
+// mayFenceItself reports whether a group may fail over sooner than estimated. Only its running resources can tell.
+func mayFenceItself(g config.Group) bool {
+	return g.Requires == config.RequiresQuorum && slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.SelfFencing })
 }
 
 // mergeEqual merges groups with identical descriptions into one entry, if there are more than five of them.

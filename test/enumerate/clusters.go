@@ -56,6 +56,12 @@ var requirements = []requirement{
 	{name: "fencing-watchdog", requires: config.RequiresFencing, resources: service, watchdog: true, agent: config.FenceWatchdog},
 }
 
+// selfFencing has storage that does not wait for the watchdog. That differs from quorum-watchdog only with three votes.
+var selfFencing = requirement{
+	name: "quorum-self-fencing", requires: config.RequiresQuorum, watchdog: true,
+	resources: "reservation Filesystem::/dev/sdb::/srv " + virtualIP,
+}
+
 // cluster is one combination of settings. It has the group web, which prefers n1.
 type cluster struct {
 	setup       setup
@@ -90,6 +96,11 @@ func combinations() []cluster {
 					all = append(all, cluster{setup: s, requirement: r, noQuorum: noQuorum, bootAlone: bootAlone})
 				}
 			}
+		}
+	}
+	for _, s := range setups {
+		if s.twoNode == "" {
+			all = append(all, cluster{setup: s, requirement: selfFencing, noQuorum: config.QuorumStop, bootAlone: config.BootWait})
 		}
 	}
 	return all

@@ -88,7 +88,7 @@ var tables = []table{
 	},
 	{
 		name:    "three votes",
-		has:     func(c cluster) bool { return c.setup.twoNode == "" },
+		has:     func(c cluster) bool { return c.setup.twoNode == "" && c.requirement != selfFencing },
 		keys:    []key{requirementKey, noQuorumKey},
 		columns: []experiment{ownerDies, ownerIsolated, secondLoss},
 	},

@@ -1,4 +1,4 @@
-// What both models share.
+// What the models share.
 
 // RULE(name) is true, except in the search that removes this rule. That takes the rule's number from the environment,
 // so that one verifier serves for all. Spin cannot replay C code, so for a replay the rule is named with -DWITHOUT.

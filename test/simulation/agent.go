@@ -592,7 +592,9 @@ func (o *operation) deliverResult(outcome api.Outcome, reason string) {
 	if o.op.Action == api.Start {
 		d.lease.startEnded[o.op.Group] = o.n.clocks()
 	}
-	o.n.deliver(protocol.Result{ID: o.op.ID, Action: o.op.Action, Outcome: outcome, Reason: reason, Output: outputWith(reason)})
+	o.n.deliver(protocol.Result{
+		ID: o.op.ID, Action: o.op.Action, Outcome: outcome, Reason: reason, Output: outputWith(reason), SelfFencing: o.selfFencing(),
+	})
 }
 
 // distrustStatus marks the result of a script's start or stop as unknown.

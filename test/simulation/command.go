@@ -27,6 +27,7 @@ import (
 //	        [hooks[=D that each takes; beyond 30s they fail]]
 //	        with a resource primary::UNIT: [replication=synchronous|strict|asynchronous] [volatile: a replica that restarts
 //	        loses what it has not applied] [separate: each server begins with its own database, not with a copy]
+//	        the resource reservation is a shared disk that fences itself
 //	volume NAME NODE NODE [handlers] [dedicated: partitions spare its link] [timeout=D] [resync=D]
 //	                                        DRBD with data and clients, for a later group with drbddisk::NAME
 //	director NAME "VIRTUAL SERVER…"         ADDRESS:PORT each, servers also without the port; no servers: it is removed
@@ -80,6 +81,7 @@ import (
 //	fail NODE GROUP/RESOURCE start|stop|monitor|hang-start|hang-stop|hang-monitor|unkillable|
 //	                         no-status|soft|unable|short|late|always-running|address-taken|needs-earlier|dies=D|slow-stop=D
 //	drbd NODE VOLUME cut|heal|slow-status=D   the replication link alone; the age of the agent's reports
+//	drbd NODE VOLUME no-handlers            an operator takes the fencing policy from the running resource
 //	drbd NODE VOLUME disk-error|new-disk|resync   detached until a reboot; blank; `haven drbd resync`
 //	copystate NODE GROUP/RESOURCE [rank=N] [unfit] [sole] [peer-uptodate]   of storage that is no volume;
 //	        [unreported: until the node is asked] [mute: even then]

@@ -118,7 +118,7 @@ func (w *World) distributeFile() {
 }
 
 // storageAgents lists the agents that manage exclusive storage.
-var storageAgents = []string{"drbddisk", "Filesystem", "LVM"}
+var storageAgents = []string{"drbddisk", "reservation", "Filesystem", "LVM"}
 
 //nolint:gocyclo // one case for each option
 func (c *command) group() error {
@@ -270,6 +270,7 @@ func (w *World) addResources(g *config.Group, words []string, sample config.Reso
 		}
 		setByHand := copies && r.Agent == "drbddisk"
 		r.Replicated = setByHand || r.Replication != "" || w.volumeOf(r) != nil
+		r.SelfFencing = r.Agent == "reservation" || w.volumeOf(r) != nil
 		g.SplitBrain = g.SplitBrain || r.Exclusive && g.Requires == config.RequiresNothing
 		g.Resources = append(g.Resources, r)
 	}

@@ -385,6 +385,8 @@ func (c *command) drbd() error {
 		own.erase()
 	case "resync":
 		err = own.overwrite()
+	case "no-handlers":
+		own.v.handlers = false
 	case "slow-status":
 		own.agent.latency, err = time.ParseDuration(value)
 	default:

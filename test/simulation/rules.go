@@ -65,6 +65,7 @@ import (
 //	I35 a resource that something else starts on a standby is stopped within its monitor interval
 //	I40 a resource that the configuration has released gets no operation and no hook
 //	I41 restarting a daemon or rebooting a standby disturbs no running group
+//	I42 a group is taken from a node that may still run it only if its storage fences itself, and nothing else runs there
 //
 // and "contract", "codec", "store", "start", "spin", "panic" for a core that
 // does not keep to its interface.
@@ -118,6 +119,8 @@ type groupState struct {
 
 	started  bool // it has had an owner
 	adoption adoptionState
+
+	displaced displacement // the newest one
 
 	overlap      bool          // it is on several nodes
 	overlapSince time.Duration // when the overlap began

@@ -19,9 +19,10 @@ import (
 type grantRecord struct {
 	Kind    string `json:"k"`
 	Payload struct {
-		Group string `json:"g"`
-		Node  string `json:"n"`
-		Off   bool   `json:"x"` // of a fencing: it has succeeded
+		Group     string `json:"g"`
+		Node      string `json:"n"`
+		Displaced string `json:"d"` // of a grant
+		Off       bool   `json:"x"` // of a fencing: it has succeeded
 	} `json:"p"`
 }
 
@@ -49,6 +50,7 @@ func (r *rules) checkProposals(n *node, s *protocol.Store) {
 		_ = json.Unmarshal(e.GetData(), &entry)
 		for _, record := range entry.Records {
 			if record.Kind == "grant" {
+				r.checkDisplacement(n, r.group(record.Payload.Group), record.Payload.Displaced)
 				r.checkGrant(n, r.group(record.Payload.Group), record.Payload.Node)
 			}
 			if record.Kind == "fenced" && record.Payload.Off {
@@ -61,7 +63,7 @@ func (r *rules) checkProposals(n *node, s *protocol.Store) {
 func (r *rules) checkGrant(coordinator *node, g *groupState, target string) {
 	w := r.w
 	for _, n := range w.nodes {
-		if n.name == target || !n.powered {
+		if n.name == target || !n.powered || g.isDisplaced(n) {
 			continue
 		}
 		if coordinator.overlooksFormerVoters(n, g.name) {

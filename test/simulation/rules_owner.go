@@ -26,6 +26,9 @@ func (g *groupState) countsAsRunningOn(n *node) bool {
 		if r.group != g.name || !r.present() || r.foreign || r.givenUp {
 			continue
 		}
+		if g.isDisplaced(n) && g.isHarmless(r) {
+			continue
+		}
 		if strict && r.def.WithAddress && !n.hasAddressOf(g) {
 			continue // no packet comes to it
 		}

@@ -110,6 +110,8 @@ func (c *Coordinator) runGroupRules(cached *CachedGroup) bool {
 	c.decideBlocks(name, g)
 	c.decideRequires(name, g)
 	c.decideNewest(name, g)
+	decideSelfFencing(c, g)
+	decideVacated(c, g)
 	c.decideSynchronous(name, g)
 	c.decideReturn(name, g)
 	c.decideDependents(g)

@@ -13,7 +13,7 @@ import (
 )
 
 // tryGrant grants the group to the chosen node once it is known not to run anywhere else.
-// Together with knownStopped, this is the rule that prevents two owners.
+// Together with knownStopped and mayDisplace, this is the rule that prevents two owners.
 func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision) {
 	// The target must itself be stopped as of the newest entry, or a restart could turn back
 	// halfway through its stop.
@@ -49,7 +49,7 @@ func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision
 	grant := &state.GrantRecord{
 		Group: name, Node: p.Node, Prev: g.Index, Adopted: adopted, Requires: g.Spec.Requires,
 		Uncontested: uncontested, HandedOver: uncontested && c.releasedRecently(name, g),
-		Reason: grantReason(c, g, p, adopted),
+		Displaced: displacedOwner(c, g), Reason: grantReason(c, g, p, adopted),
 	}
 	if !g.HasDatabase() || c.elect(g, p, grant) {
 		c.proposeOnce(grant)
@@ -76,6 +76,7 @@ func (c *Coordinator) stoppedOnOthers(name string, g *state.Group, target string
 	uncontested = true
 	ask := func(of string, o *state.Group, node string, requires config.Requires) {
 		ok, confirmed := c.knownStopped(of, o, node, requires)
+		ok = ok || of == name && mayDisplace(c, g, node)
 		if !ok && (!confirmed || of != name) {
 			c.PendingTimers++ // it waits for more than a report about this group
 		}
@@ -242,9 +243,14 @@ func (c *Coordinator) noRecentExtension(node string) bool {
 // are sure to go.
 func (c *Coordinator) surelyExpired(node string, g *state.Group) bool {
 	if all := g.PossibleOn(node); all.AddressesOnly() {
-		return c.SurelyElapsed(c.lastRenewal(node), c.consensus.LongestGrace()+config.AddressExpiry)
+		return addressesExpired(c, node)
 	}
 	return c.surelyReset(node)
+}
+
+// addressesExpired reports whether the kernel of a silent node has removed the addresses that depend on its lease.
+func addressesExpired(c *Coordinator, node string) bool {
+	return c.SurelyElapsed(c.lastRenewal(node), c.consensus.LongestGrace()+config.AddressExpiry)
 }
 
 // stoppedEverywhere reports whether every node that could run a removed group

@@ -84,6 +84,10 @@ func subjectOf(record state.Record) string {
 		return aboutNode(r.Node)
 	case *state.OfflineRecord:
 		return aboutNode(r.Node)
+	case *state.SelfFencingRecord:
+		return aboutGroup(r.Group) // no grant may rest on a finding that is being withdrawn
+	case *state.VacatedRecord:
+		return "vacated " + r.Group
 	case *state.InterruptRecord:
 		return aboutDependents(r.Group)
 	case *state.StoppedRecord:

@@ -59,6 +59,9 @@ type localGroup struct {
 	cleaned      uint64              // newest cleanup carried out
 	runningSince int64               // running since, ignoring restarts, in Unix milliseconds, or BeforeThisDaemon
 
+	selfFencing  selfFencing
+	displacement displacement
+
 	link     linkState
 	database *localDatabase // nil if it has none
 
@@ -83,6 +86,7 @@ type localResource struct {
 	unchecked      bool               // the soft failure is that the status cannot be checked
 	started        bool               // started by this daemon or in an abandoned lineage, and not stopped since
 	grant          uint64             // the grant of its last start
+	early          bool               // that start began while the previous owner could still run the group
 	missing        string             // the missing program, interface or device, or ""
 	missingCount   int                // how often that has been seen in a row
 	copyState      protocol.CopyState // of this node's copy of its data

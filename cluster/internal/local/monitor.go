@@ -90,6 +90,10 @@ func (ln *Node) beginMonitors(lg *localGroup, members []int) uint64 {
 		op.Watch = op.Idle && !lr.def.Address && lr.missing == ""
 		lr.strayWatch = op.Watch
 		op.NoStatus = lr.noStatus
+		if lr == lg.selfFencing.monitor {
+			op.CheckSelfFencing = true
+			lg.selfFencing.askedBy = op.ID
+		}
 		if lr.def.Check != nil {
 			// Its check must not probe an address that is not here yet.
 			op.Earlier = slices.DeleteFunc(slices.Clone(op.Earlier), func(r config.Resource) bool {
@@ -196,6 +200,10 @@ func (ln *Node) monitorsEnded(b *batch) {
 		}
 		if strayWatch && ev.Outcome != api.Running && ev.Outcome != api.Soft {
 			continue // it was known to be stopped, and doubt alone must not block the owner
+		}
+		if ev.ID == lg.selfFencing.askedBy && ev.SelfFencing != lg.selfFencing.finding {
+			lg.selfFencing.finding = ev.SelfFencing
+			ln.InvalidateGroup(lg.name)
 		}
 		before := lr.state
 		ln.monitorEnded(lg, lr, ev)

@@ -122,6 +122,8 @@ func (ln *Node) advance(lg *localGroup) {
 	ln.rememberPolicy(lg)
 	ln.updateDatabase(lg)
 	ln.updateLink(lg)
+	lg.selfFencing.update(ln, lg)
+	lg.displacement.update(ln, lg)
 	for _, lr := range lg.resources {
 		if lr.strayWatch && !ln.watchesStopped(lg, lr) {
 			ln.cancelMonitor(lr) // a slow one must not delay a start, a new definition or a shutdown
@@ -335,7 +337,8 @@ func (ln *Node) completeStage(lg *localGroup, i int) {
 		lg.awaitsPermit = false
 		return // the coordinator takes the group away
 	}
-	if ln.conflictingGroupActive(lg) || ln.strictCheckUnmet(lg) || lg.needsElection() {
+	held := awaitsVacated(ln.loggedGroup(lg), stage[0])
+	if held || ln.conflictingGroupActive(lg) || ln.strictCheckUnmet(lg) || lg.needsElection() {
 		lg.awaitsPermit = false
 		return
 	}
@@ -445,6 +448,7 @@ func (ln *Node) prepareStart(lg *localGroup, lr *localResource, op *protocol.Ope
 	// Only the first start under a grant is uncontested. Later, another machine may have the address.
 	op.Uncontested = g.HandedOver && lr.grant != g.Index
 	lr.grant = g.Index
+	lr.early = g.AddressesHeld && lr.def.SelfFencing
 	op.Grant = g.Index
 	op.Origin = ln.consensus.Log.State.Origin()
 	if lr.def.Replication != "" {

@@ -96,6 +96,8 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 	}
 
 	ln.reportHooks(lg, &rep)
+	rep.SelfFencing = lg.selfFencing.finding
+	rep.SelfFencingConfig = lg.selfFencing.revision.Config
 	rep.NoLink = lg.link.unusable
 	rep.Database = ln.reportDatabase(lg)
 	rep.Sampled = lg.oldestSample()

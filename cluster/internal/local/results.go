@@ -162,7 +162,7 @@ func (ln *Node) probeEnded(lg *localGroup, lr *localResource, ev protocol.Result
 const addressExpiryMargin = 5 * time.Second
 
 // startEnded handles the result of a start. A failure excludes this node, unless the start was
-// late or cancelled. A contested address is retried first.
+// early, late or cancelled. A contested address is retried first.
 func (ln *Node) startEnded(lg *localGroup, lr *localResource, ev protocol.Result) {
 	switch ev.Outcome {
 	case api.Contested:
@@ -194,6 +194,10 @@ func (ln *Node) startEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		lr.state = api.ResourceFailed
 		if lg.cancelled || lg.leaseExpired || ln.Leaving {
 			return // cancelled, so not a failure
+		}
+		if lr.early { // the storage may refuse until the previous owner has let go
+			lg.retryAt = ln.Now.Add(ln.consensus.Keepalive())
+			return
 		}
 		ln.NoteFailure(api.NoticeStartFailed, lg.name, lr.def.Name, "%s/%s: start failed: %s", ev.Reason, ev.Output)
 		ln.failStart(lg, lr, ev)

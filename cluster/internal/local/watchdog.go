@@ -58,7 +58,7 @@ func (w *watchdog) update() {
 		return
 	}
 
-	until := w.feedUntil(cfg)
+	until := w.limitForDisplaced(w.feedUntil(cfg))
 	w.feedingStopped = w.feedingStopped || w.mustSelfFence(cfg)
 	if w.feedingStopped {
 		until = ln.Now
@@ -99,6 +99,18 @@ func (w *watchdog) feedUntil(cfg *config.Cluster) clock.Instant {
 		}
 	}
 	return alive
+}
+
+// limitForDisplaced ends the feeding stop_time after this node has learned that it was displaced from a group which it
+// still runs. It has a lease again, but its frozen storage would hold up the new owner until the stop times out.
+func (w *watchdog) limitForDisplaced(until clock.Instant) clock.Instant {
+	for lg := range w.local.index.services.all() {
+		since := lg.displacement.since
+		if limit := since.Add(w.stopTime()); !since.IsZero() && limit.Boot < until.Boot {
+			until = limit
+		}
+	}
+	return until
 }
 
 // stopTime is stop_time on this node. A daemon that has not joined yet uses the minimum: its store or

@@ -261,6 +261,9 @@ func (l *loss) predictFailover(g *state.Group, target string) api.Transition {
 		w.Fencing = max(w.Fencing, others.Fencing)
 		return l.startsOn(target, w, note)
 	}
+	if w, ok := l.timeToDisplace(g); ok {
+		return starts(w, ", and its storage, which fences itself, before that")
+	}
 	w, ok := stoppedOn(l.lost)
 	if ok && w == l.resumes {
 		return starts(w, "")
@@ -280,6 +283,20 @@ func (l *loss) predictFailover(g *state.Group, target string) api.Transition {
 		return starts(config.Wait{Operator: true}, " (it has no armed watchdog)")
 	}
 	return starts(config.Wait{Operator: true}, "")
+}
+
+// timeToDisplace returns when a group that does not wait for the lost node's watchdog would be allowed to start all of
+// its resources. ok is false for any other group.
+func (l *loss) timeToDisplace(g *state.Group) (w config.Wait, ok bool) {
+	if !l.SkipsWatchdog(g, l.lost) {
+		return w, false
+	}
+	d, ok := l.AdvanceUntil(func() bool { return l.IsVacated(g, l.lost) })
+	w = l.timeFromLoss(d)
+	if len(g.Spec.Addresses()) == 0 || l.fencedFor() != "" {
+		w.Min = l.resumes.Min
+	}
+	return w, ok
 }
 
 // startsOn returns the start of a group on a node after a wait.

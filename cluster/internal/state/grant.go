@@ -16,6 +16,7 @@ type GrantRecord struct {
 	Requires    config.Requires `json:"q,omitempty"`
 	Uncontested bool            `json:"u,omitempty"`  // all other nodes are known to have stopped the group
 	HandedOver  bool            `json:"h,omitempty"`  // see Group.HandedOver
+	Displaced   string          `json:"d,omitempty"`  // see Group.Displaced
 	Adopted     bool            `json:"ad,omitempty"` // the group already runs on Node
 	Promotion   *Promotion      `json:"db,omitempty"` // nil unless the group has a database
 	Reason      string          `json:"y,omitempty"`
@@ -44,6 +45,8 @@ func (r *GrantRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	g.promote(at, r)
 	g.grant(at.index, r.Node, r.Requires, r.Uncontested)
 	g.HandedOver = r.HandedOver
+	g.Displaced = r.Displaced
+	g.AddressesHeld = r.Displaced != ""
 	if !r.Adopted {
 		g.Started = at.index
 	}

@@ -38,6 +38,12 @@ type Group struct {
 	// again. Regained is the entry of the newest RegainedRecord, which tells it to.
 	Contested bool   `json:"contested,omitempty"`
 	Regained  uint64 `json:"regained,omitempty"`
+	// SelfFencing is the Revision for which the owner has found that the group fences itself; see FencesItself.
+	SelfFencing Revision `json:"self_fencing,omitzero"`
+	// Displaced is the node that has lost the group by the newest grant, without proof that it has stopped. While
+	// AddressesHeld it may still have the addresses, so the owner starts none.
+	Displaced     string `json:"displaced,omitempty"`
+	AddressesHeld bool   `json:"addresses_held,omitempty"`
 	// Adoption is zero from the first grant on.
 	Adoption Adoption `json:"adoption,omitzero"`
 	// Inherited lists the nodes of an adopted group with hooks that have not rebooted since the adoption. The other
@@ -162,6 +168,8 @@ func (g *Group) keepOn(index uint64, node string) {
 	g.Requires = g.Spec.Requires
 	g.HandedOver = false
 	g.Unproven = true
+	g.Displaced = ""
+	g.AddressesHeld = false
 	g.TrimmedForLine = false
 	g.Added = nil
 	g.Interrupted = ""

@@ -36,7 +36,7 @@ func Batchable(r Record) bool {
 	switch r.(type) {
 	case *GrantRecord, *ReleaseRecord, *TrimRecord, *AmendRecord, *InterruptRecord, *StoppedRecord, *DeleteGroupRecord,
 		*FailureRecord, *ExpireFailuresRecord, *FoundRunningRecord, *RefuseAdoptionRecord, *RegainedRecord,
-		*SynchronousRecord, *SwitchoverRecord, *DetachRecord, *UnblockRecord, *RequiresRecord:
+		*SynchronousRecord, *SwitchoverRecord, *DetachRecord, *UnblockRecord, *RequiresRecord, *SelfFencingRecord, *VacatedRecord:
 		return true
 	}
 	return false
@@ -76,6 +76,8 @@ var recordTypes = map[string]reflect.Type{
 	"stopped":       reflect.TypeFor[StoppedRecord](),
 	"forget":        reflect.TypeFor[DeleteGroupRecord](),
 	"regained":      reflect.TypeFor[RegainedRecord](),
+	"self-fencing":  reflect.TypeFor[SelfFencingRecord](),
+	"vacated":       reflect.TypeFor[VacatedRecord](),
 	"interrupt":     reflect.TypeFor[InterruptRecord](),
 	"trim":          reflect.TypeFor[TrimRecord](),
 	"amend":         reflect.TypeFor[AmendRecord](),

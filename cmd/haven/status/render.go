@@ -383,6 +383,11 @@ func (t *statusText) writeReasons(g api.GroupStatus) {
 	if g.Database != nil {
 		t.writeLine("      but only to a replica that is in sync")
 	}
+	if g.SelfFencing {
+		t.writeLine("      its storage fences itself, so a failover does not wait for the watchdog")
+	} else if g.WhyNotSelfFencing != "" {
+		t.writeLine("      a failover waits for the watchdog, because of %s", g.WhyNotSelfFencing)
+	}
 	if len(g.After) > 0 {
 		t.writeLine("      starts only after %s", phrase.And(g.After))
 	}

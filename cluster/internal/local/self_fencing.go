@@ -1,0 +1,63 @@
+package local
+
+import (
+	"slices"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/protocol"
+	"haven/config"
+	"haven/internal/clock"
+)
+
+// selfFencing is what the owner has found out about a group whose storage may fence itself. The monitor of the first
+// such resource inspects the whole group.
+type selfFencing struct {
+	monitor  *localResource // nil: there is nothing to inspect
+	revision state.Revision
+	finding  protocol.SelfFencing
+	askedBy  uint64 // the operation whose result is the next finding
+}
+
+// update drops the finding when it no longer describes what runs, and asks for a new one.
+func (f *selfFencing) update(ln *Node, lg *localGroup) {
+	g := ln.loggedGroup(lg)
+	var next selfFencing
+	i := slices.IndexFunc(lg.resources, func(lr *localResource) bool { return lr.def.SelfFencing })
+	if i >= 0 && g != nil && g.Requires == config.RequiresQuorum && runsAsGranted(lg, g, ln.Self) {
+		next = selfFencing{monitor: lg.resources[i], revision: state.RevisionOf(ln.consensus.Log.State, g)}
+	}
+	if next.monitor != nil && next.monitor == f.monitor && next.revision == f.revision {
+		return
+	}
+	*f = next
+	if f.monitor != nil {
+		f.monitor.suspect = true
+	}
+}
+
+// runsAsGranted reports whether a node owns the group, and runs all of the resource list that a successor would start.
+func runsAsGranted(lg *localGroup, g *state.Group, node string) bool {
+	return g.Owner == node && lg.allIn(api.ResourceRunning) && state.SameResources(lg.def.Resources, g.Spec.Resources)
+}
+
+// awaitsVacated reports whether the resource is an address that the previous owner may still have.
+func awaitsVacated(g *state.Group, lr *localResource) bool { return g.AddressesHeld && lr.def.Address }
+
+// displacement notices that a group has been granted to another node while this one still runs it as its owner.
+type displacement struct {
+	owned bool          // what runs was started, or kept, under a grant
+	since clock.Instant // when this node learned of it; zero: it is not displaced
+}
+
+func (d *displacement) update(ln *Node, lg *localGroup) {
+	g := ln.loggedGroup(lg)
+	switch {
+	case g == nil || !lg.active() || ln.isFrozen(lg):
+		*d = displacement{}
+	case g.Owner == ln.Self:
+		*d = displacement{owned: lg.ranAsOwner}
+	case g.Displaced == ln.Self && d.owned && d.since.IsZero():
+		d.since = ln.Now
+	}
+}

@@ -1,0 +1,63 @@
+package state
+
+import (
+	"slices"
+
+	"haven/cluster/api"
+	"haven/config"
+)
+
+// Storage fences itself if its start on one node ends the writes of every other. A group that has only such storage,
+// what is built on it, and addresses needs no proof that a silent owner has stopped. Only its addresses do.
+
+// Revision names a grant of a group, and the configuration in force, by their entries.
+type Revision struct {
+	Grant  uint64 `json:"g,omitempty"`
+	Config uint64 `json:"c,omitempty"`
+}
+
+// RevisionOf returns the group's present Revision.
+func RevisionOf(s *State, g *Group) Revision { return Revision{Grant: g.Index, Config: s.ConfigIndex} }
+
+// FencesItself reports whether the group's owner can do no harm once another node has started the storage, except
+// with its addresses. What the owner has found counts for no later grant or configuration.
+func FencesItself(s *State, g *Group) bool {
+	if g.Owner == "" || g.SelfFencing != RevisionOf(s, g) {
+		return false
+	}
+	if len(g.Newest) > 0 {
+		return false // a copy that is written alone needs no consent of its peer
+	}
+	uninspected := func(r config.Resource) bool { return !containsResource(r, g.Spec.Resources) }
+	return !slices.ContainsFunc(g.Old, uninspected)
+}
+
+// SelfFencingRecord says whether the owner has found that the running Group fences itself.
+type SelfFencingRecord struct {
+	Group string   `json:"g,omitempty"`
+	Found Revision `json:"r,omitzero"` // zero: it does not
+}
+
+func (r *SelfFencingRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil {
+		return api.Notice{}, false
+	}
+	g.SelfFencing = r.Found
+	return api.Notice{}, true
+}
+
+// VacatedRecord says that the Displaced node of Group no longer has its addresses.
+type VacatedRecord struct {
+	Group string `json:"g,omitempty"`
+	Prev  uint64 `json:"p,omitempty"` // the Index of the group
+}
+
+func (r *VacatedRecord) apply(s *State, _ entryInfo) (api.Notice, bool) {
+	g := s.Groups[r.Group]
+	if g == nil || g.Index != r.Prev {
+		return api.Notice{}, false
+	}
+	g.AddressesHeld = false
+	return api.Notice{}, true
+}

@@ -1,0 +1,25 @@
+package resources
+
+import (
+	"context"
+
+	"haven/agents"
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/internal/diag"
+)
+
+// checkSelfFencing inspects the group of a monitor that asks for it, and has found its resource running.
+func checkSelfFencing(ctx context.Context, options *Options, op protocol.Operation, outcome api.Outcome) protocol.SelfFencing {
+	if !op.CheckSelfFencing || outcome != api.Running && outcome != api.Soft {
+		return protocol.SelfFencing{}
+	}
+	call := &agents.Call{
+		Group: op.Group, Resource: op.Resource, Earlier: op.Earlier, Later: op.Later,
+		Runner: Programs{Purpose: "self-fencing"}.Transient(), Log: options.Log,
+	}
+	if err := agents.CheckSelfFencing(ctx, options.Registry, call, "/sys"); err != nil {
+		return protocol.SelfFencing{WhyNot: diag.Of(err).Cause}
+	}
+	return protocol.SelfFencing{Holds: true}
+}

@@ -1,0 +1,71 @@
+package main
+
+// Storage that fences itself.
+var selfFencingMutants = []mutant{
+	{
+		rule:   "self-fencing: it does not wait for the watchdog",
+		script: "story-self-fencing", file: "internal/coordinator/grant.go",
+		old: "of == name && mayDisplace(c, g, node)",
+		new: "false",
+	},
+	{
+		rule:   "self-fencing: only an inspected group fences itself",
+		script: "attack-self-fencing-service", breaks: "I42", file: "internal/coordinator/self_fencing.go",
+		old: "report.SelfFencing.Holds && report",
+		new: "report",
+	},
+	{
+		rule:   "self-fencing: a finding does not outlast its configuration",
+		script: "attack-self-fencing-service-added", breaks: "I42", file: "internal/state/self_fencing.go",
+		old: "g.SelfFencing != RevisionOf(s, g)",
+		new: "g.SelfFencing == (Revision{})",
+	},
+	{
+		rule:   "self-fencing: a finding is withdrawn",
+		script: "attack-self-fencing-withdrawn", breaks: "I42", file: "internal/coordinator/self_fencing.go",
+		old: "case recorded && !found:",
+		new: "case false:",
+	},
+	{
+		rule:   "self-fencing: a copy that is written alone does not fence itself",
+		script: "attack-self-fencing-forced", breaks: "I42", file: "internal/state/self_fencing.go",
+		old: "if len(g.Newest) > 0 {",
+		new: "if false {",
+	},
+	{
+		rule:   "self-fencing: the addresses are held back",
+		script: "attack-self-fencing-address", breaks: "I1", file: "internal/local/self_fencing.go",
+		old: "g.AddressesHeld && lr.def.Address",
+		new: "false",
+	},
+	{
+		rule:   "self-fencing: the addresses are held back until they have expired",
+		script: "attack-self-fencing-address", breaks: "I1", file: "internal/coordinator/self_fencing.go",
+		old: "silenceCounts(c, g, node) && addressesExpired(c, node)",
+		new: "silenceCounts(c, g, node)",
+	},
+	{
+		rule:   "self-fencing: the addresses are held back while a node that has returned has them",
+		script: "attack-self-fencing-return", breaks: "I1", file: "internal/coordinator/self_fencing.go",
+		old: "r.State != api.ResourceStopped && slices",
+		new: "false && slices",
+	},
+	{
+		rule:   "self-fencing: a short silence displaces no owner",
+		script: "story-self-fencing", file: "internal/coordinator/self_fencing.go",
+		old: "c.silentSince(node), c.consensus.LongestGrace()",
+		new: "c.silentSince(node), 0",
+	},
+	{
+		rule:   "self-fencing: an early start may fail",
+		script: "story-self-fencing-connected", file: "internal/local/results.go",
+		old: "if lr.early {",
+		new: "if false {",
+	},
+	{
+		rule:   "self-fencing: a displaced node stops in time, or is reset",
+		script: "story-self-fencing-return", file: "internal/local/watchdog.go",
+		old: "!since.IsZero() && limit",
+		new: "false && limit",
+	},
+}
