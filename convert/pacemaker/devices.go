@@ -20,6 +20,8 @@ import (
 var nonPowerAgents = strings.Fields(`fence_scsi fence_mpath fence_brocade fence_cisco_mds fence_sanbox2 fence_ifmib fence_kdump fence_heuristics_ping
 	fence_compute fence_evacuate fence_legacy`)
 
+var errNoPowerControl = errors.New("it does not control a node's power")
+
 // placeholder stands for a value that a fence agent needs, and that the CIB does not have. The plan stops at it.
 const placeholder = "REPLACE"
 
@@ -52,7 +54,7 @@ func (c *converter) convertDevice(d *device) error {
 		}
 	}
 	if slices.Contains(nonPowerAgents, d.Agent) {
-		return errors.New("it does not control a node's power")
+		return errNoPowerControl
 	}
 	if err := c.setTargets(d, listed); err != nil {
 		return err

@@ -58,6 +58,7 @@ func TestFenceTargets(t *testing.T) {
 		{name: "external/ec2", devices: stonith("d", "external/ec2", "tag=pacemaker"),
 			want: "n1 d REPLACE with the instance ID; n2 d REPLACE with the instance ID", said: "fails while a value says REPLACE"},
 		{name: "external/riloe", devices: stonith("d", "external/riloe", "hostlist=n2", "ilo_hostname=ilo2"), want: "n1 operator; n2 d", said: "fence_ilo"},
+		{name: "fence_scsi", devices: stonith("d", "fence_scsi", "pcmk_host_list=n1 n2"), want: manual, said: "reservation::DISK"},
 		{name: "meatware", devices: stonith("d", "meatware", "hostlist=n1 n2"), want: "n1 d; n2 d", said: "becomes manual"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

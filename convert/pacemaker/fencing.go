@@ -2,6 +2,7 @@ package pacemaker
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -40,7 +41,7 @@ func (c *converter) convertFencing() {
 			p.consumeAll()
 		default:
 			if err := c.convertDevice(&d); err != nil {
-				c.omit(p, err.Error(), fixDevice)
+				c.omit(p, err.Error(), fixFor(err))
 				continue
 			}
 			c.reportDeviceBans(d)
@@ -59,6 +60,14 @@ func (c *converter) convertFencing() {
 }
 
 const fixDevice = "write a [fencing.NAME] with its agent and targets (/usr/share/doc/haven/how-to/fencing.md)"
+
+// fixFor returns the advice for a device that cannot be converted. It must not suggest an agent that verify refuses.
+func fixFor(err error) string {
+	if errors.Is(err, errNoPowerControl) {
+		return "use a power fencing device; or, for a shared disk, a watchdog and reservation::DISK (/usr/share/doc/haven/how-to/shared-disk.md)"
+	}
+	return fixDevice
+}
 
 func defaultDevice(name, agent string) config.FenceDevice {
 	return config.FenceDevice{
