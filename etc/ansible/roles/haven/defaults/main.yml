@@ -12,5 +12,5 @@ haven_addresses: []
 
 # A package on the control machine. Empty: the package haven of the host's repositories.
 haven_package_file: ""
-# Apply a configuration even if it stops a running group.
+# Apply a configuration even if it stops a running group, or takes something from clients, such as a virtual IP.
 haven_force: false
