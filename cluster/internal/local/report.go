@@ -124,6 +124,10 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 func (lr *localResource) status(node string, inMaintenance bool) api.ResourceStatus {
 	running := lr.state == api.ResourceRunning
 	addedOrRemoved := lr.startsLate() || lr.trimmed && lr.def.Address
+	recovering := lr.recovering
+	if inMaintenance {
+		recovering = "" // no monitor would notice its end
+	}
 	return api.ResourceStatus{
 		Name:        lr.def.Name,
 		Agent:       lr.def.Agent,
@@ -131,7 +135,7 @@ func (lr *localResource) status(node string, inMaintenance bool) api.ResourceSta
 		State:       lr.state,
 		Reason:      cmp.Or(lr.softFailure, lr.missing, lr.reason),
 		Output:      lr.output,
-		Recovering:  lr.recovering,
+		Recovering:  recovering,
 		Unchecked:   lr.softFailure != "" && lr.unchecked,
 		Detail:      lr.copyState.Detail,
 		Check:       lr.checkState(inMaintenance),

@@ -55,3 +55,11 @@ func TestExceedsLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestStageShowsARecovery(t *testing.T) {
+	server := api.ResourceStatus{State: api.ResourceRunning, Recovering: "new opens wait"}
+	g := api.GroupStatus{Name: "nfs", State: api.GroupRunning, Owner: "n2", Resources: []api.ResourceStatus{server}}
+	if got, want := stageText(api.Status{}, g, "n1"), "nfs is running on n2, new opens wait"; got != want {
+		t.Errorf("the stage is %q, want %q", got, want)
+	}
+}

@@ -282,6 +282,9 @@ func stageText(s api.Status, g api.GroupStatus, home string) string {
 	if wait := health.SwitchoverWait(g); wait != "" {
 		parts = append(parts, wait)
 	}
+	if r, ok := g.Recovery(); ok { // the prober does not notice it
+		parts = append(parts, r.Recovering)
+	}
 	for _, n := range s.Nodes {
 		if n.Name == home && !n.IsPresent() {
 			parts = append(parts, home+" is "+string(n.State))
