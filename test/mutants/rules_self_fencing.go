@@ -35,8 +35,20 @@ var selfFencingMutants = []mutant{
 	{
 		rule:   "self-fencing: the addresses are held back",
 		script: "attack-self-fencing-address", breaks: "I1", file: "internal/local/self_fencing.go",
-		old: "g.AddressesHeld && lr.def.Address",
+		old: "lr.def.Address || rejectsWrites",
+		new: "false && rejectsWrites",
+	},
+	{
+		rule:   "self-fencing: a shared disk rejects no write of a node that clients can reach",
+		script: "attack-self-fencing-address", file: "internal/local/self_fencing.go",
+		old: "lr.def.SelfFencing && !lr.def.Replicated",
 		new: "false",
+	},
+	{
+		rule:   "self-fencing: a server does not start long before its addresses",
+		script: "story-self-fencing-long-deadtime", file: "internal/coordinator/self_fencing.go",
+		old: "c.consensus.LongestGrace()+config.AddressExpiry-maxHeadStart",
+		new: "0",
 	},
 	{
 		rule:   "self-fencing: the addresses are held back until they have expired",
@@ -61,6 +73,12 @@ var selfFencingMutants = []mutant{
 		script: "story-self-fencing-connected", file: "internal/local/results.go",
 		old: "if lr.early {",
 		new: "if false {",
+	},
+	{
+		rule:   "self-fencing: a start is early until the displaced node must have been reset",
+		script: "story-self-fencing-connected", file: "internal/local/self_fencing.go",
+		old: " || now.Boot < p.resetBy.Boot",
+		new: "",
 	},
 	{
 		rule:   "self-fencing: a displaced node stops in time, or is reset",

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"slices"
+	"time"
 
 	"haven/cluster/api"
 	"haven/cluster/internal/state"
@@ -18,6 +19,10 @@ func skipsWatchdog(c *Coordinator, g *state.Group, node string) bool {
 	return state.FencesItself(c.log.State, g)
 }
 
+// maxHeadStart is how long before its addresses a group may start. A server gives its clients a limited time to come
+// back, as in the grace period of NFS. That must not pass while they cannot reach it.
+const maxHeadStart = 10 * time.Second
+
 // mayDisplace reports whether a group may be granted although a node is not known to have stopped it. Its storage shuts
 // that node out, and its addresses wait for isVacated. So safety does not depend on the lease. The wait for it only
 // spares an owner whose short silence would have had no consequence.
@@ -25,7 +30,10 @@ func mayDisplace(c *Coordinator, g *state.Group, node string) bool {
 	if !skipsWatchdog(c, g, node) || !silenceCounts(c, g, node) {
 		return false
 	}
-	return c.SurelyElapsed(c.silentSince(node), c.consensus.LongestGrace())
+	if !c.SurelyElapsed(c.silentSince(node), c.consensus.LongestGrace()) {
+		return false
+	}
+	return c.SurelyElapsed(c.lastRenewal(node), c.consensus.LongestGrace()+config.AddressExpiry-maxHeadStart)
 }
 
 // silenceCounts reports whether a node is silent, and nothing but its lease lets it keep the group.

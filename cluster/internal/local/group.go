@@ -61,6 +61,7 @@ type localGroup struct {
 
 	selfFencing  selfFencing
 	displacement displacement
+	predecessor  predecessor
 
 	link     linkState
 	database *localDatabase // nil if it has none

@@ -124,6 +124,7 @@ func (ln *Node) advance(lg *localGroup) {
 	ln.updateLink(lg)
 	lg.selfFencing.update(ln, lg)
 	lg.displacement.update(ln, lg)
+	lg.predecessor.update(ln, lg)
 	for _, lr := range lg.resources {
 		if lr.strayWatch && !ln.watchesStopped(lg, lr) {
 			ln.cancelMonitor(lr) // a slow one must not delay a start, a new definition or a shutdown
@@ -448,7 +449,7 @@ func (ln *Node) prepareStart(lg *localGroup, lr *localResource, op *protocol.Ope
 	// Only the first start under a grant is uncontested. Later, another machine may have the address.
 	op.Uncontested = g.HandedOver && lr.grant != g.Index
 	lr.grant = g.Index
-	lr.early = g.AddressesHeld && lr.def.SelfFencing
+	lr.early = lr.def.SelfFencing && lr.def.Replicated && lg.predecessor.mayHoldStorage(g, ln.Now)
 	op.Grant = g.Index
 	op.Origin = ln.consensus.Log.State.Origin()
 	if lr.def.Replication != "" {

@@ -41,8 +41,32 @@ func runsAsGranted(lg *localGroup, g *state.Group, node string) bool {
 	return g.Owner == node && lg.allIn(api.ResourceRunning) && state.SameResources(lg.def.Resources, g.Spec.Resources)
 }
 
-// awaitsVacated reports whether the resource is an address that the previous owner may still have.
-func awaitsVacated(g *state.Group, lr *localResource) bool { return g.AddressesHeld && lr.def.Address }
+// awaitsVacated reports whether a resource must not start while the previous owner may have the addresses. Besides those
+// that is a shared disk: it would fail that node's writes, whose clients would get the errors. A replica freezes them.
+func awaitsVacated(g *state.Group, lr *localResource) bool {
+	rejectsWrites := lr.def.SelfFencing && !lr.def.Replicated
+	return g.AddressesHeld && (lr.def.Address || rejectsWrites)
+}
+
+// predecessor is the node that the newest grant has displaced. It may keep hold of the storage until its reset.
+type predecessor struct {
+	resetBy clock.Instant // zero: there is none, or it may still have the addresses
+}
+
+func (p *predecessor) update(ln *Node, lg *localGroup) {
+	g := ln.loggedGroup(lg)
+	switch {
+	case g == nil || g.Displaced == "" || g.AddressesHeld:
+		p.resetBy = clock.Instant{}
+	case p.resetBy.IsZero(): // its lease has ended by now, or it knows of the grant
+		p.resetBy = ln.Now.Add(ln.watchdog.stopTime() + ln.consensus.Log.State.Node(g.Displaced).Watchdog)
+	}
+}
+
+// mayHoldStorage reports whether a refusal by the storage may be due to that node.
+func (p *predecessor) mayHoldStorage(g *state.Group, now clock.Instant) bool {
+	return g.AddressesHeld || now.Boot < p.resetBy.Boot
+}
 
 // displacement notices that a group has been granted to another node while this one still runs it as its owner.
 type displacement struct {

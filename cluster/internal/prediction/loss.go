@@ -262,7 +262,7 @@ func (l *loss) predictFailover(g *state.Group, target string) api.Transition {
 		return l.startsOn(target, w, note)
 	}
 	if w, ok := l.timeToDisplace(g); ok {
-		return starts(w, ", and its storage, which fences itself, before that")
+		return starts(w, ", without a wait for the watchdog")
 	}
 	w, ok := stoppedOn(l.lost)
 	if ok && w == l.resumes {
