@@ -13,6 +13,7 @@ import (
 	"haven/agents/database/datadir"
 	"haven/cluster/replication"
 	"haven/internal/atomicfile"
+	"haven/internal/blocking"
 	"haven/internal/diag"
 )
 
@@ -37,7 +38,7 @@ func (d *database) renewBookmark(ctx context.Context) error {
 	server := d.server()
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	_, err := runCancelable(ctx, func(ctx context.Context) (any, error) {
+	_, err := blocking.Call(ctx, func(ctx context.Context) (any, error) {
 		previous, _ := os.ReadFile(d.bookmarkFile()) // without the file there is none
 		next, err := server.Bookmark(ctx, string(previous))
 		if err == nil && next != string(previous) && ctx.Err() == nil {

@@ -22,6 +22,7 @@ import (
 	"haven/cluster/replication"
 	"haven/config"
 	"haven/internal/atomicfile"
+	"haven/internal/blocking"
 	"haven/internal/diag"
 	"haven/internal/process"
 )
@@ -251,7 +252,7 @@ func (d *database) probe(ctx context.Context) (s observation) {
 	limited, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	server := d.server()
-	s.State, s.err = runCancelable(limited, server.Observe)
+	s.State, s.err = blocking.Call(limited, server.Observe)
 	if s.err != nil && limited.Err() != nil && !provesAlive(s.err) {
 		s.err = errUnresponsive
 	}
@@ -316,27 +317,6 @@ func (d *database) mayWrite(s observation) bool {
 		return !s.readOnly()
 	}
 	return m == markWritable
-}
-
-// runCancelable returns f's result, or the context's cause as soon as that is done. In that case f is left running in
-// the background, because it may be blocked on a hung disk.
-func runCancelable[T any](ctx context.Context, f func(context.Context) (T, error)) (T, error) {
-	type result struct {
-		value T
-		err   error
-	}
-	done := make(chan result, 1)
-	go func() {
-		value, err := f(ctx)
-		done <- result{value, err}
-	}()
-	select {
-	case r := <-done:
-		return r.value, r.err
-	case <-ctx.Done():
-		var zero T
-		return zero, context.Cause(ctx)
-	}
 }
 
 // acquire interrupts the reconciler and acquires changeLock. Only an urgent caller interrupts a boot of the server.

@@ -8,21 +8,21 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"haven/agents/database/datadir"
+	"haven/internal/blocking"
 	"haven/internal/diag"
 )
 
 // disk probes the server's directories. Any access may block forever, so it runs in a goroutine of its own, with at
 // most one read and one write in flight.
 type disk struct {
-	reading, writing gate
-	archiving        gate // for Housekeeper.TrackArchive
+	reading, writing blocking.Gate
+	archiving        blocking.Gate // for Housekeeper.TrackArchive
 	cache            atomic.Pointer[cachedDirectories]
 	probedDevice     atomic.Uint64 // the device of the last probe
 }
@@ -30,27 +30,6 @@ type disk struct {
 type cachedDirectories struct {
 	paths  []string // the data directory first
 	readAt time.Time
-}
-
-// gate admits one function at a time.
-type gate struct {
-	once sync.Once
-	busy chan struct{}
-}
-
-// runGated runs f once the gate is free, and returns when f has returned or the context is done.
-func runGated[T any](ctx context.Context, g *gate, f func(context.Context) (T, error)) (T, error) {
-	g.once.Do(func() { g.busy = make(chan struct{}, 1) })
-	select {
-	case g.busy <- struct{}{}:
-	case <-ctx.Done():
-		var zero T
-		return zero, context.Cause(ctx)
-	}
-	return runCancelable(ctx, func(ctx context.Context) (T, error) {
-		defer func() { <-g.busy }()
-		return f(ctx)
-	})
 }
 
 // directories returns where the server writes, or nil if that is unknown. The result is cached for up to maxAge.
@@ -69,7 +48,7 @@ const anyAge = time.Duration(1<<63 - 1)
 
 // listAside lists the data that has been moved aside.
 func (k *disk) listAside(ctx context.Context, s Server) ([]string, error) {
-	return runGated(ctx, &k.reading, func(ctx context.Context) ([]string, error) {
+	return blocking.CallGated(ctx, &k.reading, func(ctx context.Context) ([]string, error) {
 		var aside []string
 		for _, dir := range k.directories(ctx, s, time.Minute) {
 			found, _ := filepath.Glob(datadir.RealPath(dir) + datadir.AsideSuffix + "*") // a path that is no valid pattern has no matches
@@ -86,7 +65,7 @@ func (k *disk) probe(ctx context.Context, s Server, write bool) error {
 	if write {
 		g = &k.writing
 	}
-	_, err := runGated(ctx, g, func(ctx context.Context) (any, error) {
+	_, err := blocking.CallGated(ctx, g, func(ctx context.Context) (any, error) {
 		tried := map[uint64]bool{}
 		for _, dir := range k.directories(ctx, s, anyAge) {
 			var info unix.Stat_t

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"haven/cluster/replication"
+	"haven/internal/blocking"
 )
 
 // Housekeeper is a Server with routine work that a later failover relies on. Its methods are called every few seconds
@@ -52,7 +53,7 @@ func (rc *reconciler) housekeep(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err = keeper.Housekeep(limited, primary)
-	_, archiveErr := runGated(limited, &rc.disk.archiving, func(ctx context.Context) (any, error) {
+	_, archiveErr := blocking.CallGated(limited, &rc.disk.archiving, func(ctx context.Context) (any, error) {
 		return nil, keeper.TrackArchive(ctx, primary)
 	})
 	err = errors.Join(err, archiveErr)

@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"haven/config"
+	"haven/internal/blocking"
 	"haven/internal/diag"
 	"haven/internal/process"
 )
@@ -53,11 +54,11 @@ func (d *database) awaitIdentification(ctx context.Context) (unidentified bool, 
 // It closes the connection afterwards.
 func (d *database) identify(ctx context.Context) error {
 	defer d.dropServer()
-	if _, err := runCancelable(ctx, d.server().Directories); errors.Is(err, ErrUnidentified) {
+	if _, err := blocking.Call(ctx, d.server().Directories); errors.Is(err, ErrUnidentified) {
 		return err
 	}
 	if checker, ok := d.server().Server.(Checker); ok {
-		if _, err := runCancelable(ctx, func(context.Context) (any, error) { return nil, checker.CheckManageable() }); err != nil && ctx.Err() == nil {
+		if _, err := blocking.Call(ctx, func(context.Context) (any, error) { return nil, checker.CheckManageable() }); err != nil && ctx.Err() == nil {
 			return err
 		}
 	}

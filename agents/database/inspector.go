@@ -10,6 +10,7 @@ import (
 
 	"haven/cluster/replication"
 	"haven/config"
+	"haven/internal/blocking"
 	"haven/internal/diag"
 	"haven/internal/phrase"
 	"haven/internal/process"
@@ -109,7 +110,7 @@ func (in *inspector) inspect(ctx context.Context) (result inspected, changed boo
 
 	limited, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	found, err := runCancelable(limited, server.Inspect)
+	found, err := blocking.Call(limited, server.Inspect)
 	err = cmp.Or(err, commitsErr)
 	in.validate(ctx, found.Validation)
 	task := in.assignment()
@@ -161,7 +162,7 @@ func (in *inspector) watchCommits(ctx context.Context, server serverHandle) ([]p
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	commits, err := runCancelable(ctx, server.Commits)
+	commits, err := blocking.Call(ctx, server.Commits)
 	if err != nil {
 		return nil, err
 	}
@@ -204,7 +205,7 @@ func (in *inspector) validate(ctx context.Context, v Validation) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, validateTimeout)
 	defer cancel()
-	invalid, err := runCancelable(ctx, v.Run)
+	invalid, err := blocking.Call(ctx, v.Run)
 	if err != nil {
 		in.log.Debug("cannot validate the configuration of the database server", "error", err)
 		return

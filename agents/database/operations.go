@@ -8,6 +8,7 @@ import (
 	"haven/agents"
 	"haven/agents/systemd"
 	"haven/cluster/replication"
+	"haven/internal/blocking"
 	"haven/internal/diag"
 	"haven/internal/process"
 )
@@ -124,7 +125,7 @@ func (d *database) demote(ctx context.Context) error {
 
 	server := d.server()
 	drain := d.assignment().InSync
-	_, err := runCancelable(ctx, func(ctx context.Context) (any, error) { return nil, server.Demote(ctx, drain) })
+	_, err := blocking.Call(ctx, func(ctx context.Context) (any, error) { return nil, server.Demote(ctx, drain) })
 	if err != nil {
 		return diag.Errorf("demote: %w", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"haven/cluster/replication"
+	"haven/internal/blocking"
 	"haven/internal/diag"
 	"haven/internal/phrase"
 	"haven/internal/process"
@@ -54,14 +55,14 @@ func (w *progressWatch) sample(ctx context.Context, d *database) {
 	defer cancel()
 	server := d.server()
 	if w.dataDir == "" {
-		if dirs, err := runCancelable(ctx, server.Directories); err == nil && len(dirs) > 0 {
+		if dirs, err := blocking.Call(ctx, server.Directories); err == nil && len(dirs) > 0 {
 			w.dataDir = dirs[0]
 		}
 	}
 	// Each kind of server works in its data directory. That also finds a process outside the unit.
 	dir := w.dataDir
 	pid, _ := d.unit.PID(ctx)
-	usage, err := runCancelable(ctx, func(context.Context) (process.Usage, error) { return process.UsageIn(dir, pid) })
+	usage, err := blocking.Call(ctx, func(context.Context) (process.Usage, error) { return process.UsageIn(dir, pid) })
 	if err != nil { // doubt must not end a recovery
 		usage = w.last
 		usage.CPU += minProgressCPU
@@ -162,11 +163,11 @@ type applierWatch struct {
 func (w *applierWatch) sample(ctx context.Context, server serverHandle) (advanced bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	applier, err := runCancelable(ctx, server.Applier)
+	applier, err := blocking.Call(ctx, server.Applier)
 	if err != nil {
 		return false, err
 	}
-	usage, err := runCancelable(ctx, func(context.Context) (process.Usage, error) { return process.UsageOfThreads(applier.Threads) })
+	usage, err := blocking.Call(ctx, func(context.Context) (process.Usage, error) { return process.UsageOfThreads(applier.Threads) })
 	if err != nil {
 		return false, err
 	}

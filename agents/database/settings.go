@@ -16,6 +16,7 @@ import (
 	"haven/agents/database/datadir"
 	"haven/cluster/replication"
 	"haven/config"
+	"haven/internal/blocking"
 	"haven/internal/diag"
 	"haven/internal/process"
 	"haven/internal/safefile"
@@ -49,7 +50,7 @@ func (a *Agent) review(ctx context.Context, c *agents.Call) (warnings []problem.
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
 
-	settings, err := runCancelable(ctx, server.Settings)
+	settings, err := blocking.Call(ctx, server.Settings)
 	if err != nil && !errors.Is(err, fs.ErrPermission) {
 		warnings = append(warnings, agents.Warningf("settings", "the settings of %s cannot be read: %v", def.unit, err))
 	}

@@ -7,6 +7,7 @@ import (
 
 	"haven/cluster/replication"
 	"haven/config"
+	"haven/internal/blocking"
 	"haven/internal/diag"
 	"haven/problem"
 )
@@ -26,7 +27,7 @@ func (a *Agent) Validate(ctx context.Context, c *config.Cluster, g *config.Group
 func validateFiles(ctx context.Context, server Server) ([]problem.Problem, error) {
 	ctx, cancel := context.WithTimeout(ctx, validateTimeout)
 	defer cancel()
-	return runCancelable(ctx, server.Validate)
+	return blocking.Call(ctx, server.Validate)
 }
 
 // diagnoseBoot looks for the cause of a failed boot in the configuration files. The service manager does not know it.

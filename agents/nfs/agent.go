@@ -25,6 +25,7 @@ import (
 	"haven/agents"
 	"haven/config"
 	"haven/internal/atomicfile"
+	"haven/internal/blocking"
 	"haven/internal/diag"
 	"haven/internal/process"
 	"haven/problem"
@@ -37,7 +38,7 @@ type Agent struct {
 	dir  string
 	root string // prepended to the system's paths; tests change it
 
-	volumeBusy chan struct{} // a semaphore; see withVolume
+	volume blocking.Gate // see withVolume
 }
 
 var (
@@ -50,7 +51,7 @@ var (
 
 // New returns the agent. dir is its run directory, which must be empty after a boot.
 func New(dir string) *Agent {
-	return &Agent{dir: dir, root: "/", volumeBusy: make(chan struct{}, 1)}
+	return &Agent{dir: dir, root: "/"}
 }
 
 // Metadata describes the agent.
@@ -175,29 +176,13 @@ func (a *Agent) save(s server) error {
 var errVolumeBusy = diag.New("the exported file system is not responding")
 
 // withVolume calls f, which accesses the group's file systems. That blocks for as long as DRBD has frozen them,
-// so f is abandoned when ctx ends. Only one runs at a time, or blocked threads would pile up.
+// so f is abandoned when ctx ends.
 func (a *Agent) withVolume(ctx context.Context, f func() error) error {
-	select {
-	case a.volumeBusy <- struct{}{}:
-	case <-ctx.Done():
+	_, err := blocking.CallGated(ctx, &a.volume, func(context.Context) (any, error) { return nil, f() })
+	if err != nil && ctx.Err() != nil {
 		return errVolumeBusy
 	}
-	if ctx.Err() != nil { // the server may have been stopped
-		<-a.volumeBusy
-		return errVolumeBusy
-	}
-
-	done := make(chan error, 1)
-	go func() {
-		done <- f()
-		<-a.volumeBusy
-	}()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return errVolumeBusy
-	}
+	return err
 }
 
 // path returns the location of a file of the system.

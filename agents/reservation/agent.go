@@ -80,7 +80,7 @@ func (*Agent) Check(r config.Resource) error {
 }
 
 func (a *Agent) disk(path string) *disk {
-	d, _ := a.disks.LoadOrStore(path, &disk{path: path, runner: a.Programs, busy: make(chan struct{}, 1)})
+	d, _ := a.disks.LoadOrStore(path, &disk{path: path, runner: a.Programs})
 	return d.(*disk)
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"haven/internal/blocking"
 	"haven/internal/diag"
 	"haven/internal/process"
 )
@@ -49,7 +50,7 @@ var (
 type disk struct {
 	path   string
 	runner process.Runner
-	busy   chan struct{} // full while a command runs
+	gate   blocking.Gate // for the commands
 }
 
 // take gets the reservation for a key. It is safe to pause it at any point, because a preemption names the key that it
@@ -192,28 +193,15 @@ func (d *disk) run(ctx context.Context, args ...string) (string, error) {
 // runDetached runs a command that may outlive the context. While the storage is unreachable, not even SIGKILL ends
 // one, and as a program of the operation it would get a healthy group blocked. The next command waits for it.
 func (d *disk) runDetached(ctx context.Context, command process.Command) (process.Output, error) {
-	select {
-	case d.busy <- struct{}{}:
-	case <-ctx.Done():
-		return process.Output{}, errSilent
-	}
-
-	var out process.Output
-	done := make(chan error, 1)
-	go func() {
-		defer func() { <-d.busy }()
+	out, err := blocking.CallGated(ctx, &d.gate, func(ctx context.Context) (process.Output, error) {
 		detached, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandLifetime)
 		defer cancel()
-		var err error
-		out, err = d.runner.Run(detached, command)
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return out, err
-	case <-ctx.Done():
+		return d.runner.Run(detached, command)
+	})
+	if err != nil && ctx.Err() != nil {
 		return process.Output{}, errSilent
 	}
+	return out, err
 }
 
 // checkUnused returns an error if a file system, a volume or an array is on the disk. What those have cached is from
