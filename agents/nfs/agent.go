@@ -33,8 +33,6 @@ import (
 
 // Agent runs the node's NFS server, for one group at a time. The server survives a restart of the daemon.
 type Agent struct {
-	confinement
-
 	dir  string
 	root string // prepended to the system's paths; tests change it
 
@@ -43,6 +41,7 @@ type Agent struct {
 
 var (
 	_ agents.Agent     = (*Agent)(nil)
+	_ agents.Confined  = (*Agent)(nil)
 	_ agents.Diagnoser = (*Agent)(nil)
 	_ agents.Recoverer = (*Agent)(nil)
 	_ agents.Standby   = (*Agent)(nil)

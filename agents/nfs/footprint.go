@@ -8,14 +8,9 @@ import (
 	"haven/internal/diag"
 )
 
-// confinement is the part of the Agent that follows from the group's line alone.
-type confinement struct{}
-
-var _ agents.Confined = (*Agent)(nil)
-
 // Footprint is empty: exports and state are on the group's file systems, which answer for themselves. But the server
 // grants locks from its memory, so only the loss of its virtual IP ends that.
-func (confinement) Footprint(_ context.Context, c *agents.Call) (agents.Footprint, error) {
+func (*Agent) Footprint(_ context.Context, c *agents.Call) (agents.Footprint, error) {
 	if len(virtualIPs(slices.Concat(c.Earlier, c.Later))) == 0 {
 		return agents.Footprint{}, diag.New("it has no virtual IP, so clients would still reach the old server")
 	}
