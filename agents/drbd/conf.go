@@ -114,10 +114,7 @@ func (r *confReader) readFile(path string, depth int) ([]statement, error) {
 	if depth > maxDepth || len(r.conf.Files) >= maxFiles {
 		return nil, diag.Errorf("%s: too many files include each other", path)
 	}
-	fullPath := path
-	if r.root != "" {
-		fullPath = filepath.Join(r.root, path)
-	}
+	fullPath := filepath.Join(r.root, path)
 	info, err := os.Stat(fullPath)
 	if err != nil {
 		return nil, err
@@ -475,8 +472,8 @@ func (r *ConfResource) NodeOf(c *config.Cluster, host string) string {
 		return host
 	}
 	for _, n := range c.Nodes {
-		for _, text := range n.Addresses {
-			if a, err := netip.ParseAddr(text); err == nil && slices.Contains(section.Addresses, a) {
+		for _, endpoint := range n.Endpoints(0) {
+			if slices.Contains(section.Addresses, endpoint.Addr()) {
 				return n.Name
 			}
 		}
@@ -555,6 +552,17 @@ func findOption(body []statement, section, key string) (value string, at stateme
 		}
 	}
 	return value, at, ok
+}
+
+// findAll returns the statements that begin with a word, at any depth of a block.
+func findAll(block []statement, word string) (found []statement) {
+	for _, s := range block {
+		if s.word(0) == word {
+			found = append(found, s)
+		}
+		found = append(found, findAll(s.block, word)...)
+	}
+	return found
 }
 
 // flag reports whether a flag is set: "allow-two-primaries;" or "… yes;".

@@ -78,14 +78,3 @@ func asksHaven(r *ConfResource) bool {
 	program, args, _ := strings.Cut(handler, " ")
 	return filepath.Base(program) == "haven" && slices.Equal(strings.Fields(args), []string{"drbd", "fence-peer"})
 }
-
-// findAll returns the statements that begin with a word, at any depth of a block.
-func findAll(block []statement, word string) (found []statement) {
-	for _, s := range block {
-		if s.word(0) == word {
-			found = append(found, s)
-		}
-		found = append(found, findAll(s.block, word)...)
-	}
-	return found
-}

@@ -3,14 +3,10 @@ package drbd
 import (
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
-
-	"haven/internal/diag"
 )
 
 // history tells why a resource is disconnected or Diskless, which DRBD reports only in the kernel log. That log
@@ -94,51 +90,31 @@ func (s *Status) logPrefixes() []string {
 	return prefixes
 }
 
-// kernelLog reads the kernel's ring buffer from /dev/kmsg without blocking
-// (Documentation/ABI/testing/dev-kmsg).
+// kernelLog reads the kernel's ring buffer from /dev/kmsg without blocking (Documentation/ABI/testing/dev-kmsg).
+// An os.File would wait for the next record.
 func (k *Kernel) kernelLog() ([]byte, error) {
-	f, err := os.OpenFile(k.path("/dev/kmsg"), os.O_RDONLY|unix.O_NONBLOCK, 0)
+	fd, err := unix.Open(k.path("/dev/kmsg"), unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return nil, diag.Errorf("read the kernel's log: %w", err)
+		return nil, err
 	}
-	defer f.Close()
-	raw, err := f.SyscallConn()
-	if err != nil {
-		return nil, diag.Errorf("read the kernel's log: %w", err)
-	}
+	defer unix.Close(fd)
 
 	var all []byte
 	record := make([]byte, 8192)
-	var readErr error
-	err = raw.Read(func(fd uintptr) bool {
-		for len(all) < 4<<20 {
-			n, err := unix.Read(int(fd), record)
-			switch {
-			case errors.Is(err, unix.EPIPE): // records were overwritten during the read
-				continue
-			case errors.Is(err, unix.EINTR):
-				continue
-			case errors.Is(err, unix.EAGAIN):
-				return true
-			case err != nil:
-				readErr = err
-				return true
-			case n == 0:
-				readErr = io.EOF
-				return true
-			}
-			all = append(all, record[:n]...)
-			if record[n-1] != '\n' {
-				all = append(all, '\n')
-			}
+	for len(all) < 4<<20 {
+		n, err := unix.Read(fd, record)
+		switch {
+		case errors.Is(err, unix.EPIPE), errors.Is(err, unix.EINTR): // EPIPE: records were overwritten during the read
+			continue
+		case errors.Is(err, unix.EAGAIN), n == 0:
+			return all, nil
+		case err != nil:
+			return nil, err
 		}
-		return true
-	})
-	if err == nil && readErr != nil && !errors.Is(readErr, io.EOF) {
-		err = readErr
-	}
-	if err != nil {
-		return nil, diag.Errorf("read the kernel's log: %w", err)
+		all = append(all, record[:n]...)
+		if record[n-1] != '\n' {
+			all = append(all, '\n')
+		}
 	}
 	return all, nil
 }

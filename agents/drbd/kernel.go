@@ -37,12 +37,7 @@ func (k *Kernel) findProgram(name string) (string, error) {
 	return "", diag.Errorf("%s is not installed: install drbd-utils", name)
 }
 
-func (k *Kernel) path(p string) string {
-	if k.Root == "" {
-		return p
-	}
-	return filepath.Join(k.Root, p)
-}
+func (k *Kernel) path(p string) string { return filepath.Join(k.Root, p) }
 
 // hostname returns this node's name in drbd.conf, which is that of uname -n.
 func (k *Kernel) hostname() string {
@@ -208,13 +203,7 @@ func (k *Kernel) minors(ctx context.Context, name string) ([]int, error) {
 		return nil, err
 	}
 	r, _ := up.Resource(name)
-	var minors []int
-	for _, s := range r.body {
-		if s.word(0) == "_this_host" {
-			_, found := parseDevices(s.block)
-			minors = append(minors, found...)
-		}
-	}
+	_, minors := parseDevices(findAll(r.body, "device"))
 	return minors, nil
 }
 

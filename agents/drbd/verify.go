@@ -339,23 +339,13 @@ func (v *verifier) checkUnsupported(r *ConfResource) {
 		v.warn("quorum", "%s: quorum %s is not supported: without quorum DRBD freezes I/O, and the group cannot stop: "+
 			"remove it, and use a witness and the fence-peer handler", s.position(), quorum)
 	}
-	if s, ok := findDiskless(r.body); ok {
-		v.warn("diskless", "%s: disk none: a diskless tiebreaker is not supported, and its loss can freeze all writes: "+
-			"remove that host from resource %s, and make it a witness of the cluster", s.position(), r.Name)
-	}
-}
-
-// findDiskless returns the first "disk none" at any depth of a block.
-func findDiskless(block []statement) (statement, bool) {
-	for _, s := range block {
-		if s.word(0) == "disk" && s.word(1) == "none" {
-			return s, true
-		}
-		if inner, ok := findDiskless(s.block); ok {
-			return inner, true
+	for _, s := range findAll(r.body, "disk") {
+		if s.word(1) == "none" {
+			v.warn("diskless", "%s: disk none: a diskless tiebreaker is not supported, and its loss can freeze all writes: "+
+				"remove that host from resource %s, and make it a witness of the cluster", s.position(), r.Name)
+			return
 		}
 	}
-	return statement{}, false
 }
 
 // checkOptions warns about options that can lose data.
