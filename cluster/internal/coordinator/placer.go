@@ -84,11 +84,8 @@ func (pl *placer) whyUnfit(g *state.Group, node string) api.Reason {
 	if p == nil {
 		return api.Reason{}
 	}
-	if p.boot != "" && c.log.State.Node(node).ResetBoot == p.boot {
-		return api.Reason{
-			Node: node, Code: placement.ReasonResetting,
-			Text: node + " failed to stop storage, and its watchdog is about to reset it",
-		}
+	if reason := pl.whyResetting(node); reason.Code != "" {
+		return reason
 	}
 	state := p.report[g.Spec.Name].State // lags one step behind a probe
 	missing := pl.missingOn(g, node, p)
@@ -111,6 +108,31 @@ func (pl *placer) whyUnfit(g *state.Group, node string) api.Reason {
 		return api.Reason{} // it owns the group, or is restarting it
 	}
 	return pl.whyNoNewGroups(node, p)
+}
+
+// whyResetting returns a Reason if a present node is about to be reset.
+func (pl *placer) whyResetting(node string) api.Reason {
+	c := pl.coordinator
+	p := c.peers[node]
+	if p != nil && p.boot != "" && c.log.State.Node(node).ResetBoot == p.boot {
+		return api.Reason{
+			Node: node, Code: placement.ReasonResetting,
+			Text: node + " failed to stop storage, and its watchdog is about to reset it",
+		}
+	}
+	return api.Reason{}
+}
+
+// explainResets returns the imminent resets of a group's nodes that the decision lacks. It names only one reason for each
+// node, such as the standby for which the storage had to stop.
+func (pl *placer) explainResets(g *state.Group, p placement.Decision) (reasons []api.Reason) {
+	for _, node := range g.Spec.Nodes {
+		reason := pl.whyResetting(node)
+		if reason.Code != "" && p.On(node).Code != reason.Code && pl.coordinator.presenceOf(node) == Present {
+			reasons = append(reasons, reason)
+		}
+	}
+	return reasons
 }
 
 // missingWatchdog returns a Reason if a present node has no watchdog, and the group requires one there.

@@ -19,6 +19,7 @@ func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 	name := out.Name
 	p := c.placer.place(g)
 	out.Why = c.withLinkProblems(g, p.Reasons)
+	out.Why = append(out.Why, c.placer.explainResets(g, p)...)
 	out.StopPending = c.whyStopped(g, p) != ""
 	out.Pinned = cmp.Or(out.Pinned, c.databases().WhyPinned(g))
 	if g.Redefined() {
