@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"haven/agents"
@@ -114,14 +115,18 @@ func testTimeout(a agents.Agent, r config.Resource, action api.Action) (time.Dur
 	return 0, diag.Errorf("test agent %s: unknown action %q; known: start, stop, monitor, probe", r.Agent, action)
 }
 
-// teeRunner records the programs' output.
+// teeRunner records the programs' output. An agent may run several at once.
 type teeRunner struct {
 	process.Spawner
+
+	mu   sync.Mutex
 	text strings.Builder
 }
 
 func (t *teeRunner) Run(ctx context.Context, c process.Command) (process.Output, error) {
 	out, err := t.Spawner.Run(ctx, c)
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	fmt.Fprintf(&t.text, "$ %s %s\n%s", c.Path, strings.Join(c.Args, " "), out.All)
 	if out.All != "" && !strings.HasSuffix(out.All, "\n") {
 		t.text.WriteByte('\n')
