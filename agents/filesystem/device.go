@@ -91,7 +91,7 @@ func (a *Agent) locate(ctx context.Context, c *agents.Call, d definition, mounts
 	case err != nil:
 		return device{}, diag.Errorf("find device %s: %w", showSource(d.device), err)
 	case info.Mode().IsRegular():
-		return a.resolveImage(path)
+		return a.resolveImage(path), nil
 	case info.IsDir():
 		return device{missing: diag.Errorf("%s is a directory, not a device; to mount a local directory, set options = bind", showSource(d.device))}, nil
 	case info.Mode()&os.ModeDevice == 0 || info.Mode()&os.ModeCharDevice != 0:
@@ -103,7 +103,7 @@ func (a *Agent) locate(ctx context.Context, c *agents.Call, d definition, mounts
 		return device{}, diag.Errorf("find device %s: %w", showSource(d.device), err)
 	}
 	x := device{path: path, block: true}
-	number := fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev))
+	number := deviceNumber(st.Rdev)
 	x.devs = []string{number}
 	if link, err := os.Readlink(filepath.Join(a.Sys, "dev/block", number)); err == nil {
 		x.names = []string{filepath.Base(link)}
@@ -152,7 +152,7 @@ func (x *device) addBtrfsMembers(sys string) {
 }
 
 // resolveImage finds the loop devices of a file.
-func (a *Agent) resolveImage(path string) (device, error) {
+func (a *Agent) resolveImage(path string) device {
 	x := device{path: path}
 	backing, _ := filepath.Glob(filepath.Join(a.Sys, "block/loop*/loop/backing_file"))
 	for _, file := range backing {
@@ -165,7 +165,7 @@ func (a *Agent) resolveImage(path string) (device, error) {
 			x.names = append(x.names, filepath.Base(loop))
 		}
 	}
-	return x, nil
+	return x
 }
 
 // findByTag finds a device by label or UUID, through udev's links or else findfs(8).
@@ -248,8 +248,7 @@ func (x *device) matchesDevice(d definition, m mount) bool {
 		if err := unix.Stat(m.Source, &st); err != nil {
 			return false
 		}
-		return st.Mode&unix.S_IFMT == unix.S_IFBLK &&
-			slices.Contains(x.devs, fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev)))
+		return st.Mode&unix.S_IFMT == unix.S_IFBLK && slices.Contains(x.devs, deviceNumber(st.Rdev))
 	case !x.block && len(x.devs) == 0 && !filepath.IsAbs(x.path):
 		return m.Source == d.device && (d.fstype == "" || m.FSType == d.fstype)
 	}

@@ -122,10 +122,7 @@ func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x devic
 		a.recordMountID(c, d.mountID)
 	}
 	if !x.block && filepath.IsAbs(x.path) && d.kind == kindStorage {
-		x, err = a.resolveImage(x.path) // it has a loop device now
-		if err != nil {
-			return agents.Fail("start: %w", err)
-		}
+		x = a.resolveImage(x.path) // it has a loop device now
 	}
 	return a.checkMount(d, x, here.mounts)
 }
