@@ -93,6 +93,12 @@ var placementMutants = []mutant{
 		new: `case false:`,
 	},
 	{
+		rule:   "a sole copy is called movable only when another is complete",
+		script: "story-pinned", file: "internal/local/copy_state.go",
+		old: `next.Sole == "" && !next.PeerUpToDate`,
+		new: "false",
+	},
+	{
 		rule:   "the best copy of the data is started",
 		script: "story-pinned", file: "placement/rules.go",
 		old: `case o.Copy.better(best.Copy):`,
