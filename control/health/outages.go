@@ -78,10 +78,7 @@ func (o *Outages) Observe(s *api.Status, now time.Time, tolerated time.Duration)
 }
 
 func (x *availability) observe(s *api.Status, g *api.GroupStatus, now int64, tolerated time.Duration) (notices []api.Notice) {
-	where, known := runsOn(g)
-	if _, recovering := g.Recovery(); recovering && where != x.node {
-		where = "" // the outage goes on
-	}
+	where, known := x.servesOn(g)
 	if n, _ := s.FindNode(x.node); n.SilentSince > 0 && x.downSince == 0 {
 		x.downSince = min(n.SilentSince, now) // counts only if the group turns out to have stopped
 		x.watched = x.quorum                  // with many groups no status may fall into the takeover
@@ -113,6 +110,15 @@ func (x *availability) observe(s *api.Status, g *api.GroupStatus, now int64, tol
 	x.quorum = s.Quorum
 	x.watched = s.Quorum && where == ""
 	return notices
+}
+
+// servesOn is like runsOn, but an outage goes on until the group that has started has also recovered.
+func (x *availability) servesOn(g *api.GroupStatus) (node string, known bool) {
+	node, known = runsOn(g)
+	if _, recovering := g.Recovery(); recovering && node != x.node {
+		return "", known
+	}
+	return node, known
 }
 
 func (x *availability) observeDatabase(g *api.GroupStatus, now int64) (notices []api.Notice) {
