@@ -21,7 +21,7 @@ const (
 )
 
 // printConditions prints the settings on the owner that must be the same for both managers. The kernel does not know
-// DRBD's handlers.
+// DRBD's handlers. Run it after a failover: the first server on a volume has a longer grace period.
 const printConditions = `grep . /proc/fs/nfsd/nfsv4leasetime /proc/fs/nfsd/nfsv4gracetime
 drbdsetup show r0 | sed -E '/address|"\/dev\//d; s/(shared-secret).*/\1/'`
 
@@ -102,17 +102,11 @@ type benchmark struct {
 	held          *file // of the first idle client; nil if it has none open
 }
 
-// start records the conditions, and starts the client's probes.
-func (b *benchmark) start(ctx context.Context) (err error) {
+// start starts the client's probes.
+func (b *benchmark) start(ctx context.Context) error {
 	if err := b.settle(ctx, b.manager); err != nil {
 		return err
 	}
-	b.conditions, err = b.query(ctx, b.owner, printConditions)
-	if err != nil {
-		return err
-	}
-	b.log.Printf("%v", b.conditions)
-
 	c, err := b.openClient(ctx, "c1", "defaults")
 	if err != nil {
 		return err
@@ -178,7 +172,8 @@ func (b *benchmark) measureAll(ctx context.Context, plan []row) error {
 		b.log.Printf("%v", m.stages)
 		b.results[b.key(r)] = append(b.results[b.key(r)], m)
 		if i == len(plan)-1 {
-			break
+			b.conditions, err = b.query(ctx, b.standby, printConditions) // it has taken over
+			return err
 		}
 
 		if err := r.undo(b, ctx); err != nil {
