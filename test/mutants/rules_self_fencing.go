@@ -5,7 +5,7 @@ var selfFencingMutants = []mutant{
 	{
 		rule:   "self-fencing: it does not wait for the watchdog",
 		script: "story-self-fencing", file: "internal/coordinator/grant.go",
-		old: "of == name && mayDisplace(c, g, node)",
+		old: "of == name && selfFencing{c, g}.mayDisplace(node)",
 		new: "false",
 	},
 	{
@@ -53,8 +53,8 @@ var selfFencingMutants = []mutant{
 	{
 		rule:   "self-fencing: the addresses are held back until they have expired",
 		script: "attack-self-fencing-address", breaks: "I1", file: "internal/coordinator/self_fencing.go",
-		old: "silenceCounts(c, g, node) && addressesExpired(c, node)",
-		new: "silenceCounts(c, g, node)",
+		old: "f.silenceCounts(node) && addressesExpired(c, node)",
+		new: "f.silenceCounts(node)",
 	},
 	{
 		rule:   "self-fencing: the addresses are held back while a node that has returned has them",

@@ -49,7 +49,7 @@ func (c *Coordinator) tryGrant(name string, g *state.Group, p placement.Decision
 	grant := &state.GrantRecord{
 		Group: name, Node: p.Node, Prev: g.Index, Adopted: adopted, Requires: g.Spec.Requires,
 		Uncontested: uncontested, HandedOver: uncontested && c.releasedRecently(name, g),
-		Displaced: displacedOwner(c, g), Reason: grantReason(c, g, p, adopted),
+		Displaced: selfFencing{c, g}.displacedOwner(), Reason: grantReason(c, g, p, adopted),
 	}
 	if !g.HasDatabase() || c.elect(g, p, grant) {
 		c.proposeOnce(grant)
@@ -76,7 +76,7 @@ func (c *Coordinator) stoppedOnOthers(name string, g *state.Group, target string
 	uncontested = true
 	ask := func(of string, o *state.Group, node string, requires config.Requires) {
 		ok, confirmed := c.knownStopped(of, o, node, requires)
-		ok = ok || of == name && mayDisplace(c, g, node)
+		ok = ok || of == name && selfFencing{c, g}.mayDisplace(node)
 		if !ok && (!confirmed || of != name) {
 			c.PendingTimers++ // it waits for more than a report about this group
 		}

@@ -142,10 +142,14 @@ func (r Rules) KnownStopped(g *state.Group, node string) bool {
 }
 
 // SkipsWatchdog reports whether the failover of a group from a silent node would not wait for that node's watchdog.
-func (r Rules) SkipsWatchdog(g *state.Group, node string) bool { return skipsWatchdog(r.c, g, node) }
+func (r Rules) SkipsWatchdog(g *state.Group, node string) bool {
+	return selfFencing{r.c, g}.skipsWatchdog(node)
+}
 
 // IsVacated reports whether a node that has lost such a group no longer has its addresses.
-func (r Rules) IsVacated(g *state.Group, node string) bool { return isVacated(r.c, g, node) }
+func (r Rules) IsVacated(g *state.Group, node string) bool {
+	return selfFencing{r.c, g}.isVacated(node)
+}
 
 // SilenceEndsBlock reports whether a node has been silent for so long that its block no longer holds.
 func (r Rules) SilenceEndsBlock(g *state.Group, b api.BlockingFailure) bool {

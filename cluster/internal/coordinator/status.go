@@ -44,7 +44,7 @@ func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 	}
 
 	c.explainWaits(out, g, p)
-	explainSelfFencing(c, out, g)
+	selfFencing{c, g}.explain(out)
 	adoption := c.explainAdoption(name, g)
 	boot := explainBoot(c.log.State, g, c.Self)
 	switch {
