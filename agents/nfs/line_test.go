@@ -42,6 +42,8 @@ func TestWithdrawn(t *testing.T) {
 		{network, "nfs::/v/a::10.0.0.0/8::ro " + network, "write access (rw) to the export /v/a from the client 10.0.0.0/24"},
 		{network + "::no_root_squash", network, "root access"},
 		{network, network + "::all_squash", "access by user ID"},
+		{network, network + "::anonuid=7", "access as anonuid=65534"},
+		{network + "::anongid=7", network + "::anongid=8", "access as anongid=7"},
 		{network, network + "::sec=krb5", "access with sec=sys"},
 		{network, network + "::fsid=7", "its fsid changes from " + fsid("/v/a") + " to 7"},
 		{network + "::fsid=7", network, "its fsid changes from 7"},

@@ -110,12 +110,25 @@ func lostAccess(directory string, before, after share) (lost []string) {
 	for _, client := range slices.Compact(clients) {
 		was, had := before.exportFor(client)
 		now, has := after.exportFor(client)
-		rights := slices.DeleteFunc(was.rights(), func(right string) bool { return slices.Contains(now.rights(), right) })
+		rights := lostRights(was, now)
 		switch {
 		case had && !has:
 			lost = append(lost, fmt.Sprintf("the export %s from the client %s", directory, client))
 		case had && len(rights) > 0:
 			lost = append(lost, fmt.Sprintf("%s to the export %s from the client %s", phrase.And(rights), directory, client))
+		}
+	}
+	return lost
+}
+
+// lostRights returns what a client may do under was, but not under now.
+func lostRights(was, now export) []string {
+	lost := slices.DeleteFunc(was.rights(), func(right string) bool { return slices.Contains(now.rights(), right) })
+	for _, option := range []string{"anonuid", "anongid"} {
+		before := anonymousID(was, option)
+		after := anonymousID(now, option)
+		if before != after && before != 0 && after != 0 { // root loses no file, and rights covers its own loss
+			lost = append(lost, fmt.Sprintf("access as %s=%d", option, before))
 		}
 	}
 	return lost
@@ -164,7 +177,6 @@ func (e export) rights() (all []string) {
 		{"access by user ID (no_all_squash)", keepsUsers},
 		{"access from unprivileged ports (insecure)", e.isSet("insecure", "secure")},
 		{"access across mounts (crossmnt)", e.isSet("crossmnt", "nocrossmnt")},
-		{"access as anonuid=" + e.Option("anonuid"), !keepsRoot && e.Option("anonuid") != ""},
 	} {
 		if right.granted {
 			all = append(all, right.name)
