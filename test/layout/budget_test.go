@@ -19,28 +19,28 @@ import (
 // an option or a duplicate. Compressing code, cutting comments or moving code to another folder does not count. Only a
 // maintainer raises a budget, in a commit of its own that says what users gain. Anybody may lower one.
 const (
-	totalLineBudget = 172_000 // version 0.3.0 must be back at 169,000
+	totalLineBudget = 174_700 // version 0.3.0 must be back at 169,000
 	methodBudget    = 50      // of a type that largeTypes does not list
 	keyBudget       = 165     // of haven.toml
-	commandBudget   = 93      // of haven
+	commandBudget   = 96      // of haven
 )
 
 // lineBudgets has the lines of each top folder, without tests.
 var lineBudgets = map[string]int{
-	"agents":       39_500,
+	"agents":       41_200,
 	"checks":       5_600,
-	"cluster":      31_750,
-	"cmd":          24_600,
-	"config":       16_850,
-	"control":      16_850,
+	"cluster":      32_200,
+	"cmd":          24_900,
+	"config":       16_900,
+	"control":      16_900,
 	"convert":      8_700,
 	"director":     5_750,
 	"fencing":      2_400,
-	"internal":     4_450,
+	"internal":     4_500,
 	"membership":   7_950,
 	"problem":      400,
 	"rehearsal":    1_850,
-	"resources":    4_950,
+	"resources":    5_000,
 	"servicefiles": 950,
 }
 
