@@ -5,6 +5,7 @@ import (
 	"crypto/hmac"
 	"crypto/md5"
 	"encoding/binary"
+	"net"
 	"net/netip"
 	"testing"
 	"time"
@@ -111,7 +112,19 @@ func TestRadius(t *testing.T) {
 	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckRadius, Secret: "x", Timeout: fast}),
 		"timed out, only unrelated packets: an answer that is not signed with our secret: the server has a different one, or the answer is forged")
 	// The UDP port is closed, which the kernel reports at once.
-	wantResult(t, once(t, listen(t, nil), config.HealthCheck{Type: config.CheckRadius, Secret: "x"}), "connection refused")
+	wantResult(t, once(t, closedUDPPort(t), config.HealthCheck{Type: config.CheckRadius, Secret: "x"}), "connection refused")
+}
+
+// closedUDPPort returns a port that refuses datagrams, and that no other test can get. A connected socket receives
+// only from its peer.
+func closedUDPPort(t *testing.T) netip.AddrPort {
+	t.Helper()
+	conn, err := net.Dial("udp", "127.0.0.1:9")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return netip.MustParseAddrPort(conn.LocalAddr().String())
 }
 
 // TestRadiusHides is the example of RFC 2865, 7.1.
