@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 )
 
 // fault is a kind of fault. inject also undoes it, but may leave machines off.
@@ -61,7 +62,19 @@ func (c *cluster) partitionOwner(ctx context.Context) error {
 // pauseOwner stops the owner's watchdog too. So it resumes as a second server, with the clients' old requests queued.
 func (c *cluster) pauseOwner(ctx context.Context) error {
 	owner := c.hosts[c.owner]
-	return c.isolateOwner(ctx, owner.Pause, owner.Resume)
+	return c.isolateOwner(ctx, owner.Pause, func() error { return c.resume(ctx, c.owner) })
+}
+
+// resume ends a pause, and corrects the host's clock, as NTP would. Until then the status warns of it.
+func (c *cluster) resume(ctx context.Context, host string) error {
+	if err := c.hosts[host].Resume(); err != nil {
+		return err
+	}
+	err := c.run(ctx, host, fmt.Sprint("date --set @", time.Now().Unix()))
+	if err != nil && !c.isOff(ctx, host) {
+		return err
+	}
+	return nil
 }
 
 // isolateOwner keeps the owner away until the clients write to the other node. Its watchdog may reset it.

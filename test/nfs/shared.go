@@ -53,8 +53,7 @@ func (c *cluster) pauseInStart(ctx context.Context) error {
 	}
 
 	c.mayBeOff[c.standby] = true
-	standby := c.hosts[c.standby]
-	if err := standby.Pause(); err != nil {
+	if err := c.hosts[c.standby].Pause(); err != nil {
 		return err
 	}
 	if err := c.workload.awaitWrites(ctx); err != nil {
@@ -63,7 +62,7 @@ func (c *cluster) pauseInStart(ctx context.Context) error {
 	if err := c.run(ctx, c.owner, "haven resource clear nfs"); err != nil {
 		return err
 	}
-	return standby.Resume()
+	return c.resume(ctx, c.standby)
 }
 
 // cutStorage takes the disk from the owner until the status warns. That must not stop the group.
