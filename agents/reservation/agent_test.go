@@ -175,6 +175,23 @@ func TestUnreachableStorage(t *testing.T) {
 	})
 }
 
+func TestConnectionBreaksDuringACommand(t *testing.T) {
+	for _, action := range []string{"--read-reservation", "--register-ignore", "--preempt-abort", "--reserve"} {
+		s, n1, n2 := pair(t)
+		n1.lose = action
+		expect(t, n1.start(5), agents.Running, "")
+		s.expectHolder(t, diskA, "n1")
+		n1.lose = action
+		expect(t, n1.monitor(), agents.Running, "")
+
+		n2.lose = action
+		report := n2.start(6)
+		if report.Outcome == agents.Running {
+			s.expectHolder(t, diskA, "n2")
+		}
+	}
+}
+
 func TestDiagnose(t *testing.T) {
 	s, n1, n2 := pair(t)
 	expect(t, n1.start(5), agents.Running, "")

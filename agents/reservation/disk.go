@@ -83,7 +83,10 @@ func (d *disk) take(ctx context.Context, own key, checkUnused func(path string) 
 				return err
 			}
 		}
-		if taken, err := d.reserve(ctx, own); taken || err != nil {
+		if _, err := d.reserve(ctx, own); err != nil {
+			return err
+		}
+		if held, err := d.isHeldBy(ctx, own); held || err != nil { // a lost command can look like a success; see holder
 			return err
 		}
 	}
@@ -128,8 +131,18 @@ func (d *disk) reserve(ctx context.Context, k key) (bool, error) {
 	return err == nil, err
 }
 
-// holder returns the key of the reservation, or noKey.
+// holder returns the key of the reservation, or noKey. If the connection breaks during a command, sg_persist can
+// succeed with an empty response, which looks like a free disk. So that answer counts only the second time: the
+// next command waits for the connection.
 func (d *disk) holder(ctx context.Context) (key, error) {
+	holder, err := d.readHolder(ctx)
+	if err != nil || holder != noKey {
+		return holder, err
+	}
+	return d.readHolder(ctx)
+}
+
+func (d *disk) readHolder(ctx context.Context) (key, error) {
 	const header = 8 // the generation, and the length of the rest
 	data, err := d.read(ctx, "--read-reservation")
 	switch {

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -137,6 +138,7 @@ type node struct {
 	disks   []string
 	inUse   bool
 	before  func() // called before each command; may be nil
+	lose    string // the next command with this argument does not reach the disk, and yet succeeds
 }
 
 func (s *storage) newNode(t *testing.T, name string) *node {
@@ -168,6 +170,10 @@ func (n *node) attach(path, name, dir string) {
 func (n *node) Run(_ context.Context, c process.Command) (process.Output, error) {
 	if n.before != nil {
 		n.before()
+	}
+	if slices.Contains(c.Args, n.lose) {
+		n.lose = ""
+		return process.Output{Stdout: " 00     00 00 00 00 00 00 00 00\n"}, nil
 	}
 	return n.storage.run(n.session, c.Args), nil
 }
