@@ -67,14 +67,14 @@ func (c *cluster) pauseInStart(ctx context.Context) error {
 
 // cutStorage takes the disk from the owner until the status warns. That must not stop the group.
 func (c *cluster) cutStorage(ctx context.Context) error {
-	if err := c.awaitScript(ctx, c.standby, "haven status"); err != nil { // a grace period is a warning too
+	if err := c.awaitScript(ctx, c.standby, "haven status -s"); err != nil { // a grace period is a warning too
 		return err
 	}
 	owner := c.hosts[c.owner]
 	if err := owner.Cut(storageLink); err != nil {
 		return err
 	}
-	if err := c.awaitScript(ctx, c.standby, "! haven status"); err != nil {
+	if err := c.awaitScript(ctx, c.standby, "! haven status -s"); err != nil {
 		return err
 	}
 	if err := owner.Join(storageLink); err != nil {
