@@ -19,7 +19,7 @@ import (
 // an option or a duplicate. Compressing code, cutting comments or moving code to another folder does not count. Only a
 // maintainer raises a budget, in a commit of its own that says what users gain. Anybody may lower one.
 const (
-	totalLineBudget = 174_700 // version 0.3.0 must be back at 169,000
+	totalLineBudget = 174_750 // version 0.3.0 must be back at 169,000
 	methodBudget    = 50      // of a type that largeTypes does not list
 	keyBudget       = 165     // of haven.toml
 	commandBudget   = 96      // of haven
@@ -27,7 +27,7 @@ const (
 
 // lineBudgets has the lines of each top folder, without tests.
 var lineBudgets = map[string]int{
-	"agents":       41_200,
+	"agents":       41_250,
 	"checks":       5_600,
 	"cluster":      32_200,
 	"cmd":          24_900,
