@@ -41,7 +41,7 @@ var (
 	errConflict    = diag.New("reservation conflict")
 	errSilent      = diag.New("the storage is not responding")
 	errUnsupported = diag.New("it does not support persistent reservations that outlast a restart of the storage (APTPL)")
-	errSameHost    = diag.New("the storage takes this node for the holder of the reservation: make sure that " + ownIdentity)
+	errSameHost    = diag.New("the storage cannot tell this node from the reservation holder: make sure that " + ownIdentity)
 	errInUse       = diag.New("this node has it open without the reservation, and may have cached old data: " +
 		"unmount and deactivate what lsblk shows on it, and turn off its activation at boot")
 )
@@ -93,8 +93,8 @@ func (d *disk) take(ctx context.Context, own key, checkUnused func(path string) 
 	return errConflict
 }
 
-// isHeldHere reports whether the holder is this node's connection. If that has another node's key, the storage takes
-// both nodes for one, and the reservation would stop neither.
+// isHeldHere reports whether the holder is this node's connection. If that has another node's key, the storage sees
+// both nodes as one initiator, and the reservation would stop neither.
 func (d *disk) isHeldHere(ctx context.Context, holder, own key) (bool, error) {
 	if holder == noKey {
 		return false, nil
