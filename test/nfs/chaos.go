@@ -236,7 +236,9 @@ func (c *cluster) followAdvice(ctx context.Context, reporter string, problems []
 // The operator confirms a resync: if that overwrites the wrong copy, the audit finds lost writes.
 func advice(reporter string, problems []problem.Problem) (commands []remedy.Command) {
 	for _, p := range problems {
-		for _, c := range remedy.Commands(reporter, p.OneLine(), p.OneLine()+"; "+p.Fix) {
+		inText := remedy.Commands(reporter, p.OneLine(), p.OneLine())
+		inText = slices.DeleteFunc(inText, func(c remedy.Command) bool { return !strings.Contains(c.Line, "drbd") })
+		for _, c := range append(inText, remedy.Commands(reporter, p.OneLine(), p.Fix)...) {
 			if node, isResync := strings.CutPrefix(c.Line, "haven drbd resync r0 "); isResync {
 				c.Line += " --overwrite " + node + ":" + backingDisk
 			}

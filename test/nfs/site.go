@@ -135,7 +135,7 @@ const (
 // printState touches no mount, since those may hang.
 const printState = `date -u; tail -n 99 /proc/uptime /proc/locks 2>/dev/null; ss -tanoi
 if [ -d /sys/module/drbd ]; then timeout 2 drbdsetup status --verbose --statistics; fi
-ps -eo pid,stat,time,wchan:25,args | grep -v ' I'
+ps -eo pid,stat,rtprio,time,wchan:25,args | grep -v ' I'
 if [ ! -d /run/systemd/system ]; then
 	dmesg --ctime | sed '1,/Run .init as init process/d'; cat /var/log/statd.log; ip neighbour; exit
 fi
@@ -147,7 +147,7 @@ func (s *site) Logs(ctx context.Context) map[string]string {
 	var mu sync.Mutex
 	files := map[string]string{}
 	_ = onEach(s.Hosts(), func(host string) error {
-		state, err := campaign.Output(ctx, s.hosts[host], 8*time.Second, printState)
+		state, err := campaign.Output(ctx, s.hosts[host], time.Minute, printState)
 		if err != nil {
 			state = err.Error() // it has the output
 		}
