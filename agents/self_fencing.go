@@ -11,7 +11,7 @@ import (
 )
 
 // ErrUnconfined says that a resource may act on more than its agent can name.
-var ErrUnconfined = diag.New("it may act on more than the fenced storage")
+var ErrUnconfined = diag.New("fencing the storage does not stop it")
 
 // Confined is an agent that can name all that its running resource acts on. If a group has only addresses and such
 // resources, and all that they use is fenced by one of them (Metadata.SelfFencing), its failover does not wait for the

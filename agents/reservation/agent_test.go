@@ -185,10 +185,8 @@ func TestConnectionBreaksDuringACommand(t *testing.T) {
 		expect(t, n1.monitor(), agents.Running, "")
 
 		n2.lose = action
-		report := n2.start(6)
-		if report.Outcome == agents.Running {
-			s.expectHolder(t, diskA, "n2")
-		}
+		expect(t, n2.start(6), agents.Running, "")
+		s.expectHolder(t, diskA, "n2")
 	}
 }
 

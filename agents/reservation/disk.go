@@ -23,7 +23,7 @@ const (
 	writeExclusive = "--prout-type=1"
 	// commandLifetime limits a command that nobody waits for any longer.
 	commandLifetime = 10 * time.Minute
-	// maxAttempts limits the repetitions after a unit attention, or after a race with another node.
+	// maxAttempts limits the repetitions after a unit attention or a transport error, or after a race with another node.
 	maxAttempts = 8
 )
 
@@ -33,6 +33,7 @@ const (
 	exitUnitAttention  = 6
 	exitInvalidOpcode  = 9
 	exitConflict       = 24
+	exitTransportError = 35
 )
 
 const ownIdentity = "each node has its own iSCSI initiator name (/etc/iscsi/initiatorname.iscsi) or adapter"
@@ -86,7 +87,7 @@ func (d *disk) take(ctx context.Context, own key, checkUnused func(path string) 
 		if _, err := d.reserve(ctx, own); err != nil {
 			return err
 		}
-		if held, err := d.isHeldBy(ctx, own); held || err != nil { // a lost command can look like a success; see holder
+		if held, err := d.isHeldBy(ctx, own); held || err != nil {
 			return err
 		}
 	}
@@ -131,18 +132,8 @@ func (d *disk) reserve(ctx context.Context, k key) (bool, error) {
 	return err == nil, err
 }
 
-// holder returns the key of the reservation, or noKey. If the connection breaks during a command, sg_persist can
-// succeed with an empty response, which looks like a free disk. So that answer counts only the second time: the
-// next command waits for the connection.
+// holder returns the key of the reservation, or noKey.
 func (d *disk) holder(ctx context.Context) (key, error) {
-	holder, err := d.readHolder(ctx)
-	if err != nil || holder != noKey {
-		return holder, err
-	}
-	return d.readHolder(ctx)
-}
-
-func (d *disk) readHolder(ctx context.Context) (key, error) {
 	const header = 8 // the generation, and the length of the rest
 	data, err := d.read(ctx, "--read-reservation")
 	switch {
@@ -182,7 +173,8 @@ func (d *disk) read(ctx context.Context, action string) ([]byte, error) {
 }
 
 // run runs the program, and returns its output. A disk reports events such as a preemption by rejecting the next
-// command with a unit attention, so that command is repeated.
+// command with a unit attention, so that command is repeated. So is one that the connection has lost: the next waits
+// for the connection.
 func (d *disk) run(ctx context.Context, args ...string) (string, error) {
 	// Closing a disk that was opened for writing would make udev scan it.
 	command := process.Command{Path: process.Find(program), Args: append(args, "--no-inquiry", "--readonly", d.path), SeparateStdout: true}
@@ -191,16 +183,27 @@ func (d *disk) run(ctx context.Context, args ...string) (string, error) {
 		switch {
 		case err != nil:
 			return "", err
+		case isRepeatable(out) && attempt < maxAttempts:
+			continue
+		case isRepeatable(out):
+			return "", diag.Errorf("%s has failed %d times: %s", program, attempt, out.Tail())
 		case out.Exit == 0:
 			return out.Stdout, nil
 		case out.Exit == exitConflict:
 			return "", errConflict
 		case out.Exit == exitIllegalRequest || out.Exit == exitInvalidOpcode:
 			return "", diag.Errorf("%w: %s", errUnsupported, out.Tail())
-		case out.Exit != exitUnitAttention || attempt == maxAttempts:
+		default:
 			return "", diag.Errorf("%s has failed with exit code %d: %s", program, out.Exit, out.Tail())
 		}
 	}
+}
+
+// isRepeatable reports whether a command has met a unit attention or a transport error. After the latter, sg3_utils
+// 1.46 exits with 0 and prints an empty response, which looks like a free disk. Only its standard error differs.
+func isRepeatable(out process.Output) bool {
+	hasComplained := len(out.All) > len(out.Stdout)
+	return out.Exit == exitUnitAttention || out.Exit == exitTransportError || out.Exit == 0 && hasComplained
 }
 
 // runDetached runs a command that may outlive the context. While the storage is unreachable, not even SIGKILL ends

@@ -173,7 +173,8 @@ func (n *node) Run(_ context.Context, c process.Command) (process.Output, error)
 	}
 	if slices.Contains(c.Args, n.lose) {
 		n.lose = ""
-		return process.Output{Stdout: " 00     00 00 00 00 00 00 00 00\n"}, nil
+		const empty = " 00     00 00 00 00 00 00 00 00\n"
+		return process.Output{Stdout: empty, All: "transport: Host_status=0x0e [DID_TRANSPORT_DISRUPTED]\n" + empty}, nil
 	}
 	return n.storage.run(n.session, c.Args), nil
 }
