@@ -423,6 +423,35 @@ func TestMonitorV9(t *testing.T) {
 	}
 }
 
+// TestUnknownStatus: a restart of the group would not make the status readable, but a probe must not guess.
+func TestUnknownStatus(t *testing.T) {
+	h := newHost(t, "nine/version")
+	a := h.agent()
+	call := agents.Call{Resource: config.Resource{Agent: "drbddisk", Args: []string{"r0"}}, Runner: hangingRunner{}}
+	monitor := func() (agents.Outcome, error) {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		return a.Monitor(ctx, &call).Outcome, ctx.Err()
+	}
+	synctest.Test(t, func(t *testing.T) {
+		if outcome, err := monitor(); outcome != agents.Soft || err != nil {
+			t.Errorf("a monitor: %s, %v", outcome, err)
+		}
+		call.Probe = true
+		if outcome, _ := monitor(); outcome != agents.Failed {
+			t.Errorf("a probe: %s", outcome)
+		}
+	})
+}
+
+// hangingRunner runs programs that never end.
+type hangingRunner struct{ process.Spawner }
+
+func (hangingRunner) Run(ctx context.Context, _ process.Command) (process.Output, error) {
+	<-ctx.Done()
+	return process.Output{}, ctx.Err()
+}
+
 // TestSplitBrain: the kernel's log shows what StandAlone does not.
 func TestSplitBrain(t *testing.T) {
 	const log = `6,412,8812345,-;drbd r0: conn( Connected -> NetworkFailure ) 

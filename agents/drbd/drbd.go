@@ -236,7 +236,18 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	if idle, reason := k.isIdle(); idle {
 		return agents.Reportf(agents.Stopped, "%s", diag.Own(reason))
 	}
+	// DRBD 9 has its status only from a program, which a busy machine delays. A monitor that reaches its timeout
+	// would count as failed.
+	believedPrimary := !c.Probe && !c.Idle
+	if believedPrimary {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, process.Remaining(ctx)/2)
+		defer cancel()
+	}
 	all, err := statuses(ctx, k, d)
+	if err != nil && believedPrimary {
+		return agents.Reportf(agents.Soft, "cannot read the DRBD status: %w", err)
+	}
 	if err != nil {
 		return agents.Fail("monitor: %w", err)
 	}
