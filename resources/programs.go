@@ -38,7 +38,7 @@ func (p Programs) Run(ctx context.Context, c process.Command) (process.Output, e
 	}
 
 	out, err := s.Run(ctx, c)
-	if err == nil && !c.Daemonizes {
+	if err == nil && !c.Daemonizes && s.mayHaveForked() {
 		err = s.kill()
 	}
 	var left *unkillableError

@@ -38,6 +38,21 @@ func TestPrograms(t *testing.T) {
 	}
 }
 
+func TestProgramLeavesNoProcess(t *testing.T) {
+	script := "setsid sleep 600 >/dev/null 2>&1 & echo $!"
+	out, err := resources.Programs{Purpose: "test"}.Run(t.Context(), process.Command{Path: "/bin/sh", Args: []string{"-c", script}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	pid, err := strconv.Atoi(strings.TrimSpace(out.All))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if child, err := process.Read(pid); err == nil && !child.Exited() {
+		t.Errorf("%v is still alive", child)
+	}
+}
+
 // TestPredecessorsPrograms: programs that a killed daemon left running are
 // ended by the next one: a fence agent must not switch a node off later.
 func TestPredecessorsPrograms(t *testing.T) {

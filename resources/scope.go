@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -116,6 +117,15 @@ func (s *scope) started() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.file.Processes) > 0
+}
+
+// mayHaveForked returns false if the kernel has created no process since the operation's first program. That spares the
+// search of the whole process table, which costs more than a short program.
+func (s *scope) mayHaveForked() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	newest, err := os.ReadFile("/proc/sys/kernel/ns_last_pid") // see pid_namespaces(7)
+	return err != nil || len(s.file.Processes) != 1 || strings.TrimSpace(string(newest)) != strconv.Itoa(s.file.Processes[0].PID)
 }
 
 // Processes selects the processes that the operation has started so far.
