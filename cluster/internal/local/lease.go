@@ -1,6 +1,8 @@
 package local
 
 import (
+	"time"
+
 	"haven/cluster/api"
 	"haven/cluster/protocol"
 	"haven/internal/clock"
@@ -62,12 +64,12 @@ func (ln *Node) CheckLease() {
 	if stopping {
 		ln.Note(api.LevelError, api.NoticeLeaseExpired, "", "",
 			"no contact with a coordinator for %v: stopping this node's groups, because another node may start them",
-			ln.consensus.Grace())
+			ln.consensus.Grace().Round(time.Millisecond))
 	}
 	if kept {
 		ln.Note(api.LevelError, api.NoticeLeaseExpired, "", "",
 			"no contact with a coordinator for %v: groups that may run without quorum keep running; no group can start",
-			ln.consensus.Grace())
+			ln.consensus.Grace().Round(time.Millisecond))
 	}
 }
 
