@@ -21,7 +21,7 @@ func (v Violation) Unwrap() error { return v.Err }
 // processor time from the hosts.
 const (
 	minPause = 100 * time.Millisecond
-	maxPause = 2 * time.Second
+	maxPause = 4 * time.Second
 )
 
 // Await retries a condition until it returns nil or a Violation, and logs each new reason to wait. After the timeout it

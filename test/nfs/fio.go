@@ -17,6 +17,9 @@ var fioCommand = fmt.Sprintf("fio --thread --clocksource=clock_gettime --disk_ut
 	"--rw=randwrite --bs=8k --size=%dk --fallocate=none --verify=pattern --verify_fatal=1 --verify_state_save=0",
 	8*fioBlocks)
 
+// coarseTimers precedes fio in a script. fio wakes up every 10 ms, and that takes an eighth of a processor to emulate.
+const coarseTimers = "echo 100000000 >/proc/$$/timerslack_ns; "
+
 // fioJob names the file and the data of a pass. Each block contains its offset and the number of the pass: a checksum
 // would also accept the old block after a lost overwrite.
 func fioJob(prefix string, pass int) string {

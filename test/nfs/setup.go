@@ -58,8 +58,8 @@ func pacemakerSetUp(lease time.Duration) string {
 	).Replace(pacemakerScenario)
 }
 
-// havenTemplate is a scenario for the cluster of docs/how-to/nfs.md, with default timing. The stock units are enabled
-// and running, as after the installation of their packages.
+// havenTemplate is a scenario for the cluster of docs/how-to/nfs.md. The stock units are enabled and running, as after
+// the installation of their packages.
 const havenTemplate = `lab kernel
 nodes n1 n2
 witness w1
@@ -67,6 +67,7 @@ client %[1]s
 %[3]s
 config
 	cluster = "nfs"
+%[8]s
 	[nodes]
 	n1 = ["10.77.1.11"]
 	n2 = ["10.77.1.12"]
@@ -88,14 +89,16 @@ run n1:
 	haven configure reload
 `
 
-// havenSetUp returns the set-up for a storage. config is added to haven.toml.
-func havenSetUp(s storage, clients, config string, lease time.Duration) string {
-	return fmt.Sprintf(havenTemplate, clients, config+s.config, "packages "+s.packages+"\n"+s.topology, s.prepare, s.create, s.resources, lease)
+// havenSetUp returns the set-up for a storage. timing and tables are added to haven.toml.
+func havenSetUp(s storage, clients, timing, tables string, lease time.Duration) string {
+	topology := "packages " + s.packages + "\n" + s.topology
+	return fmt.Sprintf(havenTemplate, clients, tables+s.config, topology, s.prepare, s.create, s.resources, lease, timing)
 }
 
-// chaosSetUp returns the set-up of the chaos: a watchdog, and no fence device.
+// chaosSetUp returns the set-up of the chaos: a watchdog, no fence device, and the how-to's deadtime for virtual
+// machines.
 func chaosSetUp(s storage, lease time.Duration) string {
-	return havenSetUp(s, strings.Join(writers, " "), "", lease)
+	return havenSetUp(s, strings.Join(writers, " "), `	deadtime = "5s"`, "", lease)
 }
 
 const fenceDevice = `	[fencing.strip]
@@ -104,10 +107,10 @@ const fenceDevice = `	[fencing.strip]
 	params = { ip = "10.77.1.1" }
 	action = "off"`
 
-func watchdogSetUp(lease time.Duration) string { return havenSetUp(drbdStorage, "c1", "", lease) }
+func watchdogSetUp(lease time.Duration) string { return havenSetUp(drbdStorage, "c1", "", "", lease) }
 
 func fenceDeviceSetUp(lease time.Duration) string {
 	s := drbdStorage
 	s.create = createVolume
-	return havenSetUp(s, "c1", fenceDevice, lease)
+	return havenSetUp(s, "c1", "", fenceDevice, lease)
 }

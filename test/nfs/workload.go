@@ -100,7 +100,7 @@ func (w *workload) runFio(ctx context.Context, host string) error {
 	for pass := 0; !w.stopping.Load(); pass++ {
 		begin := time.Now()
 		// A pass may span several faults, so its timeout is in handOver.
-		out, code, err := w.hosts[host].Run(ctx, fioPass(fioPrefix(host), pass))
+		out, code, err := w.hosts[host].Run(ctx, coarseTimers+fioPass(fioPrefix(host), pass))
 		if err != nil {
 			return err
 		}
