@@ -23,7 +23,9 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 	if _, err := k.findProgram("drbdadm"); err != nil {
 		return agents.CopyState{Unfit: err.Error()}
 	}
+	wasComingUp := a.comingUp.Load() > 0
 	all, err := k.Status(ctx, d.names...)
+	comingUp := wasComingUp || a.comingUp.Load() > 0
 	if err != nil {
 		// An unknown status does not make the node unfit. A start would report the same error.
 		return agents.CopyState{Rank: agents.RankUnknown, Detail: err.Error()}
@@ -33,6 +35,9 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 	var unfit, sole, detail []string
 	out.PeerUpToDate = len(all) > 0
 	for i := range all {
+		if comingUp && all[i].diskState() == Diskless && !all[i].Primary() {
+			all[i].Configured = false // drbdadm up attaches the disk only in a later step
+		}
 		contacted := a.contacts.observe(&all[i])
 		s := all[i].CopyState(contacted)
 		out.Rank = max(out.Rank, s.Rank)

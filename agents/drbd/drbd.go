@@ -16,6 +16,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"haven/agents"
@@ -30,6 +31,7 @@ type Agent struct {
 	Root string
 
 	contacts peerContacts
+	comingUp atomic.Int32 // the number of resources that Standby is bringing up
 }
 
 var (

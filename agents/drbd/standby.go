@@ -44,6 +44,10 @@ func (a *Agent) Standby(ctx context.Context, c *agents.Call) error {
 	defer stop()
 	var errs []error
 	for i := range all {
+		if !all[i].Configured {
+			a.comingUp.Add(1)
+			defer a.comingUp.Add(-1)
+		}
 		errs = append(errs, k.keepUp(graceful, c.Log, &all[i]))
 	}
 	return errors.Join(errs...)

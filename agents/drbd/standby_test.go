@@ -59,6 +59,25 @@ func TestStandby(t *testing.T) {
 	}
 }
 
+// TestCopyStateDuringUp: the history must not advise a new disk after each boot.
+func TestCopyStateDuringUp(t *testing.T) {
+	h := newHost(t, "proc/down")
+	a := h.agent()
+	h.do = func(string) process.Output {
+		h.put("/proc/drbd", "version: 8.4.11\n 0: cs:StandAlone ro:Secondary/Unknown ds:Diskless/DUnknown", 0o644)
+		if got := a.CopyState(t.Context(), h.call()); got.Unfit != "" || got.Rank == 0 {
+			t.Errorf("during drbdadm up: %+v", got)
+		}
+		return process.Output{}
+	}
+	if err := a.Standby(t.Context(), h.call()); err != nil || len(h.asks) == 0 {
+		t.Fatalf("ran %q: %v", h.asks, err)
+	}
+	if got := a.CopyState(t.Context(), h.call()); !strings.Contains(got.Unfit, "no disk") {
+		t.Errorf("afterwards: %+v", got)
+	}
+}
+
 func TestHistoryOfVersion9(t *testing.T) {
 	const (
 		connecting = "conn( Unconnected -> Connecting ) [connecting]\n"
