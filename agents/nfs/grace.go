@@ -28,8 +28,12 @@ const (
 	defaultLease = 90 * time.Second
 	minLease     = 10 * time.Second // the limit of nfsd
 	maxLease     = 4 * time.Minute  // the limit of lockd's grace period
-	// minGrace leaves time for the virtual IP to follow the server, and for the clients' delay between two reconnects.
+	// minGrace leaves time for the virtual IP to follow the server, and for an NFS 4 client's delay between two
+	// reconnects, which Linux limits by the lease.
 	minGrace = 30 * time.Second
+	// minLockdGrace replaces it while NFS 3 clients may hold locks. They know no lease, and after a long outage Linux
+	// waits up to a minute between two attempts to reach lockd.
+	minLockdGrace = 90 * time.Second
 	// expiryBudget limits what the removal of clients may add to a stop. Each takes a synchronous write.
 	expiryBudget = 10 * time.Second
 )
@@ -51,7 +55,11 @@ func leaseOf(r config.Resource) (time.Duration, error) {
 // clients go by the lease of an earlier server, so the longest one stays saved until a grace period has ended.
 func (s state) beginGrace(lease time.Duration) (time.Duration, error) {
 	longest := max(lease, s.lease())
-	return max(longest, minGrace), s.saveLease(longest)
+	shortest := minGrace
+	if len(s.clients().Locking) > 0 {
+		shortest = minLockdGrace
+	}
+	return max(longest, shortest), s.saveLease(longest)
 }
 
 // lease returns the longest lease time that a client may go by.

@@ -46,6 +46,10 @@ func TestGraceCoversTheOldLease(t *testing.T) {
 	serve(40, 120, "Y") // the previous grace period was interrupted
 	serve(10, 40, "Y")
 	serve(10, 30, "Y")
+
+	// An NFS 3 client does not come back sooner because the lease is short.
+	must(t, a.state().saveClients(clients{Locking: []string{"10.0.0.7"}}))
+	serve(10, 90, "Y")
 }
 
 func TestOnlyClientsWithoutStateAreExpired(t *testing.T) {
