@@ -49,6 +49,7 @@ type Machine struct {
 	// Directors are those of each group, including those that an ldirectord.cf defines.
 	Directors map[string][]config.Director
 
+	timeout      time.Duration     // of one program
 	registry     *agents.Registry  // see LookUpAgents
 	failedChecks []problem.Problem // see TryChecks
 	filters      []filter          // see firewall
@@ -70,7 +71,8 @@ type Interface struct {
 
 // Local returns the local machine. The caller fills in the fields about the cluster.
 func Local(r process.Runner, stateDir string) *Machine {
-	m := &Machine{Run: runner(r), TimeWrites: timeWrites, AskDNS: askDNS, StateDir: stateDir}
+	m := &Machine{TimeWrites: timeWrites, AskDNS: askDNS, StateDir: stateDir, timeout: runTimeout}
+	m.Run = m.runner(r)
 	m.Host, _ = os.Hostname() // on error it stays empty, and its check is skipped
 	v, err := network.Current()
 	if err != nil {
@@ -88,16 +90,16 @@ func Local(r process.Runner, stateDir string) *Machine {
 	return m
 }
 
-// runTimeout is the timeout of one program.
+// runTimeout is the timeout of one program while an operator waits.
 const runTimeout = 3 * time.Second
 
-func runner(r process.Runner) func(context.Context, string, ...string) (string, bool) {
+func (m *Machine) runner(r process.Runner) func(context.Context, string, ...string) (string, bool) {
 	return func(ctx context.Context, program string, args ...string) (string, bool) {
 		path := process.Find(program)
 		if path == "" {
 			return "", false
 		}
-		ctx, cancel := context.WithTimeout(ctx, runTimeout)
+		ctx, cancel := context.WithTimeout(ctx, m.timeout)
 		defer cancel()
 		out, err := r.Run(ctx, process.Command{Path: path, Args: args, Env: []string{"LC_ALL=C"}, SeparateStdout: true})
 		return out.Stdout, err == nil && out.Exit == 0

@@ -22,6 +22,8 @@ const (
 	firstSurveyMaxAge = time.Minute
 	// freshFault is for how long a new fault is likely to be repaired at any moment.
 	freshFault = time.Minute
+	// surveyTimeout is the timeout of one program. Nobody waits for a survey, and a slow machine is not a broken one.
+	surveyTimeout = 20 * time.Second
 	// surveyAttempts is how many surveys in a row may time out before that is reported. One or two do on a busy machine.
 	surveyAttempts = 3
 )
@@ -47,11 +49,15 @@ type Surveyor struct {
 // costly to collect. If a program times out, the previous results are the best there are.
 func (s *Surveyor) Survey(ctx context.Context, m *Machine, recheck bool) {
 	hanging := ""
+	m.timeout = surveyTimeout
 	run := m.Run
 	m.Run = func(ctx context.Context, program string, args ...string) (string, bool) {
+		if hanging != "" {
+			return "", false // the results are discarded
+		}
 		began := time.Now()
 		text, ok := run(ctx, program, args...)
-		if !ok && time.Since(began) >= runTimeout {
+		if !ok && time.Since(began) >= surveyTimeout {
 			hanging = program
 		}
 		return text, ok
@@ -152,7 +158,7 @@ func (s *Surveyor) Problems(node string, ownerOf func(group string) control.Diag
 	}
 	if s.timeouts >= surveyAttempts { // missing evidence must warn
 		found = append(found, timedOut.complete(node, problem.Problem{
-			Headline: fmt.Sprintf("%s cannot be checked: %s did not respond within %s", node, s.hanging, runTimeout),
+			Headline: fmt.Sprintf("%s cannot be checked: %s did not respond within %s", node, s.hanging, surveyTimeout),
 			Fix:      "find out why " + s.hanging + " hangs",
 		}))
 	}

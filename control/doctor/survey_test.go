@@ -14,6 +14,7 @@ import (
 	"haven/agents/drbd"
 	"haven/config"
 	"haven/control"
+	"haven/internal/process"
 	"haven/problem"
 )
 
@@ -80,6 +81,33 @@ func TestPortsAreCompared(t *testing.T) {
 	}
 }
 
+// slowRunner takes that long for each program.
+type slowRunner time.Duration
+
+func (r slowRunner) Run(ctx context.Context, _ process.Command) (process.Output, error) {
+	return process.Output{}, process.Pause(ctx, time.Duration(r))
+}
+
+func TestSlowMachineIsSurveyed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s Surveyor
+		m := (&fixture{}).machine(t)
+		run := m.runner(slowRunner(2 * runTimeout))
+		answered := 0
+		m.Run = func(ctx context.Context, _ string, _ ...string) (string, bool) {
+			text, ok := run(ctx, "sh")
+			if ok {
+				answered++
+			}
+			return text, ok
+		}
+		s.Survey(t.Context(), m, false)
+		if answered == 0 || s.timeouts > 0 {
+			t.Errorf("%d programs have answered, and %d surveys timed out", answered, s.timeouts)
+		}
+	})
+}
+
 // TestSurvey: the firewall is read again only after a change, and a timeout is no evidence
 // until it lasts.
 func TestSurvey(t *testing.T) {
@@ -95,7 +123,7 @@ func TestSurvey(t *testing.T) {
 			m.Run = func(ctx context.Context, program string, args ...string) (string, bool) {
 				programs++
 				if hangs && program == "firewall-cmd" {
-					time.Sleep(runTimeout)
+					time.Sleep(surveyTimeout)
 					return "", false
 				}
 				return run(ctx, program, args...)
