@@ -466,12 +466,6 @@ var movedOptions = map[string]string{
 	"verify-alg":            "net { verify-alg",
 	"cpu-mask":              "options { cpu-mask",
 	"on-no-data-accessible": "options { on-no-data-accessible",
-
-	// These have been removed.
-	"delay-probe-interval": "",
-	"delay-probe-volume":   "",
-	"hold-off-threshold":   "",
-	"throttle-threshold":   "",
 }
 
 // checkObsoleteKeywords warns about obsolete keywords and names their replacements.
@@ -486,28 +480,16 @@ func (v *verifier) checkObsoleteKeywords(r *ConfResource) {
 			case s.word(0) == "syncer" && s.block != nil:
 				var replacements []string
 				for _, o := range s.block {
-					to, known := movedOptions[o.word(0)]
-					switch {
-					case known && to == "":
-						replacements = append(replacements, "remove "+o.word(0))
-					case known:
+					if to, known := movedOptions[o.word(0)]; known {
 						replacements = append(replacements, strings.TrimSpace(to+" "+strings.Join(o.words[1:], " "))+"; }")
 					}
 				}
 				v.warn("syncer "+s.position(),
 					"%s: syncer { } is from DRBD 8.3 and before; %s: write %s", s.position(), verdict, strings.Join(replacements, " "))
-			case s.word(0) == "incon-degr-cmd":
-				v.warn("incon-degr-cmd "+s.position(), `%s: incon-degr-cmd is from DRBD 0.7: write handlers { pri-on-incon-degr "…"; }`, s.position())
 			case s.word(0) == "disk" && s.block != nil:
 				for _, o := range s.block {
 					if rest, ok := strings.CutPrefix(o.word(0), "no-"); ok && (strings.HasPrefix(rest, "disk-") || strings.HasPrefix(rest, "md-")) {
 						v.warn(o.word(0)+" "+o.position(), "%s: %s is from DRBD 8.3 and before: write %s no", o.position(), o.word(0), rest)
-					}
-				}
-			case s.word(0) == "on":
-				for _, o := range s.block {
-					if o.word(0) == "flexible-meta-disk" {
-						v.warn(o.word(0)+" "+o.position(), "%s: flexible-meta-disk is from DRBD 8.3 and before: write meta-disk", o.position())
 					}
 				}
 			}
