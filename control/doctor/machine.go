@@ -72,7 +72,7 @@ type Interface struct {
 // Local returns the local machine. The caller fills in the fields about the cluster.
 func Local(r process.Runner, stateDir string) *Machine {
 	m := &Machine{TimeWrites: timeWrites, AskDNS: askDNS, StateDir: stateDir, timeout: runTimeout}
-	m.Run = m.runner(r)
+	m.Run = runner(r, m)
 	m.Host, _ = os.Hostname() // on error it stays empty, and its check is skipped
 	v, err := network.Current()
 	if err != nil {
@@ -93,7 +93,7 @@ func Local(r process.Runner, stateDir string) *Machine {
 // runTimeout is the timeout of one program while an operator waits.
 const runTimeout = 3 * time.Second
 
-func (m *Machine) runner(r process.Runner) func(context.Context, string, ...string) (string, bool) {
+func runner(r process.Runner, m *Machine) func(context.Context, string, ...string) (string, bool) {
 	return func(ctx context.Context, program string, args ...string) (string, bool) {
 		path := process.Find(program)
 		if path == "" {

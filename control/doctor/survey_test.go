@@ -92,7 +92,7 @@ func TestSlowMachineIsSurveyed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Surveyor
 		m := (&fixture{}).machine(t)
-		run := m.runner(slowRunner(2 * runTimeout))
+		run := runner(slowRunner(2*runTimeout), m)
 		answered := 0
 		m.Run = func(ctx context.Context, _ string, _ ...string) (string, bool) {
 			text, ok := run(ctx, "sh")
