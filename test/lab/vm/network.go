@@ -2,6 +2,7 @@ package vm
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"runtime"
 
@@ -43,6 +44,9 @@ func newNetwork(links int) (_ *network, err error) {
 		snooping := false // there is no querier: let the bridge flood multicast
 		attributes := netlink.NewLinkAttrs()
 		attributes.Name = fmt.Sprintf("link%d", link)
+		// Otherwise a bridge has the lowest MAC address of its ports, and a power cut may change that. The other
+		// machines would then not reach the lab until their ARP entries expire.
+		attributes.HardwareAddr = net.HardwareAddr{0x02, 0x77, 0, 0, byte(link), 1}
 		bridge := &netlink.Bridge{LinkAttrs: attributes, MulticastSnooping: &snooping}
 		if err := n.handle.LinkAdd(bridge); err != nil {
 			return nil, fmt.Errorf("add bridge %s: %w", attributes.Name, err)
