@@ -1,4 +1,5 @@
 # /etc/drbd.d/r0.res, the same on both nodes.
+# For DRBD 9, move the fencing policy to the net section, and add: options { auto-promote no; }
 resource r0 {
 	device    /dev/drbd0;
 	disk      /dev/vg0/r0;
