@@ -31,7 +31,7 @@ const (
 	// minGrace leaves time for the virtual IP to follow the server, and for an NFS 4 client's delay between two
 	// reconnects, which Linux limits by the lease.
 	minGrace = 30 * time.Second
-	// minLockdGrace replaces it while NFS 3 clients may hold locks. They know no lease, and after a long outage Linux
+	// minLockdGrace replaces it while NFS 3 clients may hold locks. NFS 3 has no leases, and after a long outage Linux
 	// waits up to a minute between two attempts to reach lockd.
 	minLockdGrace = 90 * time.Second
 	// expiryBudget limits what the removal of clients may add to a stop. Each takes a synchronous write.
