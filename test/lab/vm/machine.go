@@ -77,6 +77,16 @@ func (m *Machine) Put(ctx context.Context, path string, content []byte, mode fs.
 	return nil
 }
 
+// isEnding reports whether the machine has reset itself. It counts as off a moment before its QEMU has ended.
+func (p *qemuProcess) isEnding() bool {
+	select {
+	case <-p.channel.closed:
+		return true
+	default:
+		return false
+	}
+}
+
 func (m *Machine) currentProcess() (*qemuProcess, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -90,14 +100,9 @@ func (m *Machine) currentProcess() (*qemuProcess, error) {
 func (m *Machine) PowerOn(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, bootTimeout, fmt.Errorf("it has not booted within %v", bootTimeout))
 	defer cancel()
-	// A machine that has reset itself counts as off a moment before its QEMU has ended.
-	if p, err := m.currentProcess(); err == nil {
-		select {
-		case <-p.channel.closed:
-			if err := m.PowerCut(); err != nil {
-				return err
-			}
-		default:
+	if p, err := m.currentProcess(); err == nil && p.isEnding() {
+		if err := m.PowerCut(); err != nil {
+			return err
 		}
 	}
 
@@ -343,7 +348,7 @@ func (m *Machine) setCable(link int, cut bool) error {
 		return fmt.Errorf("there is no link %d", link)
 	}
 	m.cut[link-1] = cut
-	if m.qemu == nil {
+	if m.qemu == nil || m.qemu.isEnding() {
 		return nil
 	}
 	if err := m.lab.network.setTap(m.tap(link), !cut); err != nil {
