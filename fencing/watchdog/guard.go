@@ -21,19 +21,22 @@ type GuardOptions struct {
 	Now      func() clock.Instant
 	Log      *slog.Logger
 	Programs process.Runner // runs udevadm and modprobe
+	Enabled  func() bool    // whether the active configuration has a watchdog; a failed Arm is retried only then
 }
 
 // Guard carries out the core's watchdog effects. Opening and closing a device
 // can be slow, so they run in sequence in a goroutine. The device is fed
 // meanwhile.
 type Guard struct {
-	options GuardOptions
+	options   GuardOptions
+	inherited bool
 
 	work  chan func() // a nil function ends the goroutine
 	ended chan struct{}
 
 	// Used only by the goroutine.
 	armed *Mark // the armed watchdog, possibly inherited from the previous daemon
+	retry retry // zero unless the last Arm has failed
 
 	mu       sync.Mutex
 	until    clock.Instant
@@ -41,14 +44,33 @@ type Guard struct {
 	watchdog *Watchdog
 }
 
+// retry is the next attempt to arm the watchdog. The cause of a failure often passes: at boot, a busy machine is slow to
+// load the driver, or another program still holds the device.
+type retry struct {
+	setting config.Watchdog
+	delay   time.Duration
+	due     <-chan time.Time
+}
+
+// The delay of a retry doubles between these limits.
+const (
+	minRetryDelay = time.Second
+	maxRetryDelay = time.Minute
+)
+
+func newRetry(setting config.Watchdog, delay time.Duration) retry {
+	return retry{setting: setting, delay: delay, due: time.After(delay)}
+}
+
 // NewGuard makes a Guard. It touches no device before Start.
 func NewGuard(o GuardOptions) *Guard {
-	return &Guard{options: o, work: make(chan func(), 64), ended: make(chan struct{}), armed: readMark(o.Mark, o.Boot)}
+	mark := readMark(o.Mark, o.Boot)
+	return &Guard{options: o, inherited: mark != nil, work: make(chan func(), 64), ended: make(chan struct{}), armed: mark}
 }
 
 // Inherited reports whether the previous daemon of this boot has left a
-// watchdog armed. Call it before Start.
-func (g *Guard) Inherited() bool { return g.armed != nil }
+// watchdog armed.
+func (g *Guard) Inherited() bool { return g.inherited }
 
 // Start takes over a watchdog that the previous daemon left armed, then
 // processes Arm and Disarm. It does not block.
@@ -56,11 +78,16 @@ func (g *Guard) Start() {
 	go func() {
 		defer close(g.ended)
 		g.takeOver()
-		for f := range g.work {
-			if f == nil {
-				return
+		for {
+			select {
+			case f := <-g.work:
+				if f == nil {
+					return
+				}
+				f()
+			case <-g.retry.due:
+				g.retryArm()
 			}
-			f()
 		}
 	}()
 }
@@ -83,27 +110,36 @@ func (g *Guard) setCurrent(w *Watchdog) {
 
 // Arm opens the watchdog and delivers WatchdogArmed. An open watchdog is left
 // unchanged: other nodes rely on its timeout.
-// If it fails for lack of system resources it retries every second, and delivers a later success too.
-func (g *Guard) Arm(c config.Watchdog) { g.arm(c, false) }
-
-func (g *Guard) arm(c config.Watchdog, isRetry bool) {
+// After a failure it keeps trying, at least once a minute, and delivers a later success too.
+func (g *Guard) Arm(c config.Watchdog) {
 	g.work <- func() {
-		if w := g.current(); w != nil {
-			g.options.Deliver(protocol.WatchdogArmed{Timeout: w.Timeout(), Softdog: w.isSoftdog()})
-			return
+		if err := g.arm(c); err != nil {
+			g.retry = newRetry(c, minRetryDelay)
+			g.options.Deliver(protocol.WatchdogArmed{Reason: err.Error()})
 		}
-		w, err := g.openConfigured(c)
-		if process.IsShortage(err) {
-			time.AfterFunc(time.Second, func() { g.arm(c, true) })
-		}
-		if err != nil {
-			if !isRetry {
-				g.options.Deliver(protocol.WatchdogArmed{Reason: err.Error()})
-			}
-			return
-		}
-		g.options.Deliver(protocol.WatchdogArmed{Timeout: w.Timeout(), Softdog: w.isSoftdog()})
 	}
+}
+
+func (g *Guard) retryArm() {
+	g.retry = newRetry(g.retry.setting, min(2*g.retry.delay, maxRetryDelay))
+	if g.options.Enabled() {
+		_ = g.arm(g.retry.setting) // Arm has reported the failure
+	}
+}
+
+// arm delivers only a success, which also ends the retries.
+func (g *Guard) arm(c config.Watchdog) error {
+	w := g.current()
+	if w == nil {
+		var err error
+		w, err = g.openConfigured(c)
+		if err != nil {
+			return err
+		}
+	}
+	g.retry = retry{}
+	g.options.Deliver(protocol.WatchdogArmed{Timeout: w.Timeout(), Softdog: w.isSoftdog()})
+	return nil
 }
 
 // takeOver opens the watchdog that the previous daemon left armed, and feeds
@@ -252,6 +288,7 @@ func (g *Guard) setDeadline(until clock.Instant) <-chan struct{} {
 // the next daemon takes it over.
 func (g *Guard) Disarm() {
 	g.work <- func() {
+		g.retry = retry{}
 		w := g.current()
 		if w == nil {
 			return
@@ -266,9 +303,19 @@ func (g *Guard) Disarm() {
 	}
 }
 
+// isUnused reports whether no core of this boot has learned of an armed watchdog, so that no node relies on one.
+func (g *Guard) isUnused() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return !g.inherited && g.until.IsZero()
+}
+
 // Close finishes the queued work, or gives up when the context ends. A
-// watchdog that the core has not disarmed stays armed.
+// watchdog that the core has used and not disarmed stays armed.
 func (g *Guard) Close(ctx context.Context) {
+	if g.isUnused() {
+		g.Disarm() // it may have been armed just as the core ended
+	}
 	select {
 	case g.work <- nil:
 	case <-ctx.Done():

@@ -213,6 +213,46 @@ func TestProgramBehindTheSocketEnds(t *testing.T) {
 	}
 }
 
+// A watchdog that appears after Arm has failed is armed. The core has never fed it, so it must not outlive the daemon.
+func TestGuardRetries(t *testing.T) {
+	n := node(t)
+	armed := make(chan protocol.WatchdogArmed, 1)
+	asked := make(chan chan bool)
+	dir := t.TempDir()
+	g := NewGuard(GuardOptions{
+		Mark: dir + "/mark", Boot: "b1", Now: sysclock.Now, Log: slog.New(slog.DiscardHandler),
+		Deliver: func(e protocol.Event) { armed <- e.(protocol.WatchdogArmed) },
+		Enabled: func() bool {
+			answer := make(chan bool)
+			asked <- answer
+			return <-answer
+		},
+	})
+	g.Start()
+	g.Arm(config.Watchdog{Device: dir + "/late", Timeout: time.Minute})
+	if a := <-armed; a.Reason == "" {
+		t.Fatalf("a missing device was armed: %+v", a)
+	}
+	if err := os.Symlink(n.Watchdog(), dir+"/late"); err != nil {
+		t.Fatal(err)
+	}
+
+	<-asked <- false
+	answer := <-asked
+	if counting, _ := n.WatchdogState(); counting {
+		t.Fatal("a watchdog that is no longer configured was armed")
+	}
+	answer <- true
+	if a := <-armed; a.Timeout != time.Minute {
+		t.Fatalf("%+v", a)
+	}
+
+	g.Close(t.Context())
+	if err := n.AwaitDisarmed(); err != nil {
+		t.Error(err)
+	}
+}
+
 // Closing a Guard without Disarm leaves the watchdog armed. The next Guard takes it over.
 func TestGuardTakesOver(t *testing.T) {
 	n := node(t)

@@ -153,6 +153,10 @@ func newDaemon(s *startup.Settings, log *slog.Logger) (d *daemon, err error) {
 	d.guard = watchdog.NewGuard(watchdog.GuardOptions{
 		Mark: filepath.Join(s.RunDir, "watchdog"), Boot: d.boot, Deliver: d.inbox.put, Now: sysclock.Now, Log: log,
 		Programs: resources.Programs{Purpose: "watchdog"},
+		Enabled: func() bool {
+			c, _ := d.view.Config()
+			return c != nil && c.Watchdog.Enabled()
+		},
 	})
 	lease := store.ReadLease(d.leaseFile(), d.boot)
 	if err := s.Retry(d.log, func() error { return d.initCore(lease) }); err != nil {
