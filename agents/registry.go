@@ -285,32 +285,11 @@ func SimilarNames(name string, names []string) []string {
 	limit := min(2, len(name)/2)
 	var near []string
 	for _, s := range names {
-		if editDistance(strings.ToLower(s), strings.ToLower(name)) <= limit {
+		if config.EditDistance(strings.ToLower(s), strings.ToLower(name)) <= limit {
 			near = append(near, s)
 		}
 	}
 	return near
-}
-
-// editDistance returns the Levenshtein distance.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := 1; i <= len(a); i++ {
-		corner := row[0]
-		row[0] = i
-		for j := 1; j <= len(b); j++ {
-			d := corner
-			if a[i-1] != b[j-1] {
-				d++
-			}
-			corner = row[j]
-			row[j] = min(d, row[j]+1, row[j-1]+1)
-		}
-	}
-	return row[len(b)]
 }
 
 // IsAddress reports whether a word is meant as an IP address, as in haresources. That

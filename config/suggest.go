@@ -41,7 +41,7 @@ func Nearest(word string, candidates []string) string {
 	for _, c := range candidates {
 		d := 0
 		if !strings.EqualFold(c, word) {
-			d = editDistance(strings.ToLower(word), strings.ToLower(c))
+			d = EditDistance(strings.ToLower(word), strings.ToLower(c))
 		}
 		if d < distance && 2*d < len(c) {
 			best = c
@@ -51,8 +51,8 @@ func Nearest(word string, candidates []string) string {
 	return best
 }
 
-// editDistance returns the Levenshtein distance, or 100 for words too long to be names.
-func editDistance(a, b string) int {
+// EditDistance returns the Levenshtein distance, or 100 for words too long to be names.
+func EditDistance(a, b string) int {
 	if len(a) > 100 || len(b) > 100 {
 		return 100
 	}

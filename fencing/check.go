@@ -20,37 +20,25 @@ import (
 // All agents run once, in parallel, for their metadata. Package config checks
 // everything that needs no agent. at locates the devices in the files.
 func (p *Programs) Check(ctx context.Context, c *config.Cluster, at config.Locate) (errs, warnings problem.List) {
-	type answer struct {
-		metadata *agentMetadata
-		err      error
-	}
-	answers := map[string]answer{}
-	requested := map[string]bool{}
-	var mu sync.Mutex
-	var wg sync.WaitGroup
+	answers := map[string]func() (*agentMetadata, error){}
 	for _, d := range c.Fencing {
-		if !hasAgent(d) || requested[d.Agent] {
+		if !hasAgent(d) || answers[d.Agent] != nil {
 			continue
 		}
-		requested[d.Agent] = true
-		wg.Go(func() {
-			m, err := p.metadata(ctx, d.Agent)
-			mu.Lock()
-			defer mu.Unlock()
-			answers[d.Agent] = answer{m, err}
-		})
+		ask := sync.OnceValues(func() (*agentMetadata, error) { return p.metadata(ctx, d.Agent) })
+		answers[d.Agent] = ask
+		go func() { _, _ = ask() }() // the loop below waits for the answer
 	}
-	wg.Wait()
 
 	for _, d := range c.Fencing {
 		if !hasAgent(d) {
 			continue
 		}
 		k := &checker{device: d, at: at}
-		if a := answers[d.Agent]; a.err != nil {
-			k.reportNoMetadata(p, a.err)
+		if metadata, err := answers[d.Agent](); err != nil {
+			k.reportNoMetadata(p, err)
 		} else {
-			k.metadata = a.metadata
+			k.metadata = metadata
 			k.checkDevice()
 		}
 		errs = append(errs, k.errs...)

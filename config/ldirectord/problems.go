@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"haven/config"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -57,11 +58,7 @@ func (r *reader) warn(p problem.Place, what, fix string) {
 // truncate truncates a long message and replaces control characters.
 func truncate(s string) string {
 	const maxLength = 400
-	s = printable(s)
-	if len(s) <= maxLength {
-		return s
-	}
-	return strings.ToValidUTF8(s[:maxLength], "") + "…"
+	return phrase.Truncate(printable(s), maxLength)
 }
 
 // warnOnce warns about the first of many lines and counts the others.
@@ -109,10 +106,7 @@ func (r *reader) finish() {
 
 // linePlace returns the place of a line. It hides passwords and truncates a long line.
 func (r *reader) linePlace(number int, text string) problem.Place {
-	text = redact(text)
-	if len(text) > maxExcerpt {
-		text = strings.ToValidUTF8(text[:maxExcerpt], "") + "…"
-	}
+	text = phrase.Truncate(redact(text), maxExcerpt)
 	trimmed := strings.TrimLeft(text, " \t")
 	return problem.Place{
 		File:    r.file,

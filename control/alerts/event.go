@@ -9,6 +9,7 @@ import (
 
 	"haven/cluster/api"
 	"haven/config"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -52,12 +53,7 @@ type sender struct {
 // maxText is how many bytes of a text are passed on: a program's environment is limited.
 const maxText = 4096
 
-func truncate(text string) string {
-	if len(text) > maxText {
-		return text[:maxText] + "…"
-	}
-	return text
-}
+func truncate(text string) string { return phrase.Truncate(text, maxText) }
 
 // sanitize makes text safe for an environment variable and for one line of a
 // mail.

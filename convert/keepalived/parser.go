@@ -10,6 +10,7 @@ import (
 
 	"haven/config"
 	"haven/convert/changeover"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -325,9 +326,7 @@ func splitWords(text string) []string {
 func linePlace(file string, number int, line string) problem.Place {
 	const maxLength = 200
 	line = password.ReplaceAllString(line, "$1…")
-	if len(line) > maxLength {
-		line = strings.ToValidUTF8(line[:maxLength], "") + "…"
-	}
+	line = phrase.Truncate(line, maxLength)
 	trimmed := strings.TrimLeft(line, " \t")
 	return problem.Place{
 		File:    file,

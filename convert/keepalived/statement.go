@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -158,10 +159,7 @@ func printable(text string) string {
 		}
 		return c
 	}, text)
-	if len(text) > maxLength {
-		text = strings.ToValidUTF8(text[:maxLength], "") + "…"
-	}
-	return text
+	return phrase.Truncate(text, maxLength)
 }
 
 // script returns the value of a keyword that names a program, as written.

@@ -105,6 +105,14 @@ func Size[N int | int64 | uint64](bytes N) string {
 	return fmt.Sprintf("%d GiB", mebibytes>>10)
 }
 
+// Truncate cuts a text after limit bytes, at a character boundary. It adds an ellipsis if the text was cut.
+func Truncate(text string, limit int) string {
+	if len(text) <= limit {
+		return text
+	}
+	return strings.ToValidUTF8(text[:limit], "") + "…"
+}
+
 // Shorten puts a text on one line of at most n characters. It ends with an ellipsis if it was cut.
 func Shorten(text string, n int) string {
 	r := []rune(strings.Join(strings.Fields(text), " "))

@@ -31,3 +31,11 @@ func TestPhrases(t *testing.T) {
 		}
 	}
 }
+
+func TestTruncate(t *testing.T) {
+	for text, want := range map[string]string{"abc": "abc", "abcd": "abc…", "abä": "ab…"} {
+		if got := Truncate(text, 3); got != want {
+			t.Errorf("Truncate(%q, 3) = %q, want %q", text, got, want)
+		}
+	}
+}

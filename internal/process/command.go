@@ -9,6 +9,7 @@ import (
 	"unicode"
 
 	"haven/internal/diag"
+	"haven/internal/phrase"
 )
 
 // Command is a program to run.
@@ -44,10 +45,7 @@ func (o Output) Tail() diag.Output {
 	kept := make([]string, 0, 3)
 	for i := len(lines) - 1; i >= 0 && len(kept) < 3; i-- {
 		if s := strings.TrimSpace(Printable(lines[i])); s != "" {
-			if len(s) > 200 {
-				s = strings.ToValidUTF8(s[:200], "") + "…"
-			}
-			kept = append(kept, s)
+			kept = append(kept, phrase.Truncate(s, 200))
 		}
 	}
 	slices.Reverse(kept)

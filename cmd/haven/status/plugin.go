@@ -12,6 +12,7 @@ import (
 	"haven/cmd/haven/cli"
 	"haven/control"
 	"haven/control/health"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -89,9 +90,7 @@ func printPlugin(env *cli.Env, h health.Verdict, data string) {
 		return
 	}
 	text := strings.Join(strings.Fields(strings.ReplaceAll(h.Summary, "|", "/")), " ") // a bar begins the performance data
-	if len(text) > maxPluginText {
-		text = strings.ToValidUTF8(text[:maxPluginText], "") + "…"
-	}
+	text = phrase.Truncate(text, maxPluginText)
 	env.Printf("CLUSTER %s: %s%s\n", pluginStates[h.Level], text, data)
 }
 

@@ -13,6 +13,7 @@ import (
 	"haven/config"
 	"haven/config/redact"
 	"haven/director/status"
+	"haven/internal/phrase"
 	"haven/internal/process"
 	"haven/problem"
 )
@@ -45,11 +46,7 @@ func (c *Censor) Clean(text string) string {
 	if known := c.hide.Load(); known != nil {
 		hide = *known
 	}
-	text = hide(process.Printable(text))
-	if len(text) > maxReason {
-		text = strings.ToValidUTF8(text[:maxReason], "") + "…"
-	}
-	return text
+	return phrase.Truncate(hide(process.Printable(text)), maxReason)
 }
 
 // CleanOutput is Clean for a program's output.

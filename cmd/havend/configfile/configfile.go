@@ -23,6 +23,7 @@ import (
 	"haven/config/heartbeat"
 	"haven/config/redact"
 	"haven/internal/atomicfile"
+	"haven/internal/phrase"
 	"haven/internal/process"
 	"haven/problem"
 )
@@ -422,8 +423,5 @@ func rootCause(err error) error {
 func shorten(text string) string {
 	const limit = 300
 	text, _, _ = strings.Cut(redact.HidePasswords(text), "\n")
-	if len(text) > limit {
-		return strings.ToValidUTF8(text[:limit], "") + "…"
-	}
-	return text
+	return phrase.Truncate(text, limit)
 }

@@ -237,11 +237,7 @@ func summarize(diff []config.Change) (lines []string) {
 		if i == maxSummaryLines {
 			return append(lines, "and "+phrase.Count(len(diff)-i, "more change"))
 		}
-		line := change.What
-		if len(line) > maxSummaryWidth {
-			line = strings.ToValidUTF8(line[:maxSummaryWidth], "") + "…"
-		}
-		lines = append(lines, line)
+		lines = append(lines, phrase.Truncate(change.What, maxSummaryWidth))
 	}
 	return lines
 }
