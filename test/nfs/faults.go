@@ -61,6 +61,9 @@ func (c *cluster) partitionOwner(ctx context.Context) error {
 
 // pauseOwner stops the owner's watchdog too. So it resumes as a second server, with the clients' old requests queued.
 func (c *cluster) pauseOwner(ctx context.Context) error {
+	if c.storage.shared {
+		return c.pauseOwnerUnplugged(ctx)
+	}
 	owner := c.hosts[c.owner]
 	return c.isolateOwner(ctx, owner.Pause, func() error { return c.resume(ctx, c.owner) })
 }

@@ -42,6 +42,32 @@ run n1:
 	}
 }
 
+// pauseOwnerUnplugged lets the owner resume with its disk, but keeps the clients from it while it has the virtual IP.
+// The disk fails its writes, and no program on it can act before nfsd passes that on: see docs/known-limits.md.
+func (c *cluster) pauseOwnerUnplugged(ctx context.Context) error {
+	owner := c.hosts[c.owner]
+	isolate := func() error {
+		if err := owner.Pause(); err != nil {
+			return err
+		}
+		return owner.Cut(1)
+	}
+	if err := c.isolateOwner(ctx, isolate, func() error { return c.resume(ctx, c.owner) }); err != nil {
+		return err
+	}
+	err := c.await(ctx, func() error {
+		_, err := c.query(ctx, c.owner, "! { "+hasAddress+"; }")
+		if err != nil && !c.isOff(ctx, c.owner) {
+			return err
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return owner.Join(1)
+}
+
 // pauseInStart pauses the standby when a move has just let it take the disk, so that it resumes in the middle of its
 // start after the group has returned.
 func (c *cluster) pauseInStart(ctx context.Context) error {
