@@ -95,10 +95,13 @@ func havenSetUp(s storage, clients, timing, tables string, lease time.Duration) 
 	return fmt.Sprintf(havenTemplate, clients, tables+s.config, topology, s.prepare, s.create, s.resources, lease, timing)
 }
 
-// chaosSetUp returns the set-up of the chaos: a watchdog, no fence device, and the how-to's deadtime for virtual
-// machines.
+// chaosTiming allows for five emulated machines on two processors, which can hold a node up for seven seconds.
+const chaosTiming = `	keepalive = "1s"
+	deadtime = "10s"`
+
+// chaosSetUp returns the set-up of the chaos: a watchdog, and no fence device.
 func chaosSetUp(s storage, lease time.Duration) string {
-	return havenSetUp(s, strings.Join(writers, " "), `	deadtime = "5s"`, "", lease)
+	return havenSetUp(s, strings.Join(writers, " "), chaosTiming, "", lease)
 }
 
 const fenceDevice = `	[fencing.strip]

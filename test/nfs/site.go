@@ -13,8 +13,9 @@ import (
 	"haven/test/scenario"
 )
 
-// waitTimeout is the timeout of every command and wait. It allows for a grace period of 90 s.
-var waitTimeout = 3 * time.Minute
+// waitTimeout is the timeout of every command and wait. It allows for a grace period of 90 s, and for the 150 s that all
+// members need to boot at once and start the group.
+var waitTimeout = 4 * time.Minute
 
 // site is a kernel lab with an NFS server.
 type site struct {
