@@ -162,7 +162,7 @@ func (w *watchdog) handleArmed(ev protocol.WatchdogArmed) {
 		} else if ln.consensus.Config().Watchdog.Enabled() {
 			ln.Note(api.LevelWarn, api.NoticeWatchdog, "", "", "no watchdog is available: %s", ev.Reason)
 		}
-		w.armRequested = true // the driver retries, and a changed [watchdog] requests it again
+		w.armRequested = true // havend retries, and a changed [watchdog] requests it again
 	} else {
 		ln.Note(api.LevelInfo, api.NoticeWatchdog, "", "",
 			"the watchdog is armed: it resets this node %v after havend stops feeding it", ev.Timeout)
