@@ -144,9 +144,13 @@ func removeTree(dir string) error {
 	return nil
 }
 
-// normalize returns the packages sorted, without duplicates.
+// normalize returns the packages sorted, without duplicates. It adds mariadb-backup to mariadb-server, as the how-to
+// does: Debian's package does not depend on it.
 func normalize(packages []string) []string {
 	packages = slices.Clone(packages)
+	if slices.Contains(packages, "mariadb-server") {
+		packages = append(packages, "mariadb-backup")
+	}
 	slices.Sort(packages)
 	return slices.Compact(packages)
 }

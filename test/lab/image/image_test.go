@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -117,5 +118,12 @@ func TestLockIsWaitedFor(t *testing.T) {
 	unlock()
 	if err := <-second; err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestMariaDBComesWithItsBackupProgram(t *testing.T) {
+	got := normalize([]string{"mariadb-server"})
+	if !slices.Equal(got, []string{"mariadb-backup", "mariadb-server"}) {
+		t.Errorf("the packages are %v", got)
 	}
 }
