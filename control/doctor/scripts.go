@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"haven/agents"
@@ -16,12 +15,6 @@ import (
 	"haven/internal/process"
 	"haven/problem"
 )
-
-// Many scripts stop keepalived or Heartbeat to force a failover. Under Haven that does nothing, and the script
-// succeeds. This file finds such lines by their words. It does not parse, so it works for any language, and the
-// operator can overrule it with ignoreMark.
-
-const ignoreMark = "haven: ignore"
 
 // command is a command line that Haven runs on this node.
 type command struct {
@@ -97,7 +90,7 @@ func (m *Machine) commands() []command {
 	return all
 }
 
-// checkScripts finds scripts that cannot run, or that depend on the old cluster manager.
+// checkScripts finds scripts that cannot run and, before a migration, those that may depend on the old cluster manager.
 func checkScripts(_ context.Context, m *Machine) (found []problem.Problem) {
 	for _, c := range m.commands() {
 		for _, f := range slices.Concat(m.unrunnableScripts(c), m.oldManagerLines(c)) {
@@ -106,7 +99,7 @@ func checkScripts(_ context.Context, m *Machine) (found []problem.Problem) {
 			}
 		}
 	}
-	return found
+	return append(found, m.scriptsToReview()...)
 }
 
 var (
@@ -163,56 +156,25 @@ func (m *Machine) unrunnableScripts(c command) (found []problem.Problem) {
 // script is a file that a command runs.
 type script struct{ path, text string }
 
-// maxScripts limits the search through scripts that call each other.
-const maxScripts = 100
-
 var (
-	pathWord   = regexp.MustCompile(`[\w.+-]*(?:/[\w.+-]+)+|[\w.+-]+\.(?:sh|py|pl)\b`)
-	scriptName = regexp.MustCompile(`\.(?:sh|py|pl)$`)
+	absolutePath = regexp.MustCompile(`(?:/[\w.+-]+)+`)
+	scriptName   = regexp.MustCompile(`\.(?:sh|py|pl)$`)
 	// ownScript matches the names of the old managers' own scripts, which do stop them.
 	ownScript = regexp.MustCompile(`^(?:keepalived|heartbeat|pacemaker|hb_\w+|ResourceManager)$`)
 )
 
-// scriptsOf returns the scripts that a command names, and those that they name in turn.
-func (m *Machine) scriptsOf(argv []string) []script {
-	line := script{path: "/", text: m.ownPart(strings.Join(argv, " "))}
+// scriptsOf returns the scripts that a command names. It does not follow what they call in turn.
+func (m *Machine) scriptsOf(argv []string) (all []script) {
+	paths := absolutePath.FindAllString(m.ownPart(strings.Join(argv, " ")), -1)
 	if filepath.Base(argv[0]) == "env" && len(argv) > 1 {
-		line.text += " " + process.Find(argv[1])
+		paths = append(paths, process.Find(argv[1]))
 	}
-	all := []script{line}
-	seen := map[string]bool{}
-	for i := 0; i < len(all) && len(all) <= maxScripts; i++ {
-		for _, path := range m.pathsIn(all[i]) {
-			if seen[path] {
-				continue
-			}
-			seen[path] = true
-			if text, ok := m.readScript(path); ok {
-				all = append(all, script{path, text})
-			}
+	for _, path := range paths {
+		if text, ok := m.readScript(path); ok {
+			all = append(all, script{path, text})
 		}
 	}
-	return all[1:]
-}
-
-// pathsIn returns the files that a script may refer to. A path may continue a variable, as in $DIR/stop.sh,
-// so it is also looked for beside the script, and in each directory that the script names.
-func (m *Machine) pathsIn(s script) (paths []string) {
-	words := pathWord.FindAllString(comment.ReplaceAllString(s.text, ""), -1)
-	dirs := []string{"/", filepath.Dir(s.path)}
-	for _, word := range words {
-		info, err := os.Stat(m.Root + word)
-		if err == nil && info.IsDir() && filepath.IsAbs(word) && !slices.Contains(dirs, word) {
-			dirs = append(dirs, word)
-		}
-	}
-	for _, word := range words {
-		_, afterVariable, _ := strings.Cut(word, "/")
-		for _, dir := range dirs {
-			paths = append(paths, filepath.Join(dir, word), filepath.Join(dir, afterVariable))
-		}
-	}
-	return paths
+	return all
 }
 
 // readScript returns the content of a file, unless it is a compiled program, or data such as a log.
@@ -229,181 +191,90 @@ func (m *Machine) readScript(path string) (text string, ok bool) {
 	return text, info.Mode()&0o111 != 0 || strings.HasPrefix(text, "#!") || scriptName.MatchString(path)
 }
 
-// oldManagers returns the cluster managers whose names are searched for.
-func (m *Machine) oldManagers() []string {
-	if m.Replaces != "" {
-		return []string{m.Replaces}
-	}
-	return slices.DeleteFunc([]string{"keepalived", "heartbeat"}, m.managesUnit)
-}
+// Many scripts stop keepalived or Heartbeat to force a failover. Under Haven that does nothing, and the script
+// succeeds. No search can prove that a script does not, so the operator reviews them. Only the obvious lines are found.
 
-// oldManagerLines returns the lines of a command and of its scripts that stop or query the old cluster manager.
-func (m *Machine) oldManagerLines(c command) (found []problem.Problem) {
-	quoted := make([]string, len(c.argv))
-	for i, word := range c.argv {
-		quoted[i] = strconv.Quote(word)
-	}
-	array := "[" + strings.Join(quoted, ", ") + "]" // as in the file
-	scripts := m.scriptsOf(c.argv)
-
-	for _, manager := range m.oldManagers() {
-		found = append(found, newSearch(manager, array).findings(c.owner+" in haven.toml", array)...)
-		for _, s := range scripts {
-			search := newSearch(manager, s.text)
-			for i, line := range strings.Split(s.text, "\n") {
-				found = append(found, search.findings(fmt.Sprintf("%s:%d", s.path, i+1), line)...)
-			}
-		}
-	}
-	return found
-}
-
-// commandStart is what precedes a command's name, also in the string of another language.
-const commandStart = "(?:^|[\\s;&|({\"'`])"
+const ignoreMark = "haven: ignore"
 
 var (
-	comment = regexp.MustCompile(`(?m)(?:^|\s)#.*$`)
-	// inert matches words that only mention a program: a message, or what grep leaves out.
-	inert = regexp.MustCompile(commandStart + `(?:echo|printf|logger|log\w*|mailx?)\s(?:"[^"]*"|'[^']*'|[^;&|"'])*|^\s*print\b.*|grep +-v\w* +\S+`)
-	// pipedToShell matches a line whose message is a command.
-	pipedToShell = regexp.MustCompile(`\| *(?:at|sh|bash)\b`)
-	separator    = regexp.MustCompile(`;|&&|\|\|`)
-
-	stopCommand = regexp.MustCompile(commandStart + `((?:[\w./${}-]*/)?(?:` + strings.Join([]string{
-		`hb_standby\b`,
-		`(?:kill|killall|pkill|killproc)["'\s]`,
-		`xargs\b.*\bkill\b`,
-		`(?:systemctl|[\w-]*service|invoke-rc\.d|initctl|monit|supervisorctl|docker|podman|snap|sv)["'\s].*\b(?:stop|kill|restart)\b`,
-		`sv +down\b`,
-		`systemctl\b.*(?:(?:disable|mask) +--now|--now +(?:disable|mask))`,
-		`start-stop-daemon\b.* (?:-K|--stop)\b`,
-		`(?:\$\{?\w+\}?|(?:[\w.${}]*/|rc)(?:keepalived|heartbeat))["',]* +["']?(?:stop|restart|-k)\b`,
-	}, "|") + `))`)
-	harmlessSignal = regexp.MustCompile(`["'\s]-(?:s +)?(?:SIG)?(?:0|1|10|12|HUP|USR[12]|CONT)\b`)
-	queryCommand   = regexp.MustCompile(commandStart + `((?:[\w./]*/)?(?:` + strings.Join([]string{
-		`(?:pidof|pgrep|ps|kill|killall|pkill|systemctl|cl_status|hb_takeover)\b`,
-		`(?:service +|init\.d/)\S+ +(?:status|start|reload)\b`,
-	}, "|") + `))|[\w./-]*\.pid\b`)
-
-	assignment     = regexp.MustCompile(`\b(\w+)=(\$\(.*\)|` + "`.*`" + `|"[^"\n]*"|\S*)|\bfor (\w+) in ([^;\n]*)`)
-	alreadyChanged = regexp.MustCompile(`\bstandby\W+--or\b`)
-	listElement    = regexp.MustCompile(`^[^\s"']+(["']),`) // as in ["systemctl", "stop", "keepalived"]
-	restartCommand = regexp.MustCompile(`^[^;&|]*\brestart\b`)
-	severalUnits   = regexp.MustCompile(`\b(?:systemctl .*stop|killall)(?: +-\S+)* +[a-z][\w.@-]* +[a-z]`)
+	// managerUse matches, for each old manager, its name and those of its tools.
+	managerUse = map[string]*regexp.Regexp{
+		"keepalived": anyWord(`keepalived`),
+		"heartbeat":  anyWord(`heartbeat|hb_standby|cl_status`),
+		"pacemaker":  anyWord(`pacemaker`),
+	}
+	processControl = regexp.MustCompile(`\b(?:stop|restart|p?kill\w*|systemctl|pgrep|pidof|hb_standby|cl_status)\b`)
+	// inert matches a comment, or a line that only prints a message.
+	inert = regexp.MustCompile(`(?:^|\s)#.*|^\s*(?:echo|printf|logger)\s[^;&|]*$`)
+	// standbyOr matches a command that has been changed to work under Haven, as a line or as a quoted list.
+	standbyOr = regexp.MustCompile(`\bstandby\W+--or\b`)
 )
 
-// search finds one cluster manager in the lines of one script.
-type search struct {
-	manager string
-	mention *regexp.Regexp // its name, its PID file, its tools, or a variable that holds any of them
+// anyWord matches one of the names, also as a unit or a PID file, but not as part of another name or of a directory.
+func anyWord(names string) *regexp.Regexp {
+	return regexp.MustCompile(`(?:^|[^\w.-])(?:` + names + `)(?:\.service|\.pid)?(?:[^\w./-]|$)`)
 }
 
-func newSearch(manager, text string) search {
-	pattern := fmt.Sprintf(`(?:^|[^\w.-])(?:rc)?\[?%s\]?%s(?:\.service)?(?:[^\w./-]|$)|%s[\w/-]*\.pid\b`, manager[:1], manager[1:], manager)
-	if manager == "heartbeat" {
-		pattern += `|\b(?:hb_standby|hb_takeover|cl_status)\b`
-	}
-	mention := regexp.MustCompile(pattern)
-	for _, match := range assignment.FindAllStringSubmatch(comment.ReplaceAllString(text, ""), -1) {
-		if mention.MatchString(blank(inert, match[2]+match[4])) {
-			pattern += `|\$\{?` + match[1] + match[3] + `\b`
-		}
-	}
-	return search{manager, regexp.MustCompile(pattern)}
-}
+// scriptLine is a line of a script, or a command in haven.toml.
+type scriptLine struct{ place, text string }
 
-// blank replaces each match with spaces, so that the positions in the line stay valid.
-func blank(pattern *regexp.Regexp, line string) string {
-	return pattern.ReplaceAllStringFunc(line, func(match string) string { return strings.Repeat(" ", len(match)) })
-}
-
-// findings returns what must change in a line.
-func (s search) findings(place, line string) (found []problem.Problem) {
-	if !s.mention.MatchString(line) || strings.Contains(line, ignoreMark) {
+// linesOnManager returns the lines of a command and of its scripts that appear to stop or query a cluster manager.
+func (m *Machine) linesOnManager(c command, manager string) []scriptLine {
+	use, known := managerUse[manager]
+	if !known {
 		return nil
 	}
-	line = strings.TrimSpace(line)
-	stops, queries := s.examine(line)
-	if len(stops) > 0 {
-		fix := fmt.Sprintf("replace it with this line, which works under both %s and Haven:\n%s", s.manager, withStandby(line, stops))
-		if severalUnits.MatchString(line) {
-			fix += "\nstop the other services with a separate command: under Haven, the command after --or is not run"
+	lines := []scriptLine{{c.owner + " in haven.toml", strings.Join(c.argv, " ")}}
+	for _, s := range m.scriptsOf(c.argv) {
+		for i, text := range strings.Split(s.text, "\n") {
+			lines = append(lines, scriptLine{fmt.Sprintf("%s:%d", s.path, i+1), strings.TrimSpace(text)})
 		}
-		if restartCommand.MatchString(line[stops[0]:]) {
-			fix += "\nunlike a restart, this keeps the node out until haven node online or a reboot; " +
-				"if it must return by itself, remove the line and let a check fail instead"
-		}
-		if strings.Contains(line, "sudo") {
-			fix += "\nallow the new command in sudoers"
-		}
-		found = append(found, problem.Problem{Subject: problem.Subject{Part: place},
-			Headline: place + " stops " + s.manager, Cause: line, Fix: fix,
-			Impact: "under Haven this line causes no failover, so the service stays down"})
 	}
-	if queries {
-		found = append(found, problem.Problem{Subject: problem.Subject{Part: place},
-			Headline: place + " depends on " + s.manager, Cause: line,
-			Impact: "the script behaves differently once " + s.manager + " no longer runs",
-			Fix:    "remove the use of " + s.manager + " from the line; if it is harmless, append the comment # " + ignoreMark})
+	return slices.DeleteFunc(lines, func(l scriptLine) bool {
+		code := inert.ReplaceAllString(l.text, "")
+		suspect := use.MatchString(code) && processControl.MatchString(code) && !strings.Contains(l.text, ignoreMark)
+		return !suspect && !standbyOr.MatchString(code)
+	})
+}
+
+// oldManagerLines reports the lines that must change before a migration.
+func (m *Machine) oldManagerLines(c command) (found []problem.Problem) {
+	for _, l := range m.linesOnManager(c, m.Replaces) {
+		if standbyOr.MatchString(l.text) {
+			continue
+		}
+		found = append(found, problem.Problem{Subject: problem.Subject{Part: l.place},
+			Headline: l.place + " stops or queries " + m.Replaces, Cause: l.text,
+			Impact: "under Haven this line causes no failover, and does not find " + m.Replaces + " running",
+			Fix:    m.standbyAdvice() + "\nremove a query; if the line is harmless, append the comment # " + ignoreMark})
 	}
 	return found
 }
 
-// examine returns the positions of the commands in a line that stop the manager, and whether any other uses it.
-func (s search) examine(line string) (stops []int, queries bool) {
-	code := line
-	if !pipedToShell.MatchString(line) {
-		code = blank(inert, code)
-	}
-	code = blank(comment, code)
+// standbyAdvice says how to change a command that stops the old manager. It has the absolute path because scripts
+// often set PATH.
+func (m *Machine) standbyAdvice() string {
+	return fmt.Sprintf("put %s node standby --or before a command that stops %s", cmp.Or(process.Find("haven"), "haven"), m.Replaces)
+}
 
-	begin := 0
-	for _, end := range append(separator.FindAllStringIndex(code, -1), []int{len(code), len(code)}) {
-		part := code[begin:end[0]]
-		at := s.stopIn(part)
-		switch {
-		case alreadyChanged.MatchString(part):
-		case at >= 0:
-			stops = append(stops, begin+at)
-		case s.isQuery(part):
-			queries = true
+// scriptsToReview lists the scripts before a migration.
+func (m *Machine) scriptsToReview() []problem.Problem {
+	if m.Replaces == "" {
+		return nil
+	}
+	var paths []string
+	for _, c := range m.commands() {
+		for _, s := range m.scriptsOf(c.argv) {
+			paths = append(paths, s.path)
 		}
-		begin = end[1]
 	}
-	return stops, queries
-}
-
-// stopIn returns the position of the command in a pipeline that stops the manager, or -1.
-func (s search) stopIn(pipeline string) int {
-	match := stopCommand.FindStringSubmatchIndex(pipeline)
-	if match == nil || harmlessSignal.MatchString(pipeline[match[2]:]) {
-		return -1
+	if len(paths) == 0 {
+		return nil
 	}
-	operands := pipeline[match[2]:]
-	if strings.Contains(pipeline[match[2]:match[3]], "xargs") {
-		operands = pipeline
-	}
-	if !s.mention.MatchString(operands) {
-		return -1
-	}
-	return match[2]
-}
-
-func (s search) isQuery(pipeline string) bool {
-	at := queryCommand.FindStringIndex(pipeline)
-	return at != nil && s.mention.MatchString(pipeline[at[0]:])
-}
-
-// withStandby puts haven node standby --or before the commands at these positions. It uses the absolute path
-// because scripts often set PATH.
-func withStandby(line string, positions []int) string {
-	words := []string{cmp.Or(process.Find("haven"), "haven"), "node", "standby", "--or", ""}
-	for _, at := range slices.Backward(positions) {
-		between := " "
-		if match := listElement.FindStringSubmatch(line[at:]); match != nil {
-			between = match[1] + ", " + match[1]
-		}
-		line = line[:at] + strings.Join(words, between) + line[at:]
-	}
-	return line
+	slices.Sort(paths)
+	return []problem.Problem{{Level: problem.Warn,
+		Headline: "review the scripts, and what they call, for uses of " + m.Replaces,
+		Cause:    strings.Join(slices.Compact(paths), "\n"),
+		Impact:   "under Haven, a script that stops " + m.Replaces + " causes no failover",
+		Fix:      m.standbyAdvice()}}
 }

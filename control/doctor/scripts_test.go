@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -31,23 +30,8 @@ func withCheck(argv ...string) func(*Machine) {
 }
 
 var scriptFixtures = []fixture{
-	{name: "a check stops keepalived", check: "scripts", cause: "/opt/check.sh:2 stops keepalived: killall keepalived",
-		fix: "haven node standby --or killall keepalived", change: withCheck("/opt/check.sh"),
+	{name: "after the migration, a script's words do not count", change: withCheck("/opt/check.sh"),
 		files: map[string]string{"/opt/check.sh": "#!/bin/sh\n  killall keepalived\n"}},
-	{name: "a script that it calls does", check: "scripts", cause: "/opt/ha/leave:3 stops keepalived", change: withCheck("/bin/sh", "/etc/check.sh"),
-		files: map[string]string{"/etc/check.sh": "DIR=/opt/ha\n$DIR/next.sh >>/var/log/check", "/opt/ha/next.sh": `. "$(dirname "$0")/leave"`,
-			"/opt/ha/leave": "#!/bin/sh\n/etc/check.sh\npkill keepalived", "/var/log/check": "killall keepalived"}},
-	{name: "a hook's command does", check: "scripts", cause: "hook failed of db in haven.toml stops keepalived",
-		fix:    `haven", "node", "standby", "--or", "/bin/systemctl", "stop", "keepalived"]`,
-		change: func(m *Machine) { m.Cluster.Groups[0].Hooks.Failed = []string{"/bin/systemctl", "stop", "keepalived"} }},
-	{name: "a resource script stops Heartbeat", check: "scripts", cause: "/etc/ha.d/resource.d/app:2 stops heartbeat",
-		files:  map[string]string{"/etc/ha.d/resource.d/app": "#!/bin/sh\n/etc/init.d/heartbeat stop", "/etc/init.d/heartbeat": "#!/bin/sh\nkillall heartbeat"},
-		change: func(m *Machine) { m.Scripts = []string{"/etc/ha.d/resource.d/app"} }},
-	{name: "keepalived is a resource of Heartbeat", files: map[string]string{"/opt/lvs.sh": "systemctl stop keepalived"},
-		change: func(m *Machine) {
-			m.Scripts = []string{"/opt/lvs.sh"}
-			m.Replaces = "heartbeat"
-		}},
 	{name: "an interpreter's script is missing", check: "scripts", cause: "check app cannot run: /opt/check.py was not found",
 		change: withCheck("/usr/bin/python3", "/opt/check.py")},
 	{name: "this node's hook is not executable", check: "scripts", cause: "/opt/one.sh is not executable", files: map[string]string{"/opt/one.sh": "true"},
@@ -61,100 +45,49 @@ var scriptFixtures = []fixture{
 	}},
 }
 
-// Each line is found, and the proposed line, in which ^ marks the inserted command, is not.
-func TestLinesThatStopTheOldManager(t *testing.T) {
-	const variables = "unit=keepalived\nINIT=/etc/init.d/keepalived\npid=$(pidof keepalived)\n"
-	for _, marked := range []string{
-		"^systemctl stop keepalived",
-		"if [ -e /root/broken ]; then ^service keepalived stop; fi",
-		"pgrep nginx >/dev/null 2>&1 || sudo ^/bin/systemctl --no-block stop keepalived.service >/dev/null 2>&1 # give up",
-		"^systemctl disable --now keepalived",
-		"^systemctl restart keepalived",
-		"^/etc/init.d/keepalived stop &",
-		"^/etc/rc.d/init.d/keepalived stop",
-		"^/sbin/service keepalived stop",
-		"^invoke-rc.d keepalived stop",
-		"^systemctl mask --now keepalived",
-		"^start-stop-daemon --stop --pidfile /run/keepalived.pid",
-		"^start-stop-daemon -q -K -x /usr/sbin/keepalived",
-		"^docker stop keepalived",
-		"^podman kill keepalived",
-		"^snap stop keepalived",
-		"^sv down keepalived",
-		"^rckeepalived stop",
-		"^/usr/local/bin/manage-service stop keepalived",
-		"^killall -9 keepalived; ^pkill -f /usr/sbin/keepalived",
-		`^systemctl stop "$unit"`,
-		"^$INIT stop",
-		"^${SYSTEMCTL} stop keepalived",
-		"^kill -9 $pid",
-		"^kill -15 $(cat /var/run/keepalived.pid)",
-		"^kill `pidof keepalived`",
-		"ps -ef | grep [k]eepalived | grep -v grep | awk '{print $2}' | ^xargs kill -9",
-		"(cd / && ^pkill keepalived) | cat",
-		"out=$(^systemctl stop keepalived 2>&1)",
-		"f() { ^killall keepalived; }",
-		"down) ^killall keepalived ;;",
-		`echo "down: # killall keepalived" >>/var/log/x; ^killall keepalived`,
-		"ssh n2 ^systemctl stop keepalived",
-		"os.system('^service keepalived stop')",
-		`echo "^/etc/init.d/heartbeat stop" | at now`,
-		"^/usr/share/heartbeat/hb_standby all",
-		"^systemctl stop heartbeat",
-		"^/usr/lib/heartbeat/heartbeat -k",
-	} {
-		manager := "keepalived"
-		if strings.Contains(marked, "heartbeat") {
-			manager = "heartbeat"
-		}
-		search := newSearch(manager, variables)
-		want := strings.ReplaceAll(marked, "^", withStandby("", []int{0}))
-		found := search.findings("x:1", strings.ReplaceAll(marked, "^", ""))
-		if len(found) != 1 || !slices.Contains(strings.Split(found[0].Fix, "\n"), want) {
-			t.Errorf("%s: found %+v", marked, found)
-		}
-		if found := search.findings("x:1", want); len(found) > 0 {
-			t.Errorf("%s: found %+v", want, found)
-		}
-	}
-}
+// The obvious lines stop a migration, and the script is listed for review in any case.
+func TestLinesOnTheOldManager(t *testing.T) {
+	for line, stops := range map[string]bool{
+		"pgrep nginx || sudo /bin/systemctl stop keepalived.service # give up": true,
+		"if [ -e /root/broken ]; then service keepalived stop; fi":             true,
+		"/etc/init.d/keepalived stop &":                                        true,
+		"killall -9 keepalived":                                                true,
+		"pkill keepalived":                                                     true,
+		"kill -15 $(cat /var/run/keepalived.pid)":                              true,
+		"ps -ef | grep keepalived | awk '{print $2}' | xargs kill -9":          true,
+		"os.system('service keepalived stop')":                                 true,
+		"echo down; killall keepalived":                                        true,
+		"systemctl is-active keepalived || exit 1":                             true,
+		`echo "/etc/init.d/heartbeat stop" | at now`:                           true,
+		"/usr/share/heartbeat/hb_standby all":                                  true,
+		`[ "$(cl_status rscstatus)" = all ] # of heartbeat`:                    true,
 
-func TestOtherLines(t *testing.T) {
-	for line, depends := range map[string]bool{
+		"haven node standby --or systemctl stop keepalived":              false,
+		"killall keepalived # haven: ignore":                             false,
 		"# systemctl stop keepalived":                                    false,
 		"sleep 1 # killall keepalived":                                   false,
-		"logger -t keepalived stop; cd /etc/keepalived":                  false,
 		`echo "$(date) systemctl stop keepalived" >>/var/log/keepalived`: false,
 		`subject="keepalived service on $HOST is stopped"`:               false,
-		"ps -ef | grep nginx | grep -v keepalived | xargs kill":          false,
-		"kill $(cat /etc/keepalived/nginx.lock)":                         false,
-		"mysqladmin -u keepalived ping":                                  false,
 		"/etc/keepalived/redis.sh stop":                                  false,
-		"log_event stop keepalived":                                      false,
-		"docker exec keepalived cat /tmp/state":                          false,
 		"killall pt-heartbeat":                                           false,
 		"/usr/lib/ocf/resource.d/heartbeat/Filesystem stop":              false,
-		"killall keepalived # haven: ignore":                             false,
-		"killall -0 keepalived":                                          true,
-		"kill -HUP $(pidof keepalived)":                                  true,
-		"pid=$(pgrep keepalived)":                                        true,
-		"systemctl is-active keepalived || exit 1":                       true,
-		"/etc/init.d/keepalived start":                                   true,
-		"[ -f /run/keepalived.pid ] || exit 1":                           true,
-		`[ "$(cl_status rscstatus)" = all ]`:                             true,
 	} {
-		found := append(newSearch("keepalived", line).findings("x:1", line), newSearch("heartbeat", line).findings("x:1", line)...)
-		if len(found) > 1 || (len(found) == 1) != depends || depends && !strings.Contains(found[0].Headline, "depends") {
-			t.Errorf("%s: found %+v", line, found)
+		f := fixture{files: map[string]string{"/opt/check.sh": "#!/bin/sh\n" + line}}
+		m := f.machine(t)
+		needCheck(m, config.Need{}, "/bin/sh", "/opt/check.sh")
+		m.Replaces = "keepalived"
+		if strings.Contains(line, "heartbeat") {
+			m.Replaces = "heartbeat"
 		}
-	}
-}
-
-// A restart let the node rejoin, which the replacement does not.
-func TestRestartGetsANote(t *testing.T) {
-	for line, want := range map[string]bool{"systemctl restart keepalived": true, "systemctl restart nginx || killall keepalived": false} {
-		found := newSearch("keepalived", line).findings("x:1", line)
-		if len(found) != 1 || strings.Contains(found[0].Fix, "haven node online") != want {
+		found := checkScripts(t.Context(), m)
+		if len(found) == 0 {
+			t.Fatalf("%s: the script is not listed", line)
+		}
+		review := found[len(found)-1]
+		if review.Level != problem.Warn || review.Cause != "/opt/check.sh" {
+			t.Errorf("%s: the list is %+v", line, review)
+		}
+		if named := found[0].Part == "/opt/check.sh:2"; named != stops {
 			t.Errorf("%s: found %+v", line, found)
 		}
 	}
@@ -191,9 +124,7 @@ func TestTryOwnerChecks(t *testing.T) {
 		if test.serves {
 			m.Interfaces[0].Prefixes = append(m.Interfaces[0].Prefixes, netip.MustParsePrefix("10.0.0.100/24"))
 		}
-		if err := m.TryChecks(t.Context(), asCaller{}, t.TempDir()); err != nil {
-			t.Fatal(err)
-		}
+		m.TryChecks(t.Context(), asCaller{})
 		found := m.failedChecks
 		if len(found) == 0 && test.want == "" {
 			continue
@@ -225,6 +156,7 @@ func TestTryChecks(t *testing.T) {
 		{"strict, on a standby", "exit 1", config.Need{Strict: true}, false, true, problem.Warn},
 		{"with a weight", "exit 1", config.Need{Weight: 20}, true, true, problem.Warn},
 		{"it may stop keepalived", "false && systemctl stop keepalived", config.Need{Weight: 20}, true, false, problem.Crit},
+		{"it has been changed", "false && haven node standby --or kill $pid", config.Need{Weight: 20}, true, false, problem.OK},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -236,9 +168,8 @@ func TestTryChecks(t *testing.T) {
 			if test.serves {
 				m.Interfaces[0].Prefixes = append(m.Interfaces[0].Prefixes, netip.MustParsePrefix("10.0.0.100/24"))
 			}
-			if err := m.TryChecks(t.Context(), asCaller{}, dir); err != nil {
-				t.Fatal(err)
-			}
+			m.Replaces = "keepalived"
+			m.TryChecks(t.Context(), asCaller{})
 			found := runChecks(t.Context(), m)
 			level := problem.OK
 			for _, f := range found {

@@ -4,12 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
-	"net"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -24,10 +20,6 @@ import (
 	"haven/resources"
 )
 
-// TrialSocket is the name of a socket in the run directory that exists while TryChecks runs. haven node standby --or
-// connects to it instead of acting, so that trying a check causes no failover.
-const TrialSocket = "trial.sock"
-
 // trial is a health check, and what its failure would mean.
 type trial struct {
 	name    string                // for messages: "check web"
@@ -37,19 +29,9 @@ type trial struct {
 }
 
 // TryChecks runs each health check of this node once, as the daemon would, and keeps the failures for Diagnose.
-// It runs no hook, and no script that may stop the old cluster manager. It returns an error if it cannot
-// create TrialSocket in runDir.
-func (m *Machine) TryChecks(ctx context.Context, programs process.Runner, runDir string) error {
+// It runs no hook, and no script that appears to stop the old cluster manager.
+func (m *Machine) TryChecks(ctx context.Context, programs process.Runner) {
 	trials := slices.DeleteFunc(m.trials(), m.mayStopOldManager)
-	if len(trials) == 0 {
-		return nil
-	}
-	listener, err := listenForStandby(runDir)
-	if err != nil {
-		return fmt.Errorf("prepare to run the health checks: %w", err)
-	}
-	defer listener.Close()
-
 	options := healthchecks.Options{Programs: programs, Types: needs.NodeTypes(new(systemd.Units).Active), Eager: true}
 	failures := make([]string, len(trials))
 	var running sync.WaitGroup
@@ -64,10 +46,6 @@ func (m *Machine) TryChecks(ctx context.Context, programs process.Runner, runDir
 				Fix: "fix the service or the script; if the check is not needed, remove it from haven.toml on all nodes"})
 		}
 	}
-	if command := standbyRequest(listener); command != "" {
-		m.failedChecks = append(m.failedChecks, m.standbyFinding(command))
-	}
-	return nil
 }
 
 // checkTrials reports the results of TryChecks, and checks that cannot pass after the migration.
@@ -155,12 +133,17 @@ func (m *Machine) ownerTrials(g *config.Group) (all []trial) {
 	return all
 }
 
-// mayStopOldManager reports whether a trial runs a line that checkScripts objects to.
+// mayStopOldManager reports whether a trial may stop a cluster manager. Without a daemon, standby --or does too.
 func (m *Machine) mayStopOldManager(t trial) bool {
-	return slices.ContainsFunc(t.targets, func(target healthchecks.Target) bool {
-		argv := target.Check.Command
-		return len(argv) > 0 && len(m.oldManagerLines(command{argv: argv})) > 0
-	})
+	for _, target := range t.targets {
+		c := command{argv: target.Check.Command}
+		for manager := range managerUse {
+			if len(c.argv) > 0 && len(m.linesOnManager(c, manager)) > 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // probeOnce probes the targets. It returns "" if there is none or one passes, and otherwise the reason of a failure.
@@ -203,46 +186,4 @@ func probeOnce(ctx context.Context, options healthchecks.Options, targets []heal
 		return ""
 	}
 	return failure
-}
-
-// listenForStandby creates TrialSocket. Checks run as any user, so all may connect.
-func listenForStandby(runDir string) (*net.UnixListener, error) {
-	if err := os.MkdirAll(runDir, 0o755); err != nil {
-		return nil, err
-	}
-	path := filepath.Join(runDir, TrialSocket)
-	_ = os.Remove(path) // an interrupted run leaves it behind
-	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
-	if err != nil {
-		return nil, err
-	}
-	if err := os.Chmod(path, 0o666); err != nil {
-		listener.Close()
-		return nil, err
-	}
-	return listener, nil
-}
-
-// standbyRequest returns the command that a script has sent to TrialSocket, or "".
-func standbyRequest(listener *net.UnixListener) string {
-	deadline := time.Now().Add(100 * time.Millisecond) // the checks have ended, so a request is queued already
-	_ = listener.SetDeadline(deadline)
-	conn, err := listener.Accept()
-	if err != nil {
-		return ""
-	}
-	defer conn.Close()
-	_ = conn.SetDeadline(deadline)
-	text, _ := io.ReadAll(io.LimitReader(conn, 200))
-	return "haven node standby --or " + process.Printable(strings.TrimSpace(string(text)))
-}
-
-func (m *Machine) standbyFinding(command string) problem.Problem {
-	f := problem.Problem{Headline: "a check would put this node in standby", Cause: "it has reached " + command + "; nothing was stopped",
-		Impact: "no group can fail over to this node", Fix: "fix the service or the script"}
-	if slices.ContainsFunc(m.groups(), m.serves) {
-		f.Level = problem.Crit
-		f.Impact = "Haven would stop the groups that this node is serving"
-	}
-	return f
 }

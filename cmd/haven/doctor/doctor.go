@@ -136,9 +136,7 @@ func diagnoseMachine(ctx context.Context, env *cli.Env, m *doctor.Machine, files
 			return control.Diagnosis{}, err
 		}
 		programs := resources.Programs{Dir: env.Instance.RunDir(), Boot: boot, Purpose: "check"}
-		if err := m.TryChecks(ctx, programs, programs.Dir); err != nil {
-			return control.Diagnosis{}, err
-		}
+		m.TryChecks(ctx, programs)
 	}
 	ctx, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()

@@ -3,18 +3,13 @@ package node
 import (
 	"context"
 	"errors"
-	"io"
-	"net"
 	"os/exec"
-	"path/filepath"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
-	"haven/control/doctor"
-	"haven/internal/process"
 )
 
 // addOrFlag adds --or to haven node standby, and returns cmd.
@@ -42,13 +37,6 @@ func addOrFlag(env *cli.Env, cmd *cobra.Command) *cobra.Command {
 // node can take them, until an operator or a reboot returns it. Before the migration and after a rollback there is no
 // daemon, and it runs the command that does stop the old manager.
 func standbyOr(ctx context.Context, env *cli.Env, command []string) error {
-	trial, err := new(net.Dialer).DialContext(ctx, "unix", filepath.Join(env.Instance.RunDir(), doctor.TrialSocket))
-	if err == nil {
-		defer trial.Close()
-		_, err = io.WriteString(trial, process.Quote(command...))
-		return err
-	}
-
 	client := env.Dial()
 	report, err := client.Status(ctx)
 	if err != nil && cli.AsError(err).Code == api.CodeDisconnected {
