@@ -46,15 +46,14 @@ func (d *dialogue) readLine(what string) (string, error) {
 	return line, nil
 }
 
-// reply is an SMTP, FTP or NNTP reply, with its three-digit code.
+// reply is an SMTP reply, with its three-digit code.
 type reply struct {
 	code int
 	text string // the first line, whole
 }
 
-// readReply reads a reply, which may have several lines (RFC 5321, 4.2.1; RFC
-// 959, 4.2): "220-…" begins one that "220 …" ends. The lines between are
-// skipped.
+// readReply reads a reply, which may have several lines (RFC 5321, 4.2.1):
+// "220-…" begins one that "220 …" ends. The lines between are skipped.
 func (d *dialogue) readReply(what string) (reply, error) {
 	line, err := d.readLine(what)
 	if err != nil {
@@ -130,23 +129,6 @@ func dialogueProbe(dial dialFunc, talk func(*dialogue, net.Conn) error) Probe {
 	})
 }
 
-// withLogin returns the Constructor for a line-based protocol whose check has nothing but a login and a password.
-func withLogin(talk func(d *dialogue, login, pass string) error) Constructor {
-	return func(t Target, _ Options) (Probe, error) {
-		dial, err := dialerFor(t)
-		if err != nil {
-			return nil, err
-		}
-		return dialogueProbe(dial, func(d *dialogue, _ net.Conn) error {
-			pass, err := password(t.Check)
-			if err != nil {
-				return err
-			}
-			return talk(d, t.Check.Login, pass)
-		}), nil
-	}
-}
-
 // dialerFor returns the dialer for a check, with implicit TLS if its type has that.
 func dialerFor(t Target) (dialFunc, error) {
 	to, err := endpoint(t)
@@ -154,7 +136,7 @@ func dialerFor(t Target) (dialFunc, error) {
 		return nil, err
 	}
 	switch t.Check.Type {
-	case config.CheckIMAPS, config.CheckPOPS, config.CheckLDAPS:
+	case config.CheckIMAPS, config.CheckLDAPS:
 		c, err := tlsConfig(t, "")
 		if err != nil {
 			return nil, err

@@ -11,7 +11,6 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
-	"fmt"
 	"io"
 	"math/big"
 	"net"
@@ -150,13 +149,6 @@ func TestDialogues(t *testing.T) {
 		{"smtp resets", config.HealthCheck{Type: "smtp"}, "S: 220 mail\nC: HELO [127.0.0.1]\nreset",
 			"waiting for the answer to HELO [127.0.0.1]: connection reset by the server"},
 
-		{"pop", config.HealthCheck{Type: "pop"}, "S: +OK ready\nC: QUIT", ""},
-		{"pop bare", config.HealthCheck{Type: "pop"}, "S: +OK\nC: QUIT", ""},
-		{"pop login", login("pop"), "S: +OK\nC: USER joe\nS: +OK\nC: PASS s\"e\\c ret\nS: +OK 3 messages\nC: QUIT", ""},
-		{"pop refuses", login("pop"), "S: +OK\nC: USER joe\nS: +OK\nC: PASS s\"e\\c ret\nS: -ERR [AUTH] no", `the answer to PASS is "-ERR [AUTH] no", not +OK`},
-		{"pop is down", config.HealthCheck{Type: "pop"}, "S: -ERR no disk", `the greeting is "-ERR no disk", not +OK`},
-		{"pop is something else", config.HealthCheck{Type: "pop"}, "S: +OKAY", `the greeting is "+OKAY", not +OK`},
-
 		{"imap", config.HealthCheck{Type: "imap"}, "S: * OK [CAPABILITY IMAP4rev1] ready\nC: h2 LOGOUT", ""},
 		{"imap lower case", config.HealthCheck{Type: "imap"}, "S: * ok ready\nC: h2 LOGOUT", ""},
 		{"imap login", login("imap"), "S: * OK\nC: h1 LOGIN \"joe\" \"s\\\"e\\\\c ret\"\nS: * CAPABILITY X\nS: h1 OK in\nC: h2 LOGOUT", ""},
@@ -166,49 +158,6 @@ func TestDialogues(t *testing.T) {
 		{"imap ends", login("imap"), "S: * OK\nC: h1 LOGIN \"joe\" \"s\\\"e\\\\c ret\"\nS: * BYE shutting down",
 			`the answer to LOGIN is "* BYE shutting down"`},
 		{"imap is full", config.HealthCheck{Type: "imap"}, "S: * BYE too many", `the greeting is "* BYE too many", not * OK`},
-
-		{"nntp", config.HealthCheck{Type: "nntp"}, "S: 201 news, no posting\nC: QUIT", ""},
-		{"nntp login", login("nntp"), "S: 200 news\nC: AUTHINFO USER joe\nS: 381 more\nC: AUTHINFO PASS s\"e\\c ret\nS: 281 in\nC: QUIT", ""},
-		{"nntp needs no password", login("nntp"), "S: 200 news\nC: AUTHINFO USER joe\nS: 281 in\nC: QUIT", ""},
-		{"nntp refuses", login("nntp"), "S: 200 news\nC: AUTHINFO USER joe\nS: 481 no", `the answer to AUTHINFO USER is "481 no", not 381`},
-		{"nntp is down", config.HealthCheck{Type: "nntp"}, "S: 400 for a while", `the greeting is "400 for a while", not 200 or 201`},
-
-		{"ftp", config.HealthCheck{Type: "ftp"}, "S: 220 ftp\nC: USER anonymous\nS: 331 mail?\nC: PASS haven@\nS: 230-hello\nS:  you\nS: 230 in\nC: QUIT", ""},
-		{"ftp in a while", config.HealthCheck{Type: "ftp"}, "S: 120 wait\nS: 220 ftp\nC: USER anonymous\nS: 230 in\nC: QUIT", ""},
-		{"ftp refuses", login("ftp"), "S: 220 ftp\nC: USER joe\nS: 331 ?\nC: PASS s\"e\\c ret\nS: 530 no", `the answer to PASS is "530 no", not 230`},
-		{"ftp refuses anonymous", config.HealthCheck{Type: "ftp"},
-			"S: 220 ftp\nC: USER anonymous\nS: 530 no", `the answer to USER anonymous is "530 no", not 331`},
-		{"ftp no such file", config.HealthCheck{Type: "ftp", Send: "x"},
-			"S: 220 ftp\nC: USER anonymous\nS: 230 in\nC: TYPE I\nS: 500 no", `the answer to TYPE I is "500 no", not 200`},
-		{"ftp no passive mode", config.HealthCheck{Type: "ftp", Send: "x"},
-			"S: 220 ftp\nC: USER anonymous\nS: 230 in\nC: TYPE I\nS: 200 ok\nC: EPSV\nS: 500 no\nC: PASV\nS: 425 no",
-			`the answer to PASV is "425 no": it contains no port`},
-		{"ftp invalid port", config.HealthCheck{Type: "ftp", Send: "x"},
-			"S: 220 ftp\nC: USER anonymous\nS: 230 in\nC: TYPE I\nS: 200 ok\nC: EPSV\nS: 229 (|||70000|)",
-			`the answer to EPSV is "229 (|||70000|)": it contains no port`},
-
-		{"redis", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: +PONG", ""},
-		{"redis login", config.HealthCheck{Type: "redis", Password: "x"}, "C: *2\nC: $4\nC: AUTH\nC: $1\nC: x\nS: +OK\nC: *1\nC: $4\nC: PING\nS: +PONG", ""},
-		{"redis user", config.HealthCheck{Type: "redis", Login: "u", Password: "x"},
-			"C: *3\nC: $4\nC: AUTH\nC: $1\nC: u\nC: $1\nC: x\nS: -WRONGPASS no", `the answer to AUTH is "WRONGPASS no"`},
-		{"redis wants a password", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: -NOAUTH no", `the answer to PING is "NOAUTH no"`},
-		{"redis loads", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: -LOADING data", `the answer to PING is "LOADING data"`},
-		{"redis role", config.HealthCheck{Type: "redis", Send: "ROLE", Expect: "master"},
-			"C: *1\nC: $4\nC: ROLE\nS: *3\nS: $6\nS: master\nS: :12\nS: *1\nS: *2\nS: $1\nS: a\nS: $-1", ""},
-		{"redis other role", config.HealthCheck{Type: "redis", Send: "ROLE", Match: "^master"},
-			"C: *1\nC: $4\nC: ROLE\nS: *2\nS: $5\nS: slave\nS: :12", `the answer to ROLE: "slave\n12" does not match "^master"`},
-		{"redis is something else", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: HTTP/1.1 400",
-			`the answer to PING: "HTTP/1.1 400" is not a Redis reply`},
-		{"redis announces too much", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: $999999999999",
-			`the answer to PING: a string has more than 1 MiB`},
-		{"redis says something else", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: +PANG", `the answer to PING is "PANG", not PONG`},
-
-		{"simpletcp", config.HealthCheck{Type: "simpletcp", Send: "hello\r\n", Expect: "b"}, "C: hello\nS: abc", ""},
-		{"simpletcp greeting", config.HealthCheck{Type: "simpletcp"}, "S: hi", ""},
-		{"simpletcp goes on", config.HealthCheck{Type: "simpletcp", Match: "(?m)^two$"},
-			"S: one\nS: two\nS: three", `"one\r\ntwo\r\nthree" does not match "(?m)^two$"`},
-		{"simpletcp other", config.HealthCheck{Type: "simpletcp", Expect: "x"}, "S: abc", `"abc" does not contain "x"`},
-		{"simpletcp nothing", config.HealthCheck{Type: "simpletcp"}, "close", "waiting for an answer: connection closed by the server"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -240,7 +189,7 @@ func mailCertificate(t testing.TB, name string) (tls.Certificate, string) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, file
 }
 
-// imaps and pops use TLS. The certificate is verified only if Verify is set.
+// imaps uses TLS. The certificate is verified only if Verify is set.
 func TestDialogueTLS(t *testing.T) {
 	t.Parallel()
 	pair, authority := mailCertificate(t, "mail.example")
@@ -259,49 +208,10 @@ func TestDialogueTLS(t *testing.T) {
 	if v := once(t, to, check); v.OK || !strings.Contains(v.Reason, "other.example") {
 		t.Errorf("another name: %+v", v)
 	}
-	check = config.HealthCheck{Type: config.CheckPOPS}
-	wantResult(t, once(t, to, check), `the greeting is "* OK +OK", not +OK`)
 	clear := listen(t, func(conn net.Conn) { act(t, conn, "S: +OK\nclose") })
 	if v := once(t, clear, check); v.OK || !strings.HasPrefix(v.Reason, "TLS: ") {
 		t.Errorf("without TLS: %+v", v)
 	}
-}
-
-// TestFTPFetches fetches a file in passive mode, with EPSV and with PASV.
-func TestFTPFetches(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct{ name, passive, content, reason string }{
-		{"EPSV", "epsv", "all is well\n", ""},
-		{"PASV", "pasv", "all is well\n", ""},
-		{"other content", "epsv", "nothing is well\n", `the file status: "nothing is well" does not contain "all is"`},
-		{"too long", "epsv", strings.Repeat("all is well\n", 100000), "the file status exceeds 1 MiB: use a small file for the check"},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
-			data := listen(t, func(conn net.Conn) { io.WriteString(conn, c.content) })
-			passive := "C: EPSV\nS: 229 here (|||" + fmt.Sprint(data.Port()) + "|)"
-			if c.passive == "pasv" {
-				// The reply names another host. The probe must ignore that address.
-				passive = "C: EPSV\nS: 500 what\nC: PASV\nS: 227 here (192,0,2,1," + fmt.Sprint(data.Port()>>8) + "," + fmt.Sprint(data.Port()&255) + ")."
-			}
-			end := "\nS: 226 done\nC: QUIT"
-			if c.reason != "" {
-				end = "\nS: 226 done"
-			}
-			to := listen(t, func(conn net.Conn) {
-				act(t, conn, "S: 220 ftp\nC: USER joe\nS: 331 ?\nC: PASS x\nS: 230 in\nC: TYPE I\nS: 200 ok\n"+passive+"\nC: RETR status\nS: 150 comes"+end)
-			})
-			check := config.HealthCheck{Type: config.CheckFTP, Login: "joe", Password: "x", Send: "status", Expect: "all is"}
-			wantResult(t, once(t, to, check), c.reason)
-		})
-	}
-	// An aborted transfer fails the check, even if data arrived.
-	data := listen(t, func(conn net.Conn) { io.WriteString(conn, "all is") })
-	to := listen(t, func(conn net.Conn) {
-		act(t, conn, "S: 220 ftp\nC: USER anonymous\nS: 230 in\nC: TYPE I\nS: 200 ok\nC: EPSV\nS: 229 (|||"+
-			fmt.Sprint(data.Port())+"|)\nC: RETR status\nS: 150 comes\nS: 426 broken")
-	})
-	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckFTP, Send: "status"}), `the end of RETR status is "426 broken", not 226`)
 }
 
 // A probe reads its password from the file each time. A line break could inject a command, so
@@ -316,19 +226,19 @@ func TestSecretFiles(t *testing.T) {
 		}
 	}
 	want := make(chan string, 1)
-	to := listen(t, func(conn net.Conn) { act(t, conn, "S: +OK\nC: USER joe\nS: +OK\n"+<-want) })
-	check := config.HealthCheck{Type: config.CheckPOP, Login: "joe", PasswordFile: file}
+	to := listen(t, func(conn net.Conn) { act(t, conn, "S: * OK\n"+<-want) })
+	check := config.HealthCheck{Type: config.CheckIMAP, Login: "joe", PasswordFile: file}
 	probe, err := Prepare(Target{Server: to, Check: check}, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, p := range []string{"one", "two"} {
 		write(p+"\n", 0o600)
-		want <- "C: PASS " + p + "\nS: +OK\nC: QUIT"
+		want <- `C: h1 LOGIN "joe" "` + p + "\"\nS: h1 OK\nC: h2 LOGOUT"
 		wantResult(t, probe.Probe(t.Context()), "")
 	}
 	want <- ""
-	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckPOP, Login: "joe", Password: "x\r\nDELE 1"}),
+	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckIMAP, Login: "joe", Password: "x\r\nDELE 1"}),
 		"nothing was sent: the login, password or send value contains a line break")
 	to = listen(t, func(net.Conn) {})
 	for _, c := range []struct {
@@ -362,7 +272,6 @@ func TestInvalidChecks(t *testing.T) {
 		{config.HealthCheck{Type: "pgsql", Login: "x", Expect: "1"}, "expect and match of a pgsql check apply to the rows of a query: name it in send"},
 		{config.HealthCheck{Type: "ldap", Login: "cn=x"}, "the ldap check has a login but no password: set password or password_file"},
 		{config.HealthCheck{Type: "ldap", Expect: "x"}, "expect and match of an ldap check apply to the DN of an entry: name it in send"},
-		{config.HealthCheck{Type: "ftp", Expect: "x"}, "expect and match of an ftp check apply to a file: name it in send"},
 		{config.HealthCheck{Type: "redis", Expect: "x"}, "expect and match of a redis check apply to the answer to a command: name it in send"},
 	} {
 		_, err := Prepare(Target{Server: netip.MustParseAddrPort("127.0.0.1:9"), Check: c.check}, Options{})
@@ -375,7 +284,7 @@ func TestInvalidChecks(t *testing.T) {
 // A hostile server costs a probe no more than its timeout, and little memory.
 func TestHostileServers(t *testing.T) {
 	checks := []config.HealthCheck{
-		{Type: "smtp"}, {Type: "ftp"}, {Type: "imap"}, {Type: "imaps"}, {Type: "pop"}, {Type: "pops"}, {Type: "nntp"}, {Type: "ldap"}, {Type: "ldaps"},
+		{Type: "smtp"}, {Type: "imap"}, {Type: "imaps"}, {Type: "ldap"}, {Type: "ldaps"},
 		{Type: "mysql"}, {Type: "mysql", Login: "x", Send: "select 1"}, {Type: "pgsql"}, {Type: "pgsql", Login: "x", Send: "select 1"}, {Type: "redis"},
 		{Type: "simpletcp", Send: "x", Expect: "yyyy"}, {Type: "sip", Send: "tcp"},
 	}
@@ -472,21 +381,7 @@ func FuzzDialogues(f *testing.F) {
 			}
 		}
 		talk("smtp", "250", func(d *dialogue) error { return checkSMTP(d, "x") })
-		talk("pop", "+OK", func(d *dialogue) error { return checkPOP(d, "a", "b") })
 		talk("imap", "* ", func(d *dialogue) error { return checkIMAP(d, "a", "b") })
-		talk("nntp", "2", func(d *dialogue) error { return checkNNTP(d, "a", "b") })
-		talk("ftp", "230", func(d *dialogue) error { return ftpLogin(d, "a", "b") })
-		talk("ftp", "226", func(d *dialogue) error {
-			_, err := ftpFetch(d, "x", func(p uint16) (net.Conn, error) {
-				if p == 0 {
-					t.Error("a connection to port 0")
-				}
-				here, there := net.Pipe()
-				there.Close()
-				return here, nil
-			})
-			return err
-		})
 		talk("redis", "PONG", func(d *dialogue) error {
 			return checkRedis(d, "", "", []string{"PING"}, none)
 		})
@@ -494,4 +389,23 @@ func FuzzDialogues(f *testing.F) {
 			t.Errorf("sip: the code %d", a.code)
 		}
 	})
+}
+
+// What replaces a removed type accepts that protocol's greeting, and no refusal.
+func TestReplacementsOfRemovedTypes(t *testing.T) {
+	t.Parallel()
+	for kind, greetings := range map[config.CheckType][2]string{
+		config.CheckFTP:  {"220-welcome", "421 too many users"},
+		config.CheckPOP:  {"+OK ready", "-ERR no disk"},
+		config.CheckNNTP: {"201 no posting", "400 for a while"},
+	} {
+		check := config.RemovedChecks[kind]
+		check.Port = 0
+		for i, greeting := range greetings {
+			to := listen(t, func(conn net.Conn) { act(t, conn, "S: "+greeting+"\nC: QUIT\nclose") })
+			if v := once(t, to, check); v.OK != (i == 0) {
+				t.Errorf("%s, %s: %+v", kind, greeting, v)
+			}
+		}
+	}
 }

@@ -439,3 +439,8 @@ func resolve(ctx context.Context, host, port string) (netip.AddrPort, error) {
 	}
 	return netip.AddrPortFrom(found[0].Unmap(), uint16(n)), nil
 }
+
+func parsePort(s string) (uint16, bool) {
+	n, err := strconv.ParseUint(s, 10, 16)
+	return uint16(n), err == nil && n != 0
+}

@@ -1,6 +1,7 @@
 package checks
 
 import (
+	"net"
 	"strings"
 
 	"haven/config"
@@ -8,8 +9,22 @@ import (
 )
 
 func init() {
-	register(config.CheckIMAP, withLogin(checkIMAP))
-	register(config.CheckIMAPS, withLogin(checkIMAP))
+	register(config.CheckIMAP, prepareIMAP)
+	register(config.CheckIMAPS, prepareIMAP)
+}
+
+func prepareIMAP(t Target, _ Options) (Probe, error) {
+	dial, err := dialerFor(t)
+	if err != nil {
+		return nil, err
+	}
+	return dialogueProbe(dial, func(d *dialogue, _ net.Conn) error {
+		pass, err := password(t.Check)
+		if err != nil {
+			return err
+		}
+		return checkIMAP(d, t.Check.Login, pass)
+	}), nil
 }
 
 // checkIMAP expects an OK or PREAUTH greeting and, with a login, a successful

@@ -44,7 +44,7 @@ type HealthCheck struct {
 
 	// Expect and Match apply to the body of http and https, the reply of simpletcp and udp, the rows
 	// of mysql and pgsql, the addresses of dns, and the DN of ldap.
-	Send   string `json:"send,omitempty"`   // also the query, the name to look up, the file to fetch
+	Send   string `json:"send,omitempty"`   // also the query, or the name to look up
 	Expect string `json:"expect,omitempty"` // must occur literally
 	Match  string `json:"match,omitempty"`  // a regular expression (RE2) that has to match
 
@@ -81,12 +81,8 @@ const (
 	CheckHTTPS     CheckType = "https"
 	CheckDNS       CheckType = "dns"
 	CheckSMTP      CheckType = "smtp"
-	CheckFTP       CheckType = "ftp"
 	CheckIMAP      CheckType = "imap"
 	CheckIMAPS     CheckType = "imaps"
-	CheckPOP       CheckType = "pop"
-	CheckPOPS      CheckType = "pops"
-	CheckNNTP      CheckType = "nntp"
 	CheckLDAP      CheckType = "ldap"
 	CheckLDAPS     CheckType = "ldaps"
 	CheckMySQL     CheckType = "mysql"
@@ -99,6 +95,22 @@ const (
 	CheckOn        CheckType = "on"  // always up
 	CheckOff       CheckType = "off" // always down
 )
+
+// The types that version 0.2.0 also had. Their names stay reserved, because its files may hold them.
+const (
+	CheckFTP  CheckType = "ftp"
+	CheckPOP  CheckType = "pop"
+	CheckPOPS CheckType = "pops"
+	CheckNNTP CheckType = "nntp"
+)
+
+// RemovedChecks has the replacement of each type that no longer exists. It waits for the greeting, where there is no TLS.
+var RemovedChecks = map[CheckType]HealthCheck{
+	CheckFTP:  {Type: CheckSimpleTCP, Port: 21, Send: "QUIT\r\n", Match: "^220"},
+	CheckPOP:  {Type: CheckSimpleTCP, Port: 110, Send: "QUIT\r\n", Match: "^[+]OK"},
+	CheckPOPS: {Type: CheckTCP, Port: 995},
+	CheckNNTP: {Type: CheckSimpleTCP, Port: 119, Send: "QUIT\r\n", Match: "^20[01]"},
+}
 
 // Calling conventions of an exec check. In each, exit codes 126 and 127 mean that the program
 // could not run.
@@ -113,17 +125,15 @@ var Conventions = []string{ConventionPlain, ConventionLdirectord, ConventionKeep
 
 // CheckTypes lists the types that a director's check may have.
 var CheckTypes = []CheckType{
-	CheckTCP, CheckUDP, CheckPing, CheckHTTP, CheckHTTPS, CheckDNS, CheckSMTP, CheckFTP, CheckIMAP, CheckIMAPS,
-	CheckPOP, CheckPOPS, CheckNNTP,
+	CheckTCP, CheckUDP, CheckPing, CheckHTTP, CheckHTTPS, CheckDNS, CheckSMTP, CheckIMAP, CheckIMAPS,
 	CheckLDAP, CheckLDAPS, CheckMySQL, CheckPgSQL, CheckRedis, CheckRadius, CheckSIP, CheckSimpleTCP, CheckExec,
 	CheckOn, CheckOff,
 }
 
 // wellKnownPorts are the protocols' well-known ports.
 var wellKnownPorts = map[CheckType]uint16{
-	CheckHTTP: 80, CheckHTTPS: 443, CheckDNS: 53, CheckSMTP: 25, CheckFTP: 21, CheckIMAP: 143, CheckIMAPS: 993,
-	CheckPOP: 110, CheckPOPS: 995,
-	CheckNNTP: 119, CheckLDAP: 389, CheckLDAPS: 636, CheckMySQL: 3306, CheckPgSQL: 5432, CheckRedis: 6379,
+	CheckHTTP: 80, CheckHTTPS: 443, CheckDNS: 53, CheckSMTP: 25, CheckIMAP: 143, CheckIMAPS: 993,
+	CheckLDAP: 389, CheckLDAPS: 636, CheckMySQL: 3306, CheckPgSQL: 5432, CheckRedis: 6379,
 	CheckRadius: 1812, CheckSIP: 5060,
 }
 

@@ -40,19 +40,18 @@ func onlyFor(r row[config.HealthCheck], types ...config.CheckType) typedKey {
 // Sets of check types that share keys.
 var (
 	tlsTypes = []config.CheckType{
-		config.CheckHTTPS, config.CheckIMAPS, config.CheckPOPS, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL,
+		config.CheckHTTPS, config.CheckIMAPS, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL,
 	}
 	// queryTypes need send for expect to work
 	queryTypes = []config.CheckType{
-		config.CheckFTP, config.CheckLDAP, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL, config.CheckRedis,
+		config.CheckLDAP, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL, config.CheckRedis,
 	}
 	replyTypes = slices.Concat(queryTypes, []config.CheckType{
 		config.CheckHTTP, config.CheckHTTPS, config.CheckDNS, config.CheckRadius, config.CheckSIP,
 		config.CheckSimpleTCP, config.CheckUDP,
 	})
 	loginTypes = []config.CheckType{
-		config.CheckFTP, config.CheckIMAP, config.CheckIMAPS, config.CheckPOP, config.CheckPOPS, config.CheckNNTP,
-		config.CheckLDAP, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL,
+		config.CheckIMAP, config.CheckIMAPS, config.CheckLDAP, config.CheckLDAPS, config.CheckMySQL, config.CheckPgSQL,
 		config.CheckRedis, config.CheckRadius,
 	}
 	sendTypes = slices.Concat(queryTypes,
@@ -258,8 +257,6 @@ func (v *probeValidator) validateSend(c *config.HealthCheck) {
 	if expectsReply && c.Send == "" && slices.Contains(queryTypes, c.Type) {
 		var what string
 		switch c.Type {
-		case config.CheckFTP:
-			what = "the file to fetch"
 		case config.CheckRedis:
 			what = "the command"
 		case config.CheckMySQL, config.CheckPgSQL:

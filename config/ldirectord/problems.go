@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
@@ -23,12 +22,10 @@ type reader struct {
 	ctx      context.Context
 	resolver Resolver
 	hosts    map[string]lookupResult // names resolved so far
-	names    map[netip.Addr][]string // of servers
 
-	global       options
-	blocks       []*block
-	serverCount  int // servers so far
-	hasPingCheck bool
+	global      options
+	blocks      []*block
+	serverCount int // servers so far
 }
 
 // repeatedWarning is a warning that is reported once per file, however many lines it concerns.

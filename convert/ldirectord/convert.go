@@ -75,9 +75,6 @@ func Convert(f *ldirectord.File) Conversion {
 		c.omit("callback = "+strings.Join(f.Callback, " "),
 			`to run a script after each configuration change, add [alerts.NAME] with exec and events = ["configuration"]`)
 	}
-	if f.MaintenanceDir != "" {
-		c.omit("maintenancedir = "+f.MaintenanceDir, "use haven ipvs disable SERVER or haven ipvs drain SERVER, which act on all nodes")
-	}
 	if len(c.Alerts) > 1 {
 		c.omit("emailalert for a single virtual service: each recipient gets the alerts of all services", "")
 	}

@@ -20,17 +20,15 @@ failurecount = 2
 quiescent = yes
 cleanstop = no
 callback = "/usr/local/bin/sync -a"
-maintenancedir = /etc/ha.d/maintenance
 logfile = "local0"
 fallback = 127.0.0.1:80 gate
 emailalert = "ops@example.org, night@example.org"
 emailalertfrom = ld@example.org
 emailalertfreq = 300
-emailalertstatus = running,stopping
 smtp = mail.example.org
 virtual=10.0.0.100:80
     real=10.0.0.21:80 gate 5 "/alive", "fine"
-    real=10.0.0.22->10.0.0.23:80 gate 3 l:10 u:20
+    real=10.0.0.22->10.0.0.23:80 gate 3
     fallback=127.0.0.1:80 masq
     fallbackcommand = "/usr/local/bin/page web"
     service=http
@@ -40,11 +38,10 @@ virtual=10.0.0.100:80
     httpmethod = GET
     checkport = 8080
     scheduler=sh
-    schedflags=sh-port
     persistent=600
     netmask=255.255.255.0
     protocol=tcp
-    checktype=3
+    checktype=negotiate
     checkinterval = 9
     failurecount = 4
     servicename = "Web"
@@ -79,7 +76,8 @@ virtual=10.0.0.102:5060
 	},
 		"/alive:,",                                                     // the comma is optional
 		"service=http", "service=mysql", "service=sip", "protocol=tcp", // implied by the port
-		"protocol=fwm", // implied by the mark
+		"checktype=negotiate", // the default
+		"protocol=fwm",        // implied by the mark
 	)
 }
 
