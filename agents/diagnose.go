@@ -39,7 +39,7 @@ const (
 	// counts. Default timeouts may not be filled in yet.
 	Review
 	// Trial precedes a change that adds the resource. Call.Earlier has only the resources that are yet to start.
-	// It also looks for Unstartable and, unless Call.Uncontested, probes the network for a Duplicate.
+	// It also looks for Unstartable and Serving and, unless Call.Uncontested, probes the network for a Duplicate.
 	Trial
 )
 
@@ -68,6 +68,11 @@ var (
 	// Unstartable is no missing prerequisite, because its cause may come and go, like a subnet.
 	Unstartable = problem.Declare("resource-unstartable", problem.Kind{
 		Meaning: "A new resource would not start on a node as that is now.",
+	})
+	// Serving has what is in use as its Headline, such as "the database server mysql". Its Impact is what a restart
+	// destroys, as a predicate such as "empties app.carts", or empty.
+	Serving = problem.Declare("resource-serving", problem.Kind{
+		Meaning: "A new resource is already in use on a node, and is restarted there unless it can be adopted.",
 	})
 	Duplicate = problem.Declare("resource-duplicate", problem.Kind{
 		Meaning: "Another machine already has a new resource, such as a virtual IP.",

@@ -241,7 +241,9 @@ func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem 
 	switch {
 	case c.Depth == agents.Review && len(found) == 0:
 		return a.review(ctx, c)
-	case c.Depth == agents.Trial && len(found) > 0 && a.isRunning(ctx, c.Resource):
+	case c.Depth == agents.Trial && len(found) == 0:
+		return a.diagnoseServing(ctx, c.Resource)
+	case c.Depth == agents.Trial && a.isRunning(ctx, c.Resource):
 		return append(found, problem.Problem{
 			Code:     unidentified,
 			Level:    problem.Crit,

@@ -25,6 +25,7 @@ import (
 
 // fake is a server on n1, and its unit.
 type fake struct {
+	volatile Volatile
 	sync.Mutex
 	role     replication.Role
 	pid      int
@@ -196,8 +197,19 @@ func (f *fake) Detach(ctx context.Context, _ bool) (replication.Position, error)
 	return replication.Position{Known: true, Offset: 7}, f.call(ctx, "Detach", "detach", replication.RoleDetached)
 }
 
-func (f *fake) Promote(ctx context.Context, waitFor []string) error {
-	return f.call(ctx, "Promote", fmt.Sprint("promote ", waitFor), replication.RolePrimary)
+func (f *fake) Promote(ctx context.Context, p Promotion) error {
+	if err := f.call(ctx, "Replay", "", ""); err != nil {
+		return err
+	}
+	if err := p.Commit(); err != nil {
+		return err
+	}
+	return f.call(ctx, "Promote", fmt.Sprint("promote ", p.WaitFor), replication.RolePrimary)
+}
+
+func (f *fake) Volatile(context.Context) (v Volatile, _ error) {
+	f.set(func() { v = f.volatile })
+	return v, nil
 }
 
 func (f *fake) WaitFor(ctx context.Context, nodes []string) error {

@@ -63,6 +63,7 @@ type inspector struct {
 	waitingSince map[string]time.Time // by the names in Commits.Waits
 	validatedKey string               // Validation.Key of invalid
 	invalid      []problem.Problem
+	volatile     volatileWatch
 	failingSince time.Time // zero if the last inspection was complete
 	failure      error     // the first since then: a finding must not change with every attempt
 }
@@ -118,6 +119,9 @@ func (in *inspector) inspect(ctx context.Context) (result inspected, changed boo
 		found.Unfit = nil
 	}
 	findings := slices.Concat(unprotected, in.invalid, found.Findings, unfitFindings(task.group, found.Unfit), in.watchFailure(err))
+	if in.lastReport().Role == replication.RolePrimary { // the replicas have the same tables
+		findings = append(findings, in.volatile.findings(ctx, server)...)
+	}
 	if err != nil {
 		findings = append(findings, published.findings...)
 	}

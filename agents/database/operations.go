@@ -36,50 +36,6 @@ func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {
 	return agents.Report{Outcome: agents.Running}
 }
 
-func (d *database) promote(ctx context.Context) error {
-	task := d.assignment()
-	server := d.server()
-	if task.Duty != replication.Lead {
-		return diag.New("the cluster has not selected this node's server as primary; use haven resource move")
-	}
-	if d.jobLaunched() || d.readUnfinished() != nil {
-		return diag.New("a copy or rewind of the data is incomplete")
-	}
-
-	s := d.probe(ctx)
-	began := time.Now()
-	for s.err != nil && time.Since(began) < failureGrace {
-		if err := process.Pause(ctx, minBackoff); err != nil {
-			break
-		}
-		s = d.probe(ctx)
-	}
-	switch {
-	case s.err != nil:
-		return s.err
-	case s.stopped():
-		return diag.New("the server exited after it was selected as primary")
-	}
-
-	if err := d.acceptRollback(ctx); err != nil {
-		return err
-	}
-	if err := d.setMark(markWritable); err != nil {
-		return err
-	}
-	d.stateMu.Lock()
-	d.lastStop = stopUnknown
-	d.stateMu.Unlock()
-	if s.Role == replication.RolePrimary {
-		return server.WaitFor(ctx, task.WaitFor)
-	}
-	err := server.Promote(ctx, task.WaitFor)
-	d.stateMu.Lock()
-	defer d.stateMu.Unlock()
-	d.promotedAt = time.Now()
-	return err
-}
-
 // Stop ends all writes. The server gets half of the timeout for a graceful demotion, and is then killed.
 func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	d, err := a.database(c.Resource)

@@ -25,6 +25,7 @@ type reconciler struct {
 	engine, identity string // as last seen
 	source           string // as last seen
 	empty            bool   // as last seen
+	standalone       bool   // as last seen
 	aside            []string
 	asideListedAt    time.Time // when aside was last refreshed
 
@@ -113,6 +114,7 @@ func (d *database) publishLocked(task assignment, r replication.Report) {
 		return
 	}
 	d.addInspected(&r)
+	r.Unpromoted = d.unpromoted
 	if task.Duty == replication.Detach && d.reportedSerial == task.serial {
 		r.Index = max(r.Index, d.reported.Index) // an answer to an election is never withdrawn
 	}
@@ -193,6 +195,9 @@ func (rc *reconciler) runStep(ctx context.Context) time.Duration {
 		return stepInterval // the operation wakes it
 	}
 
+	if rc.task.serial == 0 { // an earlier daemon may have begun a promotion
+		rc.reportUnpromoted(rc.isUnpromoted())
+	}
 	if task.serial != rc.task.serial {
 		rc.beginTask(task)
 	}
@@ -279,6 +284,7 @@ func (rc *reconciler) publishReport() {
 	r.Identity = rc.identity
 	r.Source = rc.source
 	r.Empty = rc.empty
+	r.Standalone = rc.standalone
 	r.DivergedBackups = rc.aside
 	r.Switchover = rc.switchoverReport()
 	r.Error = redactPassword(rc.password(), r.Error)
@@ -300,9 +306,10 @@ func (rc *reconciler) observe(ctx context.Context) observation {
 		rc.identity = s.Identity
 		rc.source = s.Source
 		rc.empty = s.Empty
+		rc.standalone = s.Standalone
 	}
 	if s.Role == replication.RolePrimary {
-		_ = rc.setMark(markWritable) // unknown is safe too
+		_ = rc.commitPromotion() // an operator may have promoted it; the next step retries
 	}
 	return s
 }

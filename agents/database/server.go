@@ -86,16 +86,16 @@ type Server interface {
 	// Such a server does not hang, and would give the same answer again.
 	IsLastingError(err error) bool
 	// Boot starts a stopped server read-only, replicating from nobody. superseded means that another
-	// node has become the primary, so that writes which still wait for their acknowledgement may be dropped. It
+	// node has become the primary and is known to have accepted writes, so that writes which still wait for their acknowledgement may be dropped. It
 	// returns ErrNoData if the data directory is empty.
 	Boot(ctx context.Context, superseded bool) error
 	// Detach ends the replication permanently, also across a restart, and returns the final position. It returns
 	// ErrStarting while that is still growing, and ErrIncomplete if the server may have lost what it had acknowledged.
 	// wasPrimary means that this node had the primary last, or that none has had it yet.
 	Detach(ctx context.Context, wasPrimary bool) (replication.Position, error)
-	// Promote applies all that a detached server has received, and then makes it writable. WaitFor(waitFor) is in
-	// effect from the first write. If the server restarts by itself, it is read-only again.
-	Promote(ctx context.Context, waitFor []string) error
+	// Promote applies all that a detached server has received, and then makes it writable. If the server restarts by
+	// itself, it is read-only again.
+	Promote(ctx context.Context, p Promotion) error
 	// Applier describes what applies the backlog. It is called every second, during Promote. After an error all work of the
 	// server counts as progress.
 	Applier(ctx context.Context) (Applier, error)
@@ -141,6 +141,8 @@ type Server interface {
 	// Inspect asks a running server, primary or not, what endangers a failover or the data. It is called every few
 	// seconds, so it must be cheap, and it changes nothing. With an error it returns what it has found nevertheless.
 	Inspect(ctx context.Context) (Inspection, error)
+	// Volatile asks a running server for the tables that a failover does not protect. It may be expensive.
+	Volatile(ctx context.Context) (Volatile, error)
 	// Directories returns where the server writes, the data directory first. It needs no running server.
 	// Like all methods, it returns ErrUnidentified if the unit does not show where the server's files are.
 	Directories(ctx context.Context) ([]string, error)
@@ -168,12 +170,13 @@ type Reloader interface {
 
 // State is the state that a running server reports.
 type State struct {
-	Engine   string           // display name, such as "PostgreSQL 15"
-	Role     replication.Role // RolePrimary, RoleReplica or RoleDetached
-	Identity string           // see replication.Report
-	Source   string           // see replication.Report
-	Empty    bool             // see replication.Report
-	Port     uint16           // on which it listens for the other nodes
+	Engine     string           // display name, such as "PostgreSQL 15"
+	Role       replication.Role // RolePrimary, RoleReplica or RoleDetached
+	Identity   string           // see replication.Report
+	Source     string           // see replication.Report
+	Empty      bool             // see replication.Report
+	Standalone bool             // see replication.Report
+	Port       uint16           // on which it listens for the other nodes
 }
 
 // Inspection is the result of Server.Inspect.

@@ -220,7 +220,7 @@ func (rc *reconciler) boot(ctx context.Context) (started bool) {
 	rc.restartPending.Store(false)
 	rc.recordStop(stopUnknown)
 
-	superseded := !rc.task.Primary.IsZero() && !rc.task.Primary.Is(rc.Node)
+	superseded := !rc.task.Primary.IsZero() && !rc.task.Primary.Is(rc.Node) && !rc.task.Unconfirmed
 	err := rc.bootWhileProgressing(ctx, superseded)
 	rc.bootBackoff = min(max(2*rc.bootBackoff, time.Second), maxBootBackoff)
 	rc.nextBoot = time.Now().Add(rc.bootBackoff)
@@ -249,7 +249,11 @@ type replicaState struct {
 
 // follow keeps the server running as a replica.
 func (rc *reconciler) follow(ctx context.Context) time.Duration {
-	s, next, ok := rc.ensureReadOnly(ctx, rc.observe(ctx))
+	s := rc.observe(ctx)
+	if s.stopped() && rc.task.Unconfirmed {
+		return stepInterval // the next task tells whether its boot may drop unacknowledged writes, which saves a copy
+	}
+	s, next, ok := rc.ensureReadOnly(ctx, s)
 	if !ok {
 		return next
 	}

@@ -15,6 +15,8 @@ type Transition struct {
 	From  string         `json:"from,omitempty"`
 	To    string         `json:"to,omitempty"`
 	Text  string         `json:"text"` // a human-readable sentence
+	// Loses describes the data that a forced move discards. Text names it too.
+	Loses string `json:"loses,omitempty"`
 	// Deferred means that it does not happen now: it waits for the end of a maintenance, for a dependent
 	// that cannot be stopped or, with After, for failback_delay.
 	Deferred bool `json:"deferred,omitempty"`

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"time"
 
 	"haven/problem"
 )
@@ -35,6 +36,13 @@ var (
 	})
 )
 
+// VolatileTables is a finding about the database, and not about one server. Its acknowledgement outlasts a failover, during
+// which no primary reports it.
+var VolatileTables = problem.Declare("database-volatile-tables", problem.Kind{
+	Meaning: "A database has tables that a failover empties, or that a crash can damage.",
+	Hold:    time.Hour,
+})
+
 // ConfigurationError is the Headline of an error in a server's configuration files.
 const ConfigurationError = "the server's configuration has an error"
 
@@ -55,6 +63,8 @@ func complete(f problem.Problem, group, node string) problem.Problem {
 	f.Subject = problem.Subject{Group: group, Node: node, Part: fmt.Sprintf("%.4x", sha256.Sum256([]byte(f.Cause)))}
 	f.Level = problem.Warn
 	switch {
+	case f.Code == VolatileTables:
+		f.Node = ""
 	case f.Code == LosesWrites:
 		f.Headline = "a failover can lose acknowledged writes because of a problem on " + node
 	case f.Code == BreaksFailover:

@@ -51,6 +51,11 @@ type Task struct {
 	MayBeRestored bool
 	// KeepData forbids a rewind: what this server has and the primary has not may be acknowledged writes.
 	KeepData bool
+	// Unconfirmed means that Primary is not known to have become writable since its promotion. That may still be
+	// withdrawn, so no other server may drop anything because of it.
+	Unconfirmed bool
+	// Forced means that an operator has accepted a loss for this promotion. The server drops what it cannot apply.
+	Forced bool
 }
 
 // Role is what a server does now.
@@ -82,6 +87,12 @@ type Report struct {
 	// Source is set only while the server has no Identity yet. It is the node from which an operator or another manager
 	// has made it replicate.
 	Source string `json:"u,omitempty"`
+	// Standalone means that the server was no replica before Haven, and has been neither a replica nor Haven's primary
+	// since. It is set only together with an Identity, which the machines that are cloned from one image share.
+	Standalone bool `json:"sa,omitempty"`
+	// Unpromoted means that the server has not become writable since its last start as a primary began. It is cleared
+	// before the server can accept a write.
+	Unpromoted bool `json:"up,omitempty"`
 	// Empty means that the server has no data of any application, as after its installation, or no database at all.
 	Empty bool `json:"em,omitempty"`
 	// RolledBack is set only under Lead. The primary no longer has all that it once had, and Task.MayBeRestored is not set.

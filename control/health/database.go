@@ -281,6 +281,13 @@ func electionFix(s api.Status, g api.GroupStatus) string {
 	return cmp.Or(replacedPrimaryFix(g), stalePrimaryFix(s, g), candidateFix(s, g), anyCopyFix(g))
 }
 
+// lacksWrites reports whether a node's server is known to be no candidate for a promotion without loss.
+func lacksWrites(g api.GroupStatus, node string) bool {
+	return g.Database != nil && !slices.ContainsFunc(g.Database.Servers, func(x api.DatabaseServer) bool {
+		return x.Node == node && holdsDatabase(x) && (x.InSync || node == g.Database.Primary)
+	})
+}
+
 // holdsDatabase reports whether a server may have the group's data.
 func holdsDatabase(x api.DatabaseServer) bool { return !x.Empty && !x.Foreign }
 

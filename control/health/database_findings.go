@@ -1,6 +1,7 @@
 package health
 
 import (
+	"fmt"
 	"slices"
 
 	"haven/cluster/api"
@@ -28,6 +29,9 @@ func findingProblems(g api.GroupStatus, x api.DatabaseServer) (problems []proble
 		f.Headline = g.Name + ": " + f.Headline
 		if f.Fix != "" {
 			f.Fix = runOn(x.Node, f.Fix)
+		}
+		if f.Code == replication.VolatileTables {
+			f.Fix = lines(f.Fix, fmt.Sprintf(`or, if their rows are expendable: haven problem ack %s %s --reason "expendable rows"`, f.Code, g.Name))
 		}
 		problems = append(problems, f.Fit())
 	}
@@ -62,6 +66,13 @@ func findingFix(g api.GroupStatus) string {
 		}
 	}
 	return ""
+}
+
+// hasVolatileTables reports whether some tables are outside the promise of a failover.
+func (d Database) hasVolatileTables() bool {
+	return slices.ContainsFunc(d.Servers, func(x Server) bool {
+		return slices.ContainsFunc(x.Findings, func(f problem.Problem) bool { return f.Code == replication.VolatileTables })
+	})
 }
 
 // worstFinding describes the most serious finding of a database.

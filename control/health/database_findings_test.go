@@ -102,3 +102,28 @@ func TestACopyIncludesPrepare(t *testing.T) {
 		t.Error(why)
 	}
 }
+
+func TestTheFixThatLosesNothingComesFirst(t *testing.T) {
+	for code, want := range map[placement.ReasonCode]string{
+		placement.ReasonBanned:      "haven resource clear db n3",
+		placement.ReasonStandby:     "haven node online n3",
+		placement.ReasonMaintenance: "haven node ready n3",
+		placement.ReasonFailed:      "haven resource cleanup db",
+	} {
+		for _, inSync := range []bool{true, false} {
+			x := newTrio(func(x *trio) {
+				x.g.State = api.GroupWaiting
+				x.g.Owner = ""
+				x.g.Database.Exposure = ""
+				x.Nodes[0].State = api.NodeLeft
+				x.drop(x.n2)
+				x.n3.InSync = inSync
+				x.against("n3", code)
+			})
+			first, rest, _ := strings.Cut(health.Assess(x.Status, nil).Problems[0].Fix, "\n")
+			if helps := first == want; helps != inSync || !strings.HasSuffix(rest, "--force") {
+				t.Errorf("%s, in sync %t: the fix begins with %q, and goes on with %q", code, inSync, first, rest)
+			}
+		}
+	}
+}

@@ -75,6 +75,9 @@ func (d Database) Risk() string {
 		if d.SplitBrain {
 			return `a node failure loses no acknowledged write, but a network partition can, because of split_brain = "accepted"`
 		}
+		if d.hasVolatileTables() {
+			return "a failover can lose rows of unlogged or non-transactional tables, but no other acknowledged write"
+		}
 		return "a failover loses no acknowledged write"
 	case api.ExposureLag:
 		return "a failover loses the writes that the replica has not received yet"

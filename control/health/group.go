@@ -221,7 +221,7 @@ func (a *assessment) degradedFix(g api.GroupStatus, r api.ResourceStatus) string
 
 // assessNotRunning reports a wanted group that waits for a node.
 func (a *assessment) assessNotRunning(g api.GroupStatus) {
-	fix := cmp.Or(bootFix(g), recoveryFix(g), findingFix(g), electionFix(a.status, g), eligibilityFix(g))
+	fix := cmp.Or(bootFix(g), recoveryFix(g), findingFix(g), dataFix(a.status, g), eligibilityFix(g))
 	g.Why = slices.DeleteFunc(slices.Clone(g.Why), func(w api.Reason) bool {
 		return w.Code == placement.ReasonWaitingFencing // reported with the node
 	})

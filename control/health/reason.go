@@ -110,25 +110,30 @@ const showReasons = "for details: haven status --why"
 
 // eligibilityFix returns how to make a node eligible again for a group that does not run.
 func eligibilityFix(g api.GroupStatus) string {
-	if i := slices.IndexFunc(g.Why, func(w api.Reason) bool { return w.Code == placement.ReasonOlder }); i >= 0 {
-		return lines("bring the node with the newest data back online", forceMoveHint(g, g.Why[i].Node))
+	if slices.ContainsFunc(g.Why, func(w api.Reason) bool { return w.Code == placement.ReasonWaitingAfter }) {
+		return "it starts automatically after " + phrase.And(g.After)
 	}
+	return cmp.Or(exclusionFix(g, g.Why), showReasons)
+}
+
+// exclusionFix returns the ways to lift these reasons against the group's nodes, or "". None of them loses data.
+func exclusionFix(g api.GroupStatus, reasons []api.Reason) string {
 	var options []string
-	for _, w := range g.Why {
+	for _, w := range reasons {
 		option := ""
 		switch w.Code {
 		case placement.ReasonBanned:
 			option = fmt.Sprintf("haven resource clear %s %s", g.Name, w.Node)
 		case placement.ReasonStandby:
 			option = fmt.Sprintf("haven node online %s", w.Node)
+		case placement.ReasonMaintenance:
+			option = fmt.Sprintf("haven node ready %s", w.Node)
 		case placement.ReasonFailed:
 			option = fmt.Sprintf("haven resource cleanup %s", g.Name)
 		case placement.ReasonApart:
 			option = "add a node to the group, or stop the group that it must not share a node with"
 		case placement.ReasonNeeds, placement.ReasonStrict, placement.ReasonCheckPending:
 			option = "to see the results of the checks: haven check"
-		case placement.ReasonWaitingAfter:
-			return "it starts automatically after " + phrase.And(g.After)
 		case placement.ReasonMissingDependency:
 			option = "correct the cause; the group then starts automatically"
 		}
@@ -136,5 +141,23 @@ func eligibilityFix(g api.GroupStatus) string {
 			options = append(options, option)
 		}
 	}
-	return cmp.Or(strings.Join(options, "\nor: "), showReasons)
+	return strings.Join(options, "\nor: ")
+}
+
+// dataFix returns the fix for a group that some node must not run because of its copy of the data, or "". Advice is
+// ordered by loss: it begins with the nodes that may have the newest data, and are excluded for another reason.
+func dataFix(s api.Status, g api.GroupStatus) string {
+	fix := electionFix(s, g)
+	older := slices.IndexFunc(g.Why, func(w api.Reason) bool { return w.Code == placement.ReasonOlder })
+	if fix == "" && older >= 0 {
+		fix = lines("bring the node with the newest data back online", forceMoveHint(g, g.Why[older].Node))
+	}
+	if fix == "" {
+		return ""
+	}
+	complete := slices.DeleteFunc(slices.Clone(g.Why), func(w api.Reason) bool { return lacksWrites(g, w.Node) })
+	if lossless := exclusionFix(g, complete); lossless != "" {
+		return lines(lossless, "or: "+fix)
+	}
+	return fix
 }

@@ -427,6 +427,36 @@ var dataMutants = []mutant{
 		new: "if false &&",
 	},
 	{
+		rule:   "a promotion that has failed is withdrawn",
+		script: "story-database-promotion-forced-fails", file: "internal/database/promotion.go",
+		old: "if !d.MayWithdraw() || db.State.Frozen(g) {",
+		new: "if true {",
+	},
+	{
+		rule:   "a promotion is withdrawn only if its server has never been writable",
+		script: "story-database-promotion-unconfirmed", file: "internal/database/promotion.go",
+		old: " || !db.Nodes.Report(g, node).Unpromoted {",
+		new: " {",
+	},
+	{
+		rule:   "the first election does not compare two standalone servers",
+		script: "story-database-clones", file: "internal/database/promotion.go",
+		old: "unrelated := first.Standalone && b.Answers[n].Standalone",
+		new: "unrelated := false",
+	},
+	{
+		rule:   "a server that has never followed is not rewound",
+		script: "story-database-clones", file: "internal/state/promotion.go",
+		old: "return g.OtherNodes(node) // a clone has",
+		new: "return nil // a clone has",
+	},
+	{
+		rule:   "a running server on the first node is adopted",
+		script: "story-database-clones-running", file: "internal/database/takeover.go",
+		old: "case writable[0] == g.Spec.Nodes[0]:",
+		new: "case false:",
+	},
+	{
 		rule:   "a retry is not spent on a server that cannot be promoted",
 		script: "story-database-record-lone-failure", file: "internal/database/promotion.go",
 		old: " || candidate.Excluded.Code == placement.ReasonFailed",

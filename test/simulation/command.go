@@ -88,6 +88,7 @@ import (
 //	database NODE GROUP kill|hang|cut|lag=D|slow-apply|slow-boot=D|ok   its server, or the replication alone; ok ends these faults
 //	database NODE GROUP wipe|copy           its data is lost, and an empty database made; `haven database copy`
 //	database NODE GROUP replica-of=NODE     another manager has set up its replication
+//	database NODE GROUP clone=N             it has N writes of its own, under the same identity as the others
 //	database NODE GROUP backup|restore|roll-back   a backup is made; is restored by mistake; is restored to undo the later writes
 //	foreign NODE GROUP [RESOURCE… [again]]  another manager starts these, or all; again: although the group has had an owner
 //	handback                                systemd takes over the resources that the configuration has released, on each

@@ -3,6 +3,7 @@ package simulation
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -37,7 +38,10 @@ type server struct {
 	wiped      bool    // its database is a new one
 	backup     history // the last one that was made of it
 	rolledBack bool    // it has less than its agent remembers
-	keptAside  int     // how often it has set data aside
+	unpromoted bool    // a start has begun, and has not made it writable
+	// standalone means that it has taken writes before Haven, and has not replicated or been promoted since.
+	standalone bool
+	keptAside  int // how often it has set data aside
 
 	running bool
 	readyAt time.Duration // until then it is starting
@@ -249,6 +253,8 @@ func (s *server) syncWithResource(r *resource) {
 
 func (s *server) promote(r *resource) {
 	s.abortJob()
+	s.commitPromotion()
+	s.standalone = s.standalone && r.foreign
 	s.running = true
 	s.hung = false
 	s.incomplete = false
@@ -372,6 +378,8 @@ func (c *command) database() error {
 		s.slowApply = true
 	case "replica-of":
 		err = s.followForeign(c.w.byName[value])
+	case "clone":
+		err = s.writeAsClone(value)
 	case "ok":
 		s.serverFaults = serverFaults{}
 	case "wipe":
@@ -390,6 +398,16 @@ func (c *command) database() error {
 	default:
 		err = fmt.Errorf("unknown word %q", word)
 	}
+	return err
+}
+
+// writeAsClone gives the server writes of its own, as a machine has that was cloned from the same image as the others.
+func (s *server) writeAsClone(writes string) error {
+	count, err := strconv.Atoi(writes)
+	for range count {
+		s.history.write(-1 - s.n.id)
+	}
+	s.standalone = true
 	return err
 }
 

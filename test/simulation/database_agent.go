@@ -106,7 +106,8 @@ func (s *server) reconcile() {
 func sameReport(a, b replication.Report) bool {
 	sameState := a.Index == b.Index && a.Role == b.Role && a.Error == b.Error && a.Empty == b.Empty && a.RolledBack == b.RolledBack
 	sameData := a.Identity == b.Identity && a.Position == b.Position && len(a.DivergedBackups) == len(b.DivergedBackups)
-	return sameState && sameData && a.Switchover == b.Switchover && slices.Equal(a.Replicas, b.Replicas)
+	samePast := a.Unpromoted == b.Unpromoted && a.Standalone == b.Standalone
+	return sameState && sameData && samePast && a.Switchover == b.Switchover && slices.Equal(a.Replicas, b.Replicas)
 }
 
 func (s *server) converged() bool {
@@ -199,6 +200,7 @@ func (s *server) reinitialize() error {
 		s.identity = primary.identity
 		s.history = slices.Clone(primary.history)
 		s.incomplete = false
+		s.standalone = false
 	})
 	return nil
 }
@@ -248,9 +250,10 @@ func (s *server) role() replication.Role {
 
 func (s *server) report() replication.Report {
 	a := &s.agent
-	r := replication.Report{Index: a.done.Index, Engine: "Model 1", Role: s.role()}
+	r := replication.Report{Index: a.done.Index, Engine: "Model 1", Role: s.role(), Unpromoted: s.unpromoted}
 	if s.responsive() {
 		r.Identity = s.identity
+		r.Standalone = s.standalone
 		r.Empty = s.wiped && len(s.history) == 0
 	}
 	if s.db.anonymous && a.task.Primary.IsZero() {
@@ -356,6 +359,16 @@ func (w *World) preparesSwitchover(group string) bool {
 func (s *server) recordStart() {
 	_, grant := s.n.ownerOf(s.db.group)
 	s.agent.start = promotionOrder{waitFor: s.agent.task.WaitFor, lineage: s.n.lineage(), grant: grant}
+	s.unpromoted = s.promotion == 0 && s.agent.task.Unconfirmed
+}
+
+// commitPromotion tells the daemon at once that the server may accept writes.
+func (s *server) commitPromotion() {
+	s.unpromoted = false
+	if a := &s.agent; a.reported.Unpromoted && a.daemon != nil && a.daemon == s.n.daemon {
+		a.reported.Unpromoted = false
+		s.n.deliver(protocol.DatabaseReported{Group: s.db.group, Report: a.reported})
+	}
 }
 
 // beginPromotion prepares a start of the primary role.

@@ -217,7 +217,9 @@ func (n *Node) Position(wasPrimary bool) (p replication.Position) {
 // MakePrimary promotes a detached server, as the agent does.
 func (n *Node) MakePrimary(waitFor ...string) {
 	n.t.Helper()
-	n.Do("Promote", func(ctx context.Context) error { return n.Promote(ctx, waitFor) })
+	n.Do("Promote", func(ctx context.Context) error {
+		return n.Promote(ctx, database.Promotion{WaitFor: waitFor, Commit: func() error { return nil }})
+	})
 	n.SetWaitFor(waitFor...)
 }
 

@@ -255,6 +255,31 @@ func (s *server) validateOptions(ctx context.Context, o *options, plugins []stri
 	}}, nil
 }
 
+// Volatile implements database.Server. The query opens every table's definition.
+func (s *server) Volatile(ctx context.Context) (database.Volatile, error) {
+	found := database.Volatile{Fix: "run ALTER TABLE … ENGINE = InnoDB"}
+	err := s.withSession(ctx, func(c *session, _ status) error {
+		limit := "max_execution_time = 10000" // a statement outlives its client
+		if c.maria {
+			limit = "max_statement_time = 10"
+		}
+		if err := c.run(ctx, "set lock_wait_timeout = 1, "+limit); err != nil {
+			return err
+		}
+		tables, err := c.rows(ctx, "select concat(table_schema, '.', table_name) name, engine"+userTables+
+			" and engine in ('MEMORY', 'MyISAM', 'Aria') order by 1")
+		for _, t := range tables {
+			if t["engine"] == "MEMORY" {
+				found.Emptied = append(found.Emptied, t["name"])
+			} else {
+				found.Untransacted = append(found.Untransacted, t["name"])
+			}
+		}
+		return err
+	})
+	return found, err
+}
+
 // Commits implements database.Server.
 func (s *server) Commits(ctx context.Context) (commits database.Commits, err error) {
 	err = s.withSession(ctx, func(c *session, _ status) error {

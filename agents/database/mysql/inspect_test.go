@@ -37,10 +37,11 @@ func TestInspect(t *testing.T) {
 	restore()
 
 	sqlOn(n, "create table app.cache (n int) engine = MEMORY")
-	n.Until("the hint", func(ctx context.Context) error {
-		unfit, err := n.Settings(ctx)
-		if err == nil && !strings.Contains(fmt.Sprint(unfit), "app.cache (MEMORY)") {
-			return fmt.Errorf("%v", unfit)
+	sqlOn(n, "create table app.old (n int) engine = MyISAM")
+	n.Until("the volatile tables", func(ctx context.Context) error {
+		found, err := n.Volatile(ctx)
+		if err == nil && fmt.Sprint(found.Emptied, found.Untransacted) != "[app.cache] [app.old]" {
+			return fmt.Errorf("%v", found)
 		}
 		return err
 	})

@@ -18,12 +18,15 @@ import (
 
 // Promote implements database.Server. There is no need to wait for a former primary that is still running: no replica
 // acknowledges its commits.
-func (s *server) Promote(ctx context.Context, waitFor []string) error {
+func (s *server) Promote(ctx context.Context, p database.Promotion) error {
 	return s.withSession(ctx, func(c *session, st status) error {
-		if err := s.configurePrimary(ctx, c, st, waitFor); err != nil {
+		if err := s.configurePrimary(ctx, c, st, p); err != nil {
 			return err
 		}
 		if err := s.restoreRetryCount(ctx, c); err != nil {
+			return err
+		}
+		if err := p.Commit(); err != nil {
 			return err
 		}
 		if err := c.run(ctx, "set global read_only = 0"); err != nil {
@@ -60,7 +63,7 @@ func (s *server) WaitFor(ctx context.Context, nodes []string) error {
 		if st.on("read_only") {
 			return errNotPrimary
 		}
-		return s.configurePrimary(ctx, c, st, nodes)
+		return s.configurePrimary(ctx, c, st, database.Promotion{WaitFor: nodes})
 	})
 }
 
@@ -69,7 +72,8 @@ var errNotPrimary = diag.New("the server is read-only")
 
 // configurePrimary sets up the identity, the accounts and semi-synchronous replication on a promoted or adopted
 // primary.
-func (s *server) configurePrimary(ctx context.Context, c *session, st status, waitFor []string) error {
+func (s *server) configurePrimary(ctx context.Context, c *session, st status, p database.Promotion) error {
+	waitFor := p.WaitFor
 	if s.Replication == config.Asynchronous {
 		waitFor = nil
 	}
@@ -79,7 +83,7 @@ func (s *server) configurePrimary(ctx context.Context, c *session, st status, wa
 		}
 	}
 	if st.slave != nil {
-		if err := s.resetReplication(ctx, c); err != nil {
+		if err := s.resetReplication(ctx, c, p.Forced); err != nil {
 			return err
 		}
 	}
@@ -109,8 +113,9 @@ func (s *server) otherPeers(names []string) []database.Peer {
 	})
 }
 
-// resetReplication removes the replication setup. It first applies the relay log, which RESET SLAVE discards.
-func (s *server) resetReplication(ctx context.Context, c *session) error {
+// resetReplication removes the replication setup. It first applies the relay log, which RESET SLAVE discards. If the
+// server cannot apply it all, that is an error unless forced is set.
+func (s *server) resetReplication(ctx context.Context, c *session, forced bool) error {
 	if err := c.stopReceiving(ctx); err != nil {
 		return err
 	}
@@ -124,8 +129,11 @@ func (s *server) resetReplication(ctx context.Context, c *session) error {
 	if err != nil {
 		return err
 	}
+	if !applied && !forced {
+		return diag.New(c.translate("the server cannot apply all transactions that it received; show slave status tells why"))
+	}
 	if !applied {
-		return diag.New("the server cannot apply all transactions that it received; SHOW SLAVE STATUS shows why, and RESET SLAVE ALL discards the rest")
+		s.Log.Warn("the promotion is forced: discarding the transactions that the server has received and cannot apply")
 	}
 	return c.run(ctx, "stop slave", "reset slave all")
 }

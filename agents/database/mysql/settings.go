@@ -35,7 +35,7 @@ func (s *server) Settings(ctx context.Context) ([]database.Setting, error) {
 		reason := strings.Join(users, ", ") + " can write to a replica from remote hosts, after which it needs a new copy of the data"
 		problems = append(problems, database.Setting{Reason: reason, Fix: "revoke READ_ONLY ADMIN"})
 	}
-	return slices.Concat(problems, s.checkAnonymous(ctx, o), s.checkEngines(ctx, o)), nil
+	return append(problems, s.checkAnonymous(ctx, o)...), nil
 }
 
 func (s *server) unfitOptions(o *options) (problems []database.Setting) {
@@ -264,33 +264,4 @@ func (s *server) privilegedAccounts(ctx context.Context, o *options) []string {
 	users, _ := c.column(ctx, `select grantee from information_schema.user_privileges
 		where privilege_type = 'READ_ONLY ADMIN' and grantee not regexp '@.(localhost|127.0.0.1|::1|).$' order by 1`)
 	return users
-}
-
-// checkEngines reports tables that do not survive a crash or a restart. The query opens every table's definition, which
-// is too expensive for Inspect. It returns nil if the server does not answer within a second.
-func (s *server) checkEngines(ctx context.Context, o *options) []database.Setting {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	c, err := o.openLocal(ctx)
-	if err != nil {
-		return nil
-	}
-	defer c.close()
-	limit := "set max_execution_time = 1000" // a statement outlives its client
-	if c.maria {
-		limit = "set max_statement_time = 1"
-	}
-	if err := c.run(ctx, limit); err != nil {
-		return nil
-	}
-	tables, _ := c.column(ctx, "select concat(table_schema, '.', table_name, ' (', engine, ')')"+userTables+
-		" and engine in ('MEMORY', 'MyISAM', 'Aria') limit 5")
-	if len(tables) == 0 {
-		return nil
-	}
-	return []database.Setting{{
-		Reason: "non-transactional tables can lose rows in a crash or a restart, and then break replication: " + strings.Join(tables, ", "),
-		Fix:    "on the primary, run ALTER TABLE … ENGINE = InnoDB",
-		Code:   replication.Advisory,
-	}}
 }

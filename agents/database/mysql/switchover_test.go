@@ -65,7 +65,7 @@ func TestSlowDemotionsAndPromotions(t *testing.T) {
 	n2.MakePrimary()
 	says(n2, "select @@global.net_retry_count", "10")
 	n2.AppendToFile("/etc/mysql/my.cnf", "[mysqld]\nnet-retry-count = 7\n")
-	n2.Do("Promote", func(ctx context.Context) error { return n2.Promote(ctx, nil) })
+	n2.MakePrimary()
 	says(n2, "select @@global.net_retry_count", "7")
 }
 

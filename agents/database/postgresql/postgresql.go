@@ -70,6 +70,8 @@ func (s *server) Observe(ctx context.Context) (database.State, error) {
 		Identity: r[3],
 		Empty:    r.isTrue(5),
 		Port:     uint16(r.number(4)),
+
+		Standalone: c.isStandalone(),
 	}
 	switch {
 	case !r.isTrue(0):

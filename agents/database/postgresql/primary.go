@@ -13,7 +13,7 @@ import (
 )
 
 // Promote implements database.Server.
-func (s *server) Promote(ctx context.Context, waitFor []string) error {
+func (s *server) Promote(ctx context.Context, p database.Promotion) error {
 	c, err := s.connect(ctx)
 	if err != nil {
 		return err
@@ -24,29 +24,58 @@ func (s *server) Promote(ctx context.Context, waitFor []string) error {
 		return err
 	}
 	if standby {
-		promoted := primaryRole(s.syncStandbys(waitFor))
-		promoted.usesArchive = s.promotesWithArchive(ctx, c)
-		if err := s.applyRole(ctx, c, promoted); err != nil {
-			return err
-		}
-		gap := c.inheritBacklog(ctx)
-		if _, err := c.rows(ctx, "select pg_promote(wait => false)"); err != nil {
-			return err
-		}
-		s.recordGap(gap) // not earlier: the next attempt inherits the backlog again
-		err := await(ctx, "the promotion", func() (bool, error) {
-			if _, err := c.rows(ctx, terminateConflictsSQL); err != nil {
-				return false, err
-			}
-			return c.queryBool(ctx, "not pg_is_in_recovery()")
-		})
-		if err != nil {
-			return err
-		}
-		s.recordGap(c.inheritSwitchedSegment(ctx))
-		go s.expediteCheckpoint(context.WithoutCancel(ctx))
+		err = s.endRecovery(ctx, c, p)
+	} else {
+		err = p.Commit()
 	}
-	return s.applyPrimaryRole(ctx, c, waitFor) // it also puts standby.signal back
+	if err != nil {
+		return err
+	}
+	return s.applyPrimaryRole(ctx, c, p.WaitFor) // it also puts standby.signal back
+}
+
+// endRecovery promotes a standby.
+func (s *server) endRecovery(ctx context.Context, c *session, p database.Promotion) error {
+	if err := c.awaitReplay(ctx); err != nil {
+		return err
+	}
+	promoted := primaryRole(s.syncStandbys(p.WaitFor))
+	promoted.usesArchive = s.promotesWithArchive(ctx, c)
+	if err := s.applyRole(ctx, c, promoted); err != nil {
+		return err
+	}
+	gap := c.inheritBacklog(ctx)
+	if err := p.Commit(); err != nil {
+		return err
+	}
+	if _, err := c.rows(ctx, "select pg_promote(wait => false)"); err != nil {
+		return err
+	}
+	s.recordGap(gap) // not earlier: the next attempt inherits the backlog again
+	err := await(ctx, "the promotion", func() (bool, error) {
+		if _, err := c.rows(ctx, terminateConflictsSQL); err != nil {
+			return false, err
+		}
+		return c.queryBool(ctx, "not pg_is_in_recovery()")
+	})
+	if err != nil {
+		return err
+	}
+	s.recordGap(c.inheritSwitchedSegment(ctx))
+	go s.expediteCheckpoint(context.WithoutCancel(ctx))
+	return nil
+}
+
+// awaitReplay waits until a detached standby has replayed what it has received. pg_promote would wait for that too, but
+// then nobody could tell whether a server that has failed meanwhile was ever writable.
+func (c *session) awaitReplay(ctx context.Context) error {
+	return await(ctx, "the replay of the received WAL", func() (bool, error) {
+		st, err := c.standbyStatus(ctx)
+		if err != nil || st.idle || st.replayed >= st.received || st.hasTarget {
+			return true, err
+		}
+		return false, c.unblockReplay(ctx, st)
+	})
 }
 
 // expediteCheckpoint runs until the checkpoint that follows a promotion is done, which may take minutes. It requests an

@@ -108,12 +108,7 @@ func (s *server) detach(ctx context.Context, c *session, replayedEnough func(sta
 		if err := c.signal(st.receiver, syscall.SIGTERM); err != nil {
 			return false, err
 		}
-		if st.paused {
-			_, err = c.rows(ctx, "select pg_wal_replay_resume()")
-		} else {
-			_, err = c.rows(ctx, terminateConflictsSQL)
-		}
-		return false, err
+		return false, c.unblockReplay(ctx, st)
 	})
 	if ok || err != nil {
 		return st, err
@@ -123,6 +118,16 @@ func (s *server) detach(ctx context.Context, c *session, replayedEnough func(sta
 	// acknowledged.
 	killErr := c.signal(st.receiver, syscall.SIGKILL)
 	return st, errors.Join(diag.Errorf("%w: it has replayed up to %s", database.ErrStarting, lsn(st.replayed)), killErr)
+}
+
+// unblockReplay ends a pause, or else the transactions that the replay waits for.
+func (c *session) unblockReplay(ctx context.Context, st standbyStatus) error {
+	statement := terminateConflictsSQL
+	if st.paused {
+		statement = "select pg_wal_replay_resume()"
+	}
+	_, err := c.rows(ctx, statement)
+	return err
 }
 
 func (l *layout) signal(pid int, sig syscall.Signal) error {

@@ -112,7 +112,24 @@ func (s *server) saveRole(l *layout, r role) error {
 	return nil
 }
 
+// standaloneSetting is a custom setting that keeps the result of isStandalone while the server is detached.
+const standaloneSetting = "haven.standalone"
+
+// isStandalone implements replication.Report.Standalone. The server's own files show that only until Haven gives it a role.
+func (l *layout) isStandalone() bool {
+	if hasRole := l.settings[usesArchiveSetting].Value != ""; hasRole {
+		return l.settings.On(standaloneSetting)
+	}
+	isStandby := exists(l.dataPath("standby.signal")) && l.settings["primary_conninfo"].Value != ""
+	return !isStandby
+}
+
 func (s *server) writeRoleFiles(l *layout, r role) error {
+	own := r.settings(l.settings)
+	isDetached := r.conninfo == "" && r.standbys == noStandby
+	if isDetached && l.isStandalone() {
+		own[standaloneSetting] = "on"
+	}
 	err := errors.Join(l.writeStandbySignal(), l.owner.Remove(l.dataPath("recovery.signal")))
 	if err != nil {
 		return err
@@ -126,7 +143,6 @@ func (s *server) writeRoleFiles(l *layout, r role) error {
 		return err
 	}
 
-	own := r.settings(l.settings)
 	text := "# Haven writes this file whenever the role of this server changes. Do not edit or copy it.\n"
 	for _, name := range slices.Sorted(maps.Keys(own)) {
 		text += pgconf.FormatLine(name, own[name]) + "\n"

@@ -69,6 +69,10 @@ func (s *server) connect(ctx context.Context) (*session, error) {
 
 // connect logs in. For the settings in keep, the session has the server's values instead of Haven's.
 func (l *layout) connect(ctx context.Context, keep ...string) (*session, error) {
+	return l.connectDatabase(ctx, "postgres", keep...)
+}
+
+func (l *layout) connectDatabase(ctx context.Context, name string, keep ...string) (*session, error) {
 	p, err := l.postmaster()
 	if err != nil {
 		return nil, err
@@ -89,6 +93,7 @@ func (l *layout) connect(ctx context.Context, keep ...string) (*session, error) 
 		return nil, err
 	}
 	c.User = l.owner.Name
+	c.Database = name
 	maps.Copy(c.RuntimeParams, superuserSettings)
 	for _, name := range keep {
 		delete(c.RuntimeParams, name)

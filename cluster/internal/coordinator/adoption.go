@@ -101,7 +101,12 @@ func (c *Coordinator) awaitedProbes(name string, g *state.Group) (nodes []string
 // too, as they often do beside an address that moves.
 func (c *Coordinator) chooseAdopter(g *state.Group, finders []string) (node, obstacle string) {
 	report := func(n string) protocol.GroupReport { return c.peers[n].report[g.Spec.Name] }
-	i := slices.IndexFunc(finders, func(n string) bool { return c.databases().RunsForAdoption(g, n, report(n)) })
+	runsEnough := func(n string) bool { return c.databases().RunsForAdoption(g, n, report(n)) }
+	runsAll := func(n string) bool { return runsEnough(n) && report(n).State == api.GroupRunning }
+	i := slices.IndexFunc(finders, runsAll)
+	if i < 0 {
+		i = slices.IndexFunc(finders, runsEnough)
+	}
 	if i < 0 {
 		return "", "it is only partially running on " + finders[0] + missingPart(report(finders[0]))
 	}
@@ -112,7 +117,7 @@ func (c *Coordinator) chooseAdopter(g *state.Group, finders []string) (node, obs
 			def, _ := g.Resource(res.Name)
 			return res.State == api.ResourceRunning && (def.Address || def.Exclusive)
 		})
-		if other != node && (twice || r.State == api.GroupRunning) {
+		if other != node && (twice || runsAll(other)) {
 			return "", fmt.Sprintf("it is running on both %s and %s", node, other)
 		}
 	}

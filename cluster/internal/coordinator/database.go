@@ -37,6 +37,11 @@ func (n databaseNodes) OwnerRuns(g *state.Group) bool {
 	return n.c.ownersReport(g).State == api.GroupRunning
 }
 
+func (n databaseNodes) HasStopped(g *state.Group, node string) bool {
+	stopped, confirmed := n.c.knownStopped(g.Spec.Name, g, node, "")
+	return stopped && confirmed
+}
+
 func (n databaseNodes) WhyExcluded(g *state.Group, node string) api.Reason {
 	return n.c.placer.whyExcluded(g, node)
 }
@@ -52,8 +57,12 @@ func (c *Coordinator) databaseReport(g *state.Group, node string) protocol.Datab
 	return protocol.DatabaseReport{}
 }
 
-// decideSynchronous keeps the recorded set of synchronous replicas up to date.
-func (c *Coordinator) decideSynchronous(name string, g *state.Group) {
+// decideDatabase withdraws a failed promotion, or else keeps the recorded set of synchronous replicas up to date.
+func (c *Coordinator) decideDatabase(name string, g *state.Group) {
+	if r := c.databases().Withdrawal(g); r != nil {
+		c.proposeOnce(r)
+		return
+	}
 	asked := c.losingReplicas[name]
 	delete(c.losingReplicas, name)
 	if r := c.databases().NextSynchronous(g, func() bool { return c.ownerReceives(g, asked) }); r != nil {

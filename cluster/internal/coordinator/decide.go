@@ -112,7 +112,7 @@ func (c *Coordinator) runGroupRules(cached *CachedGroup) bool {
 	c.decideNewest(name, g)
 	selfFencing{c, g}.recordFinding()
 	selfFencing{c, g}.decideVacated()
-	c.decideSynchronous(name, g)
+	c.decideDatabase(name, g)
 	c.decideReturn(name, g)
 	c.decideDependents(g)
 	c.decideGroup(name, g)

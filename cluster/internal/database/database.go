@@ -5,6 +5,7 @@
 //
 //   - The log says that a primary is alone before its commits are released ([Rules.NextSynchronous]).
 //   - Unless forced, only a server with every acknowledged write is promoted (whyIneligible).
+//   - A promotion is withdrawn only if its server is known never to have become writable ([Rules.Withdrawal]).
 //   - A replica counts as in sync only after it has compared its history with the primary's (isVerified).
 //   - No replica takes over from a primary that an operator may have restored (suspectRestore, trustsReplicas).
 package database
@@ -26,6 +27,8 @@ type Nodes interface {
 	Report(g *state.Group, node string) protocol.DatabaseReport
 	// OwnerRuns reports whether the owner has reported all of the group as running under the newest grant.
 	OwnerRuns(g *state.Group) bool
+	// HasStopped reports whether a node has reported the group as stopped since its newest entry.
+	HasStopped(g *state.Group, node string) bool
 	// WhyExcluded returns why a node must not run the group, its database aside; or a zero Reason.
 	WhyExcluded(g *state.Group, node string) api.Reason
 }

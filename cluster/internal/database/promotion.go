@@ -55,24 +55,55 @@ func (db Rules) ballot(g *state.Group) *ballot {
 			b.Answers[n] = r
 		case !b.complete && db.Nodes.MayAnswer(n):
 			b.Answers[n] = replication.Report{
-				Identity: cmp.Or(d.Identity, r.Identity), Source: r.Source, Position: replication.Position{Known: true},
+				Identity: cmp.Or(d.Identity, r.Identity), Source: r.Source, Standalone: r.Standalone,
+				Position: replication.Position{Known: true},
 			}
 		}
 	}
 
 	if d.Primary.IsZero() && len(g.Spec.Nodes) > 0 {
-		// One node has the data. Only a copy of the same database can have more.
-		b.Primary = replication.On(initialPrimary(g.Spec.Nodes, b.Answers))
-		b.Identity = b.Answers[b.Primary.Member()].Identity
-		for _, n := range g.Spec.Nodes {
-			own := b.Position(n)
-			first := b.Position(b.Primary.Member())
-			if !b.Primary.Is(n) && b.Identity != "" && own.Known && first.Known && own.Offset >= first.Offset {
-				b.InSync = append(b.InSync, n)
-			}
-		}
+		b.assumeInitialPrimary(g.Spec.Nodes)
 	}
 	return b
+}
+
+// assumeInitialPrimary completes the ballot of the first election. One node has the data, and only a server that has
+// replicated with it can have more. Two standalone servers have not, although clones have the same identity.
+func (b *ballot) assumeInitialPrimary(nodes []string) {
+	b.Primary = replication.On(initialPrimary(nodes, b.Answers))
+	first := b.Answers[b.Primary.Member()]
+	b.Identity = first.Identity
+	if b.Identity == "" || !first.Position.Known {
+		return
+	}
+	for _, n := range nodes {
+		own := b.Position(n)
+		unrelated := first.Standalone && b.Answers[n].Standalone
+		if !b.Primary.Is(n) && !unrelated && own.Known && own.Offset >= first.Position.Offset {
+			b.InSync = append(b.InSync, n)
+		}
+	}
+}
+
+// Withdrawal returns the record that takes back a failed promotion, or nil. Otherwise a server that has never accepted a
+// write would count as the only one with the newest, and the former primary could not return.
+//
+// Only the server's own node knows that it has not become writable. It must have stopped the group, or a start could
+// still be under way.
+func (db Rules) Withdrawal(g *state.Group) *state.DetachRecord {
+	d := &g.Database
+	node := d.Primary.Member()
+	if !d.MayWithdraw() || db.State.Frozen(g) {
+		return nil
+	}
+	if g.Owner != "" || !db.Nodes.HasStopped(g, node) || !db.Nodes.Report(g, node).Unpromoted {
+		return nil
+	}
+	res, _ := g.Spec.Database()
+	return &state.DetachRecord{
+		Group: g.Spec.Name, Resource: res.Name, Prev: g.Index, Withdraws: true,
+		Reason: fmt.Sprintf("the promotion of %s on %s is withdrawn: its server has never accepted a write", g.Spec.Name, node),
+	}
 }
 
 // AwaitedAnswer returns a node whose answer the election still waits for, or "".
@@ -219,6 +250,8 @@ func (db Rules) CompleteGrant(g *state.Group, p placement.Decision, r *state.Gra
 		if !b.complete || own.Index != d.Index || db.whyIneligible(g, b, r.Node) != "" {
 			return false
 		}
+		reason, _ := b.WhyIneligible(r.Node)
+		r.Promotion.Forced = reason != replication.Eligible
 		if !d.Primary.IsZero() && len(d.MayHaveDiverged) == 0 {
 			r.Promotion.Set = b.After(r.Node)
 		}
@@ -294,6 +327,8 @@ func (db Rules) DataLossOfMove(g *state.Group, node string) string {
 		return fmt.Sprintf("whatever has been restored or written on %s since its server was stopped in maintenance", b.Primary)
 	case b.complete && own.Known && old.Known && old.Offset > own.Offset:
 		return fmt.Sprintf("the last %s written by %s", state.FormatDistance(own, old), b.Primary)
+	case b.complete && !own.Known && r.Error != "":
+		return fmt.Sprintf("the writes that %s has not applied: %s", node, r.Error)
 	}
 	for _, x := range db.Nodes.Report(g, d.Primary.Member()).Replicas {
 		if x.Node == node && x.Lag > 0 {

@@ -60,12 +60,16 @@ func (db Rules) NextSynchronous(g *state.Group, ownerReceives func() bool) *stat
 		return nil
 	}
 	verified := d.MayBeRestored || len(next.Unverified) != len(d.Unverified)
+	record := &state.SynchronousRecord{
+		Group: name, Resource: res.Name, Node: g.Owner, Prev: d.Index, Identity: next.Identity,
+		Set: next.Set, Unverified: next.Unverified, Writable: true,
+	}
 	if !next.Equal(d.Set) || next.Identity != d.Identity || verified {
-		return &state.SynchronousRecord{
-			Group: name, Resource: res.Name, Node: g.Owner, Prev: d.Index, Identity: next.Identity,
-			Set: next.Set, Unverified: next.Unverified,
-			Reason: describeSet(name, g.Owner, d.Set, next.Set),
-		}
+		record.Reason = describeSet(name, g.Owner, d.Set, next.Set)
+		return record
+	}
+	if d.Unconfirmed {
+		return record
 	}
 	return nil
 }
@@ -112,6 +116,7 @@ func (db Rules) awaitReplicaStart(g *state.Group, res config.Resource) *state.Sy
 	if waitIsOver && db.primaryReport(g).Role == replication.RolePrimary {
 		return &state.SynchronousRecord{
 			Group: name, Resource: res.Name, Node: g.Owner, Prev: d.Index, Identity: d.Identity, Unverified: d.Unverified,
+			Writable: true,
 			Reason: fmt.Sprintf("%s accepts writes for %s while the server on %s is starting", g.Owner, name,
 				phrase.And(d.InSync)),
 		}

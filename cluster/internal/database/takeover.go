@@ -9,41 +9,56 @@ import (
 	"haven/cluster/replication"
 )
 
-// A database that has never had a primary normally gets it on the first node of its line. But servers that already
-// replicate have a primary, and only that one is known to have every write. So it stays the primary, wherever it is.
+// A database that has never had a primary gets it on the first node of its line. A server that runs there is adopted
+// as it is. But servers that already replicate have a primary, and only that one is known to have every write. So it
+// stays the primary, wherever it is.
 
-// RunsForAdoption reports whether a node runs enough of a group to adopt it: all of it, or the primary of a database
-// that already has a replica. The resources after that primary, such as a new virtual IP, are then started.
-//
-// A primary without a replica does not count. It may be the empty server that its package has started.
+// RunsForAdoption reports whether a node runs enough of a group to adopt it: all of it, or up to the primary that its
+// database is to keep. The resources after that primary, such as a new virtual IP, are then started.
 func (db Rules) RunsForAdoption(g *state.Group, node string, r protocol.GroupReport) bool {
-	if r.State == api.GroupRunning {
-		return true
+	if hasOnlyNewDatabase(g) && db.runningPrimary(g) != "" {
+		return db.runningPrimary(g) == node && r.State == api.GroupRunning // its package starts a server on every node
 	}
-	if !runsUpToNewPrimary(g, r) {
-		return false
-	}
+	return r.State == api.GroupRunning || runsUpToPrimary(g, r) && db.runningPrimary(g) == node
+}
 
-	own := db.Nodes.Report(g, node)
-	hasReplica := false
-	for _, n := range g.Spec.Nodes {
-		other := db.Nodes.Report(g, n)
-		if n != node && other.Role == replication.RolePrimary {
-			return false
-		}
-		readOnly := other.Role == replication.RoleReplica || other.Role == replication.RoleDetached
-		isCopy := other.Source == node || other.Identity != "" && other.Identity == own.Identity
-		if readOnly && isCopy {
-			hasReplica = true
-		}
+func hasOnlyNewDatabase(g *state.Group) bool { return g.HasNewDatabase() && len(g.Spec.Resources) == 1 }
+
+// runningPrimary returns the node whose writable server is to stay the primary of a group without an owner, or "".
+func (db Rules) runningPrimary(g *state.Group) string {
+	writable := slices.DeleteFunc(slices.Clone(g.Spec.Nodes), func(n string) bool {
+		return db.Nodes.Report(g, n).Role != replication.RolePrimary
+	})
+	replicated := slices.DeleteFunc(slices.Clone(writable), func(n string) bool { return !db.hasReplica(g, n) })
+	switch {
+	case len(writable) == 1 && g.Database.Primary.Is(writable[0]):
+		return writable[0] // its line was removed, and is back
+	case len(writable) == 0, len(replicated) > 1, !g.HasNewDatabase():
+		return ""
+	case len(replicated) == 1:
+		return replicated[0]
+	case writable[0] == g.Spec.Nodes[0]:
+		return writable[0]
 	}
-	return hasReplica && own.Role == replication.RolePrimary
+	return ""
+}
+
+// hasReplica reports whether another node runs a read-only copy of a node's server.
+func (db Rules) hasReplica(g *state.Group, node string) bool {
+	identity := db.Nodes.Report(g, node).Identity
+	return slices.ContainsFunc(g.Spec.Nodes, func(n string) bool {
+		other := db.Nodes.Report(g, n)
+		readOnly := other.Role == replication.RoleReplica || other.Role == replication.RoleDetached
+		isCopy := other.Source == node || identity != "" && other.Identity == identity
+		return readOnly && isCopy
+	})
 }
 
 // AwaitsRoles reports whether RunsForAdoption depends on a server that has not reported its role yet. That report
 // comes later than the probes.
 func (db Rules) AwaitsRoles(g *state.Group, r protocol.GroupReport) bool {
-	if r.State == api.GroupRunning || !runsUpToNewPrimary(g, r) {
+	runsCompletely := r.State == api.GroupRunning && !hasOnlyNewDatabase(g)
+	if runsCompletely || !runsUpToPrimary(g, r) {
 		return false
 	}
 	unreported := func(n string) bool {
@@ -55,11 +70,11 @@ func (db Rules) AwaitsRoles(g *state.Group, r protocol.GroupReport) bool {
 	return !db.SurelyElapsed(db.Elections.Start(g.Spec.Name, db.Now), electionTimeout)
 }
 
-// runsUpToNewPrimary reports whether a database that has never had a primary is found with one, and the rest of its
-// group needs only a start. An adoption waits for no other group, so there must be none to wait for.
-func runsUpToNewPrimary(g *state.Group, r protocol.GroupReport) bool {
+// runsUpToPrimary reports whether a database is found with a primary, and the rest of its group needs only a start. An
+// adoption waits for no other group, so there must be none to wait for.
+func runsUpToPrimary(g *state.Group, r protocol.GroupReport) bool {
 	res, ok := g.Spec.Database()
-	if !ok || !g.Database.Primary.IsZero() || len(g.Spec.After) > 0 {
+	if !ok || len(g.Spec.After) > 0 {
 		return false
 	}
 	afterPrimary := false

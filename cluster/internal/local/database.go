@@ -105,6 +105,8 @@ func (ln *Node) taskOf(lg *localGroup, g *state.Group, res config.Resource) (t r
 
 	t = replication.Task{Primary: d.Primary, Identity: d.Identity, WaitFor: d.WaitFor, InSync: d.InSync}
 	t.MayBeRestored = d.MayBeRestored
+	t.Unconfirmed = d.Unconfirmed
+	t.Forced = d.Forced
 	// A replica may see a restore before the log does. No failover has made it diverge while it is in sync, or while the
 	// group should have no primary.
 	t.KeepData = slices.Contains(d.Unverified, ln.Self) || slices.Contains(d.InSync, ln.Self) || !g.Wanted
@@ -166,6 +168,7 @@ func (ln *Node) reportDatabase(lg *localGroup) *protocol.DatabaseReport {
 	}
 	r := &protocol.DatabaseReport{Report: db.report, PrimaryEnded: db.task.Duty == replication.Lead && lg.needsElection()}
 	r.EndedInMaintenance = r.PrimaryEnded && db.thawed
+	r.Unpromoted = r.Unpromoted || db.elected && r.Role != replication.RolePrimary // no start has begun
 	r.Index = db.entry
 	// A server that is only watched has not been compared with the primary, even if it replicates.
 	if db.report.Index != db.task.Index || db.task.Duty == replication.Watch {

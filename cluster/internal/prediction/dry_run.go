@@ -40,6 +40,10 @@ func (p Predictor) DryRun(c coordinator.Rules, orders []api.Order) *api.OrderRes
 		if fails := after.Fitness(s.Groups[x.Group], x.To).Fails; fails.Code != "" {
 			res.Changes[i].Text += ", although " + fails.Text
 		}
+		if k := slices.IndexFunc(orders, func(o api.Order) bool { return o.Group == x.Group && o.Loses != "" }); k >= 0 {
+			res.Changes[i].Loses = orders[k].Loses
+			res.Changes[i].Text += "; this loses " + orders[k].Loses
+		}
 	}
 	for _, g := range s.OrderedGroups() {
 		predicted := slices.ContainsFunc(res.Changes, func(x api.Transition) bool { return x.Group == g.Spec.Name })

@@ -55,7 +55,7 @@ func (r *RefuseAdoptionRecord) apply(s *State, at entryInfo) (api.Notice, bool) 
 	s.closeAdoption(at.index, g, r.Node)
 
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeUnadopted, Group: r.Group, Node: r.Node, Text: r.Reason}
-	if !g.hasNewDatabase() {
+	if !g.HasNewDatabase() {
 		n.Level = api.LevelWarn
 	}
 	return n, true

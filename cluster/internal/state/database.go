@@ -29,6 +29,13 @@ type Database struct {
 
 	Position replication.Position `json:"position,omitzero"` // of Primary at its promotion
 
+	// Unconfirmed is set from a promotion until Primary reports that it is writable. Forced is set meanwhile if an
+	// operator has accepted a loss for it.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
+	Forced      bool `json:"forced,omitempty"`
+	// Before is the record to return to if that promotion fails, or nil. It is valid only while it has the same Index.
+	Before *Database `json:"before,omitempty"`
+
 	// Successor is the target of a planned move, from the SwitchoverRecord until the next promotion.
 	Successor string `json:"successor,omitempty"`
 
@@ -37,8 +44,8 @@ type Database struct {
 	// MayBeRestored means that an operator may have replaced the primary's data, so that InSync says nothing about it.
 	// It lasts until the primary accepts writes again.
 	MayBeRestored bool `json:"may_be_restored,omitempty"`
-	// Unverified lists the nodes that have not followed a primary since then. They may have acknowledged writes that the
-	// restore has undone, so they are not rewound.
+	// Unverified lists the nodes that have not followed a primary since then, or ever. They may have acknowledged writes
+	// that the restore has undone, or that they took before Haven, so they are not rewound.
 	Unverified []string `json:"unverified,omitempty"`
 	// MayHaveDiverged lists the nodes that may have written in another lineage, unknown to this log.
 	MayHaveDiverged []replication.Machine `json:"doubted,omitempty"`
@@ -118,6 +125,7 @@ type SynchronousRecord struct {
 	Prev     uint64          `json:"p,omitempty"` // the Index of the database
 	Identity string          `json:"id,omitempty"`
 	Set      replication.Set `json:"set,omitzero"`
+	Writable bool            `json:"w,omitempty"` // the primary has reported that it accepts writes
 	// MayBeRestored and Unverified replace those of the Database.
 	MayBeRestored bool     `json:"rs,omitempty"`
 	Unverified    []string `json:"uv,omitempty"`
@@ -144,6 +152,11 @@ func (r *SynchronousRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	d.Identity = r.Identity
 	d.MayBeRestored = r.MayBeRestored
 	d.Unverified = r.Unverified
+	if r.Writable {
+		d.Unconfirmed = false
+		d.Forced = false
+		d.Before = nil
+	}
 	if d.Diverged != nil && slices.Contains(d.InSync, d.Diverged.Node) {
 		d.Diverged = nil
 	}
@@ -163,9 +176,9 @@ func (g *Group) HasDatabase() bool {
 	return ok
 }
 
-// hasNewDatabase reports whether the group has a database that has never had a primary. It is normal to find
+// HasNewDatabase reports whether the group has a database that has never had a primary. It is normal to find
 // its servers running and writable: their packages have started them.
-func (g *Group) hasNewDatabase() bool { return g.HasDatabase() && g.Database.Primary.IsZero() }
+func (g *Group) HasNewDatabase() bool { return g.HasDatabase() && g.Database.Primary.IsZero() }
 
 // Databases returns the records of all databases, including shelved ones, in no particular order.
 func (s *State) Databases() (all []*Database) {

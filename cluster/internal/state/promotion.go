@@ -19,7 +19,9 @@ type DetachRecord struct {
 	Resource string `json:"m,omitempty"`
 	Node     string `json:"n,omitempty"` // that owner, if any
 	Prev     uint64 `json:"p,omitempty"` // the Index of the group
-	Reason   string `json:"y,omitempty"`
+	// Withdraws means that the last promotion has never made its server writable. The record before it counts again.
+	Withdraws bool   `json:"w,omitempty"`
+	Reason    string `json:"y,omitempty"`
 }
 
 func (r *DetachRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
@@ -27,14 +29,45 @@ func (r *DetachRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if g == nil || g.Index != r.Prev || !g.HasDatabase() || g.Removed {
 		return api.Notice{}, false
 	}
+	d := &g.Database
+	if r.Withdraws && !d.MayWithdraw() {
+		return api.Notice{}, false
+	}
 	if g.Owner != "" {
 		g.release(at.index)
 	}
-	g.Database.Index = at.index
-	g.Database.Electing = true
+	if r.Withdraws {
+		d.withdraw()
+	} else if d.MayWithdraw() {
+		d.Before = d.Before.atIndex(at.index) // an election changes nothing that a withdrawal would undo
+	}
+	d.Index = at.index
+	d.Electing = true
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeDetach, Group: r.Group, Node: r.Node, Text: r.Reason}
 	n.Resource = r.Resource
 	return n, true
+}
+
+// MayWithdraw reports whether the last promotion is unconfirmed, and the log has learned nothing about the servers since.
+func (d *Database) MayWithdraw() bool { return d.Before != nil && d.Before.Index == d.Index }
+
+// withdraw returns to the record before the last promotion.
+func (d *Database) withdraw() {
+	before := *d.Before
+	before.Version = d.Version.Next()
+	before.MayHaveDiverged = d.MayHaveDiverged
+	if d.Forced && slices.Contains(before.InSync, d.Primary.Member()) {
+		before.clearInSync(d.Index) // that server may have dropped writes that only it had
+	}
+	*d = before
+}
+
+// atIndex returns a copy of the record for Database.Before.
+func (d *Database) atIndex(index uint64) *Database {
+	before := *d
+	before.Index = index
+	before.Before = nil
+	return &before
 }
 
 // Promotion is the result of an election, as part of a GrantRecord.
@@ -42,6 +75,7 @@ type Promotion struct {
 	Index    uint64               `json:"index,omitempty"` // the Database.Index that the election was based on
 	Identity string               `json:"identity,omitempty"`
 	Position replication.Position `json:"position,omitzero"` // of the new primary
+	Forced   bool                 `json:"forced,omitempty"`  // it may be missing acknowledged writes
 	replication.Set
 }
 
@@ -77,10 +111,16 @@ func (g *Group) promote(at entryInfo, r *GrantRecord) {
 		Position:   r.Promotion.Position,
 		AloneSince: at.timestamp,
 		Unverified: g.unverifiedAfter(r.Node),
+
+		Unconfirmed: !r.Adopted,
+		Forced:      r.Promotion.Forced,
 	}
-	if len(old.MayHaveDiverged) > 0 {
+	switch {
+	case len(old.MayHaveDiverged) > 0:
 		// An operator has discarded the writes of those nodes, whatever their Version.Changes.
 		g.Database.Version.Epoch = max(old.Version.Epoch, at.timestamp)
+	case !r.Adopted && !old.Primary.Is(r.Node):
+		g.Database.Before = old.atIndex(at.index)
 	}
 	if old.Primary.Is(r.Node) && old.Alone() {
 		g.Database.AloneSince = old.AloneSince
@@ -92,6 +132,8 @@ func (g *Group) promote(at entryInfo, r *GrantRecord) {
 func (g *Group) unverifiedAfter(node string) []string {
 	d := &g.Database
 	switch {
+	case d.Primary.IsZero():
+		return g.OtherNodes(node) // a clone has the same identity, and writes of its own
 	case slices.Contains(d.Unverified, node):
 		return nil // the restore has been discarded
 	case d.Primary.Is(node) && g.ForcedTo(node) && len(d.MayHaveDiverged) == 0:

@@ -106,6 +106,25 @@ func (env *Env) ConfirmOutage(ctx context.Context, client *control.Client, w *Wa
 	return nil
 }
 
+// ConfirmLoss says what a forced move would lose, before it is sent. At a terminal it also asks.
+func (env *Env) ConfirmLoss(ctx context.Context, client *control.Client, w *WaitFlags, f ForceFlags, o api.Order) error {
+	if w.DryRun || !o.Force || o.Verb != api.OrderMove {
+		return nil
+	}
+	changes, _ := Predict(ctx, client, o) // the order itself is refused with the same reason
+	for _, x := range changes {
+		if x.Loses == "" {
+			continue
+		}
+		text := "Moving " + x.Group + " to " + x.To + " loses " + x.Loses + "."
+		if env.Interactive && !f.yes {
+			return env.Confirm(ctx, &ConfirmFlags{}, "yes", text)
+		}
+		env.PrintStep(text)
+	}
+	return nil
+}
+
 // ConfirmOrder is Confirm for an order that cannot be undone. It also names the groups that would stop, and
 // does not ask before a dry run.
 func (env *Env) ConfirmOrder(ctx context.Context, client *control.Client, w *WaitFlags, f *ConfirmFlags,

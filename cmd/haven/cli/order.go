@@ -101,6 +101,7 @@ func (f *ForceFlags) AddTo(verb api.Verb, cmd *cobra.Command) *cobra.Command {
 	also := "proceed even if the owner has the only complete replica of the data"
 	if verb == api.OrderMove {
 		also += ", a required check fails on the target, or its replica has not caught up"
+		cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation at a terminal if --force loses writes")
 	} else if verb.Forceable() {
 		also += "; includes --yes"
 		cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation if a group would stop")

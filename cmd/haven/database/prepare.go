@@ -19,6 +19,7 @@ import (
 
 func databasePrepareCommand(env *cli.Env) *cobra.Command {
 	var w cli.WaitFlags
+	var confirm cli.ConfirmFlags
 	cmd := &cobra.Command{
 		Use:     "prepare [GROUP]",
 		Short:   "Configure this node's database server for failover",
@@ -26,6 +27,7 @@ func databasePrepareCommand(env *cli.Env) *cobra.Command {
 		Long: `Writes the settings that haven configure verify reports, disables the server's start at boot, and
 restarts it if a setting requires that. The group may be active, or so far only in this node's file.
 Run it on the node that has the data. On the other nodes, haven database copy includes this step.
+It asks first if the restart would empty tables.
 
 Exit codes: 0 the server is ready, 1 a setting must be fixed manually.`,
 		Args:              cli.RangeArgs(0, 1, "which group?"),
@@ -39,6 +41,9 @@ Exit codes: 0 the server is ready, 1 a setting must be fixed manually.`,
 
 			if w.DryRun {
 				return previewPrepare(cmd.Context(), env, client, db)
+			}
+			if err := confirmPrepare(cmd.Context(), env, &confirm, db); err != nil {
+				return err
 			}
 			p, err := prepareServer(cmd.Context(), env, db)
 			if err == nil && p.Restart {
@@ -55,7 +60,34 @@ Exit codes: 0 the server is ready, 1 a setting must be fixed manually.`,
 		},
 	}
 	w.AddDryRunTo(cmd)
-	return cmd
+	return confirm.AddTo(cmd)
+}
+
+// confirmPrepare asks before a restart that loses rows.
+func confirmPrepare(ctx context.Context, env *cli.Env, confirm *cli.ConfirmFlags, db localServer) error {
+	limited, cancel := context.WithTimeout(ctx, prepareTimeout)
+	defer cancel()
+	p, err := db.agent.PreviewPrepare(limited, db.cluster, db.group)
+	if err != nil {
+		return cli.Errorf(api.CodeError, "%v", err)
+	}
+	if loss := lossOfRestart(limited, db, p); loss != "" {
+		return env.Confirm(ctx, confirm, "yes", "This restarts "+p.Unit+loss+".")
+	}
+	return nil
+}
+
+// lossOfRestart returns a clause that names the tables which the restart of a primary empties, or "".
+func lossOfRestart(ctx context.Context, db localServer, p database.PrepareResult) string {
+	if !p.Restart || !db.isActive {
+		return ""
+	}
+	resource, _ := db.group.Database()
+	tables, _ := db.agent.EmptiedByRestart(ctx, resource)
+	if len(tables) == 0 {
+		return ""
+	}
+	return ", which empties " + process.Printable(database.NameTables(tables))
 }
 
 const (
@@ -111,7 +143,7 @@ func previewPrepare(ctx context.Context, env *cli.Env, client *control.Client, d
 		env.Printf("fix manually: %s\n", s)
 	}
 	if p.Restart {
-		env.Printf("would restart %s\n", p.Unit)
+		env.Printf("would restart %s%s\n", p.Unit, lossOfRestart(ctx, db, p))
 	}
 
 	var changes []api.Transition

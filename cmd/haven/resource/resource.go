@@ -128,6 +128,9 @@ func placementCommand(env *cli.Env, verb api.Verb, use, short string, aliases ..
 			if err := env.ConfirmOutage(cmd.Context(), env.Dial(), &w, force, o); err != nil {
 				return err
 			}
+			if err := env.ConfirmLoss(cmd.Context(), env.Dial(), &w, force, o); err != nil {
+				return err
+			}
 			return env.SendOrders(cmd.Context(), env.Dial(), &w, report.Status, o)
 		}),
 	}))

@@ -176,7 +176,11 @@ func (cf *configurator) propose(ctx context.Context, files standard.Source, o ap
 	o.Source = r.Loaded.Source.Text
 	o.Origin = cf.self.node
 	o.Summary = summarize(out.Diff)
-	out.Objections, o.MissingDependencies = cf.vetter.Vet(ctx, &in.Config, o.Config, out.Diff, force)
+	verdict := cf.vetter.Vet(ctx, &in.Config, o.Config, out.Diff, force)
+	o.MissingDependencies = verdict.Missing
+	out.Objections = verdict.Objections
+	out.Warnings = append(out.Warnings, verdict.Warnings...)
+	out.Withdrawn = append(out.Withdrawn, verdict.Withdrawn...)
 	if len(out.Objections) > 0 {
 		out.Code = api.CodeBadConfig
 		out.Text = vet.Describe(out.Objections)

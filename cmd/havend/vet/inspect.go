@@ -42,6 +42,7 @@ type inspected struct {
 	missing map[string]map[string]string
 	// obstacles is like missing, but also has the starts that would fail.
 	obstacles map[string]map[string]string
+	serving   problem.List // the new resources that are in use already
 }
 
 func (found inspected) missingDependencies() (all problem.List) {
@@ -103,8 +104,11 @@ func (found *inspected) add(node string, request Inspection, f Findings) {
 		found.missing[g.Name][node] = missing.Headline
 		found.obstacles[g.Name][node] = cmp.Or(missing.Headline, agents.Describe(unstartable))
 		for _, p := range own {
+			p.Node = node
+			if p.Code == agents.Serving {
+				found.serving = append(found.serving, p)
+			}
 			if p.Level == problem.Crit {
-				p.Node = node
 				p.Cause = fmt.Sprintf("group %s on %s: %s", g.Name, node, cmp.Or(p.Cause, p.Resource))
 				found.objections = append(found.objections, p)
 			}
@@ -196,7 +200,7 @@ func (v *Vetter) predictStart(ctx context.Context, g config.Group) (found proble
 				if p.Code == agents.Unstartable {
 					p.Headline = r.Name + ": " + p.Headline
 				}
-				if p.Code == agents.Unstartable || p.Level == problem.Crit {
+				if p.Code == agents.Unstartable || p.Code == agents.Serving || p.Level == problem.Crit {
 					found = append(found, p)
 				}
 			}

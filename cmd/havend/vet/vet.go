@@ -62,13 +62,46 @@ type Vetter struct {
 	Peers   *peers.Client
 }
 
-// Vet returns why the change from old to next, which is diff, would do harm; and what the nodes are missing for its groups.
+// Verdict is what the nodes have found about a change.
+type Verdict struct {
+	Objections problem.List // why it would do harm
+	Missing    problem.List // what the nodes are missing for its groups
+	Warnings   problem.List
+	Withdrawn  []string // what clients lose beyond Withdrawals, in the same form
+}
+
+// Vet returns the verdict on the change from old to next, which is diff.
 //
 // force accepts a group that no node can run, but never a running one: automation passes --force to skip confirmations,
 // and must not stop a service with a typo.
-func (v *Vetter) Vet(ctx context.Context, old, next *config.Cluster, diff []config.Change, force bool) (objections, missing problem.List) {
+func (v *Vetter) Vet(ctx context.Context, old, next *config.Cluster, diff []config.Change, force bool) Verdict {
 	found := v.inspect(ctx, old, next, diff)
-	return v.object(ctx, old, next, found, force), found.missingDependencies()
+	verdict := Verdict{Objections: v.object(ctx, old, next, found, force), Missing: found.missingDependencies()}
+	for _, p := range found.serving {
+		verdict.addRestart(old, next, p)
+	}
+	return verdict
+}
+
+// addRestart announces the restart of a resource that is in use, unless it is adopted. Its group must be new for that,
+// and need nothing started before it. On a node other than the first, an adoption depends on the others.
+func (v *Verdict) addRestart(old, next *config.Cluster, p problem.Problem) {
+	g, _ := next.Group(p.Group)
+	_, existed := old.Group(p.Group)
+	effect := ""
+	if p.Impact != "" {
+		effect = ", which " + p.Impact
+	}
+	switch {
+	case p.Node != g.Nodes[0]:
+		p.Headline = fmt.Sprintf("%s on %s has data of its own: unless it already has a replica, it stops accepting writes%s, "+
+			"and the data of %s counts", p.Headline, p.Node, effect, g.Nodes[0])
+		p.Impact = ""
+		p.Fix = fmt.Sprintf("if %s has the data to keep, name it first in the line", p.Node)
+		v.Warnings = append(v.Warnings, p)
+	case existed, len(g.After) > 0, g.Resources[0].Name != p.Resource:
+		v.Withdrawn = append(v.Withdrawn, fmt.Sprintf("%s on %s for a restart%s", p.Headline, p.Node, effect))
+	}
 }
 
 // Withdrawals returns what clients would lose by the change from old to next.

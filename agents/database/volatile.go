@@ -1,0 +1,114 @@
+package database
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"haven/agents"
+	"haven/cluster/replication"
+	"haven/config"
+	"haven/internal/blocking"
+	"haven/internal/diag"
+	"haven/problem"
+)
+
+// Volatile names the tables whose rows the promise of a failover does not cover.
+type Volatile struct {
+	// Emptied lose all their rows when Haven restarts the server, or promotes another.
+	Emptied []string
+	// Untransacted are replicated, but a crash can leave them with other rows than the replicas have.
+	Untransacted []string
+	// Fix says how to make such a table an ordinary one.
+	Fix string
+}
+
+// maxTableNames is the number of tables that a message names.
+const maxTableNames = 5
+
+// NameTables lists the first few of these tables.
+func NameTables(tables []string) string {
+	if len(tables) <= maxTableNames {
+		return strings.Join(tables, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(tables[:maxTableNames], ", "), len(tables)-maxTableNames)
+}
+
+// findings returns one finding for each kind of table. The names are not in its Cause, so that an acknowledgement lasts
+// while such tables come and go.
+func (v Volatile) findings() (found []problem.Problem) {
+	add := func(tables []string, headline, cause string) {
+		if len(tables) == 0 {
+			return
+		}
+		found = append(found, problem.Problem{
+			Code:     replication.VolatileTables,
+			Headline: headline,
+			Cause:    cause,
+			Output:   diag.Output(NameTables(tables)),
+			Fix:      v.Fix,
+		})
+	}
+	add(v.Emptied, "a failover can empty some tables", "these tables can lose all their rows at a failover, a move or a restart")
+	add(v.Untransacted, "a crash can damage some tables", "these tables have no transactions, so after a crash their rows can differ between the servers")
+	return found
+}
+
+const (
+	// minVolatileInterval is the shortest time between two searches for volatile tables.
+	minVolatileInterval = 5 * time.Second
+	// volatilePause is how many times as long as a search the pause after it is. A large catalog makes it expensive.
+	volatilePause   = 100
+	volatileTimeout = 10 * time.Second
+)
+
+// volatileWatch keeps the last result of Server.Volatile.
+type volatileWatch struct {
+	found Volatile
+	next  time.Time
+}
+
+// findings searches again if that is due. After an error the last result stands.
+func (w *volatileWatch) findings(ctx context.Context, server Server) []problem.Problem {
+	if began := time.Now(); began.After(w.next) {
+		ctx, cancel := context.WithTimeout(ctx, volatileTimeout)
+		defer cancel()
+		if found, err := blocking.Call(ctx, server.Volatile); err == nil {
+			w.found = found
+		}
+		w.next = time.Now().Add(max(minVolatileInterval, min(volatilePause*time.Since(began), time.Minute)))
+	}
+	return w.found.findings()
+}
+
+// EmptiedByRestart returns the tables that lose their rows if Haven restarts this node's server of a resource. serves
+// reports whether that server accepts writes and has an application's data. It changes nothing, and needs no daemon.
+func (a *Agent) EmptiedByRestart(ctx context.Context, r config.Resource) (tables []string, serves bool) {
+	def, err := a.parseDefinition(r)
+	if err != nil {
+		return nil, false
+	}
+	d := a.newDatabase(def, r)
+	defer d.dropServer()
+	if s := d.probe(ctx); s.Role != replication.RolePrimary || s.Empty {
+		return nil, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	found, _ := blocking.Call(ctx, d.server().Volatile) // the restart is announced anyway
+	return found.Emptied, true
+}
+
+// diagnoseServing returns the problem agents.Serving if the server is in use before Haven manages it.
+func (a *Agent) diagnoseServing(ctx context.Context, r config.Resource) []problem.Problem {
+	tables, serves := a.EmptiedByRestart(ctx, r)
+	if !serves {
+		return nil
+	}
+	p := problem.Problem{Code: agents.Serving, Headline: "the database server " + r.DatabaseUnit()}
+	if len(tables) > 0 {
+		p.Impact = "empties " + NameTables(tables)
+	}
+	return []problem.Problem{p}
+}
