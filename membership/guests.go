@@ -10,11 +10,12 @@ import (
 	"net"
 	"time"
 
+	"haven/internal/backupstream"
 	"haven/internal/process"
 )
 
-// Nodes send each other nothing over TCP. The port is open for the guests of an invitation.
-// Without one, connections are closed unread.
+// The cluster needs no TCP. The port is open for the guests of an invitation, and for
+// copies of a database. Other connections are closed unanswered.
 const (
 	maxGuests      = 16 // connections at a time
 	guestTimeout   = 1500 * time.Millisecond
@@ -73,10 +74,8 @@ func (t *transport) accept(listener net.Listener) {
 			}
 			continue
 		}
-		g := t.guests.Load()
-		open := t.guestConns.Add(1)
-		if g != nil && open <= maxGuests {
-			go t.serveGuest(conn, *g) // it may outlive the transport by a moment
+		if t.guestConns.Add(1) <= maxGuests {
+			go t.serveGuest(conn) // it may outlive the transport by a moment
 		} else {
 			t.guestConns.Add(-1)
 			conn.Close()
@@ -87,9 +86,9 @@ func (t *transport) accept(listener net.Listener) {
 // clientHello is the first byte of a connection that speaks TLS.
 const clientHello = 22
 
-// serveGuest passes a connection to the guest handler if it speaks TLS. Others, such as
+// serveGuest passes a connection to the guest handler if it speaks TLS, or to onBackup. Others, such as
 // those of diagnoseLinks, must not look like attempts to join.
-func (t *transport) serveGuest(conn net.Conn, g Guests) {
+func (t *transport) serveGuest(conn net.Conn) {
 	defer t.guestConns.Add(-1)
 	defer conn.Close()
 	stop := context.AfterFunc(t.ctx, func() { conn.Close() })
@@ -97,11 +96,16 @@ func (t *transport) serveGuest(conn net.Conn, g Guests) {
 
 	conn.SetDeadline(time.Now().Add(guestTimeout))
 	first := make([]byte, 1)
-	if _, err := io.ReadFull(conn, first); err != nil || first[0] != clientHello {
+	if _, err := io.ReadFull(conn, first); err != nil {
 		return
 	}
-	input := io.MultiReader(bytes.NewReader(first), conn)
-	g.HandleConn(guestConn{conn, io.LimitReader(input, guestReadLimit)})
+	switch g := t.guests.Load(); {
+	case first[0] == clientHello && g != nil:
+		input := io.MultiReader(bytes.NewReader(first), conn)
+		(*g).HandleConn(guestConn{conn, io.LimitReader(input, guestReadLimit)})
+	case first[0] == backupstream.Marker && t.onBackup != nil:
+		t.onBackup(guestConn{conn, io.LimitReader(conn, guestReadLimit)})
+	}
 }
 
 type guestConn struct {

@@ -41,7 +41,7 @@ import (
 type Options struct {
 	Node      string        // this node's name, which must be in Nodes
 	Nodes     []config.Node // every node, as for SetNodes
-	Port      int           // UDP on every link; TCP for guests
+	Port      int           // UDP on every link; TCP for guests and backups
 	Cluster   string        // name of the cluster; packets of another are dropped
 	Keys      *key.Ring     // the first sends, all receive; a change takes effect with the next packet
 	Version   string        // of this program, for the gossip; at most 64 bytes
@@ -62,6 +62,9 @@ type Options struct {
 	// peers drop this daemon's packets as replays, so it has to restart. It may be called repeatedly, and from any
 	// goroutine. It must not block. May be nil.
 	OnReverted func(peer string)
+	// OnBackup is called in its own goroutine for each TCP connection that has begun with backupstream.Marker. The
+	// connection has a deadline and a read limit of 8 KiB, and is closed afterwards. May be nil.
+	OnBackup func(conn net.Conn)
 	// Logger may be nil: nothing is logged then.
 	Logger *slog.Logger
 
@@ -154,6 +157,7 @@ func newTransport(o *Options) (*transport, error) {
 		dropPacket:    o.dropPacket,
 		onUnknownNode: o.OnUnknownNode,
 		onReverted:    o.OnReverted,
+		onBackup:      o.OnBackup,
 		asyncLog:      newAsyncLog(logger.With("component", "membership")),
 		epoch:         time.Now().Add(-1), // so that no reading is 0, which means never
 		packets:       make(chan *memberlist.Packet, packetQueue),

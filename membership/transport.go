@@ -39,6 +39,7 @@ type transport struct {
 	onUnknownNode   func(node string)
 	lastUnknownNode atomic.Int64 // when it was called last
 	onReverted      func(peer string)
+	onBackup        func(conn net.Conn)
 
 	asyncLog   *asyncLog
 	rejections *rejectionLog

@@ -1,6 +1,7 @@
 package resources
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -218,8 +219,11 @@ func (s *scope) startProgram(
 		return nil, process.ID{}, diag.Errorf("start %s: %w", c.Path, err)
 	}
 	defer g.close()
-	g.cmd.Stdout = stdout
+	g.cmd.Stdout = cmp.Or(c.StdoutFile, stdout)
 	g.cmd.Stderr = stderr
+	if c.StdinFile != nil {
+		g.cmd.Stdin = c.StdinFile
+	}
 	if c.Stdin != "" {
 		in, err := stdinFile(c.Stdin)
 		if err != nil {

@@ -179,7 +179,7 @@ func peers(c *config.Cluster, group string) (all []Peer) {
 		if i < 0 {
 			continue
 		}
-		p := Peer{Node: name, Number: i + 1}
+		p := Peer{Node: name, Number: i + 1, ClusterPort: uint16(cmp.Or(c.Nodes[i].Port, c.Port))}
 		for _, text := range c.Nodes[i].Addresses {
 			if a, err := netip.ParseAddr(text); err == nil {
 				p.Addresses = append(p.Addresses, a)

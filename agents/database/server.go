@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
+	"os"
 	"slices"
 
 	"haven/agents"
@@ -11,6 +12,7 @@ import (
 	"haven/agents/systemd"
 	"haven/cluster/replication"
 	"haven/config"
+	"haven/internal/backupstream"
 	"haven/internal/diag"
 	"haven/internal/process"
 	"haven/problem"
@@ -53,6 +55,8 @@ type Peer struct {
 	Addresses []netip.Addr // one for each link
 	// Port is 0 unless it differs from that of the local server.
 	Port uint16
+	// ClusterPort is the TCP port of its daemon.
+	ClusterPort uint16
 }
 
 // IsPeer reports whether a client's host, as a server shows it, is the name or an address of one of the peers.
@@ -146,6 +150,12 @@ type Server interface {
 	// Directories returns where the server writes, the data directory first. It needs no running server.
 	// Like all methods, it returns ErrUnidentified if the unit does not show where the server's files are.
 	Directories(ctx context.Context) ([]string, error)
+}
+
+// BackupSource is a Server whose copies need a program on the primary's node.
+type BackupSource interface {
+	// AnswerBackup is called on the primary, at any time. See backupstream.Source.
+	AnswerBackup(ctx context.Context, request backupstream.Request, pipe *os.File) error
 }
 
 // Checker is a Server with requirements that must hold before Haven takes control of it.

@@ -180,6 +180,10 @@ func serverFaults(s api.Status, g api.GroupStatus) []serverFault {
 	return slices.Concat(primary, replicas, offline)
 }
 
+// ReplicaFault describes what the status reports about the replica of a node that is present. It returns "" for one that
+// is in sync, or that replicates and is not meant to be in sync.
+func ReplicaFault(g api.GroupStatus, x api.DatabaseServer) string { return replicaFault(g, x).text }
+
 // replicaFault returns what is wrong with the replica of a node that is present. The text is empty if nothing is.
 func replicaFault(g api.GroupStatus, x api.DatabaseServer) serverFault {
 	is := "the replica on " + x.Node + " "

@@ -2,6 +2,7 @@ package process
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -21,6 +22,8 @@ type Command struct {
 	User string   // name; empty: the daemon's user
 	// Stdin is the program's standard input. It never appears in the process table or on disk.
 	Stdin string
+	// StdinFile and StdoutFile, if not nil, are the program's standard input and output, for streams. The caller closes them.
+	StdinFile, StdoutFile *os.File
 	// Daemonizes means that the program's children are meant to stay, as after a start. The output
 	// then goes to a file, which they can keep open.
 	Daemonizes bool

@@ -14,12 +14,14 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"haven/agents/database"
 	"haven/cluster/replication"
 	"haven/config"
+	"haven/internal/backupstream"
 )
 
 const (
@@ -65,6 +67,7 @@ func (f Fixture) Nodes(t testing.TB, count int) []*Node {
 			Addresses: []netip.Addr{n.Address.Addr()},
 			Port:      n.Address.Port(),
 		}
+		n.Peer.ClusterPort = n.serveBackups()
 		nodes = append(nodes, n)
 		peers = append(peers, n.Peer)
 	}
@@ -92,6 +95,40 @@ func (f Fixture) Nodes(t testing.TB, count int) []*Node {
 		n.Server = f.Dialect.Open(n.Instance)
 	}
 	return nodes
+}
+
+// serveBackups does what the daemon does for the copies of other nodes, and returns its port.
+func (n *Node) serveBackups() uint16 {
+	at := netip.AddrPortFrom(n.Address.Addr(), 0)
+	listener, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(at))
+	n.must(err)
+	var serving sync.WaitGroup
+	n.t.Cleanup(func() {
+		listener.Close()
+		serving.Wait()
+	})
+	find := func(string) (backupstream.Source, bool) {
+		source, ok := n.Server.(database.BackupSource)
+		if !ok {
+			return backupstream.Source{}, false
+		}
+		return backupstream.Source{Password: n.Instance.Password(), Answer: source.AnswerBackup}, true
+	}
+	serving.Go(func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			serving.Go(func() {
+				defer conn.Close()
+				if _, err := conn.Read(make([]byte, 1)); err == nil {
+					backupstream.Serve(n.t.Context(), conn, find)
+				}
+			})
+		}
+	})
+	return uint16(listener.Addr().(*net.TCPAddr).Port)
 }
 
 func (n *Node) remove(root string) {

@@ -30,6 +30,12 @@ func (Runner) Run(ctx context.Context, c process.Command) (process.Output, error
 	if c.SeparateStdout {
 		cmd.Stdout = &stdout
 	}
+	if c.StdinFile != nil {
+		cmd.Stdin = c.StdinFile
+	}
+	if c.StdoutFile != nil {
+		cmd.Stdout = c.StdoutFile
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: as, Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 

@@ -21,6 +21,7 @@ type CopyPlan struct {
 	Directories []Directory
 	// Owner is the UID of the server's user. That user can choose the paths, so root empties only its directories.
 	Owner int
+	Group int // the GID of that user
 	// Keep has this node's own files in the data directory, parents first. Server.Copy puts them back with RestoreKept.
 	Keep []KeptFile
 }
@@ -118,6 +119,52 @@ func (p CopyPlan) openData() (*os.Root, error) {
 		return nil, diag.Errorf("%s is %w; check the path and its owner", path, errNotOwned)
 	}
 	return os.OpenRoot(d.Path("."))
+}
+
+// MakeDataDirectory creates the data directory if it is missing, and gives it to Owner if it is empty, as a new
+// file system is.
+func (p CopyPlan) MakeDataDirectory() error {
+	data := p.Directories[0]
+	if err := os.MkdirAll(data.Path, 0o755); err != nil {
+		return err
+	}
+	d, err := openDirectory(data.Path)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	names, err := d.Readdirnames(0)
+	if err != nil || d.isOwnedBy(p.Owner) || slices.ContainsFunc(names, data.Owns) {
+		return err
+	}
+	return d.Chown(p.Owner, p.Group)
+}
+
+// WithScratch calls f with a new directory of Owner inside the data directory, and then deletes it. Only Owner's
+// programs should write there.
+func (p CopyPlan) WithScratch(f func(dir string) error) error {
+	const name = ".haven-copy"
+	root, err := p.openData()
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	scratch := KeptFile{Name: name, Mode: fs.ModeDir | 0o700, UID: p.Owner, GID: p.Group}
+	if err := scratch.restore(root); err != nil {
+		return err
+	}
+	err = f(filepath.Join(p.Directories[0].Path, name))
+	return errors.Join(err, root.RemoveAll(name))
+}
+
+// WriteFile creates or replaces a file of Owner in the data directory.
+func (p CopyPlan) WriteFile(name, text string) error {
+	root, err := p.openData()
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	return KeptFile{Name: name, Mode: 0o644, UID: p.Owner, GID: p.Group, Content: []byte(text)}.restore(root)
 }
 
 // ReadKept returns the value for Keep: those of the paths that exist inside the data directory, with their parents.

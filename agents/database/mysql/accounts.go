@@ -82,10 +82,17 @@ func (s *server) accountWorks(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	c, err := open(ctx, "unix", o.socket(), sharedAccount, s.password())
-	if err == nil {
-		c.close()
+	if err != nil {
+		return false, ctx.Err() // also if the server is busy: recreating an account does no harm
 	}
-	return err == nil, ctx.Err() // also false if the server is busy: recreating an account does no harm
+	defer c.close()
+	if c.maria {
+		return true, nil
+	}
+	// An earlier version of Haven has not granted this.
+	granted, err := c.row(ctx, "select 1 from information_schema.user_privileges where grantee = ? and privilege_type = 'BACKUP_ADMIN'",
+		"'"+sharedAccount+"'@'%'")
+	return granted != nil, err
 }
 
 // createAccount creates the account under a temporary name first, so that it never exists without its privileges.
@@ -93,9 +100,11 @@ func (c *session) createAccount(ctx context.Context, user, password string) erro
 	const draft = sharedAccount + "_new@'%'"
 	privileges := "replication slave"
 	if user == sharedAccount {
-		privileges += ", replication client, select, show view, event, trigger, reload, process, lock tables"
+		privileges += ", replication client, select, event, process"
 		if c.maria {
-			privileges += ", slave monitor"
+			privileges += ", slave monitor, reload, lock tables"
+		} else {
+			privileges += ", backup_admin"
 		}
 	}
 

@@ -363,11 +363,7 @@ func TestCopyHasEverythingAndEventsRunOnlyOnThePrimary(t *testing.T) {
 		says(n1, "select @@event_scheduler", "ON")
 		n1.Write(1)
 		sqlOn(n1, "create procedure app.p() select 1", "create event app.e on schedule every 1 day do do 1", "create view app.v as select n from app.t",
-			"create trigger app.g before insert on app.t for each row set new.n = new.n", "create table app.old (n int) engine = MyISAM")
-		if _, err := n2.PlanCopy(t.Context(), n1.Peer); err == nil {
-			t.Fatal("a table without transactions was copied")
-		}
-		sqlOn(n1, "alter table app.old engine = InnoDB")
+			"create trigger app.g before insert on app.t for each row set new.n = new.n")
 		n2.Clone(n1)
 		says(n2, `select routine_name n from information_schema.routines where routine_schema = 'app' union all select event_name from information_schema.events
 			union all select trigger_name from information_schema.triggers where trigger_schema = 'app' union all select count(*) from app.v`, "p e g 1")

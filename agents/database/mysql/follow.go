@@ -22,6 +22,7 @@ type source struct {
 	database.Peer
 	address      netip.AddrPort
 	identity     string
+	version      string
 	serverID     string
 	transactions transactions
 	account      string // the one that this replica is to use
@@ -153,6 +154,7 @@ func (s *server) queryPrimary(ctx context.Context, primary database.Peer, port u
 		return from, err
 	}
 	from.transactions = h
+	from.version = c.version
 	from.serverID = st.vars["server_id"]
 	from.identity, err = c.identity(ctx)
 	if err != nil {
@@ -168,8 +170,7 @@ func (s *server) queryPrimary(ctx context.Context, primary database.Peer, port u
 		return from, diag.Errorf("on %s: %w", primary.Node, err)
 	}
 
-	me := s.Peers[slices.IndexFunc(s.Peers, func(p database.Peer) bool { return p.Node == s.Node })]
-	own, err := c.column(ctx, "select user from mysql.user where host = '%' and user = ?", nodeAccount(me))
+	own, err := c.column(ctx, "select user from mysql.user where host = '%' and user = ?", nodeAccount(s.self()))
 	if err != nil {
 		return from, err
 	}

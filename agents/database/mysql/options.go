@@ -253,14 +253,12 @@ func (o *options) binlogIndex() string {
 	return ""
 }
 
-// program returns the path of the first of these tools that is installed with the server's executable, or "".
-func (o *options) program(names ...string) string {
+// program returns the path of a tool that is installed with the server's executable, or "".
+func (o *options) program(name string) string {
 	base := filepath.Dir(filepath.Dir(datadir.RealPath(o.executable)))
-	for _, name := range names {
-		for _, dir := range []string{"bin", "sbin", "libexec", "scripts"} {
-			if path := filepath.Join(base, dir, name); exists(path) {
-				return path
-			}
+	for _, dir := range []string{"bin", "sbin", "libexec"} {
+		if path := filepath.Join(base, dir, name); exists(path) {
+			return path
 		}
 	}
 	return ""

@@ -3,15 +3,21 @@ package mysql
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io"
 	"os/user"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"haven/agents/database"
 	"haven/agents/database/datadir"
+	"haven/config"
+	"haven/internal/backupstream"
 	"haven/internal/diag"
+	"haven/internal/process"
 )
 
 // Directories implements database.Server.
@@ -79,19 +85,33 @@ func (s *server) PlanCopy(ctx context.Context, primary database.Peer) (plan data
 	if err != nil {
 		return plan, err
 	}
-	total, err := s.measureTables(ctx, from)
+	remote, err := s.connectRemote(ctx, from.address)
 	if err != nil {
 		return plan, err
 	}
-	external, err := s.externalTables(ctx, from)
+	defer remote.close()
+	if err := s.checkSource(ctx, o, remote, from); err != nil {
+		return plan, err
+	}
+	total, err := remote.dataSize(ctx)
 	if err != nil {
 		return plan, err
 	}
+	external, err := remote.externalTables(ctx)
+	if err != nil {
+		return plan, err
+	}
+	return o.planDirectories(total, external)
+}
+
+// planDirectories returns the plan for a primary with total bytes of data, including its external tables.
+func (o *options) planDirectories(total uint64, external map[string]uint64) (plan datadir.CopyPlan, err error) {
 	owner, err := user.Lookup(o.owner())
 	if err != nil {
 		return plan, err
 	}
 	plan.Owner, _ = strconv.Atoi(owner.Uid)
+	plan.Group, _ = strconv.Atoi(owner.Gid)
 
 	data := datadir.RealPath(o.dataDir())
 	var keep []string
@@ -101,7 +121,9 @@ func (s *server) PlanCopy(ctx context.Context, primary database.Peer) (plan data
 		} else {
 			plan.Add(dir, bytes, filepath.Base(pattern))
 			keep = append(keep, filepath.Dir(pattern)) // it may be a link in the data directory
-			total -= min(total, bytes)
+			if !o.maria {                              // a backup is first extracted in the data directory
+				total -= min(total, bytes)
+			}
 		}
 	}
 	plan.Add(data, 0)
@@ -127,7 +149,7 @@ func (s *server) PlanCopy(ctx context.Context, primary database.Peer) (plan data
 // keyFiles returns the paths at which the server may have certificates and keys.
 func (o *options) keyFiles() []string {
 	paths, _ := filepath.Glob(o.inDataDir("*.pem"))
-	for _, name := range []string{"ssl_ca", "ssl_cert", "ssl_key", "ssl_crl", "file_key_management_filename"} {
+	for _, name := range []string{"ssl_ca", "ssl_cert", "ssl_key", "ssl_crl", "file_key_management_filename", "keyring_file_data"} {
 		paths = append(paths, o.inDataDir(o.get(name)))
 	}
 	return append(paths, o.inDataDir(strings.TrimPrefix(o.get("file_key_management_filekey"), "FILE:")))
@@ -146,11 +168,8 @@ func (s *server) checkReplaceable(ctx context.Context, o *options) error {
 			return diag.Errorf("%s is inside the data directory, but MySQL initializes only an empty one; move it elsewhere", dir)
 		}
 	}
-	if o.program("mariadb-dump", "mysqldump") == "" || o.program("mariadb", "mysql") == "" {
-		return diag.New("the server's client and dump program are not installed; Debian has them in mariadb-client")
-	}
-	if o.maria && o.program("mariadb-install-db") == "" {
-		return diag.New("mariadb-install-db is not installed")
+	if o.lacksBackupProgram() {
+		return diag.Errorf("%w on %s", errNoBackupProgram, s.Node)
 	}
 
 	c, err := s.connect(ctx)
@@ -165,14 +184,111 @@ func (s *server) checkReplaceable(ctx context.Context, o *options) error {
 	return err
 }
 
-// externalTables returns the sizes of the primary's table files outside its data directory, by path. The dump creates
-// them at the same paths.
-func (s *server) externalTables(ctx context.Context, from source) (map[string]uint64, error) {
-	c, err := s.connectRemote(ctx, from.address)
-	if err != nil {
-		return nil, err
+// checkSource returns an error if the primary's files cannot be had, or this node's server could not use them.
+func (s *server) checkSource(ctx context.Context, o *options, remote *session, from source) error {
+	if !canReadFiles(o.release, releaseOf(from.version)) {
+		return diag.Errorf("the server has version %s on %s, but %s here, which cannot use a copy of its files; install the same version",
+			releaseOf(from.version), from.Node, o.release)
 	}
-	defer c.close()
+	if err := o.checkFileFormat(ctx, remote); err != nil {
+		return err
+	}
+	if s.Replication == config.Strict {
+		if err := s.checkCommitsEnd(ctx, remote, from); err != nil {
+			return err
+		}
+	}
+	if o.maria {
+		return s.fetch(ctx, from, backupstream.Check, io.Discard)
+	}
+	return checkDonor(ctx, remote, from)
+}
+
+// releaseOf returns the numbers of a version, such as 10.11.6.
+func releaseOf(version string) string {
+	release, _, _ := strings.Cut(version, "-")
+	return release
+}
+
+// canReadFiles reports whether two releases can use physical copies of each other. They must be of one series. MySQL has
+// allowed different releases of a series since 8.0.37.
+func canReadFiles(a, b string) bool {
+	split := func(release string) (series string, patch int) {
+		suffix := filepath.Ext(release)
+		patch, _ = strconv.Atoi(strings.TrimPrefix(suffix, "."))
+		return strings.TrimSuffix(release, suffix), patch
+	}
+	seriesA, patchA := split(a)
+	seriesB, patchB := split(b)
+	if seriesA == "8.0" && min(patchA, patchB) < 37 {
+		return a == b
+	}
+	return seriesA == seriesB
+}
+
+// fileFormat has the settings that are fixed when a database is created, with their defaults.
+var fileFormat = map[string]string{
+	"innodb_page_size":       "16384",
+	"innodb_data_file_path":  "ibdata1:12M:autoextend",
+	"lower_case_table_names": "0",
+}
+
+// checkFileFormat returns an error if the server would not start with the primary's files.
+func (o *options) checkFileFormat(ctx context.Context, remote *session) error {
+	for name, standard := range fileFormat {
+		primary, err := remote.row(ctx, "select @@"+name+" value")
+		if err != nil {
+			return err
+		}
+		own := cmp.Or(o.get(name), standard)
+		if kibibytes, ok := strings.CutSuffix(strings.ToLower(own), "k"); ok {
+			n, _ := strconv.Atoi(kibibytes)
+			own = strconv.Itoa(n << 10)
+		}
+		if !strings.EqualFold(own, primary["value"]) {
+			return diag.Errorf("the primary's files need %s = %s, but this server has %s; change it in %s", name, primary["value"], own, o.lastFile)
+		}
+	}
+	return nil
+}
+
+// checkCommitsEnd returns an error if the primary is being written to, and only this node could acknowledge the commits.
+func (s *server) checkCommitsEnd(ctx context.Context, remote *session, from source) error {
+	others, err := remote.column(ctx, "select user from information_schema.processlist where command like 'Binlog Dump%' "+
+		"and user regexp ? and user <> ?", nodeAccountPattern().String(), nodeAccount(s.self()))
+	if err != nil || len(others) > 0 {
+		return err
+	}
+	written, err := process.Await(ctx, time.Second, func() (bool, error) {
+		semi, semiErr := remote.semiSyncStatus(ctx)
+		now, err := remote.transactions(ctx, status{})
+		return waitingCommits(semi) > 0 || now.applied() > from.transactions.applied(), errors.Join(semiErr, err)
+	})
+	if written {
+		return errCommitsBlockCopy
+	}
+	return err
+}
+
+// userTables ends a query on all tables but the server's own.
+const userTables = " from information_schema.tables " +
+	"where table_schema not in ('mysql', 'sys', 'information_schema', 'performance_schema')"
+
+// dataSize returns the size of the server's tables in bytes.
+func (c *session) dataSize(ctx context.Context) (uint64, error) {
+	tablespaces := "innodb_tablespaces"
+	if c.maria {
+		tablespaces = "innodb_sys_tablespaces"
+	}
+	row, err := c.row(ctx, "select sum(size) size from (select file_size size from information_schema."+tablespaces+
+		" union all select data_length + index_length"+userTables+" and engine not in ('InnoDB', 'MEMORY')) files")
+	size, _ := strconv.ParseUint(row["size"], 10, 64)
+	return size, err
+}
+
+// externalTables returns the sizes of the server's table files outside its data directory, by path. A copy has them at
+// the same paths.
+func (c *session) externalTables(ctx context.Context) (map[string]uint64, error) {
 	files := "select filename path, file_size size from information_schema.innodb_sys_tablespaces"
 	if !c.maria {
 		files = "select file_name path, total_extents * extent_size size from information_schema.files"

@@ -20,6 +20,7 @@ import (
 // builtIn holds the defaults that are compiled into a server's executable.
 type builtIn struct {
 	maria                         bool
+	release                       string   // such as 10.11.6
 	files                         []string // the option files, in the order read
 	groups                        []string // the sections that it reads in them
 	defaultDataDir, defaultSocket string
@@ -32,6 +33,7 @@ var builtIns sync.Map
 const helpTimeout = 30 * time.Second
 
 var (
+	helpRelease = database.LazyRegexp(` Ver ([\d.]+)`)
 	helpFiles   = database.LazyRegexp(`(?m)^Default options are read from.*\n(.*)`)
 	helpGroups  = database.LazyRegexp(`(?m)^The following groups are read:(.*)`)
 	helpDataDir = database.LazyRegexp(`(?m)^datadir +(/.*)`)
@@ -81,6 +83,7 @@ func (s *server) askBuiltIn(program string) (builtIn, error) {
 	}
 	b := builtIn{
 		maria:          strings.Contains(out, "MariaDB"),
+		release:        field(helpRelease().FindStringSubmatch(out)),
 		files:          strings.Fields(field(helpFiles().FindStringSubmatch(out))),
 		groups:         strings.Fields(field(helpGroups().FindStringSubmatch(out))),
 		defaultDataDir: field(helpDataDir().FindStringSubmatch(out)),

@@ -32,6 +32,16 @@ type server struct {
 	plugins atomic.Value // []string
 }
 
+// self returns the local node, or the zero value if it is not one of the group's.
+func (s *server) self() database.Peer {
+	for _, p := range s.Peers {
+		if p.Node == s.Node {
+			return p
+		}
+	}
+	return database.Peer{}
+}
+
 // Observe implements database.Server.
 func (s *server) Observe(ctx context.Context) (database.State, error) {
 	if err := s.checkNotWiped(); err != nil {

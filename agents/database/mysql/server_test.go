@@ -24,7 +24,7 @@ func check(t testing.TB, err error) {
 }
 
 func mariaDB(t *testing.T) databasetest.Fixture {
-	machine.Need(t, "/usr/sbin/mariadbd", "mariadb-install-db", "mariadb", "mariadb-dump")
+	machine.Need(t, "/usr/sbin/mariadbd", "mariadb-install-db", "mariadb-backup")
 	t.Parallel()
 	return fixture("mariadb", "/usr", "/usr/sbin/mariadbd", "innodb_log_file_size = 4M\ninnodb_flush_method = nosync\ndebug_no_sync\n")
 }
@@ -65,8 +65,13 @@ func fixture(unit, base, program, more string) databasetest.Fixture {
 		prepare(t, s)
 		o, err := s.readOptions()
 		check(t, err)
-		_, err = s.initialize(t.Context(), o)
-		check(t, err)
+		initialize := o.initializeCommand()
+		if o.maria {
+			initialize.Path = o.program("mariadb-install-db")
+			initialize.Args = []string{"--defaults-file=" + file, "--skip-log-bin", "--skip-test-db", "--skip-name-resolve",
+				"--auth-root-socket-user=" + me.Username}
+		}
+		check(t, s.runTool(t.Context(), initialize))
 	}
 	return databasetest.Fixture{Dialect: Dialect, Install: install, Write: write, Read: read}
 }

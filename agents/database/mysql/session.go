@@ -22,6 +22,7 @@ import (
 const (
 	errTooManyConnections = 1040
 	errDenied             = 1045
+	errShutdown           = 1053
 	errSyntax             = 1064
 	errNoThread           = 1094
 	errHostRefused        = 1130
@@ -29,6 +30,7 @@ const (
 	errNoVariable         = 1193
 	errNoPlugin           = 1524 // MySQL gives an unknown user a plugin at random
 	errNoPassword         = 1698
+	errNoSupervisor       = 3707 // MySQL has shut down after a clone, and cannot restart itself
 )
 
 func hasErrorNumber(err error, numbers ...uint16) bool {

@@ -30,6 +30,10 @@ func (s *server) Settings(ctx context.Context) ([]database.Setting, error) {
 		return nil, err
 	}
 	problems := s.unfitOptions(o)
+	if o.lacksBackupProgram() {
+		const reason = "without mariadb-backup, this server can neither get nor give a copy of the data"
+		problems = append(problems, database.Setting{Reason: reason, Fix: installBackup, Code: replication.Advisory})
+	}
 	// Most installations have a remote administrator, so this is not worth a lasting warning in the status.
 	if users := s.privilegedAccounts(ctx, o); len(users) > 0 {
 		reason := strings.Join(users, ", ") + " can write to a replica from remote hosts, after which it needs a new copy of the data"
@@ -75,10 +79,7 @@ func (s *server) unfitOptions(o *options) (problems []database.Setting) {
 }
 
 func (s *server) commonRules(o *options) []rule {
-	var me database.Peer
-	if i := slices.IndexFunc(s.Peers, func(p database.Peer) bool { return p.Node == s.Node }); i >= 0 {
-		me = s.Peers[i]
-	}
+	me := s.self()
 	const lost = "a power failure can lose commits, or leave the binary log inconsistent with the tables"
 	logs := o.get("log_bin") != valueOff && (o.get("log_bin") != "" || !o.maria)
 	return []rule{
@@ -224,6 +225,11 @@ func (o *options) mySQLRules() []rule {
 			satisfied: strings.Contains(plugins, "semisync_replica"),
 			line:      "plugin_load_add = semisync_replica.so",
 			reason:    semi,
+		},
+		{
+			satisfied: strings.Contains(plugins, "mysql_clone"),
+			line:      "plugin_load_add = mysql_clone.so",
+			reason:    "a copy of the data requires this plugin",
 		},
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"haven/cluster/replication"
 	"haven/cmd/haven/cli"
 	"haven/control"
+	"haven/control/health"
 	"haven/internal/diag"
 	"haven/internal/process"
 )
@@ -23,7 +24,7 @@ func databaseCopyCommand(env *cli.Env) *cobra.Command {
 		Short:   "Rebuild this node's database server as a replica of the primary",
 		Example: "  haven database copy",
 		Long: `Prepares this node's server, stops it, moves its data aside, and copies the primary's. Nothing is
-deleted. The command is refused on the primary.
+deleted. The command returns when the replica is in sync. It is refused on the primary.
 
 The copy continues if this command or havend exits, and restarts after a reboot. Run the command
 again to see its progress.`,
@@ -53,7 +54,10 @@ again to see its progress.`,
 			if err != nil {
 				return err
 			}
-			return followCopy(ctx, env, client, db.group.Name, answer.Server.DivergedBackups)
+			if err := followCopy(ctx, env, client, db.group.Name, answer.Server.DivergedBackups); err != nil {
+				return err
+			}
+			return awaitInSync(ctx, env, client, db.group.Name, db.agent.Node)
 		},
 	}
 	cmd.Flags().BoolVarP(&dryRun, "dry-run", "n", false, "only show what would happen")
@@ -107,15 +111,25 @@ func runningPrimary(s api.Status, group string) string {
 	return ""
 }
 
-// isReplicaConnected reports whether the primary of a group sees a node's server as its replica.
-func isReplicaConnected(ctx context.Context, client *control.Client, group, node string) bool {
+// findServer returns a group and a node's server in the cluster's status. They are empty if there is no answer.
+func findServer(ctx context.Context, client *control.Client, group, node string) (api.GroupStatus, api.DatabaseServer) {
 	report, _ := client.Status(ctx) // after an error the report is empty, and the caller retries
-	return slices.ContainsFunc(report.Status.Groups, func(g api.GroupStatus) bool {
-		return g.Name == group && g.Database != nil &&
-			slices.ContainsFunc(g.Database.Servers, func(s api.DatabaseServer) bool {
-				return s.Node == node && s.Connected
-			})
-	})
+	for _, g := range report.Status.Groups {
+		if g.Name != group || g.Database == nil {
+			continue
+		}
+		for _, s := range g.Database.Servers {
+			if s.Node == node {
+				return g, s
+			}
+		}
+	}
+	return api.GroupStatus{}, api.DatabaseServer{}
+}
+
+func isReplicaConnected(ctx context.Context, client *control.Client, group, node string) bool {
+	_, s := findServer(ctx, client, group, node)
+	return s.Connected
 }
 
 const copyPollInterval = 250 * time.Millisecond
@@ -156,4 +170,43 @@ func followCopy(ctx context.Context, env *cli.Env, client *control.Client, group
 		}
 	}
 	return cli.Errorf(api.CodeError, "interrupted: the copy continues in the background; run haven database copy %s to see its progress", group)
+}
+
+// catchUpTimeout is how long a new replica may fail to reduce its lag. One large transaction can take minutes.
+const catchUpTimeout = 10 * time.Minute
+
+// awaitInSync prints how a new replica catches up, until the status has nothing to report about it.
+func awaitInSync(ctx context.Context, env *cli.Env, client *control.Client, group, node string) error {
+	var shown string
+	var lag int64
+	deadline := time.Now().Add(catchUpTimeout)
+	for {
+		g, s := findServer(ctx, client, group, node)
+		fault := health.ReplicaFault(g, s)
+		switch {
+		case s.Node == "": // havend may be restarting
+		case s.Role == replication.RolePrimary || fault == "" && s.InSync:
+			env.Printf("%s is in sync\n", node)
+			return nil
+		case fault == "":
+			env.Printf("%s replicates, but does not count as in sync while it may not run the group\n", node)
+			return nil
+		case s.Fix != "":
+			return cli.Errorf(api.CodeError, "the data was copied, but replication has stopped: %s", diag.Join(s.Error, s.Output))
+		case s.Lag > 0 && fault != shown:
+			shown = fault
+			env.Printf("catching up: %s\n", fault)
+		}
+
+		if s.Connected && s.Lag < lag {
+			deadline = time.Now().Add(catchUpTimeout)
+		}
+		lag = s.Lag
+		if time.Now().After(deadline) {
+			return cli.Errorf(api.CodeError, "the data was copied, but the replica does not catch up; see haven status %s", group)
+		}
+		if process.Pause(ctx, copyPollInterval) != nil {
+			return cli.Errorf(api.CodeError, "interrupted: the data was copied, and the replica continues to catch up; see haven status %s", group)
+		}
+	}
 }

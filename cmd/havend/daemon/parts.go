@@ -167,6 +167,7 @@ func (d *daemon) startMembership(context.Context) (end func(), err error) {
 		Listen:        d.settings.Listen,
 		OnUnknownNode: func(node string) { d.inbox.put(protocol.UnknownSender{Node: node}) },
 		OnReverted:    d.restartAfterRevert,
+		OnBackup:      d.agents.Databases.ServeBackup,
 		OnGossip:      func(g protocol.Gossip) { d.inbox.put(g) },
 		OnLink:        func(membership.LinkStatus) { d.view.NotifyChange() },
 	})
