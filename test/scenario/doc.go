@@ -40,6 +40,8 @@
 //	                    as after a dist-upgrade. Without this line it is 12, or what the player chooses:
 //	                    write the names of Debian 12, and [Translate] replaces them
 //	packages NAME…      Debian packages on every host; for the same list the tree is made once
+//	mysql               MySQL 8.4 on every host, with the unit mysqld and the paths of Oracle's rpm.
+//	                    Only in the systemd lab, which needs micromamba to install it
 //	requires FEATURE…   privileges that an ordinary user's namespaces do not have; see machine.Feature.
 //	                    Mostly second-user, which every exec check needs, or loop-devices
 //	programs DIR…       Go programs of this repository, built and put into /usr/local/bin of every

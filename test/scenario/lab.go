@@ -82,6 +82,8 @@ type Topology struct {
 	Debian []int
 	// Packages are additional Debian packages for every host.
 	Packages []string
+	// MySQL installs MySQL 8.4 on every host, in the layout of Oracle's rpm. Only the systemd lab can do that.
+	MySQL bool
 }
 
 // SharedDisk is a disk that a client exports over iSCSI, on the last link. It does not come back if that client is

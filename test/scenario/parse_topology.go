@@ -19,6 +19,7 @@ var topologyParsers = map[string]func(*reader){
 	"links":    readLinks,
 	"debian":   readDebian,
 	"packages": readPackages,
+	"mysql":    func(r *reader) { r.scenario.Topology.MySQL = true },
 	"requires": readRequires,
 	"programs": readPrograms,
 	"disk":     readDisk,

@@ -31,6 +31,8 @@ const (
 	cacheVersion = "1"
 	// buildTimeout limits the build of a tree, including downloads.
 	buildTimeout = 15 * time.Minute
+	// partialSuffix ends the name of a tree until it is complete.
+	partialSuffix = ".partial"
 )
 
 // Root returns the directory of a tree with Debian's essential packages and the
@@ -45,10 +47,16 @@ func Root(ctx context.Context, releases []int, packages []string) (dir string, e
 	if err != nil {
 		return "", err
 	}
+	packages = normalize(packages)
+	return cached(ctx, cacheKey(suites, packages), func(ctx context.Context, dir string) error {
+		return build(ctx, dir, suites, packages)
+	})
+}
+
+// cached returns the cache's directory of that name. If it is missing, create makes it under a temporary name.
+func cached(ctx context.Context, name string, create func(ctx context.Context, dir string) error) (dir string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, buildTimeout)
 	defer cancel()
-	packages = normalize(packages)
-
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", fmt.Errorf("find the cache for root trees (set HOME or XDG_CACHE_HOME): %w", err)
@@ -58,7 +66,7 @@ func Root(ctx context.Context, releases []int, packages []string) (dir string, e
 		return "", fmt.Errorf("make the cache for root trees: %w", err)
 	}
 
-	dir = filepath.Join(cache, cacheKey(suites, packages))
+	dir = filepath.Join(cache, name)
 	unlock, err := Lock(ctx, dir+".lock")
 	if err != nil {
 		return "", fmt.Errorf("wait for another program that makes the root tree %s: %w", dir, err)
@@ -67,38 +75,37 @@ func Root(ctx context.Context, releases []int, packages []string) (dir string, e
 	if _, err := os.Stat(dir); err == nil {
 		return dir, nil
 	}
-	return dir, build(ctx, dir, suites, packages)
+
+	partial := dir + partialSuffix
+	if err := removeTree(partial); err != nil {
+		return "", fmt.Errorf("remove an incomplete root tree: %w", err)
+	}
+	if err := create(ctx, partial); err != nil {
+		return "", errors.Join(err, removeTree(partial))
+	}
+	if err := os.Chmod(partial, 0o755); err != nil {
+		return "", err
+	}
+	if err := os.Rename(partial, dir); err != nil {
+		return "", fmt.Errorf("put a root tree in its place: %w", err)
+	}
+	return dir, nil
 }
 
-// build creates the tree under a temporary name and renames it when complete.
-func build(ctx context.Context, dir string, suites, packages []string) error {
+// build creates a tree, and lists its packages beside its final place.
+func build(ctx context.Context, partial string, suites, packages []string) error {
 	if os.Geteuid() != 0 {
 		return errors.New("make a root tree: this needs root (chroot and device nodes)")
 	}
 	if _, err := exec.LookPath("mmdebstrap"); err != nil {
 		return errors.New("make a root tree: mmdebstrap is not installed (apt-get install mmdebstrap)")
 	}
-
-	partial := dir + ".partial"
-	if err := removeTree(partial); err != nil {
-		return fmt.Errorf("remove an incomplete root tree: %w", err)
-	}
 	fmt.Fprintf(os.Stderr, "making a Debian tree with %d packages, once: about half a minute\n", len(packages))
 	if err := bootstrap(ctx, partial, suites, packages); err != nil {
-		return errors.Join(err, removeTree(partial))
-	}
-
-	if err := os.Chmod(partial, 0o755); err != nil {
 		return err
 	}
 	names := strings.Join(packages, "\n") + "\n"
-	if err := os.WriteFile(dir+".packages", []byte(names), 0o644); err != nil {
-		return err
-	}
-	if err := os.Rename(partial, dir); err != nil {
-		return fmt.Errorf("put a root tree in its place: %w", err)
-	}
-	return nil
+	return os.WriteFile(strings.TrimSuffix(partial, partialSuffix)+".packages", []byte(names), 0o644)
 }
 
 // bootstrap runs mmdebstrap.

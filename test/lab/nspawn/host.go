@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/test/lab"
+	"haven/test/lab/image"
 	"haven/test/scenario"
 )
 
@@ -88,8 +89,16 @@ func (h *Host) install() error {
 		}
 	}
 
-	// Disable the services that Debian's packages have enabled: the cluster
-	// starts them.
+	if h.lab.topology.MySQL {
+		if err := image.ConfigureMySQL(filepath.Join(h.dir, "upper")); err != nil {
+			return err
+		}
+	}
+	return h.disableServices(etc)
+}
+
+// disableServices hides what Debian's packages have enabled: the cluster starts it. etc is that of the upper layer.
+func (h *Host) disableServices(etc string) error {
 	for _, pattern := range []string{"systemd/system/*.wants", "systemd/system/*.requires", "rc?.d"} {
 		found, err := filepath.Glob(filepath.Join(h.lab.root, "etc", pattern))
 		if err != nil {
@@ -135,14 +144,14 @@ func (h *Host) mountVolumes() error {
 }
 
 // launchScript mounts the host's overlay, in the mount namespace of the shell that
-// then becomes systemd-nspawn. The arguments are the tree, the host's directory,
+// then becomes systemd-nspawn. The arguments are the layers, the host's directory,
 // the control groups with a : after each, and systemd-nspawn's own.
 const launchScript = `set -e
-tree=$1 dir=$2 groups=$3
+layers=$1 dir=$2 groups=$3
 shift 3
 IFS=:
 for group in $groups; do echo $$ >"$group/cgroup.procs"; done
-mount -t overlay haven -o "lowerdir=$tree,upperdir=$dir/upper,workdir=$dir/work" "$dir/root"
+mount -t overlay haven -o "lowerdir=$layers,upperdir=$dir/upper,workdir=$dir/work" "$dir/root"
 exec systemd-nspawn "$@"`
 
 // PowerOn boots the host and waits until systemd has finished starting up.
@@ -243,7 +252,7 @@ func (h *Host) boot() (_ *container, err error) {
 // nspawnCommand returns the command that runs the container.
 func (h *Host) nspawnCommand(p *container, notifySocket string) *exec.Cmd {
 	cmd := exec.Command("/bin/sh", "-c", launchScript, "sh",
-		h.lab.root, h.dir, strings.Join(p.cgroup.dirs, ":"),
+		strings.Join(h.lab.layers, ":"), h.dir, strings.Join(p.cgroup.dirs, ":"),
 		"--quiet", "--boot", "--register=no", "--keep-unit", "--notify-ready=yes",
 		"--directory="+filepath.Join(h.dir, "root"), "--machine="+h.name,
 		fmt.Sprintf("--network-namespace-path=/proc/%d/fd/%d", os.Getpid(), int(p.network)),

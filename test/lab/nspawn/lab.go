@@ -22,7 +22,8 @@ var basePackages = []string{"systemd", "systemd-sysv", "dbus", "iproute2", "proc
 // Lab is a network of containers.
 type Lab struct {
 	topology    scenario.Topology
-	root        string // lower layer of every host's overlay
+	root        string   // Debian's tree
+	layers      []string // the lower layers of every host's overlay; root is the last
 	dir         string
 	hierarchies []string // of control groups
 	guard       *guard
@@ -65,8 +66,7 @@ func Open(ctx context.Context, t scenario.Topology, volumes ...Volume) (_ *Lab, 
 			l.Close()
 		}
 	}()
-	l.root, err = image.Root(ctx, t.Debian, append(basePackages, t.Packages...))
-	if err != nil {
+	if err := l.prepareLayers(ctx); err != nil {
 		return nil, err
 	}
 	l.hierarchies, err = hierarchies()
@@ -102,6 +102,20 @@ func Open(ctx context.Context, t scenario.Topology, volumes ...Volume) (_ *Lab, 
 		l.hosts = append(l.hosts, h)
 	}
 	return l, l.bootAll(ctx)
+}
+
+// prepareLayers finds the hosts' software in the cache, or installs it there.
+func (l *Lab) prepareLayers(ctx context.Context) (err error) {
+	if l.topology.MySQL {
+		layer, err := image.MySQL(ctx)
+		if err != nil {
+			return err
+		}
+		l.layers = append(l.layers, layer)
+	}
+	l.root, err = image.Root(ctx, l.topology.Debian, append(basePackages, l.topology.Packages...))
+	l.layers = append(l.layers, l.root)
+	return err
 }
 
 // needsCgroupV2 reports whether the hosts' systemd is 256 or later. It refuses to boot with cgroup v1,
