@@ -57,7 +57,28 @@ func (s *site) audit(ctx context.Context, begin time.Time) error {
 		return campaign.Violation{Err: fmt.Errorf("the primary on %s %s", p.node, describeLoss(lost))}
 	}
 	s.primary = p
+	if err := s.compareSamples(ctx); err != nil {
+		return err
+	}
 	return s.compareReplicas(writes, rows, begin)
+}
+
+// compareSamples checks that every server has the exact values that the primary had at the first audit.
+func (s *site) compareSamples(ctx context.Context) error {
+	for _, node := range append([]string{s.primary.node}, without(s.Nodes, s.primary.node)...) {
+		digests, err := s.client.query(ctx, node, s.engine.samples, 10*time.Second)
+		if err != nil {
+			return err
+		}
+		if s.samples == nil {
+			s.samples = digests
+		}
+		if len(digests) == 0 || !slices.Equal(digests, s.samples) {
+			err := fmt.Errorf("the sample tables on %s have changed: their rows' digests are %v, and were %v", node, digests, s.samples)
+			return campaign.Violation{Err: err}
+		}
+	}
+	return nil
 }
 
 // compareReplicas checks that the replicas have every row that was acknowledged before a time, and no row

@@ -13,9 +13,11 @@ import (
 	"haven/test/campaign"
 )
 
+var chaosFaults = slices.Concat(faults, dataFaults, promotionFaults)
+
 // chaos divides the faults among one cluster for each number of nodes.
 func chaos(ctx context.Context, o options, e *engine) error {
-	deck, err := campaign.NewDeck(slices.Concat(faults, dataFaults), func(f fault) string { return f.name }, o.Only)
+	deck, err := campaign.NewDeck(chaosFaults, func(f fault) string { return f.name }, o.Only)
 	if err != nil {
 		return err
 	}

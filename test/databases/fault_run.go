@@ -124,11 +124,14 @@ func (t *faultRun) expectFailover() {
 }
 
 // allowFailover gives the others time to take over. Whether they may depends on what they have received.
+// Meanwhile the operator follows the status.
 func (t *faultRun) allowFailover(d time.Duration) {
 	now := time.Now()
-	t.waitFor(d, func() bool {
-		return t.acceptedWrite(now, func(w write) bool { return w.to != t.oldPrimary && w.to != virtualIP })
-	})
+	isFailover := func(w write) bool { return w.to != t.oldPrimary && w.to != virtualIP }
+	for t.err == nil && time.Since(now) < d && !t.acceptedWrite(now, isFailover) {
+		t.manager.applyFixes(t.ctx)
+		t.wait(pollInterval)
+	}
 }
 
 func (t *faultRun) powerCut(host string) {

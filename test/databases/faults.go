@@ -96,6 +96,7 @@ var faults = []fault{
 	}},
 	{"kill-daemon", none, (*faultRun).killDaemon},
 	{"upgrade", none, (*faultRun).upgrade},
+	{"copy", none, (*faultRun).copyUnderLoad},
 	{"broken-copy", none, (*faultRun).interruptCopy},
 	{"broken-rewind", unplanned, (*faultRun).interruptRewind},
 }
@@ -206,12 +207,8 @@ func (t *faultRun) partitionOneWay() {
 
 // failWithApplyLag loses the primary while the replicas have applied little of what they have received.
 func (t *faultRun) failWithApplyLag() {
-	for _, node := range t.replicas {
-		t.sh(node, t.engine.pauseApply)
-	}
-	t.wait(300 * time.Millisecond)
-	t.sh(t.oldPrimary, t.engine.bulkWrite)
-	t.powerOffUntilRepair(t.oldPrimary)
+	t.loseUnappliedPrimary()
+	t.onRepair(func() { t.powerOn(t.oldPrimary) })
 	t.allowFailover(3 * time.Second)
 	for _, node := range t.replicas {
 		t.sh(node, t.engine.resumeApply)
@@ -316,14 +313,40 @@ func (t *faultRun) upgrade() {
 // waitForRole waits briefly for a node's server to enter a transient role. Missing it is no error.
 func (t *faultRun) waitForRole(node string, role replication.Role) {
 	t.waitFor(3*time.Second, func() bool {
-		r, err := t.manager.(*haven).report(t.ctx, node)
-		if err != nil || r.Groups[0].Database == nil {
-			return false
-		}
-		return slices.ContainsFunc(r.Groups[0].Database.Servers, func(s api.DatabaseServer) bool {
-			return s.Node == node && s.Role == role
-		})
+		return t.serverStatus(node).Role == role
 	})
+}
+
+// serverStatus returns what a node says about its own server. It is empty if the daemon does not answer.
+func (t *faultRun) serverStatus(node string) api.DatabaseServer {
+	g, ok := t.groupStatus(node)
+	if !ok {
+		return api.DatabaseServer{}
+	}
+	for _, server := range g.Database.Servers {
+		if server.Node == node {
+			return server
+		}
+	}
+	return api.DatabaseServer{}
+}
+
+// copyUnderLoad replaces a replica's data while the primary takes large writes and changes a table's definition.
+func (t *faultRun) copyUnderLoad() {
+	node := t.replicas[0]
+	var copying sync.WaitGroup
+	var copyErr error
+	copying.Go(func() {
+		copyErr = t.run(t.ctx, node, "haven database copy")
+		if copyErr == nil && !t.serverStatus(node).InSync {
+			copyErr = fmt.Errorf("the copy has returned before the replica on %s is in sync", node)
+		}
+	})
+	t.waitForRole(node, replication.RoleCopying)
+	t.waitUpTo(time.Second)
+	t.sh(t.oldPrimary, t.engine.bulkWrite)
+	copying.Wait()
+	t.step(func() error { return copyErr })
 }
 
 // interruptCopy interrupts a replica while it copies the database from the primary.

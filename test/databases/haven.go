@@ -23,6 +23,8 @@ type haven struct {
 	*site
 	operator remedy.Operator
 	remedies []string // that have been run
+	// acknowledged is set once the tables that a failover empties are acknowledged. That must last through all faults.
+	acknowledged bool
 }
 
 // setUp is the scenario that makes the cluster as its user does. Timing is the default.
@@ -45,7 +47,8 @@ run %[5]s within %[6]v: haven database copy
 
 // openHaven returns a site whose replicas have their initial copies.
 func openHaven(ctx context.Context, o options, log *campaign.Log, e *engine, nodes int) (*haven, error) {
-	t := topology(nodes, "mariadb-server", "pgbackrest", "postgresql")
+	t := topology(nodes, e.packages...)
+	t.MySQL = e == &mySQL
 	play, err := scenario.Parse("the set-up", scenario.Translate(setUpText(t, e, o.replication), o.debian))
 	if err != nil {
 		return nil, err
@@ -118,26 +121,46 @@ func (h *haven) healthyPrimary(ctx context.Context) (p primary, err error) {
 	return p, nil
 }
 
-// applyFixes runs the commands after "fix:", but none with --force.
+// applyFixes follows the first line after each "fix:", even with --force. No fault destroys the last copy of a row, so a
+// lossless way always exists, and the audit finds advice that does not put it first.
 func (h *haven) applyFixes(ctx context.Context) {
 	for _, c := range h.operator.Due(h.recommendedFixes(ctx)) {
 		h.remedies = append(h.remedies, c.Kind())
 		if err := h.run(ctx, c.Node, c.Line); err != nil {
 			h.log.Printf("%v", err) // whether it has helped shows in the status
+		} else if c.Line == acknowledgeCommand {
+			h.acknowledged = true
 		}
 	}
 }
 
-// readOnlyCommand is recommended by the status, but changes nothing.
-const readOnlyCommand = "haven database db"
+const (
+	// readOnlyCommand is recommended by the status, but changes nothing.
+	readOnlyCommand = "haven database db"
+
+	volatileTables     = "database-volatile-tables"
+	acknowledgeCommand = "haven problem ack " + volatileTables + " db --reason samples"
+)
+
+// firstFix returns the commands with which the operator responds to a problem in a node's status.
+func (h *haven) firstFix(node string, p problem.Problem) []remedy.Command {
+	if p.Code != volatileTables {
+		first, _, _ := strings.Cut(p.Fix, "\n")
+		return remedy.Commands(node, p.OneLine(), first)
+	}
+	if h.acknowledged {
+		return nil
+	}
+	return []remedy.Command{{Node: node, Line: acknowledgeCommand}}
+}
 
 // recommendedFixes returns the recommended commands of the first node that has any.
 func (h *haven) recommendedFixes(ctx context.Context) (commands []remedy.Command) {
 	for _, node := range h.Nodes {
 		r, _ := h.report(ctx, node) // a daemon that does not answer names none
 		for _, p := range r.Health.Problems {
-			for _, c := range remedy.Commands(node, p.OneLine(), p.Fix) {
-				if c.Line != readOnlyCommand && !strings.Contains(c.Line, "--force") && !slices.Contains(commands, c) {
+			for _, c := range h.firstFix(node, p) {
+				if c.Line != readOnlyCommand && !slices.Contains(commands, c) {
 					commands = append(commands, c)
 				}
 			}

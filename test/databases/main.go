@@ -1,5 +1,5 @@
 // Command databases injects faults into a replicated database while a client writes numbered rows, and
-// audits the rows after each. With -bench it compares the write outage with Patroni's. It runs Debian's
+// audits the rows after each. With -bench it compares the write outage with Patroni's. It runs real
 // servers in the systemd lab, so it needs root. docs/internals/labs.md describes the audit, faults.go lists the faults,
 // and production.go describes the servers.
 package main
@@ -41,17 +41,17 @@ func main() { os.Exit(campaign.Main("databases", run)) }
 
 func run(ctx context.Context) (err error) {
 	var o options
-	databases := flag.String("database", "postgresql", "postgresql or mariadb; with -bench also both, separated by spaces")
+	databases := flag.String("database", "postgresql", "postgresql, mariadb or mysql; with -bench also several, separated by spaces")
 	nodes := flag.String("nodes", "2", `2 and a witness, or 3; "2 3": half of the faults for each`)
 	load := flag.String("load", "idle pgbench", "with -bench: idle, pgbench (only PostgreSQL), or both")
 	flag.StringVar((*string)(&o.replication), "replication", "", "that parameter of the database; with asynchronous the audit must complain")
-	flag.IntVar(&o.size, "size", 500, "the data of PostgreSQL and MariaDB, in MB")
+	flag.IntVar(&o.size, "size", 500, "of the data, in MB")
 	flag.IntVar(&o.debian, "debian", image.DefaultRelease, "the hosts' release; 13 has PostgreSQL 17 and MariaDB 11.8")
 	flag.IntVar(&o.runs, "bench", 0, "measure each outage this often, and compare PostgreSQL's with Patroni's")
 	flag.IntVar(&o.rate, "rate", 300, "pgbench's transactions per second")
 	limit := flag.Duration("limit", 0, "how long to wait for anything; 0: two minutes, and as much again for 500 MB")
 	flag.DurationVar(&o.slow, "slow", time.Hour, "also print the logs of a fault whose outage is longer")
-	o.Options, err = campaign.ParseFlags(campaign.Options{Steps: len(faults) + len(dataFaults), Tail: 400})
+	o.Options, err = campaign.ParseFlags(campaign.Options{Steps: len(chaosFaults), Tail: 400})
 	if err != nil {
 		return err
 	}

@@ -10,11 +10,12 @@ import (
 	"time"
 )
 
-// dbaScripts make PostgreSQL and MariaDB production-like. The engine's script is the command dba on every host. Its
+// dbaScripts make the servers production-like. The engine's script is the command dba on every host. Its
 // first argument is the task:
 //
 //	configure         TLS only, passwords, a tablespace, the transaction log on logVolume, and archiving
 //	populate MB       the application's account and tables, with at least that much data; leaves the server stopped
+//	                  The tables with sample values are in the SQL files.
 //	size              prints the size of the data in bytes
 //	check_access      fails if a TCP connection can avoid TLS, or SCRAM on PostgreSQL
 //	back_up           replaces the backup on backupVolume
@@ -46,6 +47,15 @@ func (s *site) provision(ctx context.Context) error {
 	}
 	for _, host := range s.Hosts() {
 		if err := s.Container(host).Put(ctx, "/usr/local/bin/dba", []byte(s.translate(string(script))), 0o755); err != nil {
+			return err
+		}
+	}
+	for _, name := range []string{"samples-mysql.sql", "samples-postgresql.sql"} {
+		samples, err := dbaScripts.ReadFile("dba/" + name)
+		if err != nil {
+			return err
+		}
+		if err := s.Container(s.Nodes[0]).Put(ctx, "/usr/local/share/"+name, samples, 0o644); err != nil {
 			return err
 		}
 	}

@@ -47,6 +47,7 @@ type site struct {
 	client  *client
 	size    int     // of the data that a production-like server begins with, in MB
 	primary primary // at the last audit
+	samples []int64 // the digests of the rows that never change, as the first primary had them
 	log     *campaign.Log
 	since   time.Time // when the present fault began
 }

@@ -40,6 +40,18 @@ populate() {
 		create table ballast (t text);
 		create trigger revise after insert on numbers_in_tablespace for each row
 			update documents set revision = new.n where id = new.n % 5000 and new.n % 10 = 0;
+		source /usr/local/share/samples-mysql.sql
+		create table samples_myisam engine MyISAM select id, f from samples;
+		create table samples_aria engine Aria select id, f from samples;
+		create table samples_versioned (id int, f float, u uuid, v4 inet4, v6 inet6) with system versioning;
+		insert into samples_versioned select id, f, uuid(), '10.0.0.1', '::1' from samples;
+		update samples_versioned set f = f / 3;
+		delete from samples_versioned where id = 1;
+		create view all_sample_digests as select digest from sample_digests
+			union all select md5(concat_ws('|', id, cast(f as double))) from samples_myisam
+			union all select md5(concat_ws('|', id, cast(f as double))) from samples_aria
+			union all select md5(concat_ws('|', id, cast(f as double), u, v4, v6, row_start, row_end))
+				from samples_versioned for system_time all;
 	EOF
 	systemctl stop mariadb
 }

@@ -25,6 +25,7 @@ configure() {
 		archive_mode = on
 		archive_command = 'pgbackrest --stanza=main archive-push %p'
 		restore_command = 'pgbackrest --stanza=main archive-get %f %p'
+		recovery_end_command = 'test ! -e /run/obstacle || exit 127' # for the fault failed-promotion
 	EOF
 	cat >$etc/pg_hba.conf <<-EOF
 		local all postgres peer
@@ -68,6 +69,7 @@ populate() {
 		create function revise() returns trigger language plpgsql as
 			'begin update documents set revision = new.n where id = new.n % 5000; return null; end';
 		create trigger revise after insert on numbers_in_tablespace for each row when (new.n % 10 = 0) execute function revise();
+		\i /usr/local/share/samples-postgresql.sql
 	EOF
 	PGPASSWORD=app $bin/pgbench --initialize --quiet --scale=$((($1 + 29) / 30)) --host=localhost --username=app app
 	sql -d app -c 'vacuum (freeze, analyze) documents'
