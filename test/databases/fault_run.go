@@ -214,7 +214,8 @@ func (t *faultRun) partition(host string, others []string, selectors ...string) 
 
 // cutReplication separates only the database's connections.
 func (t *faultRun) cutReplication(host string, others []string) {
-	t.partition(host, others, fmt.Sprint("ipproto tcp sport ", t.engine.port), fmt.Sprint("ipproto tcp dport ", t.engine.port))
+	const tcp = "ipproto 6" // not every host has /etc/protocols
+	t.partition(host, others, fmt.Sprint(tcp, " sport ", t.engine.port), fmt.Sprint(tcp, " dport ", t.engine.port))
 }
 
 // fillDisk leaves no free space on the file system of the directory that a script prints, until the repair.
