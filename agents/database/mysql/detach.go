@@ -77,7 +77,7 @@ func (s *server) Detach(ctx context.Context, _ bool) (p replication.Position, er
 // detach stops receiving, and returns the received position rather than the applied one: a replica that applies slowly
 // may have the last acknowledged write.
 func (s *server) detach(ctx context.Context, c *session) (uint64, error) {
-	if err := c.stopReceiving(ctx); err != nil {
+	if err := c.drainRelayLog(ctx); err != nil {
 		return 0, err
 	}
 	st, h, err := c.readState(ctx)
@@ -116,6 +116,22 @@ func (c *session) stopReceiving(ctx context.Context) error {
 		err = c.run(ctx, "start slave sql_thread")
 	}
 	return errors.Join(err, c.run(ctx, "stop slave io_thread"))
+}
+
+// drainRelayLog stops receiving, and lets the server apply what it has received. MySQL still has that after a restart,
+// which leaves its SQL thread stopped.
+func (c *session) drainRelayLog(ctx context.Context) error {
+	if err := c.stopReceiving(ctx); err != nil || c.maria {
+		return err
+	}
+	st, h, err := c.readState(ctx)
+	if err != nil {
+		return err
+	}
+	if h.applied() < h.received() && !st.isApplying() && st.slave["last_sql_errno"] == "0" {
+		return c.run(ctx, "start slave sql_thread")
+	}
+	return nil
 }
 
 // awaitApplied waits until a server that receives nothing has applied its relay log, and reports whether it has.

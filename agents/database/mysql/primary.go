@@ -116,7 +116,7 @@ func (s *server) otherPeers(names []string) []database.Peer {
 // resetReplication removes the replication setup. It first applies the relay log, which RESET SLAVE discards. If the
 // server cannot apply it all, that is an error unless forced is set.
 func (s *server) resetReplication(ctx context.Context, c *session, forced bool) error {
-	if err := c.stopReceiving(ctx); err != nil {
+	if err := c.drainRelayLog(ctx); err != nil {
 		return err
 	}
 	applied, err := c.awaitApplied(ctx, time.Second)
