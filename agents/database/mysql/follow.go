@@ -184,6 +184,9 @@ func (s *server) queryPrimary(ctx context.Context, primary database.Peer, port u
 
 // attach sets up replication from the primary, replacing any earlier setup.
 func (s *server) attach(ctx context.Context, c *session, from source) error {
+	if err := c.forgetMissingRelayLog(ctx); err != nil {
+		return err
+	}
 	st, h, err := c.readState(ctx)
 	if err != nil {
 		return err
@@ -228,6 +231,17 @@ func (s *server) attach(ctx context.Context, c *session, from source) error {
 		return err
 	}
 	return c.awaitStream(ctx, h.applied(), from)
+}
+
+// forgetMissingRelayLog lets MySQL replicate again after it could not open its relay log, as when a backup of another
+// host was restored. The primary sends those transactions again.
+func (c *session) forgetMissingRelayLog(ctx context.Context) error {
+	const applierNotInitialized = "13124"
+	st, err := c.status(ctx)
+	if err != nil || st.slave["last_sql_errno"] != applierNotInitialized {
+		return err
+	}
+	return c.run(ctx, "stop slave", "reset slave")
 }
 
 // maxAcknowledged bounds what the server may have acknowledged and no longer has. One that only changes its account
