@@ -32,7 +32,7 @@ type engine struct {
 	backendPID  string // prints the PID of a process that serves one client; empty if threads do that
 	pauseApply  string // keeps a replica from applying what it receives
 	resumeApply string // lets it continue
-	obstruct    string // makes a replica's promotion after a bulkWrite fail halfway
+	obstruct    string // makes a replica fail when it applies a bulkWrite
 	unobstruct  string // undoes what a new copy does not
 	bulkWrite   string // writes 30 MB on the primary, and deletes them
 	log         string // prints the end of the server's log, unless that is in the journal
@@ -66,8 +66,8 @@ var postgresql = engine{
 	backendPID:  psql + `-c "select pid from pg_stat_activity where usename = 'app' limit 1"`,
 	pauseApply:  psql + "-c 'select pg_wal_replay_pause()'",
 	resumeApply: psql + "-c 'select pg_wal_replay_resume()' || true", // it may be the primary by now
-	obstruct:    "touch /run/obstacle",                               // the recovery_end_command then ends the server, after it has begun a new timeline
-	unobstruct:  "rm /run/obstacle",
+	obstruct:    "chmod u-w /var/lib/postgresql/15/main/base/5",      // the replay cannot create a table in the database postgres
+	unobstruct:  "chmod u+w /var/lib/postgresql/15/main/base/5",
 	bulkWrite:   psql + `-c "create table ballast as select repeat('x', 1000) from generate_series(1, 30000); drop table ballast"`,
 	log:         "cat /var/log/postgresql/*.log | grep -av ' app@app ' | tail -n 100",
 }

@@ -25,7 +25,6 @@ configure() {
 		archive_mode = on
 		archive_command = 'pgbackrest --stanza=main archive-push %p'
 		restore_command = 'pgbackrest --stanza=main archive-get %f %p'
-		recovery_end_command = 'test ! -e /run/obstacle || exit 127' # for the fault failed-promotion
 	EOF
 	cat >$etc/pg_hba.conf <<-EOF
 		local all postgres peer
