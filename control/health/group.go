@@ -117,6 +117,11 @@ func (a *assessment) assessBlocked(g api.GroupStatus) {
 }
 
 func (a *assessment) assessFailed(g api.GroupStatus) {
+	retryMayHelp := slices.ContainsFunc(g.Why, func(w api.Reason) bool { return w.Code == placement.ReasonFailed })
+	if !retryMayHelp && slices.ContainsFunc(g.Why, isDataReason) {
+		a.assessNotRunning(g)
+		return
+	}
 	fix := "correct the cause, then: haven resource cleanup " + g.Name
 	if g.NextRetry > 0 {
 		fix = lines(retriesAutomatically, "to retry now: haven resource cleanup "+g.Name)
