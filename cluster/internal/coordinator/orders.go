@@ -280,6 +280,10 @@ func (c *Coordinator) checkMove(o *api.Order) *api.OrderResult {
 			continue
 		}
 		trial.Moved = node
+		trial.Failures = slices.Clone(g.Failures)
+		if o.Force && c.databases().DataLossOfMove(g, node) != "" {
+			trial.ClearFailures("", node) // as the order does
+		}
 		if p := c.placer.place(&trial); p.Node != node {
 			heldUp := p.On(node).Code == placement.ReasonReady && c.placer.moveIsHeldUp(&trial)
 			if heldUp && !c.SurelyElapsed(c.placer.ready.Start(node, c.Now), gossipDelay) {
