@@ -84,6 +84,14 @@ func (g *Group) AddressesOnly() bool {
 	return addresses
 }
 
+// HasService reports whether the group has a resource other than a virtual IP.
+func (g *Group) HasService() bool {
+	return slices.ContainsFunc(g.Resources, func(r Resource) bool {
+		_, isVirtualIP := r.ServiceAddress()
+		return !isVirtualIP
+	})
+}
+
 // Addresses returns the IP addresses that move with the group.
 func (g *Group) Addresses() []netip.Addr {
 	var all []netip.Addr

@@ -70,6 +70,12 @@ func (p Place) quote() string {
 	return text + "\n    " + padding(p.Excerpt[:at]) + strings.Repeat("^", carets)
 }
 
+// Line returns the place of a whole line of a file. Lines count from 1.
+func Line(file string, number int, text string) Place {
+	trimmed := strings.TrimLeft(text, " \t")
+	return Place{File: file, Line: number, Excerpt: text, Column: len(text) - len(trimmed) + 1, Length: max(len(trimmed), 1)}
+}
+
 // Printable keeps a file's control characters off the operator's terminal.
 func Printable(s string) string {
 	return strings.Map(func(r rune) rune {

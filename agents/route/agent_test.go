@@ -99,6 +99,21 @@ func TestTheNodeKeepsItsRoutes(t *testing.T) {
 	want(t, agents.Failed, a.Start(t.Context(), call("gw", "route::10.8.0.0/16::192.0.2.1")))
 }
 
+// Without an address of its own in the gateway's subnet, the node must not use one of another subnet.
+func TestNoSourceInTheSubnetOfTheVirtualIP(t *testing.T) {
+	node(t)
+	ip(t, "address add 203.0.113.2/32 dev v0")
+	ip(t, "route add 203.0.113.0/29 dev v0 src 203.0.113.2")
+	a, _ := New()
+	c := call("gw", "route::10.9.0.0/16::203.0.113.1::src=none")
+	c.Earlier[0], _ = config.ParseWord("203.0.113.2/29")
+	want(t, agents.Running, a.Start(t.Context(), c))
+	want(t, agents.Running, a.Monitor(t.Context(), c))
+	shows(t, "route get 10.9.0.1", "src 203.0.113.2")
+	want(t, agents.Stopped, a.Stop(t.Context(), c))
+	shows(t, "route show proto 94", "")
+}
+
 func TestTwoGroups(t *testing.T) {
 	node(t)
 	a, _ := New()

@@ -40,6 +40,10 @@ func planRoutes(v *network.View, x Route) ([]network.Route, error) {
 	if x.Inherited {
 		return inheritRoutes(v, r)
 	}
+	// The kernel prefers a source in the gateway's subnet, but does not know the subnet of a virtual IP, which is a /32.
+	if x.Via.Is4() && x.subnetSource.IsValid() && len(v.Covering(x.Via)) == 0 {
+		r.Source = x.subnetSource
+	}
 	if x.Interface != "" {
 		l := v.InterfaceByName(x.Interface)
 		if l == nil {

@@ -32,6 +32,8 @@ type Route struct {
 	Source    netip.Addr // zero: none
 	Table     uint32     // 0: the main table
 	Metric    uint32     // 0: better than the node's own routes
+	// subnetSource is the virtual IP in the gateway's subnet, for a route that leaves its source to the kernel.
+	subnetSource netip.Addr
 	// Inherited is true for sourceName: gateway and interface are those of the node's own route to To.
 	Inherited bool
 }
@@ -117,6 +119,7 @@ func Parse(r config.Resource, earlier []config.Resource) (Route, error) {
 	case "":
 		route.Source = route.defaultSource(earlier)
 	case "none":
+		route.subnetSource = (&Route{To: route.To, Via: route.Via}).defaultSource(earlier)
 	default:
 		route.Source, err = netip.ParseAddr(src)
 		if err != nil || route.Source.Is4() != route.To.Addr().Is4() {

@@ -154,7 +154,6 @@ func (r *reader) boolOption(b *block, field func(*options) *bool, otherwise bool
 // addServers adds the servers of a virtual service, expanding ranges.
 func (r *reader) addServers(b *block, v config.Virtual, c *checkBuilder, d *config.Director) {
 	seen := map[netip.AddrPort]int{}
-lines:
 	for i := range b.reals {
 		s, ok := r.parseReal(&b.reals[i], v.Is6())
 		if !ok {
@@ -183,9 +182,9 @@ lines:
 				at = netip.AddrPortFrom(addr, v.Address.Port())
 			}
 			if before, duplicate := seen[at]; duplicate {
-				r.fail(s.line.place, fmt.Sprintf("%s: the server %s is also in line %d", s.line.key, at, before),
+				r.warn(s.line.place, fmt.Sprintf("%s: the server %s is also in line %d, which is used", s.line.key, at, before),
 					"use one line for each server; a weight gives it a larger share")
-				continue lines
+				continue
 			}
 			seen[at] = s.line.number
 			if addr == v.Address.Addr() {

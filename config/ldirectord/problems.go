@@ -103,15 +103,7 @@ func (r *reader) finish() {
 
 // linePlace returns the place of a line. It hides passwords and truncates a long line.
 func (r *reader) linePlace(number int, text string) problem.Place {
-	text = phrase.Truncate(redact(text), maxExcerpt)
-	trimmed := strings.TrimLeft(text, " \t")
-	return problem.Place{
-		File:    r.file,
-		Line:    number,
-		Excerpt: text,
-		Column:  len(text) - len(trimmed) + 1,
-		Length:  max(len(trimmed), 1),
-	}
+	return problem.Line(r.file, number, phrase.Truncate(redact(text), maxExcerpt))
 }
 
 // secretLine matches a line with a password, even if the directive is misspelled.

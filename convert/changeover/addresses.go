@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -27,23 +25,10 @@ type VirtualIP struct {
 func VirtualIPs(g *config.Group) []VirtualIP {
 	var all []VirtualIP
 	for _, r := range g.Resources {
-		ip, ok := r.ServiceAddress()
-		if !ok {
-			continue
+		if ip, ok := r.ServiceAddress(); ok {
+			subnet, _ := r.SubnetAndInterface()
+			all = append(all, VirtualIP{ip.WithZone(""), max(subnet.Bits(), 0)})
 		}
-		mask := r.Params["cidr_netmask"]
-		for _, word := range append([]string{r.Params["ip"], r.Params["ipv6addr"]}, r.Args...) {
-			if fields := strings.Split(word, "/"); len(fields) > 1 {
-				mask = cmp.Or(mask, fields[1])
-			} else if value, ok := strings.CutPrefix(word, "cidr_netmask="); ok {
-				mask = value
-			}
-		}
-		bits, err := strconv.Atoi(mask)
-		if err != nil {
-			bits, _ = net.IPMask(net.ParseIP(mask).To4()).Size()
-		}
-		all = append(all, VirtualIP{ip.WithZone(""), bits})
 	}
 	return all
 }
@@ -86,10 +71,8 @@ func (c *Conversion) findAddresses(ctx context.Context, site Site) {
 		}
 	}
 	if len(unknown) > 0 {
-		c.Warnings = append(c.Warnings, problem.Problem{
-			Headline: fmt.Sprintf("[nodes] has placeholders for the unknown addresses of %s", phrase.And(unknown)),
-			Fix:      "replace them as the plan says, or convert again with " + strings.Join(hints, " "),
-		})
+		c.Warn(problem.Place{}, fmt.Sprintf("[nodes] has placeholders for the unknown addresses of %s", phrase.And(unknown)),
+			"replace them as the plan says, or convert again with "+strings.Join(hints, " "))
 	}
 }
 
@@ -118,10 +101,8 @@ func (c *Conversion) guessFirstLink(ctx context.Context, site Site) {
 		}
 	}
 	if len(known) == 0 && iface != "" && len(c.linkAddresses(0)) > 0 {
-		c.Warnings = append(c.Warnings, problem.Problem{
-			Headline: fmt.Sprintf("[nodes] has the addresses of the nodes' names, which may not be those of the link on %s", iface),
-			Fix:      "check them, or convert on one of the nodes",
-		})
+		c.Warn(problem.Place{}, fmt.Sprintf("[nodes] has the addresses of the nodes' names, which may not be those of the link on %s", iface),
+			"check them, or convert on one of the nodes")
 	}
 }
 
@@ -138,10 +119,9 @@ func (c *Conversion) isDedicated(iface string) bool {
 	var served []string
 	for i := range c.Cluster.Groups {
 		for _, r := range c.Cluster.Groups[i].Resources {
-			fields := strings.Split(strings.Join(r.Args, ""), "/")
-			if _, isVirtualIP := r.ServiceAddress(); isVirtualIP && len(fields) > 2 {
-				name, _, _ := strings.Cut(fields[2], ":")
-				served = append(served, name)
+			_, isVirtualIP := r.ServiceAddress()
+			if _, nic := r.SubnetAndInterface(); isVirtualIP && nic != "" {
+				served = append(served, nic)
 			}
 		}
 	}

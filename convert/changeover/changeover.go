@@ -13,10 +13,10 @@ import (
 	"strings"
 	"time"
 
-	_ "haven/agents/standard" // the agents' syntax
+	"haven/agents/standard"
 	"haven/config"
-	"haven/config/consistency"
 	"haven/config/haventoml"
+	"haven/config/redact"
 	"haven/problem"
 )
 
@@ -28,6 +28,9 @@ type Conversion struct {
 	// Interfaces has each node's interface on each link, where the old manager's files name it. The plan then
 	// reads an IPv4 address that is still unknown from that interface.
 	Interfaces map[string][]string
+	// Errors lists what makes the result unusable, such as a main resource that is left out. Neither Text nor Plan may
+	// be shown then.
+	Errors problem.List
 	// Warnings lists differences from the old program, and between its files.
 	Warnings problem.List
 	// Unsupported lists the settings that have no equivalent, with what to do instead.
@@ -37,11 +40,25 @@ type Conversion struct {
 	// Preparations are steps that the nodes need to pass the preflight. They must not affect the old manager.
 	Preparations []Step
 	// Plan assumes that every node has the key and a verified haven.toml, and that havend is not
-	// running yet. Complete prepends the steps that establish this.
+	// running yet. Complete prepends the steps that establish this, and drops those without commands.
 	Plan Plan
 
 	examples []string          // placeholder addresses of nodes
 	existing *haventoml.Loaded // the haven.toml that Text is appended to; nil: Text is a whole file
+}
+
+// Warn adds a warning, unless it is there already.
+func (c *Conversion) Warn(at problem.Place, what, fix string) {
+	if p := (problem.Problem{Place: at, Headline: what, Fix: fix}); !slices.Contains(c.Warnings, p) {
+		c.Warnings = append(c.Warnings, p)
+	}
+}
+
+// Omit adds a setting to Unsupported, unless it is there already.
+func (c *Conversion) Omit(at problem.Place, what, fix string) {
+	if text := (problem.Problem{Place: at, Headline: what, Fix: fix}).String(); !slices.Contains(c.Unsupported, text) {
+		c.Unsupported = append(c.Unsupported, text)
+	}
 }
 
 // Defaults returns the cluster of a haven.toml that has only a name and these nodes. They have no addresses.
@@ -87,16 +104,19 @@ type Site struct {
 	Existing *haventoml.Loaded
 }
 
-// Complete gives every node its addresses, and puts the preparations in front of the plan.
+// Complete warns of the native agents' defaults, gives every node its addresses, and puts the preparations in front of the plan.
 // It waits for the resolver for at most three seconds.
 func (c *Conversion) Complete(ctx context.Context, site Site) {
+	c.Warnings = append(c.Warnings, standard.Differences(c.Cluster.Groups, c.Old.Name)...)
 	c.existing = site.Existing
 	if c.existing == nil {
 		c.findAddresses(ctx, site)
 	} else {
 		c.adaptToExisting()
 	}
-	c.Plan.Steps = slices.Concat(c.Preparations, c.preparationSteps(site), c.Plan.Steps)
+	isEmpty := func(s Step) bool { return len(s.Commands) == 0 }
+	c.Plan.Steps = slices.Concat(c.Preparations, c.preparationSteps(site), slices.DeleteFunc(c.Plan.Steps, isEmpty))
+	c.Plan.Rollback = slices.DeleteFunc(c.Plan.Rollback, isEmpty)
 }
 
 // Text returns the haven.toml, or the tables for the end of an existing one. Call Complete first.
@@ -149,33 +169,40 @@ func (c *Conversion) adaptToExisting() {
 	}
 }
 
-// AcceptSplitBrain lets groups with storage or a database run without fencing, as they did under the old program.
+// AcceptSplitBrain lets groups with storage run without fencing, as they did under the old program.
 // verified is the output with the traits that the agents add. It reports whether there was such a group.
 func (c *Conversion) AcceptSplitBrain(verified *config.Cluster) (changed bool) {
 	for i := range c.Cluster.Groups {
 		g, _ := verified.Group(c.Cluster.Groups[i].Name)
 		selfFences := g.Requires == config.RequiresQuorum && verified.Watchdog.Mode == config.WatchdogRequired
 		guarded := g.Requires == config.RequiresFencing || selfFences
-		if consistency.TwoPrimaries(verified, &g) != "" {
-			c.Cluster.Groups[i].SplitBrain = true
-			changed = true
-			c.Warnings = append(c.Warnings, problem.Problem{
-				Headline: fmt.Sprintf(`group %s has a database but neither fencing nor quorum protects it, so it gets split_brain = "accepted": `+
-					"as before, it may have two primaries in a network partition", g.Name),
-				Fix: `add a witness and no_quorum = "stop", or a [fencing.NAME] for each node; then remove split_brain`,
-			})
-			continue
-		}
 		if guarded || g.SplitBrain || !slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Exclusive }) {
 			continue
 		}
 		c.Cluster.Groups[i].SplitBrain = true
 		changed = true
-		c.Warnings = append(c.Warnings, problem.Problem{
-			Headline: fmt.Sprintf(`group %s has storage and no fencing, so it gets split_brain = "accepted": `+
-				"as before, two nodes may write at once in a network partition", g.Name),
-			Fix: "add a [fencing.NAME] for each node, or a witness and [watchdog]; then remove split_brain",
-		})
+		c.Warn(problem.Place{}, fmt.Sprintf(`group %s has storage and no fencing, so it gets split_brain = "accepted": `+
+			"as before, two nodes may write at once in a network partition", g.Name),
+			"add a [fencing.NAME] for each node, or a witness and [watchdog]; then remove split_brain")
 	}
 	return changed
+}
+
+// RedactPasswords removes passwords from the messages, which tend to be shared, and warns if the
+// output contains any. Call it last.
+func (c *Conversion) RedactPasswords(output string) {
+	censor := redact.Censor(&c.Cluster)
+	for _, list := range []problem.List{c.Errors, c.Warnings} {
+		for i, p := range list {
+			list[i].Headline = censor(p.Headline)
+			list[i].Excerpt = censor(p.Excerpt)
+		}
+	}
+	for i := range c.Unsupported {
+		c.Unsupported[i] = censor(c.Unsupported[i])
+	}
+	if censor(output) != output {
+		c.Warn(problem.Place{}, "the output contains the old files' passwords in clear text",
+			"run chmod 600 on every copy; fence devices and checks can use password_file or secret_file instead")
+	}
 }

@@ -20,7 +20,7 @@ func pair(n1, n2 []string) *Conversion {
 	c.Cluster.Nodes[0].Addresses, c.Cluster.Nodes[1].Addresses = n1, n2
 	c.Cluster.Groups = []config.Group{{Name: "web", Nodes: []string{"n1", "n2"}, Preferred: 1, Requires: config.RequiresNothing, Text: "n1 10.0.0.100/24",
 		Resources: resources("10.0.0.100/24")}}
-	c.Plan = Plan{Steps: AdoptionSteps(&c.Cluster), Rollback: ReleaseSteps(&c.Cluster)}
+	c.Plan = Plan{Steps: AdoptionSteps(&c.Cluster), Rollback: ReleaseSteps(&c.Cluster, false)}
 	return c
 }
 
@@ -78,8 +78,8 @@ func TestAddressesOfNodes(t *testing.T) {
 
 func TestAddressesOfGroups(t *testing.T) {
 	g := config.Group{Resources: resources("10.0.0.1 10.0.0.2/24/eth0 IPaddr2::10.0.0.3/255.255.0.0 " +
-		"IPv6addr::fd00::4/64 IPaddr2::ip=10.0.0.5::cidr_netmask=25 nginx")}
-	if got, want := fmt.Sprint(VirtualIPs(&g)), "[{10.0.0.1 0} {10.0.0.2 24} {10.0.0.3 16} {fd00::4 64} {10.0.0.5 25}]"; got != want {
+		"IPv6addr::fd00::4/64 nginx")}
+	if got, want := fmt.Sprint(VirtualIPs(&g)), "[{10.0.0.1 0} {10.0.0.2 24} {10.0.0.3 16} {fd00::4 64}]"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 }
@@ -131,7 +131,7 @@ func TestPasswords(t *testing.T) {
 		c.Cluster.Groups[0].Hooks.Start = []string{"/bin/sh", "-c", command}
 		c.Warnings, c.Unsupported = problem.List{{Headline: command, Place: problem.Place{Excerpt: command}}}, []string{command}
 		c.Complete(t.Context(), Site{})
-		c.RedactPasswords()
+		c.RedactPasswords(c.Text())
 		said := c.Warnings.Error() + c.Unsupported[0]
 		if strings.Contains(said, "Hunter22") || strings.Contains(said, "clear text") != strings.Contains(c.Text(), "Hunter22") {
 			t.Errorf("%s:\n%s", command, said)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"haven/agents"
 	"haven/config"
 )
 
@@ -20,7 +21,7 @@ var helpers = []string{
 }
 
 // GroupName returns a short name, of letters, digits, dots, dashes and underscores, for a group that has none.
-// It is that of the group's first service, such as "nginx" or "nfs"; otherwise that of its mount point; otherwise
+// It is "nfs" for an NFS server; otherwise that of the first service, such as "nginx"; otherwise that of a mount point; otherwise
 // "vip-100" for the virtual IP 10.0.0.100. A name that one of the other groups has gets a number.
 func GroupName(resources []config.Resource, others []config.Group) string {
 	name := config.SanitizeName(subject(resources))
@@ -32,6 +33,10 @@ func GroupName(resources []config.Resource, others []config.Group) string {
 
 // subject returns the word that best tells what a group is for.
 func subject(resources []config.Resource) string {
+	servesNFS := func(r config.Resource) bool { return agents.IsNFSServer(r.Agent) || agentWord(&r) == "exportfs" }
+	if slices.ContainsFunc(resources, servesNFS) {
+		return "nfs" // the other services accompany it, such as dhcpd for diskless clients
+	}
 	for _, describe := range []func(*config.Resource) string{serviceWord, mountWord, addressWord, agentWord} {
 		for i := range resources {
 			if word := describe(&resources[i]); word != "" {
@@ -53,11 +58,8 @@ func agentWord(r *config.Resource) string {
 func serviceWord(r *config.Resource) string {
 	word := strings.ToLower(agentWord(r))
 	_, isAddress := r.ServiceAddress()
-	switch {
-	case isAddress || r.MountPoint() != "" || slices.Contains(helpers, word):
+	if isAddress || r.MountPoint() != "" || slices.Contains(helpers, word) {
 		return ""
-	case strings.HasPrefix(word, "nfs") || word == "exportfs":
-		return "nfs"
 	}
 	return word
 }

@@ -20,6 +20,8 @@ func TestGroupName(t *testing.T) {
 		"10.0.0.100 systemd:postfix.service":                                   "postfix-2",
 		"ocf:heartbeat:mysql":                                                  "mysql",
 		"systemd:a-unit-with-a-very-long-name@instance":                        "a-unit-with-a-very-long",
+		"192.168.0.3 drbddisk::r0 dhcpd xinetd portmap nfs":                    "nfs",
+		"192.168.0.3 dhcpd":                                                    "dhcpd",
 		"10.0.0.100 killnfsd nfs-kernel-server":                                "nfs",
 		"":                                                                     "group",
 	} {

@@ -196,13 +196,8 @@ func StopHaven(c *config.Cluster) []Step {
 
 // ReleaseSteps is StopHaven for a program that takes over the addresses that it finds. The agent IPaddr2 knows
 // an address only with its mask, and would leave the /32 that Haven adds behind at the next failover.
-func ReleaseSteps(c *config.Cluster) []Step { return releaseSteps(c, false) }
-
-// ReleaseStepsWithAliases is ReleaseSteps for the agent IPaddr. That agent uses ifconfig, which shows a
-// secondary IPv4 address only if it has a label.
-func ReleaseStepsWithAliases(c *config.Cluster) []Step { return releaseSteps(c, true) }
-
-func releaseSteps(c *config.Cluster, aliases bool) []Step {
+// aliases is for the agent IPaddr, which uses ifconfig: that shows a secondary IPv4 address only if it has a label.
+func ReleaseSteps(c *config.Cluster, aliases bool) []Step {
 	const firstAlias = 100 // above those that the agent and the operator choose
 	masks := Step{
 		Description: "Restore the netmask that the old agent expects: Haven adds virtual IPs as /32 or /128.",
@@ -232,7 +227,7 @@ func releaseSteps(c *config.Cluster, aliases bool) []Step {
 				Script(ForAddress(a.IP.String(), fmt.Sprintf("[ ${a#*/} = %d ] || continue; %s%s", a.IP.BitLen(), find, change))))
 		}
 	}
-	return slices.DeleteFunc(append(StopHaven(c), masks), func(s Step) bool { return len(s.Commands) == 0 })
+	return append(StopHaven(c), masks)
 }
 
 // ForAddress returns a loop for a Script that runs the code do for each interface that has the address, except

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"haven/config"
 	"haven/config/heartbeat"
 	"haven/convert/changeover"
 	"haven/problem"
@@ -16,14 +15,6 @@ import (
 
 // converter builds the result.
 type converter struct{ changeover.Conversion }
-
-func (c *converter) warn(p problem.Place, what, fix string) {
-	c.Warnings = append(c.Warnings, problem.Problem{Place: p, Headline: what, Fix: fix})
-}
-
-func (c *converter) omit(p problem.Place, what, fix string) {
-	c.Unsupported = append(c.Unsupported, problem.Problem{Place: p, Headline: what, Fix: fix}.String())
-}
 
 // Convert converts ha.cf and haresources of one or more nodes. A node without a source is assumed to have the files
 // of the first, which the plan verifies. The error is of type problem.List if the files are readable but invalid.
@@ -42,18 +33,15 @@ func Convert(sources []heartbeat.Source, o heartbeat.Options) (*changeover.Conve
 	c.Cluster.Profile = "normal" // the output then states the timing by the names that ha.cf has for it
 	c.Cluster.Groups = c.combineGroups(source.Nodes)
 
-	if slices.ContainsFunc(c.Cluster.Groups, hasService) {
-		c.warn(problem.Place{}, "unlike Heartbeat, Haven monitors resources: it restarts a failed one, and moves its group after the third failure", "")
-	}
 	if changeover.UsesAgent(&c.Cluster, "ldirectord") {
-		c.warn(problem.Place{}, "Haven replaces ldirectord, and reads its configuration file unchanged",
+		c.Warn(problem.Place{}, "Haven replaces ldirectord, and reads its configuration file unchanged",
 			"run haven convert ldirectord FILE to list the differences")
 	}
 	for _, s := range sources {
 		for _, f := range otherFiles {
 			path := filepath.Join(s.Dir, f.name)
 			if _, err := os.Stat(path); err == nil {
-				c.omit(problem.Place{File: path}, f.what, f.fix)
+				c.Omit(problem.Place{File: path}, f.what, f.fix)
 			}
 		}
 	}
@@ -87,12 +75,4 @@ var otherFiles = []struct{ name, what, fix string }{
 	{"resource.d/startstop", "Haven does not run it", "use ExecStartPre= and ExecStopPost= in a drop-in of havend.service"},
 	{"rc.d/local_giveip", "Haven does not run it", "use hooks = { stop = … } of the group"},
 	{"rc.d/local_takeip", "Haven does not run it", "use hooks = { start = … } of the group"},
-}
-
-// hasService reports whether the group has a resource other than a virtual IP.
-func hasService(g config.Group) bool {
-	return slices.ContainsFunc(g.Resources, func(r config.Resource) bool {
-		_, isVirtualIP := r.ServiceAddress()
-		return !isVirtualIP
-	})
 }

@@ -90,7 +90,7 @@ func (c *converter) addToLine(l *line, g config.Group, f heartbeat.NodeFiles) {
 	file := problem.Place{File: filepath.Join(f.Dir, "haresources")}
 	l.nodes = append(l.nodes, f.Node)
 	if g.Nodes[0] != l.group.Nodes[0] {
-		c.warn(file, fmt.Sprintf("the line of %s prefers %s here, but the output prefers %s", g.Name, g.Nodes[0], l.group.Nodes[0]), "")
+		c.Warn(file, fmt.Sprintf("the line of %s prefers %s here, but the output prefers %s", g.Name, g.Nodes[0], l.group.Nodes[0]), "")
 	}
 
 	words := strings.Fields(g.Text)[1:]
@@ -108,7 +108,7 @@ func (c *converter) addToLine(l *line, g config.Group, f heartbeat.NodeFiles) {
 			c.reconcile(l, i, word, file)
 		}
 		if i < next {
-			c.warn(file, fmt.Sprintf("%s starts later here than in the output, which has the order of %s", word, l.nodes[0]), "")
+			c.Warn(file, fmt.Sprintf("%s starts later here than in the output, which has the order of %s", word, l.nodes[0]), "")
 		}
 		l.listedBy[l.words[i]] = append(l.listedBy[l.words[i]], f.Node)
 		next = max(next, i+1)
@@ -120,14 +120,14 @@ func (c *converter) reconcile(l *line, i int, word string, file problem.Place) {
 	known := l.words[i]
 	r, _ := config.ParseWord(word)
 	if _, isVirtualIP := r.ServiceAddress(); !isVirtualIP {
-		c.omit(file, fmt.Sprintf("%s: all nodes get %s instead", word, known), "use arguments that are valid on all nodes")
+		c.Omit(file, fmt.Sprintf("%s: all nodes get %s instead", word, known), "use arguments that are valid on all nodes")
 		return
 	}
 
 	fields := strings.Split(known, "/")
 	l.words[i] = strings.Join(fields[:min(len(fields), 2)], "/")
 	l.listedBy[l.words[i]] = l.listedBy[known]
-	c.warn(file, fmt.Sprintf("%s differs from %s of %s: the output has %s, which each node adds to its interface in that subnet",
+	c.Warn(file, fmt.Sprintf("%s differs from %s of %s: the output has %s, which each node adds to its interface in that subnet",
 		word, known, l.nodes[0], l.words[i]), "")
 }
 
@@ -143,14 +143,14 @@ func (c *converter) restrictToNodes(word string, listedBy []string, files []hear
 		file := problem.Place{File: filepath.Join(f.Dir, "haresources")}
 		what := fmt.Sprintf("%s is only in the haresources of %s", word, phrase.And(listedBy))
 		if found.Kind == agents.Native || changeover.UsesAgent(&config.Cluster{Groups: f.Groups}, r.Agent) {
-			c.omit(file, fmt.Sprintf("%s, but Haven starts it on %s too", what, f.Node),
+			c.Omit(file, fmt.Sprintf("%s, but Haven starts it on %s too", what, f.Node),
 				"remove it from the line, or move it to a group of its own with nodes = […]")
 			continue
 		}
 
 		script := process.Quote("/etc/ha.d/resource.d/" + r.Agent)
 		comment := process.Quote("# Does nothing on " + f.Node + ".")
-		c.warn(file, fmt.Sprintf("%s: the plan gives %s a script of that name that does nothing", what, f.Node), "")
+		c.Warn(file, fmt.Sprintf("%s: the plan gives %s a script of that name that does nothing", what, f.Node), "")
 		c.Preparations = append(c.Preparations, changeover.Step{
 			Description: fmt.Sprintf("Let %s do nothing here, as under Heartbeat. If grep fails, move the existing script aside.", r.Agent),
 			Nodes:       []string{f.Node},

@@ -108,11 +108,9 @@ func rollbackSteps(c *config.Cluster, endUnits []changeover.Step) []changeover.S
 		Impact: "A group that runs elsewhere moves, which breaks its connections.",
 	}
 	var directors []changeover.Step
-	release := changeover.ReleaseSteps
+	aliases := false
 	for _, g := range c.Groups {
-		if slices.ContainsFunc(strings.Fields(g.Text)[1:], isIPaddr) {
-			release = changeover.ReleaseStepsWithAliases
-		}
+		aliases = aliases || slices.ContainsFunc(strings.Fields(g.Text)[1:], isIPaddr)
 		failback.Commands = append(failback.Commands,
 			fmt.Sprintf("haven resource move %s %s", process.Quote(g.Name), process.Quote(g.Nodes[0])))
 		for _, r := range g.Resources {
@@ -127,7 +125,7 @@ func rollbackSteps(c *config.Cluster, endUnits []changeover.Step) []changeover.S
 			}
 		}
 	}
-	steps := slices.Concat([]changeover.Step{failback}, release(c), endUnits, directors, []changeover.Step{
+	return slices.Concat([]changeover.Step{failback}, changeover.ReleaseSteps(c, aliases), endUnits, directors, []changeover.Step{
 		{
 			Description: "Make sure that Heartbeat's haresources is restored.",
 			Nodes:       changeover.NodeNames(c),
@@ -136,7 +134,6 @@ func rollbackSteps(c *config.Cluster, endUnits []changeover.Step) []changeover.S
 		changeover.OnAllNodes(c, "Start Heartbeat on all nodes at once: a node that cannot reach its peer would start the groups a second time. "+
 			"Heartbeat adopts the running resources.", "systemctl enable --now heartbeat"),
 	})
-	return slices.DeleteFunc(steps, func(s changeover.Step) bool { return len(s.Commands) == 0 })
 }
 
 // isIPaddr reports whether Heartbeat gives a word to its script IPaddr, as it does a bare address.

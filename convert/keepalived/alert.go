@@ -1,6 +1,7 @@
 package keepalived
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/mail"
@@ -18,11 +19,7 @@ func (r *reader) readAlert(global, top *statement) *config.Alert {
 	recipients := global.values("notification_email")
 	from := global.last("notification_email_from")
 	if smtp := global.last("smtp_server"); smtp != nil && smtp.word(1) != "" {
-		port := smtp.word(2)
-		if port == "" {
-			port = "25"
-		}
-		a.SMTP = net.JoinHostPort(strings.Trim(smtp.word(1), "[]"), port)
+		a.SMTP = net.JoinHostPort(strings.Trim(smtp.word(1), "[]"), cmp.Or(smtp.word(2), "25"))
 	}
 	a.TLS = a.DefaultTLS()
 	a.Timeout = min(max(r.readDuration(global.last("smtp_connect_timeout"), a.Timeout), time.Second), 5*time.Minute)

@@ -39,11 +39,11 @@ func newCheck(kind config.CheckType) config.HealthCheck {
 	}
 }
 
+const exampleExecCheck = `check = { type = "exec", command = ["/etc/haven/alive.sh"] }`
+
 // convertServerCheck converts a real server's first supported check. Haven allows one per server.
 func (r *reader) convertServerCheck(in scope, server netip.AddrPort) config.HealthCheck {
 	var found *statement
-	program := exampleExecCheck(r.readDuration(in.last("delay_loop"), time.Minute),
-		r.readDuration(in.last("connect_timeout"), 5*time.Second))
 	for _, s := range in[0].block {
 		_, known := checkers[s.words[0]]
 		switch text := s.text(); {
@@ -51,7 +51,7 @@ func (r *reader) convertServerCheck(in scope, server netip.AddrPort) config.Heal
 		case !known:
 			s.discard()
 			r.warn(s.place, fmt.Sprintf("%s has no equivalent: it is omitted", text),
-				"use a script that performs the check: "+program)
+				"use a script that performs the check: "+exampleExecCheck)
 		case found != nil && implies(s, found):
 			found.discard()
 			found = s
@@ -60,7 +60,7 @@ func (r *reader) convertServerCheck(in scope, server netip.AddrPort) config.Heal
 		case found != nil:
 			s.discard()
 			r.warn(s.place, fmt.Sprintf("in Haven a server has only one check: %s is omitted", text),
-				"use a script that performs all of them: "+program)
+				"use a script that performs all of them: "+exampleExecCheck)
 		default:
 			found = s
 		}
@@ -86,12 +86,6 @@ func implies(s, other *statement) bool {
 		return false
 	}
 	return same("connect_port") && same("connect_ip")
-}
-
-// exampleExecCheck returns an example exec check for a suggested fix.
-func exampleExecCheck(interval, timeout time.Duration) string {
-	return fmt.Sprintf(`check = { type = "exec", interval = %q, timeout = %q, command = ["/etc/haven/alive.sh"] }`,
-		config.FormatDuration(interval), config.FormatDuration(timeout))
 }
 
 // convertChecker converts the check whose block is in[0].
@@ -148,7 +142,7 @@ func (r *reader) readCheckTarget(s *statement, c *config.HealthCheck, server net
 		}
 		a, err := netip.ParseAddr(each.s.word(1))
 		if err != nil {
-			r.fail(each.s.place, fmt.Sprintf("%q is not an IP address", each.s.word(1)), "use "+each.s.words[0]+" 10.0.0.21")
+			r.skip(each.s.place, fmt.Sprintf("%q is not an IP address", each.s.word(1)), "use "+each.s.words[0]+" 10.0.0.21")
 		} else if a != server.Addr() || each.to == &c.Source {
 			*each.to = a
 		}
@@ -208,7 +202,8 @@ func (r *reader) readMiscCheck(s *statement, c *config.HealthCheck) {
 	}
 	p := r.readProgram(s.last("misc_path"), s.last("user"))
 	if p == nil {
-		r.fail(s.place, "MISC_CHECK has no misc_path", `use misc_path "/etc/haven/alive.sh"`)
+		r.skip(s.place, "MISC_CHECK has no misc_path", `use misc_path "/etc/haven/alive.sh"`)
+		*c = newCheck(config.CheckOn)
 		return
 	}
 	r.setExecCheck(p, c)

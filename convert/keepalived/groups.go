@@ -1,6 +1,7 @@
 package keepalived
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"haven/agents/delay"
 	"haven/config"
+	"haven/problem"
 )
 
 // router is a vrrp_instance with its counterparts on the other nodes.
@@ -49,10 +51,7 @@ func (r *reader) buildGroups(nodes []*node) []*group {
 				continue
 			}
 		}
-		g := &group{name: first.name, routers: []router{each}}
-		if first.sync != "" {
-			g.name = first.sync
-		}
+		g := &group{name: cmp.Or(first.sync, first.name), routers: []router{each}}
 		g.name = config.UniqueName(g.name, func(name string) bool {
 			return slices.ContainsFunc(groups, func(other *group) bool { return other.name == name })
 		})
@@ -170,8 +169,8 @@ func (r *reader) mergeAddresses(all router) []address {
 	return addresses
 }
 
-// convertGroup converts a group. It returns false if its instances do nothing.
-func (r *reader) convertGroup(g *group) (config.Group, bool) {
+// convertGroup converts a group.
+func (r *reader) convertGroup(g *group) config.Group {
 	words := slices.Concat(r.groupAddresses(g), r.convertRoutes(g), g.directors)
 	nodes := g.candidates()
 	best := nodes[0]
@@ -183,10 +182,11 @@ func (r *reader) convertGroup(g *group) (config.Group, bool) {
 	}
 	if len(words) == 0 {
 		words = []string{delay.DummyName}
-		if !result.Hooks.Any() {
-			r.warn(best.place, fmt.Sprintf("%s has neither an address nor a notify script: it is omitted", g.name), "")
-			return result, false
-		}
+	}
+	hasAddresses := slices.ContainsFunc(slices.Concat(g.routers...), func(i *instance) bool { return len(i.addresses) > 0 })
+	if !hasAddresses && (best.listsAddresses || !result.Hooks.Any()) {
+		r.losses = append(r.losses, problem.Problem{Place: best.place, Headline: g.name + " is left without a virtual IP",
+			Fix: "correct what the warnings name, or delete its block, in a copy of the file"})
 	}
 
 	delayed := false
@@ -216,7 +216,7 @@ func (r *reader) convertGroup(g *group) (config.Group, bool) {
 		resource, _ := config.ParseWord(word)
 		result.Resources = append(result.Resources, resource)
 	}
-	return result, true
+	return result
 }
 
 // groupAddresses returns the addresses of all routers as words of a line. It warns about routers that

@@ -106,9 +106,7 @@ func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
 	groups := r.buildGroups(nodes)
 	c.Directors = r.mergeDirectors(nodes, groups)
 	for _, g := range groups {
-		if converted, ok := r.convertGroup(g); ok {
-			c.Groups = append(c.Groups, converted)
-		}
+		c.Groups = append(c.Groups, r.convertGroup(g))
 	}
 	c.Checks = r.checks
 	c.FailbackDelay = r.failbackDelay()
@@ -125,6 +123,7 @@ func (r *reader) convert(nodes []*node) (*changeover.Conversion, error) {
 	r.warnings.Sort()
 	return &changeover.Conversion{
 		Cluster:     c,
+		Errors:      r.losses,
 		Warnings:    r.warnings,
 		Unsupported: r.describeUnsupported(),
 		Old:         changeover.OldManager{Name: changeover.Keepalived, Files: r.files},
@@ -156,6 +155,7 @@ func (r *reader) setDeadtime(c *config.Cluster, nodes []*node) {
 // reader collects the problems of all files.
 type reader struct {
 	errors            problem.List
+	losses            problem.List // see changeover.Conversion.Errors
 	warnings          problem.List
 	unsupported       map[string]bool          // statements without an equivalent, as written
 	ids               map[string]problem.Place // nodes named in @ conditions
@@ -191,6 +191,11 @@ func (r *reader) fail(p problem.Place, what, fix string) {
 	if len(r.errors) < maxProblems {
 		r.errors = append(r.errors, problem.Problem{Place: p, Headline: what, Fix: fix})
 	}
+}
+
+// skip warns about a mistake that keepalived logs, and runs the rest of the file without.
+func (r *reader) skip(p problem.Place, what, fix string) {
+	r.warn(p, what+": it is omitted, as in keepalived", fix)
 }
 
 // warn adds a warning once, for the first line that it concerns: the nodes' files are nearly the same.

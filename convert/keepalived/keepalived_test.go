@@ -240,21 +240,39 @@ func TestInclude(t *testing.T) {
 	}
 }
 
+// TestLeniency: a mistake that keepalived runs with is a warning.
+func TestLeniency(t *testing.T) {
+	edit := func(old, with string) string { return strings.Replace(small, old, with, 1) }
+	for text, want := range map[string]string{
+		strings.TrimSuffix(small, "}\n"):                        "n1.conf:1: the block of vrrp_instance is not closed",
+		strings.TrimSuffix(small, "  }\n}\n"):                   "the block of virtual_ipaddress is not closed",
+		"global_defs {\n" + small:                               "it ends at the next vrrp_instance",
+		edit("web {", "web"):                                    "vrrp_instance has no {",
+		edit("ipaddress {", "ipaddress"):                        "virtual_ipaddress has no {",
+		"router_id \"x\n" + small:                               "n1.conf:1: there is no closing quotation mark",
+		small + small:                                           `"web" has no name of its own`,
+		small + "virtual_server lb 80 {\n}\n":                   `"lb 80" is not an address and a port`,
+		small + "virtual_server group web {\n}\n":               "virtual_server group web has no address",
+		edit("/24", "/24\n10.0.0.300"):                          `"10.0.0.300" is not an IP address`,
+		edit("/24", "/24;"):                                     "",
+		edit("10.0.0.100", "~SEQ(i, 100, 100) 10.0.0.${i}"):     "",
+		edit("router_id 1", "router_id 1\nnotify ${_PWD}/n.sh"): "",
+	} {
+		c := convert(t, text)
+		if g := c.Cluster.Groups; len(c.Errors) > 0 || len(g) != 1 || g[0].Text != "n1 10.0.0.100/24" || !strings.Contains(c.Warnings.Error(), want) {
+			t.Errorf("%q\nwant %s\ngot  %v %v\n%v", text, want, g, c.Errors, c.Warnings)
+		}
+	}
+}
+
 // TestMistakes: invalid files are refused, and syntax errors include the line number.
 func TestMistakes(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                                   "has nothing to convert",
-		"! global_defs { router_id x }":      "has nothing to convert",
-		"server {\nlisten 80\n}\n":           "has nothing to convert",
-		strings.TrimSuffix(small, "}\n"):     "n1.conf:1: the block of vrrp_instance is not closed",
-		"global_defs {\n" + small:            "n1.conf:2: vrrp_instance is inside the block of global_defs in line 1",
-		"router_id \"x\n":                    "n1.conf:1: there is no closing quotation mark",
-		"$A=${B}\n$B=${A}\nx ${A}\n":         "n1.conf:3: the variables in this line expand recursively without end",
-		"vrrp_instance ${NAME} {\n}\n":       "n1.conf:1: ${NAME} has no value",
-		small + small:                        "there are two vrrp_instance web",
-		"virtual_server lb 80 {\n}\n":        `"lb 80" is not an address and a port`,
-		"virtual_server group web {\n}\n":    "there is no virtual_server_group web",
-		strings.ReplaceAll(small, "10.", ""): `"0.0.100/24" is not an IP address`,
+		"":                              "has nothing to convert",
+		"! global_defs { router_id x }": "has nothing to convert",
+		"server {\nlisten 80\n}\n":      "has nothing to convert",
+		"$A=${B}\n$B=${A}\nx ${A}\n":    "n1.conf:3: the variables in this line expand recursively without end",
+		"vrrp_instance ${NAME} {\n}\n":  "n1.conf:1: ${NAME} has no value",
 	} {
 		_, err := load(t, text)
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -304,7 +322,6 @@ func TestGroups(t *testing.T) {
 			`web = { line = "n1,n2 10.0.0.100/24/eth0", auto_failback = true }`, "both nodes held the virtual IPs"},
 		{"one node", vrrp("web", 1, 100, vip), "global_defs {\n}\n",
 			`web = { line = "n1 10.0.0.100/24/eth0", auto_failback = true, nodes = ["n1"] }`, "not in the file of every node"},
-		{"no address", vrrp("web", 1, 100, ""), "global_defs {\n}\n", "", "neither an address nor a notify script"},
 		{"address twice", vrrp("web", 1, 100, vip) + vrrp("b", 2, 100, "virtual_ipaddress {\n10.0.0.100\n10.0.0.101\n}"), "global_defs {\n}\n",
 			`web = { line = "n1 10.0.0.100/24/eth0", auto_failback = true, nodes = ["n1"] }` + "\n" +
 				`b = { line = "n1 10.0.0.101/32/eth0", auto_failback = true, nodes = ["n1"] }`, "already an address of web"},

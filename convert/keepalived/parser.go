@@ -1,11 +1,13 @@
 package keepalived
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"haven/config"
@@ -30,15 +32,16 @@ type parser struct {
 	stack        []*statement // the blocks that are open; the first is the file
 	variables    map[string]string
 	expanded     int
-	statements   int  // so far
-	includeDepth int  // how deep the current file is
-	template     bool // the file is an unrendered template
+	previous     *statement // the last one that was read
+	includeDepth int        // how deep the current file is
+	template     bool       // the file is an unrendered template
 }
 
 var (
 	assignment = regexp.MustCompile(`^\$([A-Za-z_][A-Za-z0-9_]*)=(.*)$`)
 	variable   = regexp.MustCompile(`\$(?:\{([A-Za-z_][A-Za-z0-9_]*)\}|([A-Za-z_][A-Za-z0-9_]*)\b)`)
 	condition  = regexp.MustCompile(`^@(\^?)([^ \t]+)[ \t]*(.*)$`)
+	sequence   = regexp.MustCompile(`^~SEQ\(\s*(\w+)\s*,\s*(?:(\d{1,5})\s*,\s*(?:([1-9]\d{0,4})\s*,\s*)?)?(\d{1,5})\s*\)\s*(.+)$`)
 	include    = regexp.MustCompile(`^include([rmwba]?)[ \t]+(.+)$`)
 	password   = regexp.MustCompile(`(?i)([a-z_]*pass[a-z_]*[ \t]+|\bkey[ \t]+).*`)
 	secret     = regexp.MustCompile(`(?i)^auth|pass|^key$`)
@@ -50,16 +53,26 @@ var (
 // parse reads a file as the block of a statement without words.
 func (r *reader) parse(s Source, text string) *statement {
 	top := &statement{place: problem.Place{File: s.Path}}
-	p := &parser{reader: r, node: s.Node, stack: []*statement{top}, variables: map[string]string{}}
+	p := &parser{reader: r, node: s.Node, stack: []*statement{top}, previous: top,
+		variables: map[string]string{"_INSTANCE": s.Node, "_PWD": filepath.Clean(configDir)}}
 	p.files = append(p.files, changeover.File{Node: s.Node, Path: configDir + "keepalived.conf", Content: text})
 	p.parseFile(s.Path, text)
 	if p.template {
 		return &statement{place: top.place}
 	}
-	for _, open := range p.stack[1:] {
-		p.fail(open.place, fmt.Sprintf("the block of %s is not closed", open.words[0]), "add the closing }")
+	if p.expanded > maxExpanded {
+		p.fail(top.place, "the file is too large with its includes, variables and sequences", "")
 	}
+	p.closeAll("the end of the file")
 	return top
+}
+
+// closeAll ends the blocks that are still open.
+func (p *parser) closeAll(where string) {
+	for _, open := range p.stack[1:] {
+		p.warn(open.place, fmt.Sprintf("the block of %s is not closed: it ends at %s", open.words[0], where), "check where its } belongs")
+	}
+	p.stack = p.stack[:1]
 }
 
 func (p *parser) parseFile(name, text string) {
@@ -101,9 +114,26 @@ func (p *parser) parseFile(name, text string) {
 			p.include(place, strings.Trim(m[2], `"`), m[1] != "")
 			continue
 		}
+		p.repeat(place, line)
+	}
+}
+
+// repeat parses a line: once, or for each number of its ~SEQ(NAME, [FIRST, [STEP,]] LAST).
+func (p *parser) repeat(place problem.Place, line string) {
+	m := sequence.FindStringSubmatch(line)
+	if m == nil {
 		for l := range strings.SplitSeq(p.expand(place, line), "\n") {
 			p.parseLine(place, strings.TrimSpace(l))
 		}
+		return
+	}
+	first, _ := strconv.Atoi(cmp.Or(m[2], "1")) // the pattern has only small numbers
+	step, _ := strconv.Atoi(cmp.Or(m[3], "1"))
+	last, _ := strconv.Atoi(m[4])
+	for n := first; n <= last && p.expanded <= maxExpanded; n += step {
+		p.expanded += len(line)
+		p.variables[m[1]] = strconv.Itoa(n)
+		p.repeat(place, m[5])
 	}
 }
 
@@ -197,7 +227,6 @@ func (p *parser) include(place problem.Place, pattern string, required bool) {
 		if err != nil {
 			p.fail(place, err.Error(), "")
 		} else if p.expanded > maxExpanded {
-			p.fail(place, "the included files are too large", "")
 			break
 		} else {
 			p.files = append(p.files, changeover.File{Node: p.node, Path: pathOnNode(file, copyDir), Content: string(text)})
@@ -243,18 +272,32 @@ func (p *parser) parseLine(place problem.Place, line string) {
 		}
 	}
 	if quoted {
-		p.fail(place, "there is no closing quotation mark", `use "…" on one line`)
+		p.skip(place, "there is no closing quotation mark", `use "…" on one line`)
 		return
 	}
 	p.addStatement(place, line[from:])
 }
 
 func (p *parser) addStatement(place problem.Place, text string) {
-	if words := splitWords(text); len(words) > 0 {
-		block := p.stack[len(p.stack)-1]
-		p.statements++
-		block.block = append(block.block, &statement{place: place.On(words[0]), number: p.statements, words: words})
+	words := splitWords(text)
+	if len(words) == 0 {
+		return
 	}
+	if slices.Contains(topLevelBlocks, words[0]) {
+		p.closeAll(fmt.Sprintf("the next %s, although keepalived reads on and misses that", words[0]))
+	} else if p.previous.lacksBrace() && p.previous.words[0] != words[0] {
+		p.warn(p.previous.place, p.previous.words[0]+" has no {: its block begins at the next line, as in keepalived", "")
+		p.openBlock(place)
+	}
+	block := p.stack[len(p.stack)-1]
+	p.previous = &statement{place: place.On(words[0]), number: p.previous.number + 1, words: words}
+	block.block = append(block.block, p.previous)
+}
+
+// lacksBrace reports whether a statement needs a block, and has none yet.
+func (s *statement) lacksBrace() bool {
+	const blocks = "virtual_ipaddress* virtual_routes virtual_rules track_script track_interface unicast_peer authentication real_server"
+	return !s.opened && (slices.Contains(topLevelBlocks, s.word(0)) || matchesAny(blocks, s.word(0)))
 }
 
 func (p *parser) openBlock(place problem.Place) {
@@ -266,10 +309,6 @@ func (p *parser) openBlock(place problem.Place) {
 	}
 	last := block.block[len(block.block)-1]
 	last.opened = true
-	if len(p.stack) > 1 && slices.Contains(topLevelBlocks, last.words[0]) {
-		p.fail(last.place, fmt.Sprintf("%s is inside the block of %s in line %d", last.words[0], block.words[0],
-			block.place.Line), "add a } above it")
-	}
 	if len(p.stack) > maxDepth {
 		p.fail(place, fmt.Sprintf("more than %d blocks are nested", maxDepth), "")
 		return
@@ -282,6 +321,7 @@ func (p *parser) closeBlock(place problem.Place) {
 		p.warn(place, "there is a } without a matching {: it is ignored, as keepalived does", "check that no block ends too early")
 		return
 	}
+	p.previous.opened = true // its block cannot follow any more
 	p.stack = p.stack[:len(p.stack)-1]
 }
 
@@ -326,13 +366,5 @@ func splitWords(text string) []string {
 func linePlace(file string, number int, line string) problem.Place {
 	const maxLength = 200
 	line = password.ReplaceAllString(line, "$1…")
-	line = phrase.Truncate(line, maxLength)
-	trimmed := strings.TrimLeft(line, " \t")
-	return problem.Place{
-		File:    file,
-		Line:    number,
-		Excerpt: line,
-		Column:  len(line) - len(trimmed) + 1,
-		Length:  max(len(trimmed), 1),
-	}
+	return problem.Line(file, number, phrase.Truncate(line, maxLength))
 }

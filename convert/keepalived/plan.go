@@ -111,9 +111,6 @@ func (h *planner) removeLeftovers() []changeover.Step {
 				fmt.Sprintf("if command -v nft; then nft 'add table %[1]s keepalived; delete table %[1]s keepalived'; fi", family))
 		}
 	}
-	if len(s.Commands) == 0 {
-		return nil
-	}
 	return []changeover.Step{s}
 }
 

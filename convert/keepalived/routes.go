@@ -63,6 +63,9 @@ func formatRoute(p map[string]string) string {
 	if strings.Contains(p["to"], ":") && !strings.Contains(p["to"], "/") {
 		p["to"] += "/128"
 	}
+	if p["src"] == "" && !strings.Contains(p["to"]+p["via"], ":") {
+		p["src"] = "none" // keepalived leaves it to the kernel, whereas the agent would take the virtual IP
+	}
 	word := routeagent.Name + "::" + p["to"] + "::" + cmp.Or(p["via"], p["dev"])
 	for _, key := range []string{"dev", "src", "table", "metric"} {
 		if p[key] != "" && (key != "dev" || p["via"] != "") {
@@ -111,6 +114,10 @@ func (r *reader) convertRoutes(g *group) (words []string) {
 					return !slices.ContainsFunc(other.routes, func(y route) bool {
 						return y.kind == x.kind && routeWord(y.words) == word
 					})
+				}
+				if x.kind == "rule" && !slices.ContainsFunc(x.words, func(word string) bool { return matchesAny("priority pref* order", word) }) {
+					r.warn(x.place, "a rule without a priority now comes just before the node's own rules; keepalived counted down from 16384",
+						"if the order matters, add priority NUMBER and convert again")
 				}
 				if x.kind == "rule" || word == "" || slices.ContainsFunc(each, isMissingOn) {
 					add = append(add, x.notifier(master, x.addVerb()))
@@ -172,9 +179,6 @@ func (r *reader) routeSteps(s changeover.Step, protocols []int, afterwards func(
 				s.Commands = append(s.Commands, line)
 			}
 		}
-	}
-	if len(s.Commands) == 0 {
-		return nil
 	}
 	return []changeover.Step{s}
 }

@@ -153,13 +153,7 @@ func (s *statement) text() string {
 // printable truncates a text for a message and replaces control characters.
 func printable(text string) string {
 	const maxLength = 200
-	text = strings.Map(func(c rune) rune {
-		if c < ' ' || c == 0x7f {
-			return '?'
-		}
-		return c
-	}, text)
-	return phrase.Truncate(text, maxLength)
+	return phrase.Truncate(problem.Printable(text), maxLength)
 }
 
 // script returns the value of a keyword that names a program, as written.

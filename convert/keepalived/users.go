@@ -61,8 +61,5 @@ func (r *reader) userSteps(nodes []string) []changeover.Step {
 		s.Description += " If " + defaultUser + " exists, keepalived runs scripts as that user and not as root: convert again on this node."
 		s.Commands = append(s.Commands, "! getent passwd "+defaultUser)
 	}
-	if len(s.Commands) == 0 {
-		return nil
-	}
 	return []changeover.Step{s}
 }

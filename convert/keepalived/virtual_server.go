@@ -23,6 +23,11 @@ type director struct {
 	hooks []serverHook
 }
 
+// overlaps reports whether two directors have a virtual service in common.
+func (d *director) overlaps(other director) bool {
+	return slices.ContainsFunc(d.Virtual, func(v config.Virtual) bool { return slices.Contains(other.Virtual, v) })
+}
+
 // flags pairs keepalived's scheduler flags with Haven's names for them.
 var flags = [][2]string{
 	{"sh-fallback", "fallback"}, {"mh-fallback", "fallback"}, {"sh-port", "port"}, {"mh-port", "port"},
@@ -30,9 +35,9 @@ var flags = [][2]string{
 }
 
 func (r *reader) readDirectors(top *statement) []director {
-	named := map[string]*statement{}
+	named := map[string][]*statement{} // the lines of each virtual_server_group
 	for _, s := range top.all("virtual_server_group") {
-		named[s.word(1)] = s
+		named[s.word(1)] = s.block
 		for _, line := range s.block {
 			line.used = true // a group that no virtual_server names has no effect
 		}
@@ -41,12 +46,12 @@ func (r *reader) readDirectors(top *statement) []director {
 	for _, s := range top.all("virtual_server") {
 		d, ok := r.readDirector(s, named)
 		if !ok {
+			s.discard()
 			continue
 		}
-		for _, v := range d.Virtual {
-			if slices.ContainsFunc(all, func(other director) bool { return slices.Contains(other.Virtual, v) }) {
-				r.fail(s.place, fmt.Sprintf("there are two virtual_server blocks for %s", v), "define each one once")
-			}
+		if slices.ContainsFunc(all, d.overlaps) {
+			r.warn(s.place, fmt.Sprintf("there are two virtual_server blocks for %s: the first is used", d.Virtual[0]), "join them")
+			continue
 		}
 		d.Name = config.UniqueName(d.Name, func(name string) bool {
 			return slices.ContainsFunc(all, func(other director) bool { return other.Name == name })
@@ -56,18 +61,13 @@ func (r *reader) readDirectors(top *statement) []director {
 	return all
 }
 
-func (r *reader) readDirector(s *statement, named map[string]*statement) (director, bool) {
+func (r *reader) readDirector(s *statement, named map[string][]*statement) (director, bool) {
 	d := director{place: s.place, Director: config.Director{Quorum: 1, Scheduler: "wlc"}}
 	lines := [][]string{s.words[1:]}
 	if s.word(1) == "group" {
 		d.Name = s.word(2)
 		lines = nil
-		g := named[d.Name]
-		if g == nil {
-			r.fail(s.place, fmt.Sprintf("there is no virtual_server_group %s", d.Name), "")
-			return d, false
-		}
-		for _, line := range g.block {
+		for _, line := range named[d.Name] {
 			lines = append(lines, line.words)
 		}
 	}
@@ -83,12 +83,10 @@ func (r *reader) readDirector(s *statement, named map[string]*statement) (direct
 		d.Virtual = append(d.Virtual, r.parseVirtual(s.place, words, protocol, s.last("ip_family").word(1) == "inet6")...)
 	}
 	if len(d.Virtual) == 0 {
-		r.fail(s.place, "virtual_server has no address", "use virtual_server 10.0.0.100 80 {")
+		r.skip(s.place, strings.Join(s.words, " ")+" has no address", "use virtual_server 10.0.0.100 80 {")
 		return d, false
 	}
-	if d.Name == "" {
-		d.Name = directorName(d.Virtual[0])
-	}
+	d.Name = cmp.Or(d.Name, directorName(d.Virtual[0]))
 
 	r.readScheduling(s, &d.Director)
 	if sorry := s.last("sorry_server"); sorry != nil {
@@ -118,7 +116,7 @@ func (r *reader) parseVirtual(place problem.Place, words []string, protocol stri
 	if len(words) > 0 && words[0] == "fwmark" {
 		mark, err := strconv.ParseUint(strings.Join(words[1:], " "), 0, 32)
 		if err != nil || mark == 0 {
-			r.fail(place, fmt.Sprintf("%q is not a firewall mark", strings.Join(words[1:], " ")), "use fwmark 1")
+			r.skip(place, fmt.Sprintf("%q is not a firewall mark", strings.Join(words[1:], " ")), "use fwmark 1")
 			return nil
 		}
 		return []config.Virtual{{Mark: uint32(mark), IPv6: is6}}
@@ -142,7 +140,7 @@ func (r *reader) parseVirtual(place problem.Place, words []string, protocol stri
 	// The end of a range gives only the last part of the address.
 	end, err := netip.ParseAddr(first[:strings.LastIndexAny(first, ".:")+1] + last)
 	if err != nil || end.Less(at.Addr()) {
-		r.fail(place, fmt.Sprintf("%q is not a range of addresses", first+"-"+last), "10.0.0.1-5 80")
+		r.skip(place, fmt.Sprintf("%q is not a range of addresses", first+"-"+last), "10.0.0.1-5 80")
 		return nil
 	}
 	for a := at.Addr(); a != end; {
@@ -158,16 +156,12 @@ func (r *reader) parseVirtual(place problem.Place, words []string, protocol stri
 
 // parseAddressPort reads ADDRESS [PORT]; without a port it is every port.
 func (r *reader) parseAddressPort(place problem.Place, words []string) (netip.AddrPort, bool) {
-	port := "0"
-	if len(words) > 1 {
-		port = words[1]
+	line := statement{words: words}
+	at, err := netip.ParseAddrPort(net.JoinHostPort(line.word(0), cmp.Or(line.word(1), "0")))
+	if err == nil && at.Addr().Zone() == "" {
+		return at, true
 	}
-	if len(words) > 0 {
-		if at, err := netip.ParseAddrPort(net.JoinHostPort(words[0], port)); err == nil && at.Addr().Zone() == "" {
-			return at, true
-		}
-	}
-	r.fail(place, fmt.Sprintf("%q is not an address and a port", strings.Join(words, " ")),
+	r.skip(place, fmt.Sprintf("%q is not an address and a port", strings.Join(words, " ")),
 		"use 10.0.0.100 80; names are not accepted")
 	return netip.AddrPort{}, false
 }
@@ -348,12 +342,7 @@ func (r *reader) mergeDirectors(nodes []*node, groups []*group) []config.Directo
 	on := map[string][]string{} // the nodes that have it
 	for _, n := range nodes {
 		for _, d := range n.directors {
-			at := slices.IndexFunc(all, func(other director) bool {
-				return slices.ContainsFunc(d.Virtual, func(v config.Virtual) bool {
-					return slices.Contains(other.Virtual, v)
-				})
-			})
-			if at >= 0 {
+			if at := slices.IndexFunc(all, d.overlaps); at >= 0 {
 				name := all[at].Name
 				r.compareDirectors(&all[at], &d, on[name][0], n.name)
 				on[name] = append(on[name], n.name)

@@ -32,6 +32,8 @@ type instance struct {
 	delay      time.Duration // preempt_delay
 	deadtime   time.Duration // see reader.masterDownInterval
 	virtualMAC string        // the interface that use_vmac creates; empty: none
+
+	listsAddresses bool // valid or not
 }
 
 // address is a line of virtual_ipaddress.
@@ -96,6 +98,11 @@ func (r *reader) readInstances(node string, top *statement, known map[string][]*
 
 	var all []*instance
 	for _, s := range top.all("vrrp_instance") {
+		if s.word(1) == "" || slices.ContainsFunc(all, func(other *instance) bool { return other.name == s.word(1) }) {
+			r.skip(s.place, fmt.Sprintf("vrrp_instance %q has no name of its own", s.word(1)), "give each one a unique name")
+			s.discard()
+			continue
+		}
 		i := r.readInstance(s)
 		i.node = node
 		g := sync[i.name]
@@ -109,9 +116,6 @@ func (r *reader) readInstances(node string, top *statement, known map[string][]*
 			i.tracks = append(i.tracks, r.readTracks(g, known, i, i.unweightedReason(nil))...)
 		}
 		delete(sync, i.name)
-		if slices.ContainsFunc(all, func(other *instance) bool { return other.name == i.name }) {
-			r.fail(s.place, fmt.Sprintf("there are two vrrp_instance %s", i.name), "give each one a unique name")
-		}
 		all = append(all, i)
 	}
 	for _, name := range slices.Sorted(maps.Keys(sync)) {
@@ -121,7 +125,7 @@ func (r *reader) readInstances(node string, top *statement, known map[string][]*
 	return all
 }
 
-// trackOwnInterface adds the track that keepalived implies for the interface of its adverts. It overrides one with a weight.
+// trackOwnInterface adds the tracks that keepalived implies for the interfaces of its adverts and routes. They override weights.
 func (r *reader) trackOwnInterface(s *statement, i *instance) {
 	exempt := s.last("dont_track_primary")
 	switch {
@@ -130,13 +134,15 @@ func (r *reader) trackOwnInterface(s *statement, i *instance) {
 	case exempt == nil && i.nic != "":
 		i.tracks = append(i.tracks, r.newTrack(carrierTracker(i.nic), i, s.place, 0, false))
 	}
+	for _, line := range s.values("virtual_routes") {
+		if at := slices.Index(line.words, "dev"); at >= 0 && !slices.Contains(line.words, "no_track") && line.word(at+1) != i.nic {
+			i.tracks = append(i.tracks, r.newTrack(carrierTracker(i.realInterface(line.word(at+1))), i, line.place, 0, false))
+		}
+	}
 }
 
 func (r *reader) readInstance(s *statement) *instance {
 	i := &instance{name: s.word(1), place: s.place}
-	if i.name == "" {
-		r.fail(s.place, "vrrp_instance has no name", "use vrrp_instance web {")
-	}
 	state := s.last("state")
 	i.master = state.word(1) == "MASTER"
 	if word := state.word(1); !i.master && strings.EqualFold(word, "MASTER") {
@@ -154,10 +160,7 @@ func (r *reader) readInstance(s *statement) *instance {
 		i.secret += strings.Join(line.words, " ") + "\n"
 	}
 	i.notifiers = r.readNotifiers(s, i.priority)
-	i.nic = s.last("interface").word(1)
-	if i.nic == "" {
-		i.nic = r.nic
-	}
+	i.nic = cmp.Or(s.last("interface").word(1), r.nic)
 	i.deadtime = r.masterDownInterval(s)
 	r.readAddressesAndRoutes(s, i)
 	return i
@@ -190,6 +193,7 @@ func (r *reader) readAddressesAndRoutes(s *statement, i *instance) {
 		i.virtualMAC = cmp.Or(s.block[at].word(1), fmt.Sprintf("vrrp.%d", i.routerID))
 	}
 	advertised := s.values("virtual_ipaddress")
+	i.listsAddresses = len(advertised) > 0
 	for _, line := range slices.Concat(advertised, s.values("virtual_ipaddress_excluded")) {
 		a, ok := r.parseAddress(line, i.nic)
 		if ok && slices.Contains(advertised, line) && a.ip.Is6() != advertisesIPv6(s) {
@@ -221,24 +225,19 @@ func advertisesIPv6(instance *statement) bool {
 
 // parseAddress reads ADDRESS[/BITS] and the options of `ip address add`.
 func (r *reader) parseAddress(s *statement, nic string) (address, bool) {
-	words := s.words
-	ip, bits, masked := strings.Cut(words[0], "/")
+	ip, bits, masked := strings.Cut(s.words[0], "/")
 	a := address{place: s.place, nic: nic}
 	var err error
 	a.ip, err = netip.ParseAddr(ip)
 	if err != nil || a.ip.Zone() != "" {
-		r.fail(s.place, fmt.Sprintf("%q is not an IP address", words[0]),
-			"use one address per line, as in 10.0.0.100/24 dev eth0")
+		r.skip(s.place, fmt.Sprintf("%q is not an IP address", s.words[0]), "use one address per line, as in 10.0.0.100/24 dev eth0")
 		return a, false
 	}
 	// Without a mask keepalived adds a host address.
 	a.bits = a.ip.BitLen()
 	if masked {
-		a.bits, err = strconv.Atoi(bits)
-		if err != nil || a.bits < 1 || a.bits > a.ip.BitLen() {
-			r.fail(s.place, fmt.Sprintf("%q is not a prefix length from 1 to %d", bits, a.ip.BitLen()), ip+"/24")
-			return a, false
-		}
+		length := &statement{place: s.place, words: []string{"the prefix length", strings.TrimRight(bits, ";,")}}
+		a.bits = r.readInt(length, a.bits, 1, a.bits)
 	}
 	r.parseAddressOptions(s, &a)
 	return a, true
@@ -249,10 +248,7 @@ func (r *reader) parseAddressOptions(s *statement, a *address) {
 	words := s.words
 	label := ""
 	for i := 1; i < len(words); i++ {
-		value := ""
-		if i+1 < len(words) {
-			value = words[i+1]
-		}
+		value := s.word(i + 1)
 		switch words[i] {
 		case "dev":
 			a.nic = value

@@ -336,7 +336,7 @@ func TestAdvice(t *testing.T) {
 		{"a udp service without protocol", both(server("", "")), []string{"not checked", `check = "dns"`}, ""},
 		{"a tcp service", both(server("protocol TCP", "")), []string{"not checked", `check = "tcp"`}, ""},
 		{"a check without a counterpart", both(server("protocol TCP", "BFD_CHECK {\nname x\n}")),
-			[]string{"BFD_CHECK name x has no equivalent", `interval = "9s", timeout = "5s"`}, ""},
+			[]string{"BFD_CHECK name x has no equivalent", `type = "exec"`}, ""},
 
 		{"a missing script", both(script("/opt/chk_haproxy.sh -v")), nil, `["/opt/chk_haproxy.sh", "-v"]`},
 		{"no quotes", both(strings.Replace(script("killall -0 haproxy"), `"killall -0 haproxy"`, "killall -0 haproxy", 1)),

@@ -5,44 +5,41 @@ package ldirectord
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"haven/config"
 	"haven/config/ldirectord"
+	"haven/convert/changeover"
 	"haven/problem"
 )
 
-// Conversion is the haven.toml equivalent of an ldirectord.cf.
-type Conversion struct {
-	// Directors have names that are valid in haven.toml.
-	Directors []config.Director
-	// Alerts replace the file's mail settings. They apply to all directors of the cluster.
-	Alerts []config.Alert
-	// Resources are the resources for a group's line: the addresses, then the directors.
-	Resources []string
-	// Warnings lists the differences from ldirectord that affect a service.
-	Warnings problem.List
-	// Unsupported describes the settings that haven.toml cannot express.
-	Unsupported []string
-}
+// converter builds the result.
+type converter struct{ changeover.Conversion }
 
-// Convert returns the haven.toml equivalent of the file.
-func Convert(f *ldirectord.File) Conversion {
-	var c Conversion
+// Convert returns the file as a cluster without a plan. Its directors have names that are valid in haven.toml, and its
+// alerts replace the file's mail settings. Its node and group are examples: the group has the addresses, then the directors.
+func Convert(f *ldirectord.File) *changeover.Conversion {
+	c := converter{changeover.Conversion{Cluster: changeover.Defaults("haven", "n1")}}
+	c.Cluster.Nodes[0].Addresses = []string{"100::1"} // a discard address (RFC 6666), which no service has
+	words := []string{"n1"}
 	c.Warnings = slices.DeleteFunc(slices.Clone(f.Warnings), func(p problem.Problem) bool { return p.Code == config.Consequence })
 	used := map[string]bool{}
+	isUsed := func(name string) bool { return used[name] }
 	for _, d := range f.Directors {
 		v := d.Virtual[0]
-		d.Name = config.UniqueName(directorName(v), func(name string) bool { return used[name] })
+		d.Name = config.UniqueName(directorName(v), isUsed)
 		used[d.Name] = true
-		c.Directors = append(c.Directors, d)
-		if a := v.Address.Addr().String(); v.Mark == 0 && !slices.Contains(c.Resources, a) {
-			c.Resources = append(c.Resources, a)
+		c.Cluster.Directors = append(c.Cluster.Directors, d)
+		if a := v.Address.Addr().String(); v.Mark == 0 && !slices.Contains(words, a) {
+			words = append(words, a)
 		}
 	}
-	for _, d := range c.Directors {
-		c.Resources = append(c.Resources, "ipvs::"+d.Name)
+	for _, d := range c.Cluster.Directors {
+		words = append(words, "ipvs::"+d.Name)
+	}
+	if len(f.Directors) > 0 {
+		g, _ := config.NewGroup("lvs", strings.Join(words, " "), 0, c.Cluster.Nodes, nil) // the output is verified as a whole
+		c.Cluster.Groups = []config.Group{g}
 	}
 
 	for _, d := range f.Directors {
@@ -61,39 +58,30 @@ func Convert(f *ldirectord.File) Conversion {
 			sameAddresses := slices.Equal(a.Email, b.Email) && a.From == b.From
 			return sameAddresses && a.SMTP == b.SMTP && a.Repeat == b.Repeat
 		}
-		if slices.ContainsFunc(c.Alerts, same) {
+		if slices.ContainsFunc(c.Cluster.Alerts, same) {
 			continue
 		}
-		a.Name = "ldirectord"
-		if n := len(c.Alerts); n > 0 {
-			a.Name += "-" + strconv.Itoa(n+1)
-		}
-		c.Alerts = append(c.Alerts, a)
+		a.Name = config.UniqueName("ldirectord", isUsed)
+		used[a.Name] = true
+		c.Cluster.Alerts = append(c.Cluster.Alerts, a)
 	}
 
 	if f.Callback != nil {
-		c.omit("callback = "+strings.Join(f.Callback, " "),
+		c.Omit(problem.Place{}, "callback = "+strings.Join(f.Callback, " "),
 			`to run a script after each configuration change, add [alerts.NAME] with exec and events = ["configuration"]`)
 	}
-	if len(c.Alerts) > 1 {
-		c.omit("emailalert for a single virtual service: each recipient gets the alerts of all services", "")
+	if len(c.Cluster.Alerts) > 1 {
+		c.Omit(problem.Place{}, "emailalert for a single virtual service: each recipient gets the alerts of all services", "")
 	}
-	return c
-}
-
-func (c *Conversion) omit(what, fix string) {
-	c.Unsupported = append(c.Unsupported, problem.Problem{Headline: what, Fix: fix}.String())
+	return &c.Conversion
 }
 
 // qualifyAddress returns an address that is valid in haven.toml, adding @localhost to a local user.
-func (c *Conversion) qualifyAddress(address string) string {
+func (c *converter) qualifyAddress(address string) string {
 	if strings.Contains(address, "@") {
 		return address
 	}
-	lost := fmt.Sprintf("the email address %s becomes %[1]s@localhost, which a remote mail server cannot deliver", address)
-	if !slices.Contains(c.Unsupported, lost) {
-		c.Unsupported = append(c.Unsupported, lost)
-	}
+	c.Omit(problem.Place{}, fmt.Sprintf("the email address %s becomes %[1]s@localhost, which a remote mail server cannot deliver", address), "")
 	return address + "@localhost"
 }
 

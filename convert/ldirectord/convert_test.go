@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"haven/config"
 	"haven/config/haventoml"
 	"haven/config/ldirectord"
 	"haven/problem"
@@ -71,8 +70,8 @@ virtual=10.0.0.102:5060
 			return err.Error(), nil
 		}
 		c := Convert(f)
-		return haventoml.FormatFragment(&config.Cluster{Directors: c.Directors, Alerts: c.Alerts}) +
-			strings.Join(append(c.Resources, c.Unsupported...), "\n"), f.Warnings
+		return haventoml.FormatFragment(&c.Cluster) +
+			strings.Join(c.Unsupported, "\n"), f.Warnings
 	},
 		"/alive:,",                                                     // the comma is optional
 		"service=http", "service=mysql", "service=sip", "protocol=tcp", // implied by the port
@@ -90,7 +89,7 @@ func TestLocalUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := Convert(f)
-	if got := strings.Join(c.Alerts[0].Email, " "); got != "root@localhost ops@example.org" ||
+	if got := strings.Join(c.Cluster.Alerts[0].Email, " "); got != "root@localhost ops@example.org" ||
 		!strings.Contains(strings.Join(c.Unsupported, "\n"), "root@localhost") {
 		t.Errorf("%s %q", got, c.Unsupported)
 	}

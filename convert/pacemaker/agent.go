@@ -70,7 +70,7 @@ func (c *converter) convertResource(p *primitive) {
 	case class == "lsb":
 		c.dropParams(p, r)
 	default:
-		c.omit(p, "Haven has no agents of class "+class,
+		c.lose(p, "Haven has no agents of class "+class,
 			"run the service as a systemd unit, and add that unit to a group's line")
 		return
 	}
@@ -79,7 +79,7 @@ func (c *converter) convertResource(p *primitive) {
 	c.setWord(p)
 	r.Line = p.Line
 	if err := c.validateResource(r); err != nil {
-		c.omit(p, err.Error(), "add its replacement to the group's line")
+		c.lose(p, err.Error(), "add its replacement to the group's line")
 	}
 }
 

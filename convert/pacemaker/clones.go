@@ -19,14 +19,14 @@ func (c *converter) classifyClone(p *primitive) {
 	case instances == 1 || c.isColocatedWithSingleton(p):
 		p.use = asGroupMember
 	case slices.Contains([]string{"controld", "clvm", "clvmd", "lvmlockd", "o2cb", "cmirrord"}, p.agentType()) || fstype == "gfs2" || fstype == "ocfs2":
-		c.omit(p, "it needs Corosync's lock manager", fixSharedStorage)
+		c.lose(p, "it needs Corosync's lock manager", fixSharedStorage)
 	case strings.HasPrefix(p.agentType(), "IPaddr"):
-		c.omit(p, "a virtual IP runs on one node at a time",
+		c.lose(p, "a virtual IP runs on one node at a time",
 			"put it in a group, with a director if the nodes should share the load")
 	case p.agentType() == "Filesystem" || strings.HasPrefix(p.agentType(), "LVM"):
-		c.omit(p, "it is storage that is active on several nodes at once", fixSharedStorage)
+		c.lose(p, "it is storage that is active on several nodes at once", fixSharedStorage)
 	default:
-		c.omit(p, "Haven has no clones", "let systemd run the service on each node, and give the groups that need it "+
+		c.lose(p, "Haven has no clones", "let systemd run the service on each node, and give the groups that need it "+
 			"a check of it, as in "+howTo+"haproxy.md")
 	}
 }
@@ -45,14 +45,14 @@ var databaseHowTos = map[string]string{
 func (c *converter) classifyPromotable(p *primitive) {
 	switch {
 	case p.promotedMax() > 1:
-		c.omit(p, "it is promoted on several nodes at once", fixSharedStorage)
+		c.lose(p, "it is promoted on several nodes at once", fixSharedStorage)
 	case p.agentType() == "drbd":
 		p.use = asGroupMember
 	case databaseHowTos[p.agentType()] != "":
-		c.omit(p, "a promotable database is not converted",
+		c.lose(p, "a promotable database is not converted",
 			"run its servers in their systemd units, and set it up with its virtual IP as in "+howTo+databaseHowTos[p.agentType()])
 	default:
-		c.omit(p, "only a promotable DRBD is converted",
+		c.lose(p, "only a promotable DRBD is converted",
 			"set up replication outside Haven, and give the virtual IP's group a strict check that passes only on the primary; or keep its data on drbddisk")
 	}
 }
@@ -65,7 +65,7 @@ func (p *primitive) promotedMax() int {
 	return parseScore(cmp.Or(p.meta.get("promoted-max", "master-max"), "1"))
 }
 
-func isPromoted(role string) bool { return role == "Master" || role == "Promoted" }
+func isPromoted(role string) bool { return strings.EqualFold(role, "Master") || role == "Promoted" }
 
 // isColocatedWithSingleton reports whether a clone must be colocated with something that runs on one node. It then
 // has one instance.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // relation is a colocation or an order between two primitives.
@@ -81,7 +82,7 @@ func (c *converter) readColocation(e *element) {
 	}
 	join := func(base, dependent side) {
 		for _, s := range []side{base, dependent} {
-			if !slices.Contains([]string{"", "Started", "Master", "Promoted"}, s.mode) {
+			if s.mode != "" && !strings.EqualFold(s.mode, "Started") && !isPromoted(s.mode) {
 				c.dropElement(e, fmt.Sprintf("%s, with the role %s", e, s.mode),
 					"to keep a group off the primary's node, use apart")
 				return

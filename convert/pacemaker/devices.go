@@ -22,9 +22,6 @@ var nonPowerAgents = strings.Fields(`fence_scsi fence_mpath fence_brocade fence_
 
 var errNoPowerControl = errors.New("it does not control a node's power")
 
-// placeholder stands for a value that a fence agent needs, and that the CIB does not have. The plan stops at it.
-const placeholder = "REPLACE"
-
 // device is a fence device under construction. It has no level yet.
 type device struct {
 	config.FenceDevice
@@ -114,7 +111,6 @@ func (d *device) readHostMap(text string) error {
 // the same device. A plugin has its own list of hosts, which adds to pcmk_host_map.
 func (c *converter) replacePlugin(d *device) error {
 	old := d.Params
-	hosts := strings.Fields(strings.ReplaceAll(old["hostname"]+" "+old["hostlist"], ",", " "))
 	switch d.Agent {
 	case "external/ipmi":
 		ipmi, err := heartbeat.IPMI(old)
@@ -128,27 +124,20 @@ func (c *converter) replacePlugin(d *device) error {
 		d.Params = map[string]string{"ip": old["ilo_hostname"], "username": old["ilo_user"], "password": old["ilo_password"]}
 	case "external/libvirt":
 		uri, err := url.Parse(old["hypervisor_uri"])
-		if err != nil {
-			return errors.New("its hypervisor_uri is not a URI")
+		if err != nil || uri.Hostname() == "" || !uri.Query().Has("keyfile") {
+			return errors.New("fence_virsh can replace it, but needs a host and a keyfile in its hypervisor_uri")
 		}
 		d.Agent = "fence_virsh"
-		d.Params = map[string]string{"ip": cmp.Or(uri.Hostname(), placeholder), "username": cmp.Or(uri.User.Username(), "root"),
-			"identity_file": cmp.Or(uri.Query().Get("keyfile"), placeholder)}
-	case "external/vcenter":
-		d.Agent = "fence_vmware_rest"
-		d.Params = map[string]string{"ip": old["VI_SERVER"], "username": placeholder, "password": placeholder}
-		hosts = strings.Split(strings.ReplaceAll(old["HOSTLIST"], "=", ":"), ";")
-	case "external/ec2":
-		d.Agent = "fence_aws"
-		d.Params = map[string]string{"region": placeholder, "port": old["port"]}
+		d.Params = map[string]string{"ip": uri.Hostname(), "username": cmp.Or(uri.User.Username(), "root"),
+			"identity_file": uri.Query().Get("keyfile")}
 	case "meatware":
 		d.Agent = config.FenceManual
 		d.Params = map[string]string{}
 	default:
 		return errors.New("it is not an agent of the fence-agents package")
 	}
-	for _, entry := range hosts {
-		host, port, _ := strings.Cut(strings.TrimSpace(entry), ":")
+	for _, entry := range strings.Fields(strings.ReplaceAll(old["hostname"]+" "+old["hostlist"], ",", " ")) {
+		host, port, _ := strings.Cut(entry, ":")
 		host = strings.ToLower(host)
 		d.Ports[host] = cmp.Or(port, d.Ports[host])
 	}
@@ -206,9 +195,6 @@ func (c *converter) setTargets(d *device, listed []string) error {
 	d.Ports = map[string]string{}
 	for _, node := range d.Targets {
 		d.Ports[node] = cmp.Or(fixedPort, mapped[strings.ToLower(node)])
-		if p.unit() == "external/ec2" && !strings.HasPrefix(d.Ports[node], "i-") {
-			d.Ports[node] = placeholder + " with the instance ID" // the plugin has looked it up by a tag
-		}
 	}
 	return nil
 }

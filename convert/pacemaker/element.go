@@ -140,6 +140,7 @@ func readCIB(file File) (*element, error) {
 	if e := findControlCharacter(configuration); e != nil {
 		return nil, newError(e.Line, fmt.Sprintf("a name in this <%s> has a control character", e.kind))
 	}
+	upgrade(configuration)
 	resolveReferences(configuration)
 	return configuration, nil
 }
@@ -160,8 +161,44 @@ func findControlCharacter(e *element) *element {
 	return nil
 }
 
+// renamedAttributes has the attributes of Heartbeat 2 by their elements, each with its name in Pacemaker.
+var renamedAttributes = map[string]map[string]string{
+	"rsc_colocation": {"from": "rsc", "to": "with-rsc", "from_role": "rsc-role", "to_role": "with-rsc-role"},
+	"rsc_order":      {"from": "then", "to": "first", "action": "then-action", "to_action": "first-action"},
+	"rule":           {"boolean_op": "boolean-op", "score_attribute": "score-attribute"},
+	"op":             {"on_fail": "on-fail"},
+}
+
+// upgrade rewrites a CIB of Heartbeat 2 in Pacemaker's terms. A newer one stays as it is.
+func upgrade(e *element) {
+	if i := slices.IndexFunc(e.children, func(child *element) bool { return child.kind == "attributes" }); i >= 0 {
+		for _, pair := range e.children[i].children {
+			name := strings.ReplaceAll(pair.attrs["name"], "_", "-")
+			if e.kind != "instance_attributes" || slices.Contains(metaAmongParams, name) {
+				pair.attrs["name"] = name
+			}
+			pair.parent = e
+		}
+		e.children = slices.Replace(e.children, i, i+1, e.children[i].children...)
+	}
+	e.kind = strings.TrimSuffix(e.kind, "_slave")
+	for old, name := range renamedAttributes[e.kind] {
+		if value := e.get(old); value != "" {
+			e.attrs[name] = value
+		}
+	}
+	if a := e.attrs; e.kind == "rsc_order" && e.get("type") == "before" {
+		a["first"], a["then"] = a["then"], a["first"]
+		a["first-action"], a["then-action"] = a["then-action"], a["first-action"]
+	}
+	for _, child := range e.children {
+		upgrade(child)
+	}
+}
+
 func readXML(name string, text []byte) (root *element, line int, err error) {
 	d := xml.NewDecoder(bytes.NewReader(text))
+	d.CharsetReader = func(_ string, in io.Reader) (io.Reader, error) { return in, nil } // the decoder refuses what is not UTF-8
 	root = &element{}
 	at := root
 	depth := 0
@@ -187,6 +224,9 @@ func readXML(name string, text []byte) (root *element, line int, err error) {
 			}
 			at.get("description") // a comment
 		case xml.EndElement:
+			if at.kind == "configuration" { // Pacemaker accepts a file that is damaged after it
+				return root, 0, nil
+			}
 			at = at.parent
 			depth--
 		}
@@ -223,7 +263,7 @@ type settings []*element
 
 // settings returns the pairs in the sets of a kind. It skips sets that depend on a rule.
 func (e *element) settings(kind string) (s settings) {
-	sets := slices.DeleteFunc(e.peek(kind), func(set *element) bool { return len(set.peek("rule")) > 0 })
+	sets := slices.DeleteFunc(e.peek(kind), (*element).hasRule)
 	slices.SortStableFunc(sets, func(a, b *element) int {
 		return parseScore(b.attrs["score"]) - parseScore(a.attrs["score"])
 	})
@@ -234,6 +274,8 @@ func (e *element) settings(kind string) (s settings) {
 	}
 	return s
 }
+
+func (e *element) hasRule() bool { return len(e.peek("rule")) > 0 }
 
 // find consumes the pairs with any of these names, and returns the first, or nil.
 func (s settings) find(names ...string) (first *element) {

@@ -221,7 +221,7 @@ func (c *converter) convertRelations() {
 func (c *converter) convertUngroupedRelation(t relation) {
 	switch {
 	case t.base.use == asFenceDevice || t.dependent.use == asFenceDevice: // any node may use a fence device at any time
-	case t.isReportedWithDependent():
+	case t.base.use == omitted || t.dependent.use == omitted: // reported with that primitive
 	case t.base.use == asSensor && t.isOrder: // a group waits for the first results of its checks
 	case t.base.isGroupedSensor() || t.dependent.isGroupedSensor(): // the relation holds for the rest of its group
 	case t.kind != "group":
@@ -230,14 +230,6 @@ func (c *converter) convertUngroupedRelation(t relation) {
 				t.base.displayID()),
 			"if one depends on the other, add a check of the other to its group's needs")
 	}
-}
-
-// isReportedWithDependent reports whether the message about the omitted dependent covers the relation too.
-func (r relation) isReportedWithDependent() bool {
-	if r.dependent.use != omitted {
-		return false
-	}
-	return r.base.use == omitted || r.kind == "group" || r.dependent.isDisabled()
 }
 
 // isGroupedSensor reports whether a primitive is a sensor in a group that is no clone.

@@ -269,7 +269,7 @@ func (c *converter) placeGroups() {
 		l.Nodes = slices.DeleteFunc(c.resourceNodes(), func(node string) bool { return l.scores[node] < 0 })
 		if len(l.Nodes) == 0 {
 			for _, p := range l.members {
-				c.omit(p, "its location constraints exclude every node",
+				c.lose(p, "its location constraints exclude every node",
 					"to keep it, remove them from a copy of the CIB, and convert that")
 				p.havenGroup = nil
 			}

@@ -67,6 +67,7 @@ func Convert(cib File, corosync *File, registry *agents.Registry) (*changeover.C
 	c.readResources()
 	c.readConstraints()
 	c.convertGroups()
+	c.refuseLosses()
 	c.convertFencing()
 	c.convertQuorum()
 	c.AcceptSplitBrain(&c.Cluster)
@@ -85,10 +86,7 @@ func Convert(cib File, corosync *File, registry *agents.Registry) (*changeover.C
 
 // warn reports a difference in behaviour, once. A nil element stands for the whole CIB.
 func (c *converter) warn(e *element, what, fix string) {
-	p := problem.Problem{Place: cmp.Or(e, c.cib).Place, Headline: what, Fix: fix}
-	if !slices.Contains(c.Warnings, p) {
-		c.Warnings = append(c.Warnings, p)
-	}
+	c.Warn(cmp.Or(e, c.cib).Place, what, fix)
 }
 
 // dropElement reports that an element is left out, with all that is in it.

@@ -70,6 +70,11 @@ func set(kind string, pairs ...string) string {
 
 func params(pairs ...string) string { return set("instance_attributes", pairs...) }
 
+// wrapped returns parameters as Heartbeat 2 writes them.
+func wrapped(pairs ...string) string {
+	return in("instance_attributes", "", set("attributes", pairs...))
+}
+
 func meta(pairs ...string) string { return set("meta_attributes", pairs...) }
 
 func resource(id, agent string, parts ...string) string {
@@ -110,6 +115,7 @@ type example struct {
 	three                        bool     // there are three nodes
 	has, lacks                   []string // in haven.toml
 	warned, lost                 []string // in the messages; lost has an entry for each
+	refused                      string   // in the errors; empty: there are none
 }
 
 func (e example) files(t testing.TB) (cib, corosync File) {
@@ -132,6 +138,8 @@ var (
 	drbd   = resource("r0", "ocf:linbit:drbd", params("drbd_resource=r0"))
 	pings  = in("clone", "c", resource("p", "ocf:pacemaker:ping", params("host_list=10.0.0.1 10.0.0.2", "multiplier=100")))
 )
+
+const isMain = "it is a main resource"
 
 const onPrimary = `<rsc_colocation rsc="vip" with-rsc="m" with-rsc-role="Promoted" score="INFINITY"/>`
 
@@ -205,23 +213,38 @@ var examples = []example{
 	{name: "DRBD's own constraint", resources: in("master", "m", drbd),
 		constraints: `<rsc_location id="drbd-fence-by-handler-r0-m" rsc="m" node="n1" score="-INFINITY"/>`,
 		lacks:       []string{"nodes = "}, warned: []string{"a group by itself"}, lost: []string{"peer is outdated"}},
-	{name: "two primaries", resources: in("master", "m", drbd, meta("master-max=2")), lost: []string{"on several nodes at once"}},
+	{name: "two primaries", resources: in("master", "m", drbd, meta("master-max=2")), lost: []string{"on several nodes at once"}, refused: isMain},
 	{name: "a promotable agent", resources: vip + in("clone", "m", resource("db", "ocf:heartbeat:db2"), meta("promotable=true")), constraints: onPrimary,
-		lost: []string{"cib.xml:4: resource db (ocf:heartbeat:db2): only a promotable DRBD", "cib.xml:5: rsc_colocation, which ties vip to db"}},
+		lost: []string{"cib.xml:4: resource db (ocf:heartbeat:db2): only a promotable DRBD"}, refused: "vip depends on it"},
 	{name: "PAF", constraints: onPrimary, lacks: []string{"primary::"},
 		resources: vip + in("clone", "m", resource("db", "ocf:heartbeat:pgsqlms", params("pgdata=/etc/postgresql/15/shop")), meta("promotable=true")),
-		lost:      []string{"how-to/postgresql-takeover.md", "ties vip to db"}},
+		lost:      []string{"how-to/postgresql-takeover.md"}, refused: "vip depends on it"},
 	{name: "a promotable MariaDB", constraints: onPrimary, lacks: []string{"primary::", "sesame"},
 		resources: vip + in("master", "m", resource("db", "ocf:heartbeat:mysql", params("replication_passwd=sesame"))),
-		lost:      []string{"how-to/mariadb-pair.md", "ties vip to db"}},
-	{name: "a promotable Redis", resources: in("master", "m", resource("db", "ocf:heartbeat:redis")), lost: []string{"how-to/redis.md"}},
+		lost:      []string{"how-to/mariadb-pair.md"}, refused: "vip depends on it"},
+	{name: "a promotable Redis", resources: in("master", "m", resource("db", "ocf:heartbeat:redis")), lost: []string{"how-to/redis.md"}, refused: isMain},
 	{name: "a cloned unit", resources: vip + in("clone", "c", units("haproxy")), lacks: []string{"haproxy"},
-		constraints: `<rsc_colocation rsc="vip" with-rsc="c" score="INFINITY"/>`, lost: []string{"how-to/haproxy.md", "ties vip to haproxy"}},
+		constraints: `<rsc_colocation rsc="vip" with-rsc="c" score="INFINITY"/>`, lost: []string{"how-to/haproxy.md"}, refused: "vip depends on it"},
 	{name: "a cloned OCF agent that avoids a node", resources: vip + in("clone", "c", resource("www", "ocf:heartbeat:nginx", params("port=81"))),
-		constraints: `<rsc_location rsc="c" node="n2" score="-INFINITY"/>`, lacks: []string{"www"}, lost: []string{"Haven has no clones"}},
+		constraints: `<rsc_location rsc="c" node="n2" score="-INFINITY"/>`, lacks: []string{"www"}, lost: []string{"Haven has no clones"}, refused: isMain},
+	{name: "a clone that nothing needs", resources: units("a") + in("clone", "c", units("chrony")), lost: []string{"Haven has no clones"}},
+	{name: "a clone that starts first", resources: units("a") + in("clone", "c", units("b")), constraints: `<rsc_order first="c" then="a"/>`,
+		lost: []string{"Haven has no clones"}, refused: "a depends on it"},
+	{name: "Pacemaker's own monitor", resources: vip + in("clone", "c", resource("m", "ocf:pacemaker:SysInfo")), lost: []string{"resource m"}},
+	{name: "the last member of a group", resources: in("group", "g", vip, resource("a", "upstart:a")), lost: []string{"class upstart"}, refused: isMain},
+	{name: "a bundle", resources: vip + `<bundle id="b"/>`, lost: []string{"no bundles"}, refused: isMain},
+	{name: "parameters by rule", resources: units("a") + resource("vip", "ocf:heartbeat:IPaddr2", in("instance_attributes", "i", "<rule/>")),
+		lost: []string{"depend on a rule"}, refused: isMain},
+	{name: "Heartbeat 2", has: []string{`"n1 drbddisk::r0 b a 10.0.0.100"`, `on_failure = "block"`}, lost: []string{"off (lsb:off): it is disabled"},
+		resources: units("a") + resource("b", "systemd:b", `<operations><op name="monitor" interval="9s" on_fail="block"/></operations>`) +
+			resource("vip", "ocf:heartbeat:IPaddr", wrapped("ip=10.0.0.100")) + resource("off", "lsb:off", wrapped("target_role=stopped")) +
+			in("master_slave", "m", wrapped("clone_max=2", "master_max=1"), resource("r0", "ocf:heartbeat:drbd", wrapped("drbd_resource=r0"))),
+		constraints: `<rsc_colocation from="a" to="m" to_role="master" score="INFINITY"/><rsc_colocation from="b" to="a" score="INFINITY"/>` +
+			`<rsc_colocation from="vip" to="a" score="INFINITY"/><rsc_order from="b" type="before" to="a"/><rsc_order from="vip" type="after" to="a"/>` +
+			`<rsc_order from="b" action="start" to="m" to_action="promote"/>`},
 	{name: "cloned storage", resources: in("clone", "c", resource("vg", "ocf:heartbeat:LVM")) +
 		in("clone", "d", resource("fs", "ocf:heartbeat:Filesystem", params("device=/dev/a", "directory=/a", "fstype=gfs2"))),
-		lacks: []string{"[resources."}, lost: []string{"storage that is active on several nodes", "lock manager"}},
+		lacks: []string{"[resources."}, lost: []string{"storage that is active on several nodes", "lock manager"}, refused: isMain},
 	{name: "a clone that follows an address", resources: vip + in("clone", "c", units("haproxy")),
 		constraints: `<rsc_colocation rsc="c" with-rsc="vip" score="INFINITY"/>`, has: []string{`"n1 10.0.0.100 haproxy"`}},
 	{name: "what is disabled is not started", resources: in("group", "g", units("a"), resource("b", "lsb:b", meta("target-role=Stopped")), units("c")),
@@ -299,6 +322,9 @@ func TestExamples(t *testing.T) {
 			expect(text, e.lacks, false)
 			expect(made.Warnings.Error(), e.warned, true)
 			expect(strings.Join(made.Unsupported, "\n"), e.lost, true)
+			if got := made.Errors.Error(); !strings.Contains(got, e.refused) || (got == "") != (e.refused == "") {
+				t.Errorf("errors: %q, want %q", got, e.refused)
+			}
 			if len(made.Unsupported) != len(e.lost) {
 				t.Errorf("left out: %q", made.Unsupported)
 			}
@@ -352,6 +378,14 @@ func TestNodeWithoutPacemaker(t *testing.T) {
 	}
 	if lost := strings.Join(made.Unsupported, "\n"); !strings.Contains(lost, "three.conf:25: this node of corosync.conf is not in the CIB") {
 		t.Errorf("left out: %s", lost)
+	}
+}
+
+// crm_verify 2.1 accepts each of these files.
+func TestDamagedCIB(t *testing.T) {
+	whole := string(read(t, "web.xml").Text)
+	for _, text := range []string{`<?xml version="1.0" encoding="ISO-8859-1"?><!-- ` + "\xe4 -->" + whole, whole + "x <", strings.Replace(whole, "</cib>", "", 1)} {
+		convert(t, File{"cib.xml", []byte(text)}, read(t, "two.conf"), registry)
 	}
 }
 

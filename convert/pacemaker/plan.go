@@ -3,7 +3,6 @@ package pacemaker
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"haven/convert/changeover"
 )
@@ -18,21 +17,9 @@ func (c *converter) buildPlan() changeover.Plan {
 	nodes := c.resourceNodes()
 	drbdHandover, drbdRollback := c.drbdSteps()
 	return changeover.Plan{
-		Steps:    slices.Concat(c.placeholderSteps(), c.stopPacemaker(nodes), drbdHandover, c.adoptionSteps()),
-		Rollback: slices.Concat(changeover.ReleaseSteps(&c.Cluster), drbdRollback, c.startPacemaker(nodes)),
+		Steps:    slices.Concat(c.stopPacemaker(nodes), drbdHandover, c.adoptionSteps()),
+		Rollback: slices.Concat(changeover.ReleaseSteps(&c.Cluster, false), drbdRollback, c.startPacemaker(nodes)),
 	}
-}
-
-// placeholderSteps stops the plan while a fence device is incomplete.
-func (c *converter) placeholderSteps() []changeover.Step {
-	if !strings.Contains(fmt.Sprint(c.Cluster.Fencing), placeholder) {
-		return nil
-	}
-	return []changeover.Step{{
-		Description: "Complete the fence devices in haven.toml. This command fails while a value says " + placeholder + ".",
-		Nodes:       c.resourceNodes(),
-		Commands:    []string{fmt.Sprintf(`! grep -F '"%s' %s`, placeholder, changeover.ConfigFile)},
-	}}
 }
 
 const (
@@ -124,15 +111,7 @@ func (c *converter) adoptionSteps() []changeover.Step {
 	}
 
 	adoption := changeover.AdoptionSteps(&c.Cluster)
-	steps := []changeover.Step{adoption[0]} // starts Haven
-	if len(early.Commands) > 0 {
-		steps = append(steps, early)
-	}
-	steps = append(steps, adoption[1:]...)
-	if len(late.Commands) > 0 {
-		steps = append(steps, late)
-	}
-	return steps
+	return append(slices.Insert(adoption, 1, early), late) // the first starts Haven
 }
 
 // startPacemaker returns the rollback. The stored CIB is still in maintenance mode, so Pacemaker only probes.

@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"haven/agents"
 	"haven/config"
+	"haven/problem"
 )
 
 // use is what a primitive becomes.
@@ -35,6 +37,7 @@ type primitive struct {
 	word       string         // the resource in a group's line
 	scores     map[string]int // of its location constraints, by node
 	havenGroup *havenGroup    // if it is in one
+	lost       bool           // Pacemaker may run it, but Haven will not
 	checked    bool           // a check stands for it
 }
 
@@ -70,8 +73,8 @@ func (c *converter) readResources() {
 	all := c.cib.first("resources")
 	c.walk(all, primitive{meta: c.cib.first("rsc_defaults").settings("meta_attributes")})
 	for _, e := range all.peek("bundle") {
-		c.dropElement(e, fmt.Sprintf("%s: Haven has no bundles", e),
-			"run the container by a systemd unit, and name that in a group's line")
+		c.dropElement(e, fmt.Sprintf("%s: Haven has no bundles", e), "run the container by a systemd unit in a group's line")
+		c.refuse(e, "it is a main resource")
 	}
 	for _, e := range all.peek("template") {
 		if len(c.byID[e.get("id")]) == 0 {
@@ -164,6 +167,8 @@ func (c *converter) classify(p *primitive) {
 		p.use = asFenceDevice
 	case p.isOCF() && slices.Contains([]string{"ping", "pingd", "ethmonitor"}, p.agentType()):
 		p.use = asSensor
+	case slices.ContainsFunc(p.peek("instance_attributes"), (*element).hasRule):
+		c.lose(p, "its parameters depend on a rule", "give it the same parameters on all nodes; a virtual IP needs no nic")
 	case p.isPromotable():
 		c.classifyPromotable(p)
 	case p.clone != nil:
@@ -182,6 +187,37 @@ func (c *converter) omit(p *primitive, reason, fix string) {
 	p.use = omitted
 	c.dropElement(p.element, fmt.Sprintf("resource %s (%s): %s", p.id, p.agent, reason), fix)
 	p.consumeAll()
+}
+
+// lose omits a primitive that Pacemaker may be running as a service.
+func (c *converter) lose(p *primitive, reason, fix string) {
+	c.omit(p, reason, fix)
+	p.lost = true
+}
+
+// refuseLosses fails the conversion for each lost primitive without which the result would be of no use.
+func (c *converter) refuseLosses() {
+	hasService := slices.ContainsFunc(c.Cluster.Groups, func(g config.Group) bool { return g.HasService() })
+	for _, p := range c.primitives {
+		needed := slices.IndexFunc(c.relations, func(t relation) bool { return t.base == p && t.score > 0 && t.dependent.havenGroup != nil })
+		servesPacemaker := strings.HasPrefix(p.agent, "ocf:pacemaker:") && !p.isPromotable()
+		// Such a clone keeps running on each node, and needs no failover.
+		isPlainClone := p.clone != nil && !p.isPromotable() && !agents.IsStorage(p.agent) && !config.IsAddressAgent(p.agentType())
+		switch {
+		case !p.lost || p.agentType() == "ClusterMon":
+		case needed >= 0:
+			c.refuse(p.element, c.relations[needed].dependent.id+" depends on it")
+		case servesPacemaker || isPlainClone && hasService:
+		default:
+			c.refuse(p.element, "it is a main resource")
+		}
+	}
+}
+
+// refuse fails the conversion because of a resource that has been reported as not converted.
+func (c *converter) refuse(e *element, why string) {
+	c.Errors = append(c.Errors, problem.Problem{Place: e.Place, Headline: fmt.Sprintf("%s is not converted, but %s", e, why),
+		Fix: "change it in a copy of the CIB, or delete it there to convert the rest"})
 }
 
 // consumeAll consumes the primitive with its parameters, and the settings of its clone.

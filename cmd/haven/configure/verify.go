@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"haven/agents/standard"
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/config/failover"
@@ -41,6 +42,9 @@ Exit codes: 0 valid (possibly with warnings), 66 file not found, 78 it has error
 				return err
 			}
 			loaded, warnings, err := s.Load()
+			if err == nil && s.Heartbeat != "" { // not in Load: the doctor would repeat them for good
+				warnings = append(warnings, standard.Differences(loaded.Cluster.Groups, "heartbeat")...)
+			}
 			v := VerifyResult{Files: []string{s.path()}, Warnings: warnings}
 			if err != nil && !errors.As(err, &v.Errors) {
 				return err

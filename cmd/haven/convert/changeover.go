@@ -37,23 +37,9 @@ already has a name and nodes, only the tables are printed.
 
 // finishConversion completes, verifies and prints a converter's result. err is the converter's error.
 func finishConversion(env *cli.Env, cmd *cobra.Command, files string, converted *changeover.Conversion, err error) error {
-	v := Conversion{File: files}
-	if errors.As(err, &v.Errors) {
-		return showConversion(env, v)
-	}
 	if err != nil {
-		return cli.FileError(err)
+		return showInputError(env, files, err)
 	}
-	// A cluster may have its fence devices before its services. If a service was left out, they are of no use.
-	onlyFencing := len(converted.Cluster.Fencing) > 0 && len(converted.Unsupported) == 0
-	if len(converted.Cluster.Groups)+len(converted.Cluster.Directors) == 0 && !onlyFencing {
-		converted.RedactMessages()
-		v.Warnings = converted.Warnings
-		v.Unsupported = converted.Unsupported
-		v.Errors = nothingToConvert("virtual IP or service")
-		return showConversion(env, v)
-	}
-
 	var site changeover.Site
 	if env.Host.Site != nil {
 		site = env.Host.Site(&converted.Cluster)
@@ -69,24 +55,45 @@ func finishConversion(env *cli.Env, cmd *cobra.Command, files string, converted 
 	}
 	converted.Complete(cmd.Context(), site)
 	verifyConversion(converted, before, site.Node != "")
-	converted.RedactPasswords()
-	v.Text = converted.Text()
-	v.Warnings = converted.Warnings
-	v.Unsupported = converted.Unsupported
-	v.Plan = converted.Plan
+	return showResult(env, converted, Conversion{File: files, Text: converted.Text(), Plan: converted.Plan})
+}
+
+// showInputError reports that the old files cannot be read, or are invalid.
+func showInputError(env *cli.Env, files string, err error) error {
+	v := Conversion{File: files}
+	if !errors.As(err, &v.Errors) {
+		return cli.FileError(err)
+	}
 	return showConversion(env, v)
 }
 
-// nothingToConvert returns the error for files that do not yield the thing named. An empty haven.toml
-// would replace a working cluster with one that runs nothing.
-func nothingToConvert(missing string) problem.List {
-	return problem.List{{Headline: "found no " + missing + " that can be converted", Fix: "check that these are the files that the cluster uses"}}
+// showResult prints v with the converter's messages. Of an unusable result it prints only those.
+func showResult(env *cli.Env, converted *changeover.Conversion, v Conversion) error {
+	if len(converted.Errors) > 0 {
+		v = Conversion{File: v.File}
+	}
+	converted.RedactPasswords(v.Text)
+	v.Errors = converted.Errors
+	v.Warnings = converted.Warnings
+	v.Unsupported = converted.Unsupported
+	return showConversion(env, v)
 }
 
-// verifyConversion validates the output as haven configure verify would, appended to the file's existing text.
-// Warnings are left to a verify on the nodes, which have the agents and interfaces. Fence agents are required
-// only if this machine is a node.
+// verifyConversion adds an error if the output runs nothing, or if haven configure verify would refuse it after the
+// file's existing text. Warnings are left to a verify on the nodes, which have the agents and interfaces. Fence agents
+// are required only if this machine is a node.
 func verifyConversion(converted *changeover.Conversion, before string, onNode bool) {
+	if len(converted.Errors) > 0 {
+		return
+	}
+	// A cluster may have its fence devices before its services. If a service was left out, they are of no use.
+	onlyFencing := len(converted.Cluster.Fencing) > 0 && len(converted.Unsupported) == 0
+	if len(converted.Cluster.Groups)+len(converted.Cluster.Directors) == 0 && !onlyFencing {
+		converted.Errors = problem.List{{Headline: "found no virtual IP or service that can be converted",
+			Fix: "check that these are the files that the cluster uses"}}
+		return
+	}
+
 	s := configure.Source{File: "haven.toml", Text: before + converted.Text(), CheckAgents: onNode}
 	r, err := s.Read()
 	if r != nil && converted.AcceptSplitBrain(&r.Loaded.Cluster) {
@@ -95,8 +102,9 @@ func verifyConversion(converted *changeover.Conversion, before string, onNode bo
 	}
 	errs, _ := errors.AsType[problem.List](err) // a text cannot be unreadable
 	for _, p := range errs {
-		p.Headline = "the output must be corrected: " + p.Headline
-		converted.Warnings = append(converted.Warnings, p)
+		p.Headline = "the output would be invalid: " + p.Headline
+		p.Fix = strings.TrimSpace(p.Fix + "\nmake that change on this machine or in a copy of the old files, and convert again")
+		converted.Errors = append(converted.Errors, p)
 	}
 }
 

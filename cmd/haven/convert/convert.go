@@ -3,7 +3,6 @@ package convert
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -70,7 +69,7 @@ Differences and unsupported settings are reported on standard error.
 
 Conversion is optional: havend --heartbeat DIR reads these files directly.
 
-Exit codes: 0 done, 66 files not found, 78 invalid input.`,
+Exit codes: 0 done, 66 files not found, 78 invalid input or no usable result.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			sources, err := heartbeatSources(args)
 			if err != nil {
@@ -124,7 +123,7 @@ Scripts become checks and hooks, and run unchanged; the plan finds those that st
 The node's name comes from NODE= or the file name: n1=keepalived.conf and n1.conf both mean n1;
 a plain keepalived.conf means this host.
 
-Exit codes: 0 done, 66 file not found, 78 invalid input.`,
+Exit codes: 0 done, 66 file not found, 78 invalid input or no usable result.`,
 		Args: cli.RangeArgs(1, math.MaxInt, "specify the keepalived.conf of each node"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var sources []keepalived.Source
@@ -157,7 +156,7 @@ func convertPacemakerCommand(env *cli.Env) *cobra.Command {
 standard input. corosync.conf provides the nodes' addresses, the quorum device and the timing.
 Differences and unsupported settings are reported on standard error.
 
-Exit codes: 0 done, 66 file not found, 78 invalid input.`,
+Exit codes: 0 done, 66 file not found, 78 invalid input or no usable result.`,
 		Args: cli.RangeArgs(1, 2, "specify the CIB file, or - for standard input"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var files [2]*pacemaker.File
@@ -206,35 +205,23 @@ settings are reported on standard error.
 
 Conversion is optional: ldirectord::FILE in a group's line reads the file directly.
 
-Exit codes: 0 done, 66 file not found, 78 invalid input.`,
+Exit codes: 0 done, 66 file not found, 78 invalid input or no usable result.`,
 		Args: cli.RangeArgs(1, 1, "specify one ldirectord.cf"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			v := Conversion{File: args[0]}
 			f, err := ldirectordconfig.Load(args[0], nil)
-			switch {
-			case errors.As(err, &v.Errors):
-			case err != nil:
-				return cli.FileError(err)
-			default:
-				made := ldirectord.Convert(f)
-				if len(made.Directors) == 0 {
-					v.Errors = nothingToConvert("virtual service")
-				}
-				v.Text = haventoml.FormatFragment(&config.Cluster{Directors: made.Directors,
-					Alerts: made.Alerts})
-				v.Words = made.Resources
-				v.Warnings = made.Warnings
-				v.Unsupported = made.Unsupported
-				if slices.ContainsFunc(made.Directors, hasPassword) {
-					v.Warnings = append(v.Warnings, problem.Problem{
-						Place:    problem.Place{File: args[0]},
-						Headline: "the output contains this file's passwords in clear text",
-						Fix: `use password_file = "/etc/haven/check.pass" instead of password, and secret_file instead of secret; ` +
-							"create the files with mode 0600 on every node that can run the director",
-					})
-				}
+			if err != nil {
+				return showInputError(env, args[0], err)
 			}
-			return showConversion(env, v)
+			made := ldirectord.Convert(f)
+			made.Warnings = append(made.Warnings, standard.Differences(made.Cluster.Groups, "ldirectord")...)
+			verifyConversion(made, "", false)
+
+			tables := config.Cluster{Directors: made.Cluster.Directors, Alerts: made.Cluster.Alerts}
+			v := Conversion{File: args[0], Text: haventoml.FormatFragment(&tables)}
+			for _, g := range made.Cluster.Groups {
+				v.Words = strings.Fields(g.Text)[1:]
+			}
+			return showResult(env, made, v)
 		},
 	}
 }
@@ -251,12 +238,6 @@ func showConversion(env *cli.Env, v Conversion) error {
 		return cli.ExitCode(api.CodeBadConfig)
 	}
 	return nil
-}
-
-// hasPassword reports whether a check of the director has a password in clear text.
-func hasPassword(d config.Director) bool {
-	has := func(h *config.HealthCheck) bool { return h != nil && (h.Password != "" || h.Secret != "") }
-	return has(&d.Check) || slices.ContainsFunc(d.Servers, func(s config.RealServer) bool { return has(s.Check) })
 }
 
 func printConversion(env *cli.Env, v Conversion) {

@@ -83,7 +83,7 @@ func TestConvertKeepalived(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := os.WriteFile(dir+"open.conf", []byte("vrrp_instance web {\n    virtual_ipaddress {\n        10.0.0.100/24\n    }\n"), 0o600); err != nil {
+	if err := os.WriteFile(dir+"open.conf", []byte("vrrp_instance web {\n    virtual_ipaddress {\n        10.0.0.300/24\n    }\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	x := clitest.NewFixture(t, clitest.Office())

@@ -1,0 +1,122 @@
+package standard
+
+import (
+	"slices"
+	"strings"
+
+	"haven/agents"
+	"haven/agents/address"
+	"haven/agents/route"
+	"haven/config"
+	"haven/problem"
+)
+
+// A difference is a default of a native agent that is not what the replaced program did, and that no word can restore.
+type difference struct {
+	from      string // the only program to which it applies; empty: all
+	applies   func(*config.Group, *config.Resource) bool
+	what, fix string
+}
+
+var differences = []difference{
+	{
+		from:    "heartbeat",
+		applies: func(g *config.Group, _ *config.Resource) bool { return g.HasService() },
+		what: "unlike Heartbeat, Haven monitors resources: it restarts a failed one in place of a unit's Restart=, " +
+			"and moves its group after the third failure. It also ends a start or stop after 60s",
+		fix: "for a slower resource, set start and stop in [resources.NAME] of a haven.toml",
+	},
+	{
+		from:    "heartbeat",
+		applies: hadAlias,
+		what:    "unlike Heartbeat's IPaddr, Haven gives a virtual IP no alias, so ifconfig does not show it",
+		fix:     "if a script looks for it there, write ADDRESS/BITS/eth0:0",
+	},
+	{
+		from:    "heartbeat",
+		applies: func(_ *config.Group, r *config.Resource) bool { return r.Agent == "Delay" && len(r.Args) < 2 },
+		what:    "Delay waits 10s by default, and as long at a stop as at a start; Heartbeat's waited 20s and 30s",
+		fix:     "write Delay::START::STOP",
+	},
+	{
+		applies: isGlobalIPv6,
+		what:    "an IPv6 virtual IP is never the source of the node's own connections, as it may have been so far: Haven marks it deprecated",
+		fix:     "if an access list expects it, add IPsrcaddr::ADDRESS after it",
+	},
+	{
+		applies: outranksIPv6Routes,
+		what:    "an IPv6 route gets metric 1 instead of 1024, so it overrides the node's own route to the same network",
+		fix:     "if it should not, append ::metric=NUMBER",
+	},
+	{
+		applies: checksFilesystem,
+		what:    "Haven runs e2fsck -p before it mounts an ext3 or ext4 that is not clean or is due for a check; the old agent did not",
+		fix:     `to skip that, set params = { fsck = "no" } in the file system's [resources.NAME] of a haven.toml`,
+	},
+	{
+		applies: func(_ *config.Group, r *config.Resource) bool { return r.Agent == "drbddisk" },
+		what:    "a node that boots alone does not promote a DRBD replica that may be outdated; haven status then shows how to force it",
+	},
+	{
+		applies: func(_ *config.Group, r *config.Resource) bool {
+			return r.Agent == config.DirectorAgent || r.Agent == "ldirectord"
+		},
+		what: "a real server gets no connections before its first check has passed. Those of a failed server end at once, and its " +
+			"persistent clients get another: Haven sets the sysctls expire_nodest_conn and expire_quiescent_template",
+	},
+	{
+		applies: usesForeignNFSServer,
+		what:    "the NFS server runs as before, so clients keep their locks in a failover only if you have arranged that",
+		fix:     "replace it by nfs::DIRECTORY::CLIENTS, which keeps them (/usr/share/doc/haven/reference/nfs.md)",
+	},
+}
+
+// Differences returns a warning for each way in which the groups act otherwise than under the program whose
+// configuration they were read from: "heartbeat", "keepalived", "pacemaker" or "ldirectord".
+func Differences(groups []config.Group, from string) (warnings problem.List) {
+	for _, d := range differences {
+		affected := func(g config.Group) bool {
+			return slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return d.applies(&g, &r) })
+		}
+		if (d.from == "" || d.from == from) && slices.ContainsFunc(groups, affected) {
+			warnings = append(warnings, problem.Problem{Headline: d.what, Fix: d.fix})
+		}
+	}
+	return warnings.Classify(config.Doubtful, problem.Warn)
+}
+
+// nativeAddress returns the definition of a virtual IP that Haven adds itself.
+func nativeAddress(r *config.Resource) (address.Spec, bool) {
+	spec, err := address.FromResource(*r)
+	return spec, err == nil && config.IsAddressAgent(r.Agent)
+}
+
+// hadAlias reports whether Heartbeat gave an address to IPaddr, as it does a bare one, and that chose its label.
+// Only a service's scripts can miss it.
+func hadAlias(g *config.Group, r *config.Resource) bool {
+	spec, ok := nativeAddress(r)
+	byIPaddr := ok && spec.Addr.Is4() && !strings.Contains(g.Text, "IPaddr2::"+spec.Addr.String())
+	return byIPaddr && spec.Label == "" && g.HasService()
+}
+
+// isGlobalIPv6 reports whether a resource is an address that the kernel could choose as a source, unless it is deprecated.
+func isGlobalIPv6(_ *config.Group, r *config.Resource) bool {
+	spec, ok := nativeAddress(r)
+	return ok && spec.Addr.Is6() && spec.Addr.IsGlobalUnicast()
+}
+
+func outranksIPv6Routes(_ *config.Group, r *config.Resource) bool {
+	x, err := route.Parse(*r, nil)
+	return err == nil && r.Agent == route.Name && x.To.Addr().Is6() && x.Metric == 0
+}
+
+func checksFilesystem(_ *config.Group, r *config.Resource) bool {
+	isJournalledExt := func(fstype string) bool { return fstype == "ext3" || fstype == "ext4" }
+	isExt := isJournalledExt(r.Params["fstype"]) || slices.ContainsFunc(r.Args, isJournalledExt)
+	return r.Agent == "Filesystem" && isExt && r.Params["run_fsck"] == ""
+}
+
+func usesForeignNFSServer(_ *config.Group, r *config.Resource) bool {
+	isNative := r.Agent == "nfs" && len(r.Args) > 0
+	return !isNative && agents.IsNFSServer(r.Agent) || r.Agent == "ocf:heartbeat:exportfs"
+}
