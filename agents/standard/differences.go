@@ -95,7 +95,8 @@ func nativeAddress(r *config.Resource) (address.Spec, bool) {
 // Only a service's scripts can miss it.
 func hadAlias(g *config.Group, r *config.Resource) bool {
 	spec, ok := nativeAddress(r)
-	byIPaddr := ok && spec.Addr.Is4() && !strings.Contains(g.Text, "IPaddr2::"+spec.Addr.String())
+	namesIPaddr2 := slices.Contains(strings.Fields(g.Text), "IPaddr2::"+strings.Join(r.Args, "::"))
+	byIPaddr := ok && spec.Addr.Is4() && !namesIPaddr2
 	return byIPaddr && spec.Label == "" && g.HasService()
 }
 

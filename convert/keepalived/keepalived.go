@@ -58,7 +58,7 @@ type node struct {
 func (r *reader) readNode(s Source, text string) *node {
 	n := &node{name: s.Node, file: s.Path}
 	before := len(r.errors)
-	top := r.parse(s, text)
+	top := parseSource(r, s, text)
 	n.top = top
 	if len(findNested(top, topLevelBlocks...)) == 0 && len(r.errors) == before {
 		r.fail(problem.Place{File: s.Path}, "the file has nothing to convert: no vrrp_instance, virtual_server or global_defs",

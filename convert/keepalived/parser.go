@@ -50,8 +50,8 @@ var (
 	commandStatement = regexp.MustCompile(`^(?:@\S+\s+)?(?:script|misc_path|notify\w*|quorum_up|quorum_down)\s+"`)
 )
 
-// parse reads a file as the block of a statement without words.
-func (r *reader) parse(s Source, text string) *statement {
+// parseSource reads a file as the block of a statement without words.
+func parseSource(r *reader, s Source, text string) *statement {
 	top := &statement{place: problem.Place{File: s.Path}}
 	p := &parser{reader: r, node: s.Node, stack: []*statement{top}, previous: top,
 		variables: map[string]string{"_INSTANCE": s.Node, "_PWD": filepath.Clean(configDir)}}

@@ -384,7 +384,8 @@ func TestNodeWithoutPacemaker(t *testing.T) {
 // crm_verify 2.1 accepts each of these files.
 func TestDamagedCIB(t *testing.T) {
 	whole := string(read(t, "web.xml").Text)
-	for _, text := range []string{`<?xml version="1.0" encoding="ISO-8859-1"?><!-- ` + "\xe4 -->" + whole, whole + "x <", strings.Replace(whole, "</cib>", "", 1)} {
+	for _, text := range []string{`<?xml version="1.0" encoding="ISO-8859-1"?><!-- ` + "\xe4 -->" + whole,
+		whole + "x <", strings.Replace(whole, "</cib>", "", 1)} {
 		convert(t, File{"cib.xml", []byte(text)}, read(t, "two.conf"), registry)
 	}
 }

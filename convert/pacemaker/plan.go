@@ -47,7 +47,7 @@ func (c *converter) stopPacemaker(nodes []string) []changeover.Step {
 	corosync := changeover.Step{
 		Description: "Stop and disable Corosync.",
 		Nodes:       nodes,
-		Commands:    []string{"systemctl disable --now " + c.corosyncUnits()},
+		Commands:    []string{"systemctl disable --now " + corosyncUnits(c.corosync)},
 	}
 	if c.sbd {
 		pacemaker.Impact = "An sbd from before July 2019 resets a node whose Pacemaker stops while resources are running: upgrade it first."
@@ -58,8 +58,8 @@ func (c *converter) stopPacemaker(nodes []string) []changeover.Step {
 	return []changeover.Step{release, pacemaker, corosync}
 }
 
-func (c *converter) corosyncUnits() string {
-	if c.corosync.first("quorum").first("device") != nil {
+func corosyncUnits(corosync *element) string {
+	if corosync.first("quorum").first("device") != nil {
 		return "corosync corosync-qdevice"
 	}
 	return "corosync"
@@ -119,7 +119,7 @@ func (c *converter) startPacemaker(nodes []string) []changeover.Step {
 	corosync := changeover.Step{
 		Description: "Start Corosync first: Pacemaker fences a node that Corosync does not see.",
 		Nodes:       nodes,
-		Commands:    []string{"systemctl enable --now " + c.corosyncUnits()},
+		Commands:    []string{"systemctl enable --now " + corosyncUnits(c.corosync)},
 	}
 	if c.sbd {
 		corosync.Commands = slices.Insert(corosync.Commands, 0, "systemctl enable sbd")

@@ -74,7 +74,7 @@ func (c *converter) readResources() {
 	c.walk(all, primitive{meta: c.cib.first("rsc_defaults").settings("meta_attributes")})
 	for _, e := range all.peek("bundle") {
 		c.dropElement(e, fmt.Sprintf("%s: Haven has no bundles", e), "run the container by a systemd unit in a group's line")
-		c.refuse(e, "it is a main resource")
+		c.Errors = append(c.Errors, e.refusal("it is a main resource"))
 	}
 	for _, e := range all.peek("template") {
 		if len(c.byID[e.get("id")]) == 0 {
@@ -206,18 +206,18 @@ func (c *converter) refuseLosses() {
 		switch {
 		case !p.lost || p.agentType() == "ClusterMon":
 		case needed >= 0:
-			c.refuse(p.element, c.relations[needed].dependent.id+" depends on it")
+			c.Errors = append(c.Errors, p.refusal(c.relations[needed].dependent.id+" depends on it"))
 		case servesPacemaker || isPlainClone && hasService:
 		default:
-			c.refuse(p.element, "it is a main resource")
+			c.Errors = append(c.Errors, p.refusal("it is a main resource"))
 		}
 	}
 }
 
-// refuse fails the conversion because of a resource that has been reported as not converted.
-func (c *converter) refuse(e *element, why string) {
-	c.Errors = append(c.Errors, problem.Problem{Place: e.Place, Headline: fmt.Sprintf("%s is not converted, but %s", e, why),
-		Fix: "change it in a copy of the CIB, or delete it there to convert the rest"})
+// refusal returns the error for a resource that has been reported as not converted.
+func (e *element) refusal(why string) problem.Problem {
+	return problem.Problem{Place: e.Place, Headline: fmt.Sprintf("%s is not converted, but %s", e, why),
+		Fix: "change it in a copy of the CIB, or delete it there to convert the rest"}
 }
 
 // consumeAll consumes the primitive with its parameters, and the settings of its clone.
