@@ -6,6 +6,8 @@ import (
 	"io"
 	"net"
 	"testing"
+
+	"haven/internal/backupstream"
 )
 
 // fakeGuests records the connections and datagrams of guests.
@@ -124,4 +126,28 @@ func (v greedyGuests) HandleConn(conn net.Conn) {
 	n, _ := io.Copy(io.Discard, conn)
 	v.read <- n
 	<-v.over
+}
+
+func TestABackupsConnectionIsLimitedLikeAGuests(t *testing.T) {
+	l := newLab(t, 2, 1)
+	read := make(chan int64)
+	l.start("n1", func(o *Options) {
+		o.OnBackup = func(conn net.Conn) {
+			n, _ := io.Copy(io.Discard, conn)
+			read <- n
+		}
+	})
+	for sent, want := range map[int]int64{3: 3, 2 * guestReadLimit: guestReadLimit} { // the first ends at the deadline
+		conn, err := net.Dial("tcp", fmt.Sprintf("127.0.1.1:%d", l.port))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		if _, err := conn.Write(append([]byte{backupstream.Marker}, make([]byte, sent)...)); err != nil {
+			t.Fatal(err)
+		}
+		if got := <-read; got != want {
+			t.Errorf("read %d of %d bytes, want %d", got, sent, want)
+		}
+	}
 }

@@ -40,6 +40,7 @@ contents:
 
 rpm:
   buildhost: localhost
+suggests: [mariadb-backup] # for haven database copy
 # Dependencies of the package scripts.
 overrides:
   deb:

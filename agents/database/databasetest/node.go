@@ -289,8 +289,16 @@ func (n *Node) Join(primary *Node) (refusal error) {
 	return refusal
 }
 
-// Clone stops the server, deletes its data, copies the primary's, and follows.
+// Clone replaces the server's data with the primary's, and follows.
 func (n *Node) Clone(primary *Node) {
+	n.t.Helper()
+	n.CopyFrom(primary)
+	n.EnsureRunning(true)
+	n.must(n.Join(primary))
+}
+
+// CopyFrom stops the server, deletes its data, and copies the primary's.
+func (n *Node) CopyFrom(primary *Node) {
 	n.t.Helper()
 	n.Do("Stop", n.Service.Stop)
 	n.Do("Copy", func(ctx context.Context) error {
@@ -311,8 +319,6 @@ func (n *Node) Clone(primary *Node) {
 	if n.Service.running() != nil {
 		n.t.Fatalf("%s: the server runs after Copy", n.Peer.Node)
 	}
-	n.EnsureRunning(true)
-	n.must(n.Join(primary))
 }
 
 // Write commits a row.

@@ -38,8 +38,9 @@ func checkDonor(ctx context.Context, remote *session, from source) error {
 	if plugin == nil {
 		return diag.Errorf("the server on %s runs without the clone plugin; run haven database prepare there", from.Node)
 	}
+	// An empty MEMORY table is no exception: at its first use the replica logs its truncation, an errant transaction.
 	tables, err := remote.column(ctx, "select concat(table_schema, '.', table_name, ' (', engine, ')')"+userTables+
-		" and engine not in ('InnoDB', 'MEMORY', 'BLACKHOLE', 'FEDERATED') limit 5")
+		" and engine not in ('InnoDB', 'BLACKHOLE', 'FEDERATED') limit 5")
 	if len(tables) > 0 {
 		return diag.Errorf("MySQL clones only InnoDB tables, and would leave others empty; "+
 			"on the primary, run ALTER TABLE … ENGINE = InnoDB for %s", strings.Join(tables, ", "))

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"haven/agents/database"
@@ -49,9 +51,23 @@ func (s *server) Copy(ctx context.Context, primary database.Peer, plan datadir.C
 	return s.Service.Stop(ctx)
 }
 
+// toolErrors matches the lines in which a server's tool reports errors. Its last lines are usually about its shutdown.
+var toolErrors = database.LazyRegexp(`(?im)^.*(\berror\b|\bfailed\b|errno).*$`)
+
+// runTool runs a program that must succeed. An error quotes the program's first complaints.
 func (s *server) runTool(ctx context.Context, command process.Command) error {
-	_, err := process.RunChecked(ctx, s.Runner, command)
-	return err
+	name := filepath.Base(command.Path)
+	out, err := s.Runner.Run(ctx, command)
+	if err != nil {
+		return diag.Errorf("%s failed: %w", name, err)
+	}
+	if out.Exit == 0 {
+		return nil
+	}
+	if complaints := toolErrors().FindAllString(out.All, 3); complaints != nil {
+		out.All = strings.Join(complaints, "\n")
+	}
+	return diag.Errorf("%s failed with exit code %d: %s", name, out.Exit, out.Tail())
 }
 
 // owner returns the user that runs the server.

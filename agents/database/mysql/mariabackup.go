@@ -39,12 +39,16 @@ func (o *options) tool(name string, args ...string) process.Command {
 	return command
 }
 
-// backupCommand reads no option file: those may be set up for the operator's own backups, which can be partial.
-func (o *options) backupCommand(args ...string) process.Command {
+// backupCommand reads only the given option file, or none. The node's may be set up for the operator's own backups, which
+// can be partial.
+func (o *options) backupCommand(optionFile string, args ...string) process.Command {
 	var files syscall.Rlimit
 	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) // zero leaves the limit as it is
 	// It keeps the files of all tables open.
 	common := []string{"--no-defaults", fmt.Sprint("--open-files-limit=", files.Max)}
+	if optionFile != "" {
+		common[0] = "--defaults-file=" + optionFile
+	}
 	return o.tool("mariadb-backup", append(common, args...)...)
 }
 
@@ -63,7 +67,7 @@ func (s *server) AnswerBackup(ctx context.Context, request backupstream.Request,
 	}
 
 	// It logs in as a replica does: at the socket, an anonymous account would take precedence.
-	command := o.backupCommand("--backup", "--stream=mbstream", "--databases-exclude=lost+found",
+	command := o.backupCommand("", "--backup", "--stream=mbstream", "--databases-exclude=lost+found",
 		"--user="+sharedAccount, "--protocol=tcp", "--host="+self.address.Addr().String(), fmt.Sprint("--port=", self.address.Port()),
 		fmt.Sprint("--ssl=", self.tls), "--skip-ssl-verify-server-cert")
 	command.Env = []string{"MYSQL_PWD=" + s.password()}
@@ -111,7 +115,8 @@ func (c *copier) restoreBackup(ctx context.Context) error {
 			return err
 		}
 		c.progress("applying the redo log", 0, 0)
-		if err := c.runTool(ctx, c.options.backupCommand("--prepare", "--target-dir="+dir)); err != nil {
+		format := filepath.Join(dir, "backup-my.cnf") // has the page size, the encryption and the like
+		if err := c.runTool(ctx, c.options.backupCommand(format, "--prepare", "--target-dir="+dir)); err != nil {
 			return err
 		}
 		return c.runTool(ctx, c.options.moveBackCommand(dir))
@@ -204,7 +209,7 @@ func (o *options) moveBackCommand(dir string) process.Command {
 	if files := o.get("innodb_data_file_path"); files != "" {
 		args = append(args, "--innodb_data_file_path="+files)
 	}
-	return o.backupCommand(args...)
+	return o.backupCommand("", args...)
 }
 
 // recordVersion writes the file that says which version the system tables have. A backup lacks it, and without it
