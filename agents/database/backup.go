@@ -17,14 +17,12 @@ func (a *Agent) ServeBackup(conn net.Conn) {
 		a.mu.Lock()
 		d := a.databases[unit]
 		a.mu.Unlock()
-		if d == nil || !d.leads() {
+		if d == nil || d.assignment().Duty != replication.Lead {
 			return backupstream.Source{}, false
 		}
 		return backupstream.Source{Password: d.password(), Answer: d.answerBackup}, true
 	})
 }
-
-func (d *database) leads() bool { return d.assignment().Duty == replication.Lead }
 
 // answerBackup ends the backup when the server is no longer the primary, so that its locks cannot hinder the new role.
 func (d *database) answerBackup(ctx context.Context, request backupstream.Request, pipe *os.File) error {
@@ -35,7 +33,7 @@ func (d *database) answerBackup(ctx context.Context, request backupstream.Reques
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
-		for d.leads() {
+		for d.assignment().Duty == replication.Lead {
 			if process.Pause(ctx, pollInterval) != nil {
 				return
 			}

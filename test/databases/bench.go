@@ -54,6 +54,7 @@ type outages struct {
 	group, direct map[row][]time.Duration
 	size          int       // of the data, in MB
 	rates         []float64 // pgbench's transactions per second before each fault
+	copies        []time.Duration
 }
 
 // bench measures one site after the other, each with two nodes and a witness.
@@ -93,6 +94,10 @@ func bench(ctx context.Context, o options) error {
 			return err
 		}
 		notes.WriteString(ours.describe(e.name))
+		if len(ours.copies) > 0 {
+			fmt.Fprintf(&notes, "%s: a copy is in sync after %.1f s (median; at most %.1f s)\n",
+				e.name, sample.Median(ours.copies).Seconds(), slices.Max(ours.copies).Seconds())
+		}
 		for _, load := range loads {
 			for _, m := range measurements {
 				if len(ours.group[row{load, m.name}]) > 0 {
@@ -179,12 +184,43 @@ func (b *benchRun) measureAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if _, isHaven := b.site.manager.(*haven); isHaven && b.Only.MatchString("copy") {
+		if err := b.measureCopies(ctx); err != nil {
+			return fmt.Errorf("%s, copy: %w", b.name, err)
+		}
+	}
 	for _, load := range b.loadsFor(b.site.engine) {
 		if err := b.measureUnder(ctx, load); err != nil {
 			return fmt.Errorf("%s, %s: %w", b.name, load, err)
 		}
 	}
 	return nil
+}
+
+// measureCopies times haven database copy until the status is OK: earlier versions return before that.
+func (b *benchRun) measureCopies(ctx context.Context) error {
+	s := b.site
+	for range b.runs {
+		if err := s.manager.removeOldData(ctx); err != nil {
+			return err
+		}
+		begin := time.Now()
+		if err := s.run(ctx, without(s.Nodes, s.primary.node)[0], "haven database copy"); err != nil {
+			return err
+		}
+		err := s.await(ctx, func() error {
+			_, err := s.manager.healthyPrimary(ctx)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		b.outages.copies = append(b.outages.copies, time.Since(begin))
+		if err := s.awaitHealthy(ctx); err != nil {
+			return err
+		}
+	}
+	return s.manager.removeOldData(ctx)
 }
 
 func (b *benchRun) measureUnder(ctx context.Context, load string) error {
