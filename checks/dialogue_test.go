@@ -158,6 +158,29 @@ func TestDialogues(t *testing.T) {
 		{"imap ends", login("imap"), "S: * OK\nC: h1 LOGIN \"joe\" \"s\\\"e\\\\c ret\"\nS: * BYE shutting down",
 			`the answer to LOGIN is "* BYE shutting down"`},
 		{"imap is full", config.HealthCheck{Type: "imap"}, "S: * BYE too many", `the greeting is "* BYE too many", not * OK`},
+
+		{"redis", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: +PONG", ""},
+		{"redis login", config.HealthCheck{Type: "redis", Password: "x"}, "C: *2\nC: $4\nC: AUTH\nC: $1\nC: x\nS: +OK\nC: *1\nC: $4\nC: PING\nS: +PONG", ""},
+		{"redis user", config.HealthCheck{Type: "redis", Login: "u", Password: "x"},
+			"C: *3\nC: $4\nC: AUTH\nC: $1\nC: u\nC: $1\nC: x\nS: -WRONGPASS no", `the answer to AUTH is "WRONGPASS no"`},
+		{"redis wants a password", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: -NOAUTH no", `the answer to PING is "NOAUTH no"`},
+		{"redis loads", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: -LOADING data", `the answer to PING is "LOADING data"`},
+		{"redis role", config.HealthCheck{Type: "redis", Send: "ROLE", Expect: "master"},
+			"C: *1\nC: $4\nC: ROLE\nS: *3\nS: $6\nS: master\nS: :12\nS: *1\nS: *2\nS: $1\nS: a\nS: $-1", ""},
+		{"redis other role", config.HealthCheck{Type: "redis", Send: "ROLE", Match: "^master"},
+			"C: *1\nC: $4\nC: ROLE\nS: *2\nS: $5\nS: slave\nS: :12", `the answer to ROLE: "slave\n12" does not match "^master"`},
+		{"redis is something else", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: HTTP/1.1 400",
+			`the answer to PING: "HTTP/1.1 400" is not a Redis reply`},
+		{"redis announces too much", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: $999999999999",
+			`the answer to PING: a string has more than 1 MiB`},
+		{"redis says something else", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: +PANG", `the answer to PING is "PANG", not PONG`},
+
+		{"simpletcp", config.HealthCheck{Type: "simpletcp", Send: "hello\r\n", Expect: "b"}, "C: hello\nS: abc", ""},
+		{"simpletcp greeting", config.HealthCheck{Type: "simpletcp"}, "S: hi", ""},
+		{"simpletcp goes on", config.HealthCheck{Type: "simpletcp", Match: "(?m)^two$"},
+			"S: one\nS: two\nS: three", `"one\r\ntwo\r\nthree" does not match "(?m)^two$"`},
+		{"simpletcp other", config.HealthCheck{Type: "simpletcp", Expect: "x"}, "S: abc", `"abc" does not contain "x"`},
+		{"simpletcp nothing", config.HealthCheck{Type: "simpletcp"}, "close", "waiting for an answer: connection closed by the server"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

@@ -90,7 +90,11 @@ func (s *fixture) boot() {
 				place := problem.Place{File: path, Line: 2, Excerpt: "wrong", Column: 1}
 				return File{}, problem.List{{Place: place, Headline: "wrong", Fix: "right, so:\nright"}, {Place: place, Headline: "also wrong"}}
 			}
-			return File{Directors: []config.Director{pair("10.0.0.100:80", strings.Fields(string(text))...)}, Autoreload: true}, nil
+			return File{Directors: []config.Director{pair("10.0.0.100:80", strings.Fields(string(text))...)},
+				Autoreload: true, MaintenanceDir: filepath.Join(filepath.Dir(path), "maintenance"),
+				InMaintenance: func(_ config.Director, s config.RealServer, files []string) bool {
+					return slices.Contains(files, s.Address.Addr().String())
+				}}, nil
 		},
 	})
 	if err != nil {
@@ -736,6 +740,14 @@ func TestFileIsFollowed(t *testing.T) {
 			t.Fatal(got)
 		}
 		s.want("tcp 10.0.0.100:80 21:1 22:1")
+		if err := os.MkdirAll(filepath.Join(filepath.Dir(path), "maintenance"), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(filepath.Dir(path), "maintenance", "10.0.0.22"), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		sample()
+		s.want("tcp 10.0.0.100:80 21:1")
 	})
 }
 

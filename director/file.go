@@ -25,6 +25,11 @@ type File struct {
 	Autoreload bool
 	// Callback is run with the file's path after a change; empty: nothing.
 	Callback []string
+	// MaintenanceDir holds a file for each server that is to count as down;
+	// empty: there is none. InMaintenance reports whether one of the files' names
+	// is for a server.
+	MaintenanceDir string
+	InMaintenance  func(d config.Director, s config.RealServer, files []string) bool
 }
 
 // watchedFile is the state of a unit's file.
@@ -40,6 +45,8 @@ type watchedFile struct {
 	modTime     time.Time // its modification time when it was last read
 	lastAttempt time.Time // when that was
 	text        []byte
+	// maintenance are the names in the maintenance directory.
+	maintenance []string
 }
 
 // fileRetryInterval is the interval for retrying an invalid file that has not
@@ -106,12 +113,15 @@ func (d *Directors) readFile(ctx context.Context, u *unit) error {
 		d.loadFile(u, from, &w, changed)
 		w.lastAttempt = time.Now()
 	}
+	if w.file.MaintenanceDir != "" {
+		w.maintenance = listDir(w.file.MaintenanceDir)
+	}
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	w.forceReload = from.forceReload
 	if u.file == from {
-		if due {
+		if due || !slices.Equal(w.maintenance, from.maintenance) {
 			d.wake()
 		}
 		*from = w
@@ -221,6 +231,24 @@ func (w *watchedFile) describeError(err error) string {
 // FileName returns the name of a director defined in a file:
 // www.cf/10.0.0.100:80.
 func FileName(path, name string) string { return filepath.Base(path) + "/" + name }
+
+// listDir lists a directory. It returns nil if that fails.
+func listDir(dir string) []string {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil
+	}
+	all := make([]string, len(entries))
+	for i, e := range entries {
+		all[i] = e.Name()
+	}
+	return all
+}
+
+// inMaintenance reports whether a file in the maintenance directory names the server.
+func (w *watchedFile) inMaintenance(d config.Director, s config.RealServer) bool {
+	return len(w.maintenance) > 0 && w.file.InMaintenance != nil && w.file.InMaintenance(d, s, w.maintenance)
+}
 
 // fileError stands before the error in a file. That counts as output, since it may quote a password.
 const fileError = "ldirectord.cf cannot be used"

@@ -106,7 +106,7 @@ func (d *Directors) planUnit(p *plan, u *unit, now time.Time) {
 
 // planPool adds one virtual service to the plan. Called with mu.
 func (d *Directors) planPool(p *plan, u *unit, def config.Director, pool *pool, now time.Time) {
-	d.updateServers(def, pool)
+	d.updateServers(u, def, pool)
 	if u.becameActive {
 		pool.repeatProblems()
 	}
@@ -163,10 +163,11 @@ func (k unitKey) compare(o unitKey) int {
 }
 
 // updateServers updates the health and the orders of a pool's servers.
-func (d *Directors) updateServers(def config.Director, p *pool) {
+func (d *Directors) updateServers(u *unit, def config.Director, p *pool) {
 	for i := range p.members {
 		m := &p.members[i]
 		m.health, _ = d.options.Checker.Health(m.target)
+		m.inMaintenance = u.file != nil && u.file.inMaintenance(def, m.def)
 		m.order = api.ServerOrder{}
 		if o, ok := d.orders.Of(def.Name, m.address); ok {
 			m.order = o

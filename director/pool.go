@@ -10,6 +10,7 @@ import (
 	"haven/cluster/api"
 	"haven/config"
 	"haven/director/ipvs"
+	"haven/internal/diag"
 )
 
 // pool computes the kernel's table entry for one virtual service,
@@ -37,6 +38,8 @@ type member struct {
 	target  string         // the key of its check
 	health  checks.Health
 	order   api.ServerOrder // Want is empty where there is none
+	// inMaintenance is set if a file in ldirectord's maintenance directory names it.
+	inMaintenance bool
 	// adopted is set if the server is in the table with unknown health: the
 	// previous daemon left it there, or its check has changed. It keeps
 	// adoptedWeight until its health is known.
@@ -151,11 +154,17 @@ func (m *member) fullWeight() int {
 
 // up reports whether the server works as far as is known.
 func (m *member) up() bool {
-	if !m.health.Known {
+	switch {
+	case m.inMaintenance:
+		return false
+	case !m.health.Known:
 		return m.adopted && m.adoptedWeight > 0
 	}
 	return m.health.Up
 }
+
+// maintenanceReason is why a server in maintenance is down.
+const maintenanceReason = "listed in the maintenance directory"
 
 // slowStartSteps is the number of steps in a slow start.
 const slowStartSteps = 10
@@ -204,7 +213,7 @@ func (p *pool) decide(now time.Time) decision {
 		if m.up() && m.order.Want == "" {
 			live += m.fullWeight()
 		}
-		pending = pending || !m.health.Known
+		pending = pending || !m.health.Known && !m.inMaintenance
 	}
 	if !p.settled {
 		end := p.began.Add(p.firstResultTimeout())
@@ -245,7 +254,7 @@ func (p *pool) service(now time.Time, w *wakeup) ipvs.Service {
 		case m.order.Want == api.OrderDrain:
 			weight = 0
 		case m.up() && !yield:
-		case m.adopted && m.adoptedWeight == 0 && !m.health.Known:
+		case m.adopted && m.adoptedWeight == 0 && !m.health.Known && !m.inMaintenance:
 			weight = 0 // it may be draining, or still have connections
 		case p.def.Quiescent:
 			weight = 0
@@ -272,7 +281,7 @@ func (p *pool) drainedOrDisabled(address netip.AddrPort) bool {
 
 // recordHealth records a change in a server's health and adds its event.
 func (p *pool) recordHealth(m *member, now time.Time, d *decision) {
-	if !m.health.Known {
+	if !m.health.Known && !m.inMaintenance {
 		return // no result yet: keep the adopted state
 	}
 	up := m.up()
@@ -293,6 +302,9 @@ func (p *pool) recordHealth(m *member, now time.Time, d *decision) {
 		}
 	} else {
 		reason := m.health.Failure()
+		if m.inMaintenance {
+			reason = diag.Message{Cause: maintenanceReason}
+		}
 		m.slowStart = time.Time{}
 		e.Kind = EventServerDown
 		e.Level = config.AlertWarn

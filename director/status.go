@@ -105,6 +105,10 @@ func (d *Directors) serviceStatus(p *pool, installed bool) status.Service {
 			OrderedAt:  m.order.Timestamp,
 		}
 		switch {
+		case m.inMaintenance:
+			x.State = status.ServerDown
+			x.Reason = maintenanceReason
+			x.Output = ""
 		case m.health.Known && m.health.Up:
 			x.State = status.ServerUp
 		case m.health.Known:

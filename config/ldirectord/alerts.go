@@ -13,7 +13,7 @@ func (f *File) Alerts(prefix string) []config.Alert {
 	var all []config.Alert
 	for _, d := range f.Directors {
 		m, ok := f.Mails[d.Name]
-		if !ok {
+		if !ok || !slices.Contains(m.On, "running") {
 			continue
 		}
 		a := m.Alert()

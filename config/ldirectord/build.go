@@ -6,7 +6,9 @@ import (
 	"math/bits"
 	"net/netip"
 	"reflect"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"haven/config"
@@ -17,9 +19,11 @@ import (
 func (r *reader) build() *File {
 	g := &r.global
 	f := &File{
-		Autoreload: g.autoreload,
-		Callback:   g.callback,
-		Mails:      map[string]Mail{},
+		Autoreload:     g.autoreload,
+		Callback:       g.callback,
+		MaintenanceDir: g.maintenance,
+		Mails:          map[string]Mail{},
+		names:          r.names,
 	}
 	seen := map[config.Virtual]int{}
 	for _, b := range r.blocks {
@@ -46,10 +50,20 @@ func (r *reader) build() *File {
 		}
 	}
 
+	if l := g.at["checkcount"]; l != nil && g.checkCount > 1 && !r.hasPingCheck {
+		r.warnOnce(l.place, warnCheckcountUnused, fixUseFailurecount)
+	}
 	if g.callback != nil && !g.autoreload {
 		r.warnOnce(g.at["callback"].place,
 			"without autoreload = yes, callback runs when havend reloads; ldirectord ran it whenever the file changed",
 			"use autoreload = yes")
+	}
+	hasUnnamedServer := func(d config.Director) bool {
+		return slices.ContainsFunc(d.Servers, func(s config.RealServer) bool { return len(r.names[s.Address.Addr()]) == 0 })
+	}
+	if l := g.at["maintenancedir"]; l != nil && slices.ContainsFunc(f.Directors, hasUnnamedServer) {
+		r.warnOnce(l.place, "maintenancedir: a file named after a host matches only a server that has that name in this file; "+
+			"ldirectord also did reverse DNS lookups", "use files named ADDRESS or ADDRESS:PORT")
 	}
 	if len(r.blocks) == 0 && len(r.errors) == 0 {
 		r.warnOnce(problem.Place{File: r.file}, "the file has no virtual service",
@@ -71,6 +85,7 @@ func (r *reader) buildDirector(b *block, v config.Virtual) (config.Director, boo
 	if b.scheduler != "" {
 		d.Scheduler = b.scheduler
 	}
+	r.applySchedulerFlags(b, &d)
 	r.applyNetmask(b, &d)
 	if b.onePacket != nil && *b.onePacket {
 		d.OnePacket = true
@@ -176,6 +191,8 @@ func (r *reader) addServers(b *block, v config.Virtual, c *checkBuilder, d *conf
 				Address: netip.AddrPortFrom(addr, port),
 				Forward: s.forward,
 				Weight:  s.weight,
+				Upper:   s.upper,
+				Lower:   s.lower,
 			}
 			at := x.Address
 			if port == 0 {
@@ -219,6 +236,32 @@ func hoistCommonCheck(d *config.Director) {
 	for i := range d.Servers {
 		d.Servers[i].Check = nil
 	}
+}
+
+// applySchedulerFlags translates the scheduler flags, whose names depend on the scheduler.
+func (r *reader) applySchedulerFlags(b *block, d *config.Director) {
+	for _, f := range b.flags {
+		of, _, named := strings.Cut(f, "-")
+		if named && of != "flag" && of != d.Scheduler {
+			r.fail(b.placeOf("schedflags"),
+				fmt.Sprintf("schedflags: %s is a flag of the scheduler %s, but this one is %s", f, of, d.Scheduler),
+				"use scheduler = "+of)
+			continue
+		}
+		name := schedulerFlags[f]
+		if d.Scheduler == "sh" || d.Scheduler == "mh" {
+			switch name { // these schedulers have names for the kernel's generic flags
+			case "flag-1":
+				name = "fallback"
+			case "flag-2":
+				name = "port"
+			}
+		}
+		if !slices.Contains(d.Flags, name) {
+			d.Flags = append(d.Flags, name)
+		}
+	}
+	slices.Sort(d.Flags)
 }
 
 // applyNetmask sets the prefix within which clients count as one.
@@ -266,6 +309,12 @@ func (r *reader) mailSettings(b *block) (Mail, bool) {
 	if m.SMTP == "" {
 		m.SMTP = g.SMTP
 	}
+	if m.On == nil {
+		m.On = g.On
+	}
+	if m.On == nil {
+		m.On = mailStates
+	}
 	repeat := b.repeat
 	if repeat == nil {
 		repeat = r.global.repeat
@@ -274,5 +323,5 @@ func (r *reader) mailSettings(b *block) (Mail, bool) {
 		m.Repeat = *repeat
 	}
 	m.Repeat = m.Repeat.Truncate(time.Second)
-	return m, len(m.To) > 0
+	return m, len(m.To) > 0 && len(m.On) > 0
 }

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"net/url"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -30,6 +32,7 @@ var (
 var services = map[string]service{
 	"http":       {config.CheckHTTP, 80, httpDirectives},
 	"https":      {config.CheckHTTPS, 443, httpDirectives},
+	"http_proxy": {config.CheckHTTP, 3128, httpDirectives},
 	"ftp":        {config.CheckFTP, 21, nil},
 	"smtp":       {config.CheckSMTP, 25, nil},
 	"submission": {config.CheckSMTP, 587, nil},
@@ -45,7 +48,6 @@ var services = map[string]service{
 	"pgsql":      {config.CheckPgSQL, 5432, databaseDirectives},
 	"radius":     {config.CheckRadius, 1812, []string{"login", "passwd", "secret"}},
 	"sip":        {config.CheckSIP, 5060, []string{"login"}},
-	"http_proxy": {config.CheckTCP, 3128, nil},
 	"oracle":     {config.CheckTCP, 1521, nil},
 	"simpletcp":  {config.CheckSimpleTCP, 0, []string{"request", "receive"}},
 	"none":       {config.CheckOn, 0, nil},
@@ -113,8 +115,19 @@ func (r *reader) newCheckBuilder(b *block, v config.Virtual) *checkBuilder {
 		c.pool.Port = 0
 	}
 	c.warnUnused(uses)
+	switch {
+	case c.pool.Type == config.CheckPing:
+		r.hasPingCheck = true
+	case b.checkCount > 1:
+		r.warnOnce(b.placeOf("checkcount"), warnCheckcountUnused, fixUseFailurecount)
+	}
 	return c
 }
+
+const (
+	warnCheckcountUnused = "checkcount affects only ping checks"
+	fixUseFailurecount   = "use failurecount = 2 to remove a server after two failed checks"
+)
 
 // placeOf returns the place of a directive in the block, or else of the block.
 func (b *block) placeOf(key string) problem.Place {
@@ -138,6 +151,12 @@ func (r *reader) checkInterval(b *block) time.Duration {
 func (c *checkBuilder) usePing() {
 	c.pool.Type = config.CheckPing
 	c.pool.Port = 0
+	if n := cmp.Or(c.b.checkCount, c.global.checkCount); n > 1 {
+		c.pool.Retry = n - 1
+		c.warnOnce(cmp.Or(c.b.at["checkcount"], c.global.at["checkcount"]).place,
+			"checkcount is treated as the number of attempts before a ping counts as failed; ldirectord calls it obsolete",
+			fixUseFailurecount)
+	}
 }
 
 func (c *checkBuilder) useExternal(kind string) {
@@ -177,22 +196,35 @@ func (c *checkBuilder) useNegotiate(connect time.Duration) []string {
 	s := services[c.service]
 	c.pool.Type = s.check
 	switch {
-	case c.service == "none" && !b.connects:
+	case c.service == "" || c.service == "none" && b.connects == 0:
 		c.pool.Type = config.CheckOn
-		if b.service == "" {
+		if b.service == "" && c.service != "" {
 			c.warn(b.place, fmt.Sprintf("no service is known for %s, so its servers are never checked and always up, as with ldirectord", c.v),
 				"use checktype = connect, or set service to their protocol; service = none silences this warning")
 		}
 		return nil
-	case s.check == config.CheckTCP:
+	case c.service == "oracle":
 		c.pool.Timeout = connect
-		c.warn(b.placeOf("service"), fmt.Sprintf("%s=%s: service %s is checked by connecting only", b.key, b.value, c.service),
-			"use checktype = external with a checkcommand that exits 0 if the server is healthy")
+		c.warn(b.placeOf("service"), fmt.Sprintf("%s=%s: Oracle is checked by connecting only: there is no free client for it", b.key, b.value),
+			"use checktype = external with a checkcommand that runs sqlplus and exits 0 if the database is healthy")
 		return nil
 	case c.service == "none":
 		c.pool.Type = config.CheckTCP
 		c.pool.Timeout = connect
+		c.warn(b.placeOf("checktype"),
+			fmt.Sprintf("checktype = %d: service none has nothing to negotiate, so all probes connect; in ldirectord one in %d succeeded without a check",
+				b.connects, b.connects+1), "use checktype = connect")
 		return nil
+	}
+	c.pool.Connects = b.connects
+	if b.connects > 0 && s.check == config.CheckRadius {
+		c.pool.Connects = 0
+		c.warn(b.placeOf("checktype"), "a radius server cannot be checked by connecting: every probe negotiates",
+			"use checktype = negotiate")
+	} else if b.connects > 0 && connect != c.pool.Timeout {
+		c.warn(b.placeOf("checktype"),
+			fmt.Sprintf("all probes use the negotiate timeout, %s; ldirectord used %s for connect probes",
+				config.FormatDuration(c.pool.Timeout), config.FormatDuration(connect)), "")
 	}
 	c.setParameters()
 	return s.uses
@@ -217,6 +249,9 @@ func (c *checkBuilder) setParameters() {
 		k.Type = replacement.Type
 		k.Send = replacement.Send
 		k.Match = replacement.Match
+		if k.Type == config.CheckTCP {
+			k.Connects = 0 // every probe only connects
+		}
 		c.warnOnce(b.placeOf("service"), fmt.Sprintf("service %s is checked with %s, without a login or a request", c.service, k.Type),
 			"for more, use checktype = external with a checkcommand")
 	case config.CheckDNS:
@@ -302,7 +337,7 @@ func (c *checkBuilder) setRequest(k *config.HealthCheck, l *line, request string
 	name := strings.TrimPrefix(request, "/")
 	switch k.Type {
 	case config.CheckHTTP, config.CheckHTTPS:
-		c.setPath(k, l, request)
+		c.setURL(k, l, request)
 	case config.CheckDNS:
 		k.Send = name
 		k.Record = "A"
@@ -319,19 +354,64 @@ func (c *checkBuilder) setRequest(k *config.HealthCheck, l *line, request string
 	}
 }
 
-// setPath sets the page to fetch.
-func (c *checkBuilder) setPath(k *config.HealthCheck, l *line, request string) {
-	k.Path = "/" + strings.TrimPrefix(request, "/")
-	switch {
-	case fullURL.MatchString(request):
-		c.fail(l.place, "request is a full URL, which is not supported: that one page would decide the state of every server",
-			`use a path, such as request = "alive", and virtualhost for the name`)
-	case strings.ContainsAny(request, " \t"):
-		c.fail(l.place, fmt.Sprintf("the request path %q contains spaces", request), "use %20 for a space")
+// setURL sets a path, or a full URL to fetch instead of probing the server.
+func (c *checkBuilder) setURL(k *config.HealthCheck, l *line, request string) {
+	if !strings.Contains(request, "://") {
+		k.Path = "/" + strings.TrimPrefix(request, "/")
+		if strings.ContainsAny(request, " \t") {
+			c.fail(l.place, fmt.Sprintf("the request path %q contains spaces", request), "use %20 for a space")
+		}
+		return
 	}
-}
+	u, err := url.Parse(request)
+	isWebURL := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isWebURL || u.Hostname() == "" {
+		c.fail(l.place, fmt.Sprintf("request: %q is not a valid URL", request),
+			`use request = "http://www.example.com/alive", or a path: request = "alive"`)
+		return
+	}
+	k.Path = cmp.Or(u.EscapedPath(), "/")
+	if u.RawQuery != "" {
+		k.Path += "?" + u.RawQuery
+	}
+	if k.Host == "" {
+		k.Host = u.Host
+	}
+	if c.service == "http_proxy" {
+		if u.Scheme != "http" {
+			c.fail(l.place, "request: only http URLs can be checked through a proxy", "use request = \"http://"+u.Host+k.Path+"\"")
+		}
+		return // the proxy finds the host
+	}
 
-var fullURL = regexp.MustCompile(`^\w+://`)
+	k.Type = config.CheckType(u.Scheme)
+	a, err := netip.ParseAddr(u.Hostname())
+	if err != nil {
+		got := c.lookup(u.Hostname())
+		if got.err != nil || len(got.addrs) == 0 {
+			c.fail(l.place, fmt.Sprintf("request: cannot resolve %s: %v", u.Hostname(), got.err),
+				"use an address in the URL, and virtualhost = "+u.Hostname())
+			return
+		}
+		a = got.addrs[0]
+	}
+	if a.Zone() != "" || a.Is4In6() || !usable(a) {
+		c.fail(l.place, fmt.Sprintf("request: %s is not a valid host address", a), "")
+		return
+	}
+	k.Address = a
+	k.Port = int(services[u.Scheme].port)
+	if p := u.Port(); p != "" {
+		n, err := strconv.ParseUint(p, 10, 16)
+		if err != nil || n == 0 {
+			c.fail(l.place, fmt.Sprintf("request: %s is not a port", p), "use a number from 1 to 65535")
+			return
+		}
+		k.Port = int(n)
+	}
+	c.warnOnce(l.place, "request is a full URL: that one page decides the state of every server, as with ldirectord",
+		"use a path, such as request = \"alive\", to check each server individually")
+}
 
 // setReceive sets the expected reply.
 func (c *checkBuilder) setReceive(k *config.HealthCheck, l *line, receive string) {
@@ -410,6 +490,18 @@ func (c *checkBuilder) serverCheck(s *realLine, server config.RealServer) *confi
 	if k.Port == 0 && !slices.Contains(portless, k.Type) {
 		k.Port = c.probePort(s, server)
 		own = own || k.Port != 0
+	}
+	if c.service == "http_proxy" {
+		port := cmp.Or(k.Port, int(s.port), int(c.v.Address.Port()), 3128)
+		k.Proxy = netip.AddrPortFrom(server.Address.Addr(), uint16(port)).String()
+		own = true
+		if k.Host == "" {
+			k.Host = k.Proxy
+			c.warnOnce(s.line.place, "http_proxy without a full URL in request fetches a page from the proxy itself",
+				`use request = "http://www.example.com/"`)
+		}
+		k.Address = netip.Addr{}
+		k.Port = 0
 	}
 	if !own {
 		return nil

@@ -45,7 +45,7 @@ type value struct {
 // pointer means "not set".
 type options struct {
 	checkTimeout, negotiateTimeout, interval time.Duration
-	failureCount                             int
+	checkCount, failureCount                 int
 	quiescent, cleanstop, onePacket          *bool
 	fallback, fallback6                      *line
 	fallbackCommand                          []string
@@ -54,9 +54,10 @@ type options struct {
 
 	autoreload, fork bool
 	callback         []string
+	maintenance      string
 
 	checktype  string
-	connects   bool // checktype is a number, which asks for connects between negotiations
+	connects   int // between two negotiations
 	service    string
 	command    []string
 	checkPort  int
@@ -69,6 +70,7 @@ type options struct {
 	database   string
 	secret     string
 	scheduler  string
+	flags      []string
 	persistent time.Duration
 	netmask    string
 	protocol   string
@@ -76,7 +78,10 @@ type options struct {
 	at map[string]*line // the line of each directive
 }
 
-const oldName = "is an obsolete name for two directives; ldirectord refuses it too"
+const (
+	mailWhen = "mail is sent if it includes running, but not on start, stop or reload"
+	oldName  = "is an obsolete name for two directives; ldirectord refuses it too"
+)
 
 // ignored makes a row for a directive without effect. Its value is not checked.
 func ignored(s scope, note string) directive {
@@ -105,7 +110,10 @@ var directives = map[string]directive{
 		advice: config.Supported,
 		set:    intSetter("use failurecount = 1", 1000, func(o *options) *int { return &o.failureCount }),
 	},
-	"checkcount": ignored(scopeAny, "ldirectord used it only for ping checks, and calls it obsolete; use failurecount"),
+	"checkcount": {
+		advice: config.Mapped,
+		set:    intSetter("use checkcount = 1", 100, func(o *options) *int { return &o.checkCount }),
+	},
 	"timeout": {advice: config.Refused, note: "timeout " + oldName,
 		fix: "use checktimeout = 5 for connect, ping and external checks, negotiatetimeout = 30 for the others"},
 	"connecttimeout": {advice: config.Refused, note: "connecttimeout " + oldName,
@@ -131,14 +139,12 @@ var directives = map[string]directive{
 		scope:  scopeGlobal,
 		set:    programSetter("callback", func(o *options) *[]string { return &o.callback }),
 	},
-	"maintenancedir": {advice: config.Refused, scope: scopeGlobal, note: "maintenancedir is not supported",
-		fix: "remove the line, and use haven ipvs disable SERVER or haven ipvs drain SERVER, which act on all nodes"},
-	"logfile":    ignored(scopeGlobal, "Haven logs to the journal, or to its standard error"),
-	"supervised": ignored(scopeGlobal, "Haven runs no separate process for this file"),
+	"maintenancedir": {advice: config.Supported, scope: scopeGlobal, set: setMaintenance},
+	"logfile":        ignored(scopeGlobal, "Haven logs to the journal, or to its standard error"),
+	"supervised":     ignored(scopeGlobal, "Haven runs no separate process for this file"),
 	"fork": {advice: config.Ignored, scope: scopeGlobal,
 		note: "all servers are always checked concurrently", set: func(v *value) { v.o.fork, _ = parseYesNo(v) }},
-	"execute": {advice: config.Refused, scope: scopeGlobal, note: "execute is not supported: Haven starts no other ldirectord",
-		fix: "remove the line, and add ldirectord::FILE to the group's line for the file that it names"},
+	"execute": {advice: config.Mapped, scope: scopeGlobal, set: setExecute},
 
 	"emailalert": {advice: config.Supported, set: setMailTo},
 	"emailalertfrom": {
@@ -147,7 +153,7 @@ var directives = map[string]directive{
 		set:    mailSetter(func(m *Mail) *string { return &m.From }),
 	},
 	"emailalertfreq":   {advice: config.Supported, set: setRepeat},
-	"emailalertstatus": ignored(scopeAny, "mail is sent whenever a server goes down or up, but not on start, stop or reload"),
+	"emailalertstatus": {advice: config.Mapped, note: mailWhen, set: setMailOn},
 	"smtp":             {advice: config.Supported, set: mailSetter(func(m *Mail) *string { return &m.SMTP })},
 	"servicename":      ignored(scopeVirtual, "it was only used in the text of emails"),
 	"comment":          ignored(scopeVirtual, "it was only used in the text of emails"),
@@ -197,10 +203,9 @@ var directives = map[string]directive{
 		scope:  scopeVirtual,
 		set:    func(v *value) { v.o.secret = v.text },
 	},
-	"load":      ignored(scopeVirtual, "ldirectord reads it and never uses it"),
-	"scheduler": {advice: config.Supported, scope: scopeVirtual, set: setScheduler},
-	"schedflags": {advice: config.Refused, scope: scopeVirtual, note: "schedflags is not supported in an ldirectord.cf",
-		fix: "remove the line, run haven convert ldirectord, and add flags to that [ipvs.NAME]"},
+	"load":       ignored(scopeVirtual, "ldirectord reads it and never uses it"),
+	"scheduler":  {advice: config.Supported, scope: scopeVirtual, set: setScheduler},
+	"schedflags": {advice: config.Supported, scope: scopeVirtual, set: setFlags},
 	"persistent": {advice: config.Supported, scope: scopeVirtual,
 		set: secondsSetter("use persistent = 600", maxPersistence, func(o *options) *time.Duration { return &o.persistent })},
 	"netmask":  {advice: config.Supported, scope: scopeVirtual, set: func(v *value) { v.o.netmask = v.text }},
@@ -394,6 +399,25 @@ func programSetter(name string, field func(*options) *[]string) func(*value) {
 	}
 }
 
+func setExecute(v *value) {
+	words := strings.Fields(v.text)
+	if len(words) == 0 {
+		v.fail(v.place, "execute specifies no file", "remove the line")
+		return
+	}
+	v.warn(v.place, fmt.Sprintf("execute started another ldirectord for %s, which Haven does not do: the services of that file are missing", v.text),
+		fmt.Sprintf("add ldirectord::%s to the group's line", words[0]))
+}
+
+func setMaintenance(v *value) {
+	if !path.IsAbs(v.text) {
+		v.fail(v.place, fmt.Sprintf("maintenancedir: %s is not an absolute path", v.text),
+			"use maintenancedir = /etc/ha.d/maintenance")
+		return
+	}
+	v.o.maintenance = path.Clean(v.text)
+}
+
 func mailSetter(field func(*Mail) *string) func(*value) {
 	return func(v *value) { *field(&v.o.mail) = v.text }
 }
@@ -421,23 +445,47 @@ func setRepeat(v *value) {
 	v.o.repeat = &d
 }
 
+var mailStates = []string{"starting", "running", "stopping", "reloading"}
+
+func setMailOn(v *value) {
+	on := []string{}
+	for w := range strings.SplitSeq(strings.ReplaceAll(v.text, " ", ""), ",") {
+		switch {
+		case w == "all":
+			on = slices.Clone(mailStates)
+		case w == "none":
+			on = []string{}
+		case slices.Contains(mailStates, w):
+			if !slices.Contains(on, w) {
+				on = append(on, w)
+			}
+		default:
+			v.fail(v.place, fmt.Sprintf("emailalertstatus: %q is not a state", w),
+				"use all, none, or some of starting, running, stopping, reloading separated by commas")
+			return
+		}
+	}
+	v.o.mail.On = on
+}
+
 var checktypes = []string{"connect", "negotiate", "ping", "external", "external-perl", "on", "off"}
 
-// setChecktype reads the kind of check.
+// setChecktype reads the kind of check. A number is the count of connects before each negotiation.
 func setChecktype(v *value) {
-	v.o.connects = digits.MatchString(v.text)
-	if v.o.connects {
-		v.o.checktype = "negotiate"
-		v.warnOnce(v.place, "checktype is a number: every probe negotiates, or connects if there is no service; ldirectord alternated",
-			"use checktype = negotiate or connect")
-		return
-	}
 	if slices.Contains(checktypes, v.text) {
 		v.o.checktype = v.text
+		v.o.connects = 0
+		return
+	}
+	if leadingDigits.MatchString(v.text) {
+		if n, ok := v.number(1000, "use checktype = 3, connects between two negotiations, a number"); ok {
+			v.o.checktype = "negotiate"
+			v.o.connects = n
+		}
 		return
 	}
 	v.fail(v.place, fmt.Sprintf("checktype = %s is not a valid check type", v.text),
-		"use connect, negotiate, ping, external, external-perl, on or off")
+		"use connect, negotiate, ping, external, external-perl, on, off, or a number of connects between two negotiations")
 }
 
 func setService(v *value) {
@@ -473,6 +521,29 @@ func setScheduler(v *value) {
 		return
 	}
 	v.o.scheduler = v.text
+}
+
+// schedulerFlags maps ipvsadm's flag names to Haven's.
+var schedulerFlags = map[string]string{
+	"sh-fallback": "fallback",
+	"sh-port":     "port",
+	"mh-fallback": "fallback",
+	"mh-port":     "port",
+	"flag-1":      "flag-1",
+	"flag-2":      "flag-2",
+	"flag-3":      "flag-3",
+}
+
+func setFlags(v *value) {
+	v.o.flags = nil
+	for w := range strings.SplitSeq(strings.ReplaceAll(v.text, " ", ""), ",") {
+		if schedulerFlags[w] == "" {
+			v.fail(v.place, fmt.Sprintf("schedflags: %q is not a scheduler flag", w),
+				"use sh-fallback, sh-port, mh-fallback, mh-port, flag-1, flag-2 or flag-3, separated by commas")
+			return
+		}
+		v.o.flags = append(v.o.flags, w)
+	}
 }
 
 func setProtocol(v *value) {

@@ -54,10 +54,15 @@ type File struct {
 	// Callback is a program that is run with the file's path after it has changed,
 	// with or without Autoreload; nil: none.
 	Callback []string
+	// MaintenanceDir holds a file for each server in maintenance; empty: there is
+	// none. See InMaintenance.
+	MaintenanceDir string
 	// Mails has the mail settings of each director that sends mail, by name.
 	Mails map[string]Mail
 	// Warnings lists differences from ldirectord, and directives without effect. The latter are marked as Consequence.
 	Warnings problem.List
+
+	names map[netip.Addr][]string // of servers that the file names
 }
 
 // Mail configures the mails sent when a director's server goes up or down.
@@ -67,6 +72,8 @@ type Mail struct {
 	SMTP string // mail server, as host or host:port; empty: the local one
 	// Repeat is the interval of reminders that a server is still down; zero: none.
 	Repeat time.Duration
+	// On lists the states in which mail is sent: starting, running, stopping, reloading.
+	On []string
 }
 
 // Find looks for the file as ldirectord does: dir/name, dir/conf/name, then name as a path. An
@@ -124,6 +131,7 @@ func Parse(file string, text []byte, resolve Resolver) (*File, error) {
 		resolver:         resolve,
 		hosts:            map[string]lookupResult{},
 		repeatedWarnings: map[string]*repeatedWarning{},
+		names:            map[netip.Addr][]string{},
 	}
 	if len(text) > config.MaxFileSize {
 		r.fail(problem.Place{File: file},

@@ -91,8 +91,8 @@ func show(f *File) string {
 		}
 		b.WriteByte('\n')
 	}
-	if f.Autoreload || f.Callback != nil {
-		fmt.Fprintf(&b, "file autoreload=%t callback=%q\n", f.Autoreload, f.Callback)
+	if f.Autoreload || f.Callback != nil || f.MaintenanceDir != "" {
+		fmt.Fprintf(&b, "file autoreload=%t callback=%q maintenancedir=%q\n", f.Autoreload, f.Callback, f.MaintenanceDir)
 	}
 	for _, d := range f.Directors {
 		fields(fmt.Sprintf("%s (line %d)", d.Name, d.Line), d)
@@ -400,6 +400,35 @@ func TestSecrets(t *testing.T) {
 	}
 }
 
+// TestMaintenance: which files put which servers out of service.
+func TestMaintenance(t *testing.T) {
+	f := parse(t, "maintenancedir=/etc/ha.d/maintenance\nvirtual=10.0.0.100:80\n real=web2.example.com:8080 masq\n"+
+		" real=10.0.0.25 gate\nvirtual6=[2001:db8::1]:80\n real6=[2001:db8::25]:80 gate\n")
+	for _, c := range []struct {
+		file string
+		want string
+	}{
+		{"10.0.0.22", "10.0.0.22:8080"}, {"10.0.0.22:8080", "10.0.0.22:8080"}, {"10.0.0.22:80", ""},
+		{"WEB2.example.com", "10.0.0.22:8080"}, {"web2", "10.0.0.22:8080"},
+		{"web2:8080", "10.0.0.22:8080"}, {"web2:80", ""}, {"web2.example.com:8080", "10.0.0.22:8080"},
+		{"web", ""}, {"10.0.0.25:80", "10.0.0.25"}, {"10.0.0.2", ""},
+		{"2001:db8::25", "[2001:db8::25]:80"}, {"[2001:db8::25]:80", "[2001:db8::25]:80"},
+		{"[2001:db8::25]", "[2001:db8::25]:80"}, {"2001:db8::26", ""}, {"", ""}, {".", ""}, {"web2:", ""},
+	} {
+		var got []string
+		for _, d := range f.Directors {
+			for _, s := range d.Servers {
+				if f.InMaintenance(d, s, []string{"unrelated", c.file}) {
+					got = append(got, s.String())
+				}
+			}
+		}
+		if strings.Join(got, " ") != c.want {
+			t.Errorf("%q: %v, want %q", c.file, got, c.want)
+		}
+	}
+}
+
 // TestPattern checks the translation of Perl regular expressions to RE2. matches and misses
 // are sample server responses.
 func TestPattern(t *testing.T) {
@@ -508,7 +537,7 @@ func FuzzParse(f *testing.F) {
 func TestAlerts(t *testing.T) {
 	f := parse(t, "emailalert=ops@example.org\nsmtp=mail.example.org\nvirtual=10.0.0.100:80\n"+
 		" real=10.0.0.21:80 gate\nvirtual=10.0.0.100:81\n real=10.0.0.21:81 gate\n emailalert=www@example.org\n"+
-		" emailalertfreq=60\n")
+		" emailalertfreq=60\nvirtual=10.0.0.100:82\n real=10.0.0.21:82 gate\n emailalertstatus=stopping\n")
 	var got []string
 	for _, a := range f.Alerts("www.cf/") {
 		got = append(got, fmt.Sprintf("%s %s %q %s %s", a.Name, a.Director, a.Email, a.SMTP, a.Repeat))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
@@ -22,10 +23,12 @@ type reader struct {
 	ctx      context.Context
 	resolver Resolver
 	hosts    map[string]lookupResult // names resolved so far
+	names    map[netip.Addr][]string // of servers
 
-	global      options
-	blocks      []*block
-	serverCount int // servers so far
+	global       options
+	blocks       []*block
+	serverCount  int // servers so far
+	hasPingCheck bool
 }
 
 // repeatedWarning is a warning that is reported once per file, however many lines it concerns.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -77,6 +78,8 @@ type realLine struct {
 	port    uint16 // as written; zero: not given
 	forward config.Forward
 	weight  int
+	upper   uint32
+	lower   uint32
 	request *string
 	receive *string
 }
@@ -114,10 +117,10 @@ func splitWords(s string) ([]word, bool) {
 
 var (
 	arrow     = regexp.MustCompile(`^([^"]*?)[ \t]*->[ \t]*`)
-	threshold = regexp.MustCompile(`^[lu]:[0-9]+\b`)
+	threshold = regexp.MustCompile(`^([lu]):([0-9]+)$`)
 )
 
-const realForm = `use real=10.0.0.21:80 gate 1, or masq or ipip; after the weight "request", "receive"`
+const realForm = `use real=10.0.0.21:80 gate 1, or masq or ipip; after the weight "request", "receive" and l:NUMBER u:NUMBER`
 
 // parseReal parses a real= line.
 func (r *reader) parseReal(l *line, ipv6 bool) (realLine, bool) {
@@ -150,7 +153,7 @@ func (r *reader) parseReal(l *line, ipv6 bool) (realLine, bool) {
 	return s, ok
 }
 
-// parseRealOptions parses the weight, request and receive of a real= line.
+// parseRealOptions parses the weight, thresholds, request and receive of a real= line.
 func (r *reader) parseRealOptions(s *realLine, options []word) bool {
 	l := s.line
 	bad := func(what, fix string) bool {
@@ -169,11 +172,11 @@ func (r *reader) parseRealOptions(s *realLine, options []word) bool {
 			}
 		}
 		switch {
-		case threshold.MatchString(w.text):
-			return bad(l.key+": connection thresholds are not supported in an ldirectord.cf",
-				"remove them, run haven convert ldirectord, and add upper and lower to that server in [ipvs.NAME]")
+		case w.quoted && r.parseThresholds(s, w.text):
+			r.warnOnce(l.place, "quoted thresholds are read as thresholds; ldirectord read them as request and receive", "use l:10 u:20 without quotes")
 		case w.quoted:
 			texts = append(texts, w.text)
+		case r.parseThresholds(s, w.text):
 		case digits.MatchString(w.text) && !hasWeight:
 			n, err := strconv.Atoi(w.text)
 			if err != nil || n > 65535 {
@@ -194,7 +197,40 @@ func (r *reader) parseRealOptions(s *realLine, options []word) bool {
 		return bad(fmt.Sprintf("%s: a server takes two quoted strings, request and receive, not %d", l.key, len(texts)),
 			`use real=10.0.0.21:80 gate "index.html", "Test Page"`)
 	}
+	if s.upper != 0 && s.lower >= s.upper {
+		return bad(fmt.Sprintf("%s: the lower threshold %d is not below the upper one %d", l.key, s.lower, s.upper),
+			fmt.Sprintf("use l:%d u:%d", s.upper*3/4, s.upper))
+	}
+	if s.upper == 0 && s.lower != 0 {
+		r.warn(l.place, fmt.Sprintf("the threshold l:%d has no effect without u:NUMBER", s.lower), "")
+		s.lower = 0
+	}
 	return true
+}
+
+// parseThresholds reads l:10 and u:20, alone or together.
+func (r *reader) parseThresholds(s *realLine, text string) bool {
+	var found [][]string
+	for _, w := range strings.FieldsFunc(text, func(c rune) bool { return c == ' ' || c == ',' }) {
+		m := threshold.FindStringSubmatch(w)
+		if m == nil {
+			return false
+		}
+		found = append(found, m)
+	}
+	for _, m := range found {
+		n, err := strconv.ParseUint(m[2], 10, 31)
+		if err != nil {
+			r.fail(s.line.place, fmt.Sprintf("%s: the threshold %s is too large", s.line.key, m[0]),
+				"use a number of connections")
+		}
+		if m[1] == "u" {
+			s.upper = uint32(n)
+		} else {
+			s.lower = uint32(n)
+		}
+	}
+	return len(found) > 0
 }
 
 // parseServerRange reads HOST[->HOST][:PORT].
@@ -225,6 +261,7 @@ func (r *reader) parseServerRange(s *realLine, text string, ipv6 bool) bool {
 	}
 	s.first = last
 	if !ranged {
+		r.recordHostName(last, host)
 		return true
 	}
 
@@ -247,6 +284,17 @@ func (r *reader) parseServerRange(s *realLine, text string, ipv6 bool) bool {
 	}
 	s.count = int(n) + 1
 	return true
+}
+
+// recordHostName records a host name that the file uses for a server.
+func (r *reader) recordHostName(a netip.Addr, host string) {
+	if _, err := netip.ParseAddr(host); err == nil {
+		return
+	}
+	host = strings.ToLower(host)
+	if !slices.Contains(r.names[a], host) {
+		r.names[a] = append(r.names[a], host)
+	}
 }
 
 // parseFallback parses a fallback= line.

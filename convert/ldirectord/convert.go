@@ -70,6 +70,10 @@ func Convert(f *ldirectord.File) *changeover.Conversion {
 		c.Omit(problem.Place{}, "callback = "+strings.Join(f.Callback, " "),
 			`to run a script after each configuration change, add [alerts.NAME] with exec and events = ["configuration"]`)
 	}
+	if f.MaintenanceDir != "" {
+		c.Omit(problem.Place{}, "maintenancedir = "+f.MaintenanceDir,
+			"use haven ipvs disable SERVER or haven ipvs drain SERVER, which act on all nodes")
+	}
 	if len(c.Cluster.Alerts) > 1 {
 		c.Omit(problem.Place{}, "emailalert for a single virtual service: each recipient gets the alerts of all services", "")
 	}

@@ -19,15 +19,17 @@ failurecount = 2
 quiescent = yes
 cleanstop = no
 callback = "/usr/local/bin/sync -a"
+maintenancedir = /etc/ha.d/maintenance
 logfile = "local0"
 fallback = 127.0.0.1:80 gate
 emailalert = "ops@example.org, night@example.org"
 emailalertfrom = ld@example.org
 emailalertfreq = 300
+emailalertstatus = running,stopping
 smtp = mail.example.org
 virtual=10.0.0.100:80
     real=10.0.0.21:80 gate 5 "/alive", "fine"
-    real=10.0.0.22->10.0.0.23:80 gate 3
+    real=10.0.0.22->10.0.0.23:80 gate 3 l:10 u:20
     fallback=127.0.0.1:80 masq
     fallbackcommand = "/usr/local/bin/page web"
     service=http
@@ -37,10 +39,11 @@ virtual=10.0.0.100:80
     httpmethod = GET
     checkport = 8080
     scheduler=sh
+    schedflags=sh-port
     persistent=600
     netmask=255.255.255.0
     protocol=tcp
-    checktype=negotiate
+    checktype=3
     checkinterval = 9
     failurecount = 4
     servicename = "Web"
@@ -75,8 +78,7 @@ virtual=10.0.0.102:5060
 	},
 		"/alive:,",                                                     // the comma is optional
 		"service=http", "service=mysql", "service=sip", "protocol=tcp", // implied by the port
-		"checktype=negotiate", // the default
-		"protocol=fwm",        // implied by the mark
+		"protocol=fwm", // implied by the mark
 	)
 }
 
@@ -95,5 +97,16 @@ func TestLocalUser(t *testing.T) {
 	}
 	if got := strings.Join(f.Alerts("")[0].Email, " "); got != "root ops@example.org" {
 		t.Errorf("in place: %s", got)
+	}
+}
+
+// pops is checked with tcp, for which haven.toml refuses connects.
+func TestPOPSWithNumericChecktype(t *testing.T) {
+	f, err := ldirectord.Parse("ldirectord.cf", []byte("virtual=10.0.0.100:995\n real=10.0.0.21:995 gate\n checktype=3\n"), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if text := haventoml.FormatFragment(&Convert(f).Cluster); strings.Contains(text, "connects") {
+		t.Error(text)
 	}
 }

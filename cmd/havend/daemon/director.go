@@ -118,7 +118,10 @@ func (x *directorSet) openLdirectord(path string) (director.File, error) {
 		return director.File{}, err
 	}
 	x.reporter.alerts.SetFileAlerts(path, f.Alerts(director.FileName(path, "")))
-	return director.File{Directors: f.Directors, Autoreload: f.Autoreload, Callback: f.Callback}, nil
+	return director.File{
+		Directors: f.Directors, Autoreload: f.Autoreload, Callback: f.Callback, MaintenanceDir: f.MaintenanceDir,
+		InMaintenance: f.InMaintenance,
+	}, nil
 }
 
 // runHook runs a director's hook.
