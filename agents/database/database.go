@@ -35,6 +35,8 @@ type database struct {
 	jobUnit Unit // runs a copy or a rewind
 	log     *slog.Logger
 
+	unpromotedFile unpromotedFile
+
 	// changeLock is a semaphore held by whoever changes the server: the reconciler or an operation.
 	changeLock chan struct{}
 	wake       chan struct{}
@@ -89,6 +91,7 @@ func (a *Agent) newDatabase(def definition, r config.Resource) *database {
 		wake:       make(chan struct{}, 1),
 		assigned:   assignment{resource: r},
 	}
+	d.unpromotedFile = unpromotedFile(filepath.Join(a.host.StateDir, def.unit+".unpromoted"))
 	// parseDefinition has validated the name.
 	d.unit, _ = a.Unit(def.unit)
 	d.jobUnit, _ = a.Unit("haven-database-" + strings.ReplaceAll(def.unit, "@", "-"))

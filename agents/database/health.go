@@ -42,18 +42,18 @@ func (d *database) monitor(ctx context.Context, s observation) agents.Report {
 	case s.readOnly():
 		return agents.Reportf(agents.Stopped, "the server is read-only: it has been restarted or demoted")
 	case errors.Is(s.err, ErrWiped) && !s.unidentified:
-		r := d.reportImpaired(s.err)
+		r := reportImpaired(d.assignment(), s.err)
 		d.hung.Store(r.Outcome == agents.Failed) // it cannot shut down cleanly
 		return r
 	case s.Role == replication.RoleStarting && d.recoveryStalled.Load():
 		d.hung.Store(true)
 		return agents.Fail("%w", errRecoveryStalled)
 	case s.Role == replication.RoleStarting && ctx.Err() == nil:
-		return d.reportImpaired(s.err)
+		return reportImpaired(d.assignment(), s.err)
 	}
 
 	if err := d.checkDisks(ctx); err != nil {
-		r := d.reportImpaired(err)
+		r := reportImpaired(d.assignment(), err)
 		d.hung.Store(r.Outcome == agents.Failed && errors.Is(err, errDiskHangs))
 		return r
 	}
@@ -65,8 +65,7 @@ func (d *database) monitor(ctx context.Context, s observation) agents.Report {
 
 // reportImpaired reports a primary that takes no writes, and that a restart would not help. That is a failure only
 // if a replica can take over.
-func (d *database) reportImpaired(reason error) agents.Report {
-	task := d.assignment()
+func reportImpaired(task assignment, reason error) agents.Report {
 	if len(task.InSync) > 0 && !task.MayBeRestored {
 		return agents.Fail("%w", reason)
 	}

@@ -31,7 +31,10 @@ func (d *database) promote(ctx context.Context) error {
 		return diag.New("the cluster has not selected this node's server as primary; use haven resource move")
 	}
 	if task.Unconfirmed && d.mark() == markReadOnly {
-		d.setUnpromoted()
+		// Without the file, as on a full disk, a failed promotion is only not withdrawn.
+		if err := d.unpromotedFile.create(); err == nil {
+			d.reportUnpromoted(true)
+		}
 	}
 	if d.jobLaunched() || d.readUnfinished() != nil {
 		return diag.New("a copy or rewind of the data is incomplete")
@@ -71,46 +74,13 @@ func (d *database) promote(ctx context.Context) error {
 	return err
 }
 
-// commitPromotion records that the server may accept writes from now on.
+// commitPromotion records that the server may accept writes from now on. It tells the cluster before it returns.
 func (d *database) commitPromotion() error {
-	if err := d.clearUnpromoted(); err != nil {
-		return err
-	}
-	return d.setMark(markWritable)
-}
-
-// unpromotedFile exists from the beginning of a promotion until the server may become writable. It survives a reboot,
-// because the node may fail while its server applies a backlog. Only its presence proves anything.
-func (d *database) unpromotedFile() string {
-	return filepath.Join(d.host.StateDir, d.name+".unpromoted")
-}
-
-func (d *database) isUnpromoted() bool {
-	_, err := os.Stat(d.unpromotedFile())
-	return err == nil
-}
-
-// setUnpromoted creates the file. Without it, as on a full disk, a failed promotion is only not withdrawn.
-func (d *database) setUnpromoted() {
-	if os.WriteFile(d.unpromotedFile(), nil, 0o600) == nil {
-		d.reportUnpromoted(true)
-	}
-}
-
-// clearUnpromoted removes the file durably, and tells the cluster before it returns.
-func (d *database) clearUnpromoted() error {
 	d.reportUnpromoted(false)
-	if _, err := os.Stat(d.unpromotedFile()); errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	err := os.Remove(d.unpromotedFile())
-	if err == nil {
-		err = atomicfile.SyncDir(d.host.StateDir)
-	}
-	if err != nil {
+	if err := d.unpromotedFile.remove(); err != nil {
 		return diag.Errorf("cannot record the promotion: %w", err)
 	}
-	return nil
+	return d.setMark(markWritable)
 }
 
 func (d *database) reportUnpromoted(unpromoted bool) {
@@ -122,4 +92,27 @@ func (d *database) reportUnpromoted(unpromoted bool) {
 	d.unpromoted = unpromoted
 	d.reported.Unpromoted = unpromoted
 	d.host.Report(d.assigned.group, d.reported)
+}
+
+// unpromotedFile exists from the beginning of a promotion until the server may become writable. It survives a reboot,
+// because the node may fail while its server applies a backlog. Only its presence proves anything.
+type unpromotedFile string
+
+func (f unpromotedFile) exists() bool {
+	_, err := os.Stat(string(f))
+	return err == nil
+}
+
+func (f unpromotedFile) create() error { return os.WriteFile(string(f), nil, 0o600) }
+
+// remove removes the file durably. If there is none, it succeeds even on a read-only file system.
+func (f unpromotedFile) remove() error {
+	path := string(f)
+	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err := os.Remove(path); err != nil {
+		return err
+	}
+	return atomicfile.SyncDir(filepath.Dir(path))
 }

@@ -196,7 +196,7 @@ func (rc *reconciler) runStep(ctx context.Context) time.Duration {
 	}
 
 	if rc.task.serial == 0 { // an earlier daemon may have begun a promotion
-		rc.reportUnpromoted(rc.isUnpromoted())
+		rc.reportUnpromoted(rc.unpromotedFile.exists())
 	}
 	if task.serial != rc.task.serial {
 		rc.beginTask(task)

@@ -90,8 +90,8 @@ type Server interface {
 	// Such a server does not hang, and would give the same answer again.
 	IsLastingError(err error) bool
 	// Boot starts a stopped server read-only, replicating from nobody. superseded means that another
-	// node has become the primary and is known to have accepted writes, so that writes which still wait for their acknowledgement may be dropped. It
-	// returns ErrNoData if the data directory is empty.
+	// node is known to have become a writable primary, so that writes which still wait for their acknowledgement may
+	// be dropped. It returns ErrNoData if the data directory is empty.
 	Boot(ctx context.Context, superseded bool) error
 	// Detach ends the replication permanently, also across a restart, and returns the final position. It returns
 	// ErrStarting while that is still growing, and ErrIncomplete if the server may have lost what it had acknowledged.
