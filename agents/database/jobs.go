@@ -48,7 +48,7 @@ type jobStatus struct {
 // started nor promoted.
 type unfinishedMarker struct {
 	Role    replication.Role
-	Aside   string           // where the contents of the data directory go; the other directories get the same suffix
+	Aside   string           // where a copy moves the data directory's contents; the other directories get the same suffix
 	Plan    datadir.CopyPlan // of a copy
 	Filling time.Time        // since when the directory has only new data; zero: the old data is still being moved
 }

@@ -180,21 +180,16 @@ func (w *worker) rewind(ctx context.Context) error {
 	if err := w.stopServer(ctx); err != nil {
 		return err
 	}
-	aside := datadir.NewAsidePath(dirs[0])
-	to, err := datadir.MakeAside(aside)
-	if err != nil {
-		return err
-	}
-	defer to.Close()
-	defer os.Remove(aside) // it stays unless it is empty
-	if err := w.setUnfinished(unfinishedMarker{Role: replication.RoleRewind, Aside: aside}); err != nil {
-		return err
-	}
-	err = w.server.Rewind(ctx, w.job.Primary, to.Path(""), w.reportProgress)
-	if err != nil && !errors.Is(err, ErrUnchanged) {
-		return err
-	}
-	return errors.Join(err, w.finish(ctx))
+	return datadir.WithAside(dirs[0], func(aside string) error {
+		if err := w.setUnfinished(unfinishedMarker{Role: replication.RoleRewind}); err != nil {
+			return err
+		}
+		err := w.server.Rewind(ctx, w.job.Primary, aside, w.reportProgress)
+		if err != nil && !errors.Is(err, ErrUnchanged) {
+			return err
+		}
+		return errors.Join(err, w.finish(ctx))
+	})
 }
 
 // maxCopyAttempts limits the attempts of a copy that fails at once: a new primary may not have created the account yet.

@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -54,6 +55,16 @@ func ReadFile(path string) ([]byte, error) {
 		return nil, diag.Errorf("%s is longer than %s", path, diag.Own(phrase.Size(maxFileSize)))
 	}
 	return io.ReadAll(io.LimitReader(f, info.Size())) // the files of /proc have no size, and may have no end
+}
+
+// SaveCopy writes the contents of from to a new file that only root can read, and syncs it. It returns the size in bytes.
+func SaveCopy(path string, from *os.File) (int64, error) {
+	to, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return 0, err
+	}
+	size, err := io.Copy(to, from)
+	return size, errors.Join(err, to.Sync(), to.Close())
 }
 
 // FilesKey returns a text that changes whenever one of the files is changed, created or removed.

@@ -3,7 +3,6 @@ package mysql
 import (
 	"context"
 	"errors"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -105,12 +104,7 @@ func copyFile(to, from string) (int64, error) {
 		return 0, err
 	}
 	defer in.Close()
-	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return 0, err
-	}
-	size, err := io.Copy(out, in)
-	return size, errors.Join(err, out.Sync(), out.Close())
+	return datadir.SaveCopy(to, in)
 }
 
 // crashedLogs returns the binary logs that may have waiting commits, if the server has not closed the last one.

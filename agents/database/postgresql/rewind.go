@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"haven/agents/database"
 	"haven/agents/database/datadir"
+	"haven/internal/atomicfile"
 	"haven/internal/diag"
 )
 
@@ -176,7 +176,7 @@ func (s *server) saveWAL(l *layout, h history, fork, segmentSize uint64, aside s
 		}
 		for _, name := range names {
 			optional := t.id <= 1 && name == names[0] // the first timeline has no history file
-			err := l.copyFile(l.dataPath("pg_wal", name), filepath.Join(aside, name))
+			err := l.owner.SaveCopy(filepath.Join(aside, name), l.dataPath("pg_wal", name))
 			if err != nil && !optional {
 				return err
 			}
@@ -190,29 +190,7 @@ func (s *server) saveWAL(l *layout, h history, fork, segmentSize uint64, aside s
 	if err := os.WriteFile(filepath.Join(aside, "README"), text, 0o600); err != nil {
 		return err
 	}
-	dir, err := os.Open(aside)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
-}
-
-func (l *layout) copyFile(file, target string) error {
-	var from *os.File
-	err := l.owner.RunAs(func() (err error) {
-		from, err = os.Open(file)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	defer from.Close()
-	to, err := os.OpenFile(target, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(to, from)
-	return errors.Join(err, to.Sync(), to.Close())
+	return atomicfile.SyncDir(aside)
 }
 
 // preserveSettings calls f, and then restores the settings and certificates in the data directory, which pg_rewind

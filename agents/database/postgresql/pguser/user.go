@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"haven/agents/database/datadir"
+	"haven/internal/atomicfile"
 	"haven/internal/diag"
 )
 
@@ -119,6 +120,21 @@ func (o User) Read(file string) (text []byte, err error) {
 	return text, err
 }
 
+// SaveCopy is datadir.SaveCopy for a file that it opens as the owner.
+func (o User) SaveCopy(path, file string) error {
+	var from *os.File
+	err := o.RunAs(func() (err error) {
+		from, err = os.Open(file)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	_, err = datadir.SaveCopy(path, from)
+	return err
+}
+
 // Write replaces a file atomically and durably, unless it already has that text. A new file gets mode 0600.
 func (o User) Write(file, text string) error {
 	return o.RunAs(func() error {
@@ -145,12 +161,7 @@ func (o User) Write(file, text string) error {
 		if err := os.Rename(f.Name(), file); err != nil {
 			return err
 		}
-
-		f, err = os.Open(dir)
-		if err != nil {
-			return err
-		}
-		return errors.Join(f.Sync(), f.Close())
+		return atomicfile.SyncDir(dir)
 	})
 }
 
