@@ -121,7 +121,7 @@ func (s *server) skipDuplicates(ctx context.Context, c *session, q archiveQueue)
 }
 
 // inspectArchiver reports an archiver that fails or is far behind.
-func (s *server) inspectArchiver(ctx context.Context, c *session) ([]problem.Problem, error) {
+func inspectArchiver(ctx context.Context, c *session) ([]problem.Problem, error) {
 	a, err := c.archiverState(ctx)
 	if err != nil || !a.enabled {
 		return nil, err

@@ -155,7 +155,7 @@ func (c *session) inspectAuthentication(ctx context.Context, running runningSett
 // loads it, which may be months later.
 
 // inspectTLSFiles reports the TLS files without which the next start would fail.
-func (s *server) inspectTLSFiles(ctx context.Context, c *session) (findings []problem.Problem, err error) {
+func inspectTLSFiles(ctx context.Context, c *session) (findings []problem.Problem, err error) {
 	if !c.settings.On("ssl") {
 		return nil, nil
 	}
@@ -185,7 +185,7 @@ func (s *server) inspectTLSFiles(ctx context.Context, c *session) (findings []pr
 }
 
 // inspectLibraries reports the libraries that the server would fail to preload.
-func (s *server) inspectLibraries(ctx context.Context, c *session) (findings []problem.Problem, err error) {
+func inspectLibraries(ctx context.Context, c *session) (findings []problem.Problem, err error) {
 	searchPath := cmp.Or(c.settings["dynamic_library_path"].Value, "$libdir")
 	lists := []struct{ name, searchPath, consequence string }{
 		{"shared_preload_libraries", searchPath, "PostgreSQL cannot start"},

@@ -58,15 +58,15 @@ func (s *server) targetOptions(ctx context.Context, l *layout, primary database.
 		return nil, err
 	}
 	options := []string{"--pgdata=" + datadir.RealPath(l.data)}
-	err = l.makeEmpty(l.data)
+	err = makeEmpty(l.owner, l.data)
 	if own.WAL != "" {
 		options = append(options, "--waldir="+own.WAL)
-		err = errors.Join(err, l.makeEmpty(own.WAL))
+		err = errors.Join(err, makeEmpty(l.owner, own.WAL))
 	}
 	escape := strings.NewReplacer("=", `\=`).Replace
 	for _, t := range from.tablespaces {
 		options = append(options, "--tablespace-mapping="+escape(t.location)+"="+escape(t.local))
-		err = errors.Join(err, l.makeEmpty(t.local))
+		err = errors.Join(err, makeEmpty(l.owner, t.local))
 	}
 	return options, err
 }

@@ -27,8 +27,8 @@ func (s *server) Inspect(ctx context.Context) (result database.Inspection, err e
 	defer c.close()
 	result, err = s.inspectSettings(ctx, c)
 	checks := []check{
-		s.inspectCommitOverrides, s.inspectStandbyNames, s.inspectLibraries, s.inspectTLSFiles,
-		s.inspectArchiver, s.inspectArchiveGap, s.inspectSlots, s.inspectFailoverSlots, inspectReplay,
+		s.inspectCommitOverrides, s.inspectStandbyNames, inspectLibraries, inspectTLSFiles,
+		inspectArchiver, s.inspectArchiveGap, s.inspectSlots, s.inspectFailoverSlots, inspectReplay,
 	}
 	for _, inspect := range checks {
 		findings, checkErr := inspect(ctx, c)

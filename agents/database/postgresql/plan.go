@@ -10,6 +10,7 @@ import (
 
 	"haven/agents/database"
 	"haven/agents/database/datadir"
+	"haven/agents/database/postgresql/pguser"
 	"haven/internal/diag"
 )
 
@@ -110,7 +111,7 @@ func (s *server) PlanCopy(ctx context.Context, primary database.Peer) (plan data
 		plan.Add(t.local, t.bytes, versionDirs(major))
 	}
 	for _, dir := range plan.Directories {
-		if err := l.prepareTarget(dir, plan.Directories); err != nil {
+		if err := prepareTarget(l.owner, dir, plan.Directories); err != nil {
 			return plan, err
 		}
 	}
@@ -140,7 +141,7 @@ func (s *server) prepareTablespaces(ctx context.Context, l *layout, primary data
 	}
 	for _, t := range from.tablespaces {
 		dir := datadir.Directory{Path: datadir.RealPath(t.local), Patterns: []string{versionDirs(from.major)}}
-		if err := l.prepareTarget(dir, nil); err != nil {
+		if err := prepareTarget(l.owner, dir, nil); err != nil {
 			return err
 		}
 	}
@@ -178,7 +179,7 @@ func (s *server) programVersion(ctx context.Context, l *layout) (string, error) 
 
 // prepareTarget checks that pg_basebackup can write into a directory once the server's files have been moved aside.
 // It creates the directory if that is missing.
-func (l *layout) prepareTarget(dir datadir.Directory, all []datadir.Directory) error {
+func prepareTarget(owner pguser.User, dir datadir.Directory, all []datadir.Directory) error {
 	for _, other := range all {
 		if other.Path != dir.Path && datadir.IsInside(other.Path, dir.Path) {
 			return diag.Errorf("pg_basebackup cannot copy %s, because it is inside %s; move it elsewhere", dir.Path, other.Path)
@@ -186,7 +187,7 @@ func (l *layout) prepareTarget(dir datadir.Directory, all []datadir.Directory) e
 	}
 
 	// The owner chooses the path, so root must not create it. A missing one may also be a disk that is not mounted.
-	err := l.owner.RunAs(func() error {
+	err := owner.RunAs(func() error {
 		if err := os.MkdirAll(dir.Path, 0o700); err != nil {
 			return err
 		}
@@ -198,7 +199,7 @@ func (l *layout) prepareTarget(dir datadir.Directory, all []datadir.Directory) e
 	})
 	if err != nil {
 		return diag.Errorf("the server needs the directory %s; mount its disk if it has one, and run install -d -m 700 -o %s %s: %w",
-			dir.Path, l.owner.Name, dir.Path, err)
+			dir.Path, owner.Name, dir.Path, err)
 	}
 
 	entries, err := os.ReadDir(dir.Path)
@@ -221,8 +222,8 @@ func isEmptyDir(path string) bool {
 }
 
 // makeEmpty makes an emptied directory acceptable to pg_basebackup and to the server, which refuses a mode above 0750.
-func (l *layout) makeEmpty(dir string) error {
-	return l.owner.RunAs(func() error {
+func makeEmpty(owner pguser.User, dir string) error {
+	return owner.RunAs(func() error {
 		if err := os.Remove(filepath.Join(dir, lostAndFound)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

@@ -22,7 +22,7 @@ func (s *server) Volatile(ctx context.Context) (database.Volatile, error) {
 		return found, err
 	}
 	for _, db := range databases {
-		if !c.hasUnlogged(db[0]) {
+		if !hasUnlogged(c.data, db[0]) {
 			continue
 		}
 		tables, err := c.unloggedTables(ctx, db[1])
@@ -34,9 +34,9 @@ func (s *server) Volatile(ctx context.Context) (database.Volatile, error) {
 	return found, nil
 }
 
-func (l *layout) hasUnlogged(databaseOID string) bool {
+func hasUnlogged(dataDir, databaseOID string) bool {
 	return slices.ContainsFunc([]string{"base", "pg_tblspc/*/*"}, func(dir string) bool {
-		forks, _ := filepath.Glob(l.dataPath(filepath.Join(dir, databaseOID, "*_init"))) // the pattern is valid
+		forks, _ := filepath.Glob(filepath.Join(dataDir, dir, databaseOID, "*_init")) // the pattern is valid
 		return len(forks) > 0
 	})
 }
