@@ -111,10 +111,9 @@ func runningPrimary(s api.Status, group string) string {
 	return ""
 }
 
-// findServer returns a group and a node's server in the cluster's status. They are empty if there is no answer.
-func findServer(ctx context.Context, client *control.Client, group, node string) (api.GroupStatus, api.DatabaseServer) {
-	report, _ := client.Status(ctx) // after an error the report is empty, and the caller retries
-	for _, g := range report.Status.Groups {
+// findServer returns a group and a node's server in it. They are empty if the status has no such server.
+func findServer(status api.Status, group, node string) (api.GroupStatus, api.DatabaseServer) {
+	for _, g := range status.Groups {
 		if g.Name != group || g.Database == nil {
 			continue
 		}
@@ -127,8 +126,10 @@ func findServer(ctx context.Context, client *control.Client, group, node string)
 	return api.GroupStatus{}, api.DatabaseServer{}
 }
 
+// isReplicaConnected reports whether the primary of a group sees a node's server as its replica.
 func isReplicaConnected(ctx context.Context, client *control.Client, group, node string) bool {
-	_, s := findServer(ctx, client, group, node)
+	report, _ := client.Status(ctx) // after an error the report is empty, and the caller retries
+	_, s := findServer(report.Status, group, node)
 	return s.Connected
 }
 
@@ -181,7 +182,8 @@ func awaitInSync(ctx context.Context, env *cli.Env, client *control.Client, grou
 	var lag int64
 	deadline := time.Now().Add(catchUpTimeout)
 	for {
-		g, s := findServer(ctx, client, group, node)
+		report, _ := client.Status(ctx) // after an error the report is empty
+		g, s := findServer(report.Status, group, node)
 		fault := health.ReplicaFault(g, s)
 		switch {
 		case s.Node == "": // havend may be restarting

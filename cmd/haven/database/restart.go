@@ -3,7 +3,6 @@ package database
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -93,6 +92,7 @@ func awaitRestart(ctx context.Context, env *cli.Env, client *control.Client, gro
 		}
 
 		s := answer.Server
+		_, seen := findServer(report.Status, group, s.Node)
 		hasPrimary := runningPrimary(report.Status, group) != ""
 		switch {
 		case s.Role == replication.RoleStopped && s.Error != "":
@@ -100,7 +100,7 @@ func awaitRestart(ctx context.Context, env *cli.Env, client *control.Client, gro
 		case s.Role == replication.RoleStarting:
 			lastActive = time.Now()
 		case now.Main == 0: // the report may still be that of the old process
-		case s.Role == replication.RoleReplica && isReplicaInSync(report.Status, group, s.Node):
+		case s.Role == replication.RoleReplica && seen.Connected && seen.InSync:
 			env.Printf("the replica on %s is in sync again\n", s.Node)
 			return nil
 		case s.Role == replication.RoleDetached && !hasPrimary:
@@ -123,12 +123,4 @@ func awaitRestart(ctx context.Context, env *cli.Env, client *control.Client, gro
 func errNotBack(group string, s api.DatabaseServer) error {
 	return cli.Errorf(api.CodeError, "the server on %s is not a replica after its restart: %s",
 		s.Node, cmp.Or(diag.Join(s.Error, s.Output), "see haven database "+group))
-}
-
-// isReplicaInSync reports whether the primary of a group sees a node's server, and that could take over.
-func isReplicaInSync(s api.Status, group, node string) bool {
-	inSync := func(x api.DatabaseServer) bool { return x.Node == node && x.Connected && x.InSync }
-	return slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool {
-		return g.Name == group && g.Database != nil && slices.ContainsFunc(g.Database.Servers, inSync)
-	})
 }
