@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"haven/agents/database"
 	"haven/internal/diag"
@@ -137,15 +136,8 @@ func (c *session) killSessions(ctx context.Context, match func(user, command str
 
 // checkAnonymous reports anonymous accounts for remote hosts, such as the one that mariadb-install-db creates for the
 // node's name. The server prefers a specific host to Haven's %. It returns nil if the server does not respond.
-func (s *server) checkAnonymous(ctx context.Context, o *options) []database.Setting {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	c, err := o.openLocal(ctx)
-	if err != nil {
-		return nil
-	}
-	defer c.close()
-	accounts, _ := c.column(ctx, "select concat(quote(''), '@', quote(host)) from mysql.user where user = '' and host not in ('localhost', '%')")
+func checkAnonymous(ctx context.Context, o *options) []database.Setting {
+	accounts := o.peek(ctx, "select concat(quote(''), '@', quote(host)) from mysql.user where user = '' and host not in ('localhost', '%')")
 	if len(accounts) == 0 {
 		return nil
 	}

@@ -43,9 +43,8 @@ func (s *server) Inspect(ctx context.Context) (result database.Inspection, err e
 			return err
 		}
 		plugins, err := s.readPlugins(ctx, c)
-		number, _, _ := strings.Cut(c.version, "-")
 		product, _, _ := strings.Cut(c.engine(), " ")
-		result.Version = product + " " + number
+		result.Version = product + " " + releaseOf(c.version)
 		result.Findings = slices.Concat(activeFilters(o, running), outsiders, s.changedAtRunTime(o, running), eventFindings(o, st, events))
 		result.Settings = sharedSettings(running)
 		result.Validation = database.Validation{

@@ -290,7 +290,15 @@ func (c *session) withoutSuperReadOnly(ctx context.Context, do func() error) err
 	return errors.Join(err, restoreErr)
 }
 
-// openLocal logs in to the local server through its socket.
-func (o *options) openLocal(ctx context.Context) (*session, error) {
-	return open(ctx, "unix", o.socket(), o.login.user, o.login.password)
+// peek returns the values of a query with one column, or nil unless the local server answers within a second.
+func (o *options) peek(ctx context.Context, query string) []string {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	c, err := open(ctx, "unix", o.socket(), o.login.user, o.login.password)
+	if err != nil {
+		return nil
+	}
+	defer c.close()
+	values, _ := c.column(ctx, query) // the settings are also checked while the server is stopped
+	return values
 }

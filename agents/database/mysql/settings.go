@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
 	"haven/agents/database"
 	"haven/cluster/replication"
@@ -35,11 +34,11 @@ func (s *server) Settings(ctx context.Context) ([]database.Setting, error) {
 		problems = append(problems, database.Setting{Reason: reason, Fix: installBackup, Code: replication.Advisory})
 	}
 	// Most installations have a remote administrator, so this is not worth a lasting warning in the status.
-	if users := s.privilegedAccounts(ctx, o); len(users) > 0 {
+	if users := privilegedAccounts(ctx, o); len(users) > 0 {
 		reason := strings.Join(users, ", ") + " can write to a replica from remote hosts, after which it needs a new copy of the data"
 		problems = append(problems, database.Setting{Reason: reason, Fix: "revoke READ_ONLY ADMIN"})
 	}
-	return append(problems, s.checkAnonymous(ctx, o)...), nil
+	return append(problems, checkAnonymous(ctx, o)...), nil
 }
 
 func (s *server) unfitOptions(o *options) (problems []database.Setting) {
@@ -259,15 +258,7 @@ func (o *options) listensOn(addresses []netip.Addr) bool {
 
 // privilegedAccounts returns the non-local accounts that can bypass MariaDB's read_only. It returns nil if the server
 // does not respond.
-func (s *server) privilegedAccounts(ctx context.Context, o *options) []string {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	c, err := o.openLocal(ctx)
-	if err != nil {
-		return nil
-	}
-	defer c.close()
-	users, _ := c.column(ctx, `select grantee from information_schema.user_privileges
+func privilegedAccounts(ctx context.Context, o *options) []string {
+	return o.peek(ctx, `select grantee from information_schema.user_privileges
 		where privilege_type = 'READ_ONLY ADMIN' and grantee not regexp '@.(localhost|127.0.0.1|::1|).$' order by 1`)
-	return users
 }
