@@ -34,6 +34,31 @@ func TestMoveAsideFollowsNoLink(t *testing.T) {
 	}
 }
 
+func TestTheServersUserCannotChooseANewDataDirectory(t *testing.T) {
+	home := t.TempDir()
+	if err := os.Chmod(home, 0o777); err != nil { // a link that only root can make is trusted
+		t.Fatal(err)
+	}
+	link := filepath.Join(home, "data")
+	target := filepath.Join(t.TempDir(), "sshd.service.d")
+	if err := os.Symlink(target, link); err != nil {
+		t.Fatal(err)
+	}
+	plan := CopyPlan{Owner: os.Geteuid(), Group: os.Getegid()}
+	plan.Add(link, 0)
+
+	err := plan.MakeDataDirectory(link)
+	if _, statErr := os.Stat(target); err == nil || statErr == nil {
+		t.Errorf("the link was followed: %v", err)
+	}
+	if err := plan.MakeDataDirectory(target); err != nil {
+		t.Errorf("a missing directory that the settings name: %v", err)
+	}
+	if err := plan.MakeDataDirectory(link); err != nil {
+		t.Errorf("a link to the user's own directory: %v", err)
+	}
+}
+
 func TestKeptFilesGoOnlyToTheOwnersDirectory(t *testing.T) {
 	data := filepath.Join(t.TempDir(), "data")
 	if err := os.Chmod(filepath.Dir(data), 0o777); err != nil { // a link that only root can make is trusted

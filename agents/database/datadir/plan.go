@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"haven/internal/diag"
+	"haven/internal/safefile"
 )
 
 // CopyPlan describes the local layout that a copy replaces. It is stored until the copy is complete.
@@ -122,9 +123,21 @@ func (p CopyPlan) openData() (*os.Root, error) {
 }
 
 // MakeDataDirectory creates the data directory if it is missing, and gives it to Owner if it is empty, as a new
-// file system is.
-func (p CopyPlan) MakeDataDirectory() error {
+// file system is. configured is its path as the server's settings spell it. If that has a link which Owner could have
+// made, the directory must belong to Owner already: otherwise that user could get any empty or missing directory.
+func (p CopyPlan) MakeDataDirectory(configured string) error {
 	data := p.Directories[0]
+	if owner := statx(data.Path); owner.Mask != 0 && int(owner.Uid) == p.Owner {
+		return nil
+	}
+	resolved, _, err := safefile.Resolve(configured)
+	if err != nil {
+		return diag.Errorf("cannot give %s to the server's user: %w", data.Path, err)
+	}
+	if resolved != data.Path {
+		return diag.Errorf("%s no longer leads to %s; copy again", configured, data.Path)
+	}
+
 	if err := os.MkdirAll(data.Path, 0o755); err != nil {
 		return err
 	}
@@ -134,7 +147,7 @@ func (p CopyPlan) MakeDataDirectory() error {
 	}
 	defer d.Close()
 	names, err := d.Readdirnames(0)
-	if err != nil || d.isOwnedBy(p.Owner) || slices.ContainsFunc(names, data.Owns) {
+	if err != nil || slices.ContainsFunc(names, data.Owns) {
 		return err
 	}
 	return d.Chown(p.Owner, p.Group)

@@ -35,7 +35,7 @@ func (s *server) Copy(ctx context.Context, primary database.Peer, plan datadir.C
 	if err != nil {
 		return err
 	}
-	if err := plan.MakeDataDirectory(); err != nil {
+	if err := plan.MakeDataDirectory(o.dataDir()); err != nil {
 		return err
 	}
 
