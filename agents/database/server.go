@@ -37,8 +37,9 @@ type Instance struct {
 	Replication config.Replication
 	Node        string // the local node
 	Peers       []Peer // the group's nodes in their order, this one included
-	// Password returns the password of the account with which the servers log in to each other. It is
-	// the same on all nodes, has only letters and digits, and changes with the cluster's key.
+	// Password returns the password of the account with which the servers log in to each other, and from which
+	// backupstream derives its key. It is the same on all nodes, has only letters and digits, and changes with the
+	// cluster's key.
 	Password func() string
 	Root     string // is prepended to the distribution's paths; empty: "/"
 	Dir      string // existing runtime directory for the dialect's files; root only, cleared by a reboot

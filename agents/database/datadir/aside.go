@@ -57,7 +57,7 @@ func (d directory) isOwnedBy(uid int) bool {
 // redirect that path, which is valid only during the call. The directory stays unless it is empty.
 func WithAside(data string, f func(aside string) error) error {
 	path := NewAsidePath(data)
-	d, err := MakeAside(path)
+	d, err := makeAside(path)
 	if err != nil {
 		return err
 	}
@@ -66,8 +66,8 @@ func WithAside(data string, f func(aside string) error) error {
 	return f(d.Path(""))
 }
 
-// MakeAside makes or opens a directory for old data.
-func MakeAside(path string) (directory, error) {
+// makeAside makes or opens a directory for old data.
+func makeAside(path string) (directory, error) {
 	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return directory{}, err
 	}
@@ -108,7 +108,7 @@ func (dir Directory) withContents(owner int, f func(d directory, names []string)
 // failure can be resumed.
 func (dir Directory) MoveAside(ctx context.Context, runner process.Runner, owner int, aside string) error {
 	return dir.withContents(owner, func(from directory, names []string) error {
-		to, err := MakeAside(aside)
+		to, err := makeAside(aside)
 		if err != nil {
 			return err
 		}

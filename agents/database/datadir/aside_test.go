@@ -23,7 +23,7 @@ func TestMoveAsideFollowsNoLink(t *testing.T) {
 	from, err := openDirectory(in("data"))
 	must(err)
 	defer from.Close()
-	to, err := MakeAside(in("aside"))
+	to, err := makeAside(in("aside"))
 	must(err)
 	defer to.Close()
 	must(os.Rename(in("aside"), in("away")))

@@ -22,7 +22,7 @@ type CopyPlan struct {
 	Directories []Directory
 	// Owner is the UID of the server's user. That user can choose the paths, so root empties only its directories.
 	Owner int
-	Group int // the GID of that user
+	Group int // the GID of that user; only MakeDataDirectory, WithScratch and WriteFile need it
 	// Keep has this node's own files in the data directory, parents first. Server.Copy puts them back with RestoreKept.
 	Keep []KeptFile
 }
