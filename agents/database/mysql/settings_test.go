@@ -52,8 +52,12 @@ func TestSettings(t *testing.T) {
 
 // unit returns a service whose executable is known to have MariaDB's defaults.
 func unit(t *testing.T, args ...string) *databasetest.Service {
-	program := filepath.Join(t.TempDir(), "mariadbd")
-	check(t, os.WriteFile(program, nil, 0o755))
+	bin := filepath.Join(t.TempDir(), "bin")
+	check(t, os.Mkdir(bin, 0o755))
+	for _, name := range []string{"mariadbd", "mariadb-backup", "mbstream"} {
+		check(t, os.WriteFile(filepath.Join(bin, name), nil, 0o755))
+	}
+	program := filepath.Join(bin, "mariadbd")
 	info, err := os.Stat(program)
 	check(t, err)
 	builtIns.Store(program, builtIn{
