@@ -32,7 +32,21 @@ func (s *server) Directories(context.Context) (dirs []string, err error) {
 			dirs = append(dirs, dir)
 		}
 	}
-	return dirs, nil
+	return append(dirs, o.externalSchemas()...), nil
+}
+
+// externalSchemas returns the directories of MySQL's tables with DATA DIRECTORY. Unlike MariaDB it leaves no link to them
+// in the data directory, but it allows them only below innodb_directories.
+func (o *options) externalSchemas() (dirs []string) {
+	for parent := range strings.FieldsFuncSeq(o.get("innodb_directories"), func(r rune) bool { return r == ';' }) {
+		tables, _ := filepath.Glob(filepath.Join(o.inDataDir(parent), "*", "*.ibd"))
+		for _, table := range tables {
+			if dir := filepath.Dir(table); !strings.Contains(filepath.Base(dir), datadir.AsideSuffix) {
+				dirs = append(dirs, dir)
+			}
+		}
+	}
+	return slices.Compact(dirs)
 }
 
 // filePatterns returns patterns for the server's files that can be outside the data directory. Their directories may

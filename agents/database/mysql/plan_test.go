@@ -3,10 +3,26 @@ package mysql
 import (
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"testing"
 
 	"haven/test/machine"
 )
+
+// The status lists old data only beside the directories that it knows.
+func TestMySQLsExternalSchemasAreFound(t *testing.T) {
+	parent := t.TempDir()
+	for _, table := range []string{"app/a.ibd", "app/b.ibd", "app.aside-1/a.ibd"} {
+		path := filepath.Join(parent, table)
+		check(t, os.MkdirAll(filepath.Dir(path), 0o755))
+		check(t, os.WriteFile(path, nil, 0o644))
+	}
+	o := &options{values: map[string][]string{"innodb_directories": {"/nonexistent;" + parent}}}
+	if got := o.externalSchemas(); !slices.Equal(got, []string{parent + "/app"}) {
+		t.Errorf("the directories are %v", got)
+	}
+}
 
 func TestACopyKeepsTheLayout(t *testing.T) {
 	machine.Slow(t)
