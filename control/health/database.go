@@ -208,6 +208,9 @@ func replicaFault(g api.GroupStatus, x api.DatabaseServer) serverFault {
 			return (y.Fix != "" || misconfigured) && (y.Node == x.Node || y.Node == g.Owner)
 		})
 		f.transient = !needsOperator && (x.InSync || g.Database.Exposure == api.ExposureAlone)
+		if x.Fix == "" && x.Role == replication.RoleDetached && primaryIsUnprepared(g) {
+			f.fix = lines(runOn(g.Owner, replication.PrepareCommand(g.Name)), f.fix)
+		}
 		return f
 	case !x.Connected, inactive:
 		return serverFault{text: is + describeDisconnected(x.Role), fix: "if this persists, " + serverLogHint(g, x),

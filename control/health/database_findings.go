@@ -43,6 +43,16 @@ func needsCopy(g api.GroupStatus, x api.DatabaseServer) bool {
 	return x.Fix == replication.CopyCommand(g.Name)
 }
 
+// primaryIsUnprepared reports whether the primary lacks settings without which a replica may be unable to follow it.
+func primaryIsUnprepared(g api.GroupStatus) bool {
+	needsPrepare := func(f problem.Problem) bool {
+		return replication.Endangers(f) && f.Fix == replication.PrepareCommand(g.Name)
+	}
+	return slices.ContainsFunc(g.Database.Servers, func(x api.DatabaseServer) bool {
+		return x.Node == g.Owner && slices.ContainsFunc(x.Findings, needsPrepare)
+	})
+}
+
 // blockingFinding returns the finding that keeps a server from working in a failover.
 func blockingFinding(x api.DatabaseServer) (problem.Problem, bool) {
 	i := slices.IndexFunc(x.Findings, func(f problem.Problem) bool { return f.Code == replication.BreaksFailover })

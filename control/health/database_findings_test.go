@@ -1,6 +1,7 @@
 package health_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -124,6 +125,22 @@ func TestTheFixThatLosesNothingComesFirst(t *testing.T) {
 			if helps := first == want; helps != inSync || !strings.HasSuffix(rest, "--force") {
 				t.Errorf("%s, in sync %t: the fix begins with %q, and goes on with %q", code, inSync, first, rest)
 			}
+		}
+	}
+}
+
+// Nothing that is done on a replica helps while the primary does not listen for it.
+func TestUnpreparedPrimaryIsFixedFirst(t *testing.T) {
+	for _, code := range []problem.Code{replication.BreaksFailover, replication.LosesWrites} {
+		x := newTrio(withoutReplicas)
+		x.n1.Findings = []problem.Problem{{Code: code, Headline: "it is not prepared", Fix: "haven database prepare db"}}
+		x.n3.Role, x.n3.Error = replication.RoleDetached, "connection refused"
+		x.n3.Findings = []problem.Problem{{Code: replication.BreaksFailover, Headline: "it is deaf", Fix: "haven database restart"}}
+
+		const want = "on n1: haven database prepare db; on n3: haven database restart"
+		found := health.Assess(x.Status, nil).Problems
+		if !slices.ContainsFunc(found, func(p problem.Problem) bool { return oneLine(p.Fix) == want }) {
+			t.Errorf("%s: no problem has the fix %q: %v", code, want, found)
 		}
 	}
 }
