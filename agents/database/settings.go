@@ -62,7 +62,7 @@ func (a *Agent) review(ctx context.Context, c *agents.Call) (warnings []problem.
 
 	todo := describeFixes(settings)
 	if enabled, _ := unit.Enabled(ctx); enabled { // no warning if systemd does not respond
-		todo = append(todo, "run systemctl disable "+def.unit+"; otherwise it starts at boot, before the cluster has assigned its role")
+		todo = append(todo, "disable the start of "+def.unit+" at boot, because Haven starts it")
 	}
 	if len(todo) > 0 {
 		warnings = append(warnings, agents.Warningf("prepare", "run haven database prepare %s, which makes these changes: %s",

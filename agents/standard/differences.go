@@ -22,8 +22,8 @@ var differences = []difference{
 	{
 		from:    "heartbeat",
 		applies: func(g *config.Group, _ *config.Resource) bool { return g.HasService() },
-		what: "unlike Heartbeat, Haven monitors resources: it restarts a failed one in place of a unit's Restart=, " +
-			"and moves its group after the third failure. It also ends a start or stop after 60s",
+		what: "unlike Heartbeat, Haven monitors resources: it restarts a failed one, whatever its unit's Restart= says, " +
+			"and moves its group after the third failure. A start or stop times out after 60s",
 		fix: "for a slower resource, set start and stop in [resources.NAME] of a haven.toml",
 	},
 	{
@@ -66,8 +66,8 @@ var differences = []difference{
 	},
 	{
 		applies: usesForeignNFSServer,
-		what:    "the NFS server runs as before, so clients keep their locks in a failover only if you have arranged that",
-		fix:     "replace it by nfs::DIRECTORY::CLIENTS, which keeps them (/usr/share/doc/haven/reference/nfs.md)",
+		what:    "the NFS server is not managed by nfs::, so clients lose their locks in a failover unless you have configured lock recovery",
+		fix:     "after the migration, replace it by nfs::DIRECTORY::CLIENTS, which keeps them (/usr/share/doc/haven/reference/nfs.md)",
 	},
 }
 

@@ -186,7 +186,7 @@ func (r *reader) convertGroup(g *group) config.Group {
 	hasAddresses := slices.ContainsFunc(slices.Concat(g.routers...), func(i *instance) bool { return len(i.addresses) > 0 })
 	if !hasAddresses && (best.listsAddresses || !result.Hooks.Any()) {
 		r.losses = append(r.losses, problem.Problem{Place: best.place, Headline: g.name + " is left without a virtual IP",
-			Fix: "correct what the warnings name, or delete its block, in a copy of the file"})
+			Fix: "in a copy of the file, correct its addresses (see the warnings) or delete the instance; then convert again"})
 	}
 
 	delayed := false

@@ -103,7 +103,7 @@ func verifyConversion(converted *changeover.Conversion, before string, onNode bo
 	errs, _ := errors.AsType[problem.List](err) // a text cannot be unreadable
 	for _, p := range errs {
 		p.Headline = "the output would be invalid: " + p.Headline
-		p.Fix = strings.TrimSpace(p.Fix + "\nmake that change on this machine or in a copy of the old files, and convert again")
+		p.Fix = strings.TrimSpace(p.Fix + "\ncorrect this in a copy of the old files, or on this machine, and convert again")
 		converted.Errors = append(converted.Errors, p)
 	}
 }

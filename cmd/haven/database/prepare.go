@@ -72,7 +72,8 @@ func confirmPrepare(ctx context.Context, env *cli.Env, confirm *cli.ConfirmFlags
 		return cli.Errorf(api.CodeError, "%v", err)
 	}
 	if loss := lossOfRestart(limited, db, p); loss != "" {
-		return env.Confirm(ctx, confirm, "yes", "This restarts "+p.Unit+loss+".")
+		const advice = "To keep the rows, convert those tables first; haven database shows how."
+		return env.Confirm(ctx, confirm, "yes", "This restarts "+p.Unit+loss+".\n"+advice)
 	}
 	return nil
 }

@@ -95,7 +95,7 @@ func (v *Verdict) addRestart(old, next *config.Cluster, p problem.Problem) {
 	switch {
 	case p.Node != g.Nodes[0]:
 		p.Headline = fmt.Sprintf("%s on %s has data of its own: unless it already has a replica, it stops accepting writes%s, "+
-			"and the data of %s counts", p.Headline, p.Node, effect, g.Nodes[0])
+			"and %s becomes the primary", p.Headline, p.Node, effect, g.Nodes[0])
 		p.Impact = ""
 		p.Fix = fmt.Sprintf("if %s has the data to keep, name it first in the line", p.Node)
 		v.Warnings = append(v.Warnings, p)
