@@ -18,6 +18,8 @@ import (
 type Volatile struct {
 	// Emptied lose all their rows when Haven restarts the server, or promotes another.
 	Emptied []string
+	// Impact is any further harm that the Emptied tables do.
+	Impact string
 	// Untransacted are replicated, but a crash can leave them with other rows than the replicas have.
 	Untransacted []string
 	// Fix says how to make such a table an ordinary one.
@@ -38,7 +40,7 @@ func NameTables(tables []string) string {
 // findings returns one finding for each kind of table. The names are not in its Cause, so that an acknowledgement lasts
 // while such tables come and go.
 func (v Volatile) findings() (found []problem.Problem) {
-	add := func(tables []string, headline, cause string) {
+	add := func(tables []string, headline, cause, impact string) {
 		if len(tables) == 0 {
 			return
 		}
@@ -46,12 +48,15 @@ func (v Volatile) findings() (found []problem.Problem) {
 			Code:     replication.VolatileTables,
 			Headline: headline,
 			Cause:    cause,
+			Impact:   impact,
 			Output:   diag.Output(NameTables(tables)),
 			Fix:      v.Fix,
 		})
 	}
-	add(v.Emptied, "a failover can empty some tables", "these tables can lose all their rows at a failover, a move or a restart")
-	add(v.Untransacted, "a crash can damage some tables", "these tables have no transactions, so after a crash their rows can differ between the servers")
+	add(v.Emptied, "a failover can empty some tables",
+		"these tables can lose all their rows at a failover, a move or a restart", v.Impact)
+	add(v.Untransacted, "a crash can damage some tables",
+		"these tables have no transactions, so after a crash their rows can differ between the servers", "")
 	return found
 }
 

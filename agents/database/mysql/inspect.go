@@ -269,6 +269,7 @@ func (s *server) Volatile(ctx context.Context) (database.Volatile, error) {
 			" and engine in ('MEMORY', 'MyISAM', 'Aria') order by 1")
 		for _, t := range tables {
 			if t["engine"] == "MEMORY" {
+				found.Impact = "using or converting a MEMORY table can stop a replica, which then needs a new copy"
 				found.Emptied = append(found.Emptied, t["name"])
 			} else {
 				found.Untransacted = append(found.Untransacted, t["name"])
