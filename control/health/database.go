@@ -166,7 +166,7 @@ func serverFaults(s api.Status, g api.GroupStatus) []serverFault {
 		case x.Node == g.Owner:
 		case !n.IsPresent():
 			offline = append(offline, serverFault{text: "the replica on " + x.Node + " is offline", offline: true,
-				fix: "bring " + x.Node + " back online; its replica then catches up automatically"})
+				fix: "bring " + x.Node + " back online; its replica then catches up, unless it needs a new copy"})
 		default:
 			if f := replicaFault(g, x); f.text != "" {
 				f.node = x.Node
