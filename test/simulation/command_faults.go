@@ -351,7 +351,7 @@ func (c *command) foreign() error {
 		}
 	}
 	complete := len(c.words) == 0 && n.hasPartOf(def.Name) && !n.missesDependencyOf(&def)
-	if g.adoption.adopter == nil && complete {
+	if g.adoption.adopter == nil && complete && !n.mayRunClone(&def) {
 		g.adoption.adopter = n
 		g.adoption.version = g.version
 	}

@@ -51,6 +51,14 @@ func (n *node) conflictsWithAdoption(def *config.Group) bool {
 	return whole
 }
 
+// mayRunClone reports whether the node could run all of a database's group without having its data: the first node's data
+// counts, and no address or storage shows otherwise.
+func (n *node) mayRunClone(def *config.Group) bool {
+	_, hasDatabase := def.Database()
+	runsOnce := func(res config.Resource) bool { return res.Address || res.Exclusive }
+	return hasDatabase && n.name != def.Nodes[0] && !slices.ContainsFunc(def.Resources, runsOnce)
+}
+
 // onNotice tracks the log entries about adoptions, as soon as any node has applied them.
 func (r *rules) onNotice(at *node, notice api.Notice) {
 	g := r.groups[notice.Group]

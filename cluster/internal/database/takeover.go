@@ -7,6 +7,7 @@ import (
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/cluster/replication"
+	"haven/config"
 )
 
 // A database that has never had a primary gets it on the first node of its line. A server that runs there is adopted
@@ -16,13 +17,22 @@ import (
 // RunsForAdoption reports whether a node runs enough of a group to adopt it: all of it, or up to the primary that its
 // database is to keep. The resources after that primary, such as a new virtual IP, are then started.
 func (db Rules) RunsForAdoption(g *state.Group, node string, r protocol.GroupReport) bool {
-	if hasOnlyNewDatabase(g) && db.runningPrimary(g) != "" {
-		return db.runningPrimary(g) == node && r.State == api.GroupRunning // its package starts a server on every node
+	if dependsOnRoles(g, r) {
+		return db.runningPrimary(g) == node
 	}
-	return r.State == api.GroupRunning || runsUpToPrimary(g, r) && db.runningPrimary(g) == node
+	return r.State == api.GroupRunning
 }
 
-func hasOnlyNewDatabase(g *state.Group) bool { return g.HasNewDatabase() && len(g.Spec.Resources) == 1 }
+// dependsOnRoles reports whether a node's report is enough for an adoption only if its server is the right primary.
+// Packages start servers and services on every node. So a new database's group that runs completely shows where the
+// data is only if it has an address or storage.
+func dependsOnRoles(g *state.Group, r protocol.GroupReport) bool {
+	if r.State != api.GroupRunning {
+		return runsUpToPrimary(g, r)
+	}
+	runsOnce := func(res config.Resource) bool { return res.Address || res.Exclusive }
+	return g.HasNewDatabase() && !slices.ContainsFunc(g.Spec.Resources, runsOnce)
+}
 
 // runningPrimary returns the node whose writable server is to stay the primary of a group without an owner, or "".
 func (db Rules) runningPrimary(g *state.Group) string {
@@ -57,8 +67,7 @@ func (db Rules) hasReplica(g *state.Group, node string) bool {
 // AwaitsRoles reports whether RunsForAdoption depends on a server that has not reported its role yet. That report
 // comes later than the probes.
 func (db Rules) AwaitsRoles(g *state.Group, r protocol.GroupReport) bool {
-	runsCompletely := r.State == api.GroupRunning && !hasOnlyNewDatabase(g)
-	if runsCompletely || !runsUpToPrimary(g, r) {
+	if !dependsOnRoles(g, r) {
 		return false
 	}
 	unreported := func(n string) bool {
