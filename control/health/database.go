@@ -290,7 +290,10 @@ func electionFix(s api.Status, g api.GroupStatus) string {
 
 // lacksWrites reports whether a node's server is known to be no candidate for a promotion without loss.
 func lacksWrites(g api.GroupStatus, node string) bool {
-	return g.Database != nil && !slices.ContainsFunc(g.Database.Servers, func(x api.DatabaseServer) bool {
+	if g.Database == nil || g.Database.Primary == "" {
+		return false // before the first promotion, any node may have the data
+	}
+	return !slices.ContainsFunc(g.Database.Servers, func(x api.DatabaseServer) bool {
 		return x.Node == node && holdsDatabase(x) && (x.InSync || node == g.Database.Primary)
 	})
 }

@@ -144,3 +144,18 @@ func TestUnpreparedPrimaryIsFixedFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestTheFirstPrimaryIsBroughtOutOfStandby(t *testing.T) {
+	x := newTrio(func(x *trio) {
+		x.g.State = api.GroupWaiting
+		x.g.Owner = ""
+		x.g.Database.Exposure = ""
+		x.g.Database.Primary = ""
+		x.against("n1", placement.ReasonStandby)
+		x.drop(x.n2)
+		x.drop(x.n3)
+	})
+	if fix := health.Assess(x.Status, nil).Problems[0].Fix; !strings.HasPrefix(fix, "haven node online n1") {
+		t.Error(fix)
+	}
+}

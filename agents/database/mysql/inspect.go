@@ -266,7 +266,7 @@ func (s *server) Volatile(ctx context.Context) (database.Volatile, error) {
 			return err
 		}
 		tables, err := c.rows(ctx, "select concat(table_schema, '.', table_name) name, engine"+userTables+
-			" and engine in ('MEMORY', 'MyISAM', 'Aria') order by 1")
+			" and engine in ('MEMORY', 'MyISAM', 'Aria', 'CSV', 'ARCHIVE') order by 1")
 		for _, t := range tables {
 			if t["engine"] == "MEMORY" {
 				found.Impact = "using or converting a MEMORY table can stop a replica, which then needs a new copy"

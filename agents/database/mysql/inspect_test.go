@@ -38,9 +38,10 @@ func TestInspect(t *testing.T) {
 
 	sqlOn(n, "create table app.cache (n int) engine = MEMORY")
 	sqlOn(n, "create table app.old (n int) engine = MyISAM")
+	sqlOn(n, "create table app.text (n int not null) engine = CSV")
 	n.Until("the volatile tables", func(ctx context.Context) error {
 		found, err := n.Volatile(ctx)
-		if err == nil && fmt.Sprint(found.Emptied, found.Untransacted) != "[app.cache] [app.old]" {
+		if err == nil && fmt.Sprint(found.Emptied, found.Untransacted) != "[app.cache] [app.old app.text]" {
 			return fmt.Errorf("%v", found)
 		}
 		return err

@@ -78,14 +78,15 @@ func (v *Vetter) Vet(ctx context.Context, old, next *config.Cluster, diff []conf
 	found := v.inspect(ctx, old, next, diff)
 	verdict := Verdict{Objections: v.object(ctx, old, next, found, force), Missing: found.missingDependencies()}
 	for _, p := range found.serving {
-		verdict.addRestart(old, next, p)
+		node, _ := v.View.Status().FindNode(p.Node)
+		verdict.addRestart(old, next, p, node.Standby)
 	}
 	return verdict
 }
 
 // addRestart announces the restart of a resource that is in use, unless it is adopted. Its group must be new for that,
 // and need nothing started before it. On a node other than the first, an adoption depends on the others.
-func (v *Verdict) addRestart(old, next *config.Cluster, p problem.Problem) {
+func (v *Verdict) addRestart(old, next *config.Cluster, p problem.Problem, inStandby bool) {
 	g, _ := next.Group(p.Group)
 	_, existed := old.Group(p.Group)
 	effect := ""
@@ -99,6 +100,8 @@ func (v *Verdict) addRestart(old, next *config.Cluster, p problem.Problem) {
 		p.Impact = ""
 		p.Fix = fmt.Sprintf("if %s has the data to keep, name it first in the line", p.Node)
 		v.Warnings = append(v.Warnings, p)
+	case inStandby:
+		v.Withdrawn = append(v.Withdrawn, fmt.Sprintf("%s on %s for as long as that node is in standby%s", p.Headline, p.Node, effect))
 	case existed, len(g.After) > 0, g.Resources[0].Name != p.Resource:
 		v.Withdrawn = append(v.Withdrawn, fmt.Sprintf("%s on %s for a restart%s", p.Headline, p.Node, effect))
 	}
