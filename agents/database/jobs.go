@@ -148,6 +148,9 @@ func (rc *reconciler) superviseJob(ctx context.Context) bool {
 		return false
 	}
 	rc.report.Role = replication.RoleStopped
+	if u.Role == replication.RoleCopying {
+		rc.empty = true // the old data has been moved aside, and a part of a copy is no database
+	}
 	o := rc.readJobStatus()
 	primary, err := rc.peer(rc.task.Primary.Member())
 	switch {

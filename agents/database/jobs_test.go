@@ -93,7 +93,7 @@ func TestAFailedCopyIsNamed(t *testing.T) {
 		f.pass(time.Minute)
 		f.did("follow 10.0.0.2; launch; stop")
 		f.holds("old aside")
-		if r, failure, _ := f.agent.Progress("db"); r.Fix == "" || !strings.Contains(failure, "denied") {
+		if r, failure, _ := f.agent.Progress("db"); r.Fix == "" || !r.Empty || !strings.Contains(failure, "denied") {
 			f.t.Errorf("%+v, %q", r, failure)
 		}
 

@@ -344,7 +344,11 @@ func (db Rules) CheckForcedPromotion(g *state.Group, o *api.Order) *api.OrderRes
 	if !o.Force || !g.HasDatabase() || o.Node == g.Owner {
 		return nil
 	}
-	role := db.Nodes.Report(g, o.Node).Role
+	r := db.Nodes.Report(g, o.Node)
+	role := r.Role
+	if r.Empty && role == replication.RoleStopped && r.Error != "" {
+		return state.Refuse(api.CodeUnsatisfied, "%s cannot be moved: %s has no database that could be promoted: %s", o.Group, o.Node, r.Error)
+	}
 	runs := db.Nodes.OwnerRuns(g)
 	rebuilding := role == replication.RoleCopying || role == replication.RoleRewind
 	isReplica := role == replication.RoleReplica || role == replication.RoleDetached
