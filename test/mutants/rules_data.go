@@ -84,14 +84,14 @@ var dataMutants = []mutant{
 	{
 		rule:   "promotion: a primary that has a replica is adopted without its virtual IP",
 		script: "story-database-existing-pair", file: "internal/database/takeover.go",
-		old: "hasReplica = true",
-		new: "hasReplica = false",
+		old: "return readOnly && isCopy",
+		new: "return readOnly && isCopy && false",
 	},
 	{
 		rule:   "promotion: a primary without a replica is not adopted, because it may be an empty one",
 		script: "story-database-found-empty", file: "internal/database/takeover.go",
-		old: "hasReplica := false",
-		new: "hasReplica := true",
+		old: "case writable[0] == g.Spec.Nodes[0]:",
+		new: "case true:",
 	},
 	{
 		rule:   "promotion: the first election does not prefer a replica to its source",
