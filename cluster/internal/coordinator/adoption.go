@@ -107,6 +107,9 @@ func (c *Coordinator) chooseAdopter(g *state.Group, finders []string) (node, obs
 	if i < 0 {
 		i = slices.IndexFunc(finders, runsEnough)
 	}
+	if i < 0 && g.HasNewDatabase() && report(finders[0]).State == api.GroupRunning {
+		return "", "the server on " + finders[0] + " is not known to have the data"
+	}
 	if i < 0 {
 		return "", "it is only partially running on " + finders[0] + missingPart(report(finders[0]))
 	}
