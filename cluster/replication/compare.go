@@ -28,7 +28,6 @@ type Rule string
 const (
 	Same        Rule = ""         // it must be equal
 	AtLeast     Rule = "at-least" // it must not be lower; a value that is no number counts as unlimited
-	SameRules   Rule = "rules"    // it is the digest of a file's access rules, and must be equal
 	SameVersion Rule = "version"  // it must be equal, and the fix is to upgrade the older one
 )
 
@@ -94,14 +93,6 @@ func compare(replica, primary nodeSetting) (node string, f problem.Problem, diff
 		return replica.node, f, differs
 	case replica.Value == primary.Value:
 		return "", problem.Problem{}, false
-	case replica.Rule == SameRules:
-		return replica.node, problem.Problem{
-			Code:     Degrades,
-			Headline: replica.Name + " differs from the primary's",
-			Cause: fmt.Sprintf("%s has other rules on %s than on the primary %s, so a failover can lock clients out, or let others in",
-				replica.Name, replica.node, primary.node),
-			Fix: fmt.Sprintf("give %s the same lines as on %s, in the same order, and reload the server", replica.Name, primary.node),
-		}, true
 	case replica.Rule == SameVersion:
 		older := replica
 		newer := primary

@@ -3,7 +3,6 @@ package postgresql
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strconv"
@@ -132,12 +131,6 @@ func (c *session) sharedSettings(ctx context.Context, entries fileEntries, runni
 		replication.Setting{Name: "shared_preload_libraries", Value: strings.Join(libraries, ",")},
 		replication.Setting{Name: "WAL archiving (archive_mode with archive_command)", Value: archiving})
 
-	access, err := c.accessRules(ctx)
-	if err != nil {
-		return shared, err
-	}
-	shared = append(shared, access...)
-
 	if running.major() < 15 {
 		return shared, nil
 	}
@@ -147,19 +140,6 @@ func (c *session) sharedSettings(ctx context.Context, entries fileEntries, runni
 		shared = append(shared, replication.Setting{Name: "the collation library", Value: "collation version " + r[0], Rule: replication.SameVersion})
 	}
 	return shared, err
-}
-
-// accessRules returns a digest of the lines of pg_hba.conf that concern clients, in their order. The lines for
-// replication and for Haven's account may name the other node, and checkHBA covers them. It returns nothing if the file
-// cannot be read, which is a finding of its own.
-func (c *session) accessRules(ctx context.Context) ([]replication.Setting, error) {
-	rules, err := c.rows(ctx, `select type, database, user_name, address, netmask, auth_method, options from pg_hba_file_rules
-		where error is null and database <> '{replication}' and user_name <> '{`+account+`}'`)
-	if hasCode(err, undefinedFile) || hasCode(err, insufficientPrivilege) {
-		return nil, nil
-	}
-	digest := fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%q", rules)))
-	return []replication.Setting{{Name: "pg_hba.conf", Value: digest, Rule: replication.SameRules}}, err
 }
 
 // inspectCommitOverrides reports the roles and databases whose commits do not wait for a replica. The catalog is
