@@ -127,7 +127,7 @@ func (x *availability) observeDatabase(g *api.GroupStatus, now int64) (notices [
 		x.primary = d.Primary
 		x.keptAside = map[string]bool{}
 	}
-	if g.State == api.GroupRunning && d.Primary != x.primary {
+	if g.State == api.GroupRunning && d.Primary != x.primary && d.Primary != "" { // a deleted group has no record
 		x.primary = d.Primary
 		notices = append(notices, api.Notice{Timestamp: now, Level: api.LevelInfo, Kind: api.NoticePromoted, Group: g.Name, Node: d.Primary,
 			Text: fmt.Sprintf("the server on %s was promoted to primary of %s", d.Primary, g.Name)})

@@ -439,6 +439,12 @@ var dataMutants = []mutant{
 		new: " {",
 	},
 	{
+		rule:   "a withdrawal keeps what the election has found out about the other replicas",
+		script: "story-database-promotion-fails-of-three", file: "internal/state/promotion.go",
+		old: "case len(complete) > 0:",
+		new: "case false && len(complete) > 0:",
+	},
+	{
 		rule:   "the first election does not compare two standalone servers",
 		script: "story-database-clones", file: "internal/database/promotion.go",
 		old: "unrelated := first.Standalone && b.Answers[n].Standalone",

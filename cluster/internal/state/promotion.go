@@ -56,8 +56,13 @@ func (d *Database) withdraw() {
 	before := *d.Before
 	before.Version = d.Version.Next()
 	before.MayHaveDiverged = d.MayHaveDiverged
-	if d.Forced && slices.Contains(before.InSync, d.Primary.Member()) {
+	// The election has found that each of these has every acknowledged write, so the failed server need not answer again.
+	complete := slices.DeleteFunc(slices.Clone(d.InSync), before.Primary.Is)
+	switch {
+	case d.Forced && slices.Contains(before.InSync, d.Primary.Member()):
 		before.clearInSync(d.Index) // that server may have dropped writes that only it had
+	case len(complete) > 0:
+		before.Set = replication.Set{WaitFor: complete, InSync: complete}
 	}
 	*d = before
 }
