@@ -160,9 +160,9 @@ func serverFaults(s api.Status, g api.GroupStatus) []serverFault {
 		n, _ := s.FindNode(x.Node)
 		switch {
 		case x.Node == g.Owner && x.Error != "":
-			primary = append(primary, reportedFault(g, x, "primary"))
+			primary = append(primary, reportedFault(x, "primary"))
 		case x.Node == g.Owner && x.Role != replication.RolePrimary:
-			primary = append(primary, serverFault{text: "the primary on " + x.Node + " is not responding", fix: serverLogHint(g, x), transient: true})
+			primary = append(primary, serverFault{text: "the primary on " + x.Node + " is not responding", fix: serverLogHint(x), transient: true})
 		case x.Node == g.Owner:
 		case !n.IsPresent():
 			offline = append(offline, serverFault{text: "the replica on " + x.Node + " is offline", offline: true,
@@ -200,7 +200,7 @@ func replicaFault(g api.GroupStatus, x api.DatabaseServer) serverFault {
 	case x.Role == replication.RoleStarting && x.Progress != "":
 		return serverFault{text: is + "is starting", cause: x.Progress, transient: true}
 	case x.Error != "":
-		f := reportedFault(g, x, "replica")
+		f := reportedFault(x, "replica")
 		// If the primary's settings keep a replica from following, the fix is on the primary.
 		needsOperator := slices.ContainsFunc(g.Database.Servers, func(y api.DatabaseServer) bool {
 			// An unprepared server has one finding for all its settings, with the worst effect among them.
@@ -213,7 +213,7 @@ func replicaFault(g api.GroupStatus, x api.DatabaseServer) serverFault {
 		}
 		return f
 	case !x.Connected, inactive:
-		return serverFault{text: is + describeDisconnected(x.Role), fix: "if this persists, " + serverLogHint(g, x),
+		return serverFault{text: is + describeDisconnected(x.Role), fix: "if this persists, " + serverLogHint(x),
 			transient: true}
 	case lag >= lagLimit && g.Database.Replication != config.Asynchronous, lag > 0 && outOfSync:
 		return serverFault{text: is + "is " + phrase.Duration(lag) + " behind",
@@ -224,9 +224,9 @@ func replicaFault(g api.GroupStatus, x api.DatabaseServer) serverFault {
 	return serverFault{}
 }
 
-func reportedFault(g api.GroupStatus, x api.DatabaseServer, role string) serverFault {
+func reportedFault(x api.DatabaseServer, role string) serverFault {
 	f := serverFault{text: fmt.Sprintf("the %s on %s is unhealthy", role, x.Node), cause: x.Error, output: x.Output,
-		fix: "if this persists, " + serverLogHint(g, x)}
+		fix: "if this persists, " + serverLogHint(x)}
 	if x.Fix != "" {
 		f.fix = runOn(x.Node, x.Fix)
 	} else if cause, blocked := blockingFinding(x); blocked && cause.Fix != "" {
@@ -250,7 +250,7 @@ func noteUnmanaged(s api.Status, g api.GroupStatus, n api.NodeStatus, x api.Data
 }
 
 // serverLogHint returns where to look when a server has a fault without a known remedy.
-func serverLogHint(g api.GroupStatus, x api.DatabaseServer) string {
+func serverLogHint(x api.DatabaseServer) string {
 	return lines(runOn(x.Node, "haven doctor"), fmt.Sprintf("read the log of %s on %s", cmp.Or(x.Version, "the server"), x.Node))
 }
 
@@ -349,7 +349,7 @@ func candidateFix(s api.Status, g api.GroupStatus) string {
 		case x.Node == primary && x.Fix != "":
 			return runOn(x.Node, x.Fix)
 		case x.Node == primary && refused:
-			fix = serverLogHint(g, x)
+			fix = serverLogHint(x)
 		}
 	}
 	if len(offline) > 0 {
