@@ -330,7 +330,12 @@ func (db Rules) DataLossOfMove(g *state.Group, node string) string {
 	case b.complete && !own.Known && r.Error != "":
 		return fmt.Sprintf("the writes that %s has not applied: %s", node, r.Error)
 	}
-	for _, x := range db.Nodes.Report(g, d.Primary.Member()).Replicas {
+	return describeUnreceived(db.Nodes.Report(g, d.Primary.Member()).Report, node, reason)
+}
+
+// describeUnreceived describes the writes that a node lacks for this reason, with its lag if the primary reports one.
+func describeUnreceived(primary replication.Report, node, reason string) string {
+	for _, x := range primary.Replicas {
 		if x.Node == node && x.Lag > 0 {
 			return fmt.Sprintf("the writes that %s has not received: it lags by %v, and %s", node, x.Lag, reason)
 		}
