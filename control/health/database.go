@@ -200,18 +200,7 @@ func replicaFault(g api.GroupStatus, x api.DatabaseServer) serverFault {
 	case x.Role == replication.RoleStarting && x.Progress != "":
 		return serverFault{text: is + "is starting", cause: x.Progress, transient: true}
 	case x.Error != "":
-		f := reportedFault(x, "replica")
-		// If the primary's settings keep a replica from following, the fix is on the primary.
-		needsOperator := slices.ContainsFunc(g.Database.Servers, func(y api.DatabaseServer) bool {
-			// An unprepared server has one finding for all its settings, with the worst effect among them.
-			misconfigured := slices.ContainsFunc(y.Findings, replication.Endangers)
-			return (y.Fix != "" || misconfigured) && (y.Node == x.Node || y.Node == g.Owner)
-		})
-		f.transient = !needsOperator && (x.InSync || g.Database.Exposure == api.ExposureAlone)
-		if x.Fix == "" && x.Role == replication.RoleDetached && primaryIsUnprepared(g) {
-			f.fix = lines(runOn(g.Owner, replication.PrepareCommand(g.Name)), f.fix)
-		}
-		return f
+		return replicaError(g, x)
 	case !x.Connected, inactive:
 		return serverFault{text: is + describeDisconnected(x.Role), fix: "if this persists, " + serverLogHint(x),
 			transient: true}
@@ -222,6 +211,22 @@ func replicaFault(g api.GroupStatus, x api.DatabaseServer) serverFault {
 		return serverFault{text: is + "is not in sync yet", transient: true}
 	}
 	return serverFault{}
+}
+
+// replicaError returns the fault of a replica that reports an error.
+func replicaError(g api.GroupStatus, x api.DatabaseServer) serverFault {
+	f := reportedFault(x, "replica")
+	// If the primary's settings keep a replica from following, the fix is on the primary.
+	needsOperator := slices.ContainsFunc(g.Database.Servers, func(y api.DatabaseServer) bool {
+		// An unprepared server has one finding for all its settings, with the worst effect among them.
+		misconfigured := slices.ContainsFunc(y.Findings, replication.Endangers)
+		return (y.Fix != "" || misconfigured) && (y.Node == x.Node || y.Node == g.Owner)
+	})
+	f.transient = !needsOperator && (x.InSync || g.Database.Exposure == api.ExposureAlone)
+	if x.Fix == "" && x.Role == replication.RoleDetached && primaryIsUnprepared(g) {
+		f.fix = lines(runOn(g.Owner, replication.PrepareCommand(g.Name)), f.fix)
+	}
+	return f
 }
 
 func reportedFault(x api.DatabaseServer, role string) serverFault {
