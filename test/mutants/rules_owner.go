@@ -96,7 +96,7 @@ var ownerMutants = []mutant{
 	{
 		rule:   "adoption: a group that runs twice is not adopted",
 		script: "story-adoption", file: "internal/coordinator/adoption.go",
-		old: "(twice || r.State == api.GroupRunning)",
+		old: "(twice || runsAll(other))",
 		new: "twice && false",
 	},
 	{
