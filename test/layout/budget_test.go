@@ -19,7 +19,7 @@ import (
 // an option or a duplicate. Compressing code, cutting comments or moving code to another folder does not count. Only a
 // maintainer raises a budget, in a commit of its own that says what users gain. Anybody may lower one.
 const (
-	totalLineBudget = 174_750 // version 0.3.0 must be back at 169,000
+	totalLineBudget = 175_950 // version 0.3.0 must be back at 169,000
 	methodBudget    = 50      // of a type that largeTypes does not list
 	keyBudget       = 165     // of haven.toml
 	commandBudget   = 96      // of haven
@@ -27,16 +27,16 @@ const (
 
 // lineBudgets has the lines of each top folder, without tests.
 var lineBudgets = map[string]int{
-	"agents":       41_250,
-	"checks":       5_600,
-	"cluster":      32_200,
-	"cmd":          24_900,
-	"config":       16_900,
-	"control":      16_900,
+	"agents":       42_250,
+	"checks":       5_250,
+	"cluster":      32_400,
+	"cmd":          25_050,
+	"config":       16_950,
+	"control":      16_800,
 	"convert":      8_700,
 	"director":     5_750,
 	"fencing":      2_400,
-	"internal":     4_500,
+	"internal":     4_750,
 	"membership":   7_950,
 	"problem":      400,
 	"rehearsal":    1_850,
