@@ -33,13 +33,13 @@ func TestSettings(t *testing.T) {
 		return lines
 	}
 	const want = "[mysqld]|server_id = 2|bind_address = *|log_slave_updates = ON|binlog_format = ROW|read_only = ON|skip_slave_start = ON|" +
-		"event_scheduler = OFF|gtid_strict_mode = ON||"
+		"event_scheduler = OFF|gtid_strict_mode = ON|"
 	if got := strings.Join(lines(), "|"); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 	prepare(t, s)
-	if left := lines(); !slices.Equal(left, []string{"", ""}) {
-		t.Errorf("only the filter and the missing mariadb-backup should be left: %q", left)
+	if left := lines(); !slices.Equal(left, []string{""}) {
+		t.Errorf("only the filter should be left: %q", left)
 	}
 	o, err := s.readOptions()
 	check(t, err)
