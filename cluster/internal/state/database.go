@@ -147,7 +147,9 @@ func (r *SynchronousRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 		d.AloneSince = at.timestamp
 	}
 	d.Index = at.index
-	d.Version = d.Version.Next()
+	if !r.onlyConfirms(d) {
+		d.Version = d.Version.Next()
+	}
 	d.Set = r.Set
 	d.Identity = r.Identity
 	d.MayBeRestored = r.MayBeRestored
@@ -163,6 +165,13 @@ func (r *SynchronousRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	n := api.Notice{Level: api.LevelInfo, Kind: api.NoticeSynchronous, Group: r.Group, Node: r.Node, Text: r.Reason}
 	n.Resource = r.Resource
 	return n, true
+}
+
+// onlyConfirms reports whether the record says no more than that the last promotion has succeeded. Version has counted
+// that promotion already.
+func (r *SynchronousRecord) onlyConfirms(d *Database) bool {
+	sameServers := r.Set.Equal(d.Set) && slices.Equal(r.Unverified, d.Unverified)
+	return d.Unconfirmed && r.Writable && sameServers && r.Identity == d.Identity
 }
 
 // SameDatabase reports whether two resources mean the same servers. Their names and parameters may differ.
