@@ -61,7 +61,6 @@ type database struct {
 	lastStop        stopKind
 	stoppedAt       time.Time // of lastStop
 	promotedAt      time.Time
-	unpromoted      bool        // see replication.Report
 	switchover      *switchover // nil unless the task has a successor
 }
 

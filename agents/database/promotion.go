@@ -86,10 +86,9 @@ func (d *database) commitPromotion() error {
 func (d *database) reportUnpromoted(unpromoted bool) {
 	d.stateMu.Lock()
 	defer d.stateMu.Unlock()
-	if d.unpromoted == unpromoted {
+	if d.reported.Unpromoted == unpromoted {
 		return
 	}
-	d.unpromoted = unpromoted
 	d.reported.Unpromoted = unpromoted
 	d.host.Report(d.assigned.group, d.reported)
 }

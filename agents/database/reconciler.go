@@ -114,7 +114,7 @@ func (d *database) publishLocked(task assignment, r replication.Report) {
 		return
 	}
 	d.addInspected(&r)
-	r.Unpromoted = d.unpromoted
+	r.Unpromoted = d.reported.Unpromoted // only reportUnpromoted changes it
 	if task.Duty == replication.Detach && d.reportedSerial == task.serial {
 		r.Index = max(r.Index, d.reported.Index) // an answer to an election is never withdrawn
 	}
