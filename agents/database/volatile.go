@@ -20,8 +20,8 @@ type Volatile struct {
 	Emptied []string
 	// Impact is any further harm that the Emptied tables do.
 	Impact string
-	// Untransacted are replicated, but a crash can leave them with other rows than the replicas have.
-	Untransacted []string
+	// NonTransactional tables are replicated, but a crash can leave them with other rows than the replicas have.
+	NonTransactional []string
 	// Fix says how to make such a table an ordinary one.
 	Fix string
 }
@@ -55,7 +55,7 @@ func (v Volatile) findings() (found []problem.Problem) {
 	}
 	add(v.Emptied, "a failover can empty some tables",
 		"these tables can lose all their rows at a failover, a move or a restart", v.Impact)
-	add(v.Untransacted, "a crash can damage some tables",
+	add(v.NonTransactional, "a crash can damage some tables",
 		"these tables have no transactions, so after a crash their rows can differ between the servers", "")
 	return found
 }

@@ -293,7 +293,7 @@ func electionFix(s api.Status, g api.GroupStatus) string {
 	return cmp.Or(replacedPrimaryFix(g), stalePrimaryFix(s, g), candidateFix(s, g), anyCopyFix(g))
 }
 
-// lacksWrites reports whether a node's server is known to be no candidate for a promotion without loss.
+// lacksWrites reports whether a node's server may be missing acknowledged writes.
 func lacksWrites(g api.GroupStatus, node string) bool {
 	if g.Database == nil || g.Database.Primary == "" {
 		return false // before the first promotion, any node may have the data

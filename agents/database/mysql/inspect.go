@@ -272,7 +272,7 @@ func (s *server) Volatile(ctx context.Context) (database.Volatile, error) {
 				found.Impact = "using or converting a MEMORY table can stop a replica, which then needs a new copy"
 				found.Emptied = append(found.Emptied, t["name"])
 			} else {
-				found.Untransacted = append(found.Untransacted, t["name"])
+				found.NonTransactional = append(found.NonTransactional, t["name"])
 			}
 		}
 		return err
