@@ -11,18 +11,14 @@ import (
 	"haven/test/machine"
 )
 
-// Every configuration in the how-tos on fencing must be valid and match its agents' metadata.
+// Every configuration in the how-to on fencing must be valid and match its agents' metadata.
 // Missing password files are ignored.
 func TestDocumentation(t *testing.T) {
-	text := ""
-	for _, page := range []string{"fencing.md", "fencing-libvirt.md"} {
-		b, err := os.ReadFile("../docs/how-to/" + page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		text += string(b)
+	text, err := os.ReadFile("../docs/how-to/fencing.md")
+	if err != nil {
+		t.Fatal(err)
 	}
-	blocks := regexp.MustCompile("(?ms)^```toml\n(.*?)^```$").FindAllStringSubmatch(text, -1)
+	blocks := regexp.MustCompile("(?ms)^```toml\n(.*?)^```$").FindAllStringSubmatch(string(text), -1)
 	if len(blocks) < 2 {
 		t.Fatalf("%d TOML blocks found", len(blocks))
 	}

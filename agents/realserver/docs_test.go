@@ -12,18 +12,24 @@ import (
 	"haven/config/haventoml"
 )
 
-// TestDocumentation: the example of docs/how-to/realserver.md can be used as it is, and
+// TestDocumentation: the example of docs/how-to/ipvs-load-balancer.md can be used as it is, and
 // with lvs_support in its place, and no problem is reported.
 func TestDocumentation(t *testing.T) {
-	b, err := os.ReadFile("../../docs/how-to/realserver.md")
+	b, err := os.ReadFile("../../docs/how-to/ipvs-load-balancer.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	parts := strings.Split(string(b), "```toml\n")
-	if len(parts) != 2 {
-		t.Fatalf("%d examples", len(parts)-1)
+	_, section, _ := strings.Cut(string(b), "## Prepare a real server\n")
+	_, example, found := strings.Cut(section, "```toml\n")
+	if !found {
+		t.Fatal("the page has no example for a real server")
 	}
-	first, _, _ := strings.Cut(parts[1], "```")
+	example, _, _ = strings.Cut(example, "```")
+	first := `cluster = "office"
+[nodes]
+n1 = ["10.0.0.11"]
+n2 = ["10.0.0.12"]
+` + example
 	const second = `[resources.vip]
 agent = "IPaddr2"
 params = { ip = "10.0.0.100", cidr_netmask = "24", lvs_support = "true" }

@@ -1,4 +1,4 @@
-# Alerting rules for Prometheus. docs/how-to/prometheus.md says how to use them.
+# Alerting rules for Prometheus. docs/how-to/monitoring.md says how to use them.
 #
 # Every series needs a label "cluster", set by the scrape configuration there. Without it, two
 # clusters with a group "web" hide each other's faults. Cluster-wide rules query

@@ -27,5 +27,5 @@
 //   - A witness gets the log only sealed (sealRaft), and only listed parts of its messages count
 //     (filterWitnessMessage).
 //
-// docs/internals/design.md explains the rules and their timing.
+// docs/internals/log.md explains the rules and their timing.
 package consensus

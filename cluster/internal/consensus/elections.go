@@ -165,7 +165,7 @@ func (e *election) stepRaft(msg *protocol.Message, late bool) {
 }
 
 // run does this node's part in electing a coordinator. The first matching row
-// applies; docs/internals/design.md explains the times.
+// applies; docs/internals/log.md explains the times.
 //
 //	this node                       does
 //	has won                         becomes coordinator
