@@ -31,7 +31,7 @@ func TestPageInABrowser(t *testing.T) {
 	}{
 		{"healthy", "", "light", goodDay(), 1366, true},
 		{"trouble", "", "light", badNight(), 1366, false},
-		{"dark", "&span=24h", "dark", badNight(), 1366, false},
+		{"dark", "", "dark", badNight(), 1366, false},
 		{"100-groups", "", "light", crowd(100), 1366, false},
 		{"databases", "", "light", databases(), 1366, false},
 		{"long-names", "", "light", longNames(), 1366, true},
@@ -40,7 +40,7 @@ func TestPageInABrowser(t *testing.T) {
 		{"phone-healthy", "", "light", goodDay(), 390, false},
 		{"phone-trouble", "", "light", badNight(), 390, false},
 		{"phone-moves", "", "dark", goodDay(), 360, false},
-		{"phone-databases", "&span=7d", "light", databases(), 360, false},
+		{"phone-databases", "&all", "light", databases(), 360, false},
 	} {
 		b.resize(c.width)
 		b.call("Emulation.setEmulatedMedia", object{"features": []object{{"name": "prefers-color-scheme", "value": c.scheme}}}, nil)
@@ -72,7 +72,7 @@ func TestPageInABrowser(t *testing.T) {
 
 	b.open(New(badNight().source()), "")
 	b.checkScreenReader("heading db is DOWN", "table Groups by nodes", "columnheader n1 online", "rowheader web running on n1",
-		"cell 10.0.0.100 running nginx running", "image on n1 since 02:47:02; down from 02:47:00 for 2.1 s", "region Recent events")
+		"cell 10.0.0.100 running nginx running", "region Recent events")
 	const warning = `getComputedStyle(document.querySelector(".old")).visibility`
 	fresh := b.text(`document.getAnimations().forEach(a => a.currentTime = 15000); ` + warning)
 	old := b.text(`document.getAnimations().forEach(a => a.currentTime = 31000); ` + warning)

@@ -13,6 +13,7 @@ import (
 	"haven/control/health"
 	"haven/control/server"
 	"haven/director/status"
+	"haven/internal/phrase"
 )
 
 // story makes the status and the journal of a cluster, with the records that real daemons write.
@@ -21,6 +22,8 @@ type story struct {
 	journal   *server.Journal
 	directors []status.Director
 }
+
+const day = 24 * time.Hour
 
 func ago(d time.Duration) int64 { return controltest.Now.Add(-d).UnixMilli() }
 
@@ -105,7 +108,7 @@ func (s *story) down(at int64, name string) {
 
 func (s *story) up(since, at int64, name, node string) {
 	s.tell(api.Notice{Timestamp: at, Kind: "up", Group: name, Node: node, Since: since},
-		"%s is running on %s after %s of downtime", name, node, lengthText(at-since))
+		"%s is running on %s after %s of downtime", name, node, phrase.Duration(time.Duration(at-since)*time.Millisecond))
 	s.place(name, node)
 }
 

@@ -8,7 +8,10 @@ import (
 	"haven/control"
 )
 
-const maxGroupEvents = 8
+const (
+	maxGroupEvents = 8
+	maxDetails     = 100 // groups, even if the reader asks for all
+)
 
 // details is what a reader sees after opening a group.
 type details struct {
@@ -23,9 +26,9 @@ type check struct {
 	Tone  tone
 }
 
-// fillDetails gives the rows that have a timeline their checks and history.
+// fillDetails gives the first rows their checks and history.
 func (v *view) fillDetails(records []control.Record) {
-	rows := v.Rows.Shown[:min(len(v.Rows.Shown), maxLanes)]
+	rows := v.Rows.Shown[:min(len(v.Rows.Shown), maxDetails)]
 	byGroup := map[string][]control.Record{}
 	for _, r := range rows {
 		byGroup[r.Name] = nil
@@ -39,7 +42,7 @@ func (v *view) fillDetails(records []control.Record) {
 	}
 	checks := v.AllChecks()
 	for i, r := range rows {
-		rows[i].Details = &details{checksOf(r.GroupStatus, checks), v.eventsOf(byGroup[r.Name], maxGroupEvents)}
+		rows[i].Details = &details{checksOf(r.GroupStatus, checks), eventsOf(byGroup[r.Name], maxGroupEvents)}
 	}
 }
 

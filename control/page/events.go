@@ -3,20 +3,22 @@ package page
 import (
 	"regexp"
 	"slices"
+	"time"
 
 	"haven/cluster/api"
 	"haven/control"
+	"haven/internal/phrase"
 )
 
 const (
 	maxEvents  = 30
 	moveWindow = 60_000 // a grant within so many milliseconds of a release belongs to it
+	clockSkew  = 3000   // tolerated between the timestamps of observations and decisions, in milliseconds
 )
 
 // event is a record in an operator's words. haven history has all records as they are.
 type event struct {
 	api.Notice
-	At     moment
 	Outage string // the length of the outage that the event has ended, if any
 }
 
@@ -35,7 +37,7 @@ var routineKinds = []api.NoticeKind{api.NoticeHook, api.NoticeWatchdog, api.Noti
 var advice = regexp.MustCompile(" \\(`[^`]*`\\)")
 
 // eventsOf returns the last limit events, newest first. The records of a switchover or a failover become one event.
-func (v *view) eventsOf(records []control.Record, limit int) []event {
+func eventsOf(records []control.Record, limit int) []event {
 	var recent []control.Record
 	for i := len(records) - 1; i >= 0 && len(recent) < 4*limit; i-- {
 		if r := records[i]; isRelevant(r.Notice) {
@@ -45,13 +47,13 @@ func (v *view) eventsOf(records []control.Record, limit int) []event {
 	slices.Reverse(recent)
 	var events []event
 	for _, r := range control.Deduplicate(recent) {
-		e := event{Notice: r.Notice, At: v.At(r.Timestamp)}
+		e := event{Notice: r.Notice}
 		e.Text = eventText(r)
 		i := lastAbout(events, r.Group)
 		switch {
 		case i < 0 || events[i].Others != r.Others:
 		case r.Kind == api.NoticeUp && startedBy(r.Notice, events[i].Notice):
-			events[i].Outage = lengthText(r.Timestamp - r.Since)
+			events[i].Outage = phrase.Duration(time.Duration(r.Timestamp-r.Since) * time.Millisecond)
 			continue
 		case r.Kind == api.NoticeGrant && events[i].Kind == api.NoticeRelease && r.Timestamp-events[i].Timestamp < moveWindow:
 			events = slices.Delete(events, i, i+1)

@@ -27,8 +27,7 @@ type row struct {
 	Kind    string        // of its database
 	Nowhere excerpt[item] // the resources that are in no cell
 	Cells   []cell
-	Lane    *lane    // nil if there are too many groups
-	Details *details // likewise
+	Details *details // nil if there are too many groups
 
 	level   problem.Level // of its worst problem
 	changed int64         // see noteChanges
@@ -36,7 +35,6 @@ type row struct {
 
 // cell is a group on a node.
 type cell struct {
-	Node      string
 	Owner     bool
 	Resources excerpt[item]
 	Notes     []string
@@ -116,7 +114,7 @@ func (v *view) qualified(g api.GroupStatus) *api.GroupStatus {
 func (v *view) fillRow(r *row) {
 	r.GroupStatus = v.qualified(*r.GroupStatus)
 	r.Words = describeGroup(r.GroupStatus)
-	r.Tone = v.Tone(r.level)
+	r.Tone = toneOf(r.level)
 	monitored := !r.Maintenance && !r.Unmanaged && v.Quorum
 	if r.Tone == good && (r.State != api.GroupRunning || !monitored) {
 		r.Tone = neutral
@@ -151,7 +149,7 @@ func (v *view) fillRow(r *row) {
 }
 
 func (v *view) cell(r *row, n column, db health.Database, items []item) cell {
-	c := cell{Node: n.Name, Owner: n.Name == r.Owner}
+	c := cell{Owner: n.Name == r.Owner}
 	i := slices.IndexFunc(db.Servers, func(s health.Server) bool { return s.Node == n.Name })
 	if i >= 0 && v.Quorum && n.NodeStatus.IsPresent() {
 		items = slices.Insert(items, 0, serverItem(db.Servers[i]))

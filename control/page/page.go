@@ -1,25 +1,19 @@
-// Package page is the read-only status page for the browser: the problems, the groups by nodes with their
-// timelines, and recent events. It works without JavaScript; page.js only keeps details open across a refresh.
+// Package page is the read-only status page for the browser: the problems, the groups by nodes, and
+// recent events. It works without JavaScript; page.js only keeps details open across a refresh.
 // The daemon serves it on its socket and, if configured, on a TCP port.
 package page
 
 import (
-	"bytes"
 	"crypto/sha256"
 	_ "embed"
 	"encoding/base64"
-	"fmt"
-	"html/template"
-	"log/slog"
 	"maps"
 	"net/http"
-	"regexp"
 	"sync"
 	"time"
 
 	"haven/control"
 	"haven/director/status"
-	"haven/internal/phrase"
 )
 
 const (
@@ -32,27 +26,6 @@ var style string
 
 //go:embed page.js
 var script string
-
-//go:embed page.html
-var source string
-
-var layout = template.Must(template.New("page").Funcs(template.FuncMap{
-	"style":  func() template.CSS { return template.CSS(style) },
-	"script": func() template.JS { return template.JS(script) },
-	"count":  phrase.Count,
-	"text":   func(v any) string { return fmt.Sprint(v) },
-	"prose":  prose,
-	"span":   phrase.Duration,
-	"x":      func(percent float64) string { return fmt.Sprintf("%.2f%%", percent) },
-}).Parse(source))
-
-// quotedCommand matches a command that a message has put in backticks.
-var quotedCommand = regexp.MustCompile("`([^`\n]+)`")
-
-// prose returns one of Haven's own messages as HTML, with its commands as code.
-func prose(text string) template.HTML {
-	return template.HTML(quotedCommand.ReplaceAllString(template.HTMLEscapeString(text), "<code>$1</code>"))
-}
 
 // policy lets a browser load and run nothing but the page's own style and script.
 var policy = "default-src 'none'; img-src data:; style-src " + hashSource(style) + "; script-src " + hashSource(script) +
@@ -71,7 +44,6 @@ type Source struct {
 	History   func() []control.Record // oldest first
 	Directors func() []status.Director
 	Now       func() time.Time // its location is that of the times shown
-	Log       *slog.Logger
 }
 
 // New returns the handler of the whole page, for the control socket. See also Public.
@@ -85,12 +57,7 @@ type handler struct {
 }
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	html, err := h.render(parseOptions(r.URL.Query()))
-	if err != nil {
-		h.Log.Error("api: failed to render the status page", "error", err)
-		http.Error(w, "Failed to render the status page. Run haven status instead.", http.StatusInternalServerError)
-		return
-	}
+	html := h.render(parseOptions(r.URL.Query()))
 	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	header := w.Header()
 	header.Set("Content-Type", "text/html; charset=utf-8")
@@ -108,18 +75,15 @@ type rendered struct {
 	html []byte
 }
 
-func (h *handler) render(c options) ([]byte, error) {
+func (h *handler) render(c options) []byte {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := h.Now()
 	maps.DeleteFunc(h.cache, func(_ options, p rendered) bool { return now.Sub(p.made) >= maxAge })
 	if p, ok := h.cache[c]; ok {
-		return p.html, nil
+		return p.html
 	}
-	var b bytes.Buffer
-	if err := layout.Execute(&b, newView(h.Source, c)); err != nil {
-		return nil, err
-	}
-	h.cache[c] = rendered{now, b.Bytes()}
-	return b.Bytes(), nil
+	html := []byte(renderView(newView(h.Source, c)))
+	h.cache[c] = rendered{now, html}
+	return html
 }

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"html"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -21,14 +20,14 @@ import (
 func (s *story) source() Source {
 	d, now := s.daemon(), func() time.Time { return controltest.Now }
 	server := server.New(server.Options{Daemon: d, Journal: s.journal, Now: now})
-	return Source{Report: server.Report, History: server.History, Directors: d.Directors, Now: now, Log: slog.New(slog.DiscardHandler)}
+	return Source{Report: server.Report, History: server.History, Directors: d.Directors, Now: now}
 }
 
 func get(t *testing.T, h http.Handler, query string) *httptest.ResponseRecorder {
 	t.Helper()
 	shown := httptest.NewRecorder()
 	h.ServeHTTP(shown, httptest.NewRequest("GET", "http://localhost/"+query, nil))
-	if page := shown.Body.String(); shown.Code != 200 || !strings.HasSuffix(strings.TrimSpace(page), "</html>") || strings.Contains(page, "ZgotmplZ") {
+	if page := shown.Body.String(); shown.Code != 200 || !strings.HasSuffix(strings.TrimSpace(page), "</html>") || strings.Contains(page, "%!") {
 		t.Fatalf("%d %s", shown.Code, page)
 	}
 	return shown
@@ -45,7 +44,7 @@ func (s *story) text(t *testing.T, query string) string {
 func TestPage(t *testing.T) {
 	s := office()
 	s.cutN2(ago(time.Minute), "db", "mariadb", "<script>alert(1)</script>")
-	shown := get(t, New(s.source()), "?span=<script>")
+	shown := get(t, New(s.source()), "?all=<script>")
 	page := shown.Body.String()
 	for want, has := range map[string]bool{
 		"<title>CRIT: office</title>": true, "<h1>db is DOWN": true, `http-equiv="refresh"`: true, "&lt;script&gt;": true,
@@ -63,9 +62,9 @@ func TestPage(t *testing.T) {
 			t.Errorf("the policy does not fit the page's %s: %s", tag, policy)
 		}
 	}
-	page = get(t, New(s.source()), "?still&span=1h").Body.String()
-	if strings.Contains(page, `http-equiv="refresh"`) || !strings.Contains(page, `href="?span=24h&amp;still"`) ||
-		!strings.Contains(page, `href="?span=1h">Resume`) {
+	page = get(t, New(s.source()), "?still&all").Body.String()
+	if strings.Contains(page, `http-equiv="refresh"`) || !strings.Contains(page, `href="?still">Show less`) ||
+		!strings.Contains(page, `href="?all">Resume`) {
 		t.Error("a paused page refreshes, or its links forget a choice")
 	}
 }
@@ -77,17 +76,17 @@ func TestWhatThePageSays(t *testing.T) {
 	}{
 		"healthy": {goodDay(), []string{
 			"OK 2 nodes and 1 witness online, 5 groups running", "web running on n2 ready 10.0.0.100 running nginx running",
-			"starting web on n2: moved to n2 manually (263 ms downtime)", "w1 witness online 3ms"}},
+			"starting web on n2: moved to n2 manually (263ms downtime)", "w1 witness online 3ms"}},
 		"in trouble": {badNight(), []string{
 			"no space left on device fix: haven resource cleanup db", "db DOWN 10.0.0.101 stopped mariadb stopped mariadb failed once",
-			"web is failing over from n2 to n1: no heartbeat from n2 for 2s (2.1 s downtime)", "down 13 min",
+			"web is failing over from n2 to n1: no heartbeat from n2 for 2s (2.1s downtime)",
 			"test stopped by an operator", "undo: haven resource start test", "link 0 down"}},
 		"databases": {databases(), []string{
 			"PostgreSQL 15, synchronous primary running 10.0.0.110 running replica, in sync, lag < 1s", "replica, in sync, 3s behind",
 			"NO REPLICA IN SYNC; only n1 has the newest writes", "backup of diverged data: /var/lib/mysql.aside",
 			"10.0.0.22:80 down connect: connection refused"}},
 		"cut off": {cutOff(), []string{
-			"CRIT n1 is without quorum", "n1 lost quorum", "unknown since 02:59:00", "n2 last seen online"}},
+			"CRIT n1 is without quorum", "n1 lost quorum", "n2 last seen online"}},
 		"no groups": {newStory(), []string{"No groups are configured."}},
 	} {
 		text := c.story.text(t, "")
@@ -106,8 +105,8 @@ func TestWhatThePageSays(t *testing.T) {
 func TestPageClaimsNoMoreThanItKnows(t *testing.T) {
 	s := cutOff()
 	s.place("web", "")
-	if r := newView(s.source(), parseOptions(nil)).Rows.Shown[0]; r.Words != "unknown" || len(r.Lane.Marks) > 0 || len(r.Nowhere.Shown) > 0 {
-		t.Errorf("without quorum: %q, %v, %v", r.Words, r.Nowhere.Shown, r.Lane.Marks)
+	if r := newView(s.source(), parseOptions(nil)).Rows.Shown[0]; r.Words != "unknown" || len(r.Nowhere.Shown) > 0 {
+		t.Errorf("without quorum: %q, %v", r.Words, r.Nowhere.Shown)
 	}
 	for name, maintain := range map[string]func(*story){
 		"cluster": func(s *story) { s.Maintenance = true },
@@ -127,7 +126,7 @@ func TestLaterOutageIsAnEventOfItsOwn(t *testing.T) {
 	s := goodDay()
 	s.down(ago(time.Hour), "web")
 	s.up(ago(time.Hour), ago(59*time.Minute), "web", "n2")
-	if text := s.text(t, ""); !strings.Contains(text, "(263 ms downtime)") || !strings.Contains(text, "web is running on n2 after 1 min of downtime") {
+	if text := s.text(t, ""); !strings.Contains(text, "(263ms downtime)") || !strings.Contains(text, "web is running on n2 after 1m0s of downtime") {
 		t.Error(text)
 	}
 }
@@ -194,7 +193,7 @@ func TestPageIsCached(t *testing.T) {
 	report := source.Report
 	source.Report, source.Now = func() control.Report { made++; return report() }, func() time.Time { return now }
 	h := New(source)
-	for _, query := range []string{"", "", "?span=1s", "?other"} {
+	for _, query := range []string{"", "", "?other=1", "?other"} {
 		get(t, h, query)
 	}
 	now = now.Add(maxAge)
@@ -206,9 +205,7 @@ func TestPageIsCached(t *testing.T) {
 func BenchmarkThousandGroups(b *testing.B) {
 	source := crowd(1000).source()
 	for b.Loop() {
-		if _, err := New(source).(*handler).render(options{}); err != nil {
-			b.Fatal(err)
-		}
+		New(source).(*handler).render(options{})
 	}
 }
 

@@ -22,7 +22,7 @@ const (
 
 const colours = 6 // of nodes, in page.css
 
-// view is the data for the page's template. Times are Unix milliseconds.
+// view is what the page shows. Times are Unix milliseconds.
 type view struct {
 	control.Report
 	Choice    options
@@ -31,7 +31,6 @@ type view struct {
 	Members   []member
 	Columns   []column
 	Rows      excerpt[row]
-	Axis      axis
 	Events    []event
 	Orders    excerpt[health.ActiveOrder]
 	Directors []status.Director
@@ -56,12 +55,11 @@ func newView(s Source, c options) *view {
 	v.Now = s.Now() // after the records, so that none is in the future
 	v.Problems = v.problems()
 	v.Orders = excerptOf(health.ActiveOrders(v.Status), maxOrders, c)
-	v.Events = v.eventsOf(records, maxEvents)
+	v.Events = eventsOf(records, maxEvents)
 	for _, n := range v.Nodes {
 		v.Members = append(v.Members, v.member(n))
 	}
 	v.fillMatrix(records)
-	v.drawTimelines(records)
 	v.fillDetails(records)
 	return v
 }
@@ -94,8 +92,7 @@ const (
 	neutral tone = "off"
 )
 
-// Tone returns the tone of a level.
-func (*view) Tone(l problem.Level) tone { return [...]tone{good, warning, bad}[l] }
+func toneOf(l problem.Level) tone { return [...]tone{good, warning, bad}[l] }
 
 func (v *view) member(n api.NodeStatus) member {
 	n.Silent = 0 // its problem says for how long
@@ -117,30 +114,3 @@ func (v *view) member(n api.NodeStatus) member {
 	}
 	return m
 }
-
-// Colour returns the number of a node's colour in page.css, or -1 for a node that has been removed.
-func (v *view) Colour(node string) int {
-	return slices.IndexFunc(v.Columns, func(c column) bool { return c.Name == node }) % colours
-}
-
-func (v *view) time(wall int64) time.Time { return time.UnixMilli(wall).In(v.Now.Location()) }
-
-// Clock formats a time, more exactly if it is recent.
-func (v *view) Clock(wall int64) string {
-	t := v.time(wall)
-	switch ago := v.Now.Sub(t).Abs(); {
-	case ago < day && t.Day() == v.Now.Day():
-		return t.Format("15:04:05")
-	case ago < 6*day:
-		return t.Format("Mon 15:04")
-	case ago < 300*day:
-		return t.Format("2 Jan 15:04")
-	}
-	return t.Format("2 Jan 2006")
-}
-
-// moment is a time for the template "time".
-type moment struct{ Stamp, Clock string }
-
-// At returns a time for programs and for people.
-func (v *view) At(wall int64) moment { return moment{v.time(wall).Format(time.RFC3339), v.Clock(wall)} }

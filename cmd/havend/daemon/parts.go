@@ -205,7 +205,6 @@ func (d *daemon) startControl(ctx context.Context) (func(), error) {
 		History:   apiServer.History,
 		Directors: d.Directors,
 		Now:       time.Now,
-		Log:       d.log,
 	}
 	apiServer.HandlePage(page.New(facts))
 	d.pagePort = server.NewPort("the status page", "GET /", page.Public(facts, apiServer.PublicAPI(), d.view.PageNames), d.log)
