@@ -23,6 +23,7 @@ FUZZTIME ?= 50000x   # inputs per fuzz target; or a time, such as 10s
 RUNS ?= 20          # of each measurement of `make bench`
 ONLY ?=             # a regular expression: only these measurements, or kinds of faults
 SIZES ?= 1,30,250,1000 # numbers of groups; `make bench-busy` takes the largest
+EARLIER ?=          # directories with another version's programs: `make bench` measures their idle cost too
 STARTS ?= 20        # how often `make bench-busy` starts a cluster,
 BUSY ?= 10m         # and how long it watches the last one
 LATE ?= 20s         # how long `make bench-late` measures each time,
@@ -178,7 +179,8 @@ fuzz-strangers: ## the parsers of unauthenticated network input, 10 million inpu
 .PHONY: bench
 bench: build ## failovers and the cost of many groups, RUNS of each, beside keepalived where it is installed (ONLY=idle SIZES=10000)
 	@go build $(GOFLAGS_BUILD) -o bin/bench ./test/bench
-	@bin/bench -havend bin/havend -haven bin/haven -runs $(strip $(RUNS)) -groups $(strip $(SIZES)) -only '$(strip $(ONLY))'
+	@bin/bench -havend bin/havend -haven bin/haven -runs $(strip $(RUNS)) -groups $(strip $(SIZES)) -only '$(strip $(ONLY))' \
+		-ratios test/bench/ratios.json -earlier '$(strip $(EARLIER))'
 
 .PHONY: bench-busy
 bench-busy: build ## 1,000 groups beside 20 busy loops, STARTS starts and then BUSY: is there a false alarm, does an address expire?

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"net/netip"
 	"os"
 	"time"
@@ -29,6 +28,7 @@ type harness struct {
 	lab   *lab.Lab
 	dir   string
 	owner string
+	phase phase // of the current run
 }
 
 func newHarness(p testcluster.Programs, timing string) (*harness, error) {
@@ -118,10 +118,10 @@ type observation struct {
 }
 
 // observe starts an observer, and returns when the owner has answered for a
-// while.
-func (r *harness) observe() (*observer, error) { return observe(r.lab, r.owner) }
+// while and it is time for the fault.
+func (r *harness) observe() (*observer, error) { return observe(r.lab, r.owner, r.phase) }
 
-func observe(l *lab.Lab, owner string) (*observer, error) {
+func observe(l *lab.Lab, owner string, at phase) (*observer, error) {
 	probe, err := l.Client().Probe(address, time.Millisecond)
 	if err != nil {
 		return nil, err
@@ -139,9 +139,9 @@ func observe(l *lab.Lab, owner string) (*observer, error) {
 		}
 		return nil
 	})
-	// The preceding steps are in phase with the heartbeats. Without a random delay, every fault would come at
-	// the same point between two of them.
-	time.Sleep(rand.N(fastKeepalive))
+	if err == nil {
+		err = at.await(l.Node(otherThan(owner)), fastKeepalive)
+	}
 	k.since = time.Now()
 	return k, err
 }

@@ -13,44 +13,43 @@ type cut struct {
 	name       string
 	begin, end func(n *lab.Node, link int) error
 	rest       time.Duration // after its end, before the next one begins
+	ratio      float64       // see limits
 }
 
-var cuts = []cut{
+var (
 	// One of two nodes takes nothing over from a silent peer until its own link has been back for 5 s.
-	{"cable pulled", (*lab.Node).Cut, (*lab.Node).Join, 5 * time.Second},
-	{"partition", (*lab.Node).CutUplink, (*lab.Node).JoinUplink, 0}, // no carrier change signals its end
-}
+	pulledCable = cut{"cable pulled", (*lab.Node).Cut, (*lab.Node).Join, 5 * time.Second, 0.9}
+	partition   = cut{"partition", (*lab.Node).CutUplink, (*lab.Node).JoinUplink, 0, 0} // no carrier change signals its end
+)
 
-// heal cuts the owner off, and measures for how long both nodes answer ARP when it is back.
-func heal(t *table, p testcluster.Programs, runs int) error {
+// measure cuts the owner off, and measures for how long both nodes answer ARP when it is back.
+func (c cut) measure(t *table, p testcluster.Programs, runs int) error {
 	two := nodes[:2]
 	// two_node = "takeover" is the default.
 	pair := "cluster = \"bench\"\n" + fastTiming + testcluster.NodesSection(two, "", 1) + oneGroup
 	// After three seconds without contact, the daemons must repeat the handshake that protects against replays.
 	lengths := []time.Duration{300 * time.Millisecond, 3500 * time.Millisecond, 1500 * time.Millisecond}
-	for _, c := range cuts {
-		var theirs healTimes
-		if hasKeepalived() {
-			if err := theirs.measure(fastKeepalived, c, runs, lengths[:1]); err != nil {
-				return err
-			}
+	var theirs healTimes
+	if hasKeepalived() {
+		if err := theirs.measure(fastKeepalived, c, runs, lengths[:1]); err != nil {
+			return err
 		}
-		for _, cluster := range []struct {
-			name    string
-			product product
-			lengths []time.Duration
-		}{
-			{"two nodes", haven(p, two, pair, 1), lengths},
-			// With a longer partition, the owner would stop by itself.
-			{"with a witness", haven(p, nodes, configuration(fastTiming), 1), []time.Duration{0}},
-		} {
-			var ours healTimes
-			if err := ours.measure(cluster.product, c, runs, cluster.lengths); err != nil {
-				return err
-			}
-			t.row(c.name+", "+cluster.name+": outage", ours.outages, limits{keepalived: theirs.outages})
-			t.row("  it heals: both nodes answer ARP", ours.overlaps, limits{median: 20 * time.Millisecond, keepalived: theirs.overlaps})
+	}
+	for _, cluster := range []struct {
+		name    string
+		product product
+		lengths []time.Duration
+	}{
+		{"two nodes", haven(p, two, pair, 1), lengths},
+		// With a longer partition, the owner would stop by itself.
+		{"with a witness", haven(p, nodes, configuration(fastTiming), 1), []time.Duration{0}},
+	} {
+		var ours healTimes
+		if err := ours.measure(cluster.product, c, runs, cluster.lengths); err != nil {
+			return err
 		}
+		t.row(c.name+", "+cluster.name+": outage", ours.outages, limits{ratio: c.ratio, keepalived: theirs.outages})
+		t.row("  it heals: both nodes answer ARP", ours.overlaps, limits{median: 20 * time.Millisecond, keepalived: theirs.overlaps})
 	}
 	return nil
 }
@@ -66,17 +65,19 @@ func (h *healTimes) measure(p product, c cut, runs int, lengths []time.Duration)
 		}
 		for i := range runs {
 			jitter := rand.N(50 * time.Millisecond) // a random point between two heartbeats
-			if err := h.measureOnce(s, c, lengths[i%len(lengths)]+jitter); err != nil {
+			if err := h.measureOnce(s, c, phaseOf(i, runs), lengths[i%len(lengths)]+jitter); err != nil {
 				return err
 			}
-			time.Sleep(c.rest)
+			if _, isHaven := s.daemons.(havenDaemons); isHaven {
+				time.Sleep(c.rest)
+			}
 		}
 		return nil
 	})
 }
 
-func (h *healTimes) measureOnce(s *site, c cut, length time.Duration) error {
-	owner, outage, err := s.failOver(func(s *site, owner string) error { return c.begin(s.lab.Node(owner), 0) })
+func (h *healTimes) measureOnce(s *site, c cut, at phase, length time.Duration) error {
+	owner, outage, err := s.failOver(at, func(s *site, owner string) error { return c.begin(s.lab.Node(owner), 0) })
 	if err != nil {
 		return err
 	}

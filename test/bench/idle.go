@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -11,10 +12,14 @@ import (
 
 	"haven/internal/phrase"
 	"haven/test/lab/testcluster"
+	"haven/test/sample"
 )
 
 // idlePeriod is the warm-up after a cluster's start, and the length of each run.
 const idlePeriod = 10 * time.Second
+
+// maxMemory is the target for an address and a service, in MiB.
+const maxMemory = 33
 
 // idle measures idle clusters. They run concurrently, because they hardly disturb each other.
 func idle(t *table, p testcluster.Programs, runs int) error {
@@ -47,6 +52,17 @@ func idle(t *table, p testcluster.Programs, runs int) error {
 		}
 	}
 
+	earlier := map[string]*idleSite{}
+	for _, dir := range strings.Fields(*earlierVersions) {
+		programs, err := testcluster.Find(filepath.Join(dir, "havend"), filepath.Join(dir, "haven"))
+		if err == nil {
+			earlier[dir], err = start(havenWithService(programs), 1)
+		}
+		if err != nil {
+			return err
+		}
+	}
+
 	ours := map[int]*idleSite{}
 	theirs := map[int]*idleSite{}
 	for _, n := range sizes {
@@ -62,7 +78,7 @@ func idle(t *table, p testcluster.Programs, runs int) error {
 			}
 		}
 	}
-	for range 1 + reducedRuns(runs) {
+	for range 1 + runs {
 		time.Sleep(idlePeriod)
 		for _, r := range all {
 			if err := r.sample(); err != nil {
@@ -71,13 +87,17 @@ func idle(t *table, p testcluster.Programs, runs int) error {
 		}
 	}
 
-	addRows := func(name string, ours, theirs *idleSite) {
-		t.amounts(name+", idle: processor", "%.2f %%", ours.cpu, theirs.cpu)
-		t.amounts("  resident memory", "%.1f MiB", ours.memory, theirs.memory)
+	addRows := func(name string, ours, theirs *idleSite, memoryVerdict string) {
+		t.print(name+", idle: processor", ours.cpu, theirs.cpu, "%.3f %%", "")
+		t.print("  resident memory", ours.memory, theirs.memory, "%.1f MiB", memoryVerdict)
 	}
-	addRows("address and service", oursWithService, theirsWithService)
+	verdict := formatVerdict(fmt.Sprintf("median ≤ %d MiB ", maxMemory), sample.Median(oursWithService.memory) > maxMemory)
+	addRows("address and service", oursWithService, theirsWithService, verdict)
+	for _, dir := range strings.Fields(*earlierVersions) {
+		addRows("the same with "+dir, earlier[dir], &idleSite{}, "")
+	}
 	for _, n := range sizes {
-		addRows(phrase.Count(n, "group"), ours[n], theirs[n])
+		addRows(phrase.Count(n, "group"), ours[n], theirs[n], "")
 	}
 	return nil
 }

@@ -17,7 +17,10 @@ func hasKeepalived() bool {
 
 // fastKeepalived has one address, and an advertisement every 50 ms. The master counts as down
 // after three of them and a skew that depends on the priority (RFC 5798, 6.1).
-var fastKeepalived = keepalived("", "state BACKUP\nnopreempt\nadvert_int 0.05", []string{address.String() + "/24"})
+var fastKeepalived = keepalived(
+	"track_file standby {\nfile ${DIR}/standby\nweight 0\ninit_file 0\n}\n",
+	"state BACKUP\nnopreempt\nadvert_int 0.05\ntrack_file {\nstandby\n}",
+	[]string{address.String() + "/24"})
 
 // keepalivedWithService is the counterpart of havenWithService. keepalived starts no services, but tracks
 // them with a script.
@@ -35,18 +38,22 @@ func keepalivedWith(n int) product {
 	return keepalived("", "advert_int 0.5", addresses)
 }
 
+// sameDeadtime gives Haven the master down interval of keepalivedWith on n2: (3 + (256-100)/256) × 500 ms.
+const sameDeadtime = "deadtime = \"1805ms\"\n"
+
 // maxInstances is a round number below VRRP's limit of 255 routers on a link.
 const maxInstances = 250
 
 // keepalived has one VRRPv3 instance with these settings for each address. Beyond maxInstances
-// they share the addresses. n1 has the higher priority. scripts has the blocks that settings refers to.
+// they share the addresses. n1 has the higher priority. scripts has the blocks that settings refers to;
+// ${DIR} is the node's directory there.
 func keepalived(scripts, settings string, addresses []string) product {
 	priorities := map[string]int{"n1": 150, "n2": 100}
 	return product{nodes: []string{"n1", "n2"}, install: func(l *lab.Lab) (daemons, error) {
 		for _, n := range l.Nodes() {
 			var b strings.Builder
 			b.WriteString("global_defs {\nvrrp_version 3\nvrrp_garp_master_delay 1\n}\n")
-			b.WriteString(scripts)
+			fmt.Fprintf(&b, "$DIR=%s\n%s", n.Dir(), scripts)
 			for i := range min(len(addresses), maxInstances) {
 				fmt.Fprintf(&b, "vrrp_instance v%d {\ninterface eth0\nvirtual_router_id %[1]d\npriority %d\n%s\nvirtual_ipaddress {\n",
 					i+1, priorities[n.Name()], settings)
@@ -111,8 +118,8 @@ func keepalivedOutages(runs int, fail func(s *site, owner string) error) (outage
 		if err := s.serve(); err != nil {
 			return err
 		}
-		for range runs {
-			owner, outage, err := s.failOver(fail)
+		for run := range runs {
+			owner, outage, err := s.failOver(phaseOf(run, runs), fail)
 			if err != nil {
 				return err
 			}
@@ -122,6 +129,35 @@ func keepalivedOutages(runs int, fail func(s *site, owner string) error) (outage
 				return err
 			}
 			if err := s.serve(owner); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return outages, err
+}
+
+// keepalivedMoves measures the outage of planned moves, or nothing if keepalived is not installed. It has no command
+// for them, so a tracked file makes the master resign. As with Haven, two nodes never have the address at once.
+func keepalivedMoves(runs int) (outages []time.Duration, err error) {
+	if !hasKeepalived() {
+		return nil, nil
+	}
+	setStandby := func(s *site, node, value string) error {
+		return os.WriteFile(filepath.Join(s.lab.Node(node).Dir(), "standby"), []byte(value), 0o644)
+	}
+	resign := func(s *site, owner string) error { return setStandby(s, owner, "1") }
+	err = fastKeepalived.withSite(func(s *site) error {
+		if err := s.serve(); err != nil {
+			return err
+		}
+		for run := range runs {
+			owner, outage, err := s.failOver(phaseOf(run, runs), resign)
+			if err != nil {
+				return err
+			}
+			outages = append(outages, outage)
+			if err := setStandby(s, owner, "0"); err != nil {
 				return err
 			}
 		}

@@ -2,7 +2,7 @@
 // client that probes every millisecond, and the cost of many addresses. Where keepalived is installed
 // it is measured in the same way in the same run. docs/reference/performance.md explains the rows.
 //
-//	bench [-runs 20] [-only REGEXP] [-groups 1,30,250,1000] [-keepalived FILE]
+//	bench [-runs 20] [-only REGEXP] [-groups 1,30,250,1000] [-keepalived FILE] [-ratios FILE] [-earlier DIR]
 //	bench -busy 10m [-starts 20] [-loops 20] [-groups 1000]
 //	bench -late 20s [-groups 1,300]
 package main
@@ -25,6 +25,8 @@ import (
 
 var (
 	keepalivedProgram = flag.String("keepalived", "/usr/sbin/keepalived", "the program to compare with")
+	ratiosFile        = flag.String("ratios", "", "the file that keeps the last ratios")
+	earlierVersions   = flag.String("earlier", "", "directories with another version's programs, whose idle cost is measured too; separated by blanks")
 	busyLoops         = flag.Int("loops", 20, "busy loops for -busy and -late")
 	sizes             []int // from -groups
 )
@@ -109,6 +111,7 @@ func measure(p testcluster.Programs, runs int, chosen *regexp.Regexp) error {
 	}
 	fmt.Printf("\n%.0f s; \"wanted\" is what the project promises on an otherwise idle machine\n",
 		time.Since(begin).Seconds())
+	failures = append(failures, reportRatios(*ratiosFile, t.ratios))
 	return errors.Join(failures...)
 }
 
@@ -127,7 +130,8 @@ var measurements = []struct {
 	{"planned move", plannedMove},
 	{"killed and restarted", killAndRestartDaemon},
 	{"killed", killDaemon},
-	{"heal", heal},
+	{"cable pulled", pulledCable.measure},
+	{"partition", partition.measure},
 	{"idle", idle},
 	{"start and takeover", startAndFailover},
 	{"one line", moveLargeGroup},
@@ -151,7 +155,10 @@ address = { line = "n1 10.77.1.100/24", requires = "nothing" }
 
 const fastTiming = "keepalive = \"50ms\"\ndeadtime = \"150ms\"\n"
 
-const fastKeepalive = 50 * time.Millisecond
+const (
+	fastKeepalive    = 50 * time.Millisecond
+	defaultKeepalive = 500 * time.Millisecond
+)
 
 func indent(text string) string {
 	return "    " + strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n    ")

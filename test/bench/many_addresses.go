@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"time"
@@ -75,10 +74,15 @@ func startAndFailover(t *table, p testcluster.Programs, runs int) error {
 	for _, n := range slices.Compact([]int{slices.Min(sizes), slices.Max(sizes)}) {
 		ours := failoverTimes{stages: map[string][]time.Duration{}}
 		theirs := failoverTimes{stages: map[string][]time.Duration{}}
-		for range reducedRuns(runs) {
-			err := havenWith(p, n).withSite(func(s *site) error { return ours.measure(s, n) })
+		count := runs
+		if n < slices.Max(sizes) {
+			count = reducedRuns(runs)
+		}
+		for run := range count {
+			at := phaseOf(run, count)
+			err := havenWith(p, n, sameDeadtime).withSite(func(s *site) error { return ours.measure(s, n, at) })
 			if err == nil && hasKeepalived() {
-				err = keepalivedWith(n).withSite(func(s *site) error { return theirs.measure(s, n) })
+				err = keepalivedWith(n).withSite(func(s *site) error { return theirs.measure(s, n, at) })
 			}
 			if err != nil {
 				return err
@@ -96,22 +100,26 @@ func startAndFailover(t *table, p testcluster.Programs, runs int) error {
 		if n > 1 {
 			t.row(name+", power cut: first address to last", ours.spread, spread)
 		}
-		t.note("%s, power cut, 500 ms / 2 s: time until", name)
+		t.note("%s, power cut, 500 ms / 1805 ms: time until", name)
 		for _, stage := range []string{stageElected, stageDetected, stageFirstGrant, stageLastGrant, stageFirstAddress, stageLastAddress, stageAnnounced} {
 			if times := ours.stages[stage]; len(times) > 0 {
-				t.row("  "+stage, times, limits{keepalived: theirs.stages[stage]})
+				want := limits{keepalived: theirs.stages[stage]}
+				if stage == stageLastAddress && n >= 1000 {
+					want.ratio = 1
+				}
+				t.row("  "+stage, times, want)
 			}
 		}
 	}
 	return nil
 }
 
-func (to *failoverTimes) measure(s *site, n int) error {
+func (to *failoverTimes) measure(s *site, n int, fault phase) error {
 	started, err := s.startAll(n)
 	if err != nil {
 		return err
 	}
-	time.Sleep(time.Second + rand.N(500*time.Millisecond)) // idle, at a random point between two heartbeats
+	time.Sleep(time.Second) // until it is idle
 	watch, err := s.lab.Client().WatchARP()
 	if err != nil {
 		return err
@@ -119,6 +127,9 @@ func (to *failoverTimes) measure(s *site, n int) error {
 	defer watch.Stop()
 	var off time.Time
 	arrival, err := s.awaitAddresses("n2", n, func() error {
+		if err := fault.await(s.lab.Node("n2"), defaultKeepalive); err != nil {
+			return err
+		}
 		off = s.lab.Node("n1").PowerCut()
 		return nil
 	})

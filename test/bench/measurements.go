@@ -18,7 +18,8 @@ func repeat(p testcluster.Programs, timing string, runs int, measure func(*harne
 	if err != nil {
 		return err
 	}
-	for range runs {
+	for run := range runs {
+		r.phase = phaseOf(run, runs)
 		if err := r.awaitHealthy(); err != nil {
 			return err
 		}
@@ -58,7 +59,7 @@ func powerCut(t *table, p testcluster.Programs, runs int) error {
 		s.lab.Node(owner).PowerCut()
 		return nil
 	})
-	want := limits{median: 160 * time.Millisecond, highest: 230 * time.Millisecond, keepalived: theirs}
+	want := limits{ratio: 0.9, highest: 230 * time.Millisecond, keepalived: theirs}
 	t.outages("power cut of the owner, 50 ms / 150 ms", seen, want)
 	return err
 }
@@ -130,14 +131,18 @@ func reboot(t *table, p testcluster.Programs, runs int) error {
 }
 
 func plannedMove(t *table, p testcluster.Programs, runs int) error {
-	return measureMoves(t, p, runs, "planned move", func(*harness) error { return nil })
+	theirs, err := keepalivedMoves(runs)
+	if err != nil {
+		return err
+	}
+	return measureMoves(t, p, runs, "planned move", theirs, func(*harness) error { return nil })
 }
 
 // routes is the size of a full BGP table.
 const routes = 900_000
 
 func moveOnRouter(t *table, p testcluster.Programs, runs int) error {
-	return measureMoves(t, p, runs, fmt.Sprintf("planned move between routers with %d routes", routes), func(r *harness) error {
+	return measureMoves(t, p, runs, fmt.Sprintf("planned move between routers with %d routes", routes), nil, func(r *harness) error {
 		script := fmt.Sprintf(`awk 'BEGIN { for (i = 0; i < %d; i++)
 			printf "route add %%d.%%d.%%d.0/24 via 10.77.1.13\n", 20 + int(i / 65536), int(i / 256) %% 256, i %% 256 }' | ip -batch -`, routes)
 		for _, n := range []string{"n1", "n2"} {
@@ -150,7 +155,7 @@ func moveOnRouter(t *table, p testcluster.Programs, runs int) error {
 }
 
 // measureMoves moves the group back and forth, after prepare has run once.
-func measureMoves(t *table, p testcluster.Programs, runs int, name string, prepare func(*harness) error) error {
+func measureMoves(t *table, p testcluster.Programs, runs int, name string, keepalived []time.Duration, prepare func(*harness) error) error {
 	var seen []observation
 	var commands []time.Duration
 	err := repeat(p, fastTiming, runs, func(r *harness) error {
@@ -179,7 +184,7 @@ func measureMoves(t *table, p testcluster.Programs, runs int, name string, prepa
 	if err != nil {
 		return err
 	}
-	t.outages(name, seen, limits{median: 15 * time.Millisecond})
+	t.outages(name, seen, limits{median: 15 * time.Millisecond, ratio: 1, keepalived: keepalived})
 	t.row("  the command, haven resource move", commands, limits{highest: 100 * time.Millisecond})
 	return nil
 }

@@ -155,9 +155,9 @@ const maxAddresses = 256 * 250
 func poolAddress(i int) string { return fmt.Sprintf("10.78.%d.%d/32", i/250, 1+i%250) }
 
 // havenWith has n groups of one address, which all prefer n1, and the default heartbeats every 500 ms.
-func havenWith(p testcluster.Programs, n int) product {
+func havenWith(p testcluster.Programs, n int, settings ...string) product {
 	var b strings.Builder
-	b.WriteString("cluster = \"bench\"\n" + testcluster.NodesSection(nodes, "w1", 1) + "[groups]\n")
+	b.WriteString("cluster = \"bench\"\n" + strings.Join(settings, "") + testcluster.NodesSection(nodes, "w1", 1) + "[groups]\n")
 	for i := range n {
 		fmt.Fprintf(&b, "g%d = \"n1,n2 %s/eth0\"\n", i, poolAddress(i))
 	}
@@ -171,12 +171,12 @@ func havenWithService(p testcluster.Programs) product {
 }
 
 // failOver lets the owner fail, and returns how long the client has waited for another node's answer.
-func (s *site) failOver(fail func(s *site, owner string) error) (owner string, outage time.Duration, err error) {
+func (s *site) failOver(at phase, fail func(s *site, owner string) error) (owner string, outage time.Duration, err error) {
 	owner, err = s.awaitOwner()
 	if err != nil {
 		return "", 0, err
 	}
-	k, err := observe(s.lab, owner)
+	k, err := observe(s.lab, owner, at)
 	if err != nil {
 		return "", 0, err
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -11,10 +12,13 @@ import (
 )
 
 // table prints one line per measurement as soon as it is known.
-type table struct{}
+type table struct {
+	ratios  map[string]ratio // by the full name of the row
+	subject string           // of the last row that is not indented: its name up to the colon
+}
 
 func newTable() *table {
-	t := &table{}
+	t := &table{ratios: map[string]ratio{}}
 	t.line("", "", "Haven", "", "keepalived", "", "", "")
 	t.line("", "runs", "median", "worst", "median", "worst", "ratio", "wanted")
 	return t
@@ -23,6 +27,7 @@ func newTable() *table {
 // limits holds what a row is compared with. Zero means no limit.
 type limits struct {
 	median, highest time.Duration
+	ratio           float64         // of the medians
 	zero            bool            // every value must be zero
 	overlap         time.Duration   // how long two nodes may answer
 	keepalived      []time.Duration // its values in the same measurement
@@ -87,6 +92,11 @@ func (want limits) verdict(values []time.Duration) string {
 	if want.highest > 0 {
 		text += fmt.Sprintf("worst ≤ %v ", want.highest)
 	}
+	ratioMissed := false
+	if want.ratio > 0 && len(want.keepalived) > 0 {
+		text += fmt.Sprintf("ratio ≤ %v ", want.ratio)
+		ratioMissed = float64(sample.Median(values)) > want.ratio*float64(sample.Median(want.keepalived))
+	}
 	if want.zero {
 		text = "none "
 	}
@@ -94,12 +104,7 @@ func (want limits) verdict(values []time.Duration) string {
 	medianMissed := want.median > 0 && sample.Median(values) > want.median
 	highestMissed := want.highest > 0 && highest > want.highest
 	zeroMissed := want.zero && highest > 0
-	return formatVerdict(text, medianMissed || highestMissed || zeroMissed)
-}
-
-// amounts prints a row of figures that have no target.
-func (t *table) amounts(name, format string, values, keepalived []float64) {
-	t.print(name, values, keepalived, format, "")
+	return formatVerdict(text, medianMissed || highestMissed || ratioMissed || zeroMissed)
 }
 
 func formatVerdict(wanted string, missed bool) string {
@@ -114,15 +119,27 @@ func formatVerdict(wanted string, missed bool) string {
 
 func (t *table) print(name string, values, keepalived []float64, format, verdict string) {
 	show := func(v float64) string { return fmt.Sprintf(format, v) }
-	var theirs, theirWorst, ratio string
+	fullName := t.qualify(name)
+	var theirs, theirWorst, shownRatio string
 	if len(keepalived) > 0 {
 		theirs = show(sample.Median(keepalived))
 		theirWorst = show(slices.Max(keepalived))
 		if sample.Median(keepalived) > 0 {
-			ratio = fmt.Sprintf("%.2f", sample.Median(values)/sample.Median(keepalived))
+			rounded := math.Round(100*sample.Median(values)/sample.Median(keepalived)) / 100
+			t.ratios[fullName] = ratio{Ratio: rounded, Runs: len(values)}
+			shownRatio = fmt.Sprintf("%.2f", rounded)
 		}
 	}
-	t.line(name, len(values), show(sample.Median(values)), show(slices.Max(values)), theirs, theirWorst, ratio, verdict)
+	t.line(name, len(values), show(sample.Median(values)), show(slices.Max(values)), theirs, theirWorst, shownRatio, verdict)
+}
+
+// qualify returns the full name of the next row. An indented row has the subject of the one above it.
+func (t *table) qualify(name string) string {
+	if detail, indented := strings.CutPrefix(name, "  "); indented {
+		return t.subject + ": " + detail
+	}
+	t.subject, _, _ = strings.Cut(name, ":")
+	return name
 }
 
 func (t *table) line(cells ...any) {

@@ -37,12 +37,10 @@ type AddressLog struct {
 // LogAddresses starts to follow the addresses within a prefix, until Stop or the node's next power cut.
 func (n *Node) LogAddresses(within netip.Prefix) (*AddressLog, error) {
 	var fd int
-	n.mu.Lock()
-	err := inNetwork(n.ns, func() (err error) {
+	err := n.Do(func() (err error) {
 		fd, err = unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_ROUTE)
 		return err
 	})
-	n.mu.Unlock()
 	if err != nil {
 		return nil, fmt.Errorf("open netlink on %s: %w", n.spec.Name, err)
 	}

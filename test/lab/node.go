@@ -273,3 +273,10 @@ func newBootID() string {
 	_, _ = rand.Read(b[:])
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
+
+// Do calls f in the node's network namespace, so that the sockets that f opens belong to it. The node must be on.
+func (n *Node) Do(f func() error) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return inNetwork(n.ns, f)
+}
