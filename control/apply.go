@@ -20,6 +20,8 @@ type ApplyRequest struct {
 	// Base is the digest of the configuration that the file replaces; empty: the one in force on this
 	// node. If another has come into force meanwhile, the request fails with api.CodeAgain.
 	Base string `json:"base,omitempty"`
+	// BaseVersion is the same as a version, which also tells apart files with one digest; 0: any.
+	BaseVersion int `json:"base_version,omitempty"`
 	// Force accepts a group that no node can run, unless it is running.
 	Force bool `json:"force,omitempty"`
 	// Verbatim makes a new version even if only comments or layout change.
@@ -38,6 +40,8 @@ type Applied struct {
 	Diff     []config.Change `json:"diff,omitempty"`    // in the configuration; Changes is what becomes of the groups
 	Errors   problem.List    `json:"errors,omitempty"`
 	Warnings problem.List    `json:"warnings,omitempty"`
+	// Lines are the lines of the file that a command has changed; see haventoml.ChangedLines. The daemon leaves it empty.
+	Lines []string `json:"lines,omitempty"`
 	// Withdrawn is what clients would lose, such as an export or a virtual IP. The caller must have that confirmed.
 	Withdrawn []string `json:"withdrawn,omitempty"`
 	// Objections are the reasons to refuse a valid file. Text has them too.
@@ -104,6 +108,8 @@ type Configuration struct {
 	Digest string         `json:"digest"`         // of the source Active was read from
 	Text   string         `json:"text,omitempty"` // of that source; empty if it was heartbeat's files
 	Source string         `json:"source"`         // this node's file, or the directory of Heartbeat's files
+	// Version is the ApplyRequest.BaseVersion for an edit of Text or FileText; 0: unknown.
+	Version int `json:"version,omitempty"`
 	// Heartbeat is true if Source is a directory with ha.cf, haresources and authkeys.
 	Heartbeat bool `json:"heartbeat,omitempty"`
 	// File is the current content of Source, with defaults filled in like Active. If Source cannot be

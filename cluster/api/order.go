@@ -76,6 +76,9 @@ type Order struct {
 	// Base is the digest of the configuration that Config replaces. If another one is in force when
 	// the entry is applied, the order is refused.
 	Base string `json:"base,omitempty"`
+	// BaseVersion is the number of the version that Source is an edit of; 0: any. Unlike Base, it also
+	// protects a change that leaves the digest as it is, such as a resource that no group uses yet.
+	BaseVersion int `json:"base_version,omitempty"`
 	// Force lets a group leave the only complete copy of its data. A move then also ignores
 	// failing checks and an older copy. A configuration may then be an earlier one, or cancel a pending one.
 	Force bool `json:"force,omitempty"`

@@ -62,6 +62,8 @@ type Status struct {
 	ServerOrders ServerOrders `json:"server_overrides,omitempty"`
 	// Acknowledgements lists the acknowledgements of problems, oldest first.
 	Acknowledgements []Acknowledgement `json:"acknowledgements,omitempty"`
+	// LastChange is the active version of the configuration, without its Changes and Text. A witness does not know it.
+	LastChange ConfigVersion `json:"last_change,omitzero"`
 	// Pending is the digest of a configuration that is stored but not in force yet.
 	Pending string `json:"pending,omitempty"`
 	// Timing is a change of keepalive and deadtime that is in progress, or nil.

@@ -44,6 +44,9 @@ func (s *State) RejectConfig(o *api.Order) *api.OrderResult {
 		"To apply it anyway: haven configure apply --force; to discard it: haven configure rollback current"
 	unchanged := o.Digest == s.Digest && (!o.Verbatim || o.Source == s.Source)
 	switch {
+	case o.BaseVersion != 0 && o.BaseVersion != s.ActiveVersion().Number:
+		return Refuse(api.CodeAgain, "the configuration has changed in the meantime (version %d, expected %d): try again",
+			s.ActiveVersion().Number, o.BaseVersion)
 	case unchanged && (s.Pending == nil || !o.Force):
 		// Whatever its base: all nodes may be given the same file, and reloaded at once.
 		return &api.OrderResult{

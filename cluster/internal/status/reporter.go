@@ -200,6 +200,11 @@ func (rep *Reporter) buildStatus() *api.Status {
 	s.OrderedBy = maps.Clone(st.OrderedBy)
 	s.ServerOrders = slices.Clone(st.ServerOrders)
 	s.Acknowledgements = st.Acknowledgements
+	if len(st.Versions) > 0 {
+		s.LastChange = st.ActiveVersion()
+		s.LastChange.Changes = nil // read-only users see the status
+		s.LastChange.Text = ""
+	}
 	if st.Pending != nil {
 		s.Pending = st.Pending.Digest
 	}

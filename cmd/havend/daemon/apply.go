@@ -62,6 +62,7 @@ func (cf *configurator) Apply(ctx context.Context, by string, a control.ApplyReq
 	}
 	// The operator has seen what the file changes, so it may be an earlier one, or leave a group without a node.
 	o := api.Order{By: by, Base: cmp.Or(a.Base, cf.view.Active().Digest), Force: true, DryRun: a.DryRun, Verbatim: a.Verbatim}
+	o.BaseVersion = a.BaseVersion
 	out, err := cf.propose(ctx, standard.Source{File: a.File, Text: a.Text}, o, a.Force)
 	if out.Unchanged && !a.DryRun {
 		cf.peers.CallAll(ctx, peers.MethodRepair, func(api.NodeStatus) (string, bool) { return "", true }, cf.handleRepair)
@@ -279,9 +280,11 @@ func (cf *configurator) handleRepair(ctx context.Context, _ rpc.Request) rpc.Rep
 
 // Configuration returns the active configuration, and the one in this node's file.
 func (cf *configurator) Configuration(ctx context.Context) (control.Configuration, error) {
+	known := cf.file.Active()    // first, so that no text below is older than its version
 	base, _ := cf.file.Base(ctx) // this also notices an edit of a moment ago; a disk that hangs leaves the base unknown
 	f := cf.view.Active()
 	c := control.Configuration{Active: f.Config, Digest: f.Digest, Source: cf.settings.ConfigFile, FileBase: base}
+	c.Version = api.VersionOf(known.Versions, known.Digest)
 	c.FileState = cf.file.Status().State
 	in := cf.file.Active()
 	if in.Public {
@@ -303,7 +306,7 @@ func (cf *configurator) Configuration(ctx context.Context) (control.Configuratio
 	c.File = &src.Loaded.Cluster
 	if configfile.DigestFor(src.Loaded, cf.self.node) == c.Digest {
 		c.File = &f.Config // includes the defaults filled in when it was applied
-		if text := src.Loaded.Source.Text; text != c.Text {
+		if text := src.Loaded.Source.Text; text != c.Text && c.FileState != api.FileUnwritten {
 			c.FileText = text
 		}
 	}
