@@ -131,7 +131,7 @@ func diffMap(noun string, a, b map[string]string, how func(key string) string) [
 	return addPrefix(noun+" ", changes)
 }
 
-func sortedKeys(m map[string]string) []string { return slices.Sorted(maps.Keys(m)) }
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 // diffSettings compares key by key. It never prints a password or secret, or the arguments of a command.
 func diffSettings(a, b settings) []string {

@@ -1,13 +1,17 @@
 package haventoml
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/rogpeppe/go-internal/diff"
+
 	"haven/config"
 	"haven/config/internal/tomltext"
+	"haven/config/redact"
 )
 
 // InitialFile returns the haven.toml of a new one-node cluster. If service (address/bits) is not empty,
@@ -47,7 +51,7 @@ func AddNode(text string, n config.Node) (string, error) {
 // RewriteNode replaces the line of a node in the text of a haven.toml, and keeps its place and
 // its comment. It fails if there is no such line or the result is invalid.
 func RewriteNode(text string, n config.Node) (string, error) {
-	if e, ok := tomltext.Find(text, "nodes", n.Name); !ok || e.Header {
+	if tomltext.Value(text, "nodes", n.Name) == "" {
 		return "", fmt.Errorf("[nodes] has no line for %s: edit the file manually and apply it", n.Name)
 	}
 	return verifyEdit(tomltext.Set(text, formatNode(n).value, "nodes", n.Name))
@@ -71,10 +75,98 @@ func verifyEdit(text string) (string, error) {
 // SetGroup adds a group to the text of a valid haven.toml, or replaces its line and keeps its other keys.
 // Parse checks the result.
 func SetGroup(text, name, line string) string {
-	if _, isTable := tomltext.Find(text, "groups", name, "line"); isTable {
-		return tomltext.Set(text, tomltext.Quote(line), "groups", name, "line")
+	k, err := keyAt(text, []string{"groups", name, "line"})
+	if err != nil || k.has(line) {
+		return text
 	}
-	return tomltext.Set(text, tomltext.Quote(line), "groups", name)
+	isWrapped := strings.Contains(fmt.Sprint(k.written), "\n")
+	if isWrapped && !tomltext.Fits(line) {
+		return tomltext.Set(text, tomltext.QuoteWords(line), k.place...)
+	}
+	return k.write(text, line)
+}
+
+// A Position is a place in a group's line: before or after a resource, given by its word or name. The zero value is the end.
+type Position struct{ Before, After string }
+
+// AddResource adds a word to a group's line. If the line has it elsewhere than at says, it is moved.
+// It fails if there is no such group or position.
+func AddResource(text, group, word string, at Position) (string, error) {
+	words, err := wordsOf(text, group)
+	if err != nil {
+		return "", err
+	}
+	if len(strings.Fields(word)) != 1 {
+		return "", fmt.Errorf("%q is not one resource: join an agent and its arguments with ::", word)
+	}
+	present := slices.Index(words[1:], word) + 1
+	if present > 0 {
+		words = slices.Delete(words, present, present+1)
+	}
+
+	neighbor := cmp.Or(at.Before, at.After)
+	found := findResource(words, neighbor)
+	index := cmp.Or(present, len(words))
+	switch {
+	case neighbor == "":
+	case len(found) == 0:
+		return "", fmt.Errorf("group %s has no other resource %s; see haven configure get groups.%[1]s.line", group, neighbor)
+	case at.Before != "":
+		index = min(index, found[0])
+	default:
+		index = max(present, found[len(found)-1]+1)
+	}
+	return SetGroup(text, group, strings.Join(slices.Insert(words, index, word), " ")), nil
+}
+
+// RemoveResource removes a resource, given by its word or name, from a group's line if it is there. Its [resources.NAME]
+// stays if that has an agent or is still used. It fails if there is no such group, or several resources have the name.
+func RemoveResource(text, group, name string) (string, error) {
+	words, err := wordsOf(text, group)
+	found := findResource(words, name)
+	if len(found) == 0 {
+		return text, err
+	}
+	if len(found) > 1 {
+		return "", fmt.Errorf("group %s has %s more than once: give its whole word from haven configure get groups.%[1]s.line", group, name)
+	}
+	word := words[found[0]]
+	text = SetGroup(text, group, strings.Join(slices.Delete(words, found[0], found[0]+1), " "))
+
+	groups, err := keyAt(text, []string{"groups"})
+	isUsed := slices.ContainsFunc(groups.children(), func(g Key) bool { return slices.Contains(g.words(), word) })
+	if !isUsed && tomltext.Value(text, "resources", word, "agent") == "" {
+		text = tomltext.Delete(text, "resources", word) // Parse would take it for a typo
+	}
+	return text, err
+}
+
+// wordsOf returns the words of a group's line. The first has the preferred nodes.
+func wordsOf(text, group string) ([]string, error) {
+	k, err := keyAt(text, []string{"groups", group})
+	if err == nil && len(k.words()) == 0 {
+		err = fmt.Errorf(`there is no group %s; to add it: haven configure group %[1]s "NODE RESOURCE…"`, group)
+	}
+	return k.words(), err
+}
+
+func (k Key) words() []string {
+	line, _ := k.table()["line"].(string)
+	return strings.Fields(line)
+}
+
+// findResource returns the index of a word in a line, or else those of the words with that agent or address.
+// Numbered names such as Filesystem-2 do not count: a repeated removal would take another resource.
+func findResource(words []string, name string) (found []int) {
+	for i := 1; i < len(words); i++ {
+		if words[i] == name {
+			return []int{i}
+		}
+		if r, _ := config.ParseWord(words[i]); r.Name == name {
+			found = append(found, i)
+		}
+	}
+	return found
 }
 
 // RemoveGroup removes a group from text, the haven.toml of c. It also removes each [resources.NAME] that only this
@@ -107,12 +199,47 @@ func RequireWatchdog(text string, timeout time.Duration) string {
 // WithTiming adds a profile and a deadtime to the result of InitialFile. An empty one is left out.
 // Parse checks them.
 func WithTiming(first, profile, deadtime string) string {
-	lines := ""
 	if profile != "" {
-		lines += "profile = " + tomltext.Quote(profile) + "\n"
+		first = tomltext.Set(first, tomltext.Quote(profile), "profile")
 	}
 	if deadtime != "" {
-		lines += "deadtime = " + tomltext.Quote(deadtime) + "\n"
+		first = tomltext.Set(first, tomltext.Quote(deadtime), "deadtime")
 	}
-	return strings.Replace(first, "\n[nodes]\n", lines+"\n[nodes]\n", 1)
+	return first
+}
+
+// ChangedLines returns the lines that differ between two texts, each after "- " or "+ ", below the headers of their tables.
+// It hides the secrets of c, and whatever looks like one.
+func ChangedLines(before, after string, c *config.Cluster) (lines []string) {
+	censor := redact.Censor(c)
+	shownHeader := ""
+	for change := range strings.Lines(string(diff.Diff("", withHeaders(before), "", withHeaders(after)))) {
+		sign := change[:1]
+		header, line, isLine := strings.Cut(strings.TrimSuffix(change[1:], "\n"), pathSeparator)
+		if !isLine || sign == " " || line == "" {
+			continue
+		}
+		if header != shownHeader && !strings.Contains(line, header) {
+			lines = append(lines, "  "+header)
+		}
+		shownHeader = header
+		lines = append(lines, sign+" "+redact.MaskLine(censor(line)))
+	}
+	return lines
+}
+
+// withHeaders puts the header of its table before each line, so that equal lines of different tables differ.
+func withHeaders(text string) (marked []byte) {
+	headers := slices.DeleteFunc(tomltext.Scan(text), func(e tomltext.Entry) bool { return !e.Header })
+	header := ""
+	end := 0
+	for line := range strings.Lines(text) {
+		end += len(line)
+		if len(headers) > 0 && headers[0].Key.Begin < end {
+			header = text[headers[0].Key.Begin:headers[0].Key.End]
+			headers = headers[1:]
+		}
+		marked = append(marked, header+pathSeparator+strings.TrimRight(line, "\r\n")+"\n"...)
+	}
+	return marked
 }

@@ -27,6 +27,10 @@ type field[T, V any] struct {
 	applies                func(*T) bool                 // nil: always
 	compare                func(a, b V) []string         // nil: "name a → b"
 	writeDefault, skipZero bool
+
+	// For describe.
+	choices              []string
+	zeroUnset, isCommand bool
 }
 
 func sprint[V any](v V) string { return fmt.Sprint(v) }
@@ -38,7 +42,7 @@ func quoteDuration(d time.Duration) string { return tomltext.Quote(config.Format
 func joinCommas(texts []string) string { return strings.Join(texts, ", ") }
 
 func boolKey[T any](name string, at func(*T) *bool) field[T, bool] {
-	return field[T, bool]{name: name, at: at, parse: table.boolean, toml: strconv.FormatBool, show: strconv.FormatBool}
+	return field[T, bool]{name: name, at: at, parse: table.boolean, toml: strconv.FormatBool, show: strconv.FormatBool, choices: booleans}
 }
 
 func numberKey[T any](name string, at func(*T) *int) field[T, int] {
@@ -81,7 +85,7 @@ func textKey[T any](name string, at func(*T) *string, example string) field[T, s
 
 // choiceKey is one of a few words.
 func choiceKey[T any, V ~string](name string, at func(*T) *V, choices ...V) field[T, V] {
-	f := field[T, V]{name: name, at: at, toml: quoted[V], show: sprint[V]}
+	f := field[T, V]{name: name, at: at, toml: quoted[V], show: sprint[V], choices: mapSlice(choices, sprint[V])}
 	f.parse = func(t table, key string, fallback V) V { return choice(t, key, fallback, choices) }
 	f.invalid = func(v V) (problem, fix string) {
 		if slices.Contains(choices, v) {
@@ -144,6 +148,7 @@ func (f field[T, V]) omitZero() field[T, V] {
 
 // zeroIsUnset accepts the zero value even if it is out of range.
 func (f field[T, V]) zeroIsUnset() field[T, V] {
+	f.zeroUnset = true
 	invalid := f.invalid
 	f.invalid = func(value V) (problem, fix string) {
 		if f.isZero(value) {
@@ -152,6 +157,12 @@ func (f field[T, V]) zeroIsUnset() field[T, V] {
 		problem, fix = invalid(value)
 		return problem, fix + ", or omit it"
 	}
+	return f
+}
+
+// asCommand marks a list that is a program with its arguments.
+func (f field[T, V]) asCommand() field[T, V] {
+	f.isCommand = true
 	return f
 }
 

@@ -28,7 +28,7 @@ func diffGroupHooks(a, b config.GroupHooks) []string {
 
 // hookKey is one hook of a group. Its diff never shows arguments, which may hold a password.
 func hookKey(hook config.Hook, at func(*config.GroupHooks) *[]string) row[config.GroupHooks] {
-	return listKey(string(hook), at, table.command).comparedBy(func(a, b []string) []string {
+	return listKey(string(hook), at, table.command).asCommand().comparedBy(func(a, b []string) []string {
 		if !slices.Equal(a, b) && max(len(a), len(b)) > 1 {
 			return []string{string(hook) + " changed"}
 		}

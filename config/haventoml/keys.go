@@ -12,8 +12,8 @@ import (
 	"haven/config/internal/tomltext"
 )
 
-// This file lists every key of haven.toml, one table per section. Parse, Validate, Format and
-// Diff all work from these tables, and a test compares them with docs/reference/configuration.md and checks.md.
+// This file lists every key of haven.toml, one table per section. Parse, Validate, Format, Diff and
+// Set all work from these tables, and a test compares them with docs/reference/configuration.md and checks.md.
 // field.go has the kinds of rows. Rules that involve several keys are in the validator.
 
 // sectionNames are the tables of the top level.
@@ -182,7 +182,7 @@ var watchdogKeys = section[config.Watchdog]{
 // alertKeys is [alerts.NAME].
 var alertKeys = section[config.Alert]{
 	valueKey("exec", func(a *config.Alert) *[]string { return &a.Exec },
-		oneOrMore(`use exec = "/etc/haven/alert.sh", or exec = ["/etc/haven/alert.sh", "argument"]`), quoteOneOrMore),
+		oneOrMore(`use exec = "/etc/haven/alert.sh", or exec = ["/etc/haven/alert.sh", "argument"]`), quoteOneOrMore).asCommand(),
 	listKey("email", func(a *config.Alert) *[]string { return &a.Email }, oneOrMore(`use email = ["ops@example.org"]`)),
 	textKey("webhook", func(a *config.Alert) *string { return &a.Webhook }, "https://chat.example.org/hooks/…"),
 	textKey("webhook_file", func(a *config.Alert) *string { return &a.WebhookFile }, "/etc/haven/chat.url"),
@@ -205,7 +205,7 @@ var alertKeys = section[config.Alert]{
 
 // directorKeys is [ipvs.NAME]. The custom keys depend on each other; directorReader.read reads them.
 var directorKeys = section[config.Director]{
-	custom[config.Director]{name: "virtual", format: formatVirtual, compare: diffVirtual},
+	custom[config.Director]{name: "virtual", kind: kindList, format: formatVirtual, compare: diffVirtual},
 	custom[config.Director]{name: "protocol"}, // stored in each virtual service
 	textKey("scheduler", func(d *config.Director) *string { return &d.Scheduler }, config.DefaultScheduler).
 		withDefault(config.DefaultScheduler),
@@ -213,7 +213,7 @@ var directorKeys = section[config.Director]{
 		normalized(sortedSet),
 	durationKey("persistence", func(d *config.Director) *time.Duration { return &d.Persistence }, 0, maxPersistence).
 		readBy(table.durationOrZero),
-	custom[config.Director]{name: "persistence_netmask", format: formatNetmask, compare: diffNetmask},
+	custom[config.Director]{name: "persistence_netmask", kind: kindLiteral, format: formatNetmask, compare: diffNetmask},
 	boolKey("one_packet", func(d *config.Director) *bool { return &d.OnePacket }),
 	// forward is stored in each server.
 	custom[config.Director]{name: "forward", format: formatForward},
@@ -269,11 +269,11 @@ var idleKeys = section[config.IdleTimeouts]{
 
 // hookKeys is a director's hooks.
 var hookKeys = section[config.DirectorHooks]{
-	listKey("server_up", func(h *config.DirectorHooks) *[]string { return &h.ServerUp }, table.command),
-	listKey("server_down", func(h *config.DirectorHooks) *[]string { return &h.ServerDown }, table.command),
-	listKey("quorum_up", func(h *config.DirectorHooks) *[]string { return &h.QuorumUp }, table.command),
-	listKey("quorum_down", func(h *config.DirectorHooks) *[]string { return &h.QuorumDown }, table.command),
-	listKey("fallback", func(h *config.DirectorHooks) *[]string { return &h.Fallback }, table.command),
+	listKey("server_up", func(h *config.DirectorHooks) *[]string { return &h.ServerUp }, table.command).asCommand(),
+	listKey("server_down", func(h *config.DirectorHooks) *[]string { return &h.ServerDown }, table.command).asCommand(),
+	listKey("quorum_up", func(h *config.DirectorHooks) *[]string { return &h.QuorumUp }, table.command).asCommand(),
+	listKey("quorum_down", func(h *config.DirectorHooks) *[]string { return &h.QuorumDown }, table.command).asCommand(),
+	listKey("fallback", func(h *config.DirectorHooks) *[]string { return &h.Fallback }, table.command).asCommand(),
 }
 
 // checkKeys is a director's check, and the first part of [checks.NAME]. The defaults are in
@@ -344,7 +344,7 @@ var checkKeys = section[config.HealthCheck]{
 	onlyFor(valueKey("also", func(c *config.HealthCheck) *[]config.Page { return &c.Also }, table.pages, formatPages),
 		config.CheckHTTP, config.CheckHTTPS),
 	onlyFor(boolKey("verify", func(c *config.HealthCheck) *bool { return &c.Verify }), tlsTypes...),
-	onlyFor(listKey("command", func(c *config.HealthCheck) *[]string { return &c.Command }, table.command), config.CheckExec),
+	onlyFor(listKey("command", func(c *config.HealthCheck) *[]string { return &c.Command }, table.command).asCommand(), config.CheckExec),
 	onlyFor(boolKey("daemonizes", func(c *config.HealthCheck) *bool { return &c.Daemonizes }), config.CheckExec),
 }
 

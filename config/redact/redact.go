@@ -74,6 +74,14 @@ func newReplacer(c *config.Cluster, allFenceParams bool) *strings.Replacer {
 	return strings.NewReplacer(words...)
 }
 
+// Value returns the value of a key or parameter without its passwords.
+func Value(key, value string) string {
+	if IsSecretKey(key) {
+		return removed
+	}
+	return HidePasswords(value)
+}
+
 // Text removes anything that looks like a secret from a text.
 func Text(text string) string {
 	for _, p := range contextPatterns {

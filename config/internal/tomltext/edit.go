@@ -1,7 +1,9 @@
 package tomltext
 
 import (
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -15,30 +17,67 @@ func Find(text string, path ...string) (Entry, bool) {
 	return Entry{}, false
 }
 
+// Value returns the value at path as it is written, or "" if there is none or it is a table with a header.
+func Value(text string, path ...string) string {
+	e, _ := Find(text, path...)
+	return text[e.Value.Begin:e.Value.End]
+}
+
+// Member returns the path of a list's i-th member.
+func Member(list []string, i int) []string {
+	return append(slices.Clone(list), "["+strconv.Itoa(i)+"]")
+}
+
 // Set gives the key at path a value, which is TOML, and leaves the rest of a valid text unchanged. A new key comes
-// last in its table, and a new table last in the text. The path has a table and a key at least. The key must not
-// have a header, and a table that gets a new key must not be written with dotted keys.
+// last in its table, and a new table last in the text. Whatever exists above the key must be a table, and must not be
+// written with dotted keys.
 func Set(text, value string, path ...string) string {
-	if e, ok := Find(text, path...); ok {
-		return splice(text, e.Value, value)
+	if e, ok := Find(text, path...); ok && !e.Header {
+		value = strings.ReplaceAll(value, "\r\n", "\n")
+		return splice(text, e.Value, strings.ReplaceAll(value, "\n", lineEnding(text)))
 	}
+	text = Delete(text, path...)
 	tablePath := path[:len(path)-1]
 	pair := QuoteKey(path[len(path)-1]) + " = " + value
-	table, ok := Find(text, tablePath...)
-	if !ok {
-		return appendTable(text, tablePath, pair)
-	}
-
-	last, hasKeys := lastKey(text, table)
+	table, exists := Find(text, tablePath...)
+	last, hasKeys := lastKey(text, tablePath)
+	isInline := func(e Entry) bool { return !e.Header && Entry{Path: path}.isBelow(e.Path) }
 	switch {
-	case table.Header && hasKeys:
-		return insertLineAfter(text, last, pair)
-	case table.Header:
-		return insertLineAfter(text, table, pair)
+	case exists && !table.Header:
+		return Append(text, pair, tablePath...)
 	case hasKeys:
-		return insert(text, last.end(), ", "+pair)
+		return insertLineAfter(text, last, pair)
+	case exists:
+		return insertLineAfter(text, table, pair)
+	case len(tablePath) == 0:
+		return pair + lineEnding(text) + strings.TrimPrefix(text, "\ufeff")
+	case slices.ContainsFunc(Scan(text), isInline):
+		return Set(text, "{ "+pair+" }", tablePath...)
 	}
-	return insert(text, table.Value.Begin+len("{"), " "+pair+" ")
+	return appendTable(text, tablePath, pair)
+}
+
+// Append adds a member to the list at path, or a "key = value" to the inline table. It gets a line of its own if
+// the last one has that.
+func Append(text, member string, path ...string) string {
+	container, _ := Find(text, path...)
+	last, ok := lastKey(text, path)
+	switch {
+	case !ok && text[container.Value.Begin] == '{':
+		return insert(text, container.Value.Begin+1, " "+member+" ")
+	case !ok:
+		return insert(text, container.Value.Begin+1, member)
+	case hasOwnLines(text, last):
+		return insertLineAfter(text, last, member+",")
+	}
+	return insert(text, last.end(), ", "+member)
+}
+
+var commaEndsLine = regexp.MustCompile(`^[ \t]*,[ \t]*(#.*)?\r?\n`)
+
+// hasOwnLines reports whether a member shares its lines only with the comma after it, and perhaps a comment.
+func hasOwnLines(text string, e Entry) bool {
+	return strings.HasSuffix(text[:skipBlanksBack(text, e.Key.Begin)], "\n") && commaEndsLine.MatchString(text[e.end():])
 }
 
 // Delete removes a key, or a table with all its keys and sub-tables, from a valid text. A comment at the end of
@@ -47,11 +86,14 @@ func Delete(text string, path ...string) string {
 	// Going backwards keeps the positions valid, and no key slips into another table when its header goes.
 	entries := Scan(text)
 	for i, e := range slices.Backward(entries) {
+		if !e.isBelow(path) {
+			continue
+		}
 		container, inline := containerOf(entries[:i], e)
 		switch {
-		case !e.isBelow(path), inline && container.isBelow(path):
-			// It stays, or goes with its container.
-		case inline:
+		case inline && container.isBelow(path):
+			// It goes with its container.
+		case inline && !hasOwnLines(text, e):
 			text = deleteInline(text, e, container)
 		default:
 			text = deleteLines(text, e)
@@ -69,9 +111,9 @@ func (e Entry) isBelow(path []string) bool {
 }
 
 // lastKey returns the last key that is written directly in a table.
-func lastKey(text string, table Entry) (Entry, bool) {
+func lastKey(text string, table []string) (Entry, bool) {
 	for _, e := range slices.Backward(Scan(text)) {
-		if !e.Header && slices.Equal(e.Path[:len(e.Path)-e.Parts], table.Path) {
+		if !e.Header && slices.Equal(e.Path[:len(e.Path)-e.Parts], table) {
 			return e, true
 		}
 	}
@@ -96,11 +138,7 @@ func appendTable(text string, path []string, pair string) string {
 	if !strings.HasSuffix(text, eol+eol) {
 		text += eol
 	}
-	var parts []string
-	for _, part := range path {
-		parts = append(parts, QuoteKey(part))
-	}
-	return text + "[" + strings.Join(parts, ".") + "]" + eol + pair + eol
+	return text + Header(path...) + eol + pair + eol
 }
 
 // insertLineAfter adds a line below an entry and its comment, with the same indentation.
@@ -125,12 +163,15 @@ func deleteLines(text string, e Entry) string {
 	return before + after
 }
 
-// deleteInline removes a key of an inline table, and one comma.
+// deleteInline removes a member of a list or inline table, and one comma.
 func deleteInline(text string, e, table Entry) string {
 	begin := skipBlanksBack(text, e.Key.Begin)
 	s := scanner{text: text, pos: e.end()}
 	s.skip(true)
 	if s.take(",") {
+		if text[e.Key.Begin-1] == '[' {
+			s.take(" ")
+		}
 		return splice(text, Span{begin, s.pos}, "")
 	}
 	// A comma on an earlier line stays. TOML allows it wherever it allows the line break.

@@ -289,7 +289,7 @@ func (s *scanner) list(path []string, found func(Entry)) bool {
 		if s.take("]") {
 			return true
 		}
-		member := append(slices.Clone(path), "["+strconv.Itoa(i)+"]")
+		member := Member(path, i)
 		var inside []Entry
 		where, ok := s.value(member, func(e Entry) { inside = append(inside, e) })
 		if !ok {

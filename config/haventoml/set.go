@@ -1,0 +1,216 @@
+package haventoml
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"haven/config"
+	"haven/config/internal/tomltext"
+)
+
+// The functions of this file change one setting in the text of a haven.toml, and keep its comments and layout. They
+// return the text as it is if it already says so. They fail for an unknown key, but leave the validation to Parse: it
+// may take several changes to get from one valid file to the next.
+
+// Set gives the key at path a value, as an operator types it: 30s, true, n1,n2 for a list, or a program with its
+// arguments. A list or table may also be TOML. Missing tables are created.
+func Set(text, typed string, path ...string) (string, error) {
+	k, err := keyAt(text, path)
+	if err != nil {
+		return "", err
+	}
+	value, err := k.parseTyped(typed)
+	if err != nil {
+		return "", err
+	}
+	if k.parent.isTableList() || k.namesMember() { // under another name, a repeated command would add it again
+		return "", fmt.Errorf("%s names a member of a list: change the list with += and -=", k)
+	}
+	return k.set(text, value)
+}
+
+func (k Key) set(text string, value any) (string, error) {
+	_, isSwitch := value.(bool)
+	if k.short != "" && isTable(k.written) && !isTable(value) && !isSwitch {
+		k, _ = k.child(k.short) // the table's other keys stay
+	}
+	if k.kind == kindList && k.short == "" {
+		value = mapSlice(asList(value), k.completeMember)
+	}
+	if k.has(value) {
+		return text, nil
+	}
+	if isTable(k.written) && len(k.Path) <= 2 { // it would lose its comments, and its place in the order
+		return "", fmt.Errorf("%s exists: set its keys one by one, or unset it first", k)
+	}
+	return k.write(text, value), nil
+}
+
+// Unset removes the key or table at path, so that it has its default.
+func Unset(text string, path ...string) (string, error) {
+	k, err := keyAt(text, path)
+	if err != nil || k.written == nil {
+		return text, err
+	}
+	parent := k.parent
+	rest := parent.table()
+	delete(rest, k.name)
+	isNested := len(path) > 2
+	switch {
+	case parent.isTableList():
+		return parent.removeMember(text, k.name), nil
+	case isNested && len(rest) == 0 && !parent.enables && !k.isRequired():
+		return Unset(text, parent.Path...)
+	case !isTable(parent.written):
+		return parent.write(text, rest), nil
+	}
+
+	text = tomltext.Delete(text, k.place...)
+	table := tomltext.Value(text, parent.place...)
+	if len(rest) == 1 && rest[parent.short] != nil && table != "" && !strings.Contains(table, "#") {
+		text = tomltext.Set(text, tomltext.Value(text, append(parent.place, parent.short)...), parent.place...)
+	}
+	return text, nil
+}
+
+// Add appends members, typed as for Set, to the list at path. One with the name or address of an existing member replaces that,
+// unless it says nothing else.
+func Add(text, typed string, path ...string) (string, error) {
+	return editMembers(text, typed, path, Key.addMember)
+}
+
+// Remove removes members, typed as for Set, from the list at path. The key goes with its last member.
+func Remove(text, typed string, path ...string) (string, error) {
+	return editMembers(text, typed, path, func(k Key, text string, member any) string {
+		return k.removeMember(text, k.nameOfMember(k.completeMember(member)))
+	})
+}
+
+func editMembers(text, typed string, path []string, edit func(k Key, text string, member any) string) (string, error) {
+	k, err := keyAt(text, path)
+	switch {
+	case err != nil:
+		return "", err
+	case k.kind != kindList:
+		return "", fmt.Errorf("%s is not a list", k)
+	case k.short != "" && isTable(k.written):
+		return editMembers(text, typed, append(k.Path, k.short), edit)
+	}
+	members, err := k.parseTyped(typed)
+	for _, member := range asList(members) {
+		text = edit(k, text, member)
+		k, err = keyAt(text, path)
+		if err != nil {
+			break
+		}
+	}
+	return text, err
+}
+
+// completeMember returns a member that is given only by its name with the keys that it has in the file, such as its weight.
+func (k Key) completeMember(member any) any {
+	name, isText := member.(string)
+	if i := slices.Index(k.memberNames(), name); i >= 0 && isText {
+		return asList(k.written)[i]
+	}
+	if isText && k.isTableList() && k.entry.short == "" {
+		return map[string]any{k.entry.keys[0].name: name}
+	}
+	return member
+}
+
+func (k Key) addMember(text string, member any) string {
+	member = k.completeMember(member)
+	i := slices.Index(k.memberNames(), k.nameOfMember(member))
+	switch {
+	case i >= 0 && encodeValue(member) == encodeValue(asList(k.written)[i]):
+		return text
+	case i >= 0 && !k.hasBrackets(text):
+		return k.write(text, []any{member})
+	case i >= 0:
+		return tomltext.Set(text, encodeValue(member), tomltext.Member(k.place, i)...)
+	case k.hasBrackets(text):
+		return tomltext.Append(text, encodeValue(member), k.place...)
+	}
+	return k.write(text, append(asList(k.written), member))
+}
+
+func (k Key) removeMember(text, name string) string {
+	i := slices.Index(k.memberNames(), name)
+	switch {
+	case i < 0:
+		return text
+	case len(asList(k.written)) > 1:
+		return tomltext.Delete(text, tomltext.Member(k.place, i)...)
+	case k.short != "" || k.isRequired() || k.defaultsToAll:
+		return k.write(text, []any{}) // without the key it would mean something else
+	}
+	text, _ = Unset(text, k.Path...) // it has been found
+	return text
+}
+
+// write puts a value into the text that k is from.
+func (k Key) write(text string, value any) string {
+	parent := k.parent
+	keys := parent.table()
+	switch {
+	case parent.isTableList() && k.written != nil && parent.hasBrackets(text), isTable(parent.written):
+		return tomltext.Set(text, encodeValue(value), k.place...)
+	case parent.isTableList():
+		return parent.addMember(text, value)
+	case k.isRequired(), k.name == parent.short && len(keys) == 1:
+		return parent.write(text, value)
+	case len(k.Path) <= 3 && parent.written == nil:
+		return tomltext.Set(text, encodeValue(value), k.place...)
+	case len(k.Path) == 3 && parent.short != "":
+		// The inline table keeps a group's or node's place in the order, and its line as it is written.
+		text = tomltext.Set(text, settings{{parent.short, tomltext.Value(text, parent.place...)}}.inline(), parent.place...)
+		return tomltext.Set(text, encodeValue(value), k.place...)
+	}
+
+	if keys == nil {
+		keys = map[string]any{}
+	}
+	if parent.parent.isTableList() {
+		keys[parent.keys[0].name] = parent.name
+	}
+	keys[k.name] = value
+	return parent.write(text, keys)
+}
+
+// keyAt returns the key at a path, without defaults.
+func keyAt(text string, path []string) (Key, error) {
+	if len(path) == 0 {
+		return Key{}, errors.New("the key is empty")
+	}
+	k, err := FindKey(text, new(config.Cluster), "")
+	for i := 0; i < len(path) && err == nil; i++ {
+		k, err = k.child(path[i])
+	}
+	return k, err
+}
+
+// has reports whether the file has this value, however it is written.
+func (k Key) has(value any) bool {
+	if k.written == nil {
+		return false
+	}
+	if k.short == "line" || k.isRequired() && k.name == "line" {
+		return slices.Equal(strings.Fields(fmt.Sprint(k.written)), strings.Fields(fmt.Sprint(value)))
+	}
+	return encodeValue(asList(k.written)) == encodeValue(asList(value))
+}
+
+// isRequired reports whether k is a group's line or a node's addresses.
+func (k Key) isRequired() bool { return len(k.Path) == 3 && k.name == k.parent.short }
+
+func (k Key) hasBrackets(text string) bool {
+	return strings.HasPrefix(tomltext.Value(text, k.place...), "[")
+}
+
+func isTable(value any) bool {
+	_, ok := value.(map[string]any)
+	return ok
+}
