@@ -78,7 +78,7 @@ func TestJSON(t *testing.T) {
 			"--json resource start web", "--json resource stop web", "--json resource restart web",
 			"--json resource move web n1", "--json resource ban web n1", "--json resource clear web", "--json resource cleanup web",
 			"--json resource maintenance web", "--json resource unmanage web", "--json resource manage web",
-			"--json resource failcount", "--json resource constraints web", "--json cluster quorum",
+			"--json resource list", "--json resource failcount", "--json resource constraints web", "--json cluster quorum",
 			"--json cluster stop --all --no-wait", "--json cluster start --all --no-wait", "--json cluster restart",
 			"--json node list", "--json node standby n1", "--json node online n1", "--json node maintenance n1", "--json node ready n1", "--json node renew",
 			"--json drill web --dry-run --at "+at,

@@ -14,6 +14,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/config"
+	"haven/config/redact"
 	"haven/control"
 	"haven/internal/phrase"
 	"haven/internal/process"
@@ -57,7 +58,7 @@ type applier struct {
 	client *control.Client
 	verb   string   // such as "configure apply"
 	args   []string // as typed
-	line   string   // the line that haven configure group sets; empty for other commands
+	lines  []string // of the file, that the command changes; nil if it applies a whole file
 	// interim hides the warnings, such as that there are no groups: the step that adds the group shows those that remain.
 	interim bool
 	// review, if set, returns further reasons to ask for confirmation.
@@ -203,6 +204,7 @@ func (ap *applier) apply(ctx context.Context, request control.ApplyRequest) (con
 		return preview, cli.Errorf(api.CodeAgain, "%s has changed: it is configuration %s now, not %s; review it again: %s",
 			request.File, preview.Digest, ap.to, ap.commandLine("--dry-run"))
 	}
+	preview.Lines = ap.lines
 	if ap.interim {
 		preview.Warnings = nil
 	}
@@ -254,7 +256,7 @@ func (ap *applier) submit(ctx context.Context, request control.ApplyRequest, pre
 
 // confirmChange returns an error unless the operator agrees to a change, or need not be asked.
 func (ap *applier) confirmChange(ctx context.Context, file string, preview control.Applied) error {
-	texts := append(risks(file, preview), lineRisks(ap.line, preview)...)
+	texts := append(risks(file, preview), lineRisks(preview)...)
 	if ap.review != nil && !preview.Unchanged {
 		texts = append(texts, ap.review(preview)...)
 	}
@@ -342,9 +344,11 @@ func risks(file string, a control.Applied) (texts []string) {
 
 // lineRisks lists the stops that need confirmation because a group's new line has a warning. Otherwise a typo
 // such as /dev/drbd1 for /dev/drbd0 would stop a healthy service before the warning can be read.
-func lineRisks(line string, a control.Applied) (texts []string) {
-	isAboutLine := func(p problem.Problem) bool { return strings.Contains(p.Excerpt, line) }
-	if line == "" || !slices.ContainsFunc(a.Warnings, isAboutLine) {
+func lineRisks(a control.Applied) (texts []string) {
+	isAboutLine := func(p problem.Problem) bool {
+		return slices.Contains(a.Lines, "+ "+redact.MaskLine(redact.HidePasswords(p.Excerpt)))
+	}
+	if !slices.ContainsFunc(a.Warnings, isAboutLine) {
 		return nil
 	}
 	for _, x := range a.Changes {
@@ -372,7 +376,13 @@ func printPreview(env *cli.Env, file string, a control.Applied, dryRun bool) {
 	}
 	env.Printf("%s %s:\n", file, verb)
 	printDiff(env, a.Diff)
-	if len(a.Diff) == 0 {
+	if len(a.Diff) > 0 && len(a.Lines) > 0 {
+		env.Printf("Lines:\n")
+	}
+	for _, line := range a.Lines {
+		env.Printf("  %s\n", line)
+	}
+	if len(a.Diff)+len(a.Lines) == 0 {
 		env.Printf("  only comments, layout or defaults\n")
 	}
 	if len(a.Changes) == 0 && len(a.Withdrawn) == 0 {

@@ -1,4 +1,4 @@
-// Package configure implements haven configure: verify, show, edit, diff, apply, group, delete, history and rollback.
+// Package configure implements haven configure, which shows, changes and rolls back the configuration.
 package configure
 
 import (
@@ -10,7 +10,6 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/config"
-	"haven/config/haventoml"
 	"haven/control"
 	"haven/problem"
 )
@@ -24,6 +23,7 @@ func Command(env *cli.Env) *cobra.Command {
 		Use:   "configure",
 		Short: "Show, edit, apply and roll back the cluster configuration",
 	}, verifyCommand(env), showConfigCommand(env), editCommand(env), diffCommand(env), applyCommand(env), groupCommand(env),
+		getCommand(env), setCommand(env), unsetCommand(env), addCommand(env), removeCommand(env),
 		deleteCommand(env), historyCommand(env), rollbackCommand(env), reloadCommand(env), restoreCommand())
 }
 
@@ -54,10 +54,7 @@ func showConfigCommand(env *cli.Env) *cobra.Command {
 				env.PrintJSON(configuration)
 				return nil
 			}
-			if configuration.Text == "" { // it came from heartbeat's files
-				configuration.Text = haventoml.Format(&configuration.Active)
-			}
-			env.Printf("%s", configuration.Text)
+			env.Printf("%s", textOf(&configuration))
 			return nil
 		},
 	}

@@ -200,7 +200,7 @@ func (ap *applier) applyDraft(ctx context.Context, d draft) (control.Applied, er
 			return []string{"Note that " + meanwhile + "\nCheck above that your edit does not undo that."}
 		}
 	}
-	return ap.apply(ctx, control.ApplyRequest{File: d.path, Text: text, Base: cmp.Or(ap.from, current.Digest), Verbatim: true})
+	return ap.apply(ctx, control.ApplyRequest{File: d.path, Text: text, Base: cmp.Or(ap.from, current.Digest), BaseVersion: current.Version, Verbatim: true})
 }
 
 // changesSince describes the versions after the newest one with that digest, each change on a new line.

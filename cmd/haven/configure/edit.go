@@ -3,17 +3,68 @@ package configure
 import (
 	"cmp"
 	"context"
+	"errors"
+	"slices"
 	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/control"
 	"haven/internal/process"
 )
 
 // An editor returns a changed copy of text, the haven.toml of c.
 type editor func(text string, c *config.Cluster) (string, error)
+
+// An Editor returns a changed copy of text, the haven.toml of c, for a command's arguments. An error is a mistake in those.
+// It is called again if another change comes first.
+type Editor func(text string, c *config.Cluster, args []string) (string, error)
+
+// Edits makes cmd apply a change as haven configure apply does, with the same flags, and print the lines that it changes.
+// It returns cmd.
+func Edits(env *cli.Env, cmd *cobra.Command, edit Editor) *cobra.Command {
+	var flags applyFlags
+	own := pflag.NewFlagSet("", pflag.ContinueOnError)
+	own.AddFlagSet(cmd.Flags())
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		ap := applier{applyFlags: flags, env: env, client: env.Dial(), verb: cli.Name(cmd), args: slices.Clone(args)}
+		own.VisitAll(func(f *pflag.Flag) {
+			if f.Changed {
+				ap.args = append(ap.args, "--"+f.Name+"="+f.Value.String())
+			}
+		})
+		return ap.editAndFinish(cmd.Context(), func(text string, c *config.Cluster) (string, error) {
+			text, err := edit(text, c, args)
+			if _, hasCode := errors.AsType[*control.Error](err); err != nil && !hasCode {
+				err = cli.Errorf(api.CodeBadConfig, "%v; nothing was changed", err)
+			}
+			return text, err
+		})
+	}
+	return flags.addTo(cmd)
+}
+
+// editAndFinish applies a change, waits for its effect on these groups and on any others, and prints the result.
+func (ap *applier) editAndFinish(ctx context.Context, change editor, groups ...string) error {
+	defer ap.stopWatching()
+	result, err := ap.edit(ctx, change)
+	if err != nil {
+		return err
+	}
+	if len(result.Errors) > 0 {
+		result.Text = "the configuration would have errors: nothing was changed" // the file has none
+	}
+	if result.Changed {
+		result.Lines = ap.lines
+	}
+	others := slices.DeleteFunc(affectedGroups(result), func(group string) bool { return slices.Contains(groups, group) })
+	return ap.finish(ap.awaitEffects(ctx, result, append(groups, others...)))
+}
 
 // catchUpTimeout bounds the wait for this node to learn of a configuration that the coordinator has activated.
 const catchUpTimeout = 2 * time.Second
@@ -29,22 +80,22 @@ func (ap *applier) edit(ctx context.Context, change editor) (control.Applied, er
 		}
 		result, err := ap.apply(ctx, request)
 		mayRetry := err == nil && result.Code == api.CodeAgain && ap.from == "" && time.Now().Before(deadline)
-		if !mayRetry || !ap.isSuperseded(ctx, request.Base) {
+		if !mayRetry || !ap.isSuperseded(ctx, request) {
 			return result, err
 		}
 		ap.progress("another change was applied meanwhile; retrying on top of it")
 	}
 }
 
-// isSuperseded reports whether a configuration other than digest is active on this node within catchUpTimeout.
-func (ap *applier) isSuperseded(ctx context.Context, digest string) bool {
+// isSuperseded reports whether a configuration other than the request's base is active on this node within catchUpTimeout.
+func (ap *applier) isSuperseded(ctx context.Context, request control.ApplyRequest) bool {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	for report, err := range ap.client.Watch(ctx) {
 		if err != nil {
 			break
 		}
-		if report.Digest != digest {
+		if report.Digest != request.Base || report.LastChange.Number > request.BaseVersion {
 			return true
 		}
 	}
@@ -58,8 +109,16 @@ func (ap *applier) prepare(ctx context.Context, change editor) (control.ApplyReq
 		return control.ApplyRequest{}, err
 	}
 	// A new comment is no change to the cluster, so only this node's file has it.
-	text, err := change(cmp.Or(current.FileText, current.Text), &current.Active)
-	return control.ApplyRequest{File: current.Source, Text: text, Base: cmp.Or(ap.from, current.Digest)}, err
+	before := cmp.Or(current.FileText, current.Text)
+	text, err := change(before, &current.Active)
+	if err != nil {
+		return control.ApplyRequest{}, err
+	}
+	ap.lines = haventoml.ChangedLines(before, text, &current.Active)
+	return control.ApplyRequest{
+		File: current.Source, Text: text, Base: cmp.Or(ap.from, current.Digest), BaseVersion: current.Version,
+		Verbatim: text != before, // a key that has no effect yet must be stored too
+	}, nil
 }
 
 // editable returns the active configuration, or an error if it cannot be edited on this node now.

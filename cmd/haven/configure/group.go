@@ -33,39 +33,12 @@ If the group has storage that only a watchdog can protect, it offers to enable t
 		ValidArgsFunction: env.CompleteGroup,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client := env.Dial()
-			ap := applier{applyFlags: flags, env: env, client: client, verb: "configure group", args: args, line: args[1]}
+			ap := applier{applyFlags: flags, env: env, client: client, verb: "configure group", args: args}
 			return ap.setGroup(cmd.Context(), args[0], args[1], watchdog)
 		},
 	})
 	AddWatchdogFlag(cmd, &watchdog)
 	return cmd
-}
-
-// A LineEditor returns a group of c and its new line, for a command's arguments. An error is a mistake in those.
-type LineEditor func(c *config.Cluster, args []string) (group, line string, err error)
-
-// EditsLine makes cmd change a group's line as haven configure group does, with the same flags. It returns cmd.
-func EditsLine(env *cli.Env, cmd *cobra.Command, edit LineEditor) *cobra.Command {
-	var flags applyFlags
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		ap := applier{applyFlags: flags, env: env, client: env.Dial(), verb: cli.Name(cmd), args: args}
-		current, err := ap.editable(cmd.Context())
-		if err != nil {
-			return err
-		}
-		name, _, _ := edit(&current.Active, args) // the call below reports an error
-		return ap.editGroup(cmd.Context(), name, func(text string, c *config.Cluster) (string, error) {
-			group, line, err := edit(c, args)
-			if err != nil {
-				return "", cli.Errorf(api.CodeBadConfig, "%v; nothing was changed", err)
-			}
-			if g, _ := c.Group(group); g.Text == line {
-				return text, nil // with the line's layout
-			}
-			return haventoml.SetGroup(text, group, line), nil
-		})
-	}
-	return flags.addTo(cmd)
 }
 
 // groupArgs requires a name and a line. More words are most likely a line without quotes.
@@ -105,11 +78,11 @@ func (ap *applier) setGroup(ctx context.Context, name, line string, watchdog boo
 	if err != nil {
 		return err
 	}
-	return ap.editGroup(ctx, name, change)
+	return ap.editAndFinish(ctx, change, name)
 }
 
 func (ap *applier) deleteGroup(ctx context.Context, name string) error {
-	return ap.editGroup(ctx, name, func(text string, c *config.Cluster) (string, error) {
+	return ap.editAndFinish(ctx, func(text string, c *config.Cluster) (string, error) {
 		if err := checkDeletable(c, name); err != nil {
 			return "", err
 		}
@@ -118,7 +91,7 @@ func (ap *applier) deleteGroup(ctx context.Context, name string) error {
 			ap.progress("[resources.%s] is removed too: no other group uses it", resource)
 		}
 		return text, nil
-	})
+	}, name)
 }
 
 // checkDeletable returns an error if there is no such group, or another one refers to it.
@@ -138,23 +111,9 @@ func checkDeletable(c *config.Cluster, name string) error {
 	for _, g := range c.Groups {
 		if slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.Name == name }) {
 			return cli.Errorf(api.CodeNoSuch, "%s is a resource in group %s, not a group\n"+
-				"    fix: remove it from the group's line: haven configure edit", name, g.Name)
+				"    fix: haven configure remove %[2]s %[1]s", name, g.Name)
 		}
 	}
 	return cli.Errorf(api.CodeNoSuch, "there is no group %s: the configuration has %s",
 		name, cmp.Or(strings.Join(names, ", "), "none"))
-}
-
-// editGroup applies a change, waits for its effect on the group, and prints the result.
-func (ap *applier) editGroup(ctx context.Context, name string, change editor) error {
-	defer ap.stopWatching()
-	result, err := ap.edit(ctx, change)
-	if err != nil {
-		return err
-	}
-	if len(result.Errors) > 0 {
-		result.Text = "the configuration would have errors: nothing was changed" // the file has none
-	}
-	others := slices.DeleteFunc(affectedGroups(result), func(group string) bool { return group == name })
-	return ap.finish(ap.awaitEffects(ctx, result, append([]string{name}, others...)))
 }

@@ -52,9 +52,10 @@ func (c *editedCluster) activate(text string) {
 	if err != nil {
 		panic(err)
 	}
-	c.current = control.Configuration{Active: file.Cluster, Digest: file.Digest, Text: text, Source: "haven.toml"}
+	c.current = control.Configuration{Active: file.Cluster, Digest: file.Digest, Text: text, Source: "haven.toml", Version: c.current.Version + 1}
 	s := clitest.Office()
 	s.Digest = file.Digest
+	s.LastChange.Number = c.current.Version
 	s.Groups = nil
 	for _, g := range file.Cluster.Groups {
 		s.Groups = append(s.Groups, api.GroupStatus{Name: g.Name, State: api.GroupRunning, Owner: "n1", Wanted: true})
@@ -85,9 +86,9 @@ func (c *editedCluster) apply(_ context.Context, _ string, a control.ApplyReques
 	switch {
 	case len(out.Errors) > 0:
 		out.Code = api.CodeBadConfig
-	case a.Base != c.current.Digest:
+	case a.Base != c.current.Digest, a.BaseVersion != 0 && a.BaseVersion != c.current.Version:
 		out.Code = api.CodeAgain
-	case out.Digest == a.Base:
+	case out.Digest == a.Base && (!a.Verbatim || a.Text == c.current.Text):
 		out.Unchanged = true
 	default:
 		out.Changed = true

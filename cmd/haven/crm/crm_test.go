@@ -27,7 +27,7 @@ type example struct{ typed, want string }
 var fromMemory = []example{
 	{"status", "= status"},
 	{"resource status", "= status"},
-	{"resource list", "= status"},
+	{"resource list", "= resource list"},
 	{"resource locate web", "= resource locate web"},
 	{"resource move web n1", "> move web n1"},
 	{"resource unmove web", "> clear web"},

@@ -192,7 +192,7 @@ var rules = []rule{
 	{typed: "resource agents", run: "agent list"},
 	{typed: "resource list ocf|ocf:*|lsb|lsb:*|systemd|systemd:*", run: "agent list $3"},
 	{typed: "resource standards|providers", run: "agent classes"},
-	{typed: "resource status|show|list", run: "resource status", flags: statusFlags},
+	{typed: "resource status|show", run: "resource status", flags: statusFlags},
 
 	// Agents.
 	{typed: "agent info|meta stonith:*|fence_*", why: "Haven uses the standard fence agents", fix: "see man fence_NAME"},

@@ -8,6 +8,7 @@ import (
 	"haven/cmd/haven/cli"
 	"haven/cmd/haven/configure"
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/control"
 )
 
@@ -17,7 +18,7 @@ func Command(env *cli.Env) *cobra.Command {
 }
 
 func exportCommand(env *cli.Env) *cobra.Command {
-	return configure.EditsLine(env, &cobra.Command{
+	return configure.Edits(env, &cobra.Command{
 		Use:   "export DIRECTORY CLIENTS [OPTIONS]",
 		Short: "Export a directory, or change the options of some clients",
 		Long: `Adds the export to the line of the group that mounts the directory's file system, and applies
@@ -27,13 +28,14 @@ if a client would lose anything, such as write access.`,
 		Example:           "  haven nfs export /srv/nfs/home 10.0.0.0/24\n  haven nfs export /srv/nfs/iso '*' ro",
 		Args:              cli.RangeArgs(2, 3, "which directory, and to which clients?"),
 		ValidArgsFunction: completeDirectory(env),
-	}, func(c *config.Cluster, args []string) (group, line string, err error) {
-		return nfs.AddExport(c, args[0], args[1], optional(args, 2))
+	}, func(text string, c *config.Cluster, args []string) (string, error) {
+		group, line, err := nfs.AddExport(c, args[0], args[1], optional(args, 2))
+		return haventoml.SetGroup(text, group, line), err
 	})
 }
 
 func unexportCommand(env *cli.Env) *cobra.Command {
-	return configure.EditsLine(env, &cobra.Command{
+	return configure.Edits(env, &cobra.Command{
 		Use:   "unexport DIRECTORY [CLIENTS]",
 		Short: "Withdraw an export from all clients, or from some",
 		Long: `Removes the export from its group's line, and applies that as haven configure group does.
@@ -41,8 +43,9 @@ CLIENTS must be written as in the line. It asks for confirmation, unless --yes. 
 		Example:           "  haven nfs unexport /srv/nfs/iso\n  haven nfs unexport /srv/nfs/home 10.0.1.5",
 		Args:              cli.RangeArgs(1, 2, "which directory?"),
 		ValidArgsFunction: completeDirectory(env),
-	}, func(c *config.Cluster, args []string) (group, line string, err error) {
-		return nfs.RemoveExport(c, args[0], optional(args, 1))
+	}, func(text string, c *config.Cluster, args []string) (string, error) {
+		group, line, err := nfs.RemoveExport(c, args[0], optional(args, 1))
+		return haventoml.SetGroup(text, group, line), err
 	})
 }
 

@@ -27,9 +27,10 @@ func findWholeGroup(env *cli.Env, s api.Status, word string) (api.GroupStatus, e
 
 // Command returns the command "haven resource".
 func Command(env *cli.Env) *cobra.Command {
+	list := status.ListCommand(env)
 	// crmsh has these too. The documented ways are haven status and haven resource maintenance.
 	status := status.Command(env)
-	status.Aliases = []string{"list", "show"}
+	status.Aliases = []string{"show"}
 	unmanage := groupOrderCommand(env, api.OrderUnmanage, "unmanage GROUP…", "Keep monitoring a group, but do not start or stop it")
 	manage := groupOrderCommand(env, api.OrderManage, "manage GROUP…", "Undo unmanage")
 	for _, cmd := range []*cobra.Command{status, unmanage, manage} {
@@ -51,6 +52,7 @@ func Command(env *cli.Env) *cobra.Command {
 		constraintsCommand(env),
 		groupMaintenanceCommand(env),
 		locateCommand(env),
+		list,
 		status, unmanage, manage,
 	)
 }

@@ -61,7 +61,7 @@ func TestNaturalGuesses(t *testing.T) {
 		}
 	}
 	whole, _ := x.Haven(t, "status")
-	for _, command := range []string{"resource status", "resource list", "resource show"} {
+	for _, command := range []string{"resource status", "resource show"} {
 		if text, code := x.Haven(t, strings.Fields(command)...); code != 0 || text != whole {
 			t.Errorf("haven %s: %d\n%s", command, code, text)
 		}
@@ -113,7 +113,7 @@ func TestCompletion(t *testing.T) {
 		{"history |", "web db"},
 		{"agent info |", "IPaddr2 exec"},
 		{"agent test IPaddr2 |", "probe start stop monitor conformance"},
-		{"resource l|", "locate"},
+		{"resource l|", "list locate"},
 		{"node |", "confirm-fenced fence forget list maintenance online ready reboot renew standby"},
 		{"node fence |", "n1 n2 w1"},
 		{"node fence n1 |", ""},

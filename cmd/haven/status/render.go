@@ -106,6 +106,13 @@ func (t *statusText) writeSummary(r control.Report) {
 	t.writeLine("  * Cluster: %s", r.Cluster)
 	t.writeLine("  * Coordinator: %s", t.coordinatorState(r.Status))
 	t.writeLine("  * Last updated: %s on %s", t.env.FormatTime(r.Timestamp), r.Node)
+	if v := r.LastChange; v.Timestamp != 0 {
+		by := ""
+		if v.By != "" {
+			by = " by " + v.By
+		}
+		t.writeLine("  * Last change:  %s%s%s (version %d)", t.env.FormatTime(v.Timestamp), by, phrase.On(v.Node), v.Number)
+	}
 	t.writeNodeCounts(r.Status)
 	t.writeGroupCounts(r)
 	if r.Pending != "" {

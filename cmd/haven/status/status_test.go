@@ -24,6 +24,9 @@ var situations = []struct {
 	code   int // of status -s
 }{
 	{"healthy", nil, nil, 0},
+	{"changed", func(s *api.Status) {
+		s.LastChange = api.ConfigVersion{Number: 7, Digest: s.Digest, Timestamp: 1773450000000, By: "alice", Node: "n2"}
+	}, nil, 0},
 	{"node-dead", func(s *api.Status) {
 		s.Nodes[1] = api.NodeStatus{Name: "n2", State: "offline", Voter: true, Silent: 754_000}
 		clitest.SetGroupState(clitest.Group(s, "web"), "running", "n1")
@@ -439,4 +442,17 @@ func TestStatusWatch(t *testing.T) {
 	if text := out.String(); !strings.Contains(text, "\x1b[H\x1b[2J\x1b[33mWARN\x1b[0m: \x1b[1mweb is starting on n1") {
 		t.Errorf("it showed %q", text)
 	}
+}
+
+func TestList(t *testing.T) {
+	text := ""
+	for _, situation := range situations {
+		switch situation.name {
+		case "ready", "cut-off", "blocked", "by-hand", "maintenance-node", "maintenance":
+			s := clitest.Office()
+			situation.change(&s)
+			text += "# " + situation.name + "\n" + clitest.NewFixture(t, s).Show(t, "resource list")
+		}
+	}
+	clitest.Golden(t, "list", text)
 }

@@ -1,0 +1,80 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/control"
+	"haven/internal/phrase"
+	"haven/problem"
+)
+
+// ListCommand returns the command "haven resource list".
+func ListCommand(env *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list [GROUP…]",
+		Short: "List the groups in a table, one line each",
+		Long: `Lists each group with its state, its node, the node that would take over, how many of its
+resources run, and its fail count. With --json it prints what haven status does.`,
+		Example:           "  haven resource list",
+		ValidArgsFunction: env.CompleteGroups(false),
+		RunE: env.WithStatus(func(_ *cobra.Command, words []string, report control.Report) error {
+			report, err := cli.FilterGroups(report, words)
+			if err != nil {
+				return err
+			}
+			if env.JSON {
+				env.PrintJSON(report)
+				return nil
+			}
+			rows := [][]string{{"GROUP", "STATE", "NODE", "FAILOVER", "STARTED", "FAILURES", "RESOURCES"}}
+			for _, g := range report.Groups {
+				g.Maintenance = g.Maintenance || report.Maintenance
+				rows = append(rows, groupRow(env, g))
+			}
+			env.PrintTable(rows...)
+			if !report.Quorum {
+				fmt.Fprintf(env.Err, "warning: %s has no quorum, so this may be out of date: see haven status\n", report.Node)
+			}
+			return nil
+		}),
+	}
+}
+
+func groupRow(env *cli.Env, g api.GroupStatus) []string {
+	var names []string
+	for _, r := range g.Resources {
+		names = append(names, r.Name)
+	}
+	failures := 0
+	for _, f := range g.Failures {
+		failures += f.Count
+	}
+	started := countIf(g.Resources, func(r api.ResourceStatus) bool { return r.State == api.ResourceRunning })
+	return []string{g.Name, env.Paint(groupState(g)), cmp.Or(g.Owner, "-"), cmp.Or(g.Takeover, "-"),
+		fmt.Sprintf("%d/%d", started, len(names)), strconv.Itoa(failures), phrase.Shorten(strings.Join(names, " "), 50)}
+}
+
+// groupState returns the color and the state of a group. It is one word, for awk.
+func groupState(g api.GroupStatus) (problem.Level, string) {
+	state := string(g.State)
+	switch {
+	case g.Maintenance:
+		return problem.Warn, state + ",maintenance"
+	case g.Unmanaged:
+		return problem.Warn, state + ",unmanaged"
+	case g.Removed:
+		return problem.Warn, state + ",deleted"
+	case !g.ShouldRun():
+		return problem.Warn, state + ",disabled"
+	case g.State == api.GroupRunning:
+		return problem.OK, state
+	}
+	return problem.Crit, state
+}
