@@ -122,6 +122,6 @@ func checkMonitoring(_ context.Context, m *Machine) []problem.Problem {
 	return []problem.Problem{{
 		Headline: "failures are not reported",
 		Cause:    "there are no [alerts] and no metrics",
-		Fix:      `add [alerts.me] with email = ["YOU@example.org"] to haven.toml, then run haven alerts test`,
+		Fix:      "haven configure set alerts.me.email=YOU@example.org, then haven alerts test",
 	}}
 }

@@ -20,7 +20,7 @@ func Diagnoses() []control.Diagnosis {
 	silent := problem.Problem{Code: "silence",
 		Level: problem.Warn, Impact: "a failure goes unnoticed until a second one takes the service down",
 		Headline: "failures are not reported", Cause: "there are no [alerts] and no metrics",
-		Fix: "email = [\"YOU@example.org\"] in [alerts.me] of haven.toml; then haven alerts test"}
+		Fix: "haven configure set alerts.me.email=YOU@example.org, then haven alerts test"}
 	shut := problem.Problem{Code: "firewall",
 		Level: problem.Crit, Impact: "nodes cannot reach each other, now or after the next boot",
 		Headline: "firewalld will block port 694/udp on eth0 after the next boot or reload", Cause: "no rule accepts it in zone public",

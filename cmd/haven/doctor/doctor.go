@@ -78,7 +78,7 @@ func printRehearsalHint(ctx context.Context, env *cli.Env) {
 		return
 	}
 	if slices.ContainsFunc(c.Active.Groups, func(g config.Group) bool { return !g.AddressesOnly() }) {
-		env.Printf("hint: with rehearse = true at the top of haven.toml, standbys try their services in a sandbox.\n" +
+		env.Printf("hint: standbys can try their services in a sandbox: haven configure set rehearse=true\n" +
 			"      To try that once: haven rehearse\n")
 	}
 }

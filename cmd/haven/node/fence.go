@@ -117,7 +117,7 @@ func forgetCommand(env *cli.Env) *cobra.Command {
 		"Declare a node permanently lost, and remove its vote",
 		`Use this if a node's disk or hardware is lost. The node counts as powered off, loses its vote, and
 its copy of the cluster state is discarded. If it returns, it joins as a new node. To remove it
-permanently, also delete it with haven configure edit. To replace it, run haven join on the new host.`,
+permanently, run haven configure unset nodes.NODE too. To replace it, run haven join on the new host.`,
 		func(_ context.Context, _ *control.Client, r control.Report, n api.NodeStatus) (string, error) {
 			if n.IsPresent() {
 				return "", cli.Errorf(api.CodeUnsafe,
