@@ -61,8 +61,6 @@ func (c check) run(ctx context.Context, m *Machine) (found []problem.Problem) {
 
 const (
 	scriptFault problem.Code = "scripts"
-
-	falseFailure = "late heartbeats can get a healthy node declared dead, causing a needless failover"
 )
 
 var timedOut = endangers("time", problem.Warn, "The programs that check a node do not respond.", "some checks were not run on this node")
@@ -118,15 +116,7 @@ var checks = []check{
 	{find: checkBridgeSTP, kind: warns("bridges", "A bridge whose spanning tree blocks a link for longer than initdead.",
 		isolatedAtBoot)},
 	{find: checkPauses, kind: warns("pauses", "A daemon that was stalled for half of deadtime in the last day, as by a snapshot.",
-		falseFailure)},
-	{find: checkStealTime, kind: warns("steal", "A VM with 10 % or more CPU steal time.",
-		falseFailure)},
-	{find: checkCPUQuota, kind: warns("quota", "A CPU quota on havend, its slice or its container.",
-		falseFailure)},
-	{find: checkSwap, kind: warns("swap", "Memory of havend in swap.",
-		falseFailure)},
-	{find: checkDiskLatency, kind: warns("disk", "The disk with the cluster state is slow.",
-		"commands and failovers are slow")},
+		"late heartbeats can get a healthy node declared dead, causing a needless failover")},
 	{find: checkUpgrade, kind: warns("upgrade", "A daemon that is older than its executable on disk.",
 		"the new version will first start at an unplanned time, such as the next boot")},
 	{find: checkWatchdog, kind: warns("watchdog", "A watchdog that is missing, or used by systemd.",

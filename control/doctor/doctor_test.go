@@ -261,25 +261,6 @@ var fixtures = []fixture{
 		programs: map[string]string{"systemd-detect-virt --vm": "kvm\n"}, change: paused(time.Hour)},
 	{name: "a paused machine", check: "pauses", cause: "deadtime is 2s", fix: "journalctl --since @", change: paused(time.Hour)},
 	{name: "a pause long ago", change: paused(25 * time.Hour)},
-	{name: "an overloaded host", check: "steal", cause: "20% since boot", fix: "reserve CPUs",
-		files: map[string]string{"/proc/stat": "cpu  100 0 100 600 0 0 0 200 50 0\n"}},
-	{name: "a host with spare CPU", files: map[string]string{"/proc/stat": "cpu  100 0 100 790 0 0 0 10 0 0\n"}},
-
-	{name: "a quota on the unit", check: "quota", cause: "havend.service has a CPU quota of 20%", fix: "systemctl set-property havend.service CPUQuota=",
-		files:    map[string]string{"/sys/fs/cgroup/ha.slice/havend.service/cpu.max": "20000 100000\n", "/sys/fs/cgroup/ha.slice/cpu.max": "max 100000\n"},
-		programs: map[string]string{"systemctl show --property=ControlGroup --value havend.service": "/ha.slice/havend.service\n"}},
-	{name: "a quota on the container", check: "quota", cause: "this container has a CPU quota of 150%",
-		fix: "cpuset", files: map[string]string{"/sys/fs/cgroup/cpu.max": "150000 100000\n"}},
-	{name: "a quota with cgroup v1", check: "quota", cause: "system.slice has a CPU quota of 50%", files: map[string]string{
-		"/sys/fs/cgroup/cpu/system.slice/cpu.cfs_quota_us": "50000", "/sys/fs/cgroup/cpu/system.slice/cpu.cfs_period_us": "100000",
-		"/sys/fs/cgroup/cpu/cpu.cfs_quota_us": "-1", "/sys/fs/cgroup/cpu/cpu.cfs_period_us": "100000"}},
-	{name: "a daemon in swap", check: "swap", cause: "2048 kB", fix: "MemorySwapMax=0",
-		files: map[string]string{"/proc/self/status": "VmSwap:\t    2048 kB\n"}, change: running},
-	{name: "a daemon in memory", files: map[string]string{"/proc/self/status": "VmRSS:\t 9000 kB\nVmSwap:\t       0 kB\n"}, change: running},
-
-	{name: "a slow disk", check: "disk", cause: "take 80ms, at worst 300ms", fix: "move /var/lib/haven to a disk", change: writing(300, 60, 80)},
-	{name: "a disk that hangs", check: "disk", cause: "at worst 2s", change: writing(1, 1, 2000)},
-	{name: "one slower write", change: writing(1, 200, 2)},
 
 	{name: "systemd has the watchdog", check: "watchdog", cause: "systemd is using the only watchdog (RuntimeWatchdogSec=10s)",
 		fix: "RuntimeWatchdogSec=0", files: map[string]string{"/sys/class/watchdog/watchdog0": ""},
@@ -306,14 +287,6 @@ func running(m *Machine) { m.Daemon = &Daemon{} }
 
 func paused(ago time.Duration) func(*Machine) {
 	return func(m *Machine) { m.Daemon = &Daemon{Pause: &Pause{3 * time.Second, time.Now().Add(-ago)}} }
-}
-
-func writing(milliseconds ...int) func(*Machine) {
-	var times []time.Duration
-	for _, n := range milliseconds {
-		times = append(times, time.Duration(n)*time.Millisecond)
-	}
-	return func(m *Machine) { m.TimeWrites = func(context.Context, string) []time.Duration { return times } }
 }
 
 // bridge puts br0 below the first link.
@@ -415,28 +388,16 @@ email = ["ops@example.org"]
 	}
 	c := &loaded.Cluster
 	c.Groups[0].Resources[0].Address = true // normally set from the agent's metadata
-	m := &Machine{Root: root, StateDir: "/var/lib/haven", Host: "n1", Cluster: c, Node: "n1", Interfaces: []Interface{
+	m := &Machine{Root: root, Host: "n1", Cluster: c, Node: "n1", Interfaces: []Interface{
 		{"eth0", []netip.Prefix{netip.MustParsePrefix("10.0.0.11/24")}}, {"eth1", []netip.Prefix{netip.MustParsePrefix("192.168.9.11/24")}}},
 		Run: func(_ context.Context, program string, args ...string) (string, bool) {
 			text, ok := programs[strings.Join(append([]string{program}, args...), " ")]
 			return text, ok
 		}}
-	writing(1)(m)
 	if s.change != nil {
 		s.change(m)
 	}
 	return m
-}
-
-// TestTimeWrites measures a real disk. No file may be left behind.
-func TestTimeWrites(t *testing.T) {
-	dir := t.TempDir()
-	if len(timeWrites(t.Context(), dir)) == 0 {
-		t.Error("nothing was measured")
-	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
-		t.Errorf("left %v, %v", left, err)
-	}
 }
 
 // TestSwitches: hearing no peer is a fault only right after a boot, and only if a peer was

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -24,12 +25,9 @@ type Machine struct {
 	// Run runs a read-only program and returns its standard output. ok is false if the program is
 	// missing, fails or times out.
 	Run func(ctx context.Context, program string, args ...string) (text string, ok bool)
-	// TimeWrites returns the durations of some synced writes in dir, or none if it is not writable.
-	TimeWrites func(ctx context.Context, dir string) []time.Duration
 	// AskDNS sends one query over UDP to a server on this machine. It returns the source address of the
 	// response, or the zero value if none came before ctx ended.
 	AskDNS     func(ctx context.Context, server netip.AddrPort) netip.Addr
-	StateDir   string // of the cluster's log
 	Interfaces []Interface
 	Host       string // as in uname -n
 	Unit       string // of the daemon; empty: havend
@@ -70,8 +68,8 @@ type Interface struct {
 }
 
 // Local returns the local machine. The caller fills in the fields about the cluster.
-func Local(r process.Runner, stateDir string) *Machine {
-	m := &Machine{TimeWrites: timeWrites, AskDNS: askDNS, StateDir: stateDir, timeout: runTimeout}
+func Local(r process.Runner) *Machine {
+	m := &Machine{AskDNS: askDNS, timeout: runTimeout}
 	m.Run = runner(r, m)
 	m.Host, _ = os.Hostname() // on error it stays empty, and its check is skipped
 	v, err := network.Current()
@@ -276,3 +274,9 @@ func parseAddresses(words []string) (addresses []netip.Addr) {
 
 // unit returns the daemon's systemd unit.
 func (m *Machine) unit() string { return cmp.Or(m.Unit, "havend") }
+
+// parseInt parses an integer, or returns 0.
+func parseInt(text string) int64 {
+	n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+	return n
+}

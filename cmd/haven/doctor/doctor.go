@@ -112,7 +112,7 @@ func localMachine(env *cli.Env) (*doctor.Machine, error) {
 		return nil, cli.Errorf(api.CodeNoPermission,
 			"havend is not running, and only root can run the checks without it; run this command as root")
 	}
-	m := doctor.Local(resources.Programs{Purpose: "doctor"}, env.Instance.StateDir())
+	m := doctor.Local(resources.Programs{Purpose: "doctor"})
 	m.Unit = env.Instance.TemplateUnit()
 	s := configure.Source{File: env.Instance.Config(), CheckAgents: true}
 	r, err := s.Read()

@@ -108,7 +108,7 @@ func (d *daemon) handleDiagnose(ctx context.Context, r rpc.Request) rpc.Reply {
 // newMachine returns this machine for the doctor's checks. purpose names its programs.
 func (d *daemon) newMachine(purpose string) *doctor.Machine {
 	programs := resources.Programs{Dir: d.settings.RunDir, Boot: d.boot, Purpose: purpose}
-	m := doctor.Local(programs, d.settings.StateDir)
+	m := doctor.Local(programs)
 	m.AgentRisks = func(ctx context.Context, g *config.Group) problem.List {
 		return d.agents.Registry.FailoverRisks(ctx, m.Cluster, g, programs.Transient())
 	}
