@@ -234,3 +234,12 @@ func checkSharedNIC(_ context.Context, m *Machine) []problem.Problem {
 	}
 	return nil
 }
+
+// deviceStack returns an interface and those below it, such as a VLAN, its bridge and its card. It
+// stops at an interface with several lower ones.
+func (m *Machine) deviceStack(name string) []string {
+	if lower := m.glob("/sys/class/net/" + name + "/lower_*"); len(lower) == 1 {
+		return append([]string{name}, m.deviceStack(strings.TrimPrefix(path.Base(lower[0]), "lower_"))...)
+	}
+	return []string{name}
+}

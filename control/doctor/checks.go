@@ -113,8 +113,6 @@ var checks = []check{
 		"pods on this node lose connectivity when the virtual IP moves")},
 	{find: checkSharedNIC, kind: warns("cable", "Two links on one NIC.",
 		"both links fail at the same time")},
-	{find: checkBridgeSTP, kind: warns("bridges", "A bridge whose spanning tree blocks a link for longer than initdead.",
-		isolatedAtBoot)},
 	{find: checkPauses, kind: warns("pauses", "A daemon that was stalled for half of deadtime in the last day, as by a snapshot.",
 		"late heartbeats can get a healthy node declared dead, causing a needless failover")},
 	{find: checkUpgrade, kind: warns("upgrade", "A daemon that is older than its executable on disk.",

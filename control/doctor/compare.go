@@ -161,7 +161,6 @@ func userFacts(ctx context.Context, m *Machine, known map[string]string) {
 // collectFacts collects the values to compare with other nodes.
 func collectFacts(ctx context.Context, m *Machine) map[string]string {
 	known := map[string]string{}
-	bootFacts(m, known)
 	addPortFacts(ctx, m, known)
 	imageFacts(ctx, m, known)
 	hookFacts(m, known)
@@ -266,7 +265,6 @@ func (m *Machine) automaticRebootTime() string {
 // Compare adds the findings that result from comparing the nodes: to the node at fault if that is known, and otherwise
 // to the first.
 func Compare(all []control.Diagnosis) {
-	checkSwitchSTP(all)
 	for i, e := range all {
 		for _, key := range slices.Sorted(maps.Keys(e.Facts)) {
 			compareFact(all, i, key)

@@ -246,17 +246,6 @@ var fixtures = []fixture{
 	{name: "two links on one card", check: "cable", cause: "links 0 and 1 share the interface eth0",
 		files: map[string]string{"/sys/class/net/eth1/lower_eth0": ""}},
 
-	{name: "spanning tree, ifupdown", check: "bridges", cause: "br0 blocks traffic for 30s",
-		fix: `bridge_stp off in /etc/network/interfaces; otherwise set initdead = "60s"`, files: bridge("1", "/etc/network/interfaces")},
-	{name: "spanning tree, netplan", check: "bridges", fix: "stp: false", files: bridge("1", "/etc/netplan/lan.yaml")},
-	{name: "spanning tree, networkd", check: "bridges", fix: "STP=no", files: bridge("1", "/etc/systemd/network/br0.netdev")},
-	{name: "spanning tree, NetworkManager", check: "bridges",
-		fix: `nmcli connection modify "Bridge 1" bridge.stp no`, files: bridge("1", "/etc/network/interfaces"),
-		programs: map[string]string{"nmcli -g GENERAL.CONNECTION device show br0": "Bridge 1\n"}},
-	{name: "spanning tree that initdead outlasts", files: bridge("1", "/etc/network/interfaces"),
-		change: func(m *Machine) { m.Cluster.Initdead = time.Minute }},
-	{name: "a bridge without spanning tree", files: bridge("0", "/etc/network/interfaces")},
-
 	{name: "a paused guest", check: "pauses", cause: "stalled for 3s", fix: "on the hypervisor (kvm), take snapshots",
 		programs: map[string]string{"systemd-detect-virt --vm": "kvm\n"}, change: paused(time.Hour)},
 	{name: "a paused machine", check: "pauses", cause: "deadtime is 2s", fix: "journalctl --since @", change: paused(time.Hour)},
@@ -287,14 +276,6 @@ func running(m *Machine) { m.Daemon = &Daemon{} }
 
 func paused(ago time.Duration) func(*Machine) {
 	return func(m *Machine) { m.Daemon = &Daemon{Pause: &Pause{3 * time.Second, time.Now().Add(-ago)}} }
-}
-
-// bridge puts br0 below the first link.
-func bridge(stp, madeBy string) map[string]string {
-	return map[string]string{
-		"/sys/class/net/eth0/lower_br0": "", "/sys/class/net/br0/bridge/stp_state": stp,
-		"/sys/class/net/br0/bridge/forward_delay": "1500", madeBy: "",
-	}
 }
 
 func guarded(m *Machine) {
@@ -398,31 +379,6 @@ email = ["ops@example.org"]
 		s.change(m)
 	}
 	return m
-}
-
-// TestSwitches: hearing no peer is a fault only right after a boot, and only if a peer was
-// up.
-func TestSwitches(t *testing.T) {
-	const s = time.Second
-	for _, x := range []struct {
-		name                       string
-		started, heard, ageOfOther time.Duration
-		found                      bool
-	}{
-		{"a port that opens late", 10 * s, 40 * s, 2 * time.Hour, true},
-		{"the other started later", 10 * s, 40 * s, time.Hour - 40*s, false},
-		{"heard at once", 10 * s, 11 * s, 2 * time.Hour, false},
-		{"too long for spanning tree", 10 * s, 200 * s, 2 * time.Hour, false},
-		{"long after the boot", 1000 * s, 1030 * s, 2 * time.Hour, false},
-	} {
-		m := new(fixture).machine(t)
-		m.Daemon = &Daemon{Started: x.started, FirstContact: x.heard, Now: time.Hour}
-		all := []control.Diagnosis{{Node: "n2", Facts: map[string]string{factAge: x.ageOfOther.String()}}, Diagnose(t.Context(), m, "1.2.3", false)}
-		Compare(all)
-		if f := all[1].Findings; (len(f) == 1) != x.found || x.found && !strings.Contains(f[0].Headline, "n1 reached no node for 30s although n2 was up") {
-			t.Errorf("%s: found %+v", x.name, f)
-		}
-	}
 }
 
 // TestCompare: some faults show only when nodes are compared: different packages or

@@ -56,9 +56,7 @@ type Machine struct {
 
 // Daemon describes the running havend.
 type Daemon struct {
-	// Times since boot: its start, when it first heard another node (0: never), and now.
-	Started, FirstContact, Now time.Duration
-	Pause                      *Pause // the newest that came near deadtime; nil: none
+	Pause *Pause // the newest that came near deadtime; nil: none
 }
 
 // Interface is a network interface with addresses.

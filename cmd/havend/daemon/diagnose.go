@@ -19,7 +19,6 @@ import (
 	"haven/control"
 	"haven/control/doctor"
 	"haven/control/health"
-	"haven/internal/clock/sysclock"
 	"haven/internal/process"
 	"haven/internal/safefile"
 	"haven/internal/version"
@@ -33,10 +32,8 @@ const diagnoseTimeout = 15 * time.Second
 
 // loopStats holds the loop's timing, for the status and the doctor.
 type loopStats struct {
-	lastStep     atomic.Int64                 // when the loop last stepped the core, on CLOCK_BOOTTIME
-	started      time.Duration                // on CLOCK_BOOTTIME
-	firstContact atomic.Int64                 // when the first message arrived, on CLOCK_BOOTTIME
-	pause        atomic.Pointer[doctor.Pause] // the last long stall
+	lastStep atomic.Int64                 // when the loop last stepped the core, on CLOCK_BOOTTIME
+	pause    atomic.Pointer[doctor.Pause] // the last long stall
 }
 
 // recordStall records a pause that came close to deadtime.
@@ -115,10 +112,7 @@ func (d *daemon) newMachine(purpose string) *doctor.Machine {
 	m.Unit = d.unit
 	m.Cluster = &d.view.Active().Config
 	m.Node = d.self.node
-	m.Daemon = &doctor.Daemon{
-		Started: d.loopStats.started, FirstContact: time.Duration(d.loopStats.firstContact.Load()),
-		Now: sysclock.Now().Boot, Pause: d.loopStats.pause.Load(),
-	}
+	m.Daemon = &doctor.Daemon{Pause: d.loopStats.pause.Load()}
 	return m
 }
 

@@ -211,9 +211,6 @@ func (l *eventLoop) step(ev protocol.Event) (o outcome) {
 		d.reporter.metrics.ObserveLateness(late)
 		d.recordStall(late)
 	}
-	if _, ok := ev.(protocol.Received); ok {
-		d.loopStats.firstContact.CompareAndSwap(0, int64(now.Boot))
-	}
 
 	for _, e := range d.core.Step(ev, now) {
 		switch e := e.(type) {

@@ -50,8 +50,7 @@ func (d *daemon) initCore(lease clock.Instant) error {
 		return startup.TemporaryError{What: "is waiting for its disk, and cannot join the cluster until it works", Cause: err}
 	}
 
-	d.loopStats.started = sysclock.Now().Boot
-	d.start = startID(d.loopStats.started)
+	d.start = startID(sysclock.Now().Boot)
 	state, err := s.Resume(file, protocol.Options{
 		Boot:          d.boot,
 		Start:         d.start,
