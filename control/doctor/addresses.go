@@ -70,23 +70,6 @@ func checkNetworkManager(ctx context.Context, m *Machine) []problem.Problem {
 		"NetworkManager removes the addresses of %s on carrier loss", strings.Join(managed, ", "))
 }
 
-// checkCloudSetup finds an nm-cloud-setup that removes addresses which it did not set. It keeps them
-// since NetworkManager 1.42.
-func checkCloudSetup(ctx context.Context, m *Machine) []problem.Problem {
-	_, active := m.Run(ctx, "systemctl", "is-active", "nm-cloud-setup.timer")
-	noVirtualIPs := m.Cluster != nil && len(m.virtualIPs()) == 0
-	if !active || noVirtualIPs {
-		return nil
-	}
-	text, _ := m.Run(ctx, "nmcli", "--version")
-	var minor int
-	if _, err := fmt.Sscanf(text, "nmcli tool, version 1.%d", &minor); err != nil || minor >= 42 {
-		return nil
-	}
-	return oneFinding("systemctl disable --now nm-cloud-setup.timer nm-cloud-setup.service",
-		"nm-cloud-setup of NetworkManager 1.%d removes addresses that it did not configure", minor)
-}
-
 // clouds are the platforms that ignore ARP, each with its DMI signature and the resource that
 // moves an address there.
 var clouds = []struct{ file, text, name, page, mover string }{

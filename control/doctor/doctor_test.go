@@ -143,10 +143,6 @@ var fixtures = []fixture{
 		files:    map[string]string{"/usr/lib/NetworkManager/conf.d/00-server.conf": "[main]\nno-auto-default=*\nignore-carrier=*\n"},
 		programs: map[string]string{"nmcli -t -f DEVICE,STATE device": "eth0:connected\n"}},
 	{name: "NetworkManager without the interface", programs: map[string]string{"nmcli -t -f DEVICE,STATE device": "eth0:unmanaged\n"}},
-	{name: "an old nm-cloud-setup", check: "nm-cloud-setup", fix: "disable --now nm-cloud-setup.timer",
-		programs: map[string]string{"systemctl is-active nm-cloud-setup.timer": "active", "nmcli --version": "nmcli tool, version 1.40.16-1.el8"}},
-	{name: "a new nm-cloud-setup",
-		programs: map[string]string{"systemctl is-active nm-cloud-setup.timer": "active", "nmcli --version": "nmcli tool, version 1.42.4"}},
 
 	{name: "a configuration warning", check: "configuration", cause: "unit nginx.service is enabled: see haven.toml:6", fix: "haven configure verify",
 		change: func(m *Machine) {
@@ -301,7 +297,7 @@ func zone(services, ports string) string {
 // that system, and reports nothing on other machines.
 func TestChecks(t *testing.T) {
 	tried := map[string]bool{}
-	for _, s := range slices.Concat(fixtures, serviceFixtures, containerFixtures, replicationFixtures, scriptFixtures) {
+	for _, s := range slices.Concat(fixtures, containerFixtures, replicationFixtures, scriptFixtures) {
 		tried[s.check] = true
 		t.Run(s.name, func(t *testing.T) {
 			found := runChecks(t.Context(), s.machine(t))

@@ -8,7 +8,6 @@ import (
 
 	"haven/agents"
 	"haven/config"
-	"haven/config/services"
 	"haven/problem"
 )
 
@@ -34,11 +33,6 @@ func usesNIC(m *Machine, g *config.Group) bool {
 		stack := m.deviceStack(i.Name)
 		return m.exists("/sys/class/net/" + stack[len(stack)-1] + "/device")
 	})
-}
-
-// servesDNS reports whether clients ask the group's virtual IP for names.
-func servesDNS(m *Machine, g *config.Group) bool {
-	return slices.ContainsFunc(services.Endpoints(m.Cluster, g), func(e services.Endpoint) bool { return e.Address.Port() == 53 })
 }
 
 // checkAgents asks the agents what would keep their resources from working after a failover.

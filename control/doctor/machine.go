@@ -24,10 +24,7 @@ type Machine struct {
 	Root string // where its files are; empty: /
 	// Run runs a read-only program and returns its standard output. ok is false if the program is
 	// missing, fails or times out.
-	Run func(ctx context.Context, program string, args ...string) (text string, ok bool)
-	// AskDNS sends one query over UDP to a server on this machine. It returns the source address of the
-	// response, or the zero value if none came before ctx ended.
-	AskDNS     func(ctx context.Context, server netip.AddrPort) netip.Addr
+	Run        func(ctx context.Context, program string, args ...string) (text string, ok bool)
 	Interfaces []Interface
 	Host       string // as in uname -n
 	Unit       string // of the daemon; empty: havend
@@ -67,7 +64,7 @@ type Interface struct {
 
 // Local returns the local machine. The caller fills in the fields about the cluster.
 func Local(r process.Runner) *Machine {
-	m := &Machine{AskDNS: askDNS, timeout: runTimeout}
+	m := &Machine{timeout: runTimeout}
 	m.Run = runner(r, m)
 	m.Host, _ = os.Hostname() // on error it stays empty, and its check is skipped
 	v, err := network.Current()

@@ -166,7 +166,7 @@ func surveyedPort(s *Surveyor) string {
 
 // TestSurveyHasEveryCriticalFinding: the status must not be OK while haven doctor says CRIT.
 func TestSurveyHasEveryCriticalFinding(t *testing.T) {
-	for _, f := range slices.Concat(fixtures, serviceFixtures, containerFixtures, replicationFixtures, scriptFixtures) {
+	for _, f := range slices.Concat(fixtures, containerFixtures, replicationFixtures, scriptFixtures) {
 		m := f.machine(t)
 		if m.Cluster == nil || m.Node == "" || m.Replaces != "" { // no daemon runs there
 			continue
@@ -271,11 +271,6 @@ func TestFailoverChecksBlameTheRightGroup(t *testing.T) {
 			g.Resources = append(g.Resources, config.Resource{Name: agent, Agent: agent})
 		}
 	}
-	wrongSource := map[string]string{listSockets: socket("0.0.0.0", "unbound")}
-	resolver := func(m *Machine) {
-		runs("unbound")(m)
-		answersFrom("127.0.0.1")(m)
-	}
 	drbdConf := func(handler string) map[string]string {
 		return map[string]string{
 			"/usr/bin/haven": "",
@@ -286,14 +281,12 @@ func TestFailoverChecksBlameTheRightGroup(t *testing.T) {
 		fixture fixture
 		want    string
 	}{
-		"a good machine":       {fixture{}, ""},
-		"a cloud":              {fixture{files: awsNIC}, "cloud"},
-		"a tunnel in a cloud":  {fixture{files: aws}, ""},
-		"a restart policy":     {fixture{programs: engine("docker start -a db", "docker.service", "/db always")}, "containers db"},
-		"a resolver":           {fixture{programs: wrongSource, change: resolver}, "dns"},
-		"DNS beside the group": {fixture{programs: wrongSource, change: answersFrom("127.0.0.1")}, ""},
-		"a missing handler":    {fixture{files: drbdConf("/opt/haven drbd fence-peer"), change: runs("drbddisk")}, "resource-failover-risk db"},
-		"a good handler":       {fixture{files: drbdConf("/usr/bin/haven drbd fence-peer"), change: runs("drbddisk")}, ""},
+		"a good machine":      {fixture{}, ""},
+		"a cloud":             {fixture{files: awsNIC}, "cloud"},
+		"a tunnel in a cloud": {fixture{files: aws}, ""},
+		"a restart policy":    {fixture{programs: engine("docker start -a db", "docker.service", "/db always")}, "containers db"},
+		"a missing handler":   {fixture{files: drbdConf("/opt/haven drbd fence-peer"), change: runs("drbddisk")}, "resource-failover-risk db"},
+		"a good handler":      {fixture{files: drbdConf("/usr/bin/haven drbd fence-peer"), change: runs("drbddisk")}, ""},
 		"masquerade": {fixture{
 			files:    map[string]string{"/etc/conntrackd/conntrackd.conf": "Sync {}"},
 			programs: map[string]string{"nft list ruleset": "oifname \"eth0\" masquerade\n"},
