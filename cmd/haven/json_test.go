@@ -74,7 +74,7 @@ func TestJSON(t *testing.T) {
 	text := ""
 	t.Run("printed", func(t *testing.T) {
 		t.Chdir(dir)
-		text = x.Show(t, "--json status", "--json history web", "--json events", "--json link", "--json report", "--json profile goroutine",
+		text = x.Show(t, "--json status", "--json history web", "--json link", "--json report", "--json profile goroutine",
 			"--json resource start web", "--json resource stop web", "--json resource restart web",
 			"--json resource move web n1", "--json resource ban web n1", "--json resource clear web", "--json resource cleanup web",
 			"--json resource maintenance web", "--json resource unmanage web", "--json resource manage web",

@@ -306,7 +306,7 @@ func TestErrorsOfTheDaemon(t *testing.T) {
 	}
 	none := &clitest.Fixture{}
 	for _, args := range []string{
-		"status", "resource stop web", "node list", "link", "history", "events", "events -f", "status -w",
+		"status", "resource stop web", "node list", "link", "history", "history -f", "status -w",
 		"configure show", "configure diff", "agent list", "agent info x", "agent test x stop", "ipvs status",
 		"ipvs drain 10.0.0.21",
 	} {

@@ -118,3 +118,27 @@ func levelPrefix(level api.NoticeLevel) string {
 	}
 	return ""
 }
+
+// followEvents prints the events of a group, or all, that follow the one with the Seq after, until ctx ends.
+func followEvents(ctx context.Context, env *cli.Env, client *control.Client, after uint64, group string) error {
+	for r, err := range client.Events(ctx, after) {
+		if err != nil {
+			if ctx.Err() == context.Canceled {
+				return nil // an interrupt is the normal way to end
+			}
+			return err
+		}
+		if group == "" || slices.Contains(slices.Collect(r.Groups()), group) {
+			printEvent(env, r)
+		}
+	}
+	return nil
+}
+
+func printEvent(env *cli.Env, r control.Record) {
+	if env.JSON {
+		env.PrintJSON(r)
+		return
+	}
+	printRecord(env, r)
+}

@@ -56,13 +56,12 @@ func TestHistoryNamesWhoAndWhere(t *testing.T) {
 		n.Timestamp = clitest.Now3am + int64(i)
 		x.Journal.Append(n)
 	}
-	clitest.Golden(t, "history-orders", x.Show(t, "history", "events"))
+	clitest.Golden(t, "history-orders", x.Show(t, "history"))
 }
 
 func TestFollow(t *testing.T) {
 	x := clitest.NewFixture(t, clitest.Office())
 	clitest.FillJournal(x.Journal)
-	clitest.Golden(t, "events", x.Show(t, "events"))
 	ctx, cancel := clitest.TimeoutContext(t)
 	out := &clitest.WatchedBuffer{Want: "no heartbeat from n2 for 2s", Seen: make(chan struct{})}
 	later := &clitest.WatchedBuffer{Want: `"text":"something new"`, Seen: make(chan struct{})}

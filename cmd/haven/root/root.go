@@ -143,7 +143,6 @@ func Command(env *cli.Env) *cobra.Command {
 		files.Command(env),
 		agent.Command(env),
 		history.Command(env),
-		hidden(history.EventsCommand(env)),
 		status.LinkCommand(env),
 		doctor.Command(env),
 		doctor.ReportCommand(env, Run),

@@ -61,9 +61,17 @@ func hasGroup(ctx context.Context, env cli.Env, global []string, name string) bo
 	return err == nil && slices.ContainsFunc(report.Groups, func(g api.GroupStatus) bool { return g.Name == name })
 }
 
+// replacements has the commands of earlier versions that are gone.
+var replacements = map[string]string{
+	"events": "use haven history, or haven history --follow",
+}
+
 func withSuggestion(e *cli.UnknownCommand) error {
+	typed := strings.TrimSpace(cli.Name(e.Parent) + " " + e.Word)
+	if replacements[typed] != "" {
+		return cli.Usagef("%s was removed: %s", typed, replacements[typed])
+	}
 	if verbs := crm.Ambiguous(e.Parent, e.Word); len(verbs) > 0 {
-		typed := strings.TrimSpace(cli.Name(e.Parent) + " " + e.Word)
 		return cli.Usagef("%s is ambiguous: %s", typed, strings.Join(verbs, ", "))
 	}
 	if meant := crm.Suggest(e.Parent, e.Word); len(meant) > 0 {
