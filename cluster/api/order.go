@@ -85,7 +85,6 @@ type Order struct {
 	// Loses describes the data that a forced move of a database discards. Only a coordinator sets it.
 	Loses string `json:"loses,omitempty"`
 	// For is how long a move lasts: then the group goes back to where it ran. 0: until clear.
-	// With a Resource the move is for a drill, which stops that resource. The coordinator restarts it if necessary.
 	For time.Duration `json:"for,omitempty"`
 	// UntilReboot ends a standby when its node has rebooted.
 	UntilReboot bool `json:"until_reboot,omitempty"`

@@ -8,7 +8,7 @@ import (
 	"haven/test/lab"
 )
 
-// Drills with a graceful move, a service failure and a power cut. The group is back on n1
+// Drills with a graceful move and a power cut. The group is back on n1
 // after each, even if the drill command is killed halfway.
 func TestDrill(t *testing.T) {
 	t.Parallel()
@@ -40,12 +40,6 @@ func TestDrill(t *testing.T) {
 	c.runsOn("n2", "n1", "n2", "n3")
 	killed.Kill()
 	c.runsOn("n1", "n1", "n2", "n3")
-
-	starts := c.count("n1", "web", "started")
-	drill("n1", "failover: ", "--how", "service", "--command", "kill -0 $(cat /run/service.web)")
-	if n := c.count("n1", "web", "started"); n != starts+1 {
-		t.Errorf("the failed service was started %d times", n-starts)
-	}
 
 	watch := c.watch()
 	drill("n3", " downtime (", "--how", "power")

@@ -261,12 +261,6 @@ var placementMutants = []mutant{
 		new: "if at := pl.recoveredAt(g, node); false {",
 	},
 	{
-		rule:   "the cluster restores what a drill has stopped",
-		script: "story-drill-is-killed", file: "internal/coordinator/timed_move.go",
-		old: "c.undoDrill(name, g)",
-		new: "false",
-	},
-	{
 		rule:   "a node that is behind gets no group",
 		script: "story-voter-behind", file: "internal/coordinator/placer.go",
 		old: "if p.logLag.late {",

@@ -430,7 +430,7 @@ func (c *command) order() error {
 	case api.OrderStart, api.OrderStop, api.OrderRestart:
 		o.Group = c.next()
 	case api.OrderMove, api.OrderBan, api.OrderClear:
-		o.Group, o.Resource, _ = strings.Cut(c.next(), "/") // a drill names a resource
+		o.Group = c.next()
 		if len(c.words) > 0 && c.words[0] != "force" && c.words[0] != "for" {
 			o.Node = c.next()
 		}

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"haven/cluster/api"
@@ -31,9 +30,6 @@ func (c *Coordinator) decideReturn(name string, g *state.Group) {
 	if !c.SurelyElapsed(since, limit) || c.log.State.Frozen(g) {
 		return
 	}
-	if undoing := c.undoDrill(name, g); undoing {
-		return
-	}
 
 	o := api.Order{
 		ID: "end of move " + key, Verb: api.OrderClear, Group: name,
@@ -51,30 +47,4 @@ func (c *Coordinator) decideReturn(name string, g *state.Group) {
 		}
 	}
 	c.proposeOnce(&state.OrderRecord{Order: o})
-}
-
-// undoDrill undoes what a drill has done to a resource, even if the drill was killed. It restarts
-// a group whose monitor has not noticed the stop, and forgets the failure, which could keep the group
-// from going back. It reports whether there was anything to undo.
-func (c *Coordinator) undoDrill(name string, g *state.Group) bool {
-	move := g.TimedMove
-	switch {
-	case move.Stopped == "":
-		return false
-	case !move.Noticed && g.Owner == move.Home:
-		o := api.Order{
-			ID: fmt.Sprintf("end of drill %s %d", name, move.Index), Verb: api.OrderRestart, Group: name,
-			By: "haven", Ends: move.Index,
-		}
-		c.proposeOnce(&state.OrderRecord{Order: o})
-	case slices.ContainsFunc(g.Failures, func(f api.Failure) bool { return f.Resource == move.Stopped && f.Node == move.Home }):
-		r := &state.ExpireFailuresRecord{
-			Group: name, Node: move.Home, Resource: move.Stopped,
-			Reason: fmt.Sprintf("%s/%s: fail count on %s reset, because the failure was a drill", name, move.Stopped, move.Home),
-		}
-		c.proposeOnce(r)
-	default:
-		return false
-	}
-	return true
 }

@@ -28,15 +28,12 @@ func Command(env *cli.Env) *cobra.Command {
 		Long: `Forces a failover of a group, and probes it every 100 ms to measure the downtime:
 
   --how move       switchover: stop it cleanly and start it on another node (the default)
-  --how service    stop its last monitored service outside the cluster's control; run this on the owner
   --how power      fence and reboot its owner; run this on another node
 
 The probes are sent from this node. To measure from a client, use --command 'ssh CLIENT ...'.
---how service requires --at with a port, or --command.
 
 The failback is stored in the cluster first, so it happens even if this command is killed.
-The group fails back after --stay, or later as soon as its node is online. A stopped service is
-restarted too, even if its monitor does not detect the stop.
+The group fails back after --stay, or later as soon as its node is online.
 
 The drill is refused (exit code 107) unless the status is OK, another node can run the group, no
 move, ban, standby or maintenance affects it, and the service responds. --dry-run only prints the plan.
@@ -48,7 +45,7 @@ Exit code 1: the downtime was longer than the configured timeouts allow.`,
 			return runDrill(cmd.Context(), env, env.Dial(), d, words[0])
 		},
 	})
-	cmd.Flags().StringVar(&d.How, "how", byMove, "the kind of failure: move, service or power")
+	cmd.Flags().StringVar(&d.How, "how", byMove, "the kind of failure: move or power")
 	cmd.Flags().StringVar(&d.Address, "at", "", "ADDRESS[:PORT] to probe (default: the group's virtual IP)")
 	cmd.Flags().StringVar(&d.Command, "command", "",
 		"probe with this shell command instead; it must exit with 0 within a second")
@@ -85,12 +82,9 @@ func runDrill(ctx context.Context, env *cli.Env, client *control.Client, f *dril
 	if f.dryRun {
 		return nil
 	}
-	if f.How != byMove {
-		text := "This is a real failure: clients of " + g.Name + " will notice."
-		if f.How == byPower {
-			text = fmt.Sprintf("This is a real failure: %s will be powered off, and it runs %s.",
-				g.Owner, strings.Join(cli.GroupsOn(report.Status, g.Owner), ", "))
-		}
+	if f.How == byPower {
+		text := fmt.Sprintf("This is a real failure: %s will be powered off, and it runs %s.",
+			g.Owner, strings.Join(cli.GroupsOn(report.Status, g.Owner), ", "))
 		if err := env.Confirm(ctx, &f.ConfirmFlags, g.Name, text); err != nil {
 			return err
 		}

@@ -90,8 +90,7 @@ func TestDrillJSON(t *testing.T) {
 	clitest.Golden(t, "drill-json", regexp.MustCompile(`"(after|duration|failed|probes)":[1-9]\d*`).ReplaceAllString(text, `"$1":1`))
 }
 
-// TestDrillProbes: a drill says when its probes may bypass the network, and refuses probes that
-// cannot notice a stopped service.
+// TestDrillProbes: a drill says when its probes may bypass the network.
 func TestDrillProbes(t *testing.T) {
 	at := " --at " + clitest.StartService(t, "127.0.0.1:0").Addr().String()
 	third := clitest.Office().Nodes[2].Name // here a node that cannot own the group
@@ -104,11 +103,7 @@ func TestDrillProbes(t *testing.T) {
 		{"n1", "--json" + at, 0, `"from":"n1","can_own":true,"note":"n1 can run web`},
 		{third, at, 0, "from " + third + "\ndry run: nothing was changed"},
 		{third, "--json" + at, 0, `"can_own":false,"max_outage"`},
-		{"n2", "--how service" + at, 0, "from a client, use --command 'ssh"},
-		{"n2", "--how service --command true", 0, "the command must probe from another host"},
-		{"n2", "--how service --at 127.0.0.1", 64, "requires --at ADDRESS:PORT or --command"},
-		{"n2", "--how service --at ::1", 64, "requires --at ADDRESS:PORT or --command"},
-		{"n2", "--how service", 64, "requires --at ADDRESS:PORT or --command"},
+		{"n2", "--command true", 0, "the command must probe from another host"},
 	} {
 		x, s := clitest.DrillFixture(t), clitest.Office()
 		s.Node, s.Nodes[2].Witness = c.node, false
@@ -154,12 +149,8 @@ func TestDrillIsRefused(t *testing.T) {
 			107, "db has been moved temporarily"},
 		{"the only whole copy", "move", func(s *api.Status) { clitest.Group(s, "web").Pinned = "n1 is being brought up to date" }, 107, "must stay on n2"},
 		{"no other node can run it", "move", func(s *api.Status) { clitest.Group(s, "web").Why[1].Code = "lacks" }, 107, "no other node"},
-		{"a service elsewhere", "service", func(*api.Status) {}, 107, "it is running on n2: run this command there"},
-		{"a service here", "service", func(s *api.Status) { s.Node = "n2" }, 0, "nginx of web will be stopped on n2"},
-		{"a service that is not monitored", "service", func(s *api.Status) { s.Node, clitest.Group(s, "web").Resources[1].Unmonitored = "n2", true },
-			107, "it has no monitored service"},
 		{"no fence device", "power", func(*api.Status) {}, 107, "no fence device"},
-		{"an unknown way", "flood", func(*api.Status) {}, 64, "move, service or power"},
+		{"an unknown way", "flood", func(*api.Status) {}, 64, "move or power"},
 	} {
 		x := clitest.DrillFixture(t)
 		s := clitest.Office()
@@ -190,26 +181,6 @@ func TestDrillTimesOut(t *testing.T) {
 	x.Daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) { return api.OrderResult{}, nil }
 	text, code := x.Haven(t, "drill", "web", "--at", clitest.StartService(t, "127.0.0.1:0").Addr().String(), "--stay", "1s", "--timeout", "1100ms")
 	if code != int(api.CodeTimeout) || !strings.Contains(text, "timed out after 1.1s while waiting until web is running again; web will fail back") {
-		t.Errorf("exit code %d:\n%s", code, text)
-	}
-}
-
-// TestDrillRestores: a drill that ends before the cluster has noticed the stopped service starts it again.
-func TestDrillRestores(t *testing.T) {
-	x, s := clitest.DrillFixture(t), clitest.Office()
-	s.Node = "n2"
-	x.Daemon.Set(s)
-	orders := make(chan api.Order, 10)
-	x.Daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
-		orders <- o
-		return api.OrderResult{}, nil
-	}
-	x.Daemon.TestAgentFunc = func(context.Context, string, control.AgentCall) (control.AgentRun, error) {
-		return control.AgentRun{Outcome: api.Stopped}, nil
-	}
-	at := clitest.StartService(t, "127.0.0.1:0").Addr().String()
-	text, code := x.Haven(t, "drill", "web", "--how", "service", "--force", "--at", at, "--stay", "1s", "--timeout", "3s")
-	if code != int(api.CodeTimeout) || len(orders) != 2 || (<-orders).Resource != "nginx" || (<-orders).Verb != api.OrderRestart {
 		t.Errorf("exit code %d:\n%s", code, text)
 	}
 }

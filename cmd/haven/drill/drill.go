@@ -1,9 +1,8 @@
 // Package drill implements haven drill, which fails a group over on purpose and measures the outage as a
 // client sees it.
 //
-// A drill first checks that it is safe now, and then acts through the daemon's API. The failback and the
-// name of a service to be stopped are stored in the cluster before the failure, so the cluster
-// restores both even if the drill is killed.
+// A drill first checks that it is safe now, and then acts through the daemon's API. The failback is stored in the
+// cluster before the failure, so it happens even if the drill is killed.
 package drill
 
 import (
@@ -23,14 +22,13 @@ import (
 
 // The kinds of failure.
 const (
-	byMove    = "move"    // stop the group cleanly, and start it on another node
-	byService = "service" // stop its last service outside the cluster's control
-	byPower   = "power"   // fence and reboot its owner
+	byMove  = "move"  // stop the group cleanly, and start it on another node
+	byPower = "power" // fence and reboot its owner
 )
 
 // options describes a drill. The fields are the flags of haven drill, and errors name them so.
 type options struct {
-	How     string        // byMove, byService or byPower
+	How     string        // byMove or byPower
 	Address string        // to probe, ADDRESS[:PORT]; empty: the group's first address
 	Command string        // a shell command to probe with, instead of an address
 	Stay    time.Duration // until the failback; at least a second
@@ -39,16 +37,12 @@ type options struct {
 
 // validate returns a usage error if the options are invalid or contradict each other.
 func (o options) validate() error {
-	if !slices.Contains([]string{byMove, byService, byPower}, o.How) {
-		return control.Errorf(api.CodeUsage, "--how %q: expected move, service or power", o.How)
+	if !slices.Contains([]string{byMove, byPower}, o.How) {
+		return control.Errorf(api.CodeUsage, "--how %q: expected move or power", o.How)
 	}
 	if o.Stay < time.Second || o.Timeout <= o.Stay {
 		return control.Errorf(api.CodeUsage, "--stay %v must be at least 1s, and less than --timeout %v",
 			o.Stay, o.Timeout)
-	}
-	if o.How == byService && o.Command == "" && !hasPort(o.Address) {
-		return control.Errorf(api.CodeUsage,
-			"--how service requires --at ADDRESS:PORT or --command: the virtual IP responds even while the service is down")
 	}
 	return nil
 }
@@ -61,8 +55,7 @@ type drill struct {
 	active   *config.Cluster
 	group    api.GroupStatus
 	def      config.Group
-	resource *config.Resource // the one that byService stops
-	takeover config.Wait      // what the coordinator predicts for byPower
+	takeover config.Wait // what the coordinator predicts for byPower
 	prober   *prober
 }
 
@@ -79,7 +72,7 @@ type Result struct {
 	MaxOutage time.Duration `json:"max_outage"`     // the longest outage that the configuration allows
 	Stages    []Stage       `json:"stages"`
 	Failover  Outage        `json:"failover"`
-	Failback  *Outage       `json:"failback,omitempty"` // nil if the group did not move
+	Failback  *Outage       `json:"failback,omitempty"` // nil in a dry run
 }
 
 // ExceedsLimit reports whether an outage was longer than the configuration allows.
@@ -109,7 +102,7 @@ func prepare(ctx context.Context, client *control.Client, r control.Report, g ap
 		return nil, err
 	}
 	d := &drill{opts: o, client: client, report: r, group: g, active: &configuration.Active}
-	if err := d.chooseTargets(); err != nil {
+	if err := d.chooseTarget(); err != nil {
 		return nil, err
 	}
 	reasons, err := d.refusals(ctx)
@@ -122,16 +115,9 @@ func prepare(ctx context.Context, client *control.Client, r control.Report, g ap
 	return d, nil
 }
 
-// chooseTargets finds the group's last monitored service, and what to probe.
-func (d *drill) chooseTargets() error {
+// chooseTarget decides what to probe.
+func (d *drill) chooseTarget() error {
 	d.def, _ = d.active.Group(d.group.Name)
-	for i := range d.def.Resources {
-		r := &d.def.Resources[i]
-		isService := !r.Address && !r.Exclusive && !r.Replicated
-		if isService && r.MonitorInterval > 0 && d.isMonitored(r.Name) {
-			d.resource = r
-		}
-	}
 	switch addresses := d.def.Addresses(); {
 	case d.opts.Command != "":
 		d.prober = commandProber(d.opts.Command)
@@ -146,27 +132,6 @@ func (d *drill) chooseTargets() error {
 			"%s has no virtual IP to probe: use --at ADDRESS:PORT or --command", d.group.Name)
 	}
 	return nil
-}
-
-// isMonitored reports whether the owner would notice that a resource has stopped. Only the owner
-// knows whether a script's status is of any use.
-func (d *drill) isMonitored(resource string) bool {
-	return !slices.ContainsFunc(d.group.Resources, func(r api.ResourceStatus) bool {
-		return r.Name == resource && (r.Unmonitored || r.Unchecked)
-	})
-}
-
-// detectionTimeout returns the time within which the monitor must have found the stopped service.
-func (d *drill) detectionTimeout() time.Duration {
-	return d.resource.MonitorInterval + d.resource.MonitorTimeout
-}
-
-// failbackDelay returns the time from the order until the failback. It must not end before the failure is noticed.
-func (d *drill) failbackDelay() time.Duration {
-	if d.opts.How == byService {
-		return max(d.opts.Stay, d.resource.StopTimeout+d.detectionTimeout()+detectionMargin)
-	}
-	return d.opts.Stay
 }
 
 // refusals returns the reasons not to fail the group over now.
@@ -203,10 +168,7 @@ func (d *drill) refusals(ctx context.Context) (reasons []string, err error) {
 		add("no other node can run it (see haven status --why %s)", g.Name)
 	}
 
-	switch d.opts.How {
-	case byService:
-		d.serviceRefusals(add)
-	case byPower:
+	if d.opts.How == byPower {
 		d.powerRefusals(add)
 		r, err := d.client.Order(ctx, api.Order{Verb: api.OrderWhatIf, Node: g.Owner})
 		if err != nil {
@@ -245,19 +207,6 @@ func (d *drill) orders() []health.ActiveOrder {
 	return health.ActiveOrders(s)
 }
 
-func (d *drill) serviceRefusals(add func(string, ...any)) {
-	switch r := d.resource; {
-	case d.group.Owner != d.report.Node:
-		add("it is running on %s: run this command there", d.group.Owner)
-	case r == nil && d.group.Database != nil:
-		add("a drill does not stop a database's server: use --how move or --how power")
-	case r == nil:
-		add("it has no monitored service that the cluster would restart")
-	case r.OnFailure != config.FailRestart && r.OnFailure != config.FailMove:
-		add("%s has on_failure = %q: the cluster would not restart it", r.Name, r.OnFailure)
-	}
-}
-
 // powerRefusals adds the reasons not to fence the owner: a device must work, and must switch the
 // node on again.
 func (d *drill) powerRefusals(add func(string, ...any)) {
@@ -288,12 +237,7 @@ func (d *drill) powerRefusals(add func(string, ...any)) {
 func (d *drill) outageLimit() (time.Duration, string) {
 	stop := d.def.StopBudget()
 	start := d.def.StartBudget()
-	switch d.opts.How {
-	case byService:
-		limit := d.detectionTimeout() + stop + start
-		return limit, fmt.Sprintf("detection within %s, then a stop and a start; at most %s by the timeouts",
-			config.FormatDuration(d.resource.MonitorInterval), config.FormatDuration(limit))
-	case byPower:
+	if d.opts.How == byPower {
 		w := d.takeover
 		w.Fencing = config.FencingTime(d.active.Devices(d.group.Owner)) // the drill fences the owner in any case
 		limit := w.Max + w.Fencing + start
@@ -345,12 +289,7 @@ func (d *drill) plan() string {
 func (d *drill) describeFault() string {
 	name := d.group.Name
 	owner := d.group.Owner
-	switch d.opts.How {
-	case byService:
-		return fmt.Sprintf("%s of %s will be stopped on %s, and the cluster must detect that; if the group moves, "+
-			"it will fail back after %s",
-			d.resource.Name, name, owner, config.FormatDuration(d.failbackDelay()))
-	case byPower:
+	if d.opts.How == byPower {
 		return fmt.Sprintf("%s will be fenced and rebooted; once it is online, and after %s at the earliest, "+
 			"%s will fail back",
 			owner, config.FormatDuration(d.opts.Stay), name)

@@ -47,7 +47,6 @@ func TestExceedsLimit(t *testing.T) {
 		{Result{How: byMove, Failover: short, Failback: &short}, false},
 		{Result{How: byMove, Failover: short, Failback: &long}, true},
 		{Result{How: byPower, Failover: short, Failback: &long}, false},
-		{Result{How: byService, Failover: long}, true},
 	} {
 		c.result.MaxOutage = time.Second
 		if got := c.result.ExceedsLimit(); got != c.want {

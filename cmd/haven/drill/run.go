@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -25,14 +24,10 @@ type run struct {
 	began    time.Time
 	stage    string // the last one reported
 	result   Result
-	stopped  time.Time // when the service was stopped; zero unless the cluster has yet to notice
 }
 
-const (
-	detectionMargin  = 5 * time.Second  // for a failed monitor to show in the status
-	restoreTimeout   = 10 * time.Second // for the order that restores a service
-	progressInterval = 10 * time.Second // between lines that say what a drill waits for
-)
+// progressInterval is the time between lines that say what a drill waits for.
+const progressInterval = 10 * time.Second
 
 // execute causes the failure, waits for the failover and the failback, and measures their outages. It calls onStage
 // for each step that it observes, and now and then while it waits. Call it once. If ctx ends, the cluster still
@@ -44,30 +39,11 @@ func (d *drill) execute(ctx context.Context, onStage func(Stage)) (Result, error
 	r := run{drill: d, onStage: onStage, began: time.Now(), statuses: d.watch(ctx), result: d.initialResult()}
 	for _, step := range []func(context.Context) error{r.injectFault, r.awaitRecovery, r.awaitFailback} {
 		if err := step(ctx); err != nil {
-			return r.result, r.restore(ctx, err)
+			return r.result, err
 		}
 	}
 	// The temporary move would expire anyway; clearing it allows the next drill at once.
 	return r.result, r.order(ctx, api.Order{Verb: api.OrderClear, Group: d.group.Name, Node: d.group.Owner})
-}
-
-// restore restarts the group if the drill ends with cause before the cluster has noticed the stopped
-// service. It returns cause, with what it has done.
-func (r *run) restore(ctx context.Context, cause error) error {
-	if r.stopped.IsZero() {
-		return cause
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), restoreTimeout)
-	defer cancel()
-	done := "restarting " + r.group.Name + " to restore " + r.resource.Name
-	if err := r.order(ctx, api.Order{Verb: api.OrderRestart, Group: r.group.Name}); err != nil {
-		done = fmt.Sprintf("%s may still be stopped (%v): haven resource restart %s", r.resource.Name, err, r.group.Name)
-	}
-	code := api.CodeError
-	if e, ok := errors.AsType[*control.Error](cause); ok {
-		code = e.Code
-	}
-	return control.Errorf(code, "%v; %s", cause, done)
 }
 
 // recordStage records a stage.
@@ -90,29 +66,15 @@ func (r *run) order(ctx context.Context, o api.Order) error {
 func (r *run) injectFault(ctx context.Context) error {
 	name := r.group.Name
 	home := r.group.Owner
-	move := api.Order{Verb: api.OrderMove, Group: name, For: r.failbackDelay()}
+	move := api.Order{Verb: api.OrderMove, Group: name, For: r.opts.Stay}
 	if r.opts.How != byMove {
 		move.Node = home // moves nothing now, but brings the group back later
-	}
-	if r.opts.How == byService {
-		move.Resource = r.resource.Name
 	}
 	if err := r.order(ctx, move); err != nil {
 		return err
 	}
 
-	switch r.opts.How {
-	case byService:
-		run, err := r.client.TestAgent(ctx, name+"/"+r.resource.Name, control.AgentCall{Action: api.Stop})
-		r.stopped = time.Now()
-		if err != nil { // even a stop that has failed may have done harm
-			return err
-		}
-		if run.Outcome != api.Stopped {
-			return control.Errorf(api.CodeError, "failed to stop %s: %s %s", r.resource.Name, run.Outcome, run.Reason)
-		}
-		r.recordStage("stopped " + r.resource.Name + "; the cluster must detect that")
-	case byPower:
+	if r.opts.How == byPower {
 		return r.order(ctx, api.Order{Verb: api.OrderFence, Node: home})
 	}
 	return nil
@@ -125,17 +87,11 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 	var last api.GroupStatus
 	recovered := func(g api.GroupStatus) bool {
 		last = g
-		noticed := r.opts.How != byService || slices.ContainsFunc(g.Failures, func(f api.Failure) bool {
-			return f.Resource == r.resource.Name
-		})
-		if noticed {
-			r.stopped = time.Time{}
-		}
 		released := g.Owner == "" // it may still be shown as running
-		if !noticed || released || g.State != api.GroupRunning {
+		if released || g.State != api.GroupRunning {
 			return false
 		}
-		if g.Owner != home || r.opts.How == byService {
+		if g.Owner != home {
 			r.result.To = g.Owner
 		}
 		return r.result.To != "" || g.Grant > r.group.Grant
@@ -144,11 +100,6 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 		return err
 	}
 	r.result.Failover = r.prober.outageSince(r.began)
-	if r.opts.How == byService { // the recorded failure could prevent the failback
-		if err := r.order(ctx, api.Order{Verb: api.OrderCleanup, Group: name, Resource: r.resource.Name}); err != nil {
-			return err
-		}
-	}
 	if r.result.To == "" {
 		return control.Errorf(api.CodeUnsatisfied, "%s failed to start elsewhere, and is back on %s: %s; %s",
 			name, home, describeFailures(last, home), r.result.Failover)
@@ -156,13 +107,10 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 	return nil
 }
 
-// awaitFailback waits until a group that has moved is back on its original node.
+// awaitFailback waits until the group is back on its original node.
 func (r *run) awaitFailback(ctx context.Context) error {
 	home := r.group.Owner
 	left := time.Now()
-	if r.result.To == home {
-		return nil
-	}
 	isHome := func(g api.GroupStatus) bool { return g.State == api.GroupRunning && g.Owner == home }
 	if err := r.await(ctx, r.group.Name+" is back on "+home, isHome); err != nil {
 		return err
@@ -211,12 +159,7 @@ func (r *run) await(ctx context.Context, what string, done func(api.GroupStatus)
 		case <-progress.C:
 			r.onStage(Stage{After: time.Since(r.began),
 				Text: "waiting until " + what + ", and " + r.prober.target + " responds"})
-		case <-tick.C:
-			if !r.stopped.IsZero() && time.Since(r.stopped) > r.detectionTimeout()+detectionMargin {
-				return control.Errorf(api.CodeError,
-					"the monitor of %s did not detect the stop within %v, and would not detect a real failure either",
-					r.resource.Name, r.detectionTimeout())
-			}
+		case <-tick.C: // there is a new probe
 		}
 		if !since.IsZero() && r.prober.outageSince(since).ended {
 			return nil
