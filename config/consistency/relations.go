@@ -32,13 +32,9 @@ func (v *validator) validateRelations() {
 	if len(v.errs) > before {
 		return
 	}
-	sets := r.conflictSets()
-	for _, set := range sets {
+	for _, set := range r.conflictSets() {
 		r.validateCapacity(set)
 		r.validatePriorities(set)
-	}
-	if len(v.errs) == before {
-		r.validateNodeLoss(sets)
 	}
 }
 
@@ -189,9 +185,9 @@ func (r *relationValidator) conflictSets() (sets [][]int) {
 // which can take exponential time.
 const searchSteps = 1_000_000
 
-// canPlace reports whether the groups can all run without the lost node. It returns true if the search
+// canPlace reports whether the groups can all run. It returns true if the search
 // runs out of steps.
-func (r *relationValidator) canPlace(set []int, lost string) bool {
+func (r *relationValidator) canPlace(set []int) bool {
 	on := make(map[int]string, len(set))
 	var from func(next int) bool
 	from = func(next int) bool {
@@ -201,7 +197,7 @@ func (r *relationValidator) canPlace(set []int, lost string) bool {
 		}
 		i := set[next]
 		for _, node := range r.cluster.Groups[i].Nodes {
-			if node == lost || slices.ContainsFunc(r.conflicts[i], func(o int) bool { return on[o] == node }) {
+			if slices.ContainsFunc(r.conflicts[i], func(o int) bool { return on[o] == node }) {
 				continue
 			}
 			on[i] = node
@@ -217,11 +213,11 @@ func (r *relationValidator) canPlace(set []int, lost string) bool {
 
 // validateCapacity reports a set of conflicting groups that can never all run. It names a minimal such subset.
 func (r *relationValidator) validateCapacity(set []int) {
-	if r.canPlace(set, "") {
+	if r.canPlace(set) {
 		return
 	}
 	for j := len(set) - 1; j >= 0; j-- {
-		if fewer := slices.Concat(set[:j], set[j+1:]); !r.canPlace(fewer, "") {
+		if fewer := slices.Concat(set[:j], set[j+1:]); !r.canPlace(fewer) {
 			set = fewer
 		}
 	}
@@ -261,60 +257,4 @@ func (r *relationValidator) validatePriorities(set []int) {
 			}
 		}
 	}
-}
-
-// validateNodeLoss warns about the groups that have another node, and still stop when one node is lost.
-func (r *relationValidator) validateNodeLoss(sets [][]int) {
-	stopsWithout := map[string][]string{} // by group: the nodes
-	for _, set := range sets {
-		for _, n := range r.cluster.Nodes {
-			for _, i := range r.displacedGroups(set, n.Name) {
-				stopsWithout[r.name(i)] = append(stopsWithout[r.name(i)], n.Name)
-			}
-		}
-	}
-	for i := range r.cluster.Groups {
-		g := &r.cluster.Groups[i]
-		if lost := stopsWithout[g.Name]; len(lost) > 0 {
-			first := slices.DeleteFunc(slices.Sorted(slices.Values(r.conflicts[i])), func(o int) bool { return o > i })
-			r.warnConsequence(r.apartPlace(append(first, i)),
-				fmt.Sprintf("group %q stops if %s fails: it is apart from %s, and the group listed first has priority",
-					g.Name, phrase.Or(lost), phrase.And(r.names(first))),
-				"ignore this if intended; otherwise add a node, or a weight in apart")
-		}
-		for _, first := range r.cluster.Prerequisites(g, r.position) {
-			lost := stopsWithout[first.Name]
-			if len(first.Nodes) == 1 && !slices.Equal(g.Nodes, first.Nodes) {
-				lost = first.Nodes
-			}
-			if len(lost) > 0 {
-				r.warnConsequence(r.at("groups", g.Name, "after"),
-					fmt.Sprintf("group %q stops if %s fails: it runs after %q, which then has no node to run on", g.Name,
-						phrase.Or(lost), first.Name),
-					fmt.Sprintf("ignore this if intended; otherwise add a node for %q", first.Name))
-				break
-			}
-		}
-	}
-}
-
-func (r *relationValidator) warnConsequence(p problem.Place, what, fix string) {
-	r.warnings = append(r.warnings, problem.Problem{Place: p, Headline: what, Fix: fix, Code: config.Consequence})
-}
-
-// displacedGroups returns the groups of a set that find no node beside the earlier ones, if one node is lost.
-func (r *relationValidator) displacedGroups(set []int, lost string) (out []int) {
-	if r.canPlace(set, lost) {
-		return nil
-	}
-	var running []int
-	for _, i := range set {
-		with := append(running, i)
-		if r.canPlace(with, lost) {
-			running = with
-		} else if r.canPlace([]int{i}, lost) {
-			out = append(out, i)
-		}
-	}
-	return out
 }

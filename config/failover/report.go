@@ -1,3 +1,5 @@
+// Package failover says from a configuration alone what its failovers assume, and when a group could run on two nodes.
+// haven configure verify prints its [Report]. Only the coordinator predicts how long a failover takes.
 package failover
 
 import (
@@ -10,38 +12,34 @@ import (
 	"haven/internal/phrase"
 )
 
-// describeDatabase says when the group's database fails over, and what that can lose.
-func (t Estimate) describeDatabase() []string {
-	switch {
-	case t.Replication == "" || t.CutOff.Never != "":
-		return nil
-	case t.Replication == config.Asynchronous:
-		return []string{"fails over only to a replica within max_lag; writes that it has not received are lost"}
-	case t.Endless:
-		return []string{"fails over only to a replica that is in sync; after a network partition, the writes of one side are lost"}
-	case t.Replication == config.Strict:
-		return []string{"no acknowledged write is lost, and only one server acknowledges writes; without a replica, writes block"}
+// Report describes the assumptions and the risks. It is empty without groups. Call it after agents.Complete and
+// consistency.DefaultRequires.
+func Report(c *config.Cluster) string {
+	if len(c.Groups) == 0 {
+		return ""
 	}
-	return []string{
-		"no acknowledged write is lost, and only one server acknowledges writes",
-		"without an in-sync replica, the primary continues alone and cannot fail over",
+	var b strings.Builder
+	fmt.Fprintf(&b, "its timing assumes a one-way latency of at most %s; for the failover times, see haven what-if\n",
+		config.FormatDuration(delayLimit(c).Truncate(time.Millisecond)))
+	slow := slowDevices(c)
+	if c.UsesTwoNodeFencing() && len(slow) > 0 {
+		fmt.Fprintf(&b, "fencing must finish within %s (fence_delay minus deadtime), or both nodes may be powered off; "+
+			"the timeout of %s is longer: check the log for the actual time\n",
+			config.FormatDuration(c.FenceDelay-c.Deadtime), phrase.QuotedAnd(slow))
 	}
+	risks := append(partitionRisks(c), twoOwnerRisks(c)...)
+	if len(risks) > 0 {
+		b.WriteString("a group can run on two nodes at once (split brain):\n  " + strings.Join(risks, "\n  ") + "\n")
+	}
+	return b.String()
 }
 
-// describeOverlap describes how long both sides may run the group; empty: never.
-func (t Estimate) describeOverlap() string {
-	both := "both sides run it"
-	if t.Replication != "" {
-		both = "both sides can accept writes"
-	}
-	switch {
-	case t.Endless:
-		return both + " until the partition ends"
-	case t.Overlap > 0:
-		return fmt.Sprintf("%s for up to %s, plus the time that the previous owner takes to stop it", both,
-			config.RoundedDuration(t.Overlap-t.Stop))
-	}
-	return ""
+// delayLimit returns the longest one-way delay d between two nodes with which the death of a
+// coordinator stops no groups: 2k + 2ρ + 10 ms + 7d + 3F ≤ 3p + E, with ρ = p/4 and F = E/4; and d
+// ≤ ρ, or two nodes stand for election at once. Here k is keepalive, p is Pace, and E is Slack.
+func delayLimit(c *config.Cluster) time.Duration {
+	p := c.Timing().Pace()
+	return min(p/4, (3*p-2*c.Keepalive-p/2+config.Slack-10*time.Millisecond-3*config.Slack/4)/7)
 }
 
 // slowDevices returns the fence devices whose timeout exceeds the head start in a fence race.
@@ -55,88 +53,39 @@ func slowDevices(c *config.Cluster) []string {
 	return slow
 }
 
-// Report describes the failover times of all groups and their assumptions. It is empty without
-// groups.
-func Report(c *config.Cluster) string {
-	times := Estimates(c)
-	if len(times) == 0 {
-		return ""
-	}
-	var b strings.Builder
-	b.WriteString("failover time when the owner fails or is isolated:\n")
-	times = mergeEqual(times)
-	width := 0
-	for _, t := range times {
-		width = max(width, len([]rune(t.Group)))
-	}
-	for _, t := range times {
-		fmt.Fprintf(&b, "  %-*s  %s\n", width, t.Group, t.CutOff)
-		for _, line := range t.describeDatabase() {
-			fmt.Fprintf(&b, "  %-*s  %s\n", width, "", line)
-		}
-		if both := t.describeOverlap(); both != "" {
-			fmt.Fprintf(&b, "  %-*s  in a network partition, %s\n", width, "", both)
-		}
-		if t.After != nil {
-			fmt.Fprintf(&b, "  %-*s  %s\n", width, "", t.After)
-		}
-	}
+// maxNames limits a list of groups, in characters.
+const maxNames = 60
+
+// partitionRisks names the groups that an isolated owner and its successor may both run, and says for how long.
+func partitionRisks(c *config.Cluster) (risks []string) {
+	isPair := len(c.Voters()) == 2
 	if c.UsesTwoNodeFencing() {
-		fmt.Fprintf(&b,
-			"  fence_delay %s is included: once if the second in [nodes] survives, twice if the first does and runs fewer groups\n",
-			config.FormatDuration(c.FenceDelay))
-		if slow := slowDevices(c); len(slow) > 0 {
-			limit := c.FenceDelay - c.Deadtime
-			fmt.Fprintf(&b,
-				"  fencing must finish within %s (fence_delay minus deadtime), or both nodes may be powered off; the timeout of %s is longer: "+
-					"check the log for the actual time\n", config.FormatDuration(limit),
-				phrase.QuotedAnd(slow))
+		return nil
+	}
+	var endless, brief []string
+	for _, g := range c.Groups {
+		database, _ := g.Database()
+		// With fewer than three votes, a majority remains only if the isolated owner has none.
+		hasSuccessor := len(c.Voters()) > 2 || len(c.NonVoters(g.Nodes)) > 0
+		switch {
+		case len(g.Nodes) < 2, g.Requires != config.RequiresNothing:
+		case isPair && c.TwoNode == config.Takeover:
+			endless = append(endless, g.Name)
+		case !hasSuccessor:
+		case database.Replication.WaitsForReplica(): // its replicas have detached, so the old primary acknowledges nothing
+		case c.NoQuorum == config.QuorumIgnore:
+			endless = append(endless, g.Name)
+		default:
+			brief = append(brief, g.Name)
 		}
 	}
-	if c.Watchdog.Enabled() {
-		fmt.Fprintf(&b,
-			"  an isolated node feeds its watchdog for another %s (stop_time); if stopping then exceeds the watchdog timeout, the node is reset\n",
-			config.FormatDuration(c.Watchdog.EffectiveStopTime()))
+	if len(endless) > 0 {
+		risks = append(risks, "in a network partition, until it ends: "+phrase.Shorten(phrase.And(endless), maxNames))
 	}
-	if c.Watchdog.Enabled() && slices.ContainsFunc(c.Groups, mayFenceItself) {
-		b.WriteString("  a group whose storage fences itself does not wait for the watchdog; haven status --why says whether it does\n")
+	if len(brief) > 0 {
+		risks = append(risks, "in a network partition, until the isolated owner has stopped it: "+phrase.Shorten(phrase.And(brief), maxNames))
 	}
-	if voters := len(c.Voters()); voters > 2 {
-		fmt.Fprintf(&b, "  %d of the %d voters must be online for a failover\n", voters/2+1, voters)
-	}
-	fmt.Fprintf(&b, "  this assumes a one-way latency of at most %s between nodes\n",
-		config.FormatDuration(delayLimit(c).Truncate(time.Millisecond)))
-	if risks := twoOwnerRisks(c); len(risks) > 0 {
-		b.WriteString("a group can also run on two nodes at once (split brain):\n  " + strings.Join(risks, "\n  ") + "\n")
-	}
-	return b.String()
-}
-
-// mayFenceItself reports whether a group may fail over sooner than estimated. Only its running resources can tell.
-func mayFenceItself(g config.Group) bool {
-	return g.Requires == config.RequiresQuorum && slices.ContainsFunc(g.Resources, func(r config.Resource) bool { return r.SelfFencing })
-}
-
-// mergeEqual merges groups with identical descriptions into one entry, if there are more than five of them.
-func mergeEqual(times []Estimate) (folded []Estimate) {
-	key := func(t Estimate) string {
-		return t.CutOff.String() + "\n" + t.describeOverlap() + "\n" + t.After.String() + "\n" + string(t.Replication)
-	}
-	count := map[string]int{}
-	for _, t := range times {
-		count[key(t)]++
-	}
-	for _, t := range times {
-		n := count[key(t)]
-		if n > 5 {
-			count[key(t)] = 0 // skip the others
-			t.Group = fmt.Sprintf("%s and %d more", t.Group, n-1)
-		}
-		if n > 0 {
-			folded = append(folded, t)
-		}
-	}
-	return folded
+	return risks
 }
 
 // twoOwnerRisks returns the known limits that apply to a configuration and end with two owners, beyond

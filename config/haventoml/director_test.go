@@ -16,7 +16,6 @@ import (
 
 	"haven/config"
 	"haven/config/consistency"
-	"haven/config/failover"
 	"haven/config/internal/configtest"
 	"haven/problem"
 	"haven/test/golden"
@@ -317,8 +316,8 @@ func TestSettledTakeover(t *testing.T) {
 			"[ipvs.www]\nvirtual = \"10.0.0.100:80\"\nservers = [\"10.0.0.21\"]\n")
 		configtest.SetTraits(&l.Cluster)
 		_, warnings := consistency.DefaultRequires(&l.Cluster, l.At)
-		if got := failover.Estimates(&l.Cluster)[0].CutOff.Never == ""; got != want || (len(warnings) == 0) != want {
-			t.Errorf("%s: taken over %t, warnings %v", line, got, warnings)
+		if (len(warnings) == 0) != want {
+			t.Errorf("%s: warnings %v", line, warnings)
 		}
 	}
 }

@@ -137,7 +137,6 @@ var measurements = []struct {
 	{"one line", moveLargeGroup},
 	{"router", moveOnRouter},
 	{"watchdog, frozen owner", frozenOwner},
-	{"watchdog, as stated", estimatedFailover},
 }
 
 // nodes are the benchmark's nodes; w1 is the witness.

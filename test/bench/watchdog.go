@@ -1,11 +1,9 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"time"
 
-	"haven/config/failover"
 	"haven/test/lab"
 	"haven/test/lab/testcluster"
 )
@@ -68,26 +66,4 @@ func frozenOwner(t *table, p testcluster.Programs, runs int) error {
 	t.row("storage, owner frozen, watchdog of 5 s: runs elsewhere", times, limits{highest: 12 * time.Second})
 	t.note("  sbd: 12 s (by its rule, not measured)")
 	return nil
-}
-
-// estimatedFailover prints the longest failover that `haven configure verify` states for a web server on
-// shared storage.
-func estimatedFailover(t *table, p testcluster.Programs, _ int) error {
-	const line = "n1 LVM::vg Filesystem::/dev/vg/www::/srv::ext4 10.77.1.100/24 apache"
-	return havenWithWatchdog(p, 10*time.Second, line).withSite(func(s *site) error {
-		n := s.lab.Node("n1")
-		out, err := n.Run(timeout, p.Haven, "configure", "verify", "--json", testcluster.ConfigFile(n))
-		if err != nil {
-			return err
-		}
-		var stated struct{ Takeover []failover.Estimate }
-		err = json.Unmarshal([]byte(out), &stated)
-		if err != nil || len(stated.Takeover) != 1 || stated.Takeover[0].PowerCut.Max == 0 {
-			return fmt.Errorf("haven configure verify states no failover time: %s", out)
-		}
-		times := []time.Duration{stated.Takeover[0].PowerCut.Max}
-		t.row("LVM to Apache, watchdog of 10 s: as verify states it", times, limits{highest: 25 * time.Second})
-		t.note("  sbd: 40 s (the setting of a real cluster, not measured)")
-		return nil
-	})
 }

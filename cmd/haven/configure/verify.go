@@ -22,8 +22,6 @@ type VerifyResult struct {
 	Errors   problem.List `json:"errors,omitempty"`
 	Warnings problem.List `json:"warnings,omitempty"`
 	Digest   string       `json:"digest,omitempty"`
-	// Takeover is how long the takeover of each group takes; durations in nanoseconds.
-	Takeover []failover.Estimate `json:"takeover,omitempty"`
 }
 
 func verifyCommand(env *cli.Env) *cobra.Command {
@@ -33,7 +31,7 @@ func verifyCommand(env *cli.Env) *cobra.Command {
 		Short:   "Check a configuration file without a running cluster",
 		Example: "  haven configure verify\n  haven configure verify --node n2 new.toml",
 		Long: `Checks a file, by default ` + defaultConfig + `, and the agents on this machine.
-Then it prints the resulting failover times.
+Then it prints when a group could run on two nodes.
 
 Exit codes: 0 valid (possibly with warnings), 66 file not found, 78 it has errors.`,
 		Args: cli.RangeArgs(0, 1, "which file?"),
@@ -53,7 +51,6 @@ Exit codes: 0 valid (possibly with warnings), 66 file not found, 78 it has error
 			if v.Valid {
 				v.Files = loaded.Source.Files
 				v.Digest = loaded.Digest
-				v.Takeover = failover.Estimates(&loaded.Cluster)
 			}
 			if env.JSON {
 				env.PrintJSON(v)

@@ -13,22 +13,12 @@ import (
 	"haven/test/golden"
 )
 
-// TestReport checks the failover times that `haven configure verify` prints. The start and stop
-// timeouts are 5 s for addresses and one minute for other resources.
+// TestReport checks what `haven configure verify` prints.
 func TestReport(t *testing.T) {
 	golden.Run(t, "testdata/report.txt", func(t *testing.T, _, input string) string {
 		l := parseFile(t, configtest.CompleteFile(input))
 		c := &l.Cluster
 		configtest.SetTraits(c)
-		for i := range c.Groups {
-			for j := range c.Groups[i].Resources {
-				if r := &c.Groups[i].Resources[j]; r.Address {
-					r.StartTimeout, r.StopTimeout = 5*time.Second, 5*time.Second
-				} else {
-					r.StartTimeout, r.StopTimeout = time.Minute, time.Minute
-				}
-			}
-		}
 		if m, _ := consistency.DefaultRequires(c, l.At); len(m) > 0 {
 			t.Fatal(m)
 		}
@@ -66,7 +56,7 @@ func TestReportOfManyGroups(t *testing.T) {
 	for i := range 100 {
 		text += fmt.Sprintf("g%d = \"n1 10.0.1.%[1]d\"\n", i+1)
 	}
-	if got := Report(&parseFile(t, text).Cluster); !strings.Contains(got, "g1 and 99 more  1.5s") || strings.Contains(got, "g2") {
+	if got := Report(&parseFile(t, text).Cluster); !strings.Contains(got, "g1, g2") || strings.Contains(got, "g99") {
 		t.Error(got)
 	}
 }
