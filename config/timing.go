@@ -80,13 +80,8 @@ type Wait struct {
 	// Fencing is the longest additional time for one attempt to fence the owner. Most devices answer
 	// within seconds. Zero: no fencing.
 	Fencing time.Duration `json:"fencing,omitempty"`
-	// Watchdog is true if no watchdog timeout is configured, so the driver's default must be added.
-	Watchdog bool `json:"watchdog,omitempty"`
-	// Armed is true if the watchdog is optional and the wait ends only if the owner armed one.
-	Armed bool `json:"armed,omitempty"`
 	// Operator is true if the wait ends only with an operator's confirmation.
-	Operator bool   `json:"operator,omitempty"`
-	Never    string `json:"never,omitempty"` // why there is no failover; empty: there is one
+	Operator bool `json:"operator,omitempty"`
 }
 
 // AddressExpiry is how long after the end of a node's lease its addresses are
@@ -96,27 +91,18 @@ const AddressExpiry = 3 * time.Second
 
 // String formats the wait, such as "1.5s to 2.2s".
 func (w Wait) String() string {
-	switch {
-	case w.Never != "":
-		return "never: " + w.Never
-	case w.Operator:
+	if w.Operator {
 		return "when an operator confirms it"
 	}
-	s := RoundedDuration(w.Min) + " to " + RoundedDuration(w.Max)
+	s := roundedDuration(w.Min) + " to " + roundedDuration(w.Max)
 	if w.Fencing > 0 {
-		s += fmt.Sprintf(", plus fencing (at most %s per attempt)", RoundedDuration(w.Fencing))
-	}
-	if w.Watchdog {
-		s += ", plus the watchdog timeout"
-	}
-	if w.Armed {
-		s += ", if the owner has armed a watchdog; otherwise never"
+		s += fmt.Sprintf(", plus fencing (at most %s per attempt)", roundedDuration(w.Fencing))
 	}
 	return s
 }
 
-// RoundedDuration formats a duration for display, rounded up to 100 ms, or to 1 ms below a second.
-func RoundedDuration(d time.Duration) string {
+// roundedDuration formats a duration for display, rounded up to 100 ms, or to 1 ms below a second.
+func roundedDuration(d time.Duration) string {
 	unit := 100 * time.Millisecond
 	if d < time.Second {
 		unit = time.Millisecond

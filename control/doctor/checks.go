@@ -59,9 +59,7 @@ func (c check) run(ctx context.Context, m *Machine) (found []problem.Problem) {
 	return found
 }
 
-const (
-	scriptFault problem.Code = "scripts"
-)
+const scriptFault problem.Code = "scripts"
 
 var timedOut = endangers("time", problem.Warn, "The programs that check a node do not respond.", "some checks were not run on this node")
 
