@@ -90,16 +90,7 @@ func (c *Client) ConfigVersions(ctx context.Context) ([]api.ConfigVersion, error
 
 // Configuration returns the active configuration and the node's file.
 func (c *Client) Configuration(ctx context.Context) (Configuration, error) {
-	// A daemon of 0.1.0 keeps running after an upgrade of the package, and DRBD's handler needs its configuration.
-	type answer struct {
-		Configuration
-		OldActive *config.Cluster `json:"in_force"`
-	}
-	a, err := call[answer](ctx, c, wire.QueryTimeout, http.MethodGet, "/v1/config", nil)
-	if a.OldActive != nil {
-		a.Active = *a.OldActive
-	}
-	return a.Configuration, err
+	return call[Configuration](ctx, c, wire.QueryTimeout, http.MethodGet, "/v1/config", nil)
 }
 
 // Configuration is the cluster's configuration and this node's file.

@@ -110,6 +110,28 @@ func (c *Client) Events(ctx context.Context, after uint64) iter.Seq2[Record, err
 	}
 }
 
+// Metrics asks for the node's metrics, in Prometheus' text format.
+func (c *Client) Metrics(ctx context.Context) (string, error) {
+	b, err := c.download(ctx, wire.QueryTimeout, "/metrics")
+	return string(b), err
+}
+
+// download returns a response that is not JSON.
+func (c *Client) download(ctx context.Context, timeout time.Duration, path string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout+wire.ReadTimeout)
+	defer cancel()
+	response, err := c.do(ctx, http.MethodGet, path, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	b, err := io.ReadAll(response.Body)
+	if err != nil {
+		return nil, c.connectionError(ctx, fmt.Errorf("read the response from havend at %s: %w", c.socket, err))
+	}
+	return b, nil
+}
+
 // call sends a request and decodes its JSON response. It retries once if the daemon is busy and that is safe.
 func call[T any](ctx context.Context, c *Client, timeout time.Duration, method, path string, body any) (T, error) {
 	// Let the server's deadline expire first: its error is more specific.

@@ -2,9 +2,6 @@ package control
 
 import (
 	"context"
-	"fmt"
-	"io"
-	"net/http"
 	"net/url"
 	"time"
 
@@ -20,16 +17,5 @@ var ProfileKinds = []string{"cpu", "heap", "goroutine", "trace"}
 // Profile returns a profile of the daemon, of one of ProfileKinds. It records cpu and trace for length;
 // the others are snapshots. A profile has names of functions and figures, and none of the daemon's data.
 func (c *Client) Profile(ctx context.Context, kind string, length time.Duration) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, length+wire.QueryTimeout+wire.ReadTimeout)
-	defer cancel()
-	response, err := c.do(ctx, http.MethodGet, "/v1/profiles/"+url.PathEscape(kind)+"?for="+url.QueryEscape(length.String()), nil)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	b, err := io.ReadAll(response.Body)
-	if err != nil {
-		return nil, c.connectionError(ctx, fmt.Errorf("read the response from havend at %s: %w", c.socket, err))
-	}
-	return b, nil
+	return c.download(ctx, length+wire.QueryTimeout, "/v1/profiles/"+url.PathEscape(kind)+"?for="+url.QueryEscape(length.String()))
 }
