@@ -47,22 +47,22 @@ func (s *Server) respond(w http.ResponseWriter, v any, err error) {
 	}
 }
 
-// decode parses the JSON body into v. If that fails, it writes the error response and returns false.
-func decode(w http.ResponseWriter, r *http.Request, v any) bool {
-	return decodeUpTo(w, r, v, wire.MaxBodySize)
-}
-
-func decodeUpTo(w http.ResponseWriter, r *http.Request, v any, limit int64) bool {
-	controller := http.NewResponseController(w)
-	controller.SetReadDeadline(time.Now().Add(wire.ReadTimeout))
-	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, limit))
-	d.DisallowUnknownFields()
-	if err := d.Decode(v); err != nil {
-		writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("%s: invalid request: %v", r.URL.Path, err))
-		return false
+// withBody passes the request's JSON body, of at most limit bytes, to a handler. It refuses one that is no valid T.
+func withBody[T any](limit int64, handle func(http.ResponseWriter, *http.Request, T)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		controller := http.NewResponseController(w)
+		controller.SetReadDeadline(time.Now().Add(wire.ReadTimeout))
+		d := json.NewDecoder(http.MaxBytesReader(w, r.Body, limit))
+		d.DisallowUnknownFields()
+		var body T
+		err := d.Decode(&body)
+		if err != nil {
+			writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("%s: invalid request: %v", r.URL.Path, err))
+			return
+		}
+		controller.SetReadDeadline(time.Time{})
+		handle(w, r, body)
 	}
-	controller.SetReadDeadline(time.Time{})
-	return true
 }
 
 func writeJSON(w http.ResponseWriter, status int, v any) {

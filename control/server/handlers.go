@@ -16,11 +16,7 @@ import (
 	"haven/control/internal/wire"
 )
 
-func (s *Server) serveTestAlerts(w http.ResponseWriter, r *http.Request) {
-	var t control.AlertTest
-	if !decode(w, r, &t) {
-		return
-	}
+func (s *Server) serveTestAlerts(w http.ResponseWriter, r *http.Request, t control.AlertTest) {
 	if s.alertTest == nil {
 		s.respond(w, nil, control.NotFound("this daemon has no alerts"))
 		return
@@ -32,20 +28,12 @@ func (s *Server) serveTestAlerts(w http.ResponseWriter, r *http.Request) {
 // maxApplySize is the size limit of an ApplyRequest as JSON, in bytes: the largest file, with some escaping.
 const maxApplySize = 2*config.MaxFileSize + 64<<10
 
-func (s *Server) serveApply(w http.ResponseWriter, r *http.Request) {
-	var a control.ApplyRequest
-	if !decodeUpTo(w, r, &a, maxApplySize) {
-		return
-	}
+func (s *Server) serveApply(w http.ResponseWriter, r *http.Request, a control.ApplyRequest) {
 	applied, err := s.daemon.Apply(r.Context(), requester(r.Context()), a)
 	s.respondToOrder(w, r, applied, err, "apply "+a.File)
 }
 
-func (s *Server) serveDatabase(w http.ResponseWriter, r *http.Request) {
-	var request control.DatabaseRequest
-	if !decode(w, r, &request) {
-		return
-	}
+func (s *Server) serveDatabase(w http.ResponseWriter, r *http.Request, request control.DatabaseRequest) {
 	answer, err := s.daemon.Database(r.Context(), request)
 	if request.Action != control.DatabaseProgress {
 		s.log.Info("api: "+string(request.Action)+" this node's database", "group", request.Group,
@@ -58,11 +46,7 @@ func (s *Server) serveDiagnose(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, s.daemon.Diagnose(r.Context(), r.FormValue("files") != ""))
 }
 
-func (s *Server) serveRehearse(w http.ResponseWriter, r *http.Request) {
-	var request control.RehearsalRequest
-	if !decode(w, r, &request) {
-		return
-	}
+func (s *Server) serveRehearse(w http.ResponseWriter, r *http.Request, request control.RehearsalRequest) {
 	if request.ID == "" {
 		writeError(w, http.StatusBadRequest, api.CodeUsage, "a rehearsal requires an id")
 		return
@@ -90,11 +74,7 @@ func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	s.metrics.ServeHTTP(w, r)
 }
 
-func (s *Server) serveOutdate(w http.ResponseWriter, r *http.Request) {
-	var o control.OutdateRequest
-	if !decode(w, r, &o) {
-		return
-	}
+func (s *Server) serveOutdate(w http.ResponseWriter, r *http.Request, o control.OutdateRequest) {
 	if o.Node == "" || o.Resource == "" {
 		writeError(w, http.StatusBadRequest, api.CodeUsage, "an outdate request requires a resource and a node")
 		return
@@ -105,20 +85,12 @@ func (s *Server) serveOutdate(w http.ResponseWriter, r *http.Request) {
 	s.respond(w, out, err)
 }
 
-func (s *Server) serveVolume(w http.ResponseWriter, r *http.Request) {
-	var request control.VolumeRequest
-	if !decode(w, r, &request) {
-		return
-	}
+func (s *Server) serveVolume(w http.ResponseWriter, r *http.Request, request control.VolumeRequest) {
 	reply, err := s.daemon.Volume(r.Context(), request)
 	s.respond(w, reply, err)
 }
 
-func (s *Server) serveCopyFiles(w http.ResponseWriter, r *http.Request) {
-	var request control.FilesRequest
-	if !decode(w, r, &request) {
-		return
-	}
+func (s *Server) serveCopyFiles(w http.ResponseWriter, r *http.Request, request control.FilesRequest) {
 	request.By = requester(r.Context())
 	result, err := s.daemon.CopyFiles(r.Context(), request)
 	s.respond(w, result, err)
@@ -148,11 +120,7 @@ func (s *Server) serveRotateKey(w http.ResponseWriter, r *http.Request) {
 	send(control.RotateEvent{Error: refusal})
 }
 
-func (s *Server) serveOrder(w http.ResponseWriter, r *http.Request) {
-	var o api.Order
-	if !decode(w, r, &o) {
-		return
-	}
+func (s *Server) serveOrder(w http.ResponseWriter, r *http.Request, o api.Order) {
 	if !o.Verb.Known() || o.Verb == api.OrderConfig || o.Verb == api.OrderReplace {
 		// A configuration has its own route, which validates the file.
 		writeError(w, http.StatusBadRequest, api.CodeUsage, fmt.Sprintf("unknown command %q", o.Verb))
@@ -224,11 +192,7 @@ func (s *Server) serveAgent(w http.ResponseWriter, r *http.Request) {
 	s.respond(w, info, err)
 }
 
-func (s *Server) serveTestAgent(w http.ResponseWriter, r *http.Request) {
-	var call control.AgentCall
-	if !decode(w, r, &call) {
-		return
-	}
+func (s *Server) serveTestAgent(w http.ResponseWriter, r *http.Request, call control.AgentCall) {
 	switch call.Action {
 	case api.Probe, api.Start, api.Stop, api.Monitor, control.Conformance:
 	default:

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"log"
 	"log/slog"
 	"net"
 	"net/http"
@@ -77,25 +76,25 @@ func New(o Options) *Server {
 		result, err := s.whatIf(r)
 		s.respond(w, result, err)
 	}))
-	s.mux.Handle("POST /v1/orders", withTimeout(wire.OrderTimeout, s.serveOrder))
+	s.mux.Handle("POST /v1/orders", withTimeout(wire.OrderTimeout, withBody(wire.MaxBodySize, s.serveOrder)))
 	s.mux.Handle("POST /v1/reload", withTimeout(wire.OrderTimeout, s.serveReload))
 	s.mux.Handle("GET /v1/diagnosis", withTimeout(wire.DiagnoseTimeout, s.serveDiagnose))
 	s.mux.Handle("GET /v1/config", withTimeout(wire.QueryTimeout, s.serveConfiguration))
-	s.mux.Handle("POST /v1/config", withTimeout(wire.OrderTimeout, s.serveApply))
+	s.mux.Handle("POST /v1/config", withTimeout(wire.OrderTimeout, withBody(maxApplySize, s.serveApply)))
 	s.mux.Handle("GET /v1/config/versions", withTimeout(wire.QueryTimeout, s.serveConfigVersions))
 	s.mux.Handle("DELETE /v1/config/edits", withTimeout(wire.OrderTimeout, s.serveDiscardEdits))
 	s.mux.Handle("GET /v1/agents", withTimeout(wire.QueryTimeout, s.serveAgents))
 	s.mux.Handle("GET /v1/agents/{name}", withTimeout(wire.QueryTimeout, s.serveAgent))
-	s.mux.Handle("POST /v1/agents/{name}/test", withTimeout(wire.AgentTestTimeout, s.serveTestAgent))
-	s.mux.Handle("POST /v1/database", withTimeout(wire.DatabaseTimeout, s.serveDatabase))
-	s.mux.Handle("POST /v1/drbd/outdate", withTimeout(wire.OutdateTimeout, s.serveOutdate))
-	s.mux.Handle("POST /v1/drbd/volume", withTimeout(wire.VolumeTimeout, s.serveVolume))
-	s.mux.Handle("POST /v1/rehearsals", withTimeout(wire.RehearsalTimeout, s.serveRehearse))
-	s.mux.Handle("POST /v1/files/copy", withTimeout(wire.OrderTimeout, s.serveCopyFiles))
+	s.mux.Handle("POST /v1/agents/{name}/test", withTimeout(wire.AgentTestTimeout, withBody(wire.MaxBodySize, s.serveTestAgent)))
+	s.mux.Handle("POST /v1/database", withTimeout(wire.DatabaseTimeout, withBody(wire.MaxBodySize, s.serveDatabase)))
+	s.mux.Handle("POST /v1/drbd/outdate", withTimeout(wire.OutdateTimeout, withBody(wire.MaxBodySize, s.serveOutdate)))
+	s.mux.Handle("POST /v1/drbd/volume", withTimeout(wire.VolumeTimeout, withBody(wire.MaxBodySize, s.serveVolume)))
+	s.mux.Handle("POST /v1/rehearsals", withTimeout(wire.RehearsalTimeout, withBody(wire.MaxBodySize, s.serveRehearse)))
+	s.mux.Handle("POST /v1/files/copy", withTimeout(wire.OrderTimeout, withBody(wire.MaxBodySize, s.serveCopyFiles)))
 	s.mux.Handle("POST /v1/invitations", withTimeout(wire.QueryTimeout, s.serveInvite))
 	s.mux.Handle("POST /v1/leave", withTimeout(wire.OrderTimeout, s.serveLeave))
 	s.mux.HandleFunc("POST /v1/key/rotate", s.serveRotateKey)
-	s.mux.Handle("POST /v1/alerts/test", withTimeout(wire.AlertTestTimeout, s.serveTestAlerts))
+	s.mux.Handle("POST /v1/alerts/test", withTimeout(wire.AlertTestTimeout, withBody(wire.MaxBodySize, s.serveTestAlerts)))
 	s.mux.HandleFunc("GET /metrics", s.serveMetrics)
 	s.mux.HandleFunc("GET /v1/profiles/{kind}", s.serveProfile)
 	s.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
@@ -117,7 +116,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 		IdleTimeout:       time.Minute,
 		MaxHeaderBytes:    64 << 10,
 		ConnContext:       withPeer,
-		ErrorLog:          log.New(logWriter{s.log}, "", 0),
+		ErrorLog:          slog.NewLogLogger(s.log.Handler(), slog.LevelWarn),
 	}
 	readers := serveReaders(l, s.readerAPI())
 	defer readers.Close()
@@ -140,13 +139,6 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	}
 	<-served
 	return nil
-}
-
-type logWriter struct{ log *slog.Logger }
-
-func (w logWriter) Write(p []byte) (int, error) {
-	w.log.Warn("api: " + string(p))
-	return len(p), nil
 }
 
 // withTimeout gives a handler its deadline.
