@@ -107,8 +107,7 @@ undefined NaN
 	text += x.Show(t, "--json invite")
 	balancer := clitest.DirectorFixture(t, clitest.Balanced(), clitest.Pool())
 	balancer.Daemon.OrderFunc = x.Daemon.OrderFunc
-	text += balancer.Show(t, "--json ipvs disable 10.0.0.21:80 --no-wait", "--json ipvs enable 10.0.0.21:80 --no-wait",
-		"--json ipvs realserver-setup 10.0.0.100 --print sysctl")
+	text += balancer.Show(t, "--json ipvs disable 10.0.0.21:80 --no-wait", "--json ipvs enable 10.0.0.21:80 --no-wait")
 	text = strings.NewReplacer(dir+"/", "", dir, "/etc/ha.d", at, "10.0.0.100:80").Replace(text)
 	clitest.Golden(t, "json", regexp.MustCompile(`"size":\d+`).ReplaceAllString(text, `"size":1000`))
 

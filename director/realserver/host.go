@@ -38,30 +38,6 @@ type Host struct {
 	Dir string
 }
 
-// Add adds the addresses to lo on behalf of owner, until Release. An address
-// that another owner has suspended is added when that owner puts it back. Add
-// returns a description of each change.
-//
-// No address is added while the kernel would answer ARP for it.
-func (h *Host) Add(owner string, addrs ...netip.Addr) (changed []string, err error) {
-	changed, err = h.transact(func(c *transaction) error {
-		return c.add(owner, addrs)
-	})
-	return changed, wrap(err, "add %s to lo", joinAddresses(addrs))
-}
-
-// add adds the addresses to those that an owner has on lo.
-func (c *transaction) add(owner string, addrs []netip.Addr) error {
-	for _, a := range addrs {
-		x, err := c.claim(a)
-		if err != nil {
-			return err
-		}
-		x.add(owner)
-	}
-	return c.commit()
-}
-
 // Suspend takes the addresses off lo, whoever has put them there, while this
 // machine is the director. Only the same owner can put them back.
 func (h *Host) Suspend(owner string, addrs ...netip.Addr) (changed []string, err error) {
@@ -83,27 +59,27 @@ func (h *Host) Suspend(owner string, addrs ...netip.Addr) (changed []string, err
 	return changed, wrap(err, "remove %s from lo", joinAddresses(addrs))
 }
 
-// Release drops an owner's claim on the addresses, or on all if none are
-// given. An address without owners is removed from lo, unless it was there
+// Release drops an owner's claims.
+// An address without owners is removed from lo, unless it was there
 // before the first claim. The ARP settings are restored with the last IPv4
 // address.
-func (h *Host) Release(owner string, addrs ...netip.Addr) (changed []string, err error) {
+func (h *Host) Release(owner string) (changed []string, err error) {
 	if _, err := os.Stat(h.file()); errors.Is(err, os.ErrNotExist) {
 		return nil, nil // there are no claims
 	}
 	changed, err = h.transact(func(c *transaction) error {
-		for a, x := range c.state.Addresses {
-			if len(addrs) == 0 || slices.Contains(addrs, a) {
-				x.release(owner)
-			}
+		for _, x := range c.state.Addresses {
+			x.release(owner)
 		}
 		return c.commit()
 	})
 	return changed, wrap(err, "release the addresses of %s on lo", owner)
 }
 
-// Set combines Add and Release, so that the owner claims exactly these
-// addresses.
+// Set has the owner claim exactly these addresses, and adds them to lo until Release. An address that another owner
+// has suspended is added when that owner puts it back. Set returns a description of each change.
+//
+// No address is added while the kernel would answer ARP for it.
 func (h *Host) Set(owner string, addrs ...netip.Addr) (changed []string, err error) {
 	changed, err = h.transact(func(c *transaction) error {
 		for a, x := range c.state.Addresses {
@@ -111,7 +87,14 @@ func (h *Host) Set(owner string, addrs ...netip.Addr) (changed []string, err err
 				x.release(owner)
 			}
 		}
-		return c.add(owner, addrs)
+		for _, a := range addrs {
+			x, err := c.claim(a)
+			if err != nil {
+				return err
+			}
+			x.add(owner)
+		}
+		return c.commit()
 	})
 	return changed, wrap(err, "keep %s on lo", joinAddresses(addrs))
 }

@@ -200,7 +200,7 @@ func (m *realServer) wantAnswer(a netip.Addr, want bool) {
 // for them.
 func TestSilentOnLoopback(t *testing.T) {
 	m := newRealServer(t)
-	m.done(m.Add("x", vip, vip6))
+	m.done(m.Set("x", vip, vip6))
 	m.wantLoopback(vip, vip6)
 	m.wantSettings(1, 2, 1, 2)
 	m.wantAnswer(vip, false)
@@ -209,11 +209,11 @@ func TestSilentOnLoopback(t *testing.T) {
 
 	m.set(0, 0, 0, 0) // without the settings it answers ARP
 	m.wantAnswer(vip, true)
-	if changed := m.done(m.Add("x", vip, vip6)); len(changed) != 4 {
+	if changed := m.done(m.Set("x", vip, vip6)); len(changed) != 4 {
 		t.Errorf("Put changed %q, want all 4 settings restored", changed)
 	}
 	m.wantAnswer(vip, false)
-	if changed := m.done(m.Add("x", vip, vip6)); len(changed) > 0 {
+	if changed := m.done(m.Set("x", vip, vip6)); len(changed) > 0 {
 		t.Errorf("Put changed %q, want no change", changed)
 	}
 
@@ -229,7 +229,7 @@ func TestSilentOnLoopback(t *testing.T) {
 // address, with the settings unchanged.
 func TestDirector(t *testing.T) {
 	m := newRealServer(t)
-	m.done(m.Add("x", vip, other))
+	m.done(m.Set("x", vip, other))
 	m.done(m.Suspend("x", vip))
 	m.wantLoopback(other)
 	if got, err := m.Suspended("x"); err != nil || !slices.Equal(got, []netip.Addr{vip}) {
@@ -256,19 +256,17 @@ func TestDirector(t *testing.T) {
 // it back.
 func TestOwners(t *testing.T) {
 	m := newRealServer(t)
-	m.done(m.Add("setup", vip))
-	m.done(m.Add("web", vip, other))
+	m.done(m.Set("mail", vip))
+	m.done(m.Set("web", vip, other))
 	m.done(m.Suspend("web", vip))
-	m.done(m.Add("setup", vip))
+	m.done(m.Set("mail", vip))
 	m.wantLoopback(other)
 	if _, err := m.Suspend("mail", vip); err == nil || !strings.Contains(err.Error(), "web has already removed 10.9.0.100 from lo") {
 		t.Errorf("Suspend by a second owner: %v", err)
 	}
 	m.done(m.Release("web"))
 	m.wantLoopback(vip)
-	m.done(m.Release("setup", other)) // setup does not own this address
-	m.wantLoopback(vip)
-	m.done(m.Release("setup", vip))
+	m.done(m.Release("mail"))
 	m.wantLoopback()
 	m.done(m.Set("web", vip))
 	m.done(m.Set("web", other, vip6))
@@ -281,7 +279,7 @@ func TestWhatWasThereStays(t *testing.T) {
 	m := newRealServer(t)
 	namespace.Configure(t, "lo", []string{"10.9.0.100/32"})
 	m.set(2, 0, 0, 1)
-	m.done(m.Add("x", vip, other))
+	m.done(m.Set("x", vip, other))
 	m.wantSettings(2, 2, 1, 2)
 	m.done(m.Suspend("x", vip))
 	m.wantLoopback(other)
@@ -295,7 +293,7 @@ func TestWhatWasThereStays(t *testing.T) {
 // director.
 func TestResume(t *testing.T) {
 	m := newRealServer(t)
-	m.done(m.Add("x", vip))
+	m.done(m.Set("x", vip))
 	k, err := openKernel()
 	if err != nil {
 		t.Fatal(err)
@@ -303,7 +301,7 @@ func TestResume(t *testing.T) {
 	if err := k.remove(k.onLoopback(vip)[0]); err != nil {
 		t.Fatal(err)
 	}
-	m.done(m.Add("x", vip))
+	m.done(m.Set("x", vip))
 	m.wantLoopback(vip)
 	m.done(m.Suspend("x", vip))
 	if err := k.add(vip); err != nil {
@@ -316,7 +314,7 @@ func TestResume(t *testing.T) {
 // IPv6 addresses need no ARP settings.
 func TestOnlyIPv6(t *testing.T) {
 	m := newRealServer(t)
-	m.done(m.Add("x", vip6))
+	m.done(m.Set("x", vip6))
 	m.wantSettings(0, 0, 0, 0)
 	m.wantLoopback(vip6)
 }
@@ -334,7 +332,7 @@ func TestAnotherBoot(t *testing.T) {
 	if got, err := m.Suspended("x"); err != nil || len(got) > 0 {
 		t.Errorf("Suspended returned %v, %v", got, err)
 	}
-	m.done(m.Add("x", other))
+	m.done(m.Set("x", other))
 	m.wantLoopback(other)
 }
 
@@ -348,7 +346,7 @@ func TestBrokenState(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, f := range []func() ([]string, error){
-		func() ([]string, error) { return m.Add("x", vip) },
+		func() ([]string, error) { return m.Set("x", vip) },
 		func() ([]string, error) { return m.Suspend("x", vip) },
 		func() ([]string, error) { return m.Release("x") },
 	} {
@@ -368,7 +366,7 @@ func TestOneAtATime(t *testing.T) {
 		t.Fatal(err)
 	}
 	done := make(chan error, 1)
-	go func() { _, err := m.Add("x", vip); done <- err }()
+	go func() { _, err := m.Set("x", vip); done <- err }()
 	m.wantLoopback()
 	unlock()
 	if err := <-done; err != nil {
@@ -381,18 +379,6 @@ func TestOneAtATime(t *testing.T) {
 	defer unlock()
 	if _, err := m.Release("x"); err == nil || !strings.Contains(err.Error(), "another process has held it for 3s") {
 		t.Errorf("got %v", err)
-	}
-}
-
-func TestInterfaces(t *testing.T) {
-	m := newRealServer(t)
-	m.done(m.Add("x", vip))
-	namespace.Configure(t, "v0", []string{"10.9.0.100/32"})
-	if got, err := Interfaces(vip); err != nil || !slices.Equal(got, []string{"lo", "v0"}) {
-		t.Errorf("%v, %v", got, err)
-	}
-	if there, err := OnLoopback(other); err != nil || there {
-		t.Errorf("%v, %v", there, err)
 	}
 }
 

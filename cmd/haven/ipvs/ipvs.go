@@ -1,4 +1,4 @@
-// Package ipvs implements haven ipvs: status, drain, disable, enable and realserver-setup.
+// Package ipvs implements haven ipvs: status, drain, disable and enable.
 package ipvs
 
 import (
@@ -25,7 +25,6 @@ func Command(env *cli.Env) *cobra.Command {
 		Short: "Show virtual services; drain, disable and enable real servers",
 	},
 		ipvsStatusCommand(env),
-		realserverSetupCommand(env),
 		serverOrderCommand(env, api.OrderDrain, "drain SERVER…",
 			"Send no new connections to a real server; existing ones continue"),
 		serverOrderCommand(env, api.OrderDisable, "disable SERVER…", "Remove a real server from the IPVS table immediately"),

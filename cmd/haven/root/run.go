@@ -63,7 +63,8 @@ func hasGroup(ctx context.Context, env cli.Env, global []string, name string) bo
 
 // replacements has the commands of earlier versions that are gone.
 var replacements = map[string]string{
-	"events": "use haven history, or haven history --follow",
+	"events":                "use haven history, or haven history --follow",
+	"ipvs realserver-setup": "use the unit in /usr/share/doc/haven/how-to/ipvs-load-balancer.md, or the resource realserver on a node",
 }
 
 func withSuggestion(e *cli.UnknownCommand) error {
