@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/control"
 	"haven/internal/process"
 )
 
@@ -205,15 +206,6 @@ func reminderOf(e Event, now time.Time) Event {
 	return e
 }
 
-// TestResult is the result of a test alert.
-type TestResult struct {
-	Alert string        `json:"alert"`
-	Via   string        `json:"via"` // exec, mail or webhook
-	To    string        `json:"to"`  // the program, the addresses, or the host
-	Error string        `json:"error,omitempty"`
-	Took  time.Duration `json:"took"` // nanoseconds
-}
-
 // ErrNoAlert is returned by Test if no alert is configured, or none of that
 // name.
 var ErrNoAlert = errors.New("no such alert")
@@ -221,7 +213,7 @@ var ErrNoAlert = errors.New("no such alert")
 // Test sends a test event to the named alert, or to all if name is empty. It
 // bypasses the queue and does not retry. It returns when all attempts or ctx
 // have ended.
-func (a *Alerter) Test(ctx context.Context, name, by string) ([]TestResult, error) {
+func (a *Alerter) Test(ctx context.Context, name, by string) ([]control.AlertTested, error) {
 	a.mu.Lock()
 	alerts := slices.Clone(a.alerts)
 	a.mu.Unlock()
@@ -238,14 +230,14 @@ func (a *Alerter) Test(ctx context.Context, name, by string) ([]TestResult, erro
 
 	e := Event{Kind: config.AlertNode, What: "test", Level: config.AlertInfo, Node: a.options.Node, By: by,
 		Text: fmt.Sprintf("test alert from node %s; no action is needed", a.options.Node)}.sanitized(time.Now())
-	var results []*TestResult
+	var results []*control.AlertTested
 	var all sync.WaitGroup
 	for _, x := range alerts {
 		if name != "" && x.config.Name != name {
 			continue
 		}
 		for _, c := range x.dispatchers {
-			r := &TestResult{Alert: x.config.Name, Via: c.via, To: x.recipient(c.via)}
+			r := &control.AlertTested{Alert: x.config.Name, Via: c.via, To: x.recipient(c.via)}
 			results = append(results, r)
 			all.Go(func() {
 				began := time.Now()
@@ -257,7 +249,7 @@ func (a *Alerter) Test(ctx context.Context, name, by string) ([]TestResult, erro
 		}
 	}
 	all.Wait()
-	out := make([]TestResult, len(results))
+	out := make([]control.AlertTested, len(results))
 	for i, r := range results {
 		out[i] = *r
 	}

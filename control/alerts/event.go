@@ -53,8 +53,6 @@ type sender struct {
 // maxText is how many bytes of a text are passed on: a program's environment is limited.
 const maxText = 4096
 
-func truncate(text string) string { return phrase.Truncate(text, maxText) }
-
 // sanitize makes text safe for an environment variable and for one line of a
 // mail.
 func sanitize(text string) string {
@@ -64,7 +62,7 @@ func sanitize(text string) string {
 			return -1
 		}
 		return r
-	}, strings.ToValidUTF8(truncate(text), "?"))
+	}, strings.ToValidUTF8(phrase.Truncate(text, maxText), "?"))
 	return strings.ReplaceAll(strings.TrimSpace(text), "\n", " ")
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"haven/config"
+	"haven/internal/phrase"
 	"haven/problem"
 )
 
@@ -96,7 +97,7 @@ func (e Event) oneLine() string {
 
 // chatText returns the title and the details on separate lines.
 func (e Event) chatText(s sender) string {
-	return truncate(strings.Join(append([]string{e.title(s)}, e.details()...), "\n"))
+	return phrase.Truncate(strings.Join(append([]string{e.title(s)}, e.details()...), "\n"), maxText)
 }
 
 // mailText returns the event as a paragraph of a mail.

@@ -17,6 +17,7 @@ import (
 
 	"haven/config"
 	"haven/internal/mailclient"
+	"haven/internal/phrase"
 )
 
 // mailer hands mails to a mail server.
@@ -154,10 +155,7 @@ func (p *mailer) message(to string, events []Event) (*mail.Msg, error) {
 // subject names the most urgent event and counts the others.
 func (p *mailer) subject(events []Event) string {
 	first := slices.MaxFunc(events, func(a, b Event) int { return cmp.Compare(urgency(a), urgency(b)) })
-	text := first.title(p.sender)
-	if r := []rune(text); len(r) > maxSubject {
-		text = string(r[:maxSubject-1]) + "…"
-	}
+	text := phrase.Shorten(first.title(p.sender), maxSubject)
 	if n := len(events) - 1; n > 0 {
 		text += fmt.Sprintf(" (and %d more)", n)
 	}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"haven/control/alerts"
+	"haven/control"
 )
 
 // alertScript appends each alert, from any node, as a line to the file "alerts".
@@ -135,9 +135,9 @@ func TestAlertsAreTested(t *testing.T) {
 	c.formed()
 	tested := func(out, alert, program string, sent bool) {
 		t.Helper()
-		var all []alerts.TestResult
+		var all []control.AlertTested
 		c.decode(out, &all)
-		if !slices.ContainsFunc(all, func(x alerts.TestResult) bool {
+		if !slices.ContainsFunc(all, func(x control.AlertTested) bool {
 			return x.Alert == alert && x.Via == "exec" && x.To == program && (x.Error == "") == sent
 		}) {
 			t.Errorf("%s: want sent = %v, got %s", alert, sent, out)

@@ -68,12 +68,10 @@ func (rep *reporter) testAlerts(ctx context.Context, name, by string) ([]control
 	if errors.Is(err, alerts.ErrNoAlert) {
 		return nil, control.NotFound("%v", err)
 	}
-	var tested []control.AlertTested
-	for _, r := range results {
-		r.Error = rep.censor.Clean(r.Error)
-		tested = append(tested, control.AlertTested(r))
+	for i, r := range results {
+		results[i].Error = rep.censor.Clean(r.Error)
 	}
-	return tested, err
+	return results, err
 }
 
 // note adds a notice to the history, the alerts and the log.
