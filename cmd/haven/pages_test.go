@@ -14,6 +14,9 @@ import (
 func TestPagesNameRealCommands(t *testing.T) {
 	inline := regexp.MustCompile("`haven ([a-z][^`]*)`")
 	for _, page := range pages.All(t, "../..") {
+		if page.Path == "CHANGELOG.md" {
+			continue // it names commands that are gone
+		}
 		for _, block := range page.Blocks {
 			commands, err := block.Commands()
 			if err != nil {
