@@ -75,6 +75,13 @@ build: ## havend and haven, static, in bin/
 dist: build ## packages (deb, rpm), archives, images, repositories, the source and checksums, in dist/ (SIGN=KEY signs them)
 	$(foreach arch,$(ARCHES),GOARCH=$(arch) GOARM=6 go build $(GOFLAGS_BUILD) -o bin/$(arch)/ ./cmd/havend ./cmd/haven &&) VERSION=$(VERSION) scripts/dist dist
 
+.PHONY: site
+site: ## the documentation as a web site with search, in bin/site, checked for broken links; needs mkdocs-material
+	@command -v mkdocs >/dev/null || { echo "make site needs MkDocs Material; on Debian: apt install mkdocs-material" >&2; exit 1; }
+	@scripts/site/build bin/site
+	@scripts/site/check bin/site
+	@echo "The search needs a web server, such as: python3 -m http.server --bind 127.0.0.1 --directory bin/site"
+
 .PHONY: pin
 pin: ## writes this version's samples of the formats into testdata/vX.Y.Z, unless it is released (go doc ./test/pinned)
 	@test -z "$$(git tag --list v$(VERSION))" || { echo "$(VERSION) is released: set the next version in internal/version/VERSION"; exit 1; }

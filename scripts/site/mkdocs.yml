@@ -1,0 +1,25 @@
+# The settings of the documentation site. scripts/site/build adds the pages and the navigation.
+# They must work with MkDocs Material 8.2 (Debian 12) and 9.6 (Debian 13).
+site_name: Haven
+site_description: High availability for two or three Linux machines
+use_directory_urls: false # so the links also work without a web server
+theme:
+  name: material
+  font: false # the theme would load fonts from Google
+  icon:
+    logo: material/lighthouse
+  features: [navigation.top, content.code.copy, navigation.footer]
+extra_css: [site.css]
+plugins:
+  - search:
+      # "failback" finds auto_failback, and "drbddisk" finds drbddisk::r0.
+      separator: '[\s\-_,:=/.\[\]()"]+'
+markdown_extensions:
+  - tables
+  - sane_lists
+  - pymdownx.highlight
+  - pymdownx.superfences
+  - toc:
+      permalink: true
+      # The same anchors as in the repository.
+      slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}}
