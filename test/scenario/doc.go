@@ -50,7 +50,8 @@
 //	disk HOST SIZE      an extra empty disk: 64M, 2G
 //	san CLIENT SIZE     an empty disk that all nodes share, [SharedDiskPath]. The client exports it
 //	                    over iSCSI, on the last link; the nodes log in at each boot
-//	include FILE        the topology and steps of a file, whose path is relative to this one
+//	include FILE        the topology and steps of a file, whose path is relative to this one.
+//	                    A file that has only steps can also be included between steps
 //
 // Every host can resolve the names of all others. Nodes and witnesses have the
 // programs, the key (a witness only the witness key) and the unit (enabled, not started).

@@ -87,8 +87,8 @@ func (p *parser) parseLines(lines []string, first int) {
 
 // parseInclude parses another file, whose path is relative to the scenario's. Its steps get the number of this line.
 func (p *parser) parseInclude(place problem.Place, name string) {
-	if p.including || len(p.scenario.Steps) > 0 {
-		p.addProblem(place, "include must come before the first step, and cannot be nested", "")
+	if p.including {
+		p.addProblem(place, "include cannot be nested", "")
 		return
 	}
 	text, err := config.ReadLimited(filepath.Join(filepath.Dir(p.scenario.File), name))
@@ -97,10 +97,11 @@ func (p *parser) parseInclude(place problem.Place, name string) {
 		return
 	}
 
+	first := len(p.scenario.Steps)
 	p.including = true
 	p.parseLines(strings.Split(string(text), "\n"), 1)
 	p.including = false
-	for i := range p.scenario.Steps {
+	for i := first; i < len(p.scenario.Steps); i++ {
 		p.scenario.Steps[i].Line = place.Line
 	}
 }
