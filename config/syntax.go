@@ -53,6 +53,8 @@ type Description struct {
 	Database bool
 	// SyncsConnections is true if it synchronises the connections of all directors, as their key sync does.
 	SyncsConnections bool
+	// Inert is true if it serves no client, and changes nothing on its node.
+	Inert bool
 }
 
 // Relation is how a resource depends on the others of its group. The fields are those of Resource.

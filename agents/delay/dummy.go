@@ -30,6 +30,12 @@ func (*Dummy) Metadata(config.Resource) agents.Metadata {
 	}
 }
 
+// Syntax declares the resource as inert.
+func (*Dummy) Syntax() config.Syntax {
+	describe := func(*config.Resource) config.Description { return config.Description{Inert: true} }
+	return config.Syntax{Describe: describe}
+}
+
 // Check refuses arguments and parameters.
 func (*Dummy) Check(r config.Resource) error {
 	if len(r.Args)+len(r.Params) > 0 {

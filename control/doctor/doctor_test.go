@@ -163,6 +163,13 @@ var fixtures = []fixture{
 
 	{name: "keepalived", check: "managers", cause: "keepalived is running", fix: "systemctl disable --now keepalived",
 		programs: map[string]string{show(conflictingPrograms...): unitText("keepalived", "active", "enabled")}},
+	{name: "keepalived beside a trial",
+		change: func(m *Machine) {
+			m.Cluster.Groups = nil
+			m.Cluster.Watchdog = config.Watchdog{}
+			m.Cluster.Fencing = nil
+		},
+		programs: map[string]string{show(conflictingPrograms...): unitText("keepalived", "active", "enabled")}},
 	{name: "pacemaker at the next boot", check: "managers", cause: "pacemaker is enabled at boot",
 		programs: map[string]string{show(conflictingPrograms...): unitText("sbd", "inactive", "disabled") +
 			"\n" + unitText("pacemaker", "inactive", "enabled")}},

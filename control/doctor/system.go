@@ -19,9 +19,11 @@ import (
 var conflictingPrograms = []string{"pacemaker", "heartbeat", "keepalived", "ldirectord", "sbd", "drbd-reactor", "ucarp",
 	"vrrpd"}
 
-// checkOtherManagers finds other cluster managers that are running or enabled. During a migration they are expected.
+// checkOtherManagers finds other cluster managers that are running or enabled. During a migration or a trial they
+// are expected.
 func checkOtherManagers(ctx context.Context, m *Machine) (found []problem.Problem) {
-	if m.Replaces != "" {
+	isTrial := m.Cluster != nil && m.Cluster.Inert()
+	if m.Replaces != "" || isTrial {
 		return nil
 	}
 	units := m.units(ctx, conflictingPrograms...)

@@ -60,10 +60,13 @@ func (d *draft) beginPass(groups int, l *consensus.Log) {
 	d.configIndex = l.State.ConfigIndex
 }
 
-// endPass gives each node the reason of the first group that needs it.
-func (d *draft) endPass() {
+// endPass gives each node the reason of the first group that needs it. An inert cluster needs no node.
+func (d *draft) endPass(inert bool) {
 	d.inPass = false
 	d.needed = map[string]string{}
+	if inert {
+		return
+	}
 	for _, mark := range slices.Backward(d.marks) {
 		maps.Copy(d.needed, mark.needs)
 	}
@@ -174,7 +177,7 @@ func (rep *Reporter) continuePass() bool {
 		}
 	}
 
-	d.endPass()
+	d.endPass(rep.consensus.Config().Inert())
 	if !d.outdated.IsZero() {
 		rep.step.WakeIn(0) // for the next pass
 	}

@@ -37,7 +37,7 @@ func Run(ctx context.Context, v *view.View, lock LockFunc, log *slog.Logger) {
 	for ctx.Err() == nil {
 		changed := v.Changed()
 		var retry <-chan time.Time
-		if err := h.hold(ctx, v.Status().RebootObstacle()); err != nil {
+		if err := h.hold(ctx, obstacle(v)); err != nil {
 			if !warned {
 				log.Info("cannot inhibit a shutdown through systemd-logind: reboot this node with haven node reboot", "error", err)
 			}
@@ -51,6 +51,17 @@ func Run(ctx context.Context, v *view.View, lock LockFunc, log *slog.Logger) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// obstacle returns the reason against a shutdown, or "". A trial has none, even without quorum. A witness does not know
+// the groups, and relies on the coordinator for that.
+func obstacle(v *view.View) string {
+	cfg, _ := v.Config()
+	isTrial := cfg != nil && len(cfg.Groups) > 0 && cfg.Inert()
+	if isTrial {
+		return ""
+	}
+	return v.Status().RebootObstacle()
 }
 
 // holder has at most one lock.
