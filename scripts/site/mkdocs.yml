@@ -12,8 +12,8 @@ theme:
 extra_css: [site.css]
 plugins:
   - search:
-      # "failback" finds auto_failback, and "drbddisk" finds drbddisk::r0.
-      separator: '[\s\-_,:=/.\[\]()"]+'
+      # "drbddisk" finds drbddisk::r0. Version 8.2 does not split a query alike, so _ . / must stay within a word.
+      separator: '[\s\-,:=\[\]()"]+'
 markdown_extensions:
   - tables
   - sane_lists
