@@ -56,10 +56,10 @@ func TestOlderSnapshotSaysToMoveTheStore(t *testing.T) {
 
 // A newer Haven may add fields without a new format.
 func TestUnknownFieldsAreSkipped(t *testing.T) {
-	if _, err := state.Unmarshal([]byte(`{"format":2,"nodes":{},"groups":{},"later":[1]}`)); err != nil {
+	if _, err := state.Unmarshal([]byte(`{"format":3,"nodes":{},"groups":{},"later":[1]}`)); err != nil {
 		t.Errorf("a state: %v", err)
 	}
-	if r, err := state.UnmarshalEntry(1, []byte(`{"v":2,"later":[1],"rs":[{"k":"fence","p":{"later":1}}]}`)); err != nil || len(r.Records) != 1 {
+	if r, err := state.UnmarshalEntry(1, []byte(`{"v":3,"later":[1],"rs":[{"k":"fence","p":{"later":1}}]}`)); err != nil || len(r.Records) != 1 {
 		t.Errorf("an entry: %+v, %v", r, err)
 	}
 	if m, err := protocol.DecodeMessage([]byte(`{"f":1,"later":[1],"from":"n1","boot":"b","start":"s"}`)); err != nil || m.From != "n1" {
@@ -70,7 +70,7 @@ func TestUnknownFieldsAreSkipped(t *testing.T) {
 // A newer Haven may add kinds of entries and orders that an older one can do without.
 func TestUnknownKindsAreVoid(t *testing.T) {
 	s := state.New(config.Cluster{Nodes: []config.Node{{Name: "n1", Votes: 1}}}, "digest", "l")
-	entry, err := state.UnmarshalEntry(2, []byte(`{"v":2,"rs":[{"k":"later","p":{}},{"k":"order","p":{"o":{"id":"1","verb":"later"}}}]}`))
+	entry, err := state.UnmarshalEntry(2, []byte(`{"v":3,"rs":[{"k":"later","p":{}},{"k":"order","p":{"o":{"id":"1","verb":"later"}}}]}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,11 +83,20 @@ func TestUnknownKindsAreVoid(t *testing.T) {
 
 // A node of a pair does not continue alone if it cannot read the last entry of its log. Its
 // peer may have acted on that entry.
+// Nor does it if 0.2.0 has made the last decision: it cannot hear a peer that still runs that version.
 func TestUnreadableLastEntryPreventsRunningAlone(t *testing.T) {
+	const unreadable = "n1 cannot continue without its peer"
 	for _, c := range []struct {
-		end   string
-		alone bool
-	}{{`{"v":2,"rs":[{"k":"cancel-fence","p":{}}]}`, true}, {`{"k":"grant","v":9}`, false}, {`{"k":`, false}} {
+		end    string
+		commit uint64
+		waits  string
+	}{
+		{`{"v":3,"rs":[{"k":"cancel-fence","p":{}}]}`, 1, ""},
+		{`{"v":3,"rs":[{"k":"cancel-fence","p":{}}]}`, 2, ""},
+		{`{"v":2,"rs":[{"k":"cancel-fence","p":{}}]}`, 2, "if Haven 0.2.0 still runs there"},
+		{`{"k":"grant","v":9}`, 1, unreadable},
+		{`{"k":`, 1, unreadable},
+	} {
 		cfg := config.Cluster{Name: "two", Keepalive: time.Second, Deadtime: 3 * time.Second, Initdead: 6 * time.Second,
 			TwoNode: config.Takeover, BootAlone: config.BootTakeover, NoQuorum: config.QuorumStop,
 			Nodes: []config.Node{{Name: "n1", Votes: 1}, {Name: "n2", Votes: 1}}}
@@ -96,7 +105,7 @@ func TestUnreadableLastEntryPreventsRunningAlone(t *testing.T) {
 			Random: func(n int) []byte { return make([]byte, n) }, Stored: protocol.Stored{
 				Identity:  protocol.Identity{Format: protocol.StoreFormat, Node: "n1", Lineage: "old", RaftID: 1},
 				Snapshot:  consensus.MustMarshal(consensus.MakeSnapshot(1, 1, state.New(cfg, "digest", "old"))),
-				HardState: consensus.MustMarshal(&pb.HardState{Term: proto.Uint64(1), Commit: proto.Uint64(1), Vote: proto.Uint64(0)}),
+				HardState: consensus.MustMarshal(&pb.HardState{Term: proto.Uint64(1), Commit: proto.Uint64(c.commit), Vote: proto.Uint64(0)}),
 				Entries:   []protocol.Entry{{Index: 2, Data: end}},
 			}}, clock.Instant{Boot: time.Minute, Raw: time.Minute})
 		if err != nil {
@@ -112,7 +121,7 @@ func TestUnreadableLastEntryPreventsRunningAlone(t *testing.T) {
 				}
 			}
 		}
-		if s := core.Status(); (s.Coordinator == "n1") != c.alone || !c.alone && !strings.Contains(s.Waiting, "n1 cannot continue without its peer") {
+		if s := core.Status(); (s.Coordinator == "n1") != (c.waits == "") || !strings.Contains(s.Waiting, c.waits) {
 			t.Errorf("with %s at the end of its log n1 has the coordinator %q and waits: %s", c.end, s.Coordinator, s.Waiting)
 		}
 	}

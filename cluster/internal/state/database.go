@@ -341,6 +341,9 @@ func mergeDatabase(d *Database, index uint64, node string, former *Database, rep
 // the node brings its records only once, and a group may get the database back at any time.
 func (s *State) mergeDatabases(index uint64, r *JoinRecord, n *api.Notice) {
 	for i := range s.Shelved {
+		if s.Legacy {
+			break
+		}
 		shelved := &s.Shelved[i]
 		former := FindDatabase(r.Former, shelved.Of)
 		isNewer := former != nil && former.Version.After(shelved.Version)

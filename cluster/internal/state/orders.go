@@ -125,8 +125,10 @@ func (s *State) moveGroup(o *appliedOrder) {
 	if g.HasDatabase() && o.Loses == "" && len(g.Newest) == 0 {
 		g.AcceptOldData = false // the operator was told of no loss, so the election is an ordinary one
 	}
-	if o.Loses != "" {
+	if o.Loses != "" && !s.Legacy {
 		g.ClearFailures("", o.Node) // its promotion may have failed for the very writes that are now given up
+	}
+	if o.Loses != "" {
 		o.notice.Level = api.LevelWarn
 		o.notice.Text = o.notice.Text + ", which loses " + o.Loses
 	}

@@ -12,6 +12,7 @@ import (
 type Entry struct {
 	Timestamp int64    // on the proposer's clock, in Unix milliseconds
 	Records   []Record // each is applied, or skipped as stale, by itself; see Batchable
+	legacy    bool     // see State.Legacy
 }
 
 // Record is one decision. Each kind is a type of its own, listed in recordTypes.
@@ -28,6 +29,7 @@ type Record interface {
 type entryInfo struct {
 	index     uint64
 	timestamp int64
+	legacy    bool // see State.Legacy
 }
 
 // Batchable reports whether a record may share an entry, and so its index, with others. Those
@@ -46,8 +48,12 @@ func Batchable(r Record) bool {
 // records; ok is false for a no-op. It returns the notices that it has added to the history.
 func (s *State) Apply(index uint64, entry Entry, applied func(r Record, ok bool)) []api.Notice {
 	var notices []api.Notice
+	s.Legacy = entry.legacy
 	for _, r := range entry.Records {
-		n, ok := r.apply(s, entryInfo{index: index, timestamp: entry.Timestamp})
+		if s.Legacy {
+			completeLegacyRecord(s, r)
+		}
+		n, ok := r.apply(s, entryInfo{index: index, timestamp: entry.Timestamp, legacy: s.Legacy})
 		if ok && n.Text != "" {
 			n.Index = index
 			n.Timestamp = entry.Timestamp
@@ -56,6 +62,9 @@ func (s *State) Apply(index uint64, entry Entry, applied func(r Record, ok bool)
 		applied(r, ok)
 	}
 	s.dropEndedOrigins()
+	if s.Legacy {
+		clearNewFields(s, notices)
+	}
 
 	notices = api.Summarize(notices)
 	for _, n := range notices {
@@ -117,9 +126,9 @@ func kindOf(r Record) string {
 	panic(fmt.Sprintf("state: %T is missing from recordTypes", r))
 }
 
-// entryFormat is the format of the entries that this program reads and writes. Unknown fields and
+// entryFormat is the format of the entries that this program writes. Unknown fields and
 // kinds are skipped, so only a change that must not be skipped needs a new format.
-const entryFormat = 2
+const entryFormat = 3
 
 // encodedEntry is the JSON form of an Entry.
 type encodedEntry struct {
@@ -150,7 +159,7 @@ func mustMarshal(v any) []byte {
 	return data
 }
 
-// UnmarshalEntry reads what Entry.Marshal has written. It fails for damaged data and for another
+// UnmarshalEntry reads what Entry.Marshal has written. It fails for damaged data and for an unsupported
 // format; index is only used in those errors.
 func UnmarshalEntry(index uint64, data []byte) (Entry, error) {
 	var encoded encodedEntry
@@ -161,16 +170,19 @@ func UnmarshalEntry(index uint64, data []byte) (Entry, error) {
 			"supported: %d): install that version on this node", index, encoded.Format, entryFormat)
 	case err != nil:
 		return Entry{}, fmt.Errorf("read entry %d of the cluster state: %w", index, err)
-	case encoded.Format < entryFormat:
+	case encoded.Format < legacyFormat:
 		return Entry{}, fmt.Errorf("entry %d of the cluster state was written by an older version of Haven (format %d, "+
 			"required: %d): install the same version on all nodes", index, encoded.Format, entryFormat)
 	}
 
-	entry := Entry{Timestamp: encoded.Timestamp}
+	entry := Entry{Timestamp: encoded.Timestamp, legacy: encoded.Format == legacyFormat}
 	for _, r := range encoded.Records {
 		recordType, known := recordTypes[r.Kind]
 		if !known {
 			continue
+		}
+		if entry.legacy {
+			r.Payload = convertExports(r.Payload)
 		}
 		record := reflect.New(recordType).Interface().(Record)
 		if err := json.Unmarshal(r.Payload, record); err != nil {

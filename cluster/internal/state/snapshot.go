@@ -9,8 +9,8 @@ import (
 	"haven/config"
 )
 
-// snapshotFormat is the format of the snapshots that this program reads and writes.
-const snapshotFormat = 2
+// snapshotFormat is the format of the snapshots that this program writes.
+const snapshotFormat = 3
 
 // Marshal returns the state as the data of a snapshot. Equal states give equal bytes.
 func (s *State) Marshal() []byte {
@@ -25,7 +25,7 @@ func (s *State) Marshal() []byte {
 	return mustMarshal(&stored)
 }
 
-// Unmarshal reads what Marshal has written. It fails for damaged data and for another format.
+// Unmarshal reads what Marshal has written. It fails for damaged data and for an unsupported format.
 func Unmarshal(b []byte) (*State, error) {
 	s := new(State)
 	err := json.Unmarshal(b, s)
@@ -33,11 +33,14 @@ func Unmarshal(b []byte) (*State, error) {
 		return nil, fmt.Errorf("read stored state: format %d is newer than this version supports (%d): "+
 			"reinstall the newer version", s.Format, snapshotFormat)
 	}
-	if s.Format > 0 && s.Format < snapshotFormat {
+	if s.Format > 0 && s.Format < legacyFormat {
 		// The snapshot of the older coordinator is already on disk here, so upgrading that node is not enough.
 		return nil, fmt.Errorf("read stored state: format %d is older than this version supports (%d): "+
 			"it came from a node with an older Haven; stop havend here, upgrade all nodes as described in the changelog, "+
 			"and move haven.db aside on this node again", s.Format, snapshotFormat)
+	}
+	if s.Format == legacyFormat {
+		s, err = unmarshalLegacy(b)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read stored state: %w", err)
