@@ -18,8 +18,8 @@ func renewCommand(env *cli.Env) *cobra.Command {
 		Long: `Restarts this node's daemon with the installed version. The node is in maintenance meanwhile,
 so no group stops or moves. The packages run this command when they are upgraded.
 
-It is refused while another voting node is offline, because the restart could cause quorum loss,
-and if havend --check finds that the new daemon would not start.`,
+It is refused if havend --check finds that the new daemon would not start. Unless the whole cluster
+is in maintenance, it is also refused while another voter is offline: it could cause quorum loss.`,
 		Example: "  haven node renew",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return renew(cmd.Context(), env, &w) },
 	}
@@ -34,19 +34,19 @@ func renew(ctx context.Context, env *cli.Env, w *cli.WaitFlags) error {
 	if err != nil {
 		return err
 	}
+	if err := env.Host.CheckDaemonStart(ctx); err != nil {
+		return cli.Errorf(api.CodeError, "havend was not restarted, and keeps running until you fix this and run haven node renew:\n%v", err)
+	}
 
 	var skipMaintenance bool // already in maintenance, and stays so; or a witness, which needs none
 	for _, n := range report.Nodes {
 		switch {
 		case n.Name == report.Node:
-			skipMaintenance = n.Maintenance || n.Witness
-		case n.Voter && !n.IsPresent():
+			skipMaintenance = report.Maintenance || n.Maintenance || n.Witness
+		case n.Voter && !n.IsPresent() && !report.Maintenance: // in maintenance, a loss of quorum stops nothing
 			return cli.Errorf(api.CodeAgain,
 				"havend was not restarted, because %s is %s; when it is online, run: haven node renew", n.Name, n.State)
 		}
-	}
-	if err := env.Host.CheckDaemonStart(ctx); err != nil {
-		return cli.Errorf(api.CodeError, "havend was not restarted, and keeps running: %v; fix that, then run: haven node renew", err)
 	}
 	if !skipMaintenance {
 		if err := env.SendOrders(ctx, client, w, report.Status, api.Order{Verb: api.OrderMaintenance, Node: report.Node}); err != nil {

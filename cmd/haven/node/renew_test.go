@@ -26,6 +26,10 @@ func TestRenew(t *testing.T) {
 		{name: "all is well", done: "maintenance restart ready"},
 		{name: "in maintenance already", before: func(s *api.Status) { s.Nodes[0].Maintenance = true }, done: "restart"},
 		{name: "a voter is away", before: func(s *api.Status) { s.Nodes[2].State = "offline" }, code: 75, says: "w1 is offline"},
+		{name: "a voter is away, and the cluster is in maintenance", done: "restart", before: func(s *api.Status) {
+			s.Nodes[2].State = "offline"
+			s.Maintenance = true
+		}},
 		{name: "the next daemon would not start", next: errors.New("newer format"), code: 1, says: "newer format"},
 		{name: "no quorum", refuses: api.OrderMaintenance, done: "maintenance", code: 106, says: "refused"},
 		{name: "the new version does not start", fails: errors.New("exit status 1"), done: "maintenance restart", code: 1, says: "services keep running"},

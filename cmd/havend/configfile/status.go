@@ -40,7 +40,10 @@ func (f *File) explain(s Status) problem.Problem {
 		p.Cause = "it is an earlier version"
 	case api.FileEdited:
 		p.Cause = "it has edits that are not applied"
-		if !s.Manual {
+		if f.content == f.Active().Text {
+			p.Cause = "it is unchanged, but an earlier version of Haven has applied it"
+			p.Fix = "on " + f.node + ": haven configure reload"
+		} else if !s.Manual {
 			p.Fix = "to review the edits, on " + f.node + ": haven configure diff\n" +
 				"to keep them, apply that file with haven configure apply\n" +
 				"to discard them, " + rollback
