@@ -257,12 +257,19 @@ soak: build ## moves and applies on real daemons for SOAK=1h: do memory, descrip
 keepalived-pairs: build ## the same faults on pairs of real keepalived, and on what they are converted to, as root (PAIR=name chooses)
 	@HAVEN_TEST_PAIRS=$(CURDIR)/bin $(GOTEST) -- -count 1 -timeout 40m -parallel 32 -run 'TestPairs/$(PAIR)' ./test/pairs
 
-.PHONY: lab-systemd
-lab-systemd: build ## scenarios on containers with a real systemd, as root (SCENARIO=name chooses, DEBIAN=13, KEEP=1 leaves it running)
+.PHONY: lab-packages
+lab-packages: build
 	@go build $(GOFLAGS_BUILD) -o bin/play ./test/play
 	@go build $(GOFLAGS_BUILD) -ldflags "-s -w -X haven/internal/version.number=$(NEXT)" -o bin/next/ ./cmd/havend ./cmd/haven
 	ARCH=$$(go env GOARCH) BIN=bin VERSION=$(VERSION) scripts/package deb bin/haven.deb
 	ARCH=$$(go env GOARCH) BIN=bin/next VERSION=$(NEXT) scripts/package deb bin/next/haven.deb
+
+.PHONY: lab-upgrade
+lab-upgrade: lab-packages ## upgrades from real releases, which are built from git's history, as root (LABS=systemd)
+	@scripts/test-upgrade $(or $(LABS),systemd kernel)
+
+.PHONY: lab-systemd
+lab-systemd: lab-packages ## scenarios on containers with a real systemd, as root (SCENARIO=name chooses, DEBIAN=13, KEEP=1 leaves it running)
 	@bin/play -lab systemd -next bin/next $(addprefix -debian=,$(DEBIAN)) $(if $(KEEP),-keep) $(SCENARIO)
 	$(if $(strip $(SCENARIO)$(KEEP)$(DEBIAN)),,@$(MAKE) --no-print-directory lab-agent)
 

@@ -42,14 +42,14 @@ func TestAllRunsTheSlowCases(t *testing.T) {
 	}
 }
 
-// The labs play all scenarios of the top folder, and `make packet-loss` plays its own.
+// The labs play all scenarios of the top folder, and `make packet-loss` and `make lab-upgrade` play their own.
 func TestEveryScenarioIsPlayed(t *testing.T) {
 	names, err := fs.Glob(os.DirFS(path.Join(root, "test/scenarios")), "*/*.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range names {
-		if !within(name, "files") && !strings.HasPrefix(name, "long/packet-loss-") {
+		if !within(name, "files") && !within(name, "upgrade") && !strings.HasPrefix(name, "long/packet-loss-") {
 			t.Errorf("no step of .ci/run plays %s", name)
 		}
 	}
