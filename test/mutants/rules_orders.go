@@ -52,6 +52,12 @@ var ordersMutants = []mutant{
 		new: "if res := s.RejectConfig(o.Order); false {",
 	},
 	{
+		rule:   "an edit of an earlier version is refused",
+		script: "story-two-applies-at-once", file: "internal/state/configuration.go",
+		old: "case o.BaseVersion != 0 &&",
+		new: "case false &&",
+	},
+	{
 		rule:   "an order that was void in the log is not answered as done",
 		script: "story-two-applies-at-once", file: "internal/consensus/order_result.go",
 		old: "return r.ID == o.ID }); i >= 0 {",

@@ -18,7 +18,10 @@ import (
 
 // apply offers the newest file to the whole cluster, as `haven configure apply`
 // does.
-func (w *World) apply(n *node, dry bool) *issuedOrder {
+func (w *World) apply(n *node, dry bool) *issuedOrder { return w.applyEdit(n, dry, 0) }
+
+// applyEdit is apply for an edit of a certain version, as `haven configure set` makes; 0: of any.
+func (w *World) applyEdit(n *node, dry bool, version int) *issuedOrder {
 	file := w.file
 	digest := file.Digest()
 	w.ops.configs[digest] = file
@@ -42,6 +45,7 @@ func (w *World) apply(n *node, dry bool) *issuedOrder {
 		Source:              sourceOf(digest),
 		Origin:              n.name,
 		Base:                n.daemon.configured,
+		BaseVersion:         version,
 		Force:               true,
 		DryRun:              dry,
 		MissingDependencies: missing,
