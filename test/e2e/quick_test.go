@@ -79,6 +79,7 @@ var quick = []string{
 	"TestVoterAddedAndRemoved",
 	"TestScenarios/cluster-stop.txt",
 	"TestScenarios/configuration-history.txt",
+	"TestScenarios/configure-set.txt",
 	"TestScenarios/typo-keeps-the-service.txt",
 
 	// Monitoring and diagnosis.

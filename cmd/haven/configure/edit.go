@@ -62,8 +62,27 @@ func (ap *applier) editAndFinish(ctx context.Context, change editor, groups ...s
 	if result.Changed {
 		result.Lines = ap.lines
 	}
-	others := slices.DeleteFunc(affectedGroups(result), func(group string) bool { return slices.Contains(groups, group) })
-	return ap.finish(ap.awaitEffects(ctx, result, append(groups, others...)))
+	for _, name := range append(affectedGroups(result), ap.redefined...) {
+		if !slices.Contains(groups, name) {
+			groups = append(groups, name)
+		}
+	}
+	return ap.finish(ap.awaitEffects(ctx, result, groups))
+}
+
+// redefinedGroups returns the groups of c that have another line in text. A new NFS export starts and stops nothing,
+// so affectedGroups misses it, but a script may mount it next.
+func redefinedGroups(c *config.Cluster, text string) (names []string) {
+	next, err := haventoml.Parse("", []byte(text))
+	if err != nil {
+		return nil // the daemon reports it
+	}
+	for _, g := range next.Cluster.Groups {
+		if old, ok := c.Group(g.Name); ok && old.Text != g.Text {
+			names = append(names, g.Name)
+		}
+	}
+	return names
 }
 
 // catchUpTimeout bounds the wait for this node to learn of a configuration that the coordinator has activated.
@@ -115,6 +134,7 @@ func (ap *applier) prepare(ctx context.Context, change editor) (control.ApplyReq
 		return control.ApplyRequest{}, err
 	}
 	ap.lines = haventoml.ChangedLines(before, text, &current.Active)
+	ap.redefined = redefinedGroups(&current.Active, text)
 	return control.ApplyRequest{
 		File: current.Source, Text: text, Base: cmp.Or(ap.from, current.Digest), BaseVersion: current.Version,
 		Verbatim: text != before, // a key that has no effect yet must be stored too
