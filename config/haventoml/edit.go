@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rogpeppe/go-internal/diff"
-
 	"haven/config"
 	"haven/config/internal/tomltext"
 	"haven/config/redact"
@@ -210,36 +208,7 @@ func WithTiming(first, profile, deadtime string) string {
 
 // ChangedLines returns the lines that differ between two texts, each after "- " or "+ ", below the headers of their tables.
 // It hides the secrets of c, and whatever looks like one.
-func ChangedLines(before, after string, c *config.Cluster) (lines []string) {
+func ChangedLines(before, after string, c *config.Cluster) []string {
 	censor := redact.Censor(c)
-	shownHeader := ""
-	for change := range strings.Lines(string(diff.Diff("", withHeaders(before), "", withHeaders(after)))) {
-		sign := change[:1]
-		header, line, isLine := strings.Cut(strings.TrimSuffix(change[1:], "\n"), pathSeparator)
-		if !isLine || sign == " " || line == "" {
-			continue
-		}
-		if header != shownHeader && !strings.Contains(line, header) {
-			lines = append(lines, "  "+header)
-		}
-		shownHeader = header
-		lines = append(lines, sign+" "+redact.MaskLine(censor(line)))
-	}
-	return lines
-}
-
-// withHeaders puts the header of its table before each line, so that equal lines of different tables differ.
-func withHeaders(text string) (marked []byte) {
-	headers := slices.DeleteFunc(tomltext.Scan(text), func(e tomltext.Entry) bool { return !e.Header })
-	header := ""
-	end := 0
-	for line := range strings.Lines(text) {
-		end += len(line)
-		if len(headers) > 0 && headers[0].Key.Begin < end {
-			header = text[headers[0].Key.Begin:headers[0].Key.End]
-			headers = headers[1:]
-		}
-		marked = append(marked, header+pathSeparator+strings.TrimRight(line, "\r\n")+"\n"...)
-	}
-	return marked
+	return tomltext.Diff(before, after, func(line string) string { return redact.MaskLine(censor(line)) })
 }

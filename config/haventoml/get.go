@@ -32,7 +32,7 @@ func FindKey(text string, c *config.Cluster, name string) (Key, error) {
 		return Key{}, err
 	}
 	k := Key{schema: clusterSchema(c), written: values}
-	parts, err := splitQuoted(name, '.')
+	parts, err := tomltext.SplitQuoted(name, '.')
 	for len(parts) > 0 && err == nil {
 		n := k.partsOfName(parts)
 		k, err = k.child(strings.Join(parts[:n], "."))
@@ -71,7 +71,7 @@ func (k Key) DefaultMembers() string {
 	if k.written != nil || !k.defaultsToAll {
 		return ""
 	}
-	return k.formatTyped(decodeValue(k.value))
+	return k.formatTyped(tomltext.Decode(k.value))
 }
 
 // partsOfName returns how many of parts make the name of a key of k: the longest that exists, or else all up to a known key.
@@ -203,7 +203,7 @@ func (k Key) Values() ([]Value, error) {
 func (k Key) values() (all []Value) {
 	value := k.written
 	if value == nil {
-		value = decodeValue(k.value)
+		value = tomltext.Decode(k.value)
 	}
 	_, isSwitch := value.(bool)
 	if k.isTableList() {

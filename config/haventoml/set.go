@@ -125,14 +125,14 @@ func (k Key) addMember(text string, member any) string {
 	member = k.completeMember(member)
 	i := slices.Index(k.memberNames(), k.nameOfMember(member))
 	switch {
-	case i >= 0 && encodeValue(member) == encodeValue(asList(k.written)[i]):
+	case i >= 0 && tomltext.Encode(member) == tomltext.Encode(asList(k.written)[i]):
 		return text
 	case i >= 0 && !k.hasBrackets(text):
 		return k.write(text, []any{member})
 	case i >= 0:
-		return tomltext.Set(text, encodeValue(member), tomltext.Member(k.place, i)...)
+		return tomltext.Set(text, tomltext.Encode(member), tomltext.Member(k.place, i)...)
 	case k.hasBrackets(text):
-		return tomltext.Append(text, encodeValue(member), k.place...)
+		return tomltext.Append(text, tomltext.Encode(member), k.place...)
 	}
 	return k.write(text, append(asList(k.written), member))
 }
@@ -157,17 +157,17 @@ func (k Key) write(text string, value any) string {
 	keys := parent.table()
 	switch {
 	case parent.isTableList() && k.written != nil && parent.hasBrackets(text), isTable(parent.written):
-		return tomltext.Set(text, encodeValue(value), k.place...)
+		return tomltext.Set(text, tomltext.Encode(value), k.place...)
 	case parent.isTableList():
 		return parent.addMember(text, value)
 	case k.isRequired(), k.name == parent.short && len(keys) == 1:
 		return parent.write(text, value)
 	case len(k.Path) <= 3 && parent.written == nil:
-		return tomltext.Set(text, encodeValue(value), k.place...)
+		return tomltext.Set(text, tomltext.Encode(value), k.place...)
 	case len(k.Path) == 3 && parent.short != "":
 		// The inline table keeps a group's or node's place in the order, and its line as it is written.
 		text = tomltext.Set(text, settings{{parent.short, tomltext.Value(text, parent.place...)}}.inline(), parent.place...)
-		return tomltext.Set(text, encodeValue(value), k.place...)
+		return tomltext.Set(text, tomltext.Encode(value), k.place...)
 	}
 
 	if keys == nil {
@@ -200,7 +200,7 @@ func (k Key) has(value any) bool {
 	if k.short == "line" || k.isRequired() && k.name == "line" {
 		return slices.Equal(strings.Fields(fmt.Sprint(k.written)), strings.Fields(fmt.Sprint(value)))
 	}
-	return encodeValue(asList(k.written)) == encodeValue(asList(value))
+	return tomltext.Encode(asList(k.written)) == tomltext.Encode(asList(value))
 }
 
 // isRequired reports whether k is a group's line or a node's addresses.

@@ -6,12 +6,10 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/BurntSushi/toml"
-
 	"haven/config/internal/tomltext"
 )
 
-// This file converts between the three forms of a value: as typed on a command line, as decoded, and as TOML.
+// This file converts between a value as it is typed on a command line, and as it is decoded from TOML.
 
 // parseTyped returns the value that an operator has typed for k. Parse judges whether it is a valid one.
 func (k Key) parseTyped(typed string) (any, error) {
@@ -21,7 +19,7 @@ func (k Key) parseTyped(typed string) (any, error) {
 	case !utf8.ValidString(typed):
 		return nil, fmt.Errorf("the value of %s is not UTF-8", k)
 	case !isScalar && (isList || strings.HasPrefix(typed, "{")):
-		value := decodeValue(typed)
+		value := tomltext.Decode(typed)
 		if value == nil {
 			return nil, fmt.Errorf("the value of %s is not valid TOML: quote its strings, or omit the brackets", k)
 		}
@@ -34,7 +32,7 @@ func (k Key) parseTyped(typed string) (any, error) {
 		return parseLiteral(typed), nil
 	}
 
-	words, err := splitQuoted(typed, k.separator())
+	words, err := tomltext.SplitQuoted(typed, k.separator())
 	if err != nil {
 		return nil, fmt.Errorf("the value of %s: %w", k, err)
 	}
@@ -77,62 +75,10 @@ func (s schema) separator() rune {
 	return ','
 }
 
-// splitQuoted divides text at each separator outside of single or double quotes, and removes the quotes. It drops
-// spaces after a separator, and empty parts without quotes.
-func splitQuoted(text string, separator rune) (parts []string, err error) {
-	var quote rune
-	begun := false
-	for _, r := range text {
-		if quote == 0 && (r == separator || r == ' ' && !begun) {
-			begun = false
-			continue
-		}
-		if !begun {
-			parts = append(parts, "")
-			begun = true
-		}
-		switch {
-		case quote == 0 && (r == '"' || r == '\''):
-			quote = r
-		case quote != 0 && r == quote:
-			quote = 0
-		default:
-			parts[len(parts)-1] += string(r)
-		}
-	}
-	if quote != 0 {
-		return nil, fmt.Errorf("the closing %c is missing", quote)
-	}
-	return parts, nil
-}
-
 // asList returns the members of a list. Many keys accept a single member without brackets.
 func asList(value any) []any {
 	if list, ok := value.([]any); ok || value == nil {
 		return list
 	}
 	return []any{value}
-}
-
-// decodeValue returns a TOML value, or nil if text is not one.
-func decodeValue(text string) any {
-	var values map[string]any
-	if _, err := toml.Decode("value = "+text, &values); err != nil {
-		return nil
-	}
-	return values["value"]
-}
-
-// encodeValue returns a value as TOML, on one line.
-func encodeValue(value any) string {
-	switch value := value.(type) {
-	case bool, int64:
-		return fmt.Sprint(value)
-	case []any:
-		return "[" + joinCommas(mapSlice(value, encodeValue)) + "]"
-	case map[string]any:
-		pair := func(key string) string { return tomltext.QuoteKey(key) + " = " + encodeValue(value[key]) }
-		return "{ " + joinCommas(mapSlice(sortedKeys(value), pair)) + " }"
-	}
-	return tomltext.Quote(fmt.Sprint(value))
 }
