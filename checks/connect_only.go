@@ -6,7 +6,7 @@ import "haven/config"
 // full probes. For UDP it is a ping.
 func prepareConnectOnly(t Target, o Options) (Probe, error) {
 	switch t.Check.Type {
-	case config.CheckUDP, config.CheckDNS, config.CheckRadius, config.CheckSIP:
+	case config.CheckUDP, config.CheckDNS:
 		return preparePing(t, o)
 	case config.CheckPing, config.CheckExec, config.CheckOn, config.CheckOff:
 		return Prepare(t, o) // there is nothing simpler

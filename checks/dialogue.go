@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"haven/config"
 	"haven/internal/diag"
 )
 
@@ -129,19 +128,11 @@ func dialogueProbe(dial dialFunc, talk func(*dialogue, net.Conn) error) Probe {
 	})
 }
 
-// dialerFor returns the dialer for a check, with implicit TLS if its type has that.
+// dialerFor returns the dialer for a check without TLS.
 func dialerFor(t Target) (dialFunc, error) {
 	to, err := endpoint(t)
 	if err != nil {
 		return nil, err
-	}
-	switch t.Check.Type {
-	case config.CheckIMAPS, config.CheckLDAPS:
-		c, err := tlsConfig(t, "")
-		if err != nil {
-			return nil, err
-		}
-		return func(ctx context.Context) (net.Conn, error) { return dialTLS(ctx, t, c) }, nil
 	}
 	if err := refuseVerify(t); err != nil {
 		return nil, err

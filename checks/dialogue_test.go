@@ -129,9 +129,6 @@ func act(t testing.TB, conn net.Conn, script string) {
 // TestDialogues probes healthy and failing servers of the line-based protocols.
 func TestDialogues(t *testing.T) {
 	t.Parallel()
-	login := func(c config.CheckType) config.HealthCheck {
-		return config.HealthCheck{Type: c, Login: "joe", Password: `s"e\c ret`}
-	}
 	for _, c := range []struct {
 		name   string
 		check  config.HealthCheck
@@ -148,16 +145,6 @@ func TestDialogues(t *testing.T) {
 		{"smtp hangs up", config.HealthCheck{Type: "smtp"}, "S: 220-mail\nclose", "waiting for the rest of the greeting: connection closed by the server"},
 		{"smtp resets", config.HealthCheck{Type: "smtp"}, "S: 220 mail\nC: HELO [127.0.0.1]\nreset",
 			"waiting for the answer to HELO [127.0.0.1]: connection reset by the server"},
-
-		{"imap", config.HealthCheck{Type: "imap"}, "S: * OK [CAPABILITY IMAP4rev1] ready\nC: h2 LOGOUT", ""},
-		{"imap lower case", config.HealthCheck{Type: "imap"}, "S: * ok ready\nC: h2 LOGOUT", ""},
-		{"imap login", login("imap"), "S: * OK\nC: h1 LOGIN \"joe\" \"s\\\"e\\\\c ret\"\nS: * CAPABILITY X\nS: h1 OK in\nC: h2 LOGOUT", ""},
-		{"imap preauthenticated", login("imap"), "S: * PREAUTH hello joe\nC: h2 LOGOUT", ""},
-		{"imap refuses", login("imap"), "S: * OK\nC: h1 LOGIN \"joe\" \"s\\\"e\\\\c ret\"\nS: h1 NO [AUTHENTICATIONFAILED] no",
-			`the answer to LOGIN is "NO [AUTHENTICATIONFAILED] no", not OK`},
-		{"imap ends", login("imap"), "S: * OK\nC: h1 LOGIN \"joe\" \"s\\\"e\\\\c ret\"\nS: * BYE shutting down",
-			`the answer to LOGIN is "* BYE shutting down"`},
-		{"imap is full", config.HealthCheck{Type: "imap"}, "S: * BYE too many", `the greeting is "* BYE too many", not * OK`},
 
 		{"redis", config.HealthCheck{Type: "redis"}, "C: *1\nC: $4\nC: PING\nS: +PONG", ""},
 		{"redis login", config.HealthCheck{Type: "redis", Password: "x"}, "C: *2\nC: $4\nC: AUTH\nC: $1\nC: x\nS: +OK\nC: *1\nC: $4\nC: PING\nS: +PONG", ""},
@@ -212,33 +199,7 @@ func mailCertificate(t testing.TB, name string) (tls.Certificate, string) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, file
 }
 
-// imaps uses TLS. The certificate is verified only if Verify is set.
-func TestDialogueTLS(t *testing.T) {
-	t.Parallel()
-	pair, authority := mailCertificate(t, "mail.example")
-	serve := func(conn net.Conn) {
-		s := tls.Server(conn, &tls.Config{Certificates: []tls.Certificate{pair}})
-		io.WriteString(s, "* OK +OK\r\n")
-		io.Copy(io.Discard, s)
-		s.Close()
-	}
-	to := listen(t, serve)
-	check := config.HealthCheck{Type: config.CheckIMAPS}
-	wantResult(t, once(t, to, check), "")
-	check.Verify, check.CA, check.ServerName = true, authority, "mail.example"
-	wantResult(t, once(t, to, check), "")
-	check.ServerName = "other.example"
-	if v := once(t, to, check); v.OK || !strings.Contains(v.Reason, "other.example") {
-		t.Errorf("another name: %+v", v)
-	}
-	clear := listen(t, func(conn net.Conn) { act(t, conn, "S: +OK\nclose") })
-	if v := once(t, clear, check); v.OK || !strings.HasPrefix(v.Reason, "TLS: ") {
-		t.Errorf("without TLS: %+v", v)
-	}
-}
-
-// A probe reads its password from the file each time. A line break could inject a command, so
-// such a password is refused, in the file or in the configuration.
+// A probe reads its password from the file each time.
 func TestSecretFiles(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "password")
@@ -249,20 +210,17 @@ func TestSecretFiles(t *testing.T) {
 		}
 	}
 	want := make(chan string, 1)
-	to := listen(t, func(conn net.Conn) { act(t, conn, "S: * OK\n"+<-want) })
-	check := config.HealthCheck{Type: config.CheckIMAP, Login: "joe", PasswordFile: file}
+	to := listen(t, func(conn net.Conn) { act(t, conn, <-want) })
+	check := config.HealthCheck{Type: config.CheckRedis, PasswordFile: file}
 	probe, err := Prepare(Target{Server: to, Check: check}, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, p := range []string{"one", "two"} {
 		write(p+"\n", 0o600)
-		want <- `C: h1 LOGIN "joe" "` + p + "\"\nS: h1 OK\nC: h2 LOGOUT"
+		want <- "C: *2\nC: $4\nC: AUTH\nC: $3\nC: " + p + "\nS: +OK\nC: *1\nC: $4\nC: PING\nS: +PONG"
 		wantResult(t, probe.Probe(t.Context()), "")
 	}
-	want <- ""
-	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckIMAP, Login: "joe", Password: "x\r\nDELE 1"}),
-		"nothing was sent: the login, password or send value contains a line break")
 	to = listen(t, func(net.Conn) {})
 	for _, c := range []struct {
 		text   string
@@ -288,13 +246,8 @@ func TestInvalidChecks(t *testing.T) {
 		{config.HealthCheck{Type: "dns", Record: "B"}, `record "B" is not a DNS record type such as A, AAAA, PTR, SOA, NS, MX, TXT or SRV`},
 		{config.HealthCheck{Type: "dns", Send: "a..b"}, `send "a..b" is not a DNS name`},
 		{config.HealthCheck{Type: "dns", Match: "("}, "match \"(\" is not a regular expression: error parsing regexp: missing closing ): `(`"},
-		{config.HealthCheck{Type: "radius", Login: "x"}, "the radius check needs the secret it shares with the server: secret or secret_file"},
-		{config.HealthCheck{Type: "sip", Send: "OPTIONS"}, `send "OPTIONS": for a sip check, send selects the transport, udp or tcp`},
-		{config.HealthCheck{Type: "sip", Login: "a\r\nb"}, `"a\r\nb" cannot be part of a SIP address`},
 		{config.HealthCheck{Type: "mysql", Send: "select 1"}, "the mysql check has a query (send) but no login"},
 		{config.HealthCheck{Type: "pgsql", Login: "x", Expect: "1"}, "expect and match of a pgsql check apply to the rows of a query: name it in send"},
-		{config.HealthCheck{Type: "ldap", Login: "cn=x"}, "the ldap check has a login but no password: set password or password_file"},
-		{config.HealthCheck{Type: "ldap", Expect: "x"}, "expect and match of an ldap check apply to the DN of an entry: name it in send"},
 		{config.HealthCheck{Type: "redis", Expect: "x"}, "expect and match of a redis check apply to the answer to a command: name it in send"},
 	} {
 		_, err := Prepare(Target{Server: netip.MustParseAddrPort("127.0.0.1:9"), Check: c.check}, Options{})
@@ -307,9 +260,9 @@ func TestInvalidChecks(t *testing.T) {
 // A hostile server costs a probe no more than its timeout, and little memory.
 func TestHostileServers(t *testing.T) {
 	checks := []config.HealthCheck{
-		{Type: "smtp"}, {Type: "imap"}, {Type: "imaps"}, {Type: "ldap"}, {Type: "ldaps"},
+		{Type: "smtp"},
 		{Type: "mysql"}, {Type: "mysql", Login: "x", Send: "select 1"}, {Type: "pgsql"}, {Type: "pgsql", Login: "x", Send: "select 1"}, {Type: "redis"},
-		{Type: "simpletcp", Send: "x", Expect: "yyyy"}, {Type: "sip", Send: "tcp"},
+		{Type: "simpletcp", Send: "x", Expect: "yyyy"},
 	}
 	endless := func(text string) func(net.Conn) {
 		text = strings.Repeat(text, 64<<10/len(text))
@@ -332,10 +285,7 @@ func TestHostileServers(t *testing.T) {
 		{"silent", func(conn net.Conn) { io.Copy(io.Discard, conn) }},
 		{"line without end", endless("a")},
 		{"lines without end", endless("220-a\r\n")},
-		{"untagged without end", endless("* OK\r\n")},
 		{"lengths without end", endless("*9999\r\n")},
-		{"BER without end", endless("\x30\x80")},
-		{"numbers without end", endless("\x02\x00")},
 		{"zeros without end", endless("\x00")},
 		{"ones without end", endless("\xff")},
 		{"garbage", func(conn net.Conn) { conn.Write(garbage) }},
@@ -359,7 +309,7 @@ func TestHostileServers(t *testing.T) {
 			v := once(t, to, c)
 			took := time.Since(start)
 			runtime.ReadMemStats(&after)
-			if v.OK != (c.Type == "imap" && strings.HasPrefix(h.name, "untagged")) || !v.OK && v.Reason == "" || len(v.Reason) > 400 {
+			if v.OK || v.Reason == "" || len(v.Reason) > 400 {
 				t.Errorf("%s, %s: %+v", h.name, c.Type, v)
 			}
 			if took > c.Timeout+5*time.Second { // margin for a busy machine
@@ -404,13 +354,9 @@ func FuzzDialogues(f *testing.F) {
 			}
 		}
 		talk("smtp", "250", func(d *dialogue) error { return checkSMTP(d, "x") })
-		talk("imap", "* ", func(d *dialogue) error { return checkIMAP(d, "a", "b") })
 		talk("redis", "PONG", func(d *dialogue) error {
 			return checkRedis(d, "", "", []string{"PING"}, none)
 		})
-		if a, err := readSIP(bufio.NewReader(bytes.NewReader(text))); err == nil && (a.code < 100 || a.code > 699) {
-			t.Errorf("sip: the code %d", a.code)
-		}
 	})
 }
 
@@ -420,12 +366,12 @@ func TestReplacementsOfRemovedTypes(t *testing.T) {
 	for kind, greetings := range map[config.CheckType][2]string{
 		config.CheckFTP:  {"220-welcome", "421 too many users"},
 		config.CheckPOP:  {"+OK ready", "-ERR no disk"},
+		config.CheckIMAP: {"* OK ready", "* BYE too many"},
 		config.CheckNNTP: {"201 no posting", "400 for a while"},
 	} {
-		check := config.RemovedChecks[kind]
-		check.Port = 0
+		check := config.HealthCheck{Type: kind, Login: "joe"} // as version 0.2.0 has stored it
 		for i, greeting := range greetings {
-			to := listen(t, func(conn net.Conn) { act(t, conn, "S: "+greeting+"\nC: QUIT\nclose") })
+			to := listen(t, func(conn net.Conn) { act(t, conn, "S: "+greeting+"\nC: "+config.RemovedChecks[kind].Send+"close") })
 			if v := once(t, to, check); v.OK != (i == 0) {
 				t.Errorf("%s, %s: %+v", kind, greeting, v)
 			}

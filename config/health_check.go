@@ -43,7 +43,7 @@ type HealthCheck struct {
 	Also []Page `json:"also,omitempty"`
 
 	// Expect and Match apply to the body of http and https, the reply of simpletcp and udp, the rows
-	// of mysql and pgsql, the addresses of dns, and the DN of ldap.
+	// of mysql and pgsql, and the addresses of dns.
 	Send   string `json:"send,omitempty"`   // also the query, or the name to look up
 	Expect string `json:"expect,omitempty"` // must occur literally
 	Match  string `json:"match,omitempty"`  // a regular expression (RE2) that has to match
@@ -52,8 +52,6 @@ type HealthCheck struct {
 	Password     string `json:"password,omitempty"`
 	PasswordFile string `json:"password_file,omitempty"` // read at every probe; a trailing newline is removed
 	Database     string `json:"database,omitempty"`
-	Secret       string `json:"secret,omitempty"` // of radius
-	SecretFile   string `json:"secret_file,omitempty"`
 	Record       string `json:"record,omitempty"` // of dns: A, AAAA, SOA, …
 
 	// Behind is the maximum replication lag of a mysql server, 1 s to a day. Replication must also be
@@ -81,15 +79,9 @@ const (
 	CheckHTTPS     CheckType = "https"
 	CheckDNS       CheckType = "dns"
 	CheckSMTP      CheckType = "smtp"
-	CheckIMAP      CheckType = "imap"
-	CheckIMAPS     CheckType = "imaps"
-	CheckLDAP      CheckType = "ldap"
-	CheckLDAPS     CheckType = "ldaps"
 	CheckMySQL     CheckType = "mysql"
 	CheckPgSQL     CheckType = "pgsql"
 	CheckRedis     CheckType = "redis"
-	CheckRadius    CheckType = "radius"
-	CheckSIP       CheckType = "sip"
 	CheckSimpleTCP CheckType = "simpletcp"
 	CheckExec      CheckType = "exec"
 	CheckOn        CheckType = "on"  // always up
@@ -98,18 +90,31 @@ const (
 
 // The types that version 0.2.0 also had. Their names stay reserved, because its files may hold them.
 const (
-	CheckFTP  CheckType = "ftp"
-	CheckPOP  CheckType = "pop"
-	CheckPOPS CheckType = "pops"
-	CheckNNTP CheckType = "nntp"
+	CheckFTP    CheckType = "ftp"
+	CheckPOP    CheckType = "pop"
+	CheckPOPS   CheckType = "pops"
+	CheckNNTP   CheckType = "nntp"
+	CheckIMAP   CheckType = "imap"
+	CheckIMAPS  CheckType = "imaps"
+	CheckLDAP   CheckType = "ldap"
+	CheckLDAPS  CheckType = "ldaps"
+	CheckRadius CheckType = "radius"
+	CheckSIP    CheckType = "sip"
 )
 
-// RemovedChecks has the replacement of each type that no longer exists. It waits for the greeting, where there is no TLS.
+// RemovedChecks has the replacement of each type that no longer exists. It waits for the greeting, where there is one
+// without TLS. Protocols over UDP get a ping, because a udp check without a reply passes for a dead machine.
 var RemovedChecks = map[CheckType]HealthCheck{
-	CheckFTP:  {Type: CheckSimpleTCP, Port: 21, Send: "QUIT\r\n", Match: "^220"},
-	CheckPOP:  {Type: CheckSimpleTCP, Port: 110, Send: "QUIT\r\n", Match: "^[+]OK"},
-	CheckPOPS: {Type: CheckTCP, Port: 995},
-	CheckNNTP: {Type: CheckSimpleTCP, Port: 119, Send: "QUIT\r\n", Match: "^20[01]"},
+	CheckFTP:    {Type: CheckSimpleTCP, Port: 21, Send: "QUIT\r\n", Match: "^220"},
+	CheckPOP:    {Type: CheckSimpleTCP, Port: 110, Send: "QUIT\r\n", Match: "^[+]OK"},
+	CheckPOPS:   {Type: CheckTCP, Port: 995},
+	CheckNNTP:   {Type: CheckSimpleTCP, Port: 119, Send: "QUIT\r\n", Match: "^20[01]"},
+	CheckIMAP:   {Type: CheckSimpleTCP, Port: 143, Send: "a LOGOUT\r\n", Match: "^[*] OK"},
+	CheckIMAPS:  {Type: CheckTCP, Port: 993},
+	CheckLDAP:   {Type: CheckTCP, Port: 389},
+	CheckLDAPS:  {Type: CheckTCP, Port: 636},
+	CheckRadius: {Type: CheckPing},
+	CheckSIP:    {Type: CheckPing},
 }
 
 // Calling conventions of an exec check. In each, exit codes 126 and 127 mean that the program
@@ -125,16 +130,14 @@ var Conventions = []string{ConventionPlain, ConventionLdirectord, ConventionKeep
 
 // CheckTypes lists the types that a director's check may have.
 var CheckTypes = []CheckType{
-	CheckTCP, CheckUDP, CheckPing, CheckHTTP, CheckHTTPS, CheckDNS, CheckSMTP, CheckIMAP, CheckIMAPS,
-	CheckLDAP, CheckLDAPS, CheckMySQL, CheckPgSQL, CheckRedis, CheckRadius, CheckSIP, CheckSimpleTCP, CheckExec,
-	CheckOn, CheckOff,
+	CheckTCP, CheckUDP, CheckPing, CheckHTTP, CheckHTTPS, CheckDNS, CheckSMTP,
+	CheckMySQL, CheckPgSQL, CheckRedis, CheckSimpleTCP, CheckExec, CheckOn, CheckOff,
 }
 
 // wellKnownPorts are the protocols' well-known ports.
 var wellKnownPorts = map[CheckType]uint16{
-	CheckHTTP: 80, CheckHTTPS: 443, CheckDNS: 53, CheckSMTP: 25, CheckIMAP: 143, CheckIMAPS: 993,
-	CheckLDAP: 389, CheckLDAPS: 636, CheckMySQL: 3306, CheckPgSQL: 5432, CheckRedis: 6379,
-	CheckRadius: 1812, CheckSIP: 5060,
+	CheckHTTP: 80, CheckHTTPS: 443, CheckDNS: 53, CheckSMTP: 25,
+	CheckMySQL: 3306, CheckPgSQL: 5432, CheckRedis: 6379,
 }
 
 // Port returns the type's well-known port, or 0. It is probed if neither the server nor its check

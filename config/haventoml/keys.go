@@ -3,7 +3,6 @@ package haventoml
 import (
 	"cmp"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 
@@ -305,7 +304,7 @@ var checkKeys = section[config.HealthCheck]{
 	onlyFor(textKey("path", func(c *config.HealthCheck) *string { return &c.Path }, "/alive"), config.CheckHTTP,
 		config.CheckHTTPS),
 	onlyFor(textKey("host", func(c *config.HealthCheck) *string { return &c.Host }, "www.example.com"),
-		config.CheckHTTP, config.CheckHTTPS, config.CheckSMTP, config.CheckSIP),
+		config.CheckHTTP, config.CheckHTTPS, config.CheckSMTP),
 	onlyFor(textKey("method", func(c *config.HealthCheck) *string { return &c.Method }, "GET").normalized(strings.ToUpper),
 		config.CheckHTTP, config.CheckHTTPS),
 	onlyFor(textKey("digest", func(c *config.HealthCheck) *string { return &c.Digest },
@@ -319,16 +318,12 @@ var checkKeys = section[config.HealthCheck]{
 	onlyFor(textKey("send", func(c *config.HealthCheck) *string { return &c.Send }, "PING"), sendTypes...),
 	onlyFor(textKey("expect", func(c *config.HealthCheck) *string { return &c.Expect }, "PONG"), replyTypes...),
 	onlyFor(textKey("match", func(c *config.HealthCheck) *string { return &c.Match }, "^[0-9]+$"), replyTypes...),
-	onlyFor(textKey("login", func(c *config.HealthCheck) *string { return &c.Login }, "haven"),
-		append(slices.Clone(loginTypes), config.CheckSIP)...),
-	onlyFor(textKey("password", func(c *config.HealthCheck) *string { return &c.Password }, "…"), loginTypes...),
+	onlyFor(textKey("login", func(c *config.HealthCheck) *string { return &c.Login }, "haven"), queryTypes...),
+	onlyFor(textKey("password", func(c *config.HealthCheck) *string { return &c.Password }, "…"), queryTypes...),
 	onlyFor(textKey("password_file", func(c *config.HealthCheck) *string { return &c.PasswordFile }, "/etc/haven/check.pass"),
-		loginTypes...),
+		queryTypes...),
 	onlyFor(textKey("database", func(c *config.HealthCheck) *string { return &c.Database }, "shop"), config.CheckMySQL,
 		config.CheckPgSQL),
-	onlyFor(textKey("secret", func(c *config.HealthCheck) *string { return &c.Secret }, "…"), config.CheckRadius),
-	onlyFor(textKey("secret_file", func(c *config.HealthCheck) *string { return &c.SecretFile }, "/etc/haven/radius.secret"),
-		config.CheckRadius),
 	onlyFor(textKey("record", func(c *config.HealthCheck) *string { return &c.Record }, "A").normalized(strings.ToUpper),
 		config.CheckDNS),
 	onlyFor(textKey("convention", func(c *config.HealthCheck) *string { return &c.Convention }, config.ConventionPlain),

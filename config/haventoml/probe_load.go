@@ -65,7 +65,10 @@ func (t table) checkType(where problem.Place, text string, fallback config.Check
 		return config.CheckType(text)
 	}
 	if replacement, removed := config.RemovedChecks[config.CheckType(text)]; removed {
-		keys := fmt.Sprintf("type = %q, port = %d", replacement.Type, replacement.Port)
+		keys := fmt.Sprintf("type = %q", replacement.Type)
+		if replacement.Port != 0 {
+			keys += fmt.Sprintf(", port = %d", replacement.Port)
+		}
 		if replacement.Send != "" {
 			keys += fmt.Sprintf(", send = %q, match = %q", replacement.Send, replacement.Match)
 		}
@@ -92,7 +95,6 @@ var foreignChecks = map[string]string{
 	"connect": "tcp", "tcp_check": "tcp", "http_get": "http", "ssl_get": "https", "dns_check": "dns",
 	"smtp_check": "smtp", "misc_check": "exec",
 	"external": "exec", "external-perl": "exec", "udp_check": "udp", "ping_check": "ping", "icmp": "ping",
-	"imap4":    "imap",
 	"postgres": "pgsql", "postgresql": "pgsql", "mariadb": "mysql", "none": "on", "script": "exec", "ssl": "https",
 }
 

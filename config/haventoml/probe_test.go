@@ -14,8 +14,7 @@ import (
 // Parse accepts. Otherwise a valid file would fail only at run time.
 func TestChecksHaveProbes(t *testing.T) {
 	needs := map[config.CheckType]string{
-		config.CheckRadius: `, login = "x", password = "x", secret = "x"`,
-		config.CheckExec:   `, command = ["/bin/true"]`,
+		config.CheckExec: `, command = ["/bin/true"]`,
 	}
 	keys := []string{"", `, interval = "1s"`, `, retry = 1`, `, connects = 2`, `, address = "10.0.0.9"`,
 		`, port = 8080`, `, source = "10.0.0.11"`, `, path = "/x?y=%20"`, `, host = "www.example.com"`,
@@ -24,7 +23,7 @@ func TestChecksHaveProbes(t *testing.T) {
 		`, verify = true`, `, server_name = "x"`, `, send = "x"`, `, send = "tcp"`, `, expect = "x"`,
 		`, match = "^x$"`, `, send = "cn=x", expect = "x"`, `, send = "x", login = "x"`,
 		`, login = "x"`, `, password = "x"`, `, login = "x", password = "x"`, `, login = "x", password_file = "/etc/p"`, `, database = "x"`,
-		`, secret = "y"`, `, record = "SOA"`, `, record = "ANY"`, `, record = "NAPTR"`, `, login = "x", behind = "30s"`,
+		`, record = "SOA"`, `, record = "ANY"`, `, record = "NAPTR"`, `, login = "x", behind = "30s"`,
 		`, convention = "keepalived"`, `, user = "nobody"`}
 	allowed := 0
 	for _, kind := range config.CheckTypes {

@@ -25,7 +25,6 @@ type service struct {
 
 var (
 	httpDirectives     = []string{"request", "receive", "httpmethod", "virtualhost"}
-	mailboxDirectives  = []string{"login", "passwd"}
 	databaseDirectives = []string{"request", "login", "passwd", "database"}
 )
 
@@ -40,14 +39,14 @@ var services = map[string]service{
 	"pop":        {config.CheckPOP, 110, nil},
 	"pops":       {config.CheckPOPS, 995, nil},
 	"nntp":       {config.CheckNNTP, 119, nil},
-	"imap":       {config.CheckIMAP, 143, mailboxDirectives},
-	"imaps":      {config.CheckIMAPS, 993, mailboxDirectives},
-	"ldap":       {config.CheckLDAP, 389, []string{"request", "receive", "login", "passwd"}},
-	"ldaps":      {config.CheckLDAPS, 636, []string{"request", "receive", "login", "passwd"}},
+	"imap":       {config.CheckIMAP, 143, nil},
+	"imaps":      {config.CheckIMAPS, 993, nil},
+	"ldap":       {config.CheckLDAP, 389, nil},
+	"ldaps":      {config.CheckLDAPS, 636, nil},
 	"mysql":      {config.CheckMySQL, 3306, databaseDirectives},
 	"pgsql":      {config.CheckPgSQL, 5432, databaseDirectives},
-	"radius":     {config.CheckRadius, 1812, []string{"login", "passwd", "secret"}},
-	"sip":        {config.CheckSIP, 5060, []string{"login"}},
+	"radius":     {config.CheckRadius, 1812, nil},
+	"sip":        {config.CheckSIP, 5060, nil},
 	"oracle":     {config.CheckTCP, 1521, nil},
 	"simpletcp":  {config.CheckSimpleTCP, 0, []string{"request", "receive"}},
 	"none":       {config.CheckOn, 0, nil},
@@ -216,12 +215,12 @@ func (c *checkBuilder) useNegotiate(connect time.Duration) []string {
 				b.connects, b.connects+1), "use checktype = connect")
 		return nil
 	}
+	if replacement, removed := config.RemovedChecks[s.check]; removed {
+		c.useReplacement(replacement)
+		return nil
+	}
 	c.pool.Connects = b.connects
-	if b.connects > 0 && s.check == config.CheckRadius {
-		c.pool.Connects = 0
-		c.warn(b.placeOf("checktype"), "a radius server cannot be checked by connecting: every probe negotiates",
-			"use checktype = negotiate")
-	} else if b.connects > 0 && connect != c.pool.Timeout {
+	if b.connects > 0 && connect != c.pool.Timeout {
 		c.warn(b.placeOf("checktype"),
 			fmt.Sprintf("all probes use the negotiate timeout, %s; ldirectord used %s for connect probes",
 				config.FormatDuration(c.pool.Timeout), config.FormatDuration(connect)), "")
@@ -244,16 +243,6 @@ func (c *checkBuilder) setParameters() {
 				"httpmethod = HEAD returns no body for receive to match: no server would ever be up",
 				"use httpmethod = GET, or remove receive")
 		}
-	case config.CheckFTP, config.CheckPOP, config.CheckPOPS, config.CheckNNTP:
-		replacement := config.RemovedChecks[k.Type]
-		k.Type = replacement.Type
-		k.Send = replacement.Send
-		k.Match = replacement.Match
-		if k.Type == config.CheckTCP {
-			k.Connects = 0 // every probe only connects
-		}
-		c.warnOnce(b.placeOf("service"), fmt.Sprintf("service %s is checked with %s, without a login or a request", c.service, k.Type),
-			"for more, use checktype = external with a checkcommand")
 	case config.CheckDNS:
 		if c.v.Protocol == "tcp" {
 			c.warnOnce(b.place, "a dns check uses UDP, and TCP only for truncated answers; ldirectord used TCP for the servers of a tcp service",
@@ -261,47 +250,23 @@ func (c *checkBuilder) setParameters() {
 		}
 	case config.CheckMySQL, config.CheckPgSQL:
 		c.setSQLParameters()
-	case config.CheckRadius:
-		c.setRadiusParameters()
-	case config.CheckLDAP, config.CheckLDAPS:
-		k.Login = b.login
-		k.Password = b.password
-		if b.login != "" && b.password == "" {
-			k.Login = ""
-			c.warn(b.placeOf("login"), "login has no effect without passwd: the check is anonymous, as with ldirectord", `add passwd = "…"`)
-		}
-	case config.CheckIMAP, config.CheckIMAPS:
-		k.Login = b.login
-		k.Password = b.password
-	case config.CheckSIP:
-		k.Login = cmp.Or(b.login, "ldirectord@localhost")
-		k.Send = "tcp"
-		if c.v.Protocol == "udp" {
-			k.Send = "udp"
-		}
-	}
-	if slices.Contains([]config.CheckType{config.CheckLDAP, config.CheckLDAPS, config.CheckRadius}, k.Type) {
-		// ldirectord also applied checktimeout to the whole of these checks.
-		k.Timeout = min(k.Timeout, cmp.Or(b.checkTimeout, b.negotiateTimeout, c.global.checkTimeout,
-			c.global.negotiateTimeout, 5*time.Second))
-	}
-	if k.Login == "" && k.Password != "" {
-		k.Password = ""
-		c.warn(b.placeOf("passwd"), "passwd has no effect without login", `add login = "…"`)
 	}
 	c.setRequestAndReceive()
 }
 
-func (c *checkBuilder) setRadiusParameters() {
-	b, k := c.b, &c.pool
-	k.Login = b.login
-	k.Password = b.password
-	k.Secret = b.secret
-	for _, need := range []struct{ key, value string }{{"login", b.login}, {"passwd", b.password}, {"secret", b.secret}} {
-		if need.value == "" {
-			c.fail(b.place, fmt.Sprintf("service radius needs %s", need.key), need.key+` = "…", indented below virtual=`)
-		}
+// useReplacement sets up the simpler check for a protocol that Haven does not speak.
+func (c *checkBuilder) useReplacement(replacement config.HealthCheck) {
+	c.pool.Type = replacement.Type
+	c.pool.Send = replacement.Send
+	c.pool.Match = replacement.Match
+	if c.service == "sip" && c.v.Protocol != "udp" {
+		c.pool.Type = config.CheckTCP
 	}
+	if c.pool.Type == config.CheckPing {
+		c.usePing()
+	}
+	c.warnOnce(c.b.placeOf("service"), fmt.Sprintf("service %s is checked with %s, without a login or a request", c.service, c.pool.Type),
+		"for more, use checktype = external with a checkcommand")
 }
 
 func (c *checkBuilder) setSQLParameters() {
@@ -415,12 +380,6 @@ func (c *checkBuilder) setURL(k *config.HealthCheck, l *line, request string) {
 
 // setReceive sets the expected reply.
 func (c *checkBuilder) setReceive(k *config.HealthCheck, l *line, receive string) {
-	needsRequest := k.Type == config.CheckLDAP || k.Type == config.CheckLDAPS
-	if needsRequest && k.Send == "" && receive != "" {
-		c.warnOnce(l.place, fmt.Sprintf("receive has no effect on an %s check without request; ldirectord always marked such a server down", c.service),
-			"add a request")
-		receive = ""
-	}
 	var err error
 	k.Expect, k.Match, err = translatePattern(receive, k.Type == config.CheckSimpleTCP)
 	if k.Type == config.CheckDNS && err == nil && receive != "" {
@@ -456,7 +415,7 @@ func (c *checkBuilder) warnUnused(uses []string) {
 	} else {
 		kind = "checktype " + kind
 	}
-	for _, key := range []string{"request", "receive", "httpmethod", "virtualhost", "login", "passwd", "database", "secret", "checkport", "checkcommand"} {
+	for _, key := range []string{"request", "receive", "httpmethod", "virtualhost", "login", "passwd", "database", "checkport", "checkcommand"} {
 		if c.b.at[key] != nil && !slices.Contains(uses, key) {
 			c.warnIgnored(c.b.placeOf(key), fmt.Sprintf("%s has no effect with %s", key, kind))
 		}

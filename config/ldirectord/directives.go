@@ -68,7 +68,6 @@ type options struct {
 	login      string
 	password   string
 	database   string
-	secret     string
 	scheduler  string
 	flags      []string
 	persistent time.Duration
@@ -198,11 +197,7 @@ var directives = map[string]directive{
 		scope:  scopeVirtual,
 		set:    func(v *value) { v.o.database = v.text },
 	},
-	"secret": {
-		advice: config.Supported,
-		scope:  scopeVirtual,
-		set:    func(v *value) { v.o.secret = v.text },
-	},
+	"secret":     ignored(scopeVirtual, "a radius server is only pinged"),
 	"load":       ignored(scopeVirtual, "ldirectord reads it and never uses it"),
 	"scheduler":  {advice: config.Supported, scope: scopeVirtual, set: setScheduler},
 	"schedflags": {advice: config.Supported, scope: scopeVirtual, set: setFlags},

@@ -75,7 +75,7 @@ func protocolOf(r *config.Resource, port int) string {
 
 func checkProtocol(t config.CheckType) string {
 	switch t {
-	case config.CheckUDP, config.CheckDNS, config.CheckRadius, config.CheckSIP:
+	case config.CheckUDP, config.CheckDNS:
 		return "udp"
 	}
 	return "tcp"

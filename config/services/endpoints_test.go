@@ -21,7 +21,7 @@ func TestEndpoints(t *testing.T) {
 		"[{tcp 10.0.0.100:80} {tcp 10.0.0.100:443}]": {Agent: "nginx"},
 		"[{tcp 10.0.0.100:8080}]":                    {Agent: "nginx", Check: check(config.CheckHTTP, "", 8080)},
 		"[{tcp 10.0.0.100:443}]":                     {Agent: "app", Check: check(config.CheckHTTPS, "10.0.0.100", 0)},
-		"[{udp 10.0.0.100:1812}]":                    {Agent: "app", Check: check(config.CheckRadius, "", 0)},
+		"[{udp 10.0.0.100:1812}]":                    {Agent: "app", Check: check(config.CheckUDP, "", 1812)},
 		"[{udp 10.0.0.100:53}]":                      {Agent: "named"},
 		"[{tcp 10.0.0.100:2049}]":                    {Agent: "native:nfs"},
 		"[{tcp 10.0.0.100:5432}]":                    {Agent: "primary", Args: []string{"postgresql@15-main"}, Replication: config.Synchronous},

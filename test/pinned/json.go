@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/netip"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -41,7 +42,8 @@ func JSON(t *testing.T, values map[string]any) {
 			t.Errorf("the sample %s cannot be read: %v", name, err)
 			continue
 		}
-		reportLost(t, "json.txt", missing(Flatten(t, name, json.RawMessage(sample)), Flatten(t, name, v.Interface())))
+		lost := missing(Flatten(t, name, json.RawMessage(sample)), Flatten(t, name, v.Interface()))
+		reportLost(t, "json.txt", slices.DeleteFunc(lost, removedField.MatchString))
 		reportLost(t, "json.txt", swappedFields(v))
 	}
 	if added := missing(slices.Collect(maps.Keys(values)), names); len(added) > 0 {
@@ -49,6 +51,9 @@ func JSON(t *testing.T, values map[string]any) {
 	}
 	pinConstants(t, f.named)
 }
+
+// removedField matches the fields of a health check whose keys version 0.3.0 has removed. A reader ignores them.
+var removedField = regexp.MustCompile(`\.(check|checks\[0\])\.(secret|secret_file) = `)
 
 func marshal(t testing.TB, v any) []byte {
 	t.Helper()
