@@ -44,10 +44,9 @@ type Engine struct {
 // the probes, which belong to the probing goroutine.
 type target struct {
 	Target
-	key         string
-	state       state
-	full        Probe // nil: not prepared yet
-	connectOnly Probe // only connects
+	key   string
+	state state
+	full  Probe // nil: not prepared yet
 
 	due      time.Time // when it is probed next
 	nextSlot time.Time // its next regular slot
@@ -310,13 +309,12 @@ func (e *Engine) startProbe(t *target) {
 	}
 	ctx, cancel := context.WithDeadline(e.ctx, began.Add(t.timeout()))
 	t.cancel = cancel
-	connectOnly := t.state.nextIsConnectOnly(t.Check)
-	e.running.Go(func() { e.probe(ctx, t, connectOnly, began) })
+	e.running.Go(func() { e.probe(ctx, t, began) })
 }
 
 // probe runs one probe, records its result and schedules the next one.
-func (e *Engine) probe(ctx context.Context, t *target, connectOnly bool, began time.Time) {
-	result := e.runProbe(ctx, t, connectOnly)
+func (e *Engine) probe(ctx context.Context, t *target, began time.Time) {
+	result := e.runProbe(ctx, t)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	t.cancel()
@@ -337,7 +335,7 @@ func (e *Engine) probe(ctx context.Context, t *target, connectOnly bool, began t
 	if undecided {
 		check.Rise = 1
 	}
-	changed, retry := t.state.record(result, connectOnly, check, now, now.Sub(began))
+	changed, retry := t.state.record(result, check, now, now.Sub(began))
 
 	for !t.nextSlot.After(now) {
 		t.nextSlot = t.nextSlot.Add((now.Sub(t.nextSlot)/t.interval() + 1) * t.interval())
@@ -371,7 +369,7 @@ func (e *Engine) probe(ctx context.Context, t *target, connectOnly bool, began t
 
 // runProbe runs one probe. A library may panic on a malformed answer; that fails
 // the probe instead of crashing the daemon.
-func (e *Engine) runProbe(ctx context.Context, t *target, connectOnly bool) (result Result) {
+func (e *Engine) runProbe(ctx context.Context, t *target) (result Result) {
 	defer func() {
 		if r := recover(); r != nil {
 			e.options.Log.Error("a check panicked on the server's answer; the probe counts as failed",
@@ -381,9 +379,6 @@ func (e *Engine) runProbe(ctx context.Context, t *target, connectOnly bool) (res
 	}()
 	p := &t.full
 	prepare := e.prepare
-	if connectOnly {
-		p, prepare = &t.connectOnly, prepareConnectOnly
-	}
 	if *p == nil {
 		prepared, err := prepareTarget(t.Target, e.options, prepare)
 		if err != nil {
@@ -478,7 +473,6 @@ func (t *target) timeout() time.Duration {
 
 func (t *target) closeProbes() {
 	closeProbe(t.full)
-	closeProbe(t.connectOnly)
 }
 
 // keyWithoutTiming returns the target's key without its times and counts.
@@ -490,7 +484,6 @@ func (t Target) keyWithoutTiming() string {
 	c.Rise = 0
 	c.Retry = 0
 	c.RetryDelay = 0
-	c.Connects = 0
 	return t.Key()
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -22,8 +21,7 @@ type fixture struct {
 	began   time.Time
 	play    func(ctx context.Context, server netip.AddrPort, n int) Result // result of the n-th full probe
 	probes  map[netip.AddrPort][]time.Duration                             // start times of full probes
-	simple  map[netip.AddrPort][]time.Duration
-	now     int // probes running
+	now     int                                                            // probes running
 	most    int
 	overlap bool
 	under   map[netip.AddrPort]bool
@@ -34,7 +32,7 @@ type fixture struct {
 func newFixture(play func(ctx context.Context, server netip.AddrPort, n int) Result) *fixture {
 	return &fixture{
 		began: time.Now(), play: play, probes: map[netip.AddrPort][]time.Duration{},
-		simple: map[netip.AddrPort][]time.Duration{}, under: map[netip.AddrPort]bool{},
+		under: map[netip.AddrPort]bool{},
 	}
 }
 
@@ -278,54 +276,6 @@ func TestSpread(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestConnects(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var st state
-		c := aCheck(func(c *config.HealthCheck) { c.Connects, c.Fall = 3, 2 })
-		now := time.Now()
-		var word []byte
-		for _, ok := range "++++++---+++++" {
-			simple := st.nextIsConnectOnly(c)
-			kind := byte('W')
-			if simple {
-				kind = 'c'
-			}
-			word = append(word, kind)
-			v := passed()
-			if ok == '-' {
-				v = failed("no")
-			}
-			st.record(v, simple, c, now, 0)
-		}
-		// One full probe (W), then three connect-only probes (c). After a failure, all
-		// probes are full until one passes.
-		if want := "WcccWccWWWcccW"; string(word) != want {
-			t.Errorf("%s, want %s", word, want)
-		}
-	})
-}
-
-func TestConnectsUseTheSimpleProbe(t *testing.T) {
-	l := listen(t, func(net.Conn) {})
-	whole := 0
-	third := make(chan struct{})
-	e := newEngine(Options{}, func(Target, Options) (Probe, error) {
-		return ProbeFunc(func(ctx context.Context) Result {
-			if whole++; whole == 3 {
-				close(third)
-				<-ctx.Done() // so that the counters stand still
-			}
-			return passed()
-		}), nil
-	})
-	defer e.Close()
-	e.Set([]Target{{Server: l, Check: aCheck(func(c *config.HealthCheck) { c.Interval, c.Timeout, c.Connects = 10*time.Millisecond, time.Hour, 4 })}})
-	<-third
-	if s := e.Stats(); s.Probes != 11 || s.Failed != 0 {
-		t.Errorf("the third full probe is probe %d (%d failed), want 11", s.Probes, s.Failed)
-	}
 }
 
 func TestSetKeepsWhatStays(t *testing.T) {

@@ -12,20 +12,11 @@ type state struct {
 	successes int // consecutive successful probes
 	failures  int // consecutive failed probes, not counting retries
 	retries   int // retries of the current failed probe
-	connects  int // connect-only probes since the last full one
-}
-
-// nextIsConnectOnly reports whether the next probe only connects. That requires a server
-// that is up and passed its last probe: a connection alone must not bring a
-// server back or clear a failure.
-func (s *state) nextIsConnectOnly(c config.HealthCheck) bool {
-	lastProbePassed := s.failures == 0 && s.retries == 0 && s.successes > 0
-	return s.health.Up && lastProbePassed && s.connects < c.Connects
 }
 
 // record records a result. It reports whether the health has changed, and whether a
 // failed probe must be retried before it counts.
-func (s *state) record(result Result, connectOnly bool, c config.HealthCheck, now time.Time, took time.Duration) (changed, retry bool) {
+func (s *state) record(result Result, c config.HealthCheck, now time.Time, took time.Duration) (changed, retry bool) {
 	h := &s.health
 	if result.Unable {
 		h.Unable = result.Reason
@@ -33,11 +24,6 @@ func (s *state) record(result Result, connectOnly bool, c config.HealthCheck, no
 	}
 	h.Unable = ""
 	h.Probes++
-	if connectOnly {
-		s.connects++
-	} else {
-		s.connects = 0
-	}
 
 	if !result.OK {
 		h.Reason = result.Reason
@@ -64,10 +50,8 @@ func (s *state) record(result Result, connectOnly bool, c config.HealthCheck, no
 	s.successes++
 	h.Passed = now.Add(-took)
 	weight := h.Weight
-	if !connectOnly {
-		h.Weight = result.Weight
-		h.Detail = result.Reason
-	}
+	h.Weight = result.Weight
+	h.Detail = result.Reason
 	if h.Up {
 		h.Reason = ""
 		h.Cause = ""

@@ -120,30 +120,6 @@ func TestPing(t *testing.T) {
 	}
 }
 
-func TestSimpleProbes(t *testing.T) {
-	to := listen(t, func(net.Conn) {})
-	for _, kind := range config.CheckTypes {
-		c := config.HealthCheck{Type: kind, Command: []string{"/bin/true"}, Timeout: 5 * time.Second}
-		p, err := prepareConnectOnly(Target{Server: to, Check: c}, Options{Programs: programs(nil)})
-		if err != nil {
-			t.Errorf("%s: %v", kind, err)
-			continue
-		}
-		switch p.(type) {
-		case *tcpProbe:
-			wantResult(t, p.Probe(t.Context()), "")
-		case *pingProbe, *execProbe, ProbeFunc:
-		default:
-			t.Errorf("%s connects with %T", kind, p)
-		}
-	}
-	// A server without a port is probed on the protocol's default port.
-	p, err := prepareConnectOnly(Target{Server: netip.MustParseAddrPort("10.0.0.1:0"), Check: config.HealthCheck{Type: config.CheckPgSQL}}, Options{})
-	if err != nil || p.(*tcpProbe).to.Port() != 5432 {
-		t.Errorf("%+v, %v", p, err)
-	}
-}
-
 func TestExplain(t *testing.T) {
 	for want, err := range map[string]error{
 		"":                                nil,

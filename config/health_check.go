@@ -18,8 +18,6 @@ type HealthCheck struct {
 	// counts as one failure.
 	Retry      int           `json:"retry,omitempty"`
 	RetryDelay time.Duration `json:"retry_delay,omitempty"`
-	// Connects is the number of connect-only probes between two full probes.
-	Connects int `json:"connects,omitempty"`
 
 	Address netip.Addr `json:"address,omitzero"` // where the probe goes; empty: the server
 	Port    int        `json:"port,omitempty"`   // zero: the server's

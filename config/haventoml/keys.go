@@ -292,7 +292,6 @@ var checkKeys = section[config.HealthCheck]{
 	onlyFor(durationKey("retry_delay", func(c *config.HealthCheck) *time.Duration { return &c.RetryDelay }, 0,
 		config.MaxCheckTimeout).readBy(table.durationOrZero),
 		retryTypes...),
-	onlyFor(rangeKey("connects", func(c *config.HealthCheck) *int { return &c.Connects }, 0, maxCheckCount), tcpTypes...),
 	onlyFor(addressKey("address", func(c *config.HealthCheck) *netip.Addr { return &c.Address }),
 		typesExcept(config.CheckOn, config.CheckOff)...),
 	onlyFor(valueKey("addresses", func(c *config.HealthCheck) *[]netip.Addr { return &c.Addresses }, table.addressList,

@@ -16,7 +16,7 @@ func TestChecksHaveProbes(t *testing.T) {
 	needs := map[config.CheckType]string{
 		config.CheckExec: `, command = ["/bin/true"]`,
 	}
-	keys := []string{"", `, interval = "1s"`, `, retry = 1`, `, connects = 2`, `, address = "10.0.0.9"`,
+	keys := []string{"", `, interval = "1s"`, `, retry = 1`, `, address = "10.0.0.9"`,
 		`, port = 8080`, `, source = "10.0.0.11"`, `, path = "/x?y=%20"`, `, host = "www.example.com"`,
 		`, method = "HEAD"`, `, method = "OPTIONS"`, `, status = [200, "300-399"]`, `, digest = "md5:0123456789abcdef0123456789abcdef"`,
 		`, redirects = true`, `, proxy = "10.0.0.8:3128"`, `, proxy = "[2001:db8::1]:3128"`,

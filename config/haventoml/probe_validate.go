@@ -52,9 +52,7 @@ var (
 	})
 	sendTypes = slices.Concat(queryTypes,
 		[]config.CheckType{config.CheckDNS, config.CheckSimpleTCP, config.CheckUDP})
-	portTypes = typesExcept(config.CheckPing, config.CheckOn, config.CheckOff)
-	tcpTypes  = typesExcept(config.CheckTCP, config.CheckUDP, config.CheckPing, config.CheckExec,
-		config.CheckOn, config.CheckOff)
+	portTypes  = typesExcept(config.CheckPing, config.CheckOn, config.CheckOff)
 	retryTypes = slices.Concat(typesExcept(config.CheckOn, config.CheckOff), config.NodeCheckTypes)
 )
 

@@ -219,11 +219,9 @@ func (c *checkBuilder) useNegotiate(connect time.Duration) []string {
 		c.useReplacement(replacement)
 		return nil
 	}
-	c.pool.Connects = b.connects
-	if b.connects > 0 && connect != c.pool.Timeout {
-		c.warn(b.placeOf("checktype"),
-			fmt.Sprintf("all probes use the negotiate timeout, %s; ldirectord used %s for connect probes",
-				config.FormatDuration(c.pool.Timeout), config.FormatDuration(connect)), "")
+	if b.connects > 0 {
+		c.warn(b.placeOf("checktype"), fmt.Sprintf("every probe negotiates; in ldirectord one in %d did, and the others only connected", b.connects+1),
+			"use checktype = negotiate")
 	}
 	c.setParameters()
 	return s.uses

@@ -99,14 +99,3 @@ func TestLocalUser(t *testing.T) {
 		t.Errorf("in place: %s", got)
 	}
 }
-
-// pops is checked with tcp, for which haven.toml refuses connects.
-func TestPOPSWithNumericChecktype(t *testing.T) {
-	f, err := ldirectord.Parse("ldirectord.cf", []byte("virtual=10.0.0.100:995\n real=10.0.0.21:995 gate\n checktype=3\n"), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if text := haventoml.FormatFragment(&Convert(f).Cluster); strings.Contains(text, "connects") {
-		t.Error(text)
-	}
-}

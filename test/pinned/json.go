@@ -53,7 +53,7 @@ func JSON(t *testing.T, values map[string]any) {
 }
 
 // removedField matches the fields of a health check whose keys version 0.3.0 has removed. A reader ignores them.
-var removedField = regexp.MustCompile(`\.(check|checks\[0\])\.(secret|secret_file) = `)
+var removedField = regexp.MustCompile(`\.(check|checks\[0\])\.(secret|secret_file|connects) = `)
 
 func marshal(t testing.TB, v any) []byte {
 	t.Helper()
