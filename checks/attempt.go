@@ -61,7 +61,7 @@ func prepareTarget(t Target, o Options, prepare func(Target, Options) (Probe, er
 		}
 		p, err := prepare(one, o)
 		if err != nil {
-			return nil, errors.Join(err, f.Close())
+			return nil, err
 		}
 		f.probes = append(f.probes, p)
 	}
@@ -88,11 +88,4 @@ func (f *firstListener) Probe(ctx context.Context) (v Result) {
 	}
 	v.Reason += where
 	return v
-}
-
-func (f *firstListener) Close() error {
-	for _, p := range f.probes {
-		closeProbe(p)
-	}
-	return nil
 }

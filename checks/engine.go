@@ -1,7 +1,6 @@
 package checks
 
 import (
-	"container/heap"
 	"context"
 	"log/slog"
 	"math"
@@ -21,48 +20,55 @@ const (
 )
 
 // Engine probes a set of targets. Its methods may be called from any goroutine.
+//
+// Each target has a timer, and a goroutine only while it is due: the daemon locks its memory, and may have thousands.
 type Engine struct {
 	options Options
 	prepare func(Target, Options) (Probe, error)
-	ctx     context.Context
-	stop    context.CancelFunc
-	wake    chan struct{} // the head of the queue has changed
-	changed chan struct{} // there are changes to report
 	running sync.WaitGroup
 
+	network   slots // for probes, except those of exec checks
+	program   slots // for probes of exec checks
+	reporting slots // one, for the call of Options.Changed
+
 	mu           sync.Mutex
+	closed       bool
 	targets      map[string]*target
-	due          queue
-	network      limiter
-	program      limiter
-	unreported   []*target             // targets with an unreported change, in order; each at most once
 	offsetCounts map[time.Duration]int // how many offsets have been assigned, per interval
 	stats        Stats
 }
 
 // target is the state of one Target. The engine's lock guards it, except for
-// the probes, which belong to the probing goroutine.
+// the probe, which belongs to the probing goroutine.
 type target struct {
 	Target
 	key   string
 	state state
-	full  Probe // nil: not prepared yet
+	probe Probe // nil: not prepared yet
 
-	due      time.Time // when it is probed next
-	nextSlot time.Time // its next regular slot
-	index    int       // in the queue; -1: it is not there
-	cancel   context.CancelFunc
-	busy     bool // it is being probed, or waits for a slot in its limiter
-	removed  bool
-	retry    bool // Retry was called while it was not queued
+	ctx    context.Context // ends when the target is removed
+	cancel context.CancelFunc
+
+	timer    *time.Timer // calls Engine.run, which sets it again at its end
+	due      time.Time   // when it is probed next
+	nextSlot time.Time   // its next regular slot
+	retry    bool        // Retry was called during Engine.run
 }
 
-// limiter limits the concurrent probes of one kind.
-type limiter struct {
-	slots   int
-	taken   int
-	waiting []*target // in the order they were due
+// slots limits concurrent work to its capacity. Those who wait get their turn in order.
+type slots chan struct{}
+
+// take waits for a free slot. It returns false if the context ends first.
+func (s slots) take(ctx context.Context) bool {
+	select {
+	case s <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }
+
+func (s slots) release() { <-s }
 
 // New returns an engine without targets. Call Close when done.
 func New(o Options) *Engine { return newEngine(o, Prepare) }
@@ -78,36 +84,27 @@ func newEngine(o Options, prepare func(Target, Options) (Probe, error)) *Engine 
 		o.MaxConcurrentPrograms = 32
 	}
 
-	e := &Engine{
+	return &Engine{
 		options:      o,
 		prepare:      prepare,
-		wake:         make(chan struct{}, 1),
-		changed:      make(chan struct{}, 1),
+		network:      make(slots, o.MaxConcurrent),
+		program:      make(slots, o.MaxConcurrentPrograms),
+		reporting:    make(slots, 1),
 		targets:      map[string]*target{},
-		network:      limiter{slots: o.MaxConcurrent},
-		program:      limiter{slots: o.MaxConcurrentPrograms},
 		offsetCounts: map[time.Duration]int{},
 	}
-	e.ctx, e.stop = context.WithCancel(context.Background())
-	e.running.Go(e.schedule)
-	e.running.Go(e.report)
-	return e
 }
 
 // Close ends all probes and waits for them. It also waits for
 // Options.Changed, so do not call it from there.
 func (e *Engine) Close() {
-	e.stop()
-	e.running.Wait()
 	e.mu.Lock()
-	defer e.mu.Unlock()
+	e.closed = true
 	for _, t := range e.targets {
-		t.closeProbes()
+		e.remove(t)
 	}
-	e.targets = map[string]*target{}
-	e.stats.Targets = 0
-	e.network = limiter{}
-	e.program = limiter{}
+	e.mu.Unlock()
+	e.running.Wait()
 }
 
 // Set replaces the targets. Equal targets count once. An existing target
@@ -123,7 +120,7 @@ func (e *Engine) Set(targets []Target) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.ctx.Err() != nil {
+	if e.closed {
 		return
 	}
 
@@ -145,7 +142,8 @@ func (e *Engine) Set(targets []Target) {
 		if e.targets[k] != nil {
 			continue
 		}
-		t := &target{Target: targets[i], key: k, index: -1}
+		t := &target{Target: targets[i], key: k}
+		t.ctx, t.cancel = context.WithCancel(context.Background())
 		t.state.health = Health{Since: now, Weight: NoWeight}
 		if e.options.AssumeUp {
 			t.state.health.Known = true
@@ -159,9 +157,8 @@ func (e *Engine) Set(targets []Target) {
 		}
 		e.targets[k] = t
 		e.pickOffset(t, now, within)
+		t.timer = time.AfterFunc(time.Until(t.due), func() { e.run(t) })
 	}
-	e.stats.Targets = len(e.targets)
-	e.wakeUp()
 }
 
 // pickOffset picks a new target's offset within its interval. Multiples of the golden ratio
@@ -176,21 +173,12 @@ func (e *Engine) pickOffset(t *target, now time.Time, within time.Duration) {
 	}
 	t.nextSlot = now.Add(time.Duration(part * float64(interval)))
 	t.due = now.Add(time.Duration(part * float64(min(interval, within))))
-	heap.Push(&e.due, t)
 }
 
 func (e *Engine) remove(t *target) {
 	delete(e.targets, t.key)
-	t.removed = true
-	if t.index >= 0 {
-		heap.Remove(&e.due, t.index)
-	}
-	if t.cancel != nil {
-		t.cancel()
-	}
-	if !t.busy {
-		t.closeProbes()
-	}
+	t.timer.Stop()
+	t.cancel()
 }
 
 // Health returns the health of the target with that Target.Key, and whether
@@ -211,15 +199,13 @@ func (e *Engine) Retry(key string) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	t := e.targets[key]
-	switch {
-	case t == nil:
+	if t == nil {
 		return false
-	case t.index >= 0:
-		t.due = time.Now()
-		heap.Fix(&e.due, t.index)
-		e.wakeUp()
-	default:
-		t.retry = true
+	}
+	wasIdle := t.timer.Stop()
+	t.retry = true
+	if wasIdle {
+		t.schedule()
 	}
 	return true
 }
@@ -238,92 +224,70 @@ func (e *Engine) Stats() Stats {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s := e.stats
-	s.Running = e.network.taken + e.program.taken
-	s.Waiting = len(e.network.waiting) + len(e.program.waiting)
+	s.Targets = len(e.targets)
+	s.Running = len(e.network) + len(e.program)
 	return s
 }
 
-func (e *Engine) wakeUp() {
-	select {
-	case e.wake <- struct{}{}:
-	default:
-	}
-}
-
-// schedule starts the probes that are due.
-func (e *Engine) schedule() {
-	timer := time.NewTimer(time.Hour)
-	defer timer.Stop()
-	for {
-		e.mu.Lock()
-		now := time.Now()
-		wait := time.Hour
-		for len(e.due) > 0 {
-			wait = e.due[0].due.Sub(now)
-			if wait > 0 {
-				break
-			}
-			e.admit(heap.Pop(&e.due).(*target))
-			wait = time.Hour
-		}
+// run probes a target that is due, and schedules its next probe. It reports a change first, so a slow callback
+// builds no backlog.
+func (e *Engine) run(t *target) {
+	e.mu.Lock()
+	if t.ctx.Err() != nil {
 		e.mu.Unlock()
-		timer.Reset(wait)
-		select {
-		case <-e.ctx.Done():
-			return
-		case <-timer.C:
-		case <-e.wake:
-		}
+		return // Close may be waiting already
+	}
+	e.running.Add(1)
+	defer e.running.Done()
+	e.stats.Waiting++
+	e.mu.Unlock()
+
+	changed := e.probe(t)
+	if changed && e.options.Changed != nil {
+		e.report(t)
+	}
+
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if t.ctx.Err() == nil {
+		t.schedule()
 	}
 }
 
-func (e *Engine) limiterOf(t *target) *limiter {
+// probe waits for a slot, runs one probe and records its result. It reports whether the health has changed.
+func (e *Engine) probe(t *target) (changed bool) {
+	limit := e.network
 	if t.Check.Type == config.CheckExec {
-		return &e.program
+		limit = e.program
 	}
-	return &e.network
-}
-
-// admit starts a probe, or queues it until its limiter has a free slot.
-func (e *Engine) admit(t *target) {
-	t.busy = true
-	l := e.limiterOf(t)
-	if l.taken >= l.slots {
-		l.waiting = append(l.waiting, t)
-		return
+	if limit.take(t.ctx) {
+		defer limit.release()
 	}
-	l.taken++
-	e.startProbe(t)
-}
 
-// startProbe starts a probe that has a slot. It does nothing once the engine is
-// closed, because Close is waiting for the goroutines.
-func (e *Engine) startProbe(t *target) {
-	if e.ctx.Err() != nil {
-		return
+	e.mu.Lock()
+	e.stats.Waiting--
+	if t.ctx.Err() != nil {
+		e.mu.Unlock()
+		return false
 	}
 	e.stats.Probes++
 	began := time.Now()
 	if e.options.Began != nil {
 		e.options.Began(max(began.Sub(t.due), 0))
 	}
-	ctx, cancel := context.WithDeadline(e.ctx, began.Add(t.timeout()))
-	t.cancel = cancel
-	e.running.Go(func() { e.probe(ctx, t, began) })
+	e.mu.Unlock()
+
+	ctx, cancel := context.WithTimeout(t.ctx, t.timeout())
+	defer cancel()
+	return e.record(t, e.runProbe(ctx, t), began)
 }
 
-// probe runs one probe, records its result and schedules the next one.
-func (e *Engine) probe(ctx context.Context, t *target, began time.Time) {
-	result := e.runProbe(ctx, t)
+// record applies the result of a probe, and sets when the next is due. It reports whether the health has changed.
+func (e *Engine) record(t *target, result Result, began time.Time) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	t.cancel()
-	t.cancel = nil
-	t.busy = false
-	e.releaseSlot(e.limiterOf(t))
-	if t.removed || e.ctx.Err() != nil {
-		t.closeProbes()
-		return
+	if t.ctx.Err() != nil {
+		return false
 	}
 	if !result.OK {
 		e.stats.Failed++
@@ -341,30 +305,21 @@ func (e *Engine) probe(ctx context.Context, t *target, began time.Time) {
 		t.nextSlot = t.nextSlot.Add((now.Sub(t.nextSlot)/t.interval() + 1) * t.interval())
 	}
 	mayHang := t.state.health.Up && t.state.failures > 0 && now.Sub(began) >= t.interval()
+	if retry || undecided && !changed {
+		t.retry = false // the pause is part of the verdict, so Retry must not skip it
+	}
 	switch {
 	case retry:
 		t.due = now.Add(max(t.Check.RetryDelay, 0))
 	case undecided && !changed:
 		t.due = now.Add(firstProbeWithin / time.Duration(max(check.Fall, 1)))
-	case t.retry, mayHang:
+	case mayHang:
 		// Do not wait another interval to confirm that it hangs.
 		t.due = now
 	default:
 		t.due = t.nextSlot
 	}
-	t.retry = false
-
-	if changed {
-		// Probe it again only after the change is reported, so a slow callback
-		// builds no backlog.
-		e.unreported = append(e.unreported, t)
-		select {
-		case e.changed <- struct{}{}:
-		default:
-		}
-		return
-	}
-	e.enqueue(t)
+	return changed
 }
 
 // runProbe runs one probe. A library may panic on a malformed answer; that fails
@@ -377,83 +332,36 @@ func (e *Engine) runProbe(ctx context.Context, t *target) (result Result) {
 			result = failed("the check itself crashed: %v", r)
 		}
 	}()
-	p := &t.full
-	prepare := e.prepare
-	if *p == nil {
-		prepared, err := prepareTarget(t.Target, e.options, prepare)
+	if t.probe == nil {
+		prepared, err := prepareTarget(t.Target, e.options, e.prepare)
 		if err != nil {
 			return failed("the check cannot be set up: %v", err) // retried next time: a missing file may appear
 		}
-		*p = prepared
+		t.probe = prepared
 	}
-	result, _ = runAttempt(ctx, *p)
+	result, _ = runAttempt(ctx, t.probe)
 	return result
 }
 
-// enqueue puts a target back into the queue.
-func (e *Engine) enqueue(t *target) {
-	heap.Push(&e.due, t)
-	if t.index == 0 {
-		e.wakeUp()
-	}
-}
-
-// releaseSlot passes the slot of a finished probe to the next one.
-func (e *Engine) releaseSlot(l *limiter) {
-	for len(l.waiting) > 0 {
-		t := l.waiting[0]
-		l.waiting[0] = nil
-		l.waiting = l.waiting[1:]
-		if t.removed {
-			t.busy = false
-			t.closeProbes()
-			continue
-		}
-		e.startProbe(t)
+// report calls Changed, unless the target is removed while other changes are being reported.
+func (e *Engine) report(t *target) {
+	if !e.reporting.take(t.ctx) {
 		return
 	}
-	l.waiting = nil
-	l.taken--
+	defer e.reporting.release()
+	health, _ := e.Health(t.key)
+	if t.ctx.Err() == nil {
+		e.options.Changed(t.key, health)
+	}
 }
 
-// report calls Changed, one change after the other.
-func (e *Engine) report() {
-	for {
-		select {
-		case <-e.ctx.Done():
-			return
-		case <-e.changed:
-		}
-		for {
-			e.mu.Lock()
-			if len(e.unreported) == 0 || e.ctx.Err() != nil {
-				e.unreported = nil
-				e.mu.Unlock()
-				break
-			}
-			t := e.unreported[0]
-			e.unreported = e.unreported[1:]
-			key := t.key
-			health := t.state.health
-			gone := t.removed
-			e.mu.Unlock()
-			if gone {
-				continue
-			}
-			if e.options.Changed != nil {
-				e.options.Changed(key, health)
-			}
-			e.mu.Lock()
-			if !t.removed {
-				if t.retry {
-					t.due = time.Now()
-					t.retry = false
-				}
-				e.enqueue(t)
-			}
-			e.mu.Unlock()
-		}
+// schedule sets the timer for the next probe.
+func (t *target) schedule() {
+	if t.retry {
+		t.due = time.Now()
+		t.retry = false
 	}
+	t.timer.Reset(time.Until(t.due))
 }
 
 // interval returns the target's interval, or the default.
@@ -471,10 +379,6 @@ func (t *target) timeout() time.Duration {
 	return t.Check.Timeout
 }
 
-func (t *target) closeProbes() {
-	closeProbe(t.full)
-}
-
 // keyWithoutTiming returns the target's key without its times and counts.
 func (t Target) keyWithoutTiming() string {
 	c := &t.Check
@@ -485,29 +389,4 @@ func (t Target) keyWithoutTiming() string {
 	c.Retry = 0
 	c.RetryDelay = 0
 	return t.Key()
-}
-
-// queue is a heap of targets by when they are due.
-type queue []*target
-
-func (q queue) Len() int           { return len(q) }
-func (q queue) Less(i, j int) bool { return q[i].due.Before(q[j].due) }
-func (q queue) Swap(i, j int) {
-	q[i], q[j] = q[j], q[i]
-	q[i].index, q[j].index = i, j
-}
-
-func (q *queue) Push(x any) {
-	t := x.(*target)
-	t.index = len(*q)
-	*q = append(*q, t)
-}
-
-func (q *queue) Pop() any {
-	last := len(*q) - 1
-	t := (*q)[last]
-	(*q)[last] = nil
-	*q = (*q)[:last]
-	t.index = -1
-	return t
 }

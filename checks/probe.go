@@ -3,7 +3,6 @@ package checks
 import (
 	"cmp"
 	"context"
-	"io"
 	"log/slog"
 	"net/netip"
 	"syscall"
@@ -102,13 +101,6 @@ func defaultMaxConcurrent() int {
 	const maxFiles = 10922 // three quarters of it are just under 8192
 	available := max(r.Cur, 400) - 256
 	return int(min(available, maxFiles)) * 3 / 4
-}
-
-// closeProbe closes a probe that implements io.Closer. p may be nil.
-func closeProbe(p Probe) {
-	if c, ok := p.(io.Closer); ok {
-		c.Close()
-	}
 }
 
 // Constructor validates a check and prepares its probe, without network
