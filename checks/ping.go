@@ -1,13 +1,22 @@
 package checks
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
-	"math/rand/v2"
+	"net"
 	"net/netip"
-	"slices"
-	"sync"
+	"os"
+	"strconv"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/net/icmp"
+	"golang.org/x/net/ipv4"
+	"golang.org/x/net/ipv6"
+	"golang.org/x/sys/unix"
 
 	"haven/config"
 	"haven/internal/diag"
@@ -35,130 +44,138 @@ func preparePing(t Target, _ Options) (Probe, error) {
 }
 
 func (p *pingProbe) Probe(ctx context.Context) Result {
-	v6 := p.to[0].Is6()
-	round, replied, err := pings.register(v6)
-	if err != nil {
-		noteError(ctx, err)
-		return failed("%v", err)
-	}
-	defer pings.unregister(v6, round)
-	retryInterval := process.Remaining(ctx) / 3
-	timer := time.NewTimer(retryInterval)
-	defer timer.Stop()
-	var sendErr error
-	for tries := 1; ; tries++ {
+	const tries = 3
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	interval := process.Remaining(ctx) / tries
+	results := make(chan error, tries*len(p.to))
+	for try := range tries {
 		for _, to := range p.to {
-			sendErr = pings.send(v6, p.from, to, round)
-			if tries == 1 && errors.Is(sendErr, errClosedSocket) {
-				return failed("%v", sendErr)
-			}
+			timer := time.AfterFunc(time.Duration(try)*interval, func() { results <- ping(ctx, p.from, to) })
+			defer timer.Stop()
 		}
-	wait:
-		for {
-			select {
-			case <-ctx.Done():
-				if sendErr != nil {
-					return failed("the ping cannot be sent: %s", describeError(sendErr))
-				}
-				return failed("ping timed out")
-			case from := <-replied:
-				if slices.ContainsFunc(p.to, func(to netip.Addr) bool { return to.WithZone("") == from.WithZone("") }) {
-					return passed()
-				}
-			case <-timer.C:
-				if tries < 3 {
-					timer.Reset(retryInterval)
-					break wait
-				}
+	}
+
+	result := failed("ping timed out")
+	for {
+		select {
+		case <-ctx.Done():
+			return result
+		case err := <-results:
+			switch {
+			case err == nil:
+				return passed()
+			case errors.Is(err, ErrPingSocket):
+				noteError(ctx, err)
+				return failed("%v", err)
+			case ctx.Err() == nil:
+				result = failed("the ping cannot be sent: %s", describeError(err))
 			}
 		}
 	}
 }
 
-// pings holds the sockets shared by all ping checks: one for each IP version,
-// opened on first use.
-var pings = pinger{}
+// ErrPingSocket is wrapped by the error of a ping for which no socket can be opened.
+var ErrPingSocket = diag.New("open a socket for pings")
 
-var errClosedSocket = diag.New("the socket for pings is closed")
+// Ping sends one echo request (RFC 792, RFC 4443), and waits for the reply. It fails at once if the request cannot be
+// sent or is rejected, and with the error of ctx if that ends first.
+func Ping(ctx context.Context, to netip.Addr) error { return ping(ctx, netip.Addr{}, to) }
 
-type pinger struct {
-	mu      sync.Mutex
-	sockets [2]familySocket // IPv4, IPv6
-}
-
-// familySocket is one IP version's socket.
-type familySocket struct {
-	socket  *icmpSocket
-	token   uint64 // tells our replies from those of others on this node
-	round   uint64
-	pending map[uint64]chan netip.Addr // the waiting probe for each request
-}
-
-func (p *pinger) family(v6 bool) *familySocket {
-	if v6 {
-		return &p.sockets[1]
+// ping is Ping with a source address. If that is the zero Addr, the kernel chooses one.
+//
+// Each request has its own socket. In a shared one, the requests to dead servers would fill the send buffer while they
+// wait for ARP, and those to healthy ones would fail.
+func ping(ctx context.Context, from, to netip.Addr) error {
+	request := icmp.Type(ipv4.ICMPTypeEcho)
+	reply := icmp.Type(ipv4.ICMPTypeEchoReply)
+	if to.Is6() {
+		request = ipv6.ICMPTypeEchoRequest
+		reply = ipv6.ICMPTypeEchoReply
 	}
-	return &p.sockets[0]
-}
-
-// register opens the socket if necessary and returns a new request number. The
-// channel receives the source of each reply until unregister is called.
-func (p *pinger) register(v6 bool) (round uint64, replied chan netip.Addr, err error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	s := p.family(v6)
-	if s.socket != nil && s.socket.Broken() {
-		go s.socket.Close() // Close waits for the reader, which may be waiting for the lock
-		s.socket = nil
+	token := rand.Text() // a raw socket also gets the replies to other requests
+	echo := &icmp.Echo{ID: os.Getpid() & 0xffff, Seq: int(pingCount.Add(1) & 0xffff), Data: []byte(token)}
+	message := icmp.Message{Type: request, Body: echo}
+	packet, err := message.Marshal(nil) // the kernel computes the IPv6 checksum
+	if err != nil {
+		return err
 	}
-	if s.socket == nil {
-		token := rand.Uint64()
-		socket, err := openICMP(v6, func(r echoReply) { p.handleReply(v6, token, r) })
+	conn, err := dialICMP(from, to)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	defer stop()
+
+	if _, err := conn.Write(packet); err != nil {
+		return cmp.Or(ctx.Err(), errors.Unwrap(err))
+	}
+	buffer := make([]byte, 256)
+	for {
+		n, err := conn.Read(buffer)
 		if err != nil {
-			return 0, nil, err
+			return cmp.Or(ctx.Err(), errors.Unwrap(err), err)
 		}
-		s.socket = socket
-		s.token = token
-		if s.pending == nil {
-			s.pending = map[uint64]chan netip.Addr{}
+		if isReply(buffer[:n], reply, token) {
+			return nil
 		}
 	}
-	s.round++
-	replied = make(chan netip.Addr, 1)
-	s.pending[s.round] = replied
-	return s.round, replied, nil
 }
 
-func (p *pinger) send(v6 bool, from, to netip.Addr, round uint64) error {
-	p.mu.Lock()
-	socket := p.family(v6).socket
-	token := p.family(v6).token
-	p.mu.Unlock()
-	if socket == nil {
-		return errClosedSocket
+// pingCount numbers the requests. Some firewalls drop one that repeats a sequence number.
+var pingCount atomic.Uint32
+
+// isReply reports whether a packet is the echo of a token. It looks at the end, because only a raw IPv4 socket delivers
+// the IP header. An ICMP error ends with the request, which has another type.
+func isReply(packet []byte, reply icmp.Type, token string) bool {
+	const headerSize = 8
+	start := len(packet) - len(token) - headerSize
+	if start < 0 || !bytes.HasSuffix(packet, []byte(token)) {
+		return false
 	}
-	if err := socket.Send(from, to, token, round); err != nil {
-		return diag.Errorf("ping: %w", err)
-	}
-	return nil
+	message, err := icmp.ParseMessage(reply.Protocol(), packet[start:])
+	return err == nil && message.Type == reply
 }
 
-func (p *pinger) handleReply(v6 bool, token uint64, r echoReply) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	s := p.family(v6)
-	if r.Token != token || s.token != token {
-		return
+// dialICMP opens a raw socket, or the kernel's ping socket (icmp(7)) where that is not allowed. It is connected, so it
+// receives only what that host sends.
+func dialICMP(from, to netip.Addr) (*os.File, error) {
+	const flags = unix.SOCK_CLOEXEC | unix.SOCK_NONBLOCK
+	family := unix.AF_INET
+	protocol := unix.IPPROTO_ICMP
+	if to.Is6() {
+		family = unix.AF_INET6
+		protocol = unix.IPPROTO_ICMPV6
 	}
-	select {
-	case s.pending[r.Round] <- r.From: // unknown round: a nil channel, never ready
-	default:
+	fd, err := unix.Socket(family, unix.SOCK_RAW|flags, protocol)
+	if errors.Is(err, os.ErrPermission) {
+		fd, err = unix.Socket(family, unix.SOCK_DGRAM|flags, protocol)
 	}
+	if err != nil {
+		return nil, diag.Errorf("%w (it needs CAP_NET_RAW, or this group in net.ipv4.ping_group_range): %w", ErrPingSocket, err)
+	}
+	if from.IsValid() {
+		err = unix.Bind(fd, socketAddress(from))
+	}
+	if err == nil {
+		err = unix.Connect(fd, socketAddress(to))
+	}
+	if err != nil {
+		unix.Close(fd)
+		return nil, err
+	}
+	return os.NewFile(uintptr(fd), "ping"), nil
 }
 
-// unregister stops waiting for a reply.
-func (p *pinger) unregister(v6 bool, round uint64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	delete(p.family(v6).pending, round)
+// socketAddress converts an address. Its zone is the name or the index of an interface; the kernel refuses an unknown one.
+func socketAddress(a netip.Addr) unix.Sockaddr {
+	if a.Is4() {
+		return &unix.SockaddrInet4{Addr: a.As4()}
+	}
+	index, _ := strconv.Atoi(a.Zone())
+	if link, err := net.InterfaceByName(a.Zone()); err == nil {
+		index = link.Index
+	}
+	return &unix.SockaddrInet6{Addr: a.As16(), ZoneId: uint32(index)}
 }

@@ -98,26 +98,6 @@ func TestPing(t *testing.T) {
 	if v.OK || v.Reason == "" {
 		t.Errorf("ping of an unreachable address: %+v", v)
 	}
-	// A reply counts only for its own request, even from the same server.
-	round, replied, err := pings.register(false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer pings.unregister(false, round)
-	if err := pings.send(false, netip.Addr{}, loopback, round+1000); err != nil {
-		t.Fatal(err)
-	}
-	wantResult(t, once(t, netip.AddrPortFrom(loopback, 0), config.HealthCheck{Type: config.CheckPing}), "") // the earlier reply arrives first
-	select {
-	case from := <-replied:
-		t.Errorf("a reply to another request counted, from %s", from)
-	default:
-	}
-	pings.mu.Lock()
-	defer pings.mu.Unlock()
-	if n := len(pings.sockets[0].pending); n != 1 {
-		t.Errorf("%d pings are pending, want only this test's", n)
-	}
 }
 
 func TestExplain(t *testing.T) {

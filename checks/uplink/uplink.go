@@ -16,6 +16,7 @@ import (
 
 	"haven/checks"
 	"haven/cluster/protocol"
+	"haven/internal/process"
 )
 
 const (
@@ -118,6 +119,9 @@ func (m *Monitor) run(ctx context.Context, hosts []string) {
 				continue
 			}
 			r.host.err = r.err
+			if errors.Is(r.err, checks.ErrPingSocket) && process.IsShortage(r.err) && s.up {
+				s.newest.lastReply = time.Now() // a lack of file descriptors says nothing about the uplink
+			}
 			if errors.Is(r.err, checks.ErrPingSocket) && !logged[r.err.Error()] {
 				logged[r.err.Error()] = true
 				m.options.Log.Error("cannot send pings to the ping hosts", "error", r.err)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -267,5 +268,28 @@ func TestEachSocketErrorIsLoggedOnce(t *testing.T) {
 		if lines := strings.Count(log.String(), "\n"); lines != 2 {
 			t.Errorf("%d lines in the log, want 2:\n%s", lines, log.String())
 		}
+	})
+}
+
+func TestShortageIsNoLostUplink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		m := New(Options{
+			Deliver: func(e protocol.Pinged) {
+				if !e.OK {
+					t.Error(e.Reason)
+				}
+			},
+			Log: slog.New(slog.DiscardHandler),
+			ping: func(context.Context, netip.Addr) error {
+				if time.Since(began) < time.Second {
+					return nil
+				}
+				return fmt.Errorf("%w: %w", checks.ErrPingSocket, syscall.EMFILE)
+			},
+		})
+		defer m.Close()
+		m.Configure([]string{"10.0.0.1"})
+		time.Sleep(time.Minute)
 	})
 }
