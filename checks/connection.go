@@ -9,12 +9,8 @@ import (
 	"haven/internal/diag"
 )
 
-const (
-	// maxResponseBytes is how many bytes one probe reads at most.
-	maxResponseBytes = 1 << 20
-	// maxLine is the longest line a probe reads.
-	maxLine = 64 << 10
-)
+// maxResponseBytes is how many bytes one probe reads at most.
+const maxResponseBytes = 1 << 20
 
 // errResponseTooLarge aborts an answer that exceeds maxResponseBytes.
 var errResponseTooLarge = diag.New("the server's response exceeds 1 MiB")
@@ -96,4 +92,20 @@ func (l *limitedConn) Read(b []byte) (int, error) {
 	l.onError(err) // over UDP, this is where a refusal shows
 	l.remaining -= n
 	return n, err
+}
+
+// dialogueProbe returns a probe that connects over TCP, calls talk and closes.
+func dialogueProbe(t Target, talk func(net.Conn) error) (Probe, error) {
+	to, err := endpoint(t)
+	if err != nil {
+		return nil, err
+	}
+	return ProbeFunc(func(ctx context.Context) Result {
+		conn, err := dialTo(ctx, "tcp", to, t.Check.Source)
+		if err != nil {
+			return resultOf(err)
+		}
+		defer conn.Close()
+		return resultOf(talk(conn))
+	}), nil
 }

@@ -141,8 +141,8 @@ func TestDialogues(t *testing.T) {
 		{"smtp refuses HELO", config.HealthCheck{Type: "smtp"}, "S: 220 mail\nC: HELO [127.0.0.1]\nS: 550-who\nS: 550 are you",
 			`the answer to HELO [127.0.0.1] is "550-who", not 250`},
 		{"smtp is something else", config.HealthCheck{Type: "smtp"}, "S: SSH-2.0-OpenSSH",
-			`the greeting is "SSH-2.0-OpenSSH", not a valid reply in this protocol`},
-		{"smtp hangs up", config.HealthCheck{Type: "smtp"}, "S: 220-mail\nclose", "waiting for the rest of the greeting: connection closed by the server"},
+			`the greeting is "SSH-2.0-OpenSSH", not 220`},
+		{"smtp hangs up", config.HealthCheck{Type: "smtp"}, "S: 220-mail\nclose", "waiting for the greeting: connection closed by the server"},
 		{"smtp resets", config.HealthCheck{Type: "smtp"}, "S: 220 mail\nC: HELO [127.0.0.1]\nreset",
 			"waiting for the answer to HELO [127.0.0.1]: connection reset by the server"},
 
@@ -242,13 +242,9 @@ func TestInvalidChecks(t *testing.T) {
 		check config.HealthCheck
 		want  string
 	}{
-		{config.HealthCheck{Type: "smtp", Verify: true}, "verify: the smtp check does not use TLS, so there is no certificate"},
 		{config.HealthCheck{Type: "dns", Record: "B"}, `record "B" is not a DNS record type such as A, AAAA, PTR, SOA, NS, MX, TXT or SRV`},
 		{config.HealthCheck{Type: "dns", Send: "a..b"}, `send "a..b" is not a DNS name`},
 		{config.HealthCheck{Type: "dns", Match: "("}, "match \"(\" is not a regular expression: error parsing regexp: missing closing ): `(`"},
-		{config.HealthCheck{Type: "mysql", Send: "select 1"}, "the mysql check has a query (send) but no login"},
-		{config.HealthCheck{Type: "pgsql", Login: "x", Expect: "1"}, "expect and match of a pgsql check apply to the rows of a query: name it in send"},
-		{config.HealthCheck{Type: "redis", Expect: "x"}, "expect and match of a redis check apply to the answer to a command: name it in send"},
 	} {
 		_, err := Prepare(Target{Server: netip.MustParseAddrPort("127.0.0.1:9"), Check: c.check}, Options{})
 		if err == nil || err.Error() != c.want {
@@ -344,8 +340,8 @@ func FuzzDialogues(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
-		talk := func(name, word string, converse func(*dialogue) error) {
-			err := converse(newDialogue(said{bytes.NewReader(text), io.Discard}))
+		talk := func(name, word string, converse func(io.ReadWriter) error) {
+			err := converse(said{bytes.NewReader(text), io.Discard})
 			if err == nil && !bytes.Contains(bytes.ToUpper(text), []byte(word)) {
 				t.Errorf("%s: up without %q", name, word)
 			}
@@ -353,8 +349,8 @@ func FuzzDialogues(f *testing.F) {
 				t.Errorf("%s: the reason has %d bytes", name, len(err.Error()))
 			}
 		}
-		talk("smtp", "250", func(d *dialogue) error { return checkSMTP(d, "x") })
-		talk("redis", "PONG", func(d *dialogue) error {
+		talk("smtp", "250", func(d io.ReadWriter) error { return checkSMTP(d, "x") })
+		talk("redis", "PONG", func(d io.ReadWriter) error {
 			return checkRedis(d, "", "", []string{"PING"}, none)
 		})
 	})

@@ -33,9 +33,6 @@ type dnsProbe struct {
 }
 
 func prepareDNS(t Target, _ Options) (Probe, error) {
-	if err := refuseVerify(t); err != nil {
-		return nil, err
-	}
 	to, err := endpoint(t)
 	if err != nil {
 		return nil, err

@@ -58,9 +58,6 @@ func prepareMySQL(t Target, _ Options) (Probe, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := validateQuery(t.Check, m); err != nil {
-		return nil, err
-	}
 	c := mysql.NewConfig()
 	c.User = t.Check.Login
 	c.DBName = t.Check.Database
@@ -79,17 +76,6 @@ func prepareMySQL(t Target, _ Options) (Probe, error) {
 		}
 	}
 	return &mysqlProbe{t: t, match: m, conf: c}, nil
-}
-
-// validateQuery validates the query settings of a database check.
-func validateQuery(c config.HealthCheck, m matcher) error {
-	switch {
-	case c.Send != "" && c.Login == "":
-		return diag.Errorf("the %s check has a query (send) but no login", c.Type)
-	case c.Send == "" && !m.empty():
-		return diag.Errorf("expect and match of a %s check apply to the rows of a query: name it in send", c.Type)
-	}
-	return nil
 }
 
 func (p *mysqlProbe) Probe(ctx context.Context) Result {

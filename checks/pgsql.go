@@ -1,11 +1,9 @@
 package checks
 
 import (
-	"bufio"
-	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
 
 	"haven/config"
 	"haven/internal/diag"
@@ -50,12 +49,6 @@ func preparePgSQL(t Target, _ Options) (Probe, error) {
 	m, err := newMatcher(t.Check)
 	if err != nil {
 		return nil, err
-	}
-	if err := validateQuery(t.Check, m); err != nil {
-		return nil, err
-	}
-	if strings.ContainsRune(t.Check.Database, 0) {
-		return nil, diag.New("the database name contains a NUL byte")
 	}
 	c, err := tlsConfig(t, "")
 	if err != nil {
@@ -122,76 +115,36 @@ func pgRequestTLS(conn io.ReadWriter) (bool, error) {
 
 // pgStartup starts a login. It returns nil if the server asks for credentials,
 // or refuses in a way that shows it works.
-func pgStartup(conn io.ReadWriter, database string) error {
-	if database == "" {
-		database = "postgres"
-	}
-	start := []byte("\x00\x00\x00\x00\x00\x03\x00\x00" + "user\x00haven\x00" + "database\x00" + database + "\x00" + "application_name\x00haven\x00\x00")
-	binary.BigEndian.PutUint32(start, uint32(len(start)))
-	if _, err := conn.Write(start); err != nil {
+func pgStartup(conn io.ReadWriter, database string) (err error) {
+	defer recoverAsError(&err)
+	client := pgproto3.NewFrontend(conn, conn)
+	client.SetMaxBodyLen(maxPgMessage)
+	client.Send(&pgproto3.StartupMessage{
+		ProtocolVersion: pgproto3.ProtocolVersion30,
+		Parameters:      map[string]string{"user": "haven", "database": cmp.Or(database, "postgres"), "application_name": "haven"},
+	})
+	if err := client.Flush(); err != nil {
 		return stepError("sending the startup message", err)
 	}
-	r := bufio.NewReader(conn)
-	for {
-		kind, body, err := readPgMessage(r)
-		if err != nil {
-			return stepError("the answer to the startup message", err)
-		}
-		switch kind {
-		case 'v': // it speaks another minor version: the real answer follows
-			continue
-		case 'R':
-			if len(body) == 4 && binary.BigEndian.Uint32(body) == 0 {
-				_, _ = conn.Write([]byte{'X', 0, 0, 0, 4}) // logged in: send Terminate
-			}
+	answer, err := client.Receive()
+	if err != nil {
+		return stepError("the answer to the startup message", err)
+	}
+	switch answer := answer.(type) {
+	case *pgproto3.AuthenticationOk:
+		client.Send(&pgproto3.Terminate{})
+		_ = client.Flush() // only to keep a lost connection out of the server's log
+		return nil
+	case pgproto3.AuthenticationResponseMessage:
+		return nil
+	case *pgproto3.ErrorResponse:
+		// 28…: invalid authorization; 3D000: no such database.
+		if strings.HasPrefix(answer.Code, "28") || answer.Code == "3D000" {
 			return nil
-		case 'E':
-			code, message := pgError(body)
-			// 28…: invalid authorization; 3D000: no such database.
-			if strings.HasPrefix(code, "28") || code == "3D000" {
-				return nil
-			}
-			return diag.Errorf("the server refuses connections: %s %s", code, excerpt([]byte(message)))
 		}
-		return diag.Errorf("the answer to the startup message has the unknown type %q", kind)
+		return diag.Errorf("the server refuses connections: %.5s %s", answer.Code, excerpt([]byte(answer.Message)))
 	}
-}
-
-// readPgMessage reads one message. It allocates as data arrives, not by the
-// announced length.
-func readPgMessage(r *bufio.Reader) (kind byte, body []byte, err error) {
-	var head [5]byte
-	if _, err := io.ReadFull(r, head[:]); err != nil {
-		return 0, nil, err
-	}
-	n := binary.BigEndian.Uint32(head[1:])
-	if n < 4 || n > maxPgMessage {
-		return 0, nil, diag.Errorf("%s is not a PostgreSQL message", excerpt(head[:]))
-	}
-	var b bytes.Buffer
-	if _, err := io.CopyN(&b, r, int64(n-4)); err != nil {
-		if errors.Is(err, io.EOF) {
-			err = io.ErrUnexpectedEOF
-		}
-		return 0, nil, err
-	}
-	return head[0], b.Bytes(), nil
-}
-
-// pgError returns the SQLSTATE and the message of an ErrorResponse.
-func pgError(body []byte) (code, message string) {
-	code = "no code"
-	for len(body) > 0 && body[0] != 0 {
-		text, rest, _ := bytes.Cut(body[1:], []byte{0})
-		switch body[0] {
-		case 'C':
-			code = string(bytes.ToValidUTF8(text[:min(len(text), 5)], []byte("?")))
-		case 'M':
-			message = string(text)
-		}
-		body = rest
-	}
-	return code, message
+	return diag.New("the server does not speak the protocol of PostgreSQL")
 }
 
 // loginAndQuery logs in over a connection and runs the query.

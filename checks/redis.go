@@ -1,7 +1,9 @@
 package checks
 
 import (
+	"bufio"
 	"errors"
+	"io"
 	"net"
 	"strings"
 
@@ -12,28 +14,21 @@ import (
 
 func init() {
 	register(config.CheckRedis, func(t Target, _ Options) (Probe, error) {
-		dial, err := dialerFor(t)
-		if err != nil {
-			return nil, err
-		}
 		m, err := newMatcher(t.Check)
 		if err != nil {
 			return nil, err
 		}
 		command := strings.Fields(t.Check.Send)
 		if len(command) == 0 {
-			if !m.empty() {
-				return nil, diag.New("expect and match of a redis check apply to the answer to a command: name it in send")
-			}
 			command = []string{"PING"}
 		}
-		return dialogueProbe(dial, func(d *dialogue, _ net.Conn) error {
+		return dialogueProbe(t, func(conn net.Conn) error {
 			pass, err := password(t.Check)
 			if err != nil {
 				return err
 			}
-			return checkRedis(d, t.Check.Login, pass, command, m)
-		}), nil
+			return checkRedis(conn, t.Check.Login, pass, command, m)
+		})
 	})
 }
 
@@ -41,17 +36,18 @@ func init() {
 // check names none. PING must return
 // PONG; any other command must succeed and match. So a server that is loading
 // its data, or needs a password that the check lacks, is down.
-func checkRedis(d *dialogue, login, pass string, command []string, m matcher) error {
+func checkRedis(conn io.ReadWriter, login, pass string, command []string, m matcher) error {
+	r := bufio.NewReader(conn)
 	if pass != "" {
 		auth := []string{"AUTH", pass}
 		if login != "" {
 			auth = []string{"AUTH", login, pass}
 		}
-		if _, err := redisCommand(d, auth); err != nil {
+		if _, err := redisCommand(r, conn, auth); err != nil {
 			return err
 		}
 	}
-	text, err := redisCommand(d, command)
+	text, err := redisCommand(r, conn, command)
 	if err != nil {
 		return err
 	}
@@ -64,9 +60,9 @@ func checkRedis(d *dialogue, login, pass string, command []string, m matcher) er
 	return nil
 }
 
-func redisCommand(d *dialogue, words []string) (string, error) {
+func redisCommand(r *bufio.Reader, w io.Writer, words []string) (string, error) {
 	what := "the answer to " + words[0]
-	text, err := resp.Do(d.r, d.w, words...)
+	text, err := resp.Do(r, w, words...)
 	var refused resp.Error
 	switch {
 	case errors.As(err, &refused):

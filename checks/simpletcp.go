@@ -11,15 +11,11 @@ import (
 
 func init() {
 	register(config.CheckSimpleTCP, func(t Target, _ Options) (Probe, error) {
-		dial, err := dialerFor(t)
-		if err != nil {
-			return nil, err
-		}
 		m, err := newMatcher(t.Check)
 		if err != nil {
 			return nil, err
 		}
-		return dialogueProbe(dial, func(_ *dialogue, conn net.Conn) error { return checkSimpleTCP(conn, t.Check.Send, m) }), nil
+		return dialogueProbe(t, func(conn net.Conn) error { return checkSimpleTCP(conn, t.Check.Send, m) })
 	})
 }
 
