@@ -104,11 +104,7 @@ func prepareHTTP(t Target, _ Options) (Probe, error) {
 	if err != nil {
 		return nil, err
 	}
-	name := c.Host
-	if host, _, err := net.SplitHostPort(name); err == nil {
-		name = host
-	}
-	p.tls, err = tlsConfig(t, strings.Trim(name, "[]"))
+	p.tls, err = tlsConfig(t, hostOnly(c.Host))
 	if err != nil {
 		return nil, err
 	}
@@ -132,13 +128,7 @@ func firstPage(t Target) (page, error) {
 	if strings.ContainsAny(g.host, " /") {
 		return g, diag.Errorf("host %q is not a host name", g.host)
 	}
-	// An absolute URL is for checking a server that is itself a proxy.
-	if rest, whole := strings.CutPrefix(g.path, "http://"); whole {
-		authority, _, _ := strings.Cut(rest, "/")
-		if g.host == "" {
-			g.host = authority
-		}
-	} else if !strings.HasPrefix(g.path, "/") {
+	if !strings.HasPrefix(g.path, "/") {
 		g.path = "/" + g.path
 	}
 	g.path = escapePath(g.path)
@@ -157,14 +147,7 @@ func firstPage(t Target) (page, error) {
 			}
 		}
 	}
-	if c.Proxy != "" {
-		host, portText, err := net.SplitHostPort(c.Proxy)
-		_, validPort := parsePort(portText)
-		if err != nil || host == "" || !validPort {
-			return g, diag.Errorf("proxy %q is not written as host:port", c.Proxy)
-		}
-		g.proxy = true
-	}
+	g.proxy = c.Proxy != ""
 	return g, nil
 }
 
@@ -237,7 +220,7 @@ func (p *httpProbe) method() string {
 // buildRequest makes the request for a page.
 func (p *httpProbe) buildRequest(g page) []byte {
 	what := g.path
-	if g.proxy && !g.secure && strings.HasPrefix(what, "/") {
+	if g.proxy && !g.secure {
 		what = "http://" + g.host + what
 	}
 	return fmt.Appendf(nil, "%s %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: haven\r\nAccept: */*\r\nConnection: close\r\n\r\n",
@@ -271,7 +254,7 @@ func (p *httpProbe) fetch(ctx context.Context, g page, request []byte) (next *st
 	if err != nil {
 		return nil, err
 	}
-	defer func() { conn.Close() }()
+	defer conn.Close()
 	r := readerPool.Get().(*bufio.Reader)
 	defer func() {
 		r.Reset(nil)
@@ -289,10 +272,11 @@ func (p *httpProbe) fetch(ctx context.Context, g page, request []byte) (next *st
 			c = c.Clone()
 			c.ServerName = hostOnly(g.host)
 		}
-		conn, err = upgradeToTLS(ctx, conn, c)
+		conn, err = startTLS(ctx, conn, c)
 		if err != nil {
 			return nil, err
 		}
+		defer conn.Close() // tells the server that TLS ends
 	}
 
 	if _, err := conn.Write(request); err != nil {
@@ -352,16 +336,6 @@ func openTunnel(conn net.Conn, r *bufio.Reader, g page) error {
 	return nil
 }
 
-// upgradeToTLS is like startTLS, but returns conn on error so that the caller can
-// close it.
-func upgradeToTLS(ctx context.Context, conn net.Conn, c *tls.Config) (net.Conn, error) {
-	secured, err := startTLS(ctx, conn, c)
-	if err != nil {
-		return conn, err
-	}
-	return secured, nil
-}
-
 // followRedirect returns the page that a redirect points to. A redirect to the same
 // host goes to the checked server, whatever the name resolves to.
 func (p *httpProbe) followRedirect(ctx context.Context, from page, location string) (page, error) {
@@ -369,7 +343,7 @@ func (p *httpProbe) followRedirect(ctx context.Context, from page, location stri
 	if from.secure {
 		scheme = "https"
 	}
-	base, err := url.Parse(scheme + "://" + from.host + pathOf(from.path))
+	base, err := url.Parse(scheme + "://" + from.host + from.path)
 	if err != nil {
 		return page{}, err
 	}
@@ -392,28 +366,14 @@ func (p *httpProbe) followRedirect(ctx context.Context, from page, location stri
 		}
 	}
 	if strings.EqualFold(u.Hostname(), hostOnly(from.host)) {
-		n, err := strconv.ParseUint(port, 10, 16)
-		if err != nil || n == 0 {
-			return page{}, diag.Errorf("invalid port %s", port)
-		}
-		to.to = netip.AddrPortFrom(from.to.Addr(), uint16(n))
-		return to, nil
+		to.to, err = resolve(ctx, from.to.Addr().String(), port)
+		return to, err
 	}
 	if from.proxy && !to.secure {
 		return to, nil // the proxy finds it
 	}
 	to.to, err = resolve(ctx, u.Hostname(), port)
 	return to, err
-}
-
-// pathOf returns the path of a URL.
-func pathOf(path string) string {
-	rest, whole := strings.CutPrefix(path, "http://")
-	if !whole {
-		return path
-	}
-	_, path, _ = strings.Cut(rest, "/")
-	return "/" + path
 }
 
 // hostOnly returns a host without its port and brackets.
@@ -424,7 +384,7 @@ func hostOnly(host string) string {
 	return strings.Trim(host, "[]")
 }
 
-// resolve finds the address of a host that is not the server itself.
+// resolve finds the address of a host.
 func resolve(ctx context.Context, host, port string) (netip.AddrPort, error) {
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || n == 0 {
@@ -438,9 +398,4 @@ func resolve(ctx context.Context, host, port string) (netip.AddrPort, error) {
 		return netip.AddrPort{}, diag.Errorf("cannot resolve its name: %w", err)
 	}
 	return netip.AddrPortFrom(found[0].Unmap(), uint16(n)), nil
-}
-
-func parsePort(s string) (uint16, bool) {
-	n, err := strconv.ParseUint(s, 10, 16)
-	return uint16(n), err == nil && n != 0
 }

@@ -259,11 +259,8 @@ func TestHTTPProxy(t *testing.T) {
 	wantResult(t, once(t, closedPort, config.HealthCheck{Type: config.CheckHTTPS, Proxy: at}), "the proxy answered CONNECT with status 502 Bad Gateway")
 	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckHTTP, Proxy: closedPort.String()}),
 		fmt.Sprintf("the proxy %s: connection refused", closedPort))
-	// A check of a proxy server requests an absolute URL.
-	wantResult(t, once(t, netip.MustParseAddrPort(at), config.HealthCheck{Type: config.CheckHTTP, Path: "http://www.haven.test/test.html", Expect: "Test"}), "")
 	want := []string{
 		"GET http://www.haven.test/test.html", "CONNECT " + secure.String(), "CONNECT " + closedPort.String(),
-		"GET http://www.haven.test/test.html",
 	}
 	for _, w := range want {
 		if got := <-received; got != w {
@@ -284,7 +281,6 @@ func TestInvalidHTTPChecks(t *testing.T) {
 		`or the host "a\nb" contains a control character`: {Host: "a\nb"},
 		`is not a host name`:                              {Host: "a b"},
 		`method "GE T" is not an HTTP method`:             {Method: "GE T"},
-		`proxy "10.0.0.9" is not written`:                 {Proxy: "10.0.0.9"},
 		`cannot read the CA certificates (ca)`:            {Verify: true, CA: "/does/not/exist"},
 		`there is no certificate in`:                      {Verify: true, CA: "http_test.go"},
 		`port 70000`:                                      {Port: 70000},
