@@ -48,25 +48,6 @@ func TestDocumentation(t *testing.T) {
 			t.Errorf("%s: %s", file, strings.Join(warnings, "\n"))
 		}
 	}
-	h.put("/etc/drbd.conf", conf, 0o644)
-
-	_, table, _ := strings.Cut(text, "| before | now |\n|---|---|\n")
-	table, _, _ = strings.Cut(table, "\n\n")
-	rows := 0
-	for row := range strings.Lines(table) {
-		cells := strings.Split(row, "|")
-		before, now := strings.Trim(cells[1], " `"), strings.Trim(cells[2], " `")
-		rows++
-		h.put("/etc/drbd.conf", strings.Replace(conf, "meta-disk internal;", "meta-disk internal; "+strings.ReplaceAll(before, "…", "x"), 1), 0o644)
-		warnings := strings.Join(verified(t, h, c, "drbddisk::r0"), "\n")
-		word := strings.Fields(strings.NewReplacer("{", " ", "}", " ", ";", " ", `"…"`, "").Replace(now))
-		if !strings.Contains(warnings, word[1]) {
-			t.Errorf("%s: want %q in %q", before, word[1], warnings)
-		}
-	}
-	if rows < 5 {
-		t.Errorf("%d old words", rows)
-	}
 
 	for _, code := range []int{PeerInconsistent, PeerOutdated, PeerDown, PeerFenced, PeerUnknown} {
 		if !strings.Contains(text, fmt.Sprintf("\n| %d | ", code)) {

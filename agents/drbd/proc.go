@@ -22,7 +22,7 @@ type device struct {
 }
 
 // parseProc parses /proc/drbd, which in DRBD 9 holds only the version. It skips unknown
-// lines and fields, because versions differ (8.2 writes st: instead of ro:).
+// lines and fields, because versions differ.
 func parseProc(b []byte) (version string, devices []device, err error) {
 	lines := bufio.NewScanner(bytes.NewReader(b))
 	for lines.Scan() {
@@ -61,12 +61,8 @@ func parseDevice(minor int, fields []string) device {
 		role:       [2]string{"Unknown", "Unknown"},
 		disk:       [2]string{"DUnknown", "DUnknown"},
 	}
-	for i, f := range fields {
+	for _, f := range fields {
 		key, value, ok := strings.Cut(f, ":")
-		if !ok && key == "st" && i+1 < len(fields) { // sometimes printed without its colon
-			value = fields[i+1]
-			ok = true
-		}
 		if !ok {
 			// I/O flags such as r-----; a leading s means suspended.
 			if len(f) >= 4 && f[0] == 's' && strings.Trim(f[1:], "-rsaputodbnAB") == "" {
@@ -77,9 +73,9 @@ func parseDevice(minor int, fields []string) device {
 		switch key {
 		case "cs":
 			d.connection = value
-		case "st", "ro":
+		case "ro":
 			d.role = parsePair(value, d.role)
-		case "ds", "ld":
+		case "ds":
 			d.disk = parsePair(value, d.disk)
 		}
 	}

@@ -28,8 +28,7 @@ func TestProc(t *testing.T) {
 		"detached":      "Primary, Diskless; n2: Secondary, UpToDate",
 		"frozen": "Primary, UpToDate; n2: WFConnection; writes are frozen: " +
 			"the peer is not known to be fenced or outdated, or no replica of the data is reachable",
-		"down":      "down",
-		"eight-two": "Primary, UpToDate; n2: Secondary, UpToDate",
+		"down": "down",
 	} {
 		version, devices, err := parseProc([]byte(recorded(t, "proc/"+name)))
 		if err != nil || !strings.HasPrefix(version, "8.") {
@@ -40,19 +39,6 @@ func TestProc(t *testing.T) {
 		if got := s.String(); got != want {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, want)
 		}
-	}
-}
-
-// TestPublished reads the lines of an old page, in which a colon is missing.
-func TestPublished(t *testing.T) {
-	_, devices, err := parseProc(
-		[]byte("version: 8.2.1 (api:86/proto:86-87)\n0: cs:Connected st Primary/Secondary ds:UpToDate/UpToDate C r---\nns:1514 nr:1110 dw:2616\n"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := assembleStatus("r0", "8.2.1", "", []int{0}, devices)
-	if got, want := s.String(), "Primary, UpToDate; the peer: Secondary, UpToDate"; got != want {
-		t.Errorf("got %s, want %s", got, want)
 	}
 }
 

@@ -132,7 +132,6 @@ func (v *verifier) checkResources() {
 		v.checkFencing(&r)
 		v.checkOptions(&r)
 		v.checkUnsupported(&r)
-		v.checkObsoleteKeywords(&r)
 	}
 	v.volume = ""
 }
@@ -445,53 +444,6 @@ func (v *verifier) checkSplitBrainPolicies(r *ConfResource) {
 				v.warn(p.key,
 					"%s: %s %s discards one node's writes without confirmation: set %s %s; haven status then shows the split brain and how to resolve it",
 					s.position(), p.key, value, p.key, good)
-			}
-		}
-	}
-}
-
-// movedOptions maps the "syncer" options to their places since 8.4 (drbd.conf(5)). DRBD 8.4 still
-// accepts the old form, DRBD 9 does not.
-var movedOptions = map[string]string{
-	"after":                 "disk { resync-after",
-	"al-extents":            "disk { al-extents",
-	"c-delay-target":        "disk { c-delay-target",
-	"c-fill-target":         "disk { c-fill-target",
-	"c-max-rate":            "disk { c-max-rate",
-	"c-min-rate":            "disk { c-min-rate",
-	"c-plan-ahead":          "disk { c-plan-ahead",
-	"rate":                  "disk { resync-rate",
-	"csums-alg":             "net { csums-alg",
-	"use-rle":               "net { use-rle",
-	"verify-alg":            "net { verify-alg",
-	"cpu-mask":              "options { cpu-mask",
-	"on-no-data-accessible": "options { on-no-data-accessible",
-}
-
-// checkObsoleteKeywords warns about obsolete keywords and names their replacements.
-func (v *verifier) checkObsoleteKeywords(r *ConfResource) {
-	verdict := "DRBD 8.4 still accepts it, DRBD 9 does not"
-	if strings.HasPrefix(v.version, "9") {
-		verdict = "DRBD 9, which this node runs, rejects it"
-	}
-	for _, body := range [][]statement{r.common, r.body} {
-		for _, s := range body {
-			switch {
-			case s.word(0) == "syncer" && s.block != nil:
-				var replacements []string
-				for _, o := range s.block {
-					if to, known := movedOptions[o.word(0)]; known {
-						replacements = append(replacements, strings.TrimSpace(to+" "+strings.Join(o.words[1:], " "))+"; }")
-					}
-				}
-				v.warn("syncer "+s.position(),
-					"%s: syncer { } is from DRBD 8.3 and before; %s: write %s", s.position(), verdict, strings.Join(replacements, " "))
-			case s.word(0) == "disk" && s.block != nil:
-				for _, o := range s.block {
-					if rest, ok := strings.CutPrefix(o.word(0), "no-"); ok && (strings.HasPrefix(rest, "disk-") || strings.HasPrefix(rest, "md-")) {
-						v.warn(o.word(0)+" "+o.position(), "%s: %s is from DRBD 8.3 and before: write %s no", o.position(), o.word(0), rest)
-					}
-				}
 			}
 		}
 	}

@@ -56,9 +56,6 @@ func TestVerifyPublished(t *testing.T) {
 		`drbddisk: /etc/drbd.conf:7: resource r0 has no fencing policy: if only the replication link fails, ` +
 			`the standby does not know that its data is outdated, and is promoted with stale data when this node fails; set ` +
 			`fencing resource-and-stonith in disk { } (DRBD 9: net { }), and handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`,
-		`drbddisk: /etc/drbd.conf:5: syncer { } is from DRBD 8.3 and before; DRBD 8.4 still accepts it, DRBD 9 does not: write disk { resync-rate 300M; }`,
-		`drbddisk: /etc/drbd.conf:17: syncer { } is from DRBD 8.3 and before; ` +
-			`DRBD 8.4 still accepts it, DRBD 9 does not: write disk { resync-rate 300M; } disk { al-extents 257; }`,
 		`drbddisk: /etc/drbd.conf:2: "(是否参加使用者统计,yes为参加)" is not a comment: write # before it`,
 		`drbddisk: /etc/drbd.conf:8: "(数据同步协议,C为收到数据并写入后返回,确认成功)" is not a comment: write # before it`,
 		`drbddisk: /etc/drbd.conf:11: "(由于实验环境下两台服务器硬盘大小不同,所以需要设置drbd的大小)" is not a comment: write # before it`,
@@ -147,8 +144,6 @@ func TestVerify(t *testing.T) {
 		{name: "pass_on", old: "on-io-error detach", new: "on-io-error pass_on", want: "on-io-error pass_on: a disk error reaches the file system"},
 		{name: "usage", old: "usage-count no", new: "usage-count ask", want: "usage-count ask: drbdadm reports to a server"},
 		{name: "no braces", old: "global { usage-count no; }", new: "global { usage-count no; } }", want: "/etc/drbd.conf:1: unmatched }"},
-		{name: "old words", old: "on-io-error detach", new: "on-io-error detach; no-disk-barrier",
-			want: "no-disk-barrier is from DRBD 8.3 and before: write disk-barrier no"},
 	} {
 		h := newHost(t, "")
 		h.put("/proc/sys/kernel/hostname", "n1\n", 0o644)
