@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +15,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"haven/checks"
 	"haven/cluster/protocol"
@@ -292,4 +295,29 @@ func TestShortageIsNoLostUplink(t *testing.T) {
 		m.Configure([]string{"10.0.0.1"})
 		time.Sleep(time.Minute)
 	})
+}
+
+// Without CAP_NET_RAW the kernel's ping socket is used. A link-local address has its interface as a zone.
+func TestUnprivilegedPing(t *testing.T) {
+	namespace.Need(t)
+	namespace.Connect(t, "v2", []string{"10.9.1.1/24", "fe80::1/64"}, namespace.NewHost(t), "v3", []string{"10.9.1.2/24", "fe80::2/64"})
+	if err := os.WriteFile("/proc/sys/net/ipv4/ping_group_range", []byte("0 0"), 0); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var pinging sync.WaitGroup
+	pinging.Go(func() {
+		runtime.LockOSThread() // capabilities are per thread, and this one ends with the goroutine
+		var none [2]unix.CapUserData
+		if err := unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0]); err != nil {
+			t.Error(err)
+		}
+		for _, host := range []string{"10.9.1.2", "fe80::2%v2"} {
+			if err := checks.Ping(ctx, netip.MustParseAddr(host)); err != nil {
+				t.Errorf("%s: %v", host, err)
+			}
+		}
+	})
+	pinging.Wait()
 }

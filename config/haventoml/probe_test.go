@@ -44,7 +44,7 @@ func TestChecksHaveProbes(t *testing.T) {
 			}
 		}
 	}
-	if allowed < 150 {
+	if allowed < 130 {
 		t.Errorf("%d of %d combinations are allowed", allowed, len(config.CheckTypes)*len(keys))
 	}
 }

@@ -54,6 +54,8 @@ func foreignKey(path []string, key string) string {
 	tracksCheck := strings.HasPrefix(key, "track_") || key == "check" || key == "checks"
 
 	switch {
+	case key == "connects":
+		return "remove it: since version 0.3.0 every probe is a full one"
 	case path[0] == "checks" && key == "script":
 		return `use Haven's equivalent: type = "exec" and command = ["/etc/haven/alive.sh"]`
 	case path[0] == "checks" && key == "weight":

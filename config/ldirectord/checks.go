@@ -216,7 +216,7 @@ func (c *checkBuilder) useNegotiate(connect time.Duration) []string {
 		return nil
 	}
 	if replacement, removed := config.RemovedChecks[s.check]; removed {
-		c.useReplacement(replacement)
+		c.useReplacement(replacement, connect)
 		return nil
 	}
 	if b.connects > 0 {
@@ -253,10 +253,13 @@ func (c *checkBuilder) setParameters() {
 }
 
 // useReplacement sets up the simpler check for a protocol that Haven does not speak.
-func (c *checkBuilder) useReplacement(replacement config.HealthCheck) {
+func (c *checkBuilder) useReplacement(replacement config.HealthCheck, connect time.Duration) {
 	c.pool.Type = replacement.Type
 	c.pool.Send = replacement.Send
 	c.pool.Match = replacement.Match
+	if replacement.Send == "" {
+		c.pool.Timeout = connect // nothing is negotiated
+	}
 	if c.service == "sip" && c.v.Protocol != "udp" {
 		c.pool.Type = config.CheckTCP
 	}

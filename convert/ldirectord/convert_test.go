@@ -76,8 +76,8 @@ virtual=10.0.0.102:5060
 		return haventoml.FormatFragment(&c.Cluster) +
 			strings.Join(c.Unsupported, "\n"), f.Warnings
 	},
-		"/alive:,",                                                     // the comma is optional
-		"service=http", "service=mysql", "service=sip", "protocol=tcp", // implied by the port
+		"/alive:,",                                      // the comma is optional
+		"service=http", "service=mysql", "protocol=tcp", // implied by the port
 		"protocol=fwm", // implied by the mark
 	)
 }
