@@ -17,21 +17,6 @@ import (
 	"haven/config"
 )
 
-// nativeAgents maps OCF agents to Haven's own. These have the same names for the parameters that they understand.
-var nativeAgents = map[string]string{
-	"ocf:heartbeat:IPaddr2":    "IPaddr2",
-	"ocf:heartbeat:IPaddr":     "IPaddr2",
-	"ocf:heartbeat:IPv6addr":   "IPv6addr",
-	"ocf:heartbeat:Filesystem": "Filesystem",
-}
-
-// tuningParams lists the parameters that only tune the OCF implementation of a native agent, or concern its clones.
-var tuningParams = strings.Fields(`arp_interval arp_count arp_count_refresh arp_bg arp_sender flush_routes clusterip_hash fast_stop statusfile_prefix
-	adjust_master_score ignore_missing_notifications notify`)
-
-// defaultParams lists parameters, as name=value, that say what the native agents do anyway.
-var defaultParams = strings.Fields(`lvs_support=false force_unmount=true force_unmount=safe run_fsck=auto drbdconf=/etc/drbd.conf`)
-
 // anonymousAgents lists common OCF agents that find their running service without OCF_RESOURCE_INSTANCE.
 var anonymousAgents = strings.Fields(`LVM LVM-activate Route SAPDatabase SAPInstance VirtualDomain ZFS aws-vpc-move-ip dhcpd mysql named nfsserver
 	nginx oracle oralsnr postfix slapd symlink`)
@@ -42,17 +27,16 @@ func (p *primitive) usesInstanceName() bool {
 
 // convertResource sets the resource of a primitive, and its word in a line. It omits one that Haven cannot run.
 func (c *converter) convertResource(p *primitive) {
-	p.resource = config.Resource{Name: p.id, Agent: p.agent, Params: p.params.toMap()}
+	p.resource = newResource(p.id, p.agent, p.params.toMap())
 	r := &p.resource
 	c.convertOperations(p, r)
-	c.convertFailureLimit(p, r)
+	for _, name := range []string{"migration-threshold", "failure-timeout"} {
+		c.convertSetting(r, name, p.meta.find(name), "value")
+	}
 
 	switch class, name, _ := strings.Cut(p.agent, ":"); {
 	case p.isPromotable():
-		r.Agent = "drbddisk"
-		r.Args = []string{r.Params["drbd_resource"]}
-		r.Params = nativeParams(r.Params)
-		delete(r.Params, "drbd_resource")
+		useDRBD(r)
 		c.dropParams(p, r)
 	case class == "ocf":
 		c.convertOCF(p, r)
@@ -78,7 +62,7 @@ func (c *converter) convertResource(p *primitive) {
 	c.dropNeedlessSettings(r)
 	c.setWord(p)
 	r.Line = p.Line
-	if err := c.validateResource(r); err != nil {
+	if err := validateResource(c.agents, r); err != nil {
 		c.lose(p, err.Error(), "add its replacement to the group's line")
 	}
 }
@@ -182,9 +166,9 @@ func (c *converter) setServiceWord(p *primitive) {
 
 // validateResource records whether the resource is storage or a database, and validates it with its agent.
 // A missing agent is not an error, because it may be installed later.
-func (c *converter) validateResource(r *config.Resource) error {
-	c.agents.SetTraits(r)
-	found, err := c.agents.Find(r.Agent)
+func validateResource(registry *agents.Registry, r *config.Resource) error {
+	registry.SetTraits(r)
+	found, err := registry.Find(r.Agent)
 	if errors.Is(err, agents.ErrNotFound) {
 		return nil
 	}
@@ -201,15 +185,6 @@ func (c *converter) dropParams(p *primitive, r *config.Resource) {
 			"check whether the service needs it in its own configuration")
 	}
 	r.Params = nil
-}
-
-// nativeParams returns the parameters that matter to a native agent.
-func nativeParams(all map[string]string) map[string]string {
-	params := maps.Clone(all)
-	maps.DeleteFunc(params, func(name, value string) bool {
-		return slices.Contains(tuningParams, name) || slices.Contains(defaultParams, name+"="+value)
-	})
-	return params
 }
 
 // convertOCF chooses the native agent if that understands all parameters. Otherwise the OCF agent stays,
@@ -232,24 +207,10 @@ func (c *converter) convertOCF(p *primitive, r *config.Resource) {
 		}
 	}
 
-	native := *r
-	native.Agent = nativeAgents[p.agent]
-	native.Params = nativeParams(r.Params)
-	if native.Agent != "" && c.validateResource(&native) == nil {
-		*r = native
-	} else if p.usesInstanceName() {
+	useNative(c.agents, r)
+	if r.Agent == p.agent && p.usesInstanceName() {
 		r.Params[agents.InstanceParameter] = p.id
 	}
-}
-
-// onFailActions maps on-fail to on_failure.
-var onFailActions = map[string]config.OnFailure{
-	"":        config.FailRestart,
-	"restart": config.FailRestart,
-	"stop":    config.FailStop,
-	"ignore":  config.FailIgnore,
-	"block":   config.FailBlock,
-	"fence":   config.FailFence,
 }
 
 // operation is an <op> with its settings, wherever they are written.
@@ -289,10 +250,6 @@ func (c *converter) findOperation(p *primitive, name string) operation {
 	return operation{inherited: defaults}
 }
 
-func (c *converter) timeout(o operation) time.Duration {
-	return cmp.Or(c.readDuration(o.setting("timeout")), c.readDuration(c.options.find("default-action-timeout"), "value"))
-}
-
 // convertOperations sets the timeouts and the monitor. Where Pacemaker had its default of 20 s, Haven's
 // applies, which is no shorter.
 func (c *converter) convertOperations(p *primitive, r *config.Resource) {
@@ -306,10 +263,12 @@ func (c *converter) convertOperations(p *primitive, r *config.Resource) {
 		stop = c.findOperation(p, "demote")
 	}
 
-	r.StartTimeout = c.timeout(start)
-	r.StopTimeout = c.timeout(stop)
-	r.MonitorInterval = c.readDuration(monitor.element, "interval")
-	r.MonitorTimeout = c.timeout(monitor)
+	for name, o := range map[string]operation{"start timeout": start, "stop timeout": stop, "monitor timeout": monitor} {
+		c.convertSetting(r, name, c.options.find("default-action-timeout"), "value")
+		e, attr := o.setting("timeout")
+		c.convertSetting(r, name, e, attr)
+	}
+	c.convertSetting(r, "monitor interval", monitor.element, "interval")
 	level := cmp.Or(monitor.settings("instance_attributes").get("OCF_CHECK_LEVEL"), monitor.value("OCF_CHECK_LEVEL"))
 	if parseScore(level) > 0 {
 		r.Params["OCF_CHECK_LEVEL"] = level
@@ -350,14 +309,12 @@ func (c *converter) onFailure(p *primitive, start, stop, monitor operation) conf
 	return reaction
 }
 
-// convertFailureLimit sets how often a resource may fail on a node. Pacemaker's defaults, no limit and no expiry, are not kept.
-func (c *converter) convertFailureLimit(p *primitive, r *config.Resource) {
-	r.FailureTimeout = config.DefaultFailureTimeout
-	if timeout := p.meta.find("failure-timeout"); timeout != nil {
-		r.FailureTimeout = c.readDuration(timeout, "value")
+// convertSetting applies an attribute as the named row of resourceSettings, if the element has it.
+func (c *converter) convertSetting(r *config.Resource, name string, e *element, attr string) {
+	if e.get(attr) == "" {
+		return
 	}
-	r.FailureLimit = parseScore(cmp.Or(p.meta.get("migration-threshold"), strconv.Itoa(config.DefaultFailureLimit)))
-	if r.FailureLimit < 1 {
-		r.FailureLimit = infinity
+	if err := resourceSettings[name](r, e.get(attr)); err != nil {
+		c.warn(e, fmt.Sprintf("%s: %v, and Haven's default applies", e, err), "write the value into haven.toml")
 	}
 }

@@ -57,11 +57,8 @@ func (c *converter) convertDevice(d *device) error {
 		return err
 	}
 
-	if action := cmp.Or(d.take("pcmk_reboot_action", "action"), d.Action); action == "off" || action == "poweroff" {
-		d.Action = config.FenceOff
-	} else {
-		d.Action = config.FenceReboot
-	}
+	action := cmp.Or(d.take("pcmk_reboot_action", "action"), d.Action)
+	d.Action = cmp.Or(fenceActions[action], config.FenceReboot)
 	own, _ := parseDuration(d.take("pcmk_reboot_timeout", "pcmk_off_timeout"))
 	d.Timeout = min(max(cmp.Or(own, d.Timeout, config.DefaultFenceTimeout), time.Second), time.Hour)
 	if retries := d.take("pcmk_reboot_retries", "pcmk_off_retries"); retries != "" {
@@ -89,9 +86,10 @@ func splitHosts(list string) []string {
 
 // The syntax of pcmk_host_map. A backslash escapes the next character. A comma separates the ports of one node.
 var (
-	hostMapEntry = regexp.MustCompile(`(?:\\.|[^;\s])+`)
-	hostMapPair  = regexp.MustCompile(`^([^:=]+)[:=]((?:\\.|[^:=])+)$`)
-	escaped      = regexp.MustCompile(`\\(.)`)
+	hostMapEntry   = regexp.MustCompile(`(?:\\.|[^;\s])+`)
+	hostMapPair    = regexp.MustCompile(`^([^:=]+)[:=]((?:\\.|[^:=])+)$`)
+	escaped        = regexp.MustCompile(`\\(.)`)
+	hostMapSpecial = regexp.MustCompile(`[\\:=;\s]`)
 )
 
 // readHostMap sets Ports, by host names in lower case.
@@ -182,7 +180,7 @@ func (c *converter) setTargets(d *device, listed []string) error {
 	case controlsOne && len(d.Targets) > 1:
 		node := c.inferTarget(d, mapped, fixedPort)
 		if node == "" {
-			return fmt.Errorf("it controls one machine, and the CIB does not say which of %s", phrase.And(d.Targets))
+			return fmt.Errorf("it controls one machine, and pcmk_host_list does not say which of %s", phrase.And(d.Targets))
 		}
 		d.Targets = []string{node}
 		c.warn(p.element, fmt.Sprintf("%s does not name a single target; its port, level or location suggests %s", p.id, node),

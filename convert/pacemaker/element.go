@@ -313,14 +313,22 @@ const infinity = 1000000
 
 // parseScore reads a score. As in Pacemaker, anything else is zero.
 func parseScore(text string) int {
+	score, _ := readScore(text)
+	return score
+}
+
+// readScore reads a score, also as crmsh writes it, and reports whether the text is one.
+func readScore(text string) (int, bool) {
 	switch strings.ToUpper(strings.TrimPrefix(text, "+")) {
-	case "INFINITY":
-		return infinity
-	case "-INFINITY":
-		return -infinity
+	case "INFINITY", "INF", "MANDATORY":
+		return infinity, true
+	case "-INFINITY", "-INF":
+		return -infinity, true
+	case "OPTIONAL", "ADVISORY", "SERIALIZE":
+		return 0, true
 	}
-	n, _ := strconv.Atoi(text) // out of range: the nearest number
-	return max(-infinity, min(n, infinity))
+	n, err := strconv.Atoi(text) // out of range: the nearest number
+	return max(-infinity, min(n, infinity)), !errors.Is(err, strconv.ErrSyntax)
 }
 
 // addScores adds scores. -INFINITY wins against everything, and INFINITY against all numbers.

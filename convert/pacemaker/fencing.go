@@ -36,7 +36,7 @@ func (c *converter) convertFencing() {
 		switch {
 		case !c.fencingEnabled():
 			c.omit(p, "stonith-enabled is false", fixDevice)
-		case slices.Contains([]string{"fence_sbd", "external/sbd", "fence_watchdog"}, d.Agent):
+		case slices.Contains(sbdAgents, d.Agent):
 			c.sbd = true
 			p.consumeAll()
 		default:
@@ -58,6 +58,9 @@ func (c *converter) convertFencing() {
 		c.setRequires(l, &c.Cluster.Groups[i])
 	}
 }
+
+// fallbackDevice is the name of the manual fence device for the nodes that have no other.
+const fallbackDevice = "operator"
 
 const fixDevice = "write a [fencing.NAME] with its agent and targets (/usr/share/doc/haven/how-to/fencing.md)"
 
@@ -188,7 +191,7 @@ func (c *converter) addFallbackFencing(wait *element) {
 		return
 	}
 
-	d.Name = "operator"
+	d.Name = fallbackDevice
 	d.Agent = config.FenceManual
 	d.Targets = slices.DeleteFunc(d.Targets, func(node string) bool { return len(k.Devices(node)) > 0 })
 	if len(d.Targets) > 0 && len(k.Groups) > 0 {

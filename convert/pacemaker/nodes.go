@@ -205,11 +205,11 @@ func (c *converter) convertQuorum() {
 		c.warn(pair, "last_man_standing: in Haven the votes are fixed, so a majority of all voters must stay online",
 			"after the loss of the majority, see /usr/share/doc/haven/how-to/quorum-loss.md")
 	}
-	switch {
-	case policy == "stop":
+	switch wanted := quorumPolicies[policy]; {
+	case wanted == config.QuorumStop:
 		k.NoQuorum = config.QuorumStop
-	case policy == "freeze" && k.NoQuorum == config.QuorumFreeze:
-	case policy == "ignore" && !c.sbd:
+	case wanted == config.QuorumFreeze && k.NoQuorum == config.QuorumFreeze:
+	case wanted == config.QuorumIgnore && !c.sbd:
 		k.NoQuorum = config.QuorumIgnore
 		c.warn(pair, "no-quorum-policy=ignore: in Haven a node without quorum keeps its groups, but starts none",
 			`prefer no_quorum = "stop", which is safer`)

@@ -3,13 +3,14 @@
 // Both files become trees of elements, which note what the converter reads. Whatever it has not read in the
 // end is reported, so nothing is dropped in silence. The meanings are those of "Pacemaker Explained" 2.1,
 // corosync.conf(5) and votequorum(5).
+//
+// Define converts one command of crmsh or pcs instead, as a change to a haven.toml. Both use equivalents.go.
 package pacemaker
 
 import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"haven/agents"
@@ -113,39 +114,6 @@ func (c *converter) readDuration(e *element, attr string) time.Duration {
 	return d
 }
 
-// ignoredSettings lists the settings that say what Haven does anyway, as name=value, and by their name
-// alone those that concern only the inner workings of Pacemaker and Corosync.
-var ignoredSettings = strings.Fields(`
-	dc-version cluster-infrastructure last-lrm-refresh expected-quorum-votes cluster-recheck-interval dc-deadtime cluster-delay
-	election-timeout shutdown-escalation join-integration-timeout join-finalization-timeout crmd-integration-timeout crmd-finalization-timeout
-	transition-delay crmd-transition-delay batch-limit migration-limit node-action-limit load-threshold cluster-ipc-limit record-pending
-	pe-error-series-max pe-warn-series-max pe-input-series-max concurrent-fencing stonith-max-attempts priority-fencing-delay
-	start-failure-is-fatal=true startup-fencing=true stop-orphan-resources=true stop-orphan-actions=true stop-all-resources=false
-	remove-after-stop=false is-managed-default=true enable-acl=false enable-startup-probes=true placement-strategy=default
-	node-health-strategy=none shutdown-lock=false multiple-active=stop_start multiple-active=stop-start
-	allow-migrate=false ordered=true collocated=true critical=true depth resource-failure-stickiness default-resource-failure-stickiness
-	start-delay=0 start-delay=0s influence=true resource-discovery=always resource-discovery=never require-all=true
-	is-managed=true maintenance=false quorum_votes=1 two_node=0 wait_for_all=0 last_man_standing=0 auto_tie_breaker=0
-	version transport nodeid secauth crypto_cipher crypto_hash crypto_model keyfile threads ip_version link_mode rrp_mode vsftype cluster_uuid
-	join consensus max_messages token_retransmits_before_loss_const clear_node_high_bit config_version netmtu provider expected_votes
-	token_retransmit hold window_size miss_count_const knet_transport interface logging qb system amf aisexec service compatibility`)
-
-// advice says what to do about the elements and settings that Haven has no counterpart for.
-var advice = map[string]string{
-	"alert":                  "write an [alerts.NAME]; its script receives different variables (/usr/share/doc/haven/reference/alerts.md)",
-	"acls":                   "see /usr/share/doc/haven/reference/security.md for access control: Haven has no roles",
-	"utilization":            "give each group a preferred node, and use apart: Haven does not place groups by utilization",
-	"placement-strategy":     "give each group a preferred node, and use apart: Haven does not place groups by utilization",
-	"quorum_votes":           "a node has one vote, or none with votes = 0 in [nodes]: add a witness if their number is even",
-	"rsc_ticket":             "use one cluster per site: Haven has no tickets",
-	"allow-migrate":          "expect downtime on a move: Haven has no live migration, so it stops the resource and starts it again",
-	"start-failure-is-fatal": "set failure_timeout to let the group return: in Haven a failed start always moves it",
-	"start-delay":            "if the service is slow to become ready, give it a check: the start then waits for it to pass",
-	"multiple-active":        "note that Haven always stops a resource found on a node that does not own it",
-	"instance_attributes":    "write the values that should apply into haven.toml: Haven has no rules for settings",
-	"meta_attributes":        "write the values that should apply into haven.toml: Haven has no rules for settings",
-}
-
 // finishReport names all that has not been read, and puts the messages into the order of the files.
 func (c *converter) finishReport() {
 	for _, root := range []*element{c.cib, c.corosync} {
@@ -177,8 +145,7 @@ func (c *converter) reportUnread(e *element, attr string) {
 	if name == "utilization" && !c.options.differs("placement-strategy", "default") {
 		return // Pacemaker ignores it too
 	}
-	if !slices.Contains(ignoredSettings, name) && !slices.Contains(ignoredSettings, name+"="+strings.ToLower(value)) {
-		c.reportUnsupported(e, what+" has no equivalent in Haven",
-			cmp.Or(advice[name], "if you rely on it, see /usr/share/doc/haven/reference/configuration.md for alternatives"))
+	if !isIgnored(name, value) {
+		c.reportUnsupported(e, what+" has no equivalent in Haven", adviceOn(name))
 	}
 }

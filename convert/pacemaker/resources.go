@@ -52,6 +52,10 @@ func (p *primitive) unit() string { return p.agent[strings.IndexByte(p.agent, ':
 
 func (p *primitive) isOCF() bool { return strings.HasPrefix(p.agent, "ocf:") }
 
+func (p *primitive) isSensor() bool {
+	return p.isOCF() && slices.Contains([]string{"ping", "pingd", "ethmonitor"}, p.agentType())
+}
+
 func (p *primitive) isBannedFrom(node string) bool { return p.scores[node] < 0 }
 
 // isDisabled reports whether an operator has stopped it. A stopped group or clone stops all that is in it.
@@ -165,7 +169,7 @@ func (c *converter) classify(p *primitive) {
 			"to keep it, take target-role out of the CIB's copy, convert that, and use haven resource stop")
 	case strings.HasPrefix(p.agent, "stonith:"):
 		p.use = asFenceDevice
-	case p.isOCF() && slices.Contains([]string{"ping", "pingd", "ethmonitor"}, p.agentType()):
+	case p.isSensor():
 		p.use = asSensor
 	case slices.ContainsFunc(p.peek("instance_attributes"), (*element).hasRule):
 		c.lose(p, "its parameters depend on a rule", "give it the same parameters on all nodes; a virtual IP needs no nic")
@@ -176,9 +180,8 @@ func (c *converter) classify(p *primitive) {
 	default:
 		p.use = asGroupMember
 	}
-	if p.clone != nil { // how Pacemaker numbers, starts and informs the instances
-		p.meta.find("clone-max", "clone-node-max", "notify", "interleave", "ordered", "globally-unique", "promotable",
-			"master-node-max", "promoted-node-max")
+	if p.clone != nil {
+		p.meta.find(cloneSettings...)
 	}
 }
 
