@@ -22,7 +22,7 @@ const (
 	totalLineBudget = 175_950 // version 0.3.0 must be back at 169,000
 	methodBudget    = 50      // of a type that largeTypes does not list
 	keyBudget       = 165     // of haven.toml
-	commandBudget   = 102     // of haven
+	commandBudget   = 103     // of haven
 )
 
 // lineBudgets has the lines of each top folder, without tests.

@@ -52,7 +52,7 @@ var fromMemory = []example{
 	{"ra info ocf:heartbeat:IPaddr2", "= agent info IPaddr2"},
 	{"configure edit --help", "= help configure edit"},
 	{"configure property maintenance-mode=true", "> maintenance"},
-	{"resource create vip ocf:heartbeat:IPaddr2 ip=10.0.0.5", "? haven configure group"},
+	{"resource create vip ocf:heartbeat:IPaddr2 ip=10.0.0.5 --help", "= define --help"},
 	{"resource failcount web show n1", "= resource failcount web n1"},
 	{"resource migrate web n1 PT5M", "> move web n1 5m0s"},
 	{"cluster status", "= status"},
@@ -92,7 +92,6 @@ var crmsh = []example{
 	{"resource failcount nginx set n2 5", "? haven resource ban nginx NODE"},
 	{"resource maintenance nginx off", "> ready web"},
 	{"resource meta web set target-role Stopped", "> stop web"},
-	{"resource param nginx set port 81", "? [resources.NAME]"},
 	{"resource constraints nginx", "= resource constraints web"},
 	{"resource locate", "= resource locate web db"},
 	{"resource operations web n1", "= history web"},
@@ -127,15 +126,8 @@ var crmsh = []example{
 	{"maintenance on web --dry-run", "> "},
 	{"configure property maintenance-mode=false", "> ready"},
 	{"configure property maintenance-mode=maybe", "? true or false"},
-	{"configure property stonith-enabled=false", "? [fencing.NAME]"},
-	{"configure property no-quorum-policy=ignore", "? no_quorum"},
-	{"configure rsc_defaults resource-stickiness=100", "? auto_failback"},
-	{"configure property batch-limit=3", "? no such property"},
-	{"configure primitive vip IPaddr2 params ip=10.0.0.5", "? haven configure group"},
 	{"configure show web", "= configure show"},
 	{"configure edit web --help", "= configure edit --help"},
-	{"configure commit", "? nothing to commit"},
-	{"configure save backup.txt", "? haven configure show > FILE"},
 	{"verify", "= configure verify"},
 	{"verify new.toml", "= configure verify new.toml"},
 	{"cluster verify --full new.toml", "= configure verify new.toml"},
@@ -199,7 +191,6 @@ var pcs = []example{
 	{"resource describe IPaddr2", "= agent info IPaddr2"},
 	{"resource list ocf:heartbeat", "= agent list ocf heartbeat"},
 	{"resource config web", "= configure show"},
-	{"resource update nginx port=81", "? haven configure edit"},
 	{"resource debug-start web/nginx --full", "= agent test web/nginx start"},
 	{"resource debug-stop web/nginx --dry-run", "= agent test web/nginx stop --dry-run"},
 	{"node unmaintenance --all", "> ready"},
@@ -211,21 +202,17 @@ var pcs = []example{
 	{"property unset maintenance-mode", "> ready"},
 	{"property", "= configure show"},
 	{"constraint location config --full", "= resource constraints"},
-	{"constraint location web prefers n1=50", "? prefers the node"},
-	{"constraint order db then web", `? after = ["db"]`},
-	{"constraint colocation add db with web", "? one group's line"},
-	{"constraint location web avoids n1", "> ban web n1"},
 	{"resource group list", "= status"},
-	{"resource group add web vip", "? replaces the group's whole line"},
 	{"config checkpoint view 1 --help", "= configure show --help"},
 	{"stonith", "= status"},
 	{"stonith fence n2 --force", "> fence n2"},
 	{"stonith confirm w1 --force", "> confirm w1"},
-	{"stonith create ipmi fence_ipmilan", "? [fencing.NAME]"},
 	{"quorum device add model net", "? --witness"},
 	{"quorum unblock", "? haven node confirm-fenced"},
 	{"config --json", "= --json configure show"},
-	{"--json resource create vip", `? {"code":64`},
+	{"constraint remove cli-prefer-nginx", "> clear web"},
+	{"-f copy resource disable web", "? only definitions"},
+	{"--json resource bundle", `? {"code":64`},
 }
 
 var heartbeat = []example{
@@ -332,7 +319,7 @@ func newFixture(t *testing.T) *clitest.Fixture {
 
 func TestOutput(t *testing.T) {
 	clitest.Golden(t, "crm", newFixture(t).Show(t, "quorum status", "constraint", "resource failcount nginx show n2",
-		"resource failcount db show n2", "ra classes", "ra list ocf", "ra list systemd", "resource create vip", "resource stop nginx --dry-run",
+		"resource failcount db show n2", "ra classes", "ra list ocf", "ra list systemd", "resource unclone web", "resource stop nginx --dry-run",
 		"cluster start"))
 }
 
@@ -345,12 +332,16 @@ func TestLiveView(t *testing.T) {
 	}
 }
 
-func noGroups([]string, string) bool { return false }
+func noGroups([]string) api.Status { return api.Status{} }
 
 func TestArgumentsAreKept(t *testing.T) {
 	for typed, want := range map[string]string{
 		"cluster reload corosync":             "configure reload",
 		"cluster reload --dry-run":            "configure apply --dry-run",
+		"configure delete web":                "configure delete web",
+		"configure delete a b --force":        "define --yes delete a b",
+		"cluster cib-push copy --config":      "configure apply copy",
+		"configure location l a -inf: n1 -n":  "define -n location l a -inf: n1",
 		"cluster diff new.toml":               "configure diff new.toml",
 		"config checkpoint diff 3 4":          "configure diff 3 4",
 		"crm_report -f 03:00 -t 04:00 out.gz": "report out.gz",
@@ -428,7 +419,8 @@ func TestRulesNameRealCommands(t *testing.T) {
 	}
 	for _, fix := range crm.Fixes() {
 		for _, found := range regexp.MustCompile(`haven ([a-z -]+)(\$?)`).FindAllStringSubmatch(fix, -1) {
-			if found[2] == "" && !exists(strings.Fields(found[1])) {
+			args, _ := crm.Translate(tree, strings.Fields(found[1]), noGroups)
+			if found[2] == "" && !exists(args) {
 				t.Errorf("the fix %q names no command", fix)
 			}
 		}

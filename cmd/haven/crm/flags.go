@@ -74,6 +74,33 @@ func withoutPeriod(args []string) (converted []string) {
 	return converted
 }
 
+// monitorTiming converts the INTERVAL[:TIMEOUT] of crm configure monitor.
+func monitorTiming(args []string) []string {
+	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
+		return args
+	}
+	timing := "interval=" + strings.Replace(args[0], ":", " timeout=", 1)
+	return append(strings.Fields(timing), args[1:]...)
+}
+
+// orderIDs converts the resources of pcs constraint order remove to the ids of their orders.
+func orderIDs(args []string) []string {
+	for i := 0; i < len(args) && !strings.HasPrefix(args[i], "-"); i++ {
+		args[i] = "order-" + args[i]
+	}
+	return args
+}
+
+var overrideID = regexp.MustCompile(`^cli-prefer-(.+)$|^cli-ban-(.+)-on-(.+)$`)
+
+// overrideOperands converts the id of the constraint behind a move or ban to its resource and node.
+func overrideOperands(args []string) []string {
+	if len(args) == 0 || !overrideID.MatchString(args[0]) {
+		return args
+	}
+	return append(strings.Fields(overrideID.ReplaceAllString(args[0], "$1 $2 $3")), args[1:]...)
+}
+
 // without returns a conversion that drops flags which Haven does not need.
 func without(flags string) func([]string) []string {
 	return func(args []string) []string {

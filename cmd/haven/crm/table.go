@@ -1,5 +1,7 @@
 package crm
 
+import "haven/cluster/api"
+
 // rule says what a command of crmsh, pcs, Pacemaker or Heartbeat means in Haven. It has either run, or why.
 type rule struct {
 	// typed matches the first words of a command line. A word may have alternatives, as in "a|b". A final "*" matches
@@ -12,19 +14,18 @@ type rule struct {
 	flags func([]string) []string
 	// why says why the command cannot be run, and fix what to do instead.
 	why, fix string
-	// unlessGroup skips the rule if the second word is the name of a group.
-	unlessGroup bool
+	// unless, if it is set, skips the rule for a line that is one of Haven's own commands.
+	unless func(words []string, status func() api.Status) bool
 }
 
 const (
 	editConfig = "haven configure edit"
 	noSSH      = "Haven does not log in to other nodes"
-	groupLine  = `haven configure group NAME "NODE VIP/BITS SERVICE…"` +
-		"\n         This replaces the group's whole line, so include the resources that it already has."
 )
 
 // rules are applied in this order, each to the result of those before it. What Haven's own commands accept, such as
-// `resource migrate web n2 PT5M`, needs no rule.
+// `resource migrate web n2 PT5M`, needs no rule. A definition gets --yes where apply would only ask about what was typed:
+// that a group goes because its resources move on, or that the named resource goes.
 var rules = []rule{
 	{typed: "version", run: "--version"},
 
@@ -82,7 +83,9 @@ var rules = []rule{
 	{typed: "cluster run|copy", why: noSSH + "; it distributes only its own configuration"},
 	{typed: "cluster sync", why: "the configuration is distributed when it is applied", fix: "haven configure apply FILE"},
 	{typed: "cluster cib|config|corosync $", run: "configure show"},
-	{typed: "cluster cib-push", run: "configure apply"},
+	{typed: "cluster cib *", run: "define save --file=$3", flags: without("--config scope=configuration")},
+	{typed: "cluster push cib", run: "cluster cib-push"},
+	{typed: "cluster cib-push", run: "configure apply", flags: without("--config scope=configuration")},
 	{typed: "cluster edit", run: "configure edit"},
 	{typed: "cluster verify", run: "configure verify", flags: verifyFlags},
 	{typed: "cluster diff", run: "configure diff", flags: without("--checksum")},
@@ -123,6 +126,11 @@ var rules = []rule{
 	{typed: "stonith list|describe", why: "Haven uses the standard fence agents", fix: "see man fence_NAME, or ls /usr/sbin/fence_*"},
 	{typed: "stonith sbd", run: "sbd"},
 	{typed: "sbd", why: "a [watchdog] table takes the place of SBD", fix: editConfig},
+	{typed: "stonith create * *", run: "define primitive $3 stonith:$4"},
+	{typed: "stonith update", run: "define update"},
+	{typed: "stonith delete|remove", run: "define delete"},
+	{typed: "stonith level add", run: "define level"},
+	{typed: "stonith level $", run: "configure show"},
 	{typed: "stonith", why: "fence devices are [fencing.NAME] tables", fix: editConfig},
 
 	// Nodes.
@@ -156,6 +164,7 @@ var rules = []rule{
 	{typed: "resource failcount * set * 0", run: "resource cleanup $3 $5"},
 	{typed: "resource failcount * set", why: "a fail count can only be set to 0",
 		fix: "to keep a group off a node: haven resource ban $3 NODE"},
+	{typed: "resource update * meta", run: "resource meta $3"},
 	{typed: "resource meta * set target-role Stopped|stopped", run: "resource stop $3"},
 	{typed: "resource meta * set target-role Started|started", run: "resource start $3"},
 	{typed: "resource meta * set is-managed false", run: "resource unmanage $3"},
@@ -166,15 +175,31 @@ var rules = []rule{
 	{typed: "resource meta * is-managed=true", run: "resource manage $3"},
 	{typed: "resource param * show *", run: "agent info $3"},
 	{typed: "resource param * show", run: "agent info $3"},
-	{typed: "resource meta|param|update|op|secret", why: "a resource's parameters, timeouts and failure_limit are in [resources.NAME]",
-		fix: editConfig},
+	{typed: "resource param * set * *", run: "resource update $3 $5=$6"},
+	{typed: "resource param * delete *", run: "resource update $3 $5="},
+	{typed: "resource meta * set * *", run: "resource meta $3 $5=$6"},
+	{typed: "resource meta * delete *", run: "resource meta $3 $5="},
+	{typed: "resource meta *", run: "define update $3 meta"},
+	{typed: "resource update", run: "define update --yes"},
+	{typed: "resource op add *", run: "define update $4 op"},
+	{typed: "resource op remove|delete", run: "define reset"},
+	{typed: "resource op|rsc defaults", run: "resource defaults"},
+	{typed: "resource meta|param|op|secret", why: "a resource's parameters, timeouts and failure_limit are in [resources.NAME]", fix: editConfig},
 	{typed: "resource defaults update|set", run: "property"},
 	{typed: "resource defaults", run: "property"},
 	{typed: "resource config", run: "configure show", flags: without("--full")},
+	{typed: "resource create", run: "define primitive"},
 	{typed: "resource group list", run: "status"},
-	{typed: "resource create|group|ungroup", run: "configure primitive"},
+	{typed: "resource group add", run: "define group --yes"},
+	{typed: "resource group remove|delete", run: "resource ungroup"},
+	{typed: "resource ungroup", run: "define ungroup --yes"},
+	{typed: "resource delete|remove *", run: "define delete --yes $3", unless: deletesGroup},
 	{typed: "resource delete|remove", run: "configure delete"},
-	{typed: "resource clone|promotable|unclone|bundle", run: "configure clone"},
+	{typed: "resource clone", run: "define clone --yes"},
+	{typed: "resource master * *", run: "configure ms $3 $4"},
+	{typed: "resource promotable|master", run: "define clone --yes promotable=true"},
+	{typed: "resource unclone *", why: "a clone is a check in Haven", fix: "haven resource delete $3; haven resource create $3 systemd:UNIT"},
+	{typed: "resource bundle", why: "Haven has no bundles; run the container by a systemd unit", fix: "haven resource create NAME systemd:UNIT"},
 	{typed: "resource promote|demote", why: "the primary runs where its group runs", fix: "haven resource move GROUP NODE"},
 	{typed: "resource utilization", why: "Haven does not place groups by capacity; apart keeps groups on different nodes"},
 	{typed: "resource relocate", why: "a group returns to its preferred node with auto_failback, or when it is moved there",
@@ -205,27 +230,35 @@ var rules = []rule{
 	// Constraints.
 	{typed: "constraint location|order|colocation $", run: "constraint"},
 	{typed: "constraint location|order|colocation show|config|list", run: "constraint"},
-	{typed: "constraint location * avoids *", run: "resource ban $3 $5"},
-	{typed: "constraint location|order|colocation", run: "configure $2"},
-	{typed: "constraint remove|delete", why: "moves and bans are cleared by group; other constraints are in the configuration",
-		fix: "haven resource clear GROUP, or " + editConfig},
+	{typed: "constraint location|order|colocation --full", run: "constraint"},
+	{typed: "constraint location remove|delete", run: "constraint remove"},
+	{typed: "constraint colocation remove|delete * *", run: "constraint remove colocation-$4-$5"},
+	{typed: "constraint order remove|delete", run: "constraint remove", flags: orderIDs},
+	{typed: "constraint|configure remove|delete cli-prefer-*|cli-ban-*", run: "resource clear $3"},
+	{typed: "resource clear", run: "resource clear", flags: overrideOperands},
+	{typed: "constraint remove|delete", run: "define unconstrain --yes"},
+	{typed: "constraint location add * * * *|-*", run: "define location $4 $5 $7 $6"},
+	{typed: "constraint location|order", run: "define $2"},
+	{typed: "constraint colocation", run: "define colocation --yes"},
 	{typed: "constraint show|config|list|ref", run: "constraint"},
 	{typed: "constraint", run: "resource constraints", flags: without("--full --all")},
 
 	// The configuration.
-	{typed: "configure primitive|modgroup", why: "resources are defined in their group's line, in start order", fix: groupLine},
-	{typed: "configure location", why: `a group prefers the node that begins its line; to limit it to some nodes, set nodes = ["n1"] in [groups.NAME]`,
-		fix: editConfig + "; or to keep a group off a node: haven resource ban GROUP NODE"},
-	{typed: "configure colocation|collocation", fix: editConfig,
-		why: `to keep resources together, put them in one group's line; to separate groups, set apart = ["db"] in [groups.NAME]`},
-	{typed: "configure order", fix: editConfig,
-		why: `resources start in the order of their group's line; to start a group after another, set after = ["db"] in [groups.NAME]`},
-	{typed: "configure clone|ms|master", why: "Haven has no clones; use drbddisk::RESOURCE for DRBD, and primary::UNIT for a database",
-		fix: editConfig},
-	{typed: "configure monitor|rename|node|alert|fencing_topology|filter|erase", why: "this is a change to haven.toml", fix: editConfig},
+	{typed: "configure primitive|location|commit", run: "define $2"},
+	{typed: "configure order *", run: "define order id=$3"},
+	{typed: "configure colocation|collocation *", run: "define colocation --yes id=$3"},
+	{typed: "configure group * *", run: "define group --yes $3 $4", unless: setsLine},
+	{typed: "configure modgroup * add", run: "define group --yes $3"},
+	{typed: "configure modgroup * remove *", run: "define ungroup --yes $3 $5"},
+	{typed: "configure clone * *", run: "define clone --yes $4 $3"},
+	{typed: "configure ms|master * *", run: "define clone --yes promotable=true $4 $3"},
+	{typed: "configure monitor *", run: "define update $3 op monitor", flags: monitorTiming},
+	{typed: "configure delete * *", run: "define delete $3 $4"},
+	{typed: "configure delete *", run: "define delete $3", unless: deletesGroup},
+	{typed: "configure order|colocation|clone|ms|modgroup|monitor", why: "configure $2 lacks an operand", fix: "haven define --help"},
+	{typed: "configure rename|node|alert|fencing_topology|filter|erase", why: "this is a change to haven.toml", fix: editConfig},
 	{typed: "configure edit *", run: "configure edit"},
-	{typed: "configure commit", why: "there is nothing to commit: each change is applied at once"},
-	{typed: "configure save|backup", why: "the configuration is printed to standard output", fix: "haven configure show > FILE"},
+	{typed: "configure save|backup *", run: "define save --file=$3"},
 	{typed: "configure load replace|push", run: "configure apply"},
 	{typed: "configure load", why: "a file always replaces the whole configuration", fix: "haven configure apply FILE"},
 	{typed: "configure simulate|ptest", why: "each command predicts its own effect with --dry-run",
@@ -252,24 +285,13 @@ var rules = []rule{
 	{typed: "property show|config|list *", run: "configure show"},
 	{typed: "property show|config|list", run: "configure show", flags: without("--all --defaults")},
 	{typed: "property $", run: "configure show"},
-	{typed: "property stonith-enabled=*", why: "fencing is enabled if there is a [fencing.NAME] table", fix: editConfig},
-	{typed: "property stonith-action=*", why: "the equivalent key is action in [fencing.NAME]", fix: editConfig},
-	{typed: "property stonith-timeout=*", why: "the equivalent key is timeout in [fencing.NAME]", fix: editConfig},
-	{typed: "property stonith-watchdog-timeout=*", why: "the equivalent key is timeout in [watchdog]", fix: editConfig},
-	{typed: "property priority-fencing-delay=*", why: "the equivalent key is fence_delay", fix: editConfig},
-	{typed: "property no-quorum-policy=*", why: "the equivalent key is no_quorum", fix: editConfig},
-	{typed: "property dc-deadtime=*", why: "the equivalent key is initdead", fix: editConfig},
-	{typed: "property symmetric-cluster=*", why: "the equivalent key is nodes in [groups.NAME]", fix: editConfig},
-	{typed: "property resource-stickiness=*|default-resource-stickiness=*", why: "groups stay where they run, unless auto_failback is true",
-		fix: editConfig},
-	{typed: "property migration-threshold=*", why: "the equivalent key is failure_limit in [resources.NAME]", fix: editConfig},
-	{typed: "property failure-timeout=*", why: "the equivalent key is failure_timeout in [resources.NAME]", fix: editConfig},
-	{typed: "property timeout=*", why: "the equivalent keys are start, stop and monitor in [resources.NAME]", fix: editConfig},
-	{typed: "property", why: "Haven has no such property; its settings are keys in haven.toml", fix: editConfig},
+	{typed: "property --all|--defaults", run: "configure show"},
+	{typed: "property unset *", run: "property $3="},
+	{typed: "property", run: "define property"},
 
 	// Other levels.
 	{typed: "history resource *", run: "history $3"},
-	{typed: "history log|info|events", run: "history", unlessGroup: true},
+	{typed: "history log|info|events", run: "history", unless: namesGroup},
 	{typed: "alert", why: "alerts are [alerts.NAME] tables", fix: editConfig},
 	{typed: "acl", why: "the system group haven has full access, and haven-read has read-only access"},
 	{typed: "host|pcsd", why: "Haven needs no pcsd; a node is authenticated when it joins", fix: "haven invite"},
@@ -277,12 +299,12 @@ var rules = []rule{
 	{typed: "booth|site", why: "Haven has no geo clusters or tickets"},
 
 	// The status.
-	{typed: "status nodes|corosync", run: "node list", flags: without("both config corosync"), unlessGroup: true},
-	{typed: "status quorum|qdevice ...", run: "cluster quorum", unlessGroup: true},
-	{typed: "status xml|html", why: "Haven prints JSON, not XML or HTML", fix: "haven status --json", unlessGroup: true},
-	{typed: "status resources|groups|cluster|bynode|inactive|failcounts|ops|timing|brief|noheaders", run: "status", unlessGroup: true},
-	{typed: "status full|detail|verbose", run: "status --why", unlessGroup: true},
-	{typed: "status simple", run: "status -s", unlessGroup: true},
+	{typed: "status nodes|corosync", run: "node list", flags: without("both config corosync"), unless: namesGroup},
+	{typed: "status quorum|qdevice ...", run: "cluster quorum", unless: namesGroup},
+	{typed: "status xml|html", why: "Haven prints JSON, not XML or HTML", fix: "haven status --json", unless: namesGroup},
+	{typed: "status resources|groups|cluster|bynode|inactive|failcounts|ops|timing|brief|noheaders", run: "status", unless: namesGroup},
+	{typed: "status full|detail|verbose", run: "status --why", unless: namesGroup},
+	{typed: "status simple", run: "status -s", unless: namesGroup},
 	{typed: "mon|crm_mon -X|--as-xml|--output-as*", why: "Haven prints text or JSON", fix: "haven status --json"},
 	{typed: "mon|crm_mon", run: "status", flags: monitorFlags},
 	{typed: "status", run: "status", flags: statusFlags},

@@ -1,6 +1,6 @@
 // Package crm lets haven understand the command lines of crmsh, pcs and Heartbeat's tools. One table, rules, says for
 // each foreign command which command of Haven does the same, or why there is none. The package also expands
-// abbreviations, as crmsh does, and corrects typos.
+// abbreviations, as crmsh does, and corrects typos. Commands that define something become haven define.
 package crm
 
 import (
@@ -10,23 +10,27 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"haven/agents"
+	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 )
 
 // Translate returns the arguments that make root do what args asks for. Haven's own commands pass unchanged. For a
 // foreign command that cannot be run, it returns only the global flags, and a usage error that names the alternative.
-// isGroup reports whether the cluster that the global flags select has a group. It is called only for an ambiguous word.
-func Translate(root *cobra.Command, args []string, isGroup func(global []string, name string) bool) ([]string, error) {
+// status returns the status of the cluster that the global flags select. It is called only for an ambiguous word.
+func Translate(root *cobra.Command, args []string, status func(global []string) api.Status) ([]string, error) {
 	if slices.Contains(args, cobra.ShellCompRequestCmd) || slices.Contains(args, cobra.ShellCompNoDescRequestCmd) {
 		return args, nil
 	}
-	global, words := cutGlobalFlags(root, args)
-	leading, words := cutLeadingFlags(words)
+	global, words := cutFlags(root.PersistentFlags(), args)
+	leading, file, words := cutLeadingFlags(words)
 	words = expand(root, helpAsFlag(root, words))
+	selected := func() api.Status { return status(global) }
 	for _, r := range rules {
 		rest, matches := r.match(words)
-		if !matches || r.unlessGroup && isGroup(global, words[1]) {
+		if !matches || r.unless != nil && r.unless(words, selected) {
 			continue
 		}
 		if r.why != "" {
@@ -34,48 +38,125 @@ func Translate(root *cobra.Command, args []string, isGroup func(global []string,
 		}
 		words = expand(root, r.rewrite(words, rest))
 	}
-	return slices.Concat(global, words, supportedFlags(root, words, leading)), nil
+	words, err := onFile(words, file)
+	if err != nil {
+		return global, err
+	}
+	words = append(words, supportedFlags(root, words, leading)...)
+	return append(global, flagsFirst(root, words)...), nil
 }
 
-// cutGlobalFlags separates the flags that all commands have, and their values, from the other words.
-func cutGlobalFlags(root *cobra.Command, args []string) (global, words []string) {
+// namesGroup reports whether the second word is the name of a group.
+func namesGroup(words []string, status func() api.Status) bool {
+	s := status()
+	_, ok := s.FindGroup(words[1])
+	return ok
+}
+
+// setsLine reports whether configure group has a line, and not the name of a resource.
+func setsLine(words []string, _ func() api.Status) bool { return len(strings.Fields(words[3])) != 1 }
+
+// deletesGroup reports whether the third word means a group. If primitives have formed a group with the name of one of them,
+// it means that one.
+func deletesGroup(words []string, status func() api.Status) bool {
+	s := status()
+	g, ok := s.FindGroup(words[2])
+	if !ok {
+		return len(s.Nodes) == 0 // without an answer it may be one
+	}
+	isNamesake := func(r api.ResourceStatus) bool { return r.Name == g.Name }
+	isUnnamed := func(r api.ResourceStatus) bool { return r.Name == r.Agent || agents.IsAddress(r.Name) }
+	return !slices.ContainsFunc(g.Resources, isNamesake) || slices.ContainsFunc(g.Resources, isUnnamed)
+}
+
+// onFile directs a command at the file of pcs -f, if there is one. It must never reach the cluster instead.
+func onFile(words []string, file string) ([]string, error) {
+	is := func(pattern string) bool {
+		_, ok := rule{typed: pattern}.match(words)
+		return ok
+	}
+	switch {
+	case file == "":
+		return words, nil
+	case is("define"):
+	case is("configure delete"):
+		words[0] = "define"
+	case is("configure verify"):
+		return append(words, file), nil
+	case is("status"), is("configure|resource show|status|constraints"):
+		words = []string{"define", "show"}
+	default:
+		return nil, cli.Usagef("only definitions can go into %s\n    fix: haven cluster cib-push %[1]s; then run this without -f", file)
+	}
+	return slices.Insert(words, 1, "--file="+file), nil
+}
+
+// flagsFirst moves the flags of haven define before its operands, which may look like flags. As in cutLeadingFlags, --force
+// only skips confirmations.
+func flagsFirst(root *cobra.Command, words []string) []string {
+	if len(words) == 0 || words[0] != "define" {
+		return words
+	}
+	cmd, _, _ := root.Find(words[:1]) // it exists
+	cmd.InitDefaultHelpFlag()
+	flags, operands := cutFlags(cmd.Flags(), words[1:])
+	for i, flag := range flags {
+		if flag == "--force" || flag == "-F" {
+			flags[i] = "--yes"
+		}
+	}
+	return slices.Concat(words[:1], flags, operands)
+}
+
+// cutFlags separates the known flags, and their values, from the other words.
+func cutFlags(known *pflag.FlagSet, args []string) (flags, words []string) {
 	for len(args) > 0 && args[0] != "--" {
-		long, isLong := strings.CutPrefix(args[0], "--")
-		name, _, hasValue := strings.Cut(long, "=")
-		flag := root.PersistentFlags().Lookup(name)
+		name, _, hasValue := strings.Cut(args[0], "=")
+		var flag *pflag.Flag
+		if long, isLong := strings.CutPrefix(name, "--"); isLong {
+			flag = known.Lookup(long)
+		} else if len(name) == 2 && name[0] == '-' {
+			flag = known.ShorthandLookup(name[1:])
+		}
 		length := 1
 		switch {
-		case !isLong || flag == nil:
+		case flag == nil:
 			words = append(words, args[0])
 		case flag.NoOptDefVal != "" || hasValue:
-			global = append(global, args[0])
+			flags = append(flags, args[0])
 		case len(args) == 1: // its value is missing, which cobra reports
 			words = append(words, args[0])
 		default:
 			length = 2
-			global = append(global, args[:length]...)
+			flags = append(flags, args[:length]...)
 		}
 		args = args[length:]
 	}
-	return global, append(words, args...)
+	return flags, append(words, args...)
 }
 
-// cutLeadingFlags removes the flags that crmsh takes before the command, and returns the names of their equivalents.
+// cutLeadingFlags removes the flags that crmsh takes before the command, and returns the names of their equivalents, and the file of pcs -f.
 // -F and --force only skip confirmations: crmsh users type them by habit, and Haven's --force can accept data loss.
-func cutLeadingFlags(words []string) (names, rest []string) {
+func cutLeadingFlags(words []string) (names []string, file string, rest []string) {
 	for len(words) > 0 {
 		switch words[0] {
 		case "crm", "pcs":
+		case "-f":
+			if len(words) < 3 || words[1] == "" {
+				return names, file, words
+			}
+			words = words[1:]
+			file = words[0]
 		case "-w", "--wait":
 			names = append(names, "wait")
 		case "-F", "--force":
 			names = append(names, "yes")
 		default:
-			return names, words
+			return names, file, words
 		}
 		words = words[1:]
 	}
-	return names, words
+	return names, file, words
 }
 
 // supportedFlags returns those of the named flags that the command has.

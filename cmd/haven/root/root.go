@@ -14,6 +14,7 @@ import (
 	"haven/cmd/haven/cluster"
 	"haven/cmd/haven/configure"
 	"haven/cmd/haven/convert"
+	"haven/cmd/haven/crm"
 	"haven/cmd/haven/database"
 	"haven/cmd/haven/doctor"
 	"haven/cmd/haven/drbd"
@@ -140,6 +141,7 @@ func Command(env *cli.Env) *cobra.Command {
 		rehearse.Command(env),
 		drill.Command(env),
 		configure.Command(env),
+		crm.DefineCommand(env),
 		files.Command(env),
 		agent.Command(env),
 		history.Command(env),

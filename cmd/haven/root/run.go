@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -23,8 +22,7 @@ import (
 func Run(ctx context.Context, env *cli.Env, args []string) int {
 	defer env.Close()
 	root := Command(env)
-	isGroup := func(global []string, name string) bool { return hasGroup(ctx, *env, global, name) }
-	args, err := crm.Translate(root, args, isGroup)
+	args, err := crm.Translate(root, args, func(global []string) api.Status { return lookUpStatus(ctx, *env, global) })
 	if err != nil {
 		_ = root.PersistentFlags().Parse(args) // only for --json; args has nothing but global flags
 		return reportError(env, err, false)
@@ -44,21 +42,21 @@ func Run(ctx context.Context, env *cli.Env, args []string) int {
 	return reportError(env, err, status.IsPluginCall(args))
 }
 
-// lookupTimeout limits hasGroup, so that a daemon that hangs hardly delays the command's own timeout.
+// lookupTimeout limits lookUpStatus, so that a daemon that hangs hardly delays the command's own timeout.
 const lookupTimeout = 2 * time.Second
 
-// hasGroup reports whether the cluster that the global flags select has a group. It works on a copy of env, because the
+// lookUpStatus returns the status of the cluster that the global flags select. It works on a copy of env, because the
 // command line is yet to be parsed. Errors are left for the command to report.
-func hasGroup(ctx context.Context, env cli.Env, global []string, name string) bool {
+func lookUpStatus(ctx context.Context, env cli.Env, global []string) api.Status {
 	defer env.Close()
 	root := Command(&env)
 	if root.PersistentFlags().Parse(global) != nil || root.PersistentPreRunE(root, nil) != nil {
-		return false
+		return api.Status{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	report, err := env.Dial().Status(ctx)
-	return err == nil && slices.ContainsFunc(report.Groups, func(g api.GroupStatus) bool { return g.Name == name })
+	report, _ := env.Dial().Status(ctx)
+	return report.Status
 }
 
 // replacements has the commands of earlier versions that are gone.

@@ -1,0 +1,137 @@
+package crm
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"haven/agents/standard"
+	"haven/cluster/api"
+	"haven/cmd/haven/cli"
+	"haven/cmd/haven/configure"
+	"haven/config"
+	"haven/config/haventoml"
+	"haven/control"
+	"haven/convert/pacemaker"
+	"haven/internal/atomicfile"
+	"haven/resources"
+)
+
+// DefineCommand returns the hidden command that the defining commands of crmsh and pcs are translated to.
+func DefineCommand(env *cli.Env) *cobra.Command {
+	var file string
+	cmd := &cobra.Command{
+		Use:    "define VERB OPERAND…",
+		Short:  "Change the configuration with a command of crmsh or pcs",
+		Hidden: true,
+		Long: `The defining commands of crmsh and pcs change haven.toml as haven configure set does, and print the
+changed lines. Type them as usual: /usr/share/doc/haven/reference/conversion.md lists them.`,
+		Example: `  haven resource create vip IPaddr2 ip=10.0.0.100 cidr_netmask=24 --group web
+  haven configure location prefer-n1 web 50: n1`,
+		Args: cli.MinArgs(1, "which verb?"),
+	}
+	configure.Edits(env, cmd, func(text string, _ *config.Cluster, args []string) (string, error) {
+		made, err := define(env, text, args)
+		if err != nil {
+			return "", err
+		}
+		return made.Text, checkOverrides(cmd.Context(), env, made.Regrouped)
+	})
+	editCluster := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if file != "" {
+			return editFile(cmd, env, file, args)
+		}
+		return editCluster(cmd, args)
+	}
+	cmd.Flags().StringVarP(&file, "file", "f", "", "change this `file` from haven cluster cib FILE instead of the cluster")
+	cmd.Flags().SetInterspersed(false) // a score may begin with a dash
+	return cmd
+}
+
+// define applies a command to a text, and prints its notes.
+func define(env *cli.Env, text string, args []string) (pacemaker.Definition, error) {
+	registry := standard.New(standard.Options{Programs: resources.Programs{Purpose: "meta-data"}})
+	made, err := pacemaker.Define(text, args[0], args[1:], registry)
+	if err != nil {
+		return made, cli.Usagef("%v", err)
+	}
+	for _, note := range made.Notes {
+		fmt.Fprintf(env.Err, "note: %s\n", note)
+	}
+	return made, nil
+}
+
+// checkOverrides refuses to take resources out of a group that an operator holds back: the override stays with the group.
+func checkOverrides(ctx context.Context, env *cli.Env, regrouped []string) error {
+	report, err := env.Dial().Status(ctx)
+	for _, name := range regrouped {
+		undo := ""
+		switch g, exists := report.FindGroup(name); {
+		case exists && !g.Wanted && !g.Suspended:
+			undo = "start " + name
+		case g.Unmanaged:
+			undo = "manage " + name
+		case g.Maintenance && !report.Maintenance:
+			undo = "maintenance " + name + " off"
+		case len(g.Bans) > 0:
+			undo = "clear " + name
+		default:
+			continue
+		}
+		return cli.Errorf(api.CodeUnsafe, "group %s has an override, which its resources would lose in another group: nothing was changed\n"+
+			"    fix: end it first: haven resource %s", name, undo)
+	}
+	return err
+}
+
+// editFile works on a copy of the configuration, as pcs -f does. The verb "save" creates it, and "show" prints it.
+func editFile(cmd *cobra.Command, env *cli.Env, file string, args []string) error {
+	write := func(text string) error {
+		if cmd.Flags().Changed("dry-run") {
+			return nil
+		}
+		if err := atomicfile.Write(file, []byte(text), 0o600); err != nil { // it may have passwords
+			return cli.FileError(err)
+		}
+		return nil
+	}
+	if slices.Equal(args, []string{"save"}) {
+		current, err := env.Dial().Configuration(cmd.Context())
+		if err != nil {
+			return err
+		}
+		return write(cmp.Or(current.Text, haventoml.Format(&current.Active)))
+	}
+
+	old, err := config.ReadLimited(file)
+	if err != nil {
+		return cli.FileError(fmt.Errorf("%w\n    fix: create it with haven cluster cib %s", err, file))
+	}
+	if args[0] == "show" {
+		env.Printf("%s", old)
+		return nil
+	}
+	made, err := define(env, string(old), args)
+	if err != nil {
+		return err
+	}
+	loaded, err := haventoml.Parse(file, []byte(made.Text))
+	if err != nil {
+		return cli.Errorf(api.CodeBadConfig, "%v\nnothing was changed", err)
+	}
+	if err := write(made.Text); err != nil {
+		return err
+	}
+	lines := haventoml.ChangedLines(string(old), made.Text, &loaded.Cluster)
+	if env.JSON {
+		env.PrintJSON(control.Applied{Changed: len(lines) > 0, Lines: lines})
+	}
+	for _, line := range lines {
+		env.PrintText("%s\n", line)
+	}
+	return nil
+}
