@@ -2,6 +2,7 @@ package pacemaker
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -13,6 +14,9 @@ import (
 	"haven/config"
 	"haven/config/haventoml"
 )
+
+// ErrNoResource means that a command names something that the configuration does not have.
+var ErrNoResource = errors.New("no such resource")
 
 // Definition is the result of a defining command.
 type Definition struct {

@@ -113,7 +113,7 @@ func (d *draft) find(name string) ([]*member, error) {
 			break
 		}
 	}
-	return nil, refusal("there is no resource or group "+name, "see haven resource constraints")
+	return nil, fmt.Errorf("there is no group %s, and %w\n    fix: see haven resource constraints", name, ErrNoResource)
 }
 
 // addLine adds a group without resources.

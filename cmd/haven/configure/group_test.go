@@ -123,7 +123,7 @@ func TestGroupAndDelete(t *testing.T) {
 		"configure group web n1+nginx",
 		"configure group web n1 nginx",
 		"--json configure group web n1+apache2",
-		"configure delete apache2",
+		"configure delete --yes apache2",
 		"--json configure delete web",
 		"configure delete web",
 		"configure group data n1+drbddisk::r0",

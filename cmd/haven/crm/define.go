@@ -3,6 +3,7 @@ package crm
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -56,6 +57,9 @@ changed lines. Type them as usual: /usr/share/doc/haven/reference/conversion.md 
 func define(env *cli.Env, text string, args []string) (pacemaker.Definition, error) {
 	registry := standard.New(standard.Options{Programs: resources.Programs{Purpose: "meta-data"}})
 	made, err := pacemaker.Define(text, args[0], args[1:], registry)
+	if errors.Is(err, pacemaker.ErrNoResource) {
+		return made, cli.Errorf(api.CodeNoSuch, "%v", err)
+	}
 	if err != nil {
 		return made, cli.Usagef("%v", err)
 	}
