@@ -224,13 +224,14 @@ func applySettings(d *draft, members []*member, settings map[string]string) erro
 var otherOperations = strings.Fields("start stop monitor status promote demote notify reload migrate_to migrate_from")
 
 func applySetting(d *draft, m *member, name, value string) error {
-	operation, _, isOperation := strings.Cut(name, " ")
+	operation, attribute, isOperation := strings.Cut(name, " ")
+	isReaction := operation == "monitor" && attribute == "on-fail"
 	switch set := resourceSettings[name]; {
 	case isOperation && m.Agent == "drbddisk":
 		d.note("%s keeps the timing of Haven's own DRBD agent", m.Name)
 	case set != nil && !m.isNamed():
 		return refusal("only a named resource has settings", "define it in a [resources.NAME]: haven configure edit")
-	case value == "standby" && name == "monitor on-fail", value == "fence" && name == "monitor on-fail" && len(d.cluster.Fencing) == 0:
+	case value == "standby" && isReaction, value == "fence" && isReaction && len(d.cluster.Fencing) == 0:
 		d.note("on-fail=%s of %s: a failure only moves the group", value, m.Name)
 		m.OnFailure = config.FailMove
 	case set != nil:
