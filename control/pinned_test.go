@@ -14,5 +14,7 @@ func TestPinned(t *testing.T) {
 		"agents": AgentSummary{}, "agent": AgentInfo{}, "agent-call": AgentCall{}, "agent-run": AgentRun{},
 		"alert-test": AlertTest{}, "alert-tested": AlertTested{}, "outdate": OutdateRequest{}, "outdated": Outdated{},
 		"reloaded": Reloaded{}, "rotate-line": RotateEvent{}, "database-request": DatabaseRequest{}, "database-answer": DatabaseAnswer{},
+		"files-request": FilesRequest{}, "files-copy": FilesCopy{}, "rehearsal-request": RehearsalRequest{}, "rehearsal": Rehearsal{},
+		"volume-request": VolumeRequest{},
 	})
 }

@@ -29,8 +29,13 @@ func JSON(t *testing.T, values map[string]any) {
 		current = append(current, name+" "+string(marshal(t, v.Addr().Interface())))
 	}
 
+	samples := Samples(t, "json.txt", current)
+	if isRelease() && len(missing(current, samples)) > 0 {
+		t.Error("this release has fields without a sample: run make pin, or set the next version in internal/version/VERSION")
+	}
+
 	var names []string
-	for _, line := range Samples(t, "json.txt", current) {
+	for _, line := range samples {
 		name, sample, _ := strings.Cut(line, " ")
 		names = append(names, name)
 		if values[name] == nil {

@@ -19,6 +19,9 @@ import (
 // Writing reports whether `make pin` runs the test.
 func Writing() bool { return os.Getenv("HAVEN_PIN") != "" }
 
+// isRelease reports whether this version is a release. What that does not pin, the next one could change unnoticed.
+func isRelease() bool { return !strings.Contains(version.Number(), "-") }
+
 // currentFile is the path of a sample of this version.
 func currentFile(name string) string {
 	number, _, _ := strings.Cut(version.Number(), "-")

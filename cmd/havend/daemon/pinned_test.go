@@ -5,6 +5,7 @@ import (
 
 	"haven/agents/drbd/volume"
 	"haven/cmd/havend/vet"
+	"haven/control/health"
 	"haven/membership/rotation"
 	"haven/test/pinned"
 )
@@ -13,5 +14,5 @@ import (
 func TestPinned(t *testing.T) {
 	pinned.JSON(t, map[string]any{"inspection": vet.Inspection{}, "findings": vet.Findings{},
 		"rotate": rotation.Request{}, "rotated": rotation.Answer{},
-		"volume": volume.Request{}, "volume-reply": volume.Reply{}})
+		"volume": volume.Request{}, "volume-reply": volume.Reply{}, "incident": health.Incident{}})
 }

@@ -1,0 +1,12 @@
+package postgresql
+
+import (
+	"testing"
+
+	"haven/test/pinned"
+)
+
+// The next daemon reads this file.
+func TestPinned(t *testing.T) {
+	pinned.JSON(t, map[string]any{"placement": placement{}})
+}

@@ -1,0 +1,12 @@
+package files
+
+import (
+	"testing"
+
+	"haven/test/pinned"
+)
+
+// A call between daemons.
+func TestPinned(t *testing.T) {
+	pinned.JSON(t, map[string]any{"query": query{}, "answer": answer{}})
+}

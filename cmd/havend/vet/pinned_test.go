@@ -1,0 +1,12 @@
+package vet
+
+import (
+	"testing"
+
+	"haven/test/pinned"
+)
+
+// A call between daemons. Package daemon pins the exported ones.
+func TestPinned(t *testing.T) {
+	pinned.JSON(t, map[string]any{"trial": trial{}})
+}

@@ -1,0 +1,12 @@
+package doctor
+
+import (
+	"testing"
+
+	"haven/test/pinned"
+)
+
+// The facts that daemons exchange.
+func TestPinned(t *testing.T) {
+	pinned.JSON(t, map[string]any{"port": portState{}})
+}
