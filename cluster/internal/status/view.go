@@ -17,7 +17,8 @@ const (
 	groupsPerStep = 128                  // groups computed in one Step; a cluster with no more never waits
 	stepPause     = 5 * time.Millisecond // between two such Steps
 
-	delayPerGroup = 250 * time.Microsecond
+	// A pass waits about as long as a takeover of all groups takes, with which it would compete for the processors.
+	delayPerGroup = 500 * time.Microsecond
 	maxDelay      = time.Second
 )
 
