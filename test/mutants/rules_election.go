@@ -3,6 +3,18 @@ package main
 // electionMutants are about elections on slow disks, the extension of leases meanwhile, and packet loss.
 var electionMutants = []mutant{
 	{
+		rule:   "election: nobody waits for the turn of a silent leader",
+		script: "story-power-cut", file: "internal/consensus/elections.go",
+		old: "return rank - 1",
+		new: "return rank",
+	},
+	{
+		rule:   "election: a leader that is still heard keeps its turn",
+		script: "story-slow-probe", file: "internal/consensus/elections.go",
+		old: " && m.SurelyElapsed(m.heard[e.leader], m.promiseDuration())",
+		new: "",
+	},
+	{
 		rule:   "election: a candidate waits for a slow vote",
 		script: "story-slow-witness-failover", file: "internal/consensus/elections.go",
 		old: "electionTimeout<<backoff",

@@ -123,7 +123,7 @@ var logMutants = []mutant{
 	{
 		rule:   "elections go by rank (17)",
 		script: "attack-17-ranked-elections", file: "internal/consensus/elections.go",
-		old: "!m.SurelyElapsed(e.heard, m.Deadtime()+rank*pace/4)",
+		old: "!m.SurelyElapsed(e.heard, m.Deadtime()+e.firstTurn(rank)*pace/4)",
 		new: "!m.SurelyElapsed(e.heard, m.Deadtime())",
 	},
 	{

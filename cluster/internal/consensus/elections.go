@@ -175,7 +175,7 @@ func (e *election) stepRaft(msg *protocol.Message, late bool) {
 //	is no longer configured         leaves the election to the others for three deadtimes
 //	is a candidate                  repeats its request for as long as it may win (awaitsVotes)
 //	misses a known decision         forgets the leader after the promise, and does not campaign
-//	otherwise                       forgets it too, and campaigns after deadtime + rank × pace/4
+//	otherwise                       forgets it too, and campaigns after deadtime + firstTurn × pace/4
 func (e *election) run() {
 	m := e.member
 	l := m.Log
@@ -254,7 +254,7 @@ func (e *election) campaignByRank() {
 	if e.unelectable(l.end()) {
 		return
 	}
-	if !m.SurelyElapsed(e.heard, m.Deadtime()+rank*pace/4) {
+	if !m.SurelyElapsed(e.heard, m.Deadtime()+e.firstTurn(rank)*pace/4) {
 		return
 	}
 	if !e.lastCampaign.IsZero() && !m.SurelyElapsed(e.lastCampaign, pace/2+rank*pace/4) {
@@ -271,6 +271,18 @@ func (e *election) campaignByRank() {
 	e.lastCampaign = m.Now
 	l.campaign()
 	m.ProcessReady()
+}
+
+// firstTurn returns this node's rank without a silent leader: to wait for that one's turn would only add to the
+// downtime. Nodes that disagree about the leader may get the same turn, so later campaigns use the rank itself.
+func (e *election) firstTurn(rank time.Duration) time.Duration {
+	m := e.member
+	leaderRank := time.Duration(m.Config().Rank(e.leader))
+	comesEarlier := leaderRank >= 0 && leaderRank < rank
+	if comesEarlier && m.SurelyElapsed(m.heard[e.leader], m.promiseDuration()) {
+		return rank - 1
+	}
+	return rank
 }
 
 // candidacy is this node's progress as a candidate, after the pre-vote.
