@@ -80,7 +80,7 @@ type Membership struct {
 	node      string
 	transport *transport
 	gossip    *gossip
-	inbox     chan Message
+	inbox     chan *Message // pointers keep the empty buffer small
 
 	wg        sync.WaitGroup
 	closeOnce sync.Once
@@ -115,7 +115,7 @@ func Start(o Options) (*Membership, error) {
 	}
 	m := &Membership{
 		node: o.Node, transport: t,
-		inbox: make(chan Message, inboxSize),
+		inbox: make(chan *Message, inboxSize),
 	}
 	t.deliver = m.receive
 
@@ -219,7 +219,7 @@ func (m *Membership) SendLatest(to, topic string, payload []byte) {
 // receive queues a message.
 func (m *Membership) receive(message Message) {
 	select {
-	case m.inbox <- message:
+	case m.inbox <- &message:
 	default:
 		m.transport.counts.dropped.Add(1)
 	}
@@ -228,7 +228,7 @@ func (m *Membership) receive(message Message) {
 // Messages returns the channel of messages sent to this node, including by
 // itself. It buffers 8192; further ones are dropped. The receiver owns the
 // slices. The channel is always the same and is never closed.
-func (m *Membership) Messages() <-chan Message { return m.inbox }
+func (m *Membership) Messages() <-chan *Message { return m.inbox }
 
 // DropQueued discards undelivered messages, in this process and in the
 // kernel. They are stale after the process was paused. One that is just

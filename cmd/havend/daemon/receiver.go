@@ -25,7 +25,7 @@ type receiver struct {
 	peers *peers.Client
 
 	members        *membership.Membership // set when that part starts
-	longPackets    chan membership.Message
+	longPackets    chan *membership.Message
 	witnessGarbled atomic.Bool // a message from a witness could not be decoded
 }
 
@@ -38,7 +38,7 @@ func (r *receiver) drain(events []protocol.Event) []protocol.Event {
 }
 
 // unpack passes a packet to the RPC endpoint or to the decoder of long packets, or appends its messages to events.
-func (r *receiver) unpack(packet membership.Message, events []protocol.Event) []protocol.Event {
+func (r *receiver) unpack(packet *membership.Message, events []protocol.Event) []protocol.Event {
 	if rpc.IsPacket(packet.Payload) {
 		if r.view.Active() != nil { // before that the daemon is not up, and the sender retries
 			r.peers.Endpoint.Receive(packet.From, packet.Trusted, packet.Payload)
@@ -70,7 +70,7 @@ func (r *receiver) decodeLongPackets(ctx context.Context) {
 }
 
 // decode appends the messages of a packet to events.
-func (r *receiver) decode(packet membership.Message, events []protocol.Event) []protocol.Event {
+func (r *receiver) decode(packet *membership.Message, events []protocol.Event) []protocol.Event {
 	decode := protocol.DecodePacket
 	if !packet.Trusted {
 		decode = protocol.DecodeWitnessPacket
@@ -88,7 +88,7 @@ func (r *receiver) decode(packet membership.Message, events []protocol.Event) []
 	return events
 }
 
-func (r *receiver) logDecodeError(packet membership.Message, err error) {
+func (r *receiver) logDecodeError(packet *membership.Message, err error) {
 	if !packet.Trusted {
 		alreadyLogged := r.witnessGarbled.Swap(true)
 		if alreadyLogged { // a witness could flood the journal

@@ -106,7 +106,7 @@ func (d *daemon) makeLoop() {
 		inbox:       d.inbox,
 		view:        d.view,
 		peers:       d.peers,
-		longPackets: make(chan membership.Message, 8),
+		longPackets: make(chan *membership.Message, 8),
 	}
 	d.reporter = &reporter{
 		self:    d.self,

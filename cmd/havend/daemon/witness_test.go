@@ -23,7 +23,7 @@ func TestWitnessSpeaksOnlyForItself(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := d.receiver.decode(membership.Message{From: "w1", Payload: payload}, nil); len(got) != want {
+		if got := d.receiver.decode(&membership.Message{From: "w1", Payload: payload}, nil); len(got) != want {
 			t.Errorf("from w1 in the name of %s: %d events, want %d", from, len(got), want)
 		}
 	}
