@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io/fs"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -136,14 +135,13 @@ func (s Set) isOnStorage(name string) bool {
 func (s Set) Stamp(more ...string) string {
 	sum := sha256.New()
 	entries := 0
-	visit := func(name string, _ fs.DirEntry, err error) error {
+	visit := func(name string, entry fs.DirEntry, err error) error {
 		entries++
 		if entries > maxEntries {
 			return fs.SkipAll
 		}
-		info, _ := os.Lstat(name)
-		isSkipped := err != nil || info == nil || s.isOnStorage(name) || matches(leftovers, name)
-		if isSkipped && info != nil && info.IsDir() {
+		isSkipped := err != nil || s.isOnStorage(name) || matches(leftovers, name)
+		if isSkipped && entry != nil && entry.IsDir() {
 			return fs.SkipDir
 		}
 		if !isSkipped {
@@ -159,13 +157,19 @@ func (s Set) Stamp(more ...string) string {
 
 // stampOf describes the file that a path leads to.
 func (s Set) stampOf(name string) string {
-	resolved, err := filepath.EvalSymlinks(name)
+	if len(s.Storage) > 0 { // resolving takes a system call for each part of the path
+		resolved, err := filepath.EvalSymlinks(name)
+		if err != nil || s.isOnStorage(resolved) {
+			return ""
+		}
+	}
 	var st unix.Stat_t
-	if err != nil || s.isOnStorage(resolved) || unix.Stat(resolved, &st) != nil {
+	if err := unix.Stat(name, &st); err != nil {
 		return ""
 	}
 	if st.Mode&unix.S_IFMT != unix.S_IFREG { // the times of a directory change with its leftovers
+		resolved, _ := filepath.EvalSymlinks(name) // empty if it has just vanished
 		return fmt.Sprint(resolved, st.Mode, st.Uid, st.Gid)
 	}
-	return fmt.Sprint(resolved, st.Size, st.Ctim)
+	return fmt.Sprint(st.Ino, st.Size, st.Ctim)
 }
