@@ -28,9 +28,14 @@ func (e interfaceError) Error() string { return string(e) }
 
 // place determines where the address belongs now, and remembers it.
 func (k kernel) place(x *address) (placement, error) {
-	p, err := k.choosePlacement(x.Spec, x.snapshot().placement)
-	if err != nil {
-		return p, err
+	p := placement{k.InterfaceByName(x.Interface), x.Bits}
+	isConfigured := p.link != nil && p.link.Up() && p.bits >= 0 // no route needs to be looked up then
+	if !isConfigured {
+		var err error
+		p, err = k.choosePlacement(x.Spec, x.snapshot().placement)
+		if err != nil {
+			return p, err
+		}
 	}
 	p.link = cmp.Or(k.Settled(p.link.Index), p.link) // probes and announcements need the carrier
 	x.update(func(m *addressState) { m.placement = p })
