@@ -42,6 +42,8 @@
 //	packages NAME…      Debian packages on every host; for the same list the tree is made once
 //	mysql               MySQL 8.4 on every host, with the unit mysqld and the paths of Oracle's rpm.
 //	                    Only in the systemd lab, which needs micromamba to install it
+//	selinux FILE        nodes and witnesses enforce Debian's SELinux policy, with this module of the
+//	                    repository. Only in the kernel lab, with `packages selinux-policy-default`
 //	requires FEATURE…   privileges that an ordinary user's namespaces do not have; see machine.Feature.
 //	                    Mostly second-user, which every exec check needs, or loop-devices
 //	programs DIR…       Go programs of this repository, built and put into /usr/local/bin of every

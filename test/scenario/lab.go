@@ -84,6 +84,9 @@ type Topology struct {
 	Packages []string
 	// MySQL installs MySQL 8.4 on every host, in the layout of Oracle's rpm. Only the systemd lab can do that.
 	MySQL bool
+	// SELinux is the path of a policy module in CIL. If it is set, nodes and witnesses enforce Debian's policy with
+	// that module. Only the kernel lab can do that, and only with the kernel's own modules.
+	SELinux string
 }
 
 // SharedDisk is a disk that a client exports over iSCSI, on the last link. It does not come back if that client is

@@ -20,6 +20,7 @@ var topologyParsers = map[string]func(*reader){
 	"debian":   readDebian,
 	"packages": readPackages,
 	"mysql":    func(r *reader) { r.scenario.Topology.MySQL = true },
+	"selinux":  func(r *reader) { r.scenario.Topology.SELinux = r.word("a policy module") },
 	"requires": readRequires,
 	"programs": readPrograms,
 	"disk":     readDisk,

@@ -25,6 +25,7 @@ type bootSpec struct {
 	Interfaces []interfaceSpec `json:"interfaces"`
 	Drivers    []string        `json:"drivers"` // files below /drivers, in order
 	Systemd    bool            `json:"systemd"` // as process 1; otherwise this program
+	SELinux    bool            `json:"selinux"` // the root disk is a labelledImage
 }
 
 type interfaceSpec struct {
@@ -70,10 +71,7 @@ func boot() error {
 	}
 
 	const root = "/newroot"
-	if err := mountDisk("/dev/vda", root, 0); err != nil {
-		return err
-	}
-	if err := mountDisk("/dev/vdb", root+"/usr/lib/modules", unix.MS_RDONLY); err != nil {
+	if err := mountRoot(root, spec); err != nil {
 		return err
 	}
 	if err := prepareRoot(root, spec); err != nil {
@@ -152,6 +150,17 @@ func awaitInterface(mac net.HardwareAddr) (netlink.Link, error) {
 	}
 }
 
+// mountRoot mounts the root disk with the kernel's modules.
+func mountRoot(root string, spec bootSpec) error {
+	if err := mountDisk("/dev/vda", root, 0); err != nil {
+		return err
+	}
+	if spec.SELinux {
+		return nil // it has its own modules, since the shared ones have no labels
+	}
+	return mountDisk("/dev/vdb", root+"/usr/lib/modules", unix.MS_RDONLY)
+}
+
 func mountDisk(device, dir string, flags uintptr) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -207,11 +216,7 @@ func prepareRoot(root string, spec bootSpec) error {
 		// Stable across boots, unique per machine.
 		"machine-id": fmt.Sprintf("%032x\n", []byte(fmt.Sprintf("%16.16s", spec.Name))),
 	} {
-		file := filepath.Join(etc, name)
-		if err := os.Remove(file); err != nil && !os.IsNotExist(err) {
-			return err
-		}
-		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(etc, name), []byte(text), 0o644); err != nil {
 			return err
 		}
 	}
@@ -275,6 +280,11 @@ StandardError=null
 `
 	if err := writeUnit(units+"/haven-lab.service", unit); err != nil {
 		return err
+	}
+	if spec.SELinux {
+		if err := writeUnit(units+"/haven-lab.service.d/selinux.conf", selinuxDropIn); err != nil {
+			return err
+		}
 	}
 	if err := os.Symlink(units+"/haven-lab.service", wants+"/haven-lab.service"); err != nil {
 		return err

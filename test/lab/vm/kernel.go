@@ -17,9 +17,10 @@ import (
 
 // kernel is Debian's kernel for virtual machines, in the cache.
 type kernel struct {
-	image   string   // to boot
-	modules string   // an ext4 image of /usr/lib/modules
-	drivers []string // files that a machine needs for its disks and links, in the order to load them
+	image      string   // to boot
+	modules    string   // an ext4 image of /usr/lib/modules
+	moduleTree string   // the directory of the kernel's own modules
+	drivers    []string // files that a machine needs for its disks and links, in the order to load them
 }
 
 // bootDrivers are the drivers that find a machine's disks, links and ports. Some may
@@ -50,14 +51,14 @@ func findKernel(ctx context.Context, extraModules string) (*kernel, error) {
 		return nil, fmt.Errorf("the cache has no kernel in %s (remove that directory to have it fetched again)", dir)
 	}
 	release := strings.TrimPrefix(filepath.Base(images[0]), "vmlinuz-")
-	k := &kernel{image: images[0], modules: filepath.Join(dir, "modules.ext4")}
+	k := &kernel{image: images[0], modules: filepath.Join(dir, "modules.ext4"), moduleTree: filepath.Join(dir, "lib/modules")}
 	if extraModules != "" {
 		k.modules, err = imageWithModules(ctx, dir, release, extraModules)
 		if err != nil {
 			return nil, err
 		}
 	}
-	k.drivers, err = withDependencies(filepath.Join(dir, "lib/modules", release), bootDrivers)
+	k.drivers, err = withDependencies(filepath.Join(k.moduleTree, release), bootDrivers)
 	return k, err
 }
 

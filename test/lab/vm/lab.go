@@ -92,7 +92,7 @@ func Open(ctx context.Context, t scenario.Topology, o Options) (_ *Lab, err erro
 	if err != nil {
 		return nil, err
 	}
-	root, err := rootImage(ctx, t)
+	root, err := l.rootImage(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -275,11 +275,18 @@ func (m *Machine) makeDisks(ctx context.Context, root string, sizes []int64) err
 	return nil
 }
 
+// rootSpare is the free space of a root disk, in bytes.
+const rootSpare = 512 << 20
+
 // rootImage is the ext4 image of a root tree with the topology's packages, made once.
-func rootImage(ctx context.Context, t scenario.Topology) (string, error) {
+func (l *Lab) rootImage(ctx context.Context) (string, error) {
+	t := l.topology
 	tree, err := image.Root(ctx, t.Debian, append(slices.Clone(basePackages), t.Packages...))
 	if err != nil {
 		return "", err
+	}
+	if t.SELinux != "" {
+		return labelledImage(ctx, tree, t.SELinux, l.kernel)
 	}
 	dir, err := cacheDir("disks")
 	if err != nil {
@@ -294,7 +301,7 @@ func rootImage(ctx context.Context, t scenario.Topology) (string, error) {
 	if _, err := os.Stat(file); err == nil {
 		return file, nil
 	}
-	if err := makeImage(ctx, tree, file, 512<<20); err != nil {
+	if err := makeImage(ctx, tree, file, rootSpare); err != nil {
 		return "", fmt.Errorf("make a disk of %s: %w", tree, err)
 	}
 	return file, nil

@@ -145,7 +145,7 @@ func (m *Machine) start() (_ *qemuProcess, err error) {
 		return nil, errors.New("it is already on")
 	}
 
-	spec := bootSpec{Name: m.name, Hosts: m.lab.topology.EtcHosts(), Systemd: !m.client}
+	spec := bootSpec{Name: m.name, Hosts: m.lab.topology.EtcHosts(), Systemd: !m.client, SELinux: m.hasSELinux()}
 	files := []*os.File{} // for QEMU, from descriptor 3 on
 	defer func() {
 		for _, f := range files {
@@ -224,12 +224,21 @@ func (m *Machine) start() (_ *qemuProcess, err error) {
 	return p, nil
 }
 
+// hasSELinux is false for a client, because it is systemd that loads the policy.
+func (m *Machine) hasSELinux() bool { return m.lab.topology.SELinux != "" && !m.client }
+
 // qemuArgs returns QEMU's arguments, except those for the network.
 func (m *Machine) qemuArgs(monitorFD, channelFD int) []string {
+	parameters := kernelCommandLine + clockParameters()
+	if m.hasSELinux() {
+		parameters += selinuxParameters
+	} else {
+		parameters += " audit=0"
+	}
 	args := []string{
 		"-name", m.name, "-M", "pc", "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
 		"-accel", "tcg,thread=multi,tb-size=256", "-cpu", cpuModel, "-smp", "1", "-m", fmt.Sprint(m.lab.options.Memory),
-		"-kernel", m.lab.kernel.image, "-initrd", filepath.Join(m.dir, "initramfs"), "-append", kernelCommandLine + clockParameters(),
+		"-kernel", m.lab.kernel.image, "-initrd", filepath.Join(m.dir, "initramfs"), "-append", parameters,
 		"-chardev", "file,id=console,append=on,path=" + m.consoleFile(), "-serial", "chardev:console",
 		"-chardev", fmt.Sprintf("socket,id=monitor,fd=%d", monitorFD), "-mon", "chardev=monitor,mode=control",
 		"-device", "virtio-serial-pci",
@@ -260,7 +269,7 @@ const cpuModel = "qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq,+rdrand,
 
 // kernelCommandLine has norandmaps, because with randomized addresses QEMU translates a
 // program's code again each time it starts.
-const kernelCommandLine = "console=ttyS0 loglevel=4 panic=-1 oops=panic mitigations=off audit=0 net.ifnames=0 " +
+const kernelCommandLine = "console=ttyS0 loglevel=4 panic=-1 oops=panic mitigations=off net.ifnames=0 " +
 	"random.trust_cpu=on norandmaps init_on_alloc=0 no_timer_check raid=noautodetect " +
 	"systemd.show_status=false systemd.unit=multi-user.target systemd.default_timeout_start_sec=120"
 
