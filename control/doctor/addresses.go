@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -32,9 +33,9 @@ func checkNetworkd(ctx context.Context, m *Machine) (found []problem.Problem) {
 		for _, dir := range []string{"/usr/lib", "/run", "/etc"} {
 			files = append(files, m.glob(dir+"/systemd/network/"+path.Base(file)+".d/*.conf")...)
 		}
-		keep := m.setting("KeepConfiguration", files...)
-		if slices.Contains([]string{"yes", "true", "on", "1", "static"}, keep) ||
-			slices.Contains([]string{"yes", "true", "on", "1"}, m.setting("CriticalConnection", files...)) {
+		// "static" is not enough: networkd takes an address with a lifetime for a dynamic one.
+		keep := cmp.Or(m.setting("KeepConfiguration", files...), m.setting("CriticalConnection", files...))
+		if slices.Contains([]string{"yes", "true", "on", "1"}, keep) {
 			continue
 		}
 		dir := "/etc/systemd/network/" + path.Base(file) + ".d"

@@ -134,6 +134,9 @@ var fixtures = []fixture{
 		}},
 	{name: "netplan", check: "networkd", fix: "echo 'network: {ethernets: {eth0: {critical: true}}}' > /etc/netplan/zz-haven-eth0.yaml); then, while",
 		programs: map[string]string{"networkctl --no-pager status eth0": "    Network File: /run/systemd/network/10-netplan-eth0.network\n"}},
+	{name: "networkd that keeps only static addresses", check: "networkd", fix: "KeepConfiguration=yes",
+		files:    map[string]string{"/etc/systemd/network/lan.network": "[Network]\nKeepConfiguration=static\n"},
+		programs: map[string]string{"networkctl --no-pager status eth0": "    Network File: /etc/systemd/network/lan.network\n"}},
 	{name: "networkd that keeps addresses", files: map[string]string{"/etc/systemd/network/lan.network.d/haven.conf": "[Network]\nKeepConfiguration=yes\n"},
 		programs: map[string]string{"networkctl --no-pager status eth0": "    Network File: /etc/systemd/network/lan.network\n"}},
 
@@ -208,6 +211,10 @@ var fixtures = []fixture{
 		show("mariadb"): unitText("mariadb", "inactive", "disabled") + "ExecStart={ path=/usr/sbin/mariadbd ; argv[]=/usr/sbin/mariadbd }\n",
 		"ausearch --input-logs --message AVC --start yesterday": `type=AVC msg=audit(1.2:3): ` +
 			`avc:  denied  { read } for  pid=1 comm="mariadbd" name="ibdata1" dev="drbd0" ino=3 scontext=x` + "\n"}},
+	{name: "SELinux without the module", check: "selinux", fix: "selinux-apparmor.md", files: map[string]string{"/sys/fs/selinux/enforce": "1"},
+		programs: map[string]string{"ps -o label= -C havend": "system_u:system_r:initrc_t:s0\n"}},
+	{name: "SELinux with the module", files: map[string]string{"/sys/fs/selinux/enforce": "1"},
+		programs: map[string]string{"ps -o label= -C havend": "system_u:system_r:haven_t:s0\n"}},
 	{name: "SELinux under NRPE", check: "confinement", cause: "SELinux has blocked haven in the last day: it denied access to /run/haven/haven.sock",
 		programs: map[string]string{"ausearch --input-logs --message AVC --start yesterday": `type=AVC msg=audit(1.2:3): ` +
 			`avc:  denied  { connectto } for  pid=1 comm="haven" path="/run/haven/haven.sock" scontext=system_u:system_r:nrpe_t:s0` + "\n"}},

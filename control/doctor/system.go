@@ -214,6 +214,20 @@ var (
 	auditField = regexp.MustCompile(`\b(comm|name|path)="([^"]*)"`)
 )
 
+// checkSELinuxDomain finds a daemon that is not in the domain of Haven's policy module. Otherwise the first
+// denial might come during a failover.
+func checkSELinuxDomain(ctx context.Context, m *Machine) []problem.Problem {
+	if strings.TrimSpace(m.read("/sys/fs/selinux/enforce")) != "1" {
+		return nil
+	}
+	label, running := m.Run(ctx, "ps", "-o", "label=", "-C", "havend")
+	if !running || strings.Contains(label, ":haven_t:") {
+		return nil
+	}
+	return oneFinding("install the module as described in /usr/share/doc/haven/how-to/selinux-apparmor.md",
+		"SELinux is enforcing, but havend runs without its policy module")
+}
+
 // checkConfinement finds SELinux and AppArmor denials for the services of groups, and for Haven. havend runs
 // unconfined, but haven inherits the domain of a confined caller, such as NRPE or DRBD's handler.
 func checkConfinement(ctx context.Context, m *Machine) (found []problem.Problem) {
