@@ -262,9 +262,18 @@ func (a *Agent) withdrawExports() error {
 		os.WriteFile(a.path(exportTable), nil, 0o644),
 	}
 	// The kernel's cache of exports keeps their file systems busy.
-	now := fmt.Appendf(nil, "%d\n", time.Now().Unix())
 	for _, cache := range []string{"auth.unix.ip", "nfsd.fh", "nfsd.export"} {
-		errs = append(errs, os.WriteFile(a.path("/proc/net/rpc", cache, "flush"), now, 0))
+		errs = append(errs, a.flushCache(cache))
 	}
 	return errors.Join(errs...)
+}
+
+// flushCache empties one of the kernel's RPC caches. With os.WriteFile's O_CREATE, SELinux would log a denial.
+func (a *Agent) flushCache(name string) error {
+	f, err := os.OpenFile(a.path("/proc/net/rpc", name, "flush"), os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(f, time.Now().Unix())
+	return errors.Join(err, f.Close())
 }
