@@ -18,6 +18,8 @@ install)
 	(cd files && find . -type d -exec sh -c 'for d; do [ -d "/$d" ] || install -d -m 755 "/$d"; done' sh {} + &&
 		# Replace each file atomically: the daemon may be started at any moment.
 		find . -type f -exec sh -c 'for f; do cp -p "$f" "/$f.new" && chown 0:0 "/$f.new" && mv -f "/$f.new" "/$f"; done' sh {} +)
+	# Under SELinux a new file has the label of its directory, and the daemon would start in another domain.
+	! command -v restorecon >/dev/null || restorecon /usr/sbin/havend
 	sh package/installed configure "$before"
 	;;
 remove | purge)

@@ -23,6 +23,7 @@ contents:
 
   - {src: etc/package/needrestart.conf, dst: /etc/needrestart/conf.d/haven.conf, type: config|noreplace, file_info: {mode: 0644}}
   - {src: etc/package/firewalld.xml, dst: /usr/lib/firewalld/services/haven.xml, file_info: {mode: 0644}}
+  - {src: etc/package/haven.cil, dst: /usr/share/selinux/packages/haven.cil, file_info: {mode: 0644}}
   - {src: etc/package/ufw, dst: /etc/ufw/applications.d/haven, type: config|noreplace, file_info: {mode: 0644}}
 
   - {src: "${MADE}/haven.8.gz", dst: /usr/share/man/man8/haven.8.gz, expand: true, file_info: {mode: 0644}}

@@ -37,6 +37,7 @@ const contents = `-rw-r--r-- /etc/needrestart/conf.d/haven.conf
 -rw-r--r-- /usr/share/man/man5/haven.toml.5.gz
 -rw-r--r-- /usr/share/man/man8/haven.8.gz
 -rw-r--r-- /usr/share/man/man8/havend.8.gz
+-rw-r--r-- /usr/share/selinux/packages/haven.cil
 -rw-r--r-- /usr/share/zsh/site-functions/_haven
 -rw-r--r-- /usr/share/zsh/vendor-completions/_haven
 `
