@@ -46,13 +46,10 @@ func (c *Core) Voters() (nodes []string) {
 // Digest returns the digest of Config. Status.Digest is the coordinator's, and may be newer.
 func (c *Core) Digest() string { return c.consensus.ConfigDigest() }
 
-// Legacy reports whether Haven 0.2.0 has made the newest decision. source is then the text of Config, if that is stored.
-func (c *Core) Legacy() (source string, ok bool) {
+// Legacy reports whether Haven 0.2.0 has made the newest decision.
+func (c *Core) Legacy() bool {
 	s := c.consensus.KnownState()
-	if s == nil || !s.Legacy {
-		return "", false
-	}
-	return s.Source, true
+	return s != nil && s.Legacy
 }
 
 // Timing returns the times that the driver must use now; see the effect Timing.
