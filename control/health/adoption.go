@@ -59,6 +59,8 @@ func (a *assessment) assessInterference(g api.GroupStatus) {
 			p.Level = problem.Warn
 			p.Headline = headline("another program keeps removing %s/%s on %s", g.Name, x.Resource, x.Node)
 			p.Plural = "keep losing a virtual IP to another program on " + x.Node
+			p.Fix = lines(fmt.Sprintf("find what removes it on %s (netplan, NetworkManager, keepalived?); see haven doctor", x.Node),
+				"this problem clears a minute later")
 			p.Impact = "the virtual IP is down until Haven adds it again"
 		}
 		a.report(p)
