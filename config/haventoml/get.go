@@ -136,14 +136,14 @@ func (k Key) child(name string) (Key, error) {
 	}
 	if i := slices.Index(k.memberNames(), name); i >= 0 {
 		child.place = tomltext.Member(k.place, i)
-		child.written = asList(k.written)[i]
+		child.written = tomltext.AsList(k.written)[i]
 	}
 	return child, nil
 }
 
 func (s schema) isTableList() bool { return s.kind == kindList && s.entry != nil }
 
-func (k Key) memberNames() []string { return mapSlice(asList(k.written), k.nameOfMember) }
+func (k Key) memberNames() []string { return mapSlice(tomltext.AsList(k.written), k.nameOfMember) }
 
 // nameOfMember returns what identifies a member of a list. For a table that is its first key.
 func (s schema) nameOfMember(member any) string {
@@ -173,7 +173,7 @@ func serverTable(text string) map[string]any {
 	keys := map[string]any{}
 	for word := range strings.FieldsSeq(text) {
 		if name, value, ok := strings.Cut(word, "="); ok {
-			keys[name] = parseLiteral(value)
+			keys[name] = tomltext.ParseLiteral(value)
 		} else {
 			keys["address"] = word
 		}

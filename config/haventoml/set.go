@@ -37,7 +37,7 @@ func (k Key) set(text string, value any) (string, error) {
 		k, _ = k.child(k.short) // the table's other keys stay
 	}
 	if k.kind == kindList && k.short == "" {
-		value = mapSlice(asList(value), k.completeMember)
+		value = mapSlice(tomltext.AsList(value), k.completeMember)
 	}
 	if k.has(value) {
 		return text, nil
@@ -99,7 +99,7 @@ func editMembers(text, typed string, path []string, edit func(k Key, text string
 		return editMembers(text, typed, append(k.Path, k.short), edit)
 	}
 	members, err := k.parseTyped(typed)
-	for _, member := range asList(members) {
+	for _, member := range tomltext.AsList(members) {
 		text = edit(k, text, member)
 		k, err = keyAt(text, path)
 		if err != nil {
@@ -113,7 +113,7 @@ func editMembers(text, typed string, path []string, edit func(k Key, text string
 func (k Key) completeMember(member any) any {
 	name, isText := member.(string)
 	if i := slices.Index(k.memberNames(), name); i >= 0 && isText {
-		return asList(k.written)[i]
+		return tomltext.AsList(k.written)[i]
 	}
 	if isText && k.isTableList() && k.entry.short == "" {
 		return map[string]any{k.entry.keys[0].name: name}
@@ -125,7 +125,7 @@ func (k Key) addMember(text string, member any) string {
 	member = k.completeMember(member)
 	i := slices.Index(k.memberNames(), k.nameOfMember(member))
 	switch {
-	case i >= 0 && tomltext.Encode(member) == tomltext.Encode(asList(k.written)[i]):
+	case i >= 0 && tomltext.Encode(member) == tomltext.Encode(tomltext.AsList(k.written)[i]):
 		return text
 	case i >= 0 && !k.hasBrackets(text):
 		return k.write(text, []any{member})
@@ -134,7 +134,7 @@ func (k Key) addMember(text string, member any) string {
 	case k.hasBrackets(text):
 		return tomltext.Append(text, tomltext.Encode(member), k.place...)
 	}
-	return k.write(text, append(asList(k.written), member))
+	return k.write(text, append(tomltext.AsList(k.written), member))
 }
 
 func (k Key) removeMember(text, name string) string {
@@ -142,7 +142,7 @@ func (k Key) removeMember(text, name string) string {
 	switch {
 	case i < 0:
 		return text
-	case len(asList(k.written)) > 1:
+	case len(tomltext.AsList(k.written)) > 1:
 		return tomltext.Delete(text, tomltext.Member(k.place, i)...)
 	case k.short != "" || k.isRequired() || k.defaultsToAll:
 		return k.write(text, []any{}) // without the key it would mean something else
@@ -200,7 +200,7 @@ func (k Key) has(value any) bool {
 	if k.short == "line" || k.isRequired() && k.name == "line" {
 		return slices.Equal(strings.Fields(fmt.Sprint(k.written)), strings.Fields(fmt.Sprint(value)))
 	}
-	return tomltext.Encode(asList(k.written)) == tomltext.Encode(asList(value))
+	return tomltext.Encode(tomltext.AsList(k.written)) == tomltext.Encode(tomltext.AsList(value))
 }
 
 // isRequired reports whether k is a group's line or a node's addresses.

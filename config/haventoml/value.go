@@ -2,7 +2,6 @@ package haventoml
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -29,7 +28,7 @@ func (k Key) parseTyped(typed string) (any, error) {
 	case k.kind == kindText:
 		return typed, nil
 	case k.kind == kindLiteral:
-		return parseLiteral(typed), nil
+		return tomltext.ParseLiteral(typed), nil
 	}
 
 	words, err := tomltext.SplitQuoted(typed, k.separator())
@@ -41,22 +40,9 @@ func (k Key) parseTyped(typed string) (any, error) {
 
 func toAny(text string) any { return text }
 
-func parseLiteral(typed string) any {
-	if n, err := strconv.ParseInt(typed, 10, 64); err == nil {
-		return n
-	}
-	switch strings.ToLower(typed) { // Ansible writes True, and Heartbeat's users on
-	case "true", "yes", "on":
-		return true
-	case "false", "no", "off":
-		return false
-	}
-	return typed
-}
-
 // formatTyped is the reverse of parseTyped, for all but tables.
 func (s schema) formatTyped(value any) string {
-	words := mapSlice(asList(value), sprint[any])
+	words := mapSlice(tomltext.AsList(value), sprint[any])
 	if s.kind != kindList && s.kind != kindCommand {
 		return strings.Join(words, "")
 	}
@@ -73,12 +59,4 @@ func (s schema) separator() rune {
 		return ' '
 	}
 	return ','
-}
-
-// asList returns the members of a list. Many keys accept a single member without brackets.
-func asList(value any) []any {
-	if list, ok := value.([]any); ok || value == nil {
-		return list
-	}
-	return []any{value}
 }

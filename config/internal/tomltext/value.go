@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/BurntSushi/toml"
@@ -65,4 +66,26 @@ func SplitQuoted(text string, separator rune) (parts []string, err error) {
 		return nil, fmt.Errorf("the closing %c is missing", quote)
 	}
 	return parts, nil
+}
+
+// ParseLiteral returns the int64 or bool that an unquoted word stands for, or else the word.
+func ParseLiteral(typed string) any {
+	if n, err := strconv.ParseInt(typed, 10, 64); err == nil {
+		return n
+	}
+	switch strings.ToLower(typed) { // Ansible writes True, and Heartbeat's users on
+	case "true", "yes", "on":
+		return true
+	case "false", "no", "off":
+		return false
+	}
+	return typed
+}
+
+// AsList returns the members of a list. Many keys accept a single member without brackets.
+func AsList(value any) []any {
+	if list, ok := value.([]any); ok || value == nil {
+		return list
+	}
+	return []any{value}
 }
