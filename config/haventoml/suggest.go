@@ -49,7 +49,7 @@ var foreignGroupKeys = map[string]string{
 
 // foreignKey suggests Haven's equivalent of another program's key under [ipvs], [checks] or
 // [groups], or returns "".
-func foreignKey(path []string, key string) string {
+func foreignKey(path []string, key string) string { //nolint:gocyclo // a list of rules
 	directlyInGroup := path[0] == "groups" && len(path) == 2
 	tracksCheck := strings.HasPrefix(key, "track_") || key == "check" || key == "checks"
 
