@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +17,7 @@ import (
 type socket struct {
 	conn *net.UDPConn
 	raw  syscall.RawConn
+	ops  sync.Pool
 
 	addr     netip.AddrPort
 	link     atomic.Int32 // its number may change
@@ -65,7 +65,37 @@ func listenUDP(ctx context.Context, at netip.AddrPort) (*socket, error) {
 			_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_SNDBUF, socketBuffer)
 		}
 	})
-	return &socket{conn: conn, raw: raw, addr: at}, nil
+	s := &socket{conn: conn, raw: raw, addr: at}
+	s.ops.New = func() any {
+		op := new(sendOperation)
+		op.attempt = op.send
+		return op
+	}
+	return s, nil
+}
+
+// sendOperation holds what one sendto(2) needs, so that sending allocates nothing.
+type sendOperation struct {
+	data         []byte
+	v4           unix.SockaddrInet4
+	v6           unix.SockaddrInet6
+	is4          bool
+	unfragmented bool // do not fragment
+	err          error
+	attempt      func(fd uintptr) bool
+}
+
+func (op *sendOperation) send(fd uintptr) bool {
+	if op.unfragmented {
+		undo := dontFragment(int(fd), op.is4)
+		defer undo()
+	}
+	if op.is4 {
+		op.err = unix.Sendto(int(fd), op.data, unix.MSG_DONTWAIT, &op.v4)
+	} else {
+		op.err = unix.Sendto(int(fd), op.data, unix.MSG_DONTWAIT, &op.v6)
+	}
+	return true // one attempt: never wait for the socket
 }
 
 // send tries once and never waits. An error means only that this copy did not
@@ -78,26 +108,25 @@ func (s *socket) sendUnfragmented(data []byte, to netip.AddrPort) error {
 }
 
 func (s *socket) sendTo(data []byte, to netip.AddrPort, unfragmented bool) error {
-	var sendErr error
-	err := s.raw.Write(func(fd uintptr) bool {
-		if unfragmented {
-			undo := dontFragment(int(fd), to.Addr().Is4())
-			defer undo()
-		}
-		sendErr = sendDatagram(fd, data, to)
-		return true // one attempt: never wait for the socket
-	})
-	return cmp.Or(err, sendErr)
-}
-
-// receive waits for a datagram.
-func (s *socket) receive(b []byte) (n int, from netip.AddrPort, err error) {
-	var receiveErr error
-	err = s.raw.Read(func(fd uintptr) bool {
-		n, from, receiveErr = receiveDatagram(fd, b)
-		return !errors.Is(receiveErr, unix.EAGAIN)
-	})
-	return n, from, cmp.Or(err, receiveErr)
+	op := s.ops.Get().(*sendOperation)
+	defer s.ops.Put(op)
+	op.data = data
+	op.unfragmented = unfragmented
+	op.err = nil
+	op.is4 = to.Addr().Is4()
+	if op.is4 {
+		op.v4.Addr = to.Addr().As4()
+		op.v4.Port = int(to.Port())
+	} else {
+		op.v6.Addr = to.Addr().As16()
+		op.v6.Port = int(to.Port())
+	}
+	err := s.raw.Write(op.attempt)
+	op.data = nil
+	if err != nil {
+		return err
+	}
+	return op.err
 }
 
 // dontFragment forbids fragmentation on the socket until undo is called. Writers
@@ -124,7 +153,7 @@ func (s *socket) drain() (dropped int) {
 	_ = s.raw.Control(func(fd uintptr) {
 		var b [1]byte // the rest of each datagram is cut off
 		for dropped < 1<<16 {
-			if _, _, err := receiveDatagram(fd, b[:]); err != nil {
+			if _, _, err := unix.Recvfrom(int(fd), b[:], unix.MSG_DONTWAIT); err != nil {
 				return
 			}
 			dropped++

@@ -109,7 +109,7 @@ func signal(c chan<- struct{}) {
 func (t *transport) read(s *socket) {
 	b := make([]byte, 1<<16)
 	for {
-		n, from, err := s.receive(b)
+		n, from, err := s.conn.ReadFromUDPAddrPort(b)
 		if err != nil {
 			if errors.Is(err, net.ErrClosed) || t.ctx.Err() != nil {
 				return
@@ -120,7 +120,7 @@ func (t *transport) read(s *socket) {
 			}
 			continue
 		}
-		t.receive(int(s.link.Load()), b[:n], from)
+		t.receive(int(s.link.Load()), b[:n], netip.AddrPortFrom(from.Addr().Unmap(), from.Port()))
 	}
 }
 
