@@ -95,7 +95,7 @@ func AddResource(text, group, word string, at Position) (string, error) {
 		return "", err
 	}
 	if len(strings.Fields(word)) != 1 {
-		return "", fmt.Errorf("%q is not one resource: join an agent and its arguments with ::", word)
+		return "", fmt.Errorf("%q is not one resource: put :: between an agent and its arguments", word)
 	}
 	present := slices.Index(words[1:], word) + 1
 	if present > 0 {

@@ -23,8 +23,6 @@ type story struct {
 	directors []status.Director
 }
 
-const day = 24 * time.Hour
-
 func ago(d time.Duration) int64 { return controltest.Now.Add(-d).UnixMilli() }
 
 func newStory() *story {

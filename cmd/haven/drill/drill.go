@@ -135,8 +135,6 @@ func (d *drill) chooseTarget() error {
 }
 
 // refusals returns the reasons not to fail the group over now.
-//
-//nolint:gocyclo // a list of rules
 func (d *drill) refusals(ctx context.Context) (reasons []string, err error) {
 	add := func(format string, a ...any) { reasons = append(reasons, fmt.Sprintf(format, a...)) }
 	s, g := d.report.Status, d.group
