@@ -21,7 +21,7 @@ const defaultConfig = "/etc/haven/haven.toml"
 func Command(env *cli.Env) *cobra.Command {
 	return env.ParentCommand(&cobra.Command{
 		Use:   "configure",
-		Short: "Show, edit, apply and roll back the cluster configuration",
+		Short: "Show, change and roll back the cluster configuration",
 	}, verifyCommand(env), showConfigCommand(env), editCommand(env), diffCommand(env), applyCommand(env), groupCommand(env),
 		getCommand(env), setCommand(env), unsetCommand(env), addCommand(env), removeCommand(env),
 		deleteCommand(env), historyCommand(env), rollbackCommand(env), reloadCommand(env), restoreCommand())

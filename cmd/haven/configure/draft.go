@@ -224,7 +224,7 @@ const editorExitTimeout = 3 * time.Second
 func runEditor(ctx context.Context, env *cli.Env, path string) error {
 	name := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"))
 	if name == "" && !env.Interactive {
-		return cli.Usagef("standard input is not a terminal, and $EDITOR is not set; in a script, use haven configure apply FILE")
+		return cli.Usagef("standard input is not a terminal, and $EDITOR is not set; in a script, use haven configure set, or haven configure apply FILE")
 	}
 	name = cmp.Or(name, defaultEditor())
 

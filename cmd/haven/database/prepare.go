@@ -59,7 +59,7 @@ Exit codes: 0 the server is ready, 1 a setting must be fixed manually.`,
 			return nil
 		},
 	}
-	w.AddDryRunTo(cmd)
+	cmd.Flags().BoolVarP(&w.DryRun, "dry-run", "n", false, "only show the settings, and whether the server would restart")
 	return confirm.AddTo(cmd)
 }
 

@@ -53,7 +53,7 @@ func addInstanceFlags(env *cli.Env, root *cobra.Command) {
 }
 
 const rootText = `haven shows and controls a Haven high-availability cluster.
-The everyday commands of crmsh and pcs work too, such as haven resource disable web.`
+Most commands of crmsh and pcs work too, such as haven resource create or disable.`
 
 const rootExample = `  haven status                  # is everything OK, and what runs where?
   haven resource move web n2    # switch web over to n2

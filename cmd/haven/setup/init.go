@@ -52,7 +52,7 @@ it succeeds without changing anything or creating a token.`,
 	cmd.Flags().StringVar(&opts.deadtime, "deadtime", "",
 		"how long without a heartbeat until a node is declared dead, such as 1s (default: from the profile)")
 	cmd.Flags().StringArrayVar(&opts.addresses, "address", nil,
-		"this node's address on a cluster link; repeat for up to three links (default: its address in the virtual IP's subnet, or else on its default route)")
+		"this node's `address` on a cluster link; repeat for up to three links (default: its address in the virtual IP's subnet, or else on its default route)")
 	return cmd
 }
 

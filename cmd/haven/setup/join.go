@@ -111,10 +111,10 @@ it succeeds without changing anything and needs no token.`,
 		},
 	}
 	cmd.Flags().StringArrayVar(&g.Addresses, "address", nil,
-		"this node's address on a cluster link; repeat for each link (default: its addresses in the other node's subnets)")
+		"this node's `address` on a cluster link; repeat for each link (default: its addresses in the other node's subnets)")
 	cmd.Flags().BoolVar(&g.Witness, "witness", false,
 		"join as a witness, which votes but runs no resources; works without root and behind NAT")
-	cmd.Flags().Uint16Var(&port, "port", 0, "the port at which the other nodes reach this one (default: the cluster's; "+
+	cmd.Flags().Uint16Var(&port, "port", 0, "the `port` at which the other nodes reach this one (default: the cluster's; "+
 		"for a witness without root, with --dir or with --instance, the first free port from 6940)")
 	cmd.Flags().Var(&g.Listen, "listen",
 		"the ADDRESS:PORT to listen on behind a published port; --address and --port are then the external ones")

@@ -29,8 +29,8 @@ func LeaveCommand(env *cli.Env) *cobra.Command {
 		Long: `Moves this node's groups to other nodes, removes the node from the configuration, stops its
 daemon, and deletes its key and cluster state. Its haven.toml is kept as haven.toml.left.
 On a node that was already removed, it only cleans up. To take a node out temporarily, use
-haven node standby. A witness cannot remove itself: first remove it from [nodes] on a node.
-A witness that cannot reach its cluster only cleans up.`,
+haven node standby. A witness cannot remove itself: first run haven configure unset nodes.NAME on
+a node. A witness that cannot reach its cluster only cleans up.`,
 		Example: "  haven leave",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return leave(cmd.Context(), env, &f, &w) },
 	})
@@ -141,7 +141,7 @@ func cleanUp(ctx context.Context, env *cli.Env, name, node string) error {
 func leaveAsWitness(ctx context.Context, env *cli.Env, f *cli.ConfirmFlags, s *api.Status) error {
 	if s.Quorum {
 		return cli.Errorf(api.CodeNoPermission,
-			"a witness cannot change the configuration: on a node, remove %s from [nodes] and run haven configure apply; "+
+			"a witness cannot change the configuration: on a node, run haven configure unset nodes.%s; "+
 				"then run haven leave here to clean up", s.Node)
 	}
 	text := fmt.Sprintf("%s cannot reach the cluster %s to notify it. This deletes the witness's key and cluster state.\n"+

@@ -173,7 +173,7 @@ func refuseSecondWitness(c *config.Cluster, guest config.Node) error {
 	for _, n := range c.Nodes {
 		if n.Witness && guest.Witness {
 			return fmt.Errorf("%s is already the witness, and a cluster can have only one: "+
-				"to replace it, remove it from [nodes] on a node, apply the file, and join again", n.Name)
+				"to replace it, run haven configure unset nodes.%[1]s on a node, and join again", n.Name)
 		}
 	}
 	return nil

@@ -176,7 +176,7 @@ func (s *Service) compare(ctx context.Context, group string, c *comparison, a an
 	// Either side may be the right one. The command shows the diff and asks.
 	p.Fix = fmt.Sprintf("if those on %[2]s are right: haven files copy %[1]s --from %[2]s\n"+
 		"if those on %[3]s are right: haven files copy %[1]s --from %[3]s\n"+
-		`if they should differ, exclude them in haven.toml: %[1]s = { line = "…", files = ["!PATH"] }`, group, c.reference, s.opts.Node)
+		"if they should differ, exclude them: haven configure set 'groups.%[1]s.files+=!PATH'", group, c.reference, s.opts.Node)
 	return p
 }
 
