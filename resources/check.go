@@ -67,7 +67,8 @@ func CheckTarget(op protocol.Operation) checks.Target {
 	}
 	local = append(local, netip.AddrFrom4([4]byte{127, 0, 0, 1}))
 	t.Server = netip.AddrPortFrom(local[0], 0)
-	if !def.Address.IsValid() && def.Type != config.CheckExec && slices.Contains(config.CheckTypes, def.Type) {
+	hasAddress := def.Address.IsValid() || len(def.Addresses) > 0
+	if !hasAddress && def.Type != config.CheckExec && slices.Contains(config.CheckTypes, def.Type) {
 		t.Local = local
 	}
 	return t

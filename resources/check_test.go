@@ -3,6 +3,7 @@ package resources_test
 import (
 	"context"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -279,5 +280,14 @@ func TestHungCommand(t *testing.T) {
 	b.want(api.Stopped, api.Stop, r)
 	if _, err := os.Stat(filepath.Join(b.dir, "clean")); err != nil {
 		t.Error("it was killed instead of handling SIGTERM")
+	}
+}
+
+// A local address would also be the source, and no ping leaves the machine from 127.0.0.1.
+func TestPingOfOtherHostsIsNotLocal(t *testing.T) {
+	ping := config.HealthCheck{Type: config.CheckPing, Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}
+	target := resources.CheckTarget(protocol.Operation{Resource: config.Resource{Check: &config.ResourceCheck{HealthCheck: ping}}})
+	if len(target.Local) > 0 {
+		t.Errorf("it probes %v", target.Local)
 	}
 }
