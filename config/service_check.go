@@ -3,7 +3,7 @@ package config
 import "slices"
 
 // ServiceCheck is one [checks.NAME]: a periodic check that something works on a node. It runs on
-// every node that may own a group that needs it.
+// every node that may own a group that needs it. If none does, one with Everywhere runs on all nodes.
 //
 // Its HealthCheck probes the node itself (127.0.0.1) by default.
 type ServiceCheck struct {
@@ -67,7 +67,7 @@ func (c *Cluster) ServiceCheck(name string) (ServiceCheck, bool) {
 	return c.Checks[i], true
 }
 
-// ChecksOn returns the checks needed by the groups that may run on a node.
+// ChecksOn returns the checks that run on a node.
 func (c *Cluster) ChecksOn(node string) []ServiceCheck {
 	return slices.DeleteFunc(slices.Clone(c.Checks), func(s ServiceCheck) bool { return !c.RunsCheck(node, s.Name) })
 }
@@ -78,10 +78,14 @@ func (c *Cluster) RunsCheck(node, check string) bool {
 	if !s.AppliesTo(node) {
 		return false
 	}
-	isCheck := func(n Need) bool { return n.Check == check }
-	return slices.ContainsFunc(c.Groups, func(g Group) bool {
-		return slices.Contains(g.Nodes, node) && slices.ContainsFunc(g.Needs, isCheck)
-	})
+	needsCheck := func(g Group) bool {
+		return slices.ContainsFunc(g.Needs, func(n Need) bool { return n.Check == check })
+	}
+	if s.Everywhere != "" && !slices.ContainsFunc(c.Groups, needsCheck) {
+		n, isMember := c.Node(node)
+		return isMember && !n.Witness
+	}
+	return slices.ContainsFunc(c.Groups, func(g Group) bool { return slices.Contains(g.Nodes, node) && needsCheck(g) })
 }
 
 // MaxNeedWeight is the largest weight of a need or of apart, and the largest preference.

@@ -214,7 +214,7 @@ func (v *validator) validateNeeds() {
 		}
 	}
 	for _, s := range v.cluster.Checks {
-		if !needed[s.Name] {
+		if !needed[s.Name] && s.Everywhere == "" {
 			v.warn(v.at("checks", s.Name), fmt.Sprintf("no group needs check %q, so it never runs", s.Name),
 				fmt.Sprintf("add it to a group with { line = \"…\", needs = [%s] }, or remove it", tomltext.Quote(s.Name)))
 		}
