@@ -143,7 +143,7 @@ func (g *Goal) checkSubject(s api.Status) Progress {
 func (g *Goal) checkGroup(s api.Status) Progress {
 	group, exists := s.FindGroup(g.order.Group)
 	if !exists && g.order.Verb == api.OrderConfig {
-		return done("%s is stopped and removed", g.order.Group)
+		return done("group %s is stopped and removed", g.order.Group)
 	}
 	if !exists {
 		return failed(api.CodeNoSuch, "group %s no longer exists", g.order.Group)
