@@ -26,6 +26,8 @@ type ApplyRequest struct {
 	Force bool `json:"force,omitempty"`
 	// Verbatim makes a new version even if only comments or layout change.
 	Verbatim bool `json:"verbatim,omitempty"`
+	// Stopped leaves the groups that the file adds stopped, until an operator starts them.
+	Stopped bool `json:"stopped,omitempty"`
 }
 
 // Applied is the answer to an ApplyRequest. If the file has Errors, Code is

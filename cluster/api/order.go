@@ -79,6 +79,8 @@ type Order struct {
 	// BaseVersion is the number of the version that Source is an edit of; 0: any. Unlike Base, it also
 	// protects a change that leaves the digest as it is, such as a resource that no group uses yet.
 	BaseVersion int `json:"base_version,omitempty"`
+	// Stopped leaves the groups that Config adds stopped, until an OrderStart.
+	Stopped bool `json:"stopped,omitempty"`
 	// Force lets a group leave the only complete copy of its data. A move then also ignores
 	// failing checks and an older copy. A configuration may then be an earlier one, or cancel a pending one.
 	Force bool `json:"force,omitempty"`

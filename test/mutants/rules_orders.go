@@ -54,8 +54,20 @@ var ordersMutants = []mutant{
 	{
 		rule:   "an edit of an earlier version is refused",
 		script: "story-two-applies-at-once", file: "internal/state/configuration.go",
-		old: "case o.BaseVersion != 0 &&",
+		old: "o.BaseVersion != s.ActiveVersion().Number:",
+		new: "false:",
+	},
+	{
+		rule:   "an edit cancels no pending configuration",
+		script: "story-reload-while-pending", file: "internal/state/configuration.go",
+		old: "case o.BaseVersion != 0 && s.Pending != nil &&",
 		new: "case false &&",
+	},
+	{
+		rule:   "a group that is added as stopped does not start",
+		script: "story-two-applies-at-once", file: "internal/state/configuration.go",
+		old: "if p.Stopped {",
+		new: "if false {",
 	},
 	{
 		rule:   "an order that was void in the log is not answered as done",

@@ -74,7 +74,7 @@ import (
 //	file NODE                               only this node's file becomes the newest one; no node: all
 //	rename NODE NAME AT                     AT offers a file in which the node has another name
 //	reload NODE [force]                     offers its own file
-//	apply NODE [dry|BASE-VERSION]           offers the newest file to the whole cluster, which writes it everywhere
+//	apply NODE [dry|stopped|BASE-VERSION]   offers the newest file to the whole cluster, which writes it everywhere
 //	change NODE                             on a cluster at rest: a dry run, apply, and a check that the two agree
 //	order NODE [dry-run] VERB [ARGUMENT…]   start, stop, move, ban, maintenance, fence, … as on the command line;
 //	                                        drain, disable, enable SERVER [DIRECTOR]
@@ -510,7 +510,7 @@ func (c *command) apply() error {
 	}
 	option := c.next()
 	version, _ := strconv.Atoi(option) // 0 for any other word
-	c.w.applyEdit(n, option == "dry", version)
+	c.w.applyEdit(n, option == "dry", version, option == "stopped")
 	return nil
 }
 

@@ -18,10 +18,11 @@ import (
 
 // apply offers the newest file to the whole cluster, as `haven configure apply`
 // does.
-func (w *World) apply(n *node, dry bool) *issuedOrder { return w.applyEdit(n, dry, 0) }
+func (w *World) apply(n *node, dry bool) *issuedOrder { return w.applyEdit(n, dry, 0, false) }
 
 // applyEdit is apply for an edit of a certain version, as `haven configure set` makes; 0: of any.
-func (w *World) applyEdit(n *node, dry bool, version int) *issuedOrder {
+// stopped is as in api.Order.
+func (w *World) applyEdit(n *node, dry bool, version int, stopped bool) *issuedOrder {
 	file := w.file
 	digest := file.Digest()
 	w.ops.configs[digest] = file
@@ -46,6 +47,7 @@ func (w *World) applyEdit(n *node, dry bool, version int) *issuedOrder {
 		Origin:              n.name,
 		Base:                n.daemon.configured,
 		BaseVersion:         version,
+		Stopped:             stopped,
 		Force:               true,
 		DryRun:              dry,
 		MissingDependencies: missing,

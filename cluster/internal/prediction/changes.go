@@ -19,7 +19,7 @@ import (
 // leaves out what is about to happen anyway.
 func (Predictor) Preview(c coordinator.Rules, o *api.Order) []api.Transition {
 	next := o.Config
-	s := c.State.WithConfig(c.Member.Log.Applied+1, next)
+	s := c.State.WithConfig(c.Member.Log.Applied+1, o)
 	after := prediction{c.WithState(s, o.MissingDependencies)}
 	groups := predictChanges(c, after, func(*state.Group) bool { return false })
 	return slices.Concat(previewTiming(c, next), c.State.PreviewProtection(next), groups, previewNodes(c, next))

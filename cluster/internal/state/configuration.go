@@ -15,6 +15,8 @@ type PendingConfig struct {
 	Config config.Cluster `json:"config"`
 	Digest string         `json:"digest"`
 	Source string         `json:"source,omitempty"`
+	// Stopped is as in api.Order.
+	Stopped bool `json:"stopped,omitempty"`
 	// Version gets its number when the configuration becomes active.
 	Version api.ConfigVersion `json:"version,omitzero"`
 }
@@ -47,6 +49,9 @@ func (s *State) RejectConfig(o *api.Order) *api.OrderResult {
 	case o.BaseVersion != 0 && o.BaseVersion != s.ActiveVersion().Number:
 		return Refuse(api.CodeAgain, "the configuration has changed in the meantime (version %d, expected %d): try again",
 			s.ActiveVersion().Number, o.BaseVersion)
+	case o.BaseVersion != 0 && s.Pending != nil && s.Pending.Digest != o.Digest:
+		// An edit lacks what is pending, such as a node that has just begun to join.
+		return Refuse(api.CodeAgain, "configuration %s is pending, and this would cancel it: try again", s.Pending.Digest)
 	case unchanged && (s.Pending == nil || !o.Force):
 		// Whatever its base: all nodes may be given the same file, and reloaded at once.
 		return &api.OrderResult{
@@ -76,7 +81,7 @@ func (s *State) RejectConfig(o *api.Order) *api.OrderResult {
 // because a majority of them has stored this entry.
 func (s *State) offer(index uint64, timestamp int64, o *api.Order) {
 	s.cancelPending(index, o.Config)
-	s.Pending = &PendingConfig{Index: index, Config: *o.Config, Digest: o.Digest, Source: o.Source}
+	s.Pending = &PendingConfig{Index: index, Config: *o.Config, Digest: o.Digest, Source: o.Source, Stopped: o.Stopped}
 	s.Pending.Version = api.ConfigVersion{Digest: o.Digest, Timestamp: timestamp, By: o.By, Node: o.Origin, Changes: o.Summary}
 	if slices.Equal(s.Config.Voters(), o.Config.Voters()) {
 		s.activate(index)
@@ -132,7 +137,21 @@ func (s *State) activate(index uint64) {
 		ns.Retired = nil
 		ns.Devices = nil
 	}
+	before := s.Config
 	s.configure(index, &p.Config, p.Digest)
+	if p.Stopped {
+		s.stopNewGroups(&before)
+	}
+}
+
+// stopNewGroups stops the groups that an earlier configuration lacks. A separate order would come after their start.
+func (s *State) stopNewGroups(before *config.Cluster) {
+	for name, g := range s.Groups {
+		if _, existed := before.Group(name); !existed {
+			g.Wanted = false
+			g.Suspended = false
+		}
+	}
 }
 
 // supersedeConfig marks a configuration as outdated, so files that contain it may be replaced.
@@ -236,11 +255,11 @@ func (g *Group) keepOldResources(next []config.Resource) {
 	g.Old = slices.DeleteFunc(g.Old, func(r config.Resource) bool { return ContainsSame(next, r) })
 }
 
-// WithConfig returns a deep copy of the state in which the entry index has put next in force, for a dry run.
+// WithConfig returns a deep copy of the state in which the entry index has carried out an OrderConfig, for a dry run.
 // The digest stays, and with it the nodes' inspections of unchanged groups.
-func (s *State) WithConfig(index uint64, next *config.Cluster) *State {
+func (s *State) WithConfig(index uint64, o *api.Order) *State {
 	preview := s.Clone()
-	preview.offer(index, 0, &api.Order{Config: next, Digest: s.Digest})
+	preview.offer(index, 0, &api.Order{Config: o.Config, Digest: s.Digest, Stopped: o.Stopped})
 	if preview.Pending != nil {
 		preview.activate(index)
 	}

@@ -63,6 +63,7 @@ func (cf *configurator) Apply(ctx context.Context, by string, a control.ApplyReq
 	// The operator has seen what the file changes, so it may be an earlier one, or leave a group without a node.
 	o := api.Order{By: by, Base: cmp.Or(a.Base, cf.view.Active().Digest), Force: true, DryRun: a.DryRun, Verbatim: a.Verbatim}
 	o.BaseVersion = a.BaseVersion
+	o.Stopped = a.Stopped
 	out, err := cf.propose(ctx, standard.Source{File: a.File, Text: a.Text}, o, a.Force)
 	if out.Unchanged && !a.DryRun {
 		cf.peers.CallAll(ctx, peers.MethodRepair, func(api.NodeStatus) (string, bool) { return "", true }, cf.handleRepair)
