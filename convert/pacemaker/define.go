@@ -22,7 +22,9 @@ var ErrNoResource = errors.New("no such resource")
 type Definition struct {
 	Text      string   // the new haven.toml, which is yet to be validated
 	Notes     []string // where the effect differs from Pacemaker's
-	Regrouped []string // the groups whose resources have gone to another group
+	Regrouped []string // the groups whose resources have gone to another group, or to a check
+	Heirs     []string // the groups that they have gone to
+	Disabled  string   // the group that must not start, which Text cannot say; empty: none
 }
 
 // verbs are the defining commands. Each reads the operands of both crmsh and pcs.
@@ -35,6 +37,7 @@ var verbs = map[string]struct {
 	"update":      {updateResource, 2, "NAME [PARAMETER=VALUE…] [op OPERATION KEY=VALUE…] [meta KEY=VALUE…]"},
 	"reset":       {resetOperation, 2, "RESOURCE OPERATION"},
 	"clone":       {cloneResource, 1, "RESOURCE [NAME] [KEY=VALUE…]"},
+	"rename":      {renameResource, 2, "RESOURCE NAME"},
 	"delete":      {deleteObjects, 1, "NAME…"},
 	"group":       {addToGroup, 2, "GROUP RESOURCE… [--before|--after RESOURCE]"},
 	"ungroup":     {removeFromGroup, 1, "GROUP [RESOURCE…]"},
@@ -152,13 +155,14 @@ func commit(d *draft, _ []string) error {
 
 // setProperties sets cluster properties, and the defaults of resources and operations. Their names do not overlap.
 func setProperties(d *draft, operands []string) error {
-	pairs, others := cutPairs(operands)
+	pairs, others := cutPairs(without(operands, "create", "meta"))
 	for _, word := range others {
 		if !strings.HasSuffix(word, ":") { // the id of a set in crmsh
 			return fmt.Errorf("expected KEY=VALUE, not %q", word)
 		}
 	}
 	delete(pairs, "$id")
+	delete(pairs, "id")
 	for _, name := range slices.Sorted(maps.Keys(pairs)) {
 		if err := setProperty(d, name, pairs[name]); err != nil {
 			return err

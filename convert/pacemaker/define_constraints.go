@@ -163,7 +163,7 @@ func readChain(d *draft, operands []string) (chain, error) {
 			c.stops++
 		case keyword == "slave" || keyword == "unpromoted":
 			return c, refusal("Haven places only the primary", "to keep a resource off its node, colocate them with the score -INFINITY")
-		case !slices.Contains(strings.Fields("add with then set setoptions start started promote promoted master"), keyword):
+		case !slices.Contains(strings.Fields("add with then the set setoptions start started promote promoted master"), keyword):
 			return c, err
 		}
 	}
@@ -265,6 +265,10 @@ func addOrder(d *draft, operands []string) error {
 // order lets resources start after others. Either side may be a whole group, which may have taken in the other.
 func order(d *draft, first, then []*member, score int) error {
 	base, dependent := first[0].line, then[0].line
+	if base != dependent && score <= 0 {
+		d.note("an optional order between groups is not stored: %s does not wait for %s; repeat it if you colocate them", dependent.Name, base.Name)
+		return nil
+	}
 	isPartial := len(first)+len(then) < len(base.members)+len(dependent.members)
 	if base != dependent && isPartial && reaches(d.prerequisites(), base, dependent) {
 		d.note("%s and %s become one group, because each would wait for the other", base.Name, dependent.Name)
@@ -274,10 +278,6 @@ func order(d *draft, first, then []*member, score int) error {
 		return order(d, first, then, score)
 	}
 	if base != dependent {
-		if score <= 0 {
-			return refusal("an order between groups is always mandatory", "colocate them first; or if %s may stop whenever %s does: "+
-				"haven constraint order %[2]s then %[1]s", dependent.Name, base.Name)
-		}
 		dependent.After = appendNew(dependent.After, base.Name)
 		return nil
 	}
@@ -294,8 +294,8 @@ func order(d *draft, first, then []*member, score int) error {
 	if last.position()-then[0].position() > 1 {
 		d.note("the line of %s is the only record of earlier orders: check that it still fits them", base.Name)
 	}
-	// No other service may get ahead of storage.
-	if slices.ContainsFunc(slices.Concat(first, then), d.holdsData) {
+	// No other service may get ahead of storage. An address moves forward, which keeps the orders among the services.
+	if config.IsAddressAgent(last.Agent) || slices.ContainsFunc(slices.Concat(first, then), d.holdsData) {
 		passed := base.members[then[0].position():last.position()]
 		storage := slices.DeleteFunc(without(passed, then...), func(m *member) bool { return !d.holdsData(m) || d.holdsData(then[0]) })
 		place(appendNew(storage, first...), then[0], false)

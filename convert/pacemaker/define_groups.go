@@ -113,6 +113,9 @@ func (d *draft) find(name string) ([]*member, error) {
 			break
 		}
 	}
+	if check := d.check(name); check != nil {
+		return nil, refusal(name+" is a check in Haven", "haven configure get checks.%s; haven configure set checks.%[1]s.KEY=VALUE", check.Name)
+	}
 	return nil, fmt.Errorf("there is no group %s, and %w\n    fix: see haven resource constraints", name, ErrNoResource)
 }
 
@@ -149,6 +152,7 @@ func (d *draft) move(m *member, to *line) error {
 		to.SplitBrain = from.SplitBrain && (to.SplitBrain || !slices.ContainsFunc(to.members, d.holdsData))
 	}
 	d.Regrouped = appendNew(d.Regrouped, from.Name)
+	d.Heirs = appendNew(d.Heirs, to.Name)
 	from.members = without(from.members, m)
 	to.members = append(to.members, m)
 	m.line = to
@@ -262,8 +266,11 @@ func (d *draft) merge(base, dependent *line) error {
 	slices.SortStableFunc(parts, func(a, b *line) int { return d.layer(a) - d.layer(b) })
 	parts = topologicalSort(parts, after)
 
-	named := slices.IndexFunc(parts, func(l *line) bool { return !l.isImplicit() })
-	heir := parts[max(named, 0)]
+	// What goes to another group restarts.
+	heir := slices.MaxFunc(parts, func(a, b *line) int { return len(a.members) - len(b.members) })
+	if named := slices.IndexFunc(parts, func(l *line) bool { return !l.isImplicit() }); named >= 0 {
+		heir = parts[named]
+	}
 	var members []*member
 	for _, l := range parts {
 		members = append(members, l.members...)
@@ -283,8 +290,12 @@ func (d *draft) layer(l *line) int {
 		return 0
 	case slices.ContainsFunc(l.members, d.holdsData):
 		return 1
+	case len(l.members) > 1: // it would restart behind another service, but not behind an address
+		return 3
+	case config.IsAddressAgent(l.members[0].Agent):
+		return 2
 	}
-	return 2
+	return 4
 }
 
 // place moves resources before or after another one of their line.

@@ -37,7 +37,7 @@ func readOptions(words []string) (options, error) {
 			*flags["--"+keyword] = words[i]
 		case key == "--disabled":
 			o.settings["target-role"] = "Stopped"
-		case slices.Contains([]string{"--no-default-ops", "--future", "--agent-validation", "operations", "op_params", "$id"}, key):
+		case slices.Contains([]string{"--no-default-ops", "--future", "--agent-validation", "operations", "op_params", "$id", "description"}, key):
 		case slices.Contains([]string{"clone", "promotable", "master"}, keyword):
 			o.clone = map[string]string{"promotable": fmt.Sprint(keyword != "clone")}
 			section, prefix = o.clone, ""
@@ -115,7 +115,7 @@ func createResource(d *draft, operands []string) error {
 		return defineDevice(d, p, o)
 	case p.isSensor():
 		return defineSensor(d, p)
-	case d.check(p.id) != nil && d.check(p.id).Everywhere == p.unit():
+	case d.check(p.id) != nil && d.check(p.id).Everywhere == unitOf(d, newResource(p.id, p.agent, o.params)):
 		return nil // it has been cloned since
 	}
 
@@ -258,9 +258,10 @@ func applyGroupSetting(d *draft, m *member, name, value string) error {
 	case name == "requires" && value == "fencing":
 		m.line.Requires = config.RequiresFencing
 		m.line.RequiresExplicit = true
-	case name == "target-role" && strings.EqualFold(value, "Stopped"), name == "is-managed" && !parseBool(value, true):
-		return refusal("that is not part of the configuration, and a new resource starts at once",
-			"omit it, then run haven resource stop %s, or unmanage; to apply several definitions together: haven cluster cib FILE", m.Name)
+	case name == "target-role" && strings.EqualFold(value, "Stopped"):
+		d.Disabled = m.line.Name
+	case name == "is-managed" && !parseBool(value, true):
+		return refusal("that is not part of the configuration", "omit it, then run haven resource unmanage %s", m.Name)
 	case name == "target-role", slices.Contains(cloneSettings, name):
 	case advice[name] != "" && !isIgnored(name, value):
 		d.note("%s=%s has no effect; %s", name, value, advice[name])
@@ -287,7 +288,7 @@ func (d *draft) putCheck(s config.ServiceCheck) {
 		return
 	}
 	d.cluster.Checks = append(d.cluster.Checks, s)
-	d.note("%s becomes a check, which runs only once a group needs it: haven constraint colocation add GROUP with %[1]s", s.Name)
+	d.note("%s becomes a check; to run a group only where it passes: haven constraint colocation add GROUP with %[1]s", s.Name)
 }
 
 func defineSensor(d *draft, p *primitive) error {
@@ -322,11 +323,23 @@ func cloneResource(d *draft, operands []string) error {
 	return cloneMember(d, members[0], clone, meta)
 }
 
-func cloneMember(d *draft, m *member, name string, meta map[string]string) error {
-	unit, isUnit := strings.CutPrefix(strings.Replace(m.Agent, "lsb:", "systemd:", 1), "systemd:")
-	if found, _ := d.agents.Find(m.Agent); found.Kind == agents.Systemd {
-		isUnit = true
+// unitOf returns the systemd unit that runs the same service as a resource, or "".
+func unitOf(d *draft, r config.Resource) string {
+	class, name, _ := strings.Cut(r.Agent, ":")
+	if class == "systemd" || class == "lsb" {
+		return name
 	}
+	if found, _ := d.agents.Find(r.Agent); found.Kind == agents.Systemd {
+		return r.Agent
+	}
+	if r.Params["options"] != "" {
+		return ""
+	}
+	return stockUnits[strings.TrimSpace(r.Agent+" "+r.Params["configfile"])]
+}
+
+func cloneMember(d *draft, m *member, name string, meta map[string]string) error {
+	unit := unitOf(d, m.Resource)
 	switch kind := m.Agent[strings.LastIndexByte(m.Agent, ':')+1:]; {
 	case parseScore(cmp.Or(meta["promoted-max"], meta["master-max"])) > 1:
 		return refusal(m.Name+" cannot be promoted on several nodes", fixSharedStorage)
@@ -337,12 +350,17 @@ func cloneMember(d *draft, m *member, name string, meta map[string]string) error
 		return refusal(m.Name+" is not DRBD, the only promotable resource", "for a database, see %s", howTo+cmp.Or(databaseHowTos[kind], "postgresql.md"))
 	case config.IsAddressAgent(kind) || d.holdsData(m):
 		return refusal(m.Name+" can run on only one node at a time", "use %s without a clone", m.Name)
-	case !isUnit:
+	case unit == "":
 		return refusal("only a systemd unit can run on every node", "define it as one instead: haven resource create %s systemd:%s clone", m.Name, kind)
+	case d.Disabled != "" || strings.EqualFold(meta["target-role"], "Stopped"):
+		return refusal("a clone cannot be stopped", "clone %s when it should run", m.Name)
+	case strings.HasPrefix(m.Agent, "ocf:"):
+		d.note("the unit %s takes the place of %s and its parameters", unit, m.Agent)
 	}
 	if err := d.checkSeparable(m); err != nil {
 		return err
 	}
+	d.Regrouped = append(d.Regrouped, m.line.Name)
 	d.putCheck(config.ServiceCheck{Name: name, HealthCheck: config.DefaultCheck(config.CheckUnit), Subject: unit, Everywhere: unit})
 	for _, l := range d.lines {
 		if l == m.line || len(m.line.members) == 1 && slices.Contains(l.After, m.line.Name) {
@@ -350,6 +368,19 @@ func cloneMember(d *draft, m *member, name string, meta map[string]string) error
 		}
 	}
 	return d.remove(m)
+}
+
+func renameResource(d *draft, operands []string) error {
+	members, err := d.find(operands[0])
+	switch {
+	case err != nil:
+		return err
+	case len(operands) > 2 || d.line(operands[1]) != nil:
+		return errors.New("expected one new name, which no group has")
+	case members[0].Name == operands[0]:
+		return renameMember(d, members[0], operands[1])
+	}
+	return d.moveAll(members[0].line.members, d.addLine(operands[1]))
 }
 
 // renameMember gives a resource the name by which constraints will refer to it.

@@ -123,6 +123,15 @@ var quorumPolicies = map[string]config.NoQuorum{"stop": config.QuorumStop, "free
 // fenceActions maps stonith-action and pcmk_reboot_action to a fence device's action.
 var fenceActions = map[string]string{"reboot": config.FenceReboot, "off": config.FenceOff, "poweroff": config.FenceOff}
 
+// stockUnits maps an OCF agent and its configfile to the unit that runs the same server, for a clone.
+var stockUnits = map[string]string{
+	"ocf:heartbeat:nginx":                             "nginx",
+	"ocf:heartbeat:nginx /etc/nginx/nginx.conf":       "nginx",
+	"ocf:heartbeat:apache /etc/apache2/apache2.conf":  "apache2",
+	"ocf:heartbeat:apache /etc/apache2/httpd.conf":    "apache2",
+	"ocf:heartbeat:apache /etc/httpd/conf/httpd.conf": "httpd",
+}
+
 // sbdAgents lists the fence agents that a [watchdog] replaces.
 var sbdAgents = []string{"fence_sbd", "external/sbd", "fence_watchdog"}
 
@@ -141,6 +150,7 @@ var ignoredSettings = strings.Fields(`
 	node-health-strategy=none shutdown-lock=false multiple-active=stop_start multiple-active=stop-start
 	allow-migrate=false ordered=true collocated=true critical=true depth resource-failure-stickiness default-resource-failure-stickiness
 	start-delay=0 start-delay=0s influence=true resource-discovery=always resource-discovery=never require-all=true
+	symmetric-cluster=true have-watchdog=false promoted-max=1 master-max=1
 	is-managed=true maintenance=false quorum_votes=1 two_node=0 wait_for_all=0 last_man_standing=0 auto_tie_breaker=0
 	version transport nodeid secauth crypto_cipher crypto_hash crypto_model keyfile threads ip_version link_mode rrp_mode vsftype cluster_uuid
 	join consensus max_messages token_retransmits_before_loss_const clear_node_high_bit config_version netmtu provider expected_votes

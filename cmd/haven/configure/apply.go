@@ -61,6 +61,8 @@ type applier struct {
 	lines  []string // of the file, that the command changes; nil if it applies a whole file
 	// redefined names the groups whose line the command changes.
 	redefined []string
+	// stopped is as in Change.
+	stopped bool
 	// interim hides the warnings, such as that there are no groups: the step that adds the group shows those that remain.
 	interim bool
 	// review, if set, returns further reasons to ask for confirmation.

@@ -60,12 +60,13 @@ func showConfigCommand(env *cli.Env) *cobra.Command {
 	}
 }
 
-// defines reports whether name is a group or resource. crmsh users name one to see its definition, and get the whole
+// defines reports whether name is a group, resource or check. crmsh users name one to see its definition, and get the whole
 // file, since that may be in several tables.
 func defines(c *config.Cluster, name string) bool {
 	_, isGroup := c.Group(name)
 	_, _, isResource := c.FindResource(name)
-	return isGroup || isResource
+	_, isCheck := c.ServiceCheck(name)
+	return isGroup || isResource || isCheck
 }
 
 // reloadCommand is what systemctl reload runs: apply without a file, which neither previews, asks nor waits.

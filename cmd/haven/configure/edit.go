@@ -28,6 +28,20 @@ type Editor func(text string, c *config.Cluster, args []string) (string, error)
 // Edits makes cmd apply a change as haven configure apply does, with the same flags, and print the lines that it changes.
 // It returns cmd.
 func Edits(env *cli.Env, cmd *cobra.Command, edit Editor) *cobra.Command {
+	return Changes(env, cmd, func(text string, c *config.Cluster, args []string) (Change, error) {
+		edited, err := edit(text, c, args)
+		return Change{Text: edited}, err
+	})
+}
+
+// A Change is a new haven.toml.
+type Change struct {
+	Text    string
+	Stopped bool // the groups that it adds do not start
+}
+
+// Changes is Edits for a command that may add groups without starting them.
+func Changes(env *cli.Env, cmd *cobra.Command, edit func(text string, c *config.Cluster, args []string) (Change, error)) *cobra.Command {
 	var flags applyFlags
 	own := pflag.NewFlagSet("", pflag.ContinueOnError)
 	own.AddFlagSet(cmd.Flags())
@@ -39,11 +53,12 @@ func Edits(env *cli.Env, cmd *cobra.Command, edit Editor) *cobra.Command {
 			}
 		})
 		return ap.editAndFinish(cmd.Context(), func(text string, c *config.Cluster) (string, error) {
-			text, err := edit(text, c, args)
+			change, err := edit(text, c, args)
 			if _, hasCode := errors.AsType[*control.Error](err); err != nil && !hasCode {
 				err = cli.Errorf(api.CodeBadConfig, "%v; nothing was changed", err)
 			}
-			return text, err
+			ap.stopped = change.Stopped
+			return change.Text, err
 		})
 	}
 	return flags.addTo(cmd)
@@ -138,6 +153,7 @@ func (ap *applier) prepare(ctx context.Context, change editor) (control.ApplyReq
 	return control.ApplyRequest{
 		File: current.Source, Text: text, Base: cmp.Or(ap.from, current.Digest), BaseVersion: current.Version,
 		Verbatim: text != before, // a key that has no effect yet must be stored too
+		Stopped:  ap.stopped,
 	}, nil
 }
 

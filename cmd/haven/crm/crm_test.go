@@ -89,14 +89,22 @@ var crmsh = []example{
 	{"resource reprobe db n1 force", "> cleanup db n1"},
 	{"resource failcount nginx set n2 0", "> cleanup web nginx n2"},
 	{"resource failcount nginx delete n2", "> cleanup web nginx n2"},
-	{"resource failcount nginx set n2 5", "? haven resource ban nginx NODE"},
+	{"resource failcount nginx set n2 5", "? haven resource ban nginx n2"},
 	{"resource maintenance nginx off", "> ready web"},
 	{"resource meta web set target-role Stopped", "> stop web"},
 	{"resource constraints nginx", "= resource constraints web"},
 	{"resource locate", "= resource locate web db"},
 	{"resource operations web n1", "= history web"},
 	{"resource scores", "= status --why"},
-	{"resource promote db", "? haven resource move"},
+	{"resource promote db", "? haven resource move db NODE"},
+	{"resource promote --wait", "? haven resource move GROUP NODE"},
+	{"resource trace nginx", "? haven agent test nginx monitor"},
+	{"resource meta web delete target-role", "> start web"},
+	{"resource meta web set maintenance true", "> maintenance web"},
+	{"cib new drbd", "? haven cluster cib drbd"},
+	{"configure show type:primitive", "= configure show"},
+	{"crm_simulate -sL", "= status --why"},
+	{"cluster stop n1 --yes", "> stop havend"},
 	{"node standby n2 reboot", "> standby n2 until reboot"},
 	{"node standby reboot", "> standby n1 until reboot"},
 	{"node standby n2 forever", "> standby n2"},
@@ -361,6 +369,8 @@ func TestRulesDropNothing(t *testing.T) {
 	selecting := []string{
 		"cl_status hbparameter -p *", "corosync get *", "stonith history *", "stonith status|show *", "stonith config *",
 		"resource param * show *", "resource operations * *", "configure edit *", "property show|config|list *",
+		"resource meta * show *",
+		"cluster stop|start|restart|enable|disable *", // it is this node
 	}
 	for _, pattern := range crm.Patterns() {
 		var words, operands []string

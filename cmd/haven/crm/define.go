@@ -2,7 +2,6 @@ package crm
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -34,12 +33,16 @@ changed lines. Type them as usual: /usr/share/doc/haven/reference/conversion.md 
   haven configure location prefer-n1 web 50: n1`,
 		Args: cli.MinArgs(1, "which verb?"),
 	}
-	configure.Edits(env, cmd, func(text string, _ *config.Cluster, args []string) (string, error) {
+	configure.Changes(env, cmd, func(text string, _ *config.Cluster, args []string) (configure.Change, error) {
 		made, err := define(env, text, args)
 		if err != nil {
-			return "", err
+			return configure.Change{}, err
 		}
-		return made.Text, checkOverrides(cmd.Context(), env, made.Regrouped)
+		report, err := env.Dial().Status(cmd.Context())
+		if err != nil {
+			return configure.Change{}, err
+		}
+		return keepOverrides(&report.Status, made)
 	})
 	editCluster := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -69,17 +72,35 @@ func define(env *cli.Env, text string, args []string) (pacemaker.Definition, err
 	return made, nil
 }
 
+func isStopped(g api.GroupStatus) bool { return !g.Wanted && !g.Suspended }
+
+// keepOverrides returns the change for a definition. It starts nothing that is disabled or stopped.
+func keepOverrides(s *api.Status, made pacemaker.Definition) (configure.Change, error) {
+	isWanted := func(name string) bool {
+		g, exists := s.FindGroup(name)
+		return exists && !isStopped(g)
+	}
+	if isWanted(made.Disabled) {
+		return configure.Change{}, cli.Usagef("group %s starts and stops only as a whole: nothing was changed\n"+
+			"    fix: stop it first: haven resource stop %[1]s", made.Disabled)
+	}
+	concerned := slices.Concat(made.Regrouped, made.Heirs)
+	isConcerned := func(g api.GroupStatus) bool { return slices.Contains(concerned, g.Name) }
+	allStopped := slices.ContainsFunc(s.Groups, isConcerned) && !slices.ContainsFunc(concerned, isWanted)
+	stopped := made.Disabled != "" || allStopped && len(made.Heirs) > 0
+	return configure.Change{Text: made.Text, Stopped: stopped}, checkOverrides(s, made.Regrouped, stopped)
+}
+
 // checkOverrides refuses to take resources out of a group that an operator holds back: the override stays with the group.
-func checkOverrides(ctx context.Context, env *cli.Env, regrouped []string) error {
-	report, err := env.Dial().Status(ctx)
+func checkOverrides(s *api.Status, regrouped []string, staysStopped bool) error {
 	for _, name := range regrouped {
 		undo := ""
-		switch g, exists := report.FindGroup(name); {
-		case exists && !g.Wanted && !g.Suspended:
+		switch g, exists := s.FindGroup(name); {
+		case exists && isStopped(g) && !staysStopped:
 			undo = "start " + name
 		case g.Unmanaged:
 			undo = "manage " + name
-		case g.Maintenance && !report.Maintenance:
+		case g.Maintenance && !s.Maintenance:
 			undo = "maintenance " + name + " off"
 		case len(g.Bans) > 0:
 			undo = "clear " + name
@@ -89,7 +110,7 @@ func checkOverrides(ctx context.Context, env *cli.Env, regrouped []string) error
 		return cli.Errorf(api.CodeUnsafe, "group %s has an override, which its resources would lose in another group: nothing was changed\n"+
 			"    fix: end it first: haven resource %s", name, undo)
 	}
-	return err
+	return nil
 }
 
 // editFile works on a copy of the configuration, as pcs -f does. The verb "save" creates it, and "show" prints it.
@@ -122,6 +143,9 @@ func editFile(cmd *cobra.Command, env *cli.Env, file string, args []string) erro
 	made, err := define(env, string(old), args)
 	if err != nil {
 		return err
+	}
+	if made.Disabled != "" {
+		return cli.Usagef("a file cannot say that %s is stopped\n    fix: omit that: nothing starts before haven cluster cib-push %s", made.Disabled, file)
 	}
 	loaded, err := haventoml.Parse(file, []byte(made.Text))
 	if err != nil {

@@ -68,7 +68,7 @@ func TestDefinitions(t *testing.T) {
 			if code == 0 {
 				want = read(t, file)
 				output, code = x.Haven(t, args...)
-				if code != 0 && !slices.Contains(args, "delete") {
+				if code != 0 && !slices.Contains(args, "delete") && !slices.Contains(args, "rename") {
 					t.Errorf("%s cannot be repeated: %s", command, output)
 				}
 			}
@@ -137,11 +137,42 @@ func TestMergeStartsNoStoppedGroup(t *testing.T) {
 	clitest.Group(&s, "web").Wanted = false
 	x := clitest.NewFixture(t, s)
 	x.Daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) {
-		return control.Configuration{Text: pair + "web = 'n1 nginx'\n"}, nil
+		return control.Configuration{Text: pair + "web = 'n1 nginx'\ndb = 'n1 mysql'\n"}, nil
 	}
-	text, code := x.Haven(t, "constraint", "colocation", "add", "web", "with", "mail")
+	text, code := x.Haven(t, "constraint", "colocation", "add", "web", "with", "db")
 	if code != int(api.CodeUnsafe) || !strings.Contains(text, "haven resource start web") {
 		t.Errorf("exit code %d: %s", code, text)
+	}
+}
+
+func TestStoppedResourcesStayStopped(t *testing.T) {
+	for command, want := range map[string]string{
+		"resource create new Dummy":                              "started",
+		"resource create new Dummy --disabled":                   "stopped",
+		"configure primitive new Dummy meta target-role=Stopped": "stopped",
+		"resource create new Dummy --disabled --group web":       "stopped",
+		"resource create new Dummy --disabled --group db":        "refused",
+		"resource group add all nginx":                           "stopped",
+		"resource group add all mysql":                           "started",
+		"resource group add all nginx mysql":                     "refused",
+		"resource group add db nginx":                            "refused",
+		"resource clone nginx":                                   "refused",
+		"configure rename web shop":                              "stopped",
+	} {
+		s := clitest.Office()
+		clitest.Group(&s, "web").Wanted = false
+		x := clitest.NewFixture(t, s)
+		x.Daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) {
+			return control.Configuration{Text: pair + "web = 'n1 nginx'\ndb = 'n1 mysql'\n[resources.nginx]\nagent = 'systemd:nginx'\n"}, nil
+		}
+		got := "refused"
+		x.Daemon.ApplyFunc = func(_ context.Context, _ string, r control.ApplyRequest) (control.Applied, error) {
+			got = map[bool]string{false: "started", true: "stopped"}[r.Stopped]
+			return control.Applied{}, nil
+		}
+		if text, _ := x.Haven(t, strings.Fields(command+" --dry-run")...); got != want {
+			t.Errorf("%s: %s, want %s: %s", command, got, want, text)
+		}
 	}
 }
 

@@ -4,6 +4,8 @@
 package crm
 
 import (
+	"cmp"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -51,6 +53,12 @@ func namesGroup(words []string, status func() api.Status) bool {
 	s := status()
 	_, ok := s.FindGroup(words[1])
 	return ok
+}
+
+// namesOtherNode reports whether the third word is not this node. While the daemon is stopped, the host name decides.
+func namesOtherNode(words []string, status func() api.Status) bool {
+	host, _ := os.Hostname() // without one, every name is another node's
+	return words[2] != cmp.Or(status().Node, host)
 }
 
 // setsLine reports whether configure group has a line, and not the name of a resource.
@@ -223,12 +231,17 @@ func matchWord(pattern, word string) bool {
 	})
 }
 
-var placeholder = regexp.MustCompile(`\$\d`)
+var placeholder = regexp.MustCompile(`\$(\d)|\$\{(\d):(\w+)\}`)
 
-// fillIn replaces each $N in text by the Nth word.
+// fillIn replaces the placeholders of a rule in text.
 func fillIn(text string, words []string) string {
 	return placeholder.ReplaceAllStringFunc(text, func(found string) string {
-		n, _ := strconv.Atoi(found[1:]) // it is a digit
+		parts := placeholder.FindStringSubmatch(found)
+		n, _ := strconv.Atoi(parts[1] + parts[2]) // it is a digit
+		fallback := parts[3]
+		if fallback != "" && (n > len(words) || strings.HasPrefix(words[n-1], "-")) {
+			return fallback
+		}
 		return words[n-1]
 	})
 }
