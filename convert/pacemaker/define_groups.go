@@ -55,6 +55,11 @@ func (l *line) isImplicit() bool {
 	return slices.ContainsFunc(l.members, func(m *member) bool { return m.Name == l.Name })
 }
 
+// isAddress reports whether the group is only a virtual IP.
+func (l *line) isAddress() bool {
+	return len(l.members) == 1 && config.IsAddressAgent(l.members[0].Agent)
+}
+
 // failsBack reports whether the score of the preferred node beats a stickiness. The largest preference stands for INFINITY.
 func (l *line) failsBack(stickiness int) bool {
 	isMandatory := l.Preference == config.MaxNeedWeight && stickiness < infinity
@@ -266,8 +271,11 @@ func (d *draft) merge(base, dependent *line) error {
 	slices.SortStableFunc(parts, func(a, b *line) int { return d.layer(a) - d.layer(b) })
 	parts = topologicalSort(parts, after)
 
-	// What goes to another group restarts.
-	heir := slices.MaxFunc(parts, func(a, b *line) int { return len(a.members) - len(b.members) })
+	// What goes to another group restarts, and so does what gets behind anything but an address.
+	heir := parts[0]
+	if heir.isAddress() {
+		heir = slices.MaxFunc(parts, func(a, b *line) int { return len(a.members) - len(b.members) })
+	}
 	if named := slices.IndexFunc(parts, func(l *line) bool { return !l.isImplicit() }); named >= 0 {
 		heir = parts[named]
 	}
@@ -290,10 +298,10 @@ func (d *draft) layer(l *line) int {
 		return 0
 	case slices.ContainsFunc(l.members, d.holdsData):
 		return 1
-	case len(l.members) > 1: // it would restart behind another service, but not behind an address
-		return 3
-	case config.IsAddressAgent(l.members[0].Agent):
+	case l.isAddress():
 		return 2
+	case len(l.members) > 1: // so that it keeps running
+		return 3
 	}
 	return 4
 }

@@ -324,10 +324,10 @@ func risks(file string, a control.Applied) (texts []string) {
 	var stopped, stranded []string
 	for _, x := range a.Changes {
 		if x.What == api.TransitionStop {
-			if removesGroup(a, x.Group) {
-				stopped = append(stopped, x.Group)
-			} else {
+			if !removesGroup(a, x.Group) {
 				stranded = append(stranded, x.Group)
+			} else if !isMerged(a, x) {
+				stopped = append(stopped, x.Group)
 			}
 			continue
 		}
@@ -344,6 +344,14 @@ func risks(file string, a control.Applied) (texts []string) {
 		texts = append(texts, api.StrandedText(stranded))
 	}
 	return texts
+}
+
+// isMerged reports whether a running group starts all that a removed one stops.
+func isMerged(a control.Applied, removed api.Transition) bool {
+	return len(removed.Stops) > 0 && slices.ContainsFunc(a.Changes, func(x api.Transition) bool {
+		isLeftOut := func(resource string) bool { return !slices.Contains(x.Starts, resource) }
+		return x.From != "" && !slices.ContainsFunc(removed.Stops, isLeftOut)
+	})
 }
 
 // lineRisks lists the stops that need confirmation because a group's new line has a warning. Otherwise a typo

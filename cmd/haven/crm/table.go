@@ -268,7 +268,7 @@ var rules = []rule{
 	{typed: "configure save|backup *", run: "define save --file=$3"},
 	{typed: "configure load replace|push", run: "configure apply"},
 	{typed: "configure load", why: "a file always replaces the whole configuration, and is TOML",
-		fix: "type each definition in ${4:FILE} after haven configure"},
+		fix: "type each definition in ${4:FILE} as a command, as in haven configure primitive NAME AGENT"},
 	{typed: "configure simulate|ptest", why: "each command predicts its own effect with --dry-run",
 		fix: "for the loss of a node: haven what-if NODE down"},
 	{typed: "configure show type:*|related:*|cib-bootstrap-options|rsc-options|op-options", run: "configure show"},
