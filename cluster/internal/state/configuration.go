@@ -140,12 +140,12 @@ func (s *State) activate(index uint64) {
 	before := s.Config
 	s.configure(index, &p.Config, p.Digest)
 	if p.Stopped {
-		s.stopNewGroups(&before)
+		stopNewGroups(s, &before)
 	}
 }
 
 // stopNewGroups stops the groups that an earlier configuration lacks. A separate order would come after their start.
-func (s *State) stopNewGroups(before *config.Cluster) {
+func stopNewGroups(s *State, before *config.Cluster) {
 	for name, g := range s.Groups {
 		if _, existed := before.Group(name); !existed {
 			g.Wanted = false
