@@ -43,6 +43,8 @@ type View interface {
 	// InMaintenanceOrStandby reports whether an operator may be working on this node, so that no unit must be
 	// started: during node or cluster maintenance, and in standby.
 	InMaintenanceOrStandby() bool
+	// IsStoppingResources reports whether a group may be stopping resources, or is about to.
+	IsStoppingResources() bool
 	// Changed returns a channel that is closed when the other results may have changed.
 	Changed() <-chan struct{}
 }
@@ -75,7 +77,7 @@ func Run(ctx context.Context, o Options, v View) {
 		changed := v.Changed()
 		if c, _ := v.Config(); c != nil {
 			s.applyConfig(c)
-			s.syncTasks(ctx, v.InMaintenanceOrStandby())
+			s.syncTasks(ctx, v)
 		}
 		s.report(false)
 		if reasons == nil && len(s.checks) > 0 {
@@ -137,11 +139,20 @@ func (r *runner) applyConfig(c *config.Cluster) {
 	r.engine.Set(targets)
 }
 
+// mayKeepRunning reports whether a unit may be started. A new one may have been a resource until now, whose stop
+// would fail if it came back. That would block the group, or fence the node.
+func (r *runner) mayKeepRunning(unit string, v View) bool {
+	if v.InMaintenanceOrStandby() {
+		return false
+	}
+	return r.running["unit "+unit] != nil || !v.IsStoppingResources()
+}
+
 // syncTasks starts and stops the background tasks that keep units and watch interfaces.
-func (r *runner) syncTasks(ctx context.Context, startsSuspended bool) {
+func (r *runner) syncTasks(ctx context.Context, v View) {
 	wanted := map[string]func(context.Context){}
 	for _, c := range r.checks {
-		if unit := c.Everywhere; unit != "" && !startsSuspended {
+		if unit := c.Everywhere; unit != "" && r.mayKeepRunning(unit, v) {
 			wanted["unit "+unit] = func(ctx context.Context) { r.o.KeepRunning(ctx, unit) }
 		}
 		if c.Type == config.CheckInterface {

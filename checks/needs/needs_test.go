@@ -28,6 +28,7 @@ type fixture struct {
 	mu       sync.Mutex
 	config   *config.Cluster
 	attended bool
+	stopping bool
 	changed  chan struct{}
 	states   map[string]string // units that do not run, and their states
 	asked    map[string]int
@@ -60,6 +61,8 @@ func (s *fixture) Config() (*config.Cluster, string) {
 }
 
 func (s *fixture) InMaintenanceOrStandby() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.attended }
+
+func (s *fixture) IsStoppingResources() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.stopping }
 
 func (s *fixture) Changed() <-chan struct{} {
 	s.mu.Lock()
@@ -224,5 +227,19 @@ func TestEverywhere(t *testing.T) {
 		s.set(func() { s.attended = false })
 		s.set(func() { s.config = clusterOf(db) })
 		kept("mariadb")
+	})
+}
+
+func TestOnlyANewUnitWaitsForStops(t *testing.T) {
+	play(t, func(s *fixture) {
+		check := unitCheck("web", "nginx")
+		check.Everywhere = "nginx"
+		c := &config.Cluster{Nodes: []config.Node{{Name: "n1"}}, Checks: []config.ServiceCheck{check}}
+		for _, step := range []struct{ stopping, kept bool }{{true, false}, {false, true}, {true, true}} {
+			s.set(func() { s.config, s.stopping = c, step.stopping })
+			if kept := len(s.kept) > 0; kept != step.kept {
+				t.Errorf("%+v: kept %v", step, s.kept)
+			}
+		}
 	})
 }

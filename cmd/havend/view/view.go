@@ -4,11 +4,13 @@ package view
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/placement"
 	"haven/config"
 )
 
@@ -71,6 +73,18 @@ func (v *View) InMaintenanceOrStandby() bool {
 	s := v.Status()
 	self, _ := s.FindNode(v.node)
 	return s.Maintenance || self.Maintenance || self.Standby
+}
+
+// IsStoppingResources reports whether a group may be stopping resources, or is about to (needs.View).
+func (v *View) IsStoppingResources() bool {
+	s := v.Status()
+	if s.Quorum && s.Digest != v.Active().Digest {
+		return true // the status does not show the effects of the configuration yet
+	}
+	return slices.ContainsFunc(s.Groups, func(g api.GroupStatus) bool {
+		isOutdated := g.Owner == v.node && (g.Removed || g.HasReason(placement.ReasonOldLine))
+		return g.State == api.GroupStopping || isOutdated && g.State != api.GroupBlocked && !v.Frozen(g.Name)
+	})
 }
 
 // InMaintenance reports whether the cluster, this node or the group is in maintenance (resources.View).
