@@ -28,6 +28,11 @@ func TestActivity(t *testing.T) {
 	}
 	newLine := webAt("n1", 13, running, "n1")
 	newLine.Groups[0].Line = "n1 10.0.0.100 nginx"
+	extended := func(earlier api.GroupState, added api.ResourceState) api.Status {
+		s := outdated(webAt("n1", 13, earlier, "n1"))
+		s.Groups[0].Resources = append(s.Groups[0].Resources, api.ResourceStatus{Name: "cron", Node: "n1", State: added})
+		return s
+	}
 	update := []string{"updating web on n1"}
 	move := []string{"stopping web on n1", "starting web on n2"}
 	for _, c := range []struct {
@@ -46,6 +51,10 @@ func TestActivity(t *testing.T) {
 		{"update in place", []api.Status{before, outdated(webAt("n1", 12, running, "n1")), webAt("n1", 13, running, "n1")}, update, "web is running on n1"},
 		{"update between two statuses", []api.Status{before, newLine}, update, "web is running on n1"},
 		{"update that restarts a resource", []api.Status{before, outdated(webAt("n1", 12, stopping, "n1")), webAt("n1", 13, running, "n1")},
+			update, "web is running on n1; downtime 100ms"},
+		{"update that adds a resource", []api.Status{before, extended(running, api.ResourceStarting), extended(running, api.ResourceRunning)},
+			update, "web is running on n1"},
+		{"update that adds one and restarts another", []api.Status{before, extended(starting, api.ResourceStopped), extended(running, api.ResourceRunning)},
 			update, "web is running on n1; downtime 100ms"},
 		{"slow stop", []api.Status{before, webAt("", 11, stopping, "n1")}, move[:1], "web is stopping on n1 (nginx)"},
 	} {

@@ -32,6 +32,8 @@ type availability struct {
 	// partitionGrant is the grant under which it stopped while this node had no quorum, or 0. If the others have made
 	// another since, it may have run there meanwhile.
 	partitionGrant uint64
+	// served has the resources that it had when it last ran completely.
+	served []api.ResourceStatus
 
 	primary string // of its database
 	// keptAside has what was reported, by node and path; nil: no database has been seen. An offline node lists
@@ -112,13 +114,29 @@ func (x *availability) observe(s *api.Status, g *api.GroupStatus, now int64, tol
 	return notices
 }
 
-// servesOn is like runsOn, but an outage goes on until the group that has started has also recovered.
+// servesOn is like runsOn, but an outage goes on until the group that has started has also recovered. And the
+// start of an added resource is no outage.
 func (x *availability) servesOn(g *api.GroupStatus) (node string, known bool) {
 	node, known = runsOn(g)
 	if _, recovering := g.Recovery(); recovering && node != x.node {
 		return "", known
 	}
+	if node != "" {
+		x.served = g.Resources
+	} else if x.hasOnlyGrown(g) {
+		return x.node, known
+	}
 	return node, known
+}
+
+// hasOnlyGrown reports whether a group has got further resources, while all its earlier ones keep running.
+func (x *availability) hasOnlyGrown(g *api.GroupStatus) bool {
+	if len(g.Resources) <= len(x.served) {
+		return false
+	}
+	return slices.EqualFunc(x.served, g.Resources[:len(x.served)], func(before, now api.ResourceStatus) bool {
+		return now.Name == before.Name && now.Node == x.node && now.State == api.ResourceRunning
+	})
 }
 
 func (x *availability) observeDatabase(g *api.GroupStatus, now int64) (notices []api.Notice) {
