@@ -11,6 +11,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/control"
+	"haven/control/health"
 	"haven/internal/phrase"
 	"haven/problem"
 )
@@ -21,7 +22,8 @@ func ListCommand(env *cli.Env) *cobra.Command {
 		Use:   "list [GROUP…]",
 		Short: "List the groups in a table, one line each",
 		Long: `Lists each group with its state, its node, the node that would take over, how many of its
-resources run, and its fail count. With --json it prints what haven status does.`,
+resources run, and its fail count. If a failover is "at-risk", haven status says why.
+With --json it prints what haven status does.`,
 		Example:           "  haven resource list",
 		ValidArgsFunction: env.CompleteGroups(false),
 		RunE: env.WithStatus(func(_ *cobra.Command, words []string, report control.Report) error {
@@ -36,7 +38,7 @@ resources run, and its fail count. With --json it prints what haven status does.
 			rows := [][]string{{"GROUP", "STATE", "NODE", "FAILOVER", "STARTED", "FAILURES", "RESOURCES"}}
 			for _, g := range report.Groups {
 				g.Maintenance = g.Maintenance || report.Maintenance
-				rows = append(rows, groupRow(env, g))
+				rows = append(rows, groupRow(env, g, report.Health))
 			}
 			env.PrintTable(rows...)
 			if !report.Quorum {
@@ -47,7 +49,7 @@ resources run, and its fail count. With --json it prints what haven status does.
 	}
 }
 
-func groupRow(env *cli.Env, g api.GroupStatus) []string {
+func groupRow(env *cli.Env, g api.GroupStatus, verdict health.Verdict) []string {
 	var names []string
 	for _, r := range g.Resources {
 		names = append(names, r.Name)
@@ -56,8 +58,12 @@ func groupRow(env *cli.Env, g api.GroupStatus) []string {
 	for _, f := range g.Failures {
 		failures += f.Count
 	}
+	failover := cmp.Or(g.Takeover, "-")
+	if g.Takeover != "" && !verdict.Ready(g) {
+		failover += ",at-risk"
+	}
 	started := countIf(g.Resources, func(r api.ResourceStatus) bool { return r.State == api.ResourceRunning })
-	return []string{g.Name, env.Paint(groupState(g)), cmp.Or(g.Owner, "-"), cmp.Or(g.Takeover, "-"),
+	return []string{g.Name, env.Paint(groupState(g)), cmp.Or(g.Owner, "-"), failover,
 		fmt.Sprintf("%d/%d", started, len(names)), strconv.Itoa(failures), phrase.Shorten(strings.Join(names, " "), 50)}
 }
 

@@ -448,7 +448,7 @@ func TestList(t *testing.T) {
 	text := ""
 	for _, situation := range situations {
 		switch situation.name {
-		case "ready", "cut-off", "blocked", "by-hand", "maintenance-node", "maintenance":
+		case "ready", "readiness", "cut-off", "blocked", "by-hand", "maintenance-node", "maintenance":
 			s := clitest.Office()
 			situation.change(&s)
 			text += "# " + situation.name + "\n" + clitest.NewFixture(t, s).Show(t, "resource list")
