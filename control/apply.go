@@ -42,7 +42,7 @@ type Applied struct {
 	Diff     []config.Change `json:"diff,omitempty"`    // in the configuration; Changes is what becomes of the groups
 	Errors   problem.List    `json:"errors,omitempty"`
 	Warnings problem.List    `json:"warnings,omitempty"`
-	// Lines are the lines of the file that a command has changed; see haventoml.ChangedLines. The daemon leaves it empty.
+	// Lines are the lines of the file that a command has changed; see editor.ChangedLines. The daemon leaves it empty.
 	Lines []string `json:"lines,omitempty"`
 	// Withdrawn is what clients would lose, such as an export or a virtual IP. The caller must have that confirmed.
 	Withdrawn []string `json:"withdrawn,omitempty"`

@@ -204,7 +204,7 @@ var alertKeys = section[config.Alert]{
 
 // directorKeys is [ipvs.NAME]. The custom keys depend on each other; directorReader.read reads them.
 var directorKeys = section[config.Director]{
-	custom[config.Director]{name: "virtual", kind: kindList, format: formatVirtual, compare: diffVirtual},
+	custom[config.Director]{name: "virtual", kind: KindList, format: formatVirtual, compare: diffVirtual},
 	custom[config.Director]{name: "protocol"}, // stored in each virtual service
 	textKey("scheduler", func(d *config.Director) *string { return &d.Scheduler }, config.DefaultScheduler).
 		withDefault(config.DefaultScheduler),
@@ -212,7 +212,7 @@ var directorKeys = section[config.Director]{
 		normalized(sortedSet),
 	durationKey("persistence", func(d *config.Director) *time.Duration { return &d.Persistence }, 0, maxPersistence).
 		readBy(table.durationOrZero),
-	custom[config.Director]{name: "persistence_netmask", kind: kindLiteral, format: formatNetmask, compare: diffNetmask},
+	custom[config.Director]{name: "persistence_netmask", kind: KindLiteral, format: formatNetmask, compare: diffNetmask},
 	boolKey("one_packet", func(d *config.Director) *bool { return &d.OnePacket }),
 	// forward is stored in each server.
 	custom[config.Director]{name: "forward", format: formatForward},

@@ -37,17 +37,3 @@ func TestFormatKeepsExportsAndTables(t *testing.T) {
 		t.Errorf("diff: %q", got)
 	}
 }
-
-func TestRemoveGroupWithExports(t *testing.T) {
-	loaded, err := Parse("haven.toml", []byte(nfsWithTables))
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, removed := RemoveGroup(nfsWithTables, &loaded.Cluster, "files")
-	if !slices.Equal(removed, []string{"data", "nfs", "cron"}) {
-		t.Errorf("removed %q", removed)
-	}
-	if _, err := Parse("haven.toml", []byte(text)); err != nil {
-		t.Error(err)
-	}
-}

@@ -11,81 +11,82 @@ import (
 	"haven/config/internal/ipvstext"
 )
 
-// This file joins the tables of keys.go into one tree, for Key and Set. It adds what the tables leave to their
+// This file joins the tables of keys.go into one tree, for package editor. It adds what the tables leave to their
 // readers: how they nest, their short forms, and the types of the custom keys.
 
-// kind says how a value is typed on a command line.
-type kind int
+// Kind says how a value is typed on a command line.
+type Kind int
 
+// The kinds of values.
 const (
-	kindText    kind = iota
-	kindLiteral      // a number or a boolean, if it looks like one
-	kindList         // members with commas between them
-	kindCommand      // a program and its arguments, with spaces between them
-	kindTable        // it has only keys
+	KindText    Kind = iota
+	KindLiteral      // a number or a boolean, if it looks like one
+	KindList         // members with commas between them
+	KindCommand      // a program and its arguments, with spaces between them
+	KindTable        // it has only keys
 )
 
-// schema describes a key of haven.toml, and the keys below it.
-type schema struct {
-	name    string
-	kind    kind
-	choices []string
-	value   string // as TOML: what applies if the file does not set it; empty: nothing
+// Schema describes a key of haven.toml, and the keys below it.
+type Schema struct {
+	Name    string
+	Kind    Kind
+	Choices []string // the valid values, if they are few
+	Value   string   // as TOML: what applies if the file does not set it; empty: nothing
 
-	keys []schema
-	// entry describes the keys whose names the operator chooses. The members of a list count as such.
-	entry *schema
-	// short is the key that a plain value stands for: web = "LINE" means web = { line = "LINE" }.
-	short string
-	// enables means that the table has an effect even if it is empty.
-	enables bool
-	// defaultsToAll means that the list has all possible members unless it is set.
-	defaultsToAll bool
+	Keys []Schema
+	// Entry describes the keys whose names the operator chooses. The members of a list count as such.
+	Entry *Schema
+	// Short is the key that a plain value stands for: web = "LINE" means web = { line = "LINE" }.
+	Short string
+	// Enables means that the table has an effect even if it is empty.
+	Enables bool
+	// DefaultsToAll means that the list has all possible members unless it is set.
+	DefaultsToAll bool
 }
 
 var booleans = []string{"true", "false"}
 
-func (f field[T, V]) describe(v *T) schema {
-	s := schema{name: f.name, choices: f.choices, value: f.toml(*f.at(v))}
+func (f field[T, V]) describe(v *T) Schema {
+	s := Schema{Name: f.name, Choices: f.choices, Value: f.toml(*f.at(v))}
 	if (f.zeroUnset || f.skipZero) && f.isZero(*f.at(v)) {
-		s.value = ""
+		s.Value = ""
 	}
 	switch value := any(*f.at(v)).(type) {
 	case bool, int, uint32:
-		s.kind = kindLiteral
+		s.Kind = KindLiteral
 	case []string, []netip.Addr:
-		s.kind = kindList
+		s.Kind = KindList
 	case map[string]string:
-		return schema{name: f.name, kind: kindTable, entry: new(schema)}
+		return Schema{Name: f.name, Kind: KindTable, Entry: new(Schema)}
 	case netip.Addr:
 		if !value.IsValid() {
-			s.value = ""
+			s.Value = ""
 		}
 	}
 	if f.isCommand {
-		s.kind = kindCommand
+		s.Kind = KindCommand
 	}
 	return s
 }
 
-func (c custom[T]) describe(v *T) schema {
-	return schema{name: c.name, kind: c.kind, value: c.write(v)}
+func (c custom[T]) describe(v *T) Schema {
+	return Schema{Name: c.name, Kind: c.kind, Value: c.write(v)}
 }
 
-func (k typedKey) describe(c *config.HealthCheck) schema {
+func (k typedKey) describe(c *config.HealthCheck) Schema {
 	s := k.row.describe(c)
-	isServersPort := s.name == "port" && c.Port == 0
+	isServersPort := s.Name == "port" && c.Port == 0
 	if !slices.Contains(k.types, c.Type) || isServersPort {
-		s.value = ""
+		s.Value = ""
 	}
 	return s
 }
 
 // describe returns the table with the values of v. Each of refined replaces the key of its name, or is added.
-func (s section[T]) describe(name string, v *T, refined ...schema) schema {
-	keys := mapSlice(s, func(r row[T]) schema { return r.describe(v) })
+func (s section[T]) describe(name string, v *T, refined ...Schema) Schema {
+	keys := mapSlice(s, func(r row[T]) Schema { return r.describe(v) })
 	for _, key := range refined {
-		if i := slices.Index(s.names(), key.name); i >= 0 {
+		if i := slices.Index(s.names(), key.Name); i >= 0 {
 			keys[i] = key
 		} else {
 			keys = append(keys, key)
@@ -94,69 +95,70 @@ func (s section[T]) describe(name string, v *T, refined ...schema) schema {
 	return tableOf(name, keys...)
 }
 
-func tableOf(name string, keys ...schema) schema {
-	return schema{name: name, kind: kindTable, keys: keys}
+func tableOf(name string, keys ...Schema) Schema {
+	return Schema{Name: name, Kind: KindTable, Keys: keys}
 }
 
 // entriesOf describes a table or list of named entries.
-func entriesOf[T any](name string, kind kind, entries []T, describe func(T) schema) schema {
+func entriesOf[T any](name string, kind Kind, entries []T, describe func(T) Schema) Schema {
 	var zero T
-	return schema{name: name, kind: kind, keys: mapSlice(entries, describe), entry: new(describe(zero).withoutValues())}
+	return Schema{Name: name, Kind: kind, Keys: mapSlice(entries, describe), Entry: new(describe(zero).withoutValues())}
 }
 
-func (s schema) withoutValues() schema {
-	s.value = ""
-	s.keys = mapSlice(s.keys, schema.withoutValues)
+func (s Schema) withoutValues() Schema {
+	s.Value = ""
+	s.Keys = mapSlice(s.Keys, Schema.withoutValues)
 	return s
 }
 
 // shortFor lets a plain value stand for one of the table's keys.
-func (s schema) shortFor(name string) schema {
-	key, _ := s.key(name)
-	s.short = name
-	s.kind = key.kind
-	s.choices = key.choices
+func (s Schema) shortFor(name string) Schema {
+	key, _ := s.Find(name)
+	s.Short = name
+	s.Kind = key.Kind
+	s.Choices = key.Choices
 	return s
 }
 
 // enabling marks a table whose presence enables something. While that is disabled, its keys have no values.
-func (s schema) enabling(enabled bool) schema {
-	s.enables = true
+func (s Schema) enabling(enabled bool) Schema {
+	s.Enables = true
 	if !enabled {
 		return s.withoutValues()
 	}
 	return s
 }
 
-func (s schema) key(name string) (schema, bool) {
-	i := slices.IndexFunc(s.keys, func(key schema) bool { return key.name == name })
+// Find returns the one of Keys with that name.
+func (s Schema) Find(name string) (Schema, bool) {
+	i := slices.IndexFunc(s.Keys, func(key Schema) bool { return key.Name == name })
 	if i < 0 {
-		return schema{}, false
+		return Schema{}, false
 	}
-	return s.keys[i], true
+	return s.Keys[i], true
 }
 
-func booleanSchema(name string, value bool) schema {
-	return schema{name: name, kind: kindLiteral, choices: booleans, value: strconv.FormatBool(value)}
+func booleanSchema(name string, value bool) Schema {
+	return Schema{Name: name, Kind: KindLiteral, Choices: booleans, Value: strconv.FormatBool(value)}
 }
 
-func durationSchema(name string, value time.Duration) schema {
+func durationSchema(name string, value time.Duration) Schema {
 	if value == 0 {
-		return schema{name: name}
+		return Schema{Name: name}
 	}
-	return schema{name: name, value: quoteDuration(value)}
+	return Schema{Name: name, Value: quoteDuration(value)}
 }
 
-func choiceSchema[V ~string](name string, value V, choices []V) schema {
-	return schema{name: name, choices: mapSlice(choices, sprint[V]), value: quoted(value)}
+func choiceSchema[V ~string](name string, value V, choices []V) Schema {
+	return Schema{Name: name, Choices: mapSlice(choices, sprint[V]), Value: quoted(value)}
 }
 
-func subsetSchema(name string, all []string) schema {
-	return schema{name: name, kind: kindList, choices: all, value: quoteList(all), defaultsToAll: true}
+func subsetSchema(name string, all []string) Schema {
+	return Schema{Name: name, Kind: KindList, Choices: all, Value: quoteList(all), DefaultsToAll: true}
 }
 
-// clusterSchema describes the whole file, with the values of c.
-func clusterSchema(c *config.Cluster) schema {
+// Describe returns the schema of the whole file, with the values of c.
+func Describe(c *config.Cluster) Schema {
 	var nodes []string
 	for _, n := range c.Nodes {
 		if !n.Witness {
@@ -167,39 +169,39 @@ func clusterSchema(c *config.Cluster) schema {
 		booleanSchema("auto_failback", false),
 		quorumKeys.describe("quorum", c),
 		watchdogKeys.describe("watchdog", &c.Watchdog, durationSchema("stop_time", config.MinStopTime)).enabling(c.Watchdog.Mode != ""),
-		entriesOf("fencing", kindTable, c.Fencing, deviceSchema),
-		entriesOf("alerts", kindTable, c.Alerts, alertSchema),
-		entriesOf("nodes", kindTable, c.Nodes, func(n config.Node) schema { return nodeKeys.describe(n.Name, &n).shortFor("addresses") }),
-		entriesOf("groups", kindTable, c.Groups, groupSchema),
-		entriesOf("resources", kindTable, resourcesByWord(c), resourceSchema),
-		entriesOf("checks", kindTable, c.Checks, func(check config.ServiceCheck) schema {
+		entriesOf("fencing", KindTable, c.Fencing, deviceSchema),
+		entriesOf("alerts", KindTable, c.Alerts, alertSchema),
+		entriesOf("nodes", KindTable, c.Nodes, func(n config.Node) Schema { return nodeKeys.describe(n.Name, &n).shortFor("addresses") }),
+		entriesOf("groups", KindTable, c.Groups, groupSchema),
+		entriesOf("resources", KindTable, resourcesByWord(c), resourceSchema),
+		entriesOf("checks", KindTable, c.Checks, func(check config.ServiceCheck) Schema {
 			return serviceCheckSchema(check, subsetSchema("nodes", nodes), booleanSchema("everywhere", false))
 		}),
-		entriesOf("ipvs", kindTable, c.Directors, directorSchema),
+		entriesOf("ipvs", KindTable, c.Directors, directorSchema),
 	)
 }
 
-func deviceSchema(d config.FenceDevice) schema {
+func deviceSchema(d config.FenceDevice) Schema {
 	return deviceKeys.describe(d.Name, &d, tableOf("monitor", durationSchema("interval", d.MonitorInterval)))
 }
 
-func alertSchema(a config.Alert) schema {
+func alertSchema(a config.Alert) Schema {
 	return alertKeys.describe(a.Name, &a, subsetSchema("events", mapSlice(config.AlertKinds, sprint[config.AlertKind])))
 }
 
-func groupSchema(g config.Group) schema {
-	weight := schema{name: "weight", kind: kindLiteral}
-	need := tableOf("", schema{name: "check"}, weight, booleanSchema("strict", false)).shortFor("check")
-	apart := tableOf("", schema{name: "group"}, weight).shortFor("group")
+func groupSchema(g config.Group) Schema {
+	weight := Schema{Name: "weight", Kind: KindLiteral}
+	need := tableOf("", Schema{Name: "check"}, weight, booleanSchema("strict", false)).shortFor("check")
+	apart := tableOf("", Schema{Name: "group"}, weight).shortFor("group")
 	if g.Hooks.Any() {
 		g.Hooks.User = cmp.Or(g.Hooks.User, "root")
 		g.Hooks.Timeout = g.Hooks.EffectiveTimeout()
 	}
 	return groupKeys.describe(g.Name, &g,
 		subsetSchema("nodes", g.Nodes),
-		schema{name: "needs", kind: kindList, entry: new(need.withoutValues())},
-		schema{name: "apart", kind: kindList, entry: &apart},
-		schema{name: "split_brain", choices: []string{"accepted"}},
+		Schema{Name: "needs", Kind: KindList, Entry: new(need.withoutValues())},
+		Schema{Name: "apart", Kind: KindList, Entry: &apart},
+		Schema{Name: "split_brain", Choices: []string{"accepted"}},
 		groupHookKeys.describe("hooks", &g.Hooks),
 	).shortFor("line")
 }
@@ -218,7 +220,7 @@ func resourcesByWord(c *config.Cluster) (all []config.Resource) {
 	return all
 }
 
-func resourceSchema(r config.Resource) schema {
+func resourceSchema(r config.Resource) Schema {
 	check := config.ServiceCheck{Name: "check"}
 	if r.Check != nil {
 		check = *asServiceCheck(r.Check, "check")
@@ -238,41 +240,41 @@ func resourceSchema(r config.Resource) schema {
 	)
 }
 
-func checkSchema(name string, c *config.HealthCheck, types []config.CheckType) schema {
-	pages := entriesOf("also", kindList, c.Also, func(p config.Page) schema { return pageKeys.describe(p.Path, &p) })
+func checkSchema(name string, c *config.HealthCheck, types []config.CheckType) Schema {
+	pages := entriesOf("also", KindList, c.Also, func(p config.Page) Schema { return pageKeys.describe(p.Path, &p) })
 	return checkKeys.describe(name, c, choiceSchema("type", c.Type, types), pages)
 }
 
 // serviceCheckSchema describes a check of this node. own are the keys that only [checks.NAME] has.
-func serviceCheckSchema(c config.ServiceCheck, own ...schema) schema {
+func serviceCheckSchema(c config.ServiceCheck, own ...Schema) Schema {
 	s := checkSchema(c.Name, &c.HealthCheck, slices.Concat(config.CheckTypes, config.NodeCheckTypes))
 	for _, subject := range config.NodeCheckTypes {
-		s.keys = append(s.keys, subjectKey(subject).describe(&c))
+		s.Keys = append(s.Keys, subjectKey(subject).describe(&c))
 	}
-	s.keys = append(s.keys, own...)
+	s.Keys = append(s.Keys, own...)
 	return s
 }
 
-func directorSchema(d config.Director) schema {
+func directorSchema(d config.Director) Schema {
 	fallback := serverSchema(orZero(d.Fallback)).enabling(d.Fallback != nil)
-	fallback.name = "fallback"
+	fallback.Name = "fallback"
 
-	id := schema{name: "id", kind: kindLiteral, value: strconv.Itoa(orZero(d.Sync).ID)}
-	sync := tableOf("sync", schema{name: "interface"}, id).shortFor("interface").enabling(d.Sync != nil)
-	sync.kind = kindLiteral // it may also be true
-	sync.choices = booleans
+	id := Schema{Name: "id", Kind: KindLiteral, Value: strconv.Itoa(orZero(d.Sync).ID)}
+	sync := tableOf("sync", Schema{Name: "interface"}, id).shortFor("interface").enabling(d.Sync != nil)
+	sync.Kind = KindLiteral // it may also be true
+	sync.Choices = booleans
 
 	return directorKeys.describe(d.Name, &d, fallback, sync,
 		choiceSchema("protocol", "tcp", ipvstext.Protocols),
 		choiceSchema("forward", config.DefaultForward, ipvstext.Forwards),
-		entriesOf("servers", kindList, d.Servers, serverSchema),
+		entriesOf("servers", KindList, d.Servers, serverSchema),
 		checkSchema("check", &d.Check, config.CheckTypes).shortFor("type"),
 		idleKeys.describe("timeouts", &d.Timeouts),
 		hookKeys.describe("hooks", &d.Hooks),
 	)
 }
 
-func serverSchema(s config.RealServer) schema {
+func serverSchema(s config.RealServer) Schema {
 	check := checkSchema("check", new(orZero(s.Check)), config.CheckTypes).shortFor("type").enabling(s.Check != nil)
 	return serverKeys.describe(s.String(), &s, check).shortFor("address")
 }

@@ -25,8 +25,8 @@ type row[T any] interface {
 	check(v *T, owner string) (what, fix string)
 	// diff describes the changes from a to b, calling the key label.
 	diff(label string, a, b *T) []string
-	// describe returns the type and the value, for Set and Key.
-	describe(v *T) schema
+	// describe returns the type and the value.
+	describe(v *T) Schema
 }
 
 func (s section[T]) names() []string {
@@ -80,7 +80,7 @@ func (s section[T]) diff(a, b *T, suffix string) []string {
 // does not apply, or if it is done together with another key.
 type custom[T any] struct {
 	name    string
-	kind    kind
+	kind    Kind
 	parse   func(table, *T)
 	format  func(*T) string
 	compare func(a, b *T) []string

@@ -10,6 +10,13 @@ import (
 	"haven/config"
 )
 
+// removedKeys says what to do about each key of a check that an earlier version had.
+var removedKeys = map[string]string{
+	"connects":    "remove it: since version 0.3.0 every probe is a full one",
+	"secret":      "remove it: version 0.3.0 has no radius check",
+	"secret_file": "remove it: version 0.3.0 has no radius check",
+}
+
 // foreignKeys maps keys of ldirectord and keepalived to their equivalents in Haven.
 var foreignKeys = map[string]string{
 	"lb_algo": "scheduler", "lvs_sched": "scheduler",
@@ -49,13 +56,11 @@ var foreignGroupKeys = map[string]string{
 
 // foreignKey suggests Haven's equivalent of another program's key under [ipvs], [checks] or
 // [groups], or returns "".
-func foreignKey(path []string, key string) string { //nolint:gocyclo // a list of rules
+func foreignKey(path []string, key string) string {
 	directlyInGroup := path[0] == "groups" && len(path) == 2
 	tracksCheck := strings.HasPrefix(key, "track_") || key == "check" || key == "checks"
 
 	switch {
-	case key == "connects":
-		return "remove it: since version 0.3.0 every probe is a full one"
 	case path[0] == "checks" && key == "script":
 		return `use Haven's equivalent: type = "exec" and command = ["/etc/haven/alive.sh"]`
 	case path[0] == "checks" && key == "weight":
@@ -83,6 +88,10 @@ func foreignKey(path []string, key string) string { //nolint:gocyclo // a list o
 // or a node or group without its [table]. It returns "" if it has no suggestion.
 func (t table) suggestPlace(key string) string {
 	if len(t.path) > 0 {
+		inCheck := t.path[0] == "checks" || slices.Contains(t.path, "check")
+		if fix := removedKeys[key]; fix != "" && inCheck {
+			return fix
+		}
 		if fix := foreignKey(t.path, key); fix != "" {
 			return fix
 		}

@@ -12,6 +12,7 @@ import (
 
 	"haven/agents"
 	"haven/config"
+	"haven/config/editor"
 	"haven/config/haventoml"
 )
 
@@ -69,7 +70,7 @@ func Define(text, verb string, operands []string, registry *agents.Registry) (De
 	if err := command.run(d, operands); err != nil {
 		return Definition{}, err
 	}
-	d.Text, err = haventoml.Patch(d.Text, before.result(), d.result(), d.failback)
+	d.Text, err = editor.Patch(d.Text, before.result(), d.result(), d.failback)
 	return d.Definition, err
 }
 
@@ -208,14 +209,14 @@ func setQuorumPolicy(d *draft, value string) (err error) {
 	policy, known := quorumPolicies[value]
 	switch {
 	case value == "":
-		d.Text, err = haventoml.Unset(d.Text, "quorum", "no_quorum")
+		d.Text, err = editor.Unset(d.Text, "quorum", "no_quorum")
 	case !known:
 		return refusal("no-quorum-policy="+value+" has no equivalent in Haven", "use stop, freeze or ignore")
 	case policy == config.QuorumIgnore && d.cluster.TwoNode.ContinuesAlone():
 		// Tutorials mean only this. The key would become a risk when a third voter joins.
 		d.note("no-quorum-policy=ignore is not stored: one of two nodes already continues alone (two_node = %q)", d.cluster.TwoNode)
 	default:
-		d.Text, err = haventoml.Set(d.Text, string(policy), "quorum", "no_quorum")
+		d.Text, err = editor.Set(d.Text, string(policy), "quorum", "no_quorum")
 		if d.cluster.TwoNode.ContinuesAlone() {
 			d.note("one of two nodes still continues alone; to prevent that: haven configure set quorum.two_node=stop")
 		}
@@ -230,15 +231,15 @@ func setDefaultStickiness(d *draft, value string) error {
 	}
 	for _, l := range d.lines {
 		if stickiness > 0 && l.failsBack(stickiness) {
-			d.Text, err = haventoml.Set(d.Text, "true", "groups", l.Name, "auto_failback")
+			d.Text, err = editor.Set(d.Text, "true", "groups", l.Name, "auto_failback")
 		} else if l.Preference > 0 { // a location has set the key
-			d.Text, err = haventoml.Unset(d.Text, "groups", l.Name, "auto_failback")
+			d.Text, err = editor.Unset(d.Text, "groups", l.Name, "auto_failback")
 		}
 		if err != nil {
 			return err
 		}
 	}
-	d.Text, err = haventoml.Set(d.Text, strconv.FormatBool(stickiness == 0), "auto_failback")
+	d.Text, err = editor.Set(d.Text, strconv.FormatBool(stickiness == 0), "auto_failback")
 	return err
 }
 

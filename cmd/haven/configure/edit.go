@@ -13,13 +13,14 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/config"
+	"haven/config/editor"
 	"haven/config/haventoml"
 	"haven/control"
 	"haven/internal/process"
 )
 
-// An editor returns a changed copy of text, the haven.toml of c.
-type editor func(text string, c *config.Cluster) (string, error)
+// An editFunc returns a changed copy of text, the haven.toml of c.
+type editFunc func(text string, c *config.Cluster) (string, error)
 
 // An Editor returns a changed copy of text, the haven.toml of c, for a command's arguments. An error is a mistake in those.
 // It is called again if another change comes first.
@@ -65,7 +66,7 @@ func Changes(env *cli.Env, cmd *cobra.Command, edit func(text string, c *config.
 }
 
 // editAndFinish applies a change, waits for its effect on these groups and on any others, and prints the result.
-func (ap *applier) editAndFinish(ctx context.Context, change editor, groups ...string) error {
+func (ap *applier) editAndFinish(ctx context.Context, change editFunc, groups ...string) error {
 	defer ap.stopWatching()
 	result, err := ap.edit(ctx, change)
 	if err != nil {
@@ -105,7 +106,7 @@ const catchUpTimeout = 2 * time.Second
 
 // edit applies a change to the active configuration. If another change comes first, the cluster refuses this one,
 // and it is made again on top of the other: neither is lost.
-func (ap *applier) edit(ctx context.Context, change editor) (control.Applied, error) {
+func (ap *applier) edit(ctx context.Context, change editFunc) (control.Applied, error) {
 	deadline := time.Now().Add(ap.stepTimeout())
 	for {
 		request, err := ap.prepare(ctx, change)
@@ -137,7 +138,7 @@ func (ap *applier) isSuperseded(ctx context.Context, request control.ApplyReques
 }
 
 // prepare returns the request that applies a change to the active configuration, and to no other.
-func (ap *applier) prepare(ctx context.Context, change editor) (control.ApplyRequest, error) {
+func (ap *applier) prepare(ctx context.Context, change editFunc) (control.ApplyRequest, error) {
 	current, err := ap.editable(ctx)
 	if err != nil {
 		return control.ApplyRequest{}, err
@@ -148,7 +149,7 @@ func (ap *applier) prepare(ctx context.Context, change editor) (control.ApplyReq
 	if err != nil {
 		return control.ApplyRequest{}, err
 	}
-	ap.lines = haventoml.ChangedLines(before, text, &current.Active)
+	ap.lines = editor.ChangedLines(before, text, &current.Active)
 	ap.redefined = redefinedGroups(&current.Active, text)
 	return control.ApplyRequest{
 		File: current.Source, Text: text, Base: cmp.Or(ap.from, current.Digest), BaseVersion: current.Version,

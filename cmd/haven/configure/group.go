@@ -11,7 +11,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/config"
-	"haven/config/haventoml"
+	"haven/config/editor"
 )
 
 func groupCommand(env *cli.Env) *cobra.Command {
@@ -72,7 +72,7 @@ another group refers to this one, or this node's file has edits that are not app
 
 func (ap *applier) setGroup(ctx context.Context, name, line string, watchdog bool) error {
 	setLine := func(text string, _ *config.Cluster) (string, error) {
-		return haventoml.SetGroup(text, name, line), nil
+		return editor.SetGroup(text, name, line)
 	}
 	change, err := ap.protect(ctx, setLine, watchdog)
 	if err != nil {
@@ -86,11 +86,11 @@ func (ap *applier) deleteGroup(ctx context.Context, name string) error {
 		if err := checkDeletable(c, name); err != nil {
 			return "", err
 		}
-		text, resources := haventoml.RemoveGroup(text, c, name)
+		text, resources, err := editor.RemoveGroup(text, name)
 		for _, resource := range resources {
 			ap.progress("[resources.%s] is removed too: no other group uses it", resource)
 		}
-		return text, nil
+		return text, err
 	}, name)
 }
 

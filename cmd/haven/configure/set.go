@@ -10,6 +10,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/config"
+	"haven/config/editor"
 	"haven/config/haventoml"
 	"haven/control"
 )
@@ -44,9 +45,9 @@ haven configure show has them. Exit code 105: there is no such key, group or res
 	}
 }
 
-func printValues(env *cli.Env, key string, values []haventoml.Value) {
+func printValues(env *cli.Env, key string, values []editor.Value) {
 	if len(values) == 0 {
-		env.PrintResult(haventoml.Value{Key: key, Default: true}, "")
+		env.PrintResult(editor.Value{Key: key, Default: true}, "")
 	}
 	for _, v := range values {
 		switch {
@@ -93,18 +94,18 @@ func assign(text string, c *config.Cluster, arg string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	edit := haventoml.Add
+	edit := editor.Add
 	switch {
 	case strings.HasSuffix(name, "-"):
-		edit = haventoml.Remove
+		edit = editor.Remove
 	case !strings.HasSuffix(name, "+"):
-		return haventoml.Set(text, value, key.Path...)
+		return editor.Set(text, value, key.Path...)
 	}
 
 	// Otherwise nodes+=n1 would shrink "all nodes" to one, and nodes-=n1 would do nothing.
 	base := text
 	if all := key.DefaultMembers(); all != "" {
-		base, _ = haventoml.Set(text, all, key.Path...) // the key has been found
+		base, _ = editor.Set(text, all, key.Path...) // the key has been found
 	}
 	edited, err := edit(base, value, key.Path...)
 	if edited == base {
@@ -127,7 +128,7 @@ A key that is not set is not an error.`,
 		if err != nil {
 			return "", err
 		}
-		return haventoml.Unset(text, key.Path...)
+		return editor.Unset(text, key.Path...)
 	}))
 }
 
@@ -144,7 +145,7 @@ func forEachArg(edit func(text string, c *config.Cluster, arg string) (string, e
 }
 
 func addCommand(env *cli.Env) *cobra.Command {
-	var at haventoml.Position
+	var at editor.Position
 	cmd := &cobra.Command{
 		Use:   "add GROUP RESOURCE",
 		Short: "Add a resource to a group",
@@ -158,7 +159,7 @@ apply does. If the group has it already, it is moved only if --before or --after
 	cmd.Flags().StringVar(&at.After, "after", "", "start it after this `resource`")
 	cmd.MarkFlagsMutuallyExclusive("before", "after")
 	return Edits(env, cmd, func(text string, _ *config.Cluster, args []string) (string, error) {
-		return haventoml.AddResource(text, args[0], args[1], at)
+		return editor.AddResource(text, args[0], args[1], at)
 	})
 }
 
@@ -180,7 +181,7 @@ A [resources.NAME] with an agent stays, for another group; haven configure unset
 			return cli.Completions(g.ResourceWords(), nil, word)
 		},
 	}, func(text string, _ *config.Cluster, args []string) (string, error) {
-		edited, err := haventoml.RemoveResource(text, args[0], args[1])
+		edited, err := editor.RemoveResource(text, args[0], args[1])
 		if err == nil && edited == text {
 			fmt.Fprintf(env.Err, "note: the line of group %s does not have %s\n", args[0], args[1])
 		}
@@ -196,8 +197,8 @@ func textOf(c *control.Configuration) string {
 	return haventoml.Format(&c.Active)
 }
 
-func findKey(text string, c *config.Cluster, name string) (haventoml.Key, error) {
-	key, err := haventoml.FindKey(text, c, name)
+func findKey(text string, c *config.Cluster, name string) (editor.Key, error) {
+	key, err := editor.FindKey(text, c, name)
 	if err != nil {
 		return key, cli.Errorf(api.CodeNoSuch, "%v", err)
 	}
@@ -208,7 +209,7 @@ func findKey(text string, c *config.Cluster, name string) (haventoml.Key, error)
 func completeKeys(env *cli.Env, suffix string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, word string) ([]string, cobra.ShellCompDirective) {
 		current := cli.QueryForCompletion(env, cmd, (*control.Client).Configuration)
-		offers, directive := cli.Completions(haventoml.Complete(current.Text, &current.Active, word, suffix), nil, word)
+		offers, directive := cli.Completions(editor.Complete(current.Text, &current.Active, word, suffix), nil, word)
 		if len(offers) == 1 && strings.TrimRight(offers[0], ".=") != offers[0] {
 			directive |= cobra.ShellCompDirectiveNoSpace
 		}

@@ -11,7 +11,7 @@ import (
 	"haven/cluster/api"
 	"haven/cmd/haven/cli"
 	"haven/config"
-	"haven/config/haventoml"
+	"haven/config/editor"
 	"haven/control"
 	"haven/internal/phrase"
 )
@@ -74,12 +74,12 @@ func lacksWatchdog(c *config.Cluster) bool {
 }
 
 func addWatchdog(text string, _ *config.Cluster) (string, error) {
-	return haventoml.RequireWatchdog(text, watchdogTimeout), nil
+	return editor.RequireWatchdog(text, watchdogTimeout), nil
 }
 
 // protect enables the watchdog if that is accepted in advance, and offers it if a change is only valid with it.
 // It returns the change that is left to apply.
-func (ap *applier) protect(ctx context.Context, change editor, accepted bool) (editor, error) {
+func (ap *applier) protect(ctx context.Context, change editFunc, accepted bool) (editFunc, error) {
 	current, err := ap.client.Configuration(ctx)
 	if err != nil || !lacksWatchdog(&current.Active) {
 		return change, err
@@ -90,7 +90,7 @@ func (ap *applier) protect(ctx context.Context, change editor, accepted bool) (e
 		}
 	}
 	both := func(text string, c *config.Cluster) (string, error) {
-		return change(haventoml.RequireWatchdog(text, watchdogTimeout), c)
+		return change(editor.RequireWatchdog(text, watchdogTimeout), c)
 	}
 	preview, err := ap.preview(ctx, both)
 	valid := len(preview.Errors) == 0
@@ -122,7 +122,7 @@ func (ap *applier) protect(ctx context.Context, change editor, accepted bool) (e
 }
 
 // preview returns the dry run of a change.
-func (ap *applier) preview(ctx context.Context, change editor) (control.Applied, error) {
+func (ap *applier) preview(ctx context.Context, change editFunc) (control.Applied, error) {
 	request, err := ap.prepare(ctx, change)
 	if err != nil {
 		return control.Applied{}, err

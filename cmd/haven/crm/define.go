@@ -13,6 +13,7 @@ import (
 	"haven/cmd/haven/cli"
 	"haven/cmd/haven/configure"
 	"haven/config"
+	"haven/config/editor"
 	"haven/config/haventoml"
 	"haven/control"
 	"haven/convert/pacemaker"
@@ -154,7 +155,7 @@ func editFile(cmd *cobra.Command, env *cli.Env, file string, args []string) erro
 	if err := write(made.Text); err != nil {
 		return err
 	}
-	lines := haventoml.ChangedLines(string(old), made.Text, &loaded.Cluster)
+	lines := editor.ChangedLines(string(old), made.Text, &loaded.Cluster)
 	if env.JSON {
 		env.PrintJSON(control.Applied{Changed: len(lines) > 0, Lines: lines})
 	}

@@ -8,7 +8,7 @@ import (
 	"haven/cmd/haven/cli"
 	"haven/cmd/haven/configure"
 	"haven/config"
-	"haven/config/haventoml"
+	"haven/config/editor"
 	"haven/control"
 )
 
@@ -30,7 +30,10 @@ if a client would lose anything, such as write access.`,
 		ValidArgsFunction: completeDirectory(env),
 	}, func(text string, c *config.Cluster, args []string) (string, error) {
 		group, line, err := nfs.AddExport(c, args[0], args[1], optional(args, 2))
-		return haventoml.SetGroup(text, group, line), err
+		if err != nil {
+			return "", err
+		}
+		return editor.SetGroup(text, group, line)
 	})
 }
 
@@ -45,7 +48,10 @@ CLIENTS must be written as in the line. It asks for confirmation, unless --yes. 
 		ValidArgsFunction: completeDirectory(env),
 	}, func(text string, c *config.Cluster, args []string) (string, error) {
 		group, line, err := nfs.RemoveExport(c, args[0], optional(args, 1))
-		return haventoml.SetGroup(text, group, line), err
+		if err != nil {
+			return "", err
+		}
+		return editor.SetGroup(text, group, line)
 	})
 }
 

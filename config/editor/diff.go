@@ -1,18 +1,23 @@
-package tomltext
+package editor
 
 import (
 	"slices"
 	"strings"
 
 	"github.com/rogpeppe/go-internal/diff"
+
+	"haven/config"
+	"haven/config/internal/tomltext"
+	"haven/config/redact"
 )
 
 // headerEnd cannot occur in TOML.
 const headerEnd = "\x00"
 
-// Diff returns the lines that differ between two texts, each after "- " or "+ ", below the headers of their tables.
-// Each of them passes through mask.
-func Diff(before, after string, mask func(string) string) (lines []string) {
+// ChangedLines returns the lines that differ between two texts, each after "- " or "+ ", below the headers of their tables.
+// It hides the secrets of c, and whatever looks like one.
+func ChangedLines(before, after string, c *config.Cluster) (lines []string) {
+	censor := redact.Censor(c)
 	shownHeader := ""
 	for change := range strings.Lines(string(diff.Diff("", withHeaders(before), "", withHeaders(after)))) {
 		sign := change[0]
@@ -24,14 +29,14 @@ func Diff(before, after string, mask func(string) string) (lines []string) {
 			lines = append(lines, "  "+header)
 		}
 		shownHeader = header
-		lines = append(lines, string(sign)+" "+mask(line))
+		lines = append(lines, string(sign)+" "+redact.MaskLine(censor(line)))
 	}
 	return lines
 }
 
 // withHeaders puts the header of its table before each line, so that equal lines of different tables differ.
 func withHeaders(text string) (marked []byte) {
-	headers := slices.DeleteFunc(Scan(text), func(e Entry) bool { return !e.Header })
+	headers := slices.DeleteFunc(tomltext.Scan(text), func(e tomltext.Entry) bool { return !e.Header })
 	header := ""
 	end := 0
 	for line := range strings.Lines(text) {

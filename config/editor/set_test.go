@@ -1,4 +1,4 @@
-package haventoml
+package editor
 
 import (
 	"fmt"
@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"haven/config"
+	"haven/config/haventoml"
 )
 
 // edit applies KEY=VALUE, KEY+=VALUE or KEY-=VALUE, or unsets a KEY.
@@ -88,7 +89,7 @@ func TestEditsKeepTheLayout(t *testing.T) {
 // leaves returns every setting below k, with one new entry wherever the operator chooses the name.
 func leaves(k Key) (all []Key) {
 	children := k.children()
-	if k.entry != nil {
+	if k.Entry != nil {
 		entry, _ := k.child("10.0.0.77")
 		children = append(children, entry)
 	}
@@ -114,7 +115,7 @@ func writtenValues(t *testing.T, text string, k Key) map[string]string {
 		if at.written == nil || slices.Equal(at.Path, k.Path) {
 			return
 		}
-		if len(at.keys) == 0 && at.entry == nil && !at.namesMember() {
+		if len(at.Keys) == 0 && at.Entry == nil && !at.namesMember() {
 			all[at.String()] = at.formatTyped(at.written)
 		}
 		for _, child := range at.children() {
@@ -131,21 +132,19 @@ func TestEveryKeyCanBeSet(t *testing.T) {
 		"[alerts.a]\nemail = 'a@b'\n" + pool + twoLines
 	wrongType := regexp.MustCompile(`unknown key|invalid TOML|too deeply|(is|contains) (the string|the number|a list|a table|true)`)
 	top, _ := FindKey(text, new(config.Cluster), "")
-	var names []string
 	for _, k := range leaves(top) {
-		names = append(names, k.Path...)
-		if len(k.Path) > 4 && k.Path[0] == "ipvs" && !slices.Contains(k.Path, "10.0.0.21:80") && k.name != "weight" && k.name != "path" {
+		if len(k.Path) > 4 && k.Path[0] == "ipvs" && !slices.Contains(k.Path, "10.0.0.21:80") && k.Name != "weight" && k.Name != "path" {
 			continue // one server's check stands for those of the others
 		}
-		typed := map[kind]string{kindText: "7s", kindLiteral: "7", kindList: "a,'b,c'", kindCommand: "/a 'b c'"}[k.kind]
-		if len(k.choices) > 0 {
-			typed = k.choices[0]
+		typed := map[haventoml.Kind]string{haventoml.KindText: "7s", haventoml.KindLiteral: "7", haventoml.KindList: "a,'b,c'", haventoml.KindCommand: "/a 'b c'"}[k.Kind]
+		if len(k.Choices) > 0 {
+			typed = k.Choices[0]
 		}
 		set, found, err := edit(text, k.String()+"="+typed)
 		if err != nil || !slices.Equal(found.Path, k.Path) {
 			t.Fatalf("%s: found %q, %v", k, found.Path, err)
 		}
-		if _, err := Parse("", []byte(set)); wrongType.MatchString(fmt.Sprint(err)) {
+		if _, err := haventoml.Parse("", []byte(set)); wrongType.MatchString(fmt.Sprint(err)) {
 			t.Errorf("%s=%s: %v", k, typed, err)
 		}
 		again, found, _ := edit(set, k.String()+"="+typed)
@@ -161,11 +160,6 @@ func TestEveryKeyCanBeSet(t *testing.T) {
 			t.Errorf("%s changes other keys:\n%s\nand then\n%s", k, set, unset)
 		}
 	}
-	for _, name := range slices.Concat(sectionNames, serviceCheckKeys.names()) { // the tree lists these itself
-		if !slices.Contains(names, name) {
-			t.Errorf("schema.go lacks %s", name)
-		}
-	}
 }
 
 // What get prints is true: setting it changes nothing in the configuration.
@@ -176,7 +170,7 @@ func TestValuesCanBeSetAgain(t *testing.T) {
 	}
 	tried := map[string]bool{}
 	for _, file := range files {
-		l, err := Load(file)
+		l, err := haventoml.Load(file)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -189,10 +183,10 @@ func TestValuesCanBeSetAgain(t *testing.T) {
 			}
 			tried[sample] = true
 			text, k, _ := edit(l.Source.Text, v.Key+"="+v.Text)
-			after, err := Parse(file, []byte(text))
+			after, err := haventoml.Parse(file, []byte(text))
 			if err != nil {
 				t.Errorf("%s=%s: %v", v.Key, v.Text, err)
-			} else if diff := Diff(&l.Cluster, &after.Cluster); len(diff) > 0 && !k.defaultsToAll {
+			} else if diff := haventoml.Diff(&l.Cluster, &after.Cluster); len(diff) > 0 && !k.DefaultsToAll {
 				t.Errorf("%s: %s=%s: %v", file, v.Key, v.Text, diff)
 			}
 		}
@@ -208,8 +202,8 @@ func FuzzSet(f *testing.F) {
 	f.Add("", "nodes.n1.addresses+=10.0.1.11")
 	f.Add("groups = {\n a = 'n1 a', # x\n b = 'n1 b' # y\n}", "groups.b.apart.a.weight=1")
 	f.Fuzz(func(t *testing.T, text, change string) {
-		text, err := verifyEdit(editPrefix + text)
-		if err != nil {
+		text = editPrefix + text
+		if !isValid(text) {
 			return
 		}
 		edited, k, err := edit(text, change)
@@ -218,7 +212,7 @@ func FuzzSet(f *testing.F) {
 		}
 		ChangedLines(text, edited, nil)
 		others := writtenValues(t, edited, k)
-		if _, err := verifyEdit(edited); err != nil {
+		if !isValid(edited) {
 			return
 		}
 		if diff := cmp.Diff(writtenValues(t, text, k), others); diff != "" {

@@ -1,13 +1,15 @@
-package haventoml
+package editor
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/BurntSushi/toml"
 
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/config/internal/tomltext"
 	"haven/config/redact"
 )
@@ -17,7 +19,8 @@ type Key struct {
 	// Path names it for Set and Unset. A member of a list goes by its name or address.
 	Path []string
 
-	schema
+	haventoml.Schema
+
 	place   []string // its path for tomltext, where a member of a list goes by its index
 	written any      // its decoded value in the file, or nil
 	parent  *Key
@@ -31,8 +34,8 @@ func FindKey(text string, c *config.Cluster, name string) (Key, error) {
 	if _, err := toml.Decode(text, &values); err != nil {
 		return Key{}, err
 	}
-	k := Key{schema: clusterSchema(c), written: values}
-	parts, err := tomltext.SplitQuoted(name, '.')
+	k := Key{Schema: haventoml.Describe(c), written: values}
+	parts, err := splitQuoted(name, '.')
 	for len(parts) > 0 && err == nil {
 		n := k.partsOfName(parts)
 		k, err = k.child(strings.Join(parts[:n], "."))
@@ -46,7 +49,7 @@ func FindKey(text string, c *config.Cluster, name string) (Key, error) {
 func Complete(text string, c *config.Cluster, word, suffix string) (candidates []string) {
 	if name, _, ok := strings.Cut(word, "="); ok {
 		k, _ := FindKey(text, c, name) // an unknown key has no choices
-		return addPrefix(name+"=", k.choices)
+		return mapSlice(k.Choices, func(choice string) string { return name + "=" + choice })
 	}
 	k, _ := FindKey(text, c, word[:strings.LastIndex(word, ".")+1])
 	continuesWord := func(other Key) bool { return strings.HasPrefix(other.String(), word) }
@@ -54,7 +57,7 @@ func Complete(text string, c *config.Cluster, word, suffix string) (candidates [
 		k = *k.parent // the dot is part of a name
 	}
 	for _, child := range k.children() {
-		if child.kind == kindTable || child.short != "" {
+		if child.Kind == haventoml.KindTable || child.Short != "" {
 			candidates = append(candidates, child.String()+".")
 		} else {
 			candidates = append(candidates, child.String()+suffix)
@@ -68,15 +71,15 @@ func (k Key) String() string { return strings.Join(k.Path, ".") }
 
 // DefaultMembers returns what a list has because the file does not set it, as Set accepts it. Otherwise it returns "".
 func (k Key) DefaultMembers() string {
-	if k.written != nil || !k.defaultsToAll {
+	if k.written != nil || !k.DefaultsToAll {
 		return ""
 	}
-	return k.formatTyped(tomltext.Decode(k.value))
+	return k.formatTyped(decode(k.Value))
 }
 
 // partsOfName returns how many of parts make the name of a key of k: the longest that exists, or else all up to a known key.
 func (k Key) partsOfName(parts []string) int {
-	if k.entry == nil {
+	if k.Entry == nil {
 		return 1
 	}
 	names := k.names()
@@ -86,7 +89,7 @@ func (k Key) partsOfName(parts []string) int {
 		}
 	}
 	for n := 1; n < len(parts); n++ {
-		if _, ok := k.entry.key(parts[n]); ok {
+		if _, ok := k.Entry.Find(parts[n]); ok {
 			return n
 		}
 	}
@@ -98,11 +101,13 @@ func (k Key) names() []string {
 	if k.isTableList() {
 		return k.memberNames()
 	}
-	names := mapSlice(k.keys, func(s schema) string { return s.name })
-	if k.entry == nil {
+	names := mapSlice(k.Keys, func(s haventoml.Schema) string { return s.Name })
+	if k.Entry == nil {
 		return names
 	}
-	return sortedSet(append(names, sortedKeys(k.table())...))
+	names = slices.AppendSeq(names, maps.Keys(k.table()))
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // children returns the keys directly below k.
@@ -114,14 +119,14 @@ func (k Key) children() []Key {
 }
 
 func (k Key) child(name string) (Key, error) {
-	s, known := k.key(name)
-	child := Key{schema: s, parent: &k, Path: append(slices.Clone(k.Path), name), written: k.table()[name]}
+	s, known := k.Find(name)
+	child := Key{Schema: s, parent: &k, Path: append(slices.Clone(k.Path), name), written: k.table()[name]}
 	switch {
 	case known:
-	case k.entry != nil:
-		child.schema = *k.entry
-		child.name = name
-	case len(k.keys) == 0:
+	case k.Entry != nil:
+		child.Schema = *k.Entry
+		child.Name = name
+	case len(k.Keys) == 0:
 		return Key{}, fmt.Errorf("unknown key %s: %s is not a table", child, k)
 	default:
 		return Key{}, fmt.Errorf("unknown key %s: %s", child, config.Suggest(name, k.names(), nil, "use one of these keys:"))
@@ -136,19 +141,19 @@ func (k Key) child(name string) (Key, error) {
 	}
 	if i := slices.Index(k.memberNames(), name); i >= 0 {
 		child.place = tomltext.Member(k.place, i)
-		child.written = tomltext.AsList(k.written)[i]
+		child.written = asList(k.written)[i]
 	}
 	return child, nil
 }
 
-func (s schema) isTableList() bool { return s.kind == kindList && s.entry != nil }
+func (k Key) isTableList() bool { return k.Kind == haventoml.KindList && k.Entry != nil }
 
-func (k Key) memberNames() []string { return mapSlice(tomltext.AsList(k.written), k.nameOfMember) }
+func (k Key) memberNames() []string { return mapSlice(asList(k.written), k.nameOfMember) }
 
 // nameOfMember returns what identifies a member of a list. For a table that is its first key.
-func (s schema) nameOfMember(member any) string {
-	if s.isTableList() {
-		member = Key{schema: *s.entry, written: member}.table()[s.entry.keys[0].name]
+func (k Key) nameOfMember(member any) string {
+	if k.isTableList() {
+		member = Key{Schema: *k.Entry, written: member}.table()[k.Entry.Keys[0].Name]
 	}
 	return fmt.Sprint(member)
 }
@@ -161,11 +166,11 @@ func (k Key) table() map[string]any {
 	case nil, bool:
 		return nil
 	case string:
-		if k.short == "address" {
+		if k.Short == "address" {
 			return serverTable(value)
 		}
 	}
-	return map[string]any{k.short: k.written}
+	return map[string]any{k.Short: k.written}
 }
 
 // serverTable returns the keys of a real server that is written as "10.0.0.22:80 weight=2".
@@ -173,7 +178,7 @@ func serverTable(text string) map[string]any {
 	keys := map[string]any{}
 	for word := range strings.FieldsSeq(text) {
 		if name, value, ok := strings.Cut(word, "="); ok {
-			keys[name] = tomltext.ParseLiteral(value)
+			keys[name] = parseLiteral(value)
 		} else {
 			keys["address"] = word
 		}
@@ -193,7 +198,7 @@ type Value struct {
 // or other entry that does not exist.
 func (k Key) Values() ([]Value, error) {
 	for at := &k; at.parent != nil; at = at.parent {
-		if len(at.keys) > 0 && !slices.Contains(at.parent.names(), at.name) {
+		if len(at.Keys) > 0 && !slices.Contains(at.parent.names(), at.Name) {
 			return nil, fmt.Errorf("there is no %s; see haven configure get %s", at, at.parent)
 		}
 	}
@@ -203,17 +208,17 @@ func (k Key) Values() ([]Value, error) {
 func (k Key) values() (all []Value) {
 	value := k.written
 	if value == nil {
-		value = tomltext.Decode(k.value)
+		value = decode(k.Value)
 	}
 	_, isSwitch := value.(bool)
 	if k.isTableList() {
 		value = mapSlice(k.names(), toAny)
-	} else if k.kind == kindTable || k.short != "" && !isSwitch {
+	} else if k.Kind == haventoml.KindTable || k.Short != "" && !isSwitch {
 		value = nil // its keys have it
 	}
 
 	if text := k.formatTyped(value); text != "" {
-		hidden := redact.Value(k.name, text)
+		hidden := redact.Value(k.Name, text)
 		if hidden != text {
 			value = hidden
 		}
@@ -230,5 +235,5 @@ func (k Key) values() (all []Value) {
 // namesMember reports whether k only repeats the name of a member of a list.
 func (k Key) namesMember() bool {
 	list := k.parent.parent
-	return list != nil && list.isTableList() && k.name == list.entry.keys[0].name
+	return list != nil && list.isTableList() && k.Name == list.Entry.Keys[0].Name
 }

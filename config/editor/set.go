@@ -1,18 +1,16 @@
-package haventoml
+package editor
 
 import (
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"haven/config"
+	"haven/config/haventoml"
 	"haven/config/internal/tomltext"
 )
-
-// The functions of this file change one setting in the text of a haven.toml, and keep its comments and layout. They
-// return the text as it is if it already says so. They fail for an unknown key, but leave the validation to Parse: it
-// may take several changes to get from one valid file to the next.
 
 // Set gives the key at path a value, as an operator types it: 30s, true, n1,n2 for a list, or a program with its
 // arguments. A list or table may also be TOML. Missing tables are created.
@@ -33,11 +31,11 @@ func Set(text, typed string, path ...string) (string, error) {
 
 func (k Key) set(text string, value any) (string, error) {
 	_, isSwitch := value.(bool)
-	if k.short != "" && isTable(k.written) && !isTable(value) && !isSwitch {
-		k, _ = k.child(k.short) // the table's other keys stay
+	if k.Short != "" && isTable(k.written) && !isTable(value) && !isSwitch {
+		k, _ = k.child(k.Short) // the table's other keys stay
 	}
-	if k.kind == kindList && k.short == "" {
-		value = mapSlice(tomltext.AsList(value), k.completeMember)
+	if k.Kind == haventoml.KindList && k.Short == "" {
+		value = mapSlice(asList(value), k.completeMember)
 	}
 	if k.has(value) {
 		return text, nil
@@ -56,12 +54,12 @@ func Unset(text string, path ...string) (string, error) {
 	}
 	parent := k.parent
 	rest := parent.table()
-	delete(rest, k.name)
+	delete(rest, k.Name)
 	isNested := len(path) > 2
 	switch {
 	case parent.isTableList():
-		return parent.removeMember(text, k.name), nil
-	case isNested && len(rest) == 0 && !parent.enables && !k.isRequired():
+		return parent.removeMember(text, k.Name), nil
+	case isNested && len(rest) == 0 && !parent.Enables && !k.isRequired():
 		return Unset(text, parent.Path...)
 	case !isTable(parent.written):
 		return parent.write(text, rest), nil
@@ -69,8 +67,8 @@ func Unset(text string, path ...string) (string, error) {
 
 	text = tomltext.Delete(text, k.place...)
 	table := tomltext.Value(text, parent.place...)
-	if len(rest) == 1 && rest[parent.short] != nil && table != "" && !strings.Contains(table, "#") {
-		text = tomltext.Set(text, tomltext.Value(text, append(parent.place, parent.short)...), parent.place...)
+	if len(rest) == 1 && rest[parent.Short] != nil && table != "" && !strings.Contains(table, "#") {
+		text = tomltext.Set(text, tomltext.Value(text, append(parent.place, parent.Short)...), parent.place...)
 	}
 	return text, nil
 }
@@ -93,13 +91,13 @@ func editMembers(text, typed string, path []string, edit func(k Key, text string
 	switch {
 	case err != nil:
 		return "", err
-	case k.kind != kindList:
+	case k.Kind != haventoml.KindList:
 		return "", fmt.Errorf("%s is not a list", k)
-	case k.short != "" && isTable(k.written):
-		return editMembers(text, typed, append(k.Path, k.short), edit)
+	case k.Short != "" && isTable(k.written):
+		return editMembers(text, typed, append(k.Path, k.Short), edit)
 	}
 	members, err := k.parseTyped(typed)
-	for _, member := range tomltext.AsList(members) {
+	for _, member := range asList(members) {
 		text = edit(k, text, member)
 		k, err = keyAt(text, path)
 		if err != nil {
@@ -113,10 +111,10 @@ func editMembers(text, typed string, path []string, edit func(k Key, text string
 func (k Key) completeMember(member any) any {
 	name, isText := member.(string)
 	if i := slices.Index(k.memberNames(), name); i >= 0 && isText {
-		return tomltext.AsList(k.written)[i]
+		return asList(k.written)[i]
 	}
-	if isText && k.isTableList() && k.entry.short == "" {
-		return map[string]any{k.entry.keys[0].name: name}
+	if isText && k.isTableList() && k.Entry.Short == "" {
+		return map[string]any{k.Entry.Keys[0].Name: name}
 	}
 	return member
 }
@@ -125,16 +123,16 @@ func (k Key) addMember(text string, member any) string {
 	member = k.completeMember(member)
 	i := slices.Index(k.memberNames(), k.nameOfMember(member))
 	switch {
-	case i >= 0 && tomltext.Encode(member) == tomltext.Encode(tomltext.AsList(k.written)[i]):
+	case i >= 0 && encode(member) == encode(asList(k.written)[i]):
 		return text
 	case i >= 0 && !k.hasBrackets(text):
 		return k.write(text, []any{member})
 	case i >= 0:
-		return tomltext.Set(text, tomltext.Encode(member), tomltext.Member(k.place, i)...)
+		return tomltext.Set(text, encode(member), tomltext.Member(k.place, i)...)
 	case k.hasBrackets(text):
-		return tomltext.Append(text, tomltext.Encode(member), k.place...)
+		return tomltext.Append(text, encode(member), k.place...)
 	}
-	return k.write(text, append(tomltext.AsList(k.written), member))
+	return k.write(text, append(asList(k.written), member))
 }
 
 func (k Key) removeMember(text, name string) string {
@@ -142,9 +140,9 @@ func (k Key) removeMember(text, name string) string {
 	switch {
 	case i < 0:
 		return text
-	case len(tomltext.AsList(k.written)) > 1:
+	case len(asList(k.written)) > 1:
 		return tomltext.Delete(text, tomltext.Member(k.place, i)...)
-	case k.short != "" || k.isRequired() || k.defaultsToAll:
+	case k.Short != "" || k.isRequired() || k.DefaultsToAll:
 		return k.write(text, []any{}) // without the key it would mean something else
 	}
 	text, _ = Unset(text, k.Path...) // it has been found
@@ -157,26 +155,27 @@ func (k Key) write(text string, value any) string {
 	keys := parent.table()
 	switch {
 	case parent.isTableList() && k.written != nil && parent.hasBrackets(text), isTable(parent.written):
-		return tomltext.Set(text, tomltext.Encode(value), k.place...)
+		return tomltext.Set(text, encode(value), k.place...)
 	case parent.isTableList():
 		return parent.addMember(text, value)
-	case k.isRequired(), k.name == parent.short && len(keys) == 1:
+	case k.isRequired(), k.Name == parent.Short && len(keys) == 1:
 		return parent.write(text, value)
 	case len(k.Path) <= 3 && parent.written == nil:
-		return tomltext.Set(text, tomltext.Encode(value), k.place...)
-	case len(k.Path) == 3 && parent.short != "":
+		return tomltext.Set(text, encode(value), k.place...)
+	case len(k.Path) == 3 && parent.Short != "":
 		// The inline table keeps a group's or node's place in the order, and its line as it is written.
-		text = tomltext.Set(text, settings{{parent.short, tomltext.Value(text, parent.place...)}}.inline(), parent.place...)
-		return tomltext.Set(text, tomltext.Encode(value), k.place...)
+		table := fmt.Sprintf("{ %s = %s }", parent.Short, tomltext.Value(text, parent.place...))
+		text = tomltext.Set(text, table, parent.place...)
+		return tomltext.Set(text, encode(value), k.place...)
 	}
 
 	if keys == nil {
 		keys = map[string]any{}
 	}
 	if parent.parent.isTableList() {
-		keys[parent.keys[0].name] = parent.name
+		keys[parent.Keys[0].Name] = parent.Name
 	}
-	keys[k.name] = value
+	keys[k.Name] = value
 	return parent.write(text, keys)
 }
 
@@ -197,20 +196,26 @@ func (k Key) has(value any) bool {
 	if k.written == nil {
 		return false
 	}
-	if k.short == "line" || k.isRequired() && k.name == "line" {
+	if k.Short == "line" || k.isRequired() && k.Name == "line" {
 		return slices.Equal(strings.Fields(fmt.Sprint(k.written)), strings.Fields(fmt.Sprint(value)))
 	}
-	return tomltext.Encode(tomltext.AsList(k.written)) == tomltext.Encode(tomltext.AsList(value))
+	return encode(asList(k.written)) == encode(asList(value))
 }
 
 // isRequired reports whether k is a group's line or a node's addresses.
-func (k Key) isRequired() bool { return len(k.Path) == 3 && k.name == k.parent.short }
+func (k Key) isRequired() bool { return len(k.Path) == 3 && k.Name == k.parent.Short }
 
 func (k Key) hasBrackets(text string) bool {
 	return strings.HasPrefix(tomltext.Value(text, k.place...), "[")
 }
 
-func isTable(value any) bool {
-	_, ok := value.(map[string]any)
-	return ok
+// RequireWatchdog makes the watchdog required in the text of a valid haven.toml. A timeout in the text stays.
+func RequireWatchdog(text string, timeout time.Duration) string {
+	if _, ok := tomltext.Find(text, "watchdog", "mode"); ok {
+		text = tomltext.Set(text, tomltext.Quote(string(config.WatchdogRequired)), "watchdog", "mode")
+	}
+	if _, ok := tomltext.Find(text, "watchdog", "timeout"); ok {
+		return text
+	}
+	return tomltext.Set(text, tomltext.Quote(config.FormatDuration(timeout)), "watchdog", "timeout")
 }

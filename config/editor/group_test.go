@@ -1,4 +1,4 @@
-package haventoml
+package editor
 
 import (
 	"slices"
@@ -7,13 +7,19 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"haven/config"
+	_ "haven/agents/standard" // registers the agents' syntax
+	"haven/config/haventoml"
 
 	"github.com/BurntSushi/toml"
 	"github.com/google/go-cmp/cmp"
 )
 
 const editPrefix = "cluster = 'a' # ours\nnodes = { n1 = ['10.0.0.11'] }\n"
+
+func isValid(text string) bool {
+	_, err := haventoml.Parse("haven.toml", []byte(text))
+	return err == nil
+}
 
 // groupForms has the rest of a file, and the same after group web has been set to "n1 new", or removed.
 var groupForms = []struct{ name, text, set, removed string }{
@@ -60,14 +66,10 @@ func TestEditGroupKeepsLayout(t *testing.T) {
 	windows := func(rest string) string { return "\ufeff" + strings.ReplaceAll(unix(rest), "\n", "\r\n") }
 	for _, file := range []func(string) string{unix, windows} {
 		for _, c := range groupForms {
-			loaded, err := Parse(c.name, []byte(file(c.text)))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got, err := verifyEdit(SetGroup(file(c.text), "web", "n1 new")); got != file(c.set) {
+			if got, err := SetGroup(file(c.text), "web", "n1 new"); got != file(c.set) || !isValid(got) {
 				t.Errorf("%s: set: %q, %v", c.name, got, err)
 			}
-			if got, _ := RemoveGroup(file(c.text), &loaded.Cluster, "web"); got != file(c.removed) {
+			if got, _, _ := RemoveGroup(file(c.text), "web"); got != file(c.removed) {
 				t.Errorf("%s: removed: %q", c.name, got)
 			}
 		}
@@ -75,10 +77,21 @@ func TestEditGroupKeepsLayout(t *testing.T) {
 }
 
 func TestRemoveGroupKeepsSharedResources(t *testing.T) {
-	c := config.Cluster{Groups: []config.Group{{Name: "a", Text: "n1 own mail"}, {Name: "b", Text: "n1 mail"}}}
-	got, removed := RemoveGroup("[resources.own]\n[resources.mail]\n", &c, "a")
-	if got != "[resources.mail]\n" || !slices.Equal(removed, []string{"own"}) {
+	got, removed, _ := RemoveGroup("[groups]\na = 'n1 own mail'\nb = 'n1 mail'\n[resources.own]\n[resources.mail]\n", "a")
+	if got != "[groups]\nb = 'n1 mail'\n[resources.mail]\n" || !slices.Equal(removed, []string{"own"}) {
 		t.Errorf("removed %v, left %q", removed, got)
+	}
+}
+
+func TestTableOfExportsGoesWithTheLastOne(t *testing.T) {
+	const text = "[groups]\nfiles = 'n1 nfs::/a::* nfs::/b::* cron'\n[resources.nfs]\n[resources.cron]\n"
+	if _, removed, err := RemoveGroup(text, "files"); !slices.Equal(removed, []string{"nfs", "cron"}) {
+		t.Errorf("removed %q, %v", removed, err)
+	}
+	one, _ := RemoveResource(text, "files", "nfs::/a::*")
+	none, err := RemoveResource(one, "files", "nfs::/b::*")
+	if err != nil || !strings.Contains(one, "[resources.nfs]") || strings.Contains(none, "nfs") {
+		t.Errorf("got %q, and then %q, %v", one, none, err)
 	}
 }
 
@@ -116,7 +129,7 @@ func FuzzEditGroup(f *testing.F) {
 	f.Add("groups = {\n db = 'n1 db', # x\n web = 'n1 old' # y\n}", "web", "n1 new")
 	f.Fuzz(func(t *testing.T, text, name, line string) {
 		text = editPrefix + text
-		if _, err := verifyEdit(text); err != nil || !utf8.ValidString(name) || !utf8.ValidString(line) {
+		if !isValid(text) || !utf8.ValidString(name) || !utf8.ValidString(line) {
 			return
 		}
 		wantGroups, wantRest := decodeGroups(t, text)
@@ -132,14 +145,17 @@ func FuzzEditGroup(f *testing.F) {
 		} else {
 			wantGroups[name] = line
 		}
-		edited := SetGroup(text, name, line)
+		edited, _ := SetGroup(text, name, line)
 		check(edited)
-		if again := SetGroup(edited, name, line); again != edited {
+		if again, _ := SetGroup(edited, name, line); again != edited {
 			t.Errorf("repeating the edit turns %q into %q", edited, again)
 		}
 
 		delete(wantGroups, name)
-		edited, _ = RemoveGroup(edited, new(config.Cluster), name)
+		edited, removed, _ := RemoveGroup(edited, name)
+		if len(removed) > 0 {
+			return
+		}
 		check(edited)
 	})
 }
