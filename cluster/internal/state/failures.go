@@ -37,9 +37,6 @@ func (r *FailureRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	g.Reported[key] = r.Failure.Number
 
 	f := r.Failure
-	if g.TimedMove != nil && g.TimedMove.Stopped == f.Resource {
-		g.markDrillNoticed()
-	}
 	if r.Node == g.Owner { // it may run again before a coordinator gets to decide
 		s.interruptDependents(g, fmt.Sprintf("%s/%s has failed on %s", r.Group, f.Resource, r.Node))
 	}

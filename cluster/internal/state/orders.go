@@ -109,7 +109,6 @@ func (s *State) stopGroup(o *appliedOrder) {
 func (s *State) restartGroup(o *appliedOrder) {
 	s.startGroup(o)
 	o.group.Restart = o.group.Owner != ""
-	o.group.markDrillNoticed()
 }
 
 func (s *State) moveGroup(o *appliedOrder) {

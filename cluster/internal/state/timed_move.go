@@ -17,10 +17,6 @@ type TimedMove struct {
 	Index uint64        `json:"index"` // its entry
 	Home  string        `json:"home"`  // where the group ran before
 	For   time.Duration `json:"for"`
-	// Stopped is the resource that a drill stops on Home. Noticed means that the cluster has
-	// counted a failure of it, or restarted the group, since.
-	Stopped string `json:"stopped,omitempty"`
-	Noticed bool   `json:"noticed,omitempty"`
 }
 
 // hasTimedMove reports whether the timed move of that entry is still in force.
@@ -34,17 +30,10 @@ func (g *Group) setTimedMove(index uint64, o *api.Order, before *TimedMove) stri
 	if o.For <= 0 {
 		return ""
 	}
-	g.TimedMove = &TimedMove{Index: index, Home: cmp.Or(g.Owner, g.Last), For: o.For, Stopped: o.Resource}
+	g.TimedMove = &TimedMove{Index: index, Home: cmp.Or(g.Owner, g.Last), For: o.For}
 	if o.Ends > 0 {
 		g.TimedMove.Home = before.Home
 		return ": moving back"
 	}
 	return fmt.Sprintf(" for %s, then back to %s", config.FormatDuration(o.For), g.TimedMove.Home)
-}
-
-// markDrillNoticed records that the resource of a drill, if there is one, will be started again.
-func (g *Group) markDrillNoticed() {
-	if g.TimedMove != nil {
-		g.TimedMove.Noticed = true
-	}
 }
