@@ -156,7 +156,7 @@ func (s *State) endMoves(node string) (ended string) {
 // recordDroppedOrders adds the orders that were lost with an abandoned lineage to the history.
 func (s *State) recordDroppedOrders(index uint64, dropped []api.Notice) {
 	for _, d := range dropped {
-		if slices.Contains(s.History, d) {
+		if hasNotice(s.History, d) {
 			continue // it is from before the two logs diverged
 		}
 		d.Kind = api.NoticeDropped
@@ -168,6 +168,14 @@ func (s *State) recordDroppedOrders(index uint64, dropped []api.Notice) {
 			s.supersedeConfig(d.Digest) // that node's file still has it
 		}
 	}
+}
+
+// hasNotice reports whether a history has a notice, in any wording: another version may have applied its entry.
+func hasNotice(history []api.Notice, wanted api.Notice) bool {
+	return slices.ContainsFunc(history, func(n api.Notice) bool {
+		n.Text = wanted.Text
+		return n == wanted
+	})
 }
 
 // recordHardware records the hardware of a boot that joins. If that boot was replaced

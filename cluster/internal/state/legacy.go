@@ -3,7 +3,6 @@ package state
 import (
 	"bytes"
 	"encoding/json"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -18,31 +17,57 @@ import (
 // legacyFormat is the format of the entries and snapshots of 0.2.0.
 const legacyFormat = 2
 
-const legacyExportsKey = `"exports":`
-
-// legacyExports matches the NFS exports of a resource. It cannot begin within a string, where quotes are escaped.
-var legacyExports = regexp.MustCompile(legacyExportsKey + `\[\{"directory":.*?"\]\}\]`)
-
-// convertExports turns the exports of all resources in a JSON text into config.Resource.Items.
+// convertExports turns the NFS exports of all resources in a JSON text into config.Resource.Items. It returns a damaged
+// text as it is, for the caller's decoder to report.
 func convertExports(text []byte) []byte {
-	return legacyExports.ReplaceAllFunc(text, func(field []byte) []byte {
-		var exports []struct {
-			Directory        string
-			Clients, Options []string
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber() // a float64 would round a boot number
+	var tree any
+	if err := decoder.Decode(&tree); err != nil {
+		return text
+	}
+	replaceExports(tree)
+	return mustMarshal(tree)
+}
+
+// replaceExports converts the exports in and below a decoded value. Many kinds of records contain resources.
+func replaceExports(value any) {
+	switch value := value.(type) {
+	case []any:
+		for _, member := range value {
+			replaceExports(member)
 		}
-		if err := json.Unmarshal(bytes.TrimPrefix(field, []byte(legacyExportsKey)), &exports); err != nil {
-			return field
+	case map[string]any:
+		if items := exportItems(value["exports"]); items != nil {
+			value["items"] = items
 		}
-		var items []string
-		for _, e := range exports {
-			item := "nfs::" + e.Directory + "::" + strings.Join(e.Clients, ",")
-			if len(e.Options) > 0 {
-				item += "::" + strings.Join(e.Options, ",")
-			}
-			items = append(items, item)
+		for _, member := range value {
+			replaceExports(member)
 		}
-		return append([]byte(`"items":`), mustMarshal(items)...)
-	})
+	}
+}
+
+// exportItems returns the word of each export in a decoded list. It returns nil for any other value: a group, a node or
+// a parameter may be called exports too.
+func exportItems(value any) (items []string) {
+	var exports []struct {
+		Directory        string
+		Clients, Options []string
+	}
+	if err := json.Unmarshal(mustMarshal(value), &exports); err != nil {
+		return nil
+	}
+	for _, e := range exports {
+		if e.Directory == "" {
+			return nil
+		}
+		item := "nfs::" + e.Directory + "::" + strings.Join(e.Clients, ",")
+		if len(e.Options) > 0 {
+			item += "::" + strings.Join(e.Options, ",")
+		}
+		items = append(items, item)
+	}
+	return items
 }
 
 // unmarshalLegacy decodes a snapshot of 0.2.0.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"haven/cluster/api"
 	"haven/config"
 	"haven/test/pinned"
 )
@@ -82,4 +83,22 @@ func FuzzConvertExports(f *testing.F) {
 			t.Errorf("%s has become %s", text, converted)
 		}
 	})
+}
+
+func TestConvertExportsKeepsOtherValues(t *testing.T) {
+	const text = `{"boot":9007199254740993,"groups":{"exports":[{"name":"a"}]},"params":{"exports":"/a"}}`
+	if got := string(convertExports([]byte(text))); got != text {
+		t.Errorf("got %s", got)
+	}
+}
+
+// Otherwise nodes of two versions would disagree on which configurations are outdated.
+func TestCommonOrderInOtherWordsIsNotDropped(t *testing.T) {
+	order := api.Notice{Kind: api.NoticeOrder, Index: 5, Timestamp: 1000, Digest: "active", Text: "new words"}
+	s := State{History: []api.Notice{order}}
+	order.Text = "old words"
+	s.recordDroppedOrders(9, []api.Notice{order})
+	if len(s.History) != 1 || len(s.Digests) != 0 {
+		t.Errorf("history %v, outdated %v", s.History, s.Digests)
+	}
 }
