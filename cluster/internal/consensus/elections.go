@@ -273,7 +273,7 @@ func (e *election) campaignByRank() {
 	m.ProcessReady()
 }
 
-// firstTurn returns this node's rank without a silent leader: to wait for that one's turn would only add to the
+// firstTurn returns this node's rank, not counting a silent leader: to wait for its turn would only add to the
 // downtime. Nodes that disagree about the leader may get the same turn, so later campaigns use the rank itself.
 func (e *election) firstTurn(rank time.Duration) time.Duration {
 	m := e.member
