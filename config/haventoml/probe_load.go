@@ -65,14 +65,7 @@ func (t table) checkType(where problem.Place, text string, fallback config.Check
 		return config.CheckType(text)
 	}
 	if replacement, removed := config.RemovedChecks[config.CheckType(text)]; removed {
-		keys := fmt.Sprintf("type = %q", replacement.Type)
-		if replacement.Port != 0 {
-			keys += fmt.Sprintf(", port = %d", replacement.Port)
-		}
-		if replacement.Send != "" {
-			keys += fmt.Sprintf(", send = %q, match = %q", replacement.Send, replacement.Match)
-		}
-		t.fail(where, fmt.Sprintf("the check type %s has been removed", text), "use "+keys+`; or type = "exec" to test a login`)
+		t.fail(where, fmt.Sprintf("the check type %s has been removed", text), suggestReplacement(replacement))
 		return replacement.Type
 	}
 	names := make([]string, len(known))
@@ -88,6 +81,18 @@ func (t table) checkType(where problem.Place, text string, fallback config.Check
 	t.fail(where, fmt.Sprintf("%q is not a valid check type", text), config.Suggest(text, names, foreignChecks, "use one of these types:"))
 	return cmp.Or(config.CheckType(foreignChecks[strings.ToLower(text)]), config.CheckType(config.Nearest(text, names)),
 		fallback)
+}
+
+// suggestReplacement says what to write instead of a removed type.
+func suggestReplacement(replacement config.HealthCheck) string {
+	if replacement.Type == config.CheckPing {
+		return `use type = "exec" with a client such as radclient or sipsak; type = "ping" does not notice a dead daemon`
+	}
+	keys := fmt.Sprintf("type = %q, port = %d", replacement.Type, replacement.Port)
+	if replacement.Send != "" {
+		keys += fmt.Sprintf(", send = %q, match = %q", replacement.Send, replacement.Match)
+	}
+	return "use " + keys + `; or type = "exec" to test a login`
 }
 
 // foreignChecks maps check types of ldirectord and keepalived to Haven's.

@@ -265,6 +265,10 @@ func (c *checkBuilder) useReplacement(replacement config.HealthCheck, connect ti
 	}
 	if c.pool.Type == config.CheckPing {
 		c.usePing()
+		c.warnOnce(c.b.placeOf("service"),
+			fmt.Sprintf("service %s is only pinged: a server stays in the pool if its daemon dies, and is removed if it blocks pings", c.service),
+			"use checktype = external, with a checkcommand that runs a client such as radclient or sipsak")
+		return
 	}
 	c.warnOnce(c.b.placeOf("service"), fmt.Sprintf("service %s is checked with %s, without a login or a request", c.service, c.pool.Type),
 		"for more, use checktype = external with a checkcommand")
