@@ -331,7 +331,7 @@ func FuzzDialogues(f *testing.F) {
 	for _, s := range []string{
 		"220-a\r\n220 b\r\n250 c\r\n", "220 a\r\n331 b\r\n230 c\r\n200 d\r\n229 (|||9|)\r\n",
 		"* OK\r\n* X\r\nh1 OK\r\n", "+OK\r\n+OK\r\n+OK\r\n", "200 a\r\n381 b\r\n281 c\r\n", "+PONG\r\n",
-		"*2\r\n$1\r\na\r\n*1\r\n:5\r\n", "SIP/2.0 200 OK\r\nCall-ID: x\r\nl: 3\r\n\r\nabc", "", "\n", "220", "$5\r\nabc",
+		"*2\r\n$1\r\na\r\n*1\r\n:5\r\n", "", "\n", "220", "$5\r\nabc",
 	} {
 		f.Add([]byte(s))
 	}

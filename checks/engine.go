@@ -52,7 +52,7 @@ type target struct {
 	timer    *time.Timer // calls Engine.run, which sets it again at its end
 	due      time.Time   // when it is probed next
 	nextSlot time.Time   // its next regular slot
-	retry    bool        // Retry was called during Engine.run
+	hurry    bool        // Retry was called during Engine.run
 }
 
 // slots limits concurrent work to its capacity. Those who wait get their turn in order.
@@ -203,7 +203,7 @@ func (e *Engine) Retry(key string) bool {
 		return false
 	}
 	wasIdle := t.timer.Stop()
-	t.retry = true
+	t.hurry = true
 	if wasIdle {
 		t.schedule()
 	}
@@ -260,7 +260,8 @@ func (e *Engine) probe(t *target) (changed bool) {
 	if t.Check.Type == config.CheckExec {
 		limit = e.program
 	}
-	if limit.take(t.ctx) {
+	hasSlot := limit.take(t.ctx) // false only for a removed target, which is not probed below
+	if hasSlot {
 		defer limit.release()
 	}
 
@@ -306,7 +307,7 @@ func (e *Engine) record(t *target, result Result, began time.Time) bool {
 	}
 	mayHang := t.state.health.Up && t.state.failures > 0 && now.Sub(began) >= t.interval()
 	if retry || undecided && !changed {
-		t.retry = false // the pause is part of the verdict, so Retry must not skip it
+		t.hurry = false // the pause is part of the verdict, so Retry must not skip it
 	}
 	switch {
 	case retry:
@@ -357,9 +358,9 @@ func (e *Engine) report(t *target) {
 
 // schedule sets the timer for the next probe.
 func (t *target) schedule() {
-	if t.retry {
+	if t.hurry {
 		t.due = time.Now()
-		t.retry = false
+		t.hurry = false
 	}
 	t.timer.Reset(time.Until(t.due))
 }

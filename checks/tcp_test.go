@@ -82,6 +82,20 @@ func TestUDP(t *testing.T) {
 	wantResult(t, once(t, echo, check), `timed out, only unrelated packets: "you say hello" does not match "^I"`)
 }
 
+// The server drops the first two packets.
+func TestDatagramIsRetransmitted(t *testing.T) {
+	t.Parallel()
+	received := 0
+	to := listenUDP(t, func(packet []byte) [][]byte {
+		received++
+		if received < 3 {
+			return nil
+		}
+		return [][]byte{packet}
+	})
+	wantResult(t, once(t, to, config.HealthCheck{Type: config.CheckUDP, Send: "hello", Expect: "hello", Timeout: 3 * time.Second}), "")
+}
+
 // A real ping, to an address that is there and one that is not.
 func TestPing(t *testing.T) {
 	loopback := netip.MustParseAddr("127.0.0.1")

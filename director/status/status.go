@@ -1,6 +1,6 @@
 // Package status describes the state of directors as plain values, for the
 // daemon's API and the command line. It is separate from package director so
-// that the command line does not link the checks' database and LDAP clients.
+// that the command line does not link the checks' database clients.
 package status
 
 import (
