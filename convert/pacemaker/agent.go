@@ -263,11 +263,9 @@ func (c *converter) convertOperations(p *primitive, r *config.Resource) {
 		stop = c.findOperation(p, "demote")
 	}
 
-	for name, o := range map[string]operation{"start timeout": start, "stop timeout": stop, "monitor timeout": monitor} {
-		c.convertSetting(r, name, c.options.find("default-action-timeout"), "value")
-		e, attr := o.setting("timeout")
-		c.convertSetting(r, name, e, attr)
-	}
+	c.convertTimeout(r, "start timeout", start)
+	c.convertTimeout(r, "stop timeout", stop)
+	c.convertTimeout(r, "monitor timeout", monitor)
 	c.convertSetting(r, "monitor interval", monitor.element, "interval")
 	level := cmp.Or(monitor.settings("instance_attributes").get("OCF_CHECK_LEVEL"), monitor.value("OCF_CHECK_LEVEL"))
 	if parseScore(level) > 0 {
@@ -307,6 +305,13 @@ func (c *converter) onFailure(p *primitive, start, stop, monitor operation) conf
 		return config.FailMove
 	}
 	return reaction
+}
+
+// convertTimeout applies the cluster's default timeout, and then the operation's own.
+func (c *converter) convertTimeout(r *config.Resource, name string, o operation) {
+	c.convertSetting(r, name, c.options.find("default-action-timeout"), "value")
+	e, attr := o.setting("timeout")
+	c.convertSetting(r, name, e, attr)
 }
 
 // convertSetting applies an attribute as the named row of resourceSettings, if the element has it.
