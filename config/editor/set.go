@@ -12,6 +12,9 @@ import (
 	"haven/config/internal/tomltext"
 )
 
+// entryDepth is the length of the path of an entry such as [groups.NAME]. Deeper tables are written inline.
+const entryDepth = 2
+
 // Set gives the key at path a value, as an operator types it: 30s, true, n1,n2 for a list, or a program with its
 // arguments. A list or table may also be TOML. Missing tables are created.
 func Set(text, typed string, path ...string) (string, error) {
@@ -40,7 +43,7 @@ func (k Key) set(text string, value any) (string, error) {
 	if k.has(value) {
 		return text, nil
 	}
-	if isTable(k.written) && len(k.Path) <= 2 { // it would lose its comments, and its place in the order
+	if isTable(k.written) && len(k.Path) <= entryDepth { // it would lose its comments, and its place in the order
 		return "", fmt.Errorf("%s exists: set its keys one by one, or unset it first", k)
 	}
 	return k.write(text, value), nil
@@ -55,7 +58,7 @@ func Unset(text string, path ...string) (string, error) {
 	parent := k.parent
 	rest := parent.table()
 	delete(rest, k.Name)
-	isNested := len(path) > 2
+	isNested := len(path) > entryDepth
 	switch {
 	case parent.isTableList():
 		return parent.removeMember(text, k.Name), nil
@@ -67,7 +70,9 @@ func Unset(text string, path ...string) (string, error) {
 
 	text = tomltext.Delete(text, k.place...)
 	table := tomltext.Value(text, parent.place...)
-	if len(rest) == 1 && rest[parent.Short] != nil && table != "" && !strings.Contains(table, "#") {
+	fitsShortForm := len(rest) == 1 && rest[parent.Short] != nil
+	isInlineWithoutComment := table != "" && !strings.Contains(table, "#")
+	if fitsShortForm && isInlineWithoutComment {
 		text = tomltext.Set(text, tomltext.Value(text, append(parent.place, parent.Short)...), parent.place...)
 	}
 	return text, nil
@@ -97,14 +102,17 @@ func editMembers(text, typed string, path []string, edit func(k Key, text string
 		return editMembers(text, typed, append(k.Path, k.Short), edit)
 	}
 	members, err := k.parseTyped(typed)
+	if err != nil {
+		return "", err
+	}
 	for _, member := range asList(members) {
 		text = edit(k, text, member)
 		k, err = keyAt(text, path)
 		if err != nil {
-			break
+			return "", err
 		}
 	}
-	return text, err
+	return text, nil
 }
 
 // completeMember returns a member that is given only by its name with the keys that it has in the file, such as its weight.
@@ -153,22 +161,25 @@ func (k Key) removeMember(text, name string) string {
 func (k Key) write(text string, value any) string {
 	parent := k.parent
 	keys := parent.table()
+	isListed := parent.isTableList() && k.written != nil && parent.hasBrackets(text)
+	staysShort := k.isRequired() || k.Name == parent.Short && len(keys) == 1
 	switch {
-	case parent.isTableList() && k.written != nil && parent.hasBrackets(text), isTable(parent.written):
+	case isListed, isTable(parent.written):
 		return tomltext.Set(text, encode(value), k.place...)
 	case parent.isTableList():
 		return parent.addMember(text, value)
-	case k.isRequired(), k.Name == parent.Short && len(keys) == 1:
+	case staysShort:
 		return parent.write(text, value)
-	case len(k.Path) <= 3 && parent.written == nil:
+	case len(parent.Path) <= entryDepth && parent.written == nil: // the new table gets a header
 		return tomltext.Set(text, encode(value), k.place...)
-	case len(k.Path) == 3 && parent.Short != "":
+	case len(parent.Path) == entryDepth && parent.Short != "":
 		// The inline table keeps a group's or node's place in the order, and its line as it is written.
 		table := fmt.Sprintf("{ %s = %s }", parent.Short, tomltext.Value(text, parent.place...))
 		text = tomltext.Set(text, table, parent.place...)
 		return tomltext.Set(text, encode(value), k.place...)
 	}
 
+	// The parent is missing, or has a short form: write it again as a whole.
 	if keys == nil {
 		keys = map[string]any{}
 	}
@@ -203,7 +214,7 @@ func (k Key) has(value any) bool {
 }
 
 // isRequired reports whether k is a group's line or a node's addresses.
-func (k Key) isRequired() bool { return len(k.Path) == 3 && k.Name == k.parent.Short }
+func (k Key) isRequired() bool { return len(k.Path) == entryDepth+1 && k.Name == k.parent.Short }
 
 func (k Key) hasBrackets(text string) bool {
 	return strings.HasPrefix(tomltext.Value(text, k.place...), "[")

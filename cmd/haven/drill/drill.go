@@ -37,7 +37,7 @@ type options struct {
 
 // validate returns a usage error if the options are invalid or contradict each other.
 func (o options) validate() error {
-	if !slices.Contains([]string{byMove, byPower}, o.How) {
+	if o.How != byMove && o.How != byPower {
 		return control.Errorf(api.CodeUsage, "--how %q: expected move or power", o.How)
 	}
 	if o.Stay < time.Second || o.Timeout <= o.Stay {

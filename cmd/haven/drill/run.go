@@ -67,7 +67,7 @@ func (r *run) injectFault(ctx context.Context) error {
 	name := r.group.Name
 	home := r.group.Owner
 	move := api.Order{Verb: api.OrderMove, Group: name, For: r.opts.Stay}
-	if r.opts.How != byMove {
+	if r.opts.How == byPower {
 		move.Node = home // moves nothing now, but brings the group back later
 	}
 	if err := r.order(ctx, move); err != nil {
