@@ -357,8 +357,8 @@ var dataMutants = []mutant{
 	{
 		rule:   "a join also updates the record of a database that no group contains",
 		script: "story-database-added-again-after-a-split", breaks: "I7", file: "internal/state/database.go",
-		old: "range s.Shelved {\n\t\tif s.Legacy",
-		new: "range s.Shelved[:0] {\n\t\tif s.Legacy",
+		old: "if !s.Legacy {",
+		new: "if false {",
 	},
 	{
 		rule:   "a node also brings the record of a database that it has removed",
