@@ -129,7 +129,7 @@ func (k Key) child(name string) (Key, error) {
 	case len(k.Keys) == 0:
 		return Key{}, fmt.Errorf("unknown key %s: %s is not a table", child, k)
 	default:
-		return Key{}, fmt.Errorf("unknown key %s: %s", child, config.Suggest(name, k.names(), nil, "use one of these keys:"))
+		return Key{}, fmt.Errorf("unknown key %s: %s", child, k.suggest(name))
 	}
 
 	child.place = append(slices.Clone(k.place), name)
@@ -144,6 +144,16 @@ func (k Key) child(name string) (Key, error) {
 		child.written = asList(k.written)[i]
 	}
 	return child, nil
+}
+
+// suggest returns the fix for a key that k does not have. Often the table before it was left out.
+func (k Key) suggest(name string) string {
+	for _, table := range k.children() {
+		if slices.Contains(table.names(), name) {
+			return fmt.Sprintf("did you mean %s.%s?", table, name)
+		}
+	}
+	return config.Suggest(name, k.names(), nil, "use one of these keys:")
 }
 
 func (k Key) isTableList() bool { return k.Kind == haventoml.KindList && k.Entry != nil }

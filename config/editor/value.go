@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"haven/config"
 	"haven/config/haventoml"
 )
 
@@ -24,6 +25,10 @@ func (k Key) parseTyped(typed string) (any, error) {
 			return nil, fmt.Errorf("the value of %s is not valid TOML: quote its strings, or omit the brackets", k)
 		}
 		return value, nil
+	case k.Kind == haventoml.KindTable && k.written == nil && strings.Contains(k.Name, "."):
+		// FindKey has taken a mistyped key for the end of a new table's name.
+		last := k.Name[strings.LastIndex(k.Name, ".")+1:]
+		return nil, fmt.Errorf("unknown key %s: %s", k, config.Suggest(last, k.names(), nil, "use one of these keys:"))
 	case k.Kind == haventoml.KindTable:
 		return nil, fmt.Errorf("%s is a table: name one of its keys, as in %[1]s.KEY=VALUE", k)
 	case k.Kind == haventoml.KindText:

@@ -10,7 +10,7 @@ import (
 // InitialFile returns the haven.toml of a new one-node cluster. If service (address/bits) is not empty,
 // the file has a group for that address.
 func InitialFile(cluster, node string, addresses []string, service string) string {
-	text := fmt.Sprintf("# All keys: man haven.toml. To make changes, edit this file on any one node, then run there: haven configure apply\n"+
+	text := fmt.Sprintf("# All keys: man haven.toml. Change them with haven configure set, or edit this file and run haven configure apply\n"+
 		"cluster = %s\n"+
 		"rehearse = true # standbys try their services in a sandbox: daily, after a boot, and after changes\n"+
 		"\n[nodes]\n%s\n\n[groups]\n",
