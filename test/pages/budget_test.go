@@ -7,7 +7,7 @@ import (
 
 // wordBudget keeps the pages in docs from growing unnoticed. As for wc -w, a word is whatever stands between spaces.
 // Only a maintainer raises it.
-const wordBudget = 95_000
+const wordBudget = 91_300
 
 func TestWordBudget(t *testing.T) {
 	words := 0
