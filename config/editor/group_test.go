@@ -9,6 +9,7 @@ import (
 
 	_ "haven/agents/standard" // registers the agents' syntax
 	"haven/config/haventoml"
+	"haven/config/internal/tomltext"
 
 	"github.com/BurntSushi/toml"
 	"github.com/google/go-cmp/cmp"
@@ -131,6 +132,9 @@ func FuzzEditGroup(f *testing.F) {
 		text = editPrefix + text
 		if !isValid(text) || !utf8.ValidString(name) || !utf8.ValidString(line) {
 			return
+		}
+		if k, _ := keyAt(text, []string{"groups", name, "line"}); k.has(line) || !tomltext.Fits(line) {
+			return // SetGroup keeps or chooses the spaces of such a line
 		}
 		wantGroups, wantRest := decodeGroups(t, text)
 		check := func(edited string) {

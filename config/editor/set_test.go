@@ -136,7 +136,9 @@ func TestEveryKeyCanBeSet(t *testing.T) {
 		if len(k.Path) > 4 && k.Path[0] == "ipvs" && !slices.Contains(k.Path, "10.0.0.21:80") && k.Name != "weight" && k.Name != "path" {
 			continue // one server's check stands for those of the others
 		}
-		typed := map[haventoml.Kind]string{haventoml.KindText: "7s", haventoml.KindLiteral: "7", haventoml.KindList: "a,'b,c'", haventoml.KindCommand: "/a 'b c'"}[k.Kind]
+		typed := map[haventoml.Kind]string{
+			haventoml.KindText: "7s", haventoml.KindLiteral: "7", haventoml.KindList: "a,'b,c'", haventoml.KindCommand: "/a 'b c'",
+		}[k.Kind]
 		if len(k.Choices) > 0 {
 			typed = k.Choices[0]
 		}
