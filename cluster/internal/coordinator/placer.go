@@ -313,7 +313,7 @@ func (pl *placer) describe(g *state.Group, out *placement.Group, withOthers bool
 		out.Candidates = append(out.Candidates, placement.Candidate{
 			Node: node, Excluded: pl.whyExcluded(g, node), Copy: pl.rankedCopy(g, node), OldData: g.WhyOutdated(node),
 			Checks: pl.fitness(g, node), Shortage: pl.isShort(g, node), Disk: c.diskFault(node),
-			LinkDown: pl.hasSoftFailure(g, node), Suspected: c.Gossip.Suspicion(node),
+			LinkDown: pl.hasSoftFailure(g, node), Suspected: c.Gossip.Suspicion(c.Self, node),
 		})
 	}
 	if g.HasDatabase() {
@@ -338,7 +338,7 @@ func (c *Coordinator) GossipChanged() {
 // moveIsHeldUp reports whether an order without --force would take the group from its owner to a suspected node.
 func (pl *placer) moveIsHeldUp(g *state.Group) bool {
 	leavesOwner := g.Moved != "" && g.Owner != "" && g.Moved != g.Owner
-	return leavesOwner && !g.IgnoreChecks && pl.coordinator.Gossip.Suspicion(g.Moved) != ""
+	return leavesOwner && !g.IgnoreChecks && pl.coordinator.Gossip.Suspicion(pl.coordinator.Self, g.Moved) != ""
 }
 
 // whyExcluded returns why a node must not run a group, or a zero Reason.

@@ -70,12 +70,12 @@ func TestWitnessIsNotBelieved(t *testing.T) {
 	lying := view("n1 n2 w1", "n2 n1 w1", "w1 n1")
 	lying.Members[2].Paths[0].Loss = 90
 	for _, name := range []string{"n1", "n2", "w1"} {
-		if diff := cmp.Diff(honest.Describe(name), lying.Describe(name)); diff != "" {
+		if diff := cmp.Diff(honest.Describe("n1", name), lying.Describe("n1", name)); diff != "" {
 			t.Errorf("the witness has changed the status of %s:\n%s", name, diff)
 		}
 	}
 	lying.Members[2].Version = "\x1b[2J"
-	if got := lying.Describe("w1").Version; got != "__2J" {
+	if got := lying.Describe("n1", "w1").Version; got != "__2J" {
 		t.Errorf("version %q", got)
 	}
 }
@@ -101,9 +101,20 @@ func TestSuspicion(t *testing.T) {
 		"only the witness reaches it": {view("n1 w1", "n2 w1", "w1 n1 n2"), true},
 		"one other node reaches it":   {view("n1 n3", "n2 n3", "n3 n1 n2"), false},
 	} {
-		if got := c.view.Suspicion("n2"); (got != "") != c.suspected {
+		if got := c.view.Suspicion("n1", "n2"); (got != "") != c.suspected {
 			t.Errorf("%s: suspicion %q", name, got)
 		}
+	}
+}
+
+// At the start of a cluster, the coordinator may place groups before it has its peer's paths.
+func TestOnlyOwnProbesVouchForANode(t *testing.T) {
+	v := view("n1 n2", "n2")
+	if got := v.Suspicion("n1", "n1"); got != "" {
+		t.Errorf("n1 suspects itself, although n2 answers its probes: %s", got)
+	}
+	if v.Suspicion("n2", "n1") == "" {
+		t.Error("n2 believes the last report of n1 rather than its own probes")
 	}
 }
 

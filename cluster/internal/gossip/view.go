@@ -89,9 +89,9 @@ func (v View) Connected(a, b, lost string) bool {
 // about 37 % in each direction, and far enough above the 36 % that a loss of 20 % causes.
 const suspectLoss = 60
 
-// Suspicion returns why a node is suspected, or "". Only other nodes are asked: a witness could otherwise
+// Suspicion returns why the node self suspects a node, or "". Only nodes are asked: a witness could otherwise
 // hold up a move by dropping packets. Without any evidence a node is not suspected.
-func (v View) Suspicion(node string) string {
+func (v View) Suspicion(self, node string) string {
 	target := v.member(node)
 	if target.Name == "" || target.Witness {
 		return ""
@@ -106,6 +106,10 @@ func (v View) Suspicion(node string) string {
 			continue
 		}
 		path, reached := reportedPath(other, target)
+		if !reached && node == self {
+			// The other's first report may still be on its way. Only a node's own is never out of date.
+			path, reached = reportedPath(target, other)
+		}
 		switch {
 		case reached && path.Loss < suspectLoss:
 			return ""
@@ -128,13 +132,13 @@ func (v View) unreached(m protocol.Member) (names []string) {
 	return names
 }
 
-// Describe returns what the status shows of a member.
-func (v View) Describe(name string) api.MemberStatus {
+// Describe returns what the status of the node self shows of a member.
+func (v View) Describe(self, name string) api.MemberStatus {
 	m := v.member(name)
 	status := api.MemberStatus{
 		Alive:     m.Alive,
 		Version:   versionOf(m),
-		Suspected: v.Suspicion(name),
+		Suspected: v.Suspicion(self, name),
 		Unreached: v.unreached(m),
 	}
 	for _, other := range v.Members {

@@ -54,7 +54,7 @@ func (rep *Reporter) Status() *api.Status {
 	for i := range s.Nodes {
 		// These need no quorum, and are newer than the coordinator's view.
 		n := &s.Nodes[i]
-		n.Member = rep.step.Gossip.Describe(n.Name)
+		n.Member = rep.step.Gossip.Describe(rep.step.Self, n.Name)
 		if n.Name == rep.step.Self {
 			n.Problems = rep.local.Problems()
 		}
