@@ -15,10 +15,14 @@ type holdingFile struct {
 	protocol.Holding
 }
 
+func holdingPath(dir, group string) string {
+	return filepath.Join(dir, "holdings", agents.Key(group, "holding")+".json")
+}
+
 // SaveHolding writes a holding to the run directory, for the next daemon of this boot. If that fails, it removes the
 // previous one, which may say that a running group has stopped.
 func SaveHolding(dir, boot string, h protocol.Holding) error {
-	path := filepath.Join(dir, "holdings", agents.Key(h.Group, "holding")+".json")
+	path := holdingPath(dir, h.Group)
 	b, err := json.Marshal(holdingFile{boot, h})
 	if err == nil {
 		err = replaceFile(path, b)
@@ -39,6 +43,12 @@ func LoadHoldings(dir, boot string) []protocol.Holding {
 		}
 	}
 	return holdings
+}
+
+// ForgetGroup removes a group's holding and role from the run directory. What it cannot remove stays until a reboot.
+func ForgetGroup(dir, group string) {
+	_ = os.Remove(holdingPath(dir, group))
+	_ = os.Remove(rolePath(dir, group))
 }
 
 // readJSONFiles returns the contents of those JSON files in a directory that can be read.

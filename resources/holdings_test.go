@@ -24,4 +24,8 @@ func TestHoldingsLastForOneBoot(t *testing.T) {
 	if got := resources.LoadHoldings(dir, "next-boot"); got != nil {
 		t.Errorf("after a reboot: %+v", got)
 	}
+	resources.ForgetGroup(dir, "old")
+	if got := resources.LoadHoldings(dir, "this-boot"); !reflect.DeepEqual(got, want[1:]) {
+		t.Errorf("after ForgetGroup: %+v", got)
+	}
 }

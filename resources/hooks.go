@@ -51,13 +51,17 @@ type roleFile struct {
 	protocol.Role
 }
 
+func rolePath(dir, group string) string {
+	return filepath.Join(dir, "roles", agents.Key(group, "role")+".json")
+}
+
 // SaveRole writes a role for the next daemon of this boot.
 func (m *Manager) SaveRole(r protocol.Role) error {
 	b, err := json.Marshal(roleFile{m.options.Boot, r})
 	if err != nil {
 		return err
 	}
-	return replaceFile(filepath.Join(m.options.Dir, "roles", agents.Key(r.Group, "role")+".json"), b)
+	return replaceFile(rolePath(m.options.Dir, r.Group), b)
 }
 
 // LoadRoles returns the roles that SaveRole has written to the run directory in this boot. It leaves out

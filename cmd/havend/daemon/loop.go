@@ -250,6 +250,7 @@ func (l *eventLoop) step(ev protocol.Event) (o outcome) {
 			d.setTiming(e)
 		case protocol.Configured:
 			d.file.SetActive(e)
+			d.hooks.put(e)
 		case protocol.SampleCopies:
 			d.manager.SampleCopies(e.Number)
 		case protocol.Announce:
