@@ -244,6 +244,10 @@ var fixtures = []fixture{
 
 	{name: "a route with a group's source", check: "source", cause: "default via 10.0.0.1 dev eth0 src 10.0.0.100", fix: "IPsrcaddr::10.0.0.100",
 		programs: map[string]string{"ip -4 route show proto boot": "default via 10.0.0.1 dev eth0 src 10.0.0.100 \n10.9.0.0/16 dev eth0 src 10.0.0.11\n"}},
+	{name: "the node's subnet with a group's source", check: "source", cause: "10.0.0.0/24 dev eth0",
+		programs: map[string]string{"ip -4 route show proto kernel": "10.0.0.0/24 dev eth0 scope link src 10.0.0.100 \n"}},
+	{name: "the subnet of an adopted virtual IP",
+		programs: map[string]string{"ip -4 route show proto kernel": "10.0.0.0/24 dev vrrp.51 scope link src 10.0.0.100 \n"}},
 	{name: "masquerade", check: "masquerade", cause: "eth0", fix: "snat", files: map[string]string{"/etc/conntrackd/conntrackd.conf": "Sync {}"},
 		programs: map[string]string{"nft list ruleset": "\t\toifname \"eth0\" masquerade\n"}},
 	{name: "masquerade for containers", files: map[string]string{"/etc/conntrackd/conntrackd.conf": "Sync {}"},

@@ -22,7 +22,8 @@ func checkSourceRoutes(ctx context.Context, m *Machine) (found []problem.Problem
 	for _, protocol := range []string{"kernel", "boot", "static"} {
 		text, _ := m.Run(ctx, "ip", "-4", "route", "show", "proto", protocol)
 		for _, r := range routeSource.FindAllStringSubmatch(text, -1) {
-			if a, _ := netip.ParseAddr(r[1]); slices.Contains(vips, a) {
+			source, _ := netip.ParseAddr(r[1])
+			if slices.Contains(vips, source) && (protocol != "kernel" || servesOwnAddress(m, r[0], vips)) {
 				found = append(found, problem.Problem{
 					Subject:  problem.Subject{Part: strings.Fields(r[0])[0]},
 					Headline: "a route is deleted when the virtual IP " + r[1] + " moves",
@@ -33,6 +34,20 @@ func checkSourceRoutes(ctx context.Context, m *Machine) (found []problem.Problem
 		}
 	}
 	return found
+}
+
+// servesOwnAddress reports whether a connected route is also that of one of the node's own addresses. Otherwise it has
+// come with an adopted virtual IP, and is meant to go with it.
+func servesOwnAddress(m *Machine, route string, vips []netip.Addr) bool {
+	for _, i := range m.Interfaces {
+		for _, p := range i.Prefixes {
+			isItsRoute := strings.HasPrefix(route, p.Masked().String()+" dev "+i.Name+" ")
+			if isItsRoute && !slices.Contains(vips, p.Addr()) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // checkMasquerade finds a firewall that copies its connections to its peer, but gives them an address that does
