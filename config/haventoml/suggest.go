@@ -87,23 +87,28 @@ func foreignKey(path []string, key string) string {
 // suggestPlace suggests the right place for a misplaced key, such as a top-level key under a [table],
 // or a node or group without its [table]. It returns "" if it has no suggestion.
 func (t table) suggestPlace(key string) string {
-	if len(t.path) > 0 {
-		inCheck := t.path[0] == "checks" || slices.Contains(t.path, "check")
-		if fix := removedKeys[key]; fix != "" && inCheck {
-			return fix
-		}
-		if fix := foreignKey(t.path, key); fix != "" {
-			return fix
-		}
-		if slices.Contains(clusterKeys.names(), key) {
-			return fmt.Sprintf("move %s above the first [table]: it is a top-level key", key)
-		}
-		misspeltLine := t.path[0] == "groups" && !t.has("line")
-		if !misspeltLine && looksLikeGroup(t.values[key]) {
-			return fmt.Sprintf("if %s is a group, put it directly below [groups]", key)
-		}
-		return ""
+	if len(t.path) == 0 {
+		return t.suggestTable(key)
 	}
+	inCheck := t.path[0] == "checks" || slices.Contains(t.path, "check")
+	if fix := removedKeys[key]; fix != "" && inCheck {
+		return fix
+	}
+	if fix := foreignKey(t.path, key); fix != "" {
+		return fix
+	}
+	if slices.Contains(clusterKeys.names(), key) {
+		return fmt.Sprintf("move %s above the first [table]: it is a top-level key", key)
+	}
+	misspeltLine := t.path[0] == "groups" && !t.has("line")
+	if !misspeltLine && looksLikeGroup(t.values[key]) {
+		return fmt.Sprintf("if %s is a group, put it directly below [groups]", key)
+	}
+	return ""
+}
+
+// suggestTable is suggestPlace for a key at the top level.
+func (t table) suggestTable(key string) string {
 	if slices.Contains(quorumKeys.names(), key) {
 		return fmt.Sprintf("move %s under [quorum]", key)
 	}
