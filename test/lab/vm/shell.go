@@ -72,11 +72,12 @@ func forwardInput(console io.Writer) {
 // consoleShell starts a shell on a terminal of the machine after a key press.
 // The lab's side sends one when it connects.
 func consoleShell(device string) {
-	tty, err := os.OpenFile(device, os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		return // a machine without one
-	}
 	for {
+		// The exit of a shell hangs the terminal up, so each one opens it again.
+		tty, err := os.OpenFile(device, os.O_RDWR|unix.O_NOCTTY, 0)
+		if err != nil {
+			return // a machine without one
+		}
 		if _, err := tty.Read(make([]byte, 1)); err != nil {
 			return
 		}
@@ -88,5 +89,6 @@ func consoleShell(device string) {
 		cmd.Stderr = tty
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 		_ = cmd.Run()
+		tty.Close()
 	}
 }
