@@ -15,8 +15,8 @@ type holdingFile struct {
 	protocol.Holding
 }
 
-func holdingPath(dir, group string) string {
-	return filepath.Join(dir, "holdings", agents.Key(group, "holding")+".json")
+func holdingPath(runDir, group string) string {
+	return filepath.Join(runDir, "holdings", agents.Key(group, "holding")+".json")
 }
 
 // SaveHolding writes a holding to the run directory, for the next daemon of this boot. If that fails, it removes the

@@ -51,8 +51,8 @@ type roleFile struct {
 	protocol.Role
 }
 
-func rolePath(dir, group string) string {
-	return filepath.Join(dir, "roles", agents.Key(group, "role")+".json")
+func rolePath(runDir, group string) string {
+	return filepath.Join(runDir, "roles", agents.Key(group, "role")+".json")
 }
 
 // SaveRole writes a role for the next daemon of this boot.

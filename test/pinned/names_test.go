@@ -15,7 +15,7 @@ func TestPinnedNames(t *testing.T) {
 		"environment": regexp.MustCompile(`"(HAVEN_\w+)[="]`),
 		"API":         regexp.MustCompile(`"((?:GET |POST )/[^"]+|/v1/\w+)"[,:]`),
 		"parameter":   regexp.MustCompile(`\.FormValue\("(\w+)"\)`),
-		"file":        regexp.MustCompile(`(?:filepath\.Join\([\w.]*\.(?:Dir|[rR]unDir|[sS]tateDir),|const (?:FileName|RemovedFile) =) "([^"]+)"`),
+		"file":        regexp.MustCompile(`(?:filepath\.Join\([\w.]*(?:\.Dir|[rR]unDir|[sS]tateDir),|const (?:FileName|RemovedFile) =) "([^"]+)"`),
 		"secret":      regexp.MustCompile(`\.(?:Secret|ExportKeyingMaterial)\("([^"]+)"`),
 	}
 	var today []string
