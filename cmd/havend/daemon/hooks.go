@@ -16,7 +16,7 @@ import (
 func (d *daemon) runHooks(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	stopped := stoppedGroups{}
+	records := groupRecords{}
 	for ended := false; !ended; {
 		select {
 		case <-ctx.Done():
@@ -26,19 +26,20 @@ func (d *daemon) runHooks(ctx context.Context) {
 		for _, e := range d.hooks.take(nil, math.MaxInt) {
 			switch e := e.(type) {
 			case protocol.KeepRole:
+				records.addRole(e.Role)
 				if err := d.manager.SaveRole(e.Role); err != nil {
 					d.log.Warn("cannot record which hooks have run: if havend restarts, it may repeat one",
 						"group", e.Role.Group, "error", err)
 				}
 			case protocol.KeepHolding:
-				stopped.record(e.Holding)
+				records.addHolding(e.Holding)
 				if err := resources.SaveHolding(d.settings.RunDir, d.boot, e.Holding); err != nil {
 					d.log.Warn("cannot record which resources run here: if havend restarts, it relies on its stored state",
 						"group", e.Holding.Group, "error", err)
 				}
 			case protocol.Configured:
 				c, _ := d.view.Config()
-				for _, group := range stopped.expire(c) {
+				for _, group := range records.expire(c) {
 					resources.ForgetGroup(d.settings.RunDir, group)
 				}
 			case protocol.RunHook:
@@ -48,29 +49,38 @@ func (d *daemon) runHooks(ctx context.Context) {
 	}
 }
 
-// stoppedGroups has the groups that are recorded as stopped. The value says whether expire has found one deleted.
-type stoppedGroups map[string]bool
+// groupRecords tracks the groups that have a role or a holding in the run directory, by name.
+type groupRecords map[string]groupRecord
 
-func (s stoppedGroups) record(h protocol.Holding) {
-	if h.Definition == nil {
-		s[h.Group] = false
-	} else {
-		delete(s, h.Group)
-	}
+type groupRecord struct {
+	held    bool // its resources may run here
+	deleted bool // it was missing from the previous configuration
 }
 
-// expire takes the configuration after a change, or nil, and returns the groups whose records are no longer needed. A
-// record overrules a grant in the stored log, whose commit index lags until the next write. So it stays for one more change.
-func (s stoppedGroups) expire(c *config.Cluster) (expired []string) {
+func (r groupRecords) addRole(role protocol.Role) {
+	r[role.Group] = groupRecord{held: r[role.Group].held}
+}
+
+func (r groupRecords) addHolding(h protocol.Holding) {
+	r[h.Group] = groupRecord{held: h.Definition != nil}
+}
+
+// expire returns the stopped groups that are missing from both c and the previous configuration, and forgets them.
+// One change is not enough: the stored commit index lags by a write, so a restarted daemon could still find its
+// grant in the log, and only the holding would tell it that the group has stopped. c may be nil.
+func (r groupRecords) expire(c *config.Cluster) (expired []string) {
 	if c == nil {
 		return nil
 	}
-	for group, wasDeleted := range s {
+	for group, record := range r {
+		if record.held {
+			continue
+		}
 		_, configured := c.Group(group)
-		s[group] = !configured
-		if wasDeleted && !configured {
+		r[group] = groupRecord{deleted: !configured}
+		if record.deleted && !configured {
 			expired = append(expired, group)
-			delete(s, group)
+			delete(r, group)
 		}
 	}
 	return expired

@@ -9,15 +9,19 @@ import (
 )
 
 func TestOnlyRecordsOfDeletedAndStoppedGroupsExpire(t *testing.T) {
-	stopped := stoppedGroups{}
+	records := groupRecords{}
 	for _, group := range []string{"configured", "deleted", "blocked"} {
-		stopped.record(protocol.Holding{Group: group})
+		records.addHolding(protocol.Holding{Group: group})
 	}
-	stopped.record(protocol.Holding{Group: "blocked", Definition: &config.Group{}})
+	records.addHolding(protocol.Holding{Group: "blocked", Definition: &config.Group{}})
+	records.addRole(protocol.Role{Group: "blocked"})
+	records.addRole(protocol.Role{Group: "ran elsewhere"})
 
 	c := &config.Cluster{Groups: []config.Group{{Name: "configured"}}}
-	for change, want := range [][]string{nil, {"deleted"}, nil} {
-		if got := stopped.expire(c); !slices.Equal(got, want) {
+	for change, want := range [][]string{nil, {"deleted", "ran elsewhere"}, nil} {
+		got := records.expire(c)
+		slices.Sort(got)
+		if !slices.Equal(got, want) {
 			t.Errorf("change %d: %v expired, want %v", change, got, want)
 		}
 	}
