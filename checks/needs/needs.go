@@ -139,8 +139,8 @@ func (r *runner) applyConfig(c *config.Cluster) {
 	r.engine.Set(targets)
 }
 
-// mayKeepRunning reports whether a unit may be started. A new one may have been a resource until now, whose stop
-// would fail if it came back. That would block the group, or fence the node.
+// mayKeepRunning reports whether a check's unit may be started. A newly added unit waits while resources stop: it may
+// be one of them, and restarting it would make that stop fail, which blocks the group or fences the node.
 func (r *runner) mayKeepRunning(unit string, v View) bool {
 	if v.InMaintenanceOrStandby() {
 		return false

@@ -271,7 +271,8 @@ func (d *draft) merge(base, dependent *line) error {
 	slices.SortStableFunc(parts, func(a, b *line) int { return d.layer(a) - d.layer(b) })
 	parts = topologicalSort(parts, after)
 
-	// What goes to another group restarts, and so does what gets behind anything but an address.
+	// The heir keeps its name, and is chosen to avoid restarts. A resource restarts if it changes groups, or if
+	// a resource other than a virtual IP is inserted before it.
 	heir := parts[0]
 	if heir.isAddress() {
 		heir = slices.MaxFunc(parts, func(a, b *line) int { return len(a.members) - len(b.members) })

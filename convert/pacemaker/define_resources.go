@@ -375,8 +375,10 @@ func renameResource(d *draft, operands []string) error {
 	switch {
 	case err != nil:
 		return err
-	case len(operands) > 2 || d.line(operands[1]) != nil:
-		return errors.New("expected one new name, which no group has")
+	case len(operands) > 2:
+		return errors.New("expected only the old and the new name")
+	case d.line(operands[1]) != nil:
+		return fmt.Errorf("group %s exists already: choose another name", operands[1])
 	case members[0].Name == operands[0]:
 		return renameMember(d, members[0], operands[1])
 	}
