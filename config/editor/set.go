@@ -165,7 +165,7 @@ func (k Key) write(text string, value any) string {
 	staysShort := k.isRequired() || k.Name == parent.Short && len(keys) == 1
 	switch {
 	case isListed, isTable(parent.written):
-		return tomltext.Set(text, encode(value), k.place...)
+		return replace(text, k.place, k.written, value)
 	case parent.isTableList():
 		return parent.addMember(text, value)
 	case staysShort:

@@ -3,6 +3,7 @@ package editor
 import (
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -38,6 +39,55 @@ func encode(value any) string {
 		return "{ " + strings.Join(members, ", ") + " }"
 	}
 	return tomltext.Quote(fmt.Sprint(value))
+}
+
+// replace changes the value at place from old to next. A table or list of several lines is edited member by member,
+// so that those that stay keep their comments.
+func replace(text string, place []string, old, next any) string {
+	written := tomltext.Value(text, place...) // empty for a table with a header
+	isOneLine := written != "" && !strings.Contains(written, "\n")
+	_, isList := next.([]any)
+	switch {
+	case !isOneLine && isTable(old) && isTable(next):
+		return replaceKeys(text, place, old.(map[string]any), next.(map[string]any))
+	case !isOneLine && isList && strings.HasPrefix(written, "["):
+		return replaceMembers(text, place, asList(old), asList(next))
+	}
+	return tomltext.Set(text, encode(next), place...)
+}
+
+func replaceKeys(text string, place []string, old, next map[string]any) string {
+	place = slices.Clip(place)
+	for _, key := range slices.Sorted(maps.Keys(next)) {
+		if !reflect.DeepEqual(old[key], next[key]) {
+			text = replace(text, append(place, key), old[key], next[key])
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(old)) {
+		if next[key] == nil {
+			text = tomltext.Delete(text, append(place, key)...)
+		}
+	}
+	return text
+}
+
+// replaceMembers keeps the old members with which next begins, and appends the rest of next.
+func replaceMembers(text string, place []string, old, next []any) string {
+	var removed []int
+	for i, member := range old {
+		if len(next) > 0 && reflect.DeepEqual(member, next[0]) {
+			next = next[1:]
+		} else {
+			removed = append(removed, i)
+		}
+	}
+	for _, member := range next {
+		text = tomltext.Append(text, encode(member), place...)
+	}
+	for _, i := range slices.Backward(removed) {
+		text = tomltext.Delete(text, tomltext.Member(place, i)...)
+	}
+	return text
 }
 
 // asList returns the members of a list. Many keys accept a single member without brackets.
