@@ -102,11 +102,9 @@ var metricsOf = []struct {
 
 func (s *soak) usageOf(ctx context.Context, name string) (usage, error) {
 	daemon := s.cluster.Client(name)
-	// A heap profile forces a garbage collection, so the live heap is current. The buffers in a sync.Pool survive one.
-	for range 2 {
-		if _, err := daemon.Profile(ctx, "heap", time.Second); err != nil {
-			return nil, err
-		}
+	// A heap profile forces two garbage collections, so the live heap is current, and has no buffers of a sync.Pool.
+	if _, err := daemon.Profile(ctx, "heap", time.Second); err != nil {
+		return nil, err
 	}
 	metrics, err := daemon.Metrics(ctx)
 	if err != nil {
