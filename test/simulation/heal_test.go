@@ -58,3 +58,14 @@ run 30s
 		})
 	}
 }
+
+// A node reports the orders of the lineage that it gives up. From a witness, an answer of that size would be dropped.
+func TestWitnessWithALongHistoryRejoinsAfterForcedQuorum(t *testing.T) {
+	story := `cluster nodes=n1,n2 witness=w1 profile=normal; group web "n1 10.0.0.100"; boot all; run 10s; ` +
+		strings.Repeat("order n1 standby n2; run 1s; order n1 online n2; run 1s; ", 40) +
+		"crash n1 w1; run 10s; operator confirm n1 n2; operator confirm w1 n2; run 5s; boot n1 w1; run 10s; settle"
+	out, w := Play(strings.ReplaceAll(story, "; ", "\n"), Options{Codec: 1})
+	if w.Violation() != nil {
+		t.Fatal(out)
+	}
+}

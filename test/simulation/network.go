@@ -192,6 +192,9 @@ func (w *World) copyMessage(m *protocol.Message) *protocol.Message {
 		return nil
 	}
 	d, err := protocol.DecodeMessage(b)
+	if from := w.byName[m.From]; err == nil && from != nil && from.witness {
+		_, err = protocol.DecodeWitnessPacket(b) // a daemon drops what exceeds its limits
+	}
 	if err != nil {
 		w.violate("codec", "decode a message of %s: %v: %s", m.From, err, b)
 		return nil

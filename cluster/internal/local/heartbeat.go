@@ -56,6 +56,9 @@ func (ln *Node) Answer() {
 	if applied := ln.consensus.Log.KnownIndex(); applied > last.durableIndex {
 		a.AppliedInMemory = applied
 	}
+	if ln.consensus.IsWitness(ln.Self) {
+		a = a.SanitizeWitness(ln.Self) // the rest would not count, and could exceed the limits of its packets
+	}
 	last.lastSent = ln.Now
 	ln.consensus.Send(f.From, protocol.Message{Answer: a})
 }
