@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"haven/control"
+	"haven/test/remedy"
 )
 
 // replace loses a machine with its disk, and lets a fresh one join under its name. The operator
@@ -55,6 +56,7 @@ func (t *stepRun) joinAsReplacement() error {
 		}
 		if !t.target.isOn() || t.target.exec(t.ctx, "test ! -e "+configFile) == nil { // as the refusal advises
 			_ = m.exec(t.ctx, "haven node confirm-fenced --force --no-wait "+t.target.Name())
+			t.cancelStuckConfiguration(m)
 		}
 	}
 
@@ -86,4 +88,17 @@ func (t *stepRun) joinAgain() error {
 	}
 	return t.target.exec(t.ctx, fmt.Sprintf("haven join --witness=%t %s </dev/null",
 		t.target == t.witness, pick(t.random, t.members).Address(0)))
+}
+
+// cancelStuckConfiguration cancels a configuration that stays pending, such as the removal of another node that needs
+// the vote of the lost one.
+func (t *stepRun) cancelStuckConfiguration(m *machine) {
+	var before, after control.Report
+	if m.query(t.ctx, "status", &before) != nil || before.Pending == "" {
+		return
+	}
+	t.pause(10 * time.Second)
+	if m.query(t.ctx, "status", &after) == nil && after.Pending == before.Pending {
+		t.runFix(remedy.Command{Node: m.Name(), Line: "haven configure rollback"})
+	}
 }

@@ -80,6 +80,19 @@ func (ad *admission) Invite(_ context.Context, by string, witness bool) (control
 	return control.Invitation{Token: token, Address: address, Until: until.UnixMilli()}, nil
 }
 
+// membershipObstacle returns what prevents a change of the members, with its fix, or "".
+func membershipObstacle(s *api.Status) string {
+	switch {
+	case !s.Quorum:
+		return "without quorum (see haven status); if one of two nodes is dead, first run: haven node confirm-fenced NODE"
+	case s.LogUnwritable != "":
+		return "while too many nodes cannot write their state: see haven status"
+	case s.Pending != "":
+		return "while a configuration is pending (see haven status); if it waits for a lost node, cancel it: haven configure rollback"
+	}
+	return ""
+}
+
 // configText returns the text of the active configuration, and its digest. It fails unless the cluster
 // can change it.
 func (ad *admission) configText() (text, digest string, err error) {
@@ -88,13 +101,8 @@ func (ad *admission) configText() (text, digest string, err error) {
 			errors.New("this cluster runs from Heartbeat's files: add nodes to those files manually, " +
 				"or to the haven.toml printed by haven configure show")
 	}
-	st := ad.view.Status()
-	if !st.Quorum || st.Pending != "" || st.LogUnwritable != "" {
-		return "", "", &control.Error{
-			Code: api.CodeNoQuorum,
-			Text: "nodes can join or leave only while the cluster has quorum and no configuration is pending (see haven " +
-				"status); if one of two nodes is dead, first run: haven node confirm-fenced NODE",
-		}
+	if why := membershipObstacle(ad.view.Status()); why != "" {
+		return "", "", control.Errorf(api.CodeNoQuorum, "no node can join or leave %s", why)
 	}
 
 	in := ad.file.Active()
