@@ -35,18 +35,20 @@ func runChecks(ctx context.Context, m *Machine) (found []problem.Problem) {
 			found = append(found, p)
 		}
 	}
-	if ctx.Err() != nil {
-		found = append(found, timedOut.complete(m.Node, problem.Problem{
-			Headline: "the checks timed out on this node",
-			Fix:      "check the load with uptime, then run haven doctor again",
-		}))
-	}
 	return found
 }
 
 // Diagnose runs all checks on a machine. If files is set, it also collects the files for a bug report.
 func Diagnose(ctx context.Context, m *Machine, version string, files bool) control.Diagnosis {
+	m.limitPrograms(runTimeout)
 	e := control.Diagnosis{Node: m.Node, Version: version, Findings: runChecks(ctx, m), Facts: collectFacts(ctx, m)}
+	if ctx.Err() != nil || len(m.hanging) > 0 {
+		p := problem.Problem{Headline: "the checks timed out on this node", Fix: "check the load with uptime, then run haven doctor again"}
+		if len(m.hanging) > 0 {
+			p.Cause = fmt.Sprintf("%s did not respond within %s", m.hanging[0], runTimeout)
+		}
+		e.Findings = append(e.Findings, timedOut.complete(m.Node, p))
+	}
 	if files {
 		e.Files = collectFiles(ctx, m)
 	}

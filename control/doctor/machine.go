@@ -45,6 +45,7 @@ type Machine struct {
 	Directors map[string][]config.Director
 
 	timeout      time.Duration     // of one program
+	hanging      []string          // see limitPrograms
 	registry     *agents.Registry  // see LookUpAgents
 	failedChecks []problem.Problem // see TryChecks
 	filters      []filter          // see firewall
@@ -83,8 +84,26 @@ func Local(r process.Runner) *Machine {
 	return m
 }
 
-// runTimeout is the timeout of one program while an operator waits.
-const runTimeout = 3 * time.Second
+// runTimeout is the timeout of one program while an operator waits. firewall-cmd takes seconds on a busy machine.
+const runTimeout = 8 * time.Second
+
+// limitPrograms sets the timeout of one program. One that exceeds it is added to m.hanging, and is not run again. To a
+// check it looks like a missing program, so the caller must not take the results for complete.
+func (m *Machine) limitPrograms(timeout time.Duration) {
+	m.timeout = timeout
+	run := m.Run
+	m.Run = func(ctx context.Context, program string, args ...string) (string, bool) {
+		if slices.Contains(m.hanging, program) {
+			return "", false
+		}
+		began := time.Now()
+		text, ok := run(ctx, program, args...)
+		if !ok && time.Since(began) >= timeout {
+			m.hanging = append(m.hanging, program)
+		}
+		return text, ok
+	}
+}
 
 func runner(r process.Runner, m *Machine) func(context.Context, string, ...string) (string, bool) {
 	return func(ctx context.Context, program string, args ...string) (string, bool) {

@@ -48,28 +48,14 @@ type Surveyor struct {
 // Survey examines m, which must be a new Machine with a Cluster. If recheck is set, it also renews the facts that are
 // costly to collect. If a program times out, the previous results are the best there are.
 func (s *Surveyor) Survey(ctx context.Context, m *Machine, recheck bool) {
-	hanging := ""
-	m.timeout = surveyTimeout
-	run := m.Run
-	m.Run = func(ctx context.Context, program string, args ...string) (string, bool) {
-		if hanging != "" {
-			return "", false // the results are discarded
-		}
-		began := time.Now()
-		text, ok := run(ctx, program, args...)
-		if !ok && time.Since(began) >= surveyTimeout {
-			hanging = program
-		}
-		return text, ok
-	}
-
+	m.limitPrograms(surveyTimeout)
 	next := *s
 	next.collect(ctx, m, recheck)
 	switch {
 	case ctx.Err() != nil:
-	case hanging != "":
+	case len(m.hanging) > 0:
 		s.timeouts++
-		s.hanging = hanging
+		s.hanging = m.hanging[0]
 	default:
 		*s = next
 		s.timeouts = 0

@@ -108,6 +108,25 @@ func TestSlowMachineIsSurveyed(t *testing.T) {
 	})
 }
 
+// A firewall that does not answer must not pass for no firewall.
+func TestDiagnoseReportsAProgramThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := (&fixture{}).machine(t)
+		run := m.Run
+		m.Run = func(ctx context.Context, program string, args ...string) (string, bool) {
+			if program == "firewall-cmd" {
+				time.Sleep(runTimeout)
+				return "", false
+			}
+			return run(ctx, program, args...)
+		}
+		found := Diagnose(t.Context(), m, "", false).Findings
+		if len(found) != 1 || found[0].Code != timedOut.code || found[0].Cause != "firewall-cmd did not respond within 8s" {
+			t.Errorf("found %+v", found)
+		}
+	})
+}
+
 // TestSurvey: the firewall is read again only after a change, and a timeout is no evidence
 // until it lasts.
 func TestSurvey(t *testing.T) {
