@@ -327,17 +327,26 @@ func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 	if len(c.log.State.AwaitedAfterBoot(g)) > 0 {
 		return 0, false // an owner keeps its grant over a reboot
 	}
-	if g.Unproven {
-		for _, n := range c.possibleHosts(group, g) {
-			stopped, _ := c.knownStopped(group, g, n, c.requiredProof(g))
-			blocks := slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == n })
-			tolerated := blocks && state.OwnerMayStart(g)
-			if n != g.Owner && !stopped && !tolerated {
-				return 0, false
-			}
-		}
+	if len(awaitedByOwner(c, g)) > 0 {
+		return 0, false
 	}
 	return g.Index, true
+}
+
+// awaitedByOwner returns the nodes on which an Unproven group must be known to have stopped before its owner starts a resource.
+func awaitedByOwner(c *Coordinator, g *state.Group) (nodes []string) {
+	if !g.Unproven {
+		return nil
+	}
+	for _, n := range c.possibleHosts(g.Spec.Name, g) {
+		stopped, _ := c.knownStopped(g.Spec.Name, g, n, c.requiredProof(g))
+		blocks := slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == n })
+		tolerated := blocks && state.OwnerMayStart(g)
+		if n != g.Owner && !stopped && !tolerated {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
 }
 
 // echoLocally is the echo for the coordinator's own node. Its lease and its permissions to

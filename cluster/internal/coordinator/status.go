@@ -94,6 +94,10 @@ func (c *Coordinator) explainWaits(out *api.GroupStatus, g *state.Group, p place
 			}
 		}
 		out.Why = append(out.Why, c.explainFormerHolders(g)...)
+	case p.Node != "" && out.State != api.GroupRunning:
+		for _, n := range awaitedByOwner(c, g) {
+			add(n, placement.ReasonWaitingStop, n+" has not confirmed that it stopped the group")
+		}
 	}
 
 	if g.Database.Electing {
