@@ -521,7 +521,9 @@ func (n *node) step(ev protocol.Event) {
 	w.rules.beforeStep(n, ev)
 	woke := false
 	d.cached = nil
-	for _, e := range d.core.Step(n.withGossip(ev), n.clocks()) {
+	effects := d.core.Step(n.withGossip(ev), n.clocks())
+	n.shortenPromise(effects)
+	for _, e := range effects {
 		if _, ok := e.(protocol.Wake); ok {
 			woke = true
 		}

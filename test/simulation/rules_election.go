@@ -50,6 +50,15 @@ type promise struct {
 // promiseLength returns how long the node must refuse its vote, by the timing that it uses.
 func (n *node) promiseLength() time.Duration { return n.timing.Deadtime - n.timing.Keepalive }
 
+// shortenPromise applies the timing that a step has learned to the messages of that step, which precede its announcement.
+func (n *node) shortenPromise(effects []protocol.Effect) {
+	for _, e := range effects {
+		if t, ok := e.(protocol.Timing); ok {
+			n.promise.length = min(n.promise.length, t.Deadtime-t.Keepalive)
+		}
+	}
+}
+
 // watchElection follows terms and promises through a message that a node sends, and checks votes and echoes.
 func (r *rules) watchElection(n *node, m *protocol.Message) {
 	d := n.daemon
