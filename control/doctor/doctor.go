@@ -40,7 +40,7 @@ func runChecks(ctx context.Context, m *Machine) (found []problem.Problem) {
 
 // Diagnose runs all checks on a machine. If files is set, it also collects the files for a bug report.
 func Diagnose(ctx context.Context, m *Machine, version string, files bool) control.Diagnosis {
-	m.limitPrograms(runTimeout)
+	limitPrograms(m, runTimeout)
 	e := control.Diagnosis{Node: m.Node, Version: version, Findings: runChecks(ctx, m), Facts: collectFacts(ctx, m)}
 	if ctx.Err() != nil || len(m.hanging) > 0 {
 		p := problem.Problem{Headline: "the checks timed out on this node", Fix: "check the load with uptime, then run haven doctor again"}

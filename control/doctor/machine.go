@@ -89,7 +89,7 @@ const runTimeout = 8 * time.Second
 
 // limitPrograms sets the timeout of one program. One that exceeds it is added to m.hanging, and is not run again. To a
 // check it looks like a missing program, so the caller must not take the results for complete.
-func (m *Machine) limitPrograms(timeout time.Duration) {
+func limitPrograms(m *Machine, timeout time.Duration) {
 	m.timeout = timeout
 	run := m.Run
 	m.Run = func(ctx context.Context, program string, args ...string) (string, bool) {

@@ -48,7 +48,7 @@ type Surveyor struct {
 // Survey examines m, which must be a new Machine with a Cluster. If recheck is set, it also renews the facts that are
 // costly to collect. If a program times out, the previous results are the best there are.
 func (s *Surveyor) Survey(ctx context.Context, m *Machine, recheck bool) {
-	m.limitPrograms(surveyTimeout)
+	limitPrograms(m, surveyTimeout)
 	next := *s
 	next.collect(ctx, m, recheck)
 	switch {
