@@ -45,6 +45,12 @@ var placementMutants = []mutant{
 		new: "",
 	},
 	{
+		rule:   "a lost carrier is no evidence while maintenance suspends the monitors",
+		script: "story-link-repaired-during-maintenance", file: "internal/local/report.go",
+		old: "lr.def.Address && !lg.inMaintenance",
+		new: "lr.def.Address",
+	},
+	{
 		rule:   "an owner without the watchdog it needs now gives up what stopped (11)",
 		script: "attack-11-watchdog-required-later", file: "internal/coordinator/placer.go",
 		old: " && !runs {",

@@ -135,6 +135,7 @@ func (lr *localResource) define(def config.Resource) {
 func (lr *localResource) reprobe() {
 	lr.state = api.ResourceUnknown
 	lr.reason = ""
+	lr.softFailure = ""
 	lr.output = ""
 	lr.next = clock.Instant{}
 }

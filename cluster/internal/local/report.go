@@ -108,7 +108,7 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 		if lr.missing != "" && rep.Missing == "" {
 			rep.Missing = lr.def.Name + ": " + lr.missing
 		}
-		if lr.softFailure != "" && lr.def.Address {
+		if lr.softFailure != "" && lr.def.Address && !lg.inMaintenance { // no monitor would notice its end
 			rep.Soft = true
 		}
 		rep.MergeCopyState(lr.def.Name, lr.copyState)
