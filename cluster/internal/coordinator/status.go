@@ -81,23 +81,10 @@ func (c *Coordinator) explainWaits(out *api.GroupStatus, g *state.Group, p place
 	case p.Wait != "":
 		add(p.Wait, placement.ReasonAwaited, "waiting for "+p.Wait+" to respond")
 	case p.Node != "" && (p.Node != g.Owner || c.hasTrimmed(g)):
-		requires := c.requiredProof(g)
-		if p.Node == g.Owner {
-			requires = c.requiredInPlace(g)
-		}
-		for _, n := range c.possibleHosts(name, g) {
-			if n == p.Node {
-				continue
-			}
-			if ok, _ := c.knownStopped(name, g, n, requires); !ok {
-				add(n, placement.ReasonWaitingStop, n+" has not confirmed that it stopped the group")
-			}
-		}
+		out.Why = append(out.Why, explainAwaitedStops(awaitedByGrant(c, g, p.Node))...)
 		out.Why = append(out.Why, c.explainFormerHolders(g)...)
 	case p.Node != "" && out.State != api.GroupRunning:
-		for _, n := range awaitedByOwner(c, g) {
-			add(n, placement.ReasonWaitingStop, n+" has not confirmed that it stopped the group")
-		}
+		out.Why = append(out.Why, explainAwaitedStops(awaitedByOwner(c, g))...)
 	}
 
 	if g.Database.Electing {
@@ -112,6 +99,31 @@ func (c *Coordinator) explainWaits(out *api.GroupStatus, g *state.Group, p place
 	if other := c.conflictingGroup(name, p.Node); other != "" && p.Node != g.Owner {
 		add(p.Node, placement.ReasonWaitingApart, other+" must not share a node with it, and has not yet stopped on "+p.Node)
 	}
+}
+
+// awaitedByGrant returns the nodes whose stop of the group a grant to target has to wait for.
+func awaitedByGrant(c *Coordinator, g *state.Group, target string) (nodes []string) {
+	requires := c.requiredProof(g)
+	if target == g.Owner {
+		requires = c.requiredInPlace(g)
+	}
+	for _, n := range c.possibleHosts(g.Spec.Name, g) {
+		if n == target {
+			continue
+		}
+		if ok, _ := c.knownStopped(g.Spec.Name, g, n, requires); !ok {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+func explainAwaitedStops(nodes []string) (reasons []api.Reason) {
+	for _, n := range nodes {
+		text := n + " has not confirmed that it stopped the group"
+		reasons = append(reasons, api.Reason{Node: n, Code: placement.ReasonWaitingStop, Text: text})
+	}
+	return reasons
 }
 
 // explainFormerHolders returns the nodes where another group may still run a resource that g has.
