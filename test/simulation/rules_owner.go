@@ -15,7 +15,8 @@ import (
 func (g *groupState) countsAsRunningOn(n *node) bool {
 	strict := n.w.rules.forbidsOverlap(g)
 	if strict && n.suspended && !g.requiresFencing {
-		if g.def.AddressesOnly() || n.watchdog.pauses || !n.watchdog.open {
+		onlyAddressesCount := g.def.AddressesOnly() || g.isDisplaced(n) // see I42
+		if onlyAddressesCount || n.watchdog.pauses || !n.watchdog.open {
 			return false // a suspended machine serves no client; only fencing guarantees more
 		}
 	}
