@@ -71,21 +71,32 @@ func replaceKeys(text string, place []string, old, next map[string]any) string {
 	return text
 }
 
-// replaceMembers keeps the old members with which next begins, and appends the rest of next.
+// replaceMembers appends the new members, deletes those that next lacks, and puts the rest in next's order.
 func replaceMembers(text string, place []string, old, next []any) string {
-	var removed []int
-	for i, member := range old {
-		if len(next) > 0 && reflect.DeepEqual(member, next[0]) {
-			next = next[1:]
-		} else {
-			removed = append(removed, i)
+	text = tomltext.AddTrailingComma(text, place...)
+	unwanted := slices.Clone(old)      // nil for a member that stays
+	positions := make([]int, len(old)) // in next, of each member in the text
+	for position, member := range next {
+		i := slices.IndexFunc(unwanted, func(other any) bool { return reflect.DeepEqual(other, member) })
+		if i < 0 {
+			text = tomltext.Append(text, encode(member), place...)
+			positions = append(positions, position)
+			continue
+		}
+		unwanted[i] = nil
+		positions[i] = position
+	}
+	for i, member := range slices.Backward(unwanted) {
+		if member != nil {
+			text = tomltext.Delete(text, tomltext.Member(place, i)...)
+			positions = slices.Delete(positions, i, i+1)
 		}
 	}
-	for _, member := range next {
-		text = tomltext.Append(text, encode(member), place...)
-	}
-	for _, i := range slices.Backward(removed) {
-		text = tomltext.Delete(text, tomltext.Member(place, i)...)
+	for sorted := range positions {
+		for i := sorted; i > 0 && positions[i] < positions[i-1]; i-- {
+			text = tomltext.MoveUp(text, i, place...)
+			positions[i-1], positions[i] = positions[i], positions[i-1]
+		}
 	}
 	return text
 }

@@ -73,6 +73,45 @@ func Append(text, member string, path ...string) string {
 	return insert(text, last.end(), ", "+member)
 }
 
+// AddTrailingComma puts a comma after the last member of the list at path, if that member has lines of its own.
+func AddTrailingComma(text string, path ...string) string {
+	last, ok := lastKey(text, path)
+	s := scanner{text: text, pos: last.end()}
+	s.skip(true)
+	withComma := insert(text, last.end(), ",")
+	if ok && s.take("]") && hasOwnLines(withComma, last) {
+		return withComma
+	}
+	return text
+}
+
+// MoveUp swaps the i-th member of the list at path with the one before it. If both have lines of their own, the
+// comments beside and directly above them move too.
+func MoveUp(text string, i int, path ...string) string {
+	upper, _ := Find(text, Member(path, i-1)...)
+	lower, _ := Find(text, Member(path, i)...)
+	a, b := upper.Value, lower.Value
+	if hasOwnLines(text, upper) && hasOwnLines(text, lower) {
+		a, b = commentedLinesOf(text, upper), commentedLinesOf(text, lower)
+	}
+	between := text[a.End:b.Begin]
+	return splice(text, Span{a.Begin, b.End}, text[b.Begin:b.End]+between+text[a.Begin:a.End])
+}
+
+// commentedLinesOf returns the lines of a list's member, with the comments directly above it.
+func commentedLinesOf(text string, e Entry) Span {
+	lines := linesOf(text, e)
+	for {
+		begin := strings.LastIndexByte(text[:lines.Begin-1], '\n') + 1
+		above := strings.TrimSpace(text[begin:lines.Begin])
+		mayEndString := strings.Contains(above, `"""`) || strings.Contains(above, "'''")
+		if !strings.HasPrefix(above, "#") || mayEndString {
+			return lines
+		}
+		lines.Begin = begin
+	}
+}
+
 var commaEndsLine = regexp.MustCompile(`^[ \t]*,[ \t]*(#.*)?\r?\n`)
 
 // hasOwnLines reports whether a member shares its lines only with the comma after it, and perhaps a comment.
