@@ -78,8 +78,8 @@ var operationsMutants = []mutant{
 	{
 		rule:   "an unproven owner restarts beside a failed stop too",
 		script: "story-blocked-and-supervised", file: "internal/coordinator/heartbeat.go",
-		old: "tolerated := blocks && ",
-		new: "tolerated := false && blocks && ",
+		old: "return blocks && ",
+		new: "return false && blocks && ",
 	},
 	{
 		rule:   "an owner that a failed stop keeps from moving is retried",

@@ -334,19 +334,15 @@ func (ls *leaderLease) confirm(p protocol.Permission) (uint64, bool) {
 }
 
 // awaitedByOwner returns the nodes on which an Unproven group must be known to have stopped before its owner starts a resource.
-func awaitedByOwner(c *Coordinator, g *state.Group) (nodes []string) {
+func awaitedByOwner(c *Coordinator, g *state.Group) []string {
 	if !g.Unproven {
 		return nil
 	}
-	for _, n := range c.possibleHosts(g.Spec.Name, g) {
-		stopped, _ := c.knownStopped(g.Spec.Name, g, n, c.requiredProof(g))
-		blocks := slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == n })
-		tolerated := blocks && state.OwnerMayStart(g)
-		if n != g.Owner && !stopped && !tolerated {
-			nodes = append(nodes, n)
-		}
+	isTolerated := func(node string) bool {
+		blocks := slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node == node })
+		return blocks && state.OwnerMayStart(g)
 	}
-	return nodes
+	return slices.DeleteFunc(awaitedStops(c, g, g.Owner, c.requiredProof(g)), isTolerated)
 }
 
 // echoLocally is the echo for the coordinator's own node. Its lease and its permissions to

@@ -102,11 +102,15 @@ func (c *Coordinator) explainWaits(out *api.GroupStatus, g *state.Group, p place
 }
 
 // awaitedByGrant returns the nodes whose stop of the group a grant to target has to wait for.
-func awaitedByGrant(c *Coordinator, g *state.Group, target string) (nodes []string) {
-	requires := c.requiredProof(g)
+func awaitedByGrant(c *Coordinator, g *state.Group, target string) []string {
 	if target == g.Owner {
-		requires = c.requiredInPlace(g)
+		return awaitedStops(c, g, target, c.requiredInPlace(g))
 	}
+	return awaitedStops(c, g, target, c.requiredProof(g))
+}
+
+// awaitedStops returns the nodes other than target on which the group is not known to be stopped.
+func awaitedStops(c *Coordinator, g *state.Group, target string, requires config.Requires) (nodes []string) {
 	for _, n := range c.possibleHosts(g.Spec.Name, g) {
 		if n == target {
 			continue

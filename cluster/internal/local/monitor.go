@@ -9,7 +9,6 @@ import (
 	"haven/cluster/internal/state"
 	"haven/cluster/protocol"
 	"haven/config"
-	"haven/internal/clock"
 )
 
 // monitor starts the group's monitors that are due. Those of plain addresses are one batch.
@@ -227,9 +226,7 @@ func (ln *Node) monitorEnded(lg *localGroup, lr *localResource, ev protocol.Resu
 		// Probe again: only a probe uses the record of the start, such as that the status is
 		// unusable.
 		lr.unprobed = false
-		lr.softFailure = ""
-		lr.state = api.ResourceUnknown
-		lr.next = clock.Instant{}
+		lr.reprobe()
 		ln.InvalidateGroup(lg.name)
 		return
 	}
