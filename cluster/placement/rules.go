@@ -310,11 +310,11 @@ func (c *choice) whyStays(holder *option) string {
 	case holder.Checks.Fails.Code != "":
 		return holder.Checks.Fails.Text + "; checks are also failing on all other eligible nodes"
 	case holder.weight > holder.Checks.Weight && holder.weightReason != holder.Checks.Lower:
-		return "it is running here, although " + holder.weightReason
+		return "it is assigned here, although " + holder.weightReason
 	case holder.Checks.Failing && !c.followsWeights() && c.anyEligible(ranksHigher):
-		return "it is running here, although " + holder.weightReason + "; a weight moves it only with auto_failback or move_by_weight"
+		return "it is assigned here, although " + holder.weightReason + "; a weight moves it only with auto_failback or move_by_weight"
 	}
-	return "it is running here and has no reason to move"
+	return "it is assigned here and has no reason to move"
 }
 
 // placeWithoutHolder picks the first eligible node of those with the best copy of the data; a suspected

@@ -182,7 +182,7 @@ func TestPlace(t *testing.T) {
 // A failing check with a weight is named where it keeps a group away, and where it does not.
 func TestWeightsAreExplained(t *testing.T) {
 	for owner, want := range map[string]string{
-		"n1": "it is running here, although nginx fails; a weight moves it only with auto_failback or move_by_weight",
+		"n1": "it is assigned here, although nginx fails; a weight moves it only with auto_failback or move_by_weight",
 		"n2": "n1 could run it, but ranks lower: nginx fails",
 	} {
 		g := Group{Name: "web", Owner: owner, Preferred: 1,

@@ -12,7 +12,7 @@ func Database() api.GroupStatus {
 		Wanted: true, Grant: 12, Requires: "nothing",
 		Resources: []api.ResourceStatus{{Name: "primary", Agent: "primary", Node: "n1", State: api.ResourceRunning},
 			{Name: "10.0.0.110", Agent: "IPaddr2", Node: "n1", State: api.ResourceRunning}},
-		Why: []api.Reason{{Node: "n1", Code: "owner", Text: "it runs here and has no reason to move"},
+		Why: []api.Reason{{Node: "n1", Code: "owner", Text: "it is assigned here and has no reason to move"},
 			{Node: "n2", Code: "ready", Text: "n2 could run it"}},
 		Database: &api.DatabaseStatus{Resource: "primary", Engine: "PostgreSQL 15", Replication: config.Synchronous,
 			Primary:  "n1",

@@ -378,7 +378,7 @@ func renameResource(d *draft, operands []string) error {
 	case len(operands) > 2:
 		return errors.New("expected only the old and the new name")
 	case d.line(operands[1]) != nil:
-		return fmt.Errorf("group %s exists already: choose another name", operands[1])
+		return fmt.Errorf("group %s already exists: choose another name", operands[1])
 	case members[0].Name == operands[0]:
 		return renameMember(d, members[0], operands[1])
 	}

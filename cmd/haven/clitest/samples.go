@@ -56,7 +56,7 @@ func Office() api.Status {
 				Grant: 180, Wanted: true, Requires: "nothing",
 				Resources: []api.ResourceStatus{resource("10.0.0.100", "IPaddr2", "n2"), resource("nginx", "nginx", "n2")},
 				Why: []api.Reason{
-					{Node: "n2", Code: "owner", Text: "it is running here and has no reason to move"},
+					{Node: "n2", Code: "owner", Text: "it is assigned here and has no reason to move"},
 					{Node: "n1", Code: "ready", Text: "n1 could run it"},
 				}},
 			{Name: "db", Line: "n1 10.0.0.101/24/eth0 Filesystem::/dev/vg0/db::/var/lib/mysql::xfs mysql",
@@ -66,7 +66,7 @@ func Office() api.Status {
 					resource("mysql", "mysql", "n1"),
 				},
 				Why: []api.Reason{
-					{Node: "n1", Code: "owner", Text: "it is running here and has no reason to move"},
+					{Node: "n1", Code: "owner", Text: "it is assigned here and has no reason to move"},
 					{Node: "n2", Code: "ready", Text: "n2 could run it"},
 				}},
 		},

@@ -145,7 +145,7 @@ var situations = []struct {
 		g.Why = []api.Reason{
 			clitest.WithCommand(api.Reason{Node: "n2", Code: "failed",
 				Text: "nginx failed 3 times on n2, limit 3: its process has ended"}, "haven resource cleanup web"),
-			{Node: "n1", Code: "owner", Text: "it runs here and has no reason to move"},
+			{Node: "n1", Code: "owner", Text: "it is assigned here and has no reason to move"},
 		}
 		g.Failures = []api.Failure{
 			{Resource: "nginx", Node: "n2", Count: 3, Limit: 3, Action: api.Monitor,
