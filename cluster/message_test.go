@@ -84,7 +84,9 @@ func FuzzReceived(f *testing.F) {
 			Echo: &protocol.Echo{Term: 1, Boot: "b1", Start: "s1", Grants: []protocol.GrantIndex{{For: protocol.Permission{Start: "web"}, Index: 3}}}})
 		add(protocol.Message{Lineage: lineage, Hello: &protocol.Hello{Lead: true, Alone: true, Empty: lineage == "", Meet: zero, LedFor: 1 << 60}})
 		add(protocol.Message{Lineage: lineage, Form: &protocol.Form{Lineage: "x", Digest: "d", Initial: []byte("x")}})
-		add(protocol.Message{Lineage: lineage, Welcome: &protocol.Welcome{RaftID: 7, Boot: "b1", Start: "s1"}})
+		for _, id := range []uint64{7, 0, 1<<64 - 1} {
+			add(protocol.Message{Lineage: lineage, Welcome: &protocol.Welcome{RaftID: id, Boot: "b1", Start: "s1"}})
+		}
 		add(protocol.Message{Lineage: lineage, Forward: &api.Order{ID: "1", Verb: api.OrderMove, Group: "web"}})
 		add(protocol.Message{Lineage: lineage, Forward: &api.Order{ID: "2", Verb: api.OrderConfig, Config: &config.Cluster{}}})
 		add(protocol.Message{Lineage: lineage, Refusal: &api.Refusal{ID: "1"}})

@@ -182,7 +182,7 @@ func (d *discovery) handleWelcome(msg *protocol.Message) {
 	if m.identity.Lineage != "" || m.DiskBusy() {
 		return
 	}
-	if w.Boot != m.Options.Boot || w.Start != m.Options.Start || msg.Lineage == "" {
+	if w.Boot != m.Options.Boot || w.Start != m.Options.Start || msg.Lineage == "" || !isRaftID(w.RaftID) {
 		return
 	}
 	m.setIdentity(msg.Lineage, w.RaftID)

@@ -184,7 +184,7 @@ func (fm *formation) handleForm(msg *protocol.Message) {
 	if err != nil || index != 1 || s.Lineage != f.Lineage || s.Nodes[m.Self] == nil {
 		return
 	}
-	if s.Nodes[m.Self].RaftID == 0 {
+	if !isRaftID(s.Nodes[m.Self].RaftID) {
 		return // this node was confirmed to be off when the state was made: it joins later
 	}
 	from := msg.From

@@ -145,6 +145,9 @@ func (l *Log) StateAtEnd(fits func(*state.State) bool) (*state.State, error) {
 	return s, nil
 }
 
+// isRaftID reports whether a node can have this id. raft panics on any other.
+func isRaftID(id uint64) bool { return id != raft.None && !raft.IsLocalMsgTarget(id) }
+
 // open creates the RawNode. Only the leader's is ticked, once per keepalive, so raft never
 // starts an election by itself (see election). raft's election timeout cannot be changed
 // later, so it never ends, and CheckQuorum does its work.
