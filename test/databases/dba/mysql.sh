@@ -53,7 +53,7 @@ size() { mysql -Ne "select sum(data_length + index_length) from information_sche
 check_access() { [ "$(mysql -Ne 'select @@require_secure_transport')" = 1 ]; }
 
 # The copy of a frozen server is crash-consistent, as a snapshot of its volumes would be. It is restored on any node, so
-# it must not have the server's UUID.
+# it must have neither the server's UUID nor the lock with its process ID.
 back_up() {
 	rm -rf /srv/backup/snapshot
 	mkdir /srv/backup/snapshot
@@ -61,7 +61,7 @@ back_up() {
 	kill -STOP "$pid"
 	cp -a --parents $directories /srv/backup/snapshot
 	kill -CONT "$pid"
-	rm /srv/backup/snapshot$data/auto.cnf
+	rm /srv/backup/snapshot$data/auto.cnf /srv/backup/snapshot$data/mysql.sock.lock
 }
 
 wipe_data() { find $data -mindepth 1 -delete; }
