@@ -48,16 +48,18 @@ func (s *server) Demote(ctx context.Context, drain []string) error {
 		return err
 	}
 
-	st, position, err := s.position(ctx)
-	if err != nil {
-		return err
-	}
-	// A drain that fails costs nothing but time: the election compares the positions.
-	_, _ = process.Await(ctx, drainTimeout, func() (bool, error) {
-		behind := func(r replica) bool { return r.Received < position }
-		return len(drain) == 0 || !slices.ContainsFunc(s.queryReplicas(ctx, st, s.otherPeers(drain)), behind), nil
+	return s.withSession(ctx, func(c *session, st status) error {
+		written, err := c.transactions(ctx, st)
+		if err != nil {
+			return err
+		}
+		// A drain that fails costs nothing but time: the election compares the positions.
+		_, _ = process.Await(ctx, drainTimeout, func() (bool, error) {
+			behind := func(r replica) bool { return r.Received < written.applied() }
+			return len(drain) == 0 || !slices.ContainsFunc(s.queryReplicas(ctx, st, written, s.otherPeers(drain)), behind), nil
+		})
+		return c.stopReceiving(ctx)
 	})
-	return s.withSession(ctx, func(c *session, _ status) error { return c.stopReceiving(ctx) })
 }
 
 // stopWrites makes the server read-only and disconnects its clients, whose locks would block replication. If that times

@@ -230,7 +230,7 @@ func TestAFormerPrimaryFetchesTheTransactionsOfAllItsServerIDs(t *testing.T) {
 		nodes := handMade(t, f, 2)
 		n1, n2 := nodes[0], nodes[1]
 		if n1.Instance.Unit == "mysql" {
-			return // it knows its transactions by its UUID
+			return // its sessions cannot have a server_id of their own
 		}
 		n1.SetWaitFor()
 		joins(t, n1, n2)
@@ -247,6 +247,50 @@ func TestAFormerPrimaryFetchesTheTransactionsOfAllItsServerIDs(t *testing.T) {
 		n1.EnsureRunning(true)
 		joins(t, n2, n1)
 		n1.ExpectRows(1, 2, 3, 4, 5)
+	})
+}
+
+// restoredFormerPrimary returns a primary, and a server that lacks the row 2, which was written under its own server_id.
+func restoredFormerPrimary(t *testing.T, f databasetest.Fixture, option string) (primary, restored *node) {
+	nodes := handMade(t, f, 3)
+	former, primary, restored := nodes[0], nodes[1], nodes[2]
+	former.SetWaitFor()
+	joins(t, former, primary, restored)
+	restored.Do("Stop", restored.Service.Stop)
+	former.Write(2)
+	primary.ExpectRows(1, 2)
+	former.Do("Stop", former.Service.Stop)
+	primary.Position(false)
+	primary.MakePrimary()
+	primary.Write(3)
+
+	restored.AppendToFile("/etc/mysql/conf.d/zz-haven.cnf", "server_id = 1\n"+option+"\n")
+	restored.EnsureRunning(false)
+	restored.Until("Follow", func(ctx context.Context) error { return restored.Follow(ctx, primary.Peer) })
+	return primary, restored
+}
+
+func TestARestoredFormerPrimaryFetchesItsOwnTransactions(t *testing.T) {
+	machine.Slow(t)
+	both(t, func(t *testing.T, f databasetest.Fixture) {
+		_, restored := restoredFormerPrimary(t, f, "")
+		restored.ExpectRows(1, 2, 3)
+	})
+}
+
+func TestAReplicaThatHasSkippedTransactionsNeverCatchesUp(t *testing.T) {
+	machine.Slow(t)
+	primary, restored := restoredFormerPrimary(t, mySQL(t), "replicate_same_server_id = OFF")
+	target, _, err := primary.Replicas(t.Context())
+	check(t, err)
+	primary.Write(4)
+	restored.ExpectRows(1, 3, 4)
+	primary.Until("the replica is seen behind", func(ctx context.Context) error {
+		_, replicas, err := primary.Replicas(ctx)
+		if len(replicas) != 1 || replicas[0].Received >= target || replicas[0].Applied >= target {
+			return errors.Join(err, fmt.Errorf("got %+v, want one replica before %d", replicas, target))
+		}
+		return err
 	})
 }
 

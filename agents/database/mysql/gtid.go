@@ -145,6 +145,18 @@ func (h transactions) received() uint64 { return h.executed.union(h.retrieved).s
 
 func (h transactions) applied() uint64 { return h.executed.size() }
 
+// upToGap leaves out the primary's own transactions while one of a former primary is missing. MySQL goes on after a
+// transaction that it has skipped, and in a position, which is a count, the later ones would make up for it.
+func (h transactions) upToGap(primary transactions) transactions {
+	fromPrimary := func(s gtidRange) bool { return s.isFrom(primary.self) }
+	missing := primary.executed.without(fromPrimary).notIn(h.executed.union(h.retrieved))
+	if len(missing) > 0 {
+		h.executed = h.executed.without(fromPrimary)
+		h.retrieved = h.retrieved.without(fromPrimary)
+	}
+	return h
+}
+
 // transactions reads what has been applied. What has been received is taken from st.
 func (c *session) transactions(ctx context.Context, st status) (h transactions, err error) {
 	query := "select @@server_uuid self, @@global.gtid_executed done"

@@ -183,11 +183,11 @@ const replicaQueryTimeout = time.Second
 // It also releases the commits that they have received and will not acknowledge.
 func (s *server) Replicas(ctx context.Context) (position uint64, replicas []database.Replica, err error) {
 	var st status
+	var written transactions
 	var semi map[string]string
-	err = s.withSession(ctx, func(c *session, now status) error {
-		h, err := c.transactions(ctx, now)
+	err = s.withSession(ctx, func(c *session, now status) (err error) {
 		st = now
-		position = h.applied()
+		written, err = c.transactions(ctx, now)
 		if err == nil && st.on("rpl_semi_sync_master_enabled") {
 			semi, err = c.semiSyncStatus(ctx)
 		}
@@ -200,7 +200,8 @@ func (s *server) Replicas(ctx context.Context) (position uint64, replicas []data
 		return 0, nil, errNotPrimary
 	}
 
-	answers := s.queryReplicas(ctx, st, s.otherPeers(nil))
+	position = written.applied()
+	answers := s.queryReplicas(ctx, st, written, s.otherPeers(nil))
 	var awaited []string
 	if waitingCommits(semi) > 0 && position > 0 && len(answers) > 0 {
 		awaited, err = s.acknowledge(ctx, semi, answers)
@@ -220,16 +221,6 @@ func (s *server) Replicas(ctx context.Context) (position uint64, replicas []data
 	return position, replicas, nil
 }
 
-func (s *server) position(ctx context.Context) (primary status, position uint64, err error) {
-	err = s.withSession(ctx, func(c *session, st status) error {
-		h, err := c.transactions(ctx, st)
-		primary = st
-		position = h.applied()
-		return err
-	})
-	return primary, position, err
-}
-
 // replica is the state that a replica has reported.
 type replica struct {
 	database.Replica
@@ -237,7 +228,7 @@ type replica struct {
 }
 
 // queryReplicas queries the peers in parallel over all links, and returns those that replicate from this primary.
-func (s *server) queryReplicas(ctx context.Context, primary status, peers []database.Peer) (replicas []replica) {
+func (s *server) queryReplicas(ctx context.Context, primary status, written transactions, peers []database.Peer) (replicas []replica) {
 	ctx, cancel := context.WithTimeout(ctx, min(replicaQueryTimeout, process.Remaining(ctx)/2))
 	defer cancel()
 	answers := make([]*replica, len(peers))
@@ -248,7 +239,7 @@ func (s *server) queryReplicas(ctx context.Context, primary status, peers []data
 		var first sync.Once
 		for link := range p.Addresses {
 			queries.Go(func() {
-				r, ok := s.queryReplica(ctx, endpoint(p, link, primary.port()), primary)
+				r, ok := s.queryReplica(ctx, endpoint(p, link, primary.port()), primary, written)
 				if !ok {
 					return
 				}
@@ -271,7 +262,7 @@ func (s *server) queryReplicas(ctx context.Context, primary status, peers []data
 }
 
 // queryReplica returns false unless the server answers, and is a working replica of this primary.
-func (s *server) queryReplica(ctx context.Context, at netip.AddrPort, primary status) (r replica, ok bool) {
+func (s *server) queryReplica(ctx context.Context, at netip.AddrPort, primary status, written transactions) (r replica, ok bool) {
 	c, err := s.connectRemote(ctx, at)
 	if err != nil {
 		return r, false
@@ -279,5 +270,8 @@ func (s *server) queryReplica(ctx context.Context, at netip.AddrPort, primary st
 	defer c.close()
 	st, h, err := c.readState(ctx)
 	ok = err == nil && st.isStreaming() && st.slave["master_server_id"] == primary.vars["server_id"]
+	if !c.maria { // MariaDB's GTIDs show no gaps
+		h = h.upToGap(written)
+	}
 	return replica{database.Replica{Received: h.received(), Applied: h.applied()}, st.slave}, ok
 }

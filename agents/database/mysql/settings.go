@@ -210,6 +210,11 @@ func (o *options) mySQLRules() []rule {
 			reason:    gtids,
 		},
 		{
+			satisfied: o.on("replicate_same_server_id"),
+			line:      "replicate_same_server_id = ON",
+			reason:    "restored from a backup, the server would skip the transactions that it wrote as the primary",
+		},
+		{
 			satisfied: o.on("super_read_only"),
 			line:      "super_read_only = ON",
 			reason:    "privileged accounts could write to a server started outside the cluster's control",
