@@ -217,7 +217,13 @@ func promoteTwice(n1, n2 *node) {
 
 	// This record ends in the next segment, so the replica's replay stops before the one that is missing.
 	sql(n1, "select pg_logical_emit_message(false, '', repeat('x', pg_size_bytes(current_setting('wal_segment_size'))::int))")
-	for row := 2; row <= 3; row++ {
+	promoteAfterEach(n1, 2, 3)
+	streamUpToGap(n1, n2)
+}
+
+// promoteAfterEach begins a new timeline after each row, and then archives the segment.
+func promoteAfterEach(n1 *node, rows ...int) {
+	for _, row := range rows {
 		n1.Write(row)
 		n1.Do("Kill", n1.Service.Kill)
 		n1.EnsureRunning(false)
@@ -226,6 +232,9 @@ func promoteTwice(n1, n2 *node) {
 	}
 	sql(n1, "select pg_switch_wal()")
 	awaitEmptyQueue(n1)
+}
+
+func streamUpToGap(n1, n2 *node) {
 	n2.EnsureRunning(true)
 
 	// The replica streams only for a moment, up to the gap. If Follow misses that, it waits for stepTimeout, which is a
@@ -252,6 +261,24 @@ func TestTwoPromotionsInOneSegment(t *testing.T) {
 		n2.Clone(n1)
 		n2.ExpectRows(1, 2, 3)
 	})
+}
+
+// A node keeps the segment of a timeline that another node has ended. So the replica reaches the end of its own
+// timeline, and only the next one is missing.
+func TestThreePromotionsInOneSegment(t *testing.T) {
+	machine.Slow(t)
+	n1, n2, _ := archivingPair(t, "restore_command = 'cp ARCHIVE/%f %p'")
+	n2.Do("Stop", n2.Service.Stop)
+	n1.SetWaitFor()
+	promoteAfterEach(n1, 2, 3, 4)
+	partial, err := filepath.Glob(walPath(n1, "*.partial"))
+	must(t, err)
+	kept := partial[len(partial)-2]
+	must(t, os.Link(kept, strings.TrimSuffix(kept, ".partial")))
+
+	streamUpToGap(n1, n2)
+	must(t, n2.Join(n1))
+	n2.ExpectRows(1, 2, 3, 4)
 }
 
 func TestPromotionWithABrokenRestoreCommand(t *testing.T) {

@@ -252,9 +252,25 @@ func (s *server) checkCanFollow(ctx context.Context, l *layout, primary database
 		return err
 	}
 	shared, fork, err := up.findFork(ctx, l, own, end)
-	if err == nil && (fork < end || shared < len(own)) {
+	if err != nil {
+		return err
+	}
+	if fork < end || shared < len(own) {
 		return diag.Errorf("%w: its WAL ends at %s on timeline %d, but matches the WAL of %s only up to %s",
 			database.ErrDiverged, lsn(end), own.newest(), primary.Node, lsn(fork))
 	}
+
+	// If a timeline begins at end, the rest comes from another file than the one that was compared, and a later
+	// promotion may have renamed it (see checkNoGap).
+	next := up.history.timelineAt(end)
+	if next == up.history.timelineAt(end-1) || next == up.history.newest() {
+		return nil
+	}
+	again, err := s.connectUpstream(ctx, l, primary)
+	if err != nil {
+		return err
+	}
+	defer again.close()
+	_, err = again.readWAL(ctx, next, end, 1)
 	return err
 }

@@ -138,10 +138,6 @@ func (up *upstream) walMatchesBefore(ctx context.Context, l *layout, h history, 
 	}
 
 	theirs, err := up.readWAL(ctx, id, from, max(position-from, 1))
-	if hasCode(err, undefinedFile) {
-		return false, diag.Errorf("%w: %w: %s no longer has the WAL from %s on; increase wal_keep_size to retain WAL longer",
-			database.ErrNeedsCopy, errWALRemoved, up.node, lsn(from))
-	}
 	if err != nil || from == position {
 		return true, err
 	}
@@ -161,7 +157,7 @@ func (up *upstream) walMatchesBefore(ctx context.Context, l *layout, h history, 
 	return false, diag.Errorf("%w: it no longer has its own WAL from %s on", database.ErrNeedsCopy, lsn(from))
 }
 
-// readWAL returns a range of the primary's WAL, without acknowledging it.
+// readWAL returns a range of the primary's WAL, without acknowledging it. It returns errWALRemoved if its file is gone.
 func (up *upstream) readWAL(ctx context.Context, id uint32, from, length uint64) ([]byte, error) {
 	const header = 25 // of XLogData
 	query := fmt.Sprintf("START_REPLICATION PHYSICAL %s TIMELINE %d", lsn(from), id)
@@ -182,6 +178,10 @@ func (up *upstream) readWAL(ctx context.Context, id uint32, from, length uint64)
 			err = pgconn.ErrorResponseToPgError(m)
 		case *pgproto3.CopyDone, *pgproto3.ReadyForQuery:
 			err = diag.New("the timeline ends too early")
+		}
+		if hasCode(err, undefinedFile) {
+			return nil, diag.Errorf("%w: %w: %s no longer has the WAL from %s on; increase wal_keep_size to retain WAL longer",
+				database.ErrNeedsCopy, errWALRemoved, up.node, lsn(from))
 		}
 		if err != nil {
 			return nil, diag.Errorf("cannot read the WAL of the primary on %s: %w", up.node, err)
