@@ -87,6 +87,7 @@ func (s *server) start(ctx context.Context, l *layout, crashedPrimary bool) erro
 			startReturned = true
 		default:
 		}
+		polled := time.Now() // before the observation, so that a pause of this process does not count as a stall
 		if !crashedPrimary || l.isReplaying(&bytesRead) {
 			lastReplaying = time.Now()
 		}
@@ -95,7 +96,7 @@ func (s *server) start(ctx context.Context, l *layout, crashedPrimary bool) erro
 		switch {
 		case err == nil && p.status == statusReady:
 			return true, nil
-		case err == nil && time.Since(lastReplaying) > 5*time.Second:
+		case err == nil && polled.Sub(lastReplaying) > 5*time.Second:
 			return false, errNoHotStandby
 		case err == nil || !startReturned:
 			return false, nil
