@@ -273,7 +273,7 @@ var lineageMutants = []mutant{
 	{
 		rule:   "a node takes no first state that was made without it",
 		script: "story-two-first-states", crashes: true, file: "internal/consensus/formation.go",
-		old: "s.Nodes[m.Self].RaftID == 0",
+		old: "!isRaftID(s.Nodes[m.Self].RaftID)",
 		new: "false",
 	},
 	{
