@@ -448,8 +448,6 @@ func (pb *playback) checkDaemonResponds(ctx context.Context, name string) error 
 
 // printDiagnostics prints the status and logs of every node and witness.
 func (pb *playback) printDiagnostics() {
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	defer cancel()
 	for _, name := range pb.scenario.Topology.Members() {
 		h, err := pb.lab.Host(name)
 		if err != nil {
@@ -459,9 +457,9 @@ func (pb *playback) printDiagnostics() {
 			fmt.Fprintf(pb.player.Out, "===== %s is off or paused; its console:\n%s\n", name, tail(h.Console()))
 			continue
 		}
-		hostCtx, cancelHost := context.WithTimeout(ctx, 10*time.Second)
-		out, _, err := h.Run(hostCtx, "haven status --why 2>&1; "+printLogs)
-		cancelHost()
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // a step often fails because the host is busy
+		out, _, err := h.Run(ctx, "haven status --why 2>&1; "+printLogs)
+		cancel()
 		if err != nil {
 			fmt.Fprintf(pb.player.Out, "===== %s does not answer: %v; its console:\n%s\n", name, err, tail(h.Console()))
 			continue
