@@ -145,8 +145,8 @@ func (h transactions) received() uint64 { return h.executed.union(h.retrieved).s
 
 func (h transactions) applied() uint64 { return h.executed.size() }
 
-// upToGap leaves out the primary's own transactions while one of a former primary is missing. MySQL goes on after a
-// transaction that it has skipped, and in a position, which is a count, the later ones would make up for it.
+// upToGap leaves out the primary's own transactions while one of a former primary is missing. MySQL continues after a
+// transaction that it has skipped. A position is a count of transactions, so the later ones would hide the gap.
 func (h transactions) upToGap(primary transactions) transactions {
 	fromPrimary := func(s gtidRange) bool { return s.isFrom(primary.self) }
 	missing := primary.executed.without(fromPrimary).notIn(h.executed.union(h.retrieved))

@@ -260,8 +260,8 @@ func (s *server) checkCanFollow(ctx context.Context, l *layout, primary database
 			database.ErrDiverged, lsn(end), own.newest(), primary.Node, lsn(fork))
 	}
 
-	// If a timeline begins at end, the rest comes from another file than the one that was compared, and a later
-	// promotion may have renamed it (see checkNoGap).
+	// If the local WAL ends at a timeline switch, the replica continues in a segment of the next timeline. That file
+	// has not been compared, and a later promotion may have renamed it (see checkNoGap).
 	next := up.history.timelineAt(end)
 	if next == up.history.timelineAt(end-1) || next == up.history.newest() {
 		return nil
