@@ -11,8 +11,6 @@ import (
 	"syscall"
 	"time"
 
-	sd "github.com/coreos/go-systemd/v22/daemon"
-
 	"haven/agents"
 	"haven/agents/systemd"
 	"haven/cluster/protocol"
@@ -38,10 +36,13 @@ func (d *daemon) restartAfterRevert(peer string) {
 		"yet): havend must restart to rejoin, which systemd does automatically", peer))
 }
 
+// exitTimeout is how long systemd waits for the parts to stop. It must exceed the sum of their own timeouts.
+const exitTimeout = 2 * time.Minute
+
 // shutDown announces an orderly shutdown to systemd and the other nodes.
 func (d *daemon) shutDown(reason string) error {
 	d.log.Info("havend is stopping", "reason", reason)
-	sdnotify.Send(sd.SdNotifyStopping)
+	sdnotify.Stopping(exitTimeout)
 	// The departure that counts is in the log. This message only spares the gossip some seconds.
 	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
 	defer cancel()

@@ -2,6 +2,7 @@
 package sdnotify
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"time"
@@ -18,6 +19,12 @@ var notifications = openNotifications(os.Getenv("NOTIFY_SOCKET"))
 
 // Send sends a state to systemd, if that has started the daemon. It never blocks.
 func Send(state string) { _, _ = io.WriteString(notifications, state) }
+
+// Stopping announces an orderly exit. The watchdog is no longer fed from now on, so it gets a new timeout.
+// That applies only to this process.
+func Stopping(timeout time.Duration) {
+	Send(fmt.Sprintf("%s\nWATCHDOG_USEC=%d", sd.SdNotifyStopping, timeout.Microseconds()))
+}
 
 func openNotifications(path string) io.Writer {
 	if path == "" {
