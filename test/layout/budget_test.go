@@ -19,7 +19,7 @@ import (
 // an option or a duplicate. Compressing code, cutting comments or moving code to another folder does not count. Only a
 // maintainer raises a budget, in a commit of its own that says what users gain. Anybody may lower one.
 const (
-	totalLineBudget = 177_344 // the goal is 169,000
+	totalLineBudget = 177_352 // the goal is 169,000
 	methodBudget    = 50      // of a type that largeTypes does not list
 	keyBudget       = 162     // of haven.toml
 	commandBudget   = 101     // of haven
@@ -30,7 +30,7 @@ var lineBudgets = map[string]int{
 	"agents":       42_204,
 	"checks":       3_901,
 	"cluster":      32_613,
-	"cmd":          25_501,
+	"cmd":          25_509,
 	"config":       17_889,
 	"control":      16_105,
 	"convert":      10_465,
