@@ -20,8 +20,8 @@ var notifications = openNotifications(os.Getenv("NOTIFY_SOCKET"))
 // Send sends a state to systemd, if that has started the daemon. It never blocks.
 func Send(state string) { _, _ = io.WriteString(notifications, state) }
 
-// Stopping announces an orderly exit. The watchdog is no longer fed from now on, so it gets a new timeout.
-// That applies only to this process.
+// Stopping announces a clean shutdown, during which nothing feeds systemd's watchdog. It sets the watchdog's timeout
+// until the next start, even if the unit has no WatchdogSec.
 func Stopping(timeout time.Duration) {
 	Send(fmt.Sprintf("%s\nWATCHDOG_USEC=%d", sd.SdNotifyStopping, timeout.Microseconds()))
 }
