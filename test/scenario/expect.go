@@ -18,7 +18,7 @@ import (
 const (
 	// pollInterval is the pause between two checks.
 	pollInterval = 50 * time.Millisecond
-	// checkTimeout limits one check. An emulated machine is slow.
+	// checkTimeout limits a check that is repeated. An emulated machine is slow.
 	checkTimeout = 15 * time.Second
 )
 
@@ -30,11 +30,15 @@ func (pb *playback) expect(ctx context.Context, s expectStep) (note string, err 
 	}
 	deadline := time.Now().Add(max(s.within, s.duration))
 	job, isJob := s.claim.(jobClaim)
+	timeout := checkTimeout
+	if s.within == 0 && s.duration == 0 {
+		timeout = defaultTimeout // it runs once, and may do as much work as a run step
+	}
 
 	for {
 		final := isJob && pb.jobs[job.name].hasEnded() // waiting cannot change the result of a finished job
 		checkBegan := time.Now()
-		checkCtx, cancel := context.WithTimeout(ctx, checkTimeout)
+		checkCtx, cancel := context.WithTimeout(ctx, timeout)
 		err := pb.checkClaim(checkCtx, s.claim)
 		cancel()
 		elapsed := time.Since(checkBegan)
