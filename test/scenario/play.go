@@ -326,9 +326,12 @@ func (pb *playback) shell(ctx context.Context, hosts []string, c command, timeou
 	return pb.forEachHost(hosts, func(h Host) error { return run(ctx, h, c, "") })
 }
 
+// hostStepTimeout allows for the boot of an emulated machine with its services, beside busy ones.
+const hostStepTimeout = 5 * time.Minute
+
 // runHostStep executes a hostStep.
 func (pb *playback) runHostStep(ctx context.Context, s hostStep) error {
-	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
+	ctx, cancel := context.WithTimeout(ctx, hostStepTimeout)
 	defer cancel()
 	err := pb.forEachHost(s.hosts, func(h Host) error { return pb.applyToHost(ctx, s, h) })
 	for _, name := range s.hosts {
