@@ -237,7 +237,7 @@ func (m *Machine) qemuArgs(monitorFD, channelFD int) []string {
 	}
 	args := []string{
 		"-name", m.name, "-M", "pc", "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
-		"-accel", "tcg,thread=multi,tb-size=256", "-cpu", cpuModel, "-smp", "1", "-m", fmt.Sprint(m.lab.options.Memory),
+		"-accel", accelerator, "-cpu", cpuModel, "-smp", "1", "-m", fmt.Sprint(m.lab.options.Memory),
 		"-kernel", m.lab.kernel.image, "-initrd", filepath.Join(m.dir, "initramfs"), "-append", parameters,
 		"-chardev", "file,id=console,append=on,path=" + m.consoleFile(), "-serial", "chardev:console",
 		"-chardev", fmt.Sprintf("socket,id=monitor,fd=%d", monitorFD), "-mon", "chardev=monitor,mode=control",
@@ -262,6 +262,10 @@ func (m *Machine) qemuArgs(monitorFD, channelFD int) []string {
 	}
 	return args
 }
+
+// accelerator has room for 1024 MiB of translated code, which is allocated as needed. When it is full, QEMU discards
+// all of it, and the machine crawls for longer than a deadtime. A node with DRBD fills 256 MiB within two minutes.
+const accelerator = "tcg,thread=multi,tb-size=1024"
 
 // cpuModel leaves out the features that are slow when emulated: AVX, five levels of page
 // tables, and string instructions that copy a byte at a time (ERMS).
