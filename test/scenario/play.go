@@ -326,7 +326,7 @@ func (pb *playback) shell(ctx context.Context, hosts []string, c command, timeou
 	return pb.forEachHost(hosts, func(h Host) error { return run(ctx, h, c, "") })
 }
 
-// hostStepTimeout allows for the boot of an emulated machine with its services, beside busy ones.
+// hostStepTimeout is long enough for an emulated machine to boot while the others are busy.
 const hostStepTimeout = 5 * time.Minute
 
 // runHostStep executes a hostStep.

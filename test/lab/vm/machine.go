@@ -263,8 +263,8 @@ func (m *Machine) qemuArgs(monitorFD, channelFD int) []string {
 	return args
 }
 
-// accelerator has room for 1024 MiB of translated code, which is allocated as needed. When it is full, QEMU discards
-// all of it, and the machine crawls for longer than a deadtime. A node with DRBD fills 256 MiB within two minutes.
+// accelerator sets QEMU's translation cache to 1024 MiB, allocated as needed. QEMU flushes a full cache, which
+// slows the machine and can delay heartbeats. A node with DRBD fills 256 MiB within two minutes.
 const accelerator = "tcg,thread=multi,tb-size=1024"
 
 // cpuModel leaves out the features that are slow when emulated: AVX, five levels of page
