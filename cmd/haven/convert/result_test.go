@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"haven/cmd/haven/clitest"
+	"haven/test/machine"
 )
 
 // run gives a converter a part of its input: lines of a vrrp_instance, the resources of a CIB or of a line of
@@ -56,17 +57,28 @@ func TestUnusableResult(t *testing.T) {
 		{"keepalived", "virtual_ipaddress {\n224.0.0.1\n}", "would be invalid"},
 		{"heartbeat", "10.0.0.100 Filesystem::/dev/sdb", "would be invalid"},
 		{"pacemaker", ocf("IPaddr2", "ip=10.0.0.100") + `<master id="m">` + ocf("pgsql") + "</master>", "pgsql is not converted"},
-		{"pacemaker", ocf("IPaddr2", "nic=eth0"), "ip"},
 		{"ldirectord", "emailalert=a@@b", "a@@b"},
 	} {
-		out, said, code := run(t, c.converter, c.part)
-		if code != 78 || out != "" || strings.Contains(said, "Migration plan") || !strings.Contains(said, c.why) {
-			t.Errorf("%s %q: exit code %d\n%s%s", c.converter, c.part, code, out, said)
-		}
-		out, _, code = run(t, c.converter, c.part, "--json")
-		if code != 78 || strings.Contains(out, `"plan"`) || strings.Contains(out, "[nodes]\\n") {
-			t.Errorf("%s %q: exit code %d\n%s", c.converter, c.part, code, out)
-		}
+		wantRefusal(t, c.converter, c.part, c.why)
+	}
+}
+
+// Only the metadata of an installed OCF agent says which parameters it requires.
+func TestRequiredParameterIsMissing(t *testing.T) {
+	machine.Need(t, "/usr/lib/ocf/resource.d/heartbeat/IPaddr2")
+	wantRefusal(t, "pacemaker", ocf("IPaddr2", "nic=eth0"), "ip")
+}
+
+// wantRefusal checks that a conversion fails, says why, and prints neither a configuration nor a plan.
+func wantRefusal(t *testing.T, converter, part, why string) {
+	t.Helper()
+	out, said, code := run(t, converter, part)
+	if code != 78 || out != "" || strings.Contains(said, "Migration plan") || !strings.Contains(said, why) {
+		t.Errorf("%s %q: exit code %d\n%s%s", converter, part, code, out, said)
+	}
+	out, _, code = run(t, converter, part, "--json")
+	if code != 78 || strings.Contains(out, `"plan"`) || strings.Contains(out, "[nodes]\\n") {
+		t.Errorf("%s %q: exit code %d\n%s", converter, part, code, out)
 	}
 }
 
