@@ -33,6 +33,8 @@ type Command struct {
 	Disks map[string]string
 	// Confirmed lists what may be overwritten, as NODE:DEVICE.
 	Confirmed []string
+	// Unattended means that nobody can be asked. A disk of up to 1 GiB then needs no confirmation if it is all zeros.
+	Unattended bool
 	// DryRun shows the questions instead of asking them, and ends with ErrDryRun before the first step.
 	DryRun bool
 	// Call passes a request to a node's Server. It must be safe for concurrent use.
@@ -52,7 +54,7 @@ type Result struct {
 
 // Run works until the goal is reached. If ctx ends, a step in progress continues on its node.
 func (c *Command) Run(ctx context.Context, goal Goal) (Result, error) {
-	s := &situation{resource: c.Resource, confirmed: slices.Clone(c.Confirmed), scans: map[string]Scan{}}
+	s := &situation{resource: c.Resource, confirmed: slices.Clone(c.Confirmed), unattended: c.Unattended, blank: map[string]bool{}}
 	var w waiter
 	for {
 		if err := c.observe(ctx, s); err != nil {
@@ -66,8 +68,8 @@ func (c *Command) Run(ctx context.Context, goal Goal) (Result, error) {
 		switch {
 		case d.confirm != nil:
 			err = c.confirm(ctx, s, d.confirm)
-		case d.scan != nil:
-			err = continueScans(ctx, c, s, d.scan)
+		case d.checkBlank != nil:
+			err = c.checkBlank(ctx, s, d.checkBlank)
 			w = waiter{}
 		case d.wait != "" && c.DryRun:
 			c.Progress(d.wait)

@@ -160,6 +160,7 @@ func TestServerRejects(t *testing.T) {
 		{Resource: "../passwd"},
 		{Resource: "--force"},
 		{Resource: "all"},
+		{Resource: "r0", Disk: "/dev/a", CheckBlank: maxSmallDisk + 1},
 		{Resource: "r0", Disk: "/etc/shadow"},
 		{Resource: "r0", Disk: "/dev/../etc/shadow"},
 		{Resource: "r0", Disk: `/dev/a"; }`},

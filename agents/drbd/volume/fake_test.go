@@ -93,11 +93,11 @@ type fakePair struct {
 	copies     [2]*Copy
 	discarding *Copy // it connects with --discard-my-data
 	formats    int
-	// rawData has, by node, the position of data that only a scan finds.
-	rawData map[string]int64
-	scanned int64 // bytes, on both nodes
-	readErr error
-	grownTo int64 // the size of the file system, if it was grown
+	// rawData has, by node, the position of data without a signature.
+	rawData   map[string]int64
+	bytesRead int64 // on both nodes
+	readErr   error
+	grownTo   int64 // the size of the file system, if it was grown
 	// crashAt is the number of the change that is not made any more, counted from 1.
 	crashAt, changes int
 }
@@ -112,15 +112,16 @@ func (p *fakePair) restartDaemons() {
 	p.servers = map[string]*Server{}
 	for _, c := range p.copies {
 		p.servers[c.Node] = newServer(fakeNode{p, c}, slog.New(slog.DiscardHandler))
-		p.servers[c.Node].scan = fakeNode{p, c}.scan
+		p.servers[c.Node].isBlank = fakeNode{p, c}.isBlank
 	}
 }
 
 func (p *fakePair) command(confirmed ...string) *Command {
 	return &Command{
-		Resource:  "r0",
-		Nodes:     [2]string{"n1", "n2"},
-		Confirmed: confirmed,
+		Resource:   "r0",
+		Nodes:      [2]string{"n1", "n2"},
+		Confirmed:  confirmed,
+		Unattended: true,
 		Call: func(ctx context.Context, node string, r Request) (Reply, error) {
 			return p.servers[node].Serve(ctx, r)
 		},
@@ -169,19 +170,12 @@ func (n fakeNode) observe(context.Context, string, string) (Copy, error) {
 	return *n.own, nil
 }
 
-// scan reads 256 MiB for each request.
-func (n fakeNode) scan(_ string, scan Scan) (Scan, error) {
-	time.Sleep(scanDuration) // on synctest's clock
+func (n fakeNode) isBlank(_ context.Context, _ string, size int64) (bool, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	end := min(scan.End, scan.Next+256<<20)
-	if at, ok := n.rawData[n.own.Node]; ok && scan.Next <= at && at < end {
-		scan.Found = true
-		end = at
-	}
-	n.scanned += end - scan.Next
-	scan.Next = end
-	return scan, n.readErr
+	n.bytesRead += size
+	at, hasData := n.rawData[n.own.Node]
+	return !hasData || at >= size, n.readErr
 }
 
 func (n fakeNode) perform(_ context.Context, _ string, _ *Copy, step Step) error {

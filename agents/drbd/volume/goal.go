@@ -17,19 +17,20 @@ type Goal interface {
 
 // situation is all that a decision depends on.
 type situation struct {
-	resource  string
-	copies    [2]*Copy
-	confirmed []string        // NODE:DEVICE
-	taken     []Step          // by this run
-	scans     map[string]Scan // of this run, by NODE:DEVICE
+	resource   string
+	copies     [2]*Copy
+	confirmed  []string        // NODE:DEVICE
+	taken      []Step          // by this run
+	unattended bool            // see Command.Unattended
+	blank      map[string]bool // whether each disk that this run has read is all zeros, by NODE:DEVICE
 }
 
 // decision has at most one field set. The zero value means that the goal is reached.
 type decision struct {
-	step    Step
-	confirm []Overwrite
-	scan    []*Copy // their disks are to be searched for data
-	wait    string  // what DRBD is doing
+	step       Step
+	confirm    []Overwrite
+	checkBlank *Copy  // its small disk is to be read
+	wait       string // what DRBD is doing
 }
 
 // Overwrite is a loss of data that the operator must confirm.

@@ -33,16 +33,13 @@ func describe(d decision, err error) string {
 func testDecisions(t *testing.T, goal Goal, initial func() [2]*Copy, tests []decisionTest) {
 	t.Helper()
 	for _, test := range tests {
-		s := &situation{resource: "r0", copies: initial(), confirmed: strings.Fields(test.confirmed)}
+		s := &situation{resource: "r0", copies: initial(), confirmed: strings.Fields(test.confirmed), unattended: true, blank: map[string]bool{}}
 		if test.change != nil {
 			test.change(s.copies[0], s.copies[1])
 		}
 		d, err := s.next(goal)
-		if d.scan != nil { // it finds only zeros
-			s.scans = map[string]Scan{}
-			for _, c := range d.scan {
-				s.scans[targetOf(c)] = Scan{Next: c.Disk.Size}
-			}
+		for d.checkBlank != nil {
+			s.blank[targetOf(d.checkBlank)] = true
 			d, err = s.next(goal)
 		}
 		if got := describe(d, err); !strings.Contains(got, test.want) {

@@ -19,12 +19,13 @@ import (
 const demoteTimeout = 30 * time.Second
 
 // mkfs has the package and the options of each mkfs program. They do not discard: zeroQuickly has done that, and
-// through DRBD it may mean writing the whole disk.
+// through DRBD it may mean writing the whole disk. The inode tables of ext4, 16 GiB for each TiB, are left to the kernel,
+// whatever mke2fs.conf says.
 var mkfs = map[string]struct {
 	pkg     string
 	options []string
 }{
-	"ext4": {"e2fsprogs", []string{"-q", "-F", "-b", "4096", "-E", "nodiscard"}},
+	"ext4": {"e2fsprogs", []string{"-q", "-F", "-b", "4096", "-E", "nodiscard,lazy_itable_init=1"}},
 	"xfs":  {"xfsprogs", []string{"-q", "-f", "-K"}},
 }
 

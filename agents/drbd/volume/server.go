@@ -24,12 +24,13 @@ const (
 // errChanged means that a step was not taken, because the node is no longer as the command has seen it.
 var errChanged = errors.New("the node's state has changed since it was checked")
 
-// Request asks a node for its Copy or, if it has a Step or a Scan, to take or continue that.
+// Request asks a node for its Copy or, if it has a Step or CheckBlank, to do that.
 type Request struct {
 	Resource string `json:"resource"`
 	Disk     string `json:"disk,omitempty"` // default: that in the resource file
 	Step     Step   `json:"step,omitzero"`
-	Scan     Scan   `json:"scan,omitzero"`
+	// CheckBlank asks whether the disk begins with that many zero bytes: at most 1 GiB.
+	CheckBlank int64 `json:"check_blank,omitempty"`
 	// ID is unique to the step. Repeating a request asks for the step's result.
 	ID string `json:"id,omitempty"`
 	// Seen is the observation on which the step was decided.
@@ -39,7 +40,7 @@ type Request struct {
 // Reply answers a Request. It is the zero value for a step that has succeeded.
 type Reply struct {
 	Copy    Copy `json:"copy,omitzero"`
-	Scan    Scan `json:"scan,omitzero"`
+	Blank   bool `json:"blank,omitempty"`   // the answer to CheckBlank
 	Running bool `json:"running,omitempty"` // the step has not ended yet
 	Changed bool `json:"changed,omitempty"` // the node is not as seen: observe it again
 }
@@ -48,8 +49,8 @@ func (r *Request) check() error {
 	if err := CheckNames(r.Resource, r.Disk); err != nil {
 		return err
 	}
-	if r.Scan.Next < 0 {
-		return fmt.Errorf("a scan cannot begin at byte %d", r.Scan.Next)
+	if r.CheckBlank > maxSmallDisk {
+		return fmt.Errorf("%d bytes are too many to check for data", r.CheckBlank)
 	}
 	switch r.Step.Action {
 	case writeFile:
@@ -76,7 +77,7 @@ type machine interface {
 // Its callers must be as trusted as root.
 type Server struct {
 	machine machine
-	scan    func(disk string, scan Scan) (Scan, error) // tests replace it too
+	isBlank func(ctx context.Context, disk string, size int64) (bool, error) // tests replace it too
 	log     *slog.Logger
 	// latest holds the latest job. Receiving it locks the server; unlike with a mutex, a request can give up
 	// when another hangs on a dead disk.
@@ -107,7 +108,7 @@ func NewServer(runner process.Runner, stateDir string, log *slog.Logger) *Server
 }
 
 func newServer(m machine, log *slog.Logger) *Server {
-	s := &Server{machine: m, scan: scanDisk, log: log, latest: make(chan *job, 1)}
+	s := &Server{machine: m, isBlank: isBlank, log: log, latest: make(chan *job, 1)}
 	none := &job{id: rand.Text(), done: make(chan struct{})}
 	close(none.done)
 	s.latest <- none
@@ -119,9 +120,12 @@ func (s *Server) Serve(ctx context.Context, r Request) (Reply, error) {
 	if err := r.check(); err != nil {
 		return Reply{}, err
 	}
-	if r.Scan.End > 0 { // it only reads, so it needs no lock
-		scan, err := s.scan(r.Disk, r.Scan)
-		return Reply{Scan: scan}, err
+	if r.CheckBlank > 0 { // it only reads, so it needs no lock
+		blank, err := s.isBlank(ctx, r.Disk, r.CheckBlank)
+		if err != nil {
+			return Reply{}, fmt.Errorf("cannot check that %s is blank: %w", r.Disk, err)
+		}
+		return Reply{Blank: blank}, nil
 	}
 	var j *job
 	select {

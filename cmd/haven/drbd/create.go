@@ -31,8 +31,8 @@ metadata and the file system, without an initial sync. Name the nodes if their
 devices differ, or if the cluster has more than two. DRBD replicates over the cluster's first
 link. --link chooses another network, which need not be a cluster link.
 
-It reads each disk to the end, and overwrites one that is not all zeros only after confirmation.
---overwrite skips that check. A disk in use is never overwritten.
+It asks before it overwrites the disks. A script confirms each with --overwrite, unless the disk
+has at most 1 GiB and is all zeros. A disk in use is never overwritten.
 After an interruption, repeat the command. A finished volume is left unchanged.`,
 		Args:              cli.RangeArgs(2, 3, "which resource, on which device?"),
 		ValidArgsFunction: cobra.NoFileCompletions,

@@ -60,13 +60,14 @@ func withSession(ctx context.Context, env *cli.Env, resource string, flags sessi
 
 	s := &session{env: env, client: client, cluster: configuration.Active, status: report.Status}
 	s.command = volume.Command{
-		Resource:  resource,
-		Disks:     map[string]string{},
-		Confirmed: flags.confirmed,
-		DryRun:    flags.dryRun,
-		Call:      s.call,
-		Confirm:   s.confirm,
-		Progress:  func(text string) { s.printf("%s\n", text) },
+		Resource:   resource,
+		Disks:      map[string]string{},
+		Confirmed:  flags.confirmed,
+		Unattended: !env.Interactive,
+		DryRun:     flags.dryRun,
+		Call:       s.call,
+		Confirm:    s.confirm,
+		Progress:   func(text string) { s.printf("%s\n", text) },
 	}
 	if flags.dryRun {
 		s.command.Confirmed = nil // so that it names what is on the disks

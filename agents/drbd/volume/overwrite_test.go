@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -11,7 +10,6 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"haven/agents/drbd"
 	testmachine "haven/test/machine"
@@ -64,32 +62,34 @@ func TestDataWithoutASignatureIsKept(t *testing.T) {
 	}
 }
 
-func TestLargeDiskIsReadOnceWithProgress(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const size = 16 << 30 // it takes longer than stallTimeout
-		p := newFakePair(blankPair())
-		for _, c := range p.copies {
-			c.Disk.Size = size
-		}
-		var printed strings.Builder
-		command := p.command("n1:/dev/a")
-		command.Progress = func(text string) { fmt.Fprintln(&printed, text) }
-		if _, err := command.Run(t.Context(), createExt4()); err != nil || p.scanned != size {
-			t.Errorf("got %v after reading %d bytes; want only n2's disk read", err, p.scanned)
-		}
-		if !strings.Contains(printed.String(), "--overwrite n2:/dev/a skips this") {
-			t.Errorf("the command has printed:\n%s", &printed)
-		}
-	})
-}
-
-func TestMetadataOfAnotherCommandIsNoData(t *testing.T) {
-	c := servingPair()[0]
-	c.Disk = blankDisk()
-	c.Disk.Metadata = freshMetadata
-	s := &situation{scans: map[string]Scan{targetOf(c): {Next: c.Disk.capacity(), Found: true}}}
-	if d, ok := protectData(s, c); !ok {
-		t.Errorf("got %+v", d)
+func TestBlankDiskIsConfirmedAndNotRead(t *testing.T) {
+	for _, test := range []struct {
+		name       string
+		goal       Goal
+		copies     [2]*Copy
+		size       int64
+		unattended bool
+	}{
+		{"create at a terminal", createExt4(), blankPair(), maxSmallDisk, false},
+		{"create by a script", createExt4(), blankPair(), 8 << 40, true},
+		{"resync at a terminal", resyncOf("n2"), changed(servingPair, newDisk)(), maxSmallDisk, false},
+		{"resync by a script", resyncOf("n2"), changed(servingPair, newDisk)(), 8 << 40, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newFakePair(test.copies)
+			for _, c := range p.copies {
+				c.Disk.Size = test.size
+			}
+			command := p.command("n1:/dev/a")
+			command.Unattended = test.unattended
+			if _, err := command.Run(t.Context(), test.goal); !errors.Is(err, errNotConfirmed) || p.changes > 0 {
+				t.Fatalf("%s: got %v after %d changes; want a question, and none", test.name, err, p.changes)
+			}
+			command.Confirmed = append(command.Confirmed, "n2:/dev/a")
+			if _, err := command.Run(t.Context(), test.goal); err != nil || p.bytesRead > 0 {
+				t.Errorf("%s: got %v after reading %d bytes", test.name, err, p.bytesRead)
+			}
+		})
 	}
 }
 
@@ -103,47 +103,24 @@ func TestUnreadableDiskIsNotBlank(t *testing.T) {
 	})
 }
 
-// slowZeros is an endless blank disk that takes longer than a request for each read.
-type slowZeros struct{}
-
-func (slowZeros) ReadAt(b []byte, _ int64) (int, error) {
-	time.Sleep(2 * scanDuration) // on synctest's clock
-	clear(b)
-	return len(b), nil
-}
-
-func TestScanReturnsInTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		got, err := findData(slowZeros{}, Scan{End: 1 << 50})
-		if want := (Scan{Next: scanChunk, End: 1 << 50}); got != want || err != nil {
-			t.Errorf("got %+v, %v; want %+v", got, err, want)
-		}
-	})
-}
-
-func TestScanFailsOnAShortRead(t *testing.T) {
-	if got, err := findData(bytes.NewReader(make([]byte, blockSize)), Scan{End: 2 * blockSize}); err == nil {
-		t.Errorf("got %+v", got)
-	}
-}
-
-func TestScanOfABlockDevice(t *testing.T) {
+func TestIsBlank(t *testing.T) {
 	testmachine.Require(t, testmachine.LoopDevices)
 	testmachine.Need(t, "losetup")
-	const size = 2*scanChunk + 512 // its last block is incomplete
-	for _, at := range []int64{-1, 0, scanChunk - 1, scanChunk, size - 1} {
-		t.Run(fmt.Sprint("data at ", at), func(t *testing.T) {
-			content := make([]byte, size)
-			want := Scan{Next: size, End: size}
-			if at >= 0 {
-				content[at] = 1
-				want = Scan{Next: at / blockSize * blockSize, End: size, Found: true}
-			}
-			got, err := scanDisk(loopDevice(t, content), Scan{End: size})
-			if got != want || err != nil {
-				t.Errorf("got %+v, %v; want %+v", got, err, want)
-			}
-		})
+	const size = 8<<20 + 512 // its last block is incomplete
+	for _, at := range []int64{0, 4<<20 - 1, 4 << 20, size - 1} {
+		content := make([]byte, size)
+		content[at] = 1
+		if blank, err := isBlank(t.Context(), loopDevice(t, content), size); blank || err != nil {
+			t.Errorf("data at byte %d: got %v, %v", at, blank, err)
+		}
+	}
+
+	zeros := loopDevice(t, make([]byte, size))
+	if blank, err := isBlank(t.Context(), zeros, size); !blank || err != nil {
+		t.Errorf("only zeros: got %v, %v", blank, err)
+	}
+	if blank, err := isBlank(t.Context(), zeros, 2*size); blank || err == nil {
+		t.Errorf("a short read: got %v, %v", blank, err)
 	}
 }
 
