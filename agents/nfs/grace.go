@@ -24,10 +24,14 @@ import (
 
 const (
 	leaseParam = "lease_time"
-	// defaultLease is the kernel's. A client renews after two thirds, so it can be unreachable for 30 s without risk.
-	defaultLease = 90 * time.Second
-	minLease     = 10 * time.Second // the limit of nfsd
-	maxLease     = 4 * time.Minute  // the limit of lockd's grace period
+	// defaultLease is a compromise. A client renews after two thirds, so an idle one delays the others for at most 20 s
+	// after a power cut, and any client can be unreachable for 10 s without risk.
+	defaultLease = 30 * time.Second
+	// unrecordedLease is the lease of a state that records none. It is the default of the kernel, and of version 0.3.0,
+	// which has recorded only other values. It must not change: the grace period would be too short for their clients.
+	unrecordedLease = 90 * time.Second
+	minLease        = 10 * time.Second // the limit of nfsd
+	maxLease        = 4 * time.Minute  // the limit of lockd's grace period
 	// minGrace leaves time for the virtual IP to follow the server, and for an NFS 4 client's delay between two
 	// reconnects, which Linux limits by the lease.
 	minGrace = 30 * time.Second
@@ -67,7 +71,7 @@ func (s state) lease() time.Duration {
 	b, _ := os.ReadFile(s.path(leaseFile))
 	lease, err := time.ParseDuration(string(b))
 	if err != nil {
-		return defaultLease
+		return unrecordedLease
 	}
 	return lease
 }

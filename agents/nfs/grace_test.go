@@ -3,6 +3,7 @@ package nfs
 import (
 	"context"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -50,6 +51,29 @@ func TestGraceCoversTheOldLease(t *testing.T) {
 	// An NFS 3 client does not come back sooner because the lease is short.
 	must(t, a.state().saveClients(clients{Locking: []string{"10.0.0.7"}}))
 	serve(10, 90, "Y")
+}
+
+// Version 0.3.0 has served with a lease of 90 s, and has not recorded that.
+func TestGraceCoversTheFormerDefault(t *testing.T) {
+	a := newAgent(t)
+	write(t, a.state().path(nameFile), "haven-x")
+	write(t, a.path(threadsFile), "8\n")
+	write(t, a.path(nfsdGraceFile), "Y\n")
+	lease, err := leaseOf(config.Resource{})
+	must(t, err)
+
+	for _, running := range []time.Duration{90 * time.Second, 30 * time.Second} {
+		must(t, a.save(server{Lease: running}))
+		must(t, a.updateClients())
+		if grace, err := a.state().beginGrace(lease); grace != running || err != nil {
+			t.Errorf("after a server with a lease of %v: got a grace period of %v, %v", running, grace, err)
+		}
+	}
+
+	must(t, os.Remove(a.state().path(leaseFile)))
+	if grace, err := a.state().beginGrace(lease); grace != 90*time.Second || err != nil {
+		t.Errorf("without a record: got a grace period of %v, %v", grace, err)
+	}
 }
 
 func TestOnlyClientsWithoutStateAreExpired(t *testing.T) {
