@@ -33,6 +33,10 @@ var stepParsers = map[string]func(*reader) action{
 	"stall":      readStall,
 	"expect":     func(r *reader) action { return r.expect("") },
 	"measure":    func(r *reader) action { return r.expect(r.word("a name for what is measured")) },
+
+	"hang-disks":     readDiskStep(DiskFaults.HangDisks),
+	"throttle-disks": readThrottle,
+	"restore-disks":  readDiskStep(DiskFaults.RestoreDisks),
 }
 
 func readDaemon(verb string) func(*reader) action {

@@ -265,6 +265,8 @@ func (pb *playback) runStep(ctx context.Context, s Step) (note string, err error
 		return "", pb.shell(ctx, do.hosts, do.command, do.timeout)
 	case hostStep:
 		return "", pb.runHostStep(ctx, do)
+	case diskStep:
+		return "", pb.forEachHost(do.hosts, do.applyTo)
 	case orderStep:
 		return "", pb.order(ctx, do)
 	case fileStep:

@@ -68,6 +68,26 @@ func playText(t *testing.T, l *fakeLab, text string) (printed string, err error)
 	return out.String(), err
 }
 
+func (h *fakeHost) HangDisks() error    { return h.lab.note("hang-disks %s", h.name) }
+func (h *fakeHost) RestoreDisks() error { return h.lab.note("restore-disks %s", h.name) }
+func (h *fakeHost) ThrottleDisks(rate int) error {
+	return h.lab.note("throttle-disks %s %d", h.name, rate)
+}
+
+func TestDiskFaults(t *testing.T) {
+	steps := []string{"hang-disks n1", "throttle-disks n2 20", "restore-disks n1"}
+	l := &fakeLab{}
+	if _, err := playText(t, l, strings.Join(steps, "\n")); err != nil {
+		t.Fatal(err)
+	}
+	if got := l.done[len(l.done)-len(steps):]; !slices.Equal(got, steps) {
+		t.Errorf("got %q, want %q", got, steps)
+	}
+	if _, err := Parse("x.txt", "lab kernel\nnodes n1\nthrottle-disks n1 0\n"); err == nil {
+		t.Error("a rate of 0 was accepted, although it would not throttle anything")
+	}
+}
+
 func TestPlayDoesWhatIsWritten(t *testing.T) {
 	l := &fakeLab{}
 	if _, err := playText(t, l, "file n1 /x 600\n  y\npause n1\nresume n1\ncut n2\njoin n2 1\npower-cut n1\npower-on n1\n"); err != nil {

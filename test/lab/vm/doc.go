@@ -36,6 +36,7 @@
 //     /usr/sbin/fence_strip in the machines speaks to it.
 //   - A link of a machine is cut: its tap goes down. The guest sees its carrier, and
 //     nothing arrives.
+//   - A disk hangs or is slow: QEMU throttles it, so the requests stay in flight.
 //
 // The taps are on bridges in a network namespace of the lab, in which nothing
 // else runs; [Lab.Namespace] returns it.

@@ -262,7 +262,7 @@ func (m *Machine) makeDisks(ctx context.Context, root string, sizes []int64) err
 		return err
 	}
 	for i, size := range sizes {
-		file := filepath.Join(m.dir, fmt.Sprintf("disk%d", i+1))
+		file := filepath.Join(m.dir, diskName(i))
 		f, err := os.Create(file)
 		if err == nil {
 			err = errors.Join(f.Truncate(size), f.Close())

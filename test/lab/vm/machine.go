@@ -87,6 +87,12 @@ func (p *qemuProcess) isEnding() bool {
 	}
 }
 
+// IsOff reports whether the machine has no power or has reset itself. Unlike a script, it costs the machine nothing.
+func (m *Machine) IsOff() bool {
+	p, err := m.currentProcess()
+	return err != nil || p.isEnding()
+}
+
 func (m *Machine) currentProcess() (*qemuProcess, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -258,7 +264,7 @@ func (m *Machine) qemuArgs(monitorFD, channelFD int) []string {
 	for i, file := range m.disks {
 		// QEMU's writes are in the host's page cache, which survives when QEMU is
 		// killed. Syncing would only be slower.
-		addDisk(fmt.Sprintf("disk%d", i+1), file, "raw", ",cache=unsafe")
+		addDisk(diskName(i), file, "raw", ",cache=unsafe")
 	}
 	return args
 }
@@ -332,15 +338,15 @@ func (m *Machine) PowerCut() error {
 
 // Pause implements scenario.Host: the hypervisor stops the processor and the
 // guest's clocks.
-func (m *Machine) Pause() error { return m.monitorCommand("stop") }
+func (m *Machine) Pause() error { return m.monitorCommand("stop", nil) }
 
 // Resume implements scenario.Host.
-func (m *Machine) Resume() error { return m.monitorCommand("cont") }
+func (m *Machine) Resume() error { return m.monitorCommand("cont", nil) }
 
-func (m *Machine) monitorCommand(name string) error {
+func (m *Machine) monitorCommand(name string, args arguments) error {
 	p, err := m.currentProcess()
 	if err == nil {
-		err = p.monitor.command(name)
+		err = p.monitor.command(name, args)
 	}
 	if err != nil {
 		return fmt.Errorf("tell QEMU of %s to %s: %w", m.name, name, err)

@@ -23,24 +23,31 @@ const monitorTimeout = 20 * time.Second
 
 func newMonitor(conn net.Conn) *monitor { return &monitor{conn: conn, in: bufio.NewReader(conn)} }
 
-func (m *monitor) command(name string) error {
+// arguments are those of a command, by name.
+type arguments map[string]any
+
+func (m *monitor) command(name string, args arguments) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := m.conn.SetDeadline(time.Now().Add(monitorTimeout)); err != nil {
 		return err
 	}
 	if !m.negotiated {
-		if err := m.execute("qmp_capabilities"); err != nil {
+		if err := m.execute("qmp_capabilities", nil); err != nil {
 			return err
 		}
 		m.negotiated = true
 	}
-	return m.execute(name)
+	return m.execute(name, args)
 }
 
 // execute sends a command and reads its result, skipping greetings and events.
-func (m *monitor) execute(name string) error {
-	if _, err := fmt.Fprintf(m.conn, "{\"execute\":%q}\n", name); err != nil {
+func (m *monitor) execute(name string, args arguments) error {
+	request := struct {
+		Execute   string    `json:"execute"`
+		Arguments arguments `json:"arguments,omitempty"`
+	}{name, args}
+	if err := json.NewEncoder(m.conn).Encode(request); err != nil {
 		return err
 	}
 	for {
