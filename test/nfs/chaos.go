@@ -5,16 +5,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"haven/control"
-	"haven/control/health"
 	"haven/problem"
 	"haven/test/campaign"
+	"haven/test/lab/vm"
 	"haven/test/remedy"
-	"haven/test/scenario"
 )
 
 // handOverInterval is the number of faults after which the locks change hands. That has to wait for lockd's grace
@@ -31,16 +31,23 @@ type cluster struct {
 	deck       campaign.Deck[fault]
 	workload   *workload // nil before Start
 	handedOver bool      // the locks have changed hands since the last fault
+	misses     []error   // see failAtEnd
 
 	// Of the present fault:
-	mayBeOff map[string]bool // any other host that goes off is a violation
-	operator remedy.Operator
-	remedies []string
+	faultName string
+	mayBeOff  map[string]bool // any other host that goes off is a violation
+	operator  remedy.Operator
+	notes     []string // for its line of the output
+}
+
+// newDeck returns the faults of a storage whose names match.
+func newDeck(s storage, only *regexp.Regexp) (campaign.Deck[fault], error) {
+	return campaign.NewDeck(slices.Concat(commonFaults, s.faults), func(f fault) string { return f.name }, only)
 }
 
 // chaos injects the faults into one cluster, up to the first violation.
 func chaos(ctx context.Context, o options) error {
-	deck, err := campaign.NewDeck(slices.Concat(commonFaults, o.storage.faults), func(f fault) string { return f.name }, o.Only)
+	deck, err := newDeck(o.storage, o.Only)
 	if err != nil {
 		return err
 	}
@@ -69,9 +76,11 @@ func (c *cluster) Start(ctx context.Context) error {
 func (c *cluster) Next(step int) campaign.Fault {
 	c.mayBeOff = map[string]bool{}
 	c.operator = remedy.Operator{Delay: operatorDelay}
-	c.remedies = nil
+	c.notes = nil
 	c.handedOver = false
-	return &faultRun{fault: c.deck.At(c.trial.Seed, step), cluster: c, step: step, begin: time.Now(), oldOwner: c.owner}
+	next := c.deck.At(c.trial.Seed, step)
+	c.faultName = next.name
+	return &faultRun{fault: next, cluster: c, step: step, begin: time.Now(), oldOwner: c.owner}
 }
 
 func (c *cluster) Finish(ctx context.Context) error {
@@ -83,7 +92,18 @@ func (c *cluster) Finish(ctx context.Context) error {
 	if err := c.workload.finish(ctx); err != nil {
 		return err
 	}
-	return c.checkFilesystem(ctx)
+	return errors.Join(c.checkFilesystem(ctx), errors.Join(c.misses...))
+}
+
+// failAtEnd reports a missed time limit or a wrong status, unless err is nil. The run will fail, but it plays the
+// remaining faults first, since the cluster and its data are intact.
+func (c *cluster) failAtEnd(err error) {
+	if err == nil {
+		return
+	}
+	err = fmt.Errorf("%s: %w", c.faultName, err)
+	c.log.Announcef("FAILED: %v", err)
+	c.misses = append(c.misses, err)
 }
 
 // checkFilesystem stops the group, and checks what it has left on the disks.
@@ -121,14 +141,25 @@ type faultRun struct {
 	cluster  *cluster
 	step     int
 	begin    time.Time
+	end      time.Time // of Inject
 	oldOwner string
+	oldGrant uint64 // only if the group must stay
 }
 
 func (r *faultRun) Name() string { return r.name }
 
 func (r *faultRun) Inject(ctx context.Context) error {
 	r.cluster.log.Printf("===== %s; the owner is %s", r.name, r.oldOwner)
-	return r.inject(r.cluster, ctx)
+	if r.outcome == mustStay {
+		grant, err := r.cluster.grant(ctx)
+		if err != nil {
+			return err
+		}
+		r.oldGrant = grant
+	}
+	err := r.inject(r.cluster, ctx)
+	r.end = time.Now()
+	return err
 }
 
 func (r *faultRun) Converge(ctx context.Context) error {
@@ -140,19 +171,52 @@ func (r *faultRun) Audit(ctx context.Context) error {
 	if err := c.audit(ctx); err != nil {
 		return err
 	}
+	if r.outcome == mustStay {
+		if err := r.auditStay(ctx); err != nil {
+			return err
+		}
+	}
 
-	line := fmt.Sprintf("%-21s %s to %s in %3.0f s", r.name, r.oldOwner, c.owner, time.Since(r.begin).Seconds())
+	line := fmt.Sprintf("%-22s %s to %s in %3.0f s", r.name, r.oldOwner, c.owner, time.Since(r.begin).Seconds())
 	for _, host := range writers {
 		stall, _ := c.workload.writes[host].stall(r.begin)
 		c.trial.Stats.Time(fmt.Sprintf("stall of %s: %s", host, r.name), stall)
 		line += fmt.Sprintf(", %s stalled %4.1f s", host, stall.Seconds())
 	}
-	c.log.Announcef("%s", strings.Join(append([]string{line}, c.remedies...), "; "))
+	c.log.Announcef("%s", strings.Join(append([]string{line}, c.notes...), "; "))
 
 	if r.step%handOverInterval == 0 {
 		return c.handOver(ctx)
 	}
 	return nil
+}
+
+// auditStay fails if a member was reset, or if the group has left its owner, even if it has returned since.
+func (r *faultRun) auditStay(ctx context.Context) error {
+	c := r.cluster
+	if err := c.watchForResets(ctx, aftermathTime-time.Since(r.end)); err != nil {
+		return err
+	}
+	grant, err := c.grant(ctx)
+	if err != nil {
+		return err
+	}
+	if c.owner != r.oldOwner || grant != r.oldGrant {
+		return fmt.Errorf("the group had to stay on %s with grant %d, but is on %s with grant %d", r.oldOwner, r.oldGrant, c.owner, grant)
+	}
+	return nil
+}
+
+// grant returns the index of the newest log entry about the ownership of the group.
+func (c *cluster) grant(ctx context.Context) (uint64, error) {
+	report, err := c.status(ctx, c.standby)
+	if err != nil {
+		return 0, err
+	}
+	if len(report.Groups) != 1 {
+		return 0, fmt.Errorf("the status on %s has %d groups instead of one", c.standby, len(report.Groups))
+	}
+	return report.Groups[0].Grant, nil
 }
 
 // audit waits until both clients have their locks on the owner, and write.
@@ -170,11 +234,11 @@ func (c *cluster) repair(ctx context.Context) error {
 		return err
 	}
 	for _, host := range c.Members() {
-		verdict, err := c.verdict(ctx, host)
+		report, err := c.status(ctx, host)
 		if err != nil {
 			return err
 		}
-		if problems := slices.DeleteFunc(verdict.Problems, isHarmless); len(problems) > 0 {
+		if problems := slices.DeleteFunc(report.Health.Problems, isHarmless); len(problems) > 0 {
 			c.followAdvice(ctx, host, problems)
 			worst := problems[0]
 			return fmt.Errorf("%s says %s: %s; fix: %s", host, worst.Level, worst, worst.Fix)
@@ -191,14 +255,14 @@ func isHarmless(p problem.Problem) bool {
 	return p.Level == problem.OK || p.Code == "resource-recovering"
 }
 
-func (c *cluster) isOff(ctx context.Context, host string) bool {
-	_, err := c.query(ctx, host, "true")
-	return errors.Is(err, scenario.ErrOff)
-}
+// machine returns a host with what only the kernel lab can do.
+func (c *cluster) machine(host string) *vm.Machine { return c.hosts[host].(*vm.Machine) }
+
+func (c *cluster) isOff(host string) bool { return c.machine(host).IsOff() }
 
 // switchOn boots a host if it is off.
 func (c *cluster) switchOn(ctx context.Context, host string) error {
-	if !c.isOff(ctx, host) {
+	if !c.isOff(host) {
 		return nil
 	}
 	if !c.mayBeOff[host] {
@@ -213,19 +277,19 @@ func (c *cluster) switchOn(ctx context.Context, host string) error {
 	return c.run(ctx, host, followJournal)
 }
 
-func (c *cluster) verdict(ctx context.Context, host string) (health.Verdict, error) {
+func (c *cluster) status(ctx context.Context, host string) (control.Report, error) {
 	out, err := c.query(ctx, host, "haven --json status")
 	if err != nil {
-		return health.Verdict{}, err
+		return control.Report{}, err
 	}
 	var report control.Report
 	err = json.Unmarshal([]byte(out), &report)
-	return report.Health, err
+	return report, err
 }
 
 func (c *cluster) followAdvice(ctx context.Context, reporter string, problems []problem.Problem) {
 	for _, command := range c.operator.Due(advice(reporter, problems)) {
-		c.remedies = append(c.remedies, command.Line)
+		c.notes = append(c.notes, command.Line)
 		if err := c.run(ctx, command.Node, command.Line); err != nil {
 			c.log.Printf("%v", err) // whether it has helped shows in the status
 		}

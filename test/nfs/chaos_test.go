@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"regexp"
 	"testing"
 	"time"
 
@@ -21,6 +22,22 @@ func TestSetUpsParse(t *testing.T) {
 	for _, text := range setUps {
 		if _, err := scenario.Parse("the set-up", text); err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+func TestTwentyFaultsCoverEveryKind(t *testing.T) {
+	for name, s := range storages {
+		deck, err := newDeck(s, regexp.MustCompile(""))
+		if err != nil {
+			t.Fatal(err)
+		}
+		dealt := map[string]bool{}
+		for step := 1; step <= 20; step++ {
+			dealt[deck.At(1, step).name] = true
+		}
+		if want := len(commonFaults) + len(s.faults); len(dealt) != want {
+			t.Errorf("20 faults on %s have %d of the %d kinds", name, len(dealt), want)
 		}
 	}
 }

@@ -1,6 +1,9 @@
 package main
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // The logical volume below Haven's DRBD device, and its name for dmsetup.
 const (
@@ -20,9 +23,18 @@ var drbdStorage = storage{
 	inSync:    hasState("disk:UpToDate .*replication:Established peer-disk:UpToDate"),
 	check:     "blockdev --flushbufs " + backingDisk + " && e2fsck -fn " + backingDisk, // each copy by itself
 	faults: []fault{
-		{"disk-error", (*cluster).failDisk},
-		{"power-cut-sync-source", (*cluster).powerCutSyncSource},
-		{"power-cut-sync-target", (*cluster).powerCutSyncTarget},
+		{"disk-error", (*cluster).failDisk, mayMove},
+		{"power-cut-sync-source", (*cluster).powerCutSyncSource, mayMove},
+		{"power-cut-sync-target", (*cluster).powerCutSyncTarget, mayMove},
+		{"cut-replication-link", (*cluster).cutReplicationLink, mustStay},
+		{"hang-owner", hungController.onOwner, mayMove},
+		{"hang-standby", hungController.onStandby, mustStay},
+		{"hang-both-owner", hungController.onBothOwnerLonger, mustStay},
+		{"hang-both-standby", hungController.onBothStandbyLonger, mustStay},
+		{"suspend-owner", suspendedVolume(backingMapper).onOwner, mayMove},
+		{"suspend-standby", suspendedVolume(backingMapper).onStandby, mustStay},
+		{"slow-owner", (*cluster).slowOwner, mustStay},
+		{"slow-standby", (*cluster).slowStandby, mustStay},
 	},
 }
 
@@ -33,6 +45,30 @@ const printDRBD = "echo $(drbdsetup events2 --now r0)"
 
 // hasState returns a script that succeeds if the output of printDRBD has words that match a pattern.
 func hasState(pattern string) string { return printDRBD + " | grep ' " + pattern + " '" }
+
+// withReplicationLink returns a DRBD storage that replicates over storageLink.
+func withReplicationLink(s storage) storage {
+	s.topology += "\nlinks 2"
+	s.create += " --link 10.77.2.0/24"
+	return s
+}
+
+// cutReplicationLink disconnects DRBD while the nodes still hear each other. The owner must go on alone.
+func (c *cluster) cutReplicationLink(ctx context.Context) error {
+	begin := time.Now()
+	owner := c.hosts[c.owner]
+	if err := owner.Cut(storageLink); err != nil {
+		return err
+	}
+	if err := c.auditStall(ctx, begin); err != nil {
+		return err
+	}
+	return owner.Join(storageLink)
+}
+
+func (c *cluster) slowOwner(ctx context.Context) error { return c.slowDown(ctx, c.owner) }
+
+func (c *cluster) slowStandby(ctx context.Context) error { return c.slowDown(ctx, c.standby) }
 
 // These scripts replace the table of the logical volume.
 const (

@@ -2,25 +2,44 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
+
+	"haven/test/scenario"
 )
 
 // fault is a kind of fault. inject also undoes it, but may leave machines off.
 type fault struct {
-	name   string
-	inject func(*cluster, context.Context) error
+	name    string
+	inject  func(*cluster, context.Context) error
+	outcome outcome
 }
+
+// outcome is what a fault may do to the group.
+type outcome int
+
+const (
+	mayMove  outcome = iota
+	mustStay         // the owner keeps the group throughout, and no member is reset
+)
+
+// The links of the chaos.
+const (
+	clusterLink = 1 // has the heartbeats and the clients
+	storageLink = 2 // has only DRBD's replication, or the shared disk
+)
 
 // commonFaults are the faults for every storage.
 var commonFaults = []fault{
-	{"move", (*cluster).move},
-	{"move-and-back", (*cluster).moveAndBack},
-	{"power-cut", (*cluster).powerCutOwner},
-	{"partition", (*cluster).partitionOwner},
-	{"pause", (*cluster).pauseOwner},
-	{"reboot-all", (*cluster).shutDownAll},
-	{"power-cut-all", (*cluster).powerCutAll},
+	{"move", (*cluster).move, mayMove},
+	{"move-and-back", (*cluster).moveAndBack, mayMove},
+	{"power-cut", (*cluster).powerCutOwner, mayMove},
+	{"partition", (*cluster).partitionOwner, mayMove},
+	{"cut-cluster-link", (*cluster).cutClusterLink, mayMove},
+	{"pause", (*cluster).pauseOwner, mayMove},
+	{"reboot-all", (*cluster).shutDownAll, mayMove},
+	{"power-cut-all", (*cluster).powerCutAll, mayMove},
 }
 
 func (c *cluster) move(ctx context.Context) error { return c.moveTo(ctx, c.standby) }
@@ -54,9 +73,20 @@ func (c *cluster) powerCutOwner(ctx context.Context) error {
 	return c.workload.awaitWrites(ctx)
 }
 
+// partitionOwner cuts both links of the owner.
 func (c *cluster) partitionOwner(ctx context.Context) error {
 	owner := c.hosts[c.owner]
-	return c.isolateOwner(ctx, func() error { return owner.Cut(1) }, func() error { return owner.Join(1) })
+	cut := func() error { return errors.Join(owner.Cut(clusterLink), owner.Cut(storageLink)) }
+	join := func() error { return errors.Join(owner.Join(clusterLink), owner.Join(storageLink)) }
+	return c.isolateOwner(ctx, cut, join)
+}
+
+// cutClusterLink leaves the owner its shared disk, or its connection to DRBD's peer.
+func (c *cluster) cutClusterLink(ctx context.Context) error {
+	owner := c.hosts[c.owner]
+	cut := func() error { return owner.Cut(clusterLink) }
+	join := func() error { return owner.Join(clusterLink) }
+	return c.isolateOwner(ctx, cut, join)
 }
 
 // pauseOwner stops the owner's watchdog too. So it resumes as a second server, with the clients' old requests queued.
@@ -74,7 +104,7 @@ func (c *cluster) resume(ctx context.Context, host string) error {
 		return err
 	}
 	err := c.run(ctx, host, fmt.Sprint("date --set @", time.Now().Unix()))
-	if err != nil && !c.isOff(ctx, host) {
+	if err != nil && !errors.Is(err, scenario.ErrOff) {
 		return err
 	}
 	return nil
@@ -103,11 +133,11 @@ func (c *cluster) shutDownAll(ctx context.Context) error {
 	}
 	return onEach(c.Members(), func(host string) error {
 		err := c.run(ctx, host, "systemctl start --no-block --job-mode=replace-irreversibly reboot.target")
-		if err != nil && !c.isOff(ctx, host) {
+		if err != nil && !errors.Is(err, scenario.ErrOff) {
 			return err
 		}
 		return c.await(ctx, func() error {
-			if !c.isOff(ctx, host) {
+			if !c.isOff(host) {
 				return fmt.Errorf("%s has not shut down", host)
 			}
 			return nil

@@ -4,24 +4,24 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"haven/test/scenario"
 )
 
-// storageLink has only the shared disk, so an owner that is cut off from the cluster can still reach it.
-const storageLink = 2
+// targetHost exports the shared disk. It is a client, since no fault switches those off.
+const targetHost = "c3"
 
 const (
 	reserveDisk = "reservation::" + scenario.SharedDiskPath
 	mountVolume = "ocf:heartbeat:LVM-activate::vgname=san::vg_access_mode=system_id Filesystem::/dev/san/nfs::/srv/nfs"
 )
 
-// sharedStorage returns the storage of docs/how-to/shared-disk.md, with these resources. A client is the target,
-// since no fault touches those.
+// sharedStorage returns the storage of docs/how-to/shared-disk.md, with these resources.
 func sharedStorage(resources string) storage {
 	return storage{
 		packages: "lvm2 sg3-utils resource-agents nfs-kernel-server fio socat",
-		topology: "links 2\nsan c3 260M",
+		topology: "links 2\nsan " + targetHost + " 260M",
 		prepare: `run nodes: echo 'global { system_id_source = "uname" }' >>/etc/lvm/lvmlocal.conf
 run n1:
 	vgcreate --setautoactivation n --dataalignment 1m san ` + scenario.SharedDiskPath + `
@@ -35,9 +35,16 @@ run n1:
 		check:  "e2fsck -fn '" + scenario.SharedDiskPath + "?offset=1048576'",
 		shared: true,
 		faults: []fault{
-			{"pause-again", (*cluster).pauseOwner}, // only the reservation protects from a pause
-			{"pause-in-start", (*cluster).pauseInStart},
-			{"storage-away", (*cluster).cutStorage},
+			{"pause-again", (*cluster).pauseOwner, mayMove}, // only the reservation protects from a pause
+			{"pause-in-start", (*cluster).pauseInStart, mayMove},
+			{"path-outage", (*cluster).interruptPath, mustStay},
+			{"lost-path-owner", lostPath.onOwner, mayMove},
+			{"lost-path-standby", lostPath.onStandby, mustStay},
+			{"lost-path-both-owner", lostPath.onBothOwnerLonger, mustStay},
+			{"lost-path-both-standby", lostPath.onBothStandbyLonger, mustStay},
+			{"suspend-owner", suspendedVolume("san-nfs").onOwner, mayMove},
+			{"hang-target", (*cluster).hangTarget, mustStay},
+			{"slow-target", (*cluster).slowTarget, mustStay},
 		},
 	}
 }
@@ -50,14 +57,14 @@ func (c *cluster) pauseOwnerUnplugged(ctx context.Context) error {
 		if err := owner.Pause(); err != nil {
 			return err
 		}
-		return owner.Cut(1)
+		return owner.Cut(clusterLink)
 	}
 	if err := c.isolateOwner(ctx, isolate, func() error { return c.resume(ctx, c.owner) }); err != nil {
 		return err
 	}
 	err := c.await(ctx, func() error {
 		_, err := c.query(ctx, c.owner, "! { "+hasAddress+"; }")
-		if err != nil && !c.isOff(ctx, c.owner) {
+		if err != nil && !c.isOff(c.owner) {
 			return err
 		}
 		return nil
@@ -65,7 +72,7 @@ func (c *cluster) pauseOwnerUnplugged(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return owner.Join(1)
+	return owner.Join(clusterLink)
 }
 
 // pauseInStart pauses the standby when a move has just let it take the disk, so that it resumes in the middle of its
@@ -91,26 +98,43 @@ func (c *cluster) pauseInStart(ctx context.Context) error {
 	return c.resume(ctx, c.standby)
 }
 
-// cutStorage takes the disk from the owner until the status warns. That must not stop the group.
-func (c *cluster) cutStorage(ctx context.Context) error {
-	if err := c.awaitScript(ctx, c.standby, "haven status -s"); err != nil { // a grace period is a warning too
-		return err
-	}
-	owner := c.hosts[c.owner]
-	if err := owner.Cut(storageLink); err != nil {
-		return err
-	}
-	if err := c.awaitScript(ctx, c.standby, "! haven status -s"); err != nil {
-		return err
-	}
-	if err := owner.Join(storageLink); err != nil {
-		return err
-	}
-	if err := c.workload.awaitWrites(ctx); err != nil {
-		return err
-	}
-	return c.run(ctx, c.owner, hasAddress)
+// lostPath unplugs a node from the shared disk. The iSCSI initiator lets requests wait for 120 s before it fails them.
+var lostPath = hang{
+	begin: func(_ context.Context, c *cluster, node string) error { return c.hosts[node].Cut(storageLink) },
+	end:   func(_ context.Context, c *cluster, node string) error { return c.hosts[node].Join(storageLink) },
 }
+
+// pathOutage is long enough for the initiator to drop its connection, and leaves it time to log in again within
+// storageTimeout.
+const pathOutage = 15 * time.Second
+
+// interruptPath takes the disk from the owner for as long as a SAN may need for a path failover.
+func (c *cluster) interruptPath(ctx context.Context) error {
+	if err := lostPath.begin(ctx, c, c.owner); err != nil {
+		return err
+	}
+	if err := c.watchForResets(ctx, pathOutage); err != nil {
+		return err
+	}
+	if err := lostPath.end(ctx, c, c.owner); err != nil {
+		return err
+	}
+	return c.watchForResets(ctx, storageTimeout-pathOutage)
+}
+
+// hangTarget lets the disk behind the target hang. The nodes keep their sessions, and commands that need no data, such
+// as those for reservations, are still answered.
+func (c *cluster) hangTarget(ctx context.Context) error {
+	if err := hungController.begin(ctx, c, targetHost); err != nil {
+		return err
+	}
+	if err := c.outlastHang(ctx, c.Nodes...); err != nil {
+		return err
+	}
+	return hungController.end(ctx, c, targetHost)
+}
+
+func (c *cluster) slowTarget(ctx context.Context) error { return c.slowDown(ctx, targetHost) }
 
 // These scripts write the node's name to a block of the file system, and read it. Both bypass the page cache.
 const (
@@ -142,7 +166,7 @@ func (c *cluster) auditMarks(ctx context.Context, restore func() error) error {
 	}
 	return c.await(ctx, func() error {
 		_, err := c.query(ctx, c.owner, "test ! -e /run/marking")
-		ended := err == nil || c.isOff(ctx, c.owner)
+		ended := err == nil || c.isOff(c.owner)
 		mark, err := c.query(ctx, c.standby, readMark)
 		if err != nil {
 			return err

@@ -26,7 +26,7 @@ type storage struct {
 
 // storages are the values of -storage.
 var storages = map[string]storage{
-	"drbd":       drbdStorage,
+	"drbd":       withReplicationLink(drbdStorage),
 	"shared":     sharedStorage(reserveDisk + " " + mountVolume),
 	"unreserved": sharedStorage(mountVolume), // a pause must show a second writer, or the audit is blind
 }

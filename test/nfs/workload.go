@@ -147,9 +147,13 @@ func (w *workload) visitRarely(ctx context.Context, c *idleClient) error {
 
 // awaitWrites waits for a new write of each client.
 func (w *workload) awaitWrites(ctx context.Context) error {
-	now := time.Now()
+	return w.awaitWritesSince(ctx, time.Now())
+}
+
+// awaitWritesSince waits until each client has completed a write that it began after a time.
+func (w *workload) awaitWritesSince(ctx context.Context, since time.Time) error {
 	return onEach(writers, func(host string) error {
-		return w.await(ctx, func() error { return w.writes[host].checkSince(now) })
+		return w.await(ctx, func() error { return w.writes[host].checkSince(since) })
 	})
 }
 
