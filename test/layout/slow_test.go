@@ -43,12 +43,20 @@ func TestAllRunsTheSlowCases(t *testing.T) {
 }
 
 // The labs play all scenarios of the top folder, and `make packet-loss` and `make lab-upgrade` play their own.
+// Any other scenario must be named in .ci/run.
 func TestEveryScenarioIsPlayed(t *testing.T) {
 	names, err := fs.Glob(os.DirFS(path.Join(root, "test/scenarios")), "*/*.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
+	steps, err := os.ReadFile(path.Join(root, ".ci/run"))
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, name := range names {
+		if strings.Contains(string(steps), "test/scenarios/"+name) {
+			continue
+		}
 		if !within(name, "files") && !within(name, "upgrade") && !strings.HasPrefix(name, "long/packet-loss-") {
 			t.Errorf("no step of .ci/run plays %s", name)
 		}
