@@ -6,7 +6,7 @@
 // agents/standard builds the one with the agents that Haven ships.
 //
 // An agent may also implement Diagnoser, Waiter, Recoverer, Restartable, Preparer, Standby, Replicated, Confined,
-// Expiring or ClaimWatcher.
+// DiskUser, Expiring or ClaimWatcher.
 package agents
 
 import (

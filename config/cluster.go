@@ -36,6 +36,10 @@ type Cluster struct {
 
 	FailbackDelay time.Duration `json:"failback_delay"` // how long a preferred node must be online before a group fails back
 
+	// StorageTimeout is how long a disk of the owner may complete no I/O before its group fails over. Zero:
+	// DefaultStorageTimeout.
+	StorageTimeout time.Duration `json:"storage_timeout,omitempty"`
+
 	Fencing    []FenceDevice `json:"fencing,omitempty"`     // in the order of the file
 	FenceDelay time.Duration `json:"fence_delay,omitempty"` // unit of the delay before one of two nodes fences the other
 	Watchdog   Watchdog      `json:"watchdog,omitzero"`

@@ -24,7 +24,7 @@ type View interface {
 
 // Follow runs the background work for the resources that this node may run, until the
 // context ends. It reports missing dependencies (agents.Diagnoser) and the state of local data
-// (agents.Replicated), prepares starts (agents.Preparer) and does standby work
+// (agents.Replicated, agents.DiskUser), prepares starts (agents.Preparer) and does standby work
 // (agents.Standby). Call KillOrphans first.
 //
 // Before it returns it undoes the preparations, which may take 20 seconds. Standby settings
@@ -34,6 +34,7 @@ func (m *Manager) Follow(ctx context.Context, v View) {
 	var loops sync.WaitGroup
 	loops.Go(func() { m.inspectGroups(ctx, v) })
 	loops.Go(func() { m.reportCopies(ctx, v) })
+	loops.Go(func() { m.watchDisks(ctx, v) })
 	loops.Go(func() { m.preparations(v).run(ctx) })
 	loops.Go(func() { m.standbyLoop(v).run(ctx) })
 	loops.Go(func() { m.pauseChecks(ctx, v) })

@@ -72,6 +72,7 @@ type Host struct {
 
 var (
 	_ agents.Agent     = (*Agent)(nil)
+	_ agents.DiskUser  = (*Agent)(nil)
 	_ agents.Waiter    = (*Agent)(nil)
 	_ agents.Diagnoser = (*Agent)(nil)
 )

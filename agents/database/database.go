@@ -40,10 +40,11 @@ type database struct {
 	// changeLock is a semaphore held by whoever changes the server: the reconciler or an operation.
 	changeLock chan struct{}
 	wake       chan struct{}
-	disk       disk
+	disk       storage
 
 	lastAdvance     atomic.Int64 // when the position of the primary was last seen to grow, in Unix nanoseconds
-	hung            atomic.Bool  // the last monitor found the server or its disk hung
+	hung            atomic.Bool  // the last monitor found the server hung
+	writesBlocked   atomic.Bool  // the last check of the disks returned errWritesBlocked
 	responded       atomic.Bool  // the server has responded to this daemon
 	recoveryStalled atomic.Bool  // the server is starting, and has made no progress for too long
 	restartPending  atomic.Bool  // changed settings require a restart

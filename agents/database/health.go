@@ -52,10 +52,15 @@ func (d *database) monitor(ctx context.Context, s observation) agents.Report {
 		return reportImpaired(d.assignment(), s.err)
 	}
 
-	if err := d.checkDisks(ctx); err != nil {
-		r := reportImpaired(d.assignment(), err)
-		d.hung.Store(r.Outcome == agents.Failed && errors.Is(err, errDiskHangs))
-		return r
+	err := d.checkDisks(ctx)
+	if ctx.Err() == nil { // the stop cancels a monitor, and needs the result of the previous one
+		d.writesBlocked.Store(errors.Is(err, errWritesBlocked))
+	}
+	if errors.Is(err, errWritesBlocked) {
+		return agents.Reportf(agents.Soft, "%v", err)
+	}
+	if err != nil {
+		return reportImpaired(d.assignment(), err)
 	}
 	if s.err != nil {
 		return agents.Reportf(agents.Soft, "the server is running, but cannot be queried: %v", s.err)
@@ -192,17 +197,18 @@ func hasActiveThread(pid int) bool {
 	return false
 }
 
-var errDiskHangs = diag.New("the server's disk is hung")
+// errWritesBlocked is only a warning. The cluster compares the disks of all nodes, and decides whether a failover helps.
+var errWritesBlocked = diag.New("the server cannot write: its file system is frozen, or its disk is slow or hung")
 
 // diskFullGrace is how long a disk must be full: a query may fill it with a temporary file, and fail.
 const diskFullGrace = 3 * time.Second
 
-// checkDisks returns an error if a disk of the primary is full, fails or hangs.
+// checkDisks returns an error if a disk of the primary is full, fails or blocks writes.
 func (d *database) checkDisks(ctx context.Context) error {
 	began := time.Now()
 	for {
 		err := d.probeDisks(ctx)
-		if err == nil || errors.Is(err, errDiskHangs) || time.Since(began) >= diskFullGrace {
+		if err == nil || errors.Is(err, errWritesBlocked) || time.Since(began) >= diskFullGrace {
 			return err
 		}
 		if process.Pause(ctx, diskFullGrace/6) != nil {
@@ -211,29 +217,20 @@ func (d *database) checkDisks(ctx context.Context) error {
 	}
 }
 
-// probeDisks probes the disks once. A disk hangs if the probe does not return, the server writes nothing
-// either, and the device completes no request.
+// probeDisks probes the disks once. Writes are blocked if the probe does not return, and the server writes nothing
+// either.
 func (d *database) probeDisks(ctx context.Context) error {
 	began := time.Now()
 	limited, cancel := context.WithTimeout(ctx, failureGraceFor(ctx))
 	defer cancel()
 	idle := began.Sub(time.Unix(0, d.lastAdvance.Load())) > time.Second // else the server's own writes are the test
-	before := d.disk.completedWrites()
 	err := d.disk.probe(limited, d.server(), idle)
 	if err == nil || limited.Err() == nil {
 		return err
 	}
 	serverWrote := d.lastAdvance.Load() > began.Add(time.Second).UnixNano()
-	if ctx.Err() != nil || serverWrote || d.disk.completedWrites() != before {
+	if ctx.Err() != nil || serverWrote {
 		return nil
 	}
-
-	// If the whole machine was paused, a second probe completes at once.
-	limited, cancel = context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	err = d.disk.probe(limited, d.server(), true)
-	if err == nil || limited.Err() == nil || ctx.Err() != nil {
-		return nil
-	}
-	return errDiskHangs
+	return errWritesBlocked
 }

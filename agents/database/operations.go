@@ -50,6 +50,9 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 	defer cancel()
 	release, err := d.acquire(gracefulCtx, true)
 	defer release()
+	if blocked := d.writesBlocked.Swap(false); blocked && c.Urgent {
+		err = errWritesBlocked // a demotion would only delay the failover
+	}
 	if err == nil {
 		err = d.demote(gracefulCtx)
 	}
@@ -67,7 +70,7 @@ func (a *Agent) Stop(ctx context.Context, c *agents.Call) agents.Report {
 func (d *database) demote(ctx context.Context) error {
 	wasHung := d.hung.Swap(false)
 	if wasHung {
-		return diag.New("the server or its disk is hung")
+		return diag.New("the server is hung")
 	}
 	s := d.probe(ctx)
 	switch {

@@ -31,6 +31,8 @@ func (a *Agent) CopyState(ctx context.Context, c *agents.Call) agents.CopyState 
 		return agents.CopyState{Rank: agents.RankUnknown, Detail: err.Error()}
 	}
 
+	a.rememberDevices(c, all)
+
 	var out agents.CopyState
 	var unfit, sole, detail []string
 	out.PeerUpToDate = len(all) > 0

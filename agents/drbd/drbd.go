@@ -16,6 +16,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -32,6 +33,8 @@ type Agent struct {
 
 	contacts peerContacts
 	comingUp atomic.Int32 // the number of resources that Standby is bringing up
+
+	seenDevices sync.Map // []string by storage name; see Disks
 }
 
 var (

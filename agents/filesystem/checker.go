@@ -92,8 +92,8 @@ func (a *Agent) takeChecker(c *agents.Call) *checker {
 
 // checkIO runs the check, or goes on waiting for the previous one, so that blocked checkers do not pile up.
 //
-// Blocked I/O is never a failure, however long it lasts. DRBD and fsfreeze block it on purpose, and the unmount would
-// block too, which gets a healthy node fenced.
+// Blocked I/O is no failure of the file system. DRBD and fsfreeze block it on purpose, and the unmount would block too,
+// which gets a healthy node fenced. A disk that hangs is detected below the file system; see Disks.
 func (a *Agent) checkIO(ctx context.Context, c *agents.Call, check ioCheck) agents.Report {
 	k := a.takeChecker(c)
 	if k == nil || k.outdated() {

@@ -34,7 +34,8 @@ type Tree struct {
 	mu    sync.Mutex
 	cache map[string]*cachedMetadata // by path
 
-	running sync.Map // the agents.Key of each resource that was last seen running here
+	running         sync.Map // the agents.Key of each resource that was last seen running here
+	physicalVolumes sync.Map // by volume group; see Agent.Disks
 }
 
 // cachedMetadata caches an agent's meta-data until its file changes.

@@ -42,6 +42,7 @@ type Agent struct {
 var (
 	_ agents.Agent     = (*Agent)(nil)
 	_ agents.Diagnoser = (*Agent)(nil)
+	_ agents.DiskUser  = (*Agent)(nil)
 	_ agents.Confined  = (*Agent)(nil)
 )
 
@@ -228,6 +229,9 @@ func (a *Agent) Footprint(_ context.Context, c *agents.Call) (agents.Footprint, 
 	}
 	return f, nil
 }
+
+// Disks returns the disks. A standby can read them too, because the reservation excludes only writes.
+func (*Agent) Disks(_ context.Context, c *agents.Call) ([]string, error) { return c.Resource.Args, nil }
 
 func (a *Agent) file(path string) string { return filepath.Join(a.Dir, url.PathEscape(path)) }
 

@@ -76,6 +76,8 @@ type GroupStatus struct {
 	// Diverged lists copies of its data that were written during a partition, and have changes
 	// that the owner's copy lacks.
 	Diverged []DivergedCopy `json:"diverged,omitempty"`
+	// StuckDisks lists its disks that complete no I/O, at most one for each node. It needs contact with a coordinator.
+	StuckDisks []StuckDisk `json:"stuck_disks,omitempty"`
 	// Permanent means that the owner has made its addresses outlive its daemon.
 	Permanent bool  `json:"permanent,omitempty"`
 	Bans      []Ban `json:"bans,omitempty"`

@@ -84,6 +84,8 @@ const (
 	ReasonBehind            ReasonCode = "behind"    // it does not keep up with the cluster's log
 	ReasonResetting         ReasonCode = "resetting" // its watchdog is about to reset it
 	ReasonUnplugged         ReasonCode = "unplugged" // it has lost the link of the virtual IPs, and its peer
+
+	ReasonStorageHung ReasonCode = "storage-hung" // a disk of the group does not respond there
 )
 
 // Excludes reports whether the reason keeps the group off its node until something
@@ -92,7 +94,7 @@ func (r Reason) Excludes() bool {
 	switch r.Code {
 	case ReasonSilent, ReasonNotIn, ReasonStandby, ReasonBanned, ReasonFailed, ReasonMaintenance, ReasonNoPing,
 		ReasonNoWatchdog, ReasonUnfit, ReasonOlder, ReasonMissingDependency, ReasonNeeds, ReasonDisk, ReasonShortage,
-		ReasonBehind, ReasonResetting, ReasonStrict, ReasonApart, ReasonPromotionRank, ReasonUnplugged:
+		ReasonBehind, ReasonResetting, ReasonStrict, ReasonApart, ReasonPromotionRank, ReasonUnplugged, ReasonStorageHung:
 		return true
 	}
 	return false

@@ -65,6 +65,8 @@ type GroupReport struct {
 	Sampled int64 `json:"ds,omitempty"`
 	// Copies lists the resources whose copy is Sole or has an up-to-date peer.
 	Copies []CopyReport `json:"y,omitempty"`
+	// Disk is the worst of the disks that hold its data on this node.
+	Disk DiskReport `json:"dk,omitzero"`
 	// SelfFencing is what the owner has found under the grant Index, and the configuration in entry SelfFencingConfig.
 	SelfFencing       SelfFencing `json:"sf,omitzero"`
 	SelfFencingConfig uint64      `json:"sc,omitempty"`
@@ -104,7 +106,7 @@ func SameReport(x, y *GroupReport) bool {
 		return false
 	case x.Missing != y.Missing, x.Inspection != y.Inspection, x.InspectedDigest != y.InspectedDigest:
 		return false
-	case x.CopyState != y.CopyState, x.Sampled != y.Sampled, !slices.Equal(x.Copies, y.Copies):
+	case x.CopyState != y.CopyState, x.Sampled != y.Sampled, !slices.Equal(x.Copies, y.Copies), x.Disk != y.Disk:
 		return false
 	case x.AwaitHooks != y.AwaitHooks, !slices.Equal(x.HookFailures, y.HookFailures):
 		return false

@@ -36,6 +36,8 @@ var clusterKeys = section[config.Cluster]{
 	custom[config.Cluster]{name: "auto_failback", format: formatCommonFailback}, // stored in each group
 	durationKey("failback_delay", func(c *config.Cluster) *time.Duration { return &c.FailbackDelay }, 0, config.MaxDuration).
 		readBy(table.durationOrZero),
+	durationKey("storage_timeout", func(c *config.Cluster) *time.Duration { return &c.StorageTimeout }, config.MinStorageTimeout,
+		config.MaxDuration).zeroIsUnset(),
 	listKey("ping", func(c *config.Cluster) *[]string { return &c.Ping }, table.pingHosts),
 	textKey("metrics", func(c *config.Cluster) *string { return &c.Metrics }, ":9694"),
 	textKey("page", func(c *config.Cluster) *string { return &c.Page }, ":9695"),

@@ -166,6 +166,7 @@ func Describe(c *config.Cluster) Schema {
 		}
 	}
 	return clusterKeys.describe("", c,
+		durationSchema("storage_timeout", config.DefaultStorageTimeout),
 		booleanSchema("auto_failback", false),
 		quorumKeys.describe("quorum", c),
 		watchdogKeys.describe("watchdog", &c.Watchdog, durationSchema("stop_time", config.MinStopTime)).enabling(c.Watchdog.Mode != ""),

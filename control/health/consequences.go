@@ -43,6 +43,8 @@ func mayCause(cause, effect problem.Code) bool {
 		return is(noFailover, api.ProblemStartFailed)
 	case checkFailing, noPing, nodeUnarmed, cannotRun:
 		return is(noFailover)
+	case storageHung:
+		return is(lessRedundancy...) || is(absence...) || is(storageHung, groupDown, resourceFailed)
 	case diskFault:
 		return is(noFailover, api.ProblemDiskLow, nodeLagging)
 	case api.ProblemShortage:

@@ -66,6 +66,9 @@ func (a *assessment) assessGroup(g api.GroupStatus) {
 	a.assessDiverged(g)
 	a.assessInterference(g)
 	a.assessUnconfirmedHosts(g)
+	if waits := a.assessStuckDisks(g); waits {
+		return
+	}
 	unmanaged, undo := a.unmanagedReason(g)
 	if unmanaged == "" && a.unadopted(g) {
 		return

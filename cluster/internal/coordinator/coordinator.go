@@ -52,7 +52,8 @@ type Coordinator struct {
 	timedMoves     step.Stopwatches // by group and entry: a timed move is in force
 	stalledMoves   step.Stopwatches // by group: the target of its move applies nothing
 
-	stopping map[string]stoppingAt // by group; see aboutToStop
+	stopping map[string]stoppingAt  // by group; see aboutToStop
+	hangs    map[string]pendingHang // by group; see decideHungStorage
 
 	// The parts, each with the state of one subject.
 	lease     leaderLease
@@ -67,7 +68,7 @@ func New(member *consensus.Member, local LocalNode, views ViewSource, predictor 
 	c := &Coordinator{
 		Context: member.Context, lead: member.Lead, consensus: member, log: member.Log, local: local, views: views,
 		predictor: predictor, since: member.Now, previousLeader: member.PreviousLeader(), peers: peerSet{},
-		seen: map[string]Presence{}, stopping: map[string]stoppingAt{},
+		seen: map[string]Presence{}, stopping: map[string]stoppingAt{}, hangs: map[string]pendingHang{},
 	}
 	c.lease = leaderLease{coordinator: c, next: member.Now, announce: map[string]int{}}
 	c.timing = newHeartbeatTiming(c)

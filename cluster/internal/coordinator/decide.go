@@ -109,6 +109,7 @@ func (c *Coordinator) runGroupRules(cached *CachedGroup) bool {
 	c.decideFailures(name, g)
 	c.decideBlocks(name, g)
 	c.decideNewest(name, g)
+	c.decideHungStorage(name, g)
 	selfFencing{c, g}.recordFinding()
 	selfFencing{c, g}.decideVacated()
 	c.decideDatabase(name, g)

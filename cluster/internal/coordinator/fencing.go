@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -15,10 +16,14 @@ import (
 // fencer decides which nodes are fenced, and by which node.
 type fencer struct {
 	coordinator *Coordinator
-	toFence     map[string]string // silent nodes that keep a group from starting, with the reason
-	failed      step.Stopwatches  // by node and attempt: fencing failed
-	fenced      step.Stopwatches  // by group: a node was fenced for its failure
+	toFence     map[string]string     // silent nodes that keep a group from starting, with the reason
+	hung        map[string]fenceCause // nodes that answer, but whose disk hangs; see decideHungStorage
+	failed      step.Stopwatches      // by node and attempt: fencing failed
+	fenced      step.Stopwatches      // by group: a node was fenced for its failure
 }
+
+// fenceCause is the group for which a node is fenced although it answers, and the reason.
+type fenceCause struct{ group, reason string }
 
 // fenceRetryInterval is the pause after a failed attempt.
 const fenceRetryInterval = 10 * time.Second
@@ -61,8 +66,11 @@ func (f *fencer) fenceSilentBlockers(name string, g *state.Group) {
 	}
 }
 
-// unmark clears the marks of markForFencing. Each round of decisions sets them again.
-func (f *fencer) unmark() { f.toFence = map[string]string{} }
+// unmark clears the marks of markForFencing and decideHungStorage. Each round of decisions sets them again.
+func (f *fencer) unmark() {
+	f.toFence = map[string]string{}
+	f.hung = map[string]fenceCause{}
+}
 
 // markForFencing records that a group cannot start because a silent node has not been
 // fenced.
@@ -86,7 +94,7 @@ func (f *fencer) fenceable(node string) bool {
 
 // decideFencing proposes to fence a node, and records the results. A silent node is fenced
 // only if a group waits for it. A node that answers is fenced only for a failure that
-// requires it, or by order.
+// requires it, for a hung disk, or by order.
 func (f *fencer) decideFencing(node string) {
 	c := f.coordinator
 	s := c.log.State
@@ -213,7 +221,7 @@ func (f *fencer) causingGroup(node string, job *state.FenceJob) string {
 		return ""
 	}
 	group, _ := f.coordinator.log.State.MustFence(node)
-	return group
+	return cmp.Or(group, f.hung[node].group)
 }
 
 // fenceReason returns why a node must be fenced, or "". evenIfOnline means that it must be fenced even
@@ -222,6 +230,9 @@ func (f *fencer) fenceReason(node string) (reason string, evenIfOnline bool) {
 	c := f.coordinator
 	if name, b := c.log.State.MustFence(node); b != nil && c.KeepsQuorumWithout(node) {
 		return fmt.Sprintf("%s/%s: %s", name, b.Resource, b.Reason), true
+	}
+	if cause, hung := f.hung[node]; hung {
+		return cause.reason, true
 	}
 	if node != c.Self && c.isSilent(node) {
 		return f.toFence[node], false

@@ -80,8 +80,9 @@ func (pl *placer) copyFor(c *Coordinator) placer {
 }
 
 // whyUnfit returns why a present node must not take a group: it is about to be reset, lacks a program
-// or device, has no watchdog although the group needs one, is unplugged, is behind, or reaches no ping host. An owner
-// keeps a running group, but cannot restart it without a watchdog that a new configuration requires.
+// or device, has no watchdog although the group needs one, is unplugged, has a stuck disk, is behind, or reaches no
+// ping host. An owner keeps a running group, but cannot restart it without a watchdog that a new configuration
+// requires.
 func (pl *placer) whyUnfit(g *state.Group, node string) api.Reason {
 	c := pl.coordinator
 	p := c.peers[node]
@@ -113,6 +114,9 @@ func (pl *placer) whyUnfit(g *state.Group, node string) api.Reason {
 	if reason := pl.whyMayBeReset(node); reason.Code != "" {
 		return reason
 	}
+	if reason := c.whyDiskStuck(g, node); reason.Code != "" {
+		return reason
+	}
 	restarting := g.Restart || g.Changed || g.Interrupted != ""
 	if restarting && node == g.Last {
 		return api.Reason{}
@@ -120,14 +124,18 @@ func (pl *placer) whyUnfit(g *state.Group, node string) api.Reason {
 	return pl.whyNoNewGroups(node, p)
 }
 
+// isResetting reports whether the log has told a node, in its present boot, to stop feeding its watchdog.
+func (c *Coordinator) isResetting(node string) bool {
+	p := c.peers[node]
+	return p != nil && p.boot != "" && c.log.State.Node(node).ResetBoot == p.boot
+}
+
 // whyResetting returns a Reason if a present node is about to be reset.
 func (pl *placer) whyResetting(node string) api.Reason {
-	c := pl.coordinator
-	p := c.peers[node]
-	if p != nil && p.boot != "" && c.log.State.Node(node).ResetBoot == p.boot {
+	if pl.coordinator.isResetting(node) {
 		return api.Reason{
 			Node: node, Code: placement.ReasonResetting,
-			Text: node + " failed to stop storage, and its watchdog is about to reset it",
+			Text: node + " cannot stop its storage, and its watchdog is about to reset it",
 		}
 	}
 	return api.Reason{}

@@ -210,10 +210,10 @@ func (c *Coordinator) IsLeaving(node string) bool {
 }
 
 // isHealthyVoter reports whether a majority can count on a voter: it is present, can write, keeps
-// up with the log, and is not about to be fenced.
+// up with the log, and is not about to be fenced or reset.
 func (c *Coordinator) isHealthyVoter(node string) bool {
 	healthy := c.presenceOf(node) == Present && c.diskFault(node) == "" && !c.isBehind(node)
-	return healthy && c.log.State.Node(node).Fencing == nil
+	return healthy && c.log.State.Node(node).Fencing == nil && !c.isResetting(node)
 }
 
 // duplicateNodes returns the node names that two machines use, as far as any node in contact knows.

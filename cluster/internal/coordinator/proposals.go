@@ -76,6 +76,8 @@ func subjectOf(record state.Record) string {
 		return aboutNode(r.Node)
 	case *state.CancelFenceRecord:
 		return aboutNode(r.Node)
+	case *state.HungStorageRecord:
+		return aboutNode(r.Node)
 	case *state.WatchdogArmedRecord:
 		return aboutNode(r.Node)
 	case *state.ThawedRecord:
@@ -191,6 +193,7 @@ func (c *Coordinator) forgetGroup(name string) {
 	delete(c.losingReplicas, name)
 	delete(c.stalledMoves, name)
 	delete(c.stopping, name)
+	delete(c.hangs, name)
 	c.placer.forgetGroup(name)
 }
 

@@ -21,6 +21,7 @@ func (c *Coordinator) ExplainPlacement(out *api.GroupStatus, g *state.Group) {
 	out.Why = append(out.Why, c.placer.explainResets(g, p)...)
 	out.StopPending = c.whyStopped(g, p) != ""
 	out.MayRunOn = c.unconfirmedHosts(g)
+	out.StuckDisks = c.stuckDisks(g)
 	out.Pinned = cmp.Or(out.Pinned, c.databases().WhyPinned(g))
 	if g.Redefined() {
 		out.Why = append(out.Why,

@@ -43,13 +43,15 @@ func (ln *Node) Handle(ev protocol.Event) {
 	}
 }
 
-// handleCondition records the events that change this node's Condition, or its list of problems.
+// handleCondition records the events that change this node's Condition, its disks, or its list of problems.
 func (ln *Node) handleCondition(ev protocol.Event) {
 	switch ev := ev.(type) {
 	case protocol.Observed:
 		ln.problems = ev.Problems
 	case protocol.ShortageChanged:
 		ln.shortage = ev.Short
+	case protocol.DisksReported:
+		ln.disks = ev.Disks
 	case protocol.Identified:
 		ln.hardware = &ev.Hardware
 	case protocol.Pinged:

@@ -29,6 +29,8 @@ type stopRetry struct {
 	pause   time.Duration // before the next retry
 	due     clock.Instant
 	running bool
+	// diskWasStuck means that a stuck disk explains the last attempt; see withholdsFailedStop.
+	diskWasStuck bool
 }
 
 // stopFailed blocks the group for a resource that may still run, and schedules the first retry.
@@ -41,11 +43,14 @@ func (ln *Node) stopFailed(lg *localGroup, lr *localResource, ev protocol.Result
 		return
 	}
 	lr.state = api.ResourceStopFailed
-	lr.retry = stopRetry{action: api.Stop, pause: minStopRetryPause}
+	lr.retry = stopRetry{action: api.Stop, pause: minStopRetryPause, diskWasStuck: ln.diskExplainsFailure(lg)}
 	if ev.Action == api.Probe {
 		lr.retry.action = api.Probe
 	}
 	lr.retry.due = ln.Now.Add(lr.retry.pause)
+	if ln.withholdsFailedStop(lg, lr) {
+		return
+	}
 	ln.queueFailure(lg, lr, api.FailureReport{Action: ev.Action, Block: true, Reason: ev.Reason, Output: ev.Output})
 }
 
@@ -83,6 +88,7 @@ func (ln *Node) retryEnded(lg *localGroup, lr *localResource, ev protocol.Result
 		ln.operationEnded(lg, lr, ev)
 		return
 	}
+	lr.retry.diskWasStuck = ln.diskExplainsFailure(lg)
 	lr.retry.pause = min(2*lr.retry.pause, maxStopRetryPause)
 	lr.retry.due = ln.Now.Add(lr.retry.pause)
 }
@@ -106,6 +112,9 @@ func (ln *Node) renewBlocks(lg *localGroup, g *state.Group) {
 		return // the log has a reset in place of a block
 	}
 	for _, lr := range lg.resources {
+		if ln.withholdsFailedStop(lg, lr) {
+			continue
+		}
 		queued := slices.ContainsFunc(lg.failures, func(f api.FailureReport) bool {
 			return f.Block && f.Resource == lr.def.Name
 		})

@@ -68,6 +68,7 @@ type localGroup struct {
 	predecessor  predecessor
 
 	link     linkState
+	disk     groupDisk
 	database *localDatabase // nil if it has none
 
 	hooks           *hookQueue // nil if it has none

@@ -202,6 +202,9 @@ func (ln *Node) monitorsEnded(b *batch) {
 		if strayWatch && ev.Outcome != api.Running && ev.Outcome != api.Soft {
 			continue // it was known to be stopped, and doubt alone must not block the owner
 		}
+		if ln.ignoresMonitor(lg, lr, ev.Outcome) {
+			continue
+		}
 		if ev.ID == lg.selfFencing.askedBy && ev.SelfFencing != lg.selfFencing.finding {
 			lg.selfFencing.finding = ev.SelfFencing
 			ln.InvalidateGroup(lg.name)

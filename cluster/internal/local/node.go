@@ -53,6 +53,8 @@ type Node struct {
 	shortage bool              // see protocol.ShortageChanged
 	problems []problem.Problem // see protocol.Observed
 
+	disks map[string]protocol.DiskReport // see protocol.DisksReported
+
 	catchUp  catchUp
 	claims   claimWatch
 	leave    leaveProgress

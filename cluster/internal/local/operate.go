@@ -128,6 +128,7 @@ func (ln *Node) advance(lg *localGroup) {
 	ln.rememberPolicy(lg)
 	ln.updateDatabase(lg)
 	ln.updateLink(lg)
+	ln.updateDisk(lg)
 	lg.selfFencing.update(ln, lg)
 	lg.displacement.update(ln, lg)
 	lg.predecessor.update(ln, lg)

@@ -100,6 +100,7 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 	rep.SelfFencing = lg.selfFencing.finding
 	rep.SelfFencingConfig = lg.selfFencing.revision.Config
 	rep.NoLink = lg.link.unusable
+	rep.Disk = lg.disk.DiskReport
 	rep.Database = ln.reportDatabase(lg)
 	rep.Sampled = lg.oldestSample()
 	rep.Interference = ln.interferenceOf(lg)

@@ -35,7 +35,11 @@ func (r *FailureRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	// Only the node's current daemon can still report.
 	maps.DeleteFunc(g.Reported, func(k string, _ int64) bool { return strings.HasPrefix(k, r.Node+" ") })
 	g.Reported[key] = r.Failure.Number
+	return s.applyFailure(at, g, r), true
+}
 
+// applyFailure carries out a failure that has not been counted yet.
+func (s *State) applyFailure(at entryInfo, g *Group, r *FailureRecord) api.Notice {
 	f := r.Failure
 	if r.Node == g.Owner { // it may run again before a coordinator gets to decide
 		s.interruptDependents(g, fmt.Sprintf("%s/%s has failed on %s", r.Group, f.Resource, r.Node))
@@ -46,10 +50,10 @@ func (r *FailureRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	n.Cause = f.Reason
 	n.Output = f.Output
 	if r.Reset {
-		return s.applyReset(n, g, r), true
+		return s.applyReset(n, g, r)
 	}
 	if f.Block {
-		return s.applyBlock(n, g, r), true
+		return s.applyBlock(n, g, r)
 	}
 
 	res, _ := g.Resource(f.Resource)
@@ -66,7 +70,7 @@ func (r *FailureRecord) apply(s *State, at entryInfo) (api.Notice, bool) {
 	if !f.Fatal {
 		n.Text += g.applyOnFailure(r, res)
 	}
-	return n, true
+	return n
 }
 
 // countFailure adds a failure to Failures, and returns the new count of the resource on that node.

@@ -330,7 +330,7 @@ func (g *Group) DownReason() api.Reason {
 
 // HasData reports whether a group has shared or replicated storage, or a database.
 func (g *Group) HasData() bool {
-	return slices.ContainsFunc(g.Spec.Resources, func(r config.Resource) bool { return r.Exclusive || r.Replicated })
+	return slices.ContainsFunc(g.Spec.Resources, func(r config.Resource) bool { return r.HasData() })
 }
 
 // HasStorage reports whether a group has a resource that two nodes must never use at once.

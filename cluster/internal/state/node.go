@@ -37,7 +37,7 @@ type Node struct {
 	ThawIndex uint64 `json:"thaw_index,omitempty"`
 
 	FencedBoot string        `json:"fenced_boot,omitempty"` // the boot in which it was fenced, or confirmed to be off
-	ResetBoot  string        `json:"reset_boot,omitempty"`  // the boot that its watchdog resets after a failed stop
+	ResetBoot  string        `json:"reset_boot,omitempty"`  // the boot that its watchdog resets for a failed stop or a hung disk
 	Fencing    *FenceJob     `json:"fencing,omitempty"`     // it is to be fenced
 	Watchdog   time.Duration `json:"watchdog,omitempty"`    // armed in Boot, with this timeout
 	// Retired is the last definition of a node that is no longer configured. It stays a member

@@ -89,6 +89,7 @@ var recordTypes = map[string]reflect.Type{
 	"forced-move":   reflect.TypeFor[ForcedMoveRecord](),
 	"newest":        reflect.TypeFor[NewestCopyRecord](),
 	"failure":       reflect.TypeFor[FailureRecord](),
+	"hung-storage":  reflect.TypeFor[HungStorageRecord](),
 	"expire":        reflect.TypeFor[ExpireFailuresRecord](),
 	"unblock":       reflect.TypeFor[UnblockRecord](),
 	"fence":         reflect.TypeFor[FenceRecord](),

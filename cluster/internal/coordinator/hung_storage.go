@@ -1,0 +1,246 @@
+package coordinator
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/internal/state"
+	"haven/cluster/placement"
+	"haven/cluster/protocol"
+	"haven/config"
+	"haven/internal/clock"
+)
+
+// One rule covers DRBD, shared disks and databases: a group fails over if its disk has completed no I/O on the owner for
+// storage_timeout, while its disk on a standby answers. Each node measures its own disks (internal/disk). Whenever a
+// failover would not help, or would harm another group, the group waits for its disk as a single server would.
+
+// hangRemedy is the way in which a group is taken from a node whose disk hangs.
+type hangRemedy int
+
+const (
+	remedyNone  hangRemedy = iota
+	remedyKill             // a database server that has been killed answers no client, even if its processes linger
+	remedyReset            // storage cannot be stopped on a disk that hangs
+	remedyFence
+)
+
+// hangPlan is what happens if a disk stays stuck on the node that has its group.
+type hangPlan struct {
+	node     string
+	standby  string // see api.StuckDisk
+	remedy   hangRemedy
+	obstacle string // why there is no remedy
+}
+
+// pendingHang is a plan, and the time since which it has been the same.
+type pendingHang struct {
+	hangPlan
+	since clock.Instant
+}
+
+// hangRecheckInterval is how often a plan is made again. It also depends on other groups, and on the delays of placement.
+const hangRecheckInterval = time.Second
+
+// decideHungStorage carries out the plan for a group whose disk hangs.
+func (c *Coordinator) decideHungStorage(name string, g *state.Group) {
+	node := c.stuckHolder(g)
+	if node == "" {
+		delete(c.hangs, name)
+		return
+	}
+	c.PendingTimers++
+	c.WakeIn(hangRecheckInterval)
+	plan := c.planForHang(g, node)
+	if c.hangs[name].hangPlan != plan {
+		c.hangs[name] = pendingHang{hangPlan: plan, since: c.Now}
+		c.InvalidateGroup(name)
+	}
+
+	// A hang of all nodes does not end on each of them in the same moment. So the standby's disk must have answered for
+	// as long as a disk takes from stalled to hung.
+	cfg := c.consensus.Config()
+	standbyIsProven := c.SurelyElapsed(c.hangs[name].since, cfg.EffectiveStorageTimeout()-cfg.StorageStallTime())
+	disk := c.diskOn(g, node)
+	if disk.Phase != protocol.DiskHung || !standbyIsProven {
+		return
+	}
+
+	reason := fmt.Sprintf("the disk %s has completed no I/O for %s, while the disk on %s answers",
+		disk.Disk, config.FormatDuration(cfg.EffectiveStorageTimeout()), plan.standby)
+	record := &state.HungStorageRecord{Group: name, Node: node, Boot: c.peers[node].boot, Prev: g.Index, Reason: reason}
+	switch {
+	case plan.remedy == remedyKill && g.FailedOn(node) == nil:
+		c.proposeOnce(record)
+	case plan.remedy == remedyReset && !c.isResetting(node) && !c.isRemovingOther(node):
+		record.Reset = true
+		c.proposeOnce(record)
+	case plan.remedy == remedyFence && !c.isRemovingOther(node):
+		c.fencer.hung[node] = fenceCause{group: name, reason: name + ": " + reason}
+	}
+}
+
+// diskOn returns the condition of a group's disks on a node. Nothing is known of a node that is not present.
+func (c *Coordinator) diskOn(g *state.Group, node string) protocol.DiskReport {
+	disk := c.peers.report(node, g.Spec.Name).Disk
+	if disk.Phase == protocol.DiskNone || c.presenceOf(node) != Present {
+		return protocol.DiskReport{}
+	}
+	return disk
+}
+
+// stuckHolder returns the owner of a group, or the last owner that is still stopping the group, if a disk of the group
+// is stuck there. Otherwise it returns "".
+func (c *Coordinator) stuckHolder(g *state.Group) string {
+	node := cmp.Or(g.Owner, g.Last)
+	if !c.diskOn(g, node).Phase.IsStuck() || !g.MayRunOn(node) {
+		return ""
+	}
+	if c.peers.report(node, g.Spec.Name).State == api.GroupStopped {
+		return ""
+	}
+	return node
+}
+
+// planForHang decides how a group is taken from a node whose disk is stuck, or why it is not.
+func (c *Coordinator) planForHang(g *state.Group, node string) hangPlan {
+	standby, obstacle := c.standbyForHang(g, node)
+	if obstacle != "" {
+		return hangPlan{node: node, obstacle: obstacle}
+	}
+	plan := hangPlan{node: node, standby: standby}
+	if node == g.Owner && g.HasDatabase() && !state.HasStorage(g.WithOldResources()) {
+		plan.remedy = remedyKill
+		return plan
+	}
+	if obstacle := c.whyIndispensable(node); obstacle != "" {
+		return hangPlan{node: node, obstacle: obstacle}
+	}
+
+	// If the group has not come up after the last reset, the fault may follow it, as with storage that still reads and
+	// no longer writes. The nodes must not be reset in turn for that.
+	s := c.log.State
+	hasWorked := c.peers.report(node, g.Spec.Name).Since != 0
+	switch {
+	case !hasWorked && s.WhyNotFenced(g, node) != "":
+		plan.obstacle = s.WhyNotFenced(g, node)
+	case s.Node(node).Watchdog > 0 && c.requiredProof(g) != config.RequiresFencing:
+		plan.remedy = remedyReset
+	case c.fencer.fenceable(node):
+		plan.remedy = remedyFence
+	default:
+		plan.obstacle = node + " cannot stop the group, and has neither a watchdog nor a fence device"
+	}
+	return plan
+}
+
+// standbyForHang returns the node that would run a group if a node were lost, provided that its disk answers. Otherwise
+// it returns why there is none.
+func (c *Coordinator) standbyForHang(g *state.Group, node string) (standby, obstacle string) {
+	if c.log.State.Frozen(g) {
+		return "", "the group is unmanaged or in maintenance"
+	}
+	if slices.ContainsFunc(g.Blocks, func(b api.BlockingFailure) bool { return b.Node != node || !b.IsFailedStop() }) {
+		return "", "the group is blocked"
+	}
+	p := c.copyWithout(node).placer.place(g)
+	report := c.peers.report(p.Node, g.Spec.Name)
+	switch {
+	case p.Node == "":
+		return "", whyNoStandby(p, node)
+	case report.Disk.Phase != protocol.DiskAnswers:
+		return "", "Haven cannot confirm that the group's disk answers on " + p.Node
+	case report.State != api.GroupStopped:
+		return "", "the group is not known to be stopped on " + p.Node
+	case report.NoLink:
+		return "", "the group's virtual IP has no link on " + p.Node
+	}
+	return p.Node, ""
+}
+
+// whyNoStandby returns the first reason against another node than the lost one. It omits the advice of a forced move,
+// because the newest data is not lost while its disk only hangs.
+func whyNoStandby(p placement.Decision, lost string) string {
+	for _, r := range p.Reasons {
+		switch {
+		case r.Node == lost:
+		case r.Code == placement.ReasonOlder, r.Code == placement.ReasonUnfit:
+			return "the data on " + r.Node + " is not up to date, or not usable"
+		default:
+			return r.ShortText()
+		}
+	}
+	return "the group has no other node"
+}
+
+// whyIndispensable returns what else would be lost with a node, or "". A group that is configured for this node alone
+// does not count, or it would prevent every failover.
+func (c *Coordinator) whyIndispensable(node string) string {
+	s := c.log.State
+	switch {
+	case !c.KeepsQuorumWithout(node):
+		return "the cluster would lose quorum without " + node
+	case s.Node(node).Maintenance || s.MayRunFrozen(node):
+		return node + " may run a group that is unmanaged or in maintenance"
+	}
+	without := c.copyWithout(node)
+	for _, g := range s.OrderedGroups() {
+		if g.Owner != node || len(g.Spec.Nodes) < 2 {
+			continue
+		}
+		report := c.ownersReport(g)
+		serves := report.State == api.GroupRunning && !report.Disk.Phase.IsStuck()
+		if serves && without.placer.placeAlone(g).Node == "" {
+			return fmt.Sprintf("%s also runs %s, which works and could not fail over", node, g.Spec.Name)
+		}
+	}
+	return ""
+}
+
+// isRemovingOther reports whether another node is about to be reset or fenced although it answers, or a pending entry
+// may decide that. Two nodes with one hung disk each must not both rely on the other.
+func (c *Coordinator) isRemovingOther(node string) bool {
+	return slices.ContainsFunc(c.consensus.NodeNames(), func(other string) bool {
+		_, marked := c.fencer.hung[other]
+		return other != node && (marked || c.pending(aboutNode(other)))
+	})
+}
+
+// whyDiskStuck returns a Reason if a node must not get a group because its start would hang.
+func (c *Coordinator) whyDiskStuck(g *state.Group, node string) api.Reason {
+	disk := c.peers.report(node, g.Spec.Name).Disk
+	if !disk.Phase.IsStuck() {
+		return api.Reason{}
+	}
+	text := fmt.Sprintf("the disk %s on %s is not responding", disk.Disk, node)
+	return api.Reason{Node: node, Code: placement.ReasonStorageHung, Text: text}
+}
+
+// stuckDisks returns GroupStatus.StuckDisks.
+func (c *Coordinator) stuckDisks(g *state.Group) (disks []api.StuckDisk) {
+	cfg := c.consensus.Config()
+	for _, node := range g.Spec.Nodes {
+		report := c.diskOn(g, node)
+		if !report.Phase.IsStuck() {
+			continue
+		}
+		d := api.StuckDisk{
+			Node: node, Disk: report.Disk,
+			For: cfg.StorageStallTime().Milliseconds(), Timeout: cfg.EffectiveStorageTimeout().Milliseconds(),
+		}
+		if report.Phase == protocol.DiskHung {
+			d.For = d.Timeout
+		}
+		if node == c.stuckHolder(g) {
+			plan := c.planForHang(g, node)
+			d.InUse = true
+			d.Standby = plan.standby
+			d.Obstacle = cmp.Or(plan.obstacle, c.logUnwritable())
+		}
+		disks = append(disks, d)
+	}
+	return disks
+}

@@ -1,0 +1,65 @@
+package local
+
+import (
+	"time"
+
+	"haven/cluster/api"
+	"haven/cluster/protocol"
+	"haven/internal/clock"
+)
+
+// diskSettleTime is how long the resources of a group may need to work off their backlog once its disk answers again.
+const diskSettleTime = 10 * time.Second
+
+// groupDisk is the condition of a group's worst disk on this node.
+type groupDisk struct {
+	protocol.DiskReport
+	settlesAt clock.Instant // diskSettleTime after it was last stuck
+}
+
+// updateDisk applies the newest DisksReported to a group.
+func (ln *Node) updateDisk(lg *localGroup) {
+	var worst protocol.DiskReport
+	for _, lr := range lg.resources {
+		if lr.def.HasData() {
+			worst = worst.Worse(ln.disks[lr.def.StorageName()])
+		}
+	}
+	before := lg.disk.DiskReport
+	if worst == before {
+		return
+	}
+	lg.disk.DiskReport = worst
+	ln.InvalidateGroup(lg.name)
+
+	switch {
+	case worst.Phase.IsStuck() && !before.Phase.IsStuck():
+		ln.Note(api.LevelWarn, api.NoticeSoft, lg.name, "", "%s: the disk %s has stopped completing I/O", lg.name, worst.Disk)
+	case before.Phase.IsStuck() && !worst.Phase.IsStuck():
+		ln.Note(api.LevelInfo, api.NoticeSoft, lg.name, "", "%s: no more requests are stuck on the disk %s", lg.name, before.Disk)
+		lg.disk.settlesAt = ln.Now.Add(diskSettleTime)
+		for _, lr := range lg.resources {
+			lr.retry.due = ln.Now // a stop that has failed can succeed now
+		}
+	}
+}
+
+// diskExplainsFailure reports whether a stuck disk explains a failed monitor or stop of a group. Such a failure is not
+// reported. A restart could not help, and its failed stop would get this node reset or fenced even if the disks of all
+// nodes hang. The coordinator compares the disks of the nodes, and decides whether a failover helps.
+func (ln *Node) diskExplainsFailure(lg *localGroup) bool {
+	return lg.disk.Phase.IsStuck() || !ln.Now.Reached(lg.disk.settlesAt)
+}
+
+// ignoresMonitor reports whether a stuck disk explains the outcome of a monitor. It does not explain a service that has
+// exited, or a fault of a virtual IP.
+func (ln *Node) ignoresMonitor(lg *localGroup, lr *localResource, outcome api.Outcome) bool {
+	unresponsive := outcome == api.Failed || outcome == api.Unhealthy || outcome == api.Unfinished
+	return unresponsive && !lr.def.PlainAddress() && ln.diskExplainsFailure(lg)
+}
+
+// withholdsFailedStop reports whether a failed stop is only retried, because a stuck disk explains it. The group still
+// starts nowhere else, since this node does not report it as stopped.
+func (ln *Node) withholdsFailedStop(lg *localGroup, lr *localResource) bool {
+	return lr.retry.diskWasStuck && !ln.Leaving && !ln.ownedElsewhere(lg)
+}

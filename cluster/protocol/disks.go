@@ -1,0 +1,39 @@
+package protocol
+
+// DisksReported is the condition of the disks that hold the resources' data on this node, whether or not those resources
+// run here. It comes when that has changed. The disk of the cluster state is in DiskState instead.
+type DisksReported struct {
+	// Disks has the worst disk of each resource, by config.Resource.StorageName. It must not be modified.
+	Disks map[string]DiskReport
+}
+
+func (DisksReported) event() {}
+
+// DiskReport is the condition of a disk.
+type DiskReport struct {
+	Phase DiskPhase `json:"p,omitempty"`
+	Disk  string    `json:"d,omitempty"` // its path, if Phase.IsStuck
+}
+
+// Worse returns the report with the later phase, or r if the phases are the same.
+func (r DiskReport) Worse(other DiskReport) DiskReport {
+	if other.Phase > r.Phase {
+		return other
+	}
+	return r
+}
+
+// DiskPhase says whether a disk completes requests.
+type DiskPhase int
+
+// The phases of a disk. Of several disks, the one with the latest phase counts.
+const (
+	DiskNone    DiskPhase = iota // no disk is known, as for a logical volume that is not active
+	DiskAnswers                  // it completes requests, however slowly
+	DiskInDoubt                  // it returns errors, or could not be tested
+	DiskStalled                  // requests have waited for config.Cluster.StorageStallTime, and none has completed
+	DiskHung                     // the same for storage_timeout
+)
+
+// IsStuck reports whether the disk is stalled or hung.
+func (p DiskPhase) IsStuck() bool { return p >= DiskStalled }

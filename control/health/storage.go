@@ -1,0 +1,60 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+
+	"haven/cluster/api"
+	"haven/config"
+	"haven/problem"
+)
+
+var storageHung = problem.Declare("storage-hung", problem.Kind{
+	Meaning: "A disk with the data of a group completes no I/O, although requests are waiting.",
+})
+
+// assessStuckDisks reports the disks of a group that do not respond. It returns whether the group is waiting for one of
+// them. That explains the state of the group, and the usual advice to restart or move it would not work.
+func (a *assessment) assessStuckDisks(g api.GroupStatus) (waits bool) {
+	for _, d := range g.StuckDisks {
+		p := problem.Problem{
+			Code:     storageHung,
+			Subject:  problem.Subject{Node: d.Node, Part: d.Disk},
+			Level:    problem.Warn,
+			Headline: headline("the disk %s on %s is not responding", d.Disk, d.Node),
+			Cause:    "requests are waiting, and none has completed for at least " + milliseconds(d.For),
+			Impact:   stuckDiskImpact(g, d),
+			Fix:      stuckDiskFix(g, d),
+		}
+		if d.InUse && d.For >= d.Timeout {
+			p.Level = problem.Crit
+		}
+		a.report(p)
+	}
+	return slices.ContainsFunc(g.StuckDisks, func(d api.StuckDisk) bool { return d.InUse })
+}
+
+func stuckDiskImpact(g api.GroupStatus, d api.StuckDisk) string {
+	if !d.InUse {
+		return fmt.Sprintf("%s cannot take over %s until the disk responds", d.Node, g.Name)
+	}
+	waiting := "the clients of " + g.Name + " are waiting"
+	if d.Obstacle != "" {
+		return lines(waiting, g.Name+" does not fail over: "+d.Obstacle)
+	}
+	return lines(waiting, fmt.Sprintf("%s fails over to %s if the disk hangs for %s (storage_timeout)",
+		g.Name, d.Standby, milliseconds(d.Timeout)))
+}
+
+// stuckDiskFix advises to power the node off only if another node has all data, and would take over.
+func stuckDiskFix(g api.GroupStatus, d api.StuckDisk) string {
+	repair := fmt.Sprintf("check the disk, its controller and its cables; see the kernel log of %s (dmesg)", d.Node)
+	if d.Obstacle == "" || d.Standby == "" {
+		return repair
+	}
+	powerOff := fmt.Sprintf("or cut the power of %s, so that %s takes over; a clean shutdown would hang", d.Node, d.Standby)
+	if g.Requires == string(config.RequiresNothing) {
+		return lines(repair, powerOff)
+	}
+	return lines(repair, powerOff, fmt.Sprintf("only when %s is off: haven node confirm-fenced %[1]s", d.Node))
+}
