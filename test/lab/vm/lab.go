@@ -29,6 +29,10 @@ type Options struct {
 	Log    func(string, ...any) // reports progress; may be nil
 	// Modules is a directory of modules (*.ko) for the lab's kernel, which take precedence over its own; may be empty.
 	Modules string
+	// InstructionClock makes the clocks of nodes and witnesses advance by a nanosecond for each instruction, and with the
+	// real time only while they are idle. Their own measurements then leave out the cost of the emulation. Such clocks
+	// drift apart by minutes, so a cluster should have only one member. Clients keep the real time.
+	InstructionClock bool
 }
 
 // Lab is a network of virtual machines.

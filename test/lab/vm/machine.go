@@ -235,7 +235,8 @@ func (m *Machine) hasSELinux() bool { return m.lab.topology.SELinux != "" && !m.
 
 // qemuArgs returns QEMU's arguments, except those for the network.
 func (m *Machine) qemuArgs(monitorFD, channelFD int) []string {
-	parameters := kernelCommandLine + clockParameters()
+	processor, clock := m.timekeeping()
+	parameters := kernelCommandLine + clock
 	if m.hasSELinux() {
 		parameters += selinuxParameters
 	} else {
@@ -243,7 +244,7 @@ func (m *Machine) qemuArgs(monitorFD, channelFD int) []string {
 	}
 	args := []string{
 		"-name", m.name, "-M", "pc", "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
-		"-accel", accelerator, "-cpu", cpuModel, "-smp", "1", "-m", fmt.Sprint(m.lab.options.Memory),
+		"-cpu", cpuModel, "-smp", "1", "-m", fmt.Sprint(m.lab.options.Memory),
 		"-kernel", m.lab.kernel.image, "-initrd", filepath.Join(m.dir, "initramfs"), "-append", parameters,
 		"-chardev", "file,id=console,append=on,path=" + m.consoleFile(), "-serial", "chardev:console",
 		"-chardev", fmt.Sprintf("socket,id=monitor,fd=%d", monitorFD), "-mon", "chardev=monitor,mode=control",
@@ -254,6 +255,7 @@ func (m *Machine) qemuArgs(monitorFD, channelFD int) []string {
 		"-device", "virtconsole,chardev=shell",
 		"-device", "virtio-rng-pci",
 	}
+	args = append(args, processor...)
 
 	addDisk := func(serial, file, format, options string) {
 		args = append(args, "-drive", fmt.Sprintf("if=none,id=%s,file=%s,format=%s%s", serial, file, format, options),
@@ -269,9 +271,19 @@ func (m *Machine) qemuArgs(monitorFD, channelFD int) []string {
 	return args
 }
 
+// timekeeping returns QEMU's arguments for the emulation of the processor, and the kernel's parameters for its clock.
+func (m *Machine) timekeeping() (args []string, parameters string) {
+	if m.lab.options.InstructionClock && !m.client {
+		// QEMU counts instructions only with a single thread (QEMU documentation, "TCG Instruction Counting"). The time
+		// stamp counter then runs at 1 GHz. The local APIC's timer is off, because a slow busy loop would calibrate it.
+		return []string{"-accel", accelerator + ",thread=single", "-icount", "shift=0"}, " tsc_early_khz=1000000 tsc=nowatchdog nolapic_timer"
+	}
+	return []string{"-accel", accelerator + ",thread=multi"}, clockParameters()
+}
+
 // accelerator sets QEMU's translation cache to 1024 MiB, allocated as needed. QEMU flushes a full cache, which
 // slows the machine and can delay heartbeats. A node with DRBD fills 256 MiB within two minutes.
-const accelerator = "tcg,thread=multi,tb-size=1024"
+const accelerator = "tcg,tb-size=1024"
 
 // cpuModel leaves out the features that are slow when emulated: AVX, five levels of page
 // tables, and string instructions that copy a byte at a time (ERMS).
