@@ -30,7 +30,8 @@ LATE ?= 20s         # how long `make bench-late` measures each time,
 MANY ?= 1,300,500   # and with how many groups
 SETUPS ?=           # a regular expression: only these setups of `make bench-incidents`,
 AT_ONCE ?= 10       # how many incidents it plays at a time,
-WRITE ?=            # and 1: it updates the table and the chart of the performance page
+DEADTIME ?=         # and Haven's deadtime in those of NFS, if the emulator is too slow for the default
+WRITE ?=            # 1: `make bench-incidents` and `make bench-nfs` update the performance page
 CHAOS ?= 30m        # how long `make chaos` and `make chaos-life` run
 SEED ?= 0           # of its first cluster; 0: random
 STEPS ?= 0          # of that cluster alone; 0: one cluster after the other
@@ -43,7 +44,7 @@ DATA ?= 500         # MB in the database
 LOAD ?= idle pgbench # of `make bench-databases`
 DEBIAN ?=           # 12 or 13: the release of `make lab-systemd`, `make chaos-databases` and `make test-fresh`
 LONG_RUNS ?= 0      # of `make bench-nfs` under Pacemaker, and with an open file; 0: RUNS
-LEASE ?= 15s        # the NFS lease time in `make bench-nfs` and `make chaos-nfs`
+LEASE ?= 15s        # the NFS lease time in `make chaos-nfs`; `make bench-nfs` has Haven's default unless you set it
 MODULES ?=          # a directory of extra modules for the kernel lab, such as those of DRBD 9
 STORAGE ?= drbd     # of `make chaos-nfs`
 PARALLEL ?= 6       # end-to-end tests at a time: they mostly wait
@@ -221,13 +222,15 @@ bench-pacemaker: build ## failovers and memory beside Pacemaker with Corosync, e
 .PHONY: bench-incidents
 bench-incidents: build ## seconds without service in gray failures, beside one server, keepalived and Pacemaker, as root (ONLY=regexp, WRITE=1)
 	@go build $(GOFLAGS_BUILD) -o bin/bench-incidents ./test/bench/incidents
-	@bin/bench-incidents -only '$(strip $(ONLY))' -setups '$(strip $(SETUPS))' -at-once $(strip $(AT_ONCE)) $(if $(strip $(WRITE)),-write)
+	@go build $(GOFLAGS_BUILD) -o bin/nfs ./test/nfs
+	@bin/bench-incidents -only '$(strip $(ONLY))' -setups '$(strip $(SETUPS))' -at-once $(strip $(AT_ONCE)) \
+		-deadtime '$(strip $(DEADTIME))' $(if $(strip $(WRITE)),-write)
 
 .PHONY: bench-nfs
-bench-nfs: build ## an NFS client's stall beside Pacemaker, both on DRBD in the kernel lab, RUNS of each row, as root (ONLY='.*/move/idle')
+bench-nfs: build ## timers and work in an NFS failover beside Pacemaker, in the kernel lab, RUNS of each row, as root (ONLY='.*/work', WRITE=1)
 	@go build $(GOFLAGS_BUILD) -o bin/nfs ./test/nfs
-	@bin/nfs -bench $(strip $(if $(filter file,$(origin RUNS)),3,$(RUNS))) -long $(strip $(LONG_RUNS)) \
-		-only '$(strip $(ONLY))' -lease $(strip $(LEASE)) $(addprefix -modules=,$(MODULES))
+	@bin/nfs -bench $(strip $(if $(filter file,$(origin RUNS)),3,$(RUNS))) -long $(strip $(LONG_RUNS)) $(if $(strip $(WRITE)),-write) \
+		-only '$(strip $(ONLY))' $(if $(filter file,$(origin LEASE)),,-lease $(LEASE)) $(addprefix -modules=,$(MODULES))
 
 .PHONY: chaos
 chaos: build ## random faults on real daemons for CHAOS, audited from outside; SEED=n STEPS=n replays a failed cluster

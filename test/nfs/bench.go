@@ -17,7 +17,8 @@ import (
 
 const (
 	probeInterval = 100 * time.Millisecond
-	quietTime     = 3 * time.Second // before each fault
+	quietTime     = 3 * time.Second  // before each fault
+	defaultLease  = 30 * time.Second // that of Haven's agent
 )
 
 // printConditions prints the settings on the owner that must be the same for both managers. The kernel does not know
@@ -34,48 +35,89 @@ type measurement struct {
 // results are the measurements by manager.key.
 type results map[string][]measurement
 
-// bench measures one manager after the other, each in a new lab.
+// bench measures the stalls and then the work, each manager in a new lab. A lab that fails does not stop the others.
 func bench(ctx context.Context, o options) error {
-	fmt.Printf("%d idle clients, lease time %v\n", idleClientCount, o.lease)
+	if o.write && (o.lease != defaultLease || o.modules != "") {
+		return errors.New("the performance page describes the default lease and the kernel's DRBD: use -write without -lease and -modules")
+	}
+	o.longRuns = cmp.Or(o.longRuns, o.runs)
+	r := newReport()
+	err := errors.Join(benchStalls(ctx, o, r), benchWork(ctx, o, r))
+	if err == nil && len(r.Stalls)+len(r.Work) == 0 {
+		return errors.New("-only matches no manager, and no row such as Haven-watchdog/power-cut/idle, Pacemaker/move/open-file or Haven/work")
+	}
+	fmt.Print("\n" + r.stallTable() + "\n" + r.workTable())
+	return err
+}
+
+func benchStalls(ctx context.Context, o options, r *report) error {
 	measured := results{}
+	record := func(key string, m measurement) error {
+		measured[key] = append(measured[key], m)
+		r.Stalls[key] = summarizeStalls(measured[key])
+		return r.save(o)
+	}
 	var first string // the conditions of the first lab
+	var failures []error
 	for _, m := range managers {
-		plan := m.plan(o.Only, o.runs, cmp.Or(o.longRuns, o.runs))
+		plan := m.plan(o.Only, o.runs, o.longRuns)
 		if len(plan) == 0 {
 			continue
 		}
-		b := &benchmark{manager: m, results: measured, writes: progress{name: "writes"}, opens: progress{name: "new opens"}}
+		fmt.Printf("%s: %d idle clients, lease time %v\n", m.name, idleClientCount, o.lease)
+		b := &benchmark{manager: m, record: record, writes: progress{name: "writes"}, opens: progress{name: "new opens"}}
 		err := b.play(ctx, o, plan)
 		first = cmp.Or(first, b.conditions)
 		if err == nil && b.conditions != first {
 			err = fmt.Errorf("the settings differ: update test/nfs/pacemaker.txt\nHaven:\n%s\n%s:\n%s", first, m.name, b.conditions)
 		}
-		if err != nil {
-			measured.print(os.Stdout)
-			return err
+		failures = append(failures, err)
+	}
+	if len(measured) > 0 {
+		measured.print(os.Stdout)
+	}
+	return errors.Join(failures...)
+}
+
+func benchWork(ctx context.Context, o options, r *report) error {
+	var failures []error
+	for _, n := range loneNodes {
+		runs := o.runs
+		if n.manager == pacemaker.name {
+			runs = o.longRuns
+		}
+		if o.Only.MatchString(n.manager) || o.Only.MatchString(n.key()) {
+			failures = append(failures, n.measure(ctx, o, runs, r))
 		}
 	}
-	if len(measured) == 0 {
-		return errors.New("-only matches no manager, and no row such as Haven-watchdog/power-cut/idle or Pacemaker/move/open-file")
-	}
-	measured.print(os.Stdout)
-	return nil
+	return errors.Join(failures...)
 }
 
 // play takes the measurements of a plan in a new lab.
-func (b *benchmark) play(ctx context.Context, o options, plan []row) (err error) {
+func (b *benchmark) play(ctx context.Context, o options, plan []row) error {
+	return withSite(ctx, o, b.setUp(o.lease), campaign.NewLog(b.name, o.Verbose), func(ctx context.Context, s *site) error {
+		b.site = s
+		if err := b.start(ctx); err != nil {
+			return err
+		}
+		return b.measureAll(ctx, plan)
+	})
+}
+
+// withSite plays a set-up in a new lab, and calls use. Then it saves the logs, and closes the lab.
+func withSite(ctx context.Context, o options, setUp string, log *campaign.Log, use func(context.Context, *site) error) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	b.site, err = openSite(ctx, o, b.setUp(o.lease), campaign.NewLog(b.name, o.Verbose), fail)
+	s, err := openSite(ctx, o, setUp, log, fail)
 	if err != nil {
 		return err
 	}
-	err = b.start(ctx)
-	if err == nil {
-		err = b.measureAll(ctx, plan)
-	}
-	err = o.Report(ctx, b.log, b.Logs, cmp.Or(context.Cause(ctx), err))
-	return errors.Join(err, b.lab.Close())
+	err = use(ctx, s)
+	err = o.Report(ctx, log, s.Logs, cmp.Or(context.Cause(ctx), err))
+	return errors.Join(err, s.lab.Close())
 }
 
 // settle waits until a failover is possible, and finds the owner.
@@ -95,7 +137,7 @@ func (s *site) settle(ctx context.Context, m manager) error {
 type benchmark struct {
 	*site
 	manager
-	results       results
+	record        func(key string, m measurement) error
 	conditions    string // the output of printConditions
 	writes, opens progress
 	idle          []*idleClient
@@ -115,28 +157,26 @@ func (b *benchmark) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	go func() { b.fail(b.probeWrites(ctx, c)) }()
-	go func() { b.fail(b.probeOpens(ctx, c)) }()
+	go func() { b.fail(probeWrites(ctx, c, &b.writes)) }()
+	go func() { b.fail(probe(ctx, &b.opens, c.create)) }()
 	return b.awaitProbes(ctx)
 }
 
-func (b *benchmark) probeWrites(ctx context.Context, c *client) error {
+func probeWrites(ctx context.Context, c *client, writes *progress) error {
 	f, err := c.open("written", unix.O_RDWR)
 	if err != nil {
 		return err
 	}
-	return probe(ctx, &b.writes, f.write)
+	return probe(ctx, writes, f.write)
 }
 
-// probeOpens creates new files. With a delegation the client could reopen an old one without the server.
-func (b *benchmark) probeOpens(ctx context.Context, c *client) error {
-	return probe(ctx, &b.opens, func(number uint64) error {
-		f, err := c.open(fmt.Sprint("new-", number), unix.O_RDWR)
-		if err != nil {
-			return err
-		}
-		return f.close()
-	})
+// create creates a new file. With a delegation the client could reopen an old one without the server.
+func (c *client) create(number uint64) error {
+	f, err := c.open(fmt.Sprint("new-", number), unix.O_RDWR)
+	if err != nil {
+		return err
+	}
+	return f.close()
 }
 
 // probe repeats an operation until it fails, or ctx ends.
@@ -170,7 +210,9 @@ func (b *benchmark) measureAll(ctx context.Context, plan []row) error {
 		}
 		fmt.Printf("%-34s  write %6.2f s, new open %6.2f s\n", b.key(r), m.write.Seconds(), m.open.Seconds())
 		b.log.Printf("%v", m.stages)
-		b.results[b.key(r)] = append(b.results[b.key(r)], m)
+		if err := b.record(b.key(r), m); err != nil {
+			return err
+		}
 		if i == len(plan)-1 {
 			b.conditions, err = b.query(ctx, b.standby, printConditions) // it has taken over
 			return err
@@ -203,10 +245,18 @@ func (b *benchmark) prepare(ctx context.Context, r row) (err error) {
 		err = b.held.close()
 		b.held = nil
 	}
-	if err != nil || b.armed == "" {
+	if err != nil {
 		return err
 	}
-	return b.awaitScript(ctx, b.owner, b.armed)
+	return b.awaitArmed(ctx, b.manager)
+}
+
+// awaitArmed waits until the manager could wake the writer up after a failover.
+func (s *site) awaitArmed(ctx context.Context, m manager) error {
+	if m.armed == "" {
+		return nil
+	}
+	return s.awaitScript(ctx, s.owner, m.armed)
 }
 
 // awaitAddress blocks until the node gets the virtual IP. Polling would slow the failover down.

@@ -1,5 +1,6 @@
 // Command nfs injects faults into an NFS server while two clients write and compete for locks. With -bench it
-// compares a client's stall with that under Pacemaker. It uses the kernel lab, so it needs root.
+// compares a client's stall with that under Pacemaker. With -incidents it plays the NFS rows of make bench-incidents.
+// It uses the kernel lab, so it needs root.
 //
 // docs/internals/labs.md describes the audit, and docs/reference/performance.md the benchmark.
 package main
@@ -25,6 +26,11 @@ type options struct {
 	lease    time.Duration
 	storage  storage
 	modules  string // see vm.Options
+
+	// These are only for the benchmarks.
+	write            bool
+	deadtime         string
+	instructionClock bool // see vm.Options
 }
 
 func main() {
@@ -43,8 +49,11 @@ func run(ctx context.Context) (err error) {
 	var o options
 	flag.IntVar(&o.runs, "bench", 0, "measure each stall this often, under Haven and under Pacemaker; -only chooses managers or rows")
 	flag.IntVar(&o.longRuns, "long", 0, "measure this often under Pacemaker, and with an open file; 0: as -bench")
+	flag.BoolVar(&o.write, "write", false, "with -bench: put each result on the performance page")
+	incidents := flag.String("incidents", "", "play the incidents, and append their results to this file; -only chooses cells")
+	flag.StringVar(&o.deadtime, "deadtime", "", "with -incidents: Haven's deadtime, if the emulator is too slow for the default")
 	flag.DurationVar(&waitTimeout, "limit", waitTimeout, "how long to wait for anything")
-	flag.DurationVar(&o.lease, "lease", 15*time.Second, "the NFS server's lease time")
+	flag.DurationVar(&o.lease, "lease", defaultLease, "the NFS server's lease time")
 	flag.StringVar(&o.modules, "modules", "", "a directory of extra kernel modules, such as those of DRBD 9")
 	storageName := flag.String("storage", "drbd", "what the faults' file system lies on")
 	o.Options, err = campaign.ParseFlags(campaign.Options{Steps: 20, Logs: "bin/nfs-logs", Keep: true})
@@ -58,6 +67,9 @@ func run(ctx context.Context) (err error) {
 	o.programs, err = scenario.ReadPrograms(filepath.Join(o.Bin, "havend"), filepath.Join(o.Bin, "haven"), "etc/systemd/havend.service")
 	if err != nil {
 		return err
+	}
+	if *incidents != "" {
+		return playIncidents(ctx, o, *incidents)
 	}
 	if o.runs > 0 {
 		o.storage = drbdStorage

@@ -38,7 +38,7 @@ func openSite(ctx context.Context, o options, setUp string, log *campaign.Log, f
 	}
 	log.Announcef("setting up")
 	s := &site{Topology: play.Topology, storage: o.storage, log: log, fail: fail, hosts: map[string]scenario.Host{}}
-	s.lab, err = vm.Open(ctx, s.Topology, vm.Options{Log: log.Printf, Modules: o.modules})
+	s.lab, err = vm.Open(ctx, s.Topology, vm.Options{Log: log.Printf, Modules: o.modules, InstructionClock: o.instructionClock})
 	if err != nil {
 		return nil, err
 	}

@@ -28,16 +28,16 @@ const (
 	reconnectStage = "the client's reconnect"
 )
 
-// operation is a stop, start or fencing that havend has logged.
+// operation is a stop, start or fencing that havend has logged, or the moment at which Corosync has given a member up.
 type operation struct {
 	stage
 	end time.Time // on this program's clock
 }
 
 // printOperations ends with the host's time, since its clock differs from ours by up to a second.
-const printOperations = "journalctl --quiet --unit havend --output short-unix; date +%s.%N"
+const printOperations = "journalctl --quiet --unit havend --unit corosync --output short-unix; date +%s.%N"
 
-// readOperations returns the operations of all members that are on. Under Pacemaker there are none.
+// readOperations returns the operations of all members that are on.
 func (s *site) readOperations(ctx context.Context) (all []operation, err error) {
 	for _, host := range s.Members() {
 		out, err := s.query(ctx, host, printOperations)
@@ -56,7 +56,10 @@ func (s *site) readOperations(ctx context.Context) (all []operation, err error) 
 	return all, nil
 }
 
-var operationPattern = regexp.MustCompile(`^(\S+) .* (?:action=(start|stop) .*resource=(\S+)|off=true) .*took=(\S+)`)
+var operationPattern = regexp.MustCompile(`^\S+ .* (?:action=(start|stop) .*resource=(\S+)|off=true) .*took=(\S+)`)
+
+// lostMemberPattern matches the line with which Corosync's token and consensus timeouts have ended.
+var lostMemberPattern = regexp.MustCompile(`^\S+ .*\[TOTEM *\].* left: `)
 
 // parseOperations parses the output of printOperations, which has ended now.
 func parseOperations(out string, now time.Time) (list []operation, err error) {
@@ -66,25 +69,38 @@ func parseOperations(out string, now time.Time) (list []operation, err error) {
 		return nil, err
 	}
 	for _, line := range lines {
-		found := operationPattern.FindStringSubmatch(line)
-		if found == nil {
+		s, err := parseStage(line)
+		if err != nil {
+			return nil, err
+		}
+		if s.name == "" {
 			continue
 		}
-		logged, err := time.ParseDuration(found[1] + "s")
+		timestamp, _, _ := strings.Cut(line, " ")
+		logged, err := time.ParseDuration(timestamp + "s")
 		if err != nil {
 			return nil, err
 		}
-		took, err := time.ParseDuration(found[4])
-		if err != nil {
-			return nil, err
-		}
-		name := fencingStage
-		if action := found[2]; action != "" {
-			name = action + " " + found[3]
-		}
-		list = append(list, operation{stage{name, took}, now.Add(logged - hostNow)})
+		list = append(list, operation{s, now.Add(logged - hostNow)})
 	}
 	return list, nil
+}
+
+// parseStage returns the stage that ends with a line of the journal, or the zero value.
+func parseStage(line string) (stage, error) {
+	if lostMemberPattern.MatchString(line) {
+		return stage{name: detectionStage}, nil // breakDown adds the time since the fault
+	}
+	found := operationPattern.FindStringSubmatch(line)
+	if found == nil {
+		return stage{}, nil
+	}
+	name := fencingStage
+	if action := found[1]; action != "" {
+		name = action + " " + found[2]
+	}
+	took, err := time.ParseDuration(found[3])
+	return stage{name, took}, err
 }
 
 // breakDown divides the stall after a fault into stages.
@@ -106,6 +122,16 @@ func breakDown(operations []operation, fault time.Time, stall, reconnect time.Du
 	}
 	return append(stages, stage{restStage, rest}, stage{reconnectStage, reconnect})
 }
+
+// These methods divide the stalls into timers and work, as stallSummary describes.
+
+func (m measurement) detection() time.Duration { return m.stageTime(detectionStage) }
+
+func (m measurement) work() time.Duration { return m.write - m.detection() - m.reconnect() }
+
+func (m measurement) reconnect() time.Duration { return m.stageTime(reconnectStage) }
+
+func (m measurement) grace() time.Duration { return max(m.open-m.write, 0) }
 
 // stageTime returns the time of all stages with a name. There are several if an operation was retried.
 func (m measurement) stageTime(name string) (sum time.Duration) {

@@ -23,7 +23,7 @@ var figures = []struct {
 }{
 	{"a write", writeStall},
 	{"a new open", openStall},
-	{"until the virtual IP is up", func(m measurement) time.Duration { return m.write - m.stageTime(reconnectStage) }},
+	{"until the virtual IP is up", func(m measurement) time.Duration { return m.write - m.reconnect() }},
 }
 
 func writeStall(m measurement) time.Duration { return m.write }

@@ -21,7 +21,7 @@ func pixels(t ticks) float64 { return float64(t) * pixelsPerSecond / float64(sec
 // chart draws the results as an SVG image, with one bar for each setup in each incident.
 func (r results) chart() string {
 	var b strings.Builder
-	height := headerHeight + len(r)*rowHeight
+	height := headerHeight + len(incidents)*rowHeight
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="12">`+"\n", chartWidth, height)
 	b.WriteString(`<rect width="100%" height="100%" fill="white"/>` + "\n")
 	fmt.Fprintf(&b, `<text x="%d" y="18">Seconds without service. Solid: short requests fail. Pale: only the waiting connection is dead.</text>`+"\n",

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"haven/test/bench/nfsincident"
+	"haven/test/bench/published"
 	"haven/test/scenario"
 )
 
@@ -33,26 +35,29 @@ func TestTheListHasEveryIncident(t *testing.T) {
 	for _, i := range incidents {
 		played = append(played, fmt.Sprintf("%s %.0f", i.name, i.window.Seconds()))
 	}
+	for _, name := range nfsIncidents {
+		played = append(played, fmt.Sprintf("%s %.0f", name, nfsincident.Window.Seconds()))
+	}
 	if !slices.Equal(listed, played) {
 		t.Errorf("the page lists these incidents and windows:\n%q\nbut the benchmark plays:\n%q", listed, played)
 	}
 }
 
 func TestThePageShowsAllResults(t *testing.T) {
-	published, err := readResults(root + resultsFile)
+	all, err := published.Read[results](root + resultsFile)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, i := range incidents {
-		if !published[i.name].isComplete() {
+		if !all[i.name].isComplete() {
 			t.Errorf("%s is not published: make bench-incidents WRITE=1 ONLY='^%[1]s$'", i.name)
 		}
 	}
-	page := read(t, pageFile)
-	if want, err := published.insertTable(page); err != nil || page != want {
-		t.Errorf("the table of %s differs from %s (%v)", pageFile, resultsFile, err)
+	page := read(t, published.Page)
+	if want, err := all.tables().Insert(page); err != nil || page != want {
+		t.Errorf("the table of %s differs from %s (%v)", published.Page, resultsFile, err)
 	}
-	if read(t, chartFile) != published.chart() {
+	if read(t, chartFile) != all.chart() {
 		t.Errorf("%s differs from %s", chartFile, resultsFile)
 	}
 }

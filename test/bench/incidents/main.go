@@ -2,10 +2,12 @@
 // the lab with a real systemd. It reports for how many seconds a client was without service. It needs root, and runs
 // at the top of the repository.
 //
-//	incidents [-only REGEXP] [-setups REGEXP] [-at-once 10] [-write]
+//	incidents [-only REGEXP] [-setups REGEXP] [-at-once 10] [-deadtime TIME] [-write]
 //
 // Each setup gets a new site for each incident. The sites of several incidents are built together, and then play side
 // by side, so that no site is built while another one measures. The journals are saved in bin/incidents-logs.
+//
+// The incidents of NFS need real kernels. bin/nfs plays them afterwards in the kernel lab, one site at a time.
 //
 // docs/internals/incidents.md lists the incidents, and docs/reference/performance.md explains the method.
 package main
@@ -16,12 +18,14 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
 	"sync"
 	"time"
 
+	"haven/test/bench/published"
 	"haven/test/campaign"
 	"haven/test/scenario"
 )
@@ -30,7 +34,8 @@ var (
 	only       = flag.String("only", "", "a regular expression: only these incidents")
 	onlySetups = flag.String("setups", "", "a regular expression: only these of single, keepalived, pacemaker and haven")
 	atOnce     = flag.Int("at-once", 10, "how many incidents are played at a time; each needs about 1 GiB of memory")
-	write      = flag.Bool("write", false, "update the rows that were measured in "+pageFile+", and its chart")
+	deadtime   = flag.String("deadtime", "", "Haven's deadtime in the incidents of NFS, if the emulator is too slow for the default")
+	write      = flag.Bool("write", false, "update the rows that were measured in "+published.Page+", and its chart")
 )
 
 const (
@@ -46,17 +51,36 @@ func main() {
 }
 
 func run(ctx context.Context) error {
-	chosenIncidents, err := choose(incidents, *only, func(i incident) string { return i.name })
+	incidentPattern, err := regexp.Compile(*only)
 	if err != nil {
 		return fmt.Errorf("-only: %w", err)
 	}
-	chosenSetups, err := choose(setups, *onlySetups, func(s setup) string { return s.name })
+	setupPattern, err := regexp.Compile(*onlySetups)
 	if err != nil {
 		return fmt.Errorf("-setups: %w", err)
 	}
-	if *write && len(chosenSetups) < len(setups) {
-		return errors.New("-write needs all setups, because a row compares figures of one run")
+	chosenIncidents := choose(incidents, incidentPattern, func(i incident) string { return i.name })
+	chosenSetups := choose(setups, setupPattern, func(s setup) string { return s.name })
+	hasNginx := len(chosenIncidents) > 0 && len(chosenSetups) > 0
+	nfsCells := chooseNFS(incidentPattern, setupPattern)
+	if !hasNginx && len(nfsCells) == 0 {
+		return fmt.Errorf("-only %q and -setups %q choose nothing: docs/internals/incidents.md lists the incidents", *only, *onlySetups)
 	}
+	if hasNginx && *write && len(chosenSetups) < len(setups) {
+		return errors.New("-write needs all setups for the incidents of nginx, because a row compares figures of one run")
+	}
+
+	if hasNginx {
+		err = playNginx(ctx, chosenIncidents, chosenSetups)
+	}
+	if len(nfsCells) > 0 && ctx.Err() == nil {
+		err = errors.Join(err, playNFS(ctx, nfsCells))
+	}
+	return err
+}
+
+// playNginx plays incidents in the lab with a real systemd, and prints their table.
+func playNginx(ctx context.Context, chosenIncidents []incident, chosenSetups []setup) error {
 	programs, err := scenario.ReadPrograms("bin/havend", "bin/haven", "etc/systemd/havend.service")
 	if err != nil {
 		return err
@@ -75,22 +99,15 @@ func run(ctx context.Context) error {
 
 	fmt.Print("\n" + measured.table())
 	if *write {
+		maps.DeleteFunc(measured, func(_ string, r row) bool { return !r.isComplete() })
 		failures = append(failures, publish(measured))
 	}
 	return errors.Join(failures...)
 }
 
-// choose returns the items whose name matches a regular expression. It is an error if there are none.
-func choose[T any](items []T, pattern string, name func(T) string) ([]T, error) {
-	matcher, err := regexp.Compile(pattern)
-	if err != nil {
-		return nil, err
-	}
-	chosen := slices.DeleteFunc(slices.Clone(items), func(item T) bool { return !matcher.MatchString(name(item)) })
-	if len(chosen) == 0 {
-		return nil, fmt.Errorf("no name matches %q", pattern)
-	}
-	return chosen, nil
+// choose returns the items whose name matches a pattern.
+func choose[T any](items []T, pattern *regexp.Regexp, name func(T) string) []T {
+	return slices.DeleteFunc(slices.Clone(items), func(item T) bool { return !pattern.MatchString(name(item)) })
 }
 
 // playBatch plays incidents side by side, and adds the outcomes to measured. A site that fails has no outcome, and does

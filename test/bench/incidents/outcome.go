@@ -101,6 +101,9 @@ type outcome struct {
 	Waiting ticks `json:"waiting"`
 	// NeedsOperator means that no short request was answered in the last five seconds of the window.
 	NeedsOperator bool `json:"needs_operator,omitempty"`
+	// SawErrors and Deadtime are set only for NFS: see nfsincident.Result.
+	SawErrors bool   `json:"saw_errors,omitempty"`
+	Deadtime  string `json:"deadtime,omitempty"`
 }
 
 func (t timeline) outcome() outcome {
