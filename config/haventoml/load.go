@@ -315,6 +315,9 @@ func (f *fileReader) reportMisplaced(t table, name string) bool {
 func (f *fileReader) readCluster() config.Cluster {
 	var c config.Cluster
 	clusterKeys.read(f.table, &c, sectionNames...)
+	if c.StorageTimeout == config.DefaultStorageTimeout {
+		c.StorageTimeout = 0 // writing the default changes no digest
+	}
 	if !f.has("keepalive") {
 		c.Keepalive = defaultKeepalive(&c) // again, now that deadtime is known
 	}

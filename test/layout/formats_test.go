@@ -18,6 +18,7 @@ var unpinnedReaders = map[string]string{
 	"config/redact":        "it has just written it",
 	"control/server":       "control pins it",
 	"director/ipvs":        "it is a map of strings",
+	"internal/disk":        "the same executable has written it",
 	"rehearsal":            "the same executable has written it",
 }
 

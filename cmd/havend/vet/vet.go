@@ -424,7 +424,7 @@ func whyExcluded(s *api.Status, group, node string) string {
 // lastingReasons are the reasons against a node that a new definition of the group does not remove.
 var lastingReasons = []placement.ReasonCode{
 	placement.ReasonBanned, placement.ReasonFailed, placement.ReasonNotIn, placement.ReasonDisk, placement.ReasonShortage,
-	placement.ReasonResetting,
+	placement.ReasonResetting, placement.ReasonStorageHung,
 }
 
 // WarnOfUsedAddresses warns of the virtual IPs of groups that are not running, if another host has them.
