@@ -523,49 +523,6 @@ func TestCopyState(t *testing.T) {
 	}
 }
 
-// TestOutdate answers a peer that is Primary without this node.
-func TestOutdate(t *testing.T) {
-	h := newHost(t, "proc/waiting")
-	h.answers(map[string]func() process.Output{"drbdadm outdate r0": h.becomes("proc/outdated")})
-	if a := h.kernel().Outdate(t.Context(), "r0"); a.Code != PeerOutdated {
-		t.Errorf("outdated: %+v", a)
-	}
-	if a := newHost(t, "proc/alone").kernel().Outdate(t.Context(), "r0"); a.Code != PeerPrimary {
-		t.Errorf("primary: %+v", a)
-	}
-	h = newHost(t, "proc/secondary")
-	h.answers(map[string]func() process.Output{"drbdadm outdate r0": refuses(17, "0: State change failed: (-9) Refusing to be Outdated while Connected\n")})
-	if a := h.kernel().Outdate(t.Context(), "r0"); a.Code != PeerUnknown || !strings.Contains(a.Text, "Refusing to be Outdated while Connected") {
-		t.Errorf("connected: %+v", a)
-	}
-	h = newHost(t, "")
-	h.put("/proc/drbd", strings.Replace(recorded(t, "proc/waiting"), "ds:UpToDate", "ds:Inconsistent", 1), 0o644)
-	h.answers(map[string]func() process.Output{"drbdadm outdate r0": refuses(17, "0: State change failed: (-13) Disk state is lower than outdated\n")})
-	if a := h.kernel().Outdate(t.Context(), "r0"); a.Code != PeerInconsistent {
-		t.Errorf("inconsistent: %+v", a)
-	}
-	// One that is not up is outdated in its metadata on disk.
-	h = newHost(t, "proc/down")
-	h.answers(map[string]func() process.Output{"drbdadm outdate r0": func() process.Output { return process.Output{} }})
-	if a := h.kernel().Outdate(t.Context(), "r0"); a.Code != PeerOutdated {
-		t.Errorf("down: %+v", a)
-	}
-}
-
-func TestOutdateV9(t *testing.T) {
-	h := newHost(t, "nine/version")
-	state := "nine/waiting.json"
-	h.do = func(command string) process.Output {
-		if command == "drbdsetup outdate 0" {
-			state = "nine/outdated.json"
-		}
-		return process.Output{Stdout: recorded(t, state)}
-	}
-	if a := h.kernel().Outdate(t.Context(), "r0"); a.Code != PeerOutdated || len(h.asks) != 1 {
-		t.Errorf("ran %q: %+v", h.asks, a)
-	}
-}
-
 func TestDefinition(t *testing.T) {
 	for _, c := range []struct {
 		args   []string
@@ -592,30 +549,6 @@ func TestDefinition(t *testing.T) {
 		if got := Resource(r); c.wrong == "" && got != c.name {
 			t.Errorf("%+v: resource %q, want %q", r, got, c.name)
 		}
-	}
-}
-
-// TestOutdateDown: the resource has been taken down to replace its disk: nothing is left
-// that could be marked, and the peer's writes wait for the answer.
-func TestOutdateDown(t *testing.T) {
-	h := newHost(t, "proc/down")
-	h.answers(map[string]func() process.Output{
-		"drbdadm outdate r0": refuses(20,
-			"open(/dev/vdb) failed: No such file or directory\nCommand 'drbdmeta 0 v08 /dev/vdb internal outdate' terminated with exit code 20\n"),
-	})
-	if a := h.kernel().Outdate(t.Context(), "r0"); a.Code != PeerDown {
-		t.Errorf("down, without its disk: %+v", a)
-	}
-}
-
-// TestOutdateUnreadable: an error in another resource's file does not keep this one from
-// being marked, while the peer's writes wait.
-func TestOutdateUnreadable(t *testing.T) {
-	h := newHost(t, "proc/waiting")
-	h.unreadable = true
-	h.do = func(string) process.Output { h.record("proc/outdated"); return process.Output{} }
-	if a := h.kernel().Outdate(t.Context(), "r0"); a.Code != PeerOutdated {
-		t.Errorf("%+v", a)
 	}
 }
 

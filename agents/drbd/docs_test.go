@@ -49,7 +49,7 @@ func TestDocumentation(t *testing.T) {
 		}
 	}
 
-	for _, code := range []int{PeerInconsistent, PeerOutdated, PeerDown, PeerFenced, PeerUnknown} {
+	for _, code := range []int{PeerOutdated, PeerDown, PeerFenced, PeerUnknown} {
 		if !strings.Contains(text, fmt.Sprintf("\n| %d | ", code)) {
 			t.Errorf("code %d is not in it", code)
 		}

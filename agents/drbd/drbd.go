@@ -3,8 +3,7 @@
 //
 // It runs drbdadm and reads /proc/drbd (8.4, drbd(8)) or drbdsetup status (9, drbdsetup(8)).
 // All state comes from the kernel, except for that in contacts.go. The package also serves
-// the command line: it formats the status, parses drbd.conf, and outdates this node for a
-// peer's fence-peer handler.
+// the command line: it formats the status, and provides DRBD's configuration.
 package drbd
 
 import (

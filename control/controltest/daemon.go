@@ -245,11 +245,6 @@ func (d *Daemon) Leave(context.Context, string) (api.OrderResult, error) {
 	return api.OrderResult{}, missing("Leave")
 }
 
-// Outdate fails. A test that needs it embeds the Daemon in a type that has its own.
-func (d *Daemon) Outdate(context.Context, control.OutdateRequest) (control.Outdated, error) {
-	return control.Outdated{}, missing("Outdate")
-}
-
 // Volume fails. A test that needs it embeds the Daemon in a type that has its own.
 func (d *Daemon) Volume(context.Context, control.VolumeRequest) (json.RawMessage, error) {
 	return nil, missing("Volume")

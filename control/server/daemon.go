@@ -56,8 +56,6 @@ type Daemon interface {
 	Invite(ctx context.Context, by string, witness bool) (control.Invitation, error)
 	// Leave asks another node to remove this one from the configuration.
 	Leave(ctx context.Context, by string) (api.OrderResult, error)
-	// Outdate has a node mark its DRBD data as outdated. It asks until the node answers, at most until ctx ends.
-	Outdate(ctx context.Context, o control.OutdateRequest) (control.Outdated, error)
 	// Volume has a node do a step of haven drbd create, resync or grow. It asks until the node answers,
 	// at most until ctx ends.
 	Volume(ctx context.Context, r control.VolumeRequest) (json.RawMessage, error)

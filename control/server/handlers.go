@@ -74,17 +74,6 @@ func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	s.metrics.ServeHTTP(w, r)
 }
 
-func (s *Server) serveOutdate(w http.ResponseWriter, r *http.Request, o control.OutdateRequest) {
-	if o.Node == "" || o.Resource == "" {
-		writeError(w, http.StatusBadRequest, api.CodeUsage, "an outdate request requires a resource and a node")
-		return
-	}
-	out, err := s.daemon.Outdate(r.Context(), o)
-	s.log.Info("api: outdate DRBD data on another node", "node", o.Node, "resource", o.Resource,
-		"by", requester(r.Context()), "code", out.Code, "answer", out.Text, "error", err)
-	s.respond(w, out, err)
-}
-
 func (s *Server) serveVolume(w http.ResponseWriter, r *http.Request, request control.VolumeRequest) {
 	reply, err := s.daemon.Volume(r.Context(), request)
 	s.respond(w, reply, err)
@@ -208,4 +197,11 @@ func (s *Server) serveTestAgent(w http.ResponseWriter, r *http.Request, call con
 // whatIf has a route of its own, so that readers need none for orders.
 func (s *Server) whatIf(r *http.Request) (api.OrderResult, error) {
 	return s.daemon.Order(r.Context(), api.Order{ID: rand.Text(), Verb: api.OrderWhatIf, Node: r.FormValue("node")})
+}
+
+// serveOutdate answers a route that released versions have promised. The cluster state has replaced the mark on the disk.
+func serveOutdate(w http.ResponseWriter, _ *http.Request, _ control.OutdateRequest) {
+	const peerUnknown = 1
+	text := "nodes no longer mark each other's disks as outdated: use the haven command of the same version as havend"
+	writeJSON(w, http.StatusOK, control.Outdated{Code: peerUnknown, Text: text})
 }

@@ -6,7 +6,6 @@ import (
 	"haven/agents/drbd"
 	"haven/cluster/api"
 	"haven/cmd/haven/drbd/handler"
-	"haven/config"
 	"haven/control"
 )
 
@@ -18,7 +17,6 @@ type fencePeerCall struct {
 	next      func()
 	dueAt     time.Duration
 	hasFenced bool
-	recorded  bool // the cluster has agreed
 }
 
 func (c *volumeCopy) callHandler() {
@@ -60,17 +58,9 @@ func (f *fencePeerCall) poll() {
 	call := handler.Call{Resource: c.v.name, Peer: c.peer.n.name}
 	switch d := handler.Decide(report, c.n.activeConfig(), call, !f.hasFenced && !f.overdue()); d.Next {
 	case handler.StepAnswer:
-		if d.Answer.Code != drbd.PeerUnknown {
-			f.then(func() { f.recordNewest(f.allowWrites) })
-		}
-	case handler.StepOutdate:
-		g, _, _ := drbd.GroupOf(c.n.activeConfig(), c.v.name)
-		switch {
-		case !c.primary && !c.n.owns(g.Name):
-		case f.recorded:
-			f.then(f.outdatePeer)
-		default:
-			f.then(func() { f.recordNewest(f.outdatePeer) })
+		applies := c.primary || !d.OnlyIfPrimary
+		if applies && d.Answer.Code != drbd.PeerUnknown {
+			f.then(f.recordNewest)
 		}
 	case handler.StepFence:
 		f.hasFenced = true
@@ -86,47 +76,28 @@ func (f *fencePeerCall) order(o api.Order) *issuedOrder {
 	return w.order(f.c.n, o)
 }
 
-// recordNewest has the cluster record that this copy is written alone, and continues with next if it agrees.
-func (f *fencePeerCall) recordNewest(next func()) {
+// recordNewest has the cluster record that this copy is written alone, and allows writes if it agrees.
+func (f *fencePeerCall) recordNewest() {
 	n := f.c.n
 	_, r, found := drbd.GroupOf(n.activeConfig(), f.c.v.name)
 	if !found {
-		f.then(next)
+		f.then(f.allowWrites)
 		return
 	}
 	issued := f.order(api.Order{Verb: api.OrderNewest, Storage: r.StorageName(), Node: n.name})
-	f.await(issued, next)
+	f.await(issued)
 }
 
-func (f *fencePeerCall) await(issued *issuedOrder, next func()) {
+func (f *fencePeerCall) await(issued *issuedOrder) {
 	daemonRestarted := f.c.n.startedAt > issued.at
 	switch {
 	case issued.succeeded():
-		f.recorded = true
-		f.then(next)
+		f.then(f.allowWrites)
 	case issued.answered:
 		f.dueAt += time.Second
 	case !daemonRestarted:
-		f.then(func() { f.await(issued, next) })
+		f.then(func() { f.await(issued) })
 	}
-}
-
-// outdatePeer has the peer's daemon run drbdadm outdate.
-func (f *fencePeerCall) outdatePeer() {
-	peer := f.c.peer
-	reached := peer.n.responsive() && peer.v.w.connected(f.c.n, peer.n)
-	g, _, _ := drbd.GroupOf(f.c.n.activeConfig(), f.c.v.name)
-	if !reached && g.Requires == config.RequiresQuorum {
-		f.recordNewest(f.allowWrites)
-		return
-	}
-	if !reached || peer.connected || peer.primary {
-		return
-	}
-	if !peer.detached && peer.disk != diskInconsistent {
-		peer.disk = diskOutdated
-	}
-	f.then(f.allowWrites)
 }
 
 // allowWrites is an exit code that tells the kernel that the peer will not become Primary.

@@ -31,7 +31,6 @@ var calls = []struct{ method, argument string }{
 	{"connections", `{"from":"thief","number":1}`},
 	{"inspect", "{}"},
 	{"restore", ""},
-	{"outdate", "r0"},
 	{"rotate", `{"step":"claim"}`},
 }
 

@@ -20,6 +20,9 @@ const (
 
 // fileTemplate is a resource file. With DRBD's default rates a resync can stay at 250 KiB/s. Without
 // socket-check-timeout, every connection attempt would pause for ping-timeout.
+//
+// A peer whose disk hangs still answers pings, so only ko-count times timeout ends the wait for it. 15 s are well above
+// the latency of a saturated disk, and leave the fence-peer handler time before clients have waited for 30 s.
 const fileTemplate = `# Written by haven drbd create. After an edit on both nodes, run on each: drbdadm adjust %[1]s
 resource "%[1]s" {
 	device /dev/drbd%[2]d minor %[2]d;
@@ -41,6 +44,8 @@ resource "%[1]s" {
 		after-sb-0pri discard-zero-changes;
 		verify-alg crc32c;
 		max-buffers 16000;
+		timeout 50; # tenths of a second
+		ko-count 3; # the peer is dropped when one write has taken this many timeouts
 		connect-int 2; # seconds
 		ping-int 1; # seconds
 		ping-timeout %[5]d; # tenths of a second

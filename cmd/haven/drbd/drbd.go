@@ -124,15 +124,15 @@ func fencePeerCommand(env *cli.Env) *cobra.Command {
 		Short:   "Run as DRBD's fence-peer handler",
 		Example: `  in drbd.conf: handlers { fence-peer "` + executablePath() + ` drbd fence-peer"; }`,
 		Long: `DRBD calls this handler when a Primary loses its peer, and before a node is promoted without
-its peer. The cluster asks the peer's daemon to outdate its data, or waits until the peer is
-fenced. If drbd.conf has resource-and-stonith and the group requires fencing, an unresponsive
-peer is fenced. In every case the cluster first records that only this node has the newest data.
+its peer. The handler answers once the cluster has recorded that only this node has the newest
+data. If the group requires fencing, an unresponsive peer must be fenced first; the handler
+requests that if drbd.conf has resource-and-stonith.
 
 While a Primary's writes are frozen and its peer is offline, the handler waits without a
 timeout. Writes resume after "haven node confirm-fenced PEER".
 
-Exit codes, for DRBD: 3 the peer's data is inconsistent, 4 the peer is outdated, 5 it is
-down, 7 it was fenced; any other code: state unknown, DRBD does not continue.`,
+Exit codes, for DRBD: 4 the peer is outdated, 5 it is down, 7 it was fenced; any other code:
+state unknown, DRBD does not continue.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			call, err := handler.CallFromEnvironment()
 			if err != nil {

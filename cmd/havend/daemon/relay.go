@@ -3,7 +3,6 @@ package daemon
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 
 	"haven/agents"
@@ -36,30 +35,6 @@ func (d *daemon) newAgentCalls() map[string]rpc.Handler {
 		}
 	}
 	return handlers
-}
-
-// Outdate asks another node's daemon to mark its copy of a DRBD resource as
-// outdated: a fence-peer handler asks for it.
-func (d *daemon) Outdate(ctx context.Context, o control.OutdateRequest) (control.Outdated, error) {
-	cfg := d.view.Active().Config
-	n, ok := cfg.Node(o.Node)
-	switch {
-	case !ok || n.Witness: // DRBD would trust the answer of a witness
-		return control.Outdated{}, control.NotFound("unknown node %q", o.Node)
-	case o.Node == d.self.node:
-		return control.Outdated{}, &control.Error{
-			Code: api.CodeUsage,
-			Text: "a node cannot outdate its own DRBD data through the cluster",
-		}
-	}
-	got, err := d.peers.Endpoint.Call(ctx, o.Node, peers.MethodOutdate, o.Resource)
-	if errors.Is(err, context.DeadlineExceeded) {
-		return control.Outdated{}, &control.Error{
-			Code: api.CodeTimeout,
-			Text: fmt.Sprintf("no response from node %s: havend is not running there, or is unreachable on all links", o.Node),
-		}
-	}
-	return control.Outdated{Code: got.Code, Text: got.Text}, err
 }
 
 // Volume passes a request of haven drbd create, resync or grow to a node, which may be this one.

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"haven/agents"
-	"haven/agents/drbd"
 	"haven/agents/standard"
 	"haven/cmd/havend/peers"
 	"haven/config"
@@ -17,14 +16,10 @@ func TestAgentsAnswerTheRelayedMethods(t *testing.T) {
 	handlers := standard.PeerHandlers(agents.Host{
 		StateDir: t.TempDir(),
 		Log:      slog.New(slog.DiscardHandler),
-		Programs: func(string) process.Runner { return nil }, // neither call may run a program
+		Programs: func(string) process.Runner { return nil }, // the call may run no program
 	})
 	call := agents.PeerCall{From: "n2", Arg: "r0", Cluster: &config.Cluster{}}
 
-	code, text, err := handlers[peers.MethodOutdate](t.Context(), call)
-	if code != drbd.PeerUnknown || err != nil {
-		t.Errorf("outdating a resource of no group: %d, %q, %v", code, text, err)
-	}
 	if _, text, err := handlers[peers.MethodVolume](t.Context(), call); err == nil {
 		t.Errorf("a request that is no JSON is answered with %q", text)
 	}

@@ -2,9 +2,6 @@ package peers
 
 // The methods that daemons call on each other. Unless noted, a reply has an api.Code and a message.
 const (
-	// MethodOutdate has the node outdate its copy of the DRBD resource in the argument. The reply's
-	// code is an exit code of the fence-peer handler.
-	MethodOutdate = "outdate"
 	// MethodVolume has the node observe or change its copy of a DRBD resource. The argument is a volume.Request
 	// as JSON, and on success the reply's text a volume.Reply.
 	MethodVolume = "volume"

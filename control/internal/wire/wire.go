@@ -43,7 +43,6 @@ const (
 	AlertTestTimeout = 5*time.Minute + 10*time.Second // the longest timeout of an alert, plus a margin
 	DatabaseTimeout  = 30 * time.Second               // includes the wait for an election in progress
 	DiagnoseTimeout  = 25 * time.Second               // for all nodes
-	OutdateTimeout   = 20 * time.Second               // for another node's DRBD to answer
 	VolumeTimeout    = 25 * time.Second               // for a node to examine its disk
 	RehearsalTimeout = 25 * time.Second               // for a node to say how far a rehearsal is
 	RotateTimeout    = 3 * time.Minute

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"haven/agents/drbd"
@@ -40,10 +39,9 @@ func (h Handler) FencePeer(ctx context.Context, call Call, limit time.Duration) 
 type fencePeer struct {
 	Handler
 	Call
-	conf     drbd.ConfResource
-	recorded bool // the log says that only this node has the newest data
-	stonith  bool // drbd.conf wants the peer fenced, not just outdated
-	ordered  bool // fencing has been ordered
+	conf    drbd.ConfResource
+	stonith bool // drbd.conf wants the peer fenced, not just outdated
+	ordered bool // fencing has been ordered
 }
 
 // run polls until there is an answer. Any doubt gives exit code 1: DRBD then keeps writes frozen
@@ -135,12 +133,13 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 	d := Decide(report, &configuration.Active, f.Call, f.stonith && !f.ordered)
 	switch d.Next {
 	case StepAnswer:
-		if d.Answer.Code == drbd.PeerDown || d.Answer.Code == drbd.PeerFenced {
-			return f.recordNewest(ctx, report.Node, &configuration.Active, d.Answer)
+		if d.Answer.Code == drbd.PeerUnknown {
+			return "", d.Answer, true
 		}
-		return "", d.Answer, true
-	case StepOutdate:
-		return f.outdate(ctx, report, &configuration.Active)
+		if d.OnlyIfPrimary && f.isSecondary(ctx) {
+			return d.Text, a, false
+		}
+		return f.recordNewest(ctx, report.Node, &configuration.Active, d.Answer)
 	case StepFence:
 		f.ordered = true
 		f.Log(fmt.Sprintf("%s: %s is unresponsive and drbd.conf has resource-and-stonith: fencing it", f.Resource, f.Peer))
@@ -154,41 +153,6 @@ func (f *fencePeer) poll(ctx context.Context) (text string, a drbd.Answer, ok bo
 		}
 	}
 	return d.Text, a, false
-}
-
-// outdate handles a peer that is in contact with the cluster. Its results are those of poll.
-func (f *fencePeer) outdate(ctx context.Context, report control.Report, in *config.Cluster) (text string, a drbd.Answer, ok bool) {
-	g, _, found := drbd.GroupOf(in, f.Resource)
-	notOwner := found && owner(report, g.Name) != report.Node
-	if notOwner && f.isSecondary(ctx) {
-		return fmt.Sprintf("this node does not own group %s, and the data on %s may be newer", g.Name, f.Peer), a, false
-	}
-	if found && !f.recorded {
-		// Ask the log first: a former owner must not outdate its successor's copy.
-		text, a, ok = f.recordNewest(ctx, report.Node, in, drbd.Answer{})
-		if !f.recorded {
-			return text, a, ok
-		}
-	}
-
-	got, err := f.outdatePeer(ctx)
-	if err != nil {
-		if g.Requires != config.RequiresQuorum {
-			return err.Error(), a, false
-		}
-		// Perhaps only other nodes reach the peer. The record is enough, as for a silent one.
-		got = control.Outdated{Code: drbd.PeerDown, Text: err.Error()}
-	}
-	answer := drbd.Answer{Code: got.Code, Text: f.Peer + ": " + got.Text}
-	switch got.Code {
-	case drbd.PeerInconsistent, drbd.PeerOutdated:
-		return "", answer, true
-	case drbd.PeerDown:
-		return f.recordNewest(ctx, report.Node, in, answer)
-	}
-	// A peer that is Primary is a former owner, which will stop or be reset. With drbd.PeerPrimary, DRBD would
-	// outdate this node's copy, and leave none that can start.
-	return answer.Text, a, false
 }
 
 // recordNewest records in the cluster that only this node has the newest data, before the peer misses
@@ -205,7 +169,6 @@ func (f *fencePeer) recordNewest(ctx context.Context, node string, in *config.Cl
 	case err != nil:
 		return "this node's havend: " + err.Error(), a, false
 	case result.Code == api.CodeOK:
-		f.recorded = true
 		if known.Code == drbd.PeerDown {
 			// The log entry outdates the peer's copy. After exit code 5 DRBD promotes only an UpToDate disk,
 			// not a Consistent one, which came up without its peer.
@@ -220,40 +183,14 @@ func (f *fencePeer) recordNewest(ctx context.Context, node string, in *config.Cl
 	return "", drbd.Answer{Code: drbd.PeerUnknown, Text: result.Text}, true
 }
 
-// outdatePeer has the peer outdate its copy. It gives up if the peer falls silent, so that the cluster can
-// answer instead.
-func (f *fencePeer) outdatePeer(ctx context.Context) (control.Outdated, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	go func() {
-		tick := time.NewTicker(pollInterval)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-			case <-ctx.Done():
-				return
-			}
-			report, err := f.Client.Status(ctx)
-			gone := func(n api.NodeStatus) bool { return n.Name == f.Peer && !n.IsPresent() }
-			if err == nil && slices.ContainsFunc(report.Nodes, gone) {
-				cancel()
-				return
-			}
-		}
-	}()
-	return f.Client.Outdate(ctx, control.OutdateRequest{Node: f.Peer, Resource: f.Resource})
-}
-
 // Step is the handler's next step.
 type Step int
 
 // The results of Decide.
 const (
-	StepWait    Step = iota // the cluster does not know yet
-	StepAnswer              // there is an answer
-	StepOutdate             // the peer is in contact and can outdate its own copy
-	StepFence               // the peer is silent and not being fenced yet
+	StepWait   Step = iota // the cluster does not know yet
+	StepAnswer             // there is an answer
+	StepFence              // the peer is silent and not being fenced yet
 )
 
 // Decision is the next step with its details.
@@ -261,10 +198,13 @@ type Decision struct {
 	Next   Step
 	Answer drbd.Answer // for StepAnswer
 	Text   string      // why the handler waits
+	// OnlyIfPrimary means that the answer is for a Primary that still writes while its group stops. On a Secondary
+	// somebody is promoting by hand, and the handler waits.
+	OnlyIfPrimary bool
 }
 
 // Decide derives the next step from the cluster's view of the peer. It is pure. The caller must succeed with
-// api.OrderNewest before it outdates the peer or lets DRBD continue.
+// api.OrderNewest before it lets DRBD continue.
 func Decide(r control.Report, in *config.Cluster, p Call, mayFence bool) Decision {
 	known := func(code int, format string, args ...any) Decision {
 		return Decision{Next: StepAnswer, Answer: drbd.Answer{Code: code, Text: fmt.Sprintf(format, args...)}}
@@ -285,8 +225,16 @@ func Decide(r control.Report, in *config.Cluster, p Call, mayFence bool) Decisio
 		return wait("there is no coordinator, so the state of %s is unknown; see haven status", p.Peer)
 	case current != "" && current != r.Node:
 		return wait("%s owns group %s, and its data may be newer", current, g.Name)
+	case n.IsPresent() && !found:
+		return wait("no group contains the DRBD resource %s, so it may be Primary on %s", p.Resource, p.Peer)
 	case n.IsPresent():
-		return Decision{Next: StepOutdate}
+		// The peer is not asked to mark its own disk, because that disk may be the reason why DRBD has dropped the peer.
+		d := known(drbd.PeerOutdated, "the cluster has recorded that the data on %s is outdated", p.Peer)
+		if current == "" {
+			d.OnlyIfPrimary = true
+			d.Text = fmt.Sprintf("this node does not own group %s, and the data on %s may be newer", g.Name, p.Peer)
+		}
+		return d
 	case n.Fenced:
 		return known(drbd.PeerFenced, "%s was fenced or confirmed powered off, and has not rejoined", p.Peer)
 	case n.State == api.NodeLeft:

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -81,7 +80,8 @@ func TestDecide(t *testing.T) {
 		next     Step
 		code     int
 	}{
-		{"online", "fencing", nil, true, StepOutdate, 0},
+		{"online", "fencing", nil, true, StepAnswer, 4},
+		{"online, and no group has it", "fencing", func(_ *api.Status, c *config.Cluster) { c.Groups = nil }, true, StepWait, 0},
 		{"online, and no coordinator", "fencing", func(s *api.Status, _ *config.Cluster) { s.Quorum = false }, true, StepWait, 0},
 		{"online, and the new owner", "quorum", func(s *api.Status, _ *config.Cluster) { s.Groups[0].Owner = "n2" }, true, StepWait, 0},
 		{"silent while this node stops", "quorum", func(s *api.Status, _ *config.Cluster) { markOffline(s); s.Groups[0].Owner = "" }, true, StepAnswer, 5},
@@ -118,46 +118,19 @@ func TestDecide(t *testing.T) {
 		if d.Next != c.next || d.Answer.Code != c.code {
 			t.Errorf("%s: %+v, want next %d, code %d", c.name, d, c.next, c.code)
 		}
-		if d.Next != StepOutdate && d.Text+d.Answer.Text == "" {
+		if d.Text+d.Answer.Text == "" {
 			t.Errorf("%s: no reason is given", c.name)
 		}
 	}
 }
 
-// outdatingDaemon is a daemon that reaches the DRBD of other nodes.
-type outdatingDaemon struct {
-	*controltest.Daemon
-	outdate func(ctx context.Context, o control.OutdateRequest) (control.Outdated, error)
-}
-
-func (r outdatingDaemon) Outdate(ctx context.Context, o control.OutdateRequest) (control.Outdated, error) {
-	return r.outdate(ctx, o)
-}
-
 // TestFencePeer runs the handler as DRBD does: the input is in the environment, and the
 // answer is the exit code.
 func TestFencePeer(t *testing.T) {
-	type outdated = func(ctx context.Context, o control.OutdateRequest) (control.Outdated, error)
-	answer := func(code int) outdated {
-		return func(_ context.Context, o control.OutdateRequest) (control.Outdated, error) {
-			if o != (control.OutdateRequest{Node: "n2", Resource: "r0"}) {
-				return control.Outdated{}, fmt.Errorf("asked for %+v", o)
-			}
-			return control.Outdated{Code: code, Text: "says so"}, nil
-		}
-	}
-	forbidden := func(context.Context, control.OutdateRequest) (control.Outdated, error) {
-		t.Error("the peer was asked to outdate its copy")
-		return control.Outdated{Code: 4}, nil
-	}
-	unreachable := func(context.Context, control.OutdateRequest) (control.Outdated, error) {
-		return control.Outdated{}, errors.New("no answer")
-	}
 	eight := map[string]string{"DRBD_RESOURCE": "r0", "DRBD_PEER": "n2", "DRBD_PEERS": "n2", "DRBD_MINOR": "0"}
 	for _, c := range []struct {
 		name      string
 		env       map[string]string
-		outdate   outdated
 		recording string
 		requires  config.Requires
 		change    func(s *api.Status)
@@ -167,20 +140,17 @@ func TestFencePeer(t *testing.T) {
 		text      string
 		alone     bool // the log must record that only this node has the newest data
 	}{
-		{name: "outdated", env: eight, outdate: answer(4), alone: true, code: 4, text: "r0: fence-peer n2 returns 4: n2: says so"},
+		{name: "outdated", env: eight, alone: true, code: 4, text: "r0: fence-peer n2 returns 4: the cluster has recorded"},
 		{name: "DRBD 9", env: map[string]string{"DRBD_RESOURCE": "r0", "DRBD_MY_NODE_ID": "0",
-			"DRBD_PEER_NODE_ID": "1", "DRBD_NODE_ID_0": "n1", "DRBD_NODE_ID_1": "n2"}, outdate: answer(4), alone: true, code: 4},
-		{name: "8.3", env: map[string]string{"DRBD_RESOURCE": "r0", "DRBD_PEERS": "n2"}, outdate: answer(3), alone: true, code: 3},
-		{name: "primary", env: eight, outdate: answer(6), alone: true, limit: 500 * time.Millisecond, code: 1},
+			"DRBD_PEER_NODE_ID": "1", "DRBD_NODE_ID_0": "n1", "DRBD_NODE_ID_1": "n2"}, alone: true, code: 4},
+		{name: "8.3", env: map[string]string{"DRBD_RESOURCE": "r0", "DRBD_PEERS": "n2"}, alone: true, code: 4},
 		{name: "a host name with a domain", env: map[string]string{"DRBD_RESOURCE": "r0", "DRBD_PEER": "n2.example.com"},
-			outdate: answer(4), alone: true, code: 4},
-		{name: "status from before a pause", env: eight, outdate: forbidden, alone: true,
+			alone: true, code: 4},
+		{name: "status from before a pause", env: eight, alone: true,
 			refused: api.OrderResult{Code: 113, Text: "n1 does not have nfs"}, code: 1},
-		{name: "reconnected", env: eight, recording: "proc/connected", outdate: forbidden, code: 1, text: "has reconnected"},
-		{name: "only others reach it", env: eight, requires: "quorum", outdate: unreachable, alone: true, code: 4},
-		{name: "only others reach it, with fencing", env: eight, outdate: unreachable, alone: true, limit: 500 * time.Millisecond, code: 1},
-		{name: "state unknown", env: eight, outdate: answer(1), alone: true,
-			limit: 500 * time.Millisecond, code: 1, text: "timed out: n2: says so"},
+		{name: "reconnected", env: eight, recording: "proc/connected", code: 1, text: "has reconnected"},
+		{name: "online, and writes are frozen", env: eight, recording: "proc/frozen", requires: "quorum", alone: true, code: 4},
+		{name: "online while this node stops", env: eight, change: func(s *api.Status) { s.Groups[0].Owner = "" }, alone: true, code: 4},
 		{name: "silent", env: eight, change: func(s *api.Status) { markOffline(s) },
 			limit: 500 * time.Millisecond, code: 1, text: "haven node confirm-fenced n2"},
 		{name: "fenced", env: eight, change: func(s *api.Status) { markOffline(s).Fenced = true }, code: 7, alone: true},
@@ -191,7 +161,6 @@ func TestFencePeer(t *testing.T) {
 		{name: "the resource has just been changed", env: eight, change: func(s *api.Status) { markOffline(s).Fenced = true }, limit: 500 * time.Millisecond,
 			refused: api.OrderResult{Code: 105, Text: "no such storage"}, code: 1, text: "timed out: no such storage", alone: true},
 		{name: "left", env: eight, change: func(s *api.Status) { markOffline(s).State = "left" }, code: 4, alone: true},
-		{name: "its disk is replaced", env: eight, outdate: answer(5), code: 4, text: "says so", alone: true},
 		{name: "by hand", env: map[string]string{}, code: 64, text: "this handler is meant to be called by DRBD"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -216,7 +185,6 @@ func TestFencePeer(t *testing.T) {
 				remembered = true
 				return c.refused, nil
 			}
-			x.socket = controltest.Serve(t, outdatingDaemon{x.daemon, c.outdate}, server.NewJournal(1))
 			if c.limit == 0 {
 				c.limit = 20 * time.Second
 			}
@@ -241,10 +209,10 @@ func TestPromotedByHand(t *testing.T) {
 	x := newScene(t, s)
 	x.drbd = drbdtest.Kernel(t, "proc/consistent")
 	x.daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) { return control.Configuration{Active: in}, nil }
-	x.socket = controltest.Serve(t, outdatingDaemon{x.daemon, func(context.Context, control.OutdateRequest) (control.Outdated, error) {
-		t.Error("the peer was asked to outdate its copy")
-		return control.Outdated{Code: 4}, nil
-	}}, server.NewJournal(1))
+	x.daemon.OrderFunc = func(_ context.Context, o api.Order) (api.OrderResult, error) {
+		t.Errorf("ordered %+v", o)
+		return api.OrderResult{}, nil
+	}
 	if text, code := x.fencePeer(t, 500*time.Millisecond); code != 1 || !strings.Contains(text, "the data on n2 may be newer") {
 		t.Errorf("exit code %d: %s", code, text)
 	}
@@ -352,29 +320,5 @@ func TestFencePeerEnds(t *testing.T) {
 	h := Handler{Client: control.Dial(filepath.Join(t.TempDir(), "none")), Kernel: drbdtest.Kernel(t, "proc/frozen"), Log: func(string) {}}
 	if a := h.FencePeer(ctx, Call{"r0", "n2"}, time.Minute); a.Code != drbd.PeerUnknown {
 		t.Errorf("answered %+v", a)
-	}
-}
-
-// TestFencePeerGoesOffline: the handler stops waiting for a peer that dies during the
-// outdate request.
-func TestFencePeerGoesOffline(t *testing.T) {
-	for k, v := range map[string]string{"DRBD_RESOURCE": "r0", "DRBD_PEER": "n2"} {
-		t.Setenv(k, v)
-	}
-	s, in := drbdCluster("fencing")
-	x := newScene(t, s)
-	x.drbd = drbdtest.Kernel(t, "proc/alone")
-	x.daemon.ConfigurationFunc = func(context.Context) (control.Configuration, error) { return control.Configuration{Active: in}, nil }
-	x.daemon.OrderFunc = func(context.Context, api.Order) (api.OrderResult, error) { return api.OrderResult{}, nil }
-	x.socket = controltest.Serve(t, outdatingDaemon{x.daemon, func(ctx context.Context, _ control.OutdateRequest) (control.Outdated, error) {
-		after := s
-		after.Nodes = append([]api.NodeStatus(nil), s.Nodes...)
-		after.Nodes[1] = api.NodeStatus{Name: "n2", State: "fenced", Fenced: true}
-		x.daemon.Set(after)
-		<-ctx.Done()
-		return control.Outdated{}, ctx.Err()
-	}}, server.NewJournal(1))
-	if text, code := x.fencePeer(t, 15*time.Second); code != 7 {
-		t.Errorf("exit code %d: %s", code, text)
 	}
 }
