@@ -44,7 +44,7 @@ DATA ?= 500         # MB in the database
 LOAD ?= idle pgbench # of `make bench-databases`
 DEBIAN ?=           # 12 or 13: the release of `make lab-systemd`, `make chaos-databases` and `make test-fresh`
 LONG_RUNS ?= 0      # of `make bench-nfs` under Pacemaker, and with an open file; 0: RUNS
-LEASE ?= 15s        # the NFS lease time in `make chaos-nfs`; `make bench-nfs` has Haven's default unless you set it
+LEASE ?=            # the NFS lease time in `make bench-nfs` and `make chaos-nfs`, instead of the default
 MODULES ?=          # a directory of extra modules for the kernel lab, such as those of DRBD 9
 STORAGE ?= drbd     # of `make chaos-nfs`
 PARALLEL ?= 6       # end-to-end tests at a time: they mostly wait
@@ -230,7 +230,7 @@ bench-incidents: build ## seconds without service in gray failures, beside one s
 bench-nfs: build ## timers and work in an NFS failover beside Pacemaker, in the kernel lab, RUNS of each row, as root (ONLY='.*/work', WRITE=1)
 	@go build $(GOFLAGS_BUILD) -o bin/nfs ./test/nfs
 	@bin/nfs -bench $(strip $(if $(filter file,$(origin RUNS)),3,$(RUNS))) -long $(strip $(LONG_RUNS)) $(if $(strip $(WRITE)),-write) \
-		-only '$(strip $(ONLY))' $(if $(filter file,$(origin LEASE)),,-lease $(LEASE)) $(addprefix -modules=,$(MODULES))
+		-only '$(strip $(ONLY))' $(addprefix -lease=,$(LEASE)) $(addprefix -modules=,$(MODULES))
 
 .PHONY: chaos
 chaos: build ## random faults on real daemons for CHAOS, audited from outside; SEED=n STEPS=n replays a failed cluster
@@ -257,7 +257,7 @@ chaos-databases: build ## FAULTS faults on a real DATABASE while a client writes
 chaos-nfs: build ## FAULTS=20 faults on NFS in the kernel lab, as root: is a write or a lock lost? (SEED=n, ONLY=kind, STORAGE=drbd, MODULES=dir)
 	@go build $(GOFLAGS_BUILD) -o bin/nfs ./test/nfs
 	@bin/nfs -steps $(strip $(if $(filter file,$(origin FAULTS)),20,$(FAULTS))) -seed $(strip $(SEED)) -only '$(strip $(ONLY))' \
-		-storage $(strip $(STORAGE)) -lease $(strip $(LEASE)) $(addprefix -modules=,$(MODULES))
+		-storage $(strip $(STORAGE)) $(addprefix -lease=,$(LEASE)) $(addprefix -modules=,$(MODULES))
 
 .PHONY: soak
 soak: build ## moves and applies on real daemons for SOAK=1h: do memory, descriptors, goroutines and the store level off?
