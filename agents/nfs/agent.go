@@ -113,6 +113,9 @@ func (a *Agent) review(c *agents.Call) (warnings []problem.Problem) {
 				filepath.Join(e.Directory, imageName)))
 		}
 	}
+	if err := checkNetworks(exportsOf(c.Resource)...); err != nil {
+		warnings = append(warnings, agents.Warningf("networks", "%v", err))
+	}
 	if err := a.checkClientMounts(); err != nil {
 		warnings = append(warnings, agents.Warningf("mounts", "%v", err))
 	}

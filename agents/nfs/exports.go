@@ -69,7 +69,7 @@ type plan struct {
 
 // resolveExports returns the configured exports, as far as their clients resolve. dir is the run directory.
 func resolveExports(ctx context.Context, c *agents.Call, dir string) plan {
-	configured := exportsOf(c.Resource)
+	configured := effectiveExports(c.Resource)
 	known := loadHosts(dir)
 	failed := known.resolve(ctx, c.Runner, configured, startLookupLimit)
 	known.save(dir)
@@ -198,7 +198,7 @@ func anonymousID(e export, option string) int {
 // that have not resolved. It returns an error for one that a client cannot use, now or after a failover.
 func (a *Agent) checkExports(ctx context.Context, c *agents.Call, s server) error {
 	applied, _ := os.ReadFile(a.appliedFile())
-	p := plan{exports: exportsOf(c.Resource)}
+	p := plan{exports: effectiveExports(c.Resource)}
 	complete := bytes.Equal(applied, a.fingerprint(p))
 	if !complete {
 		p = resolveExports(ctx, c, a.dir)

@@ -20,6 +20,9 @@ func AddExport(c *config.Cluster, directory, clients, options string) (group, li
 	if err != nil {
 		return "", "", err
 	}
+	if err := checkNetworks(added); err != nil {
+		return "", "", err
+	}
 	g, err := groupOf(c, added.Directory)
 	if err != nil {
 		return "", "", err

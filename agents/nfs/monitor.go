@@ -36,7 +36,7 @@ func (a *Agent) Monitor(ctx context.Context, c *agents.Call) agents.Report {
 	if err == nil && !c.Probe {
 		changeErr := a.followChanges(ctx, c, s)
 		exportErr := a.checkExports(ctx, c, s)
-		err = cmp.Or(changeErr, exportErr, a.checkState(ctx, c.Group, s), a.checkClientMounts())
+		err = cmp.Or(changeErr, exportErr, a.checkState(ctx, c.Group, s), a.checkClientMounts(), checkNetworks(exportsOf(c.Resource)...))
 	}
 	if err != nil {
 		return agents.Reportf(agents.Soft, "%v", err)

@@ -39,6 +39,7 @@ func TestBadExports(t *testing.T) {
 		"nfs::/srv::ro":               "is an export option",
 		"nfs::/srv::10.0.0.*":         "not an address",
 		"nfs::/srv::10.0.0.0/33":      "not an address",
+		"nfs::/srv::0.0.0.0/0.0.0.0":  "not an address",
 		"nfs::/srv::*(rw)":            "not an address",
 		"nfs::/srv::*::no_root_sqash": `did you mean "no_root_squash"`,
 		"nfs::/srv::*::ro, sync":      "without spaces",

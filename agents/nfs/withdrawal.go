@@ -137,14 +137,19 @@ func lostRights(was, now export) []string {
 }
 
 // exportFor returns the export that applies to a client, by the precedence of exports(5): its own address or name, the
-// first network that contains it, and last *. Names are not resolved.
+// first network that contains it, the network of all addresses (see effectiveExports), and last *.
+// Names are not resolved.
 func (s share) exportFor(client string) (export, bool) {
 	own, isNumeric := networkOf(client)
 	for _, matches := range []func(entry string) bool{
 		func(entry string) bool { return entry == client && !strings.Contains(entry, "/") },
 		func(entry string) bool {
 			network, _ := networkOf(entry)
-			return isNumeric && network.Bits() <= own.Bits() && network.Contains(own.Addr())
+			return isNumeric && network.Bits() > 0 && network.Bits() <= own.Bits() && network.Contains(own.Addr())
+		},
+		func(entry string) bool {
+			network, _ := networkOf(entry)
+			return halves[network] != nil && network.Contains(own.Addr())
 		},
 		func(entry string) bool { return entry == "*" },
 	} {
