@@ -123,6 +123,9 @@ type Call struct {
 	Definition *config.Group
 	// Lifetime is the kernel lifetime for the start of an Expiring agent's resource.
 	Lifetime Lifetime
+	// Progress, if not nil, shows one line about a long Start in the status. Every user can read it, so it must not quote
+	// a program. Each call is sent to the other nodes: leave some seconds between two.
+	Progress func(text string)
 	// Runner runs programs in the scope of this operation.
 	Runner process.Spawner
 	Log    *slog.Logger
@@ -258,6 +261,9 @@ type Metadata struct {
 	Singleton string
 	// FaultsFollow is true if moving the group does not help a degraded resource, as with a full file system.
 	FaultsFollow bool
+	// ReportsProgress is true for a native agent whose Start calls process.NoteProgress while it works. The start timeout
+	// then limits the time without progress, and the context has no deadline.
+	ReportsProgress bool
 	// Rehearsable is true if the resource can be started in a sandbox, which has the node's files and addresses, but no
 	// network, no devices and no privileges in the kernel. It is ignored for storage.
 	Rehearsable bool

@@ -20,7 +20,8 @@ const (
 	// IdleTimeout ends a wait that has no deadline, if nothing has happened for that long. An operation
 	// in progress counts as something happening, so a slow resource gets all of its own timeouts.
 	IdleTimeout = time.Minute
-	// MaxWait ends such a wait in any case, because a group can be retried forever.
+	// MaxWait ends such a wait although things happen, because a group can be retried forever. It begins again if a
+	// start is showing its progress then, such as the check of a large file system.
 	MaxWait = time.Hour
 )
 
@@ -83,13 +84,12 @@ func (w *Waiter) Wait(ctx context.Context, orders []api.Order, accepted []api.Or
 	show func(string)) ([]api.OrderResult, error) {
 	run := newWaitRun(orders, accepted, show)
 	defer run.stopTimers()
+	limit := time.NewTicker(MaxWait)
+	defer limit.Stop()
 	if _, limited := ctx.Deadline(); limited {
 		run.idle.Stop()
 		run.idleTimeout = 0
-	} else {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, MaxWait)
-		defer cancel()
+		limit.Stop()
 	}
 	run.observe(w.before)
 
@@ -104,6 +104,10 @@ func (w *Waiter) Wait(ctx context.Context, orders []api.Order, accepted []api.Or
 			run.showPending()
 		case <-run.settle.C:
 			return run.results(), nil
+		case <-limit.C:
+			if !run.activity.ShowsProgress() {
+				return run.results(), nil
+			}
 		case <-run.idle.C:
 			return run.results(), nil
 		case <-ctx.Done():

@@ -148,7 +148,7 @@ func (m *Manager) Run(op protocol.Operation) {
 	standbyDone := m.standbys.begin(key)
 	m.work.Go(func() {
 		defer cancel(nil)
-		limited, stop := withTimeout(ctx, op, m.hasOwnTimeout(ctx, op))
+		limited, stop := withTimeout(ctx, op, m.options.Registry, m.hasOwnTimeout(ctx, op))
 		defer stop()
 
 		began := time.Now()
@@ -214,10 +214,11 @@ func yieldsTimeout(r config.Resource, action api.Action) bool {
 	return action == api.Start && r.OwnStartTimeout || action == api.Stop && r.OwnStopTimeout
 }
 
-// withTimeout limits an operation. In two cases the agent restarts the timeout, and the context has no deadline: while
-// the promotion of a database applies its backlog, and while a unit is within its own timeout.
-func withTimeout(ctx context.Context, op protocol.Operation, ownTimeout bool) (context.Context, context.CancelFunc) {
-	if op.Action == api.Start && op.Resource.Replication != "" {
+// withTimeout limits an operation. In three cases the agent restarts the timeout, and the context has no deadline: while
+// the promotion of a database applies its backlog, while a start reports progress, and while a unit is within its own
+// timeout.
+func withTimeout(ctx context.Context, op protocol.Operation, reg *agents.Registry, ownTimeout bool) (context.Context, context.CancelFunc) {
+	if op.Action == api.Start && reportsProgress(reg, op.Resource) {
 		return process.WithIdleTimeout(ctx, op.Timeout, diag.Errorf("%w after %s without progress", errTimeout, op.Timeout))
 	}
 	cause := diag.Errorf("%w after %s", errTimeout, op.Timeout)
@@ -225,6 +226,15 @@ func withTimeout(ctx context.Context, op protocol.Operation, ownTimeout bool) (c
 		return process.WithIdleTimeout(ctx, op.Timeout, cause)
 	}
 	return context.WithTimeoutCause(ctx, op.Timeout, cause)
+}
+
+// reportsProgress reports whether the start of a resource restarts its timeout while it works.
+func reportsProgress(reg *agents.Registry, r config.Resource) bool {
+	if r.Address {
+		return false // thousands may start at once, so spare them the lookup
+	}
+	agent := reg.Native(r.Agent)
+	return r.Replication != "" || agent != nil && agent.Metadata(r).ReportsProgress
 }
 
 // resultLevel returns the level at which the result of an operation is logged.

@@ -38,6 +38,7 @@ func (m *Manager) operate(
 		Uncontested: op.Uncontested, Grant: op.Grant, Origin: op.Origin, Restart: op.Restart, Urgent: op.Urgent,
 		Probe: op.Action == api.Probe, Idle: op.Idle, Watch: op.Watch,
 		Foreign: op.Foreign, Adopt: op.Adopt, Log: m.options.Log,
+		Progress: func(text string) { m.options.Deliver(protocol.Progressed{ID: op.ID, Text: text}) },
 	}
 	found, err := m.findAgent(ctx, op)
 	if errors.Is(err, errFindTimeout) {

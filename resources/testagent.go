@@ -83,7 +83,7 @@ func runStandalone(ctx context.Context, reg *agents.Registry, call *agents.Call,
 	op := protocol.Operation{Action: action, Group: group, Resource: r, Timeout: timeout}
 	r.OwnStartTimeout = r.OwnStartTimeout || r.StartTimeout == 0 // the resource may come from the command line
 	r.OwnStopTimeout = r.OwnStopTimeout || r.StopTimeout == 0
-	ctx, cancel := withTimeout(ctx, op, found.Kind == agents.Systemd && yieldsTimeout(r, action))
+	ctx, cancel := withTimeout(ctx, op, reg, found.Kind == agents.Systemd && yieldsTimeout(r, action))
 	defer cancel()
 
 	report, late := m.call(ctx, found.Agent, action, call)

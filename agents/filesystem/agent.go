@@ -75,8 +75,9 @@ func (*Agent) Metadata(r config.Resource) agents.Metadata {
 			{Name: "stop_wait", Default: "5s",
 				Doc: "time between SIGTERM and SIGKILL for processes that hold the mount; by default at most half of the stop timeout"},
 		},
-		Timing:    agents.Timing{Start: 60 * time.Second, Stop: 60 * time.Second, Monitor: 40 * time.Second, Interval: 20 * time.Second},
-		Exclusive: true,
+		Timing:          agents.Timing{Start: 60 * time.Second, Stop: 60 * time.Second, Monitor: 40 * time.Second, Interval: 20 * time.Second},
+		Exclusive:       true,
+		ReportsProgress: true,
 	}
 	d, err := parseDefinition(r)
 	switch {

@@ -121,7 +121,8 @@ func (a *Agent) checkHealth(ctx context.Context, c *agents.Call, d definition, x
 	case !a.hasRecordedErrors(check.Device):
 		return r
 	case d.wantsFsck():
-		return warning("the file system on %s has errors (see dmesg): run haven resource restart %s to check it with e2fsck",
+		return warning("the file system on %s has errors (see dmesg): run haven resource restart %s to check it with e2fsck; "+
+			"the group is down during the check, which can take hours on a large volume",
 			d.directory, c.Group)
 	}
 	return warning("the file system on %s has errors (see dmesg): run e2fsck while %s is unmounted",

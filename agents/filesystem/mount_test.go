@@ -43,6 +43,7 @@ type fixture struct {
 	mu       sync.Mutex
 	results  map[uint64]chan protocol.Result
 	suspects chan protocol.Suspect
+	progress []string // of all starts
 	id       uint64
 	earlier  []config.Resource // in the group of what is done
 }
@@ -84,6 +85,10 @@ func (b *fixture) restart() {
 				b.mu.Lock()
 				defer b.mu.Unlock()
 				b.results[e.ID] <- e
+			case protocol.Progressed:
+				b.mu.Lock()
+				defer b.mu.Unlock()
+				b.progress = append(b.progress, e.Text)
 			case protocol.Suspect:
 				b.suspects <- e
 			}

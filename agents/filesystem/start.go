@@ -101,7 +101,9 @@ func (a *Agent) mount(ctx context.Context, c *agents.Call, d definition, x devic
 		return agents.Fail("start: %w", err)
 	}
 	args = slices.Concat(args, []string{x.path}, target)
+	endWatch := a.watchProgress(ctx, c, d, x, "mounting, with any recovery of the journal")
 	out, err := c.Runner.Run(ctx, process.Command{Path: mountProgram, Args: args, Daemonizes: a.mayLeaveProcess(d.fstype)})
+	endWatch()
 	done()
 	switch {
 	case err != nil:
@@ -304,15 +306,17 @@ func (a *Agent) e2fsck(ctx context.Context, c *agents.Call, d *definition, x dev
 		args = []string{"-p", "-f", x.path}
 	}
 	settings, _ := os.ReadFile(filepath.Join(a.Etc, "e2fsck.conf")) // optional
+	endWatch := a.watchProgress(ctx, c, *d, x, "checking the file system")
 	out, err := c.Runner.Run(ctx, process.Command{
 		Path:  e2fsck,
 		Args:  args,
 		Env:   []string{"E2FSCK_CONFIG=/proc/self/fd/0"},
 		Stdin: string(settings) + releaseOrphans,
 	})
+	endWatch()
 	switch {
 	case err != nil:
-		return diag.Errorf("check %s (e2fsck -p; a longer start_timeout lets it finish): %w", x.path, err)
+		return diag.Errorf("check %s with e2fsck -p (see journalctl -k for faults of the disk): %w", x.path, err)
 	case out.Exit&^3 != 0: // 1: errors fixed; 2: reboot advised, which only matters for a mounted root
 		return diag.Errorf("check %s: e2fsck -p could not fix it (exit code %d): run e2fsck -f %s manually, then haven resource cleanup: %s",
 			x.path, out.Exit, x.path, out.Tail())

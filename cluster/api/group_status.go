@@ -188,6 +188,9 @@ type ResourceStatus struct {
 	// Since is when its start or stop began, in Unix milliseconds on the clock of Node. It is set only while that is in
 	// progress, and only after ten seconds.
 	Since int64 `json:"since,omitempty"`
+	// Progress says how far a start has come, such as the check of a file system. It is set only together with Since, and
+	// only for a start that may go on for as long as it makes progress.
+	Progress string `json:"progress,omitempty"`
 	// Recovering says what clients must still wait for, although the resource is running.
 	Recovering string `json:"recovering,omitempty"`
 	// Unmonitored means that its agent cannot tell whether it runs, so a failure goes unnoticed.

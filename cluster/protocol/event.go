@@ -58,6 +58,12 @@ type (
 		Evidence api.Evidence
 	}
 
+	// Progressed reports how far a running start has come. It is only for the status.
+	Progressed struct {
+		ID   uint64 // of the operation
+		Text string // see api.ResourceStatus.Progress
+	}
+
 	// Result is the end of an operation, including a cancelled one.
 	Result struct {
 		ID      uint64
@@ -216,6 +222,7 @@ func (Checked) event()          {}
 func (Inspected) event()        {}
 func (Ordered) event()          {}
 func (Reload) event()           {}
+func (Progressed) event()       {}
 func (Attested) event()         {}
 func (Observed) event()         {}
 func (CopyReported) event()     {}

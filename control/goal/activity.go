@@ -163,6 +163,21 @@ func recoveryRemark(x api.GroupStatus) string {
 	return ""
 }
 
+// progressRemark returns a clause about how far a long start has come, or "".
+func progressRemark(x api.GroupStatus) string {
+	for _, r := range x.Resources {
+		if r.Progress != "" {
+			return "; " + r.Progress
+		}
+	}
+	return ""
+}
+
+// ShowsProgress reports whether the newest status has a start that goes on for as long as it makes progress.
+func (a *Activity) ShowsProgress() bool {
+	return slices.ContainsFunc(a.latest.Groups, func(g api.GroupStatus) bool { return progressRemark(g) != "" })
+}
+
 // unhealthyRemark returns a clause for each resource of a group that is running although its check fails.
 func unhealthyRemark(x api.GroupStatus) (text string) {
 	for _, r := range x.Resources {
@@ -177,7 +192,7 @@ func unhealthyRemark(x api.GroupStatus) (text string) {
 // reasons why it is not running.
 func describeGroup(x api.GroupStatus) string {
 	if names, node := operationsOf(x); len(names) > 0 {
-		return fmt.Sprintf("%s is %s%s (%s)", x.Name, x.State, phrase.On(node), strings.Join(names, ", "))
+		return fmt.Sprintf("%s is %s%s (%s)%s", x.Name, x.State, phrase.On(node), strings.Join(names, ", "), progressRemark(x))
 	}
 	switch {
 	case staysRunning(x):

@@ -233,6 +233,9 @@ func (a *assessment) progressOf(g api.GroupStatus) (progress, advice string) {
 			continue
 		}
 		progress = fmt.Sprintf("%s has been %s%s for %s", r.Name, r.State, phrase.On(r.Node), phrase.Duration(elapsed))
+		if r.Progress != "" {
+			return lines(progress, r.Progress), "wait: the start goes on while it makes progress, and another node would have to begin again"
+		}
 		advice = "wait: " + r.Name + " is still within its timeout"
 		if r.State == api.ResourceStarting && g.Movable() && g.Database == nil {
 			advice = lines(advice, "if it hangs, start it on another node: haven resource move "+g.Name)

@@ -69,3 +69,14 @@ func TestSlowPlannedStartHasAdvice(t *testing.T) {
 		t.Errorf("the fix is %q", fix)
 	}
 }
+
+func TestLongCheckShowsProgressAndAdvisesNoMove(t *testing.T) {
+	s := pair(webIs("starting", "n1"))
+	s.Timestamp = 30_000
+	s.Groups[0].Resources[0].Since = 1
+	s.Groups[0].Resources[0].Progress = "checking the file system"
+	p := Assess(s, nil).Problems[0]
+	if !strings.Contains(p.Cause, "checking the file system") || strings.Contains(p.Fix, "haven resource move") {
+		t.Errorf("the cause is %q, and the fix %q", p.Cause, p.Fix)
+	}
+}

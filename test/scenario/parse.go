@@ -21,7 +21,7 @@ const (
 	maxLinks    = 3
 	maxDuration = time.Hour
 	maxRepeats  = 100 // of a repetition
-	maxDisk     = 1 << 40
+	maxDisk     = 8 << 40
 	// defaultTimeout limits a command that has no `within`.
 	defaultTimeout = 2 * time.Minute
 )

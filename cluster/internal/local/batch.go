@@ -51,6 +51,7 @@ type batch struct {
 	action    api.Action
 	began     clock.Instant
 	slow      bool   // it has taken longer than slowOperation
+	progress  string // the newest Progressed.Text
 	first     uint64 // the ID of the first operation; the others follow
 	members   []*localResource
 	results   []protocol.Result

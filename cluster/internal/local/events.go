@@ -10,6 +10,8 @@ func (ln *Node) Handle(ev protocol.Event) {
 	switch ev := ev.(type) {
 	case protocol.Result:
 		ln.handleResult(ev)
+	case protocol.Progressed:
+		ln.handleProgress(ev)
 	case protocol.HookEnded:
 		ln.hookEnded(ev)
 	case protocol.Checked:

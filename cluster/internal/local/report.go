@@ -119,6 +119,9 @@ func (ln *Node) reportOf(lg *localGroup) protocol.GroupReport {
 		}
 		status := lr.status(ln.Self, lg.inMaintenance)
 		status.Since = ln.slowSince(lg, lr)
+		if status.Since != 0 {
+			status.Progress = ln.batches[lg.op].progress
+		}
 		rep.Resources = append(rep.Resources, status)
 	}
 	return rep

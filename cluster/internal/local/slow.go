@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"haven/cluster/api"
+	"haven/cluster/protocol"
 	"haven/internal/clock"
 )
 
@@ -49,6 +50,16 @@ func (ln *Node) stopIsUrgent(lg *localGroup) bool {
 	}
 	g := ln.loggedGroup(lg)
 	return g != nil && g.LastResortOn(ln.Self) != nil
+}
+
+// handleProgress records the progress of an operation. The status shows it once the operation is slow.
+func (ln *Node) handleProgress(ev protocol.Progressed) {
+	b := ln.batches[ev.ID]
+	if b == nil || b.abandoned {
+		return
+	}
+	b.progress = ev.Text
+	ln.InvalidateGroup(b.group.name)
 }
 
 // slowSince returns ResourceStatus.Since.
