@@ -63,7 +63,7 @@ func (*Agent) Metadata(config.Resource) agents.Metadata {
 			{Name: "DIRECTORY", Required: true, Doc: "in the word: a directory on an earlier file system of the group"},
 			{Name: "CLIENTS", Required: true, Doc: "in the word: addresses, networks, host names, @netgroups or *, separated by commas"},
 			{Name: "OPTIONS", Default: "rw,sync,no_subtree_check", Doc: "in the word: further options of exports(5), separated by commas"},
-			{Name: leaseParam, Default: defaultLease.String(), Doc: "in params: how long an unreachable client keeps its locks, and an idle one can delay a failover"},
+			{Name: leaseParam, Default: "30s", Doc: "in params: how long an unreachable client keeps its locks, and an idle one can delay a failover"},
 		},
 		Replaces:  []string{"nfs", "nfsserver", "exportfs"},
 		Provides:  config.ProvidesNothing,
