@@ -1,39 +1,22 @@
 package drbd
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
 	"haven/config"
-	"haven/internal/diag"
 )
 
-// Conf holds the parts of drbd.conf that matter to a cluster. The parser accepts the
-// grammars of DRBD 8.2 to 9 (drbd.conf(5)). It keeps unknown statements as words and leaves
-// their validation to drbdadm.
+// Conf holds the parts of DRBD's configuration that matter to a cluster.
 type Conf struct {
-	Files     []string
 	Resources []ConfResource
-	// Problems lists syntax that no version accepts. Parsing continues after each.
-	Problems []ConfProblem
 
-	global, common []statement
+	global []statement
 }
-
-// ConfProblem is a syntax error and its position.
-type ConfProblem struct {
-	File string
-	Line int
-	Text string
-}
-
-// String returns "FILE:LINE: text".
-func (p ConfProblem) String() string { return fmt.Sprintf("%s:%d: %s", p.File, p.Line, p.Text) }
 
 // ConfResource is one resource section.
 type ConfResource struct {
@@ -42,8 +25,8 @@ type ConfResource struct {
 	Line  int
 	Hosts []ConfHost
 
-	body   []statement
-	common []statement
+	body    []statement
+	ignored bool // drbdadm has found no section for this host
 }
 
 // ConfHost is one "on HOST" section.
@@ -52,288 +35,26 @@ type ConfHost struct {
 	Addresses []netip.Addr
 	Devices   []string // /dev/drbd0
 	Minors    []int    // parallel to Devices; -1: not given in drbd.conf
-	File      string
-	Line      int
 }
 
-// statement is words up to a semicolon, or up to a block.
-type statement struct {
-	words []string
-	block []statement
-	file  string
-	line  int
-}
-
-func (s *statement) word(i int) string {
-	if i < len(s.words) {
-		return s.words[i]
-	}
-	return ""
-}
-
-// These limits also end include loops.
-const (
-	maxDepth    = 16
-	maxFiles    = 1000
-	maxFileSize = 4 << 20
-)
-
-// maxProblems limits the syntax errors that are recorded.
-const maxProblems = 50
-
-// Conf reads /etc/drbd.conf and its includes. The error concerns the main file only, and
-// wraps os.ErrNotExist if that is missing.
-func (k *Kernel) Conf() (*Conf, error) {
+// parseConf finds the sections in a text. It neither follows includes, nor applies the section common.
+func parseConf(text string) *Conf {
 	c := new(Conf)
-	r := confReader{conf: c, root: k.Root}
-	top, err := r.readFile("/etc/drbd.conf", 0)
-	if err != nil {
-		return c, diag.Errorf("read drbd.conf: %w", err)
+	for _, s := range parseStatements(text) {
+		switch s.word(0) {
+		case "global":
+			c.global = s.block
+		case "resource":
+			r := ConfResource{Name: s.word(1), body: s.block}
+			r.collectHosts()
+			c.Resources = append(c.Resources, r)
+		}
 	}
-	c.collect(top)
-	return c, nil
-}
-
-// parseConf reads the text of one file; includes in it are not followed.
-func parseConf(name, text string) *Conf {
-	c := new(Conf)
-	r := confReader{conf: c, skipIncludes: true}
-	c.Files = []string{name}
-	c.collect(r.parse(name, text, 0))
 	return c
 }
 
-// confReader reads configuration files into a Conf.
-type confReader struct {
-	conf         *Conf
-	root         string
-	skipIncludes bool
-}
-
-func (r *confReader) readFile(path string, depth int) ([]statement, error) {
-	if depth > maxDepth || len(r.conf.Files) >= maxFiles {
-		return nil, diag.Errorf("%s: too many files include each other", path)
-	}
-	fullPath := filepath.Join(r.root, path)
-	info, err := os.Stat(fullPath)
-	if err != nil {
-		return nil, err
-	}
-	if !info.Mode().IsRegular() || info.Size() > maxFileSize {
-		return nil, diag.Errorf("%s is not a regular file of at most %d MiB", path, maxFileSize>>20)
-	}
-	b, err := os.ReadFile(fullPath)
-	if err != nil {
-		return nil, err
-	}
-	r.conf.Files = append(r.conf.Files, path)
-	return r.parse(path, string(b), depth), nil
-}
-
-// token is a word, or one of { } ;
-type token struct {
-	text   string
-	quoted bool
-	line   int
-}
-
-func (t token) is(mark string) bool { return !t.quoted && t.text == mark }
-
-// tokenize splits a file into tokens. An unclosed quote runs to the end of the file.
-//
-//nolint:gocyclo // one case for each kind of token
-func tokenize(text string) []token {
-	var all []token
-	line := 1
-	for i := 0; i < len(text); {
-		switch c := text[i]; {
-		case c == '\n':
-			line++
-			i++
-		case c == ' ' || c == '\t' || c == '\r':
-			i++
-		case c == '#':
-			for i < len(text) && text[i] != '\n' {
-				i++
-			}
-		case c == '{' || c == '}' || c == ';':
-			all = append(all, token{text: string(c), line: line})
-			i++
-		case c == '"' || c == '\'':
-			t := token{quoted: true, line: line}
-			var b strings.Builder
-			for i++; i < len(text) && text[i] != c; i++ {
-				if text[i] == '\\' && i+1 < len(text) {
-					i++
-				}
-				if text[i] == '\n' {
-					line++
-				}
-				b.WriteByte(text[i])
-			}
-			i++
-			t.text = b.String()
-			all = append(all, t)
-		default:
-			begin := i
-			for i < len(text) && !strings.ContainsRune(" \t\r\n{};#\"'", rune(text[i])) {
-				i++
-			}
-			all = append(all, token{text: text[begin:i], line: line})
-		}
-	}
-	return all
-}
-
-func (r *confReader) addProblem(file string, line int, format string, args ...any) {
-	if len(r.conf.Problems) < maxProblems {
-		r.conf.Problems = append(r.conf.Problems, ConfProblem{file, line, fmt.Sprintf(format, args...)})
-	}
-}
-
-// parse reads the statements of a file.
-func (r *confReader) parse(file, text string, depth int) []statement {
-	p := parser{r: r, file: file, tokens: tokenize(text), depth: depth}
-	top := p.parseBlock(0)
-	for p.next < len(p.tokens) { // an unmatched closing brace
-		r.addProblem(file, p.tokens[p.next].line, "unmatched }")
-		p.next++
-		top = append(top, p.parseBlock(0)...)
-	}
-	return top
-}
-
-// parser parses the tokens of one file.
-type parser struct {
-	r      *confReader
-	file   string
-	tokens []token
-	next   int
-	depth  int
-}
-
-// parseBlock reads statements up to the end or a closing brace, which it does not consume.
-func (p *parser) parseBlock(nested int) []statement {
-	var all []statement
-	var current statement
-	begin := func(t token) {
-		if len(current.words) == 0 {
-			current.file = p.file
-			current.line = t.line
-		}
-	}
-	for p.next < len(p.tokens) {
-		t := p.tokens[p.next]
-		switch {
-		case t.is("}"):
-			if len(current.words) > 0 {
-				p.r.addProblem(p.file, current.line, "missing semicolon after %q", strings.Join(current.words, " "))
-				all = append(all, current)
-			}
-			return all
-		case t.is(";"):
-			p.next++
-			if len(current.words) > 0 {
-				all = append(all, p.expandInclude(current)...)
-			}
-			current = statement{}
-		case t.is("{"):
-			begin(t)
-			p.next++
-			if nested >= maxDepth {
-				p.r.addProblem(p.file, t.line, "blocks are nested too deeply")
-				p.next = len(p.tokens)
-				return all
-			}
-			current.block = p.parseBlock(nested + 1)
-			if current.block == nil {
-				current.block = []statement{}
-			}
-			if p.next < len(p.tokens) {
-				p.next++ // the closing brace
-			} else {
-				p.r.addProblem(p.file, current.line, "missing } after %q", strings.Join(current.words, " "))
-			}
-			all = append(all, current)
-			current = statement{}
-		case len(current.words) == 0 && !t.quoted && strings.HasPrefix(t.text, "("):
-			p.skipRemark(t)
-		default:
-			begin(t)
-			p.next++
-			current.words = append(current.words, t.text)
-		}
-	}
-	if len(current.words) > 0 {
-		p.r.addProblem(p.file, current.line, "missing semicolon after %q", strings.Join(current.words, " "))
-		all = append(all, current)
-	}
-	return all
-}
-
-// skipRemark reports and skips a note in parentheses, as copied from DRBD tutorials. drbdadm
-// would read it as the next statement.
-func (p *parser) skipRemark(t token) {
-	text := ""
-	for ; p.next < len(p.tokens); p.next++ {
-		w := p.tokens[p.next]
-		if w.line != t.line || w.is("{") || w.is("}") || w.is(";") {
-			break
-		}
-		text = strings.TrimSpace(text + " " + w.text)
-	}
-	p.r.addProblem(p.file, t.line, "%q is not a comment: write # before it", text)
-}
-
-// expandInclude expands an include statement, and returns any other unchanged.
-func (p *parser) expandInclude(s statement) []statement {
-	if s.words[0] != "include" || len(s.words) != 2 || p.r.skipIncludes {
-		return []statement{s}
-	}
-	pattern := s.words[1]
-	if !filepath.IsAbs(pattern) {
-		pattern = filepath.Join(filepath.Dir(p.file), pattern)
-	}
-	paths, err := filepath.Glob(filepath.Join(p.r.root, pattern))
-	if err != nil {
-		p.r.addProblem(p.file, s.line, "include %q: %v", s.words[1], err)
-	}
-	if len(paths) == 0 && !strings.ContainsAny(pattern, "*?[") {
-		p.r.addProblem(p.file, s.line, "include %q: no such file", s.words[1])
-	}
-	var all []statement
-	for _, path := range paths {
-		if p.r.root != "" {
-			path = strings.TrimPrefix(path, filepath.Clean(p.r.root))
-		}
-		found, err := p.r.readFile(path, p.depth+1)
-		if err != nil {
-			p.r.addProblem(p.file, s.line, "include %q: %v", s.words[1], err)
-		}
-		all = append(all, found...)
-	}
-	return all
-}
-
-// collect finds the sections of a whole configuration.
-func (c *Conf) collect(top []statement) {
-	for _, s := range top {
-		switch s.word(0) {
-		case "global":
-			c.global = append(c.global, s.block...)
-		case "common":
-			c.common = append(c.common, s.block...)
-		}
-	}
-	for _, s := range top {
-		if s.word(0) != "resource" || s.block == nil {
-			continue
-		}
-		r := ConfResource{Name: s.word(1), File: s.file, Line: s.line, body: s.block, common: c.common}
-		r.collectHosts()
-		c.Resources = append(c.Resources, r)
-	}
-}
+// position returns where the resource's section begins, as FILE:LINE.
+func (r *ConfResource) position() string { return fmt.Sprintf("%s:%d", r.File, r.Line) }
 
 // collectHosts finds the hosts: "on n1 { … }", floating, stacked, and the connections of DRBD 9.
 func (r *ConfResource) collectHosts() {
@@ -341,7 +62,7 @@ func (r *ConfResource) collectHosts() {
 	for _, s := range r.body {
 		switch s.word(0) {
 		case "on", "floating", "stacked-on-top-of":
-			h := ConfHost{File: s.file, Line: s.line}
+			var h ConfHost
 			h.Devices, h.Minors = parseDevices(s.block)
 			switch {
 			case s.word(0) == "on":
@@ -498,7 +219,7 @@ func (c *Conf) peer(resource, host string) string {
 // minors returns a resource's minors on a host. ok is false if drbd.conf is ambiguous; ask
 // the kernel then.
 func (c *Conf) minors(resource, host string) (minors []int, ok bool) {
-	if c == nil || len(c.Problems) > 0 {
+	if c == nil {
 		return nil, false
 	}
 	found := 0
@@ -516,42 +237,14 @@ func (c *Conf) minors(resource, host string) (minors []int, ok bool) {
 	return minors, found == 1 && len(minors) > 0 && !slices.Contains(minors, -1)
 }
 
-// option returns an option from the resource, or else from common. A flag has the value
-// "yes". section is disk, net, handlers, startup, options, or empty for the top level.
-func (r *ConfResource) option(section, key string) (value string, at statement, ok bool) {
-	for _, body := range [][]statement{r.body, r.common} {
-		value, at, ok = findOption(body, section, key)
-		if ok {
-			return value, at, true
+// option returns an option of the resource, or "" if it is not set. section is disk, net, handlers, startup or options.
+func (r *ConfResource) option(section, key string) string {
+	for _, s := range r.body {
+		if value := findOption(s.block, key); s.word(0) == section && value != "" {
+			return value
 		}
 	}
-	return "", statement{}, false
-}
-
-// findOption returns the last setting of key in a section of body; see ConfResource.option.
-func findOption(body []statement, section, key string) (value string, at statement, ok bool) {
-	for _, s := range body {
-		if section != "" {
-			if s.word(0) == section && s.block != nil && len(s.words) == 1 {
-				if v, inner, found := findOption(s.block, "", key); found {
-					value = v
-					at = inner
-					ok = true
-				}
-			}
-			continue
-		}
-		if s.word(0) != key {
-			continue
-		}
-		value = "yes"
-		at = s
-		ok = true
-		if len(s.words) > 1 {
-			value = strings.Join(s.words[1:], " ")
-		}
-	}
-	return value, at, ok
+	return ""
 }
 
 // findAll returns the statements that begin with a word, at any depth of a block.
@@ -565,25 +258,11 @@ func findAll(block []statement, word string) (found []statement) {
 	return found
 }
 
-// flag reports whether a flag is set: "allow-two-primaries;" or "… yes;".
-func (r *ConfResource) flag(section, key string) (statement, bool) {
-	v, at, ok := r.option(section, key)
-	return at, ok && v != "no"
-}
-
-// fencing returns the policy, which is in the disk section in DRBD 8 and in net in DRBD 9.
-func (r *ConfResource) fencing() (policy string, at statement) {
-	for _, section := range []string{"net", "disk"} {
-		if v, at, ok := r.option(section, "fencing"); ok {
-			return v, at
-		}
-	}
-	return "dont-care", statement{}
-}
-
-// Fencing returns the policy of the resource: dont-care (the default), resource-only
-// or resource-and-stonith.
+// Fencing returns the policy of the resource: dont-care (the default), resource-only or resource-and-stonith. It is
+// in the section disk in DRBD 8, and in net in DRBD 9.
 func (r *ConfResource) Fencing() string {
-	policy, _ := r.fencing()
-	return policy
+	return cmp.Or(r.option("net", "fencing"), r.option("disk", "fencing"), "dont-care")
 }
+
+// fencePeerHandler returns the command of the fence-peer handler, or "".
+func (r *ConfResource) fencePeerHandler() string { return r.option("handlers", "fence-peer") }

@@ -29,9 +29,14 @@ import (
 type Agent struct {
 	// Root is prepended to /proc, /etc, /dev and /usr; empty: "/".
 	Root string
+	// Programs runs drbdadm for a diagnosis whose call has no runner. If it is nil too, drbd.conf is not checked.
+	Programs process.Runner
+	// RisksChanged, if not nil, is called when a survey would now have another result. It must not block.
+	RisksChanged func()
 
-	contacts peerContacts
-	comingUp atomic.Int32 // the number of resources that Standby is bringing up
+	obstacles sync.Map // the headline of each resource's latest handlerObstacle
+	contacts  peerContacts
+	comingUp  atomic.Int32 // the number of resources that Standby is bringing up
 
 	seenDevices sync.Map // []string by storage name; see Disks
 }
@@ -145,8 +150,8 @@ func (a *Agent) Check(r config.Resource) error {
 }
 
 // missingPrerequisite reports that DRBD is not installed, or that drbd.conf does not define the resource.
-func (a *Agent) missingPrerequisite(c *agents.Call) string {
-	k := Kernel{Root: a.Root}
+func (a *Agent) missingPrerequisite(ctx context.Context, c *agents.Call) string {
+	k := a.kernel(c)
 	if _, err := k.findProgram("drbdadm"); err != nil {
 		return "drbddisk: " + err.Error()
 	}
@@ -154,12 +159,12 @@ func (a *Agent) missingPrerequisite(c *agents.Call) string {
 		return "drbddisk: this kernel has no module drbd: install the matching module (drbd-dkms rebuilds it for each kernel)"
 	}
 
-	conf, err := k.Conf()
+	conf, err := k.Conf(ctx)
 	if errors.Is(err, os.ErrNotExist) {
 		return "drbddisk: there is no /etc/drbd.conf on this node"
 	}
-	if err != nil || len(conf.Problems) > 0 {
-		return "" // leave unknown syntax to drbdadm
+	if err != nil {
+		return "" // a start may still succeed; see handlerObstacle
 	}
 	name := Resource(c.Resource)
 	_, defined := conf.Resource(name)
@@ -180,7 +185,12 @@ func (a *Agent) missingPrerequisite(c *agents.Call) string {
 	return fmt.Sprintf("drbddisk: %s; defined resources: %s; %s", fault, strings.Join(known, ", "), fix)
 }
 
-func (a *Agent) kernel(c *agents.Call) *Kernel { return &Kernel{Runner: c.Runner, Root: a.Root} }
+func (a *Agent) kernel(c *agents.Call) *Kernel {
+	if c.Runner == nil {
+		return &Kernel{Runner: a.Programs, Root: a.Root}
+	}
+	return &Kernel{Runner: c.Runner, Root: a.Root}
+}
 
 // Start makes this node Primary, bringing the resource up first if necessary.
 func (a *Agent) Start(ctx context.Context, c *agents.Call) agents.Report {

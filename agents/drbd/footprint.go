@@ -22,7 +22,7 @@ func (a *Agent) Footprint(ctx context.Context, c *agents.Call) (agents.Footprint
 	if err != nil {
 		return footprint, err
 	}
-	conf, err := k.Conf()
+	conf, err := k.Conf(ctx)
 	if err != nil {
 		return footprint, err
 	}
@@ -34,7 +34,11 @@ func (a *Agent) Footprint(ctx context.Context, c *agents.Call) (agents.Footprint
 			return footprint, diag.Errorf("%s %w", diag.Own(r.Name), err)
 		}
 		// The kernel knows no handlers: drbdadm reads them from the file at each call.
-		if file, _ := conf.Resource(r.Name); !asksHaven(&file) {
+		file, _ := conf.Resource(r.Name)
+		if p, found := k.resourceObstacle(&file); found {
+			return footprint, diag.New(p.Headline)
+		}
+		if !asksHaven(&file) {
 			return footprint, diag.Errorf("the fence-peer handler of %s is not haven drbd fence-peer", diag.Own(r.Name))
 		}
 		_, minors := parseDevices(findAll(r.body, "device"))
@@ -74,7 +78,6 @@ func checkFreezes(body []statement) error {
 
 // asksHaven reports whether the fence-peer handler is Haven's and nothing more. A wrapper may answer for itself.
 func asksHaven(r *ConfResource) bool {
-	handler, _, _ := r.option("handlers", "fence-peer")
-	program, args, _ := strings.Cut(handler, " ")
+	program, args, _ := strings.Cut(r.fencePeerHandler(), " ")
 	return filepath.Base(program) == "haven" && slices.Equal(strings.Fields(args), []string{"drbd", "fence-peer"})
 }

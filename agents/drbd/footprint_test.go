@@ -20,7 +20,7 @@ func TestOnlyAResourceThatFreezesFencesItself(t *testing.T) {
 		host + "connection { net { fencing resource-only; } }":                false,
 		host + "connection { net { " + policy + " } } connection { net { } }": false,
 	} {
-		r, _ := parseConf("show", "resource r0 { "+shown+" }").Resource("r0")
+		r, _ := parseConf("resource r0 { " + shown + " }").Resource("r0")
 		if err := checkFreezes(r.body); (err == nil) != want {
 			t.Errorf("%s: got %v, want it to freeze: %v", shown, err, want)
 		}
@@ -34,7 +34,7 @@ func TestOnlyHavensHandlerCounts(t *testing.T) {
 		"/usr/lib/drbd/crm-fence-peer.sh":        false,
 		"":                                       false,
 	} {
-		r, _ := parseConf("file", `common { handlers { fence-peer "`+handler+`"; } } resource r0 { }`).Resource("r0")
+		r, _ := parseConf(`resource r0 { handlers { fence-peer "` + handler + `"; } }`).Resource("r0")
 		if got := asksHaven(&r); got != want {
 			t.Errorf("%q: got %v, want %v", handler, got, want)
 		}

@@ -26,6 +26,7 @@ type host struct {
 	// unreadable makes drbdadm refuse every command because of an error in drbd.conf.
 	unreadable bool
 	shown      string // what drbdsetup show prints
+	dumps      int    // how often drbdadm has dumped drbd.conf, which it does verbatim
 }
 
 // newHost makes a node on which /proc/drbd is a recording and r0 is minor 0.
@@ -113,6 +114,13 @@ func (h *host) Run(ctx context.Context, c process.Command) (process.Output, erro
 	switch {
 	case h.unreadable && strings.HasPrefix(command, "drbdadm "):
 		return process.Output{Exit: 10, All: "/etc/drbd.d/r1.res:2: Parse error: ';' expected,\n\tbut got '' (TK 0)\n"}, nil
+	case command == "drbdadm --dry-run dump":
+		h.dumps++
+		text, err := os.ReadFile(filepath.Join(h.root, "/etc/drbd.conf"))
+		if err == nil {
+			_, err = c.StdoutFile.Write(text)
+		}
+		return process.Output{}, err
 	case command == "drbdadm sh-resources":
 		return process.Output{Stdout: "r0\n", All: "r0\n"}, nil
 	case command == "drbdsetup show all":
@@ -131,7 +139,7 @@ func (h *host) Run(ctx context.Context, c process.Command) (process.Output, erro
 
 func (h *host) Spawn(context.Context, process.Command) (int, error) { panic("nothing is spawned") }
 
-func (h *host) agent() *Agent   { return &Agent{Root: h.root} }
+func (h *host) agent() *Agent   { return &Agent{Root: h.root, Programs: h} }
 func (h *host) kernel() *Kernel { return &Kernel{Runner: h, Root: h.root} }
 
 func (h *host) call() *agents.Call {

@@ -14,7 +14,7 @@ import (
 	"haven/internal/process"
 )
 
-// Kernel queries and controls DRBD on this node. It is stateless and safe for concurrent use.
+// Kernel queries and controls DRBD on this node. It is safe for concurrent use.
 type Kernel struct {
 	Runner process.Runner
 	// Root is prepended to /proc, /etc, /dev and /usr; empty: "/".
@@ -27,7 +27,7 @@ var errNoPrograms = diag.New("drbdadm is not installed: install drbd-utils")
 func (k *Kernel) findProgram(name string) (string, error) {
 	for _, dir := range []string{"/usr/sbin", "/sbin", "/usr/local/sbin", "/lib/drbd"} {
 		path := filepath.Join(dir, name)
-		if info, err := os.Stat(k.path(path)); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o111 != 0 {
+		if k.isExecutable(path) {
 			return path, nil
 		}
 	}
@@ -35,6 +35,11 @@ func (k *Kernel) findProgram(name string) (string, error) {
 		return "", errNoPrograms
 	}
 	return "", diag.Errorf("%s is not installed: install drbd-utils", name)
+}
+
+func (k *Kernel) isExecutable(path string) bool {
+	info, err := os.Stat(k.path(path))
+	return err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o111 != 0
 }
 
 func (k *Kernel) path(p string) string { return filepath.Join(k.Root, p) }
@@ -174,15 +179,16 @@ func (k *Kernel) Status(ctx context.Context, names ...string) ([]Status, error) 
 
 // statusV8 builds the status for DRBD 8 from /proc/drbd and drbd.conf.
 func (k *Kernel) statusV8(ctx context.Context, version string, devices []device, names []string) ([]Status, error) {
-	conf, err := k.Conf()
-	if err != nil {
-		conf = nil
-	}
+	// A drbdadm that refuses or hangs must fail neither a monitor nor a stop: the kernel knows the minors too.
+	limited, cancel := context.WithTimeout(ctx, process.Remaining(ctx)/2)
+	defer cancel()
+	conf, _ := k.Conf(limited)
 	host := k.hostname()
 	var all []Status
 	for _, name := range names {
 		minors, ok := conf.minors(name, host)
 		if !ok {
+			var err error
 			minors, err = k.minors(ctx, name)
 			if err != nil {
 				return nil, err
@@ -214,7 +220,7 @@ func (k *Kernel) activeConf(ctx context.Context) (*Conf, error) {
 	if err != nil {
 		return nil, err
 	}
-	return parseConf("drbdsetup show", out.Stdout), nil
+	return parseConf(out.Stdout), nil
 }
 
 func (k *Kernel) statusV9(ctx context.Context, version string, names []string) ([]Status, error) {

@@ -60,15 +60,12 @@ func arguments(block []statement, key string) []string {
 
 // ParseResource parses a file that has one resource section and nothing else. ok is false for any other text.
 func ParseResource(text string) (r ConfResource, ok bool) {
-	c := new(Conf)
-	reader := confReader{conf: c, skipIncludes: true}
-	top := reader.parse("", text, 0)
-	c.collect(top)
-	if len(top) != 1 || len(c.Resources) != 1 || len(c.Problems) > 0 {
+	c := parseConf(text)
+	if len(parseStatements(text)) != 1 || len(c.Resources) != 1 {
 		return ConfResource{}, false
 	}
 	return c.Resources[0], true
 }
 
 // FindResource returns the named resource in the text of a file. It does not follow includes.
-func FindResource(text, name string) (ConfResource, bool) { return parseConf("", text).Resource(name) }
+func FindResource(text, name string) (ConfResource, bool) { return parseConf(text).Resource(name) }

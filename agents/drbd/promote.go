@@ -174,6 +174,9 @@ func (a *Agent) promote(ctx context.Context, c *agents.Call, s Status, connectWa
 				}
 				lastReason = diag.Message{Cause: "drbdsetup primary succeeded, but the resource is not Primary"}
 			case ctx.Err() == nil:
+				if err := k.explainRefusal(ctx, err, &current[0]); err != nil {
+					return err
+				}
 				lastReason = diag.Of(err)
 				lastReason.Cause += promoteHint(err.Error(), &current[0])
 			case lastReason == (diag.Message{}): // timed out, and there is no better reason to report
@@ -194,10 +197,29 @@ func promoteHint(text string, s *Status) string {
 	switch {
 	case containsAny(text, "(-1)", "(-10)"):
 		return fmt.Sprintf(" (%s is Primary, or is not yet known to be dead)", s.peerNames())
-	case strings.Contains(text, "(-7)"), strings.Contains(text, "(-2)") && s.diskState() == Consistent:
+	case lacksHandlersConsent(text, s):
 		return fmt.Sprintf(" (DRBD's fence-peer handler has not confirmed that %s is outdated or fenced: journalctl -t haven-drbd)", s.peerNames())
 	}
 	return ""
+}
+
+// lacksHandlersConsent reports whether the kernel has refused a promotion because the peer may have newer data.
+func lacksHandlersConsent(text string, s *Status) bool {
+	return strings.Contains(text, "(-7)") || strings.Contains(text, "(-2)") && s.diskState() == Consistent
+}
+
+// explainRefusal returns an error if a promotion was refused because the kernel cannot call the handler. Another
+// attempt would only delay that news.
+func (k *Kernel) explainRefusal(ctx context.Context, refusal error, s *Status) error {
+	if !lacksHandlersConsent(refusal.Error(), s) {
+		return nil
+	}
+	p, found := k.handlerObstacle(ctx, s.Resource)
+	if !found {
+		return nil
+	}
+	p.Impact = ""
+	return diag.Errorf("cannot promote %s: %s", diag.Own(s.Resource), diag.Message{Cause: agents.Describe(p), Output: p.Output})
 }
 
 // demote makes the node Secondary.

@@ -29,7 +29,7 @@ func (a *Agent) Standby(ctx context.Context, c *agents.Call) error {
 	if err != nil {
 		return err
 	}
-	if a.missingPrerequisite(c) != "" {
+	if a.missingPrerequisite(ctx, c) != "" {
 		return nil // the status reports it
 	}
 	k := a.kernel(c)
@@ -75,7 +75,7 @@ func (k *Kernel) keepUp(ctx context.Context, log *slog.Logger, s *Status) error 
 		return err
 	}
 	s = &current[0]
-	command, reason := s.repair(k.history(s), k.hasAddress)
+	command, reason := s.repair(k.history(s), func(s *Status) bool { return k.hasAddress(ctx, s) })
 	switch command {
 	case "":
 		return nil
@@ -121,8 +121,8 @@ func (s *Status) isStandAlone() bool {
 }
 
 // hasAddress reports whether this node has the address that drbd.conf gives the resource here.
-func (k *Kernel) hasAddress(s *Status) bool {
-	conf, err := k.Conf()
+func (k *Kernel) hasAddress(ctx context.Context, s *Status) bool {
+	conf, err := k.Conf(ctx)
 	if err != nil {
 		return false
 	}

@@ -3,7 +3,6 @@ package drbd
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -14,26 +13,28 @@ import (
 )
 
 // Diagnose reports what is missing, and checks drbd.conf against the cluster's configuration where that is known.
-func (a *Agent) Diagnose(_ context.Context, c *agents.Call) []problem.Problem {
-	found := agents.Finding(agents.MissingPrerequisite, a.missingPrerequisite(c))
+func (a *Agent) Diagnose(ctx context.Context, c *agents.Call) []problem.Problem {
+	found := agents.Finding(agents.MissingPrerequisite, a.missingPrerequisite(ctx, c))
 	if c.Cluster == nil {
 		return found
 	}
-	k := Kernel{Root: a.Root}
-	conf, err := k.Conf()
+	k := a.kernel(c)
+	conf, err := k.Conf(ctx)
 	switch {
-	case errors.Is(err, os.ErrNotExist):
+	case errors.Is(err, os.ErrNotExist), errors.Is(err, errNoPrograms), errors.Is(err, errNoRunner):
 		return found
+	case isRefusal(err):
+		return append(found, refusalObstacle(err))
 	case err != nil:
 		return append(found, agents.Warningf("drbd.conf", "drbddisk: %v", err))
 	}
 
-	v := verifier{kernel: &k, conf: conf, cluster: c.Cluster, group: c.Definition, resource: c.Resource, found: found}
+	v := verifier{kernel: k, conf: conf, cluster: c.Cluster, group: c.Definition, resource: c.Resource, found: found}
 	v.version, _, _ = k.version()
 	v.checkResources()
 	if !slices.ContainsFunc(c.Earlier, func(r config.Resource) bool { return r.Agent == "drbddisk" }) {
 		v.checkFilesystems(len(c.Earlier))
-		v.checkFiles()
+		v.checkUsageCount()
 	}
 	return v.found
 }
@@ -82,11 +83,6 @@ func (v *verifier) add(code problem.Code, topic, format string, args ...any) {
 	}
 }
 
-// position formats a position in drbd.conf.
-func position(file string, line int) string { return fmt.Sprintf("%s:%d", file, line) }
-
-func (s *statement) position() string { return position(s.file, s.line) }
-
 // names returns the DRBD resources that a drbddisk definition covers.
 func (v *verifier) names(r config.Resource) []string {
 	if name := Resource(r); name != "" {
@@ -99,18 +95,9 @@ func (v *verifier) names(r config.Resource) []string {
 	return all
 }
 
-// checkFiles reports syntax errors and checks the global section.
-func (v *verifier) checkFiles() {
-	for n, p := range v.conf.Problems {
-		if n == 5 {
-			v.warn("syntax", "%d more occurrences in drbd.conf", len(v.conf.Problems)-n)
-			break
-		}
-		v.warn(p.String(), "%s", p)
-	}
-	if value, s, ok := findOption(v.conf.global, "", "usage-count"); ok && value != "no" {
-		v.warn("usage-count",
-			"%s: usage-count %s: drbdadm reports to a server on the internet, and may wait for it: set usage-count no", s.position(), value)
+func (v *verifier) checkUsageCount() {
+	if findOption(v.conf.global, "usage-count") == "yes" {
+		v.warn("usage-count", "usage-count yes: drbdadm reports to a server on the internet, and may wait for it: set usage-count no in global { }")
 	}
 }
 
@@ -131,6 +118,7 @@ func (v *verifier) checkResources() {
 		v.checkHosts(&r)
 		v.checkFencing(&r)
 		v.checkOptions(&r)
+		v.checkPeerTimeout(&r)
 		v.checkUnsupported(&r)
 	}
 	v.volume = ""
@@ -165,7 +153,7 @@ func (v *verifier) checkHosts(r *ConfResource) {
 			node, ok := v.cluster.Node(r.NodeOf(v.cluster, name))
 			if !ok {
 				v.warn("on "+name, `%s: resource %s has "on %s", which matches no node of the cluster (%s) by name or address`,
-					position(h.File, h.Line), r.Name, name, strings.Join(nodes, ", "))
+					r.position(), r.Name, name, strings.Join(nodes, ", "))
 				continue
 			}
 			named = append(named, node.Name)
@@ -173,22 +161,14 @@ func (v *verifier) checkHosts(r *ConfResource) {
 		}
 	}
 
-	if len(r.Hosts) == 0 {
-		v.warn("hosts", `%s: resource %s has no "on HOST" section`, position(r.File, r.Line), r.Name)
-	} else if !floating {
+	if !floating {
 		v.checkOwnHost(r)
 		for _, n := range v.group.Nodes {
 			if !slices.Contains(named, n) {
 				v.warn("node "+n,
 					`%s: group %s may run on %s, but resource %s has no "on %s": limit the group with nodes = […], or add the node to drbd.conf`,
-					position(r.File, r.Line), v.group.Name, n, r.Name, n)
+					r.position(), v.group.Name, n, r.Name, n)
 			}
-		}
-	}
-	for _, other := range v.conf.Resources {
-		if other.Name == r.Name && position(other.File, other.Line) != position(r.File, r.Line) {
-			v.warn("duplicate",
-				"resource %s is defined twice: %s and %s", r.Name, position(r.File, r.Line), position(other.File, other.Line))
 		}
 	}
 }
@@ -198,7 +178,7 @@ func (v *verifier) checkOwnHost(r *ConfResource) {
 	host := v.kernel.hostname()
 	for _, h := range r.Hosts {
 		if slices.ContainsFunc(h.Addresses, isLocal) && !slices.Contains(h.Names, host) {
-			v.fault("hostname", `%s: DRBD finds this node's section by uname -n: write "on %s"`, position(h.File, h.Line), host)
+			v.fault("hostname", `%s: DRBD finds this node's section by uname -n: write "on %s"`, r.position(), host)
 		}
 	}
 }
@@ -209,7 +189,7 @@ func (v *verifier) checkAddresses(r *ConfResource, h *ConfHost, node *config.Nod
 		for _, own := range n.Endpoints(0) {
 			if a := own.Addr(); n.Name != node.Name && slices.Contains(h.Addresses, a) {
 				v.warn(a.String(),
-					"%s: resource %s has address %s for %s, but that is an address of node %s", position(h.File, h.Line), r.Name, a, node.Name, n.Name)
+					"%s: resource %s has address %s for %s, but that is an address of node %s", r.position(), r.Name, a, node.Name, n.Name)
 			}
 		}
 	}
@@ -284,31 +264,26 @@ func (v *verifier) checkNotBackingDisk(filesystem, device string) {
 
 // checkFencing checks the fencing policy and its handlers.
 func (v *verifier) checkFencing(r *ConfResource) {
-	policy, where := r.fencing()
-	handler, hs, hasHandler := r.option("handlers", "fence-peer")
-	if old, s, ok := r.option("handlers", "outdate-peer"); ok {
+	policy := r.Fencing()
+	hasHandler := r.fencePeerHandler() != ""
+	if r.option("handlers", "outdate-peer") != "" {
 		v.warn("outdate-peer",
-			`%s: handler outdate-peer is called fence-peer since DRBD 8.3: write fence-peer "/usr/bin/haven drbd fence-peer"`, s.position())
-		if !hasHandler {
-			handler = old
-			hs = s
-			hasHandler = true
-		}
+			`%s: handler outdate-peer is called fence-peer since DRBD 8.3: write fence-peer "/usr/bin/haven drbd fence-peer"`, r.position())
 	}
 	switch {
 	case policy == "dont-care" && hasHandler:
 		v.warn("policy",
 			"%s: resource %s has a fence-peer handler, but no fencing policy, so the handler is never called: set fencing resource-and-stonith in %s",
-			hs.position(), r.Name, v.fencingSection())
+			r.position(), r.Name, v.fencingSection())
 	case policy == "dont-care" && !v.group.SplitBrain:
 		v.warn("policy", `%s: resource %s has no fencing policy: if only the replication link fails, `+
 			`the standby does not know that its data is outdated, and is promoted with stale data when this node fails; `+
 			`set fencing resource-and-stonith in %s, and handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`,
-			position(r.File, r.Line), r.Name, v.fencingSection())
+			r.position(), r.Name, v.fencingSection())
 	case policy != "dont-care" && !hasHandler:
 		v.fault("handler", `%s: fencing %s without a fence-peer handler: the peer can never be outdated, `+
 			`and a failover is refused while the peer is offline; `+
-			`add handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`, where.position(), policy)
+			`add handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`, r.position(), policy)
 	}
 
 	// If fencing or quorum lets the peer take over, an isolated owner must stop acknowledging
@@ -320,28 +295,37 @@ func (v *verifier) checkFencing(r *ConfResource) {
 	case policy == "resource-and-stonith" && !peerMayTakeOver:
 		v.warn("policy", "%s: fencing resource-and-stonith, but the cluster has no [fencing]: when the peer fails, "+
 			"writes stay frozen until it is confirmed down; add a witness or fencing, or set resource-only",
-			where.position())
+			r.position())
 	case policy == "resource-only" && peerMayTakeOver && !v.group.SplitBrain:
 		v.warn("policy", "%s: fencing resource-only: an isolated node keeps acknowledging writes until it stops, "+
-			"and the new owner does not have them; set resource-and-stonith", where.position())
+			"and the new owner does not have them; set resource-and-stonith", r.position())
 	}
 
-	if _, s, inDisk := r.option("disk", "fencing"); inDisk && strings.HasPrefix(v.version, "9") {
-		v.fault("section", "%s: DRBD 9, which this node runs, rejects fencing in disk { }: move it to net { }", s.position())
+	v.checkHandlers(r)
+}
+
+// checkPeerTimeout warns if the wait for a peer whose disk hangs is unlimited, or left to DRBD's defaults.
+func (v *verifier) checkPeerTimeout(r *ConfResource) {
+	const advice = "set timeout 50; ko-count 3; in net { } on both nodes, and run drbdadm adjust"
+	count := r.option("net", "ko-count")
+	switch {
+	case count == "0":
+		v.warn("ko-count", "%s: ko-count 0: if the standby's disk hangs, all writes wait without a limit; %s %s", r.position(), advice, r.Name)
+	case count == "" && r.option("net", "timeout") == "":
+		v.warn("ko-count", "%s: no ko-count: if the standby's disk hangs, all writes wait for 42 s; %s %s", r.position(), advice, r.Name)
 	}
-	v.checkHandlers(r, handler, hs)
 }
 
 // checkUnsupported warns about the features of DRBD 9 that duplicate Haven's witness and conflict with it.
 func (v *verifier) checkUnsupported(r *ConfResource) {
-	if quorum, s, ok := r.option("options", "quorum"); ok && quorum != "off" {
+	if quorum := r.option("options", "quorum"); quorum != "" && quorum != "off" {
 		v.warn("quorum", "%s: quorum %s is not supported: without quorum DRBD freezes I/O, and the group cannot stop: "+
-			"remove it, and use a witness and the fence-peer handler", s.position(), quorum)
+			"remove it, and use a witness and the fence-peer handler", r.position(), quorum)
 	}
 	for _, s := range findAll(r.body, "disk") {
 		if s.word(1) == "none" {
 			v.warn("diskless", "%s: disk none: a diskless tiebreaker is not supported, and its loss can freeze all writes: "+
-				"remove that host from resource %s, and make it a witness of the cluster", s.position(), r.Name)
+				"remove that host from resource %s, and make it a witness of the cluster", r.position(), r.Name)
 			return
 		}
 	}
@@ -349,37 +333,33 @@ func (v *verifier) checkUnsupported(r *ConfResource) {
 
 // checkOptions warns about options that can lose data.
 func (v *verifier) checkOptions(r *ConfResource) {
-	if s, ok := r.flag("net", "allow-two-primaries"); ok {
+	if r.option("net", "allow-two-primaries") == "yes" {
 		v.warn("allow-two-primaries",
 			"%s: allow-two-primaries: DRBD then lets both nodes write, which destroys a file system such as ext4 or xfs: "+
-				"remove it; a group has only one owner", s.position())
+				"remove it; a group has only one owner", r.position())
 	}
-	if s, ok := r.flag("startup", "become-primary-on"); ok {
+	if r.option("startup", "become-primary-on") != "" {
 		v.warn("become-primary-on",
-			"%s: become-primary-on makes a node Primary at boot, outside the cluster's control: remove it", s.position())
+			"%s: become-primary-on makes a node Primary at boot, outside the cluster's control: remove it", r.position())
 	}
-	if protocol, s, ok := r.protocol(); ok && (protocol == "A" || protocol == "B") {
+	if protocol := r.option("net", "protocol"); protocol == "A" || protocol == "B" {
 		v.warn("protocol",
-			"%s: protocol %s: a write is acknowledged before the peer has it on disk, and is lost in a failover; set protocol C", s.position(), protocol)
+			"%s: protocol %s: a write is acknowledged before the peer has it on disk, and is lost in a failover; set protocol C", r.position(), protocol)
 	}
-	if value, s, ok := r.option("disk", "on-io-error"); ok && value == "pass_on" {
+	if r.option("disk", "on-io-error") == "pass_on" {
 		v.warn("on-io-error",
-			"%s: on-io-error pass_on: a disk error reaches the file system although the peer's data is good; set on-io-error detach", s.position())
+			"%s: on-io-error pass_on: a disk error reaches the file system although the peer's data is good; set on-io-error detach", r.position())
 	}
-	if value, s, ok := r.option("options", "auto-promote"); strings.HasPrefix(v.version, "9") && (!ok || value != "no") {
-		place := position(r.File, r.Line)
-		if ok {
-			place = s.position()
-		}
+	if strings.HasPrefix(v.version, "9") && r.option("options", "auto-promote") != "no" {
 		v.warn("auto-promote",
-			"%s: resource %s: DRBD 9 promotes a node automatically when its device is opened; set options { auto-promote no; }", place, r.Name)
+			"%s: resource %s: DRBD 9 promotes a node automatically when its device is opened; set options { auto-promote no; }", r.position(), r.Name)
 	}
 	v.checkSplitBrainPolicies(r)
 }
 
 // checkHandlers warns about handlers that are missing or belong to another cluster manager.
-// handler is the fence-peer command, if any, and hs is its statement.
-func (v *verifier) checkHandlers(r *ConfResource, handler string, hs statement) {
+func (v *verifier) checkHandlers(r *ConfResource) {
+	handler := r.fencePeerHandler()
 	foreignHandlers := []struct{ program, manager string }{
 		{"crm-fence-peer", "Pacemaker"},
 		{"drbd-peer-outdater", "Heartbeat's dopd"},
@@ -390,17 +370,15 @@ func (v *verifier) checkHandlers(r *ConfResource, handler string, hs statement) 
 	for _, other := range foreignHandlers {
 		if strings.Contains(handler, other.program) {
 			v.fault("handler", `%s: fence-peer %q asks %s, which does not run here: write fence-peer "/usr/bin/haven drbd fence-peer"`,
-				hs.position(), handler, other.manager)
+				r.position(), handler, other.manager)
 		}
 	}
-	if after, s, ok := r.option("handlers", "after-resync-target"); ok && strings.Contains(after, "crm-unfence-peer") {
+	if after := r.option("handlers", "after-resync-target"); strings.Contains(after, "crm-unfence-peer") {
 		v.warn("unfence",
-			`%s: after-resync-target %q is Pacemaker's: write after-resync-target "/usr/bin/haven drbd unfence-peer"`, s.position(), after)
+			`%s: after-resync-target %q is Pacemaker's: write after-resync-target "/usr/bin/haven drbd unfence-peer"`, r.position(), after)
 	}
-	if program, _, _ := strings.Cut(handler, " "); strings.HasPrefix(program, "/") && !v.fileExists(program) {
-		v.fault("program",
-			"%s: fence-peer: %s was not found on this node: DRBD gets no answer, and writes stay frozen when the peer fails (command -v haven)",
-			hs.position(), program)
+	if p, found := v.kernel.resourceObstacle(r); found {
+		v.found = append(v.found, p)
 	}
 }
 
@@ -410,14 +388,6 @@ func (v *verifier) fencingSection() string {
 		return "net { }"
 	}
 	return "disk { } (DRBD 9: net { })"
-}
-
-// protocol returns the protocol, from the net section (since 8.4) or the resource itself.
-func (r *ConfResource) protocol() (string, statement, bool) {
-	if p, s, ok := r.option("net", "protocol"); ok {
-		return p, s, true
-	}
-	return r.option("", "protocol")
 }
 
 // checkSplitBrainPolicies warns about policies that resolve a split brain by discarding data.
@@ -431,10 +401,7 @@ func (v *verifier) checkSplitBrainPolicies(r *ConfResource) {
 		{"after-sb-2pri", []string{"violently-as0p", "call-pri-lost-after-sb"}},
 		{"rr-conflict", []string{"violently", "auto-discard"}},
 	} {
-		value, s, ok := r.option("net", p.key)
-		if !ok {
-			continue
-		}
+		value := r.option("net", p.key)
 		for _, d := range p.discard {
 			if value == d || strings.HasSuffix(d, "-") && strings.HasPrefix(value, d) {
 				good := "disconnect"
@@ -443,7 +410,7 @@ func (v *verifier) checkSplitBrainPolicies(r *ConfResource) {
 				}
 				v.warn(p.key,
 					"%s: %s %s discards one node's writes without confirmation: set %s %s; haven status then shows the split brain and how to resolve it",
-					s.position(), p.key, value, p.key, good)
+					r.position(), p.key, value, p.key, good)
 			}
 		}
 	}

@@ -46,42 +46,12 @@ func pairOf(a, b string) *config.Cluster {
 		Fencing: []config.FenceDevice{{Name: "ipmi", Targets: []string{a, b}}}}
 }
 
-// TestVerifyPublished checks the configuration of an old page, notes and all, against
-// the cluster that it is for.
-func TestVerifyPublished(t *testing.T) {
-	h := newHost(t, "")
-	h.put("/etc/drbd.conf", recorded(t, "conf/published.conf"), 0o644)
-	got := verified(t, h, pairOf("manager", "manager_bak"), "192.168.0.3 drbddisk::r0 Filesystem::/dev/drbd0::/export::xfs nfs")
-	want := []string{
-		`drbddisk: /etc/drbd.conf:7: resource r0 has no fencing policy: if only the replication link fails, ` +
-			`the standby does not know that its data is outdated, and is promoted with stale data when this node fails; set ` +
-			`fencing resource-and-stonith in disk { } (DRBD 9: net { }), and handlers { fence-peer "/usr/bin/haven drbd fence-peer"; }`,
-		`drbddisk: /etc/drbd.conf:2: "(是否参加使用者统计,yes为参加)" is not a comment: write # before it`,
-		`drbddisk: /etc/drbd.conf:8: "(数据同步协议,C为收到数据并写入后返回,确认成功)" is not a comment: write # before it`,
-		`drbddisk: /etc/drbd.conf:11: "(由于实验环境下两台服务器硬盘大小不同,所以需要设置drbd的大小)" is not a comment: write # before it`,
-		`drbddisk: /etc/drbd.conf:18: "(设置网络同步速率)" is not a comment: write # before it`,
-		`drbddisk: /etc/drbd.conf:2: usage-count yes: drbdadm reports to a server on the internet, and may wait for it: set usage-count no`,
-	}
-	for _, w := range want {
-		if !slices.Contains(got, w) {
-			t.Errorf("missing: %s", w)
-		}
-	}
-	for _, g := range got {
-		if !slices.Contains(want, g) {
-			t.Errorf("too much: %s", g)
-		}
-	}
-}
-
 // good is a drbd.conf without problems.
 const good = `global { usage-count no; }
-common {
+resource r0 {
 	handlers { fence-peer "/usr/bin/haven drbd fence-peer"; after-resync-target "/usr/bin/haven drbd unfence-peer"; }
 	disk { fencing resource-and-stonith; on-io-error detach; }
-	net { protocol C; after-sb-0pri discard-zero-changes; }
-}
-resource r0 {
+	net { protocol C; after-sb-0pri discard-zero-changes; ko-count 3; }
 	device /dev/drbd0 minor 0; disk /dev/vdb; meta-disk internal;
 	on n1 { address ipv4 10.0.0.11:7788; }
 	on n2 { address 10.0.0.12:7788; }
@@ -142,8 +112,9 @@ func TestVerify(t *testing.T) {
 		{name: "at boot", old: "net {", new: "startup { become-primary-on both; } net {",
 			want: "become-primary-on makes a node Primary at boot"},
 		{name: "pass_on", old: "on-io-error detach", new: "on-io-error pass_on", want: "on-io-error pass_on: a disk error reaches the file system"},
-		{name: "usage", old: "usage-count no", new: "usage-count ask", want: "usage-count ask: drbdadm reports to a server"},
-		{name: "no braces", old: "global { usage-count no; }", new: "global { usage-count no; } }", want: "/etc/drbd.conf:1: unmatched }"},
+		{name: "usage", old: "usage-count no", new: "usage-count yes", want: "usage-count yes: drbdadm reports to a server"},
+		{name: "the default timeouts", old: "ko-count 3;", want: "all writes wait for 42 s"},
+		{name: "no timeout", old: "ko-count 3;", new: "ko-count 0;", want: "all writes wait without a limit"},
 	} {
 		h := newHost(t, "")
 		h.put("/proc/sys/kernel/hostname", "n1\n", 0o644)
@@ -192,33 +163,11 @@ func TestVerifyNode(t *testing.T) {
 	}
 }
 
-// TestConfIncludes follows includes, also those that never end.
-func TestConfIncludes(t *testing.T) {
-	h := newHost(t, "")
-	h.put("/etc/drbd.conf", "include \"drbd.d/global_common.conf\";\ninclude \"drbd.d/*.res\";\ninclude \"missing\";\n", 0o644)
-	h.put("/etc/drbd.d/global_common.conf", "global { usage-count no; }\ninclude \"../drbd.conf\";", 0o644)
-	h.put("/etc/drbd.d/r1.res", "resource r1 { on n1 { device /dev/drbd1; address 10.0.0.1:1; } }", 0o644)
-	c, err := h.kernel().Conf()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, ok := c.Resource("r1"); !ok || len(c.Files) < 3 || len(c.Files) > maxFiles {
-		t.Errorf("%d resources in %d files", len(c.Resources), len(c.Files))
-	}
-	var text string
-	for _, p := range c.Problems {
-		text += p.String() + "\n"
-	}
-	if !strings.Contains(text, `/etc/drbd.conf:3: include "missing": no such file`) || !strings.Contains(text, "too many files include each other") {
-		t.Errorf("problems:\n%s", text)
-	}
-}
-
 // TestConfV9 reads volumes, and addresses inside connections.
 func TestConfV9(t *testing.T) {
-	c := parseConf("nine.conf", recorded(t, "conf/nine.conf"))
+	c := parseDump(recorded(t, "conf/nine.conf"))
 	r, ok := c.Resource("r0")
-	if !ok || len(c.Problems) > 0 || len(r.Hosts) != 3 {
+	if !ok || len(r.Hosts) != 3 {
 		t.Fatalf("%+v", c)
 	}
 	var addresses []string
@@ -230,9 +179,6 @@ func TestConfV9(t *testing.T) {
 	}
 	if got := strings.Join(r.Hosts[1].Devices, " "); got != "/dev/drbd0 /dev/drbd1" {
 		t.Errorf("devices of n2: %s", got)
-	}
-	if v, s, ok := r.option("net", "after-sb-1pri"); !ok || v != "discard-secondary" || s.line != 5 {
-		t.Errorf("an option of common: %q, %+v", v, s)
 	}
 }
 
@@ -249,7 +195,7 @@ func TestMinors(t *testing.T) {
 		"resource r0 { on n1 { device /dev/drbd0; } } }":                                         "[] false",
 		"resource r0 { volume 3 { device /dev/drbd3; } volume 4 { device minor 4; } on n1 { } }": "[3 4] true",
 	} {
-		minors, ok := parseConf("x", text).minors("r0", "n1")
+		minors, ok := parseDump(text).minors("r0", "n1")
 		if got := fmt.Sprint(minors, ok); got != want {
 			t.Errorf("%s: %s, want %s", text, got, want)
 		}
@@ -258,17 +204,12 @@ func TestMinors(t *testing.T) {
 
 func FuzzConf(f *testing.F) {
 	f.Add(good)
-	f.Add(recorded(f, "conf/published.conf"))
+	f.Add(recorded(f, "conf/dump-8.4.txt"))
 	f.Add(recorded(f, "conf/nine.conf"))
 	f.Add(`resource r { on "a b" { address ipv6 [::1]:1; volume 0 { device minor 3`)
 	f.Add("a 'b\\'c' {{{{ }; } ;;")
 	f.Fuzz(func(t *testing.T, text string) {
-		c := parseConf("x", text)
-		for _, p := range c.Problems {
-			if p.Line < 1 || p.Line > strings.Count(text, "\n")+1 || p.Text == "" {
-				t.Errorf("problem %+v", p)
-			}
-		}
+		c := parseDump(text)
 		cluster := pairOf("n1", "n2")
 		g := config.Group{
 			Name: "g", Nodes: []string{"n1", "n2"},
@@ -277,14 +218,14 @@ func FuzzConf(f *testing.F) {
 		v := verifier{kernel: &Kernel{Root: t.TempDir()}, conf: c, cluster: cluster, group: &g, resource: g.Resources[0]}
 		v.checkResources()
 		v.checkFilesystems(0)
-		v.checkFiles()
+		v.checkUsageCount()
 	})
 }
 
 // TestVerifyNamesAProgramBuiltByHand: what is to be written into drbd.conf has to be there.
 func TestVerifyNamesAProgramBuiltByHand(t *testing.T) {
 	h := newHost(t, "")
-	h.put("/etc/drbd.conf", recorded(t, "conf/published.conf"), 0o644)
+	h.put("/etc/drbd.conf", pairConf, 0o644)
 	h.put(localPath, "", 0o755)
 	if err := os.Remove(h.root + packagedPath); err != nil {
 		t.Fatal(err)
@@ -292,16 +233,5 @@ func TestVerifyNamesAProgramBuiltByHand(t *testing.T) {
 	got := strings.Join(verified(t, h, pairOf("manager", "manager_bak"), "drbddisk::r0"), "\n")
 	if !strings.Contains(got, `fence-peer "/usr/local/bin/haven drbd fence-peer"`) || strings.Contains(got, packagedPath) {
 		t.Error(got)
-	}
-}
-
-func TestFencingSectionOfVersion9(t *testing.T) {
-	for section, want := range map[string]bool{"disk": true, "net": false} {
-		h := newHost(t, "nine/version")
-		h.put("/etc/drbd.conf", "resource r0 { "+section+" { fencing resource-and-stonith; } }", 0o644)
-		warnings := strings.Join(verified(t, h, pairOf("n1", "n2"), "drbddisk::r0"), "\n")
-		if strings.Contains(warnings, "move it to net") != want {
-			t.Errorf("in %s: %s", section, warnings)
-		}
 	}
 }

@@ -71,11 +71,20 @@ func init() {
 type Set struct {
 	Registry  *agents.Registry
 	Databases *database.Agent
+	// RisksChanged receives a value when an agent has noticed that Registry.FailoverRisks would now have another result.
+	RisksChanged chan struct{}
 
 	natives    []agents.Agent
 	ipvs       ipvs.Agent
 	sync       ipvs.Sync
 	ldirectord ldirectord.Agent
+}
+
+func (s *Set) signalRisks() {
+	select {
+	case s.RisksChanged <- struct{}{}:
+	default:
+	}
 }
 
 // New returns a registry of all native agents, scripts, systemd units and OCF agents.
@@ -92,14 +101,15 @@ func NewSet(o Options) *Set {
 	routes, source := route.New()
 	units := &systemd.Units{Root: o.SystemdRoot}
 	s := &Set{
-		Databases:  o.newDatabaseAgent(units),
-		ldirectord: ldirectord.Agent{Dir: o.HeartbeatDir, Script: o.ldirectordScriptFinder(&scripts)},
+		RisksChanged: make(chan struct{}, 1),
+		Databases:    o.newDatabaseAgent(units),
+		ldirectord:   ldirectord.Agent{Dir: o.HeartbeatDir, Script: o.ldirectordScriptFinder(&scripts)},
 	}
 	s.natives = []agents.Agent{
 		addresses,
 		&answer.Agent{},
 		&delay.Agent{Dir: filepath.Join(o.Dir, "delay")},
-		&drbd.Agent{},
+		&drbd.Agent{Programs: o.Programs, RisksChanged: s.signalRisks},
 		&delay.Dummy{Dir: filepath.Join(o.Dir, "delay")},
 		&exec.Agent{Dir: filepath.Join(o.Dir, "exec")},
 		mounts,

@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -12,6 +13,7 @@ import (
 
 	"haven/agents"
 	"haven/agents/drbd"
+	"haven/agents/drbd/drbdtest"
 	"haven/config"
 	"haven/control"
 	"haven/internal/process"
@@ -354,6 +356,7 @@ func TestFailoverChecksBlameTheRightGroup(t *testing.T) {
 	drbdConf := func(handler string) map[string]string {
 		return map[string]string{
 			"/usr/bin/haven": "",
+			"/sbin/drbdadm":  "",
 			"/etc/drbd.conf": `resource r0 { disk { fencing resource-only; } handlers { fence-peer "` + handler + `"; } }`,
 		}
 	}
@@ -377,7 +380,12 @@ func TestFailoverChecksBlameTheRightGroup(t *testing.T) {
 		m.AgentRisks = func(ctx context.Context, g *config.Group) (risks problem.List) {
 			for i, r := range g.Resources {
 				if r.Agent == "drbddisk" {
-					risks = agents.Diagnose(ctx, &drbd.Agent{Root: m.Root}, agents.NewReview(m.Cluster, g, i))
+					for _, program := range []string{"/usr/bin/haven", "/sbin/drbdadm"} {
+						if err := os.Chmod(m.Root+program, 0o755); err != nil {
+							t.Error(err)
+						}
+					}
+					risks = agents.Diagnose(ctx, &drbd.Agent{Root: m.Root, Programs: drbdtest.Programs(m.Root)}, agents.NewReview(m.Cluster, g, i))
 				}
 			}
 			return slices.DeleteFunc(risks, func(p problem.Problem) bool { return p.Code != agents.FailoverRisk })

@@ -14,10 +14,19 @@ import (
 )
 
 // fakeRunner fakes drbdadm and drbdsetup. statusV9 is a recorded status of DRBD 9.
-type fakeRunner struct{ statusV9 string }
+type fakeRunner struct{ root, statusV9 string }
+
+// Programs fakes DRBD's programs on a node whose files are below root. Its drbdadm dumps /etc/drbd.conf as it is.
+func Programs(root string) process.Runner { return fakeRunner{root: root} }
 
 func (r fakeRunner) Run(_ context.Context, c process.Command) (process.Output, error) {
 	switch command := filepath.Base(c.Path) + " " + strings.Join(c.Args, " "); command {
+	case "drbdadm --dry-run dump":
+		text, err := os.ReadFile(filepath.Join(r.root, "/etc/drbd.conf"))
+		if err == nil {
+			_, err = c.StdoutFile.Write(text)
+		}
+		return process.Output{}, err
 	case "drbdadm sh-resources":
 		return process.Output{Stdout: "r0\n"}, nil
 	case "drbdsetup show all":
@@ -51,13 +60,13 @@ func Kernel(t testing.TB, recording string) *drbd.Kernel {
 	k := &drbd.Kernel{Root: root}
 	if strings.HasPrefix(recording, "nine/") {
 		put("/proc/drbd", Recording(t, "nine/version"), 0o644)
-		k.Runner = fakeRunner{Recording(t, recording)}
+		k.Runner = fakeRunner{root, Recording(t, recording)}
 		return k
 	}
 	if recording != "" {
 		put("/proc/drbd", Recording(t, recording), 0o644)
 	}
-	k.Runner = fakeRunner{}
+	k.Runner = Programs(root)
 	return k
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"haven/agents/agentstest"
 	"haven/agents/drbd"
+	"haven/agents/drbd/drbdtest"
 	"haven/config"
 )
 
@@ -30,7 +31,7 @@ func TestFileHasNoWarnings(t *testing.T) {
 		}
 
 		root := t.TempDir()
-		tree := map[string]string{"etc/drbd.conf": files[0], "proc/drbd": "version: " + version, "usr/bin/haven": ""}
+		tree := map[string]string{"etc/drbd.conf": files[0], "proc/drbd": "version: " + version, "usr/bin/haven": "", "sbin/drbdadm": ""}
 		for name, text := range tree {
 			path := filepath.Join(root, name)
 			if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -44,7 +45,7 @@ func TestFileHasNoWarnings(t *testing.T) {
 			Nodes:     []string{"n1", "n2"},
 			Resources: []config.Resource{{Agent: "drbddisk", Args: []string{"r0"}}},
 		}
-		agent := drbd.Agent{Root: root}
+		agent := drbd.Agent{Root: root, Programs: drbdtest.Programs(root)}
 		if warnings := agentstest.Warnings(t, &agent, cluster, &group, 0); len(warnings) > 0 {
 			t.Errorf("DRBD %s: %q", version, warnings)
 		}

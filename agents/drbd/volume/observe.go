@@ -31,16 +31,16 @@ func (m *system) lock(ctx context.Context, resource string) (func(), error) {
 }
 
 func (m *system) observe(ctx context.Context, resource, disk string) (c Copy, err error) {
-	conf, err := m.kernel.Conf()
-	if err != nil {
-		return c, fmt.Errorf("%w: install drbd-utils", err)
-	}
-	if len(conf.Problems) > 0 {
-		return c, fmt.Errorf("fix DRBD's configuration first: %s", conf.Problems[0])
+	if !exists("/etc/drbd.conf") {
+		return c, errors.New("there is no /etc/drbd.conf: install drbd-utils")
 	}
 	c.Host, err = m.observeHost(ctx)
 	if err != nil {
 		return c, err
+	}
+	conf, err := m.kernel.Conf(ctx)
+	if err != nil {
+		return c, fmt.Errorf("fix DRBD's configuration first: %w", err)
 	}
 
 	if r, ok := conf.Resource(resource); ok {

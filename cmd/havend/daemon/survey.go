@@ -28,11 +28,12 @@ const (
 
 // survey keeps looking for what would break a failover to this node.
 type survey struct {
-	self       *identity
-	view       *view.View
-	peers      *peers.Client
-	newMachine func(purpose string) *doctor.Machine
-	report     func(...problem.Problem)
+	self         *identity
+	view         *view.View
+	peers        *peers.Client
+	newMachine   func(purpose string) *doctor.Machine
+	report       func(...problem.Problem)
+	risksChanged <-chan struct{} // an agent asks for an early survey
 
 	facts atomic.Pointer[map[string]string] // for the other nodes; nil before the first survey
 
@@ -107,10 +108,17 @@ func (s *survey) handleFacts(context.Context, rpc.Request) rpc.Reply {
 	return rpc.Reply{Text: peers.JSON(s.facts.Load())}
 }
 
-// awaitChange waits until the next survey is due, or the configuration or the owners are no longer those given.
+// awaitChange waits until the next survey is due or an agent asks for it, or the configuration or the owners are no longer those given.
 func (s *survey) awaitChange(ctx context.Context, old *config.Cluster, owners map[string]string) {
 	ctx, cancel := context.WithTimeout(ctx, surveyInterval-2*surveyDelay)
 	defer cancel()
+	go func() {
+		select {
+		case <-s.risksChanged:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
 	_ = s.view.AwaitStatus(ctx, func(status *api.Status) bool { // the caller continues either way
 		active, _ := s.view.Config()
 		return active != old || !maps.Equal(s.owners(status), owners)

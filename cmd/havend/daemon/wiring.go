@@ -150,11 +150,12 @@ func (d *daemon) makeServices() {
 		Links:    func() []membership.LinkStatus { return d.members.Links() },
 	})
 	d.survey = &survey{
-		self:       d.self,
-		view:       d.view,
-		peers:      d.peers,
-		newMachine: d.newMachine,
-		report:     d.problems.setter("survey"),
+		self:         d.self,
+		view:         d.view,
+		peers:        d.peers,
+		newMachine:   d.newMachine,
+		report:       d.problems.setter("survey"),
+		risksChanged: d.agents.RisksChanged,
 	}
 	d.evidence = evidence.New(evidence.Options{
 		Node:         d.self.node,

@@ -27,7 +27,9 @@ const (
 // code for DRBD. If nothing is known within limit, it is drbd.PeerUnknown; but while a Primary's
 // writes are frozen, FencePeer waits until ctx ends.
 func (h Handler) FencePeer(ctx context.Context, call Call, limit time.Duration) drbd.Answer {
-	conf, _ := h.Kernel.Conf()
+	limited, cancel := context.WithTimeout(ctx, statusTimeout)
+	conf, _ := h.Kernel.Conf(limited) // without it the handler requests no fencing, and knows the peer only by name
+	cancel()
 	r, _ := conf.Resource(call.Resource)
 	f := fencePeer{Handler: h, Call: call, conf: r, stonith: r.Fencing() == "resource-and-stonith"}
 	a := f.run(ctx, limit)
