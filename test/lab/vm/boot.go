@@ -239,6 +239,13 @@ var maskedUnits = []string{
 	"systemd-update-utmp.service", "systemd-update-utmp-runlevel.service", "systemd-udev-settle.service",
 }
 
+// maskedGenerators have nothing to do in the lab, but systemd would start them at each boot and each reload.
+var maskedGenerators = []string{
+	"systemd-cryptsetup-generator", "systemd-debug-generator", "systemd-getty-generator", "systemd-gpt-auto-generator",
+	"systemd-hibernate-resume-generator", "systemd-integritysetup-generator", "systemd-run-generator",
+	"systemd-system-update-generator", "systemd-veritysetup-generator",
+}
+
 // installGuest puts this program into /run, which the root disk's systemd
 // inherits, with a unit that starts it early.
 func installGuest(spec bootSpec) error {
@@ -289,8 +296,16 @@ StandardError=null
 	if err := os.Symlink(units+"/haven-lab.service", wants+"/haven-lab.service"); err != nil {
 		return err
 	}
-	for _, name := range maskedUnits {
-		if err := os.Symlink("/dev/null", filepath.Join(units, name)); err != nil {
+	return errors.Join(mask(units, maskedUnits), mask("/run/systemd/system-generators", maskedGenerators))
+}
+
+// mask hides systemd's own files of these names, with links in a directory that takes precedence.
+func mask(dir string, names []string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	for _, name := range names {
+		if err := os.Symlink("/dev/null", filepath.Join(dir, name)); err != nil {
 			return err
 		}
 	}
