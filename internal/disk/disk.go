@@ -174,16 +174,19 @@ func (sys Sysfs) Label(d Disk) string {
 	return d.Path
 }
 
-// completions returns a text that changes whenever a block device completes a request, even with an error.
+// completions returns a text that changes when a block device completes requests, even with an error.
+//
+// It consists of the milliseconds that the completed requests have taken. Their numbers would not do: the device mapper
+// of Linux 6.1 counts a request when it is submitted. A very quick request may add no time, which only causes a probe.
 func (sys Sysfs) completions(name string) string {
-	const reads, writes, discards, flushes = 0, 4, 11, 15
-	var counts []string
-	for i, count := range strings.Fields(sys.read(name, "stat")) {
+	const reads, writes, discards, flushes = 3, 7, 14, 16
+	var times []string
+	for i, field := range strings.Fields(sys.read(name, "stat")) {
 		if i == reads || i == writes || i == discards || i == flushes {
-			counts = append(counts, count)
+			times = append(times, field)
 		}
 	}
-	return strings.Join(counts, " ")
+	return strings.Join(times, " ")
 }
 
 // isWriting reports whether a block device is known to have writes in flight. Only the request queues and the device

@@ -58,7 +58,7 @@ func (m *fakeMachine) set(name, attribute, text string) {
 
 func (m *fakeMachine) completeWrite(name string) {
 	m.writes++
-	m.set(name, "stat", fmt.Sprint("7 0 56 3 ", m.writes, " 0 8 1 0 4 4"))
+	m.set(name, "stat", fmt.Sprint("7 0 56 3 ", m.writes, " 0 8 ", 4*m.writes, " 0 4 4"))
 }
 
 // after returns the sample of a disk after that many more seconds.
@@ -95,6 +95,16 @@ func TestSlowDiskIsNotHung(t *testing.T) {
 	for range 100 {
 		m.completeWrite("sda")
 		m.want("between two completions", m.after(8, "sda"), Sample{Waiting: 7 * time.Second, Works: true})
+	}
+}
+
+// The device mapper counts requests and sectors when they are submitted.
+func TestNewRequestsAreNoAnswer(t *testing.T) {
+	m := newFakeMachine(t)
+	m.response["/dev/dm-0"] = probeWaiting
+	for n := range 31 {
+		m.set("dm-0", "stat", fmt.Sprintln(49+n, 0, 2096+8*n, 20, n, 0, 8*n, 12, 2*n, 1000*n, 32, 0, 0, 0, 0, 0, 0))
+		m.want("hung", m.after(1, "dm-0"), Sample{Waiting: time.Duration(n) * time.Second})
 	}
 }
 
